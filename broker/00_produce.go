@@ -98,6 +98,7 @@ type produceOperation struct {
 	recoder    delay.Job
 	partitions []producePartition
 	named      namedPartitions
+	names      []byte // of the topics, after releaseFrame
 	pending    atomic.Int32
 	replied    atomic.Bool
 	deadline   delay.Deadline
@@ -117,7 +118,7 @@ type producePartition struct {
 	waiter    logstore.Waiter
 	operation *produceOperation
 
-	topicName []byte // view into the frame
+	topicName []byte // view into the frame, or into the operation's names
 	topicID   meta.UUID
 	index     int32
 	first     bool // of its topic
@@ -512,6 +513,7 @@ func (o *produceOperation) awaitCommits(timeout time.Duration) {
 	}
 	o.pending.Store(waiting + 1)
 	if waiting > 0 {
+		o.releaseFrame()
 		for i := range o.partitions {
 			if p := &o.partitions[i]; p.waiter.Offset > 0 {
 				p.state.log.WhenCommitted(&p.waiter)
@@ -523,6 +525,22 @@ func (o *produceOperation) awaitCommits(timeout time.Duration) {
 		}
 	}
 	o.release()
+}
+
+// releaseFrame keeps of the request what its answer needs, the names of its topics.
+// The records are in their logs; held until the commit, their memory would be cold
+// when it is read into again, and as much as all producers have in flight.
+func (o *produceOperation) releaseFrame() {
+	var name []byte
+	for i := range o.partitions {
+		p := &o.partitions[i]
+		if p.first {
+			o.names = append(o.names, p.topicName...) // when it grows, earlier names keep the old array
+			name = o.names[len(o.names)-len(p.topicName):]
+		}
+		p.topicName = name
+	}
+	o.request.ReleaseFrame()
 }
 
 // produceCommitted is the Done of every waiter.
@@ -588,6 +606,10 @@ func (o *produceOperation) recycle() {
 	o.partitions = o.partitions[:0]
 	if cap(o.partitions) > limits.ProducePartitionsKept {
 		o.partitions = nil
+	}
+	o.names = o.names[:0]
+	if cap(o.names) > limits.ProduceNameBytesKept {
+		o.names = nil
 	}
 	o.named.end()
 	o.broker, o.transactionalID, o.verify, o.timed, o.recodes = nil, "", false, false, false

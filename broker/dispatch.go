@@ -257,6 +257,6 @@ func (b *Broker) RequestEnded(request *codec.Request, replyBytes int) {
 	b.dispatch.reservedBytes.Add(-request.ReservedBytes)
 	b.dispatch.inFlight.Add(-1)
 	if b.Metrics != nil {
-		b.Metrics.RequestEnded(request.API, request.Version, len(request.Frame().B), replyBytes, time.Since(request.ReceivedAt))
+		b.Metrics.RequestEnded(request.API, request.Version, request.FrameBytes(), replyBytes, time.Since(request.ReceivedAt))
 	}
 }

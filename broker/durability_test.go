@@ -11,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/codec"
 	"kaas/codec/batch"
+	"kaas/internal/bufpool"
 	"kaas/internal/vfs"
 )
 
@@ -154,4 +156,38 @@ func TestFailedCommit(t *testing.T) {
 		t.Fatalf("%+v", got)
 	}
 	gate.set(false, nil)
+}
+
+// A produce that waits for its commit holds nothing of its frame, and is answered rightly when that has been used again.
+func TestWaitingProduceHoldsNoFrame(t *testing.T) {
+	t.Parallel()
+	gate := newSyncGate()
+	b := newDataBrokerOn(t, gate.files(), testTopics{"t": 1, "another-topic": 1})
+	request := produceOne(t, b, 9, -1, "t", 0, testBatch("a"))
+	for _, topic := range []string{"unknown", "another-topic"} {
+		request.Topics = append(request.Topics, produceOne(t, b, 9, -1, topic, 0, testBatch("b")).Topics...)
+	}
+	wire := kmsg.NewRequestFormatter().AppendRequest(nil, request, 1234)[4:]
+	frame := bufpool.Get(len(wire))
+	copy(frame.B, wire)
+	frame.Retain()
+	defer frame.Release()
+	header, body, err := codec.ParseHeader(frame.B)
+	if err != nil {
+		t.Fatal(err)
+	}
+	gate.set(true, nil)
+	sink, api := newReplySink(), b.registry.Load().Lookup(produceKey)
+	api.Handle(codec.NewRequest(api, header, body, frame, &testConnection().Session, sink, time.Time{}, nil))
+	if isEnded(sink) || !frame.Unshared() {
+		t.Errorf("before the commit: answered %t, frame given back %t", isEnded(sink), frame.Unshared())
+	}
+	clear(frame.B)
+	gate.set(false, nil)
+	answer := receive[*kmsg.ProduceResponse](t, request, sink)
+	for i, want := range []int16{0, kerr.UnknownTopicOrPartition.Code, 0} {
+		if got := answer.Topics[i]; got.Topic != request.Topics[i].Topic || got.Partitions[0].ErrorCode != want {
+			t.Errorf("%+v, want topic %s with error %d", got, request.Topics[i].Topic, want)
+		}
+	}
 }

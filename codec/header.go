@@ -30,7 +30,7 @@ type Header struct {
 	Key           int16
 	Version       int16
 	CorrelationID int32
-	// ClientID is a view into the frame, valid until the request is finished;
+	// ClientID is a view into the frame, valid until the request releases it;
 	// nil is null.
 	ClientID []byte
 }

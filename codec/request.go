@@ -65,7 +65,9 @@ type Request struct {
 	ReservedBytes int64
 
 	observer   Observer
-	frame      *bufpool.Buf
+	frame      *bufpool.Buf // nil after ReleaseFrame
+	frameBytes int
+	open       bool // not finished
 	replyBytes int
 }
 
@@ -75,7 +77,8 @@ var requestPool = sync.Pool{New: func() any { return new(Request) }}
 // reference of frame; header and body are views into it.
 func NewRequest(api *API, header Header, body []byte, frame *bufpool.Buf, session *Session, sink Sink, receivedAt time.Time, observer Observer) *Request {
 	r := requestPool.Get().(*Request)
-	*r = Request{Header: header, Session: session, API: api, Body: body, ReceivedAt: receivedAt, Sink: sink, observer: observer, frame: frame, replyBytes: -1}
+	*r = Request{Header: header, Session: session, API: api, Body: body, ReceivedAt: receivedAt, Sink: sink, observer: observer,
+		frame: frame, frameBytes: len(frame.B), open: true, replyBytes: -1}
 	return r
 }
 
@@ -83,9 +86,18 @@ func NewRequest(api *API, header Header, body []byte, frame *bufpool.Buf, sessio
 // Observer. Before Finish.
 func (r *Request) Replied(bytes int) { r.replyBytes = bytes }
 
-// Frame is the buffer that Body lies in. Whoever keeps a view beyond the end of
-// the request retains it.
-func (r *Request) Frame() *bufpool.Buf { return r.frame }
+// FrameBytes is the size of the request as it came, without its length.
+func (r *Request) FrameBytes() int { return r.frameBytes }
+
+// ReleaseFrame gives the request's bytes back before it has ended, for one that
+// waits and needs them no more. ClientID and Body are nil afterwards, and no view
+// into them may be touched. It is idempotent.
+func (r *Request) ReleaseFrame() {
+	if r.frame != nil {
+		r.frame.Release()
+		r.frame, r.ClientID, r.Body = nil, nil, nil
+	}
+}
 
 // Decode reads the body into the given message, whose version it sets. Strings
 // in it are copies. A body that is cut off or that the decoder fails on is an
@@ -211,16 +223,15 @@ func (r *Request) throttle(response kmsg.Response) {
 // Finish ends the request after the handler itself has called Done, Drop or
 // CloseConn on the Sink: frame and request go back to their pools.
 func (r *Request) Finish() {
-	frame := r.frame
-	if frame == nil {
+	if !r.open {
 		panic("BUG: request is finished twice")
 	}
 	if r.observer != nil {
 		r.observer.RequestEnded(r, r.replyBytes)
 	}
+	r.ReleaseFrame()
 	*r = Request{}
 	requestPool.Put(r)
-	frame.Release()
 }
 
 // FailedError is the reason that a connection closes with when one of its

@@ -42,6 +42,8 @@ const (
 	ProducePartitions = 20_000
 	// ProducePartitionsKept is the most partitions for which a finished produce keeps its memory.
 	ProducePartitionsKept = 2_048
+	// ProduceNameBytesKept is the room for names of topics that a pooled produce keeps: 16 of the longest.
+	ProduceNameBytesKept = 4 << 10
 	// ProduceTimeoutFloor: a shorter timeout of an acks=all produce is raised to this. In Kafka the timeout bounds the
 	// wait for replicas only and never the flush, so timeout.ms=0 works there on a topic without followers.
 	ProduceTimeoutFloor = time.Second
