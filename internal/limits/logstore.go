@@ -109,7 +109,7 @@ const (
 	WindowStaleMs      = 1_000
 	// UnlinkStepBytes: a deleted segment shrinks by so much at a time before its name goes, because a disk that discards what a file
 	// system frees does nothing else meanwhile: 16 MB took 2.8 ms, in which every commit waited.
-	UnlinkStepBytes = 1 << 20
+	UnlinkStepBytes = 2 << 20
 	// CountCheckBytes bounds how much of a produced batch is decompressed to count its records, which an event loop may do.
 	CountCheckBytes = 32 << 20
 	// StoreFileBytes bounds the small files that are read whole: checkpoints, meta.properties, snapshots.

@@ -133,7 +133,7 @@ func (g *Segment) bury() error {
 			}
 		}
 	}
-	if size := g.SizeBytes.Load() - limits.UnlinkStepBytes; size > 0 && len(g.unlink) > 0 {
+	if size := (g.SizeBytes.Load() - 1) / shrinkStepBytes * shrinkStepBytes; size > 0 && len(g.unlink) > 0 {
 		errs = append(errs, g.shrink(size))
 	}
 	if f := g.file.Load(); f != nil {
@@ -148,6 +148,11 @@ func (g *Segment) bury() error {
 	return errors.Join(errs...)
 }
 
+// shrinkStepBytes is a multiple of the largest folio of the page cache, which is what one page of a page table maps. A file is cut at
+// multiples of it only: a cut inside a folio fills the rest of that with zeros, and what left by sendfile may still lie there, in
+// the socket of a consumer that has not read it yet. A folio that is cut off whole stays as it is for who has it.
+var shrinkStepBytes = max(limits.UnlinkStepBytes, int64(unix.Getpagesize()/8*unix.Getpagesize()))
+
 // shrink cuts a file that nobody reads any more in steps, which a file system takes in its stride: the commit of a producer may
 // have to wait for one. Owner: mu held.
 func (g *Segment) shrink(size int64) error {
@@ -155,7 +160,7 @@ func (g *Segment) shrink(size int64) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // with its directory
 	}
-	for ; err == nil && size > 0; size -= limits.UnlinkStepBytes {
+	for ; err == nil && size > 0; size -= shrinkStepBytes {
 		err = f.Truncate(size)
 	}
 	return err
