@@ -74,7 +74,7 @@ func (r *fetchReply) records(slice *logstore.Slice) {
 	r.left -= len(r.b)
 	r.flush()
 	r.bytes += slice.Len
-	r.sink.File(netio.FileRange{FD: slice.FD, Offset: slice.Offset, Len: slice.Len, Mem: slice.Mem, Pin: slice.Pin()})
+	r.sink.File(netio.FileRange{FD: slice.FD, Offset: slice.Offset, Len: slice.Len, Mem: slice.Mem, Cold: slice.Populated, Pin: slice.Pin()})
 	*slice = logstore.Slice{}
 	r.buf = bufpool.Get(max(r.left, fetchReplyBytes))
 	r.b = r.buf.B[:0]

@@ -12,25 +12,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// listener is a socket that listens.
+type listener struct {
+	*net.TCPListener
+	lostControl string // see unpace
+}
+
 // listen opens a listener's socket. What accepted sockets inherit on Linux (buffers, keep-alive) is set here once.
-func listen(l Listener, config *Config) (*net.TCPListener, error) {
+func listen(l Listener, config *Config) (*listener, error) {
+	var lost string
 	listenConfig := net.ListenConfig{
 		KeepAlive: -1, // Go's own 15 s probing off: SO_KEEPALIVE with the system's times, as Kafka
 		Control: func(_, _ string, raw syscall.RawConn) error {
 			var err error
-			controlErr := raw.Control(func(fd uintptr) { err = setSocketOptions(int(fd), config) })
+			controlErr := raw.Control(func(fd uintptr) { lost, err = unpace(int(fd)), setSocketOptions(int(fd), config) })
 			return errors.Join(controlErr, err)
 		},
 	}
-	listener, err := listenConfig.Listen(context.Background(), l.Network, l.Address)
+	socket, err := listenConfig.Listen(context.Background(), l.Network, l.Address)
 	if err != nil {
 		return nil, fmt.Errorf("listener %s: %w", l.Name, err)
 	}
-	tcp, ok := listener.(*net.TCPListener)
+	tcp, ok := socket.(*net.TCPListener)
 	if !ok {
-		return nil, errors.Join(fmt.Errorf("listener %s: network %q is not served, only tcp, tcp4 and tcp6", l.Name, l.Network), listener.Close())
+		return nil, errors.Join(fmt.Errorf("listener %s: network %q is not served, only tcp, tcp4 and tcp6", l.Name, l.Network), socket.Close())
 	}
-	return tcp, nil
+	return &listener{tcp, lost}, nil
 }
 
 func setSocketOptions(fd int, config *Config) error {
@@ -51,7 +58,7 @@ func setSocketOptions(fd int, config *Config) error {
 }
 
 // accept runs one listener until it is closed. Being out of descriptors or memory is waited for, never fatal.
-func (s *Server) accept(name string, listener *net.TCPListener) {
+func (s *Server) accept(name string, listener *listener) {
 	defer s.acceptors.Done()
 	const firstWait, longestWait = 5 * time.Millisecond, time.Second
 	wait := firstWait
@@ -60,7 +67,7 @@ func (s *Server) accept(name string, listener *net.TCPListener) {
 		switch {
 		case err == nil:
 			wait = firstWait
-			s.admit(name, socket)
+			s.admit(name, socket, listener.lostControl)
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
@@ -76,7 +83,7 @@ func (s *Server) accept(name string, listener *net.TCPListener) {
 }
 
 // admit counts the connection and gives it to an event loop, or closes it.
-func (s *Server) admit(name string, socket *net.TCPConn) {
+func (s *Server) admit(name string, socket *net.TCPConn, lostControl string) {
 	local, remote := addrPort(socket.LocalAddr()), addrPort(socket.RemoteAddr())
 	full := func() {
 		s.awaitedRoom.Add(1)
@@ -93,6 +100,9 @@ func (s *Server) admit(name string, socket *net.TCPConn) {
 		return
 	}
 	c := &Conn{id: s.lastID.Add(1), server: s, listener: name, local: local, remote: remote}
+	if err := c.choosePacing(socket, lostControl); err != nil {
+		s.acceptFaults.warn("a connection goes on without the system's congestion control", "listener", name, "peer", remote.String(), "error", err)
+	}
 	err := s.engine.enroll(socket, c)
 	if c.opened.Load() {
 		s.accepted.Add(1)

@@ -10,13 +10,18 @@ import (
 // connection or the slot has died. It may be called on an event loop and must not block.
 type Pin interface{ Release() }
 
-// FileRange is a part of a file that is sent without copying it through the heap.
+// FileRange is a part of a file that is sent without copying it through the heap. Its bytes are in memory.
+//
+// What has left by sendfile is still the page cache's own pages until the peer has it, also after Pin is released: nobody may
+// change them, as a truncation does to the page, or the larger folio, that it falls into.
 type FileRange struct {
 	FD     int
 	Offset int64
 	Len    int    // bytes; 0 is allowed, its Pin is released in turn
-	Mem    []byte // memory-mapped view of the same bytes: they leave from it, so touching it must not fault on slow storage. nil: sendfile
+	Mem    []byte // memory-mapped view of the same bytes, which they may leave from; nil: sendfile
 	Pin    Pin    // nil: nothing to release
+	// Cold: the bytes were brought from a disk just now, into Mem, and leave from there. sendfile could go on reading ahead.
+	Cold bool
 }
 
 // Listener is an address to serve under one of Kafka's listener names.

@@ -60,6 +60,8 @@ type Conn struct {
 	writable     atomic.Bool                 // the write poller saw room
 	hasSent      bool                        // a byte
 	blocked      bool                        // the socket takes no bytes; writableAgain ends it
+	corked       bool                        // inside flush only
+	paced        bool                        // by its congestion control, see pacing.go; immutable
 	//
 	nextReady *Conn // link of the ready list; who set scheduled owns it until the loop takes the list
 

@@ -260,6 +260,14 @@ func (s *gnetSocket) sendFile(file int, offset int64, count int) (int, error) {
 	return sendfile(s.fd, file, offset, count)
 }
 
+func (s *gnetSocket) cork(on bool) error {
+	value := 0
+	if on {
+		value = 1
+	}
+	return unix.SetsockoptInt(s.fd, unix.IPPROTO_TCP, unix.TCP_CORK, value)
+}
+
 func (s *gnetSocket) awaitWritable() error { return s.conn.server.writable.await(s.conn, s.fd) }
 
 func (s *gnetSocket) unsent() bool {

@@ -431,6 +431,7 @@ func (m *memorySocket) send(vectors [][]byte, _ bool) (n int, err error) {
 	return n, nil
 }
 func (m *memorySocket) sendFile(int, int64, int) (int, error) { return 0, errors.ErrUnsupported }
+func (m *memorySocket) cork(bool) error                       { return nil }
 func (m *memorySocket) awaitWritable() error                  { return nil }
 func (m *memorySocket) setReading(bool) error                 { return nil }
 func (m *memorySocket) unsent() bool                          { return false }

@@ -16,6 +16,16 @@ func (c *Conn) flush() {
 	if c.blocked || c.isEnding() {
 		return
 	}
+	c.sendShare()
+	if c.corked && !c.isClosed {
+		c.corked = false
+		if err := c.socket.cork(false); err != nil {
+			c.shut(fmt.Errorf("TCP_CORK: %w", err))
+		}
+	}
+}
+
+func (c *Conn) sendShare() {
 	for budget := limits.NetSendBytesPerEvent; budget > 0; {
 		if !c.dropEmpty() || c.awaitStorage() {
 			return
@@ -57,6 +67,10 @@ func (c *Conn) sendSome() (sent int, more bool) {
 		e := &c.head.entries[c.entryIndex]
 		file := &e.file
 		total = e.residentTo - c.entryOffset
+		if !c.corked && c.entryIndex+1 < len(c.head.entries) {
+			// sendfile has no MSG_MORE: each range would end with a short segment. A refusal costs no more than that.
+			c.corked = c.socket.cork(true) == nil
+		}
 		sent, err = c.socket.sendFile(file.FD, file.Offset+int64(c.entryOffset), total)
 		if err == nil && sent == 0 {
 			c.shut(fmt.Errorf("%w: descriptor %d, offset %d, %d bytes missing", errShortFile, file.FD, file.Offset+int64(c.entryOffset), total))
@@ -105,7 +119,7 @@ func (c *Conn) gather() (vectors [][]byte, total int, fileFollows bool) {
 			if total > 0 && e.isStale(now) && c.server.config.Storage != nil {
 				return vectors, total, false
 			}
-			piece, ok := e.inMemory()
+			piece, ok := e.inMemory(c.paced)
 			if !ok {
 				return vectors, total, true
 			}
@@ -125,17 +139,16 @@ func (c *Conn) gather() (vectors [][]byte, total int, fileFollows bool) {
 	return vectors, total, false
 }
 
-// inMemory returns the bytes that sendmsg takes, or false for a range that sendfile takes: one without a mapping. A
-// mapped range leaves from its mapping whatever its size: at no size was sendfile cheaper by more than the noise, and
-// from 128 KiB on it was dearer (docs/design/netio.md).
-func (e *entry) inMemory() ([]byte, bool) {
+// inMemory returns the bytes that sendmsg takes, or false for a range that sendfile takes: one without a mapping, and one
+// whose copy would cost more than a call of its own. On a paced socket none does (docs/design/netio.md).
+func (e *entry) inMemory(paced bool) ([]byte, bool) {
 	if e.buf != nil {
 		return e.buf.B, true
 	}
 	if e.file.Len == 0 {
 		return nil, true
 	}
-	if e.file.Mem == nil {
+	if e.file.Mem == nil || e.file.Len >= limits.NetSendfileBytes && !e.file.Cold && !paced {
 		return nil, false
 	}
 	return e.file.Mem[:e.residentTo], true

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -285,4 +287,62 @@ func TestSlotMisusePanics(t *testing.T) {
 		s.Done()
 		s.Done()
 	})
+}
+
+// callsSocket notes how it is asked to send.
+type callsSocket struct {
+	*memorySocket
+	calls []string
+	full  bool // for files
+}
+
+func (s *callsSocket) send(vectors [][]byte, more bool) (int, error) {
+	s.calls = append(s.calls, "send")
+	return s.memorySocket.send(vectors, more)
+}
+
+func (s *callsSocket) sendFile(_ int, _ int64, count int) (int, error) {
+	if s.calls = append(s.calls, "file"); s.full {
+		return 0, errWouldBlock
+	}
+	return count, nil
+}
+
+func (s *callsSocket) cork(on bool) error {
+	s.calls = append(s.calls, fmt.Sprint("cork=", on))
+	return nil
+}
+
+// Size, heat and pacing choose how a range leaves, and no socket stays corked.
+func TestHowRangesLeave(t *testing.T) {
+	t.Parallel()
+	mem := make([]byte, limits.NetSendfileBytes)
+	small, large := FileRange{Len: len(mem) - 1, Mem: mem}, FileRange{Len: len(mem), Mem: mem}
+	for name, c := range map[string]struct {
+		ranges      []FileRange
+		paced, full bool
+		want        string
+	}{
+		"small":       {ranges: []FileRange{small, small}, want: "send"},
+		"large":       {ranges: []FileRange{large}, want: "send file"},
+		"several":     {ranges: []FileRange{large, small, large}, want: "send cork=true file send file cork=false"},
+		"full socket": {ranges: []FileRange{large, large}, full: true, want: "send cork=true file cork=false"},
+		"cold":        {ranges: []FileRange{{Len: len(mem), Mem: mem, Cold: true}}, want: "send"},
+		"paced":       {ranges: []FileRange{large}, paced: true, want: "send"},
+		"not mapped":  {ranges: []FileRange{{Len: 1, Cold: true}}, paced: true, want: "send file"},
+	} {
+		conn, memory := memoryConn(&testHandler{}, 1<<20)
+		socket := &callsSocket{memorySocket: memory, full: c.full}
+		conn.socket, conn.paced = socket, c.paced
+		s := conn.Reserve()
+		for _, r := range c.ranges {
+			s.Bytes(reply(nil))
+			s.File(r)
+		}
+		s.Done()
+		conn.flush()
+		if got := strings.Join(socket.calls, " "); got != c.want {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+	}
 }

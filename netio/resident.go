@@ -46,7 +46,7 @@ func (c *Conn) awaitStorage() bool {
 		e.file.Pin = pin
 	}
 	pin.holders.Add(1)
-	c.blocked = true
+	c.blocked, e.file.Cold = true, true
 	storage.Populate(next, func() {
 		pin.Release()
 		c.writableAgain()

@@ -19,9 +19,9 @@ import (
 // Server serves all listeners.
 type Server struct {
 	config    Config
-	listeners map[string]*net.TCPListener // by name; immutable
-	addrs     map[string]net.Addr         // immutable
-	loops     []*loop                     // immutable
+	listeners map[string]*listener // by name; immutable
+	addrs     map[string]net.Addr  // immutable
+	loops     []*loop              // immutable
 	engine    *engine
 	writable  *writePoller
 	quota     *quota
@@ -67,7 +67,7 @@ func Start(config Config) (*Server, error) {
 	}
 	s := &Server{
 		config:      config,
-		listeners:   map[string]*net.TCPListener{},
+		listeners:   map[string]*listener{},
 		addrs:       map[string]net.Addr{},
 		quota:       newQuota(config.MaxConnections, config.MaxConnectionsPerIP),
 		arrivals:    arrivals{limit: limits.NetArrivingBytes},

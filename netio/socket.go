@@ -20,6 +20,8 @@ type socket interface {
 	send(vectors [][]byte, more bool) (int, error)
 	// sendFile sends up to count bytes of the file from offset without blocking.
 	sendFile(file int, offset int64, count int) (int, error)
+	// cork holds back segments that are not full while it is on.
+	cork(on bool) error
 	// awaitWritable arranges for one call of Conn.writableAgain when the socket takes bytes again.
 	awaitWritable() error
 	// setReading pauses or resumes the calls of received.

@@ -39,9 +39,15 @@ func (osFS) OpenFile(name string, flag Flag) (File, error) {
 	if flag&Direct != 0 {
 		mode |= unix.O_DIRECT
 	}
+	// Else the first read after each write changes the inode, also a sendfile on an event loop.
+	mode |= unix.O_NOATIME
 	// unix.Open, not os.OpenFile: no finalizer, no poller registration and no extra object for ten thousand idle files.
 	for {
 		fd, err := unix.Open(name, mode, openMode)
+		if err == unix.EPERM && mode&unix.O_NOATIME != 0 { // only the file's owner may ask for that
+			mode &^= unix.O_NOATIME
+			continue
+		}
 		if err == unix.EINTR {
 			continue
 		}

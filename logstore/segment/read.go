@@ -18,6 +18,8 @@ type Slice struct {
 	Len    int
 	Mem    []byte // mmap view of the same bytes, or nil
 
+	Populated bool // Populate was called
+
 	segment  *Segment
 	resident bool // the bytes were in memory when they were read
 	more     bool // another batch that may be seen stands behind them in the segment
@@ -95,6 +97,7 @@ func (s *Slice) Populate() {
 		s.segment.Missed()
 	}
 	logfile.Populate(s.FD, s.Offset, s.Len, s.Mem)
+	s.Populated = true
 }
 
 // Read looks for the first batch that ends at or after offset. What may be seen ends at position limitAt of the segment with the
