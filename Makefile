@@ -8,10 +8,12 @@ BUILD   := CGO_ENABLED=0 $(GO) build -trimpath -pgo=$(PGO) -ldflags '-s -w -X ma
 
 # Rooms with goroutines of their own: the race detector runs over these.
 RACE := $(foreach d,internal/bufpool internal/delay obs auth quota netio logstore coord group txn broker admin kube cmd/kaas,$(if $(wildcard $(d)/*_test.go),./$(d)/...))
+# Searches of logstore that take minutes with it: make test runs them without, make race-long with it.
+SEARCHES := ^Test(CrashExplorer|CrashInCompaction|CrashAtEveryOperation|Metamorphic)$$
 # The race detector links against the C library.
 CC_FOUND := $(shell command -v gcc || command -v clang)
 
-.PHONY: build run test race lint generate e2e conformance kubernetes pyroscope bench profile bench-compare bench-table bench-check bench-baseline fuzz-short nightly clean FORCE
+.PHONY: build run test race race-long lint generate e2e conformance kubernetes pyroscope bench profile bench-compare bench-table bench-check bench-baseline fuzz-short nightly clean FORCE
 
 build: kaas
 
@@ -35,7 +37,10 @@ endif
 
 # With the assertions of the invariants build, too.
 race:
-	CGO_ENABLED=1 $(GO) test -race -tags invariants $(TESTFLAGS) $(RACE)
+	CGO_ENABLED=1 $(GO) test -race -tags invariants -skip '$(SEARCHES)' $(TESTFLAGS) $(RACE)
+
+race-long:
+	CGO_ENABLED=1 $(GO) test -race -tags invariants -run '$(SEARCHES)' $(TESTFLAGS) ./logstore
 
 # gofmt, vet, staticcheck, checklocks; versions are pinned in tools/go.mod.
 lint: bin/staticcheck bin/checklocks
