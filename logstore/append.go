@@ -147,6 +147,7 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 	}
 	size := g.SizeBytes.Load()
 	a := segment.Appending{SegmentBytes: int64(c.SegmentBytes), Synced: c.FlushMessages <= 1, NowMs: nowMs}
+	a.Journaled = a.Synced && p.logDir().journal.wanted
 	err = g.Write(f, records, size, &a)
 	if err == nil && info.Controls {
 		err = p.writeAborted(g, records)

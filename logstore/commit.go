@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"kaas/internal/limits"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/journal"
 	"kaas/logstore/mark"
@@ -127,7 +126,7 @@ func (p *Partition) gather(j *commitJournal, room int64) (part roundPart, verdic
 	if len(segments) > 1 {
 		bytes += segments[1].SizeBytes.Load()
 	}
-	if bytes <= 0 || bytes > limits.CommitJournalEntryBytes {
+	if bytes <= 0 || p.commitSizes.Large(bytes) {
 		p.mu.Unlock()
 		return part, gatherDirect
 	}

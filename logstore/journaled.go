@@ -23,9 +23,10 @@ import (
 //
 // Lock order: Partition.headMu → turn → Partition.syncMu → Partition.mu → mu.
 type commitJournal struct {
-	store *Store
-	dir   *logDir
-	group *groupcommit.Group
+	store  *Store
+	dir    *logDir
+	group  *groupcommit.Group
+	wanted bool // by the options and the kind of volume; immutable
 
 	// turn is held while blocks are written, from the look at a partition to the word that its records are durable. Nothing
 	// that produce, fetch or a watermark reads waits for it.
@@ -75,7 +76,8 @@ var (
 
 func newCommitJournal(s *Store, d *logDir) *commitJournal {
 	j := &commitJournal{store: s, dir: d, held: [2]map[*Partition]int64{{}, {}}}
-	if n := s.options.JournalBytes; n < 0 || n == 0 && !vfs.Local(d.path) {
+	j.wanted = s.options.JournalBytes > 0 || s.options.JournalBytes == 0 && vfs.Local(d.path)
+	if !j.wanted {
 		j.state = journalOff
 	}
 	j.group = s.committer.NewGroup(j.round)

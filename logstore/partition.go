@@ -49,6 +49,7 @@ type Partition struct {
 	generation   int64             // recoveries from disk in this process; owner: mu
 	epochs       checkpoint.Epochs // owner: mu
 	committedTo  mark.Position     // where durable stands in the files; owner: mu
+	commitSizes  groupcommit.Sizes // owner: mu
 	spare        *segment.Spare    // nil: none; owner: mu
 	spares       int64             // how many were made; owner: mu
 	dirUnsynced  bool              // a segment was created since the directory was synced; owner: mu

@@ -129,8 +129,21 @@ func TestMappedAppends(t *testing.T) {
 // does when its segment is sealed, when it rests, and after a stop.
 func TestPaddedAppends(t *testing.T) {
 	t.Parallel()
-	h := mapped(t)
-	p := h.partition("fast", relaxed, func(c *Config) { c.SegmentBytes = 10_000_000 })
+	t.Run("never flushed", func(t *testing.T) { paddedAppends(t, relaxed) })
+	t.Run("committed by a journal", func(t *testing.T) { paddedAppends(t, func(*Config) {}) })
+	t.Run("not where each commit syncs the file", func(t *testing.T) {
+		p := mapped(t, func(o *Options) { o.JournalBytes = -1 }).partition("fast")
+		for range 70 {
+			if put(t, p, records(strings.Repeat("x", 100_000))); fileSize(t, activeLog(p)) != p.SizeBytes() {
+				t.Fatalf("the file has %d bytes, the log %d", fileSize(t, activeLog(p)), p.SizeBytes())
+			}
+		}
+	})
+}
+
+func paddedAppends(t *testing.T, flush func(*Config)) {
+	h := mapped(t, func(o *Options) { o.JournalBytes = 1 << 20 })
+	p := h.partition("fast", flush, func(c *Config) { c.SegmentBytes = 10_000_000 })
 	value := strings.Repeat("x", 100_000)
 	first := activeLog(p)
 	padded, whole, log := 0, true, []string{}
@@ -146,7 +159,7 @@ func TestPaddedAppends(t *testing.T) {
 		t.Errorf("sealed with %d bytes, the file has %d", sealed, fileSize(t, first))
 	}
 	if padded < 20 || !whole {
-		t.Errorf("%d of %d batches had zeros behind them, want most; up to a multiple of %d: %t", padded, len(log), limits.WindowBytes, whole)
+		t.Fatalf("%d of %d batches had zeros behind them, want most; up to a multiple of %d: %t", padded, len(log), limits.WindowBytes, whole)
 	}
 	for fileSize(t, activeLog(p)) == p.segments.Load().active().SizeBytes.Load() {
 		put(t, p, records(value))

@@ -66,7 +66,8 @@ var defaultWindows = WindowRules{
 // Appending is what a write has to know of its log.
 type Appending struct {
 	SegmentBytes int64
-	Synced       bool // each commit syncs the file
+	Synced       bool // each batch is committed
+	Journaled    bool // commits that are small go to a journal, not to the file
 	NowMs        int64
 }
 
@@ -132,14 +133,14 @@ func (g *Segment) writePlain(f vfs.File, b []byte, at, nowMs int64) error {
 	return err
 }
 
-// wantsPad decides for a batch that is going to be written by a system call. Where each commit syncs, the zeros would be written with
-// each batch.
+// wantsPad decides for a batch that is going to be written by a system call. Where each commit syncs the file, the zeros would be
+// written with each batch.
 func (g *Segment) wantsPad(bytes int, end int64, a *Appending) bool {
 	w, rules := &g.window, &g.env.rules
 	if end <= w.zeroTo || rules.PadBytes == 0 || end%rules.PadBytes == 0 || end+rules.PadBytes > a.SegmentBytes {
 		return false
 	}
-	return w.pads && bytes > limits.WindowBatchBytes && !a.Synced || rules.PadEager
+	return w.pads && bytes > limits.WindowBatchBytes && (!a.Synced || a.Journaled) || rules.PadEager
 }
 
 // pad writes zeros to where the batch that will stand at [at, end) is going to end, one aligned piece of the file. The page cache takes
