@@ -32,7 +32,7 @@ type options struct {
 	Starts         int         // measured starts
 	warmUpBytes    int64       // go through a side before it is measured; 0: warmUpBytes
 	settle         bool        // a run is also timed until the volume has nothing dirty any more
-	memory         *rig.Memory // of the runs; nil: as much as one will write is touched before it
+	memory         *rig.Memory // of the runs; nil where time is not measured
 	Prefix         []string    // before the broker's command line: valgrind and its options
 }
 

@@ -46,9 +46,7 @@ func runCompare(ctx context.Context, o compareOptions, out io.Writer) (err error
 		fmt.Fprintf(out, "the load average is %.1f: other work of this machine is in every figure\n", r.Host.Load1)
 	}
 	r.Settings = map[string]string{"megabytes": fmt.Sprint(o.Bytes / 1_000_000), "rounds": fmt.Sprint(o.Rounds), "rival": o.Rival, "warmUp": o.WarmUp.String()}
-	if o.memory, err = fillMemory(ctx, o.DataParent, out); err != nil {
-		return err
-	}
+	o.memory = new(rig.Memory)
 	defer func() { err = errors.Join(err, o.memory.Close()) }()
 	sides, err := o.startSides(out)
 	defer func() { err = errors.Join(err, closeSides(sides)) }()

@@ -277,7 +277,9 @@ func volumeRows(name string, calls map[string]int64, gigabytes float64) []guardR
 // timeGate is the cost of a byte as a ratio to the raw loop, which runs in
 // turn with the broker. The interval is a percentile bootstrap over the
 // rounds' ratios; a row is worse only when even its low end is.
-func timeGate(o guardOptions) ([]guardRow, error) {
+func timeGate(o guardOptions) (_ []guardRow, err error) {
+	o.memory = new(rig.Memory)
+	defer func() { err = errors.Join(err, o.memory.Close()) }()
 	kaas := side{name: "kaas", start: startKaas(neverFlush), acks: 1}
 	raw := side{name: "raw-mmap", start: startRaw(rawMapped), acks: 1}
 	o.Bytes = 200_000_000

@@ -87,7 +87,7 @@ const durableSustainedBytes = 8_000_000_000
 
 // durableSustained compares the two modes as they go on for longer than the kernel keeps dirty pages: the warm-up fills memory up to the
 // limit at which it writes back, nothing is synced before or after the run that counts, and who writes what to the disk meanwhile, the broker or
-// the kernel, takes from the same processors. The page cache is full, as it is by then. The target is of producers that send what Kafka's do.
+// the kernel, takes from the same processors. The target is of producers that send what Kafka's do.
 func durableSustained(o options, out io.Writer) (figures []figure, err error) {
 	const scenario = "durable"
 	sides := durableSides()
@@ -118,10 +118,35 @@ func durableSustained(o options, out io.Writer) (figures []figure, err error) {
 		ratio := newFigure(scenario, "kaas", "throughput"+what+", ratio to its own unsynced mode", "1", "both longer than the kernel keeps dirty pages", ratios(each(samples[0], megabytesPerSecond), each(samples[1], megabytesPerSecond)))
 		if l.Wide {
 			ratio = ratio.atLeast(0.9)
+			disk, err := againstTheDisk(o, scenario, what, l, samples)
+			if figures = append(figures, disk...); err != nil {
+				return append(figures, ratio), err
+			}
 		}
 		figures = append(figures, ratio)
 	}
 	return figures, nil
+}
+
+// againstTheDisk tells a slow commit from a slow flush. The unsynced side never asks a disk to empty its cache, which of a virtual
+// one is its host's memory, so it may write faster than anything becomes durable there.
+func againstTheDisk(o options, scenario, what string, l rig.Load, samples [][]sample) ([]figure, error) {
+	var rates []float64
+	for range samples[0] {
+		if err := o.memory.Warm(o.Bytes / 2); err != nil {
+			return nil, err
+		}
+		rate, err := rig.DurableRate(o.DataParent, l.Partitions, int64(l.InFlight*l.Producers*l.Partitions*l.BatchBytes), o.Bytes/2)
+		if err != nil {
+			return nil, err
+		}
+		rates = append(rates, rate/1e6)
+	}
+	return []figure{
+		newFigure(scenario, "bare-fdatasync", "throughput"+what, "MB/s", "all that is in flight by one parallel fdatasync of its files, only that timed; after the brokers' runs", rates),
+		newFigure(scenario, "bare-fdatasync", "throughput"+what+", ratio to the unsynced broker", "1", "what this disk leaves of the target", ratios(rates, each(samples[1], megabytesPerSecond))),
+		newFigure(scenario, "kaas", "throughput"+what+", ratio to a bare fdatasync", "1", "", ratios(each(samples[0], megabytesPerSecond), rates)),
+	}, nil
 }
 
 // durableLatency compares an acknowledged 4 KB with a bare 4 KB append and fdatasync, one at a time, in short blocks that take

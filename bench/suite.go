@@ -121,9 +121,7 @@ func runAll(ctx context.Context, o options, out io.Writer) (err error) {
 		fmt.Fprintf(out, "the load average is %.1f: other work of this machine is in every figure\n", r.Host.Load1)
 	}
 	r.Settings = map[string]string{"megabytes": fmt.Sprint(o.Bytes / 1_000_000), "rounds": fmt.Sprint(o.Rounds), "starts": fmt.Sprint(o.Starts)}
-	if o.memory, err = fillMemory(ctx, o.DataParent, out); err != nil {
-		return err
-	}
+	o.memory = new(rig.Memory)
 	defer func() { err = errors.Join(err, o.memory.Close()) }()
 	begin, path, first := time.Now(), "", len(targeted())
 	for i, s := range chosen {
@@ -161,23 +159,6 @@ func runAll(ctx context.Context, o options, out io.Writer) (err error) {
 		return errInterrupted
 	}
 	return nil
-}
-
-// fillMemory says so, since it may take a minute.
-func fillMemory(ctx context.Context, parent string, out io.Writer) (*rig.Memory, error) {
-	m, err := rig.NewMemory(parent)
-	if err != nil {
-		return nil, err
-	}
-	fmt.Fprintln(out, "filling the page cache, as it is on a machine that has run for long: up to a minute")
-	if err := m.Fill(ctx); err != nil {
-		err = errors.Join(err, m.Close())
-		if ctx.Err() != nil {
-			err = errInterrupted
-		}
-		return nil, err
-	}
-	return m, nil
 }
 
 // targets are the figures that have one, and those that failed.

@@ -3,11 +3,14 @@ package rig
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -30,12 +33,10 @@ func DurableCost(dir string, bytes int64) (seconds float64, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	files := make([]*os.File, 16)
-	for i := range files {
-		if files[i], err = os.Create(filepath.Join(dir, fmt.Sprint(i))); err != nil {
-			return 0, err
-		}
-		defer files[i].Close()
+	files, closeFiles, err := createFiles(dir, 16)
+	defer closeFiles()
+	if err != nil {
+		return 0, err
 	}
 	fd, err := writtenFile(filepath.Join(dir, "blocks"), min(durableHalfBytes, bytes))
 	if err != nil {
@@ -70,6 +71,60 @@ func DurableCost(dir string, bytes int64) (seconds float64, err error) {
 		}
 	}
 	return float64(used) / float64(bytes), nil // nanoseconds a byte
+}
+
+// createFiles makes files that are going to be removed; closeAll is also for those before an error.
+func createFiles(dir string, count int) (files []*os.File, closeAll func(), err error) {
+	for i := 0; i < count && err == nil; i++ {
+		var f *os.File
+		if f, err = os.Create(filepath.Join(dir, fmt.Sprint(i))); err == nil {
+			files = append(files, f)
+		}
+	}
+	return files, func() {
+		for _, f := range files {
+			_ = f.Close() // nobody reads it
+		}
+	}, err
+}
+
+// DurableRate returns the bytes a second that the disk of dir makes durable: roundBytes are appended to so many files together,
+// which are then synced in parallel, until bytes are written. Only the syncs are timed, as if all else went on beside them. With
+// roundBytes as much as producers have in flight, a broker that syncs its logs acknowledges no more.
+func DurableRate(dir string, fileCount int, roundBytes, bytes int64) (rate float64, err error) {
+	dir, err = os.MkdirTemp(dir, "durable")
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	files, closeFiles, err := createFiles(dir, fileCount)
+	defer closeFiles()
+	if err != nil {
+		return 0, err
+	}
+	piece, failures := make([]byte, roundBytes/int64(fileCount)), make([]error, fileCount)
+	for i := range piece {
+		piece[i] = byte(rand.Uint32()) // a virtual disk may have a shorter way for zeros
+	}
+	done, took := int64(0), time.Duration(0)
+	for ; done < bytes; done += int64(len(piece) * fileCount) {
+		for _, f := range files {
+			if _, err := f.Write(piece); err != nil {
+				return 0, err
+			}
+		}
+		var syncs sync.WaitGroup
+		began := time.Now()
+		for i, f := range files {
+			syncs.Go(func() { failures[i] = unix.Fdatasync(int(f.Fd())) })
+		}
+		syncs.Wait()
+		took += time.Since(began)
+		if err := errors.Join(failures...); err != nil {
+			return 0, fmt.Errorf("sync files in %s: %w", dir, err)
+		}
+	}
+	return float64(done) / took.Seconds(), nil
 }
 
 // durableBlock writes a block at a position; the last one of a half has the files synced.

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
@@ -24,6 +25,23 @@ func RunEcho(listen string) error {
 }
 
 type echo struct{ gnet.BuiltinEventEngine }
+
+func (*echo) OnBoot(engine gnet.Engine) gnet.Action {
+	listener, err := engine.Dup()
+	if err != nil {
+		return gnet.Shutdown
+	}
+	unpace(listener)
+	_ = unix.Close(listener) // gnet has its own
+	return gnet.None
+}
+
+// unpace takes BBR from a listener, as the broker does for peers on its machine: a limit must not pay for timers that it is spared.
+func unpace(listener int) {
+	if control, err := unix.GetsockoptString(listener, unix.IPPROTO_TCP, unix.TCP_CONGESTION); err == nil && strings.HasPrefix(control, "bbr") {
+		_ = unix.SetsockoptString(listener, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "reno") // what is refused here is refused to the broker
+	}
+}
 
 func (*echo) OnTraffic(c gnet.Conn) gnet.Action {
 	data, err := c.Next(-1)

@@ -1,113 +1,185 @@
 package rig
 
 import (
-	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"kaas/internal/footprint"
 )
 
 // Memory sees to it that what a run writes comes from pages that this machine has. In a virtual machine, free pages may belong
 // to the host: the first write to each costs the writer several times what it costs on pages that the guest holds, and a run would
-// measure the host. Of what was touched and given back before a run, such a host takes its part within seconds.
+// measure the host. Such a host takes what was touched and given back within seconds, and some have the page cache dropped, too.
 //
-// So all memory that was free goes to the page cache, in clean pages of files without blocks, as on a machine on which a broker
-// has run for a month, and what is written afterwards takes its pages from there.
+// So as much as a run will write is touched before it and held, and given back piece by piece while the run takes free memory: the
+// kernel hands out first what was freed last.
 //
-// A nil Memory touches as much as a run will write, and gives it back: good enough for a short run, and at once.
+// The zero value holds nothing. Warm and Close are for one goroutine; between them another one, feed, owns the reserve.
 type Memory struct {
-	dir   string
-	files int
-	leave int64 // bytes that stay free
+	reserve [][]byte // of huge pages where there are any: to give those back costs the run next to nothing
+	scraps  [][]byte // what was free in smaller pieces, which the kernel would hand out before those of the reserve
+	stop    chan struct{}
+	fed     chan error
+	free    func() (int64, error) // of tests; nil: the machine's free bytes
 }
 
-// NewMemory keeps its files in a new directory below parent. It fills nothing yet.
-func NewMemory(parent string) (*Memory, error) {
-	dir, err := os.MkdirTemp(parent, "kaas-bench-memory-")
-	if err != nil {
-		return nil, fmt.Errorf("fill the page cache: %w", err)
-	}
-	return &Memory{dir: dir, leave: 128 << 20}, nil
-}
+const (
+	memoryPieceBytes = 16 << 20
+	// memoryAheadBytes are free ahead of the run, enough for one memoryTick at 6 GB/s.
+	memoryAheadBytes = 64 << 20
+	memoryTick       = 10 * time.Millisecond
+	// memorySpareBytes more than a run writes are held: the kernel keeps about so much of what is given back in lists of its
+	// processors, where the page cache does not look.
+	memorySpareBytes = 2 << 30
+	// memoryJumpBytes more that are free all at once are not from those lists: files were removed, or their pages dropped.
+	memoryJumpBytes = 512 << 20
+	hugePageOrder   = 9
+)
 
-// Warm prepares for a run that writes so many bytes: at once before it, after what an earlier one wrote is removed. The first
-// call may take a minute, where the host has most of the memory, the others fill what has become free.
-func (m *Memory) Warm(size int64) error {
+// Warm prepares for a run that writes so many bytes: at once before it, after what an earlier one wrote is removed. It holds no more
+// than half of the machine's memory or a quarter of a container's, and takes no more than is free: a page cache that is full is warm.
+// A nil Memory does nothing.
+func (m *Memory) Warm(bytes int64) error {
 	if m == nil {
-		return touchMemory(size)
+		return nil
 	}
-	return m.Fill(context.Background())
-}
-
-// Fill reads holes until no more is free than is to stay so, or ctx ends.
-func (m *Memory) Fill(ctx context.Context) error {
-	free, err := memoryFree()
-	free -= m.leave
-	if err != nil || free <= 0 {
+	if err := errors.Join(m.endFeed(), resize(&m.scraps, 0, 0)); err != nil {
 		return err
 	}
-	m.files++
-	file, err := os.Create(filepath.Join(m.dir, strconv.Itoa(m.files)))
+	free, total, err := machineMemory()
 	if err != nil {
-		return fmt.Errorf("fill the page cache: %w", err)
+		return err
 	}
-	defer file.Close() // nothing was written
-	if err := file.Truncate(free); err != nil {
-		return fmt.Errorf("fill the page cache with %d bytes: %w", free, err)
+	most := min(total/2, int64(len(m.reserve))*memoryPieceBytes+free*3/4)
+	if limit := footprint.MemoryLimit(os.DirFS("/")); limit > 0 {
+		most = min(most, limit/4)
 	}
-	buffer := make([]byte, 1<<20)
-	for at := int64(0); at < free && ctx.Err() == nil; at += int64(len(buffer)) {
-		if _, err := unix.Pread(int(file.Fd()), buffer, at); err != nil && err != unix.EINTR {
-			return fmt.Errorf("fill the page cache, %s at %d: %w", file.Name(), at, err)
-		}
+	bytes = min(bytes+bytes/4+memorySpareBytes, most)
+	if err := resize(&m.reserve, bytes, unix.MADV_HUGEPAGE); err != nil {
+		return err
 	}
-	return ctx.Err()
+	buddies, _ := os.ReadFile("/proc/buddyinfo") // where a sandbox hides it, the reserve alone has to do
+	if err := resize(&m.scraps, min(scrapBytes(string(buddies)), most-bytes), unix.MADV_NOHUGEPAGE); err != nil {
+		return err
+	}
+	return m.beginFeed()
 }
 
-// Close gives the memory back.
-func (m *Memory) Close() error { return os.RemoveAll(m.dir) }
+// Close gives all of it back.
+func (m *Memory) Close() error {
+	return errors.Join(m.endFeed(), resize(&m.reserve, 0, 0), resize(&m.scraps, 0, 0))
+}
 
-// touchMemory touches so much memory and gives it back.
-func touchMemory(size int64) error {
-	const chunk = 256 << 20
-	var chunks [][]byte
-	defer func() {
-		for _, c := range chunks {
-			_ = unix.Munmap(c) // private and anonymous: nothing can be lost
+func (m *Memory) beginFeed() error {
+	level, err := m.freeBytes()
+	if err == nil {
+		level, err = m.feed(level + memoryAheadBytes)
+	}
+	if err != nil {
+		return err
+	}
+	m.stop, m.fed = make(chan struct{}), make(chan error, 1)
+	go func() {
+		var err error
+		defer func() { m.fed <- err }()
+		ticker := time.NewTicker(memoryTick)
+		defer ticker.Stop()
+		for err == nil && len(m.reserve) > 0 {
+			select {
+			case <-m.stop:
+				return
+			case <-ticker.C:
+				level, err = m.feed(level)
+			}
 		}
 	}()
-	for done := int64(0); done < size; done += chunk {
-		c, err := unix.Mmap(-1, 0, chunk, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
-		if err != nil {
-			return fmt.Errorf("touch %d bytes: %w", size, err)
+	return nil
+}
+
+func (m *Memory) endFeed() error {
+	if m.stop == nil {
+		return nil
+	}
+	close(m.stop)
+	err := <-m.fed
+	m.stop = nil
+	return err
+}
+
+// feed gives back until level bytes are free, and returns the level from now on: it rises with what others set free, which will
+// be cold soon.
+func (m *Memory) feed(level int64) (int64, error) {
+	for {
+		free, err := m.freeBytes()
+		if free > level+memoryJumpBytes {
+			level = free
 		}
-		chunks = append(chunks, c)
-		for i := 0; i < len(c); i += 4096 {
-			c[i] = 1
+		if err != nil || free >= level || len(m.reserve) == 0 {
+			return level, err
+		}
+		if err := resize(&m.reserve, int64(len(m.reserve)-1)*memoryPieceBytes, 0); err != nil {
+			return level, err
+		}
+	}
+}
+
+func (m *Memory) freeBytes() (int64, error) {
+	if m.free != nil {
+		return m.free()
+	}
+	free, _, err := machineMemory()
+	return free, err
+}
+
+// resize lets pieces have so many bytes, rounded down; new ones are touched, with an advice of madvise(2) about huge pages.
+func resize(pieces *[][]byte, bytes int64, advice int) error {
+	count := int(bytes / memoryPieceBytes)
+	for n := len(*pieces); n > count; n-- {
+		if err := unix.Munmap((*pieces)[n-1]); err != nil {
+			return fmt.Errorf("give touched memory back: %w", err)
+		}
+		*pieces = (*pieces)[:n-1]
+	}
+	for len(*pieces) < count {
+		piece, err := unix.Mmap(-1, 0, memoryPieceBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+		if err != nil {
+			return fmt.Errorf("touch %d bytes: %w", bytes, err)
+		}
+		*pieces = append(*pieces, piece)
+		_ = unix.Madvise(piece, advice)                           // a kernel without huge pages refuses it
+		if unix.Madvise(piece, unix.MADV_POPULATE_WRITE) != nil { // before Linux 5.14
+			for at := 0; at < len(piece); at += os.Getpagesize() {
+				piece[at] = 1
+			}
 		}
 	}
 	return nil
 }
 
-// memoryFree is MemFree of /proc/meminfo, in bytes: what neither a process nor the page cache has.
-func memoryFree() (int64, error) {
-	file, err := os.Open("/proc/meminfo")
-	if err != nil {
-		return 0, err
-	}
-	defer file.Close() // read only
-	lines := bufio.NewScanner(file)
-	for lines.Scan() {
-		if value, ok := strings.CutPrefix(lines.Text(), "MemFree:"); ok {
-			kib, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(value), " kB"), 10, 64)
-			return kib << 10, err
+// scrapBytes is what /proc/buddyinfo shows as free in pieces below a huge page.
+func scrapBytes(buddyinfo string) (bytes int64) {
+	const before = 4 // Node 0, zone Normal
+	for line := range strings.Lines(buddyinfo) {
+		for i, field := range strings.Fields(line) {
+			if count, err := strconv.ParseInt(field, 10, 64); err == nil && i >= before && i-before < hugePageOrder {
+				bytes += count * int64(os.Getpagesize()) << (i - before)
+			}
 		}
 	}
-	return 0, errors.Join(lines.Err(), errors.New("/proc/meminfo has no MemFree"))
+	return bytes
+}
+
+// machineMemory is in bytes; free is what neither a process nor the page cache has.
+func machineMemory() (free, total int64, err error) {
+	var info unix.Sysinfo_t
+	if err := unix.Sysinfo(&info); err != nil {
+		return 0, 0, fmt.Errorf("sysinfo: %w", err)
+	}
+	return int64(info.Freeram) * int64(info.Unit), int64(info.Totalram) * int64(info.Unit), nil
 }

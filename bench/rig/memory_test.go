@@ -1,58 +1,62 @@
 package rig
 
 import (
-	"context"
-	"errors"
 	"os"
-	"path/filepath"
-	"syscall"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
-// A hole of 64 MB is read, and the memory that it took is given back with its file.
-func TestMemory(t *testing.T) {
+// The reserve is given back as a run takes free memory, and no faster.
+func TestMemoryFollowsTheRun(t *testing.T) {
 	t.Parallel()
-	m, err := NewMemory(t.TempDir())
-	if err != nil {
+	const pieces = 8
+	m, taken := new(Memory), int64(0)
+	m.free = func() (int64, error) { return int64(pieces-len(m.reserve))*memoryPieceBytes - taken, nil }
+	if err := resize(&m.reserve, pieces*memoryPieceBytes, unix.MADV_HUGEPAGE); err != nil {
 		t.Fatal(err)
 	}
-	free, err := memoryFree()
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.leave = free - 64_000_000
-	if err := m.Warm(0); err != nil {
-		t.Fatal(err)
-	}
-	if m.files == 1 { // unless others took the memory meanwhile
-		file, err := os.Stat(filepath.Join(m.dir, "1"))
-		if err != nil || file.Size() <= 0 || file.Sys().(*syscall.Stat_t).Blocks != 0 {
-			t.Fatalf("%+v, %v: not a hole", file, err)
+	level := int64(0)
+	for _, step := range []struct {
+		what  string
+		takes int64
+		left  int
+	}{
+		{"nothing", 0, 8},
+		{"two pieces", 2 * memoryPieceBytes, 6},
+		{"a little is freed", -3 * memoryPieceBytes, 6},
+		{"and taken again", 3 * memoryPieceBytes, 6},
+		{"the page cache is dropped", -2 * memoryJumpBytes, 6},
+		{"a piece after that", memoryPieceBytes, 5},
+		{"more than there is", 100 * memoryPieceBytes, 0},
+	} {
+		taken += step.takes
+		var err error
+		if level, err = m.feed(level); err != nil || len(m.reserve) != step.left {
+			t.Fatalf("%s: %d pieces are left, want %d: %v", step.what, len(m.reserve), step.left, err)
 		}
-	}
-	files := m.files
-	m.leave = 2 * free
-	if err := m.Warm(0); err != nil || m.files > files {
-		t.Fatalf("%v, %d files: nothing was to be filled", err, m.files-files)
-	}
-	m.leave = -1 << 20 // always something to fill
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	if err := m.Fill(ended); !errors.Is(err, context.Canceled) {
-		t.Fatalf("filled until the end: %v", err)
-	}
-	if err := m.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(m.dir); !os.IsNotExist(err) {
-		t.Fatalf("%s is still there: %v", m.dir, err)
 	}
 }
 
-func TestNoMemoryTouches(t *testing.T) {
+func TestMemoryClosesWhileItFeeds(t *testing.T) {
 	t.Parallel()
-	var m *Memory
-	if err := m.Warm(1 << 20); err != nil {
+	m := new(Memory)
+	m.free = func() (int64, error) { return -int64(len(m.reserve)) * memoryPieceBytes, nil }
+	if err := resize(&m.reserve, memoryAheadBytes+memoryPieceBytes, unix.MADV_HUGEPAGE); err != nil {
 		t.Fatal(err)
+	}
+	if err := m.beginFeed(); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.Close(); err != nil || len(m.reserve) != 0 {
+		t.Fatalf("%d pieces are left: %v", len(m.reserve), err)
+	}
+}
+
+func TestScrapBytes(t *testing.T) {
+	t.Parallel()
+	const buddyinfo = "Node 0, zone   DMA32  3 0 1 0 0 0 0 0 0 2 752\nNode 1, zone  Normal  0 1 0 0 0 0 0 0 1 9 3757\n"
+	if got, want := scrapBytes(buddyinfo), int64((3+4+2+256)*os.Getpagesize()); got != want {
+		t.Errorf("%d bytes, want %d", got, want)
 	}
 }

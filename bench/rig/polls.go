@@ -49,6 +49,7 @@ func RunPolls(listen string, wait time.Duration) error {
 	if s.listener, err = unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0); err != nil {
 		return err
 	}
+	unpace(s.listener)
 	if err := errors.Join(unix.SetsockoptInt(s.listener, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1),
 		unix.Bind(s.listener, &unix.SockaddrInet4{Port: int(address.Port()), Addr: address.Addr().As4()}), unix.Listen(s.listener, 1024)); err != nil {
 		return fmt.Errorf("listen on %s: %w", listen, err)

@@ -98,6 +98,7 @@ func RunRaw(listen, dir string, partitions int, mapped, sync bool) error {
 	if err := unix.Bind(s.listener, &unix.SockaddrInet4{Port: int(address.Port()), Addr: address.Addr().As4()}); err != nil {
 		return err
 	}
+	unpace(s.listener)
 	if err := unix.Listen(s.listener, 128); err != nil {
 		return err
 	}
