@@ -91,6 +91,9 @@ const durableSustainedBytes = 8_000_000_000
 func durableSustained(o options, out io.Writer) (figures []figure, err error) {
 	const scenario = "durable"
 	sides := durableSides()
+	if err := o.memory.Close(); err != nil { // what it holds lowers the limit
+		return nil, err
+	}
 	background, err := rig.DirtyBackground()
 	if err != nil {
 		return nil, err

@@ -71,8 +71,11 @@ func (m *Memory) Warm(bytes int64) error {
 	return m.beginFeed()
 }
 
-// Close gives all of it back.
+// Close gives all of it back; Warm may follow.
 func (m *Memory) Close() error {
+	if m == nil {
+		return nil
+	}
 	return errors.Join(m.endFeed(), resize(&m.reserve, 0, 0), resize(&m.scraps, 0, 0))
 }
 

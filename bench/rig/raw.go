@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -379,6 +380,11 @@ func (s *rawServer) answerFetch(c *rawConn) (done bool, err error) {
 
 // flush sends until everything has left or the socket is full.
 func (s *rawServer) flush(c *rawConn) error {
+	if slices.ContainsFunc(c.out[:max(len(c.out)-1, 0)], func(p rawPiece) bool { return p.fd != 0 }) {
+		// Else each range would end with a short segment. A socket that refuses it refuses the bytes, too.
+		_ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_CORK, 1)
+		defer unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_CORK, 0)
+	}
 	for len(c.out) > 0 {
 		var n int
 		var err error
