@@ -529,7 +529,8 @@ func (o *produceOperation) awaitCommits(timeout time.Duration) {
 
 // releaseFrame keeps of the request what its answer needs, the names of its topics.
 // The records are in their logs; held until the commit, their memory would be cold
-// when it is read into again, and as much as all producers have in flight.
+// when it is read into again, and as much as all producers have in flight. What
+// dispatch has reserved stays: it also bounds what waits for a slow disk.
 func (o *produceOperation) releaseFrame() {
 	var name []byte
 	for i := range o.partitions {

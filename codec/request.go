@@ -27,8 +27,8 @@ type Sink interface {
 // Observer is told once about each request that has ended. Dispatch implements
 // it to give back what it reserved and to count.
 type Observer interface {
-	// RequestEnded runs on whichever goroutine ended the request, before frame and
-	// request go back to their pools. replyBytes is -1 when there was no reply
+	// RequestEnded runs on whichever goroutine ended the request, before that
+	// goes back to its pool. replyBytes is -1 when there was no reply
 	// through Respond or Replied.
 	RequestEnded(request *Request, replyBytes int)
 }

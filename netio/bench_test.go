@@ -312,7 +312,7 @@ func BenchmarkDrain(b *testing.B) {
 					s.Bytes(bufpool.Get(100))
 					r := FileRange{FD: int(file.Fd()), Offset: int64(next()), Len: size}
 					if mem {
-						r.Mem = mapping[r.Offset : int(r.Offset)+size]
+						r.Mem, r.Cold = mapping[r.Offset:int(r.Offset)+size], true // so that it leaves from there at every size
 					}
 					s.File(r)
 					s.Done()

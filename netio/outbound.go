@@ -119,7 +119,7 @@ func (c *Conn) gather() (vectors [][]byte, total int, fileFollows bool) {
 			if total > 0 && e.isStale(now) && c.server.config.Storage != nil {
 				return vectors, total, false
 			}
-			piece, ok := e.inMemory(c.paced)
+			piece, ok := e.inMemory(c.paced || s.bytes < limits.NetSendfileReplyBytes)
 			if !ok {
 				return vectors, total, true
 			}
@@ -140,15 +140,16 @@ func (c *Conn) gather() (vectors [][]byte, total int, fileFollows bool) {
 }
 
 // inMemory returns the bytes that sendmsg takes, or false for a range that sendfile takes: one without a mapping, and one
-// whose copy would cost more than a call of its own. On a paced socket none does (docs/design/netio.md).
-func (e *entry) inMemory(paced bool) ([]byte, bool) {
+// whose copy would cost more than a call of its own. copies: none does, as on a paced socket or in a short reply
+// (docs/design/netio.md).
+func (e *entry) inMemory(copies bool) ([]byte, bool) {
 	if e.buf != nil {
 		return e.buf.B, true
 	}
 	if e.file.Len == 0 {
 		return nil, true
 	}
-	if e.file.Mem == nil || e.file.Len >= limits.NetSendfileBytes && !e.file.Cold && !paced {
+	if e.file.Mem == nil || e.file.Len >= limits.NetSendfileBytes && !e.file.Cold && !copies {
 		return nil, false
 	}
 	return e.file.Mem[:e.residentTo], true

@@ -77,7 +77,7 @@ func TestPartialWritesOfMixedReplies(t *testing.T) {
 			case 1:
 				s.File(FileRange{FD: int(file.Fd()), Offset: int64(offset), Len: length, Pin: pins.pin()})
 			case 2:
-				s.File(FileRange{FD: int(file.Fd()), Offset: int64(offset), Len: length, Mem: mapping[offset : offset+length], Pin: pins.pin()})
+				s.File(FileRange{FD: int(file.Fd()), Offset: int64(offset), Len: length, Mem: mapping[offset : offset+length], Cold: random.IntN(2) == 0, Pin: pins.pin()})
 			}
 		}
 		expected <- want
@@ -316,14 +316,15 @@ func (s *callsSocket) cork(on bool) error {
 // Size, heat and pacing choose how a range leaves, and no socket stays corked.
 func TestHowRangesLeave(t *testing.T) {
 	t.Parallel()
-	mem := make([]byte, limits.NetSendfileBytes)
-	small, large := FileRange{Len: len(mem) - 1, Mem: mem}, FileRange{Len: len(mem), Mem: mem}
+	mem := make([]byte, limits.NetSendfileReplyBytes)
+	small, large := FileRange{Len: limits.NetSendfileBytes - 1, Mem: mem}, FileRange{Len: len(mem), Mem: mem}
 	for name, c := range map[string]struct {
 		ranges      []FileRange
 		paced, full bool
 		want        string
 	}{
-		"small":       {ranges: []FileRange{small, small}, want: "send"},
+		"small":       {ranges: []FileRange{small, small, small}, want: "send"},
+		"short reply": {ranges: []FileRange{{Len: limits.NetSendfileBytes, Mem: mem}}, want: "send"},
 		"large":       {ranges: []FileRange{large}, want: "send file"},
 		"several":     {ranges: []FileRange{large, small, large}, want: "send cork=true file send file cork=false"},
 		"full socket": {ranges: []FileRange{large, large}, full: true, want: "send cork=true file cork=false"},

@@ -39,7 +39,7 @@ func TestEverythingAtOnce(t *testing.T) {
 		case 1:
 			s.File(FileRange{FD: int(file.Fd()), Offset: int64(offset), Len: length, Pin: pins.pin()})
 		default:
-			s.File(FileRange{FD: int(file.Fd()), Offset: int64(offset), Len: length, Mem: mapping[offset : offset+length], Pin: pins.pin()})
+			s.File(FileRange{FD: int(file.Fd()), Offset: int64(offset), Len: length, Mem: mapping[offset : offset+length], Cold: offset%2 == 0, Pin: pins.pin()})
 		}
 		switch {
 		case kind >= 250:

@@ -49,8 +49,9 @@ const (
 	// NetSendBytesPerEvent bounds what one connection may send before the others of its loop have their turn.
 	NetSendBytesPerEvent = 4 << 20
 	// NetSendfileBytes: a file range of this size leaves by sendfile, without a copy; smaller ones are gathered from their
-	// mappings into one call.
-	NetSendfileBytes = 48 << 10
+	// mappings into one call. So is all of a reply below NetSendfileReplyBytes, which would be up to five calls.
+	NetSendfileBytes      = 48 << 10
+	NetSendfileReplyBytes = 96 << 10
 	// NetOutboundBytesPerLoop of replies of all connections of an event loop: above it the loop reads only from
 	// connections that owe nothing, so a crowd that does not read holds this and one reply each.
 	NetOutboundBytesPerLoop = 64 * OutboundBytes

@@ -134,7 +134,7 @@ func (g *Segment) writePlain(f vfs.File, b []byte, at, nowMs int64) error {
 }
 
 // wantsPad decides for a batch that is going to be written by a system call. Where each commit syncs the file, the zeros would be
-// written with each batch.
+// written with each batch. Beside a journal only large commits do, of which they are a small part.
 func (g *Segment) wantsPad(bytes int, end int64, a *Appending) bool {
 	w, rules := &g.window, &g.env.rules
 	if end <= w.zeroTo || rules.PadBytes == 0 || end%rules.PadBytes == 0 || end+rules.PadBytes > a.SegmentBytes {
