@@ -72,6 +72,7 @@ type fetchOperation struct {
 	follower  bool
 	minBytes  int
 	maxBytes  int
+	shortened bool // maxBytes is answerBound, less than the client takes
 	maxWait   time.Duration
 
 	// makesSession: a full request that asks for a session. session is the one
@@ -168,7 +169,8 @@ func (b *Broker) handleFetch(request *codec.Request) {
 		o.respondError(code)
 		return
 	}
-	o.maxBytes = min(o.maxBytes, o.answerBound())
+	bound := o.answerBound()
+	o.maxBytes, o.shortened = min(o.maxBytes, bound), bound < o.maxBytes
 	o.resolve()
 	if view.IsolationLevel < 0 || view.IsolationLevel > 1 {
 		// As Kafka, whose IsolationLevel.forId throws when there is something to read.
@@ -361,8 +363,13 @@ func (o *fetchOperation) collect(blocking bool) (cold bool) {
 				p.slice.Populate()
 			}
 			first = false
-			left = max(left-n, 0)
 			o.readable += n
+			if !o.shortened && p.slice.More() && left <= int(p.maxBytes) && o.readable >= o.minBytes {
+				// The answer is full: Kafka fills what is left with a part of the next batch. The other
+				// partitions would each be looked into for a batch that hardly ever fits.
+				n = left
+			}
+			left = max(left-n, 0)
 		}
 		p.available = p.slice.Len
 	}

@@ -588,3 +588,27 @@ func BenchmarkWake(b *testing.B) {
 		}
 	}
 }
+
+// A partition that has more than max_bytes leaves nothing to those behind it, as in Kafka. One that is ended by another bound does.
+func TestWhatFillsAnAnswer(t *testing.T) {
+	t.Parallel()
+	b := newDataBroker(t, testTopics{"t": 2})
+	for range 3 {
+		put(t, b, "t", 0, strings.Repeat("x", 400_000))
+	}
+	put(t, b, "t", 1, "small")
+	for bound, c := range map[string]struct {
+		maxBytes, partitionMax int32
+		behind                 bool
+	}{
+		"max_bytes":           {900_000, 1 << 20, false},
+		"partition_max_bytes": {1 << 20, 900_000, true},
+		"the broker's own":    {50 << 20, 1 << 20, true},
+	} {
+		spec := fetchSpec{version: 12, topic: "t", partitions: map[int32]int64{0: 0, 1: 0}, epoch: -1, maxBytes: c.maxBytes, partitionMax: c.partitionMax}
+		got := fetchNow(t, b, spec).Topics[0].Partitions
+		if values, _ := valuesOf(t, got[0].RecordBatches); len(values) != 2 || len(got[1].RecordBatches) > 0 != c.behind {
+			t.Errorf("%s: %d records of the first partition, %d bytes of the second", bound, len(values), len(got[1].RecordBatches))
+		}
+	}
+}

@@ -33,6 +33,9 @@ func (s *Slice) Release() {
 	}
 }
 
+// More says that the read was ended by its bound of bytes: another batch that may be seen follows in the segment.
+func (s *Slice) More() bool { return s.more }
+
 // UpperOffset is above all offsets in the slice: the base offset of the batch behind it, or the end of its segment. It asks no disk,
 // so where that would have to be asked it is the largest offset there is.
 func (s *Slice) UpperOffset() int64 {
