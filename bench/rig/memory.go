@@ -49,23 +49,25 @@ func (m *Memory) Warm(bytes int64) error {
 	if m == nil {
 		return nil
 	}
-	if err := errors.Join(m.endFeed(), resize(&m.scraps, 0, 0)); err != nil {
+	if err := m.endFeed(); err != nil {
 		return err
 	}
 	free, total, err := machineMemory()
 	if err != nil {
 		return err
 	}
-	most := min(total/2, int64(len(m.reserve))*memoryPieceBytes+free*3/4)
+	scraps := int64(len(m.scraps)) * memoryPieceBytes
+	most := min(total/2, int64(len(m.reserve))*memoryPieceBytes+scraps+free*3/4)
 	if limit := footprint.MemoryLimit(os.DirFS("/")); limit > 0 {
 		most = min(most, limit/4)
 	}
 	bytes = min(bytes+bytes/4+memorySpareBytes, most)
-	if err := resize(&m.reserve, bytes, unix.MADV_HUGEPAGE); err != nil {
+	scraps = min(scraps, most-bytes)
+	if err := errors.Join(resize(&m.scraps, scraps, 0), resize(&m.reserve, bytes, unix.MADV_HUGEPAGE)); err != nil {
 		return err
 	}
 	buddies, _ := os.ReadFile("/proc/buddyinfo") // where a sandbox hides it, the reserve alone has to do
-	if err := resize(&m.scraps, min(scrapBytes(string(buddies)), most-bytes), unix.MADV_NOHUGEPAGE); err != nil {
+	if err := resize(&m.scraps, min(scraps+scrapBytes(string(buddies)), most-bytes), unix.MADV_NOHUGEPAGE); err != nil {
 		return err
 	}
 	return m.beginFeed()
