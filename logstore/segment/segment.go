@@ -114,6 +114,7 @@ func New(e *Env, dir string, baseOffset int64) *Segment {
 func NewActive(e *Env, dir string, baseOffset, nowMs int64) *Segment {
 	g := New(e, dir, baseOffset)
 	g.mem.Store(new(index.Writable))
+	g.aborted.Store(new([]index.AbortedTxn)) // none: no reader has to look for its files
 	g.MaxTimestampMs, g.CreatedMs = -1, nowMs
 	return g
 }
