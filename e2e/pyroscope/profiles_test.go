@@ -32,7 +32,7 @@ func startServer(t *testing.T) *server {
 	dir := t.TempDir()
 	port, host := freePort(t), process.Loopback
 	arguments := []string{
-		"-target=all", "-auth.multitenancy-enabled=true", "-self-profiling.disable-push=true", "-usage-stats.enabled=false", "-config.show_banner=false",
+		"-target=all", "-log.level=warn", "-auth.multitenancy-enabled=true", "-self-profiling.disable-push=true", "-usage-stats.enabled=false", "-config.show_banner=false",
 		"-server.http-listen-address=" + host, "-server.http-listen-port=" + port,
 		"-server.grpc-listen-address=" + host, "-server.grpc-listen-port=" + freePort(t),
 		"-memberlist.bind-addr=" + host, "-memberlist.advertise-addr=" + host, "-memberlist.bind-port=" + freePort(t),
@@ -131,8 +131,12 @@ func (s *server) render(tenant, query string) (g graph) {
 }
 
 // startBroker starts a broker that pushes all kinds of profiles, with labels, and has it produce and fetch until the test ends.
+//
+// The server knows a kind only once it has a sample of it, and that must not be left to chance: at the default rates one
+// client may work for minutes without a sample of a mutex. So each contention and wait is recorded, and clients meet at one partition.
 func startBroker(t *testing.T, s *server) *process.Tail {
 	t.Helper()
+	t.Setenv("GODEBUG", "memprofilerate=16384")
 	dir, at := t.TempDir(), freeAddress(t)
 	arguments := []string{"broker"}
 	for _, setting := range []string{
@@ -140,10 +144,20 @@ func startBroker(t *testing.T, s *server) *process.Tail {
 		"profiling.pyroscope.server.address=" + s.address, "profiling.pyroscope.tenant.id=team", "profiling.pyroscope.application.name=orders",
 		"profiling.pyroscope.labels=zone=b,pod=kaas-0", "profiling.pyroscope.upload.interval.ms=1000", "profiling.api.labels.enable=true",
 		"profiling.pyroscope.profile.types=cpu,alloc_objects,alloc_space,inuse_objects,inuse_space,goroutine,mutex_count,mutex_duration,block_count,block_duration",
+		"profiling.mutex.profile.fraction=1", "profiling.block.profile.rate.ns=1",
 	} {
 		arguments = append(arguments, "--override", setting)
 	}
 	log := spawn(t, dir, program(t, "KAAS_BIN"), arguments...)
+	for range 4 {
+		startClient(t, at)
+	}
+	return log
+}
+
+// startClient produces and fetches until the test ends.
+func startClient(t *testing.T, at string) {
+	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	client, err := kgo.NewClient(kgo.SeedBrokers(at), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("work"), kgo.ConsumeTopics("work"))
 	must(t, err)
@@ -152,7 +166,7 @@ func startBroker(t *testing.T, s *server) *process.Tail {
 		defer close(ended)
 		for ctx.Err() == nil {
 			var records []*kgo.Record
-			for i := range 200 {
+			for i := range 2 { // many small requests: large fetches are too cheap to be met by a sample of the CPU
 				records = append(records, kgo.StringRecord(fmt.Sprint(strings.Repeat("x", 1000), i)))
 			}
 			_ = client.ProduceSync(ctx, records...) // the broker may not listen yet; what comes of it is seen in its profiles
@@ -164,7 +178,6 @@ func startBroker(t *testing.T, s *server) *process.Tail {
 		<-ended
 		client.Close()
 	})
-	return log
 }
 
 // TestServerHasTheProfiles: a Pyroscope server takes what the broker pushes, of each kind, for its tenant only, and finds it by the labels.
@@ -180,13 +193,9 @@ func TestServerHasTheProfiles(t *testing.T) {
 		"mutex:contentions:count:contentions:count", "mutex:delay:nanoseconds:contentions:count",
 		"process_cpu:cpu:nanoseconds:cpu:nanoseconds",
 	}
-	var have []string
-	eventually(t, "the server has all kinds of profiles", func() bool {
-		have = s.types("team")
-		missing := slices.ContainsFunc(want, func(name string) bool { return !slices.Contains(have, name) })
-		return !missing
-	})
-	t.Logf("kinds: %q", have)
+	for _, kind := range want {
+		eventually(t, "the server has profiles of "+kind, func() bool { return slices.Contains(s.types("team"), kind) })
+	}
 
 	for label, value := range map[string]string{"service_name": "orders", "zone": "b", "pod": "kaas-0", "node": "7"} {
 		if got := s.values("team", label); !slices.Equal(got, []string{value}) {
