@@ -157,7 +157,8 @@ func TestCrashExplorer(t *testing.T) {
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d, at most %d outcomes a crash point (-explore.limit)", seed, *exploreLimit)
-	states, points := 0, 0
+	var states, points atomic.Int64
+	t.Cleanup(func() { t.Logf("%d states at %d crash points of all operations", states.Load(), points.Load()) })
 	for _, s := range []struct {
 		name    string
 		run     func(t *testing.T, x *explorer)
@@ -186,6 +187,7 @@ func TestCrashExplorer(t *testing.T) {
 		{"producer ids", exploreProducerIDs, false}, {"names of index files", exploreNames, false}, {"names of index files, journal", exploreNames, true},
 	} {
 		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
 			x := newExplorer(t, seed)
 			x.journal, x.windows, x.pads = s.journal, strings.HasSuffix(s.name, "mapped"), strings.HasSuffix(s.name, "padded")
 			s.run(t, x)
@@ -195,10 +197,10 @@ func TestCrashExplorer(t *testing.T) {
 				t.Error("nothing was appended through mapped memory")
 			}
 			t.Logf("%d states at %d crash points, %d of them with every outcome", x.states, x.points, x.whole)
-			states, points = states+x.states, points+x.points
+			states.Add(int64(x.states))
+			points.Add(int64(x.points))
 		})
 	}
-	t.Logf("%d states at %d crash points of all operations", states, points)
 }
 
 // numbers is a log of records "0", "1", … of one idempotent producer, and what its producer knows.
