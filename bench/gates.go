@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"kaas/bench/rig"
+	"kaas/internal/limits"
 )
 
 // sizeGate is the binary as it is shipped.
@@ -56,6 +57,24 @@ func (p paced) connect(s *subject, number int) (*rig.PingPong, error) {
 	return rig.NewPingPong(s.address, fmt.Sprintf("paced-%d", number), p.acks, p.batchBytes, p.valueBytes, [][2]string{{"flush.messages", p.flush}})
 }
 
+// warmUp goes on until small batches are appended through their window. A log gets one by its pace, so a stall of the disk puts
+// that off. If it never comes, the rows say so.
+func (p paced) warmUp(s *subject, c *rig.PingPong) error {
+	before, err := rig.Metric(s.httpAddress, windowAsks)
+	if err != nil {
+		return err
+	}
+	for range 10 {
+		if err := c.Both(500); err != nil || p.batchBytes > limits.WindowBatchBytes {
+			return err
+		}
+		if asks, err := rig.Metric(s.httpAddress, windowAsks); err != nil || asks > before {
+			return err
+		}
+	}
+	return nil
+}
+
 // withPaced starts a broker and hands over the connection of each paced load,
 // warmed up.
 func withPaced(o guardOptions, use func(s *subject, p paced, c *rig.PingPong) error) (err error) {
@@ -74,8 +93,7 @@ func withPaced(o guardOptions, use func(s *subject, p paced, c *rig.PingPong) er
 		if err != nil {
 			return err
 		}
-		err = c.Both(500) // more than limits.WindowBytes in all: small batches have their window
-		if err == nil {
+		if err = p.warmUp(s, c); err == nil {
 			err = use(s, p, c)
 		}
 		if err := errors.Join(err, c.Close()); err != nil {

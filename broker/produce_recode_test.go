@@ -126,9 +126,7 @@ func TestRequestsStayInOrderAroundARecode(t *testing.T) {
 			t.Fatalf("request %d: %+v", i, a)
 		}
 	}
-	if n := b.data.recoding.sessions.Load(); n != 0 {
-		t.Errorf("%d connections still have an order", n)
-	}
+	await(t, "no connection has an order", func() bool { return b.data.recoding.sessions.Load() == 0 }) // it ends after its last append
 }
 
 func TestRecodeRefusals(t *testing.T) {
@@ -142,7 +140,7 @@ func TestRecodeRefusals(t *testing.T) {
 	}{
 		"larger than max.message.bytes as the topic wants it": {"uncompressed", large, kerr.MessageTooLarge},
 		"larger before":         {"zstd", buildBatch(batch.Builder{}, strings.Repeat("a", 30_000)), kerr.MessageTooLarge},
-		"a wrong checksum":      {"zstd", damaged(testBatch("x"), 17, 1), kerr.CorruptMessage},
+		"a wrong checksum":      {"zstd", damaged(large, 17, large[17]^1), kerr.CorruptMessage},
 		"a payload of no codec": {"zstd", resummed(append(bytes.Clone(large[:batch.HeaderBytes]), "no gzip at all"...)), kerr.InvalidRecord},
 	} {
 		a := produceAnswer(t, b, testConnection(), tc.topic, tc.records)

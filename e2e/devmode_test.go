@@ -15,7 +15,7 @@ func TestDevModeTools(t *testing.T) {
 	if targetIsKafka() {
 		t.Skip("Kafka has no dev mode")
 	}
-	b := startOne(t, false, []string{"--dev"})
+	b := startOne(t, t.TempDir(), false, []string{"--dev"})
 	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.address}}
 	const refusal = "broker is not running in cluster mode"
 	mustContain(t, s.refused(t, "kafka-topics", "--create", "--topic", "wanted"), refusal, "ClusterAuthorizationException")

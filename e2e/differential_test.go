@@ -39,7 +39,7 @@ func TestAnswersAsKafka(t *testing.T) {
 	needJava(t)
 	settings := slices.Concat(dataSettings, []string{"group.consumer.assignment.interval.ms=0", "group.consumer.assignor.offload.enable=false",
 		"super.users=User:ANONYMOUS", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
-	brokers := [2]*broker{startBroker(t, settings...), startReference(t, settings...)}
+	brokers := [2]*broker{startBrokerWithoutDisk(t, settings...), startReference(t, settings...)}
 	for name, answers := range map[string]func(*testing.T, [2]*broker){
 		"data": dataAnswers, "produce": produceAnswers, "fetch sessions": fetchAnswers, "offset lookups": lookupAnswers,
 		"consumer groups": consumerGroupAnswers, "classic groups": classicGroupAnswers, "transactions": transactionAnswers,

@@ -25,7 +25,7 @@ func TestConsumerGroupTool(t *testing.T) {
 	t.Parallel()
 	needJava(t)
 	s := groupToolSession{}
-	s.b = startBroker(t)
+	s.b = startBrokerWithoutDisk(t)
 	s.bootstrap = []string{"--bootstrap-server", s.b.address}
 	s.b.createTopic(t, "orders", 3, nil)
 	s.b.createTopic(t, "other", 1, nil)

@@ -47,18 +47,32 @@ func targetIsKafka() bool { return os.Getenv("KAAS_E2E_TARGET") == "kafka" }
 // {address} is that of the plaintext listener.
 func startBroker(t *testing.T, settings ...string) *broker {
 	t.Helper()
-	return startOne(t, targetIsKafka(), nil, settings...)
+	return startOne(t, t.TempDir(), targetIsKafka(), nil, settings...)
 }
 
 // startReference starts Apache Kafka, for tests that compare two brokers.
 func startReference(t *testing.T, settings ...string) *broker {
 	t.Helper()
-	return startOne(t, true, nil, settings...)
+	return startOne(t, t.TempDir(), true, nil, settings...)
 }
 
-func startOne(t *testing.T, reference bool, flags []string, settings ...string) *broker {
+// startBrokerWithoutDisk is startBroker on tmpfs, where the machine has one with room. It is for tests that are not about
+// storage and whose clients give up within seconds: a shared disk stalls for longer.
+func startBrokerWithoutDisk(t *testing.T, settings ...string) *broker {
 	t.Helper()
-	directory := t.TempDir()
+	const tmpfs, neededBytes = "/dev/shm", 2 << 30
+	var volume syscall.Statfs_t
+	if syscall.Statfs(tmpfs, &volume) != nil || int64(volume.Bavail)*volume.Bsize < neededBytes {
+		return startBroker(t, settings...)
+	}
+	directory, err := os.MkdirTemp(tmpfs, "kaas-e2e-")
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(directory)) })
+	return startOne(t, directory, targetIsKafka(), nil, settings...)
+}
+
+func startOne(t *testing.T, directory string, reference bool, flags []string, settings ...string) *broker {
+	t.Helper()
 	b := &broker{
 		reference:  reference,
 		flags:      flags,

@@ -74,6 +74,7 @@ func javaClassPath(t *testing.T) string {
 func javaCommand(t *testing.T, classPath, heap, program string, arguments ...string) *exec.Cmd {
 	t.Helper()
 	command := exec.Command("java", append([]string{"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", heap,
+		"-Djava.io.tmpdir=" + javaClasses.directory, // a JVM that is killed leaves the native libraries that it has unpacked
 		"-Dlog4j2.configurationFile=" + fromRoot(t, "e2e/kafka/log4j2.properties"), "-cp", classPath, program}, arguments...)...)
 	command.WaitDelay = 5 * time.Second
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -19,7 +19,7 @@ import (
 // group and with connections beside, and takes its counts.
 func TestLoadGenerator(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t)
+	b := startBrokerWithoutDisk(t)
 	for name, arguments := range map[string][]string{
 		"open":    {"--rate", "1000", "--duration", "1s", "--warm-up", "200ms", "--keys", "10", "--idle-connections", "20", "--churn", "20"},
 		"closed":  {"--records", "5000", "--delete-topic", "--in-flight", "100", "--payload", "compressible", "--compression", "lz4"},
@@ -82,7 +82,7 @@ func TestLoadThatEndsEarly(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := startBroker(t)
+			b := startBrokerWithoutDisk(t)
 			_, err := b.admin(t).CreateTopic(t.Context(), 4, 1, nil, "early")
 			must(t, err)
 			load := exec.Command(os.Getenv("KAAS_BIN"), "bench", "load", "--bootstrap", b.address, "--topic", "early", "--rate", "500", "--duration", "4s", "--warm-up", "0s", "--timeout", "1s")

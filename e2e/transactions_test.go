@@ -214,7 +214,7 @@ func readCommitted(t *testing.T, b *broker, topic string, numbers int) map[uint6
 func TestKafkaTransactionTools(t *testing.T) {
 	t.Parallel()
 	needJava(t)
-	b := startBroker(t)
+	b := startBrokerWithoutDisk(t)
 	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.address}}
 	b.createTopic(t, "load", 2, nil)
 	const records = 20_000

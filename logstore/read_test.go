@@ -17,13 +17,20 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
+
+// neverEvicted keeps the files in memory: a machine may drop clean pages of a disk at any time.
+func neverEvicted() func(*Options) {
+	fs := vfs.NewMem()
+	return func(o *Options) { o.FS = fs }
+}
 
 func TestReadBounds(t *testing.T) {
 	t.Parallel()
 	now := time.Now() // stands still: an index that was not looked into for long is not looked into without waiting
-	h := start(t, func(o *Options) { o.Clock = func() time.Time { return now } })
+	h := start(t, neverEvicted(), func(o *Options) { o.Clock = func() time.Time { return now } })
 	p := h.partition("a", func(c *Config) { c.SegmentBytes, c.IndexIntervalBytes = 4000, 200 })
 	var sizes []int
 	for i := range 60 {
@@ -477,8 +484,9 @@ func TestNoAllocations(t *testing.T) {
 func TestAfterAMissReadersLeaveTheLoop(t *testing.T) {
 	t.Parallel()
 	var laterMs atomic.Int64
-	h := start(t, func(o *Options) {
-		o.Clock = func() time.Time { return time.Now().Add(time.Duration(laterMs.Load()) * time.Millisecond) }
+	now := time.Now()
+	h := start(t, neverEvicted(), func(o *Options) {
+		o.Clock = func() time.Time { return now.Add(time.Duration(laterMs.Load()) * time.Millisecond) }
 	})
 	p := h.partition("a")
 	for range 20 {

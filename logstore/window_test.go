@@ -142,7 +142,8 @@ func TestPaddedAppends(t *testing.T) {
 }
 
 func paddedAppends(t *testing.T, flush func(*Config)) {
-	h := mapped(t, func(o *Options) { o.JournalBytes = 1 << 20 })
+	still := func() time.Duration { return 0 } // so the log is a fast one on any disk
+	h := mapped(t, func(o *Options) { o.JournalBytes, o.Uptime = 1<<20, still })
 	p := h.partition("fast", flush, func(c *Config) { c.SegmentBytes = 10_000_000 })
 	value := strings.Repeat("x", 100_000)
 	first := activeLog(p)
@@ -168,11 +169,13 @@ func paddedAppends(t *testing.T, flush func(*Config)) {
 	put(t, p, records("small")) // into the zeros
 	log = append(log, "small")
 	expect(t, p, log...)
-	h.s.giveBackAhead(false)
-	h.s.giveBackAhead(false)
-	if size := p.segments.Load().active().SizeBytes.Load(); fileSize(t, activeLog(p)) != size {
-		t.Errorf("a log that rests has %d bytes, its file %d", size, fileSize(t, activeLog(p)))
-	}
+	eventually(t, func() error { // nothing is given back while it is being allocated
+		h.s.giveBackAhead(false)
+		if size := p.segments.Load().active().SizeBytes.Load(); fileSize(t, activeLog(p)) != size {
+			return fmt.Errorf("a log that rests has %d bytes, its file %d", size, fileSize(t, activeLog(p)))
+		}
+		return nil
+	})
 	for fileSize(t, activeLog(p)) == p.segments.Load().active().SizeBytes.Load() {
 		put(t, p, records(value))
 		log = append(log, value)
