@@ -82,6 +82,9 @@ func TestTestsDoNotSleep(t *testing.T) {
 			continue // they poll other processes
 		}
 		imports := f.imports()
+		if imports["synctest"] == "testing/synctest" {
+			continue // there a sleep moves the bubble's clock, exactly and at once
+		}
 		for _, decl := range f.ast.Decls {
 			if fn, ok := decl.(*ast.FuncDecl); ok && slices.Contains(polls, fn.Name.Name) {
 				continue

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"kaas/internal/limits"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/journal"
 	"kaas/logstore/mark"
@@ -30,6 +31,16 @@ func (p *Partition) syncFiles() {
 	p.announce(waiters, moved)
 }
 
+// isBehind says that the files lack enough for a sync of their own.
+func (p *Partition) isBehind() bool { return p.journalBytes.Load() >= limits.CommitBehindBytes }
+
+// catchUp looks again: a log may be offered twice before its sync begins.
+func (p *Partition) catchUp() {
+	if p.isBehind() {
+		p.syncFiles()
+	}
+}
+
 func (p *Partition) syncInTurn() (waiters *Waiter, moved bool, err error) {
 	p.syncMu.Lock()
 	defer p.syncMu.Unlock()
@@ -41,6 +52,7 @@ func (p *Partition) syncInTurn() (waiters *Waiter, moved bool, err error) {
 	generation := p.generation
 	end := p.end.Load()
 	p.unflushed, p.flushDueMs = 0, 0
+	p.journalBytes.Store(0)
 	syncDir := p.dirUnsynced
 	p.dirUnsynced, p.dirSyncing = false, syncDir
 	all := p.segments.Load().all
@@ -144,6 +156,7 @@ func (p *Partition) gather(j *commitJournal, room int64) (part roundPart, verdic
 		panic("logstore: a segment of the list has no reference") // the list holds one, and mu is held
 	}
 	p.unflushed, p.flushDueMs = 0, 0
+	p.journalBytes.Add(bytes)
 	p.mu.Unlock()
 	verdict = gathered
 	before := j.block.Mark()

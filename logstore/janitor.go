@@ -26,13 +26,12 @@ func newJanitor(s *Store) *janitor.Janitor[*Partition] {
 			}
 		},
 		MakeSpare: (*Partition).makeSpare,
-		Remove: func(dir string) {
-			if err := s.fs.RemoveAll(dir); err != nil {
-				s.logger.Warn("directory not removed, again at the next start", "dir", dir, "error", err)
-			}
+		Remove:    s.segments.Reclaim.Remove,
+		DiskFull: func() {
+			s.giveBackAhead(true)
+			s.segments.Reclaim.Flush()
 		},
-		DiskFull: func() { s.giveBackAhead(true) },
-		LetGo:    s.letGo,
+		LetGo: s.letGo,
 		Checkpoint: func() {
 			s.checkpoint()
 			s.giveBackAhead(false)
@@ -306,6 +305,7 @@ func (s *Store) Close(ctx context.Context) error {
 		s.mover.work.Wait()
 		s.probes.Wait()
 		s.janitor.Stop()
+		s.segments.Reclaim.Flush()
 		s.giveBackAhead(true) // before the last sync of each file
 		for _, p := range all {
 			p.mu.Lock()
@@ -340,6 +340,7 @@ func (s *Store) Close(ctx context.Context) error {
 	s.segments.StopAhead() // nobody appends any more
 	s.janitor.Doomed.Release(math.MaxInt64)
 	s.segments.Bury()
+	s.segments.Reclaim.Flush()
 	return errors.Join(append(errs, s.unlock())...)
 }
 

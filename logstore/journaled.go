@@ -31,9 +31,10 @@ type commitJournal struct {
 	// turn is held while blocks are written, from the look at a partition to the word that its records are durable. Nothing
 	// that produce, fetch or a watermark reads waits for it.
 	turn   sync.Mutex
-	block  journal.Block     // owner: turn
-	parts  []roundPart       // in the block; owner: the group's goroutine
-	found  *journal.Contents // of a start that could not apply all of it, for its partitions that are not recovered; nil: none. Set during Open
+	block  journal.Block                  // owner: turn
+	parts  []roundPart                    // in the block; owner: the group's goroutine
+	found  *journal.Contents              // of a start that could not apply all of it, for its partitions that are not recovered; nil: none. Set during Open
+	behind groupcommit.Behind[*Partition] // owner: the group's goroutine, then stop
 	worker sync.WaitGroup
 	hurry  atomic.Bool // the write-back does not rest: its half is wanted soon, or the store stops. Set under mu
 
@@ -80,6 +81,7 @@ func newCommitJournal(s *Store, d *logDir) *commitJournal {
 	if !j.wanted {
 		j.state = journalOff
 	}
+	j.behind.Sync = (*Partition).catchUp
 	j.group = s.committer.NewGroup(j.round)
 	return j
 }
@@ -107,6 +109,9 @@ func (j *commitJournal) round(tasks []*groupcommit.Task) {
 				part.p.fail(fmt.Errorf("commit up to offset %d: %w", part.end.Offset, err))
 			default:
 				part.p.announce(part.waiters, part.moved)
+				if part.p.isBehind() {
+					j.behind.Offer(part.p)
+				}
 			}
 			part.p, part.waiters = nil, nil
 		}
@@ -256,26 +261,7 @@ func (j *commitJournal) writeBack(half int, filledMs, factor int64) {
 		}
 	}
 	j.mu.Unlock()
-	queue := make(chan *Partition, len(todo))
-	for _, p := range todo {
-		queue <- p
-	}
-	close(queue)
-	var workers sync.WaitGroup
-	writers := min(1+len(todo)/64, limits.CommitJournalWriters) // few, and each file by itself: those who wait for a commit share the disk with them
-	rest := min(time.Duration(filledMs)*time.Millisecond/4*time.Duration(writers)/time.Duration(max(len(todo), 1)), limits.CommitJournalMaxRest)
-	for range writers {
-		workers.Go(func() {
-			for p := range queue {
-				began := time.Now()
-				p.syncFiles()
-				if !j.hurry.Load() {
-					<-time.After(min(rest, 3*time.Since(began)))
-				}
-			}
-		})
-	}
-	workers.Wait()
+	groupcommit.SyncAll(todo, (*Partition).syncFiles, time.Duration(filledMs)*time.Millisecond/4, j.hurry.Load)
 	j.mu.Lock()
 	grow := factor > 1 && j.state == journalReady && j.journal.Active() != half && j.free(half)
 	file := j.journal
@@ -285,7 +271,7 @@ func (j *commitJournal) writeBack(half int, filledMs, factor int64) {
 	}
 	// The half is not used before this has ended: room looks at busy.
 	if size := min(factor*file.Size(half), j.maxBytes()); size > file.Size(half) && j.hasDiskFor(size-file.Size(half)) {
-		if err := file.Grow(half, size); err != nil {
+		if err := file.Grow(half, size, j.hurry.Load); err != nil {
 			j.store.logger.Warn("commit journal not made larger", "dir", j.dir.path, "error", err)
 		}
 	}
@@ -450,6 +436,7 @@ func (j *commitJournal) stop(remove bool) error {
 	j.state = journalOff
 	j.hurry.Store(true)
 	j.mu.Unlock()
+	j.behind.Stop()
 	j.worker.Wait()
 	if j.found != nil {
 		return j.found.Close()

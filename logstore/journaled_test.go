@@ -420,3 +420,46 @@ func expectOfSynced(t *testing.T, m *vfs.Mem, topic string, want ...string) {
 		t.Fatal(err)
 	}
 }
+
+// TestLogsAreSyncedBehindTheJournal: no log gathers a half of the journal for one sync, behind which all commits would wait.
+func TestLogsAreSyncedBehindTheJournal(t *testing.T) {
+	t.Parallel()
+	h := journaled(t, nil, func(o *Options) { o.JournalBytes = 4 * limits.CommitBehindBytes })
+	j := h.s.dirs[0].journal
+	awaitWriteBack(t, j)
+	j.turn.Lock()
+	err := j.journal.Grow(j.journal.Active(), 4*limits.CommitBehindBytes, nil)
+	j.turn.Unlock()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := h.partition("a")
+	put(t, p, records("first"))
+	for range 2 {
+		p.syncFiles()
+		for from, synced := p.SizeBytes(), p.synced.Load(); p.SizeBytes()-from < limits.CommitBehindBytes; {
+			if p.synced.Load() != synced {
+				t.Fatalf("synced after %d bytes", p.SizeBytes()-from)
+			}
+			put(t, p, records(strings.Repeat("v", 100_000)))
+		}
+		eventually(t, func() error {
+			if p.synced.Load() != p.LogEndOffset() {
+				return fmt.Errorf("its files have %d of %d records", p.synced.Load(), p.LogEndOffset())
+			}
+			return nil
+		})
+	}
+}
+
+// TestStreamsStayOutOfTheJournal: a small commit among large ones syncs the log's files.
+func TestStreamsStayOutOfTheJournal(t *testing.T) {
+	t.Parallel()
+	p := journaled(t, nil).partition("a")
+	for range 5 {
+		put(t, p, records(strings.Repeat("v", 3*limits.CommitJournalEntryBytes)))
+	}
+	if put(t, p, records("small")); p.synced.Load() != p.LogEndOffset() {
+		t.Errorf("its files have %d of %d records", p.synced.Load(), p.LogEndOffset())
+	}
+}

@@ -49,6 +49,7 @@ type Partition struct {
 	generation   int64             // recoveries from disk in this process; owner: mu
 	epochs       checkpoint.Epochs // owner: mu
 	committedTo  mark.Position     // where durable stands in the files; owner: mu
+	journalBytes atomic.Int64      // that went to the journal since the last sync of the files began
 	commitSizes  groupcommit.Sizes // owner: mu
 	spare        *segment.Spare    // nil: none; owner: mu
 	spares       int64             // how many were made; owner: mu

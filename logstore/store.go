@@ -134,6 +134,7 @@ func newStore(o Options) (*Store, error) {
 	s.segments = segment.NewEnv(s.fs, s.logger, func() time.Time { return s.started.Add(o.Uptime()) }, &s.counters.LookupCounters, o.windows)
 	s.segments.LimitFiles(min(o.OpenFiles, limits.OpenFiles))
 	s.committer = groupcommit.New(o.FlushWorkers, s.upMs, &s.counters.Counters)
+	s.segments.Reclaim.Busy = func() bool { return s.committer.AskedWithin(limits.ReclaimBusyMs) }
 	s.janitor = newJanitor(s)
 	s.compactor = newCompactor(s)
 	s.healer = newHealer(s.options.ReopenIntervalMs)

@@ -17,6 +17,11 @@ const (
 	CommitJournalGrowMs   = 10_000
 	// CommitJournalMaxRest bounds how long the worker rests after the sync of a file.
 	CommitJournalMaxRest = 10 * time.Millisecond
+	// CommitBehindBytes: a log with so much that is durable in the journal only is synced in the background, since commits wait
+	// behind a sync for as long as it is large. A rest of CommitBehindRestFactor times its length follows, CommitBehindMaxRest at most.
+	CommitBehindBytes      = 4 << 20
+	CommitBehindRestFactor = 3
+	CommitBehindMaxRest    = 50 * time.Millisecond
 	// CommitJournalBlockBytes bounds what one sync of the journal makes durable. What a partition appended since its last commit
 	// goes there up to CommitJournalEntryBytes; beyond it a sync of its own file costs less than a second writing of its bytes
 	// (docs/design/commit.md).
@@ -107,9 +112,22 @@ const (
 	WindowRestBytes    = 8 << 10
 	WindowMemoryShare  = 16
 	WindowStaleMs      = 1_000
-	// UnlinkStepBytes: a deleted segment shrinks by so much at a time before its name goes, because a disk that discards what a file
-	// system frees does nothing else meanwhile: 16 MB took 2.8 ms, in which every commit waited.
-	UnlinkStepBytes = 2 << 20
+	// WindowDurableBatchBytes: a log that commits each batch gets no window if they are larger in the mean. Nearly each would
+	// fault a page in, which costs what its write does, and each sync would write the zeros.
+	WindowDurableBatchBytes = 2 << 10
+	// ReclaimStepBytes: beside commits a deleted file shrinks by so much at a time, because a disk that discards what is freed answers
+	// nothing else meanwhile. It takes about as long as a commit. A rest of ReclaimRestFactor times as long follows, of
+	// ReclaimMaxRest at most; shorter ones than ReclaimMinRest are saved up.
+	ReclaimStepBytes  = 256 << 10
+	ReclaimRestFactor = 3
+	ReclaimMinRest    = 500 * time.Microsecond
+	ReclaimMaxRest    = 20 * time.Millisecond
+	// ReclaimBusyMs is for how long after a commit another one is expected.
+	ReclaimBusyMs = 250
+	// ReclaimPatience is how long a deleted file may wait for such rests, the default of log.retention.check.interval.ms. There are
+	// none where less than one in ReclaimFreeShare bytes of the volume is free.
+	ReclaimPatience  = 5 * time.Minute
+	ReclaimFreeShare = 5
 	// CountCheckBytes bounds how much of a produced batch is decompressed to count its records, which an event loop may do.
 	CountCheckBytes = 32 << 20
 	// StoreFileBytes bounds the small files that are read whole: checkpoints, meta.properties, snapshots.

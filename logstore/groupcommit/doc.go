@@ -4,6 +4,6 @@
 //
 // It is not the commit: what is synced, and who hears of it, is its owner's (logstore).
 //
-// It owns its workers, started on demand up to a bound, one goroutine for each group and one timer. Committer.mu is a leaf:
+// It owns its workers, started on demand up to a bound, one goroutine for each group and each Behind, and one timer. Committer.mu is a leaf:
 // nothing is taken under it, and it may be taken under a partition's lock.
 package groupcommit

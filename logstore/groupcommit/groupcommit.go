@@ -61,6 +61,7 @@ type Committer struct {
 	timer     *time.Timer // for the earliest of delayed; owner: mu
 	timerMs   int64       // its deadline; owner: mu
 	settled   *sync.Cond  // some task became idle; uses mu
+	askedMs   int64       // when a task was last queued; owner: mu
 	now       func() int64
 }
 
@@ -105,11 +106,19 @@ func (c *Committer) Enqueue(p *Task) {
 	}
 }
 
+// AskedWithin says whether a commit was queued in the last so many milliseconds.
+func (c *Committer) AskedWithin(ms int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.now()-c.askedMs < ms
+}
+
 // push: owner mu held.
 func (c *Committer) push(p *Task) {
 	p.state = queued
 	// From here on somebody waits for the disk, also when every worker hangs in it with other partitions.
-	p.SinceMs.CompareAndSwap(0, c.now())
+	c.askedMs = c.now()
+	p.SinceMs.CompareAndSwap(0, c.askedMs)
 	if p.group == nil {
 		c.pushDirect(p)
 		return

@@ -151,10 +151,10 @@ func (j *Janitor[P]) work() (nextMs int64) {
 	for p := range seal {
 		c.WriteOut(p)
 	}
-	for _, dir := range remove {
-		c.Remove(dir)
-	}
 	nextMs = j.Doomed.Release(c.UpMs())
 	j.segments.Bury()
+	for _, dir := range remove { // after their files are closed: an open one can't be removed in steps
+		c.Remove(dir)
+	}
 	return nextMs
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"time"
 
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
@@ -66,7 +67,7 @@ func (j *Journal) open(half int, name string, bytes int64, flag vfs.Flag) error 
 		return err
 	}
 	j.halves[half].file = f
-	if err = j.Grow(half, bytes); err != nil && vfs.Refused(err) {
+	if err = j.Grow(half, bytes, nil); err != nil && vfs.Refused(err) {
 		err = errors.Join(err, f.Close())
 		j.halves[half].file = nil
 	}
@@ -74,12 +75,19 @@ func (j *Journal) open(half int, name string, bytes int64, flag vfs.Flag) error 
 }
 
 // Grow makes a half larger, durably. It may run beside a Write, if half is not the active one and stays so.
-func (j *Journal) Grow(half int, bytes int64) error {
+// So that no Write waits behind all of its zeros, it syncs them piece by piece and rests, until hurry says otherwise; nil always does.
+func (j *Journal) Grow(half int, bytes int64, hurry func() bool) error {
 	h := &j.halves[half]
 	bytes = pad(bytes)
 	zero := vfs.AlignedBytes(int(min(zeroBytes, max(bytes-h.size, 0))))
 	for at := h.size; at < bytes; at += int64(len(zero)) {
-		if _, err := h.file.WriteAt(zero[:min(int64(len(zero)), bytes-at)], at); err != nil {
+		began := time.Now()
+		_, err := h.file.WriteAt(zero[:min(int64(len(zero)), bytes-at)], at)
+		if err == nil && hurry != nil && !hurry() {
+			err = h.file.Datasync()
+			<-time.After(min(limits.CommitBehindRestFactor*time.Since(began), limits.CommitJournalMaxRest))
+		}
+		if err != nil {
 			return errors.Join(err, h.file.Truncate(h.size)) // on a full disk what was written would be in the way
 		}
 	}

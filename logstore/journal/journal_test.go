@@ -227,7 +227,7 @@ func TestGrow(t *testing.T) {
 	makeLog(t, m, 0)
 	j := made(t, m, Alignment)
 	put(t, j, 0, "a")
-	if err := j.Grow(1, 3*Alignment); err != nil {
+	if err := j.Grow(1, 3*Alignment, nil); err != nil {
 		t.Fatal(err)
 	}
 	for i, text := range []string{"b", "c", "d"} {
@@ -260,7 +260,7 @@ func TestGrowOnFullDisk(t *testing.T) {
 	j := made(t, m, Alignment)
 	file := j.halves[1].file
 	j.halves[1].file = &full{file, zeroBytes + 5}
-	if err := j.Grow(1, 2*zeroBytes); !errors.Is(err, syscall.ENOSPC) {
+	if err := j.Grow(1, 2*zeroBytes, nil); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
 	if size, err := file.Size(); err != nil || size != Alignment || j.Size(1) != Alignment {
@@ -332,7 +332,7 @@ func TestThroughThePageCache(t *testing.T) {
 		m := disk(t)
 		makeLog(t, m, 0)
 		j := made(t, &indirect{m, late}, 2*Alignment)
-		if err := j.Grow(1, 4*Alignment); err != nil {
+		if err := j.Grow(1, 4*Alignment, nil); err != nil {
 			t.Fatal(err)
 		}
 		put(t, j, 0, "a")
@@ -378,5 +378,33 @@ func TestLinked(t *testing.T) {
 			t.Errorf("half %d: %v, %v; want %v", j.Active(), linked, err, want)
 		}
 		j.Switch(0)
+	}
+}
+
+// flushed is a file that notes the most that one sync had to make durable.
+type flushed struct {
+	vfs.File
+	pending, most int
+}
+
+func (f *flushed) WriteAt(b []byte, at int64) (int, error) {
+	f.pending += len(b)
+	return f.File.WriteAt(b, at)
+}
+
+func (f *flushed) Datasync() error {
+	f.pending, f.most = 0, max(f.most, f.pending)
+	return f.File.Datasync()
+}
+
+func TestGrowSyncsPieceByPiece(t *testing.T) {
+	t.Parallel()
+	for hurry, want := range map[bool]int{false: zeroBytes, true: 3 * zeroBytes} {
+		j := made(t, disk(t), Alignment)
+		f := &flushed{File: j.halves[1].file}
+		j.halves[1].file = f
+		if err := j.Grow(1, Alignment+3*zeroBytes, func() bool { return hurry }); err != nil || f.most != want || f.pending != 0 {
+			t.Errorf("hurry %t: %d bytes in one sync, want %d; %d unsynced; %v", hurry, f.most, want, f.pending, err)
+		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
+	"kaas/logstore/reclaim"
 )
 
 // ErrStorage is wrapped by the errors of a disk.
@@ -22,6 +23,8 @@ var ErrStorage = errors.New("storage error")
 
 // Env is what the segments of a store share.
 type Env struct {
+	Reclaim *reclaim.Queue // removes the files of deleted segments when they are buried
+
 	fs      vfs.FS
 	logger  *slog.Logger
 	clock   func() time.Time
@@ -45,7 +48,7 @@ type LookupCounters struct {
 
 // NewEnv is the environment of a store that is being made. lookups may be read at any time. windows nil: as limits has them.
 func NewEnv(fsys vfs.FS, logger *slog.Logger, clock func() time.Time, lookups *LookupCounters, windows *WindowRules) *Env {
-	e := &Env{fs: fsys, logger: logger, clock: clock, lookups: lookups, rules: defaultWindows}
+	e := &Env{Reclaim: reclaim.New(fsys, logger), fs: fsys, logger: logger, clock: clock, lookups: lookups, rules: defaultWindows}
 	if windows != nil {
 		e.rules = *windows
 	}
@@ -133,37 +136,14 @@ func (g *Segment) bury() error {
 			}
 		}
 	}
-	if size := (g.SizeBytes.Load() - 1) / shrinkStepBytes * shrinkStepBytes; size > 0 && len(g.unlink) > 0 {
-		errs = append(errs, g.shrink(size))
-	}
 	if f := g.file.Load(); f != nil {
 		errs = append(errs, f.Close())
 		g.env.files.open.Add(-1)
 	}
 	for _, name := range g.unlink {
-		if err := g.env.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, err)
-		}
+		g.env.Reclaim.Remove(name)
 	}
 	return errors.Join(errs...)
-}
-
-// shrinkStepBytes is a multiple of the largest folio of the page cache, which is what one page of a page table maps. A file is cut at
-// multiples of it only: a cut inside a folio fills the rest of that with zeros, and what left by sendfile may still lie there, in
-// the socket of a consumer that has not read it yet. A folio that is cut off whole stays as it is for who has it.
-var shrinkStepBytes = max(limits.UnlinkStepBytes, int64(unix.Getpagesize()/8*unix.Getpagesize()))
-
-// shrink cuts a file that nobody reads any more in steps, which a file system takes in its stride: the commit of a producer may
-// have to wait for one. Owner: mu held.
-func (g *Segment) shrink(size int64) error {
-	f, err := g.openLocked()
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // with its directory
-	}
-	for ; err == nil && size > 0; size -= shrinkStepBytes {
-		err = f.Truncate(size)
-	}
-	return err
 }
 
 // MoveAside renames the segment's files to .<n>.deleted; they are unlinked when the last reader has let go. Who has its reference from

@@ -2,13 +2,9 @@ package segment
 
 import (
 	"bytes"
-	"io"
 	"log/slog"
-	"os"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
 	"kaas/internal/vfs"
@@ -85,46 +81,5 @@ func TestSliceOutlivesItsSegment(t *testing.T) {
 	}
 	if left, err := fsys.List("/t-0"); err != nil || len(left) != 0 {
 		t.Fatalf("files are left: %v %v", left, err)
-	}
-}
-
-// TestSentBytesOutliveTheirSegment: what has left by sendfile and lies in a socket, here in pipes, is the page cache's own pages, and
-// nothing pins the segment for it. It is read as it was sent after the segment has shrunk and gone.
-func TestSentBytesOutliveTheirSegment(t *testing.T) {
-	t.Parallel()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	env := NewEnv(vfs.OS, slog.New(slog.DiscardHandler), time.Now, new(LookupCounters), nil)
-	g := NewActive(env, t.TempDir(), 0, 1)
-	f, err := vfs.OS.OpenFile(g.Path(layout.LogSuffix), vfs.Create)
-	must(err)
-	g.SetFile(f)
-	written := bytes.Repeat([]byte{'x'}, 5<<20+1000)
-	_, err = f.WriteAt(written, 0) // at once: in the largest folios
-	must(err)
-	g.SizeBytes.Store(int64(len(written)))
-	var unread []*os.File
-	for mib := range int64(5) {
-		r, w, err := os.Pipe()
-		must(err)
-		defer r.Close()
-		at := mib << 20
-		_, err = unix.Sendfile(int(w.Fd()), f.FD(), &at, 4096)
-		must(err)
-		must(w.Close())
-		unread = append(unread, r)
-	}
-	must(g.MoveAside())
-	g.Release()
-	env.Bury()
-	for mib, r := range unread {
-		got, err := io.ReadAll(r)
-		if err != nil || !bytes.Equal(got, written[:4096]) {
-			t.Errorf("of %d bytes at %d MiB, %d are zeros now: %v", len(got), mib, bytes.Count(got, []byte{0}), err)
-		}
 	}
 }
