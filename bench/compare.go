@@ -540,7 +540,7 @@ func fight(bytes int64, c contest, side *contender) (b bout, err error) {
 	if err != nil {
 		return b, err
 	}
-	own, idle := generator.OwnCPU(), idleTime()
+	own, idle := generator.OwnCPU(), rig.IdleTime()
 	if c.storm {
 		b.Produces = bytes / stormBytes
 		b.Bytes = b.Produces * stormBytes
@@ -552,7 +552,7 @@ func fight(bytes int64, c contest, side *contender) (b bout, err error) {
 		return b, err
 	}
 	after, err := side.cpu()
-	b.cpu, b.own, b.idle = after-before, generator.OwnCPU()-own, idleTime()-idle
+	b.cpu, b.own, b.idle = after-before, generator.OwnCPU()-own, rig.IdleTime()-idle
 	return b, err
 }
 
@@ -633,6 +633,9 @@ func latencies(o compareOptions, scenario string, sides [2]*contender, durable b
 		made := side.driver
 		defer func() { err = errors.Join(err, made.DeleteTopic()) }()
 		paced[i] = &rig.Paced{Address: side.address, Frames: smallFrames(topic, 1, acks, 1100), Check: rig.ProduceAnswer(topic), Connections: 1, Rate: o.Rate, WarmUp: 2 * time.Second, Length: o.Length, Follow: topic}
+	}
+	if err := o.memory.WarmSlow(512 << 20); err != nil {
+		return nil, err
 	}
 	var found, delivered [2]quantiles
 	err = turns(o.Rounds, 2, func(i int) error {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"kaas/bench/baseline"
+	"kaas/bench/rig"
 )
 
 func TestBootstrap(t *testing.T) {
@@ -23,7 +24,7 @@ func TestBootstrap(t *testing.T) {
 func TestIdle(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]bool{"runtime.mcall": true, "runtime.futexsleep": true, "runtime.memmove": false, "runtime.mallocgc": false, "kaas/netio.x": false} {
-		if idle(name) != want {
+		if rig.IdleFunction(name) != want {
 			t.Errorf("%s", name)
 		}
 	}

@@ -1,15 +1,13 @@
 package bench
 
 import (
-	"bytes"
 	"fmt"
-	"os"
 	"runtime"
-	"strconv"
 	"sync"
 	"time"
 
 	"kaas/bench/generator"
+	"kaas/bench/rig"
 )
 
 // meter notes, for each measured run of a scenario, how busy the load itself was, which shares the machine with what is
@@ -26,13 +24,13 @@ func (m *meter) during(work func() error) error {
 	if m == nil {
 		return work()
 	}
-	own, idle, begin := generator.OwnCPU(), idleTime(), time.Now()
+	own, idle, begin := generator.OwnCPU(), rig.IdleTime(), time.Now()
 	err := work()
 	seconds := time.Since(begin).Seconds()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.own = append(m.own, (generator.OwnCPU()-own).Seconds()/seconds)
-	m.idle = append(m.idle, (idleTime()-idle).Seconds()/seconds)
+	m.idle = append(m.idle, (rig.IdleTime()-idle).Seconds()/seconds)
 	return err
 }
 
@@ -61,24 +59,4 @@ func loadFigures(scenario, side string, own, idle []float64) []figure {
 func saturated(own, idle float64) bool {
 	processors := float64(runtime.NumCPU())
 	return idle < 0.05*processors && own > 0.25*processors
-}
-
-// idleTime is how long processors had nothing to do since the machine's start, all together, to 10 ms each.
-func idleTime() time.Duration {
-	text, err := os.ReadFile("/proc/stat")
-	if err != nil {
-		return 0 // then nothing is said to be idle
-	}
-	line, _, _ := bytes.Cut(text, []byte("\n"))
-	fields := bytes.Fields(line) // cpu, user, nice, system, idle, iowait, …
-	var ticks int64
-	for _, at := range []int{4, 5} {
-		if len(fields) > at {
-			n, err := strconv.ParseInt(string(fields[at]), 10, 64)
-			if err == nil {
-				ticks += n
-			}
-		}
-	}
-	return time.Duration(ticks) * 10 * time.Millisecond
 }

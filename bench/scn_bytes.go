@@ -270,8 +270,11 @@ func drain(o options, out io.Writer) (figures []figure, err error) {
 			return nil, s.explain(err)
 		}
 	}
+	if err := rig.SyncVolume(subjects[0].dir); err != nil { // or its write-back would be in some of the turns
+		return nil, err
+	}
 	costs, speeds := make([][]float64, len(sides)), make([][]float64, len(sides))
-	err = turns(2*o.Rounds, len(sides), func(i int) error {
+	err = turns(25*o.Rounds, len(sides), func(i int) error { // a turn takes a tenth of a second, and the target is a twentieth
 		var moved rig.Outcome
 		cpu, err := cpuOf(subjects[i], func() (err error) { moved, err = read(subjects[i]); return err })
 		if err != nil {

@@ -11,8 +11,18 @@ import (
 )
 
 // durable is what acks=all costs when it means stable storage.
-func durable(o options, out io.Writer) (figures []figure, err error) {
-	for _, part := range []func(options, io.Writer) ([]figure, error){durableThroughput, durableSustained, durableLatency, durablePartitions} {
+func durable(o options, out io.Writer) ([]figure, error) {
+	return allOf(o, out, durableThroughput, durableSustained)
+}
+
+// durableAcks is how long a producer waits for it.
+func durableAcks(o options, out io.Writer) ([]figure, error) {
+	return allOf(o, out, durableLatency, durablePartitions)
+}
+
+// allOf runs the parts of a scenario, also those after one that fails.
+func allOf(o options, out io.Writer, parts ...func(options, io.Writer) ([]figure, error)) (figures []figure, err error) {
+	for _, part := range parts {
 		found, failure := part(o, out)
 		figures, err = append(figures, found...), errors.Join(err, failure)
 	}
@@ -161,19 +171,16 @@ func durableLatency(o options, out io.Writer) (figures []figure, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	if err := rig.SyncVolume(s.dir); err != nil { // what was written before is not written back meanwhile
+	if err := errors.Join(o.memory.WarmSlow(1<<30), rig.AwaitCalm(s.dir)); err != nil {
 		return nil, err
 	}
 	frames := smallFrames("one", 1, -1, 4096)
 	// Until the journal of commits has its size, for a load that does not end.
-	if _, err := rig.Timed(s.address, frames, rig.ProduceAnswer("one"), 2*time.Second); err != nil {
+	if _, err := rig.Timed(s.address, frames, rig.ProduceAnswer("one"), 10*time.Second); err != nil {
 		return nil, s.explain(err)
 	}
 	var sides [2]quantiles
-	err = turns(4*o.Rounds, 2, func(i int) error {
-		if err := o.memory.Warm(64 << 20); err != nil {
-			return err
-		}
+	err = turns(8*o.Rounds, 2, func(i int) error {
 		name, run := "kaas", func() (rig.Latencies, error) {
 			return rig.Timed(s.address, frames, rig.ProduceAnswer("one"), length)
 		}
@@ -194,26 +201,27 @@ func durableLatency(o options, out io.Writer) (figures []figure, err error) {
 	return append(figures, newFigure(scenario, "kaas", "ack p99, ratio to a bare append and fdatasync", "1", "acks=all, 4 KB, one at a time, blocks of a second in turn", ratios(sides[0].p99, sides[1].p99)).atMost(1.2)), nil
 }
 
-// durablePiece is how long 1 and 100 partitions are measured before it is the turn of the other.
-const durablePiece = 300 * time.Millisecond
+// durableRun is long enough to fill a half of the journal of commits, so that each run has a write-back in it.
+const durableRun = 17 * time.Second
 
 // durablePartitions offers the same number of requests a second to more and
-// more partitions: a commit must serve all that wait, whatever their files.
+// more partitions: a commit must serve all that wait, whatever their files. At twice the rate a virtual
+// machine of two processors meets its host's quota (docs/design/commit.md).
 func durablePartitions(o options, out io.Writer) (figures []figure, err error) {
-	const scenario, rate = "durable", 2000
+	const scenario, rate = "durable", 1000
 	counts := []int{1, 10, 100, 1000}
 	s, err := startBroker(o, rig.CostOfAByte(-1))
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	if err := rig.SyncVolume(s.dir); err != nil {
+	if err := errors.Join(o.memory.WarmSlow(1<<30), rig.AwaitCalm(s.dir)); err != nil {
 		return nil, err
 	}
 	found := make([]quantiles, len(counts))
 	paced := make([]*rig.Paced, len(counts))
 	run := func(i int) (rig.Latencies, error) {
-		if err := o.memory.Warm(64 << 20); err != nil {
+		if err := rig.SyncVolume(s.dir); err != nil { // what the run before it has left
 			return nil, err
 		}
 		l, err := paced[i].Run()
@@ -228,20 +236,18 @@ func durablePartitions(o options, out io.Writer) (figures []figure, err error) {
 		if err := d.CreateTopic([][2]string{{"flush.messages", "1"}}); err != nil {
 			return nil, s.explain(err)
 		}
-		paced[i] = &rig.Paced{Address: s.address, Frames: smallFrames(topic, n, -1, 4096), Check: rig.ProduceAnswer(topic), Connections: 8, Rate: rate, WarmUp: time.Second / 4, Length: 3 * time.Second / 2}
+		paced[i] = &rig.Paced{Address: s.address, Frames: smallFrames(topic, n, -1, 4096), Check: rig.ProduceAnswer(topic), Connections: 8, Rate: rate, WarmUp: time.Second / 4, Length: durableRun / 3}
 		if _, err := run(i); err != nil { // the files are made, and the journal of commits has its size
 			return nil, err
 		}
+		paced[i].Length = durableRun
 	}
-	// 1 and 100 are compared, so they are neighbours, in turn, and in pieces so short that most have no stall of a virtual machine in
-	// them (docs/design/logstore-figures.md): one of 15 ms is the p99 of 1.5 s. The median of the pairs is judged.
-	paced[0].Length, paced[2].Length = durablePiece, durablePiece
-	order := []int{1, 3}
-	for range 16 * o.Rounds {
+	var order []int // 1 and 100 are compared, so they take turns
+	for range o.Rounds {
 		order = append(order, 0, 2, 2, 0)
 	}
 	var late []float64
-	for _, i := range append(order, 3, 1) {
+	for _, i := range append(order, 1, 3) {
 		l, err := run(i)
 		if err != nil {
 			return nil, err

@@ -43,10 +43,11 @@ func (s scenario) usually(rounds int) time.Duration {
 func targeted() []scenario {
 	return []scenario{
 		{"bytes", "the cost of a byte: produce and follow, against the raw loop", 25, 0, costOfBytes},
-		{"drain", "a warm backlog, against sendfile and mmap", 10, 0, drain},
+		{"drain", "a warm backlog, against sendfile and mmap", 50, 0, drain},
 		{"fan-out", "8 readers at the tail", 10, 0, fanOut},
 		{"storm", "small keyed requests of 200 connections, against a bare gnet echo", 20, 0, storm},
-		{"durable", "acks=all after fdatasync: throughput in bursts and sustained, and latency by partitions", 320, 0, durable},
+		{"durable", "acks=all after fdatasync: throughput in bursts and sustained", 450, 0, durable},
+		{"durable-acks", "acks=all after fdatasync: latency against a bare fdatasync, and by partitions", 290, 0, durableAcks},
 		{"tail", "latency at a fixed rate, with and without a reader at the tail, quiet and among cold reads, stalled readers and idle polls", 120, 0, tailLatency},
 		{"start-up", "exec to ready, to the first acknowledged produce, idle memory", 25, 0, startUp},
 		{"idle", "1,000 idle partitions and 1,000 idle consumers, against a raw loop of the same polls", 75, 0, idleConsumers},
@@ -65,6 +66,7 @@ func scenarios() []scenario {
 		scenario{"commits", "offset commits of small groups", 25, 0, commits},
 		scenario{"admin", "1,000 topics made one by one and in one request", 20, 0, manyTopics},
 		scenario{"acls", "100,000 ACLs", 20, 0, manyACLs},
+		scenario{"retention", "latency of a durable producer while retention, or the deletion of a topic, frees the disk", 180, 0, deletions},
 		scenario{"recovery", "a start after kill -9", 60, 0, recovery},
 		scenario{"micro", "Go benchmarks of single packages, among them authorisation", 90, 0, micro},
 	)

@@ -6,8 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"kaas/bench/rig"
 )
@@ -34,7 +32,7 @@ func instructionGate(o guardOptions) (rows []guardRow, err error) {
 		}
 		row := guardRow{Row: "instructions, produce and fetch, " + p.name, Unit: "instructions/request pair", Relative: 0.03, Detail: map[string]float64{}}
 		for function, n := range counts {
-			if idle(function) {
+			if rig.IdleFunction(function) {
 				continue
 			}
 			each := float64(n-base[function]) / times
@@ -46,19 +44,6 @@ func instructionGate(o guardOptions) (rows []guardRow, err error) {
 		rows = append(rows, row)
 	}
 	return rows, nil
-}
-
-// idle tells whether a function's instructions depend on how long a thread
-// had nothing to do.
-func idle(function string) bool {
-	if !strings.HasPrefix(function, "runtime.") && !strings.HasPrefix(function, "internal/runtime/") {
-		return false
-	}
-	// What a request does to memory is the request's own.
-	return !slices.ContainsFunc([]string{"runtime.mallocgc", "runtime.mem", "runtime.growslice", "runtime.makeslice", "runtime.newobject", "runtime.typedmem", "runtime.convT", "runtime.slicebytetostring",
-		"runtime.duff", "runtime.nextFree", "runtime.map", "internal/runtime/maps", "runtime.concat", "runtime.rawstring"}, func(prefix string) bool {
-		return strings.HasPrefix(function, prefix)
-	})
 }
 
 // instructions runs a broker under cachegrind and returns the instructions of

@@ -89,3 +89,27 @@ func AwaitACLs(c *Caller, topic string, operation kmsg.ACLOperation, want int) (
 		time.Sleep(5 * time.Millisecond)
 	}
 }
+
+// SetConfig changes one key of the driver's topic.
+func (d *Driver) SetConfig(key, value string) error {
+	c, err := Dial(d.address)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	request.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: d.Topic,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
+	}}
+	answer, err := c.Ask(request, 0)
+	if err != nil {
+		return err
+	}
+	for _, r := range answer.(*kmsg.IncrementalAlterConfigsResponse).Resources {
+		if r.ErrorCode != 0 {
+			return fmt.Errorf("%s=%s for topic %s: error %d", key, value, d.Topic, r.ErrorCode)
+		}
+	}
+	return nil
+}

@@ -2,11 +2,13 @@ package rig
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -94,4 +96,37 @@ func ReadCachegrind(path string) (map[string]int64, error) {
 		return nil, fmt.Errorf("%s holds no counts", path)
 	}
 	return counts, lines.Err()
+}
+
+// IdleTime is how long processors had nothing to do since the machine's start, all together, to 10 ms each.
+func IdleTime() time.Duration {
+	text, err := os.ReadFile("/proc/stat")
+	if err != nil {
+		return 0 // then nothing is said to be idle
+	}
+	line, _, _ := bytes.Cut(text, []byte("\n"))
+	fields := bytes.Fields(line) // cpu, user, nice, system, idle, iowait, …
+	var ticks int64
+	for _, at := range []int{4, 5} {
+		if len(fields) > at {
+			n, err := strconv.ParseInt(string(fields[at]), 10, 64)
+			if err == nil {
+				ticks += n
+			}
+		}
+	}
+	return time.Duration(ticks) * 10 * time.Millisecond
+}
+
+// IdleFunction tells whether a function's instructions depend on how long a thread
+// had nothing to do.
+func IdleFunction(function string) bool {
+	if !strings.HasPrefix(function, "runtime.") && !strings.HasPrefix(function, "internal/runtime/") {
+		return false
+	}
+	// What a request does to memory is the request's own.
+	return !slices.ContainsFunc([]string{"runtime.mallocgc", "runtime.mem", "runtime.growslice", "runtime.makeslice", "runtime.newobject", "runtime.typedmem", "runtime.convT", "runtime.slicebytetostring",
+		"runtime.duff", "runtime.nextFree", "runtime.map", "internal/runtime/maps", "runtime.concat", "runtime.rawstring"}, func(prefix string) bool {
+		return strings.HasPrefix(function, prefix)
+	})
 }

@@ -68,7 +68,7 @@ func TestReaderWithoutRecords(t *testing.T) {
 	t.Parallel()
 	address := serving(t, func(int16) kmsg.Response { return nothingNew("lost", 7, 0, 1) })
 	d := NewDriver(Load{Topic: "lost", Partitions: 2, Consumers: 1, BatchBytes: 2000, ValueBytes: 900, MaxPartitionBytes: 1 << 20}, address)
-	d.patience = 2 * time.Second // also with each answer, which a busy machine delays
+	d.patience = 2 * time.Second                 // also with each answer, which a busy machine delays
 	d.sent[0], d.sent[1], d.next[0][0] = 4, 6, 8 // batches of two records: the first partition is read
 	_, err := d.Run(0)
 	if err == nil {

@@ -221,3 +221,27 @@ func threadCPU() (int64, error) {
 	err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &now)
 	return now.Nano(), err
 }
+
+// AwaitCalm returns when the disk of dir has answered without a stall for three seconds, after half a minute at the latest. A host
+// that takes freed memory back does so each two seconds, for long after much was freed, and its guest's disk stands still meanwhile.
+func AwaitCalm(dir string) (err error) {
+	if err := SyncVolume(dir); err != nil {
+		return err
+	}
+	file, err := os.CreateTemp(dir, "calm")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()
+	for began, stalled := time.Now(), time.Now(); time.Since(stalled) < 3*time.Second && time.Since(began) < 30*time.Second; {
+		at := time.Now()
+		_, err := file.WriteAt([]byte{1}, 0) // the same page each time: this frees no memory itself
+		if err := errors.Join(err, unix.Fdatasync(int(file.Fd()))); err != nil {
+			return err
+		}
+		if time.Since(at) > 20*time.Millisecond {
+			stalled = time.Now()
+		}
+	}
+	return nil
+}

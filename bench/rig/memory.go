@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,6 +25,7 @@ import (
 type Memory struct {
 	reserve [][]byte // of huge pages where there are any: to give those back costs the run next to nothing
 	scraps  [][]byte // what was free in smaller pieces, which the kernel would hand out before those of the reserve
+	pins    [][]byte // of WarmSlow
 	stop    chan struct{}
 	fed     chan error
 	free    func() (int64, error) // of tests; nil: the machine's free bytes
@@ -49,18 +51,14 @@ func (m *Memory) Warm(bytes int64) error {
 	if m == nil {
 		return nil
 	}
-	if err := m.endFeed(); err != nil {
+	if err := errors.Join(m.endFeed(), resize(&m.pins, 0, 0)); err != nil {
 		return err
 	}
-	free, total, err := machineMemory()
+	most, err := m.mostBytes()
 	if err != nil {
 		return err
 	}
 	scraps := int64(len(m.scraps)) * memoryPieceBytes
-	most := min(total/2, int64(len(m.reserve))*memoryPieceBytes+scraps+free*3/4)
-	if limit := footprint.MemoryLimit(os.DirFS("/")); limit > 0 {
-		most = min(most, limit/4)
-	}
 	bytes = min(bytes+bytes/4+memorySpareBytes, most)
 	scraps = min(scraps, most-bytes)
 	if err := errors.Join(resize(&m.scraps, scraps, 0), resize(&m.reserve, bytes, unix.MADV_HUGEPAGE)); err != nil {
@@ -73,12 +71,53 @@ func (m *Memory) Warm(bytes int64) error {
 	return m.beginFeed()
 }
 
+// WarmSlow prepares for runs that write so many bytes in all, slowly, and whose latencies count. What Warm sets free ahead of such a
+// run the host takes first: the disk stands still while it does, and the writer for some milliseconds at each huge page that comes
+// back. So here the begin of each huge page is held, and its rest is freed: no host is told of such scraps, and they are used first.
+func (m *Memory) WarmSlow(bytes int64) error {
+	if m == nil {
+		return nil
+	}
+	if err := m.Close(); err != nil {
+		return err
+	}
+	most, err := m.mostBytes()
+	if err != nil {
+		return err
+	}
+	if err := resize(&m.pins, min(bytes+bytes/4+memoryAheadBytes, most), unix.MADV_HUGEPAGE); err != nil {
+		return err
+	}
+	page := os.Getpagesize()
+	for _, piece := range m.pins {
+		_ = unix.Madvise(piece, unix.MADV_NOHUGEPAGE) // or the kernel would make them whole again; refused where there are none
+		for huge := range slices.Chunk(piece, page<<hugePageOrder) {
+			huge[0] = 1                                   // a page of zeros is not kept
+			_ = unix.Madvise(huge[page:], unix.MADV_COLD) // splits it now; before Linux 5.4 that waits for a want of memory
+			if err := unix.Madvise(huge[page:], unix.MADV_DONTNEED); err != nil {
+				return fmt.Errorf("give touched memory back: %w", err)
+			}
+		}
+	}
+	return nil
+}
+
+// mostBytes is what may be held.
+func (m *Memory) mostBytes() (int64, error) {
+	free, total, err := machineMemory()
+	most := min(total/2, int64(len(m.reserve)+len(m.scraps))*memoryPieceBytes+free*3/4)
+	if limit := footprint.MemoryLimit(os.DirFS("/")); limit > 0 {
+		most = min(most, limit/4)
+	}
+	return most, err
+}
+
 // Close gives all of it back; Warm may follow.
 func (m *Memory) Close() error {
 	if m == nil {
 		return nil
 	}
-	return errors.Join(m.endFeed(), resize(&m.reserve, 0, 0), resize(&m.scraps, 0, 0))
+	return errors.Join(m.endFeed(), resize(&m.reserve, 0, 0), resize(&m.scraps, 0, 0), resize(&m.pins, 0, 0))
 }
 
 func (m *Memory) beginFeed() error {
