@@ -193,7 +193,7 @@ func (o *fetchOperation) answerBound() int {
 	if buffer < 0 {
 		return o.maxBytes // the system's buffer grows
 	}
-	bound = max(bound, 2*buffer) // the system doubles it
+	bound = max(bound, 2*buffer*4/5) // the system doubles it, and counts its own bytes for each segment against that
 	for i := range o.partitions {
 		bound = max(bound, int(o.partitions[i].maxBytes))
 	}

@@ -180,10 +180,6 @@ func (g *Segment) wantsWindow(bytes int, at int64, a *Appending) bool {
 		if at-p.fromAt < rules.Bytes {
 			return false
 		}
-		if at-p.fromAt > int64(p.small)*limits.WindowDurableBatchBytes {
-			p.small = 0
-			return false
-		}
 		allowedMs = limits.WindowDurableMs
 	} else if p.small < rules.Batches {
 		return false

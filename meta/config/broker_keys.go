@@ -36,8 +36,8 @@ var brokerKeys = []Key{
 	// Connections.
 	{Name: "num.network.threads", Type: Int, Default: "3", check: words(1), Dynamic: true, AtStart: true,
 		Doc: "Event loops that serve connections."},
-	{Name: "socket.send.buffer.bytes", Type: Int, Default: "524288", KafkaDefault: "102400", check: words(-1),
-		Doc: "SO_SNDBUF of a connection, in bytes; -1 is the system's default. The system doubles it, so the default takes an answer of 1 MiB at once, and bounds it by net.core.wmem_max."},
+	{Name: "socket.send.buffer.bytes", Type: Int, Default: "655360", KafkaDefault: "102400", check: words(-1),
+		Doc: "SO_SNDBUF of a connection, in bytes; -1 is the system's default. The system doubles it, so the default takes an answer of 1 MiB and its own overhead at once, and bounds it by net.core.wmem_max."},
 	{Name: "socket.receive.buffer.bytes", Type: Int, Default: "-1", KafkaDefault: "102400", check: words(-1),
 		Doc: "SO_RCVBUF of a connection, in bytes; the system bounds it by net.core.rmem_max. With -1 the system lets it grow with what a producer has in flight, within net.ipv4.tcp_rmem."},
 	{Name: "socket.request.max.bytes", Type: Int, Default: "104857600", check: words(1),
@@ -95,7 +95,7 @@ var brokerKeys = []Key{
 
 	// Fetch.
 	{Name: "fetch.max.bytes", Type: Int, Default: "57671680", check: words(1024),
-		Doc: "Largest fetch response, in bytes. The first batch comes whole even above it. A response has no more than 1 MiB, or twice socket.send.buffer.bytes if that is more, unless one partition or min_bytes alone asks for more; with -1 there no such bound holds."},
+		Doc: "Largest fetch response, in bytes. The first batch comes whole even above it. A response has no more than 1 MiB, or 1.6 times socket.send.buffer.bytes if that is more, unless one partition or min_bytes alone asks for more; with -1 there no such bound holds."},
 	{Name: "max.incremental.fetch.session.cache.slots", Type: Int, Default: "1000", check: words(0),
 		Doc: "Incremental fetch sessions that are kept."},
 	{Name: "max.request.partition.size.limit", Type: Int, Default: "2000", check: words(1),
