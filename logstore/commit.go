@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -49,6 +50,10 @@ func (p *Partition) syncInTurn() (waiters *Waiter, moved bool, err error) {
 		p.mu.Unlock()
 		return nil, false, nil
 	}
+	if err := p.syncErr; err != nil {
+		p.mu.Unlock()
+		return nil, false, err
+	}
 	generation := p.generation
 	end := p.end.Load()
 	p.unflushed, p.flushDueMs = 0, 0
@@ -70,15 +75,26 @@ func (p *Partition) syncInTurn() (waiters *Waiter, moved bool, err error) {
 
 	if err := p.sync(syncDir); err != nil {
 		p.mu.Lock()
-		current := p.generation == generation
-		p.mu.Unlock()
-		if !current {
+		defer p.mu.Unlock()
+		if p.generation != generation {
 			return nil, false, nil // recovered from disk meanwhile: this was about files that it has let go of
 		}
-		return nil, false, fmt.Errorf("commit up to offset %d: %w", end.Offset, err)
+		p.syncErr = fmt.Errorf("commit up to offset %d: %w", end.Offset, err)
+		return nil, false, p.syncErr
 	}
 	waiters, moved = p.committed(end, generation, true)
 	return waiters, moved, nil
+}
+
+// syncEnd makes the size of a sealed segment durable, in turn: a sync that runs may have begun before the file was cut.
+func (p *Partition) syncEnd(g *segment.Segment) error {
+	p.syncMu.Lock()
+	defer p.syncMu.Unlock()
+	err := g.SyncEnd(p.synced.Load() >= g.EndOffset.Load())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.syncErr = cmp.Or(p.syncErr, err)
+	return p.syncErr
 }
 
 // committed takes over that everything below end is durable; inFiles: in the partition's own files. announce what it returns.

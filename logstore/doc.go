@@ -13,7 +13,7 @@
 // for each that is being moved to another directory, one committer (group
 // commit) with a goroutine for each log directory and a bounded set of flush workers, at most one for each directory that makes its
 // journal or writes back what it holds and one that syncs logs ahead of that, one that allocates space behind segments that grow fast (segment.Env.StartAhead), one background janitor
-// (retention, index write-out, checkpoints, deletion of files), one while large files are being removed (package reclaim), one for each log directory that asks it now and then whether it takes
+// (retention, index write-out, checkpoints, deletion of files), one for each directory whose large files are being removed (package reclaim), one for each log directory that asks it now and then whether it takes
 // writes (package probe) and, during Open only, the recovery workers. Append,
 // Read and WhenCommitted run on the caller's goroutine and start none.
 //

@@ -111,7 +111,7 @@ func (p *Partition) adopt(q *Partition) error {
 	p.totalBytes.Store(q.totalBytes.Load())
 	p.unflushed, p.flushDueMs, p.markers = 0, 0, nil
 	p.dirSyncing = false
-	p.generation++
+	p.generation, p.syncErr = p.generation+1, nil
 	spare := p.spare
 	p.spare, p.spareWanted = nil, false
 	p.failure.Store(nil)

@@ -29,7 +29,7 @@ func newJanitor(s *Store) *janitor.Janitor[*Partition] {
 		Remove:    s.segments.Reclaim.Remove,
 		DiskFull: func() {
 			s.giveBackAhead(true)
-			s.segments.Reclaim.Flush()
+			s.segments.Reclaim.Hurry()
 		},
 		LetGo: s.letGo,
 		Checkpoint: func() {
@@ -86,10 +86,7 @@ func (p *Partition) writeOutLocked() error {
 		p.mu.Unlock()
 		var err error
 		if alive { // once the snapshot stands, no recovery makes these entries again
-			p.syncMu.Lock() // a sync that runs may have begun before the file was cut
-			err = seal.segment.SyncEnd(p.synced.Load() >= seal.segment.EndOffset.Load())
-			p.syncMu.Unlock()
-			if err != nil {
+			if err = p.syncEnd(seal.segment); err != nil {
 				p.fail(err) // a second sync would succeed without having written them
 			} else {
 				err = seal.segment.WriteAbortedCopy() // nor would they be missed
@@ -305,7 +302,6 @@ func (s *Store) Close(ctx context.Context) error {
 		s.mover.work.Wait()
 		s.probes.Wait()
 		s.janitor.Stop()
-		s.segments.Reclaim.Flush()
 		s.giveBackAhead(true) // before the last sync of each file
 		for _, p := range all {
 			p.mu.Lock()
@@ -340,7 +336,7 @@ func (s *Store) Close(ctx context.Context) error {
 	s.segments.StopAhead() // nobody appends any more
 	s.janitor.Doomed.Release(math.MaxInt64)
 	s.segments.Bury()
-	s.segments.Reclaim.Flush()
+	s.segments.Reclaim.Flush(ctx) // last, and no failure if it takes too long: the next start removes the rest
 	return errors.Join(append(errs, s.unlock())...)
 }
 

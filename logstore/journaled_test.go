@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"kaas/codec/batch"
@@ -462,4 +463,33 @@ func TestStreamsStayOutOfTheJournal(t *testing.T) {
 	if put(t, p, records("small")); p.synced.Load() != p.LogEndOffset() {
 		t.Errorf("its files have %d of %d records", p.synced.Load(), p.LogEndOffset())
 	}
+}
+
+// TestNoSyncSucceedsAfterOneThatFailed: who gets its turn between a failed sync and the partition's going offline finds nothing
+// left to sync. Were that a success, the journal would let go of records that only it has.
+func TestNoSyncSucceedsAfterOneThatFailed(t *testing.T) {
+	t.Parallel()
+	var failing atomic.Bool
+	p := journaled(t, func(op vfs.Op) error {
+		if op.Kind == vfs.OpDatasync && strings.HasSuffix(op.Name, layout.LogSuffix) && failing.Swap(false) {
+			return syscall.EIO
+		}
+		return nil
+	}).partition("a")
+	put(t, p, records("in the file"))
+	p.syncFiles()
+	put(t, p, records("in the journal"))
+	failing.Store(true)
+	for turn := range 2 {
+		if _, _, err := p.syncInTurn(); !errors.Is(err, syscall.EIO) || p.synced.Load() != 1 {
+			t.Fatalf("sync %d: %v, and %d records count as synced, want 1", turn, err, p.synced.Load())
+		}
+	}
+	p.syncFiles()
+	eventually(t, p.Err)
+	put(t, p, records("after"))
+	if p.syncFiles(); p.synced.Load() != 3 {
+		t.Errorf("%d of 3 records are synced after the recovery: %v", p.synced.Load(), p.Err())
+	}
+	expect(t, p, "in the file", "in the journal", "after")
 }

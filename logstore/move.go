@@ -471,7 +471,7 @@ func (s *Store) settleMoves() ([]volume.Move, error) {
 	}
 	unfinished, remove, err := volume.SettleMoves(dirs, s.known.Complete())
 	for _, dir := range remove {
-		s.janitor.Remove(dir)
+		s.segments.Reclaim.RemoveNow(dir) // as long as it is there, a start takes it for a move to go on with
 	}
 	return unfinished, err
 }

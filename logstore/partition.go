@@ -71,6 +71,7 @@ type Partition struct {
 	namesUnsynced bool // index files were made since the directory was synced; owner: writeOutMu, or the stop
 
 	syncMu    sync.Mutex         // one sync of the files at a time; before mu. Appends, reads and watermarks do not wait for it
+	syncErr   error              // of a sync, noted before syncMu is free: the next would succeed without having written; until the recovery. Owner: mu
 	syncing   []*segment.Segment // owner: syncMu
 	journalID uint64             // the journal that has records of it, 0: none; owner: commitJournal.turn
 

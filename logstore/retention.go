@@ -138,7 +138,7 @@ func (p *Partition) startAt(before int64) error {
 	}
 	p.store.janitor.Doomed.Release(math.MaxInt64)
 	p.store.segments.Bury()
-	p.store.segments.Reclaim.Flush()
+	p.store.segments.Reclaim.FlushDir(p.logDir().path)
 	return write()
 }
 

@@ -105,7 +105,7 @@ func (h *harness) kill() {
 	s.segments.StopAhead()
 	s.janitor.Doomed.Release(1 << 62)
 	s.segments.Bury()
-	s.segments.Reclaim.Flush()
+	s.segments.Reclaim.Flush(context.Background())
 	if err := s.unlock(); err != nil {
 		h.t.Error(err)
 	}

@@ -602,17 +602,3 @@ func TestCutWhereTheLogEnds(t *testing.T) {
 		})
 	}
 }
-
-// TestWindowsOfDurableLogs: where each batch is committed, only those that share their pages are worth a window.
-func TestWindowsOfDurableLogs(t *testing.T) {
-	t.Parallel()
-	for bytes, want := range map[int]bool{limits.WindowDurableBatchBytes / 2: true, 2 * limits.WindowDurableBatchBytes: false} {
-		p := mapped(t, func(o *Options) { o.Uptime = func() time.Duration { return 0 } }).partition("a")
-		for p.SizeBytes() < 2*limits.WindowBytes {
-			put(t, p, records(strings.Repeat("x", bytes)))
-		}
-		if got := fileSize(t, activeLog(p)) > p.SizeBytes(); got != want {
-			t.Errorf("batches of %d bytes have a window: %t, want %t", bytes, got, want)
-		}
-	}
-}

@@ -112,9 +112,6 @@ const (
 	WindowRestBytes    = 8 << 10
 	WindowMemoryShare  = 16
 	WindowStaleMs      = 1_000
-	// WindowDurableBatchBytes: a log that commits each batch gets no window if they are larger in the mean. Nearly each would
-	// fault a page in, which costs what its write does, and each sync would write the zeros.
-	WindowDurableBatchBytes = 2 << 10
 	// ReclaimStepBytes: beside commits a deleted file shrinks by so much at a time, because a disk that discards what is freed answers
 	// nothing else meanwhile. It takes about as long as a commit. A rest of ReclaimRestFactor times as long follows, of
 	// ReclaimMaxRest at most; shorter ones than ReclaimMinRest are saved up.

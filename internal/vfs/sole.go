@@ -31,6 +31,10 @@ func Sole(f File, name string) bool {
 // Evict asks the page cache to drop [from, to), multiples of the page size, and says whether none of it is there afterwards. Pages
 // stay that are dirty, or that a socket or a pipe holds.
 func Evict(f File, from, to int64) bool {
+	var cached unix.Cachestat_t // from Linux 6.5 on
+	if unix.Cachestat(uint(f.FD()), &unix.CachestatRange{Off: uint64(from), Len: uint64(to - from)}, &cached, 0) == nil && cached.Dirty > 0 {
+		return false // to ask would have them written
+	}
 	if unix.Fadvise(f.FD(), from, to-from, unix.FADV_DONTNEED) != nil {
 		return false
 	}

@@ -106,11 +106,11 @@ func (c *Committer) Enqueue(p *Task) {
 	}
 }
 
-// AskedWithin says whether a commit was queued in the last so many milliseconds.
+// AskedWithin says whether a commit waits or runs, or was queued in the last so many milliseconds.
 func (c *Committer) AskedWithin(ms int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.now()-c.askedMs < ms
+	return c.now()-c.askedMs < ms || c.working()
 }
 
 // push: owner mu held.
@@ -258,11 +258,14 @@ func (c *Committer) grouped() bool {
 	return false
 }
 
+// working says that something is queued or running. Owner: mu held.
+func (c *Committer) working() bool { return c.grouped() || c.head != nil || c.parked < c.workers }
+
 // Wait returns when nothing is queued or running.
 func (c *Committer) Wait() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.grouped() || c.head != nil || c.parked < c.workers {
+	for c.working() {
 		c.parkedAll.Wait()
 	}
 }

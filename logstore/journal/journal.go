@@ -98,6 +98,12 @@ func (j *Journal) Grow(half int, bytes int64, hurry func() bool) error {
 	return nil
 }
 
+// HasDiskFor says that a half may take so many bytes more: on a small volume the logs need them.
+func (j *Journal) HasDiskFor(bytes int64) bool {
+	_, usable, err := j.fs.Usage(j.dir)
+	return err == nil && bytes <= usable/limits.CommitJournalDiskShare
+}
+
 // ID tells this journal from any other one of the directory.
 func (j *Journal) ID() uint64 { return j.id }
 

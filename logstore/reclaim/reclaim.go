@@ -1,6 +1,7 @@
 package reclaim
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -19,14 +20,21 @@ type Queue struct {
 	// Busy says that commits go on, which a removal would delay. It is set before the first removal.
 	Busy func() bool
 
-	fs       vfs.FS
-	logger   *slog.Logger
-	flushing atomic.Int32  // calls of Flush that wait
-	owed     time.Duration // rest that was too short to be taken; owner: the goroutine
+	fs     vfs.FS
+	logger *slog.Logger
 
-	mu      sync.Mutex
-	jobs    []job     // the goroutine runs while there are any, and works on the first; owner: mu
-	drained sync.Cond // no job is left; uses mu
+	mu    sync.Mutex
+	lanes map[string]*lane // by log directory, of those that have work; owner: mu
+}
+
+// lane is the work of one log directory, with a goroutine of its own: a volume that is full waits for none that rests or hangs.
+type lane struct {
+	*Queue
+	logDir string
+	jobs   []job         // that wait; owner: Queue.mu
+	hurry  atomic.Bool   // files are unlinked whole
+	owed   time.Duration // rest that was too short to be taken; owner: the goroutine
+	done   chan struct{} // closed when it is out of work, and of Queue.lanes
 }
 
 // job is a file or a directory.
@@ -38,34 +46,66 @@ type job struct {
 
 // New makes an empty Queue that is never busy.
 func New(fsys vfs.FS, logger *slog.Logger) *Queue {
-	q := &Queue{fs: fsys, logger: logger, Busy: func() bool { return false }}
-	q.drained.L = &q.mu
-	return q
+	return &Queue{fs: fsys, logger: logger, lanes: map[string]*lane{}, Busy: func() bool { return false }}
 }
 
-// Remove removes a file, or a partition's directory with all that it holds: before it returns, unless a large file is among it.
+// Remove removes a partition's directory with all that it holds, or one of its files: before it returns, unless a file is large.
 func (q *Queue) Remove(path string) {
-	j := job{path: path, large: q.largeFiles(path), came: time.Now()}
-	if len(j.large) == 0 {
-		q.remove(j)
+	large := q.largeFiles(path)
+	if len(large) == 0 {
+		q.RemoveNow(path)
 		return
 	}
+	logDir := filepath.Dir(filepath.Dir(large[0]))
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.jobs = append(q.jobs, j); len(q.jobs) == 1 {
-		go q.run(j)
+	l := q.lanes[logDir]
+	if l == nil {
+		l = &lane{Queue: q, logDir: logDir, done: make(chan struct{})}
+		q.lanes[logDir] = l
+		go l.run()
+	}
+	l.jobs = append(l.jobs, job{path, large, time.Now()})
+}
+
+// RemoveNow is Remove without steps.
+func (q *Queue) RemoveNow(path string) {
+	if err := q.fs.RemoveAll(path); err != nil {
+		q.logger.Warn("not removed, again at the next start", "path", path, "error", err)
 	}
 }
 
-// Flush removes what waits as fast as it can, and returns when nothing does.
-func (q *Queue) Flush() {
-	q.flushing.Add(1)
-	defer q.flushing.Add(-1)
+// Hurry has what waits removed without steps, and does not wait for it.
+func (q *Queue) Hurry() { q.hurried("") }
+
+// Flush is Hurry, and returns when all is gone or ctx has ended.
+func (q *Queue) Flush(ctx context.Context) {
+	for _, l := range q.hurried("") {
+		select {
+		case <-l.done:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// FlushDir is Flush of one log directory.
+func (q *Queue) FlushDir(logDir string) {
+	for _, l := range q.hurried(filepath.Clean(logDir)) {
+		<-l.done
+	}
+}
+
+// hurried tells the lane of a log directory to hurry, of "" all, and returns them.
+func (q *Queue) hurried(logDir string) (lanes []*lane) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.jobs) > 0 {
-		q.drained.Wait()
+	for _, l := range q.lanes {
+		if logDir == "" || logDir == l.logDir {
+			l.hurry.Store(true)
+			lanes = append(lanes, l)
+		}
 	}
+	return lanes
 }
 
 // largeFiles passes over what it can't look at: the removal meets the same error, and tells it.
@@ -86,50 +126,48 @@ func (q *Queue) largeFiles(path string) (large []string) {
 	return large
 }
 
-func (q *Queue) run(j job) {
-	for more := true; more; j, more = q.next() {
-		q.remove(j)
-	}
-}
-
-// next drops the job that is done.
-func (q *Queue) next() (job, bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.jobs = q.jobs[1:]; len(q.jobs) > 0 {
-		return q.jobs[0], true
-	}
-	q.jobs = nil
-	q.drained.Broadcast()
-	return job{}, false
-}
-
-func (q *Queue) remove(j job) {
-	for _, name := range j.large {
-		if err := q.shrink(name, j.came); err != nil && !errors.Is(err, fs.ErrNotExist) { // else it went with its directory
-			q.logger.Warn("deleted file not shrunk, it is removed at once", "file", name, "error", err)
+func (l *lane) run() {
+	defer close(l.done)
+	for j, ok := l.next(); ok; j, ok = l.next() {
+		for _, name := range j.large {
+			if err := l.shrink(name, j.came); err != nil && !errors.Is(err, fs.ErrNotExist) { // else it went with its directory
+				l.logger.Warn("deleted file not shrunk, it is removed at once", "file", name, "error", err)
+			}
 		}
+		l.RemoveNow(j.path)
 	}
-	if err := q.fs.RemoveAll(j.path); err != nil {
-		q.logger.Warn("not removed, again at the next start", "path", j.path, "error", err)
+}
+
+// next takes a job, or ends the lane.
+func (l *lane) next() (j job, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.jobs) == 0 {
+		delete(l.lanes, l.logDir)
+		return j, false
 	}
+	j, l.jobs = l.jobs[0], l.jobs[1:]
+	return j, true
 }
 
 // shrink cuts a file down to nothing, by aligned pieces of the largest folio.
-func (q *Queue) shrink(name string, came time.Time) (err error) {
-	f, err := q.fs.OpenFile(name, 0)
+func (l *lane) shrink(name string, came time.Time) (err error) {
+	f, err := l.fs.OpenFile(name, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if !vfs.Sole(f, name) {
+	if l.hurry.Load() || !vfs.Sole(f, name) {
 		return nil
 	}
+	if err := l.fs.SyncDir(filepath.Dir(name)); err != nil {
+		return err
+	}
 	size, err := f.Size()
-	for err == nil && size > 0 && q.flushing.Load() == 0 {
+	for err == nil && size > 0 && !l.hurry.Load() {
 		to := (size - 1) / vfs.LargestFolioBytes * vfs.LargestFolioBytes
-		if q.Busy() && time.Since(came) < limits.ReclaimPatience && q.hasRoom(filepath.Dir(name)) {
-			err = q.cutGently(f, size, to)
+		if l.Busy() && time.Since(came) < limits.ReclaimPatience && l.hasRoom() {
+			err = l.cutGently(f, size, to)
 		} else {
 			err = f.Truncate(to)
 		}
@@ -138,26 +176,26 @@ func (q *Queue) shrink(name string, came time.Time) (err error) {
 	return err
 }
 
-func (q *Queue) hasRoom(dir string) bool {
-	total, usable, err := q.fs.Usage(dir)
+func (l *lane) hasRoom() bool {
+	total, usable, err := l.fs.Usage(l.logDir)
 	return err == nil && usable > total/limits.ReclaimFreeShare
 }
 
 // cutGently cuts one piece off and rests: in small steps if the page cache lets go of all of it, else whole.
-func (q *Queue) cutGently(f vfs.File, size, to int64) error {
+func (l *lane) cutGently(f vfs.File, size, to int64) error {
 	step := vfs.LargestFolioBytes
 	if vfs.Evict(f, to, to+step) {
 		step = limits.ReclaimStepBytes
 	}
-	for size > to {
+	for size > to && !l.hurry.Load() {
 		size = (size - 1) / step * step
 		began := time.Now()
 		if err := f.Truncate(size); err != nil {
 			return err
 		}
-		if q.owed += limits.ReclaimRestFactor * time.Since(began); q.owed >= limits.ReclaimMinRest {
-			<-time.After(min(q.owed, limits.ReclaimMaxRest))
-			q.owed = 0
+		if l.owed += limits.ReclaimRestFactor * time.Since(began); l.owed >= limits.ReclaimMinRest {
+			<-time.After(min(l.owed, limits.ReclaimMaxRest))
+			l.owed = 0
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package reclaim
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -33,8 +34,10 @@ type disk struct {
 	vfs.FS
 	q         *Queue
 	dir, log  string
-	percent   int64 // free
-	failure   error // of each cut
+	percent   int64         // free
+	failure   error         // of each cut
+	named     bool          // the directory was synced
+	hang      chan struct{} // if there is one, the sync of dir waits for it
 	sizes     []int64
 	began     time.Time
 	cutsTook  time.Duration // from began to the end of the last
@@ -53,7 +56,18 @@ func (d *disk) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
 	return file{f, d}, err
 }
 
+func (d *disk) SyncDir(dir string) error {
+	if d.hang != nil && dir == d.dir {
+		<-d.hang
+	}
+	d.named = true
+	return nil
+}
+
 func (f file) Truncate(size int64) error {
+	if !f.d.named {
+		return errors.New("cut before its name was durable")
+	}
 	time.Sleep(time.Millisecond)
 	f.d.sizes, f.d.cutsTook = append(f.d.sizes, size), time.Since(f.d.began)
 	return errors.Join(f.d.failure, f.File.Truncate(size))
@@ -136,10 +150,26 @@ func TestPace(t *testing.T) {
 		d.q.Remove(d.log)
 		d.q.Remove(d.dir) // finds its file gone
 		synctest.Wait()
-		d.q.Flush()
+		d.q.Flush(t.Context())
 		if isGone(t, d.dir); len(d.sizes) != 1 {
 			t.Errorf("cut to %v, want only the cut that had begun", d.sizes)
 		}
+	})
+	onDisk(t, "another volume hangs", func(t *testing.T, d *disk) {
+		d.hang = make(chan struct{})
+		d.q.Remove(d.log)
+		synctest.Wait()
+		other := filepath.Join(t.TempDir(), "a-0")
+		must(t, errors.Join(os.Mkdir(other, 0o755), os.WriteFile(filepath.Join(other, "0.log"), content, 0o644)))
+		d.q.Remove(other)
+		d.q.FlushDir(filepath.Dir(other))
+		isGone(t, other)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		d.q.Flush(ctx)
+		close(d.hang)
+		d.q.Flush(t.Context())
+		isGone(t, d.log)
 	})
 	onDisk(t, "small", func(t *testing.T, d *disk) {
 		must(t, os.Truncate(d.log, vfs.LargestFolioBytes))

@@ -209,7 +209,7 @@ func (t *Task) list() error {
 		case e.Dir: // whatever its name is: it is nobody's of ours
 			t.Logger.Warn("not a file of the log, left alone", "path", path)
 		case ok && (strings.HasSuffix(suffix, layout.DeletedSuffix) || strings.HasSuffix(suffix, layout.CleanedSuffix)) || strings.HasSuffix(e.Name, layout.TemporarySuffix):
-			if err := t.FS.Remove(path); err != nil {
+			if err := t.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // a running store removes them, too
 				return err
 			}
 		case ok && suffix == layout.SnapshotSuffix:
