@@ -184,7 +184,7 @@ func TestInterruptedScenario(t *testing.T) {
 	}
 }
 
-// TestScenarioPlan: those with targets come first, and a run of all takes half an hour at most.
+// TestScenarioPlan: those with targets come first, and a run of all takes 35 minutes at most.
 func TestScenarioPlan(t *testing.T) {
 	t.Parallel()
 	total := 0
@@ -194,7 +194,7 @@ func TestScenarioPlan(t *testing.T) {
 			t.Errorf("%s: %d s, at most %v", s.name, s.seconds, s.most(2))
 		}
 	}
-	if total > 30*60 {
+	if total > 35*60 {
 		t.Errorf("all scenarios take %d s", total)
 	}
 	parts := compareOptions{options: options{Rounds: 2}, Rate: 1000}.parts([2]*contender{}, io.Discard)

@@ -504,7 +504,9 @@ func (c *contender) rest() error {
 		}
 		time.Sleep(step)
 		after, err := c.cpu()
-		if err != nil || (after-before).Seconds() < busy*step.Seconds() {
+		aside, _ := filepath.Glob(filepath.Join(c.dir, "data", "*-delete")) // the pattern is well formed
+		removing := c.name == "kaas" && len(aside) > 0                      // in steps that take little of a processor; Kafka keeps them for a minute
+		if err != nil || !removing && (after-before).Seconds() < busy*step.Seconds() {
 			return err
 		}
 	}
@@ -634,7 +636,7 @@ func latencies(o compareOptions, scenario string, sides [2]*contender, durable b
 		defer func() { err = errors.Join(err, made.DeleteTopic()) }()
 		paced[i] = &rig.Paced{Address: side.address, Frames: smallFrames(topic, 1, acks, 1100), Check: rig.ProduceAnswer(topic), Connections: 1, Rate: o.Rate, WarmUp: 2 * time.Second, Length: o.Length, Follow: topic}
 	}
-	if err := o.memory.WarmSlow(512 << 20); err != nil {
+	if err := errors.Join(sides[0].rest(), sides[1].rest(), o.memory.WarmSlow(512<<20)); err != nil {
 		return nil, err
 	}
 	var found, delivered [2]quantiles

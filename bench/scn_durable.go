@@ -201,7 +201,8 @@ func durableLatency(o options, out io.Writer) (figures []figure, err error) {
 	return append(figures, newFigure(scenario, "kaas", "ack p99, ratio to a bare append and fdatasync", "1", "acks=all, 4 KB, one at a time, blocks of a second in turn", ratios(sides[0].p99, sides[1].p99)).atMost(1.2)), nil
 }
 
-// durableRun is long enough to fill a half of the journal of commits, so that each run has a write-back in it.
+// durableRun is long enough to fill a half of the journal of commits. A run is twice as long and its second half counts, which so
+// has the write-back of a whole half of its own load in it.
 const durableRun = 17 * time.Second
 
 // durablePartitions offers the same number of requests a second to more and
@@ -215,15 +216,12 @@ func durablePartitions(o options, out io.Writer) (figures []figure, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	if err := errors.Join(o.memory.WarmSlow(1<<30), rig.AwaitCalm(s.dir)); err != nil {
+	if err := errors.Join(o.memory.WarmSlow(2<<30), rig.AwaitCalm(s.dir)); err != nil {
 		return nil, err
 	}
 	found := make([]quantiles, len(counts))
 	paced := make([]*rig.Paced, len(counts))
 	run := func(i int) (rig.Latencies, error) {
-		if err := rig.SyncVolume(s.dir); err != nil { // what the run before it has left
-			return nil, err
-		}
 		l, err := paced[i].Run()
 		if err != nil {
 			err = s.explain(fmt.Errorf("%d partitions: %w", counts[i], err))
@@ -236,11 +234,11 @@ func durablePartitions(o options, out io.Writer) (figures []figure, err error) {
 		if err := d.CreateTopic([][2]string{{"flush.messages", "1"}}); err != nil {
 			return nil, s.explain(err)
 		}
-		paced[i] = &rig.Paced{Address: s.address, Frames: smallFrames(topic, n, -1, 4096), Check: rig.ProduceAnswer(topic), Connections: 8, Rate: rate, WarmUp: time.Second / 4, Length: durableRun / 3}
+		paced[i] = &rig.Paced{Address: s.address, Frames: smallFrames(topic, n, -1, 4096), Check: rig.ProduceAnswer(topic), Connections: 8, Rate: rate, Length: durableRun / 2}
 		if _, err := run(i); err != nil { // the files are made, and the journal of commits has its size
 			return nil, err
 		}
-		paced[i].Length = durableRun
+		paced[i].WarmUp, paced[i].Length = durableRun, durableRun
 	}
 	var order []int // 1 and 100 are compared, so they take turns
 	for range o.Rounds {

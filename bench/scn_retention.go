@@ -66,7 +66,7 @@ func deletions(o options, out io.Writer) (figures []figure, err error) {
 	}
 	const what = "1,000 requests of 1 KB a second at intended times, acks=all after fdatasync"
 	for _, w := range ways {
-		figures = slices.Concat(figures, w.quiet.figures(scenario, "kaas", "ack before "+w.name)[:2], w.beside.figures(scenario, "kaas", "ack beside "+w.name)[:2], []figure{
+		figures = slices.Concat(figures, w.quiet.figures(scenario, "kaas", "ack before "+w.name), w.beside.figures(scenario, "kaas", "ack beside "+w.name), []figure{
 			newFigure(scenario, "kaas", "length of "+w.name, "s", fmt.Sprintf("%d MB", o.Bytes/1e6), w.seconds),
 			newFigure(scenario, "kaas", "ack p50 beside "+w.name+" against before", "1", what, ratios(w.beside.p50, w.quiet.p50)),
 			newFigure(scenario, "kaas", "ack p99 beside "+w.name+" against before", "1", what, ratios(w.beside.p99, w.quiet.p99))})

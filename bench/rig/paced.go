@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kaas/bench/pacing"
@@ -73,12 +74,13 @@ func (p *Paced) Run() (Latencies, error) {
 	skip := int(p.WarmUp / every)
 	found := make([]Latencies, len(wires))
 	failures := make([]error, len(wires)+2)
-	sent := make(chan int, 1)
+	var sent int
+	var answered atomic.Int64
 	begin := time.Now()
 	var wg sync.WaitGroup
 	for k, w := range wires {
 		wg.Go(func() {
-			found[k], failures[k] = p.receive(w, k, begin, every, skip, most)
+			found[k], failures[k] = p.receive(w, k, begin, every, skip, most, &answered)
 			if failures[k] != nil && reader != nil {
 				reader.hangUp() // what was refused never comes to it
 			}
@@ -90,9 +92,12 @@ func (p *Paced) Run() (Latencies, error) {
 	wg.Go(func() {
 		n, err := p.send(wires, begin, every, most)
 		failures[len(wires)] = err
-		sent <- n
+		sent = n
 		if n < most { // the readers wait for answers that nobody asked for
-			time.Sleep(100 * time.Millisecond)
+			for ended := time.Now(); err == nil && answered.Load() < int64(n) && time.Since(ended) < stalled; {
+				time.Sleep(time.Millisecond) // the last answers may be the slowest
+			}
+			time.Sleep(100 * time.Millisecond) // for who follows
 			for _, w := range wires {
 				w.hangUp()
 			}
@@ -102,7 +107,7 @@ func (p *Paced) Run() (Latencies, error) {
 		}
 	})
 	wg.Wait()
-	if n := <-sent; n < most && failures[len(wires)] == nil {
+	if sent < most && answered.Load() == int64(sent) && failures[len(wires)] == nil {
 		clear(failures) // the run was ended early, and so were the connections
 	}
 	all := slices.Concat(found...)
@@ -114,7 +119,7 @@ func (p *Paced) Run() (Latencies, error) {
 }
 
 // receive reads the answers of one connection, the k-th.
-func (p *Paced) receive(w *wire, k int, begin time.Time, every time.Duration, skip, most int) (Latencies, error) {
+func (p *Paced) receive(w *wire, k int, begin time.Time, every time.Duration, skip, most int, answered *atomic.Int64) (Latencies, error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	found := make(Latencies, 0, most/p.Connections+1)
@@ -126,6 +131,7 @@ func (p *Paced) receive(w *wire, k int, begin time.Time, every time.Duration, sk
 		if err != nil {
 			return found, err
 		}
+		answered.Add(1)
 		if i >= skip {
 			found = append(found, time.Since(begin)-time.Duration(i)*every)
 		}
