@@ -72,8 +72,8 @@ func (m *Memory) Warm(bytes int64) error {
 }
 
 // WarmSlow prepares for runs that write so many bytes in all, slowly, and whose latencies count. What Warm sets free ahead of such a
-// run the host takes first: the disk stands still while it does, and the writer for some milliseconds at each huge page that comes
-// back. So here the begin of each huge page is held, and its rest is freed: no host is told of such scraps, and they are used first.
+// run the host takes first: the disk stands still while it does.
+// So here the begin of each huge page is held, and its rest is freed: no host is told of such scraps, and they are used first.
 func (m *Memory) WarmSlow(bytes int64) error {
 	if m == nil {
 		return nil
