@@ -2,6 +2,7 @@ package rig
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -49,9 +50,6 @@ func dialWire(address string) (*wire, error) {
 
 func (w *wire) close() error { return unix.Close(w.fd) }
 
-// hangUp wakes a reader that waits.
-func (w *wire) hangUp() { _ = unix.Shutdown(w.fd, unix.SHUT_RDWR) }
-
 func (w *wire) write(frame []byte) error {
 	for len(frame) > 0 {
 		n, err := unix.Write(w.fd, frame)
@@ -68,34 +66,46 @@ func (w *wire) write(frame []byte) error {
 
 // next returns the next answer without its length, until the next call.
 func (w *wire) next() ([]byte, error) {
-	w.in = copy(w.buf, w.buf[w.use:w.in])
-	w.use = 0
 	for {
-		if w.in >= 4 {
-			whole := 4 + int(binary.BigEndian.Uint32(w.buf))
-			if w.in >= whole {
-				w.use = whole
-				return w.buf[4:whole], nil
-			}
-			if whole > len(w.buf) {
-				larger := make([]byte, whole+whole/4)
-				copy(larger, w.buf[:w.in])
-				w.buf = larger
-			}
+		if frame := w.frame(); frame != nil {
+			return frame[4:], nil
 		}
-		n, err := unix.Read(w.fd, w.buf[w.in:])
-		switch {
-		case err == unix.EINTR:
-			continue
-		case err == unix.EAGAIN:
-			return nil, fmt.Errorf("no answer within %v", Patience)
-		case err != nil:
+		if err := w.fill(); err != nil {
 			return nil, err
-		case n == 0:
-			return nil, fmt.Errorf("the connection was closed")
 		}
-		w.in += n
 	}
+}
+
+// frame returns the next answer with its length, until fill is called; nil: it has not come whole.
+func (w *wire) frame() []byte {
+	rest := w.buf[w.use:w.in]
+	if len(rest) < 4 || len(rest) < 4+int(binary.BigEndian.Uint32(rest)) {
+		return nil
+	}
+	rest = rest[:4+binary.BigEndian.Uint32(rest)]
+	w.use += len(rest)
+	return rest
+}
+
+// fill reads once.
+func (w *wire) fill() error {
+	w.in, w.use = copy(w.buf, w.buf[w.use:w.in]), 0
+	if w.in == len(w.buf) {
+		w.buf = append(w.buf, make([]byte, w.in)...)
+	}
+	n, err := unix.Read(w.fd, w.buf[w.in:])
+	switch {
+	case err == unix.EINTR:
+		return nil
+	case err == unix.EAGAIN:
+		return fmt.Errorf("no answer within %v", Patience)
+	case err != nil:
+		return err
+	case n == 0:
+		return errors.New("the connection was closed")
+	}
+	w.in += n
+	return nil
 }
 
 // Encode makes the frame of a request.
