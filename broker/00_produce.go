@@ -103,6 +103,8 @@ type produceOperation struct {
 	replied    atomic.Bool
 	deadline   delay.Deadline
 	timed      bool // deadline was added
+	// inFrameOf is the connection while the appends are made in its OnFrame, else nil.
+	inFrameOf *connection
 }
 
 // commitState of a partition.
@@ -192,6 +194,7 @@ func (b *Broker) handleProduce(request *codec.Request) {
 	}
 	if connection := connectionOf(request); connection.inFrame {
 		o.deferWakes(&connection.wakes)
+		o.inFrameOf = connection
 	}
 	o.append()
 }
@@ -212,7 +215,9 @@ func (o *produceOperation) deferWakes(wakes *deferredWakes) {
 
 // append does all partitions and waits for the commits that they need.
 func (o *produceOperation) append() {
-	if !o.appendVerified() {
+	verified := o.appendVerified()
+	o.inFrameOf = nil
+	if !verified {
 		o.askCoordinator()
 		return
 	}
@@ -400,6 +405,12 @@ func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
 		return true
 	}
 	p.baseOffset, p.logAppendTimeMs, p.logStartOffset = result.BaseOffset, result.LogAppendTimeMs, result.LogStartOffset
+	if c := o.inFrameOf; c != nil {
+		c.awaitsCommit = c.awaitsCommit || result.BeganCommit && o.acks == -1
+		if result.WantsRoom {
+			c.wantsRoom, c.roomFor = true, p.state.log
+		}
+	}
 	if o.acks == -1 {
 		p.waiter.Offset = result.LastOffset + 1
 		p.commit.Store(commitPending)

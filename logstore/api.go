@@ -92,6 +92,8 @@ type AppendResult struct {
 	LogAppendTimeMs int64 // -1 under CreateTime; of a duplicate the largest timestamp of the first append
 	LogStartOffset  int64
 	Duplicate       bool // the batch was appended before; the offsets are the first append's
+	BeganCommit     bool // it woke the goroutine that commits
+	WantsRoom       bool // the next append of this size is slower unless MakeRoom is called before
 }
 
 // Isolation bounds what a read may see.

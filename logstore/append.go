@@ -59,7 +59,7 @@ func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error
 		return result, err
 	}
 	if config.FlushMessages <= 1 {
-		p.store.committer.Enqueue(&p.commits)
+		result.BeganCommit = p.store.committer.Enqueue(&p.commits)
 		p.mu.Unlock()
 		return result, nil
 	}
@@ -157,7 +157,18 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 	}
 	p.appended(g, records, info, o, c, nowMs)
 	p.wantSpare(g, c)
+	result.WantsRoom = g.WindowEnds(len(records), &a)
 	return result, nil
+}
+
+// MakeRoom does now what the next append would have to do first, see AppendResult.WantsRoom. It changes nothing of the log, and
+// nobody has to call it.
+func (p *Partition) MakeRoom() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if g := p.active.Load(); g != nil && p.failure.Load() == nil && !p.frozen {
+		g.MoveWindowEarly(p.store.nowMs())
+	}
 }
 
 // checkProducers decides over all batches without a change; a batch that was appended before is returned.

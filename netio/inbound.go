@@ -18,6 +18,9 @@ func (c *Conn) received(n int, full bool) {
 func (c *Conn) endFrames() {
 	if c.handedOver {
 		c.handedOver = false
+		if c.outboundBytes.Load() <= limits.NetShortReplyBytes {
+			c.flush()
+		}
 		c.server.config.Handler.OnFramesEnd(c)
 	}
 }

@@ -42,6 +42,7 @@ type loop struct {
 	byFD []*Conn // those that gnet has, by their descriptors
 
 	connections int // from first on
+	events      int // that the last wait found
 
 	freeSlots     *Slot // at most limits.NetSlotsKept
 	freeSlotCount int
@@ -62,7 +63,8 @@ type loop struct {
 	wakes         atomic.Int64
 	rests         atomic.Int64
 
-	rest rest
+	rest    rest
+	lending lending // any goroutine
 }
 
 func newLoop(s *Server) (*loop, error) {
@@ -78,6 +80,7 @@ func newLoop(s *Server) (*loop, error) {
 		restLimit: limits.NetRestBytesPerLoop,
 	}
 	l.chunk.begin()
+	l.lending.reclaim()
 	runtime.AddCleanup(l, func(fd int) { unix.Close(fd) }, fd)
 	return l, nil
 }

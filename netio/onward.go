@@ -106,7 +106,10 @@ func (l *loop) awaitEvents() (n int, ok bool) {
 			return l.found(n)
 		}
 		began := time.Now()
-		if err := r.raw.Read(r.wait); err != nil || r.failed != nil {
+		l.lending.offer()
+		err := r.raw.Read(r.wait)
+		l.lending.reclaim()
+		if err != nil || r.failed != nil {
 			r.quiet = false // a wait in a system call is always right
 			l.server.config.Logger.Warn("an event loop can't wait in the runtime's poller and costs more while it is quiet", "error", errors.Join(err, r.failed))
 			return 0, false
@@ -118,12 +121,26 @@ func (l *loop) awaitEvents() (n int, ok bool) {
 		}
 		return l.found(r.find())
 	}
-	return l.found(r.block())
+	l.lending.offer()
+	n = r.block()
+	l.lending.reclaim()
+	return l.found(n)
 }
 
 func (l *loop) found(n int) (int, bool) {
+	l.events = n
 	l.rest.look(l.server.nowMs.Load(), l.connections, max(n, 0))
 	return max(n, 0), n >= 0
+}
+
+// Alone says that the loop has nothing else to do, as far as it knows, and that the connection is owed one reply at most. Owner only.
+func (c *Conn) Alone() bool { return c.loop.events <= 1 && c.inFlight <= 1 }
+
+// Yield leaves this thread to a goroutine that the handler has just woken, which so need not wait for another thread to wake: the
+// loop does instead. Owner only.
+func (c *Conn) Yield() {
+	c.loop.rest.scheduled = time.Now()
+	runtime.Gosched()
 }
 
 // block waits in a system call. Below 0: gnet has something to do.

@@ -81,12 +81,7 @@ func (c *Conn) sendSome() (sent int, more bool) {
 		clear(vectors)
 	}
 	if sent > 0 {
-		c.hasSent = true
-		c.lastActiveMs = c.server.nowMs.Load()
-		c.loop.sentBytes.Add(int64(sent))
-		c.outboundBytes.Add(-int64(sent))
-		c.loop.outboundBytes.Add(-int64(sent))
-		c.advance(sent)
+		c.sent(sent)
 	}
 	if err != nil && err != errWouldBlock {
 		c.shut(fmt.Errorf("send: %w", err))
@@ -103,6 +98,16 @@ func (c *Conn) sendSome() (sent int, more bool) {
 		c.shut(fmt.Errorf("wait until the socket is writable: %w", err))
 	}
 	return sent, false
+}
+
+// sent counts n bytes that have left.
+func (c *Conn) sent(n int) {
+	c.hasSent = true
+	c.lastActiveMs = c.server.nowMs.Load()
+	c.loop.sentBytes.Add(int64(n))
+	c.outboundBytes.Add(-int64(n))
+	c.loop.outboundBytes.Add(-int64(n))
+	c.advance(n)
 }
 
 func fileSent(vectors [][]byte) bool { return len(vectors) == 0 }

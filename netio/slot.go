@@ -125,7 +125,7 @@ func (s *Slot) end() {
 		c.loop.outboundBytes.Add(-int64(bytes))
 		return
 	}
-	if c.headSequence.Load() == sequence {
+	if c.headSequence.Load() == sequence && !c.sendForLoop() {
 		c.schedule()
 	}
 }

@@ -86,6 +86,10 @@ const (
 	// NetSlice is how long a loop goes without a Gosched: after 10 ms the runtime's monitor takes the scheduling slot of a goroutine in a
 	// system call, and then wakes every 20 to 70 µs for some milliseconds.
 	NetSlice = 5 * time.Millisecond
+
+	// NetShortReplyBytes is the most that is sent out of turn: before the handler's work at the end of an event, or by another
+	// goroutine for a loop that sleeps. More waits for the connection's turn.
+	NetShortReplyBytes = 16 << 10
 )
 
 // One server.

@@ -91,8 +91,8 @@ func (c *Committer) SetGroup(t *Task, g *Group) {
 	t.group = g
 }
 
-// Enqueue asks for a commit of everything that was appended to p before the call.
-func (c *Committer) Enqueue(p *Task) {
+// Enqueue asks for a commit of everything that was appended to p before the call. woke: the goroutine of p's group had nothing to do.
+func (c *Committer) Enqueue(p *Task) (woke bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.delayed) > 0 {
@@ -102,8 +102,10 @@ func (c *Committer) Enqueue(p *Task) {
 	case running:
 		p.state = again
 	case idle:
+		woke = p.group != nil && p.group.parked
 		c.push(p)
 	}
+	return woke
 }
 
 // AskedWithin says whether a commit waits or runs, or was queued in the last so many milliseconds.

@@ -223,6 +223,24 @@ func (g *Segment) moveWindow(f vfs.File, at, end, nowMs int64) bool {
 	return true
 }
 
+// WindowEnds says that there is a window, and that another batch of so many bytes would move it on. Caller: Partition.mu.
+func (g *Segment) WindowEnds(bytes int, a *Appending) bool {
+	w, size := &g.window, g.SizeBytes.Load()
+	return w.Mapped() && size+int64(bytes) > w.zeroTo && bytes <= limits.WindowBatchBytes && a.SegmentBytes-size >= g.env.rules.Least
+}
+
+// MoveWindowEarly moves a window on that is about to end. What keeps it from that the next Write meets, too, and tells. Caller:
+// Partition.mu.
+func (g *Segment) MoveWindowEarly(nowMs int64) {
+	w, size := &g.window, g.SizeBytes.Load()
+	if !w.Mapped() || w.zeroTo-size >= limits.WindowBatchBytes {
+		return
+	}
+	if f := g.file.Load(); g.whole(f, size) == nil {
+		g.moveWindow(f, size, max(size, w.zeroTo), nowMs)
+	}
+}
+
 var zeros [limits.WindowBytes]byte
 
 // errNoWindow: enough of them are open.
