@@ -45,7 +45,7 @@ type tailRun struct {
 // tailLatency runs a fixed rate against the raw loop, a quiet broker, and a
 // broker that has a cold backfill, readers that never read and idle polls.
 func tailLatency(o options, out io.Writer) (figures []figure, err error) {
-	const scenario, length = "tail", 8 * time.Second
+	const scenario, length = "tail", 6 * time.Second
 	l := rig.Load{Topic: "tail", Partitions: 1, BatchBytes: 1100, ValueBytes: 900}
 	quiet, raw := side{"kaas", startKaas(neverFlush), 1}, side{rawSide + rawSendfile, startRaw(rawSendfile), 1}
 	subjects, err := startAll(o, l, raw, quiet, quiet)
@@ -53,8 +53,8 @@ func tailLatency(o options, out io.Writer) (figures []figure, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, closeAll(subjects)) }()
-	troubled := subjects[2]
-	if err := fillCold(troubled, int64(4*trickleBytes*(length.Seconds()+2))); err != nil { // for each run among trouble
+	troubled, coldBytes := subjects[2], int64(4*float64(o.Rounds)*trickleBytes*(length.Seconds()+2.2)) // for each run among trouble
+	if err := fillCold(troubled, coldBytes); err != nil {
 		return nil, troubled.explain(err)
 	}
 	runs := []tailRun{{name: "raw-ping-pong"}, {name: "kaas", subject: 1}, {name: "kaas-troubled", subject: 2, troubled: true},
@@ -62,10 +62,10 @@ func tailLatency(o options, out io.Writer) (figures []figure, err error) {
 	sent := make([]int64, len(subjects)) // records of a subject, each of which a later reader would find
 	var late []float64
 	from, cold := int64(0), int64(0)
-	err = turns(1, len(runs), func(i int) error {
-		if err := o.memory.Warm(512 << 20); err != nil {
-			return err
-		}
+	if err := errors.Join(o.memory.WarmSlow(coldBytes), rig.AwaitCalm(troubled.dir)); err != nil {
+		return nil, err
+	}
+	err = turns(o.Rounds, len(runs), func(i int) error {
 		r := &runs[i]
 		p := pacedTail(subjects[r.subject].address, "tail", length)
 		if r.follow {

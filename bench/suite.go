@@ -48,7 +48,7 @@ func targeted() []scenario {
 		{"storm", "small keyed requests of 200 connections, against a bare gnet echo", 20, 0, storm},
 		{"durable", "acks=all after fdatasync: throughput in bursts and sustained", 450, 0, durable},
 		{"durable-acks", "acks=all after fdatasync: latency against a bare fdatasync, and by partitions", 470, 0, durableAcks},
-		{"tail", "latency at a fixed rate, with and without a reader at the tail, quiet and among cold reads, stalled readers and idle polls", 120, 0, tailLatency},
+		{"tail", "latency at a fixed rate, with and without a reader at the tail, quiet and among cold reads, stalled readers and idle polls", 220, 0, tailLatency},
 		{"start-up", "exec to ready, to the first acknowledged produce, idle memory", 25, 0, startUp},
 		{"idle", "1,000 idle partitions and 1,000 idle consumers, against a raw loop of the same polls", 75, 0, idleConsumers},
 		{"partitions", "10 to 10,000 partitions: cost of a request, against bare writes; idle, open time", 60, 0, manyPartitions},

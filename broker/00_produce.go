@@ -406,9 +406,11 @@ func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
 	}
 	p.baseOffset, p.logAppendTimeMs, p.logStartOffset = result.BaseOffset, result.LogAppendTimeMs, result.LogStartOffset
 	if c := o.inFrameOf; c != nil {
-		c.awaitsCommit = c.awaitsCommit || result.BeganCommit && o.acks == -1
+		if result.BeganCommit && o.acks == -1 {
+			c.conn.YieldWhenIdle()
+		}
 		if result.WantsRoom {
-			c.wantsRoom, c.roomFor = true, p.state.log
+			c.conn.WhenIdle(makeRoom{p.state.log})
 		}
 	}
 	if o.acks == -1 {
@@ -417,6 +419,11 @@ func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
 	}
 	return true
 }
+
+// makeRoom is a netio.Chore.
+type makeRoom struct{ log *logstore.Partition }
+
+func (m makeRoom) Run() { m.log.MakeRoom() }
 
 func (o *produceOperation) mayWrite(p *producePartition) bool {
 	name := ""

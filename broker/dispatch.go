@@ -14,7 +14,6 @@ import (
 	"kaas/codec"
 	"kaas/internal/bufpool"
 	"kaas/internal/limits"
-	"kaas/logstore"
 	"kaas/netio"
 	"kaas/obs"
 	"kaas/quota"
@@ -37,9 +36,7 @@ type connection struct {
 	// wakes may be deferred from OnFrame to OnFramesEnd.
 	wakes   deferredWakes
 	inFrame bool
-	// For OnFramesEnd: an append has woken the commit that its answer waits for; roomFor is set.
-	awaitsCommit, wantsRoom bool
-	quota                   quota.Connection // of its user, from the login on
+	quota   quota.Connection // of its user, from the login on
 	codec.Session
 
 	conn *netio.Conn
@@ -47,10 +44,8 @@ type connection struct {
 	fetches parkedFetches
 	// transactionalID of its last transactional produce.
 	transactionalID string
-	// roomFor is the last log that asked for MakeRoom.
-	roomFor *logstore.Partition
 
-	_ [40]byte // a multiple of 64: it begins with a cache line
+	_ [48]byte // a multiple of 64: it begins with a cache line
 }
 
 // connectionOf is the connection that a request came by.
@@ -187,19 +182,6 @@ func (b *Broker) OnFramesEnd(c *netio.Conn) {
 	state.receivedAt = time.Time{}
 	if len(state.wakes.partitions) > 0 {
 		state.wakes.wake(b)
-	}
-	// A peer that has the loop to itself gets its answer first. A busy loop would gain nothing by another order.
-	if state.awaitsCommit {
-		state.awaitsCommit = false
-		if c.Alone() {
-			c.Yield()
-		}
-	}
-	if state.wantsRoom {
-		if c.Alone() {
-			state.roomFor.MakeRoom()
-		}
-		state.wantsRoom, state.roomFor = false, nil
 	}
 }
 

@@ -11,12 +11,12 @@ import (
 // lending lets who ends a short reply send it while its loop sleeps. To wake the loop for that is an eventfd write, a switch of
 // threads, a read and another wait: more than the send itself, and all but the last before the peer has its answer.
 //
-// The loop holds owner all its life, except while it waits for events. Who takes it then is the owner of the loop's connections, as
+// The loop holds owner all its life, except while it is idle (idle.go, rest.go). Who takes it then is the owner of the loop's connections, as
 // the loop is otherwise, for one send that does not block; a loop that wakes meanwhile waits for that. The borrower calls no handler
 // and nothing of gnet's, and never waits for owner, so the locks that it holds do not matter. Whatever is more than that send it
 // leaves in the connection's state, and schedules the connection as if it had not tried.
 //
-// Each wait is lent once. The second reply wakes the loop, so a commit that ends a thousand is not kept from its next round.
+// Each wait is lent once. The second reply wakes the loop, which so takes most of a burst from who ends it.
 type lending struct {
 	owner   sync.Mutex
 	offered atomic.Bool

@@ -42,7 +42,6 @@ type loop struct {
 	byFD []*Conn // those that gnet has, by their descriptors
 
 	connections int // from first on
-	events      int // that the last wait found
 
 	freeSlots     *Slot // at most limits.NetSlotsKept
 	freeSlotCount int
@@ -64,6 +63,7 @@ type loop struct {
 	rests         atomic.Int64
 
 	rest    rest
+	idle    idle
 	lending lending // any goroutine
 }
 

@@ -33,7 +33,11 @@ import (
 func (l *loop) onward(outer *Conn) gnet.Action {
 	l.outer = outer
 	for done := false; !done; {
+		l.lending.offer()
+		l.idle.grant()
 		n, ok := l.awaitEvents()
+		l.lending.reclaim()
+		l.idle.events = n
 		done = !ok
 		for i := range n {
 			done = !l.event(&l.rest.found[i]) || done
@@ -106,10 +110,7 @@ func (l *loop) awaitEvents() (n int, ok bool) {
 			return l.found(n)
 		}
 		began := time.Now()
-		l.lending.offer()
-		err := r.raw.Read(r.wait)
-		l.lending.reclaim()
-		if err != nil || r.failed != nil {
+		if err := r.raw.Read(r.wait); err != nil || r.failed != nil {
 			r.quiet = false // a wait in a system call is always right
 			l.server.config.Logger.Warn("an event loop can't wait in the runtime's poller and costs more while it is quiet", "error", errors.Join(err, r.failed))
 			return 0, false
@@ -121,26 +122,12 @@ func (l *loop) awaitEvents() (n int, ok bool) {
 		}
 		return l.found(r.find())
 	}
-	l.lending.offer()
-	n = r.block()
-	l.lending.reclaim()
-	return l.found(n)
+	return l.found(r.block())
 }
 
 func (l *loop) found(n int) (int, bool) {
-	l.events = n
 	l.rest.look(l.server.nowMs.Load(), l.connections, max(n, 0))
 	return max(n, 0), n >= 0
-}
-
-// Alone says that the loop has nothing else to do, as far as it knows, and that the connection is owed one reply at most. Owner only.
-func (c *Conn) Alone() bool { return c.loop.events <= 1 && c.inFlight <= 1 }
-
-// Yield leaves this thread to a goroutine that the handler has just woken, which so need not wait for another thread to wake: the
-// loop does instead. Owner only.
-func (c *Conn) Yield() {
-	c.loop.rest.scheduled = time.Now()
-	runtime.Gosched()
 }
 
 // block waits in a system call. Below 0: gnet has something to do.

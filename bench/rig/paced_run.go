@@ -29,6 +29,7 @@ type pacedRun struct {
 
 	fetch    []byte
 	offsetAt int
+	asked    bool // a fetch is under way
 	reader   Driver
 }
 
@@ -90,13 +91,13 @@ func (r *pacedRun) owed() bool {
 }
 
 func (r *pacedRun) run() error {
-	if err := r.ask(); err != nil {
-		return err
-	}
 	r.begin = time.Now()
 	var events [64]unix.EpollEvent
 	armed, progress, moved, yielded := -1, 0, r.begin, r.begin
 	for {
+		if err := r.ask(); err != nil { // not before all that has come is timed
+			return fmt.Errorf("follow: %w", err)
+		}
 		if now := time.Now(); !r.owed() || r.answered+r.delivered > progress {
 			progress, moved = r.answered+r.delivered, now
 		} else if now.Sub(moved) > stalled {
@@ -193,7 +194,7 @@ func (r *pacedRun) receive(k int) error {
 	return nil
 }
 
-// deliver counts the records of a fetch's answer, and asks for the next.
+// deliver counts the records of a fetch's answer.
 func (r *pacedRun) deliver(answer []byte) error {
 	next := []int64{r.Next}
 	if err := r.reader.checkFetch(answer, next); err != nil {
@@ -205,13 +206,15 @@ func (r *pacedRun) deliver(answer []byte) error {
 		}
 		r.delivered++
 	}
-	return r.ask()
+	r.asked = false
+	return nil
 }
 
 func (r *pacedRun) ask() error {
-	if r.Follow == "" || r.delivered >= r.most {
+	if r.Follow == "" || r.asked || r.delivered >= r.most {
 		return nil
 	}
+	r.asked = true
 	putOffset(r.fetch, r.offsetAt, r.Next)
 	return r.wires[r.Connections].write(r.fetch)
 }

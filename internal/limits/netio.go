@@ -87,6 +87,12 @@ const (
 	// system call, and then wakes every 20 to 70 µs for some milliseconds.
 	NetSlice = 5 * time.Millisecond
 
+	// A loop that has left its thread to another goroutine, and was without one for longer than NetSlowYield, does not do so again
+	// for NetYieldPauseFactor times as long, NetYieldMaxPause at most.
+	NetSlowYield        = 200 * time.Microsecond
+	NetYieldPauseFactor = 100
+	NetYieldMaxPause    = 200 * time.Millisecond
+
 	// NetShortReplyBytes is the most that is sent out of turn: before the handler's work at the end of an event, or by another
 	// goroutine for a loop that sleeps. More waits for the connection's turn.
 	NetShortReplyBytes = 16 << 10
