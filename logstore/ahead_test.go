@@ -77,7 +77,7 @@ func TestSpaceAheadOfALog(t *testing.T) {
 		}
 		return nil
 	})
-	second := filepath.Join(p.path(), fmt.Sprintf("%020d.log", p.segments.Load().active().BaseOffset))
+	second := filepath.Join(p.path(), fmt.Sprintf("%020d.log", p.segments.Load().Active().BaseOffset))
 	h.stop()
 	if n := behind(t, second); n > slack {
 		t.Errorf("%d bytes behind the end after a stop", n)

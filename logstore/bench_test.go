@@ -159,13 +159,13 @@ func BenchmarkAppendWhileRolling(b *testing.B) {
 	var took, rolled []time.Duration
 	for b.Loop() {
 		batch.View(plain).SetBaseOffset(0)
-		active := p.segments.Load().active()
+		active := p.segments.Load().Active()
 		started := time.Now()
 		if _, err := p.Append(plain, AppendOptions{}); err != nil {
 			b.Fatal(err)
 		}
 		took = append(took, time.Since(started))
-		if p.segments.Load().active() != active {
+		if p.segments.Load().Active() != active {
 			rolled = append(rolled, took[len(took)-1])
 		}
 	}

@@ -60,7 +60,7 @@ func (p *Partition) syncInTurn() (waiters *Waiter, moved bool, err error) {
 	p.journalBytes.Store(0)
 	syncDir := p.dirUnsynced
 	p.dirUnsynced, p.dirSyncing = false, syncDir
-	all := p.segments.Load().all
+	all := p.segments.Load().All
 	for i := len(all) - 1; i >= 0; i-- {
 		g := all[i]
 		if !g.Unsynced && g.Sealed.Load() {
@@ -145,7 +145,7 @@ func (p *Partition) gather(j *commitJournal, room int64) (part roundPart, verdic
 		return part, gatherNothing
 	}
 	part = roundPart{p: p, end: p.end.Load(), generation: p.generation}
-	segments, at := p.segments.Load().from(p.committedTo)
+	segments, at := p.segments.Load().From(p.committedTo)
 	if p.logDir() != j.dir || p.dirUnsynced || p.dirSyncing || len(segments) == 0 || len(segments) > 2 {
 		p.mu.Unlock()
 		return part, gatherDirect

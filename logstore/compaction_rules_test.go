@@ -12,6 +12,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/vfs"
 	"kaas/logstore/cleaner"
+	"kaas/logstore/segment"
 )
 
 // movable is a clock that a test sets; the harness option to use it, and how to advance it.
@@ -37,12 +38,12 @@ func TestMaxCompactionLag(t *testing.T) {
 	}
 	put(t, p, keyed(0, nowMs(), "a=1"))
 	put(t, p, keyed(0, nowMs(), "a=2"))
-	if len(p.segments.Load().all) != 1 || due() {
+	if len(p.segments.Load().All) != 1 || due() {
 		t.Fatal("it was to wait")
 	}
 	advance(61_000)
 	put(t, p, keyed(0, nowMs(), "b=1")) // an append rolls
-	if n := len(p.segments.Load().all); n != 2 || !due() {
+	if n := len(p.segments.Load().All); n != 2 || !due() {
 		t.Fatalf("%d segments, due %v", n, due())
 	}
 	if !cleanNow(t, p) || due() {
@@ -66,7 +67,7 @@ func TestDedupeBufferBoundsARound(t *testing.T) {
 		put(t, p, keyed(batch.Compression(n%5), h.s.nowMs(), fmt.Sprintf("k%d=%d %s", n%40, n, strings.Repeat("x", 60))))
 	}
 	put(t, p, keyed(0, h.s.nowMs(), "last="+strings.Repeat("x", 500)))
-	active := p.segments.Load().active().BaseOffset
+	active := p.segments.Load().Active().BaseOffset
 	rounds := 0
 	for before := int64(0); p.cleanedTo.Load() < active; rounds++ {
 		if !cleanNow(t, p) || p.cleanedTo.Load() <= before {
@@ -215,7 +216,7 @@ func TestReaderOverTenGenerations(t *testing.T) {
 		bytes []byte
 	}
 	var held []pinned
-	var generations []*segmentList
+	var generations []*segment.List
 	for generation := range 10 {
 		for n := range 12 {
 			put(t, p, keyed(batch.Compression(n%5), h.s.nowMs(), fmt.Sprintf("k%d=%d.%d %s", n%4, generation, n, strings.Repeat("x", 150))))
@@ -240,7 +241,7 @@ func TestReaderOverTenGenerations(t *testing.T) {
 		h.s.applyRetention()
 		h.s.janitor.Doomed.Release(1 << 62)
 		h.s.segments.Bury()
-		if slices.Equal(p.segments.Load().all, generations[generation].all) {
+		if slices.Equal(p.segments.Load().All, generations[generation].All) {
 			t.Fatal("the list did not change")
 		}
 		for i, x := range held {
@@ -262,7 +263,7 @@ func TestReaderOverTenGenerations(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		live, logs := len(p.segments.Load().all), 0
+		live, logs := len(p.segments.Load().All), 0
 		for _, e := range entries {
 			if strings.HasSuffix(e.Name, ".log") || strings.HasSuffix(e.Name, ".deleted") {
 				logs++

@@ -140,7 +140,7 @@ func TestCompactionOfEveryCodec(t *testing.T) {
 	}
 	end, before := p.LogEndOffset(), p.SizeBytes()
 	all := everything(t, p, ReadUncommitted)
-	active := p.segments.Load().active().BaseOffset
+	active := p.segments.Load().Active().BaseOffset
 	if !cleanNow(t, p) {
 		t.Fatal("nothing to clean")
 	}
@@ -194,7 +194,7 @@ func TestUncleanable(t *testing.T) {
 	for n := range 30 {
 		put(t, p, keyed(0, h.s.nowMs(), fmt.Sprintf("k%d=%d %s", n%3, n, strings.Repeat("x", 300))))
 	}
-	name := p.segments.Load().all[1].Path(layout.LogSuffix)
+	name := p.segments.Load().All[1].Path(layout.LogSuffix)
 	f, err := h.s.fs.OpenFile(name, 0)
 	if err != nil {
 		t.Fatal(err)

@@ -178,7 +178,7 @@ func (c *compactor) take(p *Partition) (context.Context, bool) {
 func (c *compactor) planOf(p *Partition) (cleaner.Plan, bool) {
 	config := p.config.Load()
 	list := p.segments.Load()
-	if !config.CleanupCompact || len(list.all) < 2 || p.failure.Load() != nil {
+	if !config.CleanupCompact || len(list.All) < 2 || p.failure.Load() != nil {
 		return cleaner.Plan{}, false
 	}
 	c.mu.Lock()
@@ -196,8 +196,8 @@ func (c *compactor) planOf(p *Partition) (cleaner.Plan, bool) {
 }
 
 // plan describes the log. A segment's times are looked up only where a lag is configured.
-func (p *Partition) plan(config *Config, list *segmentList) (cleaner.Plan, error) {
-	if p.synced.Load() < list.active().BaseOffset {
+func (p *Partition) plan(config *Config, list *segment.List) (cleaner.Plan, error) {
+	if p.synced.Load() < list.Active().BaseOffset {
 		p.syncFiles() // a relaxed flush policy, or the journal, may leave it undone for long
 	}
 	l := cleaner.Log{
@@ -205,7 +205,7 @@ func (p *Partition) plan(config *Config, list *segmentList) (cleaner.Plan, error
 		NowMs: p.store.nowMs(), MinCompactionLagMs: config.MinCompactionLagMs, MaxCompactionLagMs: config.MaxCompactionLagMs,
 		MinCleanableDirtyRatio: config.MinCleanableDirtyRatio,
 	}
-	for g := range p.held(list.all[0].BaseOffset) { // one that gave way to another of the same files has the same times
+	for g := range p.held(list.All[0].BaseOffset) { // one that gave way to another of the same files has the same times
 		s := cleaner.Segment{BaseOffset: g.BaseOffset, EndOffset: g.EndOffset.Load(), SizeBytes: g.SizeBytes.Load(), MaxTimestampMs: -1, FirstTimestampMs: -1}
 		if g.Sealed.Load() && s.EndOffset > l.CleanedTo && (config.MinCompactionLagMs > 0 || config.MaxCompactionLagMs < 1<<63-1) {
 			if err := p.timesOf(g, &s); err != nil {
@@ -299,7 +299,7 @@ func (p *Partition) clean(ctx context.Context, c *compactor, plan cleaner.Plan) 
 func (p *Partition) holdBelow(plan cleaner.Plan) (held []*segment.Segment, sources []cleaner.Source, err error) {
 	p.headMu.Lock() // none may give way to another one until it is held
 	defer p.headMu.Unlock()
-	for _, g := range p.segments.Load().all {
+	for _, g := range p.segments.Load().All {
 		if g.BaseOffset >= plan.UncleanableOffset {
 			break
 		}

@@ -101,7 +101,7 @@ func TestBitFlipsInSealedSegments(t *testing.T) {
 		put(t, p, b)
 		want = append(want, batch.View(b).CRC(), batch.View(b).CRC())
 	}
-	file := layout.SegmentFile(p.path(), p.segments.Load().all[1].BaseOffset, layout.LogSuffix)
+	file := layout.SegmentFile(p.path(), p.segments.Load().All[1].BaseOffset, layout.LogSuffix)
 	h.restart() // the index files are there
 	whole := flipped(t, m, file, -1)
 	size, batchBytes := len(whole), batch.View(whole).SizeBytes()
@@ -191,7 +191,7 @@ func TestCleanerMeetsBitFlips(t *testing.T) {
 	for i := range 20 {
 		put(t, p, keyed(batch.Compression(i%5), int64(1000+i), fmt.Sprintf("k%d=v%d", i%4, i), "same=x"))
 	}
-	g := p.segments.Load().all[1]
+	g := p.segments.Load().All[1]
 	file := layout.SegmentFile(p.path(), g.BaseOffset, layout.LogSuffix)
 	size := int(g.SizeBytes.Load())
 	for range 25 {
@@ -351,7 +351,7 @@ func TestUnreadableLogIsNoWrongIndex(t *testing.T) {
 	for i := range 30 {
 		put(t, p, records(fmt.Sprint(i)))
 	}
-	g := p.segments.Load().all[0]
+	g := p.segments.Load().All[0]
 	last := g.EndOffset.Load() - 1
 	want, err := g.Locate(last)
 	if err != nil || want == 0 {

@@ -349,7 +349,7 @@ func TestSnapshotsOfEarlierStopsGo(t *testing.T) {
 	h.restart()
 	p = h.partition("t", small)
 	bases := map[int64]bool{}
-	for _, g := range p.segments.Load().all {
+	for _, g := range p.segments.Load().All {
 		bases[g.BaseOffset] = true
 	}
 	entries, err := h.s0().List(p.path())
@@ -694,7 +694,7 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 	if err := p.writeOut(); err != nil {
 		t.Fatal(err)
 	}
-	g := p.segments.Load().all[0]
+	g := p.segments.Load().All[0]
 	if !g.Acquire() {
 		t.Fatal("the segment is gone")
 	}

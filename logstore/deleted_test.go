@@ -119,8 +119,8 @@ func TestDamageBelowTheLogStart(t *testing.T) {
 				}
 			}
 			back := map[string][]byte{}
-			damaged := p.segments.Load().all[1].Path(layout.LogSuffix)
-			for _, g := range p.segments.Load().all[:2] {
+			damaged := p.segments.Load().All[1].Path(layout.LogSuffix)
+			for _, g := range p.segments.Load().All[:2] {
 				for _, suffix := range []string{layout.LogSuffix, layout.IndexSuffix, layout.TimeIndexSuffix} {
 					if b, err := os.ReadFile(g.Path(suffix)); err == nil && (x.indexes || suffix == layout.LogSuffix) {
 						back[g.Path(suffix)] = b
@@ -180,7 +180,7 @@ func TestDamageBelowAWrongLogStart(t *testing.T) {
 		put(t, p, records(fmt.Sprint(i)))
 	}
 	h.s.checkpoint()
-	damaged, dir := p.segments.Load().all[1].Path(layout.LogSuffix), p.path()
+	damaged, dir := p.segments.Load().All[1].Path(layout.LogSuffix), p.path()
 	h.kill()
 	var wrong checkpoint.Offsets
 	wrong.Add("t", 0, 100)

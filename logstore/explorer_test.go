@@ -259,6 +259,7 @@ func exploreAppend(t *testing.T, x *explorer) {
 			t.Fatal(err)
 		}
 	}
+	n.p.MakeRoom()
 	await(t, n.p, 6)
 	x.disarm()
 	n.model.acked.Store(6)

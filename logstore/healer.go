@@ -83,7 +83,7 @@ func (p *Partition) adopt(q *Partition) error {
 	p.mu.Lock()
 	if f := p.failure.Load(); f != nil && errors.Is(*f, ErrClosed) {
 		p.mu.Unlock()
-		for _, g := range found.all {
+		for _, g := range found.All {
 			g.Release()
 		}
 		return ErrClosed
@@ -93,7 +93,7 @@ func (p *Partition) adopt(q *Partition) error {
 		p.store.logger.Error("the disk lost records that were visible", "topic", p.topic, "partition", p.id, "records", lost, "highWatermark", p.high.Offset(), "endOffset", q.end.Offset())
 	}
 	p.place.Store(q.place.Load())
-	p.setSegments(found.all)
+	p.setSegments(found.All)
 	p.epochNoted = 0
 	p.producers, p.epochs, p.pending, p.dirUnsynced, p.txnMissing = q.producers, q.epochs, q.pending, q.dirUnsynced, q.txnMissing
 	p.leaderEpoch.Store(max(p.leaderEpoch.Load(), q.leaderEpoch.Load()))
@@ -118,7 +118,7 @@ func (p *Partition) adopt(q *Partition) error {
 	pending := len(p.pending) > 0
 	p.mu.Unlock()
 	p.store.segments.DropSpare(spare)
-	for _, g := range old.all {
+	for _, g := range old.All {
 		g.Release()
 	}
 	if pending {

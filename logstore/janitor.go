@@ -27,11 +27,8 @@ func newJanitor(s *Store) *janitor.Janitor[*Partition] {
 		},
 		MakeSpare: (*Partition).makeSpare,
 		Remove:    s.segments.Reclaim.Remove,
-		DiskFull: func() {
-			s.giveBackAhead(true)
-			s.segments.Reclaim.Hurry()
-		},
-		LetGo: s.letGo,
+		DiskFull:  s.diskFull,
+		LetGo:     s.letGo,
 		Checkpoint: func() {
 			s.checkpoint()
 			s.giveBackAhead(false)
@@ -42,6 +39,12 @@ func newJanitor(s *Store) *janitor.Janitor[*Partition] {
 	})
 }
 
+// diskFull frees at once what holds no records.
+func (s *Store) diskFull() {
+	s.giveBackAhead(true)
+	s.segments.Reclaim.Hurry()
+}
+
 // giveBackAhead frees the space ahead of logs that do not grow, on a full disk that of all.
 func (s *Store) giveBackAhead(full bool) {
 	if s.segments.AheadBytes() == 0 {
@@ -50,7 +53,7 @@ func (s *Store) giveBackAhead(full bool) {
 	for _, p := range s.All() {
 		p.mu.Lock()
 		if p.failure.Load() == nil {
-			if err := p.segments.Load().active().GiveBackAhead(full); err != nil {
+			if err := p.segments.Load().Active().GiveBackAhead(full); err != nil {
 				s.logger.Warn("space ahead not freed", "topic", p.topic, "partition", p.id, "error", err)
 			}
 		}
@@ -164,7 +167,7 @@ func (p *Partition) prepareCheckpoint() (point int64, changed bool, err error) {
 		return 0, false, nil
 	}
 	point = p.synced.Load()
-	g := p.segments.Load().active()
+	g := p.segments.Load().Active()
 	if g.Rewrite() {
 		g.WrittenOffsets, g.WrittenTimes = 0, 0
 	}
@@ -413,7 +416,7 @@ func (p *Partition) finish(add func(numbers ...int64)) error {
 		return err
 	}
 	p.mu.Lock()
-	g := p.segments.Load().active()
+	g := p.segments.Load().Active()
 	end := p.end.Load()
 	snapshot := []byte(nil)
 	if p.producers.Changed {

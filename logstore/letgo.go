@@ -47,14 +47,14 @@ func (p *Partition) letGoFrom(at int, anyway bool) (more bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	list := p.segments.Load()
-	to := min(at+limits.LetGoSegments, len(list.all)-1)
+	to := min(at+limits.LetGoSegments, len(list.All)-1)
 	if at >= to {
 		return false
 	}
-	if changed, gone := segment.LetGo(list.all, at, to, anyway); changed != nil {
+	if changed, gone := segment.LetGo(list.All, at, to, anyway); changed != nil {
 		p.setSegments(changed)
 		for i, seal := range p.pending { // none of them is being written: that takes a reference
-			if k := list.find(seal.segment.BaseOffset); k >= 0 && list.all[k] == seal.segment {
+			if k := list.Find(seal.segment.BaseOffset); k >= 0 && list.All[k] == seal.segment {
 				p.pending[i].segment = changed[k]
 			}
 		}
@@ -62,5 +62,5 @@ func (p *Partition) letGoFrom(at int, anyway bool) (more bool) {
 			g.Release()
 		}
 	}
-	return to < len(list.all)-1
+	return to < len(list.All)-1
 }

@@ -143,7 +143,7 @@ func withFewDescriptors(t *testing.T) {
 	}
 	look("retention")
 	readAll("after retention", segments/3)
-	if n := len(p.segments.Load().all); n != segments-segments/3 {
+	if n := len(p.segments.Load().All); n != segments-segments/3 {
 		t.Errorf("%d segments after retention", n)
 	}
 	compacted := *p.config.Load()
@@ -152,7 +152,7 @@ func withFewDescriptors(t *testing.T) {
 	for h.s.compactor.cleanFilthiest() {
 	}
 	look("compaction")
-	if n := len(p.segments.Load().all); n != 2 {
+	if n := len(p.segments.Load().All); n != 2 {
 		plan, ok := h.s.compactor.planOf(p)
 		t.Errorf("%d segments after compaction, %+v %v, synced %d of %d: %s", n, plan, ok, p.synced.Load(), p.LogEndOffset(), h.logs)
 	}
@@ -196,7 +196,7 @@ func TestLetGoBesideCompaction(t *testing.T) {
 	now := h.s.nowMs()
 	for i := range 20 {
 		ms := now
-		if p.segments.Load().active().BaseOffset == 0 {
+		if p.segments.Load().Active().BaseOffset == 0 {
 			ms = now - 2*3600_000
 		}
 		put(t, p, keyed(batch.None, ms, fmt.Sprint("k=", i)))
@@ -207,7 +207,7 @@ func TestLetGoBesideCompaction(t *testing.T) {
 	if _, err := p.DeleteRecords(1); err != nil { // within the first segment: a round looks up where it begins
 		t.Fatal(err)
 	}
-	second := p.segments.Load().all[1].BaseOffset
+	second := p.segments.Load().All[1].BaseOffset
 	if second < 2 {
 		t.Fatalf("the second segment begins at %d", second)
 	}
@@ -223,7 +223,7 @@ func TestLetGoBesideCompaction(t *testing.T) {
 		t.Fatalf("read %v", got)
 	}
 	armed.Store(true)
-	if !h.s.compactor.cleanFilthiest() || armed.Load() || len(p.segments.Load().all) != 2 {
-		t.Errorf("armed %v, %d segments after a round: %s", armed.Load(), len(p.segments.Load().all), h.logs)
+	if !h.s.compactor.cleanFilthiest() || armed.Load() || len(p.segments.Load().All) != 2 {
+		t.Errorf("armed %v, %d segments after a round: %s", armed.Load(), len(p.segments.Load().All), h.logs)
 	}
 }

@@ -227,6 +227,9 @@ func (x *metamorph) put(b []byte, origin Origin, first int64) {
 		x.t.Errorf("append at %d: %+v %v", first, r, err)
 		return
 	}
+	if first%2 == 0 {
+		x.p.MakeRoom()
+	}
 	if x.rng.IntN(10) > 0 {
 		await(x.t, x.p, x.m.end())
 		x.m.acked = x.m.end()
@@ -363,7 +366,7 @@ func (x *metamorph) lookup() {
 	}
 	if err != nil || got.Offset != largest.offset && largest.ms >= 0 {
 		x.t.Errorf("largest timestamp at %d, want %d, %v", got.Offset, largest.offset, err)
-		for _, g := range x.p.segments.Load().all {
+		for _, g := range x.p.segments.Load().All {
 			x.t.Logf("segment %d: end %d, sealed %v, max %d at %d", g.BaseOffset, g.EndOffset.Load(), g.Sealed.Load(), g.MaxTimestampMs, g.MaxTimestampAt)
 		}
 		x.t.Log(x.h.logs)

@@ -209,7 +209,7 @@ func (v *move) finish(m *mover) error {
 
 // copyLogs copies what the logs have got since the last call; left is how much they have got meanwhile.
 func (v *move) copyLogs() (left int64, err error) {
-	for _, g := range v.p.segments.Load().all {
+	for _, g := range v.p.segments.Load().All {
 		if !g.Acquire() {
 			continue // deleted, or gave way to another one of the same files: left counts that
 		}
@@ -224,7 +224,7 @@ func (v *move) copyLogs() (left int64, err error) {
 	if err := v.copyIndexes(); err != nil {
 		return 0, err
 	}
-	for _, g := range v.p.segments.Load().all {
+	for _, g := range v.p.segments.Load().All {
 		left += g.SizeBytes.Load() - v.copier.Copied(filepath.Base(g.Path(layout.LogSuffix)))
 	}
 	return left, nil
@@ -253,7 +253,7 @@ func (v *move) copyIndexes() error {
 	for _, seal := range v.p.pending {
 		changing[seal.segment] = true
 	}
-	all := v.p.segments.Load().all
+	all := v.p.segments.Load().All
 	v.p.mu.Unlock()
 	for _, g := range all {
 		for _, suffix := range []string{layout.IndexSuffix, layout.TimeIndexSuffix, layout.SumsSuffix, layout.TxnCopySuffix, layout.TxnIndexSuffix} {
@@ -357,7 +357,7 @@ func (v *move) takeBack(s *Store, old *place, path string) error {
 func (v *move) copySmall(m *mover) error {
 	p, fsys := v.p, m.store.fs
 	keep := map[string]bool{}
-	for _, g := range p.segments.Load().all {
+	for _, g := range p.segments.Load().All {
 		keep[filepath.Base(g.Path(""))] = true
 	}
 	if err := v.copier.Keep(keep); err != nil { // retention took the others meanwhile
@@ -374,7 +374,7 @@ func (v *move) copySmall(m *mover) error {
 	if err := vfs.WriteFileAtomic(fsys, layout.SegmentFile(v.path, end, layout.SnapshotSuffix), v.path, snapshot); err != nil {
 		return err
 	}
-	g := p.segments.Load().active()
+	g := p.segments.Load().Active()
 	aborted, err := g.AbortedTxns()
 	if err == nil && len(aborted) > 0 {
 		err = vfs.WriteFileAtomic(fsys, layout.SegmentFile(v.path, g.BaseOffset, layout.TxnCopySuffix), v.path, index.EncodeAbortedCopy(aborted))
@@ -385,7 +385,7 @@ func (v *move) copySmall(m *mover) error {
 	if err := vfs.WriteFileAtomic(fsys, filepath.Join(v.path, checkpoint.EpochsName), v.path, epochs); err != nil {
 		return err
 	}
-	if start := p.logStart.Load(); start > p.segments.Load().all[0].BaseOffset {
+	if start := p.logStart.Load(); start > p.segments.Load().All[0].BaseOffset {
 		if err := p.writeLogStart(v.path, start); err != nil {
 			return err
 		}
@@ -419,7 +419,7 @@ func (v *move) openAt(path string, key checkpoint.Key) (*Partition, error) {
 }
 
 // removeOld sets the old directory aside, then takes the mark away. What fails here, the next start does.
-func (v *move) removeOld(s *Store, old *place, path string, before *segmentList) error {
+func (v *move) removeOld(s *Store, old *place, path string, before *segment.List) error {
 	aside := filepath.Join(old.dir.path, layout.AsideDir(v.p.topic, v.p.id, checkpoint.RandomUUID(), layout.DeleteDirSuffix))
 	err := v.letRead(before)
 	if err == nil {
@@ -443,8 +443,8 @@ func (v *move) removeOld(s *Store, old *place, path string, before *segmentList)
 
 // letRead opens what those who read the list of before the move may look for later by its old name. That list has dropped its references
 // by now: a segment that can be acquired is somebody's, any other one nobody's ever again.
-func (v *move) letRead(before *segmentList) error {
-	for _, g := range before.all {
+func (v *move) letRead(before *segment.List) error {
+	for _, g := range before.All {
 		if !g.Acquire() {
 			continue
 		}

@@ -335,7 +335,7 @@ func TestReadersOverAMove(t *testing.T) {
 	if n := h.s.segments.OpenFiles(); n != 0 {
 		t.Fatalf("%d files are open after a clean start", n)
 	}
-	was := p.segments.Load().all
+	was := p.segments.Load().All
 	if len(was) < 6 {
 		t.Fatalf("%d segments", len(was))
 	}

@@ -3,7 +3,6 @@ package logstore
 import (
 	"fmt"
 	"math/rand/v2"
-	"sort"
 	"sync"
 	"sync/atomic"
 
@@ -26,7 +25,7 @@ type Partition struct {
 	store       *Store
 	config      atomic.Pointer[Config]          // shared with partitions that have the same
 	active      atomic.Pointer[segment.Segment] // the last of segments, nil when closed; writer: mu
-	segments    atomic.Pointer[segmentList]     // immutable lists; writer: mu
+	segments    atomic.Pointer[segment.List]    // immutable lists; writer: mu
 	failure     atomic.Pointer[error]           // under mu: the partition is offline (until the healer has recovered it) or closed (for ever)
 	leaderEpoch atomic.Int32                    // writer: mu
 	epochNoted  int32                           // epochs has this leader epoch less one; 0: look; owner: mu
@@ -90,31 +89,6 @@ type pendingSeal struct {
 	snapshot       *producer.Snapshot // nil: none to write
 	snapshotOffset int64
 }
-
-// segmentList is immutable; a change publishes a new list. The last segment is the active one.
-type segmentList struct{ all []*segment.Segment }
-
-// find returns the index of the segment whose base offset is the largest <= offset, or -1.
-func (l *segmentList) find(offset int64) int {
-	return sort.Search(len(l.all), func(i int) bool { return l.all[i].BaseOffset > offset }) - 1
-}
-
-// from returns the segments that hold what lies after a position, and where it begins in the first; none when its segment was
-// replaced.
-func (l *segmentList) from(p mark.Position) (all []*segment.Segment, at int64) {
-	i := l.find(p.Offset)
-	switch {
-	case i < 0:
-		return nil, 0
-	case l.all[i].BaseOffset == p.Offset:
-		return l.all[i:], 0
-	case l.all[i].BaseOffset == p.Base:
-		return l.all[i:], p.At
-	}
-	return nil, 0
-}
-
-func (l *segmentList) active() *segment.Segment { return l.all[len(l.all)-1] }
 
 // EndOffsetForEpoch answers OffsetForLeaderEpoch: the largest epoch <= epoch and the end of it, or the epoch itself and the start of the first
 // one; -1, -1 for -1 and for an epoch of the future.
@@ -221,7 +195,7 @@ func (p *Partition) fail(cause error) {
 
 // setSegments publishes a list. Caller: mu.
 func (p *Partition) setSegments(all []*segment.Segment) {
-	p.segments.Store(&segmentList{all})
+	p.segments.Store(&segment.List{All: all})
 	var active *segment.Segment
 	if len(all) > 0 {
 		active = all[len(all)-1]

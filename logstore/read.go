@@ -48,9 +48,9 @@ func (p *Partition) read(offset int64, maxBytes int, minOneBatch bool, iso Isola
 			p.store.roomForFiles()
 		}
 		list := p.segments.Load()
-		i := max(list.find(offset), 0)
-		for ; i < len(list.all); i++ {
-			g := list.all[i]
+		i := max(list.Find(offset), 0)
+		for ; i < len(list.All); i++ {
+			g := list.All[i]
 			if !g.Acquire() {
 				break // retention or compaction took it: look again
 			}
@@ -76,7 +76,7 @@ func (p *Partition) read(offset int64, maxBytes int, minOneBatch bool, iso Isola
 				return Slice{}, nil // the first batch is larger than maxBytes, or nothing is left below the limit
 			}
 		}
-		if i == len(list.all) {
+		if i == len(list.All) {
 			return Slice{}, nil
 		}
 	}

@@ -38,7 +38,7 @@ func TestReadBounds(t *testing.T) {
 		sizes = append(sizes, len(b))
 		put(t, p, b)
 	}
-	if n := len(p.segments.Load().all); n < 2 {
+	if n := len(p.segments.Load().All); n < 2 {
 		t.Fatalf("%d segments", n)
 	}
 	for offset := int64(0); offset < 120; offset++ {
@@ -76,7 +76,7 @@ func TestReadBounds(t *testing.T) {
 				}
 				rest = after
 			}
-			if s.Len+sizes[min(first+n, 59)] <= maxBytes && first+n < 60 && p.segments.Load().find(int64(2*(first+n))) == p.segments.Load().find(offset) {
+			if s.Len+sizes[min(first+n, 59)] <= maxBytes && first+n < 60 && p.segments.Load().Find(int64(2*(first+n))) == p.segments.Load().Find(offset) {
 				t.Fatalf("offset %d: %d bytes for %d, and the next batch of %d would have fitted", offset, s.Len, maxBytes, sizes[first+n])
 			}
 			if !s.Resident() {
@@ -523,7 +523,7 @@ func TestAfterAMissReadersLeaveTheLoop(t *testing.T) {
 		t.Fatalf("an index that nobody has looked into for long: %v", err)
 	}
 	mayWait()
-	p.segments.Load().active().Missed()
+	p.segments.Load().Active().Missed()
 	if err := read(0); !errors.Is(err, ErrWouldBlock) {
 		t.Fatalf("after a miss: %v", err)
 	}

@@ -1,10 +1,13 @@
 package logstore
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -58,5 +61,110 @@ func TestLargeFilesGoInSteps(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// largeSegment fills a log until its first segment is sealed, and large enough to go in steps.
+func largeSegment(t *testing.T, h *harness) *Partition {
+	p := h.partition("a", func(c *Config) { c.FileDeleteDelayMs, c.SegmentBytes = 0, int32(2*vfs.LargestFolioBytes) })
+	for len(p.segments.Load().All) < 2 {
+		put(t, p, records(strings.Repeat("x", 900_000)))
+	}
+	if err := p.writeOut(); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// TestFullDiskEndsTheSteps is not parallel for the same reason.
+func TestFullDiskEndsTheSteps(t *testing.T) {
+	var cuts atomic.Int64
+	hurried, goOn := context.WithCancel(t.Context())
+	defer goOn()
+	h := mapped(t, func(o *Options) {
+		o.FS = &vfs.Faulty{FS: o.FS, Before: func(op vfs.Op) error {
+			if op.Kind == vfs.OpTruncate && strings.Contains(op.Name, "delete") {
+				cuts.Add(1)
+				<-hurried.Done()
+			}
+			return nil
+		}}
+	})
+	p := largeSegment(t, h)
+	if _, err := p.DeleteRecords(p.segments.Load().Active().BaseOffset); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, func() error {
+		if cuts.Load() == 0 {
+			return errors.New("no step was begun")
+		}
+		return nil
+	})
+	h.s.diskFull()
+	goOn()
+	eventually(t, func() error {
+		if left, err := filepath.Glob(filepath.Join(p.path(), "*.deleted")); err != nil || len(left) > 0 {
+			return fmt.Errorf("left: %q, %v", left, err)
+		}
+		return nil
+	})
+	if n := cuts.Load(); n != 1 {
+		t.Errorf("%d steps, want only the one that was under way", n)
+	}
+}
+
+// TestDeleteRecordsWaitsForItsRoom: on a full disk the new start can't be written until a large segment is gone, not only renamed.
+func TestDeleteRecordsWaitsForItsRoom(t *testing.T) {
+	t.Parallel()
+	var fills atomic.Pointer[string]
+	h := mapped(t, func(o *Options) {
+		o.FS = &vfs.Faulty{FS: o.FS, Before: func(op vfs.Op) error {
+			if name := fills.Load(); name != nil && op.Kind == vfs.OpWrite {
+				if there, _ := filepath.Glob(*name + "*"); len(there) > 0 {
+					return syscall.ENOSPC
+				}
+			}
+			return nil
+		}}
+	})
+	p := largeSegment(t, h)
+	all := p.segments.Load().All
+	fills.Store(new(all[0].Path(".log")))
+	if start, err := p.DeleteRecords(all[1].BaseOffset); err != nil || start != all[1].BaseOffset {
+		t.Errorf("the log starts at %d, want %d: %v", start, all[1].BaseOffset, err)
+	}
+}
+
+// TestDeleteRecordsWaitsForTheJanitor: the segment whose room is needed may be in the janitor's hands.
+func TestDeleteRecordsWaitsForTheJanitor(t *testing.T) {
+	t.Parallel()
+	var begun, full atomic.Bool
+	removing, again := make(chan struct{}), make(chan struct{})
+	h := mapped(t, func(o *Options) {
+		o.FS = &vfs.Faulty{FS: o.FS, Before: func(op vfs.Op) error {
+			switch {
+			case op.Kind == vfs.OpRemove && strings.HasSuffix(op.Name, ".deleted") && !begun.Swap(true):
+				close(removing)
+				<-again
+				<-time.After(200 * time.Millisecond) // a slow disk
+				full.Store(false)
+			case op.Kind == vfs.OpWrite && full.Load():
+				return syscall.ENOSPC
+			}
+			return nil
+		}}
+	})
+	p := h.partition("a", func(c *Config) { c.FileDeleteDelayMs, c.SegmentBytes = 0, 1500 })
+	for range 3 {
+		put(t, p, records(strings.Repeat("x", 1000)))
+	}
+	if _, err := p.DeleteRecords(1); err != nil {
+		t.Fatal(err)
+	}
+	<-removing
+	full.Store(true)
+	close(again)
+	if start, err := p.DeleteRecords(2); err != nil || start != 2 {
+		t.Errorf("the log starts at %d, want 2: %v", start, err)
 	}
 }

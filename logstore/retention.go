@@ -40,9 +40,9 @@ func (p *Partition) applyRetention(nowMs int64, startOnly bool) error {
 		Delete: c.CleanupDelete, RetentionBytes: c.RetentionBytes, RetentionMs: c.RetentionMs, StartOnly: startOnly, NowMs: nowMs,
 		LogStart: p.logStart.Load(), HighWatermark: p.high.Offset(), TotalBytes: p.totalBytes.Load(),
 	}
-	n, reason, err := rules.Deletable(list.all)
-	if err == nil && n == len(list.all) {
-		if list.active().SizeBytes.Load() == 0 {
+	n, reason, err := rules.Deletable(list.All)
+	if err == nil && n == len(list.All) {
+		if list.Active().SizeBytes.Load() == 0 {
 			n--
 		} else if _, rollErr := p.roll(nowMs); rollErr == nil {
 			list = p.segments.Load()
@@ -55,7 +55,7 @@ func (p *Partition) applyRetention(nowMs int64, startOnly bool) error {
 		p.mu.Unlock()
 		return err
 	}
-	if end := list.all[n-1].EndOffset.Load(); end > p.synced.Load() {
+	if end := list.All[n-1].EndOffset.Load(); end > p.synced.Load() {
 		// Once it is out of the list no commit syncs it, and a commit of what lies behind it would let the journal forget it. A crash that
 		// brings its name back must not find a hole before acknowledged records.
 		p.mu.Unlock()
@@ -67,8 +67,8 @@ func (p *Partition) applyRetention(nowMs int64, startOnly bool) error {
 		}
 		list = p.segments.Load()
 	}
-	doomed := list.all[:n]
-	kept := append([]*segment.Segment(nil), list.all[n:]...)
+	doomed := list.All[:n]
+	kept := append([]*segment.Segment(nil), list.All[n:]...)
 	start := max(p.logStart.Load(), kept[0].BaseOffset)
 	p.setSegments(kept)
 	p.logStart.Store(start)
@@ -126,19 +126,18 @@ func (p *Partition) startAt(before int64) error {
 	}
 	p.mu.Lock()
 	list := p.segments.Load()
-	at := list.find(before)
+	at := list.Find(before)
 	if at <= 0 || p.failure.Load() != nil {
 		p.mu.Unlock()
 		return err
 	}
-	p.logStart.Store(max(p.logStart.Load(), list.all[at].BaseOffset))
+	p.logStart.Store(max(p.logStart.Load(), list.All[at].BaseOffset))
 	p.mu.Unlock()
 	if retentionErr := p.applyRetention(p.store.nowMs(), true); retentionErr != nil {
 		return errors.Join(err, retentionErr)
 	}
 	p.store.janitor.Doomed.Release(math.MaxInt64)
-	p.store.segments.Bury()
-	p.store.segments.Reclaim.FlushDir(p.logDir().path)
+	p.store.segments.FreeDead(p.logDir().path)
 	return write()
 }
 

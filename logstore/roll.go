@@ -83,7 +83,7 @@ func (p *Partition) makeSpare() {
 // nothing has changed. Caller: mu.
 func (p *Partition) roll(nowMs int64) (*segment.Segment, error) {
 	list := p.segments.Load()
-	old := list.active()
+	old := list.Active()
 	if old.SizeBytes.Load() == 0 {
 		return old, nil
 	}
@@ -110,9 +110,9 @@ func (p *Partition) roll(nowMs int64) (*segment.Segment, error) {
 	p.producers.SnapshotTaken(end)
 	p.pending = append(p.pending, seal)
 	p.dirUnsynced = true
-	grown := make([]*segment.Segment, len(list.all)+1)
-	copy(grown, list.all)
-	grown[len(list.all)] = g
+	grown := make([]*segment.Segment, len(list.All)+1)
+	copy(grown, list.All)
+	grown[len(list.All)] = g
 	p.setSegments(grown)
 	p.end.Store(mark.Position{Offset: end, Base: g.BaseOffset, At: 0})
 	p.store.janitor.Sealed(p)

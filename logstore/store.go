@@ -476,7 +476,7 @@ func (p *Partition) close() {
 	p.mu.Unlock()
 	p.store.segments.DropSpare(spare)
 	groupcommit.Complete(waiters, err)
-	for _, g := range list.all {
+	for _, g := range list.All {
 		if err := g.FreeAhead(); err != nil { // nothing is lost but space, until the next recovery or the end of the segment
 			p.store.logger.Debug("space ahead not freed", "file", g.Path(layout.LogSuffix), "error", err)
 		}

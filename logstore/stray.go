@@ -45,7 +45,7 @@ func (p *Partition) freeze(frozen bool) {
 func (p *Partition) noteLogStart(start int64) error {
 	p.headMu.Lock()
 	defer p.headMu.Unlock()
-	if all := p.segments.Load().all; start <= p.startNoted || len(all) > 0 && all[0].BaseOffset >= start {
+	if all := p.segments.Load().All; start <= p.startNoted || len(all) > 0 && all[0].BaseOffset >= start {
 		return nil
 	}
 	err := p.writeLogStart(p.path(), start)

@@ -107,7 +107,7 @@ func (p *Partition) swappable(group []*segment.Segment) error {
 	if f := p.failure.Load(); f != nil {
 		return *f
 	}
-	all := p.segments.Load().all
+	all := p.segments.Load().All
 	at := slices.Index(all, group[0])
 	if at < 0 || at+len(group) >= len(all) || !slices.Equal(all[at:at+len(group)], group) {
 		return errSegmentGone
@@ -128,7 +128,7 @@ func (p *Partition) replace(group []*segment.Segment, g *segment.Segment) bool {
 	if p.failure.Load() != nil {
 		return false
 	}
-	all := p.segments.Load().all
+	all := p.segments.Load().All
 	at := slices.Index(all, group[0])
 	next := all[at+len(group)]
 	changed := append(slices.Clone(all[:at]), g)

@@ -42,8 +42,8 @@ func (p *Partition) OffsetForTimestamp(ctx context.Context, timestampMs int64, i
 func (p *Partition) held(offset int64) iter.Seq[*segment.Segment] {
 	return func(yield func(*segment.Segment) bool) {
 		list := p.segments.Load()
-		for i := max(list.find(offset), 0); i < len(list.all); i++ {
-			g := list.all[i]
+		for i := max(list.Find(offset), 0); i < len(list.All); i++ {
+			g := list.All[i]
 			p.store.roomForFiles()
 			if !g.Acquire() {
 				now := p.segments.Load()
@@ -51,7 +51,7 @@ func (p *Partition) held(offset int64) iter.Seq[*segment.Segment] {
 					return // closed
 				}
 				list = now
-				i = max(list.find(offset), 0) - 1
+				i = max(list.Find(offset), 0) - 1
 				continue
 			}
 			offset = max(offset, g.EndOffset.Load())

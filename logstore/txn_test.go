@@ -262,8 +262,8 @@ func TestAbortedWithinASlice(t *testing.T) {
 		endTxn(t, p, i, 0, false)                     // 3 i + 2
 	}
 	stable := p.LastStableOffset()
-	if stable != 3*transactions || len(p.segments.Load().all) < 2 {
-		t.Fatalf("stable %d, %d segments", stable, len(p.segments.Load().all))
+	if stable != 3*transactions || len(p.segments.Load().All) < 2 {
+		t.Fatalf("stable %d, %d segments", stable, len(p.segments.Load().All))
 	}
 	for _, from := range []int64{0, 1, 2, 3, 100, 101, 299, stable - 1} {
 		for _, maxBytes := range []int{1, 200, 500, 3000, 1 << 20} {

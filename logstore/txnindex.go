@@ -11,7 +11,7 @@ import (
 
 // writeMissingAborted writes what a recovery on a full disk could not, and syncs it. Caller: writeOutMu.
 func (p *Partition) writeMissingAborted() error {
-	for _, g := range p.segments.Load().all {
+	for _, g := range p.segments.Load().All {
 		p.mu.Lock()
 		if p.failure.Load() != nil || g.TxnMissing == 0 {
 			p.mu.Unlock()
@@ -37,7 +37,7 @@ func (p *Partition) writeMissingAborted() error {
 		}
 	}
 	p.mu.Lock()
-	p.txnMissing = slices.ContainsFunc(p.segments.Load().all, func(g *segment.Segment) bool { return g.TxnMissing > 0 })
+	p.txnMissing = slices.ContainsFunc(p.segments.Load().All, func(g *segment.Segment) bool { return g.TxnMissing > 0 })
 	p.mu.Unlock()
 	return nil
 }
@@ -65,9 +65,9 @@ func (p *Partition) AbortedWithin(s *Slice, from, to int64, into []AbortedTxn) (
 	}
 }
 
-func (p *Partition) abortedIn(list *segmentList, s *Slice, from, to int64, into []AbortedTxn) (found []AbortedTxn, complete bool, err error) {
-	for i := max(list.find(from), 0); i < len(list.all); i++ {
-		g := list.all[i]
+func (p *Partition) abortedIn(list *segment.List, s *Slice, from, to int64, into []AbortedTxn) (found []AbortedTxn, complete bool, err error) {
+	for i := max(list.Find(from), 0); i < len(list.All); i++ {
+		g := list.All[i]
 		if g.NoneAborted() {
 			continue
 		}

@@ -299,7 +299,7 @@ func TestTransactionIndexCopiedBeforeTheSnapshot(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	all := p.segments.Load().all
+	all := p.segments.Load().All
 	for i, g := range all[:len(all)-1] {
 		copied := slices.Index(order, fmt.Sprintf("%020d%s", g.BaseOffset, layout.TxnCopySuffix))
 		snapshot := slices.Index(order, fmt.Sprintf("%020d%s", all[i+1].BaseOffset, layout.SnapshotSuffix))
@@ -332,7 +332,7 @@ func TestBothTransactionIndexFilesLost(t *testing.T) {
 		a.damage(layout.TxnCopySuffix, missing)
 		a.h.open()
 		p := a.partition()
-		all := p.segments.Load().all
+		all := p.segments.Load().All
 		sealed := all[len(all)-1].BaseOffset
 		var want []AbortedTxn
 		for _, x := range a.all {

@@ -50,7 +50,7 @@ func mapped(t *testing.T, change ...func(*Options)) *harness {
 // relaxed lets commits not sync, so that a few batches are enough for a window.
 func relaxed(c *Config) { c.FlushMessages = 1 << 62 }
 
-func activeLog(p *Partition) string { return p.segments.Load().active().Path(".log") }
+func activeLog(p *Partition) string { return p.segments.Load().Active().Path(".log") }
 
 func fileSize(t testing.TB, name string) int64 {
 	t.Helper()
@@ -94,7 +94,7 @@ func TestMappedAppends(t *testing.T) {
 	}
 	fill(t, p, 0, 100)
 	second := activeLog(p)
-	atRest := func() bool { return fileSize(t, second) == p.segments.Load().active().SizeBytes.Load() }
+	atRest := func() bool { return fileSize(t, second) == p.segments.Load().Active().SizeBytes.Load() }
 	if atRest() {
 		t.Error("nothing is mapped in the second segment")
 	}
@@ -104,13 +104,13 @@ func TestMappedAppends(t *testing.T) {
 	}
 	h.s.giveBackAhead(false)
 	if !atRest() || h.s.segments.AheadBytes() != 0 {
-		t.Errorf("a log that rests has %d bytes in its file, %d of log, %d are held", fileSize(t, second), p.segments.Load().active().SizeBytes.Load(), h.s.segments.AheadBytes())
+		t.Errorf("a log that rests has %d bytes in its file, %d of log, %d are held", fileSize(t, second), p.segments.Load().Active().SizeBytes.Load(), h.s.segments.AheadBytes())
 	}
 	fill(t, p, 0, 100)
 	if atRest() {
 		t.Error("nothing is mapped after a rest")
 	}
-	size, end := p.segments.Load().active().SizeBytes.Load(), p.LogEndOffset()
+	size, end := p.segments.Load().Active().SizeBytes.Load(), p.LogEndOffset()
 	h.stop()
 	if fileSize(t, second) != size {
 		t.Errorf("the file has %d bytes after a stop, the log had %d", fileSize(t, second), size)
@@ -156,13 +156,13 @@ func paddedAppends(t *testing.T, flush func(*Config)) {
 			whole = whole && size%limits.WindowBytes == 0 && size < p.SizeBytes()+limits.WindowBytes
 		}
 	}
-	if sealed := p.segments.Load().all[0].SizeBytes.Load(); fileSize(t, first) != sealed {
+	if sealed := p.segments.Load().All[0].SizeBytes.Load(); fileSize(t, first) != sealed {
 		t.Errorf("sealed with %d bytes, the file has %d", sealed, fileSize(t, first))
 	}
 	if padded < 20 || !whole {
 		t.Fatalf("%d of %d batches had zeros behind them, want most; up to a multiple of %d: %t", padded, len(log), limits.WindowBytes, whole)
 	}
-	for fileSize(t, activeLog(p)) == p.segments.Load().active().SizeBytes.Load() {
+	for fileSize(t, activeLog(p)) == p.segments.Load().Active().SizeBytes.Load() {
 		put(t, p, records(value))
 		log = append(log, value)
 	}
@@ -171,16 +171,16 @@ func paddedAppends(t *testing.T, flush func(*Config)) {
 	expect(t, p, log...)
 	eventually(t, func() error { // nothing is given back while it is being allocated
 		h.s.giveBackAhead(false)
-		if size := p.segments.Load().active().SizeBytes.Load(); fileSize(t, activeLog(p)) != size {
+		if size := p.segments.Load().Active().SizeBytes.Load(); fileSize(t, activeLog(p)) != size {
 			return fmt.Errorf("a log that rests has %d bytes, its file %d", size, fileSize(t, activeLog(p)))
 		}
 		return nil
 	})
-	for fileSize(t, activeLog(p)) == p.segments.Load().active().SizeBytes.Load() {
+	for fileSize(t, activeLog(p)) == p.segments.Load().Active().SizeBytes.Load() {
 		put(t, p, records(value))
 		log = append(log, value)
 	}
-	last, size := activeLog(p), p.segments.Load().active().SizeBytes.Load()
+	last, size := activeLog(p), p.segments.Load().Active().SizeBytes.Load()
 	h.kill() // cuts the file; a process that dies does not
 	if err := os.Truncate(last, size+limits.WindowBytes); err != nil {
 		t.Fatal(err)
@@ -200,9 +200,9 @@ func TestFilesEndAtTheRoll(t *testing.T) {
 	t.Parallel()
 	h := mapped(t, func(o *Options) { o.windows = eagerWindows() })
 	p := h.partition("rolls", relaxed, func(c *Config) { c.SegmentBytes = 5000 })
-	for len(p.segments.Load().all) < 10 {
+	for len(p.segments.Load().All) < 10 {
 		put(t, p, records("value"))
-		all := p.segments.Load().all
+		all := p.segments.Load().All
 		for i, g := range all[:len(all)-1] {
 			if size := fileSize(t, g.Path(".log")); size != g.SizeBytes.Load() {
 				t.Fatalf("segment %d of %d is sealed, has %d bytes, and its file %d", i, len(all), g.SizeBytes.Load(), size)
@@ -281,7 +281,7 @@ func TestKilledWithWindows(t *testing.T) {
 		put(t, p, records(strings.Repeat("y", 1000)))
 	}
 	values := fill(t, p, 0, 50)
-	second, firstSize, secondSize, end := activeLog(p), p.segments.Load().all[0].SizeBytes.Load(), p.segments.Load().active().SizeBytes.Load(), p.LogEndOffset()
+	second, firstSize, secondSize, end := activeLog(p), p.segments.Load().All[0].SizeBytes.Load(), p.segments.Load().Active().SizeBytes.Load(), p.LogEndOffset()
 	if fileSize(t, second) == secondSize {
 		t.Error("nothing is mapped")
 	}
@@ -408,7 +408,7 @@ func TestWhoGetsAWindow(t *testing.T) {
 				put(t, p, bytes.Clone(x.batch))
 				nowMs.Add(x.gapMs)
 			}
-			if got := fileSize(t, activeLog(p)) > p.segments.Load().active().SizeBytes.Load(); got != x.want {
+			if got := fileSize(t, activeLog(p)) > p.segments.Load().Active().SizeBytes.Load(); got != x.want {
 				t.Errorf("has a window: %v, want %v", got, x.want)
 			}
 		})
@@ -445,7 +445,7 @@ func TestWindowsAskNowAndThen(t *testing.T) {
 	p := h.partition("t", relaxed)
 	values := fill(t, p, 0, 20)
 	sync := func() {
-		if err := p.segments.Load().active().Sync(); err != nil {
+		if err := p.segments.Load().Active().Sync(); err != nil {
 			t.Fatal(err)
 		}
 	}

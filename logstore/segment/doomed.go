@@ -22,12 +22,14 @@ func (d *Doomed) Add(dueMs int64, segments []*Segment) {
 
 // Release drops the references whose delay is over at nowMs and returns when the next is due, 0 for never.
 func (d *Doomed) Release(nowMs int64) (nextMs int64) {
-	var due []doomed
 	d.mu.Lock()
+	defer d.mu.Unlock() // after the references: a second caller relies on their being dropped
 	kept := d.all[:0]
 	for _, x := range d.all {
 		if x.dueMs <= nowMs {
-			due = append(due, x)
+			for _, g := range x.segments {
+				g.Release()
+			}
 			continue
 		}
 		if nextMs == 0 || x.dueMs < nextMs {
@@ -37,11 +39,5 @@ func (d *Doomed) Release(nowMs int64) (nextMs int64) {
 	}
 	clear(d.all[len(kept):])
 	d.all = kept
-	d.mu.Unlock()
-	for _, x := range due {
-		for _, g := range x.segments {
-			g.Release()
-		}
-	}
 	return nextMs
 }

@@ -31,6 +31,7 @@ type Env struct {
 	lookups *LookupCounters
 	maps    atomic.Int64 // mmaps in use
 	dead    graveyard
+	burials sync.RWMutex // shared by who buries; before Segment.mu
 	ahead   ahead
 	files   openFiles
 	asides  atomic.Int64 // segments that were moved aside
@@ -104,6 +105,20 @@ func (e *Env) Wake() <-chan struct{} { return e.dead.wake }
 
 // Bury closes the segments that died since the last call.
 func (e *Env) Bury() {
+	e.burials.RLock()
+	defer e.burials.RUnlock()
+	e.buryDead()
+}
+
+// FreeDead returns when the deleted segments of a log directory that nobody holds take no space any more, whoever buries them.
+func (e *Env) FreeDead(logDir string) {
+	e.burials.Lock()
+	e.buryDead()
+	e.burials.Unlock()
+	e.Reclaim.FlushDir(logDir)
+}
+
+func (e *Env) buryDead() {
 	for g := e.dead.take(); g != nil; {
 		next := g.buryNext
 		g.buryNext = nil
