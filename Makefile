@@ -28,9 +28,9 @@ FORCE:
 run: build
 	./kaas broker
 
-# TESTFLAGS=-v shows each test.
+# TESTFLAGS=-v shows each test. vet is lint's.
 test:
-	$(GO) test $(TESTFLAGS) ./...
+	$(GO) test -vet=off $(TESTFLAGS) ./...
 ifeq ($(CC_FOUND),)
 	@echo "no C compiler (gcc or clang): the race detector cannot run here; everything else has"
 else

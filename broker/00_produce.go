@@ -17,6 +17,7 @@ import (
 	"kaas/internal/limits"
 	"kaas/logstore"
 	"kaas/meta"
+	"kaas/netio"
 )
 
 // Produce (key 0), v3 to v13; v0 to v2 are advertised, since librdkafka chooses
@@ -104,7 +105,7 @@ type produceOperation struct {
 	deadline   delay.Deadline
 	timed      bool // deadline was added
 	// inFrameOf is the connection while the appends are made in its OnFrame, else nil.
-	inFrameOf *connection
+	inFrameOf *netio.Conn
 }
 
 // commitState of a partition.
@@ -194,7 +195,7 @@ func (b *Broker) handleProduce(request *codec.Request) {
 	}
 	if connection := connectionOf(request); connection.inFrame {
 		o.deferWakes(&connection.wakes)
-		o.inFrameOf = connection
+		o.inFrameOf = connection.conn
 	}
 	o.append()
 }
@@ -407,10 +408,10 @@ func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
 	p.baseOffset, p.logAppendTimeMs, p.logStartOffset = result.BaseOffset, result.LogAppendTimeMs, result.LogStartOffset
 	if c := o.inFrameOf; c != nil {
 		if result.BeganCommit && o.acks == -1 {
-			c.conn.YieldWhenIdle()
+			c.YieldWhenIdle()
 		}
 		if result.WantsRoom {
-			c.conn.WhenIdle(makeRoom{p.state.log})
+			c.WhenIdle(makeRoom{p.state.log})
 		}
 	}
 	if o.acks == -1 {

@@ -20,6 +20,7 @@ import (
 type testHandler struct {
 	open  func(*Conn)
 	frame func(*Conn, *bufpool.Buf) error
+	end   func(*Conn)
 	close func(*Conn, error)
 }
 
@@ -37,7 +38,11 @@ func (h *testHandler) OnFrame(c *Conn, frame *bufpool.Buf) error {
 	return nil
 }
 
-func (h *testHandler) OnFramesEnd(*Conn) {}
+func (h *testHandler) OnFramesEnd(c *Conn) {
+	if h.end != nil {
+		h.end(c)
+	}
+}
 
 func (h *testHandler) OnClose(c *Conn, err error) {
 	if h.close != nil {

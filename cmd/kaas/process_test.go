@@ -502,6 +502,7 @@ func waitingMember(t *testing.T, p *process) net.Conn {
 	protocol := kmsg.NewJoinGroupRequestProtocol()
 	protocol.Name = "range"
 	join.Protocols = append(join.Protocols, protocol)
+	await(t, "the requests before have ended", func() bool { return gauge(t, ready, "kaas_requests_in_flight") == 0 }) // their replies may be faster
 	send(t, c, join)
 	await(t, "the request is under way", func() bool { return gauge(t, ready, "kaas_requests_in_flight") == 1 })
 	return c
