@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 
 	"kaas/bench/rig"
 	"kaas/internal/limits"
@@ -254,6 +255,10 @@ func requestRows(name string, calls map[string]int64, times float64) []guardRow 
 	work := guardRow{Row: "syscalls, " + name, Unit: unit, Absolute: 0.1}
 	beside := guardRow{Row: "syscalls now and then, " + name, Unit: unit, Absolute: 0.3}
 	wait := guardRow{Row: "syscalls to wait, " + name, Unit: unit, Relative: 1, Absolute: waitsPerRequest}
+	if strings.HasSuffix(name, "durable") { // a commit wakes a loop, by a write and a read, only if that is not asleep yet
+		count(&wait, "eventfd", 2*float64(calls["write"])/times)
+		calls["read"], calls["write"] = calls["read"]-calls["write"], 0
+	}
 	for call, n := range calls {
 		each := float64(n) / times
 		switch {
