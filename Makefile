@@ -83,7 +83,7 @@ kubernetes: build
 pyroscope: build
 	bin="$$(e2e/pyroscope/build)" && PYROSCOPE_BIN="$$bin/pyroscope" KAAS_BIN=$(abspath kaas) $(GO) test -tags pyroscope -count=1 -v -timeout 10m ./e2e/pyroscope
 
-# Where kaas stands against the limits of this machine: about 33 minutes, alone. Ctrl-C keeps
+# Where kaas stands against the limits of this machine: about 35 minutes, alone. Ctrl-C keeps
 # the rows of the scenarios that are through; what failed is a row and stops nothing.
 # ROWS=durable,tail measures only these scenarios; ./kaas bench --list names all.
 # A run in pieces is one table with make bench-table.
