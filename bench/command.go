@@ -147,6 +147,7 @@ address of a broker that runs. Each row says what was durable.`,
 	flags.StringVar(&o.Launcher, "launcher", filepath.Join("e2e", "kafka", "broker"), "starts Apache Kafka from a server.properties")
 	flags.BoolVar(&list, "list", false, "name the rows and end")
 	flags.DurationVar(&o.WarmUp, "warm-up", 30*time.Second, "of the rival, by the loads that are chosen")
+	flags.DurationVar(&o.RowWarmUp, "row-warm-up", 2*time.Minute, "of the rival before each row, at most: it ends when a Java machine's compilers are through")
 	flags.StringVar(&o.DataParent, "data", os.TempDir(), "where the data directories are made and removed")
 	flags.StringVar(&o.Results, "results", filepath.Join("bench", "results"), "where the row of the run is appended; empty writes none")
 	flags.Int64Var(&megabytes, "megabytes", 500, "moved in each measured run")

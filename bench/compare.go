@@ -22,13 +22,14 @@ import (
 // compareOptions are what a comparison can be told.
 type compareOptions struct {
 	options
-	Rival    string        // kafka, or host:port of a broker that runs
-	RivalPID int           // of that broker, for its processor time; 0: not known
-	Launcher string        // starts Apache Kafka from a server.properties
-	WarmUp   time.Duration // of the rival, before anything is measured
-	Rows     string        // parts of the contests' names; empty: all
-	Rate     float64       // records a second of the latency rows
-	Length   time.Duration // of one latency run
+	Rival     string        // kafka, or host:port of a broker that runs
+	RivalPID  int           // of that broker, for its processor time; 0: not known
+	Launcher  string        // starts Apache Kafka from a server.properties
+	WarmUp    time.Duration // of the rival, before anything is measured
+	RowWarmUp time.Duration // of the rival before each row, at most
+	Rows      string        // parts of the contests' names; empty: all
+	Rate      float64       // records a second of the latency rows
+	Length    time.Duration // of one latency run
 }
 
 // kafkaRival is Apache Kafka, which is started here.
@@ -45,7 +46,7 @@ func runCompare(ctx context.Context, o compareOptions, out io.Writer) (err error
 	if r.Host.Load1 > quietLoad {
 		fmt.Fprintf(out, "the load average is %.1f: other work of this machine is in every figure\n", r.Host.Load1)
 	}
-	r.Settings = map[string]string{"megabytes": fmt.Sprint(o.Bytes / 1_000_000), "rounds": fmt.Sprint(o.Rounds), "rival": o.Rival, "warmUp": o.WarmUp.String()}
+	r.Settings = map[string]string{"megabytes": fmt.Sprint(o.Bytes / 1_000_000), "rounds": fmt.Sprint(o.Rounds), "rival": o.Rival, "warmUp": o.WarmUp.String(), "rowWarmUp": o.RowWarmUp.String()}
 	o.memory = new(rig.Memory)
 	defer func() { err = errors.Join(err, o.memory.Close()) }()
 	sides, err := o.startSides(out)
@@ -93,7 +94,7 @@ const mostOfAPart = 4 * time.Minute
 
 // measure runs one part within its limit and turns what goes wrong into a row.
 func (o compareOptions) measure(ctx context.Context, p part, sides [2]*contender, out io.Writer) (figures []figure) {
-	began, most := time.Now(), mostOfAPart*time.Duration(max(o.Rounds, usualRounds))/usualRounds
+	began, most := time.Now(), o.RowWarmUp+mostOfAPart*time.Duration(max(o.Rounds, usualRounds))/usualRounds
 	err := o.revive(sides, out)
 	if err == nil {
 		err = within(ctx, most, func() { killSides(sides) }, func() (err error) { figures, err = p.run(); return err })
@@ -387,6 +388,22 @@ func warmRival(o compareOptions, rival *contender, out io.Writer) (err error) {
 	return nil
 }
 
+// warmFor repeats a run of the rival as it is going to be measured, until its compilers have little left to do: each load has
+// paths of its own, and undoes some of what was compiled for others. The row says how long that took.
+func (o compareOptions) warmFor(scenario string, rival *contender, out io.Writer, run func() (compilers, other time.Duration, err error)) (figure, error) {
+	began := time.Now()
+	warm, err := rig.WarmUp(o.RowWarmUp, func() (compilers, other time.Duration, err error) {
+		compilers, other, err = run()
+		fmt.Fprintf(out, "%-60s %-6s warms up: %.3f CPU s, and %.3f of compilers\n", scenario, rival.name, other.Seconds(), compilers.Seconds())
+		return compilers, other, err
+	})
+	f := newFigure(scenario, rival.name, "warm-up by this load", "s", "", []float64{time.Since(began).Seconds()})
+	if !warm {
+		f = f.noting(rival.name + " was not warm after --row-warm-up: the ratios may flatter kaas")
+	}
+	return f, naming(rival.name, err)
+}
+
 // enter makes the topic of a contest on one side.
 func enter(c contest, topic string, side *contender) error {
 	flush := neverFlush
@@ -419,9 +436,10 @@ func naming(side string, err error) error {
 // bout is one measured run of one side.
 type bout struct {
 	rig.Outcome
-	cpu  time.Duration
-	own  time.Duration // of the load itself, which shares the machine with both sides
-	idle time.Duration // of all processors together
+	cpu       time.Duration // without that of compilers
+	compilers time.Duration // of a Java machine
+	own       time.Duration // of the load itself, which shares the machine with both sides
+	idle      time.Duration // of all processors together
 }
 
 // deleteAtOnce: what a run has written is gone before the next one. Otherwise the kernel writes it back meanwhile, and
@@ -442,9 +460,19 @@ func hold(o compareOptions, c contest, number int, sides [2]*contender, out io.W
 			}
 		}
 	}
+	run := func(i int) (bout, error) {
+		return bring(bytes, c, fmt.Sprintf("contest-%d-%d", time.Now().UnixNano(), number), sides, i)
+	}
+	warmUp, err := o.warmFor(c.name, sides[1], out, func() (time.Duration, time.Duration, error) {
+		b, err := run(1)
+		return b.compilers, b.cpu, err
+	})
+	if err != nil {
+		return nil, err
+	}
 	var bouts [2][]bout
 	err = turns(o.Rounds, 2, func(i int) error {
-		b, err := bring(bytes, c, fmt.Sprintf("contest-%d-%d", time.Now().UnixNano(), number), sides, i)
+		b, err := run(i)
 		if err != nil {
 			return fmt.Errorf("%s: %w", sides[i].name, err)
 		}
@@ -460,7 +488,7 @@ func hold(o compareOptions, c contest, number int, sides [2]*contender, out io.W
 	if sides[1].name == kafkaRival {
 		figures = judged(c, figures)
 	}
-	return figures, nil
+	return append(figures, warmUp), nil
 }
 
 // judged gives the ratios to Apache Kafka their targets.
@@ -538,23 +566,18 @@ func fight(bytes int64, c contest, side *contender) (b bout, err error) {
 		defer func() { d.Producers = producers }()
 		bytes = 0
 	}
-	before, err := side.cpu()
-	if err != nil {
-		return b, err
-	}
-	own, idle := generator.OwnCPU(), rig.IdleTime()
-	if c.storm {
-		b.Produces = bytes / stormBytes
-		b.Bytes = b.Produces * stormBytes
-		b.Took, err = side.storm.Run(b.Produces)
-	} else {
-		b.Outcome, err = d.Run(bytes)
-	}
-	if err != nil {
-		return b, err
-	}
-	after, err := side.cpu()
-	b.cpu, b.own, b.idle = after-before, generator.OwnCPU()-own, rig.IdleTime()-idle
+	b.compilers, b.cpu, err = side.process.Compiling(func() (err error) {
+		own, idle := generator.OwnCPU(), rig.IdleTime()
+		if c.storm {
+			b.Produces = bytes / stormBytes
+			b.Bytes = b.Produces * stormBytes
+			b.Took, err = side.storm.Run(b.Produces)
+		} else {
+			b.Outcome, err = d.Run(bytes)
+		}
+		b.own, b.idle = generator.OwnCPU()-own, rig.IdleTime()-idle
+		return err
+	})
 	return b, err
 }
 
@@ -584,6 +607,7 @@ func contestFigures(c contest, sides [2]*contender, bouts [2][]bout) (figures []
 		}
 	}
 	perGB := func(b bout) float64 { return b.cpu.Seconds() / (float64(b.Bytes) / 1e9) }
+	compilers := func(b bout) float64 { return b.compilers.Seconds() / (float64(b.Bytes) / 1e9) }
 	rate := func(b bout) float64 { return float64(b.Bytes) / 1e6 / b.Took.Seconds() }
 	perCPU := func(b bout) float64 {
 		if b.cpu == 0 {
@@ -595,15 +619,14 @@ func contestFigures(c contest, sides [2]*contender, bouts [2][]bout) (figures []
 		for _, f := range []struct {
 			name, unit string
 			of         func(bout) float64
-		}{{"throughput", "MB/s", rate}, {"CPU", "s/GB", perGB}, {"requests per CPU second", "1/s", perCPU}} {
-			if (f.unit == "s/GB" || f.unit == "1/s") && side.process == nil {
-				continue
-			}
+		}{{"throughput", "MB/s", rate}, {"CPU", "s/GB", perGB}, {"requests per CPU second", "1/s", perCPU}, {"CPU of compilers, not counted", "s/GB", compilers}} {
 			var values []float64
 			for _, b := range bouts[i] {
 				values = append(values, f.of(b))
 			}
-			figures = append(figures, newFigure(c.name, side.name, f.name, f.unit, stable, values))
+			if found := newFigure(c.name, side.name, f.name, f.unit, stable, values); found.High > 0 { // else not known, or not there
+				figures = append(figures, found)
+			}
 		}
 		var own, idle []float64
 		for _, b := range bouts[i] {
@@ -636,9 +659,13 @@ func latencies(o compareOptions, scenario string, sides [2]*contender, durable b
 		defer func() { err = errors.Join(err, made.DeleteTopic()) }()
 		paced[i] = &rig.Paced{Address: side.address, Frames: smallFrames(topic, 1, acks, 1100), Check: rig.ProduceAnswer(topic), Connections: 1, Rate: o.Rate, WarmUp: 2 * time.Second, Length: o.Length, Follow: topic}
 	}
-	if err := errors.Join(sides[0].rest(), sides[1].rest(), o.memory.WarmSlow(512<<20)); err != nil {
+	warmUp, err := o.warmFor(scenario, sides[1], out, func() (time.Duration, time.Duration, error) {
+		return sides[1].process.Compiling(func() error { _, err := paced[1].Run(); return err })
+	})
+	if err := errors.Join(err, sides[0].rest(), sides[1].rest(), o.memory.WarmSlow(512<<20)); err != nil {
 		return nil, err
 	}
+	figures = append(figures, warmUp)
 	var found, delivered [2]quantiles
 	err = turns(o.Rounds, 2, func(i int) error {
 		l, err := paced[i].Run()

@@ -4,12 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"math/rand/v2"
 	"os"
 	"slices"
-	"strings"
 
+	"kaas/bench/baseline"
 	"kaas/bench/rig"
 	"kaas/internal/limits"
 )
@@ -61,7 +60,7 @@ func (p paced) connect(s *subject, number int) (*rig.PingPong, error) {
 // warmUp goes on until small batches are appended through their window. A log gets one by its pace, so a stall of the disk puts
 // that off. If it never comes, the rows say so.
 func (p paced) warmUp(s *subject, c *rig.PingPong) error {
-	before, err := rig.Metric(s.httpAddress, windowAsks)
+	before, err := rig.Metric(s.httpAddress, baseline.WindowAsks)
 	if err != nil {
 		return err
 	}
@@ -69,7 +68,7 @@ func (p paced) warmUp(s *subject, c *rig.PingPong) error {
 		if err := c.Both(500); err != nil || p.batchBytes > limits.WindowBatchBytes {
 			return err
 		}
-		if asks, err := rig.Metric(s.httpAddress, windowAsks); err != nil || asks > before {
+		if asks, err := rig.Metric(s.httpAddress, baseline.WindowAsks); err != nil || asks > before {
 			return err
 		}
 	}
@@ -166,18 +165,18 @@ func allocatedBy(s *subject, work func() error) (int64, error) {
 func syscallGate(o guardOptions) (rows []guardRow, err error) {
 	err = withPaced(o, func(s *subject, p paced, c *rig.PingPong) error {
 		const times = 1_000
-		calls, err := tracedRequests(s, func() error { return c.Produce(times) })
+		calls, err := p.traced(s, func() error { return c.Produce(times) })
 		if err != nil {
 			return err
 		}
-		rows = append(rows, requestRows("produce, "+p.name, calls, times)...)
+		rows = append(rows, baseline.RequestRows("produce, "+p.name, calls, times)...)
 		if err := c.Fetch(times); err != nil { // what is left: the next ones are fetched while they are young
 			return err
 		}
-		if calls, err = tracedRequests(s, func() error { return bothInParts(c, times) }); err != nil {
+		if calls, err = p.traced(s, func() error { return bothInParts(c, times) }); err != nil {
 			return err
 		}
-		rows = append(rows, requestRows("produce and fetch, "+p.name, calls, times)...)
+		rows = append(rows, baseline.RequestRows("produce and fetch, "+p.name, calls, times)...)
 		return nil
 	})
 	if err != nil {
@@ -197,28 +196,39 @@ func syscallGate(o guardOptions) (rows []guardRow, err error) {
 	if err != nil {
 		return rows, err
 	}
-	return append(rows, volumeRows("produce and follow, 64 KB batches, 16 partitions", calls, float64(moved.Bytes)/1e9)...), nil
+	return append(rows, baseline.VolumeRows("produce and follow, 64 KB batches, 16 partitions", calls, float64(moved.Bytes)/1e9)...), nil
 }
 
-// tracedRequests counts the system calls of the broker while work runs. How often it asks whether the volume is frozen depends on the
-// time between requests, so those writes are told apart from others.
-func tracedRequests(s *subject, work func() error) (map[string]int64, error) {
-	before, err := rig.Metric(s.httpAddress, windowAsks)
-	if err != nil {
-		return nil, err
+// traced counts the system calls of the broker while work runs. How often it asks whether the volume is frozen depends on the
+// time between requests, and a commit wakes a loop only if that is not asleep yet: those calls are told apart by its own counts.
+func (p paced) traced(s *subject, work func() error) (map[string]int64, error) {
+	apart := map[string][]string{baseline.WindowAsks: {"pwrite64"}}
+	if p.acks == -1 {
+		apart[baseline.Wakes] = []string{"write", "read"}
+	}
+	before := map[string]int64{}
+	for metric := range apart {
+		var err error
+		if before[metric], err = rig.Metric(s.httpAddress, metric); err != nil {
+			return nil, err
+		}
 	}
 	calls, err := s.Traced(s.dir, work)
 	if err != nil {
 		return nil, err
 	}
-	after, err := rig.Metric(s.httpAddress, windowAsks)
-	calls["pwrite64"] -= after - before
-	calls[windowAsks] = after - before
-	return calls, err
+	for metric, names := range apart {
+		after, err := rig.Metric(s.httpAddress, metric)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range names {
+			calls[name] -= after - before[metric]
+			calls[metric] += after - before[metric]
+		}
+	}
+	return calls, nil
 }
-
-// windowAsks is the broker's count of them, and the name that they have among its calls.
-const windowAsks = "kaas_log_window_asks_total"
 
 // bothInParts produces and fetches so many in turn, some at a time: a fetch asks the system whether pages are in memory when they were
 // written half a minute ago, so on a slow machine it would depend on the time when all were produced first.
@@ -230,71 +240,6 @@ func bothInParts(c *rig.PingPong, times int) error {
 		}
 	}
 	return nil
-}
-
-// waiting are the calls by which threads wait for one another and for work.
-// Their number depends on the scheduler: they have a row of their own, with
-// room.
-var waiting = []string{windowAsks, "futex", "nanosleep", "sched_yield", "poll", "ppoll", "epoll_pwait", "epoll_wait", "epoll_pwait2", "tgkill", "getpid", "gettid",
-	"rt_sigreturn", "rt_sigprocmask", "restart_syscall", "madvise", "clone", "clone3", "sigaltstack", "clock_nanosleep", "sched_getaffinity", "exit"}
-
-// How often threads wait is of two kinds: 12,000 times a GB when the loops keep each other busy, 27,000 when they let each other
-// rest, and the same build shows both within a minute. So a row may be worse by more than lies between them.
-const (
-	waitsPerRequest = 12
-	waitsPerGB      = 25_000
-)
-
-// seldom is what a call is that comes less than once for so many requests: it belongs to a timer, to a file or to a connection. Its
-// number depends on how long the run took, so it is not in the exact row.
-const seldom = 5
-
-// requestRows are those of a count by request: the calls that come with requests, exactly, those that come now and then, and waits.
-func requestRows(name string, calls map[string]int64, times float64) []guardRow {
-	const unit = "calls/request"
-	work := guardRow{Row: "syscalls, " + name, Unit: unit, Absolute: 0.1}
-	beside := guardRow{Row: "syscalls now and then, " + name, Unit: unit, Absolute: 0.3}
-	wait := guardRow{Row: "syscalls to wait, " + name, Unit: unit, Relative: 1, Absolute: waitsPerRequest}
-	if strings.HasSuffix(name, "durable") { // a commit wakes a loop, by a write and a read, only if that is not asleep yet
-		count(&wait, "eventfd", 2*float64(calls["write"])/times)
-		calls["read"], calls["write"] = calls["read"]-calls["write"], 0
-	}
-	for call, n := range calls {
-		each := float64(n) / times
-		switch {
-		case slices.Contains(waiting, call):
-			count(&wait, call, each)
-		case each < 1.0/seldom:
-			count(&beside, call, each)
-		default:
-			count(&work, call, each)
-		}
-	}
-	return []guardRow{work, beside, wait}
-}
-
-// count adds a call to a row.
-func count(r *guardRow, call string, each float64) {
-	if r.Value += each; each >= 0.005 {
-		if r.Detail == nil {
-			r.Detail = map[string]float64{}
-		}
-		r.Detail[call] = math.Round(each*1000) / 1000
-	}
-}
-
-// volumeRows are those of a count by gigabyte, which depends on how requests meet.
-func volumeRows(name string, calls map[string]int64, gigabytes float64) []guardRow {
-	work := guardRow{Row: "syscalls, " + name, Unit: "calls/GB", Relative: 0.3}
-	wait := guardRow{Row: "syscalls to wait, " + name, Unit: "calls/GB", Relative: 1, Absolute: waitsPerGB}
-	for call, n := range calls {
-		if slices.Contains(waiting, call) {
-			count(&wait, call, float64(n)/gigabytes)
-		} else {
-			count(&work, call, float64(n)/gigabytes)
-		}
-	}
-	return []guardRow{work, wait}
 }
 
 // timeGate is the cost of a byte as a ratio to the raw loop, which runs in

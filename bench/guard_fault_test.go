@@ -40,6 +40,7 @@ func TestGuardCatches(t *testing.T) {
 		"copy":       {"instructions", "instructions, produce and fetch, 64 KB"},
 		"allocation": {"allocations", "allocations, produce, small: "},
 		"syscall":    {"syscalls", "getppid"},
+		"write":      {"syscalls", "syscalls, produce, small, durable: "}, // a wake is one, too
 	} {
 		t.Run(fault, func(t *testing.T) {
 			t.Setenv("KAAS_GUARD_FAULT", fault)

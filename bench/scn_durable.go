@@ -165,7 +165,7 @@ func againstTheDisk(o options, scenario, what string, l rig.Load, samples [][]sa
 // durableLatency compares an acknowledged 4 KB with a bare 4 KB append and fdatasync, one at a time, in short blocks that take
 // turns: the disk has better and worse seconds.
 func durableLatency(o options, out io.Writer) (figures []figure, err error) {
-	const scenario, length = "durable", time.Second
+	const scenario, length = "durable-acks", time.Second
 	s, err := startKaas("1")(o, rig.Load{Topic: "one", Partitions: 1, BatchBytes: 4096, ValueBytes: 900})
 	if err != nil {
 		return nil, err
@@ -209,7 +209,7 @@ const durableRun = 17 * time.Second
 // more partitions: a commit must serve all that wait, whatever their files. At twice the rate a virtual
 // machine of two processors meets its host's quota (docs/design/logstore-figures.md).
 func durablePartitions(o options, out io.Writer) (figures []figure, err error) {
-	const scenario, rate = "durable", 1000
+	const scenario, rate = "durable-acks", 1000
 	counts := []int{1, 10, 100, 1000}
 	s, err := startBroker(o, rig.CostOfAByte(-1))
 	if err != nil {

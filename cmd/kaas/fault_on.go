@@ -16,8 +16,8 @@ import (
 // Only builds with the tag guardtest hold this.
 func faulty(h netio.Handler) netio.Handler {
 	fault := os.Getenv("KAAS_GUARD_FAULT")
-	if !slices.Contains([]string{"", "copy", "allocation", "syscall"}, fault) {
-		panic("KAAS_GUARD_FAULT is " + fault + ": allowed is copy, allocation or syscall")
+	if !slices.Contains([]string{"", "copy", "allocation", "syscall", "write"}, fault) {
+		panic("KAAS_GUARD_FAULT is " + fault + ": allowed is copy, allocation, syscall or write")
 	}
 	return &faultyHandler{h, fault, make([]byte, 1<<20)}
 }
@@ -38,6 +38,8 @@ func (f *faultyHandler) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 		kept = make([]byte, 32)
 	case "syscall":
 		_ = syscall.Getppid()
+	case "write":
+		_, _ = syscall.Write(-1, nil) // the call counts, not its error
 	}
 	return f.Handler.OnFrame(c, frame)
 }
