@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"kaas/codec/batch"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
@@ -543,5 +545,65 @@ func TestAfterAMissReadersLeaveTheLoop(t *testing.T) {
 	mayWait()
 	if err := read(0); err != nil {
 		t.Fatalf("long after the miss: %v", err)
+	}
+}
+
+func TestWarmSlices(t *testing.T) {
+	t.Parallel()
+	var laterMs atomic.Int64
+	p := start(t, neverEvicted(), func(o *Options) {
+		o.Clock = func() time.Time { return time.Now().Add(time.Duration(laterMs.Load()) * time.Millisecond) }
+	}).partition("a")
+	put(t, p, records("x"))
+	s, err := p.Read(0, 1000, true, ReadUncommitted)
+	defer s.Release()
+	if err != nil || s.Len == 0 || !s.Warm() {
+		t.Fatalf("%d bytes that never left memory are not warm: %v", s.Len, err)
+	}
+	unmapped := s
+	if unmapped.Mem = nil; unmapped.Warm() {
+		t.Error("warm, although only its ends can be looked at")
+	}
+	absent := s
+	if absent.Mem, err = unix.Mmap(-1, 0, s.Len, unix.PROT_READ, unix.MAP_SHARED|unix.MAP_ANONYMOUS); err != nil || absent.Warm() {
+		t.Errorf("warm, although its page is not in memory: %v", err)
+	}
+	if err := unix.Munmap(absent.Mem); err != nil {
+		t.Error(err)
+	}
+	p.segments.Load().Active().Missed()
+	if laterMs.Add(2 * limits.ColdReaderMs); !s.Resident() || s.Warm() {
+		t.Errorf("what readahead may have brought: resident %v, warm %v", s.Resident(), s.Warm())
+	}
+}
+
+// After a miss every look into a segment is refused to an event loop, so an answer shows that there was none.
+func TestMisfitIsLookedForOnce(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	h := start(t, neverEvicted(), func(o *Options) { o.Clock = func() time.Time { return now } })
+	size := len(records("large"))
+	put(t, h.partition("a"), records("large"))
+	put(t, h.partition("a"), records("s"))
+	h.restart() // nothing is young any more
+	p := h.partition("a")
+	if s, err := p.Read(0, size-1, false, ReadUncommitted); err != nil || s.Len != 0 {
+		t.Fatalf("%d bytes, %v", s.Len, err)
+	}
+	p.segments.Load().Active().Missed()
+	for _, c := range []struct {
+		offset      int64
+		maxBytes    int
+		minOneBatch bool
+		want        error
+	}{
+		{0, size - 1, false, nil},
+		{0, size, false, ErrWouldBlock},
+		{0, size - 1, true, ErrWouldBlock},
+		{1, size - 1, false, ErrWouldBlock},
+	} {
+		if s, err := p.ReadNoWait(c.offset, c.maxBytes, c.minOneBatch, ReadUncommitted); !errors.Is(err, c.want) || s.Len != 0 {
+			t.Errorf("%+v: %d bytes, %v", c, s.Len, err)
+		}
 	}
 }

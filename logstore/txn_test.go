@@ -8,9 +8,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"kaas/codec/batch"
+	"kaas/internal/vfs"
+	"kaas/logstore/layout"
 )
 
 // mark ends a transaction as a coordinator does.
@@ -295,5 +300,28 @@ func TestAbortedWithinASlice(t *testing.T) {
 				t.Fatalf("from %d, %d bytes up to %d: aborted %v, want %v", from, maxBytes, end, first, want)
 			}
 		}
+	}
+}
+
+// A disk tells of a failed sync once. A commit that comes after the janitor's, and before the partition is closed, must not succeed.
+func TestFailedSyncOfAnEndIsKept(t *testing.T) {
+	t.Parallel()
+	var failing atomic.Bool
+	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+		if op.Kind == vfs.OpDatasync && strings.HasSuffix(op.Name, layout.TxnIndexSuffix) && failing.Swap(false) {
+			return unix.EIO
+		}
+		return nil
+	}}
+	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, fsys })
+	p := h.partition("a", relaxed)
+	put(t, p, produced(7, 0, 0, true, "x"))
+	endTxn(t, p, 7, 0, false)
+	failing.Store(true)
+	if err := p.syncEnd(p.segments.Load().Active()); !errors.Is(err, unix.EIO) {
+		t.Fatalf("the sync itself: %v", err)
+	}
+	if p.commit(); !errors.Is(p.Err(), unix.EIO) {
+		t.Fatalf("after the next commit: %v", p.Err())
 	}
 }

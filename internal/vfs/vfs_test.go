@@ -276,3 +276,16 @@ func TestLockOnAFullDisk(t *testing.T) {
 		}
 	}
 }
+
+// A read that changes the time of access would go through the file system's journal.
+func TestReadsLeaveTheInodeAlone(t *testing.T) {
+	t.Parallel()
+	f, err := OS.OpenFile(filepath.Join(t.TempDir(), "a"), Create)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if flags, err := unix.FcntlInt(uintptr(f.FD()), unix.F_GETFL, 0); err != nil || flags&unix.O_NOATIME == 0 {
+		t.Errorf("flags %#x: %v", flags, err)
+	}
+}

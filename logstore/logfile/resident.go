@@ -92,20 +92,27 @@ func populateMap(mem []byte) bool {
 // host's, the first load of each page waits for the host, 3 to 5 ms a MiB (docs/design/performance-log.md), and the copy into the
 // socket would do it, on an event loop. The kernel reads them: a page that is gone is an error, which the send will meet again and report, and
 // a wait for it is one in a system call. A sandbox that does not allow the call costs the time of that copy only.
+// The pages are the call's local side, which is a plain load each; of the remote side each piece is looked up and pinned.
 // It answers how many pages were read.
 func touch(start uintptr, n int) int {
-	const most = limits.PopulateStepBytes / pageBytes
-	var bytes [most]byte
-	var each [most]unix.RemoteIovec
-	count := min((n+pageBytes-1)/pageBytes, most)
+	var each [len(touched)]unix.RemoteIovec // laid out as an iovec
+	count := min((n+pageBytes-1)/pageBytes, len(each))
 	for i := range each[:count] {
 		each[i] = unix.RemoteIovec{Base: start + uintptr(i*pageBytes), Len: 1}
 	}
-	all := unix.Iovec{Base: &bytes[0]}
-	all.SetLen(count)
-	read, _ := unix.ProcessVMReadv(unix.Getpid(), []unix.Iovec{all}, each[:count], 0)
-	return max(read, 0)
+	into := unix.RemoteIovec{Base: uintptr(unsafe.Pointer(&touched)), Len: count}
+	read, _, errno := unix.Syscall6(unix.SYS_PROCESS_VM_WRITEV, uintptr(self), uintptr(unsafe.Pointer(&each)), uintptr(count), uintptr(unsafe.Pointer(&into)), 1, 0)
+	if errno != 0 {
+		return 0
+	}
+	return int(read)
 }
+
+var (
+	self = unix.Getpid()
+	// touched is written by the kernel for all callers of touch, and never read. A stack could move before the call.
+	touched [limits.PopulateStepBytes / pageBytes]byte
+)
 
 // giveWay can't fail.
 func giveWay() { _, _, _ = unix.Syscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }

@@ -109,6 +109,7 @@ func (g *Segment) fresh(anyway bool) *Segment {
 	n.MaxTimestampMs, n.MaxTimestampAt, n.FirstTimestampMs = g.MaxTimestampMs, g.MaxTimestampAt, g.FirstTimestampMs
 	n.WrittenOffsets, n.WrittenTimes = g.WrittenOffsets, g.WrittenTimes
 	n.aborted.Store(g.aborted.Load())
+	n.missedMs.Store(g.missedMs.Load())
 	g.mu.Lock() // nobody makes the index anew meanwhile
 	defer g.mu.Unlock()
 	n.mem.Store(g.mem.Load()) // of an index whose files are not there, or are wrong

@@ -23,6 +23,7 @@ type Slice struct {
 	segment  *Segment
 	resident bool // the bytes were in memory when they were read
 	more     bool // another batch that may be seen stands behind them in the segment
+	older    bool // what may be seen ends in a later segment
 }
 
 // Release unpins the segment. It is idempotent for one owner of the value; do not copy a Slice and release both.
@@ -35,6 +36,9 @@ func (s *Slice) Release() {
 
 // More says that the read was ended by its bound of bytes: another batch that may be seen follows in the segment.
 func (s *Slice) More() bool { return s.more }
+
+// Older says that the bytes are of a segment before the one in which what may be seen ends. A read never goes on into the next.
+func (s *Slice) Older() bool { return s.older }
 
 // UpperOffset is above all offsets in the slice: the base offset of the batch behind it, or the end of its segment. It asks no disk,
 // so where that would have to be asked it is the largest offset there is.
@@ -86,6 +90,12 @@ func (s *Slice) Resident() bool {
 	return false
 }
 
+// Warm says that Populate would gain nothing: all bytes are in memory, and hardly by a disk's readahead, since no reader of this
+// process has missed any of their segment.
+func (s *Slice) Warm() bool {
+	return s.Len == 0 || s.Mem != nil && s.segment != nil && s.segment.missedMs.Load() == 0 && logfile.Resident(s.FD, s.Offset, s.Len, s.Mem)
+}
+
 // isCold says whether missed, when a reader last had to wait for a disk, is not long ago.
 func (g *Segment) isCold(missed int64) bool {
 	return missed != 0 && g.env.clock().UnixMilli()-missed < limits.ColdReaderMs
@@ -117,6 +127,9 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 		}
 	} else if g.BaseOffset > limitBase && limitBase >= 0 {
 		return none, nil
+	}
+	if !minOneBatch && g.misfits.exceeds(offset-g.BaseOffset, maxBytes) {
+		return Slice{}, nil
 	}
 	if noWait && g.file.Load() == nil {
 		return none, logfile.ErrWouldBlock
@@ -163,7 +176,13 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 	if at >= end {
 		return none, nil
 	}
-	return g.slice(&walk, at, size, end, maxBytes, minOneBatch, mapBytes)
+	if !minOneBatch && size > int64(maxBytes) {
+		g.misfits.add(offset-g.BaseOffset, size)
+		return Slice{}, nil
+	}
+	s, err := g.slice(&walk, at, size, end, maxBytes, mapBytes)
+	s.older = s.Len > 0 && g.BaseOffset < limitBase
+	return s, err
 }
 
 // find is walk.Find from where the index says. An index that names no batch there, although its file is well formed, is made anew.
@@ -184,13 +203,10 @@ func (g *Segment) find(walk *logfile.HeaderWalk, from, offset, end int64) (at, s
 }
 
 // slice returns whole batches from that of size bytes at at.
-func (g *Segment) slice(walk *logfile.HeaderWalk, at, size, end int64, maxBytes int, minOneBatch bool, mapBytes int64) (Slice, error) {
+func (g *Segment) slice(walk *logfile.HeaderWalk, at, size, end int64, maxBytes int, mapBytes int64) (Slice, error) {
 	length := size
 	switch {
-	case size > int64(maxBytes):
-		if !minOneBatch {
-			return Slice{}, nil
-		}
+	case size > int64(maxBytes): // it alone
 	case end-at <= int64(maxBytes):
 		length = end - at
 	default:

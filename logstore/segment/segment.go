@@ -67,6 +67,7 @@ type Segment struct {
 	missedMs atomic.Int64
 	// lookedUpMs is when the index was looked into last by who may wait for it, to half of limits.ColdReaderMs.
 	lookedUpMs atomic.Int64
+	misfits    misfits
 	// aborted is the transaction index; nil until first use. The slice is immutable, a longer one replaces it.
 	aborted atomic.Pointer[[]index.AbortedTxn]
 	sums    *index.Sums // of the index files of an active segment after a clean stop, until it is appended to. Immutable once in a list
