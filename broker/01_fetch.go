@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -86,9 +88,10 @@ type fetchOperation struct {
 	named      namedPartitions
 	aborted    []logstore.AbortedTxn
 	// What the last collect found.
-	readable int  // bytes
-	waitable bool // at least one partition can become readable
-	urgent   bool // an error or a diverging epoch: answer at once
+	readable  int  // bytes of records in the answer
+	available int  // the sum of the partitions', which min_bytes is compared with
+	waitable  bool // at least one partition can become readable
+	urgent    bool // an error or a diverging epoch: answer at once
 
 	// Parking; see purgatory.go.
 	parked                   parkState
@@ -130,7 +133,7 @@ type fetchPartition struct {
 
 	// bound is the offset up to which this fetch may read, as of the last read.
 	bound int64
-	// available is what was readable when the fetch was parked, in bytes.
+	// available is what the partition counts towards min_bytes, by its last read.
 	available int
 }
 
@@ -161,7 +164,8 @@ func (b *Broker) handleFetch(request *codec.Request) {
 	o.broker, o.request, o.version = b, request, request.Version
 	o.committed = view.IsolationLevel == 1
 	o.follower = view.ReplicaID >= 0
-	o.maxBytes = int(min(view.MaxBytes, b.Config.FetchMaxBytes))
+	quotaBytes := connectionOf(request).quota.MaxFetchBytes()
+	o.maxBytes = int(min(view.MaxBytes, b.Config.FetchMaxBytes, quotaBytes))
 	o.minBytes = min(int(view.MinBytes), o.maxBytes)
 	o.maxWait = milliseconds(view.MaxWaitMs)
 	o.parked.own()
@@ -169,7 +173,7 @@ func (b *Broker) handleFetch(request *codec.Request) {
 		o.respondError(code)
 		return
 	}
-	bound := o.answerBound()
+	bound := o.answerBound(quotaBytes < math.MaxInt32)
 	o.maxBytes, o.shortened = min(o.maxBytes, bound), bound < o.maxBytes
 	o.resolve()
 	if view.IsolationLevel < 0 || view.IsolationLevel > 1 {
@@ -182,22 +186,6 @@ func (b *Broker) handleFetch(request *codec.Request) {
 		}
 	}
 	o.start()
-}
-
-// answerBound is how many bytes an answer may have, whatever max_bytes says: what
-// the socket takes at once, but all that a single partition or min_bytes asks for.
-// What is beyond would wait here until the client has read the rest, and its bytes
-// would have left the processor's cache; the client asks again in less time.
-func (o *fetchOperation) answerBound() int {
-	bound, buffer := max(limits.FetchAnswerBytes, o.minBytes), int(o.broker.Config.SocketSendBufferBytes)
-	if buffer < 0 {
-		return o.maxBytes // the system's buffer grows
-	}
-	bound = max(bound, 2*buffer*4/5) // the system doubles it, and counts its own bytes for each segment against that
-	for i := range o.partitions {
-		bound = max(bound, int(o.partitions[i].maxBytes))
-	}
-	return bound
 }
 
 func (o *fetchOperation) usesTopicIDs() bool { return o.version >= fetchWithTopicIDs }
@@ -329,25 +317,30 @@ func (o *fetchOperation) decide() {
 // satisfied says whether the answer leaves now (Kafka: ReplicaManager.fetchMessages
 // and DelayedFetch.tryComplete).
 func (o *fetchOperation) satisfied() bool {
-	return o.urgent || !o.waitable || o.readable >= o.minBytes || o.maxWait <= 0
+	return o.urgent || !o.waitable || o.available >= o.minBytes || o.maxWait <= 0
 }
 
 // collect reads all partitions within the bounds of the request. True: something
 // is not in memory, everything that was read is released and the operation must
 // go to a cold worker. blocking: this is one.
 func (o *fetchOperation) collect(blocking bool) (cold bool) {
-	o.readable, o.urgent, o.waitable = 0, false, false
+	o.readable, o.available, o.urgent, o.waitable = 0, 0, false, false
 	o.aborted = o.aborted[:0]
-	left, first := max(o.maxBytes, 0), true
-	for i := range o.partitions {
-		p := &o.partitions[i]
+	left, first, cut := max(o.maxBytes, 0), true, false
+	at, turn := o.leader()
+	for range o.partitions {
+		p := &o.partitions[at]
+		if at++; at == len(o.partitions) {
+			at = 0
+		}
 		p.reset()
 		if p.refused != nil {
 			p.code = p.refused.Code
 			continue
 		}
 		o.waitable = true
-		err := p.read(o, min(left, int(max(p.maxBytes, 0))), first, blocking)
+		maxBytes := min(left, int(max(p.maxBytes, 0)))
+		err := p.read(o, maxBytes, first, blocking)
 		if errors.Is(err, logstore.ErrWouldBlock) || err == nil && !blocking && p.slice.Len > 0 && !o.broker.data.resident(&p.slice) {
 			o.releaseSlices()
 			return true
@@ -358,22 +351,63 @@ func (o *fetchOperation) collect(blocking bool) (cold bool) {
 		if p.code != 0 || p.divergingEpoch >= 0 {
 			o.urgent = true
 		}
+		p.available = p.counts(o, maxBytes, first)
+		o.available += p.available
+		cut = cut || left < int(p.maxBytes) && p.code == 0 && p.hasMore(first)
 		if n := p.slice.Len; n > 0 {
-			if blocking {
-				p.slice.Populate()
-			}
-			first = false
+			first, turn = false, cmp.Or(turn, p.state.turn)
 			o.readable += n
-			if !o.shortened && p.slice.More() && left <= int(p.maxBytes) && o.readable >= o.minBytes {
+			if !o.shortened && p.slice.More() && left <= int(p.maxBytes) {
 				// The answer is full: Kafka fills what is left with a part of the next batch. The other
 				// partitions would each be looked into for a batch that hardly ever fits.
 				n = left
 			}
 			left = max(left-n, 0)
 		}
-		p.available = p.slice.Len
+	}
+	if !cut || !o.shortened {
+		turn = 0
+	}
+	connectionOf(o.request).fetchTurn.Store(turn)
+	if blocking {
+		o.populate()
 	}
 	return false
+}
+
+// counts is what a read within maxBytes counts towards min_bytes. Whole batches hardly ever add up to a bound, and no wait would
+// change that. So, as in Kafka (DelayedFetch.tryComplete), a partition that has more counts as full, and a reader of an older segment
+// does not wait at all.
+func (p *fetchPartition) counts(o *fetchOperation, maxBytes int, first bool) int {
+	switch s := &p.slice; {
+	case s.Older():
+		return max(s.Len, o.minBytes)
+	case p.hasMore(first):
+		return max(s.Len, maxBytes)
+	}
+	return p.slice.Len
+}
+
+// hasMore says that a bound of bytes has ended the last read.
+func (p *fetchPartition) hasMore(first bool) bool {
+	return p.slice.More() || p.slice.Len == 0 && !first && p.fetchOffset < p.bound
+}
+
+// populate brings what was read into memory. An answer that came to a worker only for a look into an index is left as it is, and
+// leaves without a copy. Of any other all is populated, and so marked as used: what one partition reads could evict another.
+func (o *fetchOperation) populate() {
+	warm := true
+	for i := range o.partitions {
+		warm = warm && o.partitions[i].slice.Warm()
+	}
+	if warm {
+		return
+	}
+	for i := range o.partitions {
+		if slice := &o.partitions[i].slice; slice.Len > 0 {
+			slice.Populate()
+		}
+	}
 }
 
 func (p *fetchPartition) reset() {
@@ -504,13 +538,14 @@ func (o *fetchOperation) link() bool {
 // moved says whether more is visible than the last read saw, or the partition
 // was removed.
 func (p *fetchPartition) moved(o *fetchOperation) bool {
-	if p.state.removed.Load() {
-		return true
-	}
+	return p.state.removed.Load() || p.visibleEnd(o) != p.bound
+}
+
+func (p *fetchPartition) visibleEnd(o *fetchOperation) int64 {
 	if o.committed {
-		return p.state.log.LastStableOffset() != p.bound
+		return p.state.log.LastStableOffset()
 	}
-	return p.state.log.HighWatermark() != p.bound
+	return p.state.log.HighWatermark()
 }
 
 func (o *fetchOperation) unlink() {
@@ -571,14 +606,14 @@ func (o *fetchOperation) enough() bool {
 			urgent = true
 			continue
 		}
-		o.readable += p.slice.Len - p.available
-		p.available = p.slice.Len
+		available := p.counts(o, int(p.maxBytes), true)
+		o.available, p.available = o.available+available-p.available, available
 		if p.slice.Len > 0 {
 			p.slice.Release()
 			p.slice = logstore.Slice{}
 		}
 	}
-	return urgent || o.readable >= o.minBytes
+	return urgent || o.available >= o.minBytes
 }
 
 // complete reads again and answers. It stays linked until the answer stands, so
@@ -609,7 +644,7 @@ func (o *fetchOperation) finish() {
 		p.waiter.operation = nil
 		p.waiter.dirty.Store(false)
 	}
-	o.partitions, o.aborted = o.partitions[:0], o.aborted[:0]
+	o.partitions, o.aborted, o.readable = o.partitions[:0], o.aborted[:0], 0
 	if cap(o.partitions) > limits.FetchPartitionsKept {
 		o.partitions = nil
 	}

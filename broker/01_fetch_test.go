@@ -219,7 +219,7 @@ func TestFetchMaxBytesOfTheBrokerBinds(t *testing.T) {
 	}
 }
 
-// An answer has what the socket takes at once, or all that one partition or min_bytes asks for.
+// An answer has what the socket takes at once, or all that one partition asks for. A larger min_bytes lifts the bound.
 func TestFetchAnswerIsBounded(t *testing.T) {
 	t.Parallel()
 	const batchBytes, batches = 100_000, 12 // in each of three partitions
@@ -231,7 +231,8 @@ func TestFetchAnswerIsBounded(t *testing.T) {
 		{100 << 10, 1 << 20, 1, 1 << 20},
 		{1280 << 10, 1 << 20, 1, 2 << 20},
 		{512 << 10, 2 << 20, 1, 2 << 20},
-		{512 << 10, 1 << 20, 2 << 20, 2 << 20},
+		{512 << 10, 1 << 20, 1 << 20, 1 << 20},
+		{512 << 10, 1 << 20, 2 << 20, 50 << 20},
 		{-1, 1 << 20, 1, 50 << 20},
 	} {
 		b := newDataBroker(t, testTopics{"t": 3}, func(config *config.Broker) { config.SocketSendBufferBytes = c.sendBuffer })
@@ -609,6 +610,71 @@ func TestWhatFillsAnAnswer(t *testing.T) {
 		got := fetchNow(t, b, spec).Topics[0].Partitions
 		if values, _ := valuesOf(t, got[0].RecordBatches); len(values) != 2 || len(got[1].RecordBatches) > 0 != c.behind {
 			t.Errorf("%s: %d records of the first partition, %d bytes of the second", bound, len(values), len(got[1].RecordBatches))
+		}
+	}
+}
+
+// Who has to name many partitions gets more for it.
+func TestAnswerBoundGrowsWithPartitions(t *testing.T) {
+	t.Parallel()
+	b := newDataBroker(t, nil)
+	for partitions, want := range map[int]int{1: 1 << 20, 128: 1 << 20, 512: 4 << 20, 10_000: 8 << 20} {
+		o := fetchOperation{broker: b, partitions: make([]fetchPartition, partitions)}
+		if got, withQuota := o.answerBound(false), o.answerBound(true); got != want || withQuota != 1<<20 {
+			t.Errorf("%d partitions: %d bytes, want %d; %d with a quota", partitions, got, want, withQuota)
+		}
+	}
+}
+
+// A cold worker's answer is copied into the socket only when a disk had to do with some of it.
+func TestOnlyColdAnswersArePopulated(t *testing.T) {
+	t.Parallel()
+	b := newDataBroker(t, testTopics{"t": 2})
+	for p := range int32(2) {
+		put(t, b, "t", p, strings.Repeat("c", 5000))
+	}
+	for _, missed := range []bool{false, true} {
+		b.data.resident = func(s *logstore.Slice) bool { // is asked of the first partition only
+			if same := *s; missed {
+				same.Pin().(interface{ Missed() }).Missed()
+			}
+			return false
+		}
+		request := fetchOf(t, b, fetchSpec{version: 12, topic: "t", partitions: map[int32]int64{0: 0, 1: 0}, epoch: -1})
+		sink := send(t, b, testConnection(), request)
+		receive[*kmsg.FetchResponse](t, request, sink)
+		if !slices.Equal(sink.cold, []bool{missed, missed}) {
+			t.Errorf("missed: %v; cold: %v", missed, sink.cold)
+		}
+	}
+}
+
+// Whole batches stay below a bound that min_bytes is as large as. The fetch is answered by the batch that no longer fits.
+func TestFullAnswerWaitsNoLonger(t *testing.T) {
+	t.Parallel()
+	for bound, c := range map[string]struct {
+		minBytes, maxBytes, partitionMax int32
+		appends                          []int32 // partitions of batches of 400 KB
+	}{
+		"partition_max_bytes": {900_000, 50 << 20, 900_000, []int32{0, 0, 0}},
+		"max_bytes":           {900_000, 900_000, 1 << 20, []int32{0, 0, 1}},
+		"the broker's own":    {1 << 20, 50 << 20, 1 << 20, []int32{0, 1, 1}},
+	} {
+		b := newDataBroker(t, testTopics{"t": 2})
+		request := fetchOf(t, b, fetchSpec{version: 12, topic: "t", partitions: map[int32]int64{0: 0, 1: 0}, epoch: -1, maxWait: 600_000,
+			minBytes: c.minBytes, maxBytes: c.maxBytes, partitionMax: c.partitionMax})
+		parked := send(t, b, testConnection(), request)
+		for i, partition := range c.appends {
+			if isEnded(parked) {
+				t.Fatalf("%s: answered after %d batches", bound, i)
+			}
+			put(t, b, "t", partition, strings.Repeat("x", 400_000))
+		}
+		for _, sink := range []*replySink{parked, send(t, b, testConnection(), request)} {
+			got := receive[*kmsg.FetchResponse](t, request, sink).Topics[0].Partitions
+			if values, _ := valuesOf(t, slices.Concat(got[0].RecordBatches, got[1].RecordBatches)); len(values) != 2 {
+				t.Errorf("%s: %d records", bound, len(values))
+			}
 		}
 	}
 }

@@ -31,6 +31,8 @@ type dataPart struct {
 	// cold runs what may wait for a disk or burn time: reads of what is not in
 	// memory, lookups by time.
 	cold delay.Queue
+	// turns is the last partitionState.turn.
+	turns atomic.Uint64
 	// lookups counts offset lookups in cold.
 	lookups atomic.Int32
 	// resident says whether records are in memory; tests replace it.

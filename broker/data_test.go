@@ -105,7 +105,7 @@ func (s *replySink) File(r netio.FileRange) {
 		panic(err)
 	}
 	s.mu.Lock()
-	s.reply = append(s.reply, b...)
+	s.reply, s.cold = append(s.reply, b...), append(s.cold, r.Cold)
 	s.mu.Unlock()
 	if r.Pin != nil {
 		r.Pin.Release()

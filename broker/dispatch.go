@@ -42,10 +42,12 @@ type connection struct {
 	conn *netio.Conn
 	// fetches are those that are parked; they end with the connection.
 	fetches parkedFetches
+	// fetchTurn is that of the partition that led its last answer, if the broker's bound cut that; else 0. Writer: who owns a fetch.
+	fetchTurn atomic.Uint64
 	// transactionalID of its last transactional produce.
 	transactionalID string
 
-	_ [48]byte // a multiple of 64: it begins with a cache line
+	_ [40]byte // a multiple of 64: it begins with a cache line
 }
 
 // connectionOf is the connection that a request came by.

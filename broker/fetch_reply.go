@@ -51,7 +51,7 @@ func (r *fetchReply) int32(v int32) { r.b = binary.BigEndian.AppendUint32(r.b, u
 func (r *fetchReply) int64(v int64) { r.b = binary.BigEndian.AppendUint64(r.b, uint64(v)) }
 
 // length of an array or of bytes; -1 is null.
-func (r *fetchReply) length(n int) { r.b = appendLength(r.b, n, r.flexible) }
+func (r *fetchReply) length(n int) { r.b = codec.AppendLength(r.b, n, r.flexible) }
 
 func (r *fetchReply) noTags() {
 	if r.flexible {
@@ -215,7 +215,7 @@ func (o *fetchOperation) encodeTopic(r *fetchReply, from int, redirected *bool) 
 	if o.usesTopicIDs() {
 		r.b = append(r.b, head.topicID[:]...)
 	} else {
-		r.b = appendText(r.b, head.topicName, r.flexible)
+		r.b = codec.AppendText(r.b, head.topicName, r.flexible)
 	}
 	r.length(count)
 	for i := from; i < next; i++ {
@@ -289,24 +289,6 @@ func boolByte(b bool) byte {
 	return 0
 }
 
-// appendLength writes the length of an array or of bytes; -1 is null.
-func appendLength(b []byte, n int, flexible bool) []byte {
-	if flexible {
-		return binary.AppendUvarint(b, uint64(n+1))
-	}
-	return binary.BigEndian.AppendUint32(b, uint32(int32(n)))
-}
-
-// appendText writes a string that is not null.
-func appendText[T string | []byte](b []byte, text T, flexible bool) []byte {
-	if flexible {
-		b = binary.AppendUvarint(b, uint64(len(text)+1))
-	} else {
-		b = binary.BigEndian.AppendUint16(b, uint16(len(text)))
-	}
-	return append(b, text...)
-}
-
 // appendCurrentLeader writes the tag with leader id and epoch (KIP-951).
 func appendCurrentLeader(b []byte, tag byte, leader, epoch int32) []byte {
 	b = append(b, tag, 9)
@@ -330,7 +312,7 @@ func (b *Broker) appendNodeEndpoints(dst []byte, session *codec.Session) []byte 
 		}
 		count++
 		nodes = binary.BigEndian.AppendUint32(nodes, uint32(node.ID))
-		nodes = appendText(nodes, endpoint.Host, true)
+		nodes = codec.AppendText(nodes, endpoint.Host, true)
 		nodes = binary.BigEndian.AppendUint32(nodes, uint32(endpoint.Port))
 		nodes = appendRack(nodes, node)
 		nodes = append(nodes, 0)
@@ -348,5 +330,5 @@ func appendRack(b []byte, node *meta.BrokerInfo) []byte {
 	if node.Rack == "" {
 		return append(b, 0)
 	}
-	return appendText(b, node.Rack, true)
+	return codec.AppendText(b, node.Rack, true)
 }

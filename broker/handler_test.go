@@ -86,6 +86,7 @@ type replySink struct {
 	mu     sync.Mutex
 	reply  []byte // mu
 	closed error  // mu
+	cold   []bool // of each file range; mu
 	ended  chan struct{}
 }
 

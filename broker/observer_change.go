@@ -181,7 +181,7 @@ func (c *change) ensure(t *topicState, partition int32, logConfig logstore.Confi
 	if err != nil {
 		return err
 	}
-	state := &partitionState{topicName: t.name, topicID: t.id, index: partition, log: log}
+	state := &partitionState{topicName: t.name, topicID: t.id, index: partition, log: log, turn: c.o.broker.data.turns.Add(1)}
 	state.config.Store(&t.config)
 	log.Context = state
 	t.partitions[partition] = state

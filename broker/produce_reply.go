@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/codec"
 	"kaas/quota"
 )
 
@@ -80,7 +81,7 @@ func (o *produceOperation) topicOf(p *producePartition) string {
 func (o *produceOperation) encode(redirected bool) {
 	flexible := o.version >= produceFlexible
 	buf := o.request.NewReply(o.replySize())
-	b := appendLength(buf.B, o.topics, flexible)
+	b := codec.AppendLength(buf.B, o.topics, flexible)
 	for i := range o.partitions {
 		p := &o.partitions[i]
 		if p.first {
@@ -90,9 +91,9 @@ func (o *produceOperation) encode(redirected bool) {
 			if o.version >= produceWithTopicIDs {
 				b = append(b, p.topicID[:]...)
 			} else {
-				b = appendText(b, p.topicName, flexible)
+				b = codec.AppendText(b, p.topicName, flexible)
 			}
-			b = appendLength(b, p.siblings, flexible)
+			b = codec.AppendLength(b, p.siblings, flexible)
 		}
 		b = o.encodePartition(b, p, flexible)
 	}
@@ -135,7 +136,7 @@ func (o *produceOperation) encodePartition(b []byte, p *producePartition, flexib
 		b = binary.BigEndian.AppendUint64(b, uint64(p.logStartOffset))
 	}
 	if o.version >= produceWithRecordErrors {
-		b = appendLength(b, len(p.records), flexible)
+		b = codec.AppendLength(b, len(p.records), flexible)
 		for i := range p.records {
 			b = binary.BigEndian.AppendUint32(b, uint32(p.records[i].BatchIndex))
 			b = appendNullableText(b, p.records[i].Message, flexible)
@@ -159,7 +160,7 @@ func (o *produceOperation) encodePartition(b []byte, p *producePartition, flexib
 func appendNullableText(b []byte, text string, flexible bool) []byte {
 	switch {
 	case text != "":
-		return appendText(b, text, flexible)
+		return codec.AppendText(b, text, flexible)
 	case flexible:
 		return append(b, 0)
 	}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -103,6 +104,34 @@ func TestRequestTimeIsThrottled(t *testing.T) {
 		other.send(request, 1)
 		if told, _ := other.receive(request, 1).(kmsg.ThrottleResponse).Throttle(); told == 0 {
 			t.Errorf("key %d tells nothing", request.Key())
+		}
+	}
+}
+
+type neverMuted struct{}
+
+func (neverMuted) Mute(time.Duration) {}
+
+// An answer has what the longest throttle pays for, and a batch at least, whatever min_bytes asks.
+func TestQuotaBoundsAnAnswer(t *testing.T) {
+	t.Parallel()
+	b := newDataBroker(t, testTopics{"t": 1})
+	for range 10 {
+		put(t, b, "t", 0, strings.Repeat("x", 10_000))
+	}
+	for _, c := range []struct {
+		rate     float64
+		minBytes int32
+		batches  int
+	}{{1, 1, 1}, {3_500, 1, 3}, {3_500, 50_000, 3}, {1e18, 1, 10}} {
+		connection := testConnection()
+		connection.quota.Enter(quota.NewManager(func(string) (map[string]float64, bool) {
+			return map[string]float64{quota.ConsumerByteRate: c.rate}, true
+		}), "user", neverMuted{}, nil)
+		request := fetchOf(t, b, fetchSpec{version: 12, topic: "t", partitions: map[int32]int64{0: 0}, epoch: -1, minBytes: c.minBytes, maxWait: 600_000})
+		got := receive[*kmsg.FetchResponse](t, request, send(t, b, connection, request))
+		if values, _ := valuesOf(t, got.Topics[0].Partitions[0].RecordBatches); len(values) != c.batches {
+			t.Errorf("%+v: %d batches", c, len(values))
 		}
 	}
 }

@@ -59,8 +59,10 @@ type partitionState struct {
 	// that goes with it.
 	config  atomic.Pointer[config.Topic]
 	topicID meta.UUID
+	// turn orders all partitions, from 1 on (fetch_bound.go).
+	turn uint64
 
-	_ [48]byte // a multiple of 64
+	_ [40]byte // a multiple of 64
 }
 
 // topic finds a served topic by name, or nil. Lock-free.

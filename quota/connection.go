@@ -1,6 +1,11 @@
 package quota
 
-import "time"
+import (
+	"math"
+	"time"
+
+	"kaas/internal/limits"
+)
 
 // Muter is a connection (*netio.Conn) that can be left unread for a while.
 type Muter interface{ Mute(time.Duration) }
@@ -22,6 +27,19 @@ func (c *Connection) Enter(m *Manager, user string, muter Muter, told func(Kind,
 
 // Measured says whether the time that requests take counts.
 func (c *Connection) Measured() bool { return c.client.Counts(Request) }
+
+// MaxFetchBytes is what the longest throttle pays for, and so the most that an answer may have if the rate is to hold
+// (Kafka: ClientQuotaManager.maxValueInQuotaWindow). It is math.MaxInt32 without a quota of consumers.
+func (c *Connection) MaxFetchBytes() int32 {
+	if c.client == nil {
+		return math.MaxInt32
+	}
+	rate := math.Float64frombits(c.client.buckets[Consume].perSecond.Load())
+	if rate == 0 {
+		return math.MaxInt32
+	}
+	return int32(min(math.Ceil(rate*limits.QuotaThrottleMaxMs/1000), math.MaxInt32))
+}
 
 // Charge takes an amount and mutes the connection when that overdraws the quota.
 // It allocates nothing.

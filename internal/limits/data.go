@@ -20,6 +20,10 @@ const (
 	// connection's send buffer takes more at once. Readers that lag ask again; larger answers cost more processor time for
 	// each byte (docs/design/performance-log.md).
 	FetchAnswerBytes = 1 << 20
+	// FetchAnswerPartitionBytes for each partition of a fetch may be in its answer, where that is more, up to FetchWideAnswerBytes:
+	// a partition costs each fetch about as much as sending a kilobyte does, with records or without.
+	FetchAnswerPartitionBytes = 8 << 10
+	FetchWideAnswerBytes      = 8 << 20
 	// FetchPartitionsKept is the most partitions for which a finished fetch keeps its memory.
 	FetchPartitionsKept = 2_048
 	// PartitionsCompared: up to so many partitions of a request are compared with each other to find one that is named

@@ -95,7 +95,7 @@ var brokerKeys = []Key{
 
 	// Fetch.
 	{Name: "fetch.max.bytes", Type: Int, Default: "57671680", check: words(1024),
-		Doc: "Largest fetch response, in bytes. The first batch comes whole even above it. A response has no more than 1 MiB, or 1.6 times socket.send.buffer.bytes if that is more, unless one partition or min_bytes alone asks for more; with -1 there no such bound holds."},
+		Doc: "Largest fetch response, in bytes. The first batch comes whole even above it. A response has no more than the largest of 1 MiB, 8 KiB for each partition of the fetch (up to 8 MiB; not for a user with a quota) and 1.6 times socket.send.buffer.bytes, unless one partition alone asks for more; with -1 there, or a larger min_bytes, no such bound holds. Partitions that have more take turns."},
 	{Name: "max.incremental.fetch.session.cache.slots", Type: Int, Default: "1000", check: words(0),
 		Doc: "Incremental fetch sessions that are kept."},
 	{Name: "max.request.partition.size.limit", Type: Int, Default: "2000", check: words(1),
