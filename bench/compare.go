@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/bench/generator"
+	"kaas/bench/goals"
 	"kaas/bench/rig"
 )
 
@@ -79,7 +80,7 @@ func runCompare(ctx context.Context, o compareOptions, out io.Writer) (err error
 			return fmt.Errorf("save the rows: %w", err)
 		}
 	}
-	fmt.Fprintf(out, "=== %s\n%s\n%s\n%s=== %s, %.0f s in all\n", r.about(), tableOf(r.Figures), notesOf(r.Figures), tableOf(targets(r.Figures)), verdicts(r.Figures), time.Since(begin).Seconds())
+	fmt.Fprintf(out, "=== %s\n%s\n%s\n%s=== %s, %.0f s in all\n", r.about(), tableOf(r.Figures), goals.NotesOf(plain(r.Figures)), tableOf(targets(r.Figures)), verdicts(r.Figures), time.Since(begin).Seconds())
 	if path != "" {
 		fmt.Fprintf(out, "%d rows were added to %s\n", len(r.Figures), path)
 	}
@@ -398,8 +399,8 @@ func (o compareOptions) warmFor(scenario string, rival *contender, out io.Writer
 		return compilers, other, err
 	})
 	f := newFigure(scenario, rival.name, "warm-up by this load", "s", "", []float64{time.Since(began).Seconds()})
-	if !warm {
-		f = f.noting(rival.name + " was not warm after --row-warm-up: the ratios may flatter kaas")
+	if !warm || rival.process == nil {
+		f = f.noting(rival.name + " is not known to be warm (--row-warm-up, --rival-pid): the ratios may flatter kaas")
 	}
 	return f, naming(rival.name, err)
 }
@@ -449,13 +450,22 @@ const deleteAtOnce = "log.segment.delete.delay.ms=0"
 // hold runs one contest in the order A B B A.
 func hold(o compareOptions, c contest, number int, sides [2]*contender, out io.Writer) (figures []figure, err error) {
 	bytes := int64(float64(o.Bytes) * c.bytes)
+	var kept [2]rig.Kept
 	if c.drain { // written once, and read again and again
-		for _, side := range sides {
+		for i, side := range sides {
 			if err := enter(c, fmt.Sprintf("contest-%d-%d", time.Now().UnixNano(), number), side); err != nil {
 				return nil, err
 			}
 			defer func() { err = errors.Join(err, side.driver.DeleteTopic()) }()
-			if _, err := fight(bytes, c, side); err != nil {
+			if err := side.memory.Warm(2 * bytes); err != nil {
+				return nil, err
+			}
+			kept[i], err = side.driver.Backlog(bytes, side.dir)
+			defer func() { err = errors.Join(err, kept[i].Release()) }()
+			if err == nil {
+				_, err = fight(bytes, c, side)
+			}
+			if err != nil {
 				return nil, fmt.Errorf("%s: %w", side.name, err)
 			}
 		}
@@ -487,6 +497,9 @@ func hold(o compareOptions, c contest, number int, sides [2]*contender, out io.W
 	figures = contestFigures(c, sides, bouts)
 	if sides[1].name == kafkaRival {
 		figures = judged(c, figures)
+	}
+	for i := range figures {
+		figures[i] = figures[i].noting(warmUp.Note).noting(kept[0].Caveat)
 	}
 	return append(figures, warmUp), nil
 }
@@ -551,28 +564,22 @@ func fight(bytes int64, c contest, side *contender) (b bout, err error) {
 		return b, err
 	}
 	d := side.driver
-	if c.drain { // what stands there has been written before, and is read again and again
-		producers := d.Producers
-		if !d.Written() {
-			d.Consumers = 0
-			_, err = d.Run(bytes)
-			d.Consumers = c.load.Consumers
-			if err != nil {
-				return b, err
-			}
+	if c.drain && !d.Written() { // of a warm-up or a profile
+		kept, err := d.Backlog(bytes, "")
+		if err := errors.Join(err, kept.Release()); err != nil {
+			return b, err
 		}
-		d.Rewind()
-		d.Producers = 0
-		defer func() { d.Producers = producers }()
-		bytes = 0
 	}
 	b.compilers, b.cpu, err = side.process.Compiling(func() (err error) {
 		own, idle := generator.OwnCPU(), rig.IdleTime()
-		if c.storm {
+		switch {
+		case c.drain:
+			b.Outcome, err = d.Reread()
+		case c.storm:
 			b.Produces = bytes / stormBytes
 			b.Bytes = b.Produces * stormBytes
 			b.Took, err = side.storm.Run(b.Produces)
-		} else {
+		default:
 			b.Outcome, err = d.Run(bytes)
 		}
 		b.own, b.idle = generator.OwnCPU()-own, rig.IdleTime()-idle
@@ -694,7 +701,7 @@ func latencies(o compareOptions, scenario string, sides [2]*contender, durable b
 		if sides[1].name == kafkaRival && !durable {
 			f = f.atMost(0.5)
 		}
-		figures = append(figures, f)
+		figures = append(figures, f.noting(warmUp.Note))
 	}
 	return figures, nil
 }

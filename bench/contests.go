@@ -93,6 +93,8 @@ func contests() []contest {
 	only.Consumers = 0
 	backlog := rig.CostOfAByte(1)
 	backlog.Consumers, backlog.MaxBytes = 2, 1<<20
+	wideBacklog := backlog
+	wideBacklog.Partitions, wideBacklog.MaxBytes = 1000, 50<<20 // the Java consumer's fetch.max.bytes
 	lz4, zstd := rig.CostOfAByte(1), rig.CostOfAByte(1)
 	lz4.Codec, zstd.Codec = "lz4", "zstd"
 	eight := rig.CostOfAByte(1)
@@ -114,6 +116,7 @@ func contests() []contest {
 		{name: "one 100-byte record a batch, 100 partitions and connections", bytes: 0.02, seconds: 30, load: single},
 		{name: "storm: 1 to 10 keyed records of 100 B, 200 connections", storm: true, bytes: 0.15, seconds: 23, load: small, judge: judging(requestsRatio, above(5))},
 		{name: "read a backlog, 1 MiB fetches on 2 connections", drain: true, bytes: 1, seconds: 25, load: backlog, judge: judging(cpuRatio, below(1))},
+		{name: "read a backlog of 1,000 partitions, 50 MiB fetches", drain: true, bytes: 2, seconds: 40, load: wideBacklog, judge: judging(cpuRatio, below(1))},
 		{name: "8 readers at the tail", bytes: 0.5, seconds: 14, load: eight, judge: judging(cpuRatio, below(0.35))},
 	}
 }

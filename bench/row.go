@@ -56,7 +56,7 @@ func (f figure) judged(target string, ok bool) figure {
 
 // noting adds to the note.
 func (f figure) noting(note string) figure {
-	f.Note = strings.TrimPrefix(f.Note+"; "+note, "; ")
+	f.Note = strings.Trim(f.Note+"; "+note, "; ")
 	return f
 }
 
@@ -115,16 +115,3 @@ func plain(figures []figure) (all []goals.Figure) {
 
 func tableOf(figures []figure) string  { return goals.TableOf(plain(figures)) }
 func verdicts(figures []figure) string { return goals.Verdicts(plain(figures)) }
-
-// notesOf writes each note once, below the scenario that it belongs to.
-func notesOf(figures []figure) string {
-	var out strings.Builder
-	said := map[[2]string]bool{}
-	for _, f := range figures {
-		if key := [2]string{f.Scenario, f.Note}; f.Note != "" && !said[key] {
-			said[key] = true
-			fmt.Fprintf(&out, "%s: %s\n", f.Scenario, f.Note)
-		}
-	}
-	return out.String()
-}

@@ -252,19 +252,12 @@ func drain(o options, out io.Writer) (figures []figure, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, closeAll(subjects)) }()
-	read := func(s *subject) (outcome rig.Outcome, err error) {
-		producers := s.driver.Producers
-		s.driver.Rewind()
-		s.driver.Producers = 0
-		defer func() { s.driver.Producers = producers }()
-		return s.driver.Run(0)
-	}
-	for _, s := range subjects {
-		s.driver.Consumers = 0
-		_, err := s.driver.Run(o.Bytes)
-		s.driver.Consumers = l.Consumers
+	kept := make([]rig.Kept, len(subjects))
+	for i, s := range subjects {
+		kept[i], err = s.driver.Backlog(o.Bytes, s.dir)
+		defer func() { err = errors.Join(err, kept[i].Release()) }()
 		if err == nil {
-			_, err = read(s) // so that all of it is mapped where it is going to be
+			_, err = s.driver.Reread() // so that all of it is mapped where it is going to be
 		}
 		if err != nil {
 			return nil, s.explain(err)
@@ -276,7 +269,7 @@ func drain(o options, out io.Writer) (figures []figure, err error) {
 	costs, speeds := make([][]float64, len(sides)), make([][]float64, len(sides))
 	err = turns(25*o.Rounds, len(sides), func(i int) error { // a turn takes a tenth of a second, and the target is a twentieth
 		var moved rig.Outcome
-		cpu, err := cpuOf(subjects[i], func() (err error) { moved, err = read(subjects[i]); return err })
+		cpu, err := cpuOf(subjects[i], func() (err error) { moved, err = subjects[i].driver.Reread(); return err })
 		if err != nil {
 			return err
 		}
@@ -296,7 +289,7 @@ func drain(o options, out io.Writer) (figures []figure, err error) {
 		best = 2
 	}
 	return append(figures,
-		newFigure(scenario, "kaas", "GB per CPU second, ratio to the cheaper raw loop", "1", sides[best].name, ratios(costs[best], costs[0])).atLeast(0.95),
+		newFigure(scenario, "kaas", "GB per CPU second, ratio to the cheaper raw loop", "1", sides[best].name, ratios(costs[best], costs[0])).atLeast(0.95).noting(kept[0].Caveat),
 		newFigure(scenario, "kaas", "CPU", "s/GB", kafkaReference, costs[0]).atMost(kafkaDrainCPU)), nil
 }
 

@@ -57,7 +57,13 @@ func deletions(o options, out io.Writer) (figures []figure, err error) {
 		return nil, err
 	}
 	for i, w := range order {
-		if i == 0 || order[i-1].cached {
+		if w.cached { // it was written minutes ago
+			kept, err := rig.KeepLogs(filepath.Join(data, logs[i].Topic+"-0"))
+			if err := errors.Join(err, kept.Release()); err != nil {
+				return nil, err
+			}
+		}
+		if i == 0 || w.cached {
 			err = rig.AwaitCalm(s.dir)
 		}
 		if err := errors.Join(err, w.measure(live, logs[i], out)); err != nil {

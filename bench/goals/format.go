@@ -112,3 +112,16 @@ func Verdicts(figures []Figure) string {
 	}
 	return fmt.Sprintf("%d targets met, %d missed, %d scenarios failed", count[Met], count[Missed], count[Failed])
 }
+
+// NotesOf writes each note once, below the scenario that it belongs to.
+func NotesOf(figures []Figure) string {
+	var out strings.Builder
+	said := map[[2]string]bool{}
+	for _, f := range figures {
+		if key := [2]string{f.Scenario, f.Note}; f.Note != "" && !said[key] {
+			said[key] = true
+			fmt.Fprintf(&out, "%s: %s\n", f.Scenario, f.Note)
+		}
+	}
+	return out.String()
+}

@@ -291,3 +291,22 @@ func nextFrame(reader *bufio.Reader) ([]byte, error) {
 	}
 	return reader.Peek(length)
 }
+
+// Backlog produces so many bytes that nobody reads yet, and keeps the logs below dir in memory as KeepLogs does.
+func (d *Driver) Backlog(bytes int64, dir string) (Kept, error) {
+	consumers := d.Consumers
+	d.Consumers = 0
+	_, failure := d.Run(bytes)
+	d.Consumers = consumers
+	kept, err := KeepLogs(dir)
+	return kept, errors.Join(failure, err)
+}
+
+// Reread consumes all that was produced, from its begin.
+func (d *Driver) Reread() (Outcome, error) {
+	producers := d.Producers
+	defer func() { d.Producers = producers }()
+	d.Rewind()
+	d.Producers = 0
+	return d.Run(0)
+}

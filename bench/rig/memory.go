@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -226,4 +227,52 @@ func machineMemory() (free, total int64, err error) {
 		return 0, 0, fmt.Errorf("sysinfo: %w", err)
 	}
 	return int64(info.Freeram) * int64(info.Unit), int64(info.Totalram) * int64(info.Unit), nil
+}
+
+// Kept are files that are held in memory.
+type Kept struct {
+	Caveat string // for the rows, when they could only be read
+	maps   [][]byte
+}
+
+// Release lets them go.
+func (k *Kept) Release() error { return resize(&k.maps, 0, 0) }
+
+// KeepLogs reads the .log files below dir into memory and holds them there until Release, which is to be called after an error, too.
+// Some machines page out what they take for unused although memory is free, and a backlog with holes is not a warm one. Beyond
+// RLIMIT_MEMLOCK the files are only read. An empty dir has none.
+func KeepLogs(dir string) (k Kept, err error) {
+	err = filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
+		if err == nil && filepath.Ext(path) == ".log" && !strings.HasSuffix(filepath.Dir(path), "-delete") {
+			var mem []byte
+			if mem, err = mapWhole(path); len(mem) > 0 {
+				k.maps = append(k.maps, mem)
+				if err := unix.Mlock(mem); err != nil {
+					k.Caveat = fmt.Sprintf("some of the backlog may have come from the disk (mlock: %v; raise ulimit -l)", err)
+				}
+			}
+		}
+		if errors.Is(err, os.ErrNotExist) { // its broker has removed it meanwhile
+			return nil
+		}
+		return err
+	})
+	return k, err
+}
+
+func mapWhole(path string) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil || info.Size() == 0 {
+		return nil, err
+	}
+	mem, err := unix.Mmap(int(file.Fd()), 0, int(info.Size()), unix.PROT_READ, unix.MAP_SHARED|unix.MAP_POPULATE)
+	if err != nil {
+		return nil, fmt.Errorf("map %s: %w", path, err)
+	}
+	return mem, nil
 }

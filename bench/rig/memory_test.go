@@ -2,6 +2,8 @@ package rig
 
 import (
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -58,5 +60,35 @@ func TestScrapBytes(t *testing.T) {
 	const buddyinfo = "Node 0, zone   DMA32  3 0 1 0 0 0 0 0 0 2 752\nNode 1, zone  Normal  0 1 0 0 0 0 0 0 1 9 3757\n"
 	if got, want := scrapBytes(buddyinfo), int64((3+4+2+256)*os.Getpagesize()); got != want {
 		t.Errorf("%d bytes, want %d", got, want)
+	}
+}
+
+func TestKeptLogsStayInMemory(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for name, bytes := range map[string]int{"0.log": 4096, "empty.log": 0, "0.index": 4096} {
+		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, bytes), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mapped := func() (count int, first string) {
+		text, err := os.ReadFile("/proc/self/smaps")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, first, _ = strings.Cut(string(text), dir)
+		first, _, _ = strings.Cut(first, "VmFlags")
+		return strings.Count(string(text), dir), strings.Join(strings.Fields(first), " ")
+	}
+	kept, err := KeepLogs(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, first := mapped(); !strings.HasPrefix(first, "/0.log") || strings.Contains(first, "Locked: 0 kB") != (kept.Caveat != "") {
+		t.Errorf("mapped: %q", first)
+	}
+	err = kept.Release()
+	if count, _ := mapped(); err != nil || count != 0 {
+		t.Errorf("%d maps are left: %v", count, err)
 	}
 }
