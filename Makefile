@@ -93,7 +93,7 @@ bench: build bin/kaas-without-profile
 bin/kaas-without-profile: FORCE
 	CGO_ENABLED=0 $(GO) build -trimpath -pgo=off -ldflags '-s -w -X main.version=$(VERSION)' -o $@ ./cmd/kaas
 
-# Side by side with Apache Kafka (Java and Maven), or with the broker at RIVAL=host:port: about 11 minutes, alone.
+# Side by side with Apache Kafka (Java and Maven), or with the broker at RIVAL=host:port: about 18 minutes, alone.
 # ROWS='storm;latency' compares only these; ./kaas bench compare --list names all.
 RIVAL ?= kafka
 bench-compare: build

@@ -90,7 +90,7 @@ func runCompare(ctx context.Context, o compareOptions, out io.Writer) (err error
 	return nil
 }
 
-// mostOfAPart is when a part of a comparison is given up; usually it takes half a minute, and a minute with latencies.
+// mostOfAPart is when a part of a comparison is given up; usually it takes one or two minutes.
 const mostOfAPart = 4 * time.Minute
 
 // measure runs one part within its limit and turns what goes wrong into a row.
@@ -193,7 +193,7 @@ func (o compareOptions) parts(sides [2]*contender, out io.Writer) (parts []part)
 			acks = "all"
 		}
 		scenario := fmt.Sprintf("%.0f records/s of 1 KB at intended times, acks=%s", o.Rate, acks)
-		all = append(all, part{latencyRows, scenario, 64 * max(o.Rounds, usualRounds) / usualRounds, func() ([]figure, error) { return latencies(o, scenario, sides, durable, out) }})
+		all = append(all, part{latencyRows, scenario, 95 * max(o.Rounds, usualRounds) / usualRounds, func() ([]figure, error) { return latencies(o, scenario, sides, durable, out) }})
 	}
 	all = append(all, part{restRows, restRows, 0, func() ([]figure, error) { return footprints(sides, "after all of it"), nil }})
 	wanted := chosen(o.Rows)

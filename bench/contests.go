@@ -102,22 +102,22 @@ func contests() []contest {
 	small := stormLoad()
 	small.Producers = 200
 	return []contest{
-		{name: "produce and follow, 64 KB batches, 16 partitions", bytes: 1, seconds: 18, load: rig.CostOfAByte(1), judge: judging(cpuRatio, below(0.25))},
-		{name: "produce and follow, 256 KB batches, 16 partitions", bytes: 1, seconds: 14, load: middle, judge: judging(cpuRatio, below(0.25))},
-		{name: "produce only, 64 KB batches, 16 partitions", bytes: 1, seconds: 14, load: only},
-		{name: "produce and follow, 1 MB batches, 16 partitions", bytes: 1, seconds: 14, load: large},
-		{name: "produce and follow, 64 KB batches, 100 partitions", bytes: 1, seconds: 21, load: wide},
-		{name: "produce and follow, lz4, GB of compressed bytes", bytes: 0.4, seconds: 14, load: lz4},
-		{name: "produce and follow, zstd, GB of compressed bytes", bytes: 0.4, seconds: 21, load: zstd},
-		{name: "produce and follow, 64 KB batches, 16 partitions, acks=all", durable: true, bytes: 0.4, seconds: 18, load: rig.CostOfAByte(-1)},
-		{name: "16 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 0.6, seconds: 43, load: durable100, judge: judging(throughputRatio, above(10))},
-		{name: "4 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 0.15, seconds: 57, load: durableSmall, judge: judging(throughputRatio, above(10))},
-		{name: "64 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 1, seconds: 65, load: durableLarge, judge: judging(throughputRatio, above(10))},
-		{name: "one 100-byte record a batch, 100 partitions and connections", bytes: 0.02, seconds: 30, load: single},
-		{name: "storm: 1 to 10 keyed records of 100 B, 200 connections", storm: true, bytes: 0.15, seconds: 23, load: small, judge: judging(requestsRatio, above(5))},
-		{name: "read a backlog, 1 MiB fetches on 2 connections", drain: true, bytes: 1, seconds: 25, load: backlog, judge: judging(cpuRatio, below(1))},
-		{name: "read a backlog of 1,000 partitions, 50 MiB fetches", drain: true, bytes: 2, seconds: 40, load: wideBacklog, judge: judging(cpuRatio, below(1))},
-		{name: "8 readers at the tail", bytes: 0.5, seconds: 14, load: eight, judge: judging(cpuRatio, below(0.35))},
+		{name: "produce and follow, 64 KB batches, 16 partitions", bytes: 1, seconds: 60, load: rig.CostOfAByte(1), judge: judging(cpuRatio, below(0.25))},
+		{name: "produce and follow, 256 KB batches, 16 partitions", bytes: 1, seconds: 30, load: middle, judge: judging(cpuRatio, below(0.25))},
+		{name: "produce only, 64 KB batches, 16 partitions", bytes: 1, seconds: 33, load: only},
+		{name: "produce and follow, 1 MB batches, 16 partitions", bytes: 1, seconds: 28, load: large},
+		{name: "produce and follow, 64 KB batches, 100 partitions", bytes: 1, seconds: 42, load: wide},
+		{name: "produce and follow, lz4, GB of compressed bytes", bytes: 0.4, seconds: 32, load: lz4},
+		{name: "produce and follow, zstd, GB of compressed bytes", bytes: 0.4, seconds: 41, load: zstd},
+		{name: "produce and follow, 64 KB batches, 16 partitions, acks=all", durable: true, bytes: 0.4, seconds: 45, load: rig.CostOfAByte(-1)},
+		{name: "16 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 0.6, seconds: 115, load: durable100, judge: judging(throughputRatio, above(10))},
+		{name: "4 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 0.15, seconds: 119, load: durableSmall, judge: judging(throughputRatio, above(10))},
+		{name: "64 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 1, seconds: 80, load: durableLarge, judge: judging(throughputRatio, above(10))},
+		{name: "one 100-byte record a batch, 100 partitions and connections", bytes: 0.02, seconds: 43, load: single},
+		{name: "storm: 1 to 10 keyed records of 100 B, 200 connections", storm: true, bytes: 0.15, seconds: 57, load: small, judge: judging(requestsRatio, above(5))},
+		{name: "read a backlog, 1 MiB fetches on 2 connections", drain: true, bytes: 1, seconds: 12, load: backlog, judge: judging(cpuRatio, below(1))},
+		{name: "read a backlog of 1,000 partitions, 50 MiB fetches", drain: true, bytes: 2, seconds: 30, load: wideBacklog, judge: judging(cpuRatio, below(1))},
+		{name: "8 readers at the tail", bytes: 0.5, seconds: 44, load: eight, judge: judging(cpuRatio, below(0.35))},
 	}
 }
 
