@@ -28,12 +28,13 @@ var layers = []layer{
 	{dir: "internal/limits", why: "constants; it knows no room"},
 	{dir: "internal/invariants", why: "assertions behind a build tag"},
 	{dir: "internal/bufpool", may: []string{"internal/limits", "internal/invariants"}, why: "pooled buffers with poison in the invariants build"},
+	{dir: "internal/crc32c", modules: []string{"golang.org/x/sys/cpu"}, why: "the checksum of batches, in assembly"},
 	{dir: "internal/delay", why: "deadlines and work queues whose links are fields of what waits"},
 	{dir: "internal/footprint", modules: []string{"golang.org/x/sys/unix"}, why: "what the kernel counts as the process's memory"},
 	{dir: "internal/vfs", modules: []string{"golang.org/x/sys/unix"}, why: "the file system seam"},
 	{dir: "obs", modules: []string{"github.com/VictoriaMetrics/metrics"}, why: "the only package that knows which metrics library is used"},
 	{dir: "obs/profiling", modules: []string{"github.com/grafana/pyroscope-go"}, why: "the only package that knows which Pyroscope client is used"},
-	{dir: "codec/batch", modules: []string{"github.com/klauspost/compress", "github.com/pierrec/lz4"}, why: "record batches, and the codecs inside them"},
+	{dir: "codec/batch", may: []string{"internal/crc32c"}, modules: []string{"github.com/klauspost/compress", "github.com/pierrec/lz4"}, why: "record batches, and the codecs inside them"},
 
 	// Rooms.
 	{dir: "codec", may: []string{"codec/batch", "internal/bufpool"}, modules: []string{"github.com/twmb/franz-go/pkg/kmsg"}, why: "frames to requests and back"},

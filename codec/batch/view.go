@@ -4,7 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
+
+	"kaas/internal/crc32c"
 )
 
 // Layout of a RecordBatch v2 (org.apache.kafka.common.record.DefaultRecordBatch); all numbers are big-endian.
@@ -83,8 +84,6 @@ var (
 	ErrCorrupt = errors.New("batch: corrupt")
 	ErrMagic   = errors.New("batch: magic is not 2")
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // View is exactly one batch, header and records. Accessors need len(v) >= HeaderBytes, which Next guarantees.
 type View []byte
@@ -169,7 +168,7 @@ func (v View) TimestampType() TimestampType {
 }
 
 // VerifyCRC says whether the contents are what the sender summed up.
-func (v View) VerifyCRC() bool { return crc32.Checksum(v[attributesAt:], castagnoli) == v.CRC() }
+func (v View) VerifyCRC() bool { return crc32c.Sum(v[attributesAt:]) == v.CRC() }
 
 // Validate checks what the header says against the bytes: length, magic, counts, CRC. Records stay opaque.
 func (v View) Validate() error {
@@ -179,7 +178,7 @@ func (v View) Validate() error {
 	case v.Magic() != 2:
 		return fmt.Errorf("%w: magic %d", ErrMagic, v.Magic())
 	case !v.VerifyCRC():
-		return fmt.Errorf("%w: CRC32C is %#x, computed %#x", ErrCorrupt, v.CRC(), crc32.Checksum(v[attributesAt:], castagnoli))
+		return fmt.Errorf("%w: CRC32C is %#x, computed %#x", ErrCorrupt, v.CRC(), crc32c.Sum(v[attributesAt:]))
 	case v.RecordCount() < 0 || v.LastOffsetDelta() < 0:
 		return fmt.Errorf("%w: %d records, last offset delta %d", ErrCorrupt, v.RecordCount(), v.LastOffsetDelta())
 	}
@@ -215,5 +214,5 @@ func (v View) setMaxTimestamp(typeBit byte, timestampMs int64) {
 }
 
 func (v View) sum() {
-	binary.BigEndian.PutUint32(v[crcAt:], crc32.Checksum(v[attributesAt:], castagnoli))
+	binary.BigEndian.PutUint32(v[crcAt:], crc32c.Sum(v[attributesAt:]))
 }
