@@ -44,7 +44,7 @@ var layers = []layer{
 	{dir: "logstore/logfile", may: []string{"codec/batch", "internal/vfs", "logstore/index"}, modules: []string{"golang.org/x/sys/unix"}, why: "reads a .log file batch by batch"},
 	{dir: "logstore/cleaner", may: []string{"codec/batch", "internal/vfs", "logstore/index", "logstore/logfile", "logstore/producer"}, modules: []string{"golang.org/x/sys/unix"}, why: "what compaction keeps; it knows no partition and swaps nothing"},
 	{dir: "logstore/checkpoint", may: []string{"internal/vfs"}, why: "the small files beside the logs"},
-	{dir: "logstore/journal", may: []string{"internal/vfs"}, why: "the commit journal's files; it knows no partition"},
+	{dir: "logstore/journal", may: []string{"internal/crc32c", "internal/vfs"}, why: "the commit journal's files; it knows no partition"},
 	{dir: "logstore/layout", may: []string{"logstore/checkpoint", "logstore/journal"}, why: "names of files and directories"},
 	{dir: "logstore/groupcommit", why: "which log is committed when; it syncs nothing itself"},
 	{dir: "logstore/healer", why: "tries for what failed; it knows no partition"},
@@ -102,7 +102,7 @@ var layers = []layer{
 	// Beside the tower: they drive a broker from outside.
 	{dir: "bench/pacing", modules: []string{"golang.org/x/sys/unix"}, why: "a thread that sleeps"},
 	{dir: "bench/generator", may: []string{"bench/pacing"}, modules: []string{"github.com/magiconair/properties", "github.com/twmb/franz-go", "github.com/HdrHistogram/hdrhistogram-go", "github.com/spf13/cobra", "golang.org/x/sys/unix"}, why: "a client like any other"},
-	{dir: "bench/rig", may: []string{"internal/footprint"}, modules: []string{"github.com/twmb/franz-go/pkg/kgo", "github.com/twmb/franz-go/pkg/kmsg", "github.com/panjf2000/gnet/v2", "golang.org/x/sys/unix"}, why: "drives processes, and is what they are measured against"},
+	{dir: "bench/rig", may: []string{"internal/crc32c", "internal/footprint"}, modules: []string{"github.com/twmb/franz-go/pkg/kgo", "github.com/twmb/franz-go/pkg/kmsg", "github.com/panjf2000/gnet/v2", "golang.org/x/sys/unix"}, why: "drives processes, and is what they are measured against"},
 	{dir: "bench/baseline", why: "judges what was counted, and counts nothing"},
 	{dir: "bench/goals", modules: []string{"github.com/spf13/cobra"}, why: "reads what was measured, and measures nothing"},
 	{dir: "bench/record", may: []string{"bench/goals"}, modules: []string{"golang.org/x/sys/unix"}, why: "writes what was measured, and where"},

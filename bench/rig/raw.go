@@ -4,12 +4,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
+
+	"kaas/internal/crc32c"
 
 	"golang.org/x/sys/unix"
 )
@@ -279,7 +280,7 @@ func (s *rawServer) produce(c *rawConn, request []byte, body int) error {
 	partition := int(be.Uint32(request[at:]))
 	batch := request[at+8:]
 	p := s.partitions[partition]
-	if crc32.Checksum(batch[21:], castagnoli) != be.Uint32(batch[17:]) {
+	if crc32c.Sum(batch[21:]) != be.Uint32(batch[17:]) {
 		return fmt.Errorf("partition %d: a batch with a wrong CRC", partition)
 	}
 	if p.bytes == 0 {

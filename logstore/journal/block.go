@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 
+	"kaas/internal/crc32c"
 	"kaas/internal/vfs"
 )
 
@@ -25,8 +25,6 @@ const (
 	kindData   = 0
 	kindForget = 1
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Entry says where bytes of a partition's log stand.
 type Entry struct {
@@ -119,7 +117,7 @@ func (b *Block) finish(id, sequence uint64) []byte {
 	binary.BigEndian.PutUint64(b.b[24:], sequence)
 	binary.BigEndian.PutUint32(b.b[32:], uint32(b.entries))
 	binary.BigEndian.PutUint32(b.b[36:], 0)
-	binary.BigEndian.PutUint32(b.b[8:], crc32.Checksum(b.b[12:length], castagnoli))
+	binary.BigEndian.PutUint32(b.b[8:], crc32c.Sum(b.b[12:length]))
 	b.grow(int(pad(int64(length))) - length)
 	clear(b.b[length:])
 	return b.b
@@ -150,7 +148,7 @@ func decodeHeader(b []byte) (h header, err error) {
 // decode calls each for every entry of a block; at is where its bytes begin in the block. A block that does not hold is
 // errNoBlock, one that holds and makes no sense another error.
 func decode(b []byte, h header, each func(e *Entry, at, n int)) error {
-	if crc32.Checksum(b[12:], castagnoli) != h.crc {
+	if crc32c.Sum(b[12:]) != h.crc {
 		return errNoBlock
 	}
 	at := headerBytes

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"io"
 
+	"kaas/internal/crc32c"
 	"kaas/internal/vfs"
 )
 
@@ -75,5 +75,5 @@ func wholeBatch(f vfs.File, at, size int64) (bool, error) {
 	if _, err := f.ReadAt(b, at); err != nil {
 		return false, err
 	}
-	return crc32.Checksum(b[batchCRCAt+4:], castagnoli) == binary.BigEndian.Uint32(b[batchCRCAt:]), nil
+	return crc32c.Sum(b[batchCRCAt+4:]) == binary.BigEndian.Uint32(b[batchCRCAt:]), nil
 }
