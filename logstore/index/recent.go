@@ -1,10 +1,13 @@
 package index
 
-import "sync/atomic"
+import (
+	"math"
+	"sync/atomic"
+)
 
 // recentBatches is how many batches at the end of the active segment can be found without looking into the file: what tail
 // consumers fetch.
-const recentBatches = 32
+const recentBatches = 64
 
 // Recent remembers where the newest batches of an active segment begin. One writer (holder of Partition.mu), lock-free
 // readers.
@@ -33,14 +36,24 @@ func (r *Recent) Find(relativeOffset uint64, size *atomic.Int64) (position, byte
 	if r.n.Load() != n {
 		return 0, 0, false // appended to meanwhile: the size may belong to a newer batch
 	}
+	position, next, ok = r.floor(n, next, 32, relativeOffset)
+	return position, next - position, ok && next > position
+}
+
+// Boundary returns where the batch begins that has the byte at a position below the segment's size, if it is among the newest.
+func (r *Recent) Boundary(at int64) (position int64, ok bool) {
+	position, _, ok = r.floor(r.n.Load(), 0, 0, uint64(at))
+	return position, ok
+}
+
+// floor finds the newest of the first n batches, which end at end, whose entry has at most key in the 32 bits from shift on.
+func (r *Recent) floor(n uint64, end int64, shift uint, key uint64) (position, next int64, ok bool) {
+	next = end
 	for i := n; i > 0 && i+recentBatches > n; i-- {
 		e := r.entries[(i-1)%recentBatches].Load()
 		position = int64(uint32(e))
-		if e>>32 <= relativeOffset {
-			if r.n.Load() >= i-1+recentBatches {
-				return 0, 0, false
-			}
-			return position, next - position, next > position
+		if e>>shift&math.MaxUint32 <= key {
+			return position, next, r.n.Load() < i-1+recentBatches
 		}
 		next = position
 	}

@@ -239,8 +239,13 @@ func (g *Segment) lookInto(walk *logfile.HeaderWalk, at, end int64, maxBytes int
 }
 
 // wholeBatches returns how many bytes from at on are whole batches that end at or before stop. The batch at at has size
-// bytes and fits.
+// bytes and fits, and stop is below the size of the segment.
 func (g *Segment) wholeBatches(walk *logfile.HeaderWalk, at, size, stop int64) (int64, error) {
+	if r := g.recent.Load(); r != nil {
+		if boundary, ok := r.Boundary(stop); ok { // without a look at the log, which would be a page fault
+			return boundary - at, nil
+		}
+	}
 	end := at + size
 	if indexed, err := g.boundaryBefore(stop); err == nil && indexed > end {
 		if whole, err := walk.WholeBefore(indexed, stop); !errors.Is(err, logfile.ErrTorn) {
