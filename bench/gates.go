@@ -65,7 +65,7 @@ func (p paced) warmUp(s *subject, c *rig.PingPong) error {
 		return err
 	}
 	for range 10 {
-		if err := c.Both(500); err != nil || p.batchBytes > limits.WindowBatchBytes {
+		if err := c.Both(500); err != nil || p.batchBytes > limits.WindowMeanBytes {
 			return err
 		}
 		if asks, err := rig.Metric(s.httpAddress, baseline.WindowAsks); err != nil || asks > before {

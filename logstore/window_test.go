@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -125,7 +127,7 @@ func TestMappedAppends(t *testing.T) {
 	quiet(t, h)
 }
 
-// TestPaddedAppends: the file of a log that grows fast by large batches ends with whole pieces of limits.WindowBytes, and where the log
+// TestPaddedAppends: the file of a log that gets many large batches ends with whole pieces of limits.WindowBytes, and where the log
 // does when its segment is sealed, when it rests, and after a stop.
 func TestPaddedAppends(t *testing.T) {
 	t.Parallel()
@@ -142,8 +144,7 @@ func TestPaddedAppends(t *testing.T) {
 }
 
 func paddedAppends(t *testing.T, flush func(*Config)) {
-	still := func() time.Duration { return 0 } // so the log is a fast one on any disk
-	h := mapped(t, func(o *Options) { o.JournalBytes, o.Uptime = 1<<20, still })
+	h := mapped(t, func(o *Options) { o.JournalBytes = 1 << 20 })
 	p := h.partition("fast", flush, func(c *Config) { c.SegmentBytes = 10_000_000 })
 	value := strings.Repeat("x", 100_000)
 	first := activeLog(p)
@@ -376,27 +377,51 @@ func TestNoRoomForAWindow(t *testing.T) {
 	expect(t, p, values...)
 }
 
-// TestWhoGetsAWindow: many small batches in a short time, where commits don't sync; much more of them where they do.
+// What a log has behind its end.
+const (
+	noZeros = "nothing"
+	padding = "padding"
+	window  = "a window"
+)
+
+// zerosOf tells it of the only log of a store, which nobody has read.
+func zerosOf(t *testing.T, h *harness, p *Partition) string {
+	t.Helper()
+	switch {
+	case h.s.segments.MapsInUse() > 0:
+		return window
+	case fileSize(t, activeLog(p)) > p.SizeBytes():
+		return padding
+	}
+	return noZeros
+}
+
+// TestWhoGetsAWindow: many batches in a short time, where commits don't sync; much more of them where they do. Small ones get a
+// window, larger ones padding.
 func TestWhoGetsAWindow(t *testing.T) {
 	t.Parallel()
 	small, large := records("small"), records(strings.Repeat("x", limits.WindowBatchBytes))
 	synced := func(c *Config) { c.FlushMessages = 1 }
+	const slowMs = 2 * limits.WindowAfterMs / limits.WindowAfterBatches
 	for _, x := range []struct {
 		name   string
 		config func(*Config)
 		batch  []byte
 		n      int
 		gapMs  int64
-		want   bool
+		want   string
 	}{
-		{"fast", relaxed, small, limits.WindowAfterBatches, limits.WindowAfterMs / limits.WindowAfterBatches, true},
-		{"few", relaxed, small, limits.WindowAfterBatches - 1, 0, false},
-		{"slow", relaxed, small, 5 * limits.WindowAfterBatches, 2 * limits.WindowAfterMs / limits.WindowAfterBatches, false},
-		{"large", relaxed, large, 20, 0, false},
-		{"short-segment", func(c *Config) { relaxed(c); c.SegmentBytes = limits.WindowLeastBytes }, small, 20, 0, false},
-		{"synced", synced, small, 20, 0, false},
-		{"synced-fast", synced, records(strings.Repeat("x", 1000)), 70, 0, true},
-		{"synced-slow", synced, records(strings.Repeat("x", 1000)), 140, 100, false},
+		{"fast", relaxed, small, limits.WindowAfterBatches, limits.WindowAfterMs / limits.WindowAfterBatches, window},
+		{"few", relaxed, small, limits.WindowAfterBatches - 1, 0, noZeros},
+		{"slow", relaxed, small, 5 * limits.WindowAfterBatches, slowMs, noZeros},
+		{"below-the-mean", relaxed, records(strings.Repeat("x", limits.WindowMeanBytes-200)), 20, 0, window},
+		{"above-the-mean", relaxed, records(strings.Repeat("x", limits.WindowMeanBytes+1000)), 20, 0, padding},
+		{"large", relaxed, large, 20, 0, padding},
+		{"large-slow", relaxed, large, 5 * limits.WindowAfterBatches, slowMs, noZeros},
+		{"short-segment", func(c *Config) { relaxed(c); c.SegmentBytes = limits.WindowLeastBytes }, small, 20, 0, noZeros},
+		{"synced", synced, small, 20, 0, noZeros},
+		{"synced-fast", synced, records(strings.Repeat("x", 1000)), 70, 0, window},
+		{"synced-slow", synced, records(strings.Repeat("x", 1000)), 140, 100, noZeros},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			t.Parallel()
@@ -408,11 +433,97 @@ func TestWhoGetsAWindow(t *testing.T) {
 				put(t, p, bytes.Clone(x.batch))
 				nowMs.Add(x.gapMs)
 			}
-			if got := fileSize(t, activeLog(p)) > p.segments.Load().Active().SizeBytes.Load(); got != x.want {
-				t.Errorf("has a window: %v, want %v", got, x.want)
+			if got := zerosOf(t, h, p); got != x.want {
+				t.Errorf("it has %s, want %s", got, x.want)
 			}
 		})
 	}
+}
+
+// TestZerosFollowTheBatches: a log goes from a window to padding and back as its batches change, a single batch of another size changes
+// nothing, and it counts once towards the bound of all.
+func TestZerosFollowTheBatches(t *testing.T) {
+	t.Parallel()
+	h := mapped(t)
+	p := h.partition("t", relaxed)
+	var log []string
+	for i, step := range []struct {
+		n, bytes int
+		want     string
+	}{
+		{20, 100, window}, {1, 100_000, window}, {20, 100, window},
+		{limits.WindowMapBytes/15_000 + 10, 15_000, padding}, {1, 100, padding}, {5, 15_000, padding},
+		{20, 100, window},
+	} {
+		for range step.n {
+			log = append(log, strings.Repeat(string(rune('a'+len(log)%26)), step.bytes))
+			put(t, p, records(log[len(log)-1]))
+		}
+		if got, held := zerosOf(t, h, p), h.s.segments.AheadBytes(); got != step.want || held != limits.WindowBytes {
+			t.Errorf("after step %d it has %s and holds %d bytes, want %s and %d", i, got, held, step.want, limits.WindowBytes)
+		}
+	}
+	h.s.giveBackAhead(true)
+	if got, held := zerosOf(t, h, p), h.s.segments.AheadBytes(); got != noZeros || held != 0 {
+		t.Errorf("at the end it has %s and holds %d bytes", got, held)
+	}
+	expect(t, p, log...)
+}
+
+// TestNoRoomForPadding: a disk that has room for a batch and not for the zeros behind it takes the batch.
+func TestNoRoomForPadding(t *testing.T) {
+	t.Parallel()
+	var room atomic.Int64
+	h := mapped(t, func(o *Options) {
+		o.FS = &vfs.Faulty{FS: o.FS, Before: func(op vfs.Op) error {
+			if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".log") && op.Offset+int64(op.Len) > room.Load() {
+				return &vfs.ShortWrite{Len: int(room.Load() - op.Offset), Err: unix.ENOSPC}
+			}
+			return nil
+		}}
+	})
+	p := h.partition("t", relaxed)
+	value := strings.Repeat("x", 10_000)
+	batches := 3*limits.WindowBytes/len(records(value)) + 2
+	room.Store(int64(batches*len(records(value)) + 100))
+	for range batches {
+		put(t, p, records(value))
+	}
+	if _, err := p.Append(records(value), AppendOptions{}); !errors.Is(err, ErrStorage) {
+		t.Errorf("a batch that has no room: %v", err)
+	}
+	if got, held := zerosOf(t, h, p), h.s.segments.AheadBytes(); got != noZeros || held != 0 {
+		t.Errorf("it has %s and holds %d bytes", got, held)
+	}
+	expect(t, p, slices.Repeat([]string{value}, batches)...)
+}
+
+// TestSyncFindsNoPagesOfAWindow: for each that it found it would interrupt every processor of the broker.
+func TestSyncFindsNoPagesOfAWindow(t *testing.T) {
+	t.Parallel()
+	h := mapped(t)
+	p := h.partition("t", relaxed)
+	resident := regexp.MustCompile(`rw-s .*` + regexp.QuoteMeta(activeLog(p)) + `\n(?s:.*?)Rss: +(\d+) kB`)
+	residentKiB := func() string {
+		maps, err := os.ReadFile("/proc/self/smaps")
+		found := resident.FindSubmatch(maps)
+		if found == nil {
+			t.Fatalf("no window among the maps of the process: %v", err)
+		}
+		return string(found[1])
+	}
+	var log []string
+	for range 3 { // populated, then by faults
+		log = fill(t, p, len(log), 20)
+		if residentKiB() == "0" {
+			t.Fatal("nothing was copied into the window")
+		}
+		p.syncFiles()
+		if got := residentKiB(); got != "0" {
+			t.Errorf("%s KiB of the window were in the page table during a sync", got)
+		}
+	}
+	expect(t, p, log...)
 }
 
 // TestNoWindowOnANearlyFullDisk: what is left is for batches.
@@ -420,9 +531,13 @@ func TestNoWindowOnANearlyFullDisk(t *testing.T) {
 	t.Parallel()
 	h := mapped(t, func(o *Options) { o.FS = nearlyFull{vfs.OS} })
 	p := h.partition("t", relaxed)
-	expect(t, p, fill(t, p, 0, 50)...)
-	if h.s.segments.AheadBytes() != 0 {
-		t.Error("there is one")
+	for _, bytes := range []int{10, 20_000} {
+		for range 50 {
+			put(t, p, records(strings.Repeat("x", bytes)))
+		}
+		if got := zerosOf(t, h, p); got != noZeros || h.s.segments.AheadBytes() != 0 {
+			t.Errorf("with values of %d bytes it has %s", bytes, got)
+		}
 	}
 }
 

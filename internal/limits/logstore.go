@@ -93,17 +93,18 @@ const (
 	AllocateFreeShare      = 20
 	AllocateFreeBytes      = 4 << 30
 	AllocateQueue          = 64
-	// WindowBytes of zeros are written behind the end of a log that gets many small batches, mapped, and written to by the
-	// batches. WindowBatchBytes is what counts as small. A log gets its first window after WindowAfterBatches of them within
-	// WindowAfterMs; where each commit syncs, and so writes all of a window that was touched, after WindowBytes of them within
-	// WindowDurableMs. One that fills a window within WindowQuickMs is mapped WindowMapBytes at a time. A segment with less
+	// WindowBytes of zeros are written behind the end of a log that gets many batches. It gets them after WindowAfterBatches
+	// within WindowAfterMs; where each commit syncs, and so writes the zeros too, after WindowBytes within WindowDurableMs.
+	// While the mean of its batches is WindowMeanBytes at most, the zeros are mapped, and batches of up to WindowBatchBytes
+	// are copied into them; else a batch is written with zeros up to the next multiple of WindowBytes.
+	// A log that fills a window within WindowQuickMs is mapped WindowMapBytes at a time. A segment with less
 	// than WindowLeastBytes to go gets none, and a log that grew by less than WindowRestBytes between two checkpoints gives
 	// it back. All windows together are bounded as space ahead is, and by one part in WindowMemoryShare of the memory that
-	// the process may take: they are dirty pages. A batch each WindowStaleMs is written by a system call all the
-	// same. The file of a log that grows fast by batches of more than WindowBatchBytes ends at a multiple of WindowBytes.
+	// the process may take: they are dirty pages. A batch each WindowStaleMs is written by a system call all the same.
 	WindowBytes        = 64 << 10
 	WindowMapBytes     = 1 << 20
 	WindowBatchBytes   = 16 << 10
+	WindowMeanBytes    = 6 << 10
 	WindowAfterBatches = 8
 	WindowAfterMs      = 10_000
 	WindowDurableMs    = 2_000

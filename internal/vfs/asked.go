@@ -124,4 +124,4 @@ func sharesAsks() bool {
 }
 
 // Share lets the window rely on what other windows of its file system find.
-func (w *Window) Share(v *Volumes) { w.volume = v.of(w.fd) }
+func (w *Window) Share(v *Volumes) { w.volume = v.of(int(w.fd)) }

@@ -1,6 +1,9 @@
 package vfs
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // OpKind is a kind of operation that Faulty can see.
 type OpKind uint8
@@ -111,6 +114,12 @@ type faultyFile struct {
 
 func (f *faultyFile) WriteAt(p []byte, off int64) (int, error) {
 	return f.write(p, off, f.File.WriteAt)
+}
+
+// WritePadded is one OpWrite.
+func (f *faultyFile) WritePadded(p, padding []byte, off int64) error {
+	_, err := f.WriteAt(slices.Concat(p, padding), off)
+	return err
 }
 
 // write asks the hook before each write, by whatever way.

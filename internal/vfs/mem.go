@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"sort"
 	"strings"
 	"sync"
@@ -167,10 +168,19 @@ func (f *memFile) truncateLocked(size int64) error {
 // Allocate is refused: memory would be taken at once.
 func (f *memFile) Allocate(int64, int64) error { return f.fail("fallocate", unix.EOPNOTSUPP) }
 
-// MapWindow is refused unless it is recorded: a write to memory is cheap. A write to the window is to the disk what any other
+// WritePadded is one write.
+func (f *memFile) WritePadded(p, padding []byte, off int64) error {
+	_, err := f.WriteAt(slices.Concat(p, padding), off)
+	return err
+}
+
+// TakesZeros only when it is recorded: a write to memory is cheap.
+func (f *memFile) TakesZeros() bool { return f.m.record }
+
+// MapWindow: a write to the window is to the disk what any other
 // is, and survives, or not, like one.
 func (f *memFile) MapWindow(from, to int64) (Window, error) {
-	if !f.m.record {
+	if !f.TakesZeros() {
 		return Window{}, f.fail("mmap", unix.EOPNOTSUPP)
 	}
 	w, err := f.mapWindow(from, to)

@@ -18,7 +18,8 @@ type Window struct {
 	from    int64
 	through windowHook
 	volume  *volume // nil: every write asks for itself
-	fd      int
+	fd      int32
+	touched bool         // pages were made writable since the last Flush
 	asks    func() error // of a Faulty
 }
 
@@ -28,16 +29,14 @@ type windowHook func(p []byte, off int64, write func(p []byte, off int64) error)
 // WindowPage is what windows begin and end at, in bytes.
 var WindowPage = int64(unix.Getpagesize())
 
-// windowTypes are the file systems whose windows were thought about (statfs f_type): a page that has its block needs no other
-// one to be written again.
-var windowTypes = map[int64]bool{unix.EXT4_SUPER_MAGIC: true, unix.XFS_SUPER_MAGIC: true}
+// TakesZeros knows the file systems that were thought about: a page that has its block needs no other one to be written again.
+func (f *osFile) TakesZeros() bool {
+	var st unix.Statfs_t
+	return unix.Fstatfs(f.fd, &st) == nil && (st.Type == unix.EXT4_SUPER_MAGIC || st.Type == unix.XFS_SUPER_MAGIC)
+}
 
 func (f *osFile) MapWindow(from, to int64) (Window, error) {
-	var st unix.Statfs_t
-	if err := unix.Fstatfs(f.fd, &st); err != nil {
-		return Window{}, f.fail("fstatfs", err)
-	}
-	if !windowTypes[int64(st.Type)] {
+	if !f.TakesZeros() {
 		return Window{}, f.fail("mmap", unix.EOPNOTSUPP)
 	}
 	return f.mapWindow(from, to)
@@ -48,7 +47,7 @@ func (f *osFile) mapWindow(from, to int64) (Window, error) {
 	if err != nil {
 		return Window{}, f.fail("mmap", err)
 	}
-	return Window{mem: b, from: from, fd: f.fd}, nil
+	return Window{mem: b, from: from, fd: int32(f.fd)}, nil
 }
 
 // Through lets a hook see every write, before the hooks that are there.
@@ -91,6 +90,7 @@ func (w *Window) write(p []byte, off int64) error {
 		}
 		v.passed(now)
 	}
+	w.touched = true
 	return copyGuarded(w.mem[off-w.from:], p)
 }
 
@@ -117,7 +117,18 @@ var noBytes byte
 // Populate makes the part of a window that the file has writable, [from, to), so that no write has to.
 func (w *Window) Populate(from, to int64) error {
 	from &^= WindowPage - 1
+	w.touched = true
 	return unix.Madvise(w.mem[from-w.from:to-w.from], unix.MADV_POPULATE_WRITE)
+}
+
+// Flush takes the window's pages out of the page table; the file keeps what they hold, and the window stays. A write-back would take
+// the right to write from each page by itself, and for each interrupt every processor on which a thread of this process runs.
+func (w *Window) Flush() error {
+	if !w.touched {
+		return nil
+	}
+	w.touched = false
+	return unix.Madvise(w.mem, unix.MADV_DONTNEED)
 }
 
 // WindowFault is a write to a window that the processor could not make.

@@ -3,6 +3,7 @@ package vfs
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -291,5 +292,37 @@ func TestWindowHooks(t *testing.T) {
 	got := make([]byte, 4)
 	if _, err := f.ReadAt(got, 10); err != nil || string(got) != "da\x00\x00" {
 		t.Errorf("read %q, %v", got, err)
+	}
+}
+
+// TestWritePadded: both parts stand behind each other on every file system, also when the system took only some of them at first.
+func TestWritePadded(t *testing.T) {
+	t.Parallel()
+	const at, want = 2, "\x00\x00batch..."
+	p, padding := []byte("batch"), []byte("...")
+	check := func(what string, fsys FS, write func(File) error) {
+		name := filepath.Join(t.TempDir(), "a")
+		if err := fsys.MkdirAll(filepath.Dir(name)); err != nil {
+			t.Fatal(err)
+		}
+		f, err := fsys.OpenFile(name, Create)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(write(f), f.Close()); err != nil {
+			t.Fatalf("%s: %v", what, err)
+		}
+		if got, err := ReadFile(fsys, name, 100); string(got) != want || err != nil {
+			t.Errorf("%s: %q, %v", what, got, err)
+		}
+	}
+	for name, fsys := range map[string]FS{"os": OS, "recording": NewRecording(), "faulty": &Faulty{FS: OS}} {
+		check(name, fsys, func(f File) error { return f.WritePadded(p, padding, at) })
+	}
+	for written := range len(p) + len(padding) + 1 {
+		check(fmt.Sprint("after ", written, " bytes"), OS, func(f File) error {
+			_, err := f.WriteAt([]byte(want[at:][:written]), at)
+			return errors.Join(err, f.(*osFile).writeRest(p, padding, at, written))
+		})
 	}
 }

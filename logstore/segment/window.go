@@ -14,8 +14,9 @@ import (
 	"kaas/logstore/layout"
 )
 
-// A log that gets many small batches has a window: zeros behind its end, mapped, that the next batches are copied into. That
-// saves each of them a system call, and most of what a file system does for one (docs/design/mapped-appends.md).
+// A log that gets many batches has zeros behind its end, which saves the next ones most of what a file system does for a write
+// (docs/design/mapped-appends.md). Where batches are small the zeros are a window: mapped, and the batches are copied into them,
+// without a system call. Larger ones are written with the zeros behind them, as padding.
 //
 // The end of the log is SizeBytes, as ever; only the file is longer. Nobody looks behind SizeBytes but a recovery, which takes
 // zeros there for what they are. The file ends where the log does again before the segment is sealed, when its
@@ -29,21 +30,21 @@ type window struct {
 	vfs.Window
 	zeroTo  int64       // the file is so long at least, with zeros from SizeBytes on; 0: not known
 	long    bool        // the file may be longer than the log
-	counted bool        // in Env.windows and Env.maps
+	counted bool        // in Env.windows: the log may have zeros
 	refused bool        // the file system does not want to
-	pads    bool        // the log grows fast: see pad
+	mean    int32       // bytes of the last batches, each counted as limits.WindowBatchBytes at most
 	was     atomic.Bool // there has been one
 	synced  atomic.Bool // since a batch was written by a system call; whoever syncs sets it
 	askedMs int64       // when that was
 	pace    pace
 }
 
-// pace tells whether a window is worth it.
+// pace tells whether zeros are worth it.
 type pace struct {
-	small  int32 // batches in a row that were small
-	fromAt int64 // where the first of them stands
-	fromMs int64 // when it came
-	madeMs int64 // when the window was moved on last
+	batches int32 // since it was decided last
+	fromAt  int64 // where the first of them stands
+	fromMs  int64 // when it came
+	madeMs  int64 // when the window was moved on last
 }
 
 // WindowRules say when segments get windows.
@@ -53,7 +54,7 @@ type WindowRules struct {
 	Least   int64 // limits.WindowLeastBytes
 	Eager   bool  // for all that is small, wherever there is room at all: for tests
 
-	PadBytes int64 // what pad fills up to a multiple of, limits.WindowBytes at most; 0: nothing
+	PadBytes int64 // what padding fills up to a multiple of, limits.WindowBytes at most; 0: there is none
 	PadEager bool  // whatever is written by a system call: for tests
 
 	Clock func() time.Duration // see vfs.Volumes; for tests
@@ -77,6 +78,7 @@ type Appending struct {
 func (g *Segment) Write(f vfs.File, b []byte, at int64, a *Appending) error {
 	w := &g.window
 	end := at + int64(len(b))
+	w.mean += (int32(min(len(b), limits.WindowBatchBytes)) - w.mean) / 4
 	if end <= w.zeroTo && w.Covers(at, end) {
 		since := a.NowMs - w.askedMs
 		if w.synced.Load() || since > limits.WindowStaleMs || since < 0 { // the clock may jump
@@ -89,11 +91,8 @@ func (g *Segment) Write(f vfs.File, b []byte, at int64, a *Appending) error {
 		}
 	} else if err := g.wholeBelowWindow(f, at); err != nil {
 		return err
-	} else if !g.wantsWindow(len(b), at, a) || !g.moveWindow(f, at, end, a.NowMs) {
-		if g.wantsPad(len(b), end, a) {
-			g.pad(f, at, end)
-		}
-		return g.writePlain(f, b, at, a.NowMs)
+	} else if !g.wantsWindow(f, len(b), at, a) || !g.moveWindow(f, at, end, a.NowMs) {
+		return g.writePadded(f, b, at, a)
 	}
 	if err := w.WriteAt(b, at); err != nil {
 		return fmt.Errorf("%s: %w", g.Path(layout.LogSuffix), err)
@@ -133,59 +132,73 @@ func (g *Segment) writePlain(f vfs.File, b []byte, at, nowMs int64) error {
 	return err
 }
 
-// wantsPad decides for a batch that is going to be written by a system call. Where each commit syncs the file, the zeros would be
-// written with each batch. Beside a journal only large commits do, of which they are a small part.
-func (g *Segment) wantsPad(bytes int, end int64, a *Appending) bool {
-	w, rules := &g.window, &g.env.rules
-	if end <= w.zeroTo || rules.PadBytes == 0 || end%rules.PadBytes == 0 || end+rules.PadBytes > a.SegmentBytes {
-		return false
+// writePadded writes by a system call, and with the batch zeros up to the end of the aligned piece of the file in which it ends. The page
+// cache takes such a piece as one folio, where it would take the end of this batch and the beginning of the next one in single pages, each
+// with a file system's work of its own; that is more than what the zeros cost.
+func (g *Segment) writePadded(f vfs.File, b []byte, at int64, a *Appending) error {
+	w, end := &g.window, at+int64(len(b))
+	if w.Mapped() && !w.small() && !w.Covers(at, at+1) { // the batches have grown
+		if err := g.unmap(); err != nil {
+			return err
+		}
 	}
-	return w.pads && bytes > limits.WindowBatchBytes && (!a.Synced || a.Journaled) || rules.PadEager
+	if to := g.paddedEnd(end, a); to > end {
+		w.long, w.askedMs = true, a.NowMs
+		err := f.WritePadded(b, zeros[:to-end], at)
+		if err == nil {
+			w.zeroTo = to
+			return nil
+		}
+		err = errors.Join(err, g.unmapWindow(), g.cut(f, at)) // most likely the disk is full: the batch is tried without
+		g.env.logger.Debug("no zeros behind the log", "file", g.Path(layout.LogSuffix), "error", err)
+	}
+	return g.writePlain(f, b, at, a.NowMs)
 }
 
-// pad writes zeros to where the batch that will stand at [at, end) is going to end, one aligned piece of the file. The page cache takes
-// such a piece as one folio, where it would take the end of this batch and the beginning of the next one in single pages, each with
-// a file system's work of its own; that is more than what the zeros cost. They are those of a window, only not mapped.
-func (g *Segment) pad(f vfs.File, at, end int64) {
-	w, bytes := &g.window, g.env.rules.PadBytes
-	from := end / bytes * bytes
-	to := from + bytes
-	from = max(from, at)
-	w.long = true
-	if _, err := f.WriteAt(zeros[:to-from], from); err != nil { // most likely the disk is full: the batch is tried without
-		w.pads = false
-		err = errors.Join(err, g.unmapWindow(), g.cut(f, at))
-		g.env.logger.Debug("no zeros behind the log", "file", g.Path(layout.LogSuffix), "error", err)
-		return
+// paddedEnd is where the file is to end behind a batch that ends at end. Where each commit syncs the file, the zeros would be written with
+// each batch. Beside a journal only large commits do, of which they are a small part.
+func (g *Segment) paddedEnd(end int64, a *Appending) int64 {
+	w, rules := &g.window, &g.env.rules
+	piece := rules.PadBytes
+	wanted := w.counted && !w.small() && (!a.Synced || a.Journaled) || rules.PadEager
+	if !wanted || piece == 0 || end <= w.zeroTo || end+piece > a.SegmentBytes {
+		return end
 	}
-	w.zeroTo = to
+	return (end + piece - 1) / piece * piece
 }
+
+// small says that the last batches were such that a copy is cheaper than a system call: it costs a fault for each page.
+func (w *window) small() bool { return w.mean <= limits.WindowMeanBytes }
 
 // wantsWindow decides for a batch that lies in none.
-func (g *Segment) wantsWindow(bytes int, at int64, a *Appending) bool {
-	p, rules := &g.window.pace, &g.env.rules
-	if bytes > limits.WindowBatchBytes || rules.Bytes == 0 || g.window.refused || a.SegmentBytes-at < rules.Least {
-		p.small = 0
+func (g *Segment) wantsWindow(f vfs.File, bytes int, at int64, a *Appending) bool {
+	w, rules := &g.window, &g.env.rules
+	if rules.Bytes == 0 || w.refused || a.SegmentBytes-at < rules.Least {
 		return false
 	}
-	if g.window.Mapped() || rules.Eager {
-		return true
+	if !w.counted && (rules.Eager || w.pace.enough(at, a, rules)) {
+		if w.refused = !f.TakesZeros(); !w.refused && g.env.roomForWindow(g.dir) {
+			g.env.windows.Add(1)
+			w.counted = true
+		}
 	}
-	if p.small == 0 {
+	return w.counted && bytes <= limits.WindowBatchBytes && (w.small() || rules.Eager)
+}
+
+// enough counts a batch that will stand at at, and says now and then that they come fast enough for zeros.
+func (p *pace) enough(at int64, a *Appending, rules *WindowRules) bool {
+	if p.batches == 0 {
 		p.fromAt, p.fromMs = at, a.NowMs
 	}
-	p.small++
-	allowedMs := int64(limits.WindowAfterMs)
-	if a.Synced {
-		if at-p.fromAt < rules.Bytes {
-			return false
-		}
-		allowedMs = limits.WindowDurableMs
-	} else if p.small < rules.Batches {
+	p.batches++
+	if p.batches < rules.Batches || a.Synced && at-p.fromAt < rules.Bytes {
 		return false
 	}
-	p.small = 0
-	return a.NowMs-p.fromMs <= allowedMs
+	p.batches = 0
+	if a.Synced {
+		return a.NowMs-p.fromMs <= limits.WindowDurableMs
+	}
+	return a.NowMs-p.fromMs <= limits.WindowAfterMs
 }
 
 // moveWindow gives the batch that will stand at [at, end) a window; false: it has none.
@@ -198,7 +211,7 @@ func (g *Segment) moveWindow(f vfs.File, at, end, nowMs int64) bool {
 			length = max(length, limits.WindowMapBytes)
 		}
 		if err := g.mapWindow(f, at, at+length); err != nil {
-			if !errors.Is(err, errNoWindow) {
+			if err = errors.Join(err, g.unmapWindow()); !errors.Is(err, errNoWindow) {
 				g.env.logger.Debug("no window", "file", g.Path(layout.LogSuffix), "error", err)
 			}
 			return false
@@ -226,7 +239,7 @@ func (g *Segment) moveWindow(f vfs.File, at, end, nowMs int64) bool {
 // WindowEnds says that there is a window, and that another batch of so many bytes would move it on. Caller: Partition.mu.
 func (g *Segment) WindowEnds(bytes int, a *Appending) bool {
 	w, size := &g.window, g.SizeBytes.Load()
-	return w.Mapped() && size+int64(bytes) > w.zeroTo && bytes <= limits.WindowBatchBytes && a.SegmentBytes-size >= g.env.rules.Least
+	return w.Mapped() && w.small() && size+int64(bytes) > w.zeroTo && bytes <= limits.WindowBatchBytes && a.SegmentBytes-size >= g.env.rules.Least
 }
 
 // MoveWindowEarly moves a window on that is about to end. What keeps it from that the next Write meets, too, and tells. Caller:
@@ -241,6 +254,13 @@ func (g *Segment) MoveWindowEarly(nowMs int64) {
 	}
 }
 
+// FlushWindow makes the sync that is about to come cheaper (vfs.Window.Flush). Caller: Partition.mu.
+func (g *Segment) FlushWindow() {
+	if err := g.window.Flush(); err != nil {
+		g.env.logger.Debug("window not flushed", "file", g.Path(layout.LogSuffix), "error", err)
+	}
+}
+
 var zeros [limits.WindowBytes]byte
 
 // errNoWindow: enough of them are open.
@@ -249,22 +269,17 @@ var errNoWindow = errors.New("no room for one more")
 // mapWindow maps at least [from, to) in place of what is mapped.
 func (g *Segment) mapWindow(f vfs.File, from, to int64) error {
 	e, w := g.env, &g.window
-	if w.Mapped() {
-		if err := w.Unmap(); err != nil {
-			return errors.Join(err, g.unmapWindow())
-		}
-	} else {
-		if !e.roomForWindow(g.dir) || !e.takeMap() {
-			return errNoWindow
-		}
-		e.windows.Add(1)
-		w.counted = true
+	if err := g.unmap(); err != nil {
+		return err
+	}
+	if !e.takeMap() {
+		return errNoWindow
 	}
 	page := vfs.WindowPage
 	m, err := f.MapWindow(from&^(page-1), (to+page-1)&^(page-1))
 	if err != nil {
-		w.refused = errors.Is(err, unix.EOPNOTSUPP)
-		return errors.Join(err, g.unmapWindow())
+		e.returnMaps(1)
+		return err
 	}
 	m.Share(&e.volumes)
 	w.was.Store(true)
@@ -285,7 +300,16 @@ func (e *Env) roomForWindow(dir string) bool {
 	return err == nil && usable >= min(total/limits.AllocateFreeShare, limits.AllocateFreeBytes)
 }
 
-// unmapWindow gives up the map; the zeros are left.
+// unmap gives up the map, if there is one.
+func (g *Segment) unmap() error {
+	if !g.window.Mapped() {
+		return nil
+	}
+	g.env.returnMaps(1)
+	return g.window.Unmap()
+}
+
+// unmapWindow gives up the map and the right to zeros; those that are there are left.
 func (g *Segment) unmapWindow() error {
 	w := &g.window
 	if !w.counted {
@@ -293,9 +317,8 @@ func (g *Segment) unmapWindow() error {
 	}
 	w.counted = false
 	g.env.windows.Add(-1)
-	g.env.returnMaps(1)
-	w.zeroTo, w.pace.small = 0, 0
-	return w.Unmap()
+	w.zeroTo, w.pace.batches = 0, 0
+	return g.unmap()
 }
 
 // cut lets the file end at size, where the log does, if it may be longer. Nothing is mapped.
