@@ -442,9 +442,9 @@ func (s *server) dropTopic() func(context.Context, string) error {
 }
 
 // networkLoops is the number of event loops: num.network.threads, but no more than there are processors. A loop never
-// waits for anything but its sockets, so more of them only take turns. Two scheduling slots more than processors are there
-// for what blocks, a commit and a write-back beside it: while none is idle the runtime's monitor wakes each 20 µs, takes the slot
-// from a loop in a system call and gives it back, a switch of threads each time (docs/design/performance-log.md).
+// waits for anything but its sockets, so more of them only take turns. There are two scheduling slots more than processors,
+// one for the commit and one to be idle: while none is, the runtime's monitor wakes each 20 µs, takes the slot from a loop in a
+// system call and gives it back, a switch of threads each time (docs/design/performance-log.md).
 func networkLoops(configured int) int {
 	processors := runtime.GOMAXPROCS(0)
 	runtime.GOMAXPROCS(processors + 2)

@@ -132,8 +132,8 @@ func (f *osFile) AllocatedBytes() (int64, error) {
 
 // Datasync is not repeated on EINTR: a second call may succeed although the pages of the first were lost.
 func (f *osFile) Datasync() error {
-	if err := unix.Fdatasync(f.fd); err != nil {
-		return f.fail("fdatasync", err)
+	if errno := fdatasync(f.fd); errno != 0 {
+		return f.fail("fdatasync", errno)
 	}
 	return nil
 }

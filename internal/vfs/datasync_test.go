@@ -1,0 +1,57 @@
+package vfs
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/pprof"
+	"strings"
+	"sync"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestDatasyncTellsItsError(t *testing.T) {
+	t.Parallel()
+	f, err := OS.OpenFile(os.DevNull, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = f.Close() }() // nothing was written
+	if err := f.Datasync(); !errors.Is(err, unix.EINVAL) || !strings.Contains(err.Error(), os.DevNull) {
+		t.Errorf("a sync of a device that has none: %v", err)
+	}
+}
+
+// The runtime walks and shrinks the stacks of goroutines that are in a sync, and would end the process if it found one changed.
+func TestDatasyncBesideCollectionsAndProfiles(t *testing.T) {
+	t.Parallel()
+	var syncs sync.WaitGroup
+	for range 8 {
+		f, err := OS.OpenFile(filepath.Join(t.TempDir(), "a"), Create)
+		if err != nil {
+			t.Fatal(err)
+		}
+		syncs.Go(func() {
+			for at := range int64(20) {
+				_, err := f.WriteAt([]byte{1}, at)
+				if err := errors.Join(err, f.Datasync()); err != nil {
+					t.Error(err)
+				}
+			}
+			if err := f.Close(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	for range 10 {
+		runtime.GC()
+		if err := pprof.Lookup("goroutine").WriteTo(io.Discard, 2); err != nil {
+			t.Error(err)
+		}
+	}
+	syncs.Wait()
+}
