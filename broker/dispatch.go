@@ -47,7 +47,7 @@ type connection struct {
 	// transactionalID of its last transactional produce.
 	transactionalID string
 
-	_ [40]byte // a multiple of 64: it begins with a cache line
+	_ [56]byte // a multiple of 64: it begins with a cache line
 }
 
 // connectionOf is the connection that a request came by.

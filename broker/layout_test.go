@@ -10,7 +10,8 @@ func TestRequestTouchesTwoLinesOfAConnection(t *testing.T) {
 	t.Parallel()
 	const line, requestLines = 64, 2
 	var c connection
-	if end := unsafe.Offsetof(c.Session) + unsafe.Offsetof(c.Session.ID); end > requestLines*line {
+	last := max(unsafe.Offsetof(c.Session.ID), unsafe.Offsetof(c.Session.RemoteHost)+unsafe.Sizeof(c.Session.RemoteHost))
+	if end := unsafe.Offsetof(c.Session) + last; end > requestLines*line {
 		t.Errorf("what a request touches ends at byte %d, behind %d lines", end, requestLines)
 	}
 	if size := unsafe.Sizeof(c); size%line != 0 {

@@ -6,21 +6,22 @@ package codec
 // connection; a request is dispatched on the same loop after the write, which
 // orders the two.
 type Session struct {
-	// Each request touches Context and Principal, which therefore stand first.
+	// Each request touches Context, Principal and RemoteHost, which therefore stand first.
 
 	// Context is the broker's own state of the connection.
 	Context any
 	// Principal is Kafka's string form, "User:ANONYMOUS" without authentication.
 	Principal string
+	// RemoteHost is the address of the client.
+	RemoteHost string
 
 	// ID is unique for the life of the process.
 	ID uint64
 	// Listener is the Kafka listener name that the client came by; LocalHost and
-	// LocalPort are the address that it connected to, RemoteHost its own.
-	Listener   string
-	LocalHost  string
-	LocalPort  int32
-	RemoteHost string
+	// LocalPort are the address that it connected to.
+	Listener  string
+	LocalHost string
+	LocalPort int32
 	// ClientSoftwareName and ClientSoftwareVersion come with ApiVersions v3+
 	// (KIP-511), empty before.
 	ClientSoftwareName    string

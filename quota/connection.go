@@ -14,15 +14,20 @@ type Muter interface{ Mute(time.Duration) }
 // quota is overdrawn. Enter is called before the first request that counts; the
 // rest on whatever goroutine answers. The zero value has no quotas.
 type Connection struct {
-	client *Client
-	muter  Muter
-	told   func(Kind, time.Duration)
+	client   *Client
+	throttle func(Kind, time.Duration) // one word: each request touches the connection that this is a part of
 }
 
 // Enter gives the connection the quotas of a user. told, when not nil, hears of
 // every throttle.
 func (c *Connection) Enter(m *Manager, user string, muter Muter, told func(Kind, time.Duration)) {
-	c.client, c.muter, c.told = m.Client(user), muter, told
+	c.client = m.Client(user)
+	c.throttle = func(kind Kind, d time.Duration) {
+		muter.Mute(d)
+		if told != nil {
+			told(kind, d)
+		}
+	}
 }
 
 // Measured says whether the time that requests take counts.
@@ -49,10 +54,7 @@ func (c *Connection) Charge(kind Kind, amount float64) time.Duration {
 	}
 	throttle := c.client.Charge(kind, amount, time.Now())
 	if throttle > 0 {
-		c.muter.Mute(throttle)
-		if c.told != nil {
-			c.told(kind, throttle)
-		}
+		c.throttle(kind, throttle)
 	}
 	return throttle
 }
