@@ -216,12 +216,15 @@ func durablePartitions(o options, out io.Writer) (figures []figure, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	if err := errors.Join(o.memory.WarmSlow(2<<30), rig.AwaitCalm(s.dir)); err != nil {
+	if err := errors.Join(o.memory.WarmSlow(0), rig.AwaitCalm(s.dir)); err != nil {
 		return nil, err
 	}
 	found := make([]quantiles, len(counts))
 	paced := make([]*rig.Paced, len(counts))
 	run := func(i int) (rig.Latencies, error) {
+		if err := o.memory.WarmSlow(rate * 4096 * int64(2*durableRun/time.Second)); err != nil {
+			return nil, err
+		}
 		l, err := paced[i].Run()
 		if err != nil {
 			err = s.explain(fmt.Errorf("%d partitions: %w", counts[i], err))

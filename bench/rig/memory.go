@@ -65,28 +65,37 @@ func (m *Memory) Warm(bytes int64) error {
 	if err := errors.Join(resize(&m.scraps, scraps, 0), resize(&m.reserve, bytes, unix.MADV_HUGEPAGE)); err != nil {
 		return err
 	}
-	buddies, _ := os.ReadFile("/proc/buddyinfo") // where a sandbox hides it, the reserve alone has to do
-	if err := resize(&m.scraps, min(scraps+scrapBytes(string(buddies)), most-bytes), unix.MADV_NOHUGEPAGE); err != nil {
+	if err := m.holdScraps(most - bytes); err != nil {
 		return err
 	}
 	return m.beginFeed()
 }
 
+// holdScraps adds what is free in pieces below a huge page to those that are held, up to mostBytes in all.
+func (m *Memory) holdScraps(mostBytes int64) error {
+	buddies, _ := os.ReadFile("/proc/buddyinfo") // where a sandbox hides it, none are known
+	return resize(&m.scraps, min(int64(len(m.scraps))*memoryPieceBytes+scrapBytes(string(buddies)), mostBytes), unix.MADV_NOHUGEPAGE)
+}
+
 // WarmSlow prepares for runs that write so many bytes in all, slowly, and whose latencies count. What Warm sets free ahead of such a
 // run the host takes first: the disk stands still while it does.
 // So here the begin of each huge page is held, and its rest is freed: no host is told of such scraps, and they are used first.
+//
+// A compaction of memory makes huge pages of whatever scraps are free, and the host takes those, too. So all other scraps are held,
+// and a long scenario calls it for each run instead of once for all.
 func (m *Memory) WarmSlow(bytes int64) error {
 	if m == nil {
 		return nil
 	}
-	if err := m.Close(); err != nil {
+	if err := errors.Join(m.endFeed(), resize(&m.reserve, 0, 0), resize(&m.pins, 0, 0)); err != nil {
 		return err
 	}
 	most, err := m.mostBytes()
 	if err != nil {
 		return err
 	}
-	if err := resize(&m.pins, min(bytes+bytes/4+memoryAheadBytes, most), unix.MADV_HUGEPAGE); err != nil {
+	bytes = min(bytes+bytes/4+memoryAheadBytes, most)
+	if err := errors.Join(m.holdScraps(most-bytes), resize(&m.pins, bytes, unix.MADV_HUGEPAGE)); err != nil {
 		return err
 	}
 	page := os.Getpagesize()
