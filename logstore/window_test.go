@@ -134,10 +134,14 @@ func TestPaddedAppends(t *testing.T) {
 	t.Run("never flushed", func(t *testing.T) { paddedAppends(t, relaxed) })
 	t.Run("committed by a journal", func(t *testing.T) { paddedAppends(t, func(*Config) {}) })
 	t.Run("not where each commit syncs the file", func(t *testing.T) {
-		p := mapped(t, func(o *Options) { o.JournalBytes = -1 }).partition("fast")
+		h := mapped(t, func(o *Options) { o.JournalBytes = -1 })
+		p := h.partition("fast")
 		for range 70 {
 			if put(t, p, records(strings.Repeat("x", 100_000))); fileSize(t, activeLog(p)) != p.SizeBytes() {
 				t.Fatalf("the file has %d bytes, the log %d", fileSize(t, activeLog(p)), p.SizeBytes())
+			}
+			if held := h.s.segments.AheadBytes(); held != 0 && p.SizeBytes() < 2*limits.AllocateLeastBytes { // then comes space ahead
+				t.Fatalf("it holds %d bytes that it can't use", held)
 			}
 		}
 	})
@@ -474,9 +478,11 @@ func TestZerosFollowTheBatches(t *testing.T) {
 func TestNoRoomForPadding(t *testing.T) {
 	t.Parallel()
 	var room atomic.Int64
+	var refused atomic.Bool
 	h := mapped(t, func(o *Options) {
 		o.FS = &vfs.Faulty{FS: o.FS, Before: func(op vfs.Op) error {
 			if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".log") && op.Offset+int64(op.Len) > room.Load() {
+				refused.Store(true)
 				return &vfs.ShortWrite{Len: int(room.Load() - op.Offset), Err: unix.ENOSPC}
 			}
 			return nil
@@ -489,13 +495,37 @@ func TestNoRoomForPadding(t *testing.T) {
 	for range batches {
 		put(t, p, records(value))
 	}
+	if got, held := zerosOf(t, h, p), h.s.segments.AheadBytes(); got != noZeros || held != 0 || !refused.Load() {
+		t.Errorf("it has %s and holds %d bytes; a write was refused: %t", got, held, refused.Load())
+	}
 	if _, err := p.Append(records(value), AppendOptions{}); !errors.Is(err, ErrStorage) {
 		t.Errorf("a batch that has no room: %v", err)
 	}
+	expect(t, p, slices.Repeat([]string{value}, batches)...)
+}
+
+// TestNoMapForAPaddedLog: zeros that nobody counts would stay when the log rests, and on a full disk.
+func TestNoMapForAPaddedLog(t *testing.T) {
+	t.Parallel()
+	h := mapped(t, func(o *Options) {
+		o.FS = &vfs.Faulty{FS: o.FS, Before: func(op vfs.Op) error {
+			if op.Kind == vfs.OpMap {
+				return unix.ENOMEM
+			}
+			return nil
+		}}
+	})
+	p := h.partition("t", relaxed)
+	for range 20 {
+		put(t, p, records(strings.Repeat("x", 20_000)))
+	}
+	if got := zerosOf(t, h, p); got != padding {
+		t.Fatalf("it has %s", got)
+	}
+	fill(t, p, 0, 20)
 	if got, held := zerosOf(t, h, p), h.s.segments.AheadBytes(); got != noZeros || held != 0 {
 		t.Errorf("it has %s and holds %d bytes", got, held)
 	}
-	expect(t, p, slices.Repeat([]string{value}, batches)...)
 }
 
 // TestSyncFindsNoPagesOfAWindow: for each that it found it would interrupt every processor of the broker.

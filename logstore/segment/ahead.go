@@ -145,7 +145,7 @@ func (g *Segment) FreeAhead() error {
 func (g *Segment) endWindow() error {
 	f, err := g.Open()
 	if err == nil {
-		err = errors.Join(g.unmapWindow(), g.cut(f, g.SizeBytes.Load()))
+		err = g.dropZeros(f, g.SizeBytes.Load())
 	}
 	return err
 }

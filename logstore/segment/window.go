@@ -149,18 +149,21 @@ func (g *Segment) writePadded(f vfs.File, b []byte, at int64, a *Appending) erro
 			w.zeroTo = to
 			return nil
 		}
-		err = errors.Join(err, g.unmapWindow(), g.cut(f, at)) // most likely the disk is full: the batch is tried without
+		err = errors.Join(err, g.dropZeros(f, at)) // most likely the disk is full: the batch is tried without
 		g.env.logger.Debug("no zeros behind the log", "file", g.Path(layout.LogSuffix), "error", err)
 	}
 	return g.writePlain(f, b, at, a.NowMs)
 }
 
-// paddedEnd is where the file is to end behind a batch that ends at end. Where each commit syncs the file, the zeros would be written with
-// each batch. Beside a journal only large commits do, of which they are a small part.
+// mayPad: where each commit syncs the file, padding would be written with each batch. Beside a journal only large commits do, of which it
+// is a small part.
+func (a *Appending) mayPad() bool { return !a.Synced || a.Journaled }
+
+// paddedEnd is where the file is to end behind a batch that ends at end.
 func (g *Segment) paddedEnd(end int64, a *Appending) int64 {
 	w, rules := &g.window, &g.env.rules
 	piece := rules.PadBytes
-	wanted := w.counted && !w.small() && (!a.Synced || a.Journaled) || rules.PadEager
+	wanted := w.counted && !w.small() && a.mayPad() || rules.PadEager
 	if !wanted || piece == 0 || end <= w.zeroTo || end+piece > a.SegmentBytes {
 		return end
 	}
@@ -176,7 +179,7 @@ func (g *Segment) wantsWindow(f vfs.File, bytes int, at int64, a *Appending) boo
 	if rules.Bytes == 0 || w.refused || a.SegmentBytes-at < rules.Least {
 		return false
 	}
-	if !w.counted && (rules.Eager || w.pace.enough(at, a, rules)) {
+	if !w.counted && (rules.Eager || w.pace.enough(at, a, rules) && (w.small() || a.mayPad())) {
 		if w.refused = !f.TakesZeros(); !w.refused && g.env.roomForWindow(g.dir) {
 			g.env.windows.Add(1)
 			w.counted = true
@@ -211,7 +214,7 @@ func (g *Segment) moveWindow(f vfs.File, at, end, nowMs int64) bool {
 			length = max(length, limits.WindowMapBytes)
 		}
 		if err := g.mapWindow(f, at, at+length); err != nil {
-			if err = errors.Join(err, g.unmapWindow()); !errors.Is(err, errNoWindow) {
+			if err = errors.Join(err, g.dropZeros(f, at)); !errors.Is(err, errNoWindow) {
 				g.env.logger.Debug("no window", "file", g.Path(layout.LogSuffix), "error", err)
 			}
 			return false
@@ -222,7 +225,7 @@ func (g *Segment) moveWindow(f vfs.File, at, end, nowMs int64) bool {
 	for from := max(w.zeroTo, at); from < to; {
 		n := min(to-from, int64(len(zeros)), bytes-from%bytes)
 		if _, err := f.WriteAt(zeros[:n], from); err != nil { // most likely the disk is full: the batch is tried without
-			if err = errors.Join(err, g.unmapWindow(), g.cut(f, at)); err != nil {
+			if err = errors.Join(err, g.dropZeros(f, at)); err != nil {
 				g.env.logger.Debug("no window", "file", g.Path(layout.LogSuffix), "error", err)
 			}
 			return false
@@ -321,6 +324,11 @@ func (g *Segment) unmapWindow() error {
 	return g.unmap()
 }
 
+// dropZeros gives up all that lies behind size, where the log ends.
+func (g *Segment) dropZeros(f vfs.File, size int64) error {
+	return errors.Join(g.unmapWindow(), g.cut(f, size))
+}
+
 // cut lets the file end at size, where the log does, if it may be longer. Nothing is mapped.
 func (g *Segment) cut(f vfs.File, size int64) error {
 	g.window.zeroTo = 0
@@ -346,5 +354,5 @@ func (g *Segment) TakeBack(f vfs.File, size int64, cause error) error {
 		return errors.Join(cause, g.unmapWindow())
 	}
 	g.window.long = true
-	return errors.Join(cause, g.unmapWindow(), g.cut(f, size))
+	return errors.Join(cause, g.dropZeros(f, size))
 }
