@@ -201,7 +201,12 @@ count from those.`,
 	flags.IntVar(&o.Producers, "producers", o.Producers, "connections that produce; partitions are dealt out to them")
 	flags.IntVar(&o.Consumers, "consumers", o.Consumers, "connections that fetch; partitions are dealt out to them")
 	flags.IntVar(&o.InFlight, "in-flight", o.InFlight, "requests of one connection without an answer")
-	flags.Int16Var(&o.Acks, "acks", o.Acks, "1 or -1 (all)")
+	flags.Func("acks", "`1 or all` (default all)", func(word string) error {
+		if o.Acks = map[string]int16{"1": 1, "all": -1, "-1": -1}[word]; o.Acks == 0 {
+			return errors.New("allowed is 1 or all")
+		}
+		return nil
+	})
 	flags.IntVar(&o.BatchBytes, "batch-bytes", o.BatchBytes, "largest batch")
 	flags.IntVar(&o.ValueBytes, "value-bytes", o.ValueBytes, "of one record")
 	flags.StringVar(&o.flushMessages, "flush-messages", "", "the topic's flush.messages; empty: the broker's default")

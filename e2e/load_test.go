@@ -126,7 +126,7 @@ func TestPreparedFrames(t *testing.T) {
 	frames := func(arguments ...string) string {
 		return run(t, nil, os.Getenv("KAAS_BIN"), append([]string{"bench", "frames", "--bootstrap", b.address}, arguments...)...)
 	}
-	mustContain(t, frames("--megabytes", "4"), "bytes in and out", "the generator itself used")
+	mustContain(t, frames("--megabytes", "4", "--acks", "all"), "bytes in and out", "the generator itself used")
 	mustContain(t, frames("--rate", "200", "--duration", "500ms", "--warm-up", "100ms", "--batch-bytes", "1100", "--value-bytes", "1000"), "100 requests at intended times", "p99.9", "the generator itself used")
 	topics, err := b.admin(t).ListTopics(t.Context())
 	must(t, err)

@@ -45,6 +45,9 @@ An interrupt (ctrl-C) ends the run early and shows what was measured until then.
 		Args: cobra.NoArgs,
 		RunE: func(command *cobra.Command, _ []string) error {
 			plan.settle(command.Flags().Changed)
+			if err := errors.Join(checkWritable(ndjson), checkWritable(html)); err != nil {
+				return err
+			}
 			out := command.OutOrStdout()
 			ctx, stop := UntilSignal(command.Context())
 			defer stop()

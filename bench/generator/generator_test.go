@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -38,6 +40,7 @@ func TestPlansThatCannotRun(t *testing.T) {
 		"--timeout":      func(p *Plan) { p.Timeout = 0 },
 		"--topic":        func(p *Plan) { p.Topic = "a/b" },
 		"--topic-config": func(p *Plan) { p.TopicConfigs = []string{"=1"} },
+		"others produce": func(p *Plan) { p.Producers = 0 },
 		"host:port":      func(p *Plan) { p.Bootstrap = []string{"a:1", "host"} },
 	} {
 		plan := DefaultPlan()
@@ -289,12 +292,65 @@ func TestRates(t *testing.T) {
 		if math.Abs(got.ProducedPS-100) > 0.1 || math.Abs(got.ConsumedPS-drained) > 0.1 || backlog && math.Abs(got.DrainSeconds-2) > 0.01 {
 			t.Errorf("backlog %v: produced %v a second, consumed %v a second, drained in %v s", backlog, got.ProducedPS, got.ConsumedPS, got.DrainSeconds)
 		}
+		if math.Abs(got.Seconds-14) > 0.01 || backlog && got.MostLag != 1000 {
+			t.Errorf("backlog %v: measured for %v s, lag at most %d", backlog, got.Seconds, got.MostLag)
+		}
 		if got.Processors < 1 || got.Elapsed < 19 || got.busy() {
 			t.Errorf("%+v", got)
 		}
 		if got.CPUSeconds = 0.6 * 20 * float64(got.Processors); !got.busy() {
 			t.Error("a generator that keeps more than half of the processors busy says nothing of it")
 		}
+	}
+}
+
+// TestIntervalsEndWithTheWarmUp: whatever the two are, so that rates are of all the time that latencies are of.
+func TestIntervalsEndWithTheWarmUp(t *testing.T) {
+	t.Parallel()
+	for warmUp, want := range map[time.Duration]string{
+		0:                       "[1 2 2.2]",
+		500 * time.Millisecond:  "[0.5w 1.5 2.5 2.7]",
+		2 * time.Second:         "[1w 2w 3 4 4.2]",
+		1200 * time.Millisecond: "[0.2w 1.2w 2.2 3.2 3.4]",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := &run{plan: DefaultPlan(), begin: time.Now(), produceLatency: newRecorder(), endToEnd: newRecorder(), connects: newRecorder()}
+			r.plan.WarmUp, r.plan.Interval = warmUp, time.Second
+			s := newSampler(r, nil)
+			time.Sleep(warmUp + 2200*time.Millisecond)
+			s.stop()
+			result := s.result()
+			var ends []string
+			for _, p := range result.Points {
+				ends = append(ends, fmt.Sprint(p.Second, map[bool]string{true: "w"}[p.WarmUp]))
+			}
+			if fmt.Sprint(ends) != want || result.Summary.Seconds != 2.2 {
+				t.Errorf("warm-up %v: intervals end at %v, want %s; measured for %v s", warmUp, ends, want, result.Summary.Seconds)
+			}
+		})
+	}
+}
+
+// TestFilesAreLookedAtFirst: nobody is asked for a topic when the results would be lost, and a run that fails leaves them as they were.
+func TestFilesAreLookedAtFirst(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	old, fresh, nowhere := filepath.Join(dir, "old"), filepath.Join(dir, "fresh"), filepath.Join(dir, "no", "where")
+	if err := os.WriteFile(old, []byte("earlier"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for want, arguments := range map[string][]string{nowhere: {"--html", nowhere}, "--acks": {"--html", old, "--ndjson", fresh}} {
+		command := Command()
+		command.SetArgs(append(arguments, "--acks", "2"))
+		command.SetOut(io.Discard)
+		command.SetErr(io.Discard)
+		if err := command.Execute(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: %v", arguments, err)
+		}
+	}
+	text, err := os.ReadFile(old)
+	if _, missing := os.Stat(fresh); string(text) != "earlier" || missing == nil {
+		t.Errorf("the old file has %q (%v), the new one: %v", text, err, missing)
 	}
 }
 

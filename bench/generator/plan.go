@@ -106,7 +106,8 @@ func (p *Plan) validate() error {
 	check(p.Idle+p.Producers+p.Consumers < 60_000, "--idle-connections", "what one address can have of ports: below 60000")
 	check(p.Reading >= 0 && p.Reading <= mostRate, "--consume-rate", "0 (no bound) or up to 10000000 records a second")
 	check(!p.Backlog || p.Reading == 0, "--consume-rate", "0 with --backlog")
-	check(!p.Backlog || p.Consumers > 0 && p.Producers > 0, "--backlog", "with producers and consumers")
+	check(!p.Backlog || p.Consumers > 0 && p.Producers > 0, "--producers and --consumers", "1 or more of each with --backlog")
+	check(p.Producers > 0 || p.Topic != "", "--topic", "the name of a topic that others produce to, with --producers 0")
 	// All of a backlog is read, so all of it is measured.
 	check(!p.Backlog || p.WarmUp == 0, "--warm-up", "0 with --backlog")
 	if p.Acks == "-1" {

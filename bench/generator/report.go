@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // writeNDJSON writes one line an interval and one for the whole.
@@ -31,7 +33,11 @@ func (r *Result) table() string {
 	if s.Interrupted {
 		fmt.Fprint(&out, ", and interrupted then")
 	}
-	fmt.Fprintf(&out, "\n%-12s %12s %10s\n", "", "records/s", "MB/s")
+	fmt.Fprintf(&out, "\n%-12s %12s %10s   of values before compression", "", "records/s", "MB/s")
+	if s.Plan.WarmUp > 0 {
+		fmt.Fprint(&out, "; totals are with the warm-up")
+	}
+	fmt.Fprintln(&out)
 	if s.Plan.Producers > 0 {
 		fmt.Fprintf(&out, "%-12s %12.0f %10.1f   %s\n", "produced", s.ProducedPS, s.ProducedMB, s.outcome())
 	}
@@ -232,6 +238,24 @@ func (r *Result) plots() (plots []series) {
 		}
 	}
 	return plots
+}
+
+// checkWritable tells before a run what save would tell after it, and leaves the file as it is.
+func checkWritable(path string) error {
+	if path == "" || path == "-" {
+		return nil
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	switch {
+	case errors.Is(err, os.ErrExist): // not opened: that would end the reader of a pipe
+		if err := unix.Access(path, unix.W_OK); err != nil {
+			return &os.PathError{Op: "open", Path: path, Err: err}
+		}
+		return nil
+	case err != nil:
+		return err
+	}
+	return errors.Join(file.Close(), os.Remove(path))
 }
 
 // save writes to a file; "-" is out.

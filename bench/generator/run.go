@@ -251,7 +251,10 @@ func Run(ctx context.Context, plan Plan, progress func(Point)) (result *Result, 
 	s.stop()
 	result = s.result()
 	result.Summary.Interrupted = ctx.Err() != nil
-	return result, errors.Join(err, r.shortfall(ctx))
+	if err = errors.Join(err, r.shortfall(ctx)); err == nil && s.measuredFrom.IsZero() {
+		err = fmt.Errorf("the run ended within its warm-up of %v, so nothing was measured: give more --records or less --warm-up", plan.WarmUp)
+	}
+	return result, err
 }
 
 // shortfall says what a run lacks.

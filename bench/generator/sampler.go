@@ -33,17 +33,25 @@ func newSampler(r *run, progress func(Point)) *sampler {
 
 func (s *sampler) follow() {
 	defer close(s.done)
-	ticker := time.NewTicker(s.r.plan.Interval)
-	defer ticker.Stop()
+	timer := time.NewTimer(s.untilDue())
+	defer timer.Stop()
 	for {
 		select {
-		case <-ticker.C:
+		case <-timer.C:
 			s.sample()
+			timer.Reset(s.untilDue())
 		case <-s.ended:
 			s.sample()
 			return
 		}
 	}
+}
+
+// untilDue is how long the interval still takes. One of them ends with the warm-up, so the first may be a short one.
+func (s *sampler) untilDue() time.Duration {
+	p := &s.r.plan
+	passed := (s.at.Sub(s.r.begin) + p.Interval - p.WarmUp%p.Interval) % p.Interval
+	return time.Until(s.at.Add(p.Interval - passed))
 }
 
 func (s *sampler) stop() {
@@ -94,6 +102,9 @@ func (s *sampler) result() *Result {
 	seconds := max(s.measuredTo.Sub(s.measuredFrom).Seconds(), 1e-9)
 	// Each side's rate counts until its own end: a run goes on until everything was read.
 	begin := s.measuredFrom
+	if last := max(r.lastAnswer.Load(), r.lastRead.Load()); last > begin.UnixNano() {
+		seconds = min(seconds, between(begin, last)) // without the wait for what never came
+	}
 	producing := between(begin, r.lastAnswer.Load())
 	if r.plan.Backlog {
 		begin = r.drainBegin
@@ -108,7 +119,7 @@ func (s *sampler) result() *Result {
 		Elapsed: s.at.Sub(r.begin).Seconds(), Processors: runtime.NumCPU(), CPUSeconds: (s.cpu - s.firstCPU).Seconds(),
 	}
 	if r.plan.Backlog {
-		summary.DrainSeconds = consuming
+		summary.DrainSeconds, summary.MostLag = consuming, s.acknowledged // also when no interval ended before it was read
 	}
 	if moved := s.acknowledgedBytes + s.consumedBytes; moved > 0 {
 		summary.CPUPerGB = summary.CPUSeconds / (float64(moved) / 1e9)
