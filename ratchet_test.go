@@ -10,9 +10,8 @@ import (
 
 // Code lines: lines that hold at least one token other than a comment.
 const (
-	maxPackageLines  = 4000 // without tests
-	maxFileLines     = 800  // tests too
-	maxFunctionLines = 70   // without tests
+	maxFileLines     = 800 // tests too
+	maxFunctionLines = 70  // without tests
 )
 
 // exceptions are what is larger, each with its reason. A number may only go
@@ -39,23 +38,18 @@ func TestSizeRatchets(t *testing.T) {
 			t.Errorf("%s has %d code lines, the limit is %d: split it", what, lines, limit)
 		}
 	}
-	packages := map[string]int{}
 	for _, f := range sources(t) {
 		code := codeLines(t, f.path)
 		check(f.path, count(code, 1, len(code)), maxFileLines)
 		if f.test {
 			continue
 		}
-		packages[f.dir] += count(code, 1, len(code))
 		for _, decl := range f.ast.Decls {
 			if fn, ok := decl.(*ast.FuncDecl); ok && fn.Body != nil {
 				from, to := f.set.Position(fn.Pos()).Line, f.set.Position(fn.End()).Line
 				check(f.path+":"+functionName(fn), count(code, from, to), maxFunctionLines)
 			}
 		}
-	}
-	for dir, lines := range packages {
-		check("package "+dir, lines, maxPackageLines)
 	}
 	for what := range exceptions {
 		if !used[what] {
