@@ -51,6 +51,7 @@ type Broker struct {
 	AutoCreateTopicsEnable                                      bool  `key:"auto.create.topics.enable"`
 	DeleteTopicEnable                                           bool  `key:"delete.topic.enable"`
 	ControllerUnstableAllowInternalCoordinatorPartitionIncrease bool  `key:"controller.unstable.allow.internal.coordinator.partition.increase"`
+	TopicTrashRetentionMs                                       int64 `key:"topic.trash.retention.ms"`
 	// TopicDefaults is what a topic without overrides gets by file, environment and
 	// overrides; CurrentTopicDefaults has what is in force.
 	TopicDefaults Topic

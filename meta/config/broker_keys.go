@@ -59,7 +59,9 @@ var brokerKeys = []Key{
 	{Name: "auto.create.topics.enable", Type: Boolean, Default: "true",
 		Doc: "Whether a metadata request may create the topic that it names."},
 	{Name: "delete.topic.enable", Type: Boolean, Default: "true",
-		Doc: "Whether topics can be deleted through the admin API."},
+		Doc: "Whether topics can be deleted, through the admin API or by removing their manifests."},
+	{Name: "topic.trash.retention.ms", Type: Long, Default: "86400000", check: atLeast(-1), OwnKey: true,
+		Doc: "How long the records and committed offsets of a topic stay in the trash after its manifest was removed, in milliseconds; -1 is no limit. The oldest entries go earlier when their volume is short of space. DeleteTopics does not use the trash."},
 	{Name: "controller.unstable.allow.internal.coordinator.partition.increase", Type: Boolean, Default: "false", OwnKey: true, Internal: true,
 		Doc: "Whether CreatePartitions may touch internal topics. Growing one moves groups to other coordinators and loses their offsets."},
 
