@@ -40,6 +40,8 @@ type Broker struct {
 	SocketSendBufferBytes     int32 `key:"socket.send.buffer.bytes"`    // -1: the system's
 	SocketReceiveBufferBytes  int32 `key:"socket.receive.buffer.bytes"` // -1: the system's
 	SocketRequestMaxBytes     int32 `key:"socket.request.max.bytes"`
+	SocketListenBacklogSize   int32 `key:"socket.listen.backlog.size"` // 0: the system's
+	QueuedMaxRequestBytes     int64 `key:"queued.max.request.bytes"`   // see RequestMemoryBytes
 	MaxConnections            int32 `key:"max.connections"`
 	MaxConnectionsPerIP       int32 `key:"max.connections.per.ip"`
 	ConnectionsMaxIdleMs      int64 `key:"connections.max.idle.ms"`
@@ -72,6 +74,10 @@ type Broker struct {
 	LogCleanerIOBufferSize        int32   `key:"log.cleaner.io.buffer.size"`
 	LogCleanerIOBufferLoadFactor  float64 `key:"log.cleaner.io.buffer.load.factor"`
 	ProducerIDExpirationMs        int32   `key:"producer.id.expiration.ms"`
+
+	LogInitialTaskDelayMs                   int64 `key:"log.initial.task.delay.ms"`
+	LogFlushOffsetCheckpointIntervalMs      int32 `key:"log.flush.offset.checkpoint.interval.ms"`
+	LogFlushStartOffsetCheckpointIntervalMs int32 `key:"log.flush.start.offset.checkpoint.interval.ms"`
 
 	// groups
 	OffsetsTopicNumPartitions       int32 `key:"offsets.topic.num.partitions"`

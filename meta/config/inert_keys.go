@@ -122,10 +122,9 @@ var inertGroups = []inertGroup{
 		config.providers cordoned.log.dirs delete.records.purgatory.purge.interval.requests
 		fetch.purgatory.purge.interval.requests group.coordinator.background.threads
 		group.coordinator.cached.buffer.max.bytes group.coordinator.rebalance.protocols group.coordinator.threads
-		log.dir.failure.timeout.ms log.flush.offset.checkpoint.interval.ms
-		log.flush.start.offset.checkpoint.interval.ms log.initial.task.delay.ms max.connection.creation.rate
+		log.dir.failure.timeout.ms max.connection.creation.rate
 		max.connections.per.ip.overrides offsets.load.buffer.size producer.id.expiration.check.interval.ms
-		producer.purgatory.purge.interval.requests queued.max.request.bytes socket.listen.backlog.size`},
+		producer.purgatory.purge.interval.requests`},
 	{why: "Kafka 4 has dropped it as well", keys: `
 		advertised.host.name advertised.port broker.id.generation.enable group.coordinator.new.enable host.name
 		inter.broker.protocol.version log.message.downconversion.enable log.message.format.version

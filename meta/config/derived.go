@@ -1,0 +1,43 @@
+package config
+
+import (
+	"cmp"
+	"math"
+	"time"
+)
+
+// longestTimerMs is the longest time that a time.Duration holds. A longer one would overflow
+// and fire at once, and people write Long.MAX_VALUE to mean "never".
+const longestTimerMs = int64(math.MaxInt64 / time.Millisecond)
+
+// FirstRetentionMs is log.initial.task.delay.ms as a time for a timer: at least 1.
+func (b *Broker) FirstRetentionMs() int64 {
+	return min(max(b.LogInitialTaskDelayMs, 1), longestTimerMs)
+}
+
+// RetentionIntervalMs is log.retention.check.interval.ms as a time for a timer.
+func (b *Broker) RetentionIntervalMs() int64 {
+	return min(b.LogRetentionCheckIntervalMs, longestTimerMs)
+}
+
+// CheckpointIntervalMs is the time between two checkpoints. One checkpoint writes both of the
+// files that Kafka has an interval for, so the shorter interval applies.
+func (b *Broker) CheckpointIntervalMs() int64 {
+	const kafkaDefault = 60_000
+	return int64(min(cmp.Or(b.LogFlushOffsetCheckpointIntervalMs, kafkaDefault),
+		cmp.Or(b.LogFlushStartOffsetCheckpointIntervalMs, kafkaDefault)))
+}
+
+// RequestMemoryBytes lowers limit, the memory for requests in progress, to what
+// queued.max.request.bytes asks for; 0 means no limit, in the argument and in the result.
+// The broker pauses connections at half of the result, which is where Kafka stops reading.
+func (b *Broker) RequestMemoryBytes(limit int64) int64 {
+	if b.QueuedMaxRequestBytes <= 0 {
+		return limit
+	}
+	asked := 2 * min(max(b.QueuedMaxRequestBytes, int64(b.SocketRequestMaxBytes)), math.MaxInt64/2)
+	if limit > 0 {
+		return min(limit, asked)
+	}
+	return asked
+}
