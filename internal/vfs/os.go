@@ -2,14 +2,10 @@ package vfs
 
 import (
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"sort"
-	"strconv"
-	"strings"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -156,63 +152,6 @@ func statfs(dir string) (st unix.Statfs_t, err error) {
 		}
 	}
 }
-
-// LockedError says who holds a lock.
-type LockedError struct {
-	Name string
-	PID  int // 0: unknown
-}
-
-func (e *LockedError) Error() string {
-	if e.PID == 0 {
-		return fmt.Sprintf("%s is locked by another process", e.Name)
-	}
-	return fmt.Sprintf("%s is locked by the process with pid %d", e.Name, e.PID)
-}
-
-type osLock struct{ f *os.File }
-
-// Lock takes flock(2) on name and writes the pid into it. The kernel drops the lock when the process dies; the file
-// stays, for removing it would race with the next owner.
-func (osFS) Lock(name string) (Lock, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, openMode)
-	if err != nil {
-		return nil, err
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		buf := make([]byte, 32)
-		n, _ := f.ReadAt(buf, 0) // the pid only improves the message
-		_ = f.Close()            // nothing was written
-		if !errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, &fs.PathError{Op: "flock", Path: name, Err: err}
-		}
-		pid, _ := strconv.Atoi(strings.TrimSpace(string(buf[:n])))
-		return nil, &LockedError{Name: name, PID: pid}
-	}
-	if err := writePID(f, os.Getpid()); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return &osLock{f}, nil
-}
-
-// writePID writes who has the lock, over what stands there: a start on a full disk has the block of an earlier one. It goes on without
-// where there is none, as the name is only for a message.
-func writePID(f interface {
-	io.WriterAt
-	Truncate(size int64) error
-}, pid int) error {
-	text := fmt.Appendf(nil, "%d\n", pid)
-	_, err := f.WriteAt(text, 0)
-	switch {
-	case IsFull(err):
-		return f.Truncate(0)
-	case err != nil:
-		return err
-	}
-	return f.Truncate(int64(len(text)))
-}
-
-func (l *osLock) Unlock() error { return l.f.Close() }
 
 // localTypes are file systems on disks of this machine, which have one write cache for all files (statfs f_type).
 var localTypes = map[int64]bool{
