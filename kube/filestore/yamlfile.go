@@ -1,0 +1,65 @@
+package filestore
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// hasManifestExtension accepts .yaml and .yml in any letter case.
+func hasManifestExtension(name string) bool {
+	extension := filepath.Ext(name)
+	return strings.EqualFold(extension, ".yaml") || strings.EqualFold(extension, ".yml")
+}
+
+// parseDocuments reads all documents of a file, one for each of splitDocuments. One that
+// can't be read makes the whole file unreadable.
+func parseDocuments(text string) ([]parsedDocument, error) {
+	segments := splitDocuments(text)
+	documents := make([]parsedDocument, len(segments))
+	seen := make(map[resourceKey]int, len(segments))
+	for i, segment := range segments {
+		object, note, err := parseManifest(segment)
+		if err != nil {
+			if len(segments) > 1 {
+				return nil, fmt.Errorf("document %d: %w; until that is mended, what changed in the other documents of the file is not taken either", i+1, err)
+			}
+			return nil, fmt.Errorf("document %d: %w", i+1, err)
+		}
+		documents[i].note = note
+		if object == nil {
+			continue
+		}
+		key := keyOf(object)
+		documents[i].key, documents[i].object = key, object
+		if first, twice := seen[key]; twice {
+			return nil, fmt.Errorf("documents %d and %d are both %s", first+1, i+1, key)
+		}
+		seen[key] = i
+	}
+	return documents, nil
+}
+
+// becameForeign reports whether a resource is missing from a file's new content because
+// its document is no longer recognized, as after a typo in apiVersion or kind. The key of
+// a document without an object holds the kind and the name that it states.
+func becameForeign(before, after []parsedDocument) bool {
+	lost := make(map[string]bool)
+	for _, key := range lostKeys(before, after) {
+		lost[key.Name] = true
+	}
+	foreign := make(map[resourceKey]int)
+	for _, document := range before {
+		if document.object == nil {
+			foreign[document.key]++
+		}
+	}
+	return slices.ContainsFunc(after, func(document parsedDocument) bool {
+		if document.object != nil || !lost[document.key.Name] {
+			return false
+		}
+		foreign[document.key]--
+		return foreign[document.key] < 0
+	})
+}
