@@ -12,13 +12,13 @@ import (
 
 // openForWriting says whether somebody has the file open for writing: what is in it
 // then is not what will be. The kernel grants a read lease only while nobody has
-// (fcntl(2), F_SETLEASE); a file system without leases, and a file of another owner,
-// tell nothing, which is false.
+// (fcntl(2), F_SETLEASE); a file system that is not local or has no leases, and a
+// file of another owner, tell nothing, which is false.
 //
 // Who opens the file for writing while the lease is held, some microseconds, waits
 // until it is given back.
 func openForWriting(fsys vfs.FS, path string) bool {
-	if fsys != vfs.OS {
+	if fsys != vfs.OS || !leasesAreLocal(path) {
 		return false
 	}
 	file, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
@@ -31,6 +31,14 @@ func openForWriting(fsys vfs.FS, path string) bool {
 		_, err = unix.FcntlInt(file.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
 	}
 	return errors.Is(err, unix.EAGAIN)
+}
+
+// leasesAreLocal says that the kernel alone decides on a lease of the file. NFS and CIFS
+// refuse one with EAGAIN unless the server has delegated the file, which looks like a
+// writer that never closes it, and FUSE knows only the writers on this machine.
+func leasesAreLocal(path string) bool {
+	var stat unix.Statfs_t
+	return vfs.Local(path) || unix.Statfs(path, &stat) == nil && stat.Type == unix.TMPFS_MAGIC
 }
 
 // fileIdentity tells a file that was written anew in its place from one that
