@@ -52,9 +52,11 @@ const (
 )
 
 // fileChange is one file to write or remove, and the event that tells of it when it
-// is durable. Without a path nothing on disk changes.
+// is durable. With a draft, that has the path and the text. With neither, nothing on disk
+// changes but the journal.
 type fileChange struct {
 	path, text string
+	draft      *draft
 	remove     bool
 	released   string // the file that goes on without the resource that is deleted
 	event      meta.EventType
@@ -173,16 +175,16 @@ func (s *Store) submit(writes ...*fileWrite) {
 	}
 }
 
-// commit does the writes in order. One that touches what an earlier one of the
-// batch changes sees that done.
+// commit does the writes in order. A second write to one resource sees the first
+// one done.
 // +checklocks:s.writeMu
 func (s *Store) commit(writes []*fileWrite) {
 	var pending []*fileWrite
 	var changes []*fileChange
 	keys := make(map[resourceKey]bool, len(writes))
+	s.refresh(writes)
 	for _, write := range writes {
-		place := s.places[write.key]
-		if keys[write.key] || place != nil && s.claimed[place.path] {
+		if keys[write.key] {
 			s.finish(pending, changes)
 			pending, changes = nil, nil
 			clear(keys)
@@ -204,7 +206,7 @@ func (s *Store) commit(writes []*fileWrite) {
 // finish makes prepared writes durable and tells of them.
 // +checklocks:s.writeMu
 func (s *Store) finish(pending []*fileWrite, changes []*fileChange) {
-	s.writeFiles(changes)
+	s.writeChanges(changes)
 	for i, write := range pending {
 		if err := changes[i].err; err != nil {
 			write.err = unavailable(write.key, err)
@@ -251,12 +253,12 @@ func (s *Store) writeFiles(changes []*fileChange) {
 // waits for the disk, and a file system shares what it does for them.
 // +checklocks:s.writeMu
 func (s *Store) stage(changes []*fileChange) {
-	stage := func(change *fileChange) {
-		if change.documents, change.err = parseFile(change.text); change.err != nil {
+	stage := func(change *fileChange, before *resourceFile) {
+		if change.documents, change.err = before.reparse(change.text); change.err != nil {
 			change.err = fmt.Errorf("what is to be written to %s can't be read back: %w", change.path, change.err)
 			return
 		}
-		if err := stageFile(s.fs, change.path, []byte(change.text)); err != nil {
+		if err := stageFile(s.fs, change.path, []byte(change.text), holdsCredentials(change.documents)); err != nil {
 			change.err = errors.Join(err, ignoreMissing(s.fs.Remove(tempName(change.path))))
 		}
 	}
@@ -266,13 +268,14 @@ func (s *Store) stage(changes []*fileChange) {
 		if change.path == "" || change.remove {
 			continue
 		}
+		before := s.files[change.path]
 		if len(changes) == 1 {
-			stage(change)
+			stage(change, before)
 			continue
 		}
 		slots <- struct{}{}
 		group.Go(func() {
-			stage(change)
+			stage(change, before)
 			<-slots
 		})
 	}

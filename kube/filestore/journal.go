@@ -7,10 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -65,6 +66,8 @@ type journalEntry struct {
 	LostSince   time.Time         `json:"lostSince,omitzero"` // the file was gone at a start
 	Deleted     bool              `json:"deleted,omitempty"`
 	TopicID     meta.UUID         `json:"topicId,omitzero"` // of a deleted topic
+
+	loaded bool // it was read from the file at the start
 }
 
 func (e *journalEntry) key() resourceKey { return resourceKey{e.Kind, e.Name} }
@@ -117,6 +120,18 @@ func (j *journal) upgrade(entry *journalEntry) {
 	entry.File = ""
 }
 
+// byPath lists the entries that have a last good content by their file, each list in the
+// order of keys.
+func (j *journal) byPath() map[string][]*journalEntry {
+	files := make(map[string][]*journalEntry, len(j.entries))
+	for _, key := range sortedKeys(j.entries) {
+		if entry := j.entries[key]; entry.Spec != nil && entry.LostSince.IsZero() {
+			files[entry.Path] = append(files[entry.Path], entry)
+		}
+	}
+	return files
+}
+
 // retire remembers a deleted topic's line; the oldest half goes when there are too
 // many.
 func (j *journal) retire(entry *journalEntry) {
@@ -139,6 +154,9 @@ func openJournal(fsys vfs.FS, dir string, logger *slog.Logger, now time.Time) (*
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+	if err := makePrivate(fsys, j.path()); err != nil {
+		logger.Warn("the resource journal holds keys of passwords, and its mode can't be set to 0600", "file", j.path(), "error", err)
+	}
 	whole := bytes.LastIndexByte(content, '\n') + 1
 	if whole < len(content) {
 		logger.Warn("the resource journal ends in a torn line, which is cut", "file", j.path(), "bytes", len(content)-whole)
@@ -153,6 +171,7 @@ func openJournal(fsys vfs.FS, dir string, logger *slog.Logger, now time.Time) (*
 				j.retire(entry)
 			}
 		} else {
+			entry.loaded = entry.File == ""
 			j.upgrade(entry)
 			j.entries[entry.key()] = entry
 		}
@@ -221,6 +240,13 @@ func (j *journal) reopen(size int64) error {
 // put records an entry; flush brings it to the disk. kept says that a file that is
 // durable by then holds the same, so that the line need not be.
 func (j *journal) put(entry *journalEntry, kept bool) error {
+	if old := j.entries[entry.key()]; old != nil && old.loaded {
+		same := *entry
+		if same.loaded = true; reflect.DeepEqual(old, &same) {
+			return nil // a start that finds everything as it was writes nothing
+		}
+	}
+	entry.loaded = false
 	if entry.Deleted {
 		delete(j.entries, entry.key())
 		if !entry.TopicID.IsZero() {
@@ -253,6 +279,11 @@ func (j *journal) flush() error {
 		if !j.present() {
 			return fmt.Errorf("resource journal %s is gone", j.path()) // its volume, perhaps
 		}
+		return j.rewrite()
+	}
+	if j.lines > 4*(len(j.entries)+len(j.retired)+limits.ResourceJournalSlack) && j.present() {
+		// Else the next start would take as long as the broker's history is.
+		j.stale = true
 		return j.rewrite()
 	}
 	pending := j.pending
@@ -314,6 +345,9 @@ func readFile(fsys vfs.FS, path string, maxBytes int64) ([]byte, error) {
 	for n < len(content) {
 		read, err := file.ReadAt(content[n:], int64(n))
 		n += read
+		if err != nil && !errors.Is(err, io.EOF) {
+			return nil, errors.Join(err, file.Close())
+		}
 		if err != nil || read == 0 {
 			break // shorter than it was a moment ago: what there is
 		}
@@ -324,9 +358,9 @@ func readFile(fsys vfs.FS, path string, maxBytes int64) ([]byte, error) {
 // replaceFile makes path hold content, atomically and durably: a new file beside
 // it is synced, renamed over it, and the directory synced. A crash leaves the old
 // or the new content, and perhaps the file beside it, whose name readers skip.
-// last, when given, is asked just before the rename and may still refuse.
+// Only the broker's user may read the file. last, when given, is asked just before the rename and may still refuse.
 func replaceFile(fsys vfs.FS, path string, content []byte, last func() error) error {
-	err := stageFile(fsys, path, content)
+	err := stageFile(fsys, path, content, true)
 	if err == nil && last != nil {
 		err = last()
 	}
@@ -346,16 +380,12 @@ func tempName(path string) string {
 }
 
 // stageFile writes and syncs the file beside path.
-func stageFile(fsys vfs.FS, path string, content []byte) error {
-	temp := tempName(path)
-	file, err := fsys.OpenFile(temp, vfs.Create|vfs.Truncate)
+func stageFile(fsys vfs.FS, path string, content []byte, private bool) error {
+	file, err := createReplacement(fsys, path, tempName(path), private)
 	if err != nil {
 		return err
 	}
-	if err = keepMode(fsys, path, temp); err == nil {
-		_, err = file.WriteAt(content, 0)
-	}
-	if err == nil {
+	if _, err = file.WriteAt(content, 0); err == nil {
 		err = file.Datasync()
 	}
 	return errors.Join(err, file.Close())
@@ -370,27 +400,6 @@ const (
 // isTempName says whether a crash may have left the file behind.
 func isTempName(name string) bool {
 	return strings.HasPrefix(name, tempPrefix) && strings.HasSuffix(name, tempSuffix)
-}
-
-// secretPrefix begins the names of files that newPath makes for Secrets. They are
-// the broker's own; what a user writes keeps the user's permissions.
-const secretPrefix = "secret-"
-
-// keepMode gives the file that will replace another one its permissions, before
-// it has content: a user may have closed a file that holds credentials.
-func keepMode(fsys vfs.FS, path, temp string) error {
-	if fsys != vfs.OS {
-		return nil
-	}
-	info, err := os.Stat(path)
-	switch {
-	case err == nil:
-	case errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(filepath.Base(path), secretPrefix):
-		return os.Chmod(temp, 0o600)
-	default:
-		return ignoreMissing(err)
-	}
-	return os.Chmod(temp, info.Mode().Perm())
 }
 
 // shorten keeps the temporary name within 255 bytes.
@@ -434,6 +443,5 @@ func (e *journalEntry) object() (meta.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	object, _, err := parseManifest(string(raw))
-	return object, err
+	return objectFromJSON(e.Kind, raw)
 }

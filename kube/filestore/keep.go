@@ -1,7 +1,6 @@
 package filestore
 
 import (
-	"bytes"
 	"fmt"
 	"hash/maphash"
 	"slices"
@@ -33,15 +32,16 @@ import (
 
 // setGood notes what judgeEnd and cutOff compare with.
 func (f *resourceFile) setGood(text string) {
-	if f.goodBytes = 0; strings.HasSuffix(text, "\n") {
+	if f.goodBytes = 0; endsWithNewline(text) {
 		f.goodBytes = int64(len(text))
 	}
-	f.lines = lineSums(text)
+	f.lines = lineSums(decodedText(text))
 }
 
 // keepGood carries over what a file says while its new content is not believed.
 func (f *resourceFile) keepGood(old *resourceFile) {
-	f.documents, f.goodBytes, f.lines, f.unordered = old.documents, old.goodBytes, old.lines, old.unordered
+	f.setDocuments(old.documents)
+	f.goodBytes, f.lines, f.unordered = old.goodBytes, old.lines, old.unordered
 }
 
 var lineSeed = maphash.MakeSeed()
@@ -103,7 +103,7 @@ func resourcesOf(documents []parsedDocument) []resourceKey {
 
 // judgeEnd refuses content whose end seems to be missing.
 func judgeEnd(old *resourceFile, content []byte) error {
-	if old == nil || len(old.keys()) == 0 || int64(len(content)) >= old.goodBytes || bytes.HasSuffix(content, []byte("\n")) {
+	if old == nil || len(old.keys()) == 0 || int64(len(content)) >= old.goodBytes || endsWithNewline(string(content)) {
 		return nil
 	}
 	return fmt.Errorf("its end is missing: %d bytes without a newline at the end, before there were %d with one. If it is complete, end it with a newline; to delete what it held, remove the file", len(content), old.goodBytes)
@@ -129,26 +129,29 @@ func judgeLoss(old, next *resourceFile) bool {
 
 // lostKeys are the resources of before that after does not have.
 func lostKeys(before, after []parsedDocument) []resourceKey {
-	have := resourcesOf(after)
-	return slices.DeleteFunc(resourcesOf(before), func(key resourceKey) bool { return slices.Contains(have, key) })
+	have := positionsOf(after)
+	return slices.DeleteFunc(resourcesOf(before), func(key resourceKey) bool { _, kept := have[key]; return kept })
 }
 
 // cleanCut says that documents were taken out of a file of several which is in order
 // otherwise: it is whole, still holds others, and no document changed its name.
 func cleanCut(old, next *resourceFile) bool {
 	before, after := old.keys(), resourcesOf(next.documents)
-	kept := slices.ContainsFunc(after, func(key resourceKey) bool { return slices.Contains(before, key) })
+	kept := slices.ContainsFunc(after, func(key resourceKey) bool { return old.index(key) >= 0 })
 	if len(before) < 2 || next.goodBytes == 0 || !kept {
 		return false
 	}
 	if old.unordered {
 		return true // while no broker ran: the data is set aside, not deleted
 	}
+	if becameForeign(old.documents, next.documents) {
+		return false // a typo in apiVersion or kind is no deletion
+	}
 	for i, document := range old.documents {
-		if document.object == nil || slices.Contains(after, document.key) || i >= len(next.documents) {
+		if document.object == nil || next.index(document.key) >= 0 || i >= len(next.documents) {
 			continue
 		}
-		if other := next.documents[i]; other.object != nil && !slices.Contains(before, other.key) {
+		if other := next.documents[i]; other.object != nil && old.index(other.key) < 0 {
 			return false
 		}
 	}
@@ -165,10 +168,15 @@ func lossError(lost, added []resourceKey, cut bool) error {
 	return fmt.Errorf("it no longer holds %s; to delete that with its data, remove the file, or delete it with a Kafka tool", joinKeys(lost))
 }
 
+// joinKeys names the first few: the text goes into a condition of each resource of the file.
 func joinKeys(keys []resourceKey) string {
-	names := make([]string, len(keys))
-	for i, key := range keys {
-		names[i] = key.String()
+	const named = 5
+	var names []string
+	for _, key := range keys[:min(len(keys), named)] {
+		names = append(names, key.String())
+	}
+	if len(keys) > named {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(keys)-named)
 	}
 	return strings.Join(names, ", ")
 }
@@ -210,7 +218,8 @@ func (s *Store) acceptMoves() {
 	for _, path := range sortedPaths(s.files) {
 		file := s.files[path]
 		if accepted[path] {
-			file.documents, file.goodBytes, file.lines = file.candidate, file.candidateBytes, file.candidateLines
+			file.setDocuments(file.candidate)
+			file.goodBytes, file.lines = file.candidateBytes, file.candidateLines
 			file.candidate, file.broken, file.unordered = nil, nil, false
 		} else if file.candidate != nil && file.lossLogged != file.broken.Error() {
 			file.lossLogged = file.broken.Error()
@@ -228,7 +237,7 @@ func (s *Store) lostBy(key resourceKey) bool {
 		return false
 	}
 	file := s.files[place.path]
-	return file.candidate != nil && !slices.Contains(resourcesOf(file.candidate), key)
+	return file.candidate != nil && indexIn(file.candidate, key) < 0
 }
 
 // release makes a file forget a resource that it lacks and that was deleted by
@@ -236,7 +245,10 @@ func (s *Store) lostBy(key resourceKey) bool {
 // +checklocks:s.writeMu
 func (s *Store) release(path string, key resourceKey) {
 	file := s.files[path]
-	file.documents = slices.DeleteFunc(slices.Clone(file.documents), func(d parsedDocument) bool { return d.object != nil && d.key == key })
+	if at := file.index(key); at >= 0 {
+		file.documents[at] = parsedDocument{}
+		delete(file.positions, key)
+	}
 	s.unsettled = true
 }
 

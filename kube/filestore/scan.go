@@ -37,7 +37,7 @@ var (
 func isRegular(stat vfs.Entry) bool { return !stat.Dir && !stat.Link && !stat.Irregular }
 
 func isResourceFileName(name string) bool {
-	return !strings.HasPrefix(name, ".") && (strings.HasSuffix(name, ".yaml") || strings.HasSuffix(name, ".yml"))
+	return !strings.HasPrefix(name, ".") && hasManifestExtension(name)
 }
 
 // walk lists the resource files. Directories that vanish meanwhile are skipped;
@@ -117,8 +117,9 @@ func (s *Store) firstScan(now time.Time) error {
 			}
 		}
 	}
+	remembered := s.journal.byPath()
 	for _, path := range sortedPaths(found) {
-		before := s.lastGood(path)
+		before := s.lastGood(remembered[s.journal.relative(path)])
 		s.files[path] = before
 		s.readChanged(path, found[path])
 		if s.files[path] == before {
@@ -142,13 +143,10 @@ func (s *Store) firstScan(now time.Time) error {
 
 // lastGood makes up what a file held before the start from what the journal knows.
 // +checklocks:s.writeMu
-func (s *Store) lastGood(path string) *resourceFile {
+func (s *Store) lastGood(entries []*journalEntry) *resourceFile {
 	file := &resourceFile{unordered: true}
-	for _, key := range sortedKeys(s.journal.entries) {
-		entry := s.journal.entries[key]
-		if entry.Path != s.journal.relative(path) || entry.Spec == nil || !entry.LostSince.IsZero() {
-			continue
-		}
+	for _, entry := range entries {
+		key := entry.key()
 		object, err := entry.object()
 		if err != nil {
 			s.logger.Warn("the last good state of a resource can't be read from the journal", "resource", key.String(), "error", err)
@@ -319,7 +317,7 @@ func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 			old.sizeBytes, old.modifiedMs, old.identity = stat.SizeBytes, stat.ModifiedMs, next.identity
 			return false
 		}
-		if next.documents, err = parseFile(string(content)); err == nil {
+		if next.documents, err = old.reparse(string(content)); err == nil {
 			next.setGood(string(content))
 			if err = judgeEnd(old, content); err == nil {
 				err = judgeCut(old, next)
@@ -352,53 +350,44 @@ func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 	return true
 }
 
-// parseFile reads all documents; one that is broken breaks the file. Foreign
-// documents are none of our business.
-func parseFile(text string) ([]parsedDocument, error) {
-	segments := splitDocuments(text)
-	documents := make([]parsedDocument, len(segments))
-	for i, segment := range segments {
-		object, note, err := parseManifest(segment)
-		if err != nil {
-			if len(segments) > 1 {
-				return nil, fmt.Errorf("document %d: %w; until that is mended, what changed in the other documents of the file is not taken either", i+1, err)
+// refresh takes in the files that a batch writes to, each once.
+// +checklocks:s.writeMu
+func (s *Store) refresh(writes []*fileWrite) {
+	s.refreshed = make(map[string]error)
+	for changed := s.writable() == nil; changed; { // again when a resource may have moved to another file
+		changed = false
+		for _, write := range writes {
+			place := s.places[write.key]
+			if place == nil || write.op == writeFailed || write.op == writeCreation {
+				continue
 			}
-			return nil, fmt.Errorf("document %d: %w", i+1, err)
-		}
-		documents[i].note = note
-		if object == nil {
-			continue
-		}
-		documents[i].key, documents[i].object = keyOf(object), object
-		for j := range i {
-			if documents[j].object != nil && documents[j].key == documents[i].key {
-				return nil, fmt.Errorf("documents %d and %d are both %s", j+1, i+1, documents[i].key)
+			if _, done := s.refreshed[place.path]; !done {
+				differs, err := s.refreshFile(place.path)
+				s.refreshed[place.path], changed = err, changed || differs
 			}
+		}
+		if changed {
+			s.settle(s.options.Clock())
 		}
 	}
-	return documents, nil
 }
 
-// refresh takes in one file before it is written to.
 // +checklocks:s.writeMu
-func (s *Store) refresh(path string) error {
+func (s *Store) refreshFile(path string) (changed bool, err error) {
 	stat, err := s.fs.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
+		changed = s.files[path] != nil
 		delete(s.files, path)
-		s.settle(s.options.Clock())
-		return nil
+		return changed, nil
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	if isRegular(stat) && openForWriting(s.fs, path) {
-		return fmt.Errorf("%s is being written by somebody else: %w", path, meta.ErrConflict)
+		return false, fmt.Errorf("%s is being written by somebody else: %w", path, meta.ErrConflict)
 	}
 	// Always by content: a user may have written within the same millisecond.
-	if s.readChanged(path, stat) {
-		s.settle(s.options.Clock())
-	}
-	return nil
+	return s.readChanged(path, stat), nil
 }
 
 // settle gives each resource its file and publishes what changed. It returns how
@@ -408,29 +397,10 @@ func (s *Store) settle(now time.Time) time.Duration {
 	s.acceptMoves()
 	s.countUnreadable()
 	owners := s.assignOwners()
-	s.newcomers = s.findNewcomers(owners)
-	for _, key := range sortedKeys(owners) {
-		path := owners[key]
-		file := s.files[path]
-		place := s.places[key]
-		if place == nil {
-			place = &placement{}
-			s.places[key] = place
-		}
-		moved := place.path != path && place.path != ""
-		place.path, place.missingSince = path, time.Time{}
-		s.apply(key, path, file.documents[file.index(key)].object)
-		if moved {
-			s.remember(s.current(key), false)
-		}
-	}
-	s.newcomers = newcomers{}
+	s.applyChanged(owners)
 	var wait time.Duration
-	for _, key := range sortedKeys(s.places) {
+	for _, key := range s.withoutFile(owners) {
 		place := s.places[key]
-		if _, ok := owners[key]; ok {
-			continue
-		}
 		if place.missingSince.IsZero() {
 			place.missingSince = now
 		}
@@ -454,11 +424,62 @@ func (s *Store) settle(now time.Time) time.Duration {
 	return wait
 }
 
+// withoutFile lists the resources that no file holds, in order.
+// +checklocks:s.writeMu
+func (s *Store) withoutFile(owners map[resourceKey]string) (keys []resourceKey) {
+	for key := range s.places {
+		if _, ok := owners[key]; !ok {
+			keys = append(keys, key)
+		}
+	}
+	slices.SortFunc(keys, compareKeys)
+	return keys
+}
+
+// applyChanged publishes the resources whose document, file or state is not what the
+// last settling saw.
+// +checklocks:s.writeMu
+func (s *Store) applyChanged(owners map[resourceKey]string) {
+	var changed, lackStatus []resourceKey
+	for key, path := range owners {
+		place := s.places[key]
+		if place == nil || place.path != path || !place.missingSince.IsZero() || place.applied != s.toApply(key, path) {
+			changed = append(changed, key)
+		}
+	}
+	slices.SortFunc(changed, compareKeys)
+	s.newcomers = s.findNewcomers(owners)
+	for _, key := range changed {
+		path, place := owners[key], s.places[key]
+		if place == nil {
+			place = &placement{}
+			s.places[key] = place
+		}
+		moved := place.path != path && place.path != ""
+		place.path, place.missingSince = path, time.Time{}
+		if s.apply(key, path, s.toApply(key, path).parsed) {
+			lackStatus = append(lackStatus, key)
+		}
+		if moved {
+			s.remember(s.current(key), false)
+		}
+		place.applied = s.toApply(key, path)
+	}
+	s.newcomers = newcomers{}
+	s.restoreStatus(lackStatus)
+}
+
+// +checklocks:s.writeMu
+func (s *Store) toApply(key resourceKey, path string) applied {
+	file := s.files[path]
+	return applied{parsed: file.documents[file.index(key)].object, current: s.current(key), broken: file.broken}
+}
+
 // assignOwners decides which file each resource comes from: the one it came from
 // so far while that holds it, else the first by name. Others are reported once.
 // +checklocks:s.writeMu
 func (s *Store) assignOwners() map[resourceKey]string {
-	owners := make(map[resourceKey]string)
+	owners := make(map[resourceKey]string, len(s.places))
 	for _, path := range sortedPaths(s.files) {
 		for _, document := range s.files[path].documents {
 			if document.object == nil {
@@ -484,9 +505,11 @@ func (s *Store) assignOwners() map[resourceKey]string {
 	return owners
 }
 
-// apply publishes a resource as its file has it, if that is a change.
+// apply publishes a resource as its file has it, if that is a change. It says whether
+// the status is to be written back to the file. (After a change of spec the reconciler
+// writes a new one anyway.)
 // +checklocks:s.writeMu
-func (s *Store) apply(key resourceKey, path string, parsed meta.Object) {
+func (s *Store) apply(key resourceKey, path string, parsed meta.Object) (lacksStatus bool) {
 	file := s.files[path]
 	current := s.current(key)
 	next := sharingSpec(parsed)
@@ -499,16 +522,11 @@ func (s *Store) apply(key resourceKey, path string, parsed meta.Object) {
 		changed := next.Meta().Generation != current.Meta().Generation
 		if !changed && sameMeta(next.Meta(), current.Meta()) {
 			s.noteFile(current, file)
-			if file.broken == nil {
-				s.restoreStatus(key, parsed, s.current(key))
-			}
-			return
+			return file.broken == nil && !sameStatus(parsed, s.current(key))
 		}
 	}
 	s.noteFile(s.publish(event, next, false), file)
-	if event == meta.Added && file.broken == nil {
-		s.restoreStatus(key, parsed, s.current(key))
-	}
+	return event == meta.Added && file.broken == nil && !sameStatus(parsed, s.current(key))
 }
 
 // sharingSpec is a copy that may get another status and other fields of metadata. The
@@ -603,18 +621,32 @@ func observedGeneration(object meta.Object) int64 {
 	return 0
 }
 
-// restoreStatus writes the status block back when an edit by hand lost or changed
-// it without changing anything else. (After a change of spec the reconciler
-// writes a new one anyway.)
+// sameStatus is false, too, when a status can't be encoded.
+func sameStatus(a, b meta.Object) bool {
+	_, statusA, errA := encodeSpecStatus(a)
+	_, statusB, errB := encodeSpecStatus(b)
+	return errA == nil && errB == nil && string(statusA) == string(statusB)
+}
+
+// restoreStatus writes status blocks back that an edit by hand lost or changed, with one
+// write for each file.
 // +checklocks:s.writeMu
-func (s *Store) restoreStatus(key resourceKey, parsed, current meta.Object) {
-	_, inFile, err := encodeSpecStatus(parsed)
-	_, want, wantErr := encodeSpecStatus(current)
-	if err = errors.Join(err, wantErr); err == nil && string(inFile) != string(want) && want != nil {
-		err = s.patchFile(key, []blockChange{{key: "status", replace: want}})
+func (s *Store) restoreStatus(keys []resourceKey) {
+	var changes []*fileChange
+	for _, key := range keys {
+		change := &fileChange{object: s.current(key)}
+		var status []byte
+		if _, status, change.err = encodeSpecStatus(change.object); status != nil {
+			change.draft, change.err = s.patchDraft(key, []blockChange{{key: "status", replace: status}})
+		}
+		changes = append(changes, change)
 	}
-	if err != nil {
-		s.logger.Warn("the status of a resource can't be written back to its file", "resource", key.String(), "error", err)
+	s.writeChanges(changes)
+	for _, change := range changes {
+		if key := keyOf(change.object); change.err != nil {
+			s.places[key].applied = applied{} // the next settling tries again
+			s.logger.Warn("the status of a resource can't be written back to its file", "resource", key.String(), "error", change.err)
+		}
 	}
 }
 

@@ -63,6 +63,13 @@ type Store struct {
 	// claimed are the new paths of the batch under way.
 	// +checklocks:writeMu
 	claimed map[string]bool
+	// refreshed are the files that the batch under way has read, each with the error that
+	// keeps it from being written, if any.
+	// +checklocks:writeMu
+	refreshed map[string]error
+	// drafts are the existing files that the batch under way changes, by path.
+	// +checklocks:writeMu
+	drafts map[string]*draft
 	// claims counts the resources that claim a name (claimOf), those of the batch under
 	// way included.
 	// +checklocks:writeMu
@@ -115,8 +122,9 @@ type resourceFile struct {
 	sizeBytes, modifiedMs int64
 	sum                   [sha256.Size]byte
 	documents             []parsedDocument
-	broken                error // not nil: documents are those of the last good content
-	irregular             bool  // a named pipe or the like, never read
+	positions             map[resourceKey]int // of documents; built by index
+	broken                error               // not nil: documents are those of the last good content
+	irregular             bool                // a named pipe or the like, never read
 
 	// goodBytes is the size of the last good content when that ended with a newline,
 	// else 0.
@@ -135,23 +143,18 @@ type resourceFile struct {
 	reported       bool   // a line said that a document of it is ignored
 }
 
-// parsedDocument is one segment of a file. The object is nil when the segment
-// is empty or foreign; it is as written in the file, without what the journal
-// adds.
-type parsedDocument struct {
-	key    resourceKey
-	object meta.Object
-	note   string // what of it has no effect, most likely by mistake
-}
-
-func (f *resourceFile) index(key resourceKey) int {
-	return slices.IndexFunc(f.documents, func(d parsedDocument) bool { return d.object != nil && d.key == key })
-}
-
 // placement says which file a resource comes from.
 type placement struct {
 	path         string
 	missingSince time.Time // zero: it is there
+	applied      applied
+}
+
+// applied is what the last apply of a resource compared. While all of it stays the same,
+// another one would change nothing.
+type applied struct {
+	parsed, current meta.Object
+	broken          error
 }
 
 // Open reads all resources and watches their files.
@@ -179,7 +182,7 @@ func Open(o Options) (*Store, error) {
 		ids:     make(map[meta.UUID]resourceKey),
 		retired: make(map[meta.UUID]bool),
 		objects: make(map[resourceKey]meta.Object), claimed: make(map[string]bool), linksLogged: make(map[string]bool),
-		claims: make(map[string]int),
+		claims: make(map[string]int), drafts: make(map[string]*draft),
 	}
 	// Revisions begin where no earlier process can have been, so that a
 	// resourceVersion kept over a restart conflicts instead of matching.
@@ -384,11 +387,11 @@ func (s *Store) prepareChange(w *fileWrite) (*fileChange, meta.Object, error) {
 			changes = append(changes, blockChange{key: block, merge: inner})
 		}
 	}
-	path, text, err := s.patchText(w.key, changes)
+	d, err := s.patchDraft(w.key, changes)
 	if err != nil {
 		return nil, nil, err
 	}
-	return &fileChange{path: path, text: text, event: meta.Modified, object: next}, nil, nil
+	return &fileChange{draft: d, event: meta.Modified, object: next}, nil, nil
 }
 
 // patched is the object after a merge patch; nil when that changes nothing.
@@ -459,7 +462,7 @@ func (s *Store) prepareStatus(w *fileWrite) (*fileChange, meta.Object, error) {
 	// A file that can't be parsed can't be patched: status is kept in memory
 	// and in the journal, and goes into the file when that is whole again.
 	if !broken {
-		change.path, change.text, err = s.patchText(w.key, []blockChange{{key: "status", replace: orEmpty(w.status)}})
+		change.draft, err = s.patchDraft(w.key, []blockChange{{key: "status", replace: orEmpty(w.status)}})
 	}
 	return change, nil, err
 }
@@ -500,12 +503,11 @@ func (s *Store) prepareDeletion(w *fileWrite) (*fileChange, meta.Object, error) 
 	if released { // the file does not hold it any more
 		return &fileChange{released: path, event: meta.Deleted, object: current}, nil, nil
 	}
-	segments, at, err := s.readSegments(path, w.key)
+	d, err := s.cutFromDraft(w.key)
 	if err != nil {
-		return nil, nil, unavailable(w.key, err)
+		return nil, nil, err
 	}
-	rest := strings.Join(append(slices.Clone(segments[:at]), segments[at+1:]...), "")
-	return &fileChange{path: path, text: rest, remove: onlyComments(rest), event: meta.Deleted, object: current}, nil, nil
+	return &fileChange{draft: d, event: meta.Deleted, object: current}, nil, nil
 }
 
 func onlyComments(text string) bool {
@@ -521,17 +523,15 @@ func onlyComments(text string) bool {
 // errBrokenFile is the state of a resource whose file can't be read any more.
 var errBrokenFile = errors.New("its file is broken")
 
-// writableResource returns the current object if a write to it may go on. It
-// first takes in what a user may have just done to the file.
+// writableResource returns the current object if a write to it may go on. The
+// batch has taken in what a user may have just done to the file.
 // +checklocks:s.writeMu
 func (s *Store) writableResource(key resourceKey, version string) (meta.Object, error) {
 	if err := s.writable(); err != nil {
 		return nil, fmt.Errorf("%s: %w", key, err)
 	}
-	if place := s.places[key]; place != nil {
-		if err := s.refresh(place.path); err != nil {
-			return nil, unavailable(key, err)
-		}
+	if place := s.places[key]; place != nil && s.refreshed[place.path] != nil {
+		return nil, unavailable(key, s.refreshed[place.path])
 	}
 	current, place := s.current(key), s.places[key]
 	if current == nil || !place.missingSince.IsZero() {
@@ -552,56 +552,6 @@ func (s *Store) writable() error {
 		return fmt.Errorf("the resources directory %s is gone or can't be read; put it back: %w", s.options.Dir, meta.ErrUnavailable)
 	}
 	return nil
-}
-
-// patchFile changes blocks of the resource's document in its file.
-// +checklocks:s.writeMu
-func (s *Store) patchFile(key resourceKey, changes []blockChange) error {
-	path, text, err := s.patchText(key, changes)
-	if err != nil {
-		return err
-	}
-	if err := s.storeFile(path, text); err != nil {
-		return unavailable(key, err)
-	}
-	return nil
-}
-
-// patchText is the file of the resource with blocks of its document changed.
-// +checklocks:s.writeMu
-func (s *Store) patchText(key resourceKey, changes []blockChange) (path, text string, err error) {
-	path = s.places[key].path
-	segments, at, err := s.readSegments(path, key)
-	if err != nil {
-		return "", "", unavailable(key, err)
-	}
-	if segments[at], err = patchDocument(segments[at], changes); err != nil {
-		return "", "", fmt.Errorf("%s: %s: %w", key, path, err)
-	}
-	text = strings.Join(segments, "")
-	if len(text) > limits.ResourceFileBytes {
-		return "", "", fmt.Errorf("%s: %s would grow to %d bytes, more than a resource file may have (%d): %w", key, path, len(text), limits.ResourceFileBytes, meta.ErrInvalid)
-	}
-	return path, text, nil
-}
-
-// readSegments returns the documents of a file and the index of the resource's.
-// +checklocks:s.writeMu
-func (s *Store) readSegments(path string, key resourceKey) ([]string, int, error) {
-	content, err := readFile(s.fs, path, limits.ResourceFileBytes)
-	if err != nil {
-		return nil, 0, err
-	}
-	file := s.files[path]
-	if file == nil || sha256.Sum256(content) != file.sum {
-		return nil, 0, fmt.Errorf("%s was changed at the same moment: %w", path, meta.ErrConflict)
-	}
-	at := file.index(key)
-	segments := splitDocuments(string(content))
-	if at < 0 || at >= len(segments) {
-		return nil, 0, fmt.Errorf("%s no longer holds it", path)
-	}
-	return segments, at, nil
 }
 
 // stillAsRead refuses to replace a file that its user wrote in the milliseconds
