@@ -6,8 +6,12 @@ package config
 // replaces.
 type Broker struct {
 	// ClusterID comes from the environment variable CLUSTER_ID, as in Kafka's
-	// container image. "" means: the one of the data directory, or a new one.
+	// container image, or for a new data directory from KAFKA_KRAFT_CLUSTER_ID.
+	// "" means: the one of the data directory, or a new one.
 	ClusterID string
+	// InitialTopics and InitialUsers are created at the start unless they exist.
+	InitialTopics []InitialTopic
+	InitialUsers  []InitialUser
 	// Dev is the in-memory mode (--dev); no key sets it.
 	Dev bool
 
@@ -134,6 +138,8 @@ type Broker struct {
 	AlterConfigPolicy string `key:"alter.config.policy"`
 	DeleteTopicPolicy string `key:"delete.topic.policy"`
 
+	// protocolOf is listener.security.protocol.map.
+	protocolOf map[string]string
 	// set holds the raw value of every known key that was set, for Describe.
 	set map[string]string
 	// dynamic lies over set; nil in a zero Broker, which has no dynamic configuration.
@@ -147,7 +153,7 @@ type Listener struct {
 	Host     string // "" binds every address
 	Port     int32  // 0 takes any free port
 	// AdvertisedHost "" means that a client is told the address that it
-	// connected to.
+	// connected to, and AdvertisedPort 0 the port.
 	AdvertisedHost string
 	AdvertisedPort int32
 }

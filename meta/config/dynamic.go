@@ -307,7 +307,7 @@ var dynamicOnlyIndex = sync.OnceValue(func() map[string]*Key {
 
 func isInert(name string) bool {
 	_, ok := InertKey(name)
-	return ok
+	return ok || legacyKey(name) != nil
 }
 
 // DescribeCluster returns the values that are set for every broker, by name.

@@ -5,8 +5,10 @@ import (
 	"sync"
 )
 
-// inertGroup is a set of broker keys of Kafka that kaas accepts at any value
-// and that change nothing, for one reason.
+const whyNoQuorum = "kaas has no KRaft quorum"
+
+// inertGroup is a set of broker keys of Kafka that change nothing, for one reason.
+// They are accepted at any value, unless a safeguard says otherwise (safeguards.go).
 type inertGroup struct {
 	why  string
 	keys string // separated by white space
@@ -15,7 +17,7 @@ type inertGroup struct {
 // inertGroups hold, together with brokerKeys, every broker key of Kafka 4.4
 // and those of Kafka 3 that old files still carry.
 var inertGroups = []inertGroup{
-	{why: "kaas has no KRaft quorum", keys: `
+	{why: whyNoQuorum, keys: `
 		broker.heartbeat.interval.ms broker.session.timeout.ms controller.performance.always.log.threshold.ms
 		controller.performance.sample.period.ms controller.quorum.append.linger.ms controller.quorum.auto.join.enable
 		controller.quorum.bootstrap.servers controller.quorum.election.backoff.max.ms
@@ -119,18 +121,19 @@ var inertGroups = []inertGroup{
 		auto.include.jmx.reporter kafka.metrics.polling.interval.secs kafka.metrics.reporters metric.reporters
 		metrics.num.samples metrics.recording.level metrics.sample.window.ms telemetry.max.bytes`},
 	{why: "nothing in kaas corresponds to it", keys: `
-		config.providers cordoned.log.dirs delete.records.purgatory.purge.interval.requests
+		cordoned.log.dirs delete.records.purgatory.purge.interval.requests
 		fetch.purgatory.purge.interval.requests group.coordinator.background.threads
 		group.coordinator.cached.buffer.max.bytes group.coordinator.rebalance.protocols group.coordinator.threads
-		log.dir.failure.timeout.ms max.connection.creation.rate
-		max.connections.per.ip.overrides offsets.load.buffer.size producer.id.expiration.check.interval.ms
+		log.dir.failure.timeout.ms offsets.load.buffer.size producer.id.expiration.check.interval.ms
 		producer.purgatory.purge.interval.requests`},
+	{why: "limits of the connection rate and for single addresses are not built", keys: `
+		max.connection.creation.rate max.connections.per.ip.overrides`},
 	{why: "Kafka 4 has dropped it as well", keys: `
-		advertised.host.name advertised.port broker.id.generation.enable group.coordinator.new.enable host.name
+		broker.id.generation.enable delegation.token.master.key group.coordinator.new.enable
 		inter.broker.protocol.version log.message.downconversion.enable log.message.format.version
-		log.message.timestamp.difference.max.ms offsets.commit.required.acks password.encoder.cipher.algorithm
+		offsets.commit.required.acks password.encoder.cipher.algorithm
 		password.encoder.iterations password.encoder.key.length password.encoder.keyfactory.algorithm
-		password.encoder.old.secret password.encoder.secret port quota.consumer.default quota.producer.default
+		password.encoder.old.secret password.encoder.secret quota.consumer.default quota.producer.default
 		reserved.broker.max.id zookeeper.clientCnxnSocket zookeeper.connect zookeeper.connection.timeout.ms
 		zookeeper.max.in.flight.requests zookeeper.metadata.migration.enable zookeeper.session.timeout.ms
 		zookeeper.set.acl zookeeper.ssl.cipher.suites zookeeper.ssl.client.enable zookeeper.ssl.crl.enable
@@ -157,6 +160,9 @@ var inertIndex = sync.OnceValue(func() map[string]string {
 func InertKey(name string) (why string, ok bool) {
 	if why, ok := inertIndex()[name]; ok {
 		return why, true
+	}
+	if strings.HasPrefix(name, "confluent.") {
+		return "it belongs to Confluent Platform", true
 	}
 	rest, narrowed := strings.CutPrefix(name, "listener.name.")
 	for narrowed {

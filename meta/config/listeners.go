@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,16 @@ type endpoint struct {
 	port       int32
 }
 
+// hostShape is the hosts that Kafka takes. It keeps out placeholders that nothing expanded, such
+// as $HOST or _{HOSTNAME_COMMAND}.
+var hostShape = regexp.MustCompile(`^[0-9a-zA-Z%._:-]*$`)
+
+func (e endpoint) String() string {
+	return e.name + "://" + net.JoinHostPort(e.host, strconv.Itoa(int(e.port)))
+}
+
+func isWildcard(host string) bool { return host == "" || host == "0.0.0.0" || host == "::" }
+
 // parseEndpoint reads NAME://host:port. Brackets around an IPv6 host are
 // taken off.
 func parseEndpoint(text string) (endpoint, bool) {
@@ -25,7 +36,7 @@ func parseEndpoint(text string) (endpoint, bool) {
 		return endpoint{}, false
 	}
 	host, portText, err := net.SplitHostPort(address)
-	if err != nil {
+	if err != nil || !hostShape.MatchString(host) {
 		return endpoint{}, false
 	}
 	port, err := strconv.ParseUint(portText, 10, 16)
@@ -35,7 +46,7 @@ func parseEndpoint(text string) (endpoint, bool) {
 	return endpoint{strings.ToUpper(name), host, int32(port)}, true
 }
 
-const endpointForm = "NAME://host:port, separated by commas"
+const endpointForm = "NAME://host:port, separated by commas, where host is a name, an IP address or empty"
 
 func parseEndpoints(key, value string) ([]endpoint, error) {
 	var out []endpoint
@@ -62,6 +73,7 @@ func (b *Broker) fillListeners() (dropped []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+	b.protocolOf = protocolOf
 	controllers := b.controllerNames()
 	for _, e := range endpoints {
 		if slices.Contains(controllers, e.name) {
@@ -148,9 +160,6 @@ func (b *Broker) fillAdvertised(controllers []string) error {
 		}
 		if e.host == "0.0.0.0" || e.host == "::" {
 			return &ValueError{Key: key, Value: value, Allowed: "addresses that clients can reach", Why: "nobody can connect to " + e.host}
-		}
-		if e.host == "" { // as without advertised.listeners: the address that the client came by
-			continue
 		}
 		b.Listeners[i].AdvertisedHost, b.Listeners[i].AdvertisedPort = e.host, e.port
 	}

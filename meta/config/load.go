@@ -3,13 +3,10 @@ package config
 import (
 	"fmt"
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/magiconair/properties"
 )
 
 // Warning is one line for the operator about settings that do nothing.
@@ -23,27 +20,18 @@ type Warning struct {
 // LoadBroker reads properties files (in order), then the KAFKA_ variables of
 // env (as os.Environ returns it), then overrides ("key=value"); what comes
 // later wins. The error of a bad value names the key, the value and what is
-// allowed; nothing has been touched then.
+// allowed; nothing has been touched then. A setting that kaas cannot apply is an
+// error too if the broker would be less protected, or keep less data, without it.
 func LoadBroker(files, env, overrides []string) (*Broker, []Warning, error) {
-	raw := make(map[string]string)
-	for _, file := range files {
-		if err := readProperties(file, raw); err != nil {
-			return nil, nil, err
-		}
-	}
-	maps.Copy(raw, fromEnvironment(env))
-	for _, o := range overrides {
-		name, value, ok := strings.Cut(o, "=")
-		if name = strings.TrimSpace(name); !ok || name == "" {
-			return nil, nil, fmt.Errorf("invalid override %q: allowed is key=value", o)
-		}
-		raw[name] = strings.TrimSpace(value)
-	}
-	b, warnings, err := build(raw)
+	in, err := readInput(files, env, overrides)
 	if err != nil {
 		return nil, nil, err
 	}
-	b.ClusterID = lookup(env, "CLUSTER_ID")
+	in.resolveReferences()
+	b, warnings, err := build(in)
+	if err != nil {
+		return nil, nil, in.explain(err)
+	}
 	return b, warnings, nil
 }
 
@@ -55,58 +43,21 @@ func DefaultBroker() *Broker {
 }
 
 var defaultBroker = sync.OnceValue(func() *Broker {
-	b, _, err := build(nil)
+	b, _, err := build(newInput(nil))
 	if err != nil {
 		panic("the defaults of the broker's keys do not pass their own checks: " + err.Error())
 	}
 	return b
 })
 
-// readProperties adds the keys of a Java properties file. References ${…} are
-// not expanded, as in Kafka, whose config providers are not built.
-func readProperties(file string, into map[string]string) error {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return fmt.Errorf("configuration file: %w", err)
+// build types and checks the settings.
+func build(in *input) (*Broker, []Warning, error) {
+	if err := in.deriveKeys(); err != nil {
+		return nil, nil, err
 	}
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	parsed, err := loader.LoadBytes(text)
-	if err != nil {
-		return fmt.Errorf("configuration file %s: %w", file, err)
-	}
-	maps.Copy(into, parsed.Map())
-	return nil
-}
-
-// build types and checks raw settings.
-func build(raw map[string]string) (*Broker, []Warning, error) {
-	b := &Broker{set: make(map[string]string, len(raw)), dynamic: &dynamicState{}}
-	var unknown []Warning
-	without := make(map[string][]string) // reason -> keys
-	for _, name := range slices.Sorted(maps.Keys(raw)) {
-		k := BrokerKey(name)
-		if k == nil {
-			if why, ok := InertKey(name); ok {
-				without[why] = append(without[why], name)
-			} else {
-				message := fmt.Sprintf("unknown configuration key %s: it has no effect", name)
-				if meant := suggestion(name); meant != "" {
-					message += fmt.Sprintf(" (did you mean %s?)", meant)
-				}
-				unknown = append(unknown, Warning{[]string{name}, message})
-			}
-			continue
-		}
-		if _, err := k.parse(raw[name]); err != nil {
-			return nil, nil, err
-		}
-		if name == "broker.id" && strings.TrimSpace(raw[name]) == "-1" {
-			continue // Kafka's way to say that it is not set
-		}
-		b.set[name] = strings.TrimSpace(raw[name])
-		if k.Standing == NoEffect || k.Standing == Later {
-			without[k.Why] = append(without[k.Why], name)
-		}
+	b := &Broker{set: make(map[string]string, len(in.values)), dynamic: &dynamicState{}}
+	if err := b.takeKnownKeys(in); err != nil {
+		return nil, nil, err
 	}
 	if err := b.fill(); err != nil {
 		return nil, nil, err
@@ -115,14 +66,91 @@ func build(raw map[string]string) (*Broker, []Warning, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := b.checkSecurity(); err != nil {
+	if err := b.fillMechanisms(in); err != nil {
 		return nil, nil, err
 	}
-	if len(dropped) > 0 {
-		const why = "kaas has no KRaft quorum"
-		without[why] = append(without[why], dropped...)
+	if err := b.checkIgnored(in); err != nil {
+		return nil, nil, err
 	}
-	return b, slices.Concat(unknown, withoutEffect(without), b.securityWarnings()), nil
+	imageWarnings, err := b.fillFromImageVariables(in.env)
+	if err != nil {
+		return nil, nil, err
+	}
+	return b, slices.Concat(b.ignoredWarnings(in, dropped), imageWarnings, b.securityWarnings()), nil
+}
+
+// takeKnownKeys checks the value of every key that has a row, and stores it in b.set.
+func (b *Broker) takeKnownKeys(in *input) error {
+	for _, name := range in.keys() {
+		k, value := BrokerKey(name), in.values[name]
+		if k == nil {
+			continue
+		}
+		if err := in.unresolved[name]; err != nil {
+			if k.Standing == NoEffect {
+				continue
+			}
+			return err
+		}
+		if err := k.Validate(value); err != nil {
+			if name == mechanismsKey {
+				continue // fillMechanisms knows whether a listener needs it
+			}
+			return err
+		}
+		if name == "broker.id" && value == "-1" {
+			continue // Kafka's way to say that it is not set
+		}
+		b.set[name] = value
+	}
+	return nil
+}
+
+// ignoredWarnings returns a line for each unknown key, and one line for all known keys that have
+// no effect. dropped are the listeners of a KRaft controller.
+func (b *Broker) ignoredWarnings(in *input, dropped []string) []Warning {
+	var warnings []Warning
+	without := make(map[string][]string) // reason -> keys
+	for _, name := range in.keys() {
+		why, known := b.whyIgnored(in, name)
+		switch {
+		case !known:
+			message := fmt.Sprintf("unknown configuration key %s: it has no effect", in.describe(name))
+			if meant := meantKey(name, in.values[name]); meant != "" {
+				message += fmt.Sprintf(" (did you mean %s?)", meant)
+			}
+			warnings = append(warnings, Warning{[]string{name}, message})
+		case why != "":
+			without[why] = append(without[why], name)
+		}
+	}
+	for _, v := range in.shadowed {
+		warnings = append(warnings, Warning{[]string{v.key}, fmt.Sprintf("%s has no effect: %s sets %s to another value", v.name, in.origins[v.key], v.key)})
+	}
+	if len(dropped) > 0 {
+		without[whyNoQuorum] = append(without[whyNoQuorum], dropped...)
+	}
+	return append(warnings, withoutEffect(without)...)
+}
+
+// whyIgnored says why a key that is set has no effect; "" if it has one.
+func (b *Broker) whyIgnored(in *input, name string) (why string, known bool) {
+	if k := BrokerKey(name); k != nil {
+		switch {
+		case k.Standing == NoEffect || k.Standing == Later:
+			return k.Why, true
+		case name == mechanismsKey && (!b.Authenticates() || !b.IsSet(name)):
+			return "no listener uses it", true
+		}
+		return "", true
+	}
+	switch {
+	case in.applied[name] || isProviderKey(name):
+		return "", true
+	case legacyKey(name) != nil:
+		return "the keys that replaced it are set", true
+	}
+	return InertKey(name)
 }
 
 // withoutEffect makes the one line about keys that change nothing.

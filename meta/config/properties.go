@@ -1,0 +1,198 @@
+package config
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"kaas/internal/limits"
+)
+
+// This file reads the format of java.util.Properties.load. The Go libraries for it differ from
+// the JDK in continuation lines and escapes, and a setting that is misread falls back to its
+// default.
+
+// property is one logical line of a properties file.
+type property struct {
+	key, value string
+	line       int // where it begins, from 1
+}
+
+// propertiesSpace is what java.util.Properties takes for white space.
+const propertiesSpace = " \t\f"
+
+const byteOrderMark = "\uFEFF"
+
+// readProperties returns the properties of a file in their order. Errors never quote its text.
+func readProperties(path string) ([]property, error) {
+	data, err := readSmallFile(path)
+	if err != nil {
+		return nil, err
+	}
+	properties, err := parseProperties(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return properties, nil
+}
+
+func readSmallFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	data, err := io.ReadAll(io.LimitReader(f, limits.ConfigFileBytes+1))
+	if err = errors.Join(err, f.Close()); err != nil {
+		return nil, err
+	}
+	if len(data) > limits.ConfigFileBytes {
+		return nil, fmt.Errorf("%s is larger than %d bytes, the limit for configuration files", path, limits.ConfigFileBytes)
+	}
+	return data, nil
+}
+
+func parseProperties(data []byte) ([]property, error) {
+	text, err := decodeUTF16(data)
+	if err != nil {
+		return nil, err
+	}
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
+	var (
+		properties    []property
+		logical       strings.Builder
+		number, first int
+	)
+	// The added line end closes a continuation at the end of the file.
+	for line := range strings.SplitSeq(text+"\n", "\n") {
+		number++
+		if strings.ContainsRune(line, 0) {
+			return nil, fmt.Errorf("line %d has a NUL byte, so the file is not text or mixes encodings; save it as UTF-8", number)
+		}
+		// Files that were concatenated have a byte order mark in the middle.
+		line = strings.TrimLeft(decodeLatin1(strings.TrimPrefix(line, byteOrderMark)), propertiesSpace)
+		if logical.Len() == 0 {
+			if line == "" || line[0] == '#' || line[0] == '!' {
+				continue
+			}
+			first = number
+		}
+		if backslashes := len(line) - len(strings.TrimRight(line, `\`)); backslashes%2 == 1 {
+			logical.WriteString(line[:len(line)-1])
+			continue
+		}
+		logical.WriteString(line)
+		key, value := splitProperty(logical.String())
+		logical.Reset()
+		key, keyOK := unescape(key)
+		value, valueOK := unescape(value)
+		if !keyOK || !valueOK {
+			return nil, fmt.Errorf(`line %d: \u must be followed by four hexadecimal digits; write \\ for a backslash`, first)
+		}
+		properties = append(properties, property{key, value, first})
+	}
+	return properties, nil
+}
+
+// decodeUTF16 converts UTF-16 to UTF-8 and returns any other data unchanged. Without a byte
+// order mark, UTF-16 is recognised by the zero byte of a first character that is ASCII.
+func decodeUTF16(data []byte) (string, error) {
+	var order binary.ByteOrder
+	switch {
+	case len(data) < 2:
+		return string(data), nil
+	case bytes.HasPrefix(data, []byte{0xff, 0xfe}), data[0] != 0 && data[1] == 0:
+		order = binary.LittleEndian
+	case bytes.HasPrefix(data, []byte{0xfe, 0xff}), data[0] == 0 && data[1] != 0:
+		order = binary.BigEndian
+	default:
+		return string(data), nil
+	}
+	mixed := errors.New("it begins as UTF-16 and goes on in another encoding; save it as UTF-8")
+	if len(data)%2 != 0 {
+		return "", mixed
+	}
+	// ASCII that was appended to the file (echo >>) reads as a run of CJK characters, and
+	// would hide a setting. Such a run has no zero byte, and holds an equals sign and a line end.
+	tail := data[min(bytes.LastIndexByte(data, 0)+1, len(data)):]
+	if bytes.Contains(tail, []byte("=")) && bytes.HasSuffix(tail, []byte("\n")) {
+		return "", mixed
+	}
+	units := make([]uint16, len(data)/2)
+	for i := range units {
+		units[i] = order.Uint16(data[2*i:])
+	}
+	return string(utf16.Decode(units)), nil
+}
+
+// decodeLatin1 reads a line that is not valid UTF-8 as ISO 8859-1, the encoding of
+// java.util.Properties.
+func decodeLatin1(line string) string {
+	if utf8.ValidString(line) {
+		return line
+	}
+	runes := make([]rune, len(line))
+	for i := range len(line) {
+		runes[i] = rune(line[i])
+	}
+	return string(runes)
+}
+
+// splitProperty splits at the first "=", ":" or white space that is not escaped.
+func splitProperty(line string) (key, value string) {
+	for i := 0; i < len(line); i++ {
+		if line[i] == '\\' {
+			i++
+		} else if strings.IndexByte("=:"+propertiesSpace, line[i]) >= 0 {
+			value = strings.TrimLeft(line[i:], propertiesSpace)
+			if value != "" && (value[0] == '=' || value[0] == ':') {
+				value = strings.TrimLeft(value[1:], propertiesSpace)
+			}
+			return line[:i], value
+		}
+	}
+	return line, ""
+}
+
+// unescape replaces backslash escapes. It works on UTF-16, because two \u escapes may be the
+// halves of one character.
+func unescape(text string) (string, bool) {
+	if !strings.Contains(text, `\`) {
+		return text, true
+	}
+	in := utf16.Encode([]rune(text))
+	out := make([]uint16, 0, len(in))
+	for i := 0; i < len(in); i++ {
+		c := in[i]
+		if c == '\\' && i+1 < len(in) {
+			i++
+			switch c = in[i]; c {
+			case 't':
+				c = '\t'
+			case 'n':
+				c = '\n'
+			case 'r':
+				c = '\r'
+			case 'f':
+				c = '\f'
+			case 'u':
+				if i+4 >= len(in) {
+					return "", false
+				}
+				n, err := strconv.ParseUint(string(utf16.Decode(in[i+1:i+5])), 16, 16)
+				if err != nil {
+					return "", false
+				}
+				c, i = uint16(n), i+4
+			}
+		}
+		out = append(out, c)
+	}
+	return string(utf16.Decode(out)), true
+}
