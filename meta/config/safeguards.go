@@ -129,12 +129,9 @@ func (b *Broker) checkIgnored(in *input) error {
 
 // lossOfIgnoring says what is lost if a setting has no effect, and what to do; "" if nothing is.
 func (b *Broker) lossOfIgnoring(name, value string) (loss, advice string) {
-	if k := BrokerKey(name); k != nil {
-		switch s := safeguardOf(name); {
-		case name == "allow.everyone.if.no.acl.found" && !b.AllowEveryoneIfNoACLFound && !b.EnforcesACLs():
+	if BrokerKey(name) != nil {
+		if name == "allow.everyone.if.no.acl.found" && !b.AllowEveryoneIfNoACLFound && !b.EnforcesACLs() {
 			return "without an authorizer everybody may do everything", "set authorizer.class.name=" + StandardAuthorizer + ", or remove it"
-		case k.Standing == Later && s != nil && value != k.Default:
-			return s.loss, k.Why + "; " + adviceRemove
 		}
 		return "", ""
 	}

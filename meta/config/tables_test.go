@@ -53,8 +53,8 @@ func TestEveryKeyOfKafkaIsKnown(t *testing.T) {
 		compare(t, k, kafka)
 	}
 	for _, k := range TopicKeys() {
-		if !seen["topic"+k.Name] {
-			t.Errorf("Kafka has no topic key %s", k.Name)
+		if seen["topic"+k.Name] == k.OwnKey {
+			t.Errorf("topic key %s: OwnKey is %v", k.Name, k.OwnKey)
 		}
 	}
 	for _, k := range BrokerKeys() {
