@@ -32,6 +32,7 @@ type fileWrite struct {
 	text     string                                    // creation
 	version  string                                    // change, status: the resourceVersion that must be current; "" is any
 	patchFor func(meta.Object) (map[string]any, error) // change
+	derived  bool                                      // change: of a user's keys, which are kept even when its file is read-only
 	status   json.RawMessage                           // status
 	uid      string                                    // deletion
 	cause    error                                     // failed
@@ -208,11 +209,19 @@ func (s *Store) commit(writes []*fileWrite) {
 func (s *Store) finish(pending []*fileWrite, changes []*fileChange) {
 	s.writeChanges(changes)
 	for i, write := range pending {
-		if err := changes[i].err; err != nil {
-			write.err = unavailable(write.key, err)
-		} else {
-			write.result = s.announce(changes[i])
+		change := changes[i]
+		if change.draft != nil && refusesWrites(change.err) {
+			write.err = s.judgeRefusal(write, change)
+		} else if change.err != nil {
+			write.err = unavailable(write.key, change.err)
 		}
+		if write.err != nil {
+			continue
+		}
+		if write.op == writeChange {
+			s.noteKeys(change)
+		}
+		write.result = s.announce(change)
 	}
 	s.flushJournal()
 	clear(s.claimed)

@@ -12,7 +12,8 @@
 // (editors, .git). A user's text is kept: a write replaces the top-level blocks
 // that change (status; spec and metadata when an admin request changes them),
 // nothing else. What a hand edit may lose (uid, first seen, status with the topic
-// id) is also kept in <dir>/.kaas/journal.
+// id) is also kept in <dir>/.kaas/journal. For a read-only file that is the only
+// place of its status (readonly.go).
 //
 // # Goroutines
 //

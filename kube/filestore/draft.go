@@ -24,6 +24,9 @@ type draft struct {
 func (s *Store) draftOf(key resourceKey) (*draft, int, error) {
 	path := s.places[key].path
 	file, d := s.files[path], s.drafts[path]
+	if file != nil && file.readOnly != nil {
+		return nil, 0, readOnlyError(key, path, file.readOnly)
+	}
 	if d == nil {
 		content, err := readFile(s.fs, path, limits.ResourceFileBytes)
 		if err != nil {

@@ -67,6 +67,10 @@ type journalEntry struct {
 	Deleted     bool              `json:"deleted,omitempty"`
 	TopicID     meta.UUID         `json:"topicId,omitzero"` // of a deleted topic
 
+	// ReadOnly: the file can't be written, so Status counts before the one in it.
+	ReadOnly bool      `json:"readOnly,omitempty"`
+	Keys     *userKeys `json:"keys,omitempty"`
+
 	loaded bool // it was read from the file at the start
 }
 
@@ -83,6 +87,7 @@ func (e *journalEntry) key() resourceKey { return resourceKey{e.Kind, e.Name} }
 type journal struct {
 	fs      vfs.FS
 	dir     string // of the resources
+	home    string // where the journal and new files are: dir, or localDir(dir)
 	file    vfs.File
 	size    int64
 	lines   int
@@ -100,6 +105,9 @@ type journal struct {
 func (j *journal) relative(path string) string {
 	if inside, ok := strings.CutPrefix(path, filepath.Clean(j.dir)+string(filepath.Separator)); ok {
 		return inside
+	}
+	if inside, ok := strings.CutPrefix(path, localDir(j.dir)+string(filepath.Separator)); ok {
+		return filepath.Join("..", filepath.Base(localDir(j.dir)), inside)
 	}
 	return path
 }
@@ -141,16 +149,22 @@ func (j *journal) retire(entry *journalEntry) {
 	j.retired = append(j.retired, entry)
 }
 
-func (j *journal) path() string { return filepath.Join(j.dir, journalDir, journalFile) }
+func (j *journal) path() string { return journalPath(j.home) }
+
+func journalPath(home string) string { return filepath.Join(home, journalDir, journalFile) }
 
 // openJournal reads the journal, or begins one, and rewrites it when most of it
 // is superseded. Entries lost for longer than limits.ResourceLostRetention go.
-func openJournal(fsys vfs.FS, dir string, logger *slog.Logger, now time.Time) (*journal, error) {
-	j := &journal{fs: fsys, dir: dir, entries: make(map[resourceKey]*journalEntry)}
-	if err := fsys.MkdirAll(filepath.Join(dir, journalDir)); err != nil {
+func openJournal(fsys vfs.FS, dir, home string, logger *slog.Logger, now time.Time) (*journal, error) {
+	j := &journal{fs: fsys, dir: dir, home: home, entries: make(map[resourceKey]*journalEntry)}
+	if err := fsys.MkdirAll(filepath.Join(home, journalDir)); err != nil {
 		return nil, err
 	}
 	content, err := readFile(fsys, j.path(), 1<<40)
+	missing := errors.Is(err, fs.ErrNotExist)
+	if missing && home != dir { // the directory may have been writable before
+		content, err = readFile(fsys, journalPath(dir), 1<<40)
+	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -183,7 +197,7 @@ func openJournal(fsys vfs.FS, dir string, logger *slog.Logger, now time.Time) (*
 			j.lines += limits.ResourceJournalSlack // write it anew
 		}
 	}
-	if j.lines > 2*(len(j.entries)+len(j.retired))+limits.ResourceJournalSlack || content == nil {
+	if j.lines > 2*(len(j.entries)+len(j.retired))+limits.ResourceJournalSlack || missing {
 		return j, j.rewrite()
 	}
 	return j, j.reopen(int64(whole))
@@ -208,10 +222,10 @@ func (j *journal) rewrite() error {
 		}
 		content = append(append(content, line...), '\n')
 	}
-	if err := j.fs.MkdirAll(filepath.Join(j.dir, journalDir)); err != nil {
+	if err := j.fs.MkdirAll(filepath.Join(j.home, journalDir)); err != nil {
 		return err
 	}
-	if err := j.fs.SyncDir(j.dir); err != nil {
+	if err := j.fs.SyncDir(j.home); err != nil {
 		return err
 	}
 	if err := replaceFile(j.fs, j.path(), content, nil); err != nil {

@@ -138,7 +138,7 @@ func (n *notifier) look() time.Duration {
 func (n *notifier) matters(event fsnotify.Event) bool {
 	base := filepath.Base(event.Name)
 	if base[0] == '.' {
-		return false
+		return base == projectionLink
 	}
 	if !isResourceFileName(base) {
 		// Perhaps a directory that was made, moved here or removed.

@@ -45,24 +45,33 @@ func isResourceFileName(name string) bool {
 // +checklocks:s.writeMu
 func (s *Store) walk() (map[string]vfs.Entry, error) {
 	found := make(map[string]vfs.Entry)
-	s.dirs = s.dirs[:0]
-	return found, s.walkDir(s.options.Dir, 0, found)
+	mounts := s.mounts
+	s.dirs, s.mounts = s.dirs[:0], make(map[string]string)
+	err := s.walkDir(filepath.Clean(s.options.Dir), 0, found)
+	if err == nil && s.journal.home != s.options.Dir {
+		err = ignoreMissing(s.walkDir(s.journal.home, 0, found))
+	}
+	if err != nil {
+		s.mounts = mounts // those of the files that are in force
+	}
+	return found, err
 }
 
 // +checklocks:s.writeMu
 func (s *Store) walkDir(dir string, depth int, found map[string]vfs.Entry) error {
+	mount := mountOf(s.fs, dir) // before the list, so that an unmount in between is seen next time
 	entries, err := s.fs.List(dir)
 	if err != nil {
 		return err
 	}
-	s.dirs = append(s.dirs, dir)
+	s.dirs, s.mounts[dir] = append(s.dirs, dir), mount
 	for _, entry := range entries {
 		path := filepath.Join(dir, entry.Name)
 		switch {
 		case strings.HasPrefix(entry.Name, "."):
-		case entry.Dir && entry.Link:
-			// It leads back into the tree or out of it. (What Kubernetes mounts are
-			// links to files, through a directory whose name begins with a dot.)
+		case entry.Dir && entry.Link && !s.exists(filepath.Join(dir, projectionLink, entry.Name)):
+			// It leads back into the tree or out of it, unless Kubernetes made it for
+			// a ConfigMap's items in a subdirectory.
 			if !s.linksLogged[path] && len(s.linksLogged) < limits.ResourceFiles {
 				s.linksLogged[path] = true
 				s.logger.Warn("a link to a directory is not followed for resources; link to its files instead", "link", path)
@@ -126,6 +135,7 @@ func (s *Store) firstScan(now time.Time) error {
 			delete(s.files, path) // it vanished
 		}
 	}
+	s.holdEmptied(found, remembered)
 	s.settle(now)
 	s.putBackLostInternals(now)
 	for key, entry := range s.journal.entries {
@@ -174,6 +184,7 @@ func (s *Store) Rescan(now time.Time) {
 // +checklocks:s.writeMu
 func (s *Store) scan(now time.Time) time.Duration {
 	defer s.flushJournal()
+	mounts := s.mounts
 	found, err := s.walk()
 	if err != nil {
 		s.hold(err)
@@ -186,7 +197,7 @@ func (s *Store) scan(now time.Time) time.Duration {
 		stat := found[path]
 		file := s.files[path]
 		age := now.UnixMilli() - stat.ModifiedMs
-		if file != nil && file.sizeBytes == stat.SizeBytes && file.modifiedMs == stat.ModifiedMs && (age > modifiedGranularityMs || age < 0) {
+		if file != nil && !file.readFailed && file.sizeBytes == stat.SizeBytes && file.modifiedMs == stat.ModifiedMs && (age > modifiedGranularityMs || age < 0) {
 			continue
 		}
 		if age >= 0 && age < s.options.Debounce.Milliseconds() && (file == nil || file.modifiedMs != stat.ModifiedMs) {
@@ -201,12 +212,7 @@ func (s *Store) scan(now time.Time) time.Duration {
 			changed = true
 		}
 	}
-	for path := range s.files {
-		if _, ok := found[path]; !ok {
-			delete(s.files, path)
-			changed = true
-		}
-	}
+	changed = s.forgetVanished(found, mounts) || changed
 	if s.allGone() {
 		return 0
 	}
@@ -295,7 +301,7 @@ func (s *Store) anyMissing() bool {
 // +checklocks:s.writeMu
 func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 	old := s.files[path]
-	next := &resourceFile{sizeBytes: stat.SizeBytes, modifiedMs: stat.ModifiedMs, irregular: stat.Irregular, identity: fileIdentity(s.fs, path)}
+	next := &resourceFile{sizeBytes: stat.SizeBytes, modifiedMs: stat.ModifiedMs, irregular: stat.Irregular, identity: fileIdentity(s.fs, path), readOnly: whyReadOnly(s.fs, path)}
 	var content []byte
 	var err error
 	switch {
@@ -307,6 +313,7 @@ func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 		err = vfs.ErrIrregular // opening it may wait for ever
 	default:
 		content, err = readFile(s.fs, path, limits.ResourceFileBytes)
+		next.readFailed = err != nil
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return false
@@ -314,7 +321,7 @@ func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 	if err == nil {
 		next.sum = sha256.Sum256(content)
 		if old != nil && old.sum == next.sum {
-			old.sizeBytes, old.modifiedMs, old.identity = stat.SizeBytes, stat.ModifiedMs, next.identity
+			old.sizeBytes, old.modifiedMs, old.identity, old.readOnly = stat.SizeBytes, stat.ModifiedMs, next.identity, next.readOnly
 			return false
 		}
 		if next.documents, err = old.reparse(string(content)); err == nil {
@@ -357,6 +364,9 @@ func (s *Store) refresh(writes []*fileWrite) {
 	for changed := s.writable() == nil; changed; { // again when a resource may have moved to another file
 		changed = false
 		for _, write := range writes {
+			if s.holding {
+				return
+			}
 			place := s.places[write.key]
 			if place == nil || write.op == writeFailed || write.op == writeCreation {
 				continue
@@ -376,9 +386,12 @@ func (s *Store) refresh(writes []*fileWrite) {
 func (s *Store) refreshFile(path string) (changed bool, err error) {
 	stat, err := s.fs.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		changed = s.files[path] != nil
-		delete(s.files, path)
-		return changed, nil
+		// Only a look at the directory tells whether it was removed.
+		if file := s.files[path]; file == nil || file.vanished != nil || file.broken == errDangling {
+			return false, nil
+		}
+		s.scan(s.options.Clock())
+		return true, nil
 	}
 	if err != nil {
 		return false, err
@@ -453,6 +466,9 @@ func (s *Store) applyChanged(owners map[resourceKey]string) {
 		path, place := owners[key], s.places[key]
 		if place == nil {
 			place = &placement{}
+			if entry := s.journal.entries[key]; entry != nil && entry.LostSince.IsZero() {
+				place.keys = entry.Keys
+			}
 			s.places[key] = place
 		}
 		moved := place.path != path && place.path != ""
@@ -513,6 +529,7 @@ func (s *Store) apply(key resourceKey, path string, parsed meta.Object) (lacksSt
 	file := s.files[path]
 	current := s.current(key)
 	next := sharingSpec(parsed)
+	s.places[key].overlayKeys(next)
 	event := meta.Modified
 	if current == nil {
 		event = meta.Added
@@ -568,8 +585,9 @@ func (s *Store) adopt(object meta.Object) {
 		}
 		metadata.Generation = max(metadata.Generation, generation)
 		// A topic id in the file is at least as new as the journal, whose lines
-		// are not synced; without one the file was written anew by its user.
-		if topic, ok := object.(*meta.KafkaTopic); entry.Status != nil && !(ok && !topic.Status.TopicID.IsZero()) {
+		// are not synced; without one the file was written anew by its user. A
+		// read-only file never got what the journal has.
+		if topic, ok := object.(*meta.KafkaTopic); entry.Status != nil && (entry.ReadOnly || !ok || topic.Status.TopicID.IsZero()) {
 			if err := setStatus(object, entry.Status); err != nil {
 				s.logger.Warn("a status in the resource journal can't be read", "resource", key.String(), "error", err)
 			}
@@ -634,6 +652,10 @@ func sameStatus(a, b meta.Object) bool {
 func (s *Store) restoreStatus(keys []resourceKey) {
 	var changes []*fileChange
 	for _, key := range keys {
+		if s.files[s.places[key].path].readOnly != nil {
+			s.rememberReadOnly(key)
+			continue
+		}
 		change := &fileChange{object: s.current(key)}
 		var status []byte
 		if _, status, change.err = encodeSpecStatus(change.object); status != nil {
@@ -643,7 +665,10 @@ func (s *Store) restoreStatus(keys []resourceKey) {
 	}
 	s.writeChanges(changes)
 	for _, change := range changes {
-		if key := keyOf(change.object); change.err != nil {
+		if key := keyOf(change.object); refusesWrites(change.err) {
+			s.files[s.places[key].path].readOnly = change.err
+			s.rememberReadOnly(key)
+		} else if change.err != nil {
 			s.places[key].applied = applied{} // the next settling tries again
 			s.logger.Warn("the status of a resource can't be written back to its file", "resource", key.String(), "error", change.err)
 		}

@@ -54,6 +54,9 @@ type Store struct {
 	// dirs were seen by the last scan.
 	// +checklocks:writeMu
 	dirs []string
+	// mounts has the mountOf each of them.
+	// +checklocks:writeMu
+	mounts map[string]string
 	// gitLogged is the state of git that a line was written about.
 	// +checklocks:writeMu
 	gitLogged string
@@ -125,6 +128,9 @@ type resourceFile struct {
 	positions             map[resourceKey]int // of documents; built by index
 	broken                error               // not nil: documents are those of the last good content
 	irregular             bool                // a named pipe or the like, never read
+	readFailed            bool                // it is read again though size and time are the same
+	readOnly              error               // why it is not written; nil: it may be
+	vanished              error               // why it is held though it is gone; nil: it is there
 
 	// goodBytes is the size of the last good content when that ended with a newline,
 	// else 0.
@@ -148,6 +154,7 @@ type placement struct {
 	path         string
 	missingSince time.Time // zero: it is there
 	applied      applied
+	keys         *userKeys // of a user whose file is read-only
 }
 
 // applied is what the last apply of a resource compared. While all of it stays the same,
@@ -195,7 +202,7 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("resources directory: %w", err)
 	}
 	var err error
-	if s.journal, err = openJournal(s.fs, o.Dir, o.Logger, now); err != nil {
+	if s.journal, err = s.openJournal(now); err != nil {
 		return nil, fmt.Errorf("resources directory %s: %w", o.Dir, err)
 	}
 	s.writeMu.Lock()
@@ -287,7 +294,7 @@ func (s *Store) newPath(key resourceKey) (string, error) {
 		if attempt > 0 {
 			name = fmt.Sprintf("%s-%d", base, attempt)
 		}
-		path := filepath.Join(s.options.Dir, name+".yaml")
+		path := filepath.Join(s.journal.home, name+".yaml")
 		_, err := s.fs.Stat(path)
 		if errors.Is(err, fs.ErrNotExist) && !s.claimed[path] {
 			return path, nil
@@ -381,7 +388,14 @@ func (s *Store) prepareChange(w *fileWrite) (*fileChange, meta.Object, error) {
 	if err != nil || next == nil {
 		return nil, current.Clone(), err
 	}
+	place := s.places[w.key]
+	if w.derived && s.files[place.path].readOnly != nil {
+		return &fileChange{event: meta.Modified, object: next}, nil, nil
+	}
 	var changes []blockChange
+	if place.keys != nil {
+		changes = keysChange(current)
+	}
 	for _, block := range []string{"metadata", "spec"} {
 		if inner, ok := patch[block].(map[string]any); ok {
 			changes = append(changes, blockChange{key: block, merge: inner})
@@ -460,8 +474,9 @@ func (s *Store) prepareStatus(w *fileWrite) (*fileChange, meta.Object, error) {
 	}
 	change := &fileChange{event: meta.Modified, object: next}
 	// A file that can't be parsed can't be patched: status is kept in memory
-	// and in the journal, and goes into the file when that is whole again.
-	if !broken {
+	// and in the journal, and goes into the file when that is whole again. The
+	// status of a read-only file stays there.
+	if !broken && s.files[s.places[w.key].path].readOnly == nil {
 		change.draft, err = s.patchDraft(w.key, []blockChange{{key: "status", replace: orEmpty(w.status)}})
 	}
 	return change, nil, err
@@ -534,13 +549,13 @@ func (s *Store) writableResource(key resourceKey, version string) (meta.Object, 
 		return nil, unavailable(key, s.refreshed[place.path])
 	}
 	current, place := s.current(key), s.places[key]
-	if current == nil || !place.missingSince.IsZero() {
+	if current == nil || !place.missingSince.IsZero() || s.files[place.path] == nil {
 		return nil, fmt.Errorf("%s: %w", key, meta.ErrNotFound)
 	}
 	if version != "" && version != current.Meta().ResourceVersion {
 		return nil, fmt.Errorf("%s: resourceVersion %s is not %s: %w", key, version, current.Meta().ResourceVersion, meta.ErrConflict)
 	}
-	if file := s.files[place.path]; file != nil && file.broken != nil {
+	if file := s.files[place.path]; file.broken != nil {
 		return nil, fmt.Errorf("%s: %w: repair %s first: %w: %w", key, errBrokenFile, place.path, file.broken, meta.ErrInvalid)
 	}
 	return current, nil
@@ -657,9 +672,9 @@ func (s *Store) remember(object meta.Object, kept bool) {
 			SpecHash: hashText(spec), Status: status, Labels: metadata.Labels, Annotations: metadata.Annotations,
 		}
 		if place := s.places[keyOf(object)]; place != nil {
-			entry.Path = s.journal.relative(place.path)
+			entry.Path, entry.Keys = s.journal.relative(place.path), place.keys
 			if file := s.files[place.path]; file != nil {
-				entry.FileBytes = file.goodBytes
+				entry.FileBytes, entry.ReadOnly = file.goodBytes, file.readOnly != nil
 			}
 		}
 		if len(spec) <= limits.ResourceJournalSpecBytes {
