@@ -37,7 +37,22 @@ func listen(l Listener, config *Config) (*listener, error) {
 	if !ok {
 		return nil, errors.Join(fmt.Errorf("listener %s: network %q is not served, only tcp, tcp4 and tcp6", l.Name, l.Network), socket.Close())
 	}
+	if config.ListenBacklog > 0 {
+		if err := setBacklog(tcp, config.ListenBacklog); err != nil {
+			return nil, errors.Join(fmt.Errorf("listener %s: socket.listen.backlog.size=%d: %w", l.Name, config.ListenBacklog, err), tcp.Close())
+		}
+	}
 	return &listener{tcp, lost}, nil
+}
+
+// setBacklog calls listen(2) again, which on Linux only changes the length of the accept queue. Package net has no option for it.
+func setBacklog(l *net.TCPListener, backlog int) error {
+	raw, err := l.SyscallConn()
+	if err != nil {
+		return err
+	}
+	controlErr := raw.Control(func(fd uintptr) { err = unix.Listen(int(fd), backlog) })
+	return errors.Join(controlErr, err)
 }
 
 func setSocketOptions(fd int, config *Config) error {

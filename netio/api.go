@@ -8,6 +8,8 @@ import (
 
 // Pin keeps the bytes of a FileRange alive. Release is called exactly once: when the range has left, or when the
 // connection or the slot has died. It may be called on an event loop and must not block.
+//
+// A Pin may also have a method ReadFailed(), which is called before Release if its range may be the reason of a failed send.
 type Pin interface{ Release() }
 
 // FileRange is a part of a file that is sent without copying it through the heap. Its bytes are in memory.
@@ -42,6 +44,7 @@ type Config struct {
 	ConnectionsMaxIdleMs     int64        // connections.max.idle.ms; default 600000, negative: never
 	SocketSendBufferBytes    int          // socket.send.buffer.bytes; 0 and -1: the system's
 	SocketReceiveBufferBytes int          // socket.receive.buffer.bytes; 0 and -1: the system's
+	ListenBacklog            int          // socket.listen.backlog.size; 0: net.core.somaxconn
 	Logger                   *slog.Logger // default: discards
 	Handler                  Handler
 	Storage                  Storage // nil: file ranges are sent however long they have waited

@@ -62,6 +62,7 @@ type Conn struct {
 	blocked      bool                        // the socket takes no bytes; writableAgain ends it
 	corked       bool                        // inside flush only
 	paced        bool                        // by its congestion control, see pacing.go; immutable
+	backlog      atomic.Int32                // see AddBacklog
 	//
 	nextReady *Conn // link of the ready list; who set scheduled owns it until the loop takes the list
 
@@ -137,6 +138,14 @@ func (c *Conn) Mute(d time.Duration) {
 			c.schedule()
 			return
 		}
+	}
+}
+
+// AddBacklog counts bytes of requests that the handler has queued, or with a negative number has finished. The connection is not
+// read while they amount to limits.NetBacklogBytes. Any goroutine may subtract; only the owner adds.
+func (c *Conn) AddBacklog(bytes int32) {
+	if now := c.backlog.Add(bytes); now < limits.NetBacklogBytes && now-bytes >= limits.NetBacklogBytes {
+		c.schedule()
 	}
 }
 
@@ -274,6 +283,7 @@ func (c *Conn) mayTakeFrame() bool {
 	return !c.refused && !c.awaitingMemory &&
 		c.inFlight < c.server.config.MaxInFlightPerConnection &&
 		c.mayOweMore() &&
+		c.backlog.Load() < limits.NetBacklogBytes &&
 		!c.muted() &&
 		!c.server.draining.Load()
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"golang.org/x/sys/unix"
+
 	"kaas/internal/limits"
 )
 
@@ -73,6 +75,7 @@ func (c *Conn) sendSome() (sent int, more bool) {
 		}
 		sent, err = c.socket.sendFile(file.FD, file.Offset+int64(c.entryOffset), total)
 		if err == nil && sent == 0 {
+			c.readFailed()
 			c.shut(fmt.Errorf("%w: descriptor %d, offset %d, %d bytes missing", errShortFile, file.FD, file.Offset+int64(c.entryOffset), total))
 			return 0, false
 		}
@@ -84,6 +87,9 @@ func (c *Conn) sendSome() (sent int, more bool) {
 		c.sent(sent)
 	}
 	if err != nil && err != errWouldBlock {
+		if err == unix.EFAULT || err == unix.EIO {
+			c.readFailed()
+		}
 		c.shut(fmt.Errorf("send: %w", err))
 		return sent, false
 	}
@@ -98,6 +104,21 @@ func (c *Conn) sendSome() (sent int, more bool) {
 		c.shut(fmt.Errorf("wait until the socket is writable: %w", err))
 	}
 	return sent, false
+}
+
+// readFailed tells the pins of the ranges that were about to leave that a file could not be read. The kernel does not say which.
+func (c *Conn) readFailed() {
+	for s := c.head; s != nil && s.state.Load() == slotEnded; s = s.next {
+		for i := range s.entries {
+			pin := s.entries[i].file.Pin
+			if shared, ok := pin.(*sharedPin); ok {
+				pin = shared.pin
+			}
+			if listener, ok := pin.(interface{ ReadFailed() }); ok {
+				listener.ReadFailed()
+			}
+		}
+	}
 }
 
 // sent counts n bytes that have left.
