@@ -24,6 +24,7 @@ type dataPart struct {
 	sessions         fetchSessions
 	transactions     coordinators.Order[*produceOperation] // transactional requests that wait
 	recoding         recoding                              // produce requests with batches to encode anew
+	offLoop          offLoopAppends
 	fetchDeadlines   delay.Timer
 	produceDeadlines delay.Timer
 	// woken completes fetches beyond those that whoever woke them completes itself.
@@ -53,6 +54,7 @@ func (b *Broker) dataAPIs() []codec.API {
 func (d *dataPart) start(b *Broker) error {
 	d.sessions.init(int(b.Config.MaxIncrementalFetchSessionCacheSlots), b.Clock)
 	d.resident = (*logstore.Slice).Resident
+	d.offLoop.enabled = b.Store != nil && b.Store.SeveralVolumes()
 	d.fetchDeadlines.Start()
 	d.produceDeadlines.Start()
 	d.woken.Start(limits.FetchWorkers)

@@ -65,11 +65,13 @@ func (r *fetchReply) records(slice *logstore.Slice) {
 	if slice.Len == 0 {
 		return
 	}
-	if slice.Len <= limits.FetchCopyBytes && len(slice.Mem) >= slice.Len {
-		r.b = append(r.b, slice.Mem[:slice.Len]...)
-		slice.Release()
-		*slice = logstore.Slice{}
-		return
+	if slice.Len <= limits.FetchCopyBytes {
+		var copied bool
+		if r.b, copied = slice.AppendMapped(r.b); copied {
+			slice.Release()
+			*slice = logstore.Slice{}
+			return
+		}
 	}
 	r.left -= len(r.b)
 	r.flush()

@@ -21,6 +21,10 @@ import (
 // then runs on this goroutine when nothing is under way, else on the goroutine
 // of the last commit or of the timer; it must not block.
 func (l *listOffsets) whenVisible(then func()) {
+	l.broker.data.offLoop.after(l.request.Session.ID, func() { l.whenCommitted(then) })
+}
+
+func (l *listOffsets) whenCommitted(then func()) {
 	type end struct {
 		log    *logstore.Partition
 		offset int64

@@ -2,10 +2,12 @@ package logstore
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
 	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/journal"
 	"kaas/logstore/mark"
@@ -80,11 +82,21 @@ func (p *Partition) syncInTurn() (waiters *Waiter, moved bool, err error) {
 		if p.generation != generation {
 			return nil, false, nil // recovered from disk meanwhile: this was about files that it has let go of
 		}
-		p.syncErr = fmt.Errorf("commit up to offset %d: %w", end.Offset, err)
+		p.syncErr = fmt.Errorf("commit up to offset %d: %w", end.Offset, markFull(err))
 		return nil, false, p.syncErr
 	}
 	waiters, moved = p.committed(end, generation, true)
 	return waiters, moved, nil
+}
+
+// errSyncFull marks a sync that failed for lack of space, which a copy-on-write file system may report only then. See readErr.
+var errSyncFull = errors.New("the volume is full")
+
+func markFull(err error) error {
+	if vfs.IsFull(err) {
+		return fmt.Errorf("%w: %w", errSyncFull, err)
+	}
+	return err
 }
 
 // syncEnd makes the size of a sealed segment durable, in turn: a sync that runs may have begun before the file was cut.
@@ -94,7 +106,7 @@ func (p *Partition) syncEnd(g *segment.Segment) error {
 	err := g.SyncEnd(p.synced.Load() >= g.EndOffset.Load())
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.syncErr = cmp.Or(p.syncErr, err)
+	p.syncErr = cmp.Or(p.syncErr, markFull(err))
 	return p.syncErr
 }
 
@@ -229,8 +241,21 @@ func (p *Partition) sync(syncDir bool) (err error) {
 
 // WhenCommitted calls w.Done once, when every offset below w.Offset is committed by the flush policy or the partition
 // failed; possibly before it returns.
+//
+// +checklocksignore: it does not know TryLock.
 func (p *Partition) WhenCommitted(w *Waiter) {
-	p.mu.Lock()
+	if !p.mu.TryLock() {
+		if p.store.segments.SeveralVolumes() {
+			p.addWaiterLater(w)
+			return
+		}
+		p.mu.Lock()
+	}
+	p.addWaiterAndUnlock(w)
+}
+
+// +checklocksignore: the caller has locked mu.
+func (p *Partition) addWaiterAndUnlock(w *Waiter) {
 	var err error
 	if f := p.failure.Load(); f != nil {
 		err = *f

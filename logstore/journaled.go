@@ -26,6 +26,7 @@ type commitJournal struct {
 	store  *Store
 	dir    *logDir
 	group  *groupcommit.Group
+	gate   appendGate
 	wanted bool // by the options and the kind of volume; immutable
 
 	// turn is held while blocks are written, from the look at a partition to the word that its records are durable. Nothing
@@ -75,11 +76,19 @@ var (
 	errJournalGone = errors.New("its files were removed while it was in use")
 )
 
+// syncInstead says that a failed write of the journal says nothing about the logs, which are then synced themselves. On a
+// copy-on-write file system, overwriting the journal needs free space, while the logs got theirs when they were appended to.
+func syncInstead(err error) bool { return errors.Is(err, errJournalGone) || vfs.IsFull(err) }
+
 func newCommitJournal(s *Store, d *logDir) *commitJournal {
 	j := &commitJournal{store: s, dir: d, held: [2]map[*Partition]int64{{}, {}}}
 	j.wanted = s.options.JournalBytes > 0 || s.options.JournalBytes == 0 && vfs.Local(d.path)
 	if !j.wanted {
 		j.state = journalOff
+	}
+	j.gate.slots = make(chan struct{}, limits.VolumeAppends)
+	if device, ok := vfs.Device(d.path); ok {
+		s.segments.AddDevice(device)
 	}
 	j.behind.Sync = (*Partition).catchUp
 	j.group = s.committer.NewGroup(j.round)
@@ -103,7 +112,7 @@ func (j *commitJournal) round(tasks []*groupcommit.Task) {
 		for i := range j.parts {
 			part := &j.parts[i]
 			switch {
-			case errors.Is(err, errJournalGone):
+			case syncInstead(err):
 				j.store.committer.Direct(tasks, part.task)
 			case err != nil:
 				part.p.fail(fmt.Errorf("commit up to offset %d: %w", part.end.Offset, err))
@@ -124,7 +133,7 @@ func (j *commitJournal) commit() error {
 		return nil
 	}
 	err := j.append(&j.block, j.parts)
-	if errors.Is(err, errJournalGone) {
+	if syncInstead(err) {
 		return err // nothing is wrong with the logs: they are synced
 	}
 	for i := range j.parts {

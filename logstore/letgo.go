@@ -5,20 +5,30 @@ import (
 	"kaas/logstore/segment"
 )
 
-// letGo closes files of sealed segments that nobody reads, first of those that were not read since the last call, until a fourth of the
-// limit is free. The janitor does it, or a reader that it does not keep up with, who holds no lock.
+// letGo closes the files of sealed segments that were not read since the last call, and if that leaves less than a fourth of the
+// limit free, of others that nobody is reading. The janitor does it, or a reader that it does not keep up with, who holds no lock.
 func (s *Store) letGo() {
 	s.lettingGo.Lock()
 	defer s.lettingGo.Unlock()
-	for _, anyway := range []bool{false, true} {
-		for _, p := range s.All() {
-			if s.segments.Enough() {
-				break
-			}
-			p.letGo(anyway)
+	all := s.All()
+	for _, p := range all {
+		p.letGo(false)
+	}
+	for _, p := range all {
+		if s.segments.Enough() {
+			break
 		}
+		p.letGo(true)
 	}
 	s.segments.Settled()
+	s.segments.SweepAfter(limits.IdleSegmentOpens + int64(len(all)))
+}
+
+// closeSealed syncs and closes the partition's sealed segments. It slows down a producer that rolls segments faster than they are
+// closed in the background. The caller holds no lock.
+func (p *Partition) closeSealed() {
+	p.syncFiles()
+	p.letGo(true)
 }
 
 // roomForFiles is called before a segment may be opened that may not be open yet, by who can wait.
@@ -32,24 +42,31 @@ func (s *Store) roomForFiles() {
 //
 // +checklocksignore: it does not know TryLock.
 func (p *Partition) letGo(anyway bool) {
-	if !p.headMu.TryLock() {
+	if len(p.segments.Load().All) < 2 || !p.headMu.TryLock() {
 		return
 	}
 	defer p.headMu.Unlock()
-	for at, more := 0, true; more && !p.store.segments.Enough(); at += limits.LetGoSegments {
+	for at, more := 0, true; more && !(anyway && p.store.segments.Enough()); at += limits.LetGoSegments {
 		more = p.letGoFrom(at, anyway)
-		p.store.segments.Bury()
+		p.store.segments.CloseReleased()
 	}
 }
 
 // letGoFrom looks at some segments, for as long as appends may wait. Caller: headMu.
+//
+// +checklocksignore: it does not know TryLock.
 func (p *Partition) letGoFrom(at int, anyway bool) (more bool) {
-	p.mu.Lock()
+	if !p.lockUnlessBlocked() {
+		return false
+	}
 	defer p.mu.Unlock()
 	list := p.segments.Load()
 	to := min(at+limits.LetGoSegments, len(list.All)-1)
 	if at >= to {
 		return false
+	}
+	if list.All[to-1].NeedsSync() { // with flush.messages above 1 nothing else may ever sync it
+		p.store.committer.Enqueue(&p.commits)
 	}
 	if changed, gone := segment.LetGo(list.All, at, to, anyway); changed != nil {
 		p.setSegments(changed)

@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -38,6 +39,7 @@ type Partition struct {
 	mu           sync.Mutex
 	frozen       bool                // the last step of a move: appends are refused for a moment; owner: mu
 	spareWanted  bool                // the janitor was asked for one; owner: mu
+	tooManyFiles atomic.Bool         // at the last roll; see TryAppend
 	producers    *producer.States    // owner: mu
 	unflushed    int64               // records since the last commit began; owner: mu
 	flushDueMs   int64               // flush.ms deadline, 0: none; owner: mu
@@ -45,29 +47,29 @@ type Partition struct {
 	waiters      groupcommit.Waiters // owner: mu
 	commits      groupcommit.Task
 
-	generation   int64             // recoveries from disk in this process; owner: mu
-	epochs       checkpoint.Epochs // owner: mu
-	committedTo  mark.Position     // where durable stands in the files; owner: mu
-	journalBytes atomic.Int64      // that went to the journal since the last sync of the files began
-	commitSizes  groupcommit.Sizes // owner: mu
-	spare        *segment.Spare    // nil: none; owner: mu
-	spares       int64             // how many were made; owner: mu
-	dirUnsynced  bool              // a segment was created since the directory was synced; owner: mu
-	txnMissing   bool              // some segment has TxnMissing; owner: mu
-	dirSyncing   bool              // that sync runs; until it has ended the name of a segment may not outlive a crash; owner: mu
-	pending      []pendingSeal     // sealed segments whose files are not written; owner: mu
-	checkpointed int64             // recovery point of the newest checkpoint file; owner: mu
-	markers      []producer.Marker // scratch of Append; owner: mu
+	generation   int64                             // recoveries from disk in this process; owner: mu
+	epochs       checkpoint.Epochs                 // owner: mu
+	epochsCopy   atomic.Pointer[checkpoint.Epochs] // for readers that cannot wait for mu; see publishEpochs
+	committedTo  mark.Position                     // where durable stands in the files; owner: mu
+	journalBytes atomic.Int64                      // that went to the journal since the last sync of the files began
+	commitSizes  groupcommit.Sizes                 // owner: mu
+	spare        *segment.Spare                    // nil: none; owner: mu
+	spares       int64                             // how many were made; owner: mu
+	dirUnsynced  bool                              // a segment was created since the directory was synced; owner: mu
+	txnMissing   bool                              // some segment has TxnMissing; owner: mu
+	dirSyncing   bool                              // that sync runs; until it has ended the name of a segment may not outlive a crash; owner: mu
+	pending      []pendingSeal                     // sealed segments whose files are not written; owner: mu
+	checkpointed int64                             // recovery point of the newest checkpoint file; owner: mu
+	markers      []producer.Marker                 // scratch of Append; owner: mu
 
 	topic         string
 	id            int32
 	topicID       [16]byte              // immutable after Ensure adopted the directory
+	namesUnsynced bool                  // index files were made since the directory was synced; owner: writeOutMu, or the stop
 	place         atomic.Pointer[place] // where it lies; writer: the end of a move, which holds mu and headMu
 	durable       atomic.Int64          // every offset below is on stable storage; writer: mu
 	synced        atomic.Int64          // every offset below is, in the partition's own files; writers: mu, or a recovery
 	recoveryPoint atomic.Int64          // recovery may trust everything below; writers: janitor, recovery, Close
-
-	namesUnsynced bool // index files were made since the directory was synced; owner: writeOutMu, or the stop
 
 	syncMu    sync.Mutex         // one sync of the files at a time; before mu. Appends, reads and watermarks do not wait for it
 	syncErr   error              // of a sync, noted before syncMu is free: the next would succeed without having written; until the recovery. Owner: mu
@@ -92,8 +94,17 @@ type pendingSeal struct {
 
 // EndOffsetForEpoch answers OffsetForLeaderEpoch: the largest epoch <= epoch and the end of it, or the epoch itself and the start of the first
 // one; -1, -1 for -1 and for an epoch of the future.
+//
+// +checklocksignore: it does not know TryLock.
 func (p *Partition) EndOffsetForEpoch(epoch int32) (epochFound int32, endOffset int64) {
-	p.mu.Lock()
+	if !p.mu.TryLock() {
+		if epochs := p.epochsCopy.Load(); epochs != nil {
+			current := epochs.Clone()
+			current.TruncateStart(p.logStart.Load())
+			return current.EndOffset(epoch, p.end.Offset())
+		}
+		p.mu.Lock()
+	}
 	defer p.mu.Unlock()
 	return p.epochs.EndOffset(epoch, p.end.Offset())
 }
@@ -163,6 +174,16 @@ func (p *Partition) Err() error {
 		return *f
 	}
 	return nil
+}
+
+// readErr is Err for readers. A partition that is offline only because a sync found the disk full still serves what is visible,
+// if all of that is durable: the recovery cuts nothing below it.
+func (p *Partition) readErr(iso Isolation) error {
+	f := p.failure.Load()
+	if f == nil || iso != ReadLogEnd && errors.Is(*f, errSyncFull) && p.high.Offset() <= p.durable.Load() {
+		return nil
+	}
+	return *f
 }
 
 // Stalled says that the disk has not answered a commit for so long that appends are refused. It ends by itself when the

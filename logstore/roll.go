@@ -116,5 +116,6 @@ func (p *Partition) roll(nowMs int64) (*segment.Segment, error) {
 	p.setSegments(grown)
 	p.end.Store(mark.Position{Offset: end, Base: g.BaseOffset, At: 0})
 	p.store.janitor.Sealed(p)
+	p.tooManyFiles.Store(p.store.segments.OverLimit())
 	return g, nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -39,6 +40,9 @@ func (c *Epochs) Assign(epoch int32, startOffset int64) {
 	c.entries = append(c.entries, epochEntry{epoch, startOffset})
 	c.Dirty = true
 }
+
+// Clone returns a copy that shares nothing with c.
+func (c *Epochs) Clone() *Epochs { return &Epochs{entries: slices.Clone(c.entries), Dirty: c.Dirty} }
 
 // Latest is the newest epoch, -1: none.
 func (c *Epochs) Latest() int32 {

@@ -24,6 +24,7 @@ type Task struct {
 
 	group *Group // nil: Commit is called for each; owner: Committer.mu
 	state state  // owner: Committer.mu
+	share int32  // number of the group in whose share of the workers it is counted, 0: none; owner: Committer.mu
 	next  *Task  // owner: Committer.mu
 }
 
@@ -36,14 +37,19 @@ type Group struct {
 	parked bool       // its goroutine waits for work; owner: Committer.mu
 	begun  bool       // it has a goroutine; owner: Committer.mu
 	tasks  []*Task    // scratch; owner: the group's goroutine
+
+	number   int32 // its place in Committer.groups, from 1; immutable
+	direct   int   // tasks that workers run or are about to; owner: Committer.mu
+	held     *Task // queue of those beyond the group's share of the workers; owner: Committer.mu
+	lastHeld *Task // owner: Committer.mu
 }
 
 // Committer is the group commit: appenders queue their partition. The partitions of a group are committed together by one
 // call, which hands those that it would rather not take to workers, which commit each alone and in parallel. While a
 // partition is being committed all its appends gather for the next commit, so one sync serves every producer that waits.
 //
-// Workers are started on demand, at most limit, and park when nothing is queued. Each group has one goroutine of its own, so
-// that a volume that hangs with all workers keeps no other waiting.
+// Workers are started on demand, at most limit for each group, and park when nothing is queued. Each group also has one
+// goroutine of its own. So a volume that hangs keeps no other waiting.
 type Committer struct {
 	limit    int
 	counters *Counters
@@ -65,7 +71,7 @@ type Committer struct {
 	now       func() int64
 }
 
-// New makes one with at most limit workers; now is the clock, in milliseconds.
+// New makes one with at most limit workers for each group; now is the clock, in milliseconds.
 func New(limit int, now func() int64, counters *Counters) *Committer {
 	c := &Committer{limit: limit, counters: counters, delayed: map[*Task]int64{}, now: now}
 	c.work, c.parkedAll = sync.NewCond(&c.mu), sync.NewCond(&c.mu)
@@ -81,6 +87,7 @@ func (c *Committer) NewGroup(commit func(tasks []*Task)) *Group {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.groups = append(c.groups, g)
+	g.number = int32(len(c.groups))
 	return g
 }
 
@@ -144,6 +151,19 @@ func (c *Committer) push(p *Task) {
 
 // pushDirect: owner mu held.
 func (c *Committer) pushDirect(p *Task) {
+	if g := p.group; g != nil {
+		if g.direct == c.limit {
+			if g.held == nil {
+				g.held = p
+			} else {
+				g.lastHeld.next = p
+			}
+			g.lastHeld = p
+			return
+		}
+		g.direct++
+		p.share = g.number
+	}
 	if c.tail == nil {
 		c.head = p
 	} else {
@@ -154,7 +174,7 @@ func (c *Committer) pushDirect(p *Task) {
 	case c.parked > 0:
 		c.parked-- // counted out here, so that the next push does not wake the same worker
 		c.work.Signal()
-	case c.workers < c.limit:
+	case c.workers < c.limit*max(len(c.groups), 1):
 		c.workers++
 		go c.run()
 	}
@@ -246,7 +266,23 @@ func (c *Committer) run() {
 		p.Commit()
 		observe(&c.counters.TaskSeconds, began)
 		c.mu.Lock()
+		c.freeShare(p)
 		c.finish(p)
+	}
+}
+
+// freeShare gives the worker that p had to the next tasks of its group. The caller holds mu.
+func (c *Committer) freeShare(p *Task) {
+	if p.share == 0 {
+		return
+	}
+	g := c.groups[p.share-1]
+	p.share = 0
+	g.direct--
+	for g.held != nil && g.direct < c.limit { // more than once if a task has moved to another group
+		next := g.held
+		g.held, next.next = next.next, nil
+		c.pushDirect(next)
 	}
 }
 

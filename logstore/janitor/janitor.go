@@ -8,13 +8,15 @@ import (
 	"kaas/logstore/segment"
 )
 
-// Chores are the works, all done on the janitor's goroutine, with no lock held.
+// Chores are the works, done on the janitor's goroutine with no lock held. LetGo has a goroutine of its own, because
+// files go on being opened while another chore takes long or waits for a frozen volume.
 type Chores[P comparable] struct {
 	WriteOut   func(P)          // after Sealed
 	MakeSpare  func(P)          // after Spare
 	Remove     func(dir string) // after Remove
 	DiskFull   func()           // after Full
 	LetGo      func()           // too many files are open
+	Reindexed  func()           // an index was rebuilt in memory; may be nil
 	Checkpoint func()
 	Retention  func()
 
@@ -30,7 +32,7 @@ type Janitor[P comparable] struct {
 	segments *segment.Env
 	wake     chan struct{}
 	stop     chan struct{}
-	done     chan struct{}
+	running  sync.WaitGroup
 
 	mu       sync.Mutex
 	toSeal   map[P]bool // owner: mu
@@ -47,17 +49,31 @@ type Janitor[P comparable] struct {
 func New[P comparable](env *segment.Env, chores Chores[P]) *Janitor[P] {
 	return &Janitor[P]{
 		chores: chores, segments: env, toSeal: map[P]bool{},
-		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
+		wake: make(chan struct{}, 1), stop: make(chan struct{}),
 	}
 }
 
 // Start begins to work; what was asked for before is done now.
-func (j *Janitor[P]) Start() { go j.run() }
+func (j *Janitor[P]) Start() {
+	j.running.Go(j.run)
+	j.running.Go(j.closeFiles)
+}
+
+func (j *Janitor[P]) closeFiles() {
+	for {
+		select {
+		case <-j.stop:
+			return
+		case <-j.segments.Crowded():
+			j.chores.LetGo()
+		}
+	}
+}
 
 // Stop does what was asked for, and returns when that is done. It is called once, after Start.
 func (j *Janitor[P]) Stop() {
 	close(j.stop)
-	<-j.done
+	j.running.Wait()
 }
 
 // Signal has what waits be looked at.
@@ -105,7 +121,6 @@ func (j *Janitor[P]) Remove(dir string) {
 }
 
 func (j *Janitor[P]) run() {
-	defer close(j.done)
 	c := &j.chores
 	checkpoint := time.NewTicker(time.Duration(c.CheckpointMs) * time.Millisecond)
 	defer checkpoint.Stop()
@@ -121,8 +136,10 @@ func (j *Janitor[P]) run() {
 		case <-j.wake:
 		case <-j.segments.Wake():
 		case <-expiry.C:
-		case <-j.segments.Crowded():
-			c.LetGo()
+		case <-j.segments.Rebuilt():
+			if c.Reindexed != nil {
+				c.Reindexed()
+			}
 		case <-checkpoint.C:
 			c.Checkpoint()
 		case <-retention.C:

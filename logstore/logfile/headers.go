@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
+	"kaas/internal/vfs"
 )
 
 // ErrWouldBlock says that a read has to wait for a disk.
@@ -23,7 +24,7 @@ const lookBytes = 27
 type HeaderWalk struct {
 	FD     int
 	NoWait bool
-	Mem    []byte // the file's bytes from MemAt on, which are in memory; nil: none
+	Mem    []byte // the mapped file from MemAt on, which is in memory; nil: none. Only Find and WholeBefore may be used with it
 	MemAt  int64
 	start  int64
 	fill   int
@@ -49,6 +50,14 @@ func (w *HeaderWalk) Header(at int64) (baseOffset, lastOffset, size int64, err e
 // is none. ErrTorn: there is no batch at some position, offsets do not grow (no checksum covers them), or an index named a batch
 // that begins behind the offset. The file's batches lie in [first, limit).
 func (w *HeaderWalk) Find(at, offset, end, first, limit int64) (position, size int64, err error) {
+	if w.Mem != nil && vfs.ReadMapped(func() { position, size, err = w.find(at, offset, end, first, limit) }) == nil {
+		return position, size, err
+	}
+	w.Mem = nil // after a fault, pread tells what is wrong
+	return w.find(at, offset, end, first, limit)
+}
+
+func (w *HeaderWalk) find(at, offset, end, first, limit int64) (position, size int64, err error) {
 	before := int64(-2) // last offset of the batch before; -2: not known
 	if at == 0 {
 		before = first - 1
@@ -86,7 +95,15 @@ func gapError(err error, at, base, next int64) error {
 
 // WholeBefore returns the end of the last batch from the one at position end on that ends at or before stop; end itself
 // when there is none.
-func (w *HeaderWalk) WholeBefore(end, stop int64) (int64, error) {
+func (w *HeaderWalk) WholeBefore(end, stop int64) (whole int64, err error) {
+	if w.Mem != nil && vfs.ReadMapped(func() { whole, err = w.wholeBefore(end, stop) }) == nil {
+		return whole, err
+	}
+	w.Mem = nil
+	return w.wholeBefore(end, stop)
+}
+
+func (w *HeaderWalk) wholeBefore(end, stop int64) (int64, error) {
 	for {
 		_, _, size, err := w.Header(end)
 		if err == io.ErrUnexpectedEOF {

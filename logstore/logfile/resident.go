@@ -1,6 +1,7 @@
 package logfile
 
 import (
+	"io"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -53,23 +54,28 @@ func pages(mem []byte) (start uintptr, length int) {
 // Between its steps it offers the processor to whoever waits for it. A thread that is woken behind one that computes, also in a system call, gets the
 // processor at the scheduler's next tick, up to 4 ms later.
 func Populate(fd int, offset int64, length int, mem []byte) {
-	if length == 0 {
-		return
+	_ = Load(fd, offset, length, mem) // what fails here fails again, and is reported, when the bytes are sent
+}
+
+// Load is Populate, and returns an error if some of the bytes cannot be read.
+func Load(fd int, offset int64, length int, mem []byte) error {
+	if length == 0 || mem != nil && populateMap(mem) {
+		return nil
 	}
-	if mem != nil && populateMap(mem) {
-		return
-	}
-	// Older kernels, and slices without a map: reading fills the page cache. What fails here fails again, and is
-	// reported, when the bytes are sent.
+	// Older kernels, slices without a map, and pages that cannot be read: reading fills the page cache, or tells why not.
 	buf := make([]byte, min(length, limits.PopulateStepBytes))
 	for at := 0; at < length; {
 		n, err := unix.Pread(fd, buf[:min(len(buf), length-at)], offset+int64(at))
-		if err != nil && err != unix.EINTR || err == nil && n == 0 {
-			return
+		if err != nil && err != unix.EINTR {
+			return err
+		}
+		if err == nil && n == 0 {
+			return io.ErrUnexpectedEOF
 		}
 		at += max(n, 0)
 		giveWay()
 	}
+	return nil
 }
 
 // populateMap says whether the kernel knows how to (Linux 5.14 and later).

@@ -17,6 +17,7 @@ type openFiles struct {
 	open    atomic.Int64
 	limit   atomic.Int64
 	askAt   atomic.Int64 // so many are too many
+	sweepAt atomic.Int64 // with so many, the idle ones are closed, however far the limit is
 	crowded chan struct{}
 }
 
@@ -24,13 +25,14 @@ type openFiles struct {
 func (e *Env) LimitFiles(n int64) {
 	e.files.limit.Store(n)
 	e.files.askAt.Store(n)
+	e.files.sweepAt.Store(limits.IdleSegmentOpens)
 }
 
 // OpenFiles is how many .log files are open.
 func (e *Env) OpenFiles() int64 { return e.files.open.Load() }
 
 func (e *Env) fileOpened() {
-	if e.files.open.Add(1) > e.files.askAt.Load() {
+	if n := e.files.open.Add(1); n > e.files.askAt.Load() || n > e.files.sweepAt.Load() {
 		e.askForLess()
 	}
 }
@@ -47,7 +49,7 @@ func (e *Env) Crowded() <-chan struct{} { return e.files.crowded }
 
 // Enough says that there is room again for some time.
 func (e *Env) Enough() bool {
-	return e.files.open.Load() <= e.files.limit.Load()*3/4 && e.maps.Load() <= limits.FileMaps*3/4
+	return e.files.open.Load() <= e.files.limit.Load()*3/4 && e.maps.Load() <= e.maxMaps*3/4
 }
 
 // Late says that who is asked to let go does not keep up.
@@ -60,6 +62,15 @@ func (e *Env) Settled() {
 	limit := e.files.limit.Load()
 	e.files.askAt.Store(max(limit, e.files.open.Load()+limit/8))
 }
+
+// SweepAfter asks for the next look at idle segments when so many more files have been opened.
+func (e *Env) SweepAfter(opens int64) { e.files.sweepAt.Store(e.files.open.Load() + opens) }
+
+// OverLimit says that so many files are open that a partition which rolls has to close its own.
+func (e *Env) OverLimit() bool { return e.files.open.Load() > e.files.limit.Load()*5/4 }
+
+// NeedsSync says that a sealed segment cannot be closed before its partition's files are synced. The caller holds Partition.mu.
+func (g *Segment) NeedsSync() bool { return g.Unsynced && g.Sealed.Load() }
 
 // LetGo returns the list to be published in which each segment of all[from:to] that nobody reads has given way to one of the same files
 // that has none of them open; nil: there is none. Those that were used since the last call stay, unless anyway. gone are those that gave
@@ -114,6 +125,7 @@ func (g *Segment) fresh(anyway bool) *Segment {
 	defer g.mu.Unlock()
 	n.mem.Store(g.mem.Load()) // of an index whose files are not there, or are wrong
 	n.reindexed.Store(g.reindexed.Load())
+	n.staleFiles.Store(g.staleFiles.Load())
 	n.unreadable.Store(g.unreadable.Load())
 	return n
 }

@@ -13,11 +13,33 @@ type doomed struct {
 	segments []*Segment
 }
 
-// Add takes the references over.
+// Add takes the references over. Only the removal of a segment's files waits for dueMs: its descriptor and maps are closed as soon
+// as no reader has it, or a deletion of many segments would hold them all.
 func (d *Doomed) Add(dueMs int64, segments []*Segment) {
+	held := make([]*Segment, len(segments))
+	for i, g := range segments {
+		held[i] = g.handOverFiles()
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.all = append(d.all, doomed{dueMs, segments})
+	d.all = append(d.all, doomed{dueMs, held})
+}
+
+// handOverFiles exchanges the caller's reference of g for one of a segment that has nothing open and unlinks g's files. That one
+// lives at least as long as g.
+func (g *Segment) handOverFiles() *Segment {
+	g.mu.Lock()
+	if len(g.unlink) == 0 {
+		g.mu.Unlock()
+		return g
+	}
+	remover := New(g.env, g.dir, g.BaseOffset)
+	remover.unlink = g.unlink
+	remover.refs.Store(2) // the caller's and g's
+	g.remover = remover
+	g.mu.Unlock()
+	g.Release()
+	return remover
 }
 
 // Release drops the references whose delay is over at nowMs and returns when the next is due, 0 for never.

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"os"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,6 +41,11 @@ type Env struct {
 	windows atomic.Int64 // how many segments have one
 	rules   WindowRules
 	volumes vfs.Volumes
+	rebuilt chan struct{}
+
+	maxMaps int64           // immutable
+	devices map[uint64]bool // of the log directories; immutable once the store is open
+	several atomic.Bool     // there is more than one
 }
 
 // LookupCounters count what should be rare, for what it does.
@@ -54,15 +62,35 @@ func NewEnv(fsys vfs.FS, logger *slog.Logger, clock func() time.Time, lookups *L
 		e.rules = *windows
 	}
 	e.volumes.Clock, e.volumes.Asks = e.rules.Clock, &lookups.WindowAsks
+	e.rebuilt, e.maxMaps, e.devices = make(chan struct{}, 1), mapBudget(), map[uint64]bool{}
 	e.dead.wake = make(chan struct{}, 1)
 	e.files.crowded = make(chan struct{}, 1)
 	e.LimitFiles(limits.OpenFiles)
 	return e
 }
 
+// AddDevice notes the file system of a log directory. It is called while the store is opened.
+func (e *Env) AddDevice(device uint64) {
+	e.devices[device] = true
+	e.several.Store(len(e.devices) > 1)
+}
+
+// SeveralVolumes says that the log directories are on more than one file system, so that one may block while the others work.
+func (e *Env) SeveralVolumes() bool { return e.several.Load() }
+
+// mapBudget leaves a quarter of vm.max_map_count to the Go runtime, which cannot go on when it is refused a map.
+func mapBudget() int64 {
+	text, err := os.ReadFile("/proc/sys/vm/max_map_count")
+	count, parseErr := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	if err != nil || parseErr != nil {
+		return limits.FileMaps
+	}
+	return min(limits.FileMaps, count*3/4)
+}
+
 // takeMap reserves one mmap of the budget.
 func (e *Env) takeMap() bool {
-	if e.maps.Add(1) > limits.FileMaps {
+	if e.maps.Add(1) > e.maxMaps {
 		e.maps.Add(-1)
 		e.askForLess()
 		return false
@@ -107,30 +135,46 @@ func (e *Env) Wake() <-chan struct{} { return e.dead.wake }
 func (e *Env) Bury() {
 	e.burials.RLock()
 	defer e.burials.RUnlock()
-	e.buryDead()
+	e.buryDead(true)
+}
+
+// CloseReleased is Bury, except that it leaves segments with files to unlink to the next Bury: an unlink blocks on a frozen volume.
+func (e *Env) CloseReleased() {
+	e.burials.RLock()
+	defer e.burials.RUnlock()
+	e.buryDead(false)
 }
 
 // FreeDead returns when the deleted segments of a log directory that nobody holds take no space any more, whoever buries them.
 func (e *Env) FreeDead(logDir string) {
 	e.burials.Lock()
-	e.buryDead()
+	e.buryDead(true)
 	e.burials.Unlock()
 	e.Reclaim.FlushDir(logDir)
 }
 
-func (e *Env) buryDead() {
+func (e *Env) buryDead(unlink bool) {
 	for g := e.dead.take(); g != nil; {
 		next := g.buryNext
 		g.buryNext = nil
-		if err := g.bury(); err != nil {
+		if !unlink && g.unlinks() {
+			e.dead.add(g)
+		} else if err := g.bury(unlink); err != nil {
 			e.logger.Warn("segment not closed cleanly", "file", g.Path(layout.LogSuffix), "error", err)
 		}
 		g = next
 	}
 }
 
+// unlinks says that bury has files to remove.
+func (g *Segment) unlinks() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.unlink) > 0 && g.remover == nil
+}
+
 // bury closes everything. Called once, by the graveyard, when refs is zero.
-func (g *Segment) bury() error {
+func (g *Segment) bury(unlink bool) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.forgetAhead()
@@ -155,8 +199,15 @@ func (g *Segment) bury() error {
 		errs = append(errs, f.Close())
 		g.env.files.open.Add(-1)
 	}
-	for _, name := range g.unlink {
-		g.env.Reclaim.Remove(name)
+	switch r := g.remover; {
+	case r == nil:
+		for _, name := range g.unlink {
+			g.env.Reclaim.Remove(name)
+		}
+	case !unlink:
+		r.Release()
+	case r.refs.Add(-1) == 0: // here, because callers of Bury rely on the files being gone
+		errs = append(errs, r.bury(true))
 	}
 	return errors.Join(errs...)
 }

@@ -121,46 +121,41 @@ func (g *Segment) LoadIndex() error {
 }
 
 // sealedIndex maps the index files. The caller holds a reference.
-func (g *Segment) sealedIndex() (*index.Files, *index.Writable, error) {
+func (g *Segment) sealedIndex() (*sealedFiles, *index.Writable, error) {
 	if m := g.mem.Load(); m != nil {
 		return nil, m, nil
 	}
-	if x := g.files.Load(); x != nil {
+	if x := g.files.Load(); x != nil && !x.damaged.Load() {
 		return x, nil, nil
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if x := g.files.Load(); x != nil {
-		return x, nil, nil
+	x, m, err := g.loadIndexLocked()
+	if x != nil {
+		g.files.Store(x)
 	}
+	return x, m, err
+}
+
+// loadIndexLocked returns the index files or the index in memory. The caller holds mu, and keeps or unmaps files that are not
+// those of g.files.
+func (g *Segment) loadIndexLocked() (*sealedFiles, *index.Writable, error) {
 	if !g.Sealed.Load() || g.mem.Load() != nil {
 		m, err := g.loadMem()
 		return nil, m, err
 	}
-	x := new(index.Files)
+	x := g.files.Load()
 	var err error
-	if x.Offsets, err = g.mapIndex(layout.IndexSuffix, index.OffsetEntryBytes); err == nil {
-		if x.Times, err = g.mapIndex(layout.TimeIndexSuffix, index.TimeEntryBytes); err == nil {
-			if err = index.CheckOffsets(x.Offsets.B, g.SizeBytes.Load()); err == nil {
-				err = index.CheckTimes(x.Times.B)
-			}
-			if err == nil {
-				err = g.fileSums().Check(x.Offsets.B, x.Times.B)
-			}
-		}
+	if x == nil {
+		x, err = g.openIndexFiles()
+	} else if x.damaged.Load() {
+		err = vfs.ErrMappedRead
 	}
-	if err != nil {
-		g.unmapIndex(x)
-		g.env.logger.Warn("index rebuilt", "file", g.Path(layout.IndexSuffix), "reason", err)
-		m, rebuildErr := g.rebuildIndex()
-		if rebuildErr != nil {
-			return nil, nil, rebuildErr
-		}
-		g.mem.Store(m)
-		return nil, m, nil
+	if err == nil {
+		return x, nil, nil
 	}
-	g.files.Store(x)
-	return x, nil, nil
+	m, err := g.replaceIndexFiles(err)
+	return nil, m, err
 }
 
 func (g *Segment) unmapIndex(x *index.Files) {
@@ -189,7 +184,8 @@ func (g *Segment) mapIndex(suffix string, entryBytes int) (index.Mapped, error) 
 	if size%int64(entryBytes) == 0 && g.env.takeMap() {
 		b, err := f.Map(int(size))
 		if err == nil {
-			if !index.AllZero(b[len(b)-entryBytes:]) {
+			padded := true // also after a fault: reading the file tells why
+			if vfs.ReadMapped(func() { padded = index.AllZero(b[len(b)-entryBytes:]) }) == nil && !padded {
 				return index.Mapped{B: b, Mapped: true}, nil
 			}
 			err = unix.Munmap(b) // preallocated and never trimmed: index.ReadFile cuts it
@@ -216,19 +212,15 @@ func (g *Segment) IndexBytes() int64 {
 }
 
 // PositionBefore is where to begin to look for the batch that holds an offset: the position of an indexed batch before it.
-func (g *Segment) PositionBefore(offset int64) (int64, error) {
-	files, mem, err := g.sealedIndex()
-	if err != nil {
-		return 0, err
-	}
+func (g *Segment) PositionBefore(offset int64) (int64, error) { return g.positionBefore(offset, false) }
+
+func (g *Segment) positionBefore(offset int64, noWait bool) (int64, error) {
 	rel := relative(min(offset, g.BaseOffset+1<<31-1), g.BaseOffset)
-	if mem != nil {
-		return int64(index.FloorOffset(mem.Offsets.View(), rel)), nil
-	}
-	if e := files.Offsets.Floor(int64(rel), index.OffsetEntryBytes, 0, 4); e != nil {
-		return int64(be32(e[4:])), nil
-	}
-	return 0, nil
+	return g.lookUp(noWait,
+		func(m *index.Writable) int32 { return index.FloorOffset(m.Offsets.View(), rel) },
+		func(x *sealedFiles) (int32, error) {
+			return x.floor(&x.Offsets, int64(rel), index.OffsetEntryBytes, 0, 4)
+		})
 }
 
 // Locate is PositionBefore, but an index that names no batch there is made anew. It may block.
@@ -252,33 +244,20 @@ func (g *Segment) Locate(offset int64) (int64, error) {
 }
 
 // boundaryBefore returns the position of an indexed batch at or before position.
-func (g *Segment) boundaryBefore(position int64) (int64, error) {
-	files, mem, err := g.sealedIndex()
-	if err != nil {
-		return 0, err
-	}
-	if mem != nil {
-		return int64(index.FloorPosition(mem.Offsets.View(), int32(position))), nil
-	}
-	if e := files.Offsets.Floor(position, index.OffsetEntryBytes, 4, 4); e != nil {
-		return int64(be32(e[4:])), nil
-	}
-	return 0, nil
+func (g *Segment) boundaryBefore(position int64, noWait bool) (int64, error) {
+	return g.lookUp(noWait,
+		func(m *index.Writable) int32 { return index.FloorPosition(m.Offsets.View(), int32(position)) },
+		func(x *sealedFiles) (int32, error) {
+			return x.floor(&x.Offsets, position, index.OffsetEntryBytes, 4, 4)
+		})
 }
 
 // offsetBeforeTime returns the offset of the last time entry at or before timestampMs, or the base offset.
 func (g *Segment) offsetBeforeTime(timestampMs int64) (int64, error) {
-	files, mem, err := g.sealedIndex()
-	if err != nil {
-		return 0, err
-	}
-	if mem != nil {
-		return g.BaseOffset + int64(index.FloorTime(mem.Times.View(), timestampMs)), nil
-	}
-	if e := files.Times.Floor(timestampMs, index.TimeEntryBytes, 0, 8); e != nil {
-		return g.BaseOffset + int64(be32(e[8:])), nil
-	}
-	return g.BaseOffset, nil
+	rel, err := g.lookUp(false,
+		func(m *index.Writable) int32 { return index.FloorTime(m.Times.View(), timestampMs) },
+		func(x *sealedFiles) (int32, error) { return x.floor(&x.Times, timestampMs, index.TimeEntryBytes, 0, 8) })
+	return g.BaseOffset + rel, err
 }
 
 // LoadMaxTimestamp makes MaxTimestampMs known. Caller: Partition.mu.
@@ -290,18 +269,22 @@ func (g *Segment) LoadMaxTimestamp() error {
 		g.MaxTimestampMs, g.MaxTimestampAt = -1, -1
 		return nil
 	}
-	files, mem, err := g.sealedIndex()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	files, mem, err := g.loadIndexLocked()
 	if err != nil {
 		return err
+	}
+	if files != nil && files != g.files.Load() {
+		defer g.unmapIndex(&files.Files) // retention and lookups by time ask every segment, and read few of them
 	}
 	g.MaxTimestampMs, g.MaxTimestampAt = -1, -1
 	if mem != nil {
 		if v := mem.Times.View(); len(v) > 0 {
 			g.MaxTimestampMs, g.MaxTimestampAt = v[len(v)-1].TimestampMs, g.BaseOffset+int64(v[len(v)-1].RelativeOffset)
 		}
-	} else if b := files.Times.B; len(b) > 0 {
-		b = b[len(b)-index.TimeEntryBytes:]
-		g.MaxTimestampMs, g.MaxTimestampAt = be64(b), g.BaseOffset+int64(be32(b[8:]))
+	} else if len(files.Times.B) > 0 {
+		g.MaxTimestampMs, g.MaxTimestampAt = files.newest.TimestampMs, g.BaseOffset+int64(files.newest.RelativeOffset)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 )
@@ -48,7 +49,10 @@ func (s *Slice) UpperOffset() int64 {
 	case g == nil:
 	case s.more:
 		if m := g.log.Load(); m != nil && s.Mem != nil && int64(len(*m)) >= at+8 {
-			return be64((*m)[at:])
+			var next int64
+			if vfs.ReadMapped(func() { next = be64((*m)[at:]) }) == nil && next > 0 { // zeros: behind the end of a truncated file
+				return next
+			}
 		}
 	case g.Sealed.Load():
 		return g.EndOffset.Load()
@@ -78,7 +82,7 @@ func (s *Slice) Resident() bool {
 	}
 	missed := g.missedMs.Load()
 	if missed == 0 && s.resident || g.isYoung(s.Offset) {
-		return true
+		return s.readable()
 	}
 	if g.isCold(missed) {
 		return false
@@ -106,11 +110,7 @@ func (g *Segment) Missed() { g.missedMs.Store(g.env.clock().UnixMilli()) }
 
 // Populate brings the bytes into memory and into this process' page table; it blocks, so never call it on an event loop.
 func (s *Slice) Populate() {
-	if s.segment != nil && !logfile.Resident(s.FD, s.Offset, s.Len, s.Mem) {
-		s.segment.Missed()
-	}
-	logfile.Populate(s.FD, s.Offset, s.Len, s.Mem)
-	s.Populated = true
+	_ = s.Load() // what cannot be read fails again, and is reported, when it is sent
 }
 
 // Read looks for the first batch that ends at or after offset. What may be seen ends at position limitAt of the segment with the
@@ -155,7 +155,7 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 		if due && g.aborted.Load() == nil {
 			_, _ = g.AbortedTxns() // so that no event loop reads it; an error is told to who asks
 		}
-		if at, err = g.PositionBefore(offset); err != nil {
+		if at, err = g.positionBefore(offset, noWait); err != nil {
 			return none, headerError(g, at, err)
 		}
 		if due { // not before: an event loop that believed it would wait for the same locks
@@ -181,6 +181,11 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 		return Slice{}, nil
 	}
 	s, err := g.slice(&walk, at, size, end, maxBytes, mapBytes)
+	if err == nil && !noWait {
+		if err := g.holds(f, s.Offset+int64(s.Len)); err != nil {
+			return none, headerError(g, at, err)
+		}
+	}
 	s.older = s.Len > 0 && g.BaseOffset < limitBase
 	return s, err
 }
@@ -247,7 +252,9 @@ func (g *Segment) wholeBatches(walk *logfile.HeaderWalk, at, size, stop int64) (
 		}
 	}
 	end := at + size
-	if indexed, err := g.boundaryBefore(stop); err == nil && indexed > end {
+	if indexed, err := g.boundaryBefore(stop, walk.NoWait); err == logfile.ErrWouldBlock {
+		return 0, err
+	} else if err == nil && indexed > end {
 		if whole, err := walk.WholeBefore(indexed, stop); !errors.Is(err, logfile.ErrTorn) {
 			return whole - at, err
 		}

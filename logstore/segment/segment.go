@@ -57,11 +57,14 @@ type Segment struct {
 	CreatedMs        int64
 	WrittenOffsets   int  // entries of mem that are in the .index file
 	WrittenTimes     int  // entries of mem that are in the .timeindex file
-	HasTxnIndex      bool // a .txnindex file exists
 	TxnMissing       int  // newest entries of aborted that are not in the file, because the disk was full at a recovery
+	HasTxnIndex      bool // a .txnindex file exists
+
+	aheadDone  bool        // FreeAhead was called. Owner: aheadMu
+	staleFiles atomic.Bool // see StaleIndexFiles
 
 	log   atomic.Pointer[[]byte]            // the newest mmap of the .log, nil until first use; set under mu
-	files atomic.Pointer[index.Files]       // sealed index; nil until first use
+	files atomic.Pointer[sealedFiles]       // sealed index; nil until first use
 	marks atomic.Pointer[logfile.SizeMarks] // nil until a reader asks whether bytes are in memory
 	// missedMs is when a reader last met bytes that were not in memory; 0: never.
 	missedMs atomic.Int64
@@ -80,6 +83,7 @@ type Segment struct {
 	mu       sync.Mutex
 	oldMaps  [][]byte // earlier, shorter mmaps; slices may still point into them. Owner: mu
 	unlink   []string // files to remove at burial. Owner: mu
+	remover  *Segment // unlinks the files instead, see Doomed.Add; nil: none. Owner: mu
 	buryNext *Segment // owner: graveyard.mu
 
 	aheadFrom int64 // SizeBytes at the last AskAhead. Owner: Partition.mu
@@ -89,7 +93,6 @@ type Segment struct {
 	aheadMu     sync.Mutex // held while the file system allocates and frees: only for what lies behind the end. A leaf
 	allocatedTo int64      // end of what was allocated behind the end, 0: nothing was. Owner: aheadMu
 	aheadBytes  int64      // of the segment in ahead.held. Owner: aheadMu
-	aheadDone   bool       // FreeAhead was called. Owner: aheadMu
 
 	reindexed  atomic.Bool // the index was made anew: its files hold nothing of it
 	unreadable atomic.Bool // a try to make it anew found that the log is damaged
@@ -258,10 +261,12 @@ func (g *Segment) mmap(end, reservedBytes int64) []byte {
 
 // isYoung says whether all bytes from a position on were appended in the last seconds.
 func (g *Segment) isYoung(at int64) bool {
-	if g.marks.Load() == nil {
-		g.marks.CompareAndSwap(nil, new(logfile.SizeMarks)) // a partition without readers has none
+	marks := g.marks.Load()
+	if marks == nil { // a partition without readers has none
+		marks = new(logfile.SizeMarks)
+		g.marks.CompareAndSwap(nil, marks)
 	}
-	return g.marks.Load().Cover(at, g.env.clock().UnixMilli(), &g.SizeBytes)
+	return marks.Cover(at, g.env.clock().UnixMilli(), &g.SizeBytes)
 }
 
 // WaitedMs is how old the segment is: by the timestamp of its first batch, or by the clock when that has none.

@@ -185,7 +185,8 @@ func (g *Segment) wantsWindow(f vfs.File, bytes int, at int64, a *Appending) boo
 			w.counted = true
 		}
 	}
-	return w.counted && bytes <= limits.WindowBatchBytes && (w.small() || rules.Eager)
+	// A store to a mapped page of a frozen volume can stop the whole process (vfs.Volumes), and the other volumes with it.
+	return w.counted && !g.env.SeveralVolumes() && bytes <= limits.WindowBatchBytes && (w.small() || rules.Eager)
 }
 
 // enough counts a batch that will stand at at, and says now and then that they come fast enough for zeros.

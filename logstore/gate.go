@@ -1,0 +1,162 @@
+package logstore
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kaas/internal/limits"
+	"kaas/logstore/producer"
+)
+
+// A write to a frozen volume blocks until the thaw, cannot be interrupted, and holds its partition's lock. With several volumes,
+// nothing that they share may wait for such a write or lock (docs/design/volume-faults.md).
+
+// appendGate bounds the appends that are in progress in one log directory, and so the threads and requests that it can hold.
+type appendGate struct {
+	slots      chan struct{} // one element for each append in progress
+	progressMs atomic.Int64  // when an append last began or returned
+
+	mu sync.Mutex
+	// late are the waiters that found their partition locked. A partition has a goroutine while it has an entry.
+	// +checklocks:mu
+	late map[*Partition][]*Waiter
+}
+
+// enter waits for a slot. It is false if all slots have been held for limits.VolumeStalled without any progress.
+func (g *appendGate) enter(upMs func() int64) bool {
+	for {
+		select {
+		case g.slots <- struct{}{}:
+			g.progressMs.Store(upMs())
+			return true
+		default:
+		}
+		left := limits.VolumeStalled - time.Duration(upMs()-g.progressMs.Load())*time.Millisecond
+		if left <= 0 {
+			return false
+		}
+		select {
+		case g.slots <- struct{}{}:
+			g.progressMs.Store(upMs())
+			return true
+		case <-time.After(left):
+		}
+	}
+}
+
+func (g *appendGate) leave(nowMs int64) {
+	g.progressMs.Store(nowMs)
+	<-g.slots
+}
+
+// SeveralVolumes says that the store's log directories are on more than one file system. Then a goroutine that also serves
+// partitions of other volumes, such as an event loop, must not append.
+func (s *Store) SeveralVolumes() bool { return s.segments.SeveralVolumes() }
+
+// SeveralVolumes is that of the partition's store.
+func (p *Partition) SeveralVolumes() bool { return p.store.SeveralVolumes() }
+
+// TryAppend is Append for requests, of which there may be any number. It returns ErrStalled instead of joining
+// limits.VolumeAppends others that are blocked in the log directory, and closes sealed segments first if too many files are open.
+func (p *Partition) TryAppend(records []byte, o AppendOptions) (AppendResult, error) {
+	if p.SeveralVolumes() {
+		d := p.logDir()
+		if !d.journal.gate.enter(p.store.upMs) {
+			return AppendResult{LogAppendTimeMs: -1}, p.wrap(fmt.Errorf("%w: %d writes to %s do not return; is its volume frozen?", ErrStalled, limits.VolumeAppends, d.path))
+		}
+		defer func() { d.journal.gate.leave(p.store.upMs()) }()
+	}
+	if p.tooManyFiles.Load() && p.tooManyFiles.Swap(false) {
+		p.closeSealed()
+	}
+	return p.Append(records, o)
+}
+
+// lockUnlessBlocked locks mu. With several volumes it gives up after a moment, because the holder may be waiting for a thaw.
+//
+// +checklocksignore: it returns with the lock.
+func (p *Partition) lockUnlessBlocked() bool {
+	if !p.SeveralVolumes() {
+		p.mu.Lock()
+		return true
+	}
+	for range limits.PartitionLockTries {
+		if p.mu.TryLock() {
+			return true
+		}
+		<-time.After(limits.PartitionLockPause)
+	}
+	return false
+}
+
+// lockOrStalled locks mu for a request that runs on a shared worker. With several volumes it returns ErrStalled instead when the
+// lock stays taken for limits.VolumeStalled, or at once if the appends of the log directory have not moved for that long.
+//
+// +checklocksignore: it returns with the lock.
+func (p *Partition) lockOrStalled() error {
+	d := p.logDir()
+	for beganMs := p.store.upMs(); !p.lockUnlessBlocked(); {
+		if gate := &d.journal.gate; len(gate.slots) > 0 {
+			beganMs = min(beganMs, gate.progressMs.Load())
+		}
+		if p.store.upMs()-beganMs >= limits.VolumeStalled.Milliseconds() {
+			return fmt.Errorf("%w: a write to %s does not return; is its volume frozen?", ErrStalled, d.path)
+		}
+	}
+	return nil
+}
+
+// TryProducers is Producers for requests: it returns ErrStalled instead of waiting for a frozen volume.
+//
+// +checklocksignore: lockOrStalled locks.
+func (p *Partition) TryProducers() ([]producer.Producer, error) {
+	if err := p.lockOrStalled(); err != nil {
+		return nil, p.wrap(err)
+	}
+	defer p.mu.Unlock()
+	return p.producers.Producers(), nil
+}
+
+// addWaiterLater is WhenCommitted without waiting for the partition's lock.
+func (p *Partition) addWaiterLater(w *Waiter) {
+	g := &p.logDir().journal.gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.late == nil {
+		g.late = map[*Partition][]*Waiter{}
+	}
+	waiters, running := g.late[p]
+	g.late[p] = append(waiters, w)
+	if !running {
+		go p.addLateWaiters(g)
+	}
+}
+
+// +checklocksignore: addWaiterAndUnlock unlocks.
+func (p *Partition) addLateWaiters(g *appendGate) {
+	for {
+		g.mu.Lock()
+		waiters := g.late[p]
+		if len(waiters) == 0 {
+			delete(g.late, p)
+			g.mu.Unlock()
+			return
+		}
+		g.late[p] = nil
+		g.mu.Unlock()
+		for _, w := range waiters {
+			p.mu.Lock()
+			p.addWaiterAndUnlock(w)
+		}
+	}
+}
+
+// publishEpochs copies the leader epochs for EndOffsetForEpoch, which runs on event loops. It is called with mu held when an epoch
+// begins and after a recovery.
+func (p *Partition) publishEpochs() {
+	if p.SeveralVolumes() {
+		p.epochsCopy.Store(p.epochs.Clone())
+	}
+}
