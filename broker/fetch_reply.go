@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/broker/describe"
 	"kaas/codec"
 	"kaas/internal/bufpool"
 	"kaas/internal/limits"
@@ -308,7 +309,7 @@ func (b *Broker) appendNodeEndpoints(dst []byte, session *codec.Session) []byte 
 	count := 0
 	for i := range image.Brokers {
 		node := &image.Brokers[i]
-		endpoint, found := node.Endpoints[session.Listener]
+		endpoint, found := describe.Endpoint(session, image, node)
 		if !found {
 			continue
 		}
