@@ -55,6 +55,7 @@ type Segment struct {
 	FirstTimestampMs int64 // largest timestamp of the first batch, UnknownTimestamp until known
 	window           window
 	CreatedMs        int64
+	Age              Age
 	WrittenOffsets   int  // entries of mem that are in the .index file
 	WrittenTimes     int  // entries of mem that are in the .timeindex file
 	TxnMissing       int  // newest entries of aborted that are not in the file, because the disk was full at a recovery
@@ -120,6 +121,7 @@ func NewActive(e *Env, dir string, baseOffset, nowMs int64) *Segment {
 	g.mem.Store(new(index.Writable))
 	g.aborted.Store(new([]index.AbortedTxn)) // none: no reader has to look for its files
 	g.MaxTimestampMs, g.CreatedMs = -1, nowMs
+	g.Age = Age{AppendedMs: nowMs, AllTimed: true}
 	return g
 }
 
@@ -133,6 +135,7 @@ func Recovered(e *Env, dir string, f *recovery.Segment, inPlace bool) *Segment {
 	g.mem.Store(f.Index)
 	g.aborted.Store(f.Aborted)
 	g.sums = f.Sums
+	g.Age = Age{AppendedMs: f.CreatedMs, AllTimed: f.SizeBytes == 0}
 	g.CreatedMs, g.HasTxnIndex, g.TxnMissing = f.CreatedMs, f.HasTxnIndex, f.TxnMissing
 	g.MaxTimestampMs, g.MaxTimestampAt, g.BytesSinceIndex = f.MaxTimestampMs, f.MaxTimestampAt, f.SinceIndexBytes
 	return g

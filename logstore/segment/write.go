@@ -108,5 +108,6 @@ func (g *Segment) TakeOver(o *cleaner.Output, last *Segment) {
 	g.HasTxnIndex = len(o.Aborted) > 0
 	g.MaxTimestampMs, g.MaxTimestampAt = o.MaxTimestampMs, o.MaxTimestampAt
 	g.CreatedMs = last.CreatedMs
+	g.Age = Age{AppendedMs: last.Age.AppendedMs}
 	g.compacted = true
 }
