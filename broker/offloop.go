@@ -13,14 +13,12 @@ type offLoopAppends struct {
 	order   coordinators.Order[func()]
 }
 
-// submit takes over a Produce request. It is called on the connection's event loop.
-func (a *offLoopAppends) submit(o *produceOperation) {
+// submit takes over a Produce request, and calls prepare before it appends. It is called on the connection's event loop.
+func (a *offLoopAppends) submit(o *produceOperation, prepare func(*produceOperation)) {
 	conn, bytes, session := connectionOf(o.request).conn, int32(o.request.FrameBytes()), o.request.Session.ID
 	conn.AddBacklog(bytes)
 	job := func() {
-		if o.recodes {
-			o.awaitRecode()
-		}
+		prepare(o)
 		if !o.queuedTransaction() {
 			o.append() // o may be recycled now
 		}
@@ -44,16 +42,12 @@ func (a *offLoopAppends) after(session uint64, job func()) {
 	}
 }
 
-// awaitRecode has the bounded workers encode the batches. The append is left to the caller, because it may block.
-func (o *produceOperation) awaitRecode() {
+// onWorker runs decode on one of the bounded workers that decompress and encode, and waits for it. decode must not append.
+func (r *recoding) onWorker(decode func()) {
 	done := make(chan struct{})
-	o.broker.data.recoding.workers.Push(&delay.Job{Run: func() {
+	r.workers.Push(&delay.Job{Run: func() {
 		defer close(done)
-		for i := range o.partitions {
-			if p := &o.partitions[i]; p.batch != nil {
-				p.recode()
-			}
-		}
+		decode()
 	}})
 	<-done
 }

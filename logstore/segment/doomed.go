@@ -8,6 +8,12 @@ type Doomed struct {
 	all []doomed // by due time, nearly; owner: mu
 }
 
+// deletion is what is left to do for a segment that was moved aside.
+type deletion struct {
+	files   []string // to remove when the segment is closed
+	remover *Segment // removes them instead, see Doomed.Add; nil: none
+}
+
 type doomed struct {
 	dueMs    int64
 	segments []*Segment
@@ -29,14 +35,14 @@ func (d *Doomed) Add(dueMs int64, segments []*Segment) {
 // lives at least as long as g.
 func (g *Segment) handOverFiles() *Segment {
 	g.mu.Lock()
-	if len(g.unlink) == 0 {
+	if g.deleted == nil {
 		g.mu.Unlock()
 		return g
 	}
 	remover := New(g.env, g.dir, g.BaseOffset)
-	remover.unlink = g.unlink
+	remover.deleted = &deletion{files: g.deleted.files}
 	remover.refs.Store(2) // the caller's and g's
-	g.remover = remover
+	g.deleted.remover = remover
 	g.mu.Unlock()
 	g.Release()
 	return remover

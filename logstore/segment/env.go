@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -170,7 +171,7 @@ func (e *Env) buryDead(unlink bool) {
 func (g *Segment) unlinks() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return len(g.unlink) > 0 && g.remover == nil
+	return g.deleted != nil && g.deleted.remover == nil
 }
 
 // bury closes everything. Called once, by the graveyard, when refs is zero.
@@ -199,9 +200,12 @@ func (g *Segment) bury(unlink bool) error {
 		errs = append(errs, f.Close())
 		g.env.files.open.Add(-1)
 	}
-	switch r := g.remover; {
+	if g.deleted == nil {
+		return errors.Join(errs...)
+	}
+	switch r := g.deleted.remover; {
 	case r == nil:
-		for _, name := range g.unlink {
+		for _, name := range g.deleted.files {
 			g.env.Reclaim.Remove(name)
 		}
 	case !unlink:
@@ -224,7 +228,8 @@ func (g *Segment) MoveAside() error {
 		name := g.Path(suffix)
 		err := g.env.fs.Rename(name, name+aside)
 		if err == nil {
-			g.unlink = append(g.unlink, name+aside)
+			g.deleted = cmp.Or(g.deleted, new(deletion))
+			g.deleted.files = append(g.deleted.files, name+aside)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)
 		}

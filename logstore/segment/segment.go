@@ -82,10 +82,9 @@ type Segment struct {
 	endUnsynced atomic.Bool // the .log was cut behind its end since its last sync began
 
 	mu       sync.Mutex
-	oldMaps  [][]byte // earlier, shorter mmaps; slices may still point into them. Owner: mu
-	unlink   []string // files to remove at burial. Owner: mu
-	remover  *Segment // unlinks the files instead, see Doomed.Add; nil: none. Owner: mu
-	buryNext *Segment // owner: graveyard.mu
+	oldMaps  [][]byte  // earlier, shorter mmaps; slices may still point into them. Owner: mu
+	deleted  *deletion // nil until MoveAside has renamed a file. Owner: mu
+	buryNext *Segment  // owner: graveyard.mu
 
 	aheadFrom int64 // SizeBytes at the last AskAhead. Owner: Partition.mu
 	aheadMs   int64 // when that was; 0: never. Owner: Partition.mu
@@ -97,6 +96,8 @@ type Segment struct {
 
 	reindexed  atomic.Bool // the index was made anew: its files hold nothing of it
 	unreadable atomic.Bool // a try to make it anew found that the log is damaged
+
+	_ [8]byte // a multiple of 64: it begins with a cache line
 }
 
 type openFile struct {
@@ -217,10 +218,10 @@ func (g *Segment) openLocked() (vfs.File, error) {
 // name is where one of the files is now. Owner: mu held.
 func (g *Segment) name(suffix string) string {
 	name := g.Path(suffix)
-	if len(g.unlink) == 0 {
+	if g.deleted == nil {
 		return name
 	}
-	for _, aside := range g.unlink {
+	for _, aside := range g.deleted.files {
 		if strings.HasPrefix(aside, name+".") {
 			return aside
 		}
