@@ -150,6 +150,7 @@ func New(o Options) (*Broker, error) {
 	if o.RequestMemoryBytes > 0 {
 		b.dispatch.memoryBytes = min(o.RequestMemoryBytes, limits.RequestMemoryBytes)
 	}
+	b.dispatch.answers = b.newAnswerBudget()
 	b.firstUse.Config, b.firstUse.Clock, b.firstUse.Logger = b.Config, b.Clock, b.Logger
 	b.view.Store(emptyView)
 	b.observer.init(b)

@@ -64,6 +64,11 @@ type dispatcher struct {
 	// send more are paused. Set by New.
 	memoryBytes int64
 
+	// answers bounds the memory of answers, in addition to memoryBytes.
+	answers *codec.AnswerBudget
+	// refusedAnswers limits the lines about requests that it refuses.
+	refusedAnswers obs.Limited
+
 	// failures limits the lines about connections closed for what they sent: a peer
 	// that is broken comes back at once, for ever.
 	failures obs.Limited
@@ -149,6 +154,7 @@ func (b *Broker) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 		// apiVersionsAPI, which looks at the version itself.
 	}
 	request := codec.NewRequest(api, header, body, frame, &state.Session, c.Reserve(), receivedAt, b)
+	request.Answers = b.dispatch.answers
 	switch total := b.dispatch.reserve(request, len(frame.B)+api.Estimate(header, len(body))); {
 	case total > b.dispatch.memoryBytes:
 		b.refuse(request, "memory of requests under way")
@@ -244,6 +250,19 @@ func (b *Broker) refuse(request *codec.Request, bound string) {
 		return
 	}
 	request.Fail(fmt.Errorf("%s: the broker is at its bound: %s", request.API.Name, bound))
+}
+
+// newAnswerBudget takes its size from the memory for requests, which follows the
+// container's limit.
+func (b *Broker) newAnswerBudget() *codec.AnswerBudget {
+	return &codec.AnswerBudget{
+		LimitBytes: min(limits.AnswerMemoryBytes, b.dispatch.memoryBytes/2),
+		Refused: func(r *codec.Request, err *codec.AnswerError) {
+			b.refused("memory of answers")
+			b.dispatch.refusedAnswers.Warn(b.Logger, "request refused", "api", r.API.Name, "remote", r.Session.RemoteHost, "error", err)
+		},
+		Evict: func(s *codec.Session, err error) { s.Context.(*connection).conn.Close(err) },
+	}
 }
 
 // reserve returns what is reserved by all requests under way, this one included.

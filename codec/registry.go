@@ -59,6 +59,7 @@ type API struct {
 	Handle func(*Request)
 	// Refuse answers the whole request with one error code, throttled where the
 	// response can say so: the broker is at a bound and the client shall try again.
+	// With INVALID_REQUEST the answer alone is too large, and a retry does not help.
 	// It owns the request. Nil: the connection is closed instead.
 	Refuse func(request *Request, errorCode int16, throttleMs int32)
 	// Unstable: the whole key is advertised only with unstable.api.versions.enable.

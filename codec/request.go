@@ -2,14 +2,15 @@ package codec
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/bufpool"
+	"kaas/internal/limits"
 )
 
 // Sink is the place of one reply in its connection's order. netio's *Slot is one.
@@ -63,7 +64,10 @@ type Request struct {
 
 	// ReservedBytes is what dispatch reserved for this request. Owned by it.
 	ReservedBytes int64
+	// Answers is set by dispatch. Nil: only the limit for one answer applies.
+	Answers *AnswerBudget
 
+	answer     answerAccount
 	observer   Observer
 	frame      *bufpool.Buf // nil after ReleaseFrame
 	frameBytes int
@@ -102,19 +106,46 @@ func (r *Request) ReleaseFrame() {
 // Decode reads the body into the given message, whose version it sets. Strings
 // in it are copies. A body that is cut off or that the decoder fails on is an
 // ErrMalformed, which the handler passes to Fail. Bytes after the body are
-// ignored, as Kafka 4.4 does.
+// ignored, as Kafka 4.4 does. It reserves memory for the answer by the number of
+// the request's entries; Fail refuses the request when there is none.
 func (r *Request) Decode(into kmsg.Request) error {
 	if into.Key() != r.Key {
 		panic(fmt.Sprintf("BUG: request of API key %d is decoded as %d", r.Key, into.Key()))
 	}
 	into.SetVersion(r.Version)
-	return DecodeBody(into, r.Body)
+	return r.decode(into, r.Body)
+}
+
+func (r *Request) decode(into kmsg.Request, body []byte) error {
+	entryBytes, err := scanBody(into, body)
+	if err != nil {
+		return malformed(into, err)
+	}
+	if r.answer.refusal == nil {
+		if err := r.reserve(entryBytes, 0); err != nil {
+			return err
+		}
+	}
+	return readBody(into, body)
+}
+
+func malformed(message kmsg.Request, err error) error {
+	return fmt.Errorf("%w: %s v%d: %w", ErrMalformed, kmsg.NameForKey(message.Key()), message.GetVersion(), err)
 }
 
 // DecodeBody is Decode for a message whose version is set already. kmsg refuses an
 // array before it allocates when the rest of the body can't hold that many of the
 // smallest elements, so what is allocated is bounded by decodeFactor and the body.
-func DecodeBody(into kmsg.Request, body []byte) (err error) {
+// A string above limits.StringBytes is an ErrMalformed, as in Kafka, and so are more
+// than limits.RequestEntries entries.
+func DecodeBody(into kmsg.Request, body []byte) error {
+	if _, err := scanBody(into, body); err != nil {
+		return malformed(into, err)
+	}
+	return readBody(into, body)
+}
+
+func readBody(into kmsg.Request, body []byte) (err error) {
 	defer func() {
 		// The bytes are the peer's. Whatever a decoder does with them is the fault of
 		// this request, and must not take the process with it.
@@ -123,7 +154,7 @@ func DecodeBody(into kmsg.Request, body []byte) (err error) {
 		}
 	}()
 	if err := into.ReadFrom(body); err != nil {
-		return fmt.Errorf("%w: %s v%d: %w", ErrMalformed, kmsg.NameForKey(into.Key()), into.GetVersion(), err)
+		return malformed(into, err)
 	}
 	return nil
 }
@@ -162,16 +193,9 @@ func (r *Request) NewReply(size int) *bufpool.Buf {
 	return b
 }
 
-// maxReplyHint bounds what one large reply makes of all later ones of its key.
-const maxReplyHint = 16 << 10
-
-// replySizeHint[key] remembers how large replies of a key were, so that most
-// replies are encoded straight into a buffer that fits. Only a hint: lost
-// updates do no harm.
-var replySizeHint [kmsg.MaxKey + 1]atomic.Int32
-
 // Respond encodes the response in the request's version, sends it and ends the
-// request.
+// request. After a failed ReserveAnswer it sends the API's refusal instead. If there
+// is no memory for the encoded response, it closes the connection.
 func (r *Request) Respond(response kmsg.Response) {
 	if response.Key() != r.Key {
 		panic(fmt.Sprintf("BUG: request of API key %d is answered with %d", r.Key, response.Key()))
@@ -182,20 +206,38 @@ func (r *Request) Respond(response kmsg.Response) {
 // RespondVersion is Respond with a body of another version than the request's.
 // Only ApiVersions needs it: it answers a version that it does not know in v0.
 func (r *Request) RespondVersion(response kmsg.Response, version int16) {
+	if err := r.reserve(0, 0); err != nil {
+		r.refuseAnswer(err)
+		return
+	}
 	response.SetVersion(version)
+	size := answerSize{editMessage: cutMessage}
+	if r.answer.refusal != nil {
+		size.editMessage = explain(r.answer.refusal)
+	}
+	size.measure(response)
+	if size.longest > limits.StringBytes && !response.IsFlexible() {
+		r.closeConn(fmt.Errorf("%s v%d: the answer has a string of %d bytes, and this version can encode at most %d", kmsg.NameForKey(r.Key), version, size.longest, limits.StringBytes))
+		return
+	}
+	replyBytes := maxReplyHeader + int(size.encoded)
+	bufferBytes := int64(bufpool.Capacity(replyBytes))
+	if err := r.reserve(bufferBytes, 0); err != nil {
+		r.failAnswer(err)
+		return
+	}
 	if r.Throttler != nil {
 		r.throttle(response)
 	}
-	hint := int(replySizeHint[r.Key].Load())
-	buf := bufpool.Get(max(hint, 128))
-	// When the encoding outgrows the pooled memory, B becomes a heap slice; the pool
+	buf := bufpool.Get(replyBytes)
+	// When tagged fields outgrow the pooled memory, B becomes a heap slice; the pool
 	// takes back its own memory all the same (bufpool.Buf).
-	encoded := response.AppendTo(r.appendReplyHeader(buf.B[:0]))
-	buf.B = encoded
-	if len(encoded) > hint {
-		replySizeHint[r.Key].Store(int32(min(len(encoded), maxReplyHint)))
+	buf.B = response.AppendTo(r.appendReplyHeader(buf.B[:0]))
+	if r.Answers != nil && bufferBytes > limits.AnswerUncountedBytes {
+		_ = r.Answers.resize(r.takeAnswerBytes(), bufferBytes) // shrinking always succeeds
+		buf.OnRelease(r.Answers.awaitSend(r.Session, bufferBytes))
 	}
-	r.replyBytes = len(encoded)
+	r.replyBytes = len(buf.B)
 	r.Sink.Bytes(buf)
 	r.Sink.Done()
 	r.Finish()
@@ -229,6 +271,7 @@ func (r *Request) Finish() {
 	if r.observer != nil {
 		r.observer.RequestEnded(r, r.replyBytes)
 	}
+	r.releaseAnswer()
 	r.ReleaseFrame()
 	*r = Request{}
 	requestPool.Put(r)
@@ -244,8 +287,17 @@ func (e *FailedError) Error() string { return e.Cause.Error() }
 func (e *FailedError) Unwrap() error { return e.Cause }
 
 // Fail ends a request that cannot be answered: the connection is closed, after
-// the replies before this one, with err in one log line.
+// the replies before this one, with err in one log line. For an *AnswerError
+// from Decode it sends the API's refusal instead, if there is one.
 func (r *Request) Fail(err error) {
+	if noMemory, ok := errors.AsType[*AnswerError](err); ok {
+		r.refuseAnswer(noMemory)
+		return
+	}
+	r.closeConn(err)
+}
+
+func (r *Request) closeConn(err error) {
 	r.Sink.CloseConn(&FailedError{err})
 	r.Finish()
 }

@@ -30,5 +30,5 @@ func (r *Request) DecodeDeleteTopics(into *kmsg.DeleteTopicsRequest) (validateOn
 		return false, fmt.Errorf("%w: DeleteTopics v%d", ErrMalformed, r.Version)
 	}
 	into.SetVersion(deleteTopicsWithValidateOnly - 1)
-	return validateOnly, DecodeBody(into, slices.Concat(r.Body[:at], r.Body[at+1:]))
+	return validateOnly, r.decode(into, slices.Concat(r.Body[:at], r.Body[at+1:]))
 }

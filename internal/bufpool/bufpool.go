@@ -23,6 +23,8 @@ type Buf struct {
 	next   *Buf         // free list link; guarded by the class's mutex, of a part by parts.mu
 
 	pinned *atomic.Int32 // of ReleasePinned; written by who holds a reference, read and cleared by who drops the last
+
+	released func() // of OnRelease; written and cleared like pinned
 }
 
 const (
@@ -150,6 +152,10 @@ func (b *Buf) Release() {
 		b.pinned.Add(-1)
 		b.pinned = nil
 	}
+	if released := b.released; released != nil {
+		b.released = nil
+		released()
+	}
 	if invariants.Enabled {
 		poison(b)
 	}
@@ -163,6 +169,9 @@ func (b *Buf) Release() {
 	}
 	put(b)
 }
+
+// OnRelease sets a function that the last Release calls. The caller holds the only reference.
+func (b *Buf) OnRelease(released func()) { b.released = released }
 
 // ReleasePinned drops the caller's reference of a buffer of which others may hold parts, and counts it in pinned for as
 // long as they do.

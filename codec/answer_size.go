@@ -1,0 +1,143 @@
+package codec
+
+import (
+	"reflect"
+	"strings"
+	"sync"
+
+	"kaas/internal/limits"
+)
+
+// lengthBytes is an upper bound for the length in front of a string, bytes or an array, in any
+// version and for any size that an answer may have.
+const lengthBytes = 4
+
+// shape is what measuring needs to know about a type of a kmsg response.
+type shape struct {
+	kind reflect.Kind
+	// fixed is the encoded size of a value whose strings and lists are empty.
+	fixed int
+	// variable: values differ in size.
+	variable bool
+	// element of a slice or pointer.
+	element *shape
+	// memory of one value, if it is a struct. Lists of strings and numbers are mostly shared with
+	// the broker's state.
+	memory int
+	// fields of a struct that differ in size.
+	fields []shapeField
+}
+
+type shapeField struct {
+	index     int
+	isMessage bool
+	*shape
+}
+
+// shapes caches shapeOf: reflect.Type to *shape.
+var shapes sync.Map
+
+func shapeOf(t reflect.Type) *shape {
+	if known, ok := shapes.Load(t); ok {
+		return known.(*shape)
+	}
+	s := &shape{kind: t.Kind()}
+	switch t.Kind() {
+	case reflect.String:
+		s.fixed, s.variable = lengthBytes, true
+	case reflect.Slice:
+		s.fixed, s.variable, s.element = lengthBytes, true, shapeOf(t.Elem())
+	case reflect.Pointer:
+		s.element = shapeOf(t.Elem())
+		s.fixed, s.variable = s.element.fixed+1, true
+	case reflect.Struct:
+		s.fixed, s.memory = 1, int(t.Size()) // the count of tagged fields
+		for i := range t.NumField() {
+			if t.Field(i).Type == tagsType {
+				continue
+			}
+			field := shapeOf(t.Field(i).Type)
+			s.fixed += field.fixed
+			if field.variable {
+				s.variable = true
+				s.fields = append(s.fields, shapeField{i, t.Field(i).Name == "ErrorMessage", field})
+			}
+		}
+	default:
+		s.fixed = int(t.Size())
+	}
+	shapes.Store(t, s)
+	return s
+}
+
+// answerSize is the size of a response or of a part of one.
+type answerSize struct {
+	// encoded is an upper bound for all versions.
+	encoded int64
+	// memory of the structs in its lists.
+	memory int64
+	// longest string in it.
+	longest int
+	// editMessage, if set, may replace each ErrorMessage before it is measured.
+	editMessage func(message *string) *string
+}
+
+// measure adds a kmsg struct, a pointer to one or a slice of them. It stops early when the size is
+// above limits.AnswerBytes: lists may be shared, so their total is not bounded by memory.
+func (a *answerSize) measure(part any) {
+	v := reflect.ValueOf(part)
+	s := shapeOf(v.Type())
+	a.encoded += int64(s.fixed)
+	a.add(v, s)
+}
+
+// add counts what v takes beyond s.fixed.
+func (a *answerSize) add(v reflect.Value, s *shape) {
+	switch s.kind {
+	case reflect.String:
+		a.encoded += int64(v.Len())
+		a.longest = max(a.longest, v.Len())
+	case reflect.Pointer:
+		if !v.IsNil() {
+			a.add(v.Elem(), s.element)
+		}
+	case reflect.Slice:
+		n := v.Len()
+		a.encoded += int64(n * s.element.fixed)
+		a.memory += int64(n * s.element.memory)
+		for i := 0; s.element.variable && i < n && a.encoded <= limits.AnswerBytes; i++ {
+			a.add(v.Index(i), s.element)
+		}
+	case reflect.Struct:
+		for i := range s.fields {
+			field := v.Field(s.fields[i].index)
+			if s.fields[i].isMessage && a.editMessage != nil {
+				if message, ok := field.Addr().Interface().(**string); ok {
+					if edited := a.editMessage(*message); edited != *message {
+						*message = edited
+					}
+				}
+			}
+			a.add(field, s.fields[i].shape)
+		}
+	}
+}
+
+// cutMessage shortens an error message that quotes so much of the request that it is no valid
+// string of the protocol. The end stays, because it often gives the reason.
+func cutMessage(message *string) *string {
+	if message == nil || len(*message) <= limits.StringBytes {
+		return message
+	}
+	const kept = 512
+	cut := strings.ToValidUTF8((*message)[:kept]+"..."+(*message)[len(*message)-kept:], "")
+	return &cut
+}
+
+// EncodedBytes returns an upper bound for the encoded size of a part of a kmsg response: a struct,
+// a pointer to one or a slice of them.
+func EncodedBytes(part any) int64 {
+	var size answerSize
+	size.measure(part)
+	return size.encoded
+}
