@@ -71,5 +71,6 @@ func (a *Admin) describeACLs(r *codec.Request) {
 			response.Resources[i].ACLs = append(response.Resources[i].ACLs, acl)
 		}
 	}
+	r.ReserveAnswer(response)
 	r.Respond(response)
 }

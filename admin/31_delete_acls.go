@@ -6,6 +6,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 
@@ -64,6 +65,10 @@ func (a *Admin) deleteACLs(r *codec.Request) {
 		failAllFilters(r, request, problem, 0)
 		return
 	}
+	if len(request.Filters) > limits.ACLFiltersPerRequest {
+		failAllFilters(r, request, fail(kerr.InvalidRequest, "At most %d filters are allowed in one request.", limits.ACLFiltersPerRequest), 0)
+		return
+	}
 	response := request.ResponseKind().(*kmsg.DeleteACLsResponse)
 	response.Results = make([]kmsg.DeleteACLsResponseResult, len(request.Filters))
 	filters := make([]*auth.Filter, len(request.Filters))
@@ -76,23 +81,48 @@ func (a *Admin) deleteACLs(r *codec.Request) {
 			response.Results[i].ErrorCode, response.Results[i].ErrorMessage = problem.code.Code, &problem.message
 		}
 	}
-	removed := a.removeMatching(func(b *auth.Binding) bool {
-		for _, f := range filters {
-			if f != nil && f.Matches(b) {
-				return true
-			}
-		}
-		return false
-	})
-	for i, f := range filters {
-		for j := range removed {
-			if f != nil && f.Matches(&removed[j].Binding) {
-				response.Results[i].MatchingACLs = append(response.Results[i].MatchingACLs, matchingACL(&removed[j]))
-			}
+	matches, ok := a.matchFilters(r, filters)
+	if !ok {
+		r.Respond(response)
+		return
+	}
+	removed := a.removeMatching(func(b *auth.Binding) bool { return matches[*b] != nil })
+	for j := range removed {
+		acl := matchingACL(&removed[j])
+		for _, i := range matches[removed[j].Binding] {
+			response.Results[i].MatchingACLs = append(response.Results[i].MatchingACLs, acl)
 		}
 	}
 	r.Respond(response)
 }
+
+// matchFilters returns, for each ACL in force that matches, the indexes of its filters. The answer
+// lists an ACL once for each of them, so its memory is reserved here, before anything is deleted.
+// False: there is not enough.
+func (a *Admin) matchFilters(r *codec.Request, filters []*auth.Filter) (map[auth.Binding][]int32, bool) {
+	matches := map[auth.Binding][]int32{}
+	for _, account := range a.Users.Accounts() {
+		for _, b := range account.Bindings() {
+			var indexes []int32
+			for i, f := range filters {
+				if f != nil && f.Matches(&b) {
+					indexes = append(indexes, int32(i))
+				}
+			}
+			if indexes == nil {
+				continue
+			}
+			if !r.ReserveAnswerBytes(int64(len(indexes)) * int64(matchingACLBytes+len(b.Resource.Name)+len(b.Principal)+len(b.Host))) {
+				return nil, false
+			}
+			matches[b] = indexes
+		}
+	}
+	return matches, true
+}
+
+// matchingACLBytes is one ACL of an answer without its strings, in memory and encoded.
+const matchingACLBytes = 160
 
 func (a *Admin) removeMatching(matches func(*auth.Binding) bool) []removal {
 	var out []removal

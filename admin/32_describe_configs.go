@@ -31,16 +31,9 @@ func (a *Admin) describeConfigsAPI() codec.API {
 	return codec.API{
 		Key: 32, Name: "DescribeConfigs", MinVersion: 0, MaxVersion: 4, Class: codec.Pool,
 		Handle: a.describeConfigs, Refuse: refuseDescribeConfigs,
-		EstimateBytes: func(_ codec.Header, bodyBytes int) int {
-			// The shortest resource is 8 bytes and may ask for every key with its documentation.
-			return 4096 + bodyBytes/8*describedTopicBytes
-		},
 		Note: "topics, this broker, its log level, groups, client metrics",
 	}
 }
-
-// describedTopicBytes bounds one topic's description in memory and on the wire.
-const describedTopicBytes = 32 << 10
 
 func refuseDescribeConfigs(r *codec.Request, errorCode int16, throttleMs int32) {
 	refuse(r, kmsg.NewPtrDescribeConfigsRequest(), func(request *kmsg.DescribeConfigsRequest, response *kmsg.DescribeConfigsResponse) {
@@ -58,10 +51,18 @@ func (a *Admin) describeConfigs(r *codec.Request) {
 		return
 	}
 	response := request.ResponseKind().(*kmsg.DescribeConfigsResponse)
-	for i := range request.Resources {
+	shared := map[string][]kmsg.DescribeConfigsResponseResourceConfig{}
+	for i := 0; i < len(request.Resources) && !r.AnswerRefused(); i++ {
 		resource := &request.Resources[i]
 		entries, failure := a.describeResource(r, resource)
 		result := describedResource(resource, failure)
+		key := sharingKey(resource, entries)
+		if configs, ok := shared[key]; ok {
+			result.Configs = configs
+			r.ReserveAnswerBytes(codec.EncodedBytes(&result))
+			response.Resources = append(response.Resources, result)
+			continue
+		}
 		for _, entry := range entries {
 			if len(resource.ConfigNames) > 0 && !slices.Contains(resource.ConfigNames, entry.Key.Name) {
 				continue
@@ -71,9 +72,32 @@ func (a *Admin) describeConfigs(r *codec.Request) {
 		if failure == nil && resource.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
 			result.Configs = a.describedLogger(resource, result.Configs)
 		}
+		if key != "" {
+			shared[key] = result.Configs
+		}
+		r.ReserveAnswerBytes(int64(len(entries)-len(result.Configs)) * skippedConfigBytes)
+		r.ReserveAnswer(&result)
 		response.Resources = append(response.Resources, result)
 	}
 	r.Respond(response)
+}
+
+// skippedConfigBytes is counted for a key that is described and then filtered out, so that the
+// limit of the answer also bounds that work.
+const skippedConfigBytes = 32
+
+// sharingKey is equal for topics that are described alike, and empty for other resources. Most
+// topics have the same overrides, so one list serves thousands of them.
+func sharingKey(resource *kmsg.DescribeConfigsRequestResource, entries []config.Entry) string {
+	if resource.ResourceType != kmsg.ConfigResourceTypeTopic || len(resource.ConfigNames) > 0 {
+		return ""
+	}
+	var key []byte
+	for i := range entries {
+		key = append(key, byte(entries[i].Source))
+		key = codec.AppendText(key, entries[i].Value, true)
+	}
+	return string(key)
 }
 
 func describedResource(resource *kmsg.DescribeConfigsRequestResource, failure *failure) kmsg.DescribeConfigsResponseResource {

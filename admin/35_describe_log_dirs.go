@@ -59,8 +59,9 @@ func (a *Admin) describeLogDirs(r *codec.Request) {
 		return
 	}
 	byDir, arriving := make(map[string][]*logstore.Partition), make(map[string][]*logstore.Partition)
+	wanted := wantedPartitions(request.Topics)
 	for _, partition := range a.Logs.All() {
-		if wantsPartition(request.Topics, partition) {
+		if request.Topics == nil || wanted[topicPartition{partition.Topic(), partition.ID()}] {
 			byDir[partition.Dir()] = append(byDir[partition.Dir()], partition)
 			if dir, _, _ := partition.Future(); dir != "" {
 				arriving[dir] = append(arriving[dir], partition)
@@ -95,13 +96,19 @@ func (a *Admin) describeLogDirs(r *codec.Request) {
 	r.Respond(response)
 }
 
-func wantsPartition(topics []kmsg.DescribeLogDirsRequestTopic, partition *logstore.Partition) bool {
-	if topics == nil {
-		return true
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+func wantedPartitions(topics []kmsg.DescribeLogDirsRequestTopic) map[topicPartition]bool {
+	wanted := map[topicPartition]bool{}
+	for i := range topics {
+		for _, partition := range topics[i].Partitions {
+			wanted[topicPartition{topics[i].Topic, partition}] = true
+		}
 	}
-	return slices.ContainsFunc(topics, func(topic kmsg.DescribeLogDirsRequestTopic) bool {
-		return topic.Topic == partition.Topic() && slices.Contains(topic.Partitions, partition.ID())
-	})
+	return wanted
 }
 
 // describedPartitions groups by topic, in order. future: the copies of partitions

@@ -124,7 +124,7 @@ func (c *core) emit(t *Turn, records []Record) error {
 func (c *core) size(records []Record) (int, error) {
 	size := 0
 	for i := range records {
-		size += len(records[i].Key) + len(records[i].Value) + recordOverheadBytes
+		size += records[i].Bytes()
 	}
 	if size+batchOverheadBytes > c.maxBatch {
 		return 0, fmt.Errorf("%w: %d records of %d bytes, largest batch %d bytes", ErrTooLarge, len(records), size, c.maxBatch)

@@ -8,8 +8,26 @@ type Turn struct {
 	// WallMs is the time of day in ms since 1970, for timestamps in records.
 	WallMs int64
 
-	core *core
+	core  *core
+	admit func(part any) bool
 }
+
+// WithAdmission calls read. Meanwhile admit decides the calls of Admit.
+func (t *Turn) WithAdmission(admit func(part any) bool, read func()) {
+	t.admit = admit
+	read()
+	t.admit = nil
+}
+
+// Admit reports whether there is memory for a part of an answer. A machine asks before it keeps
+// the part for Reply. Outside of WithAdmission the answer is always true.
+func (t *Turn) Admit(part any) bool { return t.admit == nil || t.admit(part) }
+
+// Room is how many bytes of records, counted by Record.Bytes, fit into one Emit.
+func (t *Turn) Room() int { return t.core.maxBatch - batchOverheadBytes }
+
+// Bytes is an upper bound for the size of the record in a batch.
+func (r *Record) Bytes() int { return len(r.Key) + len(r.Value) + recordOverheadBytes }
 
 // Emit replays the records and puts them into the batch that is appended at the
 // end of the turn. They are atomic: all of them stand in one batch of the log,

@@ -34,6 +34,7 @@ func (m *Machine) OffsetCommit(t *coord.Turn, req *kmsg.OffsetCommitRequest, don
 		expireMs = t.WallMs + req.RetentionTimeMillis
 	}
 	var records []coord.Record
+	room := t.Room()
 	for i := range req.Topics {
 		topic := &req.Topics[i]
 		for j := range topic.Partitions {
@@ -46,7 +47,10 @@ func (m *Machine) OffsetCommit(t *coord.Turn, req *kmsg.OffsetCommitRequest, don
 				response.Topics[i].Partitions[j].ErrorCode = codeOffsetMetadataTooLarge
 				continue
 			}
-			records = append(records, offsetRecord(req.Group, topic.Topic, p.Partition, &o))
+			if room >= 0 { // beyond it the emit fails anyway, and each record repeats the group id
+				records = append(records, offsetRecord(req.Group, topic.Topic, p.Partition, &o))
+				room -= records[len(records)-1].Bytes()
+			}
 		}
 	}
 	if len(records) > 0 {

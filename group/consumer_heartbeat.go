@@ -68,13 +68,17 @@ func (m *Machine) checkConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest
 }
 
 // checkRegex compiles an expression that is new to the group.
-func checkRegex(g *group, req *kmsg.ConsumerGroupHeartbeatRequest) *refusal {
+func (m *Machine) checkRegex(g *group, req *kmsg.ConsumerGroupHeartbeatRequest) *refusal {
 	if req.SubscribedTopicRegex == nil || *req.SubscribedTopicRegex == "" || g.knowsRegex(*req.SubscribedTopicRegex) {
 		return nil
 	}
-	if _, err := topicregex.Compile(*req.SubscribedTopicRegex); err != nil {
-		return refuse(codeInvalidRegularExpression, "the regular expression is not one of RE2: "+err.Error())
+	if *req.SubscribedTopicRegex == m.validRegex {
+		return nil
 	}
+	if _, err := topicregex.Compile(*req.SubscribedTopicRegex); err != nil {
+		return refuse(codeInvalidRegularExpression, "the regular expression is refused (the syntax is RE2's): "+err.Error())
+	}
+	m.validRegex = *req.SubscribedTopicRegex
 	return nil
 }
 
@@ -93,7 +97,7 @@ func (m *Machine) consumerBeat(t *coord.Turn, client Client, req *kmsg.ConsumerG
 	if err != nil {
 		return nil, err
 	}
-	if err := checkRegex(g, req); err != nil {
+	if err := m.checkRegex(g, req); err != nil {
 		return nil, err
 	}
 	said := mem.saidNext(client, req)
@@ -151,7 +155,7 @@ func (m *Machine) groupForConsumer(t *coord.Turn, req *kmsg.ConsumerGroupHeartbe
 			return nil, err
 		}
 	}
-	if err := checkRegex(g, req); err != nil { // nothing is refused once the group is another one
+	if err := m.checkRegex(g, req); err != nil { // nothing is refused once the group is another one
 		return nil, err
 	}
 	switch {
@@ -196,7 +200,7 @@ func (m *Machine) beatingMember(t *coord.Turn, g *group, memberID string, req *k
 		case holder.epoch != epochStaticLeave && !holder.isClassic():
 			return nil, refuse(codeUnreleasedInstanceID, "instance "+*req.InstanceID+" is still in use by member "+holder.id)
 		default:
-			if err := checkRegex(g, req); err != nil {
+			if err := m.checkRegex(g, req); err != nil {
 				return nil, err
 			}
 			if err := m.replaceConsumer(t, g, holder, memberID); err != nil {

@@ -66,9 +66,10 @@ func (m *Machine) refreshRegexes(t *coord.Turn, g *group, image *meta.Image, sub
 		return false
 	}
 	var records []coord.Record
+	stepsLeft := limits.GroupRegexTurnSteps
 	for _, regex := range slices.Sorted(maps.Keys(used)) {
 		if known := c.regexes[regex]; allowed != nil && (known == nil || all) {
-			topics, ok := m.find(t, g, regex, image, allowed)
+			topics, ok := m.find(t, g, regex, image, allowed, &stepsLeft)
 			if ok && (known == nil || !slices.Equal(known.topics, topics)) {
 				records = append(records, consumerRegexRecord(g.id, regex, topics, t.WallMs, t.WallMs))
 			}
@@ -131,7 +132,7 @@ func (c *consumerGroup) subscriptionHash(image *meta.Image, leaving []*consumerM
 	var names []string
 	for name, members := range c.names {
 		for _, mem := range leaving {
-			if slices.Contains(mem.said.Topics, name) {
+			if _, subscribed := slices.BinarySearch(mem.said.Topics, name); subscribed {
 				members--
 			}
 		}

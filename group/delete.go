@@ -50,7 +50,10 @@ func (g *group) occupied() bool {
 // emitTombstones writes tombstones in batches of bounded size.
 func (m *Machine) emitTombstones(t *coord.Turn, g *group, tombstones []coord.Record) {
 	for len(tombstones) > 0 {
-		n := min(len(tombstones), limits.GroupTombstonesPerBatch)
+		n, room := 1, t.Room()-tombstones[0].Bytes()
+		for ; n < min(len(tombstones), limits.GroupTombstonesPerBatch) && tombstones[n].Bytes() <= room; n++ {
+			room -= tombstones[n].Bytes()
+		}
 		if err := t.Emit(tombstones[:n]...); err != nil {
 			// Names are at most 32 KiB, so only a tiny max.message.bytes gets here. What was
 			// not written stays; the next sweep tries again.

@@ -64,17 +64,35 @@ func (g *group) describeMember(mem *member) kmsg.DescribeGroupsResponseGroupMemb
 // filters compare without case, as Kafka does.
 func (m *Machine) ListGroups(t *coord.Turn, states, types []string, done func([]kmsg.ListGroupsResponseGroup, error)) {
 	var list []kmsg.ListGroupsResponseGroup
+	wantsState, wantsType := newFilter(states), newFilter(types)
 	for _, id := range m.sortedIDs() {
 		g := m.groups[id]
 		one := kmsg.ListGroupsResponseGroup{Group: id, ProtocolType: g.protocolType, GroupState: g.state.String(), GroupType: typeClassic}
 		if g.consumer != nil {
 			one.ProtocolType, one.GroupState, one.GroupType = consumerProtocolType, g.consumer.state(), typeConsumer
 		}
-		if passes(types, one.GroupType) && passes(states, one.GroupState) {
+		if wantsType(one.GroupType) && wantsState(one.GroupState) {
 			list = append(list, one)
 		}
 	}
+	if !t.Admit(list) {
+		done(nil, coord.ErrOverloaded)
+		return
+	}
 	t.Reply(func(err error) { done(list, err) })
+}
+
+// newFilter searches the list once for each value, not once for each group: it may be long.
+func newFilter(filter []string) func(value string) bool {
+	decided := map[string]bool{}
+	return func(value string) bool {
+		wanted, ok := decided[value]
+		if !ok {
+			wanted = passes(filter, value)
+			decided[value] = wanted
+		}
+		return wanted
+	}
 }
 
 func passes(filter []string, value string) bool {

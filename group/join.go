@@ -28,6 +28,12 @@ func (m *Machine) JoinGroup(t *coord.Turn, client Client, req *kmsg.JoinGroupReq
 	case req.SessionTimeoutMillis < m.config.MinSessionTimeoutMs || req.SessionTimeoutMillis > m.config.MaxSessionTimeoutMs:
 		done(JoinError(codeInvalidSessionTimeout, req.MemberID))
 		return
+	case len(req.Protocols) > limits.GroupMemberProtocols:
+		done(JoinError(codeInconsistentProtocol, req.MemberID))
+		return
+	case req.MemberID == unknownMemberID && !m.memberIDFits(client, req):
+		done(JoinError(codeUnknownServerError, unknownMemberID)) // as Kafka
+		return
 	}
 	g := m.groups[req.Group]
 	if g != nil && g.consumer != nil {
@@ -62,6 +68,21 @@ func (m *Machine) JoinGroup(t *coord.Turn, client Client, req *kmsg.JoinGroupReq
 	default:
 		j.known(t)
 	}
+}
+
+// memberIDFits reports whether a member id made from the client id or the instance id is a valid
+// string in answers and records.
+func (m *Machine) memberIDFits(client Client, req *kmsg.JoinGroupRequest) bool {
+	prefix := len(client.ID)
+	if req.InstanceID != nil {
+		prefix = max(prefix, len(*req.InstanceID))
+	}
+	if prefix <= limits.GroupMemberIDPrefixBytes {
+		return true
+	}
+	m.logger.Warn("a member cannot join: its client id or group.instance.id is too long for a member id",
+		"group", req.Group, "bytes", prefix, "limit", limits.GroupMemberIDPrefixBytes)
+	return false
 }
 
 // joining is one JoinGroup on its way.

@@ -30,6 +30,9 @@ type Machine struct {
 
 	retention coord.Timer // next look for expired offsets
 	sweeps    sweeps
+
+	// validRegex is the last expression that checkRegex accepted; one heartbeat asks several times.
+	validRegex string
 }
 
 // NewMachine returns an empty machine.

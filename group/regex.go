@@ -33,14 +33,14 @@ func (m *Machine) goOn(t *coord.Turn, g *group, c *consumerGroup) {
 	}
 }
 
-// find searches; false: it takes more than a turn, and the answer comes later.
-func (m *Machine) find(t *coord.Turn, g *group, regex string, image *meta.Image, allowed TopicFilter) (topics []string, ok bool) {
+// find searches; false: it takes more than the steps left in this turn, and the answer comes later.
+func (m *Machine) find(t *coord.Turn, g *group, regex string, image *meta.Image, allowed TopicFilter, stepsLeft *int) (topics []string, ok bool) {
 	c := g.consumer
 	if slices.ContainsFunc(c.seen.searches, func(s *topicregex.Search) bool { return s.Regex == regex && s.Image == image }) {
 		return nil, false
 	}
 	s := topicregex.NewSearch(regex, image, allowed)
-	if s.Step() {
+	if s.StepWithin(stepsLeft) {
 		return s.Topics, true
 	}
 	c.seen.searches = append(slices.DeleteFunc(c.seen.searches, func(old *topicregex.Search) bool { return old.Regex == regex }), s)

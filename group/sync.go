@@ -94,12 +94,16 @@ func (m *Machine) assign(t *coord.Turn, g *group, plan []kmsg.SyncGroupRequestGr
 	for id := range g.members {
 		assignments[id] = []byte{}
 	}
+	var unknown []string
 	for i := range plan {
 		if _, ok := assignments[plan[i].MemberID]; !ok {
-			m.logger.Warn("assignment for an unknown member is left out", "group", g.id, "generation", g.generation, "member", plan[i].MemberID)
+			unknown = append(unknown, plan[i].MemberID)
 			continue
 		}
 		assignments[plan[i].MemberID] = bytes.Clone(plan[i].MemberAssignment)
+	}
+	if len(unknown) > 0 {
+		m.logger.Warn("assignment for an unknown member is left out", "group", g.id, "generation", g.generation, "member", unknown[0], "count", len(unknown))
 	}
 	g.transition(t, stateStable)
 	if err := t.Emit(g.metadataRecord(assignments)); err != nil {
@@ -131,6 +135,10 @@ func (g *group) syncResponse(mem *member) *kmsg.SyncGroupResponse {
 // reply sends a response after the commit of what it was made from, or the error
 // that came instead.
 func reply[R any](t *coord.Turn, done func(*R), response *R, failed func(code int16) *R) {
+	if !t.Admit(response) {
+		done(failed(ErrorCode(coord.ErrOverloaded)))
+		return
+	}
 	t.Reply(func(err error) {
 		if err != nil {
 			response = failed(ErrorCode(err))

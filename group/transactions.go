@@ -123,6 +123,7 @@ func (m *Machine) TxnOffsetCommit(t *coord.Turn, req *kmsg.TxnOffsetCommitReques
 	}
 	response := TxnCommitResponse(req, 0)
 	var records []coord.Record
+	room := t.Room()
 	for i := range req.Topics {
 		topic := &req.Topics[i]
 		for j := range topic.Partitions {
@@ -135,7 +136,10 @@ func (m *Machine) TxnOffsetCommit(t *coord.Turn, req *kmsg.TxnOffsetCommitReques
 				response.Topics[i].Partitions[j].ErrorCode = codeOffsetMetadataTooLarge
 				continue
 			}
-			records = append(records, offsetRecord(req.Group, topic.Topic, p.Partition, &o))
+			if room >= 0 { // beyond it the emit fails anyway, and each record repeats the group id
+				records = append(records, offsetRecord(req.Group, topic.Topic, p.Partition, &o))
+				room -= records[len(records)-1].Bytes()
+			}
 		}
 	}
 	if len(records) > 0 {

@@ -29,13 +29,18 @@ func (m *Machine) Describe(t *coord.Turn, id string, done func(kmsg.DescribeTran
 			last.Partitions = append(last.Partitions, p.Partition)
 		}
 	}
-	t.Reply(func(err error) {
+	answer := func(err error) {
 		if err != nil {
 			r = kmsg.NewDescribeTransactionsResponseTransactionState()
 			r.TransactionalID, r.ErrorCode = id, ErrorCode(err)
 		}
 		done(r)
-	})
+	}
+	if !t.Admit(&r) {
+		answer(coord.ErrOverloaded)
+		return
+	}
+	t.Reply(answer)
 }
 
 // Filter of a listing; empty lists and a nil pattern let everything through.
@@ -58,16 +63,24 @@ func StateNamed(name string) (State, bool) {
 // List shows the transactional ids of the shard.
 func (m *Machine) List(t *coord.Turn, f Filter, done func(states []kmsg.ListTransactionsResponseTransactionState, err error)) {
 	var states []kmsg.ListTransactionsResponseTransactionState
+	if !slices.IsSorted(f.ProducerIDs) {
+		f.ProducerIDs = slices.Sorted(slices.Values(f.ProducerIDs))
+	}
 	for _, id := range m.sortedIDs() {
 		x := m.transactions[id]
+		_, named := slices.BinarySearch(f.ProducerIDs, x.producerID)
 		switch {
-		case len(f.ProducerIDs) > 0 && !slices.Contains(f.ProducerIDs, x.producerID):
+		case len(f.ProducerIDs) > 0 && !named:
 		case f.StatesGiven && !slices.Contains(f.States, x.state):
 		case f.DurationMs >= 0 && t.WallMs-x.startMs <= f.DurationMs:
 		case f.Pattern != nil && !f.Pattern.MatchString(id):
 		default:
 			states = append(states, kmsg.ListTransactionsResponseTransactionState{TransactionalID: id, ProducerID: x.producerID, TransactionState: x.state.String()})
 		}
+	}
+	if !t.Admit(states) {
+		done(nil, coord.ErrOverloaded)
+		return
 	}
 	t.Reply(func(err error) { done(states, err) })
 }

@@ -24,7 +24,7 @@ import (
 func (c *Coordinators) offsetFetchAPI() codec.API {
 	return codec.API{
 		Key: 9, Name: "OffsetFetch", MinVersion: 1, MaxVersion: 10, Class: codec.TwoPhase, Handle: c.offsetFetch,
-		Refuse: refuseWith(func(r *codec.Request) kmsg.Response {
+		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
 			request := kmsg.NewPtrOffsetFetchRequest()
 			if !decodeGroupRequest(r, request) {
 				return nil
@@ -32,7 +32,7 @@ func (c *Coordinators) offsetFetchAPI() codec.API {
 			groups := fetchGroups(request)
 			answers := make([]kmsg.OffsetFetchResponseGroup, len(groups))
 			for i := range groups {
-				answers[i] = *fetchError(&groups[i], refusedCode)
+				answers[i] = *fetchError(&groups[i], code)
 			}
 			return offsetFetchResponse(request.Version, answers)
 		}),
@@ -100,7 +100,7 @@ func (c *Coordinators) fetchOffsets(r *codec.Request, asked *kmsg.OffsetFetchReq
 	}
 	if asked.Topics == nil {
 		session := *r.Session // read here, on the loop that owns it
-		c.submit(asked.Group,
+		c.submitRead(r, asked.Group,
 			func(m *group.Machine, t *coord.Turn) {
 				m.OffsetFetch(t, asked, requireStable, func(answer *kmsg.OffsetFetchResponseGroup) {
 					c.hideTopics(&session, version, answer)
@@ -129,7 +129,7 @@ func (c *Coordinators) fetchOffsets(r *codec.Request, asked *kmsg.OffsetFetchReq
 		}
 		valid.Topics, places = append(valid.Topics, topic), append(places, i)
 	}
-	c.submit(asked.Group,
+	c.submitRead(r, asked.Group,
 		func(m *group.Machine, t *coord.Turn) {
 			m.OffsetFetch(t, &valid, requireStable, func(answer *kmsg.OffsetFetchResponseGroup) {
 				for i := range answer.Topics {

@@ -19,14 +19,14 @@ import (
 func (c *Coordinators) describeGroupsAPI() codec.API {
 	return codec.API{
 		Key: 15, Name: "DescribeGroups", MinVersion: 0, MaxVersion: 6, Class: codec.TwoPhase, Handle: c.describeGroups,
-		Refuse: refuseWith(func(r *codec.Request) kmsg.Response {
+		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
 			request := kmsg.NewPtrDescribeGroupsRequest()
 			if !decodeGroupRequest(r, request) {
 				return nil
 			}
 			response := kmsg.NewPtrDescribeGroupsResponse()
 			for _, id := range request.Groups {
-				response.Groups = append(response.Groups, *describeGroupError(id, refusedCode))
+				response.Groups = append(response.Groups, *describeGroupError(id, code))
 			}
 			return response
 		}),
@@ -54,7 +54,7 @@ func (c *Coordinators) describeGroups(r *codec.Request) {
 			done(describeGroupError(id, kerr.GroupAuthorizationFailed.Code))
 			continue
 		}
-		c.submit(id,
+		c.submitRead(r, id,
 			func(m *group.Machine, t *coord.Turn) { m.DescribeGroup(t, id, version, done) },
 			func(code int16) { done(describeGroupError(id, code)) })
 	}

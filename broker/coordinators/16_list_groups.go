@@ -23,9 +23,9 @@ import (
 func (c *Coordinators) listGroupsAPI() codec.API {
 	return codec.API{
 		Key: 16, Name: "ListGroups", MinVersion: 0, MaxVersion: 5, Class: codec.TwoPhase, Handle: c.listGroups,
-		Refuse: refuseWith(func(*codec.Request) kmsg.Response {
+		Refuse: refuseRead(func(_ *codec.Request, code int16) kmsg.Response {
 			response := kmsg.NewPtrListGroupsResponse()
-			response.ErrorCode = refusedCode
+			response.ErrorCode = code
 			return response
 		}),
 	}
@@ -57,9 +57,9 @@ func (c *Coordinators) listGroups(r *codec.Request) {
 			})
 		}
 		c.groups.Submit(shard, coord.Event[*group.Machine]{
-			Run: func(m *group.Machine, t *coord.Turn) {
+			Run: reserving(r, func(m *group.Machine, t *coord.Turn) {
 				m.ListGroups(t, request.StatesFilter, request.TypesFilter, done)
-			},
+			}, func(int16) { done(nil, coord.ErrOverloaded) }),
 			Refused: func(err error) { done(nil, err) },
 		})
 	}

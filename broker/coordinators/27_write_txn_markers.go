@@ -9,6 +9,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
+	"kaas/internal/limits"
 	"kaas/logstore"
 	"kaas/txn"
 )
@@ -21,6 +22,7 @@ import (
 //     INVALID_PRODUCER_EPOCH, one of an old coordinator TRANSACTION_COORDINATOR_FENCED.
 //   - v2: the version of the transaction (KIP-1228): a marker of version 2 with the
 //     epoch of an open transaction is left over from the one before, and refused.
+//   - More than limits.MarkersPerRequest partitions are INVALID_REQUEST.
 func (c *Coordinators) writeTxnMarkersAPI() codec.API {
 	return codec.API{
 		Key: 27, Name: "WriteTxnMarkers", MinVersion: 1, MaxVersion: 2, Class: codec.TwoPhase, Handle: c.writeTxnMarkers,
@@ -69,6 +71,13 @@ func (c *Coordinators) writeTxnMarkers(r *codec.Request) {
 		return
 	}
 	response, places := markersResponse(request, 0)
+	if len(places) > limits.MarkersPerRequest {
+		for _, place := range places {
+			*place = kerr.InvalidRequest.Code
+		}
+		r.Respond(response)
+		return
+	}
 	all := newGather(len(places), func() { r.Respond(response) })
 	next := 0
 	for i := range request.Markers {

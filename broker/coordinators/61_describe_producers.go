@@ -21,15 +21,22 @@ import (
 func (c *Coordinators) describeProducersAPI() codec.API {
 	return codec.API{
 		Key: 61, Name: "DescribeProducers", MinVersion: 0, MaxVersion: 0, Class: codec.Pool, DataPlane: true, Handle: c.describeProducers,
-		Refuse: refuseWith(func(r *codec.Request) kmsg.Response {
+		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
 			request := kmsg.NewPtrDescribeProducersRequest()
 			if !decodeGroupRequest(r, request) {
 				return nil
 			}
-			return describedProducers(request, func(string, int32) ([]producer.Producer, *kerr.Error) { return nil, kerr.NotLeaderForPartition })
+			refusal := kerr.NotLeaderForPartition
+			if code == kerr.InvalidRequest.Code {
+				refusal = kerr.InvalidRequest
+			}
+			return describedProducers(request, func(string, int32) ([]producer.Producer, *kerr.Error) { return nil, refusal })
 		}),
 	}
 }
+
+// describedProducerBytes is one producer of an answer, in memory and encoded.
+const describedProducerBytes = 96
 
 func (c *Coordinators) describeProducers(r *codec.Request) {
 	request := kmsg.NewPtrDescribeProducersRequest()
@@ -51,7 +58,14 @@ func (c *Coordinators) describeProducers(r *codec.Request) {
 		if err != nil {
 			return nil, err
 		}
-		return log.Producers(), nil
+		if r.AnswerRefused() {
+			return nil, nil
+		}
+		producers := log.Producers()
+		if !r.ReserveAnswerBytes(int64(len(producers)) * describedProducerBytes) {
+			return nil, nil
+		}
+		return producers, nil
 	}))
 }
 

@@ -20,14 +20,14 @@ import (
 func (c *Coordinators) describeTransactionsAPI() codec.API {
 	return codec.API{
 		Key: 65, Name: "DescribeTransactions", MinVersion: 0, MaxVersion: 0, Class: codec.TwoPhase, Handle: c.describeTransactions,
-		Refuse: refuseWith(func(r *codec.Request) kmsg.Response {
+		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
 			request := kmsg.NewPtrDescribeTransactionsRequest()
 			if !decodeGroupRequest(r, request) {
 				return nil
 			}
 			response := kmsg.NewPtrDescribeTransactionsResponse()
 			for _, id := range request.TransactionalIDs {
-				response.TransactionStates = append(response.TransactionStates, describedFailed(id, refusedCode))
+				response.TransactionStates = append(response.TransactionStates, describedFailed(id, code))
 			}
 			return response
 		}),
@@ -64,9 +64,8 @@ func (c *Coordinators) describeTransactions(r *codec.Request) {
 		case id == "":
 			done(describedFailed(id, kerr.InvalidRequest.Code))
 		default:
-			c.submitTransaction(id,
-				func(m *txn.Machine, t *coord.Turn) { m.Describe(t, id, done) },
-				func(code int16) { done(describedFailed(id, code)) })
+			failed := func(code int16) { done(describedFailed(id, code)) }
+			c.submitTransaction(id, reserving(r, func(m *txn.Machine, t *coord.Turn) { m.Describe(t, id, done) }, failed), failed)
 		}
 	}
 }

@@ -20,14 +20,14 @@ import (
 func (c *Coordinators) consumerGroupDescribeAPI() codec.API {
 	return codec.API{
 		Key: 69, Name: "ConsumerGroupDescribe", MinVersion: 0, MaxVersion: 1, Class: codec.TwoPhase, Handle: c.consumerGroupDescribe,
-		Refuse: refuseWith(func(r *codec.Request) kmsg.Response {
+		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
 			request := kmsg.NewPtrConsumerGroupDescribeRequest()
 			if !decodeGroupRequest(r, request) {
 				return nil
 			}
 			response := kmsg.NewPtrConsumerGroupDescribeResponse()
 			for _, id := range request.Groups {
-				response.Groups = append(response.Groups, *group.DescribeConsumerError(id, refusedCode))
+				response.Groups = append(response.Groups, *group.DescribeConsumerError(id, code))
 			}
 			return response
 		}),
@@ -58,7 +58,7 @@ func (c *Coordinators) consumerGroupDescribe(r *codec.Request) {
 			done(group.DescribeConsumerError(id, kerr.GroupAuthorizationFailed.Code))
 			continue
 		}
-		c.submit(id,
+		c.submitRead(r, id,
 			func(m *group.Machine, t *coord.Turn) { m.DescribeConsumerGroup(t, id, done) },
 			func(code int16) { done(group.DescribeConsumerError(id, code)) })
 	}

@@ -17,6 +17,7 @@ import (
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
+	"kaas/obs"
 	"kaas/txn"
 )
 
@@ -77,6 +78,8 @@ type Coordinators struct {
 	transactionLogs sync.Map
 	// topicsLoaded: a topic that is not served now does not exist.
 	topicsLoaded atomic.Bool
+	// refusedPatterns limits the lines about patterns of ListTransactions.
+	refusedPatterns obs.Limited
 }
 
 // New makes coordinators that lead no shard yet.

@@ -111,6 +111,34 @@ func refuseWith(response func(*codec.Request) kmsg.Response) func(*codec.Request
 	}
 }
 
+// refuseRead is refuseWith for requests whose answer may be too large: those get
+// INVALID_REQUEST, which clients do not retry.
+func refuseRead(response func(r *codec.Request, code int16) kmsg.Response) func(*codec.Request, int16, int32) {
+	return func(r *codec.Request, code int16, throttleMs int32) {
+		if code != kerr.InvalidRequest.Code {
+			code = refusedCode
+		}
+		refuseWith(func(r *codec.Request) kmsg.Response { return response(r, code) })(r, code, throttleMs)
+	}
+}
+
+// reserving wraps an event that reads from a machine, so that its part of the answer is reserved
+// when it is built. Once a reservation of the request has failed, skipped is called instead.
+func reserving[M any](r *codec.Request, read func(M, *coord.Turn), skipped func(code int16)) func(M, *coord.Turn) {
+	return func(m M, t *coord.Turn) {
+		if r.AnswerRefused() {
+			skipped(refusedCode)
+			return
+		}
+		t.WithAdmission(r.ReserveAnswer, func() { read(m, t) })
+	}
+}
+
+// submitRead is submit for an event that reads a part of the answer to r.
+func (c *Coordinators) submitRead(r *codec.Request, groupID string, read func(*group.Machine, *coord.Turn), failed func(code int16)) {
+	c.submit(groupID, reserving(r, read, failed), failed)
+}
+
 // groupAllowed asks the authorizer about a group.
 func (c *Coordinators) groupAllowed(r *codec.Request, operation auth.Operation, groupID string) bool {
 	return c.allowed(r, operation, auth.ResourceGroup, groupID)

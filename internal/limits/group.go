@@ -5,6 +5,12 @@ const (
 	// GroupPendingMembers of one group were handed a member id and have not come back with it (KIP-394). Each goes after
 	// its session timeout, so this is what one group costs under a flood of first joins: some 200 bytes each.
 	GroupPendingMembers = 10_000
+	// GroupMemberProtocols is how many protocols one JoinGroup may offer. Clients offer one for each
+	// assignor that they are configured with.
+	GroupMemberProtocols = 100
+	// GroupMemberIDPrefixBytes is the longest client id or instance id from which a member id is
+	// made, by adding a hyphen and a UUID.
+	GroupMemberIDPrefixBytes = StringBytes - 1 - 36
 	// GroupMapKept: the table of a shard's groups is made smaller when it once held more than this and is three quarters empty.
 	GroupMapKept = 1_024
 	// GroupSweepRecords a turn: tombstones of expired offsets, deleted topics and groups are written in turns of this
@@ -44,9 +50,13 @@ const (
 	GroupRegexSize = 64 << 10
 	// GroupRegexTurnSteps of matching end a turn: 50 ms at the worst, milliseconds usually.
 	GroupRegexTurnSteps = 5_000_000
+	// GroupRegexCompileSteps is what compiling an expression counts, so that a turn compiles a few of a
+	// group's expressions at most.
+	GroupRegexCompileSteps = GroupRegexTurnSteps / 4
 	// GroupPlanInTurn members and partitions: a larger plan is made outside the shard, and the member that asked for it has
 	// its part by its next heartbeat only. 5,000 take the shard 10 to 25 ms at the worst, 11,000 up to 60.
 	GroupPlanInTurn = 5_000
-	// GroupRegexBytes is the longest regular expression that a member may subscribe by: it is compiled by the shard.
+	// GroupRegexBytes is the longest regular expression that a member may subscribe by: it is compiled by the shard. One
+	// from a request is at most StringBytes.
 	GroupRegexBytes = 64 << 10
 )
