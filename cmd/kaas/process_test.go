@@ -85,7 +85,9 @@ func startCommand(t *testing.T, cmd *exec.Cmd) *process {
 
 func (p *process) follow(stderr io.Reader) {
 	defer close(p.done)
-	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+	lines := bufio.NewScanner(stderr)
+	lines.Buffer(nil, 4<<20) // a line may quote several names of 32 KB
+	for lines.Scan() {
 		p.mu.Lock()
 		p.log.WriteString(lines.Text() + "\n")
 		p.mu.Unlock()
