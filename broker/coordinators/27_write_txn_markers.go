@@ -109,7 +109,7 @@ func markerCode(err error) int16 {
 		return kerr.InvalidProducerEpoch.Code
 	case errors.Is(err, logstore.ErrCoordinatorFenced):
 		return kerr.TransactionCoordinatorFenced.Code
-	case errors.Is(err, coord.ErrNotCoordinator), errors.Is(err, coord.ErrLoading), errors.Is(err, coord.ErrOverloaded), errors.Is(err, coord.ErrLogFailed), errors.Is(err, logstore.ErrClosed):
+	case errors.Is(err, coord.ErrNotCoordinator), errors.Is(err, coord.ErrLoading), errors.Is(err, coord.ErrOverloaded), errors.Is(err, coord.ErrLogFailed), errors.Is(err, logstore.ErrClosed), errors.Is(err, logstore.ErrStalled):
 		return kerr.NotLeaderForPartition.Code
 	case errors.Is(err, logstore.ErrStorage):
 		return kerr.KafkaStorageError.Code

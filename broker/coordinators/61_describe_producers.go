@@ -61,7 +61,10 @@ func (c *Coordinators) describeProducers(r *codec.Request) {
 		if r.AnswerRefused() {
 			return nil, nil
 		}
-		producers := log.Producers()
+		producers, stalled := log.TryProducers()
+		if stalled != nil {
+			return nil, kerr.NotLeaderForPartition // retriable, as for an append to a stalled volume
+		}
 		if !r.ReserveAnswerBytes(int64(len(producers)) * describedProducerBytes) {
 			return nil, nil
 		}

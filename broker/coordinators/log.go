@@ -3,7 +3,7 @@ package coordinators
 import (
 	"context"
 	"fmt"
-	"os"
+	"io"
 	"syscall"
 
 	"kaas/codec/batch"
@@ -80,17 +80,13 @@ func readAll(log *logstore.Partition, offset int64, scratch *[]byte) ([]byte, er
 	if slice.Len == 0 {
 		return records, nil
 	}
-	if slice.Mem != nil {
-		copy(records, slice.Mem)
-		return records, nil
-	}
 	for done := 0; done < len(records); {
 		n, err := syscall.Pread(slice.FD, records[done:], slice.Offset+int64(done))
 		if err == syscall.EINTR {
 			continue
 		}
 		if err == nil && n == 0 {
-			err = os.ErrClosed
+			err = io.ErrUnexpectedEOF
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s-%d: read at offset %d: %w", log.Topic(), log.ID(), offset, err)

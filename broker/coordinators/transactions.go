@@ -147,13 +147,20 @@ func (c *Coordinators) writeMarker(topicName string, partition int32, m marker, 
 	case topicName == meta.TransactionStateTopic:
 		done(kerr.InvalidTopicException) // one writer as well, and no transaction is ever open in it
 	default:
-		control := batch.EndTxnMarker(nil, m.producerID, m.epoch, m.commit, m.coordinatorEpoch, c.clock().UnixMilli())
-		result, err := log.Append(control, logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: log.LeaderEpoch(), RaisedEpoch: m.raised})
-		if err != nil {
-			done(err)
-			return
+		write := func() {
+			control := batch.EndTxnMarker(nil, m.producerID, m.epoch, m.commit, m.coordinatorEpoch, c.clock().UnixMilli())
+			result, err := log.TryAppend(control, logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: log.LeaderEpoch(), RaisedEpoch: m.raised})
+			if err != nil {
+				done(err)
+				return
+			}
+			log.WhenCommitted(&logstore.Waiter{Offset: result.LastOffset + 1, Done: func(_ *logstore.Waiter, err error) { done(err) }})
 		}
-		log.WhenCommitted(&logstore.Waiter{Offset: result.LastOffset + 1, Done: func(_ *logstore.Waiter, err error) { done(err) }})
+		if log.SeveralVolumes() { // this goroutine also serves partitions of other volumes, and the write may block
+			go write()
+		} else {
+			write()
+		}
 	}
 }
 
