@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -23,6 +24,10 @@ type quotaSpec struct {
 	Producer   *float64 `json:"producerMaxByteRatePerBroker"`
 	Consumer   *float64 `json:"consumerMaxByteRatePerBroker"`
 	Percentage *float64 `json:"requestPercentage"`
+	// Strimzi's names. Its byte rates are per broker, too.
+	ProducerByteRate *float64 `json:"producerByteRate"`
+	ConsumerByteRate *float64 `json:"consumerByteRate"`
+	MutationRate     *float64 `json:"controllerMutationRate"` // not enforced; the store says so in a condition
 }
 
 // QuotasInForce are the override, else those of the spec.
@@ -46,6 +51,10 @@ func specQuotas(part map[string]any) (map[string]float64, error) {
 	if err := remarshal(part, &spec); err != nil {
 		return nil, fmt.Errorf("spec.quotas: %w", err)
 	}
+	if spec.Producer != nil && spec.ProducerByteRate != nil || spec.Consumer != nil && spec.ConsumerByteRate != nil {
+		return nil, errors.New("spec.quotas: a rate is given twice, as ByteRate and as MaxByteRatePerBroker; remove one")
+	}
+	spec.Producer, spec.Consumer = cmp.Or(spec.Producer, spec.ProducerByteRate), cmp.Or(spec.Consumer, spec.ConsumerByteRate)
 	var quotas map[string]float64
 	for key, value := range map[string]*float64{QuotaProducerByteRate: spec.Producer, QuotaConsumerByteRate: spec.Consumer, QuotaRequestPercentage: spec.Percentage} {
 		if value == nil {

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"kaas/auth/scram"
@@ -30,12 +32,56 @@ type User struct {
 	Quotas     map[string]float64 // of spec; by wire key; per broker
 	// QuotaOverride counts instead of Quotas; nil: there is none.
 	QuotaOverride map[string]float64
+
+	// guarded are the resources of the allow rules of a refused spec. They count as having
+	// an ACL, or allow.everyone.if.no.acl.found would open them to everybody.
+	guarded []Resource
+	// accepted is the user without the ACLs of a refused edit; nil: there is no such edit.
+	accepted *User
 }
 
 type authenticationSpec struct {
 	Type     string          `json:"type"`
-	Password json.RawMessage `json:"password"` // the reconciler's business
+	Password json.RawMessage `json:"password"` // see checkPasswordReference
 	Scram    *scramSpec      `json:"scram"`
+	// Strimzi's lifetime of a certificate; without effect.
+	ValidityDays *int32 `json:"validityDays"`
+	RenewalDays  *int32 `json:"renewalDays"`
+}
+
+// passwordSpec names the Secret with a password, in Kubernetes' form or by name and key.
+type passwordSpec struct {
+	Name      *string `json:"name"`
+	Key       *string `json:"key"`
+	ValueFrom *struct {
+		SecretKeyRef struct {
+			Name     string `json:"name"`
+			Key      string `json:"key"`
+			Optional bool   `json:"optional"` // as in Strimzi, the Secret is needed all the same
+		} `json:"secretKeyRef"`
+	} `json:"valueFrom"`
+}
+
+// checkPasswordReference refuses a password field that names no Secret. The user would get
+// a generated password instead of the one that was meant.
+func checkPasswordReference(value any) error {
+	if value == nil {
+		return nil
+	}
+	mapping, ok := value.(map[string]any)
+	if !ok { // the value may be the password, so the message leaves it out
+		return errors.New("it must name a Secret, as in {name: my-secret, key: password}")
+	}
+	var spec passwordSpec
+	switch err := remarshal(mapping, &spec); {
+	case err != nil:
+		return err
+	case spec.ValueFrom != nil && (spec.Name != nil || spec.Key != nil):
+		return errors.New("give either valueFrom, or name and key")
+	case spec.ValueFrom != nil && spec.ValueFrom.SecretKeyRef.Name == "", spec.ValueFrom == nil && (spec.Name == nil || *spec.Name == ""):
+		return errors.New("the name of the Secret is missing")
+	}
+	return nil
 }
 
 type scramSpec struct {
@@ -46,21 +92,25 @@ type scramSpec struct {
 }
 
 // ParseUser reads a resource's spec. With an error the user that is returned all the same
-// holds what may be in force without harm: the denials that could be read, and
+// holds what may be in force without harm: its denials (see salvageACL), and
 // nothing that lets anybody in.
 func ParseUser(resource *meta.KafkaUser) (*User, error) {
 	user := &User{Name: resource.KafkaName()}
-	problems := []error{user.readAuthentication(resource.Spec.Authentication), user.readAuthorization(resource.Spec.Authorization), user.readQuotas(resource.Spec.Quotas)}
+	problems := []error{
+		unresolvedError(resource), user.readAuthentication(resource.Spec.Authentication),
+		user.readAuthorization(resource.Spec.Authorization, meta.IsStrimziAPIVersion(resource.APIVersion)), user.readQuotas(resource.Spec.Quotas),
+	}
 	if err := errors.Join(problems...); err != nil {
-		safe := &User{Name: user.Name}
-		for _, acl := range user.ACLs {
-			if acl.Permission == PermissionDeny {
-				safe.ACLs = append(safe.ACLs, acl)
-			}
-		}
-		return safe, err
+		return user.restrictions(), err
 	}
 	return user, nil
+}
+
+func unresolvedError(resource *meta.KafkaUser) error {
+	if len(resource.Spec.Unresolved) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(resource.Spec.Unresolved, ", "))
 }
 
 // remarshal reads a part of spec strictly: a field that is not known is an error,
@@ -79,9 +129,15 @@ func remarshal(part map[string]any, into any) error {
 }
 
 func (u *User) readAuthentication(part map[string]any) error {
+	if err := checkScramFields(part["scram"]); err != nil {
+		return err
+	}
 	var spec authenticationSpec
 	if err := remarshal(part, &spec); err != nil {
 		return fmt.Errorf("spec.authentication: %w", err)
+	}
+	if err := checkPasswordReference(part["password"]); err != nil {
+		return fmt.Errorf("spec.authentication.password: %w", err)
 	}
 	u.Type = spec.Type
 	switch spec.Type {
@@ -100,7 +156,24 @@ func (u *User) readAuthentication(part map[string]any) error {
 	return nil
 }
 
-func (u *User) readAuthorization(part meta.Raw) error {
+// checkScramFields names an unknown field of spec.authentication.scram with its path.
+func checkScramFields(value any) error {
+	keys, _ := value.(map[string]any)
+	known := meta.ManifestFields(meta.KindUser)["spec"]["authentication"]["scram"].Names()
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		if slices.ContainsFunc(known, func(name string) bool { return strings.EqualFold(name, key) }) {
+			continue
+		}
+		err := fmt.Errorf("unknown field %.100q", "spec.authentication.scram."+key)
+		if near := meta.Nearest(key, known...); near != "" {
+			err = fmt.Errorf("%w (did you mean %q?)", err, near)
+		}
+		return err
+	}
+	return nil
+}
+
+func (u *User) readAuthorization(part meta.Raw, strimzi bool) error {
 	// A tree of the whole, for as long as it is read: piece by piece takes thrice the time.
 	var fields map[string]any
 	if part != "" {
@@ -109,12 +182,17 @@ func (u *User) readAuthorization(part meta.Raw) error {
 		}
 	}
 	entries, ok := fields["acls"].([]any)
-	if !ok && fields["acls"] != nil {
-		return errNoList
-	}
 	var problems []error
-	for key, value := range fields {
+	if !ok && fields["acls"] != nil {
+		problems, entries = append(problems, errNoList), []any{fields["acls"]}
+	}
+	for _, key := range slices.Sorted(maps.Keys(fields)) {
+		value := fields[key]
+		if list, isList := value.([]any); isList && key != "acls" {
+			entries = append(entries, list...) // a misspelt acls may hold denials
+		}
 		switch {
+		case len(problems) >= 5:
 		case key == "type" && value != "simple":
 			problems = append(problems, fmt.Errorf("spec.authorization.type is %v; only simple is known", value))
 		case key != "type" && key != "acls":
@@ -123,11 +201,12 @@ func (u *User) readAuthorization(part meta.Raw) error {
 	}
 	u.ACLs = make([]ACL, 0, len(entries))
 	for i, entry := range entries {
-		acl, err := parseACL(entry)
+		acl, err := parseACL(entry, strimzi)
 		if err != nil {
 			if len(problems) < 5 { // enough to see what is wrong
 				problems = append(problems, fmt.Errorf("spec.authorization.acls[%d]: %w", i, err))
 			}
+			u.ACLs = append(u.ACLs, salvageACL(entry)...)
 			continue
 		}
 		u.ACLs = append(u.ACLs, acl)
@@ -162,49 +241,76 @@ func fields(what string, value any, into map[string]*string) error {
 	if !ok {
 		return fmt.Errorf("%s is no mapping", what)
 	}
+	// Of several problems the first by name is reported, so that the status does not change
+	// each time the spec is read.
+	var problem error
+	var problemKey string
 	for key, value := range mapping {
 		place, known := into[key]
-		if !known {
-			return fmt.Errorf("%s: unknown field %q", what, key)
-		}
-		if place == nil || value == nil {
+		if known && (place == nil || value == nil) {
 			continue // read elsewhere; null: as if it were not there
 		}
-		if *place, ok = value.(string); !ok {
-			return fmt.Errorf("%s: %s is no text", what, key)
+		text, isText := value.(string)
+		switch {
+		case known && isText:
+			*place = text
+		case problem != nil && problemKey < key:
+		case known:
+			problem, problemKey = fmt.Errorf("%s: %s is no text", what, key), key
+		default:
+			problem, problemKey = fmt.Errorf("%s: unknown field %.100q", what, key), key
 		}
 	}
-	return nil
+	return problem
 }
 
-// parseACL reads an entry.
-func parseACL(entry any) (ACL, error) {
+// parseACL reads an entry. strimzi: it is from a manifest with Strimzi's apiVersion, where
+// the name and pattern of the cluster resource are ignored.
+func parseACL(entry any, strimzi bool) (ACL, error) {
 	text := aclText{permission: "allow", host: Wildcard, pattern: "literal"}
-	if err := fields("the entry", entry, map[string]*string{"type": &text.permission, "host": &text.host, "resource": nil, "operations": nil}); err != nil {
+	if err := fields("the entry", entry, map[string]*string{"type": &text.permission, "host": &text.host, "resource": nil, "operations": nil, "operation": nil}); err != nil {
 		return ACL{}, err
 	}
 	mapping := entry.(map[string]any)
 	if err := fields("resource", mapping["resource"], map[string]*string{"type": &text.resourceType, "name": &text.name, "patternType": &text.pattern}); err != nil {
 		return ACL{}, err
 	}
+	if strimzi && fold(text.resourceType) == "cluster" {
+		text.name, text.pattern = ClusterName, "literal"
+	}
 	acl, err := text.parse()
 	if err != nil {
 		return acl, err
 	}
-	operations, _ := mapping["operations"].([]any)
-	if len(operations) == 0 {
-		return acl, errors.New("operations must be a list with at least one")
+	acl.Operations, err = parseOperations(mapping)
+	return acl, err
+}
+
+// parseOperations reads the list operations of an entry, or Strimzi's single operation.
+func parseOperations(entry map[string]any) ([]Operation, error) {
+	names, _ := entry["operations"].([]any)
+	if single := entry["operation"]; single != nil {
+		if entry["operations"] != nil {
+			return nil, errors.New("give either operation or operations")
+		}
+		if _, isList := single.([]any); isList {
+			return nil, errors.New("operation takes one name; a list belongs in operations")
+		}
+		names = []any{single}
 	}
-	acl.Operations = make([]Operation, len(operations))
-	for i, name := range operations {
+	if len(names) == 0 {
+		return nil, errors.New("operations must be a list with at least one")
+	}
+	operations := make([]Operation, len(names))
+	for i, name := range names {
 		word, _ := name.(string)
 		op, known := operationNames[fold(word)]
 		if !known {
-			return acl, fmt.Errorf("operation %v is not known", name)
+			return nil, fmt.Errorf("operation %.100s is not known", fmt.Sprint(name))
 		}
-		acl.Operations[i] = op
+		operations[i] = op
 	}
-	return acl, nil
+	return operations, nil
 }
 
 func (t *aclText) parse() (ACL, error) {
@@ -300,6 +406,9 @@ func ScramKeysFit(keys map[string]any, password string) bool {
 
 // aclsOf returns spec.authorization.acls as it is kept, and each entry parsed.
 func aclsOf(resource *meta.KafkaUser) (entries []json.RawMessage, parsed []ACL, err error) {
+	if err := unresolvedError(resource); err != nil {
+		return nil, nil, err
+	}
 	if _, entries, err = authorizationOf(resource.Spec.Authorization); err != nil {
 		return nil, nil, err
 	}
@@ -307,7 +416,7 @@ func aclsOf(resource *meta.KafkaUser) (entries []json.RawMessage, parsed []ACL, 
 	for i := range entries {
 		var entry any
 		if err = json.Unmarshal(entries[i], &entry); err == nil {
-			parsed[i], err = parseACL(entry)
+			parsed[i], err = parseACL(entry, meta.IsStrimziAPIVersion(resource.APIVersion))
 		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("spec.authorization.acls[%d]: %w", i, err)
@@ -444,6 +553,7 @@ func entryOf(existing json.RawMessage, acl *ACL) (json.RawMessage, error) {
 		var entry map[string]json.RawMessage
 		err := json.Unmarshal(existing, &entry)
 		if err == nil {
+			delete(entry, "operation") // an entry may not have both forms
 			entry["operations"], err = json.Marshal(operations)
 		}
 		if err != nil {

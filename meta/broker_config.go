@@ -22,6 +22,8 @@ type KafkaBrokerConfigSpec struct {
 	BrokerID *int32 `json:"brokerId,omitempty"`
 	// Config is as in a KafkaTopic, with the broker's keys.
 	Config map[string]any `json:"config,omitempty"`
+	// Unresolved is set by the store, see KafkaTopicSpec.Unresolved.
+	Unresolved []string `json:"unresolved,omitempty"`
 }
 
 // NewKafkaBrokerConfig returns an empty resource; brokerID nil is every broker.
@@ -65,6 +67,9 @@ func (c *KafkaBrokerConfig) For(brokerID *int32) bool {
 func (c *KafkaBrokerConfig) ConfigValues() (map[string]string, error) {
 	return configOverrides(c.Spec.Config)
 }
+
+// Unresolved is spec.unresolved.
+func (c *KafkaBrokerConfig) Unresolved() []string { return c.Spec.Unresolved }
 
 // ConfigStatus is the status.
 func (c *KafkaBrokerConfig) ConfigStatus() *ConfigStatus { return &c.Status }

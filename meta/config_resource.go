@@ -28,6 +28,8 @@ type KafkaConfigSpec struct {
 	Name string `json:"name,omitempty"`
 	// Config is as in a KafkaTopic, with the keys of the kind.
 	Config map[string]any `json:"config,omitempty"`
+	// Unresolved is set by the store, see KafkaTopicSpec.Unresolved.
+	Unresolved []string `json:"unresolved,omitempty"`
 }
 
 // ConfigStatus is what is in force of a resource that holds configuration.
@@ -86,6 +88,9 @@ func (c *KafkaConfig) KafkaName() string {
 func (c *KafkaConfig) ConfigValues() (map[string]string, error) {
 	return configOverrides(c.Spec.Config)
 }
+
+// Unresolved is spec.unresolved.
+func (c *KafkaConfig) Unresolved() []string { return c.Spec.Unresolved }
 
 // ConfigStatus is the status.
 func (c *KafkaConfig) ConfigStatus() *ConfigStatus { return &c.Status }

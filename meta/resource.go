@@ -94,6 +94,10 @@ type KafkaTopicSpec struct {
 	// Config holds overrides under Kafka's dotted or the camelCase names; values
 	// are strings, numbers (json.Number), booleans or lists of them.
 	Config map[string]any `json:"config,omitempty"`
+	// Unresolved is set by the store. It describes parts of the manifest that could not be
+	// taken into this spec and may matter, such as a misspelt "config". While it has
+	// entries the spec is incomplete. The slice is shared between copies.
+	Unresolved []string `json:"unresolved,omitempty"`
 }
 
 // KafkaTopicStatus is what the reconciler found and did.
@@ -206,6 +210,10 @@ type KafkaUserSpec struct {
 	Authentication map[string]any `json:"authentication,omitempty"`
 	Authorization  Raw            `json:"authorization,omitempty"` // tens of thousands of ACLs, perhaps
 	Quotas         map[string]any `json:"quotas,omitempty"`
+	// Template is Strimzi's; it is accepted and has no effect.
+	Template map[string]any `json:"template,omitempty"`
+	// Unresolved is set by the store, see KafkaTopicSpec.Unresolved.
+	Unresolved []string `json:"unresolved,omitempty"`
 }
 
 // KafkaUserStatus is what the reconciler found and did.
@@ -231,6 +239,7 @@ func (u *KafkaUser) Clone() Object {
 	c.Metadata = u.Metadata.clone()
 	c.Spec.Authentication = cloneConfig(u.Spec.Authentication)
 	c.Spec.Quotas = cloneConfig(u.Spec.Quotas)
+	c.Spec.Template = cloneConfig(u.Spec.Template)
 	c.Status.PasswordCheck = cloneConfig(u.Status.PasswordCheck)
 	c.Status.Conditions = slices.Clone(u.Status.Conditions)
 	return &c

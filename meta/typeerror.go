@@ -8,6 +8,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -33,7 +34,11 @@ func ExplainType(raw json.RawMessage, err error) error {
 	if in, key := badText(raw, wrong); in != nil { // an element of a mapping of texts: the decoder names the mapping
 		field, wrong.Field, raw = field+"."+key, key, in
 	}
-	return fmt.Errorf("%s is %s, %s is needed", field, valueAt(raw, wrong), wanted(wrong))
+	value, needed := valueAt(raw, wrong), wanted(wrong)
+	if _, err := strconv.ParseFloat(strings.Trim(value, `"`), 64); err == nil && needed == "a number" {
+		needed += " without quotes"
+	}
+	return fmt.Errorf("%s is %s, %s is needed", field, value, needed)
 }
 
 // at is the value of a field, nil when it is not found (in a list).
@@ -92,6 +97,8 @@ func wanted(wrong *json.UnmarshalTypeError) string {
 		if strings.HasPrefix(wrong.Value, "number") {
 			return fmt.Sprintf("a whole number of at most %d", largest)
 		}
+		return "a number"
+	case reflect.Float64:
 		return "a number"
 	case reflect.String:
 		return "a text (in quotes)"

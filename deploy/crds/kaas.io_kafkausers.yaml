@@ -56,8 +56,29 @@ spec:
                 description: 'How the user logs in; absent: it can''t.'
                 properties:
                   password:
-                    description: 'Where the password comes from; absent: one is generated.'
+                    anyOf:
+                    - required:
+                      - name
+                    - required:
+                      - valueFrom
+                    description: 'The Secret with the password, by name and key or
+                      by valueFrom; absent: one is generated.'
+                    not:
+                      anyOf:
+                      - required:
+                        - valueFrom
+                        - name
+                      - required:
+                        - valueFrom
+                        - key
                     properties:
+                      key:
+                        description: 'The key in it. Absent: password.'
+                        type: string
+                      name:
+                        description: The Secret.
+                        minLength: 1
+                        type: string
                       valueFrom:
                         properties:
                           secretKeyRef:
@@ -69,15 +90,21 @@ spec:
                                 description: The Secret.
                                 minLength: 1
                                 type: string
+                              optional:
+                                description: Accepted; the Secret is needed all the
+                                  same.
+                                type: boolean
                             required:
                             - name
                             type: object
                         required:
                         - secretKeyRef
                         type: object
-                    required:
-                    - valueFrom
                     type: object
+                  renewalDays:
+                    description: Strimzi's. Accepted, without effect.
+                    format: int32
+                    type: integer
                   scram:
                     description: Keys of the password (RFC 5802). Written by kaas
                       and by admin requests.
@@ -112,16 +139,34 @@ spec:
                     - tls
                     - tls-external
                     type: string
+                  validityDays:
+                    description: Strimzi's. Accepted, without effect.
+                    format: int32
+                    type: integer
                 type: object
               authorization:
                 description: What the user may do.
                 properties:
                   acls:
                     items:
+                      anyOf:
+                      - required:
+                        - operations
+                      - required:
+                        - operation
+                      not:
+                        anyOf:
+                        - required:
+                          - operation
+                          - operations
                       properties:
                         host:
                           description: An address, or '*' (the default).
                           minLength: 1
+                          type: string
+                        operation:
+                          description: One operation, instead of operations.
+                          pattern: (?i)^(all|read|write|create|delete|alter|describe|cluster_?action|describe_?configs|alter_?configs|idempotent_?write|create_?tokens|describe_?tokens|two_?phase_?commit)$
                           type: string
                         operations:
                           description: All, Read, Write, Create, Delete, Alter, Describe,
@@ -167,7 +212,6 @@ spec:
                           pattern: (?i)^(allow|deny)$
                           type: string
                       required:
-                      - operations
                       - resource
                       type: object
                     type: array
@@ -180,9 +224,30 @@ spec:
               quotas:
                 description: Bounds, each of one broker. The annotation kaas.io/quota-override
                   counts instead while it is there.
+                not:
+                  anyOf:
+                  - required:
+                    - producerByteRate
+                    - producerMaxByteRatePerBroker
+                  - required:
+                    - consumerByteRate
+                    - consumerMaxByteRatePerBroker
                 properties:
+                  consumerByteRate:
+                    description: Strimzi's name for consumerMaxByteRatePerBroker.
+                    exclusiveMinimum: true
+                    minimum: 0
+                    type: number
                   consumerMaxByteRatePerBroker:
                     description: Bytes a second.
+                    exclusiveMinimum: true
+                    minimum: 0
+                    type: number
+                  controllerMutationRate:
+                    description: Strimzi's. Accepted, and not enforced.
+                    type: number
+                  producerByteRate:
+                    description: Strimzi's name for producerMaxByteRatePerBroker.
                     exclusiveMinimum: true
                     minimum: 0
                     type: number
@@ -196,6 +261,25 @@ spec:
                     exclusiveMinimum: true
                     minimum: 0
                     type: number
+                type: object
+              template:
+                description: Strimzi's template of the generated Secret. Accepted,
+                  without effect.
+                properties:
+                  secret:
+                    properties:
+                      metadata:
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            type: object
+                          labels:
+                            additionalProperties:
+                              type: string
+                            type: object
+                        type: object
+                    type: object
                 type: object
               userName:
                 description: 'The user''s name when that is no RFC 1123 name. Absent:

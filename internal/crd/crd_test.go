@@ -83,6 +83,9 @@ func (s *Schema) check(path string, value any) error {
 	if !matches {
 		say("is none of what it may be")
 	}
+	if s.Not != nil && s.Not.check(path, value) == nil {
+		say("has fields that exclude each other")
+	}
 	return errors.Join(problems...)
 }
 
@@ -158,6 +161,7 @@ func TestUsersAreJudgedAlike(t *testing.T) {
 		return `{authentication: {type: scram-sha-512, scram: {` + strings.ReplaceAll(text, "KEY", key) + `}}}`
 	}
 	acl := func(text string) string { return `{authorization: {type: simple, acls: [{` + text + `}]}}` }
+	password := func(text string) string { return `{authentication: {type: scram-sha-512, password: ` + text + `}}` }
 	for spec, good := range map[string]bool{
 		`{}`: true,
 		`{authentication: {type: scram-sha-512}}`: true,
@@ -182,27 +186,45 @@ func TestUsersAreJudgedAlike(t *testing.T) {
 		acl(`resource: {type: topic}, operations: [Read]`):                                                                 false,
 		acl(`resource: {type: topic, name: ""}, operations: [Read]`):                                                       false,
 		acl(`resource: {name: a}, operations: [Read]`):                                                                     false,
-		acl(`operations: [Read]`):                                                   false,
-		acl(`resource: {type: cluster}, operations: [Alter]`):                       true,
-		acl(`resource: {type: Cluster, name: kafka-cluster}, operations: [Alter]`):  true,
-		acl(`resource: {type: cluster, name: "*"}, operations: [Alter]`):            true,
-		acl(`resource: {type: cluster, name: mine}, operations: [Alter]`):           false,
-		acl(`resource: {type: topic, name: a}, operations: [Reed]`):                 false,
-		acl(`resource: {type: topic, name: a}, operations: []`):                     false,
-		acl(`resource: {type: topic, name: a}, operations: Read`):                   false,
-		acl(`resource: {type: topic, name: a}`):                                     false,
-		acl(`resource: {type: topic, name: a}, operation: Read`):                    false,
-		acl(`resource: {type: topic, name: a}, operations: [Read], host: ""`):       false,
-		acl(`resource: {type: topic, name: a}, operations: [Read], host: 10.0.0.1`): true,
-		acl(`resource: {type: topic, name: a}, operations: [Read], type: maybe`):    false,
-		`{authorization: {type: complex}}`:                                          false,
-		`{authorization: {acl: []}}`:                                                false,
-		`{authorization: {acls: none}}`:                                             false,
-		`{quotas: {producerMaxByteRatePerBroker: 1, requestPercentage: 0.5}}`:       true,
-		`{quotas: {producerMaxByteRatePerBroker: 0}}`:                               false,
-		`{quotas: {consumerMaxByteRatePerBroker: -1}}`:                              false,
-		`{quotas: {consumerMaxByteRatePerBroker: "1"}}`:                             false,
-		`{quotas: {producerByteRate: 1}}`:                                           false,
+		acl(`operations: [Read]`):                                                    false,
+		acl(`resource: {type: cluster}, operations: [Alter]`):                        true,
+		acl(`resource: {type: Cluster, name: kafka-cluster}, operations: [Alter]`):   true,
+		acl(`resource: {type: cluster, name: "*"}, operations: [Alter]`):             true,
+		acl(`resource: {type: cluster, name: mine}, operations: [Alter]`):            false,
+		acl(`resource: {type: topic, name: a}, operations: [Reed]`):                  false,
+		acl(`resource: {type: topic, name: a}, operations: []`):                      false,
+		acl(`resource: {type: topic, name: a}, operations: Read`):                    false,
+		acl(`resource: {type: topic, name: a}`):                                      false,
+		acl(`resource: {type: topic, name: a}, operation: Read`):                     true,
+		acl(`resource: {type: topic, name: a}, operations: [Read], host: ""`):        false,
+		acl(`resource: {type: topic, name: a}, operations: [Read], host: 10.0.0.1`):  true,
+		acl(`resource: {type: topic, name: a}, operations: [Read], type: maybe`):     false,
+		`{authorization: {type: complex}}`:                                           false,
+		`{authorization: {acl: []}}`:                                                 false,
+		`{authorization: {acls: none}}`:                                              false,
+		`{quotas: {producerMaxByteRatePerBroker: 1, requestPercentage: 0.5}}`:        true,
+		`{quotas: {producerMaxByteRatePerBroker: 0}}`:                                false,
+		`{quotas: {consumerMaxByteRatePerBroker: -1}}`:                               false,
+		`{quotas: {consumerMaxByteRatePerBroker: "1"}}`:                              false,
+		`{quotas: {producerByteRate: 1}}`:                                            true,
+		`{quotas: {consumerByteRate: 1, controllerMutationRate: 0.5}}`:               true,
+		`{quotas: {producerByteRate: 0}}`:                                            false,
+		`{quotas: {producerBytRate: 1}}`:                                             false,
+		`{quotas: {producerByteRate: 1, producerMaxByteRatePerBroker: 1}}`:           false,
+		`{quotas: {consumerByteRate: 1, consumerMaxByteRatePerBroker: 2}}`:           false,
+		acl(`resource: {type: topic, name: a}, operation: [Read]`):                   false,
+		acl(`resource: {type: topic, name: a}, operation: Read, operations: [Read]`): false,
+		`{authentication: {type: tls, validityDays: 90, renewalDays: 9}}`:            true,
+		`{template: {secret: {metadata: {labels: {a: b}}}}}`:                         true,
+		password(`{name: s, key: k}`):                                                true,
+		password(`{name: s}`):                                                        true,
+		password(`{valueFrom: {secretKeyRef: {name: s, optional: true}}}`):           true,
+		password(`{key: k}`):                                                         false,
+		password(`{}`):                                                               false,
+		password(`example-only`):                                                     false,
+		password(`{valueFrom: {}}`):                                                  false,
+		password(`{valueFrom: {secretKeyRef: {name: s, kye: k}}}`):                   false,
+		password(`{key: k, valueFrom: {secretKeyRef: {name: s}}}`):                   false,
 	} {
 		user := userOf(t, spec)
 		_, kaas := auth.ParseUser(user)
@@ -253,5 +275,26 @@ func TestFieldWithoutDescriptionIsABug(t *testing.T) {
 			}()
 			k.schema()
 		}()
+	}
+}
+
+// The broker reports a field as unknown exactly if an API server does.
+func TestFieldsAreThoseOfTheBroker(t *testing.T) {
+	t.Parallel()
+	var compare func(path string, s *Schema, fields meta.FieldSet)
+	compare = func(path string, s *Schema, fields meta.FieldSet) {
+		if s.Items != nil {
+			s = s.Items
+		}
+		if names := slices.Sorted(maps.Keys(s.Properties)); !slices.Equal(names, fields.Names()) {
+			t.Errorf("%s: the schema has %v, the broker %v", path, names, fields.Names())
+		}
+		for name, inner := range s.Properties {
+			compare(path+"."+name, inner, fields[name])
+		}
+	}
+	for i := range kinds {
+		kind := kinds[i].kind
+		compare(string(kind), SchemaOf(kind).Properties["spec"], meta.ManifestFields(kind)["spec"])
 	}
 }

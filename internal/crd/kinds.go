@@ -116,6 +116,7 @@ var userRules = fieldRules{
 	"spec.authentication":  {"How the user logs in; absent: it can't.", authentication},
 	"spec.authorization":   {"What the user may do.", authorization},
 	"spec.quotas":          {"Bounds, each of one broker. The annotation kaas.io/quota-override counts instead while it is there.", quotas},
+	"spec.template":        {"Strimzi's template of the generated Secret. Accepted, without effect.", template},
 	"status.secret":        {doc: "The Secret that the password came from, or was generated into."},
 	"status.passwordCheck": {"Tells whether that Secret was edited.", scramKeys},
 }
@@ -124,18 +125,45 @@ func authentication(s *Schema) {
 	keys := &Schema{Type: "object", Description: "Keys of the password (RFC 5802). Written by kaas and by admin requests."}
 	scramKeys(keys)
 	s.Properties = map[string]*Schema{
-		"type": {Type: "string", Enum: []string{auth.TypeScramSHA512, auth.TypeTLS, "tls-external"}, Description: "Absent: no login, only authorization and quotas."},
-		"password": object("Where the password comes from; absent: one is generated.", "valueFrom",
-			object("", "secretKeyRef", &Schema{Type: "object", Required: []string{"name"}, Properties: map[string]*Schema{
-				"name": {Type: "string", MinLength: number(1), Description: "The Secret."},
-				"key":  {Type: "string", Description: "The key in it. Absent: password."},
-			}})),
-		"scram": keys,
+		"type":         {Type: "string", Enum: []string{auth.TypeScramSHA512, auth.TypeTLS, "tls-external"}, Description: "Absent: no login, only authorization and quotas."},
+		"password":     passwordReference(),
+		"scram":        keys,
+		"validityDays": {Type: "integer", Format: "int32", Description: "Strimzi's. Accepted, without effect."},
+		"renewalDays":  {Type: "integer", Format: "int32", Description: "Strimzi's. Accepted, without effect."},
 	}
 }
 
-func object(doc, name string, property *Schema) *Schema {
-	return &Schema{Type: "object", Description: doc, Required: []string{name}, Properties: map[string]*Schema{name: property}}
+func passwordReference() *Schema {
+	nameAndKey := func() map[string]*Schema {
+		return map[string]*Schema{
+			"name": {Type: "string", MinLength: number(1), Description: "The Secret."},
+			"key":  {Type: "string", Description: "The key in it. Absent: password."},
+		}
+	}
+	reference := &Schema{Type: "object", Required: []string{"name"}, Properties: nameAndKey()}
+	reference.Properties["optional"] = &Schema{Type: "boolean", Description: "Accepted; the Secret is needed all the same."}
+	s := &Schema{
+		Type: "object", Description: "The Secret with the password, by name and key or by valueFrom; absent: one is generated.", Properties: nameAndKey(),
+		AnyOf: []*Schema{{Required: []string{"name"}}, {Required: []string{"valueFrom"}}},
+		Not:   anyPair("valueFrom", "name", "valueFrom", "key"),
+	}
+	s.Properties["valueFrom"] = &Schema{Type: "object", Required: []string{"secretKeyRef"}, Properties: map[string]*Schema{"secretKeyRef": reference}}
+	return s
+}
+
+// anyPair matches an object that has both fields of one of the pairs.
+func anyPair(names ...string) *Schema {
+	s := &Schema{}
+	for pair := range slices.Chunk(names, 2) {
+		s.AnyOf = append(s.AnyOf, &Schema{Required: pair})
+	}
+	return s
+}
+
+func template(s *Schema) {
+	texts := &Schema{Type: "object", AdditionalProperties: &Schema{Type: "string"}}
+	metadata := &Schema{Type: "object", Properties: map[string]*Schema{"labels": texts, "annotations": texts}}
+	s.Properties = map[string]*Schema{"secret": {Type: "object", Properties: map[string]*Schema{"metadata": metadata}}}
 }
 
 func scramKeys(s *Schema) {
@@ -158,7 +186,11 @@ func quotas(s *Schema) {
 		"producerMaxByteRatePerBroker": above0("Bytes a second."),
 		"consumerMaxByteRatePerBroker": above0("Bytes a second."),
 		"requestPercentage":            above0("Percent of one CPU that its requests may take."),
+		"producerByteRate":             above0("Strimzi's name for producerMaxByteRatePerBroker."),
+		"consumerByteRate":             above0("Strimzi's name for consumerMaxByteRatePerBroker."),
+		"controllerMutationRate":       {Type: "number", Description: "Strimzi's. Accepted, and not enforced."},
 	}
+	s.Not = anyPair("producerByteRate", "producerMaxByteRatePerBroker", "consumerByteRate", "consumerMaxByteRatePerBroker")
 }
 
 // Names in ACLs are read without regard to case and underscores, so Kafka's
@@ -184,13 +216,16 @@ func authorization(s *Schema) {
 			{Properties: map[string]*Schema{"type": {Pattern: oneOf("cluster")}, "name": {Pattern: `^(` + auth.ClusterName + `|\*)?$`}}},
 		},
 	}
-	acl := &Schema{Type: "object", Required: []string{"operations", "resource"}, Properties: map[string]*Schema{
+	acl := &Schema{Type: "object", Required: []string{"resource"}, Properties: map[string]*Schema{
 		"resource": resource,
 		"operations": {Type: "array", MinItems: number(1), ListType: "atomic", Description: strings.Join(operations, ", ") + ".",
 			Items: &Schema{Type: "string", Pattern: oneOf(operations...)}},
-		"type": {Type: "string", Pattern: oneOf("allow", "deny"), Description: "allow (the default) or deny."},
-		"host": {Type: "string", MinLength: number(1), Description: "An address, or '*' (the default)."},
+		"operation": {Type: "string", Pattern: oneOf(operations...), Description: "One operation, instead of operations."},
+		"type":      {Type: "string", Pattern: oneOf("allow", "deny"), Description: "allow (the default) or deny."},
+		"host":      {Type: "string", MinLength: number(1), Description: "An address, or '*' (the default)."},
 	}}
+	acl.AnyOf = []*Schema{{Required: []string{"operations"}}, {Required: []string{"operation"}}}
+	acl.Not = anyPair("operation", "operations")
 	s.Type = "object"
 	s.Properties = map[string]*Schema{
 		"type": {Type: "string", Enum: []string{"simple"}},

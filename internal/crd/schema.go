@@ -23,6 +23,7 @@ type Schema struct {
 	AdditionalProperties *Schema            `json:"additionalProperties,omitempty"`
 	Items                *Schema            `json:"items,omitempty"`
 	AnyOf                []*Schema          `json:"anyOf,omitempty"`
+	Not                  *Schema            `json:"not,omitempty"`
 
 	Enum             []string `json:"enum,omitempty"`
 	Pattern          string   `json:"pattern,omitempty"`
@@ -71,6 +72,9 @@ func (r *reflector) structSchema(t reflect.Type, path string) *Schema {
 		name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
 		if name == "" {
 			panic(fmt.Sprintf("BUG: %s.%s has no json name", t, t.Field(i).Name))
+		}
+		if path == "spec" && name == "unresolved" {
+			continue // the file store's list of misspelt fields, which an API server refuses itself
 		}
 		s.Properties[name] = r.field(t.Field(i).Type, strings.TrimPrefix(path+"."+name, "."))
 	}
