@@ -155,6 +155,7 @@ var refusalCodes = map[string]*kerr.Error{
 	"TopicNameCollision":    kerr.InvalidTopicException,
 	"TopicNameConflict":     kerr.TopicAlreadyExists,
 	"InvalidPartitionCount": kerr.InvalidPartitions,
+	"UnresolvedField":       kerr.InvalidRequest,
 	"TooManyPartitions":     kerr.InvalidPartitions,
 }
 

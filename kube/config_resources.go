@@ -17,6 +17,7 @@ type configResource interface {
 	meta.Object
 	ConfigValues() (map[string]string, error)
 	ConfigStatus() *meta.ConfigStatus
+	Unresolved() []string
 }
 
 // configResources is what the reconcilers of configuration share: the resources that
@@ -72,12 +73,20 @@ func (r *configResources[T]) desired(c T, check func(values map[string]string) e
 	if err == nil {
 		err = check(values)
 	}
-	if err != nil {
+	if unresolved := c.Unresolved(); err != nil || len(unresolved) > 0 {
 		before, known := r.accepted[c.Meta().UID]
 		if !known {
 			before = c.ConfigStatus().Config
 		}
-		return meta.ConfigStatus{Config: maps.Clone(before), Conditions: ready("False", "InvalidConfig", err.Error())}
+		if len(unresolved) == 0 {
+			return meta.ConfigStatus{Config: maps.Clone(before), Conditions: ready("False", "InvalidConfig", err.Error())}
+		}
+		forBroker := c.ResourceKind() == meta.KindBrokerConfig
+		if forBroker {
+			before = withoutDeletion(before, true)
+			r.accepted[c.Meta().UID] = before
+		}
+		return meta.ConfigStatus{Config: maps.Clone(before), Conditions: ready("False", reasonUnresolved, unresolvedMessage(unresolved, forBroker))}
 	}
 	for key, value := range values {
 		values[key] = strings.TrimSpace(value)

@@ -43,13 +43,22 @@ func (r *Reconciler) desired(topic *meta.KafkaTopic) meta.KafkaTopicStatus {
 			inForce.TopicName = topic.KafkaName()
 		}
 	}
-	next, err := r.accept(topic, inForce)
+	next, err := inForce, error(nil)
+	unresolved := len(topic.Spec.Unresolved) > 0
+	if !unresolved || inForce.PartitionCount == 0 {
+		// A new topic is created from what could be read: its data may be there already.
+		next, err = r.accept(topic, inForce)
+	}
 	if err != nil {
 		var because *refusal
 		if !errors.As(err, &because) {
 			because = &refusal{"Refused", err.Error()}
 		}
 		return refused(topic, inForce, because.reason, because.message)
+	}
+	if unresolved {
+		next.Config = withoutDeletion(next.Config, false)
+		return refused(topic, next, reasonUnresolved, unresolvedMessage(topic.Spec.Unresolved, true))
 	}
 	next.Conditions = ready("True", "Reconciled", "")
 	return next

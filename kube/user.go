@@ -48,6 +48,8 @@ type UserReconciler struct {
 	users   map[string]*meta.KafkaUser // by resource name
 	byName  map[string][]string        // Kafka name → resource names that claim it
 	secrets map[string]*meta.Secret
+	// bySecret maps the name of a Secret to the users whose password is, or would be, in it.
+	bySecret map[string][]string
 	// settled holds what was looked at last and stands in status, so that a password is
 	// not tried again for a change that has nothing to do with it.
 	settled map[string]settledUser
@@ -109,6 +111,7 @@ func (r *UserReconciler) follow(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r.users, r.byName, r.secrets = map[string]*meta.KafkaUser{}, map[string][]string{}, map[string]*meta.Secret{}
+	r.bySecret = map[string][]string{}
 	r.settled, r.retry, r.unseen = map[string]settledUser{}, map[string]bool{}, map[string][]string{}
 	var watches [2]<-chan meta.Event
 	for i, kind := range []meta.Kind{meta.KindSecret, meta.KindUser} {
@@ -198,13 +201,7 @@ func (r *UserReconciler) note(event meta.Event) []string {
 			delete(r.doomed, uid)
 			r.secrets[name] = object
 		}
-		var touched []string
-		for resource, user := range r.users {
-			if secret, _, _ := secretOf(user); secret == name {
-				touched = append(touched, resource)
-			}
-		}
-		return touched
+		return slices.Clone(r.bySecret[name])
 	case *meta.KafkaUser:
 		name := object.Metadata.Name
 		if event.Type == meta.Modified && r.passed(object) {
@@ -213,6 +210,8 @@ func (r *UserReconciler) note(event meta.Event) []string {
 		var touched []string
 		if old := r.users[name]; old != nil {
 			touched = append(touched, dropFrom(r.byName, old.KafkaName(), name)...) // one that waits for the name
+			secret, _, _ := secretOf(old)
+			dropFrom(r.bySecret, secret, name)
 		}
 		if event.Type == meta.Deleted {
 			delete(r.users, name)
@@ -221,6 +220,8 @@ func (r *UserReconciler) note(event meta.Event) []string {
 			delete(r.taken, object.Metadata.UID)
 		} else {
 			r.users[name] = object
+			secret, _, _ := secretOf(object)
+			r.bySecret[secret] = append(r.bySecret[secret], name)
 			r.byName[object.KafkaName()] = append(r.byName[object.KafkaName()], name)
 			touched = append(touched, r.byName[object.KafkaName()]...)
 		}
@@ -283,7 +284,10 @@ func (r *UserReconciler) deleteDoomed(ctx context.Context, secret *meta.Secret) 
 func secretOf(user *meta.KafkaUser) (name, key string, explicit bool) {
 	password, _ := user.Spec.Authentication["password"].(map[string]any)
 	from, _ := password["valueFrom"].(map[string]any)
-	reference, _ := from["secretKeyRef"].(map[string]any)
+	reference, long := from["secretKeyRef"].(map[string]any)
+	if !long {
+		reference = password // {name, key}
+	}
 	name, _ = reference["name"].(string)
 	key, _ = reference["key"].(string)
 	if key == "" {
@@ -308,6 +312,11 @@ func (r *UserReconciler) reconcile(ctx context.Context, resource string) {
 			r.write(ctx, user, status)
 			return
 		}
+	}
+	if len(user.Spec.Unresolved) > 0 {
+		status.Conditions = ready("False", reasonUnresolved, unresolvedMessage(user.Spec.Unresolved, false)+", except its deny rules")
+		r.write(ctx, user, status)
+		return
 	}
 	if err := r.options.Check(user); err != nil {
 		status.Conditions = ready("False", "InvalidSpec", err.Error())
@@ -394,7 +403,7 @@ func (r *UserReconciler) reconcilePassword(ctx context.Context, user *meta.Kafka
 		}
 		changed := user.Clone().(*meta.KafkaUser)
 		changed.Spec.Authentication["scram"] = derived
-		stored, err := r.options.Store.Update(ctx, changed)
+		stored, err := meta.UpdateUserKeys(ctx, r.options.Store, changed)
 		if err != nil {
 			return user, err
 		}

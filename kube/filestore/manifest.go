@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-	sigsyaml "sigs.k8s.io/yaml"
 
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 
@@ -20,55 +21,73 @@ import (
 // counts as absent: it is the reconciler's, not the user's. The note says what has
 // no effect, most likely by mistake.
 func parseManifest(text string) (object meta.Object, note string, err error) {
-	raw, err := manifestJSON(text)
-	if err != nil || raw == nil {
-		return nil, "", err
+	document, err := new(yamlReader).manifest(text)
+	return document.object, document.note, err
+}
+
+// manifest is parseManifest within the budget of a file.
+func (r *yamlReader) manifest(text string) (parsedDocument, error) {
+	tree, root, err := r.tree(text)
+	if err != nil || tree == nil {
+		return parsedDocument{}, err
 	}
-	var head struct {
-		APIVersion any             `json:"apiVersion"`
-		Kind       any             `json:"kind"`
-		Spec       json.RawMessage `json:"spec"`
+	anchorHolders := anchorHoldersOf(root)
+	apiVersion, kind := typeOf(tree)
+	if apiVersion == "" || kind == "" {
+		return parsedDocument{}, errors.New("apiVersion and kind are missing")
 	}
-	if err := json.Unmarshal(raw, &head); err != nil {
-		return nil, "", err
+	if !isRead(apiVersion, kind) {
+		if isMeantForKaas(apiVersion, kind) && !strings.HasSuffix(string(kind), "List") {
+			return parsedDocument{}, errors.New(noteForeign(apiVersion, kind)) // a slip, or cut in the middle of being written
+		}
+		name, _ := treeAt(tree, "metadata")["name"].(string)
+		return parsedDocument{key: resourceKey{kind, name}, note: noteForeign(apiVersion, kind)}, refuseList(apiVersion, kind, tree)
 	}
-	apiVersion, _ := head.APIVersion.(string)
-	kindText, _ := head.Kind.(string)
-	if apiVersion == "" || kindText == "" {
-		return nil, "", errors.New("apiVersion and kind are missing")
+	if isStrimzi(apiVersion, kind) {
+		dropOperatorStatus(kind, tree)
 	}
-	kind := meta.Kind(kindText)
-	if group, _, _ := strings.Cut(meta.APIVersion, "/"); strings.HasPrefix(apiVersion, group+"/") && (newObject(kind) == nil || apiVersion != apiVersionOf(kind)) {
-		return nil, "", errors.New(noteForeign(apiVersion, kindText)) // a slip, or cut in the middle of being written
+	note := checkFields(kind, tree, anchorHolders)
+	object, err := objectFromTree(kind, tree)
+	if err != nil {
+		return parsedDocument{}, err
 	}
-	if newObject(kind) == nil || apiVersion != apiVersionOf(kind) {
-		return nil, noteForeign(apiVersion, kindText), refuseList(kindText, raw)
+	if note != "" {
+		note = keyOf(object).String() + ": " + note
 	}
-	if object, err = objectFromJSON(kind, raw); err != nil {
-		return nil, "", err
-	}
-	return object, noteUnknown(head.Spec, object), nil
+	return parsedDocument{key: keyOf(object), object: object, note: note}, nil
+}
+
+func typeOf(tree map[string]any) (apiVersion string, kind meta.Kind) {
+	apiVersion, _ = tree[spellingIn(tree, "apiVersion")].(string)
+	kindText, _ := tree[spellingIn(tree, "kind")].(string)
+	return apiVersion, meta.Kind(kindText)
+}
+
+// isRead reports whether documents of this type are resources.
+func isRead(apiVersion string, kind meta.Kind) bool {
+	return newObject(kind) != nil && apiVersion == apiVersionOf(kind) || isStrimzi(apiVersion, kind)
+}
+
+// isMeantForKaas reports whether a document is of kaas' group, or of Strimzi's and more or
+// less a KafkaTopic or KafkaUser.
+func isMeantForKaas(apiVersion string, kind meta.Kind) bool {
+	group, _, _ := strings.Cut(apiVersion, "/")
+	return strings.HasPrefix(meta.APIVersion, group+"/") ||
+		group == meta.StrimziGroup && meta.Nearest(strings.TrimSuffix(string(kind), "List"), string(meta.KindTopic), string(meta.KindUser)) != ""
 }
 
 // refuseList says so when a document is what kubectl shows of several objects of kaas:
 // passing it over in silence would lose them.
-func refuseList(kind string, raw json.RawMessage) error {
-	if !strings.HasSuffix(kind, "List") {
+func refuseList(apiVersion string, kind meta.Kind, tree map[string]any) error {
+	if !strings.HasSuffix(string(kind), "List") {
 		return nil
 	}
-	var list struct {
-		Items []struct {
-			APIVersion string `json:"apiVersion"`
-		} `json:"items"`
-	}
-	group, _, _ := strings.Cut(meta.APIVersion, "/")
-	if json.Unmarshal(raw, &list) != nil {
-		return nil // a List of somebody else's
-	}
-	for i := range list.Items {
-		if strings.HasPrefix(list.Items[i].APIVersion, group+"/") {
-			return fmt.Errorf("a %s is not read: write each of its items as a document of its own, behind a line ---", kind)
-		}
+	items, _ := tree["items"].([]any)
+	if isMeantForKaas(apiVersion, kind) || slices.ContainsFunc(items, func(item any) bool {
+		mapping, _ := item.(map[string]any)
+		return isMeantForKaas(typeOf(mapping))
+	}) {
+		return fmt.Errorf("a %s is not read: write each of its items as a document of its own, behind a line ---", clip(string(kind), limits.ReportedNameBytes))
 	}
 	return nil
 }
@@ -76,17 +95,11 @@ func refuseList(kind string, raw json.RawMessage) error {
 // manifestJSON is a document as the JSON text of a mapping with its keys in order; nil
 // for an empty one.
 func manifestJSON(text string) (json.RawMessage, error) {
-	raw, err := sigsyaml.YAMLToJSONStrict([]byte(text))
-	if err != nil {
-		return nil, fmt.Errorf("YAML: %s", strings.TrimPrefix(strings.TrimPrefix(err.Error(), "error converting YAML to JSON: "), "yaml: "))
+	tree, _, err := new(yamlReader).tree(text)
+	if err != nil || tree == nil {
+		return nil, err
 	}
-	switch {
-	case string(raw) == "null":
-		return nil, nil
-	case raw[0] != '{':
-		return nil, errors.New("a resource is a mapping")
-	}
-	return raw, nil
+	return json.Marshal(tree)
 }
 
 // manifestTree is a document as JSON values; numbers stay exact (json.Number).
@@ -100,29 +113,14 @@ func manifestTree(text string) (tree map[string]any, err error) {
 
 // noteForeign returns what to say of a document of another kind, when it looks as
 // if it was meant for kaas.
-func noteForeign(apiVersion, kind string) string {
-	group, _, _ := strings.Cut(meta.APIVersion, "/")
-	if !strings.HasPrefix(apiVersion, group+"/") && newObject(meta.Kind(kind)) == nil {
-		return ""
-	}
-	return fmt.Sprintf("apiVersion %s, kind %s (kaas reads %s KafkaTopic, KafkaUser, KafkaBrokerConfig, KafkaGroupConfig and KafkaClientMetrics, and %s Secret)", apiVersion, kind, meta.APIVersion, meta.SecretAPIVersion)
-}
-
-// noteUnknown names the first field of spec that kaas does not know. It is no
-// error: a newer kaas may have written the file.
-func noteUnknown(spec json.RawMessage, object meta.Object) string {
-	if object.ResourceKind() == meta.KindSecret || spec == nil {
-		return "" // a Secret has no spec, and what else is in it is not kaas' business
-	}
-	raw, err := json.Marshal(map[string]any{"spec": spec})
-	if err != nil {
-		return ""
-	}
-	decoder := json.NewDecoder(bytes.NewReader(raw))
-	decoder.UseNumber()
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(newObject(object.ResourceKind())); err != nil {
-		return fmt.Sprintf("spec of %s %s: %s", object.ResourceKind(), object.Meta().Name, strings.TrimPrefix(err.Error(), "json: "))
+func noteForeign(apiVersion string, kind meta.Kind) string {
+	what := fmt.Sprintf("apiVersion %s, kind %s", clip(apiVersion, limits.ReportedNameBytes), clip(string(kind), limits.ReportedNameBytes))
+	switch {
+	case isMeantForKaas(apiVersion, kind) || newObject(kind) != nil || meta.Nearest(string(kind), string(meta.KindTopic), string(meta.KindUser)) != "":
+		return fmt.Sprintf("%s (kaas reads %s KafkaTopic, KafkaUser, KafkaBrokerConfig, KafkaGroupConfig and KafkaClientMetrics, %s KafkaTopic and KafkaUser from v1alpha1 to v1, and %s Secret)",
+			what, meta.APIVersion, meta.StrimziGroup, meta.SecretAPIVersion)
+	case strings.HasPrefix(apiVersion, meta.StrimziGroup+"/") && kind == "Kafka":
+		return what + " (listeners, authorization and broker settings come from the broker's own configuration)"
 	}
 	return ""
 }
@@ -179,7 +177,7 @@ func objectFromJSON(kind meta.Kind, raw json.RawMessage) (meta.Object, error) {
 		}
 	}
 	if name := object.Meta().Name; !meta.IsResourceName(name) {
-		return nil, fmt.Errorf("metadata.name %q is no RFC 1123 subdomain; give the Kafka name in spec (topicName, userName) and a plain name here", name)
+		return nil, fmt.Errorf("metadata.name %q is no RFC 1123 subdomain; give the Kafka name in spec (topicName, userName) and a plain name here", clip(name, 3*limits.ReportedNameBytes))
 	}
 	return object, nil
 }
@@ -266,6 +264,9 @@ type manifest struct {
 // encodeManifest is the text of a new file.
 func encodeManifest(object meta.Object) (string, error) {
 	out := manifest{APIVersion: meta.APIVersion, Kind: object.ResourceKind(), Metadata: *object.Meta()}
+	if user, ok := object.(*meta.KafkaUser); ok && meta.IsStrimziAPIVersion(user.APIVersion) {
+		out.APIVersion = user.APIVersion // its ACLs on the cluster are read by Strimzi's rules
+	}
 	out.Metadata.UID, out.Metadata.ResourceVersion, out.Metadata.Generation = "", "", 0
 	spec, status, err := encodeSpecStatus(object)
 	if err != nil {
@@ -441,6 +442,7 @@ func plainString(text string) bool {
 }
 
 func encodeNode(node *yaml.Node, indent int) (string, error) {
+	untagMergeKeys(node)
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(indent)
@@ -451,4 +453,14 @@ func encodeNode(node *yaml.Node, indent int) (string, error) {
 		return "", err
 	}
 	return out.String(), nil
+}
+
+// untagMergeKeys keeps the encoder from writing "!!merge <<" where the file had "<<".
+func untagMergeKeys(node *yaml.Node) {
+	if isMergeKey(node) {
+		node.Tag = ""
+	}
+	for _, child := range node.Content {
+		untagMergeKeys(child)
+	}
 }

@@ -84,7 +84,7 @@ func TestPartsWithoutEffectAreLogged(t *testing.T) {
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "field.yaml"), manifestOf("field", "  partitons: 7\n"))
 	write(t, filepath.Join(dir, "kind.yaml"), strings.Replace(manifestOf("kind", "  partitions: 1\n"), "KafkaTopic", "KafkaTopics", 1))
-	write(t, filepath.Join(dir, "version.yaml"), strings.Replace(manifestOf("version", "  partitions: 1\n"), "kaas.io/v1alpha1", "kafka.strimzi.io/v1beta2", 1))
+	write(t, filepath.Join(dir, "version.yaml"), strings.Replace(manifestOf("version", "  partitions: 1\n"), "kaas.io/v1alpha1", "kafka.example.org/v1", 1))
 	write(t, filepath.Join(dir, "other.yaml"), "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: other\n")
 	write(t, filepath.Join(dir, "others.yaml"), "apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: ConfigMap, metadata: {name: a}}\n")
 	write(t, filepath.Join(dir, "list.yaml"), "apiVersion: v1\nkind: List\nitems:\n- {apiVersion: kaas.io/v1alpha1, kind: KafkaTopic, metadata: {name: a}}\n")
@@ -97,7 +97,7 @@ func TestPartsWithoutEffectAreLogged(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"field.yaml", "partitons", "kind.yaml", "KafkaTopics", "version.yaml", "kafka.strimzi.io/v1beta2", "a List is not read"} {
+	for _, want := range []string{"field.yaml", "partitons", "kind.yaml", "KafkaTopics", "version.yaml", "kafka.example.org/v1", "a List is not read"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("no %s in\n%s", want, log.String())
 		}

@@ -39,11 +39,11 @@ spec:
     message.timestamp.type: CreateTime
 `
 
-// Manifests for Strimzi are taken with apiVersion changed.
+// Manifests for Strimzi are taken as they are, and keep their text.
 func TestStrimziManifests(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	write(t, filepath.Join(dir, "topic.yaml"), strings.Replace(strimzi, "kafka.strimzi.io/v1beta2", meta.APIVersion, 1))
+	write(t, filepath.Join(dir, "topic.yaml"), strimzi)
 	s := openStore(t, dir)
 	startReconciler(t, s, func(o *kube.ReconcilerOptions) {
 		o.ValidateConfig = func(overrides map[string]string) error {
@@ -63,6 +63,48 @@ func TestStrimziManifests(t *testing.T) {
 	}
 	if c := meta.FindCondition(topic.Status.Conditions, ConditionFieldsKnown); c != nil {
 		t.Errorf("%+v", c)
+	}
+	if text := read(t, filepath.Join(dir, "topic.yaml")); !strings.HasPrefix(text, strimzi+"status:\n") {
+		t.Errorf("the text changed:\n%s", text)
+	}
+	if _, err := s.Patch(t.Context(), meta.KindTopic, "my-topic", []byte(`{"spec":{"config":{"retention.ms":9}}}`)); err != nil {
+		t.Fatal(err)
+	}
+	if text := read(t, filepath.Join(dir, "topic.yaml")); !strings.HasPrefix(text, strings.Replace(strimzi, "7200000", "9", 1)) {
+		t.Errorf("more than the value changed:\n%s", text)
+	}
+}
+
+func TestWhichStrimziDocumentsAreRead(t *testing.T) {
+	t.Parallel()
+	const read, skipped, refused = "read", "skipped", "refused"
+	for head, want := range map[string]string{
+		"v1alpha1\nkind: KafkaTopic": read, "v1beta1\nkind: KafkaUser": read, "v1beta2\nkind: KafkaUser": read, "v1\nkind: KafkaTopic": read,
+		"v1\nkind: Kafka": skipped, "v1\nkind: KafkaConnect": skipped, "v1\nkind: KafkaNodePool": skipped, "v1\nkind: KafkaBridge": skipped,
+		"v1\nkind: KafkaBrokerConfig": skipped, "v1\nkind: KafkaList": skipped,
+		"v9\nkind: KafkaTopic": refused, "v1\nkind: KafkaTopics": refused, "v1\nkind: KafkaUserList": refused,
+	} {
+		object, _, err := parseManifest("apiVersion: kafka.strimzi.io/" + head + "\nmetadata: {name: a}\n")
+		if (object != nil) != (want == read) || (err != nil) != (want == refused) {
+			t.Errorf("%q is not %s: %v, %v", head, want, object, err)
+		}
+	}
+	_, _, err := parseManifest("apiVersion: v1\nkind: List\nitems:\n- {apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {name: a}}\n")
+	if err == nil || !strings.Contains(err.Error(), "a List is not read") {
+		t.Error(err)
+	}
+}
+
+// What kubectl shows of a topic has the operator's status, with the id from another cluster.
+func TestOperatorStatusIsIgnored(t *testing.T) {
+	t.Parallel()
+	id := meta.NewUUID().String()
+	object, _, err := parseManifest(strimzi + "status:\n  topicId: " + id + "\n  topicName: My_Topic\n  observedGeneration: 7\n  conditions: [{type: NotReady, status: 'True'}]\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if status := object.(*meta.KafkaTopic).Status; !status.TopicID.IsZero() || len(status.Conditions) > 0 {
+		t.Errorf("%+v", status)
 	}
 }
 

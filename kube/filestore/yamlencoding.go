@@ -9,8 +9,8 @@ import (
 const byteOrderMark = "\ufeff"
 
 // decodedText returns a file's content as UTF-8 with LF or CRLF line endings. Content that
-// is UTF-16, or ends its lines with CR alone, is converted; the store writes such a file
-// back in the converted form. Anything else is returned as it is.
+// is UTF-16, ends its lines with CR alone, or has byte order marks of files that were joined
+// is converted; the store writes such a file back in the converted form.
 func decodedText(content string) string {
 	if order := utf16Order(content); order != nil && len(content)%2 == 0 {
 		units := make([]uint16, len(content)/2)
@@ -22,7 +22,7 @@ func decodedText(content string) string {
 	if !strings.Contains(content, "\n") {
 		return strings.ReplaceAll(content, "\r", "\n")
 	}
-	return content
+	return strings.ReplaceAll(content, "\n"+byteOrderMark, "\n")
 }
 
 // utf16Order detects UTF-16 as the YAML specification does: by a byte order mark, or by

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"kaas/internal/limits"
 )
 
 // hasManifestExtension accepts .yaml and .yml in any letter case.
@@ -17,22 +19,24 @@ func hasManifestExtension(name string) bool {
 // can't be read makes the whole file unreadable.
 func parseDocuments(text string) ([]parsedDocument, error) {
 	segments := splitDocuments(text)
+	if len(segments) > limits.ResourceFileDocuments {
+		return nil, fmt.Errorf("the file has more than %d documents; split it", limits.ResourceFileDocuments)
+	}
 	documents := make([]parsedDocument, len(segments))
 	seen := make(map[resourceKey]int, len(segments))
+	var reader yamlReader
 	for i, segment := range segments {
-		object, note, err := parseManifest(segment)
-		if err != nil {
+		var err error
+		if documents[i], err = reader.manifest(segment); err != nil {
 			if len(segments) > 1 {
 				return nil, fmt.Errorf("document %d: %w; until that is mended, what changed in the other documents of the file is not taken either", i+1, err)
 			}
 			return nil, fmt.Errorf("document %d: %w", i+1, err)
 		}
-		documents[i].note = note
-		if object == nil {
+		if documents[i].object == nil {
 			continue
 		}
-		key := keyOf(object)
-		documents[i].key, documents[i].object = key, object
+		key := documents[i].key
 		if first, twice := seen[key]; twice {
 			return nil, fmt.Errorf("documents %d and %d are both %s", first+1, i+1, key)
 		}

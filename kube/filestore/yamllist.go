@@ -15,11 +15,7 @@ func mergeList(list *yaml.Node, items []any) error {
 	byText := make(map[string][]int, len(list.Content))
 	for i, node := range list.Content {
 		before[i].node = node
-		var value any
-		if node.Decode(&value) != nil {
-			continue // it is written anew
-		}
-		if raw, err := json.Marshal(value); err == nil {
+		if raw, err := nodeJSON(node); err == nil { // else it is written anew
 			before[i].raw = raw
 			byText[string(raw)] = append(byText[string(raw)], i)
 		}

@@ -11,32 +11,32 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 
 // A file is split into segments, one per document, each beginning with its own
-// "---" line if it has one. Joined they are the file again, byte by byte.
+// "---" line if it has one, or with the directive (%YAML) before that. Joined they
+// are decodedText of the file again, byte by byte. Beyond limits.ResourceFileDocuments the
+// rest of the file is one segment.
 func splitDocuments(text string) []string {
+	text = decodedText(text)
 	var segments []string
-	start := 0
-	for at := 0; at < len(text); {
-		end := strings.IndexByte(text[at:], '\n')
-		if end < 0 {
-			end = len(text)
-		} else {
-			end += at + 1
-		}
-		if at > start && isSeparator(text[at:end]) {
+	start, at, afterDirective := 0, 0, false
+	for line := range strings.Lines(text) {
+		separator, directive := isSeparator(line), strings.HasPrefix(strings.TrimPrefix(line, byteOrderMark), "%YAML ")
+		if at > start && (separator || directive) && !afterDirective && len(segments) < limits.ResourceFileDocuments {
 			segments = append(segments, text[start:at])
 			start = at
 		}
-		at = end
+		afterDirective = directive || afterDirective && !separator
+		at += len(line)
 	}
 	return append(segments, text[start:])
 }
 
 func isSeparator(line string) bool {
-	rest, ok := strings.CutPrefix(line, "---")
+	rest, ok := strings.CutPrefix(strings.TrimPrefix(line, byteOrderMark), "---")
 	return ok && (rest == "" || strings.ContainsRune(" \t\r\n", rune(rest[0])))
 }
 
@@ -55,6 +55,12 @@ type blockChange struct {
 // too odd for the textual way is written anew, and an error says that neither
 // way reached the meaning.
 func patchDocument(text string, changes []blockChange) (string, error) {
+	// The parser's columns do not count a byte order mark.
+	if rest, ok := strings.CutPrefix(text, byteOrderMark); ok {
+		patched, err := patchDocument(strings.TrimLeft(rest, byteOrderMark), changes)
+		return byteOrderMark + patched, err
+	}
+	changes = slices.Clone(changes)
 	want, err := wantedBlocks(text, changes)
 	if err != nil {
 		return "", err
@@ -82,13 +88,22 @@ func patchDocument(text string, changes []blockChange) (string, error) {
 }
 
 // wantedBlocks is what the document must mean when it is changed, as text: trees of a
-// large one, several at a time, would take a hundred times its size.
+// large one, several at a time, would take a hundred times its size. It gives the changes
+// the document's letter case.
 func wantedBlocks(text string, changes []blockChange) (map[string]json.RawMessage, error) {
 	tree, err := manifestTree(text)
 	if err != nil {
 		return nil, err
 	}
-	for _, change := range changes {
+	if tree == nil {
+		return nil, errors.New("a resource is a mapping")
+	}
+	_, kind := typeOf(tree)
+	for i := range changes {
+		change := &changes[i]
+		known := meta.ManifestFields(kind)[change.key]
+		change.key = spellingIn(tree, change.key)
+		change.merge = respell(change.merge, treeAt(tree, change.key), known)
 		if change.replace != nil {
 			var value any
 			if err := decodeJSON(change.replace, &value); err != nil {
@@ -143,14 +158,11 @@ func patchBlocks(text string, changes []blockChange) (string, error) {
 }
 
 func parseRoot(text string) (*yaml.Node, error) {
-	var document yaml.Node
-	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
-		return nil, fmt.Errorf("YAML: %w", err)
+	root, err := new(yamlReader).parse(text)
+	if err == nil && root == nil {
+		err = errors.New("a resource is a mapping")
 	}
-	if len(document.Content) != 1 || document.Content[0].Kind != yaml.MappingNode {
-		return nil, errors.New("a resource is a mapping")
-	}
-	return document.Content[0], nil
+	return root, err
 }
 
 // findPair returns the index of the key in a mapping's Content, or -1.
@@ -344,7 +356,8 @@ func patchFlow(text string, root *yaml.Node, change blockChange) (string, error)
 	if raw == nil {
 		tree := any(map[string]any{})
 		if old != nil {
-			if err := old.Decode(&tree); err != nil {
+			var err error
+			if tree, err = new(yamlReader).value(old); err != nil {
 				return "", err
 			}
 		}

@@ -1,0 +1,24 @@
+package limits
+
+// Limits on the YAML of one resource file, in addition to ResourceFileBytes. Together they
+// keep the time and the memory of reading a file proportional to its size.
+const (
+	// ResourceFileDocuments is the number of documents in a file.
+	ResourceFileDocuments = 25_000
+	// YAMLDepth is how deep mappings, lists and aliases may nest.
+	YAMLDepth = 64
+	// YAMLFileValues is the number of keys and values in a file. A KafkaUser with 100,000
+	// ACLs fits. The parser needs about 200 bytes for each.
+	YAMLFileValues = 1_600_000
+	// YAMLDocumentValues is the same for one document that is no KafkaUser.
+	YAMLDocumentValues = 250_000
+	// YAMLAliasBytes is what all aliases and merge keys of a file may expand to. Each key
+	// and value counts with its length and YAMLAliasValueBytes.
+	YAMLAliasBytes      = 4 << 20
+	YAMLAliasValueBytes = 16
+
+	// ReportedFields is how many unknown fields of a resource a condition names.
+	ReportedFields = 10
+	// ReportedNameBytes is the length at which a name from a file is cut in a message.
+	ReportedNameBytes = 100
+)
