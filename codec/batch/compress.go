@@ -1,12 +1,9 @@
 package batch
 
 import (
-	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
@@ -15,30 +12,14 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// Errors of decompression.
-var (
-	ErrTooLarge    = errors.New("batch: decompressed records exceed the bound")
-	ErrCompression = errors.New("batch: unknown compression type")
-)
-
-// Java clients frame snappy as xerial's SnappyOutputStream does: an 8-byte magic, two int32 versions, then blocks of
-// int32 length + raw snappy. librdkafka and others send one raw snappy block. Both are read; the framed form is written.
-var xerialMagic = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0}
-
-const (
-	xerialHeaderBytes = 16
-	xerialBlockBytes  = 32 << 10
-	zstdMaxWindow     = 128 << 20 // zstd level 22, the largest that Kafka's producers make
-)
+// zstdWriteWindow is the window of frames that are written, that of libzstd at its default level.
+const zstdWriteWindow = 2 << 20
 
 // The pools hold codecs only, never payload; a codec is reset before use and returned whatever the outcome.
 var (
-	gzipReaders sync.Pool // *gzip.Reader
 	// gzipWriters by level, from gzipLowestLevel.
 	gzipWriters [gzip.BestCompression - gzipLowestLevel + 1]sync.Pool // *gzip.Writer
-	lz4Readers  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
-	lz4Writers  sync.Pool // *lz4.Writer
-	zstdReaders sync.Pool // *zstd.Decoder
+	lz4Writers  sync.Pool                                             // *lz4.Writer
 	// zstdWriters by the library's level, of which it has four.
 	zstdWriters [zstd.SpeedBestCompression + 1]sync.Pool // *zstd.Encoder
 )
@@ -72,114 +53,6 @@ func (c Compression) Encoding() Encoding {
 	return Encoding{Codec: c}
 }
 
-// decompress appends the plain form of src to dst; at most maxBytes are made.
-func decompress(dst, src []byte, codec Compression, maxBytes int) ([]byte, error) {
-	switch codec {
-	case Gzip:
-		return gunzip(dst, src, maxBytes)
-	case Snappy:
-		return unsnappy(dst, src, maxBytes)
-	case LZ4:
-		r := lz4Readers.Get().(*lz4.Reader)
-		defer lz4Readers.Put(r)
-		r.Reset(bytes.NewReader(src))
-		return readBounded(dst, r, maxBytes)
-	case Zstd:
-		return unzstd(dst, src, maxBytes)
-	}
-	return nil, fmt.Errorf("%w: %d", ErrCompression, codec)
-}
-
-func gunzip(dst, src []byte, maxBytes int) ([]byte, error) {
-	r, _ := gzipReaders.Get().(*gzip.Reader)
-	if r == nil {
-		r = new(gzip.Reader)
-	}
-	defer gzipReaders.Put(r)
-	if err := r.Reset(bytes.NewReader(src)); err != nil {
-		return nil, fmt.Errorf("%w: gzip: %w", ErrCorrupt, err)
-	}
-	return readBounded(dst, r, maxBytes)
-}
-
-func unzstd(dst, src []byte, maxBytes int) ([]byte, error) {
-	r, _ := zstdReaders.Get().(*zstd.Decoder)
-	if r == nil {
-		var err error
-		if r, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdMaxWindow)); err != nil {
-			return nil, err
-		}
-	}
-	defer zstdReaders.Put(r)
-	if err := r.Reset(bytes.NewReader(src)); err != nil {
-		return nil, fmt.Errorf("%w: zstd: %w", ErrCorrupt, err)
-	}
-	return readBounded(dst, r, maxBytes)
-}
-
-// readBounded reads r to its end and fails rather than make more than maxBytes.
-func readBounded(dst []byte, r io.Reader, maxBytes int) ([]byte, error) {
-	start := len(dst)
-	for {
-		if len(dst) == cap(dst) {
-			dst = append(dst, 0)[:len(dst)]
-		}
-		n, err := r.Read(dst[len(dst):cap(dst)])
-		dst = dst[:len(dst)+n]
-		if len(dst)-start > maxBytes {
-			return nil, fmt.Errorf("%w of %d bytes", ErrTooLarge, maxBytes)
-		}
-		if err == io.EOF {
-			return dst, nil
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
-		}
-	}
-}
-
-func unsnappy(dst, src []byte, maxBytes int) ([]byte, error) {
-	if len(src) < xerialHeaderBytes || !bytes.Equal(src[:len(xerialMagic)], xerialMagic) {
-		return unsnappyBlock(dst, src, maxBytes)
-	}
-	start := len(dst)
-	for src = src[xerialHeaderBytes:]; len(src) > 0; {
-		if len(src) < 4 {
-			return nil, fmt.Errorf("%w: snappy block without a length", ErrCorrupt)
-		}
-		n := binary.BigEndian.Uint32(src)
-		if uint64(n) > uint64(len(src)-4) {
-			return nil, fmt.Errorf("%w: snappy block of %d bytes, %d are left", ErrCorrupt, n, len(src)-4)
-		}
-		var err error
-		if dst, err = unsnappyBlock(dst, src[4:4+n], maxBytes-(len(dst)-start)); err != nil {
-			return nil, err
-		}
-		src = src[4+n:]
-	}
-	return dst, nil
-}
-
-func unsnappyBlock(dst, src []byte, maxBytes int) ([]byte, error) {
-	n, err := snappy.DecodedLen(src)
-	if err != nil {
-		return nil, fmt.Errorf("%w: snappy: %w", ErrCorrupt, err)
-	}
-	if n > maxBytes {
-		return nil, fmt.Errorf("%w of %d bytes", ErrTooLarge, maxBytes)
-	}
-	// A snappy element of 3 bytes makes at most 64: a length beyond that is a lie, refused before memory is taken for it.
-	if n > 64+22*len(src) {
-		return nil, fmt.Errorf("%w: snappy block of %d bytes claims %d", ErrCorrupt, len(src), n)
-	}
-	at := len(dst)
-	dst = slices.Grow(dst, n)
-	if _, err = snappy.Decode(dst[at:at+n], src); err != nil {
-		return nil, fmt.Errorf("%w: snappy: %w", ErrCorrupt, err)
-	}
-	return dst[:at+n], nil
-}
-
 // compress appends the compressed form of src to dst, in the framing that the Java client reads.
 func compress(dst, src []byte, e Encoding) ([]byte, error) {
 	switch e.Codec {
@@ -187,50 +60,70 @@ func compress(dst, src []byte, e Encoding) ([]byte, error) {
 		return append(dst, src...), nil
 	case Snappy:
 		return snappyFrame(dst, src), nil
-	case Gzip:
-		return gzipped(dst, src, e.Level)
-	case LZ4:
-		return lz4ed(dst, src, e.Level)
 	case Zstd:
-		level := zstd.EncoderLevelFromZstd(e.Level)
-		pool := &zstdWriters[level]
-		w, _ := pool.Get().(*zstd.Encoder)
-		if w == nil {
-			var err error
-			if w, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true), zstd.WithEncoderLevel(level)); err != nil {
-				return nil, err
-			}
+		w, pool, err := zstdWriter(e.Level)
+		if err != nil {
+			return nil, err
 		}
 		defer pool.Put(w)
 		return w.EncodeAll(src, dst), nil
 	}
-	return nil, fmt.Errorf("%w: %d", ErrCompression, e.Codec)
+	out := sliceWriter{dst}
+	w, pool, err := openStream(&out, e)
+	if err != nil {
+		return nil, err
+	}
+	defer pool.Put(w)
+	return out.finish(w, src)
 }
 
-func gzipped(dst, src []byte, level int) ([]byte, error) {
+// openStream returns a gzip, LZ4 or zstd writer, and the pool that it goes back to.
+func openStream(out io.Writer, e Encoding) (io.WriteCloser, *sync.Pool, error) {
+	switch e.Codec {
+	case Gzip:
+		return gzipWriter(out, e.Level)
+	case LZ4:
+		return lz4Writer(out, e.Level)
+	case Zstd:
+		w, pool, err := zstdWriter(e.Level)
+		if err != nil {
+			return nil, nil, err
+		}
+		w.Reset(out)
+		return w, pool, nil
+	}
+	return nil, nil, fmt.Errorf("%w: %d", ErrCompression, e.Codec)
+}
+
+func zstdWriter(kafkaLevel int) (w *zstd.Encoder, pool *sync.Pool, err error) {
+	level := zstd.EncoderLevelFromZstd(kafkaLevel)
+	pool = &zstdWriters[level]
+	if w, _ = pool.Get().(*zstd.Encoder); w == nil {
+		w, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true), zstd.WithEncoderLevel(level), zstd.WithWindowSize(zstdWriteWindow))
+	}
+	return w, pool, err
+}
+
+func gzipWriter(out io.Writer, level int) (io.WriteCloser, *sync.Pool, error) {
 	level = min(max(level, gzipLowestLevel), gzip.BestCompression)
 	pool := &gzipWriters[level-gzipLowestLevel]
 	w, _ := pool.Get().(*gzip.Writer)
 	if w == nil {
 		var err error
 		if w, err = gzip.NewWriterLevel(nil, level); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	defer pool.Put(w)
-	out := sliceWriter{dst}
-	w.Reset(&out)
-	return out.finish(w, src)
+	w.Reset(out)
+	return w, pool, nil
 }
 
-func lz4ed(dst, src []byte, level int) ([]byte, error) {
+func lz4Writer(out io.Writer, level int) (io.WriteCloser, *sync.Pool, error) {
 	w, _ := lz4Writers.Get().(*lz4.Writer)
 	if w == nil {
 		w = lz4.NewWriter(nil)
 	}
-	defer lz4Writers.Put(w)
-	out := sliceWriter{dst}
-	w.Reset(&out)
+	w.Reset(out)
 	// KafkaLZ4BlockOutputStream: independent blocks of 64 KiB, no checksums, and at the default level the fast compressor. The library
 	// has nine levels above that, Kafka 17.
 	packed := lz4.Fast
@@ -238,9 +131,9 @@ func lz4ed(dst, src []byte, level int) ([]byte, error) {
 		packed = lz4Levels[min(max(level, 1), len(lz4Levels))-1]
 	}
 	if err := w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false), lz4.ConcurrencyOption(1), lz4.CompressionLevelOption(packed)); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return out.finish(w, src)
+	return w, &lz4Writers, nil
 }
 
 var lz4Levels = [...]lz4.CompressionLevel{lz4.Level1, lz4.Level2, lz4.Level3, lz4.Level4, lz4.Level5, lz4.Level6, lz4.Level7, lz4.Level8, lz4.Level9}
@@ -249,6 +142,10 @@ func snappyFrame(dst, src []byte) []byte {
 	dst = append(dst, xerialMagic...)
 	dst = binary.BigEndian.AppendUint32(dst, 1) // version
 	dst = binary.BigEndian.AppendUint32(dst, 1) // lowest compatible version
+	return snappyBlocks(dst, src)
+}
+
+func snappyBlocks(dst, src []byte) []byte {
 	for len(src) > 0 {
 		block := src[:min(len(src), xerialBlockBytes)]
 		src = src[len(block):]

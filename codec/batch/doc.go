@@ -1,9 +1,10 @@
 // Package batch is Kafka's RecordBatch v2 as a view over bytes: header fields, CRC32C, the patches that a broker makes in
-// place, a record iterator (which decompresses) and a builder.
+// place, readers of the records, and a builder.
 //
-// It is a leaf: it knows no partition, no offset assignment and no protocol request. Produce and fetch use only the
-// header view; nothing there allocates. The iterator and the builder serve the few places where records must be looked
-// into: time lookup, compaction, coordinator logs, control batches.
+// It is a leaf: it knows no partition, no offset assignment and no protocol request. Fetch uses only the header view.
+// Summarize validates the records of a produced batch, Scanner serves time lookups and compaction, and Rewrite encodes a
+// batch again. These three stream compressed records through pooled buffers and never hold a whole record. Iterator returns
+// whole records, for coordinator logs and control batches.
 //
-// It owns no goroutines and has no locks; decompressors come from pools and hold no state between calls.
+// It owns no goroutines. Its one lock, largeTurn, lets a single reader at a time hold an unusually large window or block.
 package batch

@@ -1,31 +1,95 @@
 package batch
 
-import "sync"
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+)
 
-var recoders = sync.Pool{New: func() any { return new(Retained) }}
+// ErrOutputTooLarge is a rewritten batch above Rewrite.MaxBytes.
+var ErrOutputTooLarge = errors.New("batch: the encoded batch exceeds the bound")
 
 // Recode appends the batch to dst with all of its records in another codec; nothing else of it changes but the largest timestamp,
 // if the header did not tell the records' own (Kafka: LogValidator.buildRecordsAndAssignOffsets). maxBytes bounds what decompression may
 // make. A record that can't be decoded is an error, and so is a number of records other than the header's.
 func (v View) Recode(dst []byte, e Encoding, maxBytes int) ([]byte, error) {
-	it, err := v.Records(maxBytes)
+	bounds := Bounds{MaxBytes: max(maxBytes, 1)}
+	if _, err := v.Summarize(bounds); err != nil {
+		return nil, err
+	}
+	return v.Rewrite(dst, Rewrite{Encoding: e, Bounds: bounds})
+}
+
+// Rewrite says how View.Rewrite encodes a batch again.
+type Rewrite struct {
+	Encoding Encoding
+	Bounds   Bounds
+	// Keep selects records by their index in the batch; nil keeps all.
+	Keep func(index int) bool
+	// With SetHorizon, HorizonMs becomes the delete horizon (KIP-534). It takes the place of the base
+	// timestamp, and the deltas of the records follow it.
+	SetHorizon bool
+	HorizonMs  int64
+	MaxBytes   int // of the new batch; 0: no bound
+}
+
+// Rewrite appends the batch to dst with some or all of its records, and with the offsets and producer
+// fields that it had (MemoryRecords.filterTo). The records stream from the decompressor to the
+// compressor. A Scanner or Summarize must have found them sound: only their lengths are checked here.
+func (v View) Rewrite(dst []byte, o Rewrite) ([]byte, error) {
+	start, shift, horizonMs := len(dst), int64(0), int64(-1)
+	if o.SetHorizon {
+		shift, horizonMs = v.BaseTimestamp()-o.HorizonMs, o.HorizonMs
+	}
+	w := openWriter(append(dst, v[:HeaderBytes]...), o.Encoding)
+	defer w.close()
+	if o.MaxBytes > 0 {
+		w.limit = start + o.MaxBytes
+	}
+	var s Scanner
+	s.Open(v, o.Bounds)
+	defer s.Close()
+	kept, maxMs := 0, int64(NoTimestamp)
+	for index := 0; s.begin(); index, s.left = index+1, s.left-1 {
+		if o.Keep != nil && !o.Keep(index) {
+			s.pass(s.SizeBytes, nil)
+			continue
+		}
+		end := s.position() + s.SizeBytes
+		attributes, delta := s.byte(), s.varlong()
+		rest := end - s.position()
+		var encoded [binary.MaxVarintLen64]byte
+		n := binary.PutVarint(encoded[:], delta+shift)
+		w.plain = append(binary.AppendVarint(w.plain, int64(1+n+rest)), attributes)
+		w.plain = append(w.plain, encoded[:n]...)
+		s.pass(rest, w)
+		kept, maxMs = kept+1, max(maxMs, v.timestampOf(delta))
+	}
+	err := s.Err()
+	if err == nil {
+		dst, err = w.finish()
+	}
+	if errors.Is(err, ErrOutputTooLarge) {
+		err = fmt.Errorf("%w of %d bytes", err, o.MaxBytes)
+	}
 	if err != nil {
 		return nil, err
 	}
-	defer it.Close()
-	all := recoders.Get().(*Retained)
-	defer func() {
-		all.Reset()
-		if cap(all.scratch) <= maxPooledPlainBytes {
-			recoders.Put(all)
-		}
-	}()
-	all.Reset()
-	for it.Next() {
-		all.Keep(it)
+	View(dst[start:]).seal(o.Encoding.Codec, kept, maxMs, horizonMs)
+	return dst, nil
+}
+
+// seal makes a copied header fit the new records behind it. A negative horizonMs sets no delete horizon.
+func (v View) seal(codec Compression, records int, maxMs, horizonMs int64) {
+	v[attributesAt+1] = v[attributesAt+1]&^compressionMask | byte(codec)
+	binary.BigEndian.PutUint32(v[lengthAt:], uint32(len(v)-LogOverheadBytes))
+	binary.BigEndian.PutUint32(v[recordCountAt:], uint32(records))
+	if v.TimestampType() == CreateTime {
+		binary.BigEndian.PutUint64(v[maxTimestampAt:], uint64(maxMs))
 	}
-	if it.Err() != nil {
-		return nil, it.Err()
+	if horizonMs >= 0 {
+		binary.BigEndian.PutUint64(v[baseTimestampAt:], uint64(horizonMs))
+		v[attributesAt+1] |= deleteHorizonBit
 	}
-	return all.BuildAs(dst, v, -1, e)
+	v.sum()
 }

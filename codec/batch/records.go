@@ -4,7 +4,10 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/bits"
+	"slices"
 	"sync"
+
+	"kaas/internal/limits"
 )
 
 // Layout of a record (DefaultRecord); lengths are zigzag varints, -1 is null:
@@ -18,7 +21,8 @@ type Header struct {
 	Value []byte
 }
 
-// Record is one record. Key and Value nil mean null. Slices of an iterated record are valid until the iterator is closed.
+// Record is one record. Key and Value nil mean null. Slices of an iterated record are valid until the iterator is closed
+// or, with View.Stream, until its next Next.
 type Record struct {
 	Offset      int64
 	TimestampMs int64
@@ -38,6 +42,7 @@ type Iterator struct {
 	encoded []byte
 	err     error
 	closed  bool
+	stream  Scanner // of Stream; not open otherwise
 }
 
 var iterators = sync.Pool{New: func() any { return new(Iterator) }}
@@ -45,7 +50,7 @@ var iterators = sync.Pool{New: func() any { return new(Iterator) }}
 // maxPooledPlainBytes keeps one large batch from holding its memory for ever.
 const maxPooledPlainBytes = 1 << 20
 
-// Records starts an iteration; maxBytes bounds what decompression may make. Close it.
+// Records starts an iteration that holds all records in memory; maxBytes bounds what decompression may make. Close it.
 func (v View) Records(maxBytes int) (*Iterator, error) {
 	i := iterators.Get().(*Iterator)
 	plain := i.plain
@@ -62,6 +67,36 @@ func (v View) Records(maxBytes int) (*Iterator, error) {
 	}
 	i.plain, i.rest = out, out
 	return i, nil
+}
+
+// Stream starts an iteration that holds one decompressed record at a time in memory, of at most
+// limits.StreamedRecordBytes. Close it before the goroutine reads another batch.
+func (v View) Stream(b Bounds) *Iterator {
+	i := iterators.Get().(*Iterator)
+	*i = Iterator{view: v, plain: i.plain, left: v.RecordCount(), last: -1, record: Record{Headers: i.record.Headers[:0]}}
+	if v.Compression() == None {
+		i.rest = v[HeaderBytes:]
+	} else {
+		i.stream.Open(v, b)
+	}
+	return i
+}
+
+// gather puts the next record of the stream into rest, or sets err.
+func (i *Iterator) gather() {
+	s := &i.stream
+	s.left = i.left
+	if !s.begin() {
+		i.err = s.err
+		return
+	}
+	if s.SizeBytes > limits.StreamedRecordBytes {
+		i.err = fmt.Errorf("%w of %d bytes for one record, which has %d", ErrTooLarge, limits.StreamedRecordBytes, s.SizeBytes)
+		return
+	}
+	out := sliceWriter{binary.AppendVarint(slices.Grow(i.plain[:0], binary.MaxVarintLen32+s.SizeBytes), int64(s.SizeBytes))}
+	s.pass(s.SizeBytes, &out)
+	i.plain, i.rest, i.err = out.b, out.b, s.err
 }
 
 // CountPlain counts the records of a batch that is not compressed by their lengths alone. whole: the last one ends where the
@@ -99,6 +134,9 @@ const minRecordFields = 6
 
 // Next returns false at the end or on an error (Err).
 func (i *Iterator) Next() bool {
+	if i.stream.in != nil && i.err == nil {
+		i.gather()
+	}
 	if i.err != nil || i.left <= 0 {
 		if i.err == nil && i.left == 0 && len(i.rest) > 0 {
 			i.err = fmt.Errorf("%w: %d bytes after the last record", ErrCorrupt, len(i.rest))
@@ -134,6 +172,8 @@ func (i *Iterator) Close() {
 		panic("batch: iterator closed twice")
 	}
 	i.closed = true
+	i.stream.Close()
+	i.stream = Scanner{}
 	if cap(i.plain) > maxPooledPlainBytes {
 		i.plain = nil
 	}
@@ -154,6 +194,9 @@ func (i *Iterator) decode(b []byte) error {
 	headers := d.varint()
 	if d.bad || headers < 0 || headers > int64(len(d.b))/2 {
 		return fmt.Errorf("%w: record of %d bytes", ErrCorrupt, len(b))
+	}
+	if headers > limits.StreamedRecordHeaders && i.stream.in != nil { // each takes 24 times its bytes in memory
+		return fmt.Errorf("%w of %d headers for one record, which has %d", ErrTooLarge, limits.StreamedRecordHeaders, headers)
 	}
 	r.Headers = r.Headers[:0]
 	for range headers {
@@ -205,11 +248,11 @@ func (d *decoder) varint() int64 {
 
 func (d *decoder) bytes() []byte {
 	n := d.varint()
-	if d.bad || n < -1 || n > int64(len(d.b)) {
+	if d.bad || n > int64(len(d.b)) {
 		d.bad = true
 		return nil
 	}
-	if n == -1 {
+	if n < 0 {
 		return nil
 	}
 	out := d.b[:n:n]

@@ -4,6 +4,7 @@ import "encoding/binary"
 
 // Retained collects what is left of one batch, by compaction or all of it, and encodes it anew, with the base offset, last offset and
 // producer fields that it had (MemoryRecords.filterTo). It belongs to one goroutine; the zero value is ready.
+// It holds the whole batch in memory; View.Rewrite streams it.
 type Retained struct {
 	records [][]byte // as they stand in the batch, with their lengths; they belong to the iterator
 	scratch []byte
@@ -37,9 +38,8 @@ func (r *Retained) Build(dst []byte, v View, horizonMs int64) ([]byte, error) {
 // BuildAs is Build in another codec.
 func (r *Retained) BuildAs(dst []byte, v View, horizonMs int64, e Encoding) ([]byte, error) {
 	shift := int64(0)
-	base := v.BaseTimestamp()
 	if horizonMs >= 0 {
-		shift, base = base-horizonMs, horizonMs
+		shift = v.BaseTimestamp() - horizonMs
 	}
 	plain := r.scratch[:0]
 	for _, record := range r.records {
@@ -56,18 +56,7 @@ func (r *Retained) BuildAs(dst []byte, v View, horizonMs int64, e Encoding) ([]b
 	if err != nil {
 		return nil, err
 	}
-	out := View(dst[start:])
-	out[attributesAt+1] = out[attributesAt+1]&^compressionMask | byte(e.Codec)
-	binary.BigEndian.PutUint32(out[lengthAt:], uint32(len(out)-LogOverheadBytes))
-	binary.BigEndian.PutUint32(out[recordCountAt:], uint32(len(r.records)))
-	binary.BigEndian.PutUint64(out[baseTimestampAt:], uint64(base))
-	if v.TimestampType() == CreateTime {
-		binary.BigEndian.PutUint64(out[maxTimestampAt:], uint64(r.maxMs))
-	}
-	if horizonMs >= 0 {
-		out[attributesAt+1] |= deleteHorizonBit
-	}
-	out.sum()
+	View(dst[start:]).seal(e.Codec, len(r.records), r.maxMs, horizonMs)
 	return dst, nil
 }
 

@@ -1,0 +1,207 @@
+package batch
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/bits"
+	"sync"
+
+	"github.com/klauspost/compress/gzip"
+
+	"kaas/internal/limits"
+)
+
+// Errors of decompression.
+var (
+	ErrTooLarge    = errors.New("batch: decompressed records exceed the bound")
+	ErrCompression = errors.New("batch: unknown compression type")
+	// ErrRecordTooLarge is a record above Bounds.MaxRecordBytes.
+	ErrRecordTooLarge = errors.New("batch: record exceeds max.decompressed.message.bytes")
+	// ErrOverBudget says nothing about the batch: read it again without Budget.NoWait.
+	ErrOverBudget = errors.New("batch: too much to decompress on an event loop")
+)
+
+// Bounds limit the decompression of one batch. They do not apply to an uncompressed one.
+type Bounds struct {
+	MaxBytes       int     // of all records; 0: limits.DecompressedBatchBytes
+	MaxRecordBytes int32   // of one record, without its length field; 0: no bound
+	Budget         *Budget // may be nil
+}
+
+// Budget counts the decompressed bytes of several batches.
+type Budget struct {
+	LeftBytes int
+	// NoWait is for event loops: decompression fails with ErrOverBudget when LeftBytes are used up,
+	// and never waits for memory. Without it LeftBytes just becomes negative.
+	NoWait bool
+}
+
+// chunkBytes is how much is taken from the gzip and zstd decoders at a time.
+const chunkBytes = 64 << 10
+
+// largeTurn is held by the one reader that has more than limits.DecompressBufferBytes in memory.
+var largeTurn = make(chan struct{}, 1)
+
+// reader decompresses the records of one batch chunk by chunk. It accepts the frames that Kafka's
+// Java consumer can read.
+type reader struct {
+	codec   Compression
+	src     []byte // compressed bytes that no decoder has been given yet
+	bounds  Bounds
+	made    int
+	started bool // the header of the stream was read
+	large   bool // holds largeTurn
+	buf     []byte
+
+	gzip   *gzip.Reader
+	gzipIn bytes.Reader
+	zstd   zstdFrame
+	lz4    lz4Frame
+	xerial bool
+}
+
+var readers = sync.Pool{New: func() any { return new(reader) }}
+
+// openReader starts to read src. Close the reader before the goroutine opens another one: both may
+// need largeTurn.
+func openReader(src []byte, codec Compression, b Bounds) *reader {
+	r := readers.Get().(*reader)
+	if b.MaxBytes == 0 {
+		b.MaxBytes = limits.DecompressedBatchBytes
+	}
+	r.codec, r.src, r.bounds, r.made, r.started = codec, src, b, 0, false
+	return r
+}
+
+func (r *reader) close() {
+	r.closeZstdFrame()
+	if cap(r.buf) > limits.DecompressBufferBytes {
+		r.buf = nil
+	}
+	if r.large {
+		r.large = false
+		<-largeTurn
+	}
+	r.src, r.bounds = nil, Bounds{}
+	r.gzipIn.Reset(nil)
+	readers.Put(r)
+}
+
+// next returns at least one byte, valid until the next call, or io.EOF behind the last one.
+func (r *reader) next() (chunk []byte, err error) {
+	for len(chunk) == 0 && err == nil {
+		switch r.codec {
+		case Gzip:
+			chunk, err = r.nextGzip()
+		case Snappy:
+			chunk, err = r.nextSnappy()
+		case LZ4:
+			chunk, err = r.nextLZ4()
+		case Zstd:
+			chunk, err = r.nextZstd()
+		default:
+			err = fmt.Errorf("%w: %d", ErrCompression, r.codec)
+		}
+	}
+	if err == nil {
+		err = r.admit(len(chunk))
+	}
+	if b := r.bounds.Budget; b != nil {
+		b.LeftBytes -= len(chunk)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.made += len(chunk)
+	return chunk, nil
+}
+
+// admit fails if n more bytes are beyond a bound.
+func (r *reader) admit(n int) error {
+	if n > r.bounds.MaxBytes-r.made {
+		return fmt.Errorf("%w of %d bytes", ErrTooLarge, r.bounds.MaxBytes)
+	}
+	if r.noWait() && n > r.bounds.Budget.LeftBytes {
+		return ErrOverBudget
+	}
+	return nil
+}
+
+func (r *reader) noWait() bool { return r.bounds.Budget != nil && r.bounds.Budget.NoWait }
+
+// reserve waits until the reader may hold n bytes.
+func (r *reader) reserve(n int) error {
+	if n <= limits.DecompressBufferBytes || r.large {
+		return nil
+	}
+	if r.noWait() {
+		return ErrOverBudget
+	}
+	largeTurn <- struct{}{}
+	r.large = true
+	return nil
+}
+
+// buffer returns n bytes for the next chunk.
+func (r *reader) buffer(n int) []byte {
+	if cap(r.buf) < n {
+		size := n
+		if n <= limits.DecompressBufferBytes {
+			size = max(powerOfTwo(n), chunkBytes)
+		}
+		r.buf = make([]byte, size)
+	}
+	return r.buf[:n]
+}
+
+// powerOfTwo rounds n, which is positive, up.
+func powerOfTwo(n int) int { return 1 << bits.Len(uint(n-1)) }
+
+// nextGzip reads member after member. Like java.util.zip.GZIPInputStream it ignores bytes behind a
+// member that do not begin another one.
+func (r *reader) nextGzip() ([]byte, error) {
+	if !r.started {
+		if r.gzip == nil {
+			r.gzip = new(gzip.Reader)
+		}
+		r.gzipIn.Reset(r.src)
+		if err := r.gzip.Reset(&r.gzipIn); err != nil {
+			return nil, fmt.Errorf("%w: gzip header: %v", ErrCorrupt, err)
+		}
+		r.gzip.Multistream(false)
+		r.started = true
+	}
+	if r.src == nil {
+		return nil, io.EOF
+	}
+	buf := r.buffer(chunkBytes)
+	n, err := r.gzip.Read(buf)
+	switch {
+	case err == nil:
+	case err != io.EOF:
+		return nil, fmt.Errorf("%w: gzip: %v", ErrCorrupt, err)
+	case r.gzipIn.Len() > 0 && r.gzip.Reset(&r.gzipIn) == nil:
+		r.gzip.Multistream(false)
+	default:
+		r.src = nil
+	}
+	return buf[:n], nil
+}
+
+// decompress appends the plain form of src to dst; at most maxBytes are made.
+func decompress(dst, src []byte, codec Compression, maxBytes int) ([]byte, error) {
+	r := openReader(src, codec, Bounds{MaxBytes: max(maxBytes, 1)})
+	defer r.close()
+	for {
+		chunk, err := r.next()
+		if err == io.EOF {
+			return dst, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		dst = append(dst, chunk...)
+	}
+}
