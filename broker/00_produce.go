@@ -42,7 +42,9 @@ import (
 //	         duplicate waits for the commit of the original.
 //
 // The first batch of a transaction in a partition waits for the transaction's
-// coordinator, see produce_transaction.go.
+// coordinator, see produce_transaction.go. Large compressed batches are validated
+// by a worker, see produce_recode.go. With log.dirs on several file systems the
+// appends leave the event loop, see offloop.go.
 //
 // Exactly one batch a partition: none or two are 87, as are magic 0 and 1; bytes
 // behind the batch that are too few for another one are ignored, all as Kafka
@@ -94,8 +96,14 @@ type produceOperation struct {
 	transactionalID string
 	// verify: the first batches of transactions need the coordinator's word.
 	verify bool
-	// recodes: some batch has to be encoded anew.
-	recodes    bool
+	// needsWorker: some batch has to be encoded anew, or is too large to be decompressed on the event loop.
+	needsWorker     bool
+	compressedBytes int // of all batches
+	decoded         int // partitions that the workers are done with
+	recordErrors    int // of all partitions
+	budget          batch.Budget
+	// standsFor is set if this is no Produce, but holds the place of another request in its connection's order.
+	standsFor  func()
 	recoder    delay.Job
 	partitions []producePartition
 	named      namedPartitions
@@ -132,8 +140,12 @@ type producePartition struct {
 	batch   []byte
 	guard   uint64 // of its verification
 	stamped bool   // batch, by an append that it could not be taken by yet, or when it was encoded anew
-	// recoded is the room of batch, when that was encoded anew; refused is why it could not be.
-	recoded *bufpool.Buf
+	// validated: the records of batch were checked, and its append need not decompress them.
+	validated bool
+	// recoded is the room of batch, when that was encoded anew; grownBytes is how much larger it became.
+	recoded    *bufpool.Buf
+	grownBytes int
+	// refused is why batch could not be validated or encoded anew.
 	refused error
 
 	code            int16
@@ -183,10 +195,17 @@ func (b *Broker) handleProduce(request *codec.Request) {
 			o.refuse(kerr.InvalidProducerIDMapping, "Transactional records contained more than one producer ID")
 		}
 	}
+	if o.compressedBytes > 0 {
+		o.validateInline()
+	}
+	if b.data.offLoop.enabled {
+		b.data.offLoop.submit(o, (*produceOperation).decodeOffLoop)
+		return
+	}
 	if b.data.recoding.queue(o) {
 		return // goes on when the requests of its connection before it have appended theirs
 	}
-	if o.recodes {
+	if o.needsWorker {
 		b.data.recoding.begin(o)
 		return
 	}
@@ -282,7 +301,7 @@ func (o *produceOperation) fill(view *codec.ProduceView) {
 		}
 		head.siblings++
 		p.code, p.message, p.records, p.state, p.batch, p.guard, p.stamped = 0, "", nil, nil, it.Partition.Records, 0, false
-		p.baseOffset, p.logAppendTimeMs, p.logStartOffset = -1, -1, -1
+		p.baseOffset, p.logAppendTimeMs, p.logStartOffset, p.validated = -1, -1, -1, false
 		p.commit.Store(commitSettled)
 		p.commitError = nil
 	}
@@ -380,27 +399,37 @@ func (o *produceOperation) prepare(p *producePartition) {
 		return
 	}
 	p.batch = one
+	if len(one) < batch.HeaderBytes {
+		return // its append refuses it
+	}
+	if batch.View(one).Compression() != batch.None {
+		o.compressedBytes += len(one)
+	}
 	if p.state.log.WantsRecode(one) {
-		o.recodes = true
+		o.needsWorker = true
 	}
 }
 
 // appendOne appends the batch of one partition; what goes wrong stands in it. False:
 // the transaction's coordinator has to be asked first, and then it is done again.
 func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
-	result, err := p.state.log.Append(p.batch, logstore.AppendOptions{
-		Origin: logstore.OriginClient, LeaderEpoch: p.state.log.LeaderEpoch(), Verify: o.verify, Guard: p.guard, Stamped: p.stamped, Refused: p.refused,
+	result, err := p.state.log.TryAppend(p.batch, logstore.AppendOptions{
+		Origin: logstore.OriginClient, LeaderEpoch: p.state.log.LeaderEpoch(), Verify: o.verify, Guard: p.guard, Stamped: p.stamped,
+		Validated: p.validated, Refused: p.refused,
 	})
 	if err != nil && errors.Is(err, logstore.ErrUnverified) {
 		if !errors.Is(err, logstore.ErrInvalidProducerEpoch) {
 			p.stamped = result.LogAppendTimeMs >= 0
 			return false
 		}
-		p.batch = nil
+		o.doneWithBatch(p)
 		p.fail(kerr.InvalidProducerEpoch) // as the coordinator would: without a log start offset
 		return true
 	}
-	p.batch = nil
+	if err != nil && p.refused == nil {
+		err = o.limitRecordErrors(err)
+	}
+	o.doneWithBatch(p)
 	if err != nil {
 		p.appendFailed(o.broker, err)
 		return true
@@ -620,7 +649,7 @@ func (o *produceOperation) recycle() {
 	for i := range o.partitions {
 		p := &o.partitions[i]
 		p.waiter.Offset = 0
-		p.doneWithRecoded()
+		o.doneWithBatch(p)
 		p.operation, p.topicName, p.state, p.batch, p.records, p.commitError = nil, nil, nil, nil, nil, nil
 	}
 	o.partitions = o.partitions[:0]
@@ -632,7 +661,8 @@ func (o *produceOperation) recycle() {
 		o.names = nil
 	}
 	o.named.end()
-	o.broker, o.transactionalID, o.verify, o.timed, o.recodes = nil, "", false, false, false
+	o.broker, o.transactionalID, o.verify, o.timed, o.needsWorker = nil, "", false, false, false
+	o.compressedBytes, o.decoded, o.recordErrors = 0, 0, 0
 	o.replied.Store(false)
 	producePool.Put(o)
 }

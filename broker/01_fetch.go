@@ -404,8 +404,15 @@ func (o *fetchOperation) populate() {
 		return
 	}
 	for i := range o.partitions {
-		if slice := &o.partitions[i].slice; slice.Len > 0 {
-			slice.Populate()
+		p := &o.partitions[i]
+		if p.slice.Len == 0 {
+			continue
+		}
+		if err := p.slice.Load(); err != nil { // found while the bytes are sent, it would close the connection
+			o.readable, o.urgent = o.readable-p.slice.Len, true
+			p.slice.Release()
+			p.slice = logstore.Slice{}
+			p.fail(o.broker, err)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func (b *Broker) handleListOffsets(request *codec.Request) {
 		return
 	}
 	l := &listOffsets{broker: b, request: request, message: message}
-	l.whenVisible(l.run)
+	b.data.recoding.after(request.Session.ID, func() { l.whenVisible(l.run) })
 }
 
 // run answers; it does not block.

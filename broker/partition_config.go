@@ -17,6 +17,7 @@ func partitionConfig(t *config.Topic) logstore.Config {
 		FileDeleteDelayMs: t.FileDeleteDelayMs, TimestampBeforeMaxMs: t.TimestampBeforeMaxMs, TimestampAfterMaxMs: t.TimestampAfterMaxMs,
 		LogAppendTime: t.LogAppendTime, Recode: recode, Encoding: encoding,
 		CleanupDelete: t.CleanupDelete, CleanupCompact: t.CleanupCompact, MinCleanableDirtyRatio: t.MinCleanableDirtyRatio,
+		TrustCompressed: !t.CompressionValidation, MaxDecompressedBytes: t.MaxDecompressedBytes,
 	}
 }
 

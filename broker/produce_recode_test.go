@@ -81,11 +81,15 @@ func TestBatchesAreRecodedToTheTopicsCodec(t *testing.T) {
 	}
 }
 
-// A byte mover: of batches that are sent as their topics want them no record is looked at.
+// Batches that are sent as their topics want them are not encoded again, and with compression.validation.enable=false not decompressed.
 func TestPlainTrafficIsNotDecoded(t *testing.T) {
 	t.Parallel()
-	b := newRecodingBroker(t)
-	for topic, codec := range map[string]batch.Compression{"plain": batch.LZ4, "producer": batch.Zstd, "gzip": batch.Gzip, "uncompressed": batch.None} {
+	b := newDataBroker(t, testTopics{})
+	for topic, codec := range map[string]batch.Compression{"lz4": batch.LZ4, "producer": batch.Zstd, "gzip": batch.Gzip, "uncompressed": batch.None} {
+		overrides := map[string]string{"compression.type": topic, "compression.validation.enable": "false"}
+		if err := b.TopicCreator.EnsureTopic(t.Context(), topic, 1, overrides); err != nil {
+			t.Fatal(err)
+		}
 		for range 3 {
 			if a := produceAnswer(t, b, testConnection(), topic, buildBatch(batch.Builder{Compression: codec}, "x", "y")); a.ErrorCode != 0 {
 				t.Fatalf("%s: %+v", topic, a)

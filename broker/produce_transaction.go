@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/broker/coordinators"
@@ -48,6 +50,10 @@ func (o *produceOperation) askCoordinator() {
 		partitions = append(partitions, coordinators.TopicPartition{Topic: p.state.topicName, Partition: p.index})
 	}
 	o.broker.coordinators.Enlist(o.transactionalID, first.ProducerID(), first.ProducerEpoch(), partitions, add, func(codes []int16) {
+		if o.broker.data.offLoop.enabled { // the coordinator's goroutine must not wait for this partition's volume
+			go o.verified(asked, slices.Clone(codes))
+			return
+		}
 		o.verified(asked, codes)
 	})
 }

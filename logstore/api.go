@@ -78,7 +78,10 @@ type AppendOptions struct {
 	// Stamped: these records were refused with ErrUnverified before, and are stamped since (LogAppendTimeMs of the result was not -1), or
 	// Recode has made them.
 	Stamped bool
-	// Refused is what Recode has found wrong with the records: they are not appended.
+	// Validated: Validate has passed the batch, or Recode has made it. Without it Append decompresses a client's compressed
+	// batch itself, which an event loop must not do.
+	Validated bool
+	// Refused is what Validate or Recode has found wrong with the records: they are not appended.
 	Refused error
 	// RaisedEpoch: the epoch of the marker is above that of its transaction (transaction version 2), so a marker with the
 	// epoch of an open transaction is refused: ErrInvalidProducerEpoch.

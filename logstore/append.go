@@ -15,7 +15,7 @@ import (
 )
 
 // Append validates records (one or more whole batches), assigns offsets and writes them. records are borrowed and patched
-// in place: base offset, leader epoch and, under LogAppendTime, the timestamp. Clients may append one batch at a time.
+// in place: base offset, leader epoch and, where it is wrong or under LogAppendTime, the largest timestamp. Clients may append one batch at a time.
 //
 // On an error nothing has happened: offsets, producer state, indexes and watermarks are as before. After success the
 // records are not yet durable: see WhenCommitted.
@@ -26,9 +26,9 @@ func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error
 	if rules.Compacted && rules.FromClient {
 		p.store.counters.KeyCheckBatches.Add(1)
 	}
-	info, err := validate.Records(records, &rules, nowMs)
-	if o.Refused != nil {
-		err = o.Refused
+	info, err := validate.Info{}, o.Refused
+	if err == nil {
+		info, err = validate.Records(records, &rules, nowMs)
 	}
 	if err != nil && o.Verify && p.unverified(records, o.Guard) {
 		// As in Kafka the coordinator hears of the batch, and may add the partition, before anybody looks at it.
@@ -252,6 +252,9 @@ func (p *Partition) appended(g *segment.Segment, records []byte, info *validate.
 		if ts := v.MaxTimestamp(); ts > g.MaxTimestampMs {
 			g.MaxTimestampMs, g.MaxTimestampAt = ts, v.LastOffset()
 		}
+		if isUntimed(v) {
+			g.Age.AllTimed, g.Age.SomeUntimed = false, true
+		}
 		if g.BytesSinceIndex > int64(c.IndexIntervalBytes) {
 			entries.Offsets.Append(index.OffsetEntry{RelativeOffset: int32(v.LastOffset() - g.BaseOffset), Position: int32(at)})
 			index.AppendTime(entries, g.MaxTimestampMs, g.MaxTimestampAt, g.BaseOffset)
@@ -273,7 +276,7 @@ func (p *Partition) appended(g *segment.Segment, records []byte, info *validate.
 	if p.epochNoted != o.LeaderEpoch+1 {
 		p.noteEpoch(o.LeaderEpoch)
 	}
-	g.Unsynced = true
+	g.Unsynced, g.Age.AppendedMs = true, nowMs
 	p.totalBytes.Add(int64(len(records)))
 	g.EndOffset.Store(offset)
 	g.SizeBytes.Store(at)
@@ -288,6 +291,7 @@ func (p *Partition) noteEpoch(epoch int32) {
 	if epoch > p.epochs.Latest() {
 		p.epochs.Assign(epoch, p.end.Offset())
 		p.leaderEpoch.Store(epoch)
+		p.publishEpochs()
 	}
 	p.epochNoted = epoch + 1
 }

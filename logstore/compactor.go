@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/codec/batch"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
 	"kaas/logstore/segment"
@@ -27,6 +28,8 @@ type compactor struct {
 	options CleanerOptions // owner: mu
 	running int            // threads; owner: mu
 	changed chan struct{}  // closed when the options change; owner: mu
+	// exceeded has the max.decompressed.message.bytes that a stored record was above. No round begins while it is in force. Owner: mu
+	exceeded map[*Partition]int32
 }
 
 // cleanState is where a partition stands with the compactor.
@@ -42,7 +45,7 @@ func (p *Partition) Uncleanable() bool { return p.cleanState.uncleanable.Load() 
 func newCompactor(s *Store) *compactor {
 	o := s.options.Cleaner
 	o.SetDefaults()
-	c := &compactor{store: s, options: o, throttle: cleaner.NewThrottle(o.IOMaxBytesPerSecond), changed: make(chan struct{})}
+	c := &compactor{store: s, options: o, throttle: cleaner.NewThrottle(o.IOMaxBytesPerSecond), changed: make(chan struct{}), exceeded: map[*Partition]int32{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.left = sync.NewCond(&c.mu)
 	return c
@@ -117,6 +120,7 @@ func (c *compactor) leave(p *Partition) {
 		p.cleanState.cancel()
 		c.left.Wait()
 	}
+	delete(c.exceeded, p)
 }
 
 // hold keeps rounds of p from beginning, and waits for the end of one that runs.
@@ -145,6 +149,7 @@ func (c *compactor) cleanFilthiest() bool {
 	if !taken {
 		return true // another thread was faster
 	}
+	limit := best.config.Load().MaxDecompressedBytes
 	err := best.clean(ctx, c, bestPlan)
 	cancelled := ctx.Err() != nil
 	c.mu.Lock()
@@ -155,6 +160,9 @@ func (c *compactor) cleanFilthiest() bool {
 	c.left.Broadcast()
 	switch {
 	case err == nil || cancelled || errors.Is(err, ErrClosed):
+	case errors.Is(err, batch.ErrRecordTooLarge):
+		c.exceeded[best] = limit
+		c.store.logger.Error("log not compacted until max.decompressed.message.bytes is raised", "topic", best.topic, "partition", best.id, "error", err)
 	case best.Uncleanable():
 		c.store.logger.Error("log not compacted any more until the next start", "topic", best.topic, "partition", best.id, "error", err)
 	default:
@@ -183,6 +191,9 @@ func (c *compactor) planOf(p *Partition) (cleaner.Plan, bool) {
 	}
 	c.mu.Lock()
 	idle := p.cleanState.cancel == nil && !p.Uncleanable() && !p.cleanState.held
+	if limit, exceeded := c.exceeded[p]; exceeded && limit == config.MaxDecompressedBytes {
+		idle = false
+	}
 	c.mu.Unlock()
 	if !idle {
 		return cleaner.Plan{}, false
@@ -208,7 +219,7 @@ func (p *Partition) plan(config *Config, list *segment.List) (cleaner.Plan, erro
 	for g := range p.held(list.All[0].BaseOffset) { // one that gave way to another of the same files has the same times
 		s := cleaner.Segment{BaseOffset: g.BaseOffset, EndOffset: g.EndOffset.Load(), SizeBytes: g.SizeBytes.Load(), MaxTimestampMs: -1, FirstTimestampMs: -1}
 		if g.Sealed.Load() && s.EndOffset > l.CleanedTo && (config.MinCompactionLagMs > 0 || config.MaxCompactionLagMs < 1<<63-1) {
-			if err := p.timesOf(g, &s); err != nil {
+			if err := p.timesOf(g, &s, l.NowMs-l.MinCompactionLagMs); err != nil {
 				return cleaner.Plan{}, err
 			}
 		}
@@ -217,20 +228,24 @@ func (p *Partition) plan(config *Config, list *segment.List) (cleaner.Plan, erro
 	return l.Plan(), nil
 }
 
-// timesOf looks up the largest timestamp of a segment and that of its first batch. The caller holds a reference.
-func (p *Partition) timesOf(g *segment.Segment, s *cleaner.Segment) error {
+// timesOf looks up the newest time of a segment, as exactly as a comparison with lagEndMs needs it, and the time of its first
+// batch. The caller holds a reference.
+func (p *Partition) timesOf(g *segment.Segment, s *cleaner.Segment, lagEndMs int64) error {
 	if err := g.LoadIndex(); err != nil { // loads it without the partition's lock
+		return err
+	}
+	if _, err := p.olderThan(g, lagEndMs); err != nil {
 		return err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := g.LoadMaxTimestamp(); err != nil {
-		return err
-	}
 	if _, err := g.WaitedMs(0, 0); err != nil { // reads the first timestamp
 		return err
 	}
-	s.MaxTimestampMs, s.FirstTimestampMs = g.MaxTimestampMs, g.FirstTimestampMs
+	s.MaxTimestampMs, s.FirstTimestampMs = g.NewestMs(), g.FirstTimestampMs
+	if s.FirstTimestampMs < 0 {
+		s.FirstTimestampMs = g.Age.AppendedMs
+	}
 	return nil
 }
 
@@ -257,7 +272,7 @@ func (p *Partition) clean(ctx context.Context, c *compactor, plan cleaner.Plan) 
 	r := cleaner.Round{
 		NowMs: p.store.nowMs(), DeleteRetentionMs: config.DeleteRetentionMs, LoadFactor: o.LoadFactor, Throttle: c.throttle,
 		DedupeBytes: o.DedupeBufferBytes / int64(o.Threads), BufferBytes: max(o.IOBufferBytes/o.Threads/2, 4096),
-		Producers: producers,
+		Producers: producers, MaxRecordBytes: config.MaxDecompressedBytes,
 	}
 	defer func() { p.store.counters.Totals.Add(&r.Stats, err != nil) }()
 	dirty := sources

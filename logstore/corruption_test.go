@@ -249,7 +249,7 @@ func logBytes(t *testing.T, m *vfs.Mem, dir string) (all []byte) {
 	return all
 }
 
-// TestLyingCountsAreHarmless: records of compressed batches are not counted when they are appended, so one may hold fewer, or
+// TestLyingCountsAreHarmless: a compressed batch that was stored without validation may hold fewer records, or
 // more, than its header says, or none. Its offsets are those of the header everywhere; readers get it as it was sent; the cleaner keeps
 // it as it is and goes on with the others.
 func TestLyingCountsAreHarmless(t *testing.T) {
@@ -265,7 +265,7 @@ func TestLyingCountsAreHarmless(t *testing.T) {
 		next := p.LogEndOffset()
 		for _, count := range []int32{1, 3, 5, 8} {
 			b := claiming(count, keyed(codec, 2000, "lie=1", "b=2", "lie=3", "lie=4"))
-			r := put(t, p, b)
+			r := putUnvalidated(t, p, b)
 			if r.BaseOffset != next || r.LastOffset != next+int64(count)-1 {
 				t.Fatalf("codec %d, %d records claimed: %+v", codec, count, r)
 			}
@@ -274,7 +274,7 @@ func TestLyingCountsAreHarmless(t *testing.T) {
 		}
 		garbage := keyed(codec, 2500, "lie=5", "lie=6")
 		copy(garbage[batch.HeaderBytes:], bytes.Repeat([]byte{0x5a}, 12))
-		lies[put(t, p, fixCRC(garbage)).BaseOffset] = garbage
+		lies[putUnvalidated(t, p, fixCRC(garbage)).BaseOffset] = garbage
 		for i := range 12 {
 			put(t, p, keyed(codec, int64(3000+i), fmt.Sprint("a=", i), fmt.Sprint("c=", i)))
 		}

@@ -81,18 +81,22 @@ func TestRecordCountsThatDoNotFit(t *testing.T) {
 		t.Fatalf("an honest batch: %+v", r)
 	}
 	if h.s.counters.CountCheckBatches.Load() == 0 {
-		t.Error("nothing was counted: the batch is packed so well that it has to be")
-	}
-	before := h.s.counters.CountCheckBatches.Load()
-	for codec := range batch.Zstd + 1 {
-		put(t, p, two(codec, "an ordinary value"))
-	}
-	if n := h.s.counters.CountCheckBatches.Load() - before; n != 0 {
-		t.Errorf("%d ordinary batches were decoded", n)
+		t.Error("the batch was not counted as decompressed")
 	}
 }
 
-// TestGarbageDoesNotFailLookups: records are opaque, so a batch may hold anything. Nobody gets a record of it, and lookups
+// putUnvalidated stores a batch as it is, like a release of kaas that did not look into records.
+func putUnvalidated(t testing.TB, p *Partition, b []byte) AppendResult {
+	t.Helper()
+	r, err := p.Append(b, AppendOptions{Validated: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	await(t, p, r.LastOffset+1)
+	return r
+}
+
+// TestGarbageDoesNotFailLookups: a batch that was stored without validation may hold anything. Nobody gets a record of it, and lookups
 // by time find those of the others.
 func TestGarbageDoesNotFailLookups(t *testing.T) {
 	t.Parallel()
@@ -110,11 +114,11 @@ func TestGarbageDoesNotFailLookups(t *testing.T) {
 	}
 	put(t, p, stamped(1000, "a"))
 	for codec := range batch.Zstd + 1 {
-		put(t, p, garbage(codec, 2000+int64(codec)))
+		putUnvalidated(t, p, garbage(codec, 2000+int64(codec)))
 	}
 	want := put(t, p, stamped(1500, "b")).BaseOffset
 	last := put(t, p, stamped(1800, "c")).BaseOffset
-	put(t, p, garbage(0, 9000))
+	putUnvalidated(t, p, garbage(0, 9000))
 	ctx := context.Background()
 	for _, tc := range []struct{ ms, offset int64 }{{900, 0}, {1001, want}, {1600, last}, {2001, -1}, {9000, -1}} {
 		got, ok, err := p.OffsetForTimestamp(ctx, tc.ms, ReadUncommitted)
@@ -140,7 +144,7 @@ func TestHeaderThatLiesAboutTime(t *testing.T) {
 	want := put(t, p, stamped(5000, "a")).BaseOffset
 	lie := stamped(1000, "b")
 	binary.BigEndian.PutUint64(lie[35:], 9000)
-	put(t, p, fixCRC(lie))
+	putUnvalidated(t, p, fixCRC(lie))
 	if got, ok, err := p.MaxTimestamp(context.Background(), ReadUncommitted); err != nil || !ok || got.Offset != want || got.TimestampMs != 5000 {
 		t.Errorf("%+v %v %v", got, ok, err)
 	}

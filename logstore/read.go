@@ -9,7 +9,8 @@ import (
 )
 
 // Read returns whole batches from the one that contains offset, or the next one that is left: at most maxBytes, but with
-// minOneBatch never less than one batch when there is one. The slice is empty at the end of what iso may see.
+// minOneBatch never less than one batch when there is one. The slice is empty at the end of what iso may see. It holds
+// nothing but batches without records only if they are the last that iso may see.
 func (p *Partition) Read(offset int64, maxBytes int, minOneBatch bool, iso Isolation) (Slice, error) {
 	return p.read(offset, maxBytes, minOneBatch, iso, false)
 }
@@ -33,9 +34,10 @@ func (p *Partition) limit(iso Isolation) mark.Position {
 // read takes no lock. The limit is loaded before the list, so the list is at least as new: a segment of the list that
 // stands before the limit's was sealed when the limit was stored, and all of it may be seen.
 func (p *Partition) read(offset int64, maxBytes int, minOneBatch bool, iso Isolation, noWait bool) (Slice, error) {
+again:
 	for {
-		if f := p.failure.Load(); f != nil {
-			return Slice{}, *f
+		if err := p.readErr(iso); err != nil {
+			return Slice{}, err
 		}
 		limit := p.limit(iso)
 		if offset < p.logStart.Load() || offset > limit.Offset && offset > p.end.Offset() {
@@ -61,6 +63,16 @@ func (p *Partition) read(offset int64, maxBytes int, minOneBatch bool, iso Isola
 				mapBytes = int64(p.config.Load().SegmentBytes)
 			}
 			s, err := g.Read(offset, limit.Base, limit.At, maxBytes, minOneBatch, noWait, mapBytes)
+			if err == nil && s.Len > 0 && g.Sealed.Load() {
+				var next int64
+				if next, err = endOfEmptyBatches(&s, noWait); err != nil {
+					s = Slice{}
+				} else if next > offset && next < limit.Offset {
+					g.Release()
+					offset = next
+					continue again
+				}
+			}
 			if err != nil || s.Len > 0 {
 				if err != nil {
 					g.Release()

@@ -10,7 +10,7 @@ import (
 // OffsetForTimestamp finds the first record whose timestamp is at or after timestampMs (KIP-79), exact to the record: the
 // one batch that holds it is decoded, which Counters.TimeLookupBatches counts. It may block; keep it off event loops.
 func (p *Partition) OffsetForTimestamp(ctx context.Context, timestampMs int64, iso Isolation) (TimestampOffset, bool, error) {
-	if err := p.Err(); err != nil {
+	if err := p.readErr(iso); err != nil {
 		return TimestampOffset{}, false, err
 	}
 	limit := p.limit(iso)
@@ -66,8 +66,12 @@ func (p *Partition) held(offset int64) iter.Seq[*segment.Segment] {
 
 // largestTimestamp is the largest timestamp of a segment and the last offset of the first batch that carries it. The caller holds
 // a reference.
+//
+// +checklocksignore: lockOrStalled locks.
 func (p *Partition) largestTimestamp(g *segment.Segment) (timestampMs, lastOffset int64, err error) {
-	p.mu.Lock()
+	if err := p.lockOrStalled(); err != nil {
+		return 0, 0, err
+	}
 	defer p.mu.Unlock()
 	err = g.LoadMaxTimestamp()
 	return g.MaxTimestampMs, g.MaxTimestampAt, err
@@ -75,7 +79,7 @@ func (p *Partition) largestTimestamp(g *segment.Segment) (timestampMs, lastOffse
 
 // MaxTimestamp finds the first record that carries the largest timestamp (KIP-734).
 func (p *Partition) MaxTimestamp(ctx context.Context, iso Isolation) (TimestampOffset, bool, error) {
-	if err := p.Err(); err != nil {
+	if err := p.readErr(iso); err != nil {
 		return TimestampOffset{}, false, err
 	}
 	limit := p.limit(iso)

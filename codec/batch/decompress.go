@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
 
 	"kaas/internal/limits"
 )
@@ -55,11 +56,12 @@ type reader struct {
 	large   bool // holds largeTurn
 	buf     []byte
 
-	gzip   *gzip.Reader
-	gzipIn bytes.Reader
-	zstd   zstdFrame
-	lz4    lz4Frame
-	xerial bool
+	gzip        *gzip.Reader
+	gzipIn      bytes.Reader
+	zstd        zstdFrame
+	zstdDecoder *zstd.Decoder
+	lz4         lz4Frame
+	xerial      bool
 }
 
 var readers = sync.Pool{New: func() any { return new(reader) }}
@@ -76,7 +78,7 @@ func openReader(src []byte, codec Compression, b Bounds) *reader {
 }
 
 func (r *reader) close() {
-	r.closeZstdFrame()
+	r.closeZstd()
 	if cap(r.buf) > limits.DecompressBufferBytes {
 		r.buf = nil
 	}
@@ -138,6 +140,9 @@ func (r *reader) reserve(n int) error {
 	}
 	if r.noWait() {
 		return ErrOverBudget
+	}
+	if b := r.bounds.Budget; b != nil {
+		b.LeftBytes -= n // allocating it takes time, too
 	}
 	largeTurn <- struct{}{}
 	r.large = true

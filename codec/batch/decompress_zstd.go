@@ -28,8 +28,8 @@ var (
 
 // zstdFrame is the frame that is being decoded, and the decoder's input: head, then body.
 type zstdFrame struct {
-	decoder    *zstd.Decoder // nil between frames
-	header     [6]byte       // magic, descriptor, window
+	open       bool
+	header     [6]byte // magic, descriptor, window
 	head, body []byte
 	window     int
 	narrowed   bool // the frame may need a larger window than it got
@@ -51,15 +51,15 @@ func (f *zstdFrame) Read(p []byte) (int, error) {
 
 func (r *reader) nextZstd() ([]byte, error) {
 	f := &r.zstd
-	if f.decoder == nil {
+	if !f.open {
 		return nil, r.openZstdFrame()
 	}
 	buf := r.buffer(chunkBytes)
-	n, err := f.decoder.Read(buf)
+	n, err := r.zstdDecoder.Read(buf)
 	switch {
 	case err == nil:
 	case err == io.EOF:
-		r.closeZstdFrame()
+		f.open = false
 	case f.narrowed && r.noWait():
 		return nil, ErrOverBudget
 	case f.narrowed && r.made-f.startsAt+n+zstdMaxBlock > f.window:
@@ -100,7 +100,7 @@ func (r *reader) openZstdFrame() error {
 		allowed = min(allowed, powerOfTwo(max(r.bounds.Budget.LeftBytes, 0)+2*zstdMaxBlock))
 	}
 	f := &r.zstd
-	*f = zstdFrame{body: frame, window: min(needed, allowed), narrowed: allowed < needed, startsAt: r.made}
+	*f = zstdFrame{open: true, body: frame, window: min(needed, allowed), narrowed: allowed < needed, startsAt: r.made}
 	if f.window < int(declared) { // so it is a power of two
 		copy(f.header[:], frame[:4])
 		f.header[4], f.header[5] = frame[4]&^zstdSingleSegment, byte(bits.TrailingZeros(uint(f.window))-10)<<3
@@ -109,24 +109,24 @@ func (r *reader) openZstdFrame() error {
 	if err := r.reserve(f.window); err != nil {
 		return err
 	}
-	decoder, _ := zstdReaders.Get().(*zstd.Decoder)
-	if decoder == nil {
+	if r.zstdDecoder == nil {
+		r.zstdDecoder, _ = zstdReaders.Get().(*zstd.Decoder)
+	}
+	if r.zstdDecoder == nil {
 		var err error
-		if decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(limits.DecompressLargeBytes)); err != nil {
+		if r.zstdDecoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(limits.DecompressLargeBytes)); err != nil {
 			return err
 		}
 	}
-	f.decoder = decoder
-	return decoder.Reset(f)
+	return r.zstdDecoder.Reset(f)
 }
 
-// closeZstdFrame gives the decoder back. One with a large window is left to the garbage collector.
-func (r *reader) closeZstdFrame() {
-	f := &r.zstd
-	if f.decoder != nil && f.window <= limits.DecompressBufferBytes && f.decoder.Reset(nil) == nil {
-		zstdReaders.Put(f.decoder)
+// closeZstd gives the decoder back. One with a large window is left to the garbage collector.
+func (r *reader) closeZstd() {
+	if r.zstdDecoder != nil && !r.large && r.zstdDecoder.Reset(nil) == nil {
+		zstdReaders.Put(r.zstdDecoder)
 	}
-	*f = zstdFrame{}
+	r.zstdDecoder, r.zstd = nil, zstdFrame{}
 }
 
 // measureZstdFrame walks over the block headers of the frame at the start of b. It returns the size

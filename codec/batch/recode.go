@@ -26,7 +26,7 @@ type Rewrite struct {
 	Bounds   Bounds
 	// Keep selects records by their index in the batch; nil keeps all.
 	Keep func(index int) bool
-	// With SetHorizon, HorizonMs becomes the delete horizon (KIP-534). It takes the place of the base
+	// With SetHorizon, HorizonMs, which is not negative, becomes the delete horizon (KIP-534). It takes the place of the base
 	// timestamp, and the deltas of the records follow it.
 	SetHorizon bool
 	HorizonMs  int64

@@ -1,10 +1,6 @@
 package cleaner
 
-import (
-	"crypto/sha256"
-	"encoding/binary"
-	"math/bits"
-)
+import "math/bits"
 
 // SlotBytes is what a key costs in the map, whatever its length (SkimpyOffsetMap: 16 bytes of hash, 8 of offset).
 const SlotBytes = 24
@@ -44,11 +40,6 @@ func (m *offsetMap) find(high, low uint64) *slot {
 	}
 }
 
-func hash(key []byte) (high, low uint64) {
-	sum := sha256.Sum256(key)
-	return binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])
-}
-
 // put notes where a key stands; false: there is no room for another key.
 func (m *offsetMap) put(x slot) bool {
 	s := m.find(x.high, x.low)
@@ -64,7 +55,4 @@ func (m *offsetMap) put(x slot) bool {
 }
 
 // newest is the largest offset of the key, -1 when it is not in the map.
-func (m *offsetMap) newest(key []byte) int64 {
-	high, low := hash(key)
-	return m.find(high, low).next - 1
-}
+func (m *offsetMap) newest(key slot) int64 { return m.find(key.high, key.low).next - 1 }

@@ -39,14 +39,19 @@ type Round struct {
 	Throttle          *Throttle
 	// Producers are the last batches of the producers that the log knows.
 	Producers map[int64]producer.LastBatch
+	// MaxRecordBytes is max.decompressed.message.bytes: a larger record fails the round, as in Kafka. 0: no limit.
+	MaxRecordBytes int32
 
 	keys      *offsetMap
 	end       int64 // end of the round: batches up to it are cleaned against the map
 	txns      *transactions
-	retained  batch.Retained
+	scanner   keyScanner
+	kept      []uint64 // of selectRecords
 	out       []byte
 	batchKeys []slot // scratch of mapBatch
 	turn      turn
+	// keepsTombstones: an earlier batch was too large to be cleaned.
+	keepsTombstones bool
 
 	// Stats of the round.
 	Stats Stats
@@ -161,38 +166,6 @@ func (r *Round) mapSource(ctx context.Context, sc *logfile.Scanner, from int64, 
 		}
 		r.keys.latest = max(r.keys.latest, v.LastOffset())
 	}
-}
-
-func (r *Round) mapBatch(v batch.View, from int64) (full bool, err error) {
-	it, err := v.Records(limits.DecompressedBatchBytes)
-	r.turn.worked(limits.CleanerTurnBytes)
-	if err != nil {
-		if opaque(err) { // kept as it is
-			err = nil
-		}
-		return false, err
-	}
-	defer it.Close()
-	r.batchKeys = r.batchKeys[:0]
-	for it.Next() {
-		r.turn.worked(len(it.Encoded()))
-		if x := it.Record(); x.Key != nil && x.Offset >= from {
-			high, low := hash(x.Key)
-			r.batchKeys = append(r.batchKeys, slot{high, low, x.Offset + 1})
-		}
-	}
-	if err := it.Err(); opaque(err) {
-		return false, nil // nobody knows what consumers get of it: no other record goes because of one in it
-	} else if err != nil {
-		return false, err
-	}
-	for _, x := range r.batchKeys {
-		r.turn.worked(0)
-		if !r.keys.put(x) {
-			return true, nil
-		}
-	}
-	return false, nil
 }
 
 // Output is the segment that Clean writes.
@@ -318,58 +291,27 @@ func (r *Round) filter(v batch.View, lastOfGroup bool) (same bool, err error) {
 		r.empty(v, keepEmpty)
 		return false, nil
 	}
-	it, err := v.Records(limits.DecompressedBatchBytes)
-	r.turn.worked(limits.CleanerTurnBytes) // the same while one is decompressed
+	kept, tombstones, err := r.selectRecords(v)
 	if err != nil {
 		return r.keepOpaque(v, err)
 	}
-	defer it.Close()
-	r.retained.Reset()
-	all := true
-	for it.Next() {
-		r.turn.worked(len(it.Encoded()))
-		r.Stats.RecordsRead++
-		if v.IsControl() || r.keep(v, it.Record()) {
-			r.retained.Keep(it)
-		} else {
-			all = false
-		}
-	}
-	if err := it.Err(); err != nil {
-		return r.keepOpaque(v, err)
-	}
-	if r.retained.Count() == 0 {
+	if kept == 0 {
 		r.empty(v, keepEmpty)
 		return false, nil
 	}
-	r.Stats.RecordsKept += int64(r.retained.Count())
+	r.Stats.RecordsKept += int64(kept)
 	newHorizon := int64(-1)
-	if !hasHorizon && (r.retained.Tombstones && !v.IsControl() || useless) {
+	if !hasHorizon && (tombstones && !v.IsControl() || useless) {
 		newHorizon = r.NowMs + r.DeleteRetentionMs
 	}
-	if all && newHorizon < 0 {
+	if kept == v.RecordCount() && newHorizon < 0 {
 		r.out = append(r.out, v...)
 		return true, nil
 	}
-	r.turn.worked(limits.CleanerTurnBytes) // nobody is let in while a batch is compressed
-	r.out, err = r.retained.Build(r.out, v, newHorizon)
-	r.turn.worked(limits.CleanerTurnBytes)
-	return false, err
-}
-
-// keepOpaque keeps a batch as it is whose records can't be read although its checksum holds: a client sent it so. Its records are
-// not decoded when they are appended (docs/format/log.md), and one such batch must not keep a log from being compacted.
-func (r *Round) keepOpaque(v batch.View, err error) (same bool, _ error) {
-	if !opaque(err) {
-		return false, err
+	if err := r.rewrite(v, newHorizon); err != nil {
+		return r.keepOpaque(v, err)
 	}
-	r.Stats.Opaque++
-	r.out = append(r.out, v...)
-	return true, nil
-}
-
-func opaque(err error) bool {
-	return errors.Is(err, batch.ErrCorrupt) || errors.Is(err, batch.ErrShort) || errors.Is(err, batch.ErrTooLarge) || errors.Is(err, batch.ErrCompression)
+	return false, nil
 }
 
 func (r *Round) countDropped(v batch.View) {
@@ -408,26 +350,4 @@ func (r *Round) lastOfProducer(v batch.View) bool {
 		return v.LastOffset() == last.LastOffset
 	}
 	return v.IsControl() && v.ProducerEpoch() == last.Epoch
-}
-
-// keep is Cleaner.shouldRetainRecord.
-func (r *Round) keep(v batch.View, x *batch.Record) bool {
-	if x.Offset > r.keys.latest {
-		return true
-	}
-	if x.Key == nil {
-		r.Stats.RecordsWithoutKey++
-		return false
-	}
-	if x.Offset < r.keys.newest(x.Key) {
-		return false
-	}
-	if x.Value != nil {
-		return true
-	}
-	if horizon, ok := v.DeleteHorizonMs(); ok && r.NowMs >= horizon {
-		r.Stats.Tombstones++
-		return false
-	}
-	return true
 }

@@ -27,6 +27,10 @@ type Config struct {
 	CleanupCompact       bool
 	// MinCleanableDirtyRatio is the share of a log that must be dirty before it is compacted.
 	MinCleanableDirtyRatio float64
+	// TrustCompressed is compression.validation.enable=false: compressed batches with a plausible header are not decompressed.
+	TrustCompressed bool
+	// MaxDecompressedBytes bounds one record of a compressed batch (max.decompressed.message.bytes); 0: no limit.
+	MaxDecompressedBytes int32
 }
 
 // Default returns Kafka's defaults for a topic, except FlushMessages: 1 (every acknowledged write is durable).

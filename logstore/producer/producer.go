@@ -184,10 +184,7 @@ func (m Marker) IsCommit() bool { return m.commit }
 
 // ParseMarker reads the first record of a control batch.
 func ParseMarker(v batch.View) (Marker, error) {
-	it, err := v.Records(limits.DecompressedBatchBytes)
-	if err != nil {
-		return Marker{}, err
-	}
+	it := v.Stream(batch.Bounds{})
 	defer it.Close()
 	if !it.Next() {
 		return Marker{}, it.Err()

@@ -39,11 +39,7 @@ func (r *Rules) Deletable(all []*segment.Segment) (n int, reason string, err err
 			if err := g.LoadMaxTimestamp(); err != nil {
 				return n, reason, err
 			}
-			stamp := g.MaxTimestampMs
-			if stamp < 0 {
-				stamp = g.CreatedMs
-			}
-			if r.NowMs-stamp <= r.RetentionMs {
+			if r.NowMs-g.NewestMs() <= r.RetentionMs {
 				return n, reason, nil
 			}
 			reason = "retention.ms"

@@ -1,8 +1,8 @@
 // Package validate says whether records may be appended, as far as that can be seen without a partition's state: magic, CRC,
-// sizes, counts, timestamps, keys. It matches UnifiedLog.analyzeAndValidateRecords and LogValidator, except that records
-// stay opaque where the batch header tells enough.
+// sizes, counts, and the fields, offsets, timestamps and keys of every record, compressed or not. It matches
+// UnifiedLog.analyzeAndValidateRecords and LogValidator; docs/records.md lists the differences.
 //
-// It is not the place of producer state, epochs or offsets, and apart from the append time it changes nothing.
+// It is not the place of producer state, epochs or offsets. It changes only the timestamp fields of a batch header, and the CRC.
 //
-// It owns no goroutines and has no locks. Nothing allocates unless records are refused or keys are looked at.
+// It owns no goroutines and has no locks. Nothing allocates unless records are refused.
 package validate

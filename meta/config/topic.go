@@ -17,6 +17,7 @@ type Topic struct {
 	CompressionGzipLevel   int32   `key:"compression.gzip.level"`
 	CompressionLz4Level    int32   `key:"compression.lz4.level"`
 	CompressionZstdLevel   int32   `key:"compression.zstd.level"`
+	CompressionValidation  bool    `key:"compression.validation.enable"`
 	DeleteRetentionMs      int64   `key:"delete.retention.ms"`
 	FileDeleteDelayMs      int64   `key:"file.delete.delay.ms"`
 	FlushMessages          int64   `key:"flush.messages"`

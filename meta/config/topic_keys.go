@@ -8,7 +8,7 @@ const (
 	whyNoTiering  = "tiered storage is not built"
 )
 
-// topicKeys are all topic keys of Kafka 4.4 (LogConfig). The one default that
+// topicKeys are all topic keys of Kafka 4.4 (LogConfig), and compression.validation.enable. The one default that
 // differs from Kafka's is flush.messages: see its row.
 var topicKeys = []Key{
 	{Name: "cleanup.policy", Type: List, Default: "delete", check: someOf("compact", "delete"), Synonyms: []Synonym{{Name: "log.cleanup.policy"}},
@@ -19,6 +19,8 @@ var topicKeys = []Key{
 		Doc: "Level used where the broker itself compresses with lz4."},
 	{Name: "compression.type", Type: String, Default: "producer", check: oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"), Synonyms: []Synonym{{Name: "compression.type"}},
 		Doc: "Codec of the batches on disk. producer keeps each batch as it was sent; any other value makes the broker re-encode batches that differ."},
+	{Name: "compression.validation.enable", Type: Boolean, Default: "true", OwnKey: true, Internal: true, Synonyms: []Synonym{{Name: "log.compression.validation.enable"}},
+		Doc: "Whether each compressed batch is decompressed to validate its records, as Kafka does. With false, one with a right CRC and a plausible header is stored unread. That saves CPU, but one faulty producer can then stop every consumer of a partition at its batch, or make them skip records. See records.md."},
 	{Name: "compression.zstd.level", Type: Int, Default: "3", check: between(-131072, 22), Synonyms: []Synonym{{Name: "compression.zstd.level"}},
 		Doc: "Level used where the broker itself compresses with zstd."},
 	{Name: "delete.retention.ms", Type: Long, Default: "86400000", check: atLeast(0), Synonyms: []Synonym{{Name: "log.cleaner.delete.retention.ms"}},
@@ -45,8 +47,8 @@ var topicKeys = []Key{
 		Doc: "Time that segments of a tiered partition stay on the local disk, in milliseconds; -2 follows retention.ms."},
 	{Name: "max.compaction.lag.ms", Type: Long, Default: "9223372036854775807", check: atLeast(1), Synonyms: []Synonym{{Name: "log.cleaner.max.compaction.lag.ms"}},
 		Doc: "Longest time that a record may wait for compaction, in milliseconds."},
-	{Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", check: between(1, 2147483639), Standing: Later, Why: "where the broker decompresses, it has a bound of its own", Synonyms: []Synonym{{Name: "max.decompressed.message.bytes"}},
-		Doc: "Largest size of a batch after decompression, where the broker has to decompress it."},
+	{Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", check: between(1, 2147483639), Synonyms: []Synonym{{Name: "max.decompressed.message.bytes"}},
+		Doc: "Largest record of a compressed batch, in bytes after decompression. A produce with a larger one fails with INVALID_RECORD. If one is stored already, compaction and lookups by time fail at it until the limit is raised."},
 	{Name: "max.message.bytes", Type: Int, Default: "1048588", check: between(0, math.MaxInt32), Synonyms: []Synonym{{Name: "message.max.bytes"}},
 		Doc: "Largest record batch that the topic takes, in bytes, as it was sent."},
 	{Name: "message.timestamp.after.max.ms", Type: Long, Default: "3600000", check: atLeast(0), Synonyms: []Synonym{{Name: "log.message.timestamp.after.max.ms"}},

@@ -1,0 +1,155 @@
+package cleaner
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"hash"
+
+	"kaas/codec/batch"
+	"kaas/internal/limits"
+)
+
+// keyScanner walks over the records of a batch and hashes their keys, without holding either.
+type keyScanner struct {
+	batch.Scanner
+	hash hash.Hash
+	sum  [sha256.Size]byte
+}
+
+func (s *keyScanner) open(v batch.View, b batch.Bounds) {
+	if s.hash == nil {
+		s.hash = sha256.New()
+	}
+	s.Open(v, b)
+	s.Keys = s.hash
+}
+
+func (s *keyScanner) next() bool {
+	s.hash.Reset()
+	return s.Next()
+}
+
+// slot is the entry of the current record in the offset map.
+func (s *keyScanner) slot() slot {
+	sum := s.hash.Sum(s.sum[:0])
+	return slot{binary.BigEndian.Uint64(sum), binary.BigEndian.Uint64(sum[8:]), s.Offset + 1}
+}
+
+func (r *Round) bounds() batch.Bounds { return batch.Bounds{MaxRecordBytes: r.MaxRecordBytes} }
+
+// mapBatch puts the keys of a batch into the map. A batch that can't be read adds none: nobody knows
+// what consumers get of it, so no other record goes because of one in it.
+func (r *Round) mapBatch(v batch.View, from int64) (full bool, err error) {
+	r.batchKeys = r.batchKeys[:0]
+	direct := v.RecordCount() > limits.CleanerBatchKeys
+	if direct {
+		_, err = v.Summarize(r.bounds())
+	}
+	if err == nil {
+		s := &r.scanner
+		s.open(v, r.bounds())
+		defer s.Close()
+		for !full && s.next() {
+			r.turn.worked(s.SizeBytes)
+			switch {
+			case s.KeyBytes < 0 || s.Offset < from:
+			case direct:
+				full = !r.keys.put(s.slot())
+			default:
+				r.batchKeys = append(r.batchKeys, s.slot())
+			}
+		}
+		err = s.Err()
+	}
+	r.turn.worked(limits.CleanerTurnBytes)
+	if opaque(err) {
+		return false, nil
+	}
+	for i := 0; i < len(r.batchKeys) && err == nil && !full; i++ {
+		r.turn.worked(0)
+		full = !r.keys.put(r.batchKeys[i])
+	}
+	return full, err
+}
+
+// selectRecords notes in r.kept which records of the batch stay, one bit each.
+func (r *Round) selectRecords(v batch.View) (kept int32, tombstones bool, err error) {
+	s := &r.scanner
+	s.open(v, r.bounds())
+	defer s.Close()
+	r.kept = r.kept[:0]
+	for index := 0; s.next(); index++ {
+		r.turn.worked(s.SizeBytes)
+		r.Stats.RecordsRead++
+		if index%64 == 0 {
+			r.kept = append(r.kept, 0)
+		}
+		if v.IsControl() || r.keep(v, s) {
+			r.kept[index/64] |= 1 << (index % 64)
+			kept, tombstones = kept+1, tombstones || s.ValueBytes < 0
+		}
+	}
+	r.turn.worked(limits.CleanerTurnBytes)
+	return kept, tombstones, s.Err()
+}
+
+// keep is Cleaner.shouldRetainRecord.
+func (r *Round) keep(v batch.View, x *keyScanner) bool {
+	if x.Offset > r.keys.latest {
+		return true
+	}
+	if x.KeyBytes < 0 {
+		r.Stats.RecordsWithoutKey++
+		return false
+	}
+	if x.Offset < r.keys.newest(x.slot()) {
+		return false
+	}
+	if x.ValueBytes >= 0 || r.keepsTombstones {
+		return true
+	}
+	if horizon, ok := v.DeleteHorizonMs(); ok && r.NowMs >= horizon {
+		r.Stats.Tombstones++
+		return false
+	}
+	return true
+}
+
+// rewrite appends the batch to out with the selected records. A negative horizonMs sets no delete horizon.
+func (r *Round) rewrite(v batch.View, horizonMs int64) error {
+	out, err := v.Rewrite(r.out, batch.Rewrite{
+		Encoding: v.Compression().Encoding(), Bounds: r.bounds(), SetHorizon: horizonMs >= 0, HorizonMs: horizonMs,
+		MaxBytes: limits.CleanerGrowthRatio*len(v) + limits.CleanerGrowthBytes,
+		Keep: func(index int) bool {
+			r.turn.worked(0)
+			return r.kept[index/64]>>(index%64)&1 != 0
+		},
+	})
+	r.turn.worked(limits.CleanerTurnBytes)
+	if err == nil {
+		r.out = out
+	}
+	return err
+}
+
+// keepOpaque keeps a batch as it is whose records can't be read although its checksum holds. It was stored without
+// validation (docs/records.md), and one such batch must not keep a log from being compacted.
+func (r *Round) keepOpaque(v batch.View, err error) (same bool, _ error) {
+	if !opaque(err) {
+		return false, err
+	}
+	// Consumers can read a batch that is only too large. Without a later tombstone, a deleted value in it would be valid again.
+	r.keepsTombstones = r.keepsTombstones || tooLarge(err)
+	r.Stats.Opaque++
+	r.out = append(r.out, v...)
+	return true, nil
+}
+
+func opaque(err error) bool {
+	return errors.Is(err, batch.ErrCorrupt) || errors.Is(err, batch.ErrShort) || errors.Is(err, batch.ErrCompression) || tooLarge(err)
+}
+
+func tooLarge(err error) bool {
+	return errors.Is(err, batch.ErrTooLarge) || errors.Is(err, batch.ErrOutputTooLarge)
+}
