@@ -53,6 +53,8 @@ func (b *Broker) fillFromImageVariables(env []string) (warnings []Warning, err e
 		if opts, _ := lookup(env, "KAFKA_OPTS"); strings.Contains(opts, "java.security.auth.login.config") {
 			warnings = append(warnings, Warning{[]string{"KAFKA_OPTS"}, "the JAAS file in KAFKA_OPTS is not read: only users that are KafkaUser resources can log in"})
 		}
+	} else if _, name := lookup(env, "KAFKA_CLIENT_USERS", "KAFKA_CLIENT_USERS_FILE", "KAFKA_BROKER_USER"); name != "" {
+		warnings = append(warnings, Warning{[]string{name}, name + " has no effect: no listener has SASL_PLAINTEXT, so nobody has to log in"})
 	}
 	for _, name := range []string{"BROKER_ID_COMMAND", "CUSTOM_INIT_SCRIPT", "HOSTNAME_COMMAND", "PORT_COMMAND", "RACK_COMMAND"} {
 		if command, _ := lookup(env, name); command != "" {
