@@ -30,8 +30,8 @@ const brokerExamples = `  # Durable, on :9092, data in ./kaas-data
   # Single keys win over the file and over KAFKA_ variables
   kaas broker --override log.dirs=/var/lib/kaas --override num.partitions=3
 
-  # The variables of Kafka's container image
-  KAFKA_LISTENERS=PLAINTEXT://:19092 KAFKA_LOG_DIRS=./data kaas broker
+  # The variables of the Apache, Confluent, Bitnami and wurstmeister images
+  KAFKA_LISTENERS=PLAINTEXT://:19092 KAFKA_LOG_DIRS=./data KAFKA_CREATE_TOPICS=orders:3:1 kaas broker
 
   # In memory, nothing is written to disk, topics come by auto-creation
   kaas broker --dev`
@@ -45,8 +45,10 @@ func brokerCommand() *cobra.Command {
 		Long: `Run a broker. Without a file it listens on :9092 and keeps its data in ./kaas-data.
 
 Keys, defaults and units are Apache Kafka's; docs/configuration.md lists them.
-The file comes first, then KAFKA_ environment variables (KAFKA_LOG_DIRS is log.dirs),
-then --override; what comes later wins.
+The file comes first, then KAFKA_ environment variables (KAFKA_LOG_DIRS and
+KAFKA_CFG_LOG_DIRS are log.dirs), then --override; what comes later wins. A setting
+that kaas cannot apply is a warning, or an error if the broker would be less
+protected, or keep data for less time, without it.
 
 SIGTERM, SIGINT and SIGHUP stop the broker: it takes no new connections, answers what
 is in flight, commits and exits with 0. A second signal exits at once. A SIGHUP that
@@ -61,6 +63,9 @@ refused; ACLs are taken and not kept.`,
 			started := time.Now()
 			cfg, warnings, err := config.LoadBroker(files, os.Environ(), overrides)
 			if err != nil {
+				return err
+			}
+			if err := checkInitialTopics(cfg.InitialTopics); err != nil {
 				return err
 			}
 			cfg.Dev = dev

@@ -79,6 +79,7 @@ type Broker struct {
 	LogCleanerIOBufferLoadFactor  float64 `key:"log.cleaner.io.buffer.load.factor"`
 	ProducerIDExpirationMs        int32   `key:"producer.id.expiration.ms"`
 
+	ProducerIDExpirationCheckIntervalMs     int32 `key:"producer.id.expiration.check.interval.ms"`
 	LogInitialTaskDelayMs                   int64 `key:"log.initial.task.delay.ms"`
 	LogFlushOffsetCheckpointIntervalMs      int32 `key:"log.flush.offset.checkpoint.interval.ms"`
 	LogFlushStartOffsetCheckpointIntervalMs int32 `key:"log.flush.start.offset.checkpoint.interval.ms"`

@@ -129,6 +129,8 @@ var brokerKeys = []Key{
 		Doc: "Stands in for log.flush.interval.ms where that is not set, in milliseconds."},
 	{Name: "producer.id.expiration.ms", Type: Int, Default: "86400000", check: words(1), Dynamic: true, AtStart: true,
 		Doc: "How long an idle producer's sequence numbers are remembered, in milliseconds."},
+	{Name: "producer.id.expiration.check.interval.ms", Type: Int, Default: "600000", check: words(1),
+		Doc: "How often idle producers are looked for, in milliseconds. Every run of retention looks for them too."},
 
 	// Cleaner.
 	{Name: "log.cleaner.enable", Type: Boolean, Default: "true",

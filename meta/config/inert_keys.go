@@ -124,7 +124,7 @@ var inertGroups = []inertGroup{
 		cordoned.log.dirs delete.records.purgatory.purge.interval.requests
 		fetch.purgatory.purge.interval.requests group.coordinator.background.threads
 		group.coordinator.cached.buffer.max.bytes group.coordinator.rebalance.protocols group.coordinator.threads
-		log.dir.failure.timeout.ms offsets.load.buffer.size producer.id.expiration.check.interval.ms
+		log.dir.failure.timeout.ms offsets.load.buffer.size
 		producer.purgatory.purge.interval.requests`},
 	{why: "limits of the connection rate and for single addresses are not built", keys: `
 		max.connection.creation.rate max.connections.per.ip.overrides`},

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"kaas/internal/limits"
+)
+
+// startProducerExpiry looks for idle producers every producer.id.expiration.check.interval.ms.
+func (s *server) startProducerExpiry(context.Context) error {
+	ticker := time.NewTicker(time.Duration(s.config.ProducerIDExpirationCheckIntervalMs) * time.Millisecond)
+	stop, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-stop:
+				return
+			case <-ticker.C:
+				s.store.ExpireProducers()
+			}
+		}
+	}()
+	s.onStop("the expiry of producers", bounded(limits.StopStepTimeout, func() error {
+		close(stop)
+		<-done
+		return nil
+	}))
+	return nil
+}

@@ -1,0 +1,11 @@
+package logstore
+
+// ExpireProducers forgets the producers that have been idle for producer.id.expiration.ms and
+// have no open transaction. Every run of retention does this too. It must return before Close
+// is called.
+func (s *Store) ExpireProducers() {
+	now := s.nowMs()
+	for _, p := range s.All() {
+		p.states().Expire(&p.mu, now, s.options.ProducerIDExpirationMs)
+	}
+}
