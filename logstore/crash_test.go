@@ -123,7 +123,9 @@ func verifyClone(clone *vfs.Mem, acked, logStart int64, model *crashModel, dirs 
 	if p.HighWatermark() != end || p.LogStartOffset() < logStart && acked > 0 {
 		return fmt.Errorf("high watermark %d of %d, start %d, was %d", p.HighWatermark(), end, p.LogStartOffset(), logStart)
 	}
-	next := p.LogStartOffset()
+	// A power failure may keep a later write and lose an earlier one. Recovery cannot tell that from damage, so
+	// it reserves the offsets from lost on. None of them was acknowledged, and no record follows them.
+	next, lost := p.LogStartOffset(), end
 	for next < end {
 		slice, err := p.Read(next, 1<<20, true, ReadUncommitted)
 		if err != nil {
@@ -141,6 +143,13 @@ func verifyClone(clone *vfs.Mem, acked, logStart int64, model *crashModel, dirs 
 				return fmt.Errorf("at offset %d: %w", next, err)
 			}
 			rest = after
+			if v.RecordCount() == 0 && v.BaseOffset() >= acked {
+				next, lost = v.LastOffset()+1, min(lost, v.BaseOffset())
+				continue
+			}
+			if v.BaseOffset() > lost {
+				return fmt.Errorf("offset %d is served behind the gap at %d", v.BaseOffset(), lost)
+			}
 			it, err := v.Records(1000)
 			if err != nil {
 				return err
@@ -154,14 +163,17 @@ func verifyClone(clone *vfs.Mem, acked, logStart int64, model *crashModel, dirs 
 		}
 		slice.Release()
 	}
+	if said := logs.String(); lost == end && strings.Contains(said, "level=ERROR") {
+		return fmt.Errorf("nothing is lost, and the start reports an error:\n%s", said)
+	}
 	settled(p) // a move that the crash interrupted goes on
 	// The log goes on, and the last record, sent again, is known.
-	if end > 0 {
-		if r, err := p.Append(produced(7, 0, int32(end-1), false, fmt.Sprint(end-1)), AppendOptions{}); end > p.LogStartOffset() && (err != nil || !r.Duplicate || r.BaseOffset != end-1) {
+	if lost > 0 {
+		if r, err := p.Append(produced(7, 0, int32(lost-1), false, fmt.Sprint(lost-1)), AppendOptions{}); lost > p.LogStartOffset() && (err != nil || !r.Duplicate || r.BaseOffset != lost-1) {
 			return fmt.Errorf("the last record sent again: %+v %w", r, err)
 		}
 	}
-	if r, err := p.Append(produced(7, 0, int32(end), false, "next"), AppendOptions{}); err != nil || r.BaseOffset != end {
+	if r, err := p.Append(produced(7, 0, int32(lost), false, "next"), AppendOptions{}); err != nil || r.BaseOffset != end {
 		return fmt.Errorf("the next record: %+v %w", r, err)
 	}
 	if err := awaitErr(p, end+1); err != nil {

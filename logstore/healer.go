@@ -50,6 +50,7 @@ func (p *Partition) recoverInPlace() error {
 	t := q.recoveryTask()
 	t.Point, t.LogStart, t.CleanedTo = min(p.recoveryPoint.Load(), p.synced.Load()), p.logStart.Load(), p.cleanedTo.Load()
 	t.Durable, t.Relaxed = p.durable.Load(), p.config.Load().FlushMessages > 1
+	t.TopicID, t.Acknowledged, t.StartKnown = p.topicID, p.high.Offset(), true
 	if err := q.recoverFrom(t); err != nil {
 		return err
 	}
@@ -89,13 +90,11 @@ func (p *Partition) adopt(q *Partition) error {
 		return ErrClosed
 	}
 	old := p.segments.Load()
-	if lost := p.high.Offset() - q.end.Offset(); lost > 0 {
-		p.store.logger.Error("the disk lost records that were visible", "topic", p.topic, "partition", p.id, "records", lost, "highWatermark", p.high.Offset(), "endOffset", q.end.Offset())
-	}
 	p.place.Store(q.place.Load())
 	p.setSegments(found.All)
 	p.epochNoted = 0
 	p.producers, p.epochs, p.pending, p.dirUnsynced, p.txnMissing = q.producers, q.epochs, q.pending, q.dirUnsynced, q.txnMissing
+	p.publishEpochs()
 	p.leaderEpoch.Store(max(p.leaderEpoch.Load(), q.leaderEpoch.Load()))
 	p.logStart.Store(q.logStart.Load())
 	p.startNoted = q.startNoted

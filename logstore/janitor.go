@@ -28,8 +28,12 @@ func newJanitor(s *Store) *janitor.Janitor[*Partition] {
 		MakeSpare: (*Partition).makeSpare,
 		Remove:    s.segments.Reclaim.Remove,
 		DiskFull:  s.diskFull,
+		Reindexed: s.rewriteIndexes,
 		LetGo:     s.letGo,
 		Checkpoint: func() {
+			for _, d := range s.dirs {
+				d.RenewLock()
+			}
 			s.checkpoint()
 			s.giveBackAhead(false)
 		},
@@ -85,6 +89,12 @@ func (p *Partition) writeOutLocked() error {
 			return nil
 		}
 		seal := p.pending[0]
+		if seal.snapshotOffset > p.durable.Load() && p.config.Load().FlushMessages <= 1 {
+			// Recovery takes a snapshot as proof that the records before it were committed.
+			p.mu.Unlock()
+			p.syncFiles()
+			continue
+		}
 		alive := seal.segment.Acquire()
 		p.mu.Unlock()
 		var err error
@@ -237,7 +247,7 @@ func (p *Partition) syncNames() error {
 
 // writeCheckpoints replaces a directory's recovery point and log start files. starts overrides log start offsets that are
 // to become durable before they become visible; a partition in it that lies elsewhere is about to be moved here.
-func (s *Store) writeCheckpoints(d *logDir, starts map[*Partition]int64) error {
+func (s *Store) writeCheckpoints(d *logDir, starts map[*Partition]int64) (err error) {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	s.mu.Lock()
@@ -245,12 +255,28 @@ func (s *Store) writeCheckpoints(d *logDir, starts map[*Partition]int64) error {
 	for key := range d.stale {
 		stale = append(stale, key)
 	}
-	s.mu.Unlock()
 	var points, logStarts, cleaned checkpoint.Offsets
-	for _, p := range s.All() {
+	for key, b := range s.broken { // without its recovery point the next start would cut what was synced
+		if b.dir != d {
+			continue
+		}
+		keep := func(into *checkpoint.Offsets, from map[checkpoint.Key][]int64) {
+			if numbers := from[key]; numbers != nil {
+				into.Add(key.Topic, key.Partition, numbers...)
+			}
+		}
+		keep(&points, b.st.RecoveryPoints)
+		keep(&logStarts, b.st.LogStarts)
+		keep(&cleaned, b.st.CleanedTo)
+	}
+	all := s.All() // with mu, so that no partition is both broken and served
+	s.mu.Unlock()
+	var here []*Partition
+	for _, p := range all {
 		if _, arriving := starts[p]; p.logDir() != d && !arriving {
 			continue
 		}
+		here = append(here, p)
 		if point := p.recoveryPoint.Load(); point > 0 {
 			points.Add(p.topic, p.id, point)
 		}
@@ -261,6 +287,11 @@ func (s *Store) writeCheckpoints(d *logDir, starts map[*Partition]int64) error {
 			cleaned.Add(p.topic, p.id, to)
 		}
 	}
+	defer func() {
+		if vfs.IsFull(err) {
+			err = errors.Join(err, s.enlistLogStarts(d, here))
+		}
+	}()
 	if cleaned.Len() > 0 || d.hasCleanedTo {
 		if err := cleaned.Write(s.fs, d.path, layout.CleanedToName); err != nil {
 			return err

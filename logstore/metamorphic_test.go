@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"kaas/codec/batch"
 	"kaas/internal/vfs"
+	"kaas/logstore/producer"
 )
 
 var (
@@ -26,7 +28,8 @@ type modelRecord struct {
 	value      string
 	producer   int64 // -1: none
 	control    bool
-	txn        int // index into model.txns, -1: none
+	lost       bool // a crash took it, and left a later record that keeps its offset from being used again
+	txn        int  // index into model.txns, -1: none
 }
 
 type modelTxn struct {
@@ -307,8 +310,11 @@ func (x *metamorph) read() {
 			if r.Offset < at {
 				continue
 			}
+			for next < r.Offset && x.m.records[next].lost {
+				next++
+			}
 			want := x.m.records[r.Offset]
-			if r.Offset != next || v.IsControl() != want.control || !want.control && (r.TimestampMs != want.ms || string(r.Value[:len(want.value)]) != want.value) {
+			if r.Offset != next || want.lost || v.IsControl() != want.control || !want.control && (r.TimestampMs != want.ms || string(r.Value[:len(want.value)]) != want.value) {
 				x.t.Errorf("read at %d: offset %d, expected %d: %q", at, r.Offset, next, r.Value)
 			}
 			next = r.Offset + 1
@@ -401,6 +407,7 @@ func (x *metamorph) crash() {
 		x.t.Error(err)
 	}
 	x.fs, x.h.o.FS = clone, clone
+	logged := len(x.h.logs.String())
 	x.h.open()
 	x.ensure()
 	end := x.p.LogEndOffset()
@@ -409,8 +416,45 @@ func (x *metamorph) crash() {
 		x.t.Errorf("crash: %d appended, %d acknowledged, %d recovered\n%s", x.m.end(), x.m.acked, end, x.h.logs)
 		return
 	}
-	x.rewind(end)
+	x.followRecovery(end, x.h.logs.String()[logged:])
 	x.m.acked = end
+}
+
+// followRecovery takes the unacknowledged records that did not survive out of the model. If the recovery
+// has kept their offsets, it may have ended transactions there, but only as one of the lost markers did.
+func (x *metamorph) followRecovery(end int64, said string) {
+	intact, markers := end, []batch.View(nil)
+	for _, v := range batchesOf(x.t, x.p, max(x.m.acked, x.m.start)) {
+		if strings.Contains(said, fmt.Sprintf(" firstOffset=%d ", v.BaseOffset())) {
+			intact = min(intact, v.BaseOffset())
+		}
+		if intact < end && v.IsControl() {
+			markers = append(markers, v)
+		} else if intact < end && v.RecordCount() > 0 {
+			x.t.Errorf("offset %d is served behind the unacknowledged gap at %d", v.BaseOffset(), intact)
+		}
+	}
+	before := slices.Clone(x.m.txns)
+	x.rewind(intact)
+	for at := intact; at < end; at++ {
+		x.m.records = append(x.m.records, modelRecord{offset: at, ms: -1, control: true, lost: true, txn: -1})
+	}
+	for _, v := range markers {
+		m, err := producer.ParseMarker(v)
+		p := &x.m.producers[v.ProducerID()]
+		if err != nil || p.txn < 0 || !slices.ContainsFunc(before, func(t modelTxn) bool {
+			return t.producer == v.ProducerID() && t.last >= intact && t.aborted != m.IsCommit()
+		}) {
+			x.t.Errorf("producer %d never had the marker at %d: %v", v.ProducerID(), v.BaseOffset(), err)
+			return
+		}
+		x.m.records[v.BaseOffset()].lost = false
+		t := &x.m.txns[p.txn]
+		t.last, t.aborted, p.txn = v.BaseOffset(), !m.IsCommit(), -1
+		if t.stable = x.m.stable(); t.stable == end {
+			t.stable = t.last + 1
+		}
+	}
 }
 
 // rewind forgets what was not acknowledged and did not survive.

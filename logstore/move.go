@@ -224,6 +224,9 @@ func (v *move) copyLogs() (left int64, err error) {
 	if err := v.copyIndexes(); err != nil {
 		return 0, err
 	}
+	if err := v.copyDamaged(); err != nil {
+		return 0, err
+	}
 	for _, g := range v.p.segments.Load().All {
 		left += g.SizeBytes.Load() - v.copier.Copied(filepath.Base(g.Path(layout.LogSuffix)))
 	}
@@ -243,6 +246,17 @@ func (v *move) copyLog(g *segment.Segment) error {
 		return err
 	}
 	return errors.Join(v.copier.File(f, name, size), f.Close())
+}
+
+// copyDamaged copies what recoveries have set aside: the old directory is removed after the move.
+func (v *move) copyDamaged() error {
+	entries, err := v.p.store.fs.List(v.p.path())
+	for _, e := range entries {
+		if _, _, ok := layout.ParseDamagedFile(e.Name); ok && !e.Dir && err == nil {
+			err = v.copier.Whole(filepath.Join(v.p.path(), e.Name))
+		}
+	}
+	return err
 }
 
 // copyIndexes copies the index files that will not change any more: those of a large log take longer than appends may be

@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/layout"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
@@ -42,6 +41,9 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 				d.stale[key] = true
 			}
 		}
+	}
+	if err := s.noteMissing(d, &st, present); err != nil {
+		return 0, errors.Join(err, st.Journal.Close())
 	}
 	var wg sync.WaitGroup
 	queue := make(chan volume.Partition)
@@ -127,14 +129,10 @@ func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *vo
 	p := s.newPartition(d, key, path)
 	t := p.recoveryTask()
 	st.Tell(key, t)
-	if c := st.Journal; c != nil && c.Has(key.Topic, key.Partition) {
-		t.Restore = func(id [16]byte) error {
-			n, err := c.Apply(key.Topic, key.Partition, id, t.Point, func(base int64) string { return layout.SegmentFile(path, base, layout.LogSuffix) })
-			s.logger.Debug("records taken from the commit journal", "dir", path, "bytes", n)
-			return err
-		}
-	}
 	err := p.recoverFrom(t)
+	if err == nil && t.Gaps > 0 {
+		p.enlist() // so that missing first segments are reported once
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	was := s.broken[key]
@@ -160,6 +158,7 @@ func (p *Partition) recoveryTask() *recovery.Task {
 	return &recovery.Task{
 		FS: p.store.fs, Logger: p.store.logger, Dir: p.path(), NowMs: p.store.nowMs(),
 		IndexIntervalBytes: int64(p.config.Load().IndexIntervalBytes), Durable: -1, CleanedTo: -1,
+		UsedByKafka: p.logDir().UsedByKafka,
 	}
 }
 
@@ -168,6 +167,8 @@ func (p *Partition) recoverFrom(t *recovery.Task) error {
 	found, err := t.Run()
 	p.store.counters.RecoveredBytes.Add(t.ScannedBytes)
 	p.store.counters.CutBytes.Add(t.CutBytes)
+	p.logDir().Losses.Gaps.Add(t.Gaps)
+	p.logDir().Losses.SetAsideBytes.Add(t.SetAsideBytes)
 	if err != nil {
 		return err
 	}

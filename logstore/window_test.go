@@ -722,7 +722,7 @@ func TestCutWhereTheLogEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 			put(t, p, records("lost")) // acknowledged
-			end := p.SizeBytes()
+			end, file := p.SizeBytes(), activeLog(p)
 			notice(h, p, &nowMs)
 			eventually(t, func() error {
 				if err := p.Err(); err != nil {
@@ -733,7 +733,7 @@ func TestCutWhereTheLogEnds(t *testing.T) {
 				}
 				return nil
 			})
-			for _, want := range []string{"somebody has cut the file", activeLog(p), fmt.Sprintf("has %d bytes and its log ", size), "the disk lost records that were visible"} {
+			for _, want := range []string{"somebody has cut the file", file, fmt.Sprintf("has %d bytes and its log ", size), "records are missing from the log"} {
 				if !strings.Contains(h.logs.String(), want) {
 					t.Errorf("the log does not say %q:\n%s", want, h.logs)
 				}
@@ -742,7 +742,9 @@ func TestCutWhereTheLogEnds(t *testing.T) {
 				t.Error(h.logs)
 			}
 			expect(t, p, kept...)
-			put(t, p, records("after"))
+			if r := put(t, p, records("after")); r.BaseOffset <= 20 {
+				t.Errorf("offset %d was acknowledged before", r.BaseOffset)
+			}
 			expect(t, p, append(kept, "after")...)
 		})
 	}

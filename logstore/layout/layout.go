@@ -26,6 +26,8 @@ const (
 	DeleteDirSuffix   = "-delete"
 	StrayDirSuffix    = "-stray"
 	FutureDirSuffix   = "-future"
+	KeptDirSuffix     = "-kept"    // ours: records that a start could not place; never removed
+	DamagedSuffix     = ".damaged" // ours: bytes that a recovery took out of a log; never removed
 	LockName          = ".lock"
 	CleanShutdownName = ".kafka_cleanshutdown"
 	RecoveryPointName = "recovery-point-offset-checkpoint"
@@ -37,6 +39,12 @@ const (
 	// MovedName stands in a directory that is complete and takes the place of another one of the same name. Ours.
 	MovedName     = "kaas-moved"
 	ResourcesName = "resources" // the resource store's directory
+	// LocalResourcesName holds the resource store's own files when resources/ is read-only.
+	LocalResourcesName = "resources.local"
+	// InventoryName lists the partitions of a log directory with their topic ids. Ours.
+	InventoryName = "kaas-partitions"
+	// KafkaMetadataName is the metadata log of an Apache Kafka node.
+	KafkaMetadataName = "__cluster_metadata-0"
 	// KnownDirsName lists the log directories that hold partitions. Ours.
 	KnownDirsName = "kaas-log-directories"
 	// ProbeName is written to by who asks whether the directory takes writes. Ours.
@@ -48,6 +56,7 @@ var OwnNames = map[string]bool{
 	LockName: true, checkpoint.MetaName: true, CleanShutdownName: true, RecoveryPointName: true, LogStartName: true,
 	HighWatermarkName: true, EndStateName: true, checkpoint.ProducerIDsName: true, ResourcesName: true,
 	CleanedToName: true, journal.Names[0]: true, journal.Names[1]: true, "bootstrap.checkpoint": true, KnownDirsName: true, ProbeName: true,
+	LocalResourcesName: true, InventoryName: true,
 }
 
 // SegmentFile is <dir>/<20 digits><suffix>.
@@ -67,6 +76,22 @@ func ParseSegmentFile(name string) (baseOffset int64, suffix string, ok bool) {
 		return 0, "", false
 	}
 	return n, name[len(digits):], true
+}
+
+// DamagedFile is <dir>/<from>.<to>.<checksum>.damaged, for set-aside bytes that held the offsets [from, to).
+func DamagedFile(dir string, from, to int64, sum uint32) string {
+	return SegmentFile(dir, from, fmt.Sprintf(".%d.%08x%s", to, sum, DamagedSuffix))
+}
+
+// ParseDamagedFile reads the offsets from a name that DamagedFile made.
+func ParseDamagedFile(name string) (from, to int64, ok bool) {
+	from, suffix, ok := ParseSegmentFile(name)
+	parts := strings.Split(suffix, ".")
+	if !ok || len(parts) != 4 || "."+parts[3] != DamagedSuffix {
+		return 0, 0, false
+	}
+	to, err := strconv.ParseInt(parts[1], 10, 64)
+	return from, to, err == nil
 }
 
 // ParseTermFile splits the name of a segment's file with a leader's term in it, <base offset>.<term>.log; the term of a name
@@ -121,6 +146,18 @@ func ParsePartitionDir(name string) (topic string, partition int32, ok bool) {
 func AsideDir(topic string, partition int32, unique [16]byte, suffix string) string {
 	tail := fmt.Sprintf("-%d.%x%s", partition, unique, suffix)
 	return topic[:min(len(topic), maxFileNameBytes-len(tail))] + tail
+}
+
+// IsAsideDir reports whether AsideDir, or Kafka, can have made a name with this suffix. Other names that
+// end with it, such as "backup.do-not-delete", are not ours to remove.
+func IsAsideDir(name, suffix string) bool {
+	name, found := strings.CutSuffix(name, suffix)
+	dot := strings.LastIndexByte(name, '.')
+	if !found || dot < 0 || len(name)-dot-1 != 32 || strings.Trim(name[dot+1:], "0123456789abcdef") != "" {
+		return false
+	}
+	_, _, ok := ParsePartitionDir(name[:dot])
+	return ok
 }
 
 // ParseFutureDir reads the name that AsideDir gave the copy of a partition; false also where the topic was shortened.

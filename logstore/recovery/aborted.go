@@ -18,13 +18,19 @@ import (
 // It is exact after a compaction, too: of a transaction whose records are gone there is nothing that a reader must not see.
 // The same holds for what began before the start of the log.
 func AbortedBefore(fsys vfs.FS, dir string, base, sizeBytes, end int64) ([]index.AbortedTxn, error) {
+	_, aborted, err := statesAt(fsys, dir, base, sizeBytes, end)
+	return aborted, err
+}
+
+// statesAt is AbortedBefore that also returns the producer state that it has reached.
+func statesAt(fsys vfs.FS, dir string, base, sizeBytes, end int64) (*producer.States, []index.AbortedTxn, error) {
 	logs, snapshots, err := listLogs(fsys, dir)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	logs = slices.DeleteFunc(logs, func(b int64) bool { return b > base })
 	if len(logs) == 0 || logs[len(logs)-1] != base {
-		return nil, fmt.Errorf("%s is gone", layout.SegmentFile(dir, base, layout.LogSuffix))
+		return nil, nil, fmt.Errorf("%s is gone", layout.SegmentFile(dir, base, layout.LogSuffix))
 	}
 	states, from := producer.New(), logs[0]
 	for _, at := range slices.Backward(snapshots) {
@@ -46,10 +52,10 @@ func AbortedBefore(fsys vfs.FS, dir string, base, sizeBytes, end int64) ([]index
 			aborted, size = nil, sizeBytes
 		}
 		if aborted, err = abortedIn(fsys, layout.SegmentFile(dir, b, layout.LogSuffix), b, size, from, end, states, aborted); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	return aborted, nil
+	return states, aborted, nil
 }
 
 func listLogs(fsys vfs.FS, dir string) (logs, snapshots []int64, err error) {

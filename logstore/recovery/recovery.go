@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -35,14 +36,31 @@ type Task struct {
 	// it, or written again when Relaxed. -1: not known, because the process is a new one.
 	Durable int64
 	Relaxed bool
-	// Restore writes what the commit journal holds of the partition into its segments, before they are looked at. Nil: there
-	// is no journal.
-	Restore func(topicID [16]byte) error
+	// Journal is the commit journal of the log directory; what it holds of the partition is written into
+	// the segments first. Nil: there is none.
+	Journal *journal.Contents
+	// TopicID is the topic that the log directory or the running store has for this directory; zero: not known.
+	TopicID [16]byte
+	// Acknowledged is an offset that the log of TopicID is known to have reached.
+	Acknowledged int64
+	// StartKnown says that the log of TopicID starts at LogStart or ListedStart, whichever is larger.
+	StartKnown  bool
+	ListedStart int64
+	// UsedByKafka says that Apache Kafka has run on the log directory.
+	UsedByKafka bool
 	// CleanedTo is of cleaner-offset-checkpoint, -1: nothing was cleaned. Kafka's cleaner leaves gaps between segments below it.
 	CleanedTo int64
 
 	// ScannedBytes and CutBytes are counted also when Run fails.
 	ScannedBytes, CutBytes int64
+	// Gaps counts the ranges of offsets that are lost, SetAsideBytes what went into *.damaged files.
+	Gaps, SetAsideBytes int64
+
+	acknowledged int64               // by all evidence, the offsets below it were acknowledged
+	journals     []journal.Partition // what was applied
+	setAside     []offsetRange       // the *.damaged files
+	orphans      []int64             // base offsets of index files without a log
+	sawDeleted   bool                // retention or compaction had files to remove
 
 	log       Log
 	hasKept   bool                      // the directory has what an earlier start took from the commit journal
@@ -95,6 +113,7 @@ type Segment struct {
 
 	dir        string
 	hasTxnCopy bool
+	walked     bool            // the scan has set EndOffset
 	ahead      bool            // zeros behind its end were cut
 	file       vfs.File        // nil until first use
 	read       *index.Writable // what the files hold, once they were looked at
@@ -133,31 +152,37 @@ func (t *Task) run() error {
 		return err
 	}
 	t.log.TopicID = id
+	if id == [16]byte{} || checkpoint.Misspelt(id, t.TopicID) {
+		id = t.TopicID // the commit journal must not be passed over because partition.metadata is damaged
+	}
+	if t.TopicID != [16]byte{} && id != t.TopicID {
+		if t.Durable >= 0 {
+			return fmt.Errorf("%s belongs to topic id %s now, it was %s", t.Dir, checkpoint.UUIDString(id), checkpoint.UUIDString(t.TopicID))
+		}
+		// The checkpoints describe another log. Its log start would delete this one's records.
+		t.Point, t.LogStart, t.CleanedTo, t.Stop = 0, 0, -1, nil
+		t.Acknowledged, t.StartKnown, t.ListedStart = 0, false, 0
+	}
 	if err := t.adoptTerms(); err != nil {
 		return err
 	}
 	if err := t.finishSwaps(); err != nil {
 		return err
 	}
-	if t.Restore != nil {
-		if err := t.Restore(id); err != nil {
+	if t.Journal != nil {
+		n, err := t.applyJournal(t.Journal, id)
+		if err != nil {
 			return err
+		}
+		if n > 0 {
+			t.Logger.Debug("records taken from the commit journal", "dir", t.Dir, "bytes", n)
 		}
 	}
 	if err := t.restoreKept(id); err != nil {
 		return err
 	}
-	if err := t.list(); err != nil {
+	if err := t.findSegments(); err != nil {
 		return err
-	}
-	if err := t.openSegments(t.LogStart); err != nil {
-		return err
-	}
-	t.loadEpochs()
-	if !t.trustEnd() {
-		if err := t.scan(); err != nil {
-			return err
-		}
 	}
 	start := max(t.LogStart, t.log.Segments[0].BaseOffset)
 	if start > t.log.EndOffset {
@@ -187,12 +212,69 @@ func (t *Task) restoreKept(id [16]byte) (err error) {
 	if t.kept, err = journal.Load(t.FS, t.Dir, math.MaxUint64); t.kept == nil || err != nil {
 		return err
 	}
-	topic, partition, _ := layout.ParsePartitionDir(filepath.Base(t.Dir))
-	n, err := t.kept.Apply(topic, partition, id, t.Point, func(base int64) string { return layout.SegmentFile(t.Dir, base, layout.LogSuffix) })
+	n, err := t.applyJournal(t.kept, id)
 	if err == nil {
 		t.Logger.Info("records taken from what was kept of the commit journal", "dir", t.Dir, "bytes", n)
 	}
 	return err
+}
+
+func (t *Task) applyJournal(c *journal.Contents, id [16]byte) (bytes int64, err error) {
+	topic, partition, _ := layout.ParsePartitionDir(filepath.Base(t.Dir))
+	own := c.Of(topic, partition, id)
+	t.journals, t.acknowledged = append(t.journals, own), max(t.acknowledged, own.EndOffset())
+	return c.Apply(topic, partition, id, t.Point, func(base int64) string { return layout.SegmentFile(t.Dir, base, layout.LogSuffix) })
+}
+
+// findSegments finds the segments and the end of the log. Each repair changes the files durably and is
+// followed by a fresh look at the directory, which is also what a crash at that moment leads to.
+func (t *Task) findSegments() error {
+	for checked := false; ; t.cut = true {
+		changed, err := t.findEnd()
+		if err == nil && !changed && !checked {
+			checked = true
+			changed, err = t.fillGaps()
+		}
+		if err == nil && !changed {
+			changed, err = t.removeOrphans()
+		}
+		if err != nil || !changed {
+			return err
+		}
+		for _, g := range t.log.Segments {
+			if err := g.close(); err != nil {
+				return err
+			}
+		}
+		t.log = Log{TopicID: t.log.TopicID, DirUnsynced: t.log.DirUnsynced}
+		t.snapshots, t.setAside, t.orphans, t.opened, t.epochLost = nil, nil, nil, nil, false
+	}
+}
+
+// findEnd is one look at the directory. changed says that segments were set aside and it has to be repeated.
+func (t *Task) findEnd() (changed bool, err error) {
+	if err := t.list(); err != nil {
+		return false, err
+	}
+	if err := t.openSegments(t.LogStart); err != nil {
+		return false, err
+	}
+	t.noteEvidence()
+	t.loadEpochs()
+	if t.trustEnd() {
+		return false, nil
+	}
+	return t.scan()
+}
+
+// removeOrphans removes the index files of segments that have no log, after fillGaps has used them.
+func (t *Task) removeOrphans() (removed bool, err error) {
+	for _, base := range t.orphans {
+		if err := t.removeFiles(base, slices.Collect(maps.Keys(t.files[base]))...); err != nil {
+			return false, err
+		}
+	}
+	return len(t.orphans) > 0, nil
 }
 
 // list sorts the directory's files.
@@ -205,10 +287,14 @@ func (t *Task) list() error {
 	for _, e := range entries {
 		path := filepath.Join(t.Dir, e.Name)
 		base, suffix, ok := layout.ParseSegmentFile(e.Name)
+		from, to, damaged := layout.ParseDamagedFile(e.Name)
 		switch {
 		case e.Dir: // whatever its name is: it is nobody's of ours
 			t.Logger.Warn("not a file of the log, left alone", "path", path)
+		case damaged:
+			t.setAside = append(t.setAside, offsetRange{from, to, path})
 		case ok && (strings.HasSuffix(suffix, layout.DeletedSuffix) || strings.HasSuffix(suffix, layout.CleanedSuffix)) || strings.HasSuffix(e.Name, layout.TemporarySuffix):
+			t.sawDeleted = t.sawDeleted || strings.HasSuffix(suffix, layout.DeletedSuffix)
 			if err := t.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // a running store removes them, too
 				return err
 			}
@@ -243,18 +329,14 @@ func (t *Task) readLogStart(path string) {
 	}
 }
 
-// openSegments makes the list, without reading the logs. Index files without a log are removed.
+// openSegments makes the list, without reading the logs.
 func (t *Task) openSegments(start int64) error {
 	var bases []int64
 	for base, suffixes := range t.files {
 		if suffixes[layout.LogSuffix] {
 			bases = append(bases, base)
-			continue
-		}
-		for suffix := range suffixes {
-			if err := t.FS.Remove(layout.SegmentFile(t.Dir, base, suffix)); err != nil {
-				return err
-			}
+		} else {
+			t.orphans = append(t.orphans, base)
 		}
 	}
 	slices.Sort(bases)

@@ -2,11 +2,10 @@ package recovery
 
 import (
 	"bytes"
-	"context"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 
 	"kaas/codec/batch"
@@ -18,9 +17,9 @@ import (
 	"kaas/logstore/logfile"
 )
 
-// scan finds the end of the log: it reads from the recovery point on, checks each batch, and cuts at the first one that
-// does not hold. Segments below the recovery point are trusted.
-func (t *Task) scan() error {
+// scan finds the end of the log: it reads from the recovery point on, checks each batch, and ends a segment at the first
+// one that does not hold. Segments below the recovery point are trusted. changed says that later segments were set aside.
+func (t *Task) scan() (changed bool, err error) {
 	all := t.log.Segments
 	first := 0
 	for i, g := range all {
@@ -36,7 +35,7 @@ func (t *Task) scan() error {
 			if err := t.rebuild(g, "missing"); errors.Is(err, logfile.ErrTorn) && t.isDeleted(i) {
 				below = t.damagedBelow(i, err)
 			} else if err != nil {
-				return err
+				return false, err
 			}
 		}
 	}
@@ -44,41 +43,39 @@ func (t *Task) scan() error {
 	for i := first; i < len(t.log.Segments); i++ {
 		g := t.log.Segments[i]
 		end, reason, err := t.scanSegment(g, next)
-		if errors.Is(err, errBelowPoint) && t.isDeleted(i) {
-			reason, err = err, nil
-		}
-		if err != nil {
-			return err
-		}
-		next = end
-		if reason == nil && i+1 < len(all) && all[i+1].BaseOffset > max(end, t.Point, t.CleanedTo) {
-			// Compaction leaves gaps only below the recovery point, which may be lost: writes to the older file are lost, those
-			// to the newer are not, and nobody was told that either is durable.
+		if err == nil && reason == nil && t.isDeleted(i) && end < all[i+1].BaseOffset {
 			reason = fmt.Errorf("the segment ends at offset %d, the next one begins at %d", end, all[i+1].BaseOffset)
 		}
-		if reason == nil {
-			if g.Sealed {
-				t.log.Seals = append(t.log.Seals, Seal{Segment: g})
-			}
+		if (errors.Is(err, errBelowPoint) || err == nil && reason != nil) && t.isDeleted(i) {
+			below, next = t.damagedBelow(i, cmp.Or(err, reason)), all[i+1].BaseOffset
 			continue
 		}
-		if t.isDeleted(i) {
-			below, next = t.damagedBelow(i, reason), all[i+1].BaseOffset
-			continue
+		if err == nil && reason != nil {
+			err = t.cutTail(i, reason)
 		}
-		if err := t.cutAfter(i, reason); err != nil {
-			return err
+		if err != nil {
+			return false, err
+		}
+		switch next = end; {
+		case !g.Sealed:
+		case t.knownUnacknowledged(end) && (reason != nil || all[i+1].BaseOffset > end):
+			err = t.dropAfter(i)
+		case all[i+1].BaseOffset > max(end, t.acknowledged, t.CleanedTo):
+			changed, err = t.setAsideAfter(i)
+		}
+		if changed || err != nil {
+			return changed, err
+		}
+		if g.Sealed {
+			t.log.Seals = append(t.log.Seals, Seal{Segment: g})
 		}
 	}
 	if err := t.dropBelow(below); err != nil {
-		return err
+		return false, err
 	}
 	t.log.EndOffset = t.log.Active().EndOffset
-	if t.log.EndOffset < t.Point {
-		t.Logger.Error("the log ends below its recovery point: the disk lost what it had synced", "dir", t.Dir, "endOffset", t.log.EndOffset, "recoveryPoint", t.Point)
-	}
 	t.log.Epochs.TruncateEnd(t.log.EndOffset)
-	return nil
+	return false, nil
 }
 
 // isDeleted says that all of segment i lies below the log start: it was being deleted, and a crash brought it back. That nobody has
@@ -166,7 +163,7 @@ func (t *Task) scanFrom(g *Segment, next, at int64, b *index.Builder) (end int64
 				break
 			}
 		}
-		if v.BaseOffset() < end || v.LastOffset()-g.BaseOffset > 1<<31-1 || v.LastOffset() < v.BaseOffset() {
+		if v.BaseOffset() < end || v.LastOffset()-g.BaseOffset > 1<<31-1 || v.LastOffset() < v.BaseOffset() || g.Sealed && v.LastOffset() >= g.EndOffset {
 			reason = fmt.Errorf("batch of offsets %d to %d after offset %d", v.BaseOffset(), v.LastOffset(), end)
 			if min(end, v.BaseOffset()) < t.Point {
 				return 0, nil, t.belowPoint(g, at, end, reason)
@@ -197,7 +194,7 @@ func (t *Task) scanFrom(g *Segment, next, at int64, b *index.Builder) (end int64
 		b.Finish()
 	}
 	g.Index, g.MaxTimestampMs, g.MaxTimestampAt, g.SinceIndexBytes = b.Index, b.MaxTimestampMs, b.MaxTimestampAt, b.SinceBytes
-	g.EndOffset, g.SizeBytes = end, sc.At
+	g.EndOffset, g.SizeBytes, g.walked = end, sc.At, true
 	return end, reason, nil
 }
 
@@ -299,47 +296,6 @@ func (t *Task) resume(g *Segment, b *index.Builder) int64 {
 		return 0
 	}
 	return at
-}
-
-// cutAfter makes segment i end where its scan stopped and removes what comes after it.
-func (t *Task) cutAfter(i int, reason error) error {
-	g := t.log.Segments[i]
-	f, err := t.open(g)
-	if err != nil {
-		return err
-	}
-	size, err := f.Size()
-	if err != nil {
-		return err
-	}
-	cut := size - g.SizeBytes
-	later := t.log.Segments[i+1:]
-	t.CutBytes += cut
-	level, what := slog.LevelWarn, "log tail cut"
-	if part, err := unfinished(f, g.SizeBytes, size, g.EndOffset); err != nil {
-		return err
-	} else if part && len(later) == 0 {
-		level, what = slog.LevelInfo, unfinishedAppend
-	}
-	t.Logger.Log(context.Background(), level, what, "file", g.path(layout.LogSuffix), "bytes", cut, "position", g.SizeBytes,
-		"endOffset", g.EndOffset, "laterSegments", len(later), "reason", reason)
-	if err := f.Truncate(g.SizeBytes); err != nil {
-		return err
-	}
-	for _, g := range later {
-		t.CutBytes += g.SizeBytes
-		t.Logger.Warn("segment after the cut removed", "file", g.path(layout.LogSuffix), "bytes", g.SizeBytes)
-		if err := g.close(); err != nil {
-			return err
-		}
-		if err := RemoveSegment(t.FS, t.Dir, g.BaseOffset, ""); err != nil {
-			return err
-		}
-	}
-	t.log.Segments = t.log.Segments[:i+1]
-	g.Sealed = false
-	t.cut, t.scanned = true, true
-	return nil
 }
 
 // writeAgain makes the pages of what was not synced dirty once more, by writing the same bytes: the sync that follows is

@@ -83,12 +83,19 @@ func (t *Task) finishSwaps() error {
 func (t *Task) finishSwap(base int64, logs []int64, names map[string]bool) error {
 	swap := layout.SegmentFile(t.Dir, base, layout.LogSuffix) + layout.SwapSuffix
 	end, err := logfile.EndOffset(t.FS, swap) // the cleaner keeps the last batch of all that it replaces
-	if err != nil && names[filepath.Base(layout.SegmentFile(t.Dir, base, layout.LogSuffix))] {
+	oldThere := names[filepath.Base(layout.SegmentFile(t.Dir, base, layout.LogSuffix))]
+	if err == nil && oldThere {
+		err = t.checkSwap(swap, base, end, logs)
+	}
+	if err != nil && oldThere {
 		t.Logger.Warn("compacted segment unreadable, the old ones are kept", "file", swap, "error", err)
 		return RemoveSegment(t.FS, t.Dir, base, layout.SwapSuffix)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", swap, err)
+	}
+	if len(logs) > 0 && end > slices.Max(logs) && base < slices.Max(logs) {
+		return fmt.Errorf("%s ends at offset %d, beyond the start of the active segment: it is damaged; restore it from a copy, or move it away to give up its records", swap, end)
 	}
 	replaced := 0
 	for _, old := range logs {
@@ -102,4 +109,32 @@ func (t *Task) finishSwap(base int64, logs []int64, names map[string]bool) error
 	}
 	t.Logger.Info("compaction finished that a stop interrupted", "file", swap, "replaced", replaced, "endOffset", end)
 	return RenameSegment(t.FS, t.Dir, base, layout.SwapSuffix, "")
+}
+
+// checkSwap reads a compacted segment before it replaces segments that are all still there. It must be
+// intact and end where one of them begins; a shorter one would drop records.
+func (t *Task) checkSwap(name string, base, end int64, logs []int64) error {
+	if end <= base || !slices.Contains(logs, end) {
+		return fmt.Errorf("it ends at offset %d, where no later segment begins", end)
+	}
+	f, err := t.FS.OpenFile(name, vfs.ReadOnly)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // only read from
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	sc := logfile.Scanner{File: f, Size: size}
+	defer sc.Close()
+	for {
+		v, _, err := sc.Next()
+		if v == nil || err != nil {
+			return err
+		}
+		if err := v.Validate(); err != nil {
+			return err
+		}
+	}
 }

@@ -117,6 +117,13 @@ func (t *Task) cutDead(f, later termFile) error {
 		if err == nil && v.LastOffset() < later.base {
 			continue
 		}
+		if err != nil { // damage: what follows it may lie before the later term
+			aside, copyErr := t.copyAside(file, at, size, f.base, later.base)
+			if copyErr != nil {
+				return errors.Join(copyErr, file.Close())
+			}
+			t.Logger.Error("damaged batch: the rest of the segment is set aside and not served", "file", name, "position", at, "reason", err, "setAside", aside)
+		}
 		t.CutBytes += size - at
 		t.Logger.Warn("log of a deposed leader cut", "file", name, "bytes", size-at, "position", at, "laterTerm", later.term, "from", later.base)
 		for _, suffix := range []string{layout.IndexSuffix, layout.TimeIndexSuffix, layout.SumsSuffix, layout.TxnCopySuffix} {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"kaas/internal/vfs"
+	"kaas/logstore/layout"
 )
 
 // Copier copies files that only grow into a directory, each durably and as often as there is more of it. It belongs to one
@@ -59,10 +60,10 @@ func (c *Copier) Whole(path string) error {
 	return errors.Join(err, f.Close())
 }
 
-// Keep removes the copies of files whose name without its extension keep does not have.
+// Keep removes the copies of files whose name without its extension keep does not have. What a recovery set aside stays.
 func (c *Copier) Keep(keep map[string]bool) error {
 	for name := range c.copied {
-		if keep[strings.TrimSuffix(name, filepath.Ext(name))] {
+		if keep[strings.TrimSuffix(name, filepath.Ext(name))] || filepath.Ext(name) == layout.DamagedSuffix {
 			continue
 		}
 		if err := c.FS.Remove(filepath.Join(c.Dir, name)); err != nil {

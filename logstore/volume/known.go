@@ -28,11 +28,12 @@ type Known struct {
 	failed map[string]error // why an element of log.dirs can't be used; immutable after Open
 	looks  map[string]look  // by absolute path; immutable after Open
 
-	mu      sync.Mutex
-	entries []knownDir              // of the file; owner: mu
-	missing []knownDir              // those that are not there, or failed; owner: mu
-	made    map[[16]byte]int32      // topics accepted since the start: the first new partition; only while one is missing; owner: mu
-	waiting map[checkpoint.Key]bool // partitions that were asked for and not made; owner: mu
+	mu       sync.Mutex
+	entries  []knownDir              // of the file; owner: mu
+	missing  []knownDir              // those that are not there, or failed; owner: mu
+	made     map[[16]byte]int32      // topics accepted since the start: the first new partition; only while one is missing, or with keepMade; owner: mu
+	keepMade bool                    // a partition is missing whose topic id is not known; owner: mu
+	waiting  map[checkpoint.Key]bool // partitions that were asked for and not made; owner: mu
 }
 
 // knownDir is a log directory; the id is empty when it could not be read.
@@ -85,6 +86,9 @@ func openKnown(fsys vfs.FS, logger *slog.Logger, paths []string) (k *Known, usab
 	if err := k.read(); err != nil {
 		return nil, nil, err
 	}
+	if err := k.refuseKafka(looks); err != nil {
+		return nil, nil, err
+	}
 	for _, path := range paths {
 		if unformatted[path] && slices.ContainsFunc(k.entries, func(d knownDir) bool { return d.path == absolute(path) && !present[d.id] }) {
 			k.unused[path] = true
@@ -96,12 +100,26 @@ func openKnown(fsys vfs.FS, logger *slog.Logger, paths []string) (k *Known, usab
 	return k, usable, nil
 }
 
+// refuseKafka stops the start, before anything is written, if a directory belongs to an Apache Kafka
+// node. Its topics are in a metadata log that kaas does not read, so every partition would look unclaimed.
+func (k *Known) refuseKafka(looks []look) error {
+	for _, l := range looks {
+		ours := l.resources || slices.ContainsFunc(k.entries, func(d knownDir) bool { return d.id == l.meta.DirectoryID })
+		if l.kafka && !ours {
+			return fmt.Errorf("log directory %s is Apache Kafka's: it holds %s and no kaas resources. Nothing was changed; give kaas a directory of its own in log.dirs",
+				l.path, layout.KafkaMetadataName)
+		}
+	}
+	return nil
+}
+
 // look is what can be seen of an element of log.dirs without a change.
 type look struct {
 	path             string
 	meta             checkpoint.MetaProperties
 	formatted        bool // it has meta.properties
 	known, resources bool // it has the file of log directories, or the resources
+	kafka            bool // it has Apache Kafka's metadata log
 	err              error
 	unreadable       bool // with err: it may hold anything, unless it is no directory
 }
@@ -128,7 +146,7 @@ func lookAt(fsys vfs.FS, path string) (l look) {
 		}
 		return statErr == nil
 	}
-	l.known, l.resources = has(layout.KnownDirsName), has(layout.ResourcesName)
+	l.known, l.resources, l.kafka = has(layout.KnownDirsName), has(layout.ResourcesName), has(layout.KafkaMetadataName)
 	if l.err, l.unreadable = err, err != nil; err == nil {
 		l.meta, l.formatted, l.err = checkpoint.ReadMeta(fsys, path)
 		l.formatted = l.formatted || l.err != nil
@@ -279,12 +297,27 @@ func (k *Known) Missing() (paths []string) {
 func (k *Known) Accepted(topicID [16]byte, from int32) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if len(k.missing) == 0 {
+	if len(k.missing) == 0 && !k.keepMade {
 		return
 	}
 	if first, ok := k.made[topicID]; !ok || from < first {
 		k.made[topicID] = from
 	}
+}
+
+// RememberAccepted makes IsNew work although no log directory is missing. Called during Open.
+func (k *Known) RememberAccepted() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.keepMade = true
+}
+
+// IsNew reports whether the partition was accepted since the start.
+func (k *Known) IsNew(key checkpoint.Key, topicID [16]byte) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	first, ok := k.made[topicID]
+	return ok && key.Partition >= first
 }
 
 // MayCreate is nil when the partition, which is in no directory that is there, can be in none that is missing.

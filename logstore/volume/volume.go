@@ -20,11 +20,16 @@ import (
 type Dir struct {
 	Path string
 	ID   string // directory.id of meta.properties
+	// UsedByKafka says that Apache Kafka has run on the directory. It is set by ReadState.
+	UsedByKafka bool
+	Losses      Losses
 
-	fs     vfs.FS
-	logger *slog.Logger
-	lock   vfs.Lock // nil: let go of
-	names  sharedSync
+	fs        vfs.FS
+	logger    *slog.Logger
+	lock      vfs.Lock // nil: let go of
+	held      vfs.Lock // the same, and never cleared: RenewLock may run during Unlock
+	names     sharedSync
+	inventory inventory
 }
 
 // OpenAll locks every directory, agrees on the cluster id ("": that of the directories, or a new one) and writes
@@ -108,7 +113,7 @@ func (d *Dir) take() error {
 	case err != nil:
 		return fmt.Errorf("can't be used: %w", err)
 	}
-	d.lock = lock
+	d.lock, d.held = lock, lock
 	return nil
 }
 
@@ -119,6 +124,16 @@ func (d *Dir) Unlock() error {
 		return nil
 	}
 	return lock.Unlock()
+}
+
+// RenewLock makes the lock file again if somebody has removed it. Another kaas is kept out meanwhile,
+// but Apache Kafka looks only at the file.
+func (d *Dir) RenewLock() {
+	if renewed, err := vfs.RenewLock(d.held); err != nil {
+		d.logger.Error("the lock file was removed and cannot be locked again: make sure that no other broker uses the directory", "dir", d.Path, "error", err)
+	} else if renewed {
+		d.logger.Warn("the lock file was removed and has been made again", "dir", d.Path)
+	}
 }
 
 // Sync makes the names in the directory durable. Calls at the same time share one.
@@ -137,6 +152,7 @@ type State struct {
 	LogStarts      map[checkpoint.Key][]int64
 	CleanedTo      map[checkpoint.Key][]int64
 	Ends           map[checkpoint.Key][]int64 // EndNumbers each, or 4 from an earlier version; only if clean
+	Listed         map[checkpoint.Key]Listed  // of the inventory
 	Journal        *journal.Contents          // of the commit journal; nil: there is none
 }
 
@@ -159,6 +175,9 @@ func (d *Dir) ReadState() (st State, err error) {
 	st.RecoveryPoints = read(layout.RecoveryPointName, 1)
 	st.LogStarts = read(layout.LogStartName, 1)
 	st.CleanedTo = read(layout.CleanedToName, 1)
+	st.Listed = d.readInventory(&st)
+	_, err = d.fs.Stat(filepath.Join(d.Path, layout.HighWatermarkName))
+	d.UsedByKafka = err == nil
 	if st.Clean {
 		st.Ends = read(layout.EndStateName, 4, EndNumbers)
 		if err := d.fs.Remove(mark); err != nil {
@@ -185,6 +204,13 @@ func (st *State) Tell(key checkpoint.Key, t *recovery.Task) {
 	set(&t.Point, st.RecoveryPoints[key])
 	set(&t.LogStart, st.LogStarts[key])
 	set(&t.CleanedTo, st.CleanedTo[key])
+	l, listed := st.Listed[key]
+	t.TopicID, t.Acknowledged, t.ListedStart = l.TopicID, l.EndOffset, l.LogStart
+	if st.Journal != nil && st.Journal.Has(key.Topic, key.Partition) {
+		t.Journal = st.Journal
+	}
+	// Kafka leaves a log start out of its checkpoint when it is the base offset of the first segment.
+	t.StartKnown = l.TopicID != [16]byte{} || listed && st.LogStarts != nil && !t.UsedByKafka
 	e := st.Ends[key]
 	if e == nil {
 		return
@@ -220,8 +246,8 @@ func (d *Dir) List(strays *Strays) (partitions []Partition, deleted []string, er
 			partitions = append(partitions, Partition{checkpoint.Key{Topic: topic, Partition: partition}, path})
 		case e.Dir && isStray(e.Name):
 			strays.Add(d, e.Name)
-		case layout.OwnNames[e.Name] || e.Dir && strings.HasSuffix(e.Name, layout.FutureDirSuffix):
-		case e.Dir && strings.HasSuffix(e.Name, layout.DeleteDirSuffix) && strings.Contains(e.Name, "."):
+		case layout.OwnNames[e.Name] || e.Dir && layout.IsAsideDir(e.Name, layout.FutureDirSuffix):
+		case e.Dir && layout.IsAsideDir(e.Name, layout.DeleteDirSuffix):
 			deleted = append(deleted, path)
 		case !e.Dir && strings.HasSuffix(e.Name, layout.TemporarySuffix) && layout.OwnNames[strings.TrimSuffix(e.Name, layout.TemporarySuffix)]:
 			d.logger.Debug("left over by a crash", "file", path)
@@ -230,69 +256,4 @@ func (d *Dir) List(strays *Strays) (partitions []Partition, deleted []string, er
 		}
 	}
 	return partitions, deleted, nil
-}
-
-// Move is one that a stop interrupted before its end: it goes on when it is begun again.
-type Move struct {
-	Key checkpoint.Key
-	To  *Dir
-}
-
-// SettleMoves brings to an end what moves a stop interrupted: of two directories of one partition the one with the mark is
-// the newer one. A copy that is not complete is unfinished; what it has is removed. complete: no directory is missing, so a
-// mark without an older directory means nothing any more.
-func SettleMoves(dirs []*Dir, complete bool) (unfinished []Move, remove []string, err error) {
-	at := map[string][]*Dir{}
-	for _, d := range dirs {
-		entries, err := d.fs.List(d.Path)
-		if err != nil {
-			return nil, nil, err
-		}
-		for _, e := range entries {
-			if _, _, ok := layout.ParsePartitionDir(e.Name); ok && e.Dir {
-				at[e.Name] = append(at[e.Name], d)
-			} else if e.Dir && strings.HasSuffix(e.Name, layout.FutureDirSuffix) && strings.Contains(e.Name, ".") {
-				remove = append(remove, filepath.Join(d.Path, e.Name))
-				if topic, partition, ok := layout.ParseFutureDir(e.Name); ok {
-					unfinished = append(unfinished, Move{checkpoint.Key{Topic: topic, Partition: partition}, d})
-				}
-			}
-		}
-	}
-	for name, in := range at {
-		if len(in) == 1 && !complete {
-			continue // the older one may be in a directory that comes back
-		}
-		if err := settleMove(name, in); err != nil {
-			return nil, nil, err
-		}
-	}
-	return unfinished, remove, nil
-}
-
-func settleMove(name string, dirs []*Dir) error {
-	for _, d := range dirs {
-		mark := filepath.Join(d.Path, name, layout.MovedName)
-		if _, err := d.fs.Stat(mark); errors.Is(err, fs.ErrNotExist) {
-			continue
-		} else if err != nil {
-			return err
-		}
-		topic, partition, _ := layout.ParsePartitionDir(name)
-		for _, older := range dirs {
-			if older == d {
-				continue
-			}
-			aside := filepath.Join(older.Path, layout.AsideDir(topic, partition, checkpoint.RandomUUID(), layout.DeleteDirSuffix))
-			if err := d.fs.Rename(filepath.Join(older.Path, name), aside); err != nil {
-				return err
-			}
-			if err := d.fs.SyncDir(older.Path); err != nil {
-				return err
-			}
-			d.logger.Info("move of a partition finished that a stop interrupted", "dir", filepath.Join(d.Path, name), "removed", aside)
-		}
-		return d.fs.Remove(mark)
-	}
-	return nil
 }

@@ -1,0 +1,192 @@
+package logstore
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"path/filepath"
+
+	"kaas/codec/batch"
+	"kaas/internal/crc32c"
+	"kaas/internal/vfs"
+	"kaas/logstore/checkpoint"
+	"kaas/logstore/layout"
+	"kaas/logstore/volume"
+)
+
+// Losses is what recoveries found to be lost since the store was opened.
+type Losses struct {
+	MissingPartitions int64 // partition directories that were gone
+	Gaps              int64 // ranges of offsets that were missing from a log
+	SetAsideBytes     int64 // bytes that were moved to *.damaged files
+}
+
+// Losses sums up all log directories.
+func (s *Store) Losses() (sum Losses) {
+	for _, d := range s.dirs {
+		sum.MissingPartitions += d.Losses.MissingPartitions.Load()
+		sum.Gaps += d.Losses.Gaps.Load()
+		sum.SetAsideBytes += d.Losses.SetAsideBytes.Load()
+	}
+	return sum
+}
+
+func (p *Partition) listed() volume.Listed {
+	return volume.Listed{TopicID: p.topicID, LogStart: p.logStart.Load(), EndOffset: p.durable.Load()}
+}
+
+// enlist records in the inventory that p lies in its log directory. A failure only costs evidence
+// until the next checkpoint.
+func (p *Partition) enlist() {
+	d := p.logDir()
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
+	if err := d.Enlist(checkpoint.Key{Topic: p.topic, Partition: p.id}, p.listed()); err != nil {
+		p.store.logger.Warn("partition not listed until the next checkpoint", "dir", p.path(), "error", err)
+	}
+}
+
+// delist records durably that a partition is deleted or set aside, so that nobody misses it. Call it when
+// the partition is out of the map and before its directory is renamed.
+func (s *Store) delist(key checkpoint.Key) {
+	for _, d := range s.dirs {
+		if _, listed := d.Listed(key); !listed {
+			continue
+		}
+		d.checkpointMu.Lock()
+		err := d.Delist(key)
+		d.checkpointMu.Unlock()
+		if err == nil {
+			err = d.SyncInventory()
+		}
+		if err != nil {
+			s.logger.Warn("partition listed until the next checkpoint", "dir", d.path, "topic", key.Topic, "partition", key.Partition, "error", err)
+		}
+	}
+}
+
+// writeInventory replaces the inventory of d. Partitions that are missing or cannot be recovered keep
+// their lines. Caller: checkpointMu.
+func (s *Store) writeInventory(d *logDir, here []*Partition) error {
+	entries := map[checkpoint.Key]volume.Listed{}
+	for key, l := range d.Inventory() {
+		if s.Get(key.Topic, key.Partition) == nil {
+			entries[key] = l
+		}
+	}
+	for _, p := range here {
+		entries[checkpoint.Key{Topic: p.topic, Partition: p.id}] = p.listed()
+	}
+	return d.WriteInventory(entries)
+}
+
+// enlistLogStarts appends the log starts that have moved. It is for a full disk, where retention goes on
+// without a checkpoint and a line mostly still fits into the file's last block. Otherwise the next start
+// would report the deleted segments as missing. Caller: checkpointMu.
+func (s *Store) enlistLogStarts(d *logDir, here []*Partition) error {
+	for _, p := range here {
+		key := checkpoint.Key{Topic: p.topic, Partition: p.id}
+		if l, listed := d.Listed(key); listed && l.LogStart < p.logStart.Load() {
+			if err := d.Enlist(key, p.listed()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// noteMissing adds what the commit journal knows of listed partitions that have no directory, before
+// the journal is removed: how far they got, and their records.
+func (s *Store) noteMissing(d *logDir, st *volume.State, present map[checkpoint.Key]bool) error {
+	for key, l := range st.Listed {
+		if !present[key] && l.TopicID == [16]byte{} {
+			s.known.RememberAccepted()
+		}
+		if present[key] || st.Journal == nil {
+			continue
+		}
+		journaled := st.Journal.Of(key.Topic, key.Partition, l.TopicID)
+		records, err := journaled.Records(l.EndOffset, math.MaxInt64)
+		if err != nil {
+			return err
+		}
+		if len(records) == 0 {
+			continue
+		}
+		l.EndOffset = journaled.EndOffset()
+		dir := filepath.Join(d.path, layout.AsideDir(key.Topic, key.Partition, l.TopicID, layout.KeptDirSuffix))
+		name := layout.DamagedFile(dir, batch.View(records).BaseOffset(), l.EndOffset, crc32c.Sum(records))
+		if err = vfs.MakeDir(s.fs, dir); err == nil {
+			err = vfs.WriteFileAtomic(s.fs, name, dir, records)
+		}
+		if err == nil {
+			entries := d.Inventory()
+			entries[key] = l
+			err = d.WriteInventory(entries)
+		}
+		if err != nil {
+			return fmt.Errorf("the directory of %s-%d is missing, and its records in the commit journal cannot be set aside: %w", key.Topic, key.Partition, err)
+		}
+		d.Losses.SetAsideBytes.Add(int64(len(records)))
+		s.logger.Error("records of the commit journal have no partition directory to go into: set aside and not served",
+			"topic", key.Topic, "partition", key.Partition, "bytes", len(records), "setAside", name)
+	}
+	return nil
+}
+
+// recreateMissing creates a partition again that a log directory lists and no longer holds. Its log is
+// empty and starts after the last offset that is known to have been acknowledged. It returns nil for a
+// partition that is new. Caller: exclusive.
+func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) (*Partition, error) {
+	var d *logDir
+	var end int64
+	for _, candidate := range s.dirs {
+		l, listed := candidate.Listed(key)
+		same := l.TopicID == topicID || l.TopicID == [16]byte{} && !s.known.IsNew(key, topicID)
+		if listed && same && (d == nil || l.EndOffset > end) {
+			d, end = candidate, l.EndOffset
+		}
+	}
+	if d == nil {
+		s.delist(key) // an earlier topic of the name
+		return nil, nil
+	}
+	p := s.newPartition(d, key, filepath.Join(d.path, layout.PartitionDir(key.Topic, key.Partition)))
+	p.SetConfig(c)
+	err := s.fs.Mkdir(p.path())
+	if errors.Is(err, fs.ErrExist) {
+		return nil, fmt.Errorf("%s-%d: %w: %s was not a directory at the start; restore it and restart, or remove it", key.Topic, key.Partition, ErrStorage, p.path())
+	}
+	if err == nil {
+		if err = p.startEmptyAt(end, topicID); err != nil {
+			err = errors.Join(err, s.fs.RemoveAll(p.path())) // made above, and nothing was served from it
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s-%d: %w: %w", key.Topic, key.Partition, ErrStorage, err)
+	}
+	s.mu.Lock()
+	s.publish(key, p)
+	s.mu.Unlock()
+	p.enlist()
+	d.Losses.MissingPartitions.Add(1)
+	s.logger.Error("the directory of a partition is missing: its records are lost, and it goes on empty after their offsets",
+		"dir", p.path(), "topic", key.Topic, "partition", key.Partition, "nextOffset", end)
+	return p, nil
+}
+
+// startEmptyAt puts an empty log that starts at offset into p's new directory, and opens it.
+func (p *Partition) startEmptyAt(offset int64, topicID [16]byte) error {
+	fsys := p.store.fs
+	if err := vfs.WriteFileAtomic(fsys, layout.SegmentFile(p.path(), offset, layout.LogSuffix), p.path(), nil); err != nil {
+		return err
+	}
+	if err := checkpoint.WritePartitionMetadata(fsys, p.path(), topicID); err != nil {
+		return err
+	}
+	if err := p.logDir().Sync(); err != nil {
+		return err
+	}
+	return p.recoverFrom(p.recoveryTask())
+}

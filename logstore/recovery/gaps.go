@@ -1,0 +1,222 @@
+package recovery
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+
+	"kaas/codec/batch"
+	"kaas/internal/vfs"
+	"kaas/logstore/index"
+	"kaas/logstore/layout"
+	"kaas/logstore/logfile"
+)
+
+// offsetRange is the offsets [from, to), and the file that holds them if there is one.
+type offsetRange struct {
+	from, to int64
+	file     string
+}
+
+// gap is a range of offsets that no segment holds.
+type gap struct {
+	offsetRange
+	before *Segment
+}
+
+// noteEvidence raises t.acknowledged to what the files of the directory prove. A producer snapshot and
+// the sums of a sealed segment are written only after the records before them were committed.
+func (t *Task) noteEvidence() {
+	if t.Durable >= 0 && !t.Relaxed {
+		t.acknowledged = t.Durable
+		return
+	}
+	t.acknowledged = max(t.acknowledged, t.Acknowledged, t.Point, t.log.StartNoted)
+	if n := len(t.snapshots); n > 0 {
+		t.acknowledged = max(t.acknowledged, t.snapshots[n-1])
+	}
+	for i, g := range t.log.Segments[1:] {
+		if t.files[t.log.Segments[i].BaseOffset][layout.SumsSuffix] {
+			t.acknowledged = max(t.acknowledged, g.BaseOffset)
+		}
+	}
+}
+
+// endFloor is the lowest log end that uses no offset twice: above what was acknowledged, what was set
+// aside, and what the index of a missing segment names.
+func (t *Task) endFloor() int64 {
+	floor := t.acknowledged
+	if t.knownUnacknowledged(t.log.EndOffset) {
+		return floor
+	}
+	for _, r := range t.setAside {
+		floor = max(floor, r.to)
+	}
+	for _, base := range t.orphans {
+		floor = max(floor, base)
+		if relative, _, ok := t.lastIndexEntry(base); ok {
+			floor = max(floor, base+relative+1)
+		}
+	}
+	return floor
+}
+
+// fillGaps reports the offsets that the log has lost and puts a placeholder segment in their place.
+// filled says that files have changed.
+func (t *Task) fillGaps() (filled bool, err error) {
+	t.checkFirstSegment()
+	all := t.log.Segments
+	var gaps []gap
+	for i, g := range all[:len(all)-1] {
+		next := all[i+1].BaseOffset
+		if t.isDeleted(i) || t.cleanedByKafka(g, next) {
+			continue
+		}
+		if end := t.sealedEnd(g, next); end < next {
+			gaps = append(gaps, gap{offsetRange{from: end, to: next}, g})
+		}
+	}
+	if floor := t.endFloor(); floor > t.log.EndOffset {
+		// The name of the new active segment keeps the log end, whatever happens to the rest.
+		if err := vfs.WriteFileAtomic(t.FS, layout.SegmentFile(t.Dir, floor, layout.LogSuffix), t.Dir, nil); err != nil {
+			return false, err
+		}
+		gaps = append(gaps, gap{offsetRange{from: t.log.EndOffset, to: floor}, t.log.Active()})
+	} else if err := t.checkLastSegment(); err != nil {
+		return false, err
+	}
+	for _, h := range gaps {
+		if err := t.keepJournaled(h); err != nil {
+			return false, err
+		}
+		if err := t.writePlaceholder(h); err != nil {
+			return false, err
+		}
+		t.Gaps++
+		t.Logger.Error("records are missing from the log: consumers skip their offsets, which are not used again",
+			"dir", t.Dir, "firstOffset", h.from, "lastOffset", h.to-1)
+	}
+	return len(gaps) > 0, nil
+}
+
+// checkFirstSegment reports segments that are missing at the start of the log. Retention records the
+// new log start before it touches a file, and takes a segment's index files before its log.
+func (t *Task) checkFirstSegment() {
+	first := t.log.Segments[0].BaseOffset
+	from := first
+	if t.StartKnown && !t.sawDeleted {
+		from = max(t.LogStart, t.ListedStart)
+	}
+	for _, base := range t.orphans {
+		from = min(from, max(base, t.LogStart, t.ListedStart))
+	}
+	if from < first {
+		t.Gaps++
+		t.Logger.Error("the first segments of the log are missing: it starts after them", "dir", t.Dir, "firstOffset", from, "lastOffset", first-1)
+	}
+}
+
+// checkLastSegment reports a last segment that is missing when nothing tells how many records it had.
+func (t *Task) checkLastSegment() error {
+	g, end := t.log.Active(), t.log.EndOffset
+	rolled := t.files[g.BaseOffset][layout.SumsSuffix] && slices.Contains(t.snapshots, end) && g.SizeBytes > 0
+	if rolled || slices.Contains(t.orphans, end) {
+		t.Gaps++
+		t.Logger.Error("the last segment of the log is missing, and nothing tells whether it held records",
+			"file", layout.SegmentFile(t.Dir, end, layout.LogSuffix))
+	}
+	return t.unseal(g)
+}
+
+// cleanedByKafka reports whether Apache Kafka's cleaner may have left a gap between g and the segment
+// at next. Our cleaner keeps the last batch of every segment that it writes, so it leaves none.
+func (t *Task) cleanedByKafka(g *Segment, next int64) bool {
+	return next <= t.CleanedTo && (t.UsedByKafka || !t.files[g.BaseOffset][layout.SumsSuffix]) &&
+		!slices.ContainsFunc(t.orphans, func(base int64) bool { return base > g.BaseOffset && base < next }) &&
+		!slices.ContainsFunc(t.setAside, func(r offsetRange) bool { return r.from >= g.BaseOffset && r.from < next })
+}
+
+// sealedEnd is the offset after the last batch of a sealed segment. As a rule it reads only the headers
+// after the last index entry. A segment that cannot be read counts as complete: its readers get the error.
+func (t *Task) sealedEnd(g *Segment, next int64) int64 {
+	if g.walked {
+		return g.EndOffset
+	}
+	_, at, _ := t.lastIndexEntry(g.BaseOffset)
+	if last, _, err := t.lastHeader(g, at); err == nil && last != nil && last.LastOffset()+1 == next {
+		return next
+	}
+	last, at, err := t.lastHeader(g, 0)
+	if err == nil && last == nil {
+		return g.BaseOffset
+	}
+	if err == nil && last.LastOffset()+1 < next { // a flipped bit in the header must not pass for a gap
+		last = make(batch.View, last.SizeBytes())
+		if _, err = g.file.ReadAt(last, at); err == nil {
+			err = last.Validate()
+		}
+	}
+	if err != nil {
+		t.Logger.Warn("the end of a segment cannot be read", "file", g.path(layout.LogSuffix), "error", err)
+		return next
+	}
+	return last.LastOffset() + 1
+}
+
+// lastHeader walks from a position to the end of the segment and returns the last header, or nil, and its position.
+func (t *Task) lastHeader(g *Segment, from int64) (last batch.View, position int64, err error) {
+	f, err := t.open(g)
+	if err != nil {
+		return nil, 0, err
+	}
+	sc := logfile.Scanner{File: f, At: from, Size: g.SizeBytes, HeadersOnly: true}
+	defer sc.Close()
+	for end := g.BaseOffset; ; end = last.LastOffset() + 1 {
+		v, at, err := sc.Next()
+		if v == nil || err != nil {
+			return last, position, err
+		}
+		if v.BaseOffset() < end {
+			return nil, 0, logfile.ErrTorn
+		}
+		last, position = append(last[:0], v...), at
+	}
+}
+
+// lastIndexEntry reads the last entry of an offset index. It is a hint, so any failure is "none".
+func (t *Task) lastIndexEntry(base int64) (relativeOffset, position int64, ok bool) {
+	f, err := t.FS.OpenFile(layout.SegmentFile(t.Dir, base, layout.IndexSuffix), vfs.ReadOnly)
+	if err != nil {
+		return 0, 0, false
+	}
+	defer func() { _ = f.Close() }() // only read from
+	size, err := f.Size()
+	if err != nil || size == 0 || size%index.OffsetEntryBytes != 0 {
+		return 0, 0, false
+	}
+	var entry [index.OffsetEntryBytes]byte
+	if _, err := f.ReadAt(entry[:], size-index.OffsetEntryBytes); err != nil {
+		return 0, 0, false
+	}
+	relativeOffset, position = int64(binary.BigEndian.Uint32(entry[:])), int64(binary.BigEndian.Uint32(entry[4:]))
+	return relativeOffset, position, position > 0 && relativeOffset <= math.MaxInt32
+}
+
+// keepJournaled sets aside the batches of a gap that the commit journal holds, because the journal is
+// removed after the start.
+func (t *Task) keepJournaled(h gap) error {
+	var errs []error
+	for _, source := range t.journals {
+		records, err := source.Records(h.from, h.to)
+		if err == nil && len(records) > 0 {
+			var name string
+			if name, err = t.copyAside(bytes.NewReader(records), 0, int64(len(records)), batch.View(records).BaseOffset(), h.to); err == nil {
+				t.Logger.Error("records of the commit journal have no segment to go into: set aside and not served", "bytes", len(records), "setAside", name)
+			}
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
