@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"kaas/internal/bufpool"
+	"kaas/internal/limits"
 )
 
 func TestListenBacklog(t *testing.T) {
@@ -23,5 +26,31 @@ func TestListenBacklog(t *testing.T) {
 	}
 	if info.Sacked != 7 { // of a listening socket, the length of the accept queue
 		t.Errorf("the backlog is %d, want 7", info.Sacked)
+	}
+}
+
+// A connection whose requests the handler has queued is not read until they are done.
+func TestBacklogPausesReading(t *testing.T) {
+	t.Parallel()
+	const requests = 50
+	queued := make(chan *Conn, requests)
+	_, addr := startServer(t, &testHandler{frame: func(c *Conn, frame *bufpool.Buf) error {
+		frame.Release()
+		if backlog := c.backlog.Load(); backlog != 0 {
+			t.Errorf("a request was read with a backlog of %d bytes", backlog)
+		}
+		c.AddBacklog(limits.NetBacklogBytes)
+		queued <- c
+		return nil
+	}}, nil)
+	var all []byte
+	for range requests {
+		all = append(all, frameOf([]byte("request"))...)
+	}
+	if _, err := dial(t, addr).Write(all); err != nil {
+		t.Fatal(err)
+	}
+	for range requests {
+		(<-queued).AddBacklog(-limits.NetBacklogBytes)
 	}
 }
