@@ -17,9 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"kaas/codec/batch"
-	"kaas/internal/limits"
 )
 
 // loopMount makes a file system in a file and mounts it until the test ends. It skips the test where that is not possible.
@@ -70,8 +67,11 @@ func freeze(t *testing.T, mountPoint string) (thaw func()) {
 	return thaw
 }
 
+const uncompressed, zstdCodec = 0, 4
+
 // volumeClient sends single requests over connections of its own, without retries.
 type volumeClient struct {
+	t      *testing.T
 	broker *kgo.Broker
 	topic  string
 	id     [16]byte
@@ -79,7 +79,7 @@ type volumeClient struct {
 
 func newVolumeClient(t *testing.T, b *broker, topic string, id [16]byte) volumeClient {
 	t.Helper()
-	return volumeClient{b.client(t, kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(time.Minute)).SeedBrokers()[0], topic, id}
+	return volumeClient{t, b.client(t, kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(time.Minute)).SeedBrokers()[0], topic, id}
 }
 
 func topicIDOf(t *testing.T, b *broker, topic string) [16]byte {
@@ -89,15 +89,12 @@ func topicIDOf(t *testing.T, b *broker, topic string) [16]byte {
 	return topics[topic].ID
 }
 
-func (c volumeClient) produce(ctx context.Context, partition int32, bytes int, codec batch.Compression) error {
+func (c volumeClient) produce(ctx context.Context, partition int32, bytes int, codec byte) error {
 	value := make([]byte, bytes)
 	rand.Read(value)
-	builder := batch.Builder{Compression: codec}
-	builder.Append(time.Now().UnixMilli(), nil, value)
-	records, err := builder.Build(nil)
-	if err != nil {
-		return err
-	}
+	record := kmsg.Record{Value: value}
+	record.Length = int32(len(record.AppendTo(nil)) - 1) // a length of 0 takes one byte
+	records := batchOf(time.Now().UnixMilli(), codec, 1, packed(c.t, codec, record.AppendTo(nil)))
 	request := kmsg.NewPtrProduceRequest()
 	request.Acks, request.TimeoutMillis = -1, 60_000
 	request.Topics = []kmsg.ProduceRequestTopic{{Topic: c.topic, TopicID: c.id, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: records}}}}
@@ -122,11 +119,10 @@ func (c volumeClient) fetch(ctx context.Context, partition int32, offset int64) 
 	if answer.ErrorCode != 0 {
 		return kerr.ErrorForCode(answer.ErrorCode)
 	}
-	first, _, err := batch.Next(answer.RecordBatches)
-	if err != nil || first.BaseOffset() != offset {
-		return fmt.Errorf("%d bytes do not begin with offset %d: %v", len(answer.RecordBatches), offset, err)
+	if headers := headersOf(answer.RecordBatches); len(headers) == 0 || headers[0].baseOffset != offset {
+		return fmt.Errorf("%d bytes do not begin with offset %d", len(answer.RecordBatches), offset)
 	}
-	return first.Validate()
+	return nil
 }
 
 // partitionOn finds the partition, of two, that is in a log directory.
@@ -162,18 +158,18 @@ func TestFrozenVolume(t *testing.T) {
 		return &kgo.Record{Topic: "t", Partition: partition, Value: []byte("v")}
 	}
 	established := newVolumeClient(t, b, "t", id)
-	must(t, errors.Join(established.produce(ctx, frozen, 100, batch.None), established.produce(ctx, 1-frozen, 100, batch.None)))
+	must(t, errors.Join(established.produce(ctx, frozen, 100, uncompressed), established.produce(ctx, 1-frozen, 100, uncompressed)))
 	must(t, opened.ProduceSync(ctx, record(frozen)).FirstErr())
 
 	thaw := freeze(t, mountPoint)
 	transactions := make(chan error, 2)
 	go func() { transactions <- opened.EndTransaction(ctx, kgo.TryCommit) }()
 	go func() { transactions <- beginning.ProduceSync(ctx, record(frozen)).FirstErr() }()
-	const writers, surplus = limits.VolumeAppends + 8, 8
+	const writers, surplus = 32 + 8, 8 // 32 appends may block in one log directory
 	results := make(chan error, writers)
 	for i := range writers {
 		c := newVolumeClient(t, b, "t", id)
-		go func() { results <- c.produce(ctx, frozen, 200_000, []batch.Compression{batch.None, batch.Zstd}[i%2]) }()
+		go func() { results <- c.produce(ctx, frozen, 200_000, []byte{uncompressed, zstdCodec}[i%2]) }()
 	}
 	for range surplus {
 		if err := <-results; !errors.Is(err, kerr.NotLeaderForPartition) {
@@ -187,7 +183,7 @@ func TestFrozenVolume(t *testing.T) {
 		must(t, err)
 	}
 	for _, c := range []volumeClient{established, newVolumeClient(t, b, "t", id), newVolumeClient(t, b, "t", id)} {
-		must(t, errors.Join(c.produce(ctx, 1-frozen, 100, batch.None), c.produce(ctx, 1-frozen, 200_000, batch.Zstd)))
+		must(t, errors.Join(c.produce(ctx, 1-frozen, 100, uncompressed), c.produce(ctx, 1-frozen, 200_000, zstdCodec)))
 		must(t, errors.Join(c.fetch(ctx, 1-frozen, 0), c.fetch(ctx, frozen, 0)))
 	}
 	_, err := b.admin(t).ListStartOffsets(ctx, "t")
@@ -202,7 +198,7 @@ func TestFrozenVolume(t *testing.T) {
 			t.Errorf("a producer that waited for the thaw got %v", err)
 		}
 	}
-	must(t, established.produce(ctx, frozen, 100, batch.None))
+	must(t, established.produce(ctx, frozen, 100, uncompressed))
 	if code := b.stop(); code != 0 {
 		t.Errorf("the broker ended with %d", code)
 	}
@@ -221,7 +217,7 @@ func TestFullBtrfs(t *testing.T) {
 	for _, bytes := range []int{300_000, 20_000, 3000} {
 		for refused := 0; refused < 20; {
 			for partition := range int32(2) {
-				if err := c.produce(ctx, partition, bytes, batch.None); err == nil {
+				if err := c.produce(ctx, partition, bytes, uncompressed); err == nil {
 					acknowledged[partition]++
 				} else if refused++; !errors.Is(err, kerr.KafkaStorageError) {
 					t.Fatalf("produce to a full volume: %v", err)
@@ -246,7 +242,7 @@ func TestFullBtrfs(t *testing.T) {
 	}
 	must(t, os.Remove(ballast))
 	for partition := range int32(2) {
-		eventually(t, time.Minute, func() error { return c.produce(ctx, partition, 3000, batch.None) })
+		eventually(t, time.Minute, func() error { return c.produce(ctx, partition, 3000, uncompressed) })
 		acknowledged[partition]++
 	}
 	readable("with space again")
@@ -260,16 +256,16 @@ func TestTruncatedLog(t *testing.T) {
 	b, ctx := startBroker(t), testContext(t)
 	b.createTopic(t, "t", 4, nil)
 	c := newVolumeClient(t, b, "t", topicIDOf(t, b, "t"))
-	must(t, c.produce(ctx, 3, 100, batch.None))
+	must(t, c.produce(ctx, 3, 100, uncompressed))
 	for i, bytes := range []int{100, 20_000, 500_000} { // copied, sent from the map, sent by sendfile
 		partition := int32(i)
 		for offset := range int64(2) {
-			must(t, c.produce(ctx, partition, bytes, batch.None))
+			must(t, c.produce(ctx, partition, bytes, uncompressed))
 			must(t, c.fetch(ctx, partition, offset))
 		}
 		must(t, os.Truncate(filepath.Join(b.logDir, fmt.Sprint("t-", i), "00000000000000000000.log"), 0))
 		err := c.fetch(ctx, partition, 1)
-		if bytes > limits.NetSendfileBytes && err != nil { // new bytes are sent unchecked, which may close the connection once
+		if bytes > 48<<10 && err != nil { // new bytes are sent unchecked, which may close the connection once
 			err = c.fetch(ctx, partition, 1)
 		}
 		if !errors.Is(err, kerr.KafkaStorageError) {

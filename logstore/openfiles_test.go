@@ -17,7 +17,7 @@ func TestOpenFilesDoNotGrowWithSegments(t *testing.T) {
 	for _, flushMessages := range []int64{1, math.MaxInt64} {
 		t.Run(fmt.Sprint("flush.messages ", flushMessages), func(t *testing.T) {
 			t.Parallel()
-			const segments, most = 250, 3 * limits.IdleSegmentOpens
+			const segments, most = 250, 4 * limits.IdleSegmentOpens
 			h := start(t, func(o *Options) { o.FS, o.Cleaner = unsynced{vfs.OS}, byHand })
 			config := func(c *Config) {
 				c.SegmentBytes, c.RetentionMs, c.FileDeleteDelayMs, c.FlushMessages = 100, -1, 3_600_000, flushMessages

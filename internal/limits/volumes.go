@@ -21,4 +21,6 @@ const (
 	// IdleSegmentOpens is how many segment files may be opened, plus one for each partition, before the sealed segments that
 	// were not read in the meantime are closed.
 	IdleSegmentOpens = 32
+	// IdleSegmentPause is the time until that is done again if no more files are opened.
+	IdleSegmentPause = time.Second
 )

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/limits"
 	"kaas/logstore/segment"
 )
 
@@ -59,13 +60,23 @@ func (j *Janitor[P]) Start() {
 	j.running.Go(j.closeFiles)
 }
 
+// closeFiles calls LetGo when it is asked to, and again after a pause for as long as that closes files: segments that were still
+// being written or synced would otherwise stay open once nobody opens more.
 func (j *Janitor[P]) closeFiles() {
+	var again <-chan time.Time
 	for {
+		asked := false
 		select {
 		case <-j.stop:
 			return
 		case <-j.segments.Crowded():
-			j.chores.LetGo()
+			asked = true
+		case <-again:
+		}
+		before := j.segments.OpenFiles()
+		j.chores.LetGo()
+		if again = nil; asked || j.segments.OpenFiles() < before {
+			again = time.After(limits.IdleSegmentPause)
 		}
 	}
 }

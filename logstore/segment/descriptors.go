@@ -96,10 +96,10 @@ func LetGo(all []*Segment, from, to int, anyway bool) (changed, gone []*Segment)
 // +checklocksignore: it does not know TryLock.
 func (g *Segment) fresh(anyway bool) *Segment {
 	f := g.file.Load()
-	if !g.Sealed.Load() || g.refs.Load() != 1 || f == nil && g.files.Load() == nil || g.Unsynced || g.TxnMissing > 0 || g.txnUnsynced.Load() {
+	if f != nil && f.used.Swap(false) && !anyway {
 		return nil
 	}
-	if f != nil && f.used.Swap(false) && !anyway {
+	if !g.Sealed.Load() || g.refs.Load() != 1 || f == nil && g.files.Load() == nil || g.Unsynced || g.TxnMissing > 0 || g.txnUnsynced.Load() {
 		return nil
 	}
 	if !g.aheadMu.TryLock() {

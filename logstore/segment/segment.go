@@ -309,8 +309,11 @@ func (g *Segment) SyncEnd(synced bool) error {
 
 // Sync makes the .log and the transaction index durable. The caller holds a reference.
 func (g *Segment) Sync() error {
-	f, err := g.Open()
-	if err != nil {
+	var f vfs.File
+	var err error
+	if opened := g.file.Load(); opened != nil { // not by Open: a sync is no reason to keep the file open
+		f = opened.File
+	} else if f, err = g.Open(); err != nil {
 		return err
 	}
 	g.endUnsynced.Store(false)
