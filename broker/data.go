@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -59,7 +60,7 @@ func (d *dataPart) start(b *Broker) error {
 	d.produceDeadlines.Start()
 	d.woken.Start(limits.FetchWorkers)
 	d.cold.Start(limits.FetchColdWorkers)
-	d.recoding.workers.Start(limits.RecodeWorkers)
+	d.recoding.workers.Start(min(max(runtime.GOMAXPROCS(0), limits.RecodeWorkers), limits.ValidateMaxWorkers))
 	b.hooks.partitionRemoved = append(b.hooks.partitionRemoved, func(p *partitionState) { b.wakeFetches(p) })
 	return nil
 }

@@ -2,10 +2,10 @@ package segment
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 )
@@ -17,9 +17,26 @@ type TimestampOffset struct {
 	LeaderEpoch int32
 }
 
+// Lookup searches a segment by time.
+type Lookup struct {
+	*Segment
+	// MaxRecordBytes is max.decompressed.message.bytes: at a larger record the lookup fails, as in Kafka. 0: no limit.
+	MaxRecordBytes int32
+}
+
+// FirstSince is Lookup.FirstSince without a limit on records.
+func (g *Segment) FirstSince(ctx context.Context, timestampMs, start, limit int64) (none TimestampOffset, ok bool, err error) {
+	return Lookup{Segment: g}.FirstSince(ctx, timestampMs, start, limit)
+}
+
+// Newest is Lookup.Newest without a limit on records.
+func (g *Segment) Newest(ctx context.Context, largest, largestAt, start, limit, floor int64) (best TimestampOffset, ok bool, err error) {
+	return Lookup{Segment: g}.Newest(ctx, largest, largestAt, start, limit, floor)
+}
+
 // FirstSince searches the segment for the first record at or after timestampMs in [start, limit). The caller holds a
 // reference.
-func (g *Segment) FirstSince(ctx context.Context, timestampMs, start, limit int64) (none TimestampOffset, ok bool, err error) {
+func (g Lookup) FirstSince(ctx context.Context, timestampMs, start, limit int64) (none TimestampOffset, ok bool, err error) {
 	from, err := g.offsetBeforeTime(timestampMs)
 	if err != nil {
 		return none, false, err
@@ -48,7 +65,7 @@ func (g *Segment) FirstSince(ctx context.Context, timestampMs, start, limit int6
 		if v.MaxTimestamp() < timestampMs || v.LastOffset() < start {
 			continue
 		}
-		found, ok, err := g.firstRecord(at, v.SizeBytes(), func(r *batch.Record) bool {
+		found, ok, err := g.firstRecord(at, v.SizeBytes(), func(r *batch.Scanner) bool {
 			return r.TimestampMs >= timestampMs && r.Offset >= start && r.Offset < limit
 		})
 		if err != nil || ok {
@@ -57,10 +74,10 @@ func (g *Segment) FirstSince(ctx context.Context, timestampMs, start, limit int6
 	}
 }
 
-// firstRecord decodes the batch at position at and returns the first record that matches. Records stay opaque when they are
-// appended, so a client's batch may hold something else than records: no consumer gets one from it, and no answer comes from
-// it, but those of the other batches must.
-func (g *Segment) firstRecord(at int64, size int, match func(*batch.Record) bool) (none TimestampOffset, ok bool, err error) {
+// firstRecord decodes the batch at position at and returns the first record that matches. A batch that was stored without
+// validation may hold something else than records: no consumer gets one from it, and no answer comes from it, but those of the
+// other batches must.
+func (g Lookup) firstRecord(at int64, size int, match func(*batch.Scanner) bool) (none TimestampOffset, ok bool, err error) {
 	f, err := g.Open()
 	if err != nil {
 		return none, false, err
@@ -71,21 +88,28 @@ func (g *Segment) firstRecord(at int64, size int, match func(*batch.Record) bool
 	}
 	v := batch.View(b)
 	g.env.lookups.TimeLookupBatches.Add(1)
-	it, err := v.Records(limits.DecompressedBatchBytes)
-	if err != nil {
+	var s batch.Scanner
+	s.Open(v, batch.Bounds{MaxRecordBytes: g.MaxRecordBytes})
+	defer s.Close()
+	next, found := v.BaseOffset(), false
+	for !found && s.Next() {
+		next, found = s.Offset+1, match(&s)
+	}
+	switch err := s.Err(); {
+	case errors.Is(err, batch.ErrRecordTooLarge):
+		return none, false, fmt.Errorf("offset %d: %w", next, err)
+	case errors.Is(err, batch.ErrTooLarge):
+		// Consumers can read the rest of it. The first offset that was not looked at makes them miss no record.
 		g.passOver(at, err)
+		s.Offset, s.TimestampMs = min(next, v.LastOffset()), v.MaxTimestamp()
+		found = match(&s)
+	case err != nil:
+		g.passOver(at, err)
+	}
+	if !found {
 		return none, false, nil
 	}
-	defer it.Close()
-	for it.Next() {
-		if r := it.Record(); match(r) {
-			return TimestampOffset{Offset: r.Offset, TimestampMs: r.TimestampMs, LeaderEpoch: v.PartitionLeaderEpoch()}, true, nil
-		}
-	}
-	if err := it.Err(); err != nil {
-		g.passOver(at, err)
-	}
-	return none, false, nil
+	return TimestampOffset{Offset: s.Offset, TimestampMs: s.TimestampMs, LeaderEpoch: v.PartitionLeaderEpoch()}, true, nil
 }
 
 func (g *Segment) passOver(at int64, err error) {
@@ -96,7 +120,7 @@ func (g *Segment) passOver(at int64, err error) {
 // Newest finds the record of the segment whose timestamp is the largest in [start, limit) and above floor. It reads
 // headers only from the batch that the time index names last below the limit: the one that ends at largestAt and carries largest. The
 // caller holds a reference.
-func (g *Segment) Newest(ctx context.Context, largest, largestAt, start, limit, floor int64) (best TimestampOffset, ok bool, err error) {
+func (g Lookup) Newest(ctx context.Context, largest, largestAt, start, limit, floor int64) (best TimestampOffset, ok bool, err error) {
 	from, named := largestAt, true
 	if largestAt < start || largestAt >= limit {
 		from, named = start, false // rare: the record that carries it may not be seen, so look at every batch
@@ -150,9 +174,9 @@ func (g *Segment) Newest(ctx context.Context, largest, largestAt, start, limit, 
 }
 
 // largestRecord decodes the batch at position at and returns its first record from start on with the largest timestamp.
-func (g *Segment) largestRecord(at int64, size int, start int64) (best TimestampOffset, ok bool, err error) {
+func (g Lookup) largestRecord(at int64, size int, start int64) (best TimestampOffset, ok bool, err error) {
 	best.TimestampMs = -1
-	_, _, err = g.firstRecord(at, size, func(r *batch.Record) bool {
+	_, _, err = g.firstRecord(at, size, func(r *batch.Scanner) bool {
 		if r.Offset >= start && r.TimestampMs > best.TimestampMs {
 			best.Offset, best.TimestampMs, ok = r.Offset, r.TimestampMs, true
 		}
