@@ -15,7 +15,8 @@
 // journal or writes back what it holds and one that syncs logs ahead of that, one that allocates space behind segments that grow fast (segment.Env.StartAhead), one background janitor
 // (retention, index write-out, checkpoints, deletion of files), one for each directory whose large files are being removed (package reclaim), one for each log directory that asks it now and then whether it takes
 // writes (package probe) and, during Open only, the recovery workers. Append,
-// Read and WhenCommitted run on the caller's goroutine and start none.
+// Read and WhenCommitted run on the caller's goroutine; with several volumes, a WhenCommitted that finds its partition locked starts one.
+// One more closes idle segments.
 //
 // # Lock order
 //
