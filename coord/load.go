@@ -34,11 +34,7 @@ func (l *loader) load(ctx context.Context, log Log) (endOffset int64, err error)
 // visit replays one batch. Only a cancelled load ends with an error: a record
 // that nobody can read must not take all the other groups of the shard with it.
 func (l *loader) visit(view batch.View) error {
-	iterator, err := view.Records(limits.CoordLoadBatchBytes)
-	if err != nil {
-		l.skip(view.BaseOffset(), err)
-		return nil
-	}
+	iterator := view.Stream(batch.Bounds{MaxBytes: limits.CoordLoadBatchBytes})
 	defer iterator.Close()
 	for iterator.Next() {
 		l.records++
