@@ -181,11 +181,6 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 		return Slice{}, nil
 	}
 	s, err := g.slice(&walk, at, size, end, maxBytes, mapBytes)
-	if err == nil && !noWait {
-		if err := g.holds(f, s.Offset+int64(s.Len)); err != nil {
-			return none, headerError(g, at, err)
-		}
-	}
 	s.older = s.Len > 0 && g.BaseOffset < limitBase
 	return s, err
 }
@@ -217,6 +212,11 @@ func (g *Segment) slice(walk *logfile.HeaderWalk, at, size, end int64, maxBytes 
 	default:
 		var err error
 		if length, err = g.wholeBatches(walk, at, size, at+int64(maxBytes)); err != nil {
+			return Slice{FD: -1}, headerError(g, at, err)
+		}
+	}
+	if !walk.NoWait {
+		if err := g.holds(g.file.Load(), at+length); err != nil {
 			return Slice{FD: -1}, headerError(g, at, err)
 		}
 	}
