@@ -1,6 +1,10 @@
 package codec
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"kaas/internal/limits"
+)
 
 // viewReader walks one body. It never allocates and never panics: a read that
 // would leave the body sets bad and answers zero, so a caller may read a whole
@@ -127,7 +131,7 @@ func (r *viewReader) count(flexible bool) int {
 // text reads a string that must not be null.
 func (r *viewReader) text(flexible bool) []byte {
 	n := r.length(flexible, false)
-	if n < 0 {
+	if n < 0 || n > limits.DataNameBytes {
 		r.bad = true
 		return nil
 	}

@@ -14,6 +14,10 @@ const (
 	// depths. It is above MaxPartitionsPerBroker, so a request can name every partition.
 	RequestEntries = AnswerBytes / RequestEntryBytes
 
+	// DataNameBytes is the longest topic name or rack id in a Produce or Fetch, about twice the
+	// longest valid topic name. Fetch sessions and waiting produces copy a name for each partition.
+	DataNameBytes = 512
+
 	// MarkersPerRequest bounds the partitions of one WriteTxnMarkers. Like those of a Produce,
 	// they are appended on the event loop.
 	MarkersPerRequest = ProducePartitions
