@@ -150,6 +150,11 @@ func initialUsers(env []string) ([]InitialUser, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(names) == 0 {
+		if _, name := lookup(env, "KAFKA_CLIENT_PASSWORDS", "KAFKA_CLIENT_PASSWORDS_FILE"); name == "" {
+			return nil, nil // KAFKA_BROKER_PASSWORD alone is a common name in people's own scripts
+		}
+	}
 	if len(names) != len(passwords) {
 		return nil, fmt.Errorf("KAFKA_CLIENT_USERS has %d entries and KAFKA_CLIENT_PASSWORDS has %d; give one password for each user, separated by commas", len(names), len(passwords))
 	}

@@ -1,11 +1,14 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"maps"
-	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
+
+	"kaas/internal/boundedregex"
 )
 
 // NamedKeys are the keys of configurations that have a name: those of groups and
@@ -151,6 +154,7 @@ func checkClientMetrics(_ *Broker, parsed map[string]any) error {
 		return &RequestError{fmt.Sprintf("Invalid value %d for interval.ms, interval must be between 100 and 3600000 (1 hour)", interval)}
 	}
 	match, _ := parsed["match"].([]string)
+	var checker boundedregex.Checker // one limit for the whole list
 	for _, pattern := range match {
 		name, expression, ok := strings.Cut(pattern, "=")
 		if name, expression = strings.TrimSpace(name), strings.TrimSpace(expression); !ok || strings.Contains(expression, "=") {
@@ -159,7 +163,10 @@ func checkClientMetrics(_ *Broker, parsed map[string]any) error {
 		if !slices.Contains(matchKeys, name) {
 			return fmt.Errorf("Illegal client matching pattern: %s", pattern) //nolint:staticcheck // Kafka's words
 		}
-		if _, err := regexp.Compile(expression); err != nil {
+		if err := checker.Check(expression); err != nil {
+			if _, invalid := errors.AsType[*syntax.Error](err); !invalid { // a limit, which Kafka does not have
+				return fmt.Errorf("the client matching patterns exceed a limit: %w", err)
+			}
 			return fmt.Errorf("Illegal client matching pattern: %s", pattern) //nolint:staticcheck // Kafka's words
 		}
 	}

@@ -187,7 +187,7 @@ func TestSettingsThatMustNotBeIgnored(t *testing.T) {
 func TestHarmlessSettingsStartWithAWarning(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
-		"log.retention.hour=1", "log.retention.days=7", "log.retention.ms=-1\nlog.retention.days=30", "log.retention.size=1000", "retention.ms=1000",
+		"log.retention.hour=1", "dlq.retention.ms=-1", "log.retention.days=7", "log.retention.ms=-1\nlog.retention.days=30", "log.retention.size=1000", "retention.ms=1000",
 		"log.retention.check.intervals.ms=300000", "log.cleanup.interval.mins=1", "cleanup.policy=delete", "delete.topic.enabled=true", "auto.create.topics=true",
 		"log.dirs=/data\nlogs.dir=/var/log", "listener=PLAINTEXT://0.0.0.0:9092", "super.user=User:admin", "log.retention.hour=",
 		"ssl.client.auth=required\nssl.keystore.filename=a.jks\nssl.key.credentials=a\ntls.type=PEM", "ssl.enabled=false", "security.protocol=PLAINTEXT",

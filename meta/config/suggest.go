@@ -109,9 +109,12 @@ func meantRetentionKey(name string) string {
 	has := func(any ...string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(any, w) })
 	}
+	at := slices.IndexFunc(words, func(w string) bool { return editDistance(w, "retention", 3) < 3 })
 	switch {
-	case !slices.ContainsFunc(words, func(w string) bool { return editDistance(w, "retention", 3) < 3 }):
+	case at < 0:
 		return ""
+	case at > 0 && !has("log", "logs", "topic", "topics", "default", "broker", "data", "message", "messages", "offset", "offsets", "delete", "cleaner", "trash"):
+		return "" // a variable of an application, such as KAFKA_DLQ_RETENTION_MS
 	case has("check", "interval", "metadata", "local", "remote"):
 		return ""
 	case has("offset", "offsets"):
