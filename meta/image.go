@@ -102,10 +102,10 @@ func (i *Image) ClientMetrics() NamedConfigs {
 // it is. Cost is linear in the number of topics, so callers batch changes.
 func (i *Image) WithTopics(set []*Topic, remove []string) *Image {
 	next := *i
-	next.byName = make(map[string]*Topic, len(i.byName)+len(set))
-	maps.Copy(next.byName, i.byName)
-	next.byID = make(map[UUID]*Topic, len(i.byID)+len(set))
-	maps.Copy(next.byID, i.byID)
+	next.byName, next.byID = maps.Clone(i.byName), maps.Clone(i.byID)
+	if next.byName == nil {
+		next.byName, next.byID = make(map[string]*Topic, len(set)), make(map[UUID]*Topic, len(set))
+	}
 	for _, name := range remove {
 		next.drop(name)
 	}
@@ -116,11 +116,25 @@ func (i *Image) WithTopics(set []*Topic, remove []string) *Image {
 			next.byID[topic.ID] = topic
 		}
 	}
-	next.sorted = make([]*Topic, 0, len(next.byName))
-	for _, topic := range next.byName {
-		next.sorted = append(next.sorted, topic)
+	touched := slices.Clone(remove)
+	for _, topic := range set {
+		touched = append(touched, topic.Name)
 	}
-	slices.SortFunc(next.sorted, func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
+	slices.Sort(touched)
+	// What lies between two touched names is in order already and is copied as it is.
+	next.sorted = make([]*Topic, 0, len(next.byName))
+	rest := i.sorted
+	for _, name := range slices.Compact(touched) {
+		at, found := slices.BinarySearchFunc(rest, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) })
+		next.sorted = append(next.sorted, rest[:at]...)
+		if rest = rest[at:]; found {
+			rest = rest[1:]
+		}
+		if topic := next.byName[name]; topic != nil {
+			next.sorted = append(next.sorted, topic)
+		}
+	}
+	next.sorted = append(next.sorted, rest...)
 	return &next
 }
 

@@ -13,6 +13,8 @@ import (
 type Map[P any] struct {
 	shards [256]shard[P]
 	seed   maphash.Seed
+	// sorted is replaced by an empty one behind each change, and filled by the next All.
+	sorted atomic.Pointer[[]P]
 }
 
 // shard is a part of the map: readers load it with one atomic, writers copy it.
@@ -66,7 +68,18 @@ func (m *Map[P]) First(topic string) (p P, ok bool) {
 }
 
 // All returns every partition, sorted by topic and number.
+// It sorts only after a change: each health check asks for all.
 func (m *Map[P]) All() []P {
+	known := m.sorted.Load()
+	if known != nil && *known != nil {
+		return slices.Clone(*known)
+	}
+	all := m.collect()
+	m.sorted.CompareAndSwap(known, &all) // fails when a change came in between
+	return slices.Clone(all)
+}
+
+func (m *Map[P]) collect() []P {
 	type named struct {
 		topic string
 		items []P
@@ -119,5 +132,6 @@ func (m *Map[P]) change(topic string, id int32, ids []int32, items []P) (old P, 
 		delete(next, topic)
 	}
 	s.topics.Store(&next)
+	m.sorted.Store(new([]P))
 	return old, had
 }
