@@ -53,6 +53,7 @@ func targeted() []scenario {
 		{"idle", "1,000 idle partitions and 1,000 idle consumers, against a raw loop of the same polls", 75, 0, idleConsumers},
 		{"partitions", "10 to 10,000 partitions: cost of a request, against bare writes; idle, open time", 60, 0, manyPartitions},
 		{"connections", "10 to 5,000 connections: cost of a request, against a bare gnet echo", 25, 0, manyConnections},
+		{growthScenario, "1,000 to 10,000 topics and ACLs: a restart, one edit, the first write, CreateAcls", 75, 0, growth},
 		{"profiling", "what pushing profiles to a Pyroscope server costs", 130, 0, profilingCost},
 	}
 }
@@ -68,7 +69,7 @@ func scenarios() []scenario {
 		scenario{"acls", "100,000 ACLs", 20, 0, manyACLs},
 		scenario{"retention", "latency of a durable producer while retention, or the deletion of a topic, frees the disk", 180, 0, deletions},
 		scenario{"recovery", "a start after kill -9", 60, 0, recovery},
-		scenario{"micro", "Go benchmarks of single packages, among them authorisation", 90, 0, micro},
+		scenario{"micro", "Go benchmarks of single packages, among them authorisation", 45, 0, micro},
 	)
 }
 

@@ -54,6 +54,8 @@ func all() []goal {
 		g("6 1,000 idle partitions and consumers ≤ 0.2 % CPU", "idle", "CPU, 1,000 partitions and consumers, .*"),
 		g("7 cost per request ≤ 1.2 × from 10 to 10,000 partitions", "partitions", "CPU per request, 10,000 against 10 partitions"),
 		g("7 cost per request ≤ 1.2 × from 10 to 5,000 connections", "connections", "CPU per request, 5,000 against 10 connections"),
+		g("8 a restart with 10,000 topics ≤ 3 s", "growth", "exec to ready of .*, 10,000 topics"),
+		g("8 from 1,000 to 10,000: a job ≤ 15 ×, one step of it ≤ 1.5 ×", "growth", "CPU of .*, 10,000 against 1,000 .*"),
 		g("profiles ≤ 1.02 × none", "profiling", "CPU, ratio to no profiles"),
 		g("the gain of the build's profile", "pgo", "CPU per .*, ratio to a build without the profile"),
 	}
