@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 
@@ -40,8 +41,8 @@ func (f *resourceFile) reparse(text string) ([]parsedDocument, error) {
 		return parseFile(text)
 	}
 	segments := splitDocuments(text)
-	if len(segments) > len(f.documents) {
-		return parseFile(text) // it may have too many
+	if len(segments) > limits.ResourceFileDocuments {
+		return parseFile(text)
 	}
 	known := make(map[uint64]*parsedDocument, len(f.documents))
 	for i := range f.documents {

@@ -30,11 +30,9 @@ var (
 	errProjected  = errors.New("its directory is a Kubernetes volume")
 )
 
-// WritableDir is where the store of a resources directory keeps its journal and writes new
+// writableDir is where the store of a resources directory keeps its journal and writes new
 // files: dir itself, or <dir>.local when dir is read-only. Once <dir>.local has a journal it
 // stays in use, so a start without the mount loses nothing.
-func WritableDir(dir string) string { return writableDir(vfs.OS, dir) }
-
 func writableDir(fsys vfs.FS, dir string) string {
 	local := localDir(dir)
 	if _, err := fsys.Stat(journalPath(local)); !errors.Is(err, fs.ErrNotExist) || whyDirIsReadOnly(fsys, dir) != nil {

@@ -248,8 +248,8 @@ func TestDirectoryThatBecomesReadOnlyKeepsItsJournal(t *testing.T) {
 	must(t, os.Chmod(dir, 0o555))
 	got := mustTopic(t, restart(), "a").Metadata.UID
 	must(t, os.Chmod(dir, 0o755))
-	if got != uid || WritableDir(dir) != dir+".local" {
-		t.Errorf("uid %s, before %s; new files go to %s", got, uid, WritableDir(dir))
+	if got != uid || writableDir(vfs.OS, dir) != dir+".local" {
+		t.Errorf("uid %s, before %s; new files go to %s", got, uid, writableDir(vfs.OS, dir))
 	}
 }
 

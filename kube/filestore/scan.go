@@ -700,7 +700,7 @@ func (s *Store) noteFile(current meta.Object, file *resourceFile) {
 		}
 		wanted[ConditionFileValid] = meta.Condition{Reason: reason, Message: file.broken.Error()}
 	} else if at := file.index(keyOf(current)); at >= 0 && file.documents[at].note != "" {
-		wanted[ConditionFieldsKnown] = meta.Condition{Reason: "UnknownField", Message: file.documents[at].note + "; it has no effect"}
+		wanted[ConditionFieldsKnown] = meta.Condition{Reason: "UnknownField", Message: file.documents[at].note}
 	}
 	same := true
 	for _, kind := range []string{ConditionFileValid, ConditionFieldsKnown} {
