@@ -284,12 +284,29 @@ func (d *Directory) note(event meta.Event) (changed bool) {
 func (d *Directory) parse(object *meta.KafkaUser, old *entry) *Account {
 	user, err := ParseUser(object)
 	if err != nil {
-		d.options.Logger.Warn("a KafkaUser is refused; what was in force stays", "resource", object.Metadata.Name, "user", user.Name, "error", err)
+		d.options.Logger.Warn("a KafkaUser is refused; what was in force stays, with the new deny rules", "resource", object.Metadata.Name, "user", user.Name, "error", err)
 		if old != nil && old.account.Name == user.Name {
-			return old.account
+			dropAccepted(user, old.account.User)
+			user = old.account.withRestrictionsOf(user) // the denials of the refused edit count as well
 		}
 	}
 	return newAccount(user, object.Metadata.Name)
+}
+
+// dropAccepted removes the denials from a refused spec that the last accepted one has too.
+func dropAccepted(refused, old *User) {
+	if old.accepted != nil {
+		old = old.accepted
+	}
+	have := make(map[Binding]bool)
+	for _, b := range old.Bindings() {
+		have[b] = true
+	}
+	refused.ACLs = slices.DeleteFunc(refused.ACLs, func(acl ACL) bool {
+		return !slices.ContainsFunc(acl.Operations, func(op Operation) bool {
+			return !have[Binding{acl.Resource, UserPrefix + old.Name, acl.Host, op, acl.Permission}]
+		})
+	})
 }
 
 func withoutSpec(object *meta.KafkaUser) *meta.KafkaUser {
@@ -320,6 +337,9 @@ func (d *Directory) publish() {
 		for _, account := range next.accounts {
 			for _, acl := range account.ACLs {
 				all = append(all, ACL{Resource: acl.Resource, Permission: PermissionAllow, Host: Wildcard, Operations: []Operation{OperationAll}})
+			}
+			for _, resource := range account.guarded {
+				all = append(all, ACL{Resource: resource, Permission: PermissionAllow, Host: Wildcard, Operations: []Operation{OperationAll}})
 			}
 		}
 		next.named = newRules(all)
