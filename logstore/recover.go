@@ -190,6 +190,7 @@ func (p *Partition) recoverFrom(t *recovery.Task) error {
 		p.pending = append(p.pending, pendingSeal{made[s.Segment], snapshot, s.SnapshotOffset})
 	}
 	p.producers, p.epochs, p.dirUnsynced = found.Producers, found.Epochs, found.DirUnsynced
+	p.publishEpochs()
 	p.totalBytes.Store(total)
 	p.setSegments(segments)
 	p.logStart.Store(found.LogStart)

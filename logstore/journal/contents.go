@@ -185,7 +185,7 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 		if f == nil {
 			continue
 		}
-		written, err := c.copy(f, &e)
+		written, err := c.copy(f, file(base), &e)
 		if err != nil {
 			return bytes, errors.Join(err, f.Close())
 		}
@@ -199,7 +199,7 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 }
 
 // copy writes an entry to its place. False: it does not belong there.
-func (c *Contents) copy(f vfs.File, e *stored) (written bool, err error) {
+func (c *Contents) copy(f vfs.File, name string, e *stored) (written bool, err error) {
 	b := make([]byte, e.n)
 	if _, err := c.files[e.half].ReadAt(b, e.at); err != nil {
 		return false, err
@@ -207,7 +207,7 @@ func (c *Contents) copy(f vfs.File, e *stored) (written bool, err error) {
 	if belongs, err := belongs(f, e.Position, b); !belongs || err != nil {
 		return false, err
 	}
-	_, err = f.WriteAt(b, e.Position)
+	err = writeUnlessThere(c.fs, f, name, b, e.Position)
 	return err == nil, err
 }
 
