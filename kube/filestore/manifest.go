@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
@@ -72,8 +73,9 @@ func isRead(apiVersion string, kind meta.Kind) bool {
 // less a KafkaTopic or KafkaUser.
 func isMeantForKaas(apiVersion string, kind meta.Kind) bool {
 	group, _, _ := strings.Cut(apiVersion, "/")
+	isASCII := utf8.RuneCountInString(string(kind)) == len(kind) // look-alike letters are no other kind
 	return strings.HasPrefix(meta.APIVersion, group+"/") ||
-		group == meta.StrimziGroup && meta.Nearest(strings.TrimSuffix(string(kind), "List"), string(meta.KindTopic), string(meta.KindUser)) != ""
+		group == meta.StrimziGroup && (!isASCII || meta.Nearest(strings.TrimSuffix(string(kind), "List"), string(meta.KindTopic), string(meta.KindUser)) != "")
 }
 
 // refuseList says so when a document is what kubectl shows of several objects of kaas:

@@ -82,6 +82,7 @@ func TestWhichStrimziDocumentsAreRead(t *testing.T) {
 		"v1alpha1\nkind: KafkaTopic": read, "v1beta1\nkind: KafkaUser": read, "v1beta2\nkind: KafkaUser": read, "v1\nkind: KafkaTopic": read,
 		"v1\nkind: Kafka": skipped, "v1\nkind: KafkaConnect": skipped, "v1\nkind: KafkaNodePool": skipped, "v1\nkind: KafkaBridge": skipped,
 		"v1\nkind: KafkaBrokerConfig": skipped, "v1\nkind: KafkaList": skipped,
+		"v1\nkind: ＫａｆｋａＴｏｐｉｃ": refused,
 		"v9\nkind: KafkaTopic": refused, "v1\nkind: KafkaTopics": refused, "v1\nkind: KafkaUserList": refused,
 	} {
 		object, _, err := parseManifest("apiVersion: kafka.strimzi.io/" + head + "\nmetadata: {name: a}\n")
