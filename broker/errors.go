@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/codec/batch"
 	"kaas/logstore"
 	"kaas/meta"
 )
@@ -22,6 +23,7 @@ var worldErrors = []struct {
 	{logstore.ErrBatchTooLarge, kerr.RecordListTooLarge},
 	{logstore.ErrInvalidTimestamp, kerr.InvalidTimestamp},
 	{logstore.ErrInvalidRecord, kerr.InvalidRecord},
+	{batch.ErrRecordTooLarge, kerr.InvalidRecord},
 	{logstore.ErrUnsupportedMagic, kerr.UnsupportedForMessageFormat},
 	{logstore.ErrUnsupportedCompression, kerr.UnsupportedCompressionType},
 	{logstore.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},

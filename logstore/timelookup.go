@@ -26,7 +26,7 @@ func (p *Partition) OffsetForTimestamp(ctx context.Context, timestampMs int64, i
 		if largest < timestampMs {
 			continue
 		}
-		found, ok, err := g.FirstSince(ctx, timestampMs, start, limit.Offset)
+		found, ok, err := p.lookup(g).FirstSince(ctx, timestampMs, start, limit.Offset)
 		if err != nil {
 			return TimestampOffset{}, false, p.wrap(err)
 		}
@@ -35,6 +35,10 @@ func (p *Partition) OffsetForTimestamp(ctx context.Context, timestampMs int64, i
 		}
 	}
 	return TimestampOffset{}, false, nil
+}
+
+func (p *Partition) lookup(g *segment.Segment) segment.Lookup {
+	return segment.Lookup{Segment: g, MaxRecordBytes: p.config.Load().MaxDecompressedBytes}
 }
 
 // held yields the segments from the one that holds offset on, each with a reference while the body runs. When one was
@@ -97,7 +101,7 @@ func (p *Partition) MaxTimestamp(ctx context.Context, iso Isolation) (TimestampO
 		if largest <= best.TimestampMs {
 			continue
 		}
-		t, ok, err := g.Newest(ctx, largest, largestAt, start, limit.Offset, best.TimestampMs)
+		t, ok, err := p.lookup(g).Newest(ctx, largest, largestAt, start, limit.Offset, best.TimestampMs)
 		if err != nil {
 			return TimestampOffset{}, false, p.wrap(err)
 		}

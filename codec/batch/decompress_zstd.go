@@ -5,6 +5,7 @@ import (
 	"io"
 	"math/bits"
 	"sync"
+	"weak"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -25,6 +26,10 @@ var (
 	zstdReaders  sync.Pool // *zstd.Decoder, with a window of at most limits.DecompressBufferBytes
 	errZstdShort = fmt.Errorf("%w: the zstd frame ends early", ErrCorrupt)
 )
+
+// largeZstdReader is the last decoder with a large window, until the garbage collector takes it. A pool
+// would keep one for each processor. Owner: the holder of largeTurn.
+var largeZstdReader weak.Pointer[zstd.Decoder]
 
 // zstdFrame is the frame that is being decoded, and the decoder's input: head, then body.
 type zstdFrame struct {
@@ -109,6 +114,9 @@ func (r *reader) openZstdFrame() error {
 	if err := r.reserve(f.window); err != nil {
 		return err
 	}
+	if r.zstdDecoder == nil && r.large {
+		r.zstdDecoder = largeZstdReader.Value()
+	}
 	if r.zstdDecoder == nil {
 		r.zstdDecoder, _ = zstdReaders.Get().(*zstd.Decoder)
 	}
@@ -121,9 +129,13 @@ func (r *reader) openZstdFrame() error {
 	return r.zstdDecoder.Reset(f)
 }
 
-// closeZstd gives the decoder back. One with a large window is left to the garbage collector.
+// closeZstd gives the decoder back.
 func (r *reader) closeZstd() {
-	if r.zstdDecoder != nil && !r.large && r.zstdDecoder.Reset(nil) == nil {
+	switch {
+	case r.zstdDecoder == nil || r.zstdDecoder.Reset(nil) != nil:
+	case r.large:
+		largeZstdReader = weak.Make(r.zstdDecoder)
+	default:
 		zstdReaders.Put(r.zstdDecoder)
 	}
 	r.zstdDecoder, r.zstd = nil, zstdFrame{}
