@@ -63,28 +63,22 @@ func batchOf(timestampMs int64, codec byte, count int32, records []byte) []byte 
 }
 
 // compareBadBatches: a batch whose header claims more records than its bytes hold would move the log end by them.
-// Kafka decodes every batch and refuses each wrong count, and bytes that are no records. kaas walks through what is not compressed
-// by the lengths of the records and looks at the size of what is. What it does not see (compressed bytes that are no
-// records, a count that would fit) takes no more offsets than the same bytes could have taken honestly:
-// docs/design/logstore-conformance.md.
+// Both brokers decode every batch and refuse each wrong count, and bytes that are no records.
 func compareBadBatches(t *testing.T, brokers [2]*broker) {
 	p := newPair(t, brokers, "bad-batches", 1)
 	now := time.Now().UnixMilli()
 	two := rawBatch(now, nil, "a", "b")[61:]
 	send := func(what string, records []byte) {
 		t.Helper()
-		p.same(t, what, func(side int) kmsg.Request { return p.produce(side, 9, -1, 0, slices.Clone(records)) }, func(r kmsg.Response) kmsg.Response {
-			response := evenProduce(r).(*kmsg.ProduceResponse)
-			for i := range response.Topics[0].Partitions {
-				response.Topics[0].Partitions[i].ErrorMessage = nil // which of the numbers is named differs
-			}
-			return response
-		})
+		p.same(t, what, func(side int) kmsg.Request { return p.produce(side, 9, -1, 0, slices.Clone(records)) }, evenRefusal)
 	}
 	for _, codec := range codecs {
-		for _, count := range []int32{2, 1000, 1 << 20, 1 << 30, 1<<31 - 1} {
+		for _, count := range []int32{1, 2, 3, 1000, 1 << 20, 1 << 30, 1<<31 - 1} {
 			send(fmt.Sprintf("codec %d, %d records claimed of 2", codec, count), batchOf(now, codec, count, packed(t, codec, two)))
 		}
+		send(fmt.Sprintf("codec %d, a byte behind the records", codec), batchOf(now, codec, 2, packed(t, codec, append(slices.Clone(two), 0))))
+		send(fmt.Sprintf("codec %d, a record cut short", codec), batchOf(now, codec, 2, packed(t, codec, two[:len(two)-1])))
+		send(fmt.Sprintf("codec %d, bytes that are no records", codec), batchOf(now, codec, 2, packed(t, codec, bytes.Repeat([]byte{0x55, 0xaa}, 25))))
 		var many []byte // the smallest records, packed as well as can be: an honest count must not be doubted
 		const honest = 20_000
 		for i := range int64(honest) {
@@ -93,14 +87,10 @@ func compareBadBatches(t *testing.T, brokers [2]*broker) {
 		}
 		send(fmt.Sprintf("codec %d, many small records", codec), batchOf(now, codec, honest, packed(t, codec, many)))
 	}
-	send("three records claimed of two", batchOf(now, 0, 3, two))
 	long := rawBatch(now, nil, strings.Repeat("a", 200), strings.Repeat("b", 200))[61:]
 	for _, count := range []int32{1, 2, 3, 5, 10} {
 		send(fmt.Sprintf("%d records claimed of two that have the bytes of more", count), batchOf(now, 0, count, long))
 	}
-	send("a byte behind the records", batchOf(now, 0, 2, append(slices.Clone(two), 0)))
-	send("a record cut short", batchOf(now, 0, 2, two[:len(two)-1]))
-	send("bytes that are no records", batchOf(now, 0, 2, bytes.Repeat([]byte{0x55, 0xaa}, 25)))
 	for _, counts := range [][2]int32{{2, 2}, {2, 0}, {0, -1}, {-1, 1}} {
 		b := batchOf(now, 0, 2, two)
 		binary.BigEndian.PutUint32(b[57:], uint32(counts[0]))

@@ -68,6 +68,7 @@ func TestLogAsKafkas(t *testing.T) {
 		"log.segment.delete.delay.ms=0", "transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1"}
 	brokers := [2]*broker{startBroker(t, settings...), startReference(t, settings...)}
 	t.Run("bad batches", func(t *testing.T) { compareBadBatches(t, brokers) })
+	t.Run("frames", func(t *testing.T) { compareFrames(t, brokers) })
 	t.Run("recoded batches", func(t *testing.T) { compareRecoded(t, brokers) })
 	t.Run("min_bytes", func(t *testing.T) { compareMinBytes(t, brokers) })
 	t.Run("cleaner", func(t *testing.T) { compareCleaners(t, brokers) })

@@ -62,10 +62,9 @@ func sumOf(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 type dataBatch struct {
 	dataHeader
 	records []dataRecord
-	// what was done to it; opaque: kaas does not look that deep and may take what Kafka
-	// refuses (docs/protocol.md, "a look into the records").
-	what   []string
-	opaque bool
+	// what was done to it; stricter: see dataFault.
+	what     []string
+	stricter bool
 	// change is done to its bytes at last.
 	change func(b []byte) []byte
 }

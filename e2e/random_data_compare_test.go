@@ -155,6 +155,9 @@ func (w *dataWalk) evenProduced(side int, r *kmsg.ProduceResponse) {
 			if p.ErrorCode == 2 {
 				p.ErrorMessage = nil // Kafka has one where the whole request fails
 			}
+			if (p.ErrorCode == 87 || p.ErrorCode == 10) && len(p.ErrorRecords) == 0 {
+				p.ErrorMessage = nil // only kaas says why records can't be read, or are too large
+			}
 			for k := range p.ErrorRecords {
 				w.evenMessage(p.ErrorRecords[k].ErrorMessage)
 			}

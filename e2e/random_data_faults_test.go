@@ -8,27 +8,22 @@ import (
 	"slices"
 )
 
-// dataFault makes a batch bad, or odd, in one way; deep: in its records, which kaas does
-// not look into unless the topic is compacted.
+// dataFault makes a batch bad, or odd, in one way; stricter: kaas may refuse it where Kafka stores what consumers can't read.
 type dataFault struct {
-	name string
-	deep bool
-	do   func(w *dataWalk, d *dataBatch)
+	name     string
+	stricter bool
+	do       func(w *dataWalk, d *dataBatch)
 }
 
-// spoil does one or two of the faults to a batch; those that end a walk, because kaas may take what Kafka refuses, seldom.
-func (w *dataWalk) spoil(d *dataBatch, topic *dataTopic) {
+// spoil does one or two of the faults to a batch; those that may end a walk, seldom.
+func (w *dataWalk) spoil(d *dataBatch) {
 	for range pick(w.random, 1, 1, 1, 1, 2) {
 		f := pick(w.random, dataFaults...)
-		unseen := !topic.compacted() && (f.deep || f.name == "count and delta" && d.attributes&7 != 0)
-		if unseen && !w.rarely(15) {
+		if f.stricter && !w.rarely(5) {
 			continue
 		}
-		if (f.name == "packed bytes and more" || f.name == "offset delta of one") && topic.compacted() {
-			continue // Java's readers of gzip and LZ4 stop where the records end; offsets: see opaque
-		}
 		d.what = append(d.what, f.name)
-		d.opaque = d.opaque || unseen
+		d.stricter = d.stricter || f.stricter
 		f.do(w, d)
 	}
 }
@@ -174,8 +169,8 @@ var headerFaults = []dataFault{
 
 // deepFaults are of the records.
 var deepFaults = []dataFault{
-	{"largest time", true, func(w *dataWalk, d *dataBatch) { d.max = w.someTime() }},
-	{"time of one", true, func(w *dataWalk, d *dataBatch) {
+	{"largest time", false, func(w *dataWalk, d *dataBatch) { d.max = w.someTime() }},
+	{"time of one", false, func(w *dataWalk, d *dataBatch) {
 		for i := range d.records {
 			if d.records[i].timestampDelta = w.someTime() - d.base; w.rarely(2) {
 				break
@@ -195,13 +190,13 @@ var deepFaults = []dataFault{
 		}
 		d.pack(w)
 	}},
-	{"attributes of a record", true, func(w *dataWalk, d *dataBatch) {
+	{"attributes of a record", false, func(w *dataWalk, d *dataBatch) {
 		for i := range d.records {
 			d.records[i].attributes = 0x7f
 		}
 		d.pack(w)
 	}},
-	{"header without a key", true, func(w *dataWalk, d *dataBatch) {
+	{"header without a key", false, func(w *dataWalk, d *dataBatch) {
 		for i := range d.records {
 			d.records[i].headers = [][2][]byte{{nil, []byte("v")}}
 		}
@@ -216,10 +211,10 @@ var deepFaults = []dataFault{
 		}
 		d.payload = w.compressed(byte(d.attributes&7), plain)
 	}},
-	{"records and more", true, func(w *dataWalk, d *dataBatch) {
+	{"records and more", false, func(w *dataWalk, d *dataBatch) {
 		d.payload = w.compressed(byte(d.attributes&7), append(d.plain(), pick(w.random, byte(0), 1, 0xff)))
 	}},
-	{"records cut off", true, func(w *dataWalk, d *dataBatch) {
+	{"records cut off", false, func(w *dataWalk, d *dataBatch) {
 		plain := d.plain()
 		d.payload = w.compressed(byte(d.attributes&7), plain[:max(0, len(plain)-pick(w.random, 1, 2, 9))])
 	}},
@@ -231,11 +226,11 @@ var deepFaults = []dataFault{
 			}
 		}
 	}},
-	{"packed bytes cut off", true, func(w *dataWalk, d *dataBatch) {
+	{"packed bytes cut off", false, func(w *dataWalk, d *dataBatch) {
 		d.payload = d.payload[:max(0, len(d.payload)-pick(w.random, 1, 2, 9, 30))]
 	}},
-	{"packed bytes and more", true, func(w *dataWalk, d *dataBatch) {
+	{"packed bytes and more", false, func(w *dataWalk, d *dataBatch) {
 		d.payload = append(slices.Clone(d.payload), slices.Repeat([]byte{pick(w.random, byte(0), 1, 0xff)}, pick(w.random, 1, 4, 20))...)
 	}},
-	{"another codec", true, func(w *dataWalk, d *dataBatch) { d.attributes = d.attributes&^7 | uint16(w.random.IntN(5)) }},
+	{"another codec", false, func(w *dataWalk, d *dataBatch) { d.attributes = d.attributes&^7 | uint16(w.random.IntN(5)) }},
 }

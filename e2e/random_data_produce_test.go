@@ -70,7 +70,7 @@ func (w *dataWalk) write(a *dataActor, version, acks int16, id *string, parts []
 		if err == nil && answers[0] != nil && refusesAll(answers[0].(*kmsg.ProduceResponse)) {
 			return answers, nil
 		}
-		return answers, opaque(err, parts)
+		return answers, stricter(err, parts)
 	}
 	var requests [2]kmsg.Request
 	for side := range sides {
@@ -88,7 +88,7 @@ func (w *dataWalk) write(a *dataActor, version, acks int16, id *string, parts []
 	if err == nil {
 		err = w.visible(a)
 	}
-	return [2]kmsg.Response{}, opaque(err, parts)
+	return [2]kmsg.Response{}, stricter(err, parts)
 }
 
 // visible returns when all that was written can be read: in Kafka at once, in kaas with its commit, which ListOffsets waits for.
@@ -110,17 +110,11 @@ func refusesAll(r *kmsg.ProduceResponse) bool {
 	return true
 }
 
-// opaque ends a walk behind a batch that is bad in its records, of a topic where kaas does not look into them: the logs can't be compared any
-// more. If Kafka has taken it, too, it has corrected the largest timestamp.
-func opaque(err error, parts []writtenPart) error {
-	if (err == nil || strings.HasPrefix(err.Error(), "DIFFERENCE")) && slices.ContainsFunc(parts, func(p writtenPart) bool { return p.batch.opaque }) {
-		return errEnd{"known: kaas does not look into records"}
-	}
-	if err != nil && strings.HasPrefix(err.Error(), "DIFFERENCE") && slices.ContainsFunc(parts, func(p writtenPart) bool {
-		return slices.Contains(p.batch.what, "bytes of the records") || slices.Contains(p.batch.what, "packed bytes")
-	}) {
-		// Kafka takes what is not compressed as it is, and packs the rest anew with other offsets.
-		return errEnd{"known: kaas refuses offsets that are out of order where it looks into records"}
+// stricter ends a walk at a batch that only Kafka takes: one with wrong offset deltas, or a compressed one with a wrong record
+// length (docs/records.md). The logs can't be compared any more.
+func stricter(err error, parts []writtenPart) error {
+	if err != nil && strings.HasPrefix(err.Error(), "DIFFERENCE") && slices.ContainsFunc(parts, func(p writtenPart) bool { return p.batch.stricter }) {
+		return errEnd{"known: kaas refuses wrong offset deltas and record lengths in every batch"}
 	}
 	return err
 }
@@ -136,7 +130,7 @@ func produceBatch(w *dataWalk, a *dataActor) error {
 	topic, partition := w.somePartition()
 	d := w.someBatch(topic)
 	if w.rarely(3) {
-		w.spoil(d, topic)
+		w.spoil(d)
 	}
 	acks := w.someAcks()
 	if w.rarely(30) {
@@ -165,7 +159,7 @@ func produceToMany(w *dataWalk, a *dataActor) error {
 		topic, partition := w.somePartition()
 		p := writtenPart{topic: topic, partition: partition, batch: w.someBatch(topic)}
 		if w.rarely(6) && !again && acks != 0 { // see known: here there would be no code
-			w.spoil(p.batch, topic)
+			w.spoil(p.batch)
 		}
 		if w.rarely(12) {
 			p.topic = nil
@@ -309,7 +303,7 @@ func produceInSequence(w *dataWalk, a *dataActor) error {
 		clear(x.written)
 		d.producer, d.epoch, d.sequence = x.id, x.epoch, pick(w.random, int32(0), 0, 7, 1<<31-1, 1<<31-2)
 	case 9:
-		w.spoil(d, topic)
+		w.spoil(d)
 	}
 	version := w.produceVersion()
 	answers, err := w.write(a, version, pick(w.random, int16(-1), -1, -1, 1), nil, []writtenPart{{topic: topic, partition: partition, batch: d}}, false)
@@ -351,7 +345,7 @@ func produceInTransaction(w *dataWalk, a *dataActor) error {
 		case 2:
 			d.epoch--
 		case 3:
-			w.spoil(d, topic)
+			w.spoil(d)
 		case 4:
 			d.producer = pick(w.random, unknownProducer+7, w.txns[0].producer, w.txns[1].producer, -1)
 		}
