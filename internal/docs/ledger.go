@@ -25,9 +25,9 @@ var Ledger = []LeftOut{
 		Why:  "by design; the rest of the protocol (epochs, diverging epoch) is there",
 	},
 	{
-		What: "a look into the records of a produced batch: Kafka decompresses each batch to validate it",
-		Sees: "a batch with a right CRC whose records are not what its header says is stored; first and largest timestamp are taken from the header. Those of compacted topics are looked at as Kafka does, and their offsets must be in order",
-		Why:  "records stay opaque; that is where most of a broker's CPU would go",
+		What: "records that Kafka stores and consumers misread or can't read: wrong offset deltas, a wrong record length in a compressed batch; batches beyond the limits of decompression",
+		Sees: "INVALID_RECORD (87), or MESSAGE_TOO_LARGE (10), with a message that says what is wrong ([records.md](records.md))",
+		Why:  "one producer must not stop the consumers of a partition, nor take the broker's memory",
 	},
 	{
 		What: "Produce v0 to v2, which are advertised for librdkafka as in Kafka",
