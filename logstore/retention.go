@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"slices"
 
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
@@ -14,25 +15,63 @@ import (
 
 // applyRetention deletes what retention.ms, retention.bytes and the log start offset allow, in every partition, and
 // forgets producers that were silent for too long.
+//
+// The new log starts are made durable before any file goes, with one checkpoint for each log directory.
 func (s *Store) applyRetention() {
 	now := s.nowMs()
-	for _, p := range s.All() {
-		p.states().Expire(&p.mu, now, s.options.ProducerIDExpirationMs)
-		if err := p.applyRetention(now, false); err != nil {
+	warn := func(p *Partition, err error) {
+		if err != nil {
 			s.logger.Warn("retention failed, again at the next check", "topic", p.topic, "partition", p.id, "error", err)
+		}
+	}
+	expired := map[*logDir][]*Partition{}
+	for _, p := range s.All() {
+		if p.config.Load() == unconfigured {
+			continue
+		}
+		p.states().Expire(&p.mu, now, s.options.ProducerIDExpirationMs)
+		if err := p.findUntimedForRetention(now); err != nil {
+			s.logger.Warn("batch headers not read; the segment counts from its last append", "topic", p.topic, "partition", p.id, "error", err)
+		}
+		found, err := p.expireSegments(now, false)
+		if warn(p, err); found {
+			expired[p.logDir()] = append(expired[p.logDir()], p)
+		}
+	}
+	for d, partitions := range expired {
+		s.checkpointLogStarts(d)
+		for _, p := range partitions {
+			warn(p, p.deleteBelowStart())
 		}
 	}
 }
 
-// applyRetention matches UnifiedLog.deleteOldSegments: expired and surplus segments only under the delete policy, segments
-// below the log start always (startOnly: nothing else); the active one after a roll, when all of it goes.
+// applyRetention is Store.applyRetention for one partition.
 func (p *Partition) applyRetention(nowMs int64, startOnly bool) error {
+	if found, err := p.expireSegments(nowMs, startOnly); !found {
+		return err
+	}
+	p.store.checkpointLogStarts(p.logDir())
+	return p.deleteBelowStart()
+}
+
+// checkpointLogStarts only warns: on a full disk the write fails, and the deletion must go on all the same.
+func (s *Store) checkpointLogStarts(d *logDir) {
+	if err := s.writeCheckpoints(d, nil); err != nil {
+		s.logger.Warn("log start not in the checkpoint", "dir", d.path, "error", err)
+	}
+}
+
+// expireSegments moves the log start past the segments that may go, and reports whether there are any. It matches
+// UnifiedLog.deleteOldSegments: expired and surplus segments only under the delete policy, segments below the log start
+// always (startOnly: nothing else); the active one after a roll, when all of it goes.
+func (p *Partition) expireSegments(nowMs int64, startOnly bool) (found bool, err error) {
 	p.headMu.Lock()
 	defer p.headMu.Unlock()
 	p.mu.Lock()
 	if p.failure.Load() != nil {
 		p.mu.Unlock()
-		return nil
+		return false, nil
 	}
 	c := p.config.Load()
 	list := p.segments.Load()
@@ -53,7 +92,7 @@ func (p *Partition) applyRetention(nowMs int64, startOnly bool) error {
 	}
 	if err != nil || n == 0 {
 		p.mu.Unlock()
-		return err
+		return false, err
 	}
 	if end := list.All[n-1].EndOffset.Load(); end > p.synced.Load() {
 		// Once it is out of the list no commit syncs it, and a commit of what lies behind it would let the journal forget it. A crash that
@@ -63,33 +102,48 @@ func (p *Partition) applyRetention(nowMs int64, startOnly bool) error {
 		p.mu.Lock()
 		if p.failure.Load() != nil || end > p.synced.Load() {
 			p.mu.Unlock()
-			return p.Err() // stalled: at the next check
+			return false, p.Err() // stalled: at the next check
 		}
 		list = p.segments.Load()
 	}
-	doomed := list.All[:n]
-	kept := append([]*segment.Segment(nil), list.All[n:]...)
-	start := max(p.logStart.Load(), kept[0].BaseOffset)
-	p.setSegments(kept)
+	start := max(p.logStart.Load(), list.All[n].BaseOffset)
 	p.logStart.Store(start)
 	p.epochs.TruncateStart(start)
-	bytes := int64(0)
-	for _, g := range doomed {
+	p.mu.Unlock()
+	p.store.logger.Info("segments deleted", "topic", p.topic, "partition", p.id, "segments", n, "bytes", sizeOf(list.All[:n]), "logStartOffset", start, "reason", reason)
+	return true, nil
+}
+
+func sizeOf(segments []*segment.Segment) (bytes int64) {
+	for _, g := range segments {
 		bytes += g.SizeBytes.Load()
 	}
-	p.totalBytes.Add(-bytes)
-	p.mu.Unlock()
-	p.store.logger.Info("segments deleted", "topic", p.topic, "partition", p.id, "segments", n, "bytes", bytes, "logStartOffset", start, "reason", reason)
-	// On a full disk this write fails, and the deletion must go on all the same: the first segment's name says as much.
-	if err := p.store.writeCheckpoints(p.logDir(), nil); err != nil {
-		p.store.logger.Warn("log start not in the checkpoint", "topic", p.topic, "partition", p.id, "error", err)
+	return bytes
+}
+
+// deleteBelowStart deletes the segments that lie below the log start and are synced.
+func (p *Partition) deleteBelowStart() error {
+	p.headMu.Lock()
+	defer p.headMu.Unlock()
+	p.mu.Lock()
+	all, n := p.segments.Load().All, 0
+	for p.failure.Load() == nil && n+1 < len(all) && all[n+1].BaseOffset <= p.logStart.Load() && all[n].EndOffset.Load() <= p.synced.Load() {
+		n++
 	}
+	if n == 0 {
+		p.mu.Unlock()
+		return nil
+	}
+	doomed := all[:n]
+	p.setSegments(slices.Clone(all[n:]))
+	p.totalBytes.Add(-sizeOf(doomed))
+	p.mu.Unlock()
 	// The snapshot at the new start tells of producers whose batches are deleted: it must be there before they go. When it
 	// can't be written (a full disk) the space is worth more: a crash then makes those producers unknown.
 	if err := p.writeOut(); err != nil {
 		p.store.logger.Warn("producer snapshot not written before a deletion", "topic", p.topic, "partition", p.id, "error", err)
 	}
-	return p.doom(doomed, c.FileDeleteDelayMs)
+	return p.doom(doomed, p.config.Load().FileDeleteDelayMs)
 }
 
 // doom renames the files to .deleted and lets the janitor drop the references after the delay; the files go when the last

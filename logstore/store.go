@@ -34,7 +34,7 @@ type Counters struct {
 	cleaner.Totals
 	KeyCheckBatches   atomic.Int64 // batches decoded to see that every record has a key (compacted topics)
 	RecodedBatches    atomic.Int64 // batches encoded anew (compression.type)
-	CountCheckBatches atomic.Int64 // batches decoded because they claim more records than such bytes mostly hold
+	CountCheckBatches atomic.Int64 // compressed batches that were decompressed to validate their records
 	// Bytes scanned by recoveries, and bytes cut off torn tails.
 	RecoveredBytes, CutBytes atomic.Int64
 	Reopened                 atomic.Int64 // partitions that came back after their disk failed
@@ -83,8 +83,8 @@ type logDir struct {
 	stale        map[checkpoint.Key]bool // deleted partitions that the checkpoint files may still name; owner: Store.mu
 }
 
-// Open takes the directories' locks, reads meta.properties and recovers every partition. Partitions have DefaultConfig
-// until Ensure gives them theirs.
+// Open takes the directories' locks, reads meta.properties and recovers every partition. A partition gets no retention
+// and no compaction until Ensure gives it a configuration.
 func Open(ctx context.Context, o Options) (*Store, error) {
 	s, err := newStore(o)
 	if err != nil {
@@ -347,6 +347,9 @@ func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config) (*Partiti
 	if err := s.known.MayCreate(key, topicID); err != nil {
 		return nil, fmt.Errorf("%s-%d: %w: %w", key.Topic, key.Partition, ErrStorage, err)
 	}
+	if p, err := s.recreateMissing(key, topicID, c); p != nil || err != nil {
+		return p, err
+	}
 	d, stale := s.placement(key)
 	placed := true
 	defer func() {
@@ -390,6 +393,7 @@ func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config) (*Partiti
 	d.partitions--
 	placed = false
 	s.mu.Unlock()
+	p.enlist()
 	return p, nil
 }
 
@@ -411,8 +415,7 @@ func (s *Store) newPartition(d *logDir, key checkpoint.Key, path string) *Partit
 	p.place.Store(&place{d, path})
 	p.commits.Commit, p.commits.Owner = p.commit, p
 	s.committer.SetGroup(&p.commits, d.journal.group)
-	c := DefaultConfig()
-	p.config.Store(&c)
+	p.ClearConfig()
 	p.cleanedTo.Store(-1)
 	p.setSegments(nil)
 	return p
@@ -429,8 +432,14 @@ func (s *Store) Delete(topic string, partition int32) error {
 	s.known.Forget(key)
 	p := s.Get(topic, partition)
 	if p == nil {
+		s.delist(key)
 		return nil
 	}
+	return s.remove(p)
+}
+
+// remove deletes an open partition. Caller: exclusive.
+func (s *Store) remove(p *Partition) error {
 	aside, err := s.setAside(p, layout.DeleteDirSuffix)
 	if err != nil {
 		return err
@@ -448,6 +457,7 @@ func (s *Store) setAside(p *Partition, suffix string) (aside string, err error) 
 	p.logDir().stale[checkpoint.Key{Topic: p.topic, Partition: p.id}] = true
 	s.mu.Unlock()
 	p.close()
+	s.delist(checkpoint.Key{Topic: p.topic, Partition: p.id})
 	s.mover.leave(p)
 	s.compactor.leave(p)
 	p.headMu.Lock() // nothing may go on to rename files at this path: the next partition of the name gets it

@@ -91,7 +91,7 @@ func (s *Store) unstray(key checkpoint.Key, topicID [16]byte, c Config) (*Partit
 	}
 	s.strays.Remove(found[0])
 	p := s.newPartition(d, key, path)
-	p.SetConfig(c) // before the janitor and the cleaner see it: the defaults may delete
+	p.SetConfig(c)
 	err = d.Sync()
 	if err == nil {
 		err = p.recoverFrom(p.recoveryTask())
@@ -106,6 +106,7 @@ func (s *Store) unstray(key checkpoint.Key, topicID [16]byte, c Config) (*Partit
 	s.mu.Lock()
 	s.publish(key, p)
 	s.mu.Unlock()
+	p.enlist()
 	s.logger.Info("a partition that was set aside is back", "dir", path, "was", found[0].Path, "startOffset", p.LogStartOffset(), "endOffset", p.LogEndOffset())
 	return p, nil
 }
@@ -159,12 +160,8 @@ func (s *Store) giveWay(p *Partition, topicID [16]byte) (went bool, err error) {
 	if len(found) == 0 {
 		return false, nil
 	}
-	aside, err := s.setAside(p, layout.DeleteDirSuffix)
-	if err != nil {
-		return false, err
-	}
-	s.janitor.Remove(aside)
-	return true, nil
+	err = s.remove(p)
+	return err == nil, err
 }
 
 func (s *Store) dirOf(v *volume.Dir) *logDir {

@@ -45,6 +45,8 @@ const (
 	InventoryName = "kaas-partitions"
 	// KafkaMetadataName is the metadata log of an Apache Kafka node.
 	KafkaMetadataName = "__cluster_metadata-0"
+	// TrashName is the directory with the entries of topics whose manifests were removed. Ours.
+	TrashName = "trash"
 	// KnownDirsName lists the log directories that hold partitions. Ours.
 	KnownDirsName = "kaas-log-directories"
 	// ProbeName is written to by who asks whether the directory takes writes. Ours.
@@ -54,7 +56,7 @@ const (
 // OwnNames are entries of a log directory that are not partitions and need no remark.
 var OwnNames = map[string]bool{
 	LockName: true, checkpoint.MetaName: true, CleanShutdownName: true, RecoveryPointName: true, LogStartName: true,
-	HighWatermarkName: true, EndStateName: true, checkpoint.ProducerIDsName: true, ResourcesName: true,
+	HighWatermarkName: true, EndStateName: true, checkpoint.ProducerIDsName: true, ResourcesName: true, TrashName: true,
 	CleanedToName: true, journal.Names[0]: true, journal.Names[1]: true, "bootstrap.checkpoint": true, KnownDirsName: true, ProbeName: true,
 	LocalResourcesName: true, InventoryName: true,
 }

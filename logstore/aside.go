@@ -1,0 +1,88 @@
+package logstore
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"kaas/internal/vfs"
+	"kaas/logstore/checkpoint"
+	"kaas/logstore/layout"
+)
+
+// SetAside closes one partition of this topic id and renames its directory to *-stray. Ensure brings it back.
+// A directory with another topic id is not touched.
+func (s *Store) SetAside(topic string, topicID [16]byte, partition int32) error {
+	key := checkpoint.Key{Topic: topic, Partition: partition}
+	done, err := s.exclusive(key)
+	if err != nil {
+		return err
+	}
+	defer done()
+	s.known.Forget(key)
+	if p := s.Get(topic, partition); p != nil && p.topicID == topicID {
+		_, err = s.setStray(p)
+	}
+	return err
+}
+
+// AsidePath returns a directory that was set aside for the first partition of a topic of this name, or "".
+func (s *Store) AsidePath(topic string) string {
+	return s.strays.First(s.fs, checkpoint.Key{Topic: topic})
+}
+
+// Locate returns the log directories that hold the first partitions of this topic id, open or set aside.
+func (s *Store) Locate(topic string, topicID [16]byte, partitions int32) (dirs []string, err error) {
+	for partition := range partitions {
+		if p := s.Get(topic, partition); p != nil && p.topicID == topicID {
+			dirs = append(dirs, p.Dir())
+		}
+		found, err := s.strays.Find(s.fs, checkpoint.Key{Topic: topic, Partition: partition}, topicID)
+		if err != nil {
+			return nil, err
+		}
+		for _, stray := range found {
+			dirs = append(dirs, stray.Dir.Path)
+		}
+	}
+	slices.Sort(dirs)
+	return slices.Compact(dirs), nil
+}
+
+// Purge deletes one partition of this topic id, open or set aside. A directory with another topic id is not
+// touched. The space is freed in the background, as after Delete.
+func (s *Store) Purge(topic string, topicID [16]byte, partition int32) error {
+	key := checkpoint.Key{Topic: topic, Partition: partition}
+	done, err := s.exclusive(key)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if p := s.Get(topic, partition); p != nil && p.topicID == topicID {
+		if err := s.remove(p); err != nil {
+			return err
+		}
+	}
+	found, err := s.strays.Find(s.fs, key, topicID)
+	for _, stray := range found {
+		// The rename comes first, so that a crash cannot leave half a partition that Ensure would bring back.
+		deleted := filepath.Join(stray.Dir.Path, layout.AsideDir(topic, partition, checkpoint.RandomUUID(), layout.DeleteDirSuffix))
+		if renameErr := s.fs.Rename(stray.Path, deleted); renameErr != nil {
+			err = errors.Join(err, renameErr)
+			continue
+		}
+		s.strays.Remove(stray)
+		err = errors.Join(err, stray.Dir.Sync())
+		s.janitor.Remove(deleted)
+	}
+	if err != nil {
+		return fmt.Errorf("%s-%d: %w: %w", topic, partition, ErrStorage, err)
+	}
+	return nil
+}
+
+// TrashDir returns the directory for the entries of the trash, and its file system.
+func (s *Store) TrashDir() (vfs.FS, string) {
+	return s.fs, filepath.Join(s.known.Home(), layout.TrashName)
+}
