@@ -112,7 +112,7 @@ func (r *Reconciler) mint(name string) meta.UUID {
 	history, tells := r.options.Store.(meta.TopicHistory)
 	if (r.firstPass || tells) && r.options.ExistingTopicID != nil {
 		id, ok := r.options.ExistingTopicID(name)
-		if ok && !id.IsZero() && len(r.byID[id]) == 0 && !(tells && history.TopicDeleted(id)) {
+		if ok && !id.IsZero() && len(r.byID[id]) == 0 && !(tells && history.TopicDeleted(id)) && !r.removed(id) {
 			r.logger.Info("a topic without an id in its status takes that of its data", "topic", name, "topicId", id.String())
 			return id
 		}
@@ -120,6 +120,12 @@ func (r *Reconciler) mint(name string) meta.UUID {
 	id := meta.NewUUID()
 	r.accepted(id, 0)
 	return id
+}
+
+// removed reports whether the topic's manifest went away. Its data comes back only with its id.
+func (r *Reconciler) removed(id meta.UUID) bool {
+	history, ok := r.options.Store.(meta.RemovalHistory)
+	return ok && history.TopicRemoved(id)
 }
 
 func (r *Reconciler) accepted(id meta.UUID, from int32) {

@@ -96,7 +96,7 @@ func (s *Store) announce(change *fileChange) meta.Object {
 		if change.released != "" {
 			s.release(change.released, keyOf(change.object))
 		}
-		s.unpublish(keyOf(change.object))
+		s.unpublish(keyOf(change.object), deletedByRequest)
 		return nil
 	case meta.Added:
 		s.places[keyOf(change.object)] = &placement{path: change.path}

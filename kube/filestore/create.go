@@ -126,7 +126,7 @@ func (s *Store) prepareCreation(w *fileWrite) (*fileChange, meta.Object, error) 
 // +checklocks:s.writeMu
 func (s *Store) contested(topic *meta.KafkaTopic) bool {
 	_, taken := s.ids[topic.Status.TopicID]
-	return taken || s.retired[topic.Status.TopicID] || s.claims[claimOf(topic)] > 0
+	return taken || s.claims[claimOf(topic)] > 0 || s.isRetired(topic)
 }
 
 // batchName claims the name for the batch under way; releaseNames ends that.

@@ -65,7 +65,10 @@ type journalEntry struct {
 	Spec        json.RawMessage   `json:"spec,omitempty"`
 	LostSince   time.Time         `json:"lostSince,omitzero"` // the file was gone at a start
 	Deleted     bool              `json:"deleted,omitempty"`
-	TopicID     meta.UUID         `json:"topicId,omitzero"` // of a deleted topic
+	TopicID     meta.UUID         `json:"topicId,omitzero"` // of a topic that a request deleted
+	// RemovedTopicID is that of a topic whose file was removed. It is not TopicID, because a start destroys
+	// the data of that one.
+	RemovedTopicID meta.UUID `json:"removedTopicId,omitzero"`
 
 	// ReadOnly: the file can't be written, so Status counts before the one in it.
 	ReadOnly bool      `json:"readOnly,omitempty"`
@@ -181,7 +184,7 @@ func openJournal(fsys vfs.FS, dir, home string, logger *slog.Logger, now time.Ti
 			logger.Warn("a line of the resource journal can't be read and is skipped", "file", j.path(), "line", j.lines+1, "error", err)
 		} else if entry.Deleted {
 			delete(j.entries, entry.key())
-			if !entry.TopicID.IsZero() {
+			if id, _ := entry.departure(); !id.IsZero() {
 				j.retire(entry)
 			}
 		} else {
@@ -263,7 +266,7 @@ func (j *journal) put(entry *journalEntry, kept bool) error {
 	entry.loaded = false
 	if entry.Deleted {
 		delete(j.entries, entry.key())
-		if !entry.TopicID.IsZero() {
+		if id, _ := entry.departure(); !id.IsZero() {
 			j.retire(entry)
 		}
 	} else {
@@ -314,15 +317,6 @@ func (j *journal) flush() error {
 	j.size += int64(len(pending))
 	j.unsynced = false
 	return nil
-}
-
-// drop forgets a resource: it was deleted, so its next namesake is a new one. The id
-// of a topic is kept: it must not come back.
-func (j *journal) drop(key resourceKey, topicID meta.UUID) error {
-	if j.entries[key] == nil && topicID.IsZero() {
-		return nil
-	}
-	return j.put(&journalEntry{Kind: key.Kind, Name: key.Name, Deleted: true, TopicID: topicID}, false)
 }
 
 // present says whether the file is where it was: false means that somebody

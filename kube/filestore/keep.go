@@ -245,6 +245,9 @@ func (s *Store) lostBy(key resourceKey) bool {
 // +checklocks:s.writeMu
 func (s *Store) release(path string, key resourceKey) {
 	file := s.files[path]
+	if file == nil {
+		return
+	}
 	if at := file.index(key); at >= 0 {
 		file.documents[at] = parsedDocument{}
 		delete(file.positions, key)
@@ -317,9 +320,4 @@ func (s *Store) Unreadable() int {
 }
 
 // TopicDeleted implements meta.TopicHistory.
-func (s *Store) TopicDeleted(id meta.UUID) bool {
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
-	_, lives := s.ids[id]
-	return s.retired[id] && !lives
-}
+func (s *Store) TopicDeleted(id meta.UUID) bool { return s.departureOf(id) == deletedByRequest }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kaas/internal/vfs"
+	"kaas/meta"
 )
 
 // Options says where and how resources are kept as files.
@@ -22,6 +23,12 @@ type Options struct {
 	// RescanInterval is how often all files are looked at, for volumes without
 	// notifications. Zero: limits.ResourceRescanInterval.
 	RescanInterval time.Duration
+	// VetRemoval refuses to delete a topic whose file was removed; the topic then stays without a file.
+	// nil refuses nothing.
+	VetRemoval func(*meta.KafkaTopic) error
+	// Restorable reports whether the records of a topic whose file was removed still exist. Only then a
+	// manifest with its status gets the id back. nil means never.
+	Restorable func(topic string, id meta.UUID) bool
 	// NoNotify leaves file notifications out (tests and odd volumes).
 	NoNotify bool
 }

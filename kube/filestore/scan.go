@@ -137,6 +137,7 @@ func (s *Store) firstScan(now time.Time) error {
 	}
 	s.holdEmptied(found, remembered)
 	s.settle(now)
+	s.keepProtected(now)
 	s.putBackLostInternals(now)
 	for key, entry := range s.journal.entries {
 		if s.places[key] == nil && entry.LostSince.IsZero() {
@@ -290,7 +291,7 @@ func (s *Store) hold(err error) {
 // +checklocks:s.writeMu
 func (s *Store) anyMissing() bool {
 	for _, place := range s.places {
-		if !place.missingSince.IsZero() {
+		if !place.missingSince.IsZero() && place.kept == nil {
 			return true
 		}
 	}
@@ -340,6 +341,7 @@ func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 		if old != nil { // the last good state stays
 			next.keepGood(old)
 		}
+		next.unreadBrokerConfig = len(next.keys()) == 0 && mentionsBrokerConfig(path, content)
 		if old == nil || old.broken == nil || old.broken.Error() != err.Error() {
 			s.logger.Error("a resource file can't be read; what it said before stays in force", "file", path, "error", err)
 		}
@@ -425,9 +427,12 @@ func (s *Store) settle(now time.Time) time.Duration {
 			s.putBackInternal(key, s.current(key))
 			continue
 		}
+		if left <= 0 && s.staysWithoutFile(key) {
+			continue
+		}
 		if left <= 0 {
 			s.logger.Info("a resource's file was removed, so the resource is deleted", "resource", key.String(), "file", place.path)
-			s.unpublish(key)
+			s.unpublish(key, fileRemoved)
 			continue
 		}
 		if wait == 0 || left < wait {
@@ -472,7 +477,7 @@ func (s *Store) applyChanged(owners map[resourceKey]string) {
 			s.places[key] = place
 		}
 		moved := place.path != path && place.path != ""
-		place.path, place.missingSince = path, time.Time{}
+		place.path, place.missingSince, place.kept = path, time.Time{}, nil
 		if s.apply(key, path, s.toApply(key, path).parsed) {
 			lackStatus = append(lackStatus, key)
 		}
@@ -568,7 +573,7 @@ func (s *Store) adopt(object meta.Object) {
 	if topic, ok := object.(*meta.KafkaTopic); ok {
 		// A file that was copied together with its status: the id stays with the
 		// resource that has it, or deleting the copy would look like deleting that.
-		if _, taken := s.ids[topic.Status.TopicID]; taken || s.retired[topic.Status.TopicID] || s.newcomers.copies[key] {
+		if _, taken := s.ids[topic.Status.TopicID]; taken || s.newcomers.copies[key] || s.isRetired(topic) {
 			topic.Status, metadata.Generation = meta.KafkaTopicStatus{}, 1
 		}
 	}

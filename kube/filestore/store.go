@@ -41,9 +41,9 @@ type Store struct {
 	// ids says who holds a topic id in its status.
 	// +checklocks:writeMu
 	ids map[meta.UUID]resourceKey
-	// retired holds ids of topics that were deleted; the journal has them, too.
+	// retired holds ids of topics that have gone; the journal has them, too.
 	// +checklocks:writeMu
-	retired map[meta.UUID]bool
+	retired map[meta.UUID]departure
 	// holding: the directory is gone, nothing is deleted or written.
 	// +checklocks:writeMu
 	holding bool
@@ -122,6 +122,9 @@ var (
 
 // resourceFile is what the last look at a file found.
 type resourceFile struct {
+	// unreadBrokerConfig is set for a file that was never readable and seems to hold a KafkaBrokerConfig.
+	unreadBrokerConfig bool
+
 	sizeBytes, modifiedMs int64
 	sum                   [sha256.Size]byte
 	documents             []parsedDocument
@@ -153,6 +156,7 @@ type resourceFile struct {
 type placement struct {
 	path         string
 	missingSince time.Time // zero: it is there
+	kept         error     // why it stays although its file is gone
 	applied      applied
 	keys         *userKeys // of a user whose file is read-only
 }
@@ -187,7 +191,7 @@ func Open(o Options) (*Store, error) {
 		files:   make(map[string]*resourceFile),
 		places:  make(map[resourceKey]*placement),
 		ids:     make(map[meta.UUID]resourceKey),
-		retired: make(map[meta.UUID]bool),
+		retired: make(map[meta.UUID]departure),
 		objects: make(map[resourceKey]meta.Object), claimed: make(map[string]bool), linksLogged: make(map[string]bool),
 		claims: make(map[string]int), drafts: make(map[string]*draft),
 	}
@@ -207,7 +211,7 @@ func Open(o Options) (*Store, error) {
 	}
 	s.writeMu.Lock()
 	for _, entry := range s.journal.retired {
-		s.retire(entry.TopicID)
+		s.retire(entry.departure())
 	}
 	err = s.firstScan(now)
 	s.writeMu.Unlock()
@@ -504,7 +508,7 @@ func (s *Store) deletion(key resourceKey, uid string) *fileWrite {
 // +checklocks:s.writeMu
 func (s *Store) prepareDeletion(w *fileWrite) (*fileChange, meta.Object, error) {
 	current, err := s.writableResource(w.key, "")
-	released := errors.Is(err, errBrokenFile) && s.lostBy(w.key)
+	released := errors.Is(err, errBrokenFile) && (s.places[w.key].kept != nil || s.lostBy(w.key))
 	if released {
 		current, err = s.current(w.key), nil
 	}
@@ -549,6 +553,9 @@ func (s *Store) writableResource(key resourceKey, version string) (meta.Object, 
 		return nil, unavailable(key, s.refreshed[place.path])
 	}
 	current, place := s.current(key), s.places[key]
+	if current != nil && place.kept != nil {
+		return nil, fmt.Errorf("%s: %w: %s: %w: %w", key, errBrokenFile, place.path, place.kept, meta.ErrInvalid)
+	}
 	if current == nil || !place.missingSince.IsZero() || s.files[place.path] == nil {
 		return nil, fmt.Errorf("%s: %w", key, meta.ErrNotFound)
 	}
@@ -611,6 +618,7 @@ func (s *Store) publish(event meta.EventType, object meta.Object, kept bool) met
 	s.mu.Unlock()
 	s.claimName(before, -1)
 	if topic, ok := object.(*meta.KafkaTopic); ok && !topic.Status.TopicID.IsZero() {
+		s.noteNewID(before, topic)
 		s.ids[topic.Status.TopicID] = key
 	}
 	s.remember(object, kept)
@@ -619,7 +627,7 @@ func (s *Store) publish(event meta.EventType, object meta.Object, kept bool) met
 
 // unpublish removes an object. Caller holds writeMu.
 // +checklocks:s.writeMu
-func (s *Store) unpublish(key resourceKey) {
+func (s *Store) unpublish(key resourceKey, how departure) {
 	delete(s.places, key)
 	s.mu.Lock()
 	object := s.objects[key]
@@ -628,13 +636,7 @@ func (s *Store) unpublish(key resourceKey) {
 	s.record(meta.Event{Type: meta.Deleted, Object: object, Revision: formatRevision(s.revision)})
 	s.mu.Unlock()
 	s.claimName(object, -1)
-	var retired meta.UUID
-	if topic, ok := object.(*meta.KafkaTopic); ok && s.ids[topic.Status.TopicID] == key {
-		delete(s.ids, topic.Status.TopicID)
-		s.retire(topic.Status.TopicID)
-		retired = topic.Status.TopicID
-	}
-	if err := s.journal.drop(key, retired); err != nil {
+	if err := s.noteDeparture(key, object, how); err != nil {
 		s.logger.Warn("the resource journal can't be written", "resource", key.String(), "error", err)
 	}
 }
@@ -642,11 +644,11 @@ func (s *Store) unpublish(key resourceKey) {
 // retire keeps the id of a deleted topic from coming back with a file that was
 // saved with its status: clients would take the new topic for the old one.
 // +checklocks:s.writeMu
-func (s *Store) retire(id meta.UUID) {
+func (s *Store) retire(id meta.UUID, how departure) {
 	if len(s.retired) >= limits.RetiredTopicIDs {
 		clear(s.retired)
 	}
-	s.retired[id] = true
+	s.retired[id] = how
 }
 
 // flushJournal ends whatever put lines into the journal.

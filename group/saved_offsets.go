@@ -1,0 +1,53 @@
+package group
+
+import (
+	"fmt"
+
+	"kaas/coord"
+	"kaas/meta"
+)
+
+// SaveOffsets passes done the committed offsets of all groups for these topics, by topic id.
+func (m *Machine) SaveOffsets(t *coord.Turn, topics map[meta.UUID]string, done func(map[meta.UUID][]meta.CommittedOffset, error)) {
+	saved := map[meta.UUID][]meta.CommittedOffset{}
+	ids := make(map[string][]meta.UUID, len(topics))
+	for id, name := range topics {
+		ids[name] = append(ids[name], id)
+	}
+	for _, g := range m.groups {
+		for name, partitions := range g.offsets.topics {
+			for _, id := range ids[name] {
+				for partition, o := range partitions {
+					if sameTopic(o.topicID, id) {
+						saved[id] = append(saved[id], meta.CommittedOffset{
+							Group: g.id, Partition: partition, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
+						})
+					}
+				}
+			}
+		}
+	}
+	t.Reply(func(err error) { done(saved, err) })
+}
+
+// RestoreOffsets commits saved offsets of a topic again, and calls done when they are durable. An offset that
+// the group has for this topic id stays, so a repeated call changes nothing. Their retention starts again.
+func (m *Machine) RestoreOffsets(t *coord.Turn, topic string, id meta.UUID, saved []meta.CommittedOffset, done func(error)) {
+	// A sweep that is still deleting this topic's offsets would delete the restored ones too.
+	for len(m.sweeps.queue) > 0 {
+		m.sweep(t)
+	}
+	for _, s := range saved {
+		if g := m.groups[s.Group]; g != nil {
+			if o, ok := g.offsets.get(topic, s.Partition); ok && sameTopic(o.topicID, id) {
+				continue
+			}
+		}
+		o := offset{offset: s.Offset, leaderEpoch: s.LeaderEpoch, metadata: s.Metadata, commitMs: t.WallMs, expireMs: noExpiry, topicID: id}
+		if err := t.Emit(offsetRecord(s.Group, topic, s.Partition, &o)); err != nil {
+			done(fmt.Errorf("offset of group %q: %w", s.Group, err))
+			return
+		}
+	}
+	t.Reply(done)
+}

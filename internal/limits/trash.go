@@ -1,0 +1,26 @@
+package limits
+
+import "time"
+
+// Bounds of the trash, which keeps topics whose manifests were removed.
+const (
+	// TrashPoll is how often a broker with topics in its trash looks for expired entries, for requests of
+	// `kaas trash` and at the free space.
+	TrashPoll = time.Second
+	// A volume is short of space when less than 1/TrashFreeShare of it and less than TrashFreeBytes are free.
+	// A share alone would empty the trash at once on a large, well filled disk that has plenty of room.
+	TrashFreeShare = 10
+	TrashFreeBytes = 2 << 30
+	// TrashEvictionPause is the wait after an eviction. Space is freed in the background, and without the wait
+	// the same shortage would evict further entries.
+	TrashEvictionPause = 10 * time.Second
+	// TrashReservation keeps an entry from being purged after its manifest has come back, until it is served.
+	TrashReservation = time.Minute
+	// TrashCoordinatorWait bounds the wait for group coordinators and the resource store when a topic enters or
+	// leaves the trash. Other changes of topics wait meanwhile.
+	TrashCoordinatorWait = 10 * time.Second
+	// TrashEntryBytes is the largest entry file that is read: about two million committed offsets.
+	TrashEntryBytes = 256 << 20
+	// TrashRequestWait is how long `kaas trash` waits for a broker to take its request.
+	TrashRequestWait = 5 * time.Second
+)

@@ -1,0 +1,177 @@
+package filestore
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"kaas/meta"
+)
+
+// A resource goes in one of two ways, and the store remembers which. Delete is an instruction: the topic's id
+// is retired and its records are destroyed. A file that is removed may be an accident: Options.VetRemoval may
+// refuse it, and the topic's id may come back while Options.Restorable says that its records exist.
+
+// departure says how a topic's resource went. The zero value means that the store knows of none.
+type departure uint8
+
+const (
+	deletedByRequest departure = iota + 1
+	fileRemoved
+)
+
+var _ meta.RemovalHistory = (*Store)(nil)
+
+// departure reads the line of a topic that has gone.
+func (e *journalEntry) departure() (meta.UUID, departure) {
+	if !e.TopicID.IsZero() {
+		return e.TopicID, deletedByRequest
+	}
+	return e.RemovedTopicID, fileRemoved
+}
+
+// noteDeparture records in the journal that a resource has gone.
+// +checklocks:s.writeMu
+func (s *Store) noteDeparture(key resourceKey, object meta.Object, how departure) error {
+	if entry := s.journal.entries[key]; entry != nil && key.Kind == meta.KindBrokerConfig && how == fileRemoved {
+		lost := *entry // see MissingBrokerConfigs
+		lost.LostSince = s.options.Clock()
+		return s.journal.put(&lost, false)
+	}
+	line := &journalEntry{Kind: key.Kind, Name: key.Name, Deleted: true}
+	if topic, ok := object.(*meta.KafkaTopic); ok && s.ids[topic.Status.TopicID] == key {
+		id := topic.Status.TopicID
+		delete(s.ids, id)
+		s.retire(id, how)
+		if how == deletedByRequest {
+			line.TopicID = id
+		} else {
+			line.RemovedTopicID = id
+		}
+	} else if s.journal.entries[key] == nil {
+		return nil
+	}
+	return s.journal.put(line, false)
+}
+
+// noteNewID frees the id that a resource had before `kaas trash restore --replace` gave it another.
+// +checklocks:s.writeMu
+func (s *Store) noteNewID(before meta.Object, topic *meta.KafkaTopic) {
+	if old, ok := before.(*meta.KafkaTopic); ok && old.Status.TopicID != topic.Status.TopicID && s.ids[old.Status.TopicID] == keyOf(topic) {
+		delete(s.ids, old.Status.TopicID)
+		s.retire(old.Status.TopicID, fileRemoved)
+	}
+}
+
+// isRetired reports whether a new resource must give up the topic id in its status.
+// +checklocks:s.writeMu
+func (s *Store) isRetired(topic *meta.KafkaTopic) bool {
+	how := s.retired[topic.Status.TopicID]
+	if how != fileRemoved {
+		return how == deletedByRequest
+	}
+	// A topic that has taken the name keeps it. A resource that the journal knows was restored before this start.
+	nameTaken := s.claims[claimOf(topic)] > 0 && s.journal.entries[keyOf(topic)] == nil
+	return nameTaken || s.options.Restorable == nil || !s.options.Restorable(topic.ClaimedName(), topic.Status.TopicID)
+}
+
+// TopicRemoved implements meta.RemovalHistory.
+func (s *Store) TopicRemoved(id meta.UUID) bool { return s.departureOf(id) == fileRemoved }
+
+func (s *Store) departureOf(id meta.UUID) departure {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	if _, lives := s.ids[id]; lives {
+		return 0
+	}
+	return s.retired[id]
+}
+
+// vetRemoval returns why a resource must stay although its file is gone, or nil.
+func (s *Store) vetRemoval(object meta.Object) error {
+	topic, ok := object.(*meta.KafkaTopic)
+	if !ok || s.options.VetRemoval == nil {
+		return nil
+	}
+	if err := s.options.VetRemoval(topic); err != nil {
+		return fmt.Errorf("its file was removed, but the topic is not deleted (%w); put the file back", err)
+	}
+	return nil
+}
+
+// staysWithoutFile keeps a topic whose removal is refused. No file is written for it, since that would be in
+// the way of git when the user's own file comes back.
+// +checklocks:s.writeMu
+func (s *Store) staysWithoutFile(key resourceKey) bool {
+	place := s.places[key]
+	if place.kept != nil {
+		return true
+	}
+	if place.kept = s.vetRemoval(s.current(key)); place.kept == nil {
+		return false
+	}
+	s.logger.Error("a topic stays without its file", "resource", key.String(), "file", place.path, "reason", place.kept)
+	s.noteFile(s.current(key), &resourceFile{broken: place.kept, candidate: []parsedDocument{}})
+	return true
+}
+
+// keepProtected runs at the start. It takes from the journal the topics without a file whose removal is refused.
+// +checklocks:s.writeMu
+func (s *Store) keepProtected(now time.Time) {
+	var missing []resourceKey
+	for key, entry := range s.journal.entries {
+		if key.Kind == meta.KindTopic && s.places[key] == nil && entry.LostSince.IsZero() && entry.Spec != nil {
+			missing = append(missing, key)
+		}
+	}
+	slices.SortFunc(missing, compareKeys)
+	for _, key := range missing {
+		entry := s.journal.entries[key]
+		object, err := entry.object()
+		if err != nil {
+			s.logger.Warn("the last good state of a resource can't be read from the journal", "resource", key.String(), "error", err)
+			continue
+		}
+		topic, ok := object.(*meta.KafkaTopic)
+		if !ok || isInternal(key, topic) || s.claims[claimOf(topic)] > 0 || s.vetRemoval(topic) == nil {
+			continue
+		}
+		s.places[key] = &placement{path: filepath.Join(s.options.Dir, entry.Path), missingSince: now}
+		s.adopt(topic)
+		s.publish(meta.Added, topic, false)
+		s.staysWithoutFile(key)
+	}
+}
+
+// mentionsBrokerConfig reports whether a file that cannot be parsed is meant to hold a KafkaBrokerConfig.
+func mentionsBrokerConfig(path string, content []byte) bool {
+	kind := strings.ToLower(string(meta.KindBrokerConfig))
+	return strings.Contains(strings.ToLower(filepath.Base(path)), kind) || bytes.Contains(bytes.ToLower(content), []byte(kind))
+}
+
+// MissingBrokerConfigs implements meta.RemovalHistory.
+func (s *Store) MissingBrokerConfigs() (missing []meta.MissingBrokerConfig) {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	for path, file := range s.files {
+		if file.unreadBrokerConfig {
+			missing = append(missing, meta.MissingBrokerConfig{Source: path})
+		}
+	}
+	for key, entry := range s.journal.entries {
+		if key.Kind != meta.KindBrokerConfig || entry.LostSince.IsZero() || entry.Status == nil {
+			continue
+		}
+		var status meta.ConfigStatus
+		if err := json.Unmarshal(entry.Status, &status); err != nil {
+			s.logger.Warn("a status in the resource journal can't be read", "resource", key.String(), "error", err)
+		}
+		missing = append(missing, meta.MissingBrokerConfig{Source: key.String(), Config: status.Config, Since: entry.LostSince})
+	}
+	slices.SortFunc(missing, func(a, b meta.MissingBrokerConfig) int { return strings.Compare(a.Source, b.Source) })
+	return missing
+}
