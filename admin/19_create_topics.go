@@ -193,6 +193,9 @@ func (a *Admin) checkNewTopic(image *meta.Image, topic *newTopic, names *takenNa
 	if image.Topic(name) != nil {
 		return fail(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
 	}
+	if err := a.CheckCreation(name, false); err != nil {
+		return fail(kerr.TopicAlreadyExists, "%s", err)
+	}
 	if other := names.collision(name); other != "" {
 		return fail(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", name, other)
 	}

@@ -44,6 +44,9 @@ type Options struct {
 	// DropTopic removes a topic from the broker's registry in dev mode, where it
 	// is no resource (broker.Broker.DropTopic). nil in the other modes.
 	DropTopic func(ctx context.Context, name string) error
+	// CheckCreation refuses a new topic whose name has data on disk (broker.Broker.CheckCreation).
+	// nil refuses nothing.
+	CheckCreation func(name string, automatic bool) error
 	// LogLevel is what BROKER_LOGGER shows and changes; nil: not served.
 	LogLevel *slog.LevelVar
 	Policies Policies
@@ -65,6 +68,9 @@ func New(o Options) *Admin {
 	}
 	if a.Users == nil {
 		a.Users = auth.EmptyDirectory()
+	}
+	if a.CheckCreation == nil {
+		a.CheckCreation = func(string, bool) error { return nil }
 	}
 	if a.Clock == nil {
 		a.Clock = time.Now

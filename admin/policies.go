@@ -24,15 +24,19 @@ type Policies struct{ CreateTopic, AlterConfig, DeleteTopic Policy }
 // vet asks a policy. The values that every policy knows are added here; r is nil
 // when the broker itself asks for a topic.
 func (a *Admin) vet(policy Policy, r *codec.Request, validateOnly bool, metadata *meta.ObjectMeta, variables map[string]any) *failure {
+	if denial := policy.Check(a.pool.ctx, policyVariables(r, validateOnly, metadata, variables)); denial != "" {
+		return &failure{kerr.PolicyViolation, denial}
+	}
+	return nil
+}
+
+func policyVariables(r *codec.Request, validateOnly bool, metadata *meta.ObjectMeta, variables map[string]any) map[string]any {
 	variables["principal"], variables["host"], variables["validateOnly"] = "", "", validateOnly
 	if r != nil {
 		variables["principal"], variables["host"] = r.Session.Principal, r.Session.RemoteHost
 	}
 	variables["labels"], variables["annotations"] = orEmptyMap(metadata.Labels), orEmptyMap(metadata.Annotations)
-	if denial := policy.Check(a.pool.ctx, variables); denial != "" {
-		return &failure{kerr.PolicyViolation, denial}
-	}
-	return nil
+	return variables
 }
 
 func orEmptyMap(m map[string]string) map[string]string {

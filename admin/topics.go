@@ -234,6 +234,9 @@ func (c topicCreator) EnsureTopic(ctx context.Context, name string, partitions i
 	if err := meta.ValidateTopicName(name); err != nil {
 		return fmt.Errorf("%w: %w", err, meta.ErrInvalid)
 	}
+	if err := a.CheckCreation(name, true); err != nil {
+		return err
+	}
 	if other := (&takenNames{image: a.Images.Load()}).collision(name); other != "" {
 		return fmt.Errorf("topic '%s' collides with existing topic: %s: %w", name, other, meta.ErrInvalid)
 	}

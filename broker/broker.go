@@ -14,6 +14,7 @@ import (
 	"kaas/broker/firstuse"
 	"kaas/codec"
 	"kaas/internal/limits"
+	"kaas/internal/trash"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -42,6 +43,10 @@ type Options struct {
 	// TopicCreator makes topics for auto-creation and the internal topics. Not used
 	// in dev mode.
 	TopicCreator meta.TopicCreator
+	// Trash keeps topics whose resources went away without a DeleteTopics request. nil opens the one of Store.
+	Trash *trash.Bin
+	// VetRemoval refuses to move a topic to the trash for a restore over it. nil refuses nothing.
+	VetRemoval func(*meta.KafkaTopic) error
 	// Authorizer nil allows everything.
 	Authorizer auth.Authorizer
 	// Sasl authenticates clients of listeners with SASL. Without it such a listener
@@ -153,7 +158,7 @@ func New(o Options) (*Broker, error) {
 	b.dispatch.answers = b.newAnswerBudget()
 	b.firstUse.Config, b.firstUse.Clock, b.firstUse.Logger = b.Config, b.Clock, b.Logger
 	b.view.Store(emptyView)
-	b.observer.init(b)
+	b.observer.init(b, o)
 	if o.Config.Dev || o.Resources == nil {
 		b.Resources, b.TopicCreator = nil, &b.observer
 	}

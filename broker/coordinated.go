@@ -16,6 +16,7 @@ import (
 func (b *Broker) startCoordinators() {
 	c := coordinators.New(coordinators.Options{
 		Config: b.Config, Authorizer: brokersAuthorizer{b}, Images: b.Images, Topics: servedTopics{b},
+		TrashedLog:     b.observer.trashedLog,
 		NextProducerID: b.Store.NextProducerID,
 		Submit:         func(f func()) bool { return b.Pool != nil && b.Pool.Submit(f) },
 		CreateTopic:    func(name string) { b.createTopics([]string{name}) },
@@ -29,8 +30,11 @@ func (b *Broker) startCoordinators() {
 	b.hooks.topicsLoaded = append(b.hooks.topicsLoaded, c.TopicsLoaded)
 }
 
-// RegisterMetrics registers the series of the coordinators.
-func (b *Broker) RegisterMetrics(r *obs.Registry) { b.coordinators.Metrics(r) }
+// RegisterMetrics registers the series of the coordinators and of the trash.
+func (b *Broker) RegisterMetrics(r *obs.Registry) {
+	b.coordinators.Metrics(r)
+	b.topicMetrics(r)
+}
 
 // describers are the handlers that answer from the image alone.
 func (b *Broker) describers() *describe.Handlers {

@@ -168,6 +168,7 @@ type memoryResources struct {
 	listErr  error                       // mu
 	lists    int                         // mu: how often List was called
 	watches  []chan meta.Event           // mu
+	deleted  sync.Map                    // ids of the topics that remove has deleted
 }
 
 func newMemoryResources() *memoryResources {
@@ -237,7 +238,23 @@ func (m *memoryResources) put(topics ...*meta.KafkaTopic) {
 	}
 }
 
+func (m *memoryResources) Unreadable() int { return 0 }
+
+func (m *memoryResources) TopicDeleted(id meta.UUID) bool {
+	_, ok := m.deleted.Load(id)
+	return ok
+}
+
+// remove deletes a topic as DeleteTopics does.
 func (m *memoryResources) remove(name string) {
+	m.mu.Lock()
+	m.deleted.Store(m.topics[name].Status.TopicID, true)
+	m.mu.Unlock()
+	m.vanish(name)
+}
+
+// vanish removes a resource as the loss of its file does.
+func (m *memoryResources) vanish(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.revision++

@@ -16,8 +16,8 @@ import (
 	"kaas/meta/config"
 )
 
-// observer makes the broker serve what the topic resources say. It only reads
-// resources. All changes of the view and of the image are made on its one
+// observer makes the broker serve what the topic resources say. It writes
+// resources only to bring data back (trash_upkeep.go, unclaimed.go). All changes of the view and of the image are made on its one
 // goroutine, which is why it needs no lock for them; applying a change blocks on
 // the disk and therefore never happens on an event loop.
 //
@@ -49,8 +49,14 @@ type observer struct {
 	// loaded: a first complete list has been served.
 	loaded bool
 
-	// unclaimed are the partitions that the start found without a single topic resource. Any goroutine reads it.
-	unclaimed atomic.Int64
+	// cleanupPause says why the topic defaults are not known, or is "".
+	cleanupPause string
+	// resourcesAreBack is set when a resource has claimed unclaimed data, until the internal topics are claimed too.
+	resourcesAreBack bool
+
+	trash trashState
+	// unclaimed is never nil. Any goroutine reads it.
+	unclaimed atomic.Pointer[unclaimedData]
 }
 
 // topicCommand creates or drops a topic in dev mode.
@@ -60,7 +66,9 @@ type topicCommand struct {
 	reply chan error // buffered, one answer
 }
 
-func (o *observer) init(b *Broker) {
+func (o *observer) init(b *Broker, options Options) {
+	o.trash.init(options)
+	o.unclaimed.Store(&unclaimedData{})
 	o.broker, o.log = b, b.Logger
 	o.commands, o.stopped = make(chan topicCommand), make(chan struct{})
 	o.defaults = make(chan struct{}, 1)
@@ -159,6 +167,8 @@ func (o *observer) list(ctx context.Context, ready chan struct{}) (<-chan meta.E
 	}
 	if !o.loaded {
 		leftover.FinishDeletions(o.broker.Store, o.broker.Resources, objects, o.log)
+		o.resumeTrash()
+		o.updateCleanupPause(ctx)
 	}
 	change := o.begin()
 	gone := maps.Clone(o.wanted)
@@ -173,7 +183,7 @@ func (o *observer) list(ctx context.Context, ready chan struct{}) (<-chan meta.E
 	}
 	change.finish()
 	if !o.loaded {
-		o.unclaimed.Store(int64(leftover.SetAside(o.broker.Store, o.broker.Resources, objects, o.log)))
+		o.findUnclaimed(ctx, objects)
 		o.markLoaded(ready)
 	}
 	return events, nil
@@ -192,7 +202,11 @@ func (o *observer) markLoaded(ready chan struct{}) {
 func (o *observer) follow(ctx context.Context, events <-chan meta.Event) {
 	retry := time.NewTicker(limits.ObserverRetryMaxMs * time.Millisecond)
 	defer retry.Stop()
+	var trashPoll <-chan time.Time // nil while the trash is empty: an idle broker sleeps
 	for {
+		if trashPoll == nil && o.trash.bin.Len() > 0 {
+			trashPoll = time.After(limits.TrashPoll)
+		}
 		select {
 		case <-ctx.Done():
 			return
@@ -206,9 +220,18 @@ func (o *observer) follow(ctx context.Context, events <-chan meta.Event) {
 		case command := <-o.commands:
 			o.applyCommand(command)
 		case <-o.defaults:
-			o.applyDefaults()
+			o.applyDefaults(ctx)
 		case <-retry.C:
 			o.retryFailed()
+			if o.cleanupPause != "" {
+				o.applyDefaults(ctx)
+			}
+			if o.resourcesAreBack {
+				o.claimInternalTopics(ctx)
+			}
+		case <-trashPoll:
+			trashPoll = nil
+			o.tendTrash(ctx)
 		}
 	}
 }
@@ -246,15 +269,6 @@ func (o *observer) retryFailed() {
 	change.finish()
 }
 
-// Unclaimed says why not one topic is served though there is data, "" when there is none, or one is.
-func (b *Broker) Unclaimed() string {
-	n := b.observer.unclaimed.Load()
-	if n == 0 || len(b.view.Load().topics) > 0 {
-		return ""
-	}
-	return fmt.Sprintf("%d partitions on disk and no topic resource: is the log directory with resources/ in log.dirs, and mounted?", n)
-}
-
 // TopicDefaultsChanged makes the topics follow new defaults of the configuration.
 // It does not wait for that.
 func (b *Broker) TopicDefaultsChanged() {
@@ -265,15 +279,16 @@ func (b *Broker) TopicDefaultsChanged() {
 }
 
 // applyDefaults parses the configuration of all topics anew.
-func (o *observer) applyDefaults() {
+func (o *observer) applyDefaults(ctx context.Context) {
+	o.updateCleanupPause(ctx)
 	change := o.begin()
 	for _, topic := range o.wanted {
 		served := change.topics[topic.Status.TopicName]
 		if served == nil || served.id != topic.Status.TopicID {
 			continue
 		}
-		if overrides, parsed, err := change.parse(topic, served); err == nil && parsed != served.config {
-			change.serve(topic, served, overrides, parsed)
+		if next, _ := change.parse(topic, served); next.config != served.config || next.cleanupPaused != served.cleanupPaused {
+			change.serve(topic, served, next)
 		}
 	}
 	change.finish()

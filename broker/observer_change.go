@@ -34,13 +34,25 @@ type openingTopic struct {
 	logConfig logstore.Config
 }
 
-// removedTopic is a topic that stops being served. Its logs are deleted only when
-// its resource was: keep is for a topic whose id has changed without that, where
-// the log store sets the old directories aside when it opens the new ones.
+// removedTopic is a topic that stops being served.
 type removedTopic struct {
 	*topicState
-	keep bool
+	fate     fate
+	resource *meta.KafkaTopic // its last state; set for moveToTrash
+	// keepOffsets is set when its committed offsets could not be saved in the trash.
+	keepOffsets bool
 }
+
+// fate is what becomes of the logs of a topic that stops being served.
+type fate uint8
+
+const (
+	// keepLogs is for a topic whose id has changed. The log store sets the old directories aside when it
+	// opens the new ones.
+	keepLogs fate = iota
+	moveToTrash
+	deleteLogs // only when a request has deleted the topic
+)
 
 func (o *observer) begin() *change {
 	c := &change{o: o}
@@ -86,8 +98,7 @@ func (c *change) set(topic *meta.KafkaTopic) {
 		return
 	}
 	if served != nil && served.id != status.TopicID {
-		c.o.log.Warn("a topic has a new id though its resource was not deleted; the old partitions are set aside on disk", "topic", name, "old id", served.id, "new id", status.TopicID)
-		c.drop(served, true)
+		c.replace(served, topic)
 		served = nil
 	}
 	for _, removed := range c.removed {
@@ -98,37 +109,49 @@ func (c *change) set(topic *meta.KafkaTopic) {
 		}
 	}
 	c.o.wanted[topic.Metadata.Name] = topic
-	overrides, parsed, err := c.parse(topic, served)
+	if served == nil {
+		c.o.noteNewTopic(name, status.TopicID)
+	}
+	next, err := c.parse(topic, served)
 	if err != nil {
-		c.o.log.Warn("the topic's configuration is not valid; it is served with what was valid before, or with the defaults", "topic", name, "error", err)
+		c.o.log.Warn("the topic's configuration is not valid; it is served with what was valid before, or without retention and compaction", "topic", name, "error", err)
 	}
-	c.serve(topic, served, overrides, parsed)
+	c.serve(topic, served, next)
 }
 
-// parse falls back to what is served, then to the broker's defaults: a wrong
-// value in a resource never takes the data away.
-func (c *change) parse(topic *meta.KafkaTopic, served *topicState) (map[string]string, config.Topic, error) {
-	overrides := topic.Status.Config
-	parsed, err := config.ParseTopic(c.o.broker.Config, overrides)
-	if err == nil {
-		return overrides, parsed, nil
+// replace stops serving a topic whose resource has another id now.
+func (c *change) replace(served *topicState, topic *meta.KafkaTopic) {
+	before := c.o.wanted[topic.Metadata.Name]
+	if c.o.trash.bin.Get(topic.Status.TopicID) != nil && before != nil && before.Status.TopicID == served.id {
+		c.drop(removedTopic{topicState: served, fate: moveToTrash, resource: before}) // kaas trash restore --replace
+		return
 	}
-	if served != nil {
-		return served.overrides, served.config, err
-	}
-	return nil, c.o.broker.Config.CurrentTopicDefaults(), err
+	c.o.log.Warn("a topic has a new id though its resource was not deleted; the old partitions are set aside on disk", "topic", served.name, "old id", served.id, "new id", topic.Status.TopicID)
+	c.drop(removedTopic{topicState: served, fate: keepLogs})
 }
 
-func (c *change) serve(topic *meta.KafkaTopic, served *topicState, overrides map[string]string, parsed config.Topic) {
-	name, id := topic.Status.TopicName, topic.Status.TopicID
+// parse returns the topic without partitions. A configuration that is not valid falls back to what is served,
+// or else to the broker's defaults without cleanup: a wrong value in a resource never takes the data away.
+func (c *change) parse(topic *meta.KafkaTopic, served *topicState) (*topicState, error) {
+	name := topic.Status.TopicName
+	next := &topicState{name: name, id: topic.Status.TopicID, internal: meta.IsInternalTopicName(name), overrides: topic.Status.Config}
+	next.cleanupPaused = c.o.cleanupPause != "" && !next.internal
+	var err error
+	switch next.config, err = config.ParseTopic(c.o.broker.Config, next.overrides); {
+	case err == nil:
+	case served != nil:
+		next.overrides, next.config, next.cleanupPaused = served.overrides, served.config, served.cleanupPaused
+	default:
+		next.overrides, next.config, next.cleanupPaused = nil, c.o.broker.Config.CurrentTopicDefaults(), true
+	}
+	return next, err
+}
+
+func (c *change) serve(topic *meta.KafkaTopic, served, next *topicState) {
 	if slices.ContainsFunc(c.opening, func(o openingTopic) bool { return o.topic == served }) {
 		c.open() // the same topic twice in one batch
 	}
-	next := &topicState{
-		name: name, id: id, internal: meta.IsInternalTopicName(name),
-		config: parsed, overrides: overrides,
-		partitions: make([]*partitionState, topic.Status.PartitionCount),
-	}
+	next.partitions = make([]*partitionState, topic.Status.PartitionCount)
 	if served != nil {
 		if len(served.partitions) > len(next.partitions) {
 			// The number never goes down (Kafka has no way to); a status that says so is
@@ -138,14 +161,17 @@ func (c *change) serve(topic *meta.KafkaTopic, served *topicState, overrides map
 		copy(next.partitions, served.partitions)
 	}
 	logConfig := partitionConfig(&next.config)
+	if next.cleanupPaused {
+		logConfig.CleanupDelete, logConfig.CleanupCompact = false, false
+	}
 	for _, p := range next.partitions {
-		if p != nil && (served == nil || served.config != next.config) {
+		if p != nil && (served.config != next.config || served.cleanupPaused != next.cleanupPaused) {
 			p.log.SetConfig(logConfig)
 			p.config.Store(&next.config)
 		}
 	}
 	c.opening = append(c.opening, openingTopic{topic.Metadata.Name, next, logConfig})
-	c.topics[name], c.byID[id] = next, next
+	c.topics[next.name], c.byID[next.id] = next, next
 }
 
 // open opens the partitions that are not served yet, several at a time: each may
@@ -180,11 +206,22 @@ func (c *change) ensure(t *topicState, partition int32, logConfig logstore.Confi
 	if err != nil {
 		return err
 	}
-	state := &partitionState{topicName: t.name, topicID: t.id, index: partition, log: log, turn: c.o.broker.data.turns.Add(1)}
+	state := c.o.attach(log)
 	state.config.Store(&t.config)
-	log.Context = state
+	state.removed.Store(false)
 	t.partitions[partition] = state
 	return nil
+}
+
+// attach returns the state of a log. A log that stayed open in the trash keeps its state, since commits of
+// transaction markers read log.Context at any time.
+func (o *observer) attach(log *logstore.Partition) *partitionState {
+	state := stateOf(log)
+	if state == nil {
+		state = &partitionState{topicName: log.Topic(), topicID: log.TopicID(), index: log.ID(), log: log, turn: o.broker.data.turns.Add(1)}
+		log.Context = state
+	}
+	return state
 }
 
 func (c *change) opened(o openingTopic, err error) {
@@ -222,15 +259,19 @@ func (c *change) remove(topic *meta.KafkaTopic) {
 	delete(c.o.failed, topic.Metadata.Name)
 	delete(c.o.wanted, topic.Metadata.Name)
 	if served := c.topics[topic.Status.TopicName]; served != nil && served.id == topic.Status.TopicID {
-		c.drop(served, false)
+		fate := moveToTrash
+		if c.o.deleted(served.id) {
+			fate = deleteLogs
+		}
+		c.drop(removedTopic{topicState: served, fate: fate, resource: topic})
 	}
 }
 
-func (c *change) drop(served *topicState, keep bool) {
+func (c *change) drop(t removedTopic) {
 	c.open() // it may be one of them
-	delete(c.topics, served.name)
-	delete(c.byID, served.id)
-	c.removed = append(c.removed, removedTopic{served, keep})
+	delete(c.topics, t.name)
+	delete(c.byID, t.id)
+	c.removed = append(c.removed, t)
 }
 
 // finish publishes what is left and returns what could not be served.
@@ -250,21 +291,29 @@ func (c *change) publish() {
 	previous := b.view.Load()
 	for _, t := range c.removed {
 		for _, p := range t.partitions {
-			if p != nil {
-				p.removed.Store(true)
+			if p == nil {
+				continue
+			}
+			p.removed.Store(true)
+			if t.fate == moveToTrash {
+				c.o.holdForMarkers(p)
 			}
 		}
 	}
 	c.runAdded(previous)
+	c.o.finishRestores(c.topics)
 	next := &view{topics: c.topics, byID: c.byID}
 	for _, t := range next.topics {
 		next.partitions += len(t.partitions)
 	}
 	c.o.publish(next, c.nextImage())
+	c.o.noteClaims(c.topics)
+	c.o.writeTrashEntries(c.removed)
 	for _, t := range c.removed {
 		c.forget(t)
 	}
 	c.deleteLogs()
+	c.o.setAsideDrained()
 	c.reset()
 }
 
@@ -318,6 +367,9 @@ func (c *change) forget(t removedTopic) {
 			hook(p)
 		}
 	}
+	if t.keepOffsets {
+		return
+	}
 	for _, hook := range b.hooks.topicRemoved {
 		hook(t.name, t.id)
 	}
@@ -329,7 +381,8 @@ func (c *change) deleteLogs() {
 	slots := make(chan struct{}, limits.ObserverEnsureWorkers)
 	for _, t := range c.removed {
 		for i := range t.partitions {
-			if t.keep {
+			// A partition that could not be served may have the directory of another topic id in its place.
+			if log := c.o.broker.Store.Get(t.name, int32(i)); t.fate != deleteLogs || log != nil && log.TopicID() != t.id {
 				continue
 			}
 			slots <- struct{}{}

@@ -35,6 +35,8 @@ type topicState struct {
 	config   config.Topic
 	// overrides are the settings of the topic itself, by their dotted names.
 	overrides map[string]string
+	// cleanupPaused is set while the topic's retention is not known. Nothing is deleted or compacted then.
+	cleanupPaused bool
 	// partitions[i] is partition i; nil when it can't be served (its log directory
 	// failed), which the accessors answer with KAFKA_STORAGE_ERROR.
 	partitions []*partitionState
@@ -46,10 +48,11 @@ type partitionState struct {
 	// What a produce touches comes first and lies in one cache line.
 	log       *logstore.Partition
 	topicName string
-	// removed is set once, by the observer, before it publishes a view without this
+	// removed is set by the observer, before it publishes a view without this
 	// partition and before it runs the partitionRemoved hooks. Whoever parks a
 	// request here looks at it after parking: either the hook finds the parked
-	// request, or the parker sees removed.
+	// request, or the parker sees removed. It is cleared when the open log of a
+	// topic in the trash is restored.
 	removed atomic.Bool
 	index   int32
 	// purgatory holds the parked fetches (purgatory.go).

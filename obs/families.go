@@ -52,6 +52,10 @@ var Families = []Family{
 	{"kaas_topic_records_total", KindCounter, []string{"topic"}, "Offsets given in a topic, its log end offsets together: its rate is records in a second.", "kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec"},
 	{"kaas_topic_size_bytes", KindGauge, []string{"topic"}, "Bytes of a topic's segments.", "kafka.log:type=Log,name=Size"},
 
+	{"kaas_topics_cleanup_paused", KindGauge, nil, "Topics without retention and compaction because their configuration or the topic defaults are not known. The log has the reason.", ""},
+	{"kaas_trash_topics", KindGauge, nil, "Topics in the trash.", ""},
+	{"kaas_trash_bytes", KindGauge, nil, "Bytes of the segments of topics in the trash.", ""},
+	{"kaas_partitions_unclaimed", KindGauge, nil, "Partitions in the log directories that no topic resource claims. They are not served, expired or compacted.", ""},
 	{"kaas_partitions", KindGauge, nil, "Partitions that are served or would be if their disk did.", "kafka.server:type=ReplicaManager,name=PartitionCount"},
 	{"kaas_partitions_offline", KindGauge, nil, "Partitions that are not served: a disk failed, or they could not be recovered. /readyz names them.", "kafka.server:type=ReplicaManager,name=OfflineReplicaCount"},
 	{"kaas_partitions_stalled", KindGauge, nil, "Partitions whose disk does not answer.", ""},
@@ -76,6 +80,9 @@ var Families = []Family{
 	{"kaas_cleaner_uncleanable_partitions", KindGauge, []string{"dir"}, "Partitions in a log directory that are not compacted any more until the next start, because their log can't be read; the log names them.", "kafka.log:type=LogCleanerManager,name=uncleanable-partitions-count"},
 	{"kaas_recovery_read_bytes_total", KindCounter, nil, "Bytes of logs that a start, or a disk that came back, had to read.", ""},
 	{"kaas_recovery_cut_bytes_total", KindCounter, nil, "Bytes cut off the ends of logs by that: torn writes that nobody was told of as done.", ""},
+	{"kaas_recovery_set_aside_bytes_total", KindCounter, nil, "Bytes that recovery moved into *.damaged files.", ""},
+	{"kaas_recovery_gaps_total", KindCounter, nil, "Ranges of offsets that recovery found missing from a log: damaged batches or missing segments.", ""},
+	{"kaas_recovery_missing_partitions_total", KindCounter, nil, "Partitions whose directory was missing and that were created again, empty.", ""},
 
 	{"kaas_coordinator_shards", KindGauge, []string{"coordinator"}, "Internal partitions that this broker coordinates from.", ""},
 	{"kaas_coordinator_load_seconds", KindHistogram, []string{"coordinator"}, "Replays of one internal partition.", "kafka.server:type=group-coordinator-metrics partition-load-time-max"},

@@ -42,6 +42,8 @@ type Options struct {
 	Authorizer auth.Authorizer
 	Images     *meta.Images
 	Topics     Topics
+	// TrashedLog finds a partition in the trash that still takes transaction markers. It may be nil.
+	TrashedLog func(topic string, partition int32) *logstore.Partition
 	// NextProducerID returns one that nobody ever had; it may wait for the disk.
 	NextProducerID func() (int64, error)
 	// Submit runs a function on the worker pool. It never blocks; false: the pool is
@@ -62,6 +64,7 @@ type Coordinators struct {
 	authorizer     auth.Authorizer
 	images         *meta.Images
 	topics         Topics
+	trashedLog     func(topic string, partition int32) *logstore.Partition
 	nextProducerID func() (int64, error)
 	submitWork     func(func()) bool
 	createTopic    func(name string)
@@ -85,7 +88,7 @@ type Coordinators struct {
 // New makes coordinators that lead no shard yet.
 func New(o Options) *Coordinators {
 	c := &Coordinators{
-		config: o.Config, authorizer: o.Authorizer, images: o.Images, topics: o.Topics,
+		config: o.Config, authorizer: o.Authorizer, images: o.Images, topics: o.Topics, trashedLog: o.TrashedLog,
 		nextProducerID: o.NextProducerID, submitWork: o.Submit, createTopic: o.CreateTopic, endpoint: o.Endpoint, logger: o.Logger, clock: o.Clock,
 	}
 	c.groups, c.transactions = c.newGroups(o.Clock), c.newTransactions(o.Clock)

@@ -127,12 +127,7 @@ type marker struct {
 // writeMarker ends a transaction in a partition. done is called once, after the
 // commit of the marker, on any goroutine.
 func (c *Coordinators) writeMarker(topicName string, partition int32, m marker, done func(err error)) {
-	topic := c.topics.Topic(topicName)
-	if topic == nil {
-		done(kerr.UnknownTopicOrPartition)
-		return
-	}
-	log, unknown := topic.Log(partition)
+	log, unknown := c.markerLog(topicName, partition)
 	switch {
 	case unknown != nil:
 		done(unknown)
@@ -162,6 +157,22 @@ func (c *Coordinators) writeMarker(topicName string, partition int32, m marker, 
 			write()
 		}
 	}
+}
+
+// markerLog finds the log for a marker. It asks the trash first: a restored partition is in the view before it
+// leaves the trash, and a removed one is in the trash before it leaves the view.
+func (c *Coordinators) markerLog(topicName string, partition int32) (*logstore.Partition, *kerr.Error) {
+	for range 2 { // the second look finds a partition that moved between the two questions
+		if c.trashedLog != nil {
+			if log := c.trashedLog(topicName, partition); log != nil {
+				return log, nil
+			}
+		}
+		if topic := c.topics.Topic(topicName); topic != nil {
+			return topic.Log(partition)
+		}
+	}
+	return nil, kerr.UnknownTopicOrPartition
 }
 
 // markerResult says whether the coordinator has to try again.

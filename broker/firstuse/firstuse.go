@@ -11,6 +11,7 @@ import (
 	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/meta/config"
+	"kaas/obs"
 )
 
 // Topics makes topics on first use. Its exported fields are set before the first
@@ -24,6 +25,7 @@ type Topics struct {
 	// (wait). Unix time, 0 at first. A single word: whichever of several writers
 	// comes last is as good as the others.
 	stalledUntilMs atomic.Int64
+	failures       obs.Limited // clients ask again and again
 }
 
 // Create makes the topics and waits until they are served, but not longer than a
@@ -38,7 +40,7 @@ func (t *Topics) Create(creator meta.TopicCreator, names []string) {
 			t.stalledUntilMs.Store(t.Clock().Add(limits.AutoCreateStalledMs * time.Millisecond).UnixMilli())
 		}
 		if err != nil {
-			t.Logger.Warn("a topic could not be created on first use", "topic", name, "error", err)
+			t.failures.Warn(t.Logger, "a topic could not be created on first use", "topic", name, "error", err)
 		}
 	}
 }
@@ -64,6 +66,18 @@ func (t *Topics) shape(name string) (partitions int32, overrides map[string]stri
 		return t.Config.TransactionStateLogNumPartitions, compacted(t.Config.TransactionStateLogSegmentBytes)
 	}
 	return -1, nil
+}
+
+// InternalResource is the resource of an internal topic that has this many partitions on disk.
+func (t *Topics) InternalResource(name string, partitions int32) *meta.KafkaTopic {
+	topic := meta.NewKafkaTopic(name)
+	topic.Metadata.Labels = map[string]string{meta.InternalLabel: "true"}
+	topic.Spec.Partitions, topic.Spec.Config = &partitions, map[string]any{}
+	_, overrides := t.shape(name)
+	for key, value := range overrides {
+		topic.Spec.Config[key] = value
+	}
+	return topic
 }
 
 func compacted(segmentBytes int32) map[string]string {

@@ -2,6 +2,7 @@ package leftover
 
 import (
 	"log/slog"
+	"slices"
 
 	"kaas/logstore"
 	"kaas/meta"
@@ -38,6 +39,11 @@ func FinishDeletions(store *logstore.Store, resources meta.ResourceStore, object
 // topic resource but there are partitions, the resources are missing rather than
 // the topics deleted, so nothing is touched and unclaimed is how many there are.
 func SetAside(store *logstore.Store, resources meta.ResourceStore, objects []meta.Object, logger *slog.Logger) (unclaimed int) {
+	return SetAsideExcept(store, resources, objects, logger, func(*logstore.Partition) bool { return false })
+}
+
+// SetAsideExcept is SetAside that leaves the partitions in place for which stays is true.
+func SetAsideExcept(store *logstore.Store, resources meta.ResourceStore, objects []meta.Object, logger *slog.Logger, stays func(*logstore.Partition) bool) (unclaimed int) {
 	if history, ok := resources.(meta.TopicHistory); ok {
 		if n := history.Unreadable(); n > 0 {
 			logger.Warn("no directory without a topic is set aside, since resource files can't be read and may hold their topics", "files", n)
@@ -45,7 +51,7 @@ func SetAside(store *logstore.Store, resources meta.ResourceStore, objects []met
 		}
 	}
 	if len(objects) == 0 {
-		n := len(store.All())
+		n := len(slices.DeleteFunc(slices.Clone(store.All()), stays))
 		if n > 0 {
 			logger.Error("there are partitions on disk but no topic resources at all; they are kept as they are and not served. Is the log directory with resources/ in log.dirs, and mounted? Restore the resources, or move the partition directories away", "partitions", n, "resources", store.Known().Resources())
 		}
@@ -72,7 +78,7 @@ func SetAside(store *logstore.Store, resources meta.ResourceStore, objects []met
 				return true
 			}
 		}
-		return false
+		return stays(store.Get(name, partition))
 	})
 	if err != nil {
 		logger.Error("directories without a topic could not be set aside; they are not served", "error", err)

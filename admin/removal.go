@@ -1,0 +1,32 @@
+package admin
+
+import (
+	"context"
+	"errors"
+
+	"kaas/meta"
+	"kaas/meta/config"
+)
+
+// VetRemoval applies delete.topic.enable and delete.topic.policy to a topic whose manifest went away. No client
+// asks for that, so the policy sees an empty principal.
+func VetRemoval(cfg *config.Broker, policies Policies, topic *meta.KafkaTopic) error {
+	inForce, ok := topic.InForce()
+	switch {
+	case !ok:
+		return nil // it has no data
+	case !cfg.DeleteTopicEnable:
+		return errors.New("delete.topic.enable is false")
+	case topic.Unmanaged():
+		return errors.New("its annotation strimzi.io/managed is false")
+	case policies.DeleteTopic == nil:
+		return nil
+	}
+	variables := policyVariables(nil, false, &topic.Metadata, map[string]any{
+		"topic": inForce.Name, "partitions": int64(inForce.PartitionCount), "internal": inForce.Internal, "configs": orEmptyMap(inForce.Config),
+	})
+	if denial := policies.DeleteTopic.Check(context.Background(), variables); denial != "" {
+		return errors.New("delete.topic.policy: " + denial)
+	}
+	return nil
+}

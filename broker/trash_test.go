@@ -1,0 +1,66 @@
+package broker
+
+import (
+	"testing"
+	"time"
+
+	"kaas/internal/limits"
+	"kaas/internal/trash"
+	"kaas/logstore"
+	"kaas/meta"
+)
+
+func TestOldestTrashGoesWhenSpaceIsShort(t *testing.T) {
+	t.Parallel()
+	tb := startBroker(t, withResources(newMemoryResources()))
+	tb.Broker.observer.stop() // the test takes the place of its goroutine
+	o := &tb.Broker.observer
+	o.stopped = make(chan struct{})
+	for i, name := range []string{"newest", "oldest", "middle"} {
+		topic := readyTopic(name, byte(i+1), 1, nil)
+		if _, err := tb.Store.Ensure(name, topic.Status.TopicID, 0, logstore.DefaultConfig()); err != nil {
+			t.Fatal(err)
+		}
+		age := map[string]time.Duration{"oldest": time.Hour, "middle": time.Minute}[name]
+		if err := o.trash.bin.Put(trash.NewEntry(topic, time.Now().Add(-age), 1000, nil)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var usable int64
+	o.trash.usage = func(string) (int64, int64, error) { return 1 << 40, usable, nil }
+	for _, step := range []struct {
+		usable int64
+		left   int
+	}{{limits.TrashFreeBytes, 3}, {limits.TrashFreeBytes - 1500, 1}, {0, 1}} { // the last falls into the pause
+		usable = step.usable
+		o.tendTrash(t.Context())
+		if entries := o.trash.bin.Entries(); len(entries) != step.left || entries[step.left-1].Name() != "newest" || len(tb.Store.All()) != step.left {
+			t.Fatalf("%d bytes free: %d entries and %d partitions left, want %d", step.usable, len(entries), len(tb.Store.All()), step.left)
+		}
+	}
+}
+
+func TestInvalidConfigurationGetsNoCleanup(t *testing.T) {
+	t.Parallel()
+	resources := newMemoryResources()
+	resources.put(readyTopic("ledger", 1, 1, map[string]any{"retention.ms": "-1", "key.of.a.newer.release": "1"}))
+	tb := startBroker(t, withResources(resources))
+	if c := tb.Store.Get("ledger", 0).Config(); c.CleanupDelete || c.CleanupCompact {
+		t.Errorf("it is cleaned by the defaults: %+v", c)
+	}
+}
+
+// A store that cannot say why a resource went gives no reason to destroy records.
+func TestVanishedResourceKeepsItsLogs(t *testing.T) {
+	t.Parallel()
+	resources := newMemoryResources()
+	resources.put(readyTopic("ledger", 1, 1, nil))
+	tb := startBroker(t, withResources(resources))
+	resources.vanish("ledger")
+	resources.put(readyTopic("next", 2, 1, nil))
+	tb.awaitServed("next/1 2")
+	tb.shutdown()
+	if tb.Broker.observer.trash.bin.Get(meta.UUID{1}) == nil || tb.Store.AsidePath("ledger") == "" {
+		t.Errorf("it is not in the trash: %v", directories(t, tb.dir))
+	}
+}

@@ -1,0 +1,118 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+
+	"kaas/broker/leftover"
+	"kaas/internal/limits"
+	"kaas/logstore"
+	"kaas/meta"
+)
+
+// unclaimedData are the partitions that the start found in the log directories and that no resource has claimed
+// since. They are not served, not cleaned, and not given to a topic that a request creates. Immutable.
+type unclaimedData struct {
+	partitions map[string]int32 // by topic
+	// resourcesMissing is set when the start could serve no topic at all. The cause is then more likely a
+	// missing volume or a wrong directory than a deletion.
+	resourcesMissing bool
+}
+
+// findUnclaimed runs once, after the first list of topics is served.
+func (o *observer) findUnclaimed(ctx context.Context, objects []meta.Object) {
+	b := o.broker
+	inTrash := func(p *logstore.Partition) bool { return o.trash.bin.Get(p.TopicID()) != nil }
+	leftover.SetAsideExcept(b.Store, b.Resources, objects, o.log, func(p *logstore.Partition) bool {
+		return inTrash(p) || meta.IsInternalTopicName(p.Topic()) && b.topic(p.Topic()) == nil
+	})
+	found := &unclaimedData{partitions: map[string]int32{}, resourcesMissing: len(b.view.Load().topics) == 0}
+	for _, p := range b.Store.All() {
+		if b.topic(p.Topic()) == nil && !inTrash(p) {
+			found.partitions[p.Topic()] = p.ID() + 1 // All is sorted
+		}
+	}
+	o.unclaimed.Store(found)
+	if !found.resourcesMissing {
+		o.claimInternalTopics(ctx)
+	}
+}
+
+// noteClaims takes the topics that are served out of the unclaimed data.
+func (o *observer) noteClaims(topics map[string]*topicState) {
+	before := o.unclaimed.Load()
+	if len(before.partitions) == 0 {
+		return
+	}
+	after := &unclaimedData{maps.Clone(before.partitions), before.resourcesMissing}
+	maps.DeleteFunc(after.partitions, func(name string, _ int32) bool { return topics[name] != nil })
+	o.resourcesAreBack = o.resourcesAreBack || len(after.partitions) < len(before.partitions)
+	o.unclaimed.Store(after)
+}
+
+// claimInternalTopics writes the resources of internal topics whose data has none. Their manifests are kept out
+// of git, so a fresh clone lacks them, and new empty topics would lose every committed offset. The broker knows
+// their configuration. The caller has seen other topic resources, so the directory is not an empty mount point.
+func (o *observer) claimInternalTopics(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, limits.TrashCoordinatorWait)
+	defer cancel()
+	o.resourcesAreBack = false
+	for name, partitions := range o.unclaimed.Load().partitions {
+		if !meta.IsInternalTopicName(name) {
+			continue
+		}
+		_, err := o.broker.Resources.Create(ctx, o.broker.firstUse.InternalResource(name, partitions))
+		switch {
+		case err == nil:
+			o.log.Warn("an internal topic had data and no resource; its resource is written again", "topic", name, "partitions", partitions)
+		case !errors.Is(err, meta.ErrAlreadyExists):
+			o.log.Error("the resource of an internal topic cannot be written; trying again", "topic", name, "error", err)
+			o.resourcesAreBack = true
+		}
+	}
+}
+
+// Unclaimed says why the broker is not ready although it has data, or returns "".
+func (b *Broker) Unclaimed() string {
+	u := b.observer.unclaimed.Load()
+	if !u.resourcesMissing || len(u.partitions) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d partitions on disk and no topic resource for them: is the log directory with resources/ in log.dirs, and mounted?", u.count())
+}
+
+func (u *unclaimedData) count() (sum int) {
+	for _, partitions := range u.partitions {
+		sum += int(partitions)
+	}
+	return sum
+}
+
+// CheckCreation refuses to create a topic over data that no resource claims. The request does not know the
+// configuration of that data, and its own retention could delete it.
+//
+// Automatic creation is also refused while the resources are missing, and for a name whose data is in the trash
+// or set aside: a running producer would otherwise take the name before the manifest is back.
+func (b *Broker) CheckCreation(name string, automatic bool) error {
+	if b.observer.unclaimed.Load().partitions[name] > 0 {
+		return fmt.Errorf("topic %s has data on disk but no KafkaTopic resource; put its manifest back, or stop the broker and move its partition directories away", name)
+	}
+	if !automatic {
+		return nil
+	}
+	if why := b.Unclaimed(); why != "" {
+		return errors.New(why)
+	}
+	if meta.IsInternalTopicName(name) {
+		return nil
+	}
+	if b.observer.trash.bin.Holds(name) {
+		return fmt.Errorf("topic %s is in the trash; run kaas trash restore or kaas trash purge, or create the topic explicitly", name)
+	}
+	if path := b.Store.AsidePath(name); path != "" {
+		return fmt.Errorf("data of topic %s is set aside in %s; put its manifest back, remove those directories, or create the topic explicitly", name, path)
+	}
+	return nil
+}
