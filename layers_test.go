@@ -19,7 +19,7 @@ type layer struct {
 }
 
 // everybody may be imported by every room: bounds, observation, assertions.
-var everybody = []string{"internal/limits", "internal/invariants", "obs"}
+var everybody = []string{"internal/limits", "internal/invariants", "internal/boundedregex", "obs"}
 
 var layers = []layer{
 	{dir: ".", why: "the root holds tests only"},
@@ -29,6 +29,7 @@ var layers = []layer{
 	{dir: "internal/invariants", why: "assertions behind a build tag"},
 	{dir: "internal/bufpool", may: []string{"internal/limits", "internal/invariants"}, why: "pooled buffers with poison in the invariants build"},
 	{dir: "internal/crc32c", modules: []string{"golang.org/x/sys/cpu"}, why: "the checksum of batches, in assembly"},
+	{dir: "internal/boundedregex", may: []string{"internal/limits"}, why: "regular expressions of clients, at a bounded cost"},
 	{dir: "internal/delay", why: "deadlines and work queues whose links are fields of what waits"},
 	{dir: "internal/footprint", modules: []string{"golang.org/x/sys/unix"}, why: "what the kernel counts as the process's memory"},
 	{dir: "internal/vfs", modules: []string{"golang.org/x/sys/unix"}, why: "the file system seam"},
@@ -50,8 +51,8 @@ var layers = []layer{
 	{dir: "logstore/healer", why: "tries for what failed; it knows no partition"},
 	{dir: "logstore/validate", may: []string{"codec/batch"}, why: "what may be appended, seen without a partition's state"},
 	{dir: "logstore/probe", may: []string{"internal/vfs", "logstore/checkpoint", "logstore/layout"}, modules: []string{"golang.org/x/sys/unix"}, why: "asks a log directory whether it takes writes; it knows no partition"},
-	{dir: "logstore/recovery", may: []string{"codec/batch", "internal/vfs", "logstore/checkpoint", "logstore/index", "logstore/journal", "logstore/layout", "logstore/logfile", "logstore/producer"}, modules: []string{"golang.org/x/sys/unix"}, why: "what a partition's directory holds after a stop; it serves nobody"},
-	{dir: "logstore/volume", may: []string{"internal/vfs", "logstore/checkpoint", "logstore/index", "logstore/journal", "logstore/layout", "logstore/recovery"}, why: "a log directory as a whole; it opens no partition"},
+	{dir: "logstore/recovery", may: []string{"internal/crc32c", "codec/batch", "internal/vfs", "logstore/checkpoint", "logstore/index", "logstore/journal", "logstore/layout", "logstore/logfile", "logstore/producer"}, modules: []string{"golang.org/x/sys/unix"}, why: "what a partition's directory holds after a stop; it serves nobody"},
+	{dir: "logstore/volume", may: []string{"internal/crc32c", "internal/vfs", "logstore/checkpoint", "logstore/index", "logstore/journal", "logstore/layout", "logstore/recovery"}, why: "a log directory as a whole; it opens no partition"},
 	{dir: "logstore/reclaim", may: []string{"internal/vfs"}, why: "how fast deleted files give their space back; it knows no segment"},
 	{dir: "logstore/mark", why: "offsets with their places in files, read without a lock"},
 	{dir: "logstore/segment", may: []string{"codec/batch", "internal/vfs", "logstore/cleaner", "logstore/index", "logstore/layout", "logstore/mark", "logstore/logfile", "logstore/reclaim", "logstore/recovery"}, modules: []string{"golang.org/x/sys/unix"}, why: "one .log file and its indexes; it knows no partition"},
@@ -59,10 +60,10 @@ var layers = []layer{
 	{dir: "logstore/retention", may: []string{"logstore/segment"}, why: "which segments are old enough; it deletes nothing"},
 	{dir: "logstore/logconfig", may: []string{"codec/batch"}, why: "the configuration of one partition"},
 	{dir: "logstore/registry", why: "the map from topic and number to a partition, whatever that is"},
-	{dir: "logstore", may: []string{"codec/batch", "internal/vfs", "logstore/checkpoint", "logstore/cleaner", "logstore/groupcommit", "logstore/healer", "logstore/index", "logstore/janitor", "logstore/journal", "logstore/layout", "logstore/logconfig", "logstore/logfile", "logstore/mark", "logstore/probe", "logstore/producer", "logstore/recovery", "logstore/registry", "logstore/retention", "logstore/segment", "logstore/validate", "logstore/volume"}, modules: []string{"golang.org/x/sys/unix"}, why: "partitions on disk; it knows no request"},
+	{dir: "logstore", may: []string{"internal/crc32c", "codec/batch", "internal/vfs", "logstore/checkpoint", "logstore/cleaner", "logstore/groupcommit", "logstore/healer", "logstore/index", "logstore/janitor", "logstore/journal", "logstore/layout", "logstore/logconfig", "logstore/logfile", "logstore/mark", "logstore/probe", "logstore/producer", "logstore/recovery", "logstore/registry", "logstore/retention", "logstore/segment", "logstore/validate", "logstore/volume"}, modules: []string{"golang.org/x/sys/unix"}, why: "partitions on disk; it knows no request"},
 	{dir: "policy", modules: []string{"github.com/google/cel-go"}, why: "the only package that knows CEL; it knows no request"},
 	{dir: "meta", why: "domain types and ports"},
-	{dir: "meta/config", modules: []string{"github.com/magiconair/properties"}, why: "configuration keys"},
+	{dir: "meta/config", why: "configuration keys"},
 	{dir: "auth/scram", why: "the server's half of SCRAM-SHA-512"},
 	{dir: "auth", may: []string{"auth/scram", "meta"}, why: "users, their credentials and ACLs; who may do what"},
 	{dir: "auth/sasl", may: []string{"auth", "auth/scram"}, why: "the state of one connection's authentication"},
@@ -75,6 +76,7 @@ var layers = []layer{
 	{dir: "group/topicregex", may: []string{"meta"}, why: "which topics a regular expression matches, at a bounded cost"},
 	{dir: "group", may: []string{"coord", "meta", "group/assignor", "group/consumerlog", "group/topicregex"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "state machines without I/O"},
 
+	{dir: "internal/trash", may: []string{"internal/limits", "internal/vfs", "meta"}, why: "entries of topics whose manifests were removed; it deletes no record itself"},
 	{dir: "broker/coordinators", may: []string{"group", "txn", "coord", "auth", "meta", "meta/config", "logstore", "logstore/producer", "codec", "codec/batch"},
 		modules: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "requests of groups and transactions, brought to their machines"},
 	{dir: "broker/describe", may: []string{"auth", "codec", "meta", "meta/config"},
@@ -85,7 +87,7 @@ var layers = []layer{
 		modules: []string{"github.com/fsnotify/fsnotify", "github.com/google/uuid", "go.yaml.in/yaml", "golang.org/x/sys/unix", "sigs.k8s.io/yaml"}, why: "resources as files, behind a port of meta"},
 
 	// Siblings: none imports another.
-	{dir: "broker", may: []string{"auth/sasl", "quota", "broker/coordinators", "broker/describe", "broker/firstuse", "broker/leftover", "coord", "auth", "meta", "meta/config", "logstore", "codec", "codec/batch", "netio", "internal/bufpool", "obs/profiling", "internal/delay"},
+	{dir: "broker", may: []string{"auth/sasl", "quota", "broker/coordinators", "broker/describe", "broker/firstuse", "broker/leftover", "coord", "auth", "meta", "meta/config", "logstore", "codec", "codec/batch", "netio", "internal/bufpool", "obs/profiling", "internal/delay", "internal/trash"},
 		modules: []string{"github.com/google/uuid", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "the data plane"},
 	{dir: "admin", may: []string{"auth/scram", "quota", "auth", "meta", "meta/config", "codec", "logstore"},
 		modules: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "the control plane"},
@@ -96,7 +98,7 @@ var layers = []layer{
 	// The top.
 	{dir: "internal/docs", may: []string{"meta/config", "codec"}, why: "writes the generated documents; only the root's tests use it"},
 	{dir: "internal/crd", may: []string{"auth", "auth/scram", "meta"}, modules: []string{"sigs.k8s.io/yaml"}, why: "writes the CustomResourceDefinitions; only the root's tests use it"},
-	{dir: "cmd/kaas", may: []string{"admin", "auth", "auth/sasl", "auth/scram", "quota", "bench", "broker", "codec", "kube", "kube/filestore", "logstore", "meta", "meta/config", "netio", "internal/bufpool", "internal/footprint", "obs/profiling", "policy"},
+	{dir: "cmd/kaas", may: []string{"admin", "auth", "auth/sasl", "auth/scram", "quota", "bench", "broker", "codec", "kube", "kube/filestore", "logstore", "meta", "meta/config", "netio", "internal/bufpool", "internal/footprint", "internal/trash", "internal/vfs", "logstore/layout", "obs/profiling", "policy"},
 		modules: []string{"github.com/spf13/cobra"}, why: "wiring: it may see every room and decides nothing about Kafka"},
 
 	// Beside the tower: they drive a broker from outside.

@@ -30,6 +30,10 @@ func storeMetrics(registry *obs.Registry, store *logstore.Store) {
 		"kaas_recovery_read_bytes_total":     counters.RecoveredBytes.Load,
 		"kaas_recovery_cut_bytes_total":      counters.CutBytes.Load,
 		"kaas_partitions_reopened_total":     counters.Reopened.Load,
+
+		"kaas_recovery_missing_partitions_total": func() int64 { return store.Losses().MissingPartitions },
+		"kaas_recovery_gaps_total":               func() int64 { return store.Losses().Gaps },
+		"kaas_recovery_set_aside_bytes_total":    func() int64 { return store.Losses().SetAsideBytes },
 	} {
 		registry.CounterFunc(name, func() float64 { return float64(value()) })
 	}

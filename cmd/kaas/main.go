@@ -27,7 +27,7 @@ func run(args []string) int {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	})
-	root.AddCommand(brokerCommand(), bench.Command(), versionCommand())
+	root.AddCommand(brokerCommand(), trashCommand(), bench.Command(), versionCommand())
 	root.SetArgs(args)
 	if err := root.Execute(); err != nil {
 		fmt.Fprintf(os.Stderr, "kaas: %v\n", err)

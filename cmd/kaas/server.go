@@ -23,6 +23,7 @@ import (
 	"kaas/codec"
 	"kaas/internal/footprint"
 	"kaas/internal/limits"
+	"kaas/internal/trash"
 	"kaas/kube"
 	"kaas/kube/filestore"
 	"kaas/logstore"
@@ -45,6 +46,7 @@ type server struct {
 
 	listener  *storeListener
 	store     *logstore.Store
+	trash     *trash.Bin // nil in dev mode
 	images    *meta.Images
 	resources meta.ResourceStore
 	// wrapResources stands in front of the store for all but its own closing; nil in
@@ -92,7 +94,8 @@ func startWith(ctx context.Context, cfg *config.Broker, logger *slog.Logger, lev
 	s.health.NotReady("start", "the broker is starting")
 	processMetrics(s.registry, s.health)
 	for _, step := range []func(context.Context) error{
-		s.compilePolicies, s.startHTTP, s.startStore, s.startProfiling, s.startResources, s.startUsers, s.startBroker, s.startNetwork,
+		s.compilePolicies, s.startHTTP, s.startStore, s.startProfiling, s.startResources, s.startUsers, s.startBroker,
+		s.startProducerExpiry, s.createInitial, s.startNetwork,
 	} {
 		if err := step(ctx); err != nil {
 			stopCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limits.StopTimeout)
@@ -179,7 +182,9 @@ func (s *server) startStore(ctx context.Context) (err error) {
 		BrokerID:                     s.config.NodeID,
 		ClusterID:                    s.config.ClusterID,
 		ProducerIDExpirationMs:       int64(s.config.ProducerIDExpirationMs),
-		RetentionCheckIntervalMs:     s.config.LogRetentionCheckIntervalMs,
+		RetentionCheckIntervalMs:     s.config.RetentionIntervalMs(),
+		InitialDelayMs:               s.config.FirstRetentionMs(),
+		CheckpointIntervalMs:         s.config.CheckpointIntervalMs(),
 		Cleaner:                      s.cleanerOptions(),
 		MoveMaxBytesPerSecond:        1, // moves that a stop interrupted wait for the rate of startBrokerConfig
 	})
@@ -235,7 +240,11 @@ func (s *server) startResources(ctx context.Context) error {
 		s.resources = kube.DevStore{}
 		return nil
 	}
-	files, err := filestore.Open(filestore.Options{Dir: s.resourcesDir(), Logger: s.logger})
+	s.trash = trash.Open(s.store, s.logger)
+	files, err := filestore.Open(filestore.Options{
+		Dir: s.resourcesDir(), Logger: s.logger, VetRemoval: s.vetRemoval,
+		Restorable: func(topic string, id meta.UUID) bool { return s.trash.Restorable(topic, id, time.Now()) },
+	})
 	if err != nil {
 		return err
 	}
@@ -264,6 +273,10 @@ func (s *server) startResources(ctx context.Context) error {
 		return err
 	}
 	return s.startNamedConfigs(ctx)
+}
+
+func (s *server) vetRemoval(topic *meta.KafkaTopic) error {
+	return admin.VetRemoval(s.config, s.policies, topic)
 }
 
 // resourcesDir is where resources are files; "" in dev mode.
@@ -390,10 +403,10 @@ func (s *server) followDynamic() {
 	follow() // what has changed since the rooms were started
 }
 
-// existingTopicID finds the id of data that lies on disk.
+// existingTopicID finds the id of data that lies on disk and is not in the trash.
 func (s *server) existingTopicID(topic string) (meta.UUID, bool) {
 	id, ok := s.store.TopicID(topic)
-	return meta.UUID(id), ok
+	return meta.UUID(id), ok && s.trash.Get(id) == nil
 }
 
 // startBroker makes the data plane and the control plane, which serve one
@@ -403,16 +416,18 @@ func (s *server) startBroker(ctx context.Context) (err error) {
 	s.admin = admin.New(admin.Options{
 		Authorizer: authorizer, Users: s.users, Quotas: s.quotas,
 		Resources: s.resources, Images: s.images, Config: s.config, Logs: s.store, Logger: s.logger, LogLevel: s.level, DropTopic: s.dropTopic(), Policies: s.policies,
-		ResourcesDir: s.resourcesDir(),
+		ResourcesDir:  s.resourcesDir(),
+		CheckCreation: func(name string, automatic bool) error { return s.broker.CheckCreation(name, automatic) },
 	})
 	dataPool := admin.NewPool(limits.DataPoolWorkers, limits.DataPoolQueue, s.logger)
 	poolMetrics(s.registry, "admin", int(s.config.AdminWorkers), s.admin.Pool())
 	poolMetrics(s.registry, "data", limits.DataPoolWorkers, dataPool)
 	metrics := newRequestMetrics(s.registry)
-	options := broker.Options{RequestMemoryBytes: s.memoryLimit / 100 * limits.RequestPercent, Store: s.store, Images: s.images, Config: s.config, Logger: s.logger, Metrics: metrics, Pool: s.admin.Pool(), DataPool: dataPool,
+	options := broker.Options{RequestMemoryBytes: s.config.RequestMemoryBytes(s.memoryLimit / 100 * limits.RequestPercent), Store: s.store, Images: s.images, Config: s.config, Logger: s.logger, Metrics: metrics, Pool: s.admin.Pool(), DataPool: dataPool,
 		Authorizer: authorizer, Sasl: s.saslMechanisms(), Quotas: s.quotas, Throttled: newThrottleMetrics(s.registry)}
 	if !s.config.Dev {
 		options.Resources, options.TopicCreator = s.resources, s.admin.TopicCreator()
+		options.Trash, options.VetRemoval = s.trash, s.vetRemoval
 	}
 	if s.broker, err = broker.New(options); err != nil {
 		return err
@@ -464,6 +479,7 @@ func (s *server) startNetwork(context.Context) (err error) {
 		MaxConnections:           int(s.config.MaxConnections),
 		MaxConnectionsPerIP:      int(s.config.MaxConnectionsPerIP),
 		ConnectionsMaxIdleMs:     s.config.ConnectionsMaxIdleMs,
+		ListenBacklog:            int(s.config.SocketListenBacklogSize),
 		SocketSendBufferBytes:    int(s.config.SocketSendBufferBytes),
 		SocketReceiveBufferBytes: int(s.config.SocketReceiveBufferBytes),
 	})

@@ -1,0 +1,261 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/kube/filestore"
+	"kaas/meta"
+)
+
+// startIn starts a broker with small internal topics.
+func startIn(t *testing.T, dir string, overrides ...string) *configured {
+	t.Helper()
+	return startConfigured(t, append([]string{"log.dirs=" + dir, "offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=1"}, overrides...)...)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fill creates a topic with this many records of a month ago, and returns its id.
+func (c *configured) fill(topic string, records int, configs map[string]*string) meta.UUID {
+	c.t.Helper()
+	created, err := kadm.NewClient(c.client).CreateTopic(c.t.Context(), 1, 1, configs, topic)
+	must(c.t, err)
+	c.client.PurgeTopicsFromClient(topic)
+	for range records {
+		record := &kgo.Record{Topic: topic, Value: []byte("x"), Timestamp: time.Now().AddDate(0, -1, 0)}
+		must(c.t, c.client.ProduceSync(c.t.Context(), record).FirstErr())
+	}
+	return meta.UUID(created.ID)
+}
+
+func (c *configured) commit(topic string, offset int64) {
+	c.t.Helper()
+	offsets := kadm.Offsets{}
+	offsets.Add(kadm.Offset{Topic: topic, At: offset, LeaderEpoch: -1, Metadata: "note"})
+	must(c.t, kadm.NewClient(c.client).CommitAllOffsets(c.t.Context(), "readers", offsets))
+}
+
+// committed returns -1 when the group has no offset.
+func (c *configured) committed(topic string) int64 {
+	c.t.Helper()
+	offsets, err := kadm.NewClient(c.client).FetchOffsets(c.t.Context(), "readers")
+	must(c.t, err)
+	if o, ok := offsets.Lookup(topic, 0); ok && o.Metadata == "note" {
+		return o.At
+	}
+	return -1
+}
+
+func (c *configured) manifest(topic string) string {
+	return filepath.Join(c.resourcesDir(), "kafkatopic-"+meta.TopicResourceName(topic)+".yaml")
+}
+
+// rescan makes the broker take in edits without waiting for the grace period.
+func (c *configured) rescan() {
+	for hours := range 2 {
+		c.resources.(*filestore.Store).Rescan(time.Now().Add(time.Duration(hours+1) * time.Hour))
+	}
+}
+
+// removeFile removes a manifest and returns a function that puts it back.
+func (c *configured) removeFile(path string) (putBack func()) {
+	c.t.Helper()
+	text, err := os.ReadFile(path)
+	must(c.t, err)
+	must(c.t, os.Remove(path))
+	c.rescan()
+	return func() { must(c.t, os.WriteFile(path, text, 0o600)) }
+}
+
+func (c *configured) moveToTrash(topic string) (putBack func()) {
+	c.t.Helper()
+	id := c.images.Load().Topic(topic).ID
+	putBack = c.removeFile(c.manifest(topic))
+	eventually(c.t, func() bool { return c.trash.Get(id) != nil })
+	return putBack
+}
+
+func (c *configured) awaitTopic(topic string, id meta.UUID, records int64) {
+	c.t.Helper()
+	eventually(c.t, func() bool { served := c.images.Load().Topic(topic); return served != nil && served.ID == id })
+	if p := c.store.Get(topic, 0); p.LogEndOffset()-p.LogStartOffset() != records {
+		c.t.Fatalf("%s has offsets %d to %d, want %d records", topic, p.LogStartOffset(), p.LogEndOffset(), records)
+	}
+}
+
+// autoCreates reports whether Metadata creates a topic.
+func (c *configured) autoCreates(topic string) bool {
+	c.t.Helper()
+	request := kmsg.NewPtrMetadataRequest()
+	request.AllowAutoTopicCreation, request.Topics = true, []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	return ask[*kmsg.MetadataResponse](c, request).Topics[0].ErrorCode == 0
+}
+
+func (c *configured) trashCommand(args ...string) (string, error) {
+	var out bytes.Buffer
+	cmd := trashCommand()
+	cmd.SetOut(&out)
+	cmd.SetErr(&out)
+	cmd.SetArgs(append(args, "--override", "log.dirs="+c.config.LogDirs[0]))
+	err := cmd.Execute()
+	return out.String(), err
+}
+
+func (c *configured) directoriesOf(topic string) int {
+	found, err := filepath.Glob(filepath.Join(c.config.LogDirs[0], topic+"-0*"))
+	must(c.t, err)
+	return len(found)
+}
+
+func TestTrashKeepsRecordsAndOffsets(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := startIn(t, dir)
+	id := c.fill("orders", 3, nil)
+	c.commit("orders", 2)
+	putBack := c.moveToTrash("orders")
+	eventually(t, func() bool { return c.committed("orders") == -1 })
+	if c.autoCreates("orders") {
+		t.Error("a client has taken the name of a topic in the trash")
+	}
+	c.end()
+
+	c = startIn(t, dir)
+	if out, err := c.trashCommand("list"); err != nil || !strings.Contains(out, "orders  "+id.String()+"  1") {
+		t.Errorf("list: %q, %v", out, err)
+	}
+	putBack()
+	c.awaitTopic("orders", id, 3)
+	if got := c.committed("orders"); got != 2 || c.trash.Len() != 0 {
+		t.Errorf("committed offset %d, %d entries", got, c.trash.Len())
+	}
+	c.end()
+
+	c = startIn(t, dir)
+	c.awaitTopic("orders", id, 3)
+	_, err := kadm.NewClient(c.client).DeleteTopic(t.Context(), "orders")
+	must(t, err)
+	eventually(t, func() bool { return c.directoriesOf("orders") == 0 })
+	if c.trash.Len() != 0 {
+		t.Error("DeleteTopics has used the trash")
+	}
+}
+
+func TestTrashCommands(t *testing.T) {
+	t.Parallel()
+	c := startIn(t, t.TempDir())
+	first := c.fill("orders", 3, map[string]*string{"retention.ms": kadm.StringPtr("-1")})
+	c.commit("orders", 2)
+	c.moveToTrash("orders")
+	second := c.fill("orders", 1, nil)
+	c.commit("orders", 1)
+	if _, err := c.trashCommand("restore", "orders"); err == nil || !strings.Contains(err.Error(), "--replace") {
+		t.Fatalf("restore over a topic: %v", err)
+	}
+	if _, err := c.trashCommand("restore", "../orders"); err == nil || !strings.Contains(err.Error(), "not in the trash") {
+		t.Fatalf("restore of an unknown topic: %v", err)
+	}
+	_, err := c.trashCommand("restore", "orders", "--replace")
+	must(t, err)
+	c.awaitTopic("orders", first, 3)
+	if offset, retentionMs := c.committed("orders"), c.store.Get("orders", 0).Config().RetentionMs; offset != 2 || retentionMs != -1 {
+		t.Errorf("committed offset %d, retention.ms %d", offset, retentionMs)
+	}
+
+	c.moveToTrash("orders")
+	if _, err := c.trashCommand("restore", "orders"); err == nil || !strings.Contains(err.Error(), "give the id") {
+		t.Fatalf("restore of one of two: %v", err)
+	}
+	_, err = c.trashCommand("restore", second.String())
+	must(t, err)
+	c.awaitTopic("orders", second, 1)
+	_, err = c.trashCommand("purge", "orders")
+	must(t, err)
+	eventually(t, func() bool { return c.directoriesOf("orders") == 1 })
+	c.awaitTopic("orders", second, 1)
+	if got := c.committed("orders"); got != 1 {
+		t.Errorf("committed offset %d", got)
+	}
+}
+
+func TestExpiredTopicDoesNotComeBack(t *testing.T) {
+	t.Parallel()
+	c := startIn(t, t.TempDir(), "topic.trash.retention.ms=0")
+	id := c.fill("orders", 1, nil)
+	putBack := c.removeFile(c.manifest("orders"))
+	eventually(t, func() bool { return c.directoriesOf("orders") == 0 && c.trash.Len() == 0 })
+	putBack()
+	eventually(t, func() bool { return c.images.Load().Topic("orders") != nil })
+	if c.images.Load().Topic("orders").ID == id {
+		t.Error("an empty topic has the id of the purged one")
+	}
+}
+
+func TestTransactionEndsInTheTrash(t *testing.T) {
+	t.Parallel()
+	c := startIn(t, t.TempDir())
+	id := c.fill("orders", 0, nil)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(c.network.Addrs()["PLAINTEXT"].String()), kgo.TransactionalID("writer"))
+	must(t, err)
+	defer producer.Close()
+	must(t, producer.BeginTransaction())
+	must(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr())
+	putBack := c.moveToTrash("orders")
+	must(t, producer.EndTransaction(t.Context(), kgo.TryCommit))
+	eventually(t, func() bool { return c.store.Get("orders", 0) == nil })
+	putBack()
+	c.awaitTopic("orders", id, 2) // the record and its marker
+	if stable := c.store.Get("orders", 0).LastStableOffset(); stable != 2 {
+		t.Errorf("last stable offset %d", stable)
+	}
+}
+
+func TestProtectedTopicStaysWithoutItsManifest(t *testing.T) {
+	t.Parallel()
+	for setting, deletion := range map[string]error{
+		"delete.topic.enable=false":           kerr.TopicDeletionDisabled,
+		`delete.topic.policy=principal != ""`: nil,
+	} {
+		dir := t.TempDir()
+		c := startIn(t, dir, setting)
+		id := c.fill("orders", 1, nil)
+		refusal := func() string {
+			object, err := c.resources.Get(t.Context(), meta.KindTopic, "orders")
+			must(t, err)
+			if condition := meta.FindCondition(object.(*meta.KafkaTopic).Status.Conditions, filestore.ConditionFileValid); condition != nil {
+				return condition.Message
+			}
+			return ""
+		}
+		putBack := c.removeFile(c.manifest("orders"))
+		for range 2 {
+			if key, _, _ := strings.Cut(setting, "="); !strings.Contains(refusal(), key) {
+				t.Errorf("%s: the condition says %q", setting, refusal())
+			}
+			c.end()
+			c = startIn(t, dir, setting)
+			c.awaitTopic("orders", id, 1)
+		}
+		putBack()
+		eventually(t, func() bool { return refusal() == "" })
+		c.removeFile(c.manifest("orders"))
+		if deleted, _ := kadm.NewClient(c.client).DeleteTopic(t.Context(), "orders"); deleted.Topic != "orders" || deleted.Err != deletion {
+			t.Errorf("%s: DeleteTopics: %+v", setting, deleted)
+		}
+	}
+}
