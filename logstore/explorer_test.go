@@ -184,6 +184,9 @@ func TestCrashExplorer(t *testing.T) {
 		{"move", exploreMove, false}, {"move, journal", exploreMove, true},
 		{"create and delete", exploreTopics, false}, {"create and delete, journal", exploreTopics, true},
 		{"set aside and back", exploreStray, false}, {"set aside and back, journal", exploreStray, true},
+		{"damaged batch", exploreLoss(damageInTheMiddle), false}, {"damaged batch in the last segment", exploreLoss(damageAtTheEnd), false},
+		{"damaged batch, no snapshots", exploreLoss(damageWithoutProof), false}, {"missing segment", exploreLoss(middleSegmentGone), false},
+		{"missing last segment", exploreLoss(lastSegmentGone), false}, {"missing directory, journal", exploreLoss(directoryGone), true},
 		{"producer ids", exploreProducerIDs, false}, {"names of index files", exploreNames, false}, {"names of index files, journal", exploreNames, true},
 	} {
 		t.Run(s.name, func(t *testing.T) {

@@ -304,6 +304,9 @@ func (s *Store) writeCheckpoints(d *logDir, starts map[*Partition]int64) (err er
 	if err := logStarts.Write(s.fs, d.path, layout.LogStartName); err != nil {
 		return err
 	}
+	if err := s.writeInventory(d, here); err != nil {
+		return err
+	}
 	s.mu.Lock()
 	for _, key := range stale {
 		delete(d.stale, key)

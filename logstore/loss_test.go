@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -168,6 +169,112 @@ func (l loss) check(t testing.TB, p *Partition, setAside []byte) error {
 	return nil
 }
 
+// TestLostRecordsAreReported: each loss is one error and one count, what is intact is served or set
+// aside, no offset is used twice, and later starts are quiet.
+func TestLostRecordsAreReported(t *testing.T) {
+	t.Parallel()
+	const kill, checkpoint, stop, journal = "kill", "checkpoint and kill", "stop", "kill with a journal"
+	for name, tc := range map[string]struct {
+		loss
+		after []string
+	}{
+		"damaged record":          {damageInTheMiddle, []string{kill}},
+		"damaged length":          {damageAt(5, 7, 9, 10), []string{kill}},
+		"damaged magic":           {damageAt(5, 5, 16, 10), []string{kill}},
+		"damaged base offset":     {damageAt(5, 7, 5, 10), []string{kill}},
+		"damaged end of segment":  {damageAt(5, 9, inTheRecord, 10), []string{kill}},
+		"damaged first batch":     {damageAt(0, 0, inTheRecord, 5), []string{kill}},
+		"damaged last segment":    {damageAtTheEnd, []string{kill}},
+		"damaged last length":     {damageAt(15, 16, 10, 19), []string{kill}},
+		"damage and no snapshots": {damageWithoutProof, []string{kill}},
+		"first segment":           {filesGone(0, 5, "*00.*"), []string{kill, checkpoint, stop}},
+		"middle segment":          {middleSegmentGone, []string{kill, checkpoint, stop, journal}},
+		"two middle logs":         {filesGone(5, 15, "*05.log", "*10.log"), []string{kill, checkpoint, stop}},
+		"last segment":            {lastSegmentGone, []string{checkpoint, stop, journal}},
+		"all files":               {filesGone(0, 19, "*"), []string{checkpoint, stop, journal}},
+		"directory":               {directoryGone, []string{checkpoint, stop, journal}},
+	} {
+		for _, after := range tc.after {
+			t.Run(name+", "+after, func(t *testing.T) {
+				t.Parallel()
+				m := vfs.NewMem()
+				h := start(t, func(o *Options) {
+					if o.Dirs, o.FS = []string{"/data"}, m; after == journal {
+						o.JournalBytes = 1 << 20
+					}
+				})
+				if after == journal {
+					h.makeJournals()
+				}
+				dir := tc.fill(t, h)
+				if after == checkpoint {
+					h.s.checkpoint()
+				}
+				if after == stop {
+					h.stop()
+				} else {
+					h.kill()
+				}
+				setAside := tc.do(t, m, dir)
+				h.open()
+				succeed(t, tc.check(t, h.partition("t", fiveToASegment), setAside))
+				said, losses := h.logs.String(), h.s.Losses()
+				if !strings.Contains(said, "level=ERROR") || losses.Gaps+losses.MissingPartitions != 1 {
+					t.Fatalf("%+v\n%s", losses, said)
+				}
+				for _, file := range filesMatching(t, m, dir, "*.damaged") {
+					if !strings.Contains(said, "setAside="+file) || losses.SetAsideBytes == 0 {
+						t.Errorf("%s is not reported: %+v\n%s", file, losses, said)
+					}
+				}
+				for _, again := range []func(){h.crash, h.restart, h.crash} {
+					again()
+					succeed(t, tc.check(t, h.partition("t", fiveToASegment), setAside))
+					if later := h.logs.String()[len(said):]; strings.Contains(later, "level=ERROR") || h.s.Losses() != (Losses{}) {
+						t.Fatalf("reported again: %+v\n%s", h.s.Losses(), later)
+					}
+				}
+				if r := put(t, h.partition("t", fiveToASegment), records("next")); r.BaseOffset != lossRecords {
+					t.Errorf("the next record has offset %d", r.BaseOffset)
+				}
+			})
+		}
+	}
+}
+
+// exploreLoss: a second crash hits each step of the recovery from a loss.
+func exploreLoss(l loss) func(t *testing.T, x *explorer) {
+	return func(t *testing.T, x *explorer) {
+		h := x.start("/data")
+		dir := l.fill(t, h)
+		if l.from == 15 { // nothing else tells how far the last segment got
+			h.s.checkpoint()
+		}
+		succeed(t, h.s.dirs[0].SyncInventory())
+		h.kill()
+		for _, name := range filesMatching(t, x.m, dir, "*") { // as a while after the crash
+			succeed(t, vfs.WriteFileAtomic(x.m, name, dir, contentOf(t, x.m, name)))
+		}
+		succeed(t, x.m.SyncDir("/data"))
+		setAside := l.do(t, x.m, dir)
+		x.check = func(clone *vfs.Mem) error {
+			s, err := Open(context.Background(), Options{Dirs: []string{"/data"}, FS: clone, Cleaner: byHand})
+			if err != nil {
+				return err
+			}
+			p, err := s.Ensure("t", topicID, 0, DefaultConfig())
+			if err == nil {
+				err = l.check(t, p, setAside)
+			}
+			return errors.Join(err, s.Close(context.Background()))
+		}
+		x.armed.Store(true)
+		h.open()
+		succeed(t, h.partition("t").writeOut())
+		x.disarm()
+	}
+}
+
 // TestTransactionsAcrossAGap: a transaction whose marker is lost keeps its outcome where anything tells
 // it, is never committed by default, and does not take the outcome of its producer's next one.
 func TestTransactionsAcrossAGap(t *testing.T) {
@@ -306,6 +413,20 @@ func TestOfflinePartitionKeepsItsRecoveryPoint(t *testing.T) {
 			t.Fatalf("%v\n%s", err, h.logs)
 		}
 	}
+}
+
+// TestJournalOutlivesPartitionMetadata: records that only the commit journal holds are restored although the
+// partition's own file of its topic id is gone.
+func TestJournalOutlivesPartitionMetadata(t *testing.T) {
+	t.Parallel()
+	h := start(t, func(o *Options) { o.Dirs, o.FS, o.JournalBytes = []string{"/data"}, vfs.NewMem(), 1<<20 })
+	h.makeJournals()
+	put(t, h.partition("t"), records("a"))
+	h.kill()
+	removeMatching(t, h.o.FS, "/data/t-0", "partition.metadata")
+	succeed(t, vfs.WriteFileAtomic(h.o.FS, layout.SegmentFile("/data/t-0", 0, layout.LogSuffix), "/data/t-0", nil))
+	h.open()
+	expect(t, h.partition("t"), "a")
 }
 
 // TestBadSwapFileReplacesNothing: a compacted segment that is empty, short or damaged does not take the place of intact ones.
