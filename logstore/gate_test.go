@@ -51,7 +51,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 			return fmt.Errorf("%d appends have begun", n)
 		}
 		if p.mu.TryLock() {
-			p.mu.Unlock()
+			p.mu.Unlock() // +checklocksforce: checklocks does not know TryLock
 			return errors.New("no append holds the lock")
 		}
 		return nil

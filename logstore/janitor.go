@@ -247,7 +247,7 @@ func (p *Partition) syncNames() error {
 
 // writeCheckpoints replaces a directory's recovery point and log start files. starts overrides log start offsets that are
 // to become durable before they become visible; a partition in it that lies elsewhere is about to be moved here.
-func (s *Store) writeCheckpoints(d *logDir, starts map[*Partition]int64) (err error) {
+func (s *Store) writeCheckpoints(d *logDir, starts map[*Partition]int64) error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	s.mu.Lock()
@@ -260,14 +260,9 @@ func (s *Store) writeCheckpoints(d *logDir, starts map[*Partition]int64) (err er
 		if b.dir != d {
 			continue
 		}
-		keep := func(into *checkpoint.Offsets, from map[checkpoint.Key][]int64) {
-			if numbers := from[key]; numbers != nil {
-				into.Add(key.Topic, key.Partition, numbers...)
-			}
-		}
-		keep(&points, b.st.RecoveryPoints)
-		keep(&logStarts, b.st.LogStarts)
-		keep(&cleaned, b.st.CleanedTo)
+		carryOver(&points, b.st.RecoveryPoints, key)
+		carryOver(&logStarts, b.st.LogStarts, key)
+		carryOver(&cleaned, b.st.CleanedTo, key)
 	}
 	all := s.All() // with mu, so that no partition is both broken and served
 	s.mu.Unlock()
@@ -287,11 +282,27 @@ func (s *Store) writeCheckpoints(d *logDir, starts map[*Partition]int64) (err er
 			cleaned.Add(p.topic, p.id, to)
 		}
 	}
-	defer func() {
-		if vfs.IsFull(err) {
-			err = errors.Join(err, s.enlistLogStarts(d, here))
-		}
-	}()
+	if err := s.writeCheckpointFiles(d, &points, &logStarts, &cleaned, here); vfs.IsFull(err) {
+		return errors.Join(err, s.enlistLogStarts(d, here))
+	} else if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	for _, key := range stale {
+		delete(d.stale, key)
+	}
+	s.mu.Unlock()
+	return nil
+}
+
+func carryOver(into *checkpoint.Offsets, from map[checkpoint.Key][]int64, key checkpoint.Key) {
+	if numbers := from[key]; numbers != nil {
+		into.Add(key.Topic, key.Partition, numbers...)
+	}
+}
+
+// writeCheckpointFiles does the I/O of writeCheckpoints. Caller: checkpointMu.
+func (s *Store) writeCheckpointFiles(d *logDir, points, logStarts, cleaned *checkpoint.Offsets, here []*Partition) error {
 	if cleaned.Len() > 0 || d.hasCleanedTo {
 		if err := cleaned.Write(s.fs, d.path, layout.CleanedToName); err != nil {
 			return err
@@ -304,15 +315,7 @@ func (s *Store) writeCheckpoints(d *logDir, starts map[*Partition]int64) (err er
 	if err := logStarts.Write(s.fs, d.path, layout.LogStartName); err != nil {
 		return err
 	}
-	if err := s.writeInventory(d, here); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	for _, key := range stale {
-		delete(d.stale, key)
-	}
-	s.mu.Unlock()
-	return nil
+	return s.writeInventory(d, here)
 }
 
 // Close flushes, writes checkpoints and snapshots and marks the shutdown as clean. When something fails the mark is not
