@@ -105,6 +105,7 @@ func (c *change) set(topic *meta.KafkaTopic) {
 		if removed.name == name {
 			// The directory must be free before the new topic takes it.
 			c.publish()
+			c.reset()
 			break
 		}
 	}
@@ -280,8 +281,8 @@ func (c *change) finish() error {
 	return errors.Join(c.errs...)
 }
 
-// publish makes the change visible, in the order that the observer promises, and
-// goes on from there.
+// publish makes the change visible, in the order that the observer promises. The view
+// owns the maps then, so a change that goes on calls reset.
 func (c *change) publish() {
 	c.open()
 	if len(c.image) == 0 && len(c.removed) == 0 {
@@ -314,7 +315,6 @@ func (c *change) publish() {
 	}
 	c.deleteLogs()
 	c.o.setAsideDrained()
-	c.reset()
 }
 
 func (c *change) nextImage() *meta.Image {
