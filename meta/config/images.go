@@ -119,7 +119,7 @@ func initialTopics(env []string) ([]InitialTopic, error) {
 
 func parseInitialTopic(entry string) (InitialTopic, bool) {
 	fields := strings.Split(entry, ":")
-	if len(fields) > 4 {
+	if len(fields) > 4 || len(fields) < 4 && strings.HasSuffix(entry, ":") { // "a: 3:1" is not the topics a and 3
 		return InitialTopic{}, false
 	}
 	fields = append(fields, "", "", "")
@@ -156,7 +156,7 @@ func initialUsers(env []string) ([]InitialUser, error) {
 		}
 	}
 	if len(names) != len(passwords) {
-		return nil, fmt.Errorf("KAFKA_CLIENT_USERS has %d entries and KAFKA_CLIENT_PASSWORDS has %d; give one password for each user, separated by commas", len(names), len(passwords))
+		return nil, fmt.Errorf("KAFKA_CLIENT_USERS has %d entries and KAFKA_CLIENT_PASSWORDS has %d; give one password for each user; commas, semicolons and spaces separate the entries", len(names), len(passwords))
 	}
 	var users []InitialUser
 	for i, name := range names {

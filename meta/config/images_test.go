@@ -114,6 +114,8 @@ func TestBadImageVariablesAreNamed(t *testing.T) {
 	t.Parallel()
 	const sasl = "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:9092 "
 	for env, want := range map[string]string{
+		"KAFKA_CREATE_TOPICS=a:": `"a:"`,
+		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=A:SASL_PLAINTEXT,A:PLAINTEXT":    "A has both",
 		"KAFKA_CREATE_TOPICS=a:0:1":                                            "KAFKA_CREATE_TOPICS",
 		"KAFKA_CREATE_TOPICS=a:1:one":                                          `"a:1:one"`,
 		"KAFKA_CREATE_TOPICS=:1:1":                                             "name:partitions:replicas",

@@ -82,7 +82,7 @@ var inertGroups = []inertGroup{
 		share.coordinator.state.topic.compression.codec share.coordinator.state.topic.num.partitions
 		share.coordinator.state.topic.prune.interval.ms share.coordinator.state.topic.segment.bytes
 		share.coordinator.threads share.coordinator.write.timeout.ms share.fetch.purgatory.purge.interval.requests`},
-	{why: "TLS, delegation tokens and SASL mechanisms other than SCRAM-SHA-512 are not built yet", keys: `
+	{why: "TLS, delegation tokens, JAAS logins and SASL mechanisms other than SCRAM-SHA-512 are not built yet", keys: `
 		delegation.token.expiry.check.interval.ms delegation.token.expiry.time.ms delegation.token.max.lifetime.ms
 		delegation.token.secret.key sasl.client.callback.handler.class sasl.jaas.config
 		sasl.kerberos.kinit.cmd sasl.kerberos.min.time.before.relogin sasl.kerberos.principal.to.local.rules

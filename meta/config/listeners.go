@@ -135,6 +135,9 @@ func (b *Broker) protocolMap() (map[string]string, error) {
 			return nil, &ValueError{Key: key, Value: value,
 				Allowed: "NAME:PROTOCOL, separated by commas, with the protocols PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL"}
 		}
+		if other, twice := out[name]; twice && other != protocol {
+			return nil, &ValueError{Key: key, Value: value, Allowed: "one protocol for each name", Why: name + " has both " + other + " and " + protocol}
+		}
 		out[name] = protocol
 	}
 	return out, nil
