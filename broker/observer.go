@@ -204,6 +204,9 @@ func (o *observer) follow(ctx context.Context, events <-chan meta.Event) {
 	defer retry.Stop()
 	var trashPoll <-chan time.Time // nil while the trash is empty: an idle broker sleeps
 	for {
+		if o.resourcesAreBack {
+			o.claimInternalTopics(ctx)
+		}
 		if trashPoll == nil && o.trash.bin.Len() > 0 {
 			trashPoll = time.After(limits.TrashPoll)
 		}
@@ -225,9 +228,6 @@ func (o *observer) follow(ctx context.Context, events <-chan meta.Event) {
 			o.retryFailed()
 			if o.cleanupPause != "" {
 				o.applyDefaults(ctx)
-			}
-			if o.resourcesAreBack {
-				o.claimInternalTopics(ctx)
 			}
 		case <-trashPoll:
 			trashPoll = nil

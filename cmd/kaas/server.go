@@ -49,6 +49,7 @@ type server struct {
 	trash     *trash.Bin // nil in dev mode
 	images    *meta.Images
 	resources meta.ResourceStore
+	files     *filestore.Store // behind resources; nil in dev mode
 	// wrapResources stands in front of the store for all but its own closing; nil in
 	// production.
 	wrapResources func(meta.ResourceStore) meta.ResourceStore
@@ -94,7 +95,7 @@ func startWith(ctx context.Context, cfg *config.Broker, logger *slog.Logger, lev
 	s.health.NotReady("start", "the broker is starting")
 	processMetrics(s.registry, s.health)
 	for _, step := range []func(context.Context) error{
-		s.compilePolicies, s.startHTTP, s.startStore, s.startProfiling, s.startResources, s.startUsers, s.startBroker,
+		s.compilePolicies, s.startHTTP, s.startStore, s.startProfiling, s.startResources, s.checkACLFiles, s.startUsers, s.startBroker,
 		s.startProducerExpiry, s.createInitial, s.startNetwork,
 	} {
 		if err := step(ctx); err != nil {
@@ -249,7 +250,7 @@ func (s *server) startResources(ctx context.Context) error {
 		return err
 	}
 	resourceMetrics(s.registry, files)
-	s.resources = files
+	s.files, s.resources = files, files
 	if s.wrapResources != nil {
 		s.resources = s.wrapResources(files)
 	}
@@ -273,10 +274,6 @@ func (s *server) startResources(ctx context.Context) error {
 		return err
 	}
 	return s.startNamedConfigs(ctx)
-}
-
-func (s *server) vetRemoval(topic *meta.KafkaTopic) error {
-	return admin.VetRemoval(s.config, s.policies, topic)
 }
 
 // resourcesDir is where resources are files; "" in dev mode.
@@ -417,7 +414,7 @@ func (s *server) startBroker(ctx context.Context) (err error) {
 		Authorizer: authorizer, Users: s.users, Quotas: s.quotas,
 		Resources: s.resources, Images: s.images, Config: s.config, Logs: s.store, Logger: s.logger, LogLevel: s.level, DropTopic: s.dropTopic(), Policies: s.policies,
 		ResourcesDir:  s.resourcesDir(),
-		CheckCreation: func(name string, automatic bool) error { return s.broker.CheckCreation(name, automatic) },
+		CheckCreation: s.checkCreation,
 	})
 	dataPool := admin.NewPool(limits.DataPoolWorkers, limits.DataPoolQueue, s.logger)
 	poolMetrics(s.registry, "admin", int(s.config.AdminWorkers), s.admin.Pool())

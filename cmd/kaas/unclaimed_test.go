@@ -102,3 +102,27 @@ func TestCleanupPausesWithoutTheTopicDefaults(t *testing.T) {
 		})
 	}
 }
+
+func TestUnreadableManifestKeepsItsTopicName(t *testing.T) {
+	t.Parallel()
+	c := startIn(t, t.TempDir())
+	file := filepath.Join(c.resourcesDir(), "mine.yaml")
+	must(t, os.WriteFile(file, []byte("apiVersion: kaas.io/v1alpha1\nkind: KafkaTopic\nmetadata:\n  name: ledger\nspec: {\n"), 0o600))
+	c.rescan()
+	if c.autoCreates("ledger") || !c.autoCreates("ledge") {
+		t.Error("only the name in the unreadable file must be refused")
+	}
+}
+
+func TestUnreadableACLsDoNotOpenTheBroker(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	must(t, os.Mkdir(filepath.Join(dir, "resources"), 0o700))
+	must(t, os.WriteFile(filepath.Join(dir, "resources", "team.yaml"), []byte("kind: KafkaUser\nspec: {\n"), 0o600))
+	const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	p := startProcess(t, onFreePorts("--override", "log.dirs="+dir, "--override", authorizer, "--override", "allow.everyone.if.no.acl.found=true")...)
+	if code := p.awaitExit(); code != 1 || !strings.Contains(p.text(), "team.yaml cannot be read and may hold ACLs") {
+		t.Errorf("exit code %d", code)
+	}
+	startIn(t, dir, authorizer) // missing ACLs deny here
+}

@@ -1,7 +1,6 @@
 package filestore
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"path/filepath"
@@ -147,18 +146,12 @@ func (s *Store) keepProtected(now time.Time) {
 	}
 }
 
-// mentionsBrokerConfig reports whether a file that cannot be parsed is meant to hold a KafkaBrokerConfig.
-func mentionsBrokerConfig(path string, content []byte) bool {
-	kind := strings.ToLower(string(meta.KindBrokerConfig))
-	return strings.Contains(strings.ToLower(filepath.Base(path)), kind) || bytes.Contains(bytes.ToLower(content), []byte(kind))
-}
-
 // MissingBrokerConfigs implements meta.RemovalHistory.
 func (s *Store) MissingBrokerConfigs() (missing []meta.MissingBrokerConfig) {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 	for path, file := range s.files {
-		if file.unreadBrokerConfig {
+		if file.hints.brokerConfig {
 			missing = append(missing, meta.MissingBrokerConfig{Source: path})
 		}
 	}

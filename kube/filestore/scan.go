@@ -341,7 +341,7 @@ func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 		if old != nil { // the last good state stays
 			next.keepGood(old)
 		}
-		next.unreadBrokerConfig = len(next.keys()) == 0 && mentionsBrokerConfig(path, content)
+		next.hints = guessContent(path, content, len(next.keys()) == 0)
 		if old == nil || old.broken == nil || old.broken.Error() != err.Error() {
 			s.logger.Error("a resource file can't be read; what it said before stays in force", "file", path, "error", err)
 		}

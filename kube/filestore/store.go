@@ -122,8 +122,7 @@ var (
 
 // resourceFile is what the last look at a file found.
 type resourceFile struct {
-	// unreadBrokerConfig is set for a file that was never readable and seems to hold a KafkaBrokerConfig.
-	unreadBrokerConfig bool
+	hints hints // of a file that cannot be parsed
 
 	sizeBytes, modifiedMs int64
 	sum                   [sha256.Size]byte
