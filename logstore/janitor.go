@@ -130,6 +130,9 @@ func (p *Partition) writeOutLocked() error {
 func (s *Store) checkpoint() {
 	dirty := map[*logDir]map[*Partition]int64{}
 	for _, p := range s.All() {
+		if p.failIfDirectoryIsGone() && dirty[p.logDir()] == nil {
+			dirty[p.logDir()] = map[*Partition]int64{} // for its end offset in the inventory
+		}
 		point, changed, err := p.prepareCheckpoint()
 		if err != nil {
 			s.logger.Warn("partition left out of the checkpoint", "topic", p.topic, "partition", p.id, "error", err)
@@ -362,14 +365,7 @@ func (s *Store) Close(ctx context.Context) error {
 	if journals != nil {
 		errs = append(errs, journals)
 	}
-	for _, d := range s.dirs {
-		if len(errs) > 0 {
-			break
-		}
-		if err := s.markClean(d, ends[d]); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", d.path, err))
-		}
-	}
+	errs = s.markStopped(ctx, ends, errs)
 	for _, p := range all {
 		p.close()
 	}
@@ -492,6 +488,23 @@ func (p *Partition) finish(add func(numbers ...int64)) error {
 	known := min(int64(p.producers.Len()), 1)
 	add(append(append([]int64{end.Offset, g.BaseOffset, g.SizeBytes.Load(), known}, g.Sums().Numbers()...), int64(p.epochs.Latest()))...)
 	return nil
+}
+
+// markStopped marks the log directories as clean unless something has failed. It then writes the checkpoints all the same: the
+// journals are gone, and the inventory is what remains of the offsets of a partition whose directory was removed.
+func (s *Store) markStopped(ctx context.Context, ends map[*logDir]*checkpoint.Offsets, errs []error) []error {
+	for _, d := range s.dirs {
+		var err error
+		if len(errs) == 0 {
+			err = s.markClean(d, ends[d])
+		} else if ctx.Err() == nil {
+			err = s.writeCheckpoints(d, nil)
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", d.path, err))
+		}
+	}
+	return errs
 }
 
 func (s *Store) markClean(d *logDir, ends *checkpoint.Offsets) error {

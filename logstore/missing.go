@@ -66,6 +66,22 @@ func (s *Store) delist(key checkpoint.Key) {
 	}
 }
 
+// failIfDirectoryIsGone takes a partition offline whose directory was removed while it was written to. Its open
+// files would go on taking records that no start finds again.
+func (p *Partition) failIfDirectoryIsGone() bool {
+	if p.durable.Load() == p.recoveryPoint.Load() || p.failure.Load() != nil {
+		return false
+	}
+	p.headMu.Lock() // a move or a deletion renames the directory under it
+	_, err := p.store.fs.Stat(p.path())
+	p.headMu.Unlock()
+	if !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	p.fail(fmt.Errorf("its directory is missing; restore it, or restart the broker to go on without its records: %w", err))
+	return true
+}
+
 // writeInventory replaces the inventory of d. Partitions that are missing or cannot be recovered keep
 // their lines. Caller: checkpointMu.
 func (s *Store) writeInventory(d *logDir, here []*Partition) error {

@@ -96,3 +96,28 @@ func TestKafkasDirectoryIsRefused(t *testing.T) {
 	succeed(t, os.Mkdir(filepath.Join(kafka, layout.ResourcesName), 0o755))
 	start(t, func(o *Options) { o.Dirs = []string{fresh, empty, kafka} })
 }
+
+func TestDirectoryRemovedUnderARunningStore(t *testing.T) {
+	t.Parallel()
+	for _, checkpointed := range []bool{false, true} {
+		h := start(t)
+		p := h.partition("t")
+		put(t, p, records("a", "b"))
+		if err := os.RemoveAll(p.path()); err != nil {
+			t.Fatal(err)
+		}
+		put(t, p, records("c"))
+		if checkpointed {
+			if h.s.checkpoint(); len(h.s.Offline()) != 1 {
+				t.Errorf("offline after a checkpoint: %q", h.s.Offline())
+			}
+			h.kill()
+		} else if err := h.s.Close(t.Context()); err == nil {
+			t.Error("the stop reports no error")
+		}
+		h.open()
+		if end := h.partition("t").LogEndOffset(); end != 3 || h.s.Losses().MissingPartitions != 1 {
+			t.Errorf("checkpointed %v: the next offset is %d, losses %+v", checkpointed, end, h.s.Losses())
+		}
+	}
+}

@@ -139,7 +139,7 @@ func (t *Task) cleanedByKafka(g *Segment, next int64) bool {
 }
 
 // sealedEnd is the offset after the last batch of a sealed segment. As a rule it reads only the headers
-// after the last index entry. A segment that cannot be read counts as complete: its readers get the error.
+// after the last index entry. A segment that cannot be read is reported and left as it is.
 func (t *Task) sealedEnd(g *Segment, next int64) int64 {
 	if g.walked {
 		return g.EndOffset
@@ -152,6 +152,10 @@ func (t *Task) sealedEnd(g *Segment, next int64) int64 {
 	if err == nil && last == nil {
 		return g.BaseOffset
 	}
+	intactBytes := at
+	if err != nil && last != nil {
+		intactBytes += int64(last.SizeBytes())
+	}
 	if err == nil && last.LastOffset()+1 < next { // a flipped bit in the header must not pass for a gap
 		last = make(batch.View, last.SizeBytes())
 		if _, err = g.file.ReadAt(last, at); err == nil {
@@ -159,7 +163,10 @@ func (t *Task) sealedEnd(g *Segment, next int64) int64 {
 		}
 	}
 	if err != nil {
-		t.Logger.Warn("the end of a segment cannot be read", "file", g.path(layout.LogSuffix), "error", err)
+		t.Gaps++
+		t.Logger.Error("the end of a segment cannot be read, and consumers stop there. Stop the broker and restore the file, "+
+			"or keep a copy and truncate it to intactBytes so that consumers skip the rest",
+			"file", g.path(layout.LogSuffix), "intactBytes", intactBytes, "error", err)
 		return next
 	}
 	return last.LastOffset() + 1
@@ -179,7 +186,7 @@ func (t *Task) lastHeader(g *Segment, from int64) (last batch.View, position int
 			return last, position, err
 		}
 		if v.BaseOffset() < end {
-			return nil, 0, logfile.ErrTorn
+			return last, position, logfile.ErrTorn
 		}
 		last, position = append(last[:0], v...), at
 	}
