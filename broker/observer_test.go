@@ -341,7 +341,7 @@ func directories(t testing.TB, dir string) []string {
 	}
 	var names []string
 	for _, entry := range entries {
-		if !entry.IsDir() {
+		if !entry.IsDir() || entry.Name() == "trash" {
 			continue
 		}
 		name, stray := strings.CutSuffix(entry.Name(), "-stray")

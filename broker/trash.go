@@ -33,6 +33,8 @@ type trashState struct {
 	draining sync.Map
 	// restoring are the entries whose topics are served, but not yet with all partitions and offsets.
 	restoring map[meta.UUID]bool
+	// retentionPublished is set when the trash directory has this process's topic.trash.retention.ms.
+	retentionPublished bool
 	// evictAfter delays the next eviction, see limits.TrashEvictionPause.
 	evictAfter time.Time
 	// usage is Store.Usage; tests replace it.
@@ -65,6 +67,7 @@ func (o *observer) writeTrashEntries(removed []removedTopic) {
 	if len(names) == 0 {
 		return
 	}
+	o.publishTrashRetention()
 	ctx, cancel := context.WithTimeout(context.Background(), limits.TrashCoordinatorWait)
 	defer cancel()
 	offsets, saveErr := o.broker.coordinators.SaveOffsets(ctx, names)

@@ -15,6 +15,7 @@ var errNoOffsetsTopic = errors.New(meta.ConsumerOffsetsTopic + " does not exist;
 
 // tendTrash runs every limits.TrashPoll while the trash has entries.
 func (o *observer) tendTrash(ctx context.Context) {
+	o.publishTrashRetention()
 	o.finishRestores(o.broker.view.Load().topics)
 	o.setAsideDrained()
 	o.answerTrashRequests(ctx)
@@ -32,6 +33,16 @@ func (o *observer) tendTrash(ctx context.Context) {
 	}
 	if !now.Before(o.trash.evictAfter) {
 		o.evictTrash()
+	}
+}
+
+func (o *observer) publishTrashRetention() {
+	if o.trash.retentionPublished {
+		return
+	}
+	err := o.trash.bin.PublishRetention(o.broker.Config.TopicTrashRetentionMs)
+	if o.trash.retentionPublished = err == nil; err != nil {
+		o.trash.warnings.Warn(o.log, "the trash directory cannot be written; trying again", "error", err)
 	}
 }
 
@@ -57,8 +68,11 @@ func (o *observer) evictTrash() {
 	}
 	o.trash.evictAfter = o.broker.Clock().Add(limits.TrashEvictionPause)
 	for _, e := range o.trash.bin.Entries() {
+		if e.SetAside || e.SizeBytes == 0 {
+			continue
+		}
 		dirs, err := o.broker.Store.Locate(e.Name(), e.ID(), e.Partitions())
-		if err == nil && e.SizeBytes > 0 && slices.ContainsFunc(dirs, func(dir string) bool { return short[dir] > 0 }) {
+		if err == nil && slices.ContainsFunc(dirs, func(dir string) bool { return short[dir] > 0 }) {
 			if err = o.purge(e, "its volume is short of space"); err == nil {
 				for dir := range short { // all of them, since several log directories may share a volume
 					short[dir] -= e.SizeBytes
@@ -134,6 +148,12 @@ func (o *observer) restoreResource(ctx context.Context, e *trash.Entry, replace 
 	if holder == nil {
 		restored.Metadata.ResourceVersion = ""
 		_, err = resources.Create(ctx, restored)
+		return err
+	}
+	if e.SetAside { // its configuration is not known, so the manifest that has the name decides
+		holder.Metadata.ResourceVersion, holder.Status.TopicID, holder.Status.TopicName = "", e.ID(), e.Name()
+		holder.Status.PartitionCount = max(holder.Status.PartitionCount, e.Partitions())
+		_, err = resources.UpdateStatus(ctx, holder)
 		return err
 	}
 	// The spec comes back too: the other topic's retention could delete the restored records.

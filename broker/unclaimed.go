@@ -8,6 +8,7 @@ import (
 
 	"kaas/broker/leftover"
 	"kaas/internal/limits"
+	"kaas/internal/trash"
 	"kaas/logstore"
 	"kaas/meta"
 )
@@ -25,9 +26,14 @@ type unclaimedData struct {
 func (o *observer) findUnclaimed(ctx context.Context, objects []meta.Object) {
 	b := o.broker
 	inTrash := func(p *logstore.Partition) bool { return o.trash.bin.Get(p.TopicID()) != nil }
+	before := map[*logstore.Partition]int64{}
+	for _, p := range b.Store.All() {
+		before[p] = p.SizeBytes()
+	}
 	leftover.SetAsideExcept(b.Store, b.Resources, objects, o.log, func(p *logstore.Partition) bool {
 		return inTrash(p) || meta.IsInternalTopicName(p.Topic()) && b.topic(p.Topic()) == nil
 	})
+	o.listSetAside(before)
 	found := &unclaimedData{partitions: map[string]int32{}, resourcesMissing: len(b.view.Load().topics) == 0}
 	for _, p := range b.Store.All() {
 		if b.topic(p.Topic()) == nil && !inTrash(p) {
@@ -37,6 +43,26 @@ func (o *observer) findUnclaimed(ctx context.Context, objects []meta.Object) {
 	o.unclaimed.Store(found)
 	if !found.resourcesMissing {
 		o.claimInternalTopics(ctx)
+	}
+}
+
+// listSetAside gives the topics that the start has set aside entries in the trash, so that they can be restored
+// without their status. before has the sizes of the partitions that were open.
+func (o *observer) listSetAside(before map[*logstore.Partition]int64) {
+	type topic struct {
+		name       string
+		partitions int32
+		sizeBytes  int64
+	}
+	topics := map[meta.UUID]topic{}
+	for p, sizeBytes := range before {
+		if id := meta.UUID(p.TopicID()); !id.IsZero() && o.broker.Store.Get(p.Topic(), p.ID()) != p && o.broker.topicByID(id) == nil {
+			topics[id] = topic{p.Topic(), max(topics[id].partitions, p.ID()+1), topics[id].sizeBytes + sizeBytes}
+		}
+	}
+	for id, t := range topics {
+		entry := trash.NewSetAsideEntry(t.name, id, t.partitions, o.broker.Clock(), t.sizeBytes)
+		o.warnOfTrash(entry, o.trash.bin.Put(entry))
 	}
 }
 

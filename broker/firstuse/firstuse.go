@@ -81,5 +81,9 @@ func (t *Topics) InternalResource(name string, partitions int32) *meta.KafkaTopi
 }
 
 func compacted(segmentBytes int32) map[string]string {
-	return map[string]string{"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": fmt.Sprint(segmentBytes)}
+	sizeKey := "segment.bytes"
+	if config.TopicKey(sizeKey).Validate(fmt.Sprint(segmentBytes)) != nil {
+		sizeKey = "internal.segment.bytes" // the broker's keys take sizes that a topic's key refuses
+	}
+	return map[string]string{"cleanup.policy": "compact", "compression.type": "producer", sizeKey: fmt.Sprint(segmentBytes)}
 }

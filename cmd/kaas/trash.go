@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 	"kaas/internal/trash"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/meta"
 	"kaas/meta/config"
 )
 
@@ -106,14 +108,27 @@ func (f *trashFlags) list(out io.Writer) error {
 		return err
 	}
 	entries, unreadable := dir.List()
+	retentionMs, err := dir.RetentionMs()
+	if err != nil { // no broker has written it yet
+		retentionMs = cfg.TopicTrashRetentionMs
+	}
+	requests, err := dir.Requests()
+	if err != nil {
+		return err
+	}
+	pending := map[meta.UUID]string{}
+	for _, r := range requests {
+		pending[r.ID] = strings.TrimPrefix(string(r.Action), ".")
+	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	rows := []string{"TOPIC\tID\tPARTITIONS\tBYTES\tOFFSETS\tREMOVED\tEXPIRES"}
+	rows := []string{"TOPIC\tID\tPARTITIONS\tBYTES\tOFFSETS\tREMOVED\tEXPIRES\tPENDING"}
 	for _, e := range entries {
 		expires := "never"
-		if expiry, ok := e.Expiry(cfg.TopicTrashRetentionMs); ok {
+		if expiry, ok := e.Expiry(retentionMs); ok {
 			expires = expiry.Format(time.RFC3339)
 		}
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%d\t%d\t%d\t%s\t%s", e.Name(), e.ID(), e.Partitions(), e.SizeBytes, len(e.Offsets), e.RemovedAt.Format(time.RFC3339), expires))
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%d\t%d\t%d\t%s\t%s\t%s", e.Name(), e.ID(), e.Partitions(), e.SizeBytes, len(e.Offsets),
+			e.RemovedAt.Format(time.RFC3339), expires, cmp.Or(pending[e.ID()], "-")))
 	}
 	_, err = fmt.Fprintln(table, strings.Join(rows, "\n"))
 	return errors.Join(err, table.Flush(), unreadable)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -86,7 +87,10 @@ func (c *configured) moveToTrash(topic string) (putBack func()) {
 	c.t.Helper()
 	id := c.images.Load().Topic(topic).ID
 	putBack = c.removeFile(c.manifest(topic))
-	eventually(c.t, func() bool { return c.trash.Get(id) != nil })
+	eventually(c.t, func() bool {
+		out, err := c.trashCommand("list")
+		return err == nil && strings.Contains(out, id.String())
+	})
 	return putBack
 }
 
@@ -256,6 +260,36 @@ func TestProtectedTopicStaysWithoutItsManifest(t *testing.T) {
 		c.removeFile(c.manifest("orders"))
 		if deleted, _ := kadm.NewClient(c.client).DeleteTopic(t.Context(), "orders"); deleted.Topic != "orders" || deleted.Err != deletion {
 			t.Errorf("%s: DeleteTopics: %+v", setting, deleted)
+		}
+	}
+}
+
+func TestListShowsTheBrokersRetention(t *testing.T) {
+	t.Parallel()
+	c := startIn(t, t.TempDir(), "topic.trash.retention.ms=-1")
+	c.fill("orders", 0, nil)
+	c.moveToTrash("orders")
+	if out, err := c.trashCommand("list"); err != nil || !strings.HasSuffix(out, "never    -\n") {
+		t.Errorf("list: %q, %v", out, err)
+	}
+}
+
+func TestSetAsideTopicIsRestoredWithoutItsStatus(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := startIn(t, dir)
+	c.fill("other", 0, nil)
+	ids := map[string]meta.UUID{"a": c.fill("a", 2, nil), "b": c.fill("b", 3, nil)}
+	c.end()
+	must(t, errors.Join(os.Remove(c.manifest("a")), os.Remove(c.manifest("b"))))
+	c = startIn(t, dir, "topic.trash.retention.ms=0") // which must not apply to them
+	c.fill("b", 0, map[string]*string{"retention.ms": kadm.StringPtr("9000000000")})
+	for name, want := range map[string]struct{ records, retentionMs int64 }{"a": {2, -1}, "b": {3, 9000000000}} {
+		_, err := c.trashCommand("restore", ids[name].String(), "--replace")
+		must(t, err)
+		c.awaitTopic(name, ids[name], want.records)
+		if got := c.store.Get(name, 0).Config().RetentionMs; got != want.retentionMs {
+			t.Errorf("%s has retention.ms %d", name, got)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func (c *configured) awaitRetention() {
 func TestUnclaimedDataIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := startIn(t, dir)
+	c := startIn(t, dir, "offsets.topic.segment.bytes=2000")
 	id := c.fill("ledger", 2, keptForEver)
 	c.commit("ledger", 1)
 	c.end()

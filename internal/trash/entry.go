@@ -32,11 +32,14 @@ type Dir struct {
 
 // Entry is one topic in the trash.
 type Entry struct {
-	Version   int              `json:"version"`
-	RemovedAt time.Time        `json:"removedAt"`
-	SizeBytes int64            `json:"sizeBytes"`
-	Topic     *meta.KafkaTopic `json:"topic"`
-	Offsets   []Offset         `json:"offsets,omitempty"`
+	Version   int       `json:"version"`
+	RemovedAt time.Time `json:"removedAt"`
+	SizeBytes int64     `json:"sizeBytes"`
+	// SetAside marks data that a start found without a resource. Nobody is known to have removed it, so it is
+	// purged on request only. Its configuration is not known.
+	SetAside bool             `json:"setAside,omitempty"`
+	Topic    *meta.KafkaTopic `json:"topic"`
+	Offsets  []Offset         `json:"offsets,omitempty"`
 }
 
 // Offset is a committed offset. Clients may send any bytes as group and metadata, and a JSON string would
@@ -58,6 +61,20 @@ func NewEntry(topic *meta.KafkaTopic, removedAt time.Time, sizeBytes int64, offs
 	return e
 }
 
+// NewSetAsideEntry describes data without a resource. Its manifest keeps every record.
+func NewSetAsideEntry(name string, id meta.UUID, partitions int32, at time.Time, sizeBytes int64) *Entry {
+	topic := meta.NewKafkaTopic(name)
+	topic.Spec.Partitions = &partitions
+	topic.Spec.Config = map[string]any{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+	topic.Status = meta.KafkaTopicStatus{TopicID: id, TopicName: name, PartitionCount: partitions, Config: map[string]string{}}
+	for key, value := range topic.Spec.Config {
+		topic.Status.Config[key] = fmt.Sprint(value)
+	}
+	e := NewEntry(topic, at, sizeBytes, nil)
+	e.SetAside = true
+	return e
+}
+
 // ID is the topic id.
 func (e *Entry) ID() meta.UUID { return e.Topic.Status.TopicID }
 
@@ -69,7 +86,7 @@ func (e *Entry) Partitions() int32 { return e.Topic.Status.PartitionCount }
 
 // Expiry is when the entry is purged with this topic.trash.retention.ms; false means never.
 func (e *Entry) Expiry(retentionMs int64) (time.Time, bool) {
-	if retentionMs < 0 || retentionMs > math.MaxInt64/int64(time.Millisecond) {
+	if e.SetAside || retentionMs < 0 || retentionMs > math.MaxInt64/int64(time.Millisecond) {
 		return time.Time{}, false
 	}
 	return e.RemovedAt.Add(time.Duration(retentionMs) * time.Millisecond), true

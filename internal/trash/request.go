@@ -56,8 +56,8 @@ func (d Dir) Outcome(r Request) (answered bool, refusal string, err error) {
 }
 
 // Requests returns the requests that wait for an answer. Those that destroy come last.
-func (b *Bin) Requests() (requests []Request, err error) {
-	ids, err := b.dir.ids()
+func (d Dir) Requests() (requests []Request, err error) {
+	ids, err := d.ids()
 	for _, action := range []Action{Restore, Replace, Purge} {
 		for _, id := range ids[string(action)] {
 			requests = append(requests, Request{id, action})
@@ -65,6 +65,9 @@ func (b *Bin) Requests() (requests []Request, err error) {
 	}
 	return requests, err
 }
+
+// Requests is Dir.Requests.
+func (b *Bin) Requests() ([]Request, error) { return b.dir.Requests() }
 
 // Refuse answers a request with the reason why it is not carried out. Remove answers the others.
 func (b *Bin) Refuse(r Request, reason error) error {

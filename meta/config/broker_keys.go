@@ -240,7 +240,7 @@ var brokerKeys = []Key{
 	{Name: "alter.config.policy", Type: String, Default: "", OwnKey: true,
 		Doc: "CEL expression that vets changes of topic and broker configuration."},
 	{Name: "delete.topic.policy", Type: String, Default: "", OwnKey: true,
-		Doc: "CEL expression that vets DeleteTopics."},
+		Doc: "CEL expression that vets DeleteTopics and the removal of a topic's manifest."},
 
 	// Profiling.
 	{Name: "profiling.pyroscope.server.address", Type: String, Default: "", OwnKey: true, check: check{validURL, "http://host:port or https://host:port, or nothing to switch it off"},

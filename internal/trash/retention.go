@@ -1,0 +1,31 @@
+package trash
+
+import (
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
+)
+
+// retentionName is the file that tells `kaas trash list` the broker's topic.trash.retention.ms. The command may
+// not have been given all of the broker's settings.
+const retentionName = "retention-ms"
+
+// PublishRetention writes the broker's topic.trash.retention.ms.
+func (b *Bin) PublishRetention(retentionMs int64) error {
+	if err := vfs.MakeDir(b.dir.FS, b.dir.Path); err != nil {
+		return err
+	}
+	return vfs.WriteFileAtomic(b.dir.FS, filepath.Join(b.dir.Path, retentionName), b.dir.Path, []byte(strconv.FormatInt(retentionMs, 10)+"\n"))
+}
+
+// RetentionMs returns what the broker has published last.
+func (d Dir) RetentionMs() (int64, error) {
+	text, err := vfs.ReadFile(d.FS, filepath.Join(d.Path, retentionName), limits.StoreFileBytes)
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+}
