@@ -33,7 +33,8 @@ type core struct {
 	// offload runs work elsewhere and then done in a turn of this incarnation. Set before
 	// the first turn.
 	offload func(work func(), done func(t *Turn))
-	now     Turn // what turn returns
+	admit   func(part any) bool // set during Turn.WithAdmission
+	now     Turn                // what turn returns
 }
 
 // parkedReply leaves when the batch is committed.

@@ -8,20 +8,19 @@ type Turn struct {
 	// WallMs is the time of day in ms since 1970, for timestamps in records.
 	WallMs int64
 
-	core  *core
-	admit func(part any) bool
+	core *core
 }
 
 // WithAdmission calls read. Meanwhile admit decides the calls of Admit.
 func (t *Turn) WithAdmission(admit func(part any) bool, read func()) {
-	t.admit = admit
+	t.core.admit = admit
 	read()
-	t.admit = nil
+	t.core.admit = nil
 }
 
 // Admit reports whether there is memory for a part of an answer. A machine asks before it keeps
 // the part for Reply. Outside of WithAdmission the answer is always true.
-func (t *Turn) Admit(part any) bool { return t.admit == nil || t.admit(part) }
+func (t *Turn) Admit(part any) bool { return t.core.admit == nil || t.core.admit(part) }
 
 // Room is how many bytes of records, counted by Record.Bytes, fit into one Emit.
 func (t *Turn) Room() int { return t.core.maxBatch - batchOverheadBytes }

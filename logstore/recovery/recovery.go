@@ -36,6 +36,8 @@ type Task struct {
 	// it, or written again when Relaxed. -1: not known, because the process is a new one.
 	Durable int64
 	Relaxed bool
+	// Restore, if set, is called with the topic id before the segments are looked at, and may write into them.
+	Restore func(topicID [16]byte) error
 	// Journal is the commit journal of the log directory; what it holds of the partition is written into
 	// the segments first. Nil: there is none.
 	Journal *journal.Contents
@@ -168,6 +170,11 @@ func (t *Task) run() error {
 	}
 	if err := t.finishSwaps(); err != nil {
 		return err
+	}
+	if t.Restore != nil {
+		if err := t.Restore(id); err != nil {
+			return err
+		}
 	}
 	if t.Journal != nil {
 		n, err := t.applyJournal(t.Journal, id)

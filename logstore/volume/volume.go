@@ -29,7 +29,7 @@ type Dir struct {
 	lock      vfs.Lock // nil: let go of
 	held      vfs.Lock // the same, and never cleared: RenewLock may run during Unlock
 	names     sharedSync
-	inventory inventory
+	inventory *inventory
 }
 
 // OpenAll locks every directory, agrees on the cluster id ("": that of the directories, or a new one) and writes
@@ -51,7 +51,7 @@ func openAll(k *Known, paths []string, brokerID int32, wanted string) (dirs []*D
 	var metas []checkpoint.MetaProperties
 	clusterID = wanted
 	for _, path := range paths {
-		d := &Dir{Path: path, fs: k.fs, logger: k.logger}
+		d := &Dir{Path: path, fs: k.fs, logger: k.logger, inventory: new(inventory)}
 		var locked *vfs.LockedError
 		if err := d.take(); errors.As(err, &locked) {
 			return dirs, "", err
