@@ -57,6 +57,15 @@ func newDataBrokerOn(t testing.TB, files vfs.FS, topics testTopics, changes ...f
 	for _, change := range changes {
 		change(&cfg)
 	}
+	if files == nil {
+		memory := vfs.NewMem()
+		files = memory
+		t.Cleanup(func() { // each of its files holds a descriptor
+			if err := memory.Close(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
 	listener := &lateListener{}
 	logger := slog.New(slog.DiscardHandler)
 	store, err := logstore.Open(t.Context(), logstore.Options{Dirs: []string{t.TempDir()}, Logger: logger, FS: files, InMemory: true, Listener: listener, BrokerID: 1})
