@@ -17,7 +17,8 @@ import (
 )
 
 // observer makes the broker serve what the topic resources say. It writes
-// resources only to bring data back (trash_upkeep.go, unclaimed.go). All changes of the view and of the image are made on its one
+// resources only to bring data back (trash_upkeep.go, unclaimed.go).
+// All changes of the view and of the image are made on its one
 // goroutine, which is why it needs no lock for them; applying a change blocks on
 // the disk and therefore never happens on an event loop.
 //

@@ -31,7 +31,7 @@ type trashState struct {
 	// draining holds partitions in the trash that are still open, as *logstore.Partition keys. Their open
 	// transactions need markers, or the last stable offset would be stuck after a restore.
 	draining sync.Map
-	// restoring are the entries whose topics are served, but not yet with all partitions and offsets.
+	// restoring are the entries whose topics are served, but whose offsets are not back yet.
 	restoring map[meta.UUID]bool
 	// retentionPublished is set when the trash directory has this process's topic.trash.retention.ms.
 	retentionPublished bool

@@ -10,12 +10,18 @@ import (
 	"kaas/meta"
 )
 
+// takeOverObserver stops the observer's goroutine, so that the test can take its place.
+func takeOverObserver(tb *testBroker) *observer {
+	o := &tb.Broker.observer
+	o.stop()
+	o.stopped = make(chan struct{})
+	return o
+}
+
 func TestOldestTrashGoesWhenSpaceIsShort(t *testing.T) {
 	t.Parallel()
 	tb := startBroker(t, withResources(newMemoryResources()))
-	tb.Broker.observer.stop() // the test takes the place of its goroutine
-	o := &tb.Broker.observer
-	o.stopped = make(chan struct{})
+	o := takeOverObserver(tb)
 	for i, name := range []string{"newest", "oldest", "middle"} {
 		topic := readyTopic(name, byte(i+1), 1, nil)
 		if _, err := tb.Store.Ensure(name, topic.Status.TopicID, 0, logstore.DefaultConfig()); err != nil {
@@ -62,5 +68,38 @@ func TestVanishedResourceKeepsItsLogs(t *testing.T) {
 	tb.shutdown()
 	if tb.Broker.observer.trash.bin.Get(meta.UUID{1}) == nil || tb.Store.AsidePath("ledger") == "" {
 		t.Errorf("it is not in the trash: %v", directories(t, tb.dir))
+	}
+}
+
+func TestSetAsideDataIsNotEvicted(t *testing.T) {
+	t.Parallel()
+	tb := startBroker(t, withResources(newMemoryResources()))
+	o := takeOverObserver(tb)
+	id := meta.UUID{1}
+	if _, err := tb.Store.Ensure("ledger", id, 0, logstore.DefaultConfig()); err != nil {
+		t.Fatal(err)
+	}
+	if err := o.trash.bin.Put(trash.NewSetAsideEntry("ledger", id, 1, time.Now().AddDate(-1, 0, 0), 1000)); err != nil {
+		t.Fatal(err)
+	}
+	o.trash.usage = func(string) (int64, int64, error) { return 1 << 40, 0, nil }
+	if o.tendTrash(t.Context()); o.trash.bin.Get(id) == nil || tb.Store.Get("ledger", 0) == nil {
+		t.Error("data that nobody removed was purged by age or for space")
+	}
+}
+
+// The directory of another topic id stays in a partition's place when it cannot be set aside.
+func TestDeletionSparesAnotherTopicID(t *testing.T) {
+	t.Parallel()
+	tb := startBroker(t, withResources(newMemoryResources()))
+	change := takeOverObserver(tb).begin()
+	for partition, id := range []meta.UUID{{1}, {2}} {
+		if _, err := tb.Store.Ensure("ledger", id, int32(partition), logstore.DefaultConfig()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	change.removed = []removedTopic{{topicState: &topicState{name: "ledger", id: meta.UUID{2}, partitions: make([]*partitionState, 2)}, fate: deleteLogs}}
+	if change.deleteLogs(); tb.Store.Get("ledger", 0) == nil || tb.Store.Get("ledger", 1) != nil {
+		t.Errorf("directories %v, want ledger-0 alone", directories(t, tb.dir))
 	}
 }
