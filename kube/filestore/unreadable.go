@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 
@@ -19,15 +20,12 @@ type hints struct {
 	names              []string // values of name and topicName
 }
 
-// maxHintedNames bounds the memory for one file. It is the number of documents that a file may have.
-const maxHintedNames = 25_000
-
 var nameField = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?:\bname|topicName)["']?\s*:\s*["']?([\w.-]+)`)
 })
 
 func guessContent(path string, content []byte, neverRead bool) (h hints) {
-	for _, match := range nameField().FindAllSubmatch(content, maxHintedNames) {
+	for _, match := range nameField().FindAllSubmatch(content, limits.ResourceFileDocuments) {
 		if name := string(match[1]); meta.ValidateTopicName(name) == nil {
 			h.names = append(h.names, name)
 		}
