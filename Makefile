@@ -110,11 +110,12 @@ kubernetes-admin: build
 pyroscope: build
 	bin="$$(e2e/pyroscope/build)" && PYROSCOPE_BIN="$$bin/pyroscope" KAAS_BIN=$(abspath kaas) $(GO) test -tags pyroscope -count=1 -v -timeout 10m ./e2e/pyroscope
 
-# Where kaas stands against the limits of this machine: about 35 minutes, alone. Ctrl-C keeps
-# the rows of the scenarios that are through; what failed is a row and stops nothing.
-# ROWS=durable,tail measures only these scenarios; ./kaas bench --list names all.
-# A run in pieces is one table with make bench-table.
-bench: build bin/kaas-without-profile
+# The headline table: kaas beside Apache Kafka (Java and Maven, else without it), both with their defaults. It takes
+# under 10 minutes, alone. ROWS=produce-4,tail measures only these scenarios, and ROWS=all about 30 minutes of others;
+# ./kaas bench --list names them. Ctrl-C keeps the finished rows. A run in pieces is one table with make bench-table.
+# Only the pgo scenario needs the second binary. ROWS holds regular expressions, so the binary resolves it.
+bench: build
+	@if ./kaas bench --list --rows '$(or $(ROWS),headline)' $(BENCHFLAGS) 2>/dev/null | grep -q '^pgo '; then $(MAKE) --no-print-directory bin/kaas-without-profile; fi
 	./kaas bench --rows '$(ROWS)' $(BENCHFLAGS)
 
 bin/kaas-without-profile: FORCE

@@ -23,7 +23,7 @@ type options struct {
 	Broker         string // the binary under measurement
 	DataParent     string // a directory is made and removed below it for each child
 	Results        string // where the row goes; empty: nowhere
-	Rows           string // scenarios by name; empty: all
+	Rows           string // scenarios by name; empty: the headline
 	Bytes          int64  // moved in each measured run
 	RecoveryBytes  int64  // written before kill -9
 	WithoutProfile string // the binary built without profiles/default.pgo
@@ -38,9 +38,47 @@ type options struct {
 	keyStore       *keyStore   // if set, brokers also serve TLS and loads use it
 	brokerFlags    []string    // after the word broker
 	Topics         int         // in kubernetes-operator; the other Kubernetes scenarios use a part of them
+	Kafka          headlineOptions
+	headline       *headline // started before the first scenario that needs it
 
 	ctx context.Context // of the running scenario; ends when that is given up
 }
+
+// check refuses flags with which nothing can be measured.
+func (o options) check() error {
+	switch {
+	case o.Rounds < 1:
+		return fmt.Errorf("--rounds %d: allowed is 1 or more", o.Rounds)
+	case o.Bytes < 1:
+		return fmt.Errorf("--megabytes %d: allowed is 1 or more", o.Bytes/1_000_000)
+	case o.Kafka.Rival != kafkaRival && o.Kafka.Rival != noRival:
+		return fmt.Errorf("--rival %s: allowed is kafka or none; kaas bench compare takes the address of a running broker", o.Kafka.Rival)
+	}
+	return nil
+}
+
+const benchHelp = `Benchmark the broker against Apache Kafka and this machine's limits.
+
+Without --rows it measures the headline table, in under 10 minutes. kaas and Kafka run
+with their default settings, so kaas syncs before it acknowledges and Kafka does not.
+Kafka needs Java and Maven; without them, its rows are marked as not measured.
+
+Each load alternates between the brokers and a floor: a loop that appends and calls
+fdatasync, a raw loop (socket read, CRC32C, append, and the cheaper of sendfile and
+mmap+write) or an echo server. Each result row has its commit, host, spread and target,
+and whether the target was met. A failed scenario is reported as a row, and makes the
+exit code 1. A missed target does not.
+
+Run it on an otherwise idle machine. --rows all runs the other scenarios that need no
+further programs, in about 30 minutes. You can run scenarios in parts and combine the
+results with bench table. Ctrl-C keeps the rows of the finished scenarios.
+
+The cluster-* and kubernetes-* scenarios need KUBERNETES_BIN, a directory with etcd,
+kube-apiserver and kubectl.
+
+For a running broker of any implementation, bench load generates client load, bench
+frames measures peak throughput, and bench compare --rival host:port runs the same
+loads on it and on kaas.`
 
 // Command is `kaas bench`.
 func Command() *cobra.Command {
@@ -49,30 +87,13 @@ func Command() *cobra.Command {
 	var list bool
 	command := &cobra.Command{
 		Use:   "bench",
-		Short: "Benchmark the broker against reference programs on this machine",
-		Long: `Benchmark the broker against this machine's raw limits.
-
-The same requests go to the broker and to a minimal reference program: a raw loop
-(socket read, CRC32C, append, and the cheaper of sendfile and mmap+write), an echo
-server or an fdatasync loop. They run in the order A B B A, and the CPU time of both
-is measured from outside. Each result row has its commit, host, spread and target,
-and whether the target was met. A failed scenario is reported as a row.
-
-Run it on an otherwise idle machine. All scenarios take about 35 minutes; those with
-targets run first. You can run them in parts with --rows and combine the results with
-bench table. Ctrl-C keeps the rows of the finished scenarios.
-
-The tls, cluster-* and kubernetes-* scenarios run only when --rows names them; cluster names
-all of cluster-*. All but tls need KUBERNETES_BIN, a directory with etcd, kube-apiserver and kubectl.
-
-For a running broker of any implementation, bench load generates client load, bench
-frames measures peak throughput, and bench compare --rival host:port runs the same
-loads on it and on kaas.`,
-		Example: `  # Run all scenarios on this binary's broker; results go to bench/results
+		Short: "Benchmark the broker against Apache Kafka and this machine's limits",
+		Long:  benchHelp,
+		Example: `  # The headline table for this binary's broker; results go to bench/results
   kaas bench
 
-  # Run some scenarios; --list prints their names
-  kaas bench --rows durable,tail
+  # Some scenarios, without Kafka; --list prints their names
+  kaas bench --rows produce-4,ack-latency --rival none
 
   # Show the latest result for each target
   kaas bench table
@@ -83,10 +104,7 @@ loads on it and on kaas.`,
 		RunE: func(command *cobra.Command, _ []string) error {
 			o.Bytes, o.RecoveryBytes = megabytes*1_000_000, recoveryMegabytes*1_000_000
 			if list {
-				for _, s := range knownScenarios() {
-					fmt.Fprintf(command.OutOrStdout(), "%-19s %4d s  %s\n", s.name, s.seconds, s.about)
-				}
-				return nil
+				return listScenarios(o.Rows, command.OutOrStdout())
 			}
 			ctx, stop := generator.UntilSignal(command.Context())
 			defer stop()
@@ -101,8 +119,12 @@ loads on it and on kaas.`,
 	flags.StringVar(&o.Broker, "broker", self, "kaas binary to measure; it is started with the broker command and overrides")
 	flags.StringVar(&o.DataParent, "data", os.TempDir(), "directory for temporary data directories")
 	flags.StringVar(&o.Results, "results", filepath.Join("bench", "results"), "directory to which results are appended; empty saves none")
-	flags.StringVar(&o.Rows, "rows", "", "comma-separated scenario names or regular expressions; empty runs all but tls, cluster-* and kubernetes-*")
-	flags.BoolVar(&list, "list", false, "list the scenarios and exit")
+	flags.StringVar(&o.Rows, "rows", "", "comma-separated scenario names, regular expressions, or the groups headline, all and cluster; empty runs headline")
+	flags.StringVar(&o.Kafka.Rival, "rival", kafkaRival, "kafka, or none to run the headline scenarios without Apache Kafka")
+	flags.StringVar(&o.Kafka.Launcher, "launcher", filepath.Join("e2e", "kafka", "broker"), "script that starts Apache Kafka from a server.properties")
+	flags.DurationVar(&o.Kafka.RowWarmUp, "row-warm-up", 12*time.Second, "longest warm-up of Kafka before each headline scenario; it ends when the JVM stops compiling")
+	flags.DurationVar(&o.Kafka.WarmUp, "warm-up", 35*time.Second, "added to --row-warm-up for the first scenario")
+	flags.BoolVar(&list, "list", false, "list the scenarios, or those that --rows selects, and exit")
 	flags.Int64Var(&megabytes, "megabytes", 500, "megabytes transferred in each measured run")
 	flags.Int64Var(&recoveryMegabytes, "recovery-megabytes", 10_000, "megabytes written before the kill -9 in the recovery scenario")
 	flags.StringVar(&o.WithoutProfile, "without-profile", filepath.Join("bin", "kaas-without-profile"), "the same program built with -pgo=off, for the pgo scenario")
@@ -111,6 +133,17 @@ loads on it and on kaas.`,
 	flags.IntVar(&o.Topics, "kubernetes-topics", 10_000, "topics in kubernetes-operator; kubernetes-apply uses a tenth of them, and cluster as many partitions for each broker")
 	command.AddCommand(generator.Command(), framesCommand(), rawCommand(), rawTLSCommand(), echoCommand(), pollsCommand(), compareCommand(self), goals.Command(), profileCommand(self), checkCommand(self), baselineCommand(self))
 	return command
+}
+
+func listScenarios(rows string, out io.Writer) (err error) {
+	listed := knownScenarios()
+	if rows != "" {
+		listed, err = selected(rows)
+	}
+	for _, s := range listed {
+		fmt.Fprintf(out, "%-19s %4d s  %s\n", s.name, s.seconds, s.about)
+	}
+	return err
 }
 
 // compareCommand measures kaas against another broker.

@@ -13,9 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
-	"kaas/bench/generator"
 	"kaas/bench/goals"
 	"kaas/bench/rig"
 )
@@ -94,7 +91,7 @@ func runCompare(ctx context.Context, o compareOptions, out io.Writer) (err error
 	if ctx.Err() != nil {
 		return errInterrupted
 	}
-	return nil
+	return failures(r.Figures)
 }
 
 // mostOfAPart is when a part of a comparison is given up; usually it takes one or two minutes.
@@ -122,18 +119,32 @@ func (o compareOptions) measure(ctx context.Context, p part, sides [2]*contender
 
 // startSides starts kaas and, unless it runs already, the rival.
 func (o compareOptions) startSides(out io.Writer) (sides [2]*contender, err error) {
-	ours, err := startBroker(o.options, rig.CostOfAByte(1), deleteAtOnce)
-	if err != nil {
+	if sides[0], err = o.startOurs(); err != nil {
 		return sides, err
 	}
-	sides[0] = &contender{name: "kaas", address: ours.address, tls: ours.driver.TLS, process: ours.Process, dir: ours.dir, command: ours.arguments, memory: o.memory}
 	fmt.Fprintf(out, "starting %s\n", o.Rival)
 	sides[1], err = startRival(o)
 	return sides, err
 }
 
+func (o compareOptions) startOurs() (*contender, error) {
+	ours, err := startBroker(o.options, rig.CostOfAByte(1), deleteAtOnce)
+	if err != nil {
+		return nil, err
+	}
+	return &contender{name: "kaas", address: ours.address, tls: ours.driver.TLS, process: ours.Process, dir: ours.dir, command: ours.arguments, memory: o.memory}, nil
+}
+
+// present are the sides that exist: the headline can run without a rival.
+func present(sides [2]*contender) []*contender {
+	if sides[1] == nil {
+		return sides[:1]
+	}
+	return sides[:]
+}
+
 func killSides(sides [2]*contender) {
-	for _, side := range sides {
+	for _, side := range present(sides) {
 		side.kill()
 	}
 }
@@ -150,7 +161,7 @@ func closeSides(sides [2]*contender) error {
 
 // revive starts again what has ended since it was started here.
 func (o compareOptions) revive(sides [2]*contender, out io.Writer) error {
-	for i, side := range sides {
+	for i, side := range present(sides) {
 		if side.process == nil || side.foreign {
 			continue
 		}
@@ -191,8 +202,8 @@ func toGo(parts []part) (left time.Duration) {
 // parts are those that were chosen, in their order.
 func (o compareOptions) parts(sides [2]*contender, out io.Writer) (parts []part) {
 	all := []part{{restRows, restRows, 33, func() ([]figure, error) { return atRest(sides, out) }}}
-	for number, c := range o.contests() {
-		all = append(all, part{c.name, c.name, c.seconds * max(o.Rounds, usualRounds) / usualRounds, func() ([]figure, error) { return hold(o, c, number, sides, out) }})
+	for _, c := range o.contests() {
+		all = append(all, part{c.name, c.name, c.seconds * max(o.Rounds, usualRounds) / usualRounds, func() ([]figure, error) { return hold(o, c, sides, out) }})
 	}
 	for _, durable := range []bool{false, true} {
 		acks := "1"
@@ -253,7 +264,7 @@ func (c *contender) start() error {
 // clear ends the process and removes what it has written: what a part that failed has left, topics and work under way, would
 // be in the next part. Whoever runs already keeps it.
 func (c *contender) clear() error {
-	if c.process == nil || c.foreign {
+	if c == nil || c.process == nil || c.foreign {
 		return nil
 	}
 	c.kill()
@@ -300,7 +311,7 @@ func startRival(o compareOptions) (*contender, error) {
 	if o.TLS {
 		settings = append(settings, kafkaTLSSettings...)
 	}
-	text := strings.Join(append(settings, "log.dirs="+filepath.Join(dir, "data"), deleteAtOnce), "\n") + "\n"
+	text := strings.Join(append(settings, "log.dirs="+filepath.Join(dir, "data"), kafkaDeletesSoon), "\n") + "\n"
 	if err := os.WriteFile(properties, []byte(text), 0o644); err != nil {
 		return nil, errors.Join(err, c.close())
 	}
@@ -404,6 +415,8 @@ func warmRival(o compareOptions, rival *contender, out io.Writer) (err error) {
 	return nil
 }
 
+const warmUpRow = "warm-up by this load"
+
 // warmFor repeats a run of the rival as it is going to be measured, until its compilers have little left to do: each load has
 // paths of its own, and undoes some of what was compiled for others. The row says how long that took.
 func (o compareOptions) warmFor(scenario string, rival *contender, out io.Writer, run func() (compilers, other time.Duration, err error)) (figure, error) {
@@ -413,207 +426,15 @@ func (o compareOptions) warmFor(scenario string, rival *contender, out io.Writer
 		fmt.Fprintf(out, "%-60s %-6s warms up: %.3f CPU s, and %.3f of compilers\n", scenario, rival.name, other.Seconds(), compilers.Seconds())
 		return compilers, other, err
 	})
-	f := newFigure(scenario, rival.name, "warm-up by this load", "s", "", []float64{time.Since(began).Seconds()})
-	if !warm || rival.process == nil {
-		f = f.noting(rival.name + " is not known to be warm (--row-warm-up, --rival-pid): the ratios may flatter kaas")
+	f := newFigure(scenario, rival.name, warmUpRow, "s", "", []float64{time.Since(began).Seconds()})
+	switch {
+	case rival.process == nil:
+		f = f.noting(rival.name + " is not known to be warm (--rival-pid): the ratios may flatter kaas")
+	case !warm:
+		f = f.noting(rival.name + " is not known to be warm (--row-warm-up): the ratios may flatter kaas")
 	}
 	return f, naming(rival.name, err)
 }
-
-// enter makes the topic of a contest on one side.
-func enter(c contest, topic string, side *contender) error {
-	flush := neverFlush
-	if c.durable {
-		flush = "1"
-	}
-	l := c.load
-	l.Topic = topic
-	side.driver, side.storm = rig.NewDriver(l, side.address), nil
-	side.driver.TLS = side.tls
-	if c.storm {
-		side.storm = stormOf(side.address, topic, rig.ProduceAnswer(topic))
-	}
-	if !side.refused {
-		err := side.driver.CreateTopic([][2]string{{"flush.messages", flush}})
-		if err == nil || !side.foreign || !errors.Is(err, rig.ErrInvalidConfig) {
-			return naming(side.name, err)
-		}
-		side.refused = true // not every broker knows it: the rows say so
-	}
-	return naming(side.name, side.driver.CreateTopic(nil))
-}
-
-func naming(side string, err error) error {
-	if err != nil {
-		err = fmt.Errorf("%s: %w", side, err)
-	}
-	return err
-}
-
-// bout is one measured run of one side.
-type bout struct {
-	rig.Outcome
-	cpu       time.Duration // without that of compilers
-	compilers time.Duration // of a Java machine
-	own       time.Duration // of the load itself, which shares the machine with both sides
-	idle      time.Duration // of all processors together
-}
-
-// deleteAtOnce: what a run has written is gone before the next one. Otherwise the kernel writes it back meanwhile, and
-// pages of the host, which cost more at their first write, come to whoever runs then.
-const deleteAtOnce = "log.segment.delete.delay.ms=0"
-
-// hold runs one contest in the order A B B A.
-func hold(o compareOptions, c contest, number int, sides [2]*contender, out io.Writer) (figures []figure, err error) {
-	bytes := int64(float64(o.Bytes) * c.bytes)
-	var kept [2]rig.Kept
-	if c.drain { // written once, and read again and again
-		for i, side := range sides {
-			if err := enter(c, fmt.Sprintf("contest-%d-%d", time.Now().UnixNano(), number), side); err != nil {
-				return nil, err
-			}
-			defer func() { err = errors.Join(err, side.driver.DeleteTopic()) }()
-			if err := side.memory.Warm(2 * bytes); err != nil {
-				return nil, err
-			}
-			kept[i], err = side.driver.Backlog(bytes, side.dir)
-			defer func() { err = errors.Join(err, kept[i].Release()) }()
-			if err == nil {
-				_, err = fight(bytes, c, side)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", side.name, err)
-			}
-		}
-	}
-	run := func(i int) (bout, error) {
-		return bring(bytes, c, fmt.Sprintf("contest-%d-%d", time.Now().UnixNano(), number), sides, i)
-	}
-	warmUp, err := o.warmFor(c.name, sides[1], out, func() (time.Duration, time.Duration, error) {
-		b, err := run(1)
-		return b.compilers, b.cpu, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	var bouts [2][]bout
-	err = turns(o.Rounds, 2, func(i int) error {
-		b, err := run(i)
-		if err != nil {
-			return fmt.Errorf("%s: %w", sides[i].name, err)
-		}
-		bouts[i] = append(bouts[i], b)
-		fmt.Fprintf(out, "%-60s %-6s %8.1f MB/s %8.0f requests/s %7.3f CPU s/GB, the load's own CPU %.2f\n", c.name, sides[i].name,
-			float64(b.Bytes)/1e6/b.Took.Seconds(), float64(b.Produces+b.Fetches)/b.Took.Seconds(), b.cpu.Seconds()/(float64(b.Bytes)/1e9), ownShare(b))
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	figures = contestFigures(c, sides, bouts)
-	if sides[1].name == kafkaRival {
-		figures = judged(c, figures)
-	}
-	for i := range figures {
-		figures[i] = figures[i].noting(warmUp.Note).noting(kept[0].Caveat)
-	}
-	return append(figures, warmUp), nil
-}
-
-// judged gives the ratios to Apache Kafka their targets.
-func judged(c contest, figures []figure) []figure {
-	if c.judge == nil {
-		return figures
-	}
-	for i := range figures {
-		figures[i] = c.judge(figures[i])
-	}
-	return figures
-}
-
-// bring measures one run of side i on a topic of its own, which is filled a little before and removed afterwards, while the
-// other side rests.
-func bring(bytes int64, c contest, topic string, sides [2]*contender, i int) (b bout, err error) {
-	side := sides[i]
-	if !c.drain {
-		if err := enter(c, topic, side); err != nil {
-			return b, err
-		}
-		defer func() { err = errors.Join(err, side.driver.DeleteTopic()) }()
-		if _, err := fight(bytes/10, c, side); err != nil {
-			return b, err
-		}
-	}
-	unix.Sync() // what was written before is not written back meanwhile
-	if err := errors.Join(sides[0].rest(), sides[1].rest()); err != nil {
-		return b, err
-	}
-	return fight(bytes, c, side)
-}
-
-// rest waits until a side has nothing to do (a just-in-time compiler, files that it removes) and for a while at most.
-func (c *contender) rest() error {
-	const step, most, busy = 100 * time.Millisecond, 5 * time.Second, 0.1
-	for begin := time.Now(); c.process != nil && time.Since(begin) < most; {
-		before, err := c.cpu()
-		if err != nil {
-			return err
-		}
-		time.Sleep(step)
-		after, err := c.cpu()
-		aside, _ := filepath.Glob(filepath.Join(c.dir, "data", "*-delete")) // the pattern is well formed
-		removing := c.name == "kaas" && len(aside) > 0                      // in steps that take little of a processor; Kafka keeps them for a minute
-		if err != nil || !removing && (after-before).Seconds() < busy*step.Seconds() {
-			return err
-		}
-	}
-	return nil
-}
-
-// stormBytes is about what one request of a storm carries, to make a number
-// of requests of a number of bytes.
-const stormBytes = 750
-
-// fight measures one run of one side.
-func fight(bytes int64, c contest, side *contender) (b bout, err error) {
-	if err := side.memory.Warm(2*bytes + 256<<20); err != nil {
-		return b, err
-	}
-	d := side.driver
-	if c.drain && !d.Written() { // of a warm-up or a profile
-		kept, err := d.Backlog(bytes, "")
-		if err := errors.Join(err, kept.Release()); err != nil {
-			return b, err
-		}
-	}
-	b.compilers, b.cpu, err = side.process.Compiling(func() (err error) {
-		own, idle := generator.OwnCPU(), rig.IdleTime()
-		switch {
-		case c.drain:
-			b.Outcome, err = d.Reread()
-		case c.storm:
-			b.Produces = bytes / stormBytes
-			b.Bytes = b.Produces * stormBytes
-			b.Took, err = side.storm.Run(b.Produces)
-		default:
-			b.Outcome, err = d.Run(bytes)
-		}
-		b.own, b.idle = generator.OwnCPU()-own, rig.IdleTime()-idle
-		return err
-	})
-	return b, err
-}
-
-func (c *contender) cpu() (time.Duration, error) {
-	if c.process == nil {
-		return 0, nil
-	}
-	used, err := c.process.CPU()
-	return used.Total, err
-}
-
-// ownShare is how many processors the load itself kept busy.
-func ownShare(b bout) float64 { return b.own.Seconds() / b.Took.Seconds() }
 
 func contestFigures(c contest, sides [2]*contender, bouts [2][]bout) (figures []figure) {
 	stable := c.stable(sides[1].refused)
@@ -629,15 +450,8 @@ func contestFigures(c contest, sides [2]*contender, bouts [2][]bout) (figures []
 			figures = append(figures, newFigure(c.name, "kaas", name+", ratio to "+sides[1].name, "1", note, ratios).noting(fmt.Sprintf("%s: 95 %% of resampled medians in %.3f to %.3f", name, low, high)))
 		}
 	}
-	perGB := func(b bout) float64 { return b.cpu.Seconds() / (float64(b.Bytes) / 1e9) }
+	rate, perGB, perCPU := bout.rate, bout.cpuPerGB, bout.requestsPerCPU
 	compilers := func(b bout) float64 { return b.compilers.Seconds() / (float64(b.Bytes) / 1e9) }
-	rate := func(b bout) float64 { return float64(b.Bytes) / 1e6 / b.Took.Seconds() }
-	perCPU := func(b bout) float64 {
-		if b.cpu == 0 {
-			return 0
-		}
-		return float64(b.Produces+b.Fetches) / b.cpu.Seconds()
-	}
 	for i, side := range sides {
 		for _, f := range []struct {
 			name, unit string

@@ -10,14 +10,16 @@ import (
 
 // contest is one load that both sides run, in turn.
 type contest struct {
-	name    string
-	durable bool // flush.messages=1 on both sides; else Kafka's default, which never forces
-	drain   bool // produce first; only reading is measured
-	storm   bool // small keyed requests; load says only the topic
-	bytes   float64
-	load    rig.Load
-	seconds int                 // that it takes by default beside Apache Kafka, on two processors
-	judge   func(figure) figure // of the ratios to Apache Kafka; nil: none has a target
+	name     string
+	durable  bool // flush.messages=1 on both sides; else Kafka's default, which never forces
+	defaults bool // flush.messages is not set: kaas syncs and Kafka does not
+	rereads  int  // of a drain, after the first read of each run
+	drain    bool // produce first; only reading is measured
+	storm    bool // small keyed requests; load says only the topic
+	bytes    float64
+	load     rig.Load
+	seconds  int                 // that it takes by default beside Apache Kafka, on two processors
+	judge    func(figure) figure // of the ratios to Apache Kafka; nil: none has a target
 }
 
 // restRows and latencyRows stand for rows that are no contests when rows are chosen.
@@ -63,12 +65,14 @@ func (o compareOptions) rowNames() (names []string) {
 	return names
 }
 
-// checkRows names what there is when nothing of it was chosen.
+// checkRows refuses a word that chooses none of the names.
 func checkRows(words string, names []string) error {
-	if slices.ContainsFunc(names, chosen(words)) {
-		return nil
+	for word := range strings.SplitSeq(words, ";") {
+		if !slices.ContainsFunc(names, chosen(word)) {
+			return fmt.Errorf("--rows %s: allowed are parts of these names, separated by semicolons:\n  %s", word, strings.Join(names, "\n  "))
+		}
 	}
-	return fmt.Errorf("--rows %s: allowed are parts of these names, separated by semicolons:\n  %s", words, strings.Join(names, "\n  "))
+	return nil
 }
 
 // A ratio is judged by its name: a contest has a target for one of them.
@@ -128,14 +132,14 @@ func contests() []contest {
 		{name: "produce and follow, lz4, GB of compressed bytes", bytes: 0.4, seconds: 32, load: lz4},
 		{name: "produce and follow, zstd, GB of compressed bytes", bytes: 0.4, seconds: 41, load: zstd},
 		{name: "produce and follow, 64 KB batches, 16 partitions, acks=all", durable: true, bytes: 0.4, seconds: 45, load: rig.CostOfAByte(-1)},
-		{name: "16 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 0.6, seconds: 115, load: durable100, judge: judging(throughputRatio, above(10))},
-		{name: "4 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 0.15, seconds: 119, load: durableSmall, judge: judging(throughputRatio, above(10))},
-		{name: "64 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 1, seconds: 80, load: durableLarge, judge: judging(throughputRatio, above(10))},
+		{name: "16 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 0.6, seconds: 115, load: durable100},
+		{name: "4 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 0.15, seconds: 119, load: durableSmall},
+		{name: "64 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 1, seconds: 80, load: durableLarge},
 		{name: "one 100-byte record a batch, 100 partitions and connections", bytes: 0.02, seconds: 43, load: single},
 		{name: "storm: 1 to 10 keyed records of 100 B, 200 connections", storm: true, bytes: 0.15, seconds: 57, load: small, judge: judging(requestsRatio, above(5))},
-		{name: "read a backlog, 1 MiB fetches on 2 connections", drain: true, bytes: 1, seconds: 12, load: backlog, judge: judging(cpuRatio, below(1))},
-		{name: "read a backlog of 1,000 partitions, 50 MiB fetches", drain: true, bytes: 2, seconds: 30, load: wideBacklog, judge: judging(cpuRatio, below(1))},
-		{name: "8 readers at the tail", bytes: 0.5, seconds: 44, load: eight, judge: judging(cpuRatio, below(0.35))},
+		{name: "read a backlog, 1 MiB fetches on 2 connections", drain: true, bytes: 1, seconds: 12, load: backlog, judge: judging(cpuRatio, below(0.3))},
+		{name: "read a backlog of 1,000 partitions, 50 MiB fetches", drain: true, bytes: 2, seconds: 30, load: wideBacklog, judge: judging(cpuRatio, below(0.3))},
+		{name: "8 readers at the tail", bytes: 0.5, seconds: 44, load: eight, judge: judging(cpuRatio, below(0.3))},
 	}
 }
 

@@ -7,9 +7,11 @@ import (
 	"io"
 	"regexp"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
+	"kaas/bench/goals"
 	"kaas/bench/rig"
 )
 
@@ -38,9 +40,8 @@ func (s scenario) usually(rounds int) time.Duration {
 	return time.Duration(s.seconds) * time.Second * time.Duration(max(rounds, usualRounds)) / usualRounds
 }
 
-// targeted are the scenarios of the targets, in the order of these, and what profiles cost: they come first, and a table of
-// them when they are through.
-func targeted() []scenario {
+// scenarios are those of --rows all, in their order.
+func scenarios() []scenario {
 	return []scenario{
 		{"bytes", "the cost of a byte: produce and follow, against the raw loop", 25, 0, costOfBytes},
 		{"drain", "a warm backlog, against sendfile and mmap", 50, 0, drain},
@@ -55,27 +56,21 @@ func targeted() []scenario {
 		{"connections", "10 to 5,000 connections: cost of a request, against a bare gnet echo", 25, 0, manyConnections},
 		{growthScenario, "1,000 to 10,000 topics and ACLs: a restart, one edit, the first write, CreateAcls", 75, 0, growth},
 		{"profiling", "what pushing profiles to a Pyroscope server costs", 130, 0, profilingCost},
+		{"pgo", "what the build's profile gains, with a 95 % interval", 120, 0, profileGain},
+		{"append", "produce only, against the raw loop", 10, 0, appendOnly},
+		{"groups", "1,000 members in one group, 1,000 groups of 3", 35, 0, groups},
+		{"commits", "offset commits of small groups", 25, 0, commits},
+		{"admin", "1,000 topics made one by one and in one request", 20, 0, manyTopics},
+		{"acls", "100,000 ACLs", 20, 0, manyACLs},
+		{"retention", "latency of a durable producer while retention, or the deletion of a topic, frees the disk", 180, 0, deletions},
+		{"recovery", "a start after kill -9", 60, 0, recovery},
+		{"micro", "Go benchmarks of single packages, among them authorisation", 45, 0, micro},
 	}
 }
 
-// scenarios are those of `make bench`, in their order.
-func scenarios() []scenario {
-	return append(targeted(),
-		scenario{"pgo", "what the build's profile gains", 70, 0, profileGain},
-		scenario{"append", "produce only, against the raw loop", 10, 0, appendOnly},
-		scenario{"groups", "1,000 members in one group, 1,000 groups of 3", 35, 0, groups},
-		scenario{"commits", "offset commits of small groups", 25, 0, commits},
-		scenario{"admin", "1,000 topics made one by one and in one request", 20, 0, manyTopics},
-		scenario{"acls", "100,000 ACLs", 20, 0, manyACLs},
-		scenario{"retention", "latency of a durable producer while retention, or the deletion of a topic, frees the disk", 180, 0, deletions},
-		scenario{"recovery", "a start after kill -9", 60, 0, recovery},
-		scenario{"micro", "Go benchmarks of single packages, among them authorisation", 45, 0, micro},
-	)
-}
-
-// knownScenarios adds those that run only when they are named, most because they need other programs.
+// knownScenarios adds the headline, and those that run only when they are named, most because they need other programs.
 func knownScenarios() []scenario {
-	known := append(scenarios(),
+	known := append(slices.Concat(headlineScenarios(), scenarios()),
 		scenario{"monitoring", "CPU of produce with a scraper and an open console, against without", 35, 0, monitoringCost},
 		scenario{"scrape", "a scrape of 10,000 partitions with consumer lag in each", 20, 0, scrapeCost},
 		scenario{"cli", "kaas topics list, against kafka-topics --list", 15, 0, listTopics},
@@ -89,36 +84,50 @@ func knownScenarios() []scenario {
 	return append(known, clusterScenarios()...)
 }
 
-// selected returns the scenarios whose names match one of the words.
+// selected returns the scenarios that the words name, each once. No words name the headline.
 func selected(words string) (chosen []scenario, err error) {
-	if words == "" {
-		return scenarios(), nil
+	list := strings.FieldsFunc(words, func(r rune) bool { return r == ',' || r == ' ' })
+	if len(list) == 0 {
+		return headlineScenarios(), nil
 	}
-	all := knownScenarios()
-	var names []string
-	for word := range strings.FieldsFuncSeq(words, func(r rune) bool { return r == ',' || r == ' ' }) {
-		if word == clusterScenario {
-			word += "-.*"
-		}
-		expression, err := regexp.Compile("^(?:" + word + ")$")
+	for _, word := range list {
+		named, err := scenariosNamed(word)
 		if err != nil {
-			return nil, fmt.Errorf("--rows: %w", err)
+			return nil, err
 		}
-		names = append(names, word)
-		for _, s := range all {
-			if expression.MatchString(s.name) {
+		for _, s := range named {
+			if !slices.ContainsFunc(chosen, func(other scenario) bool { return other.name == s.name }) {
 				chosen = append(chosen, s)
 			}
 		}
 	}
-	if len(chosen) == 0 {
-		var known []string
-		for _, s := range all {
-			known = append(known, s.name)
-		}
-		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s", strings.Join(names, " "), strings.Join(known, " "))
-	}
 	return chosen, nil
+}
+
+// scenariosNamed resolves the name of a group, or a regular expression for whole names.
+func scenariosNamed(word string) (named []scenario, err error) {
+	switch word {
+	case "headline":
+		return headlineScenarios(), nil
+	case "all":
+		return scenarios(), nil
+	case clusterScenario:
+		return clusterScenarios(), nil
+	}
+	expression, err := regexp.Compile("^(?:" + word + ")$")
+	if err != nil {
+		return nil, fmt.Errorf("--rows: %w", err)
+	}
+	var known []string
+	for _, s := range knownScenarios() {
+		if known = append(known, s.name); expression.MatchString(s.name) {
+			named = append(named, s)
+		}
+	}
+	if len(named) == 0 {
+		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all and cluster", word, strings.Join(known, " "))
+	}
+	return named, nil
 }
 
 // quietLoad is the load average above which a run is not alone.
@@ -135,6 +144,9 @@ func runAll(ctx context.Context, o options, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := o.check(); err != nil {
+		return err
+	}
 	r, err := newRow(o.DataParent)
 	if err != nil {
 		return err
@@ -145,8 +157,14 @@ func runAll(ctx context.Context, o options, out io.Writer) (err error) {
 	r.Settings = map[string]string{"megabytes": fmt.Sprint(o.Bytes / 1_000_000), "rounds": fmt.Sprint(o.Rounds), "starts": fmt.Sprint(o.Starts)}
 	o.memory = new(rig.Memory)
 	defer func() { err = errors.Join(err, o.memory.Close()) }()
-	begin, path, first := time.Now(), "", len(targeted())
+	defer func() { err = errors.Join(err, o.headline.close()) }()
+	begin, path := time.Now(), ""
 	for i, s := range chosen {
+		if usesHeadline(s) && o.headline == nil {
+			if o.headline, err = startHeadline(ctx, o, out); err != nil {
+				return err
+			}
+		}
 		var left time.Duration
 		for _, later := range chosen[i:] {
 			left += later.usually(o.Rounds)
@@ -164,23 +182,54 @@ func runAll(ctx context.Context, o options, out io.Writer) (err error) {
 		if path, err = r.save(o.Results, figures); err != nil {
 			return fmt.Errorf("save the rows: %w", err)
 		}
-		if i+1 == first && o.Rows == "" {
-			fmt.Fprintf(out, "=== the targets, after %v; what follows has none, or few\n%s=== %s\n", time.Since(begin).Round(time.Second), tableOf(targets(r.Figures)), verdicts(r.Figures))
+		if !slices.ContainsFunc(chosen[i+1:], usesHeadline) { // an idle JVM would disturb the other scenarios
+			if err := o.headline.close(); err != nil {
+				return err
+			}
 		}
 	}
-	fmt.Fprintf(out, "=== %s\n%s=== %s, %.0f s in all\n", r.about(), tableOf(targets(r.Figures)), verdicts(r.Figures), time.Since(begin).Seconds())
-	for _, f := range r.Figures {
-		if f.Verdict == failed {
-			fmt.Fprintf(out, "%s failed: %s\n", f.Scenario, f.Note)
-		}
-	}
+	fmt.Fprintf(out, "=== %s\n%s%s=== %s, %.0f s in all\n", r.about(), summary(r.Figures), o.headline.notice(), verdicts(r.Figures), time.Since(begin).Seconds())
 	if path != "" {
 		fmt.Fprintf(out, "%d rows were added to %s\n", len(r.Figures), path)
 	}
 	if ctx.Err() != nil {
 		return errInterrupted
 	}
-	return nil
+	return failures(r.Figures)
+}
+
+// summary is the headline table, the targets of the other scenarios, and the reasons of failures.
+func summary(figures []figure) string {
+	var text strings.Builder
+	if table := goals.HeadlineOf(plain(figures)); table != "" {
+		text.WriteString("Both brokers have their defaults: kaas syncs before it acknowledges, and Kafka does not.\n" + table)
+	}
+	if others := slices.DeleteFunc(targets(figures), func(f figure) bool { return goals.InHeadline(f.Scenario) }); len(others) > 0 {
+		text.WriteString(tableOf(others))
+	}
+	for _, f := range figures {
+		switch {
+		case f.Verdict == failed:
+			fmt.Fprintf(&text, "%s failed: %s\n", f.Scenario, f.Note)
+		case f.Name == warmUpRow && f.Note != "":
+			fmt.Fprintf(&text, "%s: %s\n", f.Scenario, f.Note)
+		}
+	}
+	return text.String()
+}
+
+// failures is the error of a run in which a scenario failed. A missed target is a result, not an error.
+func failures(figures []figure) error {
+	var names []string
+	for _, f := range figures {
+		if f.Verdict == failed {
+			names = append(names, f.Scenario)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return fmt.Errorf("these scenarios failed: %s", strings.Join(names, "; "))
 }
 
 // targets are the figures that have one, and those that failed.

@@ -54,6 +54,8 @@ const (
 	Met    = "met"
 	Missed = "missed"
 	Failed = "failed"
+	// NotMeasured means that the machine lacks what the row needs, such as Apache Kafka.
+	NotMeasured = "not measured"
 )
 
 // TableOf writes figures for a reader, each column as wide as it must be.
@@ -62,6 +64,10 @@ func TableOf(figures []Figure) string {
 	for _, f := range figures {
 		if f.Verdict == Failed {
 			lines = append(lines, []string{f.Scenario, f.Side, f.Name, "", "", "", "", "", "FAILED: " + FirstLine(f.Note)})
+			continue
+		}
+		if f.Verdict == NotMeasured {
+			lines = append(lines, []string{f.Scenario, f.Side, f.Name, "", "", "", "", f.Target, f.Verdict})
 			continue
 		}
 		lines = append(lines, []string{f.Scenario, f.Side, f.Name, Short(f.Median), Short(f.Low), Short(f.High), f.Unit, f.Target, f.Verdict})
@@ -110,7 +116,11 @@ func Verdicts(figures []Figure) string {
 	for _, f := range figures {
 		count[f.Verdict]++
 	}
-	return fmt.Sprintf("%d targets met, %d missed, %d scenarios failed", count[Met], count[Missed], count[Failed])
+	skipped := ""
+	if count[NotMeasured] > 0 {
+		skipped = fmt.Sprintf(", %d not measured", count[NotMeasured])
+	}
+	return fmt.Sprintf("%d targets met, %d missed%s, %d scenarios failed", count[Met], count[Missed], skipped, count[Failed])
 }
 
 // NotesOf writes each note once, below the scenario that it belongs to.

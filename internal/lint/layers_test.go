@@ -147,7 +147,7 @@ var layers = []layer{
 	{dir: "internal/kubeenv", why: "a control plane for tests and benchmarks"},
 	{dir: "bench/pacing", modules: []string{"golang.org/x/sys/unix"}, why: "a thread that sleeps"},
 	{dir: "bench/generator", may: []string{"bench/pacing"}, modules: []string{"github.com/magiconair/properties", "github.com/twmb/franz-go", "github.com/HdrHistogram/hdrhistogram-go", "github.com/spf13/cobra", "golang.org/x/sys/unix"}, why: "a client like any other"},
-	{dir: "bench/rig", may: []string{"internal/crc32c", "internal/footprint"}, modules: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kgo", "github.com/twmb/franz-go/pkg/kmsg", "github.com/panjf2000/gnet/v2", "golang.org/x/sys/unix"}, why: "drives processes, and is what they are measured against"},
+	{dir: "bench/rig", may: []string{"bench/pacing", "internal/crc32c", "internal/footprint"}, modules: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kgo", "github.com/twmb/franz-go/pkg/kmsg", "github.com/panjf2000/gnet/v2", "golang.org/x/sys/unix"}, why: "drives processes, and is what they are measured against"},
 	{dir: "bench/baseline", why: "judges what was counted, and counts nothing"},
 	{dir: "bench/goals", modules: []string{"github.com/spf13/cobra"}, why: "reads what was measured, and measures nothing"},
 	{dir: "bench/record", may: []string{"bench/goals"}, modules: []string{"golang.org/x/sys/unix"}, why: "writes what was measured, and where"},

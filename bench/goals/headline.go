@@ -1,0 +1,174 @@
+package goals
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A figure of the headline has a row for each side, and ratios whose names end in these suffixes.
+const (
+	ToKafka  = ", ratio to kafka"
+	ToFloor  = ", ratio to the floor"
+	ToEither = ", ratio to kafka or to the floor"
+)
+
+// The figures of the headline.
+const (
+	Throughput   = "throughput"
+	CPUPerGB     = "CPU per GB"
+	DeviceBytes  = "bytes written per byte produced"
+	RequestsRate = "requests per CPU second"
+	AckP50       = "ack p50"
+	AckP99       = "ack p99"
+	ProducerCPU  = "CPU per GB with the producer"
+	ConsumerCPU  = "CPU per GB with the consumer"
+)
+
+// headlineRow is one line of the headline table.
+type headlineRow struct {
+	scenario, name string
+	load           string
+	target         string // empty if there is none
+}
+
+func headlineRows() []headlineRow {
+	const (
+		four, sixteen = "64 KB batches, 4 partitions", "64 KB batches, 16 partitions"
+		hundred       = "16 KB batches, 100 partitions"
+		either        = "≥ Kafka or ≥ 0.85 × floor"
+	)
+	return []headlineRow{
+		{"produce-4", Throughput, four, either},
+		{"produce-16", Throughput, sixteen, either},
+		{"produce-100", Throughput, hundred, either},
+		{"disk", Throughput, "the disk's peak, 16 MiB writes", ""},
+		{"produce-4", DeviceBytes, four, "≤ 1.2"},
+		{"produce-16", DeviceBytes, sixteen, "≤ 1.2"},
+		{"produce-4", CPUPerGB, four, "≤ 0.3 × Kafka"},
+		{"produce-16", CPUPerGB, sixteen, "≤ 0.3 × Kafka"},
+		{"produce-lz4", CPUPerGB, "lz4 batches, 4 partitions", "≤ 0.5 × Kafka"},
+		{"produce-zstd", CPUPerGB, "zstd batches, 4 partitions", "≤ 0.5 × Kafka"},
+		{"tail-readers", CPUPerGB, "8 readers at the tail", "≤ 0.3 × Kafka"},
+		{"backlog", CPUPerGB, "reading a cached backlog", "≤ 0.3 × Kafka"},
+		{"perf-tools", ProducerCPU, "kafka-producer-perf-test", "≤ 0.2 × Kafka"},
+		{"perf-tools", ConsumerCPU, "kafka-consumer-perf-test", "≤ 0.2 × Kafka"},
+		{"small-requests", RequestsRate, "one 100-byte record per request", "≥ 20 × Kafka"},
+		{"ack-latency", AckP50, "1,000 records/s", ""},
+		{"ack-latency", AckP99, "1,000 records/s", "≤ 1.2 × floor"},
+	}
+}
+
+// figure is the row's quantity as a reader sees it.
+func (r headlineRow) figure() string {
+	if r.name == ProducerCPU || r.name == ConsumerCPU {
+		return CPUPerGB
+	}
+	return r.name
+}
+
+// headlineResult is what was measured for a row. A Figure without values was not measured.
+type headlineResult struct {
+	headlineRow
+	kaas, kafka, floor, toKafka, toFloor Figure
+	verdict, unit                        string
+}
+
+// headlineResults leaves out the rows whose scenarios have not run.
+func headlineResults(figures []Figure) (results []headlineResult) {
+	for _, row := range headlineRows() {
+		r, found := headlineResult{headlineRow: row}, false
+		for _, f := range figures {
+			suffix, named := strings.CutPrefix(f.Name, row.name)
+			if f.Scenario != row.scenario || !named && f.Verdict != Failed {
+				continue
+			}
+			found = true
+			if f.Verdict != "" && r.verdict != Failed {
+				r.verdict = f.Verdict
+			}
+			switch {
+			case suffix == ToKafka:
+				r.toKafka = f
+			case suffix == ToFloor:
+				r.toFloor = f
+			case suffix != "":
+			case f.Side == "kaas":
+				r.kaas, r.unit = f, f.Unit
+			case f.Side == "kafka":
+				r.kafka = f
+			default:
+				r.floor, r.unit = f, f.Unit
+			}
+		}
+		if found {
+			results = append(results, r)
+		}
+	}
+	return results
+}
+
+// label is the figure with its unit.
+func (r headlineResult) label() string {
+	switch r.unit {
+	case "", "1", "1/s":
+		return r.figure()
+	case "s/GB":
+		return "CPU seconds per GB"
+	}
+	return r.figure() + ", " + r.unit
+}
+
+// rounded has three significant digits, and no exponent.
+func rounded(v float64) string {
+	switch {
+	case v >= 1000:
+		digits := fmt.Sprintf("%.0f", v)
+		for at := len(digits) - 3; at > 0; at -= 3 {
+			digits = digits[:at] + "," + digits[at:]
+		}
+		return digits
+	case v >= 99.95:
+		return fmt.Sprintf("%.0f", v)
+	}
+	return fmt.Sprintf("%#.3g", v)
+}
+
+func medianCell(f Figure) string {
+	if len(f.Values) == 0 {
+		return ""
+	}
+	return rounded(f.Median)
+}
+
+func rangeCell(f Figure) string {
+	if len(f.Values) < 2 {
+		return medianCell(f)
+	}
+	return fmt.Sprintf("%s (%s–%s)", rounded(f.Median), rounded(f.Low), rounded(f.High))
+}
+
+// The columns of headlineCells that hold numbers.
+const firstHeadlineNumber, lastHeadlineNumber = 2, 6
+
+func headlineCells(results []headlineResult) [][]string {
+	cells := [][]string{{"load", "figure", "kaas", "Kafka", "floor", "kaas ÷ Kafka", "kaas ÷ floor", "target", "verdict"}}
+	for _, r := range results {
+		cells = append(cells, []string{r.load, r.label(), medianCell(r.kaas), medianCell(r.kafka), medianCell(r.floor), rangeCell(r.toKafka), rangeCell(r.toFloor), r.target, r.verdict})
+	}
+	return cells
+}
+
+// HeadlineOf is the headline table for a terminal. It is empty if no figure belongs to it.
+func HeadlineOf(figures []Figure) string {
+	results := headlineResults(figures)
+	if len(results) == 0 {
+		return ""
+	}
+	return Aligned(headlineCells(results), firstHeadlineNumber, lastHeadlineNumber)
+}
+
+// InHeadline reports whether the headline table shows a scenario.
+func InHeadline(scenario string) bool {
+	return slices.ContainsFunc(headlineRows(), func(r headlineRow) bool { return r.scenario == scenario })
+}

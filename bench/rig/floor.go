@@ -1,0 +1,126 @@
+package rig
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"kaas/bench/pacing"
+)
+
+// DiskLoop appends to files and syncs them, without a broker or a network. Each file has its own
+// thread, which writes its share of InFlightBytes, calls fdatasync, and repeats.
+type DiskLoop struct {
+	Dir           string // a temporary directory is created below it
+	Files         int
+	InFlightBytes int64 // of all files together
+}
+
+// DiskRun is the result of DiskLoop.Run.
+type DiskRun struct {
+	Bytes       int64
+	DeviceBytes int64         // written by the device during the run; 0 if that is unknown
+	Took        time.Duration // from the first write to the end of the last sync
+	CPU         time.Duration // of the loop's threads
+}
+
+// Run appends at least the given number of bytes.
+func (l DiskLoop) Run(bytes int64) (run DiskRun, err error) {
+	if l.Files < 1 || l.InFlightBytes < int64(l.Files) {
+		return run, fmt.Errorf("a disk loop needs a file and a byte in flight for each: got %d files and %d bytes", l.Files, l.InFlightBytes)
+	}
+	dir, err := os.MkdirTemp(l.Dir, "kaas-bench-disk-")
+	if err != nil {
+		return run, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	files, closeFiles, err := createFiles(dir, l.Files)
+	defer closeFiles()
+	if err != nil {
+		return run, err
+	}
+	// With a P for each thread, none waits for sysmon to take one from a thread that is in fdatasync.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + l.Files))
+	share := randomBytes(int(l.InFlightBytes) / l.Files)
+	round := int64(len(share) * l.Files)
+	rounds := (bytes + round - 1) / round
+	used, failures := make([]int64, l.Files), make([]error, l.Files)
+	var threads sync.WaitGroup
+	device, began := DeviceWritten(dir), time.Now()
+	for i, file := range files {
+		threads.Go(func() { used[i], failures[i] = appendSynced(file, share, rounds) })
+	}
+	threads.Wait()
+	run = DiskRun{Bytes: rounds * round, Took: time.Since(began), DeviceBytes: DeviceWritten(dir) - device}
+	for _, ns := range used {
+		run.CPU += time.Duration(ns)
+	}
+	return run, errors.Join(failures...)
+}
+
+// appendSynced returns the CPU time that it used.
+func appendSynced(file *os.File, data []byte, times int64) (cpuNs int64, err error) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	before, err := threadCPU()
+	for i := int64(0); i < times && err == nil; i++ {
+		err = writeAndSync(file, data)
+	}
+	after, cpuErr := threadCPU()
+	return after - before, errors.Join(err, cpuErr)
+}
+
+func writeAndSync(file *os.File, data []byte) error {
+	if _, err := file.Write(data); err != nil {
+		return err
+	}
+	if err := unix.Fdatasync(int(file.Fd())); err != nil {
+		return fmt.Errorf("fdatasync %s: %w", file.Name(), err)
+	}
+	return nil
+}
+
+// randomBytes avoids zeros, for which a virtual disk may have a faster path.
+func randomBytes(n int) []byte {
+	data := make([]byte, n)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // it never fails
+	return data
+}
+
+// PacedSyncs appends records to a file in dir at a fixed rate per second, and returns the time from
+// each record's intended time to the end of its fdatasync. Records that become due during a sync
+// share the next one, as they do in a broker.
+func PacedSyncs(dir string, recordBytes int, rate float64, length time.Duration) (found Latencies, err error) {
+	file, err := os.CreateTemp(dir, "kaas-bench-disk-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()
+	const mostPerSync = 1024
+	every, records := time.Duration(1e9/rate), randomBytes(mostPerSync*recordBytes)
+	count := int(length / every)
+	found = make(Latencies, 0, count)
+	runtime.GC()
+	var thread sync.WaitGroup
+	thread.Go(func() {
+		err = pacing.Thread()
+		for began := time.Now(); len(found) < count && err == nil; {
+			pacing.Until(began.Add(time.Duration(len(found)) * every))
+			due := min(int(time.Since(began)/every)+1, count, len(found)+mostPerSync)
+			err = writeAndSync(file, records[:(due-len(found))*recordBytes])
+			for synced := time.Since(began); len(found) < due; {
+				found = append(found, synced-time.Duration(len(found))*every)
+			}
+		}
+	})
+	thread.Wait()
+	slices.Sort(found)
+	return found, err
+}

@@ -1,0 +1,210 @@
+package bench
+
+import (
+	"errors"
+	"io"
+	"time"
+
+	"kaas/bench/goals"
+	"kaas/bench/rig"
+)
+
+// headlineContest is a load of the headline with its targets.
+type headlineContest struct {
+	contest
+	about      string
+	floor      string // diskFloor or rawFloor
+	throughput bool   // it has the either-or target for throughput
+	bounds     bounds
+}
+
+// headlineContests use acks=all and leave flush.messages unset, so kaas syncs and Kafka does not.
+func headlineContests() []headlineContest {
+	sixteen := rig.CostOfAByte(-1)
+	sixteen.Consumers = 0
+	four := sixteen
+	four.Partitions, four.Producers = 4, 2
+	lz4, zstd := four, four
+	lz4.Codec, zstd.Codec = "lz4", "zstd"
+	hundred := sixteen
+	hundred.Partitions, hundred.Producers, hundred.BatchBytes = 100, 100, 16<<10
+	small := hundred
+	small.BatchBytes, small.ValueBytes = 200, 100
+	readers, backlog := rig.CostOfAByte(-1), rig.CostOfAByte(-1)
+	readers.FanOut, readers.Consumers = 8, 1
+	backlog.Consumers, backlog.MaxBytes = 2, 1<<20
+
+	const cpu = goals.CPUPerGB + goals.ToKafka
+	large := bounds{goals.DeviceBytes: below(1.2), cpu: below(0.3)}
+	of := func(name string, share float64, seconds int, l rig.Load) contest {
+		return contest{name: name, defaults: true, bytes: share, seconds: seconds, load: l}
+	}
+	reread := of("backlog", 0.5, 25, backlog)
+	reread.drain, reread.rereads = true, 7
+	return []headlineContest{
+		{of("produce-4", 1, 70, four), "64 KB batches to 4 partitions, 10 in flight", diskFloor, true, large},
+		{of("produce-16", 1, 35, sixteen), "64 KB batches to 16 partitions, 20 in flight", diskFloor, true, large},
+		{of("produce-100", 0.6, 40, hundred), "16 KB batches to 100 partitions, 500 in flight", diskFloor, true, nil},
+		{of("produce-lz4", 0.3, 30, lz4), "as produce-4, with lz4", diskFloor, false, bounds{cpu: below(0.5)}},
+		{of("produce-zstd", 0.15, 30, zstd), "as produce-4, with zstd", diskFloor, false, bounds{cpu: below(0.5)}},
+		{of("small-requests", 0.016, 40, small), "one 100-byte record per request, 100 partitions and connections", rawFloor, false, bounds{goals.RequestsRate + goals.ToKafka: above(20)}},
+		{of("tail-readers", 0.4, 40, readers), "64 KB batches to 16 partitions, with 8 readers at the tail", rawFloor, false, bounds{cpu: below(0.3)}},
+		{reread, "a cached backlog, read with 1 MiB fetches on 2 connections", rawFloor, false, bounds{cpu: below(0.3)}},
+	}
+}
+
+// contest runs a load on kaas, on Kafka and on its floor in turn.
+func (h *headline) contest(c headlineContest, out io.Writer) ([]figure, error) {
+	bytes := int64(float64(h.o.Bytes) * c.bytes)
+	r, err := alternate(h.o, c.contest, h.sides, out, func() (b bout, err error) {
+		if err := settle(h.sides); err != nil {
+			return b, err
+		}
+		if c.floor == diskFloor {
+			inFlight := c.load.Producers * c.load.InFlight * rig.NewDriver(c.load, "").BatchLen()
+			b, err = diskBout(h.o.options, rig.DiskLoop{Dir: h.o.DataParent, Files: c.load.Partitions, InFlightBytes: int64(inFlight)}, bytes)
+		} else {
+			b, err = cheaperRawBout(h.o.options, c.contest, bytes)
+		}
+		if err == nil {
+			sayBout(out, c.name, c.floor, b)
+		}
+		return b, naming(c.floor, err)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return h.noted(c.rows(r), r.warmUp), nil
+}
+
+// rows are the judged results of a contest.
+func (c headlineContest) rows(r contestRuns) []figure {
+	measure := func(name, unit string, of func(bout) float64) quantity {
+		return quantity{name, unit, known(r.bouts[0], of), known(r.bouts[1], of), known(r.floor, of)}
+	}
+	rate := measure(goals.Throughput, "MB/s", bout.rate)
+	rows := append(rate.rows(c.name, c.floor), measure(goals.CPUPerGB, "s/GB", bout.cpuPerGB).rows(c.name, c.floor)...)
+	if c.floor == diskFloor {
+		rows = append(rows, measure(goals.DeviceBytes, "1", func(b bout) float64 { return float64(b.written) / float64(b.Bytes) }).rows(c.name, c.floor)...)
+	} else if c.load.Consumers == 0 {
+		rows = append(rows, measure(goals.RequestsRate, "1/s", bout.requestsPerCPU).rows(c.name, c.floor)...)
+	}
+	if c.throughput {
+		rows = append(rows, eitherOr(c.name, rate))
+	}
+	rows = c.bounds.apply(rows)
+	for i := range rows {
+		rows[i] = rows[i].noting(r.caveat)
+	}
+	return rows
+}
+
+// known returns a value for each run, or none if one of them is unknown, which a zero stands for.
+func known(bouts []bout, of func(bout) float64) (values []float64) {
+	for _, b := range bouts {
+		if of(b) <= 0 {
+			return nil
+		}
+		values = append(values, of(b))
+	}
+	return values
+}
+
+// diskBout is one run of the disk loop.
+func diskBout(o options, loop rig.DiskLoop, bytes int64) (bout, error) {
+	if err := errors.Join(rig.SyncVolume(loop.Dir), o.memory.Warm(2*bytes+256<<20)); err != nil {
+		return bout{}, err
+	}
+	run, err := loop.Run(bytes)
+	return bout{Outcome: rig.Outcome{Bytes: run.Bytes, Took: run.Took}, cpu: run.CPU, written: run.DeviceBytes}, err
+}
+
+// cheaperRawBout runs a contest on the raw loop, which syncs nothing. With consumers it tries both ways of sending.
+func cheaperRawBout(o options, c contest, bytes int64) (bout, error) {
+	b, err := rawBout(o, c, bytes, rawSendfile)
+	if err != nil || c.load.Consumers == 0 {
+		return b, err
+	}
+	mapped, err := rawBout(o, c, bytes, rawMapped)
+	if mapped.cpu < b.cpu {
+		b = mapped
+	}
+	return b, err
+}
+
+func rawBout(o options, c contest, bytes int64, how string) (b bout, err error) {
+	s, err := startRaw(how)(o, c.load)
+	if err != nil {
+		return b, err
+	}
+	defer func() { err = errors.Join(s.explain(err), s.close()) }()
+	side := &contender{process: s.Process, driver: s.driver, memory: o.memory}
+	warmUp, warmUpBytes := c, bytes/10
+	if c.drain { // the first run writes the backlog
+		warmUp.rereads, warmUpBytes = 0, bytes
+	}
+	if _, err := fight(warmUpBytes, warmUp, side); err != nil {
+		return b, err
+	}
+	return fight(bytes, c, side)
+}
+
+// ackLatency sends 1,000 records per second with acks=all. Short runs alternate, because the disk
+// has better and worse seconds.
+func ackLatency(h *headline, o options, out io.Writer) (figures []figure, err error) {
+	const scenario, batchBytes, length = "ack-latency", 1100, 2 * time.Second
+	var runs [2]func() (rig.Latencies, error)
+	for i, side := range present(h.sides) {
+		topic := newTopicName(scenario)
+		if err := enter(contest{defaults: true, load: rig.Load{Partitions: 1, BatchBytes: batchBytes, ValueBytes: 900}}, topic, side); err != nil {
+			return nil, err
+		}
+		defer func() { err = errors.Join(err, side.driver.DeleteTopic()) }()
+		paced := &rig.Paced{Address: side.address, Frames: smallFrames(topic, 1, -1, batchBytes), Check: rig.ProduceAnswer(topic), Connections: 1, Rate: tailRate, WarmUp: length / 20, Length: length}
+		if i == 1 {
+			paced.Length /= 2 // only its median is compared
+		}
+		runs[i] = paced.Run
+	}
+	if err := o.memory.WarmSlow(256 << 20); err != nil {
+		return nil, err
+	}
+	var warmUp figure
+	if kafka := h.sides[1]; kafka != nil {
+		// A closed loop reaches the compiler's thresholds much sooner than the paced one.
+		if warmUp, err = h.o.warmFor(scenario, kafka, out, func() (time.Duration, time.Duration, error) {
+			return kafka.process.Compiling(func() error {
+				_, err := rig.Timed(kafka.address, smallFrames(kafka.driver.Topic, 1, -1, batchBytes), rig.ProduceAnswer(kafka.driver.Topic), time.Second)
+				return err
+			})
+		}); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := runs[0](); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(settle(h.sides), rig.AwaitCalm(o.DataParent)); err != nil {
+		return nil, err
+	}
+	names := []string{kafkaRival, "kaas", diskFloor}
+	order := []func() (rig.Latencies, error){runs[1], runs[0], func() (rig.Latencies, error) { return rig.PacedSyncs(o.DataParent, batchBytes, tailRate, length) }}
+	var found [3]quantiles
+	err = turns(2*o.Rounds, len(order), func(i int) error {
+		if order[i] == nil {
+			return nil
+		}
+		l, err := order[i]()
+		if err == nil {
+			found[i].add(l)
+			sayLatency(out, scenario, names[i], l)
+		}
+		return naming(names[i], err)
+	})
+	if err != nil {
+		return nil, err
+	}
+	rows := append(quantity{goals.AckP50, "ms", found[1].p50, found[0].p50, found[2].p50}.rows(scenario, diskFloor),
+		quantity{goals.AckP99, "ms", found[1].p99, found[0].p99, found[2].p99}.rows(scenario, diskFloor)...)
+	return h.noted(bounds{goals.AckP99 + goals.ToFloor: below(1.2)}.apply(rows), warmUp), nil
+}
