@@ -29,11 +29,10 @@ GOSEC_ALLOW += G402:internal/tlsconfig/options.go
 # With an empty ssl.endpoint.identification.algorithm, a client verifies the chain itself.
 GOSEC_ALLOW += G402:internal/tlsconfig/client.go
 
-# Checks the packages of this module that the kaas binary is built from. gosec cannot load
-# packages with assembly.
+# Checks the packages of this module that the kaas binary is built from.
 gosec: bin/gosec
 	bin/gosec -exclude '$(GOSEC_EXCLUDE)' -allow '$(GOSEC_ALLOW)' \
-		$$($(GO) list -deps -f '{{with .Module}}{{if and .Main (not $$.SFiles)}}{{$$.Dir}}{{end}}{{end}}' ./cmd/kaas)
+		$$($(GO) list -deps -f '{{with .Module}}{{if .Main}}{{$$.Dir}}{{end}}{{end}}' ./cmd/kaas)
 
 bin/gosec: $(wildcard tools/gosec/*)
 	$(GO) -C tools/gosec build -o $(abspath $@) .

@@ -30,7 +30,7 @@ var layers = []layer{
 	{dir: "internal/limits", why: "constants; it knows no room"},
 	{dir: "internal/invariants", why: "assertions behind a build tag"},
 	{dir: "internal/bufpool", may: []string{"internal/limits", "internal/invariants"}, why: "pooled buffers with poison in the invariants build"},
-	{dir: "internal/crc32c", modules: []string{"golang.org/x/sys/cpu"}, why: "the checksum of batches, in assembly"},
+	{dir: "internal/crc32c", why: "the checksum of batches and files"},
 	{dir: "internal/boundedregex", may: []string{"internal/limits"}, why: "regular expressions of clients, at a bounded cost"},
 	{dir: "internal/delay", why: "deadlines and work queues whose links are fields of what waits"},
 	{dir: "internal/footprint", modules: []string{"golang.org/x/sys/unix"}, why: "what the kernel counts as the process's memory"},
