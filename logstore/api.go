@@ -31,6 +31,7 @@ type Options struct {
 	ProbeIntervalMs              int64   // how often a log directory is asked whether it takes writes; 0: limits.ProbeIntervalMs, but not InMemory; -1: never
 	MoveMaxBytesPerSecond        float64 // replica.alter.log.dirs.io.max.bytes.per.second; 0: no bound
 	InMemory                     bool    // dev mode: memfd files, nothing reaches a disk
+	DisableMappedAppends         bool    // log.mapped.appends.enable=false: appends are plain writes, with no zeros after a log's end
 	Cleaner                      CleanerOptions
 	Listener                     Listener
 	windows                      *segment.WindowRules // of tests; nil: as limits has them

@@ -173,6 +173,9 @@ func setDefaults(o *Options) {
 	} else if o.ProbeIntervalMs == 0 {
 		o.ProbeIntervalMs = limits.ProbeIntervalMs
 	}
+	if o.DisableMappedAppends {
+		o.windows = &segment.WindowRules{}
+	}
 	orElse(&o.OpenFiles, limits.OpenFiles)
 	orElse(&o.ReopenIntervalMs, limits.ReopenIntervalMs)
 	if o.JournalBytes == 0 && (o.InMemory || o.FS != nil && o.FS != vfs.OS) {

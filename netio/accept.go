@@ -29,7 +29,12 @@ func listen(l Listener, config *Config) (*listener, error) {
 		KeepAlive: -1, // Go's own 15 s probing off: SO_KEEPALIVE with the system's times, as Kafka
 		Control: func(_, _ string, raw syscall.RawConn) error {
 			var err error
-			controlErr := raw.Control(func(fd uintptr) { lost, err = unpace(int(fd)), setSocketOptions(int(fd), config) })
+			controlErr := raw.Control(func(fd uintptr) {
+				if !config.KeepCongestionControl {
+					lost = unpace(int(fd))
+				}
+				err = setSocketOptions(int(fd), config)
+			})
 			return errors.Join(controlErr, err)
 		},
 	}

@@ -51,6 +51,7 @@ type Config struct {
 	SocketSendBufferBytes    int               // socket.send.buffer.bytes; 0 and -1: the system's
 	SocketReceiveBufferBytes int               // socket.receive.buffer.bytes; 0 and -1: the system's
 	ListenBacklog            int               // socket.listen.backlog.size; 0: net.core.somaxconn
+	KeepCongestionControl    bool              // socket.local.reno.enable=false: local peers keep BBR, see pacing.go
 	Logger                   *slog.Logger      // default: discards
 	Handler                  Handler
 	Storage                  Storage // nil: file ranges are sent however long they have waited

@@ -32,6 +32,7 @@ func (s *Server) startNetwork(context.Context) (err error) {
 		ListenBacklog:            int(s.config.SocketListenBacklogSize),
 		SocketSendBufferBytes:    int(s.config.SocketSendBufferBytes),
 		SocketReceiveBufferBytes: int(s.config.SocketReceiveBufferBytes),
+		KeepCongestionControl:    !s.config.SocketLocalRenoEnable,
 	})
 	if err != nil {
 		return err

@@ -26,6 +26,7 @@ func (s *Server) startStore(ctx context.Context) (err error) {
 		RetentionCheckIntervalMs:     s.config.RetentionIntervalMs(),
 		InitialDelayMs:               s.config.FirstRetentionMs(),
 		CheckpointIntervalMs:         s.config.CheckpointIntervalMs(),
+		DisableMappedAppends:         !s.config.LogMappedAppendsEnable,
 		Cleaner:                      s.cleanerOptions(),
 		MoveMaxBytesPerSecond:        1, // moves that a stop interrupted wait for the rate of brokerConfigChanged
 	}

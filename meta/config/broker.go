@@ -54,7 +54,8 @@ type Broker struct {
 	SocketReceiveBufferBytes  int32 `key:"socket.receive.buffer.bytes"` // -1: the system's
 	SocketRequestMaxBytes     int32 `key:"socket.request.max.bytes"`
 	SocketListenBacklogSize   int32 `key:"socket.listen.backlog.size"` // 0: the system's
-	QueuedMaxRequestBytes     int64 `key:"queued.max.request.bytes"`   // see RequestMemoryBytes
+	SocketLocalRenoEnable     bool  `key:"socket.local.reno.enable"`
+	QueuedMaxRequestBytes     int64 `key:"queued.max.request.bytes"` // see RequestMemoryBytes
 	MaxConnections            int32 `key:"max.connections"`
 	MaxConnectionsPerIP       int32 `key:"max.connections.per.ip"`
 	ConnectionsMaxIdleMs      int64 `key:"connections.max.idle.ms"`
@@ -90,6 +91,7 @@ type Broker struct {
 	LogCleanerIOBufferSize        int32   `key:"log.cleaner.io.buffer.size"`
 	LogCleanerIOBufferLoadFactor  float64 `key:"log.cleaner.io.buffer.load.factor"`
 
+	LogMappedAppendsEnable      bool  `key:"log.mapped.appends.enable"`
 	LogScrubIntervalMs          int64 `key:"log.scrub.interval.ms"`
 	LogScrubIOMaxBytesPerSecond int64 `key:"log.scrub.io.max.bytes.per.second"`
 	ProducerIDExpirationMs      int32 `key:"producer.id.expiration.ms"`
