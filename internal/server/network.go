@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"os"
 	"strconv"
 
 	"kaas/internal/limits"
@@ -13,6 +14,9 @@ import (
 func (s *Server) startNetwork(context.Context) (err error) {
 	if err := s.startTLS(); err != nil {
 		return err
+	}
+	if value := os.Getenv("GOMAXPROCS"); value != "" && !userMaxProcs(value) {
+		s.logger.Warn("ignoring GOMAXPROCS; set it to a positive integer or unset it", slog.String("value", value))
 	}
 	listeners := make([]netio.Listener, 0, len(s.config.Listeners))
 	for _, l := range s.config.Listeners {

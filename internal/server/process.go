@@ -4,6 +4,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -24,13 +25,26 @@ func LimitHeap() {
 	}
 }
 
-// reserveSpareProcs raises GOMAXPROCS by two, once, and returns its original value. One extra P
-// is for the commit goroutine and one stays idle. Without an idle P, sysmon wakes every 20 µs and
-// takes the P from an event loop that is in a system call, which costs a thread switch each time.
+// spareProcs is added to Go's default GOMAXPROCS. One extra P is for the commit goroutine and one
+// stays idle. Without an idle P, sysmon wakes every 20 µs and takes the P from an event loop that
+// is in a system call, which costs a thread switch each time.
+const spareProcs = 2
+
+// userMaxProcs reports whether the Go runtime took this value of the variable GOMAXPROCS. It
+// silently ignores all others.
+func userMaxProcs(value string) bool {
+	n, err := strconv.ParseInt(value, 10, 32)
+	return err == nil && n > 0
+}
+
+// reserveSpareProcs raises GOMAXPROCS by spareProcs, once, unless the user has set it. It returns
+// the number of CPUs that the broker can use.
 var reserveSpareProcs = sync.OnceValue(func() int {
-	processors := runtime.GOMAXPROCS(0)
-	runtime.GOMAXPROCS(processors + 2)
-	return processors
+	procs := runtime.GOMAXPROCS(0)
+	if !userMaxProcs(os.Getenv("GOMAXPROCS")) {
+		runtime.GOMAXPROCS(procs + spareProcs)
+	}
+	return min(procs, runtime.NumCPU())
 })
 
 // profilerInUse is set while a broker pushes profiles. A process has only one CPU profiler, and
