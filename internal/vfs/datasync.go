@@ -5,7 +5,9 @@ import (
 	_ "unsafe" // go:linkname
 )
 
-// Go's runtime keeps these two for use from outside (go.dev/issue/67401); should one go, the build fails.
+// This file has the only use of the Go runtime's internals. Go keeps both functions for linkname
+// (go.dev/issue/67401), but the linker checks only their names, so TestDatasyncGoVersion asks for a
+// review with each Go release. docs/dev/network.md has the measured gain.
 
 //go:linkname entersyscallblock runtime.entersyscallblock
 func entersyscallblock()
@@ -13,10 +15,11 @@ func entersyscallblock()
 //go:linkname exitsyscall runtime.exitsyscall
 func exitsyscall()
 
-// fdatasync gives its scheduling slot back before it waits for the disk. Any other system call keeps the slot until the runtime's
-// monitor takes it away: a few syncs at once would leave the event loops none, and the monitor would wake each 20 µs.
+// fdatasync releases its P before it waits for the disk. An ordinary system call keeps the P until
+// sysmon takes it, so a few parallel syncs would leave none for the event loops, and sysmon would
+// wake every 20 µs.
 //
-// Between the two calls of the runtime the stack must not grow, so nothing may be called there that is not marked like this.
+// The stack must not grow between the two runtime calls, so only nosplit functions may be called there.
 //
 //go:nosplit
 //go:norace

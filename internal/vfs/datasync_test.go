@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"errors"
+	"go/version"
 	"io"
 	"os"
 	"path/filepath"
@@ -13,6 +14,17 @@ import (
 
 	"golang.org/x/sys/unix"
 )
+
+func TestDatasyncGoVersion(t *testing.T) {
+	t.Parallel()
+	const reviewed = "go1.26"
+	release, _, _ := strings.Cut(runtime.Version(), " ") // experiments may follow
+	if version.Lang(release) != reviewed {
+		t.Errorf("datasync.go was reviewed for %s, and this is %s. Check in runtime/proc.go that entersyscallblock and exitsyscall "+
+			"still have no arguments or results and that the first releases the P, and that syscall.RawSyscall6 is still nosplit. "+
+			"Then update this test, or call unix.Fdatasync instead.", reviewed, runtime.Version())
+	}
+}
 
 func TestDatasyncTellsItsError(t *testing.T) {
 	t.Parallel()
