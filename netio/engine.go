@@ -24,8 +24,8 @@ import (
 // enrolled into the loop with the fewest connections.
 //
 // What netio takes from inside gnet, all found once per loop in bind and pinned by engine_test.go: the loop's poller
-// (to stop and resume reading, which gnet cannot) and the slice that the loop reads into (so that frames need not be
-// copied out of it). In gnet's default build (not poll_opt) the data of an epoll event is
+// (to stop and resume reading, which gnet cannot).
+// In gnet's default build (not poll_opt) the data of an epoll event is
 // the descriptor itself, so a registration may be changed without gnet knowing.
 type engine struct {
 	gnet.BuiltinEventEngine
@@ -35,10 +35,9 @@ type engine struct {
 // engineLoop is gnet's side of a loop.
 type engineLoop struct {
 	eventLoop gnet.EventLoop
-	epollFD   int     // of gnet's poller; gnet closes it
-	taskFD    int     // eventfd by which gnet's poller is woken for tasks; gnet closes it
-	wakeFD    int     // loop.wakeFD under the number by which gnet knows it
-	buffer    *[]byte // that gnet reads into
+	epollFD   int // of gnet's poller; gnet closes it
+	taskFD    int // eventfd by which gnet's poller is woken for tasks; gnet closes it
+	wakeFD    int // loop.wakeFD under the number by which gnet knows it
 	bindError error
 }
 
@@ -59,8 +58,8 @@ func startEngine(threads int, logger *slog.Logger, loops []*loop) (*engine, erro
 	goroutine.DefaultWorkerPool.Release()
 	client, err := gnet.NewClient(e,
 		gnet.WithNumEventLoop(threads),
-		gnet.WithReadBufferCap(limits.NetReadBufferLeastBytes),
-		gnet.WithTCPNoDelay(gnet.TCPDelay), // set on accept; this only avoids a second system call
+		gnet.WithReadBufferCap(limits.NetReadBufferLeastBytes), // a power of two, or gnet rounds it up
+		gnet.WithTCPNoDelay(gnet.TCPDelay),                     // set on accept; this only avoids a second system call
 		gnet.WithLogger(gnetLogger{logger}))
 	if err != nil {
 		return nil, fmt.Errorf("event engine: %w", err)
@@ -131,7 +130,6 @@ func (e *engine) OnOpen(raw gnet.Conn) ([]byte, gnet.Action) {
 		}
 		c.loop.endEvent(c, own)
 		c.loop.chunk.settle()
-		*c.loop.engine.buffer = c.loop.engineBuffer()
 		return nil, c.gnet.action()
 	}
 	return nil, gnet.None
@@ -145,10 +143,11 @@ func (e *engine) OnTraffic(raw gnet.Conn) gnet.Action {
 		c := context
 		l := c.loop
 		own := l.beginEvent(c)
-		c.socket.received(len(data), len(data) == len(*l.engine.buffer))
+		// This copy is rare and short: onward reads all later events straight into the chunk.
+		n := copy(l.engineBuffer(), data)
+		c.socket.received(n, n == limits.NetReadBufferLeastBytes)
 		l.endEvent(c, own)
 		l.chunk.settle()
-		*l.engine.buffer = l.engineBuffer()
 		if action := c.gnet.action(); action != gnet.None {
 			return action
 		}
@@ -188,10 +187,6 @@ func (l *loop) bind(raw gnet.Conn) error {
 	if err != nil {
 		return err
 	}
-	if l.engine.buffer, err = insideOf[[]byte](raw, "loop", "buffer"); err != nil {
-		return err
-	}
-	*l.engine.buffer = l.engineBuffer()
 	l.engine.eventLoop = raw.EventLoop()
 	fd := raw.Fd()
 	// The placeholder leaves the poller before its descriptor number becomes the eventfd: a registration belongs to a

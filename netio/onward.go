@@ -45,7 +45,6 @@ func (l *loop) onward(outer *Conn) gnet.Action {
 		done = done || outer != nil && outer.gnet.closeAfter
 	}
 	l.outer = nil
-	*l.engine.buffer = l.engineBuffer()
 	if outer != nil {
 		return outer.gnet.action()
 	}
