@@ -7,10 +7,8 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"reflect"
 
 	"github.com/panjf2000/gnet/v2"
-	"github.com/panjf2000/gnet/v2/pkg/netpoll"
 	"github.com/panjf2000/gnet/v2/pkg/pool/goroutine"
 	"golang.org/x/sys/unix"
 
@@ -22,11 +20,6 @@ import (
 // gnet runs without listeners (its "client"): its acceptor ends the whole engine when a process is out of descriptors,
 // cannot stop accepting alone, and does not say which port it got for port 0. Sockets are accepted in accept.go and
 // enrolled into the loop with the fewest connections.
-//
-// What netio takes from inside gnet, all found once per loop in bind and pinned by engine_test.go: the loop's poller
-// (to stop and resume reading, which gnet cannot).
-// In gnet's default build (not poll_opt) the data of an epoll event is
-// the descriptor itself, so a registration may be changed without gnet knowing.
 type engine struct {
 	gnet.BuiltinEventEngine
 	client *gnet.Client
@@ -35,8 +28,7 @@ type engine struct {
 // engineLoop is gnet's side of a loop.
 type engineLoop struct {
 	eventLoop gnet.EventLoop
-	epollFD   int // of gnet's poller; gnet closes it
-	taskFD    int // eventfd by which gnet's poller is woken for tasks; gnet closes it
+	gnetPoller
 	wakeFD    int // loop.wakeFD under the number by which gnet knows it
 	bindError error
 }
@@ -181,66 +173,17 @@ func isEnd(err error) bool {
 	return errors.As(err, &read) && read.Err == io.EOF
 }
 
-// bind finds the inside of the gnet loop that got the wake connection, and makes that connection the loop's eventfd.
-func (l *loop) bind(raw gnet.Conn) error {
-	poller, err := insideOf[*netpoll.Poller](raw, "loop", "poller")
-	if err != nil {
+// bind finds the poller of the gnet loop that got the wake connection, and makes that connection the loop's eventfd.
+func (l *loop) bind(raw gnet.Conn) (err error) {
+	e := &l.engine
+	if e.gnetPoller, err = findPoller(raw); err != nil {
 		return err
 	}
-	l.engine.eventLoop = raw.EventLoop()
-	fd := raw.Fd()
-	// The placeholder leaves the poller before its descriptor number becomes the eventfd: a registration belongs to a
-	// file and a number, and the file is still open elsewhere.
-	if err := (*poller).Delete(fd); err != nil {
-		return fmt.Errorf("gnet's poller does not have its own connection: %w", err)
-	}
-	if err := unix.Dup3(l.wakeFD, fd, unix.O_CLOEXEC); err != nil {
-		return fmt.Errorf("dup3: %w", err)
-	}
-	if err := (*poller).AddRead(&netpoll.PollAttachment{FD: fd}, false); err != nil {
+	e.eventLoop, e.wakeFD = raw.EventLoop(), raw.Fd()
+	if err := e.replace(e.wakeFD, l.wakeFD); err != nil {
 		return err
 	}
-	// The descriptor of the epoll instance, proved by changing the registration just made to what it is.
-	for name, into := range map[string]*int{"fd": &l.engine.epollFD, "efd": &l.engine.taskFD} {
-		field := reflect.ValueOf(*poller).Elem().FieldByName(name)
-		if !field.IsValid() || field.Kind() != reflect.Int {
-			return fmt.Errorf("unsupported gnet internals: netpoll.Poller has no int field %s", name)
-		}
-		*into = int(field.Int())
-	}
-	l.engine.wakeFD = fd
-	same := unix.EpollEvent{Fd: int32(fd), Events: netpoll.ReadEvents}
-	if err := unix.EpollCtl(l.engine.epollFD, unix.EPOLL_CTL_MOD, fd, &same); err != nil {
-		return fmt.Errorf("unsupported gnet internals: descriptor %d is not its epoll instance: %w", l.engine.epollFD, err)
-	}
-	tasks, err := insideOf[int32](raw, "loop", "poller", "wakeupCall")
-	if err != nil {
-		return err
-	}
-	return l.rest.begin(l.engine.epollFD, tasks, l.server.nowMs.Load())
-}
-
-// insideOf finds a field of a gnet connection's inside by its path. The fields are not exported: a gnet that renames
-// them is an error at start, and of TestGnetInside.
-func insideOf[T any](raw gnet.Conn, path ...string) (*T, error) {
-	v := reflect.ValueOf(raw)
-	for _, name := range path {
-		if v.Kind() == reflect.Pointer {
-			v = v.Elem()
-		}
-		if v.Kind() != reflect.Struct {
-			return nil, fmt.Errorf("unsupported gnet internals: cannot look up %s in a %s", name, v.Type())
-		}
-		field := v.FieldByName(name)
-		if !field.IsValid() {
-			return nil, fmt.Errorf("unsupported gnet internals: no field %s in %s", name, v.Type())
-		}
-		v = field
-	}
-	if v.Type() != reflect.TypeFor[T]() {
-		return nil, fmt.Errorf("unsupported gnet internals: %s is a %s", path[len(path)-1], v.Type())
-	}
-	return (*T)(v.Addr().UnsafePointer()), nil
+	return l.rest.begin(e.gnetPoller, l.server.nowMs.Load())
 }
 
 func (s *gnetSocket) received(n int, full bool) { s.conn.received(n, full) }
@@ -282,18 +225,7 @@ func (s *gnetSocket) unsent() bool {
 
 func (s *gnetSocket) shutdownSend() error { return unix.Shutdown(s.fd, unix.SHUT_WR) }
 
-// setReading changes the events that the loop's epoll waits for. Without EPOLLIN a reset of the peer is still noticed
-// (EPOLLERR and EPOLLHUP are always reported, and gnet closes); an orderly end is noticed when reading is resumed.
-func (s *gnetSocket) setReading(on bool) error {
-	event := unix.EpollEvent{Fd: int32(s.fd)}
-	if on {
-		event.Events = netpoll.ReadEvents // as gnet's own registration
-	}
-	if err := unix.EpollCtl(s.conn.loop.engine.epollFD, unix.EPOLL_CTL_MOD, s.fd, &event); err != nil {
-		return fmt.Errorf("pause or resume reading: epoll_ctl: %w", err)
-	}
-	return nil
-}
+func (s *gnetSocket) setReading(on bool) error { return s.conn.loop.engine.setReading(s.fd, on) }
 
 // detach is called while gnet closes, before it closes the descriptor: with a second one the socket stays open. What the
 // write poller waits for goes on, it belongs to the socket.

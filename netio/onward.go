@@ -4,13 +4,11 @@ import (
 	"errors"
 	"math"
 	"runtime"
-	"sync/atomic"
 	"syscall"
 	"time"
 	"unsafe"
 
 	"github.com/panjf2000/gnet/v2"
-	"github.com/panjf2000/gnet/v2/pkg/netpoll"
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/limits"
@@ -56,8 +54,7 @@ func (l *loop) event(e *unix.EpollEvent) bool {
 	fd := int(e.Fd)
 	switch {
 	case fd == l.engine.taskFD:
-		e.Events = netpoll.ReadEvents | unix.EPOLLET | unix.EPOLLRDHUP // as gnet's own registration
-		if err := unix.EpollCtl(l.engine.epollFD, unix.EPOLL_CTL_MOD, fd, e); err != nil {
+		if err := l.engine.rearmTasks(); err != nil {
 			panic("netio: cannot give an event back to its engine: " + err.Error())
 		}
 		return false
@@ -116,7 +113,7 @@ func (l *loop) awaitEvents() (n int, ok bool) {
 		}
 		l.rests.Add(1)
 		r.waited(time.Since(began))
-		if atomic.LoadInt32(r.tasks) != 0 {
+		if r.poller.hasTasks() {
 			return 0, false
 		}
 		return l.found(r.find())
@@ -135,17 +132,17 @@ func (r *rest) block() int {
 		r.scheduled = now
 		runtime.Gosched()
 	}
-	if atomic.LoadInt32(r.tasks) != 0 {
+	if r.poller.hasTasks() {
 		return -1
 	}
 	r.blocks++
-	n, _, errno := unix.Syscall6(unix.SYS_EPOLL_PWAIT, uintptr(r.gnetFD), uintptr(unsafe.Pointer(&r.found)), uintptr(len(r.found)), math.MaxUint32, 0, 0) // -1: no end
+	n, _, errno := unix.Syscall6(unix.SYS_EPOLL_PWAIT, uintptr(r.poller.epollFD), uintptr(unsafe.Pointer(&r.found)), uintptr(len(r.found)), math.MaxUint32, 0, 0) // -1: no end
 	return counted(n, errno)
 }
 
 // find looks for events without waiting, so the scheduler need not hear of the call.
 func (r *rest) find() int {
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(r.gnetFD), uintptr(unsafe.Pointer(&r.found)), uintptr(len(r.found)), 0, 0, 0)
+	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(r.poller.epollFD), uintptr(unsafe.Pointer(&r.found)), uintptr(len(r.found)), 0, 0, 0)
 	return counted(n, errno)
 }
 

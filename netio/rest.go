@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"sync/atomic"
 	"syscall"
 	"time"
 	"unsafe"
@@ -40,7 +39,7 @@ import (
 // gnet's instance: what came before that look is found by it, and what comes after arming is an edge of middle, which the
 // runtime keeps. (Arming looks too, but tells nobody when middle still has its member on its list from the last time.)
 // Sockets and netio's own wakes (loop.wake) are level-triggered members of gnet's instance, so those of its last events
-// that gnet has not come to are seen by the look. Its wake for tasks is edge-triggered and may have been among them: tasks
+// that gnet has not come to are seen by the look. Its wake for tasks is edge-triggered and may have been among them: hasTasks
 // says so, which gnet sets before it writes that wake.
 //
 // For block it is simpler: what comes while epoll_wait runs ends it, and tasks are looked at before it.
@@ -51,8 +50,7 @@ type rest struct {
 	middle *os.File // nil: never rests
 	raw    syscall.RawConn
 	wait   func(fd uintptr) bool // made once: it must not allocate
-	gnetFD int
-	tasks  *int32 // of gnet's poller, atomic: not 0 from before a wake for its tasks until they have run
+	poller gnetPoller
 	armed  bool
 	failed error
 
@@ -73,12 +71,12 @@ type rest struct {
 }
 
 // begin prepares rests.
-func (r *rest) begin(gnetFD int, tasks *int32, nowMs int64) error {
+func (r *rest) begin(poller gnetPoller, nowMs int64) error {
 	middle, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return fmt.Errorf("epoll_create1: %w", err)
 	}
-	if err := errors.Join(unix.SetNonblock(middle, true), unix.EpollCtl(middle, unix.EPOLL_CTL_ADD, gnetFD, &unix.EpollEvent{Fd: int32(gnetFD)})); err != nil {
+	if err := errors.Join(unix.SetNonblock(middle, true), unix.EpollCtl(middle, unix.EPOLL_CTL_ADD, poller.epollFD, &unix.EpollEvent{Fd: int32(poller.epollFD)})); err != nil {
 		return errors.Join(fmt.Errorf("create a nested epoll instance: %w", err), unix.Close(middle))
 	}
 	r.middle = os.NewFile(uintptr(middle), "event loop")
@@ -88,7 +86,7 @@ func (r *rest) begin(gnetFD int, tasks *int32, nowMs int64) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("add an epoll instance to the runtime's poller: %w", err), r.middle.Close())
 	}
-	r.gnetFD, r.tasks, r.periodMs, r.patience = gnetFD, tasks, nowMs, limits.NetShortWaits
+	r.poller, r.periodMs, r.patience = poller, nowMs, limits.NetShortWaits
 	r.wait = func(fd uintptr) bool {
 		if r.armed {
 			r.arm(int(fd), 0)
@@ -105,8 +103,8 @@ func (r *rest) begin(gnetFD int, tasks *int32, nowMs int64) error {
 
 // arm never blocks, so the scheduler need not hear of the call.
 func (r *rest) arm(middle int, events uint32) {
-	r.event = unix.EpollEvent{Events: events, Fd: int32(r.gnetFD)}
-	if _, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_CTL, uintptr(middle), unix.EPOLL_CTL_MOD, uintptr(r.gnetFD), uintptr(unsafe.Pointer(&r.event)), 0, 0); errno != 0 {
+	r.event = unix.EpollEvent{Events: events, Fd: int32(r.poller.epollFD)}
+	if _, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_CTL, uintptr(middle), unix.EPOLL_CTL_MOD, uintptr(r.poller.epollFD), uintptr(unsafe.Pointer(&r.event)), 0, 0); errno != 0 {
 		r.failed = errno
 		return
 	}
@@ -115,10 +113,10 @@ func (r *rest) arm(middle int, events uint32) {
 
 // more says whether gnet has something to do.
 func (r *rest) more() bool {
-	if atomic.LoadInt32(r.tasks) != 0 {
+	if r.poller.hasTasks() {
 		return true
 	}
-	r.asked[0] = unix.PollFd{Fd: int32(r.gnetFD), Events: unix.POLLIN}
+	r.asked[0] = unix.PollFd{Fd: int32(r.poller.epollFD), Events: unix.POLLIN}
 	n, _, errno := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&r.asked)), 1, uintptr(unsafe.Pointer(&r.atOnce)), 0, 0, 0)
 	return n != 0 || errno != 0
 }

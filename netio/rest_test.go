@@ -187,9 +187,9 @@ func TestBlocksEndForTheEngine(t *testing.T) {
 	if err := unix.EpollCtl(epollFD, unix.EPOLL_CTL_ADD, eventFD, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(eventFD)}); err != nil {
 		t.Fatal(err)
 	}
-	r := &rest{gnetFD: epollFD, tasks: new(int32)}
+	r := &rest{poller: gnetPoller{epollFD: epollFD, tasks: new(int32)}}
 	for want, tasks := range []int32{0, 1, 0} {
-		*r.tasks = tasks
+		*r.poller.tasks = tasks
 		if n := r.block(); (n == 1 && int(r.found[0].Fd) == eventFD) != (tasks == 0) || tasks != 0 && n >= 0 {
 			t.Fatalf("%d: %d events, tasks %d", want, n, tasks)
 		}

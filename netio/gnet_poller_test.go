@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -8,11 +9,70 @@ import (
 	"testing"
 	"time"
 
+	"github.com/panjf2000/gnet/v2"
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/bufpool"
 	"kaas/internal/testutil"
 )
+
+func TestGnetVersion(t *testing.T) {
+	t.Parallel()
+	const reviewed = "v2.9.7"
+	mod, err := os.ReadFile("../go.mod")
+	testutil.Must(t, err)
+	const module = "github.com/panjf2000/gnet/v2 "
+	if strings.Count(string(mod), module) != 1 || !strings.Contains(string(mod), module+reviewed+"\n") {
+		t.Errorf("gnet_poller.go was reviewed for gnet %s, and go.mod has another. Compare it with gnet's "+
+			"pkg/netpoll/poller_epoll_default.go and eventloop_unix.go, then update this test and docs/dev/network.md.", reviewed)
+	}
+}
+
+func TestChangedGnetFieldsAreErrors(t *testing.T) {
+	t.Parallel()
+	type poller struct{ fd int }
+	conn := &struct{ poller, missing *poller }{poller: &poller{fd: 7}}
+	if fd, err := privateField[int](conn, "poller", "fd"); err != nil || fd != &conn.poller.fd {
+		t.Errorf("got %p, %v, want %p", fd, err, &conn.poller.fd)
+	}
+	for want, path := range map[string][]string{
+		"fd is a int":       {"poller", "fd"},
+		"no field efd":      {"poller", "efd"},
+		"cannot look up x":  {"poller", "fd", "x"},
+		"cannot look up fd": {"missing", "fd"},
+	} {
+		if _, err := privateField[int32](conn, path...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: got %v, want %q", path, err, want)
+		}
+	}
+}
+
+// A loop that serves events itself must see that gnet has a task, or it could wait forever.
+func TestGnetFlagsItsTasks(t *testing.T) {
+	t.Parallel()
+	conns := make(chan *Conn, 1)
+	_, addr := startServer(t, &testHandler{open: func(c *Conn) { conns <- c }, frame: echo}, nil)
+	dial(t, addr)
+	e := &(<-conns).loop.engine
+	testutil.Await(t, "the flag is cleared", func() bool { return !e.hasTasks() })
+	// 80002000 is EPOLLET and EPOLLRDHUP. rearmTasks must leave the registration as gnet made it.
+	for range 2 {
+		if got := registration(t, e.epollFD, e.taskFD); !strings.Contains(got, "events: 8000201b data:") {
+			t.Errorf("the eventfd for tasks is registered as %q", got)
+		}
+		testutil.Must(t, e.rearmTasks())
+	}
+	flagged := make(chan bool, 1)
+	task := gnet.RunnableFunc(func(context.Context) error {
+		flagged <- e.hasTasks()
+		return nil
+	})
+	// A loop that was woken by rearmTasks can run the task before gnet has set the flag.
+	testutil.Await(t, "the flag is set while a task runs", func() bool {
+		testutil.Must(t, e.eventLoop.Execute(t.Context(), task))
+		return <-flagged
+	})
+}
 
 // What netio relies on inside gnet: its unexported fields, the descriptor as epoll data, level-triggered reading. When
 // gnet changes, this test says so before anything subtle does.
