@@ -26,8 +26,7 @@ var errNotServed = errors.New("not served")
 // connection is the broker's state of one client connection, netio.Conn.Context.
 // Owner: the connection's event loop.
 type connection struct {
-	// What each request touches comes first and lies in two cache lines: among thousands of connections none of it is in the
-	// processor's caches.
+	// What each request touches comes first: among thousands of connections none of it is in the CPU cache.
 
 	// sasl is nil on a listener without authentication.
 	sasl *sasl.Session
@@ -46,8 +45,6 @@ type connection struct {
 	fetchTurn atomic.Uint64
 	// transactionalID of its last transactional produce.
 	transactionalID string
-
-	_ [56]byte // a multiple of 64: it begins with a cache line
 }
 
 // connectionOf is the connection that a request came by.

@@ -49,7 +49,7 @@ type topicState struct {
 // partitionState is one served partition, the same object from the moment that
 // it appears in a view until its topic is removed or it moves away. log.Context points back to it.
 type partitionState struct {
-	// What a produce touches comes first and lies in one cache line.
+	// What a produce touches comes first.
 	log       *logstore.Partition
 	topicName string
 	// removed is set by the observer, before it publishes a view without this
@@ -73,8 +73,6 @@ type partitionState struct {
 
 	// bytesOut counts the bytes of batches in fetch responses.
 	bytesOut atomic.Int64
-
-	_ [16]byte // a multiple of 64
 }
 
 // topic finds a served topic by name, or nil. Lock-free.

@@ -18,7 +18,7 @@ import (
 // Partition is one log. Its methods are safe for concurrent use. The lock order is in the package comment.
 //
 // With ten thousand partitions, every cache line that an append touches is a miss. The fields that every
-// append uses therefore come first, up to commits; TestAppendTouchesFewLines checks that.
+// append uses therefore come first, up to commits.
 type Partition struct {
 	// Context belongs to the broker: set once right after Ensure or Open, before the partition is published.
 	Context any

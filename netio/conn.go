@@ -85,7 +85,6 @@ type Conn struct {
 	lingerTimer         *time.Timer // ends lingering, or halfClosed
 	muteTimer           *time.Timer // reused; nil until first muted
 
-	_ [64]byte // a multiple of 64: it begins with a cache line
 }
 
 type closeReason struct{ err error }

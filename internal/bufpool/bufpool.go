@@ -48,7 +48,6 @@ type class struct {
 	// low is the least count since the last trim: so many were not needed.
 	// +checklocks:mu
 	low int
-	_   [64]byte // no two locks in one cache line
 }
 
 // parts are the headers of released parts. They hold no memory.

@@ -103,7 +103,6 @@ type Segment struct {
 	reindexed  atomic.Bool // the index was made anew: its files hold nothing of it
 	unreadable atomic.Bool // a try to make it anew found that the log is damaged
 
-	_ [8]byte // a multiple of 64: it begins with a cache line
 }
 
 type openFile struct {
