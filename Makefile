@@ -13,7 +13,7 @@ TEST_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(GO) test -race -tags inva
 # The race detector links against the C library.
 CC_FOUND := $(shell command -v gcc || command -v clang)
 
-.PHONY: build run test race race-long lint generate e2e conformance compat compat-release kubernetes kubernetes-admin pyroscope bench profile bench-compare bench-table bench-check bench-baseline fuzz-short nightly clean FORCE
+.PHONY: build run test race race-long lint generate e2e conformance compat compat-release kubernetes kubernetes-admin pyroscope bench profile bench-compare bench-table bench-docs bench-check bench-baseline fuzz-short nightly clean FORCE
 
 build: kaas
 
@@ -132,7 +132,11 @@ bench-compare: build
 bench-table: build
 	./kaas bench table --into '$(INTO)' $(BENCHFLAGS)
 
-# A new profile for the build, from the scenarios of bench-compare against kaas alone.
+# Writes the tables of the README and the docs, and the plot, from bench/results.
+bench-docs: build
+	./kaas bench table --into README.md,docs/benchmarks.md,docs/dev/benchmarking.md --plot docs/images/headline.svg $(BENCHFLAGS)
+
+# A new profile for the build, from the loads of the headline and two unsynced ones, against kaas alone.
 profile: build
 	./kaas bench profile --out profiles/default.pgo
 

@@ -193,7 +193,7 @@ func TestInterruptedScenario(t *testing.T) {
 	}
 	dir := t.TempDir()
 	var out bytes.Buffer
-	if err := runAll(ctx, options{Rows: "acls", Results: dir, DataParent: dir, Broker: "/nowhere"}, &out); !errors.Is(err, errInterrupted) {
+	if err := runAll(ctx, trialOptions(dir, "acls"), &out); !errors.Is(err, errInterrupted) {
 		t.Errorf("%v\n%s", err, &out)
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) > 0 {
@@ -201,7 +201,7 @@ func TestInterruptedScenario(t *testing.T) {
 	}
 }
 
-// TestScenarioPlan: those with targets come first, and a run of all takes 35 minutes at most.
+// TestScenarioPlan: --rows all takes 30 minutes at most.
 func TestScenarioPlan(t *testing.T) {
 	t.Parallel()
 	total := 0
@@ -211,7 +211,7 @@ func TestScenarioPlan(t *testing.T) {
 			t.Errorf("%s: %d s, at most %v", s.name, s.seconds, s.most(2))
 		}
 	}
-	if total > 35*60 {
+	if total > 30*60 {
 		t.Errorf("all scenarios take %d s", total)
 	}
 	parts := compareOptions{options: options{Rounds: 2}, Rate: 1000}.parts([2]*contender{}, io.Discard)
@@ -301,11 +301,16 @@ func TestSelected(t *testing.T) {
 	if chosen, err := selected("tail, com.*"); err != nil || len(chosen) != 2 || chosen[0].name != "tail" || chosen[1].name != "commits" {
 		t.Errorf("%v %v", chosen, err)
 	}
-	if _, err := selected("none"); err == nil || !strings.Contains(err.Error(), "there are bytes drain") {
-		t.Error(err)
+	for _, rows := range []string{"none", "tail,none", "all none"} {
+		if _, err := selected(rows); err == nil || !strings.Contains(err.Error(), "--rows none: ") || !strings.Contains(err.Error(), "bytes drain") {
+			t.Errorf("%s: %v", rows, err)
+		}
 	}
-	if chosen, err := selected(""); err != nil || len(chosen) != len(scenarios()) {
-		t.Errorf("%v %v", chosen, err)
+	headline, all := len(headlineScenarios()), len(scenarios())
+	for rows, want := range map[string]int{"": headline, "headline": headline, "all": all, "headline,all,tail": headline + all, "produce-4": 1} {
+		if chosen, err := selected(rows); err != nil || len(chosen) != want {
+			t.Errorf("%q selects %d scenarios, want %d: %v", rows, len(chosen), want, err)
+		}
 	}
 }
 
@@ -355,15 +360,12 @@ func TestContestFigures(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{
-		"produce and follow, 64 KB batches, 16 partitions":        "CPU per GB, ratio to kafka ≤ 0.25 met",
-		"produce and follow, 256 KB batches, 16 partitions":       "CPU per GB, ratio to kafka ≤ 0.25 met",
-		"16 KB batches, 100 partitions and connections, acks=all": "throughput, ratio to kafka ≥ 10 met",
-		"4 KB batches, 100 partitions and connections, acks=all":  "throughput, ratio to kafka ≥ 10 met",
-		"64 KB batches, 100 partitions and connections, acks=all": "throughput, ratio to kafka ≥ 10 met",
-		"storm: 1 to 10 keyed records of 100 B, 200 connections":  "requests per CPU second, ratio to kafka ≥ 5 met",
-		"read a backlog, 1 MiB fetches on 2 connections":          "CPU per GB, ratio to kafka ≤ 1 met",
-		"read a backlog of 1,000 partitions, 50 MiB fetches":      "CPU per GB, ratio to kafka ≤ 1 met",
-		"8 readers at the tail":                                   "CPU per GB, ratio to kafka ≤ 0.35 met",
+		"produce and follow, 64 KB batches, 16 partitions":       "CPU per GB, ratio to kafka ≤ 0.25 met",
+		"produce and follow, 256 KB batches, 16 partitions":      "CPU per GB, ratio to kafka ≤ 0.25 met",
+		"storm: 1 to 10 keyed records of 100 B, 200 connections": "requests per CPU second, ratio to kafka ≥ 5 met",
+		"read a backlog, 1 MiB fetches on 2 connections":         "CPU per GB, ratio to kafka ≤ 0.3 met",
+		"read a backlog of 1,000 partitions, 50 MiB fetches":     "CPU per GB, ratio to kafka ≤ 0.3 met",
+		"8 readers at the tail":                                  "CPU per GB, ratio to kafka ≤ 0.3 met",
 	} {
 		if wanted[name] != want {
 			t.Errorf("%s: %q instead of %q", name, wanted[name], want)
@@ -373,10 +375,10 @@ func TestContestFigures(t *testing.T) {
 	if len(wanted) > 0 {
 		t.Errorf("also judged: %v", wanted)
 	}
-	if err := checkRows("storm;no such", compareRows()); err != nil {
+	if err := checkRows("storm;latency;", compareRows()); err != nil {
 		t.Error(err)
 	}
-	if err := checkRows("no such", compareRows()); err == nil || !strings.Contains(err.Error(), "8 readers at the tail") {
+	if err := checkRows("storm;no such", compareRows()); err == nil || !strings.Contains(err.Error(), "8 readers at the tail") {
 		t.Error(err)
 	}
 	if only := chosen(" storm ;latency"); !only("storm: 1 to 10") || !only(latencyRows) || only(restRows) || !chosen("")(restRows) || chosen("4 KB batches")("64 KB batches") {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -92,64 +93,111 @@ type contestRuns struct {
 	caveat string
 }
 
+// runner is one side of a contest. It moves about the given number of bytes.
+type runner func(bytes int64) (bout, error)
+
 // alternate warms up the sides and runs a contest in the order rival, kaas, floor, and back. floor may be nil.
-func alternate(o compareOptions, c contest, sides [2]*contender, out io.Writer, floor func() (bout, error)) (r contestRuns, err error) {
+func alternate(o compareOptions, c contest, sides [2]*contender, out io.Writer, floor runner) (r contestRuns, err error) {
 	bytes := int64(float64(o.Bytes) * c.bytes)
-	if c.drain { // written once, and read again and again
-		var kept [2]rig.Kept
-		for i, side := range present(sides) {
-			if err := enter(c, newTopicName("contest"), side); err != nil {
-				return r, err
-			}
-			defer func() { err = errors.Join(err, side.driver.DeleteTopic()) }()
-			if err := side.memory.Warm(2 * bytes); err != nil {
-				return r, err
-			}
-			kept[i], err = side.driver.Backlog(bytes, side.dir)
-			defer func() { err = errors.Join(err, kept[i].Release()) }()
-			if err == nil {
-				_, err = fight(bytes, c, side)
-			}
-			if err != nil {
+	var kept [2]rig.Kept
+	for i, side := range present(sides) {
+		if !c.keepsTopic() {
+			break
+		}
+		if err := enter(c, newTopicName("contest"), side); err != nil {
+			return r, err
+		}
+		defer func() { err = errors.Join(err, side.driver.DeleteTopic(), kept[i].Release()) }()
+		if c.drain { // written once, and read again and again
+			if kept[i], err = writeBacklog(bytes, c, side); err != nil {
 				return r, naming(side.name, err)
 			}
 		}
-		r.caveat = kept[0].Caveat
 	}
-	run := func(i int) (bout, error) { return bring(bytes, c, newTopicName("contest"), sides, i) }
-	if sides[1] != nil {
-		if r.warmUp, err = o.warmFor(c.name, sides[1], out, func() (time.Duration, time.Duration, error) {
-			b, err := run(1)
+	r.caveat = kept[0].Caveat
+	next := func(run runner) func() (bout, error) {
+		if c.defaults && !c.drain {
+			return timeBounded(run, bytes, o.Headline.RunTime)
+		}
+		return func() (bout, error) { return run(bytes) }
+	}
+	if rival := sides[1]; rival != nil {
+		warm := next(func(bytes int64) (bout, error) { return warmUpRun(bytes, c, sides) })
+		if r.warmUp, err = o.warmFor(c.name, rival, out, func() (time.Duration, time.Duration, error) {
+			b, err := warm()
 			return b.compilers, b.cpu, err
 		}); err != nil {
 			return r, err
 		}
 	}
 	if c.defaults && !c.drain { // the commit journal grows to its size for this load
-		if _, err := run(0); err != nil {
+		if _, err := next(func(bytes int64) (bout, error) { return fight(bytes, c, sides[0]) })(); err != nil {
 			return r, naming(sides[0].name, err)
 		}
 	}
-	return r, r.measure(o.Rounds, c.name, sides, out, run, floor)
+	var order []func() error
+	add := func(name string, into *[]bout, run runner) {
+		measure := next(run)
+		order = append(order, func() error {
+			b, err := measure()
+			if err == nil {
+				*into = append(*into, b)
+				sayBout(out, c.name, name, b)
+			}
+			return naming(name, err)
+		})
+	}
+	for i, side := range slices.Backward(present(sides)) {
+		add(side.name, &r.bouts[i], func(bytes int64) (bout, error) { return bring(bytes, c, sides, i) })
+	}
+	if floor != nil {
+		add("floor", &r.floor, floor)
+	}
+	err = turns(o.Rounds, len(order), func(i int) error { return order[i]() })
+	return r, err
 }
 
-func (r *contestRuns) measure(rounds int, scenario string, sides [2]*contender, out io.Writer, run func(side int) (bout, error), floor func() (bout, error)) error {
-	return turns(rounds, 3, func(turn int) error {
-		switch i := 1 - turn; {
-		case i >= 0 && sides[i] != nil:
-			b, err := run(i)
-			if err != nil {
-				return naming(sides[i].name, err)
+// keepsTopic reports whether all runs of a side use one topic.
+func (c contest) keepsTopic() bool { return c.drain || c.defaults }
+
+// timeBounded sizes each run by the rate of the one before, so that it takes about length on any
+// machine, and moves at most mostBytes. Before the first run comes a short one that is not returned.
+func timeBounded(run runner, mostBytes int64, length time.Duration) func() (bout, error) {
+	var last bout
+	return func() (_ bout, err error) {
+		if last.Bytes == 0 {
+			if last, err = run(max(mostBytes/10, 1)); err != nil {
+				return last, err
 			}
-			r.bouts[i] = append(r.bouts[i], b)
-			sayBout(out, scenario, sides[i].name, b)
-		case i < 0 && floor != nil:
-			b, err := floor()
-			r.floor = append(r.floor, b)
-			return err
 		}
-		return nil
-	})
+		last, err = run(max(min(int64(last.rate()*1e6*length.Seconds()), mostBytes), 1))
+		return last, err
+	}
+}
+
+func writeBacklog(bytes int64, c contest, side *contender) (kept rig.Kept, err error) {
+	if err := side.memory.Warm(2 * bytes); err != nil {
+		return kept, err
+	}
+	if kept, err = side.driver.Backlog(bytes, side.dir); err == nil {
+		c.rereads = 0
+		_, err = fight(bytes, c, side)
+	}
+	return kept, err
+}
+
+// warmUpRun is a run of the rival that is not measured. Those of the headline follow each other
+// without a pause, on topics that are deleted before the kernel writes them back.
+func warmUpRun(bytes int64, c contest, sides [2]*contender) (b bout, err error) {
+	if !c.defaults || c.drain {
+		return bring(bytes, c, sides, 1)
+	}
+	scratch := &contender{name: sides[1].name, address: sides[1].address, process: sides[1].process, memory: sides[1].memory}
+	if err := enter(c, newTopicName("warm"), scratch); err != nil {
+		return b, err
+	}
+	b, err = fight(bytes, c, scratch)
+	return b, errors.Join(err, scratch.driver.DeleteTopic())
 }
 
 // hold runs one contest of a comparison.
@@ -179,12 +227,12 @@ func judged(c contest, figures []figure) []figure {
 	return figures
 }
 
-// bring measures one run of side i on a topic of its own, which is filled a little before and removed afterwards, while the
-// other side rests.
-func bring(bytes int64, c contest, topic string, sides [2]*contender, i int) (b bout, err error) {
+// bring measures one run of side i while the other side rests. Unless the contest keeps its topic, the
+// run has its own, which is filled a little before and removed afterwards.
+func bring(bytes int64, c contest, sides [2]*contender, i int) (b bout, err error) {
 	side := sides[i]
-	if !c.drain {
-		if err := enter(c, topic, side); err != nil {
+	if !c.keepsTopic() {
+		if err := enter(c, newTopicName("contest"), side); err != nil {
 			return b, err
 		}
 		defer func() { err = errors.Join(err, side.driver.DeleteTopic()) }()
@@ -195,15 +243,17 @@ func bring(bytes int64, c contest, topic string, sides [2]*contender, i int) (b 
 	if err := settle(sides); err != nil {
 		return b, err
 	}
-	if i != 0 || !c.defaults || c.drain {
+	if i != 0 || !c.defaults || c.drain { // only kaas is durable
 		return fight(bytes, c, side)
 	}
 	before := rig.DeviceWritten(side.dir)
 	if b, err = fight(bytes, c, side); err != nil {
 		return b, err
 	}
-	err = rig.SyncVolume(side.dir) // what is only in the journal so far is still written to the log
-	b.written = rig.DeviceWritten(side.dir) - before
+	// What is only in the journal so far must still be written to the logs. That counts, in bytes and in time.
+	began := time.Now()
+	err = rig.SyncVolume(side.dir)
+	b.Took, b.written = b.Took+time.Since(began), rig.DeviceWritten(side.dir)-before
 	return b, err
 }
 
@@ -218,7 +268,7 @@ func settle(sides [2]*contender) (err error) {
 
 // rest waits until a side has nothing to do (a just-in-time compiler, files that it removes) and for a while at most.
 func (c *contender) rest() error {
-	const step, most, busy = 100 * time.Millisecond, 5 * time.Second, 0.1
+	const step, most, busy = 50 * time.Millisecond, 5 * time.Second, 0.1
 	for begin := time.Now(); c.process != nil && time.Since(begin) < most; {
 		before, err := c.cpu()
 		if err != nil {

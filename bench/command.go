@@ -32,13 +32,12 @@ type options struct {
 	Rounds         int         // each is one A B B A
 	Starts         int         // measured starts
 	warmUpBytes    int64       // go through a side before it is measured; 0: warmUpBytes
-	settle         bool        // a run is also timed until the volume has nothing dirty any more
 	memory         *rig.Memory // of the runs; nil where time is not measured
 	Prefix         []string    // before the broker's command line: valgrind and its options
 	keyStore       *keyStore   // if set, brokers also serve TLS and loads use it
 	brokerFlags    []string    // after the word broker
 	Topics         int         // in kubernetes-operator; the other Kubernetes scenarios use a part of them
-	Kafka          headlineOptions
+	Headline       headlineOptions
 	headline       *headline // started before the first scenario that needs it
 
 	ctx context.Context // of the running scenario; ends when that is given up
@@ -51,8 +50,10 @@ func (o options) check() error {
 		return fmt.Errorf("--rounds %d: allowed is 1 or more", o.Rounds)
 	case o.Bytes < 1:
 		return fmt.Errorf("--megabytes %d: allowed is 1 or more", o.Bytes/1_000_000)
-	case o.Kafka.Rival != kafkaRival && o.Kafka.Rival != noRival:
-		return fmt.Errorf("--rival %s: allowed is kafka or none; kaas bench compare takes the address of a running broker", o.Kafka.Rival)
+	case o.Headline.RunTime <= 0:
+		return fmt.Errorf("--run-time %v: allowed is a positive duration", o.Headline.RunTime)
+	case o.Headline.Rival != kafkaRival && o.Headline.Rival != noRival:
+		return fmt.Errorf("--rival %s: allowed is kafka or none; kaas bench compare takes the address of a running broker", o.Headline.Rival)
 	}
 	return nil
 }
@@ -120,10 +121,11 @@ func Command() *cobra.Command {
 	flags.StringVar(&o.DataParent, "data", os.TempDir(), "directory for temporary data directories")
 	flags.StringVar(&o.Results, "results", filepath.Join("bench", "results"), "directory to which results are appended; empty saves none")
 	flags.StringVar(&o.Rows, "rows", "", "comma-separated scenario names, regular expressions, or the groups headline, all and cluster; empty runs headline")
-	flags.StringVar(&o.Kafka.Rival, "rival", kafkaRival, "kafka, or none to run the headline scenarios without Apache Kafka")
-	flags.StringVar(&o.Kafka.Launcher, "launcher", filepath.Join("e2e", "kafka", "broker"), "script that starts Apache Kafka from a server.properties")
-	flags.DurationVar(&o.Kafka.RowWarmUp, "row-warm-up", 12*time.Second, "longest warm-up of Kafka before each headline scenario; it ends when the JVM stops compiling")
-	flags.DurationVar(&o.Kafka.WarmUp, "warm-up", 35*time.Second, "added to --row-warm-up for the first scenario")
+	flags.StringVar(&o.Headline.Rival, "rival", kafkaRival, "kafka, or none to run the headline scenarios without Apache Kafka")
+	flags.StringVar(&o.Headline.Launcher, "launcher", filepath.Join("e2e", "kafka", "broker"), "script that starts Apache Kafka from a server.properties")
+	flags.DurationVar(&o.Headline.RowWarmUp, "row-warm-up", 10*time.Second, "longest warm-up of Kafka before each headline scenario; it ends when the JVM stops compiling")
+	flags.DurationVar(&o.Headline.RunTime, "run-time", time.Second, "length of one run of a headline load; --megabytes can end it sooner")
+	flags.DurationVar(&o.Headline.WarmUp, "warm-up", 35*time.Second, "added to --row-warm-up for the first scenario")
 	flags.BoolVar(&list, "list", false, "list the scenarios, or those that --rows selects, and exit")
 	flags.Int64Var(&megabytes, "megabytes", 500, "megabytes transferred in each measured run")
 	flags.Int64Var(&recoveryMegabytes, "recovery-megabytes", 10_000, "megabytes written before the kill -9 in the recovery scenario")

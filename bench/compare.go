@@ -415,8 +415,6 @@ func warmRival(o compareOptions, rival *contender, out io.Writer) (err error) {
 	return nil
 }
 
-const warmUpRow = "warm-up by this load"
-
 // warmFor repeats a run of the rival as it is going to be measured, until its compilers have little left to do: each load has
 // paths of its own, and undoes some of what was compiled for others. The row says how long that took.
 func (o compareOptions) warmFor(scenario string, rival *contender, out io.Writer, run func() (compilers, other time.Duration, err error)) (figure, error) {
@@ -426,7 +424,7 @@ func (o compareOptions) warmFor(scenario string, rival *contender, out io.Writer
 		fmt.Fprintf(out, "%-60s %-6s warms up: %.3f CPU s, and %.3f of compilers\n", scenario, rival.name, other.Seconds(), compilers.Seconds())
 		return compilers, other, err
 	})
-	f := newFigure(scenario, rival.name, warmUpRow, "s", "", []float64{time.Since(began).Seconds()})
+	f := newFigure(scenario, rival.name, goals.WarmUp, "s", "", []float64{time.Since(began).Seconds()})
 	switch {
 	case rival.process == nil:
 		f = f.noting(rival.name + " is not known to be warm (--rival-pid): the ratios may flatter kaas")

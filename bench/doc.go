@@ -4,8 +4,9 @@
 //
 // What it is: scenarios over the loads and loops of bench/rig, each run in
 // turn with what it is compared with (A B B A), rows with their targets and
-// verdicts in bench/results, the comparison with another broker, the profile
-// for builds, and the regression guard with its baselines.
+// verdicts in bench/results, the headline (kaas and Kafka with their defaults),
+// the comparison with another broker, the profile for builds,
+// and the regression guard with its baselines.
 //
 // What it is not: a part of the broker. It imports no room of the tower and
 // none imports it; cmd/kaas mounts Command as `kaas bench`. Driving and

@@ -23,8 +23,8 @@ func headlineScenarios() (all []scenario) {
 		all = append(all, scenario{c.name, c.about, c.seconds, 0, onHeadline(func(h *headline, _ options, out io.Writer) ([]figure, error) { return h.contest(c, out) })})
 	}
 	return append(all,
-		scenario{"perf-tools", "broker CPU with kafka-producer-perf-test and kafka-consumer-perf-test", 90, 0, onHeadline(perfTools)},
-		scenario{"ack-latency", "acks=all at 1,000 records/s, against Kafka and a bare append and fdatasync", 65, 0, onHeadline(ackLatency)},
+		scenario{"perf-tools", "broker CPU with kafka-producer-perf-test and kafka-consumer-perf-test", 115, 0, onHeadline(perfTools)},
+		scenario{"ack-latency", "acks=all at 1,000 records/s, against Kafka and a bare append and fdatasync", 45, 0, onHeadline(ackLatency)},
 		scenario{diskScenario, "the disk's peak durable bandwidth, without a broker", 5, 0, diskPeak},
 	)
 }
@@ -37,12 +37,13 @@ func usesHeadline(s scenario) bool { return s.name != diskScenario && goals.InHe
 // noRival as --rival measures only kaas and the floors.
 const noRival = "none"
 
-// headlineOptions say how the headline runs Apache Kafka.
+// headlineOptions are the flags of the headline scenarios.
 type headlineOptions struct {
 	Rival     string // kafkaRival or noRival
 	Launcher  string
 	WarmUp    time.Duration // added to the limit of the first warm-up
 	RowWarmUp time.Duration // limits the warm-up before each scenario
+	RunTime   time.Duration // of one run of a load
 }
 
 // headline holds the one kaas and the one Kafka process that all headline scenarios share.
@@ -55,12 +56,12 @@ type headline struct {
 
 // startHeadline starts both brokers. If Kafka does not start, the headline runs without it.
 func startHeadline(ctx context.Context, o options, out io.Writer) (*headline, error) {
-	h := &headline{o: compareOptions{options: o, Rival: kafkaRival, Launcher: o.Kafka.Launcher}}
+	h := &headline{o: compareOptions{options: o, Rival: kafkaRival, Launcher: o.Headline.Launcher}}
 	var err error
 	if h.sides[0], err = h.o.startOurs(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", o.Broker, err)
 	}
-	if o.Kafka.Rival == noRival {
+	if o.Headline.Rival == noRival {
 		h.absent = "--rival none"
 		return h, nil
 	}
@@ -97,7 +98,7 @@ func fetchKafka(ctx context.Context, launcher string) error {
 
 // notice says why Kafka was not measured. It is empty if Kafka runs, or was not asked for.
 func (h *headline) notice() string {
-	if h == nil || h.absent == "" || h.o.Kafka.Rival == noRival {
+	if h == nil || h.absent == "" || h.o.Headline.Rival == noRival {
 		return ""
 	}
 	return "Apache Kafka is not measured, because it did not start: " + h.absent + "\n" +
@@ -123,9 +124,9 @@ func onHeadline(run func(*headline, options, io.Writer) ([]figure, error)) func(
 			return nil, err
 		}
 		defer context.AfterFunc(o.ctx, func() { killSides(sides) })()
-		h.o.RowWarmUp = o.Kafka.RowWarmUp
+		h.o.RowWarmUp = o.Headline.RowWarmUp
 		if !h.warmed {
-			h.o.RowWarmUp += o.Kafka.WarmUp
+			h.o.RowWarmUp += o.Headline.WarmUp
 		}
 		figures, err := run(h, o, out)
 		if h.warmed = err == nil; err != nil {
@@ -207,7 +208,7 @@ func (h *headline) noted(rows []figure, warmUp figure) []figure {
 func diskPeak(o options, out io.Writer) ([]figure, error) {
 	const files, writeBytes = 4, 16 << 20
 	var rates []float64
-	for range 2 * o.Rounds {
+	for range 1 + o.Rounds {
 		b, err := diskBout(o, rig.DiskLoop{Dir: o.DataParent, Files: files, InFlightBytes: files * writeBytes}, o.Bytes)
 		if err != nil {
 			return nil, err

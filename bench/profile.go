@@ -14,9 +14,20 @@ import (
 	"kaas/bench/rig"
 )
 
-// takeProfile records the processor profile of a broker while the contests
-// run against it in turn, each for about the same time: what a build learns
-// from must not be one load alone.
+// profileLoads are those of the headline, and two that do not wait for a sync.
+func profileLoads() []contest {
+	loads := []contest{
+		{name: "storm", storm: true, bytes: 0.15, load: stormLoad()},
+		{name: "unsynced", bytes: 1, load: rig.CostOfAByte(1)},
+	}
+	for _, c := range headlineContests() {
+		loads = append(loads, c.contest)
+	}
+	return loads
+}
+
+// takeProfile records the CPU profile of a broker while the loads run against it in turn, each for
+// about the same time: what a build learns from must not be one load alone.
 func takeProfile(o options, path string, length time.Duration, out io.Writer) (err error) {
 	s, err := startBroker(o, rig.CostOfAByte(1), "profiling.pprof.enable=true")
 	if err != nil {
@@ -29,8 +40,8 @@ func takeProfile(o options, path string, length time.Duration, out io.Writer) (e
 		err = errors.Join(err, s.close())
 	}()
 	profiled := fetchProfile(s.httpAddress, length)
-	all := contests()
-	sides := make([]*contender, len(all))
+	all := profileLoads()
+	runs := make([]func() (bout, error), len(all))
 	for turn := 0; ; turn++ {
 		select {
 		case a := <-profiled:
@@ -45,13 +56,14 @@ func takeProfile(o options, path string, length time.Duration, out io.Writer) (e
 		default:
 		}
 		at := turn % len(all)
-		if sides[at] == nil {
-			sides[at] = &contender{name: "kaas", address: s.address}
-			if err := enter(all[at], fmt.Sprintf("profile-%d", turn), sides[at]); err != nil {
+		if runs[at] == nil {
+			side := &contender{name: "kaas", address: s.address}
+			if err := enter(all[at], fmt.Sprintf("profile-%d", turn), side); err != nil {
 				return err
 			}
+			runs[at] = timeBounded(func(bytes int64) (bout, error) { return fight(bytes, all[at], side) }, int64(all[at].bytes*500e6), time.Second/2)
 		}
-		if _, err := fight(int64(all[at].bytes*200e6), all[at], sides[at]); err != nil {
+		if _, err := runs[at](); err != nil {
 			return fmt.Errorf("%s: %w", all[at].name, err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -85,64 +86,95 @@ func parseBenchmarks(scenario, side, text string) (figures []figure) {
 	return figures
 }
 
-// stormCosts measures CPU a request of several brokers in turn.
-func stormCosts(o options, scenario string, names []string, subjects []*subject, out io.Writer) (costs [][]float64, err error) {
-	const requests = 300_000
-	costs = make([][]float64, len(subjects))
-	storms := make([]*rig.Storm, len(subjects))
-	for i, s := range subjects {
-		storms[i] = stormOf(s.address, "storm", rig.ProduceAnswer("storm"))
-		if _, err := storms[i].Run(requests / 5); err != nil {
-			return nil, s.explain(err)
-		}
-	}
-	err = turns(2*o.Rounds, len(subjects), func(i int) error {
-		if err := o.memory.Warm(512 << 20); err != nil {
-			return err
-		}
-		cpu, err := cpuOf(subjects[i], func() error { _, err := storms[i].Run(requests); return err })
-		if err != nil {
-			return err
-		}
-		costs[i] = append(costs[i], 1e6*cpu/requests)
-		fmt.Fprintf(out, "%-24s %-14s %.2f µs a request\n", scenario, names[i], 1e6*cpu/requests)
-		return nil
-	})
-	return costs, err
-}
-
 // stormLoad is the topic of the storms.
 func stormLoad() rig.Load {
 	return rig.Load{Topic: "storm", Partitions: stormPartitions, BatchBytes: 200, ValueBytes: 100}
 }
 
-// profileGain compares the broker with a build of the same tree without the
-// profile.
+// pgoStarts is the number of processes per build and round. Two processes of one binary differ by
+// a few percent, so the interval must be over processes and not only over runs.
+const pgoStarts = 5
+
+// profileGain compares the broker with a build of the same tree without the profile. Each value is
+// the ratio of two new processes, over an A B B A of short runs.
 func profileGain(o options, out io.Writer) (figures []figure, err error) {
 	const scenario = "pgo"
 	if _, err := os.Stat(o.WithoutProfile); err != nil {
-		return nil, fmt.Errorf("--without-profile: %w; make bench builds it", err)
+		return nil, fmt.Errorf("--without-profile: %w; make bench ROWS=pgo builds it", err)
 	}
-	plain := o
-	plain.Broker = o.WithoutProfile
-	names := []string{"kaas", "kaas-without-profile"}
-	start := func(o options) func(options, rig.Load) (*subject, error) {
-		return func(_ options, l rig.Load) (*subject, error) { return startKaas(neverFlush)(o, l) }
+	loads := []struct {
+		name, note string
+		contest
+	}{
+		{"CPU per request", "small requests, acks=1", contest{storm: true, bytes: 0.04, load: stormLoad()}},
+		{"CPU per GB", "durable produce of 64 KB batches to 4 partitions", contest{defaults: true, bytes: 0.1, load: fourPartitions()}},
 	}
-	subjects, err := startAll(o, stormLoad(), side{names[0], start(o), 1}, side{names[1], start(plain), 1})
-	if err != nil {
-		return nil, err
+	found := make([][]float64, len(loads))
+	for pair := range pgoStarts * o.Rounds {
+		err := withBuilds(o, pair%2 == 1, func(sides [2]*contender) error {
+			for k, l := range loads {
+				ratio, err := cpuRatioOfPair(int64(l.bytes*float64(o.Bytes)), l.contest, sides, pair%2)
+				if err != nil {
+					return err
+				}
+				found[k] = append(found[k], ratio)
+				fmt.Fprintf(out, "%-24s %-16s %.3f of the build without the profile\n", scenario, l.name, ratio)
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
 	}
-	defer func() { err = errors.Join(err, closeAll(subjects)) }()
-	costs, err := stormCosts(o, scenario, names, subjects, out)
-	if err != nil {
-		return nil, err
+	for k, l := range loads {
+		figures = append(figures, withInterval(newFigure(scenario, "kaas", l.name+", ratio to a build without the profile", "1", l.note, found[k]))...)
 	}
-	figures = append(figures, newFigure(scenario, names[0], "CPU per request", "µs", "small requests", costs[0]), newFigure(scenario, names[1], "CPU per request", "µs", "small requests", costs[1]),
-		newFigure(scenario, names[0], "CPU per request, ratio to a build without the profile", "1", "small requests", ratios(costs[0], costs[1])))
-	samples, err := measureInTurn(o, scenario, rig.CostOfAByte(1), o.Rounds, []side{{names[0], start(o), 1}, {names[1], start(plain), 1}}, out)
-	if err != nil {
-		return figures, err
+	return figures, nil
+}
+
+// withInterval adds a row whose min and max are the 95 % interval of a figure's median.
+func withInterval(f figure) []figure {
+	low, high := bootstrap(f.Values, 0.95)
+	interval := f
+	interval.Name, interval.Low, interval.High = f.Name+", 95 % interval", low, high
+	return []figure{f, interval.noting("min and max are the bootstrap interval of the median")}
+}
+
+// withBuilds runs work on new processes of the builds with and without the profile.
+func withBuilds(o options, plainFirst bool, work func([2]*contender) error) (err error) {
+	var sides [2]*contender
+	defer func() { err = errors.Join(err, closeSides(sides)) }()
+	binaries, order := []string{o.Broker, o.WithoutProfile}, []int{0, 1}
+	if plainFirst {
+		slices.Reverse(order)
 	}
-	return append(figures, newFigure(scenario, names[0], "CPU per GB, ratio to a build without the profile", "1", "produce and follow, 64 KB batches", ratios(each(samples[0], cpuPerGB), each(samples[1], cpuPerGB)))), nil
+	for _, i := range order {
+		o.Broker = binaries[i]
+		if sides[i], err = (compareOptions{options: o}).startOurs(); err != nil {
+			return err
+		}
+	}
+	return work(sides)
+}
+
+// cpuRatioOfPair warms up both sides, and divides their CPU times over an A B B A that begins with side first.
+func cpuRatioOfPair(bytes int64, c contest, sides [2]*contender, first int) (float64, error) {
+	for _, side := range sides {
+		if err := enter(c, newTopicName("pgo"), side); err != nil {
+			return 0, err
+		}
+		if _, err := fight(bytes/2, c, side); err != nil {
+			return 0, err
+		}
+	}
+	if err := settle(sides); err != nil {
+		return 0, err
+	}
+	var used [2]time.Duration
+	err := turns(1, 2, func(turn int) error {
+		b, err := fight(bytes, c, sides[turn^first])
+		used[turn^first] += b.cpu
+		return err
+	})
+	return used[0].Seconds() / used[1].Seconds(), err
 }

@@ -5,20 +5,8 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"time"
 
-	"kaas/bench/generator"
 	"kaas/bench/rig"
-)
-
-// What the issue measured of Apache Kafka 4.4 on a like machine, broker CPU
-// seconds a GB. `make bench-compare` measures both on this one.
-const (
-	kafkaByteCPU   = 3.1
-	kafkaDrainCPU  = 0.31
-	kafkaFanOutCPU = 3.6
-	kafkaStorm     = 25_300 // requests of one record a CPU second
-	kafkaReference = "against the figure of Apache Kafka on a like machine; bench-compare measures it here"
 )
 
 const allocationsPerRequest = "allocations"
@@ -27,10 +15,7 @@ const allocationsPerRequest = "allocations"
 type sample struct {
 	rig.Outcome
 	cpu                           rig.CPU
-	generator                     time.Duration // of this process's processor time
-	settled                       time.Duration // from the begin until nothing of the volume was dirty, when that was asked for
-	written                       int64         // bytes that the volume's device took meanwhile; 0: not known
-	allocations, allocating       int64         // objects of so many requests; 0 requests: not known
+	allocations, allocating       int64 // objects of so many requests; 0 requests: not known
 	resident, anonymous, idleAnon int64
 	idleResident                  int64
 }
@@ -98,30 +83,15 @@ func measure(o options, sd side, l rig.Load) (result sample, err error) {
 
 // time is the run that counts.
 func (result *sample) time(o options, s *subject) error {
-	if o.settle { // what the warm-up left is not of the run
-		if err := rig.SyncVolume(s.dir); err != nil {
-			return err
-		}
-	}
 	before, err := s.CPU()
 	if err != nil {
 		return err
 	}
-	device := rig.DeviceWritten(s.dir)
-	own, begin := generator.OwnCPU(), time.Now()
 	if err := s.meter.during(func() (err error) { result.Outcome, err = s.driver.Run(o.Bytes); return err }); err != nil {
 		return err
 	}
-	result.generator, result.written = generator.OwnCPU()-own, rig.DeviceWritten(s.dir)-device
 	after, err := s.CPU()
-	if err != nil {
-		return err
-	}
 	result.cpu = after.Since(before)
-	if o.settle {
-		err = rig.SyncVolume(s.dir)
-		result.settled = time.Since(begin)
-	}
 	return err
 }
 
@@ -217,7 +187,6 @@ func costOfBytes(o options, out io.Writer) (figures []figure, err error) {
 			}
 		}
 		figures = append(figures, found...)
-		figures = append(figures, newFigure(name, "kaas", "CPU", "s/GB", kafkaReference, each(samples[0], cpuPerGB)).atMost(0.25*kafkaByteCPU))
 	}
 	return figures, nil
 }
@@ -284,9 +253,7 @@ func drain(o options, out io.Writer) (figures []figure, err error) {
 	if median(costs[2]) < median(costs[1]) {
 		best = 2
 	}
-	return append(figures,
-		newFigure(scenario, "kaas", "GB per CPU second, ratio to the cheaper raw loop", "1", sides[best].name, ratios(costs[best], costs[0])).atLeast(0.95).noting(kept[0].Caveat),
-		newFigure(scenario, "kaas", "CPU", "s/GB", kafkaReference, costs[0]).atMost(kafkaDrainCPU)), nil
+	return append(figures, newFigure(scenario, "kaas", "GB per CPU second, ratio to the cheaper raw loop", "1", sides[best].name, ratios(costs[best], costs[0])).atLeast(0.95).noting(kept[0].Caveat)), nil
 }
 
 // fanOut produces once and follows eight times.
@@ -299,6 +266,5 @@ func fanOut(o options, out io.Writer) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	figures := againstRaw(scenario, unforced(), samples)
-	return append(figures, newFigure(scenario, "kaas", "CPU per GB produced", "s/GB", kafkaReference, each(samples[0], cpuPerGB)).atMost(0.35*kafkaFanOutCPU)), nil
+	return againstRaw(scenario, unforced(), samples), nil
 }

@@ -4,16 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 	"time"
 
 	"kaas/bench/rig"
 )
-
-// durable is what acks=all costs when it means stable storage.
-func durable(o options, out io.Writer) ([]figure, error) {
-	return allOf(o, out, durableThroughput, durableSustained)
-}
 
 // durableAcks is how long a producer waits for it.
 func durableAcks(o options, out io.Writer) ([]figure, error) {
@@ -32,18 +26,32 @@ func allOf(o options, out io.Writer, parts ...func(options, io.Writer) ([]figure
 // durableWarmUpBytes let the broker's journal of commits grow to the size that it has under a load.
 const durableWarmUpBytes = 300_000_000
 
-func durableSides() []side {
-	return []side{{"kaas", startKaas("1"), -1}, {"kaas-unsynced", startKaas(neverFlush), -1}}
-}
-
-// durableLoads are 64 KB batches to 16 partitions, in flight: one batch a request (20), the bytes of Java producers with four
-// partitions each (80), and requests as Java producers of all partitions send them, up to max.request.size (320).
-func durableLoads() (narrow, middle, wide rig.Load) {
-	narrow = rig.CostOfAByte(-1)
-	middle, wide = narrow, narrow
+// durable measures the throughput of acks=all with consumers, by the number of batches in flight: one
+// batch per request (20), the bytes of Java producers with four partitions each (80), and requests as
+// Java producers of all partitions send them, up to max.request.size (320). The unsynced side still has
+// all that it wrote in memory at the end of a run, so the ratio has no target.
+func durable(o options, out io.Writer) (figures []figure, err error) {
+	const scenario = "durable"
+	sides := []side{{"kaas", startKaas("1"), -1}, {"kaas-unsynced", startKaas(neverFlush), -1}}
+	o.warmUpBytes = durableWarmUpBytes
+	narrow := rig.CostOfAByte(-1)
+	middle, wide := narrow, narrow
 	middle.InFlight *= narrow.Partitions / narrow.Producers
 	wide.Wide = true
-	return narrow, middle, wide
+	for _, l := range []rig.Load{narrow, middle, wide} {
+		what := inFlight(l)
+		samples, err := measureInTurn(o, scenario+what, l, o.Rounds, sides, out)
+		if err != nil {
+			return figures, err
+		}
+		for i, sd := range sides {
+			figures = append(figures, newFigure(scenario, sd.name, "throughput"+what, "MB/s", "produce and follow, 64 KB batches, 16 partitions, acks=all", each(samples[i], megabytesPerSecond)),
+				newFigure(scenario, sd.name, "CPU"+what, "s/GB", "", each(samples[i], cpuPerGB)))
+		}
+		figures = append(figures, newFigure(scenario, "kaas", "throughput"+what+", ratio to its own unsynced mode", "1", "a burst: what the unsynced side wrote is in memory at the end",
+			ratios(each(samples[0], megabytesPerSecond), each(samples[1], megabytesPerSecond))))
+	}
+	return figures, nil
 }
 
 func inFlight(l rig.Load) string {
@@ -55,112 +63,6 @@ func inFlight(l rig.Load) string {
 }
 
 func megabytesPerSecond(s sample) float64 { return s.gigabytes() * 1000 / s.Took.Seconds() }
-
-// durableThroughput compares the broker with itself: acks=all with and without forcing. The runs are short: all that the
-// unsynced side has written is still in memory at their end, so its figure is one of a burst, and so is the ratio.
-func durableThroughput(o options, out io.Writer) (figures []figure, err error) {
-	const scenario = "durable"
-	sides := durableSides()
-	sustained := func(s sample) float64 { return s.gigabytes() * 1000 / s.settled.Seconds() }
-	o.warmUpBytes, o.settle = durableWarmUpBytes, true
-	cost, err := rig.DurableCost(o.DataParent, max(o.Bytes, 256<<20))
-	if err != nil {
-		return nil, err
-	}
-	figures = append(figures, newFigure(scenario, "bare", "CPU of durable blocks, beyond the append", "s/GB", "batches of 64 KB in blocks of 1 MiB past the page cache, a sync each, 16 files synced every 64 MiB", []float64{cost}))
-	narrow, middle, wide := durableLoads()
-	for _, l := range []rig.Load{narrow, middle, wide} {
-		samples, err := measureInTurn(o, scenario+inFlight(l), l, o.Rounds, sides, out)
-		if err != nil {
-			return figures, err
-		}
-		what := inFlight(l)
-		for i, sd := range sides {
-			figures = append(figures, newFigure(scenario, sd.name, "throughput"+what, "MB/s", "produce and follow, 64 KB batches, 16 partitions, acks=all", each(samples[i], megabytesPerSecond)),
-				newFigure(scenario, sd.name, "CPU"+what, "s/GB", "", each(samples[i], cpuPerGB)))
-		}
-		bound := each(samples[1], func(s sample) float64 {
-			return float64(runtime.NumCPU()) * 1000 / ((s.cpu.Total+s.generator).Seconds()/s.gigabytes() + cost)
-		})
-		figures = append(figures,
-			newFigure(scenario, "kaas", "throughput"+what+", ratio to its own unsynced mode", "1", "a burst: what the unsynced side wrote is in memory at the end", ratios(each(samples[0], megabytesPerSecond), each(samples[1], megabytesPerSecond))),
-			newFigure(scenario, "kaas", "throughput"+what+", until nothing is dirty, ratio to its own unsynced mode", "1", "both with the time of a syncfs at the end", ratios(each(samples[0], sustained), each(samples[1], sustained))),
-			newFigure(scenario, "bound", "throughput"+what, "MB/s", "all processors busy with nothing but the unsynced run, its generator and the durable blocks", bound),
-			newFigure(scenario, "kaas", "throughput"+what+", ratio to the bound", "1", "", ratios(each(samples[0], megabytesPerSecond), bound)))
-	}
-	return figures, nil
-}
-
-// durableSustainedBytes bounds a warm-up of durableSustained: where the kernel lets more of a large memory become dirty, the
-// unsynced side is still measured as a burst, in part. The rows say how much of what it took it has written.
-const durableSustainedBytes = 8_000_000_000
-
-// durableSustained compares the two modes as they go on for longer than the kernel keeps dirty pages: the warm-up fills memory up to the
-// limit at which it writes back, nothing is synced before or after the run that counts, and who writes what to the disk meanwhile, the broker or
-// the kernel, takes from the same processors. The target is of producers that send what Kafka's do.
-func durableSustained(o options, out io.Writer) (figures []figure, err error) {
-	const scenario = "durable"
-	sides := durableSides()
-	if err := o.memory.Close(); err != nil { // what it holds lowers the limit
-		return nil, err
-	}
-	background, err := rig.DirtyBackground()
-	if err != nil {
-		return nil, err
-	}
-	o.warmUpBytes = min(background+background/4, durableSustainedBytes)
-	o.Bytes = max(o.Bytes, min(background, durableSustainedBytes))
-	narrow, _, wide := durableLoads()
-	for _, l := range []rig.Load{wide, narrow} {
-		rounds := o.Rounds
-		if !l.Wide {
-			rounds = 1
-		}
-		samples, err := measureInTurn(o, scenario+", sustained"+inFlight(l), l, rounds, sides, out)
-		if err != nil {
-			return figures, err
-		}
-		what := ", sustained" + inFlight(l)
-		for i, sd := range sides {
-			figures = append(figures, newFigure(scenario, sd.name, "throughput"+what, "MB/s", fmt.Sprintf("%.1f GB after %.1f GB", float64(o.Bytes)/1e9, float64(o.warmUpBytes)/1e9), each(samples[i], megabytesPerSecond)),
-				newFigure(scenario, sd.name, "CPU"+what, "s/GB", "without that of kernel threads that write back", each(samples[i], cpuPerGB)))
-			if samples[i][0].written > 0 {
-				figures = append(figures, newFigure(scenario, sd.name, "bytes to the device for each produced"+what, "1", "all that the device took meanwhile", each(samples[i], func(s sample) float64 { return float64(s.written) / float64(s.Bytes) })))
-			}
-		}
-		ratio := newFigure(scenario, "kaas", "throughput"+what+", ratio to its own unsynced mode", "1", "both longer than the kernel keeps dirty pages", ratios(each(samples[0], megabytesPerSecond), each(samples[1], megabytesPerSecond)))
-		if l.Wide {
-			ratio = ratio.atLeast(0.9)
-			disk, err := againstTheDisk(o, scenario, what, l, samples)
-			if figures = append(figures, disk...); err != nil {
-				return append(figures, ratio), err
-			}
-		}
-		figures = append(figures, ratio)
-	}
-	return figures, nil
-}
-
-// againstTheDisk tells a slow commit from a slow flush. The unsynced side never asks a disk to empty its cache, which of a virtual
-// one is its host's memory, so it may write faster than anything becomes durable there.
-func againstTheDisk(o options, scenario, what string, l rig.Load, samples [][]sample) ([]figure, error) {
-	var rates []float64
-	for range samples[0] {
-		if err := o.memory.Warm(o.Bytes / 2); err != nil {
-			return nil, err
-		}
-		rate, err := rig.DurableRate(o.DataParent, l.Partitions, int64(l.InFlight*l.Producers*l.Partitions*l.BatchBytes), o.Bytes/2)
-		if err != nil {
-			return nil, err
-		}
-		rates = append(rates, rate/1e6)
-	}
-	return []figure{
-		newFigure(scenario, "bare-fdatasync", "throughput"+what, "MB/s", "all that is in flight by one parallel fdatasync of its files, only that timed; after the brokers' runs", rates),
-		newFigure(scenario, "bare-fdatasync", "throughput"+what+", ratio to the unsynced broker", "1", "what this disk leaves of the target", ratios(rates, each(samples[1], megabytesPerSecond))),
-		newFigure(scenario, "kaas", "throughput"+what+", ratio to a bare fdatasync", "1", "", ratios(each(samples[0], megabytesPerSecond), rates)),
-	}, nil
-}
 
 // durableLatency compares an acknowledged 4 KB with a bare 4 KB append and fdatasync, one at a time, in short blocks that take
 // turns: the disk has better and worse seconds.

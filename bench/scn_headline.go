@@ -18,12 +18,18 @@ type headlineContest struct {
 	bounds     bounds
 }
 
+// fourPartitions produces 64 KB batches with 10 in flight.
+func fourPartitions() rig.Load {
+	l := rig.CostOfAByte(-1)
+	l.Partitions, l.Producers, l.Consumers = 4, 2, 0
+	return l
+}
+
 // headlineContests use acks=all and leave flush.messages unset, so kaas syncs and Kafka does not.
 func headlineContests() []headlineContest {
 	sixteen := rig.CostOfAByte(-1)
 	sixteen.Consumers = 0
-	four := sixteen
-	four.Partitions, four.Producers = 4, 2
+	four := fourPartitions()
 	lz4, zstd := four, four
 	lz4.Codec, zstd.Codec = "lz4", "zstd"
 	hundred := sixteen
@@ -39,42 +45,50 @@ func headlineContests() []headlineContest {
 	of := func(name string, share float64, seconds int, l rig.Load) contest {
 		return contest{name: name, defaults: true, bytes: share, seconds: seconds, load: l}
 	}
-	reread := of("backlog", 0.5, 25, backlog)
-	reread.drain, reread.rereads = true, 7
+	reread := of("backlog", 0.5, 30, backlog)
+	reread.drain, reread.rereads = true, 3
 	return []headlineContest{
-		{of("produce-4", 1, 70, four), "64 KB batches to 4 partitions, 10 in flight", diskFloor, true, large},
-		{of("produce-16", 1, 35, sixteen), "64 KB batches to 16 partitions, 20 in flight", diskFloor, true, large},
-		{of("produce-100", 0.6, 40, hundred), "16 KB batches to 100 partitions, 500 in flight", diskFloor, true, nil},
-		{of("produce-lz4", 0.3, 30, lz4), "as produce-4, with lz4", diskFloor, false, bounds{cpu: below(0.5)}},
-		{of("produce-zstd", 0.15, 30, zstd), "as produce-4, with zstd", diskFloor, false, bounds{cpu: below(0.5)}},
-		{of("small-requests", 0.016, 40, small), "one 100-byte record per request, 100 partitions and connections", rawFloor, false, bounds{goals.RequestsRate + goals.ToKafka: above(20)}},
-		{of("tail-readers", 0.4, 40, readers), "64 KB batches to 16 partitions, with 8 readers at the tail", rawFloor, false, bounds{cpu: below(0.3)}},
+		{of("small-requests", 0.05, 80, small), "one 100-byte record per request, 100 partitions and connections", rawFloor, false, bounds{goals.RequestsRate + goals.ToKafka: above(20)}},
+		{of("produce-4", 1, 40, four), "64 KB batches to 4 partitions, 10 in flight", diskFloor, true, large},
+		{of("produce-16", 1, 40, sixteen), "64 KB batches to 16 partitions, 20 in flight", diskFloor, true, large},
+		{of("produce-100", 1, 40, hundred), "16 KB batches to 100 partitions, 500 in flight", diskFloor, true, nil},
+		{of("produce-lz4", 0.5, 35, lz4), "as produce-4, with lz4", diskFloor, false, bounds{cpu: below(0.5)}},
+		{of("produce-zstd", 0.3, 35, zstd), "as produce-4, with zstd", diskFloor, false, bounds{cpu: below(0.5)}},
+		{of("tail-readers", 0.5, 40, readers), "64 KB batches to 16 partitions, with 8 readers at the tail", rawFloor, false, bounds{cpu: below(0.3)}},
 		{reread, "a cached backlog, read with 1 MiB fetches on 2 connections", rawFloor, false, bounds{cpu: below(0.3)}},
 	}
 }
 
 // contest runs a load on kaas, on Kafka and on its floor in turn.
 func (h *headline) contest(c headlineContest, out io.Writer) ([]figure, error) {
-	bytes := int64(float64(h.o.Bytes) * c.bytes)
-	r, err := alternate(h.o, c.contest, h.sides, out, func() (b bout, err error) {
+	floor := cheaperRawLoop(h.o.options, c.contest)
+	if c.floor == diskFloor {
+		inFlight := c.load.Producers * c.load.InFlight * rig.NewDriver(c.load, "").BatchLen()
+		loop := rig.DiskLoop{Dir: h.o.DataParent, Files: c.load.Partitions, InFlightBytes: int64(inFlight)}
+		floor = func(bytes int64) (bout, error) { return diskBout(h.o.options, loop, bytes) }
+	}
+	r, err := alternate(h.o, c.contest, h.sides, out, func(bytes int64) (bout, error) {
 		if err := settle(h.sides); err != nil {
-			return b, err
+			return bout{}, err
 		}
-		if c.floor == diskFloor {
-			inFlight := c.load.Producers * c.load.InFlight * rig.NewDriver(c.load, "").BatchLen()
-			b, err = diskBout(h.o.options, rig.DiskLoop{Dir: h.o.DataParent, Files: c.load.Partitions, InFlightBytes: int64(inFlight)}, bytes)
-		} else {
-			b, err = cheaperRawBout(h.o.options, c.contest, bytes)
-		}
-		if err == nil {
-			sayBout(out, c.name, c.floor, b)
-		}
-		return b, naming(c.floor, err)
+		return floor(bytes)
 	})
 	if err != nil {
 		return nil, err
 	}
+	if compilersSettled(r.bouts[1]) {
+		r.warmUp.Note = ""
+	}
 	return h.noted(c.rows(r), r.warmUp), nil
+}
+
+// compilersSettled reports whether the JIT compilers took less than 5 % of the CPU time of the measured runs.
+func compilersSettled(bouts []bout) bool {
+	var compilers, other time.Duration
+	for _, b := range bouts {
+		compilers, other = compilers+b.compilers, other+b.cpu
+	}
+	return 20*compilers < compilers+other
 }
 
 // rows are the judged results of a contest.
@@ -119,17 +133,25 @@ func diskBout(o options, loop rig.DiskLoop, bytes int64) (bout, error) {
 	return bout{Outcome: rig.Outcome{Bytes: run.Bytes, Took: run.Took}, cpu: run.CPU, written: run.DeviceBytes}, err
 }
 
-// cheaperRawBout runs a contest on the raw loop, which syncs nothing. With consumers it tries both ways of sending.
-func cheaperRawBout(o options, c contest, bytes int64) (bout, error) {
-	b, err := rawBout(o, c, bytes, rawSendfile)
-	if err != nil || c.load.Consumers == 0 {
-		return b, err
+// cheaperRawLoop runs a contest on the raw loop, which syncs nothing. With consumers, its first run
+// tries both ways of sending and keeps the cheaper one.
+func cheaperRawLoop(o options, c contest) runner {
+	modes := []string{rawSendfile}
+	if c.load.Consumers > 0 {
+		modes = append(modes, rawMapped)
 	}
-	mapped, err := rawBout(o, c, bytes, rawMapped)
-	if mapped.cpu < b.cpu {
-		b = mapped
+	return func(bytes int64) (best bout, err error) {
+		for i, mode := range modes {
+			b, err := rawBout(o, c, bytes, mode)
+			if err != nil {
+				return b, err
+			}
+			if i == 0 || b.cpu < best.cpu {
+				best, modes = b, []string{mode}
+			}
+		}
+		return best, nil
 	}
-	return b, err
 }
 
 func rawBout(o options, c contest, bytes int64, how string) (b bout, err error) {
@@ -152,7 +174,7 @@ func rawBout(o options, c contest, bytes int64, how string) (b bout, err error) 
 // ackLatency sends 1,000 records per second with acks=all. Short runs alternate, because the disk
 // has better and worse seconds.
 func ackLatency(h *headline, o options, out io.Writer) (figures []figure, err error) {
-	const scenario, batchBytes, length = "ack-latency", 1100, 2 * time.Second
+	const scenario, batchBytes, length = "ack-latency", 1100, 1500 * time.Millisecond
 	var runs [2]func() (rig.Latencies, error)
 	for i, side := range present(h.sides) {
 		topic := newTopicName(scenario)
@@ -162,7 +184,7 @@ func ackLatency(h *headline, o options, out io.Writer) (figures []figure, err er
 		defer func() { err = errors.Join(err, side.driver.DeleteTopic()) }()
 		paced := &rig.Paced{Address: side.address, Frames: smallFrames(topic, 1, -1, batchBytes), Check: rig.ProduceAnswer(topic), Connections: 1, Rate: tailRate, WarmUp: length / 20, Length: length}
 		if i == 1 {
-			paced.Length /= 2 // only its median is compared
+			paced.Length /= 4 // only its median is compared
 		}
 		runs[i] = paced.Run
 	}

@@ -22,7 +22,7 @@ func perfTools(h *headline, o options, out io.Writer) ([]figure, error) {
 	var produce, consume [2][]float64
 	var warmUp figure
 	if kafka := h.sides[1]; kafka != nil {
-		records := max(o.Bytes/2/perfRecordBytes, 1)
+		records := max(2*o.Bytes/5/perfRecordBytes, 1)
 		var err error
 		if warmUp, err = h.o.warmFor(perfScenario, kafka, out, func() (time.Duration, time.Duration, error) {
 			b, err := h.runPerfTools(o, kafka, records)

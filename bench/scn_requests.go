@@ -65,17 +65,7 @@ func storm(o options, out io.Writer) (figures []figure, err error) {
 	for i, name := range names {
 		figures = append(figures, newFigure(scenario, name, "requests per CPU second", "1/s", "", perCPU[i]), newFigure(scenario, name, "requests", "1/s", "", perSecond[i]))
 	}
-	return append(figures,
-		newFigure(scenario, "kaas", "requests per CPU second, ratio to a bare gnet echo", "1", "", ratios(perCPU[0], perCPU[1])).atLeast(0.5),
-		newFigure(scenario, "kaas", "requests per CPU second, ratio to Kafka's of one record a batch elsewhere", "1", "no target: that load is another one (25,300); bench-compare has this storm side by side", eachOver(perCPU[0], kafkaStorm))), nil
-}
-
-// eachOver divides values by one.
-func eachOver(values []float64, by float64) (ratios []float64) {
-	for _, v := range values {
-		ratios = append(ratios, v/by)
-	}
-	return ratios
+	return append(figures, newFigure(scenario, "kaas", "requests per CPU second, ratio to a bare gnet echo", "1", "", ratios(perCPU[0], perCPU[1])).atLeast(0.5)), nil
 }
 
 // smallFrames are produce requests of one batch to each of a topic's partitions.
@@ -139,12 +129,9 @@ func idleConsumers(o options, out io.Writer) (figures []figure, err error) {
 			return figures, err
 		}
 		what := fmt.Sprintf("CPU, 1,000 partitions and consumers, max.wait %d ms", wait.ms)
-		f := newFigure(scenario, names[0], what, "% of a processor", wait.who, shares[0])
-		if wait.ms == 5000 {
-			f = f.atMost(0.2)
-		}
-		figures = append(figures, f, newFigure(scenario, names[1], what, "% of a processor", "the same polls to one thread that reads, waits and sends", shares[1]),
-			newFigure(scenario, names[0], what+", ratio to a raw loop of the same polls", "1", "", ratios(shares[0], shares[1])))
+		figures = append(figures, newFigure(scenario, names[0], what, "% of a processor", wait.who, shares[0]),
+			newFigure(scenario, names[1], what, "% of a processor", "the same polls to one thread that reads, waits and sends", shares[1]),
+			newFigure(scenario, names[0], what+", ratio to a raw loop of the same polls", "1", "", ratios(shares[0], shares[1])).atMost(1.5))
 	}
 	return figures, nil
 }
@@ -198,13 +185,10 @@ func manyConnections(o options, out io.Writer) (figures []figure, err error) {
 	for side, name := range names {
 		few, many := costs[2*side], costs[2*side+1]
 		growth := newFigure(scenario, name, "CPU per request, 5,000 against 10 connections", "1", "ten in flight in both", ratios(many, few))
-		if side == 0 {
-			growth = growth.atMost(1.2)
-		}
 		figures = append(figures, newFigure(scenario, name, "CPU per request, 10 connections", "µs", "", few),
 			newFigure(scenario, name, "CPU per request, 5,000 connections", "µs", "", many), growth)
 	}
-	figures = append(figures, newFigure(scenario, "kaas", "CPU per request, growth from 10 to 5,000 connections, ratio to the echo's", "1", "", ratios(ratios(costs[1], costs[0]), ratios(costs[3], costs[2]))))
+	figures = append(figures, newFigure(scenario, "kaas", "CPU per request, growth from 10 to 5,000 connections, ratio to the echo's", "1", "", ratios(ratios(costs[1], costs[0]), ratios(costs[3], costs[2]))).atMost(1.1))
 	_, anonymous, err := s.Memory()
 	return append(figures, newFigure(scenario, "kaas", "anonymous memory, 5,010 connections", "MiB", "", []float64{float64(anonymous) / mib})), err
 }

@@ -47,7 +47,7 @@ func scenarios() []scenario {
 		{"drain", "a warm backlog, against sendfile and mmap", 50, 0, drain},
 		{"fan-out", "8 readers at the tail", 10, 0, fanOut},
 		{"storm", "small keyed requests of 200 connections, against a bare gnet echo", 20, 0, storm},
-		{"durable", "acks=all after fdatasync: throughput in bursts and sustained", 450, 0, durable},
+		{"durable", "acks=all after fdatasync: throughput with 20, 80 and 320 batches in flight", 100, 0, durable},
 		{"durable-acks", "acks=all after fdatasync: latency against a bare fdatasync, and by partitions", 470, 0, durableAcks},
 		{"tail", "latency at a fixed rate, with and without a reader at the tail, quiet and among cold reads, stalled readers and idle polls", 220, 0, tailLatency},
 		{"start-up", "exec to ready, to the first acknowledged produce, idle memory", 25, 0, startUp},
@@ -211,7 +211,7 @@ func summary(figures []figure) string {
 		switch {
 		case f.Verdict == failed:
 			fmt.Fprintf(&text, "%s failed: %s\n", f.Scenario, f.Note)
-		case f.Name == warmUpRow && f.Note != "":
+		case f.Name == goals.WarmUp && f.Note != "":
 			fmt.Fprintf(&text, "%s: %s\n", f.Scenario, f.Note)
 		}
 	}

@@ -25,6 +25,9 @@ const (
 	ConsumerCPU  = "CPU per GB with the consumer"
 )
 
+// WarmUp is the row of a rival's warm-up. It has a note if the rival is not known to be warm.
+const WarmUp = "warm-up by this load"
+
 // headlineRow is one line of the headline table.
 type headlineRow struct {
 	scenario, name string

@@ -16,12 +16,28 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// goal is one of the targets, and by which rows it is judged. Where a row compares with what was once measured of Apache
-// Kafka on a like machine, another one compares side by side here: both are shown.
+// goal is one of the targets outside the headline, and the rows by which it is judged.
 type goal struct {
 	words          string
 	scenario, name *regexp.Regexp // of its rows, whole
 	open           bool           // no bound was set
+	most           float64        // if set, it replaces the verdict of rows that were measured under another bound
+}
+
+func (g goal) atMost(bound float64) goal {
+	g.most = bound
+	return g
+}
+
+// verdict is that of one of the goal's rows.
+func (g goal) verdict(f Figure) string {
+	switch {
+	case g.most == 0:
+		return f.Verdict
+	case f.Median <= g.most:
+		return Met
+	}
+	return Missed
 }
 
 func all() []goal {
@@ -31,30 +47,24 @@ func all() []goal {
 	list := []goal{
 		g("1 cost of a byte ≤ 1.25 × raw", "bytes(, .*)?", "CPU, ratio to the cheaper raw loop"),
 		g("1 cost of a byte ≤ 0.25 × Kafka, side by side", "produce and follow, (64|256) KB batches, 16 partitions", "CPU per GB, ratio to kafka"),
-		g("1 cost of a byte ≤ 0.25 × Kafka's 3.1 s/GB elsewhere", "bytes(, .*)?", "CPU"),
 		g("1 zero allocations per request", "bytes(, .*)?", "allocations"),
 		g("2 backlog ≥ 0.95 × raw, GB per CPU s", "drain", "GB per CPU second, ratio to the cheaper raw loop"),
-		g("2 backlog ≤ Kafka's CPU, side by side", "read a backlog.*", "CPU per GB, ratio to kafka"),
-		g("2 backlog ≤ Kafka's 0.31 s/GB elsewhere", "drain", "CPU"),
-		g("2 8 readers ≤ 0.35 × Kafka's CPU, side by side", "8 readers at the tail", "CPU per GB, ratio to kafka"),
-		g("2 8 readers ≤ 0.35 × Kafka's 3.6 s/GB elsewhere", "fan-out", "CPU per GB produced"),
+		g("2 backlog ≤ 0.3 × Kafka's CPU, side by side", "read a backlog.*", "CPU per GB, ratio to kafka").atMost(0.3),
+		g("2 8 readers ≤ 0.3 × Kafka's CPU, side by side", "8 readers at the tail", "CPU per GB, ratio to kafka").atMost(0.3),
 		g("3 storm ≥ 5 × Kafka, side by side", "storm: .*", "requests per CPU second, ratio to kafka"),
 		g("3 storm ≥ 0.5 × a bare gnet echo", "storm", "requests per CPU second, ratio to a bare gnet echo"),
-		g("4 durable throughput ≥ 0.9 × its own unsynced mode", "durable", "throughput.*, ratio to its own unsynced mode"),
 		g("4 ack p99 ≤ 1.2 × bare append and fdatasync", "durable-acks", "ack p99, ratio to a bare append and fdatasync"),
 		g("4 ack p99, 100 partitions ≤ 1.3 × of 1", "durable-acks", "ack p99, 100 partitions against 1"),
-		g("4 durable at 100 partitions ≥ 10 × Kafka, side by side", "(4|16|64) KB batches, 100 partitions and connections, acks=all", "throughput, ratio to kafka"),
 		g("5 tail p99 ≤ 4 × raw ping-pong", "tail", ".*p99(, followed)?, ratio to the raw ping-pong"),
 		g("5 tail p99 ≤ 0.5 × Kafka, side by side", "1000 records/s of 1 KB at intended times, acks=1", ".*p99, ratio to kafka"),
-		g("5 tail p99 ≤ 0.5 × Kafka's 2.1 ms elsewhere", "tail", "ack(, followed)? p99"),
 		g("5 p99.9 among trouble ≤ 2 × quiet", "tail", `.*p99\.9(, followed)?, troubled against quiet`),
 		g("6 exec to ready ≤ 30 ms", "start-up", "exec to ready"),
 		g("6 exec to the first acknowledged produce ≤ 60 ms", "start-up", "exec to first acknowledged produce"),
 		g("6 idle resident memory ≤ 16 MiB", "start-up", "resident memory, idle"),
 		g("6 idle anonymous memory ≤ 12 MiB", "start-up", "anonymous memory, idle"),
-		g("6 1,000 idle partitions and consumers ≤ 0.2 % CPU", "idle", "CPU, 1,000 partitions and consumers, .*"),
-		g("7 cost per request ≤ 1.2 × from 10 to 10,000 partitions", "partitions", "CPU per request, 10,000 against 10 partitions"),
-		g("7 cost per request ≤ 1.2 × from 10 to 5,000 connections", "connections", "CPU per request, 5,000 against 10 connections"),
+		g("6 1,000 idle partitions and consumers ≤ 1.5 × the raw loop's CPU", "idle", "CPU, .*, ratio to a raw loop of the same polls").atMost(1.5),
+		g("7 from 10 to 10,000 partitions ≤ 1.1 × the growth of a bare pwrite", "partitions", "CPU per request, growth .*").atMost(1.1),
+		g("7 from 10 to 5,000 connections ≤ 1.1 × the growth of a bare echo", "connections", "CPU per request, growth .*").atMost(1.1),
 		g("8 a restart with 10,000 topics ≤ 3 s", "growth", "exec to ready of .*, 10,000 topics"),
 		g("8 from 1,000 to 10,000: a job ≤ 15 ×, one step of it ≤ 1.5 ×", "growth", "CPU of .*, 10,000 against 1,000 .*"),
 		g("9 CreateTopics to first produce, p99 ≤ 5 × a bare create", "kubernetes-create", "p99, ratio to a bare create"),
@@ -69,7 +79,7 @@ func all() []goal {
 		g("10 calls per commit round, 100 partitions as 1", "cluster-rounds", "writes and reads of the volume per commit round, .*"),
 		g("metrics and an open console ≤ 1.01 × none", "monitoring", "CPU, ratio to no watching"),
 		g("profiles ≤ 1.02 × none", "profiling", "CPU, ratio to no profiles"),
-		g("the gain of the build's profile", "pgo", "CPU per .*, ratio to a build without the profile"),
+		g("the gain of the build's profile", "pgo", "CPU per .*, ratio to a build without the profile.*"),
 	}
 	list[len(list)-1].open = true
 	return list
@@ -116,7 +126,7 @@ func goalCells(lines []Line) [][]string {
 	for _, g := range all() {
 		found := false
 		for _, l := range lines {
-			if !g.scenario.MatchString(l.Scenario) || l.Verdict != Failed && !(g.name.MatchString(l.Name) && (l.Verdict != "" || g.open)) {
+			if !g.scenario.MatchString(l.Scenario) || l.Verdict != Failed && !(g.name.MatchString(l.Name) && (g.verdict(l.Figure) != "" || g.open)) {
 				continue
 			}
 			found = true
@@ -128,45 +138,13 @@ func goalCells(lines []Line) [][]string {
 			if l.Side != "kaas" {
 				row += ", " + l.Side
 			}
-			cells = append(cells, []string{g.words, row + ": " + l.Name, Short(l.Median), Short(l.Low), Short(l.High), fmt.Sprint(len(l.Values)), l.Unit, l.Verdict, l.revision(), fmt.Sprintf("%.1f", l.Host.Load1), l.Time})
+			cells = append(cells, []string{g.words, row + ": " + l.Name, Short(l.Median), Short(l.Low), Short(l.High), fmt.Sprint(len(l.Values)), l.Unit, g.verdict(l.Figure), l.revision(), fmt.Sprintf("%.1f", l.Host.Load1), l.Time})
 		}
 		if !found {
 			cells = append(cells, []string{g.words, "not measured", "", "", "", "", "", "", "", "", ""})
 		}
 	}
 	return cells
-}
-
-// The verdicts of a document stand between these lines. The first line may name any page after verdictsPrefix.
-const (
-	verdictsPrefix = "<!-- verdicts: make bench-table INTO="
-	verdictsBegin  = verdictsPrefix + "docs/dev/benchmarking.md -->"
-	verdictsEnd    = "<!-- verdicts end -->"
-)
-
-// writeInto replaces the verdicts of a document.
-func writeInto(path string, lines []Line) error {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	before, rest, ok := strings.Cut(string(text), verdictsPrefix)
-	page, rest, _ := strings.Cut(rest, "\n")
-	_, after, closed := strings.Cut(rest, verdictsEnd)
-	if !ok || !closed {
-		return fmt.Errorf("--into %s: it has no lines %q and %q", path, verdictsBegin, verdictsEnd)
-	}
-	var table strings.Builder
-	for i, cells := range goalCells(lines) {
-		for k, cell := range cells {
-			cells[k] = strings.ReplaceAll(cell, "|", "\\|")
-		}
-		fmt.Fprintf(&table, "| %s |\n", strings.Join(cells, " | "))
-		if i == 0 {
-			fmt.Fprintf(&table, "|%s\n", strings.Repeat("---|", len(cells)))
-		}
-	}
-	return os.WriteFile(path, []byte(before+verdictsPrefix+page+"\n"+table.String()+"\n"+hostsOf(lines)+verdictsEnd+after), 0o644)
 }
 
 func (h Header) revision() string {
@@ -236,7 +214,7 @@ func readLines(path string) (lines []Line, err error) {
 
 // Command is `kaas bench table`: it puts the pieces of a run together.
 func Command() *cobra.Command {
-	var dir, commit, since, into string
+	var dir, commit, since, into, plot string
 	var all bool
 	command := &cobra.Command{
 		Use:   "table",
@@ -265,8 +243,13 @@ uncommitted changes), the start time of its run and the load average at that tim
 				return err
 			}
 			writeTable(command.OutOrStdout(), lines, all)
-			if into != "" {
-				return writeInto(into, lines)
+			for path := range strings.FieldsFuncSeq(into, func(r rune) bool { return r == ',' }) {
+				if err := writeInto(path, lines); err != nil {
+					return err
+				}
+			}
+			if plot != "" {
+				return writePlot(plot, lines)
 			}
 			return nil
 		},
@@ -275,18 +258,19 @@ uncommitted changes), the start time of its run and the load average at that tim
 	flags.StringVar(&dir, "results", filepath.Join("bench", "results"), "directory with the results")
 	flags.StringVar(&commit, "commit", "", "only rows of the commit with this hash prefix")
 	flags.StringVar(&since, "since", "", "only rows of runs that started at or after this RFC 3339 time")
-	flags.StringVar(&into, "into", "", "also replace the results table between the marker comments of this document")
+	flags.StringVar(&into, "into", "", "also replace the tables between the marker comments of these comma-separated documents")
+	flags.StringVar(&plot, "plot", "", "also draw the headline's comparison with Kafka into this SVG file")
 	flags.BoolVar(&all, "all", false, "every row, not only those with a target")
 	return command
 }
 
 func writeTable(out io.Writer, lines []Line, all bool) {
 	cells := goalCells(lines)
-	fmt.Fprint(out, Aligned(cells, 2, 5)+hostsOf(lines))
-	var figures []Figure
-	for _, l := range lines {
-		figures = append(figures, l.Figure)
+	figures := figuresOf(lines)
+	if headline := HeadlineOf(figures); headline != "" {
+		fmt.Fprintln(out, headline)
 	}
+	fmt.Fprint(out, Aligned(cells, 2, 5)+hostsOf(lines))
 	if all {
 		slices.SortStableFunc(figures, func(a, b Figure) int { return strings.Compare(a.Scenario, b.Scenario) })
 		fmt.Fprintf(out, "\n%s", TableOf(figures))

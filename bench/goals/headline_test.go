@@ -1,0 +1,108 @@
+package goals
+
+import (
+	"encoding/xml"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// sampleHeadline has a win, a loss, a row without Kafka and a scenario that failed.
+func sampleHeadline() (lines []Line) {
+	add := func(scenario, side, name, unit string, value float64, verdict string) {
+		f := Figure{Scenario: scenario, Side: side, Name: name, Unit: unit, Median: value, Low: value / 2, High: value * 2, Values: []float64{value, value}, Verdict: verdict}
+		if verdict == NotMeasured || verdict == Failed {
+			f = Figure{Scenario: scenario, Side: side, Name: name, Verdict: verdict}
+		}
+		lines = append(lines, Line{Header{Commit: "c0ffee", Host: Host{CPU: "a CPU", Cores: 2}}, f})
+	}
+	add("produce-4", "kaas", Throughput, "MB/s", 300, "")
+	add("produce-4", "kafka", Throughput, "MB/s", 1200, "")
+	add("produce-4", "bare-fdatasync", Throughput, "MB/s", 500, "")
+	add("produce-4", "kaas", Throughput+ToKafka, "1", 0.25, "")
+	add("produce-4", "kaas", Throughput+ToFloor, "1", 0.6, "")
+	add("produce-4", "kaas", Throughput+ToEither, "1", 0.6, Missed)
+	add("produce-4", "kaas", CPUPerGB, "s/GB", 1, "")
+	add("produce-4", "kafka", CPUPerGB, "s/GB", 4, "")
+	add("produce-4", "kaas", CPUPerGB+ToKafka, "1", 0.25, Met)
+	add("backlog", "kaas", CPUPerGB, "s/GB", 0.2, "")
+	add("backlog", "kaas", CPUPerGB+ToKafka, "1", 0, NotMeasured)
+	add("produce-lz4", "kaas", "not measured", "", 0, Failed)
+	return append(lines, Line{Figure: echo(0.6)})
+}
+
+func TestHeadlineInDocuments(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "doc.md")
+	if err := os.WriteFile(path, []byte("a\n<!-- headline: make -->\nstale\n<!-- headline end -->\nb\n<!-- summary: make -->\n<!-- summary end -->\nc\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	var texts [2]string
+	for i := range texts {
+		if err := writeInto(path, sampleHeadline()); err != nil {
+			t.Fatal(err)
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		texts[i] = string(text)
+	}
+	if texts[0] != texts[1] || strings.Contains(texts[0], "stale") || strings.Contains(texts[0], "16 partitions") {
+		t.Errorf("first:\n%s\nsecond:\n%s", texts[0], texts[1])
+	}
+	for _, want := range []string{
+		"| throughput, MB/s | 300 | 1,200 | 500 | 0.250 (0.125–0.500) | 0.600 (0.300–1.20) | ≥ Kafka or ≥ 0.85 × floor | **missed** |",
+		"| 0.200 |  |  |  |  | ≤ 0.3 × Kafka | not measured |",
+		"| ≤ 0.5 × Kafka | **failed** |",
+		"Commit c0ffee, measured on a CPU",
+		"| 64 KB batches, 4 partitions | CPU seconds per GB | 1.00 | 4.00 |\n",
+		"<!-- headline end -->\nb\n<!-- summary: make -->\n| Load",
+	} {
+		if !strings.Contains(texts[0], want) {
+			t.Errorf("no %q in\n%s", want, texts[0])
+		}
+	}
+	if err := os.WriteFile(path, []byte("<!-- headline: make -->\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := writeInto(path, nil); err == nil || !strings.Contains(err.Error(), "headline end") {
+		t.Errorf("a block without an end: %v", err)
+	}
+}
+
+// Four times worse and four times better are bars of the same length, on opposite sides of the axis.
+func TestPlotShowsLossesAsLargeAsWins(t *testing.T) {
+	t.Parallel()
+	svg, err := plotOf(figuresOf(sampleHeadline()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var image struct {
+		Rects []struct {
+			X     float64 `xml:"x,attr"`
+			Width float64 `xml:"width,attr"`
+			Class string  `xml:"class,attr"`
+		} `xml:"rect"`
+	}
+	if err := xml.Unmarshal([]byte(svg), &image); err != nil || len(image.Rects) != 3 {
+		t.Fatalf("want the page and two bars: %v\n%s", err, svg)
+	}
+	loss, win := image.Rects[1], image.Rects[2]
+	if loss.Class != Missed || win.Class != Met || loss.Width != win.Width || math.Abs(loss.X+loss.Width-win.X) > 0.2 || !strings.Contains(svg, "4.0× worse") {
+		t.Errorf("loss %+v, win %+v\n%s", loss, win, svg)
+	}
+	if _, err := plotOf([]Figure{echo(0.6)}); err == nil {
+		t.Error("results without Kafka gave a plot")
+	}
+}
+
+func TestChangedBoundJudgesOldRows(t *testing.T) {
+	t.Parallel()
+	old := Figure{Scenario: "8 readers at the tail", Side: "kaas", Name: CPUPerGB + ToKafka, Median: 0.34, Values: []float64{0.34}, Target: "≤ 0.35", Verdict: Met}
+	if got := counted(goalCells([]Line{{Figure: old}})); !strings.HasPrefix(got, "0 rows of targets met, 1 missed") {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,132 @@
+package goals
+
+import (
+	"errors"
+	"fmt"
+	"html"
+	"math"
+	"os"
+	"slices"
+	"strings"
+)
+
+// The layout of the plot, in pixels.
+const (
+	plotWidth, plotTop, plotBottom = 880, 92, 44
+	barsLeft, barsRight            = 250, 590
+	rowHeight, groupHeight         = 22, 28
+	kaasColumn, kafkaColumn        = 660, 725
+	verdictColumn                  = 750
+)
+
+// The background is opaque, so the plot is readable on a page whose theme differs from the system's.
+const plotStyle = `text{font:13px system-ui,sans-serif;fill:#1f2328}.page{fill:#fff;stroke:#d1d9e0}
+.grid{stroke:#d1d9e0}.even{stroke:#1f2328}.title{font-size:17px}.title,.head{font-weight:600}.dim{fill:#59636e}
+.end{text-anchor:end}.middle{text-anchor:middle}.met{fill:#0969da}.missed{fill:#bc4c00;font-weight:600}.open{fill:#6e7781}
+@media(prefers-color-scheme:dark){text{fill:#f0f6fc}.page{fill:#0d1117;stroke:#3d444d}.grid{stroke:#3d444d}
+.even{stroke:#f0f6fc}.dim,.open{fill:#9198a1}.met{fill:#4493f8}.missed{fill:#f0883e}}`
+
+// advantage is the factor by which kaas is better than Kafka. Below 1, it is worse.
+func (r headlineResult) advantage() float64 {
+	if r.name == Throughput || r.name == RequestsRate {
+		return r.toKafka.Median
+	}
+	return 1 / r.toKafka.Median
+}
+
+// plot draws a bar for each result, on a logarithmic axis: twice as good and twice as bad have the same length.
+type plot struct {
+	strings.Builder
+	low, high float64 // the ends of the axis, as powers of two
+}
+
+func (p *plot) x(factor float64) float64 {
+	return barsLeft + (barsRight-barsLeft)*(math.Log2(factor)-p.low)/(p.high-p.low)
+}
+
+func (p *plot) text(x, y float64, class, text string) {
+	fmt.Fprintf(p, "<text x=\"%.0f\" y=\"%.0f\" class=\"%s\">%s</text>\n", x, y, class, html.EscapeString(text))
+}
+
+// axis draws the grid lines and their labels.
+func (p *plot) axis(bottom float64) {
+	for power := p.low; power <= p.high; power++ {
+		x, class, label := p.x(math.Exp2(power)), "grid", fmt.Sprintf("%.0f×", math.Exp2(math.Abs(power)))
+		if power == 0 {
+			class, label = "even", "equal"
+		}
+		fmt.Fprintf(p, "<path d=\"M%.0f %dV%.0f\" class=\"%s\"/>\n", x, plotTop, bottom, class)
+		p.text(x, bottom+18, "dim middle", label)
+	}
+	p.text(p.x(1)-8, plotTop-8, "head end", "← Kafka is better")
+	p.text(p.x(1)+8, plotTop-8, "head", "kaas is better →")
+	p.text(kaasColumn, plotTop-8, "head end", "kaas")
+	p.text(kafkaColumn, plotTop-8, "head end", "Kafka")
+	p.text(verdictColumn, plotTop-8, "head", "target")
+}
+
+// bar draws one result, with its text on the baseline y.
+func (p *plot) bar(r headlineResult, y float64) {
+	class, verdict := r.verdict, r.verdict
+	switch {
+	case r.verdict != Met && r.verdict != Missed:
+		class, verdict = "open", "none"
+	case strings.HasSuffix(r.target, "floor") && (r.name != Throughput || r.advantage() < 1 && r.verdict == Met):
+		verdict += " (disk limit)"
+	}
+	factor := r.advantage()
+	from, to := p.x(min(factor, 1)), p.x(max(factor, 1))
+	p.text(28, y, "", r.load)
+	fmt.Fprintf(p, "<rect x=\"%.1f\" y=\"%.0f\" width=\"%.1f\" height=\"14\" class=\"%s\"/>\n", from, y-12, max(to-from, 1), class)
+	if factor >= 1 {
+		p.text(to+5, y, "", fmt.Sprintf("%.1f×", factor))
+	} else {
+		p.text(to+5, y, "", fmt.Sprintf("%.1f× worse", 1/factor))
+	}
+	p.text(kaasColumn, y, "end", medianCell(r.kaas))
+	p.text(kafkaColumn, y, "end", medianCell(r.kafka))
+	p.text(verdictColumn, y, class, verdict)
+}
+
+// plotOf is an SVG image of the headline's ratios to Kafka.
+func plotOf(figures []Figure) (string, error) {
+	results := slices.DeleteFunc(headlineResults(figures), func(r headlineResult) bool { return r.toKafka.Median <= 0 })
+	if len(results) == 0 {
+		return "", errors.New("the results have no comparison with Kafka; run make bench with Java and Maven")
+	}
+	p, bottom := &plot{low: -1, high: 1}, float64(plotTop)
+	newGroup := func(i int) bool { return i == 0 || results[i].label() != results[i-1].label() }
+	for i, r := range results {
+		power := math.Log2(r.advantage())
+		p.low, p.high = min(p.low, math.Floor(power)), max(p.high, math.Ceil(power))
+		if bottom += rowHeight; newGroup(i) {
+			bottom += groupHeight
+		}
+	}
+	const title = "kaas and Apache Kafka with their default settings"
+	height := bottom + plotBottom
+	fmt.Fprintf(p, "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%.0f\" viewBox=\"0 0 %d %.0f\" role=\"img\">\n", plotWidth, height, plotWidth, height)
+	fmt.Fprintf(p, "<title>%s</title>\n<style>%s</style>\n", title, plotStyle)
+	fmt.Fprintf(p, "<rect x=\"0.5\" y=\"0.5\" width=\"%d\" height=\"%.0f\" rx=\"6\" class=\"page\"/>\n", plotWidth-1, height-1)
+	p.text(16, 30, "title", title)
+	p.text(16, 52, "dim", "With acks=all, kaas syncs to disk before it acknowledges, and Kafka does not. Bars are median ratios of paired runs.")
+	p.axis(bottom + 10)
+	y := float64(plotTop)
+	for i, r := range results {
+		if newGroup(i) {
+			y += groupHeight
+			p.text(16, y, "head", r.label())
+		}
+		y += rowHeight
+		p.bar(r, y)
+	}
+	return p.String() + "</svg>\n", nil
+}
+
+func writePlot(path string, lines []Line) error {
+	svg, err := plotOf(figuresOf(lines))
+	if err != nil {
+		return fmt.Errorf("--plot %s: %w", path, err)
+	}
+	return os.WriteFile(path, []byte(svg), 0o644)
+}
