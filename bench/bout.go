@@ -122,11 +122,13 @@ func alternate(o compareOptions, c contest, sides [2]*contender, out io.Writer, 
 		return func() (bout, error) { return run(bytes) }
 	}
 	if rival := sides[1]; rival != nil {
-		warm := next(func(bytes int64) (bout, error) { return warmUpRun(bytes, c, sides) })
-		if r.warmUp, err = o.warmFor(c.name, rival, out, func() (time.Duration, time.Duration, error) {
-			b, err := warm()
+		warm := &warmUpLoad{contest: c, sides: sides}
+		run := next(warm.run)
+		r.warmUp, err = o.warmFor(c.name, rival, out, func() (time.Duration, time.Duration, error) {
+			b, err := run()
 			return b.compilers, b.cpu, err
-		}); err != nil {
+		})
+		if err := errors.Join(err, warm.deleteTopic()); err != nil {
 			return r, err
 		}
 	}
@@ -186,18 +188,41 @@ func writeBacklog(bytes int64, c contest, side *contender) (kept rig.Kept, err e
 	return kept, err
 }
 
-// warmUpRun is a run of the rival that is not measured. Those of the headline follow each other
-// without a pause, on topics that are deleted before the kernel writes them back.
-func warmUpRun(bytes int64, c contest, sides [2]*contender) (b bout, err error) {
-	if !c.defaults || c.drain {
-		return bring(bytes, c, sides, 1)
+// warmUpLoad makes the rival's runs that are not measured. Those of the headline follow each other
+// without a pause, on a topic that is replaced before it takes much memory or disk.
+type warmUpLoad struct {
+	contest
+	sides   [2]*contender
+	scratch *contender // the rival with the current topic
+	written int64      // to that topic
+}
+
+func (w *warmUpLoad) run(bytes int64) (bout, error) {
+	if !w.defaults || w.drain {
+		return bring(bytes, w.contest, w.sides, 1)
 	}
-	scratch := &contender{name: sides[1].name, address: sides[1].address, process: sides[1].process, memory: sides[1].memory}
-	if err := enter(c, newTopicName("warm"), scratch); err != nil {
-		return b, err
+	if rival := w.sides[1]; w.scratch == nil {
+		scratch := &contender{name: rival.name, address: rival.address, process: rival.process, memory: rival.memory}
+		if err := enter(w.contest, newTopicName("warm"), scratch); err != nil {
+			return bout{}, err
+		}
+		w.scratch, w.written = scratch, 0
 	}
-	b, err = fight(bytes, c, scratch)
-	return b, errors.Join(err, scratch.driver.DeleteTopic())
+	const mostBytes = 1e9
+	b, err := fight(bytes, w.contest, w.scratch)
+	if w.written += b.Bytes; w.written > mostBytes {
+		err = errors.Join(err, w.deleteTopic())
+	}
+	return b, err
+}
+
+func (w *warmUpLoad) deleteTopic() error {
+	if w.scratch == nil {
+		return nil
+	}
+	driver := w.scratch.driver
+	w.scratch = nil
+	return driver.DeleteTopic()
 }
 
 // hold runs one contest of a comparison.

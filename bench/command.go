@@ -70,8 +70,8 @@ mmap+write) or an echo server. Each result row has its commit, host, spread and 
 and whether the target was met. A failed scenario is reported as a row, and makes the
 exit code 1. A missed target does not.
 
-Run it on an otherwise idle machine. --rows all runs the other scenarios that need no
-further programs, in about 30 minutes. You can run scenarios in parts and combine the
+Run it on an otherwise idle machine. --rows all runs the scenarios against this
+machine's limits, in about 30 minutes. You can run scenarios in parts and combine the
 results with bench table. Ctrl-C keeps the rows of the finished scenarios.
 
 The cluster-* and kubernetes-* scenarios need KUBERNETES_BIN, a directory with etcd,

@@ -93,27 +93,32 @@ func stormLoad() rig.Load {
 
 // pgoStarts is the number of processes per build and round. Two processes of one binary differ by
 // a few percent, so the interval must be over processes and not only over runs.
-const pgoStarts = 5
+const pgoStarts = 8
+
+// pgoRounds is the number of A B B A rounds of one pair of processes. The machine's speed changes
+// within a second, so both sides see the same machine only if a run is much shorter than that.
+const pgoRounds = 10
 
 // profileGain compares the broker with a build of the same tree without the profile. Each value is
-// the ratio of two new processes, over an A B B A of short runs.
+// the ratio of two new processes, over many short runs in turn.
 func profileGain(o options, out io.Writer) (figures []figure, err error) {
 	const scenario = "pgo"
 	if _, err := os.Stat(o.WithoutProfile); err != nil {
 		return nil, fmt.Errorf("--without-profile: %w; make bench ROWS=pgo builds it", err)
 	}
+	small := rig.Load{Partitions: 16, Producers: 16, InFlight: 5, Acks: 1, BatchBytes: 200, ValueBytes: 100}
 	loads := []struct {
 		name, note string
 		contest
 	}{
-		{"CPU per request", "small requests, acks=1", contest{storm: true, bytes: 0.04, load: stormLoad()}},
-		{"CPU per GB", "durable produce of 64 KB batches to 4 partitions", contest{defaults: true, bytes: 0.1, load: fourPartitions()}},
+		{"CPU per request", "one 100-byte record per request, acks=1", contest{bytes: 0.001, load: small}},
+		{"CPU per GB", "durable produce of 64 KB batches to 4 partitions", contest{defaults: true, bytes: 0.012, load: fourPartitions()}},
 	}
 	found := make([][]float64, len(loads))
 	for pair := range pgoStarts * o.Rounds {
 		err := withBuilds(o, pair%2 == 1, func(sides [2]*contender) error {
 			for k, l := range loads {
-				ratio, err := cpuRatioOfPair(int64(l.bytes*float64(o.Bytes)), l.contest, sides, pair%2)
+				ratio, err := cpuRatioOfPair(o, l.contest, sides, pair%2)
 				if err != nil {
 					return err
 				}
@@ -157,24 +162,27 @@ func withBuilds(o options, plainFirst bool, work func([2]*contender) error) (err
 	return work(sides)
 }
 
-// cpuRatioOfPair warms up both sides, and divides their CPU times over an A B B A that begins with side first.
-func cpuRatioOfPair(bytes int64, c contest, sides [2]*contender, first int) (float64, error) {
-	for _, side := range sides {
+// cpuRatioOfPair warms up both sides, and divides their CPU times over runs that begin with side first.
+// The time of each is taken over all runs, so that it includes work that a run leaves for later.
+func cpuRatioOfPair(o options, c contest, sides [2]*contender, first int) (float64, error) {
+	bytes := int64(c.bytes * float64(o.Bytes))
+	if err := o.memory.Warm(5 * pgoRounds * bytes); err != nil {
+		return 0, err
+	}
+	for _, side := range []*contender{sides[first], sides[1-first]} {
 		if err := enter(c, newTopicName("pgo"), side); err != nil {
 			return 0, err
 		}
-		if _, err := fight(bytes/2, c, side); err != nil {
+		if _, err := side.driver.Run(pgoRounds / 2 * bytes); err != nil {
 			return 0, err
 		}
 	}
-	if err := settle(sides); err != nil {
-		return 0, err
-	}
-	var used [2]time.Duration
-	err := turns(1, 2, func(turn int) error {
-		b, err := fight(bytes, c, sides[turn^first])
-		used[turn^first] += b.cpu
+	var without time.Duration
+	_, with, err := sides[0].process.Compiling(func() (err error) {
+		_, without, err = sides[1].process.Compiling(func() error {
+			return turns(pgoRounds, 2, func(turn int) error { _, err := sides[turn^first].driver.Run(bytes); return err })
+		})
 		return err
 	})
-	return used[0].Seconds() / used[1].Seconds(), err
+	return with.Seconds() / without.Seconds(), err
 }

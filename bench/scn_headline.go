@@ -51,9 +51,9 @@ func headlineContests() []headlineContest {
 		{of("small-requests", 0.05, 80, small), "one 100-byte record per request, 100 partitions and connections", rawFloor, false, bounds{goals.RequestsRate + goals.ToKafka: above(20)}},
 		{of("produce-4", 1, 40, four), "64 KB batches to 4 partitions, 10 in flight", diskFloor, true, large},
 		{of("produce-16", 1, 40, sixteen), "64 KB batches to 16 partitions, 20 in flight", diskFloor, true, large},
-		{of("produce-100", 1, 40, hundred), "16 KB batches to 100 partitions, 500 in flight", diskFloor, true, nil},
+		{of("produce-100", 1, 45, hundred), "16 KB batches to 100 partitions, 500 in flight", diskFloor, true, nil},
 		{of("produce-lz4", 0.5, 35, lz4), "as produce-4, with lz4", diskFloor, false, bounds{cpu: below(0.5)}},
-		{of("produce-zstd", 0.3, 35, zstd), "as produce-4, with zstd", diskFloor, false, bounds{cpu: below(0.5)}},
+		{of("produce-zstd", 0.3, 30, zstd), "as produce-4, with zstd", diskFloor, false, bounds{cpu: below(0.5)}},
 		{of("tail-readers", 0.5, 40, readers), "64 KB batches to 16 partitions, with 8 readers at the tail", rawFloor, false, bounds{cpu: below(0.3)}},
 		{reread, "a cached backlog, read with 1 MiB fetches on 2 connections", rawFloor, false, bounds{cpu: below(0.3)}},
 	}

@@ -56,7 +56,7 @@ func scenarios() []scenario {
 		{"connections", "10 to 5,000 connections: cost of a request, against a bare gnet echo", 25, 0, manyConnections},
 		{growthScenario, "1,000 to 10,000 topics and ACLs: a restart, one edit, the first write, CreateAcls", 75, 0, growth},
 		{"profiling", "what pushing profiles to a Pyroscope server costs", 130, 0, profilingCost},
-		{"pgo", "what the build's profile gains, with a 95 % interval", 120, 0, profileGain},
+		{"pgo", "what the build's profile gains, with a 95 % interval", 140, 0, profileGain},
 		{"append", "produce only, against the raw loop", 10, 0, appendOnly},
 		{"groups", "1,000 members in one group, 1,000 groups of 3", 35, 0, groups},
 		{"commits", "offset commits of small groups", 25, 0, commits},

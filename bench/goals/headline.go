@@ -122,7 +122,7 @@ func (r headlineResult) label() string {
 	return r.figure() + ", " + r.unit
 }
 
-// rounded has three significant digits, and no exponent.
+// rounded has at least three significant digits, and no exponent.
 func rounded(v float64) string {
 	switch {
 	case v >= 1000:

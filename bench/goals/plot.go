@@ -12,11 +12,11 @@ import (
 
 // The layout of the plot, in pixels.
 const (
-	plotWidth, plotTop, plotBottom = 880, 92, 44
-	barsLeft, barsRight            = 250, 590
+	plotWidth, plotTop, plotBottom = 900, 92, 44
+	barsLeft, barsRight            = 260, 570
 	rowHeight, groupHeight         = 22, 28
-	kaasColumn, kafkaColumn        = 660, 725
-	verdictColumn                  = 750
+	kaasColumn, kafkaColumn        = 670, 735
+	verdictColumn                  = 755
 )
 
 // The background is opaque, so the plot is readable on a page whose theme differs from the system's.
@@ -71,18 +71,21 @@ func (p *plot) bar(r headlineResult, y float64) {
 	switch {
 	case r.verdict != Met && r.verdict != Missed:
 		class, verdict = "open", "none"
+	// The verdict comes from the ratio to the floor, which the bar does not show.
 	case strings.HasSuffix(r.target, "floor") && (r.name != Throughput || r.advantage() < 1 && r.verdict == Met):
-		verdict += " (disk limit)"
+		verdict += " (vs. disk)"
 	}
 	factor := r.advantage()
 	from, to := p.x(min(factor, 1)), p.x(max(factor, 1))
 	p.text(28, y, "", r.load)
 	fmt.Fprintf(p, "<rect x=\"%.1f\" y=\"%.0f\" width=\"%.1f\" height=\"14\" class=\"%s\"/>\n", from, y-12, max(to-from, 1), class)
-	if factor >= 1 {
-		p.text(to+5, y, "", fmt.Sprintf("%.1f×", factor))
-	} else {
-		p.text(to+5, y, "", fmt.Sprintf("%.1f× worse", 1/factor))
+	label := fmt.Sprintf("%.1f×", max(factor, 1/factor))
+	if label == "1.0×" {
+		label = "equal"
+	} else if factor < 1 {
+		label += " worse"
 	}
+	p.text(to+5, y, "", label)
 	p.text(kaasColumn, y, "end", medianCell(r.kaas))
 	p.text(kafkaColumn, y, "end", medianCell(r.kafka))
 	p.text(verdictColumn, y, class, verdict)
