@@ -150,6 +150,7 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 	size := g.SizeBytes.Load()
 	a := segment.Appending{SegmentBytes: int64(c.SegmentBytes), Synced: c.FlushMessages <= 1, NowMs: nowMs}
 	a.Journaled = a.Synced && p.logDir().journal.wanted
+	a.NoZeros = a.Journaled && p.commitSizes.SyncsOften()
 	err = g.Write(f, records, size, &a)
 	if err == nil && info.Controls {
 		err = p.writeAborted(g, records)
@@ -158,6 +159,7 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 		return result, fmt.Errorf("%w: %w", ErrStorage, p.noteFailedWrite(g.TakeBack(f, size, err)))
 	}
 	p.appended(g, records, info, o, c, nowMs)
+	p.commitSizes.Appended(len(records))
 	p.wantSpare(g, c)
 	result.WantsRoom = g.WindowEnds(len(records), &a)
 	return result, nil

@@ -159,10 +159,10 @@ const (
 )
 
 // gather copies what was appended since the last commit into the block of j, which may become room bytes long.
-// It runs on the group's goroutine.
+// limitBytes is that of j.bandwidth. It runs on the group's goroutine.
 //
 // +checklocks:j.turn
-func (p *Partition) gather(j *commitJournal, room int64) (part roundPart, verdict int) {
+func (p *Partition) gather(j *commitJournal, room, limitBytes int64) (part roundPart, verdict int) {
 	p.mu.Lock()
 	if p.failure.Load() != nil || p.end.Offset() == p.durable.Load() && !p.dirUnsynced && !p.dirSyncing {
 		p.unflushed, p.flushDueMs = 0, 0
@@ -180,7 +180,7 @@ func (p *Partition) gather(j *commitJournal, room int64) (part roundPart, verdic
 	if len(segments) > 1 {
 		bytes += segments[1].SizeBytes.Load()
 	}
-	if bytes <= 0 || p.commitSizes.Large(bytes) {
+	if bytes <= 0 || p.prefersOwnFiles(bytes, limitBytes) {
 		p.mu.Unlock()
 		return part, gatherDirect
 	}
@@ -210,6 +210,14 @@ func (p *Partition) gather(j *commitJournal, room int64) (part roundPart, verdic
 		pieces[i].segment.Release()
 	}
 	return part, verdict
+}
+
+// prefersOwnFiles notes a commit, and reports whether a sync of the partition's files is cheaper for it than the journal.
+//
+// +checklocks:p.mu
+func (p *Partition) prefersOwnFiles(bytes, limitBytes int64) bool {
+	large := p.commitSizes.Large(bytes)
+	return p.commitSizes.Direct(limitBytes) || large
 }
 
 // piece is a part of a segment.

@@ -167,6 +167,8 @@ func TestCrashExplorer(t *testing.T) {
 		journal bool
 	}{
 		{"append and commit", exploreAppend, false}, {"append and commit, journal", exploreAppend, true}, {"journal that wraps", exploreWrap, true},
+		{"journal and direct syncs in turn", exploreSwitch, true}, {"journal and direct syncs in turn, mapped", exploreSwitch, true},
+		{"journal and direct syncs in turn, padded", exploreSwitch, true},
 		{"append and commit, mapped", exploreAppend, false}, {"append and commit, journal, mapped", exploreAppend, true},
 		{"roll and checkpoint", exploreRoll, false}, {"roll and checkpoint, journal", exploreRoll, true},
 		{"roll and checkpoint, mapped", exploreRoll, false}, {"roll and checkpoint, journal, mapped", exploreRoll, true},

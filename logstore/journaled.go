@@ -31,6 +31,8 @@ type commitJournal struct {
 	// that produce, fetch or a watermark reads waits for it.
 	turn sync.Mutex
 	// +checklocks:turn
+	bandwidth groupcommit.Bandwidth
+	// +checklocks:turn
 	block  journal.Block
 	parts  []roundPart                    // in the block; owner: the group's goroutine
 	found  *journal.Contents              // of a start that could not apply all of it, for its partitions that are not recovered; nil: none. Set during Open
@@ -226,9 +228,10 @@ func (j *commitJournal) gather(tasks []*groupcommit.Task, from int) (next int) {
 	j.block.Reset()
 	j.parts = j.parts[:0]
 	room := min(j.room(), limits.CommitJournalBlockBytes)
+	limitBytes := j.bandwidth.LimitBytes(j.store.upMs())
 	for i := from; i < len(tasks); i++ {
 		p := tasks[i].Owner.(*Partition)
-		part, verdict := p.gather(j, room)
+		part, verdict := p.gather(j, room, limitBytes)
 		switch verdict {
 		case gathered:
 			part.task = i
@@ -319,8 +322,10 @@ func (j *commitJournal) writeBack(half int, filledMs, factor int64) {
 //
 // +checklocks:j.turn
 func (j *commitJournal) append(b *journal.Block, parts []roundPart) error {
+	began := time.Now()
 	err := j.journal.Write(b)
 	if err == nil {
+		j.bandwidth.Wrote(b.Len(), time.Since(began), j.store.upMs())
 		linked, linkErr := j.journal.Linked() // after the write: nobody is told of a block that nobody will find
 		if err = linkErr; err == nil && !linked {
 			err = errJournalGone

@@ -148,6 +148,11 @@ func newCommitted(t testing.TB, h *harness, partitions, valueBytes int) *committ
 
 // round appends one batch to each partition and returns when all are committed.
 func (b *committed) round(t testing.TB) {
+	b.appendAll(t)
+	<-b.done
+}
+
+func (b *committed) appendAll(t testing.TB) {
 	b.left.Store(int64(len(b.parts)))
 	for i, p := range b.parts {
 		batch.View(b.batches[i]).SetBaseOffset(0)
@@ -158,7 +163,6 @@ func (b *committed) round(t testing.TB) {
 		b.waiters[i].Offset = r.LastOffset + 1
 		p.WhenCommitted(&b.waiters[i])
 	}
-	<-b.done
 }
 
 // TestStopLeavesNoJournal, and a start after a crash takes from it what the logs do not have.
@@ -233,7 +237,7 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 		j.turn.Lock()
 		defer j.turn.Unlock()
 		j.block.Reset()
-		_, verdict := p.gather(j, 1<<20)
+		_, verdict := p.gather(j, 1<<20, 1<<20)
 		return verdict
 	}
 	add()
@@ -443,7 +447,7 @@ func TestLogsAreSyncedBehindTheJournal(t *testing.T) {
 			if p.synced.Load() != synced {
 				t.Fatalf("synced after %d bytes", p.SizeBytes()-from)
 			}
-			put(t, p, records(strings.Repeat("v", 100_000)))
+			put(t, p, records(strings.Repeat("v", 40_000)))
 		}
 		testutil.Eventually(t, func() error {
 			if p.synced.Load() != p.LogEndOffset() {

@@ -63,6 +63,8 @@ type Partition struct {
 	rollJitterMs int64
 	// +checklocks:mu
 	waiters groupcommit.Waiters
+	// +checklocks:mu
+	commitSizes groupcommit.Sizes
 	// commits is guarded by the committer. It stands among the fields of mu because every append uses
 	// it, and most appends use none of those below.
 	commits groupcommit.Task
@@ -72,8 +74,6 @@ type Partition struct {
 	epochs checkpoint.Epochs
 	// +checklocks:mu
 	committedTo mark.Position // where durable stands in the files
-	// +checklocks:mu
-	commitSizes groupcommit.Sizes
 	// +checklocks:mu
 	spare *segment.Spare // nil: none
 	// +checklocks:mu

@@ -151,8 +151,8 @@ func TestPaddedAppends(t *testing.T) {
 
 func paddedAppends(t *testing.T, flush func(*Config)) {
 	h := mapped(t, func(o *Options) { o.JournalBytes = 1 << 20 })
-	p := h.partition("fast", flush, func(c *Config) { c.SegmentBytes = 10_000_000 })
-	value := strings.Repeat("x", 100_000)
+	p := h.partition("fast", flush, func(c *Config) { c.SegmentBytes = 4_000_000 })
+	value := strings.Repeat("x", 40_000) // small enough for the journal
 	first := activeLog(p)
 	padded, whole, log := 0, true, []string{}
 	for activeLog(p) == first {

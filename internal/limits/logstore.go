@@ -27,6 +27,19 @@ const (
 	// (docs/dev/storage.md).
 	CommitJournalBlockBytes = 2 << 20
 	CommitJournalEntryBytes = 256 << 10
+	// CommitDirectBatchBytes: a log whose batches are larger on average syncs its own files on any volume.
+	CommitDirectBatchBytes = 48 << 10
+	// CommitSyncCost is what one more sync of a file is taken to cost. A log also syncs its own files if its mean
+	// commit takes longer than that to write, and is larger than CommitDirectMinBytes.
+	CommitSyncCost       = 400 * time.Microsecond
+	CommitDirectMinBytes = 24 << 10
+	// A volume's write rate is measured over CommitRateSampleBytes of journal blocks that have at least
+	// CommitRateBlockBytes, and is valid for CommitRateMs.
+	CommitRateBlockBytes  = 512 << 10
+	CommitRateSampleBytes = 8 << 20
+	CommitRateMs          = 10_000
+	// CommitZerosBytes: a log that syncs its own files gets zeros behind its end only if its mean commit is this large.
+	CommitZerosBytes = 512 << 10
 	// CommitJournalMarkBytes is the end of a half that only marks may use: a compaction must not wait for its write-back.
 	CommitJournalMarkBytes = 8 << 10
 	// CommitJournalDiskShare: a half grows by no more than this part of what is free on the volume.

@@ -1,6 +1,7 @@
 // Package groupcommit runs the commits of many logs: each log has at most one that runs, what is appended meanwhile is
 // gathered for the next. The logs of a group are committed together, in rounds; what a round hands over, and logs without a
-// group, are committed one by one, several at the same time.
+// group, are committed one by one, several at the same time. Sizes and Bandwidth tell which commits
+// a round should hand over.
 //
 // It is not the commit: what is synced, and who hears of it, is its owner's (logstore).
 //

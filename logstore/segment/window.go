@@ -69,6 +69,7 @@ type Appending struct {
 	SegmentBytes int64
 	Synced       bool // each batch is committed
 	Journaled    bool // commits that are small go to a journal, not to the file
+	NoZeros      bool // the file is synced so often that each sync would write mostly zeros
 	NowMs        int64
 }
 
@@ -91,6 +92,11 @@ func (g *Segment) Write(f vfs.File, b []byte, at int64, a *Appending) error {
 		}
 	} else if err := g.wholeBelowWindow(f, at); err != nil {
 		return err
+	} else if a.NoZeros {
+		if err := g.unmap(); err != nil {
+			return err
+		}
+		return g.writePlain(f, b, at, a.NowMs)
 	} else if !g.wantsWindow(f, len(b), at, a) || !g.moveWindow(f, at, end, a.NowMs) {
 		return g.writePadded(f, b, at, a)
 	}
@@ -155,8 +161,7 @@ func (g *Segment) writePadded(f vfs.File, b []byte, at int64, a *Appending) erro
 	return g.writePlain(f, b, at, a.NowMs)
 }
 
-// mayPad: where each commit syncs the file, padding would be written with each batch. Beside a journal only large commits do, of which it
-// is a small part.
+// mayPad: where each commit syncs the file, padding would be written with each batch. Beside a journal, NoZeros says so.
 func (a *Appending) mayPad() bool { return !a.Synced || a.Journaled }
 
 // paddedEnd is where the file is to end behind a batch that ends at end.
@@ -243,7 +248,7 @@ func (g *Segment) moveWindow(f vfs.File, at, end, nowMs int64) bool {
 // WindowEnds says that there is a window, and that another batch of so many bytes would move it on. Caller: Partition.mu.
 func (g *Segment) WindowEnds(bytes int, a *Appending) bool {
 	w, size := &g.window, g.SizeBytes.Load()
-	return w.Mapped() && w.small() && size+int64(bytes) > w.zeroTo && bytes <= limits.WindowBatchBytes && a.SegmentBytes-size >= g.env.rules.Least
+	return w.Mapped() && w.small() && !a.NoZeros && size+int64(bytes) > w.zeroTo && bytes <= limits.WindowBatchBytes && a.SegmentBytes-size >= g.env.rules.Least
 }
 
 // MoveWindowEarly moves a window on that is about to end. What keeps it from that the next Write meets, too, and tells. Caller:

@@ -1,0 +1,127 @@
+package logstore
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"kaas/codec/batch"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
+	"kaas/logstore/layout"
+)
+
+// writtenBytes counts what a store writes to its journal and to its logs.
+type writtenBytes struct{ journal, logs atomic.Int64 }
+
+func (w *writtenBytes) count(op vfs.Op) error {
+	switch {
+	case op.Kind != vfs.OpWrite:
+	case strings.HasSuffix(op.Name, ".journal"):
+		w.journal.Add(int64(op.Len))
+	case strings.HasSuffix(op.Name, layout.LogSuffix):
+		w.logs.Add(int64(op.Len))
+	}
+	return nil
+}
+
+func TestLargeBatchesAreWrittenOnce(t *testing.T) {
+	t.Parallel()
+	var written writtenBytes
+	p := journaled(t, written.count).partition("a")
+	value := strings.Repeat("v", 63_000)
+	for range 20 {
+		put(t, p, records(value))
+	}
+	journal, logs, size := written.journal.Load(), written.logs.Load(), p.SizeBytes()
+	for range 20 {
+		if put(t, p, records(value)); p.synced.Load() != p.LogEndOffset() {
+			t.Fatalf("%d records are acknowledged, and the files have %d", p.LogEndOffset(), p.synced.Load())
+		}
+	}
+	journal, logs, size = written.journal.Load()-journal, written.logs.Load()-logs, p.SizeBytes()-size
+	if journal != 0 || logs != size {
+		t.Errorf("%d bytes of batches wrote %d to the log and %d to the journal", size, logs, journal)
+	}
+	for range 10 {
+		put(t, p, records("small"))
+	}
+	if p.synced.Load() == p.LogEndOffset() {
+		t.Error("small batches did not return to the journal")
+	}
+}
+
+func TestSlowVolumeSyncsLogsInsteadOfTheJournal(t *testing.T) {
+	t.Parallel()
+	const bytesPerSecond = 50e6
+	h := journaled(t, func(op vfs.Op) error {
+		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".journal") {
+			time.Sleep(time.Duration(float64(op.Len) / bytesPerSecond * float64(time.Second)))
+		}
+		return nil
+	}, func(o *Options) { o.JournalBytes = limits.CommitJournalMinBytes })
+	// The batches are too small for the rule that holds on any volume.
+	load := newCommitted(t, h, 24, 40_000)
+	journalBytes, unchanged := &h.s.counters.JournalBytes, 0
+	for unchanged < 5 {
+		before := journalBytes.Load()
+		if before > 4*limits.CommitRateSampleBytes {
+			t.Fatalf("%d bytes went through the journal of a slow volume", before)
+		}
+		j := h.s.dirs[0].journal
+		awaitWriteBack(t, j)
+		j.turn.Lock() // so that one round gets most partitions
+		load.appendAll(t)
+		j.turn.Unlock()
+		<-load.done
+		if unchanged++; journalBytes.Load() != before {
+			unchanged = 0
+		}
+	}
+	if journalBytes.Load() < limits.CommitRateSampleBytes {
+		t.Errorf("the journal was avoided after %d bytes, before the volume was measured", journalBytes.Load())
+	}
+	small := h.partition("small")
+	put(t, small, records("first"))
+	if put(t, small, records("second")); small.synced.Load() == small.LogEndOffset() {
+		t.Error("a small commit did not use the journal")
+	}
+}
+
+// exploreSwitch: a log goes from the journal to syncs of its own file and back, so its older
+// journal entries and the zeros behind its end meet batches that are only in the file.
+func exploreSwitch(t *testing.T, x *explorer) {
+	n := newNumbers(t, x)
+	n.segmentBytes = 4 << 20
+	n.open()
+	n.produce(3)
+	journaled := func() bool { return n.p.synced.Load() < n.p.LogEndOffset() }
+	if !journaled() {
+		t.Fatal("the first commits did not use the journal")
+	}
+	// As after a run of large batches, which would make each crash state slow to check.
+	n.p.mu.Lock()
+	for range 20 {
+		n.p.commitSizes.Appended(1 << 20)
+	}
+	n.p.mu.Unlock()
+	x.armed.Store(true)
+	i := n.model.tried.Add(1) - 1
+	long := batch.Builder{HasProducer: true, ProducerID: 7, BaseSequence: int32(i)}
+	long.Append(1000, make([]byte, 5000), fmt.Append(nil, i))
+	put(t, n.p, build(&long))
+	n.model.acked.Store(i + 1)
+	if n.produce(2); journaled() {
+		t.Fatal("commits after large batches used the journal")
+	}
+	for tries := 0; !journaled(); tries++ {
+		if tries == 10 {
+			t.Fatal("small commits did not return to the journal")
+		}
+		n.produce(1)
+	}
+	n.produce(1)
+	x.disarm()
+}

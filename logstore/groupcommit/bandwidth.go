@@ -1,0 +1,40 @@
+package groupcommit
+
+import (
+	"math"
+	"time"
+
+	"kaas/internal/limits"
+)
+
+// Bandwidth estimates a volume's durable write rate from the blocks of its journal, and from that
+// which commits are too large to be written twice. It has no lock: its owner's lock guards it.
+type Bandwidth struct {
+	bytes int64 // of the sample that is being collected
+	took  time.Duration
+
+	limitBytes int64
+	expiresMs  int64
+}
+
+// Wrote notes a durable write. Small ones are ignored, because their time is mostly latency.
+func (b *Bandwidth) Wrote(bytes int64, took time.Duration, nowMs int64) {
+	if bytes < limits.CommitRateBlockBytes {
+		return
+	}
+	b.bytes, b.took = b.bytes+bytes, b.took+took
+	if b.bytes < limits.CommitRateSampleBytes {
+		return
+	}
+	limitBytes := b.bytes * int64(limits.CommitSyncCost) / int64(max(b.took, 1))
+	*b = Bandwidth{limitBytes: max(limitBytes, limits.CommitDirectMinBytes), expiresMs: nowMs + limits.CommitRateMs}
+}
+
+// LimitBytes is the size of a commit whose second write takes as long as a sync of its file.
+// The estimate expires, because logs that avoid the journal provide no new samples.
+func (b *Bandwidth) LimitBytes(nowMs int64) int64 {
+	if nowMs >= b.expiresMs {
+		return math.MaxInt64
+	}
+	return b.limitBytes
+}
