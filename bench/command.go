@@ -43,13 +43,9 @@ type options struct {
 	ctx context.Context // of the running scenario; ends when that is given up
 }
 
-// check refuses flags with which nothing can be measured.
+// check refuses headline flags with which nothing can be measured; checkFlags has the others.
 func (o options) check() error {
 	switch {
-	case o.Rounds < 1:
-		return fmt.Errorf("--rounds %d: allowed is 1 or more", o.Rounds)
-	case o.Bytes < 1:
-		return fmt.Errorf("--megabytes %d: allowed is 1 or more", o.Bytes/1_000_000)
 	case o.Headline.RunTime <= 0:
 		return fmt.Errorf("--run-time %v: allowed is a positive duration", o.Headline.RunTime)
 	case o.Headline.Rival != kafkaRival && o.Headline.Rival != noRival:
@@ -101,7 +97,8 @@ func Command() *cobra.Command {
 
   # A short run that saves no results
   kaas bench --megabytes 256 --rounds 1 --results ''`,
-		Args: cobra.NoArgs,
+		Args:    cobra.NoArgs,
+		PreRunE: checkFlags,
 		RunE: func(command *cobra.Command, _ []string) error {
 			o.Bytes, o.RecoveryBytes = megabytes*1_000_000, recoveryMegabytes*1_000_000
 			if list {
@@ -169,7 +166,8 @@ address of a running broker. Each row states which side wrote durably.`,
 
   # Against a running broker on this host
   kaas bench compare --rival 127.0.0.1:19092 --rival-pid 4711`,
-		Args: cobra.NoArgs,
+		Args:    cobra.NoArgs,
+		PreRunE: checkFlags,
 		RunE: func(command *cobra.Command, _ []string) error {
 			if list {
 				fmt.Fprintln(command.OutOrStdout(), strings.Join(o.rowNames(), "\n"))
