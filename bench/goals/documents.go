@@ -1,44 +1,92 @@
 package goals
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 )
 
-// The verdicts of a document stand between these lines. The first line may name any command after its colon.
-const (
-	verdictsPrefix = "<!-- verdicts: make bench-table INTO="
-	verdictsBegin  = verdictsPrefix + "docs/dev/benchmarking.md -->"
-	verdictsEnd    = "<!-- verdicts end -->"
-)
+// publish writes the results into the documents and the plot. It changes no file unless all can be generated.
+func publish(documents []string, plotPath string, lines []Line) error {
+	files := map[string]string{}
+	for _, path := range documents {
+		text, err := withResults(path, lines)
+		if err != nil {
+			return fmt.Errorf("--into %s: %w", path, err)
+		}
+		files[path] = text
+	}
+	if plotPath != "" {
+		if filepath.Ext(plotPath) != ".svg" {
+			return fmt.Errorf("--plot %s: the name must end with .svg", plotPath)
+		}
+		svg, err := plotOf(figuresOf(lines))
+		if err = cmp.Or(checkComparison(lines), err); err != nil {
+			return fmt.Errorf("--plot %s: %w", plotPath, err)
+		}
+		files[plotPath] = svg
+	}
+	for path, text := range files {
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
-// writeInto replaces the generated blocks of a document. A block begins with a line "<!-- NAME: … -->"
-// and ends with "<!-- NAME end -->".
-func writeInto(path string, lines []Line) error {
+// checkComparison refuses results from which the README's table or the plot would silently omit a load.
+func checkComparison(lines []Line) error {
+	for _, row := range headlineRows() {
+		compared := func(l Line) bool {
+			return l.Scenario == row.scenario && l.Name == row.name+ToKafka && len(l.Values) > 0
+		}
+		if row.scenario != "disk" && row.name != DeviceBytes && !slices.ContainsFunc(lines, compared) {
+			return fmt.Errorf("the newest selected run of %s has no comparison with Kafka; run make bench with Java and Maven, or select another run with --commit", row.scenario)
+		}
+	}
+	return nil
+}
+
+// withResults returns a document with its generated blocks replaced. A block begins with a line
+// "<!-- NAME: … -->" and ends with "<!-- NAME end -->".
+func withResults(path string, lines []Line) (string, error) {
 	content, err := os.ReadFile(path)
 	if err != nil {
-		return fmt.Errorf("--into: %w", err)
+		return "", err
 	}
 	text, found := string(content), false
-	for name, block := range map[string]func([]Line) string{"verdicts": verdictsBlock, "headline": headlineBlock, "summary": summaryBlock} {
+	for name, block := range map[string]func([]Line) (string, error){"verdicts": verdictsBlock, "headline": headlineBlock, "summary": summaryBlock} {
 		begin, end := "<!-- "+name+": ", "<!-- "+name+" end -->"
 		before, rest, ok := strings.Cut(text, begin)
 		if !ok {
 			continue
 		}
+		if strings.Contains(rest, begin) {
+			return "", fmt.Errorf("more than one line begins with %q; keep one", begin)
+		}
 		command, rest, _ := strings.Cut(rest, "\n")
 		_, after, closed := strings.Cut(rest, end)
 		if !closed {
-			return fmt.Errorf("--into %s: the line %q is missing", path, end)
+			return "", fmt.Errorf("the line %q is missing", end)
 		}
-		text, found = before+begin+command+"\n"+block(lines)+end+after, true
+		table, err := block(lines)
+		if err != nil {
+			return "", err
+		}
+		text, found = before+begin+command+"\n"+table+end+after, true
 	}
 	if !found {
-		return fmt.Errorf("--into %s: it has no lines %q and %q, nor such lines for headline or summary", path, verdictsBegin, verdictsEnd)
+		return "", errors.New(`it has no lines "<!-- verdicts: make bench-docs -->" and "<!-- verdicts end -->", nor such lines for headline or summary`)
 	}
-	return os.WriteFile(path, []byte(text), 0o644)
+	return text, nil
+}
+
+func noResults(block string) error {
+	return fmt.Errorf("there are no results for its %s table; check --results, --commit and --since", block)
 }
 
 // markdown writes a table whose first row is its head. The columns of numbers are aligned to the right.
@@ -57,9 +105,12 @@ func markdown(cells [][]string, firstNumber, lastNumber int) string {
 	return table.String()
 }
 
-func verdictsBlock(lines []Line) string {
+func verdictsBlock(lines []Line) (string, error) {
 	lines = slices.DeleteFunc(slices.Clone(lines), func(l Line) bool { return InHeadline(l.Scenario) })
-	return markdown(goalCells(lines), 2, 5) + "\n" + hostsOf(lines)
+	if len(lines) == 0 {
+		return "", noResults("verdicts")
+	}
+	return markdown(goalCells(lines), 2, 5) + "\n" + hostsOf(lines), nil
 }
 
 func headlineLines(lines []Line) []Line {
@@ -73,13 +124,11 @@ func figuresOf(lines []Line) (figures []Figure) {
 	return figures
 }
 
-const noHeadline = "The headline has not been measured yet; run `make bench`.\n"
-
-func headlineBlock(lines []Line) string {
+func headlineBlock(lines []Line) (string, error) {
 	lines = headlineLines(lines)
 	results := headlineResults(figuresOf(lines))
 	if len(results) == 0 {
-		return noHeadline
+		return "", noResults("headline")
 	}
 	cells := headlineCells(results)
 	for _, row := range cells[1:] {
@@ -100,11 +149,14 @@ func headlineBlock(lines []Line) string {
 	if len(cold) > 0 {
 		text += "Kafka's JIT compiler had not settled in " + strings.Join(cold, ", ") + ", so those ratios may flatter kaas.\n"
 	}
-	return text
+	return text, nil
 }
 
 // summaryBlock is the README's short form of the headline.
-func summaryBlock(lines []Line) string {
+func summaryBlock(lines []Line) (string, error) {
+	if err := checkComparison(lines); err != nil {
+		return "", err
+	}
 	lines = headlineLines(lines)
 	cells := [][]string{{"Load", "Figure", "kaas (durable)", "Kafka (not durable)"}}
 	for _, r := range headlineResults(figuresOf(lines)) {
@@ -112,9 +164,6 @@ func summaryBlock(lines []Line) string {
 			cells = append(cells, []string{r.load, r.label(), medianCell(r.kaas), medianCell(r.kafka)})
 		}
 	}
-	if len(cells) == 1 {
-		return noHeadline
-	}
 	host := lines[0].Host
-	return markdown(cells, 2, 3) + fmt.Sprintf("\nMeasured over loopback on %d cores (%s) and %s.\n", host.Cores, host.CPU, host.FileSystem)
+	return markdown(cells, 2, 3) + fmt.Sprintf("\nMeasured over loopback on %d cores (%s) and %s.\n", host.Cores, host.CPU, host.FileSystem), nil
 }

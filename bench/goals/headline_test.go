@@ -36,12 +36,12 @@ func sampleHeadline() (lines []Line) {
 func TestHeadlineInDocuments(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "doc.md")
-	if err := os.WriteFile(path, []byte("a\n<!-- headline: make -->\nstale\n<!-- headline end -->\nb\n<!-- summary: make -->\n<!-- summary end -->\nc\n"), 0o644); err != nil {
+	if err := os.WriteFile(path, []byte("a\n<!-- headline: make -->\nstale\n<!-- headline end -->\nb\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	var texts [2]string
 	for i := range texts {
-		if err := writeInto(path, sampleHeadline()); err != nil {
+		if err := publish([]string{path}, "", sampleHeadline()); err != nil {
 			t.Fatal(err)
 		}
 		text, err := os.ReadFile(path)
@@ -58,8 +58,7 @@ func TestHeadlineInDocuments(t *testing.T) {
 		"| 0.200 |  |  |  |  | ≤ 0.3 × Kafka | not measured |",
 		"| ≤ 0.5 × Kafka | **failed** |",
 		"Commit c0ffee, measured on a CPU",
-		"| 64 KB batches, 4 partitions | CPU seconds per GB | 1.00 | 4.00 |\n",
-		"<!-- headline end -->\nb\n<!-- summary: make -->\n| Load",
+		"<!-- headline end -->\nb\n",
 	} {
 		if !strings.Contains(texts[0], want) {
 			t.Errorf("no %q in\n%s", want, texts[0])
@@ -68,8 +67,55 @@ func TestHeadlineInDocuments(t *testing.T) {
 	if err := os.WriteFile(path, []byte("<!-- headline: make -->\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := writeInto(path, nil); err == nil || !strings.Contains(err.Error(), "headline end") {
+	if err := publish([]string{path}, "", nil); err == nil || !strings.Contains(err.Error(), "headline end") {
 		t.Errorf("a block without an end: %v", err)
+	}
+}
+
+func TestPublishChangesAllOrNothing(t *testing.T) {
+	t.Parallel()
+	var complete []Line
+	for _, row := range headlineRows() {
+		for _, f := range []Figure{{Side: "kaas", Name: row.name, Median: 1}, {Side: "kafka", Name: row.name, Median: 4}, {Side: "kaas", Name: row.name + ToKafka, Median: 0.25}} {
+			f.Scenario, f.Values = row.scenario, []float64{f.Median}
+			complete = append(complete, Line{Figure: f})
+		}
+	}
+	const headline, summary = "<!-- headline: make -->\nold\n<!-- headline end -->\n", "<!-- summary: make -->\nold\n<!-- summary end -->\n"
+	for _, c := range []struct {
+		second, plot string
+		lines        []Line
+		want         string
+	}{
+		{summary, "a.svg", complete, ""},
+		{summary, "", nil, "no results"},
+		{"<!-- verdicts: make -->\n<!-- verdicts end -->\n", "", complete, "no results"},
+		{summary, "", sampleHeadline(), "produce-16 has no comparison with Kafka"},
+		{headline, "a.svg", sampleHeadline(), "produce-16 has no comparison with Kafka"},
+		{"<!-- summary: make -->\nprose\n" + summary, "", complete, "more than one line"},
+		{summary, "second.md", complete, "must end with .svg"},
+	} {
+		dir := t.TempDir()
+		paths := []string{filepath.Join(dir, "first.md"), filepath.Join(dir, "second.md")}
+		texts := []string{headline, c.second}
+		for i, path := range paths {
+			if err := os.WriteFile(path, []byte(texts[i]), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if c.plot != "" {
+			c.plot = filepath.Join(dir, c.plot)
+		}
+		err := publish(paths, c.plot, c.lines)
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("got %v, want %q", err, c.want)
+		}
+		for i, path := range paths {
+			text, readErr := os.ReadFile(path)
+			if readErr != nil || err != nil && string(text) != texts[i] || err == nil && !strings.Contains(string(text), "| 1.00 | 4.00 |") {
+				t.Errorf("after %v: %v\n%s", err, readErr, text)
+			}
+		}
 	}
 }
 
@@ -91,7 +137,7 @@ func TestPlotShowsLossesAsLargeAsWins(t *testing.T) {
 		t.Fatalf("want the page and two bars: %v\n%s", err, svg)
 	}
 	loss, win := image.Rects[1], image.Rects[2]
-	if loss.Class != Missed || win.Class != Met || loss.Width != win.Width || math.Abs(loss.X+loss.Width-win.X) > 0.2 || !strings.Contains(svg, "4.0× worse") {
+	if loss.Class != "worse" || win.Class != "better" || loss.Width != win.Width || math.Abs(loss.X+loss.Width-win.X) > 0.2 || !strings.Contains(svg, "4.0× worse") {
 		t.Errorf("loss %+v, win %+v\n%s", loss, win, svg)
 	}
 	if _, err := plotOf([]Figure{echo(0.6)}); err == nil {

@@ -5,26 +5,25 @@ import (
 	"fmt"
 	"html"
 	"math"
-	"os"
 	"slices"
 	"strings"
 )
 
 // The layout of the plot, in pixels.
 const (
-	plotWidth, plotTop, plotBottom = 900, 92, 44
+	plotWidth, plotTop, plotBottom = 1010, 92, 66
 	barsLeft, barsRight            = 260, 570
 	rowHeight, groupHeight         = 22, 28
 	kaasColumn, kafkaColumn        = 670, 735
-	verdictColumn                  = 755
+	verdictColumn, targetColumn    = 755, 815
 )
 
 // The background is opaque, so the plot is readable on a page whose theme differs from the system's.
 const plotStyle = `text{font:13px system-ui,sans-serif;fill:#1f2328}.page{fill:#fff;stroke:#d1d9e0}
 .grid{stroke:#d1d9e0}.even{stroke:#1f2328}.title{font-size:17px}.title,.head{font-weight:600}.dim{fill:#59636e}
-.end{text-anchor:end}.middle{text-anchor:middle}.met{fill:#0969da}.missed{fill:#bc4c00;font-weight:600}.open{fill:#6e7781}
+.end{text-anchor:end}.middle{text-anchor:middle}.better{fill:#0969da}.worse{fill:#bc4c00}
 @media(prefers-color-scheme:dark){text{fill:#f0f6fc}.page{fill:#0d1117;stroke:#3d444d}.grid{stroke:#3d444d}
-.even{stroke:#f0f6fc}.dim,.open{fill:#9198a1}.met{fill:#4493f8}.missed{fill:#f0883e}}`
+.even{stroke:#f0f6fc}.dim{fill:#9198a1}.better{fill:#4493f8}.worse{fill:#f0883e}}`
 
 // advantage is the factor by which kaas is better than Kafka. Below 1, it is worse.
 func (r headlineResult) advantage() float64 {
@@ -67,28 +66,28 @@ func (p *plot) axis(bottom float64) {
 
 // bar draws one result, with its text on the baseline y.
 func (p *plot) bar(r headlineResult, y float64) {
-	class, verdict := r.verdict, r.verdict
-	switch {
-	case r.verdict != Met && r.verdict != Missed:
-		class, verdict = "open", "none"
-	// The verdict comes from the ratio to the floor, which the bar does not show.
-	case strings.HasSuffix(r.target, "floor") && (r.name != Throughput || r.advantage() < 1 && r.verdict == Met):
-		verdict += " (vs. disk)"
-	}
 	factor := r.advantage()
 	from, to := p.x(min(factor, 1)), p.x(max(factor, 1))
+	class, label := "better", fmt.Sprintf("%.1f×", max(factor, 1/factor))
+	if factor < 1 {
+		class = "worse"
+	}
 	p.text(28, y, "", r.load)
 	fmt.Fprintf(p, "<rect x=\"%.1f\" y=\"%.0f\" width=\"%.1f\" height=\"14\" class=\"%s\"/>\n", from, y-12, max(to-from, 1), class)
-	label := fmt.Sprintf("%.1f×", max(factor, 1/factor))
-	if label == "1.0×" {
-		label = "equal"
-	} else if factor < 1 {
-		label += " worse"
+	switch {
+	case label == "1.0×":
+		p.text(to+5, y, "", "equal")
+	case factor < 1:
+		p.text(from-5, y, "end", label+" worse")
+	default:
+		p.text(to+5, y, "", label)
 	}
-	p.text(to+5, y, "", label)
 	p.text(kaasColumn, y, "end", medianCell(r.kaas))
 	p.text(kafkaColumn, y, "end", medianCell(r.kafka))
-	p.text(verdictColumn, y, class, verdict)
+	if r.target != "" {
+		p.text(verdictColumn, y, "head", r.verdict)
+		p.text(targetColumn, y, "dim", r.target)
+	}
 }
 
 // plotOf is an SVG image of the headline's ratios to Kafka.
@@ -100,8 +99,8 @@ func plotOf(figures []Figure) (string, error) {
 	p, bottom := &plot{low: -1, high: 1}, float64(plotTop)
 	newGroup := func(i int) bool { return i == 0 || results[i].label() != results[i-1].label() }
 	for i, r := range results {
-		power := math.Log2(r.advantage())
-		p.low, p.high = min(p.low, math.Floor(power)), max(p.high, math.Ceil(power))
+		power := math.Log2(r.advantage()) // a loss needs one step more, for its label
+		p.low, p.high = min(p.low, math.Floor(power-1)), max(p.high, math.Ceil(power))
 		if bottom += rowHeight; newGroup(i) {
 			bottom += groupHeight
 		}
@@ -114,6 +113,7 @@ func plotOf(figures []Figure) (string, error) {
 	p.text(16, 30, "title", title)
 	p.text(16, 52, "dim", "With acks=all, kaas syncs to disk before it acknowledges, and Kafka does not. Bars are median ratios of paired runs.")
 	p.axis(bottom + 10)
+	p.text(16, height-14, "dim", "The floor is a loop that appends to files and syncs them, without a broker, in the same run.")
 	y := float64(plotTop)
 	for i, r := range results {
 		if newGroup(i) {
@@ -124,12 +124,4 @@ func plotOf(figures []Figure) (string, error) {
 		p.bar(r, y)
 	}
 	return p.String() + "</svg>\n", nil
-}
-
-func writePlot(path string, lines []Line) error {
-	svg, err := plotOf(figuresOf(lines))
-	if err != nil {
-		return fmt.Errorf("--plot %s: %w", path, err)
-	}
-	return os.WriteFile(path, []byte(svg), 0o644)
 }

@@ -243,15 +243,7 @@ uncommitted changes), the start time of its run and the load average at that tim
 				return err
 			}
 			writeTable(command.OutOrStdout(), lines, all)
-			for path := range strings.FieldsFuncSeq(into, func(r rune) bool { return r == ',' }) {
-				if err := writeInto(path, lines); err != nil {
-					return err
-				}
-			}
-			if plot != "" {
-				return writePlot(plot, lines)
-			}
-			return nil
+			return publish(strings.FieldsFunc(into, func(r rune) bool { return r == ',' }), plot, lines)
 		},
 	}
 	flags := command.Flags()

@@ -78,11 +78,11 @@ func TestVerdictsOfADocument(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "doc.md")
 	lines := []Line{{Header{Commit: "c0ffee", Host: Host{CPU: "a processor", Cores: 2}}, echo(0.6)}}
-	for begin, old := range map[string]string{verdictsBegin: "", verdictsPrefix + "docs/benchmarks.md -->": "| old |\n"} {
-		if err := os.WriteFile(path, []byte("before\n"+begin+"\n"+old+verdictsEnd+"\nafter\n"), 0o644); err != nil {
+	for begin, old := range map[string]string{"<!-- verdicts: make bench-docs -->": "", "<!-- verdicts: make bench-table INTO=docs/benchmarks.md -->": "| old |\n"} {
+		if err := os.WriteFile(path, []byte("before\n"+begin+"\n"+old+"<!-- verdicts end -->\nafter\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if err := writeInto(path, lines); err != nil {
+		if err := publish([]string{path}, "", lines); err != nil {
 			t.Fatal(err)
 		}
 		text, err := os.ReadFile(path)
@@ -94,7 +94,7 @@ func TestVerdictsOfADocument(t *testing.T) {
 	if err := os.WriteFile(path, []byte("nothing"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := writeInto(path, lines); err == nil || !strings.Contains(err.Error(), "--into") {
+	if err := publish([]string{path}, "", lines); err == nil || !strings.Contains(err.Error(), "--into") {
 		t.Error(err)
 	}
 }
