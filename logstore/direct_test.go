@@ -55,13 +55,14 @@ func TestLargeBatchesAreWrittenOnce(t *testing.T) {
 
 func TestSlowVolumeSyncsLogsInsteadOfTheJournal(t *testing.T) {
 	t.Parallel()
-	const bytesPerSecond = 50e6
+	const perByte = 20 * time.Nanosecond // 50 MB/s
+	var uptime atomic.Int64
 	h := journaled(t, func(op vfs.Op) error {
 		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".journal") {
-			time.Sleep(time.Duration(float64(op.Len) / bytesPerSecond * float64(time.Second)))
+			uptime.Add(int64(op.Len) * int64(perByte))
 		}
 		return nil
-	}, func(o *Options) { o.JournalBytes = limits.CommitJournalMinBytes })
+	}, func(o *Options) { o.Uptime = func() time.Duration { return time.Duration(uptime.Load()) } })
 	// The batches are too small for the rule that holds on any volume.
 	load := newCommitted(t, h, 24, 40_000)
 	journalBytes, unchanged := &h.s.counters.JournalBytes, 0
@@ -87,6 +88,11 @@ func TestSlowVolumeSyncsLogsInsteadOfTheJournal(t *testing.T) {
 	put(t, small, records("first"))
 	if put(t, small, records("second")); small.synced.Load() == small.LogEndOffset() {
 		t.Error("a small commit did not use the journal")
+	}
+	uptime.Add(int64(limits.CommitRateMs * time.Millisecond))
+	before := journalBytes.Load()
+	if load.round(t); journalBytes.Load() == before {
+		t.Error("the volume is not measured again when its rate has expired")
 	}
 }
 

@@ -322,10 +322,10 @@ func (j *commitJournal) writeBack(half int, filledMs, factor int64) {
 //
 // +checklocks:j.turn
 func (j *commitJournal) append(b *journal.Block, parts []roundPart) error {
-	began := time.Now()
+	began := j.store.options.Uptime()
 	err := j.journal.Write(b)
 	if err == nil {
-		j.bandwidth.Wrote(b.Len(), time.Since(began), j.store.upMs())
+		j.bandwidth.Wrote(b.Len(), j.store.options.Uptime()-began, j.store.upMs())
 		linked, linkErr := j.journal.Linked() // after the write: nobody is told of a block that nobody will find
 		if err = linkErr; err == nil && !linked {
 			err = errJournalGone

@@ -4,9 +4,9 @@ import "kaas/internal/limits"
 
 // Sizes follows how much the commits of a log take. It has no lock: its owner's lock guards it.
 type Sizes struct {
-	meanBytes      int64
-	meanBatchBytes int32
-	direct         bool // the last answer of Direct
+	meanBytes                  int64
+	meanBatchBytes             int32
+	largeCommits, largeBatches bool // the two reasons of Direct, as of its last call
 }
 
 // Appended notes the size of an append. One very large append among small ones changes little.
@@ -20,18 +20,24 @@ func (s *Sizes) Appended(bytes int) {
 // A log goes back to the journal only well below both bounds, since each change of the path
 // writes some bytes twice.
 func (s *Sizes) Direct(limitBytes int64) bool {
-	limitBytes = min(limitBytes, limits.CommitJournalEntryBytes*3/4)
-	batchBytes := int32(limits.CommitDirectBatchBytes)
-	if s.direct {
-		limitBytes, batchBytes = limitBytes*2/3, batchBytes*2/3
+	s.largeCommits = exceeds(s.meanBytes, min(limitBytes, limits.CommitJournalEntryBytes*3/4), s.largeCommits)
+	s.largeBatches = exceeds(int64(s.meanBatchBytes), limits.CommitDirectBatchBytes, s.largeBatches)
+	return s.largeCommits || s.largeBatches
+}
+
+// exceeds lowers the bound for a value that exceeded it the last time.
+func exceeds(value, bound int64, exceeded bool) bool {
+	if exceeded {
+		bound = bound * 2 / 3
 	}
-	s.direct = s.meanBytes > limitBytes || s.meanBatchBytes > batchBytes
-	return s.direct
+	return value > bound
 }
 
 // SyncsOften reports whether the log's file is synced after so few bytes that zeros behind its
 // end would be a large part of what is written.
-func (s *Sizes) SyncsOften() bool { return s.direct && s.meanBytes < limits.CommitZerosBytes }
+func (s *Sizes) SyncsOften() bool {
+	return (s.largeCommits || s.largeBatches) && s.meanBytes < limits.CommitZerosBytes
+}
 
 // Large notes a commit of so many bytes, and says that it is one for the log's own files instead of a journal. So is a small one
 // among large ones: the next sync of the files, which is about to come, would write its bytes a second time. One large commit
