@@ -147,7 +147,10 @@ bench-check: build bin/kaas-valgrind
 	$(GO) test -tags guardtest -count=1 -v -run TestGuardCatches ./bench
 
 # New baselines: make bench-baseline REASON='why the rows may move' [ONLY=gates]
-bench-baseline: build bin/kaas-valgrind
+# The binary is linked again: straight from the linker its RSS is highest, and bench-check meets it like that.
+bench-baseline: bin/kaas-valgrind
+	rm -f kaas
+	$(MAKE) --no-print-directory build
 	./kaas bench baseline --reason '$(REASON)' --only '$(ONLY)'
 
 bin/kaas-valgrind: FORCE
