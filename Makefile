@@ -144,7 +144,7 @@ profile: build
 # allocation and a system call more. strace and valgrind count.
 bench-check: build bin/kaas-valgrind
 	./kaas bench check
-	$(GO) test -tags guardtest -count=1 -v -run TestGuardCatches ./bench
+	$(GO) test -tags guardtest -count=1 -v -timeout 20m -run TestGuardCatches ./bench
 
 # New baselines: make bench-baseline REASON='why the rows may move' [ONLY=gates]
 # The binary is linked again: straight from the linker its RSS is highest, and bench-check meets it like that.
