@@ -183,9 +183,6 @@ func ackLatency(h *headline, o options, out io.Writer) (figures []figure, err er
 		}
 		defer func() { err = errors.Join(err, side.driver.DeleteTopic()) }()
 		paced := &rig.Paced{Address: side.address, Frames: smallFrames(topic, 1, -1, batchBytes), Check: rig.ProduceAnswer(topic), Connections: 1, Rate: tailRate, WarmUp: length / 20, Length: length}
-		if i == 1 {
-			paced.Length /= 4 // only its median is compared
-		}
 		runs[i] = paced.Run
 	}
 	if err := o.memory.WarmSlow(256 << 20); err != nil {
