@@ -53,6 +53,20 @@ func TestLargeBatchesAreWrittenOnce(t *testing.T) {
 	}
 }
 
+// It needs a real file system: the one in memory never gets zeros.
+func TestLargeBatchesGetNoPadding(t *testing.T) {
+	t.Parallel()
+	h := mapped(t, func(o *Options) { o.JournalBytes = 1 << 20 })
+	h.makeJournals()
+	p := h.partition("a")
+	for i := range 30 {
+		put(t, p, records(strings.Repeat("v", 63_000)))
+		if size := fileSize(t, activeLog(p)); i >= 10 && size != p.SizeBytes() {
+			t.Fatalf("after %d batches the file has %d bytes, and the log %d", i+1, size, p.SizeBytes())
+		}
+	}
+}
+
 func TestSlowVolumeSyncsLogsInsteadOfTheJournal(t *testing.T) {
 	t.Parallel()
 	const perByte = 20 * time.Nanosecond // 50 MB/s
