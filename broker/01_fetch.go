@@ -451,11 +451,11 @@ func (p *fetchPartition) read(o *fetchOperation, maxBytes int, first, blocking b
 	}
 	log := p.state.log
 	// Watermarks are loaded before the read: what moves later is seen by the check after parking.
-	p.highWatermark, p.lastStableOffset, p.logStartOffset = log.HighWatermark(), log.LastStableOffset(), log.LogStartOffset()
-	isolation := logstore.ReadUncommitted
+	// In this order the last stable offset is never above the high watermark.
+	p.lastStableOffset, p.highWatermark, p.logStartOffset = log.LastStableOffset(), log.HighWatermark(), log.LogStartOffset()
 	p.bound = p.highWatermark
 	if o.committed {
-		isolation, p.bound = logstore.ReadCommitted, p.lastStableOffset
+		p.bound = p.lastStableOffset
 	}
 	if err := checkLeaderEpoch(log, max(p.currentLeaderEpoch, -1)); err != nil {
 		return err
@@ -476,25 +476,20 @@ func (p *fetchPartition) read(o *fetchOperation, maxBytes int, first, blocking b
 		return nil
 	}
 	var err error
-	if blocking {
-		p.slice, err = log.Read(p.fetchOffset, maxBytes, first, isolation)
-	} else {
-		p.slice, err = log.ReadNoWait(p.fetchOffset, maxBytes, first, isolation)
-	}
-	if err != nil {
-		return err
-	}
-	if o.committed && p.slice.Len > 0 {
+	switch {
+	case o.committed:
 		p.abortedFrom = len(o.aborted)
-		o.aborted, err = log.AbortedWithin(&p.slice, p.fetchOffset, p.bound, o.aborted)
+		p.slice, o.aborted, err = log.ReadWithAborted(p.fetchOffset, maxBytes, first, !blocking, o.aborted)
 		p.abortedTo = len(o.aborted)
-		if err != nil {
-			p.slice.Release()
-			p.slice = logstore.Slice{}
-			return err
-		}
+		p.lastStableOffset = max(p.lastStableOffset, p.slice.VisibleEnd)
+	case blocking:
+		p.slice, err = log.Read(p.fetchOffset, maxBytes, first, logstore.ReadUncommitted)
+	default:
+		p.slice, err = log.ReadNoWait(p.fetchOffset, maxBytes, first, logstore.ReadUncommitted)
 	}
-	return nil
+	// The read may have seen later watermarks. Records past the reported ones would give the consumer a negative lag.
+	p.highWatermark = max(p.highWatermark, p.slice.VisibleEnd)
+	return err
 }
 
 // diverges compares the epoch that the client fetched last with the log's

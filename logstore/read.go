@@ -87,6 +87,7 @@ again:
 					}
 					err = p.wrap(err)
 				}
+				s.VisibleEnd = limit.Offset
 				return s, err
 			}
 			g.Release()

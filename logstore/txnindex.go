@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -50,12 +51,40 @@ func (p *Partition) AbortedTransactions(from, to int64, into []AbortedTxn) ([]Ab
 	return p.AbortedWithin(nil, from, to, into)
 }
 
+// errSliceRemoved reports that retention or compaction removed the segment of a slice, and perhaps the markers of its transactions.
+var errSliceRemoved = fmt.Errorf("%w: the segment was removed during the read; read again", ErrStorage)
+
+// ReadWithAborted is Read, or ReadNoWait, for a read_committed consumer. It appends the aborted transactions that overlap the slice to into.
+func (p *Partition) ReadWithAborted(offset int64, maxBytes int, minOneBatch, noWait bool, into []AbortedTxn) (Slice, []AbortedTxn, error) {
+	for {
+		s, err := p.read(offset, maxBytes, minOneBatch, ReadCommitted, noWait)
+		if err != nil || s.Len == 0 {
+			return s, into, err
+		}
+		if into, err = p.AbortedWithin(&s, offset, s.VisibleEnd, into); err == nil {
+			return s, into, nil
+		}
+		if s.Release(); !errors.Is(err, errSliceRemoved) {
+			return Slice{}, into, err
+		}
+	}
+}
+
 // AbortedWithin is AbortedTransactions for who reads s from the offset from on: without those that begin behind s, which may be very many where
-// the reader is far behind.
+// the reader is far behind. All of s is covered, also if it extends past to: the last stable offset may have moved since the caller loaded it.
 func (p *Partition) AbortedWithin(s *Slice, from, to int64, into []AbortedTxn) ([]AbortedTxn, error) {
 	before := len(into)
 	for {
 		list := p.segments.Load()
+		if len(list.All) == 0 {
+			return into, p.wrap(ErrClosed)
+		}
+		if s != nil {
+			if s.RemovedFrom(list) {
+				return into, p.wrap(errSliceRemoved)
+			}
+			to = max(to, s.VisibleEnd)
+		}
 		found, complete, err := p.abortedIn(list, s, from, to, into)
 		if err != nil && list == p.segments.Load() {
 			return into[:before], p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
@@ -74,9 +103,6 @@ func (p *Partition) abortedIn(list *segment.List, s *Slice, from, to int64, into
 			continue
 		}
 		if !g.Acquire() {
-			if list == p.segments.Load() {
-				return into, true, nil // closed: the list's references are gone with it
-			}
 			return into, false, nil
 		}
 		aborted, err := g.AbortedTxns()

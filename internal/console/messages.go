@@ -96,7 +96,7 @@ func (p *messagePage) done(ctx context.Context) bool {
 
 // read adds the messages of one read of the log.
 func (p *messagePage) read(ctx context.Context, log *logstore.Partition) (readBytes int, err error) {
-	slice, err := log.Read(p.Next, limits.ConsoleReadBytes, true, logstore.ReadCommitted)
+	slice, aborted, err := log.ReadWithAborted(p.Next, limits.ConsoleReadBytes, true, false, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -104,10 +104,6 @@ func (p *messagePage) read(ctx context.Context, log *logstore.Partition) (readBy
 	if slice.Len == 0 {
 		p.Next = p.End // the rest was compacted away
 		return 0, nil
-	}
-	aborted, err := log.AbortedWithin(&slice, p.Next, p.End, nil)
-	if err != nil {
-		return 0, err
 	}
 	size := slice.Len
 	if size > limits.ConsoleBatchBytes { // a single batch, of which the header says where the next one begins

@@ -19,6 +19,9 @@ type Slice struct {
 	Len    int
 	Mem    []byte // mmap view of the same bytes, or nil
 
+	// VisibleEnd is the first offset that the reader could not see when it read. All offsets in the slice are below it.
+	VisibleEnd int64
+
 	Populated bool // Populate was called
 
 	segment  *Segment
@@ -40,6 +43,15 @@ func (s *Slice) More() bool { return s.more }
 
 // Older says that the bytes are of a segment before the one in which what may be seen ends. A read never goes on into the next.
 func (s *Slice) Older() bool { return s.older }
+
+// RemovedFrom reports whether the slice pins a segment that is not in the list.
+func (s *Slice) RemovedFrom(list *List) bool {
+	if s.segment == nil {
+		return false
+	}
+	i := list.Find(s.segment.BaseOffset)
+	return i < 0 || list.All[i] != s.segment
+}
 
 // UpperOffset is above all offsets in the slice: the base offset of the batch behind it, or the end of its segment. It asks no disk,
 // so where that would have to be asked it is the largest offset there is.
