@@ -104,7 +104,19 @@ func TestTransactionsOverKillsWithCleanup(t *testing.T) {
 	for _, topic := range cleanupTopics {
 		must(t, b.client(t).ProduceSync(testContext(t), &kgo.Record{Topic: topic, Key: []byte(lastValue), Value: []byte(lastValue)}).FirstErr())
 	}
-	final := readToLastValue(testContext(t), readCommittedClient(t, b))
+	var final []*kgo.Record
+	eventually(t, 60*time.Second, func() error { // on a busy disk the kills may have left no time for either
+		client, counts := readCommittedClient(t, b), map[string]int{}
+		defer client.Close()
+		final = readToLastValue(testContext(t), client)
+		for _, r := range final {
+			counts[r.Topic]++
+		}
+		if max(counts[retainedTopic], counts[compactedTopic]) >= counts[keptTopic] {
+			return fmt.Errorf("retention or compaction has removed nothing; committed records by topic: %v", counts)
+		}
+		return nil
+	})
 	history.check(t, b, final, <-live)
 	if files, err := filepath.Glob(filepath.Join(b.logDir, "*", "*.damaged")); err != nil || len(files) > 0 {
 		t.Errorf("a kill is no damage, but recovery set aside %v, %v", files, err)

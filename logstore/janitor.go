@@ -69,6 +69,9 @@ func (s *Store) giveBackAhead(full bool) {
 }
 
 // writeOut writes the index files and snapshots of sealed segments, durably. Calls take turns.
+//
+// Segments that are sealed meanwhile are left to the next call, which their roll asks for. Otherwise a partition that rolls as fast as
+// the disk syncs would keep the janitor from retention and checkpoints.
 func (p *Partition) writeOut() error {
 	p.writeOutMu.Lock()
 	defer p.writeOutMu.Unlock()
@@ -80,7 +83,7 @@ func (p *Partition) writeOut() error {
 // +checklocks:p.writeOutMu
 func (p *Partition) writeOutLocked() error {
 	p.mu.Lock()
-	txnMissing := p.txnMissing
+	txnMissing, left := p.txnMissing, len(p.pending)
 	p.mu.Unlock()
 	if txnMissing {
 		if err := p.writeMissingAborted(); err != nil {
@@ -89,7 +92,7 @@ func (p *Partition) writeOutLocked() error {
 	}
 	for {
 		p.mu.Lock()
-		if len(p.pending) == 0 || p.failure.Load() != nil {
+		if left == 0 || len(p.pending) == 0 || p.failure.Load() != nil {
 			p.mu.Unlock()
 			return p.removeReplacedSnapshots()
 		}
@@ -128,7 +131,7 @@ func (p *Partition) writeOutLocked() error {
 		}
 		p.mu.Lock()
 		if len(p.pending) > 0 && p.pending[0].segment == seal.segment {
-			p.pending = p.pending[1:]
+			p.pending, left = p.pending[1:], left-1
 		}
 		p.mu.Unlock()
 	}
