@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,13 +25,14 @@ type extraBroker struct {
 	nodeID  int32
 	address string
 	proxy   *kubeenv.Proxy
+	session time.Duration // broker.session.timeout.ms
 }
 
-func (d *deployment) addBroker(nodeID int32) *extraBroker {
+func (d *deployment) addBroker(nodeID int32, session time.Duration) *extraBroker {
 	d.t.Helper()
 	address, err := process.FreeAddress()
 	must(d.t, err)
-	b := &extraBroker{d: d, nodeID: nodeID, address: address, proxy: d.proxy(d.release.Broker)}
+	b := &extraBroker{d: d, nodeID: nodeID, address: address, proxy: d.proxy(d.release.Broker), session: session}
 	b.start()
 	return b
 }
@@ -38,13 +40,18 @@ func (d *deployment) addBroker(nodeID int32) *extraBroker {
 func (b *extraBroker) start() {
 	d := b.d
 	d.t.Helper()
-	p := d.spawn("broker", b.proxy.Kubeconfig, "--override", fmt.Sprint("node.id=", b.nodeID), "--override", "listeners=PLAINTEXT://"+b.address)
+	p := d.spawn("broker", b.proxy.Kubeconfig, "--override", fmt.Sprint("node.id=", b.nodeID), "--override", "listeners=PLAINTEXT://"+b.address,
+		"--override", sessionSetting(b.session))
 	b.Process = p
 	d.t.Cleanup(func() {
 		if log := p.Said.String(); d.t.Failed() {
 			d.t.Logf("the end of the log of broker %d:\n%s", b.nodeID, log[max(0, len(log)-6<<10):])
 		}
 	})
+}
+
+func sessionSetting(session time.Duration) string {
+	return fmt.Sprint("broker.session.timeout.ms=", session.Milliseconds())
 }
 
 // awaitSpread waits until this many brokers lead the partitions of a topic.
@@ -89,8 +96,10 @@ func (d *deployment) checkReaders(topic string, want int) {
 
 func TestRemovalsOnThreeBrokers(t *testing.T) {
 	t.Parallel()
-	d := newCluster(t).deploy()
-	victim, _ := d.addBroker(11), d.addBroker(12)
+	// The other tests can starve a broker for longer than the default session. It would then be declared
+	// dead, and the admin requests below, which are sent once, would fail.
+	d := newCluster(t).deploy(sessionSetting(patience))
+	victim, _ := d.addBroker(11, 15*time.Second), d.addBroker(12, patience)
 	d.awaitTopic("__consumer_offsets", 3)
 	d.await("three brokers run", func() error {
 		brokers, err := d.admin.ListBrokers(d.context())

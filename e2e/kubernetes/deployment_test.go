@@ -44,13 +44,13 @@ type deployment struct {
 	admin                      *kadm.Client
 }
 
-// deploy starts a cluster in a new namespace.
-func (c *cluster) deploy() *deployment {
+// deploy starts a cluster in a new namespace. Each setting is one more line of server.properties.
+func (c *cluster) deploy(settings ...string) *deployment {
 	c.t.Helper()
-	return c.deployIn(c.newNamespace(), "")
+	return c.deployIn(c.newNamespace(), "", settings...)
 }
 
-func (c *cluster) deployIn(namespace, name string) *deployment {
+func (c *cluster) deployIn(namespace, name string, extra ...string) *deployment {
 	t := c.t
 	t.Helper()
 	dir := t.TempDir()
@@ -67,7 +67,7 @@ func (c *cluster) deployIn(namespace, name string) *deployment {
 		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 	}
-	must(t, os.WriteFile(d.properties, []byte(strings.Join(settings, "\n")+"\n"), 0o644))
+	must(t, os.WriteFile(d.properties, []byte(strings.Join(append(settings, extra...), "\n")+"\n"), 0o644))
 	d.installRBAC()
 	d.admin = kadm.NewClient(d.client(kgo.MetadataMinAge(10 * time.Millisecond)))
 	d.startOperator()
