@@ -19,7 +19,8 @@ func TestGuardCatches(t *testing.T) {
 	dir := t.TempDir()
 	build := func(name, tags, flags string) string {
 		path := filepath.Join(dir, name)
-		command := exec.Command("go", "build", "-trimpath", "-tags", tags, "-ldflags", flags, "-o", path, "../cmd/kaas")
+		// The Makefile's flags, so that only the packages that depend on guardtest are compiled again.
+		command := exec.Command("go", "build", "-trimpath", "-pgo=../profiles/default.pgo", "-tags", tags, "-ldflags", flags, "-o", path, "../cmd/kaas")
 		command.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := command.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)

@@ -42,9 +42,9 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// The profile changes nothing in a package, and compiling with it takes minutes.
+// With the default flags the build reuses what make build and make lint compiled.
 var makeDist = sync.OnceValues(func() ([]byte, error) {
-	return exec.Command("make", "-C", repository, "dist", "PGO=off", "ARCHS=amd64 arm64", "DIST="+distDir).CombinedOutput()
+	return exec.Command("make", "-C", repository, "dist", "ARCHS=amd64 arm64", "DIST="+distDir).CombinedOutput()
 })
 
 // packageFile returns the path of one file of `make dist`.

@@ -18,7 +18,7 @@ func TestInstallFromGit(t *testing.T) {
 	clone, stage, goBin := t.TempDir(), filepath.Join(t.TempDir(), "with space"), t.TempDir()
 	run(t, "", "git", "clone", "--quiet", "file://"+source, clone)
 
-	run(t, clone, "make", "install", "PGO=off", "DESTDIR="+stage, "PREFIX=/opt/kaas")
+	run(t, clone, "make", "install", "DESTDIR="+stage, "PREFIX=/opt/kaas")
 	installed := filepath.Join(stage, "opt/kaas/bin/kaas")
 	expectVersion(t, run(t, "", installed, "version"), run(t, clone, "git", "describe", "--tags", "--always"))
 	roundTripOnHost(t, installed)
@@ -27,12 +27,12 @@ func TestInstallFromGit(t *testing.T) {
 		t.Errorf("make uninstall left %s", left)
 	}
 
-	// -buildvcs=auto is the default, which a machine's GOFLAGS may have changed. The other two
+	// -buildvcs=auto is the default, which a machine's GOFLAGS may have changed. The other
 	// settings let the build reuse what make compiled.
 	run(t, clone, "git", "-c", "user.name=test", "-c", "user.email=test@example.test", "-c", "commit.gpgsign=false",
 		"commit", "--quiet", "--allow-empty", "--message=a commit without a tag")
 	goInstall := func() string {
-		run(t, clone, "env", "GOBIN="+goBin, "GOFLAGS=-buildvcs=auto -trimpath", "CGO_ENABLED=0", "go", "install", "./cmd/kaas")
+		run(t, clone, "env", "GOBIN="+goBin, "GOFLAGS=-buildvcs=auto -trimpath", "CGO_ENABLED=0", "go", "install", "-pgo=profiles/default.pgo", "./cmd/kaas")
 		return run(t, "", filepath.Join(goBin, "kaas"), "version")
 	}
 	expectVersion(t, goInstall(), run(t, clone, "git", "rev-parse", "HEAD")[:12])
