@@ -40,6 +40,9 @@ func TestAnswersAsKafka(t *testing.T) {
 	settings := slices.Concat(dataSettings, []string{"group.consumer.assignment.interval.ms=0", "group.consumer.assignor.offload.enable=false",
 		"super.users=User:ANONYMOUS", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
 	brokers := [2]*broker{startBrokerWithoutDisk(t, settings...), startReference(t, settings...)}
+	for _, b := range brokers {
+		b.awaitInternalTopics() // or one subtest creates them, side by side, while another describes them
+	}
 	for name, answers := range map[string]func(*testing.T, [2]*broker){
 		"data": dataAnswers, "produce": produceAnswers, "fetch sessions": fetchAnswers, "offset lookups": lookupAnswers,
 		"consumer groups": consumerGroupAnswers, "classic groups": classicGroupAnswers, "transactions": transactionAnswers,
