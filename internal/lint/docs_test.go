@@ -12,6 +12,7 @@ import (
 // userDocuments are what a reader is sent to; they say only what is true now.
 func userDocuments(t *testing.T) []string {
 	t.Helper()
+	inRoot(t)
 	files := []string{"README.md", "CONTRIBUTING.md"}
 	err := filepath.WalkDir("docs", func(path string, entry os.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() && strings.HasSuffix(path, ".md") {
@@ -57,6 +58,7 @@ func TestDocumentsNameOnlyTestsThatExist(t *testing.T) {
 // Parts of a room are named, too: who looks for a package finds what it is for.
 func TestArchitectureNamesEveryRoom(t *testing.T) {
 	t.Parallel()
+	inRoot(t)
 	text, err := os.ReadFile("docs/dev/architecture.md")
 	if err != nil {
 		t.Fatal(err)

@@ -13,12 +13,15 @@ import (
 	"testing"
 )
 
-// TestMain runs the tests in the root of the module, so that paths read as they do in documents.
-func TestMain(m *testing.M) {
-	if err := os.Chdir("../.."); err != nil {
-		panic(err)
+var enterRoot = sync.OnceValue(func() error { return os.Chdir("../..") })
+
+// inRoot changes to the root of the module, so that paths read as they do in documents. In TestMain the
+// test cache would miss the change, watch the wrong files, and repeat an old result.
+func inRoot(t *testing.T) {
+	t.Helper()
+	if err := enterRoot(); err != nil {
+		t.Fatal(err)
 	}
-	m.Run()
 }
 
 // sourceFile is one Go file of the module, whatever its build tags.
@@ -75,6 +78,7 @@ var parsedSources = sync.OnceValues(func() ([]*sourceFile, error) {
 // sources returns every Go file of this module (tools/ is a module of its own).
 func sources(t *testing.T) []*sourceFile {
 	t.Helper()
+	inRoot(t)
 	files, err := parsedSources()
 	if err != nil {
 		t.Fatal(err)
