@@ -183,13 +183,22 @@ func TestBytesOutsideTheLogAreLeftOut(t *testing.T) {
 	}
 }
 
+func TestUnusableCompactedSegmentIsLeftOut(t *testing.T) {
+	for _, swap := range [][]byte{nil, batches(1, 2), batches(1, 3)[:500]} {
+		f := newFixture(t)
+		f.write("orders-0/00000000000000000000.log.swap", swap)
+		f.take(len(batches(0, 5)))
+		f.restores(contents(t, f.data))
+	}
+}
+
 func TestDamagedSourceKeepsTheBackup(t *testing.T) {
 	flipped := func(b []byte) []byte { b[100]++; return b }
 	for want, damage := range map[string]func(*fixture){
 		"00.log has a damaged batch at byte 0": func(f *fixture) { f.write("orders-0/00000000000000000000.log", flipped(batches(0, 3))) },
 		"03.log has a damaged batch at byte 0": func(f *fixture) { f.write("orders-0/00000000000000000003.log", flipped(batches(3, 5))) },
 		"the next segment begins at 3":         func(f *fixture) { f.write("orders-0/00000000000000000000.log", batches(0, 2)) },
-		"unfinished compaction":                func(f *fixture) { f.write("orders-0/00000000000000000000.log.swap", nil) },
+		"beyond the start of the active":       func(f *fixture) { f.write("orders-0/00000000000000000001.log.swap", batches(1, 5)) },
 		"a backup of cluster \"one\"":          func(f *fixture) { f.setCluster("two") },
 		"is not a log directory":               func(f *fixture) { f.LogDirs = []string{t.TempDir()} },
 		"/disk2 is missing":                    func(f *fixture) { f.write(layout.KnownDirsName, []byte(checkpoint.NewUUIDString()+" /disk2\n")) },

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,23 +52,44 @@ func (l *partitionLog) unpin() {
 	l.pinned = false
 }
 
-// listSegments returns the base offsets, and the names of all files.
-func (l *partitionLog) listSegments() (bases []int64, names map[string]bool, err error) {
+// segmentFile is the file that holds the segment with a base offset.
+type segmentFile struct {
+	base int64
+	path string
+}
+
+// listSegments returns the segments as a start would have them, and the names of all files.
+func (l *partitionLog) listSegments() (segments []segmentFile, names map[string]bool, err error) {
 	entries, err := l.volume.List(l.path)
+	if err != nil {
+		return nil, nil, whileReading(err)
+	}
+	var logs, swaps []int64
 	names = map[string]bool{}
 	for _, e := range entries {
 		names[e.Name] = true
 		switch base, suffix, _ := layout.ParseSegmentFile(e.Name); suffix {
 		case layout.LogSuffix:
-			bases = append(bases, base)
+			logs, segments = append(logs, base), append(segments, segmentFile{base, filepath.Join(l.path, e.Name)})
 		case layout.LogSuffix + layout.SwapSuffix:
-			return nil, nil, transient{fmt.Errorf("%s has an unfinished compaction; if its broker has crashed, start it first", l.path)}
+			swaps = append(swaps, base)
 		}
 	}
-	if err == nil && len(bases) == 0 {
-		err = transient{fmt.Errorf("%s has no segment", l.path)}
+	if len(logs) == 0 {
+		return nil, nil, transient{fmt.Errorf("%s has no segment", l.path)}
 	}
-	return bases, names, whileReading(err)
+	for _, base := range swaps { // a compaction that is under way, or that a crash has interrupted
+		end, err := recovery.SwapEnd(l.fs(), l.path, base, logs)
+		if errors.Is(err, recovery.ErrKeepOldSegments) {
+			continue
+		} else if err != nil {
+			return nil, nil, transient{err}
+		}
+		segments = slices.DeleteFunc(segments, func(g segmentFile) bool { return g.base >= base && g.base < end })
+		segments = append(segments, segmentFile{base, layout.SegmentFile(l.path, base, layout.LogSuffix+layout.SwapSuffix)})
+	}
+	slices.SortFunc(segments, func(a, b segmentFile) int { return cmp.Compare(a.base, b.base) })
+	return segments, names, nil
 }
 
 // pin opens the segments. It fails if the broker has replaced or removed one meanwhile, because
@@ -75,14 +97,14 @@ func (l *partitionLog) listSegments() (bases []int64, names map[string]bool, err
 func (l *partitionLog) pin() error {
 	l.unpin()
 	l.segments = nil
-	bases, names, err := l.listSegments()
+	listed, names, err := l.listSegments()
 	if err != nil {
 		return err
 	}
-	for i, base := range bases {
-		g := &openSegment{segment: segment{Base: base, End: base}, path: layout.SegmentFile(l.path, base, layout.LogSuffix), next: math.MaxInt64}
-		if i+1 < len(bases) {
-			g.next = bases[i+1]
+	for i, f := range listed {
+		g := &openSegment{segment: segment{Base: f.base, End: f.base}, path: f.path, next: math.MaxInt64}
+		if i+1 < len(listed) {
+			g.next = listed[i+1].base
 		}
 		if err := l.open(g); err != nil {
 			return whileReading(err)
@@ -97,7 +119,7 @@ func (l *partitionLog) pin() error {
 		return err
 	}
 	// A later roll does no harm: the log is taken as it was before it.
-	if len(after) < len(bases) || !slices.Equal(after[:len(bases)], bases) || slices.ContainsFunc(l.segments, l.replaced) {
+	if len(after) < len(listed) || !slices.Equal(after[:len(listed)], listed) || slices.ContainsFunc(l.segments, l.replaced) {
 		return transient{fmt.Errorf("the segments of %s keep changing", l.path)}
 	}
 	l.pinned = true

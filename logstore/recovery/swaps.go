@@ -90,20 +90,13 @@ func (t *Task) finishSwaps() error {
 // are the old ones, because they were moved aside before it; afterwards they are new.
 func (t *Task) finishSwap(base int64, logs []int64, names map[string]bool) error {
 	swap := layout.SegmentFile(t.Dir, base, layout.LogSuffix) + layout.SwapSuffix
-	end, err := logfile.EndOffset(t.FS, swap) // the cleaner keeps the last batch of all that it replaces
-	oldThere := names[filepath.Base(layout.SegmentFile(t.Dir, base, layout.LogSuffix))]
-	if err == nil && oldThere {
-		err = t.checkSwap(swap, base, end, logs)
-	}
-	if err != nil && oldThere {
+	end, err := SwapEnd(t.FS, t.Dir, base, logs)
+	if errors.Is(err, ErrKeepOldSegments) {
 		t.Logger.Warn("compacted segment unreadable, the old ones are kept", "file", swap, "error", err)
 		return RemoveSegment(t.FS, t.Dir, base, layout.SwapSuffix)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", swap, err)
-	}
-	if len(logs) > 0 && end > slices.Max(logs) && base < slices.Max(logs) {
-		return fmt.Errorf("%s ends at offset %d, beyond the start of the active segment: it is damaged; restore it from a copy, or move it away to give up its records", swap, end)
+		return err
 	}
 	replaced := 0
 	for _, old := range logs {
@@ -124,13 +117,36 @@ func (t *Task) finishSwap(base int64, logs []int64, names map[string]bool) error
 	return RenameSegment(t.FS, t.Dir, base, layout.SwapSuffix, "")
 }
 
+// ErrKeepOldSegments says that a compacted segment is unusable, and that those it would replace are still there.
+var ErrKeepOldSegments = errors.New("the compaction cannot be finished")
+
+// SwapEnd returns the end offset of <base>.log.swap. It replaces the segments from base up to there.
+// logs are the base offsets of the directory's .log files.
+func SwapEnd(fsys vfs.FS, dir string, base int64, logs []int64) (int64, error) {
+	swap := layout.SegmentFile(dir, base, layout.LogSuffix) + layout.SwapSuffix
+	end, err := logfile.EndOffset(fsys, swap) // the cleaner keeps the last batch of all that it replaces
+	oldThere := slices.Contains(logs, base)
+	if err == nil && oldThere {
+		err = checkSwap(fsys, swap, base, end, logs)
+	}
+	switch {
+	case err != nil && oldThere:
+		return 0, fmt.Errorf("%w: %w", ErrKeepOldSegments, err)
+	case err != nil:
+		return 0, fmt.Errorf("%s: %w", swap, err)
+	case len(logs) > 0 && end > slices.Max(logs) && base < slices.Max(logs):
+		return 0, fmt.Errorf("%s ends at offset %d, beyond the start of the active segment: it is damaged; restore it from a copy, or move it away to give up its records", swap, end)
+	}
+	return end, nil
+}
+
 // checkSwap reads a compacted segment before it replaces segments that are all still there. It must be
 // intact and end where one of them begins; a shorter one would drop records.
-func (t *Task) checkSwap(name string, base, end int64, logs []int64) error {
+func checkSwap(fsys vfs.FS, name string, base, end int64, logs []int64) error {
 	if end <= base || !slices.Contains(logs, end) {
 		return fmt.Errorf("it ends at offset %d, where no later segment begins", end)
 	}
-	f, err := t.FS.OpenFile(name, vfs.ReadOnly)
+	f, err := fsys.OpenFile(name, vfs.ReadOnly)
 	if err != nil {
 		return err
 	}
