@@ -77,7 +77,7 @@ func (s *Scanner) read(at int64, n int) ([]byte, error) {
 	if s.HeadersOnly {
 		want = 4096 // neighbours of small batches come along, records of large ones do not
 	}
-	want = max(want, n)
+	want = max(int(min(int64(want), s.Size-at)), n) // a start may scan thousands of small files
 	if cap(s.buf) < want {
 		s.buf = make([]byte, want)
 	}
