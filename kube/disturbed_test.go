@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kaas/internal/limits"
+	"kaas/internal/testutil"
 	"kaas/internal/vfs"
 	"kaas/kube"
 	"kaas/kube/filestore"
@@ -198,6 +199,7 @@ func (script *disturbedScript) run(t *testing.T, at int, disturbance string) (st
 // Whatever becomes of one write of a reconciler, once, and whatever is edited meanwhile:
 // what comes of a script is the same.
 func TestDisturbedWrites(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for _, script := range disturbedScripts() {
 		t.Run(script.name, func(t *testing.T) {

@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/testutil"
 	"kaas/internal/vfs"
 )
 
 // TestCrashAroundDeletion: whatever moment a crash takes while a topic is made, deleted and made again, the new topic never
 // sees bytes, offsets or the log start of the old one, keeps what it acknowledged, and no producer id comes twice.
 func TestCrashAroundDeletion(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

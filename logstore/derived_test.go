@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"kaas/codec/batch"
+	"kaas/internal/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -278,6 +279,7 @@ func damages(rng *rand.Rand, file string, size int, older []byte) []damage {
 // producer, transaction and epoch comes back exactly, after a clean stop and after a crash. Where what is damaged is the only
 // place, the start is refused by the name of the file, and with what to do.
 func TestDerivedFiles(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

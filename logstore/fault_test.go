@@ -216,6 +216,7 @@ func (r *faultyRun) try() error {
 // TestExactlyOnceOverFaults: whichever operation of the file system fails, once or for a while, for want of room or for
 // another reason, producers that try again find each of their records in the log once, in order, where they were told.
 func TestExactlyOnceOverFaults(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	phase := time.Now().UnixNano()
 	t.Logf("phase %d, stride %d", phase, *faultStride)

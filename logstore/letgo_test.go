@@ -15,6 +15,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/limits"
+	"kaas/internal/testutil"
 	"kaas/internal/vfs"
 )
 
@@ -49,6 +50,7 @@ const fewDescriptors = "KAAS_TEST_FEW_DESCRIPTORS"
 // TestFewDescriptors: a log of many more segments than the process may have files open is written, read, looked up by time, moved, compacted,
 // cut by retention, and found again by a start, after a crash, too.
 func TestFewDescriptors(t *testing.T) {
+	testutil.SkipIfShort(t)
 	if os.Getenv(fewDescriptors) != "" {
 		withFewDescriptors(t)
 		return

@@ -388,6 +388,7 @@ func TestReadersOverAMove(t *testing.T) {
 // ended. Whatever becomes of the move, the partition serves what it had, nothing of a move that failed stays, the next one works, and
 // so does a start.
 func TestMoveMeetsEveryFault(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for _, why := range []error{unix.ENOSPC, unix.EIO} {
 		for _, once := range []bool{true, false} {

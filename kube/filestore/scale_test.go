@@ -194,6 +194,7 @@ func TestRestartLeavesTheJournalAsItIs(t *testing.T) {
 }
 
 func TestJournalDoesNotGrowWithHistory(t *testing.T) {
+	testutil.SkipIfShort(t)
 	d := newCountedDisk(t)
 	d.write(t, "a.yaml", numberedManifests(1)[0])
 	s := d.open(t)

@@ -11,6 +11,7 @@ import (
 	sigsyaml "sigs.k8s.io/yaml"
 
 	"kaas/internal/limits"
+	"kaas/internal/testutil"
 	"kaas/meta"
 )
 
@@ -24,6 +25,7 @@ func numbered(n int, format string) string {
 
 // Not parallel: it counts the allocations of the whole process.
 func TestCostlyYAMLIsRefusedCheaply(t *testing.T) {
+	testutil.SkipIfShort(t)
 	head := manifestOf("a", "  partitions: 1\n")
 	long := strings.Repeat("x", 500_000)
 	for name, c := range map[string]struct{ text, want string }{
