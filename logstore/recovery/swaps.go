@@ -162,6 +162,9 @@ func checkSwap(fsys vfs.FS, name string, base, end int64, logs []int64) error {
 		if v == nil || err != nil {
 			return err
 		}
+		if v.BaseOffset() < base {
+			return fmt.Errorf("it has a batch at offset %d, before its segment", v.BaseOffset())
+		}
 		if err := v.Validate(); err != nil {
 			return err
 		}
