@@ -96,6 +96,7 @@ type taker struct {
 	source source
 	store  *store
 	meter  *meter
+	logger *slog.Logger
 	known  map[logKey]map[int64]segment
 	logs   map[string]*partitionLog // by the name of the restored directory
 }
@@ -107,8 +108,8 @@ func Take(ctx context.Context, o Options) (_ Summary, err error) {
 		return Summary{}, err
 	}
 	t := &taker{Options: o, meter: newMeter(o), known: map[logKey]map[int64]segment{}}
-	logger := slog.New(slog.NewTextHandler(o.Progress, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	if t.source, err = openSource(o.LogDirs, logger); err != nil {
+	t.logger = slog.New(slog.NewTextHandler(o.Progress, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	if t.source, err = openSource(o.LogDirs, t.logger); err != nil {
 		return Summary{}, err
 	}
 	defer func() { err = errors.Join(err, t.source.close()) }()
@@ -131,7 +132,7 @@ func Take(ctx context.Context, o Options) (_ Summary, err error) {
 		return Summary{}, errors.Join(err, t.store.sweep(t.store.run))
 	}
 	if err := t.store.sweep(t.store.ID); err != nil {
-		logger.Warn("the backup is complete, but superseded chunks remain", "error", err)
+		t.logger.Warn("the backup is complete, but superseded chunks remain", "error", err)
 	}
 	return summarize(t.store, m, t.meter), nil
 }
@@ -159,7 +160,7 @@ func (t *taker) take(ctx context.Context, m *manifest) error {
 	if err := t.retry(cutCtx, func() error { return t.cut(cutCtx, m) }); err != nil {
 		return err
 	}
-	if err := t.checkNotOlder(); err != nil {
+	if err := cmp.Or(t.checkNotOlder(), t.checkStarts()); err != nil {
 		return err
 	}
 	err := each(t.sortedLogs(), limits.BackupCopiers, func(l *partitionLog) error {
@@ -177,27 +178,6 @@ func (t *taker) take(ctx context.Context, m *manifest) error {
 		m.Partitions = append(m.Partitions, l.describe())
 	}
 	return t.store.commit(m)
-}
-
-// checkNotOlder refuses an older copy of the cluster, such as a restored one, because its backup
-// would replace newer records.
-func (t *taker) checkNotOlder() error {
-	if t.store.manifest == nil {
-		return nil
-	}
-	ends := map[logKey]int64{}
-	for _, l := range t.logs {
-		key := logKey{l.topicID, l.index}
-		ends[key] = max(ends[key], l.end())
-	}
-	for _, p := range t.store.manifest.Partitions {
-		end, ok := ends[logKey{p.TopicID, p.Index}]
-		if n := len(p.Segments); ok && n > 0 && p.TopicID != (meta.UUID{}) && end < p.Segments[n-1].End {
-			return fmt.Errorf("%s ends at offset %d, but the backup in %s has it up to %d: the log directories are an older copy, or have lost records. "+
-				"The backup is unchanged; use a new directory", p.Name, end, t.Dir, p.Segments[n-1].End)
-		}
-	}
-	return nil
 }
 
 func (t *taker) sortedLogs() []*partitionLog {

@@ -8,6 +8,7 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -26,6 +27,7 @@ type partitionLog struct {
 	segments []*openSegment
 	files    []file
 	pinned   bool // segments are the files that were at place.path at one moment
+	deleting bool // earlier segments are being deleted; on a full disk no checkpoint says so
 }
 
 // whileReading marks the errors that a rename or removal by the broker causes.
@@ -79,14 +81,18 @@ func (l *partitionLog) listSegments() (segments []segmentFile, names map[string]
 		return nil, nil, transient{fmt.Errorf("%s has no segment", l.path)}
 	}
 	for _, base := range swaps { // a compaction that is under way, or that a crash has interrupted
+		path := layout.SegmentFile(l.path, base, layout.LogSuffix+layout.SwapSuffix)
 		end, err := recovery.SwapEnd(l.fs(), l.path, base, logs)
-		if errors.Is(err, recovery.ErrKeepOldSegments) {
+		switch {
+		case errors.Is(err, recovery.ErrKeepOldSegments):
 			continue
-		} else if err != nil {
-			return nil, nil, transient{err}
+		case err != nil:
+			return nil, nil, transient{fmt.Errorf("%w; check it with kaas doctor", err)}
+		case end <= base:
+			return nil, nil, transient{fmt.Errorf("%s has no batch of its segment; move it away", path)}
 		}
 		segments = slices.DeleteFunc(segments, func(g segmentFile) bool { return g.base >= base && g.base < end })
-		segments = append(segments, segmentFile{base, layout.SegmentFile(l.path, base, layout.LogSuffix+layout.SwapSuffix)})
+		segments = append(segments, segmentFile{base, path})
 	}
 	slices.SortFunc(segments, func(a, b segmentFile) int { return cmp.Compare(a.base, b.base) })
 	return segments, names, nil
@@ -122,7 +128,11 @@ func (l *partitionLog) pin() error {
 	if len(after) < len(listed) || !slices.Equal(after[:len(listed)], listed) || slices.ContainsFunc(l.segments, l.replaced) {
 		return transient{fmt.Errorf("the segments of %s keep changing", l.path)}
 	}
-	l.pinned = true
+	l.pinned, l.deleting = true, false
+	for name := range names {
+		base, suffix, _ := layout.ParseSegmentFile(name)
+		l.deleting = l.deleting || base < listed[0].base && strings.HasSuffix(suffix, layout.DeletedSuffix)
+	}
 	return nil
 }
 

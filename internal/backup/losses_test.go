@@ -1,0 +1,38 @@
+package backup
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"kaas/internal/testutil"
+	"kaas/logstore/layout"
+)
+
+func TestMissingFirstSegmentStaysInTheBackup(t *testing.T) {
+	v := startVictim(t)
+	first := layout.SegmentFile(filepath.Join(v.create("abcde").Dir(), "t-0"), 0, layout.LogSuffix)
+	testutil.Must(t, v.store.Close(t.Context()))
+	o := Options{Dir: tempDir(t), LogDirs: v.dirs}
+	before, err := Take(t.Context(), o)
+	testutil.Must(t, err)
+
+	testutil.Must(t, os.Remove(first))
+	fails(t, "lacks the segments with the offsets 0 to 1")(Take(t.Context(), o))
+	if after, err := Verify(t.Context(), o); err != nil || after.SizeBytes != before.SizeBytes {
+		t.Errorf("the backup had %d bytes and has %d: %v", before.SizeBytes, after.SizeBytes, err)
+	}
+
+	var warnings strings.Builder
+	_, err = Take(t.Context(), Options{Dir: tempDir(t), LogDirs: v.dirs, Progress: &warnings})
+	if err != nil || !strings.Contains(warnings.String(), "firstOffset=0 lastOffset=1") {
+		t.Errorf("a new backup says %q, %v", warnings.String(), err)
+	}
+
+	// Retention on a full disk deletes without a checkpoint.
+	testutil.Must(t, os.WriteFile(first+".1"+layout.DeletedSuffix, nil, 0o644))
+	if after, err := Take(t.Context(), o); err != nil || after.SizeBytes >= before.SizeBytes {
+		t.Errorf("the backup had %d bytes and has %d: %v", before.SizeBytes, after.SizeBytes, err)
+	}
+}
