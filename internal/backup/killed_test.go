@@ -109,7 +109,10 @@ func lastOffsets(p *logstore.Partition) (map[string]int64, error) {
 		for records.Next() {
 			last[string(records.Record().Key)] = one.BaseOffset()
 		}
-		records.Close()
+		err = records.Err()
+		if records.Close(); err != nil {
+			return nil, err
+		}
 		offset = one.LastOffset() + 1
 	}
 	return last, nil

@@ -4,9 +4,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"kaas/internal/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
 
@@ -34,5 +36,33 @@ func TestMissingFirstSegmentStaysInTheBackup(t *testing.T) {
 	testutil.Must(t, os.WriteFile(first+".1"+layout.DeletedSuffix, nil, 0o644))
 	if after, err := Take(t.Context(), o); err != nil || after.SizeBytes >= before.SizeBytes {
 		t.Errorf("the backup had %d bytes and has %d: %v", before.SizeBytes, after.SizeBytes, err)
+	}
+}
+
+func TestRetentionDuringABackupIsNoLoss(t *testing.T) {
+	v := startVictim(t)
+	p := v.create("abcde")
+	o := Options{Dir: tempDir(t), LogDirs: v.dirs, Full: true}
+	_, err := Take(t.Context(), o)
+	testutil.Must(t, err)
+
+	// The first chunk is written after the backup has read the log starts.
+	expire := sync.OnceFunc(func() {
+		config := p.Config()
+		config.RetentionMs = 1
+		p.SetConfig(config)
+		testutil.Await(t, "retention removes the first three segments", func() bool {
+			left, err := filepath.Glob(filepath.Join(p.Dir(), "t-0", "0*[024].*"))
+			return err == nil && len(left) == 0
+		})
+	})
+	o.fs = &vfs.Faulty{FS: vfs.OS, Before: func(op vfs.Op) error {
+		if op.Kind == vfs.OpWrite {
+			expire()
+		}
+		return nil
+	}}
+	if after, err := Take(t.Context(), o); err != nil || after.SizeBytes != 0 {
+		t.Errorf("the backup has %d bytes: %v", after.SizeBytes, err)
 	}
 }
