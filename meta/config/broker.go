@@ -30,6 +30,7 @@ type Broker struct {
 	// console
 	HTTPConsoleEnable         bool     `key:"http.console.enable"`
 	HTTPConsoleMessagesEnable bool     `key:"http.console.messages.enable"`
+	HTTPConsoleTrustLoopback  bool     `key:"http.console.trust.loopback"`
 	HTTPConsoleAllowedHosts   []string `key:"http.console.allowed.hosts"`
 
 	MetricsLagMaxSeries int32 `key:"metrics.lag.max.series"`

@@ -119,13 +119,15 @@ var securityKeys = []Key{
 	{Name: "http.tls.enable", Type: Boolean, Default: "false", OwnKey: true,
 		Doc: "Whether http.address is served with TLS. It uses the ssl.* keys, which listener.name.http.ssl.* overrides."},
 	{Name: "http.auth.users", Type: Password, Default: "", check: check{httpUsersWellFormed, "name:password, separated by commas"}, OwnKey: true,
-		Doc: "Users of http.address, as name:password separated by commas. If set, everything except /healthz and /readyz requires HTTP basic authentication."},
+		Doc: "Users of http.address, as name:password separated by commas. If set, everything except /healthz and /readyz requires HTTP basic authentication. With an authorizer, the console also accepts Kafka users."},
 	{Name: "http.console.enable", Type: Boolean, Default: "true", OwnKey: true,
 		Doc: "Whether http.address serves the read-only web console at /console/."},
 	{Name: "http.console.messages.enable", Type: Boolean, Default: "false", OwnKey: true,
-		Doc: "Whether the console shows messages. The HTTP user, or User:ANONYMOUS without http.auth.users, needs Read on the topic."},
+		Doc: "Whether the console shows messages. The user who has logged in, or else User:ANONYMOUS, needs Read on the topic."},
+	{Name: "http.console.trust.loopback", Type: Boolean, Default: "true", OwnKey: true,
+		Doc: "Whether a broker with an authorizer shows the whole console to callers on its own host, as through kubectl port-forward. Set it to false if a proxy on that host forwards other callers."},
 	{Name: "http.console.allowed.hosts", Type: List, Default: "", OwnKey: true,
-		Doc: "Host names, without a port, by which a console without a login may be opened. IP addresses, localhost, the machine's name and the advertised hosts are always allowed."},
+		Doc: "Host names, without a port, by which a console without a login may be opened. IP addresses, localhost, the machine's name and the advertised hosts are always allowed. With an authorizer, every name except localhost needs a login."},
 }
 
 func httpUsersWellFormed(parsed any) bool {
