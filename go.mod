@@ -2,6 +2,9 @@ module kaas
 
 go 1.26.0
 
+// A JVM reads certificates with a negative serial number, and some authorities have one.
+godebug x509negativeserial=1
+
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/VictoriaMetrics/metrics v1.45.0
