@@ -39,7 +39,7 @@ func requireLogin(cfg *config.Broker, next http.Handler) http.Handler {
 		switch {
 		case r.URL.Path == "/healthz" || r.URL.Path == "/readyz":
 			next.ServeHTTP(w, r)
-		case needsCertificate && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0):
+		case needsCertificate && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0):
 			http.Error(w, "this path needs a client certificate", http.StatusForbidden)
 		case len(users) > 0 && !users.admit(r):
 			w.Header().Set("WWW-Authenticate", `Basic realm="kaas", charset="UTF-8"`)
