@@ -143,6 +143,9 @@ func (a *Admin) checkDeletions(r *codec.Request, results []kmsg.DeleteTopicsResp
 		answered[key] = true
 		next := &deletion{result: results[i]}
 		next.name, next.failure = a.checkDeletion(r, image, &next.result, asked[key] > 1)
+		if next.failure == nil && a.RemoteStore && meta.IsInternalTopicName(next.name) {
+			next.failure = fail(kerr.InvalidRequest, "The internal topic %s can't be deleted in cluster mode: all groups or transactions depend on it.", next.name)
+		}
 		if first := byName[next.name]; next.failure == nil && first != nil {
 			first.failure = fail(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
 			continue
