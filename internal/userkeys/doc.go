@@ -4,7 +4,7 @@
 // keys derived from a Secret must not stand in a KafkaUser. The operator's Keeper generates and
 // reads password Secrets, and writes the keys into a few Secrets of fixed names, the key Secrets.
 // The broker's Reader watches only those. Keys belong to a user's uid, so a new user of an old name
-// gets none of them.
+// gets none of them. A user that is restored from a backup adopts its restored Secret.
 //
 // Keys in spec.authentication.scram, which AlterUserScramCredentials writes, win over derived
 // keys. When the password Secret is edited, the Keeper stores a fingerprint of the spec's keys with

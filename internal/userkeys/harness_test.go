@@ -1,6 +1,7 @@
 package userkeys
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
 
 	"kaas/auth"
 	"kaas/internal/limits"
@@ -54,6 +56,7 @@ func (f *fakeAPI) set(name objectName, s *secret) *secret {
 		stored := *s
 		f.version++
 		stored.Namespace, stored.Name, stored.ResourceVersion = name.namespace, name.name, strconv.Itoa(f.version)
+		stored.UID = cmp.Or(stored.UID, types.UID("secret-"+stored.ResourceVersion))
 		f.secrets[name] = &stored
 	}
 	for watcher := range f.watchers {

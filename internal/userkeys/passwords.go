@@ -94,9 +94,12 @@ func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState,
 	if u.shard.unusable != nil {
 		return problem(reasonSecretConflict, "the user's SCRAM keys belong in Secret %s/%s, but %v", k.namespace, u.shard.name.name, u.shard.unusable), nil
 	}
-	derived := u.shard.records[u.Metadata.UID]
+	derived, err := k.recordOf(ctx, u)
+	if err != nil {
+		return kube.PasswordState{}, err
+	}
 	specWins := u.ofSpec != nil && !derived.winsOver(u.ofSpec)
-	if derived == nil && len(u.shard.records) >= limits.UsersPerKeySecret && (u.explicit || !specWins) {
+	if u.shard.records[u.Metadata.UID] == nil && len(u.shard.records) >= limits.UsersPerKeySecret && (u.explicit || !specWins) {
 		state := problem(reasonTooManyUsers, "Secret %s/%s holds the SCRAM keys of %d users and is full; delete users that have a password, or create this one again to give it another of the %d Secrets",
 			k.namespace, u.shard.name.name, limits.UsersPerKeySecret, limits.KeySecrets)
 		state.Retry = true
@@ -106,11 +109,17 @@ func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState,
 	if err != nil {
 		return kube.PasswordState{}, err
 	}
+	usable := false
 	if source != nil {
 		u.known.secretVersion = source.ResourceVersion
+		if usable = u.explicit || ownedBy(source, u.Metadata.UID); !usable {
+			if usable, err = k.adopt(ctx, u, source); err != nil {
+				return kube.PasswordState{}, err
+			}
+		}
 	}
 	switch {
-	case source != nil && (u.explicit || ownedBy(source, u.Metadata.UID)):
+	case usable:
 	case u.explicit:
 		return problem(reasonSecretNotFound, "there is no Secret %s, which spec.authentication.password names", name), nil
 	case specWins:
@@ -122,7 +131,7 @@ func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState,
 			return kube.PasswordState{}, err
 		}
 	}
-	return k.followPassword(ctx, u, source)
+	return k.followPassword(ctx, u, source, derived)
 }
 
 func ownedBy(s *secret, uid string) bool {
@@ -158,12 +167,11 @@ func (k *Keeper) generate(ctx context.Context, u *subject) (*secret, error) {
 }
 
 // followPassword stores the keys of the Secret's password unless they are stored already.
-func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret) (kube.PasswordState, error) {
+func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret, derived *record) (kube.PasswordState, error) {
 	password := string(source.Data[u.key])
 	if password == "" {
 		return problem(reasonInvalidSecret, "Secret %s has no value under %.100q", source.Name, u.key), nil
 	}
-	derived := u.shard.records[u.Metadata.UID]
 	if edited := derived != nil && !derived.credential().Matches(password); edited || derived == nil {
 		if edited {
 			// An edit supersedes the keys that the spec has by now, which the watch may not have shown.
@@ -188,6 +196,10 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret)
 		if derived, err = derived.withSHA256(password); err != nil {
 			return problem(reasonInvalidSecret, "Secret %s: %v", source.Name, err), nil
 		}
+	}
+	if derived.User == "" && (u.ofSpec != nil || u.ofSpecSHA256 != nil) {
+		tagged := *derived
+		tagged.User, derived = u.object.tag(), &tagged
 	}
 	if derived != u.shard.records[u.Metadata.UID] || u.shard.incomplete {
 		next := maps.Clone(u.shard.records)

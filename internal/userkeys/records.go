@@ -58,6 +58,8 @@ type record struct {
 	SHA256 []byte `json:"sha256,omitempty"`
 	// ReplacesSHA256 is Replaces for the spec's keys for SCRAM-SHA-256.
 	ReplacesSHA256 string `json:"replaces256,omitempty"`
+	// User is the tag of the user's name, once its spec has had keys.
+	User string `json:"user,omitempty"`
 }
 
 // credentialSHA256 returns nil for a record without such keys.

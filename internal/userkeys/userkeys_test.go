@@ -303,13 +303,13 @@ func TestFullKeySecret(t *testing.T) {
 	user := c.create("alice", "")
 	key := make([]byte, scram.KeyBytes)
 	largest := &record{Salt: key[:24], StoredKey: key, ServerKey: key, Iterations: scram.MinIterations, Replaces: fingerprint(&scram.Credential{})}
-	largest.SHA256, largest.ReplacesSHA256 = key, largest.Replaces
+	largest.SHA256, largest.ReplacesSHA256, largest.User = key, largest.Replaces, objectName{}.tag()
 	full := records{}
 	for i := range limits.UsersPerKeySecret {
 		full[fmt.Sprintf("%036d", i)] = largest
 	}
 	content := full.encode()
-	if len(content) > 503*limits.UsersPerKeySecret || len(content) > 1<<20 {
+	if len(content) > 521*limits.UsersPerKeySecret || len(content) > 1<<20 {
 		t.Errorf("a full Secret has %d bytes", len(content))
 	}
 	c.setSecret(c.keySecretOf(user), &secret{Type: keySecretType, Data: map[string][]byte{keySecretKey: content}})
