@@ -348,7 +348,7 @@ func (a *Admin) createdTopic(r *codec.Request, topic *newTopic) kmsg.CreateTopic
 		return result
 	}
 	result.NumPartitions, result.ReplicationFactor = topic.partitions, topic.replication
-	for _, entry := range a.Config.DescribeTopic(maps.Clone(topic.overrides)) {
+	for _, entry := range a.Config.DescribeTopicAsWritten(maps.Clone(topic.overrides)) {
 		value := kmsg.NewCreateTopicsResponseTopicConfig()
 		value.Name, value.ReadOnly, value.IsSensitive = entry.Key.Name, entry.ReadOnly, entry.Key.Sensitive()
 		value.Source = int8(entry.Source)

@@ -69,8 +69,24 @@ func (b *Broker) IsSet(name string) bool {
 }
 
 // DescribeTopic returns what is in force for a topic with these overrides, by
-// name. As in Kafka, the chain of a key is that of its first synonym.
+// name. As in Kafka, values are parsed, the chain of a key is that of its first
+// synonym, and the broker's values in a chain stay as they were written.
 func (b *Broker) DescribeTopic(overrides map[string]string) []Entry {
+	entries := b.DescribeTopicAsWritten(overrides)
+	for i := range entries {
+		e := &entries[i]
+		if !e.Null && e.Value != e.Key.Default {
+			e.Value = e.Key.described(e.Value)
+		}
+		if e.Source == SourceTopic {
+			e.Synonyms[0].Value = e.Value
+		}
+	}
+	return entries
+}
+
+// DescribeTopicAsWritten is DescribeTopic without the parsing, as Kafka answers CreateTopics.
+func (b *Broker) DescribeTopicAsWritten(overrides map[string]string) []Entry {
 	entries := make([]Entry, 0, len(topicKeys))
 	for _, k := range TopicKeys() {
 		value, isSet := overrides[k.Name]
@@ -122,6 +138,9 @@ func (b *Broker) Describe() []Entry {
 func (b *Broker) describe(k *Key) Entry {
 	e := Entry{Key: k, Source: SourceDefault, ReadOnly: !k.Changeable(), Synonyms: b.chain(k.Name)}
 	value, ok := b.get(k.Name)
+	if ok && baseKey(k.Name) == k.Name { // Kafka does not parse the keys of a listener
+		value = k.described(value)
+	}
 	if !ok && !k.NullDefault {
 		value, ok = k.Default, true
 	}

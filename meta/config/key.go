@@ -252,17 +252,41 @@ func canonical(parsed any) string {
 	return parsed.(string)
 }
 
-// formatDouble renders as Java's Double.toString where the two agree on
-// notation: at least one digit after the point.
+// formatDouble renders as Java's Double.toString: with at least one digit after the point, and with
+// an exponent below 0.001 and from ten million.
 func formatDouble(f float64) string {
-	if f == math.MaxFloat64 {
-		return "1.7976931348623157E308"
+	if math.IsInf(f, 0) {
+		return strings.TrimPrefix(strconv.FormatFloat(f, 'f', -1, 64), "+") + "inity"
 	}
-	s := strconv.FormatFloat(f, 'f', -1, 64)
-	if !strings.Contains(s, ".") {
-		s += ".0"
+	digits, suffix := strconv.FormatFloat(f, 'f', -1, 64), ""
+	if size := math.Abs(f); size >= 1e7 || size < 1e-3 && size != 0 {
+		var exponent string
+		digits, exponent, _ = strings.Cut(strconv.FormatFloat(f, 'E', -1, 64), "E")
+		n, _ := strconv.Atoi(exponent) // FormatFloat wrote it
+		suffix = "E" + strconv.Itoa(n)
 	}
-	return s
+	if !strings.Contains(digits, ".") {
+		digits += ".0"
+	}
+	return digits + suffix
+}
+
+// described is a value as DescribeConfigs shows it: parsed, and rendered again. Text that does not
+// parse, which a key without effect can hold, stays as it is.
+func (k *Key) described(value string) string {
+	parsed, ok := k.parseType(strings.TrimSpace(value))
+	if !ok {
+		return value
+	}
+	if list, isList := parsed.([]string); isList && len(list) > 1 { // Kafka drops repeated elements
+		seen := map[string]bool{}
+		parsed = slices.DeleteFunc(list, func(element string) bool {
+			repeated := seen[element]
+			seen[element] = true
+			return repeated
+		})
+	}
+	return canonical(parsed)
 }
 
 // check restricts the values of a type; the zero check takes them all.

@@ -85,7 +85,7 @@ func (n *NamedKeys) Describe(b *Broker, overrides map[string]string) []Entry {
 		}
 		e := Entry{Key: k, Source: SourceDefault, Value: k.Default, ReadOnly: k.Standing == Refused}
 		if isSet {
-			e.Synonyms = append(e.Synonyms, Value{k.Name, value, n.source})
+			e.Synonyms = append(e.Synonyms, Value{k.Name, k.described(value), n.source})
 		}
 		switch {
 		case len(k.Synonyms) > 0 && BrokerKey(k.Synonyms[0].Name) != nil:
@@ -96,7 +96,7 @@ func (n *NamedKeys) Describe(b *Broker, overrides map[string]string) []Entry {
 			e.Synonyms = append(e.Synonyms, Value{k.Name, k.Default, SourceDefault})
 		}
 		if len(e.Synonyms) > 0 {
-			e.Value, e.Source = e.Synonyms[0].Value, e.Synonyms[0].Source
+			e.Value, e.Source = k.described(e.Synonyms[0].Value), e.Synonyms[0].Source
 		}
 		entries = append(entries, e)
 	}
