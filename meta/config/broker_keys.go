@@ -321,6 +321,8 @@ var generalKeys = []Key{
 		Doc: "Kafka's plug-in that validates CreateTopics."},
 	{Name: "alter.config.policy.class.name", Type: Class, NullDefault: true, Standing: Refused, Why: "Java plug-ins cannot run in kaas, and a broker that ignores the policy would let everything pass",
 		Doc: "Kafka's plug-in that validates AlterConfigs."},
+	{Name: "delete.topic.policy.class.name", Type: Class, NullDefault: true, OwnKey: true, Standing: Refused, Why: "Java plug-ins cannot run in kaas, and a broker that ignores the policy would let everything pass; use delete.topic.policy",
+		Doc: "Plug-in that validates DeleteTopics, as proposed for Kafka."},
 	{Name: "client.quota.callback.class", Type: Class, NullDefault: true, Standing: Refused, Why: "Java plug-ins cannot run in kaas, and a broker that ignores it would enforce other quotas",
 		Doc: "Kafka's plug-in that computes quotas."},
 	{Name: "principal.builder.class", Type: Class, Default: defaultPrincipalBuilder, Only: []string{defaultPrincipalBuilder}, Dynamic: true, AtStart: true, Standing: Refused, Why: "Java plug-ins cannot run in kaas, and a broker that ignores it would name other principals",

@@ -100,6 +100,7 @@ var safeguards = sync.OnceValue(func() []safeguard {
 		{key: "delete.topic.policy", loss: lossPolicy, asksMore: differs},
 		{key: "create.topic.policy.class.name", loss: lossPolicy, asksMore: differs},
 		{key: "alter.config.policy.class.name", loss: lossPolicy, asksMore: differs},
+		{key: "delete.topic.policy.class.name", loss: lossPolicy, asksMore: differs},
 		{key: "client.quota.callback.class", loss: lossLimit, asksMore: differs},
 		{key: "max.connections", loss: lossLimit, asksMore: lower},
 		{key: "max.connections.per.ip", loss: lossLimit, asksMore: lower},
