@@ -28,7 +28,19 @@ func (b *Broker) deriveFromImages(in *input) {
 			b.deriveFromBitnami(in)
 		}
 	}
+	b.deriveMechanisms(in)
 	b.deriveFromJAASFile(in)
+}
+
+// deriveMechanisms enables the mechanisms that Bitnami's image has by default. That image takes an
+// empty variable for an unset one.
+func (b *Broker) deriveMechanisms(in *input) {
+	_, users := lookup(in.env, "KAFKA_CLIENT_USERS", "KAFKA_CLIENT_USERS_FILE")
+	origin, isSet := in.origins[mechanismsKey]
+	isSet = isSet && (in.has(mechanismsKey) || !strings.HasPrefix(origin, bitnamiPrefix))
+	if b.Authenticates() && !isSet && (isForBitnami(in.env) || users != "") {
+		in.set(mechanismsKey, "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", "the default of Bitnami's image")
+	}
 }
 
 // deriveFromSecretsDir reads KAFKA_SSL_KEYSTORE_FILENAME and its like. As in the images, they win

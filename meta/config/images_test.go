@@ -153,3 +153,22 @@ func TestClientUsersNeedAListenerThatAuthenticates(t *testing.T) {
 		t.Errorf("without a SASL listener: %v, %v", warnings, err)
 	}
 }
+
+func TestMechanismsOfBitnami(t *testing.T) {
+	t.Parallel()
+	const sasl, all = "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:9092", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"
+	for _, c := range []struct{ file, env, want string }{
+		{"", sasl, all},
+		{"", sasl + " KAFKA_CFG_SASL_ENABLED_MECHANISMS=", all},
+		{"", "KAFKA_LISTENERS=SASL_PLAINTEXT://:9092 KAFKA_CLIENT_USERS=a KAFKA_CLIENT_PASSWORDS=b", all},
+		{"", sasl + " KAFKA_CFG_SASL_ENABLED_MECHANISMS=SCRAM-SHA-256", "SCRAM-SHA-256"},
+		{"sasl.enabled.mechanisms=SCRAM-SHA-256", sasl, "SCRAM-SHA-256"},
+		{"listener.name.sasl_plaintext.sasl.enabled.mechanisms=SCRAM-SHA-256", sasl, "SCRAM-SHA-256"},
+		{"", "KAFKA_LISTENERS=SASL_PLAINTEXT://:9092", "SCRAM-SHA-512"},
+		{"", "KAFKA_CFG_LISTENERS=PLAINTEXT://:9092", "SCRAM-SHA-512"},
+	} {
+		if got := strings.Join(mustLoad(t, c.file, strings.Fields(c.env)...).SaslEnabledMechanisms, ","); got != c.want {
+			t.Errorf("%q %s: %s, want %s", c.file, c.env, got, c.want)
+		}
+	}
+}
