@@ -52,7 +52,8 @@ Configuration keys, defaults and units are Apache Kafka's. They are listed in
 docs/reference/configuration.md. KAFKA_ environment variables override the file
 (KAFKA_LOG_DIRS and KAFKA_CFG_LOG_DIRS set log.dirs), and --override overrides both.
 A setting that kaas cannot apply causes a warning. It is an error if ignoring it
-would weaken security or keep data for less time.
+would weaken security or keep data for less time, or if it names other nodes of a
+Kafka cluster, as controller.quorum.voters can.
 
 SIGTERM, SIGINT and SIGHUP stop the broker. It stops accepting connections, answers
 the requests in flight, syncs its logs and exits with status 0. A second signal makes
@@ -86,6 +87,13 @@ passwords) are refused. ACLs are accepted but not stored.`,
 			options.Restarted = os.Getenv(restartedVariable) != ""
 			if options.Kubernetes, err = mode.connect(cmd, os.Getenv("MY_POD_NAME"), logger); err != nil {
 				return err
+			}
+			notes, err := cfg.CheckContainer(options.Kubernetes != nil)
+			if err != nil {
+				return err
+			}
+			for _, note := range notes {
+				logger.Warn(note)
 			}
 			return serve(options, started)
 		},

@@ -111,3 +111,48 @@ func TestImage(t *testing.T) {
 	b.roundTrip("second", "first")
 	b.stop()
 }
+
+// TestServicesOfOtherImages replaces the container of a compose service and keeps only its volume.
+func TestServicesOfOtherImages(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, mountPoint, env string
+		user                  syscall.Credential
+	}{
+		{"Confluent", "/var/lib/kafka/data", "KAFKA_NODE_ID=1", syscall.Credential{Uid: 65532, Gid: 65532}},
+		{"Bitnami with its user", "/bitnami", "KAFKA_CFG_NODE_ID=0", syscall.Credential{Uid: 1001}},
+		{"Apache without a volume", "", "KAFKA_LOG_DIRS=/tmp/logs", syscall.Credential{Uid: 65532, Gid: 65532}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			volume := filepath.Join(t.TempDir(), "volume")
+			var earlier []string
+			for _, value := range []string{"first", "second"} {
+				root, image := unpackImage(t, runtime.GOARCH)
+				n := newNamespace(t)
+				must(t, os.Mkdir(root+"/proc", 0o755))
+				n.mount(t, "proc", root+"/proc", "proc", syscall.MS_RDONLY, "")
+				if c.mountPoint != "" {
+					if earlier == nil { // as an engine fills a new named volume
+						run(t, root, "cp", "-a", root+c.mountPoint, volume)
+					}
+					n.mount(t, volume, root+c.mountPoint, "", syscall.MS_BIND, "")
+				}
+				config := image.Config
+				b := n.startBroker(t, &exec.Cmd{
+					Path: config.Entrypoint[0], Args: slices.Concat(config.Entrypoint, config.Cmd), Env: append(config.Env, c.env), Dir: config.WorkingDir,
+					SysProcAttr: &syscall.SysProcAttr{Chroot: root, Credential: &c.user},
+				}, "127.0.0.1:9092")
+				b.roundTrip(value, earlier...)
+				b.stop()
+				if warned := strings.Contains(b.log.String(), "is on no volume"); warned != (c.mountPoint == "") {
+					t.Errorf("the broker warns that its data is on no volume: %t", warned)
+				}
+				if c.mountPoint == "" {
+					return
+				}
+				earlier = append(earlier, value)
+			}
+		})
+	}
+}

@@ -67,3 +67,22 @@ func TestVerdicts(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingsThatStopTheStartAreErrors(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, setting := range []string{
+		"delete.topic.policy.class.name=com.example.Policy", "delete.topic.policy.class.nme=com.example.Policy",
+		"controller.quorum.voters=1@a:9093,2@b:9093",
+	} {
+		if err := os.WriteFile("server.properties", []byte("num.partitions=1\n"+setting), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		report, err := Paths(t.Context(), []string{"."}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f := report.Findings; len(f) != 1 || f[0].Severity != severityError || f[0].Line != 2 {
+			t.Errorf("%s: %+v", setting, f)
+		}
+	}
+}

@@ -15,6 +15,8 @@ type Broker struct {
 	// Dev is the in-memory mode (--dev); no key sets it.
 	Dev bool
 
+	image imageState
+
 	NodeID     int32  `key:"node.id"`
 	BrokerRack string `key:"broker.rack"`
 

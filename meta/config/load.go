@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"kaas/internal/container"
 )
 
 // Warning is one line for the operator about settings that do nothing.
@@ -21,9 +23,14 @@ type Warning struct {
 // env (as os.Environ returns it), then overrides ("key=value"); what comes
 // later wins. The error of a bad value names the key, the value and what is
 // allowed; nothing has been touched then. A setting that kaas cannot apply is an
-// error too if the broker would be less protected, or keep less data, without it.
+// error too if the broker would be less protected, or keep less data, without it,
+// and so is the configuration of one node of a larger Kafka cluster.
 func LoadBroker(files, env, overrides []string) (*Broker, []Warning, error) {
-	in, err := readInput(files, env, overrides)
+	return loadBelow("", files, env, overrides)
+}
+
+func loadBelow(root container.Root, files, env, overrides []string) (*Broker, []Warning, error) {
+	in, image, err := imageInput(root, files, env, overrides)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -32,6 +39,7 @@ func LoadBroker(files, env, overrides []string) (*Broker, []Warning, error) {
 	if err != nil {
 		return nil, nil, in.explain(err)
 	}
+	b.image = image
 	return b, warnings, nil
 }
 
@@ -62,6 +70,9 @@ func build(in *input) (*Broker, []Warning, error) {
 	if err := b.fill(); err != nil {
 		return nil, nil, err
 	}
+	if err := b.checkOtherNodes(in); err != nil {
+		return nil, nil, err
+	}
 	dropped, err := b.fillListeners()
 	if err != nil {
 		return nil, nil, err
@@ -80,7 +91,7 @@ func build(in *input) (*Broker, []Warning, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return b, slices.Concat(b.ignoredWarnings(in, dropped), in.warnings, imageWarnings, b.clientAuthWarnings(), b.securityWarnings()), nil
+	return b, slices.Concat(b.ignoredWarnings(in, dropped), in.warnings, in.zooKeeperWarnings(), imageWarnings, b.clientAuthWarnings(), b.securityWarnings()), nil
 }
 
 // takeKnownKeys checks the value of every key that has a row, and stores it in b.set.

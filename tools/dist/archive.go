@@ -15,7 +15,7 @@ import (
 type entry struct {
 	name  string
 	mode  int64
-	owner int // user and group
+	owner int // the user; the group is 0
 	data  []byte
 }
 
@@ -23,7 +23,7 @@ func tarOf(entries []entry, modified time.Time) ([]byte, error) {
 	var out bytes.Buffer
 	w := tar.NewWriter(&out)
 	for _, e := range entries {
-		header := tar.Header{Typeflag: tar.TypeReg, Name: e.name, Mode: e.mode, Uid: e.owner, Gid: e.owner, Size: int64(len(e.data)), ModTime: modified}
+		header := tar.Header{Typeflag: tar.TypeReg, Name: e.name, Mode: e.mode, Uid: e.owner, Size: int64(len(e.data)), ModTime: modified}
 		if strings.HasSuffix(e.name, "/") {
 			header.Typeflag = tar.TypeDir
 		}

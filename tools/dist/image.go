@@ -48,18 +48,27 @@ func packImage(b build, name string) ([]byte, error) {
 
 // newImage must stay in step with the Dockerfile.
 func newImage(b build) (v1.Image, error) {
-	root, err := tarOf([]entry{
-		{name: "data/", mode: 0o755, owner: imageUser},
+	entries := []entry{
 		{name: "etc/", mode: 0o755},
 		{name: "etc/group", mode: 0o644, data: fmt.Appendf(nil, "kaas:x:%d:\n", imageUser)},
 		{name: "etc/passwd", mode: 0o644, data: fmt.Appendf(nil, "kaas:x:%d:%[1]d:kaas:/data:/sbin/nologin\n", imageUser)},
 		{name: "etc/ssl/", mode: 0o755},
 		{name: "etc/ssl/certs/", mode: 0o755},
 		{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: rootCertificates()},
+		{name: "tmp/", mode: 0o1777},
+		{name: "tmp/kafka-logs/", mode: 0o1777},
+		{name: "tmp/kraft-combined-logs/", mode: 0o1777},
 		{name: "usr/", mode: 0o755},
 		{name: "usr/bin/", mode: 0o755},
 		{name: "usr/bin/kaas", mode: 0o755, data: b.binary},
-	}, b.time)
+	}
+	// A new named volume gets the owner and mode of the directory that it covers. These are the places
+	// of the common Kafka images. Group 0 is the group of any other --user.
+	for _, dir := range []string{"bitnami/", "bitnami/kafka/", "bitnami/kafka/data/", "data/", "kafka/", "kafka/data/",
+		"var/", "var/lib/", "var/lib/kafka/", "var/lib/kafka/data/"} {
+		entries = append(entries, entry{name: dir, mode: 0o775, owner: imageUser})
+	}
+	root, err := tarOf(entries, b.time)
 	if err != nil {
 		return nil, err
 	}
@@ -76,8 +85,8 @@ func newImage(b build) (v1.Image, error) {
 			User:       fmt.Sprintf("%d:%[1]d", imageUser),
 			Entrypoint: []string{"/usr/bin/kaas"},
 			Cmd:        []string{"broker"},
-			// log.dir, so that log.dirs from a file, a variable or a flag wins.
-			Env:          []string{"PATH=/usr/bin", "KAFKA_LOG_DIR=/data", "KAFKA_HTTP_ADDRESS=:8080"},
+			// A KAFKA_ variable would override a mounted file.
+			Env:          []string{"PATH=/usr/bin", "KAAS_IMAGE=true"},
 			WorkingDir:   "/data",
 			Volumes:      map[string]struct{}{"/data": {}},
 			ExposedPorts: map[string]struct{}{"9092/tcp": {}, "8080/tcp": {}},
