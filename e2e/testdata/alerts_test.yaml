@@ -320,3 +320,71 @@ tests:
       - alertname: KaasNoOperator
         eval_time: 30m
         exp_alerts: []
+  # The operator's pods are gone, and so are their series.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_controller_active{namespace="gone",job="kaas-headless",instance="a"}', values: '1x40'}
+      - {series: 'kaas_operator_leader{namespace="gone",job="kaas-operator",instance="b"}', values: '1x5 stale'}
+      - {series: 'kaas_controller_active{namespace="fine",job="kaas-headless",instance="c"}', values: '1x40'}
+      - {series: 'kaas_operator_leader{namespace="fine",job="kaas-operator",instance="d"}', values: '1x40'}
+    alert_rule_test:
+      - alertname: KaasNoOperator
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: gone, job: kaas-headless}
+            exp_annotations: {summary: "No operator of kaas-headless holds the Lease."}
+  # A new pod crashes before its first scrape.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="kaas",instance="a"}', values: '1x40'}
+      - {series: 'kaas_build_info{job="kaas",instance="a"}', values: '1x40'}
+      - {series: 'up{job="kaas",instance="new"}', values: '0x40'}
+    alert_rule_test:
+      - alertname: KaasDown
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kaas, instance: new}
+            exp_annotations: {summary: "new cannot be scraped."}
+  # All pods of one cluster are gone, and another cluster runs.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_partitions{namespace="gone",job="kaas",instance="a"}', values: '3x10 stale'}
+      - {series: 'kaas_partitions{namespace="fine",job="kaas",instance="b"}', values: '3x40'}
+    alert_rule_test:
+      - alertname: KaasNoBrokers
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: gone, job: kaas}
+            exp_annotations: {summary: "No broker of kaas is running in gone."}
+  # The only cluster is gone: one alert, not one for each half of the rule.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_partitions{job="kaas",instance="a"}', values: '3x10 stale'}
+    alert_rule_test:
+      - alertname: KaasNoBrokers
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kaas}
+            exp_annotations: {summary: "No broker of kaas is running."}
+  # No broker has ever started, although the operator has.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_build_info{job="kaas-operator",instance="a"}', values: '1x40'}
+    alert_rule_test:
+      - alertname: KaasNoBrokers
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: "No broker is running."}
+  # A pod is replaced by one with another address.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_partitions{job="kaas",instance="a"}', values: '3x10 stale'}
+      - {series: 'kaas_partitions{job="kaas",instance="b"}', values: '_x14 3x26'}
+    alert_rule_test:
+      - alertname: KaasNoBrokers
+        eval_time: 13m
+        exp_alerts: []
+      - alertname: KaasNoBrokers
+        eval_time: 30m
+        exp_alerts: []

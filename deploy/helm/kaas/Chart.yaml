@@ -5,5 +5,6 @@ type: application
 version: 0.1.0
 # The default image tag. Build that image with: make image IMAGE=kaas:dev
 appVersion: dev
-kubeVersion: ">=1.27.0-0"
+# A broker takes its advertised address from the label apps.kubernetes.io/pod-index, which 1.28 added.
+kubeVersion: ">=1.28.0-0"
 keywords: [kafka, streaming]

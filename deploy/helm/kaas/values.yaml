@@ -49,7 +49,11 @@ listeners:
   - name: plain
     port: 9092
 
-# Port 8080 of both pods, which has /metrics. The probes need no login.
+# Port 8080 of both pods, which has /metrics and, on brokers, the web console at /console/ (docs/console.md).
+# The probes need no login. Without authorization.enabled or basicAuthSecret, every pod that reaches the port sees the
+# whole console. With authorization.enabled, callers from other pods log in with a Kafka user's password and see what
+# its ACLs allow; set tlsSecret to protect the passwords. `kubectl port-forward` needs no Kafka user.
+# In config, http.console.enable: false turns the console off, and http.console.messages.enable: true shows messages.
 http:
   # A Secret with tls.crt and tls.key. Empty: no TLS.
   tlsSecret: ""
@@ -73,6 +77,10 @@ argocd:
   applicationName: ""
   syncOptions: Prune=false,Delete=false
   compareOptions: IgnoreExtraneous
+
+admin:
+  # The same four values as in argocd. One that is set here wins.
+  argocd: {}
 
 # All brokers share one claim, which stays after `helm uninstall`. An upgrade can only raise its size.
 storage:
@@ -124,6 +132,10 @@ operator:
   affinity: {}
   priorityClassName: ""
 
+# On OpenShift the ids 65532 below are left out, so that it assigns its own. auto: if the API server is OpenShift's.
+# Set true for `helm template`, which does not ask the server, and false if a SecurityContextConstraints allows these ids.
+openShift: auto
+
 # The defaults meet the Pod Security level "restricted". fsGroup lets the broker write to a volume that root owns.
 podSecurityContext:
   runAsNonRoot: true
@@ -145,7 +157,7 @@ podDisruptionBudget:
 # Limits incoming connections; see networkPolicyPeers above.
 networkPolicy:
   enabled: false
-  # Who may reach /metrics. Empty: the pods of this namespace.
+  # Who may reach /metrics and the console. Empty: the pods of this namespace.
   metricsPeers: []
 
 # Needs the CRDs of the Prometheus operator.

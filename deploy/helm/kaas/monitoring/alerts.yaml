@@ -5,11 +5,21 @@ groups:
   - name: kaas
     rules:
       - alert: KaasDown
-        expr: up{job!=""} == 0 and on (job, instance) last_over_time(kaas_build_info{job!=""}[1d])
+        # By job, because a new pod has a new address and may never have answered.
+        expr: up{job!=""} == 0 and on (namespace, job) last_over_time(kaas_build_info{job!=""}[1d])
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped."
+      - alert: KaasNoBrokers
+        # Pods that are gone or pending are no targets. Only a broker with an open log store has this metric.
+        expr: |-
+          (group by (namespace, job) (last_over_time(kaas_partitions{job!=""}[1d])) unless on (namespace, job) kaas_partitions{job!=""})
+          or on () absent(kaas_partitions{job!=""})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "No broker{{ with $labels.job }} of {{ . }}{{ end }} is running{{ with $labels.namespace }} in {{ . }}{{ end }}."
       - alert: KaasNotReady
         expr: kaas_ready{job!=""} == 0
         for: 5m
@@ -117,7 +127,10 @@ groups:
         annotations:
           summary: "Brokers of {{ $labels.job }} are declared dead repeatedly."
       - alert: KaasNoOperator
-        expr: sum by (namespace, job) (kaas_operator_leader{job!=""}) == 0
+        # The second line is for brokers in cluster mode whose operators are all gone.
+        expr: |-
+          sum by (namespace, job) (kaas_operator_leader{job!=""}) == 0
+          or (group by (namespace, job) (kaas_controller_active{job!=""}) unless on (namespace) kaas_operator_leader{job!=""})
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -71,7 +71,9 @@ what `--set config.log.retention.hours=72` produces.
 {{- else if .Values.authorization.superUsers -}}
   {{- fail "authorization.superUsers needs authorization.enabled=true; without it every client may do everything" -}}
 {{- end -}}
-{{- with .Values.argocd -}}{{- if .enabled -}}
+{{- $argocd := deepCopy .Values.argocd -}}
+{{- range $key, $value := (.Values.admin).argocd -}}{{- $_ := set $argocd $key $value -}}{{- end -}}
+{{- with $argocd -}}{{- if .enabled -}}
   {{- $_ := set $own "admin.argocd.enabled" true -}}
   {{- $_ := set $own "admin.argocd.application" (.applicationName | default $.Release.Name) -}}
   {{- $_ := set $own "admin.argocd.sync.options" .syncOptions -}}

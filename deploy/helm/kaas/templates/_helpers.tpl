@@ -45,7 +45,15 @@ serviceAccountName: {{ include "kaas.fullname" $root }}-{{ last . }}
 {{- /* A Service named kafka-something would add KAFKA_ variables, which kaas reads as configuration. */}}
 enableServiceLinks: false
 terminationGracePeriodSeconds: {{ int $values.terminationGracePeriodSeconds }}
-securityContext: {{- toYaml $root.Values.podSecurityContext | nindent 2 }}
+{{- $context := deepCopy ($root.Values.podSecurityContext | default dict) }}
+{{- $openShift := toString $root.Values.openShift }}
+{{- if or (eq $openShift "true") (and (ne $openShift "false") ($root.Capabilities.APIVersions.Has "security.openshift.io/v1")) }}
+{{- /* OpenShift assigns ids from the range of the namespace and refuses others. */}}
+{{- range $key := list "runAsUser" "runAsGroup" "fsGroup" }}
+{{- if eq (int (get $context $key)) 65532 }}{{ $_ := unset $context $key }}{{ end }}
+{{- end }}
+{{- end }}
+securityContext: {{- toYaml $context | nindent 2 }}
 {{- with $root.Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}

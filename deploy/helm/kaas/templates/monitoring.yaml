@@ -13,7 +13,14 @@ metadata:
   labels: {{- merge (fromYaml $labels) (.Values.prometheusRule.labels | default dict) | toYaml | nindent 4 }}
 {{- /* A job is named after its Service. Without this matcher, each release would alert for all others. */}}
 {{- $release := printf "namespace=%q, job=~\"%s-(headless|operator)\"" .Release.Namespace $name }}
-spec: {{- .Files.Get "monitoring/alerts.yaml" | replace "job!=\"\"" $release | fromYaml | toYaml | nindent 2 }}
+{{- $spec := .Files.Get "monitoring/alerts.yaml" | replace "job!=\"\"" $release | fromYaml }}
+{{- if eq (int .Values.broker.replicas) 0 }}{{/* The cluster was stopped on purpose. */}}
+{{- $group := first $spec.groups }}
+{{- $rules := list }}
+{{- range $group.rules }}{{ if ne .alert "KaasNoBrokers" }}{{ $rules = append $rules . }}{{ end }}{{ end }}
+{{- $_ := set $group "rules" $rules }}
+{{- end }}
+spec: {{- toYaml $spec | nindent 2 }}
 {{- end }}
 {{- if (.Values.grafanaDashboard).enabled }}
 ---
