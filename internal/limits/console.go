@@ -12,6 +12,8 @@ const (
 	ConsoleHistory = 15 * time.Minute
 	// ConsoleSeries is the number of topics, and of groups, that one point of the history keeps.
 	ConsoleSeries = 500
+	// ConsoleLagSeries is the number of pairs of group and topic whose lag one point keeps.
+	ConsoleLagSeries = 2000
 	// ConsoleAnswerTimeout bounds one broker's part of a page. It is below PeerTimeout, which would
 	// close the connection that transaction markers use.
 	ConsoleAnswerTimeout = 3 * time.Second
@@ -32,6 +34,19 @@ const (
 	ConsoleDenials = 100
 	// ConsoleNameBytes is where a client's text is cut in a table or a denial.
 	ConsoleNameBytes = 512
+)
+
+// Logins of Kafka users to the console. One password is verified at a time.
+const (
+	// HTTPPasswordWait is how long a password waits for its turn.
+	HTTPPasswordWait = 5 * time.Second
+	// HTTPPasswordPauses is the pause after a wrong password, as a multiple of the time that it took
+	// to verify. Wrong passwords thus get a quarter of one processor.
+	HTTPPasswordPauses = 3
+	// HTTPPasswordLanes is the number of queues that take turns. A hash of the client's address chooses one.
+	HTTPPasswordLanes = 64
+	// HTTPVerifiedPasswords is the number of right passwords that need no second key derivation.
+	HTTPVerifiedPasswords = 1024
 )
 
 // Browsing messages in the console. A page has at most ConsoleRows messages.
