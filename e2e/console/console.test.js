@@ -17,9 +17,9 @@ const faults = [];
 let browser, broker, origin, loading, load;
 
 // startBroker returns the process, its Kafka client and the origin of its console.
-async function startBroker() {
+async function startBroker(...more) {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), "kaas-console-"));
-  const settings = ["listeners=PLAINTEXT://127.0.0.1:0", "http.address=127.0.0.1:0", "http.console.messages.enable=true", "group.initial.rebalance.delay.ms=0"];
+  const settings = ["listeners=PLAINTEXT://127.0.0.1:0", "http.address=127.0.0.1:0", "http.console.messages.enable=true", "group.initial.rebalance.delay.ms=0", ...more];
   const child = spawn(process.env.KAAS_BIN, ["broker", ...settings.flatMap((s) => ["--override", s])], { cwd: dir, stdio: ["ignore", "pipe", "pipe"] });
   const exited = once(child, "exit").then(() => fs.rmSync(dir, { recursive: true }));
   process.on("exit", () => child.kill("SIGKILL"));
@@ -176,6 +176,25 @@ test("the policy refuses markup from a script", async () => {
   await page.goto(`${origin}/console/brokers`);
   await screenshot(page, "brokers");
   await assert.rejects(page.evaluate(() => (document.body.innerHTML = "<b>")), /TrustedHTML/);
+});
+
+test("a local caller logs in, and then sees only what the user may", async (t) => {
+  const guarded = await startBroker(
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users=User:ANONYMOUS",
+    "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.2:0",
+    "sasl.enabled.mechanisms=PLAIN",
+    'listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="secret";',
+  );
+  t.after(guarded.stop);
+  const admin = await guarded.connect(guarded.kafka.admin());
+  await admin.createTopics({ topics: [{ topic: "orders" }] });
+  const page = await open(`${guarded.origin}/console/`, { httpCredentials: { username: "ann", password: "secret" } });
+  assert.deepEqual(await column(page, "topics"), ["orders"]);
+  await page.getByRole("link", { name: "Log in" }).click();
+  await page.getByText("User:ann").waitFor();
+  assert.deepEqual(await column(page, "topics"), []);
+  await screenshot(page, "login");
 });
 
 test("10,000 topics are paged and filtered, and a broker that is gone is reported", async (t) => {

@@ -51,13 +51,27 @@ type summary struct {
 	Partitions int64
 	Topics     map[string]Totals
 	Latency    [latencyBuckets]int64
+	// TopicPartitions has the parts of Partitions. Older brokers do not send it.
+	TopicPartitions map[string]int64
 }
 
 // groupRow is a group's lag, summed over its partitions. Figures that are not known are -1.
 type groupRow struct {
 	ID, Protocol, State string
-	Members, Lag        int64
-	LagSeconds          float64
+	Members             int64
+	lagSum
+	// Topics has the parts of the sum. It is nil if they are not known, as from an older broker.
+	Topics []topicLag
+}
+
+type lagSum struct {
+	Lag        int64
+	LagSeconds float64
+}
+
+type topicLag struct {
+	Topic string
+	lagSum
 }
 
 // reply is one broker's answer. It may be incomplete if err is set.
@@ -197,7 +211,7 @@ func (c *Console) groups(ctx context.Context, a *answer) []lag.Group {
 func (c *Console) summarize() *summary {
 	c.ProduceLatency.wanted.Store(true)
 	c.latencyTimer.Reset(4 * limits.ConsoleSampleInterval)
-	s := &summary{Version: c.Version, Started: c.started, Topics: map[string]Totals{}, Latency: c.ProduceLatency.read()}
+	s := &summary{Version: c.Version, Started: c.started, Topics: map[string]Totals{}, TopicPartitions: map[string]int64{}, Latency: c.ProduceLatency.read()}
 	if ready, reasons := c.Health.State(); !ready {
 		s.NotReady = reasons
 	}
@@ -205,24 +219,32 @@ func (c *Console) summarize() *summary {
 		t := s.Topics[p.Topic]
 		s.Topics[p.Topic] = Totals{t.SizeBytes + p.SizeBytes, t.BytesIn + p.BytesIn, t.BytesOut + p.BytesOut, t.RecordsIn + p.RecordsIn}
 		s.Partitions++
+		s.TopicPartitions[p.Topic]++
 	}
 	return s
 }
 
-// sumLag gives no total if a part of it is not known, because that would look like progress.
+// sumLag needs the partitions sorted by topic.
 func sumLag(g lag.Group, partitions []lag.Partition) groupRow {
-	row := groupRow{ID: g.ID, Protocol: g.Protocol, State: g.State, Members: int64(g.Members)}
-	for _, p := range partitions {
-		if p.Offsets < 0 || row.Lag < 0 {
-			row.Lag = -1
-		} else {
-			row.Lag += p.Offsets
+	row := groupRow{ID: g.ID, Protocol: g.Protocol, State: g.State, Members: int64(g.Members), Topics: []topicLag{}}
+	for i, p := range partitions {
+		if i == 0 || p.Topic != partitions[i-1].Topic {
+			row.Topics = append(row.Topics, topicLag{Topic: p.Topic})
 		}
-		if p.Seconds < 0 || row.LagSeconds < 0 {
-			row.LagSeconds = -1
-		} else {
-			row.LagSeconds = max(row.LagSeconds, p.Seconds)
-		}
+		part, topic := lagSum{p.Offsets, p.Seconds}, &row.Topics[len(row.Topics)-1]
+		row.lagSum, topic.lagSum = row.plus(part), topic.plus(part)
 	}
 	return row
+}
+
+// plus gives no total if a part of it is not known, because that would look like progress.
+func (s lagSum) plus(part lagSum) lagSum {
+	sum := lagSum{s.Lag + part.Lag, max(s.LagSeconds, part.LagSeconds)}
+	if s.Lag < 0 || part.Lag < 0 {
+		sum.Lag = -1
+	}
+	if s.LagSeconds < 0 || part.LagSeconds < 0 {
+		sum.LagSeconds = -1
+	}
+	return sum
 }

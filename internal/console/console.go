@@ -72,13 +72,15 @@ type Options struct {
 	ProduceLatency *Latency
 	Peers          *peer.Node
 	Assignment     assignment.Log
-	// HasLogin says that the caller of ServeHTTP checks a password or a certificate.
-	HasLogin bool
 	// Hosts are the names that are accepted without a login, besides localhost and IP addresses.
 	Hosts []string
 }
 
-// Console is an http.Handler for the paths below /console, without that prefix.
+// LoginPath leads to the first page. The server demands a password for it, because a browser asks
+// its user for one only then.
+const LoginPath = "/login"
+
+// Console serves the paths below /console, without that prefix.
 type Console struct {
 	Options
 	started time.Time
@@ -121,9 +123,9 @@ var pageTemplate = sync.OnceValue(func() *template.Template {
 	}).ParseFS(files, "templates/page.html"))
 })
 
-// ServeHTTP implements http.Handler.
-func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !c.admit(w, r) {
+// Serve answers a request of a caller that the server has identified.
+func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
+	if !c.admit(w, r, caller) {
 		return
 	}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
@@ -135,13 +137,17 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "/assets/console.css", "/assets/console.js", "/assets/icon.svg":
 		http.ServeFileFS(w, r, files, path)
 		return
+	case LoginPath:
+		w.Header().Set("Location", "./")
+		w.WriteHeader(http.StatusFound)
+		return
 	}
 	build := c.route(r.URL.Path)
 	if build == nil {
 		http.NotFound(w, r)
 		return
 	}
-	status, body, err := c.render(r, build)
+	status, body, err := c.render(r.Context(), c.newPage(r, caller), build)
 	if err != nil {
 		if !errors.Is(err, errBusy) {
 			c.failures.Warn(c.Logger, "cannot build a page of the console", "path", r.URL.Path, "error", err)
@@ -158,8 +164,8 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = sender.SetWriteDeadline(time.Time{}) // the connection may be used for other paths
 }
 
-func (c *Console) render(r *http.Request, build func(*page) error) (status int, body []byte, err error) {
-	ctx, cancel := context.WithTimeout(r.Context(), limits.ConsoleRequestTimeout)
+func (c *Console) render(ctx context.Context, p *page, build func(*page) error) (status int, body []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, limits.ConsoleRequestTimeout)
 	defer cancel()
 	select {
 	case c.requests <- struct{}{}:
@@ -167,7 +173,6 @@ func (c *Console) render(r *http.Request, build func(*page) error) (status int, 
 	case <-ctx.Done():
 		return 0, nil, errBusy
 	}
-	p := c.newPage(r)
 	if err := build(p); err != nil {
 		return 0, nil, err
 	}

@@ -6,15 +6,13 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-
-	"kaas/codec"
 )
 
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
 // admit sets the security headers. It answers and returns false if the request may come from another site's page.
-func (c *Console) admit(w http.ResponseWriter, r *http.Request) bool {
+func (c *Console) admit(w http.ResponseWriter, r *http.Request, caller Caller) bool {
 	h := w.Header()
 	h.Set("Content-Security-Policy", contentSecurityPolicy)
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
@@ -23,7 +21,7 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) bool {
 	h.Set("Cache-Control", "no-store")
 	site := r.Header.Get("Sec-Fetch-Site")
 	switch {
-	case !c.HasLogin && !c.knowsHost(r.Host):
+	case !caller.LoggedIn && !c.knowsHost(HostName(r)):
 		http.Error(w, "the console has no login and does not know this host name; "+
 			"add the name to http.console.allowed.hosts, set http.auth.users, or use the IP address", http.StatusForbidden)
 	case (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document":
@@ -36,25 +34,18 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) bool {
 
 // knowsHost prevents DNS rebinding, in which a foreign page's own name resolves to this broker.
 func (c *Console) knowsHost(host string) bool {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
+	if _, err := netip.ParseAddr(host); err == nil {
 		return true
 	}
-	host = strings.TrimSuffix(host, ".")
 	same := func(known string) bool { return known != "" && strings.EqualFold(known, host) }
 	return same("localhost") || slices.ContainsFunc(c.Hosts, same)
 }
 
-// caller returns the principal and the address for the authorizer. A name counts only if a password was checked.
-func (c *Console) caller(r *http.Request) (principal, host string) {
-	principal = codec.AnonymousPrincipal
-	if name, _, ok := r.BasicAuth(); ok && c.Config.HTTPAuthUsers != "" {
-		principal = "User:" + name
+// HostName returns the name or address that a request asks for, without the port.
+func HostName(r *http.Request) string {
+	host := r.Host
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
 	}
-	if remote, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
-		host = remote.Addr().Unmap().String()
-	}
-	return principal, host
+	return strings.TrimSuffix(strings.Trim(host, "[]"), ".")
 }

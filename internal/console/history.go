@@ -29,8 +29,9 @@ type snapshot struct {
 	replies []reply
 	sizes   map[string]int64
 	// rates is nil in the first snapshot. It leaves out idle topics.
-	rates   map[string]rates
-	byNode  map[int32]rates
+	rates map[string]rates
+	// byNode has each broker's part of rates.
+	byNode  map[int32]map[string]rates
 	groups  []groupRow
 	history []*point
 }
@@ -99,7 +100,7 @@ func (c *Console) sample(sampled chan struct{}) {
 }
 
 func nextSnapshot(previous *snapshot, now time.Time, replies []reply) *snapshot {
-	s := &snapshot{time: now, replies: replies, sizes: map[string]int64{}, byNode: map[int32]rates{}}
+	s := &snapshot{time: now, replies: replies, sizes: map[string]int64{}, byNode: map[int32]map[string]rates{}}
 	for _, r := range replies {
 		s.groups = append(s.groups, r.Groups...)
 		if r.Summary != nil {
@@ -145,19 +146,18 @@ func (s *snapshot) summaryOf(node int32) *summary {
 func (s *snapshot) addRates(node int32, before, after *summary, seconds float64) {
 	// A sum falls when a partition leaves the broker.
 	rate := func(from, to int64) float64 { return float64(max(to-from, 0)) / seconds }
-	var total rates
+	s.byNode[node] = map[string]rates{}
 	for topic, to := range after.Topics {
 		from := before.Topics[topic]
 		if r := (rates{rate(from.BytesIn, to.BytesIn), rate(from.BytesOut, to.BytesOut), rate(from.RecordsIn, to.RecordsIn)}); r != (rates{}) {
-			s.rates[topic], total = s.rates[topic].plus(r), total.plus(r)
+			s.rates[topic], s.byNode[node][topic] = s.rates[topic].plus(r), r
 		}
 	}
-	s.byNode[node] = total
 }
 
 func (s *snapshot) point(latency *[latencyBuckets]int64) *point {
 	p := &point{time: s.time, p50: quantile(latency, 0.5), p99: quantile(latency, 0.99), topics: map[string]rates{}, groups: map[string]groupRow{}}
-	for _, r := range s.byNode {
+	for _, r := range s.rates {
 		p.total = p.total.plus(r)
 	}
 	busiest := slices.SortedFunc(maps.Keys(s.rates), func(a, b string) int {
@@ -169,7 +169,12 @@ func (s *snapshot) point(latency *[latencyBuckets]int64) *point {
 	for _, topic := range busiest {
 		p.topics[topic] = s.rates[topic]
 	}
+	room := limits.ConsoleLagSeries
 	for _, g := range byLag(s.groups)[:min(len(s.groups), limits.ConsoleSeries)] {
+		if len(g.Topics) > room {
+			g.Topics = nil
+		}
+		room -= len(g.Topics)
 		p.groups[g.ID] = g
 	}
 	return p
@@ -190,7 +195,7 @@ func (p *point) lagOf(group string) groupRow {
 	if g, ok := p.groups[group]; ok {
 		return g
 	}
-	return groupRow{Lag: -1, LagSeconds: -1}
+	return groupRow{lagSum: lagSum{-1, -1}}
 }
 
 func (s *snapshot) ratesOf(topic string) rates {

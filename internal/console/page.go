@@ -20,9 +20,12 @@ type page struct {
 	// Pair stands side by side, and Tables have the full width.
 	Pair, Tables []*table
 	Browser      *browser
+	// User is the principal of a login. OffersLogin shows a link that asks for one.
+	User        string
+	OffersLogin bool
 
-	request *http.Request
-	status  int
+	viewer
+	status int
 }
 
 type fact struct{ Title, Value, Link, Tone string }
@@ -42,11 +45,17 @@ func (*page) Sections() []fact {
 	}
 }
 
-func (c *Console) newPage(r *http.Request) *page {
-	return &page{
-		request: r, status: http.StatusOK, Query: r.URL.Query(),
+func (c *Console) newPage(r *http.Request, caller Caller) *page {
+	p := &page{
+		viewer: viewer{caller, c.Authorizer}, status: http.StatusOK, Query: r.URL.Query(),
 		Footer: fmt.Sprintf("kaas %s · cluster %s · served by broker %d", c.Version, c.Store.ClusterID(), c.Config.NodeID),
 	}
+	if c.Config.EnforcesACLs() {
+		if p.OffersLogin = !caller.LoggedIn; caller.LoggedIn {
+			p.User = caller.Principal
+		}
+	}
+	return p
 }
 
 func (p *page) section(title, filter string) { p.Title, p.Section, p.Filter = title, title, filter }
@@ -68,7 +77,7 @@ func (p *page) refuse(status int, format string, args ...any) error {
 func (p *page) noticeFailures(replies []reply) []reply {
 	for _, r := range replies {
 		if r.err != nil {
-			p.notice("Broker %d does not answer, so its part of this page is missing: %v.", r.node, r.err)
+			p.notice("Broker %d does not answer, so its part of this page is missing: %v.", r.node, p.cause(r.err))
 		} else if r.Incomplete != "" {
 			p.notice("Broker %d: %s.", r.node, r.Incomplete)
 		}

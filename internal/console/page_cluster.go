@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -24,10 +23,10 @@ func (c *Console) overview(p *page) error {
 		if r.Summary != nil && r.Summary.NotReady == "" {
 			ready++
 		} else if r.Summary != nil {
-			p.notice("Broker %d is not ready: %s", r.node, r.Summary.NotReady)
+			p.notice("Broker %d is not ready: %s", r.node, p.cause(r.Summary.NotReady))
 		}
 	}
-	topics := c.topicRows(s)
+	topics, groups := c.topicRows(p.viewer, s), p.visibleGroups(s.groups)
 	for _, t := range topics {
 		if offline, size = offline+t.offline, size+t.sizeBytes; !t.Internal {
 			partitions += int64(len(t.Partitions))
@@ -37,7 +36,7 @@ func (c *Console) overview(p *page) error {
 		p.notice("Partitions without a leader: %s.", formatCount(offline))
 	}
 	topics = slices.DeleteFunc(topics, func(t topicRow) bool { return t.Internal })
-	problems := c.resourceProblems(limits.ConsoleResourcesAge)
+	problems := c.resourceProblems(p.viewer, limits.ConsoleResourcesAge)
 	notReady := formatCount(int64(len(problems.rows)))
 	if len(problems.rows) == 0 && problems.err != nil {
 		notReady = unknown
@@ -47,18 +46,19 @@ func (c *Console) overview(p *page) error {
 		{"Topics", formatCount(int64(len(topics))), "topics", ""},
 		{"Partitions", formatCount(partitions), "", toneIf(offline > 0, "bad")},
 		{"Size", formatBytes(float64(size)), "", ""},
-		{"Groups", formatCount(int64(len(s.groups))), "groups", ""},
+		{"Groups", formatCount(int64(len(groups))), "groups", ""},
 		{"Resources not Ready", notReady, "resources", toneIf(notReady != "0", "warn")},
 	}
 	slices.SortStableFunc(topics, func(a, b topicRow) int { return cmp.Compare(b.sizeBytes, a.sizeBytes) })
 	p.Pair = []*table{
-		shortTable("topics", "Largest topics", topics, topicColumns()[:5]...).ifEmpty("No topics yet. Create one with: kaas topics create NAME"),
-		shortTable("groups", "Groups with the most lag", byLag(s.groups), groupColumns()[:5]...).ifEmpty("No consumer groups yet."),
+		shortTable("topics", "Largest topics", topics, topicColumns()[:5]...).ifEmpty(p.noneOr("No topics yet. Create one with: kaas topics create NAME")),
+		shortTable("groups", "Groups with the most lag", byLag(groups), groupColumns()[:5]...).ifEmpty(p.noneOr("No consumer groups yet.")),
 	}
-	return errors.Join(
-		p.plotThroughput(s.history, func(at *point) rates { return at.total }),
-		p.plot("Produce latency", s.history, 1000, formatSeconds,
-			series{"p50", func(at *point) float64 { return at.p50 }}, series{"p99", func(at *point) float64 { return at.p99 }}))
+	if err := p.plotThroughput(s.history, p.visibleRates); err != nil || !p.seesCluster() {
+		return err
+	}
+	return p.plot("Produce latency", s.history, 1000, formatSeconds,
+		series{"p50", func(at *point) float64 { return at.p50 }}, series{"p99", func(at *point) float64 { return at.p99 }})
 }
 
 type brokerRow struct {
@@ -80,23 +80,21 @@ func (c *Console) brokers(p *page) error {
 		}
 		if r.Summary != nil {
 			row.summary, row.health, row.sizeBytes = *r.Summary, "Ready", 0
-			for _, totals := range row.Topics {
-				row.sizeBytes += totals.SizeBytes
-			}
+			row.count(p.viewer)
 		}
 		if row.NotReady != "" {
 			row.health = "Not ready"
-			p.notice("Broker %d is not ready: %s", r.node, row.NotReady)
+			p.notice("Broker %d is not ready: %s", r.node, p.cause(row.NotReady))
 		}
 		if measured, ok := s.byNode[r.node]; ok {
-			row.rates = measured
+			row.rates = p.sumRates(measured)
 		}
 		if image.Clustered && image.ControllerID == r.node {
 			row.detail = " (controller)"
 		}
 		rows = append(rows, row)
 	}
-	p.Tables = []*table{pagedTable("brokers", "", p.Query, rows,
+	columns := []column[brokerRow]{
 		textColumn("Broker", func(b brokerRow) string { return fmt.Sprint(b.ID, b.detail) }),
 		textColumn("Health", func(b brokerRow) string { return b.health }).toned(func(b brokerRow) string { return cmp.Or(toneIf(b.health == "Ready", "good"), "bad") }),
 		textColumn("Advertised listeners", brokerRow.listeners),
@@ -106,8 +104,27 @@ func (c *Console) brokers(p *page) error {
 		countColumn("Partitions", func(b brokerRow) int64 { return b.Partitions }),
 		numberColumn("Size", formatBytes, func(b brokerRow) float64 { return known(float64(b.sizeBytes)) }),
 		numberColumn("In", formatByteRate, func(b brokerRow) float64 { return b.bytesIn }),
-		numberColumn("Out", formatByteRate, func(b brokerRow) float64 { return b.bytesOut }))}
+		numberColumn("Out", formatByteRate, func(b brokerRow) float64 { return b.bytesOut }),
+	}
+	if !p.seesCluster() {
+		columns = columns[:2]
+		p.notice("Details of the brokers need Describe on the cluster.")
+	}
+	p.Tables = []*table{pagedTable("brokers", "", p.Query, rows, columns...)}
 	return nil
+}
+
+// count sums the size and the partitions of the topics that the caller sees.
+func (b *brokerRow) count(v viewer) {
+	for topic, totals := range b.Topics {
+		if v.seesTopic(topic) {
+			b.sizeBytes += totals.SizeBytes
+		} else if partitions, known := b.TopicPartitions[topic]; known {
+			b.Partitions -= partitions
+		} else {
+			b.Partitions = -1
+		}
+	}
 }
 
 func (b brokerRow) uptimeSeconds() float64 {
@@ -132,14 +149,14 @@ func (c *Console) denials(p *page) error {
 	p.section("Denials", "denials")
 	var rows []denial
 	for _, r := range p.noticeFailures(c.askAll(question{Kind: "denials"})) {
-		for _, d := range r.Denials {
+		for _, d := range only(r.Denials, p.seesDenial) {
 			d.Broker = r.node
 			rows = append(rows, d)
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b denial) int { return b.Last.Compare(a.Last) })
 	rows = matching(rows, p.Query, func(d denial) string { return d.Principal + " " + d.Host + " " + d.Pattern() })
-	empty := "No denials since the brokers started."
+	empty := p.noneOr("No denials since the brokers started.")
 	if !c.Config.EnforcesACLs() {
 		empty = "Nothing is denied, because authorizer.class.name is not set."
 	}
@@ -162,7 +179,19 @@ func (p *page) noMatchOr(text string) string {
 	return text
 }
 
-type problem struct{ kind, name, reason, message string }
+// noneOr returns the text for an empty table, which may be untrue if the caller does not see every row.
+func (p *page) noneOr(text string) string {
+	if !p.SeesAll {
+		return "None that you may see."
+	}
+	return text
+}
+
+type problem struct {
+	kind, name, reason, message string
+	// topic is the Kafka name of a KafkaTopic.
+	topic string
+}
 
 type resourceProblems struct {
 	rows []problem
@@ -171,9 +200,9 @@ type resourceProblems struct {
 
 func (c *Console) resources(p *page) error {
 	p.section("Resources", "resources")
-	problems, empty := c.resourceProblems(time.Second), "All resources are Ready."
+	problems, empty := c.resourceProblems(p.viewer, time.Second), p.noneOr("All resources are Ready.")
 	if problems.err != nil {
-		p.notice("The list is incomplete: %v.", problems.err)
+		p.notice("The list is incomplete: %v.", p.cause(problems.err))
 		empty = "None of the resources that could be listed has a problem."
 	}
 	rows := matching(problems.rows, p.Query, func(r problem) string { return r.kind + " " + r.name + " " + r.reason })
@@ -185,12 +214,11 @@ func (c *Console) resources(p *page) error {
 	return nil
 }
 
-func (c *Console) resourceProblems(maxAge time.Duration) resourceProblems {
+func (c *Console) resourceProblems(v viewer, maxAge time.Duration) resourceProblems {
 	ctx, cancel := context.WithTimeout(c.ctx, limits.ConsoleAnswerTimeout)
 	defer cancel()
 	problems, err := c.problems.get(ctx, maxAge, c.listProblems)
-	problems.err = cmp.Or(err, problems.err)
-	return problems
+	return resourceProblems{only(problems.rows, v.seesProblem), cmp.Or(err, problems.err)}
 }
 
 func (c *Console) listProblems() (found resourceProblems) {
@@ -199,7 +227,7 @@ func (c *Console) listProblems() (found resourceProblems) {
 	if store, ok := c.Resources.(interface{ UnreadablePaths() []string }); ok {
 		for _, path := range store.UnreadablePaths() {
 			// The parser's message may quote a password.
-			found.rows = append(found.rows, problem{"File", path, "Unreadable", "The broker's log has the cause."})
+			found.rows = append(found.rows, problem{"File", path, "Unreadable", "The broker's log has the cause.", ""})
 		}
 	}
 	for _, kind := range []meta.Kind{meta.KindTopic, meta.KindUser, meta.KindBrokerConfig, meta.KindGroupConfig, meta.KindClientMetrics, meta.KindQuota} {
@@ -208,10 +236,14 @@ func (c *Console) listProblems() (found resourceProblems) {
 			found.err = cmp.Or(found.err, fmt.Errorf("%s: %w", kind, err))
 		}
 		for _, object := range objects {
+			var topic string
+			if t, ok := object.(*meta.KafkaTopic); ok {
+				topic = t.ClaimedName()
+			}
 			if ready := readyCondition(object); ready == nil {
-				found.rows = append(found.rows, problem{string(kind), object.Meta().Name, "Pending", "It has not been reconciled yet."})
+				found.rows = append(found.rows, problem{string(kind), object.Meta().Name, "Pending", "It has not been reconciled yet.", topic})
 			} else if ready.Status != "True" {
-				found.rows = append(found.rows, problem{string(kind), object.Meta().Name, ready.Reason, ready.Message})
+				found.rows = append(found.rows, problem{string(kind), object.Meta().Name, ready.Reason, ready.Message, topic})
 			}
 		}
 	}

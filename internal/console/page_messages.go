@@ -32,10 +32,8 @@ func (c *Console) messages(p *page) error {
 	if !c.Config.HTTPConsoleMessagesEnable {
 		return p.refuse(http.StatusForbidden, "Not available: %v.", errMessagesOff)
 	}
-	principal, host := c.caller(p.request)
-	if !c.Authorizer.Authorize(principal, host, auth.OperationRead, auth.ResourceTopic, name) {
-		auth.Denied(c.Authorizer, "Console", principal, host, auth.OperationRead, auth.ResourceTopic, name)
-		return p.refuse(http.StatusForbidden, "TOPIC_AUTHORIZATION_FAILED: %s has no Read permission on this topic from %s.", principal, host)
+	if p.denies(auth.OperationRead, auth.ResourceTopic, name) {
+		return nil
 	}
 	topic := image.Topic(name)
 	if topic == nil {
@@ -54,7 +52,7 @@ func (c *Console) messages(p *page) error {
 	}
 	r := c.ask(nodes[at], question{Kind: "messages", Name: name, Messages: q})
 	if r.err != nil || r.Messages == nil {
-		return p.refuse(http.StatusServiceUnavailable, "Broker %d cannot read the partition: %v.", r.node, r.err)
+		return p.refuse(http.StatusServiceUnavailable, "Broker %d cannot read the partition: %v.", r.node, p.cause(r.err))
 	}
 	b.Page = r.Messages
 	add := func(title string, offset int64) {

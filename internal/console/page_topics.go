@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"kaas/auth"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -18,9 +19,9 @@ type topicRow struct {
 }
 
 // topicRows are sorted by name, with the internal topics last.
-func (c *Console) topicRows(s *snapshot) []topicRow {
+func (c *Console) topicRows(v viewer, s *snapshot) []topicRow {
 	image := c.Images.Load()
-	topics := image.Topics()
+	topics := only(image.Topics(), func(t *meta.Topic) bool { return v.seesTopic(t.Name) })
 	rows := make([]topicRow, 0, len(topics))
 	var internal []topicRow
 	for _, t := range topics {
@@ -55,8 +56,8 @@ func (c *Console) topics(p *page) error {
 	p.section("Topics", "topics")
 	s := c.snapshot()
 	p.noticeFailures(s.replies)
-	rows := matching(c.topicRows(s), p.Query, func(t topicRow) string { return t.Name })
-	p.Tables = []*table{pagedTable("topics", "", p.Query, rows, topicColumns()...).ifEmpty(p.noMatchOr("No topics yet."))}
+	rows := matching(c.topicRows(p.viewer, s), p.Query, func(t topicRow) string { return t.Name })
+	p.Tables = []*table{pagedTable("topics", "", p.Query, rows, topicColumns()...).ifEmpty(p.noMatchOr(p.noneOr("No topics yet.")))}
 	return nil
 }
 
@@ -68,6 +69,9 @@ type partitionRow struct {
 func (c *Console) topic(p *page) error {
 	name, image := p.Query.Get("name"), c.Images.Load()
 	p.Title, p.Section = name, "Topics"
+	if p.denies(auth.OperationDescribe, auth.ResourceTopic, name) {
+		return nil
+	}
 	topic := image.Topic(name)
 	if topic == nil {
 		return p.refuse(http.StatusNotFound, "There is no topic of this name.")
@@ -94,7 +98,7 @@ func (c *Console) topic(p *page) error {
 	}
 	p.Tables = []*table{
 		pagedTable("partitions", "Partitions", p.Query, partitions, partitionColumns()...),
-		pagedTable("groups", "Groups", p.Query, byLag(groups), groupColumns()...).ifEmpty("No group has committed an offset of this topic."),
+		pagedTable("groups", "Groups", p.Query, byLag(p.visibleGroups(groups)), groupColumns()...).ifEmpty(p.noneOr("No group has committed an offset of this topic.")),
 		c.configTable(p, topic),
 	}
 	history := c.snapshot().history
@@ -121,6 +125,9 @@ func partitionColumns() []column[partitionRow] {
 
 // configTable has the topic's own settings first.
 func (c *Console) configTable(p *page, topic *meta.Topic) *table {
+	if !p.seesTopicConfig(topic.Name) {
+		return &table{ID: "configs", Title: "Configuration", Empty: "This needs DescribeConfigs on the topic."}
+	}
 	entries := slices.DeleteFunc(c.Config.DescribeTopic(topic.Config), func(e config.Entry) bool { return e.Key.Internal })
 	slices.SortStableFunc(entries, func(a, b config.Entry) int { return cmp.Compare(a.Source, b.Source) })
 	source := func(e config.Entry) string {

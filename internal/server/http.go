@@ -22,6 +22,7 @@ type httpServer struct {
 	server *http.Server
 	addr   net.Addr
 	done   chan struct{}
+	logins *httpLogins
 	// console is nil in a process that has none.
 	console atomic.Pointer[http.HandlerFunc]
 	// stopWatching is nil without TLS.
@@ -53,9 +54,9 @@ func startHTTP(cfg *config.Broker, health *obs.Health, registry *obs.Registry, l
 		}
 		return nil, fmt.Errorf("http.address %s: %w", cfg.HTTPAddress, err)
 	}
-	h := &httpServer{addr: listener.Addr(), done: make(chan struct{})}
+	h := &httpServer{addr: listener.Addr(), done: make(chan struct{}), logins: newHTTPLogins(cfg, certificates)}
 	h.server = &http.Server{
-		Handler:           requireLogin(cfg, h.withConsole(httpHandler(health, registry, cfg.ProfilingPprofEnable))),
+		Handler:           h.logins.requireCertificate(h.withConsole(h.logins.requireUser(httpHandler(health, registry, cfg.ProfilingPprofEnable)))),
 		ReadHeaderTimeout: limits.HTTPHeaderTimeout,
 		MaxHeaderBytes:    limits.HTTPHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(logger.Handler(), slog.LevelWarn),

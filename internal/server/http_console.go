@@ -88,13 +88,19 @@ func (s *Server) startConsole(context.Context) error {
 		Config: s.config, Version: s.version, Logger: s.logger, Health: s.health, Images: s.images, Store: s.store,
 		Broker: consoleBroker{s}, Resources: s.resources, Hosts: s.consoleHosts(),
 		Authorizer: s.console.authorizer, Denials: &s.console.denials, ProduceLatency: &s.console.produceLatency,
-		HasLogin: s.config.HTTPAuthUsers != "" || requiresCertificate(s.config),
 	}
 	if i := s.incarnation; i != nil {
 		o.Peers, o.Assignment = i.peers, i.log
 	}
 	c := console.New(o)
-	s.serveConsole(http.StripPrefix("/console", c).ServeHTTP)
+	if s.http != nil {
+		s.http.logins.kafka.Store(s.newKafkaUsers())
+	}
+	s.serveConsole(http.StripPrefix("/console", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if caller, ok := s.http.logins.identify(w, r, r.URL.Path == console.LoginPath); ok {
+			c.Serve(w, r, caller)
+		}
+	})).ServeHTTP)
 	s.onStop("the console", func(context.Context) error {
 		s.serveConsole(consoleUnavailable)
 		c.Close()

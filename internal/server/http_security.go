@@ -5,12 +5,14 @@ import (
 	"crypto/subtle"
 	"net/http"
 	"strings"
+	"sync/atomic"
 
+	"kaas/internal/tlsconfig"
 	"kaas/meta/config"
 )
 
 // httpTLSSettings makes a required client certificate optional in the handshake, because probes
-// have none. requireLogin asks for it on the other paths.
+// have none. requireCertificate asks for it on the other paths.
 type httpTLSSettings struct{ config.ListenerConfig }
 
 func (s httpTLSSettings) Get(key string) string {
@@ -24,30 +26,64 @@ func (s httpTLSSettings) requiresCertificate() bool {
 	return s.Overrides("ssl.client.auth") && strings.EqualFold(s.ListenerConfig.Get("ssl.client.auth"), "required")
 }
 
-func requiresCertificate(cfg *config.Broker) bool {
-	return cfg.HTTPTLSEnable && httpTLSSettings{cfg.ForListener(config.HTTPListener)}.requiresCertificate()
+// httpLogins decides who may use the paths of http.address.
+type httpLogins struct {
+	config           *config.Broker
+	users            basicUsers
+	needsCertificate bool
+	// certificates is nil without TLS.
+	certificates *tlsconfig.Listener
+	// kafka is nil until a broker has started.
+	kafka atomic.Pointer[kafkaUsers]
 }
 
-// requireLogin guards every path except the probes with the configured logins.
-func requireLogin(cfg *config.Broker, next http.Handler) http.Handler {
-	needsCertificate := requiresCertificate(cfg)
-	var users basicUsers
+func newHTTPLogins(cfg *config.Broker, certificates *tlsconfig.Listener) *httpLogins {
+	l := &httpLogins{config: cfg, certificates: certificates}
+	l.needsCertificate = cfg.HTTPTLSEnable && httpTLSSettings{cfg.ForListener(config.HTTPListener)}.requiresCertificate()
 	for name, password := range cfg.HTTPUsers() {
-		users = append(users, basicDigest(name, password))
+		l.users = append(l.users, basicDigest(name, password))
 	}
+	return l
+}
+
+func isProbe(r *http.Request) bool { return r.URL.Path == "/healthz" || r.URL.Path == "/readyz" }
+
+// requireCertificate guards every path except the probes.
+func (l *httpLogins) requireCertificate(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case r.URL.Path == "/healthz" || r.URL.Path == "/readyz":
-			next.ServeHTTP(w, r)
-		case needsCertificate && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0):
+		if l.needsCertificate && !isProbe(r) && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0) {
 			http.Error(w, "this path needs a client certificate", http.StatusForbidden)
-		case len(users) > 0 && !users.admit(r):
-			w.Header().Set("WWW-Authenticate", `Basic realm="kaas", charset="UTF-8"`)
-			http.Error(w, "this path needs a name and password from http.auth.users", http.StatusUnauthorized)
-		default:
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// requireUser guards the paths outside the console, except the probes.
+func (l *httpLogins) requireUser(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		admit := l.admitUser
+		if l.config.ProfilingPprofEnable && r.URL.Path == "/debug/pprof/cmdline" {
+			admit = l.admitToCommandLine
+		}
+		if isProbe(r) || admit(w, r) {
 			next.ServeHTTP(w, r)
 		}
 	})
+}
+
+// admitUser applies http.auth.users. If it returns false, it has answered.
+func (l *httpLogins) admitUser(w http.ResponseWriter, r *http.Request) bool {
+	if len(l.users) > 0 && !l.users.admit(r) {
+		askForPassword(w, "this path needs a name and password from http.auth.users")
+		return false
+	}
+	return true
+}
+
+func askForPassword(w http.ResponseWriter, why string) {
+	w.Header().Set("WWW-Authenticate", `Basic realm="kaas", charset="UTF-8"`)
+	http.Error(w, why, http.StatusUnauthorized)
 }
 
 // basicUsers are digests, so that comparing them takes the same time for every name and password.

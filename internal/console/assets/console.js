@@ -48,6 +48,7 @@ function load() {
     const fresh = sent.response?.getElementById("live");
     byId("offline").hidden = Boolean(fresh);
     if (fresh) replaceLive(fresh);
+    else if (sent.status === 401) byId("offline").textContent = "The login is no longer valid. The figures below are old.";
     else byId("offline").textContent = "This broker does not answer. The figures below are old.";
     schedule(refreshMs);
   };
