@@ -11,6 +11,7 @@ import (
 	client "github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"kaas/auth/scram"
+	"kaas/internal/jaas"
 	"kaas/internal/limits"
 )
 
@@ -196,7 +197,7 @@ func TestJAAS(t *testing.T) {
 	t.Parallel()
 	for options, password := range map[string]string{
 		`user_a="p;= q";`: "p;= q", "\n user_a = 'it\\'s' ; ": "it's", `user_a=word-1;`: "word-1", `"user_a"="\\\"\t\101";`: "\\\"\tA",
-		"/* user_a=x */ user_a=\"//\" // user_a=y\n;": "//",
+		"/* user_a=x */ user_a=\"//\" // user_a=y\n;": "//", "user_a=word/* c */;": "word",
 	} {
 		if users, err := ParsePlainUsers(plainLoginModule + " REQUIRED " + options); err != nil || !users.match("a", password) {
 			t.Errorf("%s: %v", options, err)
@@ -214,11 +215,11 @@ func TestJAAS(t *testing.T) {
 func FuzzJAAS(f *testing.F) {
 	f.Add(plainLoginModule + ` required user_a="b\12\"" /* c */ d='e'; // f`)
 	f.Fuzz(func(t *testing.T, text string) {
-		if entry, err := parseJAAS(text); (entry == nil) == (err == nil) {
+		if entry, err := jaas.Parse(text); (entry == nil) == (err == nil) {
 			t.Fatal(entry, err)
 		}
-		entry, err := parseJAAS(`m required p="` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `";`)
-		if err != nil || entry.options["p"] != text {
+		entry, err := jaas.Parse(`m required p="` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `";`)
+		if err != nil || entry.Options["p"] != text {
 			t.Fatal(strconv.Quote(text), err)
 		}
 	})

@@ -11,8 +11,11 @@ import (
 	"unicode/utf8"
 
 	"kaas/auth/scram"
+	"kaas/internal/jaas"
 	"kaas/internal/limits"
 )
+
+const plainLoginModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
 
 // PlainUsers are the users that a listener's sasl.jaas.config lists. Immutable.
 type PlainUsers struct {
@@ -26,19 +29,29 @@ func ParsePlainUsers(jaasConfig string) (*PlainUsers, error) {
 	if strings.TrimSpace(jaasConfig) == "" {
 		return users, nil
 	}
-	entry, err := parseJAAS(jaasConfig)
+	entry, err := jaas.Parse(jaasConfig)
 	if err != nil {
 		return nil, err
 	}
-	if entry.module != plainLoginModule {
+	if entry.Module != plainLoginModule {
 		return nil, errors.New("the login module of PLAIN must be " + plainLoginModule)
 	}
-	for option, password := range entry.options {
+	for option, password := range entry.Options {
 		if name, isUser := strings.CutPrefix(option, "user_"); isUser {
 			users.digests[name] = sha256.Sum256([]byte(password))
 		}
 	}
 	return users, nil
+}
+
+// CheckJAAS reports what is wrong with a mechanism's sasl.jaas.config. An empty one is valid.
+func CheckJAAS(mechanism, text string) (err error) {
+	if mechanism == MechanismPlain {
+		_, err = ParsePlainUsers(text)
+	} else {
+		_, err = jaas.Parse(text)
+	}
+	return err
 }
 
 func (u *PlainUsers) match(user, password string) bool {

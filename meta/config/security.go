@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"kaas/internal/jaas"
 )
 
 // StandardAuthorizer is the class name of Kafka's authorizer, whose decisions
@@ -198,7 +200,7 @@ func checkMechanisms(l *Listener, c ListenerConfig) error {
 			return &ValueError{Key: m.KeyName(callbackHandlerKey), Value: class, Allowed: "nothing or " + callbackHandlers[mechanism][0],
 				Why: "Java plug-ins cannot run in kaas, so " + mechanism + " logins would not be checked by this class"}
 		}
-		if jaas := m.Get(jaasKey); jaas != "" && otherLoginModule(jaas) {
+		if text := m.Get(jaasKey); text != "" && otherLoginModule(text) {
 			return &ValueError{Key: m.KeyName(jaasKey), Value: hidden, Allowed: "one of Kafka's own login modules",
 				Why: "Java plug-ins cannot run in kaas, so logins would not be checked by this login module"}
 		}
@@ -212,10 +214,13 @@ func checkMechanisms(l *Listener, c ListenerConfig) error {
 
 // otherLoginModule says whether a JAAS configuration names a plug-in. The modules of ZooKeeper and
 // Kerberos hold the broker's credentials as a client, and check no login.
-func otherLoginModule(jaas string) bool {
-	jaas = unquote(jaas)
+func otherLoginModule(text string) bool {
+	text = unquote(text)
+	if entry, err := jaas.Parse(text); err == nil {
+		text = entry.Module // a comment may come first
+	}
 	return !slices.ContainsFunc([]string{securityPackage, "org.apache.zookeeper.", "com.sun.security.auth.module.Krb5LoginModule"},
-		func(prefix string) bool { return strings.HasPrefix(jaas, prefix) })
+		func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 }
 
 func (b *Broker) controllerAuthenticates() bool {

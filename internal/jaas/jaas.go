@@ -1,4 +1,5 @@
-package sasl
+// Package jaas reads the value of sasl.jaas.config, for brokers and for clients.
+package jaas
 
 import (
 	"errors"
@@ -7,26 +8,28 @@ import (
 	"strings"
 )
 
-const plainLoginModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
-
-// jaasEntry is the value of sasl.jaas.config: MODULE FLAG (NAME=VALUE)* ";".
-type jaasEntry struct {
-	module  string
-	options map[string]string
+// Entry is the value of sasl.jaas.config: MODULE FLAG (NAME=VALUE)* ";".
+type Entry struct {
+	Module  string
+	Options map[string]string
 }
 
-// jaasToken is a word, a quoted string, "=" or ";".
-type jaasToken struct {
+// token is a word, a quoted string, "=" or ";".
+type token struct {
 	text   string
 	symbol bool
 	offset int
 }
 
-func (t jaasToken) is(symbol string) bool { return t.symbol && t.text == symbol }
+func (t token) is(symbol string) bool { return t.symbol && t.text == symbol }
 
-// parseJAAS reads one login module. Its errors give offsets and never text, which may be a password.
-func parseJAAS(text string) (*jaasEntry, error) {
-	tokens, err := scanJAAS(text)
+// Parse reads one login module. Its errors give offsets and never text, which may be a password.
+// An empty text has no module and no options.
+func Parse(text string) (*Entry, error) {
+	if strings.TrimSpace(text) == "" {
+		return &Entry{}, nil
+	}
+	tokens, err := scan(text)
 	if err != nil {
 		return nil, err
 	}
@@ -34,12 +37,12 @@ func parseJAAS(text string) (*jaasEntry, error) {
 	if len(tokens) < 2 || tokens[0].symbol || !slices.Contains(flags, strings.ToLower(tokens[1].text)) {
 		return nil, errors.New(`it must begin with a login module and a control flag such as "required"`)
 	}
-	entry := &jaasEntry{module: tokens[0].text, options: map[string]string{}}
+	entry := &Entry{Module: tokens[0].text, Options: map[string]string{}}
 	for tokens = tokens[2:]; len(tokens) > 0 && !tokens[0].is(";"); tokens = tokens[3:] {
 		if len(tokens) < 3 || tokens[0].symbol || !tokens[1].is("=") || tokens[2].symbol {
 			return nil, fmt.Errorf(`the option at byte %d must have the form name="value"`, tokens[0].offset)
 		}
-		entry.options[tokens[0].text] = tokens[2].text
+		entry.Options[tokens[0].text] = tokens[2].text
 	}
 	if len(tokens) == 0 {
 		return nil, errors.New("it must end with a semicolon")
@@ -50,8 +53,8 @@ func parseJAAS(text string) (*jaasEntry, error) {
 	return entry, nil
 }
 
-func scanJAAS(text string) ([]jaasToken, error) {
-	var tokens []jaasToken
+func scan(text string) ([]token, error) {
+	var tokens []token
 	for at := 0; at < len(text); {
 		rest, length := text[at:], 1
 		switch c := rest[0]; {
@@ -66,28 +69,31 @@ func scanJAAS(text string) ([]jaasToken, error) {
 			}
 			length = len(comment) + len("/**/")
 		case c == '=' || c == ';':
-			tokens = append(tokens, jaasToken{rest[:1], true, at})
+			tokens = append(tokens, token{rest[:1], true, at})
 		case c == '"' || c == '\'':
 			var value string
-			if value, length = unquoteJAAS(rest); length == 0 {
+			if value, length = unquote(rest); length == 0 {
 				return nil, fmt.Errorf("the quote at byte %d is not closed", at)
 			}
-			tokens = append(tokens, jaasToken{value, false, at})
+			tokens = append(tokens, token{value, false, at})
 		default:
 			length = strings.IndexFunc(rest, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`=;"'`, r) })
 			if length < 0 {
 				length = len(rest)
 			}
-			tokens = append(tokens, jaasToken{rest[:length], false, at})
+			if comment := strings.Index(rest[:length], "/*"); comment > 0 {
+				length = comment
+			}
+			tokens = append(tokens, token{rest[:length], false, at})
 		}
 		at += length
 	}
 	return tokens, nil
 }
 
-// unquoteJAAS reads the string that text begins with, with the escapes of Java's StreamTokenizer.
+// unquote reads the string that text begins with, with the escapes of Java's StreamTokenizer.
 // length is 0 if the string does not end.
-func unquoteJAAS(text string) (value string, length int) {
+func unquote(text string) (value string, length int) {
 	var b strings.Builder
 	for i := 1; i < len(text); i++ {
 		c := text[i]
@@ -119,14 +125,3 @@ func unquoteJAAS(text string) (value string, length int) {
 }
 
 func isOctal(c byte) bool { return '0' <= c && c <= '7' }
-
-// CheckJAAS reports what is wrong with a mechanism's sasl.jaas.config. An empty one is valid.
-func CheckJAAS(mechanism, text string) (err error) {
-	switch {
-	case mechanism == MechanismPlain:
-		_, err = ParsePlainUsers(text)
-	case strings.TrimSpace(text) != "":
-		_, err = parseJAAS(text)
-	}
-	return err
-}
