@@ -45,6 +45,9 @@ Ctrl-C ends the run early and prints the results so far.`,
 		Args: cobra.NoArgs,
 		RunE: func(command *cobra.Command, _ []string) error {
 			plan.settle(command.Flags().Changed)
+			if err := plan.applyCommandConfig(command.Flags().Changed("bootstrap"), command.ErrOrStderr()); err != nil {
+				return err
+			}
 			if err := errors.Join(checkWritable(ndjson), checkWritable(html)); err != nil {
 				return err
 			}
@@ -87,7 +90,7 @@ Ctrl-C ends the run early and prints the results so far.`,
 func planFlags(command *cobra.Command, p *Plan) {
 	flags := command.Flags()
 	flags.StringSliceVar(&p.Bootstrap, "bootstrap", p.Bootstrap, "brokers, separated by commas")
-	flags.StringVar(&p.CommandConfig, "command-config", "", "client properties file with security.protocol, sasl.mechanism (PLAIN, SCRAM) and sasl.jaas.config, ssl.truststore.location and ssl.keystore.location (PEM), as for Kafka's tools")
+	flags.StringVar(&p.CommandConfig, "command-config", "", "client properties file with the brokers, TLS and the login, as for Kafka's tools")
 	flags.StringVar(&p.Topic, "topic", "", "topic to use, created if it does not exist; empty creates a new one")
 	flags.BoolVar(&p.DeleteTopic, "delete-topic", false, "delete the topic at the end if this run created it")
 	flags.Int32Var(&p.Partitions, "partitions", p.Partitions, "partitions of a newly created topic")

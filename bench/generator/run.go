@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
+
+	"kaas/internal/clientconfig"
 )
 
 // unansweredPatience is how long records of acks=0 may not come before they count as lost.
@@ -23,7 +25,7 @@ const unansweredPatience = 3 * time.Second
 // run is a plan under way.
 type run struct {
 	plan      Plan
-	security  security
+	security  clientconfig.Config
 	begin     time.Time
 	keys      [][]byte
 	starts    map[int32]int64 // offset at the begin, by partition
@@ -214,7 +216,7 @@ func Run(ctx context.Context, plan Plan, progress func(Point)) (result *Result, 
 	if err := plan.validate(); err != nil {
 		return nil, err
 	}
-	login, err := readSecurity(plan.CommandConfig)
+	login, err := clientconfig.Load(plan.CommandConfig)
 	if err != nil {
 		return nil, err
 	}

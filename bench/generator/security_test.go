@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/clientconfig"
 )
 
 // TestSecurity reads files as they are written for Kafka's own tools.
@@ -24,12 +26,12 @@ func TestSecurity(t *testing.T) {
 		t.Fatal(err)
 	}
 	login := "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \\\n  username=\"al\\\\\"ice\" password=\"se=cret\";\n"
-	read := func(text string) (security, error) {
+	read := func(text string) (clientconfig.Config, error) {
 		path := filepath.Join(dir, "client.properties")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		return readSecurity(path)
+		return clientconfig.Load(path)
 	}
 	for _, c := range []struct {
 		text, mechanism string
@@ -42,25 +44,25 @@ func TestSecurity(t *testing.T) {
 		{"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location=" + trusted + "\n", "", true},
 	} {
 		s, err := read(c.text)
-		if err != nil || (s.tls != nil) != c.encrypted || (s.mechanism != nil) != (c.mechanism != "") || s.mechanism != nil && s.mechanism.Name() != c.mechanism {
+		if err != nil || strings.HasSuffix(s.Protocol, "SSL") != c.encrypted || (s.SASL != nil) != (c.mechanism != "") || s.SASL != nil && s.SASL.Name() != c.mechanism {
 			t.Errorf("%q: %+v %v", c.text, s, err)
 		}
 	}
 	for text, want := range map[string]string{
-		"security.protocol=HTTPS\n":                                                      "allowed is PLAINTEXT",
-		"security.protocol=SASL_SSL\nsasl.mechanism=GSSAPI\n" + login:                    "allowed is PLAIN",
+		"security.protocol=HTTPS\n":                                                      "must be PLAINTEXT",
+		"security.protocol=SASL_SSL\nsasl.mechanism=GSSAPI\n" + login:                    "must be PLAIN",
 		"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n":                             "username=",
-		"security.protocol=SSL\nssl.keystore.location=/k\n":                              "ssl.keystore.location: open /k",
-		"security.protocol=SSL\nssl.keystore.location=/k\nssl.keystore.type=JKS\n":       "ssl.keystore.type=JKS: allowed is PEM",
-		"security.protocol=SSL\nssl.cipher.suites=x\n":                                   "ssl.cipher.suites is not supported",
+		"security.protocol=SSL\nssl.keystore.location=/k\n":                              "ssl.keystore.location: cannot read /k",
+		"security.protocol=SSL\nssl.keystore.location=/k\nssl.keystore.type=JKS\n":       "ssl.keystore.location: cannot read /k",
+		"security.protocol=SSL\nssl.cipher.suites=x\n":                                   "ssl.cipher.suites has no supported suite",
 		"security.protocol=SSL\nssl.truststore.location=/none\n":                         "ssl.truststore.location",
-		"security.protocol=SSL\nssl.truststore.location=" + dir + "/client.properties\n": "no certificate",
+		"security.protocol=SSL\nssl.truststore.location=" + dir + "/client.properties\n": "neither JKS nor PKCS12",
 	} {
 		if _, err := read(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
-	if _, err := readSecurity(filepath.Join(dir, "missing")); err == nil || !strings.Contains(err.Error(), "--command-config") {
+	if _, err := clientconfig.Load(filepath.Join(dir, "missing")); err == nil || !strings.Contains(err.Error(), "--command-config") {
 		t.Error(err)
 	}
 	// A certificate is trusted or it is not, whatever name it has.
@@ -86,7 +88,7 @@ func TestSecurity(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, first, err := s.mechanism.Authenticate(t.Context(), "broker")
+	_, first, err := s.SASL.Authenticate(t.Context(), "broker")
 	if err != nil || string(first) != "\x00al\"ice\x00se=cret" {
 		t.Errorf("%q %v", first, err)
 	}
@@ -95,4 +97,19 @@ func TestSecurity(t *testing.T) {
 		t.Fatal(err)
 	}
 	client.Close()
+}
+
+func TestCommandConfigNamesTheBrokers(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "client.properties")
+	if err := os.WriteFile(path, []byte("bootstrap.servers=PLAINTEXT://a:1, b:2\nacks=1\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for given, want := range map[bool]string{false: "a:1 b:2", true: "127.0.0.1:9092"} {
+		plan, notices := DefaultPlan(), new(strings.Builder)
+		plan.CommandConfig = path
+		if err := plan.applyCommandConfig(given, notices); err != nil || strings.Join(plan.Bootstrap, " ") != want || !strings.Contains(notices.String(), "ignored: acks") {
+			t.Errorf("got %v, %q, %v; want %s and a notice", plan.Bootstrap, notices, err, want)
+		}
+	}
 }

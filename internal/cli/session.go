@@ -43,6 +43,7 @@ type Options struct {
 type Session struct {
 	Options
 	protocol      string
+	config        clientconfig.Config
 	clientOptions []kgo.Opt
 	client        *kgo.Client
 	admin         *kadm.Client
@@ -107,17 +108,18 @@ func connect(ctx context.Context, o Options) (*Session, error) {
 		return nil, err
 	}
 	o.Bootstrap = cmp.Or(o.Bootstrap, config.Bootstrap, DefaultBootstrap)
-	seeds := strings.FieldsFunc(o.Bootstrap, func(r rune) bool { return r == ',' || r == ' ' })
-	if len(seeds) == 0 || strings.Contains(o.Bootstrap, "/") {
-		return nil, errors.New("--bootstrap takes host:port, or several separated by commas; the protocol belongs in --command-config")
+	seeds, err := config.Seeds(o.Bootstrap)
+	if err != nil {
+		return nil, err
 	}
-	s := &Session{Options: o, protocol: config.Protocol, connections: &connectionWatch{}}
+	s := &Session{Options: o, protocol: config.Protocol, config: config, connections: &connectionWatch{}}
+	s.warn(config.Warnings)
 	wait := min(o.Timeout, limits.ClientConnectTimeout)
 	s.clientOptions = append([]kgo.Opt{
 		kgo.SeedBrokers(seeds...), kgo.ClientID("kaas-cli"), kgo.WithHooks(s.connections), kgo.DisableClientMetrics(),
-		kgo.DialTimeout(wait / 2), kgo.RequestTimeoutOverhead(min(max(o.Timeout, time.Second), 15*time.Minute)),
+		kgo.RequestTimeoutOverhead(min(max(o.Timeout, time.Second), 15*time.Minute)),
 		kgo.RetryTimeout(o.Timeout), kgo.MetadataMinAge(100 * time.Millisecond),
-	}, config.Options...)
+	}, config.Options(wait/2)...)
 	if s.client, err = s.newClient(); err != nil {
 		return nil, fmt.Errorf("--bootstrap %s: %w", o.Bootstrap, err)
 	}
@@ -157,5 +159,11 @@ func pause(ctx context.Context) bool {
 		return false
 	case <-time.After(100 * time.Millisecond):
 		return true
+	}
+}
+
+func (s *Session) warn(warnings []string) {
+	for _, warning := range warnings {
+		s.notice("%s", warning)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"kaas/internal/jaas"
 )
 
 func TestMistakesNeverMeanPlaintext(t *testing.T) {
@@ -37,8 +39,8 @@ func TestMistakesNeverMeanPlaintext(t *testing.T) {
 
 func TestJAASOptions(t *testing.T) {
 	t.Parallel()
-	options, err := jaasOptions(` a.Module required username = 'a b' password="x\"; \\n" tokenauth=true ; `)
-	if got, want := fmt.Sprint(options), `map[password:x"; \n tokenauth:true username:a b]`; err != nil || got != want {
+	entry, err := jaas.Parse(` a.Module required username = 'a b' password="x\"; \\n" tokenauth=true ; `)
+	if got, want := fmt.Sprint(entry.Options), `map[password:x"; \n tokenauth:true username:a b]`; err != nil || got != want {
 		t.Errorf("got %s, %v; want %s", got, err, want)
 	}
 }
@@ -55,8 +57,8 @@ func TestClientCredentials(t *testing.T) {
 	}))
 	defer issuer.Close()
 	for secret, want := range map[string]string{"right": "Bearer granted", "hunter2": "401"} {
-		m, err := mechanism(map[string]string{"sasl.mechanism": "OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url": issuer.URL,
-			"sasl.jaas.config": "M required clientId=app clientSecret=" + secret + ";"})
+		m, err := (&Config{properties: map[string]string{"sasl.mechanism": "OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url": issuer.URL,
+			"sasl.jaas.config": "M required clientId=app clientSecret=" + secret + ";"}}).mechanism()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,16 @@ const (
 	// links and network file systems, which inotify misses.
 	TLSFilePoll = time.Second
 
-	// TLSKeyIterations bounds the time that decrypting a PKCS#8 key takes to a few seconds.
+	// TLSKeyIterations bounds the rounds of key derivation for one store, so that opening it takes
+	// seconds at most.
 	TLSKeyIterations = 10_000_000
+
+	// TLSStoreElements and TLSStoreDepth bound the memory and the stack for one structure in a
+	// store. A certificate in a PKCS12 file has about 15 elements.
+	TLSStoreElements = 200_000
+	TLSStoreDepth    = 32
+
+	// TLSChainSignatures bounds the signatures that are checked for a peer whose chain crypto/x509
+	// has refused. Java follows chains of up to 10 certificates.
+	TLSChainSignatures = 20
 )

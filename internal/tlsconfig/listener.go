@@ -51,11 +51,22 @@ func (in input) equal(other input) bool { return reflect.DeepEqual(in, other) }
 // loaded is a working configuration. It is immutable.
 type loaded struct {
 	config   *tls.Config
+	trust    trust
 	rules    Rules
 	warnings []string
 }
 
 func (c *loaded) leaf() *x509.Certificate { return c.config.Certificates[0].Leaf }
+
+// verifyClient refuses a handshake with a certificate that is not trusted. So the PeerCertificates
+// of a connection are verified, although its VerifiedChains are empty.
+func (c *loaded) verifyClient(state tls.ConnectionState) error {
+	if len(state.PeerCertificates) == 0 {
+		return nil // ClientAuth says whether one is required
+	}
+	_, err := c.trust.verify(state.PeerCertificates, x509.ExtKeyUsageClientAuth)
+	return err
+}
 
 // New reads the stores of the listener with that name and security protocol.
 func New(name, protocol string, settings Settings, logger *slog.Logger) (*Listener, error) {
@@ -82,10 +93,10 @@ func (l *Listener) Config() *tls.Config { return l.config }
 
 // Principal returns the user name of a connection whose handshake is complete, without "User:".
 func (l *Listener) Principal(state *tls.ConnectionState) (string, error) {
-	if state == nil || len(state.VerifiedChains) == 0 {
+	if state == nil || len(state.PeerCertificates) == 0 {
 		return Anonymous, nil
 	}
-	subject, err := distinguishedName(state.VerifiedChains[0][0].RawSubject)
+	subject, err := distinguishedName(state.PeerCertificates[0].RawSubject)
 	if err != nil {
 		return "", fmt.Errorf("the subject of the client certificate is malformed: %w", err)
 	}
@@ -192,13 +203,16 @@ func load(in input) (*loaded, error) {
 	if c.rules, err = ParseRules(o.mappingRules.value); err != nil {
 		return nil, fmt.Errorf("%s: %w", o.mappingRules.key, err)
 	}
-	if c.config.Certificates, err = loadKeyStore(o, in.files); err != nil {
+	if err := c.loadKeyStore(o, in.files); err != nil {
 		return nil, err
 	}
+	c.checkServing(o)
 	if o.verifiesClients() {
-		if c.config.ClientCAs, err = loadTrustStore(o, in.files); err != nil {
+		if err := c.loadTrustStore(o, in.files); err != nil {
 			return nil, err
 		}
+		c.checkAuthorities(o)
+		c.config.ClientCAs = c.trust.pool // clients choose their certificate by these names
 	}
 	return c, nil
 }

@@ -76,6 +76,14 @@ func (o options) keySource() string {
 	return o.keyStore.String()
 }
 
+// trustSource names where the trusted certificates come from.
+func (o options) trustSource() string {
+	if o.trusted.isSet() {
+		return o.trusted.key
+	}
+	return o.trustStore.String()
+}
+
 func (c *loaded) warnf(format string, args ...any) {
 	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
 }
@@ -88,12 +96,13 @@ func (c *loaded) setClientAuth(o options) error {
 		}
 		return nil
 	case o.clientAuth.is("required"):
-		c.config.ClientAuth = tls.RequireAndVerifyClientCert
+		c.config.ClientAuth = tls.RequireAnyClientCert
 	case o.clientAuth.is("requested"):
-		c.config.ClientAuth = tls.VerifyClientCertIfGiven
+		c.config.ClientAuth = tls.RequestClientCert
 	default:
 		return fmt.Errorf("%s is %.50q; valid values are required, requested and none", o.clientAuth.key, o.clientAuth.value)
 	}
+	c.config.VerifyConnection = c.verifyClient // crypto/tls also calls it for a resumed session
 	if !o.trustStore.location.isSet() && !o.trusted.isSet() {
 		c.warnf("there is no trust store, so client certificates of every public certificate authority are accepted; set %s", o.trustStore.location.key)
 	}

@@ -2,8 +2,8 @@ package tlsconfig
 
 import (
 	"bytes"
-	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -11,69 +11,101 @@ import (
 	"strings"
 )
 
+// Kafka reads more than encoding/pem does: any number of dashes, indented lines, no line breaks
+// at all, and base64 without padding.
 var (
-	pemBegin  = []byte("-----BEGIN ")
-	pemMarker = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
+	pemMarker = regexp.MustCompile(`-+ ?(BEGIN|END)\s+([A-Z0-9][A-Z0-9 .#]*)-+`)
+	pemHeader = regexp.MustCompile(`(Proc-Type|DEK-Info):[ \t]*(\S+)|(?m)^[^:\r\n]*:.*$`)
+
+	errPEMDamaged = errors.New("a PEM block is damaged or cut off; copy it again")
+	// The parser's own message can quote parts of the key.
+	errKeyKind = errors.New("the private key is damaged or of an unsupported kind; use an RSA, ECDSA (P-256, P-384, P-521) or Ed25519 key")
 )
 
 // inlinePEM accepts \n for a line break, which is how environment variables carry PEM.
-func inlinePEM(value string) []byte { return []byte(strings.ReplaceAll(value, `\n`, "\n")) }
+func inlinePEM(value string) []byte {
+	return []byte(strings.NewReplacer(`\n`, "\n", `\r`, "").Replace(value))
+}
 
-// decodePEM returns the certificates and the private keys. It accepts PEM without line breaks,
-// which is what continuation lines in a properties file produce.
-func decodePEM(data []byte) (certificates []*x509.Certificate, keys []*pem.Block, err error) {
-	rest := pemMarker.ReplaceAll(data, []byte("\n$1\n"))
-	for range bytes.Count(data, pemBegin) {
-		var block *pem.Block
-		// Decode skips a damaged block, so it then runs out of blocks early.
-		if block, rest = pem.Decode(rest); block == nil {
-			return nil, nil, errors.New("a PEM block is damaged or cut off; copy it again")
+func decodePEM(data []byte) (blocks []*pem.Block, err error) {
+	for {
+		begin := pemMarker.FindSubmatchIndex(data)
+		if begin == nil {
+			return blocks, nil
 		}
-		switch {
-		case block.Type == "CERTIFICATE":
-			certificate, err := x509.ParseCertificate(block.Bytes)
-			if err != nil {
-				return nil, nil, fmt.Errorf("certificate %d: %w; replace or delete it", len(certificates)+1, err)
+		body := data[begin[1]:]
+		end := pemMarker.FindSubmatchIndex(body)
+		if data[begin[2]] != 'B' || end == nil || body[end[2]] != 'E' {
+			return nil, errPEMDamaged
+		}
+		block := &pem.Block{Type: strings.TrimSpace(string(data[begin[4]:begin[5]])), Headers: map[string]string{}}
+		// The dashes of two markers may be adjacent, so the last one is left for the next.
+		body, data = body[:end[0]], body[end[1]-1:]
+		for _, header := range pemHeader.FindAllSubmatch(body, 16) {
+			if name, value, ok := strings.Cut(strings.TrimSpace(string(header[0])), ":"); ok {
+				block.Headers[name] = strings.TrimSpace(value)
 			}
-			certificates = append(certificates, certificate)
+		}
+		text := bytes.Join(bytes.Fields(pemHeader.ReplaceAll(body, nil)), nil)
+		if block.Bytes, err = base64.RawStdEncoding.AppendDecode(nil, bytes.TrimRight(text, "=")); err != nil {
+			return nil, errPEMDamaged
+		}
+		blocks = append(blocks, block)
+	}
+}
+
+// readPEM takes every certificate as trusted, if the file is a trust store.
+func readPEM(data []byte) (*contents, error) {
+	blocks, err := decodePEM(data)
+	if err != nil {
+		return nil, err
+	}
+	c := &contents{isPEM: true}
+	for _, block := range blocks {
+		switch {
+		case strings.HasSuffix(block.Type, "CERTIFICATE"):
+			// In a TRUSTED CERTIFICATE, OpenSSL's own settings follow the certificate.
+			certificate, err := parseBER(block.Bytes)
+			if err != nil {
+				return nil, errPEMDamaged
+			}
+			c.certificates = append(c.certificates, entry{der: certificate.raw, trusted: true})
 		case strings.HasSuffix(block.Type, "PRIVATE KEY"):
-			keys = append(keys, block)
+			key := entry{der: block.Bytes, encrypted: block.Type == "ENCRYPTED PRIVATE KEY"}
+			if block.Headers["DEK-Info"] != "" {
+				key.traditional = block
+			}
+			c.keys = append(c.keys, key)
+		case !strings.HasSuffix(block.Type, "PARAMETERS"):
+			c.ignored = append(c.ignored, fmt.Sprintf("the PEM block %.40q", block.Type))
 		}
 	}
-	return certificates, keys, nil
+	return c, nil
 }
 
-func pemKeyStore(data []byte, password setting) ([]tls.Certificate, error) {
-	certificates, keys, err := decodePEM(data)
+// decryptTraditional reads a key that OpenSSL has encrypted in its own form, as librdkafka does.
+func decryptTraditional(block *pem.Block, password setting) (any, error) {
+	//lint:ignore SA1019 It only reads an existing local file, so there is no padding oracle.
+	der, err := x509.DecryptPEMBlock(block, []byte(password.value))
+	if err == nil {
+		_, err = wholeSequence(der)
+	}
 	if err != nil {
-		return nil, err
+		return nil, wrongPassword(password)
 	}
-	if len(keys) != 1 {
-		return nil, fmt.Errorf("there are %d private keys; a PEM key store holds one, with its certificate chain", len(keys))
-	}
-	key, err := parsePrivateKey(keys[0], password)
-	if err != nil {
-		return nil, err
-	}
-	pair, _, err := keyPair(key, certificates)
-	return []tls.Certificate{pair}, err
+	return parsePrivateKey(der)
 }
 
-func parsePrivateKey(block *pem.Block, password setting) (key any, err error) {
-	switch {
-	case block.Type == "ENCRYPTED PRIVATE KEY":
-		return decryptPKCS8(block.Bytes, password)
-	case block.Headers["DEK-Info"] != "":
-		return nil, errKeyEncryption
-	case block.Type == "RSA PRIVATE KEY":
-		key, err = x509.ParsePKCS1PrivateKey(block.Bytes)
-	case block.Type == "EC PRIVATE KEY":
-		key, err = x509.ParseECPrivateKey(block.Bytes)
-	default:
-		key, err = x509.ParsePKCS8PrivateKey(block.Bytes)
+// parsePrivateKey goes by the content, because Kafka ignores the label of a PEM block.
+func parsePrivateKey(der []byte) (any, error) {
+	if key, err := x509.ParsePKCS8PrivateKey(der); err == nil {
+		return key, nil
 	}
-	if err != nil { // the parser's message can quote parts of the key
-		return nil, errors.New("the private key is damaged or of an unsupported kind; use an RSA, ECDSA or Ed25519 key in PKCS#8 form")
+	if key, err := x509.ParsePKCS1PrivateKey(der); err == nil {
+		return key, nil
 	}
-	return key, nil
+	if key, err := x509.ParseECPrivateKey(der); err == nil {
+		return key, nil
+	}
+	return nil, errKeyKind
 }

@@ -2,165 +2,86 @@ package tlsconfig
 
 import (
 	"bytes"
-	"crypto"
-	"crypto/tls"
-	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
-	"slices"
 )
 
-type format int
+// contents are the entries of a store of any format.
+type contents struct {
+	decrypter
+	keys, certificates []entry
+	// ignored names what else the store holds.
+	ignored []string
+	isPEM   bool
+}
 
-const (
-	formatPEM format = iota
-	formatJKS
-	formatPKCS12
-)
+// entry is a private key or a certificate.
+type entry struct {
+	alias string
+	keyID []byte
+	der   []byte
+	// trusted marks a certificate that counts in a trust store.
+	trusted bool
+	// encrypted marks a key in an EncryptedPrivateKeyInfo, and traditional one in OpenSSL's own form.
+	encrypted   bool
+	traditional *pem.Block
+	// chain has the certificates that the store links to a key, its own first.
+	chain [][]byte
+}
 
-// formatOf checks a store's file against its type. As in Java, JKS and PKCS12 open each other's files.
-func formatOf(s store, f file) (format, error) {
+// name identifies the i-th entry of its kind in a message.
+func (e entry) name(kind string, i int) string {
+	if e.alias != "" {
+		return fmt.Sprintf("entry %.100q", e.alias)
+	}
+	return fmt.Sprintf("%s %d", kind, i+1)
+}
+
+// open reads a store's file. As in Java, JKS and PKCS12 open each other's files. Without a type,
+// which only a client can leave out, the content decides.
+func (s store) open(f file) (c *contents, err error) {
+	isJKS := bytes.HasPrefix(f.data, []byte(magicJKS)) || bytes.HasPrefix(f.data, []byte(magicJCEKS))
+	isPEM := !isJKS && pemMarker.Match(f.data)
 	switch {
 	case f.failure != "":
-		return 0, errors.New(f.failure)
+		return nil, errors.New(f.failure)
+	case s.kind.isSet() && !s.kind.is("JKS") && !s.kind.is("JCEKS") && !s.kind.is("PKCS12") && !s.kind.is("PEM"):
+		return nil, fmt.Errorf("%s is %.50q; valid values are JKS, PKCS12 and PEM, and also JCEKS", s.kind.key, s.kind.value)
 	case len(f.data) == 0:
-		return 0, fmt.Errorf("%s: the file is empty; write the store to it", s)
-	case s.kind.is("PEM"):
-		if !bytes.Contains(f.data, pemBegin) {
-			return 0, fmt.Errorf("%s: the file is not PEM; if it is JKS or PKCS12, set %s to that", s, s.kind.key)
-		}
-		return formatPEM, nil
-	case s.kind.isSet() && !s.kind.is("JKS") && !s.kind.is("PKCS12"):
-		return 0, fmt.Errorf("%s is %.50q; valid values are JKS, PKCS12 and PEM", s.kind.key, s.kind.value)
-	case bytes.HasPrefix(f.data, []byte{0xfe, 0xed, 0xfe, 0xed}):
-		return formatJKS, nil
-	case bytes.Contains(f.data, pemBegin):
-		return 0, fmt.Errorf("%s: the file is PEM; set %s=PEM", s, s.kind.key)
-	case f.data[0] == 0x30: // an ASN.1 sequence
-		return formatPKCS12, nil
-	}
-	return 0, fmt.Errorf("%s: the file is neither JKS nor PKCS12; convert it with keytool -importkeystore", s)
-}
-
-// parse runs a parser and puts source before its error. The libraries panic on some damaged
-// input, such as a ciphertext that is not a whole number of blocks.
-func parse[T any](source string, parser func() (T, error)) (result T, err error) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("%s: the content is damaged (%v); create it again", source, cause)
-		}
-	}()
-	if result, err = parser(); err != nil {
-		err = fmt.Errorf("%s: %w", source, err)
-	}
-	return result, err
-}
-
-func loadKeyStore(o options, f files) ([]tls.Certificate, error) {
-	s := o.keyStore
-	switch inline := o.key.isSet() || o.chain.isSet(); {
-	case !inline && !s.location.isSet():
-		return nil, fmt.Errorf("TLS needs a certificate; set %s, or %s and %s", s.location.key, o.key.key, o.chain.key)
-	case !inline:
-	case !o.key.isSet() || !o.chain.isSet():
-		return nil, fmt.Errorf("only one of %s and %s is set; set both", o.key.key, o.chain.key)
-	case s.location.isSet():
-		return nil, fmt.Errorf("both %s and %s are set; remove one", s.location.key, o.key.key)
-	case !s.kind.is("PEM"):
-		return nil, fmt.Errorf("%s needs %s=PEM", o.key.key, s.kind.key)
+		err = errors.New("the file is empty; write the store to it")
+	case s.kind.is("PEM") && !isPEM:
+		err = fmt.Errorf("the file is not PEM; if it is JKS or PKCS12, set %s to that", s.kind.key)
+	case isPEM && s.kind.isSet() && !s.kind.is("PEM"):
+		err = fmt.Errorf("the file is PEM; set %s=PEM", s.kind.key)
+	case isPEM:
+		c, err = readPEM(f.data)
+	case isJKS:
+		c, err = readJKS(f.data, s.password)
+	case f.data[0] == tagSequence:
+		c, err = readPKCS12(f.data, s.password)
 	default:
-		return parse(o.key.key+" and "+o.chain.key, func() ([]tls.Certificate, error) {
-			return pemKeyStore(inlinePEM(o.key.value+"\n"+o.chain.value), o.keyPassword)
-		})
+		err = errors.New("the file is neither JKS nor PKCS12; convert it with keytool -importkeystore")
 	}
-	format, err := formatOf(s, f.keyStore)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", s, err)
 	}
-	return parse(s.String(), func() ([]tls.Certificate, error) {
-		switch format {
-		case formatJKS:
-			return jksKeyStore(f.keyStore.data, s.password, o.keyPassword)
-		case formatPKCS12:
-			return pkcs12KeyStore(f.keyStore.data, s.password)
-		}
-		return pemKeyStore(f.keyStore.data, o.keyPassword)
-	})
+	return c, nil
 }
 
-// loadTrustStore returns nil without a trust store, which selects the system's certificate
-// authorities as in Kafka.
-func loadTrustStore(o options, f files) (*x509.CertPool, error) {
-	s := o.trustStore
-	source, data, format := s.String(), f.trustStore.data, formatPEM
-	var err error
+// openInline reads PEM text that stands in the place of the store's file.
+func (s store) openInline(text setting) (*contents, error) {
 	switch {
-	case !o.trusted.isSet() && !s.location.isSet():
-		return nil, nil
-	case !o.trusted.isSet():
-		if format, err = formatOf(s, f.trustStore); err != nil {
-			return nil, err
-		}
 	case s.location.isSet():
-		return nil, fmt.Errorf("both %s and %s are set; remove one", s.location.key, o.trusted.key)
-	case !s.kind.is("PEM"):
-		return nil, fmt.Errorf("%s needs %s=PEM", o.trusted.key, s.kind.key)
-	default:
-		source, data = o.trusted.key, inlinePEM(o.trusted.value)
+		return nil, fmt.Errorf("both %s and %s are set; remove one", s.location.key, text.key)
+	case s.kind.isSet() && !s.kind.is("PEM"):
+		return nil, fmt.Errorf("%s needs %s=PEM", text.key, s.kind.key)
 	}
-	certificates, err := parse(source, func() ([]*x509.Certificate, error) {
-		switch format {
-		case formatJKS:
-			return jksTrustStore(data, s.password)
-		case formatPKCS12:
-			return pkcs12TrustStore(data, s.password)
-		}
-		certificates, _, err := decodePEM(data)
-		return certificates, err
-	})
+	c, err := readPEM(inlinePEM(text.value))
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", text.key, err)
 	}
-	if len(certificates) == 0 {
-		return nil, fmt.Errorf("%s: there is no certificate; add that of the authority that signs client certificates", source)
-	}
-	pool := x509.NewCertPool()
-	for _, certificate := range certificates {
-		pool.AddCert(certificate)
-	}
-	return pool, nil
-}
-
-// keyPair finds the certificate of a key and its issuers, in whatever order a store has them.
-// rest are the certificates that are not part of that chain.
-func keyPair(key any, certificates []*x509.Certificate) (pair tls.Certificate, rest []*x509.Certificate, err error) {
-	signer, ok := key.(crypto.Signer)
-	if !ok {
-		return pair, nil, errors.New("the private key cannot sign; use an RSA, ECDSA or Ed25519 key")
-	}
-	public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
-	i := slices.IndexFunc(certificates, func(c *x509.Certificate) bool { return ok && public.Equal(c.PublicKey) })
-	if i < 0 {
-		return pair, nil, errors.New("no certificate matches the private key; add the certificate that was issued for it")
-	}
-	pair = tls.Certificate{PrivateKey: key, Leaf: certificates[i]}
-	rest = slices.Clone(certificates)
-	for i >= 0 {
-		last := rest[i]
-		pair.Certificate = append(pair.Certificate, last.Raw)
-		rest = slices.Delete(rest, i, i+1)
-		if bytes.Equal(last.RawIssuer, last.RawSubject) {
-			break
-		}
-		i = slices.IndexFunc(rest, func(c *x509.Certificate) bool { return issued(c, last) })
-	}
-	return pair, rest, nil
-}
-
-// issued compares names and key ids. Checking the signature is the client's job.
-func issued(issuer, c *x509.Certificate) bool {
-	return bytes.Equal(issuer.RawSubject, c.RawIssuer) &&
-		(issuer.SubjectKeyId == nil || c.AuthorityKeyId == nil || bytes.Equal(issuer.SubjectKeyId, c.AuthorityKeyId))
+	return c, nil
 }
 
 func wrongPassword(password setting) error {

@@ -127,7 +127,7 @@ func TestErrorsNameTheKeyAndNoSecret(t *testing.T) {
 	t.Parallel()
 	good, key := javaStore("openssl.p12"), testdata(t, "key.pem")
 	block, _ := pem.Decode([]byte(testdata(t, "key-pbes2.pem")))
-	// One byte less of ciphertext, which has 144 bytes, makes the library panic.
+	// The ciphertext, which has 144 bytes, is no longer a whole number of blocks.
 	cut := block.Bytes[:len(block.Bytes)-1]
 	cut[2]--
 	cut[len(cut)-144]--

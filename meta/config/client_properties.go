@@ -1,10 +1,22 @@
 package config
 
-import "os"
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+)
 
 // ReadClientProperties reads the properties file of a Kafka client and resolves the references to
 // its config providers. Errors never quote a value.
 func ReadClientProperties(path string) (map[string]string, error) {
+	return ReadClientKeys(path, func(string) bool { return true })
+}
+
+// ReadClientKeys is ReadClientProperties for a file that other programs read too. A reference
+// that cannot be resolved is an error only in a key that the caller uses.
+func ReadClientKeys(path string, uses func(key string) bool) (map[string]string, error) {
 	properties, err := readProperties(path)
 	if err != nil {
 		return nil, err
@@ -14,10 +26,28 @@ func ReadClientProperties(path string) (map[string]string, error) {
 		in.set(p.key, p.value, path)
 	}
 	in.resolveReferences()
-	for _, key := range in.keys() {
-		if err := in.unresolved[key]; err != nil {
-			return nil, err
+	for _, key := range slices.Sorted(maps.Keys(in.unresolved)) {
+		if uses(key) {
+			return nil, in.unresolved[key]
 		}
 	}
 	return in.values, nil
+}
+
+// ClientJAAS returns the login module of the section KafkaClient in the JAAS file that KAFKA_OPTS
+// names. Kafka's tools use it when there is no sasl.jaas.config. It is "" without such a file.
+func ClientJAAS() (string, error) {
+	match := jaasFileOption.FindStringSubmatch(os.Getenv("KAFKA_OPTS"))
+	if match == nil {
+		return "", nil
+	}
+	data, err := readSmallFile(match[1])
+	if err != nil {
+		return "", fmt.Errorf("the JAAS file in KAFKA_OPTS: %w", err)
+	}
+	entries := jaasSections(strings.TrimPrefix(string(data), byteOrderMark))["KafkaClient"]
+	if len(entries) != 1 {
+		return "", fmt.Errorf("the JAAS file %s, named in KAFKA_OPTS, must have a section KafkaClient with one login module", match[1])
+	}
+	return entries[0], nil
 }

@@ -21,13 +21,13 @@ const (
 	whyNoPeers      = "it is about connections between brokers, which kaas does not make"
 )
 
-var storeTypeCheck = oneOfFold("JKS", "PKCS12", "PEM")
+var storeTypeCheck = oneOfFold("JKS", "PKCS12", "PEM", "JCEKS")
 
 // securityKeys are the keys of TLS, SASL and the limits of connections. The keys that only a
 // broker's own clients use are among the inert ones.
 var securityKeys = []Key{
 	{Name: "ssl.keystore.type", Type: String, Default: "JKS", check: storeTypeCheck, Dynamic: true,
-		Doc: "Format of the key store: JKS, PKCS12 or PEM."},
+		Doc: "Format of the key store: JKS, JCEKS, PKCS12 or PEM."},
 	{Name: "ssl.keystore.location", Type: String, NullDefault: true, Dynamic: true,
 		Doc: "File with the broker's private key and certificate chain. It is read again when it changes."},
 	{Name: "ssl.keystore.password", Type: Password, NullDefault: true, Dynamic: true,
@@ -39,7 +39,7 @@ var securityKeys = []Key{
 	{Name: "ssl.keystore.certificate.chain", Type: Password, NullDefault: true, Dynamic: true,
 		Doc: "Certificate chain of ssl.keystore.key as PEM text."},
 	{Name: "ssl.truststore.type", Type: String, Default: "JKS", check: storeTypeCheck, Dynamic: true,
-		Doc: "Format of the trust store: JKS, PKCS12 or PEM."},
+		Doc: "Format of the trust store: JKS, JCEKS, PKCS12 or PEM."},
 	{Name: "ssl.truststore.location", Type: String, NullDefault: true, Dynamic: true,
 		Doc: "File with the certificates of the authorities that sign client certificates. It is read again when it changes."},
 	{Name: "ssl.truststore.password", Type: Password, NullDefault: true, Dynamic: true,
