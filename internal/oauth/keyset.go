@@ -2,10 +2,9 @@ package oauth
 
 import (
 	"context"
-	"crypto/rsa"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -14,12 +13,11 @@ import (
 	"kaas/internal/limits"
 )
 
-// minRSABits is what RFC 7518 requires.
-const minRSABits = 2048
-
 // snapshot is the keys after one attempt to read them. Immutable.
 type snapshot struct {
 	keys []jose.JSONWebKey
+	// skipped says which keys cannot be used, and why.
+	skipped []string
 	// begunAt is when the attempt began.
 	begunAt time.Time
 	// replaced is closed after the next attempt.
@@ -111,13 +109,18 @@ func (k *keySet) sleep(ctx context.Context, wait time.Duration) bool {
 
 func (k *keySet) read(ctx context.Context) error {
 	previous := k.current.Load()
-	next := &snapshot{keys: previous.keys, begunAt: time.Now(), replaced: make(chan struct{})}
+	next := &snapshot{keys: previous.keys, skipped: previous.skipped, begunAt: time.Now(), replaced: make(chan struct{})}
 	text, err := k.source.read(ctx)
 	if err == nil {
 		var keys []jose.JSONWebKey
-		if keys, err = parseKeys(text); err == nil {
-			next.keys = keys
+		var skipped []string
+		if keys, skipped, err = parseKeys(text); err == nil {
+			next.keys, next.skipped = keys, skipped
 		}
+	}
+	if len(next.skipped) > 0 && !slices.Equal(next.skipped, previous.skipped) {
+		k.options.Logger.Warn("keys of the JSON Web Key Set cannot be used; their tokens are refused", "url", k.source.name,
+			"count", len(next.skipped), "keys", next.skipped[:min(len(next.skipped), 10)])
 	}
 	k.current.Store(next)
 	close(previous.replaced)
@@ -144,26 +147,4 @@ func (k *keySet) await(ctx context.Context, header jose.Header) {
 			return
 		}
 	}
-}
-
-// parseKeys skips keys that cannot verify a signature, as RFC 7517 asks for unknown ones.
-func parseKeys(text []byte) ([]jose.JSONWebKey, error) {
-	var set struct {
-		Keys []json.RawMessage `json:"keys"`
-	}
-	if json.Unmarshal(text, &set) != nil || set.Keys == nil {
-		return nil, errors.New("the content is not a JSON Web Key Set")
-	}
-	var keys []jose.JSONWebKey
-	for _, raw := range set.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) != nil || key.Use != "" && key.Use != "sig" {
-			continue
-		}
-		key = key.Public() // not valid for a symmetric key
-		if public, isRSA := key.Key.(*rsa.PublicKey); key.Valid() && (!isRSA || public.N.BitLen() >= minRSABits) {
-			keys = append(keys, key)
-		}
-	}
-	return keys, nil
 }

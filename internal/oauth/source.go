@@ -4,16 +4,17 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
 	"strings"
 
 	"kaas/internal/limits"
+	"kaas/internal/tlsconfig"
 )
 
 // source is the file or the endpoint that has a key set.
@@ -40,21 +41,41 @@ func newSource(o Options) (*source, error) {
 		return s, nil
 	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: limits.JWKSBytes}
-	if o.CAFile != "" {
-		roots := x509.NewCertPool()
-		text, err := readFile(o.CAFile)
-		if err == nil && !roots.AppendCertsFromPEM(text) {
-			err = fmt.Errorf("%s has no PEM certificate", o.CAFile)
+	if u.Scheme == "https" {
+		if transport.TLSClientConfig, err = issuerTLS(o, u.Hostname()); err != nil {
+			return nil, err
 		}
-		if err != nil {
-			return nil, fmt.Errorf("sasl.oauthbearer.jwks.endpoint.ca.location: %w", err)
-		}
-		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
 	// A redirect could lead from https to http, or take the bearer token elsewhere.
 	s.client = &http.Client{Transport: transport, Timeout: limits.JWKSTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return s, nil
+}
+
+// issuerTLS returns nil, which selects the defaults, if nothing is set.
+func issuerTLS(o Options, host string) (*tls.Config, error) {
+	const caKey, storeKey = "sasl.oauthbearer.jwks.endpoint.ca.location", "ssl.truststore.location"
+	settings, origin := map[string]string{}, "sasl.jaas.config"
+	maps.Copy(settings, o.JAASOptions)
+	maps.DeleteFunc(settings, func(name, _ string) bool { return !strings.HasPrefix(name, "ssl.") })
+	if o.CAFile != "" { // it takes the place of the JAAS line's trust store
+		maps.DeleteFunc(settings, func(name, _ string) bool { return strings.HasPrefix(name, "ssl.truststore.") })
+		settings[storeKey], origin = o.CAFile, caKey
+		if o.JAASOptions[storeKey]+o.JAASOptions["ssl.truststore.certificates"] != "" {
+			o.Logger.Warn("the trust store of sasl.jaas.config is not used, because " + caKey + " is set")
+		}
+	}
+	if len(settings) == 0 {
+		return nil, nil
+	}
+	client, err := tlsconfig.NewHTTPSClient(settings)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", origin, err)
+	}
+	for _, warning := range client.Warnings {
+		o.Logger.Warn("check the TLS configuration", "reason", origin+": "+warning)
+	}
+	return client.For(host), nil
 }
 
 func (s *source) read(ctx context.Context) ([]byte, error) {

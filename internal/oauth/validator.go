@@ -21,6 +21,8 @@ type Options struct {
 	URL string
 	// CAFile and TokenFile hold the CA certificates of an https endpoint and a bearer token for it.
 	CAFile, TokenFile string
+	// JAASOptions are those of sasl.jaas.config. Its ssl.* options hold for an https endpoint.
+	JAASOptions map[string]string
 	// Refresh is the time between two reads of the key set. After a failure it is Backoff, which
 	// doubles up to MaxBackoff.
 	Refresh, Backoff, MaxBackoff time.Duration

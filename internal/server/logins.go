@@ -9,6 +9,7 @@ import (
 
 	"kaas/auth/sasl"
 	"kaas/auth/scram"
+	"kaas/internal/jaas"
 	"kaas/internal/oauth"
 	"kaas/meta/config"
 )
@@ -85,8 +86,13 @@ func (s *Server) mechanismsOf(l *logins, listener string) (m *sasl.Mechanisms, e
 		}
 	}
 	if slices.Contains(m.Enabled, sasl.MechanismOAuthBearer) && l.bearers[listener] == nil {
-		options := oauthOptions(settings.ForMechanism(sasl.MechanismOAuthBearer))
-		options.Logger = s.logger.With("listener", listener)
+		own := settings.ForMechanism(sasl.MechanismOAuthBearer)
+		entry, err := jaas.Parse(own.Get(jaasKey))
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", own.KeyName(jaasKey), err)
+		}
+		options := oauthOptions(own)
+		options.JAASOptions, options.Logger = entry.Options, s.logger.With("listener", listener)
 		validator, err := oauth.Start(options)
 		if err != nil {
 			return nil, err
