@@ -27,4 +27,9 @@ type ReconcilerOptions struct {
 	// Accepted is told, before the status says so, that partitions of a topic from
 	// this one on are new and have no data anywhere; more than once, it may be. nil: nobody.
 	Accepted func(id meta.UUID, from int32)
+	// ExistingPartitions returns how many partitions of a topic are on disk, or 0 if that is not
+	// known. It may be nil.
+	ExistingPartitions func(topic string, id meta.UUID) int32
+	// InternalTopicsMayGrow is controller.unstable.allow.internal.coordinator.partition.increase.
+	InternalTopicsMayGrow bool
 }

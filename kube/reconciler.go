@@ -118,6 +118,9 @@ func (r *Reconciler) reconcileNames(ctx context.Context, names []string) {
 func (r *Reconciler) apply(ctx context.Context, events iter.Seq[meta.Event]) {
 	var names []string
 	for event := range events {
+		if topic, ok := event.Object.(*meta.KafkaTopic); ok && event.Type == meta.Deleted {
+			r.logger.Info("the resource of a topic was deleted", "topic", topic.ClaimedName(), "topicId", topic.Status.TopicID.String(), "resource", topic.Metadata.Name)
+		}
 		names = append(names, r.note(event)...)
 	}
 	slices.Sort(names)

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -60,8 +61,19 @@ func (r *Reconciler) desired(topic *meta.KafkaTopic) meta.KafkaTopicStatus {
 		next.Config = withoutDeletion(next.Config, false)
 		return refused(topic, next, reasonUnresolved, unresolvedMessage(topic.Spec.Unresolved, true))
 	}
-	next.Conditions = ready("True", "Reconciled", "")
+	next.Conditions = r.servingCondition(topic, &next)
 	return next
+}
+
+// servingCondition is Ready for an accepted spec. It is never False, which admin requests take for a refusal.
+func (r *Reconciler) servingCondition(topic *meta.KafkaTopic, status *meta.KafkaTopicStatus) []meta.Condition {
+	if reason := topic.WhyNotServed(status.TopicID); reason != "" && r.options.ExistingTopicID == nil {
+		return ready("Unknown", "NotServed", fmt.Sprintf("%.1000s", reason))
+	}
+	if storage := status.Storage; storage.Waiting > 0 && len(storage.Volumes) > 0 {
+		return ready("Unknown", "NotServed", "partitions wait for a broker with one of spec.storage.volumes")
+	}
+	return ready("True", "Reconciled", "")
 }
 
 // acceptWithID is accept for a resource that may ask for a topic id by annotation. A topic that gets
@@ -117,7 +129,12 @@ func (r *Reconciler) accept(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatu
 	if err != nil {
 		return inForce, err
 	}
+	fixedCount := meta.IsInternalTopicName(name) && !r.options.InternalTopicsMayGrow
 	if !isNew && newID.IsZero() && count > inForce.PartitionCount {
+		if fixedCount && inForce.PartitionCount > 0 {
+			return inForce, &refusal{"InvalidPartitionCount", fmt.Sprintf("spec.partitions is %d, but the internal topic %s cannot grow: "+
+				"its existing keys would map to other partitions; set it back to %d", count, name, inForce.PartitionCount)}
+		}
 		r.accepted(inForce.TopicID, inForce.PartitionCount)
 	}
 	inForce.TopicName, inForce.PartitionCount, inForce.Config = name, count, overrides
@@ -129,6 +146,9 @@ func (r *Reconciler) accept(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatu
 		inForce.TopicID = newID
 	} else if isNew {
 		inForce.TopicID = r.mint(name)
+		if fixedCount && r.options.ExistingPartitions != nil { // the next pass refuses a spec that differs
+			inForce.PartitionCount = cmp.Or(r.options.ExistingPartitions(name, inForce.TopicID), count)
+		}
 	}
 	return inForce, nil
 }

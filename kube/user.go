@@ -141,6 +141,9 @@ func (r *UserReconciler) sync(ctx context.Context, objects []meta.Object) {
 
 func (r *UserReconciler) apply(ctx context.Context, events iter.Seq[meta.Event]) {
 	for event := range events {
+		if user, ok := event.Object.(*meta.KafkaUser); ok && event.Type == meta.Deleted {
+			r.options.Logger.Info("the resource of a user was deleted", "user", user.KafkaName(), "resource", user.Metadata.Name)
+		}
 		for _, name := range r.note(event) {
 			r.reconcile(ctx, name)
 		}

@@ -15,6 +15,8 @@ import (
 type ReconcilerHooks struct {
 	// ExistingTopicID returns the id of the data on disk for a topic whose status has lost its id.
 	ExistingTopicID func(topic string) (meta.UUID, bool)
+	// ExistingPartitions returns how many partitions of that data are on disk, or 0 if that is not known.
+	ExistingPartitions func(topic string, id meta.UUID) int32
 	// PartitionsAccepted reports that the partitions of a topic from this index on are new. It is
 	// called before the status lists them.
 	PartitionsAccepted func(id meta.UUID, from int32)
@@ -94,6 +96,9 @@ func (r *Reconcilers) startTopics(ctx context.Context) error {
 		},
 		ExistingTopicID: r.hooks.ExistingTopicID,
 		Accepted:        r.hooks.PartitionsAccepted,
+
+		ExistingPartitions:    r.hooks.ExistingPartitions,
+		InternalTopicsMayGrow: r.config.ControllerUnstableAllowInternalCoordinatorPartitionIncrease,
 	})
 	if err != nil {
 		return err

@@ -26,6 +26,7 @@ func (s *Server) startReconcilers(ctx context.Context) error {
 	}
 	s.reconcilers = NewReconcilers(s.resources, s.config, s.logger, ReconcilerHooks{
 		ExistingTopicID:     s.existingTopicID,
+		ExistingPartitions:  s.existingPartitions,
 		PartitionsAccepted:  func(id meta.UUID, from int32) { s.store.Known().Accepted(id, from) },
 		BrokerConfigChanged: s.brokerConfigChanged,
 		CheckBrokerConfig:   s.security.checkResource,
@@ -36,6 +37,18 @@ func (s *Server) startReconcilers(ctx context.Context) error {
 		return err
 	}
 	return s.security.start(ctx)
+}
+
+func (s *Server) existingPartitions(topic string, id meta.UUID) (count int32) {
+	if !s.store.Known().Complete() {
+		return 0
+	}
+	for _, p := range s.store.All() {
+		if p.Topic() == topic && p.TopicID() == id {
+			count = max(count, p.ID()+1)
+		}
+	}
+	return count
 }
 
 // startUserReconciler comes after startUsers, so that a start that refuses unreadable ACLs has
