@@ -68,6 +68,10 @@ func (o *observer) whyDefaultsAreUnknown(ctx context.Context) string {
 		if missing.Since.IsZero() {
 			return fmt.Sprintf("%s cannot be read and may hold a KafkaBrokerConfig; fix or remove it", missing.Source)
 		}
+		if missing.Lost && lacksCleanupKey(missing.Config, inForce) {
+			return fmt.Sprintf("%s has been missing since %s; put it back (with an empty spec.config for the defaults)",
+				missing.Source, missing.Since.UTC().Format(time.RFC3339))
+		}
 		waitMs := b.Config.TopicTrashRetentionMs
 		if lacksCleanupKey(missing.Config, inForce) && (waitMs < 0 || b.Clock().Sub(missing.Since).Milliseconds() < waitMs) {
 			what := "the file of " + missing.Source

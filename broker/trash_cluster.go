@@ -107,6 +107,19 @@ func (o *observer) inTrash(name string) bool {
 	return false
 }
 
+// isLost reports whether the next resource of this name would get the records of a topic in the trash.
+func (o *observer) isLost(name string) bool {
+	if o.cluster == nil {
+		return false
+	}
+	for _, t := range o.cluster.Log.Current().Topics {
+		if t.Removal != nil && t.Removal.Lost && t.Name == name {
+			return true
+		}
+	}
+	return false
+}
+
 // trashTotals counts the whole trash, which in cluster mode is the same on every broker.
 func (o *observer) trashTotals() (topics int, sizeBytes int64) {
 	for _, e := range o.trash.bin.Entries() {

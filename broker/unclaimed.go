@@ -133,6 +133,9 @@ func (b *Broker) CheckCreation(name string, automatic bool) error {
 		}
 		return fmt.Errorf("topic %s has data on disk but no KafkaTopic resource; put its manifest back, or stop the broker and move its partition directories away", name)
 	}
+	if b.observer.isLost(name) {
+		return fmt.Errorf("topic %s is in the trash because its resource was lost; apply its manifest, or run kaas trash restore or kaas trash purge", name)
+	}
 	if !automatic {
 		return nil
 	}

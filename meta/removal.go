@@ -27,4 +27,6 @@ type MissingBrokerConfig struct {
 	// Config is what was in force, and Since is when the file went away. Both are zero for an unreadable file.
 	Config map[string]string
 	Since  time.Time
+	// Lost is set if nobody is known to have deleted it, as after a rebuild of Kubernetes.
+	Lost bool
 }

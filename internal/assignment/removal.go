@@ -25,6 +25,8 @@ type Removal struct {
 	Manifest json.RawMessage `json:"manifest,omitempty"`
 	// Keep exempts the entry from expiry and eviction.
 	Keep bool `json:"keep,omitempty"`
+	// Lost says that the resource went with all others. The next resource of the name restores the topic.
+	Lost bool `json:"lost,omitempty"`
 	// SizeBytes has the size of each holder's partitions.
 	SizeBytes map[IncarnationID]int64 `json:"sizeBytes,omitempty"`
 

@@ -19,6 +19,8 @@ import (
 // never changed.
 type kindCache struct {
 	kind meta.Kind
+	// endWatchesAtGaps is set before the reflectors start; see Store.EndWatchesAtGaps.
+	endWatchesAtGaps bool
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -162,6 +164,7 @@ func (c *kindCache) replace(namespace string, items []*item, resourceVersion str
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	before := c.history.revision
 	for _, name := range slices.Sorted(maps.Keys(c.objects)) {
 		if !listed[name] && (namespace == allNamespaces || namespace == c.objects[name].Meta().Namespace) {
 			c.remove(name, 0)
@@ -169,6 +172,9 @@ func (c *kindCache) replace(namespace string, items []*item, resourceVersion str
 	}
 	for _, i := range items {
 		c.put(i)
+	}
+	if c.endWatchesAtGaps && c.history.revision != before {
+		c.history = history{revision: c.history.revision}
 	}
 	state := c.sources[namespace]
 	state.version, state.err = parseVersion(resourceVersion), nil

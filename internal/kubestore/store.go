@@ -37,6 +37,8 @@ type Store struct {
 	mu sync.Mutex
 	// +checklocks:mu
 	caches map[meta.Kind]*kindCache
+	// +checklocks:mu
+	endWatchesAtGaps bool
 }
 
 var (
@@ -83,6 +85,7 @@ func (s *Store) cacheOf(kind meta.Kind) (*kindCache, error) {
 	c := s.caches[kind]
 	if c == nil {
 		c = newKindCache(kind, s.scope.namespacesOf(kind))
+		c.endWatchesAtGaps = s.endWatchesAtGaps
 		s.caches[kind] = c
 		for _, namespace := range s.scope.namespacesOf(kind) {
 			s.running.Go((&source{store: s, cache: c, kind: kind, namespace: namespace}).run)

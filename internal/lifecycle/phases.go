@@ -23,6 +23,7 @@ func (m *Manager) changePhases(ctx context.Context, state *assignment.State) urg
 		m.cache.VolumeChanged()
 	}
 	pending := m.failed(ctx, "the removal of topics cannot be recorded", m.removeDeparted(ctx, state))
+	m.failed(ctx, "the loss of topics' resources cannot be recorded", m.markLost(ctx, m.log.Current()))
 	m.failed(ctx, "topics cannot be restored", errors.Join(m.beginRestores(ctx, topics), m.finishRestores(ctx, state, topics)))
 	m.failed(ctx, "requests of kaas trash cannot be answered", m.answerRequests(ctx, state, topics))
 	pending = m.failed(ctx, "the trash cannot be cleaned", m.tend(ctx, state, topics)) || pending
@@ -112,7 +113,8 @@ func (m *Manager) moveToTrash(seen *assignment.Topic, d resourcecache.Departure,
 		}
 		removal := &assignment.Removal{
 			Version: c.Version, At: m.options.Clock().UTC(), Manifest: manifest, Unsaved: shards, Undropped: shards,
-			Keep: d.EmptyList, // an empty list must never destroy records
+			Keep: d.Missing || d.EmptyList, // a list must never destroy records
+			Lost: d.EmptyList,
 		}
 		if t.Removal != nil { // the last restore has not finished
 			removal.Offsets, removal.Markers = t.Removal.Offsets, t.Removal.Markers
@@ -121,8 +123,12 @@ func (m *Manager) moveToTrash(seen *assignment.Topic, d resourcecache.Departure,
 		return true
 	}
 	return edit{id: seen.ID, apply: apply, done: func() {
+		retentionMs := m.options.RetentionMs
+		if d.Missing || d.EmptyList {
+			retentionMs = -1
+		}
 		m.logger.Warn("a topic has moved to the trash; kaas trash restore brings it back",
-			"topic", seen.Name, "topicId", seen.ID.String(), "retentionMs", m.options.RetentionMs)
+			"topic", seen.Name, "topicId", seen.ID.String(), "resource", d.Topic.Metadata.Name, "retentionMs", retentionMs)
 	}}
 }
 
@@ -185,9 +191,10 @@ func (m *Manager) beginRestores(ctx context.Context, topics []*assignment.Topic)
 	return m.commit(ctx, edits)
 }
 
-// destroyed reports that only the tombstone of a topic is left.
+// destroyed reports that only the tombstone of a topic is left. A deleted __consumer_offsets, which
+// earlier releases allowed, has no shard left to wait for.
 func destroyed(t *assignment.Topic) bool {
-	return t.Phase == assignment.Deleted && !hasRecords(t) && len(t.Removal.Undropped) == 0
+	return t.Phase == assignment.Deleted && !hasRecords(t) && (len(t.Removal.Undropped) == 0 || t.Name == meta.ConsumerOffsetsTopic)
 }
 
 func nameIsTaken(state *assignment.State, t *assignment.Topic) bool {

@@ -66,7 +66,7 @@ func (m *Manager) refuse(seen *assignment.Topic, reason error) edit {
 
 func (m *Manager) purge(seen *assignment.Topic, reason string) edit {
 	e := editRemoval(seen, func(c *assignment.Change, t *assignment.Topic) bool {
-		return inTrash(t) && t.Removal.Request == seen.Removal.Request && m.markDeleted(c, t, nil)
+		return inTrash(t) && t.Removal.Request == seen.Removal.Request && t.Removal.Keep == seen.Removal.Keep && m.markDeleted(c, t, nil)
 	})
 	e.done = func() {
 		m.logger.Warn("a topic in the trash is deleted permanently", "topic", seen.Name, "topicId", seen.ID.String(),

@@ -18,6 +18,12 @@ const (
 	// ResourceCacheDepartureAge is how long the cache at least remembers why a topic is gone. The observer
 	// asks some time after the event.
 	ResourceCacheDepartureAge = time.Minute
+	// LostResourceWait is how long a topic whose resource Kubernetes has lost waits for its manifest. Then
+	// the broker creates the resource, which before that could be in the way of a restore.
+	LostResourceWait = 10 * time.Minute
+	// LostConfigAge is how long before the loss of all topic resources a KafkaBrokerConfig may have been
+	// deleted and still counts as lost with them.
+	LostConfigAge = 24 * time.Hour
 	// ResourceCacheWarningInterval keeps a long outage from filling the log.
 	ResourceCacheWarningInterval = 30 * time.Second
 )

@@ -18,8 +18,9 @@ import (
 type Departure struct {
 	Topic *meta.KafkaTopic // its last state; immutable
 	At    time.Time
-	// Deleted is set for a tombstone, and EmptyList if a list without any topic is the only sign.
-	Deleted, EmptyList bool
+	// Deleted is set for a tombstone, Missing if a list without it is the only sign, and EmptyList if the
+	// resources of all topics went at once.
+	Deleted, Missing, EmptyList bool
 }
 
 // Departures returns the topics that are gone. Each stays until the volume has no data of it.
@@ -28,7 +29,7 @@ func (c *Cache) Departures() (departures []Departure) {
 	defer c.mu.Unlock()
 	for _, e := range c.gone {
 		if topic, ok := e.object.(*meta.KafkaTopic); ok {
-			departures = append(departures, Departure{topic, e.at, e.cause == causeDeleted, e.cause == causeEmptyList})
+			departures = append(departures, Departure{topic, e.at, e.cause == causeDeleted, e.cause == causeMissing, e.cause == causeEmptyList})
 		}
 	}
 	return departures

@@ -49,7 +49,7 @@ type Volume interface {
 	Accepted(id meta.UUID, from int32)
 }
 
-// Options configure a Cache. All fields but StandaloneConfigs and TopicsChanged are required.
+// Options configure a Cache. TopicsChanged and the fields after it may be left out.
 type Options struct {
 	Upstream meta.ResourceStore
 	Volume   Volume
@@ -73,6 +73,18 @@ type Options struct {
 	// StandaloneConfigs returns what was in effect when the volume last ran in standalone mode. At
 	// the first start these count as missing until their resources exist.
 	StandaloneConfigs func() ([]*meta.KafkaBrokerConfig, error)
+
+	// InternalTopicsMayGrow is controller.unstable.allow.internal.coordinator.partition.increase.
+	InternalTopicsMayGrow bool
+	// Predates reports whether the upstream store's state is older than this version of an object.
+	Predates func(meta.Object) bool
+	// LostTopics returns, by Kafka name, the topics in the trash that the next resource of that name restores.
+	LostTopics func() map[string]*meta.KafkaTopic
+	// SaveMissing gets the users or configurations that a list lacks, before the cache forgets them. It
+	// must not change the objects or call the cache.
+	SaveMissing func(kind meta.Kind, objects []meta.Object)
+	// IsController reports whether this broker is the one that writes meta.NotServedAnnotation.
+	IsController func() bool
 }
 
 // Cache is a meta.ResourceStore. List and Watch show what the broker is to serve, and work without
@@ -126,7 +138,7 @@ func Open(o Options) (*Cache, error) {
 	if err := c.load(); err != nil {
 		return nil, err
 	}
-	c.requests = startRequester(o.Upstream, o.Logger)
+	c.requests = startRequester(o.Upstream, o.Logger, c.creationFailed)
 	for _, kind := range kinds {
 		c.loops[kind] = c.newLoop(kind)
 		// Cached topics are served first. One that has disappeared then takes the ordinary way into the trash.

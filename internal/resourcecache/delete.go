@@ -63,6 +63,9 @@ func (c *Cache) beginDeletions(deletions []meta.Deletion) []*meta.KafkaTopic {
 			continue
 		}
 		name := resource.ClaimedName()
+		if meta.IsInternalTopicName(name) {
+			continue // its resource is created again
+		}
 		if topic := c.cached(name); topic != nil && topic.Metadata.Name == deletion.Name && (deletion.UID == "" || deletion.UID == topic.Metadata.UID) {
 			topics[i] = topic
 			c.topics.deleting[name]++

@@ -7,7 +7,8 @@
 //   - A topic is in the cache file before the broker sees it.
 //   - A topic counts as deleted only after a Delete through [Cache.Live] has succeeded. Any other
 //     disappearance is a removal, which sends the topic to the trash.
-//   - Internal and protected topics stay when their resource disappears or gets another id.
+//   - Internal and protected topics stay when their resource disappears or gets another id. So do all
+//     topics when Kubernetes has lost their resources (lost.go).
 //   - A resource that names unclaimed data on the volume is held back until it has that data's id. The
 //     cache asks the operator for the id with the annotation meta.TopicIDAnnotation.
 //

@@ -50,9 +50,12 @@ type key struct {
 type cause string
 
 const (
-	causeRemoved   cause = "removed"
-	causeEmptyList cause = "emptyList"
-	causeDeleted   cause = "deleted" // a tombstone
+	causeRemoved   cause = "removed"   // the API server reported the deletion
+	causeMissing   cause = "missing"   // a list lacked it
+	causeEmptyList cause = "emptyList" // it went with all others
+	causeDeleted   cause = "deleted"   // a tombstone
+	// causeLost marks a topic that is not gone: it is served although Kubernetes has lost its resource.
+	causeLost cause = "lost"
 )
 
 // entry is the last state of a resource. Its object is immutable.

@@ -27,27 +27,48 @@ func sameVersion(a, b meta.Object) bool {
 // +checklocks:c.writeMu
 func (c *Cache) syncObjects(kind meta.Kind, objects []meta.Object) {
 	var events []meta.Event
-	listed := make(map[string]bool, len(objects))
+	listed := make(map[string]meta.Object, len(objects))
 	for _, object := range objects {
-		listed[object.Meta().Name] = true
+		listed[object.Meta().Name] = object
 		events = append(events, meta.Event{Type: meta.Modified, Object: object})
 	}
+	var missing []meta.Object
 	for k, e := range c.file.entries {
-		if k.Kind == kind && !k.Gone && !listed[k.Name] {
+		if k.Kind != kind || k.Gone {
+			continue
+		}
+		now := listed[k.Name]
+		if now == nil {
 			events = append(events, meta.Event{Type: meta.Deleted, Object: e.object})
 		}
+		if was := e.object.Meta(); now == nil || now.Meta().UID != was.UID || now.Meta().Generation < was.Generation {
+			missing = append(missing, e.object)
+		}
 	}
-	c.applyObjects(kind, events)
+	if len(missing) > 0 && c.options.SaveMissing != nil {
+		slices.SortFunc(missing, compareNames)
+		c.options.SaveMissing(kind, missing)
+	}
+	c.changeObjects(kind, events, causeMissing)
 }
 
 // +checklocks:c.writeMu
 func (c *Cache) applyObjects(kind meta.Kind, events []meta.Event) {
+	why := causeRemoved
+	if c.topics.tornDown {
+		why = causeMissing
+	}
+	c.changeObjects(kind, events, why)
+}
+
+// +checklocks:c.writeMu
+func (c *Cache) changeObjects(kind meta.Kind, events []meta.Event, why cause) {
 	var changes []change
 	for _, event := range events {
 		if event.Object == nil {
 			continue
 		}
-		for _, next := range c.objectChanges(kind, event) {
+		for _, next := range c.objectChanges(kind, event, why) {
 			c.file.set(next.key, next.entry)
 			changes = append(changes, next)
 		}
@@ -63,13 +84,13 @@ func (c *Cache) applyObjects(kind meta.Kind, events []meta.Event) {
 }
 
 // +checklocks:c.writeMu
-func (c *Cache) objectChanges(kind meta.Kind, event meta.Event) []change {
+func (c *Cache) objectChanges(kind meta.Kind, event meta.Event, why cause) []change {
 	k := key{Kind: kind, Name: event.Object.Meta().Name}
 	goneKey := key{Kind: kind, Name: k.Name, Gone: true}
 	old := c.file.entries[k].object
 	if event.Type == meta.Deleted {
 		if config, ok := old.(*meta.KafkaBrokerConfig); ok && c.applies(config) && len(config.Status.Config) > 0 {
-			return []change{{key: k}, {goneKey, entry{old, causeRemoved, c.options.Clock()}}}
+			return []change{{key: k}, {goneKey, entry{old, why, c.options.Clock()}}}
 		}
 		return []change{{key: k}}
 	}
@@ -156,7 +177,7 @@ func (c *Cache) MissingBrokerConfigs() (missing []meta.MissingBrokerConfig) {
 	defer c.mu.Unlock()
 	for k, e := range c.gone {
 		if config, ok := e.object.(*meta.KafkaBrokerConfig); ok {
-			missing = append(missing, meta.MissingBrokerConfig{Source: string(k.Kind) + " " + k.Name, Config: config.Copy().Status.Config, Since: e.at})
+			missing = append(missing, meta.MissingBrokerConfig{Source: string(k.Kind) + " " + k.Name, Config: config.Copy().Status.Config, Since: e.at, Lost: e.cause == causeMissing})
 		}
 	}
 	slices.SortFunc(missing, func(a, b meta.MissingBrokerConfig) int { return strings.Compare(a.Source, b.Source) })

@@ -74,6 +74,20 @@ func recreateRequest(cached *meta.KafkaTopic) *request {
 	return &request{resource: cached.WithRequestedID()}
 }
 
+// reportRequest returns the write that makes meta.NotServedAnnotation say this, or nil if it does.
+func reportRequest(claim *meta.KafkaTopic, reason string) *request {
+	var value *string // null removes the annotation
+	if reason != "" {
+		value = new(claim.Status.TopicID.String() + ": " + reason)
+	}
+	if current, has := claim.Metadata.Annotations[meta.NotServedAnnotation]; value == nil && !has || value != nil && current == *value {
+		return nil
+	}
+	return &request{resource: claim, patch: map[string]any{"metadata": map[string]any{
+		"resourceVersion": claim.Metadata.ResourceVersion, "annotations": map[string]*string{meta.NotServedAnnotation: value},
+	}}}
+}
+
 // requester writes requests on its own goroutine, so that a slow API server delays no decision.
 type requester struct {
 	store    meta.ResourceStore
@@ -82,15 +96,17 @@ type requester struct {
 	wake     chan struct{} // capacity 1
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
+	// creationFailed is called without a lock.
+	creationFailed func()
 
 	mu sync.Mutex
 	// +checklocks:mu
 	pending map[string]*request // by Kafka name
 }
 
-func startRequester(store meta.ResourceStore, logger *slog.Logger) *requester {
+func startRequester(store meta.ResourceStore, logger *slog.Logger, creationFailed func()) *requester {
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &requester{store: store, logger: logger, wake: make(chan struct{}, 1), cancel: cancel, pending: map[string]*request{}}
+	r := &requester{store: store, logger: logger, wake: make(chan struct{}, 1), cancel: cancel, pending: map[string]*request{}, creationFailed: creationFailed}
 	r.warnings.Every = limits.ResourceCacheWarningInterval
 	r.running.Go(func() { r.run(ctx) })
 	return r
@@ -131,7 +147,7 @@ func (r *requester) run(ctx context.Context) {
 		r.mu.Unlock()
 		for name := range names {
 			if err := r.write(ctx, name); err != nil && ctx.Err() == nil {
-				r.warnings.Warn(r.logger, "cannot ask the operator for the id of a topic's records; retrying", "topic", name, "error", err)
+				r.warnings.Warn(r.logger, "cannot make the resource of a topic fit its records; retrying", "topic", name, "error", err)
 				retry = time.After(limits.ResourceCacheRetry)
 			}
 		}
@@ -150,7 +166,9 @@ func (r *requester) write(ctx context.Context, name string) (err error) {
 	if metadata := wanted.resource.Metadata; wanted.delete {
 		err = r.store.Delete(ctx, meta.KindTopic, metadata.Name, metadata.UID)
 	} else if wanted.patch == nil {
-		_, err = r.store.Create(ctx, wanted.resource)
+		if _, err = r.store.Create(ctx, wanted.resource); err != nil && !errors.Is(err, meta.ErrAlreadyExists) {
+			r.creationFailed()
+		}
 	} else {
 		var patch []byte
 		if patch, err = json.Marshal(wanted.patch); err == nil {

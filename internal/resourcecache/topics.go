@@ -1,6 +1,7 @@
 package resourcecache
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,6 +31,8 @@ type topicState struct {
 	deleting map[string]int
 	// retry are the Kafka names that wait for something on the volume.
 	retry map[string]bool
+	// tornDown is set while the internal topics have no resources and the API server refuses new ones.
+	tornDown bool
 }
 
 // topicData describes a topic's partitions on the volume.
@@ -110,7 +113,8 @@ func (c *Cache) syncTopics(objects []meta.Object) {
 			names = append(names, k.Name)
 		}
 	}
-	why := causeRemoved
+	c.noteLosses()
+	why := causeMissing
 	if len(objects) == 0 {
 		why = causeEmptyList
 	}
@@ -123,7 +127,11 @@ func (c *Cache) applyTopics(events []meta.Event) {
 	for _, event := range events {
 		names = c.topics.note(event, names)
 	}
-	c.reconcile(names, causeRemoved)
+	why := causeRemoved
+	if c.topics.tornDown {
+		why = causeEmptyList
+	}
+	c.reconcile(names, why)
 }
 
 // note records an event and appends the Kafka names that it concerns.
@@ -144,6 +152,7 @@ func (t *topicState) note(event meta.Event, names []string) []string {
 	if event.Type != meta.Deleted {
 		name := topic.ClaimedName()
 		t.resources[resource], t.claims[name] = topic, append(t.claims[name], resource)
+		t.tornDown = t.tornDown && !meta.IsInternalTopicName(name)
 		names = append(names, name)
 	}
 	return names
@@ -164,18 +173,39 @@ func (c *Cache) retry() {
 func (c *Cache) reconcile(names []string, why cause) {
 	slices.Sort(names)
 	d := &decisions{why: why, holds: map[string]string{}}
+	requests := map[string]*request{}
 	for _, name := range slices.Compact(names) {
 		if c.topics.listed && c.topics.deleting[name] == 0 {
 			delete(c.topics.retry, name)
-			held, wanted := c.decide(d, name)
-			d.holds[name] = held
-			c.requests.set(name, wanted)
+			d.holds[name], requests[name] = c.decide(d, name)
 		}
 	}
 	if c.flush() != nil {
 		c.postponeGrowth(d)
 	}
+	for name, wanted := range requests {
+		if wanted == nil {
+			wanted = c.report(name, d.holds[name])
+		}
+		c.requests.set(name, wanted)
+	}
 	c.publishDecisions(d)
+}
+
+// report returns the write that tells the operator why a resource is not served, or that it is again.
+// Only the controller writes, so that brokers which disagree do not take turns.
+// +checklocks:c.writeMu
+func (c *Cache) report(name, held string) *request {
+	claim := c.claimant(name, c.cached(name))
+	if c.options.IsController == nil || !inForce(claim) || asksForOther(claim, claim.Status.TopicID) {
+		return nil // it is the operator's turn
+	}
+	wanted := reportRequest(claim, held)
+	if wanted != nil && !c.options.IsController() {
+		c.topics.retry[name] = true // it may become the controller
+		return nil
+	}
+	return wanted
 }
 
 // rank orders the resources that claim the name of a cached topic, which may be nil.
@@ -212,6 +242,8 @@ type decisions struct {
 	holds   map[string]string // the new values of Cache.held; "" removes one
 	// namesInUse is Volume.NamesInUse, asked for when it is first needed.
 	namesInUse map[string]meta.UUID
+	// lost is the result of lostTopics, made when it is first needed.
+	lost map[string]topicData
 }
 
 // growth is a new topic or a higher partition count. It must be durable before it is served.
@@ -232,11 +264,18 @@ func (c *Cache) stage(d *decisions, k key, e entry) {
 func (c *Cache) decide(d *decisions, name string) (held string, wanted *request) {
 	cached := c.cached(name)
 	claim := c.claimant(name, cached)
+	if held, wanted = c.whyItMustBeReplaced(name, claim); held != "" {
+		return held, wanted
+	}
 	if cached != nil && !(inForce(claim) && claim.Status.TopicID == cached.Status.TopicID) {
 		if held, wanted = c.whyItStays(cached, claim); held != "" {
 			return held, wanted
 		}
-		c.depart(d, cached, d.why)
+		why := d.why
+		if c.options.Volume.Removed(name, cached.Status.TopicID) { // the broker that did so knew why
+			why = causeRemoved
+		}
+		c.depart(d, cached, why)
 		cached = nil
 	}
 	switch {
@@ -245,12 +284,39 @@ func (c *Cache) decide(d *decisions, name string) (held string, wanted *request)
 	case claim == nil:
 	case cached != nil:
 		c.update(d, cached, claim)
+		if claim.Status.PartitionCount < cached.Status.PartitionCount {
+			wanted = newRequest(claim, dataOf(cached))
+		}
 	default:
-		if held, wanted = c.whyItWaits(name, claim); held == "" && inForce(claim) {
+		if held, wanted = c.whyItWaits(d, name, claim); held == "" && inForce(claim) {
 			held = c.addIfNameIsFree(d, claim)
 		}
 	}
 	return held, wanted
+}
+
+// whyItMustBeReplaced finds a resource that has the id of an internal topic and another partition count,
+// with which groups and transactions would not be found. Neither the CRD nor the operator lets the count
+// of such a resource change.
+// +checklocks:c.writeMu
+func (c *Cache) whyItMustBeReplaced(name string, claim *meta.KafkaTopic) (string, *request) {
+	if !meta.IsInternalTopicName(name) || c.options.InternalTopicsMayGrow || !inForce(claim) {
+		return "", nil
+	}
+	count := int32(0)
+	for _, p := range c.options.Volume.Partitions() {
+		if p.Topic == name && p.TopicID == claim.Status.TopicID {
+			count = max(count, p.Index+1)
+		}
+	}
+	if count == 0 || count == claim.Status.PartitionCount {
+		return "", nil
+	}
+	successor := claim.Copy()
+	successor.Status.PartitionCount = count
+	c.topics.replaced[name] = successor
+	return fmt.Sprintf("it is an internal topic with %d partitions, and its resource has %d; the resource is created again", count, claim.Status.PartitionCount),
+		&request{resource: claim, delete: true}
 }
 
 // whyItStays says why a topic stays although no resource has its id, or returns "".
@@ -263,6 +329,10 @@ func (c *Cache) whyItStays(cached, claim *meta.KafkaTopic) (string, *request) {
 	reason := ""
 	if meta.IsInternalTopicName(name) {
 		reason = "it is an internal topic"
+	} else if e := c.file.entries[topicKey(name)]; e.cause == causeLost && c.options.Volume.HasData(name, data.id) {
+		if reason = "Kubernetes has lost its resource"; claim == nil {
+			return c.awaitManifest(cached, e.at)
+		}
 	} else if err := c.options.VetRemoval(cached); err != nil {
 		reason = err.Error()
 	} else if inForce(claim) && claim.Metadata.UID == cached.Metadata.UID && c.options.Volume.Trashed(claim.Status.TopicID) == nil {
@@ -277,14 +347,14 @@ func (c *Cache) whyItStays(cached, claim *meta.KafkaTopic) (string, *request) {
 	case claim != nil:
 		return fmt.Sprintf("it is served as before (%s); %s", reason, needsID(claim, data)), newRequest(claim, data)
 	case meta.IsInternalTopicName(name):
-		return "it is an internal topic and is served without its resource until that is created again", recreateRequest(cached)
+		return "it is an internal topic and is served without its resource until that is created again", recreateRequest(cmp.Or(c.topics.replaced[name], cached))
 	}
 	return fmt.Sprintf("it is served without its resource (%s); apply its manifest again", reason), nil
 }
 
 // whyItWaits says why a resource whose name is free cannot be served yet, or returns "".
 // +checklocks:c.writeMu
-func (c *Cache) whyItWaits(name string, claim *meta.KafkaTopic) (string, *request) {
+func (c *Cache) whyItWaits(d *decisions, name string, claim *meta.KafkaTopic) (string, *request) {
 	id, volume := claim.Status.TopicID, c.options.Volume
 	if data, ok := c.topics.unclaimed[name]; ok && volume.Removed(name, data.id) {
 		delete(c.topics.unclaimed, name)
@@ -296,6 +366,12 @@ func (c *Cache) whyItWaits(name string, claim *meta.KafkaTopic) (string, *reques
 			c.topics.replaced[name] = successor
 		}
 		return "the volume has records of this name; " + needsID(claim, data), wanted
+	}
+	if d.lost == nil {
+		d.lost = c.lostTopics()
+	}
+	if data, ok := d.lost[name]; ok && data.id != id && !c.asksForTrashed(claim, data.id) {
+		return "the trash has the records of this name, whose resource was lost; " + needsID(claim, data), newRequest(claim, data)
 	}
 	if !inForce(claim) {
 		return "", nil
@@ -332,6 +408,7 @@ func (c *Cache) depart(d *decisions, topic *meta.KafkaTopic, why cause) {
 
 // +checklocks:c.writeMu
 func (c *Cache) update(d *decisions, cached, claim *meta.KafkaTopic) {
+	delete(c.topics.replaced, claim.Status.TopicName)
 	if sameVersion(cached, claim) {
 		return
 	}

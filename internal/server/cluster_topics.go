@@ -17,6 +17,7 @@ import (
 	"kaas/admin"
 	"kaas/internal/assignment"
 	"kaas/internal/controller"
+	"kaas/internal/kubestore"
 	"kaas/internal/lifecycle"
 	"kaas/internal/limits"
 	"kaas/internal/resourcecache"
@@ -61,12 +62,23 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 		return resourceSetup{}, fmt.Errorf("the trash of standalone mode: %w", err)
 	}
 	vetRemoval := func(topic *meta.KafkaTopic) error { return admin.VetRemoval(s.config, s.policies, topic) }
+	var predates func(meta.Object) bool
+	if store, ok := o.upstream.(*kubestore.Store); ok {
+		store.EndWatchesAtGaps()
+		predates = store.Predates
+	}
 	cache, err := resourcecache.Open(resourcecache.Options{
 		Upstream: o.upstream, Volume: removals, Logger: s.logger, Clock: time.Now,
 		FS: vfs.OS, Dir: o.self.CacheDir, Namespace: o.namespace, Cluster: s.config.KubernetesClusterName, NodeID: s.config.NodeID,
 		VetRemoval: vetRemoval, ApplyConfigs: s.applyConfigStatus, DefaultsChanged: s.brokerConfigChanged,
 		TopicsChanged:     func() { removals.TopicsChanged(); o.changed() },
 		StandaloneConfigs: func() ([]*meta.KafkaBrokerConfig, error) { return standaloneBrokerConfigs(home) },
+
+		InternalTopicsMayGrow: s.config.ControllerUnstableAllowInternalCoordinatorPartitionIncrease,
+		Predates:              predates,
+		LostTopics:            removals.LostTopics,
+		SaveMissing:           newMissingSaver(home, o.self.CacheDir, s.logger).save,
+		IsController:          func() bool { return o.pool.Log().Current().Controller == s.config.NodeID },
 	})
 	if err != nil {
 		return resourceSetup{}, err
