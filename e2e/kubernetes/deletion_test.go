@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -158,7 +159,7 @@ func TestEverythingDeleted(t *testing.T) {
 		d.startBroker()
 		d.createTopic("new", 1)
 		orders.restore()
-		payments.restore()
+		payments.reapply()
 	})
 	t.Run("definitions", func(t *testing.T) {
 		d := (&cluster{env, t}).deploy()
@@ -176,8 +177,21 @@ func TestEverythingDeleted(t *testing.T) {
 		d.awaitTopic("new", 1)
 		orders.restore()
 		d.crashBroker()
-		payments.restore()
+		payments.reapply()
 		orders.verify()
 		must(t, expect("the id of __consumer_offsets", d.awaitTopic("__consumer_offsets", 3), internal))
 	})
+}
+
+// reapply checks that a topic which went with all others waits in the trash for its manifest.
+func (l *load) reapply() {
+	d := l.d
+	d.t.Helper()
+	d.await(l.topic+" never expires", func() error { return expect("never", strings.Contains(d.kaas("trash", "list"), "never"), true) })
+	if _, err := d.admin.CreateTopic(d.context(), 1, 1, nil, l.topic); !errors.Is(err, kerr.TopicAlreadyExists) {
+		d.t.Fatalf("CreateTopics over a lost topic: %v", err)
+	}
+	d.apply(topicManifest(l.topic, 1))
+	d.awaitReady(l.topic, l.id, "Reconciled")
+	l.verify()
 }

@@ -43,6 +43,7 @@ type Env struct {
 	certificate tls.Certificate
 	transport   *http.Transport
 	serverArgs  []string
+	etcdURLs    [2]string // for clients and for peers
 
 	etcd, server, controllers *child
 }
@@ -77,7 +78,8 @@ func Start(options Options) (_ *Env, err error) {
 	if e.Kubeconfig, err = e.writeKubeconfig(e.URL, "default", e.token); err != nil {
 		return nil, err
 	}
-	if err := e.startEtcd(etcd, peers); err != nil {
+	e.etcdURLs = [2]string{etcd, peers}
+	if err := e.startEtcd(); err != nil {
 		return nil, err
 	}
 	if err := e.configureAPIServer(etcd, addresses[2]); err != nil {
@@ -121,7 +123,8 @@ func (e *Env) StartAPIServer() (err error) {
 	return e.awaitOK(e.server, e.URL+"/readyz")
 }
 
-func (e *Env) startEtcd(clients, peers string) (err error) {
+func (e *Env) startEtcd() (err error) {
+	clients, peers := e.etcdURLs[0], e.etcdURLs[1]
 	e.etcd, err = spawn(filepath.Join(e.Bin, "etcd"), e.path("etcd.log"), "--data-dir="+e.path("etcd"), "--unsafe-no-fsync",
 		"--listen-client-urls="+clients, "--advertise-client-urls="+clients, "--listen-peer-urls="+peers,
 		"--initial-advertise-peer-urls="+peers, "--initial-cluster=default="+peers, "--heartbeat-interval=20", "--election-timeout=200")
