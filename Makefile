@@ -89,7 +89,7 @@ compat: build bin/apidiff
 # Adds a released commit to those that make compat checks: make compat-release COMMIT=f4f0cdf
 compat-release:
 	@test -n '$(COMMIT)' || { echo "usage: make compat-release COMMIT=<hash>"; exit 2; }
-	$(GO) test -tags compat -count=1 -run TestWriteReleasedData ./internal/compat -release '$(COMMIT)'
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" $(GO) test -tags compat,kubernetes -count=1 -run TestWriteReleased ./internal/compat -release '$(COMMIT)'
 
 bin/apidiff: tools/apidiff/go.mod tools/apidiff/go.sum
 	$(GO) -C tools/apidiff build -o $(abspath $@) golang.org/x/exp/cmd/apidiff

@@ -1,6 +1,6 @@
-# Moves the directories of released standalone brokers into cluster mode. The Makefile includes this file.
+# Moves the directories of released standalone brokers into cluster mode, and upgrades released clusters. The Makefile includes this file.
 
 .PHONY: move-in
 
 move-in: build
-	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) $(GO) test -tags compat,kubernetes -count=1 -v -run TestMoveIn ./internal/compat
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) $(GO) test -tags compat,kubernetes -count=1 -v -run 'TestMoveIn|TestUpgrade' ./internal/compat

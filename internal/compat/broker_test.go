@@ -38,7 +38,7 @@ func startBroker(t *testing.T, binary, dir string, flags ...string) *broker {
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 		"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2", "group.initial.rebalance.delay.ms=0",
 		// The test data ages, and nothing in it may expire.
-		"log.retention.ms=-1", "offsets.retention.minutes=100000000", "log.cleaner.backoff.ms=50",
+		"log.retention.ms=-1", "offsets.retention.minutes=100000000", "topic.trash.retention.ms=-1", "log.cleaner.backoff.ms=50",
 	} {
 		b.command.Args = append(b.command.Args, "--override", setting)
 	}
@@ -71,6 +71,12 @@ func (b *broker) stop(signal syscall.Signal) {
 	if err := b.command.Wait(); err != nil && signal != syscall.SIGKILL {
 		b.t.Errorf("the broker stopped with %v", err)
 	}
+}
+
+// trash runs kaas trash on the broker's directory.
+func (b *broker) trash(arguments ...string) string {
+	b.t.Helper()
+	return run(b.t, b.command.Dir, b.command.Path, append([]string{"trash", "--override", "log.dirs=data"}, arguments...)...)
 }
 
 func (b *broker) client(options ...kgo.Opt) *kgo.Client {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,8 +25,7 @@ func TestClusterLayout(t *testing.T) {
 		_, released := checkout(t, commit)
 		for _, archive := range []string{"stopped", "killed"} {
 			t.Run(commit+"/"+archive, func(t *testing.T) {
-				dir, stored := t.TempDir(), filepath.Join("testdata", commit, archive)
-				run(t, ".", "tar", "-xzf", stored+".tar.gz", "--no-same-owner", "-C", dir)
+				dir := unpack(t, commit, archive)
 				dirs := []string{filepath.Join(dir, "data")}
 				pool := value(sharedvolume.Open(t.Context(), sharedvolume.Options{Dirs: dirs}))(t)
 				testutil.Must(t, pool.Close())
@@ -35,7 +35,11 @@ func TestClusterLayout(t *testing.T) {
 				defer cancel()
 				out, err := exec.CommandContext(ctx, released, "broker", "--override", "log.dirs="+dirs[0],
 					"--override", "http.address=", "--override", "listeners=PLAINTEXT://127.0.0.1:0").CombinedOutput()
-				if err == nil || ctx.Err() != nil || !strings.Contains(string(out), "kaas-cluster-1") {
+				refusal := "kaas-cluster-1" // a format that the release does not know
+				if slices.Contains(laterReleases(t), commit) {
+					refusal = "was used in cluster mode"
+				}
+				if err == nil || ctx.Err() != nil || !strings.Contains(string(out), refusal) {
 					t.Errorf("the release ended with %v: %s", err, out)
 				}
 				if !maps.Equal(readTree(t, dirs[0]), before) {
@@ -45,7 +49,7 @@ func TestClusterLayout(t *testing.T) {
 				node := pool.Log().Current().Incarnations[1].NodeID
 				testutil.Must(t, sharedvolume.ToStandalone(t.Context(), dirs, node, nil))
 				b := startBroker(t, released, dir)
-				b.mustHold(strings.Split(strings.TrimSpace(string(value(os.ReadFile(stored+".txt"))(t))), "\n"))
+				b.mustHold(storedContents(t, commit, archive))
 				b.checkTransactions()
 			})
 		}

@@ -4,6 +4,7 @@ package compat
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,12 +27,11 @@ func TestReleasedDataOpensWhole(t *testing.T) {
 			lostPages     bool
 		}{{"stopped", "stopped", false}, {"killed", "killed", false}, {"power failure", "killed", true}} {
 			t.Run(commit+"/"+c.name, func(t *testing.T) {
-				dir, stored := t.TempDir(), filepath.Join("testdata", commit, c.archive)
-				run(t, ".", "tar", "-xzf", stored+".tar.gz", "--no-same-owner", "-C", dir)
+				dir := unpack(t, commit, c.archive)
 				if c.lostPages { // This file was never synced, so its record must come from the commit journal.
 					testutil.Must(t, os.Truncate(dir+"/data/recent-0/00000000000000000000.log", 0))
 				}
-				want := strings.Split(strings.TrimSpace(string(value(os.ReadFile(stored+".txt"))(t))), "\n")
+				want := storedContents(t, commit, c.archive)
 
 				b := startBroker(t, binary, dir)
 				b.mustHold(want)
@@ -47,6 +47,89 @@ func TestReleasedDataOpensWhole(t *testing.T) {
 			})
 		}
 	}
+}
+
+// laterReleases are those with a trash, backups and cluster mode.
+func laterReleases(t *testing.T) []string {
+	return slices.DeleteFunc(releases(t), func(commit string) bool { return commit == "f4f0cdf" })
+}
+
+func TestReleasedTrashRestores(t *testing.T) {
+	for _, commit := range laterReleases(t) {
+		t.Run(commit, func(t *testing.T) {
+			startBroker(t, program(t, "KAAS_BIN"), unpack(t, commit, "trash")).checkRemoved()
+		})
+	}
+}
+
+func TestReleasedBackupRestores(t *testing.T) {
+	binary := program(t, "KAAS_BIN")
+	for _, commit := range laterReleases(t) {
+		for _, archive := range []string{"stopped", "cluster-stopped"} {
+			t.Run(commit+"/"+archive, func(t *testing.T) {
+				dir, source := t.TempDir(), unpack(t, commit, archive)
+				run(t, dir, binary, "restore", filepath.Join(source, "backup"), "--override", "log.dirs=data")
+				b := startBroker(t, binary, dir)
+				b.mustHold(storedContents(t, commit, archive))
+				b.checkLogin()
+				b.checkTransactions()
+				if archive == "cluster-stopped" {
+					testutil.Must(t, b.login(storedPassword(t, source)))
+				}
+			})
+		}
+	}
+}
+
+func unpack(t *testing.T, commit, archive string) (dir string) {
+	dir = t.TempDir()
+	run(t, ".", "tar", "-xzf", filepath.Join("testdata", commit, archive+".tar.gz"), "--no-same-owner", "-C", dir)
+	return dir
+}
+
+func storedContents(t *testing.T, commit, archive string) []string {
+	text := value(os.ReadFile(filepath.Join("testdata", commit, archive+".txt")))(t)
+	return strings.Split(strings.TrimSpace(string(text)), "\n")
+}
+
+// checkRemoved restores what writeRemoved has left in the trash.
+func (b *broker) checkRemoved() {
+	b.t.Helper()
+	b.trash("restore", "removed")
+	testutil.Await(b.t, "the topic and its committed offset are back", func() bool {
+		offsets, _ := b.admin.FetchOffsets(b.ctx, "of-removed")
+		ends, _ := b.admin.ListEndOffsets(b.ctx, "removed")
+		return offsets["removed"][0].At == 1 && ends["removed"][0].Offset == 1
+	})
+	if records := b.records("removed", kgo.ReadUncommitted()); len(records) != 1 || string(records[0].Value) != "in the trash" {
+		b.t.Errorf("the restored topic has %v", records)
+	}
+}
+
+// awaitLines waits until all partitions are served and the contents have these lines.
+func (b *broker) awaitLines(want []string) {
+	b.t.Helper()
+	testutil.Eventually(b.t, func() error {
+		for _, topic := range value(b.admin.Metadata(b.ctx))(b.t).Topics {
+			for _, partition := range topic.Partitions {
+				if partition.Err != nil {
+					return partition.Err
+				}
+			}
+		}
+		got := b.contents()
+		if missing := slices.DeleteFunc(slices.Clone(want), func(line string) bool { return slices.Contains(got, line) }); len(missing) > 0 {
+			return fmt.Errorf("missing: %q", missing)
+		}
+		return nil
+	})
+}
+
+// login logs in as the user app, whose password is generated.
+func (b *broker) login(password string) error {
+	client := b.client(kgo.SeedBrokers(b.sasl), kgo.SASL(scram.Auth{User: "app", Pass: password}.AsSha512Mechanism()))
+	defer client.Close()
+	return client.Ping(b.ctx)
 }
 
 func (b *broker) mustHold(want []string) {

@@ -45,8 +45,7 @@ func run(t *testing.T, dir, name string, args ...string) string {
 	var stderr bytes.Buffer
 	command := exec.Command(name, args...)
 	command.Dir, command.Stderr = dir, &stderr
-	// With -trimpath the build cache serves every checkout of a commit.
-	command.Env = append(os.Environ(), "GOFLAGS=-trimpath -buildvcs=false", "CGO_ENABLED=0")
+	command.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false")
 	out, err := command.Output()
 	if err != nil {
 		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, &stderr)
@@ -60,10 +59,15 @@ func checkout(t *testing.T, commit string) (dir, binary string) {
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		t.Fatalf("the released commit %s is not in this clone (%v): run git fetch --unshallow", commit, err)
 	}
-	dir = t.TempDir()
-	archive := filepath.Join(t.TempDir(), "source.tar")
-	run(t, root, "git", "archive", "-o", archive, commit)
-	run(t, dir, "tar", "-xf", archive)
+	// A fixed path lets the build cache serve later runs. -trimpath would compile all dependencies again.
+	dir = filepath.Join(value(os.UserCacheDir())(t), "kaas", "releases", commit)
+	if _, err := os.Stat(dir); err != nil {
+		testutil.Must(t, os.MkdirAll(filepath.Dir(dir), 0o755))
+		unfinished, archive := value(os.MkdirTemp(filepath.Dir(dir), "new-"))(t), filepath.Join(t.TempDir(), "source.tar")
+		run(t, root, "git", "archive", "-o", archive, commit)
+		run(t, unfinished, "tar", "-xf", archive)
+		testutil.Must(t, os.Rename(unfinished, dir))
+	}
 	run(t, dir, "go", "build", "-o", "kaas", "./cmd/kaas")
 	return dir, filepath.Join(dir, "kaas")
 }

@@ -8,13 +8,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
-
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"kaas/e2e/process"
 	"kaas/internal/kubeenv"
@@ -36,11 +33,9 @@ func TestMoveIn(t *testing.T) {
 			{"stopped", "operator installation manifests broker"},
 		} {
 			t.Run(commit+"/"+c.archive+"/"+c.order, func(t *testing.T) {
-				stored := filepath.Join("testdata", commit, c.archive)
-				m := &move{t: t, env: env, binary: binary, dir: t.TempDir(), namespace: value(env.Namespace(t.Context()))(t)}
+				m := &move{t: t, env: env, binary: binary, dir: unpack(t, commit, c.archive), namespace: value(env.Namespace(t.Context()))(t)}
 				m.accounts = value(env.InstallRBAC(t.Context(), m.namespace, ""))(t)
-				m.want = strings.Split(strings.TrimSpace(string(value(os.ReadFile(stored+".txt"))(t))), "\n")
-				run(t, ".", "tar", "-xzf", stored+".tar.gz", "--no-same-owner", "-C", m.dir)
+				m.want = storedContents(t, commit, c.archive)
 				steps := map[string]func(){
 					"manifests": m.applyManifests, "operator": m.startOperator, "broker": m.startBroker,
 					"password": m.addUser, "installation": m.runOnEmptyVolume,
@@ -64,6 +59,7 @@ type move struct {
 	password               string // of the user that addUser has added
 	broker                 *broker
 	brokerHasRun           bool
+	stopOperator           func()
 }
 
 func (m *move) flags(account kubeenv.Account) []string {
@@ -87,12 +83,13 @@ func (m *move) startOperator() {
 	command := exec.Command(m.binary, append([]string{"operator", "--override", "http.address="}, m.flags(m.accounts.Operator)...)...)
 	command.Stderr, command.SysProcAttr = &log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	testutil.Must(m.t, command.Start())
-	m.t.Cleanup(func() {
+	m.stopOperator = sync.OnceFunc(func() {
 		testutil.Must(m.t, command.Process.Signal(syscall.SIGTERM))
 		if err := command.Wait(); err != nil || m.t.Failed() {
 			m.t.Errorf("the operator ended with %v; its log:\n%s", err, &log)
 		}
 	})
+	m.t.Cleanup(m.stopOperator)
 }
 
 // runOnEmptyVolume leaves internal topics with other ids and partition counts than the directory has.
@@ -107,8 +104,7 @@ func (m *move) runOnEmptyVolume() {
 // addUser lets a standalone broker generate a password.
 func (m *move) addUser() {
 	resources := filepath.Join(m.dir, "data", "resources")
-	manifest := "{apiVersion: kaas.io/v1alpha1, kind: KafkaUser, metadata: {name: app}, spec: {authentication: {type: scram-sha-512}}}\n"
-	testutil.Must(m.t, os.WriteFile(filepath.Join(resources, "app.yaml"), []byte(manifest), 0o600))
+	testutil.Must(m.t, os.WriteFile(filepath.Join(resources, "app.yaml"), []byte(appManifest), 0o600))
 	b := startBroker(m.t, m.binary, m.dir)
 	testutil.Eventually(m.t, func() error {
 		encoded, err := m.env.Kubectl(m.t.Context(), "create", "--dry-run=client", "-o", "jsonpath={.stringData.password}|{.data.password}", "-f", filepath.Join(resources, "secret-app.yaml"))
@@ -117,16 +113,10 @@ func (m *move) addUser() {
 		}
 		plain, encoded, _ := strings.Cut(strings.TrimSpace(encoded), "|")
 		m.password = plain + string(value(base64.StdEncoding.DecodeString(encoded))(m.t))
-		return m.login(b)
+		return b.login(m.password)
 	})
 	m.want = b.contents()
 	b.stop(syscall.SIGTERM)
-}
-
-func (m *move) login(b *broker) error {
-	client := b.client(kgo.SeedBrokers(b.sasl), kgo.SASL(scram.Auth{User: "app", Pass: m.password}.AsSha512Mechanism()))
-	defer client.Close()
-	return client.Ping(b.ctx)
 }
 
 func awaitTopics(b *broker, count int) {
@@ -143,18 +133,12 @@ func awaitTopics(b *broker, count int) {
 func (m *move) check() {
 	b := m.broker
 	awaitTopics(b, 6)
-	testutil.Eventually(m.t, func() error {
-		got := b.contents()
-		if missing := slices.DeleteFunc(slices.Clone(m.want), func(line string) bool { return slices.Contains(got, line) }); len(missing) > 0 {
-			return fmt.Errorf("missing: %q", missing)
-		}
-		return nil
-	})
+	b.awaitLines(m.want)
 	b.mustHold(m.want)
 	b.checkLogin()
 	b.checkTransactions()
 	if m.password != "" {
-		testutil.Eventually(m.t, func() error { return m.login(b) })
+		testutil.Eventually(m.t, func() error { return b.login(m.password) })
 	}
 	if aside := value(filepath.Glob(filepath.Join(m.dir, "data", "incarnations", "*", "*-stray")))(m.t); len(aside) > 0 {
 		m.t.Errorf("directories were set aside: %v", aside)

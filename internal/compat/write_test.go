@@ -51,29 +51,70 @@ metadata: {name: all-brokers}
 spec: {config: {message.max.bytes: 2000000}}
 `
 
+const (
+	removedManifest = "{apiVersion: kaas.io/v1alpha1, kind: KafkaTopic, metadata: {name: removed}, spec: {partitions: 1}}\n"
+	appManifest     = "{apiVersion: kaas.io/v1alpha1, kind: KafkaUser, metadata: {name: app}, spec: {authentication: {type: scram-sha-512}}}\n"
+)
+
 func TestWriteReleasedData(t *testing.T) {
 	if *release == "" {
 		t.Skip("make compat-release runs it")
 	}
 	_, binary := checkout(t, *release)
 	target := value(filepath.Abs(filepath.Join("testdata", *release)))(t)
-	testutil.Must(t, os.Mkdir(target, 0o755)) // the data of a release is never written again
 	for name, signal := range map[string]syscall.Signal{"stopped": syscall.SIGTERM, "killed": syscall.SIGKILL} {
 		dir := t.TempDir()
 		testutil.Must(t, os.MkdirAll(dir+"/data/resources", 0o755))
 		testutil.Must(t, os.WriteFile(dir+"/data/resources/team.yaml", []byte(manifests), 0o644))
 		b := startBroker(t, binary, dir)
-		b.writeUsers()
-		b.writeOrders()
-		b.writeCompacted()
-		b.writeTransactions()
-		b.createTopic("recent", nil)
-		b.produce(b.client(), "recent", 0, "key", []byte("durable in the commit journal"))
-		contents := strings.Join(b.contents(), "\n") + "\n"
+		b.writeEverything()
+		contents := b.contents()
 		b.stop(signal)
-		testutil.Must(t, os.WriteFile(filepath.Join(target, name+".txt"), []byte(contents), 0o644))
-		run(t, dir, "tar", "--owner=0", "--group=0", "--numeric-owner", "-czf", filepath.Join(target, name+".tar.gz"), "data")
+		if name == "stopped" {
+			run(t, dir, binary, "backup", "backup", "--override", "log.dirs=data")
+		}
+		pack(t, dir, filepath.Join(target, name), contents)
 	}
+
+	dir := t.TempDir()
+	manifest := dir + "/data/resources/removed.yaml"
+	testutil.Must(t, os.MkdirAll(filepath.Dir(manifest), 0o755))
+	testutil.Must(t, os.WriteFile(manifest, []byte(removedManifest), 0o644))
+	b := startBroker(t, binary, dir)
+	b.writeRemoved(func() { testutil.Must(t, os.Remove(manifest)) })
+	b.stop(syscall.SIGTERM)
+	pack(t, dir, filepath.Join(target, "trash"), nil)
+}
+
+// pack writes everything in dir to an archive, and beside it what clients must see.
+func pack(t *testing.T, dir, stored string, contents []string) {
+	if _, err := os.Stat(stored + ".tar.gz"); err == nil {
+		t.Fatalf("%s exists, and the data of a release is never written again", stored)
+	}
+	testutil.Must(t, os.MkdirAll(filepath.Dir(stored), 0o755))
+	if contents != nil {
+		testutil.Must(t, os.WriteFile(stored+".txt", []byte(strings.Join(contents, "\n")+"\n"), 0o644))
+	}
+	run(t, dir, "tar", "--owner=0", "--group=0", "--numeric-owner", "-czf", stored+".tar.gz", ".")
+}
+
+func (b *broker) writeEverything() {
+	b.writeUsers()
+	b.writeOrders()
+	b.writeCompacted()
+	b.writeTransactions()
+	b.createTopic("recent", nil)
+	b.produce(b.client(), "recent", 0, "key", []byte("durable in the commit journal"))
+}
+
+// writeRemoved leaves a topic with a record and a committed offset in the trash.
+func (b *broker) writeRemoved(removeResource func()) {
+	b.produce(b.client(kgo.UnknownTopicRetries(-1)), "removed", 0, "key", []byte("in the trash"))
+	var offsets kadm.Offsets
+	offsets.AddOffset("removed", 0, 1, -1)
+	testutil.Must(b.t, b.admin.CommitAllOffsets(b.ctx, "of-removed", offsets))
+	removeResource()
+	testutil.Await(b.t, "the topic is in the trash", func() bool { return strings.Contains(b.trash("list"), "removed") })
 }
 
 func (b *broker) createTopic(name string, configs map[string]*string) {
