@@ -439,6 +439,10 @@ func (p *fetchPartition) fail(b *Broker, err error) {
 	}
 	code := kafkaError(err)
 	p.code = code.Code
+	if code == kerr.CorruptMessage {
+		b.data.faults.Warn(b.Logger, "a fetch met a damaged batch; check the data with kaas doctor",
+			"topic", p.state.topicName, "partition", p.index, "offset", p.fetchOffset, "error", err)
+	}
 	b.storageFault("fetch failed", p.state.topicName, p.index, code, err)
 }
 
@@ -647,10 +651,7 @@ func (o *fetchOperation) drop() {
 // finish gives request and operation back. The sink has been told.
 func (o *fetchOperation) finish() {
 	o.request.Finish()
-	if o.copied != nil {
-		o.copied.Release()
-		o.copied = nil
-	}
+	o.releaseCopies()
 	for i := range o.partitions {
 		p := &o.partitions[i]
 		p.topicName, p.state, p.refused = nil, nil, nil

@@ -6,10 +6,12 @@ import (
 )
 
 // On a network volume sendfile and reads of a map can wait for the server, even for cached pages. So the cold workers copy the
-// records of a Fetch into one buffer, and the event loop sends from that.
+// records of a Fetch into one buffer, and the event loop sends from that. They check each batch, because NFS reads a page that
+// the server has refused as zeros, and many clients check no CRC.
 
 // collectCopies is collect for a network volume. It runs on a cold worker.
 func (o *fetchOperation) collectCopies() {
+	o.releaseCopies() // of an attempt that was held for a move
 	o.maxBytes = min(o.maxBytes, limits.NetworkFetchBytes)
 	o.minBytes = min(o.minBytes, o.maxBytes)
 	o.collect(true)
@@ -36,15 +38,22 @@ func (o *fetchOperation) copyRecords() {
 		if p.slice.Len == 0 {
 			continue
 		}
-		records := o.copied.B[at : at+p.slice.Len]
-		err := p.slice.CopyTo(records)
+		n, err := p.state.log.CopyIntact(&p.slice, o.copied.B[at:at+p.slice.Len])
+		o.readable -= p.slice.Len - n
 		p.slice.Release()
 		if err != nil {
-			o.readable, o.urgent, p.slice = o.readable-len(records), true, logstore.Slice{}
+			o.urgent, p.slice = true, logstore.Slice{}
 			p.fail(o.broker, err)
 			continue
 		}
-		p.slice = logstore.Slice{FD: -1, Offset: int64(at), Len: len(records), Mem: records}
-		at += len(records)
+		p.slice = logstore.Slice{FD: -1, Offset: int64(at), Len: n, Mem: o.copied.B[at : at+n]}
+		at += n
+	}
+}
+
+func (o *fetchOperation) releaseCopies() {
+	if o.copied != nil {
+		o.copied.Release()
+		o.copied = nil
 	}
 }

@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"bytes"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -21,6 +23,7 @@ import (
 type networkVolume struct {
 	vfs.FS
 	beforeRead atomic.Pointer[func(name string) error]
+	afterRead  atomic.Pointer[func(read []byte)]
 }
 
 type networkFile struct {
@@ -45,7 +48,11 @@ func (f *networkFile) ReadAt(p []byte, off int64) (int, error) {
 			return 0, err
 		}
 	}
-	return f.File.ReadAt(p, off)
+	n, err := f.File.ReadAt(p, off)
+	if after := f.volume.afterRead.Load(); after != nil {
+		(*after)(p[:n])
+	}
+	return n, err
 }
 
 // onNetwork is a broker whose topic t has a large, a small and another large record in its three partitions.
@@ -93,6 +100,43 @@ func TestFetchFromANetworkVolumeIsCopiedOffTheLoop(t *testing.T) {
 	volume.beforeRead.Store(nil)
 	if got, _ := valuesOf(t, fetchNow(t, b, all).Topics[0].Partitions[1].RecordBatches); !slices.Equal(got, values[1:2]) {
 		t.Errorf("the small record came as %q", got)
+	}
+}
+
+func TestDamagedBatchesAreNotCopiedIntoAResponse(t *testing.T) {
+	t.Parallel()
+	for name, damage := range map[string]func(second []byte){
+		"a dropped page":  func(b []byte) { clear(b[1000:5096]) },
+		"only zeros":      func(b []byte) { clear(b) },
+		"a flipped bit":   func(b []byte) { b[len(b)-2] ^= 1 },
+		"the base offset": func(b []byte) { b[3] ^= 1 },
+	} {
+		b, volume, values, all := onNetwork(t)
+		logs := new(bytes.Buffer)
+		b.Logger = slog.New(slog.NewTextHandler(logs, nil))
+		second := strings.Repeat("z", 9000)
+		put(t, b, "t", 0, second)
+		after := func(read []byte) {
+			if bytes.Contains(read, []byte(second)) {
+				damage(read[len(read)-len(testBatch(second)):])
+			}
+		}
+		volume.afterRead.Store(&after)
+		for _, offset := range []int64{0, 1} {
+			all.partitions[0] = offset
+			for i, p := range fetchNow(t, b, all).Topics[0].Partitions {
+				want, code := values[i:i+1], int16(0)
+				if i == 0 && offset == 1 {
+					want, code = nil, kerr.CorruptMessage.Code
+				}
+				if got, _ := valuesOf(t, p.RecordBatches); !slices.Equal(got, want) || p.ErrorCode != code {
+					t.Errorf("%s, from offset %d: partition %d has error code %d and %d records", name, offset, i, p.ErrorCode, len(got))
+				}
+			}
+		}
+		if !strings.Contains(logs.String(), "topic=t partition=0 offset=1") {
+			t.Errorf("%s: the log has %q", name, logs)
+		}
 	}
 }
 

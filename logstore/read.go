@@ -20,6 +20,16 @@ func (p *Partition) ReadNoWait(offset int64, maxBytes int, minOneBatch bool, iso
 	return p.read(offset, maxBytes, minOneBatch, iso, true)
 }
 
+// CopyIntact reads a slice into b, which has its length, and returns the length of the batches before the first
+// damaged one. If that is the first, the error is ErrCorruptMessage. It blocks.
+func (p *Partition) CopyIntact(s *Slice, b []byte) (int, error) {
+	n, err := s.CopyIntact(b)
+	if errors.Is(err, logfile.ErrTorn) {
+		err = p.wrap(fmt.Errorf("%w: %w", ErrCorruptMessage, err))
+	}
+	return n, err
+}
+
 // OnNetwork reports whether a log directory is on a network volume. Then ReadNoWait returns no records, slices have no map, and
 // their descriptors must not be used on an event loop, not even for sendfile.
 func (s *Store) OnNetwork() bool { return s.segments.Network() }

@@ -12,6 +12,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
+	"kaas/logstore/logfile"
 )
 
 // openSegment is a segment as far as it has been read. Its descriptor keeps the bytes readable
@@ -51,18 +52,6 @@ func batchSize(b []byte) int64 {
 	return max(int64(int32(binary.BigEndian.Uint32(b[8:])))+batch.LogOverheadBytes, 0)
 }
 
-// validPrefix returns the length of the valid batches that b starts with, and the last of them.
-func validPrefix(b []byte, end, next int64) (n int, last batch.View) {
-	for end < next {
-		v, _, err := batch.Next(b[n:])
-		if err != nil || v.BaseOffset() < end || v.LastOffset() >= next || v.Validate() != nil {
-			break
-		}
-		n, last, end = n+len(v), v, v.LastOffset()+1
-	}
-	return n, last
-}
-
 // advance reads on to the end of the valid batches, and passes them to use in runs. Bytes with the
 // offsets of the next segment are a deposed leader's and are left out.
 func (g *openSegment) advance(ctx context.Context, use func(batches []byte) error) error {
@@ -74,7 +63,7 @@ func (g *openSegment) advance(ctx context.Context, use func(batches []byte) erro
 			return whileReading(err)
 		}
 		read := buffer[:n]
-		valid, last := validPrefix(read, g.End, g.next)
+		valid, last, _ := logfile.ValidPrefix(read, g.End, g.next) // checkEnd judges the rest
 		claimed := batchSize(read[valid:])
 		if valid > 0 {
 			if err := errors.Join(context.Cause(ctx), use(read[:valid])); err != nil {

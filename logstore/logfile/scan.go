@@ -102,6 +102,33 @@ func (s *Scanner) Rewind(at int64) {
 	s.start, s.fill = 0, 0
 }
 
+// Validate checks a stored batch against its CRC. The error names its offset.
+func Validate(v batch.View) error {
+	if err := v.Validate(); err != nil {
+		return fmt.Errorf("the batch at offset %d: %w", v.BaseOffset(), err)
+	}
+	return nil
+}
+
+// ValidPrefix returns the length of the intact batches that b starts with, and the last of them. Their
+// offsets must ascend within [from, limit). The error says what is wrong with the bytes after them.
+func ValidPrefix(b []byte, from, limit int64) (n int, last batch.View, err error) {
+	for n < len(b) {
+		v, _, err := batch.Next(b[n:])
+		if err == nil {
+			err = v.Validate()
+		}
+		if err == nil && (v.BaseOffset() < from || v.LastOffset() >= limit || v.LastOffset() < from) {
+			err = fmt.Errorf("%w: the offsets %d to %d are out of order", batch.ErrCorrupt, v.BaseOffset(), v.LastOffset())
+		}
+		if err != nil {
+			return n, last, err
+		}
+		n, last, from = n+len(v), v, v.LastOffset()+1
+	}
+	return n, last, nil
+}
+
 // EndOffset is the offset behind the last batch of a file.
 func EndOffset(fsys vfs.FS, name string) (end int64, err error) {
 	f, err := fsys.OpenFile(name, vfs.ReadOnly)

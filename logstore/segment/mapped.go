@@ -233,6 +233,19 @@ func (s *Slice) CopyTo(b []byte) error {
 	return nil
 }
 
+// CopyIntact is CopyTo that checks each batch against its CRC. It returns the length of the intact batches
+// before the first damaged one, and logfile.ErrTorn if there are none.
+func (s *Slice) CopyIntact(b []byte) (int, error) {
+	if err := s.CopyTo(b); err != nil {
+		return 0, err
+	}
+	n, _, err := logfile.ValidPrefix(b, s.segment.BaseOffset, s.VisibleEnd)
+	if n == 0 && err != nil {
+		return 0, headerError(s.segment, s.Offset, fmt.Errorf("%w: %w", logfile.ErrTorn, err))
+	}
+	return n, nil
+}
+
 // holds fails if the log file ends before the position end.
 func (g *Segment) holds(f vfs.File, end int64) error {
 	size, err := f.Size()
