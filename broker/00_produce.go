@@ -510,6 +510,11 @@ func (p *producePartition) appendFailed(b *Broker, err error) {
 	if errors.As(err, &rejected) {
 		p.records, p.message = rejected.Records, rejected.Message
 	}
+	if errors.Is(err, logstore.ErrWrongCRC) {
+		end := p.state.log.LogEndOffset()
+		p.message = fmt.Sprintf("The batch for %s-%d does not match its CRC and was not appended at offset %d.", p.state.topicName, p.index, end)
+		b.data.faults.Warn(b.Logger, "a produced batch does not match its CRC and was refused", "topic", p.state.topicName, "partition", p.index, "offset", end)
+	}
 	b.storageFault("append failed", p.state.topicName, p.index, code, err)
 }
 

@@ -12,6 +12,7 @@ import (
 // Errors that Append, Read and their like return, wrapped with topic and partition.
 var (
 	ErrCorruptMessage         = validate.ErrCorruptMessage
+	ErrWrongCRC               = validate.ErrWrongCRC
 	ErrMessageTooLarge        = validate.ErrMessageTooLarge
 	ErrBatchTooLarge          = validate.ErrBatchTooLarge
 	ErrInvalidRecord          = validate.ErrInvalidRecord

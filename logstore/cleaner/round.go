@@ -146,7 +146,7 @@ func (r *Round) mapSource(ctx context.Context, sc *logfile.Scanner, from int64, 
 	for {
 		v, at, err := sc.Next()
 		if err == nil && v != nil {
-			err = v.Validate()
+			err = logfile.Validate(v)
 		}
 		if err != nil || v == nil {
 			return false, at, err
@@ -211,7 +211,7 @@ func (r *Round) cleanSource(ctx context.Context, sc *logfile.Scanner, last bool,
 	for {
 		v, at, err := sc.Next()
 		if err == nil && v != nil {
-			err = v.Validate() // a batch is summed up anew below: a flipped bit must not get a right CRC
+			err = logfile.Validate(v) // a batch is summed up anew below: a flipped bit must not get a right CRC
 		}
 		if err == nil && v != nil {
 			err = r.Throttle.Wait(ctx, len(v))

@@ -18,6 +18,9 @@ var (
 	ErrUnsupportedCompression = errors.New("unsupported compression type")
 )
 
+// ErrWrongCRC is the ErrCorruptMessage of a batch that does not match its CRC.
+var ErrWrongCRC = fmt.Errorf("%w: the CRC32C is wrong", ErrCorruptMessage)
+
 // Rules are the limits of a partition.
 type Rules struct {
 	SegmentBytes         int32
@@ -118,7 +121,7 @@ func checkBatch(v batch.View, c *Rules) error {
 		return fmt.Errorf("%w: a batch of %d bytes, max.message.bytes is %d", ErrMessageTooLarge, len(v), c.MaxMessageBytes)
 	}
 	if !c.Validated && !v.VerifyCRC() {
-		return fmt.Errorf("%w: the CRC32C is wrong", ErrCorruptMessage)
+		return ErrWrongCRC
 	}
 	if v.Compression() > batch.Zstd {
 		return fmt.Errorf("%w: id %d", ErrUnsupportedCompression, v.Compression())
