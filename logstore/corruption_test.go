@@ -38,7 +38,7 @@ func flipped(t *testing.T, m *vfs.Mem, file string, bit int) []byte {
 }
 
 // TestDamageBelowTheRecoveryPoint: what was synced is not cut because a header there says nothing any more. The partition
-// is offline, others are not, and what the error says gives up what can't be read and nothing else.
+// is offline, others are not, and the error names the place and the repair.
 func TestDamageBelowTheRecoveryPoint(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -62,7 +62,7 @@ func TestDamageBelowTheRecoveryPoint(t *testing.T) {
 		whole := flipped(t, m, file, int(at[damaged])*8+tc.bit)
 		h.open()
 		_, err := h.s.Ensure("t", topicID, 0, DefaultConfig())
-		if !errors.Is(err, ErrStorage) || !strings.Contains(err.Error(), file) || !strings.Contains(err.Error(), "truncate -s ") {
+		if !errors.Is(err, ErrStorage) || !strings.Contains(err.Error(), file) || !strings.Contains(err.Error(), "kaas doctor --repair") {
 			t.Fatalf("%s: %v", tc.name, err)
 		}
 		expect(t, h.partition("other"), "y")
@@ -70,7 +70,7 @@ func TestDamageBelowTheRecoveryPoint(t *testing.T) {
 			t.Fatalf("%s: the log has %d bytes, had %d, %v", tc.name, st.SizeBytes, len(whole), err)
 		}
 		var size int64
-		_, command, _ := strings.Cut(err.Error(), "truncate -s ")
+		_, command, _ := strings.Cut(strings.Replace(err.Error(), ",", " ", 1), " from byte ")
 		if _, err := fmt.Sscan(command, &size); err != nil || size < at[damaged] || size > at[damaged+1] {
 			t.Fatalf("%s: %q: the damaged batch stands at %d, %v", tc.name, command, at[damaged], err)
 		}

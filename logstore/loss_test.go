@@ -429,27 +429,6 @@ func TestJournalOutlivesPartitionMetadata(t *testing.T) {
 	expect(t, h.partition("t"), "a")
 }
 
-// TestBadSwapFileReplacesNothing: a compacted segment that is empty, short or damaged does not take the place of intact ones.
-func TestBadSwapFileReplacesNothing(t *testing.T) {
-	t.Parallel()
-	for name, change := range map[string]func(log []byte) []byte{
-		"empty":   func([]byte) []byte { return nil },
-		"short":   func(log []byte) []byte { return log[:batch.View(log).SizeBytes()] },
-		"damaged": func(log []byte) []byte { log[inTheRecord] ^= 1; return log },
-	} {
-		m := vfs.NewMem()
-		h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
-		dir := loss{}.fill(t, h)
-		h.kill()
-		file := layout.SegmentFile(dir, 5, layout.LogSuffix)
-		succeed(t, vfs.WriteFileAtomic(m, file+layout.SwapSuffix, dir, change(contentOf(t, m, file))))
-		h.open()
-		if err := (loss{}).check(t, h.partition("t"), nil); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
 // TestStartRemovesNoDirectoryOnAGuess: not one whose name only ends like ours, not the only copy of a partition,
 // and not the source of a move that has more records than the copy.
 func TestStartRemovesNoDirectoryOnAGuess(t *testing.T) {
@@ -498,7 +477,7 @@ func TestSealedSegmentCutInsideABatchIsReported(t *testing.T) {
 		t.Fatalf("losses %+v, and no %q in %s", h.s.Losses(), want, h.logs)
 	}
 	h.stop()
-	succeed(t, os.Truncate(file, size)) // as the log line advises
+	succeed(t, os.Truncate(file, size))
 	h.open()
 	if all := batchesOf(t, h.partition("t", small), 0); all[len(all)-1].LastOffset() != 6 {
 		t.Errorf("%d batches can be read", len(all))

@@ -253,7 +253,7 @@ func (v *move) copyLog(g *segment.Segment) error {
 func (v *move) copyDamaged() error {
 	entries, err := v.p.store.fs.List(v.p.path())
 	for _, e := range entries {
-		if _, _, ok := layout.ParseDamagedFile(e.Name); ok && !e.Dir && err == nil {
+		if layout.IsSetAside(e.Name) && !e.Dir && err == nil {
 			err = v.copier.Whole(filepath.Join(v.p.path(), e.Name))
 		}
 	}

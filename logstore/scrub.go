@@ -13,6 +13,7 @@ import (
 	"kaas/internal/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 )
 
@@ -131,8 +132,8 @@ func (c *scrubber) scrubSegment(ctx context.Context, id scrubbed) {
 	case first != nil:
 		c.damaged[id] = true
 		c.store.counters.ScrubDamagedSegments.Store(int64(len(c.damaged)))
-		c.store.logger.Error("the scrub found a damaged segment: stop the broker, then restore the file from a backup or run kaas doctor --repair",
-			"file", name, "position", first.Position, "offset", first.FromOffset, "reason", first.Reason)
+		c.store.logger.Error("the scrub found a damaged segment: "+recovery.RepairAdvice,
+			"topic", id.partition.topic, "partition", id.partition.id, "file", name, "position", first.Position, "offset", first.FromOffset, "reason", first.Reason)
 	case err != nil:
 		c.store.logger.Warn("the scrub cannot read a segment", "file", name, "error", err)
 	default:

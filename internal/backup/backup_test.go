@@ -184,12 +184,23 @@ func TestBytesOutsideTheLogAreLeftOut(t *testing.T) {
 }
 
 func TestUnusableCompactedSegmentIsLeftOut(t *testing.T) {
-	for _, swap := range [][]byte{nil, batches(3, 4), batches(3, 5)[:500], batches(2, 5)} {
-		f := newFixture(t)
-		f.append("orders-0", 5, batches(5, 6))
-		f.write("orders-0/00000000000000000003.log.swap", swap)
-		f.take(len(batches(0, 6)))
-		f.restores(contents(t, f.data))
+	for base, swaps := range map[int][][]byte{
+		0: {batches(3, 5), batches(0, 5)},
+		1: {batches(1, 5), batches(3, 5), nil},
+		3: {nil, batches(3, 4), batches(3, 5)[:500], batches(2, 5), batches(4, 5)},
+		9: {batches(9, 10)},
+	} {
+		for _, swap := range swaps {
+			f, warnings := newFixture(t), new(strings.Builder)
+			f.Progress = warnings
+			f.append("orders-0", 5, batches(5, 6))
+			f.write(fmt.Sprintf("orders-0/%020d.log.swap", base), swap)
+			f.take(len(batches(0, 6)))
+			f.restores(contents(t, f.data))
+			if !strings.Contains(warnings.String(), ".log.swap") {
+				t.Errorf("the swap file at %d is not reported: %s", base, warnings)
+			}
+		}
 	}
 }
 
@@ -199,8 +210,6 @@ func TestDamagedSourceKeepsTheBackup(t *testing.T) {
 		"00.log has a damaged batch at byte 0": func(f *fixture) { f.write("orders-0/00000000000000000000.log", flipped(batches(0, 3))) },
 		"03.log has a damaged batch at byte 0": func(f *fixture) { f.write("orders-0/00000000000000000003.log", flipped(batches(3, 5))) },
 		"the next segment begins at 3":         func(f *fixture) { f.write("orders-0/00000000000000000000.log", batches(0, 2)) },
-		"beyond the start of the active":       func(f *fixture) { f.write("orders-0/00000000000000000001.log.swap", batches(1, 5)) },
-		"02.log.swap has no batch":             func(f *fixture) { f.write("orders-0/00000000000000000002.log.swap", nil) },
 		"a backup of cluster \"one\"":          func(f *fixture) { f.setCluster("two") },
 		"is not a log directory":               func(f *fixture) { f.LogDirs = []string{t.TempDir()} },
 		"/disk2 is missing":                    func(f *fixture) { f.write(layout.KnownDirsName, []byte(checkpoint.NewUUIDString()+" /disk2\n")) },

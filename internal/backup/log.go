@@ -26,6 +26,7 @@ type partitionLog struct {
 	known    map[int64]segment // by base offset: what was read of a file before
 	segments []*openSegment
 	files    []file
+	swaps    []recovery.Swap
 	pinned   bool // segments are the files that were at place.path at one moment
 	deleting bool // earlier segments are being deleted; on a full disk no checkpoint says so
 }
@@ -66,33 +67,24 @@ func (l *partitionLog) listSegments() (segments []segmentFile, names map[string]
 	if err != nil {
 		return nil, nil, whileReading(err)
 	}
-	var logs, swaps []int64
 	names = map[string]bool{}
 	for _, e := range entries {
 		names[e.Name] = true
-		switch base, suffix, _ := layout.ParseSegmentFile(e.Name); suffix {
-		case layout.LogSuffix:
-			logs, segments = append(logs, base), append(segments, segmentFile{base, filepath.Join(l.path, e.Name)})
-		case layout.LogSuffix + layout.SwapSuffix:
-			swaps = append(swaps, base)
+		if base, suffix, _ := layout.ParseSegmentFile(e.Name); suffix == layout.LogSuffix {
+			segments = append(segments, segmentFile{base, filepath.Join(l.path, e.Name)})
 		}
 	}
-	if len(logs) == 0 {
+	if len(segments) == 0 {
 		return nil, nil, transient{fmt.Errorf("%s has no segment", l.path)}
 	}
-	for _, base := range swaps { // a compaction that is under way, or that a crash has interrupted
-		path := layout.SegmentFile(l.path, base, layout.LogSuffix+layout.SwapSuffix)
-		end, err := recovery.SwapEnd(l.fs(), l.path, base, logs)
-		switch {
-		case errors.Is(err, recovery.ErrKeepOldSegments):
-			continue
-		case err != nil:
-			return nil, nil, transient{fmt.Errorf("%w; check it with kaas doctor", err)}
-		case end <= base:
-			return nil, nil, transient{fmt.Errorf("%s has no batch of its segment; move it away", path)}
+	if l.swaps, err = recovery.JudgeSwaps(l.fs(), l.path, entries); err != nil {
+		return nil, nil, transient{err}
+	}
+	for _, s := range l.swaps { // a compaction that is under way, or that a crash has interrupted
+		if s.Stray == nil {
+			segments = slices.DeleteFunc(segments, func(g segmentFile) bool { return s.Replaces(g.base) })
+			segments = append(segments, segmentFile{s.Base, s.File})
 		}
-		segments = slices.DeleteFunc(segments, func(g segmentFile) bool { return g.base >= base && g.base < end })
-		segments = append(segments, segmentFile{base, path})
 	}
 	slices.SortFunc(segments, func(a, b segmentFile) int { return cmp.Compare(a.base, b.base) })
 	return segments, names, nil

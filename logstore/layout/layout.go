@@ -101,6 +101,18 @@ func ParseDamagedFile(name string) (from, to int64, ok bool) {
 	return from, to, err == nil
 }
 
+// StraySwapFile is <dir>/<base>.swap.<checksum>.damaged, for a swap file that was set aside. It stands for no offsets of the log.
+func StraySwapFile(dir string, baseOffset int64, sum uint32) string {
+	return SegmentFile(dir, baseOffset, fmt.Sprintf("%s.%08x%s", SwapSuffix, sum, DamagedSuffix))
+}
+
+// IsSetAside reports whether DamagedFile or StraySwapFile has made a name.
+func IsSetAside(name string) bool {
+	_, suffix, _ := ParseSegmentFile(name)
+	_, _, damaged := ParseDamagedFile(name)
+	return damaged || strings.HasPrefix(suffix, SwapSuffix+".") && strings.HasSuffix(suffix, DamagedSuffix)
+}
+
 // ParseTermFile splits the name of a segment's file with a leader's term in it, <base offset>.<term>.log; the term of a name
 // without one is 0.
 func ParseTermFile(name string) (baseOffset int64, term int32, suffix string, ok bool) {

@@ -47,7 +47,7 @@ func (t *Task) cutTail(i int, reason error) error {
 		if err != nil {
 			return fmt.Errorf("%s is damaged from byte %d on (%w), and the rest of it cannot be set aside: %w", g.path(layout.LogSuffix), g.SizeBytes, reason, err)
 		}
-		t.Logger.Error("damaged batch: the rest of the segment is set aside and not served", append(attributes, "setAside", name)...)
+		t.Logger.Error("damaged batch: the rest of the segment is set aside and not served", append(attributes, "setAside", name, "remedy", RepairAdvice)...)
 	} else {
 		level, what := slog.LevelWarn, "log tail truncated"
 		if part, err := unfinished(f, g.SizeBytes, size, g.EndOffset); err != nil {
@@ -164,9 +164,14 @@ func (t *Task) copyAside(f io.ReaderAt, at, size, from, to int64) (name string, 
 // asideName includes a checksum of the bytes: a recovery that is repeated after a crash writes the same
 // file again, and other bytes of the same offsets do not replace it.
 func (t *Task) asideName(f io.ReaderAt, at, size, from, to int64) (string, error) {
+	sum, err := checksum(f, at, size)
+	return layout.DamagedFile(t.Dir, from, to, sum), err
+}
+
+func checksum(f io.ReaderAt, at, size int64) (uint32, error) {
 	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	_, err := io.Copy(sum, io.NewSectionReader(f, at, size-at))
-	return layout.DamagedFile(t.Dir, from, to, sum.Sum32()), err
+	return sum.Sum32(), err
 }
 
 // removeFiles removes those of a segment's files that exist.

@@ -96,7 +96,7 @@ func (t *Task) fillGaps() (filled bool, err error) {
 		}
 		t.Gaps++
 		t.Logger.Error("records are missing from the log: consumers skip their offsets, which are not used again",
-			"dir", t.Dir, "firstOffset", h.from, "lastOffset", h.to-1)
+			"dir", t.Dir, "firstOffset", h.from, "lastOffset", h.to-1, "remedy", RepairAdvice)
 	}
 	return len(gaps) > 0, nil
 }
@@ -152,9 +152,11 @@ func (t *Task) sealedEnd(g *Segment, next int64) int64 {
 	if err == nil && last == nil {
 		return g.BaseOffset
 	}
-	intactBytes := at
+	intactBytes, offset := at, g.BaseOffset
 	if err != nil && last != nil {
-		intactBytes += int64(last.SizeBytes())
+		intactBytes, offset = at+int64(last.SizeBytes()), last.LastOffset()+1
+	} else if last != nil {
+		offset = last.BaseOffset()
 	}
 	if err == nil && last.LastOffset()+1 < next { // a flipped bit in the header must not pass for a gap
 		last = make(batch.View, last.SizeBytes())
@@ -164,9 +166,8 @@ func (t *Task) sealedEnd(g *Segment, next int64) int64 {
 	}
 	if err != nil {
 		t.Gaps++
-		t.Logger.Error("the end of a segment cannot be read, and consumers stop there. Stop the broker and restore the file, "+
-			"or keep a copy and truncate it to intactBytes so that consumers skip the rest",
-			"file", g.path(layout.LogSuffix), "intactBytes", intactBytes, "error", err)
+		t.Logger.Error("the end of a segment cannot be read, and consumers stop there: "+RepairAdvice,
+			"file", g.path(layout.LogSuffix), "intactBytes", intactBytes, "offset", offset, "error", err)
 		return next
 	}
 	return last.LastOffset() + 1

@@ -320,6 +320,7 @@ func (t *Task) list() error {
 			t.files[base][suffix] = true
 		case e.Name == layout.LogStartName: // the start never goes down
 			t.readLogStart(path)
+		case layout.IsSetAside(e.Name): // a stray swap file, which was reported when it got this name
 		case slices.Contains(journal.Names[:], e.Name) || e.Name == layout.MovedName || e.Name == checkpoint.MetadataName || e.Name == checkpoint.EpochsName || e.Name == layout.HandoverName:
 		default:
 			t.Logger.Warn("ignoring a file that does not belong to the log", "path", path)

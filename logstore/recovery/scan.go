@@ -126,8 +126,8 @@ var errBelowPoint = errors.New("damaged below the recovery point")
 
 func (t *Task) belowPoint(g *Segment, at, offset int64, reason error) error {
 	name := g.path(layout.LogSuffix)
-	return fmt.Errorf("%w: %s from byte %d, offset %d, on: %w; synced data is never truncated automatically: restore the file from a backup, or, to give up what it holds from there on, stop the broker and truncate -s %d %s",
-		errBelowPoint, name, at, offset, reason, at, name)
+	return fmt.Errorf("%w: %s from byte %d, offset %d, on: %w; synced data is never truncated automatically: %s",
+		errBelowPoint, name, at, offset, reason, RepairAdvice)
 }
 
 func (t *Task) scanFrom(g *Segment, next, at int64, b *index.Builder) (end int64, reason, err error) {

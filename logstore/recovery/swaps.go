@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"path/filepath"
@@ -12,7 +11,6 @@ import (
 	"kaas/internal/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
-	"kaas/logstore/logfile"
 )
 
 // RenameSegment renames a segment's files from one suffix to another, the log last: it is what counts.
@@ -37,8 +35,8 @@ func RemoveSegment(fsys vfs.FS, dir string, baseOffset int64, suffix string) err
 	return errors.Join(errs...)
 }
 
-// FinishSwaps completes the compactions that were interrupted in a partition's directory. It renames and
-// removes files, and writes none.
+// FinishSwaps completes the compactions that were interrupted in a partition's directory, and sets stray
+// swap files aside. It renames and removes files, and writes none.
 func FinishSwaps(fsys vfs.FS, logger *slog.Logger, dir string) error {
 	return (&Task{FS: fsys, Logger: logger, Dir: dir}).finishSwaps()
 }
@@ -50,35 +48,35 @@ func (t *Task) finishSwaps() error {
 		return err
 	}
 	entries = slices.DeleteFunc(entries, func(e vfs.Entry) bool { return e.Dir })
-	names := map[string]bool{}
-	var bases, logs []int64
+	swaps, err := JudgeSwaps(t.FS, t.Dir, entries)
+	if err != nil {
+		return err
+	}
+	changed := len(swaps) > 0
+	for _, s := range swaps {
+		if s.Stray != nil {
+			if err := t.setSwapAside(s); err != nil {
+				return err
+			}
+		}
+	}
+	swaps = slices.DeleteFunc(swaps, func(s Swap) bool { return s.Stray != nil })
 	for _, e := range entries {
-		names[e.Name] = true
 		t.hasKept = t.hasKept || slices.Contains(journal.Names[:], e.Name)
 		t.hasHandover = t.hasHandover || e.Name == layout.HandoverName
 		base, suffix, ok := layout.ParseSegmentFile(e.Name)
-		switch {
-		case ok && suffix == layout.LogSuffix+layout.SwapSuffix:
-			bases = append(bases, base)
-		case ok && suffix == layout.LogSuffix:
-			logs = append(logs, base)
-		}
-	}
-	changed := false
-	for _, e := range entries {
-		base, suffix, ok := layout.ParseSegmentFile(e.Name)
-		if ok && strings.HasSuffix(suffix, layout.SwapSuffix) && !slices.Contains(bases, base) {
+		sideFile := ok && strings.HasSuffix(suffix, layout.SwapSuffix) && suffix != layout.LogSuffix+layout.SwapSuffix
+		if sideFile && !slices.ContainsFunc(swaps, func(s Swap) bool { return s.Base == base }) {
 			if err := t.FS.Remove(filepath.Join(t.Dir, e.Name)); err != nil { // the log did not get so far
 				return err
 			}
 			changed = true
 		}
 	}
-	for _, base := range bases {
-		if err := t.finishSwap(base, logs, names); err != nil {
+	for _, s := range swaps {
+		if err := t.finishSwap(s, entries); err != nil {
 			return err
 		}
-		changed = true
 	}
 	if changed {
 		return t.FS.SyncDir(t.Dir)
@@ -86,21 +84,29 @@ func (t *Task) finishSwaps() error {
 	return nil
 }
 
-// finishSwap puts <base>.log.swap into the place of the segments that it covers. While <base>.log is there its side files
-// are the old ones, because they were moved aside before it; afterwards they are new.
-func (t *Task) finishSwap(base int64, logs []int64, names map[string]bool) error {
-	swap := layout.SegmentFile(t.Dir, base, layout.LogSuffix) + layout.SwapSuffix
-	end, err := SwapEnd(t.FS, t.Dir, base, logs)
-	if errors.Is(err, ErrKeepOldSegments) {
-		t.Logger.Warn("compacted segment unreadable, the old ones are kept", "file", swap, "error", err)
-		return RemoveSegment(t.FS, t.Dir, base, layout.SwapSuffix)
-	}
+func (t *Task) setSwapAside(s Swap) error {
+	sc, err := openScanner(t.FS, s.File)
 	if err != nil {
 		return err
 	}
+	sum, err := checksum(sc.File, 0, sc.Size)
+	name := layout.StraySwapFile(t.Dir, s.Base, sum)
+	if err = errors.Join(err, sc.File.Close()); err == nil {
+		err = t.FS.Rename(s.File, name)
+	}
+	if err == nil {
+		t.SetAsideBytes += sc.Size
+		t.Logger.Error("stray swap file set aside: it replaces no segment and is not served", "file", s.File, "setAside", name, "reason", s.Stray)
+	}
+	return err
+}
+
+// finishSwap puts <base>.log.swap into the place of the segments that it covers. While <base>.log is there its side files
+// are the old ones, because they were moved aside before it; afterwards they are new.
+func (t *Task) finishSwap(s Swap, entries []vfs.Entry) error {
 	replaced := 0
-	for _, old := range logs {
-		if old < base || old >= end {
+	for _, old := range basesWith(entries, layout.LogSuffix) {
+		if !s.Replaces(old) {
 			continue
 		}
 		replaced++
@@ -108,65 +114,11 @@ func (t *Task) finishSwap(base int64, logs []int64, names map[string]bool) error
 			return err
 		}
 	}
-	if names[filepath.Base(layout.SegmentFile(t.Dir, base, layout.LengthSuffix))] { // it is the old file's
-		if err := RemoveLength(t.FS, t.Dir, base); err != nil {
+	if slices.Contains(basesWith(entries, layout.LengthSuffix), s.Base) { // it is the old file's
+		if err := RemoveLength(t.FS, t.Dir, s.Base); err != nil {
 			return err
 		}
 	}
-	t.Logger.Info("finished an interrupted compaction", "file", swap, "replaced", replaced, "endOffset", end)
-	return RenameSegment(t.FS, t.Dir, base, layout.SwapSuffix, "")
-}
-
-// ErrKeepOldSegments says that a compacted segment is unusable, and that those it would replace are still there.
-var ErrKeepOldSegments = errors.New("the compaction cannot be finished")
-
-// SwapEnd returns the end offset of <base>.log.swap. It replaces the segments from base up to there.
-// logs are the base offsets of the directory's .log files.
-func SwapEnd(fsys vfs.FS, dir string, base int64, logs []int64) (int64, error) {
-	swap := layout.SegmentFile(dir, base, layout.LogSuffix) + layout.SwapSuffix
-	end, err := logfile.EndOffset(fsys, swap) // the cleaner keeps the last batch of all that it replaces
-	oldThere := slices.Contains(logs, base)
-	if err == nil && oldThere {
-		err = checkSwap(fsys, swap, base, end, logs)
-	}
-	switch {
-	case err != nil && oldThere:
-		return 0, fmt.Errorf("%w: %w", ErrKeepOldSegments, err)
-	case err != nil:
-		return 0, fmt.Errorf("%s: %w", swap, err)
-	case len(logs) > 0 && end > slices.Max(logs) && base < slices.Max(logs):
-		return 0, fmt.Errorf("%s ends at offset %d, beyond the start of the active segment: it is damaged; restore it from a copy, or move it away to give up its records", swap, end)
-	}
-	return end, nil
-}
-
-// checkSwap reads a compacted segment before it replaces segments that are all still there. It must be
-// intact and end where one of them begins; a shorter one would drop records.
-func checkSwap(fsys vfs.FS, name string, base, end int64, logs []int64) error {
-	if end <= base || !slices.Contains(logs, end) {
-		return fmt.Errorf("it ends at offset %d, where no later segment begins", end)
-	}
-	f, err := fsys.OpenFile(name, vfs.ReadOnly)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }() // only read from
-	size, err := f.Size()
-	if err != nil {
-		return err
-	}
-	sc := logfile.Scanner{File: f, Size: size}
-	defer sc.Close()
-	for {
-		v, _, err := sc.Next()
-		if v == nil || err != nil {
-			return err
-		}
-		if v.BaseOffset() < base {
-			return fmt.Errorf("it has a batch at offset %d, before its segment", v.BaseOffset())
-		}
-		if err := v.Validate(); err != nil {
-			return err
-		}
-	}
+	t.Logger.Info("finished an interrupted compaction", "file", s.File, "replaced", replaced, "endOffset", s.End)
+	return RenameSegment(t.FS, t.Dir, s.Base, layout.SwapSuffix, "")
 }

@@ -142,8 +142,7 @@ func (st *staging) seal(g *segment, limit int64) (length recovery.Length, err er
 				err = fmt.Errorf("%w: offset %d follows offset %d", logfile.ErrTorn, v.BaseOffset(), length.EndOffset-1)
 			}
 			if errors.Is(err, logfile.ErrTorn) {
-				return fmt.Errorf("damaged at byte %d, below the synced offset %d: %w; restore the file from a backup, or give up "+
-					"what it holds from there on with truncate -s %d", at, limit, err, at)
+				return fmt.Errorf("damaged at byte %d, offset %d, below the synced offset %d: %w; %s", at, length.EndOffset, limit, err, recovery.RepairAdvice)
 			}
 			if err != nil || v == nil || v.LastOffset() >= limit {
 				return cmp.Or(err, st.ctx.Err())

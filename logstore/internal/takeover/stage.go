@@ -107,7 +107,6 @@ const (
 
 func kindOf(e vfs.Entry) int {
 	_, suffix, ofSegment := layout.ParseSegmentFile(e.Name)
-	_, _, damaged := layout.ParseDamagedFile(e.Name)
 	switch plain := strings.TrimSuffix(suffix, layout.SwapSuffix); {
 	case e.Dir:
 		return notLinked
@@ -115,7 +114,7 @@ func kindOf(e vfs.Entry) int {
 		return sumsFile
 	case ofSegment && (slices.Contains(layout.SegmentSuffixes, plain) || suffix == layout.LengthSuffix):
 		return segmentFile
-	case damaged, ofSegment && suffix == layout.SnapshotSuffix, slices.Contains(journal.Names[:], e.Name),
+	case layout.IsSetAside(e.Name), ofSegment && suffix == layout.SnapshotSuffix, slices.Contains(journal.Names[:], e.Name),
 		e.Name == checkpoint.MetadataName, e.Name == checkpoint.EpochsName, e.Name == layout.LogStartName, e.Name == layout.HandoverName:
 		return wholeLogFile
 	}
