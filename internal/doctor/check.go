@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"kaas/internal/assignment"
+	"kaas/internal/backup"
 	"kaas/internal/limits"
 	"kaas/internal/logscan"
 	"kaas/internal/sharedvolume"
@@ -23,6 +24,8 @@ import (
 type Options struct {
 	// Dirs are elements of log.dirs.
 	Dirs []string
+	// From is the directory of a backup from which Repair restores what the logs lack, or "".
+	From string
 	// Progress is a terminal, or nil.
 	Progress io.Writer
 
@@ -37,6 +40,7 @@ type run struct {
 	writable vfs.FS
 	progress progress
 	locked   bool                  // this run has the locks of the log directories
+	backup   *backup.Reader        // nil without Options.From
 	keepers  map[string]*keepingFS // by root; nil in a check
 }
 
@@ -46,6 +50,7 @@ type survey struct {
 	cluster    *sharedvolume.Inspection
 	dirs       []*logDir
 	partitions []*partition
+	missing    []*partition // their dir is nil if it is missing too
 }
 
 type findings []Finding
@@ -135,7 +140,7 @@ func (r *run) survey() (*survey, error) {
 	var err error
 	switch s.cluster, err = sharedvolume.Inspect(r.fs, r.roots); {
 	case errors.Is(err, assignment.ErrDamaged):
-		s.add(Fault, kindAssignment, r.roots[0], "No partition can be checked without it. Restore the directory cluster/ from a backup.", "%v", err)
+		s.add(Fault, kindAssignment, r.roots[0], "No partition can be checked without it. Put back an intact copy of the damaged file, and keep all other files.", "%v", err)
 	case err != nil:
 		return nil, err
 	case s.cluster != nil:
@@ -158,7 +163,7 @@ func (r *run) look(only map[string]bool) (*Report, *survey, error) {
 	}
 	todo := slices.DeleteFunc(slices.Clone(s.partitions), func(p *partition) bool { return only != nil && !only[p.path] })
 	r.progress.partitions.Add(int64(len(todo)))
-	report := &Report{Partitions: len(todo), Findings: append([]Finding{}, s.findings...)}
+	report := &Report{Partitions: len(todo), Findings: append([]Finding{}, s.findings...), lacking: map[string]bool{}, damaged: map[string]bool{}}
 	var next atomic.Int64
 	var mu sync.Mutex
 	var workers sync.WaitGroup
@@ -170,6 +175,9 @@ func (r *run) look(only map[string]bool) (*Report, *survey, error) {
 				r.progress.donePartitions.Add(1)
 				mu.Lock()
 				report.Findings = append(report.Findings, c.findings...)
+				for _, l := range c.lacks.all {
+					report.lacking[c.path], report.damaged[c.path] = true, report.damaged[c.path] || l.kind != givenUp
+				}
 				report.Segments += len(c.segments)
 				report.Batches += c.batches
 				report.SizeBytes += c.sizeBytes

@@ -1,12 +1,14 @@
 package doctor
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"kaas/internal/assignment"
+	"kaas/internal/crc32c"
 	"kaas/internal/sharedvolume"
 	"kaas/internal/testutil"
 	"kaas/logstore/layout"
@@ -44,6 +46,20 @@ func TestClusterVolume(t *testing.T) {
 	})
 	testutil.Must(t, os.WriteFile(filepath.Join(volume, "cluster", "head"), make([]byte, 4096), 0o644)) // a broker would write it again
 	expectSound(t, check(t, volume))
+
+	cache := "317e6058 " + `{"version":1,"namespace":"kafka","cluster":"blue"}` + "\n" + fmt.Sprintf("%08x []\n", crc32c.Sum([]byte("[]")))
+	testutil.Must(t, os.MkdirAll(filepath.Join(dir, layout.KubernetesName), 0o755))
+	testutil.Must(t, os.WriteFile(filepath.Join(dir, layout.KubernetesName, "resources"), []byte(cache), 0o600))
+	from := backupOf(t, volume)
+	for _, damage := range []func(string){
+		func(dir string) { edit(t, files(t, dir, "t-0/*.log")[0], flip(70)) },
+		func(dir string) { testutil.Must(t, os.RemoveAll(filepath.Join(dir, "t-0"))) },
+	} {
+		other := copyOf(t, volume)
+		damage(other + strings.TrimPrefix(dir, volume))
+		expectRestored(t, repairFrom(t, other, from))
+		expectRecords(t, other+strings.TrimPrefix(dir, volume), want, end)
+	}
 
 	edit(t, logs[0], flip(70))
 	lost := repair(t, volume).Lost

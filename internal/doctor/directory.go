@@ -44,6 +44,8 @@ type partition struct {
 	inPlace bool
 	// journaledEnd is the end of what a repair has applied from the journal.
 	journaledEnd int64
+	// restorable says that it lacks offsets, and that the backup of the repair has its log.
+	restorable bool
 }
 
 func (r *run) surveyStandalone(s *survey, root string) error {
@@ -59,11 +61,11 @@ func (r *run) surveyStandalone(s *survey, root string) error {
 	if _, found, err := checkpoint.ReadMeta(r.fs, root); errors.Is(err, checkpoint.ErrNeedsRestore) {
 		return err
 	} else if err != nil {
-		s.failed(kindCheckpoint, name, remedyRestore, err, nil)
+		s.failed(kindCheckpoint, name, "Correct this file; the partitions are not affected.", err, nil)
 	} else if !found && d.state.RecoveryPoints == nil && !slices.ContainsFunc(d.partitions, func(p *partition) bool { return p.topicID != [16]byte{} }) {
 		return fmt.Errorf("%s is not a data directory: it has no %s; name a directory of log.dirs", root, checkpoint.MetaName)
 	} else if !found {
-		s.add(Fault, kindCheckpoint, name, "Restore it from a backup, or start the broker, which writes one with a new directory.id.", "the file is missing")
+		s.add(Fault, kindCheckpoint, name, "Put a copy of this file back, or start the broker, which writes one with a new directory.id.", "the file is missing")
 	}
 	s.partitions = append(s.partitions, d.partitions...)
 	present := map[checkpoint.Key]bool{}
@@ -72,8 +74,9 @@ func (r *run) surveyStandalone(s *survey, root string) error {
 	}
 	for key, listed := range d.state.Listed {
 		if !present[key] {
-			s.add(Fault, kindPartition, filepath.Join(root, layout.PartitionDir(key.Topic, key.Partition)), "Restore it from a backup. Otherwise the broker creates it empty.",
-				"the partition is missing; it had reached offset %d", listed.EndOffset)
+			p := &partition{dir: d, path: filepath.Join(root, layout.PartitionDir(key.Topic, key.Partition)), key: key, topicID: listed.TopicID, inPlace: true}
+			s.missing = append(s.missing, p)
+			s.add(Fault, kindPartition, p.path, remedyMissing+" A start creates it empty.", "the partition is missing; it had reached offset %d", listed.EndOffset)
 		}
 	}
 	r.checkResources(s, root)
@@ -110,7 +113,7 @@ func (r *run) surveyCluster(s *survey) {
 		for i, p := range t.Partitions {
 			for n, v := range s.cluster.Volumes {
 				if t.Phase == assignment.Active && p.Created && !found[id{t.ID, int32(i)}] && (p.Volume == v.Name || p.Volume == "" && n == 0) {
-					s.add(Fault, kindPartition, filepath.Join(v.IncarnationDir(p.Holder), layout.PartitionDir(t.Name, int32(i))), remedyRestore, "the assignment names this partition, and it is missing")
+					s.addMissing(v.IncarnationDir(p.Holder), checkpoint.Key{Topic: t.Name, Partition: int32(i)}, t.ID)
 				}
 			}
 		}
@@ -118,6 +121,15 @@ func (r *run) surveyCluster(s *survey) {
 	if missing := len(state.Volumes) - len(s.cluster.Volumes); missing > 0 {
 		s.add(Note, kindAssignment, s.cluster.Volumes[0].Path, "", "%s of the cluster not named and not checked", counted(missing, "volume"))
 	}
+}
+
+func (s *survey) addMissing(dir string, key checkpoint.Key, topicID meta.UUID) {
+	p := &partition{path: filepath.Join(dir, layout.PartitionDir(key.Topic, key.Partition)), key: key, topicID: topicID, inPlace: true}
+	if i := slices.IndexFunc(s.dirs, func(d *logDir) bool { return d.path == dir }); i >= 0 {
+		p.dir = s.dirs[i]
+	}
+	s.missing = append(s.missing, p)
+	s.add(Fault, kindPartition, p.path, remedyMissing, "the assignment names this partition, and it is missing")
 }
 
 // topicOf finds a partition's topic by id, or by name if partition.metadata is damaged.
@@ -237,22 +249,21 @@ func (r *run) checkLines(s *survey, d *logDir, kind, name string, valid func(lin
 }
 
 func (r *run) readJournal(l *findings, dir string, entries []vfs.Entry, inUse bool) *journal.Contents {
-	const remedy = "The newest acknowledged records may be lost. Keep a copy of both journal files, then start the broker."
 	name := filepath.Join(dir, journal.Names[0])
 	c, err := journal.ReadSealed(r.fs, dir, entries)
 	if err != nil {
-		l.failed(kindJournal, name, remedyRestore, err, nil)
+		l.failed(kindJournal, name, remedyJournal, err, nil)
 	}
 	if c == nil || inUse {
 		return c
 	}
 	if c.Gap {
-		l.add(Fault, kindJournal, name, remedy, "blocks of the commit journal are missing or damaged")
+		l.add(Fault, kindJournal, name, remedyJournal, "blocks of the commit journal are missing or damaged")
 	}
 	if file, position, err := journal.FindUnreachable(r.fs, dir); err != nil {
-		l.failed(kindJournal, name, remedyRestore, err, nil)
+		l.failed(kindJournal, name, remedyJournal, err, nil)
 	} else if file != "" {
-		l.add(Fault, kindJournal, file, remedy, "the block before this position is damaged, so a start ignores the blocks from here on").Position = position
+		l.add(Fault, kindJournal, file, remedyJournal, "the block before this position is damaged, so a start ignores the blocks from here on").Position = position
 	}
 	return c
 }
@@ -278,7 +289,7 @@ func (r *run) checkManifests(s *survey, dir string) {
 			r.checkManifests(s, name)
 		case !e.Dir && (extension == ".yaml" || extension == ".yml"):
 			if err := r.checkManifest(name); err != nil {
-				s.failed(kindResource, name, "Correct the file, or restore it from a backup.", err, nil)
+				s.failed(kindResource, name, "Correct the file, or put back a copy of it.", err, nil)
 			}
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
-	"kaas/logstore/logfile"
 	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
 )
@@ -40,13 +39,14 @@ type partitionCheck struct {
 	setAside   map[int64][]string // .damaged files by their first offset
 
 	txns               transactions
+	lacks              lacks
 	batches, sizeBytes int64
 }
 
 func (r *run) checkPartition(p *partition, walker *logscan.Walker) *partitionCheck {
 	c := &partitionCheck{run: r, partition: p, walker: walker, names: map[string]bool{}, setAside: map[int64][]string{}}
 	if err := c.check(); err != nil && !(errors.Is(err, fs.ErrNotExist) && p.dir.inUse) {
-		c.failed(kindPartition, p.path, remedyRestore, err, nil)
+		c.failed(kindPartition, p.path, "", err, nil)
 	}
 	for i := range c.findings {
 		c.findings[i].partition = p.path
@@ -100,7 +100,7 @@ func (c *partitionCheck) check() error {
 			clear(c.txns.open) // retention or compaction has removed it
 		} else if err != nil {
 			clear(c.txns.open)
-			c.failed(kindBatch, g.name, remedyRestore, err, nil)
+			c.failed(kindBatch, g.name, remedyRecords, err, nil)
 		}
 	}
 	c.settleOpenTransactions()
@@ -114,6 +114,8 @@ func (c *partitionCheck) sortFiles(entries []vfs.Entry) {
 		base, suffix, ok := layout.ParseSegmentFile(e.Name)
 		if from, _, damaged := layout.ParseDamagedFile(e.Name); damaged {
 			c.setAside[from] = append(c.setAside[from], name)
+		} else if layout.IsSetAside(e.Name) {
+			c.add(Note, kindSetAside, name, "", "a stray swap file that was set aside; it is not served")
 		} else if ok && (suffix == layout.IndexSuffix || suffix == layout.TxnIndexSuffix) {
 			c.boundaries = append(c.boundaries, base)
 		}
@@ -168,22 +170,27 @@ func (c *partitionCheck) checkSmallFiles() {
 
 // listSegments finds the segments as a start would, after it has finished an interrupted compaction.
 func (c *partitionCheck) listSegments(entries []vfs.Entry) error {
-	replacedBelow := int64(0)
+	swaps, err := recovery.JudgeSwaps(c.fs, c.path, entries)
+	if err != nil {
+		return err
+	}
+	for _, s := range swaps {
+		if s.Stray != nil {
+			c.add(Fault, kindSwap, s.File, "Stop the broker and run kaas doctor --repair, which sets it aside, as a start does. The segments stay.", "%v", s.Stray)
+		}
+	}
 	for _, e := range entries {
 		base, suffix, ok := layout.ParseSegmentFile(e.Name)
-		g := &segmentCheck{base: base, next: -1, name: filepath.Join(c.path, e.Name), swapping: c.has(base, layout.LogSuffix+layout.SwapSuffix)}
+		g := &segmentCheck{base: base, next: -1, name: filepath.Join(c.path, e.Name)}
+		g.swapping = slices.ContainsFunc(swaps, func(s recovery.Swap) bool { return s.File == g.name && s.Stray == nil })
 		switch {
 		case !ok || e.Dir:
 			continue
-		case suffix == layout.LogSuffix+layout.SwapSuffix && !c.has(base, layout.LogSuffix):
-			var err error
-			if replacedBelow, err = logfile.EndOffset(c.fs, g.name); err != nil {
-				return fmt.Errorf("%s: %w", g.name, err)
-			}
+		case g.swapping:
 		case suffix != layout.LogSuffix && strings.HasSuffix(suffix, layout.LogSuffix):
 			c.add(Unchecked, kindRead, g.name, "Start and stop the broker, which renames it.", "the segment has a leader epoch in its name")
 			continue
-		case suffix != layout.LogSuffix || base < replacedBelow:
+		case suffix != layout.LogSuffix || slices.ContainsFunc(swaps, func(s recovery.Swap) bool { return s.Replaces(base) }):
 			continue
 		}
 		if n := len(c.segments); n > 0 {
@@ -212,6 +219,7 @@ func (c *partitionCheck) checkStart() {
 	}
 	if known && start < first {
 		c.add(Fault, kindGap, c.path, remedyRecords, "the segments with the offsets %d to %d are missing", start, first-1).Offset = start
+		c.lacks.add(&lack{kind: missingBytes, from: start, to: first})
 	}
 	c.txns.open = map[int64]*transaction{}
 }

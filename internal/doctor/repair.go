@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"kaas/internal/backup"
 	"kaas/internal/logscan"
 	"kaas/internal/vfs"
 	"kaas/logstore/journal"
@@ -27,6 +29,12 @@ func Repair(ctx context.Context, o Options) (report *Report, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.From != "" {
+		if r.backup, err = backup.Open(o.From); err != nil {
+			return nil, fmt.Errorf("cannot use the backup; nothing was changed: %w", err)
+		}
+		defer func() { err = errors.Join(err, r.backup.Close()) }()
+	}
 	release, err := r.lock()
 	if err != nil {
 		return nil, err
@@ -34,15 +42,32 @@ func Repair(ctx context.Context, o Options) (report *Report, err error) {
 	defer func() { err = errors.Join(err, release()) }()
 	defer r.progress.show(o.Progress)()
 	report, s, err := r.look(nil)
-	if err != nil || report.Count(Fault) == 0 {
-		return report, err
+	if err == nil && r.backup != nil {
+		err = r.checkBackup(s, report)
 	}
+	if err != nil {
+		return nil, err
+	}
+	if report.Count(Fault) == 0 && (r.backup == nil || len(report.lacking) == 0) {
+		return report, nil
+	}
+	return report, r.repair(s, report)
+}
+
+// repair turns the report of a check into that of its repair.
+func (r *run) repair(s *survey, report *Report) (err error) {
 	r.keepers = map[string]*keepingFS{}
 	stamp := time.Now().UTC().Format("20060102T150405.000000Z")
 	for _, root := range r.roots {
 		r.keepers[root] = &keepingFS{FS: r.writable, root: root, copies: filepath.Join(root, copiesName, stamp), own: map[string]bool{}}
 	}
 	suspect := suspects(report)
+	if r.backup != nil {
+		if err := r.planRestore(s, report); err != nil {
+			return err
+		}
+		maps.Copy(suspect, report.lacking)
+	}
 	for _, d := range s.dirs {
 		err = errors.Join(err, r.repairDir(d, s, report))
 	}
@@ -53,7 +78,7 @@ func Repair(ctx context.Context, o Options) (report *Report, err error) {
 	}
 	after, _, checkErr := r.look(suspect)
 	if checkErr != nil {
-		return report, errors.Join(err, checkErr)
+		return errors.Join(err, checkErr)
 	}
 	remaining := map[findingKey]bool{}
 	for _, f := range after.Findings {
@@ -70,7 +95,7 @@ func Repair(ctx context.Context, o Options) (report *Report, err error) {
 	}
 	report.Findings = after.Findings
 	report.sort()
-	return report, err
+	return err
 }
 
 // lock keeps brokers out.
@@ -121,7 +146,7 @@ func (r *run) repairDir(d *logDir, s *survey, report *Report) error {
 		}
 	}
 	// What cannot be read is not known to be damaged, so its partition is left alone.
-	todo := slices.DeleteFunc(slices.Clone(s.partitions), func(p *partition) bool { return p.dir != d || !faulty[p.path] || unread[p.path] })
+	todo := slices.DeleteFunc(slices.Clone(s.partitions), func(p *partition) bool { return p.dir != d || !faulty[p.path] && !p.restorable || unread[p.path] })
 	if len(todo)+len(fixes) == 0 {
 		return nil
 	}
@@ -181,28 +206,57 @@ func (r *run) repairPartition(p *partition, report *Report) error {
 	if err := r.applyJournal(p.dir, p.path, []*partition{p}); err != nil {
 		return err
 	}
+	// The first round may put back the batches of .damaged files, and the second then restores what they lack.
+	for round, earlier := 0, len(report.Warnings); ; round++ {
+		c, err := r.checkAndFix(p)
+		var shortfalls []string
+		if err == nil && p.restorable {
+			before := slices.Clone(report.Restored)
+			if shortfalls, err = c.restore(fsys, report); err == nil && !slices.Equal(before, report.Restored) {
+				if round > 0 && len(shortfalls) == 0 {
+					report.Warnings = report.Warnings[:earlier] // about transactions whose markers are back
+				}
+				c, err = r.checkAndFix(p)
+			}
+		}
+		if err == nil {
+			err = c.repair(fsys, report)
+		}
+		if err != nil || round > 0 || !p.restorable || !slices.ContainsFunc(c.segments, func(g *segmentCheck) bool { return g.source != "" }) {
+			report.Warnings = append(report.Warnings, shortfalls...)
+			return err
+		}
+	}
+}
+
+// checkAndFix checks a partition and repairs its small files.
+func (r *run) checkAndFix(p *partition) (*partitionCheck, error) {
 	c := r.checkPartition(p, new(logscan.Walker))
 	if err := r.ctx.Err(); err != nil {
-		return err
+		return nil, err
 	}
 	for _, f := range c.findings {
 		if f.Severity == Unchecked || f.Kind == kindPartition {
-			return errors.New(f.Message)
+			return nil, errors.New(f.Message)
 		}
 	}
 	for _, f := range c.findings {
 		if f.fix != nil {
 			if err := f.fix(); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
+	return c, nil
+}
+
+func (c *partitionCheck) repair(fsys vfs.FS, report *Report) error {
 	for _, g := range c.segments {
-		if err := c.repairSegment(fsys, g); err != nil {
+		if err := c.repairSegment(fsys, g, func(f vfs.File) error { return c.writeSegment(f, g) }); err != nil {
 			return err
 		}
 		for _, h := range g.holes {
-			report.Lost = append(report.Lost, Loss{p.path, h.from, h.to - 1})
+			report.Lost = append(report.Lost, Loss{c.path, h.from, h.to - 1})
 		}
 	}
 	report.Warnings = append(report.Warnings, c.txns.warnings...)

@@ -34,6 +34,7 @@ const (
 	kindCheckpoint = "checkpoint"
 	kindSnapshot   = "snapshot"
 	kindSetAside   = "set-aside"
+	kindSwap       = "swap"
 	kindJournal    = "journal"
 	kindPartition  = "partition"
 	kindResource   = "resource"
@@ -42,9 +43,10 @@ const (
 )
 
 const (
-	remedyRecords = "Stop the broker. Restore the segment from a backup, or run kaas doctor --repair to give up only the damaged records."
+	remedyRecords = "Stop the broker and run kaas doctor --repair --from BACKUP to restore these offsets, or without --from to give them up. Intact records stay."
 	remedyRebuild = "Stop the broker and run kaas doctor --repair. No records are lost."
-	remedyRestore = "Restore it from a backup."
+	remedyMissing = "If its directory is elsewhere, put it back. Otherwise run kaas doctor --repair --from BACKUP before a broker starts."
+	remedyJournal = "The newest acknowledged records may be lost. Keep a copy of both journal files, then start the broker."
 )
 
 // Finding is one thing that a check has seen.
@@ -79,10 +81,15 @@ type Report struct {
 	Findings []Finding `json:"findings"`
 	Repaired []Finding `json:"repaired,omitempty"`
 	Lost     []Loss    `json:"lost,omitempty"`
+	// Restored are the ranges that came from a backup.
+	Restored []Loss `json:"restored,omitempty"`
 	// Warnings say what a repair has decided about transactions, and what else an operator must know.
 	Warnings []string `json:"warnings,omitempty"`
 	// Copies are the directories with the originals of the changed files.
 	Copies []string `json:"copies,omitempty"`
+
+	// By directory: the partitions that lack offsets, and those among them that have not given all of them up yet.
+	lacking, damaged map[string]bool
 }
 
 // Count returns the number of findings of a severity.
@@ -106,6 +113,9 @@ func (r *Report) Print(out io.Writer) error {
 	var b bytes.Buffer
 	for _, f := range r.Repaired {
 		fmt.Fprintf(&b, "repaired: %s: %s\n", f.place(), printable(f.Message))
+	}
+	for _, l := range r.Restored {
+		fmt.Fprintf(&b, "restored: %s: offsets %d to %d\n", printable(l.Partition), l.FirstOffset, l.LastOffset)
 	}
 	for _, l := range r.Lost {
 		fmt.Fprintf(&b, "lost: %s: offsets %d to %d\n", printable(l.Partition), l.FirstOffset, l.LastOffset)

@@ -23,7 +23,8 @@ import (
 	"kaas/logstore/recovery"
 )
 
-func (c *partitionCheck) repairSegment(fsys vfs.FS, g *segmentCheck) error {
+// repairSegment removes the derived files that are wrong, and replaces the log by what write produces if it has to be rewritten.
+func (c *partitionCheck) repairSegment(fsys vfs.FS, g *segmentCheck, write func(vfs.File) error) error {
 	// Recovery builds missing indexes, and the transaction indexes after the newest snapshot.
 	invalidate := func() error {
 		var names []string
@@ -46,7 +47,7 @@ func (c *partitionCheck) repairSegment(fsys vfs.FS, g *segmentCheck) error {
 	if err := c.dropLength(fsys, g); err != nil {
 		return err
 	}
-	if err := replaceFile(fsys, g.name, func(f vfs.File) error { return c.writeSegment(f, g) }, invalidate); err != nil || g.source == "" {
+	if err := replaceFile(fsys, g.name, write, invalidate); err != nil || g.source == "" {
 		return err
 	}
 	return fsys.Remove(g.source)
@@ -83,13 +84,20 @@ func (c *partitionCheck) writeSegment(f vfs.File, g *segmentCheck) error {
 			_, _ = out.Write(holes[0].placeholder(epoch))
 		}
 		epoch = b.Header.PartitionLeaderEpoch()
-		_, _ = out.Write(b.Header)
-		copyErr = cmp.Or(copyErr, c.walker.Copy(out, b.Position+batch.HeaderBytes, b.Position+int64(b.Header.SizeBytes())))
+		copyErr = cmp.Or(copyErr, c.copyBatch(out, b))
 	}, func(logscan.Damage) {})
 	for _, h := range holes {
 		_, _ = out.Write(h.placeholder(max(epoch, 0)))
 	}
 	return cmp.Or(err, copyErr, out.Flush())
+}
+
+// copyBatch writes the batch that is being visited, with its corrected header.
+func (c *partitionCheck) copyBatch(out io.Writer, b logscan.Batch) error {
+	if _, err := out.Write(b.Header); err != nil {
+		return err
+	}
+	return c.walker.Copy(out, b.Position+batch.HeaderBytes, b.Position+int64(b.Header.SizeBytes()))
 }
 
 // placeholder covers all offsets of the hole with its markers and with batches without records.

@@ -123,6 +123,7 @@ func (c *partitionCheck) checkSegment(g *segmentCheck) error {
 			c.addInSegment(g, Fault, remedyRebuild, b.Position, b.Header.BaseOffset(), "the batch's "+b.Corrected+" is wrong")
 		}
 		indexes.follow(b)
+		c.lacks.follow(g, b)
 		if b.Header.IsTransactional() {
 			c.followTransaction(g, b)
 		}
@@ -184,6 +185,7 @@ func (c *partitionCheck) damaged(g *segmentCheck, d logscan.Damage) {
 	c.addInSegment(g, Fault, remedyRecords, d.Position, d.FromOffset, fmt.Sprintf("%s: %d bytes with the offsets %d to %d are damaged", d.Reason, d.SizeBytes, d.FromOffset, d.ToOffset-1))
 	h := &hole{from: d.FromOffset, to: d.ToOffset, markers: map[int64][]byte{}}
 	g.holes = append(g.holes, h)
+	c.lacks.add(&lack{kind: damagedBytes, from: h.from, to: h.to, segment: g, position: d.Position, sizeBytes: d.SizeBytes})
 	c.crossHole(g, h, !d.OneBatch || d.SizeBytes == markerBytes)
 }
 
@@ -197,6 +199,7 @@ func (c *partitionCheck) checkEnd(g *segmentCheck) (gap bool) {
 	clear(c.txns.open) // recovery decides about them
 	if g.end < c.acknowledged {
 		c.add(Fault, kindGap, g.name, remedyRecords, "the offsets %d to %d are missing after the end of this segment", g.end, want-1).at(g.sizeBytes, g.end)
+		c.lacks.add(&lack{kind: missingBytes, from: g.end, to: want, segment: g, position: g.sizeBytes})
 	} else if !c.dir.inUse {
 		c.add(Note, kindGap, g.name, "", "a crash has interrupted a roll; nothing shows that the offsets from %d on were acknowledged, so the next start sets them aside", g.end).at(g.sizeBytes, g.end)
 	}
@@ -251,7 +254,7 @@ func (c *partitionCheck) countRestorable(g *segmentCheck, name string) (intact i
 	c.txns.decided = map[int64]bool{}
 	err = c.walk(g, func(b logscan.Batch) {
 		v := b.Header
-		placeholder = placeholder && v.MaxTimestamp() == 0 && (v.RecordCount() == 0 || v.IsControl())
+		placeholder = placeholder && isPlaceholder(v)
 		if placeholder && v.IsControl() {
 			c.txns.decided[v.ProducerID()] = c.readMarker(b).IsCommit()
 		}
