@@ -16,7 +16,7 @@ import (
 
 func doctorCommand() *cobra.Command {
 	var repair bool
-	var output string
+	var output, from string
 	cmd := &cobra.Command{
 		Use:   "doctor DIR...",
 		Short: "Check or repair a data directory",
@@ -24,26 +24,28 @@ func doctorCommand() *cobra.Command {
 and names the file and position of each fault. It changes nothing, and brokers may be running.
 
 With --repair, all brokers must be stopped. It saves every intact batch, says which offsets are
-lost, and keeps the original of each file that it changes in DIR/kaas-repair.
+lost, and keeps the original of each file that it changes in DIR/kaas-repair. With --from, it
+first restores the damaged and missing offsets from a backup of the same cluster and topics.
 
 The exit code is 0 if there are no faults or all were repaired, 3 if there are faults, and 1 if
 the check or the repair could not be completed.`,
-		Example: "  kaas doctor /var/lib/kaas\n  kaas doctor --repair /var/lib/kaas",
+		Example: "  kaas doctor /var/lib/kaas\n  kaas doctor --repair /var/lib/kaas\n  kaas doctor --repair --from /mnt/backup/kaas /var/lib/kaas",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 && cmd.Flags().NFlag() == 0 {
-				return cmd.Help()
-			}
 			if len(args) == 0 {
 				return errors.New("kaas doctor takes the directories of log.dirs; see kaas doctor --help")
 			}
 			if output != "text" && output != "json" {
 				return fmt.Errorf("--output is text or json, not %q", output)
 			}
-			return runDoctor(cmd, args, repair, output == "json")
+			if cmd.Flags().Changed("from") && (from == "" || !repair) {
+				return errors.New("--from takes the directory of a kaas backup, and needs --repair")
+			}
+			return runDoctor(cmd, doctor.Options{Dirs: args, From: from, Progress: doctor.Terminal(os.Stderr)}, repair, output == "json")
 		},
 	}
 	cmd.Flags().BoolVar(&repair, "repair", false, "repair the faults; all brokers must be stopped")
+	cmd.Flags().StringVar(&from, "from", "", "with --repair, restore the damaged offsets from this `directory` of kaas backup")
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "format of the report: text or json")
 	cmd.AddCommand(doctorVolumeCommand())
 	return cmd
@@ -56,10 +58,10 @@ func (n faultsFound) Error() string { return fmt.Sprintf("faults found: %d", int
 
 const exitFaultsFound = 3
 
-func runDoctor(cmd *cobra.Command, dirs []string, repair, asJSON bool) error {
+func runDoctor(cmd *cobra.Command, options doctor.Options, repair, asJSON bool) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	options, run := doctor.Options{Dirs: dirs, Progress: doctor.Terminal(os.Stderr)}, doctor.Check
+	run := doctor.Check
 	if repair {
 		run = doctor.Repair
 	}

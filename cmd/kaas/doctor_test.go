@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"kaas/internal/backup"
 	"kaas/internal/testutil"
 )
 
@@ -20,12 +21,25 @@ func TestDoctorExitCodes(t *testing.T) {
 		}
 	}
 	expect(0, data)
+	expect(1)
+	expect(0, "--help")
 	expect(1, filepath.Join(dir, "missing"))
 	expect(1, "-o", "xml", data)
 	name := filepath.Join(data, "Ledger_1-0", "00000000000000000000.log")
 	log, err := os.ReadFile(name)
 	testutil.Must(t, err)
+	intact, from := string(log), filepath.Join(dir, "backup")
+	_, err = backup.Take(t.Context(), backup.Options{Dir: from, LogDirs: []string{data}})
+	testutil.Must(t, err)
 	log[70] ^= 1
+	testutil.Must(t, os.WriteFile(name, log, 0o644))
+	expect(1, "--from", from, data)
+	expect(1, "--repair", "--from", "", data)
+	expect(1, "--repair", "--from", filepath.Join(dir, "missing"), data)
+	expect(0, "--repair", "--from", from, data)
+	if restored, err := os.ReadFile(name); err != nil || string(restored) != intact {
+		t.Errorf("the segment is not restored: %v", err)
+	}
 	testutil.Must(t, os.WriteFile(name, log, 0o644))
 	expect(exitFaultsFound, "-o", "json", data)
 	expect(0, "--repair", data)
