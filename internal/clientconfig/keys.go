@@ -76,13 +76,13 @@ func isUsed(key string) bool {
 // It warns of other unknown keys.
 func (c *Config) checkKeys() error {
 	aboutSecurity := regexp.MustCompile(`(?i)(^|[._-])(ssl|tls|sasl|security)[._-]`)
-	keyShape := regexp.MustCompile(`^[\w-]{1,40}(\.[\w.-]{0,100})$|^[A-Z_]{1,60}$`)
+	keyShape := regexp.MustCompile(`^([\w-]{1,40}\.[\w.-]{0,100}|[a-zA-Z_]{1,30})$`)
 	hasProtocol := c.properties["security.protocol"] != ""
 	var unknown []string
 	for _, key := range slices.Sorted(maps.Keys(c.properties)) {
 		value, name := c.properties[key], key
 		if !keyShape.MatchString(key) {
-			name = "with a malformed name" // it may be part of a secret
+			name = "(a malformed name)" // it may be part of a secret
 		}
 		switch {
 		case listed(tuningKeys, key), value == "" && isUsed(key):

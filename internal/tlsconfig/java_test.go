@@ -113,6 +113,7 @@ func TestRareTrustStores(t *testing.T) {
 		"TRUSTED CERTIFICATE": {trusting("ca-trusted.pem", "").with("truststore.type", "PEM"), []string{"ca.pem"}},
 		"negative serial":     {trusting("ca-old.pem", "").with("truststore.type", "PEM"), []string{"ca-old.pem"}},
 		"any password":        {trusting("trust-open.p12", "changeit"), []string{"ca.pem"}},
+		"commented out":       {trustingPEM("# ---- BEGIN OLD ----\n#" + strings.ReplaceAll(testdata(t, "ca-old.pem"), "\n", "\r\n# ") + "\n" + testdata(t, "ca.pem")), []string{"ca.pem"}},
 		"no password":         {trusting("trust-open.p12", ""), []string{"ca.pem"}},
 		"key and authority":   {trusting("both.p12", "store-secret"), []string{"ca.pem", "cert.pem"}},
 	} {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"crypto"
 	"encoding/binary"
+	"slices"
+	"strings"
 
 	"kaas/internal/limits"
 )
@@ -74,6 +76,7 @@ func readJKS(data []byte, password setting) (*contents, error) {
 	case password.isSet() && !bytes.Equal(sum, digest(crypto.SHA1, javaChars(password.value), []byte("Mighty Aphrodite"), signed)):
 		return nil, wrongPassword(password)
 	}
+	slices.SortFunc(c.keys, func(a, b entry) int { return strings.Compare(a.alias, b.alias) }) // the file has them by hash
 	return c, nil
 }
 

@@ -14,8 +14,10 @@ import (
 // Kafka reads more than encoding/pem does: any number of dashes, indented lines, no line breaks
 // at all, and base64 without padding.
 var (
-	pemMarker = regexp.MustCompile(`-+ ?(BEGIN|END)\s+([A-Z0-9][A-Z0-9 .#]*)-+`)
+	pemMarker = regexp.MustCompile(`-+(BEGIN|END)\s+([A-Z0-9][A-Z0-9 .#]*)-+`)
 	pemHeader = regexp.MustCompile(`(Proc-Type|DEK-Info):[ \t]*(\S+)|(?m)^[^:\r\n]*:.*$`)
+	// pemComment matches the body of a block that is commented out.
+	pemComment = regexp.MustCompile(`^(\s*\n[ \t]*#.*)+$`)
 
 	errPEMDamaged = errors.New("a PEM block is damaged or cut off; copy it again")
 	// The parser's own message can quote parts of the key.
@@ -41,6 +43,9 @@ func decodePEM(data []byte) (blocks []*pem.Block, err error) {
 		block := &pem.Block{Type: strings.TrimSpace(string(data[begin[4]:begin[5]])), Headers: map[string]string{}}
 		// The dashes of two markers may be adjacent, so the last one is left for the next.
 		body, data = body[:end[0]], body[end[1]-1:]
+		if pemComment.Match(body) {
+			continue
+		}
 		for _, header := range pemHeader.FindAllSubmatch(body, 16) {
 			if name, value, ok := strings.Cut(strings.TrimSpace(string(header[0])), ":"); ok {
 				block.Headers[name] = strings.TrimSpace(value)

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"kaas/internal/limits"
 )
@@ -34,7 +35,7 @@ func (t trust) verify(shown []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x
 	options := x509.VerifyOptions{Roots: t.pool, Intermediates: poolOf(shown[1:]), KeyUsages: []x509.ExtKeyUsage{usage}}
 	chains, err := shown[0].Verify(options)
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-		if path := t.signedPath(shown); path != nil {
+		if path := t.signedPath(shown); path != nil && (usage != x509.ExtKeyUsageServerAuth || !isPublicSHA1(path)) {
 			chains, err = verifyPath(path, options)
 		}
 	}
@@ -50,7 +51,7 @@ func (t trust) signedPath(shown []*x509.Certificate) []*x509.Certificate {
 	path, checks := []*x509.Certificate{shown[0]}, 0
 	signedLast := func(issuer *x509.Certificate) bool {
 		last := path[len(path)-1]
-		if slices.Contains(path, issuer) || !namesIssuer(last, issuer) {
+		if slices.Contains(path, issuer) || !namesIssuer(last, issuer) || time.Now().After(issuer.NotAfter) {
 			return false
 		}
 		checks++
@@ -66,6 +67,19 @@ func (t trust) signedPath(shown []*x509.Certificate) []*x509.Certificate {
 		}
 		path = append(path, shown[i])
 	}
+}
+
+// isPublicSHA1 reports whether a path has SHA-1 below one of the system's authorities. A JVM
+// refuses that of a server.
+func isPublicSHA1(path []*x509.Certificate) bool {
+	last := len(path) - 1
+	if !slices.ContainsFunc(path[:last], func(c *x509.Certificate) bool {
+		return c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1
+	}) {
+		return false
+	}
+	_, err := path[last].Verify(x509.VerifyOptions{KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	return err == nil
 }
 
 // verifyPath applies every rule of crypto/x509 to a path whose signatures are already checked:
@@ -116,8 +130,8 @@ func namesIssuer(c, issuer *x509.Certificate) bool {
 
 const oidPSS, oidMGF1 = "1.2.840.113549.1.1.10", "1.2.840.113549.1.1.8"
 
-// signedBy also accepts RSASSA-PSS with any salt length and, as a JVM does for the authorities of
-// a trust store, SHA-1. MD5 stays refused.
+// signedBy also accepts RSASSA-PSS with any salt length, and SHA-1 in the other schemes. MD5 stays
+// refused.
 func signedBy(c, issuer *x509.Certificate) bool {
 	key, isRSA := rsaKeyOf(issuer)
 	if isRSA && key.N.BitLen() > 2*8192 { // the peer chooses the size, and so the cost
@@ -144,7 +158,7 @@ func signedBy(c, issuer *x509.Certificate) bool {
 			return false
 		}
 	}
-	if !isRSA || hash == 0 || hash == crypto.MD5 || hash != maskHash || saltBytes < 0 {
+	if !isRSA || hash == 0 || hash == crypto.MD5 || hash == crypto.SHA1 || hash != maskHash || saltBytes < 0 {
 		return false
 	}
 	return rsa.VerifyPSS(key, hash, digest(hash, c.RawTBSCertificate), c.Signature, &rsa.PSSOptions{SaltLength: saltBytes}) == nil
