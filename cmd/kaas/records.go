@@ -45,6 +45,7 @@ kaas consume -o json prints, and takes their keys, values and headers.`,
 	cmd.ValidArgsFunction = f.complete((*cli.Session).TopicNames)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		p.Topic, p.Key, p.Partition = args[0], ifSet(cmd, "key", key), ifSet(cmd, "partition", partition)
+		p.CompressionGiven = cmd.Flags().Changed("compression")
 		if err := p.Check(); err != nil {
 			return err
 		}

@@ -55,6 +55,8 @@ type consumer struct {
 	json    *json.Encoder
 	escape  bool // the output is a terminal
 	printed int64
+	// noCommit is enable.auto.commit=false.
+	noCommit bool
 	// These are set before the client starts.
 	starts offsets
 	ends   offsets
@@ -98,6 +100,10 @@ func (c *consumer) start(ctx context.Context) (err error) {
 	if _, err := s.topic(ctx, c.Topic); err != nil {
 		return err
 	}
+	fromFile, err := c.applyConsumerKeys(ctx)
+	if err != nil {
+		return err
+	}
 	if c.starts, c.ends, err = s.bounds(ctx, c.Topic, c.ReadCommitted); err != nil {
 		return err
 	}
@@ -117,7 +123,7 @@ func (c *consumer) start(ctx context.Context) (err error) {
 	} else {
 		options = append(options, kgo.ConsumePartitions(c.take(c.first)))
 	}
-	c.client, err = s.newClient(options...)
+	c.client, err = s.newClient(append(options, fromFile...)...)
 	return err
 }
 

@@ -66,7 +66,7 @@ func (c *consumer) commit(ctx context.Context, client *kgo.Client) error {
 		}
 	}
 	c.mu.Unlock()
-	if c.Group == "" || len(commits) == 0 {
+	if c.Group == "" || c.noCommit || len(commits) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)

@@ -30,6 +30,8 @@ type Produce struct {
 	Headers      []string // key=value
 	Partition    *int32
 	Compression  string
+	// CompressionGiven lets Compression win over compression.type in --command-config.
+	CompressionGiven bool
 	// MaxMessageBytes replaces the topic's max.message.bytes if it is not 0.
 	MaxMessageBytes int32
 }
@@ -104,6 +106,10 @@ func (s *Session) prepareProducer(ctx context.Context, p *producer) error {
 			}
 		}
 	}
+	fromFile, err := s.applyProducerKeys(p)
+	if err != nil {
+		return err
+	}
 	p.maxBytes = min(max(p.maxBytes, 512), limits.ClientBatchBytes) // franz-go takes no less
 	compression, _ := codec(p.Compression)
 	options := []kgo.Opt{kgo.DefaultProduceTopic(p.Topic), kgo.ProducerBatchCompression(compression), kgo.ProducerBatchMaxBytes(p.maxBytes),
@@ -114,7 +120,7 @@ func (s *Session) prepareProducer(ctx context.Context, p *producer) error {
 		}
 		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	p.client, err = s.newClient(options...)
+	p.client, err = s.newClient(append(options, fromFile...)...)
 	return err
 }
 
