@@ -123,7 +123,7 @@ var Families = []Family{
 	{"kaas_group_rebalances_total", KindCounter, []string{"protocol"}, "New generations of classic groups and new target assignments of consumer groups.", "kafka.server:type=group-coordinator-metrics consumer-group-rebalance-count"},
 	{"kaas_group_members_dropped_total", KindCounter, nil, "Members that were removed from their group after a timeout.", ""},
 	{"kaas_group_lag_offsets", KindGauge, []string{"group", "topic"}, "High watermark minus committed offset, summed over the partitions of a topic. The group's coordinator reports it, with or without members.", ""},
-	{"kaas_group_lag_seconds", KindGauge, []string{"group", "topic"}, "Age of the first unread record, in the partition of a topic where it is oldest. It is 0 if all records are read.", ""},
+	{"kaas_group_lag_seconds", KindGauge, []string{"group", "topic"}, "Age of the first unread record, in the partition of a topic where it is oldest. It is 0 if all records are read. Transaction markers and aborted records do not count.", ""},
 	{"kaas_group_partition_lag_offsets", KindGauge, []string{"group", "topic", "partition"}, "High watermark minus committed offset in one partition.", ""},
 	{"kaas_group_partition_lag_seconds", KindGauge, []string{"group", "topic", "partition"}, "Age of the first unread record in one partition, by the largest timestamp of its batch.", ""},
 	{"kaas_group_lag_omitted", KindGauge, []string{"level"}, "Series of lag per topic or per partition that are left out because of metrics.lag.max.series. They have the smallest lag.", ""},

@@ -36,6 +36,7 @@ type Partition struct {
 	// HighWatermark and Offsets are Unknown if the partition has no leader that answers.
 	HighWatermark, Offsets int64
 	// Seconds is the age of the batch with the first unread record: 0 without one, or Unknown.
+	// Transaction markers and aborted records do not count here, but they do in Offsets, as in Kafka.
 	Seconds float64
 }
 

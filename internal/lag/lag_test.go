@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kaas/codec/batch"
+	"kaas/internal/limits"
 	"kaas/internal/testutil"
 	"kaas/logstore"
 	"kaas/meta"
@@ -88,6 +89,26 @@ func TestSlowDiskDoesNotHoldUpASnapshot(t *testing.T) {
 	testutil.Await(t, "the age is known", func() bool { return r.Backlogs(positions)[0] == Backlog{1, 3000} })
 	if r.Backlogs(positions); reads.Load() != 1 {
 		t.Errorf("the header was read %d times", reads.Load())
+	}
+}
+
+func TestLongRunOfSkippedBatchesIsReadOnce(t *testing.T) {
+	t.Parallel()
+	log := logWithOneRecord(t)
+	r := NewReader(func(meta.UUID, int32) *logstore.Partition { return log }, func() time.Time { return time.UnixMilli(5000) }, obs.Discard())
+	const run = limits.LagReads + 1000
+	reads := 0
+	r.wait, r.read = time.Minute, func(*logstore.Partition, int64) (header, error) {
+		reads++
+		return header{timestampMs: 2000, skip: reads <= run}, nil
+	}
+	for _, want := range []int64{Unknown, 3000, 3000} {
+		if got := r.Backlogs([]Position{{}})[0].AgeMs; got != want {
+			t.Errorf("after %d reads the age is %d, want %d", reads, got, want)
+		}
+	}
+	if reads != run+1 {
+		t.Errorf("%d headers were read, want %d", reads, run+1)
 	}
 }
 

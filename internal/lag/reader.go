@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -33,11 +34,11 @@ type Reader struct {
 	reading chan struct{}
 
 	mu sync.Mutex
-	// headers were used since older was. When it is full it replaces older.
+	// searches were used since older was. When it is full it replaces older.
 	// +checklocks:mu
-	headers map[Position]header
+	searches map[Position]search
 	// +checklocks:mu
-	older map[Position]header
+	older map[Position]search
 }
 
 // header describes the first batch that ends at or after an offset.
@@ -45,8 +46,28 @@ type header struct {
 	// timestampMs is the batch's largest, and negative if it has none.
 	timestampMs int64
 	nextOffset  int64
-	// skip is set if it has no records for a consumer.
+	// skip is set if it has no records for a read_committed consumer. Many consumers never commit past
+	// such batches, so their age would grow for ever.
 	skip bool
+	// undecided is set if its transaction may still be aborted.
+	undecided bool
+}
+
+// search is how far the search for the first unread record of a position has come.
+type search struct {
+	// offset has only skipped batches before it.
+	offset int64
+	// found is set if the batch at offset has that record; batch then describes it.
+	found bool
+	batch header
+}
+
+// settled reports whether reading again would change nothing.
+func (s search) settled(log *logstore.Partition, highWatermark int64) bool {
+	if s.found {
+		return !s.batch.undecided || log.LastStableOffset() < s.batch.nextOffset
+	}
+	return s.offset >= highWatermark
 }
 
 // NewReader returns a Reader. find must not block, and returns nil for a partition that is not served here.
@@ -67,7 +88,7 @@ func (r *Reader) Backlogs(positions []Position) []Backlog {
 		}
 		b, cached := &backlogs[i], false
 		b.HighWatermark = log.HighWatermark()
-		if b.AgeMs, cached = age(log, p, b.HighWatermark, nowMs, r.cached); !cached && len(missing) < limits.LagReads {
+		if b.AgeMs, cached = r.age(log, p, b.HighWatermark, nowMs); !cached && len(missing) < limits.LagReads {
 			missing, toRead = append(missing, i), append(toRead, p)
 		}
 	}
@@ -77,30 +98,28 @@ func (r *Reader) Backlogs(positions []Position) []Backlog {
 	r.readInBackground(toRead)
 	for _, i := range missing {
 		if log := r.find(positions[i].TopicID, positions[i].Partition); log != nil {
-			backlogs[i].AgeMs, _ = age(log, positions[i], backlogs[i].HighWatermark, nowMs, r.cached)
+			backlogs[i].AgeMs, _ = r.age(log, positions[i], backlogs[i].HighWatermark, nowMs)
 		}
 	}
 	return backlogs
 }
 
-// age finds the first unread record. Transaction markers do not count, because many clients never commit
-// past the last one. found is false if lookup lacks a header.
-func age(log *logstore.Partition, p Position, highWatermark, nowMs int64, lookup func(Position) (header, bool)) (ageMs int64, found bool) {
+// age returns the age of the first unread record. cached is false if headers must be read first.
+func (r *Reader) age(log *logstore.Partition, p Position, highWatermark, nowMs int64) (ageMs int64, cached bool) {
 	p.Offset = max(p.Offset, log.LogStartOffset())
-	for skipped := 0; p.Offset < highWatermark; skipped++ {
-		h, ok := lookup(p)
-		switch {
-		case !ok:
-			return Unknown, false
-		case h.skip && skipped < limits.LagMarkersSkipped:
-			p.Offset = h.nextOffset
-		case h.timestampMs < 0:
-			return Unknown, true
-		default:
-			return max(nowMs-h.timestampMs, 0), true
-		}
+	if p.Offset >= highWatermark {
+		return 0, true
 	}
-	return 0, true
+	switch s := r.cached(p); {
+	case !s.settled(log, highWatermark):
+		return Unknown, false
+	case !s.found:
+		return 0, true
+	case s.batch.timestampMs < 0:
+		return Unknown, true
+	default:
+		return max(nowMs-s.batch.timestampMs, 0), true
+	}
 }
 
 // readInBackground returns when the headers are in the cache, or after the wait. The reads then go on.
@@ -116,9 +135,11 @@ func (r *Reader) readInBackground(positions []Position) {
 	go func() {
 		defer close(done)
 		defer func() { <-r.reading }()
+		spare := limits.LagReads
 		for _, p := range positions {
 			if log := r.find(p.TopicID, p.Partition); log != nil {
-				age(log, p, log.HighWatermark(), 0, func(p Position) (header, bool) { return r.load(log, p) })
+				reads := r.advance(log, p, limits.LagBatchesSkipped+spare)
+				spare -= max(reads-limits.LagBatchesSkipped, 0)
 			}
 		}
 	}()
@@ -128,47 +149,54 @@ func (r *Reader) readInBackground(positions []Position) {
 	}
 }
 
-func (r *Reader) load(log *logstore.Partition, p Position) (header, bool) {
-	if h, ok := r.cached(p); ok {
-		return h, true
-	}
-	h, err := r.read(log, p.Offset)
-	if err != nil {
-		if log.Err() == nil && p.Offset >= log.LogStartOffset() { // otherwise it was deleted or has moved meanwhile
-			r.failures.Warn(r.logger, "consumer lag in seconds is not known because a batch cannot be read",
-				"topic", log.Topic(), "partition", p.Partition, "offset", p.Offset, "error", err)
+// advance continues the search of a position, and returns how many headers it has read.
+func (r *Reader) advance(log *logstore.Partition, p Position, maxReads int) (reads int) {
+	p.Offset = max(p.Offset, log.LogStartOffset())
+	s, highWatermark := r.cached(p), log.HighWatermark()
+	for ; reads < maxReads && !s.settled(log, highWatermark); reads++ {
+		h, err := r.read(log, s.offset)
+		if err != nil {
+			if log.Err() == nil && s.offset >= log.LogStartOffset() { // otherwise it was deleted or has moved meanwhile
+				r.failures.Warn(r.logger, "consumer lag in seconds is not known because a batch cannot be read",
+					"topic", log.Topic(), "partition", p.Partition, "offset", s.offset, "error", err)
+			}
+			break
 		}
-		return header{}, false
+		if s.found, s.batch = !h.skip, h; h.skip {
+			s.offset = h.nextOffset
+		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.remember(p, h)
-	return h, true
+	r.remember(p, s)
+	return reads
 }
 
-func (r *Reader) cached(p Position) (header, bool) {
+// cached returns the search of a position, or one that starts there.
+func (r *Reader) cached(p Position) search {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	h, ok := r.headers[p]
-	if !ok {
-		if h, ok = r.older[p]; ok {
-			r.remember(p, h)
-		}
+	if s, ok := r.searches[p]; ok {
+		return s
 	}
-	return h, ok
+	if s, ok := r.older[p]; ok {
+		r.remember(p, s)
+		return s
+	}
+	return search{offset: p.Offset}
 }
 
 // +checklocks:r.mu
-func (r *Reader) remember(p Position, h header) {
-	if r.headers == nil || len(r.headers) >= limits.LagReads {
-		r.older, r.headers = r.headers, map[Position]header{}
+func (r *Reader) remember(p Position, s search) {
+	if r.searches == nil || len(r.searches) >= limits.LagReads {
+		r.older, r.searches = r.searches, map[Position]search{}
 	}
-	r.headers[p] = h
+	r.searches[p] = s
 }
 
 // readHeader may wait for the disk.
 func readHeader(log *logstore.Partition, offset int64) (header, error) {
-	highWatermark := log.HighWatermark()
+	highWatermark, stable := log.HighWatermark(), log.LastStableOffset()
 	slice, err := log.Read(offset, 1, true, logstore.ReadUncommitted)
 	if err != nil {
 		return header{}, err
@@ -189,5 +217,14 @@ func readHeader(log *logstore.Partition, offset int64) (header, error) {
 		return header{}, fmt.Errorf("reading the batch header at position %d: %w", slice.Offset, err)
 	}
 	v := batch.View(bytes[:])
-	return header{timestampMs: v.MaxTimestamp(), nextOffset: v.LastOffset() + 1, skip: v.IsControl() || v.RecordCount() == 0}, nil
+	h := header{timestampMs: v.MaxTimestamp(), nextOffset: v.LastOffset() + 1, skip: v.IsControl() || v.RecordCount() == 0}
+	if h.skip || !v.IsTransactional() {
+		return h, nil
+	}
+	if h.undecided = stable < h.nextOffset; h.undecided {
+		return h, nil
+	}
+	aborted, err := log.AbortedTransactions(v.BaseOffset(), h.nextOffset, nil)
+	h.skip = slices.ContainsFunc(aborted, func(a logstore.AbortedTxn) bool { return a.ProducerID == v.ProducerID() })
+	return h, err
 }

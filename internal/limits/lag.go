@@ -14,7 +14,8 @@ const (
 	LagReads = 50_000
 	// LagPeerPositions is the number of positions in one request to another broker, 1.4 MB.
 	LagPeerPositions = 50_000
-	// LagMarkersSkipped is the number of transaction markers in a row that are passed over in search of
-	// the first unread record. After that the next marker's time counts.
-	LagMarkersSkipped = 16
+	// LagBatchesSkipped is the number of transaction markers and aborted batches that one snapshot passes
+	// over for each position, in search of the first unread record. Longer runs share another LagReads
+	// headers, and the next snapshot goes on where this one stopped.
+	LagBatchesSkipped = 16
 )

@@ -109,6 +109,34 @@ func TestTransactionMarkerIsNoLagInSeconds(t *testing.T) {
 	c.awaitSample(`kaas_group_lag_seconds{group="readers",topic="orders"}`, 3600, 3900)
 }
 
+func TestAbortedRecordsAreNoLagInSeconds(t *testing.T) {
+	t.Parallel()
+	const seconds = `kaas_group_lag_seconds{group="readers",topic="orders"}`
+	c := startIn(t, t.TempDir())
+	c.fill("orders", 0, nil)
+	c.commit("orders", 0)
+	write := func(id string, batches int, age time.Duration) *kgo.Client {
+		producer, err := kgo.NewClient(kgo.SeedBrokers(c.Addr("PLAINTEXT").String()), kgo.TransactionalID(id))
+		testutil.Must(t, err)
+		t.Cleanup(producer.Close)
+		testutil.Must(t, producer.BeginTransaction())
+		for range batches {
+			testutil.Must(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Timestamp: time.Now().Add(-age)}).FirstErr())
+		}
+		return producer
+	}
+	long := write("long", 20, 3*time.Hour)
+	c.awaitSample(seconds, 10800, 11100) // it may still be committed
+	testutil.Must(t, long.EndTransaction(t.Context(), kgo.TryAbort))
+	c.awaitSample(seconds, 0, 0)
+	c.awaitSample(`kaas_group_lag_offsets{group="readers",topic="orders"}`, 21, 21)
+
+	aborted, committed := write("aborted", 1, 2*time.Hour), write("committed", 1, time.Hour)
+	testutil.Must(t, committed.EndTransaction(t.Context(), kgo.TryCommit))
+	testutil.Must(t, aborted.EndTransaction(t.Context(), kgo.TryAbort))
+	c.awaitSample(seconds, 3600, 3900)
+}
+
 func TestTrafficAndErrorsAreCounted(t *testing.T) {
 	t.Parallel()
 	c := startIn(t, t.TempDir())
