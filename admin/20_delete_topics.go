@@ -12,7 +12,7 @@ import (
 	"kaas/meta"
 )
 
-// DeleteTopics, key 20, v0 to v6; v7 with unstable.api.versions.enable.
+// DeleteTopics, key 20, v0 to v7. v7 is advertised only with unstable.api.versions.enable.
 //
 // The resource is deleted; the broker's observer then drops the topic, wakes
 // what is parked on it, closes and removes its partitions and forgets its
@@ -33,7 +33,7 @@ func (a *Admin) deleteTopicsAPI() codec.API {
 	return codec.API{
 		Key: 20, Name: "DeleteTopics", MinVersion: 0, MaxVersion: 6, UnstableMaxVersion: 7, Class: codec.Pool,
 		Handle: a.deleteTopics, Refuse: refuseDeleteTopics,
-		Note: "the KafkaTopic resource is deleted; the response waits until the topic is gone",
+		Note: "the KafkaTopic resource is deleted; the response waits until the topic is gone; v7 with validate_only is served but not advertised",
 	}
 }
 
@@ -94,7 +94,7 @@ func (a *Admin) deleteTopics(r *codec.Request) {
 			}
 		}
 		if !validateOnly {
-			a.deleteAll(writing, deletions, find, gone)
+			a.deleteAll(writing, r, deletions, find, gone)
 		}
 	})
 	a.await(ctx, func(image *meta.Image) bool {
@@ -220,7 +220,7 @@ func (a *Admin) checkDeletionByID(r *codec.Request, image *meta.Image, result *k
 
 // deleteAll deletes the resources of the topics without a failure, in one batch,
 // and notes the ids that shall leave the image.
-func (a *Admin) deleteAll(ctx context.Context, deletions []*deletion, find func(string) (*meta.KafkaTopic, error), gone map[meta.UUID]string) {
+func (a *Admin) deleteAll(ctx context.Context, r *codec.Request, deletions []*deletion, find func(string) (*meta.KafkaTopic, error), gone map[meta.UUID]string) {
 	var batch []meta.Deletion
 	var found []*deletion
 	var ids []meta.UUID
@@ -230,6 +230,7 @@ func (a *Admin) deleteAll(ctx context.Context, deletions []*deletion, find func(
 		}
 		if d.failure = a.asFailure(err); d.failure == nil {
 			gone[id] = d.name
+			a.Logger.Info("a request deleted a topic", "topic", d.name, "topicId", id.String(), r.Caller())
 		} else if !a.RemoteStore && d.failure.code != kerr.UnknownTopicOrPartition && d.failure.code != kerr.PolicyViolation {
 			d.failure.code = kerr.InvalidRequest // the store's trouble, with its message
 		}

@@ -91,6 +91,11 @@ func (a *Admin) alterUserScramCredentials(r *codec.Request) {
 			continue
 		}
 		changed = append(changed, stored)
+		for mechanism, name := range map[int8]string{mechanismSHA256: scram.MechanismSHA256, mechanismSHA512: scram.Mechanism} {
+			if changes[user].deletes(mechanism) {
+				a.Logger.Info("a request deleted a user's credential", "user", user, "mechanism", name, r.Caller())
+			}
+		}
 	}
 	a.awaitUsers(changed)
 	respondAlterScram(r, request, 0, func(user string) *failure { return problems[user] })

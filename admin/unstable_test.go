@@ -59,7 +59,7 @@ func TestDeleteTopicsV7(t *testing.T) {
 	}
 }
 
-// v7 is served with unstable.api.versions.enable only.
+// v7 is always served, and advertised with unstable.api.versions.enable only.
 func TestUnstableVersions(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, harnessOptions{})
@@ -67,7 +67,8 @@ func TestUnstableVersions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if stable, unstable := registry.Select(false).Lookup(20), registry.Select(true).Lookup(20); stable.Serves(7) || !unstable.Serves(7) || !stable.Serves(6) || unstable.Serves(8) {
+	if stable, unstable := registry.Select(false).Lookup(20), registry.Select(true).Lookup(20); stable.MaxVersion != 6 || unstable.MaxVersion != 7 ||
+		!stable.Serves(7) || !unstable.Serves(7) || stable.Serves(8) || unstable.Serves(8) {
 		t.Error(stable, unstable)
 	}
 }

@@ -41,14 +41,14 @@ func (a *Admin) changeUser(r *codec.Request, user string, change userChange) (st
 	ctx, cancel := a.storeContext(r, noTimeout)
 	defer cancel()
 	for attempts := 1; ; attempts++ {
-		a.callStore(func() { stored, err = a.tryUserChange(ctx, user, change) })
+		a.callStore(func() { stored, err = a.tryUserChange(ctx, r, user, change) })
 		if !errors.Is(err, meta.ErrConflict) || !a.retryConflict(ctx, attempts) {
 			return stored, err
 		}
 	}
 }
 
-func (a *Admin) tryUserChange(ctx context.Context, user string, change userChange) (*meta.KafkaUser, error) {
+func (a *Admin) tryUserChange(ctx context.Context, r *codec.Request, user string, change userChange) (*meta.KafkaUser, error) {
 	asKafka := a.Config.KafkaCompatibleAdmin()
 	resource, err := a.findUser(ctx, user)
 	if asKafka && errors.Is(err, meta.ErrNotFound) {
@@ -61,7 +61,9 @@ func (a *Admin) tryUserChange(ctx context.Context, user string, change userChang
 		return resource, err
 	}
 	if asKafka && a.removable(resource) {
-		resource, err = a.removeUser(ctx, resource)
+		if resource, err = a.removeUser(ctx, resource); err == nil {
+			a.Logger.Info("a request deleted a user", "user", user, "resource", resource.Metadata.Name, r.Caller())
+		}
 	} else {
 		resource, err = asResource[*meta.KafkaUser](a.Resources.Update(ctx, resource))
 	}

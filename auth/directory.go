@@ -180,7 +180,7 @@ func (d *Directory) sync(_ context.Context, objects []meta.Object) {
 	for name, e := range d.state {
 		if !present[name] {
 			d.leaving = append(d.leaving, e.object.Metadata.UID)
-			delete(d.state, name)
+			d.remove(name)
 		}
 	}
 	d.publish()
@@ -207,12 +207,13 @@ func (d *Directory) note(event meta.Event) (changed bool) {
 	}
 	name := object.Metadata.Name
 	if event.Type == meta.Deleted {
-		delete(d.state, name)
+		d.remove(name)
 		d.leaving = append(d.leaving, object.Metadata.UID)
 		return true
 	}
 	old := d.state[name]
 	if old != nil && old.object.Metadata.UID != object.Metadata.UID {
+		d.remove(name)
 		old = nil
 	}
 	next := &entry{object: withoutSpec(object)}
@@ -234,6 +235,14 @@ func (d *Directory) note(event meta.Event) (changed bool) {
 	}
 	next.account = next.account.withOverride(override)
 	return true
+}
+
+// remove forgets the user of a deleted resource. The store does not tell who deleted it.
+func (d *Directory) remove(resource string) {
+	if e := d.state[resource]; e != nil {
+		d.options.Logger.Info("a user is deleted because its KafkaUser is gone", "user", e.account.Name, "resource", resource)
+		delete(d.state, resource)
+	}
 }
 
 // parse is what of a spec is in force; old is the entry before, if there is one.

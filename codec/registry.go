@@ -64,10 +64,11 @@ type API struct {
 	Refuse func(request *Request, errorCode int16, throttleMs int32)
 	// Unstable: the whole key is advertised only with unstable.api.versions.enable.
 	Unstable bool
-	// UnstableMaxVersion above MaxVersion: the versions between are advertised only
-	// with unstable.api.versions.enable. kmsg may not know them; then the handler
-	// decodes them itself (DecodeDeleteTopics), and their reply has the shape of the
-	// highest version that kmsg knows.
+	// UnstableMaxVersion above MaxVersion: the versions between are always served, but
+	// advertised only with unstable.api.versions.enable, because Kafka may define them
+	// differently. kmsg may not know them; then the handler decodes them itself
+	// (DecodeDeleteTopics), and their reply has the shape of the highest version that
+	// kmsg knows.
 	UnstableMaxVersion int16
 	// Note is one sentence for the support table.
 	Note string
@@ -81,7 +82,7 @@ func (a *API) MinHandled() int16 { return max(a.MinVersion, a.MinServed) }
 
 // Serves says whether version reaches the handler.
 func (a *API) Serves(version int16) bool {
-	return version >= a.MinHandled() && version <= a.MaxVersion
+	return version >= a.MinHandled() && version <= max(a.MaxVersion, a.UnstableMaxVersion)
 }
 
 // decodeFactor bounds what kmsg makes of a body. Its arrays check that the rest
@@ -158,8 +159,8 @@ func checkAPI(api *API) error {
 	return nil
 }
 
-// Select returns the registry as it is served: with all unstable keys and versions,
-// or without any.
+// Select returns the registry as it is advertised: with all unstable keys and versions,
+// or without any. Unstable keys that are not advertised are not served either.
 func (r *Registry) Select(unstable bool) *Registry {
 	var apis []API
 	for _, api := range r.all {

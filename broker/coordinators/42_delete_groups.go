@@ -43,7 +43,12 @@ func (c *Coordinators) deleteGroups(r *codec.Request) {
 	response.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(ids))
 	all := newGather(len(ids), func() { r.Respond(response) })
 	for i, id := range ids {
-		done := func(code int16) { all.part(func() { response.Groups[i] = deletedGroup(id, code) }) }
+		done := func(code int16) {
+			if code == 0 {
+				c.logger.Info("a request deleted a group", "group", id, r.Caller())
+			}
+			all.part(func() { response.Groups[i] = deletedGroup(id, code) })
+		}
 		if !c.groupAllowed(r, auth.OperationDelete, id) {
 			done(kerr.GroupAuthorizationFailed.Code)
 			continue

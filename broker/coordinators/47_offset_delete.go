@@ -75,12 +75,18 @@ func (c *Coordinators) offsetDelete(r *codec.Request) {
 					r.Respond(offsetDeleteError(done.ErrorCode))
 					return
 				}
-				next := 0
+				next, deleted := 0, 0
 				for i := range done.Topics {
 					for j := range done.Topics[i].Partitions {
 						*places[next] = done.Topics[i].Partitions[j].ErrorCode
+						if *places[next] == 0 {
+							deleted++
+						}
 						next++
 					}
+				}
+				if deleted > 0 { // a group may consist of nothing else
+					c.logger.Info("a request deleted offsets of a group", "group", request.Group, "partitions", deleted, r.Caller())
 				}
 				r.Respond(response)
 			})

@@ -55,7 +55,12 @@ type recorder struct {
 
 	request reflect.Value // the decoded struct
 	entries []entry
+	// validateOnly is set for a request whose struct has no such field.
+	validateOnly bool
 }
+
+// ValidateOnly is called by codec.Request.DecodeDeleteTopics.
+func (r *recorder) ValidateOnly() { r.validateOnly = true }
 
 // Decoded implements codec.Recorder. It lists the entries at once, because handlers may reorder them.
 func (r *recorder) Decoded(request kmsg.Request) {
@@ -108,8 +113,11 @@ func (r *recorder) eachLine(admit func() bool, emit func(slog.Record)) {
 			}
 		}
 		if admit() {
-			line := newLine("change", r.caller...)
-			line.AddAttrs(slog.Any("change", describeEntry(r.request, e, r.log.publicConfig)), slog.String("result", e.result))
+			line, change := newLine("change", r.caller...), describeEntry(r.request, e, r.log.publicConfig)
+			if r.validateOnly {
+				change["validateOnly"] = true
+			}
+			line.AddAttrs(slog.Any("change", change), slog.String("result", e.result))
 			emit(line)
 		}
 	}
