@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -144,6 +145,12 @@ func commandLineRecords(c commandLine, _ *broker) {
 	c.fails(strings.Repeat("x", 4_100_000), "produce lines --max-message-bytes 5000000", "MESSAGE_TOO_LARGE")
 	c.fails("k:v\nnone\n", "produce lines -K :", "1 records were acknowledged")
 	c.fails("x\n", "produce lines -p 1", "no partition 1")
+	c.ok("\ufeffa:one\r\nb:two\r\n", "produce copy -K :")
+	c.ok("\xff\xfe{\x00\"\x00v\x00a\x00l\x00u\x00e\x00\"\x00:\x00\"\x00\xfc\x00\"\x00}\x00\r\x00\n\x00", "produce copy --input json")
+	c.ok("\ufeffkept\r\n", "produce copy --input binary-lines")
+	c.ok("\xff\xfea\r\n", "produce copy --input raw")
+	c.prints("consume copy --offset -5 --exit --print key,value", "a\tone\nb\ttwo\n\tü\n\t\ufeffkept\r\n\t\xff\xfea\r\n\n")
+	commandLine{c.t, append([]string{"--group", "billing\r"}, c.flags...)}.fails("", "consume copy --exit", "argument 5 has a carriage return")
 	c.ok("x\n", "produce automatic")
 	cmd, out := c.follow("consume automatic --from-beginning")
 	must(c.t, out.Close())
@@ -176,6 +183,14 @@ func commandLineGroups(c commandLine, b *broker) {
 	c.prints("groups delete billing", "group billing deleted\n")
 	c.fails("", "groups describe billing", "GROUP_ID_NOT_FOUND")
 
+	beyond := kadm.Offsets{}
+	beyond.AddOffset("work", 1, 9999, -1)
+	for flag, want := range map[string]string{"--exit": "", "--from-beginning": "a\nb\nc\nd\n"} {
+		must(c.t, b.admin(c.t).CommitAllOffsets(testContext(c.t), "restored", beyond))
+		c.prints("consume work -g restored --exit "+flag, want)
+	}
+	c.shows(fmt.Sprintf("groups reset restored --topic work:1 --to-time %d", time.Now().Unix()+60), "restored work 1 4 4")
+
 	b.client(c.t, kgo.ConsumerGroup("new\x1b[2J"), kgo.ConsumeTopics("work"), kgo.ServerSideBalancer())
 	c.shows("groups list", `new\x1b[2J consumer`)
 	c.shows("groups describe new\x1b[2J", "consumer Stable")
@@ -188,17 +203,22 @@ func commandLineTransactions(c commandLine, b *broker) {
 	begin := func(id string) *kgo.Client {
 		client := b.client(c.t, kgo.TransactionalID(id))
 		must(c.t, client.BeginTransaction())
-		must(c.t, client.ProduceSync(ctx, &kgo.Record{Topic: "ledger", Value: []byte(id)}).FirstErr())
+		must(c.t, client.ProduceSync(ctx, &kgo.Record{Topic: "ledger", Value: []byte(id), Timestamp: time.Now().Add(-time.Hour)}).FirstErr())
 		return client
 	}
 	must(c.t, begin("committed").EndTransaction(ctx, kgo.TryCommit))
 	c.shows("consume ledger --from-beginning --exit --read-committed", "committed")
 	aborted := begin("aborted")
-	begin("open")
+	open := begin("open")
 	must(c.t, aborted.EndTransaction(ctx, kgo.TryAbort))
 	c.shows("topics describe ledger", " 0 5")
 	c.prints("consume ledger --from-beginning --exit --read-committed", "committed\n")
 	c.prints("consume ledger --from-beginning --exit", "committed\naborted\nopen\n")
+
+	c.ok("", "groups reset auditors --topic ledger --to-offset 1 --execute")
+	c.shows("groups describe auditors --time-lag", "auditors ledger 0 1 5 4 - 36")
+	must(c.t, open.EndTransaction(ctx, kgo.TryAbort))
+	c.shows("groups describe auditors --time-lag", "auditors ledger 0 1 6 5 - 0")
 }
 
 func TestCommandLineLogins(t *testing.T) {

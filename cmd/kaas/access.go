@@ -35,11 +35,11 @@ func usersCommand() *cobra.Command {
 	cmd.AddCommand(set, &cobra.Command{
 		Use: "list", Short: "List the users that have SCRAM credentials", Args: cobra.NoArgs, Example: "  kaas users list -o json",
 		RunE: f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ListUsers(ctx) }),
-	}, &cobra.Command{
+	}, f.askFirst(&cobra.Command{
 		Use: "delete USER...", Short: "Delete the SCRAM credentials of users; their ACLs stay", Example: "  kaas users delete alice",
 		Args: someNames("user"), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: f.admin(func(ctx context.Context, s *cli.Session, names []string) error { return s.DeleteUsers(ctx, names) }),
-	})
+	}, func(names []string) string { return "the credentials of " + cli.Named("user", names) }))
 	return cmd
 }
 
@@ -73,6 +73,9 @@ func aclChangeCommand(f *clientFlags, verb, short string, change func(*cli.Sessi
 	cmd.Flags().BoolVar(&acls.Prefixed, "prefixed", false, "the resource names are prefixes")
 	cmd.Flags().BoolVar(&acls.Deny, "deny", false, "deny the operations instead of allowing them")
 	cmd.Flags().StringVar(&acls.Host, "host", "*", "the client's IP `address`")
+	if verb == "delete" {
+		f.askFirst(cmd, func([]string) string { return acls.Summary() })
+	}
 	completeFlag(cmd, "operation", oneOf("all", "read", "write", "create", "delete", "alter", "describe", "describe-configs", "alter-configs", "cluster-action", "idempotent-write"))
 	return cmd
 }

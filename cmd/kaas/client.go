@@ -72,9 +72,50 @@ func addClientFlags(cmd *cobra.Command) *clientFlags {
 
 func (f *clientFlags) options(cmd *cobra.Command) cli.Options {
 	return cli.Options{
-		Bootstrap: cmp.Or(f.bootstrap, os.Getenv("KAAS_BOOTSTRAP")), CommandConfig: cmp.Or(f.commandConfig, os.Getenv("KAAS_COMMAND_CONFIG")),
+		Bootstrap: cmp.Or(f.bootstrap, getenv("KAAS_BOOTSTRAP")), CommandConfig: cmp.Or(f.commandConfig, getenv("KAAS_COMMAND_CONFIG")),
 		JSON: f.output.json, Timeout: f.timeout, In: cmd.InOrStdin(), Out: cmd.OutOrStdout(), Err: cmd.ErrOrStderr(),
 	}
+}
+
+// getenv drops the CR that an environment file from Windows leaves.
+func getenv(name string) string { return strings.TrimSuffix(os.Getenv(name), "\r") }
+
+// checkArguments refuses what a script or a list from Windows adds to an argument of a client command.
+// It would become an invisible part of a group, a user or a key. Commands that create nothing take
+// such names, so that they can be removed.
+func checkArguments(root *cobra.Command, args []string) error {
+	cmd, _, err := root.Find(args)
+	if err != nil || cmd.Flag("command-config") == nil || slices.Contains([]string{"list", "describe", "delete"}, cmd.Name()) {
+		return nil // Execute reports an unknown command
+	}
+	anyText := []string{"--separator", "--key-separator", "-K", "--to-time", "--from-time"}
+	for i, arg := range args {
+		flag, _, _ := strings.Cut(arg, "=")
+		if slices.Contains(anyText, flag) || i > 0 && slices.Contains(anyText, args[i-1]) {
+			continue
+		}
+		if strings.HasSuffix(arg, "\r") || strings.Contains(arg, "\ufeff") {
+			return fmt.Errorf("argument %d has a carriage return or a byte order mark; save the script or list that it comes from as UTF-8 with LF line endings", i+1)
+		}
+	}
+	return nil
+}
+
+const yesUsage = "do not ask; there is no question anyway unless standard input is a terminal"
+
+// askFirst makes a command that deletes ask on a terminal. what says what the arguments stand for, or
+// returns "" if nothing would be deleted.
+func (f *clientFlags) askFirst(cmd *cobra.Command, what func(args []string) string) *cobra.Command {
+	yes, run := cmd.Flags().BoolP("yes", "y", false, yesUsage), cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if subject := what(args); !*yes && subject != "" {
+			if err := cli.ConfirmDeletion(cmd.Context(), f.options(cmd), subject); err != nil {
+				return err
+			}
+		}
+		return run(cmd, args)
+	}
+	return cmd
 }
 
 // admin makes the RunE of a command that ends within the timeout.

@@ -14,18 +14,24 @@ func groupsCommand() *cobra.Command {
 	cmd := commandGroup("groups", "List, describe, reset and delete consumer groups", "  kaas groups list\n  kaas groups describe billing")
 	f := addClientFlags(cmd)
 	groups := f.complete((*cli.Session).GroupNames)
-	cmd.AddCommand(&cobra.Command{
-		Use: "list", Short: "List groups", Args: cobra.NoArgs, Example: "  kaas groups list -o json",
-		RunE: f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ListGroups(ctx) }),
-	}, &cobra.Command{
+	var timeLag bool
+	describe := &cobra.Command{
 		Use: "describe GROUP...", Short: "Show the members, offsets and lag of groups", Args: someNames("group"), ValidArgsFunction: groups,
 		Example: "  kaas groups describe billing\n  kaas groups describe billing -o json | jq '.[0].lag'",
-		RunE:    f.admin(func(ctx context.Context, s *cli.Session, names []string) error { return s.DescribeGroups(ctx, names) }),
-	}, &cobra.Command{
+		RunE: f.admin(func(ctx context.Context, s *cli.Session, names []string) error {
+			return s.DescribeGroups(ctx, names, timeLag)
+		}),
+	}
+	describe.Flags().BoolVar(&timeLag, "time-lag", false, "add the age of each partition's first unread record; needs permission to read the topics")
+	remove := f.askFirst(&cobra.Command{
 		Use: "delete GROUP...", Short: "Delete groups that have no members, with their offsets", Args: someNames("group"), ValidArgsFunction: groups,
 		Example: "  kaas groups delete billing",
 		RunE:    f.admin(func(ctx context.Context, s *cli.Session, names []string) error { return s.DeleteGroups(ctx, names) }),
-	}, groupsResetCommand(f))
+	}, func(names []string) string { return cli.Named("group", names) + " with all offsets" })
+	cmd.AddCommand(&cobra.Command{
+		Use: "list", Short: "List groups", Args: cobra.NoArgs, Example: "  kaas groups list -o json",
+		RunE: f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ListGroups(ctx) }),
+	}, describe, remove, groupsResetCommand(f))
 	return cmd
 }
 

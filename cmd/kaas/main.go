@@ -19,7 +19,11 @@ func run(args []string) int {
 	root.SetArgs(args)
 	root.InitDefaultCompletionCmd()
 	refuseUnknownSubcommands(root)
-	if err := root.Execute(); err != nil {
+	err := checkArguments(root, args)
+	if err == nil {
+		err = root.Execute()
+	}
+	if err != nil {
 		fmt.Fprintf(os.Stderr, "kaas: %v\n", err)
 		if errors.As(err, new(faultsFound)) {
 			return exitFaultsFound

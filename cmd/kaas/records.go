@@ -12,7 +12,7 @@ import (
 	"kaas/internal/cli"
 )
 
-const timeForms = "RFC 3339, a local date, milliseconds since 1970, or an age such as 90m"
+const timeForms = "RFC 3339, a local date and time, seconds or milliseconds since 1970, or an age such as 90m or 7d"
 
 // stream runs produce or consume. The first signal asks it to finish, and a second ends the process.
 func (f *clientFlags) stream(cmd *cobra.Command, command func(context.Context, *cli.Session) error) error {
@@ -33,8 +33,10 @@ func produceCommand() *cobra.Command {
 status is 0 only if every record was acknowledged. A missing topic is created if the broker
 allows auto-creation.
 
---input raw sends all of the input as one record. --input json reads the lines that
-kaas consume -o json prints, and takes their keys, values and headers.`,
+Text may be UTF-16, and have CRLF and byte order marks; records get UTF-8 without them.
+--input binary-lines splits at LF and changes nothing else. --input raw sends all of the
+input as one record, unchanged. --input json reads the lines that kaas consume -o json
+prints, and takes their keys, values and headers.`,
 		Example: `  echo hello | kaas produce orders
   echo 'alice:42' | kaas produce orders --key-separator : --header source=shell
   kaas produce images --input raw --key logo < logo.png
@@ -52,7 +54,7 @@ kaas consume -o json prints, and takes their keys, values and headers.`,
 		return f.stream(cmd, func(ctx context.Context, s *cli.Session) error { return s.Produce(ctx, p) })
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&p.Input, "input", "lines", "the `format` of the input: lines, json or raw")
+	flags.StringVar(&p.Input, "input", "lines", "the `format` of the input: lines, binary-lines, json or raw")
 	flags.StringVarP(&key, "key", "k", "", "the `key` of every record that has none")
 	flags.StringVarP(&p.KeySeparator, "key-separator", "K", "", "split each line into key and value at the first such `text`")
 	flags.StringArrayVarP(&p.Headers, "header", "H", nil, "a header for every record, as `key=value`; may be repeated")
@@ -60,7 +62,7 @@ kaas consume -o json prints, and takes their keys, values and headers.`,
 	flags.StringVarP(&p.Compression, "compression", "z", "none", "the `codec`: none, gzip, snappy, lz4 or zstd")
 	flags.Int32Var(&p.MaxMessageBytes, "max-message-bytes", 0, "the largest batch in `bytes`; by default the topic's max.message.bytes, if it may be read")
 	cmd.MarkFlagsMutuallyExclusive("key", "key-separator")
-	completeFlag(cmd, "input", oneOf("lines", "json", "raw"))
+	completeFlag(cmd, "input", oneOf("lines", "binary-lines", "json", "raw"))
 	completeFlag(cmd, "compression", oneOf("none", "gzip", "snappy", "lz4", "zstd"))
 	return cmd
 }
@@ -70,7 +72,8 @@ is an empty line. Control characters are escaped on a terminal, and unchanged el
 -o json prints one object per record; bytes that are not UTF-8 are in keyBase64 and valueBase64.
 
 With --group, reading starts at the group's offsets, and printed records are committed.
---from-beginning, --offset and --from-time then apply to partitions without an offset.
+--from-beginning, --offset and --from-time then apply to partitions without an offset, or
+with one beyond the end.
 
 SIGINT and a closed pipe end the command with status 0. After SIGINT, the status is 1 if
 --exit or --count was not reached.`

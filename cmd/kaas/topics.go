@@ -12,7 +12,7 @@ func topicsCommand() *cobra.Command {
 	cmd := commandGroup("topics", "List, describe, create, alter and delete topics", "  kaas topics create orders --partitions 3\n  kaas topics list")
 	f := addClientFlags(cmd)
 	topics := f.complete((*cli.Session).TopicNames)
-	var internal, allConfigs, ifExists bool
+	var internal, allConfigs bool
 	var created, altered cli.TopicSpec
 
 	list := &cobra.Command{
@@ -54,15 +54,27 @@ func topicsCommand() *cobra.Command {
 	alter.Flags().StringArrayVarP(&altered.Configs, "config", "c", nil, "set a config, as `key=value`; may be repeated")
 	alter.Flags().StringArrayVar(&altered.DeleteConfigs, "delete-config", nil, "return a `key` to the broker's default; may be repeated")
 	alter.MarkFlagsOneRequired("partitions", "config", "delete-config")
+	cmd.AddCommand(list, describe, create, alter, topicsDeleteCommand(f))
+	return cmd
+}
 
-	remove := &cobra.Command{
-		Use: "delete TOPIC...", Short: "Delete topics and their records, by exact name", Args: someNames("topic"), ValidArgsFunction: topics,
-		Example: "  kaas topics delete orders payments",
+func topicsDeleteCommand(f *clientFlags) *cobra.Command {
+	var deletion cli.TopicDeletion
+	cmd := &cobra.Command{
+		Use: "delete TOPIC...", Short: "Delete topics and their records, by exact name", Args: someNames("topic"),
+		Example: "  kaas topics delete orders payments\n  kaas topics delete orders --dry-run", ValidArgsFunction: f.complete((*cli.Session).TopicNames),
+		PreRunE: func(_ *cobra.Command, names []string) error { return deletion.Check(names) },
 		RunE: f.admin(func(ctx context.Context, s *cli.Session, names []string) error {
-			return s.DeleteTopics(ctx, names, ifExists)
+			return s.DeleteTopics(ctx, names, deletion)
 		}),
 	}
-	remove.Flags().BoolVar(&ifExists, "if-exists", false, "succeed if the topic does not exist")
-	cmd.AddCommand(list, describe, create, alter, remove)
-	return cmd
+	cmd.Flags().BoolVar(&deletion.IfExists, "if-exists", false, "succeed if the topic does not exist")
+	cmd.Flags().BoolVar(&deletion.Internal, "internal", false, "allow internal topics, such as __consumer_offsets")
+	cmd.Flags().BoolVar(&deletion.DryRun, "dry-run", false, "only check permissions and the broker's policy; fails on Apache Kafka")
+	return f.askFirst(cmd, func(names []string) string {
+		if deletion.DryRun {
+			return ""
+		}
+		return cli.Named("topic", names) + " with all records"
+	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kaas/internal/cli"
 	"kaas/internal/lifecycle"
 	"kaas/internal/trash"
 	"kaas/meta/config"
@@ -52,14 +53,22 @@ broker does so at its next start. In cluster mode, a restore needs the operator.
 		},
 	}
 	restore.Flags().BoolVar(&replace, "replace", false, "if another topic has the same name, move that topic to the trash")
-	cmd.AddCommand(restore, &cobra.Command{
-		Use: "list", Short: "List the topics in the trash, oldest first", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return flags.list(cmd.OutOrStdout()) },
-	}, &cobra.Command{
+	var yes bool
+	purge := &cobra.Command{
 		Use: "purge TOPIC|ID", Short: "Permanently delete a topic that is in the trash", Args: oneTrashEntry,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if !yes {
+				if err := cli.Confirm(cmd.InOrStdin(), cmd.ErrOrStderr(), "Permanently delete "+args[0]+" from the trash, with all records?"); err != nil {
+					return err
+				}
+			}
 			return flags.request(cmd, args[0], trash.Purge)
 		},
+	}
+	purge.Flags().BoolVarP(&yes, "yes", "y", false, yesUsage)
+	cmd.AddCommand(restore, purge, &cobra.Command{
+		Use: "list", Short: "List the topics in the trash, oldest first", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return flags.list(cmd.OutOrStdout()) },
 	})
 	return cmd
 }

@@ -47,7 +47,7 @@ func TestTrashCommandLine(t *testing.T) {
 
 	expect("list --override log.dirs="+t.TempDir(), "no broker data in")
 	expect("list --override log.dirs="+data, "\njunk ")
-	expect("purge junk --config "+properties, ") is purged\n")
+	expect("purge junk --yes --config "+properties, ") is purged\n")
 	expect("restore orders --config "+properties, "topic orders is not restored")
 	expect("restore orders --replace --config "+properties, ") is restored\n")
 }

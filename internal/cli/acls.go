@@ -97,6 +97,16 @@ func (a ACLs) Check() error {
 	return err
 }
 
+// Summary lists the bindings for a question. Check must have passed.
+func (a ACLs) Summary() string {
+	bindings, _ := a.bindings()
+	names := make([]string, len(bindings))
+	for i, b := range bindings {
+		names[i] = b.String()
+	}
+	return Named("ACL", names)
+}
+
 // selects reports whether b is for one of the principals and applies to one of the resources.
 func (a ACLs) selects(b acl, resources []acl) bool {
 	if len(a.Principals) > 0 && !slices.ContainsFunc(a.Principals, func(name string) bool { return principal(name) == b.Principal }) {

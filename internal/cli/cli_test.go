@@ -37,16 +37,6 @@ func TestRecordsSurviveJSON(t *testing.T) {
 	}
 }
 
-func TestParseTime(t *testing.T) {
-	t.Parallel()
-	now := time.Date(2026, 1, 31, 1, 0, 0, 0, time.UTC)
-	for _, text := range []string{"1h", "-60m", "2026-01-31", "2026-01-31T01:00:00+01:00", "1769817600000"} {
-		if got, err := ParseTime(text, now); err != nil || !got.Equal(now.Add(-time.Hour)) {
-			t.Errorf("%s: got %v, %v", text, got, err)
-		}
-	}
-}
-
 func TestSilentListenerTimesOut(t *testing.T) {
 	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

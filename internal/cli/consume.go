@@ -57,6 +57,7 @@ type consumer struct {
 	printed int64
 	// noCommit is enable.auto.commit=false.
 	noCommit bool
+	checked  offsets // the positions at the last check
 	// These are set before the client starts.
 	starts offsets
 	ends   offsets
@@ -228,10 +229,10 @@ func (c *consumer) check(ctx context.Context) error {
 			c.client.AddConsumePartitions(added)
 		}
 	}
-	if err := c.commit(ctx, c.client); !rejoins(err) {
+	if err := c.commit(ctx, c.client); err != nil && !rejoins(err) {
 		return err
 	}
-	return nil
+	return c.checkStalled(ctx)
 }
 
 func (c *consumer) fetchError(fetches kgo.Fetches) error {
@@ -242,11 +243,35 @@ func (c *consumer) fetchError(fetches kgo.Fetches) error {
 			c.session.notice("%v", f.Err)
 		case session:
 			return failure("group", c.Group, f.Err, "")
-		default:
+		case f.Partition < 0:
 			return failure("topic", c.Topic, f.Err, "")
+		default:
+			if err := c.partitionError(f.Partition, f.Err); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// partitionError names the offset at which a partition failed. It returns nil if all that was asked
+// for lies before it.
+func (c *consumer) partitionError(partition int32, err error) error {
+	c.mu.Lock()
+	next, known := c.positions[partition]
+	c.mu.Unlock()
+	switch {
+	case !known || next < 0:
+		return failure("topic", fmt.Sprintf("%s, partition %d", c.Topic, partition), err, "")
+	case c.Count > 0 && c.printed >= c.Count:
+		return nil
+	case c.Exit && next >= c.ends[partition]:
+		c.client.PauseFetchPartitions(map[string][]int32{c.Topic: {partition}})
+		return nil
+	case strings.Contains(err.Error(), "crc"): // franz-go has no type for it
+		err = fmt.Errorf("the next batch is damaged (%w); check the broker's data with kaas doctor", err)
+	}
+	return failure("topic", place(c.Topic, partition, next), err, "")
 }
 
 // write prints what is wanted of the records, and then moves the positions past them.

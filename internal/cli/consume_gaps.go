@@ -2,11 +2,11 @@ package cli
 
 import (
 	"context"
+	"errors"
+	"maps"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // skipGaps moves the positions past offsets that hold nothing to print: compacted, aborted or
@@ -33,9 +33,9 @@ func (c *consumer) skipGaps(ctx context.Context) error {
 		}
 		next = max(next, starts[partition])
 		for next < c.ends[partition] {
-			after := c.nextVisible(ctx, detail, partition, next)
+			after, err := c.nextVisible(ctx, detail, partition, next)
 			if after <= next {
-				return nil // there is more to print, or the consumer meets the same error
+				return err // without one there is more to print, or the consumer meets the same error
 			}
 			next = after
 		}
@@ -44,36 +44,37 @@ func (c *consumer) skipGaps(ctx context.Context) error {
 	return nil
 }
 
-// nextVisible returns an offset before which nothing can be printed, or from if it cannot tell.
-func (c *consumer) nextVisible(ctx context.Context, topic kadm.TopicDetail, partition int32, from int64) int64 {
-	wanted := kmsg.NewFetchRequestTopicPartition()
-	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = partition, from, 1<<20
-	request, isolation := kmsg.NewPtrFetchRequest(), kgo.ReadUncommitted()
-	if c.ReadCommitted {
-		request.IsolationLevel, isolation = 1, kgo.ReadCommitted()
+// nextVisible returns an offset before which nothing can be printed, or from if it cannot tell. Its
+// only error is CORRUPT_MESSAGE, which franz-go would retry for ever in silence.
+func (c *consumer) nextVisible(ctx context.Context, topic kadm.TopicDetail, partition int32, from int64) (int64, error) {
+	_, next, err := c.session.peek(ctx, topic, partition, from, c.ReadCommitted)
+	if errors.Is(err, kerr.CorruptMessage) {
+		return from, failure("topic", place(c.Topic, partition, from), err, "the broker cannot read the next batch")
 	}
-	request.Topics = []kmsg.FetchRequestTopic{{Topic: c.Topic, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
-	response, err := request.RequestWith(ctx, c.session.client.Broker(int(topic.Partitions[partition].Leader)))
-	if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return from
+	return next, nil
+}
+
+// checkStalled fails if a partition has not moved since the last call because its next batch is damaged.
+func (c *consumer) checkStalled(ctx context.Context) error {
+	c.mu.Lock()
+	now := maps.Clone(c.positions)
+	c.mu.Unlock()
+	stalled := c.checked
+	c.checked = now
+	maps.DeleteFunc(stalled, func(partition int32, next int64) bool { return next < 0 || now[partition] != next })
+	if len(stalled) == 0 || c.Exit { // skipGaps does it then
+		return nil
 	}
-	p := &response.Topics[0].Partitions[0]
-	if kerr.ErrorForCode(p.ErrorCode) != nil {
-		return from
+	ends, err := c.session.listOffsets(ctx, c.session.endLister(c.ReadCommitted), c.Topic)
+	maps.DeleteFunc(stalled, func(partition int32, next int64) bool { return next >= ends[partition] })
+	if err != nil || len(stalled) == 0 {
+		return err
 	}
-	if len(p.RecordBatches) == 0 && response.ThrottleMillis == 0 {
-		if c.ReadCommitted {
-			return p.LastStableOffset
+	detail, err := c.session.topic(ctx, c.Topic)
+	for partition, next := range stalled {
+		if err == nil {
+			_, err = c.nextVisible(ctx, detail, partition, next)
 		}
-		return p.HighWatermark
 	}
-	options := kgo.ProcessFetchPartitionOpts{Topic: c.Topic, Partition: partition, Offset: from, IsolationLevel: isolation}
-	fetched, next := kgo.ProcessFetchPartition(options, p, kgo.DefaultDecompressor(), nil)
-	switch {
-	case fetched.Err != nil:
-		return from
-	case len(fetched.Records) > 0:
-		return fetched.Records[0].Offset
-	}
-	return next
+	return err
 }

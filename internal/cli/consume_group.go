@@ -33,12 +33,26 @@ func (c *consumer) groupOptions() []kgo.Opt {
 	}
 }
 
-func (c *consumer) startAtCommitted(_ context.Context, fetched map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+// startAtCommitted treats an offset beyond the end, such as after a restore, like none.
+func (c *consumer) startAtCommitted(ctx context.Context, fetched map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
+	defer cancel()
+	// The ends are listed again, because other members may have read on since the start.
+	ends, err := c.session.listOffsets(ctx, c.session.admin.ListEndOffsets, c.Topic)
+	if err != nil {
+		return nil, err
+	}
 	positions := offsets{}
 	for partition, committed := range fetched[c.Topic] {
 		at := committed.EpochOffset().Offset
-		if at < 0 {
+		switch end, listed := ends[partition]; {
+		case at < 0:
 			at = c.first[partition]
+		case listed && at > end:
+			c.session.notice("group %s has offset %d in partition %d, which ends at %d; starting at %d", c.Group, at, partition, end, c.first[partition])
+			at = c.first[partition]
+		case at < c.starts[partition]:
+			c.session.notice("group %s has offset %d in partition %d, which starts at %d; starting there", c.Group, at, partition, c.starts[partition])
 		}
 		positions[partition] = max(at, c.starts[partition])
 		fetched[c.Topic][partition] = kgo.NewOffset().At(positions[partition])

@@ -37,14 +37,22 @@ func failure(kind, name string, err error, message string) error {
 		return fmt.Errorf("%s: %w", item, err)
 	}
 	text := fmt.Sprintf("%s: %s (%s)", item, strings.TrimRight(cmp.Or(message, code.Description), ". "), code.Message)
-	if remedy := remedyFor(code); remedy != "" {
+	if remedy := remedyFor(code, message); remedy != "" {
 		text += "; " + remedy
 	}
 	return &refusal{text, code}
 }
 
-func remedyFor(code *kerr.Error) string {
+// devModeMessage is how a kaas broker in dev mode refuses a change.
+const devModeMessage = "broker is not running in cluster mode"
+
+func remedyFor(code *kerr.Error, message string) string {
+	if strings.Contains(message, devModeMessage) {
+		return "the broker runs in dev mode, which stores no settings and creates topics on first use; start it without --dev for this command"
+	}
 	switch code {
+	case kerr.CorruptMessage:
+		return "if the broker's data is damaged, see kaas doctor"
 	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID:
 		return "see kaas topics list, or create it with kaas topics create"
 	case kerr.GroupIDNotFound:

@@ -36,12 +36,13 @@ type groupMember struct {
 }
 
 type groupPartition struct {
-	Topic     string  `json:"topic"`
-	Partition int32   `json:"partition"`
-	Offset    *int64  `json:"offset"`
-	EndOffset *int64  `json:"endOffset"`
-	Lag       *int64  `json:"lag"`
-	Member    *string `json:"member"`
+	Topic      string   `json:"topic"`
+	Partition  int32    `json:"partition"`
+	Offset     *int64   `json:"offset"`
+	EndOffset  *int64   `json:"endOffset"`
+	Lag        *int64   `json:"lag"`
+	Member     *string  `json:"member"`
+	LagSeconds *float64 `json:"lagSeconds,omitempty"`
 }
 
 // GroupNames returns the names of all groups.
@@ -154,7 +155,7 @@ func (s *Session) addLag(ctx context.Context, g *groupDescription) error {
 			failed.add(err)
 		}
 		for _, partition := range slices.Sorted(maps.Keys(owners[topic])) {
-			p := groupPartition{topic, partition, committed[topic].at(partition), ends.at(partition), nil, owners[topic][partition]}
+			p := groupPartition{topic, partition, committed[topic].at(partition), ends.at(partition), nil, owners[topic][partition], nil}
 			if p.Offset != nil && p.EndOffset != nil {
 				p.Lag = new(max(*p.EndOffset-*p.Offset, 0))
 				g.Lag += *p.Lag
@@ -165,23 +166,36 @@ func (s *Session) addLag(ctx context.Context, g *groupDescription) error {
 	return failed.err()
 }
 
-// DescribeGroups prints members, committed offsets and lag.
-func (s *Session) DescribeGroups(ctx context.Context, names []string) error {
+// DescribeGroups prints members, committed offsets and lag. The lag in seconds needs a fetch for each
+// partition that is behind, so it is optional.
+func (s *Session) DescribeGroups(ctx context.Context, names []string, timeLag bool) error {
 	var failed failures
 	list := []groupDescription{}
 	groups, members := table{heading: "GROUP TYPE STATE COORDINATOR MEMBERS LAG"}, table{heading: "GROUP MEMBER CLIENT HOST PARTITIONS"}
 	partitions := table{heading: "GROUP TOPIC PARTITION OFFSET END LAG MEMBER"}
+	if timeLag {
+		partitions.heading += " LAG-SECONDS"
+	}
 	for _, name := range names {
 		g, err := s.group(ctx, name)
 		if failed.add(err) {
 			continue
 		}
 		failed.add(s.addLag(ctx, &g))
+		if timeLag {
+			failed.add(s.addTimeLag(ctx, &g))
+		}
 		g.Members, g.Partitions = orEmpty(g.Members), orEmpty(g.Partitions)
 		list = append(list, g)
 		groups.add(name, g.Type, g.State, g.Coordinator, len(g.Members), g.Lag)
 		for _, p := range g.Partitions {
-			partitions.add(name, p.Topic, p.Partition, p.Offset, p.EndOffset, p.Lag, p.Member)
+			row := []any{name, p.Topic, p.Partition, p.Offset, p.EndOffset, p.Lag, p.Member}
+			if timeLag && p.LagSeconds != nil {
+				row = append(row, int64(*p.LagSeconds))
+			} else if timeLag {
+				row = append(row, nil)
+			}
+			partitions.add(row...)
 		}
 		for _, m := range g.Members {
 			members.add(name, m.ID, m.ClientID, m.Host, len(slices.Concat(slices.Collect(maps.Values(m.Assignment))...)))

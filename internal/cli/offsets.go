@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -86,22 +85,6 @@ func (s *Session) offsetsAt(ctx context.Context, topic string, at time.Time) (of
 	}, topic)
 }
 
-// ParseTime reads RFC 3339, a local date or time, milliseconds since 1970, or a duration before now.
-func ParseTime(text string, now time.Time) (time.Time, error) {
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
-		return time.UnixMilli(ms), nil
-	}
-	if ago, err := time.ParseDuration(text); err == nil {
-		return now.Add(-ago.Abs()), nil
-	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateTime, time.DateOnly} {
-		if at, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			return at, nil
-		}
-	}
-	return time.Time{}, fmt.Errorf("%q is not a time; write 2026-01-31T12:00:00Z, 2026-01-31, milliseconds since 1970, or an age such as 90m", text)
-}
-
 func (o offsets) at(partition int32) *int64 {
 	if offset, ok := o[partition]; ok {
 		return &offset
@@ -116,4 +99,9 @@ func checkPartitions(topic string, wanted []int32, count int) error {
 		}
 	}
 	return nil
+}
+
+// place names an offset in an error.
+func place(topic string, partition int32, offset int64) string {
+	return fmt.Sprintf("%s, partition %d, offset %d", topic, partition, offset)
 }

@@ -96,7 +96,7 @@ func (s *Session) print(value any, tables ...table) error {
 // change is the outcome of a command for one name.
 type change struct {
 	Name   string `json:"name"`
-	Result string `json:"result"` // created, altered, set, deleted, unchanged or failed
+	Result string `json:"result"` // created, altered, set, deleted, would be deleted, unchanged or failed
 	Error  string `json:"error,omitempty"`
 }
 

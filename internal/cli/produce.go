@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -24,7 +23,7 @@ import (
 // Produce says how standard input becomes records.
 type Produce struct {
 	Topic        string
-	Input        string  // lines, json or raw
+	Input        string  // lines, binary-lines, json or raw
 	Key          *string // of records that have none
 	KeySeparator string
 	Headers      []string // key=value
@@ -39,12 +38,12 @@ type Produce struct {
 // Check reports options that cannot work.
 func (p Produce) Check() error {
 	switch _, known := codec(p.Compression); {
-	case !slices.Contains([]string{"lines", "json", "raw"}, p.Input):
-		return errors.New("--input must be lines, json or raw")
+	case !slices.Contains([]string{"lines", "binary-lines", "json", "raw"}, p.Input):
+		return errors.New("--input must be lines, binary-lines, json or raw")
 	case !known:
 		return errors.New("--compression must be none, gzip, snappy, lz4 or zstd")
-	case p.KeySeparator != "" && p.Input != "lines":
-		return errors.New("--key-separator needs --input lines")
+	case p.KeySeparator != "" && p.Input != "lines" && p.Input != "binary-lines":
+		return errors.New("--key-separator needs --input lines or binary-lines")
 	case p.MaxMessageBytes < 0:
 		return errors.New("--max-message-bytes must be positive")
 	case slices.ContainsFunc(p.Headers, func(h string) bool { return !strings.Contains(h, "=") }):
@@ -191,9 +190,13 @@ func (s *Session) awaitProducer(ctx context.Context, p *producer) error {
 }
 
 func (p *producer) send(ctx context.Context, input io.Reader) error {
-	in := bufio.NewReaderSize(input, 64<<10)
+	maxLineBytes := int(p.maxBytes)
+	if p.Input == "json" {
+		maxLineBytes *= len(`\u0000`)
+	}
+	lines := newLineReader(input, maxLineBytes, p.Input == "binary-lines")
 	for number := 1; ; number++ {
-		r, err := p.next(in, number)
+		r, err := p.next(input, lines, number)
 		switch {
 		case ctx.Err() != nil:
 			return errors.New("interrupted before the end of the input")
@@ -201,6 +204,8 @@ func (p *producer) send(ctx context.Context, input io.Reader) error {
 			return nil
 		case err == errTooLong:
 			return p.tooLarge(number)
+		case err == errEncoding && p.Input == "lines":
+			return fmt.Errorf("line %d of the input: %w, or send binary data with --input binary-lines or raw", number, err)
 		case err != nil:
 			return fmt.Errorf("line %d of the input: %w", number, err)
 		case r == nil:
@@ -240,7 +245,7 @@ func (p *producer) settle(number int, err error) {
 }
 
 // next returns the record of the next line, or nil for a blank line of JSON input.
-func (p *producer) next(in *bufio.Reader, number int) (*kgo.Record, error) {
+func (p *producer) next(in io.Reader, lines *lineReader, number int) (*kgo.Record, error) {
 	switch p.Input {
 	case "raw":
 		if number > 1 {
@@ -249,14 +254,13 @@ func (p *producer) next(in *bufio.Reader, number int) (*kgo.Record, error) {
 		value, err := io.ReadAll(io.LimitReader(in, int64(p.maxBytes)+1))
 		return &kgo.Record{Value: value}, err
 	case "json":
-		const escaped = len(`\u0000`)
-		line, err := readLine(in, escaped*int(p.maxBytes))
+		line, err := lines.next()
 		if err != nil || len(bytes.TrimSpace(line)) == 0 {
 			return nil, err
 		}
 		return decodeRecord(line)
 	}
-	line, err := readLine(in, int(p.maxBytes))
+	line, err := lines.next()
 	if err != nil || p.KeySeparator == "" {
 		return &kgo.Record{Value: line}, err
 	}

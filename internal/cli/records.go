@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -81,26 +79,4 @@ func decodeRecord(line []byte) (*kgo.Record, error) {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: fromJSON(h.Value, h.ValueBase64)})
 	}
 	return r, nil
-}
-
-var errTooLong = errors.New("too long")
-
-// readLine returns the bytes before the next newline, which the last line may lack. It keeps a
-// carriage return, because a value may be binary.
-func readLine(in *bufio.Reader, maxBytes int) ([]byte, error) {
-	line := []byte{}
-	for {
-		part, err := in.ReadSlice('\n')
-		if line = append(line, part...); len(line) > maxBytes {
-			return nil, errTooLong
-		}
-		switch {
-		case err == nil:
-			return line[:len(line)-1], nil
-		case err == io.EOF && len(line) > 0:
-			return line, nil
-		case err != bufio.ErrBufferFull:
-			return nil, err
-		}
-	}
 }

@@ -71,6 +71,9 @@ func (s *Session) ResetGroup(ctx context.Context, group string, r Reset) error {
 		result.Partitions = append(result.Partitions, planned...)
 	}
 	if !r.Execute {
+		if r.Time != nil {
+			s.notice("the time is %s", r.Time.UTC().Format(time.RFC3339Nano))
+		}
 		defer s.notice("nothing was changed; add --execute to commit these offsets")
 		return s.print(result, rows)
 	}

@@ -213,18 +213,6 @@ func (s *Session) alterConfigs(ctx context.Context, name string, changes []kadm.
 	return failure("topic", name, responses[0].Err, responses[0].ErrMessage)
 }
 
-// DeleteTopics deletes topics by their exact names.
-func (s *Session) DeleteTopics(ctx context.Context, names []string, ifExists bool) error {
-	responses, err := s.admin.DeleteTopics(ctx, distinct(names)...)
-	return s.changeEach("topic", names, func(name string) (string, error) {
-		r, found := responses[name]
-		if ifExists && errors.Is(r.Err, kerr.UnknownTopicOrPartition) {
-			return "unchanged", nil
-		}
-		return "deleted", failure("topic", name, cmp.Or(r.Err, err, answered(found)), r.ErrMessage)
-	})
-}
-
 // answered turns an item that a response lacks into an error.
 func answered(found bool) error {
 	if !found {

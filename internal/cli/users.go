@@ -1,8 +1,13 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/sha512"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/term"
 
 	"kaas/internal/limits"
@@ -57,50 +63,71 @@ func ReadPassword(o Options, path string) (string, error) {
 		defer func() { _ = f.Close() }() // it was only read
 		in = f
 	}
-	var data []byte
-	var err error
 	if f, ok := in.(*os.File); ok && isTerminal(f) {
 		fmt.Fprint(o.Err, "Password: ")
-		data, err = term.ReadPassword(int(f.Fd()))
+		typed, err := term.ReadPassword(int(f.Fd()))
 		fmt.Fprintln(o.Err)
-	} else {
-		data, err = io.ReadAll(io.LimitReader(in, limits.ClientSecretBytes+1))
+		if err != nil {
+			return "", fmt.Errorf("cannot read the password: %w", err)
+		}
+		in = bytes.NewReader(typed)
 	}
-	password := strings.TrimSuffix(strings.TrimSuffix(string(data), "\n"), "\r")
+	return onlyLine(in)
+}
+
+// onlyLine returns a password, which only empty lines may follow.
+func onlyLine(in io.Reader) (string, error) {
+	limited := &io.LimitedReader{R: in, N: limits.ClientSecretBytes + 1}
+	lines := newLineReader(limited, limits.ClientSecretBytes, false)
+	password, err := lines.next()
+	var more []byte
+	for err == nil && len(more) == 0 {
+		more, err = lines.next()
+	}
 	switch {
-	case err != nil:
-		return "", fmt.Errorf("cannot read the password: %w", err)
-	case password == "":
-		return "", errors.New("the password is empty; pass it on standard input or with --password-file")
-	case len(data) > limits.ClientSecretBytes || strings.Contains(password, "\n"):
+	case limited.N == 0 || err == errTooLong || len(more) > 0 || bytes.ContainsRune(password, '\r'):
 		return "", fmt.Errorf("the password must be one line of at most %d bytes", limits.ClientSecretBytes)
+	case err != io.EOF:
+		return "", fmt.Errorf("cannot read the password: %w", err)
+	case len(password) == 0:
+		return "", errors.New("the password is empty; pass it on standard input or with --password-file")
+	case bytes.ContainsRune(password, 0):
+		return "", errors.New("the password has a NUL byte; save it as UTF-8")
 	}
-	return password, nil
+	return string(password), nil
 }
 
 // SetPassword creates or replaces one SCRAM credential. The password itself is not sent.
 func (s *Session) SetPassword(ctx context.Context, user, mechanism, password string, iterations int32) error {
-	upsert := kadm.UpsertSCRAM{User: user, Iterations: iterations, Password: password}
+	upsert := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: user, Iterations: iterations, Salt: []byte(rand.Text())}
+	digest := sha512.New
 	switch strings.ToUpper(mechanism) {
 	case "SCRAM-SHA-256":
-		upsert.Mechanism = kadm.ScramSha256
+		upsert.Mechanism, digest = int8(kadm.ScramSha256), sha256.New
 	case "SCRAM-SHA-512":
-		upsert.Mechanism = kadm.ScramSha512
+		upsert.Mechanism = int8(kadm.ScramSha512)
 	default:
 		return errors.New("--mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512")
 	}
 	if iterations < 4096 || iterations > 16384 {
 		return errors.New("--iterations must be from 4096 to 16384")
 	}
+	var err error
+	if upsert.SaltedPassword, err = pbkdf2.Key(digest, password, upsert.Salt, int(iterations), digest().Size()); err != nil {
+		return err
+	}
 	return s.changeEach("user", []string{user}, func(string) (string, error) {
-		return "set", s.alterUser(ctx, user, nil, []kadm.UpsertSCRAM{upsert})
+		return "set", s.alterUser(ctx, user, &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{upsert}})
 	})
 }
 
-func (s *Session) alterUser(ctx context.Context, user string, deletions []kadm.DeleteSCRAM, upserts []kadm.UpsertSCRAM) error {
-	responses, err := s.admin.AlterUserSCRAMs(ctx, deletions, upserts)
-	r, found := responses[user]
-	return failure("user", user, cmp.Or(err, r.Err, answered(found)), r.ErrMessage)
+// alterUser does not use kadm, which drops the broker's message from CLUSTER_AUTHORIZATION_FAILED.
+func (s *Session) alterUser(ctx context.Context, user string, request *kmsg.AlterUserSCRAMCredentialsRequest) error {
+	response, err := request.RequestWith(ctx, s.client)
+	if err != nil || len(response.Results) != 1 {
+		return failure("user", user, cmp.Or(err, answered(false)), "")
+	}
+	return codeFailure("user", user, response.Results[0].ErrorCode, response.Results[0].ErrorMessage)
 }
 
 // DeleteUsers removes all SCRAM credentials of the users. Their ACLs stay.
@@ -115,7 +142,8 @@ func (s *Session) DeleteUsers(ctx context.Context, names []string) error {
 			return "", failure("user", name, err, d.ErrMessage)
 		}
 		for _, credential := range d.CredInfos { // Kafka takes one change of a user per request
-			if err := s.alterUser(ctx, name, []kadm.DeleteSCRAM{{User: name, Mechanism: credential.Mechanism}}, nil); err != nil {
+			deletions := []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: name, Mechanism: int8(credential.Mechanism)}}
+			if err := s.alterUser(ctx, name, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: deletions}); err != nil {
 				return "", err
 			}
 		}
