@@ -78,7 +78,7 @@ func (p *Partition) failIfDirectoryIsGone() bool {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
-	p.fail(fmt.Errorf("its directory is missing; restore it, or restart the broker to continue without its records: %w", err))
+	p.fail(fmt.Errorf("its directory is missing; put it back, or stop the broker and run kaas doctor --repair --from BACKUP; a restart continues without its records: %w", err))
 	return true
 }
 
