@@ -367,6 +367,9 @@ func TestReleasedDataIsSound(t *testing.T) {
 		testutil.Must(t, exec.Command("tar", "-xzf", archive, "-C", dir).Run())
 		dir = filepath.Join(dir, "data")
 		expectSound(t, check(t, dir))
+		if strings.HasPrefix(filepath.Base(archive), "cluster-") {
+			continue // its resources are in Kubernetes
+		}
 		manifest := filepath.Join(dir, layout.ResourcesName, "broken.yaml")
 		testutil.Must(t, os.WriteFile(manifest, []byte("kind: [\n"), 0o644))
 		if f := check(t, dir).Findings; !slices.ContainsFunc(f, func(f Finding) bool { return f.File == manifest && f.Severity == Fault }) {
