@@ -64,7 +64,10 @@ func (c *Cache) noteLosses() {
 			orphans = append(orphans, topic)
 		}
 	}
-	if !lost || len(orphans) == 0 {
+	if !lost {
+		return
+	}
+	if c.topics.lostAt = c.options.Clock(); len(orphans) == 0 {
 		return
 	}
 	for _, topic := range orphans {

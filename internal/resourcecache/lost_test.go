@@ -130,3 +130,13 @@ func TestControllerReportsWhatIsNotServed(t *testing.T) {
 	f.event(meta.Modified, other)
 	f.awaitPatch(`other {"metadata":{"annotations":{"kaas.io/not-served":null},"resourceVersion":"2 1"}}`)
 }
+
+func TestDeletedResourceThatASnapshotBringsBackIsServed(t *testing.T) {
+	f, orders := startWithOrders(t)
+	f.data, f.onDelete = nil, func() error { return nil }
+	testutil.Must(t, f.Live().Delete(t.Context(), meta.KindTopic, "orders", orders.Metadata.UID))
+	f.mustServe(servedWitness)
+	f.now = f.now.Add(limits.ResourceCacheDepartureAge)
+	f.retry()
+	f.mustServe("orders:1x2 " + servedWitness)
+}

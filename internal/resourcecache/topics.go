@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"kaas/internal/limits"
 	"kaas/meta"
@@ -33,6 +34,8 @@ type topicState struct {
 	retry map[string]bool
 	// tornDown is set while the internal topics have no resources and the API server refuses new ones.
 	tornDown bool
+	// lostAt is when a list last showed that Kubernetes was rebuilt or restored.
+	lostAt time.Time
 }
 
 // topicData describes a topic's partitions on the volume.
@@ -224,8 +227,10 @@ func rank(topic, cached *meta.KafkaTopic) int {
 func (c *Cache) claimant(name string, cached *meta.KafkaTopic) (best *meta.KafkaTopic) {
 	for _, resource := range c.topics.claims[name] {
 		topic := c.topics.resources[resource]
-		if e := c.file.entries[departureKey(topic.Status.TopicID)]; e.cause == causeDeleted && e.object.Meta().UID == topic.Metadata.UID {
-			continue // the watch has not shown its deletion yet
+		if e := c.file.entries[departureKey(topic.Status.TopicID)]; e.cause == causeDeleted && e.object.Meta().UID == topic.Metadata.UID &&
+			!e.at.Before(c.topics.lostAt) && c.options.Clock().Sub(e.at) < limits.ResourceCacheDepartureAge {
+			c.topics.retry[name] = true
+			continue // the watch has not shown its deletion yet; one that stays is from a snapshot of etcd
 		}
 		if best == nil || rank(topic, cached) > rank(best, cached) || rank(topic, cached) == rank(best, cached) && meta.CompareAge(topic, best) < 0 {
 			best = topic
