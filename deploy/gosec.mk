@@ -9,7 +9,7 @@ GOSEC_EXCLUDE = G103 G104 G115 G304 G703
 
 # Findings that are accepted, as RULE:PATH.
 # Benchmarks and the test cluster start programs, write reports and connect to their own servers.
-GOSEC_ALLOW = $(addsuffix :bench/,G122 G204 G301 G302 G306 G404) G402:bench/generator/security.go
+GOSEC_ALLOW = $(addsuffix :bench/,G122 G204 G301 G302 G306 G404)
 GOSEC_ALLOW += $(addsuffix :internal/kubeenv/,G112 G204 G404)
 # Random numbers that protect nothing, such as jitter.
 GOSEC_ALLOW += G404:admin/remote.go G404:logstore/ G404:internal/assignment/
@@ -26,7 +26,7 @@ GOSEC_ALLOW += G118:coord/shard.go G118:logstore/healer/healer.go
 GOSEC_ALLOW += $(addprefix G101:,auth/sasl/oauthbearer.go internal/userkeys/records.go meta/config/image_security.go meta/config/safeguards.go)
 # The TLS versions come from ssl.enabled.protocols.
 GOSEC_ALLOW += G402:internal/tlsconfig/options.go
-# With an empty ssl.endpoint.identification.algorithm, a client verifies the chain itself.
+# A client verifies the chain and the host name itself, by the rules of Java.
 GOSEC_ALLOW += G402:internal/tlsconfig/client.go
 
 # Checks the packages of this module that the kaas binary is built from.

@@ -77,7 +77,7 @@ var generalKeys = []Key{
 	{Name: "topic.trash.retention.ms", Type: Long, Default: "86400000", check: atLeast(-1), OwnKey: true,
 		Doc: "How long the records and committed offsets of a topic stay in the trash after its manifest was removed, in milliseconds; -1 is no limit. The oldest entries are purged earlier when their volume is short of space. DeleteTopics does not use the trash."},
 	{Name: "controller.unstable.allow.internal.coordinator.partition.increase", Type: Boolean, Default: "false", OwnKey: true, Internal: true,
-		Doc: "Whether CreatePartitions may grow internal topics. That moves groups to other coordinators and loses their offsets."},
+		Doc: "Whether CreatePartitions or a resource may grow internal topics. That moves groups to other coordinators and loses their offsets."},
 
 	// Defaults of topic keys.
 	{Name: "log.cleanup.policy", Type: List, Default: "delete", check: someOf("compact", "delete"), Dynamic: true, Doc: docFor("cleanup.policy")},
