@@ -92,8 +92,8 @@ func doctorVolumeCommand() *cobra.Command {
 		Use:   "volume PATH",
 		Short: "Check whether several brokers can share a volume",
 		Long: `Checks the mount options, free space, fsync, exclusive create, rename, hard links, direct
-reads and NFS delegations of the volume that holds the directory PATH, and prints a verdict.
-The exit code is 1 if a check fails.
+reads, NFS version and NFS delegations of the volume that holds the directory PATH, and prints
+a verdict. The exit code is 1 if a check fails.
 
 Run it as the broker's user, on a broker's machine or in its pod. It writes about 1 MiB into
 a temporary directory below PATH and removes it. Brokers may be running meanwhile.`,

@@ -62,6 +62,36 @@ func (v *volume) identify() (string, error) {
 
 func (v *volume) mountOptions() (string, error) { return v.mount.judge() }
 
+func (v *volume) nfsVersion() (string, error) { return v.mount.judgeVersion(v.network) }
+
+// judgeVersion wants the sessions of NFS 4.1. Without them a server may apply a repeated request twice, or
+// an old one late.
+func (m mount) judgeVersion(network string) (string, error) {
+	if !strings.HasPrefix(m.kind, "nfs") && network != "NFS" {
+		return "not NFS", nil
+	}
+	version := m.option("vers")
+	if minor := m.option("minorversion"); version == "4" && minor != "" {
+		version += "." + minor
+	}
+	switch version {
+	case "":
+		return "", warning{errors.New("the NFS version is not in /proc/self/mountinfo; make sure that it is 4.1 or later")}
+	case "2", "3", "4", "4.0":
+		return "", fmt.Errorf("NFS %s may apply a repeated request twice; mount with vers=4.1 or vers=4.2", version)
+	}
+	return version, nil
+}
+
+func (m mount) option(name string) string {
+	for _, option := range m.options {
+		if value, ok := strings.CutPrefix(option, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
 func (m mount) judge() (string, error) {
 	has := func(option string) bool { return slices.Contains(m.options, option) }
 	nfs := strings.HasPrefix(m.kind, "nfs")

@@ -61,6 +61,7 @@ type warning struct{ error }
 var checks = []check{
 	{"file system", (*volume).identify, true},
 	{"mount options", (*volume).mountOptions, false},
+	{"NFS version", (*volume).nfsVersion, false},
 	{"free space", (*volume).freeSpace, false},
 	{"writing", (*volume).makeScratch, true},
 	{"fsync", (*volume).fsync, false},

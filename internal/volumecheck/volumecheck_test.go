@@ -141,6 +141,25 @@ func TestMountOptions(t *testing.T) {
 	}
 }
 
+func TestNFSVersion(t *testing.T) {
+	t.Parallel()
+	for super, want := range map[string]Status{
+		"nfs4 server:/ rw,vers=4.2,hard":         Passed,
+		"nfs4 server:/ rw,vers=4.1,hard":         Passed,
+		"nfs4 server:/ rw,vers=4,minorversion=1": Passed,
+		"ext4 /dev/sda rw":                       Passed,
+		"nfs4 server:/ rw,vers=4.0,hard":         Failed,
+		"nfs4 server:/ rw,vers=4,minorversion=0": Failed,
+		"nfs server:/ rw,mountvers=3,vers=3":     Failed,
+		"nfs4 server:/ rw":                       Warning,
+	} {
+		v := &volume{mount: findMount("70 7 0:50 / /mnt rw - "+super+"\n", 70)}
+		if result, _ := v.try(check{run: (*volume).nfsVersion}, time.Minute); result.Status != want {
+			t.Errorf("%s: %+v, want %s", super, result, want)
+		}
+	}
+}
+
 func TestOperationsOfAMount(t *testing.T) {
 	t.Parallel()
 	const mountstats = `device server:/ mounted on /mnt/a with fstype nfs4 statvers=1.1
