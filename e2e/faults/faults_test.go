@@ -17,17 +17,22 @@ import (
 	"kaas/e2e/faults/history"
 )
 
-const defaultDuration = 3 * time.Minute
+const (
+	defaultDuration = 3 * time.Minute
+	// defaultVolumePause outlasts the 8 s after which a broker whose own mount hangs restarts.
+	defaultVolumePause = 10 * time.Second
+)
 
 // plan is what the environment asks for.
 type plan struct {
-	seed     uint64
-	duration time.Duration
-	faults   []fault
+	seed        uint64
+	duration    time.Duration
+	volumePause time.Duration
+	faults      []fault
 }
 
 func readPlan(t *testing.T) plan {
-	p := plan{seed: uint64(rand.Uint32()), duration: defaultDuration, faults: slices.Clone(faults)}
+	p := plan{seed: uint64(rand.Uint32()), duration: defaultDuration, volumePause: defaultVolumePause, faults: slices.Clone(faults)}
 	var err error
 	if text := os.Getenv("FAULTS_SEED"); text != "" {
 		if p.seed, err = strconv.ParseUint(text, 10, 64); err != nil {
@@ -37,6 +42,11 @@ func readPlan(t *testing.T) plan {
 	if text := os.Getenv("FAULTS_DURATION"); text != "" {
 		if p.duration, err = time.ParseDuration(text); err != nil {
 			t.Fatalf("FAULTS_DURATION must be a duration such as 30m: %v", err)
+		}
+	}
+	if text := os.Getenv("FAULTS_PAUSE"); text != "" {
+		if p.volumePause, err = time.ParseDuration(text); err != nil {
+			t.Fatalf("FAULTS_PAUSE must be a duration such as 2m: %v", err)
 		}
 	}
 	if text := os.Getenv("FAULTS_KINDS"); text != "" {
@@ -68,7 +78,7 @@ func TestFaults(t *testing.T) {
 				chosen = append(chosen, second)
 			}
 		}
-		l.inject(random, chosen, round >= len(p.faults))
+		l.inject(random, chosen, round >= len(p.faults), p.volumePause)
 		for _, f := range chosen {
 			counts[f.name]++
 			total++
@@ -88,12 +98,12 @@ func TestFaults(t *testing.T) {
 
 // inject runs faults at the same time, each on its own victim, and waits until the cluster has recovered.
 // With inMove, half of the rounds begin while partitions move.
-func (l *load) inject(random *rand.Rand, chosen []fault, inMove bool) {
+func (l *load) inject(random *rand.Rand, chosen []fault, inMove bool, volumePause time.Duration) {
 	first := l.pickLeader(random)
 	inMove = inMove && random.IntN(2) == 0
 	var running sync.WaitGroup
 	for i, f := range chosen {
-		in := &injection{load: l, victim: l.brokers[(int(first.id)+i)%brokerCount], random: l.random(random.Uint64()), overlaps: len(chosen) > 1}
+		in := &injection{load: l, victim: l.brokers[(int(first.id)+i)%brokerCount], random: l.random(random.Uint64()), overlaps: len(chosen) > 1, volumePause: volumePause}
 		running.Go(func() {
 			if i > 0 {
 				in.hold(0, 6*time.Second) // up to the time when the first fault causes a takeover

@@ -33,6 +33,8 @@ var faults = []fault{
 	{name: "cut-api", inject: (*injection).cutFromAPIServer},
 	{name: "cut-clients", inject: (*injection).cutFromClients},
 	{name: "cut-volume", inject: (*injection).cutFromVolume},
+	{name: "pause-volume", inject: (*injection).pauseVolume, solitary: true},
+	{name: "duplicate", inject: (*injection).startDuplicate, solitary: true},
 	{name: "reset-volume", inject: (*injection).resetVolume},
 	{name: "full-volume", inject: (*injection).fillVolume},
 	{name: "api-down", inject: (*injection).killAPIServer},
@@ -47,6 +49,8 @@ type injection struct {
 	random *rand.Rand
 	// overlaps is set if another fault acts at the same time. The cluster then owes no progress until both end.
 	overlaps bool
+	// volumePause is the length of pause-volume.
+	volumePause time.Duration
 }
 
 // hold waits for a random time between two bounds.
@@ -156,6 +160,53 @@ func (in *injection) cutFromVolume() {
 	in.volume("cut", int(in.victim.id))
 	in.awaitFailover()
 	in.volume("heal", int(in.victim.id))
+}
+
+// pauseVolume is the maintenance of a file service. Nobody could take over, so nobody must restart.
+func (in *injection) pauseVolume() {
+	defer in.expectNoRestart()()
+	for _, verb := range []string{"cut", "heal"} {
+		for _, b := range in.brokers {
+			in.volume(verb, int(b.id))
+		}
+		if verb == "cut" {
+			pause(in.ctx, in.volumePause)
+		}
+	}
+}
+
+// startDuplicate runs a second process with the victim's node.id and other ports. It must wait and say why.
+func (in *injection) startDuplicate() {
+	defer in.expectNoRestart()()
+	second := in.startService(in.machine, "duplicate", in.victim.command+
+		" --override listeners=PLAINTEXT://127.0.0.1:9199 --override http.address= --override peer.address=127.0.0.1:7199")
+	in.await("the second process names the duplicate node.id", func() error {
+		if second.duplicates.Load() == 0 {
+			return errors.New("it has not")
+		}
+		return nil
+	})
+	in.hold(3*time.Second, 4*time.Second) // longer than a Lease
+	select {
+	case <-second.end("KILL"):
+	case <-in.ctx.Done():
+	}
+}
+
+// expectNoRestart returns a function that waits for the recovery and fails if a broker has started meanwhile.
+func (in *injection) expectNoRestart() (check func()) {
+	var before []int32
+	for _, b := range in.brokers {
+		before = append(before, b.joins.Load())
+	}
+	return func() {
+		in.awaitRecovery()
+		for i, b := range in.brokers {
+			if b.joins.Load() != before[i] {
+				in.t.Errorf("%s has restarted; the logs are in %s", b.name, in.logs)
+			}
+		}
+	}
 }
 
 func (in *injection) resetVolume() {

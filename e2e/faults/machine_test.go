@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -72,6 +73,9 @@ type service struct {
 	machine       machine
 	name, command string
 
+	// joins counts a broker's starts, also those within one process. duplicates counts its warnings of one node.id.
+	joins, duplicates atomic.Int32
+
 	mu     sync.Mutex
 	pid    string        // empty while no process runs
 	exited chan struct{} // closed when that process is gone
@@ -106,6 +110,12 @@ func (s *service) runOnce(log io.Writer) error {
 			return err
 		}
 		last = strings.TrimSpace(line)
+		if strings.Contains(line, `"msg":"joining the cluster"`) {
+			s.joins.Add(1)
+		}
+		if strings.Contains(line, "duplicate node.id") {
+			s.duplicates.Add(1)
+		}
 		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
 			s.run.t.Errorf("%s has crashed: %s", s.name, last)
 		}

@@ -334,6 +334,7 @@ func reinstall(t *testing.T) {
 // moveIn follows docs/kubernetes.md. It copies from the host, because no image here has tar.
 func moveIn(t *testing.T) {
 	uninstall(t)
+	kubectl(t, "delete", "lease", "--selector", "kaas.io/broker-of=kaas")
 	kubectl(t, "delete", "kaas", "--all")
 	kubectl(t, "delete", "kaas", "--all", "--namespace", "shop")
 

@@ -41,6 +41,11 @@ type history struct {
 	unbrokenSince time.Time
 	// +checklocks:mu
 	confirmed time.Time
+	// Other brokers have renewed without a gap from othersSince until othersLast.
+	// +checklocks:mu
+	othersSince time.Time
+	// +checklocks:mu
+	othersLast time.Time
 	// +checklocks:mu
 	brokers map[assignment.IncarnationID]*observedLease
 	// +checklocks:mu
@@ -96,6 +101,11 @@ func (h *history) observeBroker(record Record, now time.Time) {
 	h.brokers[id] = lease
 	if own {
 		h.confirm(sent, now)
+	} else if id != h.self && lease.live(now) {
+		if now.Sub(h.othersLast) > h.maxGap() {
+			h.othersSince = now
+		}
+		h.othersLast = now
 	}
 	if own || lease.live(now) && (!old.live(now) || old.Broker.Starting != record.Broker.Starting) {
 		h.notify()
@@ -168,6 +178,18 @@ func (h *history) status(id assignment.IncarnationID, now time.Time) Status {
 	}
 }
 
+// othersWorkedSince implements Lease.OthersWorkedSince. It needs no own renewals, since there are none
+// while the volume hangs. A gap restarts the count, or the first broker to wake from a common pause would
+// seem to have worked throughout.
+func (h *history) othersWorkedSince(since time.Time) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if since.Before(h.othersSince) {
+		since = h.othersSince
+	}
+	return h.othersLast.Sub(since) >= max(limits.VolumeHangTimeout, limits.BrokerFenceAge+h.session)
+}
+
 // watching reports whether an own renewal has come back within the session.
 func (h *history) watching(now time.Time) bool {
 	h.mu.Lock()
@@ -192,6 +214,10 @@ func (h *history) controllerVacant(identity string, now time.Time) (vacant bool,
 
 // Status returns what this broker knows of an incarnation's Lease.
 func (l *Lease) Status(id assignment.IncarnationID) Status { return l.history.status(id, time.Now()) }
+
+// OthersWorkedSince reports whether other brokers have gone on renewing their Leases, and so reading the volume,
+// for long enough to take over from a broker that lost it at that time.
+func (l *Lease) OthersWorkedSince(since time.Time) bool { return l.history.othersWorkedSince(since) }
 
 // Changed returns a channel that is closed when a Status may have changed for the better or expired.
 // That happens at least at each heartbeat while the API server works.

@@ -93,6 +93,30 @@ func TestLeaseNeverSeenRenewedGetsTheGracePeriod(t *testing.T) {
 	l.expiresAfter(t, limits.ControllerGrace)
 }
 
+func TestOnlyAHangOfTheOwnMountEndsABroker(t *testing.T) {
+	t.Parallel()
+	for _, pause := range []time.Duration{5 * time.Second, 2 * time.Minute, time.Hour} {
+		l := newTimeline()
+		l.run(time.Minute, 1, 2)
+		hung := l.now
+		l.run(limits.BrokerFenceAge, 1, 2)
+		l.run(pause)
+		l.run(limits.VolumeHangTimeout, 2) // its mount is back first
+		if l.othersWorkedSince(hung) {
+			t.Errorf("a common pause of %v ends the broker", pause)
+		}
+		if l.run(testHeartbeat, 2); !l.othersWorkedSince(hung) {
+			t.Errorf("after a common pause of %v, a broker that stays behind is not ended", pause)
+		}
+	}
+	l := newTimeline()
+	l.run(time.Minute, 1, 2)
+	hung := l.now
+	if l.run(limits.VolumeHangTimeout, 2); !l.othersWorkedSince(hung) {
+		t.Error("a broker whose own mount hangs is not ended")
+	}
+}
+
 func TestRenewalsOfASuccessorDoNotCount(t *testing.T) {
 	t.Parallel()
 	l := newTimeline()

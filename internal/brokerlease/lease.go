@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -51,6 +52,11 @@ type Broker struct {
 	Incarnation assignment.IncarnationID `json:"incarnation,omitempty"`
 	// Starting is set until the listeners are open.
 	Starting bool `json:"starting,omitempty"`
+	// Unused is set while the volume has no topics but internal ones.
+	Unused bool `json:"unused,omitempty"`
+	// Process lets a later process on the same machine see that this one has ended.
+	Process    string     `json:"process,omitempty"`
+	Activities []Activity `json:"activities,omitempty"`
 }
 
 // Listener is the advertised address of one listener.
@@ -60,7 +66,7 @@ type Listener struct {
 	Address  string `json:"address"`
 }
 
-// Options describe the broker. All fields but FenceRead are required.
+// Options describe the broker. All fields but the last three are required.
 type Options struct {
 	Client    *kubeclient.Client
 	Config    *config.Broker
@@ -73,6 +79,11 @@ type Options struct {
 	Incarnation assignment.IncarnationID
 	// FenceRead returns the time of the last good read of the incarnation's fence. It must not block.
 	FenceRead func() time.Time
+	// Unused returns Broker.Unused. It must not block.
+	Unused func() bool
+	// WrongVolume is set if ClusterID could not be compared with ExpectedClusterID. The Lease is then written
+	// only after that has been done. If the two differ, it is never written, and WrongVolume is called.
+	WrongVolume func(error)
 }
 
 // Lease renews this broker's Lease and watches the others until Stop.
@@ -81,6 +92,7 @@ type Lease struct {
 	host               string
 	session, heartbeat time.Duration
 	history            *history
+	activities         activities
 	started            chan struct{}
 	markStarted        func()
 	cancel             context.CancelFunc
@@ -151,14 +163,33 @@ func describe(o Options, host string, started bool) Broker {
 // renew runs until ctx ends, and then releases the Lease.
 func (l *Lease) renew(ctx context.Context) {
 	logger := l.options.Logger.With("lease", l.name())
+	process, mark, err := markProcess()
+	if err == nil {
+		defer mark.Close()
+	} else {
+		logger.Info("on a network volume, a restart after a crash will wait until this broker's Lease has expired", "error", err)
+	}
 	broker, started := describe(l.options, l.host, false), l.started
+	apply := func(ctx context.Context, timeout time.Duration, holder string) error {
+		broker.Process, broker.Activities = process, l.activities.recent(time.Now(), holder == "")
+		broker.Unused = l.options.Unused != nil && l.options.Unused()
+		return l.applyBroker(ctx, timeout, broker, holder)
+	}
 	ticker := time.NewTicker(l.heartbeat)
 	defer ticker.Stop()
+	verified := l.options.WrongVolume == nil
 	for failing := false; ctx.Err() == nil; {
 		err := l.checkVolume()
+		if err == nil && !verified {
+			if err = l.verifyClusterID(ctx); errors.Is(err, errWrongVolume) {
+				l.options.WrongVolume(err)
+				return
+			}
+			verified = err == nil
+		}
 		if err == nil {
 			// A request that hangs must leave time for another within the session.
-			err = l.applyBroker(ctx, l.session/2, broker, broker.Host)
+			err = apply(ctx, l.session/2, broker.Host)
 		}
 		switch {
 		case err != nil && !failing && ctx.Err() == nil:
@@ -174,7 +205,10 @@ func (l *Lease) renew(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
-	if err := l.applyBroker(context.WithoutCancel(ctx), limits.BrokerLeaseReleaseTimeout, broker, ""); err != nil {
+	if !verified {
+		return
+	}
+	if err := apply(context.WithoutCancel(ctx), limits.BrokerLeaseReleaseTimeout, ""); err != nil {
 		logger.Info("cannot release the broker's Lease; it will expire", "error", err)
 	}
 }

@@ -43,12 +43,24 @@ func (s *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if down {
 		return nil, errors.New("the server is down")
 	}
-	if hangs || r.Method == http.MethodGet {
+	if hangs || r.URL.Query().Has("watch") {
 		<-r.Context().Done()
 		return nil, context.Cause(r.Context())
 	}
-	body, err := io.ReadAll(r.Body)
-	s.with(func() { err = errors.Join(err, s.lease.UnmarshalJSON(body)) })
+	var body []byte
+	var err error
+	if r.Method == http.MethodGet {
+		list := unstructured.UnstructuredList{Object: map[string]any{"apiVersion": "coordination.k8s.io/v1", "kind": "LeaseList"}}
+		s.with(func() {
+			if s.lease.Object != nil {
+				list.Items = append(list.Items, s.lease)
+			}
+			body, err = list.MarshalJSON()
+		})
+	} else {
+		body, err = io.ReadAll(r.Body)
+		s.with(func() { err = errors.Join(err, s.lease.UnmarshalJSON(body)) })
+	}
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(string(body)))}, err
 }
 

@@ -12,7 +12,7 @@ import (
 	"kaas/obs"
 )
 
-// Options configure Start. Metrics may be nil.
+// Options configure Start. Metrics and FailedOver may be nil.
 type Options struct {
 	Log     assignment.Log
 	NodeID  int32
@@ -23,6 +23,8 @@ type Options struct {
 	Metrics *obs.Registry
 	// DisableBalancing is auto.leader.rebalance.enable=false.
 	DisableBalancing bool
+	// FailedOver is told of each broker that is declared dead for its Lease. It must not block.
+	FailedOver func(node int32)
 }
 
 // Leases is this broker's *brokerlease.Lease.
@@ -74,6 +76,9 @@ type Controller struct {
 func Start(o Options) *Controller {
 	if o.Metrics == nil {
 		o.Metrics = obs.NewRegistry()
+	}
+	if o.FailedOver == nil {
+		o.FailedOver = func(int32) {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Controller{

@@ -141,9 +141,11 @@ func (t *term) record(state *assignment.State, out outcome) {
 			logger.Info("a stopped broker is declared dead; other brokers take over what it holds")
 		case renewed.IsZero():
 			t.failovers.Inc()
+			t.FailedOver(was.NodeID)
 			logger.Warn("a broker is declared dead: no renewal of its Lease was seen within the grace period")
 		default:
 			t.failovers.Inc()
+			t.FailedOver(was.NodeID)
 			detection := time.Since(renewed)
 			t.detection.Update(detection.Seconds())
 			logger.Warn("a broker is declared dead: its Lease has expired", "detectionMs", detection.Milliseconds())

@@ -14,6 +14,17 @@ const (
 	BrokerFenceAge = 3 * time.Second
 	// BrokerLeaseReleaseTimeout is how long a stopping broker waits for the API server to release a Lease.
 	BrokerLeaseReleaseTimeout = time.Second
+	// BrokerLeaseListTimeout is how long a starting broker waits for the API server to list the brokers' Leases.
+	BrokerLeaseListTimeout = 2 * time.Second
+
+	// ActivityInterval is the shortest time between two Events of one broker about failovers, takeovers or moves.
+	//
+	// What happens in between is added up.
+	ActivityInterval = 5 * time.Second
+	// ActivitiesPerKind is how many failovers, takeovers or moves a broker's Lease keeps for an operator that is away.
+	ActivitiesPerKind = 3
+	// ActivityKept is how long the Lease keeps them.
+	ActivityKept = 5 * time.Minute
 
 	// ControllerGrace is how long the controller waits for a broker that it has never seen renew its Lease, or
 	// that it found stopped.

@@ -39,8 +39,8 @@ const (
 
 // The start and the end of an incarnation.
 const (
-	// VolumeHangTimeout is how long a read of the fence may hang before a broker with peers ends its
-	// incarnation. They have taken over its partitions by then, and it cannot read that.
+	// VolumeHangTimeout is how long a read of the fence may hang, while other brokers can use the volume, before a
+	// broker ends its incarnation. They have taken over its partitions by then, and it cannot read that.
 	VolumeHangTimeout = 8 * time.Second
 	// RestartMinUptime keeps a broker whose incarnations end at once from restarting in a busy loop.
 	RestartMinUptime = 2 * time.Second

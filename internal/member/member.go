@@ -35,9 +35,12 @@ type Options struct {
 	// Drain is controller.Drain.
 	Drain func(*assignment.Change, assignment.IncarnationID)
 	// End ends the incarnation. It is called when it is not known where a partition's directory is.
-	End     func(error)
-	Logger  *slog.Logger
-	Metrics *obs.Registry
+	End func(error)
+	// TookOver and Moved are told of completed takeovers and moves, with the other side's node ids. They must not block.
+	TookOver func(from []int32, partitions int)
+	Moved    func(to []int32, partitions int)
+	Logger   *slog.Logger
+	Metrics  *obs.Registry
 }
 
 // Volumes is a *sharedvolume.Pool.
@@ -111,6 +114,14 @@ func lookUp(state *assignment.State, k key) (partition, bool) {
 func unchanged(state *assignment.State, p partition) (partition, bool) {
 	now, ok := lookUp(state, p.key)
 	return now, ok && now.Holder == p.Holder && now.Epoch == p.Epoch
+}
+
+// appendNode adds the node id of an incarnation, unless the state has forgotten it.
+func appendNode(nodes []int32, state *assignment.State, id assignment.IncarnationID) []int32 {
+	if incarnation := state.Incarnations[id]; incarnation != nil {
+		return append(nodes, incarnation.NodeID)
+	}
+	return nodes
 }
 
 func edit(c *assignment.Change, p partition) *assignment.Partition {

@@ -127,7 +127,8 @@ func (c *cluster) open(node int32, id assignment.IncarnationID) *broker {
 	testutil.Must(c.t, err)
 	b.Member = New(Options{
 		Log: c.log, Self: id, NodeID: node, Store: store, Volumes: c, Broker: b, Logger: obs.Discard(), Metrics: obs.NewRegistry(),
-		End: func(err error) { c.t.Errorf("the incarnation has ended: %v", err) },
+		End:      func(err error) { c.t.Errorf("the incarnation has ended: %v", err) },
+		TookOver: func([]int32, int) {}, Moved: func([]int32, int) {},
 		Drain: func(change *assignment.Change, id assignment.IncarnationID) {
 			change.EditIncarnation(id).Phase = assignment.Stopping
 		},

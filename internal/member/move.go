@@ -150,16 +150,19 @@ func (m *Member) release(p partition) (moveStep, error) {
 }
 
 func (m *Member) noteMoves(batch []partition, steps []moveStep, began time.Time) {
-	moved := 0
+	moved, state := 0, m.Log.Current()
+	var to []int32
 	for i, p := range batch {
 		if steps[i] == confirm {
 			moved++
+			to = appendNode(to, state, p.MoveTo)
 			delete(m.released, p.key)
 		}
 	}
 	if moved == 0 {
 		return
 	}
+	m.Moved(to, moved)
 	m.metrics.moves.Add(moved)
 	m.metrics.moveSeconds.UpdateDuration(began)
 	m.Logger.Info("moved partitions to other brokers", "partitions", moved, "first", batch[slices.Index(steps, confirm)].String(),

@@ -40,7 +40,7 @@ func (m *Member) takeOver(ctx context.Context, batch []partition) []error {
 	})
 
 	var taken []int
-	_, err := m.update(ctx, func(c *assignment.Change) {
+	state, err := m.update(ctx, func(c *assignment.Change) {
 		taken = taken[:0]
 		for i, p := range batch {
 			if now, ok := unchanged(c.State, p); errs[i] == nil && ok && m.needsTakeover(c.State, now) && now.Created == p.Created {
@@ -54,9 +54,12 @@ func (m *Member) takeOver(ctx context.Context, batch []partition) []error {
 		return failRest(errs, err)
 	}
 	var linked, copied int64
+	var from []int32
 	for _, i := range taken {
+		from = appendNode(from, state, batch[i].Holder)
 		linked, copied = linked+staged[i].LinkedBytes, copied+staged[i].CopiedBytes
 	}
+	m.TookOver(from, len(taken))
 	m.metrics.takeovers.Add(len(taken))
 	m.metrics.copiedBytes.AddInt64(copied)
 	m.metrics.takeoverSeconds.UpdateDuration(began)

@@ -16,11 +16,14 @@ import (
 	"kaas/internal/peer"
 	"kaas/internal/sharedvolume"
 	"kaas/logstore"
+	"kaas/meta"
+	"kaas/obs"
 )
 
 // incarnation is this process's run as a broker of a cluster, from its entry in the assignment to its end.
 type incarnation struct {
 	*sharedvolume.Incarnation
+	nodeID int32
 	pool   *sharedvolume.Pool
 	log    assignment.Log
 	lease  *brokerlease.Lease
@@ -45,18 +48,17 @@ func (s *Server) Ended() <-chan error { return s.ended }
 // prepareStore opens the volumes and enters this broker into the assignment.
 func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logstore.Options) (err error) {
 	cfg := m.config
-	i := &incarnation{logger: s.logger, ended: s.ended}
-	i.pool, err = sharedvolume.Open(ctx, sharedvolume.Options{
-		Dirs: cfg.LogDirs, ClusterID: cfg.ClusterID, MustExist: m.restarted, Logger: s.logger,
-		Waiting:       func(reason string) { s.health.NotReady("volumes", reason) },
-		RunsElsewhere: func(ctx context.Context) string { return m.runningBroker(ctx, s) },
-	})
+	i := &incarnation{nodeID: cfg.NodeID, logger: s.logger, ended: s.ended}
+	unverified, err := m.openPool(ctx, s, i)
 	if err != nil {
 		return err
 	}
-	s.health.Ready("volumes")
-	s.onStop("the volumes", bounded(limits.StopStepTimeout, i.pool.Close))
-	i.log = i.pool.Log()
+	// On a local volume a lock keeps a second process out.
+	if !unverified && !i.pool.Home().Local {
+		if err := m.awaitNodeID(ctx, s, i.log); err != nil {
+			return err
+		}
+	}
 
 	i.peers, err = peer.Listen(peer.Options{
 		Key: i.pool.PeerKey(), NodeID: cfg.NodeID, Address: cfg.PeerAddress, Logger: s.logger,
@@ -73,10 +75,14 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 		return err
 	}
 	s.logger.Info("joining the cluster", slog.Int64("incarnation", int64(i.ID)), slog.Bool("resumed", i.Resumed))
-	i.lease = brokerlease.Start(brokerlease.Options{
+	lease := brokerlease.Options{
 		Client: m.client, Config: cfg, ClusterID: i.pool.ClusterID(), Version: s.version, Addr: s.Addr, Logger: s.logger,
-		Incarnation: i.ID, FenceRead: i.Fence.LastGood,
-	})
+		Incarnation: i.ID, FenceRead: i.fenceRead, Unused: i.unused,
+	}
+	if unverified {
+		lease.WrongVolume = i.end
+	}
+	i.lease = brokerlease.Start(lease)
 	s.onStop("the broker's Lease", func(context.Context) error { i.lease.Stop(); return nil })
 	watching, stopWatching := context.WithCancel(context.Background())
 	go i.watch(watching)
@@ -92,19 +98,54 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 	return nil
 }
 
-// runningBroker implements sharedvolume.Options.RunsElsewhere.
-func (m *clusterMode) runningBroker(ctx context.Context, s *Server) string {
-	if s.testLeases != nil {
-		return ""
+// openPool waits for the cluster's volumes. unverified says that the API server could not be asked for their id.
+func (m *clusterMode) openPool(ctx context.Context, s *Server, i *incarnation) (unverified bool, err error) {
+	options := sharedvolume.Options{
+		Dirs: m.config.LogDirs, ClusterID: m.config.ClusterID, MustExist: m.restarted, Logger: s.logger,
+		Waiting:   func(reason string) { s.health.NotReady("volumes", reason) },
+		StartOver: "stop all brokers and run: " + brokerlease.ForgetCommand(m.client, m.config),
 	}
-	broker, err := brokerlease.FindLive(ctx, m.client, m.config)
-	if err != nil {
-		s.logger.Warn("cannot check whether this cluster runs on another volume", slog.Any("error", err))
+	if s.testLeases == nil {
+		options.Expected = func(ctx context.Context) (string, bool, error) {
+			id, unused, err := brokerlease.ExpectedClusterID(ctx, m.client, m.config)
+			unverified = err != nil
+			return id, unused, err
+		}
 	}
-	if broker == nil {
-		return ""
+	if i.pool, err = sharedvolume.Open(ctx, options); err != nil {
+		return false, err
 	}
-	return fmt.Sprintf("broker %d of this cluster (cluster.id %s)", broker.ID, broker.ClusterID)
+	s.health.Ready("volumes")
+	s.onStop("the volumes", bounded(limits.StopStepTimeout, i.pool.Close))
+	i.log = i.pool.Log()
+	return unverified, nil
+}
+
+func (m *clusterMode) awaitNodeID(ctx context.Context, s *Server, log assignment.Log) error {
+	defer s.health.Ready("node.id")
+	warnings := obs.Limited{Every: limits.AssignmentWarningInterval}
+	return brokerlease.AwaitNodeID(ctx, m.client, m.config, log, func(reason string) {
+		s.health.NotReady("node.id", reason)
+		warnings.Warn(s.logger, "waiting for another process with the same node.id to end", "reason", reason)
+	})
+}
+
+// unused implements brokerlease.Options.Unused.
+func (i *incarnation) unused() bool {
+	for _, topic := range i.log.Current().Topics {
+		if !meta.IsInternalTopicName(topic.Name) {
+			return false
+		}
+	}
+	return true
+}
+
+// fenceRead ends the renewals with the incarnation, because the Lease may now be another process's.
+func (i *incarnation) fenceRead() time.Time {
+	if i.over.Load() {
+		return time.Time{}
+	}
+	return i.Fence.LastGood()
 }
 
 // storeOpened returns the stop step of the log store.
@@ -146,19 +187,24 @@ func (i *incarnation) end(reason error) {
 		if store := i.store.Load(); store != nil {
 			store.Abandon()
 		}
+		if other := i.log.Current().OfNode(i.nodeID); other != nil && other.ID != i.ID {
+			reason = fmt.Errorf("duplicate node.id %d: another process has started with it: %w", i.nodeID, reason)
+		}
 		i.ended <- fmt.Errorf("incarnation %d has ended: %w", i.ID, reason)
 		go i.peers.Close()
 	})
 }
 
 // watch ends the incarnation when it is declared dead, or its fence cannot be read. The Lease is renewed
-// only while these reads succeed.
+// only while these reads succeed. A read that hangs is waited for, unless other brokers take over meanwhile.
 func (i *incarnation) watch(ctx context.Context) {
 	ticker := time.NewTicker(limits.FenceCheckInterval)
 	defer ticker.Stop()
 	checked := make(chan error, 1)
 	// Ticks are counted instead of time, so that a process that was suspended does not blame the volume.
 	pendingTicks := 0
+	const hangTicks = int(limits.VolumeHangTimeout / limits.FenceCheckInterval)
+	var asked time.Time
 	var reason error
 	for reason == nil || !logstore.FenceEnabled {
 		state := i.log.Current()
@@ -171,12 +217,19 @@ func (i *incarnation) watch(ctx context.Context) {
 			return
 		case <-i.log.Changed(state.Version):
 		case reason = <-checked:
+			if pendingTicks > hangTicks && reason == nil {
+				i.logger.Info("the volume answers again", "pausedMs", time.Since(asked).Milliseconds())
+			}
 			pendingTicks = 0
 		case <-ticker.C:
-			if pendingTicks++; pendingTicks == 1 {
+			switch pendingTicks++; {
+			case pendingTicks == 1:
+				asked = time.Now()
 				go func() { checked <- i.Fence.Check() }()
-			} else if time.Duration(pendingTicks)*limits.FenceCheckInterval > limits.VolumeHangTimeout && len(state.Live()) > 1 {
-				reason = fmt.Errorf("the volume %s has not answered for %v", i.pool.Home().Path, limits.VolumeHangTimeout)
+			case pendingTicks > hangTicks && i.lease.OthersWorkedSince(asked):
+				reason = fmt.Errorf("the volume %s has not answered for %v, while other brokers can use it", i.pool.Home().Path, time.Since(asked).Round(time.Second))
+			case pendingTicks == hangTicks+1:
+				i.logger.Warn("the volume does not answer; waiting for it as long as no other broker can take over", "volume", i.pool.Home().Path)
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"kaas/admin"
 	"kaas/broker"
 	"kaas/internal/assignment"
+	"kaas/internal/brokerlease"
 	"kaas/internal/controller"
 	"kaas/internal/limits"
 	"kaas/internal/member"
@@ -44,6 +45,8 @@ func (s *Server) recoverPartitions(ctx context.Context) error {
 	s.member = member.New(member.Options{
 		Log: i.log, Self: i.ID, NodeID: s.config.NodeID, Store: s.store, Volumes: i.pool, Broker: s.broker,
 		Drain: controller.Drain, End: i.end, Logger: s.logger, Metrics: s.registry,
+		TookOver: func(from []int32, partitions int) { i.lease.Note(brokerlease.Takeover, from, partitions) },
+		Moved:    func(to []int32, partitions int) { i.lease.Note(brokerlease.Move, to, partitions) },
 	})
 	return s.member.Recover(ctx)
 }
@@ -59,6 +62,7 @@ func (s *Server) startMember(context.Context) error {
 	c := controller.Start(controller.Options{
 		Log: i.log, NodeID: s.config.NodeID, Leases: cmp.Or[controller.Leases](s.testLeases, i.lease), Pool: i.pool, Topics: s.wantedTopics, Logger: s.logger, Metrics: s.registry,
 		DisableBalancing: !s.config.AutoLeaderRebalanceEnable,
+		FailedOver:       func(node int32) { i.lease.Note(brokerlease.Failover, []int32{node}, 0) },
 	})
 	s.controller.Store(c)
 	s.onStop("the controller", s.stopController)

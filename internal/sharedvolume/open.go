@@ -32,9 +32,12 @@ type Options struct {
 	// MustExist says that the cluster has run before. If all directories are empty, Open then waits
 	// for the mount and does not take this for a first start.
 	MustExist bool
-	// RunsElsewhere, if set, is asked before an empty directory becomes a new cluster. It describes a
-	// broker of the cluster that is running, or returns "".
-	RunsElsewhere func(context.Context) string
+	// Expected, if set, returns the cluster id with which the cluster has last run, or "" if it never has. Open
+	// waits for a volume with that id. While Expected fails, it opens only a volume that is a cluster's already.
+	// A standalone broker's directory may take the place of a cluster that is unused.
+	Expected func(context.Context) (clusterID string, unused bool, err error)
+	// StartOver tells the user how to make Expected return "".
+	StartOver string
 
 	// Tests set these.
 	fs                         vfs.FS
@@ -48,9 +51,6 @@ func (o *Options) setDefaults() {
 	o.migrationTimeout = cmp.Or(o.migrationTimeout, limits.MigrationTimeout)
 	if o.Waiting == nil {
 		o.Waiting = func(string) {}
-	}
-	if o.RunsElsewhere == nil {
-		o.RunsElsewhere = func(context.Context) string { return "" }
 	}
 }
 
@@ -106,6 +106,9 @@ func open(ctx context.Context, m *migration) (*Pool, error) {
 		return nil, err
 	}
 	first := mounts[0]
+	if err := m.checkExpected(ctx, first); err != nil {
+		return nil, err
+	}
 	switch {
 	case first.properties.migration == toStandalone:
 		return nil, fmt.Errorf("%s is being turned into a standalone directory; start and stop once with --standalone to finish that", first.Path)
@@ -116,9 +119,6 @@ func open(ctx context.Context, m *migration) (*Pool, error) {
 	case !first.formatted && m.MustExist:
 		return nil, waitFor("%s is empty although the cluster has run before; mount its volume", first.Path)
 	case !first.formatted:
-		if broker := m.RunsElsewhere(ctx); broker != "" {
-			return nil, waitFor("%s is empty, but %s is running; mount the cluster's volume there, or correct log.dirs", first.Path, broker)
-		}
 		return nil, cmp.Or(initialise(m.Options, first), errLookAgain)
 	}
 	pool, err := openHome(m.Options, first.Volume)

@@ -140,8 +140,6 @@ func TestMissingVolumeIsWaitedFor(t *testing.T) {
 		testutil.Must(t, errors.Join(os.Rename(missing, root+"/away"), os.Mkdir(missing, 0o755)))
 		wantError(t, reasonToWait(t, Options{Dirs: []string{home, fast}}), "mount it")
 		wantError(t, reasonToWait(t, Options{Dirs: []string{missing}, MustExist: true}), "mount its volume")
-		running := func(context.Context) string { return "broker 3" }
-		wantError(t, reasonToWait(t, Options{Dirs: []string{missing}, RunsElsewhere: running}), "broker 3 is running")
 		if names := list(t, missing); len(names) > 0 {
 			t.Fatalf("the mount point has %v", names)
 		}

@@ -115,6 +115,16 @@ func (c *cluster) awaitReady(node int32) {
 	eventually(c.t, "the broker is ready", func() bool { return c.get(node, "/readyz") == "ready\n" })
 }
 
+// kubectl needs the proxy to be up.
+func (c *cluster) kubectl(arguments ...string) string {
+	c.t.Helper()
+	env, err := shared.Get()
+	must(c.t, err)
+	out, err := env.Kubectl(c.t.Context(), append([]string{"--kubeconfig", c.proxy.Kubeconfig}, arguments...)...)
+	must(c.t, err)
+	return string(out)
+}
+
 // get returns the body of an HTTP response of a broker, or the error as text.
 func (c *cluster) get(node int32, path string) string {
 	response, err := http.Get("http://" + c.http[node] + path)
