@@ -33,6 +33,10 @@ spec:
       jsonPath: .status.listeners[0].bootstrapServers
       name: Bootstrap
       type: string
+    - description: How long ago the operator confirmed this status.
+      jsonPath: .status.lastConfirmedTime
+      name: Confirmed
+      type: date
     - jsonPath: .status.clusterId
       name: Cluster ID
       priority: 1
@@ -71,7 +75,9 @@ spec:
             description: The observed state, written by kaas.
             properties:
               brokers:
-                description: The brokers that have a Lease, by ascending id.
+                description: The brokers by ascending id. While others run, one that
+                  has stopped is dropped after 15 s, and one that has failed after
+                  5 minutes.
                 items:
                   properties:
                     addresses:
@@ -143,6 +149,12 @@ spec:
                 description: The node.id of the controller, while it is live.
                 format: int32
                 type: integer
+              lastConfirmedTime:
+                description: When the operator last found this status to be true.
+                  It does so every 30 s, so an older time means that the status may
+                  be out of date.
+                format: date-time
+                type: string
               listeners:
                 description: The listeners of the live brokers, or of all brokers
                   while none is live.

@@ -1,6 +1,10 @@
 package crd
 
-import "kaas/meta"
+import (
+	"time"
+
+	"kaas/meta"
+)
 
 // KindCluster names the resource in which the operator reports on a cluster's brokers.
 const KindCluster meta.Kind = "KafkaCluster"
@@ -21,6 +25,7 @@ type ClusterStatus struct {
 	Partitions         int32            `json:"partitions,omitempty"`
 	OfflinePartitions  int32            `json:"offlinePartitions"`
 	Volumes            []VolumeStatus   `json:"volumes,omitempty"`
+	LastConfirmedTime  time.Time        `json:"lastConfirmedTime,omitzero"`
 	ObservedGeneration int64            `json:"observedGeneration,omitempty"`
 	Conditions         []meta.Condition `json:"conditions,omitempty"`
 }
@@ -56,7 +61,7 @@ var clusterKind = resourceKind{
 	rules: fieldRules{
 		"status.clusterId":                  {doc: "The Kafka cluster id."},
 		"status.liveBrokers":                {doc: "The number of brokers that have started and renew their Lease."},
-		"status.brokers":                    {doc: "The brokers that have a Lease, by ascending id."},
+		"status.brokers":                    {doc: "The brokers by ascending id. While others run, one that has stopped is dropped after 15 s, and one that has failed after 5 minutes."},
 		"status.brokers.id":                 {doc: "The broker's node.id."},
 		"status.brokers.live":               {doc: "Whether the broker has started and renews its Lease."},
 		"status.brokers.host":               {doc: "The pod or host on which the broker runs."},
@@ -74,6 +79,7 @@ var clusterKind = resourceKind{
 		"status.listeners.name":             {doc: "The listener name."},
 		"status.listeners.protocol":         {doc: "The security protocol."},
 		"status.listeners.bootstrapServers": {doc: "A value for a client's bootstrap.servers."},
+		"status.lastConfirmedTime":          {doc: "When the operator last found this status to be true. It does so every 30 s, so an older time means that the status may be out of date."},
 		"status.observedGeneration":         {doc: "The metadata.generation that this status describes."},
 		"status.conditions":                 {doc: "Conditions of the cluster. Ready reports whether a broker is live."},
 	},
@@ -82,6 +88,7 @@ var clusterKind = resourceKind{
 		{Name: "Controller", Type: "integer", JSONPath: ".status.controller"},
 		{Name: "Offline", Type: "integer", JSONPath: ".status.offlinePartitions", Description: "The number of partitions without a live leader.", Priority: 1},
 		{Name: "Bootstrap", Type: "string", JSONPath: ".status.listeners[0].bootstrapServers", Description: "The addresses of the first listener."},
+		{Name: "Confirmed", Type: "date", JSONPath: ".status.lastConfirmedTime", Description: "How long ago the operator confirmed this status."},
 		{Name: "Cluster ID", Type: "string", JSONPath: ".status.clusterId", Priority: 1},
 	},
 }

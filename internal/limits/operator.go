@@ -23,6 +23,12 @@ const (
 	OperatorAccessReviews = 4
 	// ClusterStatusDelay is how long the operator collects changes of Leases before it updates the KafkaCluster.
 	ClusterStatusDelay = 100 * time.Millisecond
+	// ClusterConfirmInterval is how often the operator writes a KafkaCluster's status that has not changed.
+	ClusterConfirmInterval = 30 * time.Second
+	// ClusterDropStopped is how long the KafkaCluster lists a broker that has stopped cleanly while others run.
+	ClusterDropStopped = 15 * time.Second
+	// ClusterDropSilent is how long the KafkaCluster lists a broker whose Lease has expired while others run.
+	ClusterDropSilent = 5 * time.Minute
 
 	// EventsPerSecond is the rate at which the operator writes Events of one type, Normal or Warning.
 	//

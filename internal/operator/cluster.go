@@ -48,13 +48,18 @@ type clusterController struct {
 	placementVersion string
 	liveness         liveness
 	failures         obs.Limited
+	// confirmed is when this controller last wrote the status.
+	confirmed time.Time
+	// report writes an Event, and reported has the names of those whose activity is still in a Lease.
+	report   func(notice)
+	reported map[string]bool
 }
 
 // runClusterController returns when ctx has ended.
-func runClusterController(ctx context.Context, client *kubeclient.Client, cfg *config.Broker, topicReports chan topicVolumes, logger *slog.Logger) {
+func runClusterController(ctx context.Context, client *kubeclient.Client, cfg *config.Broker, topicReports chan topicVolumes, report func(notice), logger *slog.Logger) {
 	name := cfg.KubernetesCluster()
 	c := &clusterController{
-		config: cfg, logger: logger, topicReports: topicReports, failures: obs.Limited{Every: time.Minute},
+		config: cfg, logger: logger, topicReports: topicReports, report: report, failures: obs.Limited{Every: time.Minute},
 		clusters: client.Dynamic.Resource(clusterResource).Namespace(client.Namespace),
 		queue:    workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](limits.OperatorRetry, limits.OperatorMaxRetry)),
 	}
@@ -127,6 +132,7 @@ func (c *clusterController) reconcile(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	c.reportActivities(cluster, members)
 	var current crd.KafkaCluster
 	stored, err := cluster.MarshalJSON()
 	if err == nil {
@@ -135,16 +141,30 @@ func (c *clusterController) reconcile(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	before, errBefore := json.Marshal(current.Status)
 	status := clusterStatus(members, &current.Status, cluster.GetGeneration(), now)
 	addPlacement(&status, c.placement)
+	return c.writeStatus(ctx, name, current.Status, status, now)
+}
+
+// writeStatus writes a status that has changed or is due to be confirmed. It does not go by the stored time of
+// the last confirmation, which the CRD of an earlier release drops.
+func (c *clusterController) writeStatus(ctx context.Context, name string, stored, status crd.ClusterStatus, now time.Time) error {
+	stored.LastConfirmedTime = now.UTC().Truncate(time.Second)
+	status.LastConfirmedTime = stored.LastConfirmedTime
+	before, errBefore := json.Marshal(stored)
 	after, errAfter := json.Marshal(status)
-	if err := errors.Join(errBefore, errAfter); err != nil || bytes.Equal(before, after) {
+	if err := errors.Join(errBefore, errAfter); err != nil {
 		return err
 	}
-	patch := []byte(`[{"op":"add","path":"/status","value":` + string(after) + `}]`)
-	_, err = c.clusters.Patch(ctx, name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
-	return err
+	if !bytes.Equal(before, after) || now.Sub(c.confirmed) >= limits.ClusterConfirmInterval {
+		patch := []byte(`[{"op":"add","path":"/status","value":` + string(after) + `}]`)
+		if _, err := c.clusters.Patch(ctx, name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status"); err != nil {
+			return err
+		}
+		c.confirmed = now
+	}
+	c.queue.AddAfter(name, time.Until(c.confirmed.Add(limits.ClusterConfirmInterval)))
+	return nil
 }
 
 // readPlacement keeps the last report while the Lease is missing or damaged.

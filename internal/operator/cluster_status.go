@@ -9,6 +9,7 @@ import (
 
 	"kaas/internal/brokerlease"
 	"kaas/internal/crd"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 
@@ -17,6 +18,9 @@ type member struct {
 	brokerlease.Broker
 	// liveFor is the time until its Lease expires. The broker is live if that is positive.
 	liveFor time.Duration
+	// silentFor is the time since its last renewal, and stopped says that this released the Lease.
+	silentFor time.Duration
+	stopped   bool
 }
 
 // liveness remembers when each Lease was last seen to change. That time is from the operator's
@@ -42,14 +46,28 @@ func (l *liveness) judge(records map[string]brokerlease.Record, now time.Time) [
 			last = renewal{record.Renewed, now}
 		}
 		seen[name] = last
-		members = append(members, member{record.Broker, last.observed.Add(record.Duration).Sub(now)})
+		silentFor := now.Sub(last.observed)
+		members = append(members, member{record.Broker, record.Duration - silentFor, silentFor, record.Duration == 0})
 	}
 	l.seen = seen
 	slices.SortStableFunc(members, func(a, b member) int { return cmp.Compare(a.ID, b.ID) })
 	return members
 }
 
+// withoutRemoved drops the brokers that others have outlived for a while. Those of a cluster that is down stay.
+func withoutRemoved(members []member) []member {
+	if len(members) == 0 {
+		return nil
+	}
+	newest := slices.MinFunc(members, func(a, b member) int { return cmp.Compare(a.silentFor, b.silentFor) })
+	return slices.DeleteFunc(slices.Clone(members), func(m member) bool {
+		outlived := m.silentFor - newest.silentFor
+		return m.liveFor <= 0 && (outlived >= limits.ClusterDropSilent || m.stopped && outlived >= limits.ClusterDropStopped)
+	})
+}
+
 func clusterStatus(members []member, before *crd.ClusterStatus, generation int64, now time.Time) crd.ClusterStatus {
+	members = withoutRemoved(members)
 	status := crd.ClusterStatus{ClusterID: before.ClusterID, ObservedGeneration: generation}
 	var live []member
 	for _, m := range members {
@@ -70,6 +88,9 @@ func clusterStatus(members []member, before *crd.ClusterStatus, generation int64
 		ready.Reason, ready.Message = "NoBrokers", "no broker has a Lease; check the broker's pod and its log"
 	case len(live) == 0:
 		ready.Reason, ready.Message = "BrokersNotLive", "no broker is live; the brokers are stopped, are starting, or cannot reach the API server or the volume"
+		if status.ClusterID != "" {
+			ready.Message += " of cluster.id " + status.ClusterID
+		}
 		// The addresses stay while a broker restarts, since clients may be configured from them.
 		if status.Listeners = bootstrapServers(members); status.Listeners == nil {
 			status.Listeners = before.Listeners // a starting broker has none yet

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -33,7 +34,12 @@ type notice struct {
 	kind                       meta.Kind
 	namespace, name, uid       string
 	eventType, reason, message string
+	// eventName is set if the notice is about one occurrence, and not about the state of the resource.
+	// It then replaces no other notice, and is written at most once.
+	eventName string
 }
+
+func (n notice) key() string { return cmp.Or(n.eventName, n.uid) }
 
 type timedNotice struct {
 	notice
@@ -54,7 +60,7 @@ type eventWriter struct {
 	logger   *slog.Logger
 	// recent maps a notice to its *writtenEvent, which only the worker of that type uses.
 	recent  *lru.Cache
-	queues  map[string]workqueue.TypedInterface[string] // UIDs by Event type
+	queues  map[string]workqueue.TypedInterface[string] // keys of notices by Event type
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
 
@@ -65,7 +71,7 @@ type eventWriter struct {
 	failures obs.Limited
 
 	mu sync.Mutex
-	// pending is by the resource's UID.
+	// pending is by notice.key.
 	// +checklocks:mu
 	pending map[string]timedNotice
 	// +checklocks:mu
@@ -107,8 +113,8 @@ func (w *eventWriter) add(n notice) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.lastAdded = time.Now()
-	if _, replaced := w.pending[n.uid]; replaced {
-		delete(w.pending, n.uid)
+	if _, replaced := w.pending[n.key()]; replaced {
+		delete(w.pending, n.key())
 		w.dropped.Inc()
 	}
 	queue := w.queues[n.eventType]
@@ -116,19 +122,19 @@ func (w *eventWriter) add(n notice) {
 		w.dropped.Inc()
 		return
 	}
-	w.pending[n.uid] = timedNotice{n, w.lastAdded}
-	queue.Add(n.uid)
+	w.pending[n.key()] = timedNotice{n, w.lastAdded}
+	queue.Add(n.key())
 }
 
 // take returns false if the resource's notice was replaced by one of the other type.
-func (w *eventWriter) take(uid, eventType string) (timedNotice, bool) {
+func (w *eventWriter) take(key, eventType string) (timedNotice, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	n := w.pending[uid]
+	n := w.pending[key]
 	if n.eventType != eventType {
 		return n, false
 	}
-	delete(w.pending, uid)
+	delete(w.pending, key)
 	return n, true
 }
 
@@ -149,14 +155,14 @@ func (w *eventWriter) awaitQuiet(ctx context.Context) {
 
 func (w *eventWriter) work(ctx context.Context, eventType string, queue workqueue.TypedInterface[string]) {
 	for ctx.Err() == nil {
-		uid, shutDown := queue.Get()
+		key, shutDown := queue.Get()
 		if shutDown {
 			return
 		}
 		if eventType == eventNormal {
 			w.awaitQuiet(ctx)
 		}
-		if n, ok := w.take(uid, eventType); ok {
+		if n, ok := w.take(key, eventType); ok {
 			if err := w.write(ctx, n.notice, n.at); err == nil {
 				w.written.Inc()
 			} else if ctx.Err() == nil {
@@ -165,7 +171,7 @@ func (w *eventWriter) work(ctx context.Context, eventType string, queue workqueu
 			}
 			sleep(ctx, time.Second/limits.EventsPerSecond)
 		}
-		queue.Done(uid)
+		queue.Done(key)
 	}
 }
 
@@ -183,14 +189,21 @@ func (w *eventWriter) write(ctx context.Context, n notice, at time.Time) error {
 			return err
 		}
 	}
+	metadata := map[string]any{"generateName": n.name + "-"}
+	if n.eventName != "" {
+		metadata = map[string]any{"name": n.eventName}
+	}
 	created, err := events.Create(ctx, &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "v1", "kind": "Event", "metadata": map[string]any{"generateName": n.name + "-"},
+		"apiVersion": "v1", "kind": "Event", "metadata": metadata,
 		"involvedObject": map[string]any{"apiVersion": meta.APIVersion, "kind": string(n.kind), "namespace": n.namespace, "name": n.name, "uid": n.uid},
 		"type":           n.eventType, "reason": n.reason, "message": n.message,
 		"count": int64(1), "firstTimestamp": timestamp, "lastTimestamp": timestamp,
 		"source": map[string]any{"component": eventComponent}, "reportingComponent": eventComponent, "reportingInstance": w.identity,
 	}}, metav1.CreateOptions{})
-	if err == nil {
+	switch {
+	case n.eventName != "" && apierrors.IsAlreadyExists(err):
+		return nil // from an earlier operator
+	case n.eventName == "" && err == nil:
 		w.recent.Add(n, &writtenEvent{name: created.GetName(), count: 1})
 	}
 	return err

@@ -107,13 +107,15 @@ func (o *Operator) lead(ctx context.Context, fence func(http.RoundTripper) http.
 	client := wrapClient(o.client, fence)
 	o.leading.Store(true)
 	defer o.leading.Store(false)
+	writer := startEventWriter(ctx, client, o.identity, o.registry, o.logger)
+	defer writer.stop()
 	var cluster sync.WaitGroup
 	defer cluster.Wait()
 	topicReports := make(chan topicVolumes, 1)
-	cluster.Go(func() { runClusterController(ctx, client, o.config, topicReports, o.logger) })
+	cluster.Go(func() { runClusterController(ctx, client, o.config, topicReports, writer.add, o.logger) })
 
 	for wait := limits.OperatorRetry; ; wait = min(2*wait, limits.OperatorMaxRetry) {
-		err := o.reconcile(ctx, client, topicReports)
+		err := o.reconcile(ctx, client, topicReports, writer)
 		if ctx.Err() != nil {
 			return
 		}
@@ -123,7 +125,7 @@ func (o *Operator) lead(ctx context.Context, fence func(http.RoundTripper) http.
 }
 
 // reconcile runs the reconcilers until ctx ends. It returns early only if they cannot start.
-func (o *Operator) reconcile(ctx context.Context, client *kubeclient.Client, topicReports <-chan topicVolumes) (err error) {
+func (o *Operator) reconcile(ctx context.Context, client *kubeclient.Client, topicReports <-chan topicVolumes, writer *eventWriter) (err error) {
 	store, err := kubestore.Open(kubestore.Options{Client: client, Config: o.config, Logger: o.logger})
 	if err != nil {
 		return err
@@ -131,8 +133,6 @@ func (o *Operator) reconcile(ctx context.Context, client *kubeclient.Client, top
 	defer func() { err = errors.Join(err, store.Close()) }()
 
 	// Events start first, so that they see what the reconcilers' first pass changes.
-	writer := startEventWriter(ctx, client, o.identity, o.registry, o.logger)
-	defer writer.stop()
 	events, err := startEventSource(ctx, store, store.Locate, writer.add, o.logger)
 	if err != nil {
 		return err

@@ -17,6 +17,22 @@ import (
 	"kaas/obs"
 )
 
+func TestActivitiesBecomeEventsOnce(t *testing.T) {
+	s := newSite(t)
+	first := s.start(s.admin())
+	lease := brokerlease.Start(brokerlease.Options{Client: s.admin(), Config: s.config("node.id=5"), Logger: obs.Discard()})
+	t.Cleanup(lease.Stop)
+	lease.Note(brokerlease.Takeover, []int32{1}, 4)
+	s.awaitEvents("kaas Normal Takeover 1")
+	first.stop()
+	// A repeated Event of the takeover would be ahead of that of the move in its queue.
+	lease.Note(brokerlease.Failover, []int32{2}, 0)
+	s.start(s.admin())
+	s.awaitEvents("kaas Normal Takeover 1", "kaas Warning Failover 1")
+	lease.Note(brokerlease.Move, []int32{3}, 1)
+	s.awaitEvents("kaas Normal Takeover 1", "kaas Warning Failover 1", "kaas Normal Move 1")
+}
+
 func TestStatusShowsThePlacement(t *testing.T) {
 	s := newSite(t)
 	s.start(s.admin())

@@ -94,6 +94,13 @@ func TestKilledBrokersAreTakenOver(t *testing.T) {
 		load.progress()
 	}
 	verify()
+	eventually(t, "the KafkaCluster has Events", func() bool {
+		events := c.kubectl("describe", "kafkacluster", "kaas")
+		return regexp.MustCompile(`Warning +Failover .* has declared broker \d dead`).MatchString(events) &&
+			regexp.MustCompile(`Normal +Takeover .* has taken over \d+ partitions? from dead broker \d`).MatchString(events) &&
+			regexp.MustCompile(`Normal +Move .* has moved \d+ partitions? to broker \d`).MatchString(events) &&
+			strings.Contains(events, "Last Confirmed Time:")
+	})
 	metrics := c.get(before.controller, "/metrics")
 	for _, f := range obs.Families {
 		inCluster := strings.HasPrefix(f.Name, "kaas_controller_") || strings.HasPrefix(f.Help, "Cluster mode:")
