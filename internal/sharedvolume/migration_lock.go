@@ -24,6 +24,8 @@ const claimPrefix = "kaas-migration."
 // migration remembers, from one attempt to the next, whom a start has been waiting for.
 type migration struct {
 	Options
+	// movesIn is the cluster id of a standalone directory that may replace the expected cluster.
+	movesIn  string
 	obstacle string
 	since    time.Time
 }
