@@ -145,7 +145,7 @@ func commandLineRecords(c commandLine, _ *broker) {
 	c.fails(strings.Repeat("x", 4_100_000), "produce lines --max-message-bytes 5000000", "MESSAGE_TOO_LARGE")
 	c.fails("k:v\nnone\n", "produce lines -K :", "1 records were acknowledged")
 	c.fails("x\n", "produce lines -p 1", "no partition 1")
-	c.ok("\ufeffa:one\r\nb:two\r\n", "produce copy -K :")
+	c.ok("\ufeffa:one\r\nb:two\r\n \r\n\r\n", "produce copy -K :")
 	c.ok("\xff\xfe{\x00\"\x00v\x00a\x00l\x00u\x00e\x00\"\x00:\x00\"\x00\xfc\x00\"\x00}\x00\r\x00\n\x00", "produce copy --input json")
 	c.ok("\ufeffkept\r\n", "produce copy --input binary-lines")
 	c.ok("\xff\xfea\r\n", "produce copy --input raw")
@@ -184,7 +184,9 @@ func commandLineGroups(c commandLine, b *broker) {
 	c.fails("", "groups describe billing", "GROUP_ID_NOT_FOUND")
 
 	beyond := kadm.Offsets{}
+	beyond.AddOffset("work", 0, 0, -1)
 	beyond.AddOffset("work", 1, 9999, -1)
+	must(c.t, b.admin(c.t).CommitAllOffsets(testContext(c.t), "restored", beyond))
 	for flag, want := range map[string]string{"--exit": "", "--from-beginning": "a\nb\nc\nd\n"} {
 		must(c.t, b.admin(c.t).CommitAllOffsets(testContext(c.t), "restored", beyond))
 		c.prints("consume work -g restored --exit "+flag, want)

@@ -244,7 +244,7 @@ func (p *producer) settle(number int, err error) {
 	}
 }
 
-// next returns the record of the next line, or nil for a blank line of JSON input.
+// next returns the record of the next line, or nil for a blank line where JSON or a key is expected.
 func (p *producer) next(in io.Reader, lines *lineReader, number int) (*kgo.Record, error) {
 	switch p.Input {
 	case "raw":
@@ -265,7 +265,9 @@ func (p *producer) next(in io.Reader, lines *lineReader, number int) (*kgo.Recor
 		return &kgo.Record{Value: line}, err
 	}
 	key, value, found := bytes.Cut(line, []byte(p.KeySeparator))
-	if !found {
+	if !found && len(bytes.TrimSpace(line)) == 0 {
+		return nil, nil
+	} else if !found {
 		return nil, fmt.Errorf("it has no key separator %q", p.KeySeparator)
 	}
 	return &kgo.Record{Key: key, Value: value}, nil
