@@ -187,6 +187,7 @@ func commandLineGroups(c commandLine, b *broker) {
 	beyond.AddOffset("work", 0, 0, -1)
 	beyond.AddOffset("work", 1, 9999, -1)
 	must(c.t, b.admin(c.t).CommitAllOffsets(testContext(c.t), "restored", beyond))
+	c.fails("", "consume work -g restored --exit --command-config "+secretFile(c.t, []byte("auto.offset.reset=none")), "no valid offset for partition 1")
 	for flag, want := range map[string]string{"--exit": "", "--from-beginning": "a\nb\nc\nd\n"} {
 		must(c.t, b.admin(c.t).CommitAllOffsets(testContext(c.t), "restored", beyond))
 		c.prints("consume work -g restored --exit "+flag, want)

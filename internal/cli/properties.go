@@ -49,16 +49,16 @@ func (c *consumer) requireCommitted(ctx context.Context) error {
 	if c.Group == "" {
 		return errors.New("there is no group, and " + remedy)
 	}
-	starts, err := c.session.listOffsets(ctx, c.session.admin.ListStartOffsets, c.Topic)
-	if err != nil {
-		return err
-	}
 	committed, err := c.session.committed(ctx, c.Group)
 	if err != nil {
 		return err
 	}
+	starts, ends, err := c.session.bounds(ctx, c.Topic, false)
+	if err != nil {
+		return err
+	}
 	for partition := range int32(len(starts)) {
-		if at, ok := committed[c.Topic][partition]; !ok || at < starts[partition] {
+		if at, ok := committed[c.Topic][partition]; !ok || at < starts[partition] || at > ends[partition] {
 			return fmt.Errorf("group %s has no valid offset for partition %d, and %s", c.Group, partition, remedy)
 		}
 	}
