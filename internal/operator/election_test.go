@@ -14,16 +14,15 @@ import (
 	v1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	coordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
 
 	"kaas/internal/brokerlease"
 	"kaas/internal/limits"
 	"kaas/obs"
 )
 
-// election is one Lease and its candidates, on a fake clock. Whenever a candidate writes, it
+// contest is one Lease and its candidates, on a fake clock. Whenever a candidate writes, it
 // checks that no other one has written within the safety margin.
-type election struct {
+type contest struct {
 	t *testing.T
 
 	mu        sync.Mutex
@@ -39,8 +38,7 @@ type election struct {
 
 // candidate reaches the Lease through a link that can fail.
 type candidate struct {
-	coordinationv1.LeaseInterface
-	*election
+	*contest
 	cut, hangs, losesResponses atomic.Bool
 	// responseDelay is in nanoseconds.
 	responseDelay atomic.Int64
@@ -48,26 +46,23 @@ type candidate struct {
 	stop          func()
 }
 
-func inElection(t *testing.T, test func(*testing.T, *election)) {
+func inElection(t *testing.T, test func(*testing.T, *contest)) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { test(t, &election{t: t}) })
+	synctest.Test(t, func(t *testing.T) { test(t, &contest{t: t}) })
 }
 
-func (e *election) join(name string) *candidate {
-	c := &candidate{election: e}
+func (e *contest) join(name string) *candidate {
+	c := &candidate{contest: e}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		err := (&elector{leases: c, lease: metav1.ObjectMeta{Name: "lease"}, identity: name, logger: obs.Discard()}).run(ctx, func(_ context.Context, fence func(http.RoundTripper) http.RoundTripper) {
+		(&elector{leases: c, lease: metav1.ObjectMeta{Name: "lease"}, identity: name, logger: obs.Discard()}).run(ctx, func(_ context.Context, fence func(http.RoundTripper) http.RoundTripper) {
 			c.terms.Add(1)
 			write := fence(roundTripper(func(*http.Request) (*http.Response, error) { e.write(name); return nil, nil }))
 			for err := error(nil); err == nil; time.Sleep(10 * time.Millisecond) {
 				_, err = write.RoundTrip(&http.Request{Method: http.MethodPatch})
 			}
 		})
-		if err != nil {
-			e.t.Error(err)
-		}
 	})
 	c.stop = func() { cancel(); running.Wait() }
 	e.t.Cleanup(c.stop)
@@ -75,7 +70,7 @@ func (e *election) join(name string) *candidate {
 	return c
 }
 
-func (e *election) write(name string) {
+func (e *contest) write(name string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if gap := time.Since(e.writtenAt); name != e.writer && !e.released && !e.deleted && gap < limits.OperatorLeaseDuration-limits.OperatorWriteWindow-time.Second {
@@ -85,7 +80,7 @@ func (e *election) write(name string) {
 }
 
 // expect checks who is writing after the wait; "" is nobody.
-func (e *election) expect(wait time.Duration, want string) {
+func (e *contest) expect(wait time.Duration, want string) {
 	e.t.Helper()
 	time.Sleep(wait)
 	synctest.Wait()
@@ -120,7 +115,7 @@ func (c *candidate) request(ctx context.Context, handle func() error) (*v1.Lease
 	return lease, err
 }
 
-func (c *candidate) Get(ctx context.Context, name string, _ metav1.GetOptions) (*v1.Lease, error) {
+func (c *candidate) Get(ctx context.Context, name string) (*v1.Lease, error) {
 	return c.request(ctx, func() error {
 		if c.lease == nil {
 			return apierrors.NewNotFound(brokerlease.Resource.GroupResource(), name)
@@ -129,11 +124,7 @@ func (c *candidate) Get(ctx context.Context, name string, _ metav1.GetOptions) (
 	})
 }
 
-func (c *candidate) Create(ctx context.Context, lease *v1.Lease, _ metav1.CreateOptions) (*v1.Lease, error) {
-	return c.Update(ctx, lease, metav1.UpdateOptions{})
-}
-
-func (c *candidate) Update(ctx context.Context, lease *v1.Lease, _ metav1.UpdateOptions) (*v1.Lease, error) {
+func (c *candidate) Put(ctx context.Context, lease *v1.Lease) (*v1.Lease, error) {
 	return c.request(ctx, func() error {
 		current := ""
 		if c.lease != nil {
@@ -150,16 +141,14 @@ func (c *candidate) Update(ctx context.Context, lease *v1.Lease, _ metav1.Update
 	})
 }
 
-func (c *candidate) Leases(string) coordinationv1.LeaseInterface { return c }
-
 const (
-	// standbyPoll is the longest interval between a standby's reads: client-go adds up to 120 % of jitter.
-	standbyPoll = limits.OperatorRetry*22/10 + 20*time.Millisecond
+	// standbyPoll is the longest interval between a standby's reads.
+	standbyPoll = limits.OperatorRetry + 20*time.Millisecond
 	takeover    = limits.OperatorLeaseDuration + 2*standbyPoll
 )
 
 func TestLeaderKeepsAndReleasesTheLease(t *testing.T) {
-	inElection(t, func(t *testing.T, e *election) {
+	inElection(t, func(t *testing.T, e *contest) {
 		a := e.join("a")
 		e.join("b")
 		e.join("c").stop() // a standby must not release the Lease of another
@@ -186,7 +175,7 @@ func TestLeaderStopsBeforeItsSuccessorStarts(t *testing.T) {
 	} {
 		for phase := time.Duration(0); phase < limits.OperatorRetry; phase += 130 * time.Millisecond {
 			t.Run(name+"/"+phase.String(), func(t *testing.T) {
-				inElection(t, func(t *testing.T, e *election) {
+				inElection(t, func(t *testing.T, e *contest) {
 					a := e.join("a")
 					time.Sleep(phase)
 					e.join("b")
@@ -204,7 +193,7 @@ func TestLeaderStopsBeforeItsSuccessorStarts(t *testing.T) {
 }
 
 func TestOutages(t *testing.T) {
-	inElection(t, func(t *testing.T, e *election) {
+	inElection(t, func(t *testing.T, e *contest) {
 		a := e.join("a")
 		a.losesResponses.Store(true)
 		e.expect(limits.OperatorRetry*3/2, "a")
@@ -220,7 +209,7 @@ func TestOutages(t *testing.T) {
 }
 
 func TestDeletedLeaseEndsWithOneLeader(t *testing.T) {
-	inElection(t, func(t *testing.T, e *election) {
+	inElection(t, func(t *testing.T, e *contest) {
 		e.join("a")
 		e.join("b")
 		e.expect(limits.OperatorRetry+100*time.Millisecond, "a")
@@ -236,11 +225,9 @@ func TestDeletedLeaseEndsWithOneLeader(t *testing.T) {
 	})
 }
 
-// After SIGCONT, a write can come before the timer that ends the term.
-func TestFenceAsksTheClock(t *testing.T) {
+func TestFenceLetsOnlyReadsPass(t *testing.T) {
 	t.Parallel()
-	expired := &fencedLock{writeUntil: time.Now()}
-	transport := expired.fence(roundTripper(func(*http.Request) (*http.Response, error) { return nil, nil }))
+	transport := fence(func() bool { return false })(roundTripper(func(*http.Request) (*http.Response, error) { return nil, nil }))
 	for method, want := range map[string]error{http.MethodGet: nil, http.MethodPost: errNotLeader, http.MethodPut: errNotLeader, http.MethodPatch: errNotLeader} {
 		if _, err := transport.RoundTrip(&http.Request{Method: method}); !errors.Is(err, want) {
 			t.Errorf("%s: %v, want %v", method, err, want)

@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/client-go/dynamic"
-	coordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
 
+	"kaas/internal/election"
 	"kaas/internal/kubeclient"
 	"kaas/internal/kubestore"
 	"kaas/internal/limits"
@@ -94,12 +94,13 @@ func (o *Operator) Run(ctx context.Context) error {
 }
 
 func (o *Operator) campaign(ctx context.Context) error {
-	leases, err := coordinationv1.NewForConfigAndClient(o.client.Config, o.client.HTTP)
+	leases, err := election.NewLeases(o.client)
 	if err != nil {
 		return err
 	}
 	lease := metav1.ObjectMeta{Namespace: o.client.Namespace, Name: leaseName(o.config)}
-	return (&elector{leases: leases, lease: lease, identity: o.identity, logger: o.logger}).run(ctx, o.lead)
+	(&elector{leases: leases, lease: lease, identity: o.identity, logger: o.logger}).run(ctx, o.lead)
+	return nil
 }
 
 // lead runs one term and returns when it has ended and all of its work has stopped.

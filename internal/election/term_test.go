@@ -1,0 +1,18 @@
+package election
+
+import (
+	"testing"
+	"time"
+)
+
+// After SIGCONT, a write can come before the timer that ends the term.
+func TestTermAsksTheClock(t *testing.T) {
+	term := newTerm(t.Context(), time.Now().Add(time.Hour))
+	defer term.revoke()
+	if !term.Valid() {
+		t.Error("a new term is not valid")
+	}
+	if term.until.Store(new(time.Now())); term.Valid() || term.Context().Err() != nil {
+		t.Errorf("before its timer, an expired term has Valid %v and the error %v", term.Valid(), term.Context().Err())
+	}
+}
