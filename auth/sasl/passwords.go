@@ -79,7 +79,8 @@ func (p *Passwords) Check(ctx context.Context, host, user, password string, list
 	}
 	began := time.Now()
 	if !scram.CheckPassword(key.credentials, user, password) {
-		time.Sleep(limits.HTTPPasswordPauses * time.Since(began))
+		// The pause ignores ctx, or a client could skip it by hanging up.
+		<-time.After(limits.HTTPPasswordPauses * time.Since(began))
 		return fmt.Errorf("user %.100q is unknown or gave a wrong password", user)
 	}
 	p.remember(key)

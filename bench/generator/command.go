@@ -67,16 +67,7 @@ Ctrl-C ends the run early and prints the results so far.`,
 			if result == nil || err != nil && result.Summary.Acked == 0 && result.Summary.Consumed == 0 {
 				return err
 			}
-			if ndjson != "-" {
-				fmt.Fprint(out, result.table())
-			}
-			if ndjson != "" {
-				err = errors.Join(err, save(ndjson, out, result.writeNDJSON))
-			}
-			if html != "" {
-				err = errors.Join(err, save(html, out, result.writePage))
-			}
-			return err
+			return errors.Join(err, result.report(out, ndjson, html))
 		},
 	}
 	planFlags(command, &plan)
@@ -85,6 +76,20 @@ Ctrl-C ends the run early and prints the results so far.`,
 	flags.StringVar(&html, "html", "", "write a page with plots to this file")
 	flags.BoolVar(&quiet, "quiet", false, "do not show progress on a terminal")
 	return command
+}
+
+// report prints the table and writes the files that the flags name.
+func (r *Result) report(out io.Writer, ndjson, html string) (err error) {
+	if ndjson != "-" {
+		fmt.Fprint(out, r.table())
+	}
+	if ndjson != "" {
+		err = save(ndjson, out, r.writeNDJSON)
+	}
+	if html != "" {
+		err = errors.Join(err, save(html, out, r.writePage))
+	}
+	return err
 }
 
 func planFlags(command *cobra.Command, p *Plan) {
