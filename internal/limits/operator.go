@@ -10,7 +10,7 @@ const (
 	OperatorLeaseDuration = 5 * time.Second
 	// OperatorWriteWindow is how long the leader may write after it has sent a successful renewal.
 	//
-	// Standbys compare renewal times in whole seconds, so their wait can begin one second early.
+	// Standbys of earlier releases compare renewal times in whole seconds, so their wait can begin one second early.
 	// The remaining half second is for writes that are on their way.
 	OperatorWriteWindow = OperatorLeaseDuration - 1500*time.Millisecond
 	// OperatorRetry is the interval of the leader's renewals, and the operator's shortest wait after a failure.
