@@ -40,7 +40,7 @@ func (l *Lease) Lead(ctx context.Context, term func(context.Context)) error {
 		changed := l.Changed()
 		if vacant, expiredRenewal := l.history.controllerVacant(candidate.Identity, time.Now()); vacant {
 			expired := func(lease *coordinationv1.Lease) bool {
-				return lease.Spec.RenewTime == nil || lease.Spec.RenewTime.Time.Equal(expiredRenewal)
+				return lease == nil || lease.Spec.RenewTime == nil || lease.Spec.RenewTime.Time.Equal(expiredRenewal)
 			}
 			led, err := candidate.Lead(ctx, expired, func(t *election.Term) { term(t.Context()) })
 			if ctx.Err() == nil && err != nil && !election.LostRace(err) {

@@ -49,9 +49,10 @@ type Candidate struct {
 // Name returns the namespace and the name of the Lease.
 func (c *Candidate) Name() string { return c.Lease.Namespace + "/" + c.Lease.Name }
 
-// Lead makes one attempt to acquire the Lease. expired judges the Lease of another holder. If the
-// attempt succeeds, Lead calls work and renews until the Lease is lost, ctx ends or work returns.
-// It returns after work, with the error of the last attempt to acquire or renew.
+// Lead makes one attempt to acquire the Lease. expired judges the Lease of another holder, and a
+// missing one, for which it gets nil. If the attempt succeeds, Lead calls work and renews until the
+// Lease is lost, ctx ends or work returns. It returns after work, with the error of the last attempt
+// to acquire or renew.
 func (c *Candidate) Lead(ctx context.Context, expired func(*coordinationv1.Lease) bool, work func(*Term)) (led bool, err error) {
 	sent := time.Now()
 	c.written = nil
@@ -75,7 +76,7 @@ func (c *Candidate) renew(term *Term) (err error) {
 		}
 		sent := time.Now()
 		var held *HeldError
-		if err = c.hold(term.ctx, func(*coordinationv1.Lease) bool { return false }); err == nil {
+		if err = c.hold(term.ctx, func(lease *coordinationv1.Lease) bool { return lease == nil }); err == nil {
 			term.extend(sent.Add(c.Window))
 		} else if errors.As(err, &held) {
 			term.revoke()
@@ -90,7 +91,7 @@ func (c *Candidate) hold(ctx context.Context, expired func(*coordinationv1.Lease
 		return nil
 	}
 	lease, err := c.get(ctx)
-	if apierrors.IsNotFound(err) {
+	if apierrors.IsNotFound(err) && expired(nil) {
 		return c.write(ctx, &coordinationv1.Lease{ObjectMeta: c.Lease})
 	} else if err != nil {
 		return err

@@ -44,7 +44,7 @@ func (e *elector) run(ctx context.Context, work termWork) {
 	logger, leader := e.logger.With("lease", candidate.Name()), ""
 	for ctx.Err() == nil {
 		led, err := candidate.Lead(ctx, e.expired, func(term *election.Term) {
-			leader = ""
+			leader, e.seen, e.seenAt = "", "", time.Time{}
 			logger.Info("leading")
 			work(term.Context(), fence(term.Valid))
 		})
@@ -64,10 +64,15 @@ func (e *elector) run(ctx context.Context, work termWork) {
 	}
 }
 
-// expired compares no clocks: it times how long the Lease has not changed.
+// expired compares no clocks: it times how long the Lease has not changed. A deletion is a change,
+// because the leader goes on and creates the Lease again.
 func (e *elector) expired(lease *coordinationv1.Lease) bool {
-	if lease.ResourceVersion != e.seen {
-		e.seen, e.seenAt = lease.ResourceVersion, time.Now()
+	version := ""
+	if lease != nil {
+		version = lease.ResourceVersion
+	}
+	if version != e.seen {
+		e.seen, e.seenAt = version, time.Now()
 	}
 	return time.Since(e.seenAt) >= limits.OperatorLeaseDuration
 }

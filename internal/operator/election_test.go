@@ -32,8 +32,6 @@ type contest struct {
 	writtenAt time.Time
 	// released is set from a release until the next write.
 	released bool
-	// deleted allows two writers: a standby takes a missing Lease before the leader's next renewal.
-	deleted bool
 }
 
 // candidate reaches the Lease through a link that can fail.
@@ -73,7 +71,7 @@ func (e *contest) join(name string) *candidate {
 func (e *contest) write(name string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if gap := time.Since(e.writtenAt); name != e.writer && !e.released && !e.deleted && gap < limits.OperatorLeaseDuration-limits.OperatorWriteWindow-time.Second {
+	if gap := time.Since(e.writtenAt); name != e.writer && !e.released && gap < limits.OperatorLeaseDuration-limits.OperatorWriteWindow {
 		e.t.Errorf("%s writes %v after %s", name, gap, e.writer)
 	}
 	e.writer, e.writtenAt, e.released = name, time.Now(), false
@@ -208,20 +206,18 @@ func TestOutages(t *testing.T) {
 	})
 }
 
-func TestDeletedLeaseEndsWithOneLeader(t *testing.T) {
+func TestDeletedLeaseMakesNoSecondLeader(t *testing.T) {
 	inElection(t, func(t *testing.T, e *contest) {
-		e.join("a")
+		a := e.join("a")
+		time.Sleep(limits.OperatorRetry / 2) // so that the standby misses the Lease first
 		e.join("b")
-		e.expect(limits.OperatorRetry+100*time.Millisecond, "a")
+		e.expect(limits.OperatorRetry*3/4, "a")
 		e.mu.Lock()
-		e.lease, e.deleted = nil, true
+		e.lease = nil
 		e.mu.Unlock()
-		time.Sleep(takeover)
-		e.mu.Lock()
-		holder := *e.lease.Spec.HolderIdentity
-		e.deleted = false
-		e.mu.Unlock()
-		e.expect(takeover, holder)
+		if e.expect(2*takeover, "a"); a.terms.Load() != 1 {
+			t.Error("the term ended")
+		}
 	})
 }
 
