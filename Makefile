@@ -6,8 +6,6 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unkn
 PGO     := $(if $(wildcard profiles/default.pgo),$(abspath profiles/default.pgo),off)
 BUILD   := CGO_ENABLED=0 $(GO) build -trimpath -pgo=$(PGO) -ldflags '-s -w -X main.version=$(VERSION)'
 
-# Rooms with goroutines of their own: the race detector runs over these.
-RACE := $(foreach d,internal/listwatch internal/bufpool internal/delay obs auth quota netio logstore coord group txn broker admin kube internal/assignment internal/sharedvolume internal/member internal/lifecycle internal/peer internal/controller internal/server cmd/kaas,$(if $(wildcard $(d)/*_test.go),./$(d)/...))
 # With the assertions of the invariants build, too. By default each package would sleep for a second at its end; vet is lint's.
 TEST_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(GO) test -race -tags invariants -vet=off
 # The race detector links against the C library.
@@ -36,12 +34,11 @@ else
 endif
 
 # Slow tests call testutil.SkipIfShort: make test runs them without the race detector, make race-long with it.
-# So with the packages that link every Kubernetes API group: compiling those for the detector takes minutes.
 race:
-	$(TEST_RACE) -short $(TESTFLAGS) $(filter-out ./cmd/% ./internal/server/% ./internal/controller/% ./internal/member/%,$(RACE))
+	$(TEST_RACE) -short $(TESTFLAGS) ./...
 
 race-long:
-	$(TEST_RACE) -timeout 20m $(TESTFLAGS) $(RACE)
+	$(TEST_RACE) -timeout 20m $(TESTFLAGS) ./...
 
 # The tags that only add test files, so that one pass of a linter sees them all.
 TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,faults,pyroscope
