@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -32,7 +33,8 @@ func (b *broker) topicLines() (lines []string) {
 		}
 		for _, config := range value(b.admin.DescribeTopicConfigs(b.ctx, name))(b.t)[0].Configs {
 			if config.Source == kmsg.ConfigSourceDynamicTopicConfig || config.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig {
-				lines = append(lines, fmt.Sprintf("topic %s config %s=%s", name, config.Key, config.MaybeValue()))
+				// Up to 90e5285 a double is described as it was typed: 0 for 0.0.
+				lines = append(lines, fmt.Sprintf("topic %s config %s=%s", name, config.Key, strings.TrimSuffix(config.MaybeValue(), ".0")))
 			}
 		}
 		value(b.admin.ListStartOffsets(b.ctx, name))(b.t).Each(func(start kadm.ListedOffset) {
