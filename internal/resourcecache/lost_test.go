@@ -140,3 +140,25 @@ func TestDeletedResourceThatASnapshotBringsBackIsServed(t *testing.T) {
 	f.retry()
 	f.mustServe("orders:1x2 " + servedWitness)
 }
+
+func TestResourceThatReturnsUnchangedEndsTheLoss(t *testing.T) {
+	f, orders := startWithOrders(t)
+	f.listed = nil
+	f.start()
+	f.listed = []meta.Object{orders, witness("w")} // a snapshot of etcd
+	f.start()
+	f.event(meta.Deleted, orders)
+	f.mustServe(servedWitness)
+	f.mustBeGone(1, causeRemoved)
+}
+
+// The broker misses the end of "kubectl delete kafkatopics --all" and the apply after it.
+func TestLateBrokerDoesNotReplaceATopicThatHasRecords(t *testing.T) {
+	f, orders := startWithOrders(t)
+	f.event(meta.Deleted, orders)
+	f.stop()
+	f.trash, f.data = map[meta.UUID]*meta.KafkaTopic{id(1): orders}, []Partition{{"orders", 1, id(2)}}
+	f.listed = []meta.Object{topic("orders", "b", 2, 2), witness("new")}
+	f.start()
+	f.mustServe("orders:2x2 " + servedWitness)
+}

@@ -375,7 +375,8 @@ func (c *Cache) whyItWaits(d *decisions, name string, claim *meta.KafkaTopic) (s
 	if d.lost == nil {
 		d.lost = c.lostTopics()
 	}
-	if data, ok := d.lost[name]; ok && data.id != id && !c.asksForTrashed(claim, data.id) {
+	// A topic that other brokers have begun to serve keeps its name.
+	if data, ok := d.lost[name]; ok && data.id != id && !volume.HasData(name, id) && !c.asksForTrashed(claim, data.id) {
 		return "the trash has the records of this name, whose resource was lost; " + needsID(claim, data), newRequest(claim, data)
 	}
 	if !inForce(claim) {
@@ -414,7 +415,7 @@ func (c *Cache) depart(d *decisions, topic *meta.KafkaTopic, why cause) {
 // +checklocks:c.writeMu
 func (c *Cache) update(d *decisions, cached, claim *meta.KafkaTopic) {
 	delete(c.topics.replaced, claim.Status.TopicName)
-	if sameVersion(cached, claim) {
+	if sameVersion(cached, claim) && c.file.entries[topicKey(claim.Status.TopicName)].cause != causeLost {
 		return
 	}
 	switch have := cached.Status.PartitionCount; {
