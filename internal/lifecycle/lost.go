@@ -21,7 +21,7 @@ func (m *Manager) LostTopics() map[string]*meta.KafkaTopic {
 
 // markLost keeps Removal.Lost up to date. It sets it for topics that were in the trash before the cache
 // saw that all resources went. It clears it once another topic has had the name, whose deletion must
-// not bring the older records back.
+// not bring the older records back. The entry is kept either way.
 func (m *Manager) markLost(ctx context.Context, state *assignment.State) error {
 	entries := trashed(removed(state))
 	if len(entries) == 0 {
@@ -44,12 +44,13 @@ func (m *Manager) markLost(ctx context.Context, state *assignment.State) error {
 	var edits []edit
 	for _, seen := range entries {
 		uid, departed := lostResources[seen.ID]
-		lost := heldUntil[seen.Name] == seen.Removal.Version && (seen.Removal.Lost || departed && entryOf(seen).Topic.Metadata.UID == uid)
-		if lost == seen.Removal.Lost || restoring(seen) {
+		wasLost := seen.Removal.Lost || departed && entryOf(seen).Topic.Metadata.UID == uid
+		lost := wasLost && heldUntil[seen.Name] == seen.Removal.Version
+		if !wasLost || lost == seen.Removal.Lost && seen.Removal.Keep || restoring(seen) {
 			continue
 		}
 		edits = append(edits, editRemoval(seen, func(_ *assignment.Change, t *assignment.Topic) bool {
-			if t.Removal.Lost == lost {
+			if t.Removal.Lost == lost && t.Removal.Keep {
 				return false
 			}
 			t.Removal.Lost, t.Removal.Keep = lost, true

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/resourcecache"
 	"kaas/meta"
 )
 
@@ -29,6 +30,44 @@ func TestLostTopicsWaitUntilAnotherHasTheirName(t *testing.T) {
 	if lost := c.brokers[2].LostTopics(); len(lost) != 0 {
 		t.Errorf("the lost topics are %v", lost)
 	}
+}
+
+func TestLossThatIsNoticedAfterTheNameWasTakenKeepsTheRecords(t *testing.T) {
+	c := newCluster(t)
+	orders := c.create("orders")
+	c.remove(orders, c.brokers...)
+	c.expect(orders, inBin)
+	c.place("orders", meta.NewUUID())
+	c.brokers[1].departures[0].EmptyList = true
+	c.settle()
+	c.now = c.now.Add(2 * time.Hour)
+	c.expect(orders, inBin)
+	if lost := c.brokers[2].LostTopics(); len(lost) != 0 {
+		t.Errorf("the lost topics are %v", lost)
+	}
+}
+
+// lateList is a cache whose first list shows a loss, just after a pass has read the departures for the last time.
+type lateList struct {
+	*node
+	reads int
+}
+
+func (l *lateList) Confirmed() bool { return l.reads >= 2 }
+
+func (l *lateList) Departures() []resourcecache.Departure {
+	l.departures[0].EmptyList = l.Confirmed()
+	l.reads++
+	return l.departures
+}
+
+func TestFirstListDuringAPassExpiresNothing(t *testing.T) {
+	c := newCluster(t)
+	orders, controller := c.create("orders"), c.brokers[0]
+	c.remove(orders, c.brokers...)
+	c.expect(orders, inBin)
+	c.now, controller.cache = c.now.Add(2*time.Hour), &lateList{node: controller}
+	c.expect(orders, inBin)
 }
 
 // An earlier release let DeleteTopics through, and the topic then waited for its own shards.

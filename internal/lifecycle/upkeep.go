@@ -76,7 +76,7 @@ func (m *Manager) purge(seen *assignment.Topic, reason string) edit {
 }
 
 // tend is the controller's care of the trash and of tombstones.
-func (m *Manager) tend(ctx context.Context, state *assignment.State, topics []*assignment.Topic) error {
+func (m *Manager) tend(ctx context.Context, state *assignment.State, topics []*assignment.Topic, mayExpire bool) error {
 	u, now := &m.upkeep, m.options.Clock()
 	u.filesSwept = u.filesSwept && len(topics) == 0
 	m.mu.Lock()
@@ -91,7 +91,7 @@ func (m *Manager) tend(ctx context.Context, state *assignment.State, topics []*a
 	u.tendAfter = now.Add(limits.TrashPoll / 2)
 	entries := trashed(topics)
 	edits, err := m.sizesOfDeadHolders(state, entries)
-	if m.cache.Confirmed() { // a resource may have come back while the broker was down
+	if mayExpire { // a resource may have come back while the broker was down
 		edits = slices.Concat(edits, m.expire(entries), m.forget(topics))
 	}
 	if len(entries) > 0 && !u.retentionPublished {
