@@ -49,6 +49,8 @@ type subject struct {
 	explicit bool
 	known    *knownUser
 	shard    *shard
+	// formerUID is that of the record which the user inherits, or empty.
+	formerUID string
 }
 
 // Reconcile implements kube.UserPasswords.
@@ -207,6 +209,9 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 		if err := k.store(ctx, u.shard, next); err != nil {
 			return kube.PasswordState{}, err
 		}
+	}
+	if u.formerUID != "" {
+		k.Forget(u.formerUID)
 	}
 	state := kube.PasswordState{Secret: source.Name}
 	// The spec's keys are not compared with the password: the result would let a writer of

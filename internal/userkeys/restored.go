@@ -61,6 +61,7 @@ func (k *Keeper) recordOf(ctx context.Context, u *subject) (*record, error) {
 		}
 		for uid, former := range s.records {
 			if former.User == tag && !s.deleted[uid] {
+				u.formerUID = uid
 				return former, nil
 			}
 		}

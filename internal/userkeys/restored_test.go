@@ -24,7 +24,12 @@ func (c *cluster) restore(name string) {
 		copied.UID, copied.OwnerReferences = "", nil
 		c.setSecret(name.name, &copied)
 	}
-	_, err := c.store.Create(c.t.Context(), &meta.KafkaUser{APIVersion: old.APIVersion, Kind: old.Kind, Metadata: meta.ObjectMeta{Name: name}, Spec: old.Spec})
+	// The operator starts while only another user is restored.
+	keeper := c.newKeeper()
+	keeper.Retain(map[string]bool{"another": true})
+	_, err := keeper.Flush(c.t.Context())
+	testutil.Must(c.t, err)
+	_, err = c.store.Create(c.t.Context(), &meta.KafkaUser{APIVersion: old.APIVersion, Kind: old.Kind, Metadata: meta.ObjectMeta{Name: name}, Spec: old.Spec})
 	testutil.Must(c.t, err)
 	c.startBroker()
 	c.startOperator()
@@ -56,6 +61,7 @@ func TestRestoredUserKeepsItsPassword(t *testing.T) {
 					c.awaitReason("alice", "Reconciled")
 					c.settle(round)
 					c.awaitLogin("alice", current)
+					testutil.Await(t, "only the keys of alice and the marker are left", func() bool { return len(c.storedKeys()) == 2 })
 				}
 			})
 		}

@@ -99,8 +99,9 @@ func (k *Keeper) tidy(ctx context.Context, s *shard) error {
 	}
 	if s.incomplete || len(s.deleted) > 0 || s.listed != nil {
 		next := maps.Clone(s.records)
-		maps.DeleteFunc(next, func(uid string, _ *record) bool {
-			return k.users[uid] == nil && (s.deleted[uid] || s.listed != nil && !s.listed[uid])
+		maps.DeleteFunc(next, func(uid string, r *record) bool {
+			// A list may be from the middle of a restore, so a record that a user could inherit stays.
+			return k.users[uid] == nil && (s.deleted[uid] || s.listed != nil && !s.listed[uid] && r.User == "")
 		})
 		if s.incomplete || len(next) < len(s.records) {
 			if err := k.store(ctx, s, next); err != nil {

@@ -312,7 +312,8 @@ func TestFullKeySecret(t *testing.T) {
 	if len(content) > 521*limits.UsersPerKeySecret || len(content) > 1<<20 {
 		t.Errorf("a full Secret has %d bytes", len(content))
 	}
-	c.setSecret(c.keySecretOf(user), &secret{Type: keySecretType, Data: map[string][]byte{keySecretKey: content}})
+	largest.User = "" // so that a list removes these records
+	c.setSecret(c.keySecretOf(user), &secret{Type: keySecretType, Data: map[string][]byte{keySecretKey: full.encode()}})
 	keeper := c.newKeeper()
 	if state, err := keeper.Reconcile(t.Context(), user); err != nil || state.Problem != reasonTooManyUsers || !state.Retry || c.secret("alice") != nil {
 		t.Fatalf("got %+v, %v", state, err)
