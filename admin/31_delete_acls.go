@@ -89,6 +89,10 @@ func (a *Admin) deleteACLs(r *codec.Request) {
 	removed := a.removeMatching(r, func(b *auth.Binding) bool { return matches[*b] != nil })
 	for j := range removed {
 		acl := matchingACL(&removed[j])
+		if removed[j].problem == nil {
+			a.Logger.Info("a request deleted an ACL", "of", acl.Principal, "from", acl.Host, "permission", acl.PermissionType.String(),
+				"operation", acl.Operation.String(), "resourceType", acl.ResourceType.String(), "resource", acl.ResourceName, r.Caller())
+		}
 		for _, i := range matches[removed[j].Binding] {
 			response.Results[i].MatchingACLs = append(response.Results[i].MatchingACLs, acl)
 		}

@@ -77,6 +77,7 @@ func TestCommandLineDeletions(t *testing.T) {
 		for start, rest := range map[string]string{
 			`"a request deleted a topic","topic":"orders"`: by, `"a request deleted a group","group":"billing"`: by,
 			`"a request deleted a user's credential","user":"alice"`: by, `"a request deleted a user","user":"alice"`: by,
+			`"a request deleted an ACL","of":"User:alice"`:      by,
 			`"a user is deleted because its KafkaUser is gone"`: `"user":"alice"`, `"validateOnly":true`: `"result":"NONE"`,
 		} {
 			_, after, found := strings.Cut(log, start)
