@@ -27,6 +27,7 @@ func TestCommandConfigChangesResults(t *testing.T) {
 
 	const consume, earliest, both = "consume ledger --exit", "auto.offset.reset=earliest", "kept\naborted\n"
 	with("isolation.level=read_committed", earliest).prints(consume, "kept\n")
+	with("isolation.level=read_committed", earliest).prints(consume+" --read-committed=false", both)
 	with("auto.offset.reset=by_duration:PT1H").prints(consume, both)
 	with(earliest).prints(consume+" --offset 1", "aborted\n")
 	with("group.id=g", earliest, "enable.auto.commit=false").prints(consume, both)

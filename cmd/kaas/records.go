@@ -97,6 +97,7 @@ func consumeCommand() *cobra.Command {
 		if c.Topic, c.Offset = args[0], ifSet(cmd, "offset", offset); fromBeginning {
 			c.Offset = new(int64(0))
 		}
+		c.ReadCommittedGiven = cmd.Flags().Changed("read-committed")
 		if c.Time, err = timeFlag(cmd, "from-time"); err != nil {
 			return err
 		}

@@ -75,6 +75,6 @@ func topicsDeleteCommand(f *clientFlags) *cobra.Command {
 		if deletion.DryRun {
 			return ""
 		}
-		return cli.Named("topic", names) + " with all records"
+		return cli.Named("topic", names) + " with " + cli.Contents(names)
 	})
 }

@@ -33,8 +33,12 @@ type Consume struct {
 	Exit          bool  // at the end that the topic had at the start
 	Count         int64 // 0: no limit
 	Print         []string
-	Separator     string
-	Raw           bool // no newline after a record
+
+	// ReadCommittedGiven lets ReadCommitted win over isolation.level in --command-config.
+	ReadCommittedGiven bool
+
+	Separator string
+	Raw       bool // no newline after a record
 }
 
 // Check reports options that cannot work.

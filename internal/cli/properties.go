@@ -22,7 +22,9 @@ func (c *consumer) applyConsumerKeys(ctx context.Context) ([]kgo.Opt, error) {
 		return nil, err
 	}
 	s.warn(file.Warnings)
-	c.ReadCommitted, c.noCommit = c.ReadCommitted || file.ReadCommitted, file.NoCommit
+	if c.noCommit = file.NoCommit; !c.ReadCommittedGiven {
+		c.ReadCommitted = c.ReadCommitted || file.ReadCommitted
+	}
 	if len(c.Partitions) == 0 {
 		c.Group = cmp.Or(c.Group, file.Group)
 	} else if file.Group != "" {

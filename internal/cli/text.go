@@ -60,6 +60,10 @@ func (r *lineReader) next() ([]byte, error) {
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
+	// PowerShell's >> appends UTF-16 to a file of any encoding.
+	if rest, marked := bytes.CutPrefix(line, []byte("\xff\xfe")); marked && !r.verbatim && isUTF16Line(append(bytes.Clone(rest), 0), binary.LittleEndian) {
+		return nil, errEncoding
+	}
 	line = bytes.TrimSuffix(line, []byte{r.end})
 	// Files that were concatenated have a mark in the middle.
 	if text := bytes.TrimPrefix(bytes.TrimSuffix(line, []byte("\r")), []byte(byteOrderMark)); len(text) < len(line) && !r.verbatim && !isBinary(text) {

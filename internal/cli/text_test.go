@@ -102,9 +102,17 @@ func TestReadPassword(t *testing.T) {
 			t.Errorf("%q: got %q, %v", form, got, err)
 		}
 	}
-	for _, input := range append(asSaved("one\ntwo\n"), "", byteOrderMark+"\r\n", "\none", "a\x00\x00b", "\xff\xfea", strings.Repeat("x", 70_000)) {
+	for _, input := range append(asSaved("one\ntwo\n"), "", byteOrderMark+"\r\n", "\none", "a\x00\x00b", "s\xe9cret", "\xff\xfea", strings.Repeat("x", 70_000)) {
 		if got, err := ReadPassword(Options{In: strings.NewReader(input)}, ""); err == nil {
 			t.Errorf("%.20q was read as %.20q", input, got)
 		}
+	}
+}
+
+func TestAppendedUTF16IsRefused(t *testing.T) {
+	t.Parallel()
+	input := "first\n" + inUTF16(binary.LittleEndian, byteOrderMark+"a\r\nb\r\n")
+	if lines, err := allLines(strings.NewReader(input), false); err != errEncoding || !slices.Equal(lines, []string{"first"}) {
+		t.Errorf("got %q, %v", lines, err)
 	}
 }

@@ -93,7 +93,11 @@ func parseAge(text string) (age time.Duration, ok bool) {
 
 // parseDate takes text in upper case.
 func parseDate(text string, local *time.Location) (time.Time, error) {
-	if at, err := time.Parse("Mon Jan 2 15:04:05 UTC 2006", text); err == nil { // date -u
+	if at, err := time.ParseInLocation(time.UnixDate, text, local); err == nil { // the output of date
+		// Go takes an unknown name for UTC, and names such as IST mean several zones.
+		if at.Location() != local && at.Location() != time.UTC {
+			return time.Time{}, errors.New("has the name of another zone than the local one or UTC; give the offset, as date -R does")
+		}
 		return at, nil
 	}
 	if zoned := zonePattern.FindStringSubmatch(text); zoned != nil {

@@ -40,6 +40,17 @@ func (d TopicDeletion) Check(names []string) error {
 	return nil
 }
 
+// Contents says what is lost with these topics.
+func Contents(names []string) string {
+	contents := "all records"
+	for _, name := range distinct(names) {
+		if holds, internal := internalTopics[name]; internal {
+			contents += " and " + holds
+		}
+	}
+	return contents
+}
+
 // DeleteTopics deletes topics by their exact names.
 func (s *Session) DeleteTopics(ctx context.Context, names []string, d TopicDeletion) error {
 	var responses kadm.DeleteTopicResponses

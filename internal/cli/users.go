@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -91,8 +92,8 @@ func onlyLine(in io.Reader) (string, error) {
 		return "", fmt.Errorf("cannot read the password: %w", err)
 	case len(password) == 0:
 		return "", errors.New("the password is empty; pass it on standard input or with --password-file")
-	case bytes.ContainsRune(password, 0):
-		return "", errors.New("the password has a NUL byte; save it as UTF-8")
+	case bytes.ContainsRune(password, 0) || !utf8.Valid(password):
+		return "", errors.New("the password has a NUL byte or is in another encoding; save it as UTF-8")
 	}
 	return string(password), nil
 }
