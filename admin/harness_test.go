@@ -102,7 +102,8 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 		h.store = files
 		reconciler, err := kube.StartReconciler(t.Context(), kube.ReconcilerOptions{
 			Store: files, Logger: logger, DefaultPartitions: func() int32 { return cfg.NumPartitions },
-			ValidateConfig: func(overrides map[string]string) error { _, err := config.ParseTopic(cfg, overrides); return err },
+			ValidateConfig:        func(overrides map[string]string) error { _, err := config.ParseTopic(cfg, overrides); return err },
+			InternalTopicsMayGrow: cfg.ControllerUnstableAllowInternalCoordinatorPartitionIncrease,
 		})
 		if err != nil {
 			t.Fatal(err)
