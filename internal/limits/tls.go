@@ -20,6 +20,10 @@ const (
 	TLSStoreElements = 200_000
 	TLSStoreDepth    = 32
 
+	// TLSStoreEntries bounds the keys and certificates of a store. Each takes over a kilobyte of
+	// memory, however short it is in the file.
+	TLSStoreEntries = 25_000
+
 	// TLSChainSignatures bounds the signatures that are checked for a peer whose chain crypto/x509
 	// has refused. Java follows chains of up to 10 certificates.
 	TLSChainSignatures = 20

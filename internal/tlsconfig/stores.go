@@ -5,6 +5,8 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+
+	"kaas/internal/limits"
 )
 
 // contents are the entries of a store of any format.
@@ -14,6 +16,14 @@ type contents struct {
 	// ignored names what else the store holds.
 	ignored []string
 	isPEM   bool
+}
+
+func (c *contents) entries() int {
+	n := len(c.certificates)
+	for _, key := range c.keys {
+		n += 1 + len(key.chain)
+	}
+	return n
 }
 
 // entry is a private key or a certificate.
@@ -62,6 +72,9 @@ func (s store) open(f file) (c *contents, err error) {
 		c, err = readPKCS12(f.data, s.password)
 	default:
 		err = errors.New("the file is neither JKS nor PKCS12; convert it with keytool -importkeystore")
+	}
+	if err == nil && c.entries() > limits.TLSStoreEntries {
+		err = fmt.Errorf("it has more than %d keys and certificates; remove some", limits.TLSStoreEntries)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s, err)
