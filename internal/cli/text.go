@@ -6,19 +6,20 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"kaas/internal/textenc"
 )
 
 const (
-	byteOrderMark = "\ufeff"
+	byteOrderMark = textenc.ByteOrderMark
 	// inputBufferBytes is also how much of the first line is used to detect the encoding.
 	inputBufferBytes = 64 << 10
 )
 
 var (
 	errTooLong  = errors.New("too long")
-	errEncoding = errors.New("the text is UTF-32, damaged UTF-16, or mixes encodings; save it as UTF-8")
+	errEncoding = textenc.ErrEncoding
 )
 
 // lineReader splits a stream into the lines that an editor would show. It converts UTF-16, and drops
@@ -128,7 +129,7 @@ func (r *lineReader) detectEncoding() error {
 	default:
 		return nil
 	}
-	r.in = bufio.NewReaderSize(&utf16Reader{in: r.in, order: order}, inputBufferBytes)
+	r.in = bufio.NewReaderSize(textenc.NewUTF16Reader(r.in, order), inputBufferBytes)
 	return nil
 }
 
@@ -149,45 +150,4 @@ func isUTF16Line(data []byte, order binary.ByteOrder) bool {
 		}
 	}
 	return len(data) == 0 && units >= 2 && 2*ascii > units
-}
-
-// utf16Reader converts UTF-16 to UTF-8. Damage is an error, where library decoders would put U+FFFD
-// into a record or a password.
-type utf16Reader struct {
-	in    *bufio.Reader
-	order binary.ByteOrder
-	out   bytes.Buffer
-	// last holds the last four bytes of the input.
-	last [4]byte
-	err  error
-}
-
-func (u *utf16Reader) Read(p []byte) (int, error) {
-	for u.err == nil && u.out.Len() < len(p) && (u.out.Len() == 0 || u.in.Buffered() >= 2) {
-		r := u.unit()
-		if u.err == nil && utf16.IsSurrogate(r) {
-			if r = utf16.DecodeRune(r, u.unit()); r == utf8.RuneError {
-				u.err = errEncoding
-			}
-		}
-		if u.err == nil {
-			u.out.WriteRune(r)
-		}
-	}
-	if u.out.Len() == 0 {
-		return 0, u.err
-	}
-	return u.out.Read(p)
-}
-
-func (u *utf16Reader) unit() rune {
-	previous := u.last
-	copy(u.last[:2], previous[2:])
-	_, u.err = io.ReadFull(u.in, u.last[2:])
-	// A line of ASCII that was appended to the file reads as CJK characters without a line end.
-	appended := u.err == io.EOF && previous[3] == '\n' && min(previous[0], previous[1], previous[2]) > '\n'
-	if u.err == io.ErrUnexpectedEOF || appended {
-		u.err = errEncoding
-	}
-	return rune(u.order.Uint16(u.last[2:]))
 }

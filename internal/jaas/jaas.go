@@ -1,4 +1,4 @@
-// Package jaas reads the value of sasl.jaas.config, for brokers and for clients.
+// Package jaas reads JAAS files and the value of sasl.jaas.config, for brokers and for clients.
 package jaas
 
 import (
@@ -14,11 +14,11 @@ type Entry struct {
 	Options map[string]string
 }
 
-// token is a word, a quoted string, "=" or ";".
+// token is a word, a quoted string or a symbol.
 type token struct {
-	text   string
-	symbol bool
-	offset int
+	text        string
+	symbol      bool
+	offset, end int
 }
 
 func (t token) is(symbol string) bool { return t.symbol && t.text == symbol }
@@ -29,7 +29,7 @@ func Parse(text string) (*Entry, error) {
 	if strings.TrimSpace(text) == "" {
 		return &Entry{}, nil
 	}
-	tokens, err := scan(text)
+	tokens, err := scan(text, false)
 	if err != nil {
 		return nil, err
 	}
@@ -53,8 +53,44 @@ func Parse(text string) (*Entry, error) {
 	return entry, nil
 }
 
-func scan(text string) ([]token, error) {
-	var tokens []token
+// Sections splits a JAAS file into the entries of each section, as Parse takes them. With an error,
+// it returns the entries before it.
+func Sections(text string) (map[string][]string, error) {
+	tokens, err := scan(text, true)
+	sections, section, last := map[string][]string{}, "", 0
+	var pending []string
+	for _, t := range tokens {
+		switch {
+		case t.is("{") && len(pending) > 0:
+			section = pending[len(pending)-1]
+		case t.is("{"), t.is("}"):
+			section = ""
+		case t.is(";"):
+			if section != "" && len(pending) > 0 {
+				sections[section] = append(sections[section], strings.Join(pending, "")+";")
+			}
+		default:
+			if len(pending) > 0 && t.offset > last {
+				pending = append(pending, " ") // for white space and comments
+			}
+			pending, last = append(pending, text[t.offset:t.end]), t.end
+			continue
+		}
+		pending = pending[:0]
+	}
+	return sections, err
+}
+
+// scan returns the tokens before the first error. Braces and // end a word only in a file.
+func scan(text string, isFile bool) (tokens []token, err error) {
+	symbols := "=;"
+	if isFile {
+		symbols += "{}"
+	}
+	endsWord := func(rest string) bool {
+		return rest[0] <= ' ' || rest[0] == '"' || rest[0] == '\'' || strings.IndexByte(symbols, rest[0]) >= 0 ||
+			strings.HasPrefix(rest, "/*") || isFile && strings.HasPrefix(rest, "//")
+	}
 	for at := 0; at < len(text); {
 		rest, length := text[at:], 1
 		switch c := rest[0]; {
@@ -65,26 +101,22 @@ func scan(text string) ([]token, error) {
 		case strings.HasPrefix(rest, "/*"):
 			comment, _, closed := strings.Cut(rest[2:], "*/")
 			if !closed {
-				return nil, fmt.Errorf("the comment at byte %d is not closed", at)
+				return tokens, fmt.Errorf("the comment at byte %d is not closed", at)
 			}
 			length = len(comment) + len("/**/")
-		case c == '=' || c == ';':
-			tokens = append(tokens, token{rest[:1], true, at})
+		case strings.IndexByte(symbols, c) >= 0:
+			tokens = append(tokens, token{rest[:1], true, at, at + 1})
 		case c == '"' || c == '\'':
 			var value string
 			if value, length = unquote(rest); length == 0 {
-				return nil, fmt.Errorf("the quote at byte %d is not closed", at)
+				return tokens, fmt.Errorf("the quote at byte %d is not closed", at)
 			}
-			tokens = append(tokens, token{value, false, at})
+			tokens = append(tokens, token{value, false, at, at + length})
 		default:
-			length = strings.IndexFunc(rest, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`=;"'`, r) })
-			if length < 0 {
-				length = len(rest)
+			for length < len(rest) && !endsWord(rest[length:]) {
+				length++
 			}
-			if comment := strings.Index(rest[:length], "/*"); comment > 0 {
-				length = comment
-			}
-			tokens = append(tokens, token{rest[:length], false, at})
+			tokens = append(tokens, token{rest[:length], false, at, at + length})
 		}
 		at += length
 	}

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"kaas/internal/limits"
+	"kaas/internal/textenc"
 )
 
 // All YAML is read here, in two steps that are each bounded. The library parses a document
@@ -39,7 +40,7 @@ func (r *yamlReader) parse(text string) (*yaml.Node, error) {
 	if r.values += values; r.values > limits.YAMLFileValues {
 		return nil, fmt.Errorf("YAML: the file has more than %d keys and values; split it", limits.YAMLFileValues)
 	}
-	if utf16Order(text) != nil { // the parser would decode it, behind the checks here
+	if textenc.UTF16Order(text) != nil { // the parser would decode it, behind the checks here
 		return nil, errors.New("YAML: the text is damaged UTF-16, or mixes encodings; save the file as UTF-8")
 	}
 	if hasTagDirective(text) {

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 )
 
 // ReadClientProperties reads the properties file of a Kafka client and resolves the references to
@@ -41,11 +40,11 @@ func ClientJAAS() (string, error) {
 	if match == nil {
 		return "", nil
 	}
-	data, err := readSmallFile(match[1])
+	sections, err := readJAASFile(match[1])
 	if err != nil {
 		return "", fmt.Errorf("the JAAS file in KAFKA_OPTS: %w", err)
 	}
-	entries := jaasSections(strings.TrimPrefix(string(data), byteOrderMark))["KafkaClient"]
+	entries := sections["KafkaClient"]
 	if len(entries) != 1 {
 		return "", fmt.Errorf("the JAAS file %s, named in KAFKA_OPTS, must have a section KafkaClient with one login module", match[1])
 	}

@@ -8,6 +8,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"kaas/internal/jaas"
+	"kaas/internal/textenc"
 )
 
 // This file turns what the start scripts of container images do for TLS and SASL into keys.
@@ -143,10 +146,7 @@ func (in *input) certFile(name string) string {
 	return ""
 }
 
-var (
-	jaasFileOption = regexp.MustCompile(`-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)`)
-	jaasToken      = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?\*/|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[{};]|[^"'{};/]+|.`)
-)
+var jaasFileOption = regexp.MustCompile(`-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)`)
 
 // deriveFromJAASFile gives each PLAIN listener without a sasl.jaas.config the users of the JAAS
 // file in KAFKA_OPTS. The file holds nothing that other mechanisms need.
@@ -156,12 +156,10 @@ func (b *Broker) deriveFromJAASFile(in *input) {
 	if match == nil || !b.Authenticates() {
 		return
 	}
-	data, err := readSmallFile(match[1])
+	sections, err := readJAASFile(match[1])
 	if err != nil {
-		in.warnings = append(in.warnings, Warning{[]string{"KAFKA_OPTS"}, fmt.Sprintf("the JAAS file in KAFKA_OPTS cannot be read, so its users cannot log in: %v", err)})
-		return
+		in.warnings = append(in.warnings, Warning{[]string{"KAFKA_OPTS"}, fmt.Sprintf("the JAAS file in KAFKA_OPTS cannot be read to its end, so users may be unable to log in: %v", err)})
 	}
-	sections := jaasSections(string(data))
 	for _, l := range b.Listeners {
 		entries, ok := sections[strings.ToLower(l.Name)+".KafkaServer"]
 		if !ok {
@@ -182,29 +180,15 @@ func (b *Broker) deriveFromJAASFile(in *input) {
 	}
 }
 
-// jaasSections splits a JAAS file into the entries of each section, without comments.
-func jaasSections(text string) map[string][]string {
-	sections := map[string][]string{}
-	var section string
-	var pending strings.Builder
-	for _, token := range jaasToken.FindAllString(text, -1) {
-		switch {
-		case strings.HasPrefix(token, "//"), strings.HasPrefix(token, "/*"):
-			pending.WriteByte(' ')
-			continue
-		case token == "{":
-			section = strings.TrimSpace(pending.String())
-		case token == "}":
-			section = ""
-		case token == ";":
-			if entry := strings.TrimSpace(pending.String()); section != "" && entry != "" {
-				sections[section] = append(sections[section], entry+";")
-			}
-		default:
-			pending.WriteString(token)
-			continue
-		}
-		pending.Reset()
+// readJAASFile returns the entries of each section. With an error, it returns those before it.
+func readJAASFile(path string) (map[string][]string, error) {
+	data, err := readSmallFile(path)
+	if err != nil {
+		return nil, err
 	}
-	return sections
+	text, err := textenc.Decode(string(data))
+	if err != nil {
+		return nil, err
+	}
+	return jaas.Sections(text)
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"kaas/internal/jaas"
 )
 
 const (
@@ -171,6 +173,11 @@ func TestUsersOfAJAASFile(t *testing.T) {
 	for listener, users := range map[string]string{"A": `user_a="x;}//\"";`, "B": `user_b="y";`, "C": ";"} {
 		expectValues(t, b.ForListener(listener).ForMechanism("PLAIN"), map[string]string{jaasKey: plainModule + users})
 	}
+	b, _, err = loadWithFiles(t, map[string]string{"jaas": byteOrderMark + "KafkaServer{" + plainModule + `user_a="x";};`}, slices.Clone(env)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectValues(t, b.ForListener("A").ForMechanism("PLAIN"), map[string]string{jaasKey: plainModule + `user_a="x";`})
 	if _, _, err := loadWithFiles(t, map[string]string{"jaas": "KafkaServer { com.example.Ldap required; };"}, env...); err == nil || !strings.Contains(err.Error(), "Java plug-ins") {
 		t.Errorf("a login module of another class: %v", err)
 	}
@@ -179,7 +186,8 @@ func TestUsersOfAJAASFile(t *testing.T) {
 func FuzzJAASFile(f *testing.F) {
 	f.Add(jaasFile)
 	f.Fuzz(func(t *testing.T, text string) {
-		for name, entries := range jaasSections(text) {
+		sections, _ := jaas.Sections(text) // those before an error are used too
+		for name, entries := range sections {
 			if name == "" || slices.ContainsFunc(entries, func(entry string) bool {
 				return len(entry) < 2 || len(entry) > len(text) || !strings.HasSuffix(entry, ";")
 			}) {

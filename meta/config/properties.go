@@ -1,8 +1,6 @@
 package config
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"kaas/internal/limits"
+	"kaas/internal/textenc"
 )
 
 // This file reads the format of java.util.Properties.load. The Go libraries for it differ from
@@ -28,7 +27,7 @@ type property struct {
 // propertiesSpace is what java.util.Properties takes for white space.
 const propertiesSpace = " \t\f"
 
-const byteOrderMark = "\uFEFF"
+const byteOrderMark = textenc.ByteOrderMark
 
 // readProperties returns the properties of a file in their order. Errors never quote its text.
 func readProperties(path string) ([]property, error) {
@@ -59,7 +58,7 @@ func readSmallFile(path string) ([]byte, error) {
 }
 
 func parseProperties(data []byte) ([]property, error) {
-	text, err := decodeUTF16(data)
+	text, err := textenc.Decode(string(data))
 	if err != nil {
 		return nil, err
 	}
@@ -98,37 +97,6 @@ func parseProperties(data []byte) ([]property, error) {
 		properties = append(properties, property{key, value, first})
 	}
 	return properties, nil
-}
-
-// decodeUTF16 converts UTF-16 to UTF-8 and returns any other data unchanged. Without a byte
-// order mark, UTF-16 is recognised by the zero byte of a first character that is ASCII.
-func decodeUTF16(data []byte) (string, error) {
-	var order binary.ByteOrder
-	switch {
-	case len(data) < 2:
-		return string(data), nil
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}), data[0] != 0 && data[1] == 0:
-		order = binary.LittleEndian
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}), data[0] == 0 && data[1] != 0:
-		order = binary.BigEndian
-	default:
-		return string(data), nil
-	}
-	mixed := errors.New("it starts as UTF-16 and continues in another encoding; save it as UTF-8")
-	if len(data)%2 != 0 {
-		return "", mixed
-	}
-	// ASCII that was appended to the file (echo >>) reads as a run of CJK characters, and
-	// would hide a setting. Such a run has no zero byte, and holds an equals sign and a line end.
-	tail := data[min(bytes.LastIndexByte(data, 0)+1, len(data)):]
-	if bytes.Contains(tail, []byte("=")) && bytes.HasSuffix(tail, []byte("\n")) {
-		return "", mixed
-	}
-	units := make([]uint16, len(data)/2)
-	for i := range units {
-		units[i] = order.Uint16(data[2*i:])
-	}
-	return string(utf16.Decode(units)), nil
 }
 
 // decodeLatin1 reads a line that is not valid UTF-8 as ISO 8859-1, the encoding of

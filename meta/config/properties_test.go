@@ -81,8 +81,8 @@ func TestDamagedPropertiesAreAnError(t *testing.T) {
 		"a=\\u123":                 `line 1: \u`,
 		"a=\\u+123":                `line 1: \u`,
 		"a=1\nb=2\n" + wide:        "line 3 has a NUL byte",
-		wide + "secret=22\n":       "another encoding",
-		wide + "secret=2\n":        "another encoding",
+		wide + "secret=22\n":       "mixes encodings",
+		wide + "secret=2\n":        "mixes encodings",
 	} {
 		if _, err := propertyMap([]byte(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v, want %q", text, err, want)

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"kaas/internal/limits"
+	"kaas/internal/textenc"
 )
 
 // Config providers (KIP-297, KIP-421, KIP-887, KIP-993) replace ${provider:key} and
@@ -185,8 +186,7 @@ func provideFile(_ *input, allowed *string, dir, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text, err := decodeUTF16(data)
-	return strings.TrimPrefix(text, byteOrderMark), err
+	return textenc.Decode(string(data))
 }
 
 // checkProviderPath checks path against allowed.paths, with symbolic links resolved on both sides.
