@@ -121,13 +121,13 @@ bench-compare: build
 	./kaas bench compare --rival $(RIVAL) --rows '$(ROWS)' $(BENCHFLAGS)
 
 # The newest row of each target, of whichever run; BENCHFLAGS='--commit 190826d --all'
-# INTO=docs/dev/benchmarking.md writes the table there as well.
+# INTO=FILE also writes the table between that file's verdicts markers.
 bench-table: build
 	./kaas bench table --into '$(INTO)' $(BENCHFLAGS)
 
 # Writes the tables of the README and the docs, and the plot, from bench/results.
 bench-docs: build
-	./kaas bench table --into README.md,docs/benchmarks.md,docs/dev/benchmarking.md --plot docs/images/headline.svg $(BENCHFLAGS)
+	./kaas bench table --into README.md,docs/benchmarks.md --plot docs/images/headline.svg $(BENCHFLAGS)
 
 # A new profile for the build, from the loads of the headline and two unsynced ones, against kaas alone.
 profile: build

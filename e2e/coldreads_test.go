@@ -29,7 +29,7 @@ var (
 
 // TestTailWhileBacklogIsRead: a consumer at the end of a topic is not held up by another client that reads a backlog which
 // does not fit the broker's memory. The topics do not wait for the disk (flush.messages), so that what is measured is the
-// way through the broker and not the disk that both share. Its figures: docs/dev/benchmarking.md.
+// way through the broker and not the disk that both share. See docs/dev/benchmarking.md.
 //
 // A second client costs the first one processor time whatever it reads, and so do reads from a disk, whoever asks for them: the kernel
 // finds pages, evicts others and takes interrupts. So the control is a reader of the same rate whose topic is in memory, while another

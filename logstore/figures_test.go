@@ -24,7 +24,7 @@ import (
 	"kaas/logstore/layout"
 )
 
-// Measurements on a real disk, for docs/dev/benchmarking.md. They want the machine alone:
+// Measurements on a real disk (docs/dev/benchmarking.md). They want the machine alone:
 //
 //	go test -c ./logstore && ./logstore.test -test.v -test.run Figure -figures.dir=/some/disk
 var (
