@@ -378,6 +378,20 @@ func TestReleasedDataIsSound(t *testing.T) {
 	}
 }
 
+func TestLogWithAnEpochInItsName(t *testing.T) {
+	t.Parallel()
+	dir := stoppedDir(t)
+	name := strings.TrimSuffix(files(t, dir, "*/*.log")[0], ".log") + ".3.log"
+	testutil.Must(t, os.WriteFile(name, []byte("foreign"), 0o644))
+	readCommitted(t, dir) // a start leaves it in place
+	found := check(t, dir).Findings
+	if len(found) != 1 || found[0].File != name || !strings.HasPrefix(found[0].Remedy, "Move it out") {
+		t.Fatalf("findings %+v", found)
+	}
+	testutil.Must(t, os.Rename(name, filepath.Join(scratch(t), "moved")))
+	expectSound(t, check(t, dir))
+}
+
 func TestOtherDirectoriesAreRefused(t *testing.T) {
 	t.Parallel()
 	empty := t.TempDir()

@@ -188,7 +188,7 @@ func (c *partitionCheck) listSegments(entries []vfs.Entry) error {
 			continue
 		case g.swapping:
 		case suffix != layout.LogSuffix && strings.HasSuffix(suffix, layout.LogSuffix):
-			c.add(Unchecked, kindRead, g.name, "Start and stop the broker, which renames it.", "the segment has a leader epoch in its name")
+			c.add(Unchecked, kindRead, g.name, "Move it out of the partition's directory.", "the name is not that of a segment, so the broker ignores the file")
 			continue
 		case suffix != layout.LogSuffix || slices.ContainsFunc(swaps, func(s recovery.Swap) bool { return s.Replaces(base) }):
 			continue
