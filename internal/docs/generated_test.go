@@ -85,3 +85,16 @@ const (
 		t.Errorf("description is %q, want %q", all[0].doc, want)
 	}
 }
+
+// A missing comment, that of the const block and that of another constant describe nothing.
+func TestListedLimitsNeedADescription(t *testing.T) {
+	t.Parallel()
+	if got, err := (limit{name: "FileBytes", doc: "FileBytes is the largest file."}).description(); err != nil || got != "The largest file." {
+		t.Errorf("description is %q, %v", got, err)
+	}
+	for _, doc := range []string{"", "Limits of files.", "FileBytesKept is the most that stays."} {
+		if got, err := (limit{name: "FileBytes", doc: doc}).description(); err == nil {
+			t.Errorf("the comment %q gives the description %q, want an error", doc, got)
+		}
+	}
+}

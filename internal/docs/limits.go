@@ -16,8 +16,17 @@ import (
 
 // limit is one evaluated constant of internal/limits.
 type limit struct {
-	name, file, value string
-	doc               string // the first paragraph of its comment
+	name, value string
+	doc         string // the first paragraph of its comment
+}
+
+// description is what follows "NAME is" in the comment. Any other comment may be about another constant.
+func (l limit) description() (string, error) {
+	text, ok := strings.CutPrefix(l.doc, l.name+" is ")
+	if !ok {
+		return "", fmt.Errorf("limitSections lists %s, so its comment must begin with %q", l.name, l.name+" is")
+	}
+	return upperFirst(text), nil
 }
 
 // Limits returns docs/reference/limits.md, given the source directory of internal/limits.
@@ -38,22 +47,13 @@ func Limits(dir string) ([]byte, error) {
 			if i < 0 {
 				return nil, fmt.Errorf("limitSections lists %s twice, or %s has no such constant", name, dir)
 			}
-			description := strings.TrimPrefix(rest[i].doc, name+" is ")
-			if description == "" {
-				return nil, fmt.Errorf("limits.%s needs a comment, because limitSections lists it", name)
+			description, err := rest[i].description()
+			if err != nil {
+				return nil, err
 			}
-			fmt.Fprintf(b, "| `%s` | %s | %s |\n", name, rest[i].value, escape(upperFirst(description)))
+			fmt.Fprintf(b, "| `%s` | %s | %s |\n", name, rest[i].value, escape(description))
 			rest = slices.Delete(rest, i, i+1)
 		}
-	}
-	b.WriteString("\n## Internal constants\n\nThese size buffers, queues and background work. The source files give the reason for each value.\n")
-	file := ""
-	for _, l := range rest {
-		if l.file != file {
-			file = l.file
-			fmt.Fprintf(b, "\n| [%s](../../internal/limits/%[1]s) | value |\n|---|---|\n", file)
-		}
-		fmt.Fprintf(b, "| `%s` | %s |\n", l.name, l.value)
 	}
 	return b.Bytes(), nil
 }
@@ -95,7 +95,7 @@ func readLimits(dir string) ([]limit, error) {
 				paragraph, _, _ := strings.Cut(doc.Text(), "\n\n")
 				for _, name := range node.Names {
 					if c, ok := pkg.Scope().Lookup(name.Name).(*types.Const); ok && c.Exported() {
-						all = append(all, limit{c.Name(), filepath.Base(fset.Position(c.Pos()).Filename), limitValue(c), strings.Join(strings.Fields(paragraph), " ")})
+						all = append(all, limit{c.Name(), limitValue(c), strings.Join(strings.Fields(paragraph), " ")})
 					}
 				}
 			}

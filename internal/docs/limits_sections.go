@@ -1,13 +1,15 @@
 package docs
 
 // limitSections lists the limits that a user can run into, in the order of the page. Each is
-// described by the first paragraph of its comment. All others are listed with their value only.
+// described by the first paragraph of its comment. The page leaves out all other constants.
 var limitSections = []struct{ title, names string }{
 	{"Requests and responses", `RequestMemoryBytes RequestEntries StringBytes DataNameBytes ProducePartitions
-		ProduceTimeoutFloor FetchPartitions FetchSessionPartitions FetchAnswerBytes
+		ProduceTimeoutFloor FetchPartitions FetchSessionPartitions FetchAnswerBytes NetworkFetchBytes
 		MarkersPerRequest AnswerBytes AnswerMemoryBytes AnswerUnreadMs`},
 	{"Connections", `NetInFlightPerConnection OutboundBytes NetOutboundStallMs NetHalfClosedMs
 		QuotaThrottleMaxMs`},
+	{"TLS and logins", `NetHandshakes NetHandshakeTimeout TLSFileBytes TLSKeyIterations LoginTimeout
+		PasswordMessageBytes BearerMessageBytes PendingPasswords PendingTokens JWKSBytes JWKSTimeout JWKSWait`},
 	{"Records and compression", `DecompressedBatchBytes DecompressLargeBytes SnappyBlockRatio DecompressBufferBytes
 		RecodedWaitingBytes RecordErrors`},
 	{"Topics and partitions", `MaxPartitionsPerBroker PartitionsPerRequest AutoCreateTopicsPerRequest AutoCreateWaitMs
@@ -22,6 +24,11 @@ var limitSections = []struct{ title, names string }{
 		ResourceRescanInterval ResourceLostRetention RetiredTopicIDs`},
 	{"Trash", `TrashFreeShare TrashFreeBytes TrashEntryBytes TrashRequestWait`},
 	{"Configuration and policies", `ConfigFileBytes ConfigValueBytes InitialResourceTimeout PolicyCost PolicyTimeoutMs`},
+	{"Audit log", `AuditRefusalsPerSecond AuditFailedEntries AuditStringBytes AuditLineValues`},
+	{"Cluster mode", `BrokerMinSession BrokerMinHeartbeat HandOverTimeout AdminStoreWait TopicVolumes VolumeNameBytes
+		KeySecrets UsersPerKeySecret`},
+	{"Console", `ConsoleHistory ConsoleBatchBytes ConsoleValueBytes ConsoleKeyBytes ConsoleHeaders`},
+	{"Commands", `ClientConnectTimeout ClientSecretBytes ValidateTimeout BackupCutTime ImportFileBytes`},
 	{"Process", `HeapPercent RequestPercent OpenFiles OpenFilesShare FileMaps MetricsTopics DrainTimeout
 		StopTimeout ForcedExitTimeout`},
 }

@@ -6,7 +6,7 @@ import "time"
 const (
 	// ClientTimeout is the default of --timeout. It outlasts the takeover of a dead broker's partitions.
 	ClientTimeout = 30 * time.Second
-	// ClientConnectTimeout bounds the first request, so that a wrong address is reported quickly.
+	// ClientConnectTimeout is how long a command waits for its first response, so that a wrong address is reported quickly.
 	ClientConnectTimeout = 10 * time.Second
 	// ClientCompletionTimeout is how long a shell waits for topic and group names.
 	ClientCompletionTimeout = time.Second
@@ -18,8 +18,8 @@ const (
 	ClientBatchBytes = 96 << 20
 	// ClientBufferBytes is what produce buffers beyond one batch before it stops reading.
 	ClientBufferBytes = 32 << 20
-	// ClientSecretBytes bounds a password or a token that is read from a file.
+	// ClientSecretBytes is the longest password or token that is read from a file.
 	ClientSecretBytes = 64 << 10
-	// ValidateTimeout bounds the reconcilers' work for kaas validate.
+	// ValidateTimeout is how long kaas validate may take to reconcile the manifests.
 	ValidateTimeout = 5 * time.Minute
 )

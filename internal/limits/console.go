@@ -59,9 +59,10 @@ const (
 	ConsoleBatchBytes = 16 << 20
 	// ConsoleScanBytes bounds what is read for one page, and what one batch decompresses to.
 	ConsoleScanBytes = 64 << 20
-	// ConsoleValueBytes is where a value is cut, and ConsoleKeyBytes a key or a part of a header.
+	// ConsoleValueBytes is the length at which a message's value is cut.
 	ConsoleValueBytes = 16 << 10
-	ConsoleKeyBytes   = 512
+	// ConsoleKeyBytes is the length at which a key, or a header's name or value, is cut.
+	ConsoleKeyBytes = 512
 	// ConsoleHeaders is the number of headers that are shown of one message.
 	ConsoleHeaders = 20
 	// ConsoleJSONBytes bounds an indented value. Deep nesting makes indentation quadratic.

@@ -15,7 +15,7 @@ const (
 	// PendingPasswords is the most PLAIN logins that wait for a key derivation. The connection of
 	// a further one is closed, and its client tries again.
 	PendingPasswords = 4096
-	// PendingTokens is the same for OAUTHBEARER, on each listener.
+	// PendingTokens is the same as PendingPasswords for OAUTHBEARER, on each listener.
 	PendingTokens = 1024
 	// JWKSBytes is the largest JSON Web Key Set.
 	JWKSBytes = 1 << 20

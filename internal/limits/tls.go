@@ -3,15 +3,16 @@ package limits
 import "time"
 
 const (
-	// TLSFileBytes bounds a key store or trust store, so that a wrong path cannot fill the memory.
-	// A bundle of all public certificate authorities has about 250 KiB.
+	// TLSFileBytes is the largest key store or trust store.
+	//
+	// A wrong path must not fill the memory. A bundle of all public certificate authorities has about 250 KiB.
 	TLSFileBytes = 8 << 20
 
 	// TLSFilePoll is how often the stores are read again. Polling also sees replaced symbolic
 	// links and network file systems, which inotify misses.
 	TLSFilePoll = time.Second
 
-	// TLSKeyIterations bounds the rounds of key derivation for one store, so that opening it takes
+	// TLSKeyIterations is the most rounds of key derivation for one store, so that opening it takes
 	// seconds at most.
 	TLSKeyIterations = 10_000_000
 
