@@ -103,10 +103,15 @@ kubernetes-admin: build
 pyroscope: build
 	bin="$$(e2e/pyroscope/build)" && PYROSCOPE_BIN="$$bin/pyroscope" KAAS_BIN=$(abspath kaas) $(GO) test -tags pyroscope -count=1 -v -timeout 10m ./e2e/pyroscope
 
+# kaas bench runs this program for all its commands except load and frames.
+kaas-bench: FORCE
+	$(BUILD) -o $@ ./cmd/kaas-bench
+bench bench-compare bench-table bench-docs bench-check bench-baseline profile compat e2e: kaas-bench
+
 # The headline table: kaas beside Apache Kafka (Java and Maven, else without it), both with their defaults. It takes
 # under 10 minutes, alone. ROWS=produce-4,tail measures only these scenarios, and ROWS=all about 30 minutes of others;
 # ./kaas bench --list names them. Ctrl-C keeps the finished rows. A run in pieces is one table with make bench-table.
-# Only the pgo scenario needs the second binary. ROWS holds regular expressions, so the binary resolves it.
+# Only the pgo scenario needs kaas-without-profile. ROWS holds regular expressions, so kaas bench resolves it.
 bench: build
 	@if ./kaas bench --list --rows '$(or $(ROWS),headline)' $(BENCHFLAGS) 2>/dev/null | grep -q '^pgo '; then $(MAKE) --no-print-directory bin/kaas-without-profile; fi
 	./kaas bench --rows '$(ROWS)' $(BENCHFLAGS)

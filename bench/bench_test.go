@@ -19,8 +19,7 @@ import (
 	"kaas/bench/rig"
 )
 
-// TestMain lets the test binary be the raw loop's process, as `kaas bench`
-// lets the broker's binary be.
+// TestMain lets the test binary be the raw loop's process, as kaas-bench is.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "bench" {
 		command := Command()

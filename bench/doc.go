@@ -9,7 +9,7 @@
 // and the regression guard with its baselines.
 //
 // What it is not: a part of the broker. It imports no room of the tower and
-// none imports it; cmd/kaas mounts Command as `kaas bench`. Driving and
+// none imports it; cmd/kaas-bench mounts Command as `kaas bench`. Driving and
 // reading processes is bench/rig's; bench/generator is the load generator.
 //
 // Goroutines: a scenario may run one load beside another and waits for it; what

@@ -18,6 +18,8 @@ GOSEC_ALLOW += G301:internal/vfs/ G302:internal/vfs/ G301:internal/userkeys/read
 GOSEC_ALLOW += G301:internal/kafkaimport/write.go G302:internal/sharedvolume/start.go
 # A deposed broker executes its own binary with its own arguments.
 GOSEC_ALLOW += G204:cmd/kaas/cluster.go G702:cmd/kaas/cluster.go
+# kaas bench executes kaas-bench with its own arguments.
+GOSEC_ALLOW += G204:cmd/kaas/bench.go G702:cmd/kaas/bench.go
 # The page comes from html/template, and the index is checked on the line before.
 GOSEC_ALLOW += G705:internal/console/console.go G602:internal/kafkaimport/kraft/records.go
 # The cancel functions are kept in a struct.
@@ -29,10 +31,10 @@ GOSEC_ALLOW += G402:internal/tlsconfig/options.go
 # A client verifies the chain and the host name itself, by the rules of Java.
 GOSEC_ALLOW += G402:internal/tlsconfig/client.go
 
-# Checks the packages of this module that the kaas binary is built from.
+# Checks the packages of this module that kaas and kaas-bench are built from.
 gosec: bin/gosec
 	bin/gosec -exclude '$(GOSEC_EXCLUDE)' -allow '$(GOSEC_ALLOW)' \
-		$$($(GO) list -deps -f '{{with .Module}}{{if .Main}}{{$$.Dir}}{{end}}{{end}}' ./cmd/kaas)
+		$$($(GO) list -deps -f '{{with .Module}}{{if .Main}}{{$$.Dir}}{{end}}{{end}}' ./cmd/kaas ./cmd/kaas-bench)
 
 bin/gosec: $(wildcard tools/gosec/*)
 	$(GO) -C tools/gosec build -o $(abspath $@) .

@@ -12,21 +12,25 @@ PACKAGER_FLAGS = -version '$(VERSION)' -time '$(SOURCE_DATE_EPOCH)'
 
 .PHONY: install uninstall dist image packages
 
-install: build
+install: build kaas-bench
 	mkdir -p '$(INSTALL_DIR)'
-	install -m 0755 kaas '$(INSTALL_DIR)/kaas'
+	install -m 0755 kaas kaas-bench '$(INSTALL_DIR)'
 
 uninstall:
-	rm -f '$(INSTALL_DIR)/kaas'
+	rm -f '$(INSTALL_DIR)/kaas' '$(INSTALL_DIR)/kaas-bench'
 
 # For each of ARCHS a .tar.gz, a .deb and an image archive, and SHA256SUMS. They replace the packages of earlier builds.
-dist: bin/dist $(ARCHS:%=bin/kaas-linux-%)
+dist: bin/dist $(ARCHS:%=bin/kaas-linux-%) $(ARCHS:%=bin/kaas-linux-%-bench)
 	bin/dist all $(PACKAGER_FLAGS) -out '$(DIST)' $(ARCHS:%=bin/kaas-linux-%)
 
 # Only an image archive: make image IMAGE=example/kaas:test [BINARY=path/to/kaas] [IMAGE_FILE=out.tar]
+# With BINARY, the image has no kaas-bench.
 IMAGE_FILE ?= bin/kaas.oci.tar
-image: bin/dist $(if $(BINARY),,build)
-	bin/dist image $(PACKAGER_FLAGS) -name '$(IMAGE)' -out '$(IMAGE_FILE)' '$(or $(BINARY),kaas)'
+image: bin/dist $(if $(BINARY),,build kaas-bench)
+	bin/dist image $(PACKAGER_FLAGS) -name '$(IMAGE)' -out '$(IMAGE_FILE)' $(if $(BINARY),'$(BINARY)',-bench kaas)
+
+bin/kaas-linux-%-bench: FORCE
+	GOOS=linux GOARCH=$* $(BUILD) -o $@ ./cmd/kaas-bench
 
 bin/kaas-linux-%: FORCE
 	GOOS=linux GOARCH=$* $(BUILD) -o $@ ./cmd/kaas

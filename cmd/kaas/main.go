@@ -6,8 +6,6 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
-
-	"kaas/bench"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -20,6 +18,9 @@ func run(args []string) int {
 	root.InitDefaultCompletionCmd()
 	refuseUnknownSubcommands(root)
 	err := checkArguments(root, args)
+	if err == nil {
+		err = forwardBench(root, args)
+	}
 	if err == nil {
 		err = root.Execute()
 	}
@@ -47,7 +48,7 @@ func rootCommand() *cobra.Command {
 		return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	})
 	root.AddCommand(append(clientCommands(), validateCommand())...)
-	root.AddCommand(brokerCommand(), operatorCommand(), crdsCommand(), trashCommand(), importCommand(), doctorCommand(), bench.Command(), versionCommand())
+	root.AddCommand(brokerCommand(), operatorCommand(), crdsCommand(), trashCommand(), importCommand(), doctorCommand(), benchCommand(), versionCommand())
 	root.AddCommand(backupCommand(), restoreCommand())
 	return root
 }

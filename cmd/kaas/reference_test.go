@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kaas/bench"
 	"kaas/internal/docs"
 )
 
@@ -20,7 +21,15 @@ func TestGeneratedCommandLine(t *testing.T) {
 	page := bytes.NewBufferString(docs.Header + "# Command line\n\n" +
 		"Every command prints its section of this page with `--help`. The exit status is 0 on success and 1 after an error,\nwhich is printed to stderr.\n\n" +
 		"| command | purpose |\n|---|---|\n")
-	commands := visibleCommands(rootCommand())
+	// The page shows the commands of an installation that has kaas-bench.
+	root := rootCommand()
+	partial, _, err := root.Find([]string{"bench"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	root.RemoveCommand(partial)
+	root.AddCommand(bench.Command())
+	commands := visibleCommands(root)
 	for _, cmd := range commands[1:] {
 		fmt.Fprintf(page, "| [`%s`](#%s) | %s |\n", cmd.CommandPath(), strings.ReplaceAll(cmd.CommandPath(), " ", "-"), cmd.Short)
 	}

@@ -22,6 +22,7 @@ func TestInstallFromGit(t *testing.T) {
 	installed := filepath.Join(stage, "opt/kaas/bin/kaas")
 	expectVersion(t, run(t, "", installed, "version"), run(t, clone, "git", "describe", "--tags", "--always"))
 	roundTripOnHost(t, installed)
+	expectBench(t, installed)
 	run(t, clone, "make", "uninstall", "DESTDIR="+stage, "PREFIX=/opt/kaas")
 	if left := run(t, stage, "find", ".", "-type", "f"); left != "" {
 		t.Errorf("make uninstall left %s", left)
@@ -54,6 +55,20 @@ func TestInstallFromArchive(t *testing.T) {
 	dir := unpackArchive(t, runtime.GOARCH)
 	expectVersion(t, run(t, "", filepath.Join(dir, "kaas"), "version"), checkoutVersion(t))
 	roundTripOnHost(t, filepath.Join(dir, "kaas"), filepath.Join(dir, "server.properties"))
+	expectBench(t, filepath.Join(dir, "kaas"))
+}
+
+// expectBench checks that an installed kaas finds the kaas-bench beside it, and is the broker that it measures.
+func expectBench(t *testing.T, program string) {
+	t.Helper()
+	program, err := filepath.EvalSymlinks(program)
+	must(t, err)
+	for _, command := range [][]string{{program, "bench"}, {program + "-bench"}} {
+		help := run(t, "", command[0], append(command[1:], "check", "--help")...)
+		if want := `(default "` + program + `")`; !strings.Contains(help, want) {
+			t.Errorf("the help of %v check lacks %s:\n%s", command, want, help)
+		}
+	}
 }
 
 func TestChecksumsAndArchitectures(t *testing.T) {
@@ -67,7 +82,11 @@ func TestChecksumsAndArchitectures(t *testing.T) {
 		if got := run(t, "", "dpkg-deb", "--field", deb, "Architecture"); got != arch || image.Architecture != arch {
 			t.Errorf("%s: the .deb says %s and the image says %s", arch, got, image.Architecture)
 		}
-		for _, path := range []string{unpackArchive(t, arch) + "/kaas", debRoot + "/usr/bin/kaas", imageRoot + "/usr/bin/kaas"} {
+		var programs []string
+		for _, dir := range []string{unpackArchive(t, arch), debRoot + "/usr/bin", imageRoot + "/usr/bin"} {
+			programs = append(programs, dir+"/kaas", dir+"/kaas-bench")
+		}
+		for _, path := range programs {
 			binary, err := elf.Open(path)
 			must(t, err)
 			if binary.Machine != machine || binary.Section(".interp") != nil {

@@ -139,7 +139,6 @@ var layers = []layer{
 	{dir: "internal/clientconfig", may: []string{"internal/jaas", "meta/config", "internal/tlsconfig", "internal/limits"}, modules: []string{"golang.org/x/oauth2", "github.com/twmb/franz-go"}, why: "Kafka client properties as franz-go options"},
 	{dir: "internal/cli", may: []string{"internal/textenc", "internal/limits", "internal/clientconfig"}, modules: []string{"golang.org/x/term", "golang.org/x/sys", "github.com/twmb/franz-go"}, why: "the client commands; they use the Kafka protocol alone"},
 	{dir: "internal/validate", may: []string{"policy", "meta/config", "meta", "kube/filestore", "kube", "internal/server", "internal/limits", "internal/cli"}, why: "kaas validate"},
-	{dir: "cmd/kaas", may: []string{"internal/doctor", "internal/validate", "internal/cli", "internal/backup", "internal/kafkaimport", "internal/volumecheck", "internal/lifecycle", "internal/strimzi", "internal/operator", "internal/kubeclient", "internal/crd", "bench", "internal/server", "internal/trash", "meta/config"}, modules: []string{"github.com/spf13/cobra"}, why: "flags and signals"},
 	{dir: "e2e/faults", why: "tests only"},
 	{dir: "e2e/faults/history", modules: []string{"github.com/anishathalye/porcupine"}, why: "checks what clients saw; it knows nothing of the broker"},
 	{dir: "e2e/kubernetes/brokers", why: "tests only"},
@@ -155,7 +154,8 @@ var layers = []layer{
 	{dir: "bench/baseline", why: "judges what was counted, and counts nothing"},
 	{dir: "bench/goals", modules: []string{"github.com/spf13/cobra"}, why: "reads what was measured, and measures nothing"},
 	{dir: "bench/record", may: []string{"bench/goals"}, modules: []string{"golang.org/x/sys/unix"}, why: "writes what was measured, and where"},
-	{dir: "bench", may: []string{"internal/kubeenv", "bench/baseline", "bench/generator", "bench/goals", "bench/record", "bench/rig"}, modules: []string{"github.com/twmb/franz-go", "github.com/spf13/cobra", "golang.org/x/sys/unix"}, why: "imports no room, so it cannot agree with a bug of one"},
+	{dir: "internal/benchcmd", may: []string{"bench/generator", "bench/rig"}, modules: []string{"github.com/spf13/cobra"}, why: "what kaas and kaas-bench share"},
+	{dir: "bench", may: []string{"internal/benchcmd", "internal/kubeenv", "bench/baseline", "bench/generator", "bench/goals", "bench/record", "bench/rig"}, modules: []string{"github.com/twmb/franz-go", "github.com/spf13/cobra", "golang.org/x/sys/unix"}, why: "imports no room, so it cannot agree with a bug of one"},
 	{dir: "bench/commitbench", modules: []string{"golang.org/x/sys/unix"}, why: "system calls of its own: what it measures is below kaas"},
 	{dir: "e2e/process", why: "programs under test, whatever they are"},
 	{dir: "e2e/pipeline", may: []string{"e2e/process"}, modules: []string{"github.com/twmb/franz-go"}, why: "an exactly-once load for tests"},
@@ -168,6 +168,10 @@ var layers = []layer{
 	{dir: "e2e/kubernetes/run", may: []string{"internal/kubeenv"}, why: "runs a program with an API server"},
 	{dir: "e2e/kubernetes/users", why: "tests only"},
 	{dir: "e2e", may: []string{"e2e/process"}, modules: []string{"github.com/twmb/franz-go"}, why: "imports no room, so it cannot agree with a bug of one"},
+
+	// The programs.
+	{dir: "cmd/kaas", may: []string{"internal/doctor", "internal/validate", "internal/cli", "internal/backup", "internal/kafkaimport", "internal/volumecheck", "internal/lifecycle", "internal/strimzi", "internal/operator", "internal/kubeclient", "internal/crd", "bench/generator", "internal/benchcmd", "internal/server", "internal/trash", "meta/config"}, modules: []string{"github.com/spf13/cobra"}, why: "flags and signals"},
+	{dir: "cmd/kaas-bench", may: []string{"bench", "internal/benchcmd"}, modules: []string{"github.com/spf13/cobra"}, why: "the benchmarks, which only developers need"},
 }
 
 func TestLayers(t *testing.T) {
@@ -223,7 +227,7 @@ func TestLayersGoDownOnly(t *testing.T) {
 			if !ok {
 				t.Errorf("layer %s may import %s, which is not listed", l.dir, lower)
 			}
-			if at >= rank[l.dir] && lower != "bench" {
+			if at >= rank[l.dir] {
 				t.Errorf("layer %s may import %s, which stands above it", l.dir, lower)
 			}
 			if slices.Contains(siblings, l.dir) && slices.Contains(siblings, lower) {

@@ -41,7 +41,7 @@ func tarOf(entries []entry, modified time.Time) ([]byte, error) {
 // packArchive returns a .tar.gz with one directory.
 func packArchive(b build) ([]byte, error) {
 	dir := b.baseName() + "/"
-	entries := []entry{{name: dir, mode: 0o755}, {name: dir + "kaas", mode: 0o755, data: b.binary}}
+	entries := []entry{{name: dir, mode: 0o755}, {name: dir + "kaas", mode: 0o755, data: b.binary}, {name: dir + "kaas-bench", mode: 0o755, data: b.bench}}
 	for _, source := range []string{readmePath, configPath, unitPath} {
 		data, err := os.ReadFile(source)
 		if err != nil {

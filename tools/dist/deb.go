@@ -31,6 +31,7 @@ func packDeb(b build) ([]byte, error) {
 			Depends: []string{"passwd", "init-system-helpers"}, // useradd, deb-systemd-invoke
 			Contents: files.Contents{
 				file(b.path, "/usr/bin/kaas", files.TypeFile, 0o755),
+				file(b.benchPath(), "/usr/bin/kaas-bench", files.TypeFile, 0o755),
 				file(unitPath, "/usr/lib/systemd/system/kaas.service", files.TypeFile, 0o644),
 				file(configPath, "/etc/kaas/server.properties", files.TypeConfigNoReplace, 0o644),
 				file(readmePath, "/usr/share/doc/kaas/README.md", files.TypeFile, 0o644),

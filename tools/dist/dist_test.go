@@ -67,14 +67,18 @@ func TestImageLoadsUnderItsName(t *testing.T) {
 
 func TestBadInputWritesNothing(t *testing.T) {
 	good := fakeBinary(t, elf.EM_X86_64, elf.PT_LOAD)
+	mixed := fakeBinary(t, elf.EM_X86_64, elf.PT_LOAD)
+	must(t, os.Rename(fakeBinary(t, elf.EM_AARCH64, elf.PT_LOAD), mixed+"-bench"))
 	for want, args := range map[string][]string{
-		"CGO_ENABLED=0":      {fakeBinary(t, elf.EM_X86_64, elf.PT_INTERP)},
-		"amd64 and arm64":    {fakeBinary(t, elf.EM_RISCV, elf.PT_LOAD)},
-		"not a Linux binary": {"main.go"},
-		"NAME:TAG":           {"-name", "kaas", good},
-		"lowercase":          {"-name", "Kaas:1", good},
-		"file name":          {"-version", "../1", good},
-		"usage":              {good, good},
+		"CGO_ENABLED=0":       {fakeBinary(t, elf.EM_X86_64, elf.PT_INTERP)},
+		"amd64 and arm64":     {fakeBinary(t, elf.EM_RISCV, elf.PT_LOAD)},
+		"not a Linux binary":  {"main.go"},
+		"NAME:TAG":            {"-name", "kaas", good},
+		"lowercase":           {"-name", "Kaas:1", good},
+		"file name":           {"-version", "../1", good},
+		"kaas-bench: no such": {"-bench", good},
+		"is for arm64, but":   {"-bench", mixed},
+		"usage":               {good, good},
 	} {
 		out := filepath.Join(t.TempDir(), "image.tar")
 		if err := run(append([]string{"image", "-out", out}, args...)); err == nil || !strings.Contains(err.Error(), want) {
@@ -89,6 +93,7 @@ func TestBadInputWritesNothing(t *testing.T) {
 func TestRebuildIsReproducibleAndRemovesOnlyItsOwnFiles(t *testing.T) {
 	t.Chdir("../..")
 	dir, program := t.TempDir(), fakeBinary(t, elf.EM_X86_64, elf.PT_LOAD)
+	must(t, os.Link(program, program+"-bench"))
 	foreign := filepath.Join(dir, "kaas_kept_linux_amd64.deb")
 	must(t, os.WriteFile(foreign, nil, 0o644))
 	pack := func(version string) string {

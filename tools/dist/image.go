@@ -62,6 +62,9 @@ func newImage(b build) (v1.Image, error) {
 		{name: "usr/bin/", mode: 0o755},
 		{name: "usr/bin/kaas", mode: 0o755, data: b.binary},
 	}
+	if b.bench != nil {
+		entries = append(entries, entry{name: "usr/bin/kaas-bench", mode: 0o755, data: b.bench})
+	}
 	// A new named volume gets the owner and mode of the directory that it covers. These are the places
 	// of the common Kafka images. Group 0 is the group of any other --user.
 	for _, dir := range []string{"bitnami/", "bitnami/kafka/", "bitnami/kafka/data/", "data/", "kafka/", "kafka/data/",

@@ -2,8 +2,9 @@
 // or `make image`.
 //
 //	dist all   -version V -time SECONDS -out DIR BINARY...
-//	dist image -version V -time SECONDS -out FILE [-name NAME:TAG] BINARY
+//	dist image -version V -time SECONDS -out FILE [-name NAME:TAG] [-bench] BINARY
 //
+// The file BINARY-bench is packed as kaas-bench: always by all, and by image with -bench.
 // The architecture is read from each binary. Equal inputs give equal bytes.
 package main
 
@@ -31,10 +32,13 @@ const (
 type build struct {
 	path    string
 	binary  []byte
+	bench   []byte // kaas-bench; an image may have none
 	arch    string // Go, Debian and OCI agree on amd64 and arm64
 	version string
 	time    time.Time
 }
+
+func (b build) benchPath() string { return b.path + "-bench" }
 
 func (b build) baseName() string { return "kaas_" + b.version + "_linux_" + b.arch }
 
@@ -67,6 +71,7 @@ func run(args []string) error {
 	seconds := flags.Int64("time", time.Now().Unix(), "time of all files, in seconds since 1970")
 	out := flags.String("out", "", "directory (all) or file (image) to write")
 	name := flags.String("name", "", "NAME:TAG for the command image (default kaas:VERSION)")
+	bench := flags.Bool("bench", false, "the command image also packs BINARY-bench, as kaas-bench")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
@@ -80,11 +85,17 @@ func run(args []string) error {
 	for _, path := range flags.Args() {
 		b := build{path: path, version: *version, time: time.Unix(*seconds, 0).UTC()}
 		var err error
-		if b.binary, err = os.ReadFile(path); err != nil {
+		if b.binary, b.arch, err = readBinary(path); err != nil {
 			return err
 		}
-		if b.arch, err = architecture(b.binary); err != nil {
-			return fmt.Errorf("%s: %w", path, err)
+		if *bench || args[0] == "all" {
+			var arch string
+			if b.bench, arch, err = readBinary(b.benchPath()); err != nil {
+				return err
+			}
+			if arch != b.arch {
+				return fmt.Errorf("%s is for %s, but %s is for %s", b.benchPath(), arch, path, b.arch)
+			}
 		}
 		builds = append(builds, b)
 	}
@@ -96,6 +107,16 @@ func run(args []string) error {
 		return err
 	}
 	return writeFile(*out, image)
+}
+
+func readBinary(path string) (binary []byte, arch string, err error) {
+	if binary, err = os.ReadFile(path); err != nil {
+		return nil, "", err
+	}
+	if arch, err = architecture(binary); err != nil {
+		return nil, "", fmt.Errorf("%s: %w", path, err)
+	}
+	return binary, arch, nil
 }
 
 // architecture also refuses a dynamically linked binary: the image has no C library.
