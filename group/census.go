@@ -26,13 +26,14 @@ func (m *Machine) Count() Census {
 		for _, partitions := range g.offsets.topics {
 			c.Offsets += int64(len(partitions))
 		}
-		if g.consumer != nil {
-			c.Consumer[g.consumer.state()]++
-			c.ConsumerMembers += int64(len(g.consumer.members))
-			continue
+		switch s := g.membership.summary(); s.groupType {
+		case typeClassic:
+			c.Classic[s.state]++
+			c.ClassicMembers += int64(s.members)
+		case typeConsumer:
+			c.Consumer[s.state]++
+			c.ConsumerMembers += int64(s.members)
 		}
-		c.Classic[g.state.String()]++
-		c.ClassicMembers += int64(len(g.members))
 	}
 	return c
 }

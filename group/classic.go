@@ -32,26 +32,17 @@ func (s state) String() string {
 	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}[s]
 }
 
-// group is one group. offsets, recorded and loadedValue are durable (changed by
-// Replay only); the rest is volatile.
-type group struct {
-	id      string
-	offsets offsets
-	// recorded: the newest metadata record in the log is no tombstone.
-	recorded bool
-	// loadedValue is that record while the shard is loading.
-	loadedValue []byte
-	// consumer is set for a group of the consumer protocol: then everything below is
-	// as in an empty group. Made and dropped by Replay.
-	consumer *consumerGroup
+// classicGroup is a group of the classic protocol, or one that only has offsets. Its own fields
+// are volatile.
+type classicGroup struct {
+	*group
 
-	state         state
-	previousState state
-	stateSinceMs  int64  // wall clock of the last transition; -1 for a group of which only offsets are known
-	protocolType  string // "": used for offsets only, so far
-	protocol      string // chosen by votes; "" until the first rebalance ended
-	generation    int32
-	leader        string // member id
+	state        state
+	stateSinceMs int64  // wall clock of the last transition; -1 for a group of which only offsets are known
+	protocolType string // "": used for offsets only, so far
+	protocol     string // chosen by votes; "" until the first rebalance ended
+	generation   int32
+	leader       string // member id
 
 	members map[string]*member // by member id
 	static  map[string]string  // member id by group.instance.id
@@ -73,16 +64,41 @@ type group struct {
 	syncExpiry coord.Timer
 }
 
-func newGroup(id string) *group {
-	return &group{
-		id: id, stateSinceMs: -1, initialLeftMs: -1,
+func (m *Machine) newClassicGroup(of *group) *classicGroup {
+	g := &classicGroup{
+		group: of, stateSinceMs: -1, initialLeftMs: -1,
 		members: map[string]*member{}, static: map[string]string{}, pending: map[string]*pendingMember{}, votes: map[string]int{},
 	}
+	g.rebalance.Fire = func(t *coord.Turn) { m.rebalanceTimer(t, g) }
+	g.syncExpiry.Fire = func(t *coord.Turn) { m.syncExpired(t, g) }
+	return g
 }
 
-type protocol struct {
-	name     string
-	metadata []byte
+func (g *classicGroup) summary() summary {
+	return summary{typeClassic, g.protocolType, g.state.String(), len(g.members), len(g.pending)}
+}
+
+func (g *classicGroup) occupied() bool { return g.state != stateEmpty }
+
+func (g *classicGroup) tombstones() []coord.Record { return nil }
+
+// stop cancels the timers of a group that is dropped or replaced.
+func (g *classicGroup) stop(t *coord.Turn) {
+	t.Cancel(&g.rebalance)
+	t.Cancel(&g.syncExpiry)
+	for _, mem := range g.members {
+		t.Cancel(&mem.session.Timer)
+	}
+	g.dropPending(t)
+	g.state = stateDead
+}
+
+// dropPending forgets the ids that nobody has come back with.
+func (g *classicGroup) dropPending(t *coord.Turn) {
+	for _, p := range g.pending {
+		t.Cancel(&p.session)
+	}
+	clear(g.pending)
 }
 
 // member is one member of a group.
@@ -95,7 +111,7 @@ type member struct {
 
 	sessionTimeoutMs   int32
 	rebalanceTimeoutMs int32
-	protocols          []protocol // by preference
+	protocols          []consumerlog.Protocol // by preference
 	assignment         []byte
 
 	// isNew: it has never been answered a generation, so it cannot heartbeat.
@@ -108,11 +124,7 @@ type member struct {
 	join func(*kmsg.JoinGroupResponse)
 	sync func(*kmsg.SyncGroupResponse)
 
-	// deadlineMs is when the member is given up. The timer may be armed earlier (it
-	// then looks and re-arms), so that a heartbeat only writes a number.
-	deadlineMs int64
-	armedMs    int64
-	session    coord.Timer
+	session session
 }
 
 // pendingMember was handed a member id (error 79) and has not joined with it.
@@ -131,8 +143,8 @@ func (m *member) instance() *string {
 // metadata of the member for a protocol. It is never null: Java decodes it as bytes.
 func (m *member) metadata(name string) []byte {
 	for i := range m.protocols {
-		if m.protocols[i].name == name {
-			return m.protocols[i].metadata
+		if m.protocols[i].Name == name {
+			return m.protocols[i].Metadata
 		}
 	}
 	return []byte{}
@@ -140,8 +152,8 @@ func (m *member) metadata(name string) []byte {
 
 // matches says whether a join repeats what the member said before.
 func (m *member) matches(protocols []kmsg.JoinGroupRequestProtocol) bool {
-	return slices.EqualFunc(m.protocols, protocols, func(a protocol, b kmsg.JoinGroupRequestProtocol) bool {
-		return a.name == b.Name && bytes.Equal(a.metadata, b.Metadata)
+	return slices.EqualFunc(m.protocols, protocols, func(a consumerlog.Protocol, b kmsg.JoinGroupRequestProtocol) bool {
+		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
 
@@ -160,17 +172,14 @@ func (m *member) answerSync(r *kmsg.SyncGroupResponse) {
 }
 
 // ordered lists the members in the order in which they joined.
-func (g *group) ordered() []*member {
-	members := make([]*member, 0, len(g.members))
-	for _, mem := range g.members {
-		members = append(members, mem)
-	}
+func (g *classicGroup) ordered() []*member {
+	members := slices.AppendSeq(make([]*member, 0, len(g.members)), maps.Values(g.members))
 	slices.SortFunc(members, func(a, b *member) int { return cmp.Compare(a.number, b.number) })
 	return members
 }
 
 // add puts a member in; the first one leads.
-func (g *group) add(mem *member) {
+func (g *classicGroup) add(mem *member) {
 	g.joined++
 	mem.number = g.joined
 	g.members[mem.id] = mem
@@ -188,7 +197,7 @@ func (g *group) add(mem *member) {
 
 // remove takes a member out; whoever is left first leads. Parked requests and
 // timers are the caller's business.
-func (g *group) remove(mem *member) {
+func (g *classicGroup) remove(mem *member) {
 	delete(g.members, mem.id)
 	if mem.isStatic && g.static[mem.instanceID] == mem.id {
 		delete(g.static, mem.instanceID)
@@ -204,16 +213,16 @@ func (g *group) remove(mem *member) {
 }
 
 // electAnyLeader lets whoever has been here longest lead when nobody does.
-func (g *group) electAnyLeader() {
+func (g *classicGroup) electAnyLeader() {
 	if rest := g.ordered(); g.leader == "" && len(rest) > 0 {
 		g.leader = rest[0].id
 	}
 }
 
 // countVotes keeps how many members support each protocol.
-func (g *group) countVotes(mem *member, delta int) {
+func (g *classicGroup) countVotes(mem *member, delta int) {
 	for i := range mem.protocols {
-		if name := mem.protocols[i].name; !slices.ContainsFunc(mem.protocols[:i], func(p protocol) bool { return p.name == name }) {
+		if name := mem.protocols[i].Name; !slices.ContainsFunc(mem.protocols[:i], func(p consumerlog.Protocol) bool { return p.Name == name }) {
 			if g.votes[name] += delta; g.votes[name] == 0 {
 				delete(g.votes, name)
 			}
@@ -223,7 +232,7 @@ func (g *group) countVotes(mem *member, delta int) {
 
 // park keeps a join until the rebalance ends. A join that is parked already is
 // from a connection that the client has given up: it is told to come again.
-func (g *group) park(mem *member, done func(*kmsg.JoinGroupResponse)) {
+func (g *classicGroup) park(mem *member, done func(*kmsg.JoinGroupResponse)) {
 	if mem.join != nil {
 		old := mem.join
 		mem.join = done
@@ -235,7 +244,7 @@ func (g *group) park(mem *member, done func(*kmsg.JoinGroupResponse)) {
 }
 
 // unpark answers a parked join.
-func (g *group) unpark(mem *member, r *kmsg.JoinGroupResponse) {
+func (g *classicGroup) unpark(mem *member, r *kmsg.JoinGroupResponse) {
 	if mem.join != nil {
 		g.waiting--
 		mem.answerJoin(r)
@@ -243,7 +252,7 @@ func (g *group) unpark(mem *member, r *kmsg.JoinGroupResponse) {
 }
 
 // supports says whether a member with these protocols fits into the group.
-func (g *group) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
+func (g *classicGroup) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	if len(g.members) == 0 {
 		return protocolType != "" && len(protocols) > 0
 	}
@@ -255,11 +264,11 @@ func (g *group) supports(protocolType string, protocols []kmsg.JoinGroupRequestP
 // selectProtocol lets every member vote for the first of its protocols that all
 // members support. Most votes win, and among equals the one that Kafka's table of
 // votes, a Java HashMap, has first: range before roundrobin.
-func (g *group) selectProtocol() string {
+func (g *classicGroup) selectProtocol() string {
 	votes := map[string]int{}
 	for _, mem := range g.members {
 		for i := range mem.protocols {
-			if name := mem.protocols[i].name; g.votes[name] == len(g.members) {
+			if name := mem.protocols[i].Name; g.votes[name] == len(g.members) {
 				votes[name]++
 				break
 			}
@@ -275,7 +284,7 @@ func (g *group) selectProtocol() string {
 }
 
 // rebalanceTimeoutMs is the longest that any member asks for.
-func (g *group) rebalanceTimeoutMs() int64 {
+func (g *classicGroup) rebalanceTimeoutMs() int64 {
 	longest := int32(0)
 	for _, mem := range g.members {
 		longest = max(longest, mem.rebalanceTimeoutMs)
@@ -283,13 +292,13 @@ func (g *group) rebalanceTimeoutMs() int64 {
 	return int64(longest)
 }
 
-func (g *group) transition(t *coord.Turn, to state) {
-	g.previousState, g.state, g.stateSinceMs = g.state, to, t.WallMs
+func (g *classicGroup) transition(t *coord.Turn, to state) {
+	g.state, g.stateSinceMs = to, t.WallMs
 }
 
 // validate checks who asks (ClassicGroup.validateMember): a static member must
 // own its instance id, and everybody must be a member.
-func (g *group) validate(memberID string, instanceID *string) int16 {
+func (g *classicGroup) validate(memberID string, instanceID *string) int16 {
 	if instanceID != nil {
 		switch owner, ok := g.static[*instanceID]; {
 		case !ok:
@@ -304,8 +313,17 @@ func (g *group) validate(memberID string, instanceID *string) int16 {
 	return 0
 }
 
+// validateIn also requires the current generation.
+func (g *classicGroup) validateIn(generation int32, memberID string, instanceID *string) int16 {
+	code := g.validate(memberID, instanceID)
+	if code == 0 && generation != g.generation {
+		return codeIllegalGeneration
+	}
+	return code
+}
+
 // updateSubscribedTopics reads the subscriptions of a "consumer" group.
-func (g *group) updateSubscribedTopics() {
+func (g *classicGroup) updateSubscribedTopics() {
 	g.subscribed = nil
 	if g.protocolType != consumerProtocolType || len(g.members) == 0 {
 		return
@@ -325,10 +343,7 @@ func (g *group) updateSubscribedTopics() {
 
 // subscribesTo says whether an offset of the topic is in use. What cannot be read
 // counts as in use.
-func (g *group) subscribesTo(topic string) bool {
-	if g.consumer != nil {
-		return g.consumer.subscribesTo(topic)
-	}
+func (g *classicGroup) subscribesTo(topic string) bool {
 	if len(g.members) == 0 || g.protocolType != consumerProtocolType {
 		return false
 	}
@@ -337,4 +352,50 @@ func (g *group) subscribesTo(topic string) bool {
 	}
 	_, ok := g.subscribed[topic]
 	return ok
+}
+
+// admitCommit is ClassicGroup.validateOffsetCommit. A commit is also a sign of life.
+func (g *classicGroup) admitCommit(m *Machine, t *coord.Turn, req *kmsg.OffsetCommitRequest) int16 {
+	if req.Generation < 0 && g.state == stateEmpty {
+		return 0
+	}
+	if req.Generation < 0 && req.MemberID == unknownMemberID && req.InstanceID == nil {
+		return codeUnknownMemberID // somebody outside the group, which has members
+	}
+	if code := g.validateIn(req.Generation, req.MemberID, req.InstanceID); code != 0 {
+		return code
+	}
+	if g.state == stateCompletingRebalance {
+		return codeRebalanceInProgress // the member does not know yet what it will own
+	}
+	m.touch(t, g.members[req.MemberID])
+	return 0
+}
+
+func (g *classicGroup) checkTxnCommit(_ *Machine, req *kmsg.TxnOffsetCommitRequest) int16 {
+	if req.Generation < 0 && g.state == stateEmpty {
+		return 0
+	}
+	return g.validateIn(req.Generation, req.MemberID, req.InstanceID)
+}
+
+// checkFetch accepts everybody: members of classic groups do not say who they are.
+func (g *classicGroup) checkFetch(*string, int32) int16 { return 0 }
+
+func (g *classicGroup) checkOffsetDelete() int16 {
+	if g.occupied() && g.protocolType != consumerProtocolType {
+		return codeNonEmptyGroup
+	}
+	return 0
+}
+
+func (g *classicGroup) retainedSince(topic string, commitMs int64) (int64, bool) {
+	switch {
+	case g.protocolType == "": // consumers that assign by hand
+		return commitMs, true
+	case g.state == stateEmpty && g.stateSinceMs >= 0: // from when the last member left
+		return g.stateSinceMs, true
+	}
+	// A living group's offset expires if the group no longer reads the topic.
+	return commitMs, g.state == stateEmpty || g.state == stateStable && g.protocolType == consumerProtocolType && g.subscribed != nil && !g.subscribesTo(topic)
 }

@@ -2,7 +2,6 @@ package group
 
 import (
 	"kaas/coord"
-	"kaas/group/assignor"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -18,91 +17,68 @@ const (
 // topics: every topic of the request exists, with name and id both set. All
 // offsets of one request stand in one batch of the log.
 func (m *Machine) OffsetCommit(t *coord.Turn, req *kmsg.OffsetCommitRequest, done func(*kmsg.OffsetCommitResponse)) {
-	g := m.groups[req.Group]
-	if code := m.checkCommit(g, req); code != 0 {
+	if code := m.admitCommit(t, req); code != 0 {
 		done(CommitResponse(req, code))
 		return
-	}
-	if g != nil {
-		if mem := g.members[req.MemberID]; mem != nil {
-			m.touch(t, mem) // committing is a sign of life
-		}
 	}
 	response := CommitResponse(req, 0)
 	expireMs := noExpiry
 	if req.Version >= commitRetentionFrom && req.Version <= commitRetentionTo && req.RetentionTimeMillis >= 0 {
 		expireMs = t.WallMs + req.RetentionTimeMillis
 	}
-	var records []coord.Record
-	room := t.Room()
+	b := commitBatch{group: req.Group, room: t.Room()}
 	for i := range req.Topics {
 		topic := &req.Topics[i]
 		for j := range topic.Partitions {
 			p := &topic.Partitions[j]
 			o := offset{offset: p.Offset, leaderEpoch: p.LeaderEpoch, commitMs: t.WallMs, expireMs: expireMs, topicID: topic.TopicID}
-			if p.Metadata != nil {
-				o.metadata = *p.Metadata
-			}
-			if m.metadataTooLarge(p.Metadata) {
-				response.Topics[i].Partitions[j].ErrorCode = codeOffsetMetadataTooLarge
-				continue
-			}
-			if room >= 0 { // beyond it the emit fails anyway, and each record repeats the group id
-				records = append(records, offsetRecord(req.Group, topic.Topic, p.Partition, &o))
-				room -= records[len(records)-1].Bytes()
-			}
+			response.Topics[i].Partitions[j].ErrorCode = m.addOffset(&b, topic.Topic, p.Partition, o, p.Metadata)
 		}
 	}
-	if len(records) > 0 {
-		if err := t.Emit(records...); err != nil {
+	if len(b.records) > 0 {
+		if err := t.Emit(b.records...); err != nil {
 			done(CommitResponse(req, codeInvalidCommitSize))
 			return
 		}
-		m.counts.Commits.Add(int64(len(records)))
+		m.counts.Commits.Add(int64(len(b.records)))
 	}
 	reply(t, done, response, func(code int16) *kmsg.OffsetCommitResponse { return CommitResponse(req, code) })
 }
 
-// checkCommit says whether this member may commit now (ClassicGroup.validateOffsetCommit).
-func (m *Machine) checkCommit(g *group, req *kmsg.OffsetCommitRequest) int16 {
-	if g == nil {
-		switch {
-		case req.Generation < 0:
-			return 0 // a consumer that assigns by hand; its first commit makes the group
-		case req.Version >= commitNamesUnknownGroup:
-			return codeGroupIDNotFound
-		default:
-			return codeIllegalGeneration
-		}
+// admitCommit says whether this member may commit now.
+func (m *Machine) admitCommit(t *coord.Turn, req *kmsg.OffsetCommitRequest) int16 {
+	if g := m.groups[req.Group]; g != nil {
+		return g.membership.admitCommit(m, t, req)
 	}
-	if g.consumer != nil {
-		return g.consumer.consumerCommit(req.MemberID, req.Generation, req.Version >= commitNamesUnknownGroup, func(had func(assignor.TopicID, int32) bool) bool {
-			for i := range req.Topics {
-				for j := range req.Topics[i].Partitions {
-					p := &req.Topics[i].Partitions[j]
-					if !m.metadataTooLarge(p.Metadata) && !had(req.Topics[i].TopicID, p.Partition) {
-						return false
-					}
-				}
-			}
-			return true
-		})
-	}
-	if req.Generation < 0 && g.state == stateEmpty {
-		return 0
-	}
-	if req.Generation < 0 && req.MemberID == unknownMemberID && req.InstanceID == nil {
-		return codeUnknownMemberID // somebody outside the group, which has members
-	}
-	if code := g.validate(req.MemberID, req.InstanceID); code != 0 {
-		return code
-	}
+	return commitWithoutGroup(req.Generation, req.Version >= commitNamesUnknownGroup)
+}
+
+func commitWithoutGroup(generation int32, namesUnknownGroup bool) int16 {
 	switch {
-	case req.Generation != g.generation:
-		return codeIllegalGeneration
-	case g.state == stateCompletingRebalance:
-		// The member does not know yet what it will own.
-		return codeRebalanceInProgress
+	case generation < 0:
+		return 0 // a consumer that assigns by hand; its first commit makes the group
+	case namesUnknownGroup:
+		return codeGroupIDNotFound
+	}
+	return codeIllegalGeneration
+}
+
+// commitBatch collects the offset records of one commit request.
+type commitBatch struct {
+	group   string
+	records []coord.Record
+	room    int
+}
+
+// addOffset returns the error code for the partition.
+func (m *Machine) addOffset(b *commitBatch, topic string, partition int32, o offset, metadata *string) int16 {
+	if m.metadataTooLarge(metadata) {
+		return codeOffsetMetadataTooLarge
+	}
+	if b.room >= 0 { // beyond it the emit fails anyway, and each record repeats the group id
+		o.metadata = orEmpty(metadata)
+		b.records = append(b.records, offsetRecord(b.group, topic, partition, &o))
+		b.room -= b.records[len(b.records)-1].Bytes()
 	}
 	return 0
 }

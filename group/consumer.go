@@ -37,9 +37,11 @@ const (
 	consumerStable      = "Stable"
 )
 
-// consumerGroup is what a group of the consumer protocol (KIP-848) has beside its
-// offsets. Everything but the last fields is durable: changed by Replay only.
+// consumerGroup is a group of the consumer protocol (KIP-848).
+// Everything but the last fields is durable: changed by Replay only.
 type consumerGroup struct {
+	*group
+
 	epoch           int32 // rises with each change of members, subscriptions or topics
 	metadataHash    int64 // of the subscribed topics, see subscriptionHash
 	assignmentEpoch int32 // the epoch that the plan was made for
@@ -79,11 +81,7 @@ type consumerMember struct {
 	assigned      ownedPartitions
 	revoking      ownedPartitions
 
-	// deadlineMs is when the session ends; the timer may be armed earlier, as for
-	// classic members.
-	deadlineMs int64
-	armedMs    int64
-	session    coord.Timer
+	session session
 	// revocation runs while a member must give partitions up, and for classic members
 	// while they are asked to join again.
 	revocation coord.Timer
@@ -94,11 +92,29 @@ type consumerMember struct {
 // ownedPartitions are partitions of topics with the epochs at which they were given.
 type ownedPartitions map[assignor.TopicID]map[int32]int32
 
-func newConsumerGroup() *consumerGroup {
+func newConsumerGroup(of *group) *consumerGroup {
 	return &consumerGroup{
-		members: map[string]*consumerMember{}, static: map[string]string{}, names: map[string]int{}, targets: map[string]assignor.Partitions{},
+		group: of, members: map[string]*consumerMember{}, static: map[string]string{}, names: map[string]int{}, targets: map[string]assignor.Partitions{},
 		owners: map[assignor.TopicID]map[int32]string{}, regexes: map[string]*regexTopics{},
 	}
+}
+
+func (c *consumerGroup) summary() summary {
+	return summary{groupType: typeConsumer, protocolType: consumerProtocolType, state: c.state(), members: len(c.members)}
+}
+
+func (c *consumerGroup) occupied() bool { return len(c.members) > 0 }
+
+// installed is false before the group's first record, and after it was deleted or converted.
+func (c *consumerGroup) installed() bool { return c.membership == c }
+
+// named finds the member of a request. An instance id decides, and fences other member ids.
+func (c *consumerGroup) named(memberID string, instanceID *string) (mem *consumerMember, fenced bool) {
+	if instanceID == nil {
+		return c.members[memberID], false
+	}
+	mem = c.members[c.static[*instanceID]]
+	return mem, mem != nil && mem.id != memberID
 }
 
 // state is computed when asked for: it is shown, never decided upon.
@@ -119,10 +135,7 @@ func (c *consumerGroup) state() string {
 
 // ordered lists the members by id.
 func (c *consumerGroup) ordered() []*consumerMember {
-	members := make([]*consumerMember, 0, len(c.members))
-	for _, mem := range c.members {
-		members = append(members, mem)
-	}
+	members := slices.AppendSeq(make([]*consumerMember, 0, len(c.members)), maps.Values(c.members))
 	slices.SortFunc(members, func(a, b *consumerMember) int { return strings.Compare(a.id, b.id) })
 	return members
 }

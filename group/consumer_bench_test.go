@@ -72,7 +72,7 @@ func (b *bigGroup) settle(tb testing.TB) (rounds int) {
 	for i := range bigMembers {
 		b.beat(tb, i, true)
 	}
-	for rounds = 1; b.steps.Machine.groups["g"].consumer.state() != consumerStable; rounds++ {
+	for rounds = 1; b.steps.Machine.groups["g"].consumer().state() != consumerStable; rounds++ {
 		b.nowMs += 1_000
 		for i := range bigMembers {
 			b.beat(tb, i, true)

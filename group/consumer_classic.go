@@ -18,12 +18,19 @@ import (
 // them too. JoinGroup is their heartbeat that says what they own, and its generation
 // is their member epoch; SyncGroup fetches what they have.
 
-// joinConsumer handles JoinGroup for a consumer group with members.
-func (m *Machine) joinConsumer(t *coord.Turn, g *group, client Client, req *kmsg.JoinGroupRequest, done func(*kmsg.JoinGroupResponse)) {
-	response, code := m.classicBeat(t, g, client, req)
-	if g := m.groups[req.Group]; g != nil {
-		m.dropIfVoid(t, g)
+// joinGroup adds a classic member. An empty group becomes a classic group and keeps its offsets.
+func (c *consumerGroup) joinGroup(m *Machine, t *coord.Turn, client Client, req *kmsg.JoinGroupRequest, done func(*kmsg.JoinGroupResponse)) {
+	if !c.occupied() {
+		if req.MemberID != unknownMemberID {
+			done(JoinError(codeUnknownMemberID, req.MemberID))
+		} else if m.emitTombstones(t, c.group, c.tombstones()); c.installed() {
+			done(JoinError(codeUnknownServerError, req.MemberID)) // emitTombstones has logged why
+		} else {
+			c.membership.joinGroup(m, t, client, req, done)
+		}
+		return
 	}
+	response, code := m.classicBeat(t, c, client, req)
 	if code != 0 {
 		memberID := "" // as in Kafka, which has no group to look it up in
 		if response != nil {
@@ -35,8 +42,7 @@ func (m *Machine) joinConsumer(t *coord.Turn, g *group, client Client, req *kmsg
 	reply(t, done, response, func(code int16) *kmsg.JoinGroupResponse { return JoinError(code, req.MemberID) })
 }
 
-func (m *Machine) classicBeat(t *coord.Turn, g *group, client Client, req *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse, int16) {
-	c := g.consumer
+func (m *Machine) classicBeat(t *coord.Turn, c *consumerGroup, client Client, req *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse, int16) {
 	r := kmsg.NewPtrJoinGroupResponse()
 	r.MemberID = req.MemberID
 	if req.MemberID == unknownMemberID {
@@ -45,7 +51,7 @@ func (m *Machine) classicBeat(t *coord.Turn, g *group, client Client, req *kmsg.
 	switch {
 	case strings.EqualFold(m.config.ConsumerMigrationPolicy, migrateNever):
 		return nil, codeInconsistentProtocol
-	case g.full(m.config.ConsumerMaxSize, req.MemberID, req.InstanceID):
+	case full(c.members, c.static, m.config.ConsumerMaxSize, req.MemberID, req.InstanceID):
 		return nil, codeGroupMaxSizeReached
 	case !c.supports(req):
 		return nil, codeInconsistentProtocol
@@ -64,7 +70,7 @@ func (m *Machine) classicBeat(t *coord.Turn, g *group, client Client, req *kmsg.
 	last := mem != nil && req.InstanceID != nil && !mem.isClassic() && c.classic() == len(c.members)-1 &&
 		m.migrates(migrateDown) && int64(len(c.members)) <= int64(m.config.MaxSize)
 	if mem != nil && mem.id != r.MemberID {
-		if err := m.replaceConsumer(t, g, mem, r.MemberID); err != nil {
+		if err := m.replaceConsumer(t, c, mem, r.MemberID); err != nil {
 			return nil, err.code
 		}
 		mem = c.members[r.MemberID]
@@ -81,17 +87,17 @@ func (m *Machine) classicBeat(t *coord.Turn, g *group, client Client, req *kmsg.
 	for i := range req.Protocols {
 		said.Classic.Protocols = append(said.Classic.Protocols, consumerlog.Protocol{Name: req.Protocols[i].Name, Metadata: bytes.Clone(req.Protocols[i].Metadata)})
 	}
-	changed, err := m.recordSaid(t, g, mem, r.MemberID, said)
+	changed, err := m.recordSaid(t, c, mem, r.MemberID, said)
 	if err != nil {
 		return nil, err.code
 	}
-	mem = g.consumer.members[r.MemberID]
+	mem = c.members[r.MemberID]
 	if last {
-		r.Generation, err = m.replaceLast(t, g, mem, changed, owned)
-	} else if err = m.advance(t, g, mem, changed, owned, nil); err == nil {
+		r.Generation, err = m.replaceLast(t, c, mem, changed, owned)
+	} else if err = m.advance(t, c, mem, changed, owned, nil); err == nil {
 		r.Generation = mem.epoch
 		t.Cancel(&mem.revocation)
-		m.touchConsumer(t, g, mem)
+		m.touchConsumer(t, c, mem)
 		t.Schedule(&mem.sync, t.NowMs+int64(mem.said.RebalanceTimeoutMs))
 	}
 	if err != nil {
@@ -104,35 +110,32 @@ func (m *Machine) classicBeat(t *coord.Turn, g *group, client Client, req *kmsg.
 // replaceLast makes the group a classic one after a member of it has taken the place
 // of the last one of the consumer protocol. Nobody moves when the plan is the newest
 // and all have entered it; else they rebalance. The generation is the member's.
-func (m *Machine) replaceLast(t *coord.Turn, g *group, mem *consumerMember, changed bool, owned []ownedTopic) (int32, *refusal) {
-	c, image := g.consumer, m.image()
+func (m *Machine) replaceLast(t *coord.Turn, c *consumerGroup, mem *consumerMember, changed bool, owned []ownedTopic) (int32, *refusal) {
+	image := m.image()
 	if changed || c.epoch > c.assignmentEpoch || c.subscriptionHash(image, nil) != c.metadataHash {
-		return mem.epoch, m.downgrade(t, g, nil, "the last member of the consumer protocol was replaced before the group had a target assignment")
+		return mem.epoch, m.downgrade(t, c, nil, "the last member of the consumer protocol was replaced before the group had a target assignment")
 	}
-	if err := m.reconcile(t, g, mem, image, owned); err != nil {
+	if err := m.reconcile(t, c, mem, image, owned); err != nil {
 		return -1, err
 	}
 	reason, generation := "", mem.epoch
 	if c.state() != consumerStable {
 		reason = "the last member of the consumer protocol was replaced before all members reached their target assignment"
 	}
-	return generation, m.downgrade(t, g, nil, reason)
+	return generation, m.downgrade(t, c, nil, reason)
 }
 
 // joining finds who joins, or whose place is taken by who has no member id; nil: nobody.
 func (c *consumerGroup) joining(req *kmsg.JoinGroupRequest) (*consumerMember, int16) {
-	if req.InstanceID == nil {
-		return c.members[req.MemberID], 0
-	}
-	holder := c.members[c.static[*req.InstanceID]]
+	mem, fenced := c.named(req.MemberID, req.InstanceID)
 	switch {
-	case req.MemberID == unknownMemberID:
-	case holder == nil:
+	case req.InstanceID == nil, req.MemberID == unknownMemberID:
+	case mem == nil:
 		return nil, codeUnknownMemberID
-	case holder.id != req.MemberID:
+	case fenced:
 		return nil, codeFencedInstanceID
 	}
-	return holder, 0
+	return mem, 0
 }
 
 // supports: the client is a consumer and has an assignor in common with the group's
@@ -170,15 +173,10 @@ func classicOwned(metadata []byte, image *meta.Image) (owned []ownedTopic, ok bo
 
 // validateConsumer checks who asks by the classic protocol.
 func (c *consumerGroup) validateConsumer(memberID string, instanceID *string, generation int32) (*consumerMember, int16) {
-	mem := c.members[memberID]
-	if instanceID != nil {
-		holder := c.members[c.static[*instanceID]]
-		if holder != nil && holder.id != memberID {
-			return nil, codeFencedInstanceID
-		}
-		mem = holder
-	}
+	mem, fenced := c.named(memberID, instanceID)
 	switch {
+	case fenced:
+		return nil, codeFencedInstanceID
 	case mem == nil, !mem.isClassic():
 		return nil, codeUnknownMemberID
 	case generation != mem.epoch:
@@ -187,15 +185,14 @@ func (c *consumerGroup) validateConsumer(memberID string, instanceID *string, ge
 	return mem, 0
 }
 
-// heartbeatConsumer tells a classic member to rejoin when there is a newer plan, when it
+// heartbeat tells a classic member to rejoin when there is a newer plan, when it
 // has to give something up, or when what it waits for is free.
-func (m *Machine) heartbeatConsumer(t *coord.Turn, g *group, req *kmsg.HeartbeatRequest) int16 {
-	c := g.consumer
+func (c *consumerGroup) heartbeat(m *Machine, t *coord.Turn, req *kmsg.HeartbeatRequest) int16 {
 	mem, code := c.validateConsumer(req.MemberID, req.InstanceID, req.Generation)
 	if code != 0 {
 		return code
 	}
-	m.touchConsumer(t, g, mem)
+	m.touchConsumer(t, c, mem)
 	if c.behind(mem) || mem.state == memberUnrevoked || mem.state == memberUnreleased && !c.waits(mem) {
 		m.expectJoin(t, mem)
 		return codeRebalanceInProgress
@@ -228,14 +225,12 @@ func (m *Machine) expectJoin(t *coord.Turn, mem *consumerMember) {
 	}
 }
 
-// syncConsumer answers a classic member with what it has.
-func (m *Machine) syncConsumer(t *coord.Turn, g *group, req *kmsg.SyncGroupRequest, done func(*kmsg.SyncGroupResponse)) {
-	c := g.consumer
+// syncGroup answers a classic member with what it has.
+func (c *consumerGroup) syncGroup(m *Machine, t *coord.Turn, req *kmsg.SyncGroupRequest, done func(*kmsg.SyncGroupResponse)) {
 	mem, code := c.validateConsumer(req.MemberID, req.InstanceID, req.Generation)
 	if code == 0 {
-		name := mem.said.Classic.Protocols[0].Name
 		switch {
-		case req.ProtocolType != nil && *req.ProtocolType != consumerProtocolType, req.Protocol != nil && *req.Protocol != name:
+		case !namesProtocol(req, consumerProtocolType, mem.said.Classic.Protocols[0].Name):
 			code = codeInconsistentProtocol
 		case c.behind(mem) && mem.state != memberUnrevoked:
 			m.expectJoin(t, mem)
@@ -247,41 +242,34 @@ func (m *Machine) syncConsumer(t *coord.Turn, g *group, req *kmsg.SyncGroupReque
 		return
 	}
 	t.Cancel(&mem.sync)
-	m.touchConsumer(t, g, mem)
+	m.touchConsumer(t, c, mem)
 	r := kmsg.NewPtrSyncGroupResponse()
 	r.ProtocolType, r.Protocol, r.MemberAssignment = req.ProtocolType, req.Protocol, consumerAssignment(mem, m.image())
 	reply(t, done, r, SyncError)
 }
 
-// leaveConsumer takes members out of a consumer group by LeaveGroup: those of the
+// leaveGroup takes members out of a consumer group by LeaveGroup: those of the
 // classic protocol, and whom an administrator names.
-func (m *Machine) leaveConsumer(t *coord.Turn, g *group, members []kmsg.LeaveGroupRequestMember, r *kmsg.LeaveGroupResponse) {
-	c := g.consumer
+func (c *consumerGroup) leaveGroup(m *Machine, t *coord.Turn, members []kmsg.LeaveGroupRequestMember, r *kmsg.LeaveGroupResponse) {
 	var out []*consumerMember
 	for i := range members {
 		one := &members[i]
-		mem := c.members[one.MemberID]
 		var code int16
-		if one.InstanceID != nil {
-			holder := c.members[c.static[*one.InstanceID]]
-			if holder != nil && one.MemberID != unknownMemberID && holder.id != one.MemberID {
-				code = codeFencedInstanceID
-			}
-			mem = holder
-		}
-		if code == 0 && mem == nil {
+		switch mem, fenced := c.named(one.MemberID, one.InstanceID); {
+		case fenced && one.MemberID != unknownMemberID:
+			code = codeFencedInstanceID
+		case mem == nil:
 			code = codeUnknownMemberID
-		}
-		if code == 0 && !slices.Contains(out, mem) { // who is named twice leaves twice, as in Kafka
-			m.logger.Info("member leaves a consumer group", "group", g.id, "member", mem.id, "instance", mem.instanceID(), "reason", givenReason(one.Reason))
+		case !slices.Contains(out, mem): // who is named twice leaves twice, as in Kafka
+			m.logger.Info("member leaves a consumer group", "group", c.id, "member", mem.id, "instance", mem.instanceID(), "reason", givenReason(one.Reason))
 			out = append(out, mem)
 		}
-		r.Members = append(r.Members, kmsg.LeaveGroupResponseMember{MemberID: one.MemberID, InstanceID: one.InstanceID, ErrorCode: code})
+		addLeft(r, one, code)
 	}
 	if len(out) == 0 {
 		return
 	}
-	if err := m.fence(t, g, out...); err != nil {
+	if err := m.fence(t, c, out...); err != nil {
 		for i := range r.Members {
 			if r.Members[i].ErrorCode == 0 {
 				r.Members[i].ErrorCode = err.code

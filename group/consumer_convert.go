@@ -8,6 +8,8 @@ import (
 	"kaas/group/assignor"
 	"kaas/group/consumerlog"
 	"kaas/meta"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Values of group.consumer.migration.policy.
@@ -24,56 +26,57 @@ func (m *Machine) migrates(direction string) bool {
 	return policy == migrateBoth || policy == direction
 }
 
-// leaveClassic makes an empty classic group one of no type; its offsets stay.
-func (m *Machine) leaveClassic(t *coord.Turn, g *group) *refusal {
+// leaveClassic makes room for a member of the consumer protocol that joins a classic group. An
+// empty group is reset and keeps its offsets, and any other is upgraded.
+func (m *Machine) leaveClassic(t *coord.Turn, g *classicGroup, req *kmsg.ConsumerGroupHeartbeatRequest) (*consumerGroup, *refusal) {
+	if full(g.members, g.static, m.config.ConsumerMaxSize, req.MemberID, req.InstanceID) {
+		return nil, consumerGroupFull
+	}
+	if g.occupied() {
+		return m.upgrade(t, g, req)
+	}
+	if err := m.checkRegex(nil, req); err != nil {
+		return nil, err
+	}
 	if g.recorded {
-		if err := m.emitConsumer(t, g, groupTombstone(g.id)); err != nil {
-			return err
+		if err := m.emitConsumer(t, g.id, groupTombstone(g.id)); err != nil {
+			return nil, err
 		}
 	}
-	g.resetClassic(t)
-	return nil
-}
-
-// resetClassic forgets the volatile half of a classic group whose members are
-// answered and whose record is gone.
-func (g *group) resetClassic(t *coord.Turn) {
-	t.Cancel(&g.rebalance)
-	t.Cancel(&g.syncExpiry)
-	for _, mem := range g.members {
-		t.Cancel(&mem.session)
-	}
-	for _, p := range g.pending {
-		t.Cancel(&p.session)
-	}
-	fresh := newGroup(g.id)
-	g.state, g.previousState, g.stateSinceMs = fresh.state, fresh.previousState, fresh.stateSinceMs
-	g.protocolType, g.protocol, g.generation, g.leader = "", "", 0, ""
-	g.members, g.static, g.pending, g.votes, g.subscribed = fresh.members, fresh.static, fresh.pending, fresh.votes, nil
-	g.waiting, g.initialLeftMs, g.newMember = 0, fresh.initialLeftMs, false
+	g.stop(t) // ids that nobody has come back with are forgotten, as in Kafka
+	g.membership = m.newClassicGroup(g.group)
+	return newConsumerGroup(g.group), nil
 }
 
 // upgrade turns a classic group with members into a consumer group, while they go on
 // with the classic protocol (ConsumerGroup.fromClassicGroup). Its generation becomes
 // the epoch and what the members have becomes the plan, so nothing moves yet.
-func (m *Machine) upgrade(t *coord.Turn, g *group, records []coord.Record) *refusal {
-	if err := m.emitConsumer(t, g, records...); err != nil {
-		return err
+func (m *Machine) upgrade(t *coord.Turn, g *classicGroup, req *kmsg.ConsumerGroupHeartbeatRequest) (*consumerGroup, *refusal) {
+	records, err := m.upgradeRecords(g)
+	if err == nil {
+		err = m.checkRegex(nil, req) // nothing is refused once the group is another one
+	}
+	if err == nil {
+		err = m.emitConsumer(t, g.id, records...)
+	}
+	if err != nil {
+		return nil, err
 	}
 	m.logger.Info("classic group becomes a consumer group", "group", g.id, "epoch", g.generation, "members", len(g.members))
 	for _, mem := range g.ordered() {
 		g.unpark(mem, JoinError(codeRebalanceInProgress, mem.id))
 		mem.answerSync(SyncError(codeRebalanceInProgress))
 	}
-	g.resetClassic(t)
-	for _, mem := range g.consumer.ordered() {
-		m.touchConsumer(t, g, mem)
+	g.stop(t)
+	c := g.membership.(*consumerGroup)
+	for _, mem := range c.ordered() {
+		m.touchConsumer(t, c, mem)
 	}
-	return nil
+	return c, nil
 }
 
 // upgradeRecords are those of the consumer group that a classic group becomes.
-func (m *Machine) upgradeRecords(g *group) ([]coord.Record, *refusal) {
+func (m *Machine) upgradeRecords(g *classicGroup) ([]coord.Record, *refusal) {
 	if !m.migrates(migrateUp) || g.protocolType != consumerProtocolType {
 		return nil, refuse(codeGroupIDNotFound, "group "+g.id+" is a classic group and cannot become a consumer group")
 	}
@@ -82,17 +85,14 @@ func (m *Machine) upgradeRecords(g *group) ([]coord.Record, *refusal) {
 	records := []coord.Record{groupTombstone(g.id)}
 	taken := map[assignor.TopicID]map[int32]bool{}
 	var later []coord.Record
-	subscribed := newConsumerGroup()
+	subscribed := newConsumerGroup(g.group)
 	for _, mem := range g.ordered() {
 		said, ok := consumerlog.ClassicMember(mem.metadata(g.protocolOf(mem)))
 		if !ok {
 			return nil, unreadable
 		}
 		said.InstanceID, said.ClientID, said.ClientHost, said.RebalanceTimeoutMs = mem.instance(), mem.client.ID, mem.client.Host, mem.rebalanceTimeoutMs
-		said.Classic = &consumerlog.Classic{SessionTimeoutMs: mem.sessionTimeoutMs}
-		for _, p := range mem.protocols {
-			said.Classic.Protocols = append(said.Classic.Protocols, consumerlog.Protocol{Name: p.name, Metadata: p.metadata})
-		}
+		said.Classic = &consumerlog.Classic{SessionTimeoutMs: mem.sessionTimeoutMs, Protocols: mem.protocols}
 		assigned, ok := classicAssignment(mem.assignment, image, taken, g.generation)
 		if !ok {
 			return nil, unreadable
@@ -113,11 +113,11 @@ func (m *Machine) upgradeRecords(g *group) ([]coord.Record, *refusal) {
 
 // protocolOf is whose metadata says what the member subscribes to; before the first
 // rebalance of a group has ended, the member's first.
-func (g *group) protocolOf(mem *member) string {
+func (g *classicGroup) protocolOf(mem *member) string {
 	if g.protocol != "" || len(mem.protocols) == 0 {
 		return g.protocol
 	}
-	return mem.protocols[0].name
+	return mem.protocols[0].Name
 }
 
 // classicAssignment reads a ConsumerProtocolAssignment. Topics that do not exist, and
@@ -152,8 +152,7 @@ func classicAssignment(assignment []byte, image *meta.Image, taken map[assignor.
 
 // mayDowngrade: without the members that go there are others, who all speak the
 // classic protocol.
-func (m *Machine) mayDowngrade(g *group, out []*consumerMember) bool {
-	c := g.consumer
+func (m *Machine) mayDowngrade(c *consumerGroup, out []*consumerMember) bool {
 	stay, classic := len(c.members)-len(out), c.classic()
 	for _, mem := range out {
 		if mem.isClassic() {
@@ -166,13 +165,12 @@ func (m *Machine) mayDowngrade(g *group, out []*consumerMember) bool {
 // downgrade makes a consumer group, without some of its members, a classic group
 // again (ClassicGroup.fromConsumerGroup). The members keep what they have. With a
 // reason they rebalance.
-func (m *Machine) downgrade(t *coord.Turn, g *group, out []*consumerMember, reason string) *refusal {
-	c := g.consumer
+func (m *Machine) downgrade(t *coord.Turn, c *consumerGroup, out []*consumerMember, reason string) *refusal {
 	for _, mem := range c.members {
 		m.cancelConsumer(t, mem)
 	}
 	image := m.image()
-	g.resetClassic(t)
+	g := m.newClassicGroup(c.group)
 	g.generation, g.protocolType, g.state, g.stateSinceMs = c.epoch, consumerProtocolType, stateStable, t.WallMs
 	for _, from := range c.ordered() {
 		if slices.Contains(out, from) {
@@ -180,22 +178,19 @@ func (m *Machine) downgrade(t *coord.Turn, g *group, out []*consumerMember, reas
 		}
 		mem := m.newMember(g, from.id, from.said.InstanceID, Client{ID: from.said.ClientID, Host: from.said.ClientHost})
 		mem.sessionTimeoutMs, mem.rebalanceTimeoutMs = from.said.Classic.SessionTimeoutMs, from.said.RebalanceTimeoutMs
-		for _, p := range from.said.Classic.Protocols {
-			mem.protocols = append(mem.protocols, protocol{name: p.Name, metadata: p.Metadata})
-		}
-		mem.assignment = consumerAssignment(from, image)
+		mem.protocols, mem.assignment = from.said.Classic.Protocols, consumerAssignment(from, image)
 		g.add(mem)
 	}
 	g.protocol = g.selectProtocol()
 	g.updateSubscribedTopics()
-	records := append(g.consumerTombstones(), g.metadataRecord(g.assignments()))
-	if err := m.emitConsumer(t, g, records...); err != nil {
-		g.resetClassic(t)
+	records := append(c.tombstones(), g.metadataRecord(g.assignments()))
+	if err := m.emitConsumer(t, c.id, records...); err != nil {
 		for _, mem := range c.ordered() {
-			m.touchConsumer(t, g, mem)
+			m.touchConsumer(t, c, mem)
 		}
 		return err
 	}
+	c.membership = g
 	m.logger.Info("consumer group becomes a classic group", "group", g.id, "generation", g.generation, "members", len(g.members))
 	for _, mem := range g.ordered() {
 		m.touch(t, mem)

@@ -24,18 +24,14 @@ func (m *Machine) DescribeConsumerGroup(t *coord.Turn, id string, done func(*kms
 		done(DescribeConsumerError(id, codeInvalidGroupID))
 		return
 	}
-	g := m.groups[id]
-	if g == nil || g.consumer == nil {
-		message := "Group " + id + " not found."
-		if g != nil {
-			message = "Group " + id + " is not a consumer group."
-		}
+	c, ok := lookup[*consumerGroup](m, id)
+	if !ok {
 		failed := DescribeConsumerError(id, codeGroupIDNotFound)
-		failed.ErrorMessage = &message
+		failed.ErrorMessage = m.notOfType(id, typeConsumer)
 		done(failed)
 		return
 	}
-	c, image := g.consumer, m.image()
+	image := m.image()
 	r := kmsg.NewConsumerGroupDescribeResponseGroup()
 	r.Group, r.State, r.Epoch, r.AssignmentEpoch = id, c.state(), c.epoch, c.assignmentEpoch
 	r.AssignorName = m.assignorName(c)

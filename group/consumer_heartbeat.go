@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"kaas/coord"
-	"kaas/group/assignor"
 	"kaas/group/consumerlog"
 	"kaas/group/topicregex"
 
@@ -68,8 +67,8 @@ func (m *Machine) checkConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest
 }
 
 // checkRegex compiles an expression that is new to the group.
-func (m *Machine) checkRegex(g *group, req *kmsg.ConsumerGroupHeartbeatRequest) *refusal {
-	if req.SubscribedTopicRegex == nil || *req.SubscribedTopicRegex == "" || g.knowsRegex(*req.SubscribedTopicRegex) {
+func (m *Machine) checkRegex(known map[string]*regexTopics, req *kmsg.ConsumerGroupHeartbeatRequest) *refusal {
+	if req.SubscribedTopicRegex == nil || *req.SubscribedTopicRegex == "" || known[*req.SubscribedTopicRegex] != nil {
 		return nil
 	}
 	if *req.SubscribedTopicRegex == m.validRegex {
@@ -85,7 +84,7 @@ func (m *Machine) checkRegex(g *group, req *kmsg.ConsumerGroupHeartbeatRequest) 
 // consumerBeat is a heartbeat of a member that joins or is in.
 func (m *Machine) consumerBeat(t *coord.Turn, client Client, req *kmsg.ConsumerGroupHeartbeatRequest, allowed TopicFilter) (*kmsg.ConsumerGroupHeartbeatResponse, *refusal) {
 	owned := ownedTopics(req.Topics)
-	g, err := m.groupForConsumer(t, req)
+	c, err := m.groupForConsumer(t, req)
 	if err != nil {
 		return nil, err
 	}
@@ -93,11 +92,11 @@ func (m *Machine) consumerBeat(t *coord.Turn, client Client, req *kmsg.ConsumerG
 	if memberID == "" {
 		memberID = m.config.NewMemberSuffix()
 	}
-	mem, err := m.beatingMember(t, g, memberID, req, owned)
+	mem, err := m.beatingMember(t, c, memberID, req, owned)
 	if err != nil {
 		return nil, err
 	}
-	if err := m.checkRegex(g, req); err != nil {
+	if err := m.checkRegex(c.regexes, req); err != nil {
 		return nil, err
 	}
 	said := mem.saidNext(client, req)
@@ -105,17 +104,18 @@ func (m *Machine) consumerBeat(t *coord.Turn, client Client, req *kmsg.ConsumerG
 	if mem != nil {
 		assignedBefore = mem.assigned
 	}
-	changed, err := m.recordSaid(t, g, mem, memberID, said)
+	changed, err := m.recordSaid(t, c, mem, memberID, said)
 	if err != nil {
 		return nil, err
 	}
-	mem = g.consumer.members[memberID]
-	m.touchConsumer(t, g, mem)
-	if err := m.advance(t, g, mem, changed, owned, allowed); err != nil {
+	c = c.membership.(*consumerGroup) // no longer the stand-in
+	mem = c.members[memberID]
+	m.touchConsumer(t, c, mem)
+	if err := m.advance(t, c, mem, changed, owned, allowed); err != nil {
 		return nil, err
 	}
 	r := kmsg.NewPtrConsumerGroupHeartbeatResponse()
-	r.MemberID, r.MemberEpoch, r.HeartbeatIntervalMillis = &mem.id, mem.epoch, m.config.heartbeatIntervalMs(g.id)
+	r.MemberID, r.MemberEpoch, r.HeartbeatIntervalMillis = &mem.id, mem.epoch, m.config.heartbeatIntervalMs(c.id)
 	whole := req.RebalanceTimeoutMillis != -1 && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil) && req.Topics != nil
 	if req.MemberEpoch == epochJoin || whole || !samePartitions(assignedBefore, mem.assigned) {
 		r.Assignment = heartbeatAssignment(mem.assigned)
@@ -132,59 +132,42 @@ func heartbeatAssignment(o ownedPartitions) *kmsg.ConsumerGroupHeartbeatResponse
 	return a
 }
 
-// groupForConsumer finds the group for a member that speaks the consumer protocol.
-// Who joins makes one, or turns a classic group into one.
-func (m *Machine) groupForConsumer(t *coord.Turn, req *kmsg.ConsumerGroupHeartbeatRequest) (*group, *refusal) {
+// groupForConsumer finds the group for a member that speaks the consumer protocol. Who joins
+// converts a classic group, or gets an empty stand-in until its record makes the group.
+func (m *Machine) groupForConsumer(t *coord.Turn, req *kmsg.ConsumerGroupHeartbeatRequest) (*consumerGroup, *refusal) {
 	id, joins := req.Group, req.MemberEpoch == epochJoin
 	g := m.groups[id]
-	switch {
-	case g == nil && !joins:
+	if g == nil && !joins {
 		return nil, refuse(codeGroupIDNotFound, "group "+id+" does not exist")
-	case g != nil && g.consumer == nil && !joins:
-		return nil, refuse(codeGroupIDNotFound, "group "+id+" is not a consumer group")
-	case g != nil && g.full(m.config.ConsumerMaxSize, req.MemberID, req.InstanceID):
-		return nil, refuse(codeGroupMaxSizeReached, "the group has as many members as group.consumer.max.size allows")
-	case g != nil && g.consumer != nil:
-		return g, nil
 	}
-	var records []coord.Record
-	convert := g != nil && g.state != stateEmpty
-	if convert {
-		var err *refusal
-		if records, err = m.upgradeRecords(g); err != nil {
-			return nil, err
+	if g == nil {
+		return newConsumerGroup(m.groupOrNew(id)), m.checkRegex(nil, req)
+	}
+	switch typed := g.membership.(type) {
+	case *consumerGroup:
+		if full(typed.members, typed.static, m.config.ConsumerMaxSize, req.MemberID, req.InstanceID) {
+			return nil, consumerGroupFull
+		}
+		return typed, nil
+	case *classicGroup:
+		if joins {
+			return m.leaveClassic(t, typed, req)
 		}
 	}
-	if err := m.checkRegex(g, req); err != nil { // nothing is refused once the group is another one
-		return nil, err
-	}
-	switch {
-	case convert:
-		return g, m.upgrade(t, g, records)
-	case g == nil:
-		return m.groupOrNew(id), nil
-	default: // ids that nobody has come back with are forgotten with it, as in Kafka
-		return g, m.leaveClassic(t, g)
-	}
+	return nil, refuse(codeGroupIDNotFound, "group "+id+" is not a consumer group")
 }
+
+var consumerGroupFull = refuse(codeGroupMaxSizeReached, "the group has as many members as group.consumer.max.size allows")
 
 // full: the group takes no further member of the consumer protocol. Who is in already,
 // and who comes to take the place of a static member, does not make it larger.
-func (g *group) full(maxSize int32, memberID string, instanceID *string) bool {
-	members, in := len(g.members), g.members[memberID] != nil || instanceID != nil && g.static[*instanceID] != ""
-	if c := g.consumer; c != nil {
-		members, in = len(c.members), c.members[memberID] != nil || instanceID != nil && c.static[*instanceID] != ""
-	}
-	return int64(members) >= int64(maxSize) && !in
+func full[M any](members map[string]*M, static map[string]string, maxSize int32, memberID string, instanceID *string) bool {
+	return int64(len(members)) >= int64(maxSize) && members[memberID] == nil && (instanceID == nil || static[*instanceID] == "")
 }
 
 // beatingMember finds who beats and checks its epoch; nil: it is new.
-func (m *Machine) beatingMember(t *coord.Turn, g *group, memberID string, req *kmsg.ConsumerGroupHeartbeatRequest, owned []ownedTopic) (*consumerMember, *refusal) {
+func (m *Machine) beatingMember(t *coord.Turn, c *consumerGroup, memberID string, req *kmsg.ConsumerGroupHeartbeatRequest, owned []ownedTopic) (*consumerMember, *refusal) {
 	joins := req.MemberEpoch == epochJoin
-	c := g.consumer
-	if c == nil {
-		return nil, nil
-	}
 	mem := c.members[memberID]
 	if req.InstanceID != nil {
 		holder := c.members[c.static[*req.InstanceID]]
@@ -200,13 +183,13 @@ func (m *Machine) beatingMember(t *coord.Turn, g *group, memberID string, req *k
 		case holder.epoch != epochStaticLeave && !holder.isClassic():
 			return nil, refuse(codeUnreleasedInstanceID, "instance "+*req.InstanceID+" is still in use by member "+holder.id)
 		default:
-			if err := m.checkRegex(g, req); err != nil {
+			if err := m.checkRegex(c.regexes, req); err != nil {
 				return nil, err
 			}
-			if err := m.replaceConsumer(t, g, holder, memberID); err != nil {
+			if err := m.replaceConsumer(t, c, holder, memberID); err != nil {
 				return nil, err
 			}
-			return g.consumer.members[memberID], nil
+			return c.members[memberID], nil
 		}
 	}
 	if mem == nil {
@@ -242,17 +225,17 @@ func checkMemberEpoch(mem *consumerMember, epoch int32, owned []ownedTopic) *ref
 
 // replaceConsumer gives an instance id, with what its owner had, to a new member id.
 // It starts at epoch 0, so the plan's epoch is new to it.
-func (m *Machine) replaceConsumer(t *coord.Turn, g *group, old *consumerMember, id string) *refusal {
-	m.logger.Info("static consumer replaced", "group", g.id, "instance", old.instanceID(), "old", old.id, "new", id)
-	said, at, target := old.said, old.current(), g.consumer.targets[old.id]
+func (m *Machine) replaceConsumer(t *coord.Turn, c *consumerGroup, old *consumerMember, id string) *refusal {
+	m.logger.Info("static consumer replaced", "group", c.id, "instance", old.instanceID(), "old", old.id, "new", id)
+	said, at, target := old.said, old.current(), c.targets[old.id]
 	at.epoch, at.previousEpoch = 0, 0
 	m.cancelConsumer(t, old)
 	var records []coord.Record
 	if old.id != id {
-		records = memberTombstones(g.id, old.id)
+		records = memberTombstones(c.id, old.id)
 	}
-	return m.emitConsumer(t, g, append(records,
-		consumerMemberRecord(g.id, id, &said), consumerTargetRecord(g.id, id, target), consumerCurrentRecord(g.id, id, &at))...)
+	return m.emitConsumer(t, c.id, append(records,
+		consumerMemberRecord(c.id, id, &said), consumerTargetRecord(c.id, id, target), consumerCurrentRecord(c.id, id, &at))...)
 }
 
 // saidNext is what the coordinator knows of the member after this heartbeat: what is
@@ -289,7 +272,7 @@ func clone(s *string) *string { return kmsg.StringPtr(strings.Clone(*s)) }
 // recordSaid records what is new about the member, or the member; changed says
 // whether it subscribes to something else now, or its vote gives the group another
 // assignor, which asks for a new plan.
-func (m *Machine) recordSaid(t *coord.Turn, g *group, mem *consumerMember, id string, said *consumerlog.Member) (changed bool, err *refusal) {
+func (m *Machine) recordSaid(t *coord.Turn, c *consumerGroup, mem *consumerMember, id string, said *consumerlog.Member) (changed bool, err *refusal) {
 	if mem != nil && mem.said.Equal(said) {
 		return false, nil
 	}
@@ -299,151 +282,106 @@ func (m *Machine) recordSaid(t *coord.Turn, g *group, mem *consumerMember, id st
 	}
 	changed = !slices.Equal(before.Topics, said.Topics) || orEmpty(before.Regex) != orEmpty(said.Regex)
 	if mem == nil {
-		m.logger.Info("member joins a consumer group", "group", g.id, "member", id, "classic", said.Classic != nil)
+		m.logger.Info("member joins a consumer group", "group", c.id, "member", id, "classic", said.Classic != nil)
 	}
 	votes, assignor := orEmpty(before.Assignor) != orEmpty(said.Assignor), ""
 	if votes {
-		assignor = m.assignorName(g.consumer)
+		assignor = m.assignorName(c)
 	}
-	if err := m.emitConsumer(t, g, consumerMemberRecord(g.id, id, said)); err != nil {
+	if err := m.emitConsumer(t, c.id, consumerMemberRecord(c.id, id, said)); err != nil {
 		return false, err
 	}
-	return changed || votes && assignor != m.assignorName(g.consumer), nil
+	return changed || votes && assignor != m.assignorName(c.membership.(*consumerGroup)), nil // c may be a stand-in
 }
 
 // touchConsumer gives a member another session.
-func (m *Machine) touchConsumer(t *coord.Turn, g *group, mem *consumerMember) {
-	timeoutMs := m.config.sessionTimeoutMs(g.id)
+func (m *Machine) touchConsumer(t *coord.Turn, c *consumerGroup, mem *consumerMember) {
+	timeoutMs := m.config.sessionTimeoutMs(c.id)
 	if mem.isClassic() {
 		timeoutMs = mem.said.Classic.SessionTimeoutMs
 	}
-	mem.deadlineMs = t.NowMs + int64(timeoutMs)
-	if !mem.session.Active() || mem.armedMs > mem.deadlineMs {
-		mem.armedMs = mem.deadlineMs
-		t.Schedule(&mem.session, mem.armedMs)
-	}
+	mem.session.extend(t, int64(timeoutMs))
 }
 
-func (m *Machine) consumerSessionTimer(t *coord.Turn, g *group, mem *consumerMember) {
-	if t.NowMs < mem.deadlineMs && g.consumer != nil && g.consumer.members[mem.id] == mem {
-		mem.armedMs = mem.deadlineMs
-		t.Schedule(&mem.session, mem.armedMs)
+func (m *Machine) consumerSessionTimer(t *coord.Turn, c *consumerGroup, mem *consumerMember) {
+	if t.NowMs < mem.session.deadlineMs && c.installed() && c.members[mem.id] == mem {
+		mem.session.arm(t)
 		return
 	}
-	m.fenceLate(t, g, mem, "its session timed out")
+	m.fenceLate(t, c, mem, "its session timed out")
 }
 
 func (m *Machine) cancelConsumer(t *coord.Turn, mem *consumerMember) {
-	t.Cancel(&mem.session)
+	t.Cancel(&mem.session.Timer)
 	t.Cancel(&mem.revocation)
 	t.Cancel(&mem.sync)
 }
 
 // fenceLate takes a member out that has missed a deadline.
-func (m *Machine) fenceLate(t *coord.Turn, g *group, mem *consumerMember, reason string) {
-	if g.consumer == nil || g.consumer.members[mem.id] != mem {
+func (m *Machine) fenceLate(t *coord.Turn, c *consumerGroup, mem *consumerMember, reason string) {
+	if !c.installed() || c.members[mem.id] != mem {
 		return // it has left since
 	}
 	m.counts.MembersDropped.Add(1)
-	m.logger.Info("consumer is removed from its group", "group", g.id, "member", mem.id, "reason", reason)
-	if err := m.fence(t, g, mem); err != nil {
+	m.logger.Info("consumer is removed from its group", "group", c.id, "member", mem.id, "reason", reason)
+	if err := m.fence(t, c, mem); err != nil {
 		// It did not fit into a batch, which nobody can help here; it is tried again.
-		mem.armedMs = t.NowMs + int64(m.config.sessionTimeoutMs(g.id))
-		mem.deadlineMs = mem.armedMs
-		t.Schedule(&mem.session, mem.armedMs)
+		mem.session.deadlineMs = t.NowMs + int64(m.config.sessionTimeoutMs(c.id))
+		mem.session.arm(t)
 	}
-	m.dropIfVoid(t, g)
+	m.dropIfVoid(t, c.group)
 }
 
 // fence takes members out, which gives the group a new epoch, or, when those who are
 // left all speak the classic protocol, makes it a classic group.
-func (m *Machine) fence(t *coord.Turn, g *group, out ...*consumerMember) *refusal {
-	c := g.consumer
-	if m.mayDowngrade(g, out) {
-		return m.downgrade(t, g, out, "the group's last member of the consumer protocol has left")
+func (m *Machine) fence(t *coord.Turn, c *consumerGroup, out ...*consumerMember) *refusal {
+	if m.mayDowngrade(c, out) {
+		return m.downgrade(t, c, out, "the group's last member of the consumer protocol has left")
 	}
 	var records []coord.Record
 	for _, mem := range out {
-		records = append(records, memberTombstones(g.id, mem.id)...)
+		records = append(records, memberTombstones(c.id, mem.id)...)
 	}
-	records = append(records, consumerEpochRecord(g.id, c.epoch+1, c.subscriptionHash(m.image(), out)))
+	records = append(records, consumerEpochRecord(c.id, c.epoch+1, c.subscriptionHash(m.image(), out)))
 	if len(out) == len(c.members) {
-		records = append(records, consumerPlanRecord(g.id, c.epoch+1, t.WallMs)) // there is nobody to plan for
+		records = append(records, consumerPlanRecord(c.id, c.epoch+1, t.WallMs)) // there is nobody to plan for
 	}
-	if err := m.emitConsumer(t, g, records...); err != nil {
+	if err := m.emitConsumer(t, c.id, records...); err != nil {
 		return err
 	}
 	for _, mem := range out {
 		m.cancelConsumer(t, mem)
 	}
 	c.seen.image = nil // the expressions' topics may be others now
-	m.refreshRegexes(t, g, m.image(), true, nil)
+	m.refreshRegexes(t, c, m.image(), true, nil)
 	return nil
 }
 
 // consumerLeave handles the epochs -1 and -2.
 func (m *Machine) consumerLeave(t *coord.Turn, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, *refusal) {
-	g := m.groups[req.Group]
-	if g == nil || g.consumer == nil {
+	c, ok := lookup[*consumerGroup](m, req.Group)
+	if !ok {
 		return nil, refuse(codeGroupIDNotFound, "group "+req.Group+" is not a consumer group")
 	}
-	c := g.consumer
-	mem := c.members[req.MemberID]
-	if req.InstanceID != nil {
-		holder := c.members[c.static[*req.InstanceID]]
-		if holder != nil && holder.id != req.MemberID {
-			return nil, refuse(codeFencedInstanceID, "instance "+*req.InstanceID+" belongs to member "+holder.id)
-		}
-		mem = holder
+	mem, fenced := c.named(req.MemberID, req.InstanceID)
+	if fenced {
+		return nil, refuse(codeFencedInstanceID, "instance "+*req.InstanceID+" belongs to member "+mem.id)
 	}
 	if mem == nil {
 		return nil, refuse(codeUnknownMemberID, "member "+req.MemberID+" is not in the group")
 	}
-	m.logger.Info("consumer leaves", "group", g.id, "member", mem.id, "instance", mem.instanceID(), "epoch", req.MemberEpoch)
+	m.logger.Info("consumer leaves", "group", c.id, "member", mem.id, "instance", mem.instanceID(), "epoch", req.MemberEpoch)
 	var err *refusal
 	if req.MemberEpoch == epochStaticLeave {
 		// It keeps its partitions until its session ends, for the one who takes its place.
 		away := mem.current()
 		away.epoch, away.revoking = epochStaticLeave, nil
-		err = m.emitConsumer(t, g, consumerCurrentRecord(g.id, mem.id, &away))
+		err = m.emitConsumer(t, c.id, consumerCurrentRecord(c.id, mem.id, &away))
 		t.Cancel(&mem.revocation)
 	} else {
-		err = m.fence(t, g, mem)
+		err = m.fence(t, c, mem)
 	}
 	r := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	r.MemberID, r.MemberEpoch = &req.MemberID, req.MemberEpoch
 	return r, err
-}
-
-// consumerCommit says whether a member of a consumer group may commit
-// (ConsumerGroup.validateOffsetCommit). A member that was given a new epoch and does
-// not know it yet may commit what it has had since the epoch that it names (KIP-1251).
-func (c *consumerGroup) consumerCommit(memberID string, epoch int32, mayBeOld bool, owns func(func(topic assignor.TopicID, partition int32) bool) bool) int16 {
-	if epoch < 0 && len(c.members) == 0 {
-		return 0
-	}
-	mem := c.members[memberID]
-	switch {
-	case mem == nil:
-		return codeUnknownMemberID
-	case !mem.isClassic() && !mayBeOld:
-		return codeUnsupportedVersion
-	case epoch == mem.epoch:
-		return 0
-	}
-	stale := codeStaleMemberEpoch
-	if mem.isClassic() {
-		stale = codeIllegalGeneration
-	}
-	had := func(topic assignor.TopicID, partition int32) bool {
-		since, ok := mem.assigned[topic][partition]
-		if !ok {
-			since, ok = mem.revoking[topic][partition]
-		}
-		return ok && epoch >= since
-	}
-	if epoch < mem.epoch && owns(had) {
-		return 0
-	}
-	return stale
 }

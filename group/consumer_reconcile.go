@@ -15,17 +15,17 @@ import (
 // advance brings the group up to date and the member as far towards the plan as it
 // can go: a new epoch when subscriptions, the assignor or topics have changed, a plan for it, and
 // the member's next step.
-func (m *Machine) advance(t *coord.Turn, g *group, mem *consumerMember, changed bool, owned []ownedTopic, allowed TopicFilter) *refusal {
+func (m *Machine) advance(t *coord.Turn, c *consumerGroup, mem *consumerMember, changed bool, owned []ownedTopic, allowed TopicFilter) *refusal {
 	image := m.image()
-	if err := m.raiseEpoch(t, g, image, changed, allowed); err != nil {
+	if err := m.raiseEpoch(t, c, image, changed, allowed); err != nil {
 		return err
 	}
-	if c := g.consumer; c.epoch > c.assignmentEpoch && m.mayPlan(t, g) {
-		if err := m.makePlan(t, g, image); err != nil {
+	if c.epoch > c.assignmentEpoch && m.mayPlan(t, c) {
+		if err := m.makePlan(t, c, image); err != nil {
 			return err
 		}
 	}
-	return m.reconcile(t, g, mem, image, owned)
+	return m.reconcile(t, c, mem, image, owned)
 }
 
 // newConsumerEpoch is where a group begins, as in Kafka 4.4: its first subscription
@@ -34,9 +34,8 @@ const newConsumerEpoch = 1
 
 // raiseEpoch gives the group a new epoch when its subscriptions or its assignor have changed, or
 // when the topics behind them have since the last look.
-func (m *Machine) raiseEpoch(t *coord.Turn, g *group, image *meta.Image, changed bool, allowed TopicFilter) *refusal {
-	c := g.consumer
-	if (changed || len(c.regexes) > 0) && m.refreshRegexes(t, g, image, changed, allowed) {
+func (m *Machine) raiseEpoch(t *coord.Turn, c *consumerGroup, image *meta.Image, changed bool, allowed TopicFilter) *refusal {
+	if (changed || len(c.regexes) > 0) && m.refreshRegexes(t, c, image, changed, allowed) {
 		changed = true
 	}
 	if !changed && c.epoch > 0 && c.seen.image == image {
@@ -51,14 +50,14 @@ func (m *Machine) raiseEpoch(t *coord.Turn, g *group, image *meta.Image, changed
 	if epoch == c.epoch {
 		return nil
 	}
-	m.logger.Info("consumer group epoch increased", "group", g.id, "epoch", epoch, "members", len(c.members), "membersChanged", changed)
-	return m.emitConsumer(t, g, consumerEpochRecord(g.id, epoch, hash))
+	m.logger.Info("consumer group epoch increased", "group", c.id, "epoch", epoch, "members", len(c.members), "membersChanged", changed)
+	return m.emitConsumer(t, c.id, consumerEpochRecord(c.id, epoch, hash))
 }
 
 // emitConsumer writes records of a consumer group.
-func (m *Machine) emitConsumer(t *coord.Turn, g *group, records ...coord.Record) *refusal {
+func (m *Machine) emitConsumer(t *coord.Turn, groupID string, records ...coord.Record) *refusal {
 	if err := t.Emit(records...); err != nil {
-		m.logger.Error("a consumer group cannot be recorded; raise max.message.bytes of the offsets topic or use fewer members and topics", "group", g.id, "records", len(records), "error", err)
+		m.logger.Error("a consumer group cannot be recorded; raise max.message.bytes of the offsets topic or use fewer members and topics", "group", groupID, "records", len(records), "error", err)
 		return refuse(codeUnknownServerError, "the group's state does not fit into a batch of the offsets topic")
 	}
 	return nil
@@ -67,16 +66,15 @@ func (m *Machine) emitConsumer(t *coord.Turn, g *group, records ...coord.Record)
 // mayPlan keeps group.consumer.assignment.interval.ms between two plans, so that
 // 1,000 members that come together cost a few plans, not 1,000 (KIP-1263). A
 // clock that was set back does not hold a group up.
-func (m *Machine) mayPlan(t *coord.Turn, g *group) bool {
-	sinceMs := t.WallMs - g.consumer.assignmentMs
-	return !g.consumer.planning && (g.consumer.assignmentMs == 0 || sinceMs < 0 || sinceMs >= m.config.assignmentIntervalMs(g.id))
+func (m *Machine) mayPlan(t *coord.Turn, c *consumerGroup) bool {
+	sinceMs := t.WallMs - c.assignmentMs
+	return !c.planning && (c.assignmentMs == 0 || sinceMs < 0 || sinceMs >= m.config.assignmentIntervalMs(c.id))
 }
 
 // makePlan assigns the partitions of all subscribed topics to the members, for the
 // group's epoch. A large plan is made outside the shard, whose other groups would wait
 // for it, and adopted in a later turn; the members go on by the old one until then.
-func (m *Machine) makePlan(t *coord.Turn, g *group, image *meta.Image) *refusal {
-	c := g.consumer
+func (m *Machine) makePlan(t *coord.Turn, c *consumerGroup, image *meta.Image) *refusal {
 	ordered := c.ordered()
 	members := make([]assignor.Member, 0, len(ordered))
 	for _, mem := range ordered {
@@ -85,17 +83,17 @@ func (m *Machine) makePlan(t *coord.Turn, g *group, image *meta.Image) *refusal 
 	p := &assignor.Plan{Epoch: c.epoch, Assignor: m.assignorName(c), Members: members}
 	if partitions := partitionCount(image); p.Size(partitions) <= m.config.planInTurn() {
 		p.Make(partitions)
-		return m.adoptPlan(t, g, p)
+		return m.adoptPlan(t, c, p)
 	}
 	if c.assignmentEpoch == 0 {
 		// The first member is told an epoch, with nothing in it: 0 would be another join.
-		if err := m.emitConsumer(t, g, consumerPlanRecord(g.id, newConsumerEpoch, 0)); err != nil {
+		if err := m.emitConsumer(t, c.id, consumerPlanRecord(c.id, newConsumerEpoch, 0)); err != nil {
 			return err
 		}
 	}
 	c.planning = true
 	t.Offload(func() { p.Make(partitionCount(image)) }, func(t *coord.Turn) {
-		if m.groups[g.id] != g || g.consumer != c {
+		if !c.installed() {
 			return // it is another group now
 		}
 		c.planning = false
@@ -104,25 +102,24 @@ func (m *Machine) makePlan(t *coord.Turn, g *group, image *meta.Image) *refusal 
 			// epoch, so that a plan without it would stay.
 			return
 		}
-		_ = m.adoptPlan(t, g, p) // emitConsumer has logged it; the next heartbeat tries again
+		_ = m.adoptPlan(t, c, p) // emitConsumer has logged it; the next heartbeat tries again
 	})
 	return nil
 }
 
 // adoptPlan records a plan. Only members whose part is new are recorded, and those not
 // who have left since it was made: the group's epoch is above the plan's then.
-func (m *Machine) adoptPlan(t *coord.Turn, g *group, p *assignor.Plan) *refusal {
-	c := g.consumer
+func (m *Machine) adoptPlan(t *coord.Turn, c *consumerGroup, p *assignor.Plan) *refusal {
 	var records []coord.Record
 	for i := range p.Members {
 		id := p.Members[i].ID
 		if c.members[id] != nil && !assignor.Equal(p.Targets[i], c.targets[id]) {
-			records = append(records, consumerTargetRecord(g.id, id, p.Targets[i]))
+			records = append(records, consumerTargetRecord(c.id, id, p.Targets[i]))
 		}
 	}
 	m.counts.Plans.Add(1)
-	m.logger.Info("consumer group has a new target assignment", "group", g.id, "epoch", p.Epoch, "members", len(p.Members), "changed", len(records), "assignor", p.Assignor)
-	return m.emitSeries(t, g, append(records, consumerPlanRecord(g.id, p.Epoch, t.WallMs)))
+	m.logger.Info("consumer group has a new target assignment", "group", c.id, "epoch", p.Epoch, "members", len(p.Members), "changed", len(records), "assignor", p.Assignor)
+	return m.emitSeries(t, c, append(records, consumerPlanRecord(c.id, p.Epoch, t.WallMs)))
 }
 
 // emitSeries writes targets, and the record of their plan last, in as many batches as
@@ -130,30 +127,27 @@ func (m *Machine) adoptPlan(t *coord.Turn, g *group, p *assignor.Plan) *refusal 
 // plan's epoch, which is below the group's, so the next heartbeat makes a new plan.
 // Whatever a member does towards them until then, it gets no partition that another
 // one has.
-func (m *Machine) emitSeries(t *coord.Turn, g *group, records []coord.Record) *refusal {
+func (m *Machine) emitSeries(t *coord.Turn, c *consumerGroup, records []coord.Record) *refusal {
 	if len(records) <= 1 {
-		return m.emitConsumer(t, g, records...)
+		return m.emitConsumer(t, c.id, records...)
 	}
 	switch err := t.Emit(records...); {
 	case err == nil:
 		return nil
 	case !errors.Is(err, coord.ErrTooLarge):
-		return m.emitConsumer(t, g, records...) // which says it
+		return m.emitConsumer(t, c.id, records...) // which says it
 	}
 	half := len(records) / 2
-	if err := m.emitSeries(t, g, records[:half]); err != nil {
+	if err := m.emitSeries(t, c, records[:half]); err != nil {
 		return err
 	}
-	return m.emitSeries(t, g, records[half:])
+	return m.emitSeries(t, c, records[half:])
 }
 
 // assignorName is what most members ask for, among equals uniform, as Kafka's table
 // of votes happens to have it. Where nobody asks, the broker's first.
 func (m *Machine) assignorName(c *consumerGroup) string {
 	votes := map[string]int{}
-	if c == nil {
-		return m.config.ConsumerAssignors[0] // of a group that comes to be
-	}
 	for _, mem := range c.members {
 		if name := mem.said.Assignor; name != nil && slices.Contains(m.config.ConsumerAssignors, *name) {
 			votes[*name]++
@@ -194,15 +188,14 @@ func (now current) at(epoch int32) current {
 }
 
 // reconcile takes the member's next step towards the plan and records it.
-func (m *Machine) reconcile(t *coord.Turn, g *group, mem *consumerMember, image *meta.Image, owned []ownedTopic) *refusal {
-	c := g.consumer
+func (m *Machine) reconcile(t *coord.Turn, c *consumerGroup, mem *consumerMember, image *meta.Image, owned []ownedTopic) *refusal {
 	before := mem.current()
 	next := c.nextStep(mem, image, owned)
 	if next.epoch == before.epoch && next.previousEpoch == before.previousEpoch && next.state == before.state &&
 		sameOwned(next.assigned, before.assigned) && sameOwned(next.revoking, before.revoking) {
 		return nil
 	}
-	if err := m.emitConsumer(t, g, consumerCurrentRecord(g.id, mem.id, &next)); err != nil {
+	if err := m.emitConsumer(t, c.id, consumerCurrentRecord(c.id, mem.id, &next)); err != nil {
 		return err
 	}
 	if mem.isClassic() {

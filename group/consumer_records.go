@@ -100,20 +100,19 @@ func memberTombstones(group, id string) []coord.Record {
 	}
 }
 
-// consumerTombstones forget the whole group, its own record last.
-func (g *group) consumerTombstones() []coord.Record {
-	c := g.consumer
+// tombstones forget the whole group, its own record last.
+func (c *consumerGroup) tombstones() []coord.Record {
 	var records []coord.Record
 	for _, mem := range c.ordered() {
-		records = append(records, memberTombstones(g.id, mem.id)...)
+		records = append(records, memberTombstones(c.id, mem.id)...)
 	}
 	for _, regex := range slices.Sorted(maps.Keys(c.regexes)) {
-		records = append(records, consumerTombstone(consumerlog.KindRegex, g.id, regex))
+		records = append(records, consumerTombstone(consumerlog.KindRegex, c.id, regex))
 	}
 	if c.partitionMetadata {
-		records = append(records, consumerTombstone(consumerlog.KindPartitionMetadata, g.id, ""))
+		records = append(records, consumerTombstone(consumerlog.KindPartitionMetadata, c.id, ""))
 	}
-	return append(records, consumerTombstone(consumerlog.KindTarget, g.id, ""), consumerTombstone(consumerlog.KindGroup, g.id, ""))
+	return append(records, consumerTombstone(consumerlog.KindTarget, c.id, ""), consumerTombstone(consumerlog.KindGroup, c.id, ""))
 }
 
 // replayConsumer applies a record of a consumer group. A value that comes first
@@ -124,8 +123,8 @@ func (m *Machine) replayConsumer(r *coord.Record) error {
 		return fmt.Errorf("group: %w", err)
 	}
 	if r.Value == nil {
-		if g := m.groups[key.Group]; g != nil && g.consumer != nil {
-			g.forgetConsumer(&key)
+		if c, ok := lookup[*consumerGroup](m, key.Group); ok {
+			m.forgetConsumer(c, &key)
 		}
 		return nil
 	}
@@ -133,62 +132,61 @@ func (m *Machine) replayConsumer(r *coord.Record) error {
 	if err != nil {
 		return fmt.Errorf("group: %w", err)
 	}
-	g := m.groupOrNew(key.Group)
-	if g.consumer == nil {
-		g.consumer = newConsumerGroup()
+	c, ok := lookup[*consumerGroup](m, key.Group)
+	if !ok {
+		c = newConsumerGroup(m.groupOrNew(key.Group))
+		c.membership = c
 	}
-	apply(m, g)
+	apply(m, c)
 	return nil
 }
 
 // decodeConsumer reads the value and returns what it does, so that a value that
 // cannot be read does nothing.
-func decodeConsumer(key *consumerlog.Key, value []byte) (func(*Machine, *group), error) {
+func decodeConsumer(key *consumerlog.Key, value []byte) (func(*Machine, *consumerGroup), error) {
 	id := key.Item
 	switch key.Kind {
 	case consumerlog.KindGroup:
 		v, err := consumerlog.ReadGroup(value)
-		return func(_ *Machine, g *group) { g.consumer.epoch, g.consumer.metadataHash = v.Epoch, v.MetadataHash }, err
+		return func(_ *Machine, c *consumerGroup) { c.epoch, c.metadataHash = v.Epoch, v.MetadataHash }, err
 	case consumerlog.KindPartitionMetadata:
-		return func(_ *Machine, g *group) { g.consumer.partitionMetadata = true }, nil
+		return func(_ *Machine, c *consumerGroup) { c.partitionMetadata = true }, nil
 	case consumerlog.KindMember:
 		v, err := consumerlog.ReadMember(value)
 		if err == nil && v.Classic != nil && len(v.Classic.Protocols) == 0 {
 			err = errors.New("a classic member without a protocol")
 		}
-		return func(m *Machine, g *group) { m.consumerMember(g, id).replaySaid(g.consumer, v) }, err
+		return func(m *Machine, c *consumerGroup) { m.consumerMember(c, id).replaySaid(c, v) }, err
 	case consumerlog.KindTarget:
 		v, err := consumerlog.ReadTarget(value)
-		return func(_ *Machine, g *group) {
-			g.consumer.assignmentEpoch, g.consumer.assignmentMs = v.Epoch, v.TimestampMs
-		}, err
+		return func(_ *Machine, c *consumerGroup) { c.assignmentEpoch, c.assignmentMs = v.Epoch, v.TimestampMs }, err
 	case consumerlog.KindTargetMember:
 		topics, err := consumerlog.ReadTargetMember(value)
-		return func(_ *Machine, g *group) { g.consumer.targets[id] = ownedFrom(topics, 0).plain() }, err
+		return func(_ *Machine, c *consumerGroup) { c.targets[id] = ownedFrom(topics, 0).plain() }, err
 	case consumerlog.KindCurrent:
 		v, err := consumerlog.ReadCurrent(value)
-		return func(m *Machine, g *group) { m.consumerMember(g, id).replayCurrent(g.consumer, v) }, err
+		return func(m *Machine, c *consumerGroup) { m.consumerMember(c, id).replayCurrent(c, v) }, err
 	default:
 		v, err := consumerlog.ReadRegex(value)
-		return func(_ *Machine, g *group) {
+		return func(_ *Machine, c *consumerGroup) {
 			slices.Sort(v.Topics)
-			g.consumer.regexes[id] = &regexTopics{topics: v.Topics, version: v.Version}
+			c.regexes[id] = &regexTopics{topics: v.Topics, version: v.Version}
 		}, err
 	}
 }
 
 // consumerMember returns the member, made now when there is none.
-func (m *Machine) consumerMember(g *group, id string) *consumerMember {
-	mem := g.consumer.members[id]
+func (m *Machine) consumerMember(c *consumerGroup, id string) *consumerMember {
+	mem := c.members[id]
 	if mem == nil {
 		mem = &consumerMember{id: id}
 		mem.said.RebalanceTimeoutMs = -1
-		mem.session.Fire = func(t *coord.Turn) { m.consumerSessionTimer(t, g, mem) }
+		mem.session.Fire = func(t *coord.Turn) { m.consumerSessionTimer(t, c, mem) }
 		mem.revocation.Fire = func(t *coord.Turn) {
-			m.fenceLate(t, g, mem, "it did not revoke its partitions or rejoin in time")
+			m.fenceLate(t, c, mem, "it did not revoke its partitions or rejoin in time")
 		}
-		mem.sync.Fire = func(t *coord.Turn) { m.fenceLate(t, g, mem, "it did not sync in time") }
-		g.consumer.members[id] = mem
+		mem.sync.Fire = func(t *coord.Turn) { m.fenceLate(t, c, mem, "it did not sync in time") }
+		c.members[id] = mem
 	}
 	return mem
 }
@@ -219,12 +217,11 @@ func (mem *consumerMember) replayCurrent(c *consumerGroup, v *consumerlog.Curren
 }
 
 // forgetConsumer applies a tombstone.
-func (g *group) forgetConsumer(key *consumerlog.Key) {
-	c := g.consumer
+func (m *Machine) forgetConsumer(c *consumerGroup, key *consumerlog.Key) {
 	mem := c.members[key.Item]
 	switch key.Kind {
 	case consumerlog.KindGroup:
-		g.consumer = nil
+		c.membership = m.newClassicGroup(c.group)
 	case consumerlog.KindPartitionMetadata:
 		c.partitionMetadata = false
 	case consumerlog.KindMember:
@@ -248,17 +245,16 @@ func (g *group) forgetConsumer(key *consumerlog.Key) {
 	}
 }
 
-// restoreConsumer gives a loaded consumer group its volatile half: a whole session
+// loaded gives the group its volatile half: a whole session
 // for each member, and for those that are to give partitions up a whole rebalance
 // timeout.
-func (m *Machine) restoreConsumer(t *coord.Turn, g *group) {
-	c := g.consumer
+func (c *consumerGroup) loaded(m *Machine, t *coord.Turn) {
 	// A compacted log may name a partition's old owner after its new one; the members'
 	// newest records together do not.
 	c.owners = map[assignor.TopicID]map[int32]string{}
 	for _, mem := range c.ordered() {
 		c.own(mem.id, nil, []ownedPartitions{mem.assigned, mem.revoking})
-		m.touchConsumer(t, g, mem)
+		m.touchConsumer(t, c, mem)
 		if len(mem.revoking) > 0 {
 			t.Schedule(&mem.revocation, t.NowMs+int64(max(mem.said.RebalanceTimeoutMs, 0)))
 		}

@@ -181,8 +181,8 @@ func (s *script) consumerRecordText(key, value []byte) string {
 
 // checkConsumer holds what is true of a consumer group between two events.
 func checkConsumer(g *group) error {
-	c := g.consumer
-	if len(g.members) > 0 || len(g.pending) > 0 || g.recorded {
+	c := g.consumer()
+	if g.recorded {
 		return fmt.Errorf("group %s is a classic and a consumer group", g.id)
 	}
 	owners, static := map[assignor.TopicID]map[int32]string{}, 0

@@ -181,7 +181,7 @@ func (s *consumerSimulation) wantAllOwned() {
 			s.fail("%s owns %d partitions: %v\n%s", id, len(partitions), partitions, durable(s.steps.Machine)[id])
 		}
 		g := s.steps.Machine.groups[id]
-		if g.consumer != nil && g.consumer.state() != consumerStable || g.consumer == nil && g.state != stateStable {
+		if g.consumer() != nil && g.consumer().state() != consumerStable || g.consumer() == nil && g.classic().state != stateStable {
 			s.fail("%s is not stable: %s", id, durable(s.steps.Machine)[id])
 		}
 	}
@@ -415,10 +415,10 @@ func (c *simConsumer) adopt(told map[string]bool) (gave bool) {
 // in the next. One that was thrown out and has not heard of it cannot commit any more.
 func (c *simConsumer) isMember() bool {
 	g := c.sim.steps.Machine.groups[c.group]
-	if g == nil || g.consumer == nil {
+	if g == nil || g.consumer() == nil {
 		return false
 	}
-	mem := g.consumer.members[c.id]
+	mem := g.consumer().members[c.id]
 	return mem != nil && c.epoch > 0 && (mem.epoch == c.epoch || mem.previousEpoch == c.epoch)
 }
 
@@ -502,7 +502,7 @@ func (c *simConsumer) synced(life int, generation int32, r *kmsg.SyncGroupRespon
 		}
 	}
 	c.epoch = generation
-	if g := s.steps.Machine.groups[c.group]; g != nil && g.consumer != nil && c.isMember() {
+	if g := s.steps.Machine.groups[c.group]; g != nil && g.consumer() != nil && c.isMember() {
 		if c.adopt(told) {
 			c.epoch = 0 // it rejoins to say so
 			c.next(life, 0)
@@ -521,7 +521,7 @@ func (c *simConsumer) classicAnswer(life int, code int16) {
 		c.next(life, 500+s.random.Int64N(1_000))
 		return
 	case codeRebalanceInProgress:
-		if g := s.steps.Machine.groups[c.group]; g == nil || g.consumer == nil {
+		if g := s.steps.Machine.groups[c.group]; g == nil || g.consumer() == nil {
 			c.owned = map[string]bool{}
 		}
 		c.epoch = 0

@@ -49,8 +49,7 @@ func (m *Machine) image() *meta.Image {
 // at once, the others after a change of the topics, at most once in
 // limits.GroupRegexRefreshMs, and every group.consumer.regex.refresh.interval.ms,
 // because rights may have changed. True: something is different.
-func (m *Machine) refreshRegexes(t *coord.Turn, g *group, image *meta.Image, subscriptionChanged bool, allowed TopicFilter) (changed bool) {
-	c := g.consumer
+func (m *Machine) refreshRegexes(t *coord.Turn, c *consumerGroup, image *meta.Image, subscriptionChanged bool, allowed TopicFilter) (changed bool) {
 	sinceMs := t.NowMs - c.seen.matchedMs
 	all := c.seen.matched == nil || sinceMs >= m.config.RegexRefreshIntervalMs || c.seen.matched != image && sinceMs >= limits.GroupRegexRefreshMs
 	if !subscriptionChanged && !all {
@@ -69,15 +68,15 @@ func (m *Machine) refreshRegexes(t *coord.Turn, g *group, image *meta.Image, sub
 	stepsLeft := limits.GroupRegexTurnSteps
 	for _, regex := range slices.Sorted(maps.Keys(used)) {
 		if known := c.regexes[regex]; allowed != nil && (known == nil || all) {
-			topics, ok := m.find(t, g, regex, image, allowed, &stepsLeft)
+			topics, ok := m.find(t, c, regex, image, allowed, &stepsLeft)
 			if ok && (known == nil || !slices.Equal(known.topics, topics)) {
-				records = append(records, consumerRegexRecord(g.id, regex, topics, t.WallMs, t.WallMs))
+				records = append(records, consumerRegexRecord(c.id, regex, topics, t.WallMs, t.WallMs))
 			}
 		}
 	}
 	for regex := range c.regexes {
 		if !used[regex] {
-			records = append(records, consumerTombstone(consumerlog.KindRegex, g.id, regex))
+			records = append(records, consumerTombstone(consumerlog.KindRegex, c.id, regex))
 		}
 	}
 	if all && allowed != nil {
@@ -88,7 +87,7 @@ func (m *Machine) refreshRegexes(t *coord.Turn, g *group, image *meta.Image, sub
 	}
 	slices.SortFunc(records, func(a, b coord.Record) int { return slices.Compare(a.Key, b.Key) })
 	if err := t.Emit(records...); err != nil {
-		m.logger.Error("the topics of a regular expression cannot be recorded; raise max.message.bytes of the offsets topic", "group", g.id, "error", err)
+		m.logger.Error("the topics of a regular expression cannot be recorded; raise max.message.bytes of the offsets topic", "group", c.id, "error", err)
 		return false
 	}
 	return true

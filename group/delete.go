@@ -14,37 +14,35 @@ func (m *Machine) DeleteGroup(t *coord.Turn, id string, done func(code int16)) {
 	case g == nil:
 		done(codeGroupIDNotFound)
 		return
-	case g.occupied():
+	case g.membership.occupied():
 		done(codeNonEmptyGroup)
 		return
 	}
-	var tombstones []coord.Record
-	for _, topic := range g.offsets.topicNames() {
-		for _, partition := range g.offsets.partitions(topic) {
-			tombstones = append(tombstones, offsetTombstone(id, topic, partition))
-		}
-	}
+	tombstones := g.offsetTombstones(g.offsets.topicNames(), func(string, int32, offset) bool { return true })
 	for _, p := range g.offsets.pendingOnly() {
 		tombstones = append(tombstones, offsetTombstone(id, p.topic, p.partition))
 	}
 	if g.recorded {
 		tombstones = append(tombstones, groupTombstone(id))
 	}
-	if g.consumer != nil {
-		tombstones = append(tombstones, g.consumerTombstones()...)
+	m.emitTombstones(t, g, append(tombstones, g.membership.tombstones()...))
+	if classic, ok := g.membership.(*classicGroup); ok {
+		classic.dropPending(t) // as in Kafka
 	}
-	m.emitTombstones(t, g, tombstones)
-	for _, p := range g.pending { // ids that nobody has come back with die with the group, as in Kafka
-		t.Cancel(&p.session)
-	}
-	clear(g.pending)
 	m.dropIfVoid(t, g)
 	t.Reply(func(err error) { done(ErrorCode(err)) })
 }
 
-// occupied: somebody is in the group, or on the way.
-func (g *group) occupied() bool {
-	return g.state != stateEmpty || g.consumer != nil && len(g.consumer.members) > 0
+// offsetTombstones delete those committed offsets of the topics for which drop is true.
+func (g *group) offsetTombstones(topics []string, drop func(topic string, partition int32, o offset) bool) (tombstones []coord.Record) {
+	for _, topic := range topics {
+		for _, partition := range g.offsets.partitions(topic) {
+			if drop(topic, partition, g.offsets.topics[topic][partition]) {
+				tombstones = append(tombstones, offsetTombstone(g.id, topic, partition))
+			}
+		}
+	}
+	return tombstones
 }
 
 // emitTombstones writes tombstones in batches of bounded size.
@@ -70,11 +68,10 @@ func (m *Machine) emitTombstones(t *coord.Turn, g *group, tombstones []coord.Rec
 func (m *Machine) OffsetDelete(t *coord.Turn, req *kmsg.OffsetDeleteRequest, done func(*kmsg.OffsetDeleteResponse)) {
 	r := kmsg.NewPtrOffsetDeleteResponse()
 	g := m.groups[req.Group]
-	switch {
-	case g == nil:
+	if g == nil {
 		r.ErrorCode = codeGroupIDNotFound
-	case g.occupied() && g.consumer == nil && g.protocolType != consumerProtocolType:
-		r.ErrorCode = codeNonEmptyGroup
+	} else {
+		r.ErrorCode = g.membership.checkOffsetDelete()
 	}
 	if r.ErrorCode != 0 {
 		done(r)
@@ -84,7 +81,7 @@ func (m *Machine) OffsetDelete(t *coord.Turn, req *kmsg.OffsetDeleteRequest, don
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		topic := kmsg.OffsetDeleteResponseTopic{Topic: asked.Topic}
-		subscribed := g.subscribesTo(asked.Topic)
+		subscribed := g.membership.subscribesTo(asked.Topic)
 		for j := range asked.Partitions {
 			p := kmsg.OffsetDeleteResponseTopicPartition{Partition: asked.Partitions[j].Partition}
 			if subscribed {

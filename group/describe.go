@@ -20,23 +20,18 @@ const describeNamesUnknownGroup = 6
 func (m *Machine) DescribeGroup(t *coord.Turn, id string, version int16, done func(*kmsg.DescribeGroupsResponseGroup)) {
 	r := kmsg.NewDescribeGroupsResponseGroup()
 	r.Group = id
-	g := m.groups[id]
-	switch {
-	case g == nil, g.consumer != nil:
-		r.State = stateDead.String()
-		if version >= describeNamesUnknownGroup {
-			r.ErrorCode, r.ErrorMessage = codeGroupIDNotFound, kmsg.StringPtr("Group "+id+" not found.")
-			if g != nil {
-				r.ErrorMessage = kmsg.StringPtr("Group " + id + " is not a classic group.")
-			}
-		}
-	default:
+	if g, ok := lookup[*classicGroup](m, id); ok {
 		r.State, r.ProtocolType = g.state.String(), g.protocolType
 		if g.state == stateStable {
 			r.Protocol = g.protocol
 		}
 		for _, mem := range g.ordered() {
 			r.Members = append(r.Members, g.describeMember(mem))
+		}
+	} else {
+		r.State = stateDead.String()
+		if version >= describeNamesUnknownGroup {
+			r.ErrorCode, r.ErrorMessage = codeGroupIDNotFound, m.notOfType(id, typeClassic)
 		}
 	}
 	reply(t, done, &r, func(code int16) *kmsg.DescribeGroupsResponseGroup {
@@ -46,10 +41,18 @@ func (m *Machine) DescribeGroup(t *coord.Turn, id string, version int16, done fu
 	})
 }
 
+// notOfType is the message of a describe request for which lookup has failed.
+func (m *Machine) notOfType(id, groupType string) *string {
+	if m.groups[id] == nil {
+		return kmsg.StringPtr("Group " + id + " not found.")
+	}
+	return kmsg.StringPtr("Group " + id + " is not a " + groupType + " group.")
+}
+
 // describeMember shows the metadata while there is a chosen protocol, in Stable,
 // and the assignment that the member was told last, also while the group prepares
 // another. Neither is ever null.
-func (g *group) describeMember(mem *member) kmsg.DescribeGroupsResponseGroupMember {
+func (g *classicGroup) describeMember(mem *member) kmsg.DescribeGroupsResponseGroupMember {
 	r := kmsg.DescribeGroupsResponseGroupMember{
 		MemberID: mem.id, InstanceID: mem.instance(), ClientID: mem.client.ID, ClientHost: mem.client.Host,
 		ProtocolMetadata: []byte{}, MemberAssignment: mem.assignment,
@@ -66,13 +69,8 @@ func (m *Machine) ListGroups(t *coord.Turn, states, types []string, done func([]
 	var list []kmsg.ListGroupsResponseGroup
 	wantsState, wantsType := newFilter(states), newFilter(types)
 	for _, id := range m.sortedIDs() {
-		g := m.groups[id]
-		one := kmsg.ListGroupsResponseGroup{Group: id, ProtocolType: g.protocolType, GroupState: g.state.String(), GroupType: typeClassic}
-		if g.consumer != nil {
-			one.ProtocolType, one.GroupState, one.GroupType = consumerProtocolType, g.consumer.state(), typeConsumer
-		}
-		if wantsType(one.GroupType) && wantsState(one.GroupState) {
-			list = append(list, one)
+		if s := m.groups[id].membership.summary(); wantsType(s.groupType) && wantsState(s.state) {
+			list = append(list, kmsg.ListGroupsResponseGroup{Group: id, ProtocolType: s.protocolType, GroupState: s.state, GroupType: s.groupType})
 		}
 	}
 	if !t.Admit(list) {

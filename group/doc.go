@@ -8,6 +8,8 @@
 // Handlers (package broker) decode, authorise, resolve topics and
 // route to the shard; coord brings the time and carries records to the log.
 //
+// Each protocol is a type that implements the interface membership.
+//
 // # Durable and volatile
 //
 // A [Machine] holds all groups of one shard. What is durable is changed by Replay

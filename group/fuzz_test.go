@@ -22,13 +22,13 @@ func FuzzReplay(f *testing.F) {
 	plain := offsetRecord("g", "t", 0, &o)
 	o.expireMs = 9
 	expiring := offsetRecord("g", "t", 1, &o)
-	g := newGroup("g")
-	g.protocolType, g.protocol, g.generation = "consumer", "range", 3
 	m := NewMachine(&Config{})
+	g := m.groupOrNew("g").classic()
+	g.protocolType, g.protocol, g.generation = "consumer", "range", 3
 	instance := "i"
 	for _, id := range []string{"a", "b"} {
 		mem := m.newMember(g, id, &instance, Client{ID: "c", Host: "/h"})
-		mem.protocols = []protocol{{"range", scriptMetadata("topics(t)")}}
+		mem.protocols = []consumerlog.Protocol{{Name: "range", Metadata: scriptMetadata("topics(t)")}}
 		g.add(mem)
 	}
 	group := g.metadataRecord(map[string][]byte{"a": []byte("x")})
@@ -261,10 +261,10 @@ func FuzzConsumerReplay(f *testing.F) {
 		c.steps = steps
 		for _, id := range m.sortedIDs() {
 			g := m.groups[id]
-			if g == nil || g.consumer == nil {
+			if g == nil || g.consumer() == nil {
 				continue
 			}
-			for _, mem := range g.consumer.ordered() {
+			for _, mem := range g.consumer().ordered() {
 				c.useMember(id, mem.id, mem.epoch)
 			}
 			c.useMember(id, "new", 0)
@@ -317,13 +317,26 @@ func fuzzMetadata(flags byte) []byte {
 	return []byte{flags & 1}
 }
 
+// classic and consumer return the group as that type, or nil.
+func (g *group) classic() *classicGroup {
+	typed, _ := g.membership.(*classicGroup)
+	return typed
+}
+
+func (g *group) consumer() *consumerGroup {
+	typed, _ := g.membership.(*consumerGroup)
+	return typed
+}
+
 // checkMachine holds what must be true of the volatile half between two turns.
 func checkMachine(m *Machine) error {
-	for id, g := range m.groups {
-		if g.consumer != nil {
-			if err := checkConsumer(g); err != nil {
+	for id, untyped := range m.groups {
+		g := untyped.classic()
+		if g == nil {
+			if err := checkConsumer(untyped); err != nil {
 				return err
 			}
+			continue
 		}
 		waiting, static := 0, 0
 		votes := map[string]int{}
@@ -339,10 +352,10 @@ func checkMachine(m *Machine) error {
 			}
 			seen := map[string]bool{}
 			for _, p := range mem.protocols {
-				if !seen[p.name] {
-					votes[p.name]++
+				if !seen[p.Name] {
+					votes[p.Name]++
 				}
-				seen[p.name] = true
+				seen[p.Name] = true
 			}
 			if mem.join != nil && mem.sync != nil {
 				return fmt.Errorf("group %s: member %s waits for join and sync", id, memberID)

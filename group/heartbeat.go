@@ -16,14 +16,12 @@ func (m *Machine) Heartbeat(t *coord.Turn, req *kmsg.HeartbeatRequest) (code int
 	if g == nil {
 		return codeUnknownMemberID
 	}
-	if g.consumer != nil {
-		return m.heartbeatConsumer(t, g, req)
-	}
-	if code := g.validate(req.MemberID, req.InstanceID); code != 0 {
+	return g.membership.heartbeat(m, t, req)
+}
+
+func (g *classicGroup) heartbeat(m *Machine, t *coord.Turn, req *kmsg.HeartbeatRequest) int16 {
+	if code := g.validateIn(req.Generation, req.MemberID, req.InstanceID); code != 0 {
 		return code
-	}
-	if req.Generation != g.generation {
-		return codeIllegalGeneration
 	}
 	m.touch(t, g.members[req.MemberID])
 	if g.state == statePreparingRebalance {

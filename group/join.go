@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"kaas/coord"
+	"kaas/group/consumerlog"
 	"kaas/internal/limits"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -36,18 +37,6 @@ func (m *Machine) JoinGroup(t *coord.Turn, client Client, req *kmsg.JoinGroupReq
 		return
 	}
 	g := m.groups[req.Group]
-	if g != nil && g.consumer != nil {
-		if len(g.consumer.members) > 0 {
-			m.joinConsumer(t, g, client, req, done)
-			return
-		}
-		if req.MemberID != unknownMemberID {
-			done(JoinError(codeUnknownMemberID, req.MemberID))
-			return
-		}
-		// Nobody is left of the consumer group; its offsets stay.
-		m.emitTombstones(t, g, g.consumerTombstones())
-	}
 	if g == nil {
 		if req.MemberID != unknownMemberID {
 			done(JoinError(codeUnknownMemberID, req.MemberID))
@@ -56,6 +45,10 @@ func (m *Machine) JoinGroup(t *coord.Turn, client Client, req *kmsg.JoinGroupReq
 		g = m.groupOrNew(req.Group)
 		defer m.dropIfVoid(t, g)
 	}
+	g.membership.joinGroup(m, t, client, req, done)
+}
+
+func (g *classicGroup) joinGroup(m *Machine, t *coord.Turn, client Client, req *kmsg.JoinGroupRequest, done func(*kmsg.JoinGroupResponse)) {
 	j := &joining{m: m, g: g, client: client, req: req, done: done}
 	switch {
 	case !g.accepts(req, m.config.MaxSize):
@@ -88,14 +81,14 @@ func (m *Machine) memberIDFits(client Client, req *kmsg.JoinGroupRequest) bool {
 // joining is one JoinGroup on its way.
 type joining struct {
 	m      *Machine
-	g      *group
+	g      *classicGroup
 	client Client
 	req    *kmsg.JoinGroupRequest
 	done   func(*kmsg.JoinGroupResponse)
 }
 
 // accepts keeps the group within group.max.size; members and instances that are in already may always rejoin.
-func (g *group) accepts(req *kmsg.JoinGroupRequest, maxSize int32) bool {
+func (g *classicGroup) accepts(req *kmsg.JoinGroupRequest, maxSize int32) bool {
 	mem := g.members[req.MemberID]
 	if req.InstanceID != nil && g.static[*req.InstanceID] != "" {
 		return true
@@ -111,7 +104,7 @@ func (g *group) accepts(req *kmsg.JoinGroupRequest, maxSize int32) bool {
 }
 
 // forget drops a member that a full group could not take back.
-func (m *Machine) forget(t *coord.Turn, g *group, memberID string) {
+func (m *Machine) forget(t *coord.Turn, g *classicGroup, memberID string) {
 	if mem := g.members[memberID]; mem != nil {
 		m.removeMember(t, g, mem)
 		m.membersLeft(t, g, "a member did not fit into group.max.size")
@@ -153,11 +146,11 @@ func (j *joining) handOut(t *coord.Turn, id string) {
 }
 
 // removePending gives an id up; the group may only have been waiting for it.
-func (m *Machine) removePending(t *coord.Turn, g *group, p *pendingMember) {
+func (m *Machine) removePending(t *coord.Turn, g *classicGroup, p *pendingMember) {
 	t.Cancel(&p.session)
 	delete(g.pending, p.id)
 	m.maybeCompleteJoin(t, g)
-	m.dropIfVoid(t, g)
+	m.dropIfVoid(t, g.group)
 }
 
 // known handles a client that says which member it is.
@@ -217,9 +210,7 @@ func (j *joining) add(t *coord.Turn, id string) {
 
 // update takes over what a member says in a new join and parks it.
 func (j *joining) update(t *coord.Turn, mem *member, why string) {
-	j.g.countVotes(mem, -1)
-	j.adopt(mem)
-	j.g.countVotes(mem, 1)
+	j.adoptCounted(mem)
 	j.g.park(mem, j.done)
 	j.m.rebalanceOrContinue(t, j.g, why+" ("+mem.id+"): "+j.reason())
 }
@@ -232,10 +223,10 @@ func (j *joining) adopt(mem *member) {
 	if mem.rebalanceTimeoutMs < 0 { // v0 has none
 		mem.rebalanceTimeoutMs = j.req.SessionTimeoutMillis
 	}
-	mem.protocols = make([]protocol, 0, len(j.req.Protocols))
+	mem.protocols = make([]consumerlog.Protocol, 0, len(j.req.Protocols))
 	for i := range j.req.Protocols {
 		p := &j.req.Protocols[i]
-		mem.protocols = append(mem.protocols, protocol{name: p.Name, metadata: bytes.Clone(p.Metadata)})
+		mem.protocols = append(mem.protocols, consumerlog.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)})
 	}
 }
 
@@ -258,7 +249,7 @@ func givenReason(reason *string) string {
 }
 
 // newMember makes a member that is not in the group yet.
-func (m *Machine) newMember(g *group, id string, instanceID *string, client Client) *member {
+func (m *Machine) newMember(g *classicGroup, id string, instanceID *string, client Client) *member {
 	mem := &member{id: id, client: client, assignment: []byte{}}
 	if instanceID != nil {
 		mem.instanceID, mem.isStatic = *instanceID, true
@@ -269,7 +260,7 @@ func (m *Machine) newMember(g *group, id string, instanceID *string, client Clie
 
 // joinResponse tells a member of the current generation; the leader also of the
 // members whom it has to assign for.
-func (g *group) joinResponse(mem *member, withMembers bool) *kmsg.JoinGroupResponse {
+func (g *classicGroup) joinResponse(mem *member, withMembers bool) *kmsg.JoinGroupResponse {
 	r := kmsg.NewPtrJoinGroupResponse()
 	r.Generation, r.LeaderID, r.MemberID = g.generation, g.leader, mem.id
 	r.ProtocolType, r.Protocol = kmsg.StringPtr(g.protocolType), kmsg.StringPtr(g.protocol)
@@ -279,7 +270,7 @@ func (g *group) joinResponse(mem *member, withMembers bool) *kmsg.JoinGroupRespo
 	return r
 }
 
-func (g *group) memberList() []kmsg.JoinGroupResponseMember {
+func (g *classicGroup) memberList() []kmsg.JoinGroupResponseMember {
 	list := make([]kmsg.JoinGroupResponseMember, 0, len(g.members))
 	for _, mem := range g.ordered() {
 		list = append(list, kmsg.JoinGroupResponseMember{

@@ -58,7 +58,7 @@ func TestKafkasConsumerLogs(t *testing.T) {
 }
 
 func loadedText(g *group) string {
-	c := g.consumer
+	c := g.consumer()
 	if c == nil {
 		return "classic"
 	}

@@ -15,35 +15,36 @@ func (m *Machine) LeaveGroup(t *coord.Turn, groupID string, members []kmsg.Leave
 		done(r)
 		return
 	}
-	g := m.groups[groupID]
-	if g != nil && g.consumer != nil {
-		m.leaveConsumer(t, g, members, r)
+	if g := m.groups[groupID]; g != nil {
+		g.membership.leaveGroup(m, t, members, r)
 		m.dropIfVoid(t, g)
-		reply(t, done, r, leaveFailed)
-		return
+	} else {
+		for i := range members {
+			addLeft(r, &members[i], codeUnknownMemberID)
+		}
 	}
+	reply(t, done, r, leaveFailed)
+}
+
+func addLeft(r *kmsg.LeaveGroupResponse, one *kmsg.LeaveGroupRequestMember, code int16) {
+	r.Members = append(r.Members, kmsg.LeaveGroupResponseMember{MemberID: one.MemberID, InstanceID: one.InstanceID, ErrorCode: code})
+}
+
+func (g *classicGroup) leaveGroup(m *Machine, t *coord.Turn, members []kmsg.LeaveGroupRequestMember, r *kmsg.LeaveGroupResponse) {
 	left := false
 	reason := defaultReasonOfOldClient
 	for i := range members {
-		one := &members[i]
-		code := codeUnknownMemberID
-		if g != nil {
-			code = m.leave(t, g, one, &left)
-		}
+		code := m.leave(t, g, &members[i], &left)
 		if code == 0 {
-			reason = givenReason(one.Reason)
+			reason = givenReason(members[i].Reason)
 		}
-		r.Members = append(r.Members, kmsg.LeaveGroupResponseMember{MemberID: one.MemberID, InstanceID: one.InstanceID, ErrorCode: code})
+		addLeft(r, &members[i], code)
 	}
 	if left {
 		m.membersLeft(t, g, "members left: "+reason)
-	} else if g != nil {
+	} else {
 		m.maybeCompleteJoin(t, g) // which may have waited for an id that was given back
 	}
-	if g != nil {
-		m.dropIfVoid(t, g)
-	}
-	reply(t, done, r, leaveFailed)
 }
 
 func leaveFailed(code int16) *kmsg.LeaveGroupResponse {
@@ -54,7 +55,7 @@ func leaveFailed(code int16) *kmsg.LeaveGroupResponse {
 
 // leave takes one member out, or one id that was handed out and not used; *left
 // becomes true for a member.
-func (m *Machine) leave(t *coord.Turn, g *group, one *kmsg.LeaveGroupRequestMember, left *bool) int16 {
+func (m *Machine) leave(t *coord.Turn, g *classicGroup, one *kmsg.LeaveGroupRequestMember, left *bool) int16 {
 	memberID := one.MemberID
 	if memberID == unknownMemberID && one.InstanceID != nil {
 		// An administrator knows the instance only (KIP-345).

@@ -58,13 +58,8 @@ func (m *Machine) Loaded(t *coord.Turn) {
 	}
 	for _, id := range m.sortedIDs() {
 		g := m.groups[id]
-		switch {
-		case g.consumer != nil:
-			g.loadedValue = nil // its tombstone stands before the consumer group's records
-			m.restoreConsumer(t, g)
-		case g.loadedValue != nil:
-			m.restore(t, g)
-		}
+		g.membership.loaded(m, t)
+		g.loadedValue = nil
 		m.dropIfVoid(t, g)
 	}
 	t.Schedule(&m.retention, t.NowMs+m.config.RetentionCheckIntervalMs)
@@ -74,9 +69,11 @@ func (m *Machine) Loaded(t *coord.Turn) {
 func (m *Machine) Unloaded(err error) {
 	code := ErrorCode(err)
 	for _, id := range m.sortedIDs() {
-		for _, mem := range m.groups[id].ordered() {
-			mem.answerJoin(JoinError(code, mem.id))
-			mem.answerSync(SyncError(code))
+		if g, ok := lookup[*classicGroup](m, id); ok {
+			for _, mem := range g.ordered() {
+				mem.answerJoin(JoinError(code, mem.id))
+				mem.answerSync(SyncError(code))
+			}
 		}
 	}
 	m.groups = nil
@@ -104,23 +101,21 @@ func ErrorCode(err error) int16 {
 func (m *Machine) groupOrNew(id string) *group {
 	g := m.groups[id]
 	if g == nil {
-		g = newGroup(id)
-		g.rebalance.Fire = func(t *coord.Turn) { m.rebalanceTimer(t, g) }
-		g.syncExpiry.Fire = func(t *coord.Turn) { m.syncExpired(t, g) }
+		g = &group{id: id}
+		g.membership = m.newClassicGroup(g)
 		m.groups[id] = g
 		m.mostGroups = max(m.mostGroups, len(m.groups))
 	}
 	return g
 }
 
-// dropIfVoid forgets a group of which nothing is left.
+// dropIfVoid forgets a group of which nothing is left. A group of a newer protocol always has records.
 func (m *Machine) dropIfVoid(t *coord.Turn, g *group) {
-	if len(g.members) > 0 || len(g.pending) > 0 || g.recorded || g.consumer != nil || !g.offsets.void() {
+	classic, ok := g.membership.(*classicGroup)
+	if !ok || len(classic.members) > 0 || len(classic.pending) > 0 || g.recorded || !g.offsets.void() {
 		return
 	}
-	t.Cancel(&g.rebalance)
-	t.Cancel(&g.syncExpiry)
-	g.state = stateDead
+	classic.stop(t)
 	delete(m.groups, g.id)
 	if m.mostGroups > limits.GroupMapKept && len(m.groups) < m.mostGroups/4 {
 		smaller := make(map[string]*group, len(m.groups))
@@ -131,14 +126,7 @@ func (m *Machine) dropIfVoid(t *coord.Turn, g *group) {
 
 // sortedIDs gives an order to walks over all groups, so that equal histories
 // make equal logs.
-func (m *Machine) sortedIDs() []string {
-	ids := make([]string, 0, len(m.groups))
-	for id := range m.groups {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}
+func (m *Machine) sortedIDs() []string { return slices.Sorted(maps.Keys(m.groups)) }
 
 // Groups is the number of groups in memory.
 func (m *Machine) Groups() int { return len(m.groups) }

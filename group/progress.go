@@ -26,10 +26,8 @@ type PartitionOffset struct {
 func (m *Machine) Progress() []Progress {
 	all := make([]Progress, 0, len(m.groups))
 	for _, g := range m.groups {
-		p := Progress{ID: g.id, Protocol: "classic", State: g.state.String(), Members: len(g.members)}
-		if g.consumer != nil {
-			p.Protocol, p.State, p.Members = "consumer", g.consumer.state(), len(g.consumer.members)
-		}
+		s := g.membership.summary()
+		p := Progress{ID: g.id, Protocol: s.groupType, State: s.state, Members: s.members}
 		count := 0
 		for _, partitions := range g.offsets.topics {
 			count += len(partitions)

@@ -8,7 +8,7 @@ import (
 )
 
 // rebalanceOrContinue starts a rebalance, or looks whether the one that runs is complete.
-func (m *Machine) rebalanceOrContinue(t *coord.Turn, g *group, reason string) {
+func (m *Machine) rebalanceOrContinue(t *coord.Turn, g *classicGroup, reason string) {
 	switch g.state {
 	case stateEmpty, stateStable, stateCompletingRebalance:
 		m.prepareRebalance(t, g, reason)
@@ -19,7 +19,7 @@ func (m *Machine) rebalanceOrContinue(t *coord.Turn, g *group, reason string) {
 
 // prepareRebalance asks all members to join again (they learn it from their
 // heartbeats) and waits for them.
-func (m *Machine) prepareRebalance(t *coord.Turn, g *group, reason string) {
+func (m *Machine) prepareRebalance(t *coord.Turn, g *classicGroup, reason string) {
 	if g.state == stateCompletingRebalance {
 		// Nobody has an assignment of this generation, and those of the last one end with it.
 		for _, mem := range g.members {
@@ -47,7 +47,7 @@ func (m *Machine) prepareRebalance(t *coord.Turn, g *group, reason string) {
 // rebalanceTimer ends the initial delay, or extends it by as much again when
 // someone came, up to the rebalance timeout; or it ends the wait for those who
 // have not rejoined.
-func (m *Machine) rebalanceTimer(t *coord.Turn, g *group) {
+func (m *Machine) rebalanceTimer(t *coord.Turn, g *classicGroup) {
 	if g.state != statePreparingRebalance {
 		return
 	}
@@ -63,7 +63,7 @@ func (m *Machine) rebalanceTimer(t *coord.Turn, g *group) {
 
 // maybeCompleteJoin ends the join phase when everybody is here, except in an
 // initial rebalance, which ends by its delay.
-func (m *Machine) maybeCompleteJoin(t *coord.Turn, g *group) {
+func (m *Machine) maybeCompleteJoin(t *coord.Turn, g *classicGroup) {
 	if g.state == statePreparingRebalance && g.initialLeftMs < 0 && g.waiting == len(g.members) && len(g.pending) == 0 {
 		m.completeJoin(t, g)
 	}
@@ -71,7 +71,7 @@ func (m *Machine) maybeCompleteJoin(t *coord.Turn, g *group) {
 
 // completeJoin ends the join phase: who has not rejoined is out (static members
 // stay until their session ends), and a new generation begins.
-func (m *Machine) completeJoin(t *coord.Turn, g *group) {
+func (m *Machine) completeJoin(t *coord.Turn, g *classicGroup) {
 	t.Cancel(&g.rebalance)
 	for _, mem := range g.ordered() {
 		if mem.join == nil && !mem.isStatic {
@@ -108,7 +108,7 @@ func (m *Machine) completeJoin(t *coord.Turn, g *group) {
 
 // electLeader makes sure that the leader is a member that waits for the answer
 // with the members' list.
-func (g *group) electLeader() bool {
+func (g *classicGroup) electLeader() bool {
 	if leader := g.members[g.leader]; leader != nil && leader.join != nil {
 		return true
 	}
@@ -123,7 +123,7 @@ func (g *group) electLeader() bool {
 
 // becomeEmpty records that nobody is left, from when on the retention of the
 // offsets counts.
-func (m *Machine) becomeEmpty(t *coord.Turn, g *group) {
+func (m *Machine) becomeEmpty(t *coord.Turn, g *classicGroup) {
 	g.protocol, g.leader, g.subscribed = "", "", nil
 	g.transition(t, stateEmpty)
 	m.logger.Info("group is empty", "group", g.id, "generation", g.generation)
@@ -132,20 +132,20 @@ func (m *Machine) becomeEmpty(t *coord.Turn, g *group) {
 		// below that only by mistake, and nothing is lost but the time of leaving.
 		m.logger.Error("an empty group cannot be recorded", "group", g.id, "error", err)
 	}
-	m.dropIfVoid(t, g)
+	m.dropIfVoid(t, g.group)
 }
 
 // removeMember takes a member out and answers what it has parked, so that a
 // client that is still alive joins as a new member.
-func (m *Machine) removeMember(t *coord.Turn, g *group, mem *member) {
-	t.Cancel(&mem.session)
+func (m *Machine) removeMember(t *coord.Turn, g *classicGroup, mem *member) {
+	t.Cancel(&mem.session.Timer)
 	g.unpark(mem, JoinError(codeUnknownMemberID, unknownMemberID))
 	mem.answerSync(SyncError(codeUnknownMemberID))
 	g.remove(mem)
 }
 
 // membersLeft goes on after members were taken out.
-func (m *Machine) membersLeft(t *coord.Turn, g *group, reason string) {
+func (m *Machine) membersLeft(t *coord.Turn, g *classicGroup, reason string) {
 	switch g.state {
 	case stateStable, stateCompletingRebalance:
 		m.prepareRebalance(t, g, reason)
@@ -161,23 +161,18 @@ func (m *Machine) touch(t *coord.Turn, mem *member) {
 	if mem.isNew {
 		timeoutMs = limits.GroupNewMemberJoinMs
 	}
-	mem.deadlineMs = t.NowMs + timeoutMs
-	if !mem.session.Active() || mem.armedMs > mem.deadlineMs {
-		mem.armedMs = mem.deadlineMs
-		t.Schedule(&mem.session, mem.armedMs)
-	}
+	mem.session.extend(t, timeoutMs)
 }
 
 // sessionTimer gives a member up that has been silent for its session timeout.
 // One whose request is parked here is not silent; the answer gives it a new
 // session.
-func (m *Machine) sessionTimer(t *coord.Turn, g *group, mem *member) {
+func (m *Machine) sessionTimer(t *coord.Turn, g *classicGroup, mem *member) {
 	if g.members[mem.id] != mem {
 		return
 	}
-	if t.NowMs < mem.deadlineMs {
-		mem.armedMs = mem.deadlineMs
-		t.Schedule(&mem.session, mem.armedMs)
+	if t.NowMs < mem.session.deadlineMs {
+		mem.session.arm(t)
 		return
 	}
 	if !mem.isNew && (mem.join != nil || mem.sync != nil) {
@@ -191,7 +186,7 @@ func (m *Machine) sessionTimer(t *coord.Turn, g *group, mem *member) {
 
 // syncExpired removes members that took the generation and never asked for
 // their assignment; if it is the leader, nobody would ever get one.
-func (m *Machine) syncExpired(t *coord.Turn, g *group) {
+func (m *Machine) syncExpired(t *coord.Turn, g *classicGroup) {
 	if g.state != stateCompletingRebalance && g.state != stateStable {
 		return
 	}
@@ -209,7 +204,7 @@ func (m *Machine) syncExpired(t *coord.Turn, g *group) {
 	}
 }
 
-func (g *group) answerSyncs(r *kmsg.SyncGroupResponse) {
+func (g *classicGroup) answerSyncs(r *kmsg.SyncGroupResponse) {
 	for _, mem := range g.ordered() {
 		if mem.sync != nil {
 			answer := *r

@@ -53,7 +53,7 @@ func offsetTombstone(group, topic string, partition int32) coord.Record {
 func groupTombstone(group string) coord.Record { return coord.Record{Key: groupKey(group)} }
 
 // metadataRecord is the group as it stands, with these assignments by member id.
-func (g *group) metadataRecord(assignments map[string][]byte) coord.Record {
+func (g *classicGroup) metadataRecord(assignments map[string][]byte) coord.Record {
 	value := kmsg.GroupMetadataValue{
 		Version: groupMetadataValue, ProtocolType: g.protocolType, Generation: g.generation,
 		CurrentStateTimestamp: g.stateSinceMs,

@@ -54,7 +54,7 @@ func TestRegexOverManyTurns(t *testing.T) {
 		t.Fatalf("%d topics at once: the search took one turn", n)
 	}
 	turns := 0
-	for ; len(steps.Machine.groups["g"].consumer.seen.searches) > 0; turns++ {
+	for ; len(steps.Machine.groups["g"].consumer().seen.searches) > 0; turns++ {
 		turn()
 	}
 	if n := beat(); n != 1_500 || turns == 0 {

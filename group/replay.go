@@ -98,10 +98,12 @@ func (m *Machine) replayGroup(r *coord.Record) error {
 	return nil
 }
 
-// restore makes the volatile half of a loaded group from its metadata record.
-func (m *Machine) restore(t *coord.Turn, g *group) {
+// loaded makes the members from the metadata record, if there is one.
+func (g *classicGroup) loaded(m *Machine, t *coord.Turn) {
+	if g.loadedValue == nil {
+		return
+	}
 	v, err := decodeGroup(g.loadedValue)
-	g.loadedValue = nil
 	if err != nil {
 		panic(fmt.Sprintf("group: a metadata record of %q was readable when it was replayed: %v", g.id, err))
 	}
@@ -123,7 +125,7 @@ func (m *Machine) restore(t *coord.Turn, g *group) {
 		if mem.rebalanceTimeoutMs < 0 { // the record is older than the field
 			mem.rebalanceTimeoutMs = r.SessionTimeoutMillis
 		}
-		mem.protocols = []protocol{{name: g.protocol, metadata: bytes.Clone(r.Subscription)}}
+		mem.protocols = []consumerlog.Protocol{{Name: g.protocol, Metadata: bytes.Clone(r.Subscription)}}
 		mem.assignment = bytes.Clone(r.Assignment)
 		g.add(mem)
 		m.touch(t, mem)

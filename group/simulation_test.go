@@ -285,8 +285,8 @@ func durable(m *Machine) map[string]string {
 		if g.recorded {
 			text += " recorded"
 		}
-		if g.consumer != nil {
-			text += consumerText(g.consumer)
+		if g.consumer() != nil {
+			text += consumerText(g.consumer())
 		}
 		if text != "" {
 			all[id] = text
@@ -360,7 +360,7 @@ func (s *simulation) wantStable() {
 				continue
 			}
 			if c.phase != "stable" {
-				s.fail("%s is %s a minute after the faults ended; the group is %s", c.name, c.phase, s.steps.Machine.groups[id].state)
+				s.fail("%s is %s a minute after the faults ended; the group is %s", c.name, c.phase, s.steps.Machine.groups[id].membership.summary().state)
 			}
 			for _, p := range c.assigned {
 				if owned[p] != "" {

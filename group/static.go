@@ -28,11 +28,11 @@ func (j *joining) replaceStatic(t *coord.Turn, old *member, id string) {
 
 // takeOver puts a member with a new id in the place of the old one, which keeps
 // its rank and, if it leads, its office.
-func (g *group) takeOver(t *coord.Turn, m *Machine, old *member, id string) *member {
+func (g *classicGroup) takeOver(t *coord.Turn, m *Machine, old *member, id string) *member {
 	mem := m.newMember(g, id, &old.instanceID, old.client)
 	mem.assignment, mem.protocols, mem.number = old.assignment, old.protocols, old.number
 	mem.awaitsSync = old.awaitsSync
-	t.Cancel(&old.session)
+	t.Cancel(&old.session.Timer)
 	g.unpark(old, JoinError(codeFencedInstanceID, old.id))
 	old.answerSync(SyncError(codeFencedInstanceID))
 	delete(g.members, old.id)
@@ -81,7 +81,7 @@ func (j *joining) keepAssignment(t *coord.Turn, mem *member, oldLeader string, w
 }
 
 // assignments are what the members have now, by member id.
-func (g *group) assignments() map[string][]byte {
+func (g *classicGroup) assignments() map[string][]byte {
 	assignments := make(map[string][]byte, len(g.members))
 	for id, mem := range g.members {
 		assignments[id] = mem.assignment

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"kaas/coord"
 	"kaas/internal/limits"
 )
@@ -15,10 +17,10 @@ type sweeps struct {
 
 type sweep struct {
 	ids   []string
-	visit func(t *coord.Turn, g *group) (tombstones int)
+	visit func(t *coord.Turn, g *group) (tombstones []coord.Record)
 }
 
-func (m *Machine) begin(t *coord.Turn, visit func(t *coord.Turn, g *group) int) {
+func (m *Machine) begin(t *coord.Turn, visit func(t *coord.Turn, g *group) []coord.Record) {
 	if len(m.groups) == 0 {
 		return
 	}
@@ -45,7 +47,9 @@ func (m *Machine) sweep(t *coord.Turn) {
 				continue
 			}
 			groups--
-			tombstones -= s.visit(t, g)
+			records := s.visit(t, g)
+			m.emitTombstones(t, g, records)
+			tombstones -= len(records)
 			m.dropIfVoid(t, g)
 		}
 		m.sweeps.queue = m.sweeps.queue[1:]
@@ -63,52 +67,32 @@ func (m *Machine) checkRetention(t *coord.Turn) {
 
 // expire writes tombstones for what the retention has reached (KIP-211), and for
 // an empty group of which no offset is left.
-func (m *Machine) expire(t *coord.Turn, g *group) int {
-	var tombstones []coord.Record
+func (m *Machine) expire(t *coord.Turn, g *group) []coord.Record {
 	left := 0
-	for _, topic := range g.offsets.topicNames() {
-		for _, partition := range g.offsets.partitions(topic) {
-			if o, _ := g.offsets.get(topic, partition); m.expired(t, g, topic, partition, &o) {
-				tombstones = append(tombstones, offsetTombstone(g.id, topic, partition))
-			} else {
-				left++
-			}
+	tombstones := g.offsetTombstones(g.offsets.topicNames(), func(topic string, partition int32, o offset) bool {
+		expired := m.expired(t, g, topic, partition, &o)
+		if !expired {
+			left++
 		}
-	}
+		return expired
+	})
 	m.counts.Expired.Add(int64(len(tombstones)))
-	if left == 0 && len(g.offsets.pending) == 0 && g.recorded && g.consumer == nil && g.state == stateEmpty && len(g.pending) == 0 {
+	unused := left == 0 && len(g.offsets.pending) == 0 && !g.membership.occupied() && g.membership.summary().pendingMembers == 0
+	if unused && g.recorded {
 		tombstones = append(tombstones, groupTombstone(g.id))
 	}
 	if len(tombstones) > 0 {
 		m.logger.Info("offsets expired", "group", g.id, "tombstones", len(tombstones))
 	}
-	if left == 0 && len(g.offsets.pending) == 0 && g.consumer != nil && !g.occupied() {
-		tombstones = append(tombstones, g.consumerTombstones()...)
+	if unused {
+		tombstones = append(tombstones, g.membership.tombstones()...)
 	}
-	m.emitTombstones(t, g, tombstones)
-	return len(tombstones)
+	return tombstones
 }
 
 func (m *Machine) expired(t *coord.Turn, g *group, topic string, partition int32, o *offset) bool {
-	sinceMs := o.commitMs
-	switch {
-	case g.offsets.hasPending(topic, partition):
-		return false
-	case g.consumer != nil:
-		// A consumer group says no time at which it became empty: each from its commit.
-		if g.consumer.subscribesTo(topic) {
-			return false
-		}
-	case g.protocolType == "":
-		// Offsets of consumers that assign by hand: each from its commit.
-	case g.state == stateEmpty:
-		// From when the last member left, if that is known.
-		if g.stateSinceMs >= 0 {
-			sinceMs = g.stateSinceMs
-		}
-	case g.state == stateStable && g.protocolType == consumerProtocolType && g.subscribed != nil && !g.subscribesTo(topic):
-		// A living group no longer reads this topic.
-	default:
+	sinceMs, expires := g.membership.retainedSince(topic, o.commitMs)
+	if !expires || g.offsets.hasPending(topic, partition) {
 		return false
 	}
 	if o.expireMs != noExpiry {
@@ -120,27 +104,16 @@ func (m *Machine) expired(t *coord.Turn, g *group, topic string, partition int32
 // TopicsDeleted removes the offsets of topics that are gone, ids by name. When a
 // topic of the same name exists by now, its offsets have another id and stay.
 func (m *Machine) TopicsDeleted(t *coord.Turn, topics map[string][16]byte) {
-	m.begin(t, func(t *coord.Turn, g *group) int {
-		var tombstones []coord.Record
-		for _, topic := range g.offsets.topicNames() {
-			id, deleted := topics[topic]
-			if !deleted {
-				continue
-			}
-			for _, partition := range g.offsets.partitions(topic) {
-				if o, _ := g.offsets.get(topic, partition); sameTopic(o.topicID, id) {
-					tombstones = append(tombstones, offsetTombstone(g.id, topic, partition))
-				}
-			}
-		}
+	m.begin(t, func(_ *coord.Turn, g *group) []coord.Record {
+		names := slices.DeleteFunc(g.offsets.topicNames(), func(name string) bool { _, deleted := topics[name]; return !deleted })
+		tombstones := g.offsetTombstones(names, func(topic string, _ int32, o offset) bool { return sameTopic(o.topicID, topics[topic]) })
 		// What an open transaction has for such a topic must not count when it commits.
 		for _, p := range g.offsets.pendingOnly() {
 			if id, deleted := topics[p.topic]; deleted && sameTopic(g.offsets.pendingID(p), id) {
 				tombstones = append(tombstones, offsetTombstone(g.id, p.topic, p.partition))
 			}
 		}
-		m.emitTombstones(t, g, tombstones)
-		return len(tombstones)
+		return tombstones
 	})
 }
 
@@ -160,16 +133,7 @@ func (m *Machine) DropDeletedTopics(t *coord.Turn, deleted func(id [16]byte) boo
 }
 
 func (m *Machine) dropOffsets(t *coord.Turn, drop func(topic string, id [16]byte) bool) {
-	m.begin(t, func(t *coord.Turn, g *group) int {
-		var tombstones []coord.Record
-		for _, topic := range g.offsets.topicNames() {
-			for _, partition := range g.offsets.partitions(topic) {
-				if o, _ := g.offsets.get(topic, partition); drop(topic, o.topicID) {
-					tombstones = append(tombstones, offsetTombstone(g.id, topic, partition))
-				}
-			}
-		}
-		m.emitTombstones(t, g, tombstones)
-		return len(tombstones)
+	m.begin(t, func(_ *coord.Turn, g *group) []coord.Record {
+		return g.offsetTombstones(g.offsets.topicNames(), func(topic string, _ int32, o offset) bool { return drop(topic, o.topicID) })
 	})
 }

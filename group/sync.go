@@ -15,13 +15,25 @@ const syncRequiresProtocol = 5
 // SyncGroup handles a sync; done is called once, now or when the leader's
 // assignment is committed.
 func (m *Machine) SyncGroup(t *coord.Turn, req *kmsg.SyncGroupRequest, done func(*kmsg.SyncGroupResponse)) {
-	if code := m.checkSync(req); code != 0 {
-		done(SyncError(code))
-		return
+	switch g := m.groups[req.Group]; {
+	case req.Version >= syncRequiresProtocol && (req.ProtocolType == nil || req.Protocol == nil):
+		done(SyncError(codeInconsistentProtocol))
+	case req.Group == "":
+		done(SyncError(codeInvalidGroupID))
+	case g == nil:
+		done(SyncError(codeUnknownMemberID))
+	default:
+		g.membership.syncGroup(m, t, req, done)
 	}
-	g := m.groups[req.Group]
-	if g.consumer != nil {
-		m.syncConsumer(t, g, req, done)
+}
+
+func (g *classicGroup) syncGroup(m *Machine, t *coord.Turn, req *kmsg.SyncGroupRequest, done func(*kmsg.SyncGroupResponse)) {
+	code := g.validateIn(req.Generation, req.MemberID, req.InstanceID)
+	if code == 0 && !namesProtocol(req, g.protocolType, g.protocol) {
+		code = codeInconsistentProtocol
+	}
+	if code != 0 {
+		done(SyncError(code))
 		return
 	}
 	mem := g.members[req.MemberID]
@@ -46,35 +58,13 @@ func (m *Machine) SyncGroup(t *coord.Turn, req *kmsg.SyncGroupRequest, done func
 	}
 }
 
-func (m *Machine) checkSync(req *kmsg.SyncGroupRequest) int16 {
-	if req.Version >= syncRequiresProtocol && (req.ProtocolType == nil || req.Protocol == nil) {
-		return codeInconsistentProtocol
-	}
-	if req.Group == "" {
-		return codeInvalidGroupID
-	}
-	g := m.groups[req.Group]
-	if g == nil {
-		return codeUnknownMemberID
-	}
-	if g.consumer != nil {
-		return 0 // syncConsumer looks
-	}
-	if code := g.validate(req.MemberID, req.InstanceID); code != 0 {
-		return code
-	}
-	switch {
-	case req.Generation != g.generation:
-		return codeIllegalGeneration
-	case req.ProtocolType != nil && *req.ProtocolType != g.protocolType,
-		req.Protocol != nil && *req.Protocol != g.protocol:
-		return codeInconsistentProtocol
-	}
-	return 0
+// namesProtocol reports whether the request agrees with this protocol, as far as it names one.
+func namesProtocol(req *kmsg.SyncGroupRequest, protocolType, name string) bool {
+	return (req.ProtocolType == nil || *req.ProtocolType == protocolType) && (req.Protocol == nil || *req.Protocol == name)
 }
 
 // synced notes that a member has asked for its assignment.
-func (m *Machine) synced(t *coord.Turn, g *group, mem *member) {
+func (m *Machine) synced(t *coord.Turn, g *classicGroup, mem *member) {
 	if !mem.awaitsSync {
 		return
 	}
@@ -89,7 +79,7 @@ func (m *Machine) synced(t *coord.Turn, g *group, mem *member) {
 
 // assign takes the leader's plan: recorded first, then told to everyone who
 // waits, after the commit.
-func (m *Machine) assign(t *coord.Turn, g *group, plan []kmsg.SyncGroupRequestGroupAssignment) {
+func (m *Machine) assign(t *coord.Turn, g *classicGroup, plan []kmsg.SyncGroupRequestGroupAssignment) {
 	assignments := make(map[string][]byte, len(g.members))
 	for id := range g.members {
 		assignments[id] = []byte{}
@@ -125,7 +115,7 @@ func (m *Machine) assign(t *coord.Turn, g *group, plan []kmsg.SyncGroupRequestGr
 	}
 }
 
-func (g *group) syncResponse(mem *member) *kmsg.SyncGroupResponse {
+func (g *classicGroup) syncResponse(mem *member) *kmsg.SyncGroupResponse {
 	r := kmsg.NewPtrSyncGroupResponse()
 	r.ProtocolType, r.Protocol = kmsg.StringPtr(g.protocolType), kmsg.StringPtr(g.protocol)
 	r.MemberAssignment = mem.assignment

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/group/assignor"
 	"kaas/internal/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -117,33 +116,22 @@ func (m *Machine) TxnOffsetCommit(t *coord.Turn, req *kmsg.TxnOffsetCommitReques
 		done(TxnCommitResponse(req, kerr.InvalidTxnState.Code))
 		return
 	}
-	if code := m.checkTxnCommit(m.groups[req.Group], req); code != 0 {
+	if code := m.checkTxnCommit(req); code != 0 {
 		done(TxnCommitResponse(req, code))
 		return
 	}
 	response := TxnCommitResponse(req, 0)
-	var records []coord.Record
-	room := t.Room()
+	b := commitBatch{group: req.Group, room: t.Room()}
 	for i := range req.Topics {
 		topic := &req.Topics[i]
 		for j := range topic.Partitions {
 			p := &topic.Partitions[j]
 			o := offset{offset: p.Offset, leaderEpoch: p.LeaderEpoch, commitMs: t.WallMs, expireMs: noExpiry, topicID: topic.TopicID}
-			if p.Metadata != nil {
-				o.metadata = *p.Metadata
-			}
-			if m.metadataTooLarge(p.Metadata) {
-				response.Topics[i].Partitions[j].ErrorCode = codeOffsetMetadataTooLarge
-				continue
-			}
-			if room >= 0 { // beyond it the emit fails anyway, and each record repeats the group id
-				records = append(records, offsetRecord(req.Group, topic.Topic, p.Partition, &o))
-				room -= records[len(records)-1].Bytes()
-			}
+			response.Topics[i].Partitions[j].ErrorCode = m.addOffset(&b, topic.Topic, p.Partition, o, p.Metadata)
 		}
 	}
-	if len(records) > 0 {
-		switch err := t.EmitInTransaction(req.ProducerID, req.ProducerEpoch, records...); {
+	if len(b.records) > 0 {
+		switch err := t.EmitInTransaction(req.ProducerID, req.ProducerEpoch, b.records...); {
 		case errors.Is(err, coord.ErrProducerFenced):
 			done(TxnCommitResponse(req, kerr.InvalidProducerEpoch.Code))
 			return
@@ -151,7 +139,7 @@ func (m *Machine) TxnOffsetCommit(t *coord.Turn, req *kmsg.TxnOffsetCommitReques
 			done(TxnCommitResponse(req, codeInvalidCommitSize))
 			return
 		}
-		m.counts.Commits.Add(int64(len(records)))
+		m.counts.Commits.Add(int64(len(b.records)))
 	}
 	reply(t, done, response, func(code int16) *kmsg.TxnOffsetCommitResponse { return TxnCommitResponse(req, code) })
 }
@@ -162,39 +150,15 @@ const txnCommitNamesEpochs = 6
 
 // checkTxnCommit says whether the member may commit now (KIP-447); producers from
 // before it name no member (ClassicGroup.validateOffsetCommit).
-func (m *Machine) checkTxnCommit(g *group, req *kmsg.TxnOffsetCommitRequest) int16 {
+func (m *Machine) checkTxnCommit(req *kmsg.TxnOffsetCommitRequest) int16 {
+	g := m.groups[req.Group]
 	switch {
-	case g == nil && req.Generation >= 0:
-		if req.Version >= txnCommitNamesEpochs {
-			return codeGroupIDNotFound
-		}
-		return codeIllegalGeneration
-	case g == nil, req.Generation < 0 && g.state == stateEmpty && g.consumer == nil, req.Generation < 0 && req.MemberID == unknownMemberID && req.InstanceID == nil:
+	case g == nil:
+		return commitWithoutGroup(req.Generation, req.Version >= txnCommitNamesEpochs)
+	case req.Generation < 0 && req.MemberID == unknownMemberID && req.InstanceID == nil:
 		return 0
-	case g.consumer != nil:
-		code := g.consumer.consumerCommit(req.MemberID, req.Generation, true, func(had func(assignor.TopicID, int32) bool) bool {
-			for i := range req.Topics {
-				for j := range req.Topics[i].Partitions {
-					p := &req.Topics[i].Partitions[j]
-					if !m.metadataTooLarge(p.Metadata) && !had(req.Topics[i].TopicID, p.Partition) {
-						return false
-					}
-				}
-			}
-			return true
-		})
-		if code == codeStaleMemberEpoch && req.Version < txnCommitNamesEpochs {
-			code = codeIllegalGeneration
-		}
-		return code
 	}
-	if code := g.validate(req.MemberID, req.InstanceID); code != 0 {
-		return code
-	}
-	if req.Generation != g.generation {
-		return codeIllegalGeneration
-	}
-	return 0
+	return g.membership.checkTxnCommit(m, req)
 }
 
 // EndTransaction writes the marker of a producer's transaction: its offsets count, or

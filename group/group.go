@@ -1,0 +1,83 @@
+package group
+
+import (
+	"kaas/coord"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// group is what a group id has under every protocol. Replay changes it.
+type group struct {
+	id      string
+	offsets offsets
+	// membership is never nil. The first record of a newer protocol installs that protocol's type, and
+	// the tombstone of its group record puts an empty classicGroup back.
+	membership membership
+	// recorded: the newest classic metadata record is no tombstone. It is kept here because the record
+	// stays in the log until it is deleted, whatever records of other protocols follow it.
+	recorded bool
+	// loadedValue is that record while the shard is loading.
+	loadedValue []byte
+}
+
+// membership is the part of a group that depends on its protocol. A request that only one
+// protocol has finds that protocol's type with lookup.
+type membership interface {
+	summary() summary
+	// loaded rebuilds the volatile state after the log was replayed.
+	loaded(m *Machine, t *coord.Turn)
+	// occupied reports whether somebody is in the group or on the way, so that it cannot be deleted.
+	occupied() bool
+	// tombstones delete the protocol's records, other than the classic metadata record.
+	tombstones() []coord.Record
+
+	// The requests of the classic protocol may name a group of any type.
+	joinGroup(m *Machine, t *coord.Turn, client Client, req *kmsg.JoinGroupRequest, done func(*kmsg.JoinGroupResponse))
+	syncGroup(m *Machine, t *coord.Turn, req *kmsg.SyncGroupRequest, done func(*kmsg.SyncGroupResponse))
+	heartbeat(m *Machine, t *coord.Turn, req *kmsg.HeartbeatRequest) int16
+	leaveGroup(m *Machine, t *coord.Turn, members []kmsg.LeaveGroupRequestMember, r *kmsg.LeaveGroupResponse)
+
+	// These return the error code for a request about offsets, or 0.
+	admitCommit(m *Machine, t *coord.Turn, req *kmsg.OffsetCommitRequest) int16
+	checkTxnCommit(m *Machine, req *kmsg.TxnOffsetCommitRequest) int16
+	checkFetch(memberID *string, epoch int32) int16
+	checkOffsetDelete() int16
+	// subscribesTo reports whether the topic's offsets are in use.
+	subscribesTo(topic string) bool
+	// retainedSince is when the retention of an offset began, if it expires at all.
+	retainedSince(topic string, commitMs int64) (sinceMs int64, expires bool)
+}
+
+// summary is what listings and metrics show of a group.
+type summary struct {
+	groupType, protocolType, state string
+	members                        int
+	pendingMembers                 int // ids that were handed out and not used yet
+}
+
+// lookup returns the group if it exists and has the type T.
+func lookup[T membership](m *Machine, id string) (typed T, ok bool) {
+	if g := m.groups[id]; g != nil {
+		typed, ok = g.membership.(T)
+	}
+	return typed, ok
+}
+
+// session is a member's deadline. The timer may be armed earlier and then rearms itself, so that a
+// heartbeat only writes a number.
+type session struct {
+	coord.Timer
+	deadlineMs, armedMs int64
+}
+
+func (s *session) extend(t *coord.Turn, timeoutMs int64) {
+	s.deadlineMs = t.NowMs + timeoutMs
+	if !s.Active() || s.armedMs > s.deadlineMs {
+		s.arm(t)
+	}
+}
+
+func (s *session) arm(t *coord.Turn) {
+	s.armedMs = s.deadlineMs
+	t.Schedule(&s.Timer, s.armedMs)
+}
