@@ -56,7 +56,7 @@ func (c *Coordinators) offsetCommit(r *codec.Request) {
 		r.Respond(response)
 		return
 	}
-	c.submit(request.Group,
+	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
 			m.OffsetCommit(t, valid, func(done *kmsg.OffsetCommitResponse) {
 				next := 0

@@ -1,6 +1,8 @@
 package coordinators
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -61,10 +63,11 @@ func (c *Coordinators) findCoordinator(r *codec.Request) {
 	if request.Version < 4 {
 		request.CoordinatorKeys = []string{request.CoordinatorKey}
 	}
-	topic := coordinatorTopic(request.CoordinatorType)
-	if topic != "" && c.images.Load().Topic(topic) == nil && c.anyKeyAllowed(r, request) &&
+	k := c.kindOfKeyType[request.CoordinatorType]
+	if k != nil && c.images.Load().Topic(k.topic) == nil &&
+		slices.ContainsFunc(request.CoordinatorKeys, func(key string) bool { return k.checkKey(r, key) == nil }) &&
 		c.submitWork(func() {
-			c.createTopic(topic)
+			c.createTopic(k.topic)
 			r.Respond(c.findCoordinatorResponse(r, request))
 		}) {
 		return
@@ -72,41 +75,14 @@ func (c *Coordinators) findCoordinator(r *codec.Request) {
 	r.Respond(c.findCoordinatorResponse(r, request))
 }
 
-// coordinatorTopic is the internal topic whose partition leaders coordinate keys
-// of the type, "" when there is none.
-func coordinatorTopic(keyType int8) string {
-	switch keyType {
-	case coordinatorGroup:
-		return meta.ConsumerOffsetsTopic
-	case coordinatorTransaction:
-		return meta.TransactionStateTopic
-	}
-	return ""
-}
-
-func (c *Coordinators) anyKeyAllowed(r *codec.Request, request *kmsg.FindCoordinatorRequest) bool {
-	for _, key := range request.CoordinatorKeys {
-		if c.checkCoordinatorKey(r, request.CoordinatorType, key) == nil {
-			return true
+// needsDescribe is the checkKey of a kind whose keys name resources of this type.
+func (c *Coordinators) needsDescribe(resource auth.ResourceType, denied *kerr.Error) func(*codec.Request, string) *kerr.Error {
+	return func(r *codec.Request, key string) *kerr.Error {
+		if !c.allowed(r, auth.OperationDescribe, resource, key) {
+			return denied
 		}
+		return nil
 	}
-	return false
-}
-
-func (c *Coordinators) checkCoordinatorKey(r *codec.Request, keyType int8, key string) *kerr.Error {
-	switch keyType {
-	case coordinatorGroup:
-		if !c.allowed(r, auth.OperationDescribe, auth.ResourceGroup, key) {
-			return kerr.GroupAuthorizationFailed
-		}
-	case coordinatorTransaction:
-		if !c.allowed(r, auth.OperationDescribe, auth.ResourceTransactionalID, key) {
-			return kerr.TransactionalIDAuthorizationFailed
-		}
-	default:
-		return kerr.InvalidRequest
-	}
-	return nil
 }
 
 func (c *Coordinators) findCoordinatorResponse(r *codec.Request, request *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
@@ -131,14 +107,18 @@ func (c *Coordinators) coordinatorOf(r *codec.Request, keyType int8, key string)
 	coordinator.Key, coordinator.NodeID, coordinator.Port = key, -1, -1
 	message := ""
 	coordinator.ErrorMessage = &message
-	if refused := c.checkCoordinatorKey(r, keyType, key); refused != nil {
+	k, refused := c.kindOfKeyType[keyType], kerr.InvalidRequest
+	if k != nil {
+		refused = k.checkKey(r, key)
+	}
+	if refused != nil {
 		coordinator.ErrorCode = refused.Code
 		if keyType < coordinatorGroup || keyType > coordinatorShare {
 			message = refused.Description
 		}
 		return coordinator
 	}
-	node, endpoint, ok := c.coordinatorNode(r.Session, coordinatorTopic(keyType), key)
+	node, endpoint, ok := c.coordinatorNode(r.Session, k.topic, key)
 	if !ok {
 		coordinator.ErrorCode = kerr.CoordinatorNotAvailable.Code
 		return coordinator

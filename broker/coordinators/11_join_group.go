@@ -43,7 +43,7 @@ func (c *Coordinators) joinGroup(r *codec.Request) {
 		return
 	}
 	client := groupClient(r)
-	c.submit(request.Group,
+	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
 			m.JoinGroup(t, client, request, func(response *kmsg.JoinGroupResponse) { r.Respond(response) })
 		},

@@ -31,7 +31,7 @@ func (c *Coordinators) heartbeat(r *codec.Request) {
 		r.Respond(heartbeatResponse(kerr.GroupAuthorizationFailed.Code))
 		return
 	}
-	c.submit(request.Group,
+	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) { r.Respond(heartbeatResponse(m.Heartbeat(t, request))) },
 		func(code int16) { r.Respond(heartbeatResponse(heartbeatCode(code))) })
 }

@@ -36,7 +36,7 @@ func (c *Coordinators) leaveGroup(r *codec.Request) {
 	if single {
 		members = []kmsg.LeaveGroupRequestMember{{MemberID: request.MemberID}}
 	}
-	c.submit(request.Group,
+	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
 			m.LeaveGroup(t, request.Group, members, func(response *kmsg.LeaveGroupResponse) {
 				if single && response.ErrorCode == 0 {

@@ -32,7 +32,7 @@ func (c *Coordinators) syncGroup(r *codec.Request) {
 		r.Respond(group.SyncError(kerr.GroupAuthorizationFailed.Code))
 		return
 	}
-	c.submit(request.Group,
+	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
 			m.SyncGroup(t, request, func(response *kmsg.SyncGroupResponse) { r.Respond(response) })
 		},

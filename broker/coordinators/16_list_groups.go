@@ -37,32 +37,14 @@ func (c *Coordinators) listGroups(r *codec.Request) {
 		return
 	}
 	session := *r.Session // read here, on the loop that owns it
-	shards := c.groups.Shards()
-	response := kmsg.NewPtrListGroupsResponse()
-	all := newGather(len(shards), func() {
-		if response.ErrorCode != 0 {
-			response.Groups = nil
-		}
-		response.Groups = c.visibleGroups(&session, response.Groups)
+	listShards(r, c.groups, func(m *group.Machine, t *coord.Turn, done func([]kmsg.ListGroupsResponseGroup, error)) {
+		m.ListGroups(t, request.StatesFilter, request.TypesFilter, done)
+	}, func(groups []kmsg.ListGroupsResponseGroup, code int16) {
+		response := kmsg.NewPtrListGroupsResponse()
+		response.ErrorCode, response.Groups = code, c.visibleGroups(&session, groups)
 		slices.SortFunc(response.Groups, func(a, b kmsg.ListGroupsResponseGroup) int { return cmp.Compare(a.Group, b.Group) })
 		r.Respond(response)
 	})
-	for _, shard := range shards {
-		done := func(groups []kmsg.ListGroupsResponseGroup, err error) {
-			all.part(func() {
-				response.Groups = append(response.Groups, groups...)
-				if err != nil && !isNotCoordinator(err) {
-					response.ErrorCode = group.ErrorCode(err)
-				}
-			})
-		}
-		c.groups.Submit(shard, coord.Event[*group.Machine]{
-			Run: reserving(r, func(m *group.Machine, t *coord.Turn) {
-				m.ListGroups(t, request.StatesFilter, request.TypesFilter, done)
-			}, func(int16) { done(nil, coord.ErrOverloaded) }),
-			Refused: func(err error) { done(nil, err) },
-		})
-	}
 }
 
 // visibleGroups leaves out what the client may not know of.

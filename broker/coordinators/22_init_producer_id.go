@@ -75,7 +75,7 @@ func (c *Coordinators) initProducerID(r *codec.Request) {
 // needs one.
 func (c *Coordinators) initTransactional(r *codec.Request, request *kmsg.InitProducerIDRequest, init txn.InitRequest) {
 	failed := func(code int16) { r.Respond(initProducerIDRefused(fencedFor(request.Version >= 4, code))) }
-	c.submitTransaction(init.TransactionalID, func(m *txn.Machine, t *coord.Turn) {
+	c.transactions.submit(init.TransactionalID, func(m *txn.Machine, t *coord.Turn) {
 		m.InitProducerID(t, init, func(result txn.InitResult) {
 			switch {
 			case result.NeedsProducerID:

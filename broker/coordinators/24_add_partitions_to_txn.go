@@ -149,7 +149,7 @@ func (c *Coordinators) addPartitionsToTxn(r *codec.Request) {
 		if request.Version >= 4 {
 			add.ClientVersion = txn.Version2
 		}
-		c.submitTransaction(x.id, func(m *txn.Machine, t *coord.Turn) {
+		c.transactions.submit(x.id, func(m *txn.Machine, t *coord.Turn) {
 			if x.verifyOnly {
 				m.Verify(t, add, func(codes []int16) { all.part(func() { copy(x.codes, codes) }) })
 				return

@@ -7,7 +7,6 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/meta"
 	"kaas/txn"
 )
 
@@ -37,7 +36,7 @@ func (c *Coordinators) addOffsetsToTxn(r *codec.Request) {
 		return
 	}
 	done := func(code int16) { r.Respond(addOffsetsResponse(fencedFor(request.Version >= 2, code))) }
-	offsets := c.topics.Topic(meta.ConsumerOffsetsTopic)
+	offsets, ok := c.groups.partitionOf(request.Group)
 	switch {
 	case !c.allowed(r, auth.OperationWrite, auth.ResourceTransactionalID, request.TransactionalID):
 		done(kerr.TransactionalIDAuthorizationFailed.Code)
@@ -48,13 +47,13 @@ func (c *Coordinators) addOffsetsToTxn(r *codec.Request) {
 	case request.TransactionalID == "":
 		done(kerr.InvalidRequest.Code)
 		return
-	case offsets == nil:
+	case !ok:
 		done(kerr.CoordinatorNotAvailable.Code)
 		return
 	}
 	add := txn.AddRequest{
 		TransactionalID: request.TransactionalID, ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch,
-		Partitions: []TopicPartition{{Topic: meta.ConsumerOffsetsTopic, Partition: coord.PartitionFor(request.Group, int32(offsets.Partitions()))}},
+		Partitions: []TopicPartition{offsets},
 	}
-	c.submitTransaction(request.TransactionalID, func(m *txn.Machine, t *coord.Turn) { m.AddPartitions(t, add, done) }, done)
+	c.transactions.submit(request.TransactionalID, func(m *txn.Machine, t *coord.Turn) { m.AddPartitions(t, add, done) }, done)
 }

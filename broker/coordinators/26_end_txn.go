@@ -58,7 +58,7 @@ func (c *Coordinators) endTxn(r *codec.Request) {
 
 // end asks the machine, a second time with a fresh producer id when it needs one.
 func (c *Coordinators) end(r *codec.Request, end txn.EndRequest, failed func(code int16)) {
-	c.submitTransaction(end.TransactionalID, func(m *txn.Machine, t *coord.Turn) {
+	c.transactions.submit(end.TransactionalID, func(m *txn.Machine, t *coord.Turn) {
 		m.EndTransaction(t, end, func(result txn.EndResult) {
 			switch {
 			case result.NeedsProducerID:

@@ -10,7 +10,6 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/group"
-	"kaas/meta"
 )
 
 // TxnOffsetCommit (key 28), v0 to v6. Kafka: KafkaApis.handleTxnOffsetCommitRequest,
@@ -95,7 +94,7 @@ func (c *Coordinators) txnOffsetCommit(r *codec.Request) {
 		}
 		r.Respond(response)
 	}
-	c.submit(request.Group, func(m *group.Machine, t *coord.Turn) {
+	c.groups.submit(request.Group, func(m *group.Machine, t *coord.Turn) {
 		var needed *group.Verification
 		if request.Version >= txnCommitAdds || c.config.CurrentTransactionPartitionVerification() {
 			var err error
@@ -115,16 +114,15 @@ func (c *Coordinators) txnOffsetCommit(r *codec.Request) {
 // verifyCommit asks the transaction coordinator and comes back to the group's shard
 // with its answer.
 func (c *Coordinators) verifyCommit(request *kmsg.TxnOffsetCommitRequest, needed *group.Verification, done func(*kmsg.TxnOffsetCommitResponse), failed func(code int16)) {
-	offsets := c.topics.Topic(meta.ConsumerOffsetsTopic)
-	if offsets == nil {
+	partition, ok := c.groups.partitionOf(request.Group)
+	if !ok {
 		failed(kerr.NotCoordinator.Code)
 		return
 	}
-	partition := TopicPartition{Topic: meta.ConsumerOffsetsTopic, Partition: coord.PartitionFor(request.Group, int32(offsets.Partitions()))}
 	add := request.Version >= txnCommitAdds
 	c.Enlist(request.TransactionalID, request.ProducerID, request.ProducerEpoch, []TopicPartition{partition}, add, func(codes []int16) {
 		code := verifiedCommit(request.Version, codes[0])
-		c.submit(request.Group, func(m *group.Machine, t *coord.Turn) {
+		c.groups.submit(request.Group, func(m *group.Machine, t *coord.Turn) {
 			if code != 0 {
 				m.ReleaseVerification(needed)
 				failed(code)

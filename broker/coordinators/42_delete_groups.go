@@ -53,7 +53,7 @@ func (c *Coordinators) deleteGroups(r *codec.Request) {
 			done(kerr.GroupAuthorizationFailed.Code)
 			continue
 		}
-		c.submit(id, func(m *group.Machine, t *coord.Turn) { m.DeleteGroup(t, id, done) }, done)
+		c.groups.submit(id, func(m *group.Machine, t *coord.Turn) { m.DeleteGroup(t, id, done) }, done)
 	}
 }
 

@@ -68,7 +68,7 @@ func (c *Coordinators) offsetDelete(r *codec.Request) {
 		r.Respond(offsetDeleteError(kerr.InvalidGroupID.Code))
 		return
 	}
-	c.submit(request.Group,
+	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
 			m.OffsetDelete(t, &valid, func(done *kmsg.OffsetDeleteResponse) {
 				if done.ErrorCode != 0 {

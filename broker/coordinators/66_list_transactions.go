@@ -60,12 +60,11 @@ func (c *Coordinators) listTransactions(r *codec.Request) {
 		}
 	}
 	session := *r.Session // read here, on the loop that owns it
-	shards := c.transactions.Shards()
-	all := newGather(len(shards), func() {
-		if response.ErrorCode != 0 {
-			response.TransactionStates = nil
-		}
-		response.TransactionStates = slices.DeleteFunc(response.TransactionStates, func(x kmsg.ListTransactionsResponseTransactionState) bool {
+	listShards(r, c.transactions, func(m *txn.Machine, t *coord.Turn, done func([]kmsg.ListTransactionsResponseTransactionState, error)) {
+		m.List(t, filter, done)
+	}, func(states []kmsg.ListTransactionsResponseTransactionState, code int16) {
+		response.ErrorCode = code
+		response.TransactionStates = slices.DeleteFunc(states, func(x kmsg.ListTransactionsResponseTransactionState) bool {
 			return !c.authorizer.Authorize(session.Principal, session.RemoteHost, auth.OperationDescribe, auth.ResourceTransactionalID, x.TransactionalID)
 		})
 		slices.SortFunc(response.TransactionStates, func(a, b kmsg.ListTransactionsResponseTransactionState) int {
@@ -78,20 +77,6 @@ func (c *Coordinators) listTransactions(r *codec.Request) {
 			r.Respond(listTransactionsFailed(refusedCode))
 		}
 	})
-	for _, shard := range shards {
-		done := func(states []kmsg.ListTransactionsResponseTransactionState, err error) {
-			all.part(func() {
-				response.TransactionStates = append(response.TransactionStates, states...)
-				if err != nil && !isNotCoordinator(err) {
-					response.ErrorCode = txn.ErrorCode(err)
-				}
-			})
-		}
-		c.transactions.Submit(shard, coord.Event[*txn.Machine]{
-			Run:     reserving(r, func(m *txn.Machine, t *coord.Turn) { m.List(t, filter, done) }, func(int16) { done(nil, coord.ErrOverloaded) }),
-			Refused: func(err error) { done(nil, err) },
-		})
-	}
 }
 
 // respondMatching answers with the transactions whose id matches. The response has no field for a

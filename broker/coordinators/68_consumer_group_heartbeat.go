@@ -56,7 +56,7 @@ func (c *Coordinators) consumerGroupHeartbeat(r *codec.Request) {
 	visible := func(topic string) bool {
 		return c.authorizer.Authorize(session.Principal, session.RemoteHost, auth.OperationDescribe, auth.ResourceTopic, topic)
 	}
-	c.submit(request.Group,
+	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
 			m.ConsumerHeartbeat(t, client, request, visible, func(response *kmsg.ConsumerGroupHeartbeatResponse) { r.Respond(response) })
 		},

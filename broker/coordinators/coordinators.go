@@ -1,9 +1,7 @@
 package coordinators
 
 import (
-	"errors"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -88,13 +86,14 @@ type Coordinators struct {
 	// cluster is nil outside cluster mode.
 	cluster *cluster
 
-	counters     counters
-	groups       *coord.Runtime[*group.Machine]
-	transactions *coord.Runtime[*txn.Machine]
+	counters counters
+	// kinds is the table of coordinators; groups and transactions are its rows with their types.
+	kinds         []*kind
+	kindOfTopic   map[string]*kind
+	kindOfKeyType map[int8]*kind
+	groups        coordinator[*group.Machine]
+	transactions  coordinator[*txn.Machine]
 
-	// transactionLogs are the logs of the shards of transactions, by partition: int32 to
-	// *logstore.Partition.
-	transactionLogs sync.Map
 	// topicsLoaded: a topic that is not served now does not exist.
 	topicsLoaded atomic.Bool
 	// refusedPatterns limits the lines about patterns of ListTransactions.
@@ -111,7 +110,7 @@ func New(o Options) *Coordinators {
 		c.cluster = newCluster(c, *o.Cluster)
 		c.topics = assignedTopics{c.cluster}
 	}
-	c.groups, c.transactions = c.newGroups(o.Clock), c.newTransactions(o.Clock)
+	c.addKinds()
 	if c.cluster != nil {
 		c.cluster.start()
 	}
@@ -132,24 +131,18 @@ func (c *Coordinators) APIs() []codec.API {
 
 // PartitionAdded is told before the partition is served.
 func (c *Coordinators) PartitionAdded(topic string, partition int32, log *logstore.Partition) {
-	switch topic {
-	case meta.ConsumerOffsetsTopic:
-		c.groups.Load(partition, c.newShardLog(log))
-	case meta.TransactionStateTopic:
-		c.transactionLogs.Store(partition, log)
-		c.transactions.Load(partition, c.newShardLog(log))
+	if k := c.kindOfTopic[topic]; k != nil {
+		k.logs.Store(partition, log)
+		k.runtime.Load(partition, c.newShardLog(log))
 	}
 }
 
 // PartitionRemoved is told when the partition is not served any more and its log
 // still there. When it returns, the shard has answered what waited and appends nothing more.
 func (c *Coordinators) PartitionRemoved(topic string, partition int32) {
-	switch topic {
-	case meta.ConsumerOffsetsTopic:
-		c.groups.Unload(partition)
-	case meta.TransactionStateTopic:
-		c.transactions.Unload(partition)
-		c.transactionLogs.Delete(partition)
+	if k := c.kindOfTopic[topic]; k != nil {
+		k.runtime.Unload(partition)
+		k.logs.Delete(partition)
 	}
 }
 
@@ -193,10 +186,6 @@ func (c *Coordinators) allowed(r *codec.Request, operation auth.Operation, resou
 func (c *Coordinators) visible(r *codec.Request, operation auth.Operation, resource auth.ResourceType, name string) bool {
 	return c.authorizer.Authorize(r.Session.Principal, r.Session.RemoteHost, operation, resource, name)
 }
-
-// isNotCoordinator: the shard moved away while it was asked; what it had is listed
-// by its new coordinator.
-func isNotCoordinator(err error) bool { return errors.Is(err, coord.ErrNotCoordinator) }
 
 // offLoopWhenLarge runs a handler that only reads on the worker pool when the request
 // is so large that it would hold up the other connections of the loop, or here when

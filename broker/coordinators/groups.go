@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,12 +16,10 @@ import (
 	"kaas/coord"
 	"kaas/group"
 	"kaas/internal/limits"
-	"kaas/meta"
 )
 
-// newGroups makes the runtime of the group coordinators: one coord shard for each
-// partition of __consumer_offsets that this broker serves.
-func (c *Coordinators) newGroups(clock func() time.Time) *coord.Runtime[*group.Machine] {
+// groupMachines returns what makes the machine of a shard of __consumer_offsets.
+func (c *Coordinators) groupMachines() func(shard int32) *group.Machine {
 	machine := &group.Config{
 		MinSessionTimeoutMs: c.config.GroupMinSessionTimeoutMs, MaxSessionTimeoutMs: c.config.GroupMaxSessionTimeoutMs,
 		InitialRebalanceDelayMs: c.config.GroupInitialRebalanceDelayMs, MaxSize: c.config.GroupMaxSize,
@@ -39,10 +38,7 @@ func (c *Coordinators) newGroups(clock func() time.Time) *coord.Runtime[*group.M
 		Image:                        c.images.Load,
 		NewMemberSuffix:              newMemberSuffix, Counters: &c.counters.groups, Logger: c.logger.With("room", "group"),
 	}
-	return coord.NewRuntime(coord.Options[*group.Machine]{
-		NewMachine: func(int32) *group.Machine { return group.NewMachine(machine) },
-		Logger:     c.logger.With("room", "coord"), Clock: clock, Loaded: c.counters.loaded(&c.counters.groupLoads),
-	})
+	return func(int32) *group.Machine { return group.NewMachine(machine) }
 }
 
 // groupConfig is what is configured for one group by itself; nil: nothing.
@@ -76,27 +72,13 @@ func (c *Coordinators) tellGroups(run func(*group.Machine, *coord.Turn)) {
 func (c *Coordinators) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), limits.GroupStopMs*time.Millisecond)
 	defer cancel()
-	// Transactions first: the ends of theirs are events of the groups. What is not written
-	// is written after the next load.
-	_ = c.transactions.Close(ctx)
-	_ = c.groups.Close(ctx) // what was not committed in time has been answered with an error
+	// What is not committed in time is answered with an error. Markers are written again after the next load.
+	for _, k := range slices.Backward(c.kinds) {
+		_ = k.runtime.Close(ctx)
+	}
 	if c.cluster != nil {
 		c.cluster.stop()
 	}
-}
-
-// submit routes an event to the shard of the group. failed is called instead of
-// run, perhaps on another goroutine, with the error code for the client.
-func (c *Coordinators) submit(groupID string, run func(*group.Machine, *coord.Turn), failed func(code int16)) {
-	topic := c.topics.Topic(meta.ConsumerOffsetsTopic)
-	if topic == nil {
-		// Nobody coordinates before the topic is there; FindCoordinator makes it.
-		failed(kerr.NotCoordinator.Code)
-		return
-	}
-	c.groups.Submit(coord.PartitionFor(groupID, int32(topic.Partitions())), coord.Event[*group.Machine]{
-		Run: run, Refused: func(err error) { failed(group.ErrorCode(err)) },
-	})
 }
 
 // refusedCode answers a request for which the broker has no memory or worker: come
@@ -139,7 +121,7 @@ func reserving[M any](r *codec.Request, read func(M, *coord.Turn), skipped func(
 
 // submitRead is submit for an event that reads a part of the answer to r.
 func (c *Coordinators) submitRead(r *codec.Request, groupID string, read func(*group.Machine, *coord.Turn), failed func(code int16)) {
-	c.submit(groupID, reserving(r, read, failed), failed)
+	c.groups.submit(groupID, reserving(r, read, failed), failed)
 }
 
 // groupAllowed asks the authorizer about a group.

@@ -23,7 +23,7 @@ type Member struct {
 func (c *Coordinators) Members(ctx context.Context, groupID string) ([]Member, error) {
 	// The answers are converted on this goroutine, so that the shard does not wait for that.
 	consumer, classic := make(chan *kmsg.ConsumerGroupDescribeResponseGroup, 1), make(chan *kmsg.DescribeGroupsResponseGroup, 1)
-	c.submit(groupID, func(m *group.Machine, t *coord.Turn) {
+	c.groups.submit(groupID, func(m *group.Machine, t *coord.Turn) {
 		m.DescribeGroup(t, groupID, 0, func(g *kmsg.DescribeGroupsResponseGroup) { classic <- g })
 	}, func(code int16) { classic <- describeGroupError(groupID, code) })
 	select {
@@ -34,7 +34,7 @@ func (c *Coordinators) Members(ctx context.Context, groupID string) ([]Member, e
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	c.submit(groupID, func(m *group.Machine, t *coord.Turn) {
+	c.groups.submit(groupID, func(m *group.Machine, t *coord.Turn) {
 		m.DescribeConsumerGroup(t, groupID, func(g *kmsg.ConsumerGroupDescribeResponseGroup) { consumer <- g })
 	}, func(code int16) { consumer <- group.DescribeConsumerError(groupID, code) })
 	select {

@@ -15,20 +15,9 @@ import (
 
 // counters are what the metrics show without asking a shard.
 type counters struct {
-	groups       group.Counters
-	transactions txn.Counters
-	// loads of shards, by topic; set once by Metrics, before that nobody is told.
-	groupLoads, transactionLoads atomic.Pointer[obs.Histogram]
-	loadedRecords                atomic.Int64
-}
-
-func (c *counters) loaded(histogram *atomic.Pointer[obs.Histogram]) func(int32, int64, time.Duration) {
-	return func(_ int32, records int64, took time.Duration) {
-		c.loadedRecords.Add(records)
-		if h := histogram.Load(); h != nil {
-			h.Update(took.Seconds())
-		}
-	}
+	groups        group.Counters
+	transactions  txn.Counters
+	loadedRecords atomic.Int64
 }
 
 // census is what all shards hold, asked for at most once in limits.CoordCensusMs:
@@ -76,7 +65,7 @@ func addStates(sum, one map[string]int64) {
 }
 
 // askShards adds up what the shards answer before the deadline.
-func askShards[M coord.Machine, A any](runtime *coord.Runtime[M], ask func(M) A, deadline <-chan time.Time, add func(A)) {
+func askShards[M coord.Machine, A any](runtime coordinator[M], ask func(M) A, deadline <-chan time.Time, add func(A)) {
 	shards := runtime.Shards()
 	answers := make(chan func(), len(shards)) // nobody waits who answers late
 	for _, shard := range shards {
@@ -97,8 +86,10 @@ func askShards[M coord.Machine, A any](runtime *coord.Runtime[M], ask func(M) A,
 
 // Metrics registers the coordinators' series.
 func (c *Coordinators) Metrics(r *obs.Registry) {
-	c.counters.groupLoads.Store(r.Histogram(`kaas_coordinator_load_seconds{coordinator="group"}`))
-	c.counters.transactionLoads.Store(r.Histogram(`kaas_coordinator_load_seconds{coordinator="transaction"}`))
+	for _, k := range c.kinds {
+		k.loads.Store(r.Histogram(fmt.Sprintf("kaas_coordinator_load_seconds{coordinator=%q}", k.name)))
+		r.Gauge(fmt.Sprintf("kaas_coordinator_shards{coordinator=%q}", k.name), func() float64 { return float64(len(k.runtime.Shards())) })
+	}
 	for name, value := range map[string]*atomic.Int64{
 		"kaas_coordinator_loaded_records_total":            &c.counters.loadedRecords,
 		"kaas_group_offset_commits_total":                  &c.counters.groups.Commits,
@@ -112,8 +103,6 @@ func (c *Coordinators) Metrics(r *obs.Registry) {
 	} {
 		r.CounterFunc(name, func() float64 { return float64(value.Load()) })
 	}
-	r.Gauge(`kaas_coordinator_shards{coordinator="group"}`, func() float64 { return float64(len(c.groups.Shards())) })
-	r.Gauge(`kaas_coordinator_shards{coordinator="transaction"}`, func() float64 { return float64(len(c.transactions.Shards())) })
 	s := &census{coordinators: c}
 	for _, state := range []string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable"} {
 		r.Gauge(fmt.Sprintf("kaas_groups{protocol=\"classic\",state=%q}", state), func() float64 { g, _ := s.look(); return float64(g.Classic[state]) })

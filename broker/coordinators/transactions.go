@@ -3,7 +3,6 @@ package coordinators
 import (
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -19,9 +18,8 @@ import (
 // TopicPartition names a partition of a transaction.
 type TopicPartition = txn.TopicPartition
 
-// newTransactions makes the runtime of the transaction coordinators: one coord shard
-// for each partition of __transaction_state that this broker serves.
-func (c *Coordinators) newTransactions(clock func() time.Time) *coord.Runtime[*txn.Machine] {
+// transactionMachines returns what makes the machine of a shard of __transaction_state.
+func (c *Coordinators) transactionMachines() func(shard int32) *txn.Machine {
 	machine := txn.Config{
 		ExpirationMs:            int64(c.config.TransactionalIDExpirationMs),
 		AbortTimedOutIntervalMs: int64(c.config.TransactionAbortTimedOutTransactionCleanupIntervalMs),
@@ -32,43 +30,19 @@ func (c *Coordinators) newTransactions(clock func() time.Time) *coord.Runtime[*t
 	if c.cluster != nil {
 		machine.MarkerRetryMaxMs = limits.PeerMarkerRetryMaxMs
 	}
-	return coord.NewRuntime(coord.Options[*txn.Machine]{
-		NewMachine: func(shard int32) (loaded *txn.Machine) {
-			own := machine
-			own.WriteMarkers = func(m txn.Markers) { c.writeMarkers(shard, loaded, m) }
-			return txn.NewMachine(&own, c.coordinatorEpoch(shard))
-		},
-		Logger: c.logger.With("room", "coord"), Clock: clock, Loaded: c.counters.loaded(&c.counters.transactionLoads),
-	})
+	return func(shard int32) (loaded *txn.Machine) {
+		own := machine
+		own.WriteMarkers = func(m txn.Markers) { c.writeMarkers(shard, loaded, m) }
+		return txn.NewMachine(&own, c.transactions.coordinatorEpoch(shard))
+	}
 }
 
 // coordinatorEpoch is the leader epoch of the shard's partition.
-func (c *Coordinators) coordinatorEpoch(shard int32) int32 {
-	if log, ok := c.transactionLogs.Load(shard); ok {
+func (k *kind) coordinatorEpoch(shard int32) int32 {
+	if log, ok := k.logs.Load(shard); ok {
 		return log.(*logstore.Partition).LeaderEpoch()
 	}
 	return 0
-}
-
-// submitTransaction routes an event to the shard of the transactional id. failed is
-// called instead of run, perhaps on another goroutine, with the code for the client.
-func (c *Coordinators) submitTransaction(id string, run func(*txn.Machine, *coord.Turn), failed func(code int16)) {
-	shard, ok := c.transactionShard(id)
-	if !ok {
-		failed(kerr.NotCoordinator.Code)
-		return
-	}
-	c.transactions.Submit(shard, coord.Event[*txn.Machine]{Run: run, Refused: func(err error) { failed(txn.ErrorCode(err)) }})
-}
-
-// transactionShard is the partition of the transactional id; false: nobody coordinates
-// before the topic is there. FindCoordinator makes it.
-func (c *Coordinators) transactionShard(id string) (shard int32, ok bool) {
-	topic := c.topics.Topic(meta.TransactionStateTopic)
-	if topic == nil {
-		return 0, false
-	}
-	return coord.PartitionFor(id, int32(topic.Partitions())), true
 }
 
 // Enlist asks the coordinator of the transactional id whether the partitions are in
@@ -90,7 +64,7 @@ func (c *Coordinators) Enlist(id string, producerID int64, epoch int16, partitio
 // enlistHere is Enlist for a transactional id whose coordinator should be this broker.
 func (c *Coordinators) enlistHere(request txn.AddRequest, add bool, done func(codes []int16)) {
 	all := func(code int16) { done(slices.Repeat([]int16{code}, len(request.Partitions))) }
-	c.submitTransaction(request.TransactionalID, func(m *txn.Machine, t *coord.Turn) {
+	c.transactions.submit(request.TransactionalID, func(m *txn.Machine, t *coord.Turn) {
 		if add {
 			m.AddPartitions(t, request, all)
 			return
@@ -154,8 +128,8 @@ func (c *Coordinators) writeMarker(topicName string, partition int32, m marker, 
 
 // appendMarker is writeMarker for a log that has been found.
 func (c *Coordinators) appendMarker(log *logstore.Partition, m marker, done func(err error)) {
-	switch log.Topic() {
-	case meta.ConsumerOffsetsTopic:
+	switch k := c.kindOfTopic[log.Topic()]; {
+	case k == c.groups.kind:
 		// That log has one writer, the group shard; its offsets count from the marker on.
 		c.groups.Submit(log.ID(), coord.Event[*group.Machine]{
 			Run: func(machine *group.Machine, t *coord.Turn) {
@@ -163,7 +137,7 @@ func (c *Coordinators) appendMarker(log *logstore.Partition, m marker, done func
 			},
 			Refused: done,
 		})
-	case meta.TransactionStateTopic:
+	case k != nil:
 		done(kerr.InvalidTopicException) // one writer as well, and no transaction is ever open in it
 	default:
 		write := func() {
