@@ -174,6 +174,6 @@ nightly: build
 	KAAS_BIN=$(abspath kaas) $(GO) test -tags e2e -count=1 -v ./e2e -run TestColdReadsStallNoLoop -cold.backlog=1000000000 -cold.memory=200000000 # root, perf
 
 clean:
-	rm -rf kaas bin dist
+	rm -rf kaas kaas-bench bin dist
 
 include deploy/packages.mk deploy/pods.mk deploy/movein.mk deploy/gosec.mk deploy/model.mk deploy/faults.mk deploy/sshfs.mk deploy/console.mk

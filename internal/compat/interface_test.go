@@ -68,7 +68,7 @@ func checkout(t *testing.T, commit string) (dir, binary string) {
 		run(t, unfinished, "tar", "-xf", archive)
 		testutil.Must(t, os.Rename(unfinished, dir))
 	}
-	run(t, dir, "go", "build", "-o", "kaas", "./cmd/kaas")
+	run(t, dir, "go", "build", "-o", ".", "./cmd/...")
 	return dir, filepath.Join(dir, "kaas")
 }
 
