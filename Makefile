@@ -163,7 +163,7 @@ fuzz-short:
 	  done; done
 
 # Long searches, for a night: random operations against a model, and every crash point with thousands of outcomes.
-nightly: build
+nightly: build race-long
 	$(GO) test -count=1 -timeout 3h -v -run 'TestMetamorphic|TestCompactionAgainstModel|TestCrashExplorer|TestDerivedFiles|TestExactlyOnceOverFaults' ./logstore -metamorphic.for=10m -explore.limit=5000 -derived.samples=40 -fault.stride=1
 	$(GO) test -count=1 -v -timeout 10m -run 'TestStoreThatHangs' ./internal/server -hang.for=1m
 	$(GO) test -count=1 -v -timeout 30m -run TestExtremeRequests ./cmd/kaas -extreme.for=10m -extreme.seed=0
