@@ -177,6 +177,9 @@ func (r *run) look(only map[string]bool) (*Report, *survey, error) {
 				report.Findings = append(report.Findings, c.findings...)
 				for _, l := range c.lacks.all {
 					report.lacking[c.path], report.damaged[c.path] = true, report.damaged[c.path] || l.kind != givenUp
+					if l.kind != givenUp {
+						todo[i].missing = append(todo[i].missing, hole{from: l.from, to: l.to})
+					}
 				}
 				report.Segments += len(c.segments)
 				report.Batches += c.batches

@@ -44,6 +44,8 @@ type partition struct {
 	inPlace bool
 	// journaledEnd is the end of what a repair has applied from the journal.
 	journaledEnd int64
+	// missing is what a check has found neither in the segments nor in the journal's entries for them.
+	missing []hole
 	// restorable says that it lacks offsets, and that the backup of the repair has its log.
 	restorable bool
 }

@@ -351,6 +351,25 @@ func TestRunningAndCrashedBroker(t *testing.T) {
 		testutil.Must(t, os.WriteFile(active, tail, 0o644))
 		expectSound(t, check(t, crashed))
 	}
+	// The journal has the only copy of a missing segment's records.
+	lacking := copyOf(t, crashed)
+	removeSegment(t, filepath.Join(lacking, "t-0", filepath.Base(active)))
+	started := copyOf(t, lacking)
+	if report := repair(t, lacking); len(report.Lost) != 1 || !strings.Contains(fmt.Sprint(report.Warnings), "commit journal") {
+		t.Errorf("a missing segment: lost %v, warnings %q", report.Lost, report.Warnings)
+	}
+	readCommitted(t, started)
+	byStart, byRepair := files(t, started, "t-0/*.damaged")[0], files(t, lacking, "t-0/*.damaged")[0] // the names have checksums
+	kept, err := os.ReadFile(byRepair)
+	testutil.Must(t, err)
+	if len(kept) == 0 || filepath.Base(byRepair) != filepath.Base(byStart) {
+		t.Errorf("%d bytes are set aside in %s, and a start writes %s", len(kept), byRepair, byStart)
+	}
+	for v, rest, err := batch.Next(kept); err == nil; v, rest, err = batch.Next(rest) {
+		if !bytes.Contains(whole, v) {
+			t.Errorf("the batch at offset %d is not the segment's", v.BaseOffset())
+		}
+	}
 	broken := copyOf(t, crashed)
 	edit(t, files(t, broken, "*.journal")[0], flip(50))
 	if f := check(t, broken).Findings; !slices.ContainsFunc(f, func(f Finding) bool { return f.Kind == kindJournal }) {

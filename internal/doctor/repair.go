@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math"
 	"os"
@@ -162,7 +163,7 @@ func (r *run) repairDir(d *logDir, s *survey, report *Report) error {
 	if len(todo) == 0 {
 		return nil
 	}
-	if err := r.applyJournal(d, d.path, d.partitions); err != nil {
+	if err := r.applyJournal(d, d.path, d.partitions, report); err != nil {
 		return err
 	}
 	var errs []error
@@ -176,7 +177,7 @@ func (r *run) repairDir(d *logDir, s *survey, report *Report) error {
 
 // applyJournal writes a commit journal into the logs and removes it, as a start does. Its entries
 // name positions, which a repair changes.
-func (r *run) applyJournal(d *logDir, dir string, partitions []*partition) error {
+func (r *run) applyJournal(d *logDir, dir string, partitions []*partition, report *Report) error {
 	fsys := r.keepers[d.root]
 	c, err := journal.Load(fsys, dir, math.MaxUint64)
 	if c == nil || err != nil {
@@ -189,10 +190,17 @@ func (r *run) applyJournal(d *logDir, dir string, partitions []*partition) error
 		if err = recovery.FinishSwaps(fsys, discard, p.path); err == nil {
 			_, err = c.Apply(p.key.Topic, p.key.Partition, p.topicID, p.task().Point, func(base int64) string { return layout.SegmentFile(p.path, base, layout.LogSuffix) })
 		}
+		own := c.Of(p.key.Topic, p.key.Partition, p.topicID)
+		t := recovery.Task{FS: fsys, Dir: p.path, Logger: slog.New(&lossHandler{slog.DiscardHandler, p.path, report})}
+		for _, h := range p.missing { // the journal may have the only copy
+			if err == nil {
+				err = t.SetJournaledAside(own, h.from, min(h.to, own.EndOffset()))
+			}
+		}
 		if err != nil {
 			return errors.Join(err, c.Close())
 		}
-		p.journaledEnd = max(p.journaledEnd, c.Of(p.key.Topic, p.key.Partition, p.topicID).EndOffset())
+		p.journaledEnd = max(p.journaledEnd, own.EndOffset())
 	}
 	d.state.Journal = nil
 	return c.Remove()
@@ -203,7 +211,7 @@ func (r *run) repairPartition(p *partition, report *Report) error {
 	if err := recovery.FinishSwaps(fsys, discard, p.path); err != nil {
 		return err
 	}
-	if err := r.applyJournal(p.dir, p.path, []*partition{p}); err != nil {
+	if err := r.applyJournal(p.dir, p.path, []*partition{p}, report); err != nil {
 		return err
 	}
 	// The first round may put back the batches of .damaged files, and the second then restores what they lack.

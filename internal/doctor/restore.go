@@ -72,7 +72,7 @@ func (r *run) planRestore(s *survey, report *Report) error {
 			return err
 		}
 		s.partitions, p.dir.partitions = append(s.partitions, p), append(p.dir.partitions, p)
-		report.lacking[p.path] = true
+		report.lacking[p.path], p.missing = true, []hole{{to: math.MaxInt64}}
 		report.Partitions++
 	}
 	for _, p := range s.partitions {

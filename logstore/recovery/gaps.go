@@ -10,6 +10,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/vfs"
 	"kaas/logstore/index"
+	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 )
@@ -217,14 +218,20 @@ func (t *Task) lastIndexEntry(base int64) (relativeOffset, position int64, ok bo
 func (t *Task) keepJournaled(h gap) error {
 	var errs []error
 	for _, source := range t.journals {
-		records, err := source.Records(h.from, h.to)
-		if err == nil && len(records) > 0 {
-			var name string
-			if name, err = t.copyAside(bytes.NewReader(records), 0, int64(len(records)), batch.View(records).BaseOffset(), h.to); err == nil {
-				t.Logger.Error("records of the commit journal have no segment to go into: set aside and not served", "bytes", len(records), "setAside", name)
-			}
-		}
-		errs = append(errs, err)
+		errs = append(errs, t.SetJournaledAside(source, h.from, h.to))
 	}
 	return errors.Join(errs...)
+}
+
+// SetJournaledAside copies what a commit journal holds of the offsets [from, to) into a .damaged file.
+func (t *Task) SetJournaledAside(source journal.Partition, from, to int64) error {
+	records, err := source.Records(from, to)
+	if err != nil || len(records) == 0 {
+		return err
+	}
+	name, err := t.copyAside(bytes.NewReader(records), 0, int64(len(records)), batch.View(records).BaseOffset(), to)
+	if err == nil {
+		t.Logger.Error("records of the commit journal have no segment to go into: set aside and not served", "bytes", len(records), "setAside", name)
+	}
+	return err
 }
