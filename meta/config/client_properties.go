@@ -7,6 +7,11 @@ import (
 	"slices"
 )
 
+// unescapedKeys exist only in the files of librdkafka, where a backslash is an ordinary character.
+var unescapedKeys = []string{
+	"sasl.username", "sasl.password", "sasl.oauthbearer.client.secret", "ssl.ca.location", "ssl.key.location", "ssl.certificate.location",
+}
+
 // ReadClientProperties reads the properties file of a Kafka client and resolves the references to
 // its config providers. Errors never quote a value.
 func ReadClientProperties(path string) (map[string]string, error) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -81,6 +82,10 @@ func parseProperties(data []byte) ([]property, error) {
 				continue
 			}
 			first = number
+			if key, value := splitProperty(line); slices.Contains(unescapedKeys, key) {
+				properties = append(properties, property{key, value, first})
+				continue
+			}
 		}
 		if backslashes := len(line) - len(strings.TrimRight(line, `\`)); backslashes%2 == 1 {
 			logical.WriteString(line[:len(line)-1])

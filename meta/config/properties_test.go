@@ -3,6 +3,7 @@ package config
 import (
 	"encoding/binary"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -90,5 +91,13 @@ func TestDamagedPropertiesAreAnError(t *testing.T) {
 	}
 	if _, _, err := LoadBroker([]string{"/dev/zero"}, nil, nil); err == nil || !strings.Contains(err.Error(), "larger than") {
 		t.Errorf("an endless file: %v", err)
+	}
+}
+
+func TestBackslashInAKeyOfLibrdkafka(t *testing.T) {
+	t.Parallel()
+	got, err := parseProperties([]byte(`sasl.password=p\u\ss\` + "\n" + `ssl.key.password=a\\b`))
+	if want := []property{{"sasl.password", `p\u\ss\`, 1}, {"ssl.key.password", `a\b`, 2}}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
