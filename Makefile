@@ -48,7 +48,7 @@ lint: bin/staticcheck bin/checklocks
 	@unformatted="$$(gofmt -l . )"; test -z "$$unformatted" || { echo "not gofmt'd:"; echo "$$unformatted"; exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) vet -tags $(TEST_TAGS) ./...
-	$(GO) vet -tags guardtest,invariants ./cmd/... ./internal/server ./internal/invariants ./internal/bufpool ./netio/... ./codec/... ./bench/...
+	$(GO) vet -tags guardtest,invariants ./cmd/... ./internal/server ./internal/base/invariants ./internal/base/bufpool ./netio/... ./codec/... ./bench/...
 	$(GO) -C tools/dist mod tidy -diff
 	$(GO) -C tools/dist vet ./...
 	# Not every system call of amd64 exists on arm64. The flags are those of make packages, which reuses the compiled code.
@@ -64,7 +64,7 @@ bin/staticcheck bin/checklocks &: tools/go.mod tools/go.sum
 
 # Writes docs/reference and deploy/crds from the code; a test says when to.
 generate:
-	KAAS_GENERATE=1 $(GO) test -count=1 -run TestGenerated ./internal/docs ./cmd/kaas
+	KAAS_GENERATE=1 $(GO) test -count=1 -run TestGenerated ./internal/testkit/docs ./cmd/kaas
 
 # The built binary, driven by kcat, Apache Kafka's tools, clients and Streams (Java and Maven) and franz-go.
 e2e: build
@@ -76,12 +76,12 @@ conformance: build
 
 # The two promises: the interface of the released commits stays, and their data opens. Needs the git history.
 compat: build bin/apidiff
-	KAAS_BIN=$(abspath kaas) APIDIFF_BIN=$(abspath bin/apidiff) $(GO) test -tags compat -count=1 -v ./internal/compat
+	KAAS_BIN=$(abspath kaas) APIDIFF_BIN=$(abspath bin/apidiff) $(GO) test -tags compat -count=1 -v ./internal/testkit/compat
 
 # Adds a released commit to those that make compat checks: make compat-release COMMIT=f4f0cdf
 compat-release:
 	@test -n '$(COMMIT)' || { echo "usage: make compat-release COMMIT=<hash>"; exit 2; }
-	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" $(GO) test -tags compat,kubernetes -count=1 -run TestWriteReleased ./internal/compat -release '$(COMMIT)'
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" $(GO) test -tags compat,kubernetes -count=1 -run TestWriteReleased ./internal/testkit/compat -release '$(COMMIT)'
 
 bin/apidiff: tools/apidiff/go.mod tools/apidiff/go.sum
 	$(GO) -C tools/apidiff build -o $(abspath $@) golang.org/x/exp/cmd/apidiff

@@ -11,7 +11,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 )

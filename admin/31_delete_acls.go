@@ -6,7 +6,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

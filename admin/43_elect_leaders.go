@@ -10,7 +10,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/assignment"
+	"kaas/internal/cluster/assignment"
 	"kaas/meta"
 )
 

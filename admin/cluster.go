@@ -1,6 +1,6 @@
 package admin
 
-import "kaas/internal/assignment"
+import "kaas/internal/cluster/assignment"
 
 // Cluster is what the handlers know of the cluster in cluster mode.
 type Cluster struct {

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/assignment"
-	"kaas/internal/testutil"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 )

@@ -12,7 +12,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec/batch"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore"
 	"kaas/meta"
 )

@@ -13,7 +13,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/bufpool"
+	"kaas/internal/base/bufpool"
 	"kaas/kube"
 	"kaas/kube/filestore"
 	"kaas/logstore"

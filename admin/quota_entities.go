@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/quota"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/codec"
-	"kaas/internal/assignment"
+	"kaas/internal/cluster/assignment"
 	"kaas/meta"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"kaas/codec"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

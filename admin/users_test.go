@@ -14,8 +14,8 @@ import (
 	"kaas/auth"
 	"kaas/auth/scram"
 	"kaas/codec"
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 
 	"kaas/auth/scram"
-	"kaas/internal/limits"
-	"kaas/internal/listwatch"
+	"kaas/internal/base/limits"
+	"kaas/internal/service/listwatch"
 	"kaas/meta"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"kaas/auth/scram"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/kube/filestore"
 	"kaas/meta"
 )

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"kaas/auth/scram"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

@@ -16,7 +16,7 @@ import (
 	"kaas/bench/generator"
 	"kaas/bench/goals"
 	"kaas/bench/rig"
-	"kaas/internal/benchcmd"
+	"kaas/internal/tools/benchcmd"
 )
 
 // options are what a run can be told.

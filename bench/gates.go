@@ -10,7 +10,7 @@ import (
 
 	"kaas/bench/baseline"
 	"kaas/bench/rig"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // sizeGate is the binary as it is shipped.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"kaas/bench/rig"
-	"kaas/internal/kubeenv"
+	"kaas/internal/testkit/kubeenv"
 )
 
 // controlPlane is the API server of one scenario.

@@ -21,7 +21,7 @@ import (
 
 // microPackages are the packages whose Go benchmarks run, with a pattern.
 var microPackages = [][2]string{
-	{"./auth", "Authorize"}, {"./quota", "Charge"}, {"./internal/bufpool", "GetRelease"}, {"./broker", "Produce|Fetch|IdleSession|Wake"},
+	{"./auth", "Authorize"}, {"./quota", "Charge"}, {"./internal/base/bufpool", "GetRelease"}, {"./broker", "Produce|Fetch|IdleSession|Wake"},
 	{"./logstore", "Append|Read"}, {"./group", "OffsetCommit|Heartbeat"}, {"./netio", "Echo$"}, {"./policy", "Check"}, {"./internal/server", "RequestEnded"},
 }
 

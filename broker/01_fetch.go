@@ -12,9 +12,9 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/bufpool"
-	"kaas/internal/delay"
-	"kaas/internal/limits"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/delay"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/meta"
 )

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
-	"kaas/internal/delay"
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/delay"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta/config"
 )

@@ -9,7 +9,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 )
 

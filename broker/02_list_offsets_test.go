@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 type offsetQuery struct {

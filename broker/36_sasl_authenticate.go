@@ -9,7 +9,7 @@ import (
 
 	"kaas/auth/sasl"
 	"kaas/codec"
-	"kaas/internal/bufpool"
+	"kaas/internal/base/bufpool"
 )
 
 // SaslAuthenticate (key 36), v0 to v2: one token of the mechanism and its answer.

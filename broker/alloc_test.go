@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/invariants"
+	"kaas/internal/base/invariants"
 )
 
 // TestDispatchAllocatesNothing is the budget from the socket to the socket: frames

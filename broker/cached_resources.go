@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/limits"
-	"kaas/internal/trash"
+	"kaas/internal/base/limits"
+	"kaas/internal/service/trash"
 	"kaas/meta"
 )
 
-// cachedResources is the resource store of cluster mode, see internal/resourcecache. It lists one
+// cachedResources is the resource store of cluster mode, see internal/k8s/resourcecache. It lists one
 // topic for each Kafka name, may be out of date, and does not let the broker write status.
 type cachedResources interface {
 	// Live is the store behind the cache.

@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"kaas/internal/assignment"
-	"kaas/internal/peer"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/peer"
 )
 
 // Cluster is what a broker knows of the cluster in cluster mode.

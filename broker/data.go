@@ -10,8 +10,8 @@ import (
 
 	"kaas/broker/coordinators"
 	"kaas/codec"
-	"kaas/internal/delay"
-	"kaas/internal/limits"
+	"kaas/internal/base/delay"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/netio"
 	"kaas/obs"

@@ -8,7 +8,7 @@ import (
 
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/bufpool"
+	"kaas/internal/base/bufpool"
 )
 
 // Whatever a body says, its handler ends the request once, with a reply that

@@ -14,9 +14,9 @@ import (
 
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/bufpool"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"

@@ -1,6 +1,6 @@
 package broker
 
-import "kaas/internal/limits"
+import "kaas/internal/base/limits"
 
 // kaas answers with less than a client takes, and so has to see to it that each partition gets its share.
 

@@ -1,7 +1,7 @@
 package broker
 
 import (
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
-	"kaas/internal/bufpool"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 )
 
 // networkVolume is a file system in memory that claims to be on the network. A hook sees each read of a file.

@@ -7,8 +7,8 @@ import (
 
 	"kaas/broker/describe"
 	"kaas/codec"
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/netio"

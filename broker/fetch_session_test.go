@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta/config"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/bufpool"
-	"kaas/internal/testutil"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/meta/config"
 )

@@ -13,8 +13,8 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 )

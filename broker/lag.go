@@ -1,7 +1,7 @@
 package broker
 
 import (
-	"kaas/internal/lag"
+	"kaas/internal/service/lag"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/obs"

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 )
 

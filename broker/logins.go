@@ -6,7 +6,7 @@ import (
 
 	"kaas/auth"
 	"kaas/auth/sasl"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/netio"
 )
 

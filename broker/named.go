@@ -6,7 +6,7 @@ import (
 	"math/bits"
 
 	"kaas/codec"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

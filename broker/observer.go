@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"kaas/broker/leftover"
-	"kaas/internal/limits"
-	"kaas/internal/listwatch"
+	"kaas/internal/base/limits"
+	"kaas/internal/service/listwatch"
 	"kaas/meta"
 	"kaas/meta/config"
 )

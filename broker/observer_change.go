@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"

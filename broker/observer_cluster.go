@@ -7,13 +7,13 @@ import (
 	"slices"
 	"sync"
 
-	"kaas/internal/assignment"
-	"kaas/internal/listwatch"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/service/listwatch"
 	"kaas/logstore"
 	"kaas/meta"
 )
 
-// In cluster mode the observer opens no log. internal/member does, and offers it with Serve. A topic is
+// In cluster mode the observer opens no log. internal/cluster/member does, and offers it with Serve. A topic is
 // in view and image while it has a resource and is Active. One of its partitions is served while this broker
 // is the Holder and the log is offered.
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"

@@ -2,7 +2,7 @@ package broker
 
 import (
 	"kaas/broker/coordinators"
-	"kaas/internal/delay"
+	"kaas/internal/base/delay"
 )
 
 // offLoopAppends keeps appends off the event loops when log.dirs spans several file systems or a network volume. A write to a

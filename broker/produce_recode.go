@@ -9,9 +9,9 @@ import (
 
 	"kaas/broker/coordinators"
 	"kaas/codec/batch"
-	"kaas/internal/bufpool"
-	"kaas/internal/delay"
-	"kaas/internal/limits"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/delay"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 )
 
 // newRecodingBroker has a topic for each compression.type, of its name.

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/delay"
-	"kaas/internal/limits"
+	"kaas/internal/base/delay"
+	"kaas/internal/base/limits"
 )
 
 // holdWorkers keeps all workers that decompress busy until release is called.

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // The purgatory (Kafka: DelayedOperationPurgatory) keeps requests that wait:

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/obs"
 )

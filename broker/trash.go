@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/trash"
+	"kaas/internal/base/limits"
+	"kaas/internal/service/trash"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/obs"

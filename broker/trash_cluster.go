@@ -4,14 +4,14 @@ import (
 	"context"
 	"maps"
 
-	"kaas/internal/assignment"
-	"kaas/internal/trash"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/service/trash"
 	"kaas/logstore"
 	"kaas/meta"
 )
 
 // In cluster mode the observer only stops serving a removed topic. Its Bin is empty, and
-// internal/lifecycle does the rest through Removals.
+// internal/cluster/lifecycle does the rest through Removals.
 
 // Removals implements lifecycle.Broker.
 type Removals struct{ broker *Broker }

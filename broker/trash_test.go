@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/trash"
+	"kaas/internal/base/limits"
+	"kaas/internal/service/trash"
 	"kaas/logstore"
 	"kaas/meta"
 )

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"kaas/internal/limits"
-	"kaas/internal/trash"
+	"kaas/internal/base/limits"
+	"kaas/internal/service/trash"
 	"kaas/meta"
 )
 

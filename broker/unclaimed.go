@@ -7,8 +7,8 @@ import (
 	"maps"
 
 	"kaas/broker/leftover"
-	"kaas/internal/limits"
-	"kaas/internal/trash"
+	"kaas/internal/base/limits"
+	"kaas/internal/service/trash"
 	"kaas/logstore"
 	"kaas/meta"
 )

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Error codes for API.Refuse.

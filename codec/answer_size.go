@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // lengthBytes is an upper bound for the length in front of a string, bytes or an array, in any

@@ -1,8 +1,8 @@
 package codec
 
 import (
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
 )
 
 // CountedBuffer returns a buffer for a part of a response that the handler encodes itself. It counts against the memory for

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/bufpool"
+	"kaas/internal/base/bufpool"
 )
 
 // A handler that panics costs its connection only; one that had answered, nothing.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/bufpool"
+	"kaas/internal/base/bufpool"
 )
 
 // recordingSink keeps what a request ended with.

@@ -3,7 +3,7 @@ package codec
 import (
 	"encoding/binary"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // viewReader walks one body. It never allocates and never panics: a read that

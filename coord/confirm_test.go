@@ -6,7 +6,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 )
 
 // fencedLog keeps the confirmations that were asked for.

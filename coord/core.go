@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // core is one incarnation of a shard: from a load to the failure or unload that

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // loader replays a shard's log into a fresh machine.

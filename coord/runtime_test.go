@@ -12,7 +12,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 func newRuntime(t *testing.T) *coord.Runtime[*words] {

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // shard is the owner goroutine of one partition's machines and its mailbox.

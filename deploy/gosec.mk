@@ -10,26 +10,26 @@ GOSEC_EXCLUDE = G103 G104 G115 G304 G703
 # Findings that are accepted, as RULE:PATH.
 # Benchmarks and the test cluster start programs, write reports and connect to their own servers.
 GOSEC_ALLOW = $(addsuffix :bench/,G122 G204 G301 G302 G306 G404)
-GOSEC_ALLOW += $(addsuffix :internal/kubeenv/,G112 G204 G404)
+GOSEC_ALLOW += $(addsuffix :internal/testkit/kubeenv/,G112 G204 G404)
 # Random numbers that protect nothing, such as jitter.
-GOSEC_ALLOW += G404:admin/remote.go G404:logstore/ G404:internal/assignment/
+GOSEC_ALLOW += G404:admin/remote.go G404:logstore/ G404:internal/cluster/assignment/
 # Log directories have Kafka's modes. Files with credentials have the mode 0600.
-GOSEC_ALLOW += G301:internal/vfs/ G302:internal/vfs/ G301:internal/userkeys/reader.go
-GOSEC_ALLOW += G301:internal/kafkaimport/write.go G302:internal/sharedvolume/start.go
+GOSEC_ALLOW += G301:internal/base/vfs/ G302:internal/base/vfs/ G301:internal/k8s/userkeys/reader.go
+GOSEC_ALLOW += G301:internal/tools/kafkaimport/write.go G302:internal/cluster/sharedvolume/start.go
 # A deposed broker executes its own binary with its own arguments.
 GOSEC_ALLOW += G204:cmd/kaas/cluster.go G702:cmd/kaas/cluster.go
 # kaas bench executes kaas-bench with its own arguments.
 GOSEC_ALLOW += G204:cmd/kaas/bench.go G702:cmd/kaas/bench.go
 # The page comes from html/template, and the index is checked on the line before.
-GOSEC_ALLOW += G705:internal/console/console.go G602:internal/kafkaimport/kraft/records.go
+GOSEC_ALLOW += G705:internal/service/console/console.go G602:internal/tools/kafkaimport/kraft/records.go
 # The cancel functions are kept in a struct.
 GOSEC_ALLOW += G118:coord/shard.go G118:logstore/healer/healer.go
 # Names of keys and messages that look like credentials.
-GOSEC_ALLOW += $(addprefix G101:,auth/sasl/oauthbearer.go internal/userkeys/records.go meta/config/image_security.go meta/config/safeguards.go)
+GOSEC_ALLOW += $(addprefix G101:,auth/sasl/oauthbearer.go internal/k8s/userkeys/records.go meta/config/image_security.go meta/config/safeguards.go)
 # The TLS versions come from ssl.enabled.protocols.
-GOSEC_ALLOW += G402:internal/tlsconfig/options.go
+GOSEC_ALLOW += G402:internal/security/tlsconfig/options.go
 # A client verifies the chain and the host name itself, by the rules of Java.
-GOSEC_ALLOW += G402:internal/tlsconfig/client.go
+GOSEC_ALLOW += G402:internal/security/tlsconfig/client.go
 
 # Checks the packages of this module that kaas and kaas-bench are built from.
 gosec: bin/gosec

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kaas/e2e/process"
-	"kaas/internal/kubeenv"
+	"kaas/internal/testkit/kubeenv"
 )
 
 // controlPlane is the API server of all brokers in cluster mode. Each has a namespace of its own.

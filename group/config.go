@@ -1,7 +1,7 @@
 package group
 
 import (
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 
 	"log/slog"
 	"strconv"

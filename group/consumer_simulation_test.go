@@ -12,7 +12,7 @@ import (
 	"kaas/coord"
 	"kaas/coord/coordtest"
 	"kaas/group/consumerlog"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

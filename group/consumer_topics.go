@@ -10,7 +10,7 @@ import (
 	"kaas/group/assignor"
 	"kaas/group/consumerlog"
 	"kaas/group/topicregex"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

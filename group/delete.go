@@ -2,7 +2,7 @@ package group
 
 import (
 	"kaas/coord"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

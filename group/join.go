@@ -5,7 +5,7 @@ import (
 
 	"kaas/coord"
 	"kaas/group/consumerlog"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -9,7 +9,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // turns returns a machine and a function that runs one event on it and commits the records.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -7,7 +7,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

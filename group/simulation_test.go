@@ -14,7 +14,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // sweeps are walks over all groups that write tombstones, in turns of bounded

@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/kube/filestore"
 	"kaas/meta"

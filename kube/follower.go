@@ -6,8 +6,8 @@ import (
 	"iter"
 	"log/slog"
 
-	"kaas/internal/limits"
-	"kaas/internal/listwatch"
+	"kaas/internal/base/limits"
+	"kaas/internal/service/listwatch"
 	"kaas/meta"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/listwatch"
+	"kaas/internal/base/limits"
+	"kaas/internal/service/listwatch"
 	"kaas/meta"
 )
 

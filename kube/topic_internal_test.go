@@ -3,7 +3,7 @@ package kube_test
 import (
 	"testing"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/meta"
 )

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/listwatch"
+	"kaas/internal/base/limits"
+	"kaas/internal/service/listwatch"
 	"kaas/meta"
 )
 

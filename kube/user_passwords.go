@@ -3,7 +3,7 @@ package kube
 import (
 	"context"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/index"

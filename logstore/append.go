@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"

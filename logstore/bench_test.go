@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 // BenchmarkAppend is validation, patch, write and index, without the commit.

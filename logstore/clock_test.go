@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
 

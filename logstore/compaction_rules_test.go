@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/segment"
 )

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 )
 
 // TestCrashAroundDeletion: whatever moment a crash takes while a topic is made, deleted and made again, the new topic never

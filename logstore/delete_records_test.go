@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
 

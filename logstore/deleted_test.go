@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

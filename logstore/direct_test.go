@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
 

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
 

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 )
 
 // A full copy-on-write file system such as btrfs refuses overwrites too, and may say so only at a sync.

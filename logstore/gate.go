@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore/producer"
 )
 

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 )
 
 // While writes to one of two volumes hang, nothing that an event loop or a shared worker calls waits for them.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/healer"
 	"kaas/logstore/volume"

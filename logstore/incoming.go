@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kaas/internal/uncached"
+	"kaas/internal/base/uncached"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/internal/takeover"
 	"kaas/logstore/layout"

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"

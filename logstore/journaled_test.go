@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )

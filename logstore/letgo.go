@@ -1,7 +1,7 @@
 package logstore
 
 import (
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore/segment"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
 

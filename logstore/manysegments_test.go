@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 var figuresSegments = flag.Int("figures.segments", 10_000, "segments of TestFigureManySegments")

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
 

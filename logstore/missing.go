@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"kaas/codec/batch"
-	"kaas/internal/crc32c"
-	"kaas/internal/vfs"
+	"kaas/internal/base/crc32c"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/volume"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
 

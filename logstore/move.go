@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/index"

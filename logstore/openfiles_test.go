@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
 

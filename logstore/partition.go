@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/mark"

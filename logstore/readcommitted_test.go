@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
 

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 )
 
 // TestLargeFilesGoInSteps: whichever way a log is deleted, the store has let go of its file by then, so that it is cut down

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/uncached"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/uncached"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"

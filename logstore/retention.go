@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/retention"
 	"kaas/logstore/segment"

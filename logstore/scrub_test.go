@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/internal/fence"
 	"kaas/obs"

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 var topicID = [16]byte{1, 2, 3}

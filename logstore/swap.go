@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
 	"kaas/logstore/mark"

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 // rawRecords is a batch with these bytes as its records, which it compresses for snappy.

@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/segment"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // TopicStorage says where a topic's partitions may be created in cluster mode.

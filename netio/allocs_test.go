@@ -4,8 +4,8 @@ import (
 	"io"
 	"testing"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/invariants"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/invariants"
 )
 
 // A request costs no allocation, whoever completes it and whatever its reply is made of. Not parallel: the allocations

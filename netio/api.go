@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"kaas/internal/bufpool"
+	"kaas/internal/base/bufpool"
 )
 
 // Pin keeps the bytes of a FileRange alive. Release is called exactly once: when the range has left, or when the

@@ -3,7 +3,7 @@ package netio
 import (
 	"sync"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // arrivals bounds the memory of large frames that are arriving, over all connections of a server. A frame reserves its

@@ -5,8 +5,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
 )
 
 func TestListenBacklog(t *testing.T) {

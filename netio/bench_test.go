@@ -14,8 +14,8 @@ import (
 	"github.com/panjf2000/gnet/v2"
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/testutil"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/testkit/testutil"
 )
 
 func threadCPU(b *testing.B) time.Duration {

@@ -3,8 +3,8 @@ package netio
 import (
 	"sync/atomic"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
 )
 
 // chunk is the memory that the sockets of one loop are read into. A frame that lies in it whole is handed on as a part

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
 )
 
 // Frames that are handed on where they were read keep their bytes for as long as they are held, whatever is read

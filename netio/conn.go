@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
 )
 
 // Conn is one connection. Its owner is its event loop: fields without another word belong to it and are touched on it

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 )
 
 const descriptorsChild = "KAAS_NETIO_DESCRIPTORS_CHILD"

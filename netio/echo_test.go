@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/testutil"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/testkit/testutil"
 )
 
 func TestFramesSplitAtEveryByte(t *testing.T) {

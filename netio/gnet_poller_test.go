@@ -12,8 +12,8 @@ import (
 	"github.com/panjf2000/gnet/v2"
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/testutil"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/testkit/testutil"
 )
 
 func TestGnetVersion(t *testing.T) {

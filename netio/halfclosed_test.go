@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 // halfClosing is a server of one loop that holds replies back: a frame "hold" gets a slot that the test ends, "bad" an error, any other

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // handshakes are the TLS handshakes in progress, each on its own goroutine.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/bufpool"
+	"kaas/internal/base/bufpool"
 )
 
 // testHandler calls functions; nil ones do nothing (a frame is released).

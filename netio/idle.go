@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Chore is short work that makes a later request faster, and that may be left out.

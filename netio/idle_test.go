@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 type choreFunc func()

@@ -3,8 +3,8 @@ package netio
 import (
 	"encoding/binary"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
 )
 
 // received takes the n bytes that the engine has read for this connection into the loop's chunk. full: the engine filled

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 // lockedBuffer is a log that tests read while the server writes.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // lending lets who ends a short reply send it while its loop sleeps. To wake the loop for that is an eventfd write, a switch of

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // loop is what the connections of one event loop share. Fields without another word are touched on the loop only.

@@ -11,7 +11,7 @@ import (
 	"github.com/panjf2000/gnet/v2"
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // A loop goes on by itself from the end of an event: it asks gnet's epoll instance, reads the sockets and serves its

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // errShortFile is a bug or a damaged file: the reply's length has been sent already, so only closing is left.

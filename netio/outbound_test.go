@@ -16,9 +16,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 // testFile is a file of random bytes, with a mapping of it.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 )
 
 var loopback = netip.MustParseAddr("127.0.0.1")

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // bucket is a token bucket for a connection creation rate. The zero value is full.

@@ -3,7 +3,7 @@ package netio
 import (
 	"sync/atomic"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // A reply may wait for long between its end and its last byte: the peer reads slowly, or a reply before it takes long. Meanwhile

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 // evicting is a Storage of which a test says what is in memory.

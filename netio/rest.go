@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // rest is how a loop waits for its next events (onward.go), never in gnet's own way, which is an epoll_wait of 0 ms, a Gosched, and

@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 func TestRestsLoseNoWake(t *testing.T) {

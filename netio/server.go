@@ -15,7 +15,7 @@ import (
 
 	"github.com/panjf2000/gnet/v2"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Server serves all listeners.

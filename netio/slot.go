@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/invariants"
-	"kaas/internal/limits"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/base/invariants"
+	"kaas/internal/base/limits"
 )
 
 // Slot is the place of one reply in the order of its connection's requests.

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // socket is the transport of a connection: gnetSocket for plaintext, or tlsSocket on top of it. Conn

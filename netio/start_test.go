@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 )
 
 func TestStartErrors(t *testing.T) {

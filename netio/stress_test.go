@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/bufpool"
-	"kaas/internal/testutil"
+	"kaas/internal/base/bufpool"
+	"kaas/internal/testkit/testutil"
 )
 
 // Connections that come, flood, stall, throttle, reset and end in every way at once, with replies of every kind from

@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // NewLogger writes text lines to a terminal and JSON lines elsewhere. A file that blocks does not block the caller for long.

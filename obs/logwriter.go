@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // logWriter keeps an output that blocks, such as a file on a frozen volume or a pipe that nobody reads, from stopping the event

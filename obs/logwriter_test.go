@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // gatedOutput takes nothing until open is closed.

@@ -9,7 +9,7 @@ import (
 	"github.com/google/cel-go/cel"
 	"github.com/google/cel-go/common/types"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Kind says which requests a policy is for, and so which names it knows.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Muter is a connection (*netio.Conn) that can be left unread for a while.

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Keys as they travel on the wire (Kafka's QuotaConfig).

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 func manager(resources map[string]map[string]float64) *Manager {

@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // rules are the quotas of all entities but named users. They are immutable.

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"kaas/coord"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

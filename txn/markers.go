@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"kaas/coord"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // beginMarkers has the markers of a prepared transaction written.

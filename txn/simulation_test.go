@@ -10,7 +10,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

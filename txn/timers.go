@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // abortTimedOut aborts transactions that are open for longer than their producer

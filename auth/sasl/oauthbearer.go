@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kaas/auth/scram"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // TokenValidator checks bearer tokens.

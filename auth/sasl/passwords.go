@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"kaas/auth/scram"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Passwords verifies passwords for a protocol that sends one with every request, as HTTP does.

@@ -8,7 +8,7 @@ import (
 
 	"kaas/auth"
 	"kaas/auth/scram"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Result is the server's reaction to one message of a mechanism.

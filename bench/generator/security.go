@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/clientconfig"
+	"kaas/internal/tools/clientconfig"
 )
 
 // applyCommandConfig takes the brokers from the file unless a flag names them, and says which

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/footprint"
+	"kaas/internal/base/footprint"
 )
 
 // Memory sees to it that what a run writes comes from pages that this machine has. In a virtual machine, free pages may belong

@@ -10,7 +10,7 @@ import (
 	"runtime"
 	"slices"
 
-	"kaas/internal/crc32c"
+	"kaas/internal/base/crc32c"
 
 	"golang.org/x/sys/unix"
 )

@@ -6,8 +6,8 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/errcode"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
+	"kaas/internal/service/errcode"
 	"kaas/txn"
 )
 

@@ -12,8 +12,8 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/internal/boundedregex"
-	"kaas/internal/limits"
+	"kaas/internal/base/boundedregex"
+	"kaas/internal/base/limits"
 	"kaas/txn"
 )
 

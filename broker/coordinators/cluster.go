@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"kaas/coord"
-	"kaas/internal/assignment"
-	"kaas/internal/peer"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/peer"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/obs"

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/coord"
-	"kaas/internal/peer"
+	"kaas/internal/cluster/peer"
 	"kaas/meta"
 	"kaas/txn"
 )

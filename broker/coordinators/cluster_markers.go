@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/assignment"
-	"kaas/internal/errcode"
-	"kaas/internal/peer"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/peer"
+	"kaas/internal/service/errcode"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/txn"

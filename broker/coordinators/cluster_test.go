@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/assignment"
-	"kaas/internal/peer"
-	"kaas/internal/testutil"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/peer"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/txn"
 )

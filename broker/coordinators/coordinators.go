@@ -11,7 +11,7 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/group"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"

@@ -15,7 +15,7 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/group"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // groupMachines returns what makes the machine of a shard of __consumer_offsets.

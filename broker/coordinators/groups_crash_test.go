@@ -16,8 +16,8 @@ import (
 
 	"kaas/coord"
 	"kaas/group"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
 )

@@ -7,7 +7,7 @@ import (
 	"syscall"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 )
 

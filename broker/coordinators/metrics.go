@@ -8,7 +8,7 @@ import (
 
 	"kaas/coord"
 	"kaas/group"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/obs"
 	"kaas/txn"
 )

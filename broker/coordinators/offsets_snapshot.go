@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"kaas/group"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // CommittedOffsets copies the offsets of the groups that this broker coordinates, in no order. Shards that

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"kaas/internal/assignment"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
+	"kaas/internal/cluster/assignment"
 	"kaas/logstore"
 	"kaas/meta"
 )

@@ -3,8 +3,8 @@ package coordinators
 import (
 	"testing"
 
-	"kaas/internal/assignment"
-	"kaas/internal/testutil"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/testkit/testutil"
 	"kaas/txn"
 )
 

@@ -14,7 +14,7 @@ import (
 	"kaas/coord"
 	"kaas/coord/coordtest"
 	"kaas/group"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/txn"
 )

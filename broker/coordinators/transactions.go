@@ -9,7 +9,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord"
 	"kaas/group"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/txn"

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 )

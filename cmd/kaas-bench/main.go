@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/bench"
-	"kaas/internal/benchcmd"
+	"kaas/internal/tools/benchcmd"
 )
 
 func main() {

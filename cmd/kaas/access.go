@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/cli"
+	"kaas/internal/tools/cli"
 )
 
 func usersCommand() *cobra.Command {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/backup"
+	"kaas/internal/tools/backup"
 	"kaas/meta/config"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/sharedvolume"
+	"kaas/internal/cluster/sharedvolume"
 	"kaas/logstore/checkpoint"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	loadgen "kaas/bench/generator"
-	"kaas/internal/benchcmd"
+	"kaas/internal/tools/benchcmd"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 )
 
 func TestBenchRunsTheSecondProgram(t *testing.T) {

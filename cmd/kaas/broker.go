@@ -15,8 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/kubeclient"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
+	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/server"
 	"kaas/meta/config"
 	"kaas/obs"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/cli"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
+	"kaas/internal/tools/cli"
 )
 
 // clientCommands talk to a running cluster.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta/config"
 )
 

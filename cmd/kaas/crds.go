@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"kaas/internal/crd"
+	"kaas/internal/k8s/crd"
 )
 
 func crdsCommand() *cobra.Command {

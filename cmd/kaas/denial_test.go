@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

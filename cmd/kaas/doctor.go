@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/doctor"
-	"kaas/internal/volumecheck"
+	"kaas/internal/tools/doctor"
+	"kaas/internal/tools/volumecheck"
 )
 
 func doctorCommand() *cobra.Command {

@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/backup"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
+	"kaas/internal/tools/backup"
 )
 
 func TestDoctorExitCodes(t *testing.T) {
 	dir := t.TempDir()
-	testutil.Must(t, exec.Command("tar", "-xzf", "../../internal/compat/testdata/f4f0cdf/stopped.tar.gz", "-C", dir).Run())
+	testutil.Must(t, exec.Command("tar", "-xzf", "../../internal/testkit/compat/testdata/f4f0cdf/stopped.tar.gz", "-C", dir).Run())
 	data := filepath.Join(dir, "data")
 	expect := func(want int, args ...string) {
 		t.Helper()

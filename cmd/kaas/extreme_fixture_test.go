@@ -20,7 +20,7 @@ import (
 
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 // site is one value inside a message.

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 var (

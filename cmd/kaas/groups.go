@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/cli"
+	"kaas/internal/tools/cli"
 )
 
 func groupsCommand() *cobra.Command {

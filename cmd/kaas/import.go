@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/strimzi"
+	"kaas/internal/tools/strimzi"
 )
 
 func importCommand() *cobra.Command {

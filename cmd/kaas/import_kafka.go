@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/kafkaimport"
+	"kaas/internal/tools/kafkaimport"
 )
 
 func importKafkaCommand() *cobra.Command {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 )
 
 func TestModeFlagsThatCannotWork(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/kubeclient"
-	"kaas/internal/limits"
-	"kaas/internal/operator"
+	"kaas/internal/base/limits"
+	"kaas/internal/k8s/kubeclient"
+	"kaas/internal/k8s/operator"
 	"kaas/internal/server"
 	"kaas/meta/config"
 	"kaas/obs"

@@ -25,8 +25,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 	"kaas/obs"
 )
 
@@ -367,7 +367,7 @@ func TestMetricsAreComplete(t *testing.T) {
 	})
 	for _, f := range obs.Families {
 		if strings.HasPrefix(f.Name, "kaas_kubernetes_") || strings.HasPrefix(f.Name, "kaas_operator_") {
-			continue // the tests of internal/operator scrape these
+			continue // the tests of internal/k8s/operator scrape these
 		}
 		if strings.HasPrefix(f.Name, "kaas_controller_") || strings.HasPrefix(f.Help, "Cluster mode:") {
 			continue // e2e/kubernetes/brokers scrapes these

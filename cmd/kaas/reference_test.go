@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/bench"
-	"kaas/internal/docs"
+	"kaas/internal/testkit/docs"
 )
 
 // TestGeneratedCommandLine fails when docs/reference/cli.md differs from the commands' help.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/cli"
-	"kaas/internal/lifecycle"
-	"kaas/internal/trash"
+	"kaas/internal/cluster/lifecycle"
+	"kaas/internal/service/trash"
+	"kaas/internal/tools/cli"
 	"kaas/meta/config"
 )
 

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 )
 
 // The tests of internal/server cover what the trash does. This one covers the command line.

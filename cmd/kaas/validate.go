@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/validate"
+	"kaas/internal/tools/validate"
 )
 
 func validateCommand() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Errors of decompression.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // A zstd decoder allocates the window that a frame declares, and streaming encoders declare up to

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Layout of a record (DefaultRecord); lengths are zigzag varints, -1 is null:

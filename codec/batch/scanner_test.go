@@ -14,7 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // withPayload is the header of v before other bytes in a codec.

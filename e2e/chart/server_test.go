@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"kaas/e2e/process"
-	"kaas/internal/kubeenv"
+	"kaas/internal/testkit/kubeenv"
 )
 
 // fixtures has the namespaces of the variants, and the fields of a ServiceMonitor and a Certificate that the chart uses.

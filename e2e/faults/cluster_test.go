@@ -19,7 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/kubeenv"
+	"kaas/internal/testkit/kubeenv"
 )
 
 const (

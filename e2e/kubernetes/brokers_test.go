@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
-	"kaas/internal/kubeenv"
+	"kaas/internal/testkit/kubeenv"
 )
 
 // extraBroker is a further broker on the volume of a deployment, with its own way to the API server.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/kubeenv"
+	"kaas/internal/testkit/kubeenv"
 )
 
 // cluster is a test's handle on a control plane.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // An expression that would cost a shard too much is refused before it is compiled.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/invariants"
-	"kaas/internal/testutil"
+	"kaas/internal/base/invariants"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 )
 

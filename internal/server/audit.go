@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"kaas/internal/audit"
+	"kaas/internal/security/audit"
 	"kaas/meta/config"
 )
 

@@ -8,7 +8,7 @@ import (
 	"kaas/admin"
 	"kaas/broker"
 	"kaas/codec"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/policy"

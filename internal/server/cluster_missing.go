@@ -11,8 +11,8 @@ import (
 	"path"
 	"path/filepath"
 
-	"kaas/internal/userkeys"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
+	"kaas/internal/k8s/userkeys"
 	"kaas/logstore/layout"
 	"kaas/meta"
 )

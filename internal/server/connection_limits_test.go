@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 	"kaas/netio"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"kaas/auth/sasl"
-	"kaas/internal/configsecret"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
+	"kaas/internal/k8s/configsecret"
 	"kaas/meta/config"
 	"kaas/obs"
 )

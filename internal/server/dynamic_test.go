@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 	"kaas/obs"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"syscall"
 
-	"kaas/internal/bufpool"
+	"kaas/internal/base/bufpool"
 	"kaas/netio"
 )
 

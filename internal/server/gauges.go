@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"kaas/admin"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/netio"
 	"kaas/obs"

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // A volume that hangs costs each scrape a second and all of them one question; when it answers, the next scrape has it.

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"kaas/internal/limits"
-	"kaas/internal/tlsconfig"
+	"kaas/internal/base/limits"
+	"kaas/internal/security/tlsconfig"
 	"kaas/meta/config"
 	"kaas/obs"
 )

@@ -13,8 +13,8 @@ import (
 	"kaas/auth"
 	"kaas/auth/sasl"
 	"kaas/codec"
-	"kaas/internal/console"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
+	"kaas/internal/service/console"
 	"kaas/meta/config"
 	"kaas/obs"
 )

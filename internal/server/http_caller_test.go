@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/auth/scram"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/console"
-	"kaas/internal/lag"
+	"kaas/internal/service/console"
+	"kaas/internal/service/lag"
 )
 
 // consoleFeeds are what the broker's requests tell the console. They exist before the console does.

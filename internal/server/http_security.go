@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"kaas/internal/tlsconfig"
+	"kaas/internal/security/tlsconfig"
 	"kaas/meta/config"
 )
 

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 
 	"kaas/auth"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 )

@@ -9,8 +9,8 @@ import (
 
 	"kaas/auth/sasl"
 	"kaas/auth/scram"
-	"kaas/internal/jaas"
-	"kaas/internal/oauth"
+	"kaas/internal/security/jaas"
+	"kaas/internal/security/oauth"
 	"kaas/meta/config"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"kaas/auth"
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/meta/config"
 )

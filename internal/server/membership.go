@@ -10,11 +10,11 @@ import (
 
 	"kaas/admin"
 	"kaas/broker"
-	"kaas/internal/assignment"
-	"kaas/internal/brokerlease"
-	"kaas/internal/controller"
-	"kaas/internal/limits"
-	"kaas/internal/member"
+	"kaas/internal/base/limits"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/controller"
+	"kaas/internal/cluster/member"
+	"kaas/internal/k8s/brokerlease"
 	"kaas/meta"
 )
 

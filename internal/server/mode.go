@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"kaas/auth"
-	"kaas/internal/controller"
-	"kaas/internal/trash"
+	"kaas/internal/cluster/controller"
+	"kaas/internal/service/trash"
 	"kaas/logstore"
 	"kaas/meta"
 )

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strconv"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/netio"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 func TestMappedAppendsKey(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/footprint"
-	"kaas/internal/limits"
+	"kaas/internal/base/footprint"
+	"kaas/internal/base/limits"
 )
 
 // This file has the state that all brokers of a process share.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // startProducerExpiry looks for idle producers every producer.id.expiration.check.interval.ms.

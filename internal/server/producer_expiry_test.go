@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 
 	"kaas/auth"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/kube"
 	"kaas/meta"
 	"kaas/meta/config"

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/kube/filestore"
 	"kaas/meta"
 	"kaas/meta/config"

@@ -16,7 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 )
 

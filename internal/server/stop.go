@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // stopStack remembers how to stop what has been started.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"kaas/internal/footprint"
-	"kaas/internal/limits"
+	"kaas/internal/base/footprint"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/meta"
 )

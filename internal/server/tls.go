@@ -5,7 +5,7 @@ import (
 	"crypto/tls"
 	"sync/atomic"
 
-	"kaas/internal/tlsconfig"
+	"kaas/internal/security/tlsconfig"
 	"kaas/meta/config"
 )
 

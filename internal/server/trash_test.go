@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/lifecycle"
-	"kaas/internal/testutil"
-	"kaas/internal/trash"
+	"kaas/internal/cluster/lifecycle"
+	"kaas/internal/service/trash"
+	"kaas/internal/testkit/testutil"
 	"kaas/kube/filestore"
 	"kaas/meta"
 	"kaas/meta/config"

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/testutil"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

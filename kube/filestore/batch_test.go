@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
 

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"strings"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

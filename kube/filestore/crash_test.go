@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/kube"
 	"kaas/meta"
 )

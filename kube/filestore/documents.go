@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

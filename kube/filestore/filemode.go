@@ -6,7 +6,7 @@ import (
 	"os"
 	"slices"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
 

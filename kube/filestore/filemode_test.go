@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
 

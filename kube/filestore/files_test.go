@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/storetest"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/storetest"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Git takes files away and brings them back while it works: a rebase, and with it

@@ -3,7 +3,7 @@ package filestore
 import (
 	"fmt"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

@@ -16,8 +16,8 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/meta"
 )

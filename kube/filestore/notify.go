@@ -10,7 +10,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // notifier is the goroutine that looks for edits by hand: soon after a

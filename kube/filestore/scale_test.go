@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 

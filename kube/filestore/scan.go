@@ -14,8 +14,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
 

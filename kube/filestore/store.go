@@ -17,8 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
 

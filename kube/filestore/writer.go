@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 // openForWriting says whether somebody has the file open for writing: what is in it

@@ -3,7 +3,7 @@ package filestore
 import (
 	"strings"
 
-	"kaas/internal/textenc"
+	"kaas/internal/base/textenc"
 )
 
 const byteOrderMark = textenc.ByteOrderMark

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // hasManifestExtension accepts .yaml and .yml in any letter case.

@@ -14,8 +14,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"kaas/internal/limits"
-	"kaas/internal/textenc"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/textenc"
 )
 
 // All YAML is read here, in two steps that are each bounded. The library parses a document

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 const (

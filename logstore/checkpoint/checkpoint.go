@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 )
 
 // Names of the files.

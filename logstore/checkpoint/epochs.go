@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 )
 
 // epochEntry says at which offset a leader epoch began.

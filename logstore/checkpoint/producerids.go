@@ -12,8 +12,8 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 )
 
 // ProducerIDs hands out producer ids. The file (docs/dev/formats/directory.md) holds the first id that no process has

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // turn is a round's turn on a processor. A round computes for seconds, and who is woken behind a thread that computes gets the processor only

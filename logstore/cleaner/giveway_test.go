@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 )
 
 // TestTurn: a turn ends when its time is over and not before, whatever the work consists of.

@@ -7,7 +7,7 @@ import (
 	"hash"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // keyScanner walks over the records of a batch and hashes their keys, without holding either.

@@ -7,8 +7,8 @@ import (
 	"math"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/logfile"
 	"kaas/logstore/producer"

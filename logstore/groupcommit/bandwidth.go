@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Bandwidth estimates a volume's durable write rate from the blocks of its journal, and from that

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 func TestLimitFollowsTheBandwidth(t *testing.T) {

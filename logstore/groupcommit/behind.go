@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Behind syncs logs in the background, one at a time and with a rest after each, so that it takes a bounded share of a disk's time.

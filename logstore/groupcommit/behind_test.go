@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // TestBehind: one log is synced, one waits for the rest after that, a third is dropped, and nobody who offers waits.

@@ -1,6 +1,6 @@
 package groupcommit
 
-import "kaas/internal/limits"
+import "kaas/internal/base/limits"
 
 // Sizes follows how much the commits of a log take. It has no lock: its owner's lock guards it.
 type Sizes struct {

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 // TestFloors compares every lookup, in memory and over bytes, with a plain search.

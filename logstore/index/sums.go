@@ -8,7 +8,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 // Kafka's index formats have no checksum, so a flipped bit, or an entry cut off at its border, leaves an index that is well formed

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/segment"
 )
 

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 // Contents is what the files of a journal hold.

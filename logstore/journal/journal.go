@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 )
 
 // Names are the files of the two halves. Kafka takes a plain file in a log directory for nothing of its own.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 const dir = "/data"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 // writeUnlessThere writes b to the file f, which is called name. A full copy-on-write file system such as btrfs refuses to overwrite

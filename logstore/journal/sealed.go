@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 // ErrChanged says that a file of the journal was listed and could not be opened.

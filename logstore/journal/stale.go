@@ -6,8 +6,8 @@ import (
 	"errors"
 	"io"
 
-	"kaas/internal/crc32c"
-	"kaas/internal/vfs"
+	"kaas/internal/base/crc32c"
+	"kaas/internal/base/vfs"
 )
 
 // Of a batch: where its length stands, and how much of it is compared.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 // batchOf makes what is seen of a batch: its offset, its length and its checksum.

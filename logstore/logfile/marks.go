@@ -3,7 +3,7 @@ package logfile
 import (
 	"sync/atomic"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // SizeMarks remember how large a segment was in each of the last seconds in which it was read. What was appended after

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Only bytes behind the end of the last seconds are young, and only as long as those are the last.

@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 )
 

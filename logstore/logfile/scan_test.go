@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 )
 
 func TestScannerBufferIsNoLargerThanTheFile(t *testing.T) {

@@ -3,7 +3,7 @@ package probe
 import (
 	"log/slog"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 // Set are the probes of several directories. The zero value is empty. Begin must have returned before anything else is called.

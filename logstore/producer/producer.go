@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore/index"
 )
 

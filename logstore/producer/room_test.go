@@ -3,7 +3,7 @@ package producer
 import (
 	"testing"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // full has as many producers as a partition remembers; the one with id i was last heard of at i.

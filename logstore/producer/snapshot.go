@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // Snapshot is the state at one moment, which is encoded later: with many producers that takes longer than appends may wait.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // TestSnapshotsAreOfTheirMoment: whatever is applied and expired while snapshots wait and are being encoded, each is byte for

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // ErrUnverified: the batch would begin a transaction that the coordinator was not asked about (KIP-890). Begin a

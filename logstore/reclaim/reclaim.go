@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 )
 
 // Queue removes files and directories, large ones in the background and in the order of their coming. Any goroutine that may wait

@@ -16,9 +16,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/limits"
-	"kaas/internal/testutil"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 )
 
 var content = bytes.Repeat([]byte{'x'}, int(2*vfs.LargestFolioBytes+1000))

@@ -11,8 +11,8 @@ import (
 	"math"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
 

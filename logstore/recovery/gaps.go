@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/internal/crc32c"
-	"kaas/internal/vfs"
+	"kaas/internal/base/crc32c"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"

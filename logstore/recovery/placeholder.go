@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
-	"kaas/internal/crc32c"
-	"kaas/internal/vfs"
+	"kaas/internal/base/crc32c"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )

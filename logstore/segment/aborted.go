@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"

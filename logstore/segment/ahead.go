@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 	"kaas/logstore/layout"
 )
 

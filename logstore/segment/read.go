@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"math"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 )

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
 

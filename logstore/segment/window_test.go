@@ -3,8 +3,8 @@ package segment
 import (
 	"testing"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 )
 
 type room struct {

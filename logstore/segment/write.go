@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"

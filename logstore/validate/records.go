@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"kaas/codec/batch"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
 )
 
 // RecordError says what is wrong with one record of a refused batch (KIP-467).

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/crc32c"
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/crc32c"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

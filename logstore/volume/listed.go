@@ -3,7 +3,7 @@ package volume
 import (
 	"log/slog"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 )
 

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

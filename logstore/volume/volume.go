@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/journal"

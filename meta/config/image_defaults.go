@@ -3,7 +3,7 @@ package config
 import (
 	"strings"
 
-	"kaas/internal/container"
+	"kaas/internal/base/container"
 )
 
 // This file has what differs in the kaas image.

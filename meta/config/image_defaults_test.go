@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/container"
+	"kaas/internal/base/container"
 )
 
 func TestImageDefaultsLoseAgainstEverySetting(t *testing.T) {

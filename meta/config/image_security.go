@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/jaas"
-	"kaas/internal/textenc"
+	"kaas/internal/base/textenc"
+	"kaas/internal/security/jaas"
 )
 
 // This file turns what the start scripts of container images do for TLS and SASL into keys.

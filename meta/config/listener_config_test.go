@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/jaas"
+	"kaas/internal/security/jaas"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/container"
+	"kaas/internal/base/container"
 )
 
 // Warning is one line for the operator about settings that do nothing.

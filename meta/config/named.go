@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/boundedregex"
+	"kaas/internal/base/boundedregex"
 )
 
 // NamedKeys are the keys of configurations that have a name: those of groups and

@@ -11,8 +11,8 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"kaas/internal/limits"
-	"kaas/internal/textenc"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/textenc"
 )
 
 // This file reads the format of java.util.Properties.load. The Go libraries for it differ from

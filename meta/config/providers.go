@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/limits"
-	"kaas/internal/textenc"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/textenc"
 )
 
 // Config providers (KIP-297, KIP-421, KIP-887, KIP-993) replace ${provider:key} and

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/jaas"
+	"kaas/internal/security/jaas"
 )
 
 // StandardAuthorizer is the class name of Kafka's authorizer, whose decisions

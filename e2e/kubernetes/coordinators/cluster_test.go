@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/e2e/process"
-	"kaas/internal/kubeenv"
+	"kaas/internal/testkit/kubeenv"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"kaas/internal/kubeenv"
+	"kaas/internal/testkit/kubeenv"
 )
 
 func main() {

@@ -22,8 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"kaas/e2e/process"
-	"kaas/internal/kubeenv"
-	"kaas/internal/limits"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/kubeenv"
 	"kaas/meta"
 )
 

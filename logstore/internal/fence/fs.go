@@ -4,7 +4,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 )
 
 // FS returns a file system that changes nothing after the guard has failed, and that reads the fence before each rename, removal

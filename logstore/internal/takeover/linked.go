@@ -11,7 +11,7 @@ import (
 	"sort"
 
 	"kaas/codec/batch"
-	"kaas/internal/vfs"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"

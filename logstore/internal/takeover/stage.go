@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/limits"
-	"kaas/internal/uncached"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/uncached"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"

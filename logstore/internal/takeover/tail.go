@@ -6,8 +6,8 @@ import (
 	"io"
 	"path/filepath"
 
-	"kaas/internal/limits"
-	"kaas/internal/vfs"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"

@@ -1,0 +1,261 @@
+package assignment
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/base/uncached"
+	"kaas/internal/base/vfs"
+	"kaas/obs"
+)
+
+// ErrClosed is returned by a FileLog after Close.
+var ErrClosed = errors.New("the assignment log is closed")
+
+// Options configure Open.
+type Options struct {
+	Volume uncached.Volume
+	Dir    string
+	Logger *slog.Logger
+
+	// Tests set these.
+	link     func(from, to string) error
+	interval int64
+	noPoll   bool
+}
+
+// FileLog is the Log on a shared volume. One goroutine does all I/O, so a caller's context ends its
+// wait even if the volume hangs. Updates that wait at the same time go into one entry.
+type FileLog struct {
+	current
+	files    files
+	warnings obs.Limited
+	hurried  atomic.Int32
+
+	requests chan *request
+	wake     chan struct{}
+	close    func()
+	closed   <-chan struct{}
+	stopped  chan struct{}
+}
+
+// request is a call of Update, or of Refresh if change is nil.
+type request struct {
+	ctx    context.Context
+	change func(*Change) error
+	done   chan struct{} // closed when state and err are set
+	state  *State
+	err    error
+
+	mu sync.Mutex
+	// +checklocks:mu
+	abandoned bool // the caller has returned
+}
+
+// Open reads the log that Create has made, and polls it until Close.
+func Open(o Options) (*FileLog, error) {
+	if o.link == nil {
+		o.link = os.Link
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	l := &FileLog{
+		files: files{
+			volume: o.Volume, dir: o.Dir, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), link: o.link,
+			interval: cmp.Or(o.interval, limits.AssignmentSnapshotInterval), block: vfs.AlignedBytes(uncached.BlockBytes),
+		},
+		warnings: obs.Limited{Every: limits.AssignmentWarningInterval},
+		requests: make(chan *request), wake: make(chan struct{}, 1), close: cancel, closed: ctx.Done(), stopped: make(chan struct{}),
+	}
+	if err := l.files.catchUp(true); err != nil {
+		cancel()
+		return nil, errors.Join(err, l.files.closeHead())
+	}
+	l.publish(l.files.state)
+	go l.run(!o.noPoll)
+	return l, nil
+}
+
+// Close stops polling. Current keeps its last value.
+func (l *FileLog) Close() error {
+	l.close()
+	select {
+	case <-l.stopped:
+		return l.files.closeHead()
+	case <-time.After(limits.AssignmentCloseWait):
+		return fmt.Errorf("the volume of %s does not answer", l.files.dir)
+	}
+}
+
+// Refresh implements Log.
+func (l *FileLog) Refresh(ctx context.Context) (*State, error) { return l.Update(ctx, nil) }
+
+// Update implements Log.
+func (l *FileLog) Update(ctx context.Context, change func(*Change) error) (*State, error) {
+	r := &request{ctx: ctx, change: change, done: make(chan struct{})}
+	select {
+	case l.requests <- r:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-l.closed:
+		return nil, ErrClosed
+	}
+	var err error
+	select {
+	case <-r.done:
+		return r.state, r.err
+	case <-ctx.Done():
+		err = ctx.Err()
+	case <-l.closed:
+		err = ErrClosed
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.abandoned = true
+	return nil, err
+}
+
+// Hurry implements Log.
+func (l *FileLog) Hurry() (stop func()) {
+	l.hurried.Add(1)
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+	return sync.OnceFunc(func() { l.hurried.Add(-1) })
+}
+
+func (l *FileLog) run(poll bool) {
+	defer close(l.stopped)
+	timer := time.NewTimer(limits.AssignmentPoll)
+	defer timer.Stop()
+	if !poll {
+		timer.Stop()
+	}
+	listed := time.Now()
+	for {
+		select {
+		case <-l.closed:
+			return
+		case r := <-l.requests:
+			l.serve(l.gather(r))
+			continue
+		case <-l.wake:
+		case <-timer.C:
+		}
+		thorough := time.Since(listed) >= limits.AssignmentListInterval
+		if thorough {
+			listed = time.Now()
+		}
+		l.poll(thorough)
+		if l.hurried.Load() > 0 {
+			timer.Reset(limits.AssignmentHurriedPoll)
+		} else {
+			timer.Reset(limits.AssignmentPoll)
+		}
+	}
+}
+
+func (l *FileLog) poll(thorough bool) {
+	f := &l.files
+	var err error
+	if thorough {
+		err = f.closeHead() // in case somebody has removed the file
+	}
+	err = errors.Join(err, f.catchUp(thorough))
+	l.publish(f.state)
+	if err != nil {
+		l.warnings.Warn(f.logger, "cannot read the assignment log; this broker's metadata may be out of date", "error", err)
+	} else if thorough {
+		if err := f.refill(); err != nil {
+			f.logger.Debug("cannot refill the reserve of the assignment log", "error", err)
+		}
+	}
+}
+
+func (l *FileLog) gather(first *request) []*request {
+	batch := []*request{first}
+	for len(batch) < limits.AssignmentBatch {
+		select {
+		case r := <-l.requests:
+			batch = append(batch, r)
+		default:
+			return batch
+		}
+	}
+	return batch
+}
+
+func (l *FileLog) serve(batch []*request) {
+	f := &l.files
+	appended, err := l.apply(batch)
+	l.publish(f.state)
+	for _, r := range batch {
+		if err != nil {
+			r.err = fmt.Errorf("assignment log: %w", err)
+		} else if r.err == nil {
+			r.state = f.state
+		}
+		close(r.done)
+	}
+	if appended && f.last.snapshot == f.last.number {
+		if err := f.prune(); err != nil {
+			l.warnings.Warn(f.logger, "cannot remove old entries of the assignment log", "error", err)
+		}
+	}
+}
+
+// apply leaves the error of each change in its request.
+func (l *FileLog) apply(batch []*request) (appended bool, err error) {
+	f := &l.files
+	if err := f.catchUp(false); err != nil {
+		return false, err
+	}
+	// listed says that the state has been the newest at some time since the requests were made.
+	// A link shows that by itself, but an outcome without one needs a listing.
+	for listed := false; ; {
+		base := f.state
+		l.publish(base)
+		next := base
+		for _, r := range batch {
+			next = r.edit(next)
+		}
+		switch {
+		case next != base:
+			if err := f.append(next); !errors.Is(err, errConflict) {
+				return err == nil, err
+			}
+			err = f.catchUpTo(f.last.number+1, false)
+		case listed:
+			return false, nil
+		default:
+			listed = true
+			if err = f.catchUp(true); f.state == base {
+				return false, err
+			}
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+}
+
+func (r *request) edit(base *State) *State {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.err = r.ctx.Err(); r.err != nil || r.abandoned || r.change == nil {
+		return base
+	}
+	next, err := edit(base, r.change)
+	if r.err = err; err != nil {
+		return base
+	}
+	return next
+}

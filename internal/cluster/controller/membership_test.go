@@ -1,0 +1,53 @@
+package controller
+
+import (
+	"testing"
+	"time"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/k8s/brokerlease"
+)
+
+func TestVerdicts(t *testing.T) {
+	t.Parallel()
+	since := time.Now()
+	earlier, later := since.Add(-time.Second), since.Add(time.Second)
+	for _, test := range []struct {
+		name    string
+		phase   assignment.Phase
+		lease   brokerlease.Status
+		waited  time.Duration
+		holding bool
+		want    assignment.Phase
+	}{
+		{"recovering", assignment.Starting, brokerlease.Status{Live: true, Renewed: later}, time.Hour, true, assignment.Starting},
+		{"started", assignment.Starting, brokerlease.Status{Live: true, Started: true, Renewed: later}, 0, false, assignment.Running},
+		{"killed in its start", assignment.Starting, brokerlease.Status{Expired: true, Renewed: later}, 0, false, assignment.Dead},
+		{"just resumed", assignment.Starting, brokerlease.Status{Expired: true, Renewed: earlier}, 0, true, assignment.Starting},
+		{"no Lease, nothing held", assignment.Starting, brokerlease.Status{Expired: true}, time.Hour, false, assignment.Starting},
+		{"no Lease", assignment.Starting, brokerlease.Status{Expired: true}, limits.ControllerGrace, true, assignment.Dead},
+		{"outage", assignment.Running, brokerlease.Status{Renewed: earlier}, time.Hour, true, assignment.Running},
+		{"killed", assignment.Running, brokerlease.Status{Expired: true, Renewed: earlier}, 0, true, assignment.Dead},
+		{"killed in its stop", assignment.Stopping, brokerlease.Status{Expired: true, Renewed: earlier}, 0, true, assignment.Dead},
+		{"restart of the cluster", assignment.Stopped, brokerlease.Status{}, 0, true, assignment.Stopped},
+		{"did not come back", assignment.Stopped, brokerlease.Status{Expired: true}, 0, true, assignment.Dead},
+		{"did not hand over", assignment.Stopped, brokerlease.Status{Renewed: earlier}, 0, true, assignment.Dead},
+		{"may resume", assignment.Stopped, brokerlease.Status{Expired: true, Renewed: earlier}, time.Minute, false, assignment.Stopped},
+		{"scaled away", assignment.Stopped, brokerlease.Status{Expired: true}, limits.ControllerForgetStopped, false, assignment.Dead},
+	} {
+		s := simulate(t, 1)
+		if test.holding {
+			s.want(1)
+			s.settle()
+		}
+		s.setPhase(0, test.phase)
+		c := assignment.NewChange(s.log.Current())
+		if v := judge(test.phase, test.lease, since, since.Add(test.waited)); v != keep {
+			applyVerdicts(c, map[assignment.IncarnationID]verdict{1: v})
+		}
+		if got := c.Incarnations[1].Phase; got != test.want {
+			t.Errorf("%s: %s, want %s", test.name, got, test.want)
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"kaas/internal/cluster/assignment"
+	"kaas/logstore"
+)
+
+// needsOpening leaves a partition with MoveTo to the queue of moves, so that the two never work on the
+// same one.
+func (m *Member) needsOpening(_ *assignment.State, p partition) bool {
+	if p.Holder != m.Self || p.MoveTo != 0 || p.phase != assignment.Active {
+		return false
+	}
+	log := m.served(p)
+	return log == nil || !p.Created || log.LeaderEpoch() > p.Epoch
+}
+
+// open creates or adopts partitions, offers them to the broker, and records that they exist.
+func (m *Member) open(ctx context.Context, batch []partition) []error {
+	errs := inParallel(batch, func(_ int, p partition) error {
+		if m.served(p) != nil {
+			return nil
+		}
+		// A move may have begun since the scan. It sets MoveTo before it withdraws the log.
+		if now, ok := unchanged(m.Log.Current(), p); !ok || now.MoveTo != 0 {
+			return nil
+		}
+		log, err := m.openLog(p)
+		m.offer(p.key, log)
+		return err
+	})
+	record, leaving := false, false
+	for _, p := range batch {
+		log := m.served(p)
+		record = record || log != nil && (!p.Created || log.LeaderEpoch() > p.Epoch)
+		leaving = leaving || log != nil && p.Target != m.NodeID
+	}
+	if leaving {
+		m.moves.rescan()
+	}
+	if !record {
+		return errs
+	}
+	_, err := m.update(ctx, func(c *assignment.Change) {
+		for _, p := range batch {
+			now, ok := unchanged(c.State, p)
+			if log := m.served(p); ok && log != nil && m.needsOpening(c.State, now) {
+				// Records that were copied in from elsewhere can have a higher epoch, and epochs never fall.
+				edited := edit(c, p)
+				edited.Created, edited.Epoch = true, max(p.Epoch, log.LeaderEpoch())
+			}
+		}
+	})
+	return failRest(errs, err)
+}
+
+func (m *Member) openLog(p partition) (*logstore.Partition, error) {
+	dir, err := m.dir(p, m.Self)
+	if err != nil {
+		return nil, err
+	}
+	// The store would set the other directory aside, and each topic would displace the other in turn.
+	if other := m.Store.Get(p.name, p.index); other != nil && other.TopicID() != p.topic {
+		if topic := m.Log.Current().Topics[other.TopicID()]; topic != nil && topic.Phase == assignment.Active {
+			return nil, fmt.Errorf("the topic with id %s still has this name", topic.ID)
+		}
+	}
+	// Retention and compaction wait for the observer, which knows the topic's configuration.
+	config := logstore.DefaultConfig()
+	config.CleanupDelete, config.CleanupCompact, config.RetentionMs, config.RetentionBytes = false, false, -1, -1
+	log, err := m.Store.Adopt(dir, p.lead(p.Epoch), config)
+	switch {
+	case !errors.Is(err, logstore.ErrNoCopy):
+	case p.Created:
+		err = fmt.Errorf("%w; restore its directory into %s, or delete the topic", err, dir)
+	default:
+		log, err = m.Store.EnsureIn(dir, p.lead(p.Epoch), config)
+	}
+	if err != nil {
+		return nil, err
+	}
+	log.ClearConfig()
+	return log, nil
+}

@@ -1,0 +1,132 @@
+package peer
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"kaas/internal/base/limits"
+)
+
+// caller is the connection from one node.
+type caller struct {
+	close context.CancelFunc
+	// ended is closed when no handler is called any more for it, or for an older one of the node.
+	ended chan struct{}
+}
+
+func (n *Node) accept() {
+	handshakes := make(chan struct{}, limits.PeerHandshakes)
+	for {
+		raw, err := n.listener.Accept()
+		if err != nil {
+			if n.ctx.Err() == nil {
+				n.refusals.Warn(n.logger, "cannot accept a connection from another broker", "error", err)
+			}
+			select {
+			case <-n.ctx.Done():
+				return
+			case <-time.After(limits.PeerAcceptPause):
+				continue
+			}
+		}
+		handshakes <- struct{}{} // a handshake ends at its deadline or with the node
+		n.running.Go(func() { n.serve(raw, func() { <-handshakes }) })
+	}
+}
+
+func (n *Node) serve(raw net.Conn, handshakeEnded func()) {
+	ctx, cancel := context.WithCancel(n.ctx)
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = raw.Close() }) // the caller notices and connects again
+	conn := tls.Server(raw, n.tls)
+	node, err := readNodeID(conn)
+	handshakeEnded()
+	if err != nil {
+		if !errors.Is(err, io.EOF) && ctx.Err() == nil { // EOF is a probe of the port
+			n.refusals.Warn(n.logger, "a connection to peer.address was refused; only brokers of this cluster may use it", "remote", raw.RemoteAddr().String(), "error", err)
+		}
+		return
+	}
+	defer n.replaceCaller(node, cancel)()
+	if _, err := conn.Write([]byte{statusOK}); err != nil {
+		return
+	}
+	out := newOutbox()
+	n.running.Go(func() {
+		defer cancel()
+		n.logger.Debug("a connection from another broker has ended", "node", node, "cause", out.writeTo(ctx, conn))
+	})
+	n.handleRequests(ctx, bufio.NewReader(conn), out, cancel)
+}
+
+// readNodeID completes the TLS handshake and reads who calls.
+func readNodeID(conn *tls.Conn) (int32, error) {
+	if err := conn.SetDeadline(time.Now().Add(limits.PeerTimeout)); err != nil {
+		return 0, err
+	}
+	var id [4]byte
+	if _, err := io.ReadFull(conn, id[:]); err != nil {
+		return 0, err
+	}
+	return int32(binary.BigEndian.Uint32(id[:])), conn.SetDeadline(time.Time{})
+}
+
+// replaceCaller ends the node's previous connection and waits for its reader. Otherwise a request that
+// the node has given up could be handled after its retry, and an old marker could end a later transaction.
+func (n *Node) replaceCaller(node int32, closeConn context.CancelFunc) (leave func()) {
+	c := &caller{close: closeConn, ended: make(chan struct{})}
+	n.mu.Lock()
+	previous := n.callers[node]
+	n.callers[node] = c
+	n.mu.Unlock()
+	if previous != nil {
+		previous.close()
+		<-previous.ended
+	}
+	return func() {
+		n.mu.Lock()
+		if n.callers[node] == c {
+			delete(n.callers, node)
+		}
+		n.mu.Unlock()
+		close(c.ended)
+	}
+}
+
+// handleRequests returns when the connection ends. The caller reports why.
+func (n *Node) handleRequests(ctx context.Context, reader io.Reader, out *outbox, closeConn func()) {
+	unanswered := make(chan struct{}, limits.PeerCalls)
+	for ctx.Err() == nil {
+		request, err := readFrame(reader)
+		if err != nil {
+			return
+		}
+		select {
+		case unanswered <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
+		id := request.id
+		respond := func(response []byte, err error) {
+			<-unanswered
+			if err == nil {
+				err = out.put(frame{id: id, kind: statusOK, body: response})
+			}
+			if err != nil && out.put(frame{id: id, kind: statusFailed, body: []byte(err.Error())}) != nil {
+				closeConn()
+			}
+		}
+		if handler, ok := n.handlers.Load(Method(request.kind)); ok {
+			handler.(Handler)(request.body, respond)
+		} else {
+			respond(nil, fmt.Errorf("method %d is not served; the broker is starting, or is of an older release", request.kind))
+		}
+	}
+}

@@ -1,0 +1,286 @@
+// Package brokerlease is a cluster's membership in Kubernetes. Each broker renews a Lease that names
+// its incarnation and carries its addresses, watches the Leases of all brokers, and competes for the
+// controller's Lease. The operator makes the status of the KafkaCluster from the same Leases.
+//
+// Leases only say when to fail over. The fence on the volume keeps the data safe if they are wrong,
+// and a broker that cannot renew its Lease goes on serving until it is fenced.
+package brokerlease
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/k8s/kubeclient"
+	"kaas/meta/config"
+	"kaas/obs"
+)
+
+const (
+	// ClusterLabel marks the Leases of the brokers and of the controller. Its value is the name of the KafkaCluster.
+	ClusterLabel = "kaas.io/broker-of"
+	// brokerAnnotation holds a Broker as JSON.
+	brokerAnnotation = "kaas.io/broker"
+)
+
+// Resource is the API resource of Leases.
+var Resource = schema.GroupVersionResource{Group: "coordination.k8s.io", Version: "v1", Resource: "leases"}
+
+// Broker is what a broker says about itself.
+type Broker struct {
+	ID        int32      `json:"id"`
+	ClusterID string     `json:"clusterId"`
+	Host      string     `json:"host"`
+	Version   string     `json:"version"`
+	Listeners []Listener `json:"listeners"`
+
+	Incarnation assignment.IncarnationID `json:"incarnation,omitempty"`
+	// Starting is set until the listeners are open.
+	Starting bool `json:"starting,omitempty"`
+	// Unused is set while the volume has no topics but internal ones.
+	Unused bool `json:"unused,omitempty"`
+	// Process lets a later process on the same machine see that this one has ended.
+	Process    string     `json:"process,omitempty"`
+	Activities []Activity `json:"activities,omitempty"`
+}
+
+// Listener is the advertised address of one listener.
+type Listener struct {
+	Name     string `json:"name"`
+	Protocol string `json:"protocol"`
+	Address  string `json:"address"`
+}
+
+// Options describe the broker. All fields but the last three are required.
+type Options struct {
+	Client    *kubeclient.Client
+	Config    *config.Broker
+	ClusterID string
+	Version   string
+	// Addr returns the address to which a listener is bound. It is called after MarkStarted.
+	Addr   func(listener string) net.Addr
+	Logger *slog.Logger
+	// Incarnation is this process's incarnation.
+	Incarnation assignment.IncarnationID
+	// FenceRead returns the time of the last good read of the incarnation's fence. It must not block.
+	FenceRead func() time.Time
+	// Unused returns Broker.Unused. It must not block.
+	Unused func() bool
+	// WrongVolume is set if ClusterID could not be compared with ExpectedClusterID. The Lease is then written
+	// only after that has been done. If the two differ, it is never written, and WrongVolume is called.
+	WrongVolume func(error)
+}
+
+// Lease renews this broker's Lease and watches the others until Stop.
+type Lease struct {
+	options            Options
+	host               string
+	session, heartbeat time.Duration
+	history            *history
+	activities         activities
+	started            chan struct{}
+	markStarted        func()
+	cancel             context.CancelFunc
+	running            sync.WaitGroup
+	// otherVolumeWarnings belongs to the watch.
+	otherVolumeWarnings obs.Limited
+}
+
+// Start begins to renew the Lease and returns without waiting for the API server.
+func Start(o Options) *Lease {
+	host, err := os.Hostname()
+	if err != nil {
+		o.Logger.Warn("cannot read the host name for the broker's Lease", "error", err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	l := &Lease{options: o, host: cmp.Or(host, "localhost"), started: make(chan struct{}), cancel: cancel}
+	l.markStarted = sync.OnceFunc(func() { close(l.started) })
+	l.session, l.heartbeat = timing(o.Config)
+	if l.session.Milliseconds() != int64(o.Config.BrokerSessionTimeoutMs) || l.heartbeat.Milliseconds() != int64(o.Config.BrokerHeartbeatIntervalMs) {
+		o.Logger.Warn("broker.session.timeout.ms must be whole seconds and at least four times broker.heartbeat.interval.ms; using the nearest values that are",
+			"sessionTimeoutMs", l.session.Milliseconds(), "heartbeatIntervalMs", l.heartbeat.Milliseconds())
+	}
+	l.otherVolumeWarnings.Every = time.Minute
+	l.history = newHistory(o.Incarnation, l.session)
+	l.running.Go(func() { l.renew(ctx) })
+	l.running.Go(func() { l.watch(ctx) })
+	return l
+}
+
+// timing adjusts the keys instead of refusing them, since a standalone broker accepts any value.
+func timing(cfg *config.Broker) (session, heartbeat time.Duration) {
+	session = time.Duration(cfg.BrokerSessionTimeoutMs) * time.Millisecond
+	session = max((session + time.Second - 1).Truncate(time.Second), limits.BrokerMinSession)
+	heartbeat = time.Duration(cfg.BrokerHeartbeatIntervalMs) * time.Millisecond
+	return session, min(max(heartbeat, limits.BrokerMinHeartbeat), session/4)
+}
+
+// MarkStarted says that the listeners are open, so that the broker may be given partitions.
+func (l *Lease) MarkStarted() { l.markStarted() }
+
+// Stop releases the Lease, so that the KafkaCluster stops showing the broker as live at once.
+func (l *Lease) Stop() {
+	l.cancel()
+	l.running.Wait()
+}
+
+func describe(o Options, host string, started bool) Broker {
+	b := Broker{ID: o.Config.NodeID, ClusterID: o.ClusterID, Host: cmp.Or(os.Getenv("MY_POD_NAME"), host), Version: o.Version}
+	b.Incarnation, b.Starting = o.Incarnation, !started
+	if !started {
+		return b
+	}
+	for _, l := range o.Config.Listeners {
+		// Without an advertised address, any address that reaches the listener works.
+		listenHost, listenPort := host, int(l.Port)
+		if bound, ok := o.Addr(l.Name).(*net.TCPAddr); ok {
+			listenPort = bound.Port
+			if len(bound.IP) > 0 && !bound.IP.IsUnspecified() {
+				listenHost = bound.IP.String()
+			}
+		}
+		address := net.JoinHostPort(cmp.Or(l.AdvertisedHost, listenHost), strconv.Itoa(cmp.Or(int(l.AdvertisedPort), listenPort)))
+		b.Listeners = append(b.Listeners, Listener{Name: l.Name, Protocol: l.Protocol, Address: address})
+	}
+	return b
+}
+
+// renew runs until ctx ends, and then releases the Lease.
+func (l *Lease) renew(ctx context.Context) {
+	logger := l.options.Logger.With("lease", l.name())
+	process, mark, err := markProcess()
+	if err == nil {
+		defer mark.Close()
+	} else {
+		logger.Info("on a network volume, a restart after a crash will wait until this broker's Lease has expired", "error", err)
+	}
+	broker, started := describe(l.options, l.host, false), l.started
+	apply := func(ctx context.Context, timeout time.Duration, holder string) error {
+		broker.Process, broker.Activities = process, l.activities.recent(time.Now(), holder == "")
+		broker.Unused = l.options.Unused != nil && l.options.Unused()
+		return l.applyBroker(ctx, timeout, broker, holder)
+	}
+	ticker := time.NewTicker(l.heartbeat)
+	defer ticker.Stop()
+	verified := l.options.WrongVolume == nil
+	for failing := false; ctx.Err() == nil; {
+		err := l.checkVolume()
+		if err == nil && !verified {
+			if err = l.verifyClusterID(ctx); errors.Is(err, errWrongVolume) {
+				l.options.WrongVolume(err)
+				return
+			}
+			verified = err == nil
+		}
+		if err == nil {
+			// A request that hangs must leave time for another within the session.
+			err = apply(ctx, l.session/2, broker.Host)
+		}
+		switch {
+		case err != nil && !failing && ctx.Err() == nil:
+			logger.Warn("cannot renew the broker's Lease; if other brokers can renew theirs, they take over its partitions", "error", err)
+		case err == nil && failing:
+			logger.Info("the broker's Lease is renewed again")
+		}
+		failing = err != nil
+		select {
+		case <-ticker.C:
+		case <-started:
+			broker, started = describe(l.options, l.host, true), nil
+		case <-ctx.Done():
+		}
+	}
+	if !verified {
+		return
+	}
+	if err := apply(context.WithoutCancel(ctx), limits.BrokerLeaseReleaseTimeout, ""); err != nil {
+		logger.Info("cannot release the broker's Lease; it will expire", "error", err)
+	}
+}
+
+// checkVolume fails while the broker is cut from the volume.
+func (l *Lease) checkVolume() error {
+	if l.options.FenceRead != nil && time.Since(l.options.FenceRead()) > limits.BrokerFenceAge {
+		return fmt.Errorf("the fence on the volume has not been read for %v", limits.BrokerFenceAge)
+	}
+	return nil
+}
+
+func (l *Lease) name() string {
+	return fmt.Sprintf("%s-broker-%d", l.options.Config.KubernetesCluster(), l.options.Config.NodeID)
+}
+
+func (l *Lease) applyBroker(ctx context.Context, timeout time.Duration, broker Broker, holder string) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	now := time.Now()
+	l.history.sending(now)
+	lease := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{
+		"holderIdentity":       holder,
+		"leaseDurationSeconds": int64(l.session / time.Second),
+		"renewTime":            now.UTC().Format(metav1.RFC3339Micro),
+	}}}
+	lease.SetName(l.name())
+	lease.SetLabels(map[string]string{ClusterLabel: l.options.Config.KubernetesCluster()})
+	return l.apply(ctx, lease, brokerAnnotation, broker)
+}
+
+// apply creates or updates a Lease with value as an annotation, in one request. Unlike a POST, a
+// server-side apply names the object in its URL, so RBAC can restrict it to some names.
+func (l *Lease) apply(ctx context.Context, lease *unstructured.Unstructured, annotation string, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	lease.SetGroupVersionKind(Resource.GroupVersion().WithKind("Lease"))
+	lease.SetAnnotations(map[string]string{annotation: string(text)})
+	_, err = l.leases().Apply(ctx, lease.GetName(), lease, metav1.ApplyOptions{FieldManager: "kaas-broker", Force: true})
+	return err
+}
+
+func (l *Lease) leases() dynamic.ResourceInterface {
+	return l.options.Client.Dynamic.Resource(Resource).Namespace(l.options.Client.Namespace)
+}
+
+// Record is the content of a broker's Lease.
+type Record struct {
+	Broker Broker
+	// Renewed is the time of the last renewal by the broker's clock.
+	Renewed time.Time
+	// Duration is zero if the broker has released the Lease.
+	Duration time.Duration
+}
+
+// Parse reads a broker's Lease.
+func Parse(lease *unstructured.Unstructured) (Record, error) {
+	var r Record
+	if err := json.Unmarshal([]byte(lease.GetAnnotations()[brokerAnnotation]), &r.Broker); err != nil {
+		return Record{}, fmt.Errorf("annotation %s: %w", brokerAnnotation, err)
+	}
+	spec, _ := lease.Object["spec"].(map[string]any)
+	renewed, _ := spec["renewTime"].(string)
+	var err error
+	if r.Renewed, err = time.Parse(time.RFC3339, renewed); err != nil {
+		return Record{}, fmt.Errorf("spec.renewTime: %w", err)
+	}
+	if holder, _ := spec["holderIdentity"].(string); holder != "" {
+		seconds, _ := spec["leaseDurationSeconds"].(int64)
+		r.Duration = time.Duration(seconds) * time.Second
+	}
+	return r, nil
+}

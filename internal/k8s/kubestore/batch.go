@@ -1,0 +1,62 @@
+package kubestore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"kaas/internal/base/limits"
+	"kaas/meta"
+)
+
+// CreateAll implements meta.BatchWriter.
+func (s *Store) CreateAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
+	return writeAll(ctx, objects, s.Create)
+}
+
+// UpdateStatusAll implements meta.BatchWriter.
+func (s *Store) UpdateStatusAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
+	return writeAll(ctx, objects, s.UpdateStatus)
+}
+
+// DeleteAll implements meta.BatchWriter.
+func (s *Store) DeleteAll(ctx context.Context, deletions []meta.Deletion) []error {
+	return inParallel(len(deletions), func(i int) error {
+		return s.Delete(ctx, deletions[i].Kind, deletions[i].Name, deletions[i].UID)
+	})
+}
+
+func writeAll(ctx context.Context, objects []meta.Object, write func(context.Context, meta.Object) (meta.Object, error)) []meta.WriteResult {
+	results := make([]meta.WriteResult, len(objects))
+	for i, err := range inParallel(len(objects), func(i int) (err error) {
+		results[i].Object, err = write(ctx, objects[i])
+		return err
+	}) {
+		results[i].Err = err
+	}
+	return results
+}
+
+// inParallel runs n writes, a bounded number at a time. After one has timed out, the rest is not
+// sent: each would wait as long.
+func inParallel(n int, write func(i int) error) []error {
+	errs := make([]error, n)
+	var next atomic.Int64
+	var timedOut atomic.Bool
+	var workers sync.WaitGroup
+	for range min(n, limits.KubernetesParallelWrites) {
+		workers.Go(func() {
+			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
+				if timedOut.Load() {
+					errs[i] = fmt.Errorf("%w: %w", meta.ErrUnavailable, errNoResponse)
+				} else if errs[i] = write(i); errors.Is(errs[i], errNoResponse) {
+					timedOut.Store(true)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	return errs
+}

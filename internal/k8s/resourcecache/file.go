@@ -1,0 +1,355 @@
+package resourcecache
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/meta"
+)
+
+const (
+	formatVersion = 1
+	fileName      = "resources"
+	damagedSuffix = ".damaged"
+)
+
+var (
+	errDamaged = errors.New("the file is damaged")
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+)
+
+// header is the first line of the file.
+type header struct {
+	Version   int    `json:"version"`
+	Namespace string `json:"namespace"`
+	Cluster   string `json:"cluster"`
+}
+
+// key identifies an entry. Name is the Kafka name for a topic, the topic id for a topic that is
+// gone, and the resource name for the other kinds.
+type key struct {
+	Kind meta.Kind `json:"kind"`
+	Name string    `json:"name"`
+	Gone bool      `json:"gone,omitempty"`
+}
+
+// cause says why a resource is gone.
+type cause string
+
+const (
+	causeRemoved   cause = "removed"   // the API server reported the deletion
+	causeMissing   cause = "missing"   // a list lacked it
+	causeEmptyList cause = "emptyList" // it went with all others
+	causeDeleted   cause = "deleted"   // a tombstone
+	// causeLost marks a topic that is not gone: it is served although Kubernetes has lost its resource.
+	causeLost cause = "lost"
+)
+
+// entry is the last state of a resource. Its object is immutable.
+type entry struct {
+	object meta.Object
+	cause  cause
+	at     time.Time
+}
+
+// record is an entry in the file. A record without an object removes the entry.
+type record struct {
+	key
+	Cause  cause           `json:"cause,omitempty"`
+	At     time.Time       `json:"at,omitzero"`
+	Object json.RawMessage `json:"object,omitempty"`
+	// Quota takes the place of Object for a KafkaQuota. A release without that kind then skips the
+	// record, whereas an object of an unknown kind would make it discard the file as damaged.
+	Quota json.RawMessage `json:"quota,omitempty"`
+}
+
+// cacheFile is a map of entries with a log of its changes on disk. It is not safe for concurrent use.
+type cacheFile struct {
+	fs     vfs.FS
+	dir    string
+	header header
+
+	entries map[key]entry
+	dirty   map[key]bool // entries that differ from the disk
+
+	exists        bool
+	file          vfs.File // opened for the first append
+	sizeBytes     int64    // of the valid lines
+	snapshotBytes int64    // of the first two lines
+	reservedBytes int64
+	tornTail      bool // there may be bytes after sizeBytes
+	mustRewrite   bool // a failed rewrite may have replaced the file
+}
+
+func (f *cacheFile) path() string { return filepath.Join(f.dir, fileName) }
+
+// load reads the file, if there is one. After an error there are no entries.
+func (f *cacheFile) load() error {
+	f.entries, f.dirty = map[key]entry{}, map[key]bool{}
+	content, err := vfs.ReadFile(f.fs, f.path(), limits.ResourceCacheBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = f.parse(content)
+	}
+	if err != nil {
+		clear(f.entries)
+		return fmt.Errorf("%s: %w", f.path(), err)
+	}
+	f.exists = true
+	return f.open()
+}
+
+func (f *cacheFile) parse(content []byte) error {
+	lines := 0
+	for line := range bytes.Lines(content) {
+		payload, ok := checkLine(line)
+		// The first two lines are written atomically, so only a later one can be torn.
+		if !ok && lines >= 2 && f.sizeBytes+int64(len(line)) == int64(len(content)) {
+			f.tornTail = true
+			break
+		}
+		lines++
+		var err error
+		switch {
+		case !ok:
+			err = fmt.Errorf("%w: wrong checksum", errDamaged)
+		case lines == 1:
+			if err := f.checkHeader(payload); err != nil {
+				return err
+			}
+		default:
+			err = f.replay(payload)
+		}
+		if err != nil {
+			return fmt.Errorf("line %d: %w", lines, err)
+		}
+		if f.sizeBytes += int64(len(line)); lines == 2 {
+			f.snapshotBytes = f.sizeBytes
+		}
+	}
+	if lines < 2 {
+		return fmt.Errorf("%w: it is too short", errDamaged)
+	}
+	return nil
+}
+
+func (f *cacheFile) checkHeader(payload []byte) error {
+	var found header
+	if err := json.Unmarshal(payload, &found); err != nil {
+		return fmt.Errorf("%w: %w", errDamaged, err)
+	}
+	if found.Version != formatVersion {
+		return fmt.Errorf("it has format version %d, and this kaas reads version %d; run the release that wrote it", found.Version, formatVersion)
+	}
+	if found != f.header {
+		return fmt.Errorf("the volume belongs to namespace %q and kubernetes.cluster.name %q, but the broker runs with %q and %q. "+
+			"Correct these settings. To move the volume instead, apply its manifests in the new place and delete %s",
+			found.Namespace, found.Cluster, f.header.Namespace, f.header.Cluster, f.dir)
+	}
+	return nil
+}
+
+func (f *cacheFile) replay(payload []byte) error {
+	var records []record
+	if err := json.Unmarshal(payload, &records); err != nil {
+		return fmt.Errorf("%w: %w", errDamaged, err)
+	}
+	for _, r := range records {
+		if r.Kind == meta.KindQuota {
+			r.Object = r.Quota
+		}
+		if r.Object == nil {
+			delete(f.entries, r.key)
+			continue
+		}
+		object, err := decode(r.Kind, r.Object)
+		if err != nil {
+			return fmt.Errorf("%w: %s %q: %w", errDamaged, r.Kind, r.Name, err)
+		}
+		f.entries[r.key] = entry{object, r.Cause, r.At}
+	}
+	return nil
+}
+
+func decode(kind meta.Kind, text []byte) (meta.Object, error) {
+	var object meta.Object
+	switch kind {
+	case meta.KindTopic:
+		object = new(meta.KafkaTopic)
+	case meta.KindUser:
+		object = new(meta.KafkaUser)
+	case meta.KindBrokerConfig:
+		object = new(meta.KafkaBrokerConfig)
+	case meta.KindGroupConfig, meta.KindClientMetrics, meta.KindQuota:
+		object = new(meta.KafkaConfig)
+	default:
+		return nil, errors.New("unknown kind")
+	}
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber() // a float64 would round large values of spec.config
+	return object, decoder.Decode(object)
+}
+
+func checkLine(line []byte) (payload []byte, ok bool) {
+	sum, payload, _ := bytes.Cut(line, []byte(" "))
+	payload, complete := bytes.CutSuffix(payload, []byte("\n"))
+	return payload, complete && string(sum) == fmt.Sprintf("%08x", crc32.Checksum(payload, castagnoli))
+}
+
+func appendLine(out []byte, value any) ([]byte, error) {
+	payload, err := json.Marshal(value)
+	if err != nil {
+		return nil, err
+	}
+	return fmt.Appendf(out, "%08x %s\n", crc32.Checksum(payload, castagnoli), payload), nil
+}
+
+func (f *cacheFile) appendRecords(out []byte, keys []key) ([]byte, error) {
+	slices.SortFunc(keys, func(a, b key) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name)) })
+	records := make([]record, len(keys))
+	for i, k := range keys {
+		e := f.entries[k]
+		records[i] = record{key: k, Cause: e.cause, At: e.at}
+		if e.object != nil {
+			var err error
+			if records[i].Object, err = json.Marshal(e.object); err != nil {
+				return nil, fmt.Errorf("%s %s: %w", k.Kind, k.Name, err)
+			}
+			if k.Kind == meta.KindQuota {
+				records[i].Quota, records[i].Object = records[i].Object, nil
+			}
+		}
+	}
+	return appendLine(out, records)
+}
+
+// set changes an entry in memory. An entry without an object is removed.
+func (f *cacheFile) set(k key, e entry) {
+	if e.object == nil {
+		delete(f.entries, k)
+	} else {
+		f.entries[k] = e
+	}
+	f.dirty[k] = true
+}
+
+// flush makes all changes durable, or none. It does nothing until rewrite has created the file.
+func (f *cacheFile) flush() error {
+	if !f.exists || len(f.dirty) == 0 {
+		return nil
+	}
+	if f.mustRewrite || f.sizeBytes > 2*f.snapshotBytes+limits.ResourceCacheSlackBytes {
+		err := f.rewrite()
+		if err == nil || f.mustRewrite {
+			return err
+		}
+		// A volume without room for a copy may have room for a line. The next copy waits until the
+		// file has doubled again.
+		f.snapshotBytes = f.sizeBytes
+	}
+	line, err := f.appendRecords(nil, slices.Collect(maps.Keys(f.dirty)))
+	if err != nil {
+		return err
+	}
+	if f.tornTail {
+		if err := f.file.Truncate(f.sizeBytes); err != nil {
+			return err
+		}
+		f.reservedBytes = 0
+	}
+	err = f.file.WriteSync(line, f.sizeBytes)
+	if f.tornTail = err != nil; err != nil {
+		return err
+	}
+	f.sizeBytes += int64(len(line))
+	f.dirty = map[key]bool{}
+	f.reserve()
+	return nil
+}
+
+// reserve allocates space ahead, so that DeleteTopics can write its tombstone on a full volume.
+func (f *cacheFile) reserve() {
+	if f.reservedBytes-f.sizeBytes >= limits.ResourceCacheSlackBytes/2 {
+		return
+	}
+	// Not every file system can do this. A lack of space shows at the next write.
+	if end := f.sizeBytes + limits.ResourceCacheSlackBytes; f.file.Allocate(f.sizeBytes, end) == nil {
+		f.reservedBytes = end
+	}
+}
+
+// rewrite atomically replaces the file with a snapshot of the entries.
+func (f *cacheFile) rewrite() error {
+	content, err := appendLine(nil, f.header)
+	if err == nil {
+		content, err = f.appendRecords(content, slices.Collect(maps.Keys(f.entries)))
+	}
+	if err != nil {
+		return err
+	}
+	temporary := f.path() + ".tmp"
+	file, err := f.openPrivate(temporary, vfs.Create|vfs.Truncate)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(file.WriteSync(content, 0), file.Close()); err != nil {
+		return errors.Join(err, f.fs.Remove(temporary))
+	}
+	f.mustRewrite = true
+	if err := f.fs.Rename(temporary, f.path()); err != nil {
+		return err
+	}
+	if err := errors.Join(f.close(), f.fs.SyncDir(f.dir)); err != nil {
+		return err
+	}
+	f.sizeBytes, f.snapshotBytes, f.reservedBytes = int64(len(content)), int64(len(content)), 0
+	if err := f.open(); err != nil {
+		return err
+	}
+	f.exists, f.tornTail, f.mustRewrite, f.dirty = true, false, false, map[key]bool{}
+	return nil
+}
+
+func (f *cacheFile) open() (err error) {
+	if f.file, err = f.openPrivate(f.path(), 0); err == nil && !f.tornTail {
+		f.reserve()
+	}
+	return err
+}
+
+// openPrivate sets mode 0600, because users' specs may hold SCRAM keys. The kubelet's fsGroup adds
+// group permissions at each mount. A file of another owner keeps its mode until it is rewritten.
+func (f *cacheFile) openPrivate(path string, flag vfs.Flag) (vfs.File, error) {
+	file, err := f.fs.OpenFile(path, flag)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Fchmod(file.FD(), 0o600); err != nil && !errors.Is(err, unix.EPERM) && !errors.Is(err, unix.EOPNOTSUPP) {
+		return nil, errors.Join(&fs.PathError{Op: "chmod", Path: path, Err: err}, file.Close())
+	}
+	return file, nil
+}
+
+func (f *cacheFile) close() error {
+	if f.file == nil {
+		return nil
+	}
+	file := f.file
+	f.file = nil
+	return file.Close()
+}

@@ -1,0 +1,34 @@
+package userkeys
+
+import (
+	"testing"
+
+	"kaas/auth"
+	"kaas/auth/scram"
+	"kaas/internal/testkit/testutil"
+	"kaas/meta"
+)
+
+func TestEmbedKeepsThePasswordThatCounts(t *testing.T) {
+	derive := func(password string) *scram.Credential {
+		c, err := scram.Derive(password, []byte("salt"), scram.MinIterations)
+		testutil.Must(t, err)
+		return c
+	}
+	ofSecret, ofRequest := derive("from a Secret"), derive("from an admin request")
+	saved, err := (&record{Salt: ofSecret.Salt, StoredKey: ofSecret.StoredKey, ServerKey: ofSecret.ServerKey, Iterations: ofSecret.Iterations}).withSHA256("from a Secret")
+	testutil.Must(t, err)
+	for _, want := range []*scram.Credential{ofSecret, ofRequest} {
+		user := &meta.KafkaUser{Metadata: meta.ObjectMeta{Name: "alice", UID: "1"}}
+		user.Spec.Authentication = map[string]any{"type": auth.TypeScramSHA512, "password": map[string]any{"name": "alice", "key": "password"}}
+		if want == ofRequest {
+			user.Spec.Authentication["scram"] = auth.SpecOfScram(ofRequest)
+		}
+		testutil.Must(t, Embed(records{"1": saved}.encode(), []meta.Object{user}))
+		parsed, err := auth.ParseUser(user)
+		testutil.Must(t, err)
+		if fingerprint(parsed.Credential) != fingerprint(want) || (parsed.CredentialSHA256 != nil) != (want == ofSecret) || user.Spec.Authentication["password"] != nil {
+			t.Errorf("the spec is %v", user.Spec.Authentication)
+		}
+	}
+}

@@ -1,0 +1,232 @@
+package userkeys
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"kaas/auth"
+	"kaas/auth/scram"
+	"kaas/internal/base/limits"
+	"kaas/kube"
+	"kaas/meta"
+)
+
+// Reasons for Ready=False.
+const (
+	reasonSecretNotFound    = "SecretNotFound"
+	reasonInvalidSecret     = "InvalidSecret"
+	reasonSecretConflict    = "SecretConflict"
+	reasonSecretUnavailable = "SecretUnavailable"
+	reasonTooManyUsers      = "TooManyUsers"
+)
+
+func problem(reason, format string, arguments ...any) kube.PasswordState {
+	return kube.PasswordState{Problem: reason, Message: fmt.Sprintf(format, arguments...)}
+}
+
+// subject is a user during Reconcile.
+type subject struct {
+	*meta.KafkaUser
+	// object is the name in Kubernetes. In the store, users of other namespaces are "namespace/name".
+	object objectName
+	// ofSpec is spec.authentication.scram, or nil.
+	ofSpec *scram.Credential
+	// ofSpecSHA256 is spec.authentication.scram.sha256, or nil.
+	ofSpecSHA256 *scram.Credential
+	// key is the password's key in the Secret, and explicit says that the spec names that Secret.
+	key      string
+	explicit bool
+	known    *knownUser
+	shard    *shard
+	// formerUID is that of the record which the user inherits, or empty.
+	formerUID string
+}
+
+// Reconcile implements kube.UserPasswords.
+func (k *Keeper) Reconcile(ctx context.Context, user *meta.KafkaUser) (kube.PasswordState, error) {
+	uid := user.Metadata.UID
+	if known := k.users[uid]; known != nil && known.settled && known.generation == user.Metadata.Generation {
+		return known.state, nil
+	}
+	parsed, err := auth.ParseUser(user)
+	if err != nil {
+		return kube.PasswordState{}, err
+	}
+	u := &subject{KafkaUser: user, ofSpec: parsed.Credential, ofSpecSHA256: parsed.CredentialSHA256, shard: &k.shards[shardOf(uid)]}
+	u.object = objectName{cmp.Or(user.Metadata.Namespace, k.namespace), path.Base(user.Metadata.Name)}
+	u.known = &knownUser{resource: user.Metadata.Name, secret: u.object, generation: user.Metadata.Generation}
+	var referenced string
+	if referenced, u.key, u.explicit = kube.PasswordSecret(user); u.explicit {
+		u.known.secret.name = referenced
+	}
+	k.users[uid] = u.known
+
+	state, err := k.reconcile(ctx, u)
+	if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) {
+		// RBAC, a quota or an admission policy: somebody has to act, so the status says it.
+		state, err = problem(reasonSecretUnavailable, "%v", err), nil
+		state.Retry = true
+	}
+	u.known.state, u.known.settled = state, err == nil && !state.Retry
+	return state, err
+}
+
+func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState, error) {
+	name := u.known.secret.name
+	if len(validation.IsDNS1123Subdomain(name)) > 0 {
+		return problem(reasonInvalidSecret, "spec.authentication.password: %.100q is not the name of a Secret", name), nil
+	}
+	if keySecretNames.MatchString(name) {
+		return problem(reasonInvalidSecret, "the name %s is reserved for the Secrets that hold SCRAM keys; name another Secret in spec.authentication.password", name), nil
+	}
+	if err := k.load(ctx, u.shard); err != nil {
+		return kube.PasswordState{}, err
+	}
+	if u.shard.unusable != nil {
+		return problem(reasonSecretConflict, "the user's SCRAM keys belong in Secret %s/%s, but %v", k.namespace, u.shard.name.name, u.shard.unusable), nil
+	}
+	derived, err := k.recordOf(ctx, u)
+	if err != nil {
+		return kube.PasswordState{}, err
+	}
+	specWins := u.ofSpec != nil && !derived.winsOver(u.ofSpec)
+	if u.shard.records[u.Metadata.UID] == nil && len(u.shard.records) >= limits.UsersPerKeySecret && (u.explicit || !specWins) {
+		state := problem(reasonTooManyUsers, "Secret %s/%s holds the SCRAM keys of %d users and is full; delete users that have a password, or create this one again to give it another of the %d Secrets",
+			k.namespace, u.shard.name.name, limits.UsersPerKeySecret, limits.KeySecrets)
+		state.Retry = true
+		return state, nil
+	}
+	source, err := k.api.getSecret(ctx, u.known.secret)
+	if err != nil {
+		return kube.PasswordState{}, err
+	}
+	usable := false
+	if source != nil {
+		u.known.secretVersion = source.ResourceVersion
+		if usable = u.explicit || ownedBy(source, u.Metadata.UID); !usable {
+			if usable, err = k.adopt(ctx, u, source); err != nil {
+				return kube.PasswordState{}, err
+			}
+		}
+	}
+	switch {
+	case usable:
+	case u.explicit:
+		return problem(reasonSecretNotFound, "there is no Secret %s, which spec.authentication.password names", name), nil
+	case specWins:
+		return kube.PasswordState{}, nil // set by an admin request, or by hand
+	case source != nil:
+		return problem(reasonSecretConflict, "Secret %s was not generated for this KafkaUser; delete it to get a new password, or name it in spec.authentication.password to use it", name), nil
+	default:
+		if source, err = k.generate(ctx, u); err != nil {
+			return kube.PasswordState{}, err
+		}
+	}
+	return k.followPassword(ctx, u, source, derived)
+}
+
+func ownedBy(s *secret, uid string) bool {
+	return slices.ContainsFunc(s.OwnerReferences, func(owner metav1.OwnerReference) bool { return string(owner.UID) == uid })
+}
+
+// generate creates a Secret with a new password.
+func (k *Keeper) generate(ctx context.Context, u *subject) (*secret, error) {
+	// The garbage collector's deletion of a Secret may be reported before that of its user.
+	if u.shard.records[u.Metadata.UID] != nil {
+		if err := k.checkCurrent(ctx, u); err != nil {
+			return nil, err
+		}
+	}
+	password := rand.Text() + rand.Text()
+	quoted := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(u.KafkaName())
+	generated := &secret{ObjectMeta: k.newMetadata(u.known.secret), Type: "Opaque", Data: map[string][]byte{
+		"password":         []byte(password),
+		"sasl.jaas.config": fmt.Appendf(nil, `org.apache.kafka.common.security.scram.ScramLoginModule required username="%s" password="%s";`, quoted, password),
+	}}
+	generated.Annotations = map[string]string{meta.UserAnnotation: u.object.name}
+	// BlockOwnerDeletion would need a permission for the user's finalizers.
+	generated.OwnerReferences = []metav1.OwnerReference{{
+		APIVersion: meta.APIVersion, Kind: string(meta.KindUser), Name: u.object.name, UID: types.UID(u.Metadata.UID), Controller: new(true),
+	}}
+	stored, err := k.api.putSecret(ctx, generated)
+	if err != nil {
+		return nil, fmt.Errorf("cannot create Secret %s: %w", generated.Name, err)
+	}
+	u.known.secretVersion = stored.ResourceVersion
+	k.logger.Info("a password was generated for a user", "resource", u.Metadata.Name, "secret", stored.Name)
+	return stored, nil
+}
+
+// followPassword stores the keys of the Secret's password unless they are stored already.
+func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret, derived *record) (kube.PasswordState, error) {
+	password := string(source.Data[u.key])
+	if password == "" {
+		return problem(reasonInvalidSecret, "Secret %s has no value under %.100q", source.Name, u.key), nil
+	}
+	if edited := derived != nil && !derived.credential().Matches(password); edited || derived == nil {
+		if edited {
+			// An edit supersedes the keys that the spec has by now, which the watch may not have shown.
+			if err := k.checkCurrent(ctx, u); err != nil {
+				return kube.PasswordState{}, err
+			}
+		}
+		var salt [24]byte
+		rand.Read(salt[:]) // crypto/rand never fails
+		keys, err := scram.Derive(password, salt[:], scram.MinIterations)
+		if err != nil {
+			return problem(reasonInvalidSecret, "Secret %s: %v", source.Name, err), nil
+		}
+		derived = &record{Salt: keys.Salt, StoredKey: keys.StoredKey, ServerKey: keys.ServerKey, Iterations: keys.Iterations}
+		// A Secret is generated only for a spec without keys, so keys found beside it are newer.
+		if edited || u.explicit {
+			derived.Replaces, derived.ReplacesSHA256 = fingerprint(u.ofSpec), fingerprint(u.ofSpecSHA256)
+		}
+	}
+	if derived.credentialSHA256() == nil {
+		var err error
+		if derived, err = derived.withSHA256(password); err != nil {
+			return problem(reasonInvalidSecret, "Secret %s: %v", source.Name, err), nil
+		}
+	}
+	if derived.User == "" && (u.ofSpec != nil || u.ofSpecSHA256 != nil) {
+		tagged := *derived
+		tagged.User, derived = u.object.tag(), &tagged
+	}
+	if derived != u.shard.records[u.Metadata.UID] || u.shard.incomplete {
+		next := maps.Clone(u.shard.records)
+		next[u.Metadata.UID] = derived
+		if err := k.store(ctx, u.shard, next); err != nil {
+			return kube.PasswordState{}, err
+		}
+	}
+	if u.formerUID != "" {
+		k.Forget(u.formerUID)
+	}
+	state := kube.PasswordState{Secret: source.Name}
+	// The spec's keys are not compared with the password: the result would let a writer of
+	// KafkaUsers test guesses against any Secret.
+	if !derived.winsOver(u.ofSpec) {
+		state.Message = fmt.Sprintf("the keys in spec.authentication.scram apply until the password in Secret %s is edited", source.Name)
+	}
+	return state, nil
+}
+
+// checkCurrent fails if the user has been deleted or its spec has changed.
+func (k *Keeper) checkCurrent(ctx context.Context, u *subject) error {
+	uid, generation, err := k.api.userVersion(ctx, u.object)
+	if apierrors.IsNotFound(err) || err == nil && (uid != u.Metadata.UID || generation != u.Metadata.Generation) {
+		return fmt.Errorf("KafkaUser %s: %w", u.Metadata.Name, meta.ErrConflict)
+	}
+	return err
+}

@@ -1,0 +1,225 @@
+// Package console serves the read-only web console.
+//
+// Pages are rendered on the server with html/template, and work without their one script. The broker
+// that serves a page asks all brokers for their parts (answer.go). While somebody looks, it also samples
+// their counters and keeps a short history (history.go). Otherwise the package runs no goroutine.
+package console
+
+import (
+	"bytes"
+	"context"
+	"embed"
+	"errors"
+	"html/template"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"kaas/auth"
+	"kaas/internal/base/limits"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/peer"
+	"kaas/internal/service/lag"
+	"kaas/logstore"
+	"kaas/meta"
+	"kaas/meta/config"
+	"kaas/obs"
+)
+
+//go:embed assets templates
+var files embed.FS
+
+// Broker is what the console needs of this broker.
+type Broker interface {
+	// Partitions are those that are served here, sorted by topic and id.
+	Partitions() []Partition
+	// ConsumerLag has the groups that are coordinated here, sorted by id.
+	ConsumerLag() []lag.Group
+	Members(ctx context.Context, group string) ([]Member, error)
+}
+
+// Partition is a partition as its leader sees it. End is the high watermark.
+type Partition struct {
+	Topic      string
+	ID         int32
+	Start, End int64
+	Totals
+}
+
+// Totals are a size and counters that only grow while a partition stays on its broker.
+type Totals struct{ SizeBytes, BytesIn, BytesOut, RecordsIn int64 }
+
+// Member is a member of a group. Assigned has its partitions by topic.
+type Member struct {
+	ID, ClientID, Host string
+	InstanceID         *string
+	Assigned           map[string][]int32
+}
+
+// Options configure a Console. Peers and Assignment are nil outside cluster mode.
+type Options struct {
+	Config         *config.Broker
+	Version        string
+	Logger         *slog.Logger
+	Health         *obs.Health
+	Images         *meta.Images
+	Store          *logstore.Store
+	Broker         Broker
+	Resources      meta.ResourceStore
+	Authorizer     auth.Authorizer
+	Denials        *Denials
+	ProduceLatency *Latency
+	Peers          *peer.Node
+	Assignment     assignment.Log
+	// Hosts are the names that are accepted without a login, besides localhost and IP addresses.
+	Hosts []string
+}
+
+// LoginPath leads to the first page. The server demands a password for it, because a browser asks
+// its user for one only then.
+const LoginPath = "/login"
+
+// Console serves the paths below /console, without that prefix.
+type Console struct {
+	Options
+	started time.Time
+	ctx     context.Context
+	cancel  context.CancelFunc
+	// requests, answers and reads are semaphores.
+	requests, answers, reads chan struct{}
+
+	sampler      sampler
+	lags         cached[[]lag.Group]
+	problems     cached[resourceProblems]
+	latencyTimer *time.Timer
+	failures     obs.Limited
+}
+
+// New returns a console, which answers other brokers from then on.
+func New(o Options) *Console {
+	c := &Console{
+		Options: o, started: time.Now(), requests: make(chan struct{}, limits.ConsoleRequests),
+		answers: make(chan struct{}, limits.ConsoleAnswers), reads: make(chan struct{}, limits.ConsoleReads),
+	}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.latencyTimer = time.AfterFunc(limits.ConsoleHistory, func() { o.ProduceLatency.wanted.Store(false) })
+	c.latencyTimer.Stop()
+	if o.Peers != nil {
+		o.Peers.Handle(peer.Console, c.servePeer)
+	}
+	return c
+}
+
+// Close ends the sampling and fails the requests in flight.
+func (c *Console) Close() {
+	c.cancel()
+	c.latencyTimer.Stop()
+}
+
+var pageTemplate = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("page.html").Funcs(template.FuncMap{
+		"name": formatName, "millis": func(ms int64) string { return formatTime(time.UnixMilli(ms)) },
+	}).ParseFS(files, "templates/page.html"))
+})
+
+// Serve answers a request of a caller that the server has identified.
+func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
+	if !c.admit(w, r, caller) {
+		return
+	}
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		w.Header().Set("Allow", "GET, HEAD")
+		http.Error(w, "the console is read-only", http.StatusMethodNotAllowed)
+		return
+	}
+	switch path := r.URL.Path; path {
+	case "/assets/console.css", "/assets/console.js", "/assets/icon.svg":
+		http.ServeFileFS(w, r, files, path)
+		return
+	case LoginPath:
+		w.Header().Set("Location", "./")
+		w.WriteHeader(http.StatusFound)
+		return
+	}
+	build := c.route(r.URL.Path)
+	if build == nil {
+		http.NotFound(w, r)
+		return
+	}
+	status, body, err := c.render(r.Context(), c.newPage(r, caller), build)
+	if err != nil {
+		if !errors.Is(err, errBusy) {
+			c.failures.Warn(c.Logger, "cannot build a page of the console", "path", r.URL.Path, "error", err)
+		}
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	// These fail only if the client has gone, or for a test's writer, which has no deadline.
+	sender := http.NewResponseController(w)
+	_ = sender.SetWriteDeadline(time.Now().Add(limits.ConsoleRequestTimeout))
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(status)
+	_, _ = w.Write(body)                     // html/template has escaped it
+	_ = sender.SetWriteDeadline(time.Time{}) // the connection may be used for other paths
+}
+
+func (c *Console) render(ctx context.Context, p *page, build func(*page) error) (status int, body []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, limits.ConsoleRequestTimeout)
+	defer cancel()
+	select {
+	case c.requests <- struct{}{}:
+		defer func() { <-c.requests }()
+	case <-ctx.Done():
+		return 0, nil, errBusy
+	}
+	if err := build(p); err != nil {
+		return 0, nil, err
+	}
+	var html bytes.Buffer
+	err = pageTemplate().Execute(&html, p)
+	return p.status, html.Bytes(), err
+}
+
+// cached shares one slow computation between its callers.
+type cached[T any] struct {
+	mu sync.Mutex
+	// +checklocks:mu
+	latest *computation[T]
+}
+
+type computation[T any] struct {
+	began time.Time
+	done  chan struct{}
+	value T
+}
+
+// get starts compute if the last result is older than maxAge. One that hangs is never started twice.
+func (c *cached[T]) get(ctx context.Context, maxAge time.Duration, compute func() T) (value T, err error) {
+	c.mu.Lock()
+	run := c.latest
+	if run == nil || isClosed(run.done) && time.Since(run.began) > maxAge {
+		run = &computation[T]{began: time.Now(), done: make(chan struct{})}
+		c.latest = run
+		go func() {
+			defer close(run.done)
+			run.value = compute()
+		}()
+	}
+	c.mu.Unlock()
+	select {
+	case <-run.done:
+		return run.value, nil
+	case <-ctx.Done():
+		return value, errTimeout
+	}
+}
+
+func isClosed(done chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	default:
+		return false
+	}
+}

@@ -1,0 +1,230 @@
+package lag
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"kaas/codec/batch"
+	"kaas/internal/base/limits"
+	"kaas/logstore"
+	"kaas/meta"
+	"kaas/obs"
+)
+
+// Reader answers for the partitions that this broker leads.
+//
+// The age of a backlog comes from the header of one batch, which may be on a cold or hanging disk. So
+// callers only look into a cache, and one goroutine reads what is missing. A group that does not move
+// costs one read, however often it is asked about.
+type Reader struct {
+	// find returns the log of a partition that is served here, or nil.
+	find   func(meta.UUID, int32) *logstore.Partition
+	clock  func() time.Time
+	logger *slog.Logger
+	// read and wait are readHeader and limits.LagReadWait, except in tests.
+	read     func(*logstore.Partition, int64) (header, error)
+	wait     time.Duration
+	failures obs.Limited
+	// reading holds a token while the goroutine runs.
+	reading chan struct{}
+
+	mu sync.Mutex
+	// searches were used since older was. When it is full it replaces older.
+	// +checklocks:mu
+	searches map[Position]search
+	// +checklocks:mu
+	older map[Position]search
+}
+
+// header describes the first batch that ends at or after an offset.
+type header struct {
+	// timestampMs is the batch's largest, and negative if it has none.
+	timestampMs int64
+	nextOffset  int64
+	// skip is set if it has no records for a read_committed consumer. Many consumers never commit past
+	// such batches, so their age would grow for ever.
+	skip bool
+	// undecided is set if its transaction may still be aborted.
+	undecided bool
+}
+
+// search is how far the search for the first unread record of a position has come.
+type search struct {
+	// offset has only skipped batches before it.
+	offset int64
+	// found is set if the batch at offset has that record; batch then describes it.
+	found bool
+	batch header
+}
+
+// settled reports whether reading again would change nothing.
+func (s search) settled(log *logstore.Partition, highWatermark int64) bool {
+	if s.found {
+		return !s.batch.undecided || log.LastStableOffset() < s.batch.nextOffset
+	}
+	return s.offset >= highWatermark
+}
+
+// NewReader returns a Reader. find must not block, and returns nil for a partition that is not served here.
+func NewReader(find func(topic meta.UUID, partition int32) *logstore.Partition, clock func() time.Time, logger *slog.Logger) *Reader {
+	return &Reader{find: find, clock: clock, logger: logger, read: readHeader, wait: limits.LagReadWait, reading: make(chan struct{}, 1)}
+}
+
+// Backlogs returns one Backlog for each position. It waits at most limits.LagReadWait.
+func (r *Reader) Backlogs(positions []Position) []Backlog {
+	backlogs := Unanswered(len(positions))
+	var missing []int
+	var toRead []Position
+	nowMs := r.clock().UnixMilli()
+	for i, p := range positions {
+		log := r.find(p.TopicID, p.Partition)
+		if log == nil || log.Err() != nil {
+			continue
+		}
+		b, cached := &backlogs[i], false
+		b.HighWatermark = log.HighWatermark()
+		if b.AgeMs, cached = r.age(log, p, b.HighWatermark, nowMs); !cached && len(missing) < limits.LagReads {
+			missing, toRead = append(missing, i), append(toRead, p)
+		}
+	}
+	if len(missing) == 0 {
+		return backlogs
+	}
+	r.readInBackground(toRead)
+	for _, i := range missing {
+		if log := r.find(positions[i].TopicID, positions[i].Partition); log != nil {
+			backlogs[i].AgeMs, _ = r.age(log, positions[i], backlogs[i].HighWatermark, nowMs)
+		}
+	}
+	return backlogs
+}
+
+// age returns the age of the first unread record. cached is false if headers must be read first.
+func (r *Reader) age(log *logstore.Partition, p Position, highWatermark, nowMs int64) (ageMs int64, cached bool) {
+	p.Offset = max(p.Offset, log.LogStartOffset())
+	if p.Offset >= highWatermark {
+		return 0, true
+	}
+	switch s := r.cached(p); {
+	case !s.settled(log, highWatermark):
+		return Unknown, false
+	case !s.found:
+		return 0, true
+	case s.batch.timestampMs < 0:
+		return Unknown, true
+	default:
+		return max(nowMs-s.batch.timestampMs, 0), true
+	}
+}
+
+// readInBackground returns when the headers are in the cache, or after the wait. The reads then go on.
+func (r *Reader) readInBackground(positions []Position) {
+	timeout := time.NewTimer(r.wait)
+	defer timeout.Stop()
+	select {
+	case r.reading <- struct{}{}:
+	case <-timeout.C:
+		return
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer func() { <-r.reading }()
+		spare := limits.LagReads
+		for _, p := range positions {
+			if log := r.find(p.TopicID, p.Partition); log != nil {
+				reads := r.advance(log, p, limits.LagBatchesSkipped+spare)
+				spare -= max(reads-limits.LagBatchesSkipped, 0)
+			}
+		}
+	}()
+	select {
+	case <-done:
+	case <-timeout.C:
+	}
+}
+
+// advance continues the search of a position, and returns how many headers it has read.
+func (r *Reader) advance(log *logstore.Partition, p Position, maxReads int) (reads int) {
+	p.Offset = max(p.Offset, log.LogStartOffset())
+	s, highWatermark := r.cached(p), log.HighWatermark()
+	for ; reads < maxReads && !s.settled(log, highWatermark); reads++ {
+		h, err := r.read(log, s.offset)
+		if err != nil {
+			if log.Err() == nil && s.offset >= log.LogStartOffset() { // otherwise it was deleted or has moved meanwhile
+				r.failures.Warn(r.logger, "consumer lag in seconds is not known because a batch cannot be read",
+					"topic", log.Topic(), "partition", p.Partition, "offset", s.offset, "error", err)
+			}
+			break
+		}
+		if s.found, s.batch = !h.skip, h; h.skip {
+			s.offset = h.nextOffset
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.remember(p, s)
+	return reads
+}
+
+// cached returns the search of a position, or one that starts there.
+func (r *Reader) cached(p Position) search {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s, ok := r.searches[p]; ok {
+		return s
+	}
+	if s, ok := r.older[p]; ok {
+		r.remember(p, s)
+		return s
+	}
+	return search{offset: p.Offset}
+}
+
+// +checklocks:r.mu
+func (r *Reader) remember(p Position, s search) {
+	if r.searches == nil || len(r.searches) >= limits.LagReads {
+		r.older, r.searches = r.searches, map[Position]search{}
+	}
+	r.searches[p] = s
+}
+
+// readHeader may wait for the disk.
+func readHeader(log *logstore.Partition, offset int64) (header, error) {
+	highWatermark, stable := log.HighWatermark(), log.LastStableOffset()
+	slice, err := log.Read(offset, 1, true, logstore.ReadUncommitted)
+	if err != nil {
+		return header{}, err
+	}
+	defer slice.Release()
+	if slice.Len == 0 { // compaction has removed the rest
+		return header{timestampMs: Unknown, nextOffset: highWatermark, skip: true}, nil
+	}
+	var bytes [batch.HeaderBytes]byte
+	n, err := syscall.Pread(slice.FD, bytes[:], slice.Offset)
+	for err == syscall.EINTR {
+		n, err = syscall.Pread(slice.FD, bytes[:], slice.Offset)
+	}
+	if err == nil && n < len(bytes) {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		return header{}, fmt.Errorf("reading the batch header at position %d: %w", slice.Offset, err)
+	}
+	v := batch.View(bytes[:])
+	h := header{timestampMs: v.MaxTimestamp(), nextOffset: v.LastOffset() + 1, skip: v.IsControl() || v.RecordCount() == 0}
+	if h.skip || !v.IsTransactional() {
+		return h, nil
+	}
+	if h.undecided = stable < h.nextOffset; h.undecided {
+		return h, nil
+	}
+	aborted, err := log.AbortedTransactions(v.BaseOffset(), h.nextOffset, nil)
+	h.skip = slices.ContainsFunc(aborted, func(a logstore.AbortedTxn) bool { return a.ProducerID == v.ProducerID() })
+	return h, err
+}

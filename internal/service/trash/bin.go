@@ -1,0 +1,209 @@
+package trash
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/meta"
+)
+
+// ErrReserved is returned by Purge for a topic whose manifest has just come back.
+var ErrReserved = errors.New("the topic is being restored")
+
+// Logs is what the trash needs of the log store (*logstore.Store).
+type Logs interface {
+	TrashDir() (vfs.FS, string)
+	Locate(topic string, topicID [16]byte, partitions int32) (dirs []string, err error)
+}
+
+// Bin is the trash of a running broker. Its methods are safe for concurrent use, but the calls for one topic
+// id that write (Put, Flush, Remove, Purge) must not overlap.
+type Bin struct {
+	dir  Dir
+	logs Logs
+
+	mu sync.Mutex
+	// +checklocks:mu
+	items map[meta.UUID]*item
+}
+
+type item struct {
+	entry *Entry // immutable; it has its offsets only while it is not written
+	// unwritten is set while the entry is in memory only, for example on a full disk.
+	unwritten     bool
+	purging       bool
+	reservedUntil time.Time
+}
+
+// Open reads the entries. One that cannot be read is logged, and its records are kept until an operator acts.
+func Open(logs Logs, logger *slog.Logger) *Bin {
+	var dir Dir
+	dir.FS, dir.Path = logs.TrashDir()
+	items := map[meta.UUID]*item{}
+	for _, suffix := range []string{entrySuffix, purgingSuffix} {
+		entries, err := dir.list(suffix)
+		if err != nil {
+			logger.Error("trash entries cannot be read; their partitions stay in their *-stray directories", "error", err)
+		}
+		for _, e := range entries {
+			e.Offsets = nil
+			items[e.ID()] = &item{entry: e, purging: suffix == purgingSuffix}
+		}
+	}
+	return &Bin{dir: dir, logs: logs, items: items}
+}
+
+// Put adds an entry. After an error the entry is in memory only, until a Flush succeeds.
+func (b *Bin) Put(e *Entry) error {
+	b.mu.Lock()
+	b.items[e.ID()] = &item{entry: e, unwritten: true}
+	b.mu.Unlock()
+	return b.Flush(e.ID())
+}
+
+// Flush writes an entry that is in memory only.
+func (b *Bin) Flush(id meta.UUID) error {
+	it := b.item(id)
+	if !it.unwritten || it.purging {
+		return nil
+	}
+	if err := b.dir.Write(it.entry); err != nil {
+		return err
+	}
+	written := *it.entry
+	written.Offsets = nil
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.items[id].entry, b.items[id].unwritten = &written, false
+	return nil
+}
+
+// item returns a copy, which is zero when there is no such entry.
+func (b *Bin) item(id meta.UUID) item {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if it := b.items[id]; it != nil {
+		return *it
+	}
+	return item{}
+}
+
+// Get returns an entry or nil. Use Offsets for its offsets.
+func (b *Bin) Get(id meta.UUID) *Entry { return b.item(id).entry }
+
+// Purging reports whether a Purge of the entry has begun and not finished.
+func (b *Bin) Purging(id meta.UUID) bool { return b.item(id).purging }
+
+// Len is the number of entries.
+func (b *Bin) Len() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.items)
+}
+
+// Entries returns all entries, the oldest first.
+func (b *Bin) Entries() []*Entry {
+	b.mu.Lock()
+	entries := make([]*Entry, 0, len(b.items))
+	for _, it := range b.items {
+		entries = append(entries, it.entry)
+	}
+	b.mu.Unlock()
+	slices.SortFunc(entries, compareAge)
+	return entries
+}
+
+// Offsets returns the committed offsets of an entry.
+func (b *Bin) Offsets(id meta.UUID) ([]meta.CommittedOffset, error) {
+	if it := b.item(id); it.unwritten {
+		return it.entry.committedOffsets(), nil
+	}
+	e, err := b.dir.read(id, entrySuffix)
+	if err != nil {
+		return nil, err
+	}
+	return e.committedOffsets(), nil
+}
+
+// Holds reports whether a topic of this name is in the trash.
+func (b *Bin) Holds(name string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, it := range b.items {
+		if it.entry.Name() == name {
+			return true
+		}
+	}
+	return false
+}
+
+// Restorable reports whether a removed topic still has its records, with or without an entry. If so, it keeps
+// the topic from being purged while its manifest is on its way to the broker.
+func (b *Bin) Restorable(name string, id meta.UUID, now time.Time) bool {
+	partitions := int32(1)
+	if e := b.Get(id); e != nil {
+		partitions = e.Partitions()
+	}
+	// After an error the records may still be there. The topic keeps its id, and the log store reports the fault.
+	if dirs, err := b.logs.Locate(name, id, partitions); err == nil && len(dirs) == 0 {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	it := b.items[id]
+	if it != nil {
+		it.reservedUntil = now.Add(limits.TrashReservation)
+	}
+	return it == nil || !it.purging
+}
+
+// Remove forgets an entry whose topic is served again or purged, and so answers its requests.
+func (b *Bin) Remove(id meta.UUID) error {
+	if err := b.dir.remove(id, append([]string{entrySuffix, purgingSuffix}, requestSuffixes...)...); err != nil {
+		return err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.items, id)
+	return nil
+}
+
+// Purge destroys an entry; deleteRecords deletes its partitions. The entry is marked first, so that a crash or
+// an error cannot leave a topic that is restored with some partitions missing.
+func (b *Bin) Purge(id meta.UUID, now time.Time, deleteRecords func() error) error {
+	if err := b.markPurging(id, now); err != nil {
+		return err
+	}
+	// A rename needs no free space, and a full disk is one reason for a purge.
+	if err := b.dir.FS.Rename(b.dir.file(id, entrySuffix), b.dir.file(id, purgingSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := b.dir.sync(); err != nil {
+		return err
+	}
+	if err := deleteRecords(); err != nil {
+		return err
+	}
+	return b.Remove(id)
+}
+
+func (b *Bin) markPurging(id meta.UUID, now time.Time) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch it := b.items[id]; {
+	case it == nil:
+		return fmt.Errorf("topic id %s is not in the trash", id)
+	case !it.purging && now.Before(it.reservedUntil):
+		return ErrReserved
+	default:
+		it.purging = true
+		return nil
+	}
+}

@@ -1,0 +1,100 @@
+//go:build compat
+
+package compat
+
+import (
+	"context"
+	"net"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
+)
+
+// broker is a process that serves the directory "data" below dir.
+type broker struct {
+	t           *testing.T
+	ctx         context.Context
+	command     *exec.Cmd
+	log         process.Tail
+	plain, sasl string
+	admin       *kadm.Client
+}
+
+func startBroker(t *testing.T, binary, dir string, flags ...string) *broker {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	t.Cleanup(cancel)
+	b := &broker{t: t, ctx: ctx, plain: value(process.FreeAddress())(t), sasl: value(process.FreeAddress())(t)}
+	b.command = exec.Command(binary, "broker")
+	for _, setting := range []string{
+		"log.dirs=data", "http.address=", "listeners=PLAINTEXT://" + b.plain + ",SASL_PLAINTEXT://" + b.sasl,
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+		"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2", "group.initial.rebalance.delay.ms=0",
+		// The test data ages, and nothing in it may expire.
+		"log.retention.ms=-1", "offsets.retention.minutes=100000000", "topic.trash.retention.ms=-1", "log.cleaner.backoff.ms=50",
+	} {
+		b.command.Args = append(b.command.Args, "--override", setting)
+	}
+	b.command.Args = append(b.command.Args, flags...)
+	b.command.Dir, b.command.Stderr = dir, &b.log
+	b.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	testutil.Must(t, b.command.Start())
+	t.Cleanup(func() {
+		if b.command.ProcessState == nil {
+			b.stop(syscall.SIGKILL)
+		}
+		if t.Failed() {
+			t.Logf("the broker's log:\n%s", &b.log)
+		}
+	})
+	testutil.Eventually(t, func() error {
+		conn, err := net.Dial("tcp", b.plain)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
+	b.admin = kadm.NewClient(b.client())
+	return b
+}
+
+func (b *broker) stop(signal syscall.Signal) {
+	b.t.Helper()
+	testutil.Must(b.t, b.command.Process.Signal(signal))
+	if err := b.command.Wait(); err != nil && signal != syscall.SIGKILL {
+		b.t.Errorf("the broker stopped with %v", err)
+	}
+}
+
+// trash runs kaas trash on the broker's directory.
+func (b *broker) trash(arguments ...string) string {
+	b.t.Helper()
+	return run(b.t, b.command.Dir, b.command.Path, append([]string{"trash", "--override", "log.dirs=data"}, arguments...)...)
+}
+
+func (b *broker) client(options ...kgo.Opt) *kgo.Client {
+	b.t.Helper()
+	defaults := []kgo.Opt{
+		kgo.SeedBrokers(b.plain), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10 * time.Millisecond),
+		kgo.FetchMaxWait(50 * time.Millisecond), kgo.ProducerLinger(0), kgo.WithContext(b.ctx),
+	}
+	client := value(kgo.NewClient(append(defaults, options...)...))(b.t)
+	b.t.Cleanup(client.Close)
+	return client
+}
+
+// value turns a call's error into a failure: value(f())(t).
+func value[T any](v T, err error) func(*testing.T) T {
+	return func(t *testing.T) T {
+		t.Helper()
+		testutil.Must(t, err)
+		return v
+	}
+}

@@ -1,0 +1,89 @@
+//go:build compat && kubernetes
+
+package compat
+
+import (
+	"encoding/base64"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"kaas/internal/testkit/kubeenv"
+	"kaas/internal/testkit/testutil"
+)
+
+// newInstallation starts an API server with the namespace of the stored clusters.
+func newInstallation(t *testing.T, binary string) *move {
+	env := value(kubeenv.Start(kubeenv.Options{}))(t)
+	t.Cleanup(env.Stop)
+	value(env.Kubectl(t.Context(), "create", "namespace", storedNamespace))(t)
+	accounts := value(env.InstallRBAC(t.Context(), storedNamespace, ""))(t)
+	return &move{t: t, env: env, binary: binary, dir: t.TempDir(), namespace: storedNamespace, accounts: accounts}
+}
+
+// writeCluster fills a cluster of two brokers, and leaves them running.
+func (m *move) writeCluster() []*broker {
+	t := m.t
+	testutil.Must(t, m.env.Apply(t.Context(), m.namespace, manifests+"---\n"+removedManifest+"---\n"+appManifest))
+	brokers := startBrokers(t, m.binary, m.dir, m.flags(m.accounts.Broker)...)
+	b := brokers[0]
+	awaitTopics(b, 4)
+	b.writeRemoved(func() { value(m.env.Kubectl(t.Context(), "delete", "-n", m.namespace, "kafkatopic", "removed"))(t) })
+	b.writeEverything()
+	encoded := value(m.env.Kubectl(t.Context(), "get", "-n", m.namespace, "secret", "app", "-o", "jsonpath={.data.password}"))(t)
+	m.password = string(value(base64.StdEncoding.DecodeString(encoded))(t))
+	testutil.Eventually(t, func() error { return b.login(m.password) })
+	m.want = b.contents()
+	return brokers
+}
+
+func TestWriteReleasedCluster(t *testing.T) {
+	if *release == "" {
+		t.Skip("make compat-release runs it")
+	}
+	_, binary := checkout(t, *release)
+	for name, signal := range map[string]syscall.Signal{"cluster-stopped": syscall.SIGTERM, "cluster-killed": syscall.SIGKILL} {
+		t.Run(name, func(t *testing.T) {
+			stored := value(filepath.Abs(filepath.Join("testdata", *release, name)))(t)
+			m := newInstallation(t, binary)
+			m.startOperator()
+			for _, b := range m.writeCluster() {
+				b.stop(signal)
+			}
+			if signal == syscall.SIGTERM {
+				run(t, m.dir, binary, "backup", "backup", "--override", "log.dirs=data")
+			}
+			testutil.Must(t, os.WriteFile(filepath.Join(m.dir, "password"), []byte(m.password), 0o600))
+			pack(t, m.dir, stored, m.want)
+		})
+	}
+}
+
+// TestUpgrade replaces the operator and then one broker after the other, as helm upgrade does.
+func TestUpgrade(t *testing.T) {
+	for _, commit := range laterReleases(t) {
+		t.Run(commit, func(t *testing.T) {
+			_, released := checkout(t, commit)
+			m := newInstallation(t, released)
+			m.startOperator()
+			brokers := m.writeCluster()
+
+			m.binary = program(t, "KAAS_BIN")
+			m.stopOperator()
+			m.startOperator()
+			for _, node := range []int{1, 0} {
+				brokers[node].stop(syscall.SIGTERM)
+				brokers[node] = startNode(t, m.binary, m.dir, node, m.flags(m.accounts.Broker)...)
+				awaitAddresses(t, brokers)
+				brokers[node].awaitLines(m.want)
+				brokers[node].mustHold(m.want)
+			}
+			b := brokers[0]
+			b.checkLogin()
+			testutil.Must(t, b.login(m.password))
+			b.checkTransactions()
+			b.checkRemoved()
+		})
+	}
+}

@@ -1,0 +1,79 @@
+//go:build compat
+
+package compat
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
+)
+
+// storedNamespace is the namespace of the stored clusters.
+const storedNamespace = "kafka"
+
+// startBrokers starts the two brokers of a cluster on one volume.
+func startBrokers(t *testing.T, binary, dir string, flags ...string) []*broker {
+	brokers := []*broker{startNode(t, binary, dir, 0, flags...), startNode(t, binary, dir, 1, flags...)}
+	awaitAddresses(t, brokers)
+	return brokers
+}
+
+// awaitAddresses waits until every broker announces the current addresses of all.
+func awaitAddresses(t *testing.T, brokers []*broker) {
+	for _, asked := range brokers {
+		seed := asked.client().SeedBrokers()[0]
+		testutil.Await(t, "the brokers know each other", func() bool {
+			response, err := kmsg.NewPtrMetadataRequest().RequestWith(asked.ctx, seed)
+			return err == nil && len(response.Brokers) == len(brokers) && !slices.ContainsFunc(response.Brokers, func(b kmsg.MetadataResponseBroker) bool {
+				return fmt.Sprint(b.Host, ":", b.Port) != brokers[b.NodeID].plain
+			})
+		})
+	}
+}
+
+// startNode turns balancing off, because a group is in no list while its coordinator moves.
+func startNode(t *testing.T, binary, dir string, node int, flags ...string) *broker {
+	return startBroker(t, binary, dir, append([]string{"--override", fmt.Sprint("node.id=", node), "--override", "auto.leader.rebalance.enable=false"}, flags...)...)
+}
+
+func storedPassword(t *testing.T, dir string) string {
+	return string(value(os.ReadFile(filepath.Join(dir, "password")))(t))
+}
+
+// TestReleasedVolumeOpensWhole has no API server, so the brokers know only what the volume says.
+func TestReleasedVolumeOpensWhole(t *testing.T) {
+	binary := program(t, "KAAS_BIN")
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+	testutil.Must(t, os.WriteFile(kubeconfig, []byte(`{current-context: c, contexts: [{name: c, context: {cluster: c}}],
+  clusters: [{name: c, cluster: {server: "https://`+value(process.FreeAddress())(t)+`"}}]}`), 0o600))
+	for _, commit := range laterReleases(t) {
+		for _, archive := range []string{"cluster-stopped", "cluster-killed"} {
+			t.Run(commit+"/"+archive, func(t *testing.T) {
+				dir, want := unpack(t, commit, archive), storedContents(t, commit, archive)
+				for range 2 { // what the first start has written must open, too
+					brokers := startBrokers(t, binary, dir, "--kubeconfig", kubeconfig, "--namespace", storedNamespace)
+					b := brokers[0]
+					b.awaitLines(want)
+					b.mustHold(want)
+					b.checkLogin()
+					testutil.Must(t, b.login(storedPassword(t, dir)))
+					if list := b.trash("list"); !strings.Contains(list, "removed") {
+						t.Errorf("the trash has lost its topic:\n%s", list)
+					}
+					for _, b := range brokers {
+						b.stop(syscall.SIGKILL)
+					}
+				}
+			})
+		}
+	}
+}

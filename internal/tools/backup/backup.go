@@ -1,0 +1,283 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/meta"
+)
+
+// Options configure Take, Restore and Verify.
+type Options struct {
+	Dir     string   // of the backup
+	LogDirs []string // log.dirs
+	// BytesPerSecond limits the copying; 0 means no limit.
+	BytesPerSecond int64
+	// Progress gets lines of progress and warnings.
+	Progress io.Writer
+	// Full makes Take copy everything again.
+	Full bool
+	// NodeID is the node.id that Restore writes. A standalone broker's own id takes its place
+	// unless ForceNodeID is set.
+	NodeID      int32
+	ForceNodeID bool
+
+	fs        vfs.FS // for writing; tests inject faults
+	retryTime time.Duration
+}
+
+// Summary describes a backup.
+type Summary struct {
+	Number                 int64
+	Began                  time.Time
+	ClusterID              string
+	NodeID                 int32 // that Restore has written
+	Partitions             int
+	SizeBytes, CopiedBytes int64
+}
+
+func (o *Options) setDefaults() {
+	o.fs, o.retryTime = cmp.Or(o.fs, vfs.OS), cmp.Or(o.retryTime, limits.BackupRetryTime)
+	o.Progress = cmp.Or(o.Progress, io.Discard)
+}
+
+func summarize(s *store, m *manifest, copied *meter) Summary {
+	return Summary{Number: m.Number, Began: m.Began, ClusterID: s.ClusterID, Partitions: len(m.Partitions), SizeBytes: m.sizeBytes(), CopiedBytes: copied.copied()}
+}
+
+// checkApart refuses a backup directory inside a log directory, and the other way round.
+func (o *Options) checkApart() error {
+	inside := func(a, b string) bool {
+		relative, err := filepath.Rel(resolve(a), resolve(b))
+		return err == nil && filepath.IsLocal(relative)
+	}
+	for _, dir := range o.LogDirs {
+		if inside(dir, o.Dir) || inside(o.Dir, dir) {
+			return fmt.Errorf("the backup directory %s and the log directory %s must not contain each other", o.Dir, dir)
+		}
+	}
+	return nil
+}
+
+// resolve makes a path absolute and follows the symbolic links in the part of it that exists.
+func resolve(path string) string {
+	if full, err := filepath.Abs(path); err == nil {
+		path = full
+	}
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(resolve(parent), filepath.Base(path))
+	}
+	return path
+}
+
+// logKey identifies a log across moves and the trash.
+type logKey struct {
+	topicID meta.UUID
+	index   int32
+}
+
+// taker is one run of Take.
+type taker struct {
+	Options
+	source source
+	store  *store
+	meter  *meter
+	logger *slog.Logger
+	known  map[logKey]map[int64]segment
+	logs   map[string]*partitionLog // by the name of the restored directory
+}
+
+// Take brings the backup in o.Dir up to date. After an error, the backup before it is unchanged.
+func Take(ctx context.Context, o Options) (_ Summary, err error) {
+	o.setDefaults()
+	if err := o.checkApart(); err != nil {
+		return Summary{}, err
+	}
+	t := &taker{Options: o, meter: newMeter(o), known: map[logKey]map[int64]segment{}}
+	t.logger = slog.New(slog.NewTextHandler(o.Progress, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	if t.source, err = openSource(o.LogDirs, t.logger); err != nil {
+		return Summary{}, err
+	}
+	defer func() { err = errors.Join(err, t.source.close()) }()
+	if t.store, err = openStore(o.fs, o.Dir, t.source.clusterID()); err != nil {
+		return Summary{}, err
+	}
+	defer func() { err = errors.Join(err, t.store.close()) }()
+	if err := makePrivateDir(t.store.path(chunksName)); err != nil {
+		return Summary{}, err
+	}
+	m := &manifest{Number: 1, Began: time.Now().UTC()}
+	if previous := t.store.manifest; previous != nil {
+		m.Number = previous.Number + 1
+		if err := t.store.sweep(t.store.ID); err != nil { // what a killed backup has left
+			return Summary{}, err
+		}
+		t.remember(previous)
+	}
+	if err := t.take(ctx, m); err != nil {
+		return Summary{}, errors.Join(err, t.store.sweep(t.store.run))
+	}
+	if err := t.store.sweep(t.store.ID); err != nil {
+		t.logger.Warn("the backup is complete, but superseded chunks remain", "error", err)
+	}
+	return summarize(t.store, m, t.meter), nil
+}
+
+func (t *taker) remember(previous *manifest) {
+	for _, p := range previous.Partitions {
+		segments := map[int64]segment{}
+		for _, g := range p.Segments {
+			if !t.Full && t.store.has(g) {
+				segments[g.Base] = g
+			}
+		}
+		t.known[logKey{p.TopicID, p.Index}] = segments
+	}
+}
+
+func (t *taker) take(ctx context.Context, m *manifest) error {
+	defer t.follow(nil)
+	if err := t.copyAhead(ctx); err != nil {
+		return err
+	}
+	cutCtx, cancel := context.WithTimeoutCause(ctx, limits.BackupCutTime, fmt.Errorf(
+		"found no consistent cut in %v, because transactions ended or partitions changed all the time; try again under less load", limits.BackupCutTime))
+	defer cancel()
+	if err := t.retry(cutCtx, func() error { return t.cut(cutCtx, m) }); err != nil {
+		return err
+	}
+	if err := cmp.Or(t.checkNotOlder(), t.checkStarts()); err != nil {
+		return err
+	}
+	err := each(t.sortedLogs(), limits.BackupCopiers, func(l *partitionLog) error {
+		for _, g := range l.segments {
+			if err := g.copyRead(ctx, t.store, t.meter); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, l := range t.sortedLogs() {
+		m.Partitions = append(m.Partitions, l.describe())
+		for _, s := range l.swaps {
+			if s.Stray != nil {
+				t.logger.Warn("a stray swap file is left out; the broker's next start sets it aside", "file", s.File, "reason", s.Stray)
+			}
+		}
+	}
+	return t.store.commit(m)
+}
+
+func (t *taker) sortedLogs() []*partitionLog {
+	return slices.SortedFunc(maps.Values(t.logs), func(a, b *partitionLog) int { return cmp.Compare(a.name, b.name) })
+}
+
+// retry repeats an attempt until it has failed with the same transient error for retryTime.
+func (t *taker) retry(ctx context.Context, attempt func() error) error {
+	since := map[string]time.Time{}
+	for {
+		err := attempt()
+		if !isTransient(err) {
+			return err
+		}
+		if first, ok := since[err.Error()]; !ok {
+			since[err.Error()] = time.Now()
+		} else if time.Since(first) > t.retryTime {
+			return err
+		}
+		if ended := pause(ctx, limits.BackupRetryPause); ended != nil {
+			return fmt.Errorf("%w (last attempt: %v)", ended, err)
+		}
+	}
+}
+
+// follow makes places the partitions that are read. Those that have not moved keep their open files.
+func (t *taker) follow(places map[string]place) {
+	before := t.logs
+	t.logs = make(map[string]*partitionLog, len(places))
+	for name, l := range before {
+		if p, ok := places[name]; ok && p.location == l.location {
+			l.markers, t.logs[name] = p.markers, l
+		} else {
+			l.unpin()
+			t.known[logKey{l.topicID, l.index}] = l.known
+		}
+	}
+	for name, p := range places {
+		if t.logs[name] == nil {
+			t.logs[name] = &partitionLog{place: p, known: map[int64]segment{}}
+			maps.Copy(t.logs[name].known, t.known[logKey{p.topicID, p.index}])
+		}
+	}
+}
+
+func (t *taker) locate(ctx context.Context) error {
+	places, err := t.source.locate(ctx)
+	if err == nil {
+		t.follow(places)
+	}
+	return err
+}
+
+// copyAhead does the bulk of the work, in no particular order.
+func (t *taker) copyAhead(ctx context.Context) error {
+	for range limits.BackupPasses {
+		if err := t.retry(ctx, func() error { return t.locate(ctx) }); err != nil {
+			return err
+		}
+		var skipped atomic.Bool
+		before := t.meter.copied()
+		err := each(t.sortedLogs(), limits.BackupCopiers, func(l *partitionLog) error {
+			err := l.copyAhead(ctx, t.store, t.meter)
+			if isTransient(err) {
+				skipped.Store(true)
+				return nil
+			}
+			return err
+		})
+		if err != nil || !skipped.Load() && t.meter.copied()-before < limits.BackupSmallPassBytes {
+			return err
+		}
+	}
+	return nil
+}
+
+// cut fixes the ends of all logs and reads the resources. It counts only if no partition has
+// appeared, gone or changed its holder meanwhile.
+func (t *taker) cut(ctx context.Context, m *manifest) error {
+	if err := t.locate(ctx); err != nil {
+		return err
+	}
+	if err := newCut(t.logs).find(ctx); err != nil {
+		return err
+	}
+	if err := t.source.readResources(ctx, m); err != nil {
+		return whileReading(err)
+	}
+	after, err := t.source.locate(ctx)
+	if err != nil {
+		return err
+	}
+	if !maps.EqualFunc(t.logs, after, func(l *partitionLog, p place) bool { return l.location == p.location }) {
+		return transient{fmt.Errorf("partitions were created, deleted or moved at %s", time.Now().Format(time.StampMicro))}
+	}
+	t.follow(after)
+	return nil
+}

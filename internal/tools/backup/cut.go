@@ -1,0 +1,212 @@
+package backup
+
+import (
+	"context"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/codec/batch"
+	"kaas/internal/base/limits"
+	"kaas/logstore/layout"
+)
+
+const (
+	offsetsTopic      = "__consumer_offsets"
+	transactionsTopic = "__transaction_state"
+)
+
+// cut finds log ends that a crash of all brokers could have left. The logs are read one after the
+// other while they grow, so it reads again each log that a later record depends on:
+//
+//   - An offset commit depends on the records of its partition.
+//   - A transaction's Prepare record depends on its records, and its Complete record on its markers.
+//   - Those records and markers depend on the transaction log, which is therefore read last.
+type cut struct {
+	readers      int
+	transactions []*partitionLog
+	offsets      []*partitionLog
+	data         []*partitionLog
+	byName       map[string]*partitionLog
+
+	mu sync.Mutex
+	// +checklocks:mu
+	stale map[*partitionLog]bool
+	// +checklocks:mu
+	prepared map[string][]string // by record key: the partitions of a transaction that is being completed
+}
+
+func newCut(logs map[string]*partitionLog) *cut {
+	c := &cut{readers: 1, byName: logs, stale: map[*partitionLog]bool{}, prepared: map[string][]string{}}
+	for name, l := range logs {
+		switch topic, _, _ := layout.ParsePartitionDir(name); topic {
+		case transactionsTopic:
+			c.transactions = append(c.transactions, l)
+		case offsetsTopic:
+			c.offsets = append(c.offsets, l)
+		default:
+			c.data = append(c.data, l)
+		}
+		if !l.volume.Local {
+			c.readers = limits.BackupNetworkReaders
+		}
+	}
+	return c
+}
+
+// find returns after a round in which no transaction has ended.
+func (c *cut) find(ctx context.Context) error {
+	for _, logs := range [][]*partitionLog{c.transactions, c.offsets, c.data} {
+		if err := c.read(ctx, logs, nil); err != nil {
+			return err
+		}
+	}
+	for {
+		if err := c.read(ctx, c.transactions, c.seeTransaction); err != nil {
+			return err
+		}
+		if c.settled() {
+			return nil
+		}
+		if err := c.read(ctx, c.takeStale(c.offsets), c.seeOffset); err != nil {
+			return err
+		}
+		if err := c.read(ctx, c.takeStale(c.data), nil); err != nil {
+			return err
+		}
+	}
+}
+
+// read brings logs up to date and passes their new records to see.
+func (c *cut) read(ctx context.Context, logs []*partitionLog, see func(*batch.Record)) error {
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	return each(logs, c.readers, func(l *partitionLog) error {
+		var seeBatch func(batch.View)
+		if seen := l.end(); see != nil {
+			seeBatch = func(v batch.View) {
+				if v.LastOffset() >= seen {
+					c.seeBatch(v, seen, see)
+					seen = v.LastOffset() + 1
+				}
+			}
+		}
+		err := l.catchUp(ctx, seeBatch)
+		for retries := 0; retries < 3 && isTransient(err); retries++ { // cheaper than a new cut
+			err = l.catchUp(ctx, seeBatch)
+		}
+		return err
+	})
+}
+
+func (c *cut) seeBatch(v batch.View, expected int64, see func(*batch.Record)) {
+	if v.BaseOffset() != expected || v.RecordCount() != v.LastOffsetDelta()+1 { // compaction was faster
+		c.markAll(true)
+	}
+	if v.IsControl() {
+		return
+	}
+	records, err := v.Records(limits.BackupFileBytes)
+	if err == nil {
+		for records.Next() {
+			see(records.Record())
+		}
+		err = records.Err()
+		records.Close()
+	}
+	if err != nil {
+		c.markAll(true)
+	}
+}
+
+func (c *cut) seeTransaction(r *batch.Record) {
+	if r.Value == nil {
+		return
+	}
+	value := kmsg.NewTxnMetadataValue()
+	if value.ReadFrom(r.Value) != nil {
+		c.markAll(true)
+		return
+	}
+	var names []string
+	switch value.State {
+	case kmsg.TransactionStatePrepareCommit, kmsg.TransactionStatePrepareAbort:
+		names = []string{}
+		for _, t := range value.Topics {
+			for _, p := range t.Partitions {
+				names = append(names, layout.PartitionDir(t.Topic, p))
+			}
+		}
+		c.swapPrepared(string(r.Key), names)
+	case kmsg.TransactionStateCompleteCommit, kmsg.TransactionStateCompleteAbort:
+		if names = c.swapPrepared(string(r.Key), nil); names == nil { // prepared before the cut began
+			c.markAll(false)
+		}
+	}
+	c.mark(names...)
+}
+
+func (c *cut) seeOffset(r *batch.Record) {
+	var key kmsg.OffsetCommitKey
+	if key.ReadFrom(r.Key) == nil && (key.Version == 0 || key.Version == 1) { // other versions are group state
+		if key.Topic != offsetsTopic && key.Topic != transactionsTopic {
+			c.mark(layout.PartitionDir(key.Topic, key.Partition))
+		}
+	}
+}
+
+func (c *cut) swapPrepared(key string, names []string) (before []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before, c.prepared[key] = c.prepared[key], names
+	return before
+}
+
+// mark notes logs that must be read again. A partition that is not known here is new, and makes
+// the caller start another cut.
+func (c *cut) mark(names ...string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, name := range names {
+		if l := c.byName[name]; l != nil {
+			c.stale[l] = true
+		}
+	}
+}
+
+// markAll is for a record whose partitions are unknown. missed says that records were not seen.
+func (c *cut) markAll(missed bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if missed {
+		clear(c.prepared)
+	}
+	for _, logs := range [][]*partitionLog{c.offsets, c.data} {
+		for _, l := range logs {
+			c.stale[l] = true
+		}
+	}
+}
+
+func (c *cut) settled() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range c.transactions { // they have just been read
+		delete(c.stale, l)
+	}
+	return len(c.stale) == 0
+}
+
+// takeStale returns the logs among these that must be read again.
+func (c *cut) takeStale(logs []*partitionLog) (stale []*partitionLog) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range logs {
+		if c.stale[l] {
+			stale = append(stale, l)
+			delete(c.stale, l)
+		}
+	}
+	return stale
+}

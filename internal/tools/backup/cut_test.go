@@ -1,0 +1,57 @@
+package backup
+
+import (
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
+)
+
+// While the last log is opened, a transaction ends that has written to the logs read before it.
+func TestCutReadsAgainWhatATransactionDependsOn(t *testing.T) {
+	const transactions, offsets = transactionsTopic + "-0", offsetsTopic + "-0"
+	for name, ending := range map[string]kmsg.TxnMetadataValue{
+		"its records, and those that its offsets name": {State: kmsg.TransactionStatePrepareCommit, Topics: []kmsg.TxnMetadataValueTopic{
+			{Topic: offsetsTopic, Partitions: []int32{0}}, {Topic: "out", Partitions: []int32{0}}}},
+		"the markers of an earlier decision": {State: kmsg.TransactionStateCompleteCommit},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			for _, name := range []string{transactions, offsets, "in-0", "out-0"} {
+				f.append(name, 0, nil)
+			}
+			ended := false
+			hook := &vfs.Faulty{FS: vfs.OS, Before: func(op vfs.Op) error {
+				if !ended && strings.HasPrefix(op.Name, filepath.Join(f.data, "orders-0")) {
+					ended = true
+					f.append("in-0", 0, batches(0, 1))
+					f.append("out-0", 0, batches(0, 1))
+					f.append(offsets, 0, oneBatch(0, (&kmsg.OffsetCommitKey{Version: 1, Group: "g", Topic: "in"}).AppendTo(nil), []byte{}))
+					f.append(transactions, 0, oneBatch(0, []byte("id"), ending.AppendTo(nil)))
+				}
+				return nil
+			}}
+			places, _, err := scanLogDir(f.data, 0, slog.New(slog.DiscardHandler))
+			testutil.Must(t, err)
+			logs := map[string]*partitionLog{}
+			for _, p := range places {
+				p.volume.FS = hook
+				logs[p.name] = &partitionLog{place: p, known: map[int64]segment{}}
+				defer logs[p.name].unpin()
+			}
+			c := newCut(logs)
+			c.data = []*partitionLog{logs["in-0"], logs["out-0"], logs["orders-0"]}
+			testutil.Must(t, c.find(t.Context()))
+			for _, name := range []string{transactions, offsets, "in-0", "out-0"} {
+				if logs[name].end() != 1 {
+					t.Errorf("%s ends at %d, want 1", name, logs[name].end())
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,125 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/internal/tools/clientconfig"
+)
+
+// refusal is a Kafka error code with the item that it is about and what to do.
+type refusal struct {
+	text string
+	code *kerr.Error
+}
+
+func (r *refusal) Error() string { return r.text }
+func (r *refusal) Unwrap() error { return r.code }
+
+// failure names the item of an error, and returns nil for none. message is the broker's own text.
+func failure(kind, name string, err error, message string) error {
+	if err == nil {
+		return nil
+	}
+	item := strings.TrimSpace(kind + " " + name)
+	code, ok := errors.AsType[*kerr.Error](err)
+	if !ok {
+		return fmt.Errorf("%s: %w", item, err)
+	}
+	text := fmt.Sprintf("%s: %s (%s)", item, strings.TrimRight(cmp.Or(message, code.Description), ". "), code.Message)
+	if remedy := remedyFor(code, message); remedy != "" {
+		text += "; " + remedy
+	}
+	return &refusal{text, code}
+}
+
+// devModeMessage is how a kaas broker in dev mode refuses a change.
+const devModeMessage = "broker is not running in cluster mode"
+
+func remedyFor(code *kerr.Error, message string) string {
+	if strings.Contains(message, devModeMessage) {
+		return "the broker runs in dev mode, which stores no settings and creates topics on first use; start it without --dev for this command"
+	}
+	switch code {
+	case kerr.CorruptMessage:
+		return "if the broker's data is damaged, see kaas doctor"
+	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID:
+		return "see kaas topics list, or create it with kaas topics create"
+	case kerr.GroupIDNotFound:
+		return "see kaas groups list"
+	case kerr.NonEmptyGroup:
+		return "stop its consumers first"
+	case kerr.MessageTooLarge, kerr.RecordListTooLarge:
+		return "raise max.message.bytes with kaas topics alter"
+	case kerr.SecurityDisabled:
+		return "set authorizer.class.name on the broker"
+	}
+	if strings.HasSuffix(code.Message, "_AUTHORIZATION_FAILED") {
+		return "log in as another user with --command-config, or have an ACL added with kaas acls create"
+	}
+	return ""
+}
+
+// explain adds the cause or the remedy to an error that has neither.
+func (s *Session) explain(err error) error {
+	if _, explained := errors.AsType[*refusal](err); err == nil || explained {
+		return err
+	}
+	if _, ok := errors.AsType[*kerr.Error](err); ok {
+		return failure("request refused", "", err, "")
+	}
+	_, network := errors.AsType[net.Error](err) // deadlines too
+	_, sharded := errors.AsType[*kadm.ShardErrors](err)
+	if last := s.connections.failure.Load(); last != nil && (network || sharded) {
+		return fmt.Errorf("%w; cannot connect to broker %s (%v); check that it runs, and its advertised.listeners", err, last.address, last.err)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%w; no answer within %v: check the cluster, or raise --timeout", err, s.Timeout)
+	}
+	return err
+}
+
+// connectionProblem says why the first request failed, and what to do.
+func (s *Session) connectionProblem(err error) string {
+	mismatch := fmt.Sprintf("check that it is a Kafka listener with security.protocol=%s, or set another in --command-config", s.protocol)
+	code, _ := errors.AsType[*kerr.Error](err)
+	operation, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case errors.Is(err, context.Canceled):
+		return "interrupted"
+	case errors.Is(err, clientconfig.ErrToken):
+		return err.Error()
+	case code == kerr.SaslAuthenticationFailed:
+		return "the login was refused (SASL_AUTHENTICATION_FAILED); check sasl.mechanism and the credentials in --command-config"
+	case code == kerr.UnsupportedSaslMechanism:
+		return "the listener does not offer this sasl.mechanism (UNSUPPORTED_SASL_MECHANISM); choose another in --command-config"
+	case code != nil:
+		return code.Message + "; " + mismatch
+	case isA[x509.HostnameError](err):
+		return err.Error() + "; connect by a name that the broker's certificate has"
+	case isA[*tls.CertificateVerificationError](err), isA[x509.UnknownAuthorityError](err):
+		return err.Error() + "; check ssl.truststore.location in --command-config"
+	case operation != nil && operation.Op == "remote error":
+		return err.Error() + "; check ssl.keystore.location and ssl.enabled.protocols in --command-config"
+	case operation != nil && operation.Op == "dial":
+		return operation.Err.Error() + "; start the broker, or name another with --bootstrap"
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return "no answer; " + mismatch
+	}
+	return "the broker closed the connection or sent an unexpected answer; " + mismatch + " (" + err.Error() + ")"
+}
+
+func isA[T error](err error) bool {
+	_, ok := errors.AsType[T](err)
+	return ok
+}

@@ -1,0 +1,87 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/base/limits"
+)
+
+// This file applies the producer's and consumer's keys of --command-config. A flag wins over a key.
+
+// applyConsumerKeys completes the options, and returns those for franz-go.
+func (c *consumer) applyConsumerKeys(ctx context.Context) ([]kgo.Opt, error) {
+	s := c.session
+	file, err := s.config.Consumer()
+	if err != nil {
+		return nil, err
+	}
+	s.warn(file.Warnings)
+	if c.noCommit = file.NoCommit; !c.ReadCommittedGiven {
+		c.ReadCommitted = c.ReadCommitted || file.ReadCommitted
+	}
+	if len(c.Partitions) == 0 {
+		c.Group = cmp.Or(c.Group, file.Group)
+	} else if file.Group != "" {
+		s.notice("group.id is ignored with --partition")
+	}
+	switch {
+	case c.Offset != nil || c.Time != nil:
+	case file.FromStart:
+		c.Offset = new(int64(0))
+	case file.Back != nil:
+		c.Time = new(time.UnixMilli(max(time.Now().Add(-*file.Back).UnixMilli(), 0)))
+	case file.NeedsOffsets:
+		err = c.requireCommitted(ctx)
+	}
+	if c.Group != "" {
+		return append(file.Options, file.GroupOptions...), err
+	}
+	return file.Options, err
+}
+
+// requireCommitted fails if a partition has no committed offset to start from.
+func (c *consumer) requireCommitted(ctx context.Context) error {
+	const remedy = "auto.offset.reset is none; say where to start with --from-beginning, --offset or --from-time"
+	if c.Group == "" {
+		return errors.New("there is no group, and " + remedy)
+	}
+	committed, err := c.session.committed(ctx, c.Group)
+	if err != nil {
+		return err
+	}
+	starts, ends, err := c.session.bounds(ctx, c.Topic, false)
+	if err != nil {
+		return err
+	}
+	for partition := range int32(len(starts)) {
+		if at, ok := committed[c.Topic][partition]; !ok || at < starts[partition] || at > ends[partition] {
+			return fmt.Errorf("group %s has no valid offset for partition %d, and %s", c.Group, partition, remedy)
+		}
+	}
+	return nil
+}
+
+// applyProducerKeys completes the options, and returns those for franz-go.
+func (s *Session) applyProducerKeys(p *producer) ([]kgo.Opt, error) {
+	file, err := s.config.Producer()
+	if err != nil {
+		return nil, err
+	}
+	s.warn(file.Warnings)
+	if !p.CompressionGiven {
+		p.Compression = cmp.Or(file.Compression, p.Compression)
+	}
+	if p.MaxMessageBytes == 0 {
+		p.maxBytes = min(p.maxBytes, cmp.Or(file.MaxBytes, limits.ClientBatchBytes))
+	}
+	if file.Partitioner != nil && p.Partition == nil {
+		return append(file.Options, kgo.RecordPartitioner(file.Partitioner)), nil
+	}
+	return file.Options, nil
+}

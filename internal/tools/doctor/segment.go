@@ -1,0 +1,286 @@
+package doctor
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"kaas/codec/batch"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/logscan"
+	"kaas/internal/base/vfs"
+	"kaas/logstore/journal"
+	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
+)
+
+// segmentCheck is what the check has found in one segment.
+type segmentCheck struct {
+	base, next int64 // next is -1 for the active segment
+	name       string
+	// source is the .damaged file whose batches replace this placeholder, or "".
+	source    string
+	swapping  bool // a compaction is renaming its files
+	sizeBytes int64
+	end       int64
+	holes     []*hole
+	findings  int
+
+	rewrite, reindex, rebuildAborted bool
+}
+
+// hole is a range of offsets that damage has taken from a segment.
+type hole struct {
+	from, to int64
+	markers  map[int64][]byte // by offset: the transaction markers that were lost in it
+}
+
+// segmentReader reads a log with the journal's batches in their places.
+type segmentReader struct {
+	run  *run
+	file vfs.File
+	runs []journal.Run
+}
+
+func (r *segmentReader) ReadAt(p []byte, at int64) (int, error) {
+	if err := r.run.ctx.Err(); err != nil {
+		return 0, err
+	}
+	n, err := r.file.ReadAt(p, at)
+	r.run.progress.readBytes.Add(int64(n))
+	if len(r.runs) == 0 || err != nil && err != io.EOF {
+		return n, err
+	}
+	clear(p[n:])
+	for _, run := range r.runs {
+		if from := max(at, run.Position); from < at+int64(len(p)) && from < run.Position+int64(len(run.Bytes)) {
+			copy(p[from-at:], run.Bytes[from-run.Position:])
+		}
+	}
+	return len(p), nil
+}
+
+// open opens the bytes of a segment and sets their size.
+func (c *partitionCheck) open(g *segmentCheck) (*segmentReader, error) {
+	name := g.name
+	if g.source != "" {
+		name = g.source
+	}
+	f, err := c.fs.OpenFile(name, vfs.ReadOnly)
+	if err != nil {
+		return nil, err
+	}
+	_ = unix.Fadvise(f.FD(), 0, 0, unix.FADV_SEQUENTIAL) // only advice
+	r := &segmentReader{run: c.run, file: f}
+	if g.sizeBytes, err = f.Size(); err == nil && g.name == c.file(g.base, layout.LogSuffix) && g.source == "" && c.has(g.base, layout.LengthSuffix) {
+		var l recovery.Length
+		l, err = recovery.ReadLength(c.fs, c.path, g.base, g.next)
+		g.sizeBytes, c.linkedBelow = min(g.sizeBytes, l.SizeBytes), max(c.linkedBelow, l.EndOffset)
+		return r, closeOnError(f, err)
+	}
+	for _, run := range c.journaled {
+		// A segment with sums was synced, and compaction may have replaced it since the journal was read.
+		if run.BaseOffset == g.base && run.Position <= g.sizeBytes && g.source == "" && !c.has(g.base, layout.SumsSuffix) {
+			r.runs, g.sizeBytes = append(r.runs, run), max(g.sizeBytes, run.Position+int64(len(run.Bytes)))
+		}
+	}
+	return r, closeOnError(f, err)
+}
+
+func closeOnError(f vfs.File, err error) error {
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	return nil
+}
+
+func (g *segmentCheck) bytes(r io.ReaderAt) logscan.Segment {
+	return logscan.Segment{File: r, SizeBytes: g.sizeBytes, BaseOffset: g.base, NextOffset: g.next}
+}
+
+func (c *partitionCheck) checkSegment(g *segmentCheck) error {
+	if err := c.checkSetAside(g); err != nil {
+		return err
+	}
+	r, err := c.open(g)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = r.file.Close() }() // only read from
+	c.checkLength(g)
+	indexes := c.readIndexes(g)
+	c.readAborted(g)
+	g.end, err = c.walker.Walk(g.bytes(r), func(b logscan.Batch) {
+		c.batches++
+		if b.Corrected != "" {
+			g.rewrite = true
+			c.addInSegment(g, Fault, remedyRebuild, b.Position, b.Header.BaseOffset(), "the batch's "+b.Corrected+" is wrong")
+		}
+		indexes.follow(b)
+		c.lacks.follow(g, b)
+		if b.Header.IsTransactional() {
+			c.followTransaction(g, b)
+		}
+	}, func(d logscan.Damage) { c.damaged(g, d) })
+	if err != nil {
+		return err
+	}
+	c.sizeBytes += g.sizeBytes
+	if n := len(g.holes); n > 0 {
+		g.end = max(g.end, g.holes[n-1].to)
+	}
+	if g.findings > limits.DoctorFindingsPerFile {
+		c.add(Fault, kindBatch, g.name, remedyRecords, "%d more damaged places", g.findings-limits.DoctorFindingsPerFile)
+	}
+	if gap := c.checkEnd(g); gap {
+		g.reindex = true
+	} else if !g.rewrite {
+		c.reportIndexes(g, indexes)
+		c.reportAborted(g)
+	}
+	return nil
+}
+
+func (c *partitionCheck) addInSegment(g *segmentCheck, severity, remedy string, position, offset int64, message string) {
+	if g.findings++; g.findings <= limits.DoctorFindingsPerFile && g.source == "" {
+		c.add(severity, kindBatch, g.name, remedy, "%s", message).at(position, offset)
+	}
+}
+
+// expectedEnd is the offset that a segment must reach.
+func (c *partitionCheck) expectedEnd(g *segmentCheck) int64 {
+	if g.next >= 0 {
+		return g.next
+	}
+	return c.acknowledged
+}
+
+func (c *partitionCheck) damaged(g *segmentCheck, d logscan.Damage) {
+	if d.ToOffset < 0 {
+		// A crash leaves zeros or an unfinished write after the acknowledged records.
+		complete := g.next == d.FromOffset && d.Zeros || c.acknowledged <= d.FromOffset && g.next != d.FromOffset
+		if complete && g.source == "" && (d.Zeros || c.known.Stop == nil) {
+			if !d.Zeros && !c.dir.inUse {
+				c.addInSegment(g, Note, "", d.Position, d.FromOffset, fmt.Sprintf("%d bytes of an unfinished write, which the next start removes", d.SizeBytes))
+			}
+			return
+		}
+		d.ToOffset = min(max(c.expectedEnd(g), d.FromOffset), g.base+math.MaxInt32)
+		// Recovery fills the place of a missing segment, with the help of its remaining files.
+		if i := slices.IndexFunc(c.boundaries, func(b int64) bool { return b > d.FromOffset && b < d.ToOffset }); i >= 0 && g.source == "" {
+			d.ToOffset = c.boundaries[i]
+		}
+	}
+	g.rewrite = true
+	if d.FromOffset == d.ToOffset {
+		c.addInSegment(g, Fault, remedyRebuild, d.Position, d.FromOffset, fmt.Sprintf("%d bytes that are no part of the log", d.SizeBytes))
+		return
+	}
+	c.addInSegment(g, Fault, remedyRecords, d.Position, d.FromOffset, fmt.Sprintf("%s: %d bytes with the offsets %d to %d are damaged", d.Reason, d.SizeBytes, d.FromOffset, d.ToOffset-1))
+	h := &hole{from: d.FromOffset, to: d.ToOffset, markers: map[int64][]byte{}}
+	g.holes = append(g.holes, h)
+	c.lacks.add(&lack{kind: damagedBytes, from: h.from, to: h.to, segment: g, position: d.Position, sizeBytes: d.SizeBytes})
+	c.crossHole(g, h, !d.OneBatch || d.SizeBytes == markerBytes)
+}
+
+// checkEnd reports offsets that are missing after a segment.
+func (c *partitionCheck) checkEnd(g *segmentCheck) (gap bool) {
+	want := c.expectedEnd(g)
+	cleanedByKafka := g.next >= 0 && g.next <= c.known.CleanedTo && (c.known.UsedByKafka || !c.has(g.base, layout.SumsSuffix))
+	if g.end >= want || cleanedByKafka {
+		return false
+	}
+	clear(c.txns.open) // recovery decides about them
+	if g.end < c.acknowledged {
+		c.add(Fault, kindGap, g.name, remedyRecords, "the offsets %d to %d are missing after the end of this segment", g.end, want-1).at(g.sizeBytes, g.end)
+		c.lacks.add(&lack{kind: missingBytes, from: g.end, to: want, segment: g, position: g.sizeBytes})
+	} else if !c.dir.inUse {
+		c.add(Note, kindGap, g.name, "", "a crash has interrupted a roll; nothing shows that the offsets from %d on were acknowledged, so the next start sets them aside", g.end).at(g.sizeBytes, g.end)
+	}
+	return true
+}
+
+func (c *partitionCheck) checkLength(g *segmentCheck) {
+	name := c.file(g.base, layout.LengthSuffix)
+	if !c.has(g.base, layout.LengthSuffix) || g.swapping {
+		return
+	}
+	l, err := recovery.ReadLength(c.fs, c.path, g.base, g.next)
+	content, readErr := vfs.ReadFile(c.fs, name, limits.StoreFileBytes)
+	if err == nil && readErr == nil && !bytes.Equal(content, l.Encode()) {
+		c.failed(kindCheckpoint, name, remedyRebuild, errors.New("the file does not match its checksum"), func() error {
+			return vfs.WriteFileAtomic(c.keepers[c.dir.root], name, c.path, l.Encode())
+		})
+	}
+}
+
+// checkSetAside reports the .damaged files that begin in a segment, and chooses one as its source if
+// the segment is the placeholder for that file.
+//
+// A file that begins with an intact batch may hold records that were never acknowledged and that
+// their producer has sent again. In a compacted range, old records could bring deleted keys back.
+func (c *partitionCheck) checkSetAside(g *segmentCheck) error {
+	for from, names := range c.setAside {
+		if from < g.base || g.next >= 0 && from >= g.next {
+			continue
+		}
+		for _, name := range names {
+			intact := 0
+			if from == g.base && g.next >= 0 && from >= c.known.CleanedTo && g.source == "" {
+				var err error
+				if intact, err = c.countRestorable(g, name); err != nil {
+					return err
+				}
+			}
+			if intact == 0 {
+				c.add(Note, kindSetAside, name, "", "an earlier recovery has set these bytes aside; they are not served").Offset = from
+				continue
+			}
+			g.source, g.rewrite, g.rebuildAborted = name, true, true
+			c.add(Fault, kindSetAside, name, "Stop the broker and run kaas doctor --repair to put them back.", "intact batches that are not served: %d", intact).Offset = from
+		}
+	}
+	return nil
+}
+
+func (c *partitionCheck) countRestorable(g *segmentCheck, name string) (intact int, err error) {
+	placeholder, damagedFirst := true, false
+	c.txns.decided = map[int64]bool{}
+	err = c.walk(g, func(b logscan.Batch) {
+		v := b.Header
+		placeholder = placeholder && isPlaceholder(v)
+		if placeholder && v.IsControl() {
+			c.txns.decided[v.ProducerID()] = c.readMarker(b).IsCommit()
+		}
+	}, func(logscan.Damage) { placeholder = false })
+	if err != nil || !placeholder {
+		return 0, err
+	}
+	err = c.walk(&segmentCheck{base: g.base, next: g.next, source: name}, func(b logscan.Batch) {
+		damagedFirst = damagedFirst || b.Position == 0 && b.Corrected != ""
+		if damagedFirst {
+			intact++
+		}
+	}, func(d logscan.Damage) { damagedFirst = damagedFirst || d.Position == 0 })
+	return intact, err
+}
+
+func (c *partitionCheck) walk(g *segmentCheck, visit func(logscan.Batch), damaged func(logscan.Damage)) error {
+	r, err := c.open(g)
+	if err != nil {
+		return err
+	}
+	_, err = c.walker.Walk(g.bytes(r), visit, damaged)
+	return errors.Join(err, r.file.Close())
+}
+
+// markerBytes is the size of every transaction marker.
+const markerBytes = batch.HeaderBytes + 17
+
+func isMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }

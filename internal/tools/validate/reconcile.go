@@ -1,0 +1,153 @@
+package validate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/server"
+	"kaas/kube"
+	"kaas/meta"
+	"kaas/meta/config"
+)
+
+// reconcile reports each resource that would not become Ready.
+func (c *checker) reconcile(ctx context.Context, resources []resource) error {
+	cfg := config.DefaultBroker()
+	if len(c.configs) == 1 {
+		cfg = c.configs[0]
+	}
+	ctx, cancel := context.WithTimeout(ctx, limits.ValidateTimeout)
+	defer cancel()
+	store := newMemoryStore(resources)
+	reconcilers := server.NewReconcilers(store, cfg, slog.New(slog.DiscardHandler), server.ReconcilerHooks{})
+	reconcilers.AllBrokers = true
+	if err := reconcilers.Start(ctx); err != nil {
+		return fmt.Errorf("cannot check the resources: %w", err)
+	}
+	var err error
+	for _, r := range resources {
+		var ready meta.Condition
+		if ready, err = store.awaitReady(ctx, r.object); err != nil {
+			break
+		}
+		message := fmt.Sprintf("%s: %s (%s)", nameOf(r.object), ready.Message, ready.Reason)
+		switch {
+		case ready.Reason == "SecretNotFound": // Secrets are seldom kept beside the manifests
+			c.add(r.file, r.locate(ready.Message), severityWarning, message)
+		case ready.Status != "True":
+			c.add(r.file, r.locate(ready.Message), severityError, message)
+			continue // the message covers the note's fields
+		}
+		if r.note != "" {
+			severity := severityWarning
+			if strings.Contains(r.note, "unknown field") { // the broker only logs it, but kubectl apply refuses it
+				severity = severityError
+			}
+			c.add(r.file, r.locate(strings.TrimPrefix(r.note, nameOf(r.object))), severity, r.note)
+		}
+	}
+	return errors.Join(err, reconcilers.Shutdown(context.WithoutCancel(ctx)))
+}
+
+// memoryStore lists fixed resources and keeps the conditions that reconcilers write.
+type memoryStore struct {
+	kube.DevStore // its watches never have an event
+	objects       []meta.Object
+	written       chan struct{}
+
+	mu sync.Mutex
+	// +checklocks:mu
+	ready map[string]meta.Condition
+}
+
+// newMemoryStore presents the resources as new, each younger than those before it, so that the
+// later of two conflicting ones is reported.
+func newMemoryStore(resources []resource) *memoryStore {
+	s := &memoryStore{written: make(chan struct{}, 1), ready: map[string]meta.Condition{}}
+	for i, r := range resources {
+		object := r.object.Clone()
+		switch o := object.(type) {
+		case *meta.KafkaTopic:
+			o.Status = meta.KafkaTopicStatus{}
+		case *meta.KafkaUser:
+			o.Status = meta.KafkaUserStatus{}
+		case configResource:
+			*o.ConfigStatus() = meta.ConfigStatus{}
+		}
+		m := object.Meta()
+		m.UID, m.ResourceVersion, m.Generation, m.CreationTimestamp = strconv.Itoa(i), "1", 1, time.Unix(int64(i)+1, 0)
+		s.objects = append(s.objects, object)
+	}
+	return s
+}
+
+type configResource interface{ ConfigStatus() *meta.ConfigStatus }
+
+func (s *memoryStore) List(ctx context.Context, kind meta.Kind) (objects []meta.Object, revision string, err error) {
+	for _, object := range s.objects {
+		if object.ResourceKind() == kind {
+			objects = append(objects, object.Clone())
+		}
+	}
+	_, revision, err = s.DevStore.List(ctx, kind)
+	return objects, revision, err
+}
+
+// Create takes the Secret with a generated password.
+func (*memoryStore) Create(_ context.Context, object meta.Object) (meta.Object, error) {
+	return object.Clone(), nil
+}
+
+// Update takes a user with derived keys.
+func (*memoryStore) Update(_ context.Context, object meta.Object) (meta.Object, error) {
+	return object.Clone(), nil
+}
+
+func (s *memoryStore) UpdateStatus(_ context.Context, object meta.Object) (meta.Object, error) {
+	var conditions []meta.Condition
+	switch o := object.(type) {
+	case *meta.KafkaTopic:
+		conditions = o.Status.Conditions
+	case *meta.KafkaUser:
+		conditions = o.Status.Conditions
+	case configResource:
+		conditions = o.ConfigStatus().Conditions
+	}
+	if i := slices.IndexFunc(conditions, func(c meta.Condition) bool { return c.Type == meta.ConditionReady }); i >= 0 {
+		s.mu.Lock()
+		s.ready[nameOf(object)] = conditions[i]
+		s.mu.Unlock()
+	}
+	select {
+	case s.written <- struct{}{}:
+	default:
+	}
+	return object.Clone(), nil
+}
+
+func (s *memoryStore) awaitReady(ctx context.Context, object meta.Object) (meta.Condition, error) {
+	if object.ResourceKind() == meta.KindSecret {
+		return meta.Condition{Status: "True"}, nil // it has no status
+	}
+	for {
+		s.mu.Lock()
+		ready, ok := s.ready[nameOf(object)]
+		s.mu.Unlock()
+		if ok {
+			return ready, nil
+		}
+		select {
+		case <-s.written:
+		case <-ctx.Done():
+			return ready, fmt.Errorf("the check of %s did not finish: %w", nameOf(object), ctx.Err())
+		}
+	}
+}
