@@ -6,8 +6,10 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unkn
 PGO     := $(if $(wildcard profiles/default.pgo),$(abspath profiles/default.pgo),off)
 BUILD   := CGO_ENABLED=0 $(GO) build -trimpath -pgo=$(PGO) -ldflags '-s -w -X main.version=$(VERSION)'
 
-# With the assertions of the invariants build, too. By default each package would sleep for a second at its end; vet is lint's.
-TEST_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(GO) test -race -tags invariants -vet=off
+# Only make lint runs vet.
+TEST := $(GO) test -vet=off
+# With the assertions of the invariants build, too. By default each package would sleep for a second at its end.
+TEST_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(TEST) -race -tags invariants
 # The race detector links against the C library.
 CC_FOUND := $(shell command -v gcc || command -v clang)
 
@@ -26,7 +28,7 @@ run: build
 
 # TESTFLAGS=-v shows each test. vet is lint's.
 test:
-	$(GO) test -vet=off $(TESTFLAGS) ./...
+	$(TEST) $(TESTFLAGS) ./...
 ifeq ($(CC_FOUND),)
 	@echo "no C compiler (gcc or clang): the race detector cannot run here; everything else has"
 else
@@ -64,24 +66,24 @@ bin/staticcheck bin/checklocks &: tools/go.mod tools/go.sum
 
 # Writes docs/reference and deploy/crds from the code; a test says when to.
 generate:
-	KAAS_GENERATE=1 $(GO) test -count=1 -run TestGenerated ./internal/testkit/docs ./cmd/kaas
+	KAAS_GENERATE=1 $(TEST) -count=1 -run TestGenerated ./internal/testkit/docs ./cmd/kaas
 
 # The built binary, driven by kcat, Apache Kafka's tools, clients and Streams (Java and Maven) and franz-go.
 e2e: build
-	KAAS_BIN=$(abspath kaas) $(GO) test -tags e2e -count=1 -v -timeout 20m ./e2e/...
+	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -v -timeout 20m ./e2e/...
 
 # Apache Kafka's Java protocol classes and admin client against the built binary, the latter also against Apache Kafka.
 conformance: build
-	KAAS_BIN=$(abspath kaas) $(GO) test -tags conformance -count=1 -v -timeout 20m ./e2e/...
+	KAAS_BIN=$(abspath kaas) $(TEST) -tags conformance -count=1 -v -timeout 20m ./e2e/...
 
 # The two promises: the interface of the released commits stays, and their data opens. Needs the git history.
 compat: build bin/apidiff
-	KAAS_BIN=$(abspath kaas) APIDIFF_BIN=$(abspath bin/apidiff) $(GO) test -tags compat -count=1 -v ./internal/testkit/compat
+	KAAS_BIN=$(abspath kaas) APIDIFF_BIN=$(abspath bin/apidiff) $(TEST) -tags compat -count=1 -v ./internal/testkit/compat
 
 # Adds a released commit to those that make compat checks: make compat-release COMMIT=f4f0cdf
 compat-release:
 	@test -n '$(COMMIT)' || { echo "usage: make compat-release COMMIT=<hash>"; exit 2; }
-	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" $(GO) test -tags compat,kubernetes -count=1 -run TestWriteReleased ./internal/testkit/compat -release '$(COMMIT)'
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" $(TEST) -tags compat,kubernetes -count=1 -run TestWriteReleased ./internal/testkit/compat -release '$(COMMIT)'
 
 bin/apidiff: tools/apidiff/go.mod tools/apidiff/go.sum
 	$(GO) -C tools/apidiff build -o $(abspath $@) golang.org/x/exp/cmd/apidiff
@@ -91,17 +93,17 @@ bin/apidiff: tools/apidiff/go.mod tools/apidiff/go.sum
 # gets it. The fault tests mostly wait, so more of them run at once than there are cores.
 KUBERNETES_PACKAGES = $(shell grep -rlE '^//go:build kubernetes' --include='*_test.go' . | xargs -n 1 dirname | sort -u)
 kubernetes: build
-	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) $(GO) test -tags kubernetes -count=1 -v -p 1 -parallel 6 -timeout 20m $(KUBERNETES_PACKAGES)
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) $(TEST) -tags kubernetes -count=1 -v -p 1 -parallel 6 -timeout 20m $(KUBERNETES_PACKAGES)
 
 # The tests of Kafka's admin tools and admin client again, with broker and operator in cluster mode.
 kubernetes-admin: build
-	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) KAAS_E2E_TARGET=cluster $(GO) test -tags e2e,conformance -count=1 -v -timeout 20m \
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) KAAS_E2E_TARGET=cluster $(TEST) -tags e2e,conformance -count=1 -v -timeout 20m \
 	  -run '^Test(AdminTools|AdminToolOptions|UserTools|AuditedLifeOfAUser|AdminClientAnswersAsKafka|Conformance|UserInterfaceTraffic)$$|^TestAnswersAsKafka$$/^(admin|configs_and_quotas)$$' ./e2e
 
 # The built binary pushes its profiles to a real Pyroscope server. The first time
 # on a machine that is built for about 3 minutes, see e2e/pyroscope/build.
 pyroscope: build
-	bin="$$(e2e/pyroscope/build)" && PYROSCOPE_BIN="$$bin/pyroscope" KAAS_BIN=$(abspath kaas) $(GO) test -tags pyroscope -count=1 -v -timeout 10m ./e2e/pyroscope
+	bin="$$(e2e/pyroscope/build)" && PYROSCOPE_BIN="$$bin/pyroscope" KAAS_BIN=$(abspath kaas) $(TEST) -tags pyroscope -count=1 -v -timeout 10m ./e2e/pyroscope
 
 # kaas bench runs this program for all its commands except load and frames.
 kaas-bench: FORCE
@@ -142,7 +144,7 @@ profile: build
 # allocation and a system call more. strace and valgrind count.
 bench-check: build bin/kaas-valgrind
 	./kaas bench check
-	$(GO) test -tags guardtest -count=1 -v -timeout 20m -run TestGuardCatches ./bench
+	$(TEST) -tags guardtest -count=1 -v -timeout 20m -run TestGuardCatches ./bench
 
 # New baselines: make bench-baseline REASON='why the rows may move' [ONLY=gates]
 # The binary is linked again: straight from the linker its RSS is highest, and bench-check meets it like that.
@@ -158,20 +160,20 @@ bin/kaas-valgrind: FORCE
 FUZZTIME ?= 5s
 fuzz-short:
 	@set -e; for package in $$($(GO) list ./...); do \
-	  for target in $$($(GO) test -list '^Fuzz' $$package | grep '^Fuzz' || true); do \
-	    echo "$$package $$target"; $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package; \
+	  for target in $$($(TEST) -list '^Fuzz' $$package | grep '^Fuzz' || true); do \
+	    echo "$$package $$target"; $(TEST) -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package; \
 	  done; done
 
 # Long searches, for a night: random operations against a model, and every crash point with thousands of outcomes.
 nightly: build race-long
-	$(GO) test -count=1 -timeout 3h -v -run 'TestMetamorphic|TestCompactionAgainstModel|TestCrashExplorer|TestDerivedFiles|TestExactlyOnceOverFaults' ./logstore -metamorphic.for=10m -explore.limit=5000 -derived.samples=40 -fault.stride=1
-	$(GO) test -count=1 -v -timeout 10m -run 'TestStoreThatHangs' ./internal/server -hang.for=1m
-	$(GO) test -count=1 -v -timeout 30m -run TestExtremeRequests ./cmd/kaas -extreme.for=10m -extreme.seed=0
-	KAAS_SEED=random $(GO) test -count=4 -timeout 1h -run 'TestConsumerSimulation|TestSimulation$$' ./group ./broker/coordinators
-	KAAS_BIN=$(abspath kaas) $(GO) test -tags e2e -count=20 -timeout 2h ./e2e -run TestLogAsKafkas -cleaner.steps=400
-	KAAS_E2E_LONG=1 KAAS_BIN=$(abspath kaas) $(GO) test -tags e2e -count=1 -parallel 8 -timeout 10m -v ./e2e -run TestDeadlinesAsKafka
-	KAAS_E2E_LONG=1 KAAS_BIN=$(abspath kaas) $(GO) test -tags e2e -count=1 -timeout 1h -v ./e2e -run 'TestRandom(Groups|Transactions|Data)AsKafka'
-	KAAS_BIN=$(abspath kaas) $(GO) test -tags e2e -count=1 -v ./e2e -run TestColdReadsStallNoLoop -cold.backlog=1000000000 -cold.memory=200000000 # root, perf
+	$(TEST) -count=1 -timeout 3h -v -run 'TestMetamorphic|TestCompactionAgainstModel|TestCrashExplorer|TestDerivedFiles|TestExactlyOnceOverFaults' ./logstore -metamorphic.for=10m -explore.limit=5000 -derived.samples=40 -fault.stride=1
+	$(TEST) -count=1 -v -timeout 10m -run 'TestStoreThatHangs' ./internal/server -hang.for=1m
+	$(TEST) -count=1 -v -timeout 30m -run TestExtremeRequests ./cmd/kaas -extreme.for=10m -extreme.seed=0
+	KAAS_SEED=random $(TEST) -count=4 -timeout 1h -run 'TestConsumerSimulation|TestSimulation$$' ./group ./broker/coordinators
+	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=20 -timeout 2h ./e2e -run TestLogAsKafkas -cleaner.steps=400
+	KAAS_E2E_LONG=1 KAAS_NIGHTLY=1 KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -parallel 8 -timeout 10m -v ./e2e -run TestDeadlinesAsKafka
+	KAAS_E2E_LONG=1 KAAS_NIGHTLY=1 KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -timeout 1h -v ./e2e -run 'TestRandom(Groups|Transactions|Data)AsKafka'
+	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -v ./e2e -run TestColdReadsStallNoLoop -cold.backlog=1000000000 -cold.memory=200000000 # root, perf
 
 clean:
 	rm -rf kaas kaas-bench bin dist

@@ -4,7 +4,7 @@
 .PHONY: faults faults-nfs
 
 FAULTS_TEST = bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath $(or $(BINARY),kaas)) FAULTS_LOGS=$(abspath bin/faults-logs) \
-  KAAS_NOFENCE_BIN=$(abspath bin/kaas-nofence) $(GO) test -tags faults -count=1 -v -timeout 0
+  KAAS_NOFENCE_BIN=$(abspath bin/kaas-nofence) $(TEST) -tags faults -count=1 -v -timeout 0
 
 # Needs root, micromamba, sshfs and openssh-sftp-server.
 faults: $(if $(BINARY),,build) bin/kaas-nofence

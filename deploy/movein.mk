@@ -3,4 +3,4 @@
 .PHONY: move-in
 
 move-in: build
-	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) $(GO) test -tags compat,kubernetes -count=1 -v -run 'TestMoveIn|TestUpgrade' ./internal/testkit/compat
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) $(TEST) -tags compat,kubernetes -count=1 -v -run 'TestMoveIn|TestUpgrade' ./internal/testkit/compat

@@ -42,4 +42,4 @@ bin/dist: FORCE
 # The last two need root, and the .deb needs dpkg, strace and systemd-analyze. The host is not changed.
 packages:
 	CGO_ENABLED=0 $(GO) -C tools/dist test ./...
-	$(GO) test -tags packages -count=1 -v -timeout 20m ./e2e/packages
+	$(TEST) -tags packages -count=1 -v -timeout 20m ./e2e/packages

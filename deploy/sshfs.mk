@@ -1,5 +1,5 @@
 # The assignment log, the fence, the migration and takeovers on two caching mounts of one directory. Needs root.
 .PHONY: sshfs
 sshfs:
-	e2e/sshfs/run $(GO) test -count=1 -v ./internal/base/uncached ./internal/cluster/assignment ./internal/cluster/sharedvolume
-	e2e/sshfs/run $(GO) test -count=1 -v -run TestTransfersOnTwoMounts ./logstore
+	e2e/sshfs/run $(TEST) -count=1 -v ./internal/base/uncached ./internal/cluster/assignment ./internal/cluster/sharedvolume
+	e2e/sshfs/run $(TEST) -count=1 -v -run TestTransfersOnTwoMounts ./logstore
