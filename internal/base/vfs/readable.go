@@ -1,0 +1,19 @@
+package vfs
+
+import "io"
+
+// Readable is the part of a File that reading needs. It may have no descriptor. ReadAt may block, and may be
+// called from several goroutines at once. When it fills the buffer it returns no error, not even io.EOF.
+type Readable interface {
+	io.ReaderAt
+	Size() (int64, error)
+	Close() error
+}
+
+// Opener opens a name for reading. The error for a missing name matches fs.ErrNotExist, and no other error does.
+type Opener func(name string) (Readable, error)
+
+// OpenerOf opens the files of fsys.
+func OpenerOf(fsys FS) Opener {
+	return func(name string) (Readable, error) { return fsys.OpenFile(name, ReadOnly) }
+}
