@@ -16,10 +16,11 @@ import (
 // SIGBUS). It belongs to one goroutine.
 type Scanner struct {
 	File        vfs.File
-	At          int64 // position of the next batch
-	Size        int64 // end of what may be read
-	HeadersOnly bool  // views are cut to HeaderBytes; the records are skipped, not read
-	ChunkBytes  int   // read size when records are read too; 0: limits.RecoveryChunkBytes
+	From        vfs.Readable // read in place of File if not nil
+	At          int64        // position of the next batch
+	Size        int64        // end of what may be read
+	HeadersOnly bool         // views are cut to HeaderBytes; the records are skipped, not read
+	ChunkBytes  int          // read size when records are read too; 0: limits.RecoveryChunkBytes
 
 	buf   []byte
 	start int64 // position of buf[0]
@@ -82,7 +83,11 @@ func (s *Scanner) read(at int64, n int) ([]byte, error) {
 		s.buf = make([]byte, want)
 	}
 	s.buf = s.buf[:cap(s.buf)]
-	m, err := s.File.ReadAt(s.buf[:min(int64(len(s.buf)), s.Size-at)], at)
+	from := s.From
+	if from == nil {
+		from = s.File
+	}
+	m, err := from.ReadAt(s.buf[:min(int64(len(s.buf)), s.Size-at)], at)
 	s.start, s.fill = at, m
 	if err != nil && err != io.EOF {
 		return nil, err
@@ -156,7 +161,12 @@ func EndOffset(fsys vfs.FS, name string) (end int64, err error) {
 
 // NamesBatch says whether there is a batch at the position that an index names for an offset: one that begins at or before it.
 func NamesBatch(f vfs.File, base, size, at, offset int64) error {
-	sc := Scanner{File: f, At: at, Size: size, HeadersOnly: true}
+	return NamesBatchIn(f, base, size, at, offset)
+}
+
+// NamesBatchIn is NamesBatch for a log that may have no descriptor.
+func NamesBatchIn(f vfs.Readable, base, size, at, offset int64) error {
+	sc := Scanner{From: f, At: at, Size: size, HeadersOnly: true}
 	defer sc.Close()
 	v, _, err := sc.Next()
 	if err == nil && (v == nil || v.BaseOffset() < base || v.BaseOffset() > offset) {
@@ -170,8 +180,13 @@ func NamesBatch(f vfs.File, base, size, at, offset int64) error {
 
 // BuildIndex makes the indexes of a .log file by its batch headers, with Kafka's default interval.
 func BuildIndex(f vfs.File, size, baseOffset int64) (*index.Writable, error) {
+	return BuildIndexFrom(f, size, baseOffset)
+}
+
+// BuildIndexFrom is BuildIndex for a log that may have no descriptor.
+func BuildIndexFrom(f vfs.Readable, size, baseOffset int64) (*index.Writable, error) {
 	b := index.NewBuilder(baseOffset, 4096)
-	sc := Scanner{File: f, Size: size, HeadersOnly: true}
+	sc := Scanner{From: f, Size: size, HeadersOnly: true}
 	defer sc.Close()
 	next := baseOffset
 	for {
