@@ -3,8 +3,6 @@ package coordinators
 import (
 	"context"
 	"fmt"
-	"io"
-	"syscall"
 
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
@@ -80,18 +78,8 @@ func readAll(log *logstore.Partition, offset int64, scratch *[]byte) ([]byte, er
 	if slice.Len == 0 {
 		return records, nil
 	}
-	for done := 0; done < len(records); {
-		n, err := syscall.Pread(slice.FD, records[done:], slice.Offset+int64(done))
-		if err == syscall.EINTR {
-			continue
-		}
-		if err == nil && n == 0 {
-			err = io.ErrUnexpectedEOF
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%s-%d: read at offset %d: %w", log.Topic(), log.ID(), offset, err)
-		}
-		done += n
+	if err := slice.CopyTo(records); err != nil {
+		return nil, fmt.Errorf("%s-%d: read at offset %d: %w", log.Topic(), log.ID(), offset, err)
 	}
 	return records, nil
 }

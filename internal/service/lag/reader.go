@@ -2,11 +2,9 @@ package lag
 
 import (
 	"fmt"
-	"io"
 	"log/slog"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"kaas/codec/batch"
@@ -206,14 +204,7 @@ func readHeader(log *logstore.Partition, offset int64) (header, error) {
 		return header{timestampMs: Unknown, nextOffset: highWatermark, skip: true}, nil
 	}
 	var bytes [batch.HeaderBytes]byte
-	n, err := syscall.Pread(slice.FD, bytes[:], slice.Offset)
-	for err == syscall.EINTR {
-		n, err = syscall.Pread(slice.FD, bytes[:], slice.Offset)
-	}
-	if err == nil && n < len(bytes) {
-		err = io.ErrUnexpectedEOF
-	}
-	if err != nil {
+	if err := slice.CopyTo(bytes[:]); err != nil {
 		return header{}, fmt.Errorf("reading the batch header at position %d: %w", slice.Offset, err)
 	}
 	v := batch.View(bytes[:])
