@@ -180,8 +180,9 @@ func serve(options server.Options, started time.Time) error {
 	defer cancel()
 	stopping := make(chan os.Signal, 1)
 	go func() {
-		stopping <- <-signals
-		first := time.Now()
+		received := <-signals
+		first := time.Now() // before the stop is logged: who has read that and waited sends no echo
+		stopping <- received
 		cancel() // a start that is still under way ends here
 		os.Exit(awaitForcedExit(signals, first, limits.ForcedExitTimeout, logger))
 	}()

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -521,33 +520,27 @@ func waitingMember(t *testing.T, p *process) net.Conn {
 	return c
 }
 
-// startOwing starts a broker that owes a client replies which the client does not read.
-// The sockets hold few of them.
+// startOwing starts a broker that owes a client a reply which the client does not read.
+// It is several times what the sockets hold.
 func startOwing(t *testing.T) *process {
 	t.Helper()
 	p := startProcess(t, onFreePorts("--override", "socket.send.buffer.bytes=65536")...)
-	ready := p.awaitReady()
-	c, err := net.Dial("tcp", kafkaAddress(ready))
-	if err != nil {
-		t.Fatal(err)
-	}
+	c, err := net.Dial("tcp", kafkaAddress(p.awaitReady()))
+	testutil.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
-	if err := c.(*net.TCPConn).SetReadBuffer(4096); err != nil {
-		t.Fatal(err)
+	testutil.Must(t, c.(*net.TCPConn).SetReadBuffer(4096))
+	testutil.Must(t, c.SetDeadline(time.Now().Add(patience)))
+	request := kmsg.NewPtrMetadataRequest()
+	request.SetVersion(4)
+	for i := range 5000 {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: kmsg.StringPtr(fmt.Sprintf("%0240d", i))})
 	}
-	one := kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1)
-	many, at, sent := bytes.Repeat(one, 10_000), 0, 0.0
-	testutil.Await(t, "replies are owed, and none leaves", func() bool {
-		_ = c.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
-		n, err := c.Write(many[at:])
-		at = (at + n) % len(many)
-		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Fatal(err)
-		}
-		before := sent
-		sent = gauge(t, ready, "kaas_sent_bytes_total")
-		return sent > 0 && sent == before && gauge(t, ready, "kaas_outbound_bytes") > 0
-	})
+	send(t, c, request)
+	var size uint32
+	testutil.Must(t, binary.Read(c, binary.BigEndian, &size))
+	if size < 1<<20 {
+		t.Fatalf("the reply has only %d bytes", size)
+	}
 	return p
 }
 
