@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -27,8 +28,8 @@ func adminAnswers(t *testing.T, brokers [2]*broker) {
 	a.configs(t)
 	a.partitions(t)
 	a.acls(t)
-	a.internal(t)
 	a.descriptions(t)
+	a.internal(t)
 }
 
 // descriptions: DescribeTopicPartitions and its cursors.
@@ -411,11 +412,19 @@ func (a *adminPair) internal(t *testing.T) {
 			return request
 		}, func(kmsg.Response) {})
 	}
-	once("deletion of", func() kmsg.Request {
+	deletion := func() kmsg.Request {
 		request := kmsg.NewPtrDeleteTopicsRequest()
 		request.Topics, request.TimeoutMillis = []kmsg.DeleteTopicsRequestTopic{{Topic: ptr(name)}}, 10_000
+		request.SetVersion(6)
 		return request
-	}, func(response kmsg.Response) {
+	}
+	if clusterMode() { // only Kafka deletes it
+		if code := exchange(t, a.conns[0], deletion()).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode; code != kerr.InvalidRequest.Code {
+			t.Errorf("the deletion of %s gets %d, want INVALID_REQUEST", name, code)
+		}
+		return
+	}
+	once("deletion of", deletion, func(response kmsg.Response) {
 		response.(*kmsg.DeleteTopicsResponse).Topics[0].TopicID = [16]byte{}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -212,6 +213,12 @@ func evenProduce(r kmsg.Response) kmsg.Response {
 	return response
 }
 
+// evenWrongCRC drops the message: only kaas names the partition and the offset.
+func evenWrongCRC(r kmsg.Response) kmsg.Response {
+	r.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorMessage = nil
+	return evenProduce(r)
+}
+
 func produceAnswers(t *testing.T, brokers [2]*broker) {
 	now := time.Now().UnixMilli()
 	good := rawBatch(now, nil, "a", "b")
@@ -265,9 +272,19 @@ func produceAnswers(t *testing.T, brokers [2]*broker) {
 			if tc.acks == 0 {
 				tc.acks = -1
 			}
-			p.same(t, fmt.Sprintf("v%d %s", version, tc.name), func(side int) kmsg.Request {
+			even := evenProduce
+			if tc.name == "wrong CRC" {
+				even = evenWrongCRC
+			}
+			answers := p.same(t, fmt.Sprintf("v%d %s", version, tc.name), func(side int) kmsg.Request {
 				return p.produce(side, version, tc.acks, tc.partition, slices.Clone(tc.records))
-			}, evenProduce)
+			}, even)
+			if tc.name == "wrong CRC" && version >= 8 {
+				want := fmt.Sprintf("The batch for produce-%d-0 does not match its CRC and was not appended at offset ", version)
+				if got := answers[0].(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorMessage; got == nil || !strings.HasPrefix(*got, want) {
+					t.Errorf("v%d: a wrong CRC gets %s, want %q", version, quoted(got), want)
+				}
+			}
 		}
 	}
 }

@@ -28,16 +28,6 @@ func (w *dataWalk) spoil(d *dataBatch) {
 	}
 }
 
-// summedUp is a change of bytes below a checksum that is right again.
-func summedUp(change func(b []byte) []byte) func([]byte) []byte {
-	return func(b []byte) []byte {
-		b = change(b)
-		binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
-		binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], castagnoli))
-		return b
-	}
-}
-
 func (d *dataBatch) then(change func(b []byte) []byte) {
 	before := d.change
 	d.change = func(b []byte) []byte {

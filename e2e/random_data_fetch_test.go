@@ -264,7 +264,7 @@ func (w *dataWalk) readLog(topic *dataTopic, partition int32, isolation int8) er
 				return err
 			}
 			if p.ErrorCode == 1 && offset == -1 {
-				offset, end = p.LogStartOffset, 1<<62
+				end = 1 << 62
 				if log.start, err = w.startOf(a, side, topic, partition); err != nil {
 					return err
 				}
