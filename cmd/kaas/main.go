@@ -39,11 +39,10 @@ func rootCommand() *cobra.Command {
 		Use:           "kaas",
 		Short:         "A Kafka-compatible broker",
 		Long:          "kaas is a message broker that implements the Apache Kafka protocol.\ndocs/compatibility.md lists the tested clients and the differences from Kafka.",
-		Version:       versionLine(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.SetVersionTemplate("{{.Version}}\n")
+	addVersionFlag(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	})

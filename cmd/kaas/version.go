@@ -55,9 +55,23 @@ func versionCommand() *cobra.Command {
 		Short:   "Print the version",
 		Example: "  kaas version",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), versionLine())
-			return err
-		},
+		RunE:    printVersion,
+	}
+}
+
+func printVersion(cmd *cobra.Command, _ []string) error {
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), versionLine())
+	return err
+}
+
+// addVersionFlag replaces cobra's own flag, which needs text/template for any other format than its default.
+// TestUnusedMethodsAreDropped says what that costs.
+func addVersionFlag(root *cobra.Command) {
+	asked := root.Flags().BoolP("version", "v", false, "version for kaas")
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if *asked {
+			return printVersion(cmd, args)
+		}
+		return cmd.Help()
 	}
 }

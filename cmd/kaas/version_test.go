@@ -2,6 +2,7 @@ package main
 
 import (
 	"runtime/debug"
+	"strings"
 	"testing"
 )
 
@@ -23,6 +24,19 @@ func TestBuildVersion(t *testing.T) {
 		}
 		if got := buildVersion(&info); got != c.want {
 			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+func TestVersionFlag(t *testing.T) {
+	t.Parallel()
+	for arg, want := range map[string]string{"version": versionLine() + "\n", "--version": versionLine() + "\n", "-v": versionLine() + "\n", "--version=false": "kaas is a message broker"} {
+		var out strings.Builder
+		root := rootCommand()
+		root.SetOut(&out)
+		root.SetArgs([]string{arg})
+		if err := root.Execute(); err != nil || !strings.HasPrefix(out.String(), want) {
+			t.Errorf("kaas %s printed %q, %v", arg, out.String(), err)
 		}
 	}
 }
