@@ -1,6 +1,6 @@
 // Package console serves the read-only web console.
 //
-// Pages are rendered on the server with html/template, and work without their one script. The broker
+// Pages are rendered on the server (view.go), and work without their one script. The broker
 // that serves a page asks all brokers for their parts (answer.go). While somebody looks, it also samples
 // their counters and keeps a short history (history.go). Otherwise the package runs no goroutine.
 package console
@@ -10,7 +10,6 @@ import (
 	"context"
 	"embed"
 	"errors"
-	"html/template"
 	"log/slog"
 	"net/http"
 	"sync"
@@ -27,7 +26,7 @@ import (
 	"kaas/obs"
 )
 
-//go:embed assets templates
+//go:embed assets
 var files embed.FS
 
 // Broker is what the console needs of this broker.
@@ -117,12 +116,6 @@ func (c *Console) Close() {
 	c.latencyTimer.Stop()
 }
 
-var pageTemplate = sync.OnceValue(func() *template.Template {
-	return template.Must(template.New("page.html").Funcs(template.FuncMap{
-		"name": formatName, "millis": func(ms int64) string { return formatTime(time.UnixMilli(ms)) },
-	}).ParseFS(files, "templates/page.html"))
-})
-
 // Serve answers a request of a caller that the server has identified.
 func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
 	if !c.admit(w, r, caller) {
@@ -160,7 +153,7 @@ func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
 	_ = sender.SetWriteDeadline(time.Now().Add(limits.ConsoleRequestTimeout))
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = w.Write(body)                     // html/template has escaped it
+	_, _ = w.Write(body)                     // the view has escaped it
 	_ = sender.SetWriteDeadline(time.Time{}) // the connection may be used for other paths
 }
 
@@ -177,7 +170,7 @@ func (c *Console) render(ctx context.Context, p *page, build func(*page) error) 
 		return 0, nil, err
 	}
 	var html bytes.Buffer
-	err = pageTemplate().Execute(&html, p)
+	err = p.view().Render(&html)
 	return p.status, html.Bytes(), err
 }
 

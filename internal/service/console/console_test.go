@@ -94,9 +94,9 @@ func TestRatesSurviveRestartsAndSilentBrokers(t *testing.T) {
 		s = nextSnapshot(s, s.time.Add(2*time.Second), step.replies)
 		expect(t, fmt.Sprint("rate ", i), s.ratesOf("t").bytesIn, step.want)
 	}
-	drawn, err := drawPlot("", s.history, 1024, formatByteRate, series{"in", func(p *point) float64 { return p.total.bytesIn }})
-	if svg := string(drawn.SVG); err != nil || strings.Contains(svg, "style") || !strings.Contains(svg, `class="ink1"`) || !strings.Contains(svg, "200 B/s") {
-		t.Errorf("the plot is %s, %v", svg, err)
+	drawn := drawPlot("", s.history, 1024, formatByteRate, series{"in", func(p *point) float64 { return p.total.bytesIn }})
+	if svg := fmt.Sprint(drawn.SVG); strings.Contains(svg, "style") || !strings.Contains(svg, `class="ink1"`) || !strings.Contains(svg, "200 B/s") {
+		t.Errorf("the plot is %s", svg)
 	}
 }
 

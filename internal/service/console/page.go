@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// page is the data of templates/page.html. Parts that are not set are left out.
+// page is what view.go shows. Parts that are not set are left out.
 type page struct {
 	Title, Section, Footer string
 	Query                  url.Values
@@ -35,14 +35,6 @@ func (c *Console) route(path string) func(*page) error {
 		"/": c.overview, "/topics": c.topics, "/topic": c.topic, "/messages": c.messages, "/groups": c.groupList, "/group": c.group,
 		"/brokers": c.brokers, "/resources": c.resources, "/denials": c.denials,
 	}[path]
-}
-
-// Sections are the links of the navigation bar.
-func (*page) Sections() []fact {
-	return []fact{
-		{Title: "Overview", Link: "./"}, {Title: "Topics", Link: "topics"}, {Title: "Groups", Link: "groups"},
-		{Title: "Brokers", Link: "brokers"}, {Title: "Resources", Link: "resources"}, {Title: "Denials", Link: "denials"},
-	}
 }
 
 func (c *Console) newPage(r *http.Request, caller Caller) *page {
@@ -85,14 +77,12 @@ func (p *page) noticeFailures(replies []reply) []reply {
 	return replies
 }
 
-func (p *page) plot(title string, history []*point, step float64, format func(float64) string, lines ...series) error {
-	drawn, err := drawPlot(title, history, step, format, lines...)
-	p.Plots = append(p.Plots, drawn)
-	return err
+func (p *page) plot(title string, history []*point, step float64, format func(float64) string, lines ...series) {
+	p.Plots = append(p.Plots, drawPlot(title, history, step, format, lines...))
 }
 
-func (p *page) plotThroughput(history []*point, of func(*point) rates) error {
-	return p.plot("Throughput", history, 1024, formatByteRate,
+func (p *page) plotThroughput(history []*point, of func(*point) rates) {
+	p.plot("Throughput", history, 1024, formatByteRate,
 		series{"in", func(at *point) float64 { return of(at).bytesIn }}, series{"out", func(at *point) float64 { return of(at).bytesOut }})
 }
 

@@ -54,11 +54,12 @@ func (c *Console) overview(p *page) error {
 		shortTable("topics", "Largest topics", topics, topicColumns()[:5]...).ifEmpty(p.noneOr("No topics yet. Create one with: kaas topics create NAME")),
 		shortTable("groups", "Groups with the most lag", byLag(groups), groupColumns()[:5]...).ifEmpty(p.noneOr("No consumer groups yet.")),
 	}
-	if err := p.plotThroughput(s.history, p.visibleRates); err != nil || !p.seesCluster() {
-		return err
+	p.plotThroughput(s.history, p.visibleRates)
+	if p.seesCluster() {
+		p.plot("Produce latency", s.history, 1000, formatSeconds,
+			series{"p50", func(at *point) float64 { return at.p50 }}, series{"p99", func(at *point) float64 { return at.p99 }})
 	}
-	return p.plot("Produce latency", s.history, 1000, formatSeconds,
-		series{"p50", func(at *point) float64 { return at.p50 }}, series{"p99", func(at *point) float64 { return at.p99 }})
+	return nil
 }
 
 type brokerRow struct {

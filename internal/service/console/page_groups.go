@@ -1,7 +1,6 @@
 package console
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -77,9 +76,9 @@ func (c *Console) group(p *page) error {
 			numberColumn("Time lag", formatSeconds, func(o lag.Partition) float64 { return known(o.Seconds) })).ifEmpty(p.noneOr("The group has committed no offsets.")),
 	}
 	history := c.snapshot().history
-	return errors.Join(
-		p.plot("Lag", history, 1000, formatShort, series{"offsets", func(at *point) float64 { return known(float64(p.visibleLag(at.lagOf(id)).Lag)) }}),
-		p.plot("Time lag", history, 1000, formatSeconds, series{"largest", func(at *point) float64 { return known(p.visibleLag(at.lagOf(id)).LagSeconds) }}))
+	p.plot("Lag", history, 1000, formatShort, series{"offsets", func(at *point) float64 { return known(float64(p.visibleLag(at.lagOf(id)).Lag)) }})
+	p.plot("Time lag", history, 1000, formatSeconds, series{"largest", func(at *point) float64 { return known(p.visibleLag(at.lagOf(id)).LagSeconds) }})
+	return nil
 }
 
 func (m Member) instance() string {

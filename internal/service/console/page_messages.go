@@ -23,9 +23,6 @@ type browser struct {
 	Links                    []fact
 }
 
-// Formats are the choices of the form.
-func (*browser) Formats() []string { return []string{"auto", "text", "json", "hex"} }
-
 func (c *Console) messages(p *page) error {
 	name, image := p.Query.Get("name"), c.Images.Load()
 	p.Title, p.Section, p.Action = name, "Topics", &fact{Title: "Back to the topic", Link: link("topic", "name", name)}

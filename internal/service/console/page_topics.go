@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -102,9 +101,9 @@ func (c *Console) topic(p *page) error {
 		c.configTable(p, topic),
 	}
 	history := c.snapshot().history
-	return errors.Join(
-		p.plotThroughput(history, func(at *point) rates { return at.ratesOf(name) }),
-		p.plot("Records per second", history, 1000, formatShort, series{"in", func(at *point) float64 { return at.ratesOf(name).recordsIn }}))
+	p.plotThroughput(history, func(at *point) rates { return at.ratesOf(name) })
+	p.plot("Records per second", history, 1000, formatShort, series{"in", func(at *point) float64 { return at.ratesOf(name).recordsIn }})
+	return nil
 }
 
 func partitionColumns() []column[partitionRow] {

@@ -1,19 +1,21 @@
 package console
 
 import (
-	"html/template"
+	"fmt"
 	"math"
-	"regexp"
-	"sync"
+	"strconv"
+	"time"
+	"unicode/utf8"
 
-	"github.com/go-analyze/charts"
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
 )
 
-// plot is a chart with its legend. SVG is empty until there are two points.
+// plot is a chart with its legend. SVG is nil until there are two points.
 type plot struct {
 	Title  string
 	Legend []legendEntry
-	SVG    template.HTML
+	SVG    g.Node
 }
 
 type legendEntry struct{ Name, Latest string }
@@ -24,52 +26,70 @@ type series struct {
 	value func(*point) float64
 }
 
-// The library writes style attributes, which the content security policy forbids. So it draws with
-// colours whose red part is a number, and each style becomes the class of that number in console.css.
-var (
-	plotTheme = sync.OnceValue(func() charts.ColorPalette {
-		ink := func(n uint8) charts.Color { return charts.Color{R: n, A: 255} }
-		return charts.MakeTheme(charts.ThemeOption{
-			SeriesColors: []charts.Color{ink(1), ink(2)}, AxisStrokeColor: ink(3), AxisSplitLineColor: ink(3), TextColor: ink(4),
-			BackgroundColor: ink(5),
-		})
-	})
-	styleAttribute = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`style="(?:[^"]*?rgba?\((\d+))?[^"]*"`) })
+// Edges of the area with the lines, in a picture of 520 by 150, and the width of a character of a label.
+const (
+	plotTop, plotBottom, plotRight = 10, 126, 512
+	plotCharacterWidth             = 6
 )
 
-// drawPlot draws at most two lines. step is 1024 for bytes and 1000 otherwise. The SVG has no text but numbers and times.
-func drawPlot(title string, history []*point, step float64, format func(float64) string, lines ...series) (plot, error) {
-	p := plot{Title: title}
-	values, top := make([][]float64, len(lines)), 0.0
-	for i, line := range lines {
+// drawPlot draws at most two lines. step is 1024 for bytes and 1000 otherwise. Colours are classes of
+// console.css, because the content security policy forbids style attributes.
+func drawPlot(title string, history []*point, step float64, format func(float64) string, lines ...series) plot {
+	p, top := plot{Title: title}, 0.0
+	for _, line := range lines {
 		latest := math.NaN()
 		for _, at := range history {
-			if latest = line.value(at); math.IsNaN(latest) {
-				values[i] = append(values[i], charts.GetNullValue())
-			} else {
-				values[i], top = append(values[i], latest), max(top, latest)
+			if latest = line.value(at); latest > top {
+				top = latest
 			}
 		}
 		p.Legend = append(p.Legend, legendEntry{line.name, format(latest)})
 	}
 	if len(history) < 2 {
-		return p, nil
+		return p
 	}
-	o := charts.NewLineChartOptionWithData(values)
-	o.Theme, o.Padding, o.Symbol = plotTheme(), charts.NewBox(4, 10, 8, 2), charts.Symbol{Shape: charts.SymbolNone}
-	font := charts.FontStyle{FontSize: 9}
-	o.XAxis = charts.XAxisOption{BoundaryGap: new(false), LabelCount: min(4, len(history)), LabelFontStyle: font}
-	for _, at := range history {
-		o.XAxis.Labels = append(o.XAxis.Labels, at.time.UTC().Format("15:04:05"))
+	top = axisTop(top, step)
+	levels, left, last := []float64{0, top / 2, top}, 0, len(history)-1
+	for _, level := range levels {
+		left = max(left, 12+plotCharacterWidth*utf8.RuneCountInString(format(level)))
 	}
-	o.YAxis = []charts.YAxisOption{{Min: new(0.0), Max: new(axisTop(top, step)), LabelCount: 3, ValueFormatter: format, LabelFontStyle: font}}
-	painter := charts.NewPainter(charts.PainterOptions{OutputFormat: charts.ChartOutputSVG, Width: 520, Height: 150, Theme: o.Theme})
-	if err := painter.LineChart(o); err != nil {
-		return p, err
+	x := func(index int) int { return left + (plotRight-left)*index/last }
+	y := func(value float64) int { return plotBottom - int(math.Round((plotBottom-plotTop)*value/top)) }
+
+	var parts g.Group
+	for _, level := range levels {
+		parts = append(parts, svgPath(3, fmt.Sprintf("M%d %dH%d", left, y(level), plotRight)), svgLabel(left-10, y(level)+4, "end", format(level)))
 	}
-	svg, err := painter.Bytes()
-	p.SVG = template.HTML(styleAttribute().ReplaceAll(svg, []byte(`class="ink$1"`))) // #nosec G203 -- it has no user's text
-	return p, err
+	for tick, ticks := 0, min(3, last); tick <= ticks; tick++ {
+		index, anchor := last*tick/ticks, "start"
+		if index == last {
+			anchor = "end"
+		}
+		parts = append(parts, svgPath(3, fmt.Sprintf("M%d %dv5", x(index), plotBottom)),
+			svgLabel(x(index), plotBottom+19, anchor, history[index].time.UTC().Format(time.TimeOnly)))
+	}
+	for i, line := range lines {
+		var path []byte
+		command := 'M'
+		for index, at := range history {
+			if value := line.value(at); math.IsNaN(value) {
+				command = 'M'
+			} else {
+				path, command = fmt.Appendf(path, "%c%d %d", command, x(index), y(value)), 'L'
+			}
+		}
+		parts = append(parts, svgPath(i+1, string(path)))
+	}
+	p.SVG = h.SVG(g.Attr("viewBox", "0 0 520 150"), parts)
+	return p
+}
+
+func svgPath(ink int, commands string) g.Node {
+	return g.El("path", h.Class("ink"+strconv.Itoa(ink)), g.Attr("d", commands))
+}
+
+func svgLabel(x, y int, anchor, text string) g.Node {
+	return g.El("text", g.Attr("x", strconv.Itoa(x)), g.Attr("y", strconv.Itoa(y)), g.Attr("text-anchor", anchor), g.Text(text))
 }
 
 // axisTop is a round number of the displayed unit that is at least v.

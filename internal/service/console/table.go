@@ -20,7 +20,7 @@ type column[R any] struct {
 	link, tone func(R) string
 }
 
-// table is one page of rows, ready for the template.
+// table is one page of rows, ready for the view.
 type table struct {
 	ID, Title, Empty string
 	Heads            []cell

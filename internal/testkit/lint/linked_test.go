@@ -1,7 +1,9 @@
 package lint
 
 import (
+	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -34,5 +36,28 @@ func TestOnlyLeasesAreLinked(t *testing.T) {
 	groups := slices.DeleteFunc(linked(t), func(path string) bool { return !strings.HasPrefix(path, "k8s.io/api/") })
 	if want := []string{"k8s.io/api/coordination/v1"}; !slices.Equal(groups, want) {
 		t.Errorf("the binary links the API groups %v, want %v", groups, want)
+	}
+}
+
+// Once a program can call a method by a name that is not a constant, the linker keeps every exported
+// method, which adds a sixth to the binary. Go's templates do that, and so do cobra's when one is set.
+// If a library begins to, the size row of make bench-check fails; -ldflags=-dumpdep marks it <ReflectMethod>.
+func TestUnusedMethodsAreDropped(t *testing.T) {
+	t.Parallel()
+	const ownFiles = `{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}`
+	out, err := exec.Command("go", "list", "-deps", "-f", ownFiles, "kaas/cmd/kaas").Output()
+	if err != nil || len(out) == 0 {
+		t.Fatalf("go list: %q, %v", out, err)
+	}
+	byName := regexp.MustCompile(`"(text|html)/template"|\.Set(Usage|Help|Version)Template\(|\.MethodByName\(`)
+	for line := range strings.Lines(string(out)) {
+		path := strings.TrimSuffix(line, "\n")
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found := byName.Find(source); found != nil {
+			t.Errorf("%s uses %s", path, found)
+		}
 	}
 }

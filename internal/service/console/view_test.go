@@ -1,0 +1,53 @@
+package console
+
+import (
+	"fmt"
+	"math"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+)
+
+// pageOf has every part of a page, with text in every place.
+func pageOf(text string) *page {
+	query := url.Values{"q": {text}}
+	to, bytes := withQuery("", query), excerptOf([]byte(text), 100)
+	cells := []cell{{Text: text}, {Text: text, Link: to, Sorted: text, Numeric: true}, {Text: text, Tone: text}}
+	facts := []fact{{text, text, to, text}, {Title: text, Value: text}}
+	return &page{
+		Title: text, Section: "Topics", Footer: text, Query: query, Filter: "topics", Action: &facts[0], Notices: []string{text}, Facts: facts,
+		User: text, OffersLogin: true, Plots: []plot{{Title: text, Legend: []legendEntry{{text, text}}}},
+		Pair:   []*table{{ID: text, Title: text, Empty: text, Range: text, All: to}},
+		Tables: []*table{{ID: text, Range: text, Previous: to, Next: to, Heads: cells, Rows: [][]cell{cells}}},
+		Browser: &browser{Topic: text, From: text, Format: "text", Links: facts, Page: &messagePage{Messages: []message{
+			{Problem: text},
+			{Key: bytes, Value: excerpt{bytes.Data, 1000}, Headers: [][2]excerpt{{bytes, bytes}}, MoreHeaders: 1},
+			{Key: excerpt{Size: -1}, Value: excerpt{Size: -1}, Headers: [][2]excerpt{{}}},
+		}}},
+	}
+}
+
+func TestTextsAddNoMarkup(t *testing.T) {
+	plain, special := fmt.Sprint(pageOf("x").view()), fmt.Sprint(pageOf(`"'></title><b>`).view())
+	for _, character := range []string{"<", ">", `"`, "'"} {
+		expect(t, "the number of "+character, strings.Count(special, character), strings.Count(plain, character))
+	}
+}
+
+func TestPlotScalesAndLeavesGaps(t *testing.T) {
+	var history []*point
+	for i, value := range []float64{0, 2, math.NaN(), 1, 4} {
+		history = append(history, &point{time: time.Unix(int64(5*i), 0), p50: value})
+	}
+	line := series{"p50", func(at *point) float64 { return at.p50 }}
+	if drawn := drawPlot("", history[:1], 1000, formatShort, line); drawn.SVG != nil {
+		t.Errorf("one point is drawn as %s", drawn.SVG)
+	}
+	svg := fmt.Sprint(drawPlot("", history, 1000, formatShort, line).SVG)
+	for _, want := range []string{`class="ink1" d="M18 126L141 68M388 97L512 10"`, ">0<", ">2<", ">4<", ">00:00:00<", ">00:00:20<"} {
+		if !strings.Contains(svg, want) {
+			t.Errorf("no %s in %s", want, svg)
+		}
+	}
+}
