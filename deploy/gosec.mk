@@ -20,7 +20,7 @@ GOSEC_ALLOW += G301:internal/tools/kafkaimport/write.go G302:internal/cluster/sh
 GOSEC_ALLOW += G204:cmd/kaas/cluster.go G702:cmd/kaas/cluster.go
 # kaas bench executes kaas-bench with its own arguments.
 GOSEC_ALLOW += G204:cmd/kaas/bench.go G702:cmd/kaas/bench.go
-# The page comes from html/template, and the index is checked on the line before.
+# gomponents has escaped the page, and the index is checked on the line before.
 GOSEC_ALLOW += G705:internal/service/console/console.go G602:internal/tools/kafkaimport/kraft/records.go
 # The cancel functions are kept in a struct.
 GOSEC_ALLOW += G118:coord/shard.go G118:logstore/healer/healer.go
