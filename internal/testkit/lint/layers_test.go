@@ -213,6 +213,17 @@ func leaf(dir string) bool {
 	return strings.HasPrefix(dir, "internal/") && dir != "internal/testkit/docs"
 }
 
+func TestInternalPackagesAreGrouped(t *testing.T) {
+	t.Parallel()
+	groups := []string{"base", "cluster", "k8s", "security", "service", "testkit", "tools"}
+	for _, dir := range packageDirs(t) {
+		path := strings.Split(dir, "/")
+		if path[0] == "internal" && dir != "internal/server" && (len(path) < 3 || !slices.Contains(groups, path[1])) {
+			t.Errorf("package %s belongs below one of internal/%v", dir, groups)
+		}
+	}
+}
+
 func TestLayersGoDownOnly(t *testing.T) {
 	t.Parallel()
 	rank := map[string]int{}
