@@ -92,7 +92,7 @@ var layers = []layer{
 	{dir: "internal/cluster/peer", may: []string{"obs", "internal/base/limits"}, why: "requests between brokers; it knows no request"},
 	{dir: "internal/tools/volumecheck", may: []string{"internal/base/vfs", "internal/base/limits"}, modules: []string{"golang.org/x/sys"}, why: "kaas doctor volume"},
 	{dir: "internal/service/lag", may: []string{"obs", "meta", "logstore", "internal/cluster/peer", "internal/base/limits", "internal/cluster/assignment", "codec/batch"}, why: "consumer lag from committed offsets and the leaders' logs"},
-	{dir: "internal/service/trash", may: []string{"logstore/layout", "internal/base/limits", "internal/base/vfs", "meta"}, why: "entries of topics whose manifests were removed; it deletes no record itself"},
+	{dir: "internal/service/trash", may: []string{"internal/cluster/assignment", "logstore/layout", "internal/base/limits", "internal/base/vfs", "meta"}, why: "the rules and the entries of the trash; it deletes no record itself"},
 	{dir: "broker/coordinators", may: []string{"internal/cluster/peer", "internal/cluster/assignment", "internal/service/errcode", "group", "txn", "coord", "auth", "meta", "meta/config", "logstore", "logstore/producer", "codec", "codec/batch"},
 		modules: []string{"github.com/twmb/franz-go", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "requests of groups and transactions, brought to their machines"},
 	{dir: "broker/describe", may: []string{"auth", "codec", "meta", "meta/config"},
