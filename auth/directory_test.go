@@ -308,13 +308,13 @@ func TestFilters(t *testing.T) {
 
 // TestReloadOf100000ACLs: one thousand users with a hundred ACLs each; an edit of
 // one of them is in force without compiling the others anew.
-func TestReloadOf100000ACLs(t *testing.T) {
-	testutil.SkipIfShort(t)
+func TestReloadOfManyACLs(t *testing.T) {
 	t.Parallel()
+	users := testutil.Size(10, 1000)
 	d := EmptyDirectory()
 	var object *meta.KafkaUser
 	begun := time.Now()
-	for i := range 1000 {
+	for i := range users {
 		name := fmt.Sprintf("user-%d", i)
 		user := userFrom(t, name, `{}`)
 		var bindings []Binding
@@ -328,21 +328,21 @@ func TestReloadOf100000ACLs(t *testing.T) {
 		}
 		user.Metadata.Generation = 1
 		d.note(meta.Event{Type: meta.Added, Object: user})
-		if i == 500 {
+		if i == 5 {
 			object = user
 		}
 	}
 	d.publish()
 	whole := time.Since(begun)
 	before := d.Account("user-1")
-	edited := d.Account("user-500")
+	edited := d.Account("user-5")
 	object = object.Clone().(*meta.KafkaUser)
 	object.Metadata.Generation = 2
 	begun = time.Now()
 	d.note(meta.Event{Type: meta.Modified, Object: object})
 	d.publish()
-	t.Logf("100,000 ACLs in %v, one user of 1,000 in %v", whole, time.Since(begun))
-	if d.Account("user-1") != before || d.Account("user-500") == edited || len(d.Accounts()) != 1000 {
+	t.Logf("%d users with 100 ACLs each in %v, one of them in %v", users, whole, time.Since(begun))
+	if d.Account("user-1") != before || d.Account("user-5") == edited || len(d.Accounts()) != users {
 		t.Error("an edit of one user touched another")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 
@@ -149,7 +150,7 @@ func TestAuthorizeIsTheNaiveDecision(t *testing.T) {
 	}
 	hosts := []string{Wildcard, Wildcard, "h1", "h2"}
 	operation := func() Operation { return OperationAll + Operation(r.IntN(11)) }
-	for range 60 {
+	for range testutil.Size(5, 60) {
 		var users []*User
 		for _, user := range []string{"u", "v", Wildcard} {
 			u := &User{Name: user}

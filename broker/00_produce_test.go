@@ -15,6 +15,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec/batch"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 
@@ -294,7 +295,7 @@ func TestProduceTimeoutAgainstCommit(t *testing.T) {
 }
 
 func TestProduceDoesNotAllocate(t *testing.T) {
-	skipUnderRace(t)
+	testutil.SkipUnderRace(t)
 	b := newDataBroker(t, testTopics{"t": 2})
 	for name, acks := range map[string]int16{"acks=1": 1, "acks=-1": -1, "acks=0": 0} {
 		request := produceOne(t, b, 12, acks, "t", 0, testBatch("x"))

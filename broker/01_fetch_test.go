@@ -477,7 +477,7 @@ func TestMalformedFetchClosesTheConnection(t *testing.T) {
 }
 
 func TestFetchDoesNotAllocate(t *testing.T) {
-	skipUnderRace(t)
+	testutil.SkipUnderRace(t)
 	b := newDataBroker(t, testTopics{"t": 2, "tail": 2, "wide": 40})
 	wide := make(map[int32]int64)
 	for i := range int32(40) {
@@ -513,7 +513,7 @@ func TestFetchDoesNotAllocate(t *testing.T) {
 
 // A parked fetch, the append that wakes it and its answer allocate nothing.
 func TestParkAndWakeDoNotAllocate(t *testing.T) {
-	skipUnderRace(t)
+	testutil.SkipUnderRace(t)
 	b := newDataBroker(t, testTopics{"t": 1, "tail": 2})
 	produce := repeated(t, b, produceOne(t, b, 12, 1, "tail", 1, testBatch("x")))
 	produce()

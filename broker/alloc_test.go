@@ -8,13 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/base/invariants"
+	"kaas/internal/testkit/testutil"
 )
 
 // TestDispatchAllocatesNothing is the budget from the socket to the socket: frames
 // of an inline API whose reply is encoded by hand. Everything else in the process
 // is quiet, so what is counted is dispatch (and netio below it). Not parallel.
 func TestDispatchAllocatesNothing(t *testing.T) {
-	skipUnderRace(t)
+	testutil.SkipUnderRace(t)
 	if invariants.Enabled {
 		t.Skip("checks of this build allocate")
 	}

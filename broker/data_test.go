@@ -16,7 +16,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/vfs"
-	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -379,13 +378,5 @@ func newTailFetch(t testing.TB, b *Broker, c *connection, sink codec.Sink, topic
 			panic(err)
 		}
 		api.Handle(codec.NewRequest(api, header, body, frame, &c.Session, sink, time.Time{}, nil))
-	}
-}
-
-// skipUnderRace is for allocation budgets; see testutil.RaceEnabled.
-func skipUnderRace(t *testing.T) {
-	t.Helper()
-	if testutil.RaceEnabled {
-		t.Skip("the race detector makes sync.Pool allocate")
 	}
 }

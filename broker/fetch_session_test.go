@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 )
 
@@ -294,7 +295,7 @@ func TestSessionEpochs(t *testing.T) {
 }
 
 func TestSessionFetchDoesNotAllocate(t *testing.T) {
-	skipUnderRace(t)
+	testutil.SkipUnderRace(t)
 	for _, version := range []int16{12, 17} {
 		b := newDataBroker(t, testTopics{"t": 3})
 		put(t, b, "t", 0, "a")

@@ -257,7 +257,7 @@ func TestMarkerIsRetriedUntilThePartitionIsServed(t *testing.T) {
 }
 
 func TestLeadershipDoesNotAllocate(t *testing.T) {
-	skipUnderRace(t)
+	testutil.SkipUnderRace(t)
 	b := newDataBroker(t, testTopics{"t": 2})
 	topic, name := b.topic("t"), []byte("t")
 	for _, leader := range []meta.PartitionInfo{ledBySelf, ledByOther, ledByNone} {

@@ -13,6 +13,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/delay"
 	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 // holdWorkers keeps all workers that decompress busy until release is called.
@@ -96,7 +97,7 @@ func TestRecordErrorsAreBounded(t *testing.T) {
 }
 
 func TestValidationDoesNotAllocate(t *testing.T) {
-	skipUnderRace(t)
+	testutil.SkipUnderRace(t)
 	b := newDataBroker(t, testTopics{"t": 1})
 	for codec := range batch.Zstd + 1 {
 		produce := repeated(t, b, produceOne(t, b, 9, 1, "t", 0, buildBatch(batch.Builder{Compression: codec}, strings.Repeat("value ", 50), "another")))

@@ -606,7 +606,7 @@ func TestTransactionAuthorization(t *testing.T) {
 
 // A batch of an open transaction costs what any other batch costs.
 func TestTransactionalProduceDoesNotAllocate(t *testing.T) {
-	skipUnderRace(t)
+	testutil.SkipUnderRace(t)
 	b := newTxnBroker(t)
 	p := newTxnProducer(t, b, "hot")
 	if r := p.produce(12, 0, 0, "first"); r.ErrorCode != 0 {

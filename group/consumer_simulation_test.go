@@ -31,6 +31,7 @@ import (
 //
 // KAAS_SEED repeats a run, which is a function of its seed; KAAS_SEED=random makes many.
 func TestConsumerSimulation(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for _, seed := range simSeeds(t, 6) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -44,10 +45,8 @@ func TestConsumerSimulation(t *testing.T) {
 // no order of a map in the simulation, and none in the machine, whose records would
 // then differ too.
 func TestSimulationsRepeat(t *testing.T) {
+	testutil.Nightly(t, "repeats a simulation")
 	t.Parallel()
-	if testutil.RaceEnabled {
-		t.Skip("eight times as slow, and no goroutines")
-	}
 	consumer := func() *simulation {
 		s := newConsumerSimulation(t, simWildSeed)
 		s.run()

@@ -36,6 +36,7 @@ import (
 //
 // KAAS_SEED repeats a run.
 func TestSimulation(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for _, seed := range simSeeds(t, 8) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -59,10 +60,8 @@ func simSeeds(t *testing.T, runs int) []uint64 {
 			t.Fatal(err)
 		}
 		return []uint64{seed}
-	case testutil.RaceEnabled: // which has nothing to find: a simulation is one goroutine
+	case !testutil.IsNightly():
 		runs = 2
-	case testing.Short():
-		runs = min(runs, 4)
 	}
 	seeds := make([]uint64, 0, runs)
 	for first := rand.Uint64(); len(seeds) < runs-1; {

@@ -208,8 +208,12 @@ func TestDisturbedWrites(t *testing.T) {
 			if state != script.want {
 				t.Fatalf("without a disturbance\n%s\nwant\n%s", state, script.want)
 			}
+			sampled := testutil.Sample(t, 7)
 			for at, write := range writes {
 				for disturbance := range disturbances {
+					if !sampled() {
+						continue
+					}
 					state, _ := script.run(t, at+1, disturbance)
 					if state == script.want || strings.HasPrefix(disturbance, "the next step") && state == script.hasty[write] {
 						continue

@@ -533,8 +533,9 @@ func TestCrashInCompaction(t *testing.T) {
 	var mu sync.Mutex // guards rng, and lets one crash point be looked at at a time
 	states, end := 0, int64(0)
 	want := map[string]string{}
+	sampled := testutil.Sample(t, 7)
 	hook := func(op vfs.Op) error {
-		if !armed.Load() {
+		if !armed.Load() || !sampled() {
 			return nil
 		}
 		mu.Lock()

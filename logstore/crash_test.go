@@ -41,8 +41,9 @@ func TestCrashAtEveryOperation(t *testing.T) {
 	var mu sync.Mutex // serialises crash points and guards rng
 	var states atomic.Int64
 	var armed atomic.Bool
+	sampled := testutil.Sample(t, 7)
 	hook := func(op vfs.Op) error {
-		if !armed.Load() {
+		if !armed.Load() || !sampled() {
 			return nil
 		}
 		mu.Lock()

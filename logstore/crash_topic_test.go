@@ -57,8 +57,9 @@ func TestCrashAroundDeletion(t *testing.T) {
 		}
 		return clone.Close()
 	}
+	sampled := testutil.Sample(t, 3)
 	fsys := &vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
-		if !armed.Load() {
+		if !armed.Load() || !sampled() {
 			return nil
 		}
 		mu.Lock()

@@ -297,7 +297,7 @@ func TestDerivedFiles(t *testing.T) {
 			defer d.drop(d.older)
 			d.want = d.whole(m)
 			rng := rand.New(rand.NewPCG(seed, 1))
-			states := 0
+			states, sampled := 0, testutil.Sample(t, 3)
 			for _, file := range derivedFiles(t, m, "/data") {
 				whole, err := vfs.ReadFile(m, file, 1<<20)
 				if err != nil {
@@ -308,8 +308,10 @@ func TestDerivedFiles(t *testing.T) {
 					older = nil
 				}
 				for _, x := range damages(rng, filepath.Base(file), len(whole), older) {
-					states++
-					d.try(m, file, x, whole)
+					if sampled() {
+						states++
+						d.try(m, file, x, whole)
+					}
 				}
 			}
 			t.Logf("%d states", states)

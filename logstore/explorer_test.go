@@ -35,11 +35,12 @@ type explorer struct {
 	check func(clone *vfs.Mem) error
 	fault atomic.Pointer[func(vfs.Op) error] // asked after the crash point; nil: no faults
 
-	mark    func() // notes what was acknowledged before the clones are made; nil: nothing
-	journal bool   // commits go through a commit journal
-	windows bool   // batches are appended through mapped memory
-	pads    bool   // there are zeros behind each batch
-	limit   int    // outcomes a crash point
+	mark    func()      // notes what was acknowledged before the clones are made; nil: nothing
+	journal bool        // commits go through a commit journal
+	windows bool        // batches are appended through mapped memory
+	pads    bool        // there are zeros behind each batch
+	limit   int         // outcomes a crash point
+	sampled func() bool // whether a crash point is looked at
 	armed   atomic.Bool
 	maps    atomic.Int64 // windows that were mapped
 	mu      sync.Mutex   // one crash point at a time; guards what follows
@@ -49,7 +50,7 @@ type explorer struct {
 
 func newExplorer(t *testing.T, seed uint64) *explorer {
 	t.Helper()
-	x := &explorer{t: t, m: vfs.NewRecording(), rng: rand.New(rand.NewPCG(seed, 7)), limit: *exploreLimit}
+	x := &explorer{t: t, m: vfs.NewRecording(), rng: rand.New(rand.NewPCG(seed, 7)), limit: *exploreLimit, sampled: testutil.Sample(t, 7)}
 	x.fs = &vfs.Faulty{FS: x.m, Before: x.before}
 	makeDataDir(t, x.m)
 	return x
@@ -102,7 +103,7 @@ func (x *explorer) disarm() {
 func (x *explorer) crash(op vfs.Op) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !x.armed.Load() {
+	if !x.armed.Load() || !x.sampled() {
 		return
 	}
 	x.points++

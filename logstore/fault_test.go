@@ -17,7 +17,7 @@ import (
 	"kaas/internal/testkit/testutil"
 )
 
-var faultStride = flag.Int("fault.stride", 7, "each so-manieth operation of the run fails; 1: each one, in a run of its own")
+var faultStride = flag.Int("fault.stride", testutil.Size(29, 7), "each so-manieth operation of the run fails; 1: each one, in a run of its own")
 
 // faultyRun is a run of two idempotent producers that send until everything is acknowledged, and what they were told.
 type faultyRun struct {

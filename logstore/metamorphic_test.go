@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	metamorphicFor  = flag.Duration("metamorphic.for", 30*time.Second, "how long the metamorphic test runs")
+	metamorphicFor  = flag.Duration("metamorphic.for", testutil.Size(3*time.Second, 30*time.Second), "how long the metamorphic test runs")
 	metamorphicSeed = flag.Uint64("metamorphic.seed", 0, "seed of the metamorphic test; 0: by the clock")
 	metamorphicOnly = flag.Int("metamorphic.round", -1, "the one round of a seed that is repeated; -1: all")
 )

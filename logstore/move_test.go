@@ -394,12 +394,12 @@ func TestMoveMeetsEveryFault(t *testing.T) {
 		for _, once := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%v, once %v", why, once), func(t *testing.T) {
 				t.Parallel()
-				moved := false
+				moved, sampled := false, testutil.Sample(t, 3)
 				for at := int64(1); !moved; at++ {
 					if at > 500 {
 						t.Fatal("a move that never ends")
 					}
-					moved = moveMeets(t, why, once, at)
+					moved = sampled() && moveMeets(t, why, once, at)
 				}
 			})
 		}

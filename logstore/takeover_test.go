@@ -228,11 +228,8 @@ func TestZombieAtEveryStep(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			stride := 1
-			if testing.Short() {
-				stride = 7
-			}
-			for step := 1; takeOverWhile(t, step, act); step += stride {
+			sampled := testutil.Sample(t, 11)
+			for step := 1; !sampled() || takeOverWhile(t, step, act); step++ {
 			}
 		})
 	}

@@ -216,9 +216,13 @@ func TestTransactionIndexMendedOnAFullDisk(t *testing.T) {
 func TestPowerFailureWhileATransactionIndexIsMended(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
+	sampled := testutil.Sample(t, 3)
 	for what, suffixes := range map[string][]string{
 		"index": {layout.TxnIndexSuffix}, "copy": {layout.TxnCopySuffix}, "both": {layout.TxnIndexSuffix, layout.TxnCopySuffix},
 	} {
+		if !sampled() {
+			continue
+		}
 		a := newAborts(t)
 		for _, suffix := range suffixes {
 			a.damage(suffix, txnDamages["another producer"])

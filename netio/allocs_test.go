@@ -6,11 +6,13 @@ import (
 
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/invariants"
+	"kaas/internal/testkit/testutil"
 )
 
 // A request costs no allocation, whoever completes it and whatever its reply is made of. Not parallel: the allocations
 // of the whole process are counted.
 func TestRequestsDoNotAllocate(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	if invariants.Enabled {
 		t.Skip("an invariants build does not reuse slots")
 	}

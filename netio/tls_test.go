@@ -16,7 +16,6 @@ import (
 	"os"
 	"reflect"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -63,7 +62,7 @@ func clientTLS() *tls.Config {
 func withTLS(c *Config) { c.Listeners[0].TLS = serverTLS() }
 
 // overTLS says whether startServer and dial use TLS.
-func overTLS(t testing.TB) bool { return strings.HasPrefix(t.Name(), "TestOverTLS/") }
+func overTLS(t testing.TB) bool { return strings.HasPrefix(t.Name(), "TestOverTLS") }
 
 func connect(t testing.TB, addr string) (net.Conn, error) {
 	if overTLS(t) {
@@ -93,20 +92,27 @@ func expectEcho(t testing.TB, c net.Conn) {
 // A TLS connection behaves like a plaintext one.
 func TestOverTLS(t *testing.T) {
 	t.Parallel()
-	for _, test := range []func(*testing.T){
+	runEach(t,
 		TestFramesSplitAtEveryByte, TestFramesOfEverySize, TestRepliesLeaveInRequestOrder, TestCompletionFromManyGoroutines,
 		TestCloseLetsRepliesArrive, TestCloseInOnOpen, TestStopAcceptingDrainClose, TestHeldFramesKeepTheirBytes,
 		TestHalfClosedPeerGetsItsReplies, TestHalfClosedPeerGetsALargeReply, TestHalfClosedPeerAndTheRestOfItsBytes,
-		TestHalfClosedPeerIsNotKept, TestCloseWithHalfClosedPeers, TestGarbageBehindAnOpenRequest, TestLargeFramesShareMemory,
-		TestPauseAndResumeUnderFlood, TestMute, TestIdleConnectionsAreClosed, TestBacklogPausesReading,
+		TestHalfClosedPeerIsNotKept, TestCloseWithHalfClosedPeers, TestGarbageBehindAnOpenRequest,
+		TestMute, TestIdleConnectionsAreClosed, TestBacklogPausesReading,
 		TestPartialWritesOfMixedReplies, TestFileShorterThanPromisedClosesTheConnection, TestPeerResetsInEveryState,
-		TestCloseConnAfterTheRepliesBefore, TestPeerThatNeverReads, TestEvictedReplyOfAConnectionThatEnds, TestEverythingAtOnce,
-	} {
+		TestCloseConnAfterTheRepliesBefore, TestPeerThatNeverReads, TestEvictedReplyOfAConnectionThatEnds,
+	)
+}
+
+func TestOverTLSWithFloods(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	runEach(t, TestEverythingAtOnce, TestLargeFramesShareMemory, TestPauseAndResumeUnderFlood)
+}
+
+func runEach(t *testing.T, tests ...func(*testing.T)) {
+	for _, test := range tests {
 		name := runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name()
 		name = strings.TrimPrefix(name, "kaas/netio.Test")
-		if testing.Short() && slices.Contains([]string{"EverythingAtOnce", "LargeFramesShareMemory", "PauseAndResumeUnderFlood"}, name) {
-			continue // slow with the race detector
-		}
 		t.Run(name, test)
 	}
 }

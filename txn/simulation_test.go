@@ -17,7 +17,7 @@ import (
 
 var (
 	simulationSeed  = flag.Uint64("seed", 0, "seed of the first simulation; 0: fixed ones")
-	simulationCount = flag.Int("simulations", 60, "simulations to run")
+	simulationCount = flag.Int("simulations", testutil.Size(4, 60), "simulations to run")
 )
 
 // TestSimulation runs whole transactions, of producers of both versions, against one
@@ -35,9 +35,6 @@ func TestSimulation(t *testing.T) {
 		first = 1
 	}
 	count := uint64(*simulationCount)
-	if testutil.RaceEnabled { // which has nothing to find: a simulation is one goroutine
-		count = min(count, 10)
-	}
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			t.Parallel()

@@ -36,6 +36,7 @@ import (
 // The machines and their logs are the real ones, the producer state of the partitions
 // too; this file stands for the handlers. KAAS_SEED repeats a run; random makes many.
 func TestSimulation(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for _, seed := range simSeeds(t) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -47,10 +48,8 @@ func TestSimulation(t *testing.T) {
 
 // A run is a function of its seed.
 func TestSimulationRepeats(t *testing.T) {
+	testutil.Nightly(t, "repeats a simulation")
 	t.Parallel()
-	if testutil.RaceEnabled {
-		t.Skip("eight times as slow, and no goroutines")
-	}
 	first, again := newWorld(t, simWildSeed), newWorld(t, simWildSeed)
 	first.run()
 	again.run()
@@ -70,7 +69,7 @@ func simSeeds(t *testing.T) (seeds []uint64) {
 			t.Fatal(err)
 		}
 		return []uint64{seed}
-	case testutil.RaceEnabled: // which has nothing to find: a simulation is one goroutine
+	case !testutil.IsNightly():
 		return []uint64{simWildSeed}
 	}
 	for first := rand.Uint64(); len(seeds) < runs-1; {

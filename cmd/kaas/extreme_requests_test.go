@@ -55,7 +55,7 @@ func extremeRound(t *testing.T, seed uint64, long bool) {
 	t.Logf("-extreme.seed=%d", seed)
 	b := startLoadedBroker(t)
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), repeats: []int{0, 2, 50, 5_000}}
-	perVersion, sent := 2, 0
+	perVersion, sent := testutil.Size(1, 2), 0
 	if long {
 		perVersion, g.repeats = 8, append(g.repeats, 500, 50_000, limits.RequestEntries-100, 4*limits.RequestEntries)
 	}

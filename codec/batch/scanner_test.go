@@ -15,6 +15,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 // withPayload is the header of v before other bytes in a codec.
@@ -192,6 +193,7 @@ func mustAgree(t *testing.T, v View) (sound bool) {
 }
 
 func TestReadersAgree(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range 50 {
@@ -225,6 +227,7 @@ func FuzzSummarize(f *testing.F) {
 
 // Records that are more than one chunk of the writer are the same after a rewrite in every codec.
 func TestRewriteStreams(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	var all, odd Builder
 	for i := range 9 {
@@ -256,6 +259,7 @@ func TestRewriteStreams(t *testing.T) {
 }
 
 func TestBudgetOfAnEventLoop(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	plain := sample(t, None, 3000)
 	batches := []View{withPayload(plain, LZ4, lz4With(t, plain[HeaderBytes:])), withPayload(plain, Snappy, s2.EncodeSnappy(nil, plain[HeaderBytes:]))}
@@ -278,6 +282,7 @@ func TestBudgetOfAnEventLoop(t *testing.T) {
 
 // Not parallel: it counts what the process allocates.
 func TestLargeRecordsTakeLittleMemory(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const mib = 1 << 20
 	summarize := func(b Bounds) func(View) error {
 		return func(v View) error { _, err := v.Summarize(b); return err }
@@ -325,6 +330,7 @@ func TestLargeRecordsTakeLittleMemory(t *testing.T) {
 
 // A match beyond the window that the decoder was given is refused, never decoded to other bytes.
 func TestZstdMatchBeyondTheNarrowedWindow(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	piece := make([]byte, 1<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(piece) // it never fails

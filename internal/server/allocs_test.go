@@ -19,8 +19,9 @@ import (
 // the socket to the log and back: one batch in, the same batch out. Not
 // parallel: the allocations of the whole process are counted.
 func TestProduceAndFetchAllocateNothing(t *testing.T) {
-	if invariants.Enabled || testutil.RaceEnabled {
-		t.Skip("checks of this build allocate, or its sync.Pool drops at random")
+	testutil.SkipUnderRace(t)
+	if invariants.Enabled {
+		t.Skip("checks of this build allocate")
 	}
 	cfg, _, err := config.LoadBroker(nil, nil, []string{"listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "log.dirs=" + t.TempDir(), "log.flush.interval.messages=9223372036854775807"})
 	if err != nil {

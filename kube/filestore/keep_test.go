@@ -45,8 +45,12 @@ func TestHalfWrittenFileChangesNothing(t *testing.T) {
 	}
 	texts := map[string]string{one: read(t, one), two: read(t, two)}
 	before := spec("orders") + spec("first") + spec("second")
+	sampled := testutil.Sample(t, 5)
 	for path, text := range texts {
 		for cut := 0; cut < len(text); cut++ {
+			if !sampled() {
+				continue
+			}
 			write(t, path, text[:cut])
 			settled(s)
 			if got, after := names(t, s), spec("orders")+spec("first")+spec("second"); got != want || after != before {

@@ -153,8 +153,11 @@ func crashAt(n int64) (fsys vfs.FS, crashed func() bool) {
 
 // atEveryCrash calls run with a copy of a directory and a file system that crashes one step later each time.
 func atEveryCrash(t *testing.T, original string, run func(step int64, dirs []string, crashing vfs.FS)) {
-	testutil.SkipIfShort(t)
+	sampled := testutil.Sample(t, 11)
 	for step := int64(0); !t.Failed(); step++ {
+		if !sampled() {
+			continue
+		}
 		root := t.TempDir()
 		testutil.Must(t, os.CopyFS(root, os.DirFS(original)))
 		fsys, crashed := crashAt(step)

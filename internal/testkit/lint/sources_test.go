@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
 var enterRoot = sync.OnceValue(func() error { return os.Chdir("../../..") })
@@ -19,6 +21,7 @@ var enterRoot = sync.OnceValue(func() error { return os.Chdir("../../..") })
 // test cache would miss the change, watch the wrong files, and repeat an old result.
 func inRoot(t *testing.T) {
 	t.Helper()
+	testutil.SkipIfShort(t)
 	if err := enterRoot(); err != nil {
 		t.Fatal(err)
 	}

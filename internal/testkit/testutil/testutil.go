@@ -54,11 +54,20 @@ func Await(t testing.TB, what string, condition func() bool) {
 	})
 }
 
-// SkipIfShort marks a slow test. make race skips it, and make race-long runs it.
+// SkipIfShort marks a test that is too slow under the race detector. make test runs it without, and make race-long
+// with it.
 func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("slow test; run it without -short")
+		t.Skip("slow under the race detector; make test runs it without")
+	}
+}
+
+// SkipUnderRace marks a test that counts allocations. make test runs it without the race detector, which adds some.
+func SkipUnderRace(t testing.TB) {
+	t.Helper()
+	if RaceEnabled {
+		t.Skip("counts allocations; make test runs it without the race detector")
 	}
 }
 

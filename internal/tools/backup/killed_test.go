@@ -23,9 +23,10 @@ import (
 // victim is a log store whose directories are backed up and restored before each change of a name in
 // them, as if its process were killed there.
 type victim struct {
-	t     *testing.T
-	dirs  []string
-	store *logstore.Store
+	t       *testing.T
+	dirs    []string
+	store   *logstore.Store
+	sampled func() bool // whether a change gets its backup
 
 	mu     sync.Mutex       // held during a backup, which stops the store at its next operation
 	target string           // of the backups; "" while there are none
@@ -34,7 +35,7 @@ type victim struct {
 }
 
 func startVictim(t *testing.T) *victim {
-	v := &victim{t: t, dirs: []string{tempDir(t), tempDir(t)}, latest: map[string]int64{}}
+	v := &victim{t: t, dirs: []string{tempDir(t), tempDir(t)}, latest: map[string]int64{}, sampled: testutil.Sample(t, 7)}
 	var err error
 	v.store, err = logstore.Open(t.Context(), logstore.Options{
 		Dirs: v.dirs, FS: &vfs.Faulty{FS: vfs.OS, Before: v.before}, Logger: slog.New(slog.DiscardHandler), JournalBytes: 256 << 10, ProbeIntervalMs: -1,
@@ -53,6 +54,9 @@ func (v *victim) before(op vfs.Op) error {
 		return nil
 	}
 	v.points = append(v.points, op.Name)
+	if !v.sampled() {
+		return nil
+	}
 	if err := v.backUpAndRestore(); err != nil {
 		v.t.Errorf("killed before %+v: %v", op, err)
 	}

@@ -204,6 +204,7 @@ func TestDamageAtManyPositions(t *testing.T) {
 	original := stoppedDir(t)
 	expectSound(t, check(t, original))
 	want, end := readCommitted(t, original)
+	sampled := testutil.Sample(t, 11)
 	for _, name := range files(t, original, "t-0/*.log") {
 		content, err := os.ReadFile(name)
 		testutil.Must(t, err)
@@ -214,6 +215,9 @@ func TestDamageAtManyPositions(t *testing.T) {
 			testutil.Must(t, err)
 			// The base offset, the length twice and the magic are outside the checksum, and cost no record.
 			for _, field := range []int{7, 8, 11, 16, 26, len(v) - 1} {
+				if !sampled() {
+					continue
+				}
 				t.Run(fmt.Sprint(v.BaseOffset(), "+", field), func(t *testing.T) {
 					dir := copyOf(t, original)
 					log := filepath.Join(dir, "t-0", filepath.Base(name))
@@ -288,7 +292,11 @@ func TestRepairSurvivesAnInterruptionAtEveryStep(t *testing.T) {
 	want, end := readCommitted(t, original)
 	edit(t, files(t, original, "t-0/*.log")[1], flip(300))
 	lost := repair(t, copyOf(t, original)).Lost
+	sampled := testutil.Sample(t, 11)
 	for steps, finished := 0, false; !finished; steps++ {
+		if !sampled() {
+			continue
+		}
 		dir, left := copyOf(t, original), steps
 		_, err := Repair(t.Context(), Options{Dirs: []string{dir}, fs: &vfs.Faulty{FS: vfs.OS, Before: func(vfs.Op) error {
 			if left--; left < 0 {

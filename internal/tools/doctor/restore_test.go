@@ -103,6 +103,7 @@ func TestRestoreLosesNothing(t *testing.T) {
 	want, end := readCommitted(t, original)
 	_, backupEnd := readCommitted(t, stoppedDir(t))
 	logs := files(t, original, "t-0/*.log")
+	sampled := testutil.Sample(t, 7)
 	for i, log := range logs[:len(logs)-1] {
 		if next, _, _ := layout.ParseSegmentFile(filepath.Base(logs[i+1])); next > backupEnd {
 			break
@@ -118,6 +119,9 @@ func TestRestoreLosesNothing(t *testing.T) {
 			} {
 				if i == 0 && first != "nothing" && strings.HasPrefix(name, "no ") {
 					continue // the log starts after the segment then, as after retention
+				}
+				if !sampled() {
+					continue
 				}
 				t.Run(fmt.Sprint(i, " ", name, " after ", first), func(t *testing.T) {
 					dir := copyOf(t, original)
@@ -268,7 +272,11 @@ func TestRestoreSurvivesAnInterruptionAtEveryStep(t *testing.T) {
 	logs := files(t, original, "t-0/*.log")
 	edit(t, logs[0], flip(300))
 	removeSegment(t, logs[1])
+	sampled := testutil.Sample(t, 11)
 	for steps, finished := 0, false; !finished; steps++ {
+		if !sampled() {
+			continue
+		}
 		dir, left := copyOf(t, original), steps
 		_, err := Repair(t.Context(), Options{Dirs: []string{dir}, From: from, fs: &vfs.Faulty{FS: vfs.OS, Before: func(vfs.Op) error {
 			if left--; left < 0 {
