@@ -198,8 +198,9 @@ func poison(b *Buf) {
 	if m == nil {
 		m = b.B[:cap(b.B)]
 	}
-	for i := range m {
-		m[i] = 0xDB
+	// By copies: under the race detector a loop over the bytes is many times as slow.
+	for n := copy(m, "\xDB"); n < len(m); n *= 2 {
+		copy(m[n:], m[:n])
 	}
 }
 
