@@ -223,6 +223,7 @@ func TestFetchMaxBytesOfTheBrokerBinds(t *testing.T) {
 
 // An answer has what the socket takes at once, or all that one partition asks for. A larger min_bytes lifts the bound.
 func TestFetchAnswerIsBounded(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	const batchBytes, batches = 100_000, 12 // in each of three partitions
 	for _, c := range []struct {

@@ -17,6 +17,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )
@@ -31,6 +32,7 @@ func claiming(count int32, b []byte) []byte {
 // TestRecordCountsThatDoNotFit: a batch that claims more records than its bytes can hold would move the log end by them.
 // Kafka answers INVALID_RECORD (e2e, TestLogAsKafkas).
 func TestRecordCountsThatDoNotFit(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	h := start(t, inMemory)
 	p := h.partition("t")

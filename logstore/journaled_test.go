@@ -108,6 +108,7 @@ func TestNoLockIsHeldAcrossACommit(t *testing.T) {
 
 // TestRoundAllocatesNothing: append, round and completion, of many partitions.
 func TestRoundAllocatesNothing(t *testing.T) {
+	testutil.SkipIfShort(t)
 	h := journaled(t, nil)
 	const partitions = 50
 	b := newCommitted(t, h, partitions, 100)

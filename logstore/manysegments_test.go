@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 )
 
 var figuresSegments = flag.Int("figures.segments", 10_000, "segments of TestFigureManySegments")
@@ -17,6 +18,7 @@ var figuresSegments = flag.Int("figures.segments", 10_000, "segments of TestFigu
 // TestManySegments: a log of 200 segments is found whole, looked up and cut like one of three, and holds no descriptor
 // that nobody asked for.
 func TestManySegments(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	m := vfs.NewMem()
 	t.Cleanup(func() { // after the store's

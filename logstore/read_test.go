@@ -418,6 +418,7 @@ func (o *osRead) ReadAt(b []byte, at int64) (int, error) {
 }
 
 func TestNoAllocations(t *testing.T) {
+	testutil.SkipIfShort(t)
 	h := start(t, func(o *Options) { o.InMemory, o.Dirs = true, []string{"/data"} })
 	p := h.partition("a", func(c *Config) { c.IndexIntervalBytes = 100 })
 	plain := stamped(h.s.nowMs(), strings.Repeat("x", 1000))

@@ -295,14 +295,16 @@ func TestTakeoverInsideAnOperation(t *testing.T) {
 	var mu sync.Mutex
 	var h history
 	var taker *harness
-	count := 0
+	count, sampled := 0, testutil.Sample(t, 5)
 	fsys := &vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if !armed.Load() || op.Kind != vfs.OpRename && op.Kind != vfs.OpRemove {
 			return nil
 		}
-		count++
+		if count++; !sampled() {
+			return nil
+		}
 		_, err := stageFrom(taker.s, "/v/b", "", 2)
 		var p *Partition
 		if err == nil {
@@ -329,7 +331,7 @@ func TestTakeoverInsideAnOperation(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	if armed.Store(false); count < 20 {
-		t.Errorf("only %d takeovers", count)
+		t.Errorf("only %d renames and removals", count)
 	}
 }
 

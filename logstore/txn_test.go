@@ -15,6 +15,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
 
@@ -106,6 +107,7 @@ func TestOverlappingTransactions(t *testing.T) {
 // TestDamagedTransactionIndexComesBack: entries that no replay makes anew, because a snapshot stands behind their markers,
 // survive what a crash leaves of later ones, and damage of the file itself.
 func TestDamagedTransactionIndexComesBack(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	const entryBytes = 34
 	for name, damage := range map[string]func([]byte) []byte{
@@ -257,6 +259,7 @@ func abortedOf(t testing.TB, p *Partition, from, to int64) []AbortedTxn {
 
 // A reader who is far behind is told of the transactions in what it gets, not of all up to the end.
 func TestAbortedWithinASlice(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	h := start(t)
 	p := h.partition("a", func(c *Config) { c.SegmentBytes = 20_000 })

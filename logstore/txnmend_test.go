@@ -188,6 +188,7 @@ func TestTransactionIndexIsMended(t *testing.T) {
 
 // TestTransactionIndexMendedOnAFullDisk: what is wrong stays to be seen as wrong until there is room.
 func TestTransactionIndexMendedOnAFullDisk(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for what, of := range txnDamages {
 		for _, suffixes := range [][]string{{layout.TxnIndexSuffix}, {layout.TxnCopySuffix}, {layout.TxnIndexSuffix, layout.TxnCopySuffix}} {

@@ -265,6 +265,7 @@ func TestStoredBatchBeyondTheLimit(t *testing.T) {
 }
 
 func TestCompactionOfABatchWithManyKeys(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	h := start(t, inMemory)
 	p := h.partition("c", compacted, func(c *Config) { c.SegmentBytes, c.SegmentMs = 1<<20, 1 })

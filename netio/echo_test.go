@@ -49,10 +49,7 @@ func TestFramesOfEverySize(t *testing.T) {
 	random := seeded(t)
 	c := dial(t, addr)
 	for _, size := range []int{0, 1, 511, 512, 4091, 4092, 4093, 4096, 65_535, 65_536, 262_143, 262_144, 262_145, 1 << 20, 1<<20 + 1, 5_000_000} {
-		payload := make([]byte, size)
-		for i := range payload {
-			payload[i] = byte(random.Uint32())
-		}
+		payload := randomBytes(random, size)
 		go c.Write(append(frameOf(payload), frameOf([]byte("next"))...))
 		if got := receiveFrame(t, c); !bytes.Equal(got, payload) {
 			t.Fatalf("a frame of %d bytes came back changed", size)
@@ -114,16 +111,17 @@ func TestCompletionFromManyGoroutines(t *testing.T) {
 		return nil
 	}}
 	_, addr := startServer(t, h, func(c *Config) { c.MaxInFlightPerConnection = 50 })
+	frames := testutil.Size(400, 2000)
 	var group sync.WaitGroup
 	for n := range 8 {
 		c := dial(t, addr)
 		group.Go(func() {
 			go func() {
-				for i := range 2000 {
+				for i := range frames {
 					c.Write(frameOf(fmt.Appendf(nil, "%d/%d", n, i)))
 				}
 			}()
-			for i := range 2000 {
+			for i := range frames {
 				if got, want := string(receiveFrame(t, c)), fmt.Sprintf("%d/%d", n, i); got != want {
 					t.Errorf("got %s, want %s", got, want)
 					return

@@ -159,6 +159,14 @@ func seeded(t testing.TB) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
+func randomBytes(random *rand.Rand, size int) []byte {
+	b := make([]byte, size+7)
+	for i := 0; i < size; i += 8 {
+		binary.LittleEndian.PutUint64(b[i:], random.Uint64())
+	}
+	return b[:size]
+}
+
 // countedPin fails when it is released twice.
 type countedPin struct {
 	t  testing.TB

@@ -145,11 +145,7 @@ func TestLargeFramesShareMemory(t *testing.T) {
 	server.arrivals.limit = 2 * size
 	server.arrivals.mu.Unlock()
 	close(started)
-	payload := make([]byte, size)
-	random := seeded(t)
-	for i := range payload {
-		payload[i] = byte(random.Uint32())
-	}
+	payload := randomBytes(seeded(t), size)
 	reserved := func() int64 {
 		server.arrivals.mu.Lock()
 		defer server.arrivals.mu.Unlock()
@@ -463,6 +459,7 @@ func feed(c *Conn, data []byte, full bool) {
 // Connections that are paused, each in the middle of much that came at once, together keep no more than the bound of
 // their loop and one engine's read each, and lose nothing.
 func TestPausedConnectionsKeepLittle(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	const limit, count, frames = 1 << 20, 50, 100
 	got := map[*Conn]int{}

@@ -2,7 +2,6 @@ package netio
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -24,11 +23,7 @@ import (
 // testFile is a file of random bytes, with a mapping of it.
 func testFile(t testing.TB, size int) (file *os.File, content, mapping []byte) {
 	t.Helper()
-	content = make([]byte, size)
-	random := seeded(t)
-	for i := 0; i+8 <= size; i += 8 {
-		binary.LittleEndian.PutUint64(content[i:], random.Uint64())
-	}
+	content = randomBytes(seeded(t), size)
 	path := filepath.Join(t.TempDir(), "segment")
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)

@@ -73,7 +73,7 @@ func loseNoWake(t *testing.T, waits func(*Config)) *Server {
 	var clients sync.WaitGroup
 	for i := range 6 {
 		clients.Go(func() {
-			const rounds, perConnection = 2_000, 100
+			rounds, perConnection := testutil.Size(400, 2_000), 100
 			var conn net.Conn
 			for round := range rounds {
 				if round%perConnection == 0 {

@@ -63,7 +63,7 @@ func TestEverythingAtOnce(t *testing.T) {
 	for n := range 24 {
 		peers.Go(func() {
 			random := rand.New(rand.NewPCG(seed, uint64(n)))
-			for range 12 {
+			for range testutil.Size(3, 12) {
 				stressPeer(t, addr, random, content)
 			}
 		})
