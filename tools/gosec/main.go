@@ -17,6 +17,7 @@ import (
 	"github.com/securego/gosec/v2"
 	"github.com/securego/gosec/v2/analyzers"
 	"github.com/securego/gosec/v2/rules"
+	"golang.org/x/tools/go/packages"
 )
 
 func main() {
@@ -33,21 +34,25 @@ func main() {
 	analyzer := gosec.NewAnalyzer(gosec.NewConfig(), false, true, false, runtime.GOMAXPROCS(0), log.New(io.Discard, "", 0))
 	analyzer.LoadRules(rules.Generate(false, rules.NewRuleFilter(true, excluded...)).RulesInfo())
 	analyzer.LoadAnalyzers(analyzers.Generate(false, analyzers.NewAnalyzerFilter(true, excluded...)).AnalyzersInfo())
-	if err := analyzer.Process(nil, flag.Args()...); err != nil {
+	// Analyzer.Process would run the go command once for each directory.
+	loaded, err := packages.Load(&packages.Config{Mode: gosec.LoadMode}, flag.Args()...)
+	if err != nil {
 		log.Fatal(err)
 	}
+	if packages.PrintErrors(loaded) > 0 {
+		os.Exit(1)
+	}
+	for _, p := range loaded {
+		analyzer.CheckRules(p)
+		analyzer.CheckAnalyzers(p)
+	}
 
-	issues, metrics, loadErrors := analyzer.Report()
+	issues, metrics, _ := analyzer.Report()
 	var findings []string
 	for _, issue := range issues {
 		file := strings.TrimPrefix(issue.File, root+"/")
 		if !slices.ContainsFunc(strings.Fields(*allow), func(prefix string) bool { return strings.HasPrefix(issue.RuleID+":"+file, prefix) }) {
 			findings = append(findings, fmt.Sprintf("%s:%s: %s: %s", file, issue.Line, issue.RuleID, issue.What))
-		}
-	}
-	for file, errs := range loadErrors {
-		for _, e := range errs {
-			findings = append(findings, fmt.Sprintf("%s:%d: %s", file, e.Line, e.Err))
 		}
 	}
 	slices.Sort(findings)
