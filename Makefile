@@ -13,7 +13,7 @@ TEST_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(TEST) -race -tags invaria
 # The race detector links against the C library.
 CC_FOUND := $(shell command -v gcc || command -v clang)
 
-.PHONY: build run test race race-long lint generate e2e conformance compat compat-release kubernetes kubernetes-admin pyroscope bench profile bench-compare bench-table bench-docs bench-check bench-baseline fuzz-short nightly clean FORCE
+.PHONY: build run test race without-race race-long lint generate e2e conformance compat compat-release kubernetes kubernetes-admin pyroscope bench profile bench-compare bench-table bench-docs bench-check bench-baseline fuzz-short nightly clean FORCE
 
 build: kaas
 
@@ -26,35 +26,42 @@ FORCE:
 run: build
 	./kaas broker
 
-# TESTFLAGS=-v shows each test. vet is lint's.
+# Tests also wait, so more packages run at once than there are cores.
+PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))
+
+# Each test once: under the race detector, or without it if it is too slow there. TESTFLAGS=-v shows each test.
 test:
-	$(TEST) $(TESTFLAGS) ./...
 ifeq ($(CC_FOUND),)
+	$(TEST) $(PACKAGES_AT_ONCE) $(TESTFLAGS) ./...
 	@echo "no C compiler (gcc or clang): the race detector cannot run here; everything else has"
 else
-	$(MAKE) --no-print-directory race
+	@$(MAKE) --no-print-directory --keep-going race without-race
 endif
 
-# Slow tests call testutil.SkipIfShort: make test runs them without the race detector, make race-long with it.
 race:
-	$(TEST_RACE) -short $(TESTFLAGS) ./...
+	$(TEST_RACE) -short $(PACKAGES_AT_ONCE) $(TESTFLAGS) ./...
+
+without-race:
+	tools/without-race $(TEST) $(PACKAGES_AT_ONCE) $(TESTFLAGS)
 
 race-long:
-	$(TEST_RACE) -timeout 20m $(TESTFLAGS) ./...
+	KAAS_NIGHTLY=1 $(TEST_RACE) -timeout 2h $(TESTFLAGS) ./...
 
 # The tags that only add test files, so that one pass of a linter sees them all.
 TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,faults,pyroscope
+
+# Not every system call of amd64 exists on arm64. Packages that link client-go are left to make dist, which make nightly runs.
+SYSCALL_PACKAGES = $$($(GO) list -f '{{.Name}} {{.ImportPath}} {{.Imports}}|{{.Deps}}' ./... | \
+  awk -F '|' '!/^main / && $$1 ~ /syscall|x\/sys\/unix/ && $$2 !~ /k8s.io\/client-go/' | cut -d ' ' -f 2)
 
 # gofmt, a tidy go.mod, vet, staticcheck, checklocks; versions are pinned in tools/go.mod.
 lint: bin/staticcheck bin/checklocks
 	@unformatted="$$(gofmt -l . )"; test -z "$$unformatted" || { echo "not gofmt'd:"; echo "$$unformatted"; exit 1; }
 	$(GO) mod tidy -diff
-	$(GO) vet -tags $(TEST_TAGS) ./...
-	$(GO) vet -tags guardtest,invariants ./cmd/... ./internal/server ./internal/base/invariants ./internal/base/bufpool ./netio/... ./codec/... ./bench/...
+	$(GO) vet -tags $(TEST_TAGS),guardtest ./...
 	$(GO) -C tools/dist mod tidy -diff
 	$(GO) -C tools/dist vet ./...
-	# Not every system call of amd64 exists on arm64. The flags are those of make packages, which reuses the compiled code.
-	$(MAKE) --no-print-directory bin/kaas-linux-arm64
+	GOOS=linux GOARCH=arm64 $(BUILD) $(SYSCALL_PACKAGES)
 	bin/staticcheck -tags $(TEST_TAGS) ./...
 	cd tools/dist && ../../bin/staticcheck ./...
 	# Annotated locks only: checklocks also guesses, from how often a lock is held.
@@ -140,11 +147,9 @@ bench-docs: build
 profile: build
 	./kaas bench profile --out profiles/default.pgo
 
-# The regression guard, and the tests that show that it catches a copy, an
-# allocation and a system call more. strace and valgrind count.
+# The regression guard. strace and valgrind count.
 bench-check: build bin/kaas-valgrind
 	./kaas bench check
-	$(TEST) -tags guardtest -count=1 -v -timeout 20m -run TestGuardCatches ./bench
 
 # New baselines: make bench-baseline REASON='why the rows may move' [ONLY=gates]
 # The binary is linked again: straight from the linker its RSS is highest, and bench-check meets it like that.
@@ -164,8 +169,12 @@ fuzz-short:
 	    echo "$$package $$target"; $(TEST) -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package; \
 	  done; done
 
-# Long searches, for a night: random operations against a model, and every crash point with thousands of outcomes.
-nightly: build race-long
+# For a night: the searches that other targets only sample, longer random runs, the arm64 packages,
+# and the test that the regression guard catches a copy, an allocation and a system call more.
+nightly: export KAAS_NIGHTLY = 1
+nightly: build race-long model packages
+	$(TEST) -count=1 -timeout 1h ./...
+	$(TEST) -tags guardtest -count=1 -v -timeout 20m -run TestGuardCatches ./bench
 	$(TEST) -count=1 -timeout 3h -v -run 'TestMetamorphic|TestCompactionAgainstModel|TestCrashExplorer|TestDerivedFiles|TestExactlyOnceOverFaults' ./logstore -metamorphic.for=10m -explore.limit=5000 -derived.samples=40 -fault.stride=1
 	$(TEST) -count=1 -v -timeout 10m -run 'TestStoreThatHangs' ./internal/server -hang.for=1m
 	$(TEST) -count=1 -v -timeout 30m -run TestExtremeRequests ./cmd/kaas -extreme.for=10m -extreme.seed=0

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
 )
 
 const repository = "../.."
@@ -42,9 +43,12 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// With the default flags the build reuses what make build and make lint compiled.
+// architectures are those of make dist. For another one than the host's, all dependencies are compiled again.
+var architectures = testutil.Size([]string{runtime.GOARCH}, []string{"amd64", "arm64"})
+
+// With the default flags the build reuses what make build compiled.
 var makeDist = sync.OnceValues(func() ([]byte, error) {
-	return exec.Command("make", "-C", repository, "dist", "ARCHS=amd64 arm64", "DIST="+distDir).CombinedOutput()
+	return exec.Command("make", "-C", repository, "dist", "ARCHS="+strings.Join(architectures, " "), "DIST="+distDir).CombinedOutput()
 })
 
 // packageFile returns the path of one file of `make dist`.

@@ -74,7 +74,8 @@ func expectBench(t *testing.T, program string) {
 func TestChecksumsAndArchitectures(t *testing.T) {
 	t.Parallel()
 	var files []string
-	for arch, machine := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
+	for _, arch := range architectures {
+		machine := map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}[arch]
 		deb, debRoot := packageFile(t, arch, ".deb"), t.TempDir()
 		files = append(files, deb, packageFile(t, arch, ".tar.gz"), packageFile(t, arch, ".oci.tar"))
 		run(t, "", "dpkg-deb", "--extract", deb, debRoot)
