@@ -12,6 +12,7 @@ import (
 
 	"kaas/e2e/pipeline"
 	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
 )
 
 func TestBackupUnderLoad(t *testing.T) {
@@ -30,7 +31,7 @@ func TestBackupUnderLoad(t *testing.T) {
 		acknowledged[into] = progress
 	}
 	var progress pipeline.Progress
-	for range 3 {
+	for range testutil.Effort(2, 3) {
 		progress = load.Advance(50)
 		t.Log(run(t, nil, kaas, "backup", target, "--config", b.properties))
 		restore(progress)

@@ -19,6 +19,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/testutil"
 )
 
 var (
@@ -71,7 +73,10 @@ func TestLogAsKafkas(t *testing.T) {
 	t.Run("frames", func(t *testing.T) { compareFrames(t, brokers) })
 	t.Run("recoded batches", func(t *testing.T) { compareRecoded(t, brokers) })
 	t.Run("min_bytes", func(t *testing.T) { compareMinBytes(t, brokers) })
-	t.Run("cleaner", func(t *testing.T) { compareCleaners(t, brokers) })
+	t.Run("cleaner", func(t *testing.T) {
+		testutil.Nightly(t, "a random search")
+		compareCleaners(t, brokers)
+	})
 }
 
 // compareCleaners: random keys, tombstones, codecs, interleaved transactions with both outcomes; both brokers' cleaners run

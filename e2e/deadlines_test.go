@@ -5,12 +5,13 @@ package e2e
 import (
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // TestDeadlinesAsKafka lets sessions, rebalances, transactions, transactional ids and
@@ -18,9 +19,7 @@ import (
 func TestDeadlinesAsKafka(t *testing.T) {
 	t.Parallel()
 	needJava(t)
-	if os.Getenv("KAAS_E2E_LONG") == "" {
-		t.Skip("offsets.retention.minutes is at least 1: a part of make nightly")
-	}
+	testutil.Nightly(t, "offsets.retention.minutes is at least 1")
 	settings := []string{
 		"group.consumer.assignment.interval.ms=0", "group.consumer.assignor.offload.enable=false",
 		"group.min.session.timeout.ms=500", "group.max.size=2", "group.consumer.max.size=2",

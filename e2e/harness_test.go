@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
 )
 
 // readyTimeout bounds a start. kaas needs milliseconds; the reference broker
@@ -55,6 +56,9 @@ func startBroker(t *testing.T, settings ...string) *broker {
 // startReference starts Apache Kafka, for tests that compare two brokers.
 func startReference(t *testing.T, settings ...string) *broker {
 	t.Helper()
+	if clusterMode() {
+		testutil.Nightly(t, "repeats a comparison of standalone mode")
+	}
 	return startOne(t, t.TempDir(), true, nil, settings...)
 }
 
@@ -115,6 +119,8 @@ func (b *broker) start() {
 	b.t.Helper()
 	if b.reference {
 		b.command = exec.Command(fromRoot(b.t, "e2e/kafka/broker"), b.properties)
+		// The optimizing compiler doubles the CPU of a start, and no test runs long enough to gain from it.
+		b.command.Env = append(os.Environ(), "KAFKA_OPTS=-XX:TieredStopAtLevel=1 "+os.Getenv("KAFKA_OPTS"))
 	} else {
 		binary := os.Getenv("KAAS_BIN")
 		if binary == "" {

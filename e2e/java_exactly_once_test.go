@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
 )
 
 // javaProgram is a program of e2e/conformance that runs until it is killed.
@@ -49,7 +50,8 @@ func startJava(t *testing.T, heap, program string, arguments ...string) *javaPro
 
 // TestStreamsWordCountOverKills counts words with Kafka Streams and exactly_once_v2.
 // The program is killed with -9 and started again, once with its state and once
-// without, and so is the broker, twice. Without a cache each word's counts are
+// without, and so is the broker, twice; outside make nightly, both are killed once.
+// Without a cache each word's counts are
 // records of their own: under read_committed they are 1, 2, 3, … up to how often the
 // word was written, each once and in order.
 func TestStreamsWordCountOverKills(t *testing.T) {
@@ -68,7 +70,7 @@ func TestStreamsWordCountOverKills(t *testing.T) {
 	streams := start()
 	written := map[string]int{}
 	counts := newCounts(t, b)
-	for _, round := range []struct {
+	rounds := []struct {
 		name string
 		then func()
 	}{
@@ -77,7 +79,8 @@ func TestStreamsWordCountOverKills(t *testing.T) {
 		{"streams killed, state lost", func() { streams.kill(); must(t, os.RemoveAll(state)); streams = start() }},
 		{"both killed", func() { b.kill9(); streams.kill(); b.start(); streams = start() }},
 		{"end", func() {}},
-	} {
+	}
+	for _, round := range testutil.Effort(rounds[3:], rounds) {
 		words := writeLines(t, b, random, 1_000, written)
 		// In the midst of the counting, not behind it.
 		counts.waitFor(t, words/4+random.IntN(words/2))
@@ -232,13 +235,13 @@ func TestJavaLoopOverKills(t *testing.T) {
 		b.start()
 	}
 	for _, topic := range groups {
-		seen := readCommitted(t, b, topic, loopInputs)
+		seen := readCommitted(t, b, topic, int(loopInputs))
 		for number, times := range seen {
 			if times != 1 {
 				t.Errorf("input %d appears %d times in %s", number, times, topic)
 			}
 		}
-		if len(seen) != loopInputs {
+		if int64(len(seen)) != loopInputs {
 			t.Errorf("%d of %d inputs appear in %s", len(seen), loopInputs, topic)
 		}
 	}

@@ -62,7 +62,7 @@ func javaClassPath(t *testing.T) string {
 			return
 		}
 		c.path = c.directory + ":" + jars
-		if _, stderr, err := try(t, nil, "javac", append([]string{"-nowarn", "-d", c.directory, "-cp", jars}, sources...)...); err != nil {
+		if _, stderr, err := try(t, nil, "javac", append([]string{"-J-XX:+UseSerialGC", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-nowarn", "-d", c.directory, "-cp", jars}, sources...)...); err != nil {
 			c.err = fmt.Errorf("%w: %s", err, stderr)
 		}
 	})
@@ -84,24 +84,33 @@ func javaCommand(t *testing.T, classPath, heap, program string, arguments ...str
 
 // toolServers run Apache Kafka's tools; see ToolServer.java. A tool that one of them
 // runs costs a tenth of one with a JVM of its own.
-var toolServers = newToolServerPool(3)
+var toolServers toolServerPool
 
 const toolTimeout = 2 * time.Minute
 
 type toolServerPool struct {
-	places chan *toolServer // one for each server that may be; nil where none runs
+	mu   sync.Mutex
+	idle []*toolServer // guarded by mu
 
 	once    sync.Once
 	classes map[string]string // by a tool's name; written under once
 	err     error             // written under once
 }
 
-func newToolServerPool(most int) *toolServerPool {
-	p := &toolServerPool{places: make(chan *toolServer, most)}
-	for range most {
-		p.places <- nil
+// take returns the server that was used last, which has the most classes loaded, or nil if none is idle.
+func (p *toolServerPool) take() (s *toolServer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := len(p.idle); n > 0 {
+		s, p.idle = p.idle[n-1], p.idle[:n-1]
 	}
-	return p
+	return s
+}
+
+func (p *toolServerPool) put(s *toolServer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle = append(p.idle, s)
 }
 
 // toolServer belongs to who took it from the pool.
@@ -130,7 +139,7 @@ func runTool(t *testing.T, stdin, name string, arguments ...string) toolAnswer {
 	}
 	class := toolServers.class(t, name)
 	classPath := javaClassPath(t)
-	s := <-toolServers.places
+	s := toolServers.take()
 	if s == nil {
 		s = startToolServer(t, classPath)
 	}
@@ -146,16 +155,14 @@ func runTool(t *testing.T, stdin, name string, arguments ...string) toolAnswer {
 	select {
 	case r := <-done:
 		if r.err == nil {
-			toolServers.places <- s
+			toolServers.put(s)
 			return r.answer
 		}
 		s.kill()
-		toolServers.places <- nil
 		t.Fatalf("%s %s: %v\n%s", name, strings.Join(arguments, " "), r.err, s.words)
 	case <-time.After(toolTimeout):
 		s.kill()
 		<-done
-		toolServers.places <- nil
 		t.Fatalf("%s %s did not end within %v\n%s", name, strings.Join(arguments, " "), toolTimeout, s.words)
 	}
 	return toolAnswer{}
@@ -226,9 +233,7 @@ func (s *toolServer) kill() {
 
 // end is for when no test runs any more.
 func (p *toolServerPool) end() {
-	for range cap(p.places) {
-		if s := <-p.places; s != nil {
-			s.kill()
-		}
+	for s := p.take(); s != nil; s = p.take() {
+		s.kill()
 	}
 }

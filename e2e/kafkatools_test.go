@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // TestKafkaTools drives the broker with Apache Kafka's own console tools. Each
@@ -29,6 +31,7 @@ func TestKafkaTools(t *testing.T) {
 // TestKafkaPerformanceTools moves real volume with the tools' own load
 // generators; the figures are read for plausibility, not judged.
 func TestKafkaPerformanceTools(t *testing.T) {
+	testutil.Nightly(t, "200 MB through two JVMs")
 	t.Parallel()
 	needJava(t)
 	b := startBroker(t)

@@ -40,18 +40,23 @@ func TestKcatRoundTrip(t *testing.T) {
 		name string
 		id   int // the low three bits of a batch's attributes
 	}{{"none", 0}, {"gzip", 1}, {"snappy", 2}, {"lz4", 3}, {"zstd", 4}}
+	// kcat commits every 5 s whatever it is told, so all groups read before the first is checked.
+	members := map[string][]*kcatMember{}
+	for _, codec := range codecs {
+		topic, group := "file-"+codec.name, "readers-"+codec.name
+		b.createTopic(t, topic, 4, nil)
+		members[group] = []*kcatMember{joinGroup(t, b, group, topic), joinGroup(t, b, group, topic)}
+	}
+	for _, codec := range codecs {
+		// The group is complete before anything is produced, so both members read.
+		b.awaitMembers(t, "readers-"+codec.name, 2)
+		run(t, nil, "kcat", "-b", b.address, "-P", "-t", "file-"+codec.name, "-z", codec.name, "-l", file,
+			"-X", "sticky.partitioning.linger.ms=0", "-X", "acks=all", "-X", "linger.ms=20")
+	}
 	for _, codec := range codecs {
 		t.Run(codec.name, func(t *testing.T) {
-			t.Parallel()
-			topic := "file-" + codec.name
-			b.createTopic(t, topic, 4, nil)
-			// The group is complete before anything is produced, so both members read.
-			group := "readers-" + codec.name
-			members := []*kcatMember{joinGroup(t, b, group, topic), joinGroup(t, b, group, topic)}
-			b.awaitMembers(t, group, len(members))
-			run(t, nil, "kcat", "-b", b.address, "-P", "-t", topic, "-z", codec.name, "-l", file,
-				"-X", "sticky.partitioning.linger.ms=0", "-X", "acks=all", "-X", "linger.ms=20")
-			checkRoundTrip(t, b, group, topic, members, content)
+			topic, group := "file-"+codec.name, "readers-"+codec.name
+			checkRoundTrip(t, b, group, topic, members[group], content)
 			checkCodecOnDisk(t, b, topic, codec.id)
 		})
 	}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // The topics of TestTransactionsOverKillsWithCleanup. Every transaction writes to all three.
@@ -22,13 +24,15 @@ const (
 	retainedTopic  = "retained"
 	compactedTopic = "compacted"
 
-	cleanupKills         = 12
 	cleanupWorkers       = 3
 	cleanupRetainedBytes = 100_000
 	lastValue            = "last"
 )
 
-var cleanupTopics = []string{keptTopic, retainedTopic, compactedTopic}
+var (
+	cleanupTopics = []string{keptTopic, retainedTopic, compactedTopic}
+	cleanupKills  = testutil.Effort(4, 12)
+)
 
 type txnOutcome int
 

@@ -62,6 +62,7 @@ func TestPromtoolAcceptsTheMetrics(t *testing.T) {
 }
 
 func TestPromtoolAcceptsTheAlertRules(t *testing.T) {
+	t.Parallel()
 	promtool := needPromtool(t)
 	run(t, nil, promtool, "check", "rules", "--lint-fatal", fromRoot(t, "deploy/helm/kaas/monitoring/alerts.yaml"))
 	run(t, nil, promtool, "test", "rules", "testdata/alerts_test.yaml")

@@ -6,13 +6,14 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // TestRandomGroupsAsKafka walks at random through groups of both protocols.
@@ -20,9 +21,7 @@ import (
 func TestRandomGroupsAsKafka(t *testing.T) {
 	t.Parallel()
 	needJava(t)
-	if os.Getenv("KAAS_E2E_LONG") == "" {
-		t.Skip("some minutes: a part of make nightly")
-	}
+	testutil.Nightly(t, "some minutes")
 	brokers := [2]*broker{startBroker(t, walkSettings...), startReference(t, walkSettings...)}
 	unique := fmt.Sprint(time.Now().UnixNano())
 	topics := orderedTopics(t, brokers, unique)

@@ -4,13 +4,14 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // TestRandomTransactionsAsKafka walks at random through transactions of both kinds, those
@@ -19,9 +20,7 @@ import (
 func TestRandomTransactionsAsKafka(t *testing.T) {
 	t.Parallel()
 	needJava(t)
-	if os.Getenv("KAAS_E2E_LONG") == "" {
-		t.Skip("some minutes: a part of make nightly")
-	}
+	testutil.Nightly(t, "some minutes")
 	brokers := [2]*broker{startBroker(t, walkSettings...), startReference(t, walkSettings...)}
 	x := &txnPair{groupPair: &groupPair{pair: newPair(t, brokers, "first", 1), group: "first"}}
 	x.awaitCoordinators(t)

@@ -23,8 +23,8 @@ import (
 var goodCredentials = credentials{Mechanism: "SCRAM-SHA-512", User: "scram512", Password: "scram512-secret"}
 
 // TestBadLogins sends what a stranger can send to the TLS and SASL listeners. After each kind, a
-// good client must still connect, produce and consume. It does not run in parallel with other
-// tests, whose file descriptors and CPU it would take.
+// good client must still connect, produce and consume. Only its wait for the slow clients runs in parallel
+// with other tests, whose file descriptors and CPU the rest would take.
 func TestBadLogins(t *testing.T) {
 	if targetIsKafka() {
 		t.Skip("the bounds are those of kaas")
@@ -51,6 +51,7 @@ func TestBadLogins(t *testing.T) {
 			t.Errorf("the log contains %q", secret)
 		}
 	}
+	t.Parallel()
 }
 
 // mustServe checks a new client of a listener.

@@ -19,14 +19,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // The consume-transform-produce loop of TestExactlyOnceOverKills.
 const (
-	loopInputs     = 12_000
 	loopPartitions = 3
-	loopKills      = 10
 	loopGroup      = "exactly-once"
+)
+
+var (
+	loopKills  = testutil.Effort(3, 10)
+	loopInputs = int64(1200 * loopKills)
 )
 
 // TestExactlyOnceOverKills copies records from one topic to another in
@@ -87,7 +92,7 @@ func TestExactlyOnceOverKills(t *testing.T) {
 		b.kill9()
 		b.start()
 	}
-	seen := readCommitted(t, b, "out", loopInputs)
+	seen := readCommitted(t, b, "out", int(loopInputs))
 	stop()
 	for range 2 {
 		if err := <-done; err != nil {
@@ -100,7 +105,7 @@ func TestExactlyOnceOverKills(t *testing.T) {
 		}
 	}
 	t.Logf("%d inputs over %d kills; the workers began anew %d times", loopInputs, loopKills, restarts.Load())
-	if len(seen) != loopInputs {
+	if int64(len(seen)) != loopInputs {
 		t.Errorf("%d of %d inputs appear", len(seen), loopInputs)
 	}
 }
@@ -361,6 +366,7 @@ func TestHangingTransaction(t *testing.T) {
 // TestVerifiableTools: Kafka's own verifying producer and consumer, in a group of each
 // protocol. Each event is a line of JSON.
 func TestVerifiableTools(t *testing.T) {
+	testutil.Nightly(t, "three more JVMs for the clients that TestKafkaTools uses")
 	t.Parallel()
 	needJava(t)
 	b := startBroker(t)
@@ -439,6 +445,7 @@ func TestVerifiableTools(t *testing.T) {
 // TestJavaExactlyOnceOverKills is the same with Apache Kafka's own copier, a consume-
 // transform-produce loop of the Java clients.
 func TestJavaExactlyOnceOverKills(t *testing.T) {
+	testutil.Nightly(t, "a variant of TestJavaLoopOverKills")
 	t.Parallel()
 	needJava(t)
 	b := startBroker(t)

@@ -368,10 +368,13 @@ final class AdminSweep {
         Map<String, OffsetSpec> specs = Map.of("earliest", OffsetSpec.earliest(), "latest", OffsetSpec.latest(), "the largest time", OffsetSpec.maxTimestamp(),
             "a time", OffsetSpec.forTimestamp(1_700_000_003_500L), "a time to come", OffsetSpec.forTimestamp(1_800_000_000_000L), "earliest local", OffsetSpec.earliestLocal(),
             "latest tiered", OffsetSpec.latestTiered());
-        for (String spec : new TreeSet<>(specs.keySet())) {
+        // The client asks for a missing partition until its timeout, so the calls wait together.
+        Map<String, ListOffsetsResult> results = new TreeMap<>();
+        specs.forEach((name, spec) -> results.put(name, admin.listOffsets(Map.of(full, spec, defaults, spec, missing, spec),
+            new ListOffsetsOptions(IsolationLevel.READ_COMMITTED).timeoutMs(5_000))));
+        for (String spec : results.keySet()) {
             step("listOffsets, " + spec, () -> {
-                ListOffsetsResult result = admin.listOffsets(Map.of(full, specs.get(spec), defaults, specs.get(spec), missing, specs.get(spec)),
-                    new ListOffsetsOptions(IsolationLevel.READ_COMMITTED).timeoutMs(3_000));
+                ListOffsetsResult result = results.get(spec);
                 return each(Map.of(full, result.partitionResult(full), defaults, result.partitionResult(defaults), missing, result.partitionResult(missing)));
             });
         }
@@ -670,7 +673,7 @@ final class AdminSweep {
                 return sweep.each(Map.of("open", result.description("open"), "complete", result.description("complete"), "missing", result.description("missing")), Transactions::show);
             });
             sweep.step("describeProducers", () -> {
-                DescribeProducersResult result = admin.describeProducers(List.of(partition, none), new DescribeProducersOptions().brokerId(1));
+                DescribeProducersResult result = admin.describeProducers(List.of(partition, none), new DescribeProducersOptions().brokerId(1).timeoutMs(3_000));
                 return sweep.each(Map.of(partition, result.partitionResult(partition), none, result.partitionResult(none)), s -> s.activeProducers().stream().map(Transactions::show).sorted().toList());
             });
             ProducerState hanging = admin.describeProducers(List.of(partition)).partitionResult(partition).get().activeProducers().stream()

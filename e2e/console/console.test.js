@@ -197,27 +197,33 @@ test("a local caller logs in, and then sees only what the user may", async (t) =
   await screenshot(page, "login");
 });
 
-test("10,000 topics are paged and filtered, and a broker that is gone is reported", async (t) => {
+// Creating 10,000 topics takes half a minute.
+const many = process.env.KAAS_NIGHTLY === "1" ? 10_000 : 200;
+const manyText = many.toLocaleString("en-US");
+
+test(`${manyText} topics are paged and filtered, and a broker that is gone is reported`, async (t) => {
   loading = false;
   const large = await startBroker();
   t.after(large.stop);
   const admin = await large.connect(large.kafka.admin());
-  for (let from = 0; from < 10_000; from += 1000) {
-    const some = Array.from({ length: 1000 }, (_, i) => ({ topic: `t-${String(from + i).padStart(4, "0")}` }));
+  const name = (i) => `t-${String(i).padStart(4, "0")}`;
+  for (let from = 0; from < many; from += 200) {
+    const some = Array.from({ length: 200 }, (_, i) => ({ topic: name(from + i) }));
     await admin.createTopics({ topics: some, waitForLeaders: false, timeout: 60_000 });
   }
   const page = await open(`${large.origin}/console/topics`);
-  await page.getByText("1 to 50 of 10,000").waitFor();
+  await page.getByText(`1 to 50 of ${manyText}`).waitFor();
   await page.getByRole("link", { name: "Next" }).click();
   await page.waitForURL(/page=2/);
   assert.equal((await column(page, "topics"))[0], "t-0050");
   const tookMs = await page.evaluate(() => performance.getEntriesByType("navigation")[0].responseEnd);
-  t.diagnostic(`a page of 10,000 topics arrived in ${Math.round(tookMs)} ms`);
+  t.diagnostic(`a page of ${manyText} topics arrived in ${Math.round(tookMs)} ms`);
   assert.ok(tookMs < 3000, `${tookMs} ms`);
   await screenshot(page, "topics");
-  await page.getByRole("searchbox").fill("t-9876");
-  await page.getByRole("link", { name: "t-9876" }).waitFor();
-  assert.deepEqual(await column(page, "topics"), ["t-9876"]);
+  const late = name(many - 24);
+  await page.getByRole("searchbox").fill(late);
+  await page.getByRole("link", { name: late }).waitFor();
+  assert.deepEqual(await column(page, "topics"), [late]);
   await large.stop();
   await page.getByRole("searchbox").fill("t-1");
   await page.getByText("This broker does not answer").waitFor();
