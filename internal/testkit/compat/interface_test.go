@@ -97,7 +97,8 @@ func exportData(t *testing.T, dir string) string {
 }
 
 func TestInterfaceOnlyGrows(t *testing.T) {
-	current := surface(t, root, program(t, "KAAS_BIN"))
+	t.Parallel()
+	current, exported := surface(t, root, program(t, "KAAS_BIN")), exportData(t, root)
 	for _, commit := range releases(t) {
 		dir, binary := checkout(t, commit)
 		t.Run(commit+"/lists", func(t *testing.T) {
@@ -116,7 +117,8 @@ func TestInterfaceOnlyGrows(t *testing.T) {
 			t.Log(counts)
 		})
 		t.Run(commit+"/go", func(t *testing.T) {
-			if report := run(t, root, program(t, "APIDIFF_BIN"), "-m", "-incompatible", exportData(t, dir), exportData(t, root)); report != "" {
+			t.Parallel()
+			if report := run(t, root, program(t, "APIDIFF_BIN"), "-m", "-incompatible", exportData(t, dir), exported); report != "" {
 				t.Errorf("incompatible changes of exported Go names:\n%s", report)
 			}
 		})

@@ -35,6 +35,9 @@ func TestMoveIn(t *testing.T) {
 			t.Run(commit+"/"+c.archive+"/"+c.order, func(t *testing.T) {
 				m := &move{t: t, env: env, binary: binary, dir: unpack(t, commit, c.archive), namespace: value(env.Namespace(t.Context()))(t)}
 				m.accounts = value(env.InstallRBAC(t.Context(), m.namespace, ""))(t)
+				m.proxy = value(env.Proxy(m.accounts.Broker))(t)
+				t.Cleanup(m.proxy.Close)
+				m.accounts.Broker.Kubeconfig = m.proxy.Kubeconfig
 				m.want = storedContents(t, commit, c.archive)
 				steps := map[string]func(){
 					"manifests": m.applyManifests, "operator": m.startOperator, "broker": m.startBroker,
@@ -54,6 +57,7 @@ type move struct {
 	t                      *testing.T
 	env                    *kubeenv.Env
 	accounts               kubeenv.Release
+	proxy                  *kubeenv.Proxy // between the broker and the API server
 	binary, dir, namespace string
 	want                   []string
 	password               string // of the user that addUser has added
@@ -147,8 +151,7 @@ func (m *move) check() {
 	// The next start needs no API server.
 	want := b.contents()
 	b.stop(syscall.SIGKILL)
-	m.env.KillAPIServer()
-	defer func() { testutil.Must(m.t, m.env.StartAPIServer()) }()
+	m.proxy.Cut()
 	m.startBroker()
 	m.broker.mustHold(want)
 	m.broker.checkLogin()
