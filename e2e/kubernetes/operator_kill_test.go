@@ -13,11 +13,24 @@ import (
 	"testing"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
 )
+
+func TestOperatorKilledAtOneWrite(t *testing.T) {
+	t.Parallel()
+	d := newCluster(t).deploy()
+	busy := d.startLoad("busy")
+	if !d.killOperatorAtWrite(3, true) {
+		t.Error("the operator finished before its third write")
+	}
+	busy.finish()
+	d.checkTrashIsEmpty()
+}
 
 // Round n gives a new operator the same kinds of work and kills it at its n-th write. Its successor
 // must finish the work, and keep every topic id and password that was visible.
 func TestOperatorKilledAtEachWrite(t *testing.T) {
+	testutil.Nightly(t, "an exhaustive search")
 	t.Parallel()
 	for name, delivered := range map[string]bool{"before the write": false, "after the write": true} {
 		t.Run(name, func(t *testing.T) {

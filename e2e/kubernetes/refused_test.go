@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // edit is a manifest, or a change of one, and what is to become of it.
@@ -125,7 +127,8 @@ func TestBothJudgeAlike(t *testing.T) {
 	c := newCluster(t)
 	c.run("create", "namespace", "judged")
 	b := startBroker(t, nil)
-	for i := range edits {
+	stride := testutil.Effort(3, 1) // each edit costs up to three runs of kubectl
+	for i := 0; i < len(edits); i += stride {
 		e := &edits[i]
 		if e.before != "" {
 			b.write(e.file(), e.manifest(e.before))
@@ -138,7 +141,7 @@ func TestBothJudgeAlike(t *testing.T) {
 			c.run("apply", "-n", "judged", "--server-side", "--subresource=status", "--field-manager=kaas", "-f", dir)
 		}
 	}
-	for i := range edits {
+	for i := 0; i < len(edits); i += stride {
 		e := &edits[i]
 		text := e.manifest(e.spec)
 		b.write(e.file(), text)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/internal/testkit/kubeenv"
+	"kaas/internal/testkit/testutil"
 )
 
 // Changes that are made while a watch is down are seen once it is rebuilt.
@@ -29,6 +30,9 @@ func TestWatchCut(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "connection closed" || name == "operator too" {
+				testutil.Nightly(t, "a variant of history compacted")
+			}
 			t.Parallel()
 			d := newCluster(t).deploy()
 			busy, deleted, replaced := d.startLoad("busy"), d.filledTopic("deleted"), d.filledTopic("replaced")

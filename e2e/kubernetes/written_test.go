@@ -248,6 +248,14 @@ func saveTo(t *testing.T, files map[string]string) string {
 	return dir
 }
 
+// applyStatus writes the status of the files' resources, as an operator would.
+func (c *cluster) applyStatus(namespace string, files map[string]string) {
+	c.t.Helper()
+	custom := maps.Clone(files)
+	maps.DeleteFunc(custom, func(_, text string) bool { return parse(c.t, text).kind() == "Secret" })
+	c.run("apply", "-n", namespace, "--server-side", "--subresource=status", "--field-manager=kaas", "-f", saveTo(c.t, custom))
+}
+
 // What the broker writes is what kubectl apply accepts: nothing is refused, pruned or
 // changed, and a second time nothing happens.
 func TestWrittenManifestsApply(t *testing.T) {
@@ -291,11 +299,7 @@ func TestWrittenManifestsApply(t *testing.T) {
 				t.Errorf("kubectl diff shows\n%s", out)
 			}
 			// The status goes its own way, since only its owner writes it.
-			for name, text := range files {
-				if parse(t, text).kind() != "Secret" {
-					c.run("apply", "-n", namespace, "--server-side", "--subresource=status", "--field-manager=kaas", "-f", filepath.Join(dir, name))
-				}
-			}
+			c.applyStatus(namespace, files)
 			same(t, "with status, "+way+" side", c.objects(namespace, customKinds+",secrets"), want, true)
 		})
 	}
@@ -310,11 +314,7 @@ func TestManifestsOfTheServerAreTaken(t *testing.T) {
 	dir, namespace := saveTo(t, files), "taken"
 	c.run("create", "namespace", namespace)
 	c.run("apply", "-n", namespace, "-f", dir)
-	for name, text := range files {
-		if parse(t, text).kind() != "Secret" {
-			c.run("apply", "-n", namespace, "--server-side", "--subresource=status", "--field-manager=kaas", "-f", filepath.Join(dir, name))
-		}
-	}
+	c.applyStatus(namespace, files)
 	shown := map[string]string{}
 	for i, name := range strings.Fields(c.run("get", "-n", namespace, "-o", "name", customKinds+",secrets")) {
 		text := c.run("get", "-n", namespace, "--show-managed-fields", "-o", "yaml", name)

@@ -16,6 +16,7 @@ import (
 
 	"kaas/e2e/pipeline"
 	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
 )
 
 func TestBackupWhilePartitionsMove(t *testing.T) {
@@ -29,11 +30,12 @@ func TestBackupWhilePartitionsMove(t *testing.T) {
 		}
 	}
 	acknowledged := map[string]pipeline.Progress{}
-	for _, move := range []func(){
+	moves := []func(){
 		func() { c.stop(2) },
 		func() { c.start(2) },
 		func() { c.kill(1); c.start(1) },
-	} {
+	}
+	for _, move := range testutil.Effort(moves[2:], moves) {
 		progress, into, done := load.Advance(50), t.TempDir(), make(chan struct{})
 		moved := make(chan struct{})
 		go func() {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // member counts the partitions that it owns and loses.
@@ -124,7 +126,7 @@ func TestGroupsOutliveTheirCoordinator(t *testing.T) {
 			m.lost.Store(0)
 		}
 	}
-	for shift := range int32(4) {
+	for shift := range testutil.Effort[int32](2, 4) {
 		c.spread(shift, "__consumer_offsets")
 		for _, g := range groups {
 			g.check(c, false)

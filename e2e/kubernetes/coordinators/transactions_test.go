@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // copier copies the topic "input" to the topic of its name, in transactions that write to all partitions.
@@ -117,12 +119,12 @@ func TestExactlyOnceWhileCoordinatorsMoveAndDie(t *testing.T) {
 			eventually(t, p.name+" commits", func() bool { return p.commits.Load() >= before+3 })
 		}
 	}
-	for shift := range int32(6) {
+	for shift := range testutil.Effort[int32](2, 6) {
 		progress()
 		c.spread(shift, internalTopics[shift%2])
 		c.spread(shift, topics...)
 	}
-	for node := range brokers { // each is the coordinator of a third of all keys
+	for node := range testutil.Effort(1, brokers) { // each is the coordinator of a third of all keys
 		c.spread(0, internalTopics...)
 		progress()
 		c.kill(node)
