@@ -15,10 +15,11 @@ import (
 	"time"
 
 	"kaas/e2e/faults/history"
+	"kaas/internal/testkit/testutil"
 )
 
 const (
-	defaultDuration = 3 * time.Minute
+	nightlyDuration = 10 * time.Minute
 	// defaultVolumePause outlasts the 8 s after which a broker whose own mount hangs restarts.
 	defaultVolumePause = 10 * time.Second
 )
@@ -32,7 +33,7 @@ type plan struct {
 }
 
 func readPlan(t *testing.T) plan {
-	p := plan{seed: uint64(rand.Uint32()), duration: defaultDuration, volumePause: defaultVolumePause, faults: slices.Clone(faults)}
+	p := plan{seed: uint64(rand.Uint32()), duration: testutil.Effort(0, nightlyDuration), volumePause: defaultVolumePause, faults: slices.Clone(faults)}
 	var err error
 	if text := os.Getenv("FAULTS_SEED"); text != "" {
 		if p.seed, err = strconv.ParseUint(text, 10, 64); err != nil {
@@ -43,6 +44,9 @@ func readPlan(t *testing.T) plan {
 		if p.duration, err = time.ParseDuration(text); err != nil {
 			t.Fatalf("FAULTS_DURATION must be a duration such as 30m: %v", err)
 		}
+	}
+	if p.duration == 0 {
+		p.faults = slices.DeleteFunc(p.faults, func(f fault) bool { return f.testedElsewhere })
 	}
 	if text := os.Getenv("FAULTS_PAUSE"); text != "" {
 		if p.volumePause, err = time.ParseDuration(text); err != nil {
@@ -62,7 +66,7 @@ func readPlan(t *testing.T) plan {
 	return p
 }
 
-// TestFaults injects each kind of fault once, and then random pairs of faults until the time is over.
+// TestFaults injects each fault of the plan once, and then random pairs of faults until the time is over.
 func TestFaults(t *testing.T) {
 	p := readPlan(t)
 	t.Logf("FAULTS_SEED=%d FAULTS_DURATION=%v", p.seed, p.duration)
@@ -162,6 +166,7 @@ func (l *load) awaitCleanUp() {
 // TestWithoutFenceAWriteIsLost shows that the harness can find what the fence prevents. A broker that is
 // built without it goes on acknowledging writes after others have taken over its partitions.
 func TestWithoutFenceAWriteIsLost(t *testing.T) {
+	testutil.Nightly(t, "tests the harness")
 	l := startCluster(t, os.Getenv("KAAS_NOFENCE_BIN"), 512).startProbesOnly()
 	in := &injection{load: l, victim: l.pickLeader(l.random(0)), random: l.random(1)}
 	l.say("cut-api (%s)", in.victim.name)

@@ -22,14 +22,16 @@ type fault struct {
 	inject func(*injection)
 	// solitary faults choose their own victims, so they do not overlap with another fault.
 	solitary bool
+	// testedElsewhere faults are left out of a run without a duration: make kubernetes has a test of each.
+	testedElsewhere bool
 }
 
 var faults = []fault{
-	{name: "kill", inject: (*injection).kill},
+	{name: "kill", inject: (*injection).kill, testedElsewhere: true},
 	{name: "kill-restart", inject: (*injection).killAndRestart},
-	{name: "kill-all", inject: (*injection).killAll, solitary: true},
-	{name: "terminate", inject: (*injection).terminate},
-	{name: "stop", inject: (*injection).stop},
+	{name: "kill-all", inject: (*injection).killAll, solitary: true, testedElsewhere: true},
+	{name: "terminate", inject: (*injection).terminate, testedElsewhere: true},
+	{name: "stop", inject: (*injection).stop, testedElsewhere: true},
 	{name: "cut-api", inject: (*injection).cutFromAPIServer},
 	{name: "cut-clients", inject: (*injection).cutFromClients},
 	{name: "cut-volume", inject: (*injection).cutFromVolume},
@@ -37,8 +39,8 @@ var faults = []fault{
 	{name: "duplicate", inject: (*injection).startDuplicate, solitary: true},
 	{name: "reset-volume", inject: (*injection).resetVolume},
 	{name: "full-volume", inject: (*injection).fillVolume},
-	{name: "api-down", inject: (*injection).killAPIServer},
-	{name: "reassign", inject: (*injection).reassign},
+	{name: "api-down", inject: (*injection).killAPIServer, testedElsewhere: true},
+	{name: "reassign", inject: (*injection).reassign, testedElsewhere: true},
 	{name: "kill-controller", inject: (*injection).killControllerInMove, solitary: true},
 }
 

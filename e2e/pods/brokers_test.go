@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
 )
 
 // severalValues differ from values only in the load balancer, whose one address cannot serve several brokers.
@@ -27,7 +28,11 @@ var severalValues = strings.Replace(values, "loadBalancerIP: "+balancerIP, "adve
 // scale returns when the brokers are ready and each leads partitions of the topic.
 func scale(t *testing.T, brokers int, topic string) {
 	t.Helper()
-	helm(t, "upgrade", severalValues, "--set", fmt.Sprintf("storage.existingClaim=moved,broker.replicas=%d", brokers))
+	settings := fmt.Sprint("broker.replicas=", brokers)
+	if kubectl(t, "get", "pvc/moved", "--ignore-not-found") != "" {
+		settings += ",storage.existingClaim=moved"
+	}
+	helm(t, "upgrade", severalValues, "--set", settings)
 	awaitBrokers(t, brokers, topic)
 }
 
@@ -82,6 +87,7 @@ func growToThree(t *testing.T) {
 }
 
 func countWordsOverChanges(t *testing.T) {
+	testutil.Nightly(t, "a minute of restarts")
 	for _, topic := range []string{"lines", "counts"} {
 		_, err := kadm.NewClient(newClient(t)).CreateTopic(t.Context(), 6, 1, nil, topic)
 		process.Must(t, err)

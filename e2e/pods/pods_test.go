@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
 )
 
 const (
@@ -39,7 +40,7 @@ metadata: {name: shop}
 
 const values = `
 image: {tag: test, pullPolicy: Never}
-storage: {className: local}
+storage: {className: local, accessModes: [ReadWriteMany]}
 watchNamespaces: [shop]
 argocd: {enabled: true}
 broker: {readinessProbe: {periodSeconds: 1}}
@@ -333,6 +334,7 @@ func reinstall(t *testing.T) {
 
 // moveIn follows docs/kubernetes.md. It copies from the host, because no image here has tar.
 func moveIn(t *testing.T) {
+	testutil.Nightly(t, "repeats make move-in in pods")
 	uninstall(t)
 	kubectl(t, "delete", "lease", "--selector", "kaas.io/broker-of=kaas")
 	kubectl(t, "delete", "kaas", "--all")
