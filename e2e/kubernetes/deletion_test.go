@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/testkit/kubeenv"
+	"kaas/internal/testkit/testutil"
 )
 
 func TestKubectlDeleteMovesToTrash(t *testing.T) {
@@ -162,6 +163,7 @@ func TestEverythingDeleted(t *testing.T) {
 		payments.reapply()
 	})
 	t.Run("definitions", func(t *testing.T) {
+		testutil.Nightly(t, "the same loss as that of the namespace")
 		d := (&cluster{env, t}).deploy()
 		orders, payments := d.filledTopic("orders"), d.filledTopic("payments")
 		internal := d.awaitTopic("__consumer_offsets", 3)

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // Three clusters share a namespace: two with a name, and one that takes the resources without a label.
 func TestClustersInOneNamespace(t *testing.T) {
+	testutil.Nightly(t, "TestTwoClustersAndAnotherNamespace with a third cluster and load")
 	t.Parallel()
 	c := newCluster(t)
 	namespace := c.newNamespace()

@@ -196,6 +196,7 @@ func (d *deployment) ready(resource, name string) error {
 
 // A second operator writes nothing while the first holds the Lease, and takes over when it dies.
 func TestStandbyOperatorTakesOver(t *testing.T) {
+	testutil.Nightly(t, "repeats the operator's own test with processes")
 	t.Parallel()
 	d := newCluster(t).deploy()
 	id := d.createTopic("first", 1)

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // customKinds are all of kaas.io, for kubectl.
@@ -271,7 +273,7 @@ func TestWrittenManifestsApply(t *testing.T) {
 		t.Errorf("%v", kinds)
 	}
 	dir := saveTo(t, files)
-	for _, way := range []string{"client", "server"} {
+	for _, way := range testutil.Effort([]string{"client"}, []string{"client", "server"}) {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()
 			c := *c

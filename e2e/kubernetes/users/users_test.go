@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/testutil"
 )
 
 func TestPasswordsOfAUser(t *testing.T) {
@@ -171,6 +173,7 @@ func TestInitialUsersAreRefused(t *testing.T) {
 
 // This test is the last, because the garbage collector takes a while to reconnect.
 func TestLoginsWithoutAPIServer(t *testing.T) {
+	testutil.Nightly(t, "a variant of TestAPIServerKilledUnderLoad")
 	ns := newNamespace(t)
 	c := newCluster(t, "blue", ns)
 	c.start("operator", "broker")

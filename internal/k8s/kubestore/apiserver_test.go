@@ -265,6 +265,7 @@ func TestCRDDeletedAndAppliedAgain(t *testing.T) {
 }
 
 func TestOutageOfTheAPIServer(t *testing.T) {
+	testutil.Nightly(t, "TestAPIServerKilledUnderLoad also restarts the server")
 	n := newNamespace(t)
 	store := n.open()
 	n.create(store, "deleted")

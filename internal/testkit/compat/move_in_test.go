@@ -23,8 +23,9 @@ func TestMoveIn(t *testing.T) {
 	binary := program(t, "KAAS_BIN")
 	env := value(kubeenv.Start(kubeenv.Options{}))(t)
 	t.Cleanup(env.Stop)
-	for _, commit := range releases(t) {
-		for _, c := range []struct{ archive, order string }{
+	commits := releases(t)
+	for i, commit := range commits {
+		for j, c := range []struct{ archive, order string }{
 			{"stopped", "manifests operator broker"},
 			{"killed", "manifests broker operator"},
 			{"killed", "operator broker manifests"},
@@ -33,6 +34,9 @@ func TestMoveIn(t *testing.T) {
 			{"stopped", "operator installation manifests broker"},
 		} {
 			t.Run(commit+"/"+c.archive+"/"+c.order, func(t *testing.T) {
+				if (i+j)%len(commits) != 0 {
+					testutil.Nightly(t, "another release runs this order")
+				}
 				m := &move{t: t, env: env, binary: binary, dir: unpack(t, commit, c.archive), namespace: value(env.Namespace(t.Context()))(t)}
 				m.accounts = value(env.InstallRBAC(t.Context(), m.namespace, ""))(t)
 				m.proxy = value(env.Proxy(m.accounts.Broker))(t)
