@@ -18,12 +18,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/testutil"
 	"kaas/obs"
 )
 
 const partitions = 12
 
 func TestOneBrokerRestartsWithoutTheAPIServer(t *testing.T) {
+	testutil.Nightly(t, "a variant of TestAPIServerKilledUnderLoad")
 	c := newCluster(t, 0)
 	c.createTopic(partitions)
 	before := c.settled()
@@ -81,7 +83,7 @@ func TestKilledBrokersAreTakenOver(t *testing.T) {
 	before := c.settled()
 	load := c.startLoad(partitions)
 	verify := load.follow()
-	for _, isController := range []bool{false, true} {
+	for _, isController := range testutil.Effort([]bool{false}, []bool{false, true}) {
 		nodes := slices.Sorted(maps.Keys(c.running))
 		victim := nodes[slices.IndexFunc(nodes, func(node int32) bool { return node == before.controller == isController })]
 		c.kill(victim)
@@ -133,7 +135,7 @@ func TestThreeBrokersRestartWithoutTheAPIServer(t *testing.T) {
 	load := c.startLoad(partitions)
 	verify := load.follow()
 	c.proxy.Cut()
-	for node := range int32(3) {
+	for node := range testutil.Effort[int32](1, 3) {
 		c.kill(node)
 		c.start(node)
 		load.progress()
@@ -183,6 +185,7 @@ func TestRefusalNamesTheLeader(t *testing.T) {
 }
 
 func TestManyPartitions(t *testing.T) {
+	testutil.Nightly(t, "a test of scale")
 	c := newCluster(t, 0, 1, 2)
 	c.createTopic(1000)
 	before := c.settled()
