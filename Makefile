@@ -172,7 +172,7 @@ fuzz-short:
 # For a night: the searches that other targets only sample, longer random runs, the arm64 packages,
 # and the test that the regression guard catches a copy, an allocation and a system call more.
 nightly: export KAAS_NIGHTLY = 1
-nightly: build race-long model packages
+nightly: build kaas-bench race-long model packages
 	$(TEST) -count=1 -timeout 1h ./...
 	$(TEST) -tags guardtest -count=1 -v -timeout 20m -run TestGuardCatches ./bench
 	$(TEST) -count=1 -timeout 3h -v -run 'TestMetamorphic|TestCompactionAgainstModel|TestCrashExplorer|TestDerivedFiles|TestExactlyOnceOverFaults' ./logstore -metamorphic.for=10m -explore.limit=5000 -derived.samples=40 -fault.stride=1
@@ -180,8 +180,9 @@ nightly: build race-long model packages
 	$(TEST) -count=1 -v -timeout 30m -run TestExtremeRequests ./cmd/kaas -extreme.for=10m -extreme.seed=0
 	KAAS_SEED=random $(TEST) -count=4 -timeout 1h -run 'TestConsumerSimulation|TestSimulation$$' ./group ./broker/coordinators
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=20 -timeout 2h ./e2e -run TestLogAsKafkas -cleaner.steps=400
-	KAAS_E2E_LONG=1 KAAS_NIGHTLY=1 KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -parallel 8 -timeout 10m -v ./e2e -run TestDeadlinesAsKafka
-	KAAS_E2E_LONG=1 KAAS_NIGHTLY=1 KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -timeout 1h -v ./e2e -run 'TestRandom(Groups|Transactions|Data)AsKafka'
+	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -parallel 8 -timeout 10m -v ./e2e -run TestDeadlinesAsKafka
+	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -timeout 2h -v ./e2e -skip TestDeadlinesAsKafka
+	$(MAKE) --no-print-directory --keep-going -j1 console kubernetes kubernetes-admin faults pods
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -v ./e2e -run TestColdReadsStallNoLoop -cold.backlog=1000000000 -cold.memory=200000000 # root, perf
 
 clean:

@@ -7,11 +7,12 @@ FAULTS_TEST = bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=
   KAAS_NOFENCE_BIN=$(abspath bin/kaas-nofence) $(TEST) -tags faults -count=1 -v -timeout 0
 
 # Needs root, micromamba, sshfs and openssh-sftp-server.
-faults: $(if $(BINARY),,build) bin/kaas-nofence
+faults: $(if $(BINARY),,build) $(if $(KAAS_NIGHTLY),bin/kaas-nofence)
 	rm -rf bin/faults-logs
 	$(FAULTS_TEST) -exec $(abspath e2e/faults/sandbox) ./e2e/faults
 
 # The same on Linux's NFS server and client in a QEMU guest. Needs root, micromamba and what e2e/faults/nfs-guest names.
+faults-nfs: export FAULTS_DURATION ?= 3m
 faults-nfs: $(if $(BINARY),,build)
 	rm -rf bin/faults-logs
 	$(FAULTS_TEST) -exec '$(abspath e2e/faults/sandbox) $(abspath e2e/faults/nfs-guest)' -run '^TestFaults$$' ./e2e/faults

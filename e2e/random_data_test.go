@@ -7,13 +7,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // TestRandomDataAsKafka walks at random through requests of records: it writes good and
@@ -23,9 +24,7 @@ import (
 func TestRandomDataAsKafka(t *testing.T) {
 	t.Parallel()
 	needJava(t)
-	if os.Getenv("KAAS_E2E_LONG") == "" {
-		t.Skip("some minutes: a part of make nightly")
-	}
+	testutil.Nightly(t, "some minutes")
 	settings := slices.Concat(walkSettings, dataSettings)
 	brokers := [2]*broker{startBroker(t, settings...), startReference(t, settings...)}
 	x := &txnPair{groupPair: &groupPair{pair: newPair(t, brokers, "first", 1), group: "first"}}
