@@ -17,6 +17,7 @@ type Proxy struct {
 	Kubeconfig string // the account's credentials with the proxy's address
 
 	server      *http.Server
+	upstream    *http.Transport
 	interceptor atomic.Pointer[Interceptor]
 
 	mu sync.Mutex
@@ -48,11 +49,14 @@ func (e *Env) Proxy(account Account) (*Proxy, error) {
 		return nil, err
 	}
 	quiet := slog.NewLogLogger(slog.DiscardHandler, slog.LevelError) // broken connections are the purpose
+	// The API server closes a connection on which it gets an unknown token. On a shared one, that
+	// would fail the requests of other clients.
+	upstream := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: e.transport.TLSClientConfig.RootCAs}, ForceAttemptHTTP2: true}
 	forward := &httputil.ReverseProxy{
 		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(target) },
-		Transport: e.transport, FlushInterval: -1, ErrorLog: quiet,
+		Transport: upstream, FlushInterval: -1, ErrorLog: quiet,
 	}
-	p := &Proxy{links: map[*link]struct{}{}}
+	p := &Proxy{upstream: upstream, links: map[*link]struct{}{}}
 	p.server = &http.Server{
 		TLSConfig: &tls.Config{Certificates: []tls.Certificate{e.certificate}}, ErrorLog: quiet,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -74,7 +78,10 @@ func (e *Env) Proxy(account Account) (*Proxy, error) {
 }
 
 // Close closes the listener and all connections.
-func (p *Proxy) Close() { _ = p.server.Close() }
+func (p *Proxy) Close() {
+	_ = p.server.Close()
+	p.upstream.CloseIdleConnections()
+}
 
 // Intercept sets the interceptor for later requests; nil removes it.
 func (p *Proxy) Intercept(intercept Interceptor) { p.interceptor.Store(&intercept) }
