@@ -39,6 +39,10 @@ type checker struct {
 	health *obs.Health
 	logger *slog.Logger
 
+	// granted has the attributes that were allowed since the last check without an error. A check takes
+	// dozens of requests, so it could never end on an overloaded API server if it began again each time.
+	granted sync.Map
+
 	suspect chan struct{} // capacity 1
 	passed  chan struct{} // closed when nothing required was missing for the first time
 }
@@ -174,8 +178,6 @@ func (c *checker) report(last, found findings) {
 }
 
 func (c *checker) check(ctx context.Context) findings {
-	ctx, cancel := context.WithTimeout(ctx, limits.OperatorRequestTimeout)
-	defer cancel()
 	found, err := c.checkDefinitions(ctx)
 	if err == nil && found.required == "" {
 		var rights findings
@@ -222,6 +224,7 @@ func (c *checker) checkRights(ctx context.Context) (findings, error) {
 	} else if err != nil {
 		return findings{}, err
 	}
+	c.granted.Clear()
 	missing := map[bool][]string{}
 	for i, r := range c.rights {
 		if len(denied[i]) > 0 {
@@ -234,6 +237,9 @@ func (c *checker) checkRights(ctx context.Context) (findings, error) {
 
 func (c *checker) deniedVerbs(ctx context.Context, r right) (denied []string, err error) {
 	for _, r.target.Verb = range r.verbs {
+		if _, known := c.granted.Load(r.target); known {
+			continue
+		}
 		body, err := json.Marshal(map[string]any{
 			"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview", "spec": map[string]any{"resourceAttributes": r.target},
 		})
@@ -244,7 +250,9 @@ func (c *checker) deniedVerbs(ctx context.Context, r right) (denied []string, er
 		if err := call(ctx, c.api.Post().AbsPath("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews").Body(body), &review); err != nil {
 			return nil, err
 		}
-		if !review.Status.Allowed {
+		if review.Status.Allowed {
+			c.granted.Store(r.target, nil)
+		} else {
 			denied = append(denied, r.target.Verb)
 		}
 	}
@@ -253,6 +261,8 @@ func (c *checker) deniedVerbs(ctx context.Context, r right) (denied []string, er
 
 // call sends a request and decodes its response.
 func call(ctx context.Context, request *rest.Request, response any) error {
+	ctx, cancel := context.WithTimeout(ctx, limits.OperatorRequestTimeout)
+	defer cancel()
 	body, err := request.SetHeader("Accept", "application/json").SetHeader("Content-Type", "application/json").DoRaw(ctx)
 	if err != nil {
 		return err
