@@ -1,13 +1,15 @@
 // Package election holds a Kubernetes Lease for one leader: the operator or the controller.
 //
 // client-go's leader election is not used for two reasons. It links every API group, which doubles
-// the binary. And it counts its deadline from the response to a renewal, while a standby counts
-// from the renewal itself.
+// the binary. And it cannot tell a leader when to stop writing: it counts only from the response to
+// a renewal, while a standby counts from the renewal itself.
 package election
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -16,10 +18,10 @@ import (
 	"k8s.io/client-go/util/retry"
 )
 
-// HeldError says that another candidate holds the Lease.
+// HeldError says that another candidate holds the Lease, or has held it if Holder is empty.
 type HeldError struct{ Holder string }
 
-func (e *HeldError) Error() string { return "the Lease is held by " + e.Holder }
+func (e *HeldError) Error() string { return "the Lease is held by " + cmp.Or(e.Holder, "nobody") }
 
 // LostRace reports whether an error only says that another candidate was first.
 func LostRace(err error) bool {
@@ -35,7 +37,8 @@ type Candidate struct {
 	Identity string
 	// Duration is how long other candidates wait for a holder that has stopped renewing.
 	Duration time.Duration
-	// Window is how long a term lasts after a successful renewal was sent.
+	// Window is how long a term is valid after a successful renewal was sent, and how long it lasts
+	// after the response.
 	Window time.Duration
 	// Interval is the time between renewals, and Timeout the limit of one request.
 	Interval, Timeout time.Duration
@@ -44,6 +47,8 @@ type Candidate struct {
 
 	// written is the result of the last write, or nil if that failed.
 	written *coordinationv1.Lease
+	// sent is when the last successful write was sent.
+	sent time.Time
 }
 
 // Name returns the namespace and the name of the Lease.
@@ -54,31 +59,41 @@ func (c *Candidate) Name() string { return c.Lease.Namespace + "/" + c.Lease.Nam
 // Lease is lost, ctx ends or work returns. It returns after work, with the error of the last attempt
 // to acquire or renew.
 func (c *Candidate) Lead(ctx context.Context, expired func(*coordinationv1.Lease) bool, work func(*Term)) (led bool, err error) {
-	sent := time.Now()
 	c.written = nil
-	if err := c.hold(ctx, expired); err != nil {
+	vacant := func(lease *coordinationv1.Lease) bool { return lease != nil && holderOf(lease) == "" || expired(lease) }
+	if err := c.hold(ctx, vacant); err != nil {
 		return false, err
 	}
-	term := newTerm(ctx, sent.Add(c.Window))
+	term := newTerm(ctx, c.sent, c.Window)
 	renewed := make(chan error)
 	go func() { renewed <- c.renew(term) }()
 	work(term)
+	lost := term.ctx.Err() != nil && ctx.Err() == nil
 	term.revoke()
-	return true, <-renewed
+	if err = <-renewed; lost && err == nil {
+		err = fmt.Errorf("the API server has not answered a renewal within %v", c.Window)
+	}
+	return true, err
 }
 
-func (c *Candidate) renew(term *Term) (err error) {
-	for {
+func (c *Candidate) renew(term *Term) (last error) {
+	// Once the term is not valid, a Lease without a holder may have had another one meanwhile.
+	vacant := func(lease *coordinationv1.Lease) bool { return (lease == nil || holderOf(lease) == "") && term.Valid() }
+	// The interval includes the request, so that a slow API server does not stretch it.
+	for began := c.sent; ; {
 		select {
 		case <-term.ctx.Done():
-			return err
-		case <-time.After(c.Interval):
+			return last
+		case <-time.After(time.Until(began.Add(c.Interval))):
 		}
-		sent := time.Now()
-		var held *HeldError
-		if err = c.hold(term.ctx, func(lease *coordinationv1.Lease) bool { return lease == nil }); err == nil {
-			term.extend(sent.Add(c.Window))
-		} else if errors.As(err, &held) {
+		began = time.Now()
+		err := c.hold(term.ctx, vacant)
+		if term.ctx.Err() != nil {
+			return last
+		}
+		if last = err; err == nil {
+			term.extend(c.sent)
+		} else if _, held := errors.AsType[*HeldError](err); held {
 			term.revoke()
 			return err
 		}
@@ -86,17 +101,18 @@ func (c *Candidate) renew(term *Term) (err error) {
 }
 
 // hold acquires or renews the Lease. A renewal takes one request unless somebody else has written.
-func (c *Candidate) hold(ctx context.Context, expired func(*coordinationv1.Lease) bool) error {
+// vacant judges a Lease that does not name this candidate, and gets nil for a missing one.
+func (c *Candidate) hold(ctx context.Context, vacant func(*coordinationv1.Lease) bool) error {
 	if c.written != nil && c.write(ctx, c.written) == nil {
 		return nil
 	}
 	lease, err := c.get(ctx)
-	if apierrors.IsNotFound(err) && expired(nil) {
+	if apierrors.IsNotFound(err) && vacant(nil) {
 		return c.write(ctx, &coordinationv1.Lease{ObjectMeta: c.Lease})
 	} else if err != nil {
 		return err
 	}
-	if holder := holderOf(lease); holder != "" && holder != c.Identity && !expired(lease) {
+	if holder := holderOf(lease); holder != c.Identity && !vacant(lease) {
 		return &HeldError{holder}
 	}
 	return c.write(ctx, lease)
@@ -128,7 +144,7 @@ func (c *Candidate) write(ctx context.Context, lease *coordinationv1.Lease) erro
 	defer cancel()
 	written, err := c.Leases.Put(ctx, lease)
 	if err == nil {
-		c.written = written
+		c.written, c.sent = written, now.Time
 	}
 	return err
 }

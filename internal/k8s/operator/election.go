@@ -46,7 +46,7 @@ func (e *elector) run(ctx context.Context, work termWork) {
 		led, err := candidate.Lead(ctx, e.expired, func(term *election.Term) {
 			leader, e.seen, e.seenAt = "", "", time.Time{}
 			logger.Info("leading")
-			work(term.Context(), fence(term.Valid))
+			work(term.Context(), fence(term.AwaitValid))
 		})
 		switch held, isHeld := errors.AsType[*election.HeldError](err); {
 		case led && ctx.Err() != nil:
@@ -77,11 +77,11 @@ func (e *elector) expired(lease *coordinationv1.Lease) bool {
 	return time.Since(e.seenAt) >= limits.OperatorLeaseDuration
 }
 
-// fence lets only reads pass while the term may not write.
-func fence(mayWrite func() bool) func(http.RoundTripper) http.RoundTripper {
+// fence lets reads pass, and holds a write until the term may write or has ended.
+func fence(mayWrite func(context.Context) bool) func(http.RoundTripper) http.RoundTripper {
 	return func(next http.RoundTripper) http.RoundTripper {
 		return roundTripper(func(r *http.Request) (*http.Response, error) {
-			if r.Method == http.MethodGet || mayWrite() {
+			if r.Method == http.MethodGet || mayWrite(r.Context()) {
 				return next.RoundTrip(r)
 			}
 			if r.Body != nil {

@@ -206,6 +206,23 @@ func TestOutages(t *testing.T) {
 	})
 }
 
+// Each term begins with new lists, which a slow API server needs many seconds for.
+func TestSlowAPIServerEndsNoTerm(t *testing.T) {
+	inElection(t, func(t *testing.T, e *contest) {
+		a, b := e.join("a"), e.join("b")
+		for _, latency := range []time.Duration{time.Second, 2 * time.Second, limits.OperatorWriteWindow - 100*time.Millisecond} {
+			a.responseDelay.Store(int64(latency))
+			time.Sleep(time.Minute)
+			e.mu.Lock()
+			idle := time.Since(e.writtenAt)
+			e.mu.Unlock()
+			if a.terms.Load() != 1 || b.terms.Load() != 0 || idle > latency {
+				t.Fatalf("latency %v: a had %d terms and b %d, and the last write was %v ago", latency, a.terms.Load(), b.terms.Load(), idle)
+			}
+		}
+	})
+}
+
 func TestDeletedLeaseMakesNoSecondLeader(t *testing.T) {
 	inElection(t, func(t *testing.T, e *contest) {
 		a := e.join("a")
@@ -223,7 +240,7 @@ func TestDeletedLeaseMakesNoSecondLeader(t *testing.T) {
 
 func TestFenceLetsOnlyReadsPass(t *testing.T) {
 	t.Parallel()
-	transport := fence(func() bool { return false })(roundTripper(func(*http.Request) (*http.Response, error) { return nil, nil }))
+	transport := fence(func(context.Context) bool { return false })(roundTripper(func(*http.Request) (*http.Response, error) { return nil, nil }))
 	for method, want := range map[string]error{http.MethodGet: nil, http.MethodPost: errNotLeader, http.MethodPut: errNotLeader, http.MethodPatch: errNotLeader} {
 		if _, err := transport.RoundTrip(&http.Request{Method: method}); !errors.Is(err, want) {
 			t.Errorf("%s: %v, want %v", method, err, want)
