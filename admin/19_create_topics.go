@@ -91,7 +91,7 @@ func (a *Admin) createTopics(r *codec.Request) {
 		}
 		pending := a.writeTopics(r, request.TimeoutMillis, topics)
 		a.awaitTopics(ctx, pending)
-		a.placeManually(ctx, r, request.TimeoutMillis, manualTopics(topics))
+		a.placement().placeManually(ctx, r, request.TimeoutMillis, manualTopics(topics))
 	}
 	response := request.ResponseKind().(*kmsg.CreateTopicsResponse)
 	response.Topics = make([]kmsg.CreateTopicsResponseTopic, 0, len(topics))

@@ -8,7 +8,6 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/meta"
 )
 
 // AlterReplicaLogDirs, key 34, v1 to v2 (KIP-113).
@@ -38,7 +37,7 @@ func refuseAlterReplicaLogDirs(r *codec.Request, errorCode int16, throttleMs int
 
 func (a *Admin) alterReplicaLogDirs(r *codec.Request) {
 	allowed := a.allowedCluster(r, auth.OperationAlter)
-	image, own := a.Images.Load(), a.Config.LogDirs
+	own := a.Config.LogDirs
 	if store, known := a.Logs.(volumes); known {
 		own = store.Dirs()
 	}
@@ -52,17 +51,12 @@ func (a *Admin) alterReplicaLogDirs(r *codec.Request) {
 				target = candidate
 			}
 		}
-		log := a.Logs.Get(topic, partition)
-		switch {
-		case target == "":
+		if target == "" {
 			return kerr.LogDirNotFound.Code
-		case log == nil && a.Cluster != nil && image.Leadership(image.Topic(topic), partition).State != meta.PartitionUnknown:
-			return kerr.ReplicaNotAvailable.Code // Kafka's tool tries again after the reassignment
-		case log == nil:
-			return kerr.UnknownTopicOrPartition.Code
-		case a.Cluster != nil && log.Dir() != target:
-			a.Logger.Warn("a partition cannot move to another volume in cluster mode", "topic", topic, "partition", partition, "dir", dir)
-			return kerr.InvalidRequest.Code
+		}
+		log := a.Logs.Get(topic, partition)
+		if err := a.placement().checkLogDir(topicPartition{topic, partition}, log, target); err != nil {
+			return err.Code
 		}
 		moves, able := a.Logs.(interface {
 			MoveTo(topic string, partition int32, dir string) error

@@ -92,12 +92,9 @@ func (a *Admin) describeLogDirs(r *codec.Request) {
 	r.Respond(response)
 }
 
-// configuredDir returns the absolute path by which clients know a directory of the log store. In
-// cluster mode the store uses <volume>/incarnations/<n>, and clients know the volume.
+// configuredDir returns the absolute path by which clients know a directory of the log store.
 func (a *Admin) configuredDir(dir string) string {
-	if a.Cluster != nil {
-		dir = filepath.Dir(filepath.Dir(dir))
-	}
+	dir = a.placement().volumeOf(dir)
 	absolute, err := filepath.Abs(dir)
 	if err != nil || a.Config.Dev { // in memory it is a name and no path
 		return dir

@@ -92,7 +92,7 @@ func (a *Admin) createPartitions(r *codec.Request) {
 		response.Topics = append(response.Topics, result)
 	}
 	a.awaitGrowth(ctx, growing)
-	a.placeManually(ctx, r, request.TimeoutMillis, manualGrowth(request, growing))
+	a.placement().placeManually(ctx, r, request.TimeoutMillis, manualGrowth(request, growing))
 	for i := range response.Topics {
 		if growth := growing[response.Topics[i].Topic]; growth != nil && growth.failure != nil {
 			setPartitionsResult(&response.Topics[i], growth.failure)
@@ -217,7 +217,7 @@ func (a *Admin) awaitGrowth(ctx context.Context, growing map[string]*growth) {
 		done := a.await(slice, func(image *meta.Image) bool {
 			for name, growth := range growing {
 				topic := image.Topic(name)
-				if !arrived(image, name, growth) || growth.failure == nil && topic != nil && !hasLeaders(image, topic, growth.first) {
+				if !arrived(image, name, growth) || growth.failure == nil && topic != nil && !a.placement().hasLeaders(topic, growth.first) {
 					return false
 				}
 			}

@@ -74,20 +74,12 @@ func (a *Admin) electLeaders(r *codec.Request) {
 	case request.ElectionType != 0 && request.ElectionType != 1:
 		whole = fail(kerr.InvalidRequest, "Unknown election type %d", request.ElectionType)
 	}
-	image := a.Images.Load()
-	if whole == nil && a.Cluster != nil {
-		r.Respond(a.electInCluster(r, request, image))
+	if whole == nil {
+		r.Respond(a.placement().elect(r, request, a.Images.Load()))
 		return
 	}
-	response := electedLeaders(request, func(topic string, partition int32) *failure {
-		if whole != nil {
-			return whole
-		}
-		return electionResult(image, topic, partition)
-	})
-	if whole != nil {
-		response.ErrorCode = whole.code.Code
-	}
+	response := electedLeaders(request, func(string, int32) *failure { return whole })
+	response.ErrorCode = whole.code.Code
 	r.Respond(response)
 }
 
@@ -104,7 +96,7 @@ func electionResult(image *meta.Image, name string, partition int32) *failure {
 	return fail(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
 }
 
-func (a *Admin) electInCluster(r *codec.Request, request *kmsg.ElectLeadersRequest, image *meta.Image) *kmsg.ElectLeadersResponse {
+func (a inCluster) elect(r *codec.Request, request *kmsg.ElectLeadersRequest, image *meta.Image) *kmsg.ElectLeadersResponse {
 	all := request.Topics == nil
 	if all {
 		for _, topic := range image.Topics() {

@@ -1,14 +1,11 @@
 package admin
 
 import (
-	"cmp"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/cluster/assignment"
 	"kaas/meta"
 )
 
@@ -41,37 +38,20 @@ func (a *Admin) alterPartitionReassignments(r *codec.Request) {
 	}
 	response := request.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	response.AllowReplicationFactorChange = request.AllowReplicationFactorChange
-	var denied *failure
 	if !a.allowedCluster(r, auth.OperationAlter) {
-		denied = fail(kerr.ClusterAuthorizationFailed, clusterDenied)
+		denied := fail(kerr.ClusterAuthorizationFailed, clusterDenied)
 		response.ErrorCode, response.ErrorMessage = denied.code.Code, &denied.message
-	}
-	image := a.Images.Load()
-	check := func(name string, partition *kmsg.AlterPartitionAssignmentsRequestTopicPartition) *failure {
-		return cmp.Or(denied, checkReassignment(image, name, partition, r.Version == 0 || request.AllowReplicationFactorChange))
-	}
-	if a.Cluster == nil || denied != nil {
-		response.Topics = eachReassignment(request, func(name string, partition *kmsg.AlterPartitionAssignmentsRequestTopicPartition) *failure {
-			problem := check(name, partition)
-			if problem == nil && partition.Replicas == nil {
-				return &failure{code: kerr.NoReassignmentInProgress}
-			}
-			return problem
-		})
+		response.Topics = eachReassignment(request, func(string, *kmsg.AlterPartitionAssignmentsRequestTopicPartition) *failure { return denied })
 		r.Respond(response)
 		return
 	}
-	ctx, cancel := a.storeContext(r, request.TimeoutMillis)
-	defer cancel()
-	whole := a.changeAssignment(ctx, func(c *assignment.Change) {
+	image := a.Images.Load()
+	whole := a.placement().move(r, request.TimeoutMillis, func(move mover) {
 		response.Topics = eachReassignment(request, func(name string, partition *kmsg.AlterPartitionAssignmentsRequestTopicPartition) *failure {
-			if problem := check(name, partition); problem != nil {
+			if problem := checkReassignment(image, name, partition, r.Version == 0 || request.AllowReplicationFactorChange); problem != nil {
 				return problem
 			}
-			if partition.Replicas == nil {
-				return cancelReassignment(c, image.Topic(name), partition.Partition)
-			}
-			return reassign(c, image.Topic(name), partition.Partition, partition.Replicas[0])
+			return move(image.Topic(name), partition.Partition, partition.Replicas)
 		})
 	})
 	if whole != nil {

@@ -7,7 +7,6 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/cluster/assignment"
-	"kaas/meta"
 )
 
 // ListPartitionReassignments, key 46, v0 (KIP-455).
@@ -45,20 +44,25 @@ func (a *Admin) listPartitionReassignments(r *codec.Request) {
 			}
 			response.Topics = append(response.Topics, echo)
 		}
-	} else if a.Cluster != nil {
-		ctx, cancel := a.storeContext(r, request.TimeoutMillis)
-		defer cancel()
-		if state, problem := a.readAssignment(ctx); problem != nil {
-			response.ErrorCode, response.ErrorMessage = problem.code.Code, &problem.message
-		} else {
-			response.Topics = reassignments(a.Images.Load(), state, request.Topics)
-		}
+	} else if topics, problem := a.placement().moving(r, request); problem != nil {
+		response.ErrorCode, response.ErrorMessage = problem.code.Code, &problem.message
+	} else {
+		response.Topics = topics
 	}
 	r.Respond(response)
 }
 
-// reassignments lists those of all topics if topics is nil.
-func reassignments(image *meta.Image, state *assignment.State, topics []kmsg.ListPartitionReassignmentsRequestTopic) (answers []kmsg.ListPartitionReassignmentsResponseTopic) {
+// moving reads the newest state, so that a client sees what it has asked of another broker. Null topics
+// mean all topics.
+func (a inCluster) moving(r *codec.Request, request *kmsg.ListPartitionReassignmentsRequest) (answers []kmsg.ListPartitionReassignmentsResponseTopic, _ *failure) {
+	ctx, cancel := a.storeContext(r, request.TimeoutMillis)
+	defer cancel()
+	var state *assignment.State
+	var err error
+	if a.callStore(func() { state, err = a.Cluster.Log.Refresh(ctx) }); err != nil {
+		return nil, a.assignmentFailure(err)
+	}
+	image, topics := a.Images.Load(), request.Topics
 	wanted := map[topicPartition]bool{}
 	for _, topic := range topics {
 		for _, index := range topic.Partitions {
@@ -79,5 +83,5 @@ func reassignments(image *meta.Image, state *assignment.State, topics []kmsg.Lis
 			answers = append(answers, answer)
 		}
 	}
-	return answers
+	return answers, nil
 }

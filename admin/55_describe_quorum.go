@@ -64,11 +64,8 @@ func (a *Admin) describeQuorum(r *codec.Request) {
 }
 
 func (a *Admin) quorum(image *meta.Image) kmsg.DescribeQuorumResponseTopicPartition {
-	quorum := kmsg.DescribeQuorumResponseTopicPartition{ErrorMessage: new(""), LeaderID: image.NodeID, LeaderEpoch: 1, HighWatermark: 1}
-	if a.Cluster != nil {
-		state := a.Cluster.Log.Current()
-		quorum.LeaderID, quorum.LeaderEpoch, quorum.HighWatermark = state.Controller, state.ControllerEpoch, state.Version
-	}
+	quorum := kmsg.DescribeQuorumResponseTopicPartition{ErrorMessage: new("")}
+	quorum.LeaderID, quorum.LeaderEpoch, quorum.HighWatermark = a.placement().controller(image)
 	now, led := a.Clock().UnixMilli(), false
 	for _, broker := range image.Brokers {
 		led = led || broker.ID == quorum.LeaderID

@@ -3,20 +3,62 @@ package admin
 import (
 	"cmp"
 	"context"
+	"path/filepath"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/codec"
 	"kaas/internal/cluster/assignment"
+	"kaas/logstore"
 	"kaas/meta"
 )
 
-// This file moves leadership in cluster mode. Any broker does that by setting a partition's Target in
-// the assignment log. The holder then hands the partition over.
+// inCluster is the placement of cluster mode. Any broker moves leadership by setting a partition's
+// Target in the assignment log. The holder then hands the partition over.
+type inCluster struct{ *Admin }
+
+// hasLeaders looks at the leaders, because the image shows a partition before it is created.
+func (inCluster) hasLeaders(topic *meta.Topic, from int32) bool {
+	return topic != nil && !slices.ContainsFunc(topic.Partitions[min(int(from), len(topic.Partitions)):], func(p meta.PartitionInfo) bool { return p.Leader < 0 })
+}
+
+func (a inCluster) controller(*meta.Image) (node, epoch int32, version int64) {
+	state := a.Cluster.Log.Current()
+	return state.Controller, state.ControllerEpoch, state.Version
+}
+
+// volumeOf undoes <volume>/incarnations/<n>.
+func (inCluster) volumeOf(dir string) string { return filepath.Dir(filepath.Dir(dir)) }
+
+func (a inCluster) checkLogDir(key topicPartition, log *logstore.Partition, target string) *kerr.Error {
+	switch image := a.Images.Load(); {
+	case log == nil && image.Leadership(image.Topic(key.topic), key.partition).State == meta.PartitionUnknown:
+		return kerr.UnknownTopicOrPartition
+	case log == nil:
+		return kerr.ReplicaNotAvailable // Kafka's tool tries again after the reassignment
+	case log.Dir() != target:
+		a.Logger.Warn("a partition cannot move to another volume in cluster mode", "topic", key.topic, "partition", key.partition, "dir", a.configuredDir(target))
+		return kerr.InvalidRequest
+	}
+	return nil
+}
+
+func (a inCluster) move(r *codec.Request, timeoutMs int32, each func(mover)) *failure {
+	ctx, cancel := a.storeContext(r, timeoutMs)
+	defer cancel()
+	return a.changeAssignment(ctx, func(c *assignment.Change) {
+		each(func(topic *meta.Topic, index int32, replicas []int32) *failure {
+			if replicas == nil {
+				return cancelReassignment(c, topic, index)
+			}
+			return reassign(c, topic, index, replicas[0])
+		})
+	})
+}
 
 // changeAssignment appends to the log. change may be called more than once.
-func (a *Admin) changeAssignment(ctx context.Context, change func(*assignment.Change)) *failure {
+func (a inCluster) changeAssignment(ctx context.Context, change func(*assignment.Change)) *failure {
 	var err error
 	a.callStore(func() {
 		_, err = a.Cluster.Log.Update(ctx, func(c *assignment.Change) error { change(c); return nil })
@@ -24,14 +66,7 @@ func (a *Admin) changeAssignment(ctx context.Context, change func(*assignment.Ch
 	return a.assignmentFailure(err)
 }
 
-// readAssignment returns the newest state, so that a client sees what it has asked of another broker.
-func (a *Admin) readAssignment(ctx context.Context) (state *assignment.State, _ *failure) {
-	var err error
-	a.callStore(func() { state, err = a.Cluster.Log.Refresh(ctx) })
-	return state, a.assignmentFailure(err)
-}
-
-func (a *Admin) assignmentFailure(err error) *failure {
+func (a inCluster) assignmentFailure(err error) *failure {
 	if err == nil {
 		return nil
 	}
@@ -109,8 +144,8 @@ type manualPlacement struct {
 
 // placeManually pins new partitions to their first replicas, once the controller has placed them, and
 // waits until wait ends for the moves. The partitions exist even if this fails.
-func (a *Admin) placeManually(wait context.Context, r *codec.Request, timeoutMs int32, placements []manualPlacement) {
-	if a.Cluster == nil || len(placements) == 0 {
+func (a inCluster) placeManually(wait context.Context, r *codec.Request, timeoutMs int32, placements []manualPlacement) {
+	if len(placements) == 0 {
 		return
 	}
 	ctx, cancel := a.storeContext(r, timeoutMs)

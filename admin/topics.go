@@ -180,15 +180,6 @@ func (p *pendingTopic) servedIn(image *meta.Image) *meta.Topic {
 	return topic
 }
 
-// hasLeaders reports whether the partitions of a topic, from this one on, have been created. In
-// cluster mode the image shows a partition before that.
-func hasLeaders(image *meta.Image, topic *meta.Topic, from int32) bool {
-	if topic == nil || !image.Clustered {
-		return topic != nil
-	}
-	return !slices.ContainsFunc(topic.Partitions[min(int(from), len(topic.Partitions)):], func(p meta.PartitionInfo) bool { return p.Leader < 0 })
-}
-
 // awaitTopics waits until the image shows all topics. One that the reconciler
 // refused gets its failure, and its resource is removed again: nothing is left
 // half-made. When the time is over the rest is simply not served yet.
@@ -197,7 +188,7 @@ func (a *Admin) awaitTopics(ctx context.Context, pending []*pendingTopic) {
 	for {
 		open := func(image *meta.Image) bool {
 			for _, p := range pending {
-				if p.failure == nil && !hasLeaders(image, p.servedIn(image), 0) {
+				if p.failure == nil && !a.placement().hasLeaders(p.servedIn(image), 0) {
 					return true
 				}
 			}
@@ -272,7 +263,7 @@ func (c topicCreator) EnsureTopic(ctx context.Context, name string, partitions i
 	}
 	for poll := time.Duration(limits.AdminRefusalPollMs) * time.Millisecond; ; poll = min(2*poll, limits.AdminRefusalPollMaxMs*time.Millisecond) {
 		slice, cancel := context.WithTimeout(ctx, poll)
-		err := a.Images.Await(slice, func(image *meta.Image) bool { return hasLeaders(image, image.Topic(name), 0) })
+		err := a.Images.Await(slice, func(image *meta.Image) bool { return a.placement().hasLeaders(image.Topic(name), 0) })
 		cancel()
 		if err == nil {
 			return nil
