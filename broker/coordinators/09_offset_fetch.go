@@ -155,7 +155,7 @@ func (c *Coordinators) hideTopics(s *codec.Session, version int16, answer *kmsg.
 		if !c.authorizer.Authorize(s.Principal, s.RemoteHost, auth.OperationDescribe, auth.ResourceTopic, topic.Topic) {
 			continue
 		}
-		if c.cluster != nil && c.cluster.removed(topic.TopicID) {
+		if c.mode.removed(topic.TopicID) {
 			continue // its offsets are about to be deleted
 		}
 		if version >= 10 {

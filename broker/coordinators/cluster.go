@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"kaas/coord"
+	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
 	"kaas/logstore"
@@ -123,17 +124,19 @@ func (c *cluster) removed(id meta.UUID) bool {
 	return topic != nil && topic.Phase != assignment.Active
 }
 
+// topicsLoaded does nothing: the image may lag, so only the assignment says which offsets to delete.
+func (*cluster) topicsLoaded() {}
+
+func (*cluster) markerRetryMaxMs() int64 { return limits.PeerMarkerRetryMaxMs }
+
 // fencedShardLog is a shard's log on a shared volume.
 type fencedShardLog struct {
 	shardLog
 	confirm func(done func(error))
 }
 
-func (c *Coordinators) newShardLog(log *logstore.Partition) coord.Log {
-	if c.cluster == nil {
-		return &shardLog{log: log}
-	}
-	return &fencedShardLog{shardLog{log: log}, c.cluster.ConfirmFence}
+func (c *cluster) newShardLog(log *logstore.Partition) coord.Log {
+	return &fencedShardLog{shardLog{log: log}, c.ConfirmFence}
 }
 
 // notCoordinator makes a failed fence end the shard, so that its clients look for the next coordinator.

@@ -46,8 +46,8 @@ type holderMarkers struct {
 	places  []int
 }
 
-// queueMarkers does not block.
-func (c *cluster) queueMarkers(job markerJob) {
+// writeMarkers queues the job for routeMarkers.
+func (c *cluster) writeMarkers(job markerJob) {
 	c.mu.Lock()
 	c.jobs = append(c.jobs, job)
 	c.mu.Unlock()

@@ -30,10 +30,11 @@ type Topic interface {
 }
 
 // checkOffsetPartition is the error for committing or deleting an offset of the partition. A group's
-// coordinator need not lead the partitions that the group reads.
+// coordinator need not lead the partitions that the group reads. In a cluster an offline partition is
+// NOT_LEADER_OR_FOLLOWER too.
 func (c *Coordinators) checkOffsetPartition(topic Topic, partition int32) *kerr.Error {
 	_, err := topic.Log(partition)
-	if err == kerr.NotLeaderForPartition || c.cluster != nil && err == kerr.KafkaStorageError {
+	if err == kerr.NotLeaderForPartition {
 		return nil
 	}
 	return err
@@ -83,8 +84,7 @@ type Coordinators struct {
 	logger         *slog.Logger
 	clock          func() time.Time
 
-	// cluster is nil outside cluster mode.
-	cluster *cluster
+	mode mode
 
 	counters counters
 	// kinds is the table of coordinators; groups and transactions are its rows with their types.
@@ -106,14 +106,13 @@ func New(o Options) *Coordinators {
 		config: o.Config, authorizer: o.Authorizer, images: o.Images, topics: o.Topics, trashedLog: o.TrashedLog,
 		nextProducerID: o.NextProducerID, submitWork: o.Submit, createTopic: o.CreateTopic, endpoint: o.Endpoint, logger: o.Logger, clock: o.Clock,
 	}
+	c.mode = alone{c}
 	if o.Cluster != nil {
-		c.cluster = newCluster(c, *o.Cluster)
-		c.topics = assignedTopics{c.cluster}
+		cluster := newCluster(c, *o.Cluster)
+		c.mode, c.topics = cluster, assignedTopics{cluster}
 	}
 	c.addKinds()
-	if c.cluster != nil {
-		c.cluster.start()
-	}
+	c.mode.start()
 	return c
 }
 
@@ -133,7 +132,7 @@ func (c *Coordinators) APIs() []codec.API {
 func (c *Coordinators) PartitionAdded(topic string, partition int32, log *logstore.Partition) {
 	if k := c.kindOfTopic[topic]; k != nil {
 		k.logs.Store(partition, log)
-		k.runtime.Load(partition, c.newShardLog(log))
+		k.runtime.Load(partition, c.mode.newShardLog(log))
 	}
 }
 
@@ -155,11 +154,7 @@ func (c *Coordinators) TopicRemoved(name string, id meta.UUID) {
 // TopicsLoaded is told once, after the first complete list of topics is served.
 func (c *Coordinators) TopicsLoaded() {
 	c.topicsLoaded.Store(true)
-	if c.cluster != nil {
-		return // the image may lag, so only the assignment says which offsets to delete
-	}
-	// A topic may have been deleted and made anew while this broker was down.
-	c.tellGroups(func(m *group.Machine, t *coord.Turn) { m.TopicsReplaced(t, c.topicIDOf) })
+	c.mode.topicsLoaded()
 }
 
 // DropDeletedTopics removes the offsets of topics whose deletion a crash has interrupted. deleted is

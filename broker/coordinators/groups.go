@@ -76,9 +76,7 @@ func (c *Coordinators) Close() {
 	for _, k := range slices.Backward(c.kinds) {
 		_ = k.runtime.Close(ctx)
 	}
-	if c.cluster != nil {
-		c.cluster.stop()
-	}
+	c.mode.stop()
 }
 
 // refusedCode answers a request for which the broker has no memory or worker: come

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"kaas/coord"
 	"kaas/group"
@@ -14,31 +15,26 @@ import (
 // SaveOffsets returns the committed offsets of all groups for these topics, by topic id. It waits for every
 // shard, also for those that are loading.
 func (c *Coordinators) SaveOffsets(ctx context.Context, topics map[meta.UUID]string) (map[meta.UUID][]meta.CommittedOffset, error) {
-	type result struct {
-		saved map[meta.UUID][]meta.CommittedOffset
-		err   error
-	}
-	shards := c.groups.Shards()
-	results := make(chan result, len(shards))
-	done := func(saved map[meta.UUID][]meta.CommittedOffset, err error) { results <- result{saved, err} }
-	for _, shard := range shards {
-		c.groups.Post(shard, coord.Event[*group.Machine]{
-			Run:     func(m *group.Machine, t *coord.Turn) { m.SaveOffsets(t, topics, done) },
-			Refused: func(err error) { done(nil, err) },
-		})
+	return c.saveOffsets(ctx, c.groups.Shards(), topics)
+}
+
+// SaveShardOffsets is SaveOffsets for one shard. It fails with coord.ErrNotCoordinator if the shard is not here.
+func (c *Coordinators) SaveShardOffsets(ctx context.Context, shard int32, topics map[meta.UUID]string) (map[meta.UUID][]meta.CommittedOffset, error) {
+	return c.saveOffsets(ctx, []int32{shard}, topics)
+}
+
+func (c *Coordinators) saveOffsets(ctx context.Context, shards []int32, topics map[meta.UUID]string) (map[meta.UUID][]meta.CommittedOffset, error) {
+	parts := make([]map[meta.UUID][]meta.CommittedOffset, len(shards))
+	err := c.callShards(ctx, shards, func(i int, m *group.Machine, t *coord.Turn, done func(error)) {
+		m.SaveOffsets(t, topics, func(found map[meta.UUID][]meta.CommittedOffset, err error) { parts[i] = found; done(err) })
+	})
+	if err != nil {
+		return nil, err
 	}
 	all := map[meta.UUID][]meta.CommittedOffset{}
-	for range shards {
-		select {
-		case r := <-results:
-			if r.err != nil {
-				return nil, r.err
-			}
-			for id, saved := range r.saved {
-				all[id] = append(all[id], saved...)
-			}
-		case <-ctx.Done():
-			return nil, fmt.Errorf("a group coordinator does not respond: %w", ctx.Err())
+	for _, part := range parts {
+		for id, saved := range part {
+			all[id] = append(all[id], saved...)
 		}
 	}
 	return all, nil
@@ -52,15 +48,30 @@ func (c *Coordinators) RestoreOffsets(ctx context.Context, shards int32, topic s
 		shard := coord.PartitionFor(s.Group, shards)
 		byShard[shard] = append(byShard[shard], s)
 	}
-	results := make(chan error, len(byShard))
+	used := slices.Collect(maps.Keys(byShard))
+	return c.callShards(ctx, used, func(i int, m *group.Machine, t *coord.Turn, done func(error)) {
+		m.RestoreOffsets(t, topic, id, byShard[used[i]], done)
+	})
+}
+
+// DropShardOffsets deletes one shard's offsets of these topics, and waits until that is durable. The event
+// may run long after ctx has ended, so wanted is asked for each topic at that moment.
+func (c *Coordinators) DropShardOffsets(ctx context.Context, shard int32, topics map[meta.UUID]string, wanted func(meta.UUID) bool) error {
+	return c.callShards(ctx, []int32{shard}, func(_ int, m *group.Machine, t *coord.Turn, done func(error)) {
+		still := maps.Clone(topics)
+		maps.DeleteFunc(still, func(id meta.UUID, _ string) bool { return !wanted(id) })
+		m.DropOffsets(t, still, done)
+	})
+}
+
+// callShards runs on each shard's goroutine, with the shard's index in shards, and waits until all are done.
+func (c *Coordinators) callShards(ctx context.Context, shards []int32, run func(i int, m *group.Machine, t *coord.Turn, done func(error))) (err error) {
+	results := make(chan error, len(shards))
 	done := func(err error) { results <- err }
-	for shard, part := range byShard {
-		c.groups.Post(shard, coord.Event[*group.Machine]{
-			Run:     func(m *group.Machine, t *coord.Turn) { m.RestoreOffsets(t, topic, id, part, done) },
-			Refused: done,
-		})
+	for i, shard := range shards {
+		c.groups.Post(shard, coord.Event[*group.Machine]{Run: func(m *group.Machine, t *coord.Turn) { run(i, m, t, done) }, Refused: done})
 	}
-	for range byShard {
+	for range shards {
 		select {
 		case shardErr := <-results:
 			err = errors.Join(err, shardErr)
@@ -69,38 +80,4 @@ func (c *Coordinators) RestoreOffsets(ctx context.Context, shards int32, topic s
 		}
 	}
 	return err
-}
-
-// SaveShardOffsets is SaveOffsets for one shard. It fails with coord.ErrNotCoordinator if the shard is not here.
-func (c *Coordinators) SaveShardOffsets(ctx context.Context, shard int32, topics map[meta.UUID]string) (map[meta.UUID][]meta.CommittedOffset, error) {
-	var saved map[meta.UUID][]meta.CommittedOffset
-	err := c.callShard(ctx, shard, func(m *group.Machine, t *coord.Turn, done func(error)) {
-		m.SaveOffsets(t, topics, func(found map[meta.UUID][]meta.CommittedOffset, err error) { saved = found; done(err) })
-	})
-	if err != nil {
-		return nil, err
-	}
-	return saved, nil
-}
-
-// DropShardOffsets deletes one shard's offsets of these topics, and waits until that is durable. The event
-// may run long after ctx has ended, so wanted is asked for each topic at that moment.
-func (c *Coordinators) DropShardOffsets(ctx context.Context, shard int32, topics map[meta.UUID]string, wanted func(meta.UUID) bool) error {
-	return c.callShard(ctx, shard, func(m *group.Machine, t *coord.Turn, done func(error)) {
-		still := maps.Clone(topics)
-		maps.DeleteFunc(still, func(id meta.UUID, _ string) bool { return !wanted(id) })
-		m.DropOffsets(t, still, done)
-	})
-}
-
-func (c *Coordinators) callShard(ctx context.Context, shard int32, run func(m *group.Machine, t *coord.Turn, done func(error))) error {
-	result := make(chan error, 1)
-	done := func(err error) { result <- err }
-	c.groups.Post(shard, coord.Event[*group.Machine]{Run: func(m *group.Machine, t *coord.Turn) { run(m, t, done) }, Refused: done})
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return fmt.Errorf("a group coordinator does not respond: %w", ctx.Err())
-	}
 }

@@ -9,7 +9,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord"
 	"kaas/group"
-	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/txn"
@@ -26,9 +25,7 @@ func (c *Coordinators) transactionMachines() func(shard int32) *txn.Machine {
 		RemoveExpiredIntervalMs: int64(c.config.TransactionRemoveExpiredTransactionCleanupIntervalMs),
 		Counters:                &c.counters.transactions,
 		Logger:                  c.logger.With("room", "txn"),
-	}
-	if c.cluster != nil {
-		machine.MarkerRetryMaxMs = limits.PeerMarkerRetryMaxMs
+		MarkerRetryMaxMs:        c.mode.markerRetryMaxMs(),
 	}
 	return func(shard int32) (loaded *txn.Machine) {
 		own := machine
@@ -51,14 +48,11 @@ func (k *kind) coordinatorEpoch(shard int32) int32 {
 // on is on stable storage. Calls for one id are answered in their order.
 func (c *Coordinators) Enlist(id string, producerID int64, epoch int16, partitions []TopicPartition, add bool, done func(codes []int16)) {
 	request := txn.AddRequest{TransactionalID: id, ProducerID: producerID, ProducerEpoch: epoch, Partitions: partitions, ClientVersion: txn.Version2}
-	switch {
-	case id == "":
+	if id == "" {
 		done(slices.Repeat([]int16{kerr.InvalidRequest.Code}, len(partitions)))
-	case c.cluster != nil:
-		c.cluster.enlist(request, add, done)
-	default:
-		c.enlistHere(request, add, done)
+		return
 	}
+	c.mode.enlist(request, add, done)
 }
 
 // enlistHere is Enlist for a transactional id whose coordinator should be this broker.
@@ -93,17 +87,7 @@ func (c *Coordinators) writeMarkers(shard int32, asking *txn.Machine, m txn.Mark
 		})
 	}
 	mark := marker{producerID: m.ProducerID, epoch: m.ProducerEpoch, coordinatorEpoch: m.CoordinatorEpoch, commit: m.Commit, raised: m.Raised}
-	if c.cluster != nil {
-		c.cluster.queueMarkers(markerJob{mark, m.Partitions, results, finished})
-		return
-	}
-	all := newGather(len(m.Partitions), finished)
-	for i, p := range m.Partitions {
-		c.writeMarker(p.Topic, p.Partition, mark, func(err error) {
-			result := c.markerResult(p, err)
-			all.part(func() { results[i] = result })
-		})
-	}
+	c.mode.writeMarkers(markerJob{mark, m.Partitions, results, finished})
 }
 
 // marker is the end of one producer's transaction in one partition.

@@ -1,0 +1,55 @@
+package coordinators
+
+import (
+	"kaas/coord"
+	"kaas/group"
+	"kaas/internal/base/limits"
+	"kaas/logstore"
+	"kaas/meta"
+	"kaas/txn"
+)
+
+// mode is what differs between one broker (alone) and a cluster (cluster.go): where the other end of a
+// transaction is, who may write a shard's log, and who knows that a topic is gone.
+type mode interface {
+	start()
+	stop()
+	newShardLog(*logstore.Partition) coord.Log
+	// enlist brings the request to the coordinator of its transactional id.
+	enlist(request txn.AddRequest, add bool, done func(codes []int16))
+	// writeMarkers brings the markers to the leaders of their partitions. It does not block.
+	writeMarkers(markerJob)
+	markerRetryMaxMs() int64
+	// removed reports whether a topic is gone although its committed offsets may not be deleted yet.
+	removed(meta.UUID) bool
+	// topicsLoaded is told once, after the first complete list of topics is served.
+	topicsLoaded()
+}
+
+// alone is the mode of a standalone broker, which leads every partition and coordinates every key.
+type alone struct{ c *Coordinators }
+
+func (alone) start()                                        {}
+func (alone) stop()                                         {}
+func (alone) newShardLog(log *logstore.Partition) coord.Log { return &shardLog{log: log} }
+func (alone) markerRetryMaxMs() int64                       { return limits.TxnMarkerRetryMaxMs }
+func (alone) removed(meta.UUID) bool                        { return false }
+
+func (a alone) enlist(request txn.AddRequest, add bool, done func(codes []int16)) {
+	a.c.enlistHere(request, add, done)
+}
+
+func (a alone) writeMarkers(job markerJob) {
+	all, results := newGather(len(job.partitions), job.finished), job.results
+	for i, p := range job.partitions {
+		a.c.writeMarker(p.Topic, p.Partition, job.marker, func(err error) {
+			result := a.c.markerResult(p, err)
+			all.part(func() { results[i] = result })
+		})
+	}
+}
+
+// topicsLoaded drops the offsets of topics that were deleted and created again while the broker was down.
+func (a alone) topicsLoaded() {
+	a.c.tellGroups(func(m *group.Machine, t *coord.Turn) { m.TopicsReplaced(t, a.c.topicIDOf) })
+}
