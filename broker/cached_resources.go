@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 
 	"kaas/internal/base/limits"
-	"kaas/internal/service/trash"
+	"kaas/internal/cluster/assignment"
 	"kaas/meta"
 )
 
@@ -19,13 +20,68 @@ type cachedResources interface {
 	MayClean(*meta.KafkaTopic) bool
 }
 
-// keyOf identifies a topic in wanted and failed. In cluster mode a topic can pass from one resource
-// to another while it is served.
-func (o *observer) keyOf(topic *meta.KafkaTopic) string {
-	if o.cache != nil {
-		return topic.Status.TopicName
+// uncached is a store that is never out of date.
+type uncached struct{ meta.ResourceStore }
+
+func (u uncached) Live() meta.ResourceStore     { return u.ResourceStore }
+func (uncached) MayClean(*meta.KafkaTopic) bool { return true }
+
+func asCache(resources meta.ResourceStore) cachedResources {
+	if cache, ok := resources.(cachedResources); ok {
+		return cache
 	}
-	return topic.Metadata.Name
+	return uncached{resources}
+}
+
+// keyOf is the Kafka name, because a topic can pass from one resource to another while it is served.
+func (*inCluster) keyOf(topic *meta.KafkaTopic) string { return topic.Status.TopicName }
+
+func (*inCluster) frozen(*meta.KafkaTopic) bool                  { return false }
+func (c *inCluster) mayClean(topic *meta.KafkaTopic) bool        { return c.cache.MayClean(topic) }
+func (*inCluster) afterFirstList(context.Context, []meta.Object) {}
+func (*inCluster) beforeWait(context.Context)                    {}
+func (*inCluster) describeSource(source string) string           { return source }
+func (*inCluster) checkSetAside(string) error                    { return nil }
+
+// dropPredecessor makes up for the event of a removal that the observer has missed.
+func (*inCluster) dropPredecessor(c *change, _ *topicState, before, _ *meta.KafkaTopic) bool {
+	c.remove(before)
+	return true
+}
+
+// beforeFirstList notes the unclaimed data. Nothing is set aside, because the manifests of a directory
+// that was copied in may be applied at any later time.
+func (c *inCluster) beforeFirstList(objects []meta.Object) {
+	listed := make(map[meta.UUID]bool, len(objects))
+	for _, object := range objects {
+		listed[object.(*meta.KafkaTopic).Status.TopicID] = true
+	}
+	found := &unclaimedData{partitions: map[string]int32{}, ids: map[string]meta.UUID{}, resourcesMissing: true}
+	for id, t := range c.state.Topics {
+		if t.Phase == assignment.Active && !listed[id] && len(t.Partitions) > 0 {
+			found.partitions[t.Name], found.ids[t.Name] = int32(len(t.Partitions)), id
+		}
+	}
+	c.o.unclaimed.Store(found)
+}
+
+// currentUnclaimed leaves out the topics that other brokers have removed since the start.
+func (c *inCluster) currentUnclaimed() *unclaimedData {
+	u := c.o.unclaimed.Load()
+	if len(u.partitions) == 0 {
+		return u
+	}
+	state, current := c.Log.Current(), *u
+	current.partitions = maps.Clone(u.partitions)
+	maps.DeleteFunc(current.partitions, func(name string, _ int32) bool {
+		t := state.Topics[u.ids[name]]
+		return t == nil || t.Phase != assignment.Active
+	})
+	return &current
+}
+
+func (*inCluster) errUnclaimed(topic string) error {
+	return fmt.Errorf("topic %s has data on the volume but no KafkaTopic resource; apply its manifest", topic)
 }
 
 // CreateInternalResources gives each internal topic that is not served a resource, with the partition
@@ -37,7 +93,7 @@ func (b *Broker) CreateInternalResources(ctx context.Context) error {
 		if b.topic(name) != nil {
 			continue
 		}
-		_, err := b.Resources.Create(ctx, b.firstUse.InternalResource(name, b.observer.currentUnclaimed().partitions[name]))
+		_, err := b.Resources.Create(ctx, b.firstUse.InternalResource(name, b.observer.mode.currentUnclaimed().partitions[name]))
 		if err != nil && !errors.Is(err, meta.ErrAlreadyExists) {
 			return fmt.Errorf("topic %s: %w", name, err)
 		}
@@ -45,48 +101,12 @@ func (b *Broker) CreateInternalResources(ctx context.Context) error {
 	return nil
 }
 
-// unclaimedInCluster is Unclaimed in cluster mode. Internal topics do not count as served, because the
-// broker creates their resources itself.
-func (b *Broker) unclaimedInCluster(u *unclaimedData) string {
-	for name := range b.view.Load().topics {
+// whyUnclaimed does not count internal topics as served, because the broker creates their resources itself.
+func (c *inCluster) whyUnclaimed(u *unclaimedData) string {
+	for name := range c.o.broker.view.Load().topics {
 		if !meta.IsInternalTopicName(name) {
 			return ""
 		}
 	}
 	return fmt.Sprintf("%d partitions on disk and no KafkaTopic in effect for them: apply their manifests, and check that the operator runs", u.count())
-}
-
-// restoreByAnnotation is restoreResource in cluster mode. It runs at each poll until the operator has
-// given the resource the entry's id.
-func (o *observer) restoreByAnnotation(ctx context.Context, e *trash.Entry, holder *meta.KafkaTopic) error {
-	resources, restored := o.cache.Live(), e.Topic.WithRequestedID()
-	if holder == nil {
-		_, err := resources.Create(ctx, restored)
-		if errors.Is(err, meta.ErrAlreadyExists) {
-			return fmt.Errorf("KafkaTopic %s exists but is not one of this cluster; correct its label kaas.io/cluster or delete it", restored.Metadata.Name)
-		}
-		return err
-	}
-	if holder.Metadata.Annotations == nil {
-		holder.Metadata.Annotations = map[string]string{}
-	}
-	holder.Metadata.Annotations[meta.TopicIDAnnotation] = e.ID().String()
-	// The spec comes back in the same write: the other topic's retention could delete the restored records.
-	restored.Spec.TopicName = holder.Spec.TopicName
-	*restored.Spec.Partitions = max(e.Partitions(), holder.Status.PartitionCount) // the CRD forbids fewer
-	holder.Spec = restored.Spec
-	_, err := resources.Update(ctx, holder)
-	if errors.Is(err, meta.ErrConflict) {
-		return nil // the next poll tries again
-	}
-	return err
-}
-
-// refusalOfRestore returns why the operator does not give a resource the id that it asks for, or nil.
-func refusalOfRestore(holder *meta.KafkaTopic) error {
-	ready := meta.FindCondition(holder.Status.Conditions, meta.ConditionReady)
-	if ready != nil && ready.Status == "False" && holder.Status.ObservedGeneration >= holder.Metadata.Generation {
-		return fmt.Errorf("the operator refuses KafkaTopic %s: %s", holder.Metadata.Name, ready.Message)
-	}
-	return nil
 }

@@ -74,12 +74,8 @@ func (o *observer) whyDefaultsAreUnknown(ctx context.Context) string {
 		}
 		waitMs := b.Config.TopicTrashRetentionMs
 		if lacksCleanupKey(missing.Config, inForce) && (waitMs < 0 || b.Clock().Sub(missing.Since).Milliseconds() < waitMs) {
-			what := "the file of " + missing.Source
-			if o.cache != nil {
-				what = missing.Source
-			}
 			return fmt.Sprintf("%s was removed at %s; put it back (with an empty spec.config for the defaults), or wait for topic.trash.retention.ms",
-				what, missing.Since.UTC().Format(time.RFC3339))
+				o.mode.describeSource(missing.Source), missing.Since.UTC().Format(time.RFC3339))
 		}
 	}
 	return ""

@@ -6,6 +6,7 @@ import (
 	"kaas/auth"
 	"kaas/broker/coordinators"
 	"kaas/broker/describe"
+	"kaas/internal/service/lag"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/obs"
@@ -16,16 +17,16 @@ import (
 func (b *Broker) startCoordinators() {
 	c := coordinators.New(coordinators.Options{
 		Config: b.Config, Authorizer: brokersAuthorizer{b}, Images: b.Images, Topics: servedTopics{b},
-		TrashedLog:     b.observer.trashedLog,
+		TrashedLog:     b.observer.mode.trashedLog,
 		NextProducerID: b.Store.NextProducerID,
 		Submit:         func(f func()) bool { return b.Pool != nil && b.Pool.Submit(f) },
 		CreateTopic:    func(name string) { b.createTopics([]string{name}) },
 		Endpoint:       describe.Endpoint,
 		Logger:         b.Logger, Clock: b.Clock,
-		Cluster: b.coordinatorsCluster(),
+		Cluster: b.observer.mode.coordinatorsCluster(),
 	})
 	b.coordinators = c
-	b.startLag()
+	b.backlogs = b.observer.mode.backlogs(lag.NewReader(b.servedLog, b.Clock, b.Logger))
 	b.hooks.partitionAdded = append(b.hooks.partitionAdded, func(p *partitionState) { c.PartitionAdded(p.topicName, p.index, p.log) })
 	b.hooks.partitionRemoved = append(b.hooks.partitionRemoved, func(p *partitionState) { c.PartitionRemoved(p.topicName, p.index) })
 	b.hooks.topicRemoved = append(b.hooks.topicRemoved, c.TopicRemoved)
@@ -34,13 +35,6 @@ func (b *Broker) startCoordinators() {
 			c.DropDeletedTopics(history.TopicDeleted)
 		}
 	})
-}
-
-func (b *Broker) coordinatorsCluster() *coordinators.Cluster {
-	if b.Cluster == nil {
-		return nil
-	}
-	return &coordinators.Cluster{Log: b.Cluster.Log, Self: b.Cluster.Self, Peers: b.Cluster.Peers, ConfirmFence: b.Store.ConfirmFence}
 }
 
 // RegisterMetrics registers the series of the coordinators, topics, consumer lag and errors.

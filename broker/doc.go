@@ -7,7 +7,8 @@
 // It is not the control plane: topics, users and settings change through
 // resources (admin writes them, the reconcilers act on them). The observer
 // (observer.go) only watches topic resources and makes this broker serve what
-// they say. The data path never waits for a resource.
+// they say. The data path never waits for a resource. What differs between a
+// standalone broker and a cluster is behind one interface (mode.go).
 //
 // Goroutines. The event loops of netio call OnOpen, OnFrame and OnClose; an
 // inline or two-phase handler runs there and never blocks. Pool handlers run on

@@ -70,6 +70,7 @@ func newImageBroker(t testing.TB, topics ...*meta.Topic) *Broker {
 	b.dispatch.memoryBytes = limits.RequestMemoryBytes
 	b.firstUse.Config, b.firstUse.Clock, b.firstUse.Logger = b.Config, b.Clock, b.Logger
 	b.view.Store(emptyView)
+	b.observer.mode = &standalone{observer: &b.observer}
 	b.startCoordinators()
 	t.Cleanup(b.coordinators.Close)
 	b.Images.Store(meta.NewImage("cluster-0", 1, 1, []meta.BrokerInfo{self}, topics))

@@ -7,14 +7,6 @@ import (
 	"kaas/obs"
 )
 
-func (b *Broker) startLag() {
-	reader := lag.NewReader(b.servedLog, b.Clock, b.Logger)
-	b.backlogs = reader.Backlogs
-	if c := b.Cluster; c != nil && c.Peers != nil {
-		b.backlogs = lag.NewCluster(reader, c.Log, c.Self, c.Peers).Backlogs
-	}
-}
-
 // servedLog returns nil unless this broker serves the partition.
 func (b *Broker) servedLog(topic meta.UUID, partition int32) *logstore.Partition {
 	t := b.topicByID(topic)

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/broker/leftover"
 	"kaas/internal/base/limits"
 	"kaas/internal/service/listwatch"
 	"kaas/meta"
@@ -18,7 +17,7 @@ import (
 )
 
 // observer makes the broker serve what the topic resources say. It writes
-// resources only to bring data back (trash_upkeep.go, unclaimed.go).
+// resources only to bring data back (trash.go, unclaimed.go).
 // All changes of the view and of the image are made on its one
 // goroutine, which is why it needs no lock for them; applying a change blocks on
 // the disk and therefore never happens on an event loop.
@@ -32,15 +31,11 @@ type observer struct {
 	broker *Broker
 	log    *slog.Logger
 
-	// cache is the resource store in cluster mode, and nil otherwise.
-	cache cachedResources
-	// cluster is nil outside cluster mode.
-	cluster *clusterState
+	mode mode
 
 	loop *listwatch.Loop
-	// defaultsTask follows a change of the broker's topic defaults, retryTask retries failed
-	// partitions, and trashTask looks after the trash.
-	defaultsTask, retryTask, trashTask *listwatch.Task
+	// defaultsTask follows a change of the broker's topic defaults, and retryTask retries failed partitions.
+	defaultsTask, retryTask *listwatch.Task
 	// ready is made by start, and closed when the first list is served.
 	ready chan struct{}
 
@@ -60,7 +55,6 @@ type observer struct {
 	// resourcesAreBack is set when a resource has claimed unclaimed data, until the internal topics are claimed too.
 	resourcesAreBack bool
 
-	trash trashState
 	// unclaimed is never nil. Any goroutine reads it.
 	unclaimed atomic.Pointer[unclaimedData]
 }
@@ -73,10 +67,8 @@ type topicCommand struct {
 }
 
 func (o *observer) init(b *Broker, options Options) {
-	o.trash.init(options)
 	o.unclaimed.Store(&unclaimedData{})
 	o.broker, o.log = b, b.Logger
-	o.cache, _ = b.Resources.(cachedResources)
 	o.wanted, o.failed = map[string]*meta.KafkaTopic{}, map[string]string{}
 	watch := listwatch.Options{
 		Store: b.Resources, Kinds: []meta.Kind{meta.KindTopic}, Logger: o.log,
@@ -87,10 +79,8 @@ func (o *observer) init(b *Broker, options Options) {
 		watch.Kinds, watch.Sync = nil, func(context.Context, []meta.Object) { o.markLoaded() }
 	}
 	o.loop = listwatch.New(watch)
-	o.defaultsTask, o.retryTask, o.trashTask = o.loop.NewTask(o.applyDefaults), o.loop.NewTask(o.retry), o.loop.NewTask(o.tendTrash)
-	if options.Cluster != nil {
-		o.initCluster(options.Cluster)
-	}
+	o.defaultsTask, o.retryTask = o.loop.NewTask(o.applyDefaults), o.loop.NewTask(o.retry)
+	o.mode = newMode(o, options)
 }
 
 // start publishes the first image and runs until stop. It returns when the topics
@@ -100,11 +90,7 @@ func (o *observer) start(ctx context.Context) error {
 		panic("BUG: the broker is started twice")
 	}
 	o.ready = make(chan struct{})
-	image := o.emptyImage()
-	if o.cluster != nil {
-		image = o.startCluster(image)
-	}
-	o.publish(emptyView, image)
+	o.publish(emptyView, o.mode.start(o.emptyImage()))
 	o.loop.StartInBackground()
 	select {
 	case <-o.ready:
@@ -116,9 +102,7 @@ func (o *observer) start(ctx context.Context) error {
 
 func (o *observer) stop() {
 	o.loop.Stop()
-	if o.cluster != nil {
-		o.cluster.stop()
-	}
+	o.mode.stop()
 }
 
 // emptyImage is this broker alone, without topics.
@@ -144,20 +128,14 @@ func (o *observer) publish(v *view, image *meta.Image) {
 // sync serves exactly the topics of one complete list.
 func (o *observer) sync(ctx context.Context, objects []meta.Object) {
 	if !o.loaded {
-		if o.cluster == nil {
-			leftover.FinishDeletions(o.broker.Store, o.broker.Resources, objects, o.log)
-		}
-		o.resumeTrash()
+		o.mode.beforeFirstList(objects)
 		o.updateCleanupPause(ctx)
-		if o.cluster != nil {
-			o.keepUnclaimed(objects)
-		}
 	}
 	change := o.begin()
 	gone := maps.Clone(o.wanted)
 	for _, object := range objects {
 		if topic, ok := object.(*meta.KafkaTopic); ok {
-			delete(gone, o.keyOf(topic))
+			delete(gone, o.mode.keyOf(topic))
 			change.set(topic)
 		}
 	}
@@ -166,9 +144,7 @@ func (o *observer) sync(ctx context.Context, objects []meta.Object) {
 	}
 	change.finish()
 	if !o.loaded {
-		if o.cache == nil {
-			o.findUnclaimed(ctx, objects)
-		}
+		o.mode.afterFirstList(ctx, objects)
 		o.markLoaded()
 	}
 }
@@ -182,13 +158,8 @@ func (o *observer) markLoaded() {
 }
 
 func (o *observer) beforeWait(ctx context.Context) {
-	if o.resourcesAreBack && o.cache == nil { // see CreateInternalResources
-		o.claimInternalTopics(ctx)
-	}
+	o.mode.beforeWait(ctx)
 	o.retryTask.Schedule(limits.ObserverRetryMaxMs * time.Millisecond)
-	if o.trash.bin.Len() > 0 { // an idle broker with an empty trash does not poll
-		o.trashTask.Schedule(limits.TrashPoll)
-	}
 }
 
 // applyEvents applies a batch of events as one change.

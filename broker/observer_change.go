@@ -96,7 +96,7 @@ func (c *change) set(topic *meta.KafkaTopic) {
 	}
 	name, status := inForce.Name, &topic.Status
 	served := c.topics[name]
-	if c.o.cache == nil && served != nil && served.id == status.TopicID && !topic.Ready() && c.o.failed[c.o.keyOf(topic)] == "" {
+	if served != nil && served.id == status.TopicID && c.o.mode.frozen(topic) {
 		return
 	}
 	if served != nil && served.id != status.TopicID {
@@ -111,12 +111,9 @@ func (c *change) set(topic *meta.KafkaTopic) {
 			break
 		}
 	}
-	c.o.wanted[c.o.keyOf(topic)] = topic
-	if c.o.cluster != nil && !c.o.cluster.active(status.TopicID) {
-		return // applyAssignment serves it when it is
-	}
-	if served == nil {
-		c.o.noteNewTopic(name, status.TopicID)
+	c.o.wanted[c.o.mode.keyOf(topic)] = topic
+	if !c.o.mode.admit(name, status.TopicID, served == nil) {
+		return
 	}
 	next, err := c.parse(topic, served)
 	if err != nil {
@@ -127,13 +124,7 @@ func (c *change) set(topic *meta.KafkaTopic) {
 
 // replace stops serving a topic whose resource has another id now.
 func (c *change) replace(served *topicState, topic *meta.KafkaTopic) {
-	before := c.o.wanted[c.o.keyOf(topic)]
-	if c.o.cache != nil && before != nil { // the observer has missed the event of its removal
-		c.remove(before)
-		return
-	}
-	if c.o.trash.bin.Get(topic.Status.TopicID) != nil && before != nil && before.Status.TopicID == served.id {
-		c.drop(removedTopic{topicState: served, fate: moveToTrash, resource: before}) // kaas trash restore --replace
+	if before := c.o.wanted[c.o.mode.keyOf(topic)]; before != nil && c.o.mode.dropPredecessor(c, served, before, topic) {
 		return
 	}
 	c.o.log.Warn("a topic has a new id though its resource was not deleted; the old partitions are set aside on disk", "topic", served.name, "old id", served.id, "new id", topic.Status.TopicID)
@@ -145,7 +136,7 @@ func (c *change) replace(served *topicState, topic *meta.KafkaTopic) {
 func (c *change) parse(topic *meta.KafkaTopic, served *topicState) (*topicState, error) {
 	name := topic.Status.TopicName
 	next := &topicState{name: name, id: topic.Status.TopicID, internal: meta.IsInternalTopicName(name), overrides: topic.Status.Config, images: c.o.broker.Images}
-	next.cleanupPaused = !next.internal && (c.o.cleanupPause != "" || c.o.cache != nil && !c.o.cache.MayClean(topic))
+	next.cleanupPaused = !next.internal && (c.o.cleanupPause != "" || !c.o.mode.mayClean(topic))
 	var err error
 	switch next.config, err = config.ParseTopic(c.o.broker.Config, next.overrides); {
 	case err == nil:
@@ -177,7 +168,7 @@ func (c *change) serve(topic *meta.KafkaTopic, served, next *topicState) {
 			p.config.Store(&next.config)
 		}
 	}
-	c.opening = append(c.opening, openingTopic{c.o.keyOf(topic), next, logConfig})
+	c.opening = append(c.opening, openingTopic{c.o.mode.keyOf(topic), next, logConfig})
 	c.topics[next.name], c.byID[next.id] = next, next
 }
 
@@ -189,36 +180,9 @@ func (t *topicState) logConfig() logstore.Config {
 	return logConfig
 }
 
-// open opens the partitions that are not served yet, several at a time: each may
-// wait for the disk. A partition that fails stays nil, the others are served.
+// open serves the partitions that are not served yet.
 func (c *change) open() {
-	if c.o.cluster != nil {
-		for _, o := range c.opening {
-			c.place(o)
-		}
-		c.opening = nil
-		return
-	}
-	var group sync.WaitGroup
-	slots := make(chan struct{}, limits.ObserverEnsureWorkers)
-	errs := make([][]error, len(c.opening))
-	for n, o := range c.opening {
-		errs[n] = make([]error, len(o.topic.partitions))
-		for i := range o.topic.partitions {
-			if o.topic.partitions[i] != nil {
-				continue
-			}
-			slots <- struct{}{}
-			group.Go(func() {
-				errs[n][i] = c.ensure(o.topic, int32(i), o.logConfig)
-				<-slots
-			})
-		}
-	}
-	group.Wait()
-	for n, o := range c.opening {
-		c.opened(o, errors.Join(errs[n]...))
-	}
+	c.o.mode.open(c)
 	c.opening = nil
 }
 
@@ -278,11 +242,11 @@ func (c *change) imageTopic(t *topicState) *meta.Topic {
 // the same Kafka name, with another id, is not touched.
 func (c *change) remove(topic *meta.KafkaTopic) {
 	c.open()
-	delete(c.o.failed, c.o.keyOf(topic))
-	delete(c.o.wanted, c.o.keyOf(topic))
+	delete(c.o.failed, c.o.mode.keyOf(topic))
+	delete(c.o.wanted, c.o.mode.keyOf(topic))
 	if served := c.topics[topic.Status.TopicName]; served != nil && served.id == topic.Status.TopicID {
 		fate := moveToTrash
-		if c.o.deleted(served.id) {
+		if c.o.mode.deleted(served.id) {
 			fate = deleteLogs
 		}
 		c.drop(removedTopic{topicState: served, fate: fate, resource: topic})
@@ -318,7 +282,7 @@ func (c *change) publish() {
 			}
 			p.removed.Store(true)
 			if t.fate == moveToTrash {
-				c.o.holdForMarkers(p)
+				p.log.ClearConfig()
 			}
 		}
 	}
@@ -326,7 +290,7 @@ func (c *change) publish() {
 		p.removed.Store(true)
 	}
 	c.runAdded(previous)
-	c.o.finishRestores(c.topics)
+	c.o.mode.beforePublish(c)
 	next := &view{topics: c.topics, byID: c.byID}
 	for _, t := range next.topics {
 		next.partitions += len(t.partitions)
@@ -339,12 +303,7 @@ func (c *change) publish() {
 		}
 	}
 	c.o.noteClaims(c.topics)
-	c.o.writeTrashEntries(c.removed)
-	for _, t := range c.removed {
-		c.forget(t)
-	}
-	c.deleteLogs()
-	c.o.setAsideDrained()
+	c.o.mode.retire(c)
 }
 
 func (c *change) nextImage() *meta.Image {
@@ -361,11 +320,7 @@ func (c *change) nextImage() *meta.Image {
 			set = append(set, t)
 		}
 	}
-	image := c.o.broker.Images.Load()
-	if cluster := c.o.cluster; cluster != nil {
-		image = image.WithBrokers(cluster.brokers, cluster.controller)
-	}
-	return image.WithTopics(set, remove)
+	return c.o.mode.withBrokers(c.o.broker.Images.Load()).WithTopics(set, remove)
 }
 
 func (c *change) runAdded(previous *view) {
@@ -400,12 +355,6 @@ func (c *change) forget(t removedTopic) {
 		for _, hook := range b.hooks.partitionRemoved {
 			hook(p)
 		}
-	}
-	if t.keepOffsets {
-		return
-	}
-	for _, hook := range b.hooks.topicRemoved {
-		hook(t.name, t.id)
 	}
 }
 

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"sync"
 
+	"kaas/broker/coordinators"
 	"kaas/internal/cluster/assignment"
+	"kaas/internal/service/lag"
 	"kaas/internal/service/listwatch"
 	"kaas/logstore"
 	"kaas/meta"
@@ -17,9 +19,13 @@ import (
 // in view and image while it has a resource and is Active. One of its partitions is served while this broker
 // is the Holder and the log is offered.
 
-// clusterState is the observer's part of cluster mode.
-type clusterState struct {
+// inCluster is the mode of a broker in a cluster. cached_resources.go and trash_cluster.go have the rest of it.
+type inCluster struct {
 	*Cluster
+	o          *observer
+	cache      cachedResources
+	vetRemoval func(*meta.KafkaTopic) error
+
 	task    *listwatch.Task
 	watcher sync.WaitGroup
 	stopped chan struct{}
@@ -48,7 +54,7 @@ type partitionKey struct {
 // Serve offers an open log of which this broker is the Holder. A nil log says that the partition
 // cannot be opened. Serve does not block, and may be called before Start.
 func (b *Broker) Serve(topic meta.UUID, index int32, log *logstore.Partition) {
-	c := b.observer.cluster
+	c := b.inCluster()
 	c.mu.Lock()
 	c.offered[partitionKey{topic, index}], c.dirty[topic] = log, true
 	c.mu.Unlock()
@@ -57,7 +63,7 @@ func (b *Broker) Serve(topic meta.UUID, index int32, log *logstore.Partition) {
 
 // Withdraw takes back the offer of Serve. The partition may be served until Settle returns.
 func (b *Broker) Withdraw(topic meta.UUID, index int32) {
-	c := b.observer.cluster
+	c := b.inCluster()
 	c.mu.Lock()
 	delete(c.offered, partitionKey{topic, index})
 	c.dirty[topic] = true
@@ -71,7 +77,7 @@ func (b *Broker) Settle(ctx context.Context) error {
 	done := make(chan struct{})
 	err := b.observer.loop.Submit(ctx, func(ctx context.Context) {
 		defer close(done)
-		b.observer.applyAssignment(ctx)
+		b.inCluster().applyAssignment(ctx)
 	})
 	if err != nil {
 		return err
@@ -84,16 +90,38 @@ func (b *Broker) Settle(ctx context.Context) error {
 	}
 }
 
-func (o *observer) initCluster(cluster *Cluster) {
-	o.cluster = &clusterState{
-		Cluster: cluster, task: o.loop.NewTask(o.applyAssignment), stopped: make(chan struct{}),
+// inCluster is for the methods that only cluster mode may call.
+func (b *Broker) inCluster() *inCluster { return b.observer.mode.(*inCluster) }
+
+func newInCluster(o *observer, options Options) *inCluster {
+	c := &inCluster{
+		Cluster: options.Cluster, o: o, cache: asCache(options.Resources), vetRemoval: options.VetRemoval, stopped: make(chan struct{}),
 		offered: map[partitionKey]*logstore.Partition{}, dirty: map[meta.UUID]bool{},
 	}
+	c.task = o.loop.NewTask(c.applyAssignment)
+	return c
 }
 
-// startCluster returns the first image, and has the observer follow the assignment.
-func (o *observer) startCluster(alone *meta.Image) *meta.Image {
-	c := o.cluster
+func (c *inCluster) coordinatorsCluster() *coordinators.Cluster {
+	return &coordinators.Cluster{Log: c.Log, Self: c.Self, Peers: c.Peers, ConfirmFence: c.o.broker.Store.ConfirmFence}
+}
+
+func (c *inCluster) backlogs(local *lag.Reader) func([]lag.Position) []lag.Backlog {
+	if c.Peers == nil {
+		return local.Backlogs
+	}
+	return lag.NewCluster(local, c.Log, c.Self, c.Peers).Backlogs
+}
+
+func (c *inCluster) withBrokers(image *meta.Image) *meta.Image {
+	return image.WithBrokers(c.brokers, c.controller)
+}
+
+// admit leaves a topic that is not Active to applyAssignment.
+func (c *inCluster) admit(_ string, id meta.UUID, _ bool) bool { return c.active(id) }
+
+// start has the observer follow the assignment.
+func (c *inCluster) start(alone *meta.Image) *meta.Image {
 	c.state = c.Log.Current()
 	c.listBrokers(alone.Brokers[0])
 	version := c.state.Version
@@ -108,12 +136,12 @@ func (o *observer) startCluster(alone *meta.Image) *meta.Image {
 			}
 		}
 	})
-	image := alone.WithBrokers(c.brokers, c.controller)
+	image := c.withBrokers(alone)
 	image.Clustered = true
 	return image
 }
 
-func (c *clusterState) stop() {
+func (c *inCluster) stop() {
 	select {
 	case <-c.stopped:
 	default:
@@ -124,7 +152,7 @@ func (c *clusterState) stop() {
 
 // listBrokers derives the brokers and the controller that clients are told. An incarnation has
 // endpoints once its listeners are open. configured is this broker as its configuration has it.
-func (c *clusterState) listBrokers(configured meta.BrokerInfo) {
+func (c *inCluster) listBrokers(configured meta.BrokerInfo) {
 	c.brokers, c.reachable = nil, map[assignment.IncarnationID]int32{}
 	for _, i := range c.state.Live() {
 		switch {
@@ -150,8 +178,7 @@ func (c *clusterState) listBrokers(configured meta.BrokerInfo) {
 }
 
 // applyAssignment brings view and image up to date with the assignment and the offered logs.
-func (o *observer) applyAssignment(ctx context.Context) {
-	c := o.cluster
+func (c *inCluster) applyAssignment(context.Context) {
 	c.mu.Lock()
 	dirty := c.dirty
 	c.dirty = map[meta.UUID]bool{}
@@ -159,27 +186,26 @@ func (o *observer) applyAssignment(ctx context.Context) {
 
 	brokersChanged := false
 	if next := c.Log.Current(); next != c.state && !next.IsDead(c.Self) {
-		brokersChanged = o.advance(next, dirty)
+		brokersChanged = c.advance(next, dirty)
 	}
 	if len(dirty) > 0 {
-		change := o.begin()
-		change.followPhases(dirty)
+		change := c.o.begin()
+		change.followPhases(c, dirty)
 		change.publish()
 	}
 	if brokersChanged {
-		o.broker.Images.Store(o.broker.Images.Load().WithBrokers(c.brokers, c.controller))
+		c.o.broker.Images.Store(c.withBrokers(c.o.broker.Images.Load()))
 	}
 }
 
-func (c *clusterState) active(id meta.UUID) bool {
+func (c *inCluster) active(id meta.UUID) bool {
 	topic := c.state.Topics[id]
 	return topic != nil && topic.Phase == assignment.Active
 }
 
 // followPhases drops the topics that are no longer Active, adds those that have become so, and places
 // the partitions of the others again.
-func (c *change) followPhases(ids map[meta.UUID]bool) {
-	cluster := c.o.cluster
+func (c *change) followPhases(cluster *inCluster, ids map[meta.UUID]bool) {
 	var added []*meta.KafkaTopic
 	for id := range ids {
 		served, active := c.byID[id], cluster.active(id)
@@ -203,11 +229,10 @@ func (c *change) followPhases(ids map[meta.UUID]bool) {
 }
 
 // advance moves to a newer state, and adds the topics whose leaders may have changed to dirty.
-func (o *observer) advance(next *assignment.State, dirty map[meta.UUID]bool) (brokersChanged bool) {
-	c := o.cluster
+func (c *inCluster) advance(next *assignment.State, dirty map[meta.UUID]bool) (brokersChanged bool) {
 	previous, brokers, controller, reachable := c.state, c.brokers, c.controller, c.reachable
 	c.state = next
-	c.listBrokers(o.emptyImage().Brokers[0])
+	c.listBrokers(c.o.emptyImage().Brokers[0])
 	holderCameOrWent := func(p assignment.Partition) bool {
 		_, was := reachable[p.Holder]
 		_, is := c.reachable[p.Holder]
@@ -227,10 +252,15 @@ func (o *observer) advance(next *assignment.State, dirty map[meta.UUID]bool) (br
 	return controller != c.controller || !reflect.DeepEqual(brokers, c.brokers)
 }
 
-// place takes the place of opening partitions: it serves those of a topic that are offered, stops
-// serving the others, and sets the leaders.
-func (c *change) place(o openingTopic) {
-	cluster, t := c.o.cluster, o.topic
+func (c *inCluster) open(change *change) {
+	for _, o := range change.opening {
+		change.place(c, o)
+	}
+}
+
+// place serves the partitions of a topic that are offered, stops serving the others, and sets the leaders.
+func (c *change) place(cluster *inCluster, o openingTopic) {
+	t := o.topic
 	listed := &meta.Topic{Name: t.name, ID: t.id, Config: t.overrides, Internal: t.internal, Partitions: make([]meta.PartitionInfo, len(t.partitions))}
 	t.moving = nil
 	cluster.mu.Lock()
@@ -238,7 +268,7 @@ func (c *change) place(o openingTopic) {
 	for i, served := range t.partitions {
 		index := int32(i)
 		offer, offered := cluster.offered[partitionKey{t.id, index}]
-		leader, log, moving := c.o.decide(t, index, offer, offered && offer == nil)
+		leader, log, moving := cluster.decide(t, index, offer, offered && offer == nil)
 		switch {
 		case served != nil && served.log != log:
 			c.left, t.partitions[i] = append(c.left, served), nil
@@ -262,8 +292,7 @@ func (c *change) place(o openingTopic) {
 
 // decide returns a partition's leader, its log if it is served here, and whether it is about to leave
 // or to be served, so that requests should wait.
-func (o *observer) decide(t *topicState, index int32, offer *logstore.Partition, failed bool) (leader meta.PartitionInfo, log *logstore.Partition, moving bool) {
-	c := o.cluster
+func (c *inCluster) decide(t *topicState, index int32, offer *logstore.Partition, failed bool) (leader meta.PartitionInfo, log *logstore.Partition, moving bool) {
 	p, ok := c.state.Partition(t.id, index)
 	if !ok {
 		return meta.PartitionInfo{Leader: -1, LeaderEpoch: -1}, nil, false
@@ -277,7 +306,7 @@ func (o *observer) decide(t *topicState, index int32, offer *logstore.Partition,
 		moving = p.MoveTo == c.Self
 	case failed:
 		return leader, nil, false
-	case offer != nil && offer == o.broker.Store.Get(t.name, index) && !c.state.Topics[t.id].LacksMarkers(index):
+	case offer != nil && offer == c.o.broker.Store.Get(t.name, index) && !c.state.Topics[t.id].LacksMarkers(index):
 		log = offer
 	default:
 		moving = p.Created

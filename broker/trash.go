@@ -2,17 +2,16 @@ package broker
 
 import (
 	"context"
-	"sync"
-	"time"
+	"errors"
+	"iter"
 
 	"kaas/internal/base/limits"
 	"kaas/internal/service/trash"
 	"kaas/logstore"
 	"kaas/meta"
-	"kaas/obs"
 )
 
-// A topic enters the trash when its resource goes away without a DeleteTopics request:
+// On a standalone broker, a topic enters the trash when its resource goes without a DeleteTopics request:
 //
 //  1. It leaves the view, so no offset can be committed for it any more.
 //  2. Its committed offsets and its manifest are written to an entry.
@@ -23,52 +22,100 @@ import (
 //
 // A crash or an error at any step leaves the records on disk. Without an entry they never expire.
 
-// trashState is what the observer keeps beside the Bin. Owner: the observer's goroutine, except for draining.
-type trashState struct {
-	bin        *trash.Bin
-	vetRemoval func(*meta.KafkaTopic) error
-	warnings   obs.Limited
-	// draining holds partitions in the trash that are still open, as *logstore.Partition keys. Their open
-	// transactions need markers, or the last stable offset would be stuck after a restore.
-	draining sync.Map
-	// restoring are the entries whose topics are served, but whose offsets are not back yet.
-	restoring map[meta.UUID]bool
-	// retentionPublished is set when the trash directory has this process's topic.trash.retention.ms.
-	retentionPublished bool
-	// evictAfter delays the next eviction, see limits.TrashEvictionPause.
-	evictAfter time.Time
-	// usage is Store.Usage; tests replace it.
-	usage func(dir string) (totalBytes, usableBytes int64, err error)
+var errNoOffsetsTopic = errors.New(meta.ConsumerOffsetsTopic + " does not exist; the first consumer group creates it")
+
+// binStore implements trash.Store.
+type binStore struct {
+	*trash.Bin
+	o *standalone
 }
 
-func (t *trashState) init(o Options) {
-	t.bin, t.vetRemoval, t.usage, t.restoring = o.Trash, o.VetRemoval, o.Store.Usage, map[meta.UUID]bool{}
-	t.warnings.Every = time.Minute // the same failure comes back at each poll
-	if o.Cluster != nil {
-		t.bin = trash.Empty()
-	} else if t.bin == nil {
-		t.bin = trash.Open(o.Store, o.Logger)
+func (s binStore) Restore(ctx context.Context, it trash.Item, replace bool) error {
+	r := trash.Restoration{Resources: s.o.broker.Resources, Entry: s.Get(it.ID), Replace: replace, Vet: s.o.vetRemoval}
+	return r.ByStatus(ctx, func() bool { return s.Restorable(it.Name, it.ID, s.o.broker.Clock()) })
+}
+
+func (s binStore) Purge(it trash.Item, done func()) error {
+	b := s.o.broker
+	if b.topicByID(it.ID) != nil {
+		return trash.ErrReserved
 	}
+	err := s.Bin.Purge(it.ID, b.Clock(), func() (err error) {
+		for partition := range it.Partitions {
+			err = errors.Join(err, b.Store.Purge(it.Name, it.ID, partition))
+		}
+		return err
+	})
+	if err == nil {
+		done()
+	}
+	return err
+}
+
+// tendTrash runs every limits.TrashPoll while the trash has entries.
+func (o *standalone) tendTrash(ctx context.Context) {
+	o.finishRestores(o.broker.view.Load().topics)
+	o.setAsideDrained()
+	store := binStore{o.bin, o}
+	o.warn("requests of kaas trash cannot be read or answered", o.keeper.AnswerRequests(ctx, store))
+	o.warn("a trash entry cannot be purged", o.keeper.Expire(store))
+	o.warn("the trash directory cannot be written", errors.Join(o.keeper.PublishRetention(), o.bin.Flush()))
+}
+
+// warn logs the error, if any, of a step that the next poll repeats.
+func (o *standalone) warn(what string, err error) {
+	if err != nil {
+		o.warnings.Warn(o.log, what+"; trying again", "error", err)
+	}
+}
+
+func (o *standalone) trashItems() iter.Seq[trash.Item] { return o.bin.Items() }
+
+// dropPredecessor recognizes kaas trash restore --replace.
+func (o *standalone) dropPredecessor(c *change, served *topicState, before, now *meta.KafkaTopic) bool {
+	if o.bin.Get(now.Status.TopicID) == nil || before.Status.TopicID != served.id {
+		return false
+	}
+	c.drop(removedTopic{topicState: served, fate: moveToTrash, resource: before})
+	return true
+}
+
+func (o *standalone) beforePublish(c *change) {
+	for _, t := range c.removed {
+		for _, p := range t.partitions {
+			if p != nil && t.fate == moveToTrash {
+				o.draining.Store(p.log, true)
+			}
+		}
+	}
+	o.finishRestores(c.topics)
+}
+
+// retire does steps 2 and 3.
+func (o *standalone) retire(c *change) {
+	o.writeTrashEntries(c.removed)
+	for _, t := range c.removed {
+		o.bin.SetRestoring(t.id, false)
+		if c.forget(t); t.keepOffsets {
+			continue
+		}
+		for _, hook := range o.broker.hooks.topicRemoved {
+			hook(t.name, t.id)
+		}
+	}
+	c.deleteLogs()
+	o.setAsideDrained()
 }
 
 // deleted reports whether the resource store knows that a request deleted the topic. In dev mode there is no
 // other way for a topic to go.
-func (o *observer) deleted(id meta.UUID) bool {
-	if o.cluster != nil {
-		return false
-	}
+func (o *standalone) deleted(id meta.UUID) bool {
 	history, ok := o.broker.Resources.(meta.TopicHistory)
 	return o.broker.Resources == nil || ok && history.TopicDeleted(id)
 }
 
 // writeTrashEntries does step 2. It marks the topics whose offsets are not safe in an entry.
-func (o *observer) writeTrashEntries(removed []removedTopic) {
-	if o.cluster != nil {
-		for i := range removed {
-			removed[i].keepOffsets = true
-		}
-		return
-	}
+func (o *standalone) writeTrashEntries(removed []removedTopic) {
 	names := map[meta.UUID]string{}
 	for _, t := range removed {
 		if t.fate == moveToTrash {
@@ -78,7 +125,7 @@ func (o *observer) writeTrashEntries(removed []removedTopic) {
 	if len(names) == 0 {
 		return
 	}
-	o.publishTrashRetention()
+	o.warn("the trash directory cannot be written", o.keeper.PublishRetention())
 	ctx, cancel := context.WithTimeout(context.Background(), limits.TrashCoordinatorWait)
 	defer cancel()
 	offsets, saveErr := o.broker.coordinators.SaveOffsets(ctx, names)
@@ -91,12 +138,11 @@ func (o *observer) writeTrashEntries(removed []removedTopic) {
 			continue
 		}
 		saved := offsets[t.id]
-		if o.trash.restoring[t.id] { // the coordinators may lack some of the old entry's offsets
+		if o.bin.SetRestoring(t.id, false) { // the coordinators may lack some of the old entry's offsets
 			saved = append(saved, o.trashedOffsets(t.id)...)
-			delete(o.trash.restoring, t.id)
 		}
 		entry := trash.NewEntry(t.resource, o.broker.Clock(), t.sizeBytes(), saved)
-		err := o.trash.bin.Put(entry)
+		err := o.bin.Put(entry)
 		if err != nil {
 			o.log.Error("a trash entry cannot be written; trying again", "topic", t.name, "error", err)
 		}
@@ -115,21 +161,9 @@ func (t *topicState) sizeBytes() (sum int64) {
 	return sum
 }
 
-// holdForMarkers makes a partition that leaves the view reachable for transaction markers only.
-func (o *observer) holdForMarkers(p *partitionState) {
-	p.log.ClearConfig()
-	if o.cluster == nil {
-		o.trash.draining.Store(p.log, true)
-	}
-}
-
-// trashedLog implements coordinators.Options.TrashedLog. Any goroutine may call it.
-func (o *observer) trashedLog(topic string, partition int32) *logstore.Partition {
-	if o.cluster != nil {
-		return o.heldLog(topic, partition)
-	}
+func (o *standalone) trashedLog(topic string, partition int32) *logstore.Partition {
 	log := o.broker.Store.Get(topic, partition)
-	if _, ok := o.trash.draining.Load(log); !ok {
+	if _, ok := o.draining.Load(log); !ok {
 		return nil
 	}
 	return log
@@ -137,66 +171,76 @@ func (o *observer) trashedLog(topic string, partition int32) *logstore.Partition
 
 // setAsideDrained sets aside the partitions in the trash that have no open transaction, and forgets
 // those that are served again or gone.
-func (o *observer) setAsideDrained() {
+func (o *standalone) setAsideDrained() {
 	store := o.broker.Store
-	for key := range o.trash.draining.Range {
+	for key := range o.draining.Range {
 		log := key.(*logstore.Partition)
 		if store.Get(log.Topic(), log.ID()) == log && o.broker.topicByID(log.TopicID()) == nil {
 			if log.LastStableOffset() < log.LogEndOffset() {
 				continue
 			}
 			if err := store.SetAside(log.Topic(), log.TopicID(), log.ID()); err != nil {
-				o.trash.warnings.Warn(o.log, "a partition in the trash cannot be set aside; trying again", "error", err)
+				o.warnings.Warn(o.log, "a partition in the trash cannot be set aside; trying again", "error", err)
 				continue
 			}
 		}
-		o.trash.draining.Delete(log)
+		o.draining.Delete(log)
 	}
 }
 
 // resumeTrash runs at the start, before any topic is served. It finds the partitions in the trash that the
 // last process had not set aside.
-func (o *observer) resumeTrash() {
+func (o *standalone) resumeTrash() {
 	for _, log := range o.broker.Store.All() {
-		if o.trash.bin.Get(log.TopicID()) != nil {
+		if o.bin.Get(log.TopicID()) != nil {
 			p := o.attach(log)
 			p.removed.Store(true)
-			o.holdForMarkers(p)
+			log.ClearConfig()
+			o.draining.Store(log, true)
 		}
 	}
 }
 
-// noteNewTopic is told of a topic that was not served under this id before.
-func (o *observer) noteNewTopic(name string, id meta.UUID) {
-	if o.trash.bin.Get(id) != nil {
-		o.trash.restoring[id] = true
-	} else if path := o.broker.Store.AsidePath(name); path != "" && o.loaded && o.cluster == nil {
+// admit serves every topic. A new one whose id is in the trash is being restored.
+func (o *standalone) admit(name string, id meta.UUID, isNew bool) bool {
+	if !isNew {
+		return true
+	}
+	if o.bin.Get(id) != nil {
+		o.bin.SetRestoring(id, true)
+	} else if path := o.broker.Store.AsidePath(name); path != "" && o.loaded {
 		o.log.Warn("an earlier topic of this name is set aside; kaas trash list shows whether it can be restored", "topic", name, "dir", path)
 	}
+	return true
 }
 
 // finishRestores gives restored topics their offsets back and removes their entries. topics are those that are
 // served, or about to be. What fails is tried again at the next tick.
-func (o *observer) finishRestores(topics map[string]*topicState) {
-	if len(o.trash.restoring) == 0 {
+func (o *standalone) finishRestores(topics map[string]*topicState) {
+	var restoring []trash.Item
+	for it := range o.bin.Items() {
+		if it.Restoring {
+			restoring = append(restoring, it)
+		}
+	}
+	if len(restoring) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limits.TrashCoordinatorWait)
 	defer cancel()
-	for id := range o.trash.restoring {
-		t := topics[o.trash.bin.Get(id).Name()]
+	for _, it := range restoring {
+		t, id := topics[it.Name], it.ID
 		if t == nil || t.id != id {
 			continue // it is on its way out again
 		}
 		if err := o.restoreOffsets(ctx, t, topics[meta.ConsumerOffsetsTopic]); err != nil {
-			o.trash.warnings.Warn(o.log, "the committed offsets of a restored topic are not restored yet; trying again", "topic", t.name, "error", err)
+			o.warnings.Warn(o.log, "the committed offsets of a restored topic are not restored yet; trying again", "topic", t.name, "error", err)
 			continue
 		}
-		if err := o.trash.bin.Remove(id); err != nil {
-			o.trash.warnings.Warn(o.log, "the trash entry of a restored topic cannot be removed; trying again", "topic", t.name, "error", err)
+		if err := o.bin.Remove(id); err != nil {
+			o.warnings.Warn(o.log, "the trash entry of a restored topic cannot be removed; trying again", "topic", t.name, "error", err)
 			continue
 		}
-		delete(o.trash.restoring, id)
 		o.log.Info("a topic was restored from the trash", "topic", t.name, "topicId", id.String())
 		for _, p := range t.partitions {
 			if p != nil && p.log.LastStableOffset() < p.log.HighWatermark() {
@@ -206,7 +250,7 @@ func (o *observer) finishRestores(topics map[string]*topicState) {
 	}
 }
 
-func (o *observer) restoreOffsets(ctx context.Context, t, offsetsTopic *topicState) error {
+func (o *standalone) restoreOffsets(ctx context.Context, t, offsetsTopic *topicState) error {
 	saved := o.trashedOffsets(t.id)
 	if len(saved) == 0 {
 		return nil
@@ -218,8 +262,8 @@ func (o *observer) restoreOffsets(ctx context.Context, t, offsetsTopic *topicSta
 }
 
 // trashedOffsets does not fail: a damaged entry must not keep the records from coming back.
-func (o *observer) trashedOffsets(id meta.UUID) []meta.CommittedOffset {
-	saved, err := o.trash.bin.Offsets(id)
+func (o *standalone) trashedOffsets(id meta.UUID) []meta.CommittedOffset {
+	saved, err := o.bin.Offsets(id)
 	if err != nil {
 		o.log.Error("the committed offsets in a trash entry cannot be read", "topicId", id.String(), "error", err)
 	}

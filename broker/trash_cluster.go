@@ -2,7 +2,7 @@ package broker
 
 import (
 	"context"
-	"maps"
+	"iter"
 
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/service/trash"
@@ -10,7 +10,7 @@ import (
 	"kaas/meta"
 )
 
-// In cluster mode the observer only stops serving a removed topic. Its Bin is empty, and
+// In cluster mode the observer only stops serving a removed topic, and
 // internal/cluster/lifecycle does the rest through Removals.
 
 // Removals implements lifecycle.Broker.
@@ -24,7 +24,8 @@ func (r Removals) Knows(id meta.UUID) bool { return r.broker.topicByID(id) != ni
 
 // RestoreResource gives a topic in the trash a resource again.
 func (r Removals) RestoreResource(ctx context.Context, e *trash.Entry, replace bool) error {
-	return r.broker.observer.restoreResource(ctx, e, replace)
+	c := r.broker.inCluster()
+	return trash.Restoration{Resources: c.cache.Live(), Entry: e, Replace: replace, Vet: c.vetRemoval}.ByAnnotation(ctx)
 }
 
 // SaveShardOffsets returns the committed offsets that one coordinator has for these topics.
@@ -44,93 +45,32 @@ func (r Removals) RestoreOffsets(ctx context.Context, shards int32, topic string
 
 // AppendMarker appends a marker that was saved while the partition had no live holder.
 func (r Removals) AppendMarker(ctx context.Context, log *logstore.Partition, m assignment.Marker) error {
-	r.broker.observer.heldLog(log.Topic(), log.ID()) // commits read its Context
+	r.broker.inCluster().trashedLog(log.Topic(), log.ID()) // commits read its Context
 	return r.broker.coordinators.AppendSavedMarker(ctx, log, m)
 }
 
-// heldLog is trashedLog in cluster mode: any open log takes transaction markers, served or not.
-func (o *observer) heldLog(topic string, partition int32) *logstore.Partition {
-	log := o.broker.Store.Get(topic, partition)
+func (*inCluster) deleted(meta.UUID) bool { return false }
+func (*inCluster) beforePublish(*change)  {}
+
+func (*inCluster) retire(c *change) {
+	for _, t := range c.removed {
+		c.forget(t)
+	}
+}
+
+// trashItems is the same on every broker.
+func (c *inCluster) trashItems() iter.Seq[trash.Item] { return trash.Assigned(c.Log.Current()) }
+
+// trashedLog returns any open log, since all take transaction markers, served or not.
+func (c *inCluster) trashedLog(topic string, partition int32) *logstore.Partition {
+	log := c.o.broker.Store.Get(topic, partition)
 	if log == nil {
 		return nil
 	}
-	o.cluster.mu.Lock() // place attaches under it too
-	defer o.cluster.mu.Unlock()
+	c.mu.Lock() // place attaches under it too
+	defer c.mu.Unlock()
 	if stateOf(log) == nil {
-		o.attach(log).removed.Store(true)
+		c.o.attach(log).removed.Store(true)
 	}
 	return log
-}
-
-// keepUnclaimed takes the place of findUnclaimed in cluster mode and runs before the first list is
-// served. Nothing is set aside, because the manifests of a directory that was copied in may be applied
-// at any later time.
-func (o *observer) keepUnclaimed(objects []meta.Object) {
-	listed := make(map[meta.UUID]bool, len(objects))
-	for _, object := range objects {
-		listed[object.(*meta.KafkaTopic).Status.TopicID] = true
-	}
-	found := &unclaimedData{partitions: map[string]int32{}, ids: map[string]meta.UUID{}, resourcesMissing: true}
-	for id, t := range o.cluster.state.Topics {
-		if t.Phase == assignment.Active && !listed[id] && len(t.Partitions) > 0 {
-			found.partitions[t.Name], found.ids[t.Name] = int32(len(t.Partitions)), id
-		}
-	}
-	o.unclaimed.Store(found)
-}
-
-// currentUnclaimed leaves out the topics that other brokers have removed since the start.
-func (o *observer) currentUnclaimed() *unclaimedData {
-	u := o.unclaimed.Load()
-	if o.cluster == nil || len(u.partitions) == 0 {
-		return u
-	}
-	state, current := o.cluster.Log.Current(), *u
-	current.partitions = maps.Clone(u.partitions)
-	maps.DeleteFunc(current.partitions, func(name string, _ int32) bool {
-		t := state.Topics[u.ids[name]]
-		return t == nil || t.Phase != assignment.Active
-	})
-	return &current
-}
-
-// inTrash reports whether a topic of this name is in the trash.
-func (o *observer) inTrash(name string) bool {
-	if o.cluster == nil {
-		return o.trash.bin.Holds(name)
-	}
-	for _, t := range o.cluster.Log.Current().Topics {
-		if t.Name == name && t.Phase == assignment.Trashed {
-			return true
-		}
-	}
-	return false
-}
-
-// isLost reports whether the next resource of this name would get the records of a topic in the trash.
-func (o *observer) isLost(name string) bool {
-	if o.cluster == nil {
-		return false
-	}
-	for _, t := range o.cluster.Log.Current().Topics {
-		if t.Removal != nil && t.Removal.Lost && t.Name == name {
-			return true
-		}
-	}
-	return false
-}
-
-// trashTotals counts the whole trash, which in cluster mode is the same on every broker.
-func (o *observer) trashTotals() (topics int, sizeBytes int64) {
-	for _, e := range o.trash.bin.Entries() {
-		topics, sizeBytes = topics+1, sizeBytes+e.SizeBytes
-	}
-	if o.cluster != nil {
-		for _, t := range o.cluster.Log.Current().Topics {
-			if t.Phase == assignment.Trashed && t.Removal != nil {
-				topics, sizeBytes = topics+1, sizeBytes+t.Removal.TotalBytes()
-			}
-		}
-	}
-	return topics, sizeBytes
 }

@@ -1,20 +1,21 @@
 package broker
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"kaas/internal/base/limits"
 	"kaas/internal/service/trash"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
 )
 
 // takeOverObserver stops the observer's goroutine, so that the test can take its place.
-func takeOverObserver(tb *testBroker) *observer {
-	o := &tb.Broker.observer
-	o.stop()
-	return o
+func takeOverObserver(tb *testBroker) *standalone {
+	tb.Broker.observer.stop()
+	return tb.Broker.observer.mode.(*standalone)
 }
 
 func TestOldestTrashGoesWhenSpaceIsShort(t *testing.T) {
@@ -27,19 +28,19 @@ func TestOldestTrashGoesWhenSpaceIsShort(t *testing.T) {
 			t.Fatal(err)
 		}
 		age := map[string]time.Duration{"oldest": time.Hour, "middle": time.Minute}[name]
-		if err := o.trash.bin.Put(trash.NewEntry(topic, time.Now().Add(-age), 1000, nil)); err != nil {
+		if err := o.bin.Put(trash.NewEntry(topic, time.Now().Add(-age), 1000, nil)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var usable int64
-	o.trash.usage = func(string) (int64, int64, error) { return 1 << 40, usable, nil }
+	o.keeper.Usage = func(string) (int64, int64, error) { return 1 << 40, usable, nil }
 	for _, step := range []struct {
 		usable int64
 		left   int
 	}{{limits.TrashFreeBytes, 3}, {limits.TrashFreeBytes - 1500, 1}, {0, 1}} { // the last falls into the pause
 		usable = step.usable
 		o.tendTrash(t.Context())
-		if entries := o.trash.bin.Entries(); len(entries) != step.left || entries[step.left-1].Name() != "newest" || len(tb.Store.All()) != step.left {
+		if entries := slices.Collect(o.bin.Items()); len(entries) != step.left || o.bin.Get(meta.UUID{1}) == nil || len(tb.Store.All()) != step.left {
 			t.Fatalf("%d bytes free: %d entries and %d partitions left, want %d", step.usable, len(entries), len(tb.Store.All()), step.left)
 		}
 	}
@@ -65,7 +66,7 @@ func TestVanishedResourceKeepsItsLogs(t *testing.T) {
 	resources.put(readyTopic("next", 2, 1, nil))
 	tb.awaitServed("next/1 2")
 	tb.shutdown()
-	if tb.Broker.observer.trash.bin.Get(meta.UUID{1}) == nil || tb.Store.AsidePath("ledger") == "" {
+	if takeOverObserver(tb).bin.Get(meta.UUID{1}) == nil || tb.Store.AsidePath("ledger") == "" {
 		t.Errorf("it is not in the trash: %v", directories(t, tb.dir))
 	}
 }
@@ -78,11 +79,11 @@ func TestSetAsideDataIsNotEvicted(t *testing.T) {
 	if _, err := tb.Store.Ensure("ledger", id, 0, logstore.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
-	if err := o.trash.bin.Put(trash.NewSetAsideEntry("ledger", id, 1, time.Now().AddDate(-1, 0, 0), 1000)); err != nil {
+	if err := o.bin.Put(trash.NewSetAsideEntry("ledger", id, 1, time.Now().AddDate(-1, 0, 0), 1000)); err != nil {
 		t.Fatal(err)
 	}
-	o.trash.usage = func(string) (int64, int64, error) { return 1 << 40, 0, nil }
-	if o.tendTrash(t.Context()); o.trash.bin.Get(id) == nil || tb.Store.Get("ledger", 0) == nil {
+	o.keeper.Usage = func(string) (int64, int64, error) { return 1 << 40, 0, nil }
+	if o.tendTrash(t.Context()); o.bin.Get(id) == nil || tb.Store.Get("ledger", 0) == nil {
 		t.Error("data that nobody removed was purged by age or for space")
 	}
 }
@@ -100,5 +101,30 @@ func TestDeletionSparesAnotherTopicID(t *testing.T) {
 	change.removed = []removedTopic{{topicState: &topicState{name: "ledger", id: meta.UUID{2}, partitions: make([]*partitionState, 2)}, fate: deleteLogs}}
 	if change.deleteLogs(); tb.Store.Get("ledger", 0) == nil || tb.Store.Get("ledger", 1) != nil {
 		t.Errorf("directories %v, want ledger-0 alone", directories(t, tb.dir))
+	}
+}
+
+// The offsets cannot come back without __consumer_offsets, so the restore is unfinished when the topic goes.
+func TestDeletionEndsAnUnfinishedRestore(t *testing.T) {
+	t.Parallel()
+	resources := newMemoryResources()
+	o := takeOverObserver(startBroker(t, withResources(resources)))
+	topic, id := readyTopic("ledger", 1, 1, nil), meta.UUID{1}
+	testutil.Must(t, o.bin.Put(trash.NewEntry(topic, time.Now().AddDate(-1, 0, 0), 0, []meta.CommittedOffset{{Group: "g"}})))
+	change := o.begin()
+	change.set(topic)
+	testutil.Must(t, change.finish())
+	if o.tendTrash(t.Context()); o.bin.Get(id) == nil || o.broker.Store.Get("ledger", 0) == nil {
+		t.Fatal("a topic expired while it was being restored")
+	}
+	resources.deleted.Store(id, true)
+	change = o.begin()
+	change.remove(topic)
+	testutil.Must(t, change.finish())
+	for range 2 {
+		o.tendTrash(t.Context())
+	}
+	if o.bin.Len() != 0 {
+		t.Error("the entry of the deleted topic does not expire")
 	}
 }

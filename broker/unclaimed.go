@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 
 	"kaas/broker/leftover"
@@ -24,10 +23,10 @@ type unclaimedData struct {
 	resourcesMissing bool
 }
 
-// findUnclaimed runs once, after the first list of topics is served.
-func (o *observer) findUnclaimed(ctx context.Context, objects []meta.Object) {
+// afterFirstList sets aside the data that has no resource, and notes what stays unclaimed.
+func (o *standalone) afterFirstList(ctx context.Context, objects []meta.Object) {
 	b := o.broker
-	inTrash := func(p *logstore.Partition) bool { return o.trash.bin.Get(p.TopicID()) != nil }
+	inTrash := func(p *logstore.Partition) bool { return o.bin.Get(p.TopicID()) != nil }
 	before := map[*logstore.Partition]int64{}
 	for _, p := range b.Store.All() {
 		before[p] = p.SizeBytes()
@@ -50,7 +49,7 @@ func (o *observer) findUnclaimed(ctx context.Context, objects []meta.Object) {
 
 // listSetAside gives the topics that the start has set aside entries in the trash, so that they can be restored
 // without their status. before has the sizes of the partitions that were open.
-func (o *observer) listSetAside(before map[*logstore.Partition]int64) {
+func (o *standalone) listSetAside(before map[*logstore.Partition]int64) {
 	type topic struct {
 		name       string
 		partitions int32
@@ -63,8 +62,7 @@ func (o *observer) listSetAside(before map[*logstore.Partition]int64) {
 		}
 	}
 	for id, t := range topics {
-		entry := trash.NewSetAsideEntry(t.name, id, t.partitions, o.broker.Clock(), t.sizeBytes)
-		o.warnOfTrash(entry, o.trash.bin.Put(entry))
+		o.warn("a trash entry cannot be written", o.bin.Put(trash.NewSetAsideEntry(t.name, id, t.partitions, o.broker.Clock(), t.sizeBytes)))
 	}
 }
 
@@ -83,7 +81,7 @@ func (o *observer) noteClaims(topics map[string]*topicState) {
 // claimInternalTopics writes the resources of internal topics whose data has none. Their manifests are kept out
 // of git, so a fresh clone lacks them, and new empty topics would lose every committed offset. The broker knows
 // their configuration. The caller has seen other topic resources, so the directory is not an empty mount point.
-func (o *observer) claimInternalTopics(ctx context.Context) {
+func (o *standalone) claimInternalTopics(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, limits.TrashCoordinatorWait)
 	defer cancel()
 	o.resourcesAreBack = false
@@ -104,14 +102,11 @@ func (o *observer) claimInternalTopics(ctx context.Context) {
 
 // Unclaimed says why the broker is not ready although it has data, or returns "".
 func (b *Broker) Unclaimed() string {
-	u := b.observer.currentUnclaimed()
+	u := b.observer.mode.currentUnclaimed()
 	if !u.resourcesMissing || len(u.partitions) == 0 {
 		return ""
 	}
-	if b.observer.cache != nil {
-		return b.unclaimedInCluster(u)
-	}
-	return fmt.Sprintf("%d partitions on disk and no topic resource for them: is the log directory with resources/ in log.dirs, and mounted?", u.count())
+	return b.observer.mode.whyUnclaimed(u)
 }
 
 func (u *unclaimedData) count() (sum int) {
@@ -127,17 +122,12 @@ func (u *unclaimedData) count() (sum int) {
 // Automatic creation is also refused while the resources are missing, and for a name whose data is in the trash
 // or set aside: a running producer would otherwise take the name before the manifest is back.
 func (b *Broker) CheckCreation(name string, automatic bool) error {
-	if b.observer.currentUnclaimed().partitions[name] > 0 {
-		if b.Cluster != nil {
-			return fmt.Errorf("topic %s has data on the volume but no KafkaTopic resource; apply its manifest", name)
-		}
-		return fmt.Errorf("topic %s has data on disk but no KafkaTopic resource; put its manifest back, or stop the broker and move its partition directories away", name)
+	mode := b.observer.mode
+	if mode.currentUnclaimed().partitions[name] > 0 {
+		return mode.errUnclaimed(name)
 	}
-	if b.observer.isLost(name) {
-		return fmt.Errorf("topic %s is in the trash because its resource was lost; apply its manifest, or run kaas trash restore or kaas trash purge", name)
-	}
-	if !automatic {
-		return nil
+	if err := trash.CheckCreation(mode.trashItems(), name, automatic); err != nil || !automatic {
+		return err
 	}
 	if why := b.Unclaimed(); why != "" {
 		return errors.New(why)
@@ -145,11 +135,5 @@ func (b *Broker) CheckCreation(name string, automatic bool) error {
 	if meta.IsInternalTopicName(name) {
 		return nil
 	}
-	if b.observer.inTrash(name) {
-		return fmt.Errorf("topic %s is in the trash; run kaas trash restore or kaas trash purge, or create the topic explicitly", name)
-	}
-	if path := b.Store.AsidePath(name); path != "" && b.Cluster == nil {
-		return fmt.Errorf("data of topic %s is set aside in %s; put its manifest back, remove those directories, or create the topic explicitly", name, path)
-	}
-	return nil
+	return mode.checkSetAside(name)
 }

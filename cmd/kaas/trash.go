@@ -95,7 +95,7 @@ func (f *trashFlags) list(out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return lifecycle.WithTrash(cfg.LogDirs, func(t lifecycle.Trash) error { return t.WriteTable(out, cfg.TopicTrashRetentionMs) })
+	return lifecycle.WithTrash(cfg.LogDirs, func(t trash.Client) error { return t.WriteTable(out, cfg.TopicTrashRetentionMs) })
 }
 
 // request leaves a request for the broker and waits for its answer.
@@ -104,5 +104,5 @@ func (f *trashFlags) request(cmd *cobra.Command, wanted string, action trash.Act
 	if err != nil {
 		return err
 	}
-	return lifecycle.WithTrash(cfg.LogDirs, func(t lifecycle.Trash) error { return t.SubmitAndWait(cmd.OutOrStdout(), wanted, action) })
+	return lifecycle.WithTrash(cfg.LogDirs, func(t trash.Client) error { return t.SubmitAndWait(cmd.OutOrStdout(), wanted, action) })
 }

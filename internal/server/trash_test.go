@@ -119,13 +119,13 @@ func (c *configured) autoCreates(topic string) bool {
 // listTrash does what `kaas trash list` does.
 func (c *configured) listTrash() (string, error) {
 	var out bytes.Buffer
-	err := lifecycle.WithTrash(c.config.LogDirs, func(t lifecycle.Trash) error { return t.WriteTable(&out, config.DefaultBroker().TopicTrashRetentionMs) })
+	err := lifecycle.WithTrash(c.config.LogDirs, func(t trash.Client) error { return t.WriteTable(&out, config.DefaultBroker().TopicTrashRetentionMs) })
 	return out.String(), err
 }
 
 // askTrash does what `kaas trash restore` and `kaas trash purge` do.
 func (c *configured) askTrash(action trash.Action, wanted string) error {
-	return lifecycle.WithTrash(c.config.LogDirs, func(t lifecycle.Trash) error { return t.SubmitAndWait(io.Discard, wanted, action) })
+	return lifecycle.WithTrash(c.config.LogDirs, func(t trash.Client) error { return t.SubmitAndWait(io.Discard, wanted, action) })
 }
 
 func (c *configured) directoriesOf(topic string) int {
@@ -168,43 +168,6 @@ func TestTrashKeepsRecordsAndOffsets(t *testing.T) {
 	}
 }
 
-func TestTrashCommands(t *testing.T) {
-	t.Parallel()
-	c := startIn(t, t.TempDir())
-	first := c.fill("orders", 3, map[string]*string{"retention.ms": kadm.StringPtr("-1")})
-	c.commit("orders", 2)
-	c.moveToTrash("orders")
-	second := c.fill("orders", 1, nil)
-	c.commit("orders", 1)
-	if err := c.askTrash(trash.Restore, "orders"); err == nil || !strings.Contains(err.Error(), "--replace") {
-		t.Fatalf("restore over a topic: %v", err)
-	}
-	if err := c.askTrash(trash.Restore, "../orders"); err == nil || !strings.Contains(err.Error(), "not in the trash") {
-		t.Fatalf("restore of an unknown topic: %v", err)
-	}
-	err := c.askTrash(trash.Replace, "orders")
-	testutil.Must(t, err)
-	c.awaitTopic("orders", first, 3)
-	if offset, retentionMs := c.committed("orders"), c.store.Get("orders", 0).Config().RetentionMs; offset != 2 || retentionMs != -1 {
-		t.Errorf("committed offset %d, retention.ms %d", offset, retentionMs)
-	}
-
-	c.moveToTrash("orders")
-	if err := c.askTrash(trash.Restore, "orders"); err == nil || !strings.Contains(err.Error(), "give the id") {
-		t.Fatalf("restore of one of two: %v", err)
-	}
-	err = c.askTrash(trash.Restore, second.String())
-	testutil.Must(t, err)
-	c.awaitTopic("orders", second, 1)
-	err = c.askTrash(trash.Purge, "orders")
-	testutil.Must(t, err)
-	testutil.Await(t, "the directory of the topic is deleted", func() bool { return c.directoriesOf("orders") == 1 })
-	c.awaitTopic("orders", second, 1)
-	if got := c.committed("orders"); got != 1 {
-		t.Errorf("committed offset %d", got)
-	}
-}
-
 func TestExpiredTopicDoesNotComeBack(t *testing.T) {
 	t.Parallel()
 	c := startIn(t, t.TempDir(), "topic.trash.retention.ms=0")
@@ -215,25 +178,6 @@ func TestExpiredTopicDoesNotComeBack(t *testing.T) {
 	testutil.Await(t, "the topic is served", func() bool { return c.images.Load().Topic("orders") != nil })
 	if c.images.Load().Topic("orders").ID == id {
 		t.Error("an empty topic has the id of the purged one")
-	}
-}
-
-func TestTransactionEndsInTheTrash(t *testing.T) {
-	t.Parallel()
-	c := startIn(t, t.TempDir())
-	id := c.fill("orders", 0, nil)
-	producer, err := kgo.NewClient(kgo.SeedBrokers(c.network.Addrs()["PLAINTEXT"].String()), kgo.TransactionalID("writer"))
-	testutil.Must(t, err)
-	defer producer.Close()
-	testutil.Must(t, producer.BeginTransaction())
-	testutil.Must(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr())
-	putBack := c.moveToTrash("orders")
-	testutil.Must(t, producer.EndTransaction(t.Context(), kgo.TryCommit))
-	testutil.Await(t, "the partition is closed", func() bool { return c.store.Get("orders", 0) == nil })
-	putBack()
-	c.awaitTopic("orders", id, 2) // the record and its marker
-	if stable := c.store.Get("orders", 0).LastStableOffset(); stable != 2 {
-		t.Errorf("last stable offset %d", stable)
 	}
 }
 
@@ -269,16 +213,6 @@ func TestProtectedTopicStaysWithoutItsManifest(t *testing.T) {
 		if deleted, _ := kadm.NewClient(c.client).DeleteTopic(t.Context(), "orders"); deleted.Topic != "orders" || deleted.Err != deletion {
 			t.Errorf("%s: DeleteTopics: %+v", setting, deleted)
 		}
-	}
-}
-
-func TestListShowsTheBrokersRetention(t *testing.T) {
-	t.Parallel()
-	c := startIn(t, t.TempDir(), "topic.trash.retention.ms=-1")
-	c.fill("orders", 0, nil)
-	c.moveToTrash("orders")
-	if out, err := c.listTrash(); err != nil || !strings.HasSuffix(out, "never    -\n") {
-		t.Errorf("list: %q, %v", out, err)
 	}
 }
 

@@ -3,13 +3,10 @@ package lifecycle
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"log/slog"
 	"path/filepath"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
@@ -17,26 +14,20 @@ import (
 	"kaas/logstore/layout"
 )
 
-// Trash is what `kaas trash` does, in standalone mode or on a cluster's volume.
-type Trash interface {
-	WriteTable(out io.Writer, defaultRetentionMs int64) error
-	SubmitAndWait(out io.Writer, wanted string, action trash.Action) error
-}
-
 // WithTrash calls use with the trash of these log directories.
-func WithTrash(logDirs []string, use func(Trash) error) error {
+func WithTrash(logDirs []string, use func(trash.Client) error) error {
 	pool, err := sharedvolume.Attach(logDirs, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
 	if pool != nil {
-		return errors.Join(use(Client{pool.Log(), TrashDir(pool.Home().Path)}), pool.Close())
+		return errors.Join(use(trash.Client{Inbox: inbox{pool.Log()}, Dir: TrashDir(pool.Home().Path)}), pool.Close())
 	}
 	dir, err := trash.FindDir(logDirs)
 	if err != nil {
 		return err
 	}
-	return use(dir)
+	return use(trash.Client{Inbox: dir, Dir: dir})
 }
 
 // TrashDir returns the trash directory of a cluster's home volume.
@@ -44,20 +35,20 @@ func TrashDir(home string) trash.Dir {
 	return trash.Dir{FS: vfs.OS, Path: filepath.Join(home, layout.TrashName)}
 }
 
-// Client is `kaas trash` on a cluster's volume. It reads entries from the assignment log and leaves
-// its requests there, so it does not matter in which broker's pod it runs.
-type Client struct {
-	Log assignment.Log
-	Dir trash.Dir
-}
+// inbox implements trash.Inbox. It reads entries from the assignment log and leaves its requests there,
+// so it does not matter in which broker's pod `kaas trash` runs.
+type inbox struct{ log assignment.Log }
 
-// WriteTable writes one row per entry, oldest first. defaultRetentionMs applies until a broker has
-// recorded its own retention.
-func (c Client) WriteTable(out io.Writer, defaultRetentionMs int64) error {
-	var rows []trash.Row
-	for _, t := range trashed(removed(c.Log.Current())) {
-		row := trash.Row{Entry: entryOf(t), Pending: trash.Action(t.Removal.Request)}
-		if row.Pending == "" && restoring(t) {
+func (i inbox) Rows() (rows []trash.Row, _ error) {
+	state := i.log.Current()
+	for it := range trash.Assigned(state) {
+		t := state.Topics[it.ID]
+		if t.Removal == nil {
+			continue
+		}
+		row := trash.Row{Item: it, Pending: trash.Action(t.Removal.Request)}
+		row.Partitions = entryOf(t).Partitions() // the controller may not have placed the last ones
+		if row.Pending == "" && it.Restoring {
 			row.Pending = trash.Restore
 		}
 		for _, file := range t.Removal.Offsets {
@@ -65,30 +56,23 @@ func (c Client) WriteTable(out io.Writer, defaultRetentionMs int64) error {
 		}
 		rows = append(rows, row)
 	}
-	return c.Dir.WriteRows(out, rows, defaultRetentionMs)
+	return rows, nil
 }
 
-// SubmitAndWait asks the brokers to apply action to the entry with this topic name or id, waits up
-// to limits.TrashRequestWait, and writes the result to out.
-func (c Client) SubmitAndWait(out io.Writer, wanted string, action trash.Action) error {
-	var entry *trash.Entry
+func (i inbox) Submit(it trash.Item, action trash.Action) (trash.Outcome, error) {
 	var seen *assignment.Topic
-	state, err := c.Log.Update(context.Background(), func(change *assignment.Change) (err error) {
-		var entries []*trash.Entry
-		for _, t := range trashed(removed(change.State)) {
-			entries = append(entries, entryOf(t))
+	_, err := i.log.Update(context.Background(), func(change *assignment.Change) error {
+		seen = nil
+		if t := change.Topics[it.ID]; t != nil && t.Phase == assignment.Trashed && t.Removal != nil && t.Removal.At.Equal(it.RemovedAt) {
+			seen = change.EditTopic(it.ID)
+			seen.Removal = new(*seen.Removal)
+			seen.Removal.Request, seen.Removal.Refusal = string(action), ""
 		}
-		if entry, err = c.Dir.Choose(entries, wanted); err != nil {
-			return err
-		}
-		seen = change.EditTopic(entry.ID())
-		seen.Removal = new(*seen.Removal)
-		seen.Removal.Request, seen.Removal.Refusal = string(action), ""
 		return nil
 	})
 	if vfs.IsFull(err) && action == trash.Purge && seen != nil {
 		// The last reserve of the log is for deletions, so there is none for a request.
-		state, err = c.Log.Update(context.Background(), func(change *assignment.Change) error {
+		_, err = i.log.Update(context.Background(), func(change *assignment.Change) error {
 			if t := change.Topics[seen.ID]; !sameRemoval(t, seen) || restoring(t) {
 				return trash.ErrReserved
 			}
@@ -96,23 +80,13 @@ func (c Client) SubmitAndWait(out io.Writer, wanted string, action trash.Action)
 			return nil
 		})
 	}
-	if err != nil && entry != nil {
-		return fmt.Errorf("the request cannot be written; run this as the broker's user: %w", err)
-	} else if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), limits.TrashRequestWait)
-	defer cancel()
-	for {
-		if answered, refusal := outcome(state, seen, action); answered || ctx.Err() != nil {
-			return trash.WriteOutcome(out, entry, action, answered, refusal)
+	return func() (answered bool, refusal string, _ error) {
+		if seen == nil {
+			return true, "it has left the trash meanwhile", nil
 		}
-		select {
-		case <-c.Log.Changed(state.Version):
-		case <-ctx.Done():
-		}
-		state = c.Log.Current()
-	}
+		answered, refusal = outcome(i.log.Current(), seen, action)
+		return answered, refusal, nil
+	}, err
 }
 
 func outcome(state *assignment.State, seen *assignment.Topic, action trash.Action) (answered bool, refusal string) {

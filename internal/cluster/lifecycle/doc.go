@@ -1,5 +1,6 @@
 // Package lifecycle deletes, trashes and restores topics in cluster mode. It makes every change of
-// a topic's phase in the assignment log, and does this broker's share of what a phase asks for.
+// a topic's phase in the assignment log, and does this broker's share of what a phase asks for. Package
+// trash has the rules of expiry and requests; store.go and client.go are a cluster's side of them.
 //
 // Every broker runs a Manager. A Manager compares the log with its resource cache, its log store
 // and its group coordinators, and keeps nothing that a restart would need. So any step may be

@@ -30,16 +30,9 @@ func entryOf(t *assignment.Topic) *trash.Entry {
 	return entry
 }
 
-// trashed returns the Trashed topics, the oldest first.
+// trashed returns the Trashed topics.
 func trashed(topics []*assignment.Topic) []*assignment.Topic {
-	topics = slices.DeleteFunc(slices.Clone(topics), func(t *assignment.Topic) bool { return t.Phase != assignment.Trashed })
-	slices.SortFunc(topics, func(a, b *assignment.Topic) int {
-		if order := a.Removal.At.Compare(b.Removal.At); order != 0 {
-			return order
-		}
-		return bytes.Compare(a.ID[:], b.ID[:])
-	})
-	return topics
+	return slices.DeleteFunc(slices.Clone(topics), func(t *assignment.Topic) bool { return t.Phase != assignment.Trashed })
 }
 
 // shardsOf returns the partitions of __consumer_offsets that may have records.

@@ -67,7 +67,7 @@ func newCluster(t *testing.T) *cluster {
 			Log: c.log, Self: assignment.IncarnationID(id + 1), NodeID: id, Store: store, Pool: n, Trash: c.dir,
 			RetentionMs: time.Hour.Milliseconds(), Logger: obs.Discard(), Clock: func() time.Time { return c.now },
 		})
-		n.cache, n.broker, n.usage = n, n, func(string) (int64, int64, error) { return 100, 100, nil }
+		n.cache, n.broker, n.upkeep.keeper.Usage = n, n, func(string) (int64, int64, error) { return 100, 100, nil }
 		c.brokers = append(c.brokers, n)
 		c.update(func(change *assignment.Change) {
 			change.Controller = 0
@@ -196,7 +196,7 @@ func (c *cluster) expect(topic *meta.KafkaTopic, want string) {
 
 func (c *cluster) list() string {
 	var out strings.Builder
-	testutil.Must(c.t, Client{c.log, c.dir}.WriteTable(&out, -1))
+	testutil.Must(c.t, trash.Client{Inbox: inbox{c.log}, Dir: c.dir}.WriteTable(&out, -1))
 	return strings.Join(strings.Fields(out.String()), " ")
 }
 
@@ -204,7 +204,7 @@ func (c *cluster) list() string {
 func (c *cluster) ask(wanted string, action trash.Action) string {
 	var out strings.Builder
 	result, changed := make(chan error, 1), c.log.Changed(c.log.Current().Version)
-	go func() { result <- Client{c.log, c.dir}.SubmitAndWait(&out, wanted, action) }()
+	go func() { result <- trash.Client{Inbox: inbox{c.log}, Dir: c.dir}.SubmitAndWait(&out, wanted, action) }()
 	var err error
 	select {
 	case <-changed:

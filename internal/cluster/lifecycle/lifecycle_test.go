@@ -182,7 +182,7 @@ func TestExpiryAndEviction(t *testing.T) {
 		c.remove(topic, c.brokers...)
 		c.expect(topic, "trashed, 1 open, 3 on disk, offsets [2]")
 	}
-	c.brokers[0].usage = func(string) (int64, int64, error) { return 1000, 1000/limits.TrashFreeShare - 1, nil }
+	c.brokers[0].upkeep.keeper.Usage = func(string) (int64, int64, error) { return 1000, 1000/limits.TrashFreeShare - 1, nil }
 	c.expect(older, "deleted, 1 open, 1 on disk, offsets [2]")
 	c.expect(newer, "trashed, 1 open, 3 on disk, offsets [2]")
 	c.expect(kept, inBin)

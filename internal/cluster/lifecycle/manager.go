@@ -66,8 +66,6 @@ type Manager struct {
 	log      assignment.Log
 	logger   *slog.Logger
 	warnings obs.Limited
-	// usage is Store.Usage; tests replace it.
-	usage func(dir string) (totalBytes, usableBytes int64, err error)
 
 	// Start sets these.
 	cache   Cache
@@ -92,9 +90,10 @@ type reservation struct {
 // New returns a Manager that answers as a resourcecache.Volume, and changes nothing before Start.
 func New(o Options) *Manager {
 	m := &Manager{
-		options: o, log: o.Log, logger: o.Logger, usage: o.Store.Usage,
+		options: o, log: o.Log, logger: o.Logger,
 		cacheChanged: make(chan struct{}, 1), reservations: map[meta.UUID]reservation{},
 	}
+	m.upkeep.keeper = trash.Keeper{Dir: o.Trash, RetentionMs: o.RetentionMs, LogDirs: o.Store.Dirs(), Usage: o.Store.Usage, Logger: o.Logger, Clock: o.Clock}
 	m.warnings.Every = limits.ResourceCacheWarningInterval
 	return m
 }

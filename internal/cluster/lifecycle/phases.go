@@ -26,7 +26,7 @@ func (m *Manager) changePhases(ctx context.Context, state *assignment.State) urg
 	pending := m.failed(ctx, "the removal of topics cannot be recorded", m.removeDeparted(ctx, state))
 	unmarked := m.failed(ctx, "the loss of topics' resources cannot be recorded", m.markLost(ctx, m.log.Current()))
 	m.failed(ctx, "topics cannot be restored", errors.Join(m.beginRestores(ctx, topics), m.finishRestores(ctx, state, topics)))
-	m.failed(ctx, "requests of kaas trash cannot be answered", m.answerRequests(ctx, state, topics))
+	m.failed(ctx, "requests of kaas trash cannot be answered", m.answerRequests(ctx, state))
 	pending = m.failed(ctx, "the trash cannot be cleaned", m.tend(ctx, state, topics, confirmed && !unmarked)) || pending
 	m.upkeep.hadRemovals = len(topics) > 0
 	if pending || len(topics) > 0 {

@@ -88,5 +88,6 @@ func TrashEntries(state *assignment.State, dir trash.Dir) (entries []*trash.Entr
 		entry.SetAside = described.SetAside
 		entries = append(entries, entry)
 	}
+	trash.SortEntries(entries)
 	return entries, nil
 }

@@ -17,62 +17,21 @@ import (
 type upkeepState struct {
 	// hadRemovals is set if the last pass saw a topic with a Removal.
 	hadRemovals bool
-	// tendAfter spaces the passes of tend, and evictAfter the evictions.
-	tendAfter, evictAfter time.Time
+	// tendAfter spaces the passes of tend.
+	tendAfter time.Time
 	// filesSwept is set when the trash directory has been swept after the last removal ended.
-	filesSwept         bool
-	retentionPublished bool
+	filesSwept bool
+	keeper     trash.Keeper
 }
 
 func (m *Manager) isController(state *assignment.State) bool {
 	return state.Controller == m.options.NodeID
 }
 
-// answerRequests carries out what `kaas trash` has asked for. Any broker purges, so that a purge
-// needs no API server. Only the controller writes resources.
-func (m *Manager) answerRequests(ctx context.Context, state *assignment.State, topics []*assignment.Topic) error {
-	var edits []edit
-	for _, t := range topics {
-		var refusal error
-		switch action := trash.Action(t.Removal.Request); {
-		case action == "" || t.Phase != assignment.Trashed:
-		case action == trash.Purge && (restoring(t) || m.reserved(t)):
-			refusal = trash.ErrReserved
-		case action == trash.Purge:
-			edits = append(edits, m.purge(t, "kaas trash purge"))
-		case !restoring(t) && m.isController(state):
-			refusal = m.broker.RestoreResource(ctx, entryOf(t), action == trash.Replace)
-		}
-		if refusal != nil && ctx.Err() == nil {
-			edits = append(edits, m.refuse(t, refusal))
-		}
-	}
-	return m.commit(ctx, edits)
-}
-
-func (m *Manager) refuse(seen *assignment.Topic, reason error) edit {
-	e := editRemoval(seen, func(_ *assignment.Change, t *assignment.Topic) bool {
-		if t.Removal.Request != seen.Removal.Request {
-			return false
-		}
-		t.Removal.Request, t.Removal.Refusal = "", reason.Error()
-		return true
-	})
-	e.done = func() {
-		m.logger.Warn("a request of kaas trash is refused", "topicId", seen.ID.String(), "reason", reason)
-	}
-	return e
-}
-
-func (m *Manager) purge(seen *assignment.Topic, reason string) edit {
-	e := editRemoval(seen, func(c *assignment.Change, t *assignment.Topic) bool {
-		return inTrash(t) && t.Removal.Request == seen.Removal.Request && t.Removal.Keep == seen.Removal.Keep && m.markDeleted(c, t, nil)
-	})
-	e.done = func() {
-		m.logger.Warn("a topic in the trash is deleted permanently", "topic", seen.Name, "topicId", seen.ID.String(),
-			"bytes", seen.Removal.TotalBytes(), "reason", reason)
-	}
-	return e
+func (m *Manager) answerRequests(ctx context.Context, state *assignment.State) error {
+	s := &store{Manager: m, state: state}
+	err := m.upkeep.keeper.AnswerRequests(ctx, s)
+	return errors.Join(err, m.commit(ctx, s.edits))
 }
 
 // tend is the controller's care of the trash and of tombstones.
@@ -92,65 +51,16 @@ func (m *Manager) tend(ctx context.Context, state *assignment.State, topics []*a
 	entries := trashed(topics)
 	edits, err := m.sizesOfDeadHolders(state, entries)
 	if mayExpire { // a resource may have come back while the broker was down
-		edits = slices.Concat(edits, m.expire(entries), m.forget(topics))
+		s := &store{Manager: m, state: state}
+		err = errors.Join(err, u.keeper.Expire(s))
+		edits = slices.Concat(edits, s.edits, m.forget(topics))
 	}
-	if len(entries) > 0 && !u.retentionPublished {
-		publishErr := m.options.Trash.PublishRetention(m.options.RetentionMs)
-		u.retentionPublished, err = publishErr == nil, errors.Join(err, publishErr)
+	if len(entries) > 0 {
+		err = errors.Join(err, u.keeper.PublishRetention())
 	}
 	err = errors.Join(err, m.commit(ctx, edits), m.sweepFiles(state))
 	u.filesSwept = err == nil && len(topics) == 0
 	return err
-}
-
-// expire purges the entries whose retention has passed, and then the oldest ones on volumes that
-// are short of space, until they make up the shortfall.
-func (m *Manager) expire(entries []*assignment.Topic) (edits []edit) {
-	if len(entries) == 0 {
-		return nil
-	}
-	now, short := m.options.Clock(), m.shortfalls()
-	for _, t := range entries {
-		r := t.Removal
-		if r.Keep || len(r.Manifest) == 0 || r.Request != "" || restoring(t) || m.reserved(t) || m.cachedResource(t) != nil {
-			continue
-		}
-		if expiry, expires := (&trash.Entry{RemovedAt: r.At}).Expiry(m.options.RetentionMs); expires && !now.Before(expiry) {
-			edits = append(edits, m.purge(t, "topic.trash.retention.ms has passed"))
-		} else if r.TotalBytes() > 0 && m.liesOn(t, short) {
-			edits = append(edits, m.purge(t, "its volume is short of space"))
-		} else {
-			continue
-		}
-		for dir := range short { // all of them, since several log directories may share a file system
-			short[dir] -= r.TotalBytes()
-		}
-	}
-	return edits
-}
-
-// shortfalls returns the bytes that this broker's log directories lack.
-func (m *Manager) shortfalls() map[string]int64 {
-	now, short := m.options.Clock(), map[string]int64{}
-	if now.Before(m.upkeep.evictAfter) {
-		return nil
-	}
-	for _, dir := range m.options.Store.Dirs() {
-		// An error leaves the directory out: it says nothing about space, and /readyz reports it.
-		if total, usable, err := m.usage(dir); err == nil {
-			if lacking := min(total/limits.TrashFreeShare, limits.TrashFreeBytes) - usable; lacking > 0 {
-				short[dir], m.upkeep.evictAfter = lacking, now.Add(limits.TrashEvictionPause)
-			}
-		}
-	}
-	return short
-}
-
-func (m *Manager) liesOn(t *assignment.Topic, short map[string]int64) bool {
-	return len(short) > 0 && slices.ContainsFunc(t.Partitions, func(p assignment.Partition) bool {
-		dir, mounted := m.options.Pool.Dir(p.Volume, m.options.Self)
-		return mounted && short[dir] > 0
-	})
 }
 
 // forget removes old tombstones.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"slices"
 	"sync"
@@ -14,17 +15,14 @@ import (
 	"kaas/meta"
 )
 
-// ErrReserved is returned by Purge for a topic whose manifest has just come back.
-var ErrReserved = errors.New("the topic is being restored")
-
 // Logs is what the trash needs of the log store (*logstore.Store).
 type Logs interface {
 	TrashDir() (vfs.FS, string)
 	Locate(topic string, topicID [16]byte, partitions int32) (dirs []string, err error)
 }
 
-// Bin is the trash of a running broker. Its methods are safe for concurrent use, but the calls for one topic
-// id that write (Put, Flush, Remove, Purge) must not overlap.
+// Bin is the trash of a running standalone broker, which holds the lock of the log directory. Its methods
+// are safe for concurrent use, but those that write (Put, Flush, Remove, Purge) must not overlap.
 type Bin struct {
 	dir  Dir
 	logs Logs
@@ -39,6 +37,7 @@ type item struct {
 	// unwritten is set while the entry is in memory only, for example on a full disk.
 	unwritten     bool
 	purging       bool
+	restoring     bool
 	reservedUntil time.Time
 }
 
@@ -65,11 +64,18 @@ func (b *Bin) Put(e *Entry) error {
 	b.mu.Lock()
 	b.items[e.ID()] = &item{entry: e, unwritten: true}
 	b.mu.Unlock()
-	return b.Flush(e.ID())
+	return b.flush(e.ID())
 }
 
-// Flush writes an entry that is in memory only.
-func (b *Bin) Flush(id meta.UUID) error {
+// Flush writes the entries that are in memory only.
+func (b *Bin) Flush() (err error) {
+	for _, it := range slices.Collect(b.Items()) {
+		err = errors.Join(err, b.flush(it.ID))
+	}
+	return err
+}
+
+func (b *Bin) flush(id meta.UUID) error {
 	it := b.item(id)
 	if !it.unwritten || it.purging {
 		return nil
@@ -98,8 +104,22 @@ func (b *Bin) item(id meta.UUID) item {
 // Get returns an entry or nil. Use Offsets for its offsets.
 func (b *Bin) Get(id meta.UUID) *Entry { return b.item(id).entry }
 
-// Purging reports whether a Purge of the entry has begun and not finished.
-func (b *Bin) Purging(id meta.UUID) bool { return b.item(id).purging }
+// SetRestoring records whether the entry's topic is served again, and returns what was recorded before.
+// It does nothing if there is no such entry.
+func (b *Bin) SetRestoring(id meta.UUID, restoring bool) (was bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if it := b.items[id]; it != nil {
+		was, it.restoring = it.restoring, restoring
+	}
+	return was
+}
+
+// Dir is the directory of the entries.
+func (b *Bin) Dir() Dir { return b.dir }
+
+// Dirs implements Store.
+func (b *Bin) Dirs(it Item) ([]string, error) { return b.logs.Locate(it.Name, it.ID, it.Partitions) }
 
 // Len is the number of entries.
 func (b *Bin) Len() int {
@@ -108,16 +128,19 @@ func (b *Bin) Len() int {
 	return len(b.items)
 }
 
-// Entries returns all entries, the oldest first.
-func (b *Bin) Entries() []*Entry {
-	b.mu.Lock()
-	entries := make([]*Entry, 0, len(b.items))
-	for _, it := range b.items {
-		entries = append(entries, it.entry)
+// Items implements Store. The loop runs under the Bin's lock.
+func (b *Bin) Items() iter.Seq[Item] {
+	return func(yield func(Item) bool) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		for _, it := range b.items {
+			described := it.entry.Item()
+			described.Restoring, described.Purging = it.restoring, it.purging
+			if !yield(described) {
+				return
+			}
+		}
 	}
-	b.mu.Unlock()
-	slices.SortFunc(entries, compareAge)
-	return entries
 }
 
 // Offsets returns the committed offsets of an entry.
@@ -130,18 +153,6 @@ func (b *Bin) Offsets(id meta.UUID) ([]meta.CommittedOffset, error) {
 		return nil, err
 	}
 	return e.committedOffsets(), nil
-}
-
-// Holds reports whether a topic of this name is in the trash.
-func (b *Bin) Holds(name string) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, it := range b.items {
-		if it.entry.Name() == name {
-			return true
-		}
-	}
-	return false
 }
 
 // Restorable reports whether a removed topic still has its records, with or without an entry. If so, it keeps

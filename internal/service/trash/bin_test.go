@@ -107,7 +107,7 @@ func TestRestoreAndPurgeExcludeEachOther(t *testing.T) {
 
 func TestExpiryDoesNotOverflow(t *testing.T) {
 	for retentionMs, want := range map[int64]bool{-1: false, 0: true, 86_400_000: true, 1<<63 - 1: false} {
-		if at, ok := ordersEntry().Expiry(retentionMs); ok != want || ok && at.Sub(removedAt).Milliseconds() != retentionMs {
+		if at, ok := ordersEntry().Item().Expiry(retentionMs); ok != want || ok && at.Sub(removedAt).Milliseconds() != retentionMs {
 			t.Errorf("%d ms: %v %v", retentionMs, at, ok)
 		}
 	}

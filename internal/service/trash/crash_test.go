@@ -33,7 +33,7 @@ func TestPowerFailsInTheTrash(t *testing.T) {
 				t.Fatalf("the entry is lost: %v", unreadable)
 			case present && deleting && bin.Restorable("orders", id, removedAt):
 				t.Fatal("a topic that is partly deleted is restorable")
-			case present && !bin.Purging(id):
+			case present && !bin.item(id).purging:
 				if got, err := bin.Offsets(id); err != nil || !reflect.DeepEqual(got, offsets) {
 					t.Fatalf("offsets %+v, %v", got, err)
 				}

@@ -1,9 +1,15 @@
-// Package trash keeps the entries of topics whose manifests were removed: the manifest with its status, the
-// committed offsets and the time of the removal. The records stay in the log store, in directories that are set
-// aside. The format is in docs/dev/formats/trash.md.
+// Package trash has the rules for topics whose resources were removed without a DeleteTopics request:
+// when they expire or are evicted, how requests are answered, how a resource comes back, and what
+// `kaas trash` prints. The records stay in the log store, in directories that are set aside.
 //
-// A Bin belongs to the broker that holds the lock of the log directory. `kaas trash` only reads entries and
-// leaves request files, which the broker carries out, so it needs no lock and no network access.
+// A Keeper applies the rules in a broker, through a Store. A Client is `kaas trash`, which reaches the
+// same entries from another process through an Inbox. Each has two implementations:
+//
+//	        standalone                  cluster mode
+//	Store   Bin, with package broker    package lifecycle
+//	Inbox   Dir                         package lifecycle
+//
+// The formats are in docs/dev/formats/trash.md.
 //
 // The package has no goroutines. Bin.mu is a leaf and is never held across file I/O.
 package trash

@@ -2,7 +2,6 @@ package trash
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -84,14 +83,6 @@ func (e *Entry) Name() string { return e.Topic.Status.TopicName }
 // Partitions is the number of partitions.
 func (e *Entry) Partitions() int32 { return e.Topic.Status.PartitionCount }
 
-// Expiry is when the entry is purged with this topic.trash.retention.ms; false means never.
-func (e *Entry) Expiry(retentionMs int64) (time.Time, bool) {
-	if e.SetAside || retentionMs < 0 || retentionMs > math.MaxInt64/int64(time.Millisecond) {
-		return time.Time{}, false
-	}
-	return e.RemovedAt.Add(time.Duration(retentionMs) * time.Millisecond), true
-}
-
 func (e *Entry) committedOffsets() []meta.CommittedOffset {
 	offsets := make([]meta.CommittedOffset, len(e.Offsets))
 	for i, o := range e.Offsets {
@@ -100,8 +91,9 @@ func (e *Entry) committedOffsets() []meta.CommittedOffset {
 	return offsets
 }
 
-func compareAge(a, b *Entry) int {
-	return cmp.Or(a.RemovedAt.Compare(b.RemovedAt), strings.Compare(a.ID().String(), b.ID().String()))
+// SortEntries puts the oldest first.
+func SortEntries(entries []*Entry) {
+	slices.SortFunc(entries, func(a, b *Entry) int { return oldestFirst(a.Item(), b.Item()) })
 }
 
 func (d Dir) file(id meta.UUID, suffix string) string {
@@ -138,7 +130,7 @@ func (d Dir) list(suffix string) (entries []*Entry, err error) {
 			err = errors.Join(err, readErr)
 		}
 	}
-	slices.SortFunc(entries, compareAge)
+	SortEntries(entries)
 	return entries, err
 }
 

@@ -31,20 +31,33 @@ type Request struct {
 	Action Action
 }
 
-// Submit leaves a request for the broker. It replaces an earlier request for the same entry.
-func (d Dir) Submit(r Request) error {
-	if err := d.remove(r.ID, requestSuffixes...); err != nil {
-		return err
+// Rows implements Inbox.
+func (d Dir) Rows() (rows []Row, err error) {
+	entries, unreadable := d.List()
+	requests, err := d.Requests()
+	pending := map[meta.UUID]Action{}
+	for _, r := range requests {
+		pending[r.ID] = r.Action
 	}
-	f, err := d.FS.OpenFile(d.file(r.ID, string(r.Action)), vfs.Create)
-	if err != nil {
-		return err
+	for _, e := range entries {
+		rows = append(rows, Row{e.Item(), len(e.Offsets), pending[e.ID()]})
 	}
-	return errors.Join(f.Close(), d.sync())
+	return rows, errors.Join(unreadable, err)
 }
 
-// Outcome reports whether the broker has answered a request, and its reason if it refused.
-func (d Dir) Outcome(r Request) (answered bool, refusal string, err error) {
+// Submit implements Inbox. It only leaves a file, so it needs no lock and no network access.
+func (d Dir) Submit(it Item, action Action) (Outcome, error) {
+	if err := d.remove(it.ID, requestSuffixes...); err != nil {
+		return nil, err
+	}
+	f, err := d.FS.OpenFile(d.file(it.ID, string(action)), vfs.Create)
+	if err != nil {
+		return nil, err
+	}
+	return func() (bool, string, error) { return d.outcome(Request{it.ID, action}) }, errors.Join(f.Close(), d.sync())
+}
+
+func (d Dir) outcome(r Request) (answered bool, refusal string, err error) {
 	if _, err := d.FS.Stat(d.file(r.ID, string(r.Action))); !errors.Is(err, fs.ErrNotExist) {
 		return false, "", err
 	}
@@ -66,13 +79,14 @@ func (d Dir) Requests() (requests []Request, err error) {
 	return requests, err
 }
 
-// Requests is Dir.Requests.
+// Requests implements Store.
 func (b *Bin) Requests() ([]Request, error) { return b.dir.Requests() }
 
-// Refuse answers a request with the reason why it is not carried out. Remove answers the others.
-func (b *Bin) Refuse(r Request, reason error) error {
+// Refuse implements Store. Remove answers the requests that are carried out.
+func (b *Bin) Refuse(r Request, reason error, done func()) error {
 	d := b.dir
 	refusal := d.file(r.ID, refusalSuffix)
+	defer done() // also after an error, when only the broker's log may have the reason
 	if err := vfs.WriteFileAtomic(d.FS, refusal, d.Path, []byte(reason.Error())); err != nil {
 		// A full disk has no room for the reason, but the request must not look carried out.
 		return errors.Join(err, d.FS.Rename(d.file(r.ID, string(r.Action)), refusal))

@@ -13,15 +13,18 @@ import (
 // not have been given all of the broker's settings.
 const retentionName = "retention-ms"
 
-// PublishRetention writes the broker's topic.trash.retention.ms.
-func (b *Bin) PublishRetention(retentionMs int64) error { return b.dir.PublishRetention(retentionMs) }
-
-// PublishRetention writes the broker's topic.trash.retention.ms.
-func (d Dir) PublishRetention(retentionMs int64) error {
-	if err := vfs.MakeDir(d.FS, d.Path); err != nil {
-		return err
+// PublishRetention writes the broker's topic.trash.retention.ms, unless this Keeper has done so.
+func (k *Keeper) PublishRetention() error {
+	if k.retentionPublished {
+		return nil
 	}
-	return vfs.WriteFileAtomic(d.FS, filepath.Join(d.Path, retentionName), d.Path, []byte(strconv.FormatInt(retentionMs, 10)+"\n"))
+	d := k.Dir
+	err := vfs.MakeDir(d.FS, d.Path)
+	if err == nil {
+		err = vfs.WriteFileAtomic(d.FS, filepath.Join(d.Path, retentionName), d.Path, []byte(strconv.FormatInt(k.RetentionMs, 10)+"\n"))
+	}
+	k.retentionPublished = err == nil
+	return err
 }
 
 // RetentionMs returns what the broker has published last.

@@ -21,9 +21,6 @@ const offsetsSuffix = ".offsets"
 // ErrLost says that a file is missing or damaged, so that reading it again will not help.
 var ErrLost = errors.New("the file is missing or damaged")
 
-// Empty returns a Bin without entries, for a broker whose trash is kept elsewhere.
-func Empty() *Bin { return &Bin{} }
-
 // WriteOffsets durably writes an entry's offsets to a file with a new name. removal is the version
 // of the assignment log that moved the topic to the trash.
 func (d Dir) WriteOffsets(e *Entry, removal int64) (name string, err error) {
