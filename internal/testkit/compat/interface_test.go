@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -96,6 +97,32 @@ func exportData(t *testing.T, dir string) string {
 	return file
 }
 
+var (
+	changedType   = regexp.MustCompile(`: changed from (.+) to (.+)`)
+	internalGroup = regexp.MustCompile(`kaas/internal/\w+/`)
+)
+
+// onlyMoved says whether a line of apidiff reports no more than the folder of an internal package,
+// which no other module can name.
+func onlyMoved(change string) bool {
+	types := changedType.FindStringSubmatch(change)
+	ungrouped := func(s string) string { return internalGroup.ReplaceAllString(s, "kaas/internal/") }
+	return types != nil && ungrouped(types[1]) == ungrouped(types[2])
+}
+
+func TestOnlyMovesAreCompatible(t *testing.T) {
+	for change, want := range map[string]bool{
+		"- ./a.F: changed from func(kaas/internal/vfs.FS) to func(kaas/internal/base/vfs.FS)\n":       true,
+		"- ./a.F: changed from func(kaas/internal/vfs.FS) to func(kaas/internal/base/vfs.File)\n":     false,
+		"- ./a.F: changed from func(kaas/internal/vfs.FS) to func(kaas/internal/base/vfs.FS) error\n": false,
+		"- ./a.F: removed\n": false,
+	} {
+		if onlyMoved(change) != want {
+			t.Errorf("%q: want %v", change, want)
+		}
+	}
+}
+
 func TestInterfaceOnlyGrows(t *testing.T) {
 	t.Parallel()
 	current, exported := surface(t, root, program(t, "KAAS_BIN")), exportData(t, root)
@@ -118,8 +145,10 @@ func TestInterfaceOnlyGrows(t *testing.T) {
 		})
 		t.Run(commit+"/go", func(t *testing.T) {
 			t.Parallel()
-			if report := run(t, root, program(t, "APIDIFF_BIN"), "-m", "-incompatible", exportData(t, dir), exported); report != "" {
-				t.Errorf("incompatible changes of exported Go names:\n%s", report)
+			for change := range strings.Lines(run(t, root, program(t, "APIDIFF_BIN"), "-m", "-incompatible", exportData(t, dir), exported)) {
+				if !onlyMoved(change) {
+					t.Errorf("incompatible change of an exported Go name: %s", change)
+				}
 			}
 		})
 	}
