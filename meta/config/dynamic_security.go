@@ -13,7 +13,7 @@ import (
 // PasswordSecretName names. SetPasswords supplies what the references stand for.
 
 var (
-	passwordReference = regexp.MustCompile(`^\$\{secret:([\w.-]{1,253})\}$`)
+	passwordReference = lazyRegexp(`^\$\{secret:([\w.-]{1,253})\}$`)
 	providerReference = regexp.MustCompile(`\$\{[^}:]*:[^}]*\}`)
 )
 
@@ -25,7 +25,7 @@ func PasswordReference(secretKey string) string { return "${secret:" + secretKey
 
 // ReferencedPassword returns the key of the Secret that a value stands for.
 func ReferencedPassword(value string) (secretKey string, ok bool) {
-	match := passwordReference.FindStringSubmatch(strings.TrimSpace(value))
+	match := passwordReference().FindStringSubmatch(strings.TrimSpace(value))
 	if match == nil {
 		return "", false
 	}

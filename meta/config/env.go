@@ -1,7 +1,6 @@
 package config
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -31,7 +30,7 @@ var launcherVariables = map[string]bool{
 
 // imageVariables matches the other KAFKA_ variables of the common images that are not keys.
 // Those that have an effect are read by name, see images.go.
-var imageVariables = regexp.MustCompile(`^KAFKA_(` + strings.Join([]string{
+var imageVariables = lazyRegexp(`^KAFKA_(` + strings.Join([]string{
 	`(CFG_)?CREATE_TOPICS(_SEPARATOR)?`,
 	`(CFG_)?(KRAFT_)?CLUSTER_ID`,
 	`(CLIENT_USERS|CLIENT_PASSWORDS|BROKER_USER|BROKER_PASSWORD)(_FILE)?`,
@@ -43,7 +42,7 @@ var imageVariables = regexp.MustCompile(`^KAFKA_(` + strings.Join([]string{
 
 // serviceLink matches what Kubernetes puts into the environment of every pod for a Service whose
 // name begins with kafka. KAFKA_PORT is such a link only if its value is a URL.
-var serviceLink = regexp.MustCompile(`^KAFKA(_\w+)?_(SERVICE_(HOST|PORT(_\w*)?)=|PORT_\d+_(TCP|UDP|SCTP)(_\w*)?=|PORT=(tcp|udp|sctp)://)`)
+var serviceLink = lazyRegexp(`^KAFKA(_\w+)?_(SERVICE_(HOST|PORT(_\w*)?)=|PORT_\d+_(TCP|UDP|SCTP)(_\w*)?=|PORT=(tcp|udp|sctp)://)`)
 
 // variableAliases are variables of Bitnami's image whose names do not follow from their keys.
 var variableAliases = map[string]string{
@@ -66,7 +65,7 @@ func keyVariables(env []string) []variable {
 	for _, entry := range env {
 		name, value, _ := strings.Cut(entry, "=")
 		rest, ok := strings.CutPrefix(name, "KAFKA_")
-		if !ok || rest == "" || launcherVariables[name] || imageVariables.MatchString(name) || serviceLink.MatchString(entry) {
+		if !ok || rest == "" || launcherVariables[name] || imageVariables().MatchString(name) || serviceLink().MatchString(entry) {
 			continue
 		}
 		value = strings.TrimSpace(value)

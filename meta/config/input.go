@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -104,7 +103,7 @@ func RedactSetting(setting string) string {
 		return setting
 	case !hasValue && k != nil:
 		return name
-	case hasValue && keyShape.MatchString(name):
+	case hasValue && keyShape().MatchString(name):
 		return name + "=" + hidden
 	}
 	return hidden
@@ -120,14 +119,14 @@ func (in *input) alias(key, spelling string) {
 
 // keyShape matches text that can be meant as a key. Other text may be part of a password or of
 // a private key that lost its continuation backslash, and is not logged.
-var keyShape = regexp.MustCompile(`^([\w.-]{1,100}\.[\w.-]{0,100}|[a-zA-Z_-]{1,40})$`)
+var keyShape = lazyRegexp(`^([\w.-]{1,100}\.[\w.-]{0,100}|[a-zA-Z_-]{1,40})$`)
 
 // describe names a setting in a message: its key and where it was set.
 func (in *input) describe(key string) string {
 	switch {
-	case keyShape.MatchString(key):
+	case keyShape().MatchString(key):
 		return key + " (" + in.origins[key] + ")"
-	case len(key) < 200 && keyShape.MatchString(normalKey(key)) && strings.Contains(key, "."):
+	case len(key) < 200 && keyShape().MatchString(normalKey(key)) && strings.Contains(key, "."):
 		return strconv.QuoteToASCII(key) + " (" + in.origins[key] + ")"
 	}
 	return "at " + in.origins[key]
