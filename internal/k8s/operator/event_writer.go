@@ -54,6 +54,9 @@ type writtenEvent struct {
 // eventWriter writes Events at a bounded rate. Each type has its own queue, so that a Warning does
 // not wait behind a thousand topics that became Ready. A failed write is not repeated, since the
 // status has the same information.
+//
+// client-go's recorder is not used for its size: it links core/v1 and the OpenAPI models, 46 packages
+// that every broker would carry and initialize.
 type eventWriter struct {
 	client   dynamic.NamespaceableResourceInterface
 	identity string
