@@ -22,7 +22,7 @@ import (
 	"kaas/obs"
 )
 
-const testStores = "../tlsconfig/testdata/"
+const testStores = "../security/tlsconfig/testdata/"
 
 // tlsTestConfig returns a broker configuration with stores, and a client that shows CN=localhost.
 func tlsTestConfig(t *testing.T, settings ...string) (*config.Broker, *tls.Config) {
