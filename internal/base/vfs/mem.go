@@ -46,21 +46,22 @@ func newDirNode() *memNode { return &memNode{children: map[string]*memNode{}, fd
 
 func pathError(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
 
-func split(name string) []string {
-	name = strings.Trim(filepath.Clean(name), string(filepath.Separator))
-	if name == "" || name == "." {
-		return nil
+// fromRoot returns name without separators at its ends, and "" for the root.
+func fromRoot(name string) string {
+	if name = strings.Trim(filepath.Clean(name), "/"); name == "." {
+		return ""
 	}
-	return strings.Split(name, string(filepath.Separator))
+	return name
 }
 
 // find: owner mu held.
 func (m *Mem) find(name string) *memNode {
 	n := m.root
-	for _, part := range split(name) {
-		if n = n.children[part]; n == nil {
-			return nil
-		}
+	// Without an allocation: each write of the commit journal gets here, also in tests that count them.
+	for rest := fromRoot(name); rest != "" && n != nil; {
+		var part string
+		part, rest, _ = strings.Cut(rest, "/")
+		n = n.children[part]
 	}
 	return n
 }
@@ -227,7 +228,9 @@ func (m *Mem) MkdirAll(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n := m.root
-	for _, part := range split(name) {
+	for rest := fromRoot(name); rest != ""; {
+		var part string
+		part, rest, _ = strings.Cut(rest, "/")
 		child := n.children[part]
 		if child == nil {
 			child = newDirNode()
