@@ -54,6 +54,10 @@ TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,faults,pyroscope
 SYSCALL_PACKAGES = $$($(GO) list -f '{{.Name}} {{.ImportPath}} {{.Imports}}|{{.Deps}}' ./... | \
   awk -F '|' '!/^main / && $$1 ~ /syscall|x\/sys\/unix/ && $$2 !~ /k8s.io\/client-go/' | cut -d ' ' -f 2)
 
+# The analyzers spend much of their time in the garbage collector.
+lint gosec: export GOGC = 400
+lint gosec: export GOMEMLIMIT = 4GiB
+
 # gofmt, a tidy go.mod, vet, staticcheck, checklocks; versions are pinned in tools/go.mod.
 lint: bin/staticcheck bin/checklocks
 	@unformatted="$$(gofmt -l . )"; test -z "$$unformatted" || { echo "not gofmt'd:"; echo "$$unformatted"; exit 1; }

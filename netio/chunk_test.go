@@ -9,6 +9,7 @@ import (
 
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 // Frames that are handed on where they were read keep their bytes for as long as they are held, whatever is read
@@ -129,6 +130,7 @@ func TestChunkSettles(t *testing.T) {
 // Small frames that wait among others that do not keep a bounded number of chunks, and their own bytes unchanged; when
 // they are released frames are handed on in place again.
 func TestHeldFramesPinFewChunks(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	const small, large, rounds = limits.NetInPlaceBytes, 60_000, 180
 	var mu sync.Mutex

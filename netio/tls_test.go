@@ -94,8 +94,8 @@ func TestOverTLS(t *testing.T) {
 	t.Parallel()
 	runEach(t,
 		TestFramesSplitAtEveryByte, TestFramesOfEverySize, TestRepliesLeaveInRequestOrder, TestCompletionFromManyGoroutines,
-		TestCloseLetsRepliesArrive, TestCloseInOnOpen, TestStopAcceptingDrainClose, TestHeldFramesKeepTheirBytes,
-		TestHalfClosedPeerGetsItsReplies, TestHalfClosedPeerGetsALargeReply, TestHalfClosedPeerAndTheRestOfItsBytes,
+		TestCloseLetsRepliesArrive, TestCloseInOnOpen, TestStopAcceptingDrainClose,
+		TestHalfClosedPeerGetsItsReplies, TestHalfClosedPeerAndTheRestOfItsBytes,
 		TestHalfClosedPeerIsNotKept, TestCloseWithHalfClosedPeers, TestGarbageBehindAnOpenRequest,
 		TestMute, TestIdleConnectionsAreClosed, TestBacklogPausesReading,
 		TestPartialWritesOfMixedReplies, TestFileShorterThanPromisedClosesTheConnection, TestPeerResetsInEveryState,
@@ -106,7 +106,8 @@ func TestOverTLS(t *testing.T) {
 func TestOverTLSWithFloods(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	runEach(t, TestEverythingAtOnce, TestLargeFramesShareMemory, TestPauseAndResumeUnderFlood)
+	runEach(t, TestEverythingAtOnce, TestLargeFramesShareMemory, TestPauseAndResumeUnderFlood,
+		TestHeldFramesKeepTheirBytes, TestHalfClosedPeerGetsALargeReply)
 }
 
 func runEach(t *testing.T, tests ...func(*testing.T)) {

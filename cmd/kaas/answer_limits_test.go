@@ -58,6 +58,7 @@ func TestRepeatedNamesAreRefused(t *testing.T) {
 
 // Each answer is within the limit, and together they would take 4 GB.
 func TestUnreadAnswersOfManyConnections(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	b := startLoadedBroker(t)
 	request := &kmsg.DescribeGroupsRequest{Version: 5, Groups: slices.Repeat([]string{b.state.classicGroup}, 200)}
@@ -81,6 +82,7 @@ func TestUnreadAnswersOfManyConnections(t *testing.T) {
 }
 
 func TestPatternOfListTransactionsIsBounded(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	b := startLoadedBroker(t)
 	long := strings.Repeat("a", 32_767)

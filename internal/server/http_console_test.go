@@ -133,6 +133,7 @@ func TestConsoleAsksTheAuthorizer(t *testing.T) {
 }
 
 func TestConsoleShowsCommittedMessagesWithinBounds(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	c := startIn(t, t.TempDir(), "http.address=127.0.0.1:0", "http.console.messages.enable=true")
 	c.fill("orders", 0, map[string]*string{"retention.ms": new("-1"), "max.message.bytes": new("40000000")})
