@@ -1,16 +1,14 @@
 package recovery
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"slices"
 
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
-	"kaas/logstore/logfile"
 	"kaas/logstore/producer"
 )
 
@@ -26,17 +24,17 @@ func AbortedBefore(fsys vfs.FS, dir string, base, sizeBytes, end int64) ([]index
 
 // statesAt is AbortedBefore that also returns the producer state that it has reached.
 func statesAt(fsys vfs.FS, dir string, base, sizeBytes, end int64) (*producer.States, []index.AbortedTxn, error) {
-	logs, snapshots, err := listLogs(fsys, dir)
+	plan, err := partdir.Read(fsys, dir, partdir.Known{})
 	if err != nil {
 		return nil, nil, err
 	}
-	logs = slices.DeleteFunc(logs, func(b int64) bool { return b > base })
-	if len(logs) == 0 || logs[len(logs)-1] != base {
+	logs := plan.Segments[:slices.IndexFunc(plan.Segments, func(g partdir.Segment) bool { return g.Base == base })+1]
+	if len(logs) == 0 {
 		return nil, nil, fmt.Errorf("%s is gone", layout.SegmentFile(dir, base, layout.LogSuffix))
 	}
-	states, from := producer.New(), logs[0]
-	for _, at := range slices.Backward(snapshots) {
-		if at > base || at < logs[0] {
+	states, from := producer.New(), logs[0].Base
+	for _, at := range slices.Backward(plan.Snapshots) {
+		if at > base || at < logs[0].Base {
 			continue
 		}
 		if s, err := decodeSnapshot(fsys, dir, at); err == nil {
@@ -45,58 +43,36 @@ func statesAt(fsys vfs.FS, dir string, base, sizeBytes, end int64) (*producer.St
 		}
 	}
 	var aborted []index.AbortedTxn
-	for i, b := range logs {
-		if i+1 < len(logs) && logs[i+1] <= from {
+	for _, g := range logs {
+		switch {
+		case g.Base == base:
+			aborted, g.Limited, g.Length.SizeBytes = nil, sizeBytes >= 0, sizeBytes
+		case g.Next <= from:
 			continue
+		case g.LengthErr != nil:
+			return nil, nil, g.LengthErr
 		}
-		size := int64(-1)
-		if b == base {
-			aborted, size = nil, sizeBytes
-		} else if l, err := ReadLength(fsys, dir, b, logs[i+1]); err == nil {
-			size = l.SizeBytes
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			return nil, nil, err
-		}
-		if aborted, err = abortedIn(fsys, layout.SegmentFile(dir, b, layout.LogSuffix), b, size, from, end, states, aborted); err != nil {
+		if aborted, err = abortedIn(fsys, g, from, end, states, aborted); err != nil {
 			return nil, nil, err
 		}
 	}
 	return states, aborted, nil
 }
 
-func listLogs(fsys vfs.FS, dir string) (logs, snapshots []int64, err error) {
-	entries, err := fsys.List(dir)
-	for _, e := range entries {
-		switch base, suffix, ok := layout.ParseSegmentFile(e.Name); {
-		case ok && suffix == layout.LogSuffix:
-			logs = append(logs, base)
-		case ok && suffix == layout.SnapshotSuffix:
-			snapshots = append(snapshots, base)
-		}
-	}
-	slices.Sort(logs)
-	slices.Sort(snapshots)
-	return logs, snapshots, err
-}
-
-// abortedIn applies the batches of one file from an offset on; sizeBytes -1: all of it.
-func abortedIn(fsys vfs.FS, name string, base, sizeBytes, from, end int64, states *producer.States, aborted []index.AbortedTxn) (_ []index.AbortedTxn, err error) {
-	f, err := fsys.OpenFile(name, vfs.ReadOnly)
+// abortedIn applies the batches of one segment from an offset on.
+func abortedIn(fsys vfs.FS, g partdir.Segment, from, end int64, states *producer.States, aborted []index.AbortedTxn) ([]index.AbortedTxn, error) {
+	sc, err := partdir.OpenScanner(fsys, g.File)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read from
-	if sizeBytes < 0 {
-		if sizeBytes, err = f.Size(); err != nil {
-			return nil, err
-		}
+	defer func() { _ = sc.File.Close() }() // only read from
+	if g.Limited {                         // a shorter file is an error
+		sc.Size = g.Length.SizeBytes
 	}
-	sc := logfile.Scanner{File: f, Size: sizeBytes, HeadersOnly: true}
-	defer sc.Close()
 	for {
 		v, at, err := sc.Next()
 		if err != nil {
-			return nil, fmt.Errorf("%s at %d: %w", name, at, err)
+			return nil, fmt.Errorf("%s at %d: %w", g.File, at, err)
 		}
 		if v == nil || v.BaseOffset() >= end {
 			return aborted, nil
@@ -104,7 +80,7 @@ func abortedIn(fsys vfs.FS, name string, base, sizeBytes, from, end int64, state
 		if v.LastOffset() < from || !v.HasProducerID() {
 			continue
 		}
-		if aborted, err = applyBatch(states, f, v, producer.Position{Offset: v.BaseOffset(), Base: base, At: at}, 0, aborted); err != nil {
+		if aborted, err = applyBatch(states, sc.File, v, producer.Position{Offset: v.BaseOffset(), Base: g.Base, At: at}, 0, aborted); err != nil {
 			return nil, err
 		}
 	}

@@ -8,10 +8,9 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"math"
 
-	"kaas/codec/batch"
-	"kaas/internal/base/limits"
+	"kaas/internal/base/logscan"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
@@ -31,11 +30,11 @@ func (t *Task) cutTail(i int, reason error) error {
 	}
 	end := g.EndOffset
 	if !t.knownUnacknowledged(g.EndOffset) {
-		if end, err = walkDamaged(f, g.SizeBytes, size, g.EndOffset, nil); err != nil {
+		if end, err = logscan.UsedEnd(f, g.SizeBytes, size, g.EndOffset); err != nil {
 			return err
 		}
 	}
-	keep := end > g.EndOffset || t.acknowledged > g.EndOffset
+	keep := end > g.EndOffset || t.plan.Acknowledged > g.EndOffset
 	if g.Sealed {
 		next := t.log.Segments[i+1].BaseOffset
 		keep = end > g.EndOffset || keep && next > g.EndOffset
@@ -86,10 +85,10 @@ func (t *Task) dropAfter(i int) error {
 // unseal makes a sealed segment the active one. Only sealed segments have a sums file.
 func (t *Task) unseal(g *Segment) error {
 	g.Sealed = false
-	if !t.files[g.BaseOffset][layout.SumsSuffix] {
+	if !t.plan.Has(g.BaseOffset, layout.SumsSuffix) {
 		return nil
 	}
-	delete(t.files[g.BaseOffset], layout.SumsSuffix)
+	t.plan.Forget(g.BaseOffset, layout.SumsSuffix)
 	return t.removeFiles(g.BaseOffset, layout.SumsSuffix)
 }
 
@@ -123,7 +122,7 @@ func (t *Task) renameAside(g *Segment) (name string, err error) {
 	if err != nil {
 		return "", err
 	}
-	end, err := walkDamaged(f, 0, g.SizeBytes, g.BaseOffset, nil)
+	end, err := logscan.UsedEnd(f, 0, g.SizeBytes, g.BaseOffset)
 	if err != nil || end == g.BaseOffset {
 		return "", err
 	}
@@ -157,7 +156,7 @@ func (t *Task) copyAside(f io.ReaderAt, at, size, from, to int64) (name string, 
 		return "", err
 	}
 	t.SetAsideBytes += size - at
-	t.setAside = append(t.setAside, offsetRange{from, to, name})
+	t.plan.SetAside = append(t.plan.SetAside, partdir.Range{From: from, To: to, File: name})
 	return name, t.FS.SyncDir(t.Dir)
 }
 
@@ -186,92 +185,15 @@ func (t *Task) removeFiles(base int64, suffixes ...string) error {
 
 // FindEndOffset is the offset after the last batch of a partition's directory. It changes nothing.
 func FindEndOffset(fsys vfs.FS, dir string) (int64, error) {
-	logs, _, err := listLogs(fsys, dir)
-	if err != nil || len(logs) == 0 {
+	plan, err := partdir.Read(fsys, dir, partdir.Known{})
+	if err != nil || len(plan.Segments) == 0 {
 		return 0, err
 	}
-	base := logs[len(logs)-1]
-	f, err := fsys.OpenFile(layout.SegmentFile(dir, base, layout.LogSuffix), vfs.ReadOnly)
+	g := plan.Segments[len(plan.Segments)-1]
+	sc, err := partdir.OpenScanner(fsys, g.File)
 	if err != nil {
 		return 0, err
 	}
-	defer func() { _ = f.Close() }() // only read from
-	size, err := f.Size()
-	if err != nil {
-		return 0, err
-	}
-	return walkDamaged(f, 0, size, base, nil)
-}
-
-// walkDamaged searches the bytes [start, size) of f for batches and returns the offset after the last
-// one. The bytes begin where the batch of offset end should be. That first batch counts only if it is
-// intact; later ones count if they are intact or if their header continues the previous one.
-// visit, which may be nil, gets the intact batches.
-func walkDamaged(f io.ReaderAt, start, size, end int64, visit func(batch.View)) (int64, error) {
-	w := window{file: f, size: size}
-	claimed, firstEnd := int64(-1), start // the offset that the last header leads to; where the first batch says it ends
-	budget := 4 * (size - start)          // for checksums that fail: record values can imitate any number of headers
-	for at := start; at+batch.HeaderBytes <= size; at++ {
-		v, err := w.read(at, batch.HeaderBytes)
-		if err != nil {
-			return 0, err
-		}
-		if v.Magic() != 2 || v.SizeBytes() < batch.HeaderBytes || v.SizeBytes() > limits.RecoveryBatchBytes || v.LastOffsetDelta() < 0 {
-			continue
-		}
-		base, count, bytes := v.BaseOffset(), int64(v.LastOffsetDelta())+1, int64(v.SizeBytes())
-		inRange := base >= end && base-end <= math.MaxInt32
-		if at > start && (!inRange || at < firstEnd && base != claimed) {
-			continue
-		}
-		consistent := count == int64(v.RecordCount())
-		if at+bytes <= size && budget > 0 {
-			if v, err = w.read(at, int(bytes)); err != nil {
-				return 0, err
-			}
-			if v.VerifyCRC() {
-				if !inRange { // the checksum does not cover the base offset
-					base = end
-				}
-				if visit != nil {
-					visit(v)
-				}
-				end, claimed, firstEnd = base+count, base+count, start
-				at += bytes - 1
-				continue
-			}
-			budget -= bytes
-		}
-		switch {
-		case !consistent:
-		case at == start && base == end:
-			claimed, firstEnd = base+count, at+bytes
-		case at > start && base == claimed:
-			end, claimed = base+count, base+count
-		}
-	}
-	return end, nil
-}
-
-// window reads a file forwards through one buffer.
-type window struct {
-	file  io.ReaderAt
-	size  int64
-	start int64
-	bytes []byte
-}
-
-// read returns n bytes that lie within the file. They are valid until the next call.
-func (w *window) read(at int64, n int) (batch.View, error) {
-	if at < w.start || at+int64(n) > w.start+int64(len(w.bytes)) {
-		length := int(min(int64(max(n, limits.RecoveryChunkBytes)), w.size-at))
-		if cap(w.bytes) < length {
-			w.bytes = make([]byte, length)
-		}
-		w.start, w.bytes = at, w.bytes[:length]
-		if _, err := w.file.ReadAt(w.bytes, at); err != nil {
-			return nil, err
-		}
-	}
-	return w.bytes[at-w.start:][:n], nil
+	defer func() { _ = sc.File.Close() }() // only read from
+	return logscan.UsedEnd(sc.File, 0, g.Limit(sc.Size), g.Base)
 }

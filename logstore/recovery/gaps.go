@@ -2,66 +2,20 @@ package recovery
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
-	"math"
 	"slices"
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
-	"kaas/logstore/index"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 )
 
-// offsetRange is the offsets [from, to), and the file that holds them if there is one.
-type offsetRange struct {
-	from, to int64
-	file     string
-}
-
 // gap is a range of offsets that no segment holds.
 type gap struct {
-	offsetRange
-	before *Segment
-}
-
-// noteEvidence raises t.acknowledged to what the files of the directory prove. A producer snapshot and
-// the sums of a sealed segment are written only after the records before them were committed.
-func (t *Task) noteEvidence() {
-	if t.Durable >= 0 && !t.Relaxed {
-		t.acknowledged = t.Durable
-		return
-	}
-	t.acknowledged = max(t.acknowledged, t.Acknowledged, t.Point, t.log.StartNoted)
-	if n := len(t.snapshots); n > 0 {
-		t.acknowledged = max(t.acknowledged, t.snapshots[n-1])
-	}
-	for i, g := range t.log.Segments[1:] {
-		if t.files[t.log.Segments[i].BaseOffset][layout.SumsSuffix] {
-			t.acknowledged = max(t.acknowledged, g.BaseOffset)
-		}
-	}
-}
-
-// endFloor is the lowest log end that uses no offset twice: above what was acknowledged, what was set
-// aside, and what the index of a missing segment names.
-func (t *Task) endFloor() int64 {
-	floor := t.acknowledged
-	if t.knownUnacknowledged(t.log.EndOffset) {
-		return floor
-	}
-	for _, r := range t.setAside {
-		floor = max(floor, r.to)
-	}
-	for _, base := range t.orphans {
-		floor = max(floor, base)
-		if relative, _, ok := t.lastIndexEntry(base); ok {
-			floor = max(floor, base+relative+1)
-		}
-	}
-	return floor
+	from, to int64
+	before   *Segment
 }
 
 // fillGaps reports the offsets that the log has lost and puts a placeholder segment in their place.
@@ -72,19 +26,23 @@ func (t *Task) fillGaps() (filled bool, err error) {
 	var gaps []gap
 	for i, g := range all[:len(all)-1] {
 		next := all[i+1].BaseOffset
-		if t.isDeleted(i) || t.cleanedByKafka(g, next) {
+		if t.plan.MayEndEarly(g.BaseOffset, next) {
 			continue
 		}
 		if end := t.sealedEnd(g, next); end < next {
-			gaps = append(gaps, gap{offsetRange{from: end, to: next}, g})
+			gaps = append(gaps, gap{end, next, g})
 		}
 	}
-	if floor := t.endFloor(); floor > t.log.EndOffset {
+	floor := t.plan.Acknowledged
+	if !t.knownUnacknowledged(t.log.EndOffset) {
+		floor = t.plan.EndFloor()
+	}
+	if floor > t.log.EndOffset {
 		// The name of the new active segment keeps the log end, whatever happens to the rest.
 		if err := vfs.WriteFileAtomic(t.FS, layout.SegmentFile(t.Dir, floor, layout.LogSuffix), t.Dir, nil); err != nil {
 			return false, err
 		}
-		gaps = append(gaps, gap{offsetRange{from: t.log.EndOffset, to: floor}, t.log.Active()})
+		gaps = append(gaps, gap{t.log.EndOffset, floor, t.log.Active()})
 	} else if err := t.checkLastSegment(); err != nil {
 		return false, err
 	}
@@ -102,18 +60,10 @@ func (t *Task) fillGaps() (filled bool, err error) {
 	return len(gaps) > 0, nil
 }
 
-// checkFirstSegment reports segments that are missing at the start of the log. Retention records the
-// new log start before it touches a file, and takes a segment's index files before its log.
+// checkFirstSegment reports segments that are missing at the start of the log.
 func (t *Task) checkFirstSegment() {
 	first := t.log.Segments[0].BaseOffset
-	from := first
-	if t.StartKnown && !t.sawDeleted {
-		from = max(t.LogStart, t.ListedStart)
-	}
-	for _, base := range t.orphans {
-		from = min(from, max(base, t.LogStart, t.ListedStart))
-	}
-	if from < first {
+	if from := t.plan.MissingFrom(first); from < first {
 		t.Gaps++
 		t.Logger.Error("the first segments of the log are missing: it starts after them", "dir", t.Dir, "firstOffset", from, "lastOffset", first-1)
 	}
@@ -122,21 +72,13 @@ func (t *Task) checkFirstSegment() {
 // checkLastSegment reports a last segment that is missing when nothing tells how many records it had.
 func (t *Task) checkLastSegment() error {
 	g, end := t.log.Active(), t.log.EndOffset
-	rolled := t.files[g.BaseOffset][layout.SumsSuffix] && slices.Contains(t.snapshots, end) && g.SizeBytes > 0
-	if rolled || slices.Contains(t.orphans, end) {
+	rolled := t.plan.Has(g.BaseOffset, layout.SumsSuffix) && slices.Contains(t.plan.Snapshots, end) && g.SizeBytes > 0
+	if rolled || slices.Contains(t.plan.Orphans, end) {
 		t.Gaps++
 		t.Logger.Error("the last segment of the log is missing, and it is unknown whether it held records",
 			"file", layout.SegmentFile(t.Dir, end, layout.LogSuffix))
 	}
 	return t.unseal(g)
-}
-
-// cleanedByKafka reports whether Apache Kafka's cleaner may have left a gap between g and the segment
-// at next. Our cleaner keeps the last batch of every segment that it writes, so it leaves none.
-func (t *Task) cleanedByKafka(g *Segment, next int64) bool {
-	return next <= t.CleanedTo && (t.UsedByKafka || !t.files[g.BaseOffset][layout.SumsSuffix]) &&
-		!slices.ContainsFunc(t.orphans, func(base int64) bool { return base > g.BaseOffset && base < next }) &&
-		!slices.ContainsFunc(t.setAside, func(r offsetRange) bool { return r.from >= g.BaseOffset && r.from < next })
 }
 
 // sealedEnd is the offset after the last batch of a sealed segment. As a rule it reads only the headers
@@ -145,7 +87,7 @@ func (t *Task) sealedEnd(g *Segment, next int64) int64 {
 	if g.walked {
 		return g.EndOffset
 	}
-	_, at, _ := t.lastIndexEntry(g.BaseOffset)
+	_, at, _ := t.plan.LastIndexEntry(g.BaseOffset)
 	if last, _, err := t.lastHeader(g, at); err == nil && last != nil && last.LastOffset()+1 == next {
 		return next
 	}
@@ -194,30 +136,11 @@ func (t *Task) lastHeader(g *Segment, from int64) (last batch.View, position int
 	}
 }
 
-// lastIndexEntry reads the last entry of an offset index. It is a hint, so any failure is "none".
-func (t *Task) lastIndexEntry(base int64) (relativeOffset, position int64, ok bool) {
-	f, err := t.FS.OpenFile(layout.SegmentFile(t.Dir, base, layout.IndexSuffix), vfs.ReadOnly)
-	if err != nil {
-		return 0, 0, false
-	}
-	defer func() { _ = f.Close() }() // only read from
-	size, err := f.Size()
-	if err != nil || size == 0 || size%index.OffsetEntryBytes != 0 {
-		return 0, 0, false
-	}
-	var entry [index.OffsetEntryBytes]byte
-	if _, err := f.ReadAt(entry[:], size-index.OffsetEntryBytes); err != nil {
-		return 0, 0, false
-	}
-	relativeOffset, position = int64(binary.BigEndian.Uint32(entry[:])), int64(binary.BigEndian.Uint32(entry[4:]))
-	return relativeOffset, position, position > 0 && relativeOffset <= math.MaxInt32
-}
-
 // keepJournaled sets aside the batches of a gap that the commit journal holds, because the journal is
 // removed after the start.
 func (t *Task) keepJournaled(h gap) error {
 	var errs []error
-	for _, source := range t.journals {
+	for _, source := range t.plan.Journals {
 		errs = append(errs, t.SetJournaledAside(source, h.from, h.to))
 	}
 	return errors.Join(errs...)

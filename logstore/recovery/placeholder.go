@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/crc32c"
+	"kaas/internal/base/logscan"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
@@ -54,7 +57,7 @@ func (t *Task) writePlaceholder(h gap) error {
 	if err := t.replaceAborted(h.from, aborted); err != nil {
 		return err
 	}
-	for _, at := range t.snapshots {
+	for _, at := range t.plan.Snapshots {
 		if at > h.from && at < h.to { // a replay from there would pass over the markers
 			err = errors.Join(err, t.removeFiles(at, layout.SnapshotSuffix))
 		}
@@ -147,17 +150,17 @@ func openTransactions(states *producer.States) map[int64]producer.Producer {
 // they cover all of it, so a transaction that ended there without an entry was committed.
 func (t *Task) abortedInGap(h gap) (aborted []index.AbortedTxn, complete bool) {
 	bases := []int64{h.before.BaseOffset}
-	for _, base := range t.orphans {
+	for _, base := range t.plan.Orphans {
 		if base >= h.from && base < h.to {
 			bases = append(bases, base)
 		}
 	}
-	complete = slices.Contains(bases[1:], h.from) || slices.ContainsFunc(t.setAside, func(r offsetRange) bool { return r.from == h.from })
-	for _, at := range t.snapshots { // there is one at the base offset of each segment
+	complete = slices.Contains(bases[1:], h.from) || slices.ContainsFunc(t.plan.SetAside, func(r partdir.Range) bool { return r.From == h.from })
+	for _, at := range t.plan.Snapshots { // there is one at the base offset of each segment
 		complete = complete && (at <= h.from || at >= h.to || slices.Contains(bases, at))
 	}
 	for _, base := range bases {
-		files := t.readAborted(&Segment{BaseOffset: base, dir: t.Dir, Sealed: true, hasTxnCopy: t.files[base][layout.TxnCopySuffix]})
+		files := t.readAborted(&Segment{BaseOffset: base, dir: t.Dir, Sealed: true, hasTxnCopy: t.plan.Has(base, layout.TxnCopySuffix)})
 		complete = complete && files.Doubt() == nil
 		for _, a := range files.All {
 			if a.LastOffset >= h.from {
@@ -171,27 +174,27 @@ func (t *Task) abortedInGap(h gap) (aborted []index.AbortedTxn, complete bool) {
 // markersSetAside tells for each producer whether its first intact marker in the gap is a commit.
 func (t *Task) markersSetAside(h gap) (map[int64]bool, error) {
 	committed := map[int64]bool{}
-	slices.SortStableFunc(t.setAside, func(a, b offsetRange) int { return int(max(-1, min(1, a.from-b.from))) })
-	for _, r := range t.setAside {
-		if r.from < h.from || r.from >= h.to {
+	slices.SortStableFunc(t.plan.SetAside, func(a, b partdir.Range) int { return cmp.Compare(a.From, b.From) })
+	w := logscan.Walker{FailOnEIO: true}
+	note := func(b logscan.Batch) {
+		id := b.Header.ProducerID()
+		if _, seen := committed[id]; seen || !b.Header.IsControl() {
+			return
+		}
+		if m, err := producer.ParseMarker(w.Bytes(b)); err == nil && m.IsEndTxn() {
+			committed[id] = m.IsCommit()
+		}
+	}
+	for _, r := range t.plan.SetAside {
+		if r.From < h.from || r.From >= h.to {
 			continue
 		}
-		f, err := t.FS.OpenFile(r.file, vfs.ReadOnly)
+		sc, err := partdir.OpenScanner(t.FS, r.File)
 		if err != nil {
 			return nil, err
 		}
-		size, err := f.Size()
-		if err == nil {
-			_, err = walkDamaged(f, 0, size, r.from, func(v batch.View) {
-				if _, seen := committed[v.ProducerID()]; seen || !v.IsControl() {
-					return
-				}
-				if m, err := producer.ParseMarker(v); err == nil && m.IsEndTxn() {
-					committed[v.ProducerID()] = m.IsCommit()
-				}
-			})
-		}
-		if err := errors.Join(err, f.Close()); err != nil {
+		_, err = w.Walk(logscan.Segment{File: sc.File, SizeBytes: sc.Size, BaseOffset: r.From, NextOffset: r.To}, note, func(logscan.Damage) {})
+		if err := errors.Join(err, sc.File.Close()); err != nil {
 			return nil, err
 		}
 	}

@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"maps"
 	"math"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
@@ -60,20 +59,10 @@ type Task struct {
 	// Gaps counts the ranges of offsets that are lost, SetAsideBytes what went into *.damaged files.
 	Gaps, SetAsideBytes int64
 
-	acknowledged int64               // by all evidence, the offsets below it were acknowledged
-	journals     []journal.Partition // what was applied
-	setAside     []offsetRange       // the *.damaged files
-	orphans      []int64             // base offsets of index files without a log
-	sawDeleted   bool                // retention or compaction had files to remove
-	hasHandover  bool                // the directory has layout.HandoverName
-	linkedBelow  int64               // the segments below it may have other names and must not be changed
-
+	plan      partdir.Plan // of the last look at the directory
 	log       Log
-	hasKept   bool                      // the directory has what an earlier start took from the commit journal
-	kept      *journal.Contents         // it, while it is open; nil: none
-	files     map[int64]map[string]bool // segment base → suffixes that are there
-	snapshots []int64                   // offsets, growing
-	scanned   bool                      // some bytes after the recovery point were looked at
+	kept      *journal.Contents // plan.Kept, open for writing it into the segments; nil: none
+	scanned   bool              // some bytes after the recovery point were looked at
 	cut       bool
 	epochLost bool
 	opened    []*Segment // those whose file is open, and some that were closed since; by age
@@ -159,50 +148,28 @@ func (t *Task) run() error {
 		return err
 	}
 	t.log.TopicID = id
-	if id == [16]byte{} || checkpoint.Misspelt(id, t.TopicID) {
-		id = t.TopicID // the commit journal must not be passed over because partition.metadata is damaged
-	}
-	if t.TopicID != [16]byte{} && id != t.TopicID {
+	id = partdir.Identify(id, t.TopicID)
+	if !partdir.Describes(t.TopicID, id) {
 		if t.Durable >= 0 {
 			return fmt.Errorf("%s belongs to topic id %s now, it was %s", t.Dir, checkpoint.UUIDString(id), checkpoint.UUIDString(t.TopicID))
 		}
-		// The checkpoints describe another log. Its log start would delete this one's records.
-		t.Point, t.LogStart, t.CleanedTo, t.Stop = 0, 0, -1, nil
-		t.Acknowledged, t.StartKnown, t.ListedStart = 0, false, 0
+		t.Stop = nil
 	}
-	if err := t.finishSwaps(); err != nil {
+	topic, partition, _ := layout.ParsePartitionDir(filepath.Base(t.Dir))
+	if err := t.begin(t.Known(checkpoint.Key{Topic: topic, Partition: partition}, id)); err != nil {
 		return err
 	}
-	if err := t.loadHandover(); err != nil {
-		return err
-	}
-	if t.Restore != nil {
-		if err := t.Restore(id); err != nil {
-			return err
-		}
-	}
-	if t.Journal != nil {
-		n, err := t.applyJournal(t.Journal, id)
-		if err != nil {
-			return err
-		}
-		if n > 0 {
-			t.Logger.Debug("records recovered from the commit journal", "dir", t.Dir, "bytes", n)
-		}
-	}
-	if err := t.restoreKept(id); err != nil {
+	if err := t.applyJournals(); err != nil {
 		return err
 	}
 	if err := t.findSegments(); err != nil {
 		return err
 	}
-	start := max(t.LogStart, t.log.Segments[0].BaseOffset)
-	if start > t.log.EndOffset {
-		t.Logger.Warn("log start offset was beyond the log end and was reset", "dir", t.Dir, "start", start, "end", t.log.EndOffset)
-		start = t.log.Segments[0].BaseOffset
-		t.LogStart = start // nothing of the log was deleted
+	first := t.log.Segments[0].BaseOffset
+	if t.log.LogStart = t.plan.Start(first, t.log.EndOffset); t.log.LogStart < t.LogStart {
+		t.Logger.Warn("log start offset was beyond the log end and was reset", "dir", t.Dir, "start", t.LogStart, "end", t.log.EndOffset)
+		t.LogStart, t.plan.LogStart = first, first // nothing of the log was deleted
 	}
-	t.log.LogStart = start
 	if err := t.replay(); err != nil {
 		return err
 	}
@@ -215,27 +182,83 @@ func (t *Task) run() error {
 	return t.kept.Remove() // before anything is appended, or compacted
 }
 
-// restoreKept writes what an earlier start took from the commit journal for this partition, which it could not recover, and left in
-// its directory.
-func (t *Task) restoreKept(id [16]byte) (err error) {
-	if !t.hasKept {
+// Known is what the task knows from outside the directory about a log with a topic id, for those who
+// read the directory as Run would.
+func (t *Task) Known(key checkpoint.Key, id [16]byte) partdir.Known {
+	k := partdir.Known{Key: key, TopicID: id, CleanedTo: -1, UsedByKafka: t.UsedByKafka, Journal: t.Journal}
+	if partdir.Describes(t.TopicID, id) {
+		k.Point, k.LogStart, k.CleanedTo = t.Point, t.LogStart, t.CleanedTo
+		k.Acknowledged, k.StartKnown, k.ListedStart = t.Acknowledged, t.StartKnown, t.ListedStart
+	}
+	return k
+}
+
+// begin finishes the swaps, and takes over what the directory adds to the checkpoints.
+func (t *Task) begin(known partdir.Known) error {
+	plan, err := partdir.Read(t.FS, t.Dir, known)
+	if err != nil {
+		return err
+	}
+	changed, err := t.finishSwaps(plan)
+	if err == nil && t.Restore != nil {
+		changed, err = true, t.Restore(known.TopicID)
+	}
+	if err == nil && changed {
+		plan, err = partdir.Read(t.FS, t.Dir, known)
+	}
+	if err != nil {
+		return err
+	}
+	for _, name := range plan.Foreign {
+		t.Logger.Warn("ignoring a file that does not belong to the log", "path", name)
+	}
+	t.plan = *plan
+	t.Point, t.LogStart, t.CleanedTo = plan.Point, plan.LogStart, plan.CleanedTo
+	t.StartKnown, t.ListedStart = plan.StartKnown, plan.ListedStart
+	if e := plan.Stop; e != nil && t.Arriving {
+		t.Stop = &StopMark{EndOffset: e[0], ActiveBase: e[1], ActiveSize: e[2], ProducersKnown: e[3] != 0, Epoch: &e[8]}
+		if e[4] >= 0 {
+			t.Stop.Sums = &index.Sums{Offsets: index.Sum{Bytes: e[4], CRC: uint32(e[5])}, Times: index.Sum{Bytes: e[6], CRC: uint32(e[7])}}
+		}
+	}
+	return plan.Usable(t.Logger)
+}
+
+// lookAgain makes a new plan after a repair, which may have removed the evidence of the old one.
+func (t *Task) lookAgain() error {
+	plan, err := partdir.Read(t.FS, t.Dir, t.plan.Known)
+	if err != nil {
+		return err
+	}
+	plan.LastDeleted, plan.LinkedBelow = max(plan.LastDeleted, t.plan.LastDeleted), max(plan.LinkedBelow, t.plan.LinkedBelow)
+	t.plan = *plan
+	return plan.Usable(slog.New(slog.DiscardHandler)) // begin has logged the warnings
+}
+
+// applyJournals writes into the segments what the commit journal has of them, and what an earlier start has kept of it.
+func (t *Task) applyJournals() (err error) {
+	apply := func(c *journal.Contents) (int64, error) {
+		k := &t.plan.Known
+		return c.Apply(k.Key.Topic, k.Key.Partition, k.TopicID, t.Point, func(base int64) string { return layout.SegmentFile(t.Dir, base, layout.LogSuffix) })
+	}
+	if t.Journal != nil {
+		if n, err := apply(t.Journal); err != nil {
+			return err
+		} else if n > 0 {
+			t.Logger.Debug("records recovered from the commit journal", "dir", t.Dir, "bytes", n)
+		}
+	}
+	if t.plan.Kept == nil {
 		return nil
 	}
 	if t.kept, err = journal.Load(t.FS, t.Dir, math.MaxUint64); t.kept == nil || err != nil {
 		return err
 	}
-	n, err := t.applyJournal(t.kept, id)
+	n, err := apply(t.kept)
 	if err == nil {
 		t.Logger.Info("records recovered from the saved part of the commit journal", "dir", t.Dir, "bytes", n)
 	}
 	return err
-}
-
-func (t *Task) applyJournal(c *journal.Contents, id [16]byte) (bytes int64, err error) {
-	topic, partition, _ := layout.ParsePartitionDir(filepath.Base(t.Dir))
-	own := c.Of(topic, partition, id)
-	t.journals, t.acknowledged = append(t.journals, own), max(t.acknowledged, own.EndOffset())
-	return c.Apply(topic, partition, id, t.Point, func(base int64) string { return layout.SegmentFile(t.Dir, base, layout.LogSuffix) })
 }
 
 // findSegments finds the segments and the end of the log. Each repair changes the files durably and is
@@ -260,19 +283,27 @@ func (t *Task) findSegments() error {
 			}
 		}
 		t.log = Log{TopicID: t.log.TopicID, DirUnsynced: t.log.DirUnsynced}
-		t.snapshots, t.setAside, t.orphans, t.opened, t.epochLost = nil, nil, nil, nil, false
+		t.opened, t.epochLost = nil, false
+		if err := t.lookAgain(); err != nil {
+			return err
+		}
 	}
 }
 
-// findEnd is one look at the directory. changed says that segments were set aside and it has to be repeated.
+// findEnd carries out one plan. changed says that segments were set aside and it has to be repeated.
 func (t *Task) findEnd() (changed bool, err error) {
-	if err := t.list(); err != nil {
+	for _, name := range t.plan.Leftovers {
+		if err := t.FS.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) { // a running store removes them, too
+			return false, err
+		}
+	}
+	if err := t.openSegments(); err != nil {
 		return false, err
 	}
-	if err := t.openSegments(t.LogStart); err != nil {
-		return false, err
+	t.log.StartNoted = t.plan.StartNoted
+	if t.Durable >= 0 && !t.Relaxed {
+		t.plan.Acknowledged = t.Durable
 	}
-	t.noteEvidence()
 	t.loadEpochs()
 	if t.trustEnd() {
 		return false, nil
@@ -282,85 +313,22 @@ func (t *Task) findEnd() (changed bool, err error) {
 
 // removeOrphans removes the index files of segments that have no log, after fillGaps has used them.
 func (t *Task) removeOrphans() (removed bool, err error) {
-	for _, base := range t.orphans {
-		if err := t.removeFiles(base, slices.Collect(maps.Keys(t.files[base]))...); err != nil {
+	for _, base := range t.plan.Orphans {
+		suffixes := slices.DeleteFunc(append([]string{layout.LengthSuffix}, layout.SegmentSuffixes...), func(s string) bool { return !t.plan.Has(base, s) })
+		if err := t.removeFiles(base, suffixes...); err != nil {
 			return false, err
 		}
 	}
-	return len(t.orphans) > 0, nil
-}
-
-// list sorts the directory's files.
-func (t *Task) list() error {
-	entries, err := t.FS.List(t.Dir)
-	if err != nil {
-		return err
-	}
-	t.files = map[int64]map[string]bool{}
-	for _, e := range entries {
-		path := filepath.Join(t.Dir, e.Name)
-		base, suffix, ok := layout.ParseSegmentFile(e.Name)
-		from, to, damaged := layout.ParseDamagedFile(e.Name)
-		switch {
-		case e.Dir: // whatever its name is: it is nobody's of ours
-			t.Logger.Warn("ignoring a file that does not belong to the log", "path", path)
-		case damaged:
-			t.setAside = append(t.setAside, offsetRange{from, to, path})
-		case ok && (strings.HasSuffix(suffix, layout.DeletedSuffix) || strings.HasSuffix(suffix, layout.CleanedSuffix)) || strings.HasSuffix(e.Name, layout.TemporarySuffix):
-			t.sawDeleted = t.sawDeleted || strings.HasSuffix(suffix, layout.DeletedSuffix)
-			if err := t.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // a running store removes them, too
-				return err
-			}
-		case ok && suffix == layout.SnapshotSuffix:
-			t.snapshots = append(t.snapshots, base)
-		case ok && (slices.Contains(layout.SegmentSuffixes, suffix) || suffix == layout.LengthSuffix):
-			if t.files[base] == nil {
-				t.files[base] = map[string]bool{}
-			}
-			t.files[base][suffix] = true
-		case e.Name == layout.LogStartName: // the start never goes down
-			t.readLogStart(path)
-		case layout.IsSetAside(e.Name): // a stray swap file, which was reported when it got this name
-		case slices.Contains(journal.Names[:], e.Name) || e.Name == layout.MovedName || e.Name == checkpoint.MetadataName || e.Name == checkpoint.EpochsName || e.Name == layout.HandoverName:
-		default:
-			t.Logger.Warn("ignoring a file that does not belong to the log", "path", path)
-		}
-	}
-	slices.Sort(t.snapshots)
-	return nil
-}
-
-// readLogStart takes the log start that a partition keeps by itself: the file of the log directory may be lost, and does not
-// name a partition that was set aside. An unreadable file is as if missing, as with all checkpoints.
-func (t *Task) readLogStart(path string) {
-	starts, err := checkpoint.ReadOffsets(t.FS, path, 1)
-	if err != nil {
-		t.Logger.Warn("checkpoint ignored", "file", path, "reason", err)
-	}
-	for _, start := range starts { // one
-		t.log.StartNoted = start[0]
-		t.LogStart = max(t.LogStart, start[0])
-	}
+	return len(t.plan.Orphans) > 0, nil
 }
 
 // openSegments makes the list, without reading the logs.
-func (t *Task) openSegments(start int64) error {
-	var bases []int64
-	for base, suffixes := range t.files {
-		if suffixes[layout.LogSuffix] {
-			bases = append(bases, base)
-		} else {
-			t.orphans = append(t.orphans, base)
-		}
-	}
-	slices.Sort(bases)
-	lengths, err := t.readLengths(bases)
-	if err != nil {
-		return err
-	}
-	if len(bases) == 0 || bases[len(bases)-1] < t.linkedBelow { // a linked segment is never the active one
-		if start = max(start, t.linkedBelow); len(bases) > 0 {
-			start = t.linkedBelow
+func (t *Task) openSegments() error {
+	all, linkedBelow := t.plan.Segments, t.plan.LinkedBelow
+	if len(all) == 0 || all[len(all)-1].Base < linkedBelow { // a linked segment is never the active one
+		start := linkedBelow
+		if len(all) == 0 {
+			start = max(start, t.LogStart)
 		}
 		f, err := t.FS.OpenFile(layout.SegmentFile(t.Dir, start, layout.LogSuffix), vfs.Create)
 		if err != nil {
@@ -369,27 +337,24 @@ func (t *Task) openSegments(start int64) error {
 		if err := f.Close(); err != nil {
 			return err
 		}
-		bases = append(bases, start)
+		all = append(all, partdir.Segment{Base: start})
 		t.log.DirUnsynced = true
 	}
-	for i, base := range bases {
+	for i, planned := range all {
+		base := planned.Base
 		g := &Segment{BaseOffset: base, EndOffset: base, dir: t.Dir, MaxTimestampMs: UnknownTimestamp, MaxTimestampAt: -1}
 		st, err := t.FS.Stat(g.path(layout.LogSuffix))
 		if err != nil {
 			return err
 		}
-		g.CreatedMs, g.SizeBytes = st.ModifiedMs, st.SizeBytes
-		g.HasTxnIndex = t.files[base][layout.TxnIndexSuffix]
-		g.hasTxnCopy = t.files[base][layout.TxnCopySuffix]
-		if i+1 < len(bases) {
-			g.EndOffset, g.Sealed = bases[i+1], true
+		g.CreatedMs, g.SizeBytes = st.ModifiedMs, planned.Limit(st.SizeBytes)
+		g.HasTxnIndex = t.plan.Has(base, layout.TxnIndexSuffix)
+		g.hasTxnCopy = t.plan.Has(base, layout.TxnCopySuffix)
+		if i+1 < len(all) {
+			g.EndOffset, g.Sealed = all[i+1].Base, true
 		}
-		length, limited := lengths[base]
-		if limited {
-			g.SizeBytes = min(g.SizeBytes, length)
-		}
-		g.Linked = limited || g.Sealed && g.EndOffset <= t.linkedBelow
-		if !g.HasTxnIndex && !g.hasTxnCopy && !(g.Sealed && t.files[base][layout.SumsSuffix]) { // the sums may say that there was one
+		g.Linked = planned.Limited || g.Sealed && g.EndOffset <= linkedBelow
+		if !g.HasTxnIndex && !g.hasTxnCopy && !(g.Sealed && t.plan.Has(base, layout.SumsSuffix)) { // the sums may say that there was one
 			g.Aborted = new([]index.AbortedTxn)
 		}
 		t.log.Segments = append(t.log.Segments, g)
@@ -402,7 +367,7 @@ func (l *Log) Active() *Segment { return l.Segments[len(l.Segments)-1] }
 
 // hasIndexes says that both index files are there.
 func (t *Task) hasIndexes(g *Segment) bool {
-	return t.files[g.BaseOffset][layout.IndexSuffix] && t.files[g.BaseOffset][layout.TimeIndexSuffix]
+	return t.plan.Has(g.BaseOffset, layout.IndexSuffix) && t.plan.Has(g.BaseOffset, layout.TimeIndexSuffix)
 }
 
 // trustEnd takes the end from the clean stop, when everything that it wrote down still holds.
@@ -482,9 +447,9 @@ func (t *Task) prune() error {
 	stray := func(at int64) bool {
 		return at != t.used && !slices.ContainsFunc(t.log.Segments, func(g *Segment) bool { return g.BaseOffset == at })
 	}
-	for i, at := range t.snapshots {
+	for i, at := range t.plan.Snapshots {
 		name := layout.SegmentFile(t.Dir, at, layout.SnapshotSuffix)
-		if i == len(t.snapshots)-1 || !stray(at) || slices.Contains(t.remove, name) {
+		if i == len(t.plan.Snapshots)-1 || !stray(at) || slices.Contains(t.remove, name) {
 			continue
 		}
 		if err := t.FS.Remove(name); err != nil {
@@ -585,7 +550,7 @@ func (t *Task) namesBatch(g *Segment, at, offset int64) error {
 
 // sums are what the index files were written with, as far as that is known.
 func (t *Task) sums(g *Segment) *index.Sums {
-	if g.Sealed && t.files[g.BaseOffset][layout.SumsSuffix] {
+	if g.Sealed && t.plan.Has(g.BaseOffset, layout.SumsSuffix) {
 		return index.ReadSums(t.FS, g.path(layout.SumsSuffix))
 	}
 	return g.Sums

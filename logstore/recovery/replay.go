@@ -52,7 +52,7 @@ func (t *Task) replay() error {
 
 // readSnapshot loads the newest snapshot at or below offset that holds; -1: there is none.
 func (t *Task) readSnapshot(offset int64) (*producer.States, int64) {
-	for _, at := range slices.Backward(t.snapshots) {
+	for _, at := range slices.Backward(t.plan.Snapshots) {
 		name := layout.SegmentFile(t.Dir, at, layout.SnapshotSuffix)
 		if at > offset {
 			// It tells of records that are gone, and must not come back when others have taken their offsets.
@@ -89,7 +89,7 @@ func decodeSnapshot(fsys vfs.FS, dir string, at int64) (*producer.States, error)
 // snapshotAt has the snapshot at the end of a sealed segment written when it is missing: the next recovery may have to
 // begin there, because retention may delete what lies before.
 func (t *Task) snapshotAt(g *Segment, offset int64) {
-	if _, there := slices.BinarySearch(t.snapshots, offset); there {
+	if _, there := slices.BinarySearch(t.plan.Snapshots, offset); there {
 		return
 	}
 	l := &t.log

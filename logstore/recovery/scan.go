@@ -63,7 +63,7 @@ func (t *Task) scan() (changed bool, err error) {
 		case !g.Sealed:
 		case t.knownUnacknowledged(end) && (reason != nil || all[i+1].BaseOffset > end):
 			err = t.dropAfter(i)
-		case all[i+1].BaseOffset > max(end, t.acknowledged, t.CleanedTo):
+		case all[i+1].BaseOffset > max(end, t.plan.Acknowledged, t.CleanedTo):
 			changed, err = t.setAsideAfter(i)
 		}
 		if changed || err != nil {
@@ -85,7 +85,7 @@ func (t *Task) scan() (changed bool, err error) {
 // synced it since costs what lies behind it nothing.
 func (t *Task) isDeleted(i int) bool {
 	all := t.log.Segments
-	return i+1 < len(all) && all[i+1].BaseOffset <= t.LogStart
+	return i+1 < len(all) && t.plan.Deleted(all[i+1].BaseOffset)
 }
 
 // damagedBelow returns how many segments have to go because i, which isDeleted, can't be read.

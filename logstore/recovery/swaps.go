@@ -4,12 +4,9 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"path/filepath"
-	"slices"
-	"strings"
 
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
-	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )
 
@@ -38,54 +35,41 @@ func RemoveSegment(fsys vfs.FS, dir string, baseOffset int64, suffix string) err
 // FinishSwaps completes the compactions that were interrupted in a partition's directory, and sets stray
 // swap files aside. It renames and removes files, and writes none.
 func FinishSwaps(fsys vfs.FS, logger *slog.Logger, dir string) error {
-	return (&Task{FS: fsys, Logger: logger, Dir: dir}).finishSwaps()
+	plan, err := partdir.Read(fsys, dir, partdir.Known{})
+	if err == nil {
+		_, err = (&Task{FS: fsys, Logger: logger, Dir: dir}).finishSwaps(plan)
+	}
+	return err
 }
 
-// finishSwaps brings swaps to their end that a crash interrupted. Each step can be done again.
-func (t *Task) finishSwaps() error {
-	entries, err := t.FS.List(t.Dir)
+// finishSwaps carries out the verdicts on the swap files. Each step can be done again.
+func (t *Task) finishSwaps(plan *partdir.Plan) (changed bool, err error) {
+	if len(plan.Swaps)+len(plan.UnusedSwapFiles) == 0 {
+		return false, nil
+	}
+	for _, s := range plan.Swaps {
+		if s.Stray != nil && err == nil {
+			err = t.setSwapAside(s)
+		}
+	}
+	for _, name := range plan.UnusedSwapFiles {
+		if err == nil {
+			err = t.FS.Remove(name)
+		}
+	}
+	for _, s := range plan.Swaps {
+		if s.Stray == nil && err == nil {
+			err = t.finishSwap(s, plan.Has(s.Base, layout.LengthSuffix))
+		}
+	}
 	if err != nil {
-		return err
+		return false, err
 	}
-	entries = slices.DeleteFunc(entries, func(e vfs.Entry) bool { return e.Dir })
-	swaps, err := JudgeSwaps(t.FS, t.Dir, entries)
-	if err != nil {
-		return err
-	}
-	changed := len(swaps) > 0
-	for _, s := range swaps {
-		if s.Stray != nil {
-			if err := t.setSwapAside(s); err != nil {
-				return err
-			}
-		}
-	}
-	swaps = slices.DeleteFunc(swaps, func(s Swap) bool { return s.Stray != nil })
-	for _, e := range entries {
-		t.hasKept = t.hasKept || slices.Contains(journal.Names[:], e.Name)
-		t.hasHandover = t.hasHandover || e.Name == layout.HandoverName
-		base, suffix, ok := layout.ParseSegmentFile(e.Name)
-		sideFile := ok && strings.HasSuffix(suffix, layout.SwapSuffix) && suffix != layout.LogSuffix+layout.SwapSuffix
-		if sideFile && !slices.ContainsFunc(swaps, func(s Swap) bool { return s.Base == base }) {
-			if err := t.FS.Remove(filepath.Join(t.Dir, e.Name)); err != nil { // the log did not get so far
-				return err
-			}
-			changed = true
-		}
-	}
-	for _, s := range swaps {
-		if err := t.finishSwap(s, entries); err != nil {
-			return err
-		}
-	}
-	if changed {
-		return t.FS.SyncDir(t.Dir)
-	}
-	return nil
+	return true, t.FS.SyncDir(t.Dir)
 }
 
-func (t *Task) setSwapAside(s Swap) error {
-	sc, err := openScanner(t.FS, s.File)
+func (t *Task) setSwapAside(s partdir.Swap) error {
+	sc, err := partdir.OpenScanner(t.FS, s.File)
 	if err != nil {
 		return err
 	}
@@ -103,22 +87,17 @@ func (t *Task) setSwapAside(s Swap) error {
 
 // finishSwap puts <base>.log.swap into the place of the segments that it covers. While <base>.log is there its side files
 // are the old ones, because they were moved aside before it; afterwards they are new.
-func (t *Task) finishSwap(s Swap, entries []vfs.Entry) error {
-	replaced := 0
-	for _, old := range basesWith(entries, layout.LogSuffix) {
-		if !s.Replaces(old) {
-			continue
-		}
-		replaced++
+func (t *Task) finishSwap(s partdir.Swap, hasLength bool) error {
+	for _, old := range s.Old {
 		if err := RemoveSegment(t.FS, t.Dir, old, ""); err != nil {
 			return err
 		}
 	}
-	if slices.Contains(basesWith(entries, layout.LengthSuffix), s.Base) { // it is the old file's
+	if hasLength { // it is the old file's
 		if err := RemoveLength(t.FS, t.Dir, s.Base); err != nil {
 			return err
 		}
 	}
-	t.Logger.Info("finished an interrupted compaction", "file", s.File, "replaced", replaced, "endOffset", s.End)
+	t.Logger.Info("finished an interrupted compaction", "file", s.File, "replaced", len(s.Old), "endOffset", s.End)
 	return RenameSegment(t.FS, t.Dir, s.Base, layout.SwapSuffix, "")
 }

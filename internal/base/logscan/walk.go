@@ -49,6 +49,9 @@ type Damage struct {
 
 // Walker walks over segments, one at a time. The zero value is ready, and keeps its buffer.
 type Walker struct {
+	// FailOnEIO makes a bad sector an error of the walk. Otherwise it is damage.
+	FailOnEIO bool
+
 	window
 	segment     Segment
 	next        int64 // the offset after the last intact batch
@@ -65,7 +68,7 @@ func (h *header) offsets() int64   { return int64(h.view().LastOffsetDelta()) + 
 
 // Walk visits all batches and damaged ranges in order, and returns the offset after the last batch.
 func (w *Walker) Walk(s Segment, visit func(Batch), damaged func(Damage)) (endOffset int64, err error) {
-	w.window = window{file: s.File, size: s.SizeBytes, buffer: w.buffer}
+	w.window = window{file: s.File, size: s.SizeBytes, buffer: w.buffer, failOnEIO: w.FailOnEIO}
 	w.segment, w.next, w.epoch = s, s.BaseOffset, math.MaxInt32
 	w.searchBytes = limits.ScanSearchFactor*s.SizeBytes + limits.ScanSearchBytes
 	if w.limit = s.NextOffset; w.limit < 0 {
@@ -110,6 +113,17 @@ func (w *Walker) Copy(out io.Writer, from, to int64) (err error) {
 		err = w.err
 	}
 	return err
+}
+
+// Bytes returns the batch that is being visited, with its corrected header. If a read fails, so does the walk.
+func (w *Walker) Bytes(b Batch) batch.View {
+	v := make(batch.View, b.Header.SizeBytes())
+	n := copy(v, b.Header)
+	w.each(b.Position+int64(n), b.Position+int64(len(v)), func(piece []byte) bool {
+		n += copy(v[n:], piece)
+		return true
+	})
+	return v
 }
 
 // readHeader reports whether a header with a possible length is at a position.

@@ -22,6 +22,7 @@ type window struct {
 	bytes  []byte
 	// err is the first failure. Reads return zeros after it, which ends every loop of a walk.
 	err        error
+	failOnEIO  bool
 	unreadable bool // a page gave EIO and counts as zeros
 }
 
@@ -34,14 +35,15 @@ func (w *window) from(at int64, n int) []byte {
 }
 
 func (w *window) load(start int64) {
-	if w.buffer == nil {
-		w.buffer = vfs.AlignedBytes(limits.ScanBufferBytes)
+	// A start may look at thousands of small files.
+	if want := int(min(limits.ScanBufferBytes, (w.size+pageBytes-1)&^(pageBytes-1))); len(w.buffer) < want {
+		w.buffer = vfs.AlignedBytes(want)
 	}
 	w.start, w.bytes = start, w.buffer[:min(int64(len(w.buffer)), w.size-start)]
 	if w.err == nil {
 		w.err = w.read(w.bytes, start)
 	}
-	if errors.Is(w.err, syscall.EIO) {
+	if errors.Is(w.err, syscall.EIO) && !w.failOnEIO {
 		w.err = w.loadPages()
 	}
 	if w.err != nil {

@@ -176,7 +176,7 @@ func (t *taker) take(ctx context.Context, m *manifest) error {
 	}
 	for _, l := range t.sortedLogs() {
 		m.Partitions = append(m.Partitions, l.describe())
-		for _, s := range l.swaps {
+		for _, s := range l.plan.Swaps {
 			if s.Stray != nil {
 				t.logger.Warn("a stray swap file is left out; the broker's next start sets it aside", "file", s.File, "reason", s.Stray)
 			}

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
@@ -115,7 +116,7 @@ func (c *cluster) find(held map[logKey]place, topic *assignment.Topic, index int
 
 func (c *cluster) findIncoming(id assignment.IncarnationID, name string) (p place, found bool, err error) {
 	for number, dir := range c.pool.Dirs(id) {
-		p = place{volume: uncached.At(vfs.OS, dir), logDir: number, cleanedTo: -1}
+		p = place{volume: uncached.At(vfs.OS, dir), logDir: number, checkpoints: partdir.Known{CleanedTo: -1}}
 		p.path = filepath.Join(dir, layout.IncomingName, name)
 		if found, err = p.volume.Exists(p.path); found || err != nil {
 			break

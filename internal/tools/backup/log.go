@@ -1,23 +1,24 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"log/slog"
 	"math"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
-	"kaas/logstore/recovery"
 )
 
 // partitionLog follows the log of one partition.
@@ -26,9 +27,8 @@ type partitionLog struct {
 	known    map[int64]segment // by base offset: what was read of a file before
 	segments []*openSegment
 	files    []file
-	swaps    []recovery.Swap
-	pinned   bool // segments are the files that were at place.path at one moment
-	deleting bool // earlier segments are being deleted; on a full disk no checkpoint says so
+	plan     *partdir.Plan // that segments were opened by
+	pinned   bool          // segments are the files that were at place.path at one moment
 }
 
 // whileReading marks the errors that a rename or removal by the broker causes.
@@ -55,39 +55,26 @@ func (l *partitionLog) unpin() {
 	l.pinned = false
 }
 
-// segmentFile is the file that holds the segment with a base offset.
-type segmentFile struct {
-	base int64
-	path string
-}
-
-// listSegments returns the segments as a start would have them, and the names of all files.
-func (l *partitionLog) listSegments() (segments []segmentFile, names map[string]bool, err error) {
+// inspect returns the log as a start would have it.
+func (l *partitionLog) inspect() (*partdir.Plan, []vfs.Entry, error) {
 	entries, err := l.volume.List(l.path)
 	if err != nil {
 		return nil, nil, whileReading(err)
 	}
-	names = map[string]bool{}
-	for _, e := range entries {
-		names[e.Name] = true
-		if base, suffix, _ := layout.ParseSegmentFile(e.Name); suffix == layout.LogSuffix {
-			segments = append(segments, segmentFile{base, filepath.Join(l.path, e.Name)})
-		}
+	plan, err := partdir.Inspect(l.fs(), l.path, entries, l.checkpoints)
+	if err == nil && len(plan.Segments) == 0 {
+		err = fmt.Errorf("%s has no segment", l.path)
 	}
-	if len(segments) == 0 {
-		return nil, nil, transient{fmt.Errorf("%s has no segment", l.path)}
+	if err == nil {
+		err = plan.Usable(slog.New(slog.DiscardHandler)) // as at a start, a damaged checkpoint counts as missing
 	}
-	if l.swaps, err = recovery.JudgeSwaps(l.fs(), l.path, entries); err != nil {
-		return nil, nil, transient{err}
+	if err == nil && errors.As(plan.LogStartErr, new(*fs.PathError)) { // a restore would serve deleted records
+		err = plan.LogStartErr
 	}
-	for _, s := range l.swaps { // a compaction that is under way, or that a crash has interrupted
-		if s.Stray == nil {
-			segments = slices.DeleteFunc(segments, func(g segmentFile) bool { return s.Replaces(g.base) })
-			segments = append(segments, segmentFile{s.Base, s.File})
-		}
+	if err != nil {
+		return nil, nil, transient{err} // a compaction may be under way
 	}
-	slices.SortFunc(segments, func(a, b segmentFile) int { return cmp.Compare(a.base, b.base) })
-	return segments, names, nil
+	return plan, entries, nil
 }
 
 // pin opens the segments. It fails if the broker has replaced or removed one meanwhile, because
@@ -95,36 +82,36 @@ func (l *partitionLog) listSegments() (segments []segmentFile, names map[string]
 func (l *partitionLog) pin() error {
 	l.unpin()
 	l.segments = nil
-	listed, names, err := l.listSegments()
+	plan, entries, err := l.inspect()
 	if err != nil {
 		return err
 	}
-	for i, f := range listed {
-		g := &openSegment{segment: segment{Base: f.base, End: f.base}, path: f.path, next: math.MaxInt64}
-		if i+1 < len(listed) {
-			g.next = listed[i+1].base
+	for _, planned := range plan.Segments {
+		g := &openSegment{segment: segment{Base: planned.Base, End: planned.Base}, path: planned.File, next: math.MaxInt64}
+		if planned.Limited {
+			g.next = planned.Length.EndOffset
+		}
+		if planned.Next >= 0 {
+			g.next = min(g.next, planned.Next)
 		}
 		if err := l.open(g); err != nil {
 			return whileReading(err)
 		}
 		l.segments = append(l.segments, g)
 	}
-	if err := l.readSmallFiles(names); err != nil {
+	if err := l.readSmallFiles(entries); err != nil {
 		return whileReading(err)
 	}
-	after, _, err := l.listSegments()
+	after, _, err := l.inspect()
 	if err != nil {
 		return err
 	}
 	// A later roll does no harm: the log is taken as it was before it.
-	if len(after) < len(listed) || !slices.Equal(after[:len(listed)], listed) || slices.ContainsFunc(l.segments, l.replaced) {
+	same := func(a, b partdir.Segment) bool { return a.File == b.File && a.Length == b.Length }
+	if n := len(plan.Segments); len(after.Segments) < n || !slices.EqualFunc(after.Segments[:n], plan.Segments, same) || slices.ContainsFunc(l.segments, l.replaced) {
 		return transient{fmt.Errorf("the segments of %s keep changing", l.path)}
 	}
-	l.pinned, l.deleting = true, false
-	for name := range names {
-		base, suffix, _ := layout.ParseSegmentFile(name)
-		l.deleting = l.deleting || base < listed[0].base && strings.HasSuffix(suffix, layout.DeletedSuffix)
-	}
+	l.pinned, l.plan = true, plan
 	return nil
 }
 
@@ -153,37 +140,21 @@ func (l *partitionLog) replaced(g *openSegment) bool {
 }
 
 // readSmallFiles reads what recovery cannot derive from the segments.
-func (l *partitionLog) readSmallFiles(names map[string]bool) error {
+func (l *partitionLog) readSmallFiles(entries []vfs.Entry) error {
 	if id, err := checkpoint.ReadPartitionMetadata(l.fs(), l.path); err != nil {
 		return err
-	} else if id != l.topicID {
+	} else if partdir.Identify(id, l.topicID) != l.topicID {
 		return transient{fmt.Errorf("%s has changed its topic id", l.path)}
 	}
 	l.files = nil
 	for _, name := range []string{layout.SegmentFile("", l.segments[0].Base, layout.SnapshotSuffix), checkpoint.EpochsName} {
-		if names[name] {
+		if slices.ContainsFunc(entries, func(e vfs.Entry) bool { return e.Name == name }) {
 			content, err := l.volume.ReadFile(filepath.Join(l.path, name), limits.BackupFileBytes)
 			if err != nil {
 				return err
 			}
 			l.files = append(l.files, file{name, 0o644, content})
 		}
-	}
-	if names[layout.LogStartName] {
-		starts, err := checkpoint.ReadOffsets(l.fs(), filepath.Join(l.path, layout.LogStartName), 1)
-		if err != nil && !errors.Is(err, checkpoint.ErrDamaged) { // as at a start, a damaged checkpoint counts as missing
-			return err
-		}
-		for _, start := range starts {
-			l.logStart = max(l.logStart, start[0])
-		}
-	}
-	if names[layout.HandoverName] {
-		h, err := recovery.ReadHandover(l.fs(), l.path)
-		if err != nil && !errors.Is(err, checkpoint.ErrDamaged) {
-			return err
-		}
-		l.logStart, l.cleanedTo = max(l.logStart, h.LogStart), max(l.cleanedTo, h.CleanedTo)
 	}
 	return nil
 }
@@ -214,17 +185,17 @@ func (l *partitionLog) catchUp(ctx context.Context, see func(batch.View)) (err e
 	if err := l.pin(); err != nil {
 		return err
 	}
-	for _, g := range l.segments {
+	for i, g := range l.segments {
 		if err := g.advance(ctx, use); err != nil {
 			return err
 		}
-		if !g.active() && g.End < g.next && g.End >= l.cleanedTo { // only Kafka's cleaner leaves gaps
-			return transient{fmt.Errorf("%s ends at offset %d, and the next segment begins at %d; check it with kaas doctor", g.path, g.End, g.next)}
+		if next := l.plan.Segments[i].Next; g.End < next && !l.plan.MayEndEarly(g.Base, next) {
+			return transient{fmt.Errorf("%s ends at offset %d, and the next segment begins at %d; check it with kaas doctor", g.path, g.End, next)}
 		}
 	}
-	if l.end() < l.acknowledged {
+	if floor := l.plan.EndFloor(); l.end() < floor {
 		return transient{fmt.Errorf("%s ends at offset %d, but records up to %d were acknowledged. "+
-			"After a power failure, start the broker first; otherwise check it with kaas doctor", l.path, l.end(), l.acknowledged)}
+			"After a power failure, start the broker first; otherwise check it with kaas doctor", l.path, l.end(), floor)}
 	}
 	return nil
 }
@@ -248,7 +219,7 @@ func (l *partitionLog) copyAhead(ctx context.Context, s *store, m *meter) error 
 func (l *partitionLog) describe() partition {
 	p := partition{
 		Name: l.name, TopicID: l.topicID, Index: l.index, LogDir: l.logDir, Files: l.files,
-		LogStart: min(l.logStart, l.end()), CleanedTo: min(l.cleanedTo, l.segments[len(l.segments)-1].Base),
+		LogStart: l.plan.Start(l.segments[0].Base, l.end()), CleanedTo: min(l.plan.CleanedTo, l.segments[len(l.segments)-1].Base),
 	}
 	for _, g := range l.segments {
 		p.Segments = append(p.Segments, g.segment)

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 	"kaas/meta"
 )
@@ -45,7 +45,7 @@ func (t *taker) checkStarts() error {
 	states := map[string]volume.State{}
 	for _, l := range t.sortedLogs() {
 		first := l.segments[0].Base
-		start := t.recordedStart(l, states)
+		start := l.missingFrom(states)
 		if start >= first {
 			continue
 		}
@@ -58,23 +58,21 @@ func (t *taker) checkStarts() error {
 	return nil
 }
 
-// recordedStart returns the log start that the broker has recorded, or else the first segment's base.
-// A broker records it before it deletes, so the checkpoints are read again, once for each of states.
-func (t *taker) recordedStart(l *partitionLog, states map[string]volume.State) int64 {
-	first, dir := l.segments[0].Base, filepath.Dir(l.path)
-	topic, index, inPlace := layout.ParsePartitionDir(filepath.Base(l.path))
-	if l.logStart >= first || l.deleting || !inPlace {
-		return first
+// missingFrom returns the first offset that is missing before the first segment, or else its base.
+// A broker records the log start before it deletes, so the checkpoints are read again, once for each of states.
+func (l *partitionLog) missingFrom(states map[string]volume.State) int64 {
+	plan, first, dir := *l.plan, l.segments[0].Base, filepath.Dir(l.path)
+	if _, _, inPlace := layout.ParsePartitionDir(filepath.Base(l.path)); !inPlace || plan.LogStart >= first {
+		return plan.MissingFrom(first)
 	}
 	state, ok := states[dir]
 	if !ok {
 		state = volume.ReadCheckpoints(l.fs(), slog.New(slog.DiscardHandler), dir) // scanLogDir has logged any damage
 		states[dir] = state
 	}
-	key := checkpoint.Key{Topic: topic, Partition: index}
-	listed := state.Listed[key]
-	if listed.TopicID != l.topicID || l.topicID == (meta.UUID{}) {
-		return first
-	}
-	return slices.Max(append([]int64{l.logStart, listed.LogStart}, state.LogStarts[key]...))
+	t := recovery.Task{UsedByKafka: plan.UsedByKafka}
+	state.Tell(plan.Key, &t)
+	now := t.Known(plan.Key, l.topicID)
+	plan.StartKnown, plan.ListedStart = now.StartKnown, max(plan.ListedStart, now.ListedStart, now.LogStart)
+	return plan.MissingFrom(first)
 }

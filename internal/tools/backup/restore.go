@@ -258,9 +258,16 @@ func (r *restorer) finish(m *manifest) error {
 	}
 	for i := len(r.LogDirs) - 1; i >= 0; i-- {
 		var cleaned checkpoint.Offsets
+		hasGaps := false
 		for _, p := range m.Partitions {
 			if topic, _, ok := layout.ParsePartitionDir(p.Name); ok && p.CleanedTo > 0 && r.logDirOf(p) == i {
 				cleaned.Add(topic, p.Index, p.CleanedTo)
+				hasGaps = hasGaps || p.hasCleanedGap()
+			}
+		}
+		if hasGaps { // without Kafka's file, the second start would take them for lost records
+			if err := new(checkpoint.Offsets).Write(r.fs, r.LogDirs[i], layout.HighWatermarkName); err != nil {
+				return err
 			}
 		}
 		if err := cleaned.Write(r.fs, r.LogDirs[i], layout.CleanedToName); err != nil {
@@ -271,4 +278,14 @@ func (r *restorer) finish(m *manifest) error {
 		}
 	}
 	return nil
+}
+
+// hasCleanedGap reports whether Kafka's cleaner has left offsets unused between two segments.
+func (p partition) hasCleanedGap() bool {
+	for i := 1; i < len(p.Segments); i++ {
+		if next := p.Segments[i].Base; p.Segments[i-1].End < next && next > p.LogStart && next <= p.CleanedTo {
+			return true
+		}
+	}
+	return false
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
@@ -20,6 +21,7 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 	"kaas/meta"
 )
@@ -44,12 +46,12 @@ type location struct {
 // place is a partition's directory, and what its log directory knows about it.
 type place struct {
 	location
-	volume                            uncached.Volume
-	name                              string
-	index                             int32
-	logDir                            int
-	logStart, cleanedTo, acknowledged int64
-	markers                           []assignment.Marker
+	volume      uncached.Volume
+	name        string
+	index       int32
+	logDir      int
+	checkpoints partdir.Known
+	markers     []assignment.Marker
 }
 
 // fs reads past the caches of a network volume.
@@ -82,7 +84,7 @@ func openSource(dirs []string, logger *slog.Logger) (source, error) {
 // scanLogDir returns the partitions of a log directory, with those that are set aside, and the
 // names of those that its inventory has and the directory lacks.
 func scanLogDir(dir string, number int, logger *slog.Logger) (places []place, missing []string, err error) {
-	blank := place{volume: uncached.At(vfs.OS, dir), logDir: number, cleanedTo: -1}
+	blank := place{volume: uncached.At(vfs.OS, dir), logDir: number}
 	state := volume.ReadCheckpoints(blank.fs(), logger, dir)
 	entries, err := blank.volume.List(dir)
 	if err != nil {
@@ -95,6 +97,7 @@ func scanLogDir(dir string, number int, logger *slog.Logger) (places []place, mi
 	} else if err != nil {
 		return nil, nil, whileReading(err)
 	}
+	usedByKafka := slices.ContainsFunc(entries, func(e vfs.Entry) bool { return e.Name == layout.HighWatermarkName })
 	for _, e := range entries {
 		stem, stray := layout.ParseStrayDir(e.Name)
 		topic, index, ok := layout.ParsePartitionDir(cmp.Or(stem, e.Name))
@@ -107,21 +110,14 @@ func scanLogDir(dir string, number int, logger *slog.Logger) (places []place, mi
 		if p.topicID, err = checkpoint.ReadPartitionMetadata(p.fs(), p.path); err != nil {
 			return nil, nil, fmt.Errorf("cannot read the topic id of %s: %w", p.path, whileReading(err))
 		}
-		key := checkpoint.Key{Topic: topic, Partition: index}
-		if listed, ok := state.Listed[key]; ok && !stray {
-			if listed.TopicID == p.topicID || listed.TopicID == [16]byte{} {
-				p.logStart, p.acknowledged = listed.LogStart, listed.EndOffset
-				if start := state.LogStarts[key]; len(start) > 0 {
-					p.logStart = max(p.logStart, start[0])
-				}
-				if cleaned := state.CleanedTo[key]; len(cleaned) > 0 {
-					p.cleanedTo = cleaned[0]
-				}
-			}
+		key, t := checkpoint.Key{Topic: topic, Partition: index}, recovery.Task{CleanedTo: -1, UsedByKafka: usedByKafka}
+		if !stray {
+			state.Tell(key, &t)
 			delete(state.Listed, key)
+			p.topicID = partdir.Identify(p.topicID, t.TopicID)
 		}
-		if committed != nil && !stray {
-			p.acknowledged = max(p.acknowledged, committed.Of(topic, index, p.topicID).EndOffset())
+		if p.checkpoints = t.Known(key, p.topicID); committed != nil && !stray {
+			p.checkpoints.Acknowledged = max(p.checkpoints.Acknowledged, committed.Of(topic, index, p.topicID).EndOffset())
 		}
 		places = append(places, p)
 	}

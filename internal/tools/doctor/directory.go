@@ -13,6 +13,7 @@ import (
 
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
 	"kaas/kube/filestore"
@@ -140,7 +141,7 @@ func topicOf(state *assignment.State, p *partition) *assignment.Topic {
 		return t
 	}
 	for _, t := range state.Topics {
-		if p.inPlace && t.Name == p.key.Topic && t.Phase == assignment.Active && (p.topicID == [16]byte{} || checkpoint.Misspelt(p.topicID, t.ID)) {
+		if p.inPlace && t.Name == p.key.Topic && t.Phase == assignment.Active && partdir.Identify(p.topicID, t.ID) == t.ID {
 			return t
 		}
 	}
@@ -157,7 +158,8 @@ func (r *run) readLogDir(s *survey, d *logDir) []vfs.Entry {
 	if err != nil {
 		s.failed(kindRead, d.path, "", err, nil)
 	}
-	d.state.Journal = r.readJournal(&s.findings, d.path, entries, d.inUse)
+	d.state.Journal, err = journal.ReadSealed(r.fs, d.path, entries)
+	r.checkJournal(&s.findings, d.path, d.state.Journal, err, d.inUse)
 	for _, e := range entries {
 		p := &partition{dir: d, path: filepath.Join(d.path, e.Name)}
 		d.usedByKafka = d.usedByKafka || e.Name == layout.HighWatermarkName
@@ -171,8 +173,8 @@ func (r *run) readLogDir(s *survey, d *logDir) []vfs.Entry {
 		}
 		p.key, p.inPlace = checkpoint.Key{Topic: topic, Partition: number}, !stray
 		p.topicID, _ = checkpoint.ReadPartitionMetadata(r.fs, p.path) // the partition's check reports the error
-		if listed := d.state.Listed[p.key].TopicID; p.inPlace && (p.topicID == [16]byte{} || checkpoint.Misspelt(p.topicID, listed)) {
-			p.topicID = listed
+		if p.inPlace {
+			p.topicID = partdir.Identify(p.topicID, d.state.Listed[p.key].TopicID)
 		}
 		d.partitions = append(d.partitions, p)
 	}
@@ -250,14 +252,14 @@ func (r *run) checkLines(s *survey, d *logDir, kind, name string, valid func(lin
 	}
 }
 
-func (r *run) readJournal(l *findings, dir string, entries []vfs.Entry, inUse bool) *journal.Contents {
+// checkJournal reports on what a read of the journal in dir has returned.
+func (r *run) checkJournal(l *findings, dir string, c *journal.Contents, err error, inUse bool) {
 	name := filepath.Join(dir, journal.Names[0])
-	c, err := journal.ReadSealed(r.fs, dir, entries)
 	if err != nil {
 		l.failed(kindJournal, name, remedyJournal, err, nil)
 	}
 	if c == nil || inUse {
-		return c
+		return
 	}
 	if c.Gap {
 		l.add(Fault, kindJournal, name, remedyJournal, "blocks of the commit journal are missing or damaged")
@@ -267,7 +269,6 @@ func (r *run) readJournal(l *findings, dir string, entries []vfs.Entry, inUse bo
 	} else if file != "" {
 		l.add(Fault, kindJournal, file, remedyJournal, "the block before this position is damaged, so a start ignores the blocks from here on").Position = position
 	}
-	return c
 }
 
 func (r *run) checkResources(s *survey, root string) {

@@ -30,22 +30,22 @@ func (x *indexCheck) fail(suffix string, position int64, err error) {
 
 // settled reports whether the side files of a segment are complete. After a crash, a start builds the others again.
 func (c *partitionCheck) settled(g *segmentCheck) bool {
-	return !g.swapping && (c.known.Stop != nil || g.next >= 0 && (g.next < c.known.Point || g.next <= c.linkedBelow))
+	return !g.Swapping && (c.stop != nil || g.Next >= 0 && (g.Next < c.plan.Point || g.Next <= c.plan.LinkedBelow))
 }
 
 func (c *partitionCheck) readIndexes(g *segmentCheck) *indexCheck {
-	x := &indexCheck{base: g.base}
+	x := &indexCheck{base: g.Base}
 	if !c.settled(g) || g.sizeBytes == 0 {
 		return x
 	}
 	read := func(suffix string, entryBytes int) []byte {
-		st, err := c.fs.Stat(c.file(g.base, suffix))
+		st, err := c.fs.Stat(c.file(g.Base, suffix))
 		if err == nil && st.SizeBytes > limits.StoreFileBytes+g.sizeBytes/4 {
 			err = fmt.Errorf("%d bytes are too many for an index of this segment", st.SizeBytes)
 		}
 		var b []byte
 		if err == nil {
-			b, err = index.ReadFile(c.fs, c.file(g.base, suffix), entryBytes)
+			b, err = index.ReadFile(c.fs, c.file(g.Base, suffix), entryBytes)
 		}
 		x.fail(suffix, -1, err)
 		return b
@@ -77,17 +77,17 @@ func (c *partitionCheck) reportIndexes(g *segmentCheck, x *indexCheck) {
 		return
 	}
 	beyond := errors.New("an entry lies beyond the end of the segment")
-	if n := len(x.offsets); x.at < n || n > 0 && g.base+int64(binary.BigEndian.Uint32(x.offsets[n-8:])) >= g.end {
+	if n := len(x.offsets); x.at < n || n > 0 && g.Base+int64(binary.BigEndian.Uint32(x.offsets[n-8:])) >= g.end {
 		x.fail(layout.IndexSuffix, int64(min(x.at, n-index.OffsetEntryBytes)), beyond)
 	}
-	if n := len(x.times); n > 0 && g.base+int64(binary.BigEndian.Uint32(x.times[n-4:])) >= g.end {
+	if n := len(x.times); n > 0 && g.Base+int64(binary.BigEndian.Uint32(x.times[n-4:])) >= g.end {
 		x.fail(layout.TimeIndexSuffix, int64(n-index.TimeEntryBytes), beyond)
 	}
 	var sums *index.Sums
-	if stop := c.known.Stop; g.next < 0 && stop.ActiveBase == g.base && stop.ActiveSize == g.sizeBytes {
+	if stop := c.stop; g.Next < 0 && stop.ActiveBase == g.Base && stop.ActiveSize == g.sizeBytes {
 		sums = stop.Sums
-	} else if g.next >= 0 && c.has(g.base, layout.SumsSuffix) {
-		if sums = index.ReadSums(c.fs, c.file(g.base, layout.SumsSuffix)); sums == nil {
+	} else if g.Next >= 0 && c.plan.Has(g.Base, layout.SumsSuffix) {
+		if sums = index.ReadSums(c.fs, c.file(g.Base, layout.SumsSuffix)); sums == nil {
 			x.fail(layout.SumsSuffix, -1, errors.New("the file does not match its checksum"))
 		}
 	}
@@ -95,9 +95,9 @@ func (c *partitionCheck) reportIndexes(g *segmentCheck, x *indexCheck) {
 		x.fail(layout.IndexSuffix, -1, sums.Check(x.offsets, x.times))
 	}
 	x.fail(layout.TimeIndexSuffix, -1, sums.Check(x.offsets, x.times))
-	switch name := c.file(g.base, x.suffix); {
+	switch name := c.file(g.Base, x.suffix); {
 	case x.err == nil:
-	case isMissing(x.err) && c.known.Stop == nil:
+	case isMissing(x.err) && c.stop == nil:
 		if !c.dir.inUse {
 			c.add(Note, kindIndex, name, "", "the index is missing; the next start builds it")
 		}

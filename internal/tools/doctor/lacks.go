@@ -11,8 +11,8 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/logscan"
+	"kaas/internal/base/partdir"
 	"kaas/internal/tools/backup"
-	"kaas/logstore/recovery"
 )
 
 // This file finds the ranges of offsets that a log lacks, and decides which batches of a backup belong there.
@@ -155,7 +155,7 @@ func (c *partitionCheck) offer(l *lack, v batch.View, p piece) error {
 		if own == nil || own.LastOffset() < v.BaseOffset() || own.BaseOffset() > v.LastOffset() {
 			continue
 		}
-		if !recovery.CompactedFrom(own, v) && !recovery.CompactedFrom(v, own) {
+		if !partdir.CompactedFrom(own, v) && !partdir.CompactedFrom(v, own) {
 			l.refusal = otherRecords
 		}
 		l.confirmed = l.confirmed || i == 1
@@ -227,7 +227,7 @@ func (c *partitionCheck) refuseUnsafe(backupCleanedTo int64) {
 		between := l.kind == damagedBytes && l.position+l.sizeBytes < l.segment.sizeBytes
 		switch {
 		case len(l.pieces) == 0:
-		case l.from < c.known.CleanedTo && backupCleanedTo < c.known.CleanedTo && (!sameSize || l.refusal != ""):
+		case l.from < c.plan.CleanedTo && backupCleanedTo < c.plan.CleanedTo && (!sameSize || l.refusal != ""):
 			l.refusal = "the log was compacted since the backup, whose records could bring deleted keys back"
 		case !l.confirmed && (diverged || between && !sameSize && (l.complete() || sizeBytes >= l.sizeBytes)):
 			l.refusal = otherRecords

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
@@ -25,18 +25,12 @@ type partitionCheck struct {
 	findings
 	walker *logscan.Walker
 
-	// known is what a start would know of the log from checkpoints.
-	known        recovery.Task
-	acknowledged int64 // the offsets below it were acknowledged
-	linkedBelow  int64
-	journaled    []journal.Run
-
-	names     map[string]bool
+	plan      *partdir.Plan
+	stop      *recovery.StopMark // nil: the last stop was not clean
+	endFloor  int64
+	journaled []journal.Run
 	segments  []*segmentCheck
 	snapshots []int64 // of intact snapshots, ascending
-	// boundaries are offsets at which files show that a segment once began.
-	boundaries []int64
-	setAside   map[int64][]string // .damaged files by their first offset
 
 	txns               transactions
 	lacks              lacks
@@ -44,7 +38,7 @@ type partitionCheck struct {
 }
 
 func (r *run) checkPartition(p *partition, walker *logscan.Walker) *partitionCheck {
-	c := &partitionCheck{run: r, partition: p, walker: walker, names: map[string]bool{}, setAside: map[int64][]string{}}
+	c := &partitionCheck{run: r, partition: p, walker: walker}
 	if err := c.check(); err != nil && !(errors.Is(err, fs.ErrNotExist) && p.dir.inUse) {
 		c.failed(kindPartition, p.path, "", err, nil)
 	}
@@ -58,41 +52,39 @@ func (c *partitionCheck) file(base int64, suffix string) string {
 	return layout.SegmentFile(c.path, base, suffix)
 }
 
-func (c *partitionCheck) has(base int64, suffix string) bool {
-	return c.names[filepath.Base(c.file(base, suffix))]
-}
-
 // task returns a recovery of the partition as a start would make it, without the journal.
 func (p *partition) task() recovery.Task {
 	t := recovery.Task{Dir: p.path, Durable: -1, CleanedTo: -1, UsedByKafka: p.dir.usedByKafka}
-	if listed := p.dir.state.Listed[p.key].TopicID; p.inPlace && (listed == [16]byte{} || listed == p.topicID) {
+	if p.inPlace && partdir.Describes(p.dir.state.Listed[p.key].TopicID, p.topicID) {
 		p.dir.state.Tell(p.key, &t)
 	}
 	t.Journal = nil
 	return t
 }
 
-func (c *partitionCheck) check() error {
-	entries, err := c.fs.List(c.path)
-	if err != nil {
+func (c *partitionCheck) check() (err error) {
+	t := c.task()
+	if t.Acknowledged = max(t.Acknowledged, c.journaledEnd); c.inPlace {
+		t.Journal = c.dir.state.Journal
+	}
+	if c.plan, err = partdir.Read(c.fs, c.path, t.Known(c.key, c.topicID)); err != nil {
 		return err
 	}
-	c.known = c.task()
-	c.sortFiles(entries)
+	c.stop, c.endFloor = t.Stop, c.plan.EndFloor()
+	c.checkOtherFiles()
 	c.checkSmallFiles()
-	c.acknowledged = max(c.acknowledged, c.known.Acknowledged, c.known.Point, c.journaledEnd)
-	for _, j := range []*journal.Contents{c.dir.state.Journal, c.readJournal(&c.findings, c.path, entries, c.dir.inUse)} {
-		if j != nil && c.inPlace {
-			own := j.Of(c.key.Topic, c.key.Partition, c.topicID)
-			runs, err := own.Runs(c.known.Point)
-			if err != nil {
-				return err
-			}
-			c.journaled, c.acknowledged = append(c.journaled, runs...), max(c.acknowledged, own.EndOffset())
+	c.checkJournal(&c.findings, c.path, c.plan.Kept, c.plan.KeptErr, c.dir.inUse)
+	for _, j := range c.plan.Journals {
+		runs, err := j.Runs(c.plan.Point)
+		if err != nil {
+			return err
 		}
+		c.journaled = append(c.journaled, runs...)
 	}
-	if err := c.listSegments(entries); err != nil {
-		return err
+	for _, g := range c.plan.Segments {
+		if !c.plan.Deleted(g.Next) {
+			c.segments = append(c.segments, &segmentCheck{Segment: g})
+		}
 	}
 	c.checkStart()
 	for _, g := range c.segments {
@@ -100,32 +92,26 @@ func (c *partitionCheck) check() error {
 			clear(c.txns.open) // retention or compaction has removed it
 		} else if err != nil {
 			clear(c.txns.open)
-			c.failed(kindBatch, g.name, remedyRecords, err, nil)
+			c.failed(kindBatch, g.File, remedyRecords, err, nil)
 		}
 	}
 	c.settleOpenTransactions()
 	return nil
 }
 
-func (c *partitionCheck) sortFiles(entries []vfs.Entry) {
-	for _, e := range entries {
-		c.names[e.Name] = !e.Dir
-		name := filepath.Join(c.path, e.Name)
-		base, suffix, ok := layout.ParseSegmentFile(e.Name)
-		if from, _, damaged := layout.ParseDamagedFile(e.Name); damaged {
-			c.setAside[from] = append(c.setAside[from], name)
-		} else if layout.IsSetAside(e.Name) {
-			c.add(Note, kindSetAside, name, "", "a stray swap file that was set aside; it is not served")
-		} else if ok && (suffix == layout.IndexSuffix || suffix == layout.TxnIndexSuffix) {
-			c.boundaries = append(c.boundaries, base)
+// checkOtherFiles reports the files that hold batches and are no part of the log.
+func (c *partitionCheck) checkOtherFiles() {
+	for _, s := range c.plan.Swaps {
+		if s.Stray != nil {
+			c.add(Fault, kindSwap, s.File, "Stop the broker and run kaas doctor --repair, which sets it aside, as a start does. The segments stay.", "%v", s.Stray)
 		}
-		if !ok || suffix != layout.SnapshotSuffix {
-			continue
-		}
-		if _, err := c.readSnapshot(base); err == nil {
-			c.snapshots, c.acknowledged = append(c.snapshots, base), max(c.acknowledged, base)
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			c.failed(kindSnapshot, name, remedyRebuild, err, c.remover(c.dir, name))
+	}
+	for _, name := range c.plan.StraySwaps {
+		c.add(Note, kindSetAside, name, "", "a stray swap file that was set aside; it is not served")
+	}
+	for _, name := range c.plan.Foreign {
+		if _, suffix, _ := layout.ParseSegmentFile(filepath.Base(name)); suffix != layout.LogSuffix && strings.HasSuffix(suffix, layout.LogSuffix) {
+			c.add(Unchecked, kindRead, name, "Move it out of the partition's directory.", "the name is not that of a segment, so the broker ignores the file")
 		}
 	}
 }
@@ -145,16 +131,16 @@ func (c *partitionCheck) checkSmallFiles() {
 		}
 	}
 	removable(checkpoint.EpochsName, new(checkpoint.Epochs).Load(c.fs, c.path))
-	starts, err := checkpoint.ReadOffsets(c.fs, filepath.Join(c.path, layout.LogStartName), 1)
-	removable(layout.LogStartName, err)
-	for _, start := range starts {
-		c.known.LogStart = max(c.known.LogStart, start[0])
+	removable(layout.LogStartName, c.plan.LogStartErr)
+	removable(layout.HandoverName, c.plan.HandoverErr)
+	for _, offset := range c.plan.Snapshots {
+		name := c.file(offset, layout.SnapshotSuffix)
+		if _, err := c.readSnapshot(offset); err == nil {
+			c.snapshots = append(c.snapshots, offset)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			c.failed(kindSnapshot, name, remedyRebuild, err, c.remover(c.dir, name))
+		}
 	}
-	h, err := recovery.ReadHandover(c.fs, c.path)
-	removable(layout.HandoverName, err)
-	k := &c.known
-	k.Point, k.LogStart, k.CleanedTo = max(k.Point, h.Point), max(k.LogStart, h.LogStart), max(k.CleanedTo, h.CleanedTo)
-	k.Acknowledged, c.linkedBelow = max(k.Acknowledged, h.Acknowledged), h.LinkedBelow
 
 	name := filepath.Join(c.path, checkpoint.MetadataName)
 	id, err := checkpoint.ReadPartitionMetadata(c.fs, c.path)
@@ -168,56 +154,15 @@ func (c *partitionCheck) checkSmallFiles() {
 	}
 }
 
-// listSegments finds the segments as a start would, after it has finished an interrupted compaction.
-func (c *partitionCheck) listSegments(entries []vfs.Entry) error {
-	swaps, err := recovery.JudgeSwaps(c.fs, c.path, entries)
-	if err != nil {
-		return err
-	}
-	for _, s := range swaps {
-		if s.Stray != nil {
-			c.add(Fault, kindSwap, s.File, "Stop the broker and run kaas doctor --repair, which sets it aside, as a start does. The segments stay.", "%v", s.Stray)
-		}
-	}
-	for _, e := range entries {
-		base, suffix, ok := layout.ParseSegmentFile(e.Name)
-		g := &segmentCheck{base: base, next: -1, name: filepath.Join(c.path, e.Name)}
-		g.swapping = slices.ContainsFunc(swaps, func(s recovery.Swap) bool { return s.File == g.name && s.Stray == nil })
-		switch {
-		case !ok || e.Dir:
-			continue
-		case g.swapping:
-		case suffix != layout.LogSuffix && strings.HasSuffix(suffix, layout.LogSuffix):
-			c.add(Unchecked, kindRead, g.name, "Move it out of the partition's directory.", "the name is not that of a segment, so the broker ignores the file")
-			continue
-		case suffix != layout.LogSuffix || slices.ContainsFunc(swaps, func(s recovery.Swap) bool { return s.Replaces(base) }):
-			continue
-		}
-		if n := len(c.segments); n > 0 {
-			c.segments[n-1].next = base
-			if c.has(c.segments[n-1].base, layout.SumsSuffix) {
-				c.acknowledged = max(c.acknowledged, base)
-			}
-		}
-		c.segments = append(c.segments, g)
-	}
-	// Segments below the log start are being deleted.
-	c.segments = slices.DeleteFunc(c.segments, func(g *segmentCheck) bool { return g.next >= 0 && g.next <= c.known.LogStart })
-	return nil
-}
-
-// checkStart reports missing first segments. Retention may delete before it can record the new log
-// start, but then it leaves files with the suffix .deleted.
+// checkStart reports missing first segments. A running broker may have deleted them since its checkpoints were read.
 func (c *partitionCheck) checkStart() {
-	start, first := max(c.known.LogStart, c.known.ListedStart), c.acknowledged
+	first := c.endFloor
 	if len(c.segments) > 0 {
-		first = c.segments[0].base
+		first = c.segments[0].Base
+	} else {
+		c.plan.StartKnown = true // retention leaves a segment
 	}
-	known := c.known.StartKnown && !c.dir.inUse || len(c.segments) == 0
-	for name := range c.names {
-		known = known && !strings.HasSuffix(name, layout.DeletedSuffix)
-	}
-	if known && start < first {
+	if start := c.plan.MissingFrom(first); start < first && (!c.dir.inUse || len(c.segments) == 0) {
 		c.add(Fault, kindGap, c.path, remedyRecords, "the segments with the offsets %d to %d are missing", start, first-1).Offset = start
 		c.lacks.add(&lack{kind: missingBytes, from: start, to: first})
 	}

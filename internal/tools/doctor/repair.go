@@ -184,7 +184,7 @@ func (r *run) applyJournal(d *logDir, dir string, partitions []*partition, repor
 		return err
 	}
 	for _, p := range partitions {
-		if !p.inPlace || !c.Has(p.key.Topic, p.key.Partition) {
+		if !p.inPlace && dir != p.path || !c.Has(p.key.Topic, p.key.Partition) {
 			continue
 		}
 		if err = recovery.FinishSwaps(fsys, discard, p.path); err == nil {

@@ -89,7 +89,7 @@ func (c *partitionCheck) restore(fsys vfs.FS, report *Report) (shortfalls []stri
 	log := c.backup.Log(c.ctx, c.topicID, c.key.Partition)
 	if n := len(log.Segments); len(c.segments) == 0 && n > 0 { // perhaps nothing else says where the log ended
 		c.lacks = lacks{}
-		if start, end := max(c.known.LogStart, c.known.ListedStart), max(c.acknowledged, log.Segments[n-1].NextOffset); start < end {
+		if start, end := max(c.plan.LogStart, c.plan.ListedStart), max(c.plan.Acknowledged, log.Segments[n-1].NextOffset); start < end {
 			c.lacks.add(&lack{kind: missingBytes, from: start, to: end})
 		}
 	}
@@ -129,7 +129,7 @@ func (c *partitionCheck) restoreSegment(fsys vfs.FS, g *segmentCheck, all []*lac
 		kept := *l
 		if g == nil || l.position+l.sizeBytes >= g.sizeBytes {
 			i := slices.IndexFunc(l.pieces, func(p piece) bool {
-				return g == nil || len(added) > 0 || p.from > g.base && p.source.BaseOffset >= l.from
+				return g == nil || len(added) > 0 || p.from > g.Base && p.source.BaseOffset >= l.from
 			})
 			if i >= 0 {
 				kept.pieces, kept.to = l.pieces[:i], l.pieces[i].from
@@ -213,7 +213,7 @@ func (c *partitionCheck) addSegment(fsys vfs.FS, p piece, transactional bool) er
 		return nil
 	}
 	txnIndex, txnCopy := c.file(p.from, layout.TxnIndexSuffix), c.file(p.from, layout.TxnCopySuffix)
-	rebuild := transactional && !c.has(p.from, layout.TxnIndexSuffix)
+	rebuild := transactional && !c.plan.Has(p.from, layout.TxnIndexSuffix)
 	err := replaceFile(fsys, c.file(p.from, layout.LogSuffix), func(f vfs.File) error { return p.write(io.NewOffsetWriter(f, 0)) }, func() error {
 		err := removeIfThere(fsys, c.file(p.from, layout.IndexSuffix), c.file(p.from, layout.TimeIndexSuffix), c.file(p.from, layout.LengthSuffix))
 		if err == nil && rebuild {

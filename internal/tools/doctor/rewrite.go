@@ -29,10 +29,10 @@ func (c *partitionCheck) repairSegment(fsys vfs.FS, g *segmentCheck, write func(
 	invalidate := func() error {
 		var names []string
 		if g.rewrite || g.reindex || g.rebuildAborted {
-			names = []string{c.file(g.base, layout.IndexSuffix), c.file(g.base, layout.TimeIndexSuffix)}
+			names = []string{c.file(g.Base, layout.IndexSuffix), c.file(g.Base, layout.TimeIndexSuffix)}
 		}
 		for _, offset := range c.snapshots {
-			if g.rebuildAborted && offset > g.base {
+			if g.rebuildAborted && offset > g.Base {
 				names = append(names, c.file(offset, layout.SnapshotSuffix))
 			}
 		}
@@ -47,7 +47,7 @@ func (c *partitionCheck) repairSegment(fsys vfs.FS, g *segmentCheck, write func(
 	if err := c.dropLength(fsys, g); err != nil {
 		return err
 	}
-	if err := replaceFile(fsys, g.name, write, invalidate); err != nil || g.source == "" {
+	if err := replaceFile(fsys, g.File, write, invalidate); err != nil || g.source == "" {
 		return err
 	}
 	return fsys.Remove(g.source)
@@ -55,11 +55,11 @@ func (c *partitionCheck) repairSegment(fsys vfs.FS, g *segmentCheck, write func(
 
 // dropLength makes a linked segment an ordinary one: first a copy without the deposed leader's bytes, then no length file.
 func (c *partitionCheck) dropLength(fsys vfs.FS, g *segmentCheck) error {
-	if !c.has(g.base, layout.LengthSuffix) {
+	if !c.plan.Has(g.Base, layout.LengthSuffix) {
 		return nil
 	}
 	if g.source == "" {
-		f, err := fsys.OpenFile(g.name, 0)
+		f, err := fsys.OpenFile(g.File, 0)
 		if err != nil {
 			return err
 		}
@@ -67,8 +67,8 @@ func (c *partitionCheck) dropLength(fsys vfs.FS, g *segmentCheck) error {
 			return err
 		}
 	}
-	delete(c.names, filepath.Base(c.file(g.base, layout.LengthSuffix)))
-	return errors.Join(recovery.RemoveLength(fsys, c.path, g.base), fsys.SyncDir(c.path))
+	c.plan.Forget(g.Base, layout.LengthSuffix)
+	return errors.Join(recovery.RemoveLength(fsys, c.path, g.Base), fsys.SyncDir(c.path))
 }
 
 // writeSegment writes the intact batches, and a placeholder for each hole.
@@ -123,7 +123,7 @@ func (c *partitionCheck) recover(fsys vfs.FS, report *Report) error {
 	t := c.task()
 	t.FS, t.NowMs, t.Stop = fsys, time.Now().UnixMilli(), nil
 	t.Logger = slog.New(&lossHandler{slog.DiscardHandler, c.path, report})
-	t.IndexIntervalBytes, t.Acknowledged = int64(logconfig.Default().IndexIntervalBytes), c.acknowledged
+	t.IndexIntervalBytes, t.Acknowledged = int64(logconfig.Default().IndexIntervalBytes), c.plan.Acknowledged
 	log, err := t.Run()
 	if err != nil {
 		return err

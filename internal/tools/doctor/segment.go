@@ -14,19 +14,17 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
-	"kaas/logstore/recovery"
 )
 
 // segmentCheck is what the check has found in one segment.
 type segmentCheck struct {
-	base, next int64 // next is -1 for the active segment
-	name       string
+	partdir.Segment
 	// source is the .damaged file whose batches replace this placeholder, or "".
 	source    string
-	swapping  bool // a compaction is renaming its files
 	sizeBytes int64
 	end       int64
 	holes     []*hole
@@ -68,7 +66,7 @@ func (r *segmentReader) ReadAt(p []byte, at int64) (int, error) {
 
 // open opens the bytes of a segment and sets their size.
 func (c *partitionCheck) open(g *segmentCheck) (*segmentReader, error) {
-	name := g.name
+	name := g.File
 	if g.source != "" {
 		name = g.source
 	}
@@ -78,19 +76,20 @@ func (c *partitionCheck) open(g *segmentCheck) (*segmentReader, error) {
 	}
 	_ = unix.Fadvise(f.FD(), 0, 0, unix.FADV_SEQUENTIAL) // only advice
 	r := &segmentReader{run: c.run, file: f}
-	if g.sizeBytes, err = f.Size(); err == nil && g.name == c.file(g.base, layout.LogSuffix) && g.source == "" && c.has(g.base, layout.LengthSuffix) {
-		var l recovery.Length
-		l, err = recovery.ReadLength(c.fs, c.path, g.base, g.next)
-		g.sizeBytes, c.linkedBelow = min(g.sizeBytes, l.SizeBytes), max(c.linkedBelow, l.EndOffset)
+	if g.sizeBytes, err = f.Size(); err != nil || g.source != "" {
 		return r, closeOnError(f, err)
+	}
+	if g.Limited || g.LengthErr != nil {
+		g.sizeBytes = g.Limit(g.sizeBytes)
+		return r, closeOnError(f, g.LengthErr)
 	}
 	for _, run := range c.journaled {
 		// A segment with sums was synced, and compaction may have replaced it since the journal was read.
-		if run.BaseOffset == g.base && run.Position <= g.sizeBytes && g.source == "" && !c.has(g.base, layout.SumsSuffix) {
+		if run.BaseOffset == g.Base && run.Position <= g.sizeBytes && !c.plan.HasSums(g.Base) {
 			r.runs, g.sizeBytes = append(r.runs, run), max(g.sizeBytes, run.Position+int64(len(run.Bytes)))
 		}
 	}
-	return r, closeOnError(f, err)
+	return r, nil
 }
 
 func closeOnError(f vfs.File, err error) error {
@@ -101,7 +100,7 @@ func closeOnError(f vfs.File, err error) error {
 }
 
 func (g *segmentCheck) bytes(r io.ReaderAt) logscan.Segment {
-	return logscan.Segment{File: r, SizeBytes: g.sizeBytes, BaseOffset: g.base, NextOffset: g.next}
+	return logscan.Segment{File: r, SizeBytes: g.sizeBytes, BaseOffset: g.Base, NextOffset: g.Next}
 }
 
 func (c *partitionCheck) checkSegment(g *segmentCheck) error {
@@ -136,7 +135,7 @@ func (c *partitionCheck) checkSegment(g *segmentCheck) error {
 		g.end = max(g.end, g.holes[n-1].to)
 	}
 	if g.findings > limits.DoctorFindingsPerFile {
-		c.add(Fault, kindBatch, g.name, remedyRecords, "%d more damaged places", g.findings-limits.DoctorFindingsPerFile)
+		c.add(Fault, kindBatch, g.File, remedyRecords, "%d more damaged places", g.findings-limits.DoctorFindingsPerFile)
 	}
 	if gap := c.checkEnd(g); gap {
 		g.reindex = true
@@ -149,32 +148,32 @@ func (c *partitionCheck) checkSegment(g *segmentCheck) error {
 
 func (c *partitionCheck) addInSegment(g *segmentCheck, severity, remedy string, position, offset int64, message string) {
 	if g.findings++; g.findings <= limits.DoctorFindingsPerFile && g.source == "" {
-		c.add(severity, kindBatch, g.name, remedy, "%s", message).at(position, offset)
+		c.add(severity, kindBatch, g.File, remedy, "%s", message).at(position, offset)
 	}
 }
 
 // expectedEnd is the offset that a segment must reach.
 func (c *partitionCheck) expectedEnd(g *segmentCheck) int64 {
-	if g.next >= 0 {
-		return g.next
+	if g.Next >= 0 {
+		return g.Next
 	}
-	return c.acknowledged
+	return c.endFloor
 }
 
 func (c *partitionCheck) damaged(g *segmentCheck, d logscan.Damage) {
 	if d.ToOffset < 0 {
 		// A crash leaves zeros or an unfinished write after the acknowledged records.
-		complete := g.next == d.FromOffset && d.Zeros || c.acknowledged <= d.FromOffset && g.next != d.FromOffset
-		if complete && g.source == "" && (d.Zeros || c.known.Stop == nil) {
+		complete := g.Next == d.FromOffset && d.Zeros || c.plan.Acknowledged <= d.FromOffset && g.Next != d.FromOffset
+		if complete && g.source == "" && (d.Zeros || c.stop == nil) {
 			if !d.Zeros && !c.dir.inUse {
 				c.addInSegment(g, Note, "", d.Position, d.FromOffset, fmt.Sprintf("%d bytes of an unfinished write, which the next start removes", d.SizeBytes))
 			}
 			return
 		}
-		d.ToOffset = min(max(c.expectedEnd(g), d.FromOffset), g.base+math.MaxInt32)
+		d.ToOffset = min(max(c.expectedEnd(g), d.FromOffset), g.Base+math.MaxInt32)
 		// Recovery fills the place of a missing segment, with the help of its remaining files.
-		if i := slices.IndexFunc(c.boundaries, func(b int64) bool { return b > d.FromOffset && b < d.ToOffset }); i >= 0 && g.source == "" {
-			d.ToOffset = c.boundaries[i]
+		if i := slices.IndexFunc(c.plan.Orphans, func(b int64) bool { return b > d.FromOffset && b < d.ToOffset }); i >= 0 && g.source == "" {
+			d.ToOffset = c.plan.Orphans[i]
 		}
 	}
 	g.rewrite = true
@@ -192,30 +191,27 @@ func (c *partitionCheck) damaged(g *segmentCheck, d logscan.Damage) {
 // checkEnd reports offsets that are missing after a segment.
 func (c *partitionCheck) checkEnd(g *segmentCheck) (gap bool) {
 	want := c.expectedEnd(g)
-	cleanedByKafka := g.next >= 0 && g.next <= c.known.CleanedTo && (c.known.UsedByKafka || !c.has(g.base, layout.SumsSuffix))
-	if g.end >= want || cleanedByKafka {
+	if g.end >= want || c.plan.MayEndEarly(g.Base, g.Next) {
 		return false
 	}
 	clear(c.txns.open) // recovery decides about them
-	if g.end < c.acknowledged {
-		c.add(Fault, kindGap, g.name, remedyRecords, "the offsets %d to %d are missing after the end of this segment", g.end, want-1).at(g.sizeBytes, g.end)
+	if g.end < c.plan.Acknowledged || g.Next < 0 {
+		c.add(Fault, kindGap, g.File, remedyRecords, "the offsets %d to %d are missing after the end of this segment", g.end, want-1).at(g.sizeBytes, g.end)
 		c.lacks.add(&lack{kind: missingBytes, from: g.end, to: want, segment: g, position: g.sizeBytes})
 	} else if !c.dir.inUse {
-		c.add(Note, kindGap, g.name, "", "a crash has interrupted a roll; nothing shows that the offsets from %d on were acknowledged, so the next start sets them aside", g.end).at(g.sizeBytes, g.end)
+		c.add(Note, kindGap, g.File, "", "a crash has interrupted a roll; nothing shows that the offsets from %d on were acknowledged, so the next start sets them aside", g.end).at(g.sizeBytes, g.end)
 	}
 	return true
 }
 
 func (c *partitionCheck) checkLength(g *segmentCheck) {
-	name := c.file(g.base, layout.LengthSuffix)
-	if !c.has(g.base, layout.LengthSuffix) || g.swapping {
+	name := c.file(g.Base, layout.LengthSuffix)
+	if !g.Limited {
 		return
 	}
-	l, err := recovery.ReadLength(c.fs, c.path, g.base, g.next)
-	content, readErr := vfs.ReadFile(c.fs, name, limits.StoreFileBytes)
-	if err == nil && readErr == nil && !bytes.Equal(content, l.Encode()) {
+	if content, err := vfs.ReadFile(c.fs, name, limits.StoreFileBytes); err == nil && !bytes.Equal(content, g.Length.Encode()) {
 		c.failed(kindCheckpoint, name, remedyRebuild, errors.New("the file does not match its checksum"), func() error {
-			return vfs.WriteFileAtomic(c.keepers[c.dir.root], name, c.path, l.Encode())
+			return vfs.WriteFileAtomic(c.keepers[c.dir.root], name, c.path, g.Length.Encode())
 		})
 	}
 }
@@ -226,25 +222,23 @@ func (c *partitionCheck) checkLength(g *segmentCheck) {
 // A file that begins with an intact batch may hold records that were never acknowledged and that
 // their producer has sent again. In a compacted range, old records could bring deleted keys back.
 func (c *partitionCheck) checkSetAside(g *segmentCheck) error {
-	for from, names := range c.setAside {
-		if from < g.base || g.next >= 0 && from >= g.next {
+	for _, r := range c.plan.SetAside {
+		if r.From < g.Base || g.Next >= 0 && r.From >= g.Next {
 			continue
 		}
-		for _, name := range names {
-			intact := 0
-			if from == g.base && g.next >= 0 && from >= c.known.CleanedTo && g.source == "" {
-				var err error
-				if intact, err = c.countRestorable(g, name); err != nil {
-					return err
-				}
+		intact := 0
+		if r.From == g.Base && g.Next >= 0 && r.From >= c.plan.CleanedTo && g.source == "" {
+			var err error
+			if intact, err = c.countRestorable(g, r.File); err != nil {
+				return err
 			}
-			if intact == 0 {
-				c.add(Note, kindSetAside, name, "", "an earlier recovery has set these bytes aside; they are not served").Offset = from
-				continue
-			}
-			g.source, g.rewrite, g.rebuildAborted = name, true, true
-			c.add(Fault, kindSetAside, name, "Stop the broker and run kaas doctor --repair to put them back.", "intact batches that are not served: %d", intact).Offset = from
 		}
+		if intact == 0 {
+			c.add(Note, kindSetAside, r.File, "", "an earlier recovery has set these bytes aside; they are not served").Offset = r.From
+			continue
+		}
+		g.source, g.rewrite, g.rebuildAborted = r.File, true, true
+		c.add(Fault, kindSetAside, r.File, "Stop the broker and run kaas doctor --repair to put them back.", "intact batches that are not served: %d", intact).Offset = r.From
 	}
 	return nil
 }
@@ -262,7 +256,7 @@ func (c *partitionCheck) countRestorable(g *segmentCheck, name string) (intact i
 	if err != nil || !placeholder {
 		return 0, err
 	}
-	err = c.walk(&segmentCheck{base: g.base, next: g.next, source: name}, func(b logscan.Batch) {
+	err = c.walk(&segmentCheck{Segment: g.Segment, source: name}, func(b logscan.Batch) {
 		damagedFirst = damagedFirst || b.Position == 0 && b.Corrected != ""
 		if damagedFirst {
 			intact++

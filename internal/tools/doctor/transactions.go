@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -37,12 +36,12 @@ type transaction struct {
 
 func (c *partitionCheck) readAborted(g *segmentCheck) {
 	copyName := ""
-	if c.has(g.base, layout.TxnCopySuffix) {
-		copyName = c.file(g.base, layout.TxnCopySuffix)
+	if c.plan.Has(g.Base, layout.TxnCopySuffix) {
+		copyName = c.file(g.Base, layout.TxnCopySuffix)
 	}
-	files := index.ReadAborted(c.fs, c.file(g.base, layout.TxnIndexSuffix), copyName, g.base)
-	if len(files.All) == 0 && g.next >= 0 {
-		files.Expect(index.ReadSums(c.fs, c.file(g.base, layout.SumsSuffix)))
+	files := index.ReadAborted(c.fs, c.file(g.Base, layout.TxnIndexSuffix), copyName, g.Base)
+	if len(files.All) == 0 && g.Next >= 0 {
+		files.Expect(index.ReadSums(c.fs, c.file(g.Base, layout.SumsSuffix)))
 	}
 	t := &c.txns
 	t.aborted, t.doubt, t.wrong = map[int64]index.AbortedTxn{}, files.Doubt(), nil
@@ -55,12 +54,8 @@ func (c *partitionCheck) readAborted(g *segmentCheck) {
 
 // readMarker returns the zero marker for a control batch that is none, such as one that compaction has emptied.
 func (c *partitionCheck) readMarker(b logscan.Batch) (m producer.Marker) {
-	var whole bytes.Buffer
-	if size := int64(b.Header.SizeBytes()); size <= 2*markerBytes {
-		whole.Write(b.Header)
-		if c.walker.Copy(&whole, b.Position+batch.HeaderBytes, b.Position+size) == nil { // the walk returns the error
-			m, _ = producer.ParseMarker(whole.Bytes())
-		}
+	if b.Header.SizeBytes() <= 2*markerBytes {
+		m, _ = producer.ParseMarker(c.walker.Bytes(b))
 	}
 	return m
 }
@@ -88,7 +83,7 @@ func (c *partitionCheck) followTransaction(g *segmentCheck, b logscan.Batch) {
 	switch {
 	case open == nil || !m.IsEndTxn() || indexed && a.FirstOffset <= open.firstOffset:
 	case indexed && open.endBefore(a.FirstOffset, true):
-	case v.LastOffset() < c.known.Point && t.wrong == nil:
+	case v.LastOffset() < c.plan.Point && t.wrong == nil:
 		t.wrong = fmt.Errorf("it lacks the aborted transaction of producer %d with the offsets %d to %d", v.ProducerID(), open.firstOffset, v.LastOffset())
 	}
 }
@@ -140,7 +135,7 @@ func (c *partitionCheck) crossHole(g *segmentCheck, h *hole, mayHoldMarker bool)
 	for _, id := range slices.Sorted(maps.Keys(t.open)) {
 		x := t.open[id]
 		commit, decided := t.decided[id]
-		if earlier := g.source != "" && x.firstOffset < g.base; earlier && !decided {
+		if earlier := g.source != "" && x.firstOffset < g.Base; earlier && !decided {
 			continue // recovery has found that it goes on after the gap
 		} else if !earlier {
 			commit = false
@@ -192,11 +187,11 @@ func (c *partitionCheck) reportAborted(g *segmentCheck) {
 		for offset := range t.aborted {
 			err = cmp.Or(err, fmt.Errorf("it names offset %d, where the log has no abort marker of that producer", offset))
 		}
-	} else if t.doubt != nil || g.swapping {
+	} else if t.doubt != nil || g.Swapping {
 		return // a crash may tear it, and the next start builds it again
 	}
 	if err != nil {
 		g.rebuildAborted = true
-		c.failed(kindTxnIndex, c.file(g.base, layout.TxnIndexSuffix), remedyRebuild, err, nil)
+		c.failed(kindTxnIndex, c.file(g.Base, layout.TxnIndexSuffix), remedyRebuild, err, nil)
 	}
 }

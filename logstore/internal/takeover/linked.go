@@ -11,7 +11,7 @@ import (
 	"sort"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
+	"kaas/internal/base/partdir"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
@@ -23,51 +23,22 @@ import (
 const indexIntervalBytes = 4096
 
 // segment is one .log file of the original.
-type segment struct {
-	base   int64
-	next   int64           // base offset of the next segment, or -1
-	sealed bool            // it had its sums when it was linked
-	length recovery.Length // where its linked part ends; zero: not recorded
-}
+type segment struct{ partdir.Segment }
 
-func (g *segment) name(suffix string) string { return layout.SegmentFile("", g.base, suffix) }
+func (g *segment) name(suffix string) string { return layout.SegmentFile("", g.Base, suffix) }
 
 func (st *staging) file(g *segment, suffix string) string {
 	return filepath.Join(st.path, g.name(suffix))
 }
 
-func (st *staging) findSegments() (err error) {
-	for name := range st.names {
-		if base, suffix, ok := layout.ParseSegmentFile(name); ok && suffix == layout.LogSuffix {
-			st.segments = append(st.segments, &segment{base: base, next: -1})
-		}
-	}
-	slices.SortFunc(st.segments, func(a, b *segment) int { return cmp.Compare(a.base, b.base) })
-	for i, g := range st.segments {
-		if i+1 < len(st.segments) {
-			g.next = st.segments[i+1].base
-		}
-		g.sealed = st.names[g.name(layout.SumsSuffix)]
-		if st.names[g.name(layout.LengthSuffix)] {
-			if g.length, err = recovery.ReadLength(st.fs, st.path, g.base, g.next); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // withLog calls use with a scanner over the headers of a segment, up to its length if it has one.
 func (st *staging) withLog(g *segment, use func(sc *logfile.Scanner) error) error {
-	f, err := st.fs.OpenFile(st.file(g, layout.LogSuffix), vfs.ReadOnly)
+	sc, err := partdir.OpenScanner(st.fs, g.File)
 	if err != nil {
 		return err
 	}
-	size, err := f.Size()
-	if err == nil {
-		err = use(&logfile.Scanner{File: f, Size: min(size, cmp.Or(g.length.SizeBytes, size)), HeadersOnly: true})
-	}
-	return errors.Join(err, f.Close())
+	sc.Size = g.Limit(sc.Size)
+	return errors.Join(use(&sc), sc.File.Close())
 }
 
 // piece is the part of a segment from a position on, where the offset base begins.
@@ -81,17 +52,17 @@ type piece struct {
 func (st *staging) split(synced int64) (linked []*segment, tail []piece, err error) {
 	end := int64(0)
 	for _, g := range st.segments {
-		if g.base >= synced || len(tail) > 0 {
-			tail = append(tail, piece{g, 0, g.base})
+		if g.Base >= synced || len(tail) > 0 {
+			tail = append(tail, piece{g, 0, g.Base})
 			continue
 		}
-		whole := g.next >= 0 && g.next <= synced
-		final := whole && (g.sealed || g.length.SizeBytes > 0) && st.names[g.name(layout.IndexSuffix)] && st.names[g.name(layout.TimeIndexSuffix)]
-		length := g.length
+		whole := g.Next >= 0 && g.Next <= synced
+		final := whole && (st.plan.HasSums(g.Base) || g.Limited) && st.names[g.name(layout.IndexSuffix)] && st.names[g.name(layout.TimeIndexSuffix)]
+		length := g.Length
 		if !final {
 			limit := synced
 			if whole {
-				limit = g.next
+				limit = g.Next
 			}
 			if length, err = st.seal(g, limit); err != nil {
 				return nil, nil, fmt.Errorf("%s: %w", g.name(layout.LogSuffix), err)
@@ -101,7 +72,7 @@ func (st *staging) split(synced int64) (linked []*segment, tail []piece, err err
 			tail = append(tail, piece{g, length.SizeBytes, length.EndOffset})
 		}
 		if final || length.SizeBytes > 0 {
-			linked = append(linked, g)
+			linked = append(linked, &segment{partdir.Segment{File: g.File, Base: g.Base, Limited: length.SizeBytes > 0, Length: length}})
 			if err := st.countLinked(g, length); err != nil {
 				return nil, nil, err
 			}
@@ -110,8 +81,8 @@ func (st *staging) split(synced int64) (linked []*segment, tail []piece, err err
 	if len(tail) > 0 {
 		end = tail[0].base
 	}
-	st.handover.Point, st.handover.LinkedBelow, st.handover.Stop = end, end, nil
-	for _, at := range st.snapshots() {
+	st.handover.Point, st.handover.LinkedBelow = end, end
+	for _, at := range st.plan.Snapshots {
 		if at > end { // recovery has to replay the tail, to rebuild its transaction indexes
 			err = errors.Join(err, st.unlink(layout.SegmentFile("", at, layout.SnapshotSuffix)))
 		}
@@ -119,7 +90,7 @@ func (st *staging) split(synced int64) (linked []*segment, tail []piece, err err
 	return linked, tail, err
 }
 
-func (st *staging) countLinked(g *segment, length recovery.Length) error {
+func (st *staging) countLinked(g *segment, length partdir.Length) error {
 	if length.SizeBytes > 0 {
 		st.result.LinkedBytes += length.SizeBytes
 		return nil
@@ -131,9 +102,9 @@ func (st *staging) countLinked(g *segment, length recovery.Length) error {
 
 // seal finds where the batches below an offset end in a segment that its owner has not finished. It
 // records that length, and replaces the links to the indexes, which the owner writes in place.
-func (st *staging) seal(g *segment, limit int64) (length recovery.Length, err error) {
+func (st *staging) seal(g *segment, limit int64) (length partdir.Length, err error) {
 	var b index.Builder
-	length.EndOffset = g.base
+	length.EndOffset = g.Base
 	err = st.withLog(g, func(sc *logfile.Scanner) error {
 		b = st.resumeIndex(g, sc, limit)
 		for length.EndOffset < limit {
@@ -148,7 +119,7 @@ func (st *staging) seal(g *segment, limit int64) (length recovery.Length, err er
 				return cmp.Or(err, st.ctx.Err())
 			}
 			b.Add(v, at)
-			length = recovery.Length{SizeBytes: sc.At, EndOffset: v.LastOffset() + 1}
+			length = partdir.Length{SizeBytes: sc.At, EndOffset: v.LastOffset() + 1}
 		}
 		return nil
 	})
@@ -171,7 +142,7 @@ func (st *staging) seal(g *segment, limit int64) (length recovery.Length, err er
 // resumeIndex takes over the owner's index entries below limit and moves the scanner to the last of them.
 // Indexes that cannot be used cost a walk from the start of the segment.
 func (st *staging) resumeIndex(g *segment, sc *logfile.Scanner, limit int64) index.Builder {
-	b := index.NewBuilder(g.base, indexIntervalBytes)
+	b := index.NewBuilder(g.Base, indexIntervalBytes)
 	if !st.names[g.name(layout.IndexSuffix)] || !st.names[g.name(layout.TimeIndexSuffix)] {
 		return b
 	}
@@ -180,11 +151,11 @@ func (st *staging) resumeIndex(g *segment, sc *logfile.Scanner, limit int64) ind
 		// The time index is written second and may lag, but it is complete up to its own last entry.
 		complete := st.indexed
 		if last := index.Decode(nil, times[max(len(times)-index.TimeEntryBytes, 0):]).Times.View(); len(last) > 0 {
-			complete = max(complete, g.base+int64(last[0].RelativeOffset)+1)
+			complete = max(complete, g.Base+int64(last[0].RelativeOffset)+1)
 		}
 		at, offset := b.Resume(offsets, times, min(complete, limit))
 		if at > 0 {
-			err = logfile.NamesBatch(sc.File, g.base, sc.Size, at, offset)
+			err = logfile.NamesBatch(sc.File, g.Base, sc.Size, at, offset)
 		}
 		if err == nil {
 			sc.At = at
@@ -192,21 +163,21 @@ func (st *staging) resumeIndex(g *segment, sc *logfile.Scanner, limit int64) ind
 		}
 	}
 	st.logger.Warn("index rebuilt", "file", st.file(g, layout.IndexSuffix), "reason", err)
-	return index.NewBuilder(g.base, indexIntervalBytes)
+	return index.NewBuilder(g.Base, indexIntervalBytes)
 }
 
 // sealAborted writes the transaction index of the linked part. Recovery adds the entries behind the
 // newest snapshot, which the owner may not have synced.
-func (st *staging) sealAborted(g *segment, length recovery.Length) (err error) {
+func (st *staging) sealAborted(g *segment, length partdir.Length) (err error) {
 	name, copyName := g.name(layout.TxnIndexSuffix), g.name(layout.TxnCopySuffix)
 	if !st.names[name] && !st.names[copyName] {
 		return nil
 	}
-	files := index.ReadAborted(st.fs, filepath.Join(st.path, name), filepath.Join(st.path, copyName), g.base)
+	files := index.ReadAborted(st.fs, filepath.Join(st.path, name), filepath.Join(st.path, copyName), g.Base)
 	aborted := slices.DeleteFunc(files.All, func(a index.AbortedTxn) bool { return a.LastOffset >= length.EndOffset })
 	if doubt := files.Doubt(); doubt != nil {
 		st.logger.Warn("transaction index rebuilt from the log", "file", filepath.Join(st.path, name), "reason", doubt)
-		if aborted, err = recovery.AbortedBefore(st.fs, st.path, g.base, length.SizeBytes, length.EndOffset); err != nil {
+		if aborted, err = recovery.AbortedBefore(st.fs, st.path, g.Base, length.SizeBytes, length.EndOffset); err != nil {
 			return err
 		}
 	}
@@ -264,11 +235,6 @@ func epochAt(sc *logfile.Scanner, position int64) (int32, error) {
 
 // assignEpochs finds the new epochs of a segment by binary searches over its index.
 func (st *staging) assignEpochs(g *segment, sc *logfile.Scanner, epochs *checkpoint.Epochs) error {
-	if l, err := recovery.ReadLength(st.fs, st.path, g.base, g.next); err == nil {
-		sc.Size = min(sc.Size, l.SizeBytes)
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
 	offsets, err := index.ReadFile(st.fs, st.file(g, layout.IndexSuffix), index.OffsetEntryBytes)
 	if err != nil {
 		return err

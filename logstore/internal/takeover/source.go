@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -168,10 +169,7 @@ func (s *Source) find(v *view, successor []vfs.Entry, r *Request) (original, err
 	}
 	if name := layout.PartitionDir(r.Key.Topic, r.Key.Partition); has(v.logDir, name) {
 		o, id, err := s.identify(name)
-		if listed := s.state.Listed[r.Key].TopicID; id == [16]byte{} || checkpoint.Misspelt(id, listed) {
-			id = listed
-		}
-		if o.inPlace = true; err != nil || id == r.TopicID {
+		if o.inPlace = true; err != nil || partdir.Identify(id, s.state.Listed[r.Key].TopicID) == r.TopicID {
 			return o, err
 		}
 	}

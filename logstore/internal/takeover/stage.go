@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -65,9 +66,9 @@ type staging struct {
 	ctx      context.Context
 	path     string
 	names    map[string]bool // the files in path that are still links
+	plan     *partdir.Plan   // of the links
 	segments []*segment
-	journals []journal.Partition
-	handover recovery.Handover
+	handover partdir.Handover
 	indexed  int64 // the index files have all entries below this offset
 	result   Result
 }
@@ -106,16 +107,13 @@ const (
 )
 
 func kindOf(e vfs.Entry) int {
-	_, suffix, ofSegment := layout.ParseSegmentFile(e.Name)
-	switch plain := strings.TrimSuffix(suffix, layout.SwapSuffix); {
-	case e.Dir:
-		return notLinked
-	case ofSegment && suffix == layout.SumsSuffix:
-		return sumsFile
-	case ofSegment && (slices.Contains(layout.SegmentSuffixes, plain) || suffix == layout.LengthSuffix):
+	switch kind, _, suffix := partdir.KindOf(e); kind {
+	case partdir.SegmentFile, partdir.SwapFile:
+		if suffix == layout.SumsSuffix {
+			return sumsFile
+		}
 		return segmentFile
-	case layout.IsSetAside(e.Name), ofSegment && suffix == layout.SnapshotSuffix, slices.Contains(journal.Names[:], e.Name),
-		e.Name == checkpoint.MetadataName, e.Name == checkpoint.EpochsName, e.Name == layout.LogStartName, e.Name == layout.HandoverName:
+	case partdir.Snapshot, partdir.Damaged, partdir.StraySwap, partdir.Journal, partdir.Metadata:
 		return wholeLogFile
 	}
 	return notLinked
@@ -171,30 +169,45 @@ func (st *staging) link(o original) error {
 			return fmt.Errorf("%s: %w", o.path, errChanged)
 		}
 	}
-	if slices.ContainsFunc(after, func(e vfs.Entry) bool { return strings.HasSuffix(e.Name, layout.SwapSuffix) }) {
-		return st.finishSwaps()
-	}
 	return nil
 }
 
-func (st *staging) finishSwaps() error {
-	if err := recovery.FinishSwaps(st.fs, st.logger, st.path); err != nil {
+// inspect makes the plan of the links, after it has finished the compactions among them.
+func (st *staging) inspect(o original) (err error) {
+	t := recovery.Task{CleanedTo: -1}
+	if o.inPlace {
+		st.state.Tell(st.Key, &t)
+		t.Journal = st.state.Journal // its missing blocks matter also if it has no entry of this partition
+	}
+	entries := slices.DeleteFunc(slices.Clone(o.entries), func(e vfs.Entry) bool { return !st.names[e.Name] })
+	if slices.ContainsFunc(entries, func(e vfs.Entry) bool { return strings.HasSuffix(e.Name, layout.SwapSuffix) }) {
+		if err := recovery.FinishSwaps(st.fs, st.logger, st.path); err != nil {
+			return err
+		}
+		if entries, err = st.fs.List(st.path); err != nil {
+			return err
+		}
+		clear(st.names)
+		for _, e := range entries {
+			st.names[e.Name] = true
+		}
+	}
+	if st.plan, err = partdir.Inspect(st.fs, st.path, entries, t.Known(st.Key, st.TopicID)); err != nil {
 		return err
 	}
-	entries, err := st.fs.List(st.path)
-	clear(st.names)
-	for _, e := range entries {
-		st.names[e.Name] = true
+	for _, g := range st.plan.Segments {
+		st.segments = append(st.segments, &segment{g})
 	}
-	return err
+	// The plan has the kept journal in memory.
+	return errors.Join(st.plan.Usable(st.logger), st.unlink(journal.Names[0]), st.unlink(journal.Names[1]))
 }
 
 // build turns the links into a log whose linked part is final.
 func (st *staging) build(o original) error {
-	if err := st.findSegments(); err != nil {
+	if err := st.inspect(o); err != nil {
 		return err
 	}
-	synced, err := st.gatherEvidence(o)
+	synced, err := st.gatherEvidence()
 	if err != nil {
 		return err
 	}
@@ -219,75 +232,33 @@ func (st *staging) build(o original) error {
 
 // gatherEvidence fills in the handover and returns the highest offset below which the files are known to
 // be synced. Only such bytes may be linked: others may not be on the disk, and their owner may cut them.
-func (st *staging) gatherEvidence(o original) (synced int64, err error) {
-	h := &st.handover
-	if h.CleanedTo = -1; st.names[layout.HandoverName] {
-		if *h, err = recovery.ReadHandover(st.fs, st.path); errors.Is(err, checkpoint.ErrDamaged) {
-			st.logger.Warn("checkpoint ignored", "file", filepath.Join(o.path, layout.HandoverName), "reason", err)
-		} else if err != nil {
-			return 0, err
-		}
-	}
-	if id := st.state.Listed[st.Key].TopicID; o.inPlace && (id == st.TopicID || id == [16]byte{}) {
-		t := recovery.Task{CleanedTo: -1}
-		st.state.Tell(st.Key, &t)
-		h.Point, h.LogStart = max(h.Point, t.Point), max(h.LogStart, t.LogStart, t.ListedStart)
-		h.CleanedTo, h.Acknowledged = max(h.CleanedTo, t.CleanedTo), max(h.Acknowledged, t.Acknowledged)
-	}
-	if err := st.findJournals(o); err != nil {
-		return 0, err
-	}
-	st.indexed, synced = h.Point, h.Point
-	journaled := false
-	for _, j := range st.journals {
-		h.Acknowledged = max(h.Acknowledged, j.EndOffset())
-	}
-	if len(st.journals) > 0 {
+func (st *staging) gatherEvidence() (synced int64, err error) {
+	p, journaled := st.plan, false
+	st.indexed, synced = p.Point, p.Point
+	if len(p.Journals) > 0 {
 		var offset int64
-		if offset, journaled, err = st.journals[0].Synced(); err != nil {
+		if offset, journaled, err = p.Journals[0].Synced(); err != nil {
 			return 0, err
 		}
 		synced = max(synced, offset)
 	}
-	for _, at := range st.snapshots() {
-		h.Acknowledged = max(h.Acknowledged, at)
+	for _, at := range p.Snapshots {
 		// A standalone store writes the snapshot of a roll when the records are in the journal only.
-		if ofRoll := slices.ContainsFunc(st.segments, func(g *segment) bool { return g.base == at }); !ofRoll {
+		if ofRoll := slices.ContainsFunc(st.segments, func(g *segment) bool { return g.Base == at }); !ofRoll {
 			st.indexed, synced = max(st.indexed, at), max(synced, at)
 		} else if !journaled {
 			synced = max(synced, at)
 		}
 	}
 	for _, g := range st.segments {
-		synced = max(synced, g.length.EndOffset)
+		synced = max(synced, g.Length.EndOffset)
 	}
-	h.Acknowledged = max(h.Acknowledged, synced)
+	st.handover = partdir.Handover{LogStart: p.LogStart, CleanedTo: p.CleanedTo, Acknowledged: max(p.Acknowledged, synced)}
+	// The copy's active segment may take the name of a missing last one, whose index then shows nothing to recovery.
+	if n := len(p.Segments); n > 0 && slices.ContainsFunc(p.Orphans, func(base int64) bool { return base > p.Segments[n-1].Base }) {
+		st.handover.Acknowledged = max(st.handover.Acknowledged, p.EndFloor())
+	}
 	return synced, nil
-}
-
-// findJournals collects the partition's entries, oldest first. A directory that could not be recovered
-// has a journal of its own.
-func (st *staging) findJournals(o original) error {
-	kept, err := journal.ReadSealed(st.fs, st.path, o.entries)
-	if err != nil {
-		return err
-	}
-	if kept != nil {
-		st.journals = append(st.journals, kept.Of(st.Key.Topic, st.Key.Partition, st.TopicID))
-	}
-	if st.state.Journal != nil && o.inPlace {
-		st.journals = append(st.journals, st.state.Journal.Of(st.Key.Topic, st.Key.Partition, st.TopicID))
-	}
-	return errors.Join(st.unlink(journal.Names[0]), st.unlink(journal.Names[1]))
-}
-
-func (st *staging) snapshots() (offsets []int64) {
-	for name := range st.names {
-		if at, suffix, ok := layout.ParseSegmentFile(name); ok && suffix == layout.SnapshotSuffix {
-			offsets = append(offsets, at)
-		}
-	}
-	return offsets
 }
 
 func (st *staging) writeMetadata() error {

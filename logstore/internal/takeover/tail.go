@@ -18,7 +18,7 @@ import (
 // the linked file would not do: on NFS it commits nothing that another client has written.
 func (st *staging) copyTail(tail []piece) error {
 	var runs []journal.Run
-	for _, j := range st.journals {
+	for _, j := range st.plan.Journals {
 		more, err := j.Runs(st.handover.Point)
 		if err != nil {
 			return err
@@ -98,7 +98,7 @@ func (c *tailCopy) copy(sc *logfile.Scanner, runs []journal.Run) error {
 		if valid == at && !first {
 			break
 		}
-		if c.source.sealed && c.end == c.source.next {
+		if c.plan.HasSums(c.source.Base) && c.end == c.source.Next {
 			return nil // the journal's positions may be those of a file that compaction has replaced
 		}
 		rest, err := c.copyRest(sc.File, valid, sc.Size)
@@ -111,7 +111,7 @@ func (c *tailCopy) copy(sc *logfile.Scanner, runs []journal.Run) error {
 	}
 	for _, r := range runs {
 		skip := max(c.position-r.Position, 0)
-		if r.BaseOffset != c.source.base || skip >= int64(len(r.Bytes)) {
+		if r.BaseOffset != c.source.Base || skip >= int64(len(r.Bytes)) {
 			continue
 		}
 		if _, err := c.WriteAt(r.Bytes[skip:], r.Position+skip); err != nil {

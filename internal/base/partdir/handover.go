@@ -1,9 +1,8 @@
-package recovery
+package partdir
 
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -11,9 +10,7 @@ import (
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/index"
 	"kaas/logstore/layout"
-	"kaas/logstore/logfile"
 )
 
 // Handover is the file layout.HandoverName: what the checkpoints of the previous log directory said
@@ -71,17 +68,11 @@ func ReadLength(fsys vfs.FS, dir string, base, next int64) (Length, error) {
 	if !errors.Is(err, checkpoint.ErrDamaged) || next < 0 {
 		return Length{}, err
 	}
-	f, openErr := fsys.OpenFile(layout.SegmentFile(dir, base, layout.LogSuffix), vfs.ReadOnly)
+	sc, openErr := OpenScanner(fsys, layout.SegmentFile(dir, base, layout.LogSuffix))
 	if openErr != nil {
 		return Length{}, errors.Join(err, openErr)
 	}
-	defer func() { _ = f.Close() }() // only read from
-	size, sizeErr := f.Size()
-	if sizeErr != nil {
-		return Length{}, errors.Join(err, sizeErr)
-	}
-	sc := logfile.Scanner{File: f, Size: size, HeadersOnly: true}
-	defer sc.Close()
+	defer func() { _ = sc.File.Close() }() // only read from
 	for {
 		v, _, walkErr := sc.Next()
 		if v == nil || v.LastOffset() >= next {
@@ -117,58 +108,4 @@ func readNumbers(fsys vfs.FS, name string, atLeast int) ([]int64, error) {
 		return nil, fmt.Errorf("%w: %s does not match its checksum, or has another version than %d", checkpoint.ErrDamaged, name, numbersVersion)
 	}
 	return numbers, nil
-}
-
-// loadHandover adds what the partition has brought along to what the log directory knows.
-func (t *Task) loadHandover() error {
-	if !t.hasHandover {
-		return nil
-	}
-	h, err := ReadHandover(t.FS, t.Dir)
-	if errors.Is(err, checkpoint.ErrDamaged) {
-		t.Logger.Warn("checkpoint ignored", "file", filepath.Join(t.Dir, layout.HandoverName), "reason", err)
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	t.Point, t.LogStart, t.CleanedTo = max(t.Point, h.Point), max(t.LogStart, h.LogStart), max(t.CleanedTo, h.CleanedTo)
-	t.Acknowledged, t.linkedBelow = max(t.Acknowledged, h.Acknowledged), h.LinkedBelow
-	if e := h.Stop; e != nil && t.Arriving {
-		t.Stop = &StopMark{EndOffset: e[0], ActiveBase: e[1], ActiveSize: e[2], ProducersKnown: e[3] != 0, Epoch: &e[8]}
-		if e[4] >= 0 {
-			t.Stop.Sums = &index.Sums{Offsets: index.Sum{Bytes: e[4], CRC: uint32(e[5])}, Times: index.Sum{Bytes: e[6], CRC: uint32(e[7])}}
-		}
-	}
-	return nil
-}
-
-// readLengths returns the recorded lengths of the segments with these base offsets, and moves
-// linkedBelow behind them.
-func (t *Task) readLengths(bases []int64) (map[int64]int64, error) {
-	lengths := map[int64]int64{}
-	for i, base := range bases {
-		if !t.files[base][layout.LengthSuffix] {
-			continue
-		}
-		next := int64(-1)
-		if i+1 < len(bases) {
-			next = bases[i+1]
-		}
-		l, err := ReadLength(t.FS, t.Dir, base, next)
-		if err != nil {
-			return nil, err
-		}
-		lengths[base], t.linkedBelow = l.SizeBytes, max(t.linkedBelow, l.EndOffset)
-	}
-	return lengths, nil
-}
-
-// RemoveLength removes the length of a segment whose .log has lost its name. In the other order a crash
-// would add a deposed leader's bytes to the log.
-func RemoveLength(fsys vfs.FS, dir string, base int64) error {
-	if err := fsys.Remove(layout.SegmentFile(dir, base, layout.LengthSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package recovery
+package partdir
 
 import (
 	"errors"
@@ -14,7 +14,7 @@ import (
 	"kaas/logstore/logfile"
 )
 
-// This file decides what a <base>.log.swap is. Recovery, takeover, doctor and backup share the verdict.
+// This file decides what a <base>.log.swap is.
 //
 // Batches alone cannot tell a compacted segment from a stray copy, because compaction may drop any of
 // them. But the cleaners of kaas and Kafka write a time index with the file, and it has a temporary
@@ -29,6 +29,7 @@ type Swap struct {
 	// It replaces the segments that begin in [Base, End), unless Stray says why not.
 	Base, End int64
 	Stray     error
+	Old       []int64 // the base offsets of those that are still there
 }
 
 // Replaces reports whether the file takes the place of the segment with a base offset.
@@ -36,10 +37,10 @@ func (s Swap) Replaces(base int64) bool {
 	return s.Stray == nil && (base == s.Base || base > s.Base && base < s.End)
 }
 
-// JudgeSwaps returns the verdicts on the swap files among the entries of a partition's directory. It changes nothing.
-func JudgeSwaps(fsys vfs.FS, dir string, entries []vfs.Entry) (swaps []Swap, err error) {
-	logs, covered := basesWith(entries, layout.LogSuffix), int64(0)
-	for _, base := range basesWith(entries, layout.LogSuffix+layout.SwapSuffix) {
+// judgeSwaps returns the verdicts on the swap files with these base offsets.
+func judgeSwaps(fsys vfs.FS, dir string, bases, logs []int64) (swaps []Swap, err error) {
+	covered := int64(0)
+	for _, base := range bases {
 		s := Swap{File: layout.SegmentFile(dir, base, layout.LogSuffix+layout.SwapSuffix), Base: base}
 		if base < covered {
 			s.Stray = stray("it begins inside another swap file")
@@ -48,19 +49,10 @@ func JudgeSwaps(fsys vfs.FS, dir string, entries []vfs.Entry) (swaps []Swap, err
 		} else if err != nil {
 			return nil, err
 		}
+		s.Old = slices.DeleteFunc(slices.Clone(logs), func(old int64) bool { return !s.Replaces(old) })
 		swaps, covered = append(swaps, s), max(covered, s.End)
 	}
 	return swaps, nil
-}
-
-func basesWith(entries []vfs.Entry, suffix string) (bases []int64) {
-	for _, e := range entries {
-		if base, has, _ := layout.ParseSegmentFile(e.Name); has == suffix && !e.Dir {
-			bases = append(bases, base)
-		}
-	}
-	slices.Sort(bases)
-	return bases
 }
 
 func stray(format string, args ...any) error {
@@ -116,7 +108,7 @@ func (c *logCursor) seek(offset, limit int64) (err error) {
 			return nil
 		}
 		if c.scanner.File == nil {
-			if c.scanner, err = openScanner(c.fs, layout.SegmentFile(c.dir, c.bases[0], layout.LogSuffix)); err != nil {
+			if c.scanner, err = OpenScanner(c.fs, layout.SegmentFile(c.dir, c.bases[0], layout.LogSuffix)); err != nil {
 				return err
 			}
 		}
@@ -139,7 +131,8 @@ func (c *logCursor) close() {
 	c.scanner = logfile.Scanner{}
 }
 
-func openScanner(fsys vfs.FS, name string) (logfile.Scanner, error) {
+// OpenScanner opens a log for a walk over its headers. The caller closes its File.
+func OpenScanner(fsys vfs.FS, name string) (logfile.Scanner, error) {
 	f, err := fsys.OpenFile(name, vfs.ReadOnly)
 	if err != nil {
 		return logfile.Scanner{}, err
@@ -196,7 +189,7 @@ func (j *judge) readTimeIndex() error {
 // compare reads the file beside the segments that it would replace.
 func (j *judge) compare() error {
 	name := layout.SegmentFile(j.dir, j.base, layout.LogSuffix+layout.SwapSuffix)
-	sc, err := openScanner(j.fs, name)
+	sc, err := OpenScanner(j.fs, name)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,115 @@
+package partdir
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"kaas/internal/base/vfs"
+	"kaas/logstore/checkpoint"
+	"kaas/logstore/index"
+	"kaas/logstore/layout"
+)
+
+// This file decides which offsets a log must have.
+
+// Identify returns the topic id of a directory from the id in its partition.metadata and the one that
+// its log directory lists. Either is zero if it is missing or damaged.
+func Identify(found, listed [16]byte) [16]byte {
+	if found == [16]byte{} || checkpoint.Misspelt(found, listed) {
+		return listed
+	}
+	return found
+}
+
+// Describes reports whether checkpoints that are listed with one topic id apply to a log with another.
+// The log start of another log would delete this one's records.
+func Describes(listed, id [16]byte) bool { return listed == [16]byte{} || listed == id }
+
+// noteEvidence raises Acknowledged to what the files prove. A producer snapshot and the sums of a
+// sealed segment are written only after the records before them were committed.
+func (p *Plan) noteEvidence() {
+	p.Acknowledged = max(p.Acknowledged, p.Point, p.StartNoted)
+	if n := len(p.Snapshots); n > 0 {
+		p.Acknowledged = max(p.Acknowledged, p.Snapshots[n-1])
+	}
+	for _, g := range p.Segments {
+		if p.HasSums(g.Base) {
+			p.Acknowledged = max(p.Acknowledged, g.Next)
+		}
+	}
+	for _, j := range p.Journals {
+		p.Acknowledged = max(p.Acknowledged, j.EndOffset())
+	}
+}
+
+// EndFloor is the lowest log end that uses no offset twice: above what was acknowledged, what was set
+// aside, and what the index of a missing segment names.
+func (p *Plan) EndFloor() int64 {
+	floor := p.Acknowledged
+	for _, r := range p.SetAside {
+		floor = max(floor, r.To)
+	}
+	for _, base := range p.Orphans {
+		floor = max(floor, base)
+		if relative, _, ok := p.LastIndexEntry(base); ok {
+			floor = max(floor, base+relative+1)
+		}
+	}
+	return floor
+}
+
+// Start is the log start offset of a log whose segments span [first, end). A recorded start beyond
+// the end cannot be this log's, and deletes nothing.
+func (p *Plan) Start(first, end int64) int64 {
+	if p.LogStart > end {
+		return first
+	}
+	return max(p.LogStart, first)
+}
+
+// Deleted reports whether the segment that ends at next lies below the log start. It was being
+// deleted, so damage in it and a gap after it cost nothing.
+func (p *Plan) Deleted(next int64) bool { return next >= 0 && next <= p.LogStart }
+
+// MissingFrom returns the first of the offsets that are missing before the segment at first, or first.
+// Retention records the new log start before it touches a file, and takes a segment's indexes before its log.
+func (p *Plan) MissingFrom(first int64) int64 {
+	start := max(p.LogStart, p.ListedStart)
+	if p.StartKnown && p.LastDeleted < 0 {
+		return min(first, start)
+	}
+	for _, base := range p.Orphans {
+		if base > p.LastDeleted {
+			return min(first, max(start, base))
+		}
+	}
+	return first
+}
+
+// MayEndEarly reports whether nothing is lost if the segment at base ends before the one at next begins.
+// Apache Kafka's cleaner leaves such gaps. Ours keeps the last batch of every segment that it writes.
+func (p *Plan) MayEndEarly(base, next int64) bool {
+	return p.Deleted(next) || next >= 0 && next <= p.CleanedTo && (p.UsedByKafka || !p.HasSums(base)) &&
+		!slices.ContainsFunc(p.Orphans, func(orphan int64) bool { return orphan > base && orphan < next }) &&
+		!slices.ContainsFunc(p.SetAside, func(r Range) bool { return r.From >= base && r.From < next })
+}
+
+// LastIndexEntry reads the last entry of an offset index. It is a hint, so any failure is "none".
+func (p *Plan) LastIndexEntry(base int64) (relativeOffset, position int64, ok bool) {
+	f, err := p.fs.OpenFile(layout.SegmentFile(p.Dir, base, layout.IndexSuffix), vfs.ReadOnly)
+	if err != nil {
+		return 0, 0, false
+	}
+	defer func() { _ = f.Close() }() // only read from
+	size, err := f.Size()
+	if err != nil || size == 0 || size%index.OffsetEntryBytes != 0 {
+		return 0, 0, false
+	}
+	var entry [index.OffsetEntryBytes]byte
+	if _, err := f.ReadAt(entry[:], size-index.OffsetEntryBytes); err != nil {
+		return 0, 0, false
+	}
+	relativeOffset, position = int64(binary.BigEndian.Uint32(entry[:])), int64(binary.BigEndian.Uint32(entry[4:]))
+	return relativeOffset, position, position > 0 && relativeOffset <= math.MaxInt32
+}
