@@ -55,8 +55,8 @@ type writtenEvent struct {
 // not wait behind a thousand topics that became Ready. A failed write is not repeated, since the
 // status has the same information.
 //
-// client-go's recorder is not used for its size: it links core/v1 and the OpenAPI models, 46 packages
-// that every broker would carry and initialize.
+// client-go's recorder links core/v1 and the OpenAPI models. They add 4 MB, which takes the binary
+// past its limit of 40 MB.
 type eventWriter struct {
 	client   dynamic.NamespaceableResourceInterface
 	identity string
