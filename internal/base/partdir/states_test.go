@@ -38,6 +38,20 @@ func TestStates(t *testing.T) {
 	}
 }
 
+// A partition that was set aside keeps its journal, which has the only copy of some records.
+func TestRepairAppliesTheJournalOfAStrayPartition(t *testing.T) {
+	t.Parallel()
+	states := readStates(t)
+	b := states[slices.IndexFunc(states, func(s *state) bool { return s.name == "kept journal ahead of the log" })].build(t)
+	b.step("file", []string{"3.log", "3", "4!", "5"})
+	aside := filepath.Join(b.root, layout.AsideDir("t", 0, topicID, layout.StrayDirSuffix))
+	testutil.Must(t, os.Rename(b.path(""), aside))
+	_, err := doctor.Repair(t.Context(), doctor.Options{Dirs: []string{b.root}})
+	testutil.Must(t, err)
+	testutil.Must(t, os.Rename(aside, b.path("")))
+	expectSettled(t, b.root, "0 1 2 3 5 6 7 8 9 to 10")
+}
+
 func expect(t *testing.T, what, got, want string) {
 	if t.Helper(); got != want {
 		t.Errorf("%s: got %q, want %q", what, got, want)
