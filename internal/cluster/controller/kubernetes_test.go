@@ -70,7 +70,7 @@ func (s *simulation) startNodes(count int, overrides ...string) (nodes []*node) 
 		cfg, _, err := config.LoadBroker(nil, nil, append(overrides, fmt.Sprint("node.id=", i)))
 		testutil.Must(s, err)
 		s.change(func(c *assignment.Change) {
-			n.id = c.AddIncarnation(assignment.Incarnation{NodeID: i, Phase: assignment.Starting, Volumes: []string{"home"}}).ID
+			n.id = c.AddIncarnation(assignment.Incarnation{NodeID: i, Phase: assignment.Starting, Endpoints: announced, Volumes: []string{"home"}}).ID
 		})
 		logger := slog.New(slog.NewTextHandler(s.Output(), nil)).With("node", i)
 		lease := brokerlease.Start(brokerlease.Options{Client: n.client, Config: cfg, Incarnation: n.id, Logger: logger, Addr: func(string) net.Addr { return nil }})

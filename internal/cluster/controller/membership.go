@@ -68,7 +68,11 @@ func (c phaseClock) verdicts(state *assignment.State, leases Leases, now time.Ti
 		if _, known := c[id]; !known {
 			c[id] = phaseStart{incarnation.Phase, now}
 		}
-		if v := judge(incarnation.Phase, leases.Status(id), c[id].at, now); v != keep {
+		// A restart keeps the incarnation, so a live Lease may be that of the last process. Each process
+		// announces its own endpoints before its Lease says that it has started.
+		lease := leases.Status(id)
+		lease.Started = lease.Started && len(incarnation.Endpoints) > 0
+		if v := judge(incarnation.Phase, lease, c[id].at, now); v != keep {
 			verdicts[id] = v
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/k8s/brokerlease"
+	"kaas/meta"
 )
 
 func TestVerdicts(t *testing.T) {
@@ -49,5 +50,28 @@ func TestVerdicts(t *testing.T) {
 		if got := c.Incarnations[1].Phase; got != test.want {
 			t.Errorf("%s: %s, want %s", test.name, got, test.want)
 		}
+	}
+}
+
+var announced = map[string]meta.Endpoint{"PLAINTEXT": {Host: "broker.example", Port: 9092}}
+
+// startedLeases shows every Lease as live and started.
+type startedLeases struct{ Leases }
+
+func (startedLeases) Status(assignment.IncarnationID) brokerlease.Status {
+	return brokerlease.Status{Live: true, Started: true, Renewed: time.Now()}
+}
+
+// A broker that could not release its Lease starts again before that has expired.
+func TestRestartedBrokerRunsOnlyWithEndpoints(t *testing.T) {
+	t.Parallel()
+	s, clock := simulate(t, 1), phaseClock{}
+	s.setPhase(0, assignment.Starting)
+	if v := clock.verdicts(s.log.Current(), startedLeases{}, time.Now())[1]; v != keep {
+		t.Errorf("before its listeners are open, the verdict is %d", v)
+	}
+	s.change(func(c *assignment.Change) { c.EditIncarnation(1).Endpoints = announced })
+	if v := clock.verdicts(s.log.Current(), startedLeases{}, time.Now())[1]; v != promote {
+		t.Errorf("with endpoints, the verdict is %d", v)
 	}
 }
