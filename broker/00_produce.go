@@ -98,6 +98,8 @@ type produceOperation struct {
 	verify bool
 	// refused: all partitions have the same error already.
 	refused bool
+	// holdExpired: the request has waited for a move in vain, and does not wait again.
+	holdExpired bool
 	// needsWorker: some batch has to be encoded anew, or is too large to be decompressed on the event loop.
 	needsWorker     bool
 	compressedBytes int // of all batches
@@ -638,7 +640,11 @@ func (o *produceOperation) release() {
 		o.broker.data.produceDeadlines.Cancel(&o.deadline)
 	}
 	if o.replied.CompareAndSwap(false, true) {
-		o.reply()
+		redirected := o.settleCommits()
+		if redirected && o.holdRefusal() {
+			return
+		}
+		o.reply(redirected)
 	}
 	o.recycle()
 }
@@ -666,7 +672,7 @@ func (o *produceOperation) Expired() {
 				p.code = kerr.RequestTimedOut.Code
 			}
 		}
-		o.reply()
+		o.reply(o.settleCommits())
 	}
 	o.release()
 }

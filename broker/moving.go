@@ -40,12 +40,12 @@ func (v *view) isMoving(name partitionName) bool {
 	return found
 }
 
-// awaitMove returns when moving is false, or after limits.MoveHold.
-func (b *Broker) awaitMove(moving func() bool) {
+// awaitMove returns true when moving is false, and false after limits.MoveHold.
+func (b *Broker) awaitMove(moving func() bool) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(b.data.held.limit, limits.MoveHold))
 	defer cancel()
 	// After a timeout the request is refused without a leader.
-	_ = b.Images.Await(ctx, func(*meta.Image) bool { return !moving() })
+	return b.Images.Await(ctx, func(*meta.Image) bool { return !moving() }) == nil
 }
 
 func (o *produceOperation) namesMovingPartition() bool {
@@ -62,12 +62,13 @@ func (o *produceOperation) namesMovingPartition() bool {
 // connection's event loop.
 func (h *heldProduces) hold(o *produceOperation) bool {
 	moving := o.namesMovingPartition()
+	o.holdExpired = false
 	if !moving && h.sessions.Load() == 0 {
 		return false
 	}
 	conn, bytes, session := connectionOf(o.request).conn, int32(o.request.FrameBytes()), o.request.Session.ID
 	job := func() {
-		o.broker.awaitMove(o.namesMovingPartition)
+		o.holdExpired = !o.broker.awaitMove(o.namesMovingPartition)
 		o.begin(false) // o may be recycled now
 		conn.AddBacklog(-bytes)
 	}
@@ -86,6 +87,42 @@ func (h *heldProduces) hold(o *produceOperation) bool {
 		for next, more := job, true; more; next, more = h.order.Next(session) {
 			next()
 		}
+	}()
+	return true
+}
+
+// refusesWithoutLeader reports whether a refused partition is no longer served, while the image still
+// gives it to this broker.
+func (o *produceOperation) refusesWithoutLeader() bool {
+	for i := range o.partitions {
+		p := &o.partitions[i]
+		if p.code != kerr.NotLeaderForPartition.Code {
+			continue
+		}
+		image, name := o.broker.Images.Load(), o.nameOf(p)
+		listed := image.TopicByID(name.id)
+		if !name.byID {
+			listed = image.TopicBytes(name.topic)
+		}
+		if image.Leadership(listed, name.index).State != meta.LedHere {
+			continue
+		}
+		if l, _ := o.broker.leadership(name); l.clustered || l.served != nil && l.served.removed.Load() {
+			return true
+		}
+	}
+	return false
+}
+
+// holdRefusal takes over the reply to a request that had passed hold when a move began.
+func (o *produceOperation) holdRefusal() bool {
+	if o.acks == 0 || o.holdExpired || !o.refusesWithoutLeader() {
+		return false
+	}
+	go func() {
+		o.broker.awaitMove(o.refusesWithoutLeader)
+		o.reply(true)
+		o.recycle()
 	}()
 	return true
 }

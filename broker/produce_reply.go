@@ -27,8 +27,7 @@ var errAppendUnanswered = errors.New("produce with acks=0 failed")
 // reply tells the sink and ends the request. Once for each operation, by whoever
 // set replied; results of partitions whose commit is pending are not touched by
 // others any more.
-func (o *produceOperation) reply() {
-	redirected := o.settleCommits()
+func (o *produceOperation) reply(redirected bool) {
 	if o.acks == 0 {
 		o.replyNothing()
 	} else {
