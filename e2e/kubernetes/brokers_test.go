@@ -96,8 +96,9 @@ func (d *deployment) checkReaders(topic string, want int) {
 
 func TestRemovalsOnThreeBrokers(t *testing.T) {
 	t.Parallel()
-	// The other tests can starve a broker for longer than the default session. It would then be declared
-	// dead, and the admin requests below, which are sent once, would fail.
+	// Only the victim may fail over. A broker that is starved for a whole session cannot be told from a dead
+	// one: it rightly loses its partitions and restarts, which fails the requests below that are sent once.
+	// The package brokers tests failovers with the default session.
 	d := newCluster(t).deploy(sessionSetting(patience))
 	victim, _ := d.addBroker(11, 15*time.Second), d.addBroker(12, patience)
 	d.awaitTopic("__consumer_offsets", 3)

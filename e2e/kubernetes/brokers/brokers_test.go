@@ -49,7 +49,7 @@ func TestScaleUpAndDown(t *testing.T) {
 	// With these settings a client that has to ask for metadata waits for seconds.
 	load := c.startLoad(partitions, kgo.MetadataMinAge(5*time.Second))
 	verify := load.follow()
-	before, slowSteps := c.settled(), 0
+	before := c.settled()
 	for _, step := range []struct {
 		name string
 		do   func()
@@ -63,16 +63,11 @@ func TestScaleUpAndDown(t *testing.T) {
 		after := c.settled()
 		c.epochsRose(before, after)
 		before = after
+		// The target is 250 ms. This bound holds on a busy machine, and fails without the leader in the refusal.
 		pause := load.progress()
-		t.Logf("%s: the longest produce took %v", step.name, pause)
-		if pause > 2*time.Second {
-			slowSteps++
+		if t.Logf("%s: the longest produce took %v", step.name, pause); pause > 2*time.Second {
+			t.Errorf("%s: a produce took %v", step.name, pause)
 		}
-	}
-	// Without the leader in the refusal every step is slow. With it the client still asks for metadata when it
-	// finds its old connection to the restarted broker closed. The bench row measures the pause itself.
-	if slowSteps > 2 {
-		t.Errorf("a produce waited for metadata in %d steps", slowSteps)
 	}
 	verify()
 }
