@@ -104,6 +104,7 @@ func Read(fsys vfs.FS, dir string, known Known) (*Plan, error) {
 // files that few directories have, and logs only to judge a swap file or to replace a damaged length.
 func Inspect(fsys vfs.FS, dir string, entries []vfs.Entry, known Known) (*Plan, error) {
 	p := &Plan{Known: known, Dir: dir, LastDeleted: -1, fs: fsys, files: make(map[segmentFile]bool, len(entries))}
+	p.LogStart = max(p.LogStart, p.ListedStart) // the checkpoint may be damaged, or a full disk may have kept it behind
 	var logs, swaps, bases, deleted []int64
 	var swapFiles []segmentFile
 	hasKept := false
