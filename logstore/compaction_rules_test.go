@@ -21,7 +21,9 @@ func movable() (option func(*Options), nowMs func() int64, advance func(ms int64
 	var offsetMs atomic.Int64
 	base := time.Now()
 	clock := func() time.Time { return base.Add(time.Duration(offsetMs.Load()) * time.Millisecond) }
-	return func(o *Options) { o.Clock = clock }, func() int64 { return clock().UnixMilli() }, func(ms int64) { offsetMs.Add(ms) }
+	// The uptime stands still, or a jump while a commit is ending would look like a stalled disk.
+	uptime := func() time.Duration { return 0 }
+	return func(o *Options) { o.Clock, o.Uptime = clock, uptime }, func() int64 { return clock().UnixMilli() }, func(ms int64) { offsetMs.Add(ms) }
 }
 
 // TestMaxCompactionLag: a log that is not dirty enough is compacted all the same when a record has waited for so long, and
