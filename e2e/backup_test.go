@@ -31,7 +31,7 @@ func TestBackupUnderLoad(t *testing.T) {
 		acknowledged[into] = progress
 	}
 	var progress pipeline.Progress
-	for range testutil.Effort(2, 3) {
+	for range testutil.Size(2, 3) {
 		progress = load.Advance(50)
 		t.Log(run(t, nil, kaas, "backup", target, "--config", b.properties))
 		restore(progress)

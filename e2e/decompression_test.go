@@ -114,7 +114,7 @@ func TestInflatingBatchesTakeBoundedMemory(t *testing.T) {
 	b.createTopic(t, "wide", 300, map[string]*string{"compression.type": ptr("uncompressed")})
 	produceToEach(t, b, "wide", 0, 300, inflatingZstd(now, 21, "large", 1_000_000), nil)
 
-	for _, topic := range testutil.Effort([]string{"largest-window"}, []string{"streamed", "largest-window"}) {
+	for _, topic := range testutil.Size([]string{"largest-window"}, []string{"streamed", "largest-window"}) {
 		// A newer "old" in the next segment makes the cleaner write the large batch again.
 		for _, later := range []int64{2000, 4000} {
 			produceToEach(t, b, topic, 0, atOnce, inflatingZstd(now+later, 21, "small", 1), nil)

@@ -80,7 +80,7 @@ func TestStreamsWordCountOverKills(t *testing.T) {
 		{"both killed", func() { b.kill9(); streams.kill(); b.start(); streams = start() }},
 		{"end", func() {}},
 	}
-	for _, round := range testutil.Effort(rounds[3:], rounds) {
+	for _, round := range testutil.Size(rounds[3:], rounds) {
 		words := writeLines(t, b, random, 1_000, written)
 		// In the midst of the counting, not behind it.
 		counts.waitFor(t, words/4+random.IntN(words/2))

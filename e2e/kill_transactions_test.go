@@ -31,7 +31,7 @@ const (
 
 var (
 	cleanupTopics = []string{keptTopic, retainedTopic, compactedTopic}
-	cleanupKills  = testutil.Effort(4, 12)
+	cleanupKills  = testutil.Size(4, 12)
 )
 
 type txnOutcome int

@@ -144,7 +144,7 @@ func TestCompareWithAnAddress(t *testing.T) {
 	b := startBroker(t)
 	results := t.TempDir()
 	out := run(t, nil, os.Getenv("KAAS_BIN"), "bench", "compare", "--rival", b.address, "--warm-up", "0s", "--row-warm-up", "0s", "--rounds", "1", "--megabytes", "2",
-		"--rows", "storm;"+testutil.Effort("16 partitions, acks=all", "16 KB"), "--results", results, "--data", t.TempDir())
+		"--rows", "storm;"+testutil.Size("16 partitions, acks=all", "16 KB"), "--results", results, "--data", t.TempDir())
 	mustContain(t, out, "throughput, ratio to rival", "not durable on either side", "durable on both sides: flush.messages=1", "CPU of the load itself", "not known to be warm", "0 scenarios failed")
 	out = run(t, nil, os.Getenv("KAAS_BIN"), "bench", "table", "--results", results, "--all")
 	mustContain(t, out, "3 storm ≥ 5 × Kafka, side by side", "not measured", "throughput, ratio to rival")

@@ -30,7 +30,7 @@ const (
 )
 
 var (
-	loopKills  = testutil.Effort(3, 10)
+	loopKills  = testutil.Size(3, 10)
 	loopInputs = int64(1200 * loopKills)
 )
 

@@ -33,7 +33,7 @@ type plan struct {
 }
 
 func readPlan(t *testing.T) plan {
-	p := plan{seed: uint64(rand.Uint32()), duration: testutil.Effort(0, nightlyDuration), volumePause: defaultVolumePause, faults: slices.Clone(faults)}
+	p := plan{seed: uint64(rand.Uint32()), duration: testutil.Size(0, nightlyDuration), volumePause: defaultVolumePause, faults: slices.Clone(faults)}
 	var err error
 	if text := os.Getenv("FAULTS_SEED"); text != "" {
 		if p.seed, err = strconv.ParseUint(text, 10, 64); err != nil {

@@ -71,7 +71,7 @@ spec: {policyName: %[1]s, validationActions: [Deny]}
 // A policy chooses the status of its denial. Forbidden is also the status of an RBAC denial.
 func TestAdmissionDenial(t *testing.T) {
 	t.Parallel()
-	for _, reason := range testutil.Effort([]string{"Forbidden"}, []string{"Invalid", "Forbidden"}) {
+	for _, reason := range testutil.Size([]string{"Forbidden"}, []string{"Invalid", "Forbidden"}) {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
 			d := newCluster(t).deploy()

@@ -127,7 +127,7 @@ func TestBothJudgeAlike(t *testing.T) {
 	c := newCluster(t)
 	c.run("create", "namespace", "judged")
 	b := startBroker(t, nil)
-	stride := testutil.Effort(3, 1) // each edit costs up to three runs of kubectl
+	stride := testutil.Size(3, 1) // each edit costs up to three runs of kubectl
 	for i := 0; i < len(edits); i += stride {
 		e := &edits[i]
 		if e.before != "" {

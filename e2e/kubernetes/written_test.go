@@ -273,7 +273,7 @@ func TestWrittenManifestsApply(t *testing.T) {
 		t.Errorf("%v", kinds)
 	}
 	dir := saveTo(t, files)
-	for _, way := range testutil.Effort([]string{"client"}, []string{"client", "server"}) {
+	for _, way := range testutil.Size([]string{"client"}, []string{"client", "server"}) {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()
 			c := *c

@@ -35,7 +35,7 @@ func TestBackupWhilePartitionsMove(t *testing.T) {
 		func() { c.start(2) },
 		func() { c.kill(1); c.start(1) },
 	}
-	for _, move := range testutil.Effort(moves[2:], moves) {
+	for _, move := range testutil.Size(moves[2:], moves) {
 		progress, into, done := load.Advance(50), t.TempDir(), make(chan struct{})
 		moved := make(chan struct{})
 		go func() {

@@ -78,7 +78,7 @@ func TestKilledBrokersAreTakenOver(t *testing.T) {
 	before := c.settled()
 	load := c.startLoad(partitions)
 	verify := load.follow()
-	for _, isController := range testutil.Effort([]bool{false}, []bool{false, true}) {
+	for _, isController := range testutil.Size([]bool{false}, []bool{false, true}) {
 		nodes := slices.Sorted(maps.Keys(c.running))
 		victim := nodes[slices.IndexFunc(nodes, func(node int32) bool { return node == before.controller == isController })]
 		c.kill(victim)
@@ -130,7 +130,7 @@ func TestThreeBrokersRestartWithoutTheAPIServer(t *testing.T) {
 	load := c.startLoad(partitions)
 	verify := load.follow()
 	c.proxy.Cut()
-	for node := range testutil.Effort[int32](1, 3) {
+	for node := range testutil.Size[int32](1, 3) {
 		c.kill(node)
 		c.start(node)
 		load.progress()

@@ -126,7 +126,7 @@ func TestGroupsOutliveTheirCoordinator(t *testing.T) {
 			m.lost.Store(0)
 		}
 	}
-	for shift := range testutil.Effort[int32](2, 4) {
+	for shift := range testutil.Size[int32](2, 4) {
 		c.spread(shift, "__consumer_offsets")
 		for _, g := range groups {
 			g.check(c, false)

@@ -119,12 +119,12 @@ func TestExactlyOnceWhileCoordinatorsMoveAndDie(t *testing.T) {
 			eventually(t, p.name+" commits", func() bool { return p.commits.Load() >= before+3 })
 		}
 	}
-	for shift := range testutil.Effort[int32](2, 6) {
+	for shift := range testutil.Size[int32](2, 6) {
 		progress()
 		c.spread(shift, internalTopics[shift%2])
 		c.spread(shift, topics...)
 	}
-	for node := range testutil.Effort(1, brokers) { // each is the coordinator of a third of all keys
+	for node := range testutil.Size(1, brokers) { // each is the coordinator of a third of all keys
 		c.spread(0, internalTopics...)
 		progress()
 		c.kill(node)
