@@ -6,10 +6,13 @@ import (
 	"maps"
 	"math/rand/v2"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // TestSnapshotsKeepWindows: all five batches of each producer come back, and a snapshot without older ones is Kafka's to the byte.
 func TestSnapshotsKeepWindows(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for seed := range uint64(50) {
 		rng := rand.New(rand.NewPCG(seed, 1))

@@ -58,6 +58,7 @@ func certificates(t *testing.T, names ...string) (list []*x509.Certificate) {
 func warningsOf(l *Listener) string { return strings.Join(l.current.Load().warnings, "\n") }
 
 func TestRareKeyStores(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	encrypted := func(name string) keys {
 		return pemFile(t, testdata(t, name, "cert.pem", "ca.pem")).with("key.password", "key-secret")

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // linked returns the packages that the kaas binary is built from.
@@ -43,6 +45,7 @@ func TestOnlyLeasesAreLinked(t *testing.T) {
 // method, which adds a sixth to the binary. Go's templates do that, and so do cobra's when one is set.
 // If a library begins to, the size row of make bench-check fails; -ldflags=-dumpdep marks it <ReflectMethod>.
 func TestUnusedMethodsAreDropped(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	const ownFiles = `{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}`
 	out, err := exec.Command("go", "list", "-deps", "-f", ownFiles, "kaas/cmd/kaas").Output()

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/iotest"
 	"unicode/utf16"
+
+	"kaas/internal/testkit/testutil"
 )
 
 func inUTF16(order binary.AppendByteOrder, text string) string {
@@ -41,6 +43,7 @@ func allLines(in io.Reader, verbatim bool) (lines []string, err error) {
 }
 
 func TestLinesAsAnEditorShowsThem(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for _, want := range [][]string{{"a:one", "", "b:zwö 😀 ", "上"}, {"one"}, {"", "one"}, slices.Repeat([]string{"many lines"}, 20_000)} {
 		text := strings.Join(want, "\n")
