@@ -21,6 +21,9 @@ const (
 	// LostResourceWait is how long a topic whose resource Kubernetes has lost waits for its manifest. Then
 	// the broker creates the resource, which before that could be in the way of a restore.
 	LostResourceWait = 10 * time.Minute
+	// LostTeardownAge is how long the deletion of a namespace or CRD may take, from its first topic on, so that
+	// none of its topics expires from the trash.
+	LostTeardownAge = time.Hour
 	// LostConfigAge is how long before the loss of all topic resources a KafkaBrokerConfig may have been
 	// deleted and still counts as lost with them.
 	LostConfigAge = 24 * time.Hour

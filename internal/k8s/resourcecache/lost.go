@@ -99,6 +99,23 @@ func (c *Cache) creationFailed() {
 	c.countDeparturesAsLost()
 }
 
+// undecidedRemovals returns a test for the departures that may yet turn out to be the beginning of a loss:
+// the API server cannot be asked, or deletions still follow each other.
+// +checklocks:c.writeMu
+func (c *Cache) undecidedRemovals() func(entry) bool {
+	c.mu.Lock()
+	blind := !c.views[meta.KindTopic].listed || c.views[meta.KindTopic].listError != nil
+	c.mu.Unlock()
+	now, ongoing := c.options.Clock(), false
+	for id := range c.topics.departed {
+		e := c.file.entries[departureKey(id)]
+		ongoing = ongoing || e.cause == causeRemoved && now.Sub(e.at) < limits.ResourceCacheDepartureAge
+	}
+	return func(e entry) bool {
+		return e.cause == causeRemoved && (blind || ongoing && now.Sub(e.at) < limits.LostTeardownAge)
+	}
+}
+
 // countDeparturesAsLost takes the latest deletions for the beginning of a loss.
 // +checklocks:c.writeMu
 func (c *Cache) countDeparturesAsLost() {

@@ -2,9 +2,11 @@ package resourcecache
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
@@ -161,4 +163,40 @@ func TestLateBrokerDoesNotReplaceATopicThatHasRecords(t *testing.T) {
 	f.listed = []meta.Object{topic("orders", "b", 2, 2), witness("new")}
 	f.start()
 	f.mustServe("orders:2x2 " + servedWitness)
+}
+
+func TestDeletionIsRememberedWhileItMayBeginATeardown(t *testing.T) {
+	removeOthers := func(f *fixture, during time.Duration) {
+		for n := byte(10); during > 0; n, during = n+1, during-limits.ResourceCacheDepartureAge/2 {
+			other := topic(fmt.Sprint("other-", n), fmt.Sprint(n), n, 1)
+			f.event(meta.Added, other)
+			f.now = f.now.Add(limits.ResourceCacheDepartureAge / 2)
+			f.event(meta.Deleted, other)
+			f.sweep()
+		}
+	}
+	idle := func(f *fixture) { f.now = f.now.Add(2 * limits.ResourceCacheDepartureAge); f.sweep() }
+	for name, tc := range map[string]struct {
+		meanwhile func(*fixture)
+		want      cause
+	}{
+		"a start without the API server": {func(f *fixture) { f.startWithoutAPIServer(); idle(f); f.away.Store(false) }, causeEmptyList},
+		"the API server goes":            {func(f *fixture) { f.listFailed(meta.KindTopic, errors.New("away")); idle(f) }, causeEmptyList},
+		"a slow teardown":                {func(f *fixture) { removeOthers(f, 5*limits.ResourceCacheDepartureAge) }, causeEmptyList},
+		"deletions without an end":       {func(f *fixture) { removeOthers(f, limits.LostTeardownAge) }, ""},
+		"nothing":                        {idle, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, orders := startWithOrders(t)
+			f.event(meta.Deleted, orders)
+			f.stop()
+			f.data, f.listed = nil, []meta.Object{witness("w")}
+			f.start()
+			tc.meanwhile(f)
+			f.stop()
+			f.listed = nil
+			f.start()
+			f.mustBeGone(1, tc.want)
+		})
+	}
 }

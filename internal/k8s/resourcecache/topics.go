@@ -529,9 +529,12 @@ func (c *Cache) sweep() {
 	if !c.options.Volume.Complete() {
 		return // a tombstone is needed when the directory is back
 	}
-	d := &decisions{}
+	d, undecided := &decisions{}, c.undecidedRemovals()
 	for id := range c.topics.departed {
 		e, name := c.file.entries[departureKey(id)], c.topics.owners[id]
+		if undecided(e) {
+			continue
+		}
 		resource := c.topics.resources[e.object.Meta().Name]
 		stillListed := resource != nil && resource.Status.TopicID == id && resource.Metadata.UID == e.object.Meta().UID
 		if c.options.Clock().Sub(e.at) >= limits.ResourceCacheDepartureAge && !stillListed && !c.options.Volume.HasData(name, id) {
