@@ -1,18 +1,22 @@
 package logstore
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"path/filepath"
 
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 )
 
 // setStray sets p aside with all that it needs to come back by itself: its files are synced and what the commit journal holds
 // of it means nothing any more, so that a later start does not write it over what was done to the files since; and its log
-// start goes with it. An error before the rename leaves p as it is. Caller: exclusive.
+// start and end go with it. An error before the rename leaves p as it is. Caller: exclusive.
 func (s *Store) setStray(p *Partition) (aside string, err error) {
 	s.mover.leave(p)
 	p.freeze(true)
@@ -26,6 +30,9 @@ func (s *Store) setStray(p *Partition) (aside string, err error) {
 	if err != nil {
 		p.freeze(false)
 		return "", p.wrap(fmt.Errorf("%w: it can't be set aside: %w", ErrStorage, err))
+	}
+	if err := p.noteLogEnd(); err != nil { // a full disk must not keep a topic out of the trash
+		s.logger.Warn("cannot record the end of a partition that is set aside: damage to its last batch would pass for an unfinished write", "dir", p.path(), "error", err)
 	}
 	if aside, err = s.setAside(p, layout.StrayDirSuffix); err == nil {
 		s.strays.Add(p.logDir().Dir, filepath.Base(aside))
@@ -53,6 +60,23 @@ func (p *Partition) noteLogStart(start int64) error {
 		p.startNoted = start
 	}
 	return err
+}
+
+// noteLogEnd keeps the acknowledged end in the partition's own directory, because the files of the log directory do not name a
+// partition that is set aside. What a previous holder has handed over stays. Caller: appends frozen, files synced.
+func (p *Partition) noteLogEnd() error {
+	p.headMu.Lock()
+	defer p.headMu.Unlock()
+	h, err := recovery.ReadHandover(p.store.fs, p.path())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, checkpoint.ErrDamaged) {
+		return err
+	}
+	end := p.durable.Load()
+	if end <= h.Acknowledged {
+		return nil
+	}
+	h.Acknowledged = end
+	return vfs.WriteFileAtomic(p.store.fs, filepath.Join(p.path(), layout.HandoverName), p.path(), h.Encode())
 }
 
 func (p *Partition) writeLogStart(dir string, start int64) error {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 var otherID = [16]byte{99}
@@ -185,6 +187,42 @@ func TestStraysThatStay(t *testing.T) {
 	if p := h.partition("t"); p.LogEndOffset() != 0 {
 		t.Errorf("%d records", p.LogEndOffset())
 	}
+}
+
+// TestStrayKeepsItsEnd: what a takeover has recorded stays, and a disk without room for the end does not hold the partition back.
+func TestStrayKeepsItsEnd(t *testing.T) {
+	t.Parallel()
+	var full atomic.Bool
+	files := vfs.NewMem()
+	fsys := &vfs.Faulty{FS: files, Before: func(op vfs.Op) error {
+		if full.Load() && strings.Contains(op.Name, layout.HandoverName+layout.TemporarySuffix) {
+			return unix.ENOSPC
+		}
+		return nil
+	}}
+	h := start(t, inMemory, func(o *Options) { o.FS = fsys })
+	p := h.partition("t")
+	put(t, p, records("a", "b"))
+	want := recovery.Handover{Point: 1, CleanedTo: 1, Acknowledged: 1, LinkedBelow: 2}
+	succeed(t, vfs.WriteFileAtomic(files, filepath.Join(p.path(), layout.HandoverName), p.path(), want.Encode()))
+	want.Acknowledged = 2
+	setAside := func() {
+		t.Helper()
+		succeed(t, h.s.SetAside("t", topicID, 0))
+		got, err := recovery.ReadHandover(files, straysOf(t, h, "t")[0])
+		if err != nil || !reflect.DeepEqual(got, want) {
+			t.Fatalf("%+v, %v, want %+v", got, err, want)
+		}
+	}
+	setAside()
+	put(t, h.partition("t"), records("c"))
+	full.Store(true)
+	setAside()
+	if !strings.Contains(h.logs.String(), "cannot record the end") {
+		t.Errorf("no warning in %s", h.logs)
+	}
+	full.Store(false)
+	expect(t, h.partition("t"), "a", "b", "c")
 }
 
 // exploreStray: at no moment does a crash take from a partition that is set aside, and brought back.

@@ -14,7 +14,8 @@ import (
 )
 
 // Handover is the file layout.HandoverName: what the checkpoints of the previous log directory said
-// of a partition. Its offsets are lower bounds, so it stays true while the log goes on.
+// of a partition, or where it ended when it was set aside. Its offsets are lower bounds, so it stays
+// true while the log goes on.
 type Handover struct {
 	Point        int64 // recovery point
 	LogStart     int64

@@ -292,6 +292,36 @@ func TestRestoreSurvivesAnInterruptionAtEveryStep(t *testing.T) {
 	}
 }
 
+// TestDamagedLastBatchInTheTrash: it was acknowledged, so nobody takes it for an unfinished write.
+func TestDamagedLastBatchInTheTrash(t *testing.T) {
+	t.Parallel()
+	dir := scratch(t)
+	s, p := openStore(t, dir, -1)
+	for range 3 {
+		var b batch.Builder
+		b.Append(2000, nil, []byte("value"))
+		built, err := b.Build(nil)
+		testutil.Must(t, err)
+		appendBatch(t, p, built, logstore.OriginClient)
+	}
+	testutil.Must(t, s.SetAside("t", topicID, 0))
+	testutil.Must(t, s.Close(t.Context()))
+	from := backupOf(t, dir)
+	want, end := readCommitted(t, copyOf(t, dir))
+	edit(t, files(t, dir, "t-0.*-stray/*.log")[0], flip(-2))
+
+	if report := check(t, dir); report.Count(Fault) != 1 {
+		t.Errorf("findings %+v", report.Findings)
+	}
+	lost := Loss{FirstOffset: 2, LastOffset: 2}
+	expectRecords(t, copyOf(t, dir), want, end, lost) // back from the trash without a repair
+	givenUp := copyOf(t, dir)
+	repair(t, givenUp)
+	expectRecords(t, givenUp, want, end, lost)
+	expectRestored(t, repairFrom(t, dir, from))
+	expectRecords(t, dir, want, end)
+}
+
 func TestStraySwapFileIsSetAside(t *testing.T) {
 	t.Parallel()
 	original := stoppedDir(t)
