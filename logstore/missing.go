@@ -12,6 +12,7 @@ import (
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 )
 
@@ -192,7 +193,7 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 	p.enlist()
 	d.Losses.MissingPartitions.Add(1)
 	s.logger.Error("the directory of a partition is missing: its records are lost, and it continues empty after their offsets",
-		"dir", p.path(), "topic", key.Topic, "partition", key.Partition, "nextOffset", end)
+		"dir", p.path(), "topic", key.Topic, "partition", key.Partition, "nextOffset", end, "remedy", recovery.LostStartAdvice)
 	return p, nil
 }
 

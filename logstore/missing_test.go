@@ -10,6 +10,7 @@ import (
 
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 // TestOnlyItsOwnTopicMissesAPartition: a topic that is created again starts at offset 0, also in a
@@ -54,6 +55,36 @@ func TestOnlyItsOwnTopicMissesAPartition(t *testing.T) {
 			}
 			h.crash()
 		}
+	}
+}
+
+// TestLostStartNamesTheRemedy: the next backup would drop the only copy of what is lost.
+func TestLostStartNamesTheRemedy(t *testing.T) {
+	t.Parallel()
+	for dir, gone := range map[string]string{"/data": "t-0", "/data/t-0": "00000000000000000000.*"} {
+		m := vfs.NewMem()
+		h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
+		p := h.partition("t", func(c *Config) { c.SegmentBytes = 100 })
+		put(t, p, records("a"))
+		put(t, p, records("b"))
+		h.stop()
+		removeMatching(t, m, dir, gone)
+		h.open()
+		h.partition("t")
+		if !strings.Contains(h.logs.String(), recovery.LostStartAdvice) {
+			t.Errorf("without %s: %s", gone, h.logs)
+		}
+	}
+}
+
+func TestOriginalsOfARepairNeedNoRemark(t *testing.T) {
+	t.Parallel()
+	m := vfs.NewMem()
+	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
+	succeed(t, m.Mkdir("/data/"+layout.RepairName))
+	h.restart()
+	if strings.Contains(h.logs.String(), layout.RepairName) {
+		t.Error(h.logs)
 	}
 }
 

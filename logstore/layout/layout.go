@@ -55,6 +55,9 @@ const (
 	KnownDirsName = "kaas-log-directories"
 	// ProbeName is written to by who asks whether the directory takes writes. Ours.
 	ProbeName = "kaas-probe"
+	// RepairName is the directory in which repairs keep the originals of what they change. Ours, but not one of
+	// OwnNames, which the cleanup of a shared volume removes.
+	RepairName = "kaas-repair"
 )
 
 // OwnNames are entries of a log directory that are not partitions and need no remark.

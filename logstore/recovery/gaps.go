@@ -65,7 +65,8 @@ func (t *Task) checkFirstSegment() {
 	first := t.log.Segments[0].BaseOffset
 	if from := t.plan.MissingFrom(first); from < first {
 		t.Gaps++
-		t.Logger.Error("the first segments of the log are missing: it starts after them", "dir", t.Dir, "firstOffset", from, "lastOffset", first-1)
+		t.Logger.Error("the first segments of the log are missing: it starts after them",
+			"dir", t.Dir, "firstOffset", from, "lastOffset", first-1, "remedy", LostStartAdvice)
 	}
 }
 

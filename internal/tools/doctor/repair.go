@@ -20,9 +20,6 @@ import (
 	"kaas/logstore/recovery"
 )
 
-// copiesName is the directory in which repairs keep the originals of what they change.
-const copiesName = "kaas-repair"
-
 // Repair repairs what it can, and checks again. No broker may be running. It may be interrupted at
 // any point and run again. The report is valid with an error too, unless it is nil.
 func Repair(ctx context.Context, o Options) (report *Report, err error) {
@@ -60,7 +57,7 @@ func (r *run) repair(s *survey, report *Report) (err error) {
 	r.keepers = map[string]*keepingFS{}
 	stamp := time.Now().UTC().Format("20060102T150405.000000Z")
 	for _, root := range r.roots {
-		r.keepers[root] = &keepingFS{FS: r.writable, root: root, copies: filepath.Join(root, copiesName, stamp), own: map[string]bool{}}
+		r.keepers[root] = &keepingFS{FS: r.writable, root: root, copies: filepath.Join(root, layout.RepairName, stamp), own: map[string]bool{}}
 	}
 	suspect := suspects(report)
 	if r.backup != nil {
