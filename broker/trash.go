@@ -32,7 +32,23 @@ type binStore struct {
 
 func (s binStore) Restore(ctx context.Context, it trash.Item, replace bool) error {
 	r := trash.Restoration{Resources: s.o.broker.Resources, Entry: s.Get(it.ID), Replace: replace, Vet: s.o.vetRemoval}
-	return r.ByStatus(ctx, func() bool { return s.Restorable(it.Name, it.ID, s.o.broker.Clock()) })
+	return r.ByStatus(ctx, func() bool { return s.Restorable(it.Name, it.ID, s.o.broker.Clock()) }, s.o.displace)
+}
+
+// displace writes the entry of a topic before write overwrites its resource, so that a crash does not lose its
+// manifest. retire writes the entry again. If the topic stays, the entry goes like that of a restored one.
+func (o *standalone) displace(holder *meta.KafkaTopic, write func() error) error {
+	t := o.broker.topicByID(holder.Status.TopicID)
+	if t == nil || o.bin.Get(t.id) != nil {
+		return write()
+	}
+	offsets, _ := o.saveOffsets(map[meta.UUID]string{t.id: t.name}) // logged; retire tries again
+	err := o.bin.Put(trash.NewEntry(holder, o.broker.Clock(), t.sizeBytes(), offsets[t.id]))
+	if err == nil {
+		err = write()
+	}
+	o.bin.SetRestoring(t.id, err != nil)
+	return err
 }
 
 func (s binStore) Purge(it trash.Item, done func()) error {
@@ -126,12 +142,7 @@ func (o *standalone) writeTrashEntries(removed []removedTopic) {
 		return
 	}
 	o.warn("the trash directory cannot be written", o.keeper.PublishRetention())
-	ctx, cancel := context.WithTimeout(context.Background(), limits.TrashCoordinatorWait)
-	defer cancel()
-	offsets, saveErr := o.broker.coordinators.SaveOffsets(ctx, names)
-	if saveErr != nil {
-		o.log.Error("committed offsets cannot be copied to the trash; they stay with their groups", "topics", len(names), "error", saveErr)
-	}
+	offsets, saveErr := o.saveOffsets(names)
 	for i := range removed {
 		t := &removed[i]
 		if t.fate != moveToTrash {
@@ -150,6 +161,16 @@ func (o *standalone) writeTrashEntries(removed []removedTopic) {
 		o.log.Warn("a topic has moved to the trash; its manifest with the status, or kaas trash restore, brings it back",
 			"topic", t.name, "topicId", t.id.String(), "bytes", entry.SizeBytes, "retentionMs", o.broker.Config.TopicTrashRetentionMs)
 	}
+}
+
+func (o *standalone) saveOffsets(names map[meta.UUID]string) (map[meta.UUID][]meta.CommittedOffset, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), limits.TrashCoordinatorWait)
+	defer cancel()
+	offsets, err := o.broker.coordinators.SaveOffsets(ctx, names)
+	if err != nil {
+		o.log.Error("committed offsets cannot be copied to the trash; they stay with their groups", "topics", len(names), "error", err)
+	}
+	return offsets, err
 }
 
 func (t *topicState) sizeBytes() (sum int64) {

@@ -14,6 +14,7 @@ import (
 
 	"kaas/internal/service/trash"
 	"kaas/internal/testkit/testutil"
+	"kaas/meta"
 )
 
 // subject is a broker in one mode. Cluster mode has one broker, and no API server.
@@ -48,6 +49,7 @@ func TestModeContract(t *testing.T) {
 	}{
 		{"enter", whatEntersTheTrash, []string{"topic.trash.retention.ms=-1"}},
 		{"requests", trashRequests, nil},
+		{"replace", replacedTopicKeepsItsSettings, eagerRetention},
 		{"expiry", trashExpires, []string{"topic.trash.retention.ms=-1"}},
 		{"markers", transactionEndsInTheTrash, nil},
 		{"leaders", oneBrokerLeadsAndCoordinates, nil},
@@ -147,6 +149,44 @@ func trashRequests(t *testing.T, s *subject) {
 	s.awaitRows()
 	s.awaitTopic("orders", second, 1)
 	s.mustHaveCommitted("orders", 1)
+}
+
+// twoOfOneName puts a topic with three partitions and a short retention in the trash, and gives its name
+// to one that keeps its old records.
+func (s *subject) twoOfOneName() (brief, kept meta.UUID) {
+	created, err := kadm.NewClient(s.client).CreateTopic(s.t.Context(), 3, 1, map[string]*string{"retention.ms": new("3000")}, "orders")
+	testutil.Must(s.t, err)
+	brief = meta.UUID(created.ID)
+	s.awaitTopic("orders", brief, 0)
+	s.discard("orders")
+	kept = s.fill("orders", 5, keptForEver)
+	s.commit("orders", 2)
+	return brief, kept
+}
+
+// undoReplacement waits until brief has displaced kept, and brings kept back.
+func (s *subject) undoReplacement(brief, kept meta.UUID) {
+	s.awaitTopic("orders", brief, 0)
+	s.awaitRows(`orders +` + kept.String() + ` +1 +[1-9]\d* +1 .*`)
+	testutil.Must(s.t, s.askTrash(trash.Replace, "orders"))
+	s.awaitTopic("orders", kept, 5)
+	s.awaitRows(`orders +` + brief.String() + ` +3 .*`)
+	s.mustHaveCommitted("orders", 2)
+	object, err := s.resources.Get(s.t.Context(), meta.KindTopic, "orders")
+	testutil.Must(s.t, err)
+	topic, partitions := object.(*meta.KafkaTopic), int32(1)
+	if s.images.Load().Clustered {
+		partitions = 3 // the CRD forbids fewer
+	}
+	if fmt.Sprint(topic.Spec.Config["retention.ms"]) != "-1" || topic.Status.Config["retention.ms"] != "-1" || *topic.Spec.Partitions != partitions {
+		s.t.Errorf("it is back with %d partitions, spec.config %v and status.config %v", *topic.Spec.Partitions, topic.Spec.Config, topic.Status.Config)
+	}
+}
+
+func replacedTopicKeepsItsSettings(t *testing.T, s *subject) {
+	brief, kept := s.twoOfOneName()
+	testutil.Must(t, s.askTrash(trash.Replace, "orders"))
+	s.undoReplacement(brief, kept)
 }
 
 func trashExpires(t *testing.T, s *subject) {

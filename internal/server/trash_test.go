@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"os"
@@ -165,6 +166,53 @@ func TestTrashKeepsRecordsAndOffsets(t *testing.T) {
 	testutil.Await(t, "the directory of the topic is deleted", func() bool { return c.directoriesOf("orders") == 0 })
 	if c.trash.Len() != 0 {
 		t.Error("DeleteTopics has used the trash")
+	}
+}
+
+// aroundSwap calls a function before and after the write of a replacement, while the observer waits.
+type aroundSwap struct {
+	*filestore.Store
+	call func()
+}
+
+func (s aroundSwap) UpdateWithStatus(ctx context.Context, object meta.Object) (meta.Object, error) {
+	s.call()
+	defer s.call()
+	return s.Store.UpdateWithStatus(ctx, object)
+}
+
+func TestCrashDuringReplacement(t *testing.T) {
+	t.Parallel()
+	dir, crashed := t.TempDir(), make(chan string, 16)
+	s := &subject{configured: startIn(t, dir)}
+	s.removeResource = func(topic string) { s.removeFile(s.manifest(topic)) }
+	brief, kept := s.twoOfOneName()
+	s.end()
+
+	s.configured = &configured{Server: newServer(s.config), t: t}
+	s.wrapResources = func(store meta.ResourceStore) meta.ResourceStore {
+		return aroundSwap{store.(*filestore.Store), func() {
+			image, err := "", os.ErrNotExist
+			for try := 0; try < 10 && errors.Is(err, os.ErrNotExist); try++ { // a temporary file may go during the copy
+				image = t.TempDir()
+				err = os.CopyFS(image, os.DirFS(dir))
+			}
+			if err != nil {
+				t.Error(err)
+			}
+			crashed <- image
+		}}
+	}
+	testutil.Must(t, s.Start(t.Context()))
+	err := s.askTrash(trash.Replace, "orders")
+	testutil.Must(t, errors.Join(err, s.Shutdown(t.Context())))
+	if close(crashed); len(crashed) < 2 {
+		t.Fatal("the resource was not replaced in one write")
+	}
+	for image := range crashed {
+		s.configured = startIn(t, image, eagerRetention...)
+		s.undoReplacement(brief, kept)
+		s.end()
 	}
 }
 

@@ -33,7 +33,7 @@ type fileWrite struct {
 	version  string                                    // change, status: the resourceVersion that must be current; "" is any
 	patchFor func(meta.Object) (map[string]any, error) // change
 	derived  bool                                      // change: of a user's keys, which are kept even when its file is read-only
-	status   json.RawMessage                           // status
+	status   json.RawMessage                           // status; change: nil keeps the status
 	uid      string                                    // deletion
 	cause    error                                     // failed
 

@@ -313,7 +313,12 @@ func (s *Store) newPath(key resourceKey) (string, error) {
 
 // Update implements meta.ResourceStore.
 func (s *Store) Update(ctx context.Context, object meta.Object) (meta.Object, error) {
-	return s.change(ctx, keyOf(object), object.Meta().ResourceVersion, func(current meta.Object) (map[string]any, error) {
+	return s.change(ctx, keyOf(object), object.Meta().ResourceVersion, patchTo(object))
+}
+
+// patchTo makes the merge patch that gives a resource the spec, labels and annotations of object.
+func patchTo(object meta.Object) func(meta.Object) (map[string]any, error) {
+	return func(current meta.Object) (map[string]any, error) {
 		want, err := objectTree(object)
 		if err != nil {
 			return nil, err
@@ -338,7 +343,7 @@ func (s *Store) Update(ctx context.Context, object meta.Object) (meta.Object, er
 			patch["metadata"] = metadata
 		}
 		return patch, nil
-	})
+	}
 }
 
 func treeAt(tree map[string]any, path ...string) map[string]any {
@@ -390,6 +395,9 @@ func (s *Store) prepareChange(w *fileWrite) (*fileChange, meta.Object, error) {
 		return nil, nil, err
 	}
 	next, err := patched(w.key, current, patch)
+	if err == nil && next == nil && w.status != nil {
+		return s.prepareStatus(w)
+	}
 	if err != nil || next == nil {
 		return nil, current.Clone(), err
 	}
@@ -405,6 +413,12 @@ func (s *Store) prepareChange(w *fileWrite) (*fileChange, meta.Object, error) {
 		if inner, ok := patch[block].(map[string]any); ok {
 			changes = append(changes, blockChange{key: block, merge: inner})
 		}
+	}
+	if w.status != nil {
+		if err := setStatus(next, w.status); err != nil {
+			return nil, nil, err
+		}
+		changes = append(changes, blockChange{key: "status", replace: w.status})
 	}
 	d, err := s.patchDraft(w.key, changes)
 	if err != nil {

@@ -25,7 +25,7 @@ func entryOf(t *assignment.Topic) *trash.Entry {
 	if decoder.Decode(manifest) == nil && manifest.Status.TopicID == t.ID {
 		// The broker that wrote the manifest may not have seen the last partitions.
 		manifest.Status.PartitionCount = max(manifest.Status.PartitionCount, int32(len(t.Partitions)))
-		entry.Topic, entry.SetAside = manifest, t.Removal.Keep
+		entry.Topic, entry.SetAside = trash.Displaced(manifest), t.Removal.Keep
 	}
 	return entry
 }

@@ -19,8 +19,14 @@ type Restoration struct {
 	Vet     func(*meta.KafkaTopic) error
 }
 
+// swapper is a store that changes spec and status in one write.
+type swapper interface {
+	UpdateWithStatus(context.Context, meta.Object) (meta.Object, error)
+}
+
 // ByStatus writes the id into the status, as a standalone broker may. restorable is Bin.Restorable.
-func (r Restoration) ByStatus(ctx context.Context, restorable func() bool) error {
+// displace saves the topic that has the name, and then calls write, which overwrites its resource.
+func (r Restoration) ByStatus(ctx context.Context, restorable func() bool, displace func(holder *meta.KafkaTopic, write func() error) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limits.TrashCoordinatorWait)
 	defer cancel()
 	resources, e := r.Resources, r.Entry
@@ -40,16 +46,23 @@ func (r Restoration) ByStatus(ctx context.Context, restorable func() bool) error
 		_, err = resources.Create(ctx, restored)
 		return err
 	}
-	if e.SetAside { // its configuration is not known, so the manifest that has the name decides
-		holder.Metadata.ResourceVersion, holder.Status.TopicID, holder.Status.TopicName = "", e.ID(), e.Name()
-		holder.Status.PartitionCount = max(holder.Status.PartitionCount, e.Partitions())
-		_, err = resources.UpdateStatus(ctx, holder)
-		return err
+	store, ok := resources.(swapper)
+	if !ok {
+		return fmt.Errorf("the resource store cannot replace a topic in one write; remove KafkaTopic %s first", holder.Metadata.Name)
 	}
-	// The spec comes back too: the other topic's retention could delete the restored records.
-	restored.Metadata.Name, restored.Metadata.ResourceVersion, restored.Spec.TopicName = holder.Metadata.Name, "", holder.Spec.TopicName
-	if _, err = resources.Update(ctx, restored); err == nil {
-		_, err = resources.UpdateStatus(ctx, restored)
+	if e.SetAside { // its configuration is not known, so the manifest that has the name decides
+		restored = holder.Copy()
+		restored.Status.TopicID, restored.Status.TopicName = e.ID(), e.Name()
+		restored.Status.PartitionCount = max(holder.Status.PartitionCount, e.Partitions())
+	}
+	restored.Metadata.Name, restored.Metadata.ResourceVersion, restored.Spec.TopicName = holder.Metadata.Name, holder.Metadata.ResourceVersion, holder.Spec.TopicName
+	// Spec and id change together: the retention of either topic could delete the records of the other.
+	err = displace(holder, func() error {
+		_, err := store.UpdateWithStatus(ctx, restored)
+		return err
+	})
+	if errors.Is(err, meta.ErrConflict) {
+		return nil // the next poll tries again
 	}
 	return err
 }
@@ -108,10 +121,33 @@ func (r Restoration) mayReplace(holder *meta.KafkaTopic) error {
 // refusalOfRestore returns why the operator does not give a resource the id that it asks for, or nil.
 func refusalOfRestore(holder *meta.KafkaTopic) error {
 	ready := meta.FindCondition(holder.Status.Conditions, meta.ConditionReady)
-	if ready != nil && ready.Status == "False" && holder.Status.ObservedGeneration >= holder.Metadata.Generation {
-		return fmt.Errorf("the operator refuses KafkaTopic %s: %s", holder.Metadata.Name, ready.Message)
+	if ready == nil || ready.Status != "False" || holder.Status.ObservedGeneration < holder.Metadata.Generation {
+		return nil
 	}
-	return nil
+	err := fmt.Errorf("the operator refuses KafkaTopic %s: %s", holder.Metadata.Name, ready.Message)
+	if !holder.Status.TopicID.IsZero() {
+		err = fmt.Errorf("%w. It has the spec of the topic in the trash now; to give up the restore, "+
+			"put back the settings of status.config before you remove the annotation %s", err, meta.TopicIDAnnotation)
+	}
+	return err
+}
+
+// Displaced returns the manifest that a topic has in the trash of a cluster. If the last state of its resource
+// asks for another id, the spec belongs to that topic (see ByAnnotation), and only the status is its own.
+func Displaced(last *meta.KafkaTopic) *meta.KafkaTopic {
+	if asked := last.Metadata.Annotations[meta.TopicIDAnnotation]; asked == "" || asked == last.Status.TopicID.String() {
+		return last
+	}
+	own := last.Copy()
+	delete(own.Metadata.Annotations, meta.TopicIDAnnotation)
+	own.Spec = meta.KafkaTopicSpec{
+		TopicName: last.Spec.TopicName, Partitions: new(last.Status.PartitionCount), Config: map[string]any{},
+		Storage: meta.TopicStorage{Volumes: own.Status.Storage.Volumes},
+	}
+	for key, value := range last.Status.Config {
+		own.Spec.Config[key] = value
+	}
+	return own
 }
 
 // holderOf returns the resource that has the name of the entry's topic, or nil. It fails when another topic

@@ -1,0 +1,17 @@
+package filestore
+
+import (
+	"context"
+
+	"kaas/meta"
+)
+
+// UpdateWithStatus is Update and UpdateStatus as one write. Neither a watcher nor the start after a crash
+// finds the new spec with the old status.
+func (s *Store) UpdateWithStatus(ctx context.Context, object meta.Object) (meta.Object, error) {
+	write := s.statusUpdate(object)
+	if write.op != writeFailed {
+		write.op, write.patchFor = writeChange, patchTo(object)
+	}
+	return s.one(ctx, write)
+}
