@@ -8,7 +8,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -109,8 +108,9 @@ func checkRoundTrip(t *testing.T, b *broker, group, topic string, members []*kca
 	}
 }
 
-// checkCodecOnDisk looks at the first batch of each partition's log: what was
-// sent compressed must lie there compressed, with the codec that was used.
+// checkCodecOnDisk looks at the batches of each partition's log: what was sent compressed must lie
+// there compressed, with the codec that was used. kcat sends a batch of a few lines as it is if
+// compression would not shrink it.
 func checkCodecOnDisk(t *testing.T, b *broker, topic string, codec int) {
 	t.Helper()
 	logs, err := filepath.Glob(filepath.Join(b.logDir, topic+"-*", "*.log"))
@@ -119,19 +119,21 @@ func checkCodecOnDisk(t *testing.T, b *broker, topic string, codec int) {
 		t.Fatalf("no log file below %s belongs to %s", b.logDir, topic)
 	}
 	for _, path := range logs {
-		file, err := os.Open(path)
+		log, err := os.ReadFile(path)
 		must(t, err)
-		header := make([]byte, 61) // a v2 batch's header
-		_, err = io.ReadFull(file, header)
-		must(t, file.Close())
-		if err != nil {
-			t.Fatalf("%s holds no batch: %v", path, err)
+		large := 0
+		const headerBytes = 61 // of a v2 batch; zeros may follow the last one
+		for ; len(log) >= headerBytes && binary.BigEndian.Uint32(log[8:]) > 0; log = log[12+binary.BigEndian.Uint32(log[8:]):] {
+			got, records := int(binary.BigEndian.Uint16(log[21:])&7), binary.BigEndian.Uint32(log[57:])
+			if records >= 100 {
+				large++
+			}
+			if log[16] != 2 || got != codec && (got != 0 || records >= 100) {
+				t.Fatalf("%s: a batch of %d records has magic %d and codec %d, it was sent with %d", path, records, log[16], got, codec)
+			}
 		}
-		if header[16] != 2 {
-			t.Errorf("%s: magic %d, not 2", path, header[16])
-		}
-		if got := int(binary.BigEndian.Uint16(header[21:]) & 7); got != codec {
-			t.Errorf("%s: the batch has codec %d, it was sent with %d", path, got, codec)
+		if large == 0 {
+			t.Errorf("%s holds no batch of 100 records", path)
 		}
 	}
 }
