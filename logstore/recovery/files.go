@@ -10,20 +10,30 @@ import (
 )
 
 // Handover is the file layout.HandoverName: what the checkpoints of the previous log directory said of a partition.
-type Handover = partdir.Handover
+type Handover partdir.Handover
+
+// Encode returns the content of the file.
+func (h *Handover) Encode() []byte { return (*partdir.Handover)(h).Encode() }
 
 // Length is the file with layout.LengthSuffix: where a linked segment ends.
-type Length = partdir.Length
+type Length partdir.Length
+
+// Encode returns the content of the file.
+func (l Length) Encode() []byte { return partdir.Length(l).Encode() }
 
 // ErrKeepOldSegments says that a swap file is stray or unusable, and replaces no segment.
 var ErrKeepOldSegments = partdir.ErrKeepOldSegments
 
 // ReadHandover reads the file of a partition's directory.
-func ReadHandover(fsys vfs.FS, dir string) (Handover, error) { return partdir.ReadHandover(fsys, dir) }
+func ReadHandover(fsys vfs.FS, dir string) (Handover, error) {
+	h, err := partdir.ReadHandover(fsys, dir)
+	return Handover(h), err
+}
 
 // ReadLength reads the length of a segment. next is the base offset of the next one, or -1.
 func ReadLength(fsys vfs.FS, dir string, base, next int64) (Length, error) {
-	return partdir.ReadLength(fsys, dir, base, next)
+	l, err := partdir.ReadLength(fsys, dir, base, next)
+	return Length(l), err
 }
 
 // SwapEnd returns the end offset of <base>.log.swap. It replaces the segments from base up to there.
