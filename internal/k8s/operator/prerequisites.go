@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -42,6 +43,9 @@ type checker struct {
 	// granted has the attributes that were allowed since the last check without an error. A check takes
 	// dozens of requests, so it could never end on an overloaded API server if it began again each time.
 	granted sync.Map
+	// reviewsClosed is set if the last check was refused access reviews, but not the Lease at leasePath.
+	reviewsClosed bool
+	leasePath     string
 
 	suspect chan struct{} // capacity 1
 	passed  chan struct{} // closed when nothing required was missing for the first time
@@ -77,6 +81,7 @@ func newChecker(client *kubeclient.Client, cfg *config.Broker, health *obs.Healt
 	return &checker{
 		host: client.Config.Host, api: api, rights: neededRights(client.Namespace, cfg), health: health, logger: logger,
 		suspect: make(chan struct{}, 1), passed: make(chan struct{}),
+		leasePath: path.Join("/apis", brokerlease.Resource.GroupVersion().String(), "namespaces", client.Namespace, brokerlease.Resource.Resource, leaseName(cfg)),
 	}, nil
 }
 
@@ -220,10 +225,11 @@ func (c *checker) checkRights(ctx context.Context) (findings, error) {
 		denied[i], errs[i] = c.deniedVerbs(ctx, c.rights[i])
 	})
 	if err := cmp.Or(cmp.Or(errs...), ctx.Err()); apierrors.IsForbidden(err) {
-		return findings{}, nil // access reviews are closed to this account, as above
+		return findings{}, c.confirmClosed(ctx, err)
 	} else if err != nil {
 		return findings{}, err
 	}
+	c.reviewsClosed = false
 	c.granted.Clear()
 	missing := map[bool][]string{}
 	for i, r := range c.rights {
@@ -233,6 +239,20 @@ func (c *checker) checkRights(ctx context.Context) (findings, error) {
 	}
 	const format = "RBAC rights are missing: %s; grant them to the operator's service account"
 	return findings{describe(format, missing[false]), describe(format, missing[true])}, nil
+}
+
+// confirmClosed returns nil if access reviews are closed to this account. An API server that has not read its
+// RBAC rules yet refuses them too, so a refusal counts only after an earlier check could ask for the Lease.
+func (c *checker) confirmClosed(ctx context.Context, refusal error) error {
+	err := call(ctx, c.api.Get().AbsPath(c.leasePath), new(struct{}))
+	confirmed := c.reviewsClosed
+	if c.reviewsClosed = err == nil || apierrors.IsNotFound(err); !c.reviewsClosed {
+		return err
+	}
+	if confirmed {
+		return nil
+	}
+	return refusal
 }
 
 func (c *checker) deniedVerbs(ctx context.Context, r right) (denied []string, err error) {

@@ -17,11 +17,11 @@ import (
 	"kaas/obs"
 )
 
-// reviewedBy returns a checker whose access reviews are answered by review, and that cannot use discovery.
+// reviewedBy returns a checker whose access reviews and Lease are answered by review, and that cannot use discovery.
 func reviewedBy(t *testing.T, review func(*http.Request) (code int, allowed bool)) *checker {
 	transport := roundTripper(func(r *http.Request) (*http.Response, error) {
 		code, allowed, body := http.StatusForbidden, false, "{}"
-		if r.Method == http.MethodPost {
+		if r.Method == http.MethodPost || r.URL.Path == "/apis/coordination.k8s.io/v1/namespaces/own/leases/kaas-operator" {
 			code, allowed = review(r)
 		}
 		if allowed {
@@ -69,5 +69,24 @@ func TestCheckPassesWhileSomeRequestsFail(t *testing.T) {
 	revoked.Store(true)
 	if found := c.check(t.Context()); !strings.Contains(found.required, "RBAC rights are missing") {
 		t.Errorf("without rights: %+v", found)
+	}
+}
+
+func TestStartingAPIServerIsNotOneWithoutAccessReviews(t *testing.T) {
+	lease := http.StatusForbidden
+	c := reviewedBy(t, func(r *http.Request) (int, bool) {
+		if r.Method == http.MethodGet {
+			return lease, false
+		}
+		return http.StatusForbidden, false
+	})
+	for i, step := range []struct {
+		lease  int
+		passes bool
+	}{{http.StatusForbidden, false}, {http.StatusForbidden, false}, {http.StatusNotFound, false}, {http.StatusNotFound, true}, {http.StatusOK, true}, {http.StatusForbidden, false}} {
+		lease = step.lease
+		if found := c.check(t.Context()); (found.required == "") != step.passes {
+			t.Errorf("check %d, with %d for the Lease: %+v", i, lease, found)
+		}
 	}
 }
