@@ -89,7 +89,7 @@ func (c *partitionCheck) restore(fsys vfs.FS, report *Report) (shortfalls []stri
 	log := c.backup.Log(c.ctx, c.topicID, c.key.Partition)
 	if n := len(log.Segments); len(c.segments) == 0 && n > 0 { // perhaps nothing else says where the log ended
 		c.lacks = lacks{}
-		if start, end := max(c.plan.LogStart, c.plan.ListedStart), max(c.plan.Acknowledged, log.Segments[n-1].NextOffset); start < end {
+		if start, end := c.plan.LogStart, max(c.plan.Acknowledged, log.Segments[n-1].NextOffset); start < end {
 			c.lacks.add(&lack{kind: missingBytes, from: start, to: end})
 		}
 	}
