@@ -50,16 +50,6 @@ func readStates(t *testing.T) (states []*state) {
 	return states
 }
 
-// scratch is a directory in memory if possible, where syncs cost nothing.
-func scratch(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "kaas-states")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { testutil.Must(t, os.RemoveAll(dir)) })
-	return dir
-}
-
 // builder writes a log directory with the partition t-0.
 type builder struct {
 	t    *testing.T
@@ -67,7 +57,7 @@ type builder struct {
 }
 
 func (s *state) build(t *testing.T) builder {
-	b := builder{t, scratch(t)}
+	b := builder{t, testutil.MemoryDir(t)}
 	testutil.Must(t, os.Mkdir(b.path(""), 0o755))
 	testutil.Must(t, os.Mkdir(filepath.Join(b.root, layout.ResourcesName), 0o755))
 	testutil.Must(t, checkpoint.WritePartitionMetadata(vfs.OS, b.path(""), topicID))

@@ -144,7 +144,7 @@ type liveFence struct{}
 func (liveFence) Check() error { return nil }
 
 func (s *state) takeOver(t *testing.T, b builder) {
-	dir := scratch(t)
+	dir := testutil.MemoryDir(t)
 	testutil.Must(t, os.Mkdir(filepath.Join(dir, layout.IncomingName), 0o755))
 	o := options(dir, new(bytes.Buffer))
 	o.Fence, o.ProducerIDs = liveFence{}, func() (first, count int64, err error) { return 0, 0, errors.ErrUnsupported }
@@ -185,7 +185,7 @@ func (s *state) doctor(t *testing.T, b builder) {
 
 func (s *state) backUp(t *testing.T, b builder) {
 	var warnings strings.Builder
-	o := backup.Options{Dir: scratch(t), LogDirs: []string{b.root}, Progress: &warnings}
+	o := backup.Options{Dir: testutil.MemoryDir(t), LogDirs: []string{b.root}, Progress: &warnings}
 	if want, ok := s.results["refused"]; ok {
 		expectRefusal(t, o, want)
 		start(t, b.root) // a backup is possible after it
@@ -195,7 +195,7 @@ func (s *state) backUp(t *testing.T, b builder) {
 	if want := s.results["warned"]; !strings.Contains(warnings.String(), want) || want == "" && strings.Contains(warnings.String(), "WARN") {
 		t.Errorf("the backup says %q, want %q", warnings.String(), want)
 	}
-	o.LogDirs = []string{scratch(t)}
+	o.LogDirs = []string{testutil.MemoryDir(t)}
 	_, err = backup.Restore(t.Context(), o)
 	testutil.Must(t, err)
 	for range 2 { // the first start builds the indexes

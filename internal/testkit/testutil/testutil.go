@@ -81,3 +81,13 @@ func ResidentBytes(t testing.TB) int64 {
 	Must(t, err)
 	return resident * int64(os.Getpagesize())
 }
+
+// MemoryDir is t.TempDir on tmpfs if possible, where syncs cost nothing.
+func MemoryDir(t testing.TB) string {
+	dir, err := os.MkdirTemp("/dev/shm", "kaas-test-")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() { Must(t, os.RemoveAll(dir)) })
+	return dir
+}

@@ -27,19 +27,9 @@ type fixture struct {
 	data string
 }
 
-// tempDir is on tmpfs if possible, where the many syncs cost nothing.
-func tempDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "kaas-backup-")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { testutil.Must(t, os.RemoveAll(dir)) })
-	return dir
-}
-
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{t: t, data: tempDir(t)}
-	f.Options = Options{Dir: tempDir(t), LogDirs: []string{f.data}, retryTime: time.Nanosecond}
+	f := &fixture{t: t, data: testutil.MemoryDir(t)}
+	f.Options = Options{Dir: testutil.MemoryDir(t), LogDirs: []string{f.data}, retryTime: time.Nanosecond}
 	f.setCluster("one")
 	f.write("resources/user.yaml", []byte("keys"))
 	testutil.Must(t, os.Chmod(filepath.Join(f.data, "resources/user.yaml"), 0o600))
@@ -115,7 +105,7 @@ func contents(t *testing.T, dirs ...string) map[string]string {
 
 func (f *fixture) restores(want map[string]string) string {
 	f.t.Helper()
-	into := tempDir(f.t)
+	into := testutil.MemoryDir(f.t)
 	_, err := Restore(f.t.Context(), Options{Dir: f.Dir, LogDirs: []string{into}})
 	if testutil.Must(f.t, err); !maps.Equal(contents(f.t, into), want) {
 		f.t.Fatalf("restored %q\nwant %q", contents(f.t, into), want)
@@ -277,7 +267,7 @@ func TestRestoreCanBeRepeated(t *testing.T) {
 	f.LogDirs = []string{f.data, second.data}
 	f.take(2 * len(batches(0, 5)))
 	for n := int64(0); ; n++ {
-		o := Options{Dir: f.Dir, LogDirs: []string{tempDir(t), tempDir(t)}}
+		o := Options{Dir: f.Dir, LogDirs: []string{testutil.MemoryDir(t), testutil.MemoryDir(t)}}
 		crashing := o
 		crashing.fs, _ = fullAfter(n, true)
 		_, crash := Restore(t.Context(), crashing)
@@ -306,7 +296,7 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 		damaged[len(damaged)-5]++
 		testutil.Must(t, os.WriteFile(path, damaged, 0o600))
 		fails(t, path+": it does not match its checksum")(Verify(t.Context(), f.Options))
-		fails(t, path)(Restore(t.Context(), Options{Dir: f.Dir, LogDirs: []string{tempDir(t)}}))
+		fails(t, path)(Restore(t.Context(), Options{Dir: f.Dir, LogDirs: []string{testutil.MemoryDir(t)}}))
 		testutil.Must(t, os.WriteFile(path, content, 0o600))
 	}
 	for _, path := range f.chunks() {

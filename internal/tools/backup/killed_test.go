@@ -35,7 +35,7 @@ type victim struct {
 }
 
 func startVictim(t *testing.T) *victim {
-	v := &victim{t: t, dirs: []string{tempDir(t), tempDir(t)}, latest: map[string]int64{}, sampled: testutil.Sample(t, 7)}
+	v := &victim{t: t, dirs: []string{testutil.MemoryDir(t), testutil.MemoryDir(t)}, latest: map[string]int64{}, sampled: testutil.Sample(t, 7)}
 	var err error
 	v.store, err = logstore.Open(t.Context(), logstore.Options{
 		Dirs: v.dirs, FS: &vfs.Faulty{FS: vfs.OS, Before: v.before}, Logger: slog.New(slog.DiscardHandler), JournalBytes: 256 << 10, ProbeIntervalMs: -1,
@@ -126,7 +126,7 @@ func lastOffsets(p *logstore.Partition) (map[string]int64, error) {
 func (v *victim) arm() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.target = filepath.Join(tempDir(v.t), "backup")
+	v.target = filepath.Join(testutil.MemoryDir(v.t), "backup")
 	v.t.Cleanup(func() {
 		v.mu.Lock()
 		defer v.mu.Unlock()

@@ -16,7 +16,7 @@ func TestMissingFirstSegmentStaysInTheBackup(t *testing.T) {
 	v := startVictim(t)
 	first := layout.SegmentFile(filepath.Join(v.create("abcde").Dir(), "t-0"), 0, layout.LogSuffix)
 	testutil.Must(t, v.store.Close(t.Context()))
-	o := Options{Dir: tempDir(t), LogDirs: v.dirs}
+	o := Options{Dir: testutil.MemoryDir(t), LogDirs: v.dirs}
 	before, err := Take(t.Context(), o)
 	testutil.Must(t, err)
 
@@ -27,7 +27,7 @@ func TestMissingFirstSegmentStaysInTheBackup(t *testing.T) {
 	}
 
 	var warnings strings.Builder
-	_, err = Take(t.Context(), Options{Dir: tempDir(t), LogDirs: v.dirs, Progress: &warnings})
+	_, err = Take(t.Context(), Options{Dir: testutil.MemoryDir(t), LogDirs: v.dirs, Progress: &warnings})
 	if err != nil || !strings.Contains(warnings.String(), "firstOffset=0 lastOffset=1") {
 		t.Errorf("a new backup says %q, %v", warnings.String(), err)
 	}
@@ -42,7 +42,7 @@ func TestMissingFirstSegmentStaysInTheBackup(t *testing.T) {
 func TestRetentionDuringABackupIsNoLoss(t *testing.T) {
 	v := startVictim(t)
 	p := v.create("abcde")
-	o := Options{Dir: tempDir(t), LogDirs: v.dirs, Full: true}
+	o := Options{Dir: testutil.MemoryDir(t), LogDirs: v.dirs, Full: true}
 	_, err := Take(t.Context(), o)
 	testutil.Must(t, err)
 

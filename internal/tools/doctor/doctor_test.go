@@ -23,18 +23,8 @@ import (
 
 var topicID = [16]byte{1, 2, 3}
 
-// scratch is a directory in memory if possible, because these tests sync thousands of times.
-func scratch(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "kaas-doctor")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { testutil.Must(t, os.RemoveAll(dir)) })
-	return dir
-}
-
 func copyOf(t *testing.T, dir string) string {
-	to := scratch(t)
+	to := testutil.MemoryDir(t)
 	testutil.Must(t, os.CopyFS(to, os.DirFS(dir)))
 	return to
 }
@@ -82,7 +72,7 @@ func fill(t *testing.T, p *logstore.Partition) {
 }
 
 func stoppedDir(t *testing.T) string {
-	dir := scratch(t)
+	dir := testutil.MemoryDir(t)
 	s, p := openStore(t, dir, -1)
 	fill(t, p)
 	testutil.Must(t, s.Close(t.Context()))
@@ -222,7 +212,7 @@ func TestDamageAtManyPositions(t *testing.T) {
 					dir := copyOf(t, original)
 					log := filepath.Join(dir, "t-0", filepath.Base(name))
 					damaged := edit(t, log, flip(position+field))
-					link := filepath.Join(scratch(t), "link")
+					link := filepath.Join(testutil.MemoryDir(t), "link")
 					testutil.Must(t, os.Link(log, link))
 					if f := check(t, dir).Findings; len(f) != 1 || f[0].File != log || f[0].Position != int64(position) || f[0].Offset != v.BaseOffset() {
 						t.Fatalf("findings %+v", f)
@@ -344,7 +334,7 @@ func TestRunningAndCrashedBroker(t *testing.T) {
 	}
 	var crashed string
 	testutil.Eventually(t, func() error { // the store renames files meanwhile
-		crashed = scratch(t)
+		crashed = testutil.MemoryDir(t)
 		return os.CopyFS(crashed, os.DirFS(dir))
 	})
 	testutil.Must(t, s.Close(t.Context()))
@@ -390,7 +380,7 @@ func TestRunningAndCrashedBroker(t *testing.T) {
 func TestReleasedDataIsSound(t *testing.T) {
 	t.Parallel()
 	for _, archive := range files(t, "../../testkit/compat/testdata", "*/*.tar.gz") {
-		dir := scratch(t)
+		dir := testutil.MemoryDir(t)
 		testutil.Must(t, exec.Command("tar", "-xzf", archive, "-C", dir).Run())
 		dir = filepath.Join(dir, "data")
 		expectSound(t, check(t, dir))
@@ -415,7 +405,7 @@ func TestLogWithAnEpochInItsName(t *testing.T) {
 	if len(found) != 1 || found[0].File != name || !strings.HasPrefix(found[0].Remedy, "Move it out") {
 		t.Fatalf("findings %+v", found)
 	}
-	testutil.Must(t, os.Rename(name, filepath.Join(scratch(t), "moved")))
+	testutil.Must(t, os.Rename(name, filepath.Join(testutil.MemoryDir(t), "moved")))
 	expectSound(t, check(t, dir))
 }
 

@@ -21,7 +21,7 @@ import (
 
 func backupOf(t *testing.T, dir string) string {
 	t.Helper()
-	to := scratch(t)
+	to := testutil.MemoryDir(t)
 	testutil.Must(t, os.MkdirAll(filepath.Join(dir, layout.ResourcesName), 0o755))
 	_, err := backup.Take(t.Context(), backup.Options{Dir: to, LogDirs: []string{dir}})
 	testutil.Must(t, err)
@@ -295,7 +295,7 @@ func TestRestoreSurvivesAnInterruptionAtEveryStep(t *testing.T) {
 // TestDamagedLastBatchInTheTrash: it was acknowledged, so nobody takes it for an unfinished write.
 func TestDamagedLastBatchInTheTrash(t *testing.T) {
 	t.Parallel()
-	dir := scratch(t)
+	dir := testutil.MemoryDir(t)
 	s, p := openStore(t, dir, -1)
 	for range 3 {
 		var b batch.Builder
