@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/backup"
+	"kaas/internal/archive/backup"
 	"kaas/meta/config"
 )
 

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"kaas/internal/archive/backup"
 	"kaas/internal/testkit/testutil"
-	"kaas/internal/tools/backup"
 )
 
 func TestDoctorExitCodes(t *testing.T) {

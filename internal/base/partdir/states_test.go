@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"kaas/codec/batch"
+	"kaas/internal/archive/backup"
 	"kaas/internal/testkit/testutil"
-	"kaas/internal/tools/backup"
 	"kaas/internal/tools/doctor"
 	"kaas/logstore"
 	"kaas/logstore/layout"

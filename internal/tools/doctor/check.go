@@ -12,12 +12,12 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kaas/internal/archive/backup"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
-	"kaas/internal/tools/backup"
 )
 
 // Options say what to check.

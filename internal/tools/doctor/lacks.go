@@ -10,9 +10,9 @@ import (
 	"sort"
 
 	"kaas/codec/batch"
+	"kaas/internal/archive/backup"
 	"kaas/internal/base/logscan"
 	"kaas/internal/base/partdir"
-	"kaas/internal/tools/backup"
 )
 
 // This file finds the ranges of offsets that a log lacks, and decides which batches of a backup belong there.

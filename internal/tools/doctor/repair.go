@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
+	"kaas/internal/archive/backup"
 	"kaas/internal/base/logscan"
 	"kaas/internal/base/vfs"
-	"kaas/internal/tools/backup"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"

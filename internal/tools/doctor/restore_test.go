@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
+	"kaas/internal/archive/backup"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
-	"kaas/internal/tools/backup"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
