@@ -38,6 +38,7 @@ var layers = []layer{
 	{dir: "internal/base/textenc", why: "UTF-16 and byte order marks in users' files"},
 	{dir: "internal/base/container", modules: []string{"golang.org/x/sys/unix"}, why: "the mounts of a broker's container"},
 	{dir: "internal/base/vfs", modules: []string{"golang.org/x/sys/unix"}, why: "the file system seam"},
+	{dir: "internal/archive/objstore", why: "the interface to an object store"},
 	{dir: "obs", modules: []string{"github.com/VictoriaMetrics/metrics"}, why: "the only package that knows which metrics library is used"},
 	{dir: "obs/profiling", modules: []string{"github.com/grafana/pyroscope-go"}, why: "the only package that knows which Pyroscope client is used"},
 	{dir: "codec/batch", may: []string{"internal/base/crc32c"}, modules: []string{"github.com/klauspost/compress", "github.com/pierrec/lz4"}, why: "record batches, and the codecs inside them"},
