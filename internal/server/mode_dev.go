@@ -19,7 +19,12 @@ type devMode struct {
 // logDirs ignores log.dirs, so that DescribeLogDirs and metrics name no directory that is unused.
 func (devMode) logDirs() (dirs []string, inMemory bool) { return []string{"memory"}, true }
 
-func (devMode) prepareStore(context.Context, *Server, *logstore.Options) error { return nil }
+func (m devMode) prepareStore(context.Context, *Server, *logstore.Options) error {
+	if m.config.ObjectStorageURL != "" {
+		return errors.New("object.storage.url: dev mode keeps everything in memory and makes no backup; remove --dev or the key")
+	}
+	return nil
+}
 
 func (devMode) openResources(_ context.Context, s *Server) (resourceSetup, error) {
 	return resourceSetup{

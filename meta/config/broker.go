@@ -104,6 +104,13 @@ type Broker struct {
 	LogFlushOffsetCheckpointIntervalMs      int32 `key:"log.flush.offset.checkpoint.interval.ms"`
 	LogFlushStartOffsetCheckpointIntervalMs int32 `key:"log.flush.start.offset.checkpoint.interval.ms"`
 
+	// object storage
+	ObjectStorageURL             string `key:"object.storage.url"` // "" is off
+	ObjectStorageIntervalMs      int64  `key:"object.storage.interval.ms"`
+	ObjectStorageRestoreWindowMs int64  `key:"object.storage.restore.window.ms"`
+	ObjectStorageCacheDir        string `key:"object.storage.cache.dir"` // "" depends on the mode
+	ObjectStorageCacheBytes      int64  `key:"object.storage.cache.bytes"`
+
 	// groups
 	OffsetsTopicNumPartitions       int32 `key:"offsets.topic.num.partitions"`
 	OffsetsTopicSegmentBytes        int32 `key:"offsets.topic.segment.bytes"`

@@ -1,6 +1,9 @@
 package config
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 const (
 	whyPlansAtOnce = "a small target assignment is always computed at once and a large one in the background, at most once per group.consumer.assignment.interval.ms"
@@ -14,7 +17,7 @@ func words(low int64) check { return between(low, math.MaxInt32) }
 // brokerKeys are the broker keys with a meaning of their own: those that kaas
 // honours, will honour, or refuses. The keys of Kafka that need no row stand in
 // inert_keys.go. Defaults are Kafka's unless KafkaDefault says otherwise.
-var brokerKeys = append(generalKeys, securityKeys...)
+var brokerKeys = slices.Concat(generalKeys, securityKeys, objectStorageKeys)
 
 var generalKeys = []Key{
 	// Who it is and where it listens.

@@ -39,6 +39,7 @@ const (
 	lossLimit       = "the limit that it asks for would not be enforced"
 	lossPolicy      = "requests that it should deny would pass"
 	lossDirectory   = "data would be written to the default directory, which may not be on a persistent volume"
+	lossBackup      = "the backup would not be made as it asks for"
 	lossProducers   = "producers would be forgotten earlier than it asks for"
 	lossTiering     = "segments would not be copied to remote storage"
 	adviceRemove    = "remove it to run without that feature"
@@ -55,6 +56,9 @@ var safeguards = sync.OnceValue(func() []safeguard {
 		{key: "log.cleaner.enable", loss: lossRecords, asksMore: switchesOff},
 		{key: "log.cleaner.delete.retention.ms", loss: lossRecords, asksMore: higher},
 		{key: "log.cleaner.min.compaction.lag.ms", loss: lossRecords, asksMore: higher},
+		{key: bucketKey, loss: lossBackup, asksMore: func(b *Broker, _, want string) bool { return want != b.ObjectStorageURL }},
+		{key: "object.storage.interval.ms", loss: lossBackup, asksMore: lower},
+		{key: "object.storage.restore.window.ms", loss: lossBackup, asksMore: higher},
 		{key: "topic.trash.retention.ms", loss: lossRecords, asksMore: higher},
 		{key: "delete.topic.enable", loss: "topics could be deleted", asksMore: switchesOff},
 		{key: "offsets.retention.minutes", loss: "committed offsets would be deleted earlier than it asks for", asksMore: higher},
@@ -171,6 +175,9 @@ func (b *Broker) lossOfIgnoring(name, value string) (loss, advice string) {
 			return s.loss, "the key is unknown; " + cmp.Or(s.advice, "set "+s.key+" instead, or remove it")
 		}
 		return "", ""
+	}
+	if loss, advice := lossOfUnknownBucketKey(name); loss != "" {
+		return loss, advice
 	}
 	return b.lossOfUnknownSwitch(name, value)
 }
