@@ -1,0 +1,147 @@
+// Package s3store is objstore.Store over the S3 API. It is the only package that knows the AWS SDK.
+package s3store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go/logging"
+	"github.com/aws/smithy-go/middleware"
+
+	"kaas/internal/archive/objstore"
+	"kaas/internal/base/limits"
+)
+
+type store struct {
+	url       objstore.URL
+	stallTime time.Duration
+
+	mu sync.Mutex
+	// +checklocks:mu
+	client *s3.Client
+}
+
+// Open returns the store at a URL without any I/O. The first request reads the SDK's standard
+// environment variables and files.
+func Open(u objstore.URL) objstore.Store { return &store{url: u, stallTime: limits.S3StallTime} }
+
+func (s *store) String() string { return s.url.String() }
+
+// connect returns the client. A failure is not remembered, so a corrected file takes effect.
+func (s *store) connect(ctx context.Context) (*s3.Client, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.client != nil {
+		return s.client, nil
+	}
+	transport := awshttp.NewBuildableClient().WithTransportOptions(s.configureTransport)
+	c, err := config.LoadDefaultConfig(ctx, config.WithHTTPClient(transport), config.WithLogger(logging.Nop{}))
+	if err != nil {
+		return nil, s.setupError("the AWS configuration is invalid: %v", err)
+	}
+	client := s3.NewFromConfig(c, configureClient)
+	if err := checkOptions(client.Options()); err != nil {
+		return nil, s.setupError("%v", err)
+	}
+	s.client = client
+	return client, nil
+}
+
+func configureClient(o *s3.Options) {
+	if o.UsePathStyle = o.BaseEndpoint != nil; o.UsePathStyle && o.Region == "" {
+		o.Region = "us-east-1"
+	}
+	// Many other servers lack the SDK's default checksums. Content-MD5 protects uploads instead.
+	o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
+	o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
+	o.ContinueHeaderThresholdBytes = -1 // saves a round trip
+	o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) {
+		r.MaxAttempts, r.RateLimiter, r.Backoff = limits.S3Attempts, ratelimit.None, retry.BackoffDelayerFunc(backoff)
+	})
+	if o.Credentials != nil {
+		o.Credentials = markedCredentials{o.Credentials}
+	}
+	// The SDK signs Accept-Encoding, which Google's front end rewrites.
+	o.APIOptions = append(o.APIOptions, func(stack *middleware.Stack) error {
+		_, err := stack.Finalize.Remove("DisableAcceptEncodingGzip")
+		return err
+	})
+}
+
+func checkOptions(o s3.Options) error {
+	if o.BaseEndpoint == nil {
+		if o.Region == "" {
+			return errors.New("set AWS_REGION to the bucket's region, or AWS_ENDPOINT_URL for a server other than AWS")
+		}
+		return nil
+	}
+	if u, err := url.Parse(*o.BaseEndpoint); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" {
+		return errors.New("AWS_ENDPOINT_URL must have the form https://host:port or http://host:port")
+	}
+	return nil
+}
+
+func (s *store) configureTransport(t *http.Transport) {
+	t.DisableCompression = true
+	t.MaxIdleConnsPerHost, t.IdleConnTimeout = limits.S3IdleConnections, s.stallTime*3/4
+	t.ForceAttemptHTTP2, t.Protocols = false, new(http.Protocols)
+	t.Protocols.SetHTTP1(true) // with one request on a connection, a silent connection is a stalled request
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := (&net.Dialer{Timeout: limits.S3DialTime}).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return &stallConn{c, s.stallTime}, nil
+	}
+}
+
+// stallConn fails when neither direction has made progress for a while.
+type stallConn struct {
+	net.Conn
+	stallTime time.Duration
+}
+
+func (c *stallConn) Read(p []byte) (int, error) {
+	if err := c.SetDeadline(time.Now().Add(c.stallTime)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Read(p)
+}
+
+func (c *stallConn) Write(p []byte) (int, error) {
+	if err := c.SetDeadline(time.Now().Add(c.stallTime)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Write(p)
+}
+
+// markedCredentials lets describe tell a failure of the credential chain from one of the request.
+type markedCredentials struct{ aws.CredentialsProvider }
+
+type credentialsError struct{ cause error }
+
+func (e credentialsError) Error() string { return e.cause.Error() }
+
+func (m markedCredentials) Retrieve(ctx context.Context) (aws.Credentials, error) {
+	c, err := m.CredentialsProvider.Retrieve(ctx)
+	if err != nil {
+		return c, credentialsError{err}
+	}
+	return c, nil
+}
+
+func (s *store) setupError(format string, args ...any) error {
+	return fmt.Errorf("%w %s: %s", objstore.ErrSetup, s.url, fmt.Sprintf(format, args...))
+}
