@@ -1,0 +1,90 @@
+// Package s3env runs a real S3 server on a loopback address for tests and benchmarks, and a proxy that
+// injects faults. It imports no package of the broker and no S3 library.
+package s3env
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+)
+
+// Kind is an implementation of S3.
+type Kind string
+
+// The servers that e2e/s3/server runs.
+const (
+	MinIO     Kind = "minio"
+	SeaweedFS Kind = "seaweedfs"
+)
+
+// What e2e/s3/server sets up.
+const (
+	Bucket    = "kaas"
+	AccessKey = "kaas-test"
+	SecretKey = "kaas-test-secret"
+	Region    = "us-east-1"
+)
+
+// Server is a running S3 server with the bucket [Bucket].
+type Server struct {
+	Endpoint string // http://host:port
+
+	host    string
+	command *exec.Cmd
+}
+
+// Start runs a server with its data in dir, and installs it first if necessary. The working directory
+// must be in the repository. The server ends with [Server.Stop] or with this process.
+func Start(kind Kind, dir string) (*Server, error) {
+	script, err := findScript()
+	if err != nil {
+		return nil, err
+	}
+	// On an address of its own, the server finds all its ports free. They lie below the ephemeral ones.
+	s := &Server{host: fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))}
+	s.command = exec.Command(script, fmt.Sprintf("%s:%d", s.host, 10000+rand.IntN(10000)), dir, string(kind))
+	s.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	var complaint bytes.Buffer
+	s.command.Stderr = &complaint
+	out, err := s.command.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := s.command.Start(); err != nil {
+		return nil, err
+	}
+	line, err := bufio.NewReader(out).ReadString('\n')
+	if err != nil {
+		s.Stop()
+		return nil, fmt.Errorf("%s ended at its start: %s", kind, &complaint)
+	}
+	s.Endpoint = strings.TrimSpace(strings.TrimPrefix(line, "ready "))
+	return s, nil
+}
+
+// Stop kills the server and waits for its end.
+func (s *Server) Stop() {
+	_ = s.command.Process.Kill() // it may have ended already
+	_ = s.command.Wait()         // it ends by SIGKILL
+}
+
+// Pid is the server's process id.
+func (s *Server) Pid() int { return s.command.Process.Pid }
+
+func findScript() (string, error) {
+	dir, err := os.Getwd()
+	for ; err == nil && dir != "/"; dir = filepath.Dir(dir) {
+		script := filepath.Join(dir, "e2e/s3/server")
+		if _, missing := os.Stat(script); missing == nil {
+			return script, nil
+		}
+	}
+	return "", errors.Join(errors.New("e2e/s3/server was not found; run this in the repository"), err)
+}
