@@ -57,11 +57,16 @@ func (s *Server) List(prefix string) (map[string]int64, error) {
 	}
 }
 
-// call sends a request with AWS Signature Version 4.
-func (s *Server) call(method, path string, query url.Values, body []byte) ([]byte, error) {
+// NewRequest returns a signed request for an object at a server or a proxy. The caller may add a Range header.
+func NewRequest(method, endpoint, key string, body []byte) (*http.Request, error) {
+	return signedRequest(method, endpoint, "/"+key, nil, body)
+}
+
+// signedRequest uses AWS Signature Version 4.
+func signedRequest(method, endpoint, path string, query url.Values, body []byte) (*http.Request, error) {
 	path = strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape("/" + Bucket + path))
 	rawQuery := strings.ReplaceAll(query.Encode(), "+", "%20")
-	request, err := http.NewRequest(method, s.Endpoint+path+"?"+rawQuery, bytes.NewReader(body))
+	request, err := http.NewRequest(method, endpoint+path+"?"+rawQuery, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -79,6 +84,14 @@ func (s *Server) call(method, path string, query url.Values, body []byte) ([]byt
 	request.Header.Set("X-Amz-Date", now)
 	request.Header.Set("X-Amz-Content-Sha256", payload)
 	request.Header.Set("Authorization", fmt.Sprintf("%s Credential=%s/%s, SignedHeaders=%s, Signature=%x", algorithm, AccessKey, scope, signed, signature))
+	return request, nil
+}
+
+func (s *Server) call(method, path string, query url.Values, body []byte) ([]byte, error) {
+	request, err := signedRequest(method, s.Endpoint, path, query, body)
+	if err != nil {
+		return nil, err
+	}
 	response, err := (&http.Client{Timeout: time.Minute}).Do(request)
 	if err != nil {
 		return nil, err
