@@ -80,6 +80,10 @@ func (id ObjectID) Key() string {
 	return fmt.Sprintf("%s%s/%016x", id.Kind.prefix(), id.Term, id.Number)
 }
 
+func (id ObjectID) compare(o ObjectID) int {
+	return cmp.Or(id.Term.Compare(o.Term), cmp.Compare(id.Number, o.Number), cmp.Compare(id.Kind, o.Kind))
+}
+
 func parseObjectKey(kind Kind, key string) (ObjectID, bool) {
 	term, number, _ := strings.Cut(strings.TrimPrefix(key, kind.prefix()), "/")
 	id := ObjectID{Kind: kind}

@@ -1,0 +1,321 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"kaas/internal/archive/objstore"
+	"kaas/internal/base/limits"
+)
+
+// KeepWindow as Options.Window leaves the restore window as the bucket has it.
+const KeepWindow time.Duration = -1
+
+// Options configure a Writer.
+type Options struct {
+	// Window is how long cuts stay restorable.
+	Window time.Duration
+	// Accept may refuse to continue the bucket's newest cut. It is called before the claim, so that a refused
+	// volume deposes nobody, and again if the cut has changed by then.
+	Accept func(*Cut) error
+	// Clock measures durations; nil means time.Now, whose monotonic reading does not jump.
+	Clock func() time.Time
+}
+
+type claimBody struct {
+	ClusterID string `json:"clusterId"`
+}
+
+// claim is a claim in a listing.
+type claim struct {
+	Term
+	objstore.Object
+}
+
+// listClaims returns the claims, ascending.
+func listClaims(ctx context.Context, s objstore.Store) (claims []claim, err error) {
+	objects, err := s.List(ctx, claimsPrefix, "")
+	for _, o := range objects {
+		if t, ok := parseTerm(o.Key[len(claimsPrefix):]); ok {
+			claims = append(claims, claim{t, o})
+		}
+	}
+	return claims, err
+}
+
+// survey is the listings that decide who may claim a bucket.
+type survey struct {
+	store     objstore.Store
+	claims    []claim
+	manifests []listed
+}
+
+func takeSurvey(ctx context.Context, s objstore.Store) (v survey, err error) {
+	v.store = s
+	if v.claims, err = listClaims(ctx, s); err == nil {
+		v.manifests, err = listManifests(ctx, s, "")
+	}
+	return v, err
+}
+
+// newest returns the zero value if there is no manifest.
+func (v survey) newest() (l listed) {
+	if len(v.manifests) > 0 {
+		l = v.manifests[len(v.manifests)-1]
+	}
+	return l
+}
+
+// top returns the highest term in use.
+func (v survey) top() Term {
+	if n := len(v.claims); n > 0 && v.claims[n-1].Compare(v.newest().Term) > 0 {
+		return v.claims[n-1].Term
+	}
+	return v.newest().Term
+}
+
+// owner returns the cluster id of the newest manifest, or else of the highest claim.
+func (v survey) owner(ctx context.Context) (clusterID string, found bool, err error) {
+	if len(v.manifests) > 0 {
+		m, err := (&decoder{headerOnly: true}).read(ctx, v.store, v.newest())
+		if err != nil {
+			return "", false, err
+		}
+		return m.clusterID, true, nil
+	} else if len(v.claims) == 0 {
+		return "", false, nil
+	}
+	c := v.claims[len(v.claims)-1]
+	content, err := get(ctx, v.store, c.Key, 0, c.SizeBytes, limits.BucketNameBytes)
+	if err != nil {
+		return "", false, err
+	}
+	var body claimBody
+	if content, err = unseal(content); err == nil {
+		err = json.Unmarshal(content, &body)
+	}
+	if err != nil {
+		return "", false, damaged(v.store, c.Key, err)
+	}
+	return body.ClusterID, true, nil
+}
+
+// Owner returns the id of the cluster that uses a bucket. It writes nothing.
+func Owner(ctx context.Context, s objstore.Store) (clusterID string, found bool, err error) {
+	v, err := takeSurvey(ctx, s)
+	if err != nil {
+		return "", false, err
+	}
+	return v.owner(ctx)
+}
+
+func errOtherCluster(s objstore.Store, theirs, ours string) error {
+	return errorf(ErrOtherCluster, "%s belongs to cluster %.100q, and this is cluster %q. Give this cluster a prefix of its own, "+
+		"or bring that one back into empty log directories with kaas restore", s, theirs, ours)
+}
+
+func errReplaced(s objstore.Store) error {
+	return errorf(ErrRefused, "kaas restore has claimed %s for another volume. Use the restored cluster, or run the restore again "+
+		"if it did not finish. To keep this volume, give it a new prefix", s)
+}
+
+func errOtherVolume(s objstore.Store) error {
+	return errorf(ErrRefused, "the newest cut in %s was written from another volume, of which this one is a clone, a snapshot or a copy. "+
+		"Give this volume a prefix of its own, or bring the other back into empty log directories with kaas restore", s)
+}
+
+// admit refuses a volume that has not written the newest manifest, or that a restore has replaced.
+func (v survey) admit(ctx context.Context, p Place) error {
+	terms, err := p.Terms()
+	if err != nil {
+		return err
+	}
+	newest, written := v.newest(), len(v.manifests) > 0
+	if !written || !slices.Contains(terms, newest.Term) {
+		if owner, found, err := v.owner(ctx); err != nil {
+			return err
+		} else if found && owner != p.ClusterID {
+			return errOtherCluster(v.store, owner, p.ClusterID)
+		}
+	}
+	switch {
+	case !v.top().sameRestore(newest.Term):
+		return errReplaced(v.store)
+	case written && !slices.Contains(terms, newest.Term):
+		if newest.Term.Restore > 0 && len(terms) > 0 && !slices.ContainsFunc(terms, newest.Term.sameRestore) {
+			return errReplaced(v.store)
+		}
+		return errOtherVolume(v.store)
+	case !written && len(v.claims) == 0:
+		return v.checkUnused(ctx)
+	}
+	for _, c := range v.claims {
+		if c.Compare(newest.Term) <= 0 || !slices.Contains(terms, c.Term) {
+			continue
+		}
+		if committed, err := p.hasCommitted(c.Term); err != nil {
+			return err
+		} else if committed {
+			return errorf(ErrDamaged, "the manifests %s/%s%s/* are missing. Bring them back, or give this cluster a new prefix", v.store, manifestsPrefix, c.Term)
+		}
+	}
+	return nil
+}
+
+// checkUnused refuses records without claims and manifests, which a new writer would delete as orphans.
+func (v survey) checkUnused(ctx context.Context) error {
+	for kind := KindPack; kind <= KindSegment; kind++ {
+		objects, err := listObjects(ctx, v.store, kind)
+		if err != nil {
+			return err
+		} else if len(objects) == 0 {
+			continue
+		}
+		if claims, err := listClaims(ctx, v.store); err != nil || len(claims) > 0 {
+			return errors.Join(err, errorf(ErrDeposed, "another archiver has just claimed %s", v.store))
+		}
+		return errorf(ErrDamaged, "%s has records, such as %s, but its claims and manifests are missing. "+
+			"Bring them back, or give this cluster a new prefix", v.store, objects[0].Key())
+	}
+	return nil
+}
+
+func random() uint32 {
+	var b [4]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return binary.BigEndian.Uint32(b[:])
+}
+
+func errExhausted(s objstore.Store, t Term) error {
+	return errorf(ErrDamaged, "no term can follow %s/%s; remove that object if kaas has not written it", s, t.claimKey())
+}
+
+// Claim makes the volume at p the bucket's writer, and deposes the one before it.
+func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (*Writer, error) {
+	var m *manifest
+	// load checks the volume against the bucket and brings m up to date.
+	load := func() (v survey, err error) {
+		if v, err = takeSurvey(ctx, s); err == nil {
+			err = v.admit(ctx, p)
+		}
+		if err != nil || len(v.manifests) == 0 && m == nil || m != nil && m.name == v.newest().manifestName {
+			return v, err
+		}
+		news := slices.DeleteFunc(slices.Clone(v.manifests), func(l listed) bool { return m != nil && l.Compare(m.name.CutID) <= 0 })
+		if len(news) == 0 {
+			return v, errGap(s, m.name.CutID)
+		}
+		if m, err = advance(ctx, s, m, news); err != nil {
+			return v, withRemedy(err)
+		} else if m.clusterID != p.ClusterID {
+			return v, errOtherCluster(s, m.clusterID, p.ClusterID)
+		} else if o.Accept != nil {
+			err = o.Accept(m.cut)
+		}
+		return v, err
+	}
+	v, err := load()
+	if err != nil {
+		return nil, err
+	}
+	term := v.top()
+	if term.Counter == math.MaxUint32 {
+		return nil, errExhausted(s, term)
+	}
+	term.Counter, term.Suffix = term.Counter+1, random()
+	if err := p.Record(s, term); err != nil {
+		return nil, fmt.Errorf("cannot record the claim of %s on the volume: %w", s, err)
+	}
+	w := newWriter(s, term, p.ClusterID, o)
+	if err := w.putClaim(ctx); err != nil {
+		return nil, err
+	}
+	// Only what is read after the claim includes everything that earlier terms have committed.
+	if v, err = load(); err != nil {
+		return nil, err
+	}
+	w.place = &p
+	return w.begin(ctx, m, v.newest())
+}
+
+// ClaimRestore takes the bucket from its cluster, for good, to continue from the newest cut or from the
+// newest one at or before a time. The caller commits that cut as its first. Later cuts stay restorable.
+func ClaimRestore(ctx context.Context, s objstore.Store, at time.Time, o Options) (*Writer, error) {
+	var m *manifest
+	var t *timeline
+	load := func() (v survey, err error) {
+		if v.manifests, err = listCuts(ctx, s); err != nil {
+			return v, err
+		}
+		if t, err = readTimeline(ctx, s, v.manifests); err != nil {
+			return v, err
+		}
+		list := v.manifests
+		if !at.IsZero() {
+			if list, err = t.upTo(at); err != nil {
+				return v, err
+			}
+		}
+		if m != nil && m.name == list[len(list)-1].manifestName {
+			return v, nil
+		}
+		if m, err = advance(ctx, s, nil, list); err == nil && o.Accept != nil {
+			err = o.Accept(m.cut)
+		}
+		return v, withRemedy(err)
+	}
+	v, err := load()
+	if err == nil {
+		v.claims, err = listClaims(ctx, s)
+	}
+	if err != nil {
+		return nil, err
+	} else if v.top().Restore == math.MaxUint32 {
+		return nil, errExhausted(s, v.top())
+	}
+	w := newWriter(s, Term{v.top().Restore + 1, random(), 1, random()}, m.clusterID, o)
+	if err := w.putClaim(ctx); err != nil {
+		return nil, err
+	}
+	// The old writer may have moved the window on, and may still delete what lies before it.
+	if v, err = load(); err != nil {
+		return nil, err
+	}
+	base := &manifest{header: t.head.header, cut: m.cut}
+	base.ageMs = t.newest().ageMs
+	w.restoring = true
+	return w.begin(ctx, base, v.newest())
+}
+
+func (w *Writer) putClaim(ctx context.Context) error {
+	body, err := json.Marshal(claimBody{w.clusterID})
+	if err != nil {
+		return err
+	}
+	content := seal(append(body, '\n'))
+	return w.store.Put(ctx, w.term.claimKey(), bytes.NewReader(content), int64(len(content)))
+}
+
+// checkClaim returns the writer's claim if it is the highest.
+func (w *Writer) checkClaim(ctx context.Context) (claim, error) {
+	claims, err := listClaims(ctx, w.store)
+	switch n := len(claims); {
+	case err != nil:
+		return claim{}, err
+	case n > 0 && claims[n-1].Term == w.term:
+		return claims[n-1], nil
+	case n > 0 && claims[n-1].Compare(w.term) > 0:
+		w.deposed = errorf(ErrDeposed, "another archiver, a backup or a restore has claimed %s", w.store)
+	default:
+		w.deposed = errorf(ErrDeposed, "%s/%s has disappeared; has somebody emptied the bucket?", w.store, w.term.claimKey())
+	}
+	return claim{}, w.deposed
+}

@@ -1,0 +1,37 @@
+package bucket
+
+import (
+	"errors"
+	"fmt"
+)
+
+var (
+	// ErrEmpty says that the bucket has no cut.
+	ErrEmpty = errors.New("no backup has finished")
+	// ErrTooOld says that a time lies before the restore window.
+	ErrTooOld = errors.New("before the restore window")
+	// ErrDamaged says that an object is missing, or is not what was written.
+	ErrDamaged = errors.New("damaged")
+	// ErrRefused says that the bucket belongs to another volume. It lasts until somebody acts.
+	ErrRefused = errors.New("refused")
+	// ErrOtherCluster is an ErrRefused because of another cluster id.
+	ErrOtherCluster = fmt.Errorf("%w: another cluster", ErrRefused)
+	// ErrDeposed says that the writer's claim is no longer the highest. The writer is of no further use.
+	ErrDeposed = errors.New("deposed")
+	// ErrDropped says that a cut names an object that may have been deleted.
+	ErrDropped = errors.New("dropped")
+	// ErrInvalidLog says that the bytes given to PutSegment are not intact batches.
+	ErrInvalidLog = errors.New("invalid log")
+)
+
+// classified is an error that is also of a class, whose text it does not repeat.
+type classified struct {
+	error
+	class error
+}
+
+func (c classified) Unwrap() []error { return []error{c.error, c.class} }
+
+func errorf(class error, format string, args ...any) error {
+	return classified{fmt.Errorf(format, args...), class}
+}

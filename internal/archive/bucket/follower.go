@@ -1,0 +1,58 @@
+package bucket
+
+import (
+	"context"
+	"slices"
+
+	"kaas/internal/archive/objstore"
+)
+
+// Follower reads the cuts that a volume's archivers commit. It belongs to one goroutine.
+type Follower struct {
+	store     objstore.Store
+	place     Place
+	newest    *manifest // that was read
+	committed *Cut
+}
+
+// NewFollower makes no request.
+func NewFollower(s objstore.Store, p Place) *Follower { return &Follower{store: s, place: p} }
+
+// Poll returns the newest cut that is known to be committed, or nil if none is. Without news it returns the
+// same cut again, after one request. A bucket that another volume has taken over is an ErrRefused.
+func (f *Follower) Poll(ctx context.Context) (*Cut, error) {
+	after := ""
+	if f.newest != nil {
+		after = f.newest.name.key()
+	}
+	news, err := listManifests(ctx, f.store, after)
+	if err != nil {
+		return nil, err
+	}
+	if n := len(news); n > 0 && (f.newest == nil || news[n-1].Term != f.newest.name.Term) {
+		if terms, err := f.place.Terms(); err != nil {
+			return nil, err
+		} else if !slices.Contains(terms, news[n-1].Term) {
+			return nil, errOtherVolume(f.store)
+		}
+	}
+	m, err := advance(ctx, f.store, f.newest, news)
+	if err != nil || m == nil {
+		return nil, err
+	} else if m.clusterID != f.place.ClusterID {
+		return nil, errOtherCluster(f.store, m.clusterID, f.place.ClusterID)
+	} else if f.newest = m; m.cut == f.committed {
+		return m.cut, nil
+	}
+	// Whoever claims after this listing will load this manifest or a later one.
+	claims, err := listClaims(ctx, f.store)
+	switch n := len(claims); {
+	case err != nil:
+		return nil, err
+	case n > 0 && claims[n-1].Term == m.name.Term:
+		f.committed = m.cut
+	case n > 0 && claims[n-1].Restore > m.name.Term.Restore:
+		return nil, errReplaced(f.store)
+	}
+	return f.committed, nil
+}

@@ -1,0 +1,290 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kaas/internal/archive/objstore"
+	"kaas/internal/base/limits"
+)
+
+// Writer is the holder of a claim. Only one goroutine at a time may call Commit, and one Collect.
+// Everything else may run beside them.
+type Writer struct {
+	store     objstore.Store
+	term      Term
+	clusterID string
+	window    time.Duration
+	clock     func() time.Time
+	place     *Place // nil for a restore
+	restoring bool
+
+	// committed is the last manifest that Commit has reported, or the one that was loaded.
+	committed atomic.Pointer[manifest]
+
+	// These belong to Commit.
+	last      *manifest // the newest that is in the bucket or in pending; nil in an empty bucket
+	pending   []byte    // the content of last, until its PUT has succeeded
+	deposed   error
+	baseAgeMs int64 // the age at baseTime
+	baseTime  time.Time
+	// parentTime is the time of the last cut of the terms before. idle is the time from its upload to the
+	// claim, by the store's clock.
+	parentTime time.Time
+	idle       time.Duration
+
+	collector collector
+
+	mu sync.Mutex
+	// +checklocks:mu
+	nextObject uint64
+	// uploads has the objects that no committed cut has named yet, with the end of their upload.
+	// +checklocks:mu
+	uploads map[ObjectID]time.Time
+}
+
+func newWriter(s objstore.Store, term Term, clusterID string, o Options) *Writer {
+	if o.Clock == nil {
+		o.Clock = time.Now
+	}
+	return &Writer{store: s, term: term, clusterID: clusterID, window: o.Window, clock: o.Clock, nextObject: 1, uploads: map[ObjectID]time.Time{}}
+}
+
+// begin makes base, which may be nil, the manifest that the term continues. newest is the bucket's.
+func (w *Writer) begin(ctx context.Context, base *manifest, newest listed) (*Writer, error) {
+	own, err := w.checkClaim(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if w.window < 0 && base == nil {
+		w.window = limits.BucketRestoreWindow
+	} else if w.window < 0 {
+		w.window = time.Duration(base.windowMs) * time.Millisecond
+	}
+	w.last, w.baseTime = base, w.clock()
+	if base != nil {
+		w.parentTime, w.idle = newest.time(), own.Modified.Sub(newest.modified)
+		w.committed.Store(base)
+	}
+	return w, nil
+}
+
+// Term returns the term that the writer has claimed.
+func (w *Writer) Term() Term { return w.term }
+
+// Cut returns the last committed cut, or the one that was loaded. It is nil in an empty bucket.
+func (w *Writer) Cut() *Cut {
+	if m := w.committed.Load(); m != nil {
+		return m.cut
+	}
+	return nil
+}
+
+// Put uploads a pack or a chunk under a new key. A cut may name it within limits.BucketUploadLife.
+func (w *Writer) Put(ctx context.Context, kind Kind, body io.ReaderAt, sizeBytes int64) (ObjectID, error) {
+	w.mu.Lock()
+	id := ObjectID{w.term, w.nextObject, kind}
+	w.nextObject++
+	w.uploads[id] = time.Time{}
+	w.mu.Unlock()
+
+	err := w.store.Put(ctx, id.Key(), body, sizeBytes)
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err != nil {
+		delete(w.uploads, id)
+		return ObjectID{}, err
+	}
+	w.uploads[id] = w.clock()
+	return id, nil
+}
+
+// Commit makes c the bucket's newest cut. After an error other than ErrDeposed, c may or may not have
+// become a cut, and the caller goes on with the next.
+func (w *Writer) Commit(ctx context.Context, c *Cut) error {
+	if w.deposed != nil {
+		return w.deposed
+	}
+	// A manifest whose PUT failed may still arrive. So it is repeated as it was, and the chain has no gap.
+	if err := w.flush(ctx); err != nil {
+		return err
+	}
+	c = sorted(c)
+	added, err := w.addedObjects(c)
+	if err != nil {
+		return err
+	}
+	h := w.nextHeader(c)
+	if h.name.complete || h.ageMs-w.last.ageMs >= limits.BucketIdleInterval.Milliseconds() || !equalCuts(w.last.cut, c) {
+		if err := w.write(ctx, h, c); err != nil {
+			return err
+		}
+	}
+	if _, err := w.checkClaim(ctx); err != nil {
+		return err
+	}
+	// From here on the caller's cut stands for the manifest, so that both share their memory.
+	m := *w.last
+	c.ID, c.ClusterID, c.Time = m.cut.ID, m.cut.ClusterID, m.cut.Time
+	m.cut, m.held, w.last = c, nil, &m
+	w.committed.Store(&m)
+
+	now := w.clock()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	waiting := map[ObjectID]time.Time{} // a map never shrinks, and the first cut of a bucket adds everything
+	for id, ended := range w.uploads {
+		if !added[id] && (ended.IsZero() || now.Sub(ended) < limits.BucketUploadLife) {
+			waiting[id] = ended
+		}
+	}
+	w.uploads = waiting
+	return nil
+}
+
+// sorted returns a copy of a cut with its lists in order.
+func sorted(c *Cut) *Cut {
+	out := *c
+	out.Files = slices.SortedFunc(slices.Values(c.Files), compareFiles)
+	out.Partitions = slices.SortedFunc(slices.Values(c.Partitions), comparePartitions)
+	for i, p := range out.Partitions {
+		if !slices.IsSortedFunc(p.Files, compareFiles) {
+			changed := *p
+			changed.Files = slices.SortedFunc(slices.Values(p.Files), compareFiles)
+			out.Partitions[i] = &changed
+		}
+	}
+	return &out
+}
+
+// objectsBeyond returns the objects that c names and other, which may be nil, does not.
+func objectsBeyond(c, other *Cut) map[ObjectID]bool {
+	found := map[ObjectID]bool{}
+	if other == nil {
+		other = new(Cut)
+	}
+	for _, p := range c.Partitions {
+		q := other.Partition(p.Name)
+		if q == p {
+			continue
+		} else if q == nil {
+			q = new(Partition)
+		}
+		for _, s := range p.Segments {
+			extents := s.Extents
+			if same := q.Segment(s.Base); same != nil {
+				extents = extents[commonExtents(same.Extents, extents):]
+			}
+			for _, e := range extents {
+				found[e.Object] = true
+			}
+		}
+	}
+	if len(found) > 0 {
+		for id := range other.objects() {
+			delete(found, id)
+		}
+	}
+	return found
+}
+
+// addedObjects returns the uploads that c names first, and refuses objects that may have been deleted.
+func (w *Writer) addedObjects(c *Cut) (map[ObjectID]bool, error) {
+	added := objectsBeyond(c, w.Cut())
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for id := range added {
+		if w.uploads[id].IsZero() {
+			return nil, errorf(ErrDropped, "the cut names %s/%s, which is neither in the cut before it nor a recent upload", w.store, id.Key())
+		}
+	}
+	return added, nil
+}
+
+func (w *Writer) nextHeader(c *Cut) header {
+	h := header{name: manifestName{CutID{w.term, 1}, c.Time.UnixMilli(), true}, clusterID: w.clusterID, windowMs: w.window.Milliseconds()}
+	now, last := w.clock(), w.last
+	if last == nil {
+		w.baseTime = now
+		return w.completed(h, nil, c)
+	}
+	history := slices.Clone(last.history)
+	newest := &history[len(history)-1]
+	first := last.name.Term != w.term
+	if !first || !w.restoring { // a restore got the length from the listing
+		newest.deltas = int(last.name.Number - newest.start.Number)
+	}
+	if first {
+		// No monotonic clock spans two processes. Time counts only as far as the broker's clock and the
+		// store's agree, so that a jump of one of them expires nothing.
+		elapsed := min(c.Time.Round(0).Sub(w.parentTime), w.idle+now.Sub(w.baseTime))
+		h.ageMs = last.ageMs + max(elapsed, 0).Milliseconds()
+		w.baseAgeMs = h.ageMs - now.Sub(w.baseTime).Milliseconds()
+		return w.completed(h, history, c)
+	}
+	h.name.Number = last.name.Number + 1
+	h.ageMs = max(w.baseAgeMs+now.Sub(w.baseTime).Milliseconds(), last.ageMs)
+	if h.ageMs-newest.ageMs >= limits.BucketCompleteInterval.Milliseconds() || newest.deltas >= limits.BucketDeltas || last.spentBytes > limits.BucketChainBytes/2 {
+		return w.completed(h, history, c)
+	}
+	h.name.complete = false
+	return h
+}
+
+// completed adds what only a complete manifest has. The chains that it leaves out may be deleted.
+func (w *Writer) completed(h header, history []chain, c *Cut) header {
+	h.history = append(history, chain{start: h.name, ageMs: h.ageMs, restored: w.restoring && h.name.Number == 1})
+	for len(h.history) > 1 && h.history[1].ageMs < h.ageMs-h.windowMs-limits.BucketGrace.Milliseconds() {
+		h.history = h.history[1:]
+	}
+	// If this commit fails, the next cut may be built on the last committed one again.
+	held := map[ObjectID]bool{}
+	if before := w.Cut(); before != nil {
+		held = objectsBeyond(before, c)
+	}
+	w.mu.Lock()
+	for id := range w.uploads {
+		held[id] = true
+	}
+	h.nextObject = w.nextObject
+	w.mu.Unlock()
+	for id := range c.objects() {
+		delete(held, id)
+	}
+	h.held = slices.SortedFunc(maps.Keys(held), ObjectID.compare)
+	return h
+}
+
+// write makes a manifest the last one and uploads it. Reading it back first keeps a cut that no reader
+// would accept out of the bucket.
+func (w *Writer) write(ctx context.Context, h header, c *Cut) error {
+	content, err := encodeManifest(h, w.last, c)
+	var m *manifest
+	if err == nil {
+		m, err = new(decoder).decode(h.name, content, w.last)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot make a manifest of the cut: %w", err)
+	}
+	w.last, w.pending = m, content
+	return w.flush(ctx)
+}
+
+func (w *Writer) flush(ctx context.Context) error {
+	if w.pending == nil {
+		return nil
+	}
+	err := w.store.Put(ctx, w.last.name.key(), bytes.NewReader(w.pending), int64(len(w.pending)))
+	if err == nil {
+		w.pending = nil
+	}
+	return err
+}
