@@ -86,6 +86,9 @@ podDisruptionBudget: {enabled: false}
 `,
 	"three brokers":    threeBrokers,
 	"security":         secured,
+	"bucket":           withBucket,
+	"restore":          restoring,
+	"drill":            drill,
 	"no storage class": `{storage: {className: "-"}, podSecurityContext: {runAsUser: 1000680000, fsGroup: null}}`,
 }
 

@@ -94,6 +94,42 @@ storage:
   # Further volumes, each {name, existingClaim}. A topic chooses among them, and "kaas" above, with spec.storage.
   pool: []
 
+# Continuous backup to a bucket, and tiering (docs/object-storage.md). In config, object.storage.interval.ms and
+# object.storage.restore.window.ms set how often a cut is made and how long it stays restorable.
+objectStorage:
+  # s3://bucket/prefix, with a prefix for this cluster alone. Empty: no bucket.
+  url: ""
+  # The address of a server other than AWS, such as https://minio.example.com:9000.
+  endpoint: ""
+  region: ""
+  # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Restart the brokers after you change it.
+  credentialsSecret: ""
+  # For a role in place of the Secret: annotations of the brokers' service account, such as eks.amazonaws.com/role-arn.
+  serviceAccountAnnotations: {}
+  # A Secret whose ca.crt signs the endpoint's certificate. Empty: the public authorities.
+  caSecret: ""
+  # Each broker's cache of the records that consumers read from the bucket.
+  cache:
+    # In Mi or Gi.
+    size: 1Gi
+    # A volume source on a local disk, such as ephemeral. Empty: an emptyDir.
+    volume: {}
+
+# Stops the brokers, and runs a Job that restores the cluster from the bucket into the empty volumes. When it has
+# succeeded, upgrade the release with enabled: false.
+restore:
+  enabled: false
+  # Restores the newest cut at or before this time, such as "2026-03-01T10:00:00Z". Empty: the newest cut.
+  at: ""
+  # For a drill in another namespace: reads the cluster at url, and writes nothing to its bucket.
+  copy: false
+  # Empty: objectStorage.url.
+  url: ""
+  # Takes the prefix even from a cluster that still writes to it.
+  force: false
+  # Goes on without the segments whose objects are missing or corrupt.
+  skipDamaged: false
+
 broker:
   # 0 stops the cluster. A change does not restart the other brokers.
   replicas: 1

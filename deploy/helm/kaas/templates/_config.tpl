@@ -42,6 +42,7 @@ what `--set config.log.retention.hours=72` produces.
       "log.dir" "storage" "log.dirs" "storage" "http.address" "the chart (port 8080)" "http.tls.enable" "http.tlsSecret"
       "node.id" "the ordinal of the pod" "broker.id" "the ordinal of the pod"
       "peer.address" "the chart (port 9091)" "advertised.port.per.node" "listeners"
+      "object.storage.url" "objectStorage" "object.storage.cache.dir" "objectStorage" "object.storage.cache.bytes" "objectStorage"
       "kubernetes.cluster.name" "clusterName" "kubernetes.watch.namespaces" "watchNamespaces" -}}
 {{- range $key, $owner := $owners -}}
   {{- if hasKey $keys $key -}}{{- fail (printf "config cannot set %s: it follows from %s" $key $owner) -}}{{- end -}}
@@ -64,6 +65,7 @@ what `--set config.log.retention.hours=72` produces.
 {{- range .Values.storage.pool -}}{{- $dirs = append $dirs (printf "/pool/%s/%s" .name .name) -}}{{- end -}}
 {{- $own := dict "listeners" $listeners "listener.security.protocol.map" $protocols "log.dirs" $dirs "http.address" ":8080" "peer.address" ":9091" -}}
 {{- $_ := merge $own $security -}}
+{{- include "kaas.bucketKeys" (list . $own) -}}
 {{- $optional := dict "kubernetes.cluster.name" .Values.clusterName "kubernetes.watch.namespaces" .Values.watchNamespaces -}}
 {{- if .Values.authorization.enabled -}}
   {{- $_ := set $own "authorizer.class.name" "org.apache.kafka.metadata.authorizer.StandardAuthorizer" -}}
@@ -90,7 +92,7 @@ what `--set config.log.retention.hours=72` produces.
 {{- end -}}{{- end -}}
 {{- range $key, $value := $optional -}}{{- if $value -}}{{- $_ := set $own $key $value -}}{{- end -}}{{- end -}}
 {{- range $key, $value := $own -}}
-  {{- if hasKey $keys $key -}}{{- fail (printf "config cannot set %s: the values listeners, http, authorization, argocd or pyroscope set it already" $key) -}}{{- end -}}
+  {{- if hasKey $keys $key -}}{{- fail (printf "config cannot set %s: the values listeners, http, authorization, objectStorage, argocd or pyroscope set it already" $key) -}}{{- end -}}
   {{- $_ := set $keys $key $value -}}
 {{- end -}}
 

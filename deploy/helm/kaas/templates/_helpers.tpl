@@ -67,18 +67,22 @@ imagePullSecrets:
 {{- end }}
 {{- end -}}
 
+{{- define "kaas.image" -}}
+{{- $image := .Values.image -}}
+{{- if $image.digest -}}
+image: {{ printf "%s@%s" $image.repository $image.digest | toJson }}
+{{- else -}}
+image: {{ printf "%s:%s" $image.repository (include "kaas.text" (list "image.tag" ($image.tag | default .Chart.AppVersion))) | toJson }}
+{{- end }}
+imagePullPolicy: {{ $image.pullPolicy }}
+{{- end -}}
+
 {{/* What the containers of broker and operator share. Takes (list $ COMPONENT). */}}
 {{- define "kaas.container" -}}
 {{- $root := first . -}}
 {{- $values := get $root.Values (last .) -}}
-{{- $image := $root.Values.image -}}
 name: {{ last . }}
-{{- if $image.digest }}
-image: {{ printf "%s@%s" $image.repository $image.digest | toJson }}
-{{- else }}
-image: {{ printf "%s:%s" $image.repository (include "kaas.text" (list "image.tag" ($image.tag | default $root.Chart.AppVersion))) | toJson }}
-{{- end }}
-imagePullPolicy: {{ $image.pullPolicy }}
+{{ include "kaas.image" $root }}
 args: [{{ last . }}, /etc/kaas/server.properties]
 securityContext: {{- toYaml $root.Values.securityContext | nindent 2 }}
 {{- with $values.resources }}

@@ -1,6 +1,7 @@
 {{- $name := include "kaas.fullname" . -}}
 {{- $broker := list . "broker" -}}
 {{- $secrets := (include "kaas.secretVolumes" $broker | fromJson).items -}}
+{{- $access := include "kaas.storageAccess" $broker | fromJson -}}
 {{- $listeners := (include "kaas.listeners" . | fromJson).items -}}
 {{- if gt (int .Values.broker.replicas) 128 -}}
 {{- fail (printf "broker.replicas is %d, and the chart allows at most 128" (int .Values.broker.replicas)) -}}
@@ -20,7 +21,7 @@ metadata:
   annotations:
     kaas.io/cluster-name: {{ .Values.clusterName | quote }}
 spec:
-  replicas: {{ int .Values.broker.replicas }}
+  replicas: {{ if (.Values.restore).enabled }}0{{ else }}{{ int .Values.broker.replicas }}{{ end }}
   serviceName: {{ $name }}-headless
   # With OrderedReady, an upgrade cannot replace a pod that a bad configuration keeps from becoming ready.
   podManagementPolicy: Parallel
@@ -61,7 +62,7 @@ spec:
             {{- end }}
             {{- end }}
             {{- with include "kaas.httpLogin" . }}{{ . | nindent 12 }}{{ end }}
-            {{- with .Values.broker.env }}
+            {{- with concat $access.env (.Values.broker.env | default list) }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
           ports:
@@ -71,11 +72,7 @@ spec:
             - {name: {{ quote .name }}, containerPort: {{ int .port }}}
             {{- end }}
           volumeMounts:
-            - {name: config, mountPath: /etc/kaas, readOnly: true}
-            - {name: data, mountPath: /data}
-            {{- range .Values.storage.pool }}
-            - {name: pool-{{ .name }}, mountPath: /pool/{{ .name }}}
-            {{- end }}
+            {{- toYaml $access.mounts | nindent 12 }}
             {{- range $secrets }}
             - {name: {{ .name }}, mountPath: {{ .path }}, readOnly: true}
             {{- end }}
@@ -83,11 +80,4 @@ spec:
         {{- range $secrets }}
         - {name: {{ .name }}, secret: {{ toJson .secret }}}
         {{- end }}
-        - name: config
-          configMap: {name: {{ include "kaas.cluster" . }}-cluster-config}
-        - name: data
-          persistentVolumeClaim: {claimName: {{ .Values.storage.existingClaim | default (print $name "-data") | toJson }}}
-        {{- range .Values.storage.pool }}
-        - name: pool-{{ .name }}
-          persistentVolumeClaim: {claimName: {{ toJson .existingClaim }}}
-        {{- end }}
+        {{- toYaml $access.volumes | nindent 8 }}

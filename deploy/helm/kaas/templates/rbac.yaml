@@ -87,6 +87,9 @@ metadata:
   name: {{ $account }}
   namespace: {{ quote $home }}
   labels: {{- $labels | nindent 4 }}
+  {{- with and (eq $component "broker") ($.Values.objectStorage).serviceAccountAnnotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 {{- range $namespace := $namespaces }}
 {{- $kind := ternary "ClusterRole" "Role" (empty $namespace) }}
 {{- /* Releases of one name in two namespaces may watch the same third one. */}}
