@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -69,6 +70,7 @@ func configureClient(o *s3.Options) {
 	o.ContinueHeaderThresholdBytes = -1 // saves a round trip
 	o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) {
 		r.MaxAttempts, r.RateLimiter, r.Backoff = limits.S3Attempts, ratelimit.None, retry.BackoffDelayerFunc(backoff)
+		r.Retryables = append(r.Retryables, retry.IsErrorRetryableFunc(cutOff))
 	})
 	if o.Credentials != nil {
 		o.Credentials = markedCredentials{o.Credentials}
@@ -78,6 +80,14 @@ func configureClient(o *s3.Options) {
 		_, err := stack.Finalize.Remove("DisableAcceptEncodingGzip")
 		return err
 	})
+}
+
+// cutOff makes the SDK repeat a request whose response has ended early.
+func cutOff(err error) aws.Ternary {
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return aws.TrueTernary
+	}
+	return aws.UnknownTernary
 }
 
 func checkOptions(o s3.Options) error {

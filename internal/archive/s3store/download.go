@@ -2,6 +2,7 @@ package s3store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -47,7 +48,10 @@ func (d *download) request() error {
 	}
 	response, err := client.GetObject(d.ctx, request)
 	if err != nil {
-		return s.describe(d.ctx, objstore.OpGet, d.key, err)
+		if err = s.describe(d.ctx, objstore.OpGet, d.key, err); d.leftBytes == objstore.Whole && errors.Is(err, objstore.ErrShort) {
+			return nil // nothing lies behind the position
+		}
+		return err
 	}
 	switch {
 	case response.ContentLength == nil || d.at > 0 && d.leftBytes != 0 && !strings.HasPrefix(aws.ToString(response.ContentRange), fmt.Sprintf("bytes %d-", d.at)):

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
@@ -52,8 +53,8 @@ func (s *store) List(ctx context.Context, prefix, after string) (found []objstor
 		return nil, err
 	}
 	request := &s3.ListObjectsV2Input{Bucket: &s.url.Bucket, Prefix: new(s.url.Prefix + prefix)}
-	if after != "" {
-		request.StartAfter = new(s.url.Prefix + after)
+	if start := startAfter(prefix, after); start != "" {
+		request.StartAfter = new(s.url.Prefix + start)
 	}
 	for {
 		page, err := client.ListObjectsV2(ctx, request)
@@ -78,6 +79,19 @@ func (s *store) List(ctx context.Context, prefix, after string) (found []objstor
 	}
 	slices.SortFunc(found, func(a, b objstore.Object) int { return cmp.Compare(a.Key, b.Key) }) // SeaweedFS sorts by directory
 	return found, nil
+}
+
+// startAfter returns a key up to after from which a listing may begin, or none. SeaweedFS omits objects if that
+// key lies outside the listed directory, or names a directory.
+func startAfter(prefix, after string) string {
+	if !strings.HasSuffix(prefix, "/") || !strings.HasPrefix(after, prefix) {
+		return ""
+	}
+	_, last := utf8.DecodeLastRuneInString(after)
+	if strings.HasSuffix(after, "/") {
+		last = 0
+	}
+	return after[:len(after)-last]
 }
 
 func (s *store) Delete(ctx context.Context, keys []string) error {

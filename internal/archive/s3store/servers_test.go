@@ -1,0 +1,150 @@
+//go:build objectstorage
+
+package s3store
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"kaas/internal/archive/objstore"
+	"kaas/internal/base/limits"
+	"kaas/internal/testkit/s3env"
+	"kaas/internal/testkit/testutil"
+)
+
+func TestContractOnRealServers(t *testing.T) {
+	// The servers start together, since SeaweedFS takes long. The cases share the environment, so they run in turn.
+	kinds := []s3env.Kind{s3env.MinIO, s3env.SeaweedFS}
+	started := map[s3env.Kind]func() (*s3env.Server, error){}
+	for _, kind := range kinds {
+		dir := testutil.MemoryDir(t)
+		started[kind] = sync.OnceValues(func() (*s3env.Server, error) { return s3env.Start(kind, dir) })
+		go func() { _, _ = started[kind]() }() // the subtest reports it
+	}
+	for _, kind := range kinds {
+		t.Run(string(kind), func(t *testing.T) {
+			server, err := started[kind]()
+			must(t, err)
+			t.Cleanup(server.Stop)
+			proxy, err := server.Proxy()
+			must(t, err)
+			t.Cleanup(proxy.Close)
+			must(t, s3env.Setenv(proxy.Endpoint))
+			for name, test := range contract {
+				t.Run(name, func(t *testing.T) { test(t, open(t, name)) })
+			}
+			t.Run("prefixes", func(t *testing.T) { testPrefixes(t, server) })
+			t.Run("retries", func(t *testing.T) { testRetries(t, proxy) })
+			t.Run("lasting faults", func(t *testing.T) { testLastingFaults(t, proxy) })
+			t.Run("wrong setup", func(t *testing.T) { testWrongSetup(t, proxy) })
+		})
+	}
+}
+
+func open(t *testing.T, prefix string) objstore.Store {
+	u, err := objstore.ParseURL("s3://" + s3env.Bucket + "/" + prefix)
+	must(t, err)
+	return Open(u)
+}
+
+// testPrefixes requires that a prefix is taken literally, and that it hides its neighbours.
+func testPrefixes(t *testing.T, server *s3env.Server) {
+	prefixes := []string{"p", "p2", "p-2", "a b/c+d", "a%20b", "é&<x>#", "k=v,@:~*'(x)"}
+	for _, prefix := range prefixes {
+		put(t, open(t, prefix), "claims/1", []byte(prefix))
+	}
+	wantKeys(t, open(t, ""), "p/", "", "p/claims/1")
+	for _, prefix := range prefixes {
+		if got, err := server.Get(prefix + "/claims/1"); string(got) != prefix || err != nil {
+			t.Errorf("below %s the server has %q, %v", prefix, got, err)
+		}
+		s := open(t, prefix)
+		wantKeys(t, s, "", "", "claims/1")
+		wantKeys(t, s, "claims/", "claims/0", "claims/1")
+		must(t, s.Delete(t.Context(), []string{"claims/1"}))
+		wantKeys(t, s, "", "")
+	}
+}
+
+func testRetries(t *testing.T, proxy *s3env.Proxy) {
+	defer proxy.Set(s3env.Faults{})
+	content := randomBytes(300_000)
+	for name, faults := range map[string]s3env.Faults{"503": {SlowDown: 1}, "lost": {LoseResponse: 1}, "cut": {CutBody: 1}, "down": {Down: true}} {
+		t.Run(name, func(t *testing.T) {
+			var requests atomic.Int32
+			faults.Only = func(s3env.Request) bool { return requests.Add(1) == 1 }
+			proxy.Set(faults)
+			before, s := proxy.Counts().Faults, open(t, "retries/"+name)
+			put(t, s, "k", content)
+			for _, sizeBytes := range []int64{objstore.Whole, int64(len(content) - 7)} {
+				requests.Store(0)
+				if got, err := get(t, s, "k", 7, sizeBytes); !bytes.Equal(got, content[7:]) || err != nil {
+					t.Errorf("got %d bytes, %v", len(got), err)
+				}
+			}
+			requests.Store(0)
+			wantKeys(t, s, "", "", "k")
+			requests.Store(0)
+			must(t, s.Delete(t.Context(), []string{"k"}))
+			wantKeys(t, s, "", "")
+			if injected := proxy.Counts().Faults - before; injected < 4 { // the response to a Put has no body to cut
+				t.Errorf("only %d requests met the fault", injected)
+			}
+		})
+	}
+}
+
+// testLastingFaults requires an error after a bounded number of requests, which is neither a missing object nor a wrong setup.
+func testLastingFaults(t *testing.T, proxy *s3env.Proxy) {
+	defer proxy.Set(s3env.Faults{})
+	put(t, open(t, "lasting"), "k", randomBytes(300_000))
+	for want, faults := range map[string]s3env.Faults{"SlowDown": {SlowDown: 1}, "507": {Full: true}, "timeout": {BlackHole: true}, "unexpected EOF": {CutBody: 1}} {
+		proxy.Set(faults)
+		s, before := open(t, "lasting"), proxy.Counts().Total()
+		if faults.BlackHole {
+			s.(*store).stallTime = 100 * time.Millisecond
+		}
+		var err error
+		if faults.CutBody > 0 {
+			_, err = get(t, s, "k", 0, objstore.Whole)
+		} else {
+			err = s.Put(t.Context(), "other", strings.NewReader("x"), 1)
+		}
+		requests := proxy.Counts().Total() - before
+		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, objstore.ErrSetup) || errors.Is(err, objstore.ErrNotFound) || requests > limits.S3Attempts {
+			t.Errorf("got %v after %d requests, want %q", err, requests, want)
+		}
+	}
+}
+
+func testWrongSetup(t *testing.T, proxy *s3env.Proxy) {
+	for _, c := range []struct{ bucket, name, value, want string }{
+		{s3env.Bucket, "AWS_ACCESS_KEY_ID", "nobody", "AWS_ACCESS_KEY_ID"},
+		{s3env.Bucket, "AWS_SECRET_ACCESS_KEY", "hunter2", "AWS_SECRET_ACCESS_KEY"},
+		{"missing", "AWS_REGION", s3env.Region, "the bucket missing does not exist"},
+	} {
+		t.Run(c.want, func(t *testing.T) {
+			t.Setenv(c.name, c.value)
+			s, before := Open(objstore.URL{Bucket: c.bucket}), proxy.Counts().Total()
+			_, listErr := s.List(t.Context(), "claims/", "")
+			_, getErr := get(t, s, "k", 0, 1)
+			failures := []error{listErr, getErr, s.Delete(t.Context(), []string{"k"})}
+			if c.bucket == s3env.Bucket { // SeaweedFS creates a missing bucket for a Put
+				failures = append(failures, s.Put(t.Context(), "k", bytes.NewReader(make([]byte, 4<<20)), 4<<20))
+			}
+			for i, err := range failures {
+				if !errors.Is(err, objstore.ErrSetup) || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter2") {
+					t.Errorf("call %d: %v", i, err)
+				}
+			}
+			if requests := proxy.Counts().Total() - before; requests != int64(len(failures)) {
+				t.Errorf("%d calls made %d requests", len(failures), requests)
+			}
+		})
+	}
+}
