@@ -37,6 +37,13 @@
       <artifactId>kafka-streams</artifactId>
       <version>${kafka.version}</version>
     </dependency>
+    <!-- LocalTieredStorage, with which Kafka tiers to a directory. -->
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka-storage</artifactId>
+      <version>${kafka.version}</version>
+      <classifier>test-fixtures</classifier>
+    </dependency>
     <!-- Kafka logs through slf4j 1.7, and its jars bring log4j 2 without the binding between the two. -->
     <dependency>
       <groupId>org.apache.logging.log4j</groupId>
