@@ -44,6 +44,8 @@ type Partition struct {
 	LeaderEpoch int32
 	LogStart    int64
 	CleanedTo   int64
+	// Acknowledged is the offset below which the records were durable on the volume.
+	Acknowledged int64
 	// Tiered says that a restore may leave the segment objects in the bucket.
 	Tiered bool
 	// StaleSinceMs is the time of the last cut that could read the partition, or 0 if this one could.
@@ -71,6 +73,7 @@ type Segment struct {
 	TableBytes, TableCRC uint32
 	MaxTimestampMs       int64 // batch.NoTimestamp if no batch has one
 	MaxTimestampOffset   int64 // the last offset of the first batch with that timestamp
+	Untimed              bool  // a batch has no timestamp
 	Aborted              []index.AbortedTxn
 }
 

@@ -150,6 +150,7 @@ func (k codec) partition(w *wire, old *Partition, v **Partition) {
 	number(w, &p.LeaderEpoch)
 	number(w, &p.LogStart)
 	number(w, &p.CleanedTo)
+	number(w, &p.Acknowledged)
 	w.flag(&p.Tiered)
 	number(w, &p.StaleSinceMs)
 	if w.reading() {
@@ -209,6 +210,7 @@ func (k codec) segment(w *wire, old *Segment, v **Segment) {
 	number(w, &s.TableCRC)
 	number(w, &s.MaxTimestampMs)
 	number(w, &s.MaxTimestampOffset)
+	w.flag(&s.Untimed)
 	items(w, &s.Aborted, func(a *index.AbortedTxn) {
 		for _, n := range []*int64{&a.ProducerID, &a.FirstOffset, &a.LastOffset, &a.LastStableOffset} {
 			number(w, n)
@@ -273,7 +275,7 @@ func equalFiles(a, b File) bool {
 func equalPartitions(a, b *Partition) bool {
 	return a == b || a.Name == b.Name && a.TopicID == b.TopicID && a.Index == b.Index && a.LogDir == b.LogDir &&
 		a.LeaderEpoch == b.LeaderEpoch && a.LogStart == b.LogStart && a.CleanedTo == b.CleanedTo && a.Tiered == b.Tiered &&
-		a.StaleSinceMs == b.StaleSinceMs && a.StaleReason == b.StaleReason && bytes.Equal(a.Appended, b.Appended) &&
+		a.Acknowledged == b.Acknowledged && a.StaleSinceMs == b.StaleSinceMs && a.StaleReason == b.StaleReason && bytes.Equal(a.Appended, b.Appended) &&
 		slices.EqualFunc(a.Files, b.Files, equalFiles) && slices.EqualFunc(a.Segments, b.Segments, equalSegments)
 }
 
@@ -281,7 +283,7 @@ func equalSegments(a, b *Segment) bool {
 	return a == b || a.Base == b.Base && a.End == b.End && a.SizeBytes == b.SizeBytes && a.ModifiedMs == b.ModifiedMs &&
 		a.Inode == b.Inode && a.LastAt == b.LastAt && a.LastHeader == b.LastHeader && a.TableBytes == b.TableBytes &&
 		a.TableCRC == b.TableCRC && a.MaxTimestampMs == b.MaxTimestampMs && a.MaxTimestampOffset == b.MaxTimestampOffset &&
-		slices.Equal(a.Extents, b.Extents) && slices.Equal(a.Aborted, b.Aborted)
+		a.Untimed == b.Untimed && slices.Equal(a.Extents, b.Extents) && slices.Equal(a.Aborted, b.Aborted)
 }
 
 func equalCuts(a, b *Cut) bool {

@@ -180,6 +180,7 @@ func scanSegment(ctx context.Context, src SegmentSource, blockBytes int64) (*Seg
 		b.SizeBytes += int64(len(v))
 		b.CRC, whole.CRC = crc32.Update(b.CRC, castagnoli, v), crc32.Update(whole.CRC, castagnoli, v)
 		if v.RecordCount() > 0 { // as in the time index
+			s.Untimed = s.Untimed || v.MaxTimestamp() < 0
 			if b.MaxTimestampMs = max(b.MaxTimestampMs, v.MaxTimestamp()); b.MaxTimestampMs > s.MaxTimestampMs {
 				s.MaxTimestampMs, s.MaxTimestampOffset = b.MaxTimestampMs, v.LastOffset()
 			}
