@@ -2,6 +2,6 @@
 
 .PHONY: model
 
-# The spin models of the fence and the assignment log; with KAAS_NIGHTLY=1 also all their broken variants. Needs spin and gcc.
+# The spin models of the fence, the assignment log and the bucket; with KAAS_NIGHTLY=1 also all their broken variants. Needs spin and gcc.
 model:
 	tools/model/check
