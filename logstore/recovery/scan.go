@@ -77,7 +77,7 @@ func (t *Task) scan() (changed bool, err error) {
 		return false, err
 	}
 	t.log.EndOffset = t.log.Active().EndOffset
-	t.log.Epochs.TruncateEnd(t.log.EndOffset)
+	t.log.Epochs.TruncateEnd(t.log.EndOffset + 1) // an epoch that begins at the end stays, as after a restore
 	return false, nil
 }
 
