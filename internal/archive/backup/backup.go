@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/archive/objstore"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/meta"
@@ -20,8 +21,9 @@ import (
 
 // Options configure Take, Restore and Verify.
 type Options struct {
-	Dir     string   // of the backup
-	LogDirs []string // log.dirs
+	Dir     string         // of the backup
+	Bucket  objstore.Store // takes the place of Dir
+	LogDirs []string       // log.dirs
 	// BytesPerSecond limits the copying; 0 means no limit.
 	BytesPerSecond int64
 	// Progress gets lines of progress and warnings.
@@ -32,6 +34,7 @@ type Options struct {
 	// unless ForceNodeID is set.
 	NodeID      int32
 	ForceNodeID bool
+	RestoreOptions
 
 	fs        vfs.FS // for writing; tests inject faults
 	retryTime time.Duration
@@ -45,6 +48,8 @@ type Summary struct {
 	NodeID                 int32 // that Restore has written
 	Partitions             int
 	SizeBytes, CopiedBytes int64
+	Stale                  int // partitions that are older than the rest
+	Damaged                int // segments that Restore has written with faults
 }
 
 func (o *Options) setDefaults() {
