@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/internal/archive/backup"
+	"kaas/internal/archive/objstore"
+	"kaas/internal/archive/s3store"
 	"kaas/meta/config"
 )
 
@@ -21,7 +23,6 @@ import (
 type backupFlags struct {
 	trashFlags
 	throttleMiB float64
-	full        bool
 }
 
 func (f *backupFlags) register(cmd *cobra.Command) *cobra.Command {
@@ -30,7 +31,7 @@ func (f *backupFlags) register(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().Float64Var(&f.throttleMiB, "throttle", 0, "copy at most this many `MiB` per second; 0 means no limit")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 || args[0] == "" {
-			return fmt.Errorf("%s takes the backup directory, got %q", cmd.CommandPath(), args)
+			return fmt.Errorf("%s takes one backup directory or s3://bucket/prefix, got %q", cmd.CommandPath(), args)
 		}
 		return nil
 	}
@@ -59,82 +60,81 @@ func (f *backupFlags) strictConfig() (*config.Broker, error) {
 	return cfg, nil
 }
 
-func (f *backupFlags) run(cmd *cobra.Command, dir string, do func(context.Context, backup.Options) (backup.Summary, error)) (backup.Summary, []string, error) {
+// options makes no request and changes nothing.
+func (f *backupFlags) options(cmd *cobra.Command, place string) (o backup.Options, cfg *config.Broker, err error) {
 	if !(f.throttleMiB >= 0 && f.throttleMiB < 1<<30) {
-		return backup.Summary{}, nil, fmt.Errorf("--throttle is %v; give MiB per second, or 0 for no limit", f.throttleMiB)
+		return o, nil, fmt.Errorf("--throttle is %v; give MiB per second, or 0 for no limit", f.throttleMiB)
 	}
-	cfg, err := f.strictConfig()
-	if err != nil {
-		return backup.Summary{}, nil, err
+	if cfg, err = f.strictConfig(); err != nil {
+		return o, nil, err
 	}
-	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal ends the process
-	summary, err := do(ctx, backup.Options{
-		Dir: dir, LogDirs: cfg.LogDirs, BytesPerSecond: int64(math.Ceil(f.throttleMiB * (1 << 20))), Progress: cmd.ErrOrStderr(),
-		Full: f.full, NodeID: cfg.NodeID, ForceNodeID: cfg.IsSet("node.id"),
-	})
-	return summary, cfg.LogDirs, err
+	o = backup.Options{LogDirs: cfg.LogDirs, BytesPerSecond: int64(math.Ceil(f.throttleMiB * (1 << 20))), Progress: cmd.ErrOrStderr()}
+	o.Dir, o.Bucket, err = backupPlace(place)
+	return o, cfg, err
 }
 
-func describeBackup(s backup.Summary) string {
-	return fmt.Sprintf("backup %d of cluster %s, begun %s: %d partitions, %s", s.Number, s.ClusterID, s.Began.Format(time.RFC3339), s.Partitions, backup.FormatBytes(s.SizeBytes))
+// backupPlace returns either a directory or a bucket.
+func backupPlace(argument string) (dir string, store objstore.Store, err error) {
+	if !objstore.IsURL(argument) {
+		return argument, nil, nil
+	}
+	url, err := objstore.ParseURL(argument)
+	if err != nil {
+		return "", nil, err
+	}
+	return "", s3store.Open(url), nil
+}
+
+// untilSignal returns a context that the first signal ends. A second one ends the process.
+func untilSignal(cmd *cobra.Command) (context.Context, context.CancelFunc) {
+	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop)
+	return ctx, stop
+}
+
+func describeBackup(o backup.Options, s backup.Summary) string {
+	text := fmt.Sprintf("backup %d of cluster %s, begun %s", s.Number, s.ClusterID, s.Began.Format(time.RFC3339))
+	if o.Bucket != nil {
+		text = fmt.Sprintf("cut of cluster %s at %s", s.ClusterID, backup.FormatTime(s.Began))
+	}
+	text += fmt.Sprintf(": %d partitions", s.Partitions)
+	if s.Stale > 0 {
+		text += fmt.Sprintf(" (%d stale)", s.Stale)
+	}
+	return text + ", " + backup.FormatBytes(s.SizeBytes)
 }
 
 func backupCommand() *cobra.Command {
 	var flags backupFlags
+	var full bool
 	cmd := flags.register(&cobra.Command{
-		Use:   "backup DIR",
+		Use:   "backup DIR|s3://BUCKET/PREFIX",
 		Short: "Take a consistent, incremental copy of a running broker or cluster",
-		Long: `Copies records, committed offsets, transactions, resources and the trash into DIR, which
-is empty or holds an earlier backup of the same cluster. Only new bytes are copied. The
-earlier backup is replaced when the new one is complete, and only then is the exit code 0.
+		Long: `Copies records, committed offsets, transactions, resources and the trash into a directory or
+a bucket, which is empty or holds an earlier backup of the same cluster. Only new bytes are
+copied. The exit code is 0 once the backup is complete. It then replaces the earlier one in
+a directory; a bucket keeps earlier ones for its restore window.
 
 Run it on the broker's machine or in a pod that mounts its volumes. It reads log.dirs from
---config, KAFKA_ environment variables and --override; the default is ./kaas-data.`,
-		Example: "  kaas backup /mnt/backup/kaas --config server.properties --throttle 100",
+--config, KAFKA_ environment variables and --override; the default is ./kaas-data. A bucket's
+credentials come from the AWS SDK's standard sources, and another server's address from
+AWS_ENDPOINT_URL.`,
+		Example: "  kaas backup /mnt/backup/kaas --config server.properties --throttle 100\n  kaas backup s3://backups/kaas --config server.properties",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, _, err := flags.run(cmd, args[0], backup.Take)
-			if err == nil {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s; copied %s\n", describeBackup(s), backup.FormatBytes(s.CopiedBytes))
-			}
-			return err
-		},
-	})
-	cmd.Flags().BoolVar(&flags.full, "full", false, "copy everything again, such as after damage to the backup")
-	return cmd
-}
-
-func restoreCommand() *cobra.Command {
-	var flags backupFlags
-	var verify bool
-	cmd := flags.register(&cobra.Command{
-		Use:   "restore DIR",
-		Short: "Restore a backup into empty log directories",
-		Long: `Writes the backup in DIR into log.dirs and checks every checksum. The log directories
-must be empty. No broker starts on them until the restore has finished, and an interrupted
-restore can be run again. A cluster's backup becomes the directory of a standalone broker.
-
-log.dirs comes from --config, KAFKA_ environment variables and --override; the default is
-./kaas-data.`,
-		Example: "  kaas restore /mnt/backup/kaas --config server.properties\n  kaas restore /mnt/backup/kaas --verify-only",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			do := backup.Restore
-			if verify {
-				do = backup.Verify
-			}
-			s, dirs, err := flags.run(cmd, args[0], do)
+			o, _, err := flags.options(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			result := fmt.Sprintf("restored into %s for node.id %d", strings.Join(dirs, ","), s.NodeID)
-			if verify {
-				result = "intact"
+			ctx, stop := untilSignal(cmd)
+			defer stop()
+			o.Full = full
+			s, err := backup.Take(ctx, o)
+			if err == nil {
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s; copied %s\n", describeBackup(o, s), backup.FormatBytes(s.CopiedBytes))
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s; %s\n", describeBackup(s), result)
 			return err
 		},
 	})
-	cmd.Flags().BoolVar(&verify, "verify-only", false, "check the backup's checksums and write nothing")
+	cmd.Flags().BoolVar(&full, "full", false, "copy everything again, such as after damage to the backup")
 	return cmd
 }

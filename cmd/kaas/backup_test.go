@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kaas/internal/cluster/sharedvolume"
+	"kaas/internal/testkit/s3env"
 	"kaas/logstore/checkpoint"
 )
 
@@ -49,6 +50,31 @@ func TestBackupsAndUnfinishedRestoresAreLeftAlone(t *testing.T) {
 		}
 		if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
 			t.Errorf("the directory with %s has %v, %v", name, entries, err)
+		}
+	}
+}
+
+func TestRestoreRefusesFlagsWithoutEffect(t *testing.T) {
+	if err := s3env.Setenv("http://127.0.0.1:1"); err != nil {
+		t.Fatal(err)
+	}
+	for arguments, want := range map[string]string{
+		"dir --at 1h":                   "--at needs s3://",
+		"dir --copy":                    "--copy needs s3://",
+		"dir --namespace kaas":          "need --kubernetes",
+		"s3://bucket --list --at 1h":    "exclude each other",
+		"s3://bucket --copy --force":    "exclude each other",
+		"s3://bucket --at yesterday":    `--at: "yesterday" is not a time`,
+		"s3://bucket --at=":             "is not a time",
+		"s3:/bucket":                    "is not s3://bucket/prefix",
+		"https://bucket/prefix --force": "AWS_ENDPOINT_URL",
+	} {
+		dir := filepath.Join(t.TempDir(), "data")
+		if got := refusalOf(t, strings.Fields("restore --override log.dirs="+dir+" "+arguments)...); !strings.Contains(got, want) {
+			t.Errorf("kaas restore %s: %s", arguments, got)
+		}
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("kaas restore %s makes the log directory", arguments)
 		}
 	}
 }

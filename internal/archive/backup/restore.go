@@ -12,65 +12,72 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/archive/bucket"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
-	"kaas/meta"
 )
 
-func openFinished(o Options) (*store, *meter, error) {
-	s, err := openStore(o.fs, o.Dir, "")
-	if err != nil {
-		return nil, nil, err
-	}
-	if s.manifest == nil {
-		return nil, nil, errors.Join(fmt.Errorf("%s has no %s: no backup into it has finished", o.Dir, manifestName), s.close())
-	}
-	m := newMeter(o)
-	m.totalBytes = s.manifest.sizeBytes()
-	return s, m, nil
-}
-
-// Verify reads the whole backup and checks its checksums.
-func Verify(ctx context.Context, o Options) (Summary, error) {
+// Verify reads the whole backup and checks its checksums. It names every damaged segment.
+func Verify(ctx context.Context, o Options) (_ Summary, err error) {
 	o.setDefaults()
-	s, m, err := openFinished(o)
+	from, err := openStored(ctx, o)
 	if err != nil {
 		return Summary{}, err
 	}
-	err = each(s.manifest.Partitions, limits.BackupCopiers, func(p partition) error {
-		for _, g := range p.Segments {
-			for _, c := range g.Chunks {
-				if err := s.readChunk(c, func(b []byte) error { return m.add(ctx, len(b)) }); err != nil {
-					return fmt.Errorf("%s: %w", p.Name, err)
-				}
-			}
+	defer func() { err = errors.Join(err, from.close()) }()
+	var targets []*restoredPartition
+	for _, p := range from.Partitions {
+		targets = append(targets, &restoredPartition{Partition: p})
+	}
+	m := newMeter(o)
+	damage, err := (&download{records: from.records, meter: m, goOn: true}).run(ctx, targets)
+	if err != nil {
+		return Summary{}, err
+	}
+	faults := faultsOf(targets, damage)
+	if o.Bucket != nil {
+		more, err := checkTrailers(ctx, o.Bucket, from.Cut, damage)
+		if faults = append(faults, more...); err != nil {
+			return Summary{}, err
 		}
-		return nil
-	})
-	return summarize(s, s.manifest, m), errors.Join(err, s.close())
+	}
+	summary := from.summary(m)
+	if summary.Stale = from.reportStale(o.Progress); len(faults) == 0 {
+		return summary, nil
+	}
+	for _, fault := range faults[1:] {
+		fmt.Fprintln(o.Progress, fault)
+	}
+	return summary, fmt.Errorf("%w. Damaged segments: %d. While the volume is intact, kaas backup --full copies them again", faults[0], len(faults))
 }
 
 // restorer is one run of Restore.
 type restorer struct {
 	Options
-	store *store
-	meter *meter
-	ids   []string // of the log directories
+	from    *stored
+	meter   *meter
+	ids     []string       // of the log directories
+	claimed *bucket.Writer // nil until the bucket is claimed
 }
 
 // Restore writes the backup into o.LogDirs, which must be empty or left by an unfinished Restore.
+//
+// It claims a bucket last, so that a restore that fails has fenced nobody and left the newest cut as it
+// was. Only with o.Force does it claim first, because a running archiver would go on writing cuts.
 func Restore(ctx context.Context, o Options) (_ Summary, err error) {
 	o.setDefaults()
-	if err := o.checkApart(); err != nil {
+	if o.Bucket == nil {
+		if err := o.checkApart(); err != nil {
+			return Summary{}, err
+		}
+	}
+	r := &restorer{Options: o, meter: newMeter(o)}
+	if r.from, err = openStored(ctx, o); err != nil {
 		return Summary{}, err
 	}
-	r := &restorer{Options: o}
-	if r.store, r.meter, err = openFinished(o); err != nil {
-		return Summary{}, err
-	}
-	defer func() { err = errors.Join(err, r.store.close()) }()
+	defer func() { err = errors.Join(err, r.from.close()) }()
 	for _, dir := range o.LogDirs {
 		if err := vfs.MakeDir(o.fs, dir); err != nil {
 			return Summary{}, err
@@ -81,32 +88,85 @@ func Restore(ctx context.Context, o Options) (_ Summary, err error) {
 		}
 		defer func() { _ = lock.Close() }() // a directory that was only locked
 	}
-	m := r.store.manifest
-	if !r.ForceNodeID && m.NodeID >= 0 {
-		r.NodeID = m.NodeID
+	leftovers, err := r.checkEmpty()
+	if err == nil && r.Resources != nil {
+		err = r.Resources.Check(ctx, r.from.ClusterID)
 	}
-	if err := r.claim(); err != nil {
+	var newest bucket.CutID
+	if err == nil && r.claims() && !r.Force {
+		newest, err = r.awaitQuiet(ctx)
+	}
+	if err == nil {
+		err = r.markUnfinished(leftovers)
+	}
+	if err != nil {
 		return Summary{}, err
 	}
-	if err = each(m.Partitions, limits.BackupCopiers, func(p partition) error { return r.writePartition(ctx, p) }); err == nil {
-		err = r.finish(m)
+	summary, err := r.write(ctx, newest)
+	if errors.As(err, new(damagedBackup)) {
+		err = fmt.Errorf("%w. %s", err, r.damageAdvice())
 	}
 	if err != nil {
 		return Summary{}, fmt.Errorf("%w. No broker starts on %s until a restore has finished", err, o.LogDirs[0])
 	}
-	summary := summarize(r.store, m, r.meter)
-	summary.NodeID = r.NodeID
 	return summary, nil
 }
 
-// claim marks the log directories as unfinished, and removes what an earlier attempt wrote.
-func (r *restorer) claim() error {
-	var leftovers []string
+func (r *restorer) damageAdvice() string {
+	if r.Bucket == nil {
+		return "Use another backup, or add --skip-damaged to restore all other records"
+	}
+	return "Put the object back, choose an earlier cut with --at, or add --skip-damaged to restore all other records"
+}
+
+// write is given the bucket's newest cut at the time of the checks.
+func (r *restorer) write(ctx context.Context, newest bucket.CutID) (Summary, error) {
+	if r.claims() && r.Force {
+		if err := r.claimBucket(ctx); err != nil {
+			return Summary{}, err
+		}
+	}
+	stale := r.from.reportStale(r.Progress)
+	if r.Resources != nil {
+		if err := r.Resources.Apply(ctx, r.from.manifests()); err != nil {
+			return Summary{}, err
+		}
+	}
+	var targets []*restoredPartition
+	for _, p := range r.from.Partitions {
+		targets = append(targets, &restoredPartition{Partition: p, dir: filepath.Join(r.LogDirs[r.logDirOf(p)], p.Name)})
+	}
+	w := partitionWriter{fs: r.fs, records: r.from.records, meter: r.meter, skipEpochs: r.Bucket != nil, skipDamaged: r.SkipDamaged}
+	faults, err := w.write(ctx, targets)
+	if err != nil {
+		return Summary{}, err
+	}
+	for _, fault := range faults {
+		fmt.Fprintln(r.Progress, "warning:", fault)
+	}
+	if err := r.writeHome(); err != nil {
+		return Summary{}, err
+	}
+	if r.claims() {
+		if err := r.takeOver(ctx, newest); err != nil {
+			return Summary{}, err
+		}
+	}
+	if !r.ForceNodeID && r.from.NodeID >= 0 {
+		r.NodeID = r.from.NodeID
+	}
+	summary := r.from.summary(r.meter)
+	summary.NodeID, summary.Stale, summary.Damaged = r.NodeID, stale, len(faults)
+	return summary, r.finish()
+}
+
+// checkEmpty returns what an earlier attempt wrote, and chooses the directory ids.
+func (r *restorer) checkEmpty() (leftovers []string, _ error) {
 	var homeMarker []byte
 	for i, dir := range r.LogDirs {
 		content, err := vfs.ReadFile(r.fs, filepath.Join(dir, checkpoint.MetaName), limits.StoreFileBytes)
 		if ignoreAbsent(err) != nil {
-			return err
+			return nil, err
 		}
 		ours := bytes.HasPrefix(content, []byte(checkpoint.UnfinishedRestore))
 		id := checkpoint.NewUUIDString()
@@ -117,7 +177,7 @@ func (r *restorer) claim() error {
 		}
 		entries, err := r.fs.List(dir)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, e := range entries {
 			switch {
@@ -125,11 +185,16 @@ func (r *restorer) claim() error {
 			case ours && isRestored(e.Name):
 				leftovers = append(leftovers, filepath.Join(dir, e.Name))
 			default:
-				return fmt.Errorf("%s is not empty: it has %q. Nothing was changed; restore into empty log directories", dir, e.Name)
+				return nil, fmt.Errorf("%s is not empty: it has %q. Nothing was changed; restore into empty log directories", dir, e.Name)
 			}
 		}
 		r.ids = append(r.ids, id)
 	}
+	return leftovers, nil
+}
+
+// markUnfinished keeps brokers out of the log directories, and removes the leftovers.
+func (r *restorer) markUnfinished(leftovers []string) error {
 	marker := checkpoint.UnfinishedRestore + "# " + strings.Join(r.ids, "\n# ") + "\n"
 	for _, dir := range r.LogDirs {
 		if err := vfs.WriteFileAtomic(r.fs, filepath.Join(dir, checkpoint.MetaName), dir, []byte(marker)); err != nil {
@@ -148,94 +213,16 @@ func (r *restorer) claim() error {
 func isRestored(name string) bool {
 	_, _, isPartition := layout.ParsePartitionDir(name)
 	_, isStray := layout.ParseStrayDir(name)
-	return isPartition || isStray || layout.OwnNames[strings.TrimSuffix(name, tmpSuffix)]
+	return isPartition || isStray || name == placeName || layout.OwnNames[strings.TrimSuffix(name, tmpSuffix)]
 }
 
-func (r *restorer) logDirOf(p partition) int { return p.LogDir % len(r.LogDirs) }
+func (r *restorer) logDirOf(p *bucket.Partition) int { return p.LogDir % len(r.LogDirs) }
 
-func (r *restorer) writePartition(ctx context.Context, p partition) error {
-	dir := filepath.Join(r.LogDirs[r.logDirOf(p)], p.Name)
-	if err := r.fs.Mkdir(dir); err != nil {
-		return err
-	}
-	for i, g := range p.Segments {
-		var appended []byte
-		if i == len(p.Segments)-1 {
-			appended = p.Appended
-		}
-		if err := r.writeSegment(ctx, layout.SegmentFile(dir, g.Base, layout.LogSuffix), g, appended); err != nil {
-			return fmt.Errorf("%s: %w", p.Name, err)
-		}
-	}
-	if len(p.Segments) > 0 && p.LogStart > p.Segments[0].Base {
-		var start checkpoint.Offsets
-		stem, stray := layout.ParseStrayDir(p.Name)
-		if !stray {
-			stem = p.Name
-		}
-		topic, _, _ := layout.ParsePartitionDir(stem)
-		start.Add(topic, p.Index, p.LogStart)
-		if err := start.Write(r.fs, dir, layout.LogStartName); err != nil {
-			return err
-		}
-	}
-	if p.TopicID != (meta.UUID{}) {
-		if err := checkpoint.WritePartitionMetadata(r.fs, dir, p.TopicID); err != nil {
-			return err
-		}
-	}
-	return r.writeFiles(dir, p.Files)
-}
-
-func (r *restorer) writeSegment(ctx context.Context, path string, g segment, appended []byte) (err error) {
-	f, err := r.fs.OpenFile(path, vfs.Create|vfs.Exclusive)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	var at int64
-	for _, c := range g.Chunks {
-		err := r.store.readChunk(c, func(b []byte) error {
-			if _, err := f.WriteAt(b, at); err != nil {
-				return err
-			}
-			at += int64(len(b))
-			return r.meter.add(ctx, len(b))
-		})
-		if err != nil {
-			return err
-		}
-	}
-	if _, err := f.WriteAt(appended, at); err != nil {
-		return err
-	}
-	// Retention goes by this time for records without timestamps.
-	return errors.Join(os.Chtimes(path, time.Time{}, time.UnixMilli(g.ModifiedMs)), f.Datasync())
-}
-
-// writeFiles writes files below root, and syncs root and the directories between.
-func (r *restorer) writeFiles(root string, files []file) error {
-	dirs := map[string]bool{".": true}
-	for _, f := range files {
-		for dir := filepath.Dir(f.Path); !dirs[dir]; dir = filepath.Dir(dir) {
-			dirs[dir] = true
-			if err := r.fs.MkdirAll(filepath.Join(root, dir)); err != nil {
-				return err
-			}
-		}
-	}
-	err := each(files, limits.BackupCopiers, func(f file) error { return writeFile(r.fs, filepath.Join(root, f.Path), f.Content, f.Mode) })
-	for dir := range dirs {
-		err = errors.Join(err, r.fs.SyncDir(filepath.Join(root, dir)))
-	}
-	return err
-}
-
-// finish writes what belongs to no partition. The home directory's meta.properties comes last.
-func (r *restorer) finish(m *manifest) error {
-	home, files := r.LogDirs[0], m.Files
+// writeHome writes what belongs to no partition.
+func (r *restorer) writeHome() error {
+	home, files := r.LogDirs[0], r.from.homeFiles()
 	if len(r.LogDirs) > 1 {
-		known := file{Path: layout.KnownDirsName, Mode: 0o644}
+		known := bucket.File{Path: layout.KnownDirsName, Mode: 0o644}
 		for i, dir := range r.LogDirs {
 			path, err := filepath.Abs(dir)
 			if err != nil {
@@ -243,9 +230,9 @@ func (r *restorer) finish(m *manifest) error {
 			}
 			known.Content = fmt.Appendf(known.Content, "%s %s\n", r.ids[i], path)
 		}
-		files = append([]file{known}, files...)
+		files = append([]bucket.File{known}, files...)
 	}
-	if err := errors.Join(r.fs.MkdirAll(filepath.Join(home, layout.ResourcesName)), r.writeFiles(home, files)); err != nil {
+	if err := errors.Join(r.fs.MkdirAll(filepath.Join(home, layout.ResourcesName)), writeTree(r.fs, home, files)); err != nil {
 		return err
 	}
 	// The source has gone on giving out ids. No broker gives out more than 1,024 per millisecond.
@@ -253,16 +240,31 @@ func (r *restorer) finish(m *manifest) error {
 	if _, err := ids.Open(r.fs, home); err != nil {
 		return err
 	}
-	if err := ids.StartAbove(max(m.NextProducerID, time.Now().UnixMilli()<<10)); err != nil {
-		return err
-	}
+	return ids.StartAbove(max(r.from.NextProducerID, time.Now().UnixMilli()<<10))
+}
+
+// finish lets brokers start. The home directory's meta.properties comes last.
+func (r *restorer) finish() error {
 	for i := len(r.LogDirs) - 1; i >= 0; i-- {
-		var cleaned checkpoint.Offsets
-		hasGaps := false
-		for _, p := range m.Partitions {
-			if topic, _, ok := layout.ParsePartitionDir(p.Name); ok && p.CleanedTo > 0 && r.logDirOf(p) == i {
+		var cleaned, points checkpoint.Offsets
+		hasGaps, hasPoints := false, false
+		for _, p := range r.from.Partitions {
+			topic, _, ok := layout.ParsePartitionDir(p.Name)
+			if !ok || r.logDirOf(p) != i {
+				continue
+			}
+			if p.CleanedTo > 0 {
 				cleaned.Add(topic, p.Index, p.CleanedTo)
-				hasGaps = hasGaps || p.hasCleanedGap()
+			}
+			ofCleaner, lostUpTo := findGaps(p)
+			if hasGaps = hasGaps || ofCleaner; lostUpTo > 0 {
+				points.Add(topic, p.Index, lostUpTo)
+				hasPoints = true
+			}
+		}
+		if hasPoints { // without them, a start would set the segments after a gap aside
+			if err := points.Write(r.fs, r.LogDirs[i], layout.RecoveryPointName); err != nil {
+				return err
 			}
 		}
 		if hasGaps { // without Kafka's file, the second start would take them for lost records
@@ -273,19 +275,24 @@ func (r *restorer) finish(m *manifest) error {
 		if err := cleaned.Write(r.fs, r.LogDirs[i], layout.CleanedToName); err != nil {
 			return err
 		}
-		if err := checkpoint.WriteMeta(r.fs, r.LogDirs[i], checkpoint.MetaProperties{ClusterID: r.store.ClusterID, NodeID: r.NodeID, DirectoryID: r.ids[i]}); err != nil {
+		if err := checkpoint.WriteMeta(r.fs, r.LogDirs[i], checkpoint.MetaProperties{ClusterID: r.from.ClusterID, NodeID: r.NodeID, DirectoryID: r.ids[i]}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// hasCleanedGap reports whether Kafka's cleaner has left offsets unused between two segments.
-func (p partition) hasCleanedGap() bool {
+// findGaps reports whether Kafka's cleaner has left offsets unused between two segments, and returns
+// the end of the last range that the volume had lost, or 0.
+func findGaps(p *bucket.Partition) (ofCleaner bool, lostUpTo int64) {
 	for i := 1; i < len(p.Segments); i++ {
-		if next := p.Segments[i].Base; p.Segments[i-1].End < next && next > p.LogStart && next <= p.CleanedTo {
-			return true
+		switch next := p.Segments[i].Base; {
+		case p.Segments[i-1].End >= next || next <= p.LogStart:
+		case next <= p.CleanedTo:
+			ofCleaner = true
+		default:
+			lostUpTo = next
 		}
 	}
-	return false
+	return ofCleaner, lostUpTo
 }

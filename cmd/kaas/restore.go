@@ -1,0 +1,142 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"kaas/internal/archive/backup"
+	"kaas/internal/k8s/kubeclient"
+	"kaas/internal/k8s/kuberestore"
+	"kaas/internal/tools/doctor"
+	"kaas/meta/config"
+)
+
+type restoreFlags struct {
+	backupFlags
+	verify, list, copy, force, skipDamaged, kubernetes bool
+	connection                                         kubeclient.Options
+}
+
+func restoreCommand() *cobra.Command {
+	f := restoreFlags{connection: kubeclient.Options{Component: "restore"}}
+	cmd := f.register(&cobra.Command{
+		Use:   "restore DIR|s3://BUCKET/PREFIX",
+		Short: "Restore a backup into empty log directories",
+		Long: `Writes a backup into log.dirs and checks every checksum. The log directories must be empty.
+No broker starts on them until the restore has finished, and an interrupted restore can be
+run again. A standalone broker or a cluster can start on the result. For a cluster, add
+--kubernetes, which also creates the resources that Kubernetes lacks.
+
+From a bucket it restores the newest cut, or that of --at. The restored volume then owns
+the bucket, and the cluster that wrote it can never archive there again. Use --copy for a
+drill: it downloads everything and leaves the bucket as it is.
+
+log.dirs comes from --config, KAFKA_ environment variables and --override; the default is
+./kaas-data. A bucket's credentials come from the AWS SDK's standard sources, and another
+server's address from AWS_ENDPOINT_URL.`,
+		Example: `  kaas restore /mnt/backup/kaas --config server.properties
+  kaas restore /mnt/backup/kaas --verify-only
+  kaas restore s3://backups/kaas --list
+  kaas restore s3://backups/kaas --at 2026-01-31T12:00:00Z --config server.properties
+  kaas restore s3://backups/kaas --copy --override log.dirs=/tmp/drill`,
+		RunE: f.run,
+	})
+	flags := cmd.Flags()
+	flags.BoolVar(&f.verify, "verify-only", false, "check the backup's checksums and write nothing")
+	flags.BoolVar(&f.list, "list", false, "list the times to which a bucket can be restored")
+	flags.String("at", "", "use the bucket's newest cut at or before this `time`, such as 2026-01-31T12:00:00Z, or an age such as 90m")
+	flags.BoolVar(&f.copy, "copy", false, "download everything and leave the bucket to its cluster; the copy never writes to it")
+	flags.BoolVar(&f.force, "force", false, "take the bucket even from a cluster that still archives to it")
+	flags.BoolVar(&f.skipDamaged, "skip-damaged", false, "give up the records that are missing or corrupt in the backup, and restore all others")
+	flags.BoolVar(&f.kubernetes, "kubernetes", false, "also create the topics, users and configuration that Kubernetes lacks; all brokers must be stopped")
+	flags.StringVar(&f.connection.Kubeconfig, "kubeconfig", "", "with --kubernetes, the kubeconfig `file` (default: the pod's service account)")
+	flags.StringVar(&f.connection.Namespace, "namespace", "", "with --kubernetes, the cluster's `namespace` (default: that of the kubeconfig's context or of the pod)")
+	return cmd
+}
+
+// check refuses flags that would have no effect.
+func (f *restoreFlags) check(cmd *cobra.Command, isBucket bool) error {
+	given := func(name string) bool { return cmd.Flags().Changed(name) && cmd.Flag(name).Value.String() != "false" }
+	for _, name := range []string{"list", "at", "copy", "force"} {
+		if given(name) && !isBucket {
+			return fmt.Errorf("--%s needs s3://bucket/prefix; a directory holds one backup, and a restore never changes it", name)
+		}
+	}
+	for _, excluded := range [][]string{
+		{"list", "at", "verify-only", "copy", "force", "skip-damaged", "kubernetes"},
+		{"verify-only", "copy", "force", "skip-damaged", "kubernetes"},
+		{"copy", "force"},
+	} {
+		for _, other := range excluded[1:] {
+			if given(excluded[0]) && given(other) {
+				return fmt.Errorf("--%s and --%s exclude each other", excluded[0], other)
+			}
+		}
+	}
+	if !f.kubernetes && (given("kubeconfig") || given("namespace")) {
+		return errors.New("--kubeconfig and --namespace need --kubernetes")
+	}
+	return nil
+}
+
+func (f *restoreFlags) run(cmd *cobra.Command, args []string) error {
+	o, cfg, err := f.options(cmd, args[0])
+	if err == nil {
+		err = f.check(cmd, o.Bucket != nil)
+	}
+	if err != nil {
+		return err
+	}
+	if at, err := timeFlag(cmd, "at"); err != nil {
+		return err
+	} else if at != nil {
+		o.At = at.Add(time.Nanosecond) // the zero time would mean the newest cut
+	}
+	ctx, stop := untilSignal(cmd)
+	defer stop()
+	switch {
+	case f.list:
+		return backup.List(ctx, o.Bucket, cmd.OutOrStdout())
+	case f.verify:
+		s, err := backup.Verify(ctx, o)
+		if err == nil {
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s; intact\n", describeBackup(o, s))
+		}
+		return err
+	}
+	return f.restore(ctx, cmd, o, cfg)
+}
+
+func (f *restoreFlags) restore(ctx context.Context, cmd *cobra.Command, o backup.Options, cfg *config.Broker) error {
+	o.NodeID, o.ForceNodeID = cfg.NodeID, cfg.IsSet("node.id")
+	o.Copy, o.Force, o.SkipDamaged = f.copy, f.force, f.skipDamaged
+	o.Interval = time.Duration(cfg.ObjectStorageIntervalMs) * time.Millisecond
+	if f.kubernetes {
+		client, err := kubeclient.Connect(f.connection)
+		if err != nil {
+			return err
+		}
+		o.Resources = &kuberestore.Target{Client: client, Config: cfg, GoBack: !o.At.IsZero(), Out: o.Progress}
+		if !o.ForceNodeID { // the first pod then resumes the partitions instead of taking them over
+			o.NodeID, o.ForceNodeID = 0, true
+		}
+	}
+	s, err := backup.Restore(ctx, o)
+	if err != nil {
+		return err
+	}
+	result := fmt.Sprintf("restored into %s for node.id %d", strings.Join(o.LogDirs, ","), s.NodeID)
+	if s.Damaged > 0 {
+		if err := runDoctor(cmd, doctor.Options{Dirs: o.LogDirs}, true, false); err != nil {
+			return fmt.Errorf("the backup is %s, but its damaged segments are not repaired: %v. Run kaas doctor --repair", result, err)
+		}
+		result += fmt.Sprintf(", without the lost records of %d damaged segments", s.Damaged)
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s; %s\n", describeBackup(o, s), result)
+	return err
+}

@@ -1,0 +1,150 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"kaas/internal/archive/bucket"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/logstore/layout"
+)
+
+// download copies the extents of partitions into their segment files. It goes object by object, because
+// a pack has a few bytes of each of many partitions. A worker has one file and one buffer at a time.
+type download struct {
+	fs      vfs.FS // nil: the extents are only checked
+	records storedRecords
+	meter   *meter
+	// goOn notes damaged extents instead of failing at the first.
+	goOn bool
+
+	mu sync.Mutex
+	// +checklocks:mu
+	damage map[*bucket.Segment]error
+}
+
+// downloadPiece is an extent and its place in a segment file.
+type downloadPiece struct {
+	target  *restoredPartition
+	segment *bucket.Segment
+	extent  *bucket.Extent
+	at      int64
+}
+
+// damagedBackup is a missing or corrupt part of a backup.
+type damagedBackup struct{ error }
+
+func (d damagedBackup) Unwrap() error { return d.error }
+
+func damageOf(p *bucket.Partition, g *bucket.Segment, err error) error {
+	return damagedBackup{fmt.Errorf("%s, segment of offsets %d to %d: %w", p.Name, g.Base, g.End-1, err)}
+}
+
+// run returns the first fault of each damaged segment if d.goOn is set. The files are not synced.
+func (d *download) run(ctx context.Context, targets []*restoredPartition) (map[*bucket.Segment]error, error) {
+	byObject := map[bucket.ObjectID][]downloadPiece{}
+	for _, t := range targets {
+		for _, g := range t.local() {
+			at := int64(0)
+			for i := range g.Extents {
+				e := &g.Extents[i]
+				byObject[e.Object] = append(byObject[e.Object], downloadPiece{t, g, e, at})
+				at += e.SizeBytes
+			}
+			d.meter.totalBytes += at
+		}
+	}
+	// In the order of their uploads, most files grow from front to back.
+	objects := slices.SortedFunc(maps.Keys(byObject), func(a, b bucket.ObjectID) int {
+		return cmp.Or(a.Term.Compare(b.Term), cmp.Compare(a.Number, b.Number))
+	})
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	err := each(objects, limits.RestoreDownloads, func(id bucket.ObjectID) error {
+		err := d.copyObject(ctx, byObject[id])
+		if err != nil {
+			cancel(err) // the other workers may have gigabytes to go
+		}
+		return err
+	})
+	if err != nil {
+		return nil, context.Cause(ctx)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.damage, nil
+}
+
+func (d *download) copyObject(ctx context.Context, pieces []downloadPiece) error {
+	slices.SortFunc(pieces, func(a, b downloadPiece) int { return cmp.Compare(a.extent.At, b.extent.At) })
+	last := pieces[len(pieces)-1].extent
+	records, release := d.records.upTo(last.At + last.SizeBytes)
+	defer release()
+	for _, p := range pieces {
+		if err := d.copyPiece(ctx, records, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *download) copyPiece(ctx context.Context, records storedRecords, p downloadPiece) error {
+	w := &pieceWriter{ctx: ctx, download: d, piece: p}
+	err := records.stream(ctx, *p.extent, w)
+	if own := errors.Join(w.err, w.close()); own != nil {
+		return fmt.Errorf("%s: %w", p.target.Name, own)
+	}
+	if err == nil || !records.isDamage(err) {
+		return err
+	}
+	err = damageOf(p.target.Partition, p.segment, err)
+	if !d.goOn {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.damage == nil {
+		d.damage = map[*bucket.Segment]error{}
+	}
+	d.damage[p.segment] = cmp.Or(d.damage[p.segment], err)
+	return nil
+}
+
+// pieceWriter keeps its own error, which must not be taken for damage of the backup.
+type pieceWriter struct {
+	ctx      context.Context
+	download *download
+	piece    downloadPiece
+	file     vfs.File
+	err      error
+}
+
+func (w *pieceWriter) Write(b []byte) (int, error) {
+	if fsys := w.download.fs; fsys != nil && w.file == nil {
+		w.file, w.err = fsys.OpenFile(layout.SegmentFile(w.piece.target.dir, w.piece.segment.Base, layout.LogSuffix), vfs.Create)
+	}
+	if w.err == nil && w.file != nil {
+		_, w.err = w.file.WriteAt(b, w.piece.at)
+	}
+	if w.err == nil {
+		w.err = w.download.meter.add(w.ctx, len(b))
+	}
+	if w.err != nil {
+		return 0, w.err
+	}
+	w.piece.at += int64(len(b))
+	return len(b), nil
+}
+
+func (w *pieceWriter) close() error {
+	if w.file == nil {
+		return nil
+	}
+	return w.file.Close()
+}

@@ -1,0 +1,151 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"time"
+
+	"kaas/internal/archive/bucket"
+	"kaas/internal/archive/objstore"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/uncached"
+)
+
+// placeName is the directory in which a volume records its place in a bucket.
+const placeName = "kaas-bucket"
+
+// claims reports whether the restored volume takes the place of the bucket's cluster.
+func (r *restorer) claims() bool { return r.Bucket != nil && !r.Copy }
+
+func (r *restorer) newestCut(ctx context.Context) (bucket.CutInfo, error) {
+	cuts, err := bucket.Cuts(ctx, r.Bucket)
+	if len(cuts) == 0 { // otherwise the error is about other cuts
+		return bucket.CutInfo{}, err
+	}
+	return cuts[len(cuts)-1], nil
+}
+
+// awaitQuiet returns the newest cut once it is so old that a running archiver would have written another.
+// It cannot see a cluster that is idle.
+func (r *restorer) awaitQuiet(ctx context.Context) (bucket.CutID, error) {
+	newest, err := r.newestCut(ctx)
+	if err != nil {
+		return bucket.CutID{}, err
+	}
+	if r.At.IsZero() && newest.ID.Compare(r.from.ID) > 0 {
+		return bucket.CutID{}, r.stillArchiving(newest)
+	}
+	quiet := min(max(limits.RestoreQuietIntervals*r.Interval, limits.RestoreQuietTime), limits.RestoreMaxQuietTime)
+	left := quiet - max(time.Since(newest.Time), 0)
+	if left > 0 {
+		fmt.Fprintf(r.Progress, "the newest cut is recent; waiting %v to see that its cluster has stopped\n", left.Round(100*time.Millisecond))
+	}
+	for until := time.Now().Add(left); time.Now().Before(until); {
+		if err := pause(ctx, min(quiet/limits.RestoreQuietPolls, time.Until(until))); err != nil {
+			return bucket.CutID{}, err
+		}
+		if err := r.checkQuiet(ctx, newest.ID); err != nil {
+			return bucket.CutID{}, err
+		}
+	}
+	return newest.ID, nil
+}
+
+func (r *restorer) checkQuiet(ctx context.Context, was bucket.CutID) error {
+	newest, err := r.newestCut(ctx)
+	if err == nil && newest.ID != was {
+		return r.stillArchiving(newest)
+	}
+	return err
+}
+
+func (r *restorer) stillArchiving(newest bucket.CutInfo) error {
+	return fmt.Errorf("a cluster is still writing to %s (last at %s), and a restore would end its backup. "+
+		"Stop that cluster, add --copy for a drill, or add --force to replace it", r.Bucket, FormatTime(newest.Time))
+}
+
+// claimBucket fences the bucket's cluster, and makes the restored cut the newest one.
+func (r *restorer) claimBucket(ctx context.Context) error {
+	w, err := bucket.ClaimRestore(ctx, r.Bucket, r.At, bucket.Options{Window: bucket.KeepWindow, Accept: func(c *bucket.Cut) error {
+		if !r.Force && c.ID != r.from.ID {
+			return r.stillArchiving(bucket.CutInfo{ID: c.ID, Time: c.Time})
+		}
+		return nil
+	}})
+	if err != nil {
+		return err
+	}
+	r.claimed, r.from.Cut = w, w.Cut()
+	own := *w.Cut()
+	own.Time = time.Now()
+	return w.Commit(ctx, &own)
+}
+
+// takeOver makes the restored volume the one that may archive to the bucket.
+func (r *restorer) takeOver(ctx context.Context, newest bucket.CutID) error {
+	if r.claimed == nil {
+		if err := r.checkQuiet(ctx, newest); err != nil {
+			return err
+		}
+		if err := r.claimBucket(ctx); err != nil {
+			return err
+		}
+	}
+	home := r.LogDirs[0]
+	place := bucket.Place{Volume: uncached.At(r.fs, home), Dir: filepath.Join(home, placeName), ClusterID: r.from.ClusterID}
+	return place.Record(r.Bucket, r.claimed.Term())
+}
+
+// checkTrailers reads what a segment object has behind its records, which a broker needs to serve it.
+func checkTrailers(ctx context.Context, store objstore.Store, cut *bucket.Cut, known map[*bucket.Segment]error) ([]error, error) {
+	type object struct {
+		partition *bucket.Partition
+		segment   *bucket.Segment
+		fault     error
+	}
+	var objects []*object
+	for _, p := range cut.Partitions {
+		for _, g := range p.Segments {
+			if _, whole := g.Locator(); whole && known[g] == nil {
+				objects = append(objects, &object{partition: p, segment: g})
+			}
+		}
+	}
+	err := each(objects, limits.RestoreDownloads, func(o *object) error {
+		locator, _ := o.segment.Locator()
+		_, _, err := bucket.ReadTrailer(ctx, store, locator)
+		if (bucketRecords{}).isDamage(err) {
+			o.fault, err = damageOf(o.partition, o.segment, err), nil
+		}
+		return err
+	})
+	var faults []error
+	for _, o := range objects {
+		if o.fault != nil {
+			faults = append(faults, o.fault)
+		}
+	}
+	return faults, err
+}
+
+// List writes the restorable cuts of a bucket, oldest first. Cuts that follow each other share a line.
+func List(ctx context.Context, store objstore.Store, out io.Writer) error {
+	cuts, damage := bucket.Cuts(ctx, store)
+	if len(cuts) == 0 {
+		return damage
+	}
+	text := fmt.Appendf(nil, "%-24s  %-24s  %6s  %s\n", "FROM", "TO", "CUTS", "RESTORE")
+	first := 0
+	for i, c := range cuts {
+		if next := i + 1; next < len(cuts) && cuts[next].ID.Term.Restore == c.ID.Term.Restore && cuts[next].Time.Sub(c.Time) < limits.RestoreListPause {
+			continue
+		}
+		text = fmt.Appendf(text, "%s  %s  %6d  %d\n", FormatTime(cuts[first].Time), FormatTime(c.Time), i+1-first, c.ID.Term.Restore)
+		first = i + 1
+	}
+	_, err := out.Write(text)
+	return errors.Join(damage, err)
+}

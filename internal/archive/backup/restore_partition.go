@@ -1,0 +1,188 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"time"
+
+	"kaas/codec/batch"
+	"kaas/internal/archive/bucket"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/logstore/checkpoint"
+	"kaas/logstore/layout"
+	"kaas/meta"
+)
+
+// restoredPartition is a partition of a backup and the directory that it becomes.
+type restoredPartition struct {
+	*bucket.Partition
+	dir string // must not exist yet
+}
+
+// local returns the segments that become files.
+func (p *restoredPartition) local() []*bucket.Segment {
+	if len(p.Segments) == 0 { // it was never readable
+		return []*bucket.Segment{{Base: p.LogStart, End: p.LogStart, ModifiedMs: time.Now().UnixMilli()}}
+	}
+	return p.Segments
+}
+
+// partitionWriter writes partitions of a backup as a start expects them.
+type partitionWriter struct {
+	fs      vfs.FS
+	records storedRecords
+	meter   *meter
+	// skipEpochs lets each log continue in a leader epoch that no client has seen.
+	skipEpochs bool
+	// skipDamaged writes what is left of missing and corrupt extents, for a repair to sort out.
+	skipDamaged bool
+}
+
+// write makes the directories and their contents durable, but not their names. It returns the faults
+// that skipDamaged has let pass.
+func (w partitionWriter) write(ctx context.Context, targets []*restoredPartition) (faults []error, err error) {
+	for _, p := range targets {
+		if err := w.fs.Mkdir(p.dir); err != nil {
+			return nil, err
+		}
+	}
+	damage, err := (&download{fs: w.fs, records: w.records, meter: w.meter, goOn: w.skipDamaged}).run(ctx, targets)
+	if err != nil {
+		return nil, err
+	}
+	return faultsOf(targets, damage), each(targets, limits.BackupCopiers, func(p *restoredPartition) error {
+		if err := errors.Join(context.Cause(ctx), w.finish(p, damage)); err != nil {
+			return fmt.Errorf("%s: %w", p.Name, err)
+		}
+		return nil
+	})
+}
+
+// faultsOf puts the faults in the order of their partitions and segments.
+func faultsOf(targets []*restoredPartition, damage map[*bucket.Segment]error) (faults []error) {
+	for _, p := range targets {
+		for _, g := range p.Segments {
+			if damage[g] != nil {
+				faults = append(faults, damage[g])
+			}
+		}
+	}
+	return faults
+}
+
+func (w partitionWriter) finish(p *restoredPartition, damage map[*bucket.Segment]error) (err error) {
+	if err := writeTree(w.fs, p.dir, p.Files); err != nil {
+		return err
+	}
+	if p.StaleSinceMs != 0 {
+		if p, err = w.withAborts(p); err != nil {
+			return err
+		}
+	}
+	segments := p.local()
+	if n := len(segments); damage[segments[n-1]] != nil {
+		// An empty segment says where the log ended, so that the lost offsets are not used again.
+		segments = append(segments[:n:n], &bucket.Segment{Base: p.End(), ModifiedMs: segments[n-1].ModifiedMs})
+	}
+	for i, g := range segments {
+		var appended []byte
+		if i == len(segments)-1 {
+			appended = p.Appended
+		}
+		if err := w.finishSegment(layout.SegmentFile(p.dir, g.Base, layout.LogSuffix), g, appended); err != nil {
+			return err
+		}
+	}
+	if len(p.Segments) > 0 && p.LogStart > p.Segments[0].Base {
+		var start checkpoint.Offsets
+		stem, stray := layout.ParseStrayDir(p.Name)
+		if !stray {
+			stem = p.Name
+		}
+		topic, _, _ := layout.ParsePartitionDir(stem)
+		start.Add(topic, p.Index, p.LogStart)
+		if err := start.Write(w.fs, p.dir, layout.LogStartName); err != nil {
+			return err
+		}
+	}
+	if p.TopicID != (meta.UUID{}) {
+		if err := checkpoint.WritePartitionMetadata(w.fs, p.dir, p.TopicID); err != nil {
+			return err
+		}
+	}
+	if w.skipEpochs {
+		return w.writeEpochs(p.Partition, p.dir) // which syncs the directory
+	}
+	return w.fs.SyncDir(p.dir)
+}
+
+func (w partitionWriter) finishSegment(path string, g *bucket.Segment, appended []byte) (err error) {
+	f, err := w.fs.OpenFile(path, vfs.Create)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if _, err := f.WriteAt(appended, g.SizeBytes); err != nil {
+		return err
+	}
+	// Retention goes by this time for records without timestamps.
+	return errors.Join(os.Chtimes(path, time.Time{}, time.UnixMilli(g.ModifiedMs)), f.Datasync())
+}
+
+// writeEpochs begins a leader epoch at the log's end. Clients ignore a leader with an epoch below one
+// that they know, and they find out by a higher one that the log was truncated.
+func (w partitionWriter) writeEpochs(p *bucket.Partition, dir string) error {
+	var epochs checkpoint.Epochs
+	if err := epochs.Load(w.fs, dir); errors.As(err, new(*fs.PathError)) && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	} else if err != nil {
+		epochs = checkpoint.Epochs{} // the batches' headers below stand in for a damaged file
+	}
+	known, end := max(epochs.Latest(), p.LeaderEpoch), p.End()
+	epochs.TruncateEnd(end)
+	if epochs.Latest() < 0 {
+		epochs.Assign(0, p.LogStart)
+	}
+	see := func(v batch.View) { // the file may be older than the log
+		epochs.Assign(v.PartitionLeaderEpoch(), max(v.BaseOffset(), p.LogStart))
+		end = max(end, v.LastOffset()+1)
+	}
+	for _, g := range p.Segments {
+		if g.SizeBytes > 0 {
+			see(g.LastHeader[:])
+		}
+	}
+	eachHeader(p.Appended, see)
+	epochs.Assign(skippedEpoch(max(known, epochs.Latest()), time.Now()), end)
+	return vfs.WriteFileAtomic(w.fs, filepath.Join(dir, checkpoint.EpochsName), dir, epochs.Encode())
+}
+
+// skippedEpoch goes by the clock, so that it is also above the epochs of an earlier restore of the same cut.
+func skippedEpoch(known int32, now time.Time) int32 {
+	seconds := now.Unix() - time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
+	return max(known, int32(min(max(int64(known)+limits.RestoreEpochSkip, seconds), math.MaxInt32-limits.RestoreEpochReserve)))
+}
+
+// writeTree writes files below root, and syncs root and the directories between.
+func writeTree(fsys vfs.FS, root string, files []bucket.File) error {
+	dirs := map[string]bool{".": true}
+	for _, f := range files {
+		for dir := filepath.Dir(f.Path); !dirs[dir]; dir = filepath.Dir(dir) {
+			dirs[dir] = true
+			if err := fsys.MkdirAll(filepath.Join(root, dir)); err != nil {
+				return err
+			}
+		}
+	}
+	err := each(files, limits.BackupCopiers, func(f bucket.File) error { return writeFile(fsys, filepath.Join(root, f.Path), f.Content, f.Mode) })
+	for dir := range dirs {
+		err = errors.Join(err, fsys.SyncDir(filepath.Join(root, dir)))
+	}
+	return err
+}

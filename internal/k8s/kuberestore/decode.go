@@ -1,0 +1,58 @@
+package kuberestore
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"kaas/internal/archive/backup"
+	"kaas/kube/filestore"
+	"kaas/meta"
+)
+
+// decode returns the backup's resources in the order of kinds, with their names in this cluster's store.
+func (t *Target) decode(m backup.Manifests) (objects []meta.Object, _ error) {
+	seen := map[identity]bool{}
+	for _, path := range slices.Sorted(maps.Keys(m.ByPath)) {
+		documents, err := filestore.Inspect(string(m.ByPath[path]))
+		if err != nil {
+			return nil, fmt.Errorf("%q: %w", path, err)
+		}
+		for _, d := range documents {
+			switch {
+			case d.Err != nil:
+				return nil, fmt.Errorf("%q: %w", path, d.Err)
+			case d.Object == nil:
+			case !slices.Contains(kinds, d.Object.ResourceKind()): // brokers may not create Secrets
+				fmt.Fprintf(t.Out, "warning: apply %s %q of %q yourself\n", d.Object.ResourceKind(), d.Object.Meta().Name, path)
+			case !seen[identityOf(d.Object)]:
+				seen[identityOf(d.Object)] = true
+				objects = append(objects, t.place(d.Object, m.OfCluster))
+			}
+		}
+	}
+	slices.SortStableFunc(objects, func(a, b meta.Object) int {
+		return cmp.Compare(slices.Index(kinds, a.ResourceKind()), slices.Index(kinds, b.ResourceKind()))
+	})
+	return objects, nil
+}
+
+// place keeps the name of a cluster's resource. One from a namespace that this cluster does not watch goes into its own.
+func (t *Target) place(object meta.Object, ofCluster bool) meta.Object {
+	m := object.Meta()
+	origin := m.Annotations[backup.OriginAnnotation]
+	*m = meta.ObjectMeta{Name: m.Name, Labels: m.Labels, Annotations: m.Annotations}
+	delete(m.Annotations, backup.OriginAnnotation)
+	if !ofCluster {
+		return object
+	}
+	m.Namespace = t.Client.Namespace
+	if namespace, _, found := strings.Cut(origin, "/"); found {
+		if watched := t.Config.KubernetesWatchNamespaces; slices.Contains(watched, namespace) || slices.Contains(watched, "*") {
+			m.Name = origin
+		}
+	}
+	return object
+}

@@ -1,0 +1,202 @@
+// Package kuberestore gives Kubernetes the resources of a backup, before brokers start on the restored
+// volume. It deletes nothing. What exists already is newer than the backup or comes from the user's
+// manifests, so it stays unless it would keep the restored records from being served.
+package kuberestore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+
+	"kaas/internal/archive/backup"
+	"kaas/internal/base/limits"
+	"kaas/internal/k8s/brokerlease"
+	"kaas/internal/k8s/kubeclient"
+	"kaas/internal/k8s/kubestore"
+	"kaas/meta"
+	"kaas/meta/config"
+)
+
+// kinds has the topics last, so that their defaults and ACLs are there before them.
+var kinds = []meta.Kind{meta.KindBrokerConfig, meta.KindGroupConfig, meta.KindClientMetrics, meta.KindQuota, meta.KindUser, meta.KindTopic}
+
+// Target is a backup.ResourceTarget.
+type Target struct {
+	Client *kubeclient.Client
+	Config *config.Broker
+	// GoBack says that the user has asked for an earlier state. It brings back the resources that were
+	// deleted since, and the configuration of topics.
+	GoBack bool
+	// Out gets a line for each difference between Kubernetes and the backup.
+	Out io.Writer
+}
+
+// identity is what a resource stands for, whatever its name.
+type identity struct {
+	kind meta.Kind
+	name string
+}
+
+func identityOf(object meta.Object) identity {
+	id := identity{kind: object.ResourceKind()}
+	switch o := object.(type) {
+	case *meta.KafkaTopic:
+		id.name = o.ClaimedName()
+	case *meta.KafkaBrokerConfig:
+		if id.name = "all brokers"; o.Spec.BrokerID != nil {
+			id.name = fmt.Sprint("broker ", *o.Spec.BrokerID)
+		}
+	case interface{ KafkaName() string }:
+		id.name = o.KafkaName()
+	}
+	return id
+}
+
+func (id identity) String() string { return fmt.Sprintf("%s %q", id.kind, id.name) }
+
+// withStore calls use with the cluster's present resources.
+func (t *Target) withStore(ctx context.Context, use func(meta.ResourceStore, map[identity]meta.Object) error) (err error) {
+	store, err := kubestore.Open(kubestore.Options{Client: t.Client, Config: t.Config, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, store.Close()) }()
+	listing, cancel := context.WithTimeout(ctx, limits.RestoreKubernetesWait)
+	defer cancel()
+	present := map[identity]meta.Object{}
+	for _, kind := range kinds {
+		objects, _, err := store.List(listing, kind)
+		if err != nil {
+			return fmt.Errorf("cannot list the %s resources; are the CRDs installed, and has this account the brokers' rights? %w", kind, err)
+		}
+		for _, object := range objects {
+			if other := present[identityOf(object)]; other == nil || meta.CompareAge(object, other) < 0 {
+				present[identityOf(object)] = object
+			}
+		}
+	}
+	return use(store, present)
+}
+
+// Check implements backup.ResourceTarget.
+func (t *Target) Check(ctx context.Context, clusterID string) error {
+	// Brokers on another volume would act on the resources, and their Leases would pass for the new brokers'.
+	if b, running, err := brokerlease.Running(ctx, t.Client, t.Config); err != nil {
+		return err
+	} else if running {
+		return fmt.Errorf("broker %d is running on %s; stop all brokers of %s/%s first", b.ID, b.Host, t.Client.Namespace, t.Config.KubernetesCluster())
+	}
+	if expected, unused, err := brokerlease.ExpectedClusterID(ctx, t.Client, t.Config); err != nil {
+		return err
+	} else if expected != "" && expected != clusterID && !unused {
+		return fmt.Errorf("the backup is of cluster %s, but cluster %s has run as %s/%s. Restore into another namespace, or give that cluster up with: %s",
+			clusterID, expected, t.Client.Namespace, t.Config.KubernetesCluster(), brokerlease.ForgetCommand(t.Client, t.Config))
+	}
+	return t.withStore(ctx, func(meta.ResourceStore, map[identity]meta.Object) error { return nil })
+}
+
+// Apply implements backup.ResourceTarget.
+func (t *Target) Apply(ctx context.Context, m backup.Manifests) error {
+	saved, err := t.decode(m)
+	if err == nil {
+		err = t.withStore(ctx, func(store meta.ResourceStore, present map[identity]meta.Object) error {
+			return t.apply(ctx, store, saved, present)
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("%w. Correct that, or restore without --kubernetes and apply the manifests in resources/ yourself", err)
+	}
+	return nil
+}
+
+func (t *Target) apply(ctx context.Context, store meta.ResourceStore, saved []meta.Object, present map[identity]meta.Object) error {
+	// Only a broker creates the resources of internal topics, so they show that this cluster has run here.
+	survived := slices.ContainsFunc(saved, func(object meta.Object) bool {
+		topic, _ := object.(*meta.KafkaTopic)
+		other, _ := present[identityOf(object)].(*meta.KafkaTopic)
+		return other != nil && meta.IsInternalTopicName(topic.ClaimedName()) && topic.Status.TopicID == other.Status.TopicID
+	})
+	var missing []meta.Object
+	newer := maps.Clone(present)
+	for _, object := range saved {
+		id := identityOf(object)
+		delete(newer, id)
+		topic, isTopic := object.(*meta.KafkaTopic)
+		switch other := present[id]; {
+		case isTopic && meta.IsInternalTopicName(id.name): // the brokers fit these to the volume
+		case other != nil && isTopic:
+			if err := t.adjustTopic(ctx, store, topic, other.(*meta.KafkaTopic)); err != nil {
+				return fmt.Errorf("cannot change %v: %w", id, err)
+			}
+		case other != nil:
+			t.reportKept(object, other, survived)
+		case isTopic && !topic.Status.TopicID.IsZero():
+			missing = append(missing, topic.WithRequestedID())
+		case isTopic || !survived || t.GoBack:
+			missing = append(missing, object)
+		default: // a user may have been revoked
+			fmt.Fprintf(t.Out, "%v was deleted after the backup and stays deleted; its manifest is in resources/\n", id)
+		}
+	}
+	t.reportNewer(newer)
+	if survived {
+		for _, object := range missing {
+			fmt.Fprintf(t.Out, "%v was deleted after the backup and comes back\n", identityOf(object))
+		}
+	}
+	if err := create(ctx, store, missing); err != nil {
+		return err
+	}
+	fmt.Fprintf(t.Out, "created %d resources in namespace %s\n", len(missing), t.Client.Namespace)
+	return nil
+}
+
+// create stops at the first error.
+func create(ctx context.Context, store meta.ResourceStore, objects []meta.Object) error {
+	for group := range slices.Chunk(objects, limits.RestoreKubernetesWriters) {
+		errs := make([]error, len(group))
+		var writers sync.WaitGroup
+		for i, object := range group {
+			writers.Go(func() { _, errs[i] = store.Create(ctx, object) })
+		}
+		writers.Wait()
+		for i, err := range errs {
+			if err != nil {
+				return fmt.Errorf("cannot create %v: %w", identityOf(group[i]), err)
+			}
+		}
+	}
+	return nil
+}
+
+// adjustTopic leaves it to the brokers to give a resource the id and partitions of the restored records.
+// They do not overwrite an annotation that asks for another id.
+func (t *Target) adjustTopic(ctx context.Context, store meta.ResourceStore, saved, present *meta.KafkaTopic) error {
+	id, wanted, changed := identityOf(saved), saved, present.Copy()
+	if !saved.Status.TopicID.IsZero() {
+		wanted = saved.WithRequestedID()
+		if asked := present.Metadata.Annotations[meta.TopicIDAnnotation]; asked != "" {
+			changed.Metadata.Annotations[meta.TopicIDAnnotation] = saved.Status.TopicID.String()
+		}
+		if !present.Status.TopicID.IsZero() && present.Status.TopicID != saved.Status.TopicID {
+			fmt.Fprintf(t.Out, "%v was created again after the backup; it gets the backup's id and records\n", id)
+		}
+	}
+	if differences := describeDifferences(wanted.Spec.Config, present.Spec.Config); differences != "" && t.GoBack {
+		changed.Spec.Config = wanted.Spec.Config // a mistaken retention would delete the records again
+		fmt.Fprintf(t.Out, "%v gets the backup's configuration: %s\n", id, differences)
+	} else if differences != "" {
+		fmt.Fprintf(t.Out, "warning: %v keeps its configuration, which will apply to the restored records: %s\n", id, differences)
+	}
+	if maps.Equal(changed.Metadata.Annotations, present.Metadata.Annotations) && describeDifferences(changed.Spec.Config, present.Spec.Config) == "" {
+		return nil
+	}
+	changed.Metadata.ResourceVersion = "" // the operator may have written a status since the list
+	_, err := store.Update(ctx, changed)
+	return err
+}

@@ -1,0 +1,97 @@
+package kuberestore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"kaas/internal/archive/backup"
+	"kaas/internal/k8s/kubeclient"
+	"kaas/internal/testkit/testutil"
+	"kaas/meta"
+	"kaas/meta/config"
+)
+
+// recorder notes the writes that it gets.
+type recorder struct {
+	meta.ResourceStore
+	mu     sync.Mutex
+	writes []string
+}
+
+func (r *recorder) note(verb string, object meta.Object) (meta.Object, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	line := verb + " " + object.Meta().Name
+	if topic, ok := object.(*meta.KafkaTopic); ok {
+		line += fmt.Sprint(" ", topic.Metadata.Annotations[meta.TopicIDAnnotation], " ", topic.Spec.Config)
+	}
+	r.writes = append(r.writes, line)
+	return object, nil
+}
+
+func (r *recorder) Create(_ context.Context, o meta.Object) (meta.Object, error) {
+	return r.note("create", o)
+}
+
+func (r *recorder) Update(_ context.Context, o meta.Object) (meta.Object, error) {
+	return r.note("update", o)
+}
+
+var first, second = meta.UUID{1}, meta.UUID{2}
+
+func topic(name string, id meta.UUID, annotations, retentionMs string) string {
+	return fmt.Sprintf(`{apiVersion: kaas.io/v1alpha1, kind: KafkaTopic, metadata: {name: %s, annotations: {%s}}, spec: {topicName: %s, config: {retention.ms: %s}},
+  status: {topicId: "%s", topicName: %[3]s, partitionCount: 2, conditions: [{type: Ready, status: "True"}]}}`, strings.Trim(strings.ReplaceAll(name, "_", "-"), "-"), annotations, name, retentionMs, id)
+}
+
+func user(name, annotations string) string {
+	return fmt.Sprintf("{apiVersion: kaas.io/v1alpha1, kind: KafkaUser, metadata: {name: %s, annotations: {%s}}, spec: {userName: %[1]s}}", name, annotations)
+}
+
+func TestWhatARestoreWrites(t *testing.T) {
+	internal := topic(meta.ConsumerOffsetsTopic, first, "", "9")
+	saved := []string{internal, topic("same", first, "", "9"), topic("shortened", first, "", "9"), topic("deleted", first, "", "9"), topic("replaced", first, "", "9"), user("revoked", "")}
+	survivors := []string{internal, topic("same", first, "", "9"), topic("shortened", first, "", "1"), topic("later", second, "", "9"),
+		topic("replaced", second, fmt.Sprintf("%s: %q", meta.TopicIDAnnotation, second), "9")}
+	withID := func(write string) string { return fmt.Sprint(write, " ", first, " map[retention.ms:9]") }
+	for name, c := range map[string]struct {
+		saved, present []string
+		goBack         bool
+		writes, said   []string
+	}{
+		"a new Kubernetes": {saved: saved, writes: []string{withID("create deleted"), withID("create replaced"), "create revoked", withID("create same"), withID("create shortened")}},
+		"Kubernetes has survived": {saved: saved, present: survivors, writes: []string{withID("create deleted"), withID("update replaced")},
+			said: []string{`"revoked" was deleted after the backup and stays deleted`, `"later" is not in the backup`, `"shortened" keeps its configuration`}},
+		"back to an earlier time": {saved: saved, present: survivors, goBack: true,
+			writes: []string{withID("create deleted"), "create revoked", withID("update replaced"), "update shortened  map[retention.ms:9]"},
+			said:   []string{`"revoked" was deleted after the backup and comes back`}},
+		"other namespaces": {saved: []string{user("a", backup.OriginAnnotation+": watched/x"), user("b", backup.OriginAnnotation+": other/y")}, writes: []string{"create b", "create watched/x"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var said strings.Builder
+			target := Target{Client: &kubeclient.Client{Namespace: "own"}, Config: &config.Broker{KubernetesWatchNamespaces: []string{"watched"}}, GoBack: c.goBack, Out: &said}
+			decode := func(manifests []string) []meta.Object {
+				objects, err := target.decode(backup.Manifests{OfCluster: true, ByPath: map[string][]byte{"all.yaml": []byte(strings.Join(manifests, "\n---\n"))}})
+				testutil.Must(t, err)
+				return objects
+			}
+			present, store := map[identity]meta.Object{}, new(recorder)
+			for _, object := range decode(c.present) {
+				present[identityOf(object)] = object
+			}
+			testutil.Must(t, target.apply(t.Context(), store, decode(c.saved), present))
+			if slices.Sort(store.writes); !slices.Equal(store.writes, c.writes) {
+				t.Errorf("wrote %q\nwant  %q", store.writes, c.writes)
+			}
+			for _, want := range c.said {
+				if !strings.Contains(said.String(), want) {
+					t.Errorf("it does not say %s:\n%s", want, &said)
+				}
+			}
+		})
+	}
+}
