@@ -59,6 +59,7 @@ func (s *Store) Purge(topic string, topicID [16]byte, partition int32) error {
 		return err
 	}
 	defer done()
+	s.notePurged(topicID)
 	if p := s.Get(topic, partition); p != nil && p.topicID == topicID {
 		if err := s.remove(p); err != nil {
 			return err

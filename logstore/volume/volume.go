@@ -246,7 +246,7 @@ func (d *Dir) List(strays *Strays) (partitions []Partition, deleted []string, er
 			partitions = append(partitions, Partition{checkpoint.Key{Topic: topic, Partition: partition}, path})
 		case e.Dir && isStray(e.Name):
 			strays.Add(d, e.Name)
-		case layout.OwnNames[e.Name] || e.Dir && (e.Name == layout.RepairName || layout.IsAsideDir(e.Name, layout.FutureDirSuffix)):
+		case layout.OwnNames[e.Name] || e.Dir && (e.Name == layout.RepairName || e.Name == layout.BucketName || layout.IsAsideDir(e.Name, layout.FutureDirSuffix)):
 		case e.Dir && layout.IsAsideDir(e.Name, layout.DeleteDirSuffix):
 			deleted = append(deleted, path)
 		case !e.Dir && strings.HasSuffix(e.Name, layout.TemporarySuffix) && layout.OwnNames[strings.TrimSuffix(e.Name, layout.TemporarySuffix)]:

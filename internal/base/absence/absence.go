@@ -1,0 +1,115 @@
+// Package absence records why records are no longer on a volume. A continuous backup follows the volume,
+// and could not otherwise tell a deletion from a loss. Each note is an empty file below layout.BucketName,
+// which exists only on a volume that has used a bucket. docs/dev/formats/backup.md lists the names.
+//
+// It owns no goroutines and no locks.
+package absence
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kaas/internal/base/uncached"
+	"kaas/internal/base/vfs"
+	"kaas/logstore/checkpoint"
+)
+
+const (
+	purgedName = "purged"
+	lostName   = "lost"
+)
+
+// Notes are the notes of one volume.
+type Notes struct {
+	Volume uncached.Volume
+	Dir    string // the path of layout.BucketName
+}
+
+// Log is a partition of a topic id.
+type Log struct {
+	TopicID [16]byte
+	Index   int32
+}
+
+// Range is the offsets [From, To).
+type Range struct{ From, To int64 }
+
+// NotePurged durably records the instruction to destroy a topic's records.
+func (n Notes) NotePurged(topicID [16]byte) error { return n.put(n.PurgedPath(topicID)) }
+
+// PurgedPath returns the file that NotePurged creates.
+func (n Notes) PurgedPath(topicID [16]byte) string {
+	return filepath.Join(n.Dir, purgedName, checkpoint.UUIDString(topicID))
+}
+
+// NoteLost durably records that a log has lost acknowledged records. Call it before the log goes on without them.
+func (n Notes) NoteLost(log Log, r Range) error {
+	return n.put(filepath.Join(n.Dir, lostName, fmt.Sprintf("%s.%d.%d.%d", checkpoint.UUIDString(log.TopicID), log.Index, r.From, r.To)))
+}
+
+func (n Notes) put(path string) error {
+	if used, err := n.Volume.Exists(n.Dir); !used {
+		return err
+	}
+	if exists, err := n.Volume.Exists(path); exists || err != nil {
+		return err
+	}
+	if err := n.Volume.MakeDir(filepath.Dir(path)); err != nil {
+		return err
+	}
+	if err := n.Volume.WriteSynced(path, vfs.Create, nil); err != nil {
+		return err
+	}
+	return n.Volume.FS.SyncDir(filepath.Dir(path))
+}
+
+// Purged reports whether NotePurged was called.
+func (n Notes) Purged(topicID [16]byte) (bool, error) { return n.Volume.Exists(n.PurgedPath(topicID)) }
+
+// Lost returns the lost ranges of each log, by ascending end.
+func (n Notes) Lost() (map[Log][]Range, error) {
+	dir := filepath.Join(n.Dir, lostName)
+	n.Volume.Revalidate(filepath.Join(dir, "any"))
+	entries, err := n.Volume.List(dir)
+	lost := map[Log][]Range{}
+	for _, e := range entries {
+		if log, r, ok := parseLost(e.Name); ok {
+			lost[log] = append(lost[log], r)
+		}
+	}
+	for _, ranges := range lost {
+		slices.SortFunc(ranges, func(a, b Range) int { return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.From, b.From)) })
+	}
+	return lost, err
+}
+
+func parseLost(name string) (log Log, r Range, ok bool) {
+	parts := strings.Split(name, ".")
+	if len(parts) != 4 {
+		return log, r, false
+	}
+	id, idErr := checkpoint.ParseUUID(parts[0])
+	index, indexErr := strconv.ParseInt(parts[1], 10, 32)
+	from, fromErr := strconv.ParseInt(parts[2], 10, 64)
+	to, toErr := strconv.ParseInt(parts[3], 10, 64)
+	return Log{id, int32(index)}, Range{from, to}, errors.Join(idErr, indexErr, fromErr, toErr) == nil
+}
+
+// ForgetPurged removes the notes of purges before a time.
+func (n Notes) ForgetPurged(before time.Time) error {
+	dir := filepath.Join(n.Dir, purgedName)
+	entries, err := n.Volume.List(dir)
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name)
+		if info, statErr := n.Volume.FS.Stat(path); statErr == nil && !info.Dir && info.ModifiedMs < before.UnixMilli() {
+			err = errors.Join(err, n.Volume.Remove(path))
+		}
+	}
+	return err
+}

@@ -1,0 +1,42 @@
+package logstore
+
+import (
+	"kaas/internal/base/absence"
+	"kaas/internal/base/uncached"
+	"kaas/logstore/checkpoint"
+	"kaas/logstore/layout"
+)
+
+// This file tells a continuous backup why records leave the volume. A note that cannot be written stops
+// neither a deletion nor a start.
+
+func (s *Store) absences() absence.Notes {
+	home := s.known.Home()
+	return absence.Notes{Volume: uncached.At(s.fs, home), Dir: layout.BucketDir(home)}
+}
+
+// notePurged lets the backup drop a topic.
+func (s *Store) notePurged(topicID [16]byte) {
+	if topicID == [16]byte{} {
+		return
+	}
+	if notes := s.absences(); notes.NotePurged(topicID) != nil { // on a full disk, the next partition's attempt may find room
+		s.logger.Warn("cannot record the deletion of a topic, so its records stay in the bucket; create this empty file", "file", notes.PurgedPath(topicID))
+	}
+}
+
+// noteRecreated notes the loss of all records that d lists for p.
+func (p *Partition) noteRecreated(d *logDir, topicID [16]byte) {
+	listed, _ := d.Listed(checkpoint.Key{Topic: p.topic, Partition: p.id})
+	p.noteLost(topicID, listed.LogStart, listed.EndOffset)
+}
+
+// noteLost makes the backup keep its copy of the offsets [from, to).
+func (p *Partition) noteLost(topicID [16]byte, from, to int64) {
+	if from >= to {
+		return
+	}
+	if err := p.store.absences().NoteLost(absence.Log{TopicID: topicID, Index: p.id}, absence.Range{From: from, To: to}); err != nil {
+		p.store.logger.Error("cannot record the loss of records, so only the cuts that are in the bucket now will have them", "dir", p.path(), "error", err)
+	}
+}
