@@ -1,0 +1,214 @@
+package journal
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"sort"
+	"sync"
+
+	"kaas/internal/base/vfs"
+)
+
+// followerReadBytes makes a read cover many blocks, since each read is a request to a server.
+const followerReadBytes = 256 << 10
+
+// Follower reads the journal of a broker on another machine while it grows. Acknowledged records can stay
+// in that machine's page cache until their half is written back, so only the journal shows them here.
+// It holds at most the bytes of both halves. Its methods may be called concurrently.
+type Follower struct {
+	mu sync.RWMutex
+	// +checklocks:mu
+	halves [2]followedHalf
+}
+
+type followedHalf struct {
+	id, first, next uint64
+	at              int64
+	runs            map[followedLog][]Run
+}
+
+type followedLog struct {
+	topicID   [16]byte
+	partition int32
+}
+
+// Poll reads the blocks that are new. open returns a file of the journal, given its name.
+func (f *Follower) Poll(open func(name string) (vfs.File, error)) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var files [2]vfs.File
+	var heads [2]header
+	for i, name := range Names {
+		file, err := open(name)
+		if errors.Is(err, fs.ErrNotExist) {
+			f.halves[i] = followedHalf{}
+			continue
+		} else if err != nil {
+			return err
+		}
+		defer func() { _ = file.Close() }() // only read from
+		if heads[i], err = headerAt(file, 0); err != nil {
+			return err
+		}
+		// A half is begun again only after its records were synced in their logs.
+		if h := heads[i]; h.id != f.halves[i].id || h.sequence != f.halves[i].first {
+			f.halves[i] = followedHalf{id: h.id, first: h.sequence, next: h.sequence, runs: map[followedLog][]Run{}}
+		}
+		files[i] = file
+	}
+	order := []int{0, 1}
+	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(heads[a].sequence, heads[b].sequence) })
+	for _, i := range order {
+		if heads[i].sequence != 0 {
+			if err := f.readOn(files[i], &f.halves[i]); err != nil {
+				return fmt.Errorf("%s: %w", Names[i], err)
+			}
+		}
+	}
+	return nil
+}
+
+// headerAt returns the zero header if no block begins at a position.
+func headerAt(file vfs.File, at int64) (header, error) {
+	var b [headerBytes]byte
+	if n, err := file.ReadAt(b[:], at); n < len(b) {
+		return header{}, unlessEnd(err)
+	}
+	if h, err := decodeHeader(b[:]); err == nil {
+		return h, nil
+	}
+	return header{}, nil
+}
+
+func unlessEnd(err error) error {
+	if err == io.EOF || err == io.ErrUnexpectedEOF || errors.Is(err, errNoBlock) {
+		return nil
+	}
+	return err
+}
+
+// +checklocks:f.mu
+func (f *Follower) readOn(file vfs.File, half *followedHalf) error {
+	if h, err := headerAt(file, half.at); h.id != half.id || h.sequence != half.next {
+		return err
+	}
+	size, err := file.Size()
+	if err != nil {
+		return err
+	}
+	r := bufio.NewReaderSize(io.NewSectionReader(file, half.at, size-half.at), followerReadBytes)
+	var block []byte
+	for {
+		head, err := r.Peek(headerBytes)
+		if err != nil {
+			return unlessEnd(err)
+		}
+		h, err := decodeHeader(head)
+		length := pad(int64(h.length))
+		if err != nil || h.id != half.id || h.sequence != half.next || length > size-half.at {
+			return unlessEnd(err)
+		}
+		block = slices.Grow(block[:0], int(length))[:length]
+		if _, err := io.ReadFull(r, block); err != nil {
+			return unlessEnd(err)
+		}
+		var entries []stored
+		if err := decode(block[:h.length], h, func(e *Entry, at, n int) { entries = append(entries, stored{Entry: *e, at: int64(at), n: n}) }); err != nil {
+			return unlessEnd(err)
+		}
+		for _, e := range entries {
+			log := followedLog{e.TopicID, e.Partition}
+			if e.Forget {
+				f.drop(log, e.BaseOffset, 0)
+			} else {
+				half.runs[log] = append(half.runs[log], Run{e.BaseOffset, e.Position, bytes.Clone(block[e.at:][:e.n]), e.EndOffset})
+			}
+		}
+		half.at, half.next = half.at+length, half.next+1
+	}
+}
+
+// Drop frees what a partition has before a position in a segment.
+func (f *Follower) Drop(topicID [16]byte, partition int32, baseOffset, position int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.drop(followedLog{topicID, partition}, baseOffset, position)
+}
+
+// +checklocks:f.mu
+func (f *Follower) drop(log followedLog, baseOffset, position int64) {
+	for _, half := range f.halves {
+		if runs := half.runs[log]; runs != nil {
+			half.runs[log] = slices.Clone(runs[firstAfter(runs, baseOffset, position):])
+		}
+	}
+}
+
+// firstAfter returns the index of the first run that ends after a position in a segment.
+func firstAfter(runs []Run, baseOffset, position int64) int {
+	return sort.Search(len(runs), func(i int) bool {
+		r := &runs[i]
+		return r.BaseOffset > baseOffset || r.BaseOffset == baseOffset && r.Position+int64(len(r.Bytes)) > position
+	})
+}
+
+// Overlay returns a view of a partition's active segment for reading, with the journal's bytes over the file's.
+func (f *Follower) Overlay(file vfs.File, topicID [16]byte, partition int32, baseOffset int64) vfs.File {
+	return &overlay{file, f, followedLog{topicID, partition}, baseOffset}
+}
+
+type overlay struct {
+	vfs.File
+	follower   *Follower
+	log        followedLog
+	baseOffset int64
+}
+
+// runs returns the segment's runs that end after a position, by half. Their elements never change.
+func (o *overlay) runs(position int64) (halves [2][]Run) {
+	o.follower.mu.RLock()
+	defer o.follower.mu.RUnlock()
+	for i, half := range o.follower.halves {
+		runs := half.runs[o.log]
+		halves[i] = runs[firstAfter(runs, o.baseOffset, position):firstAfter(runs, o.baseOffset+1, 0)]
+	}
+	return halves
+}
+
+func (o *overlay) Size() (int64, error) {
+	size, err := o.File.Size()
+	for _, runs := range o.runs(0) {
+		if n := len(runs); n > 0 {
+			size = max(size, runs[n-1].Position+int64(len(runs[n-1].Bytes)))
+		}
+	}
+	return size, err
+}
+
+func (o *overlay) ReadAt(p []byte, at int64) (int, error) {
+	halves := o.runs(at) // first: what the journal no longer has is in the file
+	n, err := o.File.ReadAt(p, at)
+	if err != nil && err != io.EOF {
+		return n, err
+	}
+	clear(p[n:])
+	for _, runs := range halves {
+		for _, r := range runs {
+			from := max(r.Position-at, 0)
+			if from >= int64(len(p)) {
+				break
+			}
+			n = max(n, int(from)+copy(p[from:], r.Bytes[max(at-r.Position, 0):]))
+		}
+	}
+	if n < len(p) {
+		return n, io.EOF
+	}
+	return n, nil
+}
