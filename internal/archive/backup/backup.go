@@ -7,16 +7,14 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/footprint"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
-	"kaas/meta"
 )
 
 // Options configure Take, Restore and Verify.
@@ -89,34 +87,30 @@ func resolve(path string) string {
 	return path
 }
 
-// logKey identifies a log across moves and the trash.
-type logKey struct {
-	topicID meta.UUID
-	index   int32
-}
-
-// taker is one run of Take.
+// taker is one run of Take into a directory.
 type taker struct {
 	Options
-	source source
+	*follower
 	store  *store
 	meter  *meter
 	logger *slog.Logger
-	known  map[logKey]map[int64]segment
-	logs   map[string]*partitionLog // by the name of the restored directory
 }
 
-// Take brings the backup in o.Dir up to date. After an error, the backup before it is unchanged.
+// Take brings the backup in o.Dir or o.Bucket up to date. After an error, the backup before it is unchanged.
 func Take(ctx context.Context, o Options) (_ Summary, err error) {
 	o.setDefaults()
+	logger := slog.New(slog.NewTextHandler(o.Progress, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	if o.Bucket != nil {
+		return takeIntoBucket(ctx, o, logger)
+	}
 	if err := o.checkApart(); err != nil {
 		return Summary{}, err
 	}
-	t := &taker{Options: o, meter: newMeter(o), known: map[logKey]map[int64]segment{}}
-	t.logger = slog.New(slog.NewTextHandler(o.Progress, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	if t.source, err = openSource(o.LogDirs, t.logger); err != nil {
+	source, err := openSource(o.LogDirs, logger)
+	if err != nil {
 		return Summary{}, err
 	}
+	t := &taker{Options: o, follower: newFollower(source, footprint.OpenFiles()/2), meter: newMeter(o), logger: logger}
 	defer func() { err = errors.Join(err, t.source.close()) }()
 	if t.store, err = openStore(o.fs, o.Dir, t.source.clusterID()); err != nil {
 		return Summary{}, err
@@ -159,8 +153,7 @@ func (t *taker) take(ctx context.Context, m *manifest) error {
 	if err := t.copyAhead(ctx); err != nil {
 		return err
 	}
-	cutCtx, cancel := context.WithTimeoutCause(ctx, limits.BackupCutTime, fmt.Errorf(
-		"found no consistent cut in %v, because transactions ended or partitions changed all the time; try again under less load", limits.BackupCutTime))
+	cutCtx, cancel := withCutTime(ctx)
 	defer cancel()
 	if err := t.retry(cutCtx, func() error { return t.cut(cutCtx, m) }); err != nil {
 		return err
@@ -169,12 +162,9 @@ func (t *taker) take(ctx context.Context, m *manifest) error {
 		return err
 	}
 	err := each(t.sortedLogs(), limits.BackupCopiers, func(l *partitionLog) error {
-		for _, g := range l.segments {
-			if err := g.copyRead(ctx, t.store, t.meter); err != nil {
-				return err
-			}
-		}
-		return nil
+		return l.copyUnsaved(func(g *openSegment) error {
+			return g.copyChunk(ctx, t.store, t.meter, func(use func([]byte) error) error { return g.readUnsaved(ctx, use) })
+		})
 	})
 	if err != nil {
 		return err
@@ -188,10 +178,6 @@ func (t *taker) take(ctx context.Context, m *manifest) error {
 		}
 	}
 	return t.store.commit(m)
-}
-
-func (t *taker) sortedLogs() []*partitionLog {
-	return slices.SortedFunc(maps.Values(t.logs), func(a, b *partitionLog) int { return cmp.Compare(a.name, b.name) })
 }
 
 // retry repeats an attempt until it has failed with the same transient error for retryTime.
@@ -211,34 +197,6 @@ func (t *taker) retry(ctx context.Context, attempt func() error) error {
 			return fmt.Errorf("%w (last attempt: %v)", ended, err)
 		}
 	}
-}
-
-// follow makes places the partitions that are read. Those that have not moved keep their open files.
-func (t *taker) follow(places map[string]place) {
-	before := t.logs
-	t.logs = make(map[string]*partitionLog, len(places))
-	for name, l := range before {
-		if p, ok := places[name]; ok && p.location == l.location {
-			l.markers, t.logs[name] = p.markers, l
-		} else {
-			l.unpin()
-			t.known[logKey{l.topicID, l.index}] = l.known
-		}
-	}
-	for name, p := range places {
-		if t.logs[name] == nil {
-			t.logs[name] = &partitionLog{place: p, known: map[int64]segment{}}
-			maps.Copy(t.logs[name].known, t.known[logKey{p.topicID, p.index}])
-		}
-	}
-}
-
-func (t *taker) locate(ctx context.Context) error {
-	places, err := t.source.locate(ctx)
-	if err == nil {
-		t.follow(places)
-	}
-	return err
 }
 
 // copyAhead does the bulk of the work, in no particular order.
@@ -264,25 +222,13 @@ func (t *taker) copyAhead(ctx context.Context) error {
 	return nil
 }
 
-// cut fixes the ends of all logs and reads the resources. It counts only if no partition has
-// appeared, gone or changed its holder meanwhile.
+// cut fixes the ends of all logs and reads the resources.
 func (t *taker) cut(ctx context.Context, m *manifest) error {
 	if err := t.locate(ctx); err != nil {
 		return err
 	}
-	if err := newCut(t.logs).find(ctx); err != nil {
+	if err := t.findCut(ctx); err != nil {
 		return err
 	}
-	if err := t.source.readResources(ctx, m); err != nil {
-		return whileReading(err)
-	}
-	after, err := t.source.locate(ctx)
-	if err != nil {
-		return err
-	}
-	if !maps.EqualFunc(t.logs, after, func(l *partitionLog, p place) bool { return l.location == p.location }) {
-		return transient{fmt.Errorf("partitions were created, deleted or moved at %s", time.Now().Format(time.StampMicro))}
-	}
-	t.follow(after)
-	return nil
+	return whileReading(t.source.readResources(ctx, m))
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -34,13 +33,32 @@ const scramKeysName = "scram-keys.json"
 
 // cluster is the volumes that several brokers share.
 type cluster struct {
-	pool   *sharedvolume.Pool
-	logger *slog.Logger
+	*scanner
+	pool     *sharedvolume.Pool
+	ownsPool bool
+
+	// manifests are the resources as of the caches with these stamps and the topics of this state.
+	manifests []file
+	stamps    []stamp
+	state     *assignment.State
 }
 
 func (c *cluster) clusterID() string { return c.pool.ClusterID() }
 
-func (c *cluster) close() error { return c.pool.Close() }
+func (c *cluster) home() string { return c.pool.Home().Path }
+
+func (c *cluster) close() error {
+	if !c.ownsPool {
+		return nil
+	}
+	return c.pool.Close()
+}
+
+// forgot relies on the assignment log, which drops a topic only after it was Deleted.
+func (c *cluster) forgot(topicID meta.UUID, seen bool) bool {
+	topic := c.pool.Log().Current().Topics[topicID]
+	return topic == nil && seen || topic != nil && topic.Phase == assignment.Deleted
+}
 
 // locate finds each partition with its holder. Copies that deposed brokers have left do not count.
 func (c *cluster) locate(ctx context.Context) (map[string]place, error) {
@@ -48,6 +66,7 @@ func (c *cluster) locate(ctx context.Context) (map[string]place, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer c.forgetUnused()
 	places, held := map[string]place{}, map[assignment.IncarnationID]map[logKey]place{}
 	for _, phase := range []assignment.TopicPhase{assignment.Active, assignment.Trashed} {
 		for _, id := range slices.SortedFunc(maps.Keys(state.Topics), func(a, b meta.UUID) int { return slices.Compare(a[:], b[:]) }) {
@@ -57,7 +76,7 @@ func (c *cluster) locate(ctx context.Context) (map[string]place, error) {
 					continue
 				}
 				if held[assigned.Holder] == nil {
-					if held[assigned.Holder], err = c.scan(assigned.Holder); err != nil {
+					if held[assigned.Holder], err = c.scanHolder(assigned.Holder); err != nil {
 						return nil, err
 					}
 				}
@@ -77,10 +96,10 @@ func (c *cluster) locate(ctx context.Context) (map[string]place, error) {
 	return places, nil
 }
 
-func (c *cluster) scan(id assignment.IncarnationID) (map[logKey]place, error) {
+func (c *cluster) scanHolder(id assignment.IncarnationID) (map[logKey]place, error) {
 	places := map[logKey]place{}
 	for number, dir := range c.pool.Dirs(id) {
-		found, _, err := scanLogDir(dir, number, c.logger)
+		found, _, err := c.scan(dir, number)
 		if err != nil {
 			return nil, err
 		}
@@ -103,7 +122,8 @@ func (c *cluster) find(held map[logKey]place, topic *assignment.Topic, index int
 		p, found, err = c.findIncoming(assigned.MoveTo, layout.IncomingDir(topic.ID, index, assigned.Epoch+1))
 	}
 	if err == nil && !found && assigned.Created {
-		err = transient{fmt.Errorf("the directory of partition %s is not in incarnation %d on volume %q; are all volumes in log.dirs?", name, assigned.Holder, assigned.Volume)}
+		found, p.volume = true, uncached.Volume{FS: vfs.OS, Local: true}
+		p.err = transient{fmt.Errorf("the directory of partition %s is not in incarnation %d on volume %q; are all volumes in log.dirs?", name, assigned.Holder, assigned.Volume)}
 	}
 	if p.topicID, p.index, p.epoch = topic.ID, index, assigned.Epoch; topic.Phase == assignment.Active || p.name == "" {
 		p.name = name
@@ -131,18 +151,10 @@ func (c *cluster) readResources(ctx context.Context, m *manifest) error {
 	if err != nil {
 		return err
 	}
-	m.NodeID, m.NextProducerID, m.Files = -1, state.NextProducerID, nil
-	objects, err := c.cachedResources(state)
-	if err != nil {
+	if err := c.updateManifests(state); err != nil {
 		return err
 	}
-	for _, object := range objects {
-		f, err := manifestFile(object)
-		if err != nil {
-			return err
-		}
-		m.Files = append(m.Files, f)
-	}
+	m.NodeID, m.NextProducerID, m.Files = -1, state.NextProducerID, slices.Clone(c.manifests)
 	entries, err := lifecycle.TrashEntries(state, trash.Dir{FS: vfs.OS, Path: filepath.Join(c.pool.Home().Path, layout.TrashName)})
 	if err != nil {
 		return err
@@ -154,6 +166,35 @@ func (c *cluster) readResources(ctx context.Context, m *manifest) error {
 		}
 		m.Files = append(m.Files, file{filepath.Join(layout.TrashName, e.FileName()), 0o644, content})
 	}
+	return nil
+}
+
+// updateManifests reads the caches only if they or the topics have changed, because YAML is slow to write.
+func (c *cluster) updateManifests(state *assignment.State) error {
+	home := place{volume: uncached.At(vfs.OS, c.home())}
+	dirs, err := c.cacheDirs(state, home.volume)
+	if err != nil {
+		return err
+	}
+	var stamps []stamp
+	for _, dir := range dirs {
+		stamps = append(stamps, stampOf(home.volume, filepath.Join(dir, "resources")), stampOf(home.volume, filepath.Join(dir, scramKeysName)))
+	}
+	samePhase := func(a, b *assignment.Topic) bool { return a.Phase == b.Phase }
+	if c.state != nil && slices.Equal(stamps, c.stamps) && maps.EqualFunc(state.Topics, c.state.Topics, samePhase) {
+		return nil
+	}
+	objects, err := c.cachedResources(state, home, dirs)
+	if err != nil {
+		return err
+	}
+	files := make([]file, len(objects))
+	for i, object := range objects {
+		if files[i], err = manifestFile(object); err != nil {
+			return err
+		}
+	}
+	c.manifests, c.stamps, c.state = files, stamps, state
 	return nil
 }
 
@@ -180,18 +221,13 @@ func (c *cluster) cacheDirs(state *assignment.State, v uncached.Volume) (dirs []
 	if len(dirs) == 0 {
 		return nil, transient{errors.New("no broker has saved its resources on the volume; wait until one is ready")}
 	}
-	slices.SortFunc(dirs, func(a, b string) int { return cmp.Compare(rank[b], rank[a]) })
+	slices.SortFunc(dirs, func(a, b string) int { return cmp.Or(cmp.Compare(rank[b], rank[a]), cmp.Compare(a, b)) })
 	return dirs, nil
 }
 
 // cachedResources takes the newest cache. The assignment decides which topics exist, so the other
 // caches supply those that it has yet to learn of.
-func (c *cluster) cachedResources(state *assignment.State) (objects []meta.Object, err error) {
-	home := place{volume: uncached.At(vfs.OS, c.pool.Home().Path)}
-	dirs, err := c.cacheDirs(state, home.volume)
-	if err != nil {
-		return nil, err
-	}
+func (c *cluster) cachedResources(state *assignment.State, home place, dirs []string) (objects []meta.Object, err error) {
 	topics := map[string]*meta.KafkaTopic{}
 	for i, dir := range dirs {
 		cached, err := resourcecache.ReadObjects(home.fs(), dir)

@@ -2,7 +2,9 @@ package backup
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -29,15 +31,34 @@ type cut struct {
 	data         []*partitionLog
 	byName       map[string]*partitionLog
 
+	// tolerant leaves a log's error in its failure and goes on with the others.
+	tolerant bool
+	// beforeRead makes visible what the brokers have acknowledged so far. It may be nil.
+	beforeRead func() error
+	// hold may be nil; see ArchiverOptions.Hold.
+	hold func(context.Context) (release func())
+
 	mu sync.Mutex
 	// +checklocks:mu
 	stale map[*partitionLog]bool
 	// +checklocks:mu
 	prepared map[string][]string // by record key: the partitions of a transaction that is being completed
+	// needed has the names that were marked, also those of unknown partitions. all stands for every name.
+	// +checklocks:mu
+	needed map[string]bool
+	// +checklocks:mu
+	all bool
 }
 
 func newCut(logs map[string]*partitionLog) *cut {
-	c := &cut{readers: 1, byName: logs, stale: map[*partitionLog]bool{}, prepared: map[string][]string{}}
+	c := &cut{stale: map[*partitionLog]bool{}, prepared: map[string][]string{}, needed: map[string]bool{}, all: true}
+	c.use(logs)
+	return c
+}
+
+// use replaces the logs of the cut.
+func (c *cut) use(logs map[string]*partitionLog) {
+	c.readers, c.byName, c.transactions, c.offsets, c.data = 1, logs, nil, nil, nil
 	for name, l := range logs {
 		switch topic, _, _ := layout.ParsePartitionDir(name); topic {
 		case transactionsTopic:
@@ -51,17 +72,27 @@ func newCut(logs map[string]*partitionLog) *cut {
 			c.readers = limits.BackupNetworkReaders
 		}
 	}
-	return c
 }
 
-// find returns after a round in which no transaction has ended.
+// find reads all logs, and returns after a pass in which no transaction has ended.
 func (c *cut) find(ctx context.Context) error {
 	for _, logs := range [][]*partitionLog{c.transactions, c.offsets, c.data} {
 		if err := c.read(ctx, logs, nil); err != nil {
 			return err
 		}
 	}
-	for {
+	return c.settle(ctx)
+}
+
+// settle reads the marked logs and those that they depend on, until a pass has seen no transaction end.
+func (c *cut) settle(ctx context.Context) error {
+	release, heldAt := func() {}, time.Time{}
+	defer func() { release() }()
+	for pass := 0; ; pass++ {
+		if c.hold != nil && pass >= limits.BackupPassesBeforeHold && time.Since(heldAt) > limits.BackupHoldInterval {
+			release()
+			release, heldAt = c.hold(ctx), time.Now()
+		}
 		if err := c.read(ctx, c.transactions, c.seeTransaction); err != nil {
 			return err
 		}
@@ -79,25 +110,44 @@ func (c *cut) find(ctx context.Context) error {
 
 // read brings logs up to date and passes their new records to see.
 func (c *cut) read(ctx context.Context, logs []*partitionLog, see func(*batch.Record)) error {
-	if err := context.Cause(ctx); err != nil {
+	if err := context.Cause(ctx); err != nil || len(logs) == 0 {
 		return err
 	}
+	if c.beforeRead != nil {
+		if err := c.beforeRead(); err != nil {
+			return err
+		}
+	}
 	return each(logs, c.readers, func(l *partitionLog) error {
-		var seeBatch func(batch.View)
-		if seen := l.end(); see != nil {
-			seeBatch = func(v batch.View) {
-				if v.LastOffset() >= seen {
-					c.seeBatch(v, seen, see)
-					seen = v.LastOffset() + 1
-				}
+		if l.failure == nil {
+			l.failure = c.readLog(ctx, l, see)
+		}
+		if c.tolerant {
+			return context.Cause(ctx)
+		}
+		return l.failure
+	})
+}
+
+func (c *cut) readLog(ctx context.Context, l *partitionLog, see func(*batch.Record)) error {
+	var seeBatch func(batch.View)
+	if seen := l.end(); see != nil {
+		seeBatch = func(v batch.View) {
+			if v.LastOffset() >= seen {
+				c.seeBatch(v, seen, see)
+				seen = v.LastOffset() + 1
 			}
 		}
-		err := l.catchUp(ctx, seeBatch)
-		for retries := 0; retries < 3 && isTransient(err); retries++ { // cheaper than a new cut
-			err = l.catchUp(ctx, seeBatch)
-		}
-		return err
-	})
+	}
+	l.rewound = false
+	err := l.catchUp(ctx, seeBatch)
+	for retries := 0; retries < 3 && isTransient(err); retries++ { // cheaper than a new cut
+		err = l.catchUp(ctx, seeBatch)
+	}
+	if l.rewound && see != nil { // other records may have taken the offsets of those that were seen
+		c.markAll(true)
+	}
+	return err
 }
 
 func (c *cut) seeBatch(v batch.View, expected int64, see func(*batch.Record)) {
@@ -163,14 +213,14 @@ func (c *cut) swapPrepared(key string, names []string) (before []string) {
 	return before
 }
 
-// mark notes logs that must be read again. A partition that is not known here is new, and makes
-// the caller start another cut.
+// mark notes logs that must be read again. A partition that is not known here is new, and is left to
+// the caller.
 func (c *cut) mark(names ...string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, name := range names {
-		if l := c.byName[name]; l != nil {
-			c.stale[l] = true
+		if c.needed[name] = true; c.byName[name] != nil {
+			c.stale[c.byName[name]] = true
 		}
 	}
 }
@@ -179,7 +229,7 @@ func (c *cut) mark(names ...string) {
 func (c *cut) markAll(missed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if missed {
+	if c.all = true; missed {
 		clear(c.prepared)
 	}
 	for _, logs := range [][]*partitionLog{c.offsets, c.data} {
@@ -209,4 +259,18 @@ func (c *cut) takeStale(logs []*partitionLog) (stale []*partitionLog) {
 		}
 	}
 	return stale
+}
+
+// takeNeeded reports whether the cut has come to depend on one of these partitions since the last call.
+// It always depends on the transaction log.
+func (c *cut) takeNeeded(names []string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	needed := slices.ContainsFunc(names, func(name string) bool {
+		topic, _, _ := layout.ParsePartitionDir(name)
+		return c.all || c.needed[name] || topic == transactionsTopic
+	})
+	c.all = false
+	clear(c.needed)
+	return needed
 }

@@ -36,12 +36,12 @@ func TestCutReadsAgainWhatATransactionDependsOn(t *testing.T) {
 				}
 				return nil
 			}}
-			places, _, err := scanLogDir(f.data, 0, slog.New(slog.DiscardHandler))
+			places, _, err := newScanner(slog.New(slog.DiscardHandler)).scan(f.data, 0)
 			testutil.Must(t, err)
 			logs := map[string]*partitionLog{}
 			for _, p := range places {
 				p.volume.FS = hook
-				logs[p.name] = &partitionLog{place: p, known: map[int64]segment{}}
+				logs[p.name] = &partitionLog{place: p, descriptors: new(descriptors), known: map[int64]segment{}}
 				defer logs[p.name].unpin()
 			}
 			c := newCut(logs)

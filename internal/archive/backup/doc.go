@@ -1,10 +1,13 @@
-// Package backup copies the log directories of a running broker or cluster, and restores such a
-// copy as plain log directories. It only reads the brokers' files.
+// Package backup copies the log directories of a running broker or cluster into a directory or a bucket,
+// once or continuously, and restores such a copy as plain log directories. It only reads the brokers'
+// files, and for a bucket it writes layout.BucketName.
 //
 // docs/dev/formats/backup.md has the format and explains why a backup is consistent.
+// docs/dev/object-storage.md explains the archiver.
 //
 // # Goroutines and locks
 //
 // Partitions are read and written by a bounded number of goroutines, each partition by one at a
-// time. The locks of store, meter and cut are leaves.
+// time. An archiver's rounds run on one goroutine. Its jobs run beside them, share only immutable values,
+// and hand their results to a round. All locks are leaves.
 package backup

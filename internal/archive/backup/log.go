@@ -9,10 +9,12 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
+	"kaas/internal/archive/bucket"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
@@ -24,11 +26,40 @@ import (
 // partitionLog follows the log of one partition.
 type partitionLog struct {
 	place
-	known    map[int64]segment // by base offset: what was read of a file before
+	descriptors *descriptors
+	known       map[int64]segment // by base offset: what was read of a file before
+	tail        *tail             // nil: all segments are read
+
 	segments []*openSegment
 	files    []file
-	plan     *partdir.Plan // that segments were opened by
-	pinned   bool          // segments are the files that were at place.path at one moment
+	plan     *partdir.Plan // that segments were opened by; an archiver does not keep it
+	head     head
+	pinned   bool  // segments are the files that were at place.path at one moment
+	rewound  bool  // a file no longer has bytes that were read of it
+	failure  error // of the last read for this cut
+}
+
+// head is what the plan says about the log as a whole.
+type head struct {
+	first        int64 // base offset of the first local segment
+	logStart     int64 // as recorded, whatever segments there are
+	cleanedTo    int64
+	acknowledged int64
+}
+
+// tail restricts a partitionLog to the segments from the last one that a bucket has records of. So the
+// cost of a round does not grow with the log.
+type tail struct {
+	stored *bucket.Partition // nil: the bucket has nothing
+	from   int64             // the segments that end at or below it are left out
+	floor  int64             // the lowest from: below it the volume has lost what the bucket has
+}
+
+// descriptors counts open segments. Beyond its limit a segment is opened again for each use, which
+// fails if the broker has removed it meanwhile.
+type descriptors struct {
+	open  atomic.Int64
+	limit int64
 }
 
 // whileReading marks the errors that a rename or removal by the broker causes.
@@ -50,9 +81,24 @@ func (l *partitionLog) end() int64 {
 func (l *partitionLog) unpin() {
 	for _, g := range l.segments {
 		l.known[g.Base] = g.segment
-		g.close()
+		l.close(g)
 	}
 	l.pinned = false
+}
+
+func (l *partitionLog) close(g *openSegment) {
+	if g.file != nil {
+		_ = g.file.Close() // only read from
+		g.file = nil
+		l.descriptors.open.Add(-1)
+	}
+}
+
+// rest closes a segment, unless more is needed of it and there are descriptors to spare.
+func (l *partitionLog) rest(g *openSegment, needed bool) {
+	if !needed || l.descriptors.open.Load() > l.descriptors.limit {
+		l.close(g)
+	}
 }
 
 // inspect returns the log as a start would have it.
@@ -79,7 +125,7 @@ func (l *partitionLog) inspect() (*partdir.Plan, []vfs.Entry, error) {
 
 // pin opens the segments. It fails if the broker has replaced or removed one meanwhile, because
 // files from before and after a compaction may not fit together.
-func (l *partitionLog) pin() error {
+func (l *partitionLog) pin(ctx context.Context) error {
 	l.unpin()
 	l.segments = nil
 	plan, entries, err := l.inspect()
@@ -87,50 +133,100 @@ func (l *partitionLog) pin() error {
 		return err
 	}
 	for _, planned := range plan.Segments {
-		g := &openSegment{segment: segment{Base: planned.Base, End: planned.Base}, path: planned.File, next: math.MaxInt64}
-		if planned.Limited {
-			g.next = planned.Length.EndOffset
+		if l.tail != nil && planned.Next >= 0 && planned.Next <= l.tail.from {
+			continue
 		}
-		if planned.Next >= 0 {
-			g.next = min(g.next, planned.Next)
-		}
+		g := &openSegment{segment: segment{Base: planned.Base, End: planned.Base}, path: planned.File, next: nextOffset(planned)}
 		if err := l.open(g); err != nil {
-			return whileReading(err)
+			return err
 		}
+		l.resume(ctx, g)
+		l.rest(g, g.End < g.next || g.unsaved() > 0)
 		l.segments = append(l.segments, g)
 	}
-	if err := l.readSmallFiles(entries); err != nil {
+	if t, g := l.tail, l.segments[0]; t != nil && t.from > t.floor && (g.Base < t.from || g.Base == t.from && len(g.extents) == 0) {
+		t.from = t.floor // nothing shows that the segments before it still fit
+		return l.pin(ctx)
+	}
+	if err := l.readSmallFiles(plan, entries); err != nil {
 		return whileReading(err)
 	}
 	after, _, err := l.inspect()
 	if err != nil {
 		return err
 	}
-	// A later roll does no harm: the log is taken as it was before it.
-	same := func(a, b partdir.Segment) bool { return a.File == b.File && a.Length == b.Length }
-	if n := len(plan.Segments); len(after.Segments) < n || !slices.EqualFunc(after.Segments[:n], plan.Segments, same) || slices.ContainsFunc(l.segments, l.replaced) {
+	if !sameSegments(plan.Segments, after.Segments, len(l.segments)) || slices.ContainsFunc(l.segments, l.replaced) {
 		return transient{fmt.Errorf("the segments of %s keep changing", l.path)}
 	}
 	l.pinned, l.plan = true, plan
+	l.head = head{plan.Segments[0].Base, plan.LogStart, plan.CleanedTo, plan.EndFloor()}
 	return nil
 }
 
-func (l *partitionLog) open(g *openSegment) (err error) {
-	if g.file, err = l.openFile(g.path); err != nil {
-		return err
+// nextOffset returns the offset before which a segment ends.
+func nextOffset(planned partdir.Segment) int64 {
+	next := int64(math.MaxInt64)
+	if planned.Limited {
+		next = planned.Length.EndOffset
 	}
+	if planned.Next >= 0 {
+		next = min(next, planned.Next)
+	}
+	return next
+}
+
+// sameSegments reports whether the last n segments of a plan are in a later one. A later roll does no
+// harm: the log is taken as it was before it.
+func sameSegments(before, after []partdir.Segment, n int) bool {
+	before = before[len(before)-n:]
+	first := slices.IndexFunc(after, func(g partdir.Segment) bool { return g.Base == before[0].Base })
+	return first >= 0 && len(after)-first >= n &&
+		slices.EqualFunc(after[first:][:n], before, func(a, b partdir.Segment) bool { return a.File == b.File && a.Length == b.Length })
+}
+
+// open makes g.file usable. It fails if the path has come to name another file.
+func (l *partitionLog) open(g *openSegment) error {
+	if g.file != nil {
+		return nil
+	}
+	f, err := l.openFile(g.path)
+	if err != nil {
+		return whileReading(err)
+	}
+	if g.file = f; l.journal != nil && g.active() {
+		g.file = l.journal.Overlay(f, l.topicID, l.index, g.Base)
+	}
+	l.descriptors.open.Add(1)
 	var st unix.Stat_t
-	if err := unix.Fstat(g.file.FD(), &st); err != nil {
-		g.close()
-		return fmt.Errorf("%s: %w", g.path, err)
+	if err = unix.Fstat(f.FD(), &st); err == nil && g.Inode != 0 && g.Inode != st.Ino {
+		err = transient{errors.New("the file was replaced while it was read")}
 	}
-	if g.Inode = st.Ino; g.continues(l.known[g.Base]) {
-		g.segment = l.known[g.Base]
+	if err != nil {
+		l.close(g)
+		return fmt.Errorf("%s: %w", g.path, whileReading(err))
 	}
-	if g.ModifiedMs = st.Mtim.Nano() / 1e6; g.End == g.next && g.storedBytes() == g.SizeBytes {
-		g.close()
-	}
+	g.Inode, g.ModifiedMs = st.Ino, st.Mtim.Nano()/1e6
 	return nil
+}
+
+// resume takes over what is known of a file that has just been opened. A bucket's segments are recognized
+// by their bytes alone, since a restore or a move gives them other inodes.
+func (l *partitionLog) resume(ctx context.Context, g *openSegment) {
+	old, found := l.known[g.Base]
+	if l.tail != nil && l.tail.stored != nil && (!found || old.SizeBytes == 0) {
+		if stored := l.tail.stored.Segment(g.Base); stored != nil {
+			old = fromBucket(stored)
+		}
+	}
+	switch {
+	case old.SizeBytes == 0:
+	case (l.tail != nil || old.Inode == g.Inode) && g.continues(old):
+		old.Inode, old.ModifiedMs = g.Inode, g.ModifiedMs
+		g.segment = old
+	default:
+		l.rewound = true
+		g.salvage(ctx, old.extents)
+	}
 }
 
 func (l *partitionLog) replaced(g *openSegment) bool {
@@ -140,14 +236,14 @@ func (l *partitionLog) replaced(g *openSegment) bool {
 }
 
 // readSmallFiles reads what recovery cannot derive from the segments.
-func (l *partitionLog) readSmallFiles(entries []vfs.Entry) error {
+func (l *partitionLog) readSmallFiles(plan *partdir.Plan, entries []vfs.Entry) error {
 	if id, err := checkpoint.ReadPartitionMetadata(l.fs(), l.path); err != nil {
 		return err
 	} else if partdir.Identify(id, l.topicID) != l.topicID {
 		return transient{fmt.Errorf("%s has changed its topic id", l.path)}
 	}
 	l.files = nil
-	for _, name := range []string{layout.SegmentFile("", l.segments[0].Base, layout.SnapshotSuffix), checkpoint.EpochsName} {
+	for _, name := range []string{layout.SegmentFile("", plan.Segments[0].Base, layout.SnapshotSuffix), checkpoint.EpochsName} {
 		if slices.ContainsFunc(entries, func(e vfs.Entry) bool { return e.Name == name }) {
 			content, err := l.volume.ReadFile(filepath.Join(l.path, name), limits.BackupFileBytes)
 			if err != nil {
@@ -172,45 +268,93 @@ func (l *partitionLog) catchUp(ctx context.Context, see func(batch.View)) (err e
 	}
 	defer func() { l.pinned = l.pinned && err == nil }()
 	if l.pinned {
-		active := l.segments[len(l.segments)-1]
-		if err := active.advance(ctx, use); err != nil {
+		if done, err := l.readActive(ctx, use); done || err != nil {
 			return err
 		}
-		// After a roll the next segment exists, or has gone together with this one.
-		rolled, err := l.volume.Exists(layout.SegmentFile(l.path, active.End, layout.LogSuffix))
-		if err != nil || (!rolled || active.End == active.Base) && !l.replaced(active) {
-			return whileReading(err)
-		}
 	}
-	if err := l.pin(); err != nil {
+	if err := l.pin(ctx); err != nil {
 		return err
 	}
+	plan := l.plan
+	if l.tail != nil {
+		l.plan = nil // it is as large as the log
+	}
 	for i, g := range l.segments {
-		if err := g.advance(ctx, use); err != nil {
+		if err := l.readOn(ctx, g, use); err != nil {
 			return err
 		}
-		if next := l.plan.Segments[i].Next; g.End < next && !l.plan.MayEndEarly(g.Base, next) {
+		if i+1 == len(l.segments) {
+			break
+		}
+		if next := l.segments[i+1].Base; g.End < next && !plan.MayEndEarly(g.Base, next) {
 			return transient{fmt.Errorf("%s ends at offset %d, and the next segment begins at %d; check it with kaas doctor", g.path, g.End, next)}
 		}
 	}
-	if floor := l.plan.EndFloor(); l.end() < floor {
+	if floor := l.head.acknowledged; l.end() < floor {
 		return transient{fmt.Errorf("%s ends at offset %d, but records up to %d were acknowledged. "+
 			"After a power failure, start the broker first; otherwise check it with kaas doctor", l.path, l.end(), floor)}
 	}
 	return nil
 }
 
+func (l *partitionLog) readOn(ctx context.Context, g *openSegment, use func([]byte) error) error {
+	if g.End >= g.next {
+		return nil
+	}
+	if err := l.open(g); err != nil {
+		return err
+	}
+	defer func() { l.rest(g, g.unsaved() > 0) }()
+	return g.advance(ctx, toEnd, use)
+}
+
+// readActive reads on in the active segment. done is false if the log has to be pinned again.
+func (l *partitionLog) readActive(ctx context.Context, use func([]byte) error) (done bool, err error) {
+	active := l.segments[len(l.segments)-1]
+	if !l.volume.Local {
+		l.close(active) // a file shows its new size only when it is opened
+	}
+	if l.open(active) != nil || !active.continues(active.segment) { // pin reports an error that lasts
+		return false, nil
+	}
+	if err := l.readOn(ctx, active, use); err != nil {
+		return false, err
+	}
+	// After a roll the next segment exists, or has gone together with this one.
+	rolled := false
+	if active.End != active.Base {
+		rolled, err = l.volume.Exists(layout.SegmentFile(l.path, active.End, layout.LogSuffix))
+	}
+	return !rolled && !l.replaced(active), whileReading(err)
+}
+
 // copyAhead stores what the log has at present, so that little is left for the cut.
 func (l *partitionLog) copyAhead(ctx context.Context, s *store, m *meter) error {
 	defer l.unpin()
-	if err := l.pin(); err != nil {
+	if err := l.pin(ctx); err != nil {
 		return err
 	}
 	for _, g := range l.segments {
-		if err := g.copyNew(ctx, s, m); err != nil {
+		if err := g.copyChunk(ctx, s, m, func(use func([]byte) error) error { return l.readOn(ctx, g, use) }); err != nil {
 			return err
 		}
-		g.close()
+		l.close(g)
+	}
+	return nil
+}
+
+// copyUnsaved calls store for each segment of which bytes were read and not stored.
+func (l *partitionLog) copyUnsaved(store func(*openSegment) error) error {
+	for _, g := range l.segments {
+		if g.unsaved() > 0 {
+			if err := l.open(g); err != nil {
+				return err
+			}
+			if err := store(g); err != nil {
+				return err
+			}
+		}
+		l.close(g)
 	}
 	return nil
 }

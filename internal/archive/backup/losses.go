@@ -67,7 +67,7 @@ func (l *partitionLog) missingFrom(states map[string]volume.State) int64 {
 	}
 	state, ok := states[dir]
 	if !ok {
-		state = volume.ReadCheckpoints(l.fs(), slog.New(slog.DiscardHandler), dir) // scanLogDir has logged any damage
+		state = volume.ReadCheckpoints(l.fs(), slog.New(slog.DiscardHandler), dir) // the scanner has logged any damage
 		states[dir] = state
 	}
 	t := recovery.Task{UsedByKafka: plan.UsedByKafka}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"kaas/internal/archive/bucket"
 	"kaas/internal/base/crc32c"
 	"kaas/meta"
 )
@@ -55,6 +56,8 @@ type segment struct {
 	LastAt     int64   `json:"lastAt"`
 	LastHeader []byte  `json:"lastHeader,omitempty"`
 	Chunks     []chunk `json:"chunks,omitempty"`
+	// extents take the place of Chunks for a bucket.
+	extents []bucket.Extent
 }
 
 // chunk is a file of the backup with consecutive batches of one segment.
@@ -67,6 +70,13 @@ type chunk struct {
 func (s *segment) storedBytes() (sum int64) {
 	for _, c := range s.Chunks {
 		sum += c.SizeBytes
+	}
+	return sum + extentBytes(s.extents)
+}
+
+func extentBytes(extents []bucket.Extent) (sum int64) {
+	for i := range extents {
+		sum += extents[i].SizeBytes
 	}
 	return sum
 }

@@ -10,6 +10,8 @@ import (
 	"math"
 
 	"kaas/codec/batch"
+	"kaas/internal/archive/bucket"
+	"kaas/internal/base/bufpool"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/logfile"
@@ -21,27 +23,41 @@ type openSegment struct {
 	segment
 	path string
 	next int64    // base offset of the next segment; math.MaxInt64 for the active one
-	file vfs.File // nil if nothing more is needed of it
+	file vfs.File // nil while it is closed
 }
 
 func (g *openSegment) active() bool { return g.next == math.MaxInt64 }
 
-func (g *openSegment) close() {
-	if g.file != nil {
-		_ = g.file.Close() // only read from
-		g.file = nil
-	}
-}
+// unsaved returns how many bytes were read and not stored.
+func (g *openSegment) unsaved() int64 { return g.SizeBytes - g.storedBytes() }
 
-// continues reports whether the file begins with the bytes that old describes. Compaction writes a
-// new file and moves the last batch. A takeover may end the segment earlier than it was read.
+// continues reports whether the file begins with the bytes that old describes. Compaction moves the
+// last batch, and recovery may put another in its place. A takeover may end the segment earlier than it was read.
 func (g *openSegment) continues(old segment) bool {
-	if old.Inode != g.Inode || old.End > g.next || len(old.LastHeader) == 0 {
-		return false
+	if old.End > g.next || len(old.LastHeader) == 0 {
+		return old.SizeBytes == 0
 	}
 	header := make([]byte, len(old.LastHeader))
 	n, _ := g.file.ReadAt(header, old.LastAt) // an error shows when the segment is read from its start
 	return bytes.Equal(header[:n], old.LastHeader)
+}
+
+// salvage continues after the last of the extents that the file still has in its place.
+func (g *openSegment) salvage(ctx context.Context, extents []bucket.Extent) {
+	for n, end := len(extents), extentBytes(extents); n > 0 && ctx.Err() == nil; n-- {
+		last := extents[n-1]
+		probe, sum := *g, uint32(0)
+		probe.SizeBytes, probe.extents = end-last.SizeBytes, extents[:n]
+		err := probe.advance(ctx, end, func(batches []byte) error {
+			sum = updateCRC(sum, batches)
+			return nil
+		})
+		if err == nil && probe.SizeBytes == end && sum == last.CRC {
+			*g = probe
+			return
+		}
+		end -= last.SizeBytes
+	}
 }
 
 // batchSize returns the size that the batch at the start of b claims, or 0 if there is no header.
@@ -52,17 +68,26 @@ func batchSize(b []byte) int64 {
 	return max(int64(int32(binary.BigEndian.Uint32(b[8:])))+batch.LogOverheadBytes, 0)
 }
 
-// advance reads on to the end of the valid batches, and passes them to use in runs. Bytes with the
-// offsets of the next segment are a deposed leader's and are left out.
-func (g *openSegment) advance(ctx context.Context, use func(batches []byte) error) error {
-	var small [512]byte
-	buffer, limitBytes := small[:], int64(math.MaxInt64)
+// toEnd is the position with which advance reads all batches.
+const toEnd = math.MaxInt64
+
+// advance reads on to the end of the valid batches, or to a position, and passes them to use in runs.
+// Bytes with the offsets of the next segment are a deposed leader's and are left out.
+func (g *openSegment) advance(ctx context.Context, limitBytes int64, use func(batches []byte) error) error {
+	stopBytes, want := limitBytes, int64(limits.BackupProbeBytes)
+	if stopBytes != toEnd {
+		want = limits.BackupReadBytes
+	}
+	buffer := bufpool.Get(int(max(min(want, stopBytes-g.SizeBytes), 0)))
+	defer func() { buffer.Release() }()
 	for g.End < g.next && g.SizeBytes < limitBytes {
-		n, err := g.file.ReadAt(buffer, g.SizeBytes)
+		read := buffer.B[:min(int64(len(buffer.B)), stopBytes-g.SizeBytes)]
+		n, err := g.file.ReadAt(read, g.SizeBytes)
 		if err != nil && err != io.EOF {
 			return whileReading(err)
 		}
-		read := buffer[:n]
+		short := n < len(read)
+		read = read[:n]
 		valid, last, _ := logfile.ValidPrefix(read, g.End, g.next) // checkEnd judges the rest
 		claimed := batchSize(read[valid:])
 		if valid > 0 {
@@ -74,17 +99,18 @@ func (g *openSegment) advance(ctx context.Context, use func(batches []byte) erro
 		} else if g.active() && claimed <= batch.LogOverheadBytes {
 			return nil // the end of the file, or the zeros of mapped appends
 		}
-		if limitBytes == math.MaxInt64 { // without a limit, a throttled copy could follow a producer for ever
+		if limitBytes == toEnd { // without a limit, a throttled copy could follow a producer for ever
 			if limitBytes, err = g.file.Size(); err != nil {
 				return whileReading(err)
 			}
 		}
-		if valid == 0 && (claimed <= int64(n) || n < len(buffer) || claimed > limitBytes-g.SizeBytes) {
+		if valid == 0 && (claimed <= int64(n) || short || claimed > limitBytes-g.SizeBytes) {
 			return g.checkEnd(read, claimed)
 		}
 		rest := limitBytes - g.SizeBytes
-		if want := min(max(claimed, min(16*int64(len(buffer)), limits.BackupReadBytes)), rest); want > int64(len(buffer)) {
-			buffer = make([]byte, want)
+		if want := min(max(claimed, min(16*int64(len(buffer.B)), limits.BackupReadBytes)), rest); want > int64(len(buffer.B)) {
+			buffer.Release()
+			buffer = bufpool.Get(int(want))
 		}
 	}
 	return nil
@@ -98,16 +124,33 @@ func (g *openSegment) checkEnd(rest []byte, claimed int64) error {
 		if n < len(following) || batch.View(following).Magic() != 2 {
 			return nil
 		}
+		again := make([]byte, min(claimed, limits.BackupFileBytes))
+		n, _ = g.file.ReadAt(again, g.SizeBytes)
+		if valid, _, _ := logfile.ValidPrefix(again[:n], g.End, g.next); valid > 0 { // the broker was faster than this reader
+			return nil
+		}
 	} else if len(bytes.Trim(rest, "\x00")) == 0 {
 		return nil
 	}
 	return transient{fmt.Errorf("%s has a damaged batch at byte %d, after offset %d; check it with kaas doctor", g.path, g.SizeBytes, g.End-1)}
 }
 
-// copyNew reads on and stores what it reads. All that was read before must be stored.
-func (g *openSegment) copyNew(ctx context.Context, s *store, m *meter) error {
+// readUnsaved passes the bytes that were read and not stored to use, and no later ones.
+func (g *openSegment) readUnsaved(ctx context.Context, use func(batches []byte) error) error {
+	again := &openSegment{segment: segment{End: g.Base, SizeBytes: g.storedBytes()}, path: g.path, next: g.End, file: g.file}
+	if err := again.advance(ctx, g.SizeBytes, use); err != nil {
+		return err
+	}
+	if again.SizeBytes != g.SizeBytes || !bytes.Equal(again.LastHeader, g.LastHeader) {
+		return transient{fmt.Errorf("the broker truncated %s while it was copied, as it does after a failed write; run the backup again", g.path)}
+	}
+	return nil
+}
+
+// copyChunk stores what read delivers as one more chunk.
+func (g *openSegment) copyChunk(ctx context.Context, s *store, m *meter, read func(use func([]byte) error) error) error {
 	w := &chunkWriter{store: s}
-	err := g.advance(ctx, func(batches []byte) error {
+	err := read(func(batches []byte) error {
 		if err := w.write(batches); err != nil {
 			return err
 		}
@@ -117,21 +160,4 @@ func (g *openSegment) copyNew(ctx context.Context, s *store, m *meter) error {
 		return finishErr
 	}
 	return err
-}
-
-// copyRead stores the bytes that were read and not stored, and no later ones.
-func (g *openSegment) copyRead(ctx context.Context, s *store, m *meter) error {
-	storedBytes := g.storedBytes()
-	if storedBytes == g.SizeBytes {
-		return nil
-	}
-	again := &openSegment{segment: segment{End: g.Base, SizeBytes: storedBytes, Chunks: g.Chunks}, path: g.path, next: g.End, file: g.file}
-	if err := again.copyNew(ctx, s, m); err != nil {
-		return err
-	}
-	if again.SizeBytes != g.SizeBytes || !bytes.Equal(again.LastHeader, g.LastHeader) {
-		return fmt.Errorf("the broker truncated %s while it was copied, as it does after a failed write; run the backup again", g.path)
-	}
-	g.Chunks = again.Chunks
-	return nil
 }

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,8 +20,6 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
-	"kaas/logstore/recovery"
-	"kaas/logstore/volume"
 	"kaas/meta"
 )
 
@@ -33,6 +30,13 @@ type source interface {
 	locate(context.Context) (map[string]place, error)
 	// readResources fills in everything but the partitions.
 	readResources(context.Context, *manifest) error
+	// pollJournals makes visible what brokers on other machines have acknowledged.
+	pollJournals() error
+	// forgot reports whether the source's own records say that a topic was purged. seen says that
+	// this kind of source has had the topic.
+	forgot(topicID meta.UUID, seen bool) bool
+	// home returns the directory that has resources/ and trash/.
+	home() string
 	close() error
 }
 
@@ -52,6 +56,8 @@ type place struct {
 	logDir      int
 	checkpoints partdir.Known
 	markers     []assignment.Marker
+	journal     *journal.Follower // nil on a local volume
+	err         error             // why it cannot be read; the path may be unknown then
 }
 
 // fs reads past the caches of a network volume.
@@ -76,65 +82,18 @@ func openSource(dirs []string, logger *slog.Logger) (source, error) {
 		return nil, err
 	}
 	if pool != nil {
-		return &cluster{pool: pool, logger: logger}, nil
+		return &cluster{scanner: newScanner(logger), pool: pool, ownsPool: true}, nil
 	}
-	return openStandalone(dirs, logger)
-}
-
-// scanLogDir returns the partitions of a log directory, with those that are set aside, and the
-// names of those that its inventory has and the directory lacks.
-func scanLogDir(dir string, number int, logger *slog.Logger) (places []place, missing []string, err error) {
-	blank := place{volume: uncached.At(vfs.OS, dir), logDir: number}
-	state := volume.ReadCheckpoints(blank.fs(), logger, dir)
-	entries, err := blank.volume.List(dir)
-	if err != nil {
-		return nil, nil, whileReading(err)
-	}
-	// The journal is not copied. Its records are in the logs too, except after a power failure.
-	committed, err := journal.ReadSealed(blank.fs(), dir, entries)
-	if errors.Is(err, journal.ErrChanged) {
-		return nil, nil, transient{err}
-	} else if err != nil {
-		return nil, nil, whileReading(err)
-	}
-	usedByKafka := slices.ContainsFunc(entries, func(e vfs.Entry) bool { return e.Name == layout.HighWatermarkName })
-	for _, e := range entries {
-		stem, stray := layout.ParseStrayDir(e.Name)
-		topic, index, ok := layout.ParsePartitionDir(cmp.Or(stem, e.Name))
-		if !ok || !e.Dir || topic == "__cluster_metadata" {
-			continue
-		}
-		p := blank
-		p.path, p.name, p.index = filepath.Join(dir, e.Name), e.Name, index
-		p.volume.Revalidate(filepath.Join(p.path, checkpoint.MetadataName))
-		if p.topicID, err = checkpoint.ReadPartitionMetadata(p.fs(), p.path); err != nil {
-			return nil, nil, fmt.Errorf("cannot read the topic id of %s: %w", p.path, whileReading(err))
-		}
-		key, t := checkpoint.Key{Topic: topic, Partition: index}, recovery.Task{CleanedTo: -1, UsedByKafka: usedByKafka}
-		if !stray {
-			state.Tell(key, &t)
-			delete(state.Listed, key)
-			p.topicID = partdir.Identify(p.topicID, t.TopicID)
-		}
-		if p.checkpoints = t.Known(key, p.topicID); committed != nil && !stray {
-			p.checkpoints.Acknowledged = max(p.checkpoints.Acknowledged, committed.Of(topic, index, p.topicID).EndOffset())
-		}
-		places = append(places, p)
-	}
-	for key, listed := range state.Listed {
-		if listed.TopicID != [16]byte{} && listed.EndOffset >= 0 {
-			missing = append(missing, layout.PartitionDir(key.Topic, key.Partition))
-		}
-	}
-	slices.Sort(missing)
-	return places, missing, nil
+	return openStandalone(dirs, logger, false)
 }
 
 // standalone is the plain log directories of one broker.
 type standalone struct {
-	dirs   []string // the home directory first
-	meta   checkpoint.MetaProperties
-	logger *slog.Logger
+	*scanner
+	dirs []string // the home directory first; "" stands for one that cannot be used
+	meta checkpoint.MetaProperties
+	// partial goes on without a log directory that cannot be used, as a broker does.
+	partial bool
 }
 
 func exists(names ...string) bool {
@@ -142,12 +101,17 @@ func exists(names ...string) bool {
 	return err == nil
 }
 
-// openStandalone insists on every log directory, because a backup without one would replace a whole one.
-func openStandalone(dirs []string, logger *slog.Logger) (*standalone, error) {
-	s, ids := &standalone{logger: logger}, map[string]bool{}
-	for _, dir := range dirs {
+// openStandalone insists on every log directory unless partial is set, because a backup without one
+// would replace a whole one.
+func openStandalone(dirs []string, logger *slog.Logger, partial bool) (*standalone, error) {
+	s, ids := &standalone{scanner: newScanner(logger), partial: partial}, map[string]bool{}
+	dirs = slices.Clone(dirs)
+	for i, dir := range dirs {
 		m, found, err := checkpoint.ReadMeta(vfs.OS, dir)
 		switch {
+		case partial && len(dirs) > 1 && (err != nil || !found):
+			dirs[i] = ""
+			continue
 		case err != nil:
 			return nil, err
 		case !found || m.ClusterID == "":
@@ -157,9 +121,9 @@ func openStandalone(dirs []string, logger *slog.Logger) (*standalone, error) {
 		}
 		s.meta, ids[m.DirectoryID] = m, true
 	}
-	home := slices.IndexFunc(dirs, func(dir string) bool { return exists(dir, layout.KnownDirsName) })
+	home := slices.IndexFunc(dirs, func(dir string) bool { return dir != "" && exists(dir, layout.KnownDirsName) })
 	if home < 0 {
-		home = slices.IndexFunc(dirs, func(dir string) bool { return exists(dir, layout.ResourcesName) })
+		home = slices.IndexFunc(dirs, func(dir string) bool { return dir != "" && exists(dir, layout.ResourcesName) })
 	}
 	if home < 0 {
 		return nil, fmt.Errorf("none of %s has %s/; name all of the broker's log.dirs", strings.Join(dirs, ", "), layout.ResourcesName)
@@ -167,7 +131,7 @@ func openStandalone(dirs []string, logger *slog.Logger) (*standalone, error) {
 	s.dirs = slices.Concat(dirs[home:home+1], dirs[:home], dirs[home+1:])
 	known, err := vfs.ReadFile(vfs.OS, filepath.Join(dirs[home], layout.KnownDirsName), limits.StoreFileBytes)
 	for line := range strings.Lines(string(known)) {
-		if id, path, ok := strings.Cut(strings.TrimSpace(line), " "); ok && id[0] != '#' && !ids[id] {
+		if id, path, ok := strings.Cut(strings.TrimSpace(line), " "); ok && id[0] != '#' && !ids[id] && !partial {
 			return nil, fmt.Errorf("the broker's log directory %s is missing; mount it and name it in log.dirs", path)
 		}
 	}
@@ -178,12 +142,19 @@ func (s *standalone) clusterID() string { return s.meta.ClusterID }
 
 func (s *standalone) close() error { return nil }
 
+func (s *standalone) home() string { return s.dirs[0] }
+
+func (s *standalone) forgot(meta.UUID, bool) bool { return false }
+
 func (s *standalone) locate(context.Context) (map[string]place, error) {
 	places := map[string]place{}
-	var expected []string
+	var expected []place
 	for i, dir := range s.dirs {
-		found, missing, err := scanLogDir(dir, i, s.logger)
-		if err != nil {
+		if dir == "" {
+			continue
+		}
+		found, missing, err := s.scan(dir, i)
+		if err != nil && (!s.partial || i == 0) {
 			return nil, err
 		}
 		expected = append(expected, missing...)
@@ -192,17 +163,17 @@ func (s *standalone) locate(context.Context) (map[string]place, error) {
 				continue
 			}
 			other, twice := places[p.name]
-			if twice && !exists(p.path, layout.MovedName) && !exists(other.path, layout.MovedName) {
-				return nil, transient{fmt.Errorf("%s and %s hold the same partition", other.path, p.path)}
+			if twice && !exists(p.path, layout.MovedName) {
+				if p, other = other, p; !exists(p.path, layout.MovedName) {
+					p.err = transient{fmt.Errorf("%s and %s hold the same partition", p.path, other.path)}
+				}
 			}
-			if !twice || exists(p.path, layout.MovedName) {
-				places[p.name] = p
-			}
+			places[p.name] = p
 		}
 	}
-	for _, name := range expected {
-		if _, ok := places[name]; !ok {
-			return nil, transient{fmt.Errorf("the directory of partition %s is missing; check the log directories with kaas doctor", name)}
+	for _, p := range expected {
+		if _, ok := places[p.name]; !ok {
+			places[p.name] = p
 		}
 	}
 	return places, nil

@@ -1,0 +1,233 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kaas/internal/archive/bucket"
+	"kaas/internal/archive/objstore"
+	"kaas/internal/base/limits"
+	"kaas/internal/cluster/sharedvolume"
+)
+
+// ArchiverOptions configure an Archiver.
+type ArchiverOptions struct {
+	Store   objstore.Store
+	LogDirs []string // log.dirs
+	// Pool is the broker's in cluster mode, and nil for a standalone broker.
+	Pool *sharedvolume.Pool
+	// Interval is the time between two cuts, and RestoreWindow how long a cut stays restorable. 0 is the default.
+	Interval, RestoreWindow time.Duration
+	// Hold asks the transaction coordinators to append nothing until release is called, or for
+	// limits.BackupHoldTime. A cut checks itself, so Hold may fail silently, or be nil.
+	Hold   func(context.Context) (release func())
+	Logger *slog.Logger
+
+	patience     time.Duration
+	gatherRounds int64
+	clock        func() time.Time
+}
+
+func (o *ArchiverOptions) setDefaults() {
+	o.Interval, o.RestoreWindow = cmp.Or(o.Interval, limits.ArchiveInterval), cmp.Or(o.RestoreWindow, limits.BucketRestoreWindow)
+	o.patience, o.gatherRounds = cmp.Or(o.patience, limits.ArchivePatience), cmp.Or(o.gatherRounds, limits.ArchiveGatherRounds)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+}
+
+// Status describes an Archiver.
+type Status struct {
+	Running bool
+	// LastCut is a time before which everything acknowledged can be restored, except what Stale names.
+	// It is zero until the first upload has finished.
+	LastCut time.Time
+	// Err is the error of the last round. Refused says that it lasts until somebody acts.
+	Err     error
+	Refused bool
+	Stale   []StalePartition // by name
+	// Partitions and SizeBytes describe the last cut. PendingBytes is what a first upload still has to send.
+	Partitions              int
+	SizeBytes, PendingBytes int64
+
+	Rounds, FailedRounds          int64
+	Requests                      map[objstore.Op]int64
+	FailedRequests, UploadedBytes int64
+}
+
+// StalePartition is a partition of which the bucket has an earlier state than of the others. The
+// resources appear under the name of their directory.
+type StalePartition struct {
+	Name   string
+	Since  time.Time
+	Reason string
+}
+
+// Archiver uploads a cut of the log directories to a bucket at every interval.
+type Archiver struct {
+	options   ArchiverOptions
+	store     *meteredStore
+	flushes   chan chan<- error
+	committed atomic.Pointer[bucket.Cut]
+
+	mu sync.Mutex
+	// +checklocks:mu
+	status Status
+}
+
+// NewArchiver does no I/O.
+func NewArchiver(o ArchiverOptions) *Archiver {
+	o.setDefaults()
+	a := &Archiver{store: &meteredStore{Store: o.Store}, flushes: make(chan chan<- error)}
+	o.Store = a.store
+	a.options = o
+	return a
+}
+
+// Status never waits for a round.
+func (a *Archiver) Status() Status {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s := a.status
+	a.store.report(&s)
+	return s
+}
+
+func (a *Archiver) update(change func(*Status)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	change(&a.status)
+}
+
+// Committed returns the cut of the last round, or nil if that round has committed none.
+func (a *Archiver) Committed() *bucket.Cut { return a.committed.Load() }
+
+// Flush makes Run begin a round, and returns its result.
+func (a *Archiver) Flush(ctx context.Context) error {
+	result := make(chan error, 1)
+	select {
+	case a.flushes <- result:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// Run archives until ctx ends. Errors show in the log and in Status. Calls must not overlap.
+func (a *Archiver) Run(ctx context.Context) {
+	a.update(func(s *Status) { s.Running = true })
+	defer a.update(func(s *Status) { s.Running = false })
+	defer a.committed.Store(nil)
+	var t *term
+	defer func() { t.close() }()
+	var flushed chan<- error
+	for failures := int64(0); ; {
+		began := time.Now()
+		var err error
+		t, err = a.round(ctx, t)
+		if flushed != nil {
+			flushed <- err
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		var uploaded <-chan struct{}
+		if failures++; err == nil || errors.Is(err, errFirstUpload) {
+			failures, uploaded = 0, t.uploaded
+		}
+		next := began.Add(a.options.Interval * time.Duration(min(max(failures, 1), limits.ArchiveBackoffRounds)))
+		select {
+		case <-ctx.Done():
+			return
+		case flushed = <-a.flushes:
+			continue
+		case <-time.After(time.Until(next)):
+		case <-uploaded:
+		}
+		flushed = nil
+	}
+}
+
+// round claims the bucket if t is nil, and returns the term for the next round.
+func (a *Archiver) round(ctx context.Context, t *term) (_ *term, err error) {
+	if t == nil {
+		if t, err = a.claim(ctx); err == nil {
+			a.update(t.report)
+		}
+	}
+	if err == nil {
+		err = t.round(ctx)
+	}
+	var committed *bucket.Cut
+	if err == nil {
+		committed = t.writer.Cut()
+	}
+	a.committed.Store(committed)
+	if ctx.Err() == nil {
+		a.record(t, err)
+	}
+	if errors.Is(err, bucket.ErrDeposed) || errors.Is(err, bucket.ErrDropped) { // the next claim decides whether that is for good
+		t.close()
+		t = nil
+	}
+	return t, err
+}
+
+func (a *Archiver) claim(ctx context.Context) (*term, error) {
+	quiet := slog.New(slog.DiscardHandler) // the broker reports its own files
+	if pool := a.options.Pool; pool != nil {
+		return beginTerm(ctx, a.options, &cluster{scanner: newScanner(quiet), pool: pool})
+	}
+	source, err := openStandalone(a.options.LogDirs, quiet, true)
+	if err != nil {
+		return nil, err
+	}
+	return beginTerm(ctx, a.options, source)
+}
+
+// record logs an error once, however many rounds it lasts.
+func (a *Archiver) record(t *term, err error) {
+	if errors.Is(err, errFirstUpload) {
+		err = nil
+	}
+	var before error
+	refused := errors.Is(err, bucket.ErrRefused)
+	a.update(func(s *Status) {
+		before, s.Err, s.Refused = s.Err, err, refused
+		if s.Rounds++; err != nil {
+			s.FailedRounds++
+		} else {
+			t.report(s)
+		}
+	})
+	logger := a.options.Logger.With("bucket", a.store.String())
+	switch {
+	case err == nil && before != nil:
+		logger.Info("the continuous backup works again")
+	case err == nil || before != nil && kindOf(err) == kindOf(before):
+	case refused:
+		logger.Error("the continuous backup is refused", "error", err)
+	case errors.Is(err, bucket.ErrDeposed):
+		logger.Info("another process has claimed the bucket; checking whether this volume may continue", "reason", err)
+	default:
+		logger.Error("the continuous backup fails, and is tried again", "error", err)
+	}
+}
+
+// kindOf tells errors apart by what has to be done. Their texts name another object in each round.
+func kindOf(err error) error {
+	for _, kind := range []error{bucket.ErrRefused, bucket.ErrDamaged, bucket.ErrDeposed, objstore.ErrSetup} {
+		if errors.Is(err, kind) {
+			return kind
+		}
+	}
+	return nil
+}

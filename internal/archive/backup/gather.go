@@ -1,0 +1,180 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"kaas/internal/archive/bucket"
+	"kaas/internal/base/limits"
+)
+
+// This file starts the jobs that upload segments and chunks beside the rounds, and enters their results.
+
+func isObject(s *bucket.Segment) bool {
+	return len(s.Extents) == 1 && s.Extents[0].Object.Kind == bucket.KindSegment
+}
+
+// firstPack returns the index of the first extent that is in a pack, or -1.
+func firstPack(s *bucket.Segment) int {
+	return slices.IndexFunc(s.Extents, func(e bucket.Extent) bool { return e.Object.Kind == bucket.KindPack })
+}
+
+func (p *tracked) cancelJob() {
+	if p.job != nil {
+		p.job.cancel()
+	}
+	p.job, p.results, p.jobDone, p.due = nil, nil, false, true
+}
+
+// startGathering gives a job to each partition that may have work.
+func (t *term) startGathering() {
+	for _, p := range t.tracked {
+		if p.failure != nil || p.job != nil || t.once {
+			continue
+		}
+		segments := p.entry.Segments
+		if p.gatherAt == 0 && slices.ContainsFunc(segments, func(s *bucket.Segment) bool { return firstPack(s) >= 0 }) {
+			// An earlier term's packs count, or a broker that restarts often would never gather them.
+			last := segments[len(segments)-1]
+			p.gatherAt = t.rounds + max(t.gatherRounds-int64(len(last.Extents)-firstPack(last)), 1)
+		}
+		chunks := p.gatherAt != 0 && t.rounds >= p.gatherAt
+		if t.rounds >= p.restUntil && (chunks || p.due && len(segments) > 1) {
+			t.startJob(p, &job{chunks: chunks})
+		}
+	}
+}
+
+func (t *term) startJob(p *tracked, j *job) {
+	j.writer, j.uploads, j.log, j.entry, j.deep = t.writer, t.uploads, partitionLog{place: p.log.place}, p.entry, p.deep
+	j.lost = t.lostOf(p)
+	if j.entry == nil {
+		j.entry = new(bucket.Partition)
+	}
+	if p.job, p.due, p.deep = j, false, false; j.chunks {
+		p.gatherAt = 0
+	}
+	if j.direct {
+		t.firstUploads.Add(1)
+	}
+	canceled, cancel := context.WithCancel(context.Background())
+	j.cancel = cancel
+	t.spawn(func(ctx context.Context) {
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		defer context.AfterFunc(canceled, stop)()
+		err := acquire(ctx, t.gatherers)
+		if err == nil {
+			err = j.run(ctx)
+			<-t.gatherers
+		}
+		if j.finish(err); j.direct && t.firstUploads.Add(-1) == 0 {
+			select {
+			case t.uploaded <- struct{}{}:
+			default:
+			}
+		}
+	})
+}
+
+func acquire(ctx context.Context, semaphore chan<- struct{}) error {
+	select {
+	case semaphore <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// uploadDirectly reports whether a partition's first upload is under way, and starts it if the log is large.
+// What is left after a few passes goes into the round, which also finds out what is wrong with a log.
+func (t *term) uploadDirectly(p *tracked) bool {
+	l := p.log
+	if p.job != nil {
+		if _, ofStore := errors.AsType[uploadError](p.job.failure()); p.jobDone && ofStore && !t.once {
+			p.passes = 1
+		}
+		e := bucket.Partition{Name: l.name, TopicID: l.topicID, Index: l.index, LogDir: l.logDir, CleanedTo: -1}
+		if p.entry != nil {
+			e = *p.entry
+		}
+		if e.Segments = t.applyResults(p, e.Segments); len(e.Segments) > 0 {
+			e.LogStart, p.entry = max(e.LogStart, e.Segments[0].Base), &e
+		}
+		if p.job != nil {
+			return true
+		}
+	}
+	if t.full && p.passes == 0 {
+		t.forgetLocal(p)
+	}
+	pendingBytes, leastBytes := l.sizeBeyond(p.entry), int64(limits.BackupSmallPassBytes)
+	if p.passes == 0 {
+		leastBytes = limits.ArchiveDirectBytes
+	}
+	p.passes++
+	if p.direct, p.due = pendingBytes >= leastBytes && p.passes <= limits.BackupPasses, true; p.direct {
+		j := &job{direct: true}
+		j.pendingBytes.Store(pendingBytes)
+		t.startJob(p, j)
+	}
+	return p.direct
+}
+
+// applyResults returns the segments with what the partition's job has uploaded.
+func (t *term) applyResults(p *tracked, segments []*bucket.Segment) []*bucket.Segment {
+	if len(p.results) > 0 {
+		segments = slices.Clone(segments)
+	}
+	lost := t.lostOf(p)
+	for _, r := range p.results {
+		if r.segment == nil {
+			segments = r.replacePacks(segments)
+		} else if from, to, ok := replaces(segments, r.segment.Base, r.next, lost, p.job.direct); ok {
+			segments = slices.Replace(segments, from, to, r.segment)
+		} else {
+			p.cancelJob() // its later results may rely on this one
+			break
+		}
+	}
+	if p.results = nil; p.jobDone {
+		t.endJob(p)
+	}
+	return segments
+}
+
+func (t *term) endJob(p *tracked) {
+	j, err := p.job, p.job.failure()
+	j.cancel()
+	p.job, p.jobDone = nil, false
+	if err == nil {
+		p.warned = false
+		return
+	}
+	if p.due, p.deep = true, p.deep || j.deep; j.chunks {
+		p.gatherAt = t.rounds
+	}
+	_, ofStore := errors.AsType[uploadError](err)
+	if p.restUntil = t.rounds + limits.ArchiveBackoffRounds; ofStore || isTransient(err) {
+		return // a round reports the store, and the broker has moved or replaced a file
+	}
+	if p.restUntil = t.rounds + t.gatherRounds; !p.warned && !j.direct {
+		t.Logger.Warn("a segment cannot be uploaded as a whole, so the bucket keeps its earlier copy; run kaas doctor", "partition", p.log.name, "error", err)
+	}
+	p.warned = true
+}
+
+// replacePacks puts a chunk in the place of the extents that it has gathered, if they are still there.
+func (r result) replacePacks(segments []*bucket.Segment) []*bucket.Segment {
+	i := headLength(segments, r.base)
+	if i == len(segments) {
+		return segments
+	}
+	s := *segments[i]
+	if at := slices.Index(s.Extents, r.packs[0]); at >= 0 && len(s.Extents)-at >= len(r.packs) && slices.Equal(s.Extents[at:][:len(r.packs)], r.packs) {
+		s.Extents = slices.Concat(s.Extents[:at], []bucket.Extent{r.chunk}, s.Extents[at+len(r.packs):])
+		segments[i] = &s
+	}
+	return segments
+}

@@ -1,0 +1,302 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kaas/internal/archive/bucket"
+	"kaas/internal/base/absence"
+	"kaas/internal/base/footprint"
+	"kaas/internal/base/limits"
+	"kaas/logstore/layout"
+)
+
+// errFirstUpload ends a round that could not include everything yet.
+var errFirstUpload = errors.New(FirstUploadReason)
+
+// term makes the rounds under one claim of the bucket. One goroutine calls its methods.
+type term struct {
+	ArchiverOptions
+	*follower
+	writer *bucket.Writer
+	place  bucket.Place
+	notes  absence.Notes
+	once   bool // for kaas backup, which commits only a cut that has everything
+	full   bool
+
+	tracked map[string]*tracked // by name
+	lost    map[absence.Log][]absence.Range
+	// resources has the files of the last cut. resourcesErr says why they are older than its partitions.
+	resources    bucket.Cut
+	resourcesErr error
+	rounds       int64
+	lastCut      time.Time
+	recordedMs   int64
+
+	// background has the uploads beside the rounds and the deletion of objects.
+	background         sync.WaitGroup
+	spawn              func(func(context.Context))
+	stop               context.CancelFunc
+	gatherers, uploads chan struct{} // semaphores
+	firstUploads       atomic.Int64
+	uploaded           chan struct{} // signals the end of the first uploads
+	collecting         atomic.Bool
+}
+
+// beginTerm claims the bucket. The term owns the source, also after an error.
+func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) {
+	place := placeAt(s.home(), s.clusterID())
+	w, err := bucket.Claim(ctx, o.Store, place, bucket.Options{
+		Window: o.RestoreWindow, Clock: o.clock, Accept: func(c *bucket.Cut) error { return CheckMadeHere(place, c) },
+	})
+	if err == nil {
+		err = recordCut(place, w.Term(), 0)
+	}
+	if err != nil {
+		return nil, errors.Join(err, s.close())
+	}
+	t := &term{
+		ArchiverOptions: o, follower: newFollower(s, footprint.OpenFiles()/limits.ArchiveDescriptorShare),
+		writer: w, place: place, notes: absence.Notes{Volume: place.Volume, Dir: place.Dir}, tracked: map[string]*tracked{},
+		gatherers: make(chan struct{}, limits.ArchiveGatherers), uploads: make(chan struct{}, limits.ArchiveUploads), uploaded: make(chan struct{}, 1),
+	}
+	t.followed, t.awaited, t.hold = t.match, func(l *partitionLog) bool { return t.awaits(t.tracked[l.name], l.failure) }, o.Hold
+	ctx, t.stop = context.WithCancel(ctx)
+	t.spawn = func(work func(context.Context)) { t.background.Go(func() { work(ctx) }) }
+	if c := w.Cut(); c != nil {
+		t.resources, t.lastCut = bucket.Cut{Time: c.Time, NodeID: c.NodeID, NextProducerID: c.NextProducerID, Files: c.Files}, c.Time
+		for _, p := range c.Partitions {
+			t.tracked[p.Name] = &tracked{entry: p, readAt: c.Time, direct: p.StaleReason == FirstUploadReason, deep: true}
+			if p.StaleReason == FirstUploadReason {
+				t.lastCut = time.Time{}
+			}
+		}
+	}
+	return t, nil
+}
+
+// close may be called on nil.
+func (t *term) close() {
+	if t == nil {
+		return
+	}
+	t.stop()
+	t.background.Wait()
+	t.follow(nil)
+	if err := t.source.close(); err != nil {
+		t.Logger.Warn("cannot close the log directories", "error", err)
+	}
+}
+
+// round commits one cut.
+func (t *term) round(ctx context.Context) error {
+	t.rounds++
+	defer t.closeFiles()
+	cutCtx, cancel := withCutTime(ctx)
+	defer cancel()
+	var began time.Time
+	for wait := limits.BackupRetryPause; ; wait = min(2*wait, limits.ArchiveRetryPause) {
+		began = time.Now()
+		err := t.cut(cutCtx)
+		if err == nil {
+			err = t.pack(ctx, t.fresh())
+		}
+		if err == nil {
+			break
+		}
+		if !isTransient(err) {
+			return err
+		}
+		if ended := pause(cutCtx, wait); ended != nil {
+			return fmt.Errorf("%w (last attempt: %v)", ended, err)
+		}
+	}
+	c, complete := t.assemble(began)
+	t.startGathering()
+	if !complete && (t.once || t.rounds <= limits.ArchiveQuietRounds) {
+		return errFirstUpload
+	}
+	if stale := t.stale(); t.full && len(stale) > 0 {
+		return fmt.Errorf("%s: %s. The backup is unchanged", stale[0].Name, stale[0].Reason)
+	}
+	t.recordedMs = max(t.recordedMs, began.UnixMilli())
+	if err := recordCut(t.place, t.writer.Term(), t.recordedMs); err != nil {
+		return err
+	}
+	if err := t.writer.Commit(ctx, c); err != nil {
+		return err
+	}
+	if !t.once && t.collecting.CompareAndSwap(false, true) {
+		tidy := t.rounds%t.gatherRounds == 1
+		t.spawn(func(ctx context.Context) {
+			defer t.collecting.Store(false)
+			t.collect(ctx, tidy)
+		})
+	}
+	if !complete {
+		return errFirstUpload
+	}
+	t.lastCut = began
+	return nil
+}
+
+// closeFiles leaves no descriptor between rounds. It would keep a deleted segment's space.
+func (t *term) closeFiles() {
+	for _, l := range t.logs {
+		for _, g := range l.segments {
+			l.close(g)
+		}
+	}
+}
+
+// cut fixes the ends of the logs, and decides for each partition whether the bucket follows it.
+func (t *term) cut(ctx context.Context) (err error) {
+	if t.lost, err = t.notes.Lost(); err != nil {
+		return err
+	}
+	if err := t.locate(ctx); err != nil {
+		return err
+	}
+	_ = each(slices.Collect(maps.Values(t.tracked)), limits.BackupCopiers, func(p *tracked) error { // it has no error
+		t.prepare(p)
+		return nil
+	})
+	if err := t.findCut(ctx); err != nil {
+		return err
+	}
+	t.readResources(ctx)
+	if t.resourcesErr != nil && (t.once || t.resources.Time.IsZero()) {
+		return t.resourcesErr
+	}
+	// Recovery notes a loss before it changes the log.
+	if lost, err := t.notes.Lost(); err != nil {
+		return err
+	} else if !maps.EqualFunc(lost, t.lost, slices.Equal) {
+		return transient{errors.New("a partition was being recovered")}
+	}
+	for name, p := range t.tracked {
+		if p.log != nil {
+			if p.failure = p.log.failure; p.failure == nil {
+				p.failingSince = time.Time{}
+				if p.failure, err = t.judge(ctx, p); err != nil {
+					return err
+				}
+			}
+		} else if purged, err := t.purged(p); err != nil {
+			return err
+		} else if p.failure = t.errGone(p); purged {
+			p.cancelJob()
+			delete(t.tracked, name)
+		} else if t.awaits(p, p.failure) { // a listing can miss a directory that is being renamed
+			return transient{p.failure}
+		}
+	}
+	return nil
+}
+
+// awaits reports whether the cut should wait for a partition, whose failure may be a move.
+func (t *term) awaits(p *tracked, failure error) bool {
+	if failure == errFirstUpload {
+		return false
+	}
+	if p.failingSince.IsZero() {
+		p.failingSince = time.Now()
+	}
+	isStale := p.entry != nil && p.entry.StaleSinceMs != 0 && p.entry.StaleReason != FirstUploadReason
+	return !isStale && time.Since(p.failingSince) < t.patience
+}
+
+// readResources keeps the files of the last cut if they cannot be read.
+func (t *term) readResources(ctx context.Context) {
+	var m manifest
+	err := t.source.readResources(ctx, &m)
+	for retries := 0; retries < 3 && isTransient(whileReading(err)); retries++ {
+		err = t.source.readResources(ctx, &m)
+	}
+	files := toBucketFiles(m.Files, t.resources.Files)
+	isResource := func(f bucket.File) bool { return strings.HasPrefix(f.Path, layout.ResourcesName) }
+	// A standalone broker always has its resource journal there.
+	if err == nil && m.NodeID >= 0 && !slices.ContainsFunc(files, isResource) && slices.ContainsFunc(t.resources.Files, isResource) {
+		err = fmt.Errorf("%s/%s is empty; is it mounted?", t.source.home(), layout.ResourcesName)
+	}
+	if err == nil {
+		t.resources = bucket.Cut{Time: time.Now(), NodeID: m.NodeID, NextProducerID: m.NextProducerID, Files: files}
+	} else if t.resourcesErr == nil && !t.once && !t.resources.Time.IsZero() && ctx.Err() == nil {
+		t.Logger.Error("the resources cannot be read, and the bucket keeps their last state", "error", err)
+	}
+	t.resourcesErr = err
+}
+
+// fresh returns the logs that the cut has as they are on the volume.
+func (t *term) fresh() (logs []*partitionLog) {
+	for _, l := range t.sortedLogs() {
+		if t.tracked[l.name].failure == nil {
+			logs = append(logs, l)
+		}
+	}
+	return logs
+}
+
+// assemble returns the cut. complete is false while a first upload is under way.
+func (t *term) assemble(began time.Time) (_ *bucket.Cut, complete bool) {
+	c := t.resources
+	c.Time, complete = began, true
+	for name, p := range t.tracked {
+		if p.failure == nil {
+			t.advanceEntry(p, began)
+		} else {
+			t.markStale(name, p, began)
+		}
+		complete = complete && p.failure != errFirstUpload
+		c.Partitions = append(c.Partitions, p.entry)
+	}
+	clear(t.known)
+	return &c, complete
+}
+
+// collect deletes expired objects. tidy also removes the notes that the volume no longer needs.
+func (t *term) collect(ctx context.Context, tidy bool) {
+	err := t.writer.Collect(ctx)
+	if tidy {
+		err = errors.Join(err, forgetCuts(t.place), t.notes.ForgetPurged(time.Now().Add(-limits.ArchiveNoteTime)))
+	}
+	if err != nil && ctx.Err() == nil {
+		t.Logger.Warn("the backup is complete, but what it has superseded remains", "error", err)
+	}
+}
+
+func (t *term) stale() (stale []StalePartition) {
+	for _, p := range t.tracked {
+		if e := p.entry; e != nil && e.StaleSinceMs != 0 && e.StaleReason != FirstUploadReason {
+			stale = append(stale, StalePartition{e.Name, time.UnixMilli(e.StaleSinceMs), e.StaleReason})
+		}
+	}
+	if t.resourcesErr != nil {
+		stale = append(stale, StalePartition{layout.ResourcesName, t.resources.Time, t.resourcesErr.Error()})
+	}
+	slices.SortFunc(stale, func(a, b StalePartition) int { return cmp.Compare(a.Name, b.Name) })
+	return stale
+}
+
+func (t *term) report(s *Status) {
+	s.Stale, s.Partitions, s.SizeBytes, s.PendingBytes = t.stale(), len(t.tracked), 0, 0
+	if t.lastCut.After(s.LastCut) {
+		s.LastCut = t.lastCut
+	}
+	if c := t.writer.Cut(); c != nil {
+		s.SizeBytes = c.SizeBytes()
+	}
+	for _, p := range t.tracked {
+		if p.job != nil && p.job.direct {
+			s.PendingBytes += p.job.pendingBytes.Load()
+		}
+	}
+}

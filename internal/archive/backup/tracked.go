@@ -1,0 +1,206 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"kaas/internal/archive/bucket"
+	"kaas/internal/base/absence"
+	"kaas/internal/base/limits"
+	"kaas/logstore/checkpoint"
+	"kaas/logstore/layout"
+	"kaas/meta"
+)
+
+// FirstUploadReason is the StaleReason of a partition of which the bucket has only the beginning so far.
+const FirstUploadReason = "its first upload has not finished"
+
+// goneReason begins the StaleReason of a partition that the volume knows nothing of.
+const goneReason = "it is not on the volume, and no deletion is recorded"
+
+// tracked pairs a partition on the volume with its entry in the cut. Either may be missing.
+type tracked struct {
+	log   *partitionLog
+	entry *bucket.Partition // all of whose objects are uploaded; it may not be committed yet
+
+	failure      error     // why this cut keeps the entry as it is
+	failingSince time.Time // zero while it can be read
+	readAt       time.Time // of the last cut that had it as it was on the volume
+
+	// stamp is that of the directory when the log was pinned. A change in the same tick of the file
+	// system's clock leaves it as it is, so the log is pinned once more after unsureSince.
+	stamp       stamp
+	unsureSince time.Time
+
+	job *job
+	// results are what job had finished before this cut began.
+	results []result
+	jobDone bool
+	// direct says that the next job may add to the entry, which saves the way through packs.
+	direct bool
+	passes int // of such jobs
+	// due says that there may be work for a job, and deep that it has to compare all files with their objects.
+	due, deep bool
+	// restUntil is the round before which no job starts, and gatherAt the one that gathers the packs.
+	restUntil, gatherAt int64
+	warned              bool
+}
+
+func (p *tracked) key() logKey {
+	if p.log != nil && (p.log.topicID != meta.UUID{} || p.entry == nil) {
+		return p.log.key()
+	}
+	return logKey{p.entry.TopicID, p.entry.Index}
+}
+
+// match pairs the logs with the entries: by name, or else by topic id, as after a move into the trash.
+func (t *term) match() {
+	before := t.tracked
+	t.tracked = make(map[string]*tracked, len(t.logs))
+	var unnamed []*partitionLog
+	for name, l := range t.logs {
+		// A directory that is being created, or is damaged, shows no topic id.
+		if p := before[name]; p != nil && (p.key() == l.key() || p.key().topicID == meta.UUID{} || l.topicID == meta.UUID{}) {
+			t.attach(p, l)
+			delete(before, name)
+		} else {
+			unnamed = append(unnamed, l)
+		}
+	}
+	slices.SortFunc(unnamed, func(a, b *partitionLog) int { return cmp.Compare(a.name, b.name) })
+	names := map[logKey]string{}
+	for name, p := range before {
+		names[p.key()] = name
+	}
+	for _, l := range unnamed {
+		name := names[l.key()]
+		if p := before[name]; p != nil && l.topicID != (meta.UUID{}) {
+			t.attach(p, l)
+			delete(before, name)
+		} else {
+			t.attach(&tracked{direct: t.once || t.lastCut.IsZero(), deep: true}, l)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		p := before[name]
+		if p.log = nil; p.entry == nil {
+			p.cancelJob()
+			continue
+		}
+		if t.tracked[name] != nil { // a newer topic has the name
+			topic, _, _ := layout.ParsePartitionDir(name)
+			name = layout.AsideDir(cmp.Or(topic, "topic"), p.entry.Index, checkpoint.RandomUUID(), layout.StrayDirSuffix)
+		}
+		t.tracked[name] = p
+	}
+}
+
+func (t *term) attach(p *tracked, l *partitionLog) {
+	t.tracked[l.name] = p
+	if p.log != l {
+		p.log, p.stamp, p.due = l, stamp{}, true
+		t.aim(p)
+		if p.direct && p.job != nil && l.failure == nil {
+			l.failure = errFirstUpload
+		}
+	}
+}
+
+// aim tells the log which segments the bucket needs no more of.
+func (t *term) aim(p *tracked) {
+	next := tail{stored: p.entry}
+	if p.entry != nil {
+		for _, r := range t.lostOf(p) {
+			next.floor = max(next.floor, r.To)
+		}
+		for _, s := range slices.Backward(p.entry.Segments) {
+			if next.from = s.Base; s.SizeBytes > 0 {
+				break
+			}
+		}
+	}
+	next.from = max(next.from, next.floor)
+	if l := p.log; l.tail != nil && l.tail.floor != next.floor {
+		l.pinned = false
+	}
+	p.log.tail = &next
+}
+
+// lostOf returns the ranges that the volume has lost and the entry has records of.
+func (t *term) lostOf(p *tracked) (ranges []absence.Range) {
+	if p.entry == nil {
+		return nil
+	}
+	for _, r := range t.lost[absence.Log{TopicID: p.entry.TopicID, Index: p.entry.Index}] {
+		if r.From < p.entry.End() && r.To > p.entry.LogStart {
+			ranges = append(ranges, r)
+		}
+	}
+	return ranges
+}
+
+// prepare readies a partition for a cut. It runs beside that of other partitions.
+func (t *term) prepare(p *tracked) {
+	if p.job != nil {
+		// A compacted segment relies on later records, so it enters only a cut that begins after its upload.
+		finished, done := p.job.take()
+		p.results, p.jobDone = append(p.results, finished...), done
+	}
+	l := p.log
+	if l == nil || l.failure != nil {
+		return
+	}
+	if p.direct && t.uploadDirectly(p) {
+		l.failure = errFirstUpload
+		return
+	}
+	t.aim(p)
+	now := stampOf(l.volume, l.path)
+	if now != p.stamp {
+		p.stamp, p.unsureSince, p.due, l.pinned = now, time.Now(), true, false
+	} else if !p.unsureSince.IsZero() && time.Since(p.unsureSince) > limits.ArchiveStampTime {
+		p.unsureSince, p.due, l.pinned = time.Time{}, true, false
+	}
+}
+
+// purged reports whether a partition that is not on the volume leaves the cut.
+func (t *term) purged(p *tracked) (bool, error) {
+	e := p.entry
+	if !slices.ContainsFunc(e.Segments, func(s *bucket.Segment) bool { return s.SizeBytes > 0 }) ||
+		t.source.forgot(e.TopicID, !strings.HasPrefix(e.StaleReason, goneReason)) {
+		return true, nil
+	}
+	return t.notes.Purged(e.TopicID)
+}
+
+func (t *term) errGone(p *tracked) error {
+	return errors.New(goneReason + "; restore its topic, or give it up by creating the empty file " + t.notes.PurgedPath(p.entry.TopicID))
+}
+
+// markStale keeps the entry's last good state.
+func (t *term) markStale(name string, p *tracked, began time.Time) {
+	if p.entry == nil {
+		l := p.log
+		p.entry = &bucket.Partition{TopicID: l.topicID, Index: l.index, LogDir: l.logDir, CleanedTo: -1}
+	}
+	e := *p.entry
+	reason := fmt.Sprintf("%.1000s", p.failure)
+	if strings.HasPrefix(e.StaleReason, olderReason) {
+		reason = e.StaleReason // judge remembers it by that
+	}
+	if e.StaleSinceMs == 0 {
+		e.StaleSinceMs = cmp.Or(p.readAt, began).UnixMilli()
+	}
+	if p.failure != errFirstUpload && (e.StaleReason == "" || e.StaleReason == FirstUploadReason) && !t.once {
+		t.Logger.Error("the bucket keeps the last good state of a partition, and the backup goes on with the others", "partition", name, "reason", reason)
+	}
+	if e.Name != name || e.StaleReason != reason {
+		e.Name, e.StaleReason = name, reason
+		p.entry = &e
+	}
+}
