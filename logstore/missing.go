@@ -174,6 +174,7 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 		return nil, nil
 	}
 	p := s.newPartition(d, key, filepath.Join(d.path, layout.PartitionDir(key.Topic, key.Partition)))
+	p.noteRecreated(d, topicID)
 	p.SetConfig(c)
 	err := s.fs.Mkdir(p.path())
 	if errors.Is(err, fs.ErrExist) {

@@ -160,7 +160,7 @@ func (p *Partition) recoveryTask() *recovery.Task {
 	return &recovery.Task{
 		FS: p.store.fs, Logger: p.store.logger, Dir: p.path(), NowMs: p.store.nowMs(),
 		IndexIntervalBytes: int64(p.config.Load().IndexIntervalBytes), Durable: -1, CleanedTo: -1,
-		UsedByKafka: p.logDir().UsedByKafka,
+		UsedByKafka: p.logDir().UsedByKafka, Lost: p.noteLost,
 	}
 }
 

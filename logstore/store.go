@@ -470,6 +470,7 @@ func (s *Store) Delete(topic string, partition int32) error {
 		s.delist(key)
 		return nil
 	}
+	s.notePurged(p.topicID)
 	return s.remove(p)
 }
 

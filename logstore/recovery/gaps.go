@@ -47,6 +47,9 @@ func (t *Task) fillGaps() (filled bool, err error) {
 		return false, err
 	}
 	for _, h := range gaps {
+		if h.from < t.plan.Acknowledged {
+			t.noteLost(h.from, h.to)
+		}
 		if err := t.keepJournaled(h); err != nil {
 			return false, err
 		}
@@ -60,10 +63,17 @@ func (t *Task) fillGaps() (filled bool, err error) {
 	return len(gaps) > 0, nil
 }
 
+func (t *Task) noteLost(from, to int64) {
+	if t.Lost != nil {
+		t.Lost(t.plan.TopicID, from, to)
+	}
+}
+
 // checkFirstSegment reports segments that are missing at the start of the log.
 func (t *Task) checkFirstSegment() {
 	first := t.log.Segments[0].BaseOffset
 	if from := t.plan.MissingFrom(first); from < first {
+		t.noteLost(from, first)
 		t.Gaps++
 		t.Logger.Error("the first segments of the log are missing: it starts after them",
 			"dir", t.Dir, "firstOffset", from, "lastOffset", first-1, "remedy", LostStartAdvice)

@@ -54,6 +54,9 @@ type Task struct {
 	// Arriving says that the directory has just come from another store, and nothing was appended since.
 	Arriving bool
 
+	// Lost is told of acknowledged offsets [from, to) before the log goes on without them. It may be nil.
+	Lost func(topicID [16]byte, from, to int64)
+
 	// ScannedBytes and CutBytes are counted also when Run fails.
 	ScannedBytes, CutBytes int64
 	// Gaps counts the ranges of offsets that are lost, SetAsideBytes what went into *.damaged files.
