@@ -6,8 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"kaas/internal/archive/objstore"
-	"kaas/internal/base/crc32c"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -94,26 +92,4 @@ func TestEveryDamagedByteOfASegmentObjectIsSeen(t *testing.T) {
 			wantError(t, err, ErrDamaged, l.Object.Key())
 		}
 	}
-}
-
-func TestExtentsOfAPackShareARequest(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	writer, content := w.claim(w.place()), []byte("0123456789")
-	a, b := must(writer.Put(ctx, KindPack, bytes.NewReader(content), 10)), must(writer.Put(ctx, KindPack, bytes.NewReader(content), 10))
-	extent := func(id ObjectID, from, to int64) Extent {
-		return Extent{id, from, to - from, crc32c.Sum(content[from:to])}
-	}
-	extents, got := []Extent{extent(a, 7, 9), extent(b, 0, 1), extent(a, 1, 4)}, make([]string, 3)
-	use := func(i int, b []byte) error {
-		got[i] = string(b)
-		return nil
-	}
-	clear(w.requests)
-	testutil.Must(t, ReadExtents(ctx, w.store(), extents, use))
-	if !slices.Equal(got, []string{"78", "0", "123"}) || w.requests[objstore.OpGet] != 2 {
-		t.Fatal(got, w.requests)
-	}
-	extents[0].CRC++
-	wantError(t, ReadExtents(ctx, w, extents, use), ErrDamaged, "the 2 bytes at 7 have a wrong checksum")
 }

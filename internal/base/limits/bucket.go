@@ -40,6 +40,4 @@ const (
 	BucketBlockBytes = 8 << 20
 	// BucketTableBytes bounds a block table: 1,300 times what a segment of 1 GiB needs.
 	BucketTableBytes = 6 << 20
-	// BucketSpanBytes is the most that one request reads for several extents of a pack.
-	BucketSpanBytes = 64 << 20
 )
