@@ -26,6 +26,8 @@ type standalone struct {
 	vetRemoval func(*meta.KafkaTopic) error
 	trashTask  *listwatch.Task
 	warnings   obs.Limited
+	// asideKnown says that the log store has seen the directories of all entries.
+	asideKnown bool
 	// draining holds partitions in the trash that are still open, as *logstore.Partition keys. Their open
 	// transactions need markers, or the last stable offset would be stuck after a restore.
 	draining sync.Map
@@ -93,7 +95,7 @@ func (o *standalone) beforeWait(ctx context.Context) {
 	if o.resourcesAreBack {
 		o.claimInternalTopics(ctx)
 	}
-	if o.bin.Len() > 0 { // an idle broker with an empty trash does not poll
+	if o.bin.Len() > 0 || o.broker.Config.ObjectStorageURL != "" { // otherwise an idle broker does not poll
 		o.trashTask.Schedule(limits.TrashPoll)
 	}
 }

@@ -30,6 +30,21 @@ type binStore struct {
 	o *standalone
 }
 
+// Requests then looks for the topics that `kaas restore --topic` has added, so that none is asked for and unknown.
+func (s binStore) Requests() ([]trash.Request, error) {
+	requests, err := s.Bin.Requests()
+	found, scanErr := s.Rescan()
+	s.o.warn("the trash directory cannot be read", scanErr)
+	if s.o.asideKnown && !found {
+		return requests, err
+	}
+	scanErr = s.o.broker.Store.RescanAside()
+	if s.o.asideKnown = scanErr == nil; scanErr != nil {
+		return nil, scanErr
+	}
+	return requests, err
+}
+
 func (s binStore) Restore(ctx context.Context, it trash.Item, replace bool) error {
 	r := trash.Restoration{Resources: s.o.broker.Resources, Entry: s.Get(it.ID), Replace: replace, Vet: s.o.vetRemoval}
 	return r.ByStatus(ctx, func() bool { return s.Restorable(it.Name, it.ID, s.o.broker.Clock()) }, s.o.displace)
@@ -68,12 +83,15 @@ func (s binStore) Purge(it trash.Item, done func()) error {
 	return err
 }
 
-// tendTrash runs every limits.TrashPoll while the trash has entries.
+// tendTrash runs every limits.TrashPoll while the trash has entries, or may get one from the bucket.
 func (o *standalone) tendTrash(ctx context.Context) {
 	o.finishRestores(o.broker.view.Load().topics)
 	o.setAsideDrained()
 	store := binStore{o.bin, o}
 	o.warn("requests of kaas trash cannot be read or answered", o.keeper.AnswerRequests(ctx, store))
+	if o.bin.Len() == 0 {
+		return
+	}
 	o.warn("a trash entry cannot be purged", o.keeper.Expire(store))
 	o.warn("the trash directory cannot be written", errors.Join(o.keeper.PublishRetention(), o.bin.Flush()))
 }

@@ -3,6 +3,7 @@ package volume
 import (
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -36,7 +37,9 @@ func (s *Strays) Add(d *Dir, name string) {
 	if s.byName == nil {
 		s.byName = map[string][]Stray{}
 	}
-	s.byName[stem] = append(s.byName[stem], Stray{d, filepath.Join(d.Path, name)})
+	if stray := (Stray{d, filepath.Join(d.Path, name)}); !slices.Contains(s.byName[stem], stray) {
+		s.byName[stem] = append(s.byName[stem], stray)
+	}
 }
 
 // Find returns those of a partition that belong to the topic id, by what they say now. One that the disk does not give is an

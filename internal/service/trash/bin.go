@@ -26,6 +26,8 @@ type Logs interface {
 type Bin struct {
 	dir  Dir
 	logs Logs
+	// unreadable has the entries that Rescan does not read again.
+	unreadable map[meta.UUID]bool
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -56,7 +58,29 @@ func Open(logs Logs, logger *slog.Logger) *Bin {
 			items[e.ID()] = &item{entry: e, purging: suffix == purgingSuffix}
 		}
 	}
-	return &Bin{dir: dir, logs: logs, items: items}
+	return &Bin{dir: dir, logs: logs, unreadable: map[meta.UUID]bool{}, items: items}
+}
+
+// Rescan takes in the entries that `kaas restore --topic` has written since, and reports whether there are any.
+// It must not overlap with the methods that write.
+func (b *Bin) Rescan() (found bool, err error) {
+	ids, err := b.dir.ids()
+	for _, id := range ids[entrySuffix] {
+		if b.Get(id) != nil || b.unreadable[id] {
+			continue
+		}
+		e, readErr := b.dir.read(id, entrySuffix)
+		if readErr != nil {
+			b.unreadable[id] = true // reported once
+			err = errors.Join(err, readErr)
+			continue
+		}
+		e.Offsets, found = nil, true
+		b.mu.Lock()
+		b.items[id] = &item{entry: e}
+		b.mu.Unlock()
+	}
+	return found, err
 }
 
 // Put adds an entry. After an error the entry is in memory only, until a Flush succeeds.

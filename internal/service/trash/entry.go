@@ -36,9 +36,11 @@ type Entry struct {
 	SizeBytes int64     `json:"sizeBytes"`
 	// SetAside marks data that a start found without a resource. Nobody is known to have removed it, so it is
 	// purged on request only. Its configuration is not known.
-	SetAside bool             `json:"setAside,omitempty"`
-	Topic    *meta.KafkaTopic `json:"topic"`
-	Offsets  []Offset         `json:"offsets,omitempty"`
+	SetAside bool `json:"setAside,omitempty"`
+	// Keep marks a topic from a backup, which is also purged on request only.
+	Keep    bool             `json:"keep,omitempty"`
+	Topic   *meta.KafkaTopic `json:"topic"`
+	Offsets []Offset         `json:"offsets,omitempty"`
 }
 
 // Offset is a committed offset. Clients may send any bytes as group and metadata, and a JSON string would

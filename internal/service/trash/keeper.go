@@ -125,6 +125,11 @@ func (k *Keeper) reasonToPurge(s Store, it Item, short map[string]int64) (string
 	return "its volume is short of space", nil
 }
 
+// Shortfall returns the bytes that a volume lacks. If it is positive, topics in the trash are purged early.
+func Shortfall(totalBytes, usableBytes int64) int64 {
+	return min(totalBytes/limits.TrashFreeShare, limits.TrashFreeBytes) - usableBytes
+}
+
 // shortfalls returns the bytes that log directories lack.
 func (k *Keeper) shortfalls() map[string]int64 {
 	now, short := k.Clock(), map[string]int64{}
@@ -134,7 +139,7 @@ func (k *Keeper) shortfalls() map[string]int64 {
 	for _, dir := range k.LogDirs {
 		// An error leaves the directory out: it says nothing about space, and /readyz reports it.
 		if total, usable, err := k.Usage(dir); err == nil {
-			if lacking := min(total/limits.TrashFreeShare, limits.TrashFreeBytes) - usable; lacking > 0 {
+			if lacking := Shortfall(total, usable); lacking > 0 {
 				short[dir], k.evictAfter = lacking, now.Add(limits.TrashEvictionPause)
 			}
 		}
