@@ -19,6 +19,7 @@ import (
 type restoreFlags struct {
 	backupFlags
 	verify, list, copy, force, skipDamaged, kubernetes bool
+	topic                                              string
 	connection                                         kubeclient.Options
 }
 
@@ -36,6 +37,10 @@ From a bucket it restores the newest cut, or that of --at. The restored volume t
 the bucket, and the cluster that wrote it can never archive there again. Use --copy for a
 drill: it downloads everything and leaves the bucket as it is.
 
+With --topic it puts one topic into the trash of an existing broker or cluster, which may
+run meanwhile. kaas trash restore then brings it back with its records, configuration and
+committed offsets. Run it as the broker's user, where log.dirs are mounted.
+
 log.dirs comes from --config, KAFKA_ environment variables and --override; the default is
 ./kaas-data. A bucket's credentials come from the AWS SDK's standard sources, and another
 server's address from AWS_ENDPOINT_URL.`,
@@ -43,6 +48,7 @@ server's address from AWS_ENDPOINT_URL.`,
   kaas restore /mnt/backup/kaas --verify-only
   kaas restore s3://backups/kaas --list
   kaas restore s3://backups/kaas --at 2026-01-31T12:00:00Z --config server.properties
+  kaas restore s3://backups/kaas --topic orders --at 30m --config server.properties
   kaas restore s3://backups/kaas --copy --override log.dirs=/tmp/drill`,
 		RunE: f.run,
 	})
@@ -50,6 +56,7 @@ server's address from AWS_ENDPOINT_URL.`,
 	flags.BoolVar(&f.verify, "verify-only", false, "check the backup's checksums and write nothing")
 	flags.BoolVar(&f.list, "list", false, "list the times to which a bucket can be restored")
 	flags.String("at", "", "use the bucket's newest cut at or before this `time`, such as 2026-01-31T12:00:00Z, or an age such as 90m")
+	flags.StringVar(&f.topic, "topic", "", "put only the topic with this `name` or id into the trash of an existing broker or cluster")
 	flags.BoolVar(&f.copy, "copy", false, "download everything and leave the bucket to its cluster; the copy never writes to it")
 	flags.BoolVar(&f.force, "force", false, "take the bucket even from a cluster that still archives to it")
 	flags.BoolVar(&f.skipDamaged, "skip-damaged", false, "give up the records that are missing or corrupt in the backup, and restore all others")
@@ -61,7 +68,9 @@ server's address from AWS_ENDPOINT_URL.`,
 
 // check refuses flags that would have no effect.
 func (f *restoreFlags) check(cmd *cobra.Command, isBucket bool) error {
-	given := func(name string) bool { return cmd.Flags().Changed(name) && cmd.Flag(name).Value.String() != "false" }
+	given := func(name string) bool {
+		return cmd.Flags().Changed(name) && (name == "topic" || cmd.Flag(name).Value.String() != "false")
+	}
 	for _, name := range []string{"list", "at", "copy", "force"} {
 		if given(name) && !isBucket {
 			return fmt.Errorf("--%s needs s3://bucket/prefix; a directory holds one backup, and a restore never changes it", name)
@@ -70,6 +79,7 @@ func (f *restoreFlags) check(cmd *cobra.Command, isBucket bool) error {
 	for _, excluded := range [][]string{
 		{"list", "at", "verify-only", "copy", "force", "skip-damaged", "kubernetes"},
 		{"verify-only", "copy", "force", "skip-damaged", "kubernetes"},
+		{"topic", "list", "verify-only", "copy", "force", "skip-damaged", "kubernetes"},
 		{"copy", "force"},
 	} {
 		for _, other := range excluded[1:] {
@@ -102,6 +112,8 @@ func (f *restoreFlags) run(cmd *cobra.Command, args []string) error {
 	switch {
 	case f.list:
 		return backup.List(ctx, o.Bucket, cmd.OutOrStdout())
+	case cmd.Flags().Changed("topic"):
+		return restoreTopic(ctx, cmd.OutOrStdout(), o, cfg, f.topic)
 	case f.verify:
 		s, err := backup.Verify(ctx, o)
 		if err == nil {
