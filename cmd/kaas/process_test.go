@@ -371,6 +371,9 @@ func TestMetricsAreComplete(t *testing.T) {
 		if strings.HasPrefix(f.Name, "kaas_controller_") || strings.HasPrefix(f.Help, "Cluster mode:") {
 			continue // e2e/kubernetes/brokers scrapes these
 		}
+		if strings.HasPrefix(f.Help, "With a bucket:") {
+			continue // the tests of internal/server have one
+		}
 		if f.Name == "kaas_request_errors_total" || len(f.Labels) > 0 && f.Labels[0] == "group" {
 			continue // they have no series without errors and groups; the tests of internal/server make some
 		}

@@ -37,6 +37,11 @@ spec:
       jsonPath: .status.lastConfirmedTime
       name: Confirmed
       type: date
+    - description: The age of the newest cut in the bucket.
+      jsonPath: .status.backup.lastCutTime
+      name: Backup
+      priority: 1
+      type: date
     - jsonPath: .status.clusterId
       name: Cluster ID
       priority: 1
@@ -74,6 +79,18 @@ spec:
           status:
             description: The observed state, written by kaas.
             properties:
+              backup:
+                description: The continuous backup, if object.storage.url is set.
+                properties:
+                  lastCutTime:
+                    description: The time of the newest cut that could be restored,
+                      as of lastConfirmedTime.
+                    format: date-time
+                    type: string
+                  url:
+                    description: The bucket and the prefix.
+                    type: string
+                type: object
               brokers:
                 description: The brokers by ascending id. While others run, one that
                   has stopped is dropped after 15 s, and one that has failed after
@@ -110,7 +127,8 @@ spec:
                 type: string
               conditions:
                 description: Conditions of the cluster. Ready reports whether a broker
-                  is live.
+                  is live, and BackedUp whether the bucket has a recent cut of all
+                  partitions.
                 items:
                   properties:
                     lastTransitionTime:

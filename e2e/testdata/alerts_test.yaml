@@ -388,3 +388,69 @@ tests:
       - alertname: KaasNoBrokers
         eval_time: 30m
         exp_alerts: []
+  # A sound backup with a long interval and one failed round.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_backup_age_seconds{job="kaas",instance="a"}', values: '500x40'}
+      - {series: 'kaas_backup_interval_seconds{job="kaas",instance="a"}', values: '600x40'}
+      - {series: 'kaas_backup_failing{job="kaas",instance="a"}', values: '0x28 1 0x10'}
+      - {series: 'kaas_backup_refused{job="kaas",instance="a"}', values: '0x40'}
+      - {series: 'kaas_backup_stale_partitions{job="kaas",instance="a"}', values: '0x40'}
+    alert_rule_test:
+      - alertname: KaasBackupBehind
+        eval_time: 30m
+        exp_alerts: []
+      - alertname: KaasBackupRefused
+        eval_time: 30m
+        exp_alerts: []
+      - alertname: KaasBackupIncomplete
+        eval_time: 30m
+        exp_alerts: []
+  # Uploads are too slow, and a partition is damaged.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_backup_age_seconds{job="kaas",instance="a"}', values: '10+30x40'}
+      - {series: 'kaas_backup_interval_seconds{job="kaas",instance="a"}', values: '10x40'}
+      - {series: 'kaas_backup_failing{job="kaas",instance="a"}', values: '0x40'}
+      - {series: 'kaas_backup_refused{job="kaas",instance="a"}', values: '0x40'}
+      - {series: 'kaas_backup_stale_partitions{job="kaas",instance="a"}', values: '1x40'}
+    alert_rule_test:
+      - alertname: KaasBackupBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kaas}
+            exp_annotations: {summary: "The bucket of kaas has no recent cut."}
+      - alertname: KaasBackupIncomplete
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kaas}
+            exp_annotations: {summary: "The backup of some partitions of kaas stands still."}
+  # The bucket is away, and the controller changes.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_backup_failing{job="kaas",instance="a"}', values: '1x28 stale'}
+      - {series: 'kaas_backup_failing{job="kaas",instance="b"}', values: '_x29 1x10'}
+      - {series: 'kaas_backup_age_seconds{job="kaas",instance="b"}', values: '_x29 0+60x10'}
+      - {series: 'kaas_backup_interval_seconds{job="kaas",instance="b"}', values: '10x40'}
+    alert_rule_test:
+      - alertname: KaasBackupBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kaas}
+            exp_annotations: {summary: "The bucket of kaas has no recent cut."}
+  # A refusal raises one alert.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_backup_age_seconds{job="kaas",instance="a"}', values: '0+60x40'}
+      - {series: 'kaas_backup_interval_seconds{job="kaas",instance="a"}', values: '10x40'}
+      - {series: 'kaas_backup_failing{job="kaas",instance="a"}', values: '1x40'}
+      - {series: 'kaas_backup_refused{job="kaas",instance="a"}', values: '1x40'}
+    alert_rule_test:
+      - alertname: KaasBackupBehind
+        eval_time: 30m
+        exp_alerts: []
+      - alertname: KaasBackupRefused
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kaas}
+            exp_annotations: {summary: "kaas is not backed up, because its prefix belongs to another cluster or volume."}

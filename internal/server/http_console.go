@@ -88,6 +88,7 @@ func (s *Server) startConsole(context.Context) error {
 		Config: s.config, Version: s.version, Logger: s.logger, Health: s.health, Images: s.images, Store: s.store,
 		Broker: consoleBroker{s}, Resources: s.resources, Hosts: s.consoleHosts(),
 		Authorizer: s.console.authorizer, Denials: &s.console.denials, ProduceLatency: &s.console.produceLatency,
+		Backup: func() *console.Backup { return (*console.Backup)(s.backupReport()) },
 	}
 	if i := s.incarnation; i != nil {
 		o.Peers, o.Assignment = i.peers, i.log

@@ -78,6 +78,7 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 	lease := brokerlease.Options{
 		Client: m.client, Config: cfg, ClusterID: i.pool.ClusterID(), Version: s.version, Addr: s.Addr, Logger: s.logger,
 		Incarnation: i.ID, FenceRead: i.fenceRead, Unused: i.unused,
+		Backup: func() *brokerlease.Backup { return (*brokerlease.Backup)(s.backupReport()) },
 	}
 	if unverified {
 		lease.WrongVolume = i.end

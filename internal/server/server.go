@@ -11,6 +11,8 @@ import (
 	"kaas/auth"
 	"kaas/broker"
 	"kaas/codec"
+	"kaas/internal/archive/backup"
+	"kaas/internal/archive/objstore"
 	"kaas/internal/cluster/controller"
 	"kaas/internal/cluster/member"
 	"kaas/internal/k8s/kubeclient"
@@ -58,6 +60,14 @@ type Server struct {
 	// ended is written at most once, see Ended.
 	ended chan error
 
+	// bucket is nil without object.storage.url. bucketUnchecked is set by refuseEmptyVolume.
+	bucket          objstore.Store
+	bucketUnchecked bool
+	// archiver is set while this broker runs it, which it has done since archivingSince.
+	archiver       atomic.Pointer[backup.Archiver]
+	archivingSince atomic.Pointer[time.Time]
+	startArchiver  func() // nil without a bucket
+
 	// Start sets these, in this order.
 	policies    admin.Policies
 	http        *httpServer  // nil without http.address
@@ -100,7 +110,10 @@ func (s *Server) Start(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
 		s.compilePolicies,
 		s.startHTTP,
+		s.openBucket,
+		s.refuseEmptyVolume,
 		s.startStore,
+		s.watchUncheckedBucket,
 		s.startProfiling,
 		s.startResources,
 		s.startReconcilers,
@@ -108,6 +121,7 @@ func (s *Server) Start(ctx context.Context) error {
 		s.startUsers,
 		s.startUserReconciler,
 		s.startBroker,
+		s.prepareArchiver,
 		s.startMember,
 		s.startProducerExpiry,
 		s.createInitial,
@@ -124,6 +138,9 @@ func (s *Server) Start(ctx context.Context) error {
 	}
 	if s.networkStarted != nil {
 		s.networkStarted()
+	}
+	if s.startArchiver != nil {
+		s.startArchiver()
 	}
 	s.health.Ready("start")
 	s.checkOpenFileLimit()
@@ -156,6 +173,9 @@ func (s *Server) LogReady(started time.Time) {
 		slog.Any("logDirs", logDirs), slog.Int("partitions", len(s.store.All())),
 		slog.Float64("startMs", float64(time.Since(started).Microseconds())/1000), slog.String("version", s.version),
 	}, s.mode.readyAttributes()...)
+	if s.bucket != nil {
+		attributes = append(attributes, slog.String("bucket", s.bucket.String()))
+	}
 	if limit := memoryLimit(); limit > 0 {
 		attributes = append(attributes, slog.Int64("memoryLimitBytes", limit))
 	}

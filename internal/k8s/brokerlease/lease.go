@@ -57,6 +57,17 @@ type Broker struct {
 	// Process lets a later process on the same machine see that this one has ended.
 	Process    string     `json:"process,omitempty"`
 	Activities []Activity `json:"activities,omitempty"`
+	Backup     *Backup    `json:"backup,omitempty"`
+}
+
+// Backup is a broker's view of the continuous backup. Only the broker that is Active knows more than the URL.
+type Backup struct {
+	URL     string    `json:"url"`
+	Active  bool      `json:"active,omitempty"`
+	LastCut time.Time `json:"lastCut,omitzero"`
+	Reason  string    `json:"reason,omitempty"`
+	// Message says what is wrong, and is empty if nothing is.
+	Message string `json:"message,omitempty"`
 }
 
 // Listener is the advertised address of one listener.
@@ -66,7 +77,7 @@ type Listener struct {
 	Address  string `json:"address"`
 }
 
-// Options describe the broker. All fields but the last three are required.
+// Options describe the broker. All fields but the last four are required.
 type Options struct {
 	Client    *kubeclient.Client
 	Config    *config.Broker
@@ -81,6 +92,8 @@ type Options struct {
 	FenceRead func() time.Time
 	// Unused returns Broker.Unused. It must not block.
 	Unused func() bool
+	// Backup returns Broker.Backup, which is nil without a bucket. It must not block.
+	Backup func() *Backup
 	// WrongVolume is set if ClusterID could not be compared with ExpectedClusterID. The Lease is then written
 	// only after that has been done. If the two differ, it is never written, and WrongVolume is called.
 	WrongVolume func(error)
@@ -173,6 +186,9 @@ func (l *Lease) renew(ctx context.Context) {
 	apply := func(ctx context.Context, timeout time.Duration, holder string) error {
 		broker.Process, broker.Activities = process, l.activities.recent(time.Now(), holder == "")
 		broker.Unused = l.options.Unused != nil && l.options.Unused()
+		if l.options.Backup != nil {
+			broker.Backup = l.options.Backup()
+		}
 		return l.applyBroker(ctx, timeout, broker, holder)
 	}
 	ticker := time.NewTicker(l.heartbeat)

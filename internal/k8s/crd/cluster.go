@@ -25,9 +25,19 @@ type ClusterStatus struct {
 	Partitions         int32            `json:"partitions,omitempty"`
 	OfflinePartitions  int32            `json:"offlinePartitions"`
 	Volumes            []VolumeStatus   `json:"volumes,omitempty"`
+	Backup             *BackupStatus    `json:"backup,omitempty"`
 	LastConfirmedTime  time.Time        `json:"lastConfirmedTime,omitzero"`
 	ObservedGeneration int64            `json:"observedGeneration,omitempty"`
 	Conditions         []meta.Condition `json:"conditions,omitempty"`
+}
+
+// ConditionBackedUp says whether the bucket has a recent cut of all partitions. A cluster without a bucket lacks it.
+const ConditionBackedUp = "BackedUp"
+
+// BackupStatus describes the continuous backup.
+type BackupStatus struct {
+	URL         string    `json:"url"`
+	LastCutTime time.Time `json:"lastCutTime,omitzero"`
 }
 
 // BrokerStatus describes one broker.
@@ -75,13 +85,16 @@ var clusterKind = resourceKind{
 		"status.volumes.name":               {doc: "The name by which a topic's spec.storage.volumes refers to the volume."},
 		"status.volumes.partitions":         {doc: "The number of partitions on the volume."},
 		"status.volumes.brokers":            {doc: "The number of running brokers that have mounted the volume."},
+		"status.backup":                     {doc: "The continuous backup, if object.storage.url is set."},
+		"status.backup.url":                 {doc: "The bucket and the prefix."},
+		"status.backup.lastCutTime":         {doc: "The time of the newest cut that could be restored, as of lastConfirmedTime."},
 		"status.listeners":                  {doc: "The listeners of the live brokers, or of all brokers while none is live."},
 		"status.listeners.name":             {doc: "The listener name."},
 		"status.listeners.protocol":         {doc: "The security protocol."},
 		"status.listeners.bootstrapServers": {doc: "A value for a client's bootstrap.servers."},
 		"status.lastConfirmedTime":          {doc: "When the operator last found this status to be true. It does so every 30 s, so an older time means that the status may be out of date."},
 		"status.observedGeneration":         {doc: "The metadata.generation that this status describes."},
-		"status.conditions":                 {doc: "Conditions of the cluster. Ready reports whether a broker is live."},
+		"status.conditions":                 {doc: "Conditions of the cluster. Ready reports whether a broker is live, and BackedUp whether the bucket has a recent cut of all partitions."},
 	},
 	columns: []column{
 		{Name: "Brokers", Type: "integer", JSONPath: ".status.liveBrokers", Description: "The number of live brokers."},
@@ -89,6 +102,7 @@ var clusterKind = resourceKind{
 		{Name: "Offline", Type: "integer", JSONPath: ".status.offlinePartitions", Description: "The number of partitions without a live leader.", Priority: 1},
 		{Name: "Bootstrap", Type: "string", JSONPath: ".status.listeners[0].bootstrapServers", Description: "The addresses of the first listener."},
 		{Name: "Confirmed", Type: "date", JSONPath: ".status.lastConfirmedTime", Description: "How long ago the operator confirmed this status."},
+		{Name: "Backup", Type: "date", JSONPath: ".status.backup.lastCutTime", Description: "The age of the newest cut in the bucket.", Priority: 1},
 		{Name: "Cluster ID", Type: "string", JSONPath: ".status.clusterId", Priority: 1},
 	},
 }

@@ -143,21 +143,22 @@ func (c *clusterController) reconcile(ctx context.Context, name string) error {
 	}
 	status := clusterStatus(members, &current.Status, cluster.GetGeneration(), now)
 	addPlacement(&status, c.placement)
+	addBackup(&status, &current.Status, members, now)
 	return c.writeStatus(ctx, name, current.Status, status, now)
 }
 
 // writeStatus writes a status that has changed or is due to be confirmed. It does not go by the stored time of
 // the last confirmation, which the CRD of an earlier release drops.
 func (c *clusterController) writeStatus(ctx context.Context, name string, stored, status crd.ClusterStatus, now time.Time) error {
-	stored.LastConfirmedTime = now.UTC().Truncate(time.Second)
-	status.LastConfirmedTime = stored.LastConfirmedTime
-	before, errBefore := json.Marshal(stored)
-	after, errAfter := json.Marshal(status)
-	if err := errors.Join(errBefore, errAfter); err != nil {
+	status.LastConfirmedTime = now.UTC().Truncate(time.Second)
+	before, errBefore := json.Marshal(withoutProgress(stored))
+	after, errAfter := json.Marshal(withoutProgress(status))
+	whole, errWhole := json.Marshal(status)
+	if err := errors.Join(errBefore, errAfter, errWhole); err != nil {
 		return err
 	}
 	if !bytes.Equal(before, after) || now.Sub(c.confirmed) >= limits.ClusterConfirmInterval {
-		patch := []byte(`[{"op":"add","path":"/status","value":` + string(after) + `}]`)
+		patch := []byte(`[{"op":"add","path":"/status","value":` + string(whole) + `}]`)
 		if _, err := c.clusters.Patch(ctx, name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status"); err != nil {
 			return err
 		}

@@ -53,6 +53,7 @@ type summary struct {
 	Latency    [latencyBuckets]int64
 	// TopicPartitions has the parts of Partitions. Older brokers do not send it.
 	TopicPartitions map[string]int64
+	Backup          *Backup `json:",omitempty"`
 }
 
 // groupRow is a group's lag, summed over its partitions. Figures that are not known are -1.
@@ -214,6 +215,9 @@ func (c *Console) summarize() *summary {
 	s := &summary{Version: c.Version, Started: c.started, Topics: map[string]Totals{}, TopicPartitions: map[string]int64{}, Latency: c.ProduceLatency.read()}
 	if ready, reasons := c.Health.State(); !ready {
 		s.NotReady = reasons
+	}
+	if c.Backup != nil {
+		s.Backup = c.Backup()
 	}
 	for _, p := range c.Broker.Partitions() {
 		t := s.Topics[p.Topic]

@@ -71,6 +71,8 @@ type Options struct {
 	ProduceLatency *Latency
 	Peers          *peer.Node
 	Assignment     assignment.Log
+	// Backup may be nil, and returns nil without a bucket.
+	Backup func() *Backup
 	// Hosts are the names that are accepted without a login, besides localhost and IP addresses.
 	Hosts []string
 }

@@ -49,6 +49,7 @@ func (c *Console) overview(p *page) error {
 		{"Groups", formatCount(int64(len(groups))), "groups", ""},
 		{"Resources not Ready", notReady, "resources", toneIf(notReady != "0", "warn")},
 	}
+	p.showBackup(s.replies)
 	slices.SortStableFunc(topics, func(a, b topicRow) int { return cmp.Compare(b.sizeBytes, a.sizeBytes) })
 	p.Pair = []*table{
 		shortTable("topics", "Largest topics", topics, topicColumns()[:5]...).ifEmpty(p.noneOr("No topics yet. Create one with: kaas topics create NAME")),

@@ -57,6 +57,29 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The volume of {{ $labels.dir }} on {{ $labels.instance }} is running out of space."
+      - alert: KaasBackupBehind
+        # By job, because the backup moves with the controller. A new controller that cannot reach the bucket
+        # knows no cut, so its age starts at 0, but it fails.
+        expr: |-
+          group by (namespace, job) (
+            (kaas_backup_age_seconds{job!=""} > 60 + 3 * kaas_backup_interval_seconds{job!=""} or kaas_backup_failing{job!=""} > 0)
+            unless kaas_backup_refused{job!=""} > 0)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The bucket of {{ $labels.job }} has no recent cut."
+      - alert: KaasBackupRefused
+        expr: group by (namespace, job) (kaas_backup_refused{job!=""} > 0)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} is not backed up, because its prefix belongs to another cluster or volume."
+      - alert: KaasBackupIncomplete
+        expr: group by (namespace, job) (kaas_backup_stale_partitions{job!=""} > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup of some partitions of {{ $labels.job }} stands still."
       - alert: KaasCleanupStopped
         expr: kaas_topics_cleanup_paused{job!=""} > 0 or sum without (dir) (kaas_cleaner_uncleanable_partitions{job!=""}) > 0
         for: 15m

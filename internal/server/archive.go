@@ -1,0 +1,111 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"kaas/internal/archive/backup"
+	"kaas/internal/archive/objstore"
+	"kaas/internal/archive/s3store"
+	"kaas/internal/base/limits"
+	"kaas/internal/cluster/assignment"
+)
+
+// The steps of this file do nothing without object.storage.url.
+
+// openBucket makes no request. A test may have set s.bucket.
+func (s *Server) openBucket(context.Context) error {
+	if s.config.ObjectStorageURL == "" || s.config.Dev || s.bucket != nil {
+		return nil
+	}
+	url, err := objstore.ParseURL(s.config.ObjectStorageURL)
+	if err != nil {
+		return err
+	}
+	s.bucket = s3store.Open(url)
+	return nil
+}
+
+func (s *Server) backupInterval() time.Duration {
+	return time.Duration(s.config.ObjectStorageIntervalMs) * time.Millisecond
+}
+
+// prepareArchiver comes before the network, so that the last cut of a stop has every acknowledged record.
+// The archiver runs only when the start has succeeded: a start that fails claims no bucket.
+func (s *Server) prepareArchiver(context.Context) error {
+	if s.bucket == nil {
+		return nil
+	}
+	options := backup.ArchiverOptions{
+		Store: s.bucket, LogDirs: s.config.LogDirs, Logger: s.logger, Interval: s.backupInterval(),
+		RestoreWindow: max(time.Duration(s.config.ObjectStorageRestoreWindowMs)*time.Millisecond, time.Millisecond), // 0 would be the default
+	}
+	if s.incarnation != nil {
+		options.Pool = s.incarnation.pool
+	}
+	archiver := backup.NewArchiver(options)
+	s.backupMetrics(archiver)
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	s.startArchiver = func() { running.Go(func() { s.archiveWhileInCharge(ctx, archiver) }) }
+	s.onStop("the archiver", bounded(limits.StopStepTimeout, func() error { cancel(); running.Wait(); return nil }))
+	s.onStop("the last cut", s.uploadLastCut)
+	return nil
+}
+
+// archiveWhileInCharge goes by the controller that the assignment names, and not by the controller's Lease.
+// So the backup goes on while the API server is away, and during a stop until another broker takes over.
+func (s *Server) archiveWhileInCharge(ctx context.Context, archiver *backup.Archiver) {
+	i := s.incarnation
+	if i == nil {
+		s.archive(ctx, archiver)
+		return
+	}
+	await := func(ctx context.Context, inCharge bool) bool {
+		for ctx.Err() == nil {
+			state := i.log.Current()
+			if i.isController(state) == inCharge {
+				return true
+			}
+			select {
+			case <-i.log.Changed(state.Version):
+			case <-ctx.Done():
+			}
+		}
+		return false
+	}
+	for await(ctx, true) {
+		term, end := context.WithCancel(ctx)
+		go func() { await(term, false); end() }()
+		s.archive(term, archiver)
+		end()
+	}
+}
+
+func (i *incarnation) isController(state *assignment.State) bool {
+	return state.Controller == i.nodeID && !state.IsDead(i.ID)
+}
+
+func (s *Server) archive(ctx context.Context, archiver *backup.Archiver) {
+	s.archivingSince.Store(new(time.Now()))
+	s.archiver.Store(archiver)
+	defer s.archiver.Store(nil)
+	archiver.Run(ctx)
+}
+
+// uploadLastCut does not fail the stop: the records are on the volume, and the next start uploads them.
+func (s *Server) uploadLastCut(ctx context.Context) error {
+	archiver := s.archiver.Load()
+	if archiver == nil || archiver.Status().Refused {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, limits.LastCutTimeout)
+	defer cancel()
+	if err := archiver.Flush(ctx); err != nil && s.archiver.Load() != nil {
+		s.logger.Warn("stopping without a last cut; the bucket lacks the newest records until a broker runs again",
+			slog.String("bucket", s.bucket.String()), slog.Any("error", err))
+	}
+	return nil
+}
