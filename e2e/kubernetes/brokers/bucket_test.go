@@ -1,0 +1,66 @@
+//go:build kubernetes
+
+package brokers
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"kaas/internal/testkit/s3env"
+)
+
+// archivers returns the brokers that upload the backup and have made a cut since a time.
+func (c *cluster) archivers(since time.Time) (nodes []int32) {
+	for node := range c.running {
+		if found := regexp.MustCompile(`\nkaas_backup_last_cut_timestamp_seconds (\S+)`).FindStringSubmatch(c.get(node, "/metrics")); found != nil {
+			seconds, err := strconv.ParseFloat(found[1], 64)
+			if must(c.t, err); seconds > float64(since.UnixMilli())/1000 {
+				nodes = append(nodes, node)
+			}
+		}
+	}
+	return nodes
+}
+
+func TestBackupFollowsTheController(t *testing.T) {
+	server, err := s3env.Start(s3env.MinIO, t.TempDir())
+	must(t, err)
+	t.Cleanup(server.Stop)
+	must(t, s3env.Setenv(server.Endpoint))
+	c := newCluster(t)
+	c.settings = []string{"object.storage.url=s3://" + s3env.Bucket + "/status", "object.storage.interval.ms=100"}
+	c.start(0, 1)
+	c.createTopic(2)
+	archives := func(node int32) {
+		t.Helper()
+		since := time.Now()
+		eventually(t, "only the controller makes cuts", func() bool { nodes := c.archivers(since); return len(nodes) == 1 && nodes[0] == node })
+	}
+	shows := func(want string) {
+		t.Helper()
+		eventually(t, "the KafkaCluster shows "+want, func() bool {
+			const path = `jsonpath={.items[*].status.conditions[?(@.type=="BackedUp")].reason} {.items[*].status.backup.url} {.items[*].status.backup.lastCutTime}`
+			return strings.HasPrefix(c.kubectl("get", "kafkaclusters", "-o", path), want+" s3://"+s3env.Bucket+"/status 2")
+		})
+	}
+	first := c.settled().controller
+	archives(first)
+	shows("Current")
+	if page := c.get(1-first, "/console/"); !strings.Contains(page, `Age of the backup</dt><dd class="good">`) {
+		t.Errorf("the console of the other broker lacks the backup:\n%s", page)
+	}
+
+	c.kill(first)
+	archives(1 - first)
+
+	c.proxy.Cut()
+	eventually(t, "the controller has lost its Lease", func() bool { return strings.Contains(c.get(1-first, "/metrics"), "\nkaas_controller_active 0\n") })
+	archives(1 - first)
+	c.proxy.Resume()
+
+	c.stop(1 - first)
+	shows("NoArchiver")
+}
