@@ -38,12 +38,16 @@ type downloadPiece struct {
 }
 
 // damagedBackup is a missing or corrupt part of a backup.
-type damagedBackup struct{ error }
+type damagedBackup struct {
+	error
+	partition string
+	base      int64
+}
 
 func (d damagedBackup) Unwrap() error { return d.error }
 
 func damageOf(p *bucket.Partition, g *bucket.Segment, err error) error {
-	return damagedBackup{fmt.Errorf("%s, segment of offsets %d to %d: %w", p.Name, g.Base, g.End-1, err)}
+	return damagedBackup{fmt.Errorf("%s, segment of offsets %d to %d: %w", p.Name, g.Base, g.End-1, err), p.Name, g.Base}
 }
 
 // run returns the first fault of each damaged segment if d.goOn is set. The files are not synced.

@@ -45,12 +45,12 @@ func Verify(ctx context.Context, o Options) (_ Summary, err error) {
 	}
 	summary := from.summary(m)
 	if summary.Stale = from.reportStale(o.Progress); len(faults) == 0 {
-		return summary, nil
+		return summary, from.checkComplete()
 	}
 	for _, fault := range faults[1:] {
 		fmt.Fprintln(o.Progress, fault)
 	}
-	return summary, fmt.Errorf("%w. Damaged segments: %d. While the volume is intact, kaas backup --full copies them again", faults[0], len(faults))
+	return summary, fmt.Errorf("%w. Damaged segments: %d. While the volume has their records, kaas backup --full copies them again, except those of tiered topics", faults[0], len(faults))
 }
 
 // restorer is one run of Restore.
@@ -58,8 +58,9 @@ type restorer struct {
 	Options
 	from    *stored
 	meter   *meter
-	ids     []string       // of the log directories
-	claimed *bucket.Writer // nil until the bucket is claimed
+	ids     []string           // of the log directories
+	damaged map[string][]int64 // by partition: the segments that SkipDamaged has let pass
+	claimed *bucket.Writer     // nil until the bucket is claimed
 }
 
 // Restore writes the backup into o.LogDirs, which must be empty or left by an unfinished Restore.
@@ -89,6 +90,9 @@ func Restore(ctx context.Context, o Options) (_ Summary, err error) {
 		defer func() { _ = lock.Close() }() // a directory that was only locked
 	}
 	leftovers, err := r.checkEmpty()
+	if err == nil && !r.SkipDamaged {
+		err = r.from.checkComplete()
+	}
 	if err == nil && r.Resources != nil {
 		err = r.Resources.Check(ctx, r.from.ClusterID)
 	}
@@ -125,6 +129,9 @@ func (r *restorer) write(ctx context.Context, newest bucket.CutID) (Summary, err
 		if err := r.claimBucket(ctx); err != nil {
 			return Summary{}, err
 		}
+		if err := r.commit(ctx, r.from.Partitions); err != nil {
+			return Summary{}, err
+		}
 	}
 	stale := r.from.reportStale(r.Progress)
 	if r.Resources != nil {
@@ -141,14 +148,18 @@ func (r *restorer) write(ctx context.Context, newest bucket.CutID) (Summary, err
 	if err != nil {
 		return Summary{}, err
 	}
+	r.damaged = map[string][]int64{}
 	for _, fault := range faults {
 		fmt.Fprintln(r.Progress, "warning:", fault)
+		if d, ok := errors.AsType[damagedBackup](fault); ok {
+			r.damaged[d.partition] = append(r.damaged[d.partition], d.base)
+		}
 	}
 	if err := r.writeHome(); err != nil {
 		return Summary{}, err
 	}
 	if r.claims() {
-		if err := r.takeOver(ctx, newest); err != nil {
+		if err := r.takeOver(ctx, newest, targets); err != nil {
 			return Summary{}, err
 		}
 	}
@@ -213,7 +224,7 @@ func (r *restorer) markUnfinished(leftovers []string) error {
 func isRestored(name string) bool {
 	_, _, isPartition := layout.ParsePartitionDir(name)
 	_, isStray := layout.ParseStrayDir(name)
-	return isPartition || isStray || name == placeName || layout.OwnNames[strings.TrimSuffix(name, tmpSuffix)]
+	return isPartition || isStray || name == layout.BucketName || layout.OwnNames[strings.TrimSuffix(name, tmpSuffix)]
 }
 
 func (r *restorer) logDirOf(p *bucket.Partition) int { return p.LogDir % len(r.LogDirs) }
@@ -257,12 +268,15 @@ func (r *restorer) finish() error {
 				cleaned.Add(topic, p.Index, p.CleanedTo)
 			}
 			ofCleaner, lostUpTo := findGaps(p)
+			if r.damaged[p.Name] != nil {
+				lostUpTo = p.End()
+			}
 			if hasGaps = hasGaps || ofCleaner; lostUpTo > 0 {
 				points.Add(topic, p.Index, lostUpTo)
 				hasPoints = true
 			}
 		}
-		if hasPoints { // without them, a start would set the segments after a gap aside
+		if hasPoints { // without them, a start or a repair would take a gap for an interrupted roll
 			if err := points.Write(r.fs, r.LogDirs[i], layout.RecoveryPointName); err != nil {
 				return err
 			}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
+	"slices"
 	"time"
 
 	"kaas/internal/archive/bucket"
@@ -13,9 +13,6 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/uncached"
 )
-
-// placeName is the directory in which a volume records its place in a bucket.
-const placeName = "kaas-bucket"
 
 // claims reports whether the restored volume takes the place of the bucket's cluster.
 func (r *restorer) claims() bool { return r.Bucket != nil && !r.Copy }
@@ -67,7 +64,7 @@ func (r *restorer) stillArchiving(newest bucket.CutInfo) error {
 		"Stop that cluster, add --copy for a drill, or add --force to replace it", r.Bucket, FormatTime(newest.Time))
 }
 
-// claimBucket fences the bucket's cluster, and makes the restored cut the newest one.
+// claimBucket fences the bucket's cluster.
 func (r *restorer) claimBucket(ctx context.Context) error {
 	w, err := bucket.ClaimRestore(ctx, r.Bucket, r.At, bucket.Options{Window: bucket.KeepWindow, Accept: func(c *bucket.Cut) error {
 		if !r.Force && c.ID != r.from.ID {
@@ -79,13 +76,32 @@ func (r *restorer) claimBucket(ctx context.Context) error {
 		return err
 	}
 	r.claimed, r.from.Cut = w, w.Cut()
-	own := *w.Cut()
-	own.Time = time.Now()
-	return w.Commit(ctx, &own)
+	return nil
+}
+
+// commit makes the restored cut, with these partitions, the newest one.
+func (r *restorer) commit(ctx context.Context, partitions []*bucket.Partition) error {
+	own := *r.from.Cut
+	own.Time, own.Partitions = time.Now(), partitions
+	return r.claimed.Commit(ctx, &own)
 }
 
 // takeOver makes the restored volume the one that may archive to the bucket.
-func (r *restorer) takeOver(ctx context.Context, newest bucket.CutID) error {
+func (r *restorer) takeOver(ctx context.Context, newest bucket.CutID, written []*restoredPartition) error {
+	partitions := slices.Clone(r.from.Partitions)
+	for i, p := range partitions {
+		if p.StaleSinceMs == 0 && r.damaged[p.Name] == nil {
+			continue
+		}
+		// What was stale is the volume's state now. The archiver uploads the repaired segments into the gaps.
+		changed := *p
+		changed.StaleSinceMs, changed.StaleReason, changed.Acknowledged, changed.Appended = 0, "", 0, written[i].Appended
+		changed.Segments = slices.DeleteFunc(slices.Clone(p.Segments), func(g *bucket.Segment) bool { return slices.Contains(r.damaged[p.Name], g.Base) })
+		if changed.End() != p.End() {
+			changed.Appended = nil
+		}
+		partitions[i] = &changed
+	}
 	if r.claimed == nil {
 		if err := r.checkQuiet(ctx, newest); err != nil {
 			return err
@@ -94,8 +110,11 @@ func (r *restorer) takeOver(ctx context.Context, newest bucket.CutID) error {
 			return err
 		}
 	}
-	home := r.LogDirs[0]
-	place := bucket.Place{Volume: uncached.At(r.fs, home), Dir: filepath.Join(home, placeName), ClusterID: r.from.ClusterID}
+	if err := r.commit(ctx, partitions); err != nil {
+		return err
+	}
+	place := placeAt(r.LogDirs[0], r.from.ClusterID)
+	place.Volume = uncached.At(r.fs, r.LogDirs[0])
 	return place.Record(r.Bucket, r.claimed.Term())
 }
 

@@ -20,7 +20,6 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/crc32c"
-	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube/filestore"
@@ -39,15 +38,11 @@ type filledBucket struct {
 	want   map[string]string // as contents returns it
 }
 
-func placeIn(dir string) bucket.Place {
-	return bucket.Place{Volume: uncached.At(vfs.OS, dir), Dir: filepath.Join(dir, placeName), ClusterID: "one"}
-}
-
 func newFilledBucket(t *testing.T) *filledBucket {
 	b := &filledBucket{t: t, store: new(objstore.Memory), want: map[string]string{"/resources/user.yaml": "keys"}}
 	b.cut = bucket.Cut{Time: time.Now().Add(-time.Hour), NodeID: 7, Files: []bucket.File{{Path: "resources/user.yaml", Mode: 0o600, Content: []byte("keys")}}}
 	var err error
-	b.writer, err = bucket.Claim(t.Context(), b.store, placeIn(testutil.MemoryDir(t)), bucket.Options{Window: 24 * time.Hour})
+	b.writer, err = bucket.Claim(t.Context(), b.store, placeAt(testutil.MemoryDir(t), "one"), bucket.Options{Window: 24 * time.Hour})
 	testutil.Must(t, err)
 	return b
 }
@@ -191,7 +186,7 @@ func TestRestoreReadsEachObjectOnceAndTakesTheBucket(t *testing.T) {
 	if err := b.commit(); !errors.Is(err, bucket.ErrDeposed) {
 		t.Errorf("the old cluster commits with %v", err)
 	}
-	_, err := bucket.Claim(t.Context(), b.store, placeIn(o.LogDirs[0]), bucket.Options{})
+	_, err := bucket.Claim(t.Context(), b.store, placeAt(o.LogDirs[0], "one"), bucket.Options{})
 	testutil.Must(t, err)
 
 	p := openRestored(t, o.LogDirs[0]).Get("t", 0)
@@ -224,7 +219,7 @@ func TestCopyAndChecksLeaveTheBucketAlone(t *testing.T) {
 	if want := fmt.Sprintf("%s  %s       3  0\n", FormatTime(b.cut.Time.Add(-2*time.Minute)), FormatTime(b.cut.Time)); !strings.HasSuffix(list.String(), "RESTORE\n"+want) {
 		t.Errorf("listed\n%swant\n%s", &list, want)
 	}
-	if _, err := bucket.Claim(t.Context(), o.Bucket, placeIn(o.LogDirs[0]), bucket.Options{}); !errors.Is(err, bucket.ErrRefused) {
+	if _, err := bucket.Claim(t.Context(), o.Bucket, placeAt(o.LogDirs[0], "one"), bucket.Options{}); !errors.Is(err, bucket.ErrRefused) {
 		t.Errorf("the copy claims the bucket with %v", err)
 	}
 	if strings.Contains(log.String(), "put ") || strings.Contains(log.String(), "delete ") {
@@ -327,7 +322,7 @@ func TestRestoreFromABucketCanBeRepeated(t *testing.T) {
 				_, err := Restore(t.Context(), o)
 				testutil.Must(t, err)
 			}
-			if _, err := bucket.Claim(t.Context(), o.Bucket, placeIn(o.LogDirs[0]), bucket.Options{}); err != nil || !maps.Equal(contents(t, o.LogDirs...), b.want) {
+			if _, err := bucket.Claim(t.Context(), o.Bucket, placeAt(o.LogDirs[0], "one"), bucket.Options{}); err != nil || !maps.Equal(contents(t, o.LogDirs...), b.want) {
 				t.Fatalf("after %d operations: %v; restored %q", n, err, contents(t, o.LogDirs...))
 			}
 			ended = crash == nil
@@ -371,6 +366,8 @@ func TestDamagedObjectNamesItsPartition(t *testing.T) {
 			if s.Damaged != c.damaged || intact != len(b.want)-c.damaged {
 				t.Errorf("%d segments are damaged, and %d files intact", s.Damaged, intact)
 			}
+			_, err = Verify(t.Context(), o) // the new cut names nothing that is damaged
+			testutil.Must(t, err)
 		})
 	}
 }
@@ -410,12 +407,30 @@ func TestStalePartitionIsReportedAndReadable(t *testing.T) {
 	if said := o.Progress.(*lockedText).String(); s.Stale != 2 || !strings.Contains(said, "t-0 is as of 1970-01-01T00:00:01.000Z and ends at offset 3") || !strings.Contains(said, "a bad sector") {
 		t.Errorf("%d are stale: %s", s.Stale, said)
 	}
-	store := openRestored(t, o.LogDirs[0])
-	for i, want := range [][2]int64{{4, 4}, {0, 3}, {0, 0}} {
-		if p := store.Get("t", int32(i)); [2]int64{p.LastStableOffset(), p.LogEndOffset()} != want {
-			t.Errorf("partition %d is stable up to %d of %d, want %v", i, p.LastStableOffset(), p.LogEndOffset(), want)
+	again := b.options(RestoreOptions{Copy: true}) // from the restore's own cut
+	if s, err := Restore(t.Context(), again); err != nil || s.Stale != 0 {
+		t.Errorf("got %+v, %v", s, err)
+	}
+	for _, dir := range []string{o.LogDirs[0], again.LogDirs[0]} {
+		store := openRestored(t, dir)
+		for i, want := range [][2]int64{{4, 4}, {0, 3}, {0, 0}} {
+			if p := store.Get("t", int32(i)); [2]int64{p.LastStableOffset(), p.LogEndOffset()} != want {
+				t.Errorf("partition %d is stable up to %d of %d, want %v", i, p.LastStableOffset(), p.LogEndOffset(), want)
+			}
 		}
 	}
+}
+
+func TestUnfinishedFirstUploadIsNoBackup(t *testing.T) {
+	b := newFilledBucket(t)
+	b.seal(bucket.SegmentSource{}, batches(0, 4))
+	p := b.edit(0)
+	p.StaleSinceMs, p.StaleReason = 1000, FirstUploadReason
+	testutil.Must(t, b.commit())
+	fails(t, "t-0 has only the offsets below 4")(Restore(t.Context(), b.options(RestoreOptions{})))
+	fails(t, "the first upload had not finished")(Verify(t.Context(), b.options(RestoreOptions{})))
+	b.want[wantedName(p, 4)] = "" // the sealed segment does not grow
+	b.restores(b.options(RestoreOptions{SkipDamaged: true}), b.want)
 }
 
 func TestRecordsAfterALossStayServed(t *testing.T) {

@@ -76,18 +76,19 @@ func faultsOf(targets []*restoredPartition, damage map[*bucket.Segment]error) (f
 	return faults
 }
 
-func (w partitionWriter) finish(p *restoredPartition, damage map[*bucket.Segment]error) (err error) {
+func (w partitionWriter) finish(p *restoredPartition, damage map[*bucket.Segment]error) error {
 	if err := writeTree(w.fs, p.dir, p.Files); err != nil {
 		return err
 	}
 	if p.StaleSinceMs != 0 {
-		if p, err = w.withAborts(p); err != nil {
+		if err := w.abortOpen(p); err != nil {
 			return err
 		}
 	}
 	segments := p.local()
-	if n := len(segments); damage[segments[n-1]] != nil {
-		// An empty segment says where the log ended, so that the lost offsets are not used again.
+	n := len(segments)
+	// The log must not grow in a segment that the bucket has as sealed, nor use lost offsets again.
+	if _, sealed := segments[n-1].Locator(); sealed || damage[segments[n-1]] != nil {
 		segments = append(segments[:n:n], &bucket.Segment{Base: p.End(), ModifiedMs: segments[n-1].ModifiedMs})
 	}
 	for i, g := range segments {

@@ -14,14 +14,14 @@ import (
 	"kaas/logstore/producer"
 )
 
-// withAborts returns a stale partition with markers that abort its open transactions. The coordinator
+// abortOpen appends markers that abort the open transactions of a stale partition. The coordinator
 // has ended them since, so they would stop read_committed consumers for good, or share the outcome of
 // their producers' next transactions. The segments are on disk.
-func (w partitionWriter) withAborts(p *restoredPartition) (*restoredPartition, error) {
+func (w partitionWriter) abortOpen(p *restoredPartition) error {
 	segments := p.local()
 	open, err := w.openAt(p, segments[0].Base)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	end, epoch := p.End(), int32(0)
 	see := func(v batch.View) {
@@ -34,19 +34,19 @@ func (w partitionWriter) withAborts(p *restoredPartition) (*restoredPartition, e
 	}
 	for _, g := range segments {
 		if err := w.scanHeaders(layout.SegmentFile(p.dir, g.Base, layout.LogSuffix), g.SizeBytes, see); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	eachHeader(p.Appended, see)
-	changed, partition := *p, *p.Partition
-	changed.Partition = &partition
+	partition := *p.Partition // the cut's own must not change
 	for _, id := range slices.Sorted(maps.Keys(open)) {
 		marker := batch.View(batch.EndTxnMarker(nil, id, open[id], false, 0, time.Now().UnixMilli()))
 		marker.SetBaseOffset(end)
 		marker.SetPartitionLeaderEpoch(epoch)
 		partition.Appended, end = slices.Concat(partition.Appended, marker), end+1
 	}
-	return &changed, nil
+	p.Partition = &partition
+	return nil
 }
 
 // openAt returns the epochs of the producers whose transactions are open at a snapshot, if there is one.

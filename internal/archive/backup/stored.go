@@ -62,6 +62,17 @@ func (s *stored) summary(m *meter) Summary {
 	return Summary{Number: s.number, Began: s.Time, ClusterID: s.ClusterID, Partitions: len(s.Partitions), SizeBytes: s.SizeBytes(), CopiedBytes: m.copied()}
 }
 
+// checkComplete refuses a cut that only notes the progress of a first upload.
+func (s *stored) checkComplete() error {
+	for _, p := range s.Partitions {
+		if p.StaleSinceMs != 0 && p.StaleReason == FirstUploadReason {
+			return fmt.Errorf("the first upload had not finished at %s: %s has only the offsets below %d. Wait for it, or restore what there is with --skip-damaged",
+				FormatTime(s.Time), p.Name, p.End())
+		}
+	}
+	return nil
+}
+
 // reportStale warns of the partitions that were damaged on the volume when the cut was taken.
 func (s *stored) reportStale(out io.Writer) (count int) {
 	for _, p := range s.Partitions {

@@ -1,0 +1,95 @@
+package main
+
+import (
+	"bytes"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"kaas/codec/batch"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
+	"kaas/logstore"
+	"kaas/logstore/checkpoint"
+	"kaas/logstore/layout"
+)
+
+// segmentsOfThree writes a log directory with the offsets 0 to 8 in partition t-0. A record's value names its offset.
+func segmentsOfThree(t *testing.T) string {
+	dir := testutil.MemoryDir(t)
+	partition := filepath.Join(dir, "t-0")
+	testutil.Must(t, os.Mkdir(partition, 0o755))
+	testutil.Must(t, os.Mkdir(filepath.Join(dir, layout.ResourcesName), 0o755))
+	testutil.Must(t, checkpoint.WriteMeta(vfs.OS, dir, checkpoint.MetaProperties{ClusterID: "one", DirectoryID: checkpoint.NewUUIDString()}))
+	testutil.Must(t, checkpoint.WritePartitionMetadata(vfs.OS, partition, [16]byte{1}))
+	for base := int64(0); base < 9; base += 3 {
+		var content []byte
+		for offset := base; offset < base+3; offset++ {
+			b := batch.Builder{BaseOffset: offset}
+			b.Append(1, nil, valueAt(offset))
+			one, err := b.Build(nil)
+			testutil.Must(t, err)
+			content = append(content, one...)
+		}
+		testutil.Must(t, os.WriteFile(layout.SegmentFile(partition, base, layout.LogSuffix), content, 0o644))
+	}
+	return dir
+}
+
+func valueAt(offset int64) []byte { return append([]byte("value "), byte('0'+offset)) }
+
+func TestSkipDamagedKeepsEveryIntactBatch(t *testing.T) {
+	run := func(t *testing.T, arguments ...string) string {
+		var out strings.Builder
+		root := rootCommand()
+		root.SetOut(&out)
+		root.SetErr(io.Discard)
+		root.SetArgs(arguments)
+		if err := root.Execute(); err != nil {
+			t.Fatalf("kaas %s: %v\n%s", arguments, err, &out)
+		}
+		return out.String()
+	}
+	for name, lost := range map[string][]int64{"a bit": {1}, "the first chunk": {0, 1, 2}, "a middle chunk": {3, 4, 5}, "the last chunk": {6, 7, 8}} {
+		t.Run(name, func(t *testing.T) {
+			target, into := testutil.MemoryDir(t), testutil.MemoryDir(t)
+			run(t, "backup", target, "--override", "log.dirs="+segmentsOfThree(t))
+			chunks, err := filepath.Glob(filepath.Join(target, "chunks/*"))
+			testutil.Must(t, err)
+			for _, path := range chunks {
+				content, err := os.ReadFile(path)
+				testutil.Must(t, err)
+				if at := bytes.Index(content, valueAt(lost[0])); at >= 0 && len(lost) == 1 {
+					content[at]++
+					testutil.Must(t, os.WriteFile(path, content, 0o600))
+				} else if at >= 0 {
+					testutil.Must(t, os.Remove(path))
+				}
+			}
+			if got := refusalOf(t, "restore", target, "--override", "log.dirs="+into); !strings.Contains(got, "--skip-damaged") {
+				t.Error(got)
+			}
+			said := run(t, "restore", target, "--skip-damaged", "--override", "log.dirs="+into, "--override", "node.id=0")
+			store, err := logstore.Open(t.Context(), logstore.Options{Dirs: []string{into}, JournalBytes: -1, Logger: slog.New(slog.DiscardHandler)})
+			testutil.Must(t, err)
+			defer func() { testutil.Must(t, store.Close(t.Context())) }()
+			p := store.Get("t", 0)
+			for offset := range int64(9) {
+				slice, err := p.Read(max(offset, p.LogStartOffset()), 1, true, logstore.ReadLogEnd)
+				testutil.Must(t, err)
+				content := make([]byte, slice.Len)
+				testutil.Must(t, slice.CopyTo(content))
+				if slice.Release(); bytes.Contains(content, valueAt(offset)) == slices.Contains(lost, offset) {
+					t.Errorf("offset %d reads as %q", offset, content)
+				}
+			}
+			if p.LogEndOffset() != 9 || !strings.Contains(said, "lost") {
+				t.Errorf("the log ends at %d: %s", p.LogEndOffset(), said)
+			}
+		})
+	}
+}
