@@ -199,7 +199,7 @@ func errExhausted(s objstore.Store, t Term) error {
 }
 
 // Claim makes the volume at p the bucket's writer, and deposes the one before it.
-func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (*Writer, error) {
+func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (_ *Writer, err error) {
 	var m *manifest
 	// load checks the volume against the bucket and brings m up to date.
 	load := func() (v survey, err error) {
@@ -213,8 +213,10 @@ func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (*Writer, 
 		if len(news) == 0 {
 			return v, errGap(s, m.name.CutID)
 		}
-		if m, err = advance(ctx, s, m, news); err != nil {
-			return v, withRemedy(err)
+		if m, err = advance(ctx, s, m, news); errors.Is(err, ErrDamaged) {
+			return v, fmt.Errorf("%w. A cluster without tiered topics can also start over on a new prefix", withRemedy(err))
+		} else if err != nil {
+			return v, err
 		} else if m.clusterID != p.ClusterID {
 			return v, errOtherCluster(s, m.clusterID, p.ClusterID)
 		} else if o.Accept != nil {
@@ -234,6 +236,11 @@ func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (*Writer, 
 	if err := p.Record(s, term); err != nil {
 		return nil, fmt.Errorf("cannot record the claim of %s on the volume: %w", s, err)
 	}
+	defer func() {
+		if err != nil { // the term will never have a manifest, and attempts may go on for days
+			err = errors.Join(err, p.forget(term))
+		}
+	}()
 	w := newWriter(s, term, p.ClusterID, o)
 	if err := w.putClaim(ctx); err != nil {
 		return nil, err

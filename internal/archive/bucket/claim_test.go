@@ -191,8 +191,13 @@ func TestEmptiedBucket(t *testing.T) {
 	p := w.place()
 	writer := w.claim(p)
 	w.roll(writer, time.Second)
+	follower := NewFollower(w, p)
+	must(follower.Poll(ctx))
 
 	w.remove(w.keys(manifestsPrefix)...)
+	if c := must(follower.Poll(ctx)); c != nil {
+		t.Fatalf("a leader may still evict by the cut %s", c.ID)
+	}
 	_, err := Claim(ctx, w, p, w.options())
 	wantError(t, err, ErrDamaged, "are missing")
 	w.remove(w.keys(claimsPrefix)...)
@@ -201,7 +206,23 @@ func TestEmptiedBucket(t *testing.T) {
 	wantError(t, writer.Commit(ctx, writer.Cut()), ErrDeposed, "has disappeared")
 
 	w.remove(w.keys("")...)
-	w.expect(newest, w.roll(w.claim(p), time.Second))
+	w.roll(w.claim(p), time.Second)
+	w.expect(newest, must(follower.Poll(ctx)))
+}
+
+func TestFailedClaimsLeaveNothingOnTheVolume(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	p, full := w.place(), objstore.Intercept(w, func(_ context.Context, op objstore.Op, _ string, call func() error) error {
+		if op == objstore.OpPut {
+			return errLost
+		}
+		return call()
+	})
+	_, err := Claim(ctx, full, p, w.options())
+	if wantError(t, err, errLost, ""); must(p.Terms()) != nil {
+		t.Fatal(must(p.Terms()))
+	}
 }
 
 func TestPlaceForgetsOnlyOldTermsOfItsBucket(t *testing.T) {

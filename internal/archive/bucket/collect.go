@@ -2,7 +2,7 @@ package bucket
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"time"
 
@@ -32,20 +32,23 @@ func listObjects(ctx context.Context, s objstore.Store, kind Kind) (ids []Object
 // unless the history has lost a chain since the last call.
 func (w *Writer) Collect(ctx context.Context) error {
 	m, c := w.committed.Load(), &w.collector
-	if m == nil || m.name.Term != w.term || m.history[0].start.CutID == c.floor || w.clock().Before(c.retryAt) {
+	if m == nil || m.name.Term != w.term || w.clock().Before(c.retryAt) {
 		return nil
 	}
-	err := w.collect(ctx, m.history)
-	if w.place != nil && !c.settled && err == nil { // last, because deletion must not depend on a volume with room
-		err = w.place.settle(w.store, w.term)
-		c.settled = err == nil
+	var settleErr, err error
+	if w.place != nil && !c.settled {
+		settleErr = w.place.settle(w.store, w.term)
+		c.settled = settleErr == nil
 	}
-	if err != nil {
+	if floor := m.history[0].start.CutID; floor != c.floor {
+		if err = w.collect(ctx, m.history); err == nil {
+			c.floor = floor
+		}
+	}
+	if err = errors.Join(err, settleErr); err != nil {
 		c.retryAt = w.clock().Add(limits.BucketCollectRetry)
-		return fmt.Errorf("cannot delete expired objects: %w", err)
 	}
-	c.floor = m.history[0].start.CutID
-	return nil
+	return err
 }
 
 // collect rests on the floor, the oldest manifest of the history. A cut after it names only what the

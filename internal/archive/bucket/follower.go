@@ -21,11 +21,7 @@ func NewFollower(s objstore.Store, p Place) *Follower { return &Follower{store: 
 // Poll returns the newest cut that is known to be committed, or nil if none is. Without news it returns the
 // same cut again, after one request. A bucket that another volume has taken over is an ErrRefused.
 func (f *Follower) Poll(ctx context.Context) (*Cut, error) {
-	after := ""
-	if f.newest != nil {
-		after = f.newest.name.key()
-	}
-	news, err := listManifests(ctx, f.store, after)
+	news, err := f.listNews(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -55,4 +51,19 @@ func (f *Follower) Poll(ctx context.Context) (*Cut, error) {
 		return nil, errReplaced(f.store)
 	}
 	return f.committed, nil
+}
+
+// listNews returns the manifests after the newest one that was read. If that one has gone, as from a bucket
+// that was emptied, its cut no longer counts.
+func (f *Follower) listNews(ctx context.Context) ([]listed, error) {
+	if f.newest != nil {
+		list, err := listManifests(ctx, f.store, manifestsPrefix+f.newest.name.CutID.String())
+		if err != nil {
+			return nil, err
+		} else if len(list) > 0 && list[0].manifestName == f.newest.name {
+			return list[1:], nil
+		}
+		f.newest, f.committed = nil, nil
+	}
+	return listManifests(ctx, f.store, "")
 }

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 
@@ -46,6 +47,11 @@ func (p Place) hasCommitted(t Term) (bool, error) {
 	return p.Volume.Exists(filepath.Join(p.Dir, t.String()+committedSuffix))
 }
 
+func (p Place) forget(t Term) error {
+	path := filepath.Join(p.Dir, t.String())
+	return errors.Join(p.Volume.Remove(path+committedSuffix), p.Volume.Remove(path))
+}
+
 // settle notes that a term has committed, and forgets the oldest terms before it in the same bucket.
 func (p Place) settle(s objstore.Store, own Term) error {
 	if err := p.put(own.String()+committedSuffix, ""); err != nil {
@@ -57,8 +63,7 @@ func (p Place) settle(s objstore.Store, own Term) error {
 	}
 	kept := 0
 	for _, t := range slices.Backward(terms) {
-		path := filepath.Join(p.Dir, t.String())
-		url, err := p.Volume.ReadFile(path, limits.BucketNameBytes)
+		url, err := p.Volume.ReadFile(filepath.Join(p.Dir, t.String()), limits.BucketNameBytes)
 		if err != nil && !uncached.IsAbsent(err) {
 			return err
 		}
@@ -66,10 +71,8 @@ func (p Place) settle(s objstore.Store, own Term) error {
 			continue
 		}
 		if kept++; kept > limits.BucketPlaceTerms {
-			for _, name := range []string{path + committedSuffix, path} {
-				if err := p.Volume.Remove(name); err != nil {
-					return err
-				}
+			if err := p.forget(t); err != nil {
+				return err
 			}
 		}
 	}
