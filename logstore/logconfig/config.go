@@ -31,6 +31,16 @@ type Config struct {
 	TrustCompressed bool
 	// MaxDecompressedBytes bounds one record of a compressed batch (max.decompressed.message.bytes); 0: no limit.
 	MaxDecompressedBytes int32
+
+	// RemoteStorage is remote.storage.enable: segments that the bucket has may leave the volume. Without it, those
+	// that have left stay readable until retention deletes them.
+	RemoteStorage bool
+	// RemoteCopyDisable is remote.log.copy.disable: no further segment leaves the volume.
+	RemoteCopyDisable bool
+	// DeleteRemote moves the log start to the first local segment. It has no effect together with RemoteStorage.
+	DeleteRemote        bool
+	LocalRetentionMs    int64 // -1: no limit
+	LocalRetentionBytes int64 // -1: no limit
 }
 
 // Default returns Kafka's defaults for a topic, except FlushMessages: 1 (every acknowledged write is durable).
@@ -41,6 +51,6 @@ func Default() Config {
 		SegmentMs: 604800000, RetentionMs: 604800000, RetentionBytes: -1, FlushMessages: 1, FlushMs: never,
 		DeleteRetentionMs: 86400000, MaxCompactionLagMs: never, FileDeleteDelayMs: 60000,
 		TimestampBeforeMaxMs: never, TimestampAfterMaxMs: 3600000, CleanupDelete: true,
-		MinCleanableDirtyRatio: 0.5,
+		MinCleanableDirtyRatio: 0.5, LocalRetentionMs: -1, LocalRetentionBytes: -1,
 	}
 }
