@@ -111,16 +111,24 @@ func (c *Epochs) Load(fsys vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
+	if err := c.Decode(b); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return nil
+}
+
+// Decode adds the entries of what Encode has returned.
+func (c *Epochs) Decode(b []byte) error {
 	lines, err := checkpointLines(b)
 	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+		return err
 	}
 	for _, line := range lines {
 		epochText, startText, _ := strings.Cut(line, " ")
 		epoch, err1 := strconv.ParseInt(epochText, 10, 32)
 		start, err2 := strconv.ParseInt(startText, 10, 64)
 		if err1 != nil || err2 != nil {
-			return fmt.Errorf("%s: line %q", name, line)
+			return fmt.Errorf("line %q", line)
 		}
 		c.Assign(int32(epoch), start)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/partdir"
+	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
@@ -94,6 +95,11 @@ type Log struct {
 	Seals       []Seal
 	DirUnsynced bool // a file was made and the directory is not synced
 	Clean       bool // the end was taken from a clean stop
+
+	// Remote are the segments from LogStart to the first of Segments; nil: there are none, or RemoteLost is set.
+	Remote *remotelog.File
+	// RemoteLost says why the offsets from LogStart to the first of Segments cannot be read until kaas-remote is rebuilt.
+	RemoteLost error
 }
 
 // Segment is one .log file.
@@ -171,7 +177,10 @@ func (t *Task) run() error {
 	first := t.log.Segments[0].BaseOffset
 	if t.log.LogStart = t.plan.Start(first, t.log.EndOffset); t.log.LogStart < t.LogStart {
 		t.Logger.Warn("log start offset was beyond the log end and was reset", "dir", t.Dir, "start", t.LogStart, "end", t.log.EndOffset)
-		t.LogStart, t.plan.LogStart = first, first // nothing of the log was deleted
+		t.LogStart, t.plan.LogStart = t.log.LogStart, t.log.LogStart // nothing of the log was deleted
+	}
+	if err := t.loadRemote(); err != nil {
+		return err
 	}
 	if err := t.replay(); err != nil {
 		return err
@@ -331,7 +340,7 @@ func (t *Task) openSegments() error {
 	if len(all) == 0 || all[len(all)-1].Base < linkedBelow { // a linked segment is never the active one
 		start := linkedBelow
 		if len(all) == 0 {
-			start = max(start, t.LogStart)
+			start = t.plan.LocalStart()
 		}
 		f, err := t.FS.OpenFile(layout.SegmentFile(t.Dir, start, layout.LogSuffix), vfs.Create)
 		if err != nil {

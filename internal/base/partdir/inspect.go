@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
@@ -51,11 +52,16 @@ type Plan struct {
 	LinkedBelow int64   // the segments below it may have other names and must not be changed
 	Stop        []int64 // of the Handover
 
+	// Tiered says that the log may start before its first local segment. Remote is the header of kaas-remote, or
+	// zero. Segments has nothing below its end. See RemoteLost and ReadRemote.
+	Tiered bool
+	Remote remotelog.Summary
+
 	// Paths of files that are no part of the log. UnusedSwapFiles have no .log.swap that replaces segments.
 	Leftovers, UnusedSwapFiles, StraySwaps, Foreign []string
 
 	// The plan was made without the files that these errors are about. See Usable.
-	LogStartErr, HandoverErr, KeptErr error
+	LogStartErr, HandoverErr, KeptErr, RemoteErr error
 
 	fs    vfs.FS
 	files map[segmentFile]bool
@@ -137,6 +143,8 @@ func Inspect(fsys vfs.FS, dir string, entries []vfs.Entry, known Known) (*Plan, 
 			hasKept = true
 		case Metadata:
 			p.readMetadata(e.Name)
+		case Remote:
+			p.Tiered = true
 		}
 	}
 	var err error
@@ -145,6 +153,9 @@ func Inspect(fsys vfs.FS, dir string, entries []vfs.Entry, known Known) (*Plan, 
 	}
 	p.findSegments(logs, swapFiles)
 	p.Orphans = slices.DeleteFunc(slices.Compact(bases), func(base int64) bool { return p.Has(base, layout.LogSuffix) || p.replaced(base) })
+	if p.Tiered {
+		p.readRemote()
+	}
 	for _, base := range deleted {
 		if len(p.Segments) == 0 || base < p.Segments[0].Base {
 			p.LastDeleted = base
@@ -240,6 +251,9 @@ func (p *Plan) Usable(logger *slog.Logger) error {
 		logger.Warn("checkpoint ignored", "file", p.path(layout.HandoverName), "reason", p.HandoverErr)
 	} else if p.HandoverErr != nil {
 		return p.HandoverErr
+	}
+	if p.RemoteErr != nil && !remotelog.IsLost(p.RemoteErr) {
+		return p.RemoteErr
 	}
 	for _, g := range p.Segments {
 		if g.LengthErr != nil {

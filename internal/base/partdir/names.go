@@ -24,6 +24,7 @@ const (
 	Journal   // what an earlier start has kept of the commit journal
 	Metadata  // a small file about the whole log
 	MovedMark
+	Remote // kaas-remote or its guard
 )
 
 // KindOf classifies an entry. base and suffix are those of layout.ParseSegmentFile.
@@ -31,6 +32,8 @@ func KindOf(e vfs.Entry) (kind Kind, base int64, suffix string) {
 	base, suffix, ofSegment := layout.ParseSegmentFile(e.Name)
 	switch {
 	case e.Dir:
+	case e.Name == layout.RemoteName, e.Name == layout.RemoteGuardName:
+		kind = Remote
 	case strings.HasSuffix(suffix, layout.DeletedSuffix), strings.HasSuffix(suffix, layout.CleanedSuffix), strings.HasSuffix(e.Name, layout.TemporarySuffix):
 		kind = Leftover
 	case slices.Contains(layout.SegmentSuffixes, suffix), suffix == layout.LengthSuffix:

@@ -59,9 +59,12 @@ func (p *Plan) EndFloor() int64 {
 	return floor
 }
 
-// Start is the log start offset of a log whose segments span [first, end). A recorded start beyond
+// Start is the log start offset of a log whose local segments span [first, end). A recorded start beyond
 // the end cannot be this log's, and deletes nothing.
 func (p *Plan) Start(first, end int64) int64 {
+	if p.Tiered {
+		first = min(first, p.Remote.LogStart)
+	}
 	if p.LogStart > end {
 		return first
 	}
@@ -74,7 +77,11 @@ func (p *Plan) Deleted(next int64) bool { return next >= 0 && next <= p.LogStart
 
 // MissingFrom returns the first of the offsets that are missing before the segment at first, or first.
 // Retention records the new log start before it touches a file, and takes a segment's indexes before its log.
+// For a tiered log, RemoteLost tells instead.
 func (p *Plan) MissingFrom(first int64) int64 {
+	if p.Tiered {
+		return first
+	}
 	start := max(p.LogStart, p.ListedStart)
 	if p.StartKnown && p.LastDeleted < 0 {
 		return min(first, start)
