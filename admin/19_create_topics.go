@@ -233,7 +233,7 @@ func (a *Admin) checkNewTopic(image *meta.Image, topic *newTopic, names *takenNa
 		}
 		topic.overrides[meta.DottedConfigKey(entry.Name)] = *entry.Value
 	}
-	if _, err := config.ParseTopic(a.Config, topic.overrides); err != nil {
+	if err := config.CheckTopic(a.Config, name, nil, topic.overrides); err != nil {
 		return fail(kerr.InvalidConfig, "%s", err)
 	}
 	return a.decideCounts(image, topic)

@@ -146,7 +146,7 @@ func (a *Admin) alterTopicConfig(r *codec.Request, name string, validateOnly boo
 		if after, err = applied(topic, change); err != nil {
 			return nil, err
 		}
-		if _, err := config.ParseTopic(a.Config, after); err != nil {
+		if err := config.CheckTopic(a.Config, name, topic.Status.Config, after); err != nil {
 			return nil, fail(kerr.InvalidConfig, "%s", err)
 		}
 		if denied := a.vetConfigs(r, validateOnly, &topic.Metadata, name, "", change, after); denied != nil {

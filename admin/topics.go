@@ -242,7 +242,7 @@ func (c topicCreator) EnsureTopic(ctx context.Context, name string, partitions i
 	if other := (&takenNames{image: a.Images.Load()}).collision(name); other != "" {
 		return fmt.Errorf("topic '%s' collides with existing topic: %s: %w", name, other, meta.ErrInvalid)
 	}
-	if _, err := config.ParseTopic(a.Config, overrides); err != nil {
+	if err := config.CheckTopic(a.Config, name, nil, overrides); err != nil {
 		return fmt.Errorf("topic %s: %w: %w", name, err, meta.ErrInvalid)
 	}
 	if partitions == -1 {

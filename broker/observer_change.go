@@ -177,6 +177,9 @@ func (t *topicState) logConfig() logstore.Config {
 	if t.cleanupPaused {
 		logConfig.CleanupDelete, logConfig.CleanupCompact = false, false
 	}
+	if t.cleanupPaused || t.internal {
+		logConfig.RemoteStorage, logConfig.DeleteRemote = false, false
+	}
 	return logConfig
 }
 

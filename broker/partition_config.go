@@ -9,6 +9,7 @@ import (
 // partitionConfig is a topic's configuration in the log store's terms.
 func partitionConfig(t *config.Topic) logstore.Config {
 	encoding, recode := encodingOf(t)
+	localMs, localBytes := t.LocalRetention()
 	return logstore.Config{
 		SegmentBytes: t.SegmentBytes, IndexIntervalBytes: t.IndexIntervalBytes, SegmentIndexBytes: t.SegmentIndexBytes,
 		MaxMessageBytes: t.MaxMessageBytes, SegmentMs: t.SegmentMs, SegmentJitterMs: t.SegmentJitterMs,
@@ -18,6 +19,8 @@ func partitionConfig(t *config.Topic) logstore.Config {
 		LogAppendTime: t.LogAppendTime, Recode: recode, Encoding: encoding,
 		CleanupDelete: t.CleanupDelete, CleanupCompact: t.CleanupCompact, MinCleanableDirtyRatio: t.MinCleanableDirtyRatio,
 		TrustCompressed: !t.CompressionValidation, MaxDecompressedBytes: t.MaxDecompressedBytes,
+		RemoteStorage: t.RemoteStorageEnable, RemoteCopyDisable: t.RemoteLogCopyDisable, DeleteRemote: t.RemoteLogDeleteOnDisable,
+		LocalRetentionMs: localMs, LocalRetentionBytes: localBytes,
 	}
 }
 

@@ -19,6 +19,9 @@ type ReconcilerOptions struct {
 	// ValidateConfig refuses overrides (dotted names) that the broker can't
 	// honour; the error names key, value and what is allowed.
 	ValidateConfig func(overrides map[string]string) error
+	// ValidateChange is ValidateConfig for rules that depend on the topic's name or on the
+	// overrides in force, which are nil for a new topic. It may be nil.
+	ValidateChange func(topic string, inForce, next map[string]string) error
 	// ExistingTopicID tells the id of data that lies on disk for a Kafka topic
 	// name. It is asked at the first pass only, for topics whose status has
 	// lost its id, so that an id is never rotated under data. If it is nil, the

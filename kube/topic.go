@@ -119,6 +119,9 @@ func (r *Reconciler) accept(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatu
 	if err == nil {
 		err = r.options.ValidateConfig(overrides)
 	}
+	if err == nil && r.options.ValidateChange != nil {
+		err = r.options.ValidateChange(name, inForce.Config, overrides)
+	}
 	if err != nil {
 		return inForce, &refusal{"InvalidConfig", err.Error()}
 	}

@@ -33,5 +33,8 @@ func withoutDeletion(config map[string]string, forBroker bool) map[string]string
 	maps.Copy(out, config)
 	out[retention+"retention.ms"], out[retention+"retention.bytes"] = "-1", "-1"
 	out[cleaner+"min.compaction.lag.ms"], out[cleaner+"max.compaction.lag.ms"] = never, never
+	if _, set := out["remote.log.delete.on.disable"]; set {
+		out["remote.log.delete.on.disable"] = "false"
+	}
 	return out
 }

@@ -23,6 +23,10 @@ spec:
     - jsonPath: .status.partitionCount
       name: Partitions
       type: integer
+    - jsonPath: .status.config.remote\.storage\.enable
+      name: Tiered
+      priority: 1
+      type: string
     - description: Whether the spec is in effect.
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"log/slog"
+	"strings"
 
 	"kaas/auth"
 	"kaas/internal/base/limits"
@@ -39,6 +40,8 @@ type Reconcilers struct {
 	hooks  ReconcilerHooks
 	// AllBrokers reconciles the KafkaBrokerConfigs of every broker id. Set it before Start.
 	AllBrokers bool
+	// UnknownBroker says that the configuration is not the brokers', which may have tiering. Set it before Start.
+	UnknownBroker bool
 	// Passwords, if set before Start, keeps the users' keys outside the resource store.
 	Passwords kube.UserPasswords
 	*stopStack
@@ -90,9 +93,11 @@ func (r *Reconcilers) startTopics(ctx context.Context) error {
 		Store: r.store, Logger: r.logger,
 		DefaultPartitions: func() int32 { return r.config.NumPartitions },
 		MaxPartitions:     func() int32 { return limits.MaxPartitionsPerBroker },
-		ValidateConfig: func(overrides map[string]string) error {
-			_, err := config.ParseTopic(r.config, overrides)
-			return err
+		ValidateChange: func(topic string, inForce, next map[string]string) error {
+			if r.UnknownBroker && strings.EqualFold(next["remote.storage.enable"], "true") {
+				return config.CheckTopic(nil, topic, inForce, next)
+			}
+			return config.CheckTopic(r.config, topic, inForce, next)
 		},
 		ExistingTopicID: r.hooks.ExistingTopicID,
 		Accepted:        r.hooks.PartitionsAccepted,

@@ -111,6 +111,10 @@ type Broker struct {
 	ObjectStorageCacheDir        string `key:"object.storage.cache.dir"` // "" depends on the mode
 	ObjectStorageCacheBytes      int64  `key:"object.storage.cache.bytes"`
 
+	RemoteLogStorageSystemEnable      bool  `key:"remote.log.storage.system.enable"`
+	RemoteFetchMaxWaitMs              int32 `key:"remote.fetch.max.wait.ms"`
+	RemoteListOffsetsRequestTimeoutMs int64 `key:"remote.list.offsets.request.timeout.ms"`
+
 	// groups
 	OffsetsTopicNumPartitions       int32 `key:"offsets.topic.num.partitions"`
 	OffsetsTopicSegmentBytes        int32 `key:"offsets.topic.segment.bytes"`

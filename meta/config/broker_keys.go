@@ -17,7 +17,7 @@ func words(low int64) check { return between(low, math.MaxInt32) }
 // brokerKeys are the broker keys with a meaning of their own: those that kaas
 // honours, will honour, or refuses. The keys of Kafka that need no row stand in
 // inert_keys.go. Defaults are Kafka's unless KafkaDefault says otherwise.
-var brokerKeys = slices.Concat(generalKeys, securityKeys, objectStorageKeys)
+var brokerKeys = slices.Concat(generalKeys, securityKeys, objectStorageKeys, tieringKeys)
 
 var generalKeys = []Key{
 	// Who it is and where it listens.
@@ -330,17 +330,13 @@ var generalKeys = []Key{
 		Doc: "Kafka's plug-in that computes quotas."},
 	{Name: "principal.builder.class", Type: Class, Default: defaultPrincipalBuilder, Only: []string{defaultPrincipalBuilder}, Dynamic: true, AtStart: true, Standing: Refused, Why: "Java plug-ins cannot run in kaas, and a broker that ignores it would name other principals",
 		Doc: "Kafka's plug-in that names the principal of a connection."},
-	{Name: "remote.log.storage.system.enable", Type: Boolean, Default: "false", Standing: Fixed, Only: []string{"false"}, Why: whyNoTiering,
-		Doc: "Whether tiered storage is enabled."},
 
 	// Replication and threads: asked for often, steer nothing.
 	{Name: "min.insync.replicas", Type: Int, Default: "1", check: words(1), Dynamic: true, Standing: NoEffect, Why: whyNoReplicas, Doc: docFor("min.insync.replicas")},
 	{Name: "unclean.leader.election.enable", Type: Boolean, Default: "false", Dynamic: true, Standing: NoEffect, Why: whyNoReplicas, Doc: docFor("unclean.leader.election.enable")},
 	{Name: "log.preallocate", Type: Boolean, Default: "false", Dynamic: true, Standing: NoEffect, Why: "the log store decides by itself how it lays out segments", Doc: docFor("preallocate")},
-	{Name: "log.local.retention.bytes", Type: Long, Default: "-2", check: atLeast(-2), Dynamic: true, Standing: NoEffect, Why: whyNoTiering, Doc: docFor("local.retention.bytes")},
-	{Name: "log.local.retention.ms", Type: Long, Default: "-2", check: atLeast(-2), Dynamic: true, Standing: NoEffect, Why: whyNoTiering, Doc: docFor("local.retention.ms")},
-	{Name: "log.remote.copy.lag.bytes", Type: Long, Default: "-1", check: atLeast(-1), Dynamic: true, Standing: NoEffect, Why: whyNoTiering, Doc: docFor("remote.copy.lag.bytes")},
-	{Name: "log.remote.copy.lag.ms", Type: Long, Default: "0", check: atLeast(-1), Dynamic: true, Standing: NoEffect, Why: whyNoTiering, Doc: docFor("remote.copy.lag.ms")},
+	{Name: "log.remote.copy.lag.bytes", Type: Long, Default: "-1", check: atLeast(-1), Dynamic: true, Standing: NoEffect, Why: whyNoCopyLag, Doc: docFor("remote.copy.lag.bytes")},
+	{Name: "log.remote.copy.lag.ms", Type: Long, Default: "0", check: atLeast(-1), Dynamic: true, Standing: NoEffect, Why: whyNoCopyLag, Doc: docFor("remote.copy.lag.ms")},
 	{Name: "num.io.threads", Type: Int, Default: "8", check: words(1), Dynamic: true, Standing: NoEffect, Why: whyLoops, Doc: "Threads that run requests."},
 	{Name: "background.threads", Type: Int, Default: "10", check: words(1), Dynamic: true, Standing: NoEffect, Why: whyLoops, Doc: "Threads for background work."},
 	{Name: "queued.max.requests", Type: Int, Default: "500", check: words(1), Standing: NoEffect, Why: "each connection and the admin queue have their own limit", Doc: "Requests that wait for a thread before the network stops reading."},

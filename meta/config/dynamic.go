@@ -99,8 +99,11 @@ func (b *Broker) CheckDynamic(layer Layer, values map[string]string) error {
 	} else {
 		next.cluster = values
 	}
-	_, err := b.topicDefaultsWith(next)
-	return err
+	defaults, err := b.topicDefaultsWith(next)
+	if err != nil {
+		return err
+	}
+	return b.checkLocalDefaults(&defaults)
 }
 
 // SetDynamic replaces both layers. A value that can't be set is left out and named

@@ -42,8 +42,8 @@ var inertGroups = []inertGroup{
 		security.inter.broker.protocol share.coordinator.append.linger.ms share.coordinator.state.topic.min.isr
 		share.coordinator.state.topic.replication.factor socket.connection.setup.timeout.max.ms
 		socket.connection.setup.timeout.ms unclean.leader.election.interval.ms`},
-	{why: "tiered storage is not built", keys: `
-		remote.fetch.max.wait.ms remote.list.offsets.request.timeout.ms remote.log.index.file.cache.total.size.bytes
+	{why: "tiering is built in, without plug-ins or a metadata topic; see the object.storage keys", keys: `
+		remote.log.index.file.cache.total.size.bytes
 		remote.log.index.file.cache.ttl.ms remote.log.manager.copier.thread.pool.size
 		remote.log.manager.copy.max.bytes.per.second remote.log.manager.copy.quota.window.num
 		remote.log.manager.copy.quota.window.size.seconds remote.log.manager.expiration.thread.pool.size

@@ -73,6 +73,9 @@ func build(in *input) (*Broker, []Warning, error) {
 	if err := b.checkObjectStorage(); err != nil {
 		return nil, nil, err
 	}
+	if err := b.checkTiering(in); err != nil {
+		return nil, nil, err
+	}
 	if err := b.checkOtherNodes(in); err != nil {
 		return nil, nil, err
 	}

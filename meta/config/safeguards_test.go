@@ -19,7 +19,6 @@ var stopsTheStart = map[string]string{
 	"principal.builder.class":              "com.example.Principals",
 	"quota.consumer.default":               "1048576",
 	"quota.producer.default":               "1048576",
-	"remote.log.storage.system.enable":     "true",
 	"sasl.oauthbearer.jwt.validator.class": "com.example.Tokens",
 	"ssl.engine.factory.class":             "com.example.Engine",
 	"ssl.trustmanager.algorithm":           "Spiffe",
@@ -37,8 +36,8 @@ var harmlessKeys = map[string]string{
 		leader.imbalance.check.interval.seconds min.insync.replicas num.replica. offsets.topic.replication.factor
 		offsets.commit.required.acks transaction.state.log.min.isr transaction.state.log.replication.factor request.timeout.ms
 		sasl.mechanism.inter.broker.protocol security.inter.broker.protocol socket.connection.setup. sasl.client. sasl.login.`,
-	"it applies only with remote.log.storage.system.enable, which stops the start": `remote.fetch. remote.list. remote.log.index.
-		remote.log.manager. remote.log.metadata. remote.log.reader. remote.log.storage.manager. log.local. log.remote.`,
+	"it tunes Kafka's tiering, whose plug-in stops the start where tiering is on": `remote.log.index.
+		remote.log.manager. remote.log.metadata. remote.log.reader. remote.log.storage.manager. log.remote.`,
 	"it applies only with GSSAPI, which stops the start": `sasl.kerberos.`,
 	"only a broker's own clients use it": `ssl.allow. ssl.endpoint.identification.algorithm sasl.oauthbearer.assertion. sasl.oauthbearer.client.
 		sasl.oauthbearer.jwt.retriever.class sasl.oauthbearer.scope sasl.oauthbearer.token.endpoint.url`,

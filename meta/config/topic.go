@@ -37,6 +37,14 @@ type Topic struct {
 	SegmentIndexBytes      int32   `key:"segment.index.bytes"`
 	SegmentJitterMs        int64   `key:"segment.jitter.ms"`
 	SegmentMs              int64   `key:"segment.ms"`
+
+	// RemoteStorageEnable is false if the broker has no tiering or the topic is compacted.
+	RemoteStorageEnable  bool `key:"remote.storage.enable"`
+	RemoteLogCopyDisable bool `key:"remote.log.copy.disable"`
+	// RemoteLogDeleteOnDisable is true only if the topic also says remote.storage.enable=false.
+	RemoteLogDeleteOnDisable bool  `key:"remote.log.delete.on.disable"`
+	LocalRetentionMs         int64 `key:"local.retention.ms"` // see LocalRetention
+	LocalRetentionBytes      int64 `key:"local.retention.bytes"`
 }
 
 // ParseTopic lays overrides (dotted Kafka names) over the broker's defaults.
@@ -66,6 +74,7 @@ func ParseTopic(defaults *Broker, overrides map[string]string) (Topic, error) {
 		}
 		t.SegmentBytes = int32(parsed.(int64))
 	}
+	t.settleTiering(defaults, overrides)
 	return t, t.check()
 }
 

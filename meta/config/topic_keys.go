@@ -5,7 +5,7 @@ import "math"
 // Reasons that several rows share.
 const (
 	whyNoReplicas = "kaas keeps one copy of a partition, on its volume; there are no replicas to wait for or to move"
-	whyNoTiering  = "tiered storage is not built"
+	whyNoCopyLag  = "records are uploaded as they arrive, as part of the backup"
 )
 
 // topicKeys are all topic keys of Kafka 4.4 (LogConfig), and compression.validation.enable. The one default that
@@ -41,10 +41,10 @@ var topicKeys = []Key{
 		Doc: "Segment size for tests, which may be below the minimum of segment.bytes. It overrides segment.bytes."},
 	{Name: "leader.replication.throttled.replicas", Type: List, Default: "", Standing: NoEffect, Why: whyNoReplicas,
 		Doc: "Replicas whose replication is throttled on the leader side."},
-	{Name: "local.retention.bytes", Type: Long, Default: "-2", check: atLeast(-2), Standing: NoEffect, Why: whyNoTiering, Synonyms: []Synonym{{Name: "log.local.retention.bytes"}},
-		Doc: "Bytes of a tiered partition that stay on the local disk; -2 follows retention.bytes."},
-	{Name: "local.retention.ms", Type: Long, Default: "-2", check: atLeast(-2), Standing: NoEffect, Why: whyNoTiering, Synonyms: []Synonym{{Name: "log.local.retention.ms"}},
-		Doc: "Time that segments of a tiered partition stay on the local disk, in milliseconds; -2 follows retention.ms."},
+	{Name: "local.retention.bytes", Type: Long, Default: "-2", check: atLeast(-2), Synonyms: []Synonym{{Name: "log.local.retention.bytes"}},
+		Doc: "Bytes of a tiered partition that stay on the volume; -2 follows retention.bytes."},
+	{Name: "local.retention.ms", Type: Long, Default: "-2", check: atLeast(-2), Synonyms: []Synonym{{Name: "log.local.retention.ms"}},
+		Doc: "Time that segments of a tiered partition stay on the volume, in milliseconds; -2 follows retention.ms."},
 	{Name: "max.compaction.lag.ms", Type: Long, Default: "9223372036854775807", check: atLeast(1), Synonyms: []Synonym{{Name: "log.cleaner.max.compaction.lag.ms"}},
 		Doc: "Longest time that a record may wait for compaction, in milliseconds."},
 	{Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", check: between(1, 2147483639), Synonyms: []Synonym{{Name: "max.decompressed.message.bytes"}},
@@ -65,16 +65,16 @@ var topicKeys = []Key{
 		Doc: "Number of replicas that must hold a record before acks=all is acknowledged. No value makes a produce fail."},
 	{Name: "preallocate", Type: Boolean, Default: "false", Standing: NoEffect, Why: "the log store decides by itself how it lays out segments", Synonyms: []Synonym{{Name: "log.preallocate"}},
 		Doc: "Whether segment files are allocated at their full size when they are created."},
-	{Name: "remote.copy.lag.bytes", Type: Long, Default: "-1", check: atLeast(-1), Standing: NoEffect, Why: whyNoTiering, Synonyms: []Synonym{{Name: "log.remote.copy.lag.bytes"}},
+	{Name: "remote.copy.lag.bytes", Type: Long, Default: "-1", check: atLeast(-1), Standing: NoEffect, Why: whyNoCopyLag, Synonyms: []Synonym{{Name: "log.remote.copy.lag.bytes"}},
 		Doc: "Bytes by which copying to the remote tier lags behind the end of the log."},
-	{Name: "remote.copy.lag.ms", Type: Long, Default: "0", check: atLeast(-1), Standing: NoEffect, Why: whyNoTiering, Synonyms: []Synonym{{Name: "log.remote.copy.lag.ms"}},
+	{Name: "remote.copy.lag.ms", Type: Long, Default: "0", check: atLeast(-1), Standing: NoEffect, Why: whyNoCopyLag, Synonyms: []Synonym{{Name: "log.remote.copy.lag.ms"}},
 		Doc: "Time that passes before a segment is copied to the remote tier, in milliseconds."},
-	{Name: "remote.log.copy.disable", Type: Boolean, Default: "false", Standing: Fixed, Only: []string{"false"}, Why: whyNoTiering,
-		Doc: "Whether copying to the remote tier is switched off."},
-	{Name: "remote.log.delete.on.disable", Type: Boolean, Default: "false", Standing: Fixed, Only: []string{"false"}, Why: whyNoTiering,
-		Doc: "Whether remote segments are deleted when tiering is switched off."},
-	{Name: "remote.storage.enable", Type: Boolean, Default: "false", Standing: Fixed, Only: []string{"false"}, Why: whyNoTiering,
-		Doc: "Whether the topic's segments go to a remote tier."},
+	{Name: "remote.log.copy.disable", Type: Boolean, Default: "false",
+		Doc: "Whether a tiered topic keeps its new segments on the volume. Those that are only in the bucket stay readable, and the backup goes on."},
+	{Name: "remote.log.delete.on.disable", Type: Boolean, Default: "false",
+		Doc: "Whether remote.storage.enable=false deletes the records that are only in the bucket. Tiering cannot be switched off without it."},
+	{Name: "remote.storage.enable", Type: Boolean, Default: "false",
+		Doc: "Whether segments that the bucket has leave the volume after the local retention. It needs remote.log.storage.system.enable, and a topic that is not compacted. See docs/object-storage.md."},
 	{Name: "retention.bytes", Type: Long, Default: "-1", check: atLeast(math.MinInt64), Synonyms: []Synonym{{Name: "log.retention.bytes"}},
 		Doc: "Bytes of a partition above which its oldest segments are deleted; -1 is no limit."},
 	{Name: "retention.ms", Type: Long, Default: "604800000", check: atLeast(-1), Synonyms: []Synonym{{Name: "log.retention.ms"}, {Name: "log.retention.minutes", UnitMs: 60_000}, {Name: "log.retention.hours", UnitMs: 3_600_000}},

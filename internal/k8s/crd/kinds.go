@@ -32,6 +32,7 @@ var kinds = []resourceKind{
 		columns: []column{
 			{Name: "Topic", Type: "string", JSONPath: ".status.topicName"},
 			{Name: "Partitions", Type: "integer", JSONPath: ".status.partitionCount"},
+			{Name: "Tiered", Type: "string", JSONPath: `.status.config.remote\.storage\.enable`, Priority: 1},
 		},
 	},
 	{

@@ -149,6 +149,8 @@ func TestFindings(t *testing.T) {
 		{kafka("{config: {log.retention.hours: week}}"), Options{}, Error, "whole number", ""},
 		{kafka("{config: {log.retention.days: 30}}"), Options{}, Error, "log.retention.days", ""},
 		{topic("{config: {retention.ms: 1, remote.storage.enable: true}}"), Options{Strict: true}, Warning, "remote.storage.enable", ""},
+		{topic("{config: {retention.ms: 1, remote.storage.enable: true}}"), Options{}, Warning, "objectStorage.tiering", "remote.storage.enable: true"},
+		{topic("{config: {retention.ms: 1, local.retention.ms: 2, remote.storage.enable: true}}"), Options{}, Error, "must not be more than", ""},
 		{topic("{}"), Options{}, Warning, "without retention.ms (1)", "name: orders"},
 		{topic(kept + "\nstatus: {conditions: [{type: Ready, status: 'False', message: \"no\\e[2J\"}]}"), Options{}, Warning, `(no\x1b[2J)`, "name: orders"},
 		{strings.Replace(topic("{}"), "{name:", "{creationTimestamp: 2026/01/05, name:", 1), Options{}, Warning, "without retention.ms", "name: orders"},

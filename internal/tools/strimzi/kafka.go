@@ -47,7 +47,7 @@ func (r *resource) convertKafka() {
 		case "authorization":
 			r.reportAuthorization(kafka[name])
 		case "tieredStorage":
-			r.reportf(Warning, field, "kaas has no tiered storage; its volume must hold all records")
+			r.reportf(Warning, field, "not converted: kaas runs no plug-in and cannot read its segments; set objectStorage.url to an empty prefix, and objectStorage.tiering, in the Helm values")
 		case "quotas":
 			r.reportf(Warning, field, "kaas has no quota plug-ins; set quotas in KafkaUser resources")
 		case "replicas":

@@ -69,6 +69,9 @@ func (r *resource) convertTopicConfig(topic *meta.KafkaTopic) {
 			r.reportf(Note, field, "replaced by message.timestamp.before.max.ms and message.timestamp.after.max.ms")
 		case key == nil:
 			r.reportf(Error, field, "not a topic setting of Kafka%s; correct or remove it", suggestion(name, config.TopicKeys()))
+		case name == "remote.storage.enable" && strings.EqualFold(values[name], "true"):
+			r.reportf(Warning, field, "set objectStorage.url and objectStorage.tiering in the Helm values, or the topic is refused; kaas cannot read the segments that Kafka has tiered")
+			continue
 		case key.Standing == config.Fixed && strings.EqualFold(values[name], "true") && key.Validate(values[name]) != nil:
 			r.reportf(Warning, field, "dropped: %s", key.Why)
 		case key.Standing == config.NoEffect:
@@ -80,7 +83,7 @@ func (r *resource) convertTopicConfig(topic *meta.KafkaTopic) {
 		delete(written, spelling)
 	}
 	if values, err = topic.ConfigOverrides(); err == nil {
-		_, err = config.ParseTopic(nil, values)
+		err = config.CheckTopic(nil, topic.KafkaName(), nil, values)
 	}
 	if err != nil {
 		r.reportf(Error, "spec.config", "%v", err)

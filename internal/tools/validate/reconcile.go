@@ -28,7 +28,7 @@ func (c *checker) reconcile(ctx context.Context, resources []resource) error {
 	defer cancel()
 	store := newMemoryStore(resources)
 	reconcilers := server.NewReconcilers(store, cfg, slog.New(slog.DiscardHandler), server.ReconcilerHooks{})
-	reconcilers.AllBrokers = true
+	reconcilers.AllBrokers, reconcilers.UnknownBroker = true, len(c.configs) != 1
 	if err := reconcilers.Start(ctx); err != nil {
 		return fmt.Errorf("cannot check the resources: %w", err)
 	}

@@ -55,6 +55,8 @@ func TestVerdicts(t *testing.T) {
 		topic: {true, true},
 		manifest("KafkaTopic", "t\n  namespace: a", "  partitions: 1") + manifest("KafkaTopic", "t\n  namespace: b", "  partitions: 1"): {true, true},
 		manifest("KafkaUser", "u", "  authentication: {type: scram-sha-512, password: {valueFrom: {secretKeyRef: {name: s, key: k}}}}"): {true, false},
+		manifest("KafkaTopic", "t", "  config: {remoteStorageEnable: true, localRetentionMs: 1}"):                                       {true, true},
+		manifest("KafkaTopic", "t", "  config: {remoteStorageEnable: true, cleanupPolicy: compact}"):                                    {false, false},
 		topic + topic: {false, false},
 		"":            {false, false},
 	} {

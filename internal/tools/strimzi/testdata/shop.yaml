@@ -38,7 +38,7 @@ spec:
     cleanup.policy: compact,delete
     min.insync.replicas: 2
     message.format.version: "2.8"
-    remote.storage.enable: true
+    errors.deadletterqueue.group.enable: true
 ---
 apiVersion: kafka.strimzi.io/v1beta2
 kind: Kafka
