@@ -9,6 +9,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/crc32c"
+	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -161,12 +162,12 @@ func (s *Store) noteMissing(d *logDir, st *volume.State, present map[checkpoint.
 // partition that is new. Caller: exclusive.
 func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) (*Partition, error) {
 	var d *logDir
-	var end int64
+	var was volume.Listed
 	for _, candidate := range s.dirs {
 		l, listed := candidate.Listed(key)
 		same := l.TopicID == topicID || l.TopicID == [16]byte{} && !s.known.IsNew(key, topicID)
-		if listed && same && (d == nil || l.EndOffset > end) {
-			d, end = candidate, l.EndOffset
+		if listed && same && (d == nil || l.EndOffset > was.EndOffset) {
+			d, was = candidate, l
 		}
 	}
 	if d == nil {
@@ -181,7 +182,7 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 		return nil, fmt.Errorf("%s-%d: %w: %s was not a directory at the start; restore it and restart, or remove it", key.Topic, key.Partition, ErrStorage, p.path())
 	}
 	if err == nil {
-		if err = p.startEmptyAt(end, topicID); err != nil {
+		if err = p.startEmptyAt(was, topicID, c.RemoteStorage); err != nil {
 			err = errors.Join(err, s.fs.RemoveAll(p.path())) // made above, and nothing was served from it
 		}
 	}
@@ -193,15 +194,25 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 	s.mu.Unlock()
 	p.enlist()
 	d.Losses.MissingPartitions.Add(1)
-	s.logger.Error("the directory of a partition is missing: its records are lost, and it continues empty after their offsets",
-		"dir", p.path(), "topic", key.Topic, "partition", key.Partition, "nextOffset", end, "remedy", recovery.LostStartAdvice)
+	what, remedy := "its records are lost, and it continues empty after their offsets", recovery.LostStartAdvice
+	if p.LogStartOffset() < was.EndOffset {
+		what, remedy = "it continues after its last offset, and its records stay in the bucket", "stop all brokers and run kaas doctor --repair --from s3://BUCKET/PREFIX"
+	}
+	s.logger.Error("the directory of a partition is missing: "+what, "dir", p.path(), "topic", key.Topic, "partition", key.Partition, "nextOffset", was.EndOffset, "remedy", remedy)
 	return p, nil
 }
 
-// startEmptyAt puts an empty log that starts at offset into p's new directory, and opens it.
-func (p *Partition) startEmptyAt(offset int64, topicID [16]byte) error {
-	fsys := p.store.fs
-	if err := vfs.WriteFileAtomic(fsys, layout.SegmentFile(p.path(), offset, layout.LogSuffix), p.path(), nil); err != nil {
+// startEmptyAt puts an empty segment at the listed end into p's new directory, and opens it. A tiered log keeps
+// its start, because a later one would delete its records from the bucket.
+func (p *Partition) startEmptyAt(was volume.Listed, topicID [16]byte, tiered bool) error {
+	fsys, t := p.store.fs, p.recoveryTask()
+	if tiered {
+		if err := remotelog.Guard(fsys, p.path()); err != nil {
+			return err
+		}
+		t.LogStart = was.LogStart
+	}
+	if err := vfs.WriteFileAtomic(fsys, layout.SegmentFile(p.path(), was.EndOffset, layout.LogSuffix), p.path(), nil); err != nil {
 		return err
 	}
 	if err := checkpoint.WritePartitionMetadata(fsys, p.path(), topicID); err != nil {
@@ -210,5 +221,5 @@ func (p *Partition) startEmptyAt(offset int64, topicID [16]byte) error {
 	if err := p.logDir().Sync(); err != nil {
 		return err
 	}
-	return p.recoverFrom(p.recoveryTask())
+	return p.recoverFrom(t)
 }

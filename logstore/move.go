@@ -260,7 +260,7 @@ func (v *move) copyDamaged() error {
 	return err
 }
 
-// copyIndexes copies the index files that will not change any more: those of a large log take longer than appends may be
+// copyIndexes copies the index files and snapshots that will not change any more: those of a large log take longer than appends may be
 // refused. Those of the active segment are made anew from the batch headers.
 func (v *move) copyIndexes() error {
 	changing := map[*segment.Segment]bool{}
@@ -270,7 +270,12 @@ func (v *move) copyIndexes() error {
 	}
 	all := v.p.segments.Load().All
 	v.p.mu.Unlock()
-	for _, g := range all {
+	for i, g := range all {
+		if i == 0 || !changing[all[i-1]] { // the eviction of the segment before needs it
+			if err := v.copier.Whole(g.Path(layout.SnapshotSuffix)); err != nil {
+				return err
+			}
+		}
 		for _, suffix := range []string{layout.IndexSuffix, layout.TimeIndexSuffix, layout.SumsSuffix, layout.TxnCopySuffix, layout.TxnIndexSuffix} {
 			if changing[g] || !g.Sealed.Load() && (!v.last || suffix != layout.TxnIndexSuffix) {
 				continue
@@ -375,8 +380,13 @@ func (v *move) copySmall(m *mover) error {
 	for _, g := range p.segments.Load().All {
 		keep[filepath.Base(g.Path(""))] = true
 	}
-	if err := v.copier.Keep(keep); err != nil { // retention took the others meanwhile
+	if err := v.copier.Keep(keep); err != nil { // retention or eviction took the others meanwhile
 		return err
+	}
+	for _, name := range []string{layout.RemoteGuardName, layout.RemoteName} { // evictions replace the list under headMu
+		if err := v.copier.Whole(filepath.Join(p.path(), name)); err != nil {
+			return err
+		}
 	}
 	p.mu.Lock()
 	f := p.failure.Load()
@@ -400,7 +410,7 @@ func (v *move) copySmall(m *mover) error {
 	if err := vfs.WriteFileAtomic(fsys, filepath.Join(v.path, checkpoint.EpochsName), v.path, epochs); err != nil {
 		return err
 	}
-	if start := p.logStart.Load(); start > p.segments.Load().All[0].BaseOffset {
+	if start := p.logStart.Load(); start > 0 && !p.startIsImplied(start) {
 		if err := p.writeLogStart(v.path, start); err != nil {
 			return err
 		}

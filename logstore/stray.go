@@ -7,6 +7,7 @@ import (
 	"math"
 	"path/filepath"
 
+	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -52,7 +53,7 @@ func (p *Partition) freeze(frozen bool) {
 func (p *Partition) noteLogStart(start int64) error {
 	p.headMu.Lock()
 	defer p.headMu.Unlock()
-	if all := p.segments.Load().All; start <= p.startNoted || len(all) > 0 && all[0].BaseOffset >= start {
+	if start <= p.startNoted || p.startIsImplied(start) {
 		return nil
 	}
 	err := p.writeLogStart(p.path(), start)
@@ -60,6 +61,16 @@ func (p *Partition) noteLogStart(start int64) error {
 		p.startNoted = start
 	}
 	return err
+}
+
+// startIsImplied reports whether the first segment, local or remote, gives a log start. Caller: headMu.
+func (p *Partition) startIsImplied(start int64) bool {
+	all := p.segments.Load().All
+	if len(all) == 0 || all[0].BaseOffset < start {
+		return false
+	}
+	remote, err := remotelog.ReadSummary(p.store.fs, p.path())
+	return errors.Is(err, fs.ErrNotExist) && all[0].BaseOffset == start || err == nil && remote.LogStart >= start
 }
 
 // noteLogEnd keeps the acknowledged end in the partition's own directory, because the files of the log directory do not name a

@@ -16,7 +16,7 @@ import (
 // stand before end: from the newest snapshot at or before the segment, by the batch headers behind it. Nothing is written.
 //
 // It is exact after a compaction, too: of a transaction whose records are gone there is nothing that a reader must not see.
-// The same holds for what began before the start of the log.
+// The same holds for what began before the start of the log. What began in a remote segment is in the first snapshot, or in its copy.
 func AbortedBefore(fsys vfs.FS, dir string, base, sizeBytes, end int64) ([]index.AbortedTxn, error) {
 	_, aborted, err := statesAt(fsys, dir, base, sizeBytes, end)
 	return aborted, err
@@ -32,7 +32,8 @@ func statesAt(fsys vfs.FS, dir string, base, sizeBytes, end int64) (*producer.St
 	if len(logs) == 0 {
 		return nil, nil, fmt.Errorf("%s is gone", layout.SegmentFile(dir, base, layout.LogSuffix))
 	}
-	states, from := producer.New(), logs[0].Base
+	var states *producer.States
+	from := logs[0].Base
 	for _, at := range slices.Backward(plan.Snapshots) {
 		if at > base || at < logs[0].Base {
 			continue
@@ -40,6 +41,13 @@ func statesAt(fsys vfs.FS, dir string, base, sizeBytes, end int64) (*producer.St
 		if s, err := decodeSnapshot(fsys, dir, at); err == nil {
 			states, from = s, at
 			break
+		}
+	}
+	if states == nil {
+		if states, _, err = plan.RemoteState(); err != nil {
+			return nil, nil, err
+		} else if states == nil {
+			states = producer.New()
 		}
 	}
 	var aborted []index.AbortedTxn

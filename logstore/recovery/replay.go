@@ -19,12 +19,18 @@ import (
 // snapshot that holds, by the batch headers behind it. Lost epochs come back on the same way.
 func (t *Task) replay() error {
 	l := &t.log
+	if err := t.loadRemoteEpochs(); err != nil {
+		return err
+	}
 	if l.Clean && !t.Stop.ProducersKnown && !t.needEpochs() {
 		l.Producers, t.used = producer.New(), -1
 		return nil
 	}
 	states, from := t.readSnapshot(l.EndOffset)
 	l.Producers, t.used = states, from
+	if err := t.continueRemote(); err != nil {
+		return err
+	}
 	from = max(from, l.Segments[0].BaseOffset)
 	below := 0
 	for i, g := range l.Segments {
@@ -145,6 +151,7 @@ func (t *Task) replaySegment(g *Segment, from int64) error {
 			return err
 		}
 	}
+	aborted = t.keepRemoteBegins(aborted, before)
 	g.Aborted = &aborted
 	// In place the file is written again: its last sync may have failed.
 	if !slices.Equal(aborted, before) || t.Durable >= 0 && len(aborted) > 0 {
@@ -244,6 +251,9 @@ func (t *Task) rewriteAborted(g *Segment, before, aborted []index.AbortedTxn) er
 func (t *Task) locateTransactions() error {
 	all := t.log.Segments
 	return t.log.Producers.Locate(func(offset int64) (producer.Position, error) {
+		if first := all[0].BaseOffset; max(offset, t.log.LogStart) < first { // it began in a remote segment
+			return producer.Position{Offset: max(offset, t.log.LogStart), Base: first}, nil
+		}
 		offset = max(offset, all[0].BaseOffset)
 		g := all[max(sort.Search(len(all), func(i int) bool { return all[i].BaseOffset > offset })-1, 0)]
 		none := producer.Position{Offset: offset, Base: g.BaseOffset, At: g.SizeBytes}

@@ -153,9 +153,7 @@ func Inspect(fsys vfs.FS, dir string, entries []vfs.Entry, known Known) (*Plan, 
 	}
 	p.findSegments(logs, swapFiles)
 	p.Orphans = slices.DeleteFunc(slices.Compact(bases), func(base int64) bool { return p.Has(base, layout.LogSuffix) || p.replaced(base) })
-	if p.Tiered {
-		p.readRemote()
-	}
+	p.readRemote()
 	for _, base := range deleted {
 		if len(p.Segments) == 0 || base < p.Segments[0].Base {
 			p.LastDeleted = base

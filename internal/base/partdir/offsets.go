@@ -77,10 +77,10 @@ func (p *Plan) Deleted(next int64) bool { return next >= 0 && next <= p.LogStart
 
 // MissingFrom returns the first of the offsets that are missing before the segment at first, or first.
 // Retention records the new log start before it touches a file, and takes a segment's indexes before its log.
-// For a tiered log, RemoteLost tells instead.
+// Below the local segments of a tiered log, RemoteLost tells instead.
 func (p *Plan) MissingFrom(first int64) int64 {
 	if p.Tiered {
-		return first
+		return min(first, max(p.LogStart, p.LocalStart()))
 	}
 	start := max(p.LogStart, p.ListedStart)
 	if p.StartKnown && p.LastDeleted < 0 {

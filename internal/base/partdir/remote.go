@@ -10,6 +10,7 @@ import (
 	"kaas/internal/base/remotelog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/producer"
 )
 
 // This file decides what kaas-remote means for the local segments.
@@ -23,6 +24,14 @@ var ErrRemoteLost = errors.New("the list of remote segments is lost")
 
 // readRemote takes the segments that the file lists out of the plan. Files that are left of them become leftovers.
 func (p *Plan) readRemote() {
+	if !p.Tiered && p.LogStart < p.LocalStart() {
+		// A listing beside a partition's first eviction may lack both the new names and the old ones.
+		_, err := p.fs.Stat(p.path(layout.RemoteGuardName))
+		p.Tiered = err == nil
+	}
+	if !p.Tiered {
+		return
+	}
 	s, err := remotelog.ReadSummary(p.fs, p.Dir)
 	if err == nil && p.TopicID != [16]byte{} && s.TopicID != p.TopicID {
 		err = fmt.Errorf("%s: %w: it belongs to topic id %s", remotelog.Path(p.Dir), checkpoint.ErrDamaged, checkpoint.UUIDString(s.TopicID))
@@ -76,6 +85,9 @@ func (p *Plan) LocalStart() int64 {
 	if len(p.Segments) > 0 {
 		return p.Segments[0].Base
 	}
+	if p.RemoteErr != nil { // the bucket may have all of the log
+		return max(p.LogStart, p.LinkedBelow, p.EndFloor())
+	}
 	return max(p.LogStart, p.LinkedBelow, p.Remote.EndOffset)
 }
 
@@ -108,4 +120,29 @@ func (p *Plan) ReadRemote() (*remotelog.File, error) {
 		return nil, err
 	}
 	return f.From(p.LogStart), nil
+}
+
+// RemoteState returns what the remote segments leave to the first local one, from the copies in kaas-remote: the
+// producer state, or nil, and the leader epochs. Copies that are lost count as empty.
+func (p *Plan) RemoteState() (states *producer.States, epochs checkpoint.Epochs, err error) {
+	if p.Remote.Segments == 0 {
+		return nil, epochs, nil
+	}
+	f, copies, err := remotelog.ReadAll(p.fs, p.Dir)
+	if remotelog.IsLost(err) {
+		return nil, epochs, nil
+	} else if err != nil {
+		return nil, epochs, err
+	}
+	if len(copies.Epochs) > 0 {
+		err = epochs.Decode(copies.Epochs)
+		epochs.TruncateEnd(p.LocalStart())
+	}
+	if err == nil && len(copies.Snapshot) > 0 && f.Summary().EndOffset == p.LocalStart() {
+		states, err = producer.Decode(copies.Snapshot)
+	}
+	if err != nil {
+		return nil, epochs, fmt.Errorf("%s: %w", remotelog.Path(p.Dir), err)
+	}
+	return states, epochs, nil
 }

@@ -196,7 +196,10 @@ func (st *staging) completeEpochs(linked []*segment) error {
 		err = epochs.Load(st.fs, st.path)
 	}
 	if err != nil { // they are all in the batches
-		epochs = checkpoint.Epochs{Dirty: true}
+		if _, epochs, err = st.plan.RemoteState(); err != nil {
+			return err
+		}
+		epochs.Dirty = true
 	}
 	// Epochs never fall, so the search begins in the last segment that starts with a known one.
 	first := max(len(linked)-1, 0)

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/partdir"
@@ -98,12 +97,14 @@ func (s *Source) stageFrom(ctx context.Context, o original, r *Request) (Result,
 	return Result{}, errors.Join(err, s.fs.RemoveAll(st.path))
 }
 
-// Files are linked in this order. The sums come last, see link.
+// Files are linked in this order. The sums come after their segments, see link. The list of remote segments comes
+// last, so that it names every segment that an eviction has taken away.
 const (
 	notLinked = iota
 	wholeLogFile
 	segmentFile
 	sumsFile
+	remoteFile
 )
 
 func kindOf(e vfs.Entry) int {
@@ -115,6 +116,8 @@ func kindOf(e vfs.Entry) int {
 		return segmentFile
 	case partdir.Snapshot, partdir.Damaged, partdir.StraySwap, partdir.Journal, partdir.Metadata:
 		return wholeLogFile
+	case partdir.Remote:
+		return remoteFile
 	}
 	return notLinked
 }
@@ -144,7 +147,7 @@ func (st *staging) link(o original) error {
 		sums[name] = string(b)
 	}
 	st.names = map[string]bool{}
-	for _, name := range namesOf(o.entries, wholeLogFile, segmentFile, sumsFile) {
+	for _, name := range namesOf(o.entries, wholeLogFile, segmentFile, sumsFile, remoteFile) {
 		if err := st.ctx.Err(); err != nil {
 			return err
 		}
@@ -157,7 +160,7 @@ func (st *staging) link(o original) error {
 	if err != nil {
 		return err
 	}
-	if !slices.Equal(namesOf(o.entries, segmentFile, sumsFile), namesOf(after, segmentFile, sumsFile)) {
+	if !slices.Equal(namesOf(o.entries, segmentFile, sumsFile, remoteFile), namesOf(after, segmentFile, sumsFile, remoteFile)) {
 		return fmt.Errorf("%s: %w", o.path, errChanged)
 	}
 	for name, before := range sums {
@@ -180,7 +183,7 @@ func (st *staging) inspect(o original) (err error) {
 		t.Journal = st.state.Journal // its missing blocks matter also if it has no entry of this partition
 	}
 	entries := slices.DeleteFunc(slices.Clone(o.entries), func(e vfs.Entry) bool { return !st.names[e.Name] })
-	if slices.ContainsFunc(entries, func(e vfs.Entry) bool { return strings.HasSuffix(e.Name, layout.SwapSuffix) }) {
+	if slices.ContainsFunc(entries, func(e vfs.Entry) bool { kind, _, _ := partdir.KindOf(e); return kind == partdir.SwapFile }) {
 		if err := recovery.FinishSwaps(st.fs, st.logger, st.path); err != nil {
 			return err
 		}
@@ -234,7 +237,7 @@ func (st *staging) build(o original) error {
 // be synced. Only such bytes may be linked: others may not be on the disk, and their owner may cut them.
 func (st *staging) gatherEvidence() (synced int64, err error) {
 	p, journaled := st.plan, false
-	st.indexed, synced = p.Point, p.Point
+	st.indexed, synced = p.Point, max(p.Point, p.Remote.EndOffset)
 	if len(p.Journals) > 0 {
 		var offset int64
 		if offset, journaled, err = p.Journals[0].Synced(); err != nil {
