@@ -332,7 +332,7 @@ func (p *Partition) holdBelow(plan cleaner.Plan) (held []*segment.Segment, sourc
 				return held, nil, err
 			}
 		}
-		sources = append(sources, cleaner.Source{OpenReader: g.OpenReader, Name: g.Path(layout.LogSuffix), SizeBytes: g.SizeBytes.Load(), EndOffset: g.EndOffset.Load(), StartAt: at})
+		sources = append(sources, cleaner.Source{Open: g.OpenAgain, Name: g.Path(layout.LogSuffix), SizeBytes: g.SizeBytes.Load(), EndOffset: g.EndOffset.Load(), StartAt: at})
 	}
 	return held, sources, nil
 }

@@ -81,7 +81,7 @@ again:
 			s, err := g.Read(offset, limit.Base, limit.At, maxBytes, minOneBatch, noWait, mapBytes)
 			if err == nil && s.Len > 0 && g.Sealed.Load() {
 				var next int64
-				if next, err = s.EndOfEmptyBatches(noWait); err != nil {
+				if next, err = endOfEmptyBatches(&s, noWait); err != nil {
 					s = Slice{}
 				} else if next > offset && next < limit.Offset {
 					g.Release()

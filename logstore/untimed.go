@@ -54,12 +54,12 @@ func (p *Partition) olderThan(g *segment.Segment, ms int64) (bool, error) {
 // hasUntimedBatch reads the batch headers in the first size bytes. Behind a damaged one there may be
 // such a batch, too.
 func hasUntimedBatch(g *segment.Segment, size int64) (untimed bool, err error) {
-	f, err := g.OpenReader()
+	f, err := g.OpenAgain()
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	sc := logfile.Scanner{From: f, Size: size, HeadersOnly: true}
+	sc := logfile.Scanner{File: f, Size: size, HeadersOnly: true}
 	defer sc.Close()
 	for {
 		switch v, at, err := sc.Next(); {

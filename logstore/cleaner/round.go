@@ -20,11 +20,10 @@ var ErrTooLarge = errors.New("too large to be cleaned")
 // Source is one segment to read, up to SizeBytes. It is open only while it is read: a log may have more of them than a process
 // has descriptors.
 type Source struct {
-	Open       func() (vfs.File, error)
-	OpenReader func() (vfs.Readable, error) // called in place of Open if not nil
-	Name       string                       // for errors
-	SizeBytes  int64
-	EndOffset  int64
+	Open      func() (vfs.File, error)
+	Name      string // for errors
+	SizeBytes int64
+	EndOffset int64
 	// StartAt is where BuildMap begins to read.
 	StartAt int64
 }
@@ -127,20 +126,13 @@ func (r *Round) slotsFor(ctx context.Context, sources []Source) (int, error) {
 	return int(min(most, int64(math.Ceil(float64(records)/r.LoadFactor))+2)), nil
 }
 
-func (s *Source) open() (vfs.Readable, error) {
-	if s.OpenReader != nil {
-		return s.OpenReader()
-	}
-	return s.Open()
-}
-
 // scan has do read the source with sc; the error that do returns is of a position.
 func (s *Source) scan(sc logfile.Scanner, do func(sc *logfile.Scanner) (at int64, err error)) error {
-	f, err := s.open()
+	f, err := s.Open()
 	if err != nil {
 		return err
 	}
-	sc.From, sc.Size = f, s.SizeBytes
+	sc.File, sc.Size = f, s.SizeBytes
 	at, err := do(&sc)
 	sc.Close()
 	if err != nil {

@@ -2,7 +2,7 @@ package index
 
 import (
 	"fmt"
-	"math"
+	"io"
 	"path/filepath"
 	"sync/atomic"
 
@@ -213,20 +213,23 @@ func CheckTimes(b []byte) error {
 	return nil
 }
 
-// Reader reads index files whole, wherever they are stored.
-type Reader struct{ Open vfs.Opener }
-
-// ReadFile is Reader.File on a file system.
+// ReadFile reads a whole index file; the trailing zeroes of a file that Kafka preallocated and never trimmed are cut.
 func ReadFile(fsys vfs.FS, name string, entryBytes int) ([]byte, error) {
-	return Reader{vfs.OpenerOf(fsys)}.File(name, entryBytes)
-}
-
-// File reads a whole index file; the trailing zeroes of a file that Kafka preallocated and never trimmed are cut.
-func (r Reader) File(name string, entryBytes int) ([]byte, error) {
-	b, err := r.Open.ReadFile(name, math.MaxInt64)
+	f, err := fsys.OpenFile(name, vfs.ReadOnly)
 	if err != nil {
 		return nil, err
 	}
+	defer func() { _ = f.Close() }() // only read from
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	b := make([]byte, size)
+	n, err := f.ReadAt(b, 0)
+	if err != nil && err != io.EOF {
+		return nil, err
+	}
+	b = b[:n]
 	end := len(b) / entryBytes * entryBytes
 	for end > entryBytes && AllZero(b[end-entryBytes:end]) {
 		end -= entryBytes

@@ -73,12 +73,9 @@ func (s *Sums) Encode() []byte {
 	return b
 }
 
-// ReadSums is Reader.Sums on a file system.
-func ReadSums(fsys vfs.FS, name string) *Sums { return Reader{vfs.OpenerOf(fsys)}.Sums(name) }
-
-// Sums reads the file. Nil: it is not there, or not whole, so it says nothing.
-func (r Reader) Sums(name string) *Sums {
-	b, err := r.Open.ReadFile(name, sumsBytes)
+// ReadSums reads the file. Nil: it is not there, or not whole, so it says nothing.
+func ReadSums(fsys vfs.FS, name string) *Sums {
+	b, err := vfs.ReadFile(fsys, name, sumsBytes)
 	old := len(b) == sumsBytes-4 && string(b[:8]) == oldSumsMagic
 	if err != nil || !old && (len(b) != sumsBytes || string(b[:8]) != sumsMagic) || binary.BigEndian.Uint32(b[8:]) != crc32.Checksum(b[12:], castagnoli) {
 		return nil
@@ -104,16 +101,11 @@ type AbortedFiles struct {
 	CopyDamage error        // why the copy says nothing although it is there
 }
 
-// ReadAborted is Reader.Aborted on a file system.
-func ReadAborted(fsys vfs.FS, name, copyName string, base int64) AbortedFiles {
-	return Reader{vfs.OpenerOf(fsys)}.Aborted(name, copyName, base)
-}
-
-// Aborted reads the transaction index of a segment that begins at base, and its copy. Either may be missing; an empty copyName:
+// ReadAborted reads the transaction index of a segment that begins at base, and its copy. Either may be missing; an empty copyName:
 // that one is.
-func (r Reader) Aborted(name, copyName string, base int64) AbortedFiles {
+func ReadAborted(fsys vfs.FS, name, copyName string, base int64) AbortedFiles {
 	var x AbortedFiles
-	b, err := r.Open.ReadFile(name, 1<<31)
+	b, err := vfs.ReadFile(fsys, name, 1<<31)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil // none was written, or the copy tells
 	}
@@ -122,7 +114,7 @@ func (r Reader) Aborted(name, copyName string, base int64) AbortedFiles {
 	if copyName == "" {
 		return x
 	}
-	copied, err := r.abortedCopy(copyName, base)
+	copied, err := readAbortedCopy(fsys, copyName, base)
 	if x.CopyDamage = err; err == nil {
 		x.Damage = begins(x.All, x.Damage, copied)
 	}
@@ -142,13 +134,13 @@ func (x *AbortedFiles) Doubt() error { return cmp.Or(x.Damage, x.CopyDamage) }
 
 // CopyHolds says whether a transaction index of these entries begins with its copy, which is there.
 func CopyHolds(all []AbortedTxn, fsys vfs.FS, name string, base int64) bool {
-	copied, err := Reader{vfs.OpenerOf(fsys)}.abortedCopy(name, base)
+	copied, err := readAbortedCopy(fsys, name, base)
 	return begins(all, err, copied) == nil
 }
 
-// abortedCopy reads what a transaction index begins with: nothing when there is no copy.
-func (r Reader) abortedCopy(name string, base int64) ([]AbortedTxn, error) {
-	b, err := r.Open.ReadFile(name, 1<<31)
+// readAbortedCopy reads what a transaction index begins with: nothing when there is no copy.
+func readAbortedCopy(fsys vfs.FS, name string, base int64) ([]AbortedTxn, error) {
+	b, err := vfs.ReadFile(fsys, name, 1<<31)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -23,7 +23,6 @@ const lookBytes = 27
 // that lie in its window. What lies in Mem needs none.
 type HeaderWalk struct {
 	FD     int
-	From   vfs.Readable // read in place of FD if not nil; it may block, whatever NoWait says
 	NoWait bool
 	Mem    []byte // the mapped file from MemAt on, which is in memory; nil: none. Only Find and WholeBefore may be used with it
 	MemAt  int64
@@ -38,12 +37,7 @@ func (w *HeaderWalk) Header(at int64) (baseOffset, lastOffset, size int64, err e
 		return header(w.Mem[in:][:lookBytes])
 	}
 	if at < w.start || at+lookBytes > w.start+int64(w.fill) {
-		var n int
-		if w.From == nil {
-			n, err = pread(w.FD, w.window[:], at, w.NoWait)
-		} else {
-			n, err = readCopy(w.From, w.window[:], at)
-		}
+		n, err := pread(w.FD, w.window[:], at, w.NoWait)
 		if err != nil {
 			return 0, 0, 0, err
 		}
@@ -132,20 +126,6 @@ func header(b []byte) (baseOffset, lastOffset, size int64, err error) {
 	}
 	baseOffset = int64(binary.BigEndian.Uint64(b))
 	return baseOffset, baseOffset + int64(int32(binary.BigEndian.Uint32(b[23:]))), size, nil
-}
-
-// readCopy is pread without a descriptor. It reads into a buffer of its own, or b and with it every
-// HeaderWalk would move to the heap.
-func readCopy(r io.ReaderAt, b []byte, at int64) (int, error) {
-	own := make([]byte, len(b))
-	n, err := r.ReadAt(own, at)
-	switch {
-	case err != nil && err != io.EOF:
-		return 0, err
-	case n < lookBytes:
-		return 0, io.ErrUnexpectedEOF
-	}
-	return copy(b, own[:n]), nil
 }
 
 const rwfNoWait = 0x8 // RWF_NOWAIT: EAGAIN when the page is not in memory

@@ -161,12 +161,7 @@ func EndOffset(fsys vfs.FS, name string) (end int64, err error) {
 
 // NamesBatch says whether there is a batch at the position that an index names for an offset: one that begins at or before it.
 func NamesBatch(f vfs.File, base, size, at, offset int64) error {
-	return NamesBatchIn(f, base, size, at, offset)
-}
-
-// NamesBatchIn is NamesBatch for a log that may have no descriptor.
-func NamesBatchIn(f vfs.Readable, base, size, at, offset int64) error {
-	sc := Scanner{From: f, At: at, Size: size, HeadersOnly: true}
+	sc := Scanner{File: f, At: at, Size: size, HeadersOnly: true}
 	defer sc.Close()
 	v, _, err := sc.Next()
 	if err == nil && (v == nil || v.BaseOffset() < base || v.BaseOffset() > offset) {
@@ -180,13 +175,8 @@ func NamesBatchIn(f vfs.Readable, base, size, at, offset int64) error {
 
 // BuildIndex makes the indexes of a .log file by its batch headers, with Kafka's default interval.
 func BuildIndex(f vfs.File, size, baseOffset int64) (*index.Writable, error) {
-	return BuildIndexFrom(f, size, baseOffset)
-}
-
-// BuildIndexFrom is BuildIndex for a log that may have no descriptor.
-func BuildIndexFrom(f vfs.Readable, size, baseOffset int64) (*index.Writable, error) {
 	b := index.NewBuilder(baseOffset, 4096)
-	sc := Scanner{From: f, Size: size, HeadersOnly: true}
+	sc := Scanner{File: f, Size: size, HeadersOnly: true}
 	defer sc.Close()
 	next := baseOffset
 	for {

@@ -28,9 +28,9 @@ func (g *Segment) AbortedTxns() ([]index.AbortedTxn, error) {
 		return *a, nil
 	}
 	name := g.name(layout.TxnIndexSuffix)
-	files := g.indexReader().Aborted(name, g.name(layout.TxnCopySuffix), g.BaseOffset)
+	files := index.ReadAborted(g.env.fs, name, g.name(layout.TxnCopySuffix), g.BaseOffset)
 	if g.Sealed.Load() && len(files.All) == 0 {
-		files.Expect(g.indexReader().Sums(g.name(layout.SumsSuffix)))
+		files.Expect(index.ReadSums(g.env.fs, g.name(layout.SumsSuffix)))
 	}
 	a := files.All
 	if doubt := files.Doubt(); doubt != nil {

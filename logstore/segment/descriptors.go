@@ -95,8 +95,8 @@ func LetGo(all []*Segment, from, to int, anyway bool) (changed, gone []*Segment)
 //
 // +checklocksignore: it does not know TryLock.
 func (g *Segment) fresh(anyway bool) *Segment {
-	f := g.openedReader()
-	if f != nil && g.opened.used.Swap(false) && !anyway {
+	f := g.file.Load()
+	if f != nil && f.used.Swap(false) && !anyway {
 		return nil
 	}
 	if !g.Sealed.Load() || g.refs.Load() != 1 || f == nil && g.files.Load() == nil || g.Unsynced || g.TxnMissing > 0 || g.txnUnsynced.Load() {
@@ -114,9 +114,6 @@ func (g *Segment) fresh(anyway bool) *Segment {
 	n.SizeBytes.Store(g.SizeBytes.Load())
 	n.EndOffset.Store(g.EndOffset.Load())
 	n.Sealed.Store(true)
-	if g.remote != nil {
-		n.SetOpener(g.remote.open)
-	}
 	// Who got hold of g just now, or has a slice of an older one, may have the index files mapped.
 	n.recovered, n.compacted = true, g.compacted
 	n.BytesSinceIndex, n.CreatedMs, n.HasTxnIndex = g.BytesSinceIndex, g.CreatedMs, g.HasTxnIndex

@@ -4,8 +4,6 @@
 // It is not a log: which segments there are, what may be seen of them and what is appended is the partition's (logstore), and it
 // decides neither when a segment is sealed nor when it is deleted.
 //
-// A sealed segment is read through vfs.Readable, so it need not be a file (reader.go).
-//
 // Env.StartAhead starts its one goroutine, which allocates space behind segments that grow fast. A segment whose last reference went away waits in its Env until Bury, which blocks.
 //
 // A segment that gets many small batches is longer than its log, by zeros that are mapped and written to (window.go), and one that grows fast

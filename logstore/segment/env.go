@@ -233,7 +233,7 @@ func (g *Segment) bury(unlink bool) error {
 			}
 		}
 	}
-	if f := g.openedReader(); f != nil {
+	if f := g.file.Load(); f != nil {
 		errs = append(errs, f.Close())
 		g.env.files.open.Add(-1)
 	}

@@ -58,11 +58,11 @@ func (g *Segment) loadMem() (*index.Writable, error) {
 //
 // +checklocks:g.mu
 func (g *Segment) rebuildIndex() (*index.Writable, error) {
-	f, err := g.readerLocked()
+	f, err := g.openLocked()
 	if err != nil {
 		return nil, err
 	}
-	m, err := logfile.BuildIndexFrom(f, g.SizeBytes.Load(), g.BaseOffset)
+	m, err := logfile.BuildIndex(f, g.SizeBytes.Load(), g.BaseOffset)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", g.Path(layout.LogSuffix), err)
 	}
@@ -74,7 +74,7 @@ func (g *Segment) rebuildIndex() (*index.Writable, error) {
 // +checklocks:g.mu
 func (g *Segment) fileSums() *index.Sums {
 	if g.Sealed.Load() {
-		return g.indexReader().Sums(g.name(layout.SumsSuffix))
+		return index.ReadSums(g.env.fs, g.name(layout.SumsSuffix))
 	}
 	return g.sums
 }
@@ -108,8 +108,8 @@ func (g *Segment) reindex(reason error) error {
 	}
 	g.mem.Store(m)
 	g.reindexed.Store(true)
-	if !g.Sealed.Load() || g.remote != nil {
-		return nil // written at the next checkpoint, or kept in memory
+	if !g.Sealed.Load() {
+		return nil // written at the next checkpoint
 	}
 	if err := g.env.fs.Remove(g.name(layout.IndexSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		g.env.logger.Warn("cannot remove an invalid index", "file", g.Path(layout.IndexSuffix), "error", err)
@@ -182,9 +182,6 @@ func (g *Segment) unmapIndex(x *index.Files) {
 
 // +checklocks:g.mu
 func (g *Segment) mapIndex(suffix string, entryBytes int) (index.Mapped, error) {
-	if g.remote != nil {
-		return g.readIndex(suffix, entryBytes)
-	}
 	f, err := g.env.fs.OpenFile(g.name(suffix), vfs.ReadOnly)
 	if err != nil {
 		return index.Mapped{}, err
@@ -208,12 +205,7 @@ func (g *Segment) mapIndex(suffix string, entryBytes int) (index.Mapped, error) 
 			g.env.logger.Warn("mmap failed, reading the index", "file", g.Path(suffix), "error", err)
 		}
 	}
-	return g.readIndex(suffix, entryBytes)
-}
-
-// +checklocks:g.mu
-func (g *Segment) readIndex(suffix string, entryBytes int) (index.Mapped, error) {
-	b, err := g.indexReader().File(g.name(suffix), entryBytes)
+	b, err := index.ReadFile(g.env.fs, g.name(suffix), entryBytes)
 	g.env.indexRead(len(b))
 	return index.Mapped{B: b, Mapped: false}, err
 }
@@ -251,11 +243,11 @@ func (g *Segment) Locate(offset int64) (int64, error) {
 	if err != nil || at == 0 {
 		return at, err
 	}
-	f, err := g.reader()
+	f, err := g.Open()
 	if err != nil {
 		return 0, err
 	}
-	wrong := logfile.NamesBatchIn(f, g.BaseOffset, g.SizeBytes.Load(), at, offset)
+	wrong := logfile.NamesBatch(f, g.BaseOffset, g.SizeBytes.Load(), at, offset)
 	if !errors.Is(wrong, logfile.ErrTorn) {
 		return at, wrong // nil, or the disk does not answer: that says nothing of the index
 	}

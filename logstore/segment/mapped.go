@@ -129,9 +129,6 @@ func (g *Segment) replaceIndexFiles(reason error) (*index.Writable, error) {
 			}
 		}
 	}
-	if g.remote != nil {
-		return m, nil // it has no files to write
-	}
 	g.staleFiles.Store(true)
 	select {
 	case g.env.rebuilt <- struct{}{}:
@@ -212,9 +209,6 @@ func (s *Slice) AppendMapped(b []byte) ([]byte, bool) {
 
 // Load is Populate, and returns an error if some of the bytes cannot be read.
 func (s *Slice) Load() error {
-	if s.FD < 0 && s.segment != nil {
-		return fmt.Errorf("%w: %w", ErrStorage, s.segment.errNoDescriptor())
-	}
 	if s.segment != nil && !logfile.Resident(s.FD, s.Offset, s.Len, s.Mem) {
 		s.segment.Missed()
 	}
@@ -227,9 +221,9 @@ func (s *Slice) Load() error {
 	return err
 }
 
-// CopyTo fills b with the slice's first bytes; b is not longer than the slice. It blocks. The slice must still hold its pin.
+// CopyTo reads the slice's bytes into b, which has their length. It blocks. The slice must still hold its pin.
 func (s *Slice) CopyTo(b []byte) error {
-	f, err := s.segment.reader()
+	f, err := s.segment.Open()
 	if err == nil {
 		_, err = f.ReadAt(b, s.Offset)
 	}
@@ -252,12 +246,8 @@ func (s *Slice) CopyIntact(b []byte) (int, error) {
 	return n, nil
 }
 
-// holds fails if the log that is being walked ends before the position end.
-func (g *Segment) holds(walk *logfile.HeaderWalk, end int64) error {
-	f := walk.From
-	if f == nil {
-		f = g.file.Load()
-	}
+// holds fails if the log file ends before the position end.
+func (g *Segment) holds(f vfs.File, end int64) error {
 	size, err := f.Size()
 	if err == nil && size < end {
 		err = fmt.Errorf("the file was truncated to %d of %d bytes: %w", size, g.SizeBytes.Load(), io.ErrUnexpectedEOF)

@@ -14,7 +14,7 @@ import (
 // Slice is a range of a segment file that holds whole batches. It pins the segment until Release: the descriptor stays
 // open, the map mapped and the bytes as they are, whatever rolls, retention or compaction do meanwhile.
 type Slice struct {
-	FD     int // for sendfile; -1: the segment has no descriptor, use CopyTo
+	FD     int
 	Offset int64
 	Len    int
 	Mem    []byte // mmap view of the same bytes, or nil
@@ -96,7 +96,7 @@ func (s *Slice) Resident() bool {
 	if missed == 0 && s.resident || g.isYoung(s.Offset) {
 		return s.readable()
 	}
-	if g.isCold(missed) || s.FD < 0 {
+	if g.isCold(missed) {
 		return false
 	}
 	if s.resident || logfile.Resident(s.FD, s.Offset, s.Len, s.Mem) {
@@ -143,14 +143,15 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 	if !minOneBatch && g.misfits.exceeds(offset-g.BaseOffset, maxBytes) {
 		return Slice{}, nil
 	}
-	var err error
-	walk := logfile.HeaderWalk{NoWait: noWait}
-	if f := g.file.Load(); f != nil {
-		f.use()
-		walk.FD = f.FD()
-	} else if err = g.openForWalk(&walk); err != nil {
-		return none, err
+	if noWait && g.file.Load() == nil {
+		return none, logfile.ErrWouldBlock
 	}
+	f, err := g.Open()
+	if err != nil {
+		return none, fmt.Errorf("%w: %w", ErrStorage, err)
+	}
+	fd := f.FD()
+	walk := logfile.HeaderWalk{FD: fd, NoWait: noWait}
 	at, size, ok := g.recentBatch(offset)
 	missed := g.missedMs.Load()
 	cold := g.isCold(missed) && !(ok && g.isYoung(at))
@@ -173,7 +174,7 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 			g.lookedUpMs.Store(now)
 		}
 	}
-	if !noWait && !g.env.network && (cold || !ok) && at < end && walk.FD >= 0 && !logfile.Resident(walk.FD, at, int(min(end-at, int64(maxBytes))), nil) {
+	if !noWait && !g.env.network && (cold || !ok) && at < end && !logfile.Resident(fd, at, int(min(end-at, int64(maxBytes))), nil) {
 		g.Missed()
 	}
 	if noWait && mapBytes > 0 && (!ok || end-at > int64(maxBytes)) {
@@ -227,7 +228,7 @@ func (g *Segment) slice(walk *logfile.HeaderWalk, at, size, end int64, maxBytes 
 		}
 	}
 	if !walk.NoWait && !g.env.network { // on NFS an fstat writes the dirty pages back; CopyTo notices a short file
-		if err := g.holds(walk, at+length); err != nil {
+		if err := g.holds(g.file.Load(), at+length); err != nil {
 			return Slice{FD: -1}, headerError(g, at, err)
 		}
 	}

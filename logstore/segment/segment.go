@@ -78,8 +78,7 @@ type Segment struct {
 	aborted atomic.Pointer[[]index.AbortedTxn]
 	sums    *index.Sums // of the index files of an active segment after a clean stop, until it is appended to. Immutable once in a list
 	env     *Env
-	remote  *remote // nil: the files are in dir. Immutable once in a list
-	dir     string  // the directory at the time of creation; after Delete the path is stale, the open file is not
+	dir     string // the directory at the time of creation; after Delete the path is stale, the open file is not
 
 	txnUnsynced atomic.Bool // the .txnindex was written since its last sync began
 	endUnsynced atomic.Bool // the .log was cut behind its end since its last sync began
@@ -109,12 +108,6 @@ type Segment struct {
 type openFile struct {
 	vfs.File
 	used atomic.Bool // since LetGo looked last
-}
-
-func (f *openFile) use() {
-	if !f.used.Load() {
-		f.used.Store(true)
-	}
 }
 
 // UnknownTimestamp stands for a timestamp that has to be looked up first.
@@ -194,7 +187,9 @@ func (g *Segment) IsOpen() bool { return g.file.Load() != nil && g.mem.Load() !=
 // Open returns the .log file. The caller holds a reference.
 func (g *Segment) Open() (vfs.File, error) {
 	if f := g.file.Load(); f != nil {
-		f.use()
+		if !f.used.Load() {
+			f.used.Store(true)
+		}
 		return f.File, nil
 	}
 	g.mu.Lock()
@@ -204,9 +199,6 @@ func (g *Segment) Open() (vfs.File, error) {
 
 // OpenAgain returns the .log file as one of its own, only to be read. The caller holds a reference, and closes it.
 func (g *Segment) OpenAgain() (vfs.File, error) {
-	if g.remote != nil {
-		return nil, g.errNoDescriptor()
-	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.env.fs.OpenFile(g.name(layout.LogSuffix), vfs.ReadOnly)
@@ -218,9 +210,6 @@ func (g *Segment) OpenAgain() (vfs.File, error) {
 func (g *Segment) openLocked() (vfs.File, error) {
 	if f := g.file.Load(); f != nil {
 		return f.File, nil
-	}
-	if g.remote != nil {
-		return nil, g.errNoDescriptor()
 	}
 	f, err := g.env.fs.OpenFile(g.name(layout.LogSuffix), 0)
 	if err != nil {
@@ -238,7 +227,7 @@ func (g *Segment) openLocked() (vfs.File, error) {
 // +checklocks:g.mu
 func (g *Segment) name(suffix string) string {
 	name := g.Path(suffix)
-	if g.deleted == nil || g.remote != nil {
+	if g.deleted == nil {
 		return name
 	}
 	for _, aside := range g.deleted.files {
@@ -296,7 +285,7 @@ func (g *Segment) isYoung(at int64) bool {
 // WaitedMs is how old the segment is: by the timestamp of its first batch, or by the clock when that has none.
 func (g *Segment) WaitedMs(timestampMs, nowMs int64) (int64, error) {
 	if g.FirstTimestampMs == UnknownTimestamp {
-		f, err := g.reader()
+		f, err := g.Open()
 		if err != nil {
 			return 0, err
 		}

@@ -45,11 +45,11 @@ func (g Lookup) FirstSince(ctx context.Context, timestampMs, start, limit int64)
 	if err != nil {
 		return none, false, err
 	}
-	f, err := g.reader()
+	f, err := g.Open()
 	if err != nil {
 		return none, false, err
 	}
-	sc := logfile.Scanner{From: f, At: at, Size: g.SizeBytes.Load(), HeadersOnly: true}
+	sc := logfile.Scanner{File: f, At: at, Size: g.SizeBytes.Load(), HeadersOnly: true}
 	defer sc.Close()
 	for {
 		if err := ctx.Err(); err != nil {
@@ -78,7 +78,7 @@ func (g Lookup) FirstSince(ctx context.Context, timestampMs, start, limit int64)
 // validation may hold something else than records: no consumer gets one from it, and no answer comes from it, but those of the
 // other batches must.
 func (g Lookup) firstRecord(at int64, size int, match func(*batch.Scanner) bool) (none TimestampOffset, ok bool, err error) {
-	f, err := g.reader()
+	f, err := g.Open()
 	if err != nil {
 		return none, false, err
 	}
@@ -129,11 +129,11 @@ func (g Lookup) Newest(ctx context.Context, largest, largestAt, start, limit, fl
 	if err != nil {
 		return best, false, err
 	}
-	f, err := g.reader()
+	f, err := g.Open()
 	if err != nil {
 		return best, false, err
 	}
-	sc := logfile.Scanner{From: f, At: at, Size: g.SizeBytes.Load(), HeadersOnly: true}
+	sc := logfile.Scanner{File: f, At: at, Size: g.SizeBytes.Load(), HeadersOnly: true}
 	defer sc.Close()
 	best.TimestampMs = floor
 	for {
@@ -166,7 +166,7 @@ func (g Lookup) Newest(ctx context.Context, largest, largestAt, start, limit, fl
 			if at, err = g.Locate(from); err != nil {
 				return best, false, err
 			}
-			sc = logfile.Scanner{From: f, At: at, Size: g.SizeBytes.Load(), HeadersOnly: true}
+			sc = logfile.Scanner{File: f, At: at, Size: g.SizeBytes.Load(), HeadersOnly: true}
 			continue
 		}
 		named = false // the record that carries it may be deleted: look at every batch
@@ -188,7 +188,7 @@ func (g Lookup) largestRecord(at int64, size int, start int64) (best TimestampOf
 
 // epochAt is the leader epoch of the batch at a position; -1 when it can't be read.
 func (g *Segment) epochAt(at int64) int32 {
-	f, err := g.reader()
+	f, err := g.Open()
 	if err != nil {
 		return -1
 	}

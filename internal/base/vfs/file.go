@@ -198,12 +198,7 @@ func WriteFileAtomic(fsys FS, name, dir string, data []byte) error {
 
 // ReadFile reads the whole of name; it fails when the file is larger than maxBytes.
 func ReadFile(fsys FS, name string, maxBytes int64) ([]byte, error) {
-	return OpenerOf(fsys).ReadFile(name, maxBytes)
-}
-
-// ReadFile reads the whole of name; it fails when that is larger than maxBytes.
-func (open Opener) ReadFile(name string, maxBytes int64) ([]byte, error) {
-	f, err := open(name)
+	f, err := fsys.OpenFile(name, ReadOnly)
 	if err != nil {
 		return nil, err
 	}

@@ -9,11 +9,3 @@ type Readable interface {
 	Size() (int64, error)
 	Close() error
 }
-
-// Opener opens a name for reading. The error for a missing name matches fs.ErrNotExist, and no other error does.
-type Opener func(name string) (Readable, error)
-
-// OpenerOf opens the files of fsys.
-func OpenerOf(fsys FS) Opener {
-	return func(name string) (Readable, error) { return fsys.OpenFile(name, ReadOnly) }
-}

@@ -1,4 +1,4 @@
-package segment
+package logstore
 
 import (
 	"errors"
@@ -13,9 +13,9 @@ import (
 // could return nothing else, and kafka-go's Reader then starts again from the beginning. Such a read
 // is repeated behind the empty batches, unless they are the last that the reader may see.
 
-// EndOfEmptyBatches returns the offset behind a slice that holds only batches without records, else -1.
+// endOfEmptyBatches returns the offset behind a slice that holds only batches without records, else -1.
 // With noWait it leaves the walk over such batches to a caller that may block.
-func (s *Slice) EndOfEmptyBatches(noWait bool) (next int64, err error) {
+func endOfEmptyBatches(s *Slice, noWait bool) (next int64, err error) {
 	if s.Len%batch.HeaderBytes != 0 {
 		return -1, nil
 	}
@@ -24,11 +24,6 @@ func (s *Slice) EndOfEmptyBatches(noWait bool) (next int64, err error) {
 
 func walkEmptyBatches(s *Slice, noWait bool) (next int64, err error) {
 	walk := logfile.HeaderWalk{FD: s.FD, NoWait: noWait}
-	if s.FD < 0 && s.segment != nil {
-		if err := s.segment.openForWalk(&walk); err != nil {
-			return -1, err
-		}
-	}
 	for at := s.Offset; at < s.Offset+int64(s.Len); at += batch.HeaderBytes {
 		_, last, size, err := walk.Header(at)
 		switch {
