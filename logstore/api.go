@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/groupcommit"
@@ -46,6 +47,8 @@ type Options struct {
 	FenceFailed func(error)
 	// ProducerIDs replaces the store's own file of producer ids. It may be nil.
 	ProducerIDs ProducerIDSource
+	// Remote reads segments that are only in the bucket. nil: none is evicted, and a read of one is ErrStorage.
+	Remote remotelog.Reader
 }
 
 // CleanerOptions configure compaction.

@@ -40,6 +40,7 @@ type compactor struct {
 type cleanState struct {
 	cancel      context.CancelFunc // of the running round; nil: none
 	held        bool               // being moved: no round may begin
+	toldRemote  bool               // the log says why a partition with remote segments is not compacted
 	uncleanable atomic.Bool        // a round found a log that it can't read; until the next start
 }
 
@@ -198,8 +199,13 @@ func (c *compactor) planOf(p *Partition) (cleaner.Plan, bool) {
 	if limit, exceeded := c.exceeded[p]; exceeded && limit == config.MaxDecompressedBytes {
 		idle = false
 	}
+	remote, told := p.remote.Load() != nil, p.cleanState.toldRemote
+	p.cleanState.toldRemote = remote
 	c.mu.Unlock()
-	if !idle {
+	if remote && !told {
+		c.store.logger.Warn("log not compacted", "topic", p.topic, "partition", p.id, "error", errRemoteSegments)
+	}
+	if !idle || remote {
 		return cleaner.Plan{}, false
 	}
 	plan, err := p.plan(config, list)
@@ -336,6 +342,9 @@ func (p *Partition) holdBelow(plan cleaner.Plan) (held []*segment.Segment, sourc
 	}
 	return held, sources, nil
 }
+
+// errRemoteSegments: a round would drop tombstones and markers whose records are still in the bucket.
+var errRemoteSegments = errors.New("it has remote segments; delete them with remote.storage.enable=false and remote.log.delete.on.disable=true")
 
 // errSegmentGone: retention took a segment meanwhile; the next round sees the log as it is.
 var errSegmentGone = errors.New("a segment was deleted during compaction")

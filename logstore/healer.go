@@ -100,6 +100,7 @@ func (p *Partition) adopt(q *Partition) error {
 	}
 	old := p.segments.Load()
 	p.place.Store(q.place.Load())
+	p.remote.Store(q.remote.Load())
 	p.setSegments(found.All)
 	p.epochNoted = 0
 	p.producers, p.epochs, p.pending, p.dirUnsynced, p.txnMissing = q.producers, q.epochs, q.pending, q.dirUnsynced, q.txnMissing

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/remotelog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/mark"
@@ -43,7 +44,7 @@ type Partition struct {
 	logStart atomic.Int64
 	// +checkatomic
 	// +checklocks:mu
-	totalBytes atomic.Int64 // of all segments
+	totalBytes atomic.Int64 // of the local segments
 
 	// mu serializes appends. It is never held across a sync or a rename.
 	mu sync.Mutex
@@ -94,8 +95,10 @@ type Partition struct {
 	syncErr error
 
 	// These are read without a lock.
-	place      atomic.Pointer[place]             // written with headMu and mu held
-	epochsCopy atomic.Pointer[checkpoint.Epochs] // for readers that cannot wait for mu; see publishEpochs
+	place      atomic.Pointer[place]               // written with headMu and mu held
+	remote     atomic.Pointer[remotePart]          // nil: the log is all local; written with headMu held
+	archived   atomic.Pointer[[]remotelog.Segment] // see SetArchived
+	epochsCopy atomic.Pointer[checkpoint.Epochs]   // for readers that cannot wait for mu; see publishEpochs
 	// +checkatomic
 	// +checklocks:mu
 	durable       atomic.Int64 // every offset below is on stable storage
@@ -105,7 +108,7 @@ type Partition struct {
 	cleanedTo     atomic.Int64 // everything below was cleaned, -1: nothing; written by a recovery and the cleaner
 
 	// headMu serializes changes of the segment list other than a roll, with their renames: retention,
-	// swaps, moves and the deletion of the partition.
+	// evictions, swaps, moves and the deletion of the partition.
 	headMu sync.Mutex
 	// +checklocks:headMu
 	startNoted int64 // the log start in the partition's own directory
@@ -221,7 +224,7 @@ func (p *Partition) LogEndOffset() int64 { return p.end.Offset() }
 // DurableOffset is the end of what is on stable storage.
 func (p *Partition) DurableOffset() int64 { return p.durable.Load() }
 
-// SizeBytes is the sum of the sizes of all segments.
+// SizeBytes is the sum of the sizes of the local segments. Tiers has the others.
 func (p *Partition) SizeBytes() int64 { return p.totalBytes.Load() }
 
 // Err says why the partition is offline: nil while it serves.

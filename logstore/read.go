@@ -11,6 +11,8 @@ import (
 // Read returns whole batches from the one that contains offset, or the next one that is left: at most maxBytes, but with
 // minOneBatch never less than one batch when there is one. The slice is empty at the end of what iso may see. It holds
 // nothing but batches without records only if they are the last that iso may see.
+//
+// No read waits for the bucket. While a block of a remote segment is being downloaded, the error is a remotelog.Pending.
 func (p *Partition) Read(offset int64, maxBytes int, minOneBatch bool, iso Isolation) (Slice, error) {
 	return p.read(offset, maxBytes, minOneBatch, iso, false)
 }
@@ -30,8 +32,8 @@ func (p *Partition) CopyIntact(s *Slice, b []byte) (int, error) {
 	return n, err
 }
 
-// OnNetwork reports whether a log directory is on a network volume. Then ReadNoWait returns no records, slices have no map, and
-// their descriptors must not be used on an event loop, not even for sendfile.
+// OnNetwork reports whether a log directory is on a network volume. Then ReadNoWait returns no local records, their slices have
+// no map, and their descriptors must not be used on an event loop, not even for sendfile. See Slice.OnNetwork.
 func (s *Store) OnNetwork() bool { return s.segments.Network() }
 
 // limit is the first position that iso may not see.
@@ -45,6 +47,17 @@ func (p *Partition) limit(iso Isolation) mark.Position {
 	return p.end.Load()
 }
 
+func (p *Partition) outOfRange(offset int64) error {
+	return p.wrap(fmt.Errorf("%w: %d is not in [%d, %d]", ErrOffsetOutOfRange, offset, p.logStart.Load(), p.end.Offset()))
+}
+
+func (p *Partition) readFailed(err error) error {
+	if errors.Is(err, logfile.ErrTorn) { // LogSegment.read throws CorruptRecordException
+		err = fmt.Errorf("%w: %w", ErrCorruptMessage, err)
+	}
+	return p.wrap(err)
+}
+
 // read takes no lock. The limit is loaded before the list, so the list is at least as new: a segment of the list that
 // stands before the limit's was sealed when the limit was stored, and all of it may be seen.
 func (p *Partition) read(offset int64, maxBytes int, minOneBatch bool, iso Isolation, noWait bool) (Slice, error) {
@@ -55,19 +68,28 @@ again:
 		}
 		limit := p.limit(iso)
 		if offset < p.logStart.Load() || offset > limit.Offset && offset > p.end.Offset() {
-			return Slice{}, p.wrap(fmt.Errorf("%w: %d is not in [%d, %d]", ErrOffsetOutOfRange, offset, p.logStart.Load(), p.end.Offset()))
+			return Slice{}, p.outOfRange(offset)
 		}
 		if offset >= limit.Offset {
 			return Slice{}, nil
 		}
 		if !noWait {
 			p.store.roomForFiles()
-		} else if p.store.segments.Network() {
-			return Slice{}, ErrWouldBlock // even a cached page may have to be revalidated with the server
 		}
 		list := p.segments.Load()
-		i := max(list.Find(offset), 0)
-		for ; i < len(list.All); i++ {
+		i := list.Find(offset)
+		if i < 0 && len(list.All) > 0 {
+			s, next, err := p.readRemote(offset, list.All[0].BaseOffset, limit.Offset, maxBytes, minOneBatch, noWait)
+			if next == offset {
+				return s, err
+			}
+			offset = next
+			continue
+		}
+		if noWait && p.store.segments.Network() {
+			return Slice{}, ErrWouldBlock // even a cached page may have to be revalidated with the server
+		}
+		for i = max(i, 0); i < len(list.All); i++ {
 			g := list.All[i]
 			if !g.Acquire() {
 				break // retention or compaction took it: look again
@@ -92,10 +114,7 @@ again:
 			if err != nil || s.Len > 0 {
 				if err != nil {
 					g.Release()
-					if errors.Is(err, logfile.ErrTorn) { // LogSegment.read throws CorruptRecordException
-						err = fmt.Errorf("%w: %w", ErrCorruptMessage, err)
-					}
-					err = p.wrap(err)
+					err = p.readFailed(err)
 				}
 				s.VisibleEnd = limit.Offset
 				return s, err

@@ -201,6 +201,7 @@ func (p *Partition) recoverFrom(t *recovery.Task) error {
 	p.producers, p.epochs, p.dirUnsynced = found.Producers, found.Epochs, found.DirUnsynced
 	p.publishEpochs()
 	p.totalBytes.Store(total)
+	p.remote.Store(newRemotePart(found.Remote, found.RemoteLost))
 	p.setSegments(segments)
 	p.logStart.Store(found.LogStart)
 	p.startNoted = found.StartNoted

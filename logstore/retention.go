@@ -7,14 +7,15 @@ import (
 	"math"
 	"slices"
 
+	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/retention"
 	"kaas/logstore/segment"
 )
 
-// applyRetention deletes what retention.ms, retention.bytes and the log start offset allow, in every partition, and
-// forgets producers that were silent for too long.
+// applyRetention deletes what retention.ms, retention.bytes and the log start offset allow, in every partition, evicts
+// what local retention allows, and forgets producers that were silent for too long.
 //
 // The new log starts are made durable before any file goes, with one checkpoint for each log directory.
 func (s *Store) applyRetention() {
@@ -47,6 +48,11 @@ func (s *Store) applyRetention() {
 			warn(p, p.deleteBelowStart())
 		}
 	}
+	for _, p := range s.All() {
+		if err := p.evict(now); err != nil && !errors.Is(err, ErrClosed) {
+			s.logger.Warn("eviction failed; retrying at the next check", "topic", p.topic, "partition", p.id, "error", err)
+		}
+	}
 }
 
 // applyRetention is Store.applyRetention for one partition.
@@ -71,17 +77,72 @@ func (s *Store) checkpointLogStarts(d *logDir) {
 func (p *Partition) expireSegments(nowMs int64, startOnly bool) (found bool, err error) {
 	p.headMu.Lock()
 	defer p.headMu.Unlock()
+	found, remoteLeft := p.expireRemote(nowMs, startOnly)
+	if remoteLeft {
+		return found, nil
+	}
+	local, err := p.expireLocal(nowMs, startOnly)
+	return found || local, err
+}
+
+func (p *Partition) retentionRules(nowMs int64, startOnly bool) retention.Rules {
+	c := p.config.Load()
+	return retention.Rules{
+		Delete: c.CleanupDelete, RetentionBytes: c.RetentionBytes, RetentionMs: c.RetentionMs, StartOnly: startOnly, NowMs: nowMs,
+		LogStart: p.logStart.Load(), HighWatermark: p.high.Offset(), TotalBytes: p.totalBytes.Load(),
+	}
+}
+
+// expireRemote is expireSegments for the remote segments. Local ones may go only if none of those is left. A lost list does
+// not hold them back: what is older than an expired segment goes with it.
+//
+// +checklocks:p.headMu
+func (p *Partition) expireRemote(nowMs int64, startOnly bool) (found, left bool) {
+	r, all := p.remote.Load(), p.segments.Load().All
+	if r == nil || p.failure.Load() != nil {
+		return false, false
+	}
+	rules := p.retentionRules(nowMs, startOnly)
+	rules.TotalBytes += r.sizeBytes
+	n, reason := rules.DeletableRemote(r.Segments)
+	start := all[0].BaseOffset
+	switch c := p.config.Load(); {
+	case c.DeleteRemote && !c.RemoteStorage && !startOnly:
+		n, reason = len(r.Segments), "remote.log.delete.on.disable"
+	case r.lost != nil:
+		return rules.LogStart >= start, false
+	case n == 0:
+		return false, true
+	case n < len(r.Segments):
+		start = r.Segments[n].BaseOffset
+	}
+	start = p.raiseLogStart(start)
+	p.store.logger.Info("remote segments deleted", "topic", p.topic, "partition", p.id, "segments", n, "logStartOffset", start, "reason", reason)
+	return true, n < len(r.Segments)
+}
+
+// raiseLogStart moves the log start unless it is there already, and returns it.
+func (p *Partition) raiseLogStart(to int64) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if to > p.logStart.Load() {
+		p.logStart.Store(to)
+		p.epochs.TruncateStart(to)
+	}
+	return p.logStart.Load()
+}
+
+// expireLocal is expireSegments for the local segments.
+//
+// +checklocks:p.headMu
+func (p *Partition) expireLocal(nowMs int64, startOnly bool) (found bool, err error) {
 	p.mu.Lock()
 	if p.failure.Load() != nil {
 		p.mu.Unlock()
 		return false, nil
 	}
-	c := p.config.Load()
 	list := p.segments.Load()
-	rules := retention.Rules{
-		Delete: c.CleanupDelete, RetentionBytes: c.RetentionBytes, RetentionMs: c.RetentionMs, StartOnly: startOnly, NowMs: nowMs,
-		LogStart: p.logStart.Load(), HighWatermark: p.high.Offset(), TotalBytes: p.totalBytes.Load(),
-	}
+	rules := p.retentionRules(nowMs, startOnly)
 	n, reason, err := rules.Deletable(list.All)
 	if err == nil && n == len(list.All) {
 		if list.Active().SizeBytes.Load() == 0 {
@@ -124,10 +185,33 @@ func sizeOf(segments []*segment.Segment) (bytes int64) {
 	return bytes
 }
 
+// dropRemoteBelowStart takes the remote segments below the log start out of kaas-remote. Their objects are the archiver's to delete.
+//
+// +checklocks:p.headMu
+func (p *Partition) dropRemoteBelowStart() error {
+	r, all := p.remote.Load(), p.segments.Load().All
+	if r == nil || p.failure.Load() != nil {
+		return nil
+	}
+	start := p.logStart.Load()
+	f := r.From(start)
+	if len(f.Segments) == len(r.Segments) && start < all[0].BaseOffset {
+		return nil
+	}
+	if err := remotelog.Write(p.store.fs, p.path(), f); err != nil {
+		return err
+	}
+	p.remote.Store(newRemotePart(f, nil))
+	return nil
+}
+
 // deleteBelowStart deletes the segments that lie below the log start and are synced.
 func (p *Partition) deleteBelowStart() error {
 	p.headMu.Lock()
 	defer p.headMu.Unlock()
+	if err := p.dropRemoteBelowStart(); err != nil { // first, or a crash could leave a hole behind the remote segments
+		return err
+	}
 	p.mu.Lock()
 	all, n := p.segments.Load().All, 0
 	for p.failure.Load() == nil && n+1 < len(all) && all[n+1].BaseOffset <= p.logStart.Load() && all[n].EndOffset.Load() <= p.synced.Load() {
@@ -223,13 +307,7 @@ func (p *Partition) DeleteRecords(before int64) (lowWatermark int64, err error) 
 	if err := p.store.fence.Confirm(); err != nil { // only now is it certain that a successor finds the new start
 		return 0, p.wrap(err)
 	}
-	p.mu.Lock()
-	if before > p.logStart.Load() {
-		p.logStart.Store(before)
-		p.epochs.TruncateStart(before)
-	}
-	start := p.logStart.Load()
-	p.mu.Unlock()
+	start := p.raiseLogStart(before)
 	if err := p.applyRetention(p.store.nowMs(), true); err != nil {
 		p.store.logger.Warn("records deleted, but their segments are not removed yet", "topic", p.topic, "partition", p.id, "error", err)
 	}

@@ -40,6 +40,8 @@ type Counters struct {
 	RecoveredBytes, CutBytes atomic.Int64
 	Reopened                 atomic.Int64 // partitions that came back after their disk failed
 
+	EvictedSegments, EvictedBytes atomic.Int64 // that left the volume and stay in the bucket
+
 	ScrubReadBytes, ScrubPasses atomic.Int64
 	ScrubDamagedSegments        atomic.Int64 // segments in use in which the scrub has found damage
 }

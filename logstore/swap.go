@@ -109,6 +109,9 @@ func (p *Partition) swappable(group []*segment.Segment) error {
 	if f := p.failure.Load(); f != nil {
 		return *f
 	}
+	if p.remote.Load() != nil { // the configuration has changed during the round
+		return errRemoteSegments
+	}
 	all := p.segments.Load().All
 	at := slices.Index(all, group[0])
 	if at < 0 || at+len(group) >= len(all) || !slices.Equal(all[at:at+len(group)], group) {

@@ -4,18 +4,28 @@ import (
 	"context"
 	"iter"
 
+	"kaas/internal/base/remotelog"
 	"kaas/logstore/segment"
 )
 
 // OffsetForTimestamp finds the first record whose timestamp is at or after timestampMs (KIP-79), exact to the record: the
 // one batch that holds it is decoded, which Counters.TimeLookupBatches counts. It may block; keep it off event loops.
+// Like Read, it may return a remotelog.Pending.
 func (p *Partition) OffsetForTimestamp(ctx context.Context, timestampMs int64, iso Isolation) (TimestampOffset, bool, error) {
 	if err := p.readErr(iso); err != nil {
 		return TimestampOffset{}, false, err
 	}
 	limit := p.limit(iso)
 	start := p.logStart.Load()
+	remote, next := remoteLookup{p: p, start: start, limit: limit.Offset}, start
 	for g := range p.held(start) {
+		// Segments may be evicted during the lookup, so remote ones can precede any local one.
+		if found, ok, err := remote.firstSince(ctx, timestampMs, next, g.BaseOffset); err != nil {
+			return TimestampOffset{}, false, p.wrap(err)
+		} else if ok {
+			return found, true, nil
+		}
+		next = max(next, g.EndOffset.Load())
 		if g.BaseOffset >= limit.Offset {
 			break
 		}
@@ -80,7 +90,7 @@ func (p *Partition) largestTimestamp(g *segment.Segment) (timestampMs, lastOffse
 	return g.MaxTimestampMs, g.MaxTimestampAt, err
 }
 
-// MaxTimestamp finds the first record that carries the largest timestamp (KIP-734).
+// MaxTimestamp finds the first record that carries the largest timestamp (KIP-734). Like Read, it may return a remotelog.Pending.
 func (p *Partition) MaxTimestamp(ctx context.Context, iso Isolation) (TimestampOffset, bool, error) {
 	if err := p.readErr(iso); err != nil {
 		return TimestampOffset{}, false, err
@@ -88,8 +98,16 @@ func (p *Partition) MaxTimestamp(ctx context.Context, iso Isolation) (TimestampO
 	limit := p.limit(iso)
 	start := p.logStart.Load()
 	best := TimestampOffset{TimestampMs: -1}
-	found := false
+	var remote []remotelog.Segment
+	next := start
 	for g := range p.held(start) {
+		if next < g.BaseOffset { // at the first one, and again if segments were evicted during the lookup
+			var err error
+			if remote, err = p.remoteBetween(start, g.BaseOffset); err != nil {
+				return TimestampOffset{}, false, p.wrap(err)
+			}
+		}
+		next = max(next, g.EndOffset.Load())
 		if g.BaseOffset >= limit.Offset {
 			break
 		}
@@ -105,8 +123,12 @@ func (p *Partition) MaxTimestamp(ctx context.Context, iso Isolation) (TimestampO
 			return TimestampOffset{}, false, p.wrap(err)
 		}
 		if ok {
-			best, found = t, true
+			best = t
 		}
 	}
-	return best, found, nil
+	best, err := (&remoteLookup{p: p, start: start, limit: limit.Offset}).newest(ctx, remote, best)
+	if err != nil {
+		return TimestampOffset{}, false, p.wrap(err)
+	}
+	return best, best.TimestampMs >= 0, nil
 }

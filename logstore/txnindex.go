@@ -89,6 +89,9 @@ func (p *Partition) AbortedWithin(s *Slice, from, to int64, into []AbortedTxn) (
 		if err != nil && list == p.segments.Load() {
 			return into[:before], p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 		}
+		if s != nil && s.Remote() && from < p.logStart.Load() { // retention may have taken the markers
+			return into[:before], p.wrap(errSliceRemoved)
+		}
 		if complete && err == nil {
 			return found, nil
 		}
@@ -97,6 +100,18 @@ func (p *Partition) AbortedWithin(s *Slice, from, to int64, into []AbortedTxn) (
 }
 
 func (p *Partition) abortedIn(list *segment.List, s *Slice, from, to int64, into []AbortedTxn) (found []AbortedTxn, complete bool, err error) {
+	if localStart := list.All[0].BaseOffset; from < localStart {
+		if r := p.remote.Load(); r != nil && r.lost != nil {
+			return into, false, r.lost
+		} else if r != nil {
+			if s != nil {
+				to, s = min(to, s.UpperOffset()), nil
+			}
+			if into, complete = appendOverlapping(into, abortedFrom(r.abortedBefore(localStart), from), to); complete {
+				return into, true, nil
+			}
+		}
+	}
 	for i := max(list.Find(from), 0); i < len(list.All); i++ {
 		g := list.All[i]
 		if g.NoneAborted() {
@@ -110,19 +125,30 @@ func (p *Partition) abortedIn(list *segment.List, s *Slice, from, to int64, into
 		if err != nil {
 			return into, false, err
 		}
-		// They stand in the order of their last offsets.
-		aborted = aborted[sort.Search(len(aborted), func(i int) bool { return aborted[i].LastOffset >= from }):]
-		if s != nil && len(aborted) > 0 {
+		if aborted = abortedFrom(aborted, from); s != nil && len(aborted) > 0 {
 			to, s = min(to, s.UpperOffset()), nil
 		}
-		for _, a := range aborted {
-			if a.FirstOffset < to {
-				into = append(into, a)
-			}
-			if a.LastStableOffset >= to {
-				return into, true, nil // what comes later began at or after this stable offset
-			}
+		if into, complete = appendOverlapping(into, aborted, to); complete {
+			break
 		}
 	}
 	return into, true, nil
+}
+
+// abortedFrom returns the transactions that end at or after from. They stand in the order of their last offsets.
+func abortedFrom(aborted []AbortedTxn, from int64) []AbortedTxn {
+	return aborted[sort.Search(len(aborted), func(i int) bool { return aborted[i].LastOffset >= from }):]
+}
+
+// appendOverlapping appends the transactions that begin before to. complete says that no later one does.
+func appendOverlapping(into, aborted []AbortedTxn, to int64) (found []AbortedTxn, complete bool) {
+	for _, a := range aborted {
+		if a.FirstOffset < to {
+			into = append(into, a)
+		}
+		if a.LastStableOffset >= to {
+			return into, true // what comes later began at or after this stable offset
+		}
+	}
+	return into, false
 }

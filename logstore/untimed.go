@@ -19,11 +19,18 @@ import (
 // that assumption alone. The caller holds no lock.
 func (p *Partition) findUntimedForRetention(nowMs int64) error {
 	c := p.config.Load()
-	if !c.CleanupDelete || c.RetentionMs < 0 || p.failure.Load() != nil {
+	if !c.CleanupDelete {
+		return nil
+	}
+	return p.findUntimed(nowMs, c.RetentionMs)
+}
+
+func (p *Partition) findUntimed(nowMs, retentionMs int64) error {
+	if retentionMs < 0 || p.failure.Load() != nil {
 		return nil
 	}
 	for g := range p.held(0) {
-		if old, err := p.olderThan(g, nowMs-c.RetentionMs); err != nil || !old {
+		if old, err := p.olderThan(g, nowMs-retentionMs); err != nil || !old {
 			return err
 		}
 	}

@@ -1,6 +1,9 @@
 package retention
 
-import "kaas/logstore/segment"
+import (
+	"kaas/internal/base/remotelog"
+	"kaas/logstore/segment"
+)
 
 // Rules are what a log's retention goes by.
 type Rules struct {
@@ -16,36 +19,57 @@ type Rules struct {
 // Deletable counts the oldest segments that may go, and says why the last of them may (UnifiedLog.deleteOldSegments). Caller:
 // Partition.mu of the segments.
 func (r *Rules) Deletable(all []*segment.Segment) (n int, reason string, err error) {
-	surplus := int64(-1)
-	if r.Delete && r.RetentionBytes >= 0 {
-		surplus = r.TotalBytes - r.RetentionBytes
-	}
+	surplus := r.surplus()
 	for i, g := range all {
 		end, size := g.EndOffset.Load(), g.SizeBytes.Load()
 		if end > r.HighWatermark || i == len(all)-1 && size == 0 {
-			return n, reason, nil
+			break
 		}
-		switch {
-		case end <= r.LogStart:
-			reason = "below the log start offset"
-		case r.StartOnly:
-			return n, reason, nil
-		case surplus >= size && surplus > 0:
-			reason = "retention.bytes"
-		default:
-			if !r.Delete || r.RetentionMs < 0 {
-				return n, reason, nil
-			}
-			if err := g.LoadMaxTimestamp(); err != nil {
-				return n, reason, err
-			}
-			if r.NowMs-g.NewestMs() <= r.RetentionMs {
-				return n, reason, nil
-			}
-			reason = "retention.ms"
+		why := r.reason(end, size, surplus, func() int64 {
+			err = g.LoadMaxTimestamp()
+			return g.NewestMs()
+		})
+		if why == "" || err != nil {
+			break
 		}
-		surplus -= size
-		n++
+		n, reason, surplus = n+1, why, surplus-size
 	}
-	return n, reason, nil
+	return n, reason, err
+}
+
+// DeletableRemote is Deletable for the remote segments, which come first in a log. TotalBytes includes them.
+func (r *Rules) DeletableRemote(all []remotelog.Segment) (n int, reason string) {
+	surplus := r.surplus()
+	for _, g := range all {
+		why := r.reason(g.EndOffset, g.SizeBytes, surplus, func() int64 {
+			return segment.Age{AppendedMs: g.ModifiedMs, AllTimed: !g.Untimed}.NewestMs(g.MaxTimestampMs)
+		})
+		if why == "" {
+			break
+		}
+		n, reason, surplus = n+1, why, surplus-g.SizeBytes
+	}
+	return n, reason
+}
+
+// surplus is by how many bytes the log is too large.
+func (r *Rules) surplus() int64 {
+	if !r.Delete || r.RetentionBytes < 0 {
+		return -1
+	}
+	return r.TotalBytes - r.RetentionBytes
+}
+
+// reason says why the oldest segment may go, or is empty. newestMs is called only if its age decides.
+func (r *Rules) reason(end, size, surplus int64, newestMs func() int64) string {
+	switch {
+	case end <= r.LogStart:
+		return "below the log start offset"
+	case r.StartOnly:
+	case surplus >= size && surplus > 0:
+		return "retention.bytes"
+	case r.Delete && r.RetentionMs >= 0 && r.NowMs-newestMs() > r.RetentionMs:
+		return "retention.ms"
+	}
+	return ""
 }

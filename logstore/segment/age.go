@@ -12,9 +12,12 @@ type Age struct {
 // NewestMs is the time by which retention and the compaction lag judge the segment: its largest
 // timestamp, or the last append if that is later and a batch may lack a timestamp. Call
 // LoadMaxTimestamp first. Caller: Partition.mu.
-func (g *Segment) NewestMs() int64 {
-	if g.Age.AllTimed && g.MaxTimestampMs >= 0 {
-		return g.MaxTimestampMs
+func (g *Segment) NewestMs() int64 { return g.Age.NewestMs(g.MaxTimestampMs) }
+
+// NewestMs is Segment.NewestMs for a segment of this age with this largest timestamp.
+func (a Age) NewestMs(maxTimestampMs int64) int64 {
+	if a.AllTimed && maxTimestampMs >= 0 {
+		return maxTimestampMs
 	}
-	return max(g.MaxTimestampMs, g.Age.AppendedMs)
+	return max(maxTimestampMs, a.AppendedMs)
 }

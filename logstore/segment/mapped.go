@@ -218,11 +218,17 @@ func (s *Slice) Load() error {
 		s.segment.ReadFailed()
 		return headerError(s.segment, s.Offset, err)
 	}
+	if err != nil && s.block != nil {
+		return blockError(err)
+	}
 	return err
 }
 
-// CopyTo reads the slice's bytes into b, which has their length. It blocks. The slice must still hold its pin.
+// CopyTo fills b with the slice's first bytes; b is not longer than the slice. It blocks. The slice must still hold its pin.
 func (s *Slice) CopyTo(b []byte) error {
+	if s.block != nil {
+		return s.copyBlock(b)
+	}
 	f, err := s.segment.Open()
 	if err == nil {
 		_, err = f.ReadAt(b, s.Offset)
@@ -238,6 +244,9 @@ func (s *Slice) CopyTo(b []byte) error {
 func (s *Slice) CopyIntact(b []byte) (int, error) {
 	if err := s.CopyTo(b); err != nil {
 		return 0, err
+	}
+	if s.block != nil {
+		return s.intactBlock(b)
 	}
 	n, _, err := logfile.ValidPrefix(b, s.segment.BaseOffset, s.VisibleEnd)
 	if n == 0 && err != nil {

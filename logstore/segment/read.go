@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
@@ -25,9 +26,10 @@ type Slice struct {
 	Populated bool // Populate was called
 
 	segment  *Segment
-	resident bool // the bytes were in memory when they were read
-	more     bool // another batch that may be seen stands behind them in the segment
-	older    bool // what may be seen ends in a later segment
+	block    *remotelog.Range // pinned in place of a segment
+	resident bool             // the bytes were in memory when they were read
+	more     bool             // another batch that may be seen stands behind them in the segment
+	older    bool             // what may be seen ends in a later segment
 }
 
 // Release unpins the segment. It is idempotent for one owner of the value; do not copy a Slice and release both.
@@ -35,6 +37,9 @@ func (s *Slice) Release() {
 	if s.segment != nil {
 		s.segment.Release()
 		s.segment = nil
+	} else if s.block != nil {
+		s.block.Pin.Release()
+		s.block = nil
 	}
 }
 
@@ -58,6 +63,8 @@ func (s *Slice) RemovedFrom(list *List) bool {
 func (s *Slice) UpperOffset() int64 {
 	g, at := s.segment, s.Offset+int64(s.Len)
 	switch {
+	case s.block != nil:
+		return s.block.NextOffset
 	case g == nil:
 	case s.more:
 		if m := g.log.Load(); m != nil && s.Mem != nil && int64(len(*m)) >= at+8 {
@@ -75,8 +82,11 @@ func (s *Slice) UpperOffset() int64 {
 // Pin takes the pin out of the slice, so that it can be handed on without an allocation; Release on the slice does
 // nothing after it. It returns nil for an empty slice.
 func (s *Slice) Pin() interface{ Release() } {
-	g := s.segment
-	s.segment = nil
+	g, block := s.segment, s.block
+	s.segment, s.block = nil, nil
+	if block != nil {
+		return block.Pin
+	}
 	if g == nil {
 		return nil
 	}
@@ -109,7 +119,7 @@ func (s *Slice) Resident() bool {
 // Warm says that Populate would gain nothing: all bytes are in memory, and hardly by a disk's readahead, since no reader of this
 // process has missed any of their segment.
 func (s *Slice) Warm() bool {
-	return s.Len == 0 || s.Mem != nil && s.segment != nil && s.segment.missedMs.Load() == 0 && logfile.Resident(s.FD, s.Offset, s.Len, s.Mem)
+	return s.Len == 0 || s.block != nil || s.Mem != nil && s.segment != nil && s.segment.missedMs.Load() == 0 && logfile.Resident(s.FD, s.Offset, s.Len, s.Mem)
 }
 
 // isCold says whether missed, when a reader last had to wait for a disk, is not long ago.

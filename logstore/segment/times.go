@@ -2,7 +2,6 @@ package segment
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"kaas/codec/batch"
@@ -65,56 +64,25 @@ func (g Lookup) FirstSince(ctx context.Context, timestampMs, start, limit int64)
 		if v.MaxTimestamp() < timestampMs || v.LastOffset() < start {
 			continue
 		}
-		found, ok, err := g.firstRecord(at, v.SizeBytes(), func(r *batch.Scanner) bool {
-			return r.TimestampMs >= timestampMs && r.Offset >= start && r.Offset < limit
-		})
+		records, err := g.records(at, v.SizeBytes())
+		if err != nil {
+			return none, false, err
+		}
+		found, ok, err := records.FirstSince(timestampMs, start, limit)
 		if err != nil || ok {
 			return found, ok, err
 		}
 	}
 }
 
-// firstRecord decodes the batch at position at and returns the first record that matches. A batch that was stored without
-// validation may hold something else than records: no consumer gets one from it, and no answer comes from it, but those of the
-// other batches must.
-func (g Lookup) firstRecord(at int64, size int, match func(*batch.Scanner) bool) (none TimestampOffset, ok bool, err error) {
+// records reads the batch of size bytes at position at.
+func (g Lookup) records(at int64, size int) (Records, error) {
+	r := Records{Env: g.env, Batch: make(batch.View, size), Name: g.Path(layout.LogSuffix), MaxRecordBytes: g.MaxRecordBytes}
 	f, err := g.Open()
-	if err != nil {
-		return none, false, err
+	if err == nil {
+		_, err = f.ReadAt(r.Batch, at)
 	}
-	b := make([]byte, size)
-	if _, err := f.ReadAt(b, at); err != nil {
-		return none, false, err
-	}
-	v := batch.View(b)
-	g.env.lookups.TimeLookupBatches.Add(1)
-	var s batch.Scanner
-	s.Open(v, batch.Bounds{MaxRecordBytes: g.MaxRecordBytes})
-	defer s.Close()
-	next, found := v.BaseOffset(), false
-	for !found && s.Next() {
-		next, found = s.Offset+1, match(&s)
-	}
-	switch err := s.Err(); {
-	case errors.Is(err, batch.ErrRecordTooLarge):
-		return none, false, fmt.Errorf("offset %d: %w", next, err)
-	case errors.Is(err, batch.ErrTooLarge):
-		// Consumers can read the rest of it. The first offset that was not looked at makes them miss no record.
-		g.passOver(at, err)
-		s.Offset, s.TimestampMs = min(next, v.LastOffset()), v.MaxTimestamp()
-		found = match(&s)
-	case err != nil:
-		g.passOver(at, err)
-	}
-	if !found {
-		return none, false, nil
-	}
-	return TimestampOffset{Offset: s.Offset, TimestampMs: s.TimestampMs, LeaderEpoch: v.PartitionLeaderEpoch()}, true, nil
-}
-
-func (g *Segment) passOver(at int64, err error) {
-	g.env.lookups.UndecodableBatches.Add(1)
-	g.env.logger.Debug("timestamp lookup skips a batch", "file", g.Path(layout.LogSuffix), "position", at, "reason", err)
+	return r, err
 }
 
 // Newest finds the record of the segment whose timestamp is the largest in [start, limit) and above floor. It reads
@@ -150,7 +118,11 @@ func (g Lookup) Newest(ctx context.Context, largest, largestAt, start, limit, fl
 		if v.LastOffset() < from || v.MaxTimestamp() <= best.TimestampMs {
 			continue
 		}
-		t, found, err := g.largestRecord(at, v.SizeBytes(), start)
+		records, err := g.records(at, v.SizeBytes())
+		if err != nil {
+			return best, false, err
+		}
+		t, found, err := records.Largest(start)
 		if err != nil {
 			return best, false, err
 		}
@@ -171,30 +143,4 @@ func (g Lookup) Newest(ctx context.Context, largest, largestAt, start, limit, fl
 		}
 		named = false // the record that carries it may be deleted: look at every batch
 	}
-}
-
-// largestRecord decodes the batch at position at and returns its first record from start on with the largest timestamp.
-func (g Lookup) largestRecord(at int64, size int, start int64) (best TimestampOffset, ok bool, err error) {
-	best.TimestampMs = -1
-	_, _, err = g.firstRecord(at, size, func(r *batch.Scanner) bool {
-		if r.Offset >= start && r.TimestampMs > best.TimestampMs {
-			best.Offset, best.TimestampMs, ok = r.Offset, r.TimestampMs, true
-		}
-		return false
-	})
-	best.LeaderEpoch = g.epochAt(at)
-	return best, ok, err
-}
-
-// epochAt is the leader epoch of the batch at a position; -1 when it can't be read.
-func (g *Segment) epochAt(at int64) int32 {
-	f, err := g.Open()
-	if err != nil {
-		return -1
-	}
-	var b [4]byte
-	if _, err := f.ReadAt(b[:], at+12); err != nil {
-		return -1
-	}
-	return be32(b[:])
 }

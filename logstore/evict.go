@@ -1,0 +1,200 @@
+package logstore
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/base/remotelog"
+	"kaas/internal/base/vfs"
+	"kaas/logstore/layout"
+	"kaas/logstore/retention"
+	"kaas/logstore/segment"
+)
+
+// Eviction removes the local files of segments that the bucket has. docs/dev/formats/operations.md
+// lists its steps and what a crash between them leaves.
+
+// tiered reports whether the log takes part in tiering. The cleaner and the coordinators need their
+// logs whole and local.
+func (p *Partition) tiered(c *Config) bool {
+	return c.RemoteStorage && !c.CleanupCompact && p.topic != "__consumer_offsets" && p.topic != "__transaction_state"
+}
+
+// evict applies local.retention.ms and local.retention.bytes. The caller holds no lock.
+func (p *Partition) evict(nowMs int64) error {
+	c := p.config.Load()
+	if !p.tiered(c) || c.RemoteCopyDisable || p.store.options.Remote == nil || p.RemoteLost() != nil {
+		return nil
+	}
+	if err := p.findUntimed(nowMs, c.LocalRetentionMs); err != nil {
+		return err
+	}
+	p.headMu.Lock()
+	defer p.headMu.Unlock()
+	p.mu.Lock()
+	if p.failure.Load() != nil || p.frozen || p.RemoteLost() != nil {
+		p.mu.Unlock()
+		return nil
+	}
+	all, stable, high := p.segments.Load().All, p.LastStableOffset(), p.high.Offset()
+	rules := retention.Rules{
+		Delete: true, RetentionBytes: c.LocalRetentionBytes, RetentionMs: c.LocalRetentionMs, NowMs: nowMs,
+		LogStart: p.logStart.Load(), HighWatermark: high, TotalBytes: p.totalBytes.Load(),
+	}
+	due, _, err := rules.Deletable(all)
+	p.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	if archived := p.archivedPrefix(all[:min(due, len(all)-1)], stable); len(archived) > 0 {
+		if err := p.evictArchived(all[:len(archived)], archived, high); err != nil {
+			return err
+		}
+	}
+	if due < len(all) {
+		return nil
+	}
+	return p.rollExpired(all[len(all)-1], nowMs)
+}
+
+// rollExpired seals an active segment that local retention would remove, so that the archiver uploads
+// it. As in Kafka, that waits until all segments before it have gone.
+func (p *Partition) rollExpired(active *segment.Segment, nowMs int64) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if all := p.segments.Load().All; p.failure.Load() != nil || p.frozen || len(all) != 1 || all[0] != active {
+		return nil
+	}
+	_, err := p.roll(nowMs)
+	if err == nil {
+		p.store.committer.Enqueue(&p.commits) // makes the new file durable
+	}
+	return err
+}
+
+// evictArchived evicts the first local segments, up to one whose last batch is not the archived one.
+// The markers that made them stable lie below high.
+//
+// +checklocks:p.headMu
+func (p *Partition) evictArchived(segments []*segment.Segment, archived []remotelog.Segment, high int64) error {
+	f := &remotelog.File{TopicID: p.topicID}
+	if r := p.remote.Load(); r != nil {
+		f.Lineage, f.Segments, f.Aborted = r.Lineage, r.Segments, slices.Clip(r.abortedBefore(segments[0].BaseOffset))
+	}
+	entries := make([]remotelog.Segment, 0, len(segments))
+	var refused error
+	for i, g := range segments {
+		entry, aborted, err := p.remoteEntry(g, archived[i])
+		if refused = err; err != nil {
+			break
+		}
+		entries, f.Aborted = append(entries, entry), append(f.Aborted, aborted...)
+	}
+	if len(entries) == 0 {
+		return refused
+	}
+	segments = segments[:len(entries)]
+	f.Segments = slices.Concat(f.Segments, entries)
+	f = f.From(p.logStart.Load())
+	// A crash must not reopen a transaction of these segments, nor lose the name of the segment after them.
+	if p.syncFiles(); p.Err() != nil || p.synced.Load() < high {
+		return p.Err()
+	}
+	if err := p.recordEviction(segments, f); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	if p.failure.Load() != nil { // whoever opens the directory next finishes the eviction
+		p.mu.Unlock()
+		return nil
+	}
+	bytes := sizeOf(segments)
+	p.remote.Store(newRemotePart(f, nil))
+	p.setSegments(slices.Clone(p.segments.Load().All[len(segments):]))
+	p.totalBytes.Add(-bytes)
+	p.mu.Unlock()
+	p.store.counters.EvictedSegments.Add(int64(len(segments)))
+	p.store.counters.EvictedBytes.Add(bytes)
+	p.store.logger.Info("segments evicted", "topic", p.topic, "partition", p.id, "segments", len(segments), "bytes", bytes, "localLogStartOffset", entries[len(entries)-1].EndOffset)
+	return errors.Join(refused, p.doom(segments, p.config.Load().FileDeleteDelayMs)) // doom reads the fence first
+}
+
+// remoteEntry checks that the archived segment ends with the same batch as g, and adds what only the
+// volume knows.
+//
+// +checklocks:p.headMu
+func (p *Partition) remoteEntry(g *segment.Segment, entry remotelog.Segment) (remotelog.Segment, []AbortedTxn, error) {
+	if !g.Acquire() {
+		return entry, nil, ErrClosed
+	}
+	defer g.Release()
+	sum, err := g.LastHeaderSum()
+	if err != nil {
+		return entry, nil, err
+	}
+	if sum != entry.LastHeaderSum {
+		return entry, nil, fmt.Errorf("%s stays on the volume, because its last batch differs from the one in the bucket; check it with kaas doctor", g.Path(layout.LogSuffix))
+	}
+	p.mu.Lock()
+	entry.ModifiedMs = g.Age.AppendedMs
+	p.mu.Unlock()
+	if _, err := p.olderThan(g, entry.ModifiedMs-limits.EvictionUntimedSlackMs); err != nil { // reads the headers if it matters
+		return entry, nil, err
+	}
+	p.mu.Lock()
+	entry.Untimed = !g.Age.AllTimed
+	p.mu.Unlock()
+	aborted, err := g.AbortedTxns()
+	return entry, aborted, err
+}
+
+// recordEviction durably writes f, and before it what a recovery could learn only from the segments:
+// the producer snapshot at their end and the leader epochs.
+//
+// +checklocks:p.headMu
+func (p *Partition) recordEviction(segments []*segment.Segment, f *remotelog.File) error {
+	end := segments[len(segments)-1].EndOffset.Load()
+	write := func() error {
+		if err := p.writeStateBefore(end); err != nil {
+			return err
+		}
+		return remotelog.Write(p.store.fs, p.path(), f)
+	}
+	err := write()
+	if vfs.IsFull(err) { // eviction is what makes room, so it must not depend on any
+		p.store.diskFull()
+		for _, g := range segments {
+			if err := g.RemoveIndexFiles(); err != nil {
+				return err
+			}
+		}
+		err = write()
+	}
+	if err == nil {
+		return nil
+	}
+	if s, readErr := remotelog.ReadSummary(p.store.fs, p.path()); readErr == nil && s.EndOffset == end {
+		p.fail(err) // the file has its name, perhaps not durably; a recovery makes the lists agree with it
+	}
+	return err
+}
+
+// writeStateBefore makes the snapshots up to end and the leader epochs durable.
+func (p *Partition) writeStateBefore(end int64) error {
+	p.writeOutMu.Lock()
+	defer p.writeOutMu.Unlock()
+	p.mu.Lock()
+	pending := len(p.pending) > 0 && p.pending[0].segment.BaseOffset < end
+	p.mu.Unlock()
+	if pending {
+		if err := p.writeOutLocked(); err != nil {
+			return err
+		}
+	}
+	if err := p.Err(); err != nil { // then writeOutLocked has left the rest
+		return err
+	}
+	return p.writeEpochs()
+}
