@@ -37,7 +37,8 @@ import (
 // the request is parked (purgatory.go) and whoever moves a watermark completes
 // it. Records leave as file ranges. What is not in memory is read by the cold
 // workers, never on the loop. From a network volume they copy all records
-// (fetch_copy.go).
+// (fetch_copy.go). Records in the bucket are waited for like new ones
+// (fetch_remote.go).
 //
 // As Kafka: the first batch of the first partition that has one comes whole,
 // whatever max_bytes and partition max_bytes say; the others only when they fit.
@@ -92,12 +93,13 @@ type fetchOperation struct {
 	partitions []fetchPartition
 	named      namedPartitions
 	aborted    []logstore.AbortedTxn
-	copied     *bufpool.Buf // holds the records of all slices, see copyRecords; nil: they are file ranges
+	copied     *bufpool.Buf // holds the records from a network volume, see copyRecords
 	// What the last collect found.
 	readable  int  // bytes of records in the answer
 	available int  // the sum of the partitions', which min_bytes is compared with
 	waitable  bool // at least one partition can become readable
 	urgent    bool // an error or a diverging epoch: answer at once
+	downloads bool // a partition waits for the bucket
 
 	// Parking; see purgatory.go.
 	parked                   parkState
@@ -141,6 +143,8 @@ type fetchPartition struct {
 	bound int64
 	// available is what the partition counts towards min_bytes, by its last read.
 	available int
+	// download is set if the last read met records that are on their way from the bucket.
+	download <-chan struct{}
 }
 
 var fetchPool sync.Pool // of *fetchOperation
@@ -308,6 +312,9 @@ func (o *fetchOperation) runCold() {
 
 // decide answers or parks after a collect.
 func (o *fetchOperation) decide() {
+	if o.downloads {
+		o.allowForDownloads()
+	}
 	if o.satisfied() {
 		if !o.holdForMove() {
 			o.respond()
@@ -331,7 +338,7 @@ func (o *fetchOperation) satisfied() bool {
 // is not in memory, everything that was read is released and the operation must
 // go to a cold worker. blocking: this is one.
 func (o *fetchOperation) collect(blocking bool) (cold bool) {
-	o.readable, o.available, o.urgent, o.waitable = 0, 0, false, false
+	o.readable, o.available, o.urgent, o.waitable, o.downloads = 0, 0, false, false, false
 	o.aborted = o.aborted[:0]
 	left, first, cut := max(o.maxBytes, 0), true, false
 	at, turn := o.leader()
@@ -356,9 +363,8 @@ func (o *fetchOperation) collect(blocking bool) (cold bool) {
 		if err != nil {
 			p.fail(o.broker, err)
 		}
-		if p.code != 0 || p.divergingEpoch >= 0 {
-			o.urgent = true
-		}
+		o.urgent = o.urgent || p.code != 0 || p.divergingEpoch >= 0
+		o.downloads = o.downloads || p.download != nil
 		p.available = p.counts(o, maxBytes, first)
 		o.available += p.available
 		cut = cut || left < int(p.maxBytes) && p.code == 0 && p.hasMore(first)
@@ -398,7 +404,7 @@ func (p *fetchPartition) counts(o *fetchOperation, maxBytes int, first bool) int
 
 // hasMore says that a bound of bytes has ended the last read.
 func (p *fetchPartition) hasMore(first bool) bool {
-	return p.slice.More() || p.slice.Len == 0 && !first && p.fetchOffset < p.bound
+	return p.slice.More() || p.slice.Len == 0 && !first && p.fetchOffset < p.bound && p.download == nil
 }
 
 // populate brings what was read into memory. An answer that came to a worker only for a look into an index is left as it is, and
@@ -428,7 +434,7 @@ func (o *fetchOperation) populate() {
 func (p *fetchPartition) reset() {
 	p.code, p.highWatermark, p.lastStableOffset, p.logStartOffset = 0, -1, -1, -1
 	p.divergingEpoch, p.divergingEnd = -1, -1
-	p.abortedFrom, p.abortedTo, p.omitted = 0, 0, false
+	p.abortedFrom, p.abortedTo, p.omitted, p.download = 0, 0, false, nil
 }
 
 // fail turns the result into an error: no offsets, as Kafka's createLogReadResult.
@@ -476,8 +482,8 @@ func (p *fetchPartition) read(o *fetchOperation, maxBytes int, first, blocking b
 		}
 		return log.Err() // offline: not a partition without news
 	}
-	if maxBytes == 0 && !first {
-		return nil
+	if maxBytes == 0 && !first && !log.IsRemote(p.fetchOffset) {
+		return nil // a remote offset is read all the same, which tells the cache that its block is still wanted
 	}
 	var err error
 	switch {
@@ -493,6 +499,9 @@ func (p *fetchPartition) read(o *fetchOperation, maxBytes int, first, blocking b
 	}
 	// The read may have seen later watermarks. Records past the reported ones would give the consumer a negative lag.
 	p.highWatermark = max(p.highWatermark, p.slice.VisibleEnd)
+	if err != nil && p.awaitDownload(o.broker, err) {
+		return nil
+	}
 	return err
 }
 
@@ -548,10 +557,10 @@ func (o *fetchOperation) link() bool {
 	return true
 }
 
-// moved says whether more is visible than the last read saw, or the partition
-// was removed.
+// moved says whether more is visible than the last read saw, its download has
+// ended, or the partition was removed.
 func (p *fetchPartition) moved(o *fetchOperation) bool {
-	return p.state.removed.Load() || p.visibleEnd(o) != p.bound
+	return p.state.removed.Load() || p.visibleEnd(o) != p.bound || p.downloadEnded()
 }
 
 func (p *fetchPartition) visibleEnd(o *fetchOperation) int64 {
@@ -654,7 +663,7 @@ func (o *fetchOperation) finish() {
 	o.releaseCopies()
 	for i := range o.partitions {
 		p := &o.partitions[i]
-		p.topicName, p.state, p.refused = nil, nil, nil
+		p.topicName, p.state, p.refused, p.download = nil, nil, nil, nil
 		p.waiter.operation = nil
 		p.waiter.dirty.Store(false)
 	}

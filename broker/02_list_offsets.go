@@ -10,6 +10,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/remotelog"
 	"kaas/logstore"
 )
 
@@ -19,15 +20,16 @@ import (
 //	v4   leader epoch in request and answer: 74, 75 (KIP-320)
 //	v6   flexible
 //	v7   -3: the record with the largest timestamp (KIP-734)
-//	v8   -4: the first offset of the local log (KIP-405); it is the log start
-//	v9   -5: the last offset of the remote log (KIP-1005); -1, there is none
+//	v8   -4: the first offset of the local log (KIP-405)
+//	v9   -5: the last offset of the remote log (KIP-1005)
 //	v10  timeout, of remote lookups only
-//	v11  -6: the first offset that waits for its upload (KIP-1023); -1
+//	v11  -6: the first offset that waits for its upload (KIP-1023)
 //
 // A special timestamp that the version does not know, and any other negative
 // one, is answered 35, as Kafka. A partition that is named twice is answered 42,
 // once. Lookups by time may read and decompress a batch: they run on the cold
-// workers, as do very large requests, all others on the event loop.
+// workers, as do very large requests, all others on the event loop. One in a
+// partition with remote segments runs apart (list_offsets_remote.go).
 
 const listOffsetsKey = 2
 
@@ -42,13 +44,14 @@ const (
 	listOffsetsWithMax         = 7
 	listOffsetsWithLocal       = 8
 	listOffsetsWithTiered      = 9
+	listOffsetsWithTimeout     = 10
 	listOffsetsWithUpload      = 11
 	listOffsetsWithLeaderEpoch = 4
 )
 
 func (b *Broker) listOffsetsAPI() codec.API {
 	return codec.API{Key: listOffsetsKey, Name: "ListOffsets", MinVersion: 1, MaxVersion: 11, Class: codec.TwoPhase,
-		Note: "timestamp lookups are exact to the record; no remote tier", Handle: b.handleListOffsets}
+		Note: "timestamp lookups are exact to the record, also in remote segments", Handle: b.handleListOffsets}
 }
 
 // listOffsets is one request.
@@ -57,6 +60,7 @@ type listOffsets struct {
 	request    *codec.Request
 	message    *kmsg.ListOffsetsRequest
 	duplicates map[sessionName]int // how often a partition that is named twice is named
+	remote     map[sessionName]*remoteLookup
 }
 
 func (b *Broker) handleListOffsets(request *codec.Request) {
@@ -76,7 +80,7 @@ func (l *listOffsets) run() {
 		request.Respond(l.answer())
 		return
 	}
-	if !l.broker.data.lookup(func() { request.Respond(l.answer()) }) {
+	if !l.broker.data.lookup(func() { l.respondAfterDownloads(l.answer()) }) {
 		request.Respond(l.refuse(kerr.RequestTimedOut))
 	}
 }
@@ -193,28 +197,47 @@ func (l *listOffsets) lookup(topic string, asked *kmsg.ListOffsetsRequestTopicPa
 	switch asked.Timestamp {
 	case timestampLatest:
 		answer.Offset, answer.LeaderEpoch = visibleEnd(log, isolation), log.LeaderEpoch()
-	case timestampEarliest, timestampEarliestLocal:
-		answer.Offset = log.LogStartOffset()
-		answer.LeaderEpoch = log.LeaderEpoch()
-		if epoch, found := epochOfOffset(log, answer.Offset); found {
-			answer.LeaderEpoch = epoch
+	case timestampEarliest:
+		answerOffset(log, log.LogStartOffset(), answer)
+	case timestampEarliestLocal:
+		answerOffset(log, log.Tiers().LocalStartOffset, answer)
+	case timestampLatestTiered:
+		if answerOffset(log, log.Tiers().LastTieredOffset, answer); answer.Offset < log.LogStartOffset() {
+			answer.LeaderEpoch = -1 // as in Kafka, which keeps no epochs below the log start
 		}
-	case timestampLatestTiered, timestampEarliestToUpload:
-		// Nothing is in a remote tier: offset and epoch stay -1.
+	case timestampEarliestToUpload:
+		answerOffset(log, log.Tiers().PendingUploadOffset, answer)
 	default:
-		return lookupByTime(log, asked.Timestamp, isolation, answer)
+		if !log.IsRemote(log.LogStartOffset()) {
+			err := lookupByTime(context.Background(), log, asked.Timestamp, isolation, answer)
+			if remotelog.PendingOf(err) == nil { // else the first eviction came in between
+				return err
+			}
+		}
+		return l.postpone(sessionName{topic, asked.Partition}, &remoteLookup{log, asked.Timestamp})
 	}
 	return nil
 }
 
-func lookupByTime(log *logstore.Partition, timestampMs int64, isolation logstore.Isolation, answer *kmsg.ListOffsetsResponseTopicPartition) error {
+// answerOffset answers with an offset and the epoch under which it was written. -1 has no epoch.
+func answerOffset(log *logstore.Partition, offset int64, answer *kmsg.ListOffsetsResponseTopicPartition) {
+	if answer.Offset = offset; offset < 0 {
+		return
+	}
+	answer.LeaderEpoch = log.LeaderEpoch()
+	if epoch, found := epochOfOffset(log, offset); found {
+		answer.LeaderEpoch = epoch
+	}
+}
+
+func lookupByTime(ctx context.Context, log *logstore.Partition, timestampMs int64, isolation logstore.Isolation, answer *kmsg.ListOffsetsResponseTopicPartition) error {
 	var at logstore.TimestampOffset
 	var found bool
 	var err error
 	if timestampMs == timestampMax {
-		at, found, err = newestRecord(log, isolation)
+		at, found, err = newestRecord(ctx, log, isolation)
 	} else {
-		at, found, err = log.OffsetForTimestamp(context.Background(), timestampMs, isolation)
+		at, found, err = log.OffsetForTimestamp(ctx, timestampMs, isolation)
 	}
 	if err != nil || !found {
 		return err
@@ -226,12 +249,12 @@ func lookupByTime(log *logstore.Partition, timestampMs int64, isolation logstore
 // newestRecord is the one with the largest timestamp. As in Kafka it is the first one
 // where none has a timestamp, and none when it is in a transaction that is open, or
 // behind one, and the request wants committed records.
-func newestRecord(log *logstore.Partition, isolation logstore.Isolation) (at logstore.TimestampOffset, found bool, err error) {
+func newestRecord(ctx context.Context, log *logstore.Partition, isolation logstore.Isolation) (at logstore.TimestampOffset, found bool, err error) {
 	of := isolation
 	if of == logstore.ReadCommitted {
 		of = logstore.ReadUncommitted
 	}
-	at, found, err = log.MaxTimestamp(context.Background(), of)
+	at, found, err = log.MaxTimestamp(ctx, of)
 	if err == nil && !found {
 		at = logstore.TimestampOffset{Offset: log.LogStartOffset(), TimestampMs: -1}
 		at.LeaderEpoch, _ = epochOfOffset(log, at.Offset)

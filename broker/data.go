@@ -12,6 +12,7 @@ import (
 	"kaas/codec"
 	"kaas/internal/base/delay"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/remotelog"
 	"kaas/logstore"
 	"kaas/netio"
 	"kaas/obs"
@@ -28,6 +29,8 @@ type dataPart struct {
 	offLoop          offLoopAppends
 	copiesRecords    bool // the store is on a network volume; see fetch_copy.go
 	held             heldProduces
+	downloads        awaitedDownloads
+	remoteLookups    remoteLookups
 	fetchDeadlines   delay.Timer
 	produceDeadlines delay.Timer
 	// woken completes fetches beyond those that whoever woke them completes itself.
@@ -59,6 +62,7 @@ func (d *dataPart) start(b *Broker) error {
 	d.resident = (*logstore.Slice).Resident
 	d.offLoop.enabled = b.Store != nil && b.Store.SeveralVolumes()
 	d.copiesRecords = b.Store != nil && b.Store.OnNetwork()
+	d.remoteLookups.start()
 	d.fetchDeadlines.Start()
 	d.produceDeadlines.Start()
 	d.woken.Start(limits.FetchWorkers)
@@ -98,6 +102,7 @@ func (d *dataPart) answerParked() {
 	// the heap: either it is forced here, or it forces itself.
 	d.stopping.Store(true)
 	d.fetchDeadlines.ForceAll()
+	d.remoteLookups.cancel()
 }
 
 // AnswerParked answers every request that waits by nature, and none waits from now
@@ -164,9 +169,9 @@ func (b *Broker) wakeFetches(p *partitionState) {
 }
 
 // storageFault logs what no client can mend: an error of the disk, or one that
-// nobody has given a code.
+// nobody has given a code. The cache of remote records logs its own errors.
 func (b *Broker) storageFault(what, topic string, partition int32, code *kerr.Error, err error) {
-	if code == kerr.UnknownServerError || code == kerr.KafkaStorageError {
+	if (code == kerr.UnknownServerError || code == kerr.KafkaStorageError) && !errors.Is(err, remotelog.ErrUnreadable) {
 		b.data.faults.Warn(b.Logger, what, "topic", topic, "partition", partition, "error", err)
 	}
 }

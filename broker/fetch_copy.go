@@ -7,7 +7,8 @@ import (
 
 // On a network volume sendfile and reads of a map can wait for the server, even for cached pages. So the cold workers copy the
 // records of a Fetch into one buffer, and the event loop sends from that. They check each batch, because NFS reads a page that
-// the server has refused as zeros, and many clients check no CRC.
+// the server has refused as zeros, and many clients check no CRC. Records from the bucket are in a local cache, and
+// leave as file ranges also in such a response.
 
 // collectCopies is collect for a network volume. It runs on a cold worker.
 func (o *fetchOperation) collectCopies() {
@@ -20,10 +21,19 @@ func (o *fetchOperation) collectCopies() {
 	}
 }
 
-// copyRecords replaces each slice by one whose Mem and Offset refer to o.copied. While the memory for responses is in use it drops
-// the records instead, and the fetch waits as if there were none.
+// copyRecords replaces each slice on the network by one whose Mem and Offset refer to o.copied. While the memory for responses is in
+// use it drops the records instead, and the fetch waits as if there were none.
 func (o *fetchOperation) copyRecords() {
-	if o.copied = o.request.CountedBuffer(o.readable); o.copied == nil {
+	size := 0
+	for i := range o.partitions {
+		if s := &o.partitions[i].slice; s.OnNetwork() {
+			size += s.Len
+		}
+	}
+	if size == 0 {
+		return
+	}
+	if o.copied = o.request.CountedBuffer(size); o.copied == nil {
 		o.releaseSlices()
 		o.readable, o.available = 0, 0
 		for i := range o.partitions {
@@ -35,7 +45,7 @@ func (o *fetchOperation) copyRecords() {
 	at := 0
 	for i := range o.partitions {
 		p := &o.partitions[i]
-		if p.slice.Len == 0 {
+		if p.slice.Len == 0 || !p.slice.OnNetwork() {
 			continue
 		}
 		n, err := p.state.log.CopyIntact(&p.slice, o.copied.B[at:at+p.slice.Len])

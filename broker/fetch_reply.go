@@ -77,7 +77,7 @@ func (r *fetchReply) records(slice *logstore.Slice, copies *bufpool.Buf) {
 	r.left -= len(r.b)
 	r.flush()
 	r.bytes += slice.Len
-	if copies != nil {
+	if copies != nil && slice.FD < 0 {
 		r.sink.Bytes(copies.Part(int(slice.Offset), int(slice.Offset)+slice.Len))
 	} else {
 		r.sink.File(netio.FileRange{FD: slice.FD, Offset: slice.Offset, Len: slice.Len, Mem: slice.Mem, Cold: slice.Populated, Pin: slice.Pin()})

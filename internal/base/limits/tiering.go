@@ -71,10 +71,10 @@ const (
 	TierPollIntervals = 3
 	TierOfferInterval = time.Second
 
-	// RemoteLookups bounds the partitions of ListOffsets requests that wait for a download, with a
-	// goroutine each. RemoteLookupWorkers of them decode a batch at once.
+	// RemoteLookups bounds the partitions of ListOffsets requests that may wait for a download, with
+	// a goroutine each. RemoteLookupWorkers of them read and decode at once.
 	RemoteLookups       = 10_000
-	RemoteLookupWorkers = 2
+	RemoteLookupWorkers = 8
 	// LagRemoteWait is how long the search for a group's oldest unread record waits for the bucket.
 	LagRemoteWait = 30 * time.Second
 )
