@@ -9,6 +9,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/remotelog"
 	"kaas/logstore"
 )
 
@@ -70,8 +71,12 @@ func (c *Console) readMessages(ctx context.Context, topic string, q messageQuery
 	if q.Offset != nil {
 		from = *q.Offset
 	} else if q.TimeMs != nil {
-		found, ok, err := log.OffsetForTimestamp(ctx, *q.TimeMs, logstore.ReadCommitted)
-		if err != nil {
+		var found logstore.TimestampOffset
+		var ok bool
+		if err := awaitRemote(ctx, func() (err error) {
+			found, ok, err = log.OffsetForTimestamp(ctx, *q.TimeMs, logstore.ReadCommitted)
+			return err
+		}); err != nil {
 			return nil, err
 		}
 		if from = page.End; ok {
@@ -81,13 +86,33 @@ func (c *Console) readMessages(ctx context.Context, topic string, q messageQuery
 	page.From = min(max(from, page.Start), page.End)
 	page.Next = page.From
 	for scanned := 0; page.Next < page.End && scanned < limits.ConsoleScanBytes && !page.done(ctx); {
-		n, err := page.read(ctx, log)
-		if err != nil {
+		err := awaitRemote(ctx, func() error {
+			n, err := page.read(ctx, log)
+			scanned += n
+			return err
+		})
+		if errors.Is(err, errDownloading) && page.Next > page.From {
+			break
+		} else if err != nil {
 			return nil, err
 		}
-		scanned += n
 	}
 	return page, nil
+}
+
+var errDownloading = errors.New("these messages are in object storage and are still being downloaded; try again")
+
+// awaitRemote repeats read while it waits for the bucket.
+func awaitRemote(ctx context.Context, read func() error) error {
+	var last error
+	err := remotelog.Await(ctx, func() error {
+		last = read()
+		return last
+	})
+	if remotelog.PendingOf(last) != nil {
+		return errDownloading
+	}
+	return err
 }
 
 func (p *messagePage) done(ctx context.Context) bool {

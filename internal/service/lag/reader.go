@@ -1,6 +1,8 @@
 package lag
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -9,6 +11,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/remotelog"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/obs"
@@ -18,7 +21,8 @@ import (
 //
 // The age of a backlog comes from the header of one batch, which may be on a cold or hanging disk. So
 // callers only look into a cache, and one goroutine reads what is missing. A group that does not move
-// costs one read, however often it is asked about.
+// costs one read, however often it is asked about. A second goroutine reads the headers in remote
+// segments, so that they delay no local one and take one download at a time.
 type Reader struct {
 	// find returns the log of a partition that is served here, or nil.
 	find   func(meta.UUID, int32) *logstore.Partition
@@ -28,8 +32,8 @@ type Reader struct {
 	read     func(*logstore.Partition, int64) (header, error)
 	wait     time.Duration
 	failures obs.Limited
-	// reading holds a token while the goroutine runs.
-	reading chan struct{}
+	// reading and readingRemote hold a token while their goroutine runs.
+	reading, readingRemote chan struct{}
 
 	mu sync.Mutex
 	// searches were used since older was. When it is full it replaces older.
@@ -70,7 +74,8 @@ func (s search) settled(log *logstore.Partition, highWatermark int64) bool {
 
 // NewReader returns a Reader. find must not block, and returns nil for a partition that is not served here.
 func NewReader(find func(topic meta.UUID, partition int32) *logstore.Partition, clock func() time.Time, logger *slog.Logger) *Reader {
-	return &Reader{find: find, clock: clock, logger: logger, read: readHeader, wait: limits.LagReadWait, reading: make(chan struct{}, 1)}
+	return &Reader{find: find, clock: clock, logger: logger, read: readHeader, wait: limits.LagReadWait,
+		reading: make(chan struct{}, 1), readingRemote: make(chan struct{}, 1)}
 }
 
 // Backlogs returns one Backlog for each position. It waits at most limits.LagReadWait.
@@ -122,37 +127,66 @@ func (r *Reader) age(log *logstore.Partition, p Position, highWatermark, nowMs i
 
 // readInBackground returns when the headers are in the cache, or after the wait. The reads then go on.
 func (r *Reader) readInBackground(positions []Position) {
-	timeout := time.NewTimer(r.wait)
-	defer timeout.Stop()
+	timeout, cancel := context.WithTimeout(context.Background(), r.wait)
+	defer cancel()
+	var local, remote []Position
+	for _, p := range positions {
+		if log := r.find(p.TopicID, p.Partition); log != nil && log.IsRemote(max(p.Offset, log.LogStartOffset())) {
+			remote = append(remote, p)
+		} else {
+			local = append(local, p)
+		}
+	}
+	var both sync.WaitGroup
+	both.Go(func() { r.readAll(timeout, r.readingRemote, remote, limits.LagRemoteWait) })
+	r.readAll(timeout, r.reading, local, 0)
+	both.Wait()
+}
+
+// readAll searches the positions one after the other on a goroutine that holds the token. Each may wait
+// for the bucket for remoteWait.
+func (r *Reader) readAll(timeout context.Context, token chan struct{}, positions []Position, remoteWait time.Duration) {
+	if len(positions) == 0 {
+		return
+	}
 	select {
-	case r.reading <- struct{}{}:
-	case <-timeout.C:
+	case token <- struct{}{}:
+	case <-timeout.Done():
 		return
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		defer func() { <-r.reading }()
+		defer func() { <-token }()
 		spare := limits.LagReads
 		for _, p := range positions {
 			if log := r.find(p.TopicID, p.Partition); log != nil {
-				reads := r.advance(log, p, limits.LagBatchesSkipped+spare)
+				reads := r.advance(log, p, limits.LagBatchesSkipped+spare, remoteWait)
 				spare -= max(reads-limits.LagBatchesSkipped, 0)
 			}
 		}
 	}()
 	select {
 	case <-done:
-	case <-timeout.C:
+	case <-timeout.Done():
 	}
 }
 
 // advance continues the search of a position, and returns how many headers it has read.
-func (r *Reader) advance(log *logstore.Partition, p Position, maxReads int) (reads int) {
+func (r *Reader) advance(log *logstore.Partition, p Position, maxReads int, remoteWait time.Duration) (reads int) {
+	ctx, cancel := context.WithTimeout(context.Background(), remoteWait)
+	defer cancel()
 	p.Offset = max(p.Offset, log.LogStartOffset())
 	s, highWatermark := r.cached(p), log.HighWatermark()
 	for ; reads < maxReads && !s.settled(log, highWatermark); reads++ {
-		h, err := r.read(log, s.offset)
+		var h header
+		err := remotelog.Await(ctx, func() (err error) {
+			h, err = r.read(log, s.offset)
+			return err
+		})
+		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, remotelog.ErrUnreadable) {
+			break // the cache logs what is wrong with the bucket
+		}
 		if err != nil {
 			if log.Err() == nil && s.offset >= log.LogStartOffset() { // otherwise it was deleted or has moved meanwhile
 				r.failures.Warn(r.logger, "consumer lag in seconds is not known because a batch cannot be read",
