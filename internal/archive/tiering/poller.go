@@ -1,0 +1,156 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sort"
+	"time"
+
+	"kaas/internal/archive/bucket"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/remotelog"
+	"kaas/logstore"
+	"kaas/logstore/layout"
+	"kaas/obs"
+)
+
+// Source returns the newest cut that this volume's archiver is known to have committed, or nil.
+type Source func(context.Context) (*bucket.Cut, error)
+
+// Poller tells partitions which of their segments a committed cut has, which lets them evict those. It
+// also rebuilds a lost kaas-remote. While the bucket fails or refuses the volume, nothing is evicted.
+type Poller struct {
+	// Partitions returns those that this broker has open.
+	Partitions func() []*logstore.Partition
+	// Own returns the cut of an archiver in this process, or nil if its last round failed. Without an
+	// archiver, running is false.
+	Own func() (cut *bucket.Cut, running bool)
+	// Follow returns a Source that asks the bucket. It is nil if only this process can have an archiver.
+	Follow func() Source
+	// Interval is object.storage.interval.ms.
+	Interval time.Duration
+	Logger   *slog.Logger
+
+	source   Source
+	polled   *bucket.Cut
+	nextPoll time.Time
+	lastErr  string
+	offers   map[*logstore.Partition]offer
+	rebuilds obs.Limited
+}
+
+// offer is what a partition was last told.
+type offer struct {
+	from        *bucket.Partition
+	copyEnabled bool
+}
+
+type partitionID struct {
+	topic [16]byte
+	index int32
+}
+
+// Run returns when ctx ends. It sends no request while no partition is tiered.
+func (p *Poller) Run(ctx context.Context) {
+	p.rebuilds.Every = limits.CacheLogInterval
+	ticker := time.NewTicker(min(p.Interval, limits.TierOfferInterval))
+	defer ticker.Stop()
+	for {
+		p.step(ctx, time.Now())
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+	}
+}
+
+func (p *Poller) step(ctx context.Context, now time.Time) {
+	logs := map[partitionID]*logstore.Partition{}
+	for _, log := range p.Partitions() {
+		if log.Config().RemoteStorage || log.RemoteLost() != nil {
+			logs[partitionID{log.TopicID(), log.ID()}] = log
+		}
+	}
+	offers := make(map[*logstore.Partition]offer, len(logs))
+	if cut := p.cut(ctx, len(logs) > 0, now); cut != nil {
+		for _, archived := range cut.Partitions {
+			// A directory that was set aside has the same id under another name.
+			log := logs[partitionID{archived.TopicID, archived.Index}]
+			if log != nil && archived.Name == layout.PartitionDir(log.Topic(), log.ID()) {
+				offers[log] = p.offer(log, archived)
+			}
+		}
+	}
+	for log := range p.offers {
+		if _, stands := offers[log]; !stands {
+			log.SetArchived(nil)
+		}
+	}
+	p.offers = offers
+}
+
+func (p *Poller) cut(ctx context.Context, needed bool, now time.Time) *bucket.Cut {
+	own, running := p.Own()
+	if running || !needed || p.Follow == nil {
+		p.source, p.polled, p.nextPoll = nil, nil, time.Time{} // a source holds a whole cut
+		return own
+	}
+	if now.Before(p.nextPoll) {
+		return p.polled
+	}
+	if p.source == nil {
+		p.source = p.Follow()
+	}
+	var err error
+	p.polled, err = p.source(ctx)
+	p.nextPoll = now.Add(limits.TierPollIntervals * p.Interval)
+	switch {
+	case err == nil && p.lastErr != "":
+		p.lastErr = ""
+		p.Logger.Info("the bucket's cuts can be read again; tiered topics evict segments")
+	case err != nil:
+		if p.polled = nil; ctx.Err() == nil && classOf(err) != p.lastErr {
+			p.lastErr = classOf(err)
+			p.Logger.Warn("cannot read the newest cut from the bucket; tiered topics keep their segments on the volume", "error", err)
+		}
+	}
+	return p.polled
+}
+
+// classOf is the same for errors that one log line covers.
+func classOf(err error) string {
+	if errors.Is(err, bucket.ErrRefused) {
+		return "refused"
+	} else if lasts(err) {
+		return "lasting"
+	}
+	return "outage"
+}
+
+func (p *Poller) offer(log *logstore.Partition, archived *bucket.Partition) offer {
+	if log.RemoteLost() != nil {
+		if err := log.RebuildRemote(archived.Remote(log.Tiers().LocalStartOffset)); err != nil {
+			p.rebuilds.Warn(p.Logger, "cannot rebuild a lost list of remote segments; its offsets get KAFKA_STORAGE_ERROR",
+				"topic", log.Topic(), "partition", log.ID(), "error", err)
+		}
+	}
+	o := offer{archived, !log.Config().RemoteCopyDisable}
+	if p.offers[log] != o {
+		log.SetArchived(sealedFrom(archived, log.Tiers().LocalStartOffset))
+	}
+	return o
+}
+
+// sealedFrom returns the segment objects from the one that has an offset on.
+func sealedFrom(p *bucket.Partition, offset int64) (sealed []remotelog.Segment) {
+	for _, s := range p.Segments[sort.Search(len(p.Segments), func(i int) bool { return p.Segments[i].End > offset }):] {
+		remote, ok := s.Remote()
+		if !ok {
+			break
+		}
+		sealed = append(sealed, remote)
+	}
+	return sealed
+}
