@@ -25,6 +25,9 @@ type crashModel struct {
 	tried, acked, start atomic.Int64
 	// whole: nothing is deleted, so every segment below a recovery point has its index. (Of one that is being deleted the index goes first.)
 	whole bool
+	// bucket has the evicted segments; nil: there are none. With it, the log start must not pass mayStart.
+	bucket   *fakeBucket
+	mayStart atomic.Int64
 }
 
 // TestCrashAtEveryOperation takes clones before every operation of a scenario (appends, rolls, checkpoints, DeleteRecords,
@@ -107,7 +110,11 @@ func TestCrashAtEveryOperation(t *testing.T) {
 
 func verifyClone(clone *vfs.Mem, acked, logStart int64, model *crashModel, dirs ...string) error {
 	logs := new(logBuffer)
-	s, err := Open(context.Background(), Options{Dirs: append([]string{"/data"}, dirs...), FS: clone, Logger: slog.New(slog.NewTextHandler(logs, nil))})
+	o := Options{Dirs: append([]string{"/data"}, dirs...), FS: clone, Logger: slog.New(slog.NewTextHandler(logs, nil))}
+	if model.bucket != nil {
+		o.Remote = model.bucket
+	}
+	s, err := Open(context.Background(), o)
 	if err != nil {
 		return err
 	}
@@ -125,6 +132,9 @@ func verifyClone(clone *vfs.Mem, acked, logStart int64, model *crashModel, dirs 
 	}
 	if p.HighWatermark() != end || p.LogStartOffset() < logStart && acked > 0 {
 		return fmt.Errorf("high watermark %d of %d, start %d, was %d", p.HighWatermark(), end, p.LogStartOffset(), logStart)
+	}
+	if may := model.mayStart.Load(); model.bucket != nil && p.LogStartOffset() > may {
+		return fmt.Errorf("the log starts at %d, and only offsets below %d were deleted", p.LogStartOffset(), may)
 	}
 	// A power failure may keep a later write and lose an earlier one. Recovery cannot tell that from damage, so
 	// it reserves the offsets from lost on. None of them was acknowledged, and no record follows them.

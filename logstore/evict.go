@@ -81,7 +81,7 @@ func (p *Partition) rollExpired(active *segment.Segment, nowMs int64) error {
 func (p *Partition) evictArchived(segments []*segment.Segment, archived []remotelog.Segment, high int64) error {
 	f := &remotelog.File{TopicID: p.topicID}
 	if r := p.remote.Load(); r != nil {
-		f.Lineage, f.Segments, f.Aborted = r.Lineage, r.Segments, slices.Clip(r.abortedBefore(segments[0].BaseOffset))
+		f.Segments, f.Aborted = r.Segments, slices.Clip(r.abortedBefore(segments[0].BaseOffset))
 	}
 	entries := make([]remotelog.Segment, 0, len(segments))
 	var refused error

@@ -174,6 +174,8 @@ func TestCrashExplorer(t *testing.T) {
 		{"roll and checkpoint", exploreRoll, false}, {"roll and checkpoint, journal", exploreRoll, true},
 		{"roll and checkpoint, mapped", exploreRoll, false}, {"roll and checkpoint, journal, mapped", exploreRoll, true},
 		{"DeleteRecords and retention", exploreDeletion, false}, {"DeleteRecords and retention, journal", exploreDeletion, true},
+		{"eviction", exploreEviction, false}, {"eviction, journal", exploreEviction, true}, {"eviction, journal, mapped", exploreEviction, true},
+		{"deletion of remote segments", exploreRemoteDeletion, false}, {"deletion of remote segments, journal", exploreRemoteDeletion, true},
 		{"clean stop and start, journal, mapped", exploreStop, true},
 		{"clean stop and start", exploreStop, false}, {"clean stop and start, journal", exploreStop, true},
 		{"recovery", exploreRecovery, false}, {"recovery, journal", exploreRecovery, true},
@@ -394,6 +396,78 @@ func exploreDeletion(t *testing.T, x *explorer) {
 		n.model.start.Store(to)
 	}
 	n.produce(3)
+	x.disarm()
+}
+
+// newTieredNumbers has five records to a segment.
+func newTieredNumbers(t *testing.T, x *explorer) (n *numbers, configure func(func(*Config))) {
+	t.Helper()
+	n = newNumbers(t, x)
+	n.model.whole, n.model.bucket = false, new(fakeBucket)
+	n.h.o.Remote = n.model.bucket
+	n.h.restart()
+	if x.journal {
+		n.h.makeJournals()
+	}
+	n.open()
+	base := n.p.Config()
+	evictSealed(&base)
+	n.p.SetConfig(base)
+	return n, func(change func(*Config)) {
+		c := base
+		change(&c)
+		n.p.SetConfig(c)
+	}
+}
+
+// exploreEviction: the first eviction, a later one, and those that roll and take the last record off the volume.
+func exploreEviction(t *testing.T, x *explorer) {
+	n, configure := newTieredNumbers(t, x)
+	n.produce(12)
+	x.armed.Store(true)
+	n.model.bucket.evict(t, n.p)
+	n.produce(5)
+	configure(func(c *Config) { c.LocalRetentionMs = 1 })
+	n.model.bucket.evict(t, n.p)
+	n.model.bucket.evict(t, n.p)
+	n.produce(1)
+	x.disarm()
+	if got := n.p.Tiers(); got.LocalStartOffset != 17 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func exploreRemoteDeletion(t *testing.T, x *explorer) {
+	n, configure := newTieredNumbers(t, x)
+	deletes := func(to int64, run func()) {
+		n.model.mayStart.Store(to)
+		if run(); n.p.LogStartOffset() != to {
+			t.Fatalf("the log starts at %d, want %d", n.p.LogStartOffset(), to)
+		}
+		n.model.start.Store(to)
+	}
+	deleteRecords := func(to int64) {
+		deletes(to, func() {
+			_, err := n.p.DeleteRecords(to)
+			succeed(t, err)
+		})
+	}
+	n.produce(21)
+	n.model.bucket.evict(t, n.p)
+	x.armed.Store(true)
+	deleteRecords(2)
+	deleteRecords(7)
+	configure(func(c *Config) { c.RetentionBytes = 11 * int64(len(produced(7, 0, 0, false, "10"))) })
+	deletes(10, n.h.s.applyRetention)
+	configure(func(c *Config) { c.RemoteStorage, c.DeleteRemote = false, true })
+	deletes(20, n.h.s.applyRetention)
+	x.disarm()
+	configure(func(*Config) {})
+	n.produce(5)
+	n.model.bucket.evict(t, n.p)
+	n.produce(5)
+	x.armed.Store(true)
+	deleteRecords(30) // a remote and a local segment at once
 	x.disarm()
 }
 

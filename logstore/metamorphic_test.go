@@ -75,6 +75,8 @@ type metamorph struct {
 	p   *Partition
 	c   Config
 	log []string
+
+	bucket *fakeBucket // nil: the log is not tiered
 }
 
 // TestMetamorphic does random things to a partition and to a plain model, and compares what can be seen.
@@ -107,7 +109,13 @@ func runMetamorph(t *testing.T, rng *rand.Rand, round int) int {
 	}
 	x.c = DefaultConfig()
 	x.c.SegmentBytes, x.c.IndexIntervalBytes, x.c.RetentionMs, x.c.FileDeleteDelayMs = int32(400+rng.IntN(3000)), int32(rng.IntN(500)), -1, 0
+	if round%5 >= 3 {
+		x.bucket, x.c.RemoteStorage = new(fakeBucket), true
+	}
 	x.h = start(t, func(o *Options) {
+		if x.bucket != nil {
+			o.Remote = x.bucket
+		}
 		o.Dirs, o.FS = []string{"/data"}, x.fs
 		if round%2 == 1 {
 			o.JournalBytes = smallJournal
@@ -150,6 +158,9 @@ func (x *metamorph) note(format string, args ...any) {
 }
 
 func (x *metamorph) step() {
+	if x.bucket != nil && x.rng.IntN(8) == 0 {
+		x.evict()
+	}
 	switch n := x.rng.IntN(100); {
 	case n < 45:
 		x.append()
@@ -184,6 +195,18 @@ func (x *metamorph) step() {
 		x.ensure()
 	}
 	x.marks()
+}
+
+// evict changes nothing in the model. With a local retention of 0 bytes it also rolls.
+func (x *metamorph) evict() {
+	x.c.LocalRetentionBytes = int64(x.rng.IntN(3) * 1000)
+	x.ensure()
+	x.bucket.evict(x.t, x.p)
+	local := x.p.Tiers().LocalStartOffset
+	if x.note("evict to %d bytes: local from %d", x.c.LocalRetentionBytes, local); local > max(x.m.stable(), x.m.start) {
+		x.t.Errorf("evicted up to %d, and %d is the last stable offset", local, x.m.stable())
+	}
+	x.m.acked = max(x.m.acked, local)
 }
 
 func (x *metamorph) marks() {
