@@ -4,6 +4,9 @@
 // offset and leader epoch (and, for LogAppendTime, the time stamps) in place and never re-encodes. The formats, the
 // crash procedure of each operation and what is assumed of disks stand in docs/format.
 //
+// The oldest segments of a tiered log may be only in a bucket (remote.go, evict.go). The store knows no bucket: it is told which
+// segments are archived, and reads them through Options.Remote.
+//
 // It is not a protocol layer: it knows no API key, no request, no client quota, and it does not decide who leads a
 // partition. It is not a resource store: topics are given to it by Ensure and Delete.
 //
@@ -13,7 +16,7 @@
 // for each that is being moved to another directory, one committer (group
 // commit) with a goroutine for each log directory and a bounded set of flush workers, at most one for each directory that makes its
 // journal or writes back what it holds and one that syncs logs ahead of that, one that allocates space behind segments that grow fast (segment.Env.StartAhead), one background janitor
-// (retention, index write-out, checkpoints, deletion of files), one for each directory whose large files are being removed (package reclaim), one for each log directory that asks it now and then whether it takes
+// (retention, eviction, index write-out, checkpoints, deletion of files), one for each directory whose large files are being removed (package reclaim), one for each log directory that asks it now and then whether it takes
 // writes (package probe) and, during Open only, the recovery workers. Append,
 // Read and WhenCommitted run on the caller's goroutine; with several volumes, a WhenCommitted that finds its partition locked starts one.
 // One more closes idle segments.

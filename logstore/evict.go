@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
@@ -48,15 +47,20 @@ func (p *Partition) evict(nowMs int64) error {
 	if err != nil {
 		return err
 	}
-	if archived := p.archivedPrefix(all[:min(due, len(all)-1)], stable); len(archived) > 0 {
-		if err := p.evictArchived(all[:len(archived)], archived, high); err != nil {
-			return err
+	if l := p.archived.Load(); l != nil && !l.withdrawn {
+		archived, differs := l.prefix(all[:min(due, len(all)-1)], stable)
+		if err = p.evictArchived(all[:len(archived)], archived, high); err == nil && differs {
+			err = errDiffers(all[len(archived)])
 		}
 	}
-	if due < len(all) {
-		return nil
+	if err != nil || due < len(all) {
+		return err
 	}
 	return p.rollExpired(all[len(all)-1], nowMs)
+}
+
+func errDiffers(g *segment.Segment) error {
+	return fmt.Errorf("%s and the segments after it stay on the volume, because it differs from its copy in the bucket; check it with kaas doctor", g.Path(layout.LogSuffix))
 }
 
 // rollExpired seals an active segment that local retention would remove, so that the archiver uploads
@@ -79,6 +83,9 @@ func (p *Partition) rollExpired(active *segment.Segment, nowMs int64) error {
 //
 // +checklocks:p.headMu
 func (p *Partition) evictArchived(segments []*segment.Segment, archived []remotelog.Segment, high int64) error {
+	if len(segments) == 0 {
+		return nil
+	}
 	f := &remotelog.File{TopicID: p.topicID}
 	if r := p.remote.Load(); r != nil {
 		f.Segments, f.Aborted = r.Segments, slices.Clip(r.abortedBefore(segments[0].BaseOffset))
@@ -121,8 +128,8 @@ func (p *Partition) evictArchived(segments []*segment.Segment, archived []remote
 	return errors.Join(refused, p.doom(segments, p.config.Load().FileDeleteDelayMs)) // doom reads the fence first
 }
 
-// remoteEntry checks that the archived segment ends with the same batch as g, and adds what only the
-// volume knows.
+// remoteEntry checks that the archived segment ends with the same batch as g, and returns its entry
+// and its aborted transactions.
 //
 // +checklocks:p.headMu
 func (p *Partition) remoteEntry(g *segment.Segment, entry remotelog.Segment) (remotelog.Segment, []AbortedTxn, error) {
@@ -135,16 +142,10 @@ func (p *Partition) remoteEntry(g *segment.Segment, entry remotelog.Segment) (re
 		return entry, nil, err
 	}
 	if sum != entry.LastHeaderSum {
-		return entry, nil, fmt.Errorf("%s stays on the volume, because its last batch differs from the one in the bucket; check it with kaas doctor", g.Path(layout.LogSuffix))
+		return entry, nil, errDiffers(g)
 	}
 	p.mu.Lock()
 	entry.ModifiedMs = g.Age.AppendedMs
-	p.mu.Unlock()
-	if _, err := p.olderThan(g, entry.ModifiedMs-limits.EvictionUntimedSlackMs); err != nil { // reads the headers if it matters
-		return entry, nil, err
-	}
-	p.mu.Lock()
-	entry.Untimed = !g.Age.AllTimed
 	p.mu.Unlock()
 	aborted, err := g.AbortedTxns()
 	return entry, aborted, err

@@ -119,6 +119,9 @@ func TestEvictionStopsAtWhatDiffers(t *testing.T) {
 			l := newTieredLog(t, 9)
 			l.p.SetArchived(change(l.b.archive(t, l.p)))
 			l.s.applyRetention()
+			if said := strings.Contains(l.logs.String(), "differs from its copy"); said == (name == "missing") {
+				t.Errorf("the log:\n%s", l.logs)
+			}
 			l.expectAlways(0, 4)
 		})
 	}
@@ -233,11 +236,14 @@ func TestTiers(t *testing.T) {
 	check(0, -1, 0, 0, 0, 2)
 	l.b.archive(t, l.p)
 	check(0, 3, 4, 0, 2, 0)
+	l.p.SetArchived(nil) // the bucket is away
+	check(0, 3, 4, 0, 2, 0)
 	l.produce(2)
 	l.configure(func(c *Config) { c.RemoteCopyDisable = true })
 	l.b.evict(t, l.p)
 	check(0, 3, 4, 0, 2, 1)
 	l.configure()
+	l.p.SetArchived(l.b.archive(t, l.p)[:2])
 	l.s.applyRetention()
 	check(4, 3, 4, 2, 2, 1)
 	l.configure(func(c *Config) { c.RemoteStorage = false })
@@ -284,14 +290,10 @@ func TestRetentionCountsRemoteSegments(t *testing.T) {
 func TestRemoteSegmentsWithoutTimestampsCountFromTheirLastAppend(t *testing.T) {
 	t.Parallel()
 	l := newTieredLog(t, 0)
-	l.advance(-3_600_000) // the clock of the files does not move
 	for _, ms := range []int64{1000, 1000, 1000, -1, 1000} {
 		put(t, l.p, stamped(ms, "x"))
 		l.want = append(l.want, "x")
 	}
-	l.advance(3_600_000)
-	l.restart() // it forgets which segments have such a batch
-	l.configure()
 	l.b.evict(t, l.p)
 	l.configure(func(c *Config) { c.RetentionMs = 600_000 })
 	l.s.applyRetention()

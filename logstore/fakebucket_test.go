@@ -48,6 +48,7 @@ func (b *fakeBucket) archive(t testing.TB, p *Partition) (offered []remotelog.Se
 		for len(log) > 0 {
 			v, rest, err := batch.Next(log)
 			succeed(t, err)
+			s.Untimed = s.Untimed || isUntimed(v)
 			if log, s.LastHeaderSum = rest, remotelog.HeaderSum(v); v.MaxTimestamp() > s.MaxTimestampMs {
 				s.MaxTimestampMs, s.MaxTimestampAt = v.MaxTimestamp(), v.LastOffset()
 			}

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"kaas/internal/base/limits"
-	"kaas/internal/base/remotelog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/mark"
@@ -95,10 +94,10 @@ type Partition struct {
 	syncErr error
 
 	// These are read without a lock.
-	place      atomic.Pointer[place]               // written with headMu and mu held
-	remote     atomic.Pointer[remotePart]          // nil: the log is all local; written with headMu held
-	archived   atomic.Pointer[[]remotelog.Segment] // see SetArchived
-	epochsCopy atomic.Pointer[checkpoint.Epochs]   // for readers that cannot wait for mu; see publishEpochs
+	place      atomic.Pointer[place]             // written with headMu and mu held
+	remote     atomic.Pointer[remotePart]        // nil: the log is all local; written with headMu held
+	archived   atomic.Pointer[archivedList]      // see SetArchived
+	epochsCopy atomic.Pointer[checkpoint.Epochs] // for readers that cannot wait for mu; see publishEpochs
 	// +checkatomic
 	// +checklocks:mu
 	durable       atomic.Int64 // every offset below is on stable storage

@@ -2,6 +2,8 @@ package logstore
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"sort"
 
 	"kaas/internal/base/remotelog"
@@ -63,35 +65,41 @@ func (p *Partition) firstBaseOffset() int64 {
 	return all[0].BaseOffset
 }
 
+// archivedList is what SetArchived was told. It is immutable.
+type archivedList struct {
+	segments  []remotelog.Segment
+	withdrawn bool // the segments still count as tiered, but none may be evicted
+}
+
 // SetArchived tells the partition which of its sealed segments a committed manifest has, in ascending
-// order. Only these may be evicted, at a later check of retention. nil withdraws them. The partition
-// keeps the slice, so the caller must not change it.
+// order. Only these may be evicted, at a later check of retention. nil withdraws that permission. The
+// partition keeps the slice, so the caller must not change it.
 func (p *Partition) SetArchived(segments []remotelog.Segment) {
+	old := p.archived.Load()
 	switch {
-	case len(segments) == 0:
-		p.archived.Store(nil)
-	case !p.config.Load().RemoteCopyDisable: // the tiered offsets stand still, as in Kafka
-		p.archived.Store(&segments)
+	case len(segments) > 0 && !p.config.Load().RemoteCopyDisable: // else the tiered offsets stand still, as in Kafka
+		p.archived.Store(&archivedList{segments: segments})
+	case old != nil && !old.withdrawn:
+		local, _ := old.prefix(p.segments.Load().All, math.MaxInt64)
+		p.archived.Store(&archivedList{segments: slices.Clone(local), withdrawn: true})
 	}
 }
 
-// archivedPrefix returns the archived entries of the first of the segments, for as long as offsets and
-// sizes are the same and the segments end at or below limit.
-func (p *Partition) archivedPrefix(segments []*segment.Segment, limit int64) []remotelog.Segment {
-	offered := p.archived.Load()
-	if offered == nil || len(segments) == 0 {
-		return nil
+// prefix returns the entries of the first of the segments, for as long as offsets and sizes are the same
+// and the segments end at or below limit. differs says that the next segment has an entry that is not.
+func (l *archivedList) prefix(segments []*segment.Segment, limit int64) (entries []remotelog.Segment, differs bool) {
+	if l == nil || len(segments) == 0 {
+		return nil, false
 	}
-	all := *offered
+	all := l.segments
 	all = all[sort.Search(len(all), func(i int) bool { return all[i].BaseOffset >= segments[0].BaseOffset }):]
 	n := 0
-	for ; n < min(len(all), len(segments)); n++ {
-		a, g := &all[n], segments[n]
-		if a.BaseOffset != g.BaseOffset || a.EndOffset != g.EndOffset.Load() || a.SizeBytes != g.SizeBytes.Load() || a.EndOffset > limit {
-			break
+	for ; n < min(len(all), len(segments)) && segments[n].EndOffset.Load() <= limit; n++ {
+		if a, g := &all[n], segments[n]; a.BaseOffset != g.BaseOffset || a.EndOffset != g.EndOffset.Load() || a.SizeBytes != g.SizeBytes.Load() {
+			return all[:n], a.BaseOffset == g.BaseOffset
 		}
 	}
-	return all[:n]
+	return all[:n], false
 }
 
 // Tiers says where the log's records are. It takes no lock.
@@ -114,7 +122,7 @@ func (p *Partition) Tiers() remotelog.Tiers {
 		return t
 	}
 	sealed := all[:len(all)-1]
-	archived := p.archivedPrefix(sealed, p.LastStableOffset())
+	archived, _ := p.archived.Load().prefix(sealed, p.LastStableOffset())
 	for _, a := range archived {
 		last, t.TieredBytes, t.TieredSegments = a.EndOffset-1, t.TieredBytes+a.SizeBytes, t.TieredSegments+1
 	}
