@@ -12,7 +12,7 @@ func (s *Segment) Remote() (remotelog.Segment, bool) {
 	return remotelog.Segment{
 		BaseOffset: s.Base, EndOffset: s.End, SizeBytes: s.SizeBytes,
 		MaxTimestampMs: s.MaxTimestampMs, MaxTimestampAt: s.MaxTimestampOffset, ModifiedMs: s.ModifiedMs,
-		LastHeaderSum: remotelog.HeaderSum(s.LastHeader[:]), Untimed: s.MaxTimestampMs < 0, Locator: string(locator[:]),
+		LastHeaderSum: remotelog.HeaderSum(s.LastHeader[:]), Untimed: s.Untimed, Locator: string(locator[:]),
 	}, true
 }
 
