@@ -51,15 +51,21 @@ func newDataBroker(t testing.TB, topics testTopics, changes ...func(*config.Brok
 // newDataBrokerOn is newDataBroker on a file system in memory; nil: the plain one.
 func newDataBrokerOn(t testing.TB, files vfs.FS, topics testTopics, changes ...func(*config.Broker)) *Broker {
 	t.Helper()
+	return newDataBrokerWith(t, logstore.Options{FS: files}, topics, changes...)
+}
+
+// newDataBrokerWith is newDataBroker with further options of the store.
+func newDataBrokerWith(t testing.TB, o logstore.Options, topics testTopics, changes ...func(*config.Broker)) *Broker {
+	t.Helper()
 	cfg := *config.DefaultBroker()
 	cfg.NodeID, cfg.Dev = 1, true
 	cfg.Listeners = []config.Listener{{Name: "PLAINTEXT", AdvertisedHost: "broker.example", AdvertisedPort: 9092}}
 	for _, change := range changes {
 		change(&cfg)
 	}
-	if files == nil {
+	if o.FS == nil {
 		memory := vfs.NewMem()
-		files = memory
+		o.FS = memory
 		t.Cleanup(func() { // each of its files holds a descriptor
 			if err := memory.Close(); err != nil {
 				t.Error(err)
@@ -68,7 +74,8 @@ func newDataBrokerOn(t testing.TB, files vfs.FS, topics testTopics, changes ...f
 	}
 	listener := &lateListener{}
 	logger := slog.New(slog.DiscardHandler)
-	store, err := logstore.Open(t.Context(), logstore.Options{Dirs: []string{t.TempDir()}, Logger: logger, FS: files, InMemory: true, Listener: listener, BrokerID: 1})
+	o.Dirs, o.Logger, o.InMemory, o.Listener, o.BrokerID = []string{t.TempDir()}, logger, true, listener, 1
+	store, err := logstore.Open(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
