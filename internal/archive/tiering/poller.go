@@ -3,6 +3,7 @@ package tiering
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"sort"
 	"time"
@@ -10,19 +11,31 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
-	"kaas/logstore"
 	"kaas/logstore/layout"
+	"kaas/logstore/logconfig"
 	"kaas/obs"
 )
 
 // Source returns the newest cut that this volume's archiver is known to have committed, or nil.
 type Source func(context.Context) (*bucket.Cut, error)
 
+// Partition is what the poller needs of a *logstore.Partition.
+type Partition interface {
+	Topic() string
+	TopicID() [16]byte
+	ID() int32
+	Config() logconfig.Config
+	Tiers() remotelog.Tiers
+	SetArchived([]remotelog.Segment)
+	RemoteLost() error
+	RebuildRemote(*remotelog.File) error
+}
+
 // Poller tells partitions which of their segments a committed cut has, which lets them evict those. It
 // also rebuilds a lost kaas-remote. While the bucket fails or refuses the volume, nothing is evicted.
 type Poller struct {
-	// Partitions returns those that this broker has open.
-	Partitions func() []*logstore.Partition
+	// Partitions yields those that this broker has open.
+	Partitions iter.Seq[Partition]
 	// Own returns the cut of an archiver in this process, or nil if its last round failed. Without an
 	// archiver, running is false.
 	Own func() (cut *bucket.Cut, running bool)
@@ -36,7 +49,7 @@ type Poller struct {
 	polled   *bucket.Cut
 	nextPoll time.Time
 	lastErr  string
-	offers   map[*logstore.Partition]offer
+	offers   map[Partition]offer
 	rebuilds obs.Limited
 }
 
@@ -67,13 +80,13 @@ func (p *Poller) Run(ctx context.Context) {
 }
 
 func (p *Poller) step(ctx context.Context, now time.Time) {
-	logs := map[partitionID]*logstore.Partition{}
-	for _, log := range p.Partitions() {
+	logs := map[partitionID]Partition{}
+	for log := range p.Partitions {
 		if log.Config().RemoteStorage || log.RemoteLost() != nil {
 			logs[partitionID{log.TopicID(), log.ID()}] = log
 		}
 	}
-	offers := make(map[*logstore.Partition]offer, len(logs))
+	offers := make(map[Partition]offer, len(logs))
 	if cut := p.cut(ctx, len(logs) > 0, now); cut != nil {
 		for _, archived := range cut.Partitions {
 			// A directory that was set aside has the same id under another name.
@@ -129,7 +142,7 @@ func classOf(err error) string {
 	return "outage"
 }
 
-func (p *Poller) offer(log *logstore.Partition, archived *bucket.Partition) offer {
+func (p *Poller) offer(log Partition, archived *bucket.Partition) offer {
 	if log.RemoteLost() != nil {
 		if err := log.RebuildRemote(archived.Remote(log.Tiers().LocalStartOffset)); err != nil {
 			p.rebuilds.Warn(p.Logger, "cannot rebuild a lost list of remote segments; its offsets get KAFKA_STORAGE_ERROR",
