@@ -4,6 +4,6 @@ const (
 	// RemoteFileBytes bounds a partition's kaas-remote, which is read whole. It is enough for a million
 	// segments and 25 million aborted transactions.
 	RemoteFileBytes = 1 << 30
-	// RemoteNameBytes bounds a locator and the lineage in that file. S3 allows keys of this length.
-	RemoteNameBytes = 1024
+	// RemoteLocatorBytes bounds a locator in that file. S3 allows keys of this length.
+	RemoteLocatorBytes = 1024
 )

@@ -101,7 +101,7 @@ func (p *Plan) remoteLost(reason error) error {
 		return nil
 	}
 	if reason == nil {
-		reason = fmt.Errorf("%s ends at offset %d: it is outdated, or local segments are missing", remotelog.Path(p.Dir), p.Remote.EndOffset)
+		reason = fmt.Errorf("%s ends at offset %d: it is outdated, or the next segment is missing", remotelog.Path(p.Dir), p.Remote.EndOffset)
 	}
 	// The reason is not wrapped, so that nobody takes it for a directory that has gone.
 	return fmt.Errorf("%w for offsets %d to %d: %s", ErrRemoteLost, p.LogStart, first-1, reason.Error())

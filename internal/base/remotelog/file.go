@@ -19,8 +19,6 @@ import (
 // File is the content of kaas-remote. A segment in it is evicted: a start removes its local files.
 type File struct {
 	TopicID [16]byte
-	// Lineage says whose objects the locators name. It is opaque here.
-	Lineage string
 	// LogStart is a lower bound of the log start. The checkpoints may have a higher one.
 	LogStart int64
 	// Segments ascend, and the last one ends where the first local segment begins.

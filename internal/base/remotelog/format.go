@@ -36,12 +36,9 @@ func (h header) summary() Summary {
 
 // check returns what is wrong with a file that has segments. Apache Kafka's cleaner may have left gaps between them.
 func (f *File) check() error {
-	if len(f.Lineage) > limits.RemoteNameBytes {
-		return fmt.Errorf("its lineage has %d bytes", len(f.Lineage))
-	}
 	end := int64(0)
 	for _, g := range f.Segments {
-		if g.BaseOffset < end || g.EndOffset <= g.BaseOffset || g.SizeBytes < 0 || len(g.Locator) > limits.RemoteNameBytes {
+		if g.BaseOffset < end || g.EndOffset <= g.BaseOffset || g.SizeBytes < 0 || len(g.Locator) > limits.RemoteLocatorBytes {
 			return fmt.Errorf("a segment of offsets %d to %d, with %d bytes and a locator of %d, follows offset %d", g.BaseOffset, g.EndOffset-1, g.SizeBytes, len(g.Locator), end-1)
 		}
 		end = g.EndOffset
@@ -68,7 +65,7 @@ func encode(f *File, c Copies) []byte {
 		}
 		b = appendBytes(append(binary.BigEndian.AppendUint32(b, g.LastHeaderSum), flags), []byte(g.Locator))
 	}
-	for _, part := range [][]byte{[]byte(f.Lineage), index.EncodeAbortedAll(f.Aborted), c.Snapshot, c.Epochs} {
+	for _, part := range [][]byte{index.EncodeAbortedAll(f.Aborted), c.Snapshot, c.Epochs} {
 		b = appendBytes(b, part)
 	}
 	s := f.Summary()
@@ -119,7 +116,6 @@ func decode(b []byte) (*File, Copies, error) {
 		}
 		g.LastHeaderSum, g.Untimed, g.Locator = uint32(r.number(4)), r.number(1)&untimedFlag != 0, string(r.bytes())
 	}
-	f.Lineage = string(r.bytes())
 	if aborted := r.bytes(); len(aborted) > 0 {
 		f.Aborted, err = index.DecodeAborted(aborted, 0)
 	}
