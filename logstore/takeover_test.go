@@ -456,7 +456,7 @@ func TestCrashInTransfers(t *testing.T) {
 	}
 }
 
-func goOnAfterCrash(m *vfs.Mem, h *history, planned, assigned, resume bool) (err error) {
+func goOnAfterCrash(m *vfs.Mem, h *history, planned, assigned, resume bool, change ...func(*Options)) (err error) {
 	var stores []*Store
 	defer func() {
 		for _, s := range stores {
@@ -468,6 +468,9 @@ func goOnAfterCrash(m *vfs.Mem, h *history, planned, assigned, resume bool) (err
 		var o Options
 		incarnationOptions(m, dir)(&o)
 		o.ProbeIntervalMs = -1
+		for _, c := range change {
+			c(&o)
+		}
 		if err := m.MkdirAll(filepath.Join(dir, layout.IncomingName)); err != nil {
 			return nil, err
 		}
