@@ -10,13 +10,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kaas/internal/archive/objstore"
+	"kaas/internal/archive/s3store"
 	"kaas/internal/tools/doctor"
 	"kaas/internal/tools/volumecheck"
 )
 
 func doctorCommand() *cobra.Command {
-	var repair bool
-	var output, from string
+	var repair, readObjects bool
+	var output, from, bucket, configFile string
 	cmd := &cobra.Command{
 		Use:   "doctor DIR...",
 		Short: "Check or repair a data directory",
@@ -26,6 +28,9 @@ and names the file and position of each fault. It changes nothing, and brokers m
 With --repair, all brokers must be stopped. It saves every intact batch, says which offsets are
 lost, and keeps the original of each file that it changes in DIR/kaas-repair. With --from, it
 first restores the damaged and missing offsets from a backup of the same cluster and topics.
+
+Remote segments are checked against the bucket if there is one: --bucket, an s3:// URL in --from,
+or object.storage.url in --config or the environment. A repair then rebuilds a lost list of them.
 
 The exit code is 0 if there are no faults or all were repaired, 3 if there are faults, and 1 if
 the check or the repair could not be completed.`,
@@ -39,16 +44,50 @@ the check or the repair could not be completed.`,
 				return fmt.Errorf("--output is text or json, not %q", output)
 			}
 			if cmd.Flags().Changed("from") && (from == "" || !repair) {
-				return errors.New("--from takes the directory of a kaas backup, and needs --repair")
+				return errors.New("--from takes the directory or s3:// URL of a kaas backup, and needs --repair")
 			}
-			return runDoctor(cmd, doctor.Options{Dirs: args, From: from, Progress: doctor.Terminal(os.Stderr)}, repair, output == "json")
+			options := doctor.Options{Dirs: args, From: from, ReadObjects: readObjects, Progress: doctor.Terminal(os.Stderr)}
+			if err := findBucket(&options, bucket, configFile); err != nil {
+				return err
+			}
+			return runDoctor(cmd, options, repair, output == "json")
 		},
 	}
 	cmd.Flags().BoolVar(&repair, "repair", false, "repair the faults; all brokers must be stopped")
-	cmd.Flags().StringVar(&from, "from", "", "with --repair, restore the damaged offsets from this `directory` of kaas backup")
+	cmd.Flags().StringVar(&from, "from", "", "with --repair, restore the damaged offsets from this `backup`: a directory or s3://bucket/prefix")
+	cmd.Flags().StringVar(&bucket, "bucket", "", "check remote segments against this `URL`, s3://bucket/prefix")
+	cmd.Flags().StringVar(&configFile, "config", "", "the broker's configuration `file`, for its object.storage.url")
+	cmd.Flags().BoolVar(&readObjects, "read-objects", false, "download all remote segments and verify their checksums")
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "format of the report: text or json")
 	cmd.AddCommand(doctorVolumeCommand())
 	return cmd
+}
+
+// findBucket sets the bucket that the flags or the broker's configuration name, if any.
+func findBucket(o *doctor.Options, url, configFile string) error {
+	if objstore.IsURL(o.From) {
+		if url != "" && url != o.From {
+			return errors.New("--bucket and --from name different buckets; leave --bucket out")
+		}
+		url = o.From
+	}
+	if url == "" && (configFile != "" || os.Getenv("KAFKA_OBJECT_STORAGE_URL") != "") {
+		cfg, err := (&backupFlags{trashFlags: trashFlags{file: configFile}}).strictConfig()
+		if err != nil {
+			return err
+		}
+		url = cfg.ObjectStorageURL
+	}
+	if url == "" && o.ReadObjects {
+		return errors.New("--read-objects needs a bucket; add --bucket s3://bucket/prefix")
+	} else if url == "" {
+		return nil
+	}
+	parsed, err := objstore.ParseURL(url)
+	if err == nil {
+		o.Bucket = s3store.Open(parsed)
+	}
+	return err
 }
 
 // faultsFound is the error of a check that has found so many faults.

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 
 	"kaas/internal/archive/backup"
+	"kaas/internal/archive/bucket"
+	"kaas/internal/archive/objstore"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
 	"kaas/internal/base/vfs"
@@ -24,8 +26,11 @@ import (
 type Options struct {
 	// Dirs are elements of log.dirs.
 	Dirs []string
-	// From is the directory of a backup from which Repair restores what the logs lack, or "".
+	// From is the directory of a backup, or the URL of Bucket, from which Repair restores what the logs lack, or "".
 	From string
+	// Bucket has the remote segments, or is nil. ReadObjects has their checksums verified.
+	Bucket      objstore.Store
+	ReadObjects bool
 	// Progress is a terminal, or nil.
 	Progress io.Writer
 
@@ -42,6 +47,10 @@ type run struct {
 	locked   bool                  // this run has the locks of the log directories
 	backup   *backup.Reader        // nil without Options.From
 	keepers  map[string]*keepingFS // by root; nil in a check
+
+	bucket      objstore.Store
+	readObjects bool
+	archive     *archive // of the last look
 }
 
 // survey is what one look at the directories has found, without the contents of the partitions.
@@ -72,7 +81,7 @@ func (l *findings) failed(kind, file, remedy string, err error, fix func() error
 }
 
 func newRun(ctx context.Context, o Options) (*run, error) {
-	r := &run{ctx: ctx, writable: o.fs}
+	r := &run{ctx: ctx, writable: o.fs, bucket: o.Bucket, readObjects: o.ReadObjects}
 	if o.fs == nil {
 		r.writable = vfs.OS
 	}
@@ -162,6 +171,7 @@ func (r *run) look(only map[string]bool) (*Report, *survey, error) {
 		return nil, nil, err
 	}
 	todo := slices.DeleteFunc(slices.Clone(s.partitions), func(p *partition) bool { return only != nil && !only[p.path] })
+	r.archive = &archive{place: func() (bucket.Place, error) { return r.place(s) }, sizes: map[string]map[string]int64{}}
 	r.progress.partitions.Add(int64(len(todo)))
 	report := &Report{Partitions: len(todo), Findings: append([]Finding{}, s.findings...), lacking: map[string]bool{}, damaged: map[string]bool{}}
 	var next atomic.Int64
@@ -181,6 +191,12 @@ func (r *run) look(only map[string]bool) (*Report, *survey, error) {
 						todo[i].missing = append(todo[i].missing, hole{from: l.from, to: l.to})
 					}
 				}
+				if c.remote != nil {
+					report.Remote = append(report.Remote, *c.remote)
+				}
+				if c.relist {
+					report.lacking[c.path] = true
+				}
 				report.Segments += len(c.segments)
 				report.Batches += c.batches
 				report.SizeBytes += c.sizeBytes
@@ -191,6 +207,9 @@ func (r *run) look(only map[string]bool) (*Report, *survey, error) {
 	workers.Wait()
 	if err := r.ctx.Err(); err != nil {
 		return nil, nil, err
+	}
+	if err := r.archive.err; err != nil {
+		(*findings)(&report.Findings).add(Unchecked, kindRemote, r.bucket.String(), "", "remote segments are not checked against the bucket: %v", err)
 	}
 	report.sort()
 	return report, s, nil

@@ -35,6 +35,9 @@ type partitionCheck struct {
 	txns               transactions
 	lacks              lacks
 	batches, sizeBytes int64
+
+	remote *Remote // nil: it has no remote segments, or their list is lost
+	relist bool    // a repair writes kaas-remote from the bucket
 }
 
 func (r *run) checkPartition(p *partition, walker *logscan.Walker) *partitionCheck {
@@ -87,6 +90,9 @@ func (c *partitionCheck) check() (err error) {
 		}
 	}
 	c.checkStart()
+	if err := c.checkRemote(); err != nil {
+		return err
+	}
 	for _, g := range c.segments {
 		if err := c.checkSegment(g); errors.Is(err, fs.ErrNotExist) && c.dir.inUse {
 			clear(c.txns.open) // retention or compaction has removed it

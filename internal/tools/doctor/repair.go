@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kaas/internal/archive/backup"
+	"kaas/internal/archive/objstore"
 	"kaas/internal/base/logscan"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/journal"
@@ -28,7 +29,7 @@ func Repair(ctx context.Context, o Options) (report *Report, err error) {
 		return nil, err
 	}
 	if o.From != "" {
-		if r.backup, err = backup.Open(o.From); err != nil {
+		if r.backup, err = openBackup(ctx, o); err != nil {
 			return nil, fmt.Errorf("cannot use the backup; nothing was changed: %w", err)
 		}
 		defer func() { err = errors.Join(err, r.backup.Close()) }()
@@ -50,6 +51,13 @@ func Repair(ctx context.Context, o Options) (report *Report, err error) {
 		return report, nil
 	}
 	return report, r.repair(s, report)
+}
+
+func openBackup(ctx context.Context, o Options) (*backup.Reader, error) {
+	if objstore.IsURL(o.From) {
+		return backup.OpenBucket(ctx, o.Bucket)
+	}
+	return backup.Open(o.From)
 }
 
 // repair turns the report of a check into that of its repair.
@@ -92,6 +100,7 @@ func (r *run) repair(s *survey, report *Report) (err error) {
 		}
 	}
 	report.Findings = after.Findings
+	report.Remote = append(slices.DeleteFunc(report.Remote, func(x Remote) bool { return suspect[x.Partition] }), after.Remote...)
 	report.sort()
 	return err
 }
@@ -214,6 +223,12 @@ func (r *run) repairPartition(p *partition, report *Report) error {
 	// The first round may put back the batches of .damaged files, and the second then restores what they lack.
 	for round, earlier := 0, len(report.Warnings); ; round++ {
 		c, err := r.checkAndFix(p)
+		if err == nil && c.relist && round == 0 {
+			if err = c.relistRemote(fsys, report); err == nil {
+				earlier = len(report.Warnings)
+				c, err = r.checkAndFix(p)
+			}
+		}
 		var shortfalls []string
 		if err == nil && p.restorable {
 			before := slices.Clone(report.Restored)

@@ -39,6 +39,7 @@ const (
 	kindPartition  = "partition"
 	kindResource   = "resource"
 	kindAssignment = "assignment"
+	kindRemote     = "remote"
 	kindRead       = "read"
 )
 
@@ -77,6 +78,8 @@ type Report struct {
 	Segments   int   `json:"segments"`
 	Batches    int64 `json:"batches"`
 	SizeBytes  int64 `json:"bytes"`
+	// Remote are the partitions with remote segments, which the numbers above leave out.
+	Remote []Remote `json:"remote,omitempty"`
 	// Findings are those that remain after a repair.
 	Findings []Finding `json:"findings"`
 	Repaired []Finding `json:"repaired,omitempty"`
@@ -103,6 +106,7 @@ func (r *Report) Count(severity string) (n int) {
 }
 
 func (r *Report) sort() {
+	slices.SortFunc(r.Remote, func(a, b Remote) int { return cmp.Compare(a.Partition, b.Partition) })
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Position, b.Position))
 	})
@@ -111,6 +115,9 @@ func (r *Report) sort() {
 // Print writes the report for people.
 func (r *Report) Print(out io.Writer) error {
 	var b bytes.Buffer
+	for _, x := range r.Remote {
+		fmt.Fprintf(&b, "remote: %s: offsets %d to %d in %s of %.1f MB; checked: %s\n", printable(x.Partition), x.FirstOffset, x.LastOffset, counted(x.Segments, "segment"), float64(x.SizeBytes)/1e6, x.Checked)
+	}
 	for _, f := range r.Repaired {
 		fmt.Fprintf(&b, "repaired: %s: %s\n", f.place(), printable(f.Message))
 	}

@@ -13,6 +13,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
+	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
@@ -71,6 +72,11 @@ func (r *run) planRestore(s *survey, report *Report) error {
 		if err := checkpoint.WritePartitionMetadata(fsys, p.path, p.topicID); err != nil {
 			return err
 		}
+		if archived := r.archived(p); archived != nil && archived.Tiered { // its segment objects stay in the bucket
+			if err := remotelog.Guard(fsys, p.path); err != nil {
+				return err
+			}
+		}
 		s.partitions, p.dir.partitions = append(s.partitions, p), append(p.dir.partitions, p)
 		report.lacking[p.path], p.missing = true, []hole{{to: math.MaxInt64}}
 		report.Partitions++
@@ -87,9 +93,9 @@ func (r *run) planRestore(s *survey, report *Report) error {
 // restore fills the lacks that the check has found. The check is out of date afterwards.
 func (c *partitionCheck) restore(fsys vfs.FS, report *Report) (shortfalls []string, err error) {
 	log := c.backup.Log(c.ctx, c.topicID, c.key.Partition)
-	if n := len(log.Segments); len(c.segments) == 0 && n > 0 { // perhaps nothing else says where the log ended
+	if n := len(log.Segments); len(c.segments) == 0 && n > 0 && c.plan.RemoteLost() == nil { // perhaps nothing else says where the log ended
 		c.lacks = lacks{}
-		if start, end := c.plan.LogStart, max(c.plan.Acknowledged, log.Segments[n-1].NextOffset); start < end {
+		if start, end := max(c.plan.LogStart, c.plan.Remote.EndOffset), max(c.plan.Acknowledged, log.Segments[n-1].NextOffset); start < end {
 			c.lacks.add(&lack{kind: missingBytes, from: start, to: end})
 		}
 	}

@@ -155,12 +155,16 @@ func (c *partitionCheck) recover(fsys vfs.FS, report *Report) error {
 			files(c.file(seal.SnapshotOffset, layout.SnapshotSuffix), seal.Snapshot)
 		}
 	}
-	if first := log.Segments[0].BaseOffset; err == nil && t.StartKnown && first > max(t.LogStart, t.ListedStart) {
-		var start checkpoint.Offsets // so that missing first segments are reported once
-		start.Add(c.key.Topic, c.key.Partition, first)
-		err = start.Write(fsys, c.path, layout.LogStartName)
+	if err == nil && t.StartKnown && log.LogStart > max(t.LogStart, t.ListedStart) {
+		err = c.writeLogStart(fsys, log.LogStart) // so that missing first segments are reported once
 	}
 	return err
+}
+
+func (c *partitionCheck) writeLogStart(fsys vfs.FS, offset int64) error {
+	var start checkpoint.Offsets
+	start.Add(c.key.Topic, c.key.Partition, offset)
+	return start.Write(fsys, c.path, layout.LogStartName)
 }
 
 // lossHandler puts what recovery logs about lost records and transactions into the report.
