@@ -12,10 +12,9 @@ import (
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/uncached"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/layout"
 	"kaas/meta"
 )
-
-const placeName = "kaas-bucket"
 
 // archive is what the bucket has at the time of one look. It is read when the first partition with remote segments asks.
 type archive struct {
@@ -37,7 +36,7 @@ type partitionID struct {
 // place finds the volume's record of its terms, which tells its own cuts from those of a restored cluster.
 func (r *run) place(s *survey) (bucket.Place, error) {
 	for _, root := range r.roots {
-		p := bucket.Place{Volume: uncached.At(r.fs, root), Dir: filepath.Join(root, placeName)}
+		p := bucket.Place{Volume: uncached.At(r.fs, root), Dir: filepath.Join(root, layout.BucketName)}
 		if _, err := r.fs.Stat(p.Dir); isMissing(err) {
 			continue
 		} else if err != nil {
@@ -51,7 +50,7 @@ func (r *run) place(s *survey) (bucket.Place, error) {
 		p.ClusterID = m.ClusterID
 		return p, err
 	}
-	return bucket.Place{}, fmt.Errorf("none of the directories has %s, so nothing shows that the bucket is theirs; name all directories of log.dirs", placeName)
+	return bucket.Place{}, fmt.Errorf("none of the directories has %s, so nothing shows that the bucket is theirs; name all directories of log.dirs", layout.BucketName)
 }
 
 func (r *run) loadArchive() error {

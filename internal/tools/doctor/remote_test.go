@@ -53,7 +53,7 @@ func newTiered(t *testing.T) *tiered {
 	x.want, x.end = readCommitted(t, x.dir)
 	m, _, err := checkpoint.ReadMeta(vfs.OS, x.dir)
 	testutil.Must(t, err)
-	place := bucket.Place{Volume: uncached.At(vfs.OS, x.dir), Dir: filepath.Join(x.dir, placeName), ClusterID: m.ClusterID}
+	place := bucket.Place{Volume: uncached.At(vfs.OS, x.dir), Dir: filepath.Join(x.dir, layout.BucketName), ClusterID: m.ClusterID}
 	x.writer, err = bucket.Claim(t.Context(), x.store, place, bucket.Options{Window: time.Hour})
 	testutil.Must(t, err)
 	plan, err := partdir.Read(vfs.OS, x.path(""), partdir.Known{})
