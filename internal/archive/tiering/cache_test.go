@@ -37,7 +37,7 @@ type fixture struct {
 	memory *objstore.Memory
 	writer *bucket.Writer
 	log    lockedBuffer
-	onGet  atomic.Pointer[func(context.Context) error]
+	onGet  atomic.Pointer[func(context.Context, string) error]
 	gets   atomic.Int64
 }
 
@@ -73,12 +73,12 @@ func (f *fixture) claim() {
 	testutil.Must(t, err)
 }
 
-func (f *fixture) hook(onGet func(context.Context) error) { f.onGet.Store(&onGet) }
+func (f *fixture) hook(onGet func(context.Context, string) error) { f.onGet.Store(&onGet) }
 
 // hold makes GETs wait until the result is called.
 func (f *fixture) hold() (resume func()) {
 	resumed := make(chan struct{})
-	f.hook(func(ctx context.Context) error {
+	f.hook(func(ctx context.Context, _ string) error {
 		select {
 		case <-resumed:
 		case <-ctx.Done():
@@ -89,10 +89,10 @@ func (f *fixture) hold() (resume func()) {
 }
 
 func (f *fixture) cache(sizeBytes int64, changes ...func(*Cache)) *Cache {
-	store := objstore.Intercept(f.memory, func(ctx context.Context, _ objstore.Op, _ string, call func() error) error {
+	store := objstore.Intercept(f.memory, func(ctx context.Context, _ objstore.Op, key string, call func() error) error {
 		f.gets.Add(1)
 		if hook := f.onGet.Load(); hook != nil {
-			if err := (*hook)(ctx); err != nil {
+			if err := (*hook)(ctx, key); err != nil {
 				return err
 			}
 		}
@@ -338,20 +338,43 @@ func TestCachedReadDoesNotAllocate(t *testing.T) {
 
 func TestPrefetchDeepensAcrossSegments(t *testing.T) {
 	f := newFixture(t)
-	l := f.upload(0, 80, 4, sized(1000))
+	l := f.upload(0, 40, 4, sized(1000))
 	c := f.cache(1<<20, patient)
-	var running, most atomic.Int64
-	f.hook(func(context.Context) error {
-		n := running.Add(1)
-		defer running.Add(-1)
-		for m := most.Load(); n > m && !most.CompareAndSwap(m, n); m = most.Load() {
+	// The second GET of a segment is for its block, and waits for the segment's gate.
+	gates, gets := map[string]chan struct{}{}, map[string]*atomic.Int64{}
+	for i := range l.segments {
+		gates[l.key(t, i)], gets[l.key(t, i)] = make(chan struct{}), new(atomic.Int64)
+	}
+	var held atomic.Int64
+	f.hook(func(ctx context.Context, key string) error {
+		if gets[key].Add(1) == 2 {
+			held.Add(1)
+			defer held.Add(-1)
+			select {
+			case <-gates[key]:
+			case <-ctx.Done():
+			}
 		}
-		time.Sleep(30 * time.Millisecond)
 		return nil
 	})
-	testutil.Must(t, l.consume(c, 0, l.end(), 1))
-	if s := c.Stats(); most.Load() < 8 || most.Load() > limits.CacheDownloads || s.Requests != 160 {
-		t.Errorf("at most %d GETs at once, and %+v", most.Load(), s)
+	close(gates[l.key(t, 0)])
+	testutil.Must(t, l.consume(c, 0, 4, 1))
+	testutil.Await(t, "two blocks are being prefetched", func() bool { return held.Load() == 2 })
+	for i, want := range []int64{1 + 8, limits.CachePrefetches} {
+		offset := int64(4 + 4*i)
+		if _, err := l.try(c, offset, l.end(), 1, true); remotelog.PendingOf(err) == nil {
+			t.Fatalf("got %v", err)
+		}
+		testutil.Await(t, fmt.Sprint(want, " downloads run"), func() bool { return held.Load() == want })
+		close(gates[l.key(t, 1+i)])
+		testutil.Must(t, l.consume(c, offset, offset+4, 1))
+	}
+	for i := 3; i < len(l.segments); i++ {
+		close(gates[l.key(t, i)])
+	}
+	testutil.Must(t, l.consume(c, 12, l.end(), 1))
+	if s := c.Stats(); s.Requests != 80 {
+		t.Errorf("%+v", s)
 	}
 }
 
@@ -410,19 +433,16 @@ func TestWaitingReaderGetsItsTurn(t *testing.T) {
 			a, b := f.upload(0, 1, 8, sized(1000)), f.upload(1, 1, 8, sized(1000))
 			c := f.cache(1, patient, change) // less than one block
 			testutil.Must(t, a.consume(c, 0, 1, 1))
-			var done atomic.Bool
-			var stuck sync.WaitGroup
-			stuck.Go(func() {
-				for ; strings.Contains(name, "stuck") && !done.Load(); time.Sleep(time.Millisecond) {
-					if r, _ := a.try(c, 0, 1, 1, true); r.Len > 0 {
-						r.Pin.Release()
-					}
+			reads := func(l *testLog) bool {
+				r, _ := l.try(c, 0, 1, 1, true)
+				return l.check(r, 0) == nil
+			}
+			testutil.Await(t, "the second reader has its block", func() bool {
+				if strings.Contains(name, "stuck") {
+					reads(a)
 				}
+				return reads(b)
 			})
-			err := b.consume(c, 0, 1, 1)
-			done.Store(true)
-			stuck.Wait()
-			testutil.Must(t, err)
 		})
 	}
 }
@@ -518,7 +538,7 @@ func TestOutageIsWaitedOutWithBackoff(t *testing.T) {
 	f := newFixture(t)
 	l := f.upload(0, 1, 8, sized(1000))
 	c := f.cache(1 << 20)
-	f.hook(func(context.Context) error {
+	f.hook(func(context.Context, string) error {
 		if f.gets.Load() <= 3 {
 			return errors.New("503 SlowDown")
 		}
