@@ -33,6 +33,9 @@ func (s *Server) startStore(ctx context.Context) (err error) {
 	if err := s.mode.prepareStore(ctx, s, &options); err != nil {
 		return err
 	}
+	if err := s.prepareTiering(&options); err != nil {
+		return err
+	}
 	if s.store, err = logstore.Open(ctx, options); err != nil {
 		return err
 	}

@@ -1,0 +1,155 @@
+package server
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"kaas/internal/archive/backup"
+	"kaas/internal/archive/bucket"
+	"kaas/internal/archive/objstore"
+	"kaas/internal/archive/tiering"
+	"kaas/internal/base/footprint"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/remotelog"
+	"kaas/internal/base/vfs"
+	"kaas/logstore"
+	"kaas/obs"
+)
+
+// With a bucket, remote segments are served whatever remote.log.storage.system.enable says: turning
+// tiering off must not hide the records that have left the volume.
+
+// prepareTiering gives the log store its reader of remote segments.
+func (s *Server) prepareTiering(options *logstore.Options) error {
+	if s.bucket == nil {
+		return nil
+	}
+	o := tiering.CacheOptions{
+		Store: s.bucket, Dir: s.config.ObjectStorageCacheDir, SizeBytes: s.config.ObjectStorageCacheBytes, Logger: s.logger,
+		MaxFiles: limits.CacheBlocks,
+	}
+	if files := footprint.OpenFiles(); files > 0 {
+		o.MaxFiles = min(o.MaxFiles, max(files/limits.CacheOpenFilesShare, 1))
+	}
+	if o.Dir == "" && s.incarnation == nil && !willBeOnNetwork(s.config.LogDirs[0]) {
+		// The log store makes and checks this directory. Creating it here would hide a lost mount.
+		o.Dir, o.KeepFreeBytes = s.config.LogDirs[0], limits.CacheKeepFreeBytes
+	} else {
+		named := o.Dir != ""
+		if !named {
+			o.Dir = os.TempDir()
+		}
+		if named || s.config.RemoteLogStorageSystemEnable {
+			if err := tiering.PrepareDirectory(o.Dir); err != nil {
+				return err
+			}
+		}
+	}
+	cache := tiering.NewCache(o)
+	options.Remote = cache
+	s.onStop("the cache of remote segments", bounded(limits.StopStepTimeout, func() error { cache.Close(); return nil }))
+	s.registry.Collect(func(add obs.Add) { addCacheMetrics(add, cache.Stats()) })
+	return nil
+}
+
+// willBeOnNetwork also answers for a directory that the first start has yet to make.
+func willBeOnNetwork(dir string) bool {
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(dir); err == nil {
+			break
+		}
+	}
+	return vfs.OnNetwork(vfs.OS, dir)
+}
+
+// startTiering runs the poller, without which no partition evicts a segment.
+func (s *Server) startTiering(context.Context) error {
+	if s.bucket == nil {
+		return nil
+	}
+	store := s.store
+	poller := &tiering.Poller{Own: s.ownCut, Interval: s.backupInterval(), Logger: s.logger}
+	poller.Partitions = func(yield func(tiering.Partition) bool) {
+		for _, p := range store.All() {
+			if !yield(p) {
+				return
+			}
+		}
+	}
+	if s.incarnation != nil {
+		place := s.bucketPlace()
+		poller.Follow = func() tiering.Source { return followCuts(s.bucket, place) }
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { poller.Run(ctx) })
+	s.onStop("the poller of the bucket", bounded(limits.StopStepTimeout, func() error { cancel(); running.Wait(); return nil }))
+	s.registry.Collect(func(add obs.Add) { addTierMetrics(add, store) })
+	return nil
+}
+
+func (s *Server) ownCut() (cut *bucket.Cut, running bool) {
+	archiver := s.archiver.Load()
+	if archiver == nil || archiver.Status().Err != nil {
+		return nil, archiver != nil
+	}
+	return archiver.Committed(), true
+}
+
+// followCuts also refuses the cuts of a volume of which this one is a clone, and whose terms it has.
+func followCuts(store objstore.Store, place bucket.Place) tiering.Source {
+	follower := bucket.NewFollower(store, place)
+	return func(ctx context.Context) (*bucket.Cut, error) {
+		cut, err := follower.Poll(ctx)
+		if cut == nil {
+			return nil, err
+		}
+		return cut, backup.CheckMadeHere(place, cut)
+	}
+}
+
+func addCacheMetrics(add obs.Add, s tiering.Stats) {
+	add("kaas_remote_cache_size_bytes", float64(s.SizeBytes))
+	add("kaas_remote_cache_blocks", float64(s.Blocks))
+	add("kaas_remote_cache_queued_downloads", float64(s.Waiting))
+	add("kaas_remote_cache_misses_total", float64(s.Misses))
+	add("kaas_remote_requests_total", float64(s.Requests))
+	add("kaas_remote_failed_requests_total", float64(s.Failures))
+	add("kaas_remote_downloaded_bytes_total", float64(s.DownloadedBytes))
+	add("kaas_remote_read_bytes_total", float64(s.ReadBytes))
+}
+
+// addTierMetrics takes no lock that an append waits for.
+func addTierMetrics(add obs.Add, store *logstore.Store) {
+	add("kaas_evicted_segments_total", float64(store.Counters().EvictedSegments.Load()))
+	add("kaas_evicted_bytes_total", float64(store.Counters().EvictedBytes.Load()))
+	type topicTiers struct {
+		name string
+		remotelog.Tiers
+	}
+	var topics []topicTiers
+	var segments, lost int64
+	for _, p := range store.All() { // by topic
+		if p.RemoteLost() != nil {
+			lost++
+		}
+		if !p.Config().RemoteStorage && !p.IsRemote(p.LogStartOffset()) {
+			continue
+		}
+		if len(topics) == 0 || topics[len(topics)-1].name != p.Topic() {
+			topics = append(topics, topicTiers{name: p.Topic()})
+		}
+		sum, t := &topics[len(topics)-1], p.Tiers()
+		sum.RemoteBytes, sum.TieredBytes, sum.LagBytes = sum.RemoteBytes+t.RemoteBytes, sum.TieredBytes+t.TieredBytes, sum.LagBytes+t.LagBytes
+		segments += t.RemoteSegments
+	}
+	add("kaas_remote_segments", float64(segments))
+	add("kaas_remote_lost_partitions", float64(lost))
+	for _, t := range topics[:min(len(topics), limits.MetricsTopics)] {
+		add("kaas_topic_remote_bytes", float64(t.RemoteBytes), t.name)
+		add("kaas_topic_tiered_bytes", float64(t.TieredBytes), t.name)
+		add("kaas_topic_tiering_lag_bytes", float64(t.LagBytes), t.name)
+	}
+}
