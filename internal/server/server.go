@@ -124,6 +124,7 @@ func (s *Server) Start(ctx context.Context) error {
 		s.prepareArchiver,
 		s.startMember,
 		s.startProducerExpiry,
+		s.startTiering,
 		s.createInitial,
 		s.startNetwork,
 		s.limitIPConnectionRate,
