@@ -11,6 +11,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/crc32c"
+	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
@@ -41,7 +42,7 @@ func readStates(t *testing.T) (states []*state) {
 			states = append(states, s)
 		case "like":
 			s.steps = slices.Clone(states[slices.IndexFunc(states, func(s *state) bool { return s.name == rest })].steps)
-		case "plan", "read", "lost", "keeps", "doctor", "repaired", "refused", "warned":
+		case "plan", "read", "lost", "keeps", "removes", "doctor", "repaired", "refused", "warned":
 			s.results[word] = rest
 		default:
 			s.steps = append(s.steps, strings.Fields(line))
@@ -92,6 +93,13 @@ func (b builder) step(verb string, args []string) {
 		b.journal(b.root, args)
 	case "kept":
 		b.journal(b.path(""), args)
+	case "remote":
+		b.remote(args)
+	case "flip":
+		content, err := os.ReadFile(b.path(args[0]))
+		testutil.Must(b.t, err)
+		content[b.number(args[1])] ^= 1
+		b.write(b.path(args[0]), content)
 	case "stopped":
 		start(b.t, b.root)
 	case "kafka":
@@ -184,6 +192,16 @@ func (b builder) checkpoints(settings []string) {
 	}
 	line := fmt.Appendf(nil, "t 0 %s %d %d", checkpoint.UUIDString(topicID), offsets["listed"], offsets["point"])
 	b.write(filepath.Join(b.root, layout.InventoryName), fmt.Appendf(line, " %08x\n", crc32c.Sum(line)))
+}
+
+func (b builder) remote(offsets []string) {
+	f := &remotelog.File{TopicID: topicID}
+	for i, end := range offsets[1:] {
+		g := remotelog.Segment{BaseOffset: b.number(offsets[i]), EndOffset: b.number(end), Locator: end}
+		g.SizeBytes = (g.EndOffset - g.BaseOffset) * int64(len(batchAt(b.t, 0)))
+		f.Segments = append(f.Segments, g)
+	}
+	testutil.Must(b.t, remotelog.Write(vfs.OS, b.path(""), f))
 }
 
 func (b builder) journal(dir string, args []string) {

@@ -30,6 +30,9 @@ func TestStates(t *testing.T) {
 	}
 	for _, s := range readStates(t) {
 		for name, reader := range readers {
+			if name == "backup" && strings.Contains(s.results["read"], "remote") {
+				continue // a backup does not know remote segments yet
+			}
 			t.Run(s.name+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				reader(s, t, s.build(t))
@@ -84,7 +87,16 @@ func expectCleanScrub(t *testing.T, s *logstore.Store) {
 
 // consume describes the partition as "read" does in the data.
 func consume(t *testing.T, p *logstore.Partition) (read string) {
-	for next := p.LogStartOffset(); next < p.LogEndOffset(); {
+	start, local := p.LogStartOffset(), p.Tiers().LocalStartOffset
+	if start < local {
+		if read = fmt.Sprintf("remote %d-%d ", start, local-1); p.RemoteLost() != nil {
+			read = "unlisted " + read
+		}
+		if _, err := p.Read(start, 1, true, logstore.ReadCommitted); !errors.Is(err, logstore.ErrStorage) {
+			t.Errorf("a remote read without a bucket: %v", err)
+		}
+	}
+	for next := local; next < p.LogEndOffset(); {
 		slice, err := p.Read(next, 1, true, logstore.ReadCommitted)
 		testutil.Must(t, err)
 		v := make(batch.View, slice.Len)
@@ -126,6 +138,11 @@ func expectSettled(t *testing.T, dir, want string) {
 func (s *state) expectKept(b builder) {
 	if pattern, ok := s.results["keeps"]; ok {
 		b.glob(pattern)
+	}
+	for pattern := range strings.FieldsSeq(s.results["removes"]) {
+		if names, err := filepath.Glob(b.path(pattern)); err != nil || len(names) > 0 {
+			b.t.Errorf("%v is left: %v", names, err)
+		}
 	}
 }
 
