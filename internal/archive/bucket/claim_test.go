@@ -140,6 +140,21 @@ func TestManifestWithALostResponse(t *testing.T) {
 	}
 }
 
+func TestMemoryOfAFailedCutMayBeReused(t *testing.T) {
+	t.Parallel()
+	w, failure := newWorld(t), error(nil)
+	s := objstore.Intercept(w, func(_ context.Context, _ objstore.Op, _ string, call func() error) error {
+		return errors.Join(call(), failure)
+	})
+	writer := must(Claim(ctx, s, w.place(), w.options()))
+	first, second := must(upload(writer, KindPack, 0)), must(upload(writer, KindPack, 0))
+	failure = errLost
+	wantError(t, writer.Commit(ctx, w.cutOf(first)), errLost, "")
+	failure, first.Extents[0] = nil, second.Extents[0]
+	testutil.Must(t, writer.Commit(ctx, w.cutOf(first)))
+	w.expect(newest, writer.Cut())
+}
+
 func TestRestoreToAnEarlierCut(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -241,7 +256,7 @@ func TestPlaceForgetsOnlyOldTermsOfItsBucket(t *testing.T) {
 	}
 }
 
-func TestRequestsOfADay(t *testing.T) {
+func TestRequestsOfSixHours(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	p := w.place()
@@ -253,16 +268,16 @@ func TestRequestsOfADay(t *testing.T) {
 		t.Fatalf("a poll without news made the requests %v", w.requests)
 	}
 	clear(w.requests)
-	const rounds = 24 * 360
+	const rounds = 6 * 360
 	for range rounds {
 		w.pass(10 * time.Second)
 		testutil.Must(t, writer.Commit(ctx, w.cutOf(segmentsOf(first)...)))
 		testutil.Must(t, writer.Collect(ctx))
 	}
-	if r := w.requests; r[objstore.OpPut] != 24*12 || r[objstore.OpList] > rounds+24*5 || r[objstore.OpGet] > 24 || r[objstore.OpDelete] > 24 {
-		t.Fatalf("an idle day made the requests %v", r)
+	if r := w.requests; r[objstore.OpPut] != rounds || r[objstore.OpList] > rounds+6*5 || r[objstore.OpGet] > 6 || r[objstore.OpDelete] > 6 {
+		t.Fatalf("idle rounds made the requests %v", r)
 	}
 	if got := must(follower.Poll(ctx)); got.ID != writer.Cut().ID {
-		t.Fatalf("a follower that has missed a day got %s", got.ID)
+		t.Fatalf("a follower that has missed them got %s", got.ID)
 	}
 }

@@ -286,11 +286,6 @@ func equalSegments(a, b *Segment) bool {
 		a.Untimed == b.Untimed && slices.Equal(a.Extents, b.Extents) && slices.Equal(a.Aborted, b.Aborted)
 }
 
-func equalCuts(a, b *Cut) bool {
-	return a.NodeID == b.NodeID && a.NextProducerID == b.NextProducerID && slices.EqualFunc(a.Files, b.Files, equalFiles) &&
-		slices.EqualFunc(a.Partitions, b.Partitions, equalPartitions)
-}
-
 // encodeManifest returns the object for a cut. before is needed only for a delta.
 func encodeManifest(h header, before *manifest, c *Cut) ([]byte, error) {
 	var body bytes.Buffer

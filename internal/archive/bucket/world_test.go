@@ -177,6 +177,11 @@ func (w *world) expect(at time.Time, want *Cut) {
 	testutil.Must(w.t, w.whole(got))
 }
 
+func equalCuts(a, b *Cut) bool {
+	return a.NodeID == b.NodeID && a.NextProducerID == b.NextProducerID && slices.EqualFunc(a.Files, b.Files, equalFiles) &&
+		slices.EqualFunc(a.Partitions, b.Partitions, equalPartitions)
+}
+
 func wantError(t testing.TB, err, class error, text string) {
 	t.Helper()
 	if !errors.Is(err, class) || !strings.Contains(err.Error(), text) {

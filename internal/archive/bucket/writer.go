@@ -108,7 +108,8 @@ func (w *Writer) Put(ctx context.Context, kind Kind, body io.ReaderAt, sizeBytes
 }
 
 // Commit makes c the bucket's newest cut. After an error other than ErrDeposed, c may or may not have
-// become a cut, and the caller goes on with the next.
+// become a cut, and the caller goes on with the next. An unchanged cut gets a manifest too, by which a
+// restore sees that the cluster runs.
 func (w *Writer) Commit(ctx context.Context, c *Cut) error {
 	if w.deposed != nil {
 		return w.deposed
@@ -122,20 +123,10 @@ func (w *Writer) Commit(ctx context.Context, c *Cut) error {
 	if err != nil {
 		return err
 	}
-	h := w.nextHeader(c)
-	if h.name.complete || h.ageMs-w.last.ageMs >= limits.BucketIdleInterval.Milliseconds() || !equalCuts(w.last.cut, c) {
-		if err := w.write(ctx, h, c); err != nil {
-			return err
-		}
-	}
-	if _, err := w.checkClaim(ctx); err != nil {
+	if err := w.write(ctx, w.nextHeader(c), c); err != nil {
 		return err
 	}
-	// From here on the caller's cut stands for the manifest, so that both share their memory.
-	m := *w.last
-	c.ID, c.ClusterID, c.Time = m.cut.ID, m.cut.ClusterID, m.cut.Time
-	m.cut, m.held, w.last = c, nil, &m
-	w.committed.Store(&m)
+	w.committed.Store(w.last)
 
 	now := w.clock()
 	w.mu.Lock()
@@ -263,19 +254,31 @@ func (w *Writer) completed(h header, history []chain, c *Cut) header {
 	return h
 }
 
-// write makes a manifest the last one and uploads it. Reading it back first keeps a cut that no reader
-// would accept out of the bucket.
+// write makes a manifest the last one, uploads it and checks the claim. Reading it back first keeps a cut
+// that no reader would accept out of the bucket.
 func (w *Writer) write(ctx context.Context, h header, c *Cut) error {
 	content, err := encodeManifest(h, w.last, c)
 	var m *manifest
 	if err == nil {
-		m, err = new(decoder).decode(h.name, content, w.last)
+		m, err = (&decoder{codec: codec{visit: func(*Partition) {}}}).decode(h.name, content, w.last)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot make a manifest of the cut: %w", err)
 	}
+	c.ID, c.ClusterID, c.Time = m.cut.ID, m.cut.ClusterID, m.cut.Time
+	m.cut, m.held = c, nil
+	before := w.last
 	w.last, w.pending = m, content
-	return w.flush(ctx)
+	if err = w.flush(ctx); err == nil {
+		_, err = w.checkClaim(ctx)
+	}
+	if err != nil { // the caller may reuse the memory of a cut that has failed, and the next delta needs it
+		var decodeErr error
+		if w.last, decodeErr = new(decoder).decode(h.name, content, before); decodeErr != nil {
+			panic("bucket: a manifest was readable a moment ago: " + decodeErr.Error())
+		}
+	}
+	return err
 }
 
 func (w *Writer) flush(ctx context.Context) error {

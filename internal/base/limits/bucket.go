@@ -7,8 +7,6 @@ const (
 	// deltas after one. They bound what a reader has to load, and a reader refuses more deltas.
 	BucketCompleteInterval = time.Hour
 	BucketDeltas           = 360
-	// BucketIdleInterval is the time between two manifests while nothing changes.
-	BucketIdleInterval = 5 * time.Minute
 	// BucketChainBytes bounds a complete manifest and its deltas, both as stored and in memory.
 	// It is enough for three million segments.
 	BucketChainBytes = 1 << 30
