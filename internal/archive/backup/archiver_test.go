@@ -231,8 +231,8 @@ func TestRoundsUploadOnlyNewBytes(t *testing.T) {
 	}
 	uploads(len(batches(0, 5)) + 50*len(batches(0, 1)))
 	manifests := len(a.objects("manifests/"))
-	if uploads(0); len(a.objects("manifests/")) != manifests {
-		t.Error("an idle round has written a manifest")
+	if uploads(0); len(a.objects("manifests/")) <= manifests {
+		t.Error("an idle round has written no manifest, so a restore would take the cluster for stopped")
 	}
 	large := oneBatch(5, nil, make([]byte, 3<<20))
 	f.append("orders-0", 3, large)

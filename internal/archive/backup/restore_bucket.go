@@ -26,7 +26,6 @@ func (r *restorer) newestCut(ctx context.Context) (bucket.CutInfo, error) {
 }
 
 // awaitQuiet returns the newest cut once it is so old that a running archiver would have written another.
-// It cannot see a cluster that is idle.
 func (r *restorer) awaitQuiet(ctx context.Context) (bucket.CutID, error) {
 	newest, err := r.newestCut(ctx)
 	if err != nil {
