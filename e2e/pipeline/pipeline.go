@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -60,8 +61,15 @@ func Start(t *testing.T, connect Connect) *Load {
 	process.Must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	l := &Load{t: t, Stop: func() { cancel(); running.Wait() }}
 	producer := connect(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+	all := []*kgo.Client{producer}
+	l := &Load{t: t, Stop: sync.OnceFunc(func() {
+		cancel()
+		for _, client := range all {
+			client.Close() // or it would wait for ever for the response of a dead broker
+		}
+		running.Wait()
+	})}
 	for p := range int32(partitions) {
 		running.Go(func() {
 			for n := int64(0); ctx.Err() == nil; n++ {
@@ -79,6 +87,7 @@ func Start(t *testing.T, connect Connect) *Load {
 		for i := range clients {
 			clients[i] = processor(connect, p)
 		}
+		all = append(all, clients...)
 		running.Go(func() {
 			if err := l.processWithRestarts(ctx, clients, p); ctx.Err() == nil {
 				t.Errorf("processor %d: %v", p, err)
@@ -207,6 +216,12 @@ func (l *Load) Advance(n int64) (now Progress) {
 // and that output, table and committed offsets agree.
 func Check(t *testing.T, connect Connect, acknowledged Progress) {
 	t.Helper()
+	process.Must(t, Violation(t, connect, acknowledged))
+}
+
+// Violation returns the first requirement of [Check] that a broker fails, or nil.
+func Violation(t *testing.T, connect Connect, acknowledged Progress) error {
+	t.Helper()
 	admin := kadm.NewClient(connect())
 	for p := range int32(partitions) {
 		_, _, err := processor(connect, p).ProducerID(t.Context()) // ends the predecessor's transaction
@@ -228,12 +243,12 @@ func Check(t *testing.T, connect Connect, acknowledged Progress) {
 		process.Must(t, err)
 		committed, in, out := offsets[input][p].At, read[input][p], read[output][p]
 		if int64(len(in)) < max(acknowledged.Produced[p], committed) || committed < acknowledged.Processed[p] || int64(len(out)) != committed {
-			t.Fatalf("partition %d has %d inputs, %d outputs and the offset %d; acknowledged: %+v", p, len(in), len(out), committed, acknowledged)
+			return fmt.Errorf("partition %d has %d inputs, %d outputs and the offset %d; acknowledged: %+v", p, len(in), len(out), committed, acknowledged)
 		}
 		for _, numbers := range [][]int64{in, out} {
 			for i, n := range numbers {
 				if n != int64(i) {
-					t.Fatalf("partition %d has %d in the place of %d", p, n, i)
+					return fmt.Errorf("partition %d has %d in the place of %d", p, n, i)
 				}
 			}
 		}
@@ -243,10 +258,11 @@ func Check(t *testing.T, connect Connect, acknowledged Progress) {
 		}
 		for n := max(committed-tableKeys, 0); n < committed; n++ {
 			if latest[n%tableKeys] != n {
-				t.Fatalf("the table of processor %d is %v at offset %d", p, latest, committed)
+				return fmt.Errorf("the table of processor %d is %v at offset %d", p, latest, committed)
 			}
 		}
 	}
+	return nil
 }
 
 // readAll reads with read_committed up to a last record that it writes.
@@ -270,7 +286,9 @@ func readAll(t *testing.T, connect Connect) map[string]*[partitions][]int64 {
 			n, err := strconv.ParseInt(string(r.Value), 10, 64)
 			if process.Must(t, err); n >= 0 {
 				read[r.Topic][r.Partition] = append(read[r.Topic][r.Partition], n)
-			} else if r.Topic != expiring {
+			} else if r.Topic != expiring && slices.ContainsFunc(last, func(l *kgo.Record) bool { // not that of an earlier check
+				return l.Topic == r.Topic && l.Partition == r.Partition && l.Offset == r.Offset
+			}) {
 				left--
 			}
 		})
