@@ -22,6 +22,7 @@ objectStorage:
   credentialsSecret: bucket
   caSecret: authority
   serviceAccountAnnotations: {example.test/role: kaas}
+  tiering: true
   cache:
     size: 20Gi
     volume: {ephemeral: {volumeClaimTemplate: {spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 24Gi}}}}}}
@@ -58,8 +59,8 @@ func renderWorkload(t *testing.T, values, file string) (w workload) {
 
 func TestBucketReachesTheBrokers(t *testing.T) {
 	b := loadBroker(t, withBucket, "192.0.2.1")
-	if got, want := fmt.Sprintln(b.ObjectStorageURL, b.ObjectStorageCacheDir, b.ObjectStorageCacheBytes),
-		"s3://backups/shop /cache 21474836480\n"; got != want {
+	if got, want := fmt.Sprintln(b.ObjectStorageURL, b.ObjectStorageCacheDir, b.ObjectStorageCacheBytes, b.IsSet("remote.log.storage.system.enable")),
+		"s3://backups/shop /cache 21474836480 true\n"; got != want {
 		t.Errorf("the broker has %s, want %s", got, want)
 	}
 	container := fmt.Sprint(renderWorkload(t, withBucket, "broker.yaml").Spec.Template.Spec.Containers)
@@ -103,6 +104,7 @@ func TestRefusedValuesOfTheBucket(t *testing.T) {
 		"objectStorage: {url: 's3://id:secret@backups'}":                        "/objectStorage/url",
 		"objectStorage: {url: 's3://backups', endpoint: s3.example.test}":       "/objectStorage/endpoint",
 		"objectStorage: {url: 's3://backups', cache: {size: 1Mi}}":              "at least 16Mi",
+		"objectStorage: {tiering: true}":                                        "needs objectStorage.url",
 		"objectStorage: {credentialsSecret: bucket}":                            "no backup is made",
 		"config: {object.storage.url: 's3://backups'}":                          "it follows from objectStorage",
 		"restore: {enabled: true}":                                              "needs objectStorage.url or restore.url",

@@ -31,8 +31,9 @@ const uncheckedName = "unchecked"
 
 func (s *Server) volumeIsEmpty() bool {
 	return !slices.ContainsFunc(s.config.LogDirs, func(dir string) bool {
-		_, err := os.Stat(filepath.Join(dir, checkpoint.MetaName))
-		return !errors.Is(err, fs.ErrNotExist)
+		_, metaErr := os.Stat(filepath.Join(dir, checkpoint.MetaName))
+		_, placeErr := os.Stat(filepath.Join(dir, layout.BucketName))
+		return !errors.Is(metaErr, fs.ErrNotExist) || !errors.Is(placeErr, fs.ErrNotExist)
 	})
 }
 

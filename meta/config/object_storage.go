@@ -20,7 +20,7 @@ var objectStorageKeys = []Key{
 	{Name: "object.storage.restore.window.ms", Type: Long, Default: "86400000", OwnKey: true, check: between(0, 3650*dayMs),
 		Doc: "How long a cut stays restorable, in milliseconds. The newest cut is kept however old it is."},
 	{Name: "object.storage.cache.dir", Type: String, Default: "", OwnKey: true,
-		Doc: "Directory on a local disk that caches records which consumers read from the bucket. If empty, it is the first log directory in standalone mode, and the system's temporary directory in cluster mode."},
+		Doc: "Directory on a local disk that caches records which consumers read from the bucket. If empty, it is the first log directory of a standalone broker if that is on a local disk, and otherwise the system's temporary directory."},
 	{Name: "object.storage.cache.bytes", Type: Long, Default: "1073741824", OwnKey: true, check: atLeast(16 << 20),
 		Doc: "Size limit of that cache on each broker, in bytes."},
 }

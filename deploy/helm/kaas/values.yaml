@@ -108,6 +108,8 @@ objectStorage:
   serviceAccountAnnotations: {}
   # A Secret whose ca.crt signs the endpoint's certificate. Empty: the public authorities.
   caSecret: ""
+  # Lets topics set remote.storage.enable.
+  tiering: false
   # Each broker's cache of the records that consumers read from the bucket.
   cache:
     # In Mi or Gi.

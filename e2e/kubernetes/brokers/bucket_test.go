@@ -3,6 +3,7 @@
 package brokers
 
 import (
+	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -63,4 +64,26 @@ func TestBackupFollowsTheController(t *testing.T) {
 
 	c.stop(1 - first)
 	shows("NoArchiver")
+}
+
+// The operator judges tiered topics by its own configuration, and makes no request to the bucket.
+func TestTieringThroughKubectl(t *testing.T) {
+	must(t, s3env.Setenv("http://127.0.0.1:1"))
+	t.Setenv("KAFKA_OBJECT_STORAGE_URL", "s3://unused")
+	t.Setenv("KAFKA_REMOTE_LOG_STORAGE_SYSTEM_ENABLE", "true")
+	c := newCluster(t)
+	for i, step := range []struct{ config, tiered, message string }{
+		{"{remoteStorageEnable: true, localRetentionMs: 1000}", "true", ""},
+		{"{remoteStorageEnable: true, cleanupPolicy: compact}", "true", "Remote log storage only supports"},
+		{"{remoteLogDeleteOnDisable: true}", "true", "It is invalid to disable"},
+		{"{remoteStorageEnable: false, remoteLogDeleteOnDisable: true}", "false", ""},
+	} {
+		c.kubectl("apply", "-f", c.file("{apiVersion: kaas.io/v1alpha1, kind: KafkaTopic, metadata: {name: events}, spec: {config: "+step.config+"}}"))
+		c.kubectl("wait", "kafkatopic/events", "--timeout=60s", fmt.Sprint("--for=jsonpath={.status.observedGeneration}=", i+1))
+		message := c.kubectl("get", "kafkatopic/events", "-o", `jsonpath={.status.conditions[?(@.type=="Ready")].message}`)
+		columns := strings.Fields(c.kubectl("get", "kafkatopic/events", "-o", "wide", "--no-headers"))
+		if !strings.HasPrefix(message, step.message) || (message == "") != (step.message == "") || columns[3] != step.tiered {
+			t.Errorf("%s: %q, %q", step.config, columns, message)
+		}
+	}
 }

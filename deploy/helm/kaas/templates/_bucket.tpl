@@ -46,6 +46,9 @@ the component is broker or restore. The values may be missing after `helm upgrad
   {{- $bytes := mul (regexFind "^[0-9]+" $size) (ternary 1073741824 1048576 (hasSuffix "Gi" $size)) -}}
   {{- if lt $bytes 16777216 -}}{{- fail "objectStorage.cache.size must be at least 16Mi" -}}{{- end -}}
   {{- $_ := merge $keys (dict "object.storage.url" $bucket.url "object.storage.cache.dir" "/cache" "object.storage.cache.bytes" $bytes) -}}
+  {{- if $bucket.tiering -}}{{- $_ := set $keys "remote.log.storage.system.enable" true -}}{{- end -}}
+{{- else if $bucket.tiering -}}
+  {{- fail "objectStorage.tiering needs objectStorage.url" -}}
 {{- else if and (or $bucket.endpoint $bucket.credentialsSecret) (not ($values.restore).url) -}}
   {{- fail "objectStorage has an endpoint or credentials, but no backup is made without objectStorage.url" -}}
 {{- end -}}
