@@ -72,7 +72,8 @@ machine's limits, in about 30 minutes. You can run scenarios in parts and combin
 results with bench table. Ctrl-C keeps the rows of the finished scenarios.
 
 The cluster-* and kubernetes-* scenarios need KUBERNETES_BIN, a directory with etcd,
-kube-apiserver and kubectl.
+kube-apiserver and kubectl. The bucket-* scenarios run in the repository, and install
+an S3 server with micromamba.
 
 For a running broker of any implementation, bench load generates client load, bench
 frames measures peak throughput, and bench compare --rival host:port runs the same

@@ -81,7 +81,7 @@ func knownScenarios() []scenario {
 		scenario{"kubernetes-operator", "the operator's memory, idle and with 10,000 topics", 150, 0, onKubernetes(operatorMemory)},
 		scenario{"kubernetes-produce", "CPU of produce in cluster mode, against standalone", 120, 0, onKubernetes(clusterProduce)},
 	)
-	return append(known, clusterScenarios()...)
+	return slices.Concat(known, clusterScenarios(), bucketScenarios())
 }
 
 // selected returns the scenarios that the words name, each once. No words name the headline.
@@ -113,6 +113,8 @@ func scenariosNamed(word string) (named []scenario, err error) {
 		return scenarios(), nil
 	case clusterScenario:
 		return clusterScenarios(), nil
+	case bucketScenario:
+		return bucketScenarios(), nil
 	}
 	expression, err := regexp.Compile("^(?:" + word + ")$")
 	if err != nil {
@@ -125,7 +127,7 @@ func scenariosNamed(word string) (named []scenario, err error) {
 		}
 	}
 	if len(named) == 0 {
-		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all and cluster", word, strings.Join(known, " "))
+		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all, cluster and bucket", word, strings.Join(known, " "))
 	}
 	return named, nil
 }
