@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -143,6 +144,12 @@ func (r *restorer) write(ctx context.Context, newest bucket.CutID) (Summary, err
 	for _, p := range r.from.Partitions {
 		targets = append(targets, &restoredPartition{Partition: p, dir: filepath.Join(r.LogDirs[r.logDirOf(p)], p.Name)})
 	}
+	if r.claims() {
+		tiered := slices.DeleteFunc(slices.Clone(targets), func(p *restoredPartition) bool { return !p.Tiered })
+		if err := each(tiered, limits.RestoreDownloads, func(p *restoredPartition) error { return p.leaveInBucket(ctx, r.Bucket) }); err != nil {
+			return Summary{}, err
+		}
+	}
 	w := partitionWriter{fs: r.fs, records: r.from.records, meter: r.meter, skipEpochs: r.Bucket != nil, skipDamaged: r.SkipDamaged}
 	faults, err := w.write(ctx, targets)
 	if err != nil {
@@ -162,6 +169,9 @@ func (r *restorer) write(ctx context.Context, newest bucket.CutID) (Summary, err
 		if err := r.takeOver(ctx, newest, targets); err != nil {
 			return Summary{}, err
 		}
+	}
+	if left := r.from.SizeBytes() - r.meter.totalBytes; left > 0 {
+		fmt.Fprintf(r.Progress, "%s of tiered topics stay in the bucket; the brokers need object.storage.url=%s to serve them\n", FormatBytes(left), r.Bucket)
 	}
 	if !r.ForceNodeID && r.from.NodeID >= 0 {
 		r.NodeID = r.from.NodeID

@@ -13,6 +13,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -22,7 +23,8 @@ import (
 // restoredPartition is a partition of a backup and the directory that it becomes.
 type restoredPartition struct {
 	*bucket.Partition
-	dir string // must not exist yet
+	dir    string // must not exist yet
+	remote int    // so many first segments stay in the bucket
 }
 
 // local returns the segments that become files.
@@ -30,7 +32,7 @@ func (p *restoredPartition) local() []*bucket.Segment {
 	if len(p.Segments) == 0 { // it was never readable
 		return []*bucket.Segment{{Base: p.LogStart, End: p.LogStart, ModifiedMs: time.Now().UnixMilli()}}
 	}
-	return p.Segments
+	return p.Segments[p.remote:]
 }
 
 // partitionWriter writes partitions of a backup as a start expects them.
@@ -118,7 +120,12 @@ func (w partitionWriter) finish(p *restoredPartition, damage map[*bucket.Segment
 		}
 	}
 	if w.skipEpochs {
-		return w.writeEpochs(p.Partition, p.dir) // which syncs the directory
+		if err := w.writeEpochs(p.Partition, p.dir); err != nil {
+			return err
+		}
+	}
+	if p.remote > 0 { // it takes copies of the snapshot and the epochs
+		return remotelog.Write(w.fs, p.dir, p.Remote(segments[0].Base))
 	}
 	return w.fs.SyncDir(p.dir)
 }

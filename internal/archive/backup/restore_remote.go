@@ -1,0 +1,70 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"kaas/internal/archive/bucket"
+	"kaas/internal/archive/objstore"
+	"kaas/logstore/layout"
+	"kaas/logstore/producer"
+)
+
+// leaveInBucket decides which segments of a tiered partition are not downloaded: the leading segment
+// objects below the last stable offset, at whose end a producer snapshot lets a start continue.
+//
+// The last stable offset is not in the cut. But a transaction that is open at the log's end has begun
+// after a snapshot or is open in it, so the newest snapshot gives a lower bound.
+func (p *restoredPartition) leaveInBucket(ctx context.Context, store objstore.Store) error {
+	n := 0
+	for ; n < len(p.Segments)-1; n++ {
+		if _, ok := p.Segments[n].Remote(); !ok {
+			break
+		}
+	}
+	for stable := int64(-1); n > 0 && p.Segments[n].Base > p.LogStart; n-- {
+		last, base := p.Segments[n-1], p.Segments[n].Base
+		if last.End != base || stable >= 0 && base > stable {
+			continue
+		}
+		locator, _ := last.Locator()
+		_, snapshot, err := bucket.ReadTrailer(ctx, store, locator)
+		if err != nil && !errors.Is(err, bucket.ErrDamaged) {
+			return fmt.Errorf("%s: %w", p.Name, err)
+		}
+		states, err := producer.Decode(snapshot)
+		if err != nil { // the download of this segment replaces the snapshot, or reports the damage
+			continue
+		}
+		if stable < 0 {
+			stable = firstOpenOffset(states)
+		}
+		if base <= stable {
+			p.startAt(n, snapshot)
+			break
+		}
+	}
+	return nil
+}
+
+func firstOpenOffset(states *producer.States) int64 {
+	first := int64(math.MaxInt64)
+	for _, state := range states.Producers() {
+		if state.TxnFirstOffset >= 0 {
+			first = min(first, state.TxnFirstOffset)
+		}
+	}
+	return first
+}
+
+// startAt makes segment n the first local one. The cut's own partition must not change.
+func (p *restoredPartition) startAt(n int, snapshot []byte) {
+	changed := *p.Partition
+	changed.Files = slices.DeleteFunc(slices.Clone(p.Files), func(f bucket.File) bool { return strings.HasSuffix(f.Path, layout.SnapshotSuffix) })
+	changed.Files = append(changed.Files, bucket.File{Path: layout.SegmentFile("", p.Segments[n].Base, layout.SnapshotSuffix), Mode: 0o644, Content: snapshot})
+	p.Partition, p.remote = &changed, n
+}
