@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"kaas/internal/archive/backup"
@@ -188,7 +189,7 @@ func (t *Target) adjustTopic(ctx context.Context, store meta.ResourceStore, save
 		}
 	}
 	if differences := describeDifferences(wanted.Spec.Config, present.Spec.Config); differences != "" && t.GoBack {
-		changed.Spec.Config = wanted.Spec.Config // a mistaken retention would delete the records again
+		changed.Spec.Config = earlierConfig(wanted, present) // a mistaken retention would delete the records again
 		fmt.Fprintf(t.Out, "%v gets the backup's configuration: %s\n", id, differences)
 	} else if differences != "" {
 		fmt.Fprintf(t.Out, "warning: %v keeps its configuration, which will apply to the restored records: %s\n", id, differences)
@@ -199,4 +200,19 @@ func (t *Target) adjustTopic(ctx context.Context, store meta.ResourceStore, save
 	changed.Metadata.ResourceVersion = "" // the operator may have written a status since the list
 	_, err := store.Update(ctx, changed)
 	return err
+}
+
+// earlierConfig keeps tiering on. The operator refuses to turn it off, and with it the whole change.
+func earlierConfig(saved, present *meta.KafkaTopic) map[string]any {
+	const key = "remote.storage.enable"
+	values, err := saved.ConfigOverrides()
+	if err != nil || !strings.EqualFold(present.Status.Config[key], "true") || strings.EqualFold(values[key], "true") {
+		return saved.Spec.Config
+	}
+	tiered := map[string]any{}
+	for name, value := range values {
+		tiered[name] = value
+	}
+	tiered[key] = "true"
+	return tiered
 }

@@ -69,6 +69,8 @@ func TestWhatARestoreWrites(t *testing.T) {
 		"back to an earlier time": {saved: saved, present: survivors, goBack: true,
 			writes: []string{withID("create deleted"), "create revoked", withID("update replaced"), "update shortened  map[retention.ms:9]"},
 			said:   []string{`"revoked" was deleted after the backup and comes back`}},
+		"tiered since": {saved: saved[2:3], goBack: true, writes: []string{"update shortened  map[remote.storage.enable:true retention.ms:9]"},
+			present: []string{strings.Replace(survivors[2], "partitionCount", `config: {remote.storage.enable: "true"}, partitionCount`, 1)}},
 		"other namespaces": {saved: []string{user("a", backup.OriginAnnotation+": watched/x"), user("b", backup.OriginAnnotation+": other/y")}, writes: []string{"create b", "create watched/x"}},
 	} {
 		t.Run(name, func(t *testing.T) {
