@@ -9,10 +9,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"kaas/codec/batch"
+	"kaas/internal/archive/backup"
+	"kaas/internal/archive/bucket"
+	"kaas/internal/archive/objstore"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/tools/doctor"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -91,5 +96,30 @@ func TestSkipDamagedKeepsEveryIntactBatch(t *testing.T) {
 				t.Errorf("the log ends at %d: %s", p.LogEndOffset(), said)
 			}
 		})
+	}
+}
+
+func TestBackupGoesOnAfterARestore(t *testing.T) {
+	for _, damaged := range []int{-1, 0, 1, 2} {
+		ctx, store := t.Context(), new(objstore.Memory)
+		_, err := backup.Take(ctx, backup.Options{Bucket: store, LogDirs: []string{segmentsOfThree(t)}})
+		testutil.Must(t, err)
+		cut, err := bucket.Load(ctx, store, time.Time{})
+		if testutil.Must(t, err); damaged >= 0 {
+			testutil.Must(t, store.Delete(ctx, []string{cut.Partitions[0].Segments[damaged].Extents[0].Object.Key()}))
+		}
+		o := backup.Options{Bucket: store, LogDirs: []string{testutil.MemoryDir(t)}, RestoreOptions: backup.RestoreOptions{Force: true, SkipDamaged: true}}
+		restored, err := backup.Restore(ctx, o)
+		testutil.Must(t, err)
+		_, err = doctor.Repair(ctx, doctor.Options{Dirs: o.LogDirs})
+		testutil.Must(t, err)
+		if s, err := backup.Take(ctx, o); err != nil || (restored.Damaged == 0) != (damaged < 0) || damaged < 0 && s.CopiedBytes >= s.SizeBytes {
+			t.Fatalf("without segment %d: restored %+v, and then backed up %+v, %v", damaged, restored, s, err)
+		}
+		_, err = backup.Verify(ctx, o)
+		testutil.Must(t, err)
+		if cut, err = bucket.Load(ctx, store, time.Time{}); err != nil || cut.Partitions[0].End() != 9 {
+			t.Errorf("without segment %d: the bucket has %+v, %v", damaged, cut, err)
+		}
 	}
 }

@@ -18,8 +18,7 @@ const (
 	// failovers. RestoreEpochReserve is what it leaves of the range for later ones.
 	RestoreEpochSkip    = 100_000
 	RestoreEpochReserve = 1 << 24
-	// RestoreListPause is the pause between two cuts at which --list begins a new line. An idle cluster
-	// writes one every 5 minutes.
+	// RestoreListPause is the pause between two cuts at which --list begins a new line.
 	RestoreListPause = 10 * time.Minute
 	// RestoreKubernetesWait bounds the first lists of resources.
 	RestoreKubernetesWait = time.Minute
