@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/auth"
@@ -35,6 +36,11 @@ func (b *Broker) startCoordinators() {
 			c.DropDeletedTopics(history.TopicDeleted)
 		}
 	})
+}
+
+// HoldTransactions pauses the transaction coordinators of the whole cluster for a moment, or until release is called.
+func (b *Broker) HoldTransactions(ctx context.Context) (release func()) {
+	return b.coordinators.HoldTransactions(ctx)
 }
 
 // RegisterMetrics registers the series of the coordinators, topics, consumer lag and errors.

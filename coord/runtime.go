@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -36,6 +37,7 @@ type Runtime[M Machine] struct {
 	loaders chan struct{}
 	// offloaders has one token for each piece of work that may run outside the shards.
 	offloaders chan struct{}
+	heldUntil  atomic.Pointer[time.Time] // nil: not held
 
 	mu sync.RWMutex
 	// +checklocks:mu

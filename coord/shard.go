@@ -223,6 +223,9 @@ func (s *shard[M]) run(core *core, machine M) error {
 		if stopping == stopNow {
 			return ErrNotCoordinator
 		}
+		if s.waitIfHeld(timer) {
+			continue
+		}
 		events = s.take(core, events[:0])
 		finished := core.commits.takeFinished()
 		due := core.due(s.runtime.nowMs())

@@ -59,6 +59,7 @@ func (c *cluster) start() {
 	if c.Peers != nil {
 		c.Peers.Handle(peer.WriteMarkers, c.serveMarkers)
 		c.Peers.Handle(peer.Enlist, c.serveEnlist)
+		c.Peers.Handle(peer.Hold, c.serveHold)
 		c.running.Go(func() { c.dropDeadPeers(ctx) })
 	}
 }

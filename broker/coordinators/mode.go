@@ -20,6 +20,8 @@ type mode interface {
 	// writeMarkers brings the markers to the leaders of their partitions. It does not block.
 	writeMarkers(markerJob)
 	markerRetryMaxMs() int64
+	// holdPeers begins or ends a hold on the other brokers. Each one that was asked sends one answer.
+	holdPeers(held bool) (answers <-chan error, asked int)
 	// removed reports whether a topic is gone although its committed offsets may not be deleted yet.
 	removed(meta.UUID) bool
 	// topicsLoaded is told once, after the first complete list of topics is served.

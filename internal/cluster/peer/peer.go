@@ -36,6 +36,8 @@ const (
 	Backlogs Method = 3
 	// Console asks for the peer's part of a page of the web console.
 	Console Method = 4
+	// Hold pauses or resumes the peer's transaction coordinators, for a backup.
+	Hold Method = 5
 )
 
 // Handler serves one request, which it owns. It runs on the connection's goroutine and should not
