@@ -29,6 +29,7 @@ type ArchiverOptions struct {
 	Logger *slog.Logger
 
 	patience     time.Duration
+	busyTimeout  time.Duration
 	gatherRounds int64
 	clock        func() time.Time
 }
@@ -36,6 +37,7 @@ type ArchiverOptions struct {
 func (o *ArchiverOptions) setDefaults() {
 	o.Interval, o.RestoreWindow = cmp.Or(o.Interval, limits.ArchiveInterval), cmp.Or(o.RestoreWindow, limits.BucketRestoreWindow)
 	o.patience, o.gatherRounds = cmp.Or(o.patience, limits.ArchivePatience), cmp.Or(o.gatherRounds, limits.ArchiveGatherRounds)
+	o.busyTimeout = cmp.Or(o.busyTimeout, limits.ArchiveBusyTimeout)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 }
 
@@ -72,6 +74,7 @@ type Archiver struct {
 	store     *meteredStore
 	flushes   chan chan<- error
 	committed atomic.Pointer[bucket.Cut]
+	busy      busyWatch // belongs to Run
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -142,6 +145,8 @@ func (a *Archiver) Run(ctx context.Context) {
 		var uploaded <-chan struct{}
 		if failures++; err == nil || errors.Is(err, errFirstUpload) {
 			failures, uploaded = 0, t.uploaded
+		} else if errors.Is(err, bucket.ErrDeposed) {
+			failures = 0
 		}
 		next := began.Add(a.options.Interval * time.Duration(min(max(failures, 1), limits.ArchiveBackoffRounds)))
 		select {
@@ -183,14 +188,17 @@ func (a *Archiver) round(ctx context.Context, t *term) (_ *term, err error) {
 
 func (a *Archiver) claim(ctx context.Context) (*term, error) {
 	quiet := slog.New(slog.DiscardHandler) // the broker reports its own files
-	if pool := a.options.Pool; pool != nil {
-		return beginTerm(ctx, a.options, &cluster{scanner: newScanner(quiet), pool: pool})
+	var s source = &cluster{scanner: newScanner(quiet), pool: a.options.Pool}
+	if a.options.Pool == nil {
+		var err error
+		if s, err = openStandalone(a.options.LogDirs, quiet, true); err != nil {
+			return nil, err
+		}
 	}
-	source, err := openStandalone(a.options.LogDirs, quiet, true)
-	if err != nil {
-		return nil, err
+	if err := a.busy.check(placeAt(s.home(), s.clusterID()), a.store, a.options.busyTimeout); err != nil {
+		return nil, errors.Join(err, s.close())
 	}
-	return beginTerm(ctx, a.options, source)
+	return beginTerm(ctx, a.options, s)
 }
 
 // record logs an error once, however many rounds it lasts.

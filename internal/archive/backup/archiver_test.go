@@ -419,9 +419,9 @@ func TestOlderCopyOfOnePartitionStaysOut(t *testing.T) {
 		a.has(want)
 		a.stop()
 	}
-	f.checkpoint(layout.LogStartName, 5) // the remedy
-	a.round()
-	a.isStale("", "")
+	_, err := Take(t.Context(), Options{Bucket: a.memory, LogDirs: f.LogDirs, Full: true}) // the remedy
+	testutil.Must(t, err)
+	a.follows()
 }
 
 func TestMissingFilesStayInTheBucket(t *testing.T) {
@@ -536,6 +536,30 @@ func TestBackupIntoABucket(t *testing.T) {
 	o.Full = false
 	fails(t, "1 of 1 partitions were not backed up, such as orders-0")(Take(t.Context(), o))
 	a.has(want)
+}
+
+func TestArchiverWaitsForTheCommand(t *testing.T) {
+	f := newFixture(t)
+	a := archive(t, nil, f.data)
+	a.follows()
+	command := objstore.Intercept(a.memory, func(_ context.Context, op objstore.Op, key string, call func() error) error {
+		if op == objstore.OpPut && strings.HasPrefix(key, "packs/") {
+			for range 3 {
+				if err := a.try(); !errors.Is(err, bucket.ErrDeposed) {
+					t.Errorf("got %v", err)
+				}
+			}
+		}
+		return call()
+	})
+	_, err := Take(t.Context(), Options{Bucket: command, LogDirs: f.LogDirs, Full: true})
+	testutil.Must(t, err)
+	a.follows()
+
+	a.stop()
+	f.write(filepath.Join(layout.BucketName, busyName), []byte("s3://memory\nof a command that was killed"))
+	a.archiver.options.busyTimeout = time.Millisecond
+	testutil.Await(t, "a round", func() bool { return a.try() == nil })
 }
 
 func TestRunOutlivesTheBucket(t *testing.T) {

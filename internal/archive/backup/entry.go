@@ -95,7 +95,12 @@ func (t *term) logStart(p *tracked) (start int64) {
 // judge returns a verdict if the entry must not follow the log.
 func (t *term) judge(ctx context.Context, p *tracked) (verdict, err error) {
 	l, e := p.log, p.entry
-	if e == nil || len(e.Segments) == 0 {
+	if verdict := l.remote().checkHeld(l.path, e, t.logStart(p)); verdict != nil || e == nil {
+		return verdict, nil
+	}
+	if l.end() < e.Acknowledged {
+		return t.errOlder(e), nil
+	} else if len(e.Segments) == 0 {
 		return nil, nil
 	}
 	first, start := l.segments[0].Base, t.logStart(p)
@@ -108,16 +113,15 @@ func (t *term) judge(ctx context.Context, p *tracked) (verdict, err error) {
 	if differs < 0 && !straddled && l.end() >= e.End() || start >= e.End() {
 		return nil, nil
 	}
-	remedy := fmt.Sprintf("restore its topic, or give the bucket's records up by deleting those before offset %d", e.End())
 	// Only a takeover puts durable records into another active segment, and it raises the epoch.
 	active, last := l.segments[len(l.segments)-1].Base, e.Segments[len(e.Segments)-1].Base
 	rewritten := l.epoch == e.LeaderEpoch && active < e.Acknowledged && (e.Acknowledged >= e.End() || active < last && last < e.Acknowledged) &&
 		slices.ContainsFunc(e.Segments[n:], func(s *bucket.Segment) bool { return s.Base >= active && !l.segments[len(l.segments)-1].extends(s) })
 	switch {
-	case l.end() < e.Acknowledged || rewritten || strings.HasPrefix(e.StaleReason, olderReason):
-		return fmt.Errorf("%s: the bucket has other durable records up to offset %d; %s", olderReason, e.Acknowledged, remedy), nil
+	case rewritten || strings.HasPrefix(e.StaleReason, olderReason):
+		return t.errOlder(e), nil
 	case straddled && start < first:
-		return fmt.Errorf("it has lost the records before offset %d, and uses offsets again that the bucket has; %s", first, remedy), nil
+		return fmt.Errorf("it has lost the records before offset %d, and uses offsets again that the bucket has; %s", first, t.remedy()), nil
 	case l.end() >= e.End() || l.epoch > e.LeaderEpoch:
 		return nil, nil
 	}
@@ -126,6 +130,14 @@ func (t *term) judge(ctx context.Context, p *tracked) (verdict, err error) {
 	}
 	return fmt.Errorf("it ends at offset %d, and the bucket has it up to %d. After a power failure or a failed sync, its next record resolves that; "+
 		"otherwise run kaas doctor", l.end(), e.End()), nil
+}
+
+func (t *term) errOlder(e *bucket.Partition) error {
+	return fmt.Errorf("%s: the bucket has other durable records below offset %d; %s", olderReason, e.Acknowledged, t.remedy())
+}
+
+func (t *term) remedy() string {
+	return fmt.Sprintf("get them back with kaas restore %s --topic, or replace them with kaas backup --full %[1]s", t.Store)
 }
 
 // isPrefix reports whether the log has nothing that the stored segments lack.
@@ -189,6 +201,7 @@ func (t *term) advanceEntry(p *tracked, began time.Time) {
 		LogStart:     min(max(start, old.LogStart, segments[0].Base), end),
 		CleanedTo:    min(max(l.head.cleanedTo, l.checkpoints.CleanedTo), active),
 		Acknowledged: min(max(old.Acknowledged, l.head.acknowledged, l.checkpoints.Acknowledged, l.checkpoints.Point), end),
+		Tiered:       t.tiered[l.topicID] || l.remote().to > max(l.remote().from, start),
 		Segments:     segments, Files: entryFiles(l, old, segments[0].Base), Appended: l.closingBatches(),
 	}
 	if old.StaleSinceMs != 0 && old.StaleReason != FirstUploadReason {

@@ -59,7 +59,7 @@ func (f *follower) follow(places map[string]place) {
 	}
 	for name, p := range places {
 		if f.logs[name] == nil {
-			f.logs[name] = &partitionLog{place: p, descriptors: &f.descriptors, known: map[int64]segment{}, failure: p.err}
+			f.logs[name] = &partitionLog{place: p, descriptors: &f.descriptors, known: map[int64]segment{}, failure: p.err, local: f.followed == nil}
 			maps.Copy(f.logs[name].known, f.known[p.key()])
 		}
 	}

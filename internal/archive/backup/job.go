@@ -334,10 +334,10 @@ func (j *job) put(ctx context.Context, f io.ReaderAt, at, sizeBytes int64) (buck
 }
 
 // sizeBeyond returns about how many bytes the log has after the end of an entry, which may be nil.
-// A round reports a log that cannot be read.
+// A round reports a log that cannot be read or continued.
 func (l *partitionLog) sizeBeyond(e *bucket.Partition) (sum int64) {
 	plan, _, err := l.inspect()
-	if err != nil {
+	if err != nil || remoteOf(plan).checkHeld(l.path, e, 0) != nil {
 		return 0
 	}
 	for _, g := range plan.Segments {

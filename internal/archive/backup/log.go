@@ -29,6 +29,7 @@ type partitionLog struct {
 	descriptors *descriptors
 	known       map[int64]segment // by base offset: what was read of a file before
 	tail        *tail             // nil: all segments are read
+	local       bool              // the backup has only what the volume has
 
 	segments []*openSegment
 	files    []file
@@ -45,6 +46,7 @@ type head struct {
 	logStart     int64 // as recorded, whatever segments there are
 	cleanedTo    int64
 	acknowledged int64
+	remote       remoteRange
 }
 
 // tail restricts a partitionLog to the segments from the last one that a bucket has records of. So the
@@ -108,6 +110,11 @@ func (l *partitionLog) inspect() (*partdir.Plan, []vfs.Entry, error) {
 		return nil, nil, whileReading(err)
 	}
 	plan, err := partdir.Inspect(l.fs(), l.path, entries, l.checkpoints)
+	if err == nil && l.local {
+		if err := remoteOf(plan).checkHeld(l.path, nil, 0); err != nil {
+			return nil, nil, err
+		}
+	}
 	if err == nil && len(plan.Segments) == 0 {
 		err = fmt.Errorf("%s has no segment", l.path)
 	}
@@ -159,7 +166,7 @@ func (l *partitionLog) pin(ctx context.Context) error {
 		return transient{fmt.Errorf("the segments of %s keep changing", l.path)}
 	}
 	l.pinned, l.plan = true, plan
-	l.head = head{plan.Segments[0].Base, plan.LogStart, plan.CleanedTo, plan.EndFloor()}
+	l.head = head{plan.Segments[0].Base, plan.LogStart, plan.CleanedTo, plan.EndFloor(), remoteOf(plan)}
 	return nil
 }
 

@@ -44,6 +44,9 @@ func (t *taker) checkStarts() error {
 	}
 	states := map[string]volume.State{}
 	for _, l := range t.sortedLogs() {
+		if err := l.remote().checkHeld(l.path, nil, 0); err != nil {
+			return err
+		}
 		first := l.segments[0].Base
 		start := l.missingFrom(states)
 		if start >= first {

@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"time"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/limits"
 )
 
 // takeIntoBucket is one round of an archiver. Large logs are uploaded before it.
@@ -18,15 +16,18 @@ func takeIntoBucket(ctx context.Context, o Options, logger *slog.Logger) (Summar
 	if err != nil {
 		return Summary{}, err
 	}
-	began, copied := time.Now(), newMeter(o)
+	copied := newMeter(o)
 	options := ArchiverOptions{Store: &meteredStore{Store: o.Bucket, meter: copied}, RestoreWindow: bucket.KeepWindow, Logger: logger, patience: o.retryTime}
 	options.setDefaults()
-	place := placeAt(source.home(), source.clusterID())
-	c, err := commitOnce(ctx, options, source, o.Full)
-	if errors.Is(err, bucket.ErrDeposed) && !o.Full {
-		c, err = awaitCut(ctx, bucket.NewFollower(o.Bucket, place), began, err)
-	}
+	stop, err := markBusy(ctx, placeAt(source.home(), source.clusterID()), o.Bucket)
 	if err != nil {
+		return Summary{}, errors.Join(err, source.close())
+	}
+	c, err := commitOnce(ctx, options, source, o.Full)
+	if errors.Is(err, bucket.ErrDeposed) {
+		err = fmt.Errorf("%w; run the backup again", err)
+	}
+	if err = errors.Join(err, stop()); err != nil {
 		return Summary{}, err
 	}
 	summary := Summary{
@@ -70,23 +71,9 @@ func commitOnce(ctx context.Context, o ArchiverOptions, s source, full bool) (*b
 	return t.writer.Cut(), nil
 }
 
-// awaitCut is for a bucket that the volume's running broker has claimed back. Its next cut is as good.
-func awaitCut(ctx context.Context, f *bucket.Follower, after time.Time, deposed error) (*bucket.Cut, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, limits.BackupCutTime, deposed)
-	defer cancel()
-	for {
-		c, err := f.Poll(ctx)
-		if err != nil || c != nil && c.Time.UnixMilli() >= after.UnixMilli() {
-			return c, err
-		}
-		if err := pause(ctx, limits.ArchiveRetryPause); err != nil {
-			return nil, err
-		}
-	}
-}
-
 // forgetLocal makes a partition be uploaded again, as far as the volume has it. Leaders may be about to
-// evict the segment objects of a tiered one, so those stay.
+// evict the segment objects of a tiered one, so those stay. If the partition was reported as stale, this
+// also gives up the records that conflict with the volume's.
 func (t *term) forgetLocal(p *tracked) {
 	plan, _, err := p.log.inspect()
 	if p.entry == nil || err != nil { // the round reports the error
@@ -94,12 +81,14 @@ func (t *term) forgetLocal(p *tracked) {
 	}
 	t.aim(p)
 	e := *p.entry
-	from := max(plan.Segments[0].Base, p.log.tail.floor)
-	if n := slices.IndexFunc(e.Segments, func(s *bucket.Segment) bool { return s.Base >= from && !(e.Tiered && isObject(s)) }); n >= 0 {
+	from, wasStale := max(plan.Segments[0].Base, p.log.tail.floor), e.StaleSinceMs != 0
+	if n := slices.IndexFunc(e.Segments, func(s *bucket.Segment) bool {
+		return (s.Base >= from || wasStale && s.End > from) && !((e.Tiered || plan.Tiered) && isObject(s))
+	}); n >= 0 {
 		e.Segments = e.Segments[:n]
 	}
-	if e.StaleSinceMs, e.StaleReason = 0, ""; len(e.Segments) == 0 {
-		e.Acknowledged = 0
+	if wasStale {
+		e.StaleSinceMs, e.StaleReason, e.Acknowledged = 0, "", 0
 	}
 	p.entry = &e
 }

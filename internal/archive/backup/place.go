@@ -77,17 +77,21 @@ func CheckMadeHere(p bucket.Place, c *bucket.Cut) error {
 			continue
 		}
 		if ms < c.Time.UnixMilli() {
-			return refusal{fmt.Errorf("the bucket has a cut of %s, which this volume has not made: it is an older copy, such as a snapshot or a clone. "+
-				"Bring the newer state back into empty log directories with kaas restore, or give this volume a prefix of its own", c.Time.UTC().Format(time.RFC3339))}
+			return classed{fmt.Errorf("the bucket has a cut of %s, which this volume has not made: it is an older copy, such as a snapshot or a clone. "+
+				"Bring the newer state back into empty log directories with kaas restore, or give this volume a prefix of its own", c.Time.UTC().Format(time.RFC3339)), bucket.ErrRefused}
 		}
 		break
 	}
 	return nil
 }
 
-type refusal struct{ error }
+// classed is an error of a class whose text it does not repeat.
+type classed struct {
+	error
+	class error
+}
 
-func (refusal) Is(target error) bool { return target == bucket.ErrRefused }
+func (c classed) Unwrap() error { return c.class }
 
 // forgetCuts removes the records of terms that the volume has forgotten.
 func forgetCuts(p bucket.Place) error {

@@ -17,6 +17,7 @@ import (
 	"kaas/internal/base/footprint"
 	"kaas/internal/base/limits"
 	"kaas/logstore/layout"
+	"kaas/meta"
 )
 
 // errFirstUpload ends a round that could not include everything yet.
@@ -36,6 +37,8 @@ type term struct {
 	lost    map[absence.Log][]absence.Range
 	// resources has the files of the last cut. resourcesErr says why they are older than its partitions.
 	resources    bucket.Cut
+	tiered       map[meta.UUID]bool
+	tieredFiles  tieredTopics
 	resourcesErr error
 	rounds       int64
 	lastCut      time.Time
@@ -232,7 +235,7 @@ func (t *term) readResources(ctx context.Context) {
 	} else if t.resourcesErr == nil && !t.once && !t.resources.Time.IsZero() && ctx.Err() == nil {
 		t.Logger.Error("the resources cannot be read, and the bucket keeps their last state", "error", err)
 	}
-	t.resourcesErr = err
+	t.resourcesErr, t.tiered = err, t.tieredFiles.update(t.resources.Files)
 }
 
 // fresh returns the logs that the cut has as they are on the volume.

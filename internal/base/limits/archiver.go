@@ -24,6 +24,10 @@ const (
 	// It covers a move. ArchiveRetryPause is the longest pause between two attempts.
 	ArchivePatience   = 5 * time.Second
 	ArchiveRetryPause = 500 * time.Millisecond
+	// ArchiveBusyInterval is how often kaas backup shows a running archiver that it is at work.
+	// After ArchiveBusyTimeout without a sign, the archiver claims the bucket back.
+	ArchiveBusyInterval = time.Second
+	ArchiveBusyTimeout  = 10 * time.Second
 	// ArchiveBackoffRounds is the longest pause after failed rounds, in intervals.
 	ArchiveBackoffRounds = 3
 	// ArchiveDescriptorShare is the part of the process's descriptors that keep segments open between a
@@ -31,7 +35,7 @@ const (
 	ArchiveDescriptorShare = 16
 	// ArchiveStampTime is the coarsest resolution of a directory's times. A later change gets another stamp.
 	ArchiveStampTime = 2 * time.Second
-	// ArchiveNoteTime is how long the volume remembers a purged topic or an earlier term's last cut, for a
+	// ArchiveNoteTime is how long the volume remembers a purged topic, for a
 	// bucket that gets only an occasional backup.
 	ArchiveNoteTime = 400 * 24 * time.Hour
 )

@@ -30,9 +30,6 @@ func TestStates(t *testing.T) {
 	}
 	for _, s := range readStates(t) {
 		for name, reader := range readers {
-			if name == "backup" && strings.Contains(s.results["read"], "remote") {
-				continue // a backup does not know remote segments yet
-			}
 			t.Run(s.name+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				reader(s, t, s.build(t))
@@ -203,6 +200,10 @@ func (s *state) doctor(t *testing.T, b builder) {
 func (s *state) backUp(t *testing.T, b builder) {
 	var warnings strings.Builder
 	o := backup.Options{Dir: testutil.MemoryDir(t), LogDirs: []string{b.root}, Progress: &warnings}
+	if strings.Contains(s.results["read"], "remote") {
+		expectRefusal(t, o, "only in object storage")
+		return
+	}
 	if want, ok := s.results["refused"]; ok {
 		expectRefusal(t, o, want)
 		start(t, b.root) // a backup is possible after it

@@ -1,0 +1,78 @@
+package backup
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"kaas/internal/base/partdir"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/sharedvolume"
+	"kaas/internal/testkit/testutil"
+	"kaas/logstore/layout"
+)
+
+// withoutResources stands in for the caches of brokers, which these tests do not start.
+type withoutResources struct{ *cluster }
+
+func (withoutResources) readResources(_ context.Context, m *manifest) error {
+	m.NodeID = -1
+	return nil
+}
+
+// A standalone volume becomes a cluster's, whose broker then fails.
+func TestArchiverFollowsATakeover(t *testing.T) {
+	v := startVictim(t)
+	v.create("abcde")
+	a := archive(t, nil, v.dirs...)
+	a.settle()
+	a.stop()
+	testutil.Must(t, v.store.Close(t.Context()))
+	logger := slog.New(slog.DiscardHandler)
+	pool, err := sharedvolume.Open(t.Context(), sharedvolume.Options{Dirs: v.dirs, Logger: logger})
+	testutil.Must(t, err)
+	defer func() { testutil.Must(t, pool.Close()) }()
+	a.term, err = beginTerm(t.Context(), a.archiver.options, withoutResources{&cluster{scanner: newScanner(logger), pool: pool}})
+	testutil.Must(t, err)
+	if n := a.recordBytes(a.settle); n != 0 {
+		t.Errorf("the migration has cost %d bytes", n)
+	}
+
+	// The holder appends a record that it never commits.
+	holder := &fixture{t: t, data: filepath.Dir(a.term.logs["t-0"].path)}
+	info, err := os.Stat(holder.path("t-0", 4))
+	testutil.Must(t, err)
+	holder.append("t-0", 4, oneBatch(5, []byte("dropped"), nil))
+	if a.round(); a.cut().Partitions[0].End() != 6 {
+		t.Fatalf("the cut has %+v", a.cut().Partitions[0])
+	}
+	update := func(change func(*assignment.Change, *assignment.Topic)) {
+		_, err := pool.Log().Update(t.Context(), func(c *assignment.Change) error { change(c, c.EditTopic([16]byte{1})); return nil })
+		testutil.Must(t, err)
+	}
+	successor := &fixture{t: t, data: pool.Home().IncarnationDir(2)}
+	testutil.Must(t, os.CopyFS(filepath.Join(successor.data, "t-0"), os.DirFS(filepath.Join(holder.data, "t-0"))))
+	successor.write(layout.SegmentFile("t-0", 4, layout.LengthSuffix), partdir.Length{SizeBytes: info.Size(), EndOffset: 5}.Encode())
+	successor.append("t-0", 5, nil)
+	update(func(c *assignment.Change, topic *assignment.Topic) {
+		topic.Partitions[0].Holder = c.AddIncarnation(assignment.Incarnation{NodeID: 5, Phase: assignment.Running}).ID
+		topic.Partitions[0].Epoch++
+	})
+	packs := len(a.objects("packs/"))
+	a.settle()
+	if a.isStale("", ""); len(a.objects("packs/")) != packs || a.cut().Partitions[0].End() != 5 || len(a.restoredKeys()) != 5 {
+		t.Errorf("the takeover has left %v with %v", a.objects(""), a.restoredKeys())
+	}
+
+	testutil.Must(t, os.RemoveAll(filepath.Join(successor.data, "t-0")))
+	a.round()
+	if a.isStale("t-0", "is not in incarnation 2"); a.cut().Partitions[0].End() != 5 {
+		t.Errorf("without its directory, the cut has %+v", a.cut().Partitions[0])
+	}
+	update(func(c *assignment.Change, topic *assignment.Topic) { c.RemoveTopic(topic.ID) })
+	if a.round(); len(a.cut().Partitions) != 0 {
+		t.Errorf("a deleted topic leaves %+v", a.cut().Partitions[0])
+	}
+}
