@@ -160,7 +160,7 @@ func (j *job) choose(plan *partdir.Plan) (candidates []candidate) {
 			continue
 		}
 		c := candidate{Segment: g, stamp: stampOf(j.log.volume, g.File)}
-		sizeBytes := g.Limit(int64(c.stamp.sizeBytes)) //nolint:gosec // the size of a file
+		sizeBytes := g.Limit(int64(c.stamp.sizeBytes))
 		from, to, fits := replaces(segments, g.Base, g.Next, j.lost, j.direct)
 		c.rewrites = stored == nil || stored.SizeBytes != sizeBytes || to-from != 1
 		if !c.rewrites && (isObject(stored) || sizeBytes == 0) {
@@ -235,7 +235,7 @@ func (j *job) putSegment(ctx context.Context, plan *partdir.Plan, c candidate) (
 	}
 	defer func() { _ = f.Close() }() // only read from
 	source := bucket.SegmentSource{TopicID: l.topicID, Index: l.index, Base: c.Base, Log: f}
-	source.SizeBytes = c.Limit(int64(c.stamp.sizeBytes)) //nolint:gosec // the size of a file
+	source.SizeBytes = c.Limit(int64(c.stamp.sizeBytes))
 	name := func(suffix string) string { return layout.SegmentFile(l.path, c.Base, suffix) }
 	aborted := index.ReadAborted(l.fs(), name(layout.TxnIndexSuffix), name(layout.TxnCopySuffix), c.Base)
 	if len(aborted.All) == 0 {
