@@ -39,7 +39,7 @@ func (s *Server) prepareArchiver(context.Context) error {
 		return nil
 	}
 	options := backup.ArchiverOptions{
-		Store: s.bucket, LogDirs: s.config.LogDirs, Logger: s.logger, Interval: s.backupInterval(),
+		Store: s.bucket, LogDirs: s.config.LogDirs, Logger: s.logger, Interval: s.backupInterval(), Hold: s.broker.HoldTransactions,
 		RestoreWindow: max(time.Duration(s.config.ObjectStorageRestoreWindowMs)*time.Millisecond, time.Millisecond), // 0 would be the default
 	}
 	if s.incarnation != nil {
