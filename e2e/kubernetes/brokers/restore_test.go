@@ -22,10 +22,8 @@ import (
 
 const bucketURL = "s3://" + s3env.Bucket + "/cluster"
 
-var archiving = []string{"object.storage.url=" + bucketURL, "object.storage.interval.ms=100"}
-
 func (c *cluster) restore(flags ...string) (string, error) {
-	arguments := []string{"restore", bucketURL, "--override", "log.dirs=" + filepath.Join(c.dir, "data"), "--override", archiving[1]}
+	arguments := []string{"restore", bucketURL, "--override", "log.dirs=" + filepath.Join(c.dir, "data")}
 	out, err := exec.Command(os.Getenv("KAAS_BIN"), append(arguments, flags...)...).CombinedOutput()
 	return string(out), err
 }
@@ -46,9 +44,8 @@ func (c *cluster) restoreAsTheJobDoes(at string, texts ...string) {
 // awaitCut returns the time of a cut that has everything up to now.
 func (c *cluster) awaitCut() (at string) {
 	c.t.Helper()
-	now, client := time.Now(), c.client()
+	now := time.Now()
 	eventually(c.t, "the bucket has a new cut", func() bool {
-		must(c.t, client.ProduceSync(c.t.Context(), &kgo.Record{Topic: "ticks"}).FirstErr()) // an idle cluster writes none
 		out, err := c.restore("--list")
 		fields := strings.Fields(out)
 		if err != nil {
@@ -87,9 +84,13 @@ func TestClusterIsRestoredFromItsBucket(t *testing.T) {
 	must(t, err)
 	t.Cleanup(server.Stop)
 	must(t, s3env.Setenv(server.Endpoint))
-	c := newCluster(t)
-	c.settings = archiving
-	c.start(0, 1)
+	for key, value := range map[string]string{ // for the operator, the brokers and the restore
+		"OBJECT_STORAGE_URL": bucketURL, "OBJECT_STORAGE_INTERVAL_MS": "100", "REMOTE_LOG_STORAGE_SYSTEM_ENABLE": "true",
+		"LOG_RETENTION_CHECK_INTERVAL_MS": "200", "LOG_INITIAL_TASK_DELAY_MS": "200",
+	} {
+		t.Setenv("KAFKA_"+key, value)
+	}
+	c := newCluster(t, 0, 1)
 	c.kubectl("apply", "-f", c.file(`{apiVersion: v1, kind: Secret, metadata: {name: alice}, stringData: {password: wonderland}}
 ---
 {apiVersion: kaas.io/v1alpha1, kind: KafkaUser, metadata: {name: alice}, spec: {authentication: {type: scram-sha-512, password: {name: alice, key: password}}}}`))
@@ -103,8 +104,14 @@ func TestClusterIsRestoredFromItsBucket(t *testing.T) {
 	_, err = admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("123456789012")}})
 	must(t, err)
 	c.createTopic(2)
-	create("ticks", "deleted", "replaced", "shortened")
-	c.has(map[string]string{"deleted": "", "replaced": "", "shortened": ""}, "a")
+	create("deleted", "replaced", "shortened")
+	_, err = admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"remote.storage.enable": new("true"), "local.retention.ms": new("1")}, "tiered")
+	must(t, err)
+	c.has(map[string]string{"deleted": "", "replaced": "", "shortened": "", "tiered": ""}, "a")
+	eventually(t, "a segment has left the volume", func() bool {
+		lists, err := filepath.Glob(filepath.Join(c.dir, "data/incarnations/*/tiered-0/kaas-remote"))
+		return err == nil && len(lists) > 0
+	})
 	load := c.startLoad(2)
 	load.follow()()
 	var offsets kadm.Offsets
@@ -133,13 +140,13 @@ func TestClusterIsRestoredFromItsBucket(t *testing.T) {
 	}
 	c.kill(0)
 	c.kill(1)
-	c.restoreAsTheJobDoes(at, `"deleted" was deleted after the backup and comes back`, `"replaced" was created again`, `"later" is not in the backup`)
+	c.restoreAsTheJobDoes(at, `"deleted" was deleted after the backup and comes back`, `"replaced" was created again`, `"later" is not in the backup`, "stay in the bucket")
 	if got := c.kubectl("get", "kafkatopic", "shortened", "-o", "jsonpath={.spec.config}"); strings.Contains(got, "retention") {
 		t.Errorf("the mistaken configuration stays: %s", got)
 	}
 	c.start(0, 2)
 	load.follow()()
-	c.has(map[string]string{"deleted": "a", "replaced": "a", "shortened": "a", "later": ""}, "b")
+	c.has(map[string]string{"deleted": "a", "replaced": "a", "shortened": "a", "later": "", "tiered": "a"}, "b")
 	for i, is := range c.settled().leaders {
 		if is.epoch < before.leaders[i].epoch+1000 {
 			t.Errorf("partition %d went from %+v to %+v", i, before.leaders[i], is)
@@ -151,14 +158,14 @@ func TestClusterIsRestoredFromItsBucket(t *testing.T) {
 
 	// Now Kubernetes is lost too. What the restored cluster has archived is all there is.
 	next := newCluster(t)
-	next.restoreAsTheJobDoes("", "for node.id 0")
+	next.restoreAsTheJobDoes("", "for node.id 0", "stay in the bucket")
 	secure, err := process.FreeAddress()
 	must(t, err)
-	next.settings = append([]string{"listeners=PLAINTEXT://" + next.addresses[0] + ",SASL_PLAINTEXT://" + secure, "sasl.enabled.mechanisms=SCRAM-SHA-512"}, archiving...)
+	next.settings = []string{"listeners=PLAINTEXT://" + next.addresses[0] + ",SASL_PLAINTEXT://" + secure, "sasl.enabled.mechanisms=SCRAM-SHA-512"}
 	next.start(0)
 	load.cluster = next
 	load.follow()()
-	next.has(map[string]string{"deleted": "ab", "replaced": "ab", "shortened": "ab", "later": "b"}, "c")
+	next.has(map[string]string{"deleted": "ab", "replaced": "ab", "shortened": "ab", "later": "b", "tiered": "ab"}, "c")
 	alice := next.client(kgo.SeedBrokers(secure), kgo.SASL(scram.Auth{User: "alice", Pass: "wonderland"}.AsSha512Mechanism()))
 	eventually(t, "the user logs in", func() bool { return alice.Ping(t.Context()) == nil })
 	admin = kadm.NewClient(next.client())
