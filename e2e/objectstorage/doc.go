@@ -1,0 +1,3 @@
+// Package objectstorage tests the built binary with a real S3 server behind a proxy that injects faults.
+// It imports no package of the broker. `make object-storage` runs it.
+package objectstorage

@@ -1,0 +1,280 @@
+//go:build objectstorage
+
+package objectstorage
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"kaas/internal/testkit/s3env"
+)
+
+// outages last until the test ends them.
+var outages = map[string]s3env.Faults{
+	"slow": {Delay: time.Hour}, "throttling": {SlowDown: 1}, "full": {Full: true}, "absent": {Down: true}, "silent": {BlackHole: true},
+	"lost responses": {LoseResponse: 1},
+}
+
+func TestOutageBlocksNothing(t *testing.T) {
+	t.Parallel()
+	for name, outage := range outages {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := newBucket(t)
+			k.Set(outage)
+			b := k.broker()
+			// The first start has an empty volume, and the second has records.
+			for round := range int64(2) {
+				began, faults := time.Now(), k.Counts()
+				if b.start(); round == 0 {
+					b.create("orders")
+				}
+				b.write("orders", 2)
+				b.read("orders", 0, 2*round+2)
+				if took := time.Since(began); took > 15*time.Second { // a request to the bucket may take 20 s
+					t.Errorf("a start, a produce and a fetch took %v", took)
+				}
+				eventually(t, "the broker tries the bucket", func() bool { return k.Counts().Total() > faults.Total() })
+				if cut := b.metric("kaas_backup_last_cut_timestamp_seconds"); cut != 0 {
+					t.Errorf("the broker reports a cut at %f", cut)
+				}
+				if round == 0 {
+					b.process.Kill()
+				}
+			}
+			k.Set(s3env.Faults{})
+			b.awaitCut()
+			b.destroy()
+			k.restore("--force").start().read("orders", 0, 4)
+		})
+	}
+}
+
+func TestSilentBucketDoesNotHoldAStop(t *testing.T) {
+	t.Parallel()
+	k := newBucket(t)
+	b := k.broker().start()
+	b.create("orders")
+	b.awaitCut()
+	k.Set(s3env.Faults{BlackHole: true})
+	b.write("orders", 1)
+	began := time.Now()
+	if b.stop(); time.Since(began) > 25*time.Second || len(b.complaints("last cut")) != 1 { // Kubernetes kills after 30 s
+		t.Errorf("the stop took %v, with the warnings %q", time.Since(began), b.complaints(""))
+	}
+}
+
+func TestDamagedObjectFailsTheRestore(t *testing.T) {
+	t.Parallel()
+	k := newBucket(t)
+	b := k.broker().start()
+	for _, topic := range []string{"damaged", "intact"} {
+		b.create(topic)
+		b.write(topic, 3)
+	}
+	key := k.objectWith("damaged", 1)
+	b.awaitCut()
+	b.stop()
+	for name, damage := range damages {
+		t.Log(name)
+		repair := damage(t, key)
+		k.refused("damaged-0", "restore", k.url, "--verify-only")
+		next := k.broker()
+		k.refused("damaged-0", "restore", k.url, "--copy", "--config", next.config())
+		if name == "missing" {
+			if out := k.run("restore", k.url, "--copy", "--skip-damaged", "--config", next.config()); !strings.Contains(out, "damaged-0") {
+				t.Errorf("the restore does not name what it skips:\n%s", out)
+			}
+			next.start().read("intact", 0, 3)
+			next.read("damaged", 2, 3)
+		}
+		repair()
+	}
+	k.run("restore", k.url, "--verify-only")
+}
+
+func TestWrongSetupGivesOneMessage(t *testing.T) {
+	t.Parallel()
+	for want, c := range map[string]struct{ url, variable string }{
+		"the bucket missing does not exist": {url: "s3://missing/prefix"},
+		"InvalidAccessKeyId":                {variable: "AWS_ACCESS_KEY_ID=nobody"},
+		"SignatureDoesNotMatch":             {variable: "AWS_SECRET_ACCESS_KEY=hunter2"},
+		"no usable AWS credentials":         {variable: "AWS_ACCESS_KEY_ID="},
+	} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			k := newBucket(t)
+			if c.url != "" {
+				k.url = c.url
+			} else {
+				k.environment = append(k.environment, c.variable)
+			}
+			b := k.broker().start()
+			b.create("orders")
+			b.write("orders", 1)
+			b.awaitMetric("kaas_backup_failed_rounds_total", 3)
+			if found := b.complaints(k.url); len(found) != 1 || !strings.Contains(found[0], want) || strings.Contains(b.process.Said.String(), "hunter2") {
+				t.Errorf("want one message with %q, got %q", want, found)
+			}
+			for _, arguments := range [][]string{{"backup", k.url, "--config", b.config()}, {"restore", k.url, "--config", k.broker().config()}} {
+				if out := k.refused(want, arguments...); strings.Count(out, "\n") != 1 || strings.Contains(out, "hunter2") {
+					t.Errorf("want one line, got\n%s", out)
+				}
+			}
+		})
+	}
+}
+
+func TestMalformedURLIsRefusedAtOnce(t *testing.T) {
+	t.Parallel()
+	k := newBucket(t)
+	for _, url := range []string{"s3:/kaas", k.Endpoint + "/kaas", "s3://key:hunter2@kaas/prefix"} {
+		b := k.broker("object.storage.url=" + url)
+		for _, arguments := range [][]string{{"broker", b.config()}, {"backup", url}, {"restore", url, "--config", k.broker().config()}} {
+			if out := k.refused("s3://bucket/prefix", arguments...); strings.Contains(out, "hunter2") {
+				t.Errorf("the password is in %q", out)
+			}
+		}
+	}
+	if requests := k.Counts().Total(); requests > 0 {
+		t.Errorf("%d requests", requests)
+	}
+}
+
+// awaitRefusal requires that a broker says once why it does not archive, and still serves.
+func (b *broker) awaitRefusal() {
+	b.t.Helper()
+	b.awaitMetric("kaas_backup_refused", 1)
+	b.create("refused")
+	b.write("refused", 2)
+	b.read("refused", 0, 2)
+	if found := b.complaints(b.url); len(found) != 1 {
+		b.t.Errorf("want one message, got %q", found)
+	}
+}
+
+// clone returns a broker on a copy of a stopped broker's volume.
+func (b *broker) clone() *broker {
+	other := b.broker()
+	must(b.t, exec.Command("cp", "-a", b.volume, other.volume).Run())
+	return other
+}
+
+// wantOnly requires that the bucket has these records of the topic orders, and nothing of a refused broker.
+func (k *bucket) wantOnly(records int64) {
+	k.t.Helper()
+	restored := k.restore("--copy").start()
+	restored.read("orders", 0, records)
+	topics, err := restored.admin().ListTopics(k.t.Context())
+	if must(k.t, err); topics.Has("refused") {
+		k.t.Error("the bucket has a topic of the refused broker")
+	}
+	restored.destroy()
+}
+
+func TestOtherWritersAreRefused(t *testing.T) {
+	t.Parallel()
+	k := newBucket(t)
+	b := k.broker().start()
+	b.create("orders")
+	b.write("orders", 2)
+	b.stop()
+	snapshot := b.clone()
+	b.start().write("orders", 1)
+	b.awaitCut()
+	claims := k.keys("claims/")
+
+	empty := k.broker()
+	if empty.launch(); empty.exitCode() != 1 || !strings.Contains(empty.process.Said.String(), "kaas restore") {
+		t.Error("a broker with an empty volume must stop and name kaas restore")
+	}
+	second := k.broker("object.storage.url=").start()
+	second.stop()
+	second.settings = b.settings
+	for _, other := range []*broker{second, snapshot} {
+		other.start().awaitRefusal()
+		k.refused(k.url, "backup", k.url, "--config", other.config())
+	}
+	drill := k.restore("--copy").start()
+	drill.create("refused")
+	drill.stop()
+	k.refused("--force", "restore", k.url, "--config", k.broker().config()) // the cluster is alive
+	if now := k.keys("claims/"); !slices.Equal(now, claims) {
+		t.Errorf("the claims went from %q to %q", claims, now)
+	}
+
+	// A single backup of the right volume leaves the archiver running.
+	k.run("backup", k.url, "--config", b.config())
+	b.write("orders", 1)
+	b.awaitCut()
+	k.wantOnly(4)
+}
+
+func TestOldClusterAfterARestoreIsRefused(t *testing.T) {
+	t.Parallel()
+	k := newBucket(t)
+	old := k.broker().start()
+	old.create("orders")
+	old.write("orders", 2)
+	old.awaitCut()
+	restored := k.restore("--force").start()
+	old.awaitRefusal()
+	old.write("orders", 3)
+	old.stop()
+	old.start().awaitMetric("kaas_backup_refused", 1)
+	restored.write("orders", 1)
+	restored.awaitCut()
+	k.wantOnly(3)
+}
+
+// TestLossOnTheVolumeStaysInTheBucket also shows that the other partitions' backup goes on.
+func TestLossOnTheVolumeStaysInTheBucket(t *testing.T) {
+	t.Parallel()
+	remove := func(paths func(*broker) []string) func(*broker) {
+		return func(b *broker) {
+			for _, path := range paths(b) {
+				_, err := os.Stat(path)
+				must(b.t, err)
+				must(b.t, os.RemoveAll(path))
+			}
+		}
+	}
+	segment := func(base int64) func(*broker) {
+		return remove(func(b *broker) []string { return []string{b.segmentFile("orders", base)} })
+	}
+	for name, lose := range map[string]func(*broker){
+		"first segment": segment(0), "middle segment": segment(1), "last segment": segment(3),
+		"partition":      remove(func(b *broker) []string { return []string{filepath.Dir(b.segmentFile("orders", 0))} }),
+		"half a segment": func(b *broker) { must(b.t, os.Truncate(b.segmentFile("orders", 1), 1000)) },
+	} {
+		for _, when := range []string{"running", "stopped"} {
+			t.Run(name+" while "+when, func(t *testing.T) {
+				t.Parallel()
+				k := newBucket(t)
+				b := k.broker().start()
+				b.create("orders")
+				b.create("other")
+				b.write("orders", 4)
+				k.objectWith("orders", 2)
+				b.awaitCut()
+				if when == "stopped" {
+					b.stop()
+				}
+				if lose(b); when == "stopped" {
+					b.start()
+				}
+				b.write("other", 1)
+				b.awaitCut()
+				b.destroy()
+				restored := k.restore("--copy").start()
+				restored.read("orders", 0, 4)
+				restored.read("other", 0, 1)
+			})
+		}
+	}
+}

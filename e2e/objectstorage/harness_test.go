@@ -1,0 +1,366 @@
+//go:build objectstorage
+
+package objectstorage
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/e2e/process"
+	"kaas/internal/testkit/s3env"
+	"kaas/internal/testkit/testutil"
+)
+
+var (
+	must       = process.Must
+	eventually = process.Eventually
+
+	server   *s3env.Server
+	prefixes atomic.Int32
+)
+
+// settings make rounds, retention and compaction run several times a second.
+var settings = []string{
+	"object.storage.interval.ms=100", "log.cleaner.backoff.ms=100", "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=0",
+	"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "auto.create.topics.enable=false", "log.segment.delete.delay.ms=0",
+}
+
+// cloud is how a distant and busy bucket behaves.
+var cloud = s3env.Faults{Delay: 10 * time.Millisecond, SlowDown: 0.05, LoseResponse: 0.05, CutBody: 0.03}
+
+func TestMain(m *testing.M) {
+	if os.Getenv("KAAS_BIN") == "" {
+		panic("KAAS_BIN must name the built broker; run the tests with `make object-storage`")
+	}
+	dir, err := os.MkdirTemp("", "kaas-s3-")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir)
+	if server, err = s3env.Start(s3env.MinIO, dir); err != nil {
+		panic(err)
+	}
+	defer server.Stop()
+	if err := s3env.Setenv(server.Endpoint); err != nil {
+		panic(err)
+	}
+	m.Run()
+}
+
+// bucket is a prefix of the server's bucket, and a proxy that leads to it.
+type bucket struct {
+	*s3env.Proxy
+	t           *testing.T
+	prefix, url string
+	environment []string // additions for the programs that start from now on
+}
+
+func newBucket(t *testing.T) *bucket {
+	proxy, err := server.Proxy()
+	must(t, err)
+	t.Cleanup(proxy.Close)
+	prefix := fmt.Sprintf("tests/%d/", prefixes.Add(1))
+	return &bucket{proxy, t, prefix, "s3://" + s3env.Bucket + "/" + strings.TrimSuffix(prefix, "/"), []string{"AWS_ENDPOINT_URL=" + proxy.Endpoint}}
+}
+
+// keys returns the whole keys of the objects below a directory such as "packs/", ascending.
+func (k *bucket) keys(directory string) []string {
+	sizes, err := server.List(k.prefix + directory)
+	must(k.t, err)
+	return slices.Sorted(maps.Keys(sizes))
+}
+
+// try runs a command of kaas to its end, and returns both outputs.
+func (k *bucket) try(arguments ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(k.t.Context(), 2*time.Minute)
+	defer cancel()
+	command := exec.CommandContext(ctx, os.Getenv("KAAS_BIN"), arguments...)
+	command.Env = append(os.Environ(), k.environment...)
+	out, err := command.CombinedOutput()
+	return string(out), err
+}
+
+func (k *bucket) run(arguments ...string) string {
+	k.t.Helper()
+	out, err := k.try(arguments...)
+	if err != nil {
+		k.t.Fatalf("kaas %s: %v\n%s", strings.Join(arguments, " "), err, out)
+	}
+	return out
+}
+
+// refused requires exit code 1 and a text in the output.
+func (k *bucket) refused(want string, arguments ...string) string {
+	k.t.Helper()
+	out, err := k.try(arguments...)
+	if exit, ok := err.(*exec.ExitError); !ok || exit.ExitCode() != 1 || !strings.Contains(out, want) {
+		k.t.Fatalf("kaas %s: %v; want exit code 1 and %q in\n%s", strings.Join(arguments, " "), err, want, out)
+	}
+	return out
+}
+
+// restore returns a new broker, not yet started, on a volume that is restored with the flags.
+func (k *bucket) restore(flags ...string) *broker {
+	k.t.Helper()
+	b := k.broker()
+	k.t.Log(b.run(append([]string{"restore", k.url, "--config", b.config()}, flags...)...))
+	return b
+}
+
+// broker is a standalone broker with its volume.
+type broker struct {
+	*bucket
+	volume, address, http string
+	settings              []string
+	process               *process.Process
+}
+
+// broker returns a broker with an empty volume that archives to the bucket once it is started.
+func (k *bucket) broker(more ...string) *broker {
+	b := &broker{bucket: k, volume: filepath.Join(testutil.MemoryDir(k.t), "data"), settings: slices.Concat(settings, []string{"object.storage.url=" + k.url}, more)}
+	var err error
+	b.address, err = process.FreeAddress()
+	must(k.t, err)
+	b.http, err = process.FreeAddress()
+	must(k.t, err)
+	return b
+}
+
+// config writes the configuration file and returns its path.
+func (b *broker) config() string {
+	path := filepath.Join(filepath.Dir(b.volume), "server.properties")
+	lines := append([]string{"listeners=PLAINTEXT://" + b.address, "http.address=" + b.http, "log.dirs=" + b.volume}, b.settings...)
+	must(b.t, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o644))
+	return path
+}
+
+func (b *broker) launch() {
+	p, err := process.Start("", "env", slices.Concat(b.environment, []string{os.Getenv("KAAS_BIN"), "broker", b.config()})...)
+	must(b.t, err)
+	b.process = p
+	b.t.Cleanup(func() {
+		if p.Kill(); b.t.Failed() {
+			b.t.Logf("the log of the broker on %s:\n%s", b.volume, p.Said)
+		}
+	})
+}
+
+func (b *broker) ended() bool {
+	select {
+	case <-b.process.Ended():
+		return true
+	default:
+		return false
+	}
+}
+
+func (b *broker) start() *broker {
+	b.t.Helper()
+	b.launch()
+	eventually(b.t, "the broker is ready", func() bool { return b.ended() || b.get("/readyz") == "ready\n" })
+	if b.ended() {
+		b.t.Fatal("the broker ended at its start")
+	}
+	return b
+}
+
+func (b *broker) stop() {
+	b.t.Helper()
+	if code := b.process.Stop(); code != 0 {
+		b.t.Fatalf("the broker exited with %d", code)
+	}
+}
+
+// destroy kills the broker and removes its whole volume.
+func (b *broker) destroy() {
+	b.process.Kill()
+	must(b.t, os.RemoveAll(b.volume))
+}
+
+// get returns the body of an HTTP response, or the error as text.
+func (b *broker) get(path string) string {
+	response, err := http.Get("http://" + b.http + path)
+	if err != nil {
+		return err.Error()
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return err.Error()
+	}
+	return string(body)
+}
+
+// metric returns the value of a series, or -1 if the broker has none.
+func (b *broker) metric(series string) float64 {
+	for line := range strings.Lines(b.get("/metrics")) {
+		if text, ok := strings.CutPrefix(line, series+" "); ok {
+			value, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
+			must(b.t, err)
+			return value
+		}
+	}
+	return -1
+}
+
+func (b *broker) awaitMetric(series string, atLeast float64) {
+	b.t.Helper()
+	eventually(b.t, fmt.Sprintf("%s is at least %f", series, atLeast), func() bool { return b.metric(series) >= atLeast })
+}
+
+// awaitCut waits until the broker says that all it has acknowledged can be restored, and returns the present time.
+func (b *broker) awaitCut() time.Time {
+	b.t.Helper()
+	b.awaitMetric("kaas_backup_last_cut_timestamp_seconds", float64(time.Now().UnixMilli()+1)/1000)
+	return time.Now()
+}
+
+// complaints returns the warnings and errors in the log that have a text.
+func (b *broker) complaints(text string) (found []string) {
+	for line := range strings.Lines(b.process.Said.String()) {
+		if (strings.Contains(line, "WARN") || strings.Contains(line, "ERROR")) && strings.Contains(line, text) {
+			found = append(found, line)
+		}
+	}
+	return found
+}
+
+func (b *broker) client(options ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.address), kgo.MetadataMinAge(100 * time.Millisecond), kgo.AlwaysRetryEOF(), kgo.RequestRetries(1000),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })}, options...)...)
+	must(b.t, err)
+	b.t.Cleanup(client.Close)
+	return client
+}
+
+func (b *broker) admin() *kadm.Client { return kadm.NewClient(b.client()) }
+
+// create makes a topic with one partition. Each write fills a segment.
+func (b *broker) create(topic string, configs ...string) {
+	b.t.Helper()
+	set := map[string]*string{"segment.bytes": new("1048576")}
+	for _, config := range configs {
+		key, value, _ := strings.Cut(config, "=")
+		set[key] = &value
+	}
+	_, err := b.admin().CreateTopic(b.t.Context(), 1, 1, set, topic)
+	must(b.t, err)
+}
+
+func value(topic string, offset int64) string {
+	return strings.Repeat(fmt.Sprintf("%19.19s%11d", topic, offset), 20_000)
+}
+
+// write appends n records, each of which fills more than half a segment and names its offset.
+func (b *broker) write(topic string, n int) {
+	b.t.Helper()
+	client, end := b.client(kgo.ProducerBatchCompression(kgo.NoCompression())), b.offset(topic, latest)
+	for offset := end; offset < end+int64(n); offset++ {
+		must(b.t, client.ProduceSync(b.t.Context(), &kgo.Record{Topic: topic, Value: []byte(value(topic, offset))}).FirstErr())
+	}
+}
+
+// The timestamps with which ListOffsets asks for the ends of a log.
+const latest, earliest, earliestLocal = -1, -2, -4
+
+func (b *broker) offset(topic string, timestamp int64) (offset int64) {
+	b.t.Helper()
+	admin := b.admin()
+	defer admin.Close()
+	testutil.Eventually(b.t, func() error {
+		listed, err := admin.ListOffsetsAfterMilli(b.t.Context(), timestamp, topic)
+		if err != nil {
+			return err
+		}
+		offset = listed[topic][0].Offset
+		return listed.Error()
+	})
+	return offset
+}
+
+// read requires the records of write from an offset up to the end of the log.
+func (b *broker) read(topic string, from, end int64) {
+	b.t.Helper()
+	if got := b.offset(topic, latest); got != end {
+		b.t.Fatalf("%s ends at %d, want %d", topic, got, end)
+	}
+	client := b.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(from)}}), kgo.FetchMaxWait(100*time.Millisecond))
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
+	defer cancel()
+	for next := from; next < end; {
+		fetches := client.PollFetches(ctx)
+		must(b.t, fetches.Err())
+		for record := range fetches.RecordsAll() {
+			if record.Offset != next || string(record.Value) != value(topic, next) {
+				b.t.Fatalf("%s has %.30q at offset %d; want offset %d", topic, record.Value, record.Offset, next)
+			}
+			next++
+		}
+	}
+}
+
+func (b *broker) segmentFile(topic string, base int64) string {
+	return filepath.Join(b.volume, topic+"-0", fmt.Sprintf("%020d.log", base))
+}
+
+// flipByte damages the middle of an object, and returns the function that repairs it.
+func flipByte(t *testing.T, key string) (repair func()) {
+	content, err := server.Get(key)
+	must(t, err)
+	damaged := slices.Clone(content)
+	damaged[len(damaged)/2] ^= 1
+	must(t, server.Put(key, damaged))
+	return func() { must(t, server.Put(key, content)) }
+}
+
+// objectWith returns the key of the segment object that holds a record of write, once there is one.
+func (k *bucket) objectWith(topic string, offset int64) (found string) {
+	k.t.Helper()
+	eventually(k.t, "the segment is an object of its own", func() bool {
+		return slices.ContainsFunc(k.keys("segments/"), func(key string) bool {
+			content, err := server.Get(key)
+			must(k.t, err)
+			found = key
+			return strings.Contains(string(content), value(topic, offset))
+		})
+	})
+	return found
+}
+
+// damages are the ways in which an object goes bad. Each returns the function that undoes it.
+var damages = map[string]func(*testing.T, string) func(){
+	"corrupt": flipByte,
+	"missing": func(t *testing.T, key string) func() {
+		repair := flipByte(t, key)
+		must(t, server.Delete(key))
+		return repair
+	},
+	"short": func(t *testing.T, key string) func() {
+		repair := flipByte(t, key)
+		must(t, server.Put(key, []byte("short")))
+		return repair
+	},
+}
+
+// exitCode waits until the broker ends by itself.
+func (b *broker) exitCode() int {
+	b.t.Helper()
+	eventually(b.t, "the broker ends", b.ended)
+	return b.process.Stop()
+}
