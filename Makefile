@@ -8,8 +8,8 @@ PGO     := $(if $(wildcard profiles/default.pgo),$(abspath profiles/default.pgo)
 COMPILE := CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=1GiB $(GO) build
 BUILD   := $(COMPILE) -trimpath -pgo=$(PGO) -ldflags '-s -w -X main.version=$(VERSION)'
 
-# Only make lint runs vet.
-TEST := $(GO) test -vet=off
+# Only make lint runs vet. No test may ask a cloud's metadata address for credentials.
+TEST := env AWS_EC2_METADATA_DISABLED=true $(GO) test -vet=off
 # With the assertions of the invariants build, too. By default each package would sleep for a second at its end.
 TEST_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(TEST) -race -tags invariants
 # The race detector links against the C library.
@@ -50,7 +50,7 @@ race-long:
 	KAAS_NIGHTLY=1 $(TEST_RACE) -timeout 2h $(TESTFLAGS) ./...
 
 # The tags that only add test files, so that one pass of a linter sees them all.
-TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,faults,pyroscope
+TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,faults,pyroscope,objectstorage
 
 # Not every system call of amd64 exists on arm64. Packages that link client-go are left to make dist, which make nightly runs.
 SYSCALL_PACKAGES = $$($(GO) list -f '{{.Name}} {{.ImportPath}} {{.Imports}}|{{.Deps}}' ./... | \
@@ -188,10 +188,10 @@ nightly: build kaas-bench race-long model packages
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=20 -timeout 2h ./e2e -run TestLogAsKafkas -cleaner.steps=400
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -parallel 8 -timeout 10m -v ./e2e -run TestDeadlinesAsKafka
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -timeout 2h -v ./e2e -skip TestDeadlinesAsKafka
-	$(MAKE) --no-print-directory --keep-going -j1 console kubernetes kubernetes-admin faults pods
+	$(MAKE) --no-print-directory --keep-going -j1 console object-storage kubernetes kubernetes-admin faults pods
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -v ./e2e -run TestColdReadsStallNoLoop -cold.backlog=1000000000 -cold.memory=200000000 # root, perf
 
 clean:
 	rm -rf kaas kaas-bench bin dist
 
-include deploy/packages.mk deploy/pods.mk deploy/movein.mk deploy/gosec.mk deploy/model.mk deploy/faults.mk deploy/sshfs.mk deploy/console.mk
+include deploy/packages.mk deploy/pods.mk deploy/movein.mk deploy/gosec.mk deploy/model.mk deploy/faults.mk deploy/sshfs.mk deploy/console.mk deploy/objectstorage.mk
