@@ -26,7 +26,7 @@ var tieringKeys = []Key{
 	{Name: "log.local.retention.bytes", Type: Long, Default: "-2", check: atLeast(-2), Dynamic: true, Doc: docFor("local.retention.bytes")},
 	{Name: "log.local.retention.ms", Type: Long, Default: "-2", check: atLeast(-2), Dynamic: true, Doc: docFor("local.retention.ms")},
 	{Name: "remote.fetch.max.wait.ms", Type: Int, Default: "500", check: words(1), Dynamic: true,
-		Doc: "Longest time that a fetch waits for records from the bucket, in milliseconds. The download goes on, and a later fetch gets the records."},
+		Doc: "Time that a fetch waits for records from the bucket if its own wait is shorter, in milliseconds. The download goes on, and a later fetch gets the records."},
 	{Name: "remote.list.offsets.request.timeout.ms", Type: Long, Default: "30000", check: atLeast(1), Dynamic: true,
 		Doc: "Longest time that a lookup by time waits for the bucket if the request has no timeout of its own, in milliseconds."},
 }
