@@ -92,8 +92,8 @@ func (s *Server) startTiering(context.Context) error {
 
 func (s *Server) ownCut() (cut *bucket.Cut, running bool) {
 	archiver := s.archiver.Load()
-	if archiver == nil || archiver.Status().Err != nil {
-		return nil, archiver != nil
+	if archiver == nil {
+		return nil, false
 	}
 	return archiver.Committed(), true
 }
