@@ -201,7 +201,7 @@ func (t *term) advanceEntry(p *tracked, began time.Time) {
 		LogStart:     min(max(start, old.LogStart, segments[0].Base), end),
 		CleanedTo:    min(max(l.head.cleanedTo, l.checkpoints.CleanedTo), active),
 		Acknowledged: min(max(old.Acknowledged, l.head.acknowledged, l.checkpoints.Acknowledged, l.checkpoints.Point), end),
-		Tiered:       t.tiered[l.topicID] || l.remote().to > max(l.remote().from, start),
+		Tiered:       t.isTiered(l, start),
 		Segments:     segments, Files: entryFiles(l, old, segments[0].Base), Appended: l.closingBatches(),
 	}
 	if old.StaleSinceMs != 0 && old.StaleReason != FirstUploadReason {

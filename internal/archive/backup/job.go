@@ -113,7 +113,8 @@ func (j *job) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if j.direct && !j.continuesEntry(plan) {
+	// An eviction may have come since the job was started. The round reports that.
+	if j.direct && (!j.continuesEntry(plan) || remoteOf(plan).checkHeld(j.log.path, j.entry, 0) != nil) {
 		return nil
 	}
 	candidates := j.choose(plan)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"strings"
 
@@ -52,17 +53,26 @@ func (r remoteRange) checkHeld(dir string, e *bucket.Partition, start int64) err
 		"tiered topic; for another one, back up the directories that kaas restore --copy makes of it", dir, from, r.to-1)
 }
 
-// tieredTopics has the ids of the topics with remote.storage.enable, by the file that says so.
+// isTiered reports whether a restore leaves the log's segments in the bucket. It must not if the topic has just
+// turned tiering off: the restored broker would delete them all, also those that the volume had.
+func (t *term) isTiered(l *partitionLog, start int64) bool {
+	if enabled, set := t.tiered[l.topicID]; set {
+		return enabled
+	}
+	return l.remote().to > max(l.remote().from, start)
+}
+
+// tieredTopics has remote.storage.enable of the topics that set it, by the file that says so.
 type tieredTopics map[string]tieredFile
 
 type tieredFile struct {
 	content []byte
-	ids     []meta.UUID
+	enabled map[meta.UUID]bool
 }
 
-// update parses only the files that have changed and mention the key. It returns all ids.
+// update parses only the files that have changed and mention the key. It returns the values of all.
 func (t *tieredTopics) update(files []bucket.File) map[meta.UUID]bool {
-	next, ids := tieredTopics{}, map[meta.UUID]bool{}
+	next, enabled := tieredTopics{}, map[meta.UUID]bool{}
 	for _, f := range files {
 		known, ok := (*t)[f.Path]
 		if !ok || !bytes.Equal(known.content, f.Content) {
@@ -72,16 +82,14 @@ func (t *tieredTopics) update(files []bucket.File) map[meta.UUID]bool {
 			known = tieredFile{f.Content, tieredIn(f)}
 		}
 		next[f.Path] = known
-		for _, id := range known.ids {
-			ids[id] = true
-		}
+		maps.Copy(enabled, known.enabled)
 	}
 	*t = next
-	return ids
+	return enabled
 }
 
 // tieredIn passes over what cannot be read. A restore then downloads a topic that has evicted nothing yet.
-func tieredIn(f bucket.File) (ids []meta.UUID) {
+func tieredIn(f bucket.File) map[meta.UUID]bool {
 	statuses := map[string]meta.KafkaTopicStatus{}
 	switch strings.ToLower(filepath.Ext(f.Path)) {
 	case ".yaml", ".yml":
@@ -106,10 +114,11 @@ func tieredIn(f bucket.File) (ids []meta.UUID) {
 			}
 		}
 	}
+	enabled := map[meta.UUID]bool{}
 	for _, s := range statuses {
-		if strings.EqualFold(strings.TrimSpace(s.Config[remoteStorageKey]), "true") {
-			ids = append(ids, s.TopicID)
+		if value, set := s.Config[remoteStorageKey]; set {
+			enabled[s.TopicID] = strings.EqualFold(strings.TrimSpace(value), "true")
 		}
 	}
-	return ids
+	return enabled
 }

@@ -64,8 +64,7 @@ func (t *term) match() {
 	t.tracked = make(map[string]*tracked, len(t.logs))
 	var unnamed []*partitionLog
 	for name, l := range t.logs {
-		// A directory that is being created, or is damaged, shows no topic id.
-		if p := before[name]; p != nil && (p.key() == l.key() || p.key().topicID == meta.UUID{} || l.topicID == meta.UUID{}) {
+		if p := before[name]; p != nil && p.key() == l.key() {
 			t.attach(p, l)
 			delete(before, name)
 		} else {
@@ -78,10 +77,20 @@ func (t *term) match() {
 		names[p.key()] = name
 	}
 	for _, l := range unnamed {
-		name := names[l.key()]
-		if p := before[name]; p != nil && l.topicID != (meta.UUID{}) {
-			t.attach(p, l)
+		if name := names[l.key()]; before[name] != nil && l.topicID != (meta.UUID{}) {
+			t.attach(before[name], l)
 			delete(before, name)
+		}
+	}
+	for _, l := range unnamed {
+		if t.tracked[l.name] != nil {
+			continue
+		}
+		// A directory that is being created, or is damaged, shows no topic id. It comes last, or it
+		// would take the entry of a topic that has just left its name for the trash.
+		if p := before[l.name]; p != nil && (p.key().topicID == meta.UUID{} || l.topicID == meta.UUID{}) {
+			t.attach(p, l)
+			delete(before, l.name)
 		} else {
 			t.attach(&tracked{direct: t.once || t.lastCut.IsZero(), deep: true}, l)
 		}
