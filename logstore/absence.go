@@ -25,6 +25,14 @@ func (s *Store) notePurged(topicID [16]byte) {
 	}
 }
 
+// noteCreated keeps the purge of an earlier topic with this id from counting for the new one.
+func (s *Store) noteCreated(topicID [16]byte) {
+	notes := s.absences()
+	if err := notes.NoteCreated(topicID); err != nil {
+		s.logger.Warn("a loss of this topic's directories could pass for its deletion; remove this file if it exists", "file", notes.PurgedPath(topicID), "error", err)
+	}
+}
+
 // noteRecreated notes the loss of all records that d lists for p.
 func (p *Partition) noteRecreated(d *logDir, topicID [16]byte) {
 	listed, _ := d.Listed(checkpoint.Key{Topic: p.topic, Partition: p.id})

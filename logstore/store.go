@@ -382,6 +382,9 @@ func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config, in *logDi
 	if p, err := s.recreateMissing(key, topicID, c); p != nil || err != nil {
 		return p, err
 	}
+	if key.Partition == 0 {
+		s.noteCreated(topicID)
+	}
 	d, stale := s.placement(key, in)
 	placed := true
 	defer func() {

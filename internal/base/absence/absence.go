@@ -43,6 +43,18 @@ type Range struct{ From, To int64 }
 // NotePurged durably records the instruction to destroy a topic's records.
 func (n Notes) NotePurged(topicID [16]byte) error { return n.put(n.PurgedPath(topicID)) }
 
+// NoteCreated durably withdraws NotePurged from a topic id that is used again.
+func (n Notes) NoteCreated(topicID [16]byte) error {
+	if purged, err := n.Purged(topicID); !purged {
+		return err
+	}
+	path := n.PurgedPath(topicID)
+	if err := n.Volume.Remove(path); err != nil {
+		return err
+	}
+	return n.Volume.FS.SyncDir(filepath.Dir(path))
+}
+
 // PurgedPath returns the file that NotePurged creates.
 func (n Notes) PurgedPath(topicID [16]byte) string {
 	return filepath.Join(n.Dir, purgedName, checkpoint.UUIDString(topicID))
