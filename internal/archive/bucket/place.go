@@ -8,6 +8,7 @@ import (
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/uncached"
+	"kaas/internal/base/vfs"
 )
 
 // committedSuffix marks a term that has committed a manifest.
@@ -22,7 +23,13 @@ type Place struct {
 }
 
 // Record durably notes that the volume may continue the cuts of a term.
-func (p Place) Record(s objstore.Store, t Term) error { return p.put(t.String(), s.String()+"\n") }
+func (p Place) Record(s objstore.Store, t Term) error {
+	err := p.put(t.String(), s.String()+"\n")
+	if vfs.IsFull(err) { // an empty file needs no block, and only cuts let tiering make room
+		err = p.put(t.String(), "")
+	}
+	return err
+}
 
 func (p Place) put(name, content string) error {
 	if err := p.Volume.MakeDir(p.Dir); err != nil {
