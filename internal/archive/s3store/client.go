@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -142,7 +143,13 @@ type markedCredentials struct{ aws.CredentialsProvider }
 
 type credentialsError struct{ cause error }
 
-func (e credentialsError) Error() string { return e.cause.Error() }
+// Error leaves out the output of a credential_process, which the SDK quotes if it is malformed.
+func (e credentialsError) Error() string {
+	if before, _, quoted := strings.Cut(e.cause.Error(), "process output: "); quoted {
+		return before + "process output"
+	}
+	return e.cause.Error()
+}
 
 func (m markedCredentials) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	c, err := m.CredentialsProvider.Retrieve(ctx)
