@@ -125,7 +125,7 @@ func (t *term) uploadDirectly(p *tracked) bool {
 // applyResults returns the segments with what the partition's job has uploaded.
 func (t *term) applyResults(p *tracked, segments []*bucket.Segment) []*bucket.Segment {
 	if len(p.results) > 0 {
-		segments = slices.Clone(segments)
+		segments, p.uploadErr = slices.Clone(segments), nil
 	}
 	lost := t.lostOf(p)
 	for _, r := range p.results {
@@ -147,7 +147,7 @@ func (t *term) applyResults(p *tracked, segments []*bucket.Segment) []*bucket.Se
 func (t *term) endJob(p *tracked) {
 	j, err := p.job, p.job.failure()
 	j.cancel()
-	p.job, p.jobDone = nil, false
+	p.job, p.jobDone, p.uploadErr = nil, false, nil
 	if err == nil {
 		p.warned = false
 		return
@@ -156,13 +156,35 @@ func (t *term) endJob(p *tracked) {
 		p.gatherAt = t.rounds
 	}
 	_, ofStore := errors.AsType[uploadError](err)
-	if p.restUntil = t.rounds + limits.ArchiveBackoffRounds; ofStore || isTransient(err) {
-		return // a round reports the store, and the broker has moved or replaced a file
+	if p.restUntil = t.rounds + limits.ArchiveBackoffRounds; ofStore {
+		p.uploadErr = err
+		return
+	} else if isTransient(err) { // the broker has moved or replaced a file
+		return
 	}
 	if p.restUntil = t.rounds + t.gatherRounds; !p.warned && !j.direct {
 		t.Logger.Warn("a segment cannot be uploaded as a whole, so the bucket keeps its earlier copy; run kaas doctor", "partition", p.log.name, "error", err)
 	}
 	p.warned = true
+}
+
+// uploadErr returns the store's error for a job of a partition with this failure. A store can take a round's
+// small objects and refuse large ones. kaas backup sends them in packs then.
+func (t *term) uploadErr(failure error) error {
+	for _, p := range t.tracked {
+		if p.uploadErr != nil && p.failure == failure && !t.once {
+			return p.uploadErr
+		}
+	}
+	return nil
+}
+
+func (t *term) warnOfUploads() {
+	err := t.uploadErr(nil)
+	if err != nil && !t.warned {
+		t.Logger.Warn("the backup is current, but the upload of a whole segment has failed and is tried again; until then it cannot be tiered", "error", err)
+	}
+	t.warned = err != nil
 }
 
 // replacePacks puts a chunk in the place of the extents that it has gathered, if they are still there.

@@ -61,13 +61,16 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 		p.buffers <- nil
 	}
 	copyLog := func(l *partitionLog) error {
-		return l.copyUnsaved(func(g *openSegment) error {
+		err := l.copyUnsaved(func(g *openSegment) error {
 			err := g.readUnsaved(ctx, func(batches []byte) error { return p.add(ctx, g, batches) })
 			if err != nil && ctx.Err() == nil { // these may not be the bytes of the cut
 				p.forget(g)
+				g.segment = segment{Base: g.Base, End: g.Base}
 			}
 			return err
 		})
+		l.pinned = l.pinned && err == nil // the next cut reads it again, and leaves it out if the fault lasts
+		return err
 	}
 	err := each(small, limits.BackupCopiers, copyLog)
 	if err == nil {

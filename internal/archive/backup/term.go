@@ -43,6 +43,7 @@ type term struct {
 	rounds       int64
 	lastCut      time.Time
 	recordedMs   int64
+	warned       bool // of uploads that still fail
 
 	// background has the uploads beside the rounds and the deletion of objects.
 	background         sync.WaitGroup
@@ -76,6 +77,9 @@ func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) 
 	t.spawn = func(work func(context.Context)) { t.background.Go(func() { work(ctx) }) }
 	if c := w.Cut(); c != nil {
 		t.resources, t.lastCut = bucket.Cut{Time: c.Time, NodeID: c.NodeID, NextProducerID: c.NextProducerID, Files: c.Files}, c.Time
+		if now := time.Now(); c.Time.After(now) { // another clock was ahead, and the cut would not age
+			t.lastCut = now
+		}
 		for _, p := range c.Partitions {
 			t.tracked[p.Name] = &tracked{entry: p, readAt: c.Time, direct: p.StaleReason == FirstUploadReason, deep: true}
 			if p.StaleReason == FirstUploadReason {
@@ -125,7 +129,7 @@ func (t *term) round(ctx context.Context) error {
 	c, complete := t.assemble(began)
 	t.startGathering()
 	if !complete && (t.once || t.rounds <= limits.ArchiveQuietRounds) {
-		return errFirstUpload
+		return cmp.Or(t.uploadErr(errFirstUpload), errFirstUpload)
 	}
 	if stale := t.stale(); t.full && len(stale) > 0 {
 		return fmt.Errorf("%s: %s. The backup is unchanged", stale[0].Name, stale[0].Reason)
@@ -145,8 +149,9 @@ func (t *term) round(ctx context.Context) error {
 		})
 	}
 	if !complete {
-		return errFirstUpload
+		return cmp.Or(t.uploadErr(errFirstUpload), errFirstUpload)
 	}
+	t.warnOfUploads()
 	t.lastCut = began
 	return nil
 }
@@ -185,6 +190,7 @@ func (t *term) cut(ctx context.Context) (err error) {
 	} else if !maps.EqualFunc(lost, t.lost, slices.Equal) {
 		return transient{errors.New("a partition was being recovered")}
 	}
+	var awaited error // the patience with all missing partitions begins together
 	for name, p := range t.tracked {
 		if p.log != nil {
 			if p.failure = p.log.failure; p.failure == nil {
@@ -199,10 +205,10 @@ func (t *term) cut(ctx context.Context) (err error) {
 			p.cancelJob()
 			delete(t.tracked, name)
 		} else if t.awaits(p, p.failure) { // a listing can miss a directory that is being renamed
-			return transient{p.failure}
+			awaited = transient{p.failure}
 		}
 	}
-	return nil
+	return awaited
 }
 
 // awaits reports whether the cut should wait for a partition, whose failure may be a move.
@@ -290,10 +296,7 @@ func (t *term) stale() (stale []StalePartition) {
 }
 
 func (t *term) report(s *Status) {
-	s.Stale, s.Partitions, s.SizeBytes, s.PendingBytes = t.stale(), len(t.tracked), 0, 0
-	if t.lastCut.After(s.LastCut) {
-		s.LastCut = t.lastCut
-	}
+	s.LastCut, s.Stale, s.Partitions, s.SizeBytes, s.PendingBytes = t.lastCut, t.stale(), len(t.tracked), 0, 0
 	if c := t.writer.Cut(); c != nil {
 		s.SizeBytes = c.SizeBytes()
 	}

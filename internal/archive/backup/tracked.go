@@ -41,6 +41,8 @@ type tracked struct {
 	// results are what job had finished before this cut began.
 	results []result
 	jobDone bool
+	// uploadErr is the store's error for the last job, until another has got something through.
+	uploadErr error
 	// direct says that the next job may add to the entry, which saves the way through packs.
 	direct bool
 	passes int // of such jobs
