@@ -3,7 +3,6 @@ package backup
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"path/filepath"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
-	"kaas/internal/cluster/sharedvolume"
 	"kaas/logstore/layout"
 )
 
@@ -23,18 +21,6 @@ const cutsName = "cuts"
 
 func placeAt(home, clusterID string) bucket.Place {
 	return bucket.Place{Volume: uncached.At(vfs.OS, home), Dir: filepath.Join(home, layout.BucketName), ClusterID: clusterID}
-}
-
-// PlaceOf returns where a broker's volume records its place in the bucket. pool is nil for a standalone broker.
-func PlaceOf(logDirs []string, pool *sharedvolume.Pool) (bucket.Place, error) {
-	if pool != nil {
-		return placeAt(pool.Home().Path, pool.ClusterID()), nil
-	}
-	s, err := openStandalone(logDirs, slog.New(slog.DiscardHandler), true)
-	if err != nil {
-		return bucket.Place{}, err
-	}
-	return placeAt(s.home(), s.clusterID()), nil
 }
 
 func cutFile(p bucket.Place, t bucket.Term) string { return filepath.Join(p.Dir, cutsName, t.String()) }

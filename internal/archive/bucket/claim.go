@@ -108,15 +108,6 @@ func (v survey) owner(ctx context.Context) (clusterID string, found bool, err er
 	return body.ClusterID, true, nil
 }
 
-// Owner returns the id of the cluster that uses a bucket. It writes nothing.
-func Owner(ctx context.Context, s objstore.Store) (clusterID string, found bool, err error) {
-	v, err := takeSurvey(ctx, s)
-	if err != nil {
-		return "", false, err
-	}
-	return v.owner(ctx)
-}
-
 func errOtherCluster(s objstore.Store, theirs, ours string) error {
 	return errorf(ErrOtherCluster, "%s belongs to cluster %.100q, and this is cluster %q. Give this cluster a prefix of its own, "+
 		"or bring that one back into empty log directories with kaas restore", s, theirs, ours)

@@ -54,7 +54,7 @@ func TestOtherVolumesAreRefusedAndDeposeNobody(t *testing.T) {
 func TestSecondClusterIsRefusedBeforeTheFirstCut(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	if _, found, err := Owner(ctx, w); found || err != nil {
+	if _, found, err := must(takeSurvey(ctx, w)).owner(ctx); found || err != nil {
 		t.Fatal(found, err)
 	}
 	_, err := Load(ctx, w, newest)
@@ -64,7 +64,7 @@ func TestSecondClusterIsRefusedBeforeTheFirstCut(t *testing.T) {
 	_, err = Claim(ctx, w, other, w.options())
 	wantError(t, err, ErrOtherCluster, "prefix of its own")
 	w.roll(writer, time.Second)
-	if id, found, err := Owner(ctx, w); id != "cluster" || !found || err != nil {
+	if id, found, err := must(takeSurvey(ctx, w)).owner(ctx); id != "cluster" || !found || err != nil {
 		t.Fatal(id, found, err)
 	}
 }

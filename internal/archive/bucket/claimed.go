@@ -6,7 +6,7 @@ import (
 	"kaas/internal/archive/objstore"
 )
 
-// Claimed reports whether a cluster uses the bucket or has used it. Unlike Owner, it needs one request.
+// Claimed reports whether a cluster uses the bucket or has used it. It needs one request.
 func Claimed(ctx context.Context, s objstore.Store) (bool, error) {
 	claims, err := listClaims(ctx, s)
 	return len(claims) > 0, err

@@ -91,7 +91,7 @@ func TestFormat1(t *testing.T) {
 		t.Error(aborted, snapshot, err)
 	}
 	w.remove(w.keys(manifestsPrefix)...)
-	if id, _, err := Owner(ctx, w); id != "cluster" {
+	if id, _, err := must(takeSurvey(ctx, w)).owner(ctx); id != "cluster" {
 		t.Error(id, err)
 	}
 }
