@@ -95,14 +95,11 @@ func unlessEnd(err error) error {
 
 // +checklocks:f.mu
 func (f *Follower) readOn(file vfs.File, half *followedHalf) error {
-	if h, err := headerAt(file, half.at); h.id != half.id || h.sequence != half.next {
-		return err
-	}
 	size, err := file.Size()
 	if err != nil {
 		return err
 	}
-	r := bufio.NewReaderSize(io.NewSectionReader(file, half.at, size-half.at), followerReadBytes)
+	r := bufio.NewReaderSize(&growingReader{io.NewSectionReader(file, half.at, size-half.at), Alignment}, followerReadBytes)
 	var block []byte
 	for {
 		head, err := r.Peek(headerBytes)
@@ -132,6 +129,17 @@ func (f *Follower) readOn(file vfs.File, half *followedHalf) error {
 		}
 		half.at, half.next = half.at+length, half.next+1
 	}
+}
+
+// growingReader begins with small reads, because most polls find few blocks or none.
+type growingReader struct {
+	io.Reader
+	nextBytes int
+}
+
+func (r *growingReader) Read(p []byte) (int, error) {
+	p, r.nextBytes = p[:min(len(p), r.nextBytes)], min(8*r.nextBytes, followerReadBytes)
+	return r.Reader.Read(p)
 }
 
 // Drop frees what a partition has before a position in a segment.
