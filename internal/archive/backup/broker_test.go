@@ -80,6 +80,28 @@ func TestLossThatAStartAcceptsStaysInTheBucket(t *testing.T) {
 	}
 }
 
+// The volume loses records that the bucket has, and some that it never got.
+func TestRecordsOnBothSidesOfAGapAreRestored(t *testing.T) {
+	v := startVictim(t)
+	v.create("abc")
+	a := archive(t, nil, v.dirs...)
+	a.settle()
+	a.stop()
+	p := v.create("de")
+	testutil.Must(t, v.store.Close(t.Context()))
+	testutil.Must(t, os.RemoveAll(filepath.Join(p.Dir(), "t-0")))
+	v.store = openStoreAt(t, v.dirs...)
+	v.create("f")
+	a.settle()
+
+	into := testutil.MemoryDir(t)
+	_, err := Restore(t.Context(), Options{Bucket: a.memory, LogDirs: []string{into}, RestoreOptions: RestoreOptions{Copy: true}})
+	testutil.Must(t, err)
+	if keys, err := lastOffsets(openStoreAt(t, into).Get("t", 0)); err != nil || fmt.Sprint(keys) != "map[a:0 b:1 c:2 f:5]" {
+		t.Errorf("restored %v: %v", keys, err)
+	}
+}
+
 func TestArchiverBesideALogStore(t *testing.T) {
 	v := startVictim(t)
 	p := v.create("abacadaef")
