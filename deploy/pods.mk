@@ -6,9 +6,10 @@
 chart:
 	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" $(TEST) -tags kubernetes -count=1 -v -timeout 10m ./e2e/chart
 
-# The image and the chart in real pods. Needs root, kcat, Java, and the Debian packages that e2e/pods/node names.
+# The image and the chart in real pods. Needs root, kcat, curl, Java, and the Debian packages that e2e/pods/node names.
 pods: pod-images
 	e2e/kafka/fetch >/dev/null
+	e2e/s3/fetch minio >/dev/null
 	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" NODE_IMAGES=$(abspath bin/pod-images) NODE_LOGS=$(abspath bin/pod-logs) \
 	  KAAS_BIN=$(abspath $(or $(BINARY),kaas)) $(TEST) -tags pods -count=1 -v -timeout 15m -exec $(abspath e2e/pods/node) ./e2e/pods
 

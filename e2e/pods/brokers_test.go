@@ -22,8 +22,8 @@ import (
 	"kaas/internal/testkit/testutil"
 )
 
-// severalValues differ from values only in the load balancer, whose one address cannot serve several brokers.
-var severalValues = strings.Replace(values, "loadBalancerIP: "+balancerIP, "advertisedHost: 'lb-{broker}.example.test'", 1)
+// severalValues differ from values in the load balancer, whose one address cannot serve several brokers, and have a bucket.
+var severalValues = strings.Replace(values, "loadBalancerIP: "+balancerIP, "advertisedHost: 'lb-{broker}.example.test'", 1) + bucketValues
 
 // scale returns when the brokers are ready and each leads partitions of the topic.
 func scale(t *testing.T, brokers int, topic string) {
@@ -79,6 +79,7 @@ func newClient(t *testing.T, options ...kgo.Opt) *kgo.Client {
 }
 
 func growToThree(t *testing.T) {
+	createBucketSecret(t)
 	scale(t, 3, "orders")
 	checkLines(t, bootstrap)
 	checkCommittedOffsets(t)

@@ -43,7 +43,7 @@ image: {tag: test, pullPolicy: Never}
 storage: {className: local, accessModes: [ReadWriteMany]}
 watchNamespaces: [shop]
 argocd: {enabled: true}
-broker: {readinessProbe: {periodSeconds: 1}}
+broker: {readinessProbe: {periodSeconds: 1}, env: [{name: AWS_EC2_METADATA_DISABLED, value: "true"}]}
 operator: {readinessProbe: {periodSeconds: 1}}
 listeners:
   - {name: plain, port: 9092}
@@ -99,6 +99,7 @@ spec:
 
 // TestRelease follows one release from its installation to its removal. Each step needs those before it.
 func TestRelease(t *testing.T) {
+	startBucket(t)
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
@@ -118,6 +119,7 @@ func TestRelease(t *testing.T) {
 		{"a standalone broker moves in", moveIn},
 		{"it grows to three brokers", growToThree},
 		{"Kafka Streams counts right over a rolling restart and scaling", countWordsOverChanges},
+		{"the bucket replaces a lost volume", restoreFromBucket},
 	} {
 		if !t.Run(step.name, step.run) {
 			describeRelease(t)
@@ -184,10 +186,15 @@ func moveLines(t *testing.T, address string) {
 
 func checkLines(t *testing.T, address string) {
 	t.Helper()
-	got := strings.Split(strings.TrimSuffix(run(t, "", "kcat", "-b", address, "-C", "-t", "orders", "-e", "-q"), "\n"), "\n")
+	checkLinesOf(t, address, "orders")
+}
+
+func checkLinesOf(t *testing.T, address, topic string) {
+	t.Helper()
+	got := strings.Split(strings.TrimSuffix(run(t, "", "kcat", "-b", address, "-C", "-t", topic, "-e", "-q"), "\n"), "\n")
 	slices.Sort(got)
 	if !slices.Equal(got, lines()) {
-		t.Fatalf("read %d lines from %s, which are not the %d that were written", len(got), address, lineCount)
+		t.Fatalf("read %d lines of %s from %s, which are not the %d that were written", len(got), topic, address, lineCount)
 	}
 }
 
