@@ -153,7 +153,7 @@ func (t *Target) apply(ctx context.Context, store meta.ResourceStore, saved []me
 	if err := create(ctx, store, missing); err != nil {
 		return err
 	}
-	fmt.Fprintf(t.Out, "created %d resources in namespace %s\n", len(missing), t.Client.Namespace)
+	fmt.Fprintf(t.Out, "created %d resources in Kubernetes\n", len(missing))
 	return nil
 }
 
