@@ -137,7 +137,9 @@ func produceWithBackup(o options, b bucket, out io.Writer) (figures []figure, er
 		if err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(s.explain(err), s.close(), b.empty("produce/"), rig.SyncVolume(o.DataParent)) }()
+		defer func() {
+			err = errors.Join(s.explain(err), s.close(), b.empty("produce/"), rig.SyncVolume(o.DataParent))
+		}()
 		p := rig.Paced{Address: s.address, Frames: s.driver.Frames(), Check: rig.ProduceAnswer(s.driver.Topic), Connections: 4,
 			Rate: bucketRate / 2 / float64(s.driver.BatchLen()), WarmUp: 9 * time.Second, Length: 20 * time.Second} // two whole rounds
 		if err := o.memory.WarmSlow(int64(bucketRate * 30)); err != nil {

@@ -11,8 +11,11 @@ GOSEC_EXCLUDE = G103 G104 G115 G304 G703
 # Benchmarks and the test cluster start programs, write reports and connect to their own servers.
 GOSEC_ALLOW = $(addsuffix :bench/,G122 G204 G301 G302 G306 G404)
 GOSEC_ALLOW += $(addsuffix :internal/testkit/kubeenv/,G112 G204 G404)
+GOSEC_ALLOW += $(addsuffix :internal/testkit/s3env/,G112 G204 G404)
 # Random numbers that protect nothing, such as jitter.
-GOSEC_ALLOW += G404:admin/remote.go G404:logstore/ G404:internal/cluster/assignment/
+GOSEC_ALLOW += G404:admin/remote.go G404:logstore/ G404:internal/cluster/assignment/ G404:internal/archive/s3store/errors.go
+# Content-MD5 is the checksum that all S3 servers verify.
+GOSEC_ALLOW += G401:internal/archive/s3store/requests.go G501:internal/archive/s3store/requests.go
 # Log directories have Kafka's modes. Files with credentials have the mode 0600.
 GOSEC_ALLOW += G301:internal/base/vfs/ G302:internal/base/vfs/ G301:internal/k8s/userkeys/reader.go
 GOSEC_ALLOW += G301:internal/tools/kafkaimport/write.go G302:internal/cluster/sharedvolume/start.go
