@@ -2,18 +2,13 @@ package logstore
 
 import (
 	"kaas/internal/base/absence"
-	"kaas/internal/base/uncached"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/layout"
 )
 
 // This file tells a continuous backup why records leave the volume. A note that cannot be written stops
 // neither a deletion nor a start.
 
-func (s *Store) absences() absence.Notes {
-	home := s.known.Home()
-	return absence.Notes{Volume: uncached.At(s.fs, home), Dir: layout.BucketDir(home)}
-}
+func (s *Store) absences() absence.Notes { return absence.At(s.fs, s.known.Home()) }
 
 // notePurged lets the backup drop a topic.
 func (s *Store) notePurged(topicID [16]byte) {

@@ -18,6 +18,7 @@ import (
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/layout"
 )
 
 const (
@@ -31,6 +32,17 @@ type Notes struct {
 	Dir    string // the path of layout.BucketName
 }
 
+// IncarnationsName is the directory of a shared volume that has the brokers' log directories.
+const IncarnationsName = "incarnations"
+
+// At returns the notes for a home directory. Those of an incarnation are in the root of its volume.
+func At(fsys vfs.FS, home string) Notes {
+	if parent := filepath.Dir(home); filepath.Base(parent) == IncarnationsName {
+		home = filepath.Dir(parent)
+	}
+	return Notes{Volume: uncached.At(fsys, home), Dir: filepath.Join(home, layout.BucketName)}
+}
+
 // Log is a partition of a topic id.
 type Log struct {
 	TopicID [16]byte
@@ -39,6 +51,19 @@ type Log struct {
 
 // Range is the offsets [From, To).
 type Range struct{ From, To int64 }
+
+// Overlaps reports whether r has one of the offsets [from, to).
+func (r Range) Overlaps(from, to int64) bool { return r.From < to && from < r.To }
+
+// Prepare makes the directories of the notes while there is room. A note itself needs no block.
+func (n Notes) Prepare() error {
+	for _, name := range []string{purgedName, lostName} {
+		if err := n.Volume.MakeDir(filepath.Join(n.Dir, name)); err != nil && !vfs.IsFull(err) {
+			return err
+		}
+	}
+	return nil
+}
 
 // NotePurged durably records the instruction to destroy a topic's records.
 func (n Notes) NotePurged(topicID [16]byte) error { return n.put(n.PurgedPath(topicID)) }
@@ -61,8 +86,14 @@ func (n Notes) PurgedPath(topicID [16]byte) string {
 }
 
 // NoteLost durably records that a log has lost acknowledged records. Call it before the log goes on without them.
-func (n Notes) NoteLost(log Log, r Range) error {
-	return n.put(filepath.Join(n.Dir, lostName, fmt.Sprintf("%s.%d.%d.%d", checkpoint.UUIDString(log.TopicID), log.Index, r.From, r.To)))
+func (n Notes) NoteLost(log Log, r Range) error { return n.put(n.LostPath(log, r)) }
+
+// ForgetLost withdraws NoteLost.
+func (n Notes) ForgetLost(log Log, r Range) error { return n.Volume.Remove(n.LostPath(log, r)) }
+
+// LostPath returns the file that NoteLost creates.
+func (n Notes) LostPath(log Log, r Range) string {
+	return filepath.Join(n.Dir, lostName, fmt.Sprintf("%s.%d.%d.%d", checkpoint.UUIDString(log.TopicID), log.Index, r.From, r.To))
 }
 
 func (n Notes) put(path string) error {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 
+	"kaas/internal/base/absence"
 	"kaas/internal/base/uncached"
 	"kaas/internal/cluster/assignment"
 	"kaas/logstore/layout"
@@ -27,7 +28,7 @@ const (
 
 // Names in a volume, and in its cluster directory.
 const (
-	incarnationsName = "incarnations"
+	incarnationsName = absence.IncarnationsName
 	keptName         = "kept"
 	clusterName      = "cluster"
 	peerKeyName      = "peer-key"
