@@ -3,11 +3,13 @@ package lifecycle
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"kaas/internal/base/absence"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
@@ -42,8 +44,15 @@ func TestDeletionWinsOverTheTrash(t *testing.T) {
 	if strings.Contains(c.list(), "orders") || c.files() != 0 {
 		t.Errorf("the trash has %d files and lists %q", c.files(), c.list())
 	}
+	notes := absence.At(c.dir.FS, filepath.Dir(c.dir.Path))
+	if err := notes.Volume.MakeDir(notes.Dir); err != nil {
+		t.Fatal(err)
+	}
 	c.now = c.now.Add(limits.RemovalTombstoneAge)
 	c.expect(orders, "forgotten, 0 open, 0 on disk, offsets []")
+	if purged, err := notes.Purged(orders.Status.TopicID); !purged {
+		t.Errorf("nothing tells a continuous backup of the deletion: %v", err)
+	}
 }
 
 func TestTombstoneOfTheCacheDestroysOnlyItsOwnResource(t *testing.T) {

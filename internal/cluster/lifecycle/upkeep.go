@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"path/filepath"
 	"slices"
 	"time"
 
+	"kaas/internal/base/absence"
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/service/trash"
@@ -52,8 +54,9 @@ func (m *Manager) tend(ctx context.Context, state *assignment.State, topics []*a
 	edits, err := m.sizesOfDeadHolders(state, entries)
 	if mayExpire { // a resource may have come back while the broker was down
 		s := &store{Manager: m, state: state}
-		err = errors.Join(err, u.keeper.Expire(s))
-		edits = slices.Concat(edits, s.edits, m.forget(topics))
+		forgotten, noteErr := m.forget(topics)
+		err = errors.Join(err, noteErr, u.keeper.Expire(s))
+		edits = slices.Concat(edits, s.edits, forgotten)
 	}
 	if len(entries) > 0 {
 		err = errors.Join(err, u.keeper.PublishRetention())
@@ -63,14 +66,17 @@ func (m *Manager) tend(ctx context.Context, state *assignment.State, topics []*a
 	return err
 }
 
-// forget removes old tombstones.
-func (m *Manager) forget(topics []*assignment.Topic) (edits []edit) {
+// forget removes old tombstones. A note takes the place of each, for a continuous backup that has yet to see it.
+func (m *Manager) forget(topics []*assignment.Topic) (edits []edit, err error) {
 	for _, t := range topics {
 		if destroyed(t) && m.options.Clock().Sub(t.Removal.At) >= limits.RemovalTombstoneAge && m.cachedResource(t) == nil {
+			if err := absence.At(m.options.Trash.FS, filepath.Dir(m.options.Trash.Path)).NotePurged(t.ID); err != nil {
+				return edits, err
+			}
 			edits = append(edits, editRemoval(t, func(c *assignment.Change, t *assignment.Topic) bool { c.RemoveTopic(t.ID); return true }))
 		}
 	}
-	return edits
+	return edits, nil
 }
 
 // sizesOfDeadHolders takes the sizes that a holder did not live to record from its last report.
