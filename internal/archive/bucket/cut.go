@@ -24,8 +24,10 @@ type Cut struct {
 	Time           time.Time // kept to the millisecond
 	NodeID         int32     // -1 for a cluster
 	NextProducerID int64
-	Files          []File       // ascending by path; Commit sorts them
-	Partitions     []*Partition // ascending by name; Commit sorts them
+	Files          []File // ascending by path; Commit sorts them
+	// FilesStaleSinceMs is the time of the last cut that could read the files, or 0 if this one could.
+	FilesStaleSinceMs int64
+	Partitions        []*Partition // ascending by name; Commit sorts them
 }
 
 // File is a small file whose content is in the manifest.

@@ -32,6 +32,9 @@ type classified struct {
 
 func (c classified) Unwrap() []error { return []error{c.error, c.class} }
 
+// Classify returns err as an error of a class.
+func Classify(err, class error) error { return classified{err, class} }
+
 func errorf(class error, format string, args ...any) error {
 	return classified{fmt.Errorf(format, args...), class}
 }

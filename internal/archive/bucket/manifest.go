@@ -118,6 +118,7 @@ type codec struct {
 func (k codec) cut(w *wire, old, c *Cut) {
 	number(w, &c.NodeID)
 	number(w, &c.NextProducerID)
+	number(w, &c.FilesStaleSinceMs)
 	fileList.edit(w, old.Files, &c.Files)
 	sortedList[*Partition]{comparePartitions, equalPartitions, k.partition, unsafe.Sizeof(Partition{})}.edit(w, old.Partitions, &c.Partitions)
 }

@@ -30,7 +30,7 @@ func sampleCut(tail ObjectID, sealed Segment) *Cut {
 	sealed.Inode, sealed.ModifiedMs = 1<<63, 12
 	open := &Segment{Base: 14, End: 16, SizeBytes: 4, Extents: []Extent{{tail, 1, 4, 0xf63af4ee}}}
 	return &Cut{
-		Time: time.UnixMilli(1767225600000).UTC(), NodeID: -1, NextProducerID: 1 << 60,
+		Time: time.UnixMilli(1767225600000).UTC(), NodeID: -1, NextProducerID: 1 << 60, FilesStaleSinceMs: 6,
 		Files: []File{{"resources/a.yaml", 0o600, []byte("kind: KafkaTopic\n")}, {"trash/retention-ms", 0o644, []byte("1")}},
 		Partitions: []*Partition{{
 			Name: "t-3", TopicID: meta.UUID{1, 2}, Index: 3, LogDir: 1, LeaderEpoch: 4, LogStart: 11, CleanedTo: 10, Acknowledged: 15, Tiered: true,

@@ -9,6 +9,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
+	"kaas/logstore/layout"
 )
 
 // committedSuffix marks a term that has committed a manifest.
@@ -20,6 +21,11 @@ type Place struct {
 	Volume    uncached.Volume
 	Dir       string // made on demand; its parent must exist
 	ClusterID string
+}
+
+// PlaceAt returns the place of the volume with this home directory.
+func PlaceAt(fsys vfs.FS, home, clusterID string) Place {
+	return Place{Volume: uncached.At(fsys, home), Dir: filepath.Join(home, layout.BucketName), ClusterID: clusterID}
 }
 
 // Record durably notes that the volume may continue the cuts of a term.

@@ -178,7 +178,7 @@ func (w *world) expect(at time.Time, want *Cut) {
 }
 
 func equalCuts(a, b *Cut) bool {
-	return a.NodeID == b.NodeID && a.NextProducerID == b.NextProducerID && slices.EqualFunc(a.Files, b.Files, equalFiles) &&
+	return a.NodeID == b.NodeID && a.FilesStaleSinceMs == b.FilesStaleSinceMs && a.NextProducerID == b.NextProducerID && slices.EqualFunc(a.Files, b.Files, equalFiles) &&
 		slices.EqualFunc(a.Partitions, b.Partitions, equalPartitions)
 }
 
