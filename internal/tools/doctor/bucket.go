@@ -3,14 +3,12 @@ package doctor
 import (
 	"fmt"
 	"io"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/remotelog"
-	"kaas/internal/base/uncached"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/meta"
@@ -36,7 +34,7 @@ type partitionID struct {
 // place finds the volume's record of its terms, which tells its own cuts from those of a restored cluster.
 func (r *run) place(s *survey) (bucket.Place, error) {
 	for _, root := range r.roots {
-		p := bucket.Place{Volume: uncached.At(r.fs, root), Dir: filepath.Join(root, layout.BucketName)}
+		p := bucket.PlaceAt(r.fs, root, "")
 		if _, err := r.fs.Stat(p.Dir); isMissing(err) {
 			continue
 		} else if err != nil {

@@ -113,7 +113,7 @@ func (k *keepingFS) makeDir(dir string) error {
 	if err := k.makeDir(filepath.Dir(dir)); err != nil {
 		return err
 	}
-	return errors.Join(k.FS.Mkdir(dir), inheritOwner(dir), k.FS.SyncDir(filepath.Dir(dir)))
+	return errors.Join(k.Mkdir(dir), k.FS.SyncDir(filepath.Dir(dir)))
 }
 
 // inheritOwner gives what root has made to the owner of its directory, or the broker could not write it.
@@ -179,6 +179,13 @@ func (k *keepingFS) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
+}
+
+func (k *keepingFS) Mkdir(name string) error {
+	if err := k.FS.Mkdir(name); err != nil {
+		return err
+	}
+	return inheritOwner(name)
 }
 
 func (k *keepingFS) Remove(name string) error {

@@ -242,6 +242,9 @@ func (r *run) repairPartition(p *partition, report *Report) error {
 		if err == nil {
 			err = c.repair(fsys, report)
 		}
+		if err == nil && p.restorable {
+			err = c.forgetRestored(report)
+		}
 		if err != nil || round > 0 || !p.restorable || !slices.ContainsFunc(c.segments, func(g *segmentCheck) bool { return g.source != "" }) {
 			report.Warnings = append(report.Warnings, shortfalls...)
 			return err
@@ -272,6 +275,11 @@ func (r *run) checkAndFix(p *partition) (*partitionCheck, error) {
 
 func (c *partitionCheck) repair(fsys vfs.FS, report *Report) error {
 	for _, g := range c.segments {
+		for _, h := range g.holes {
+			if err := c.noteLost(h.from, h.to); err != nil {
+				return err
+			}
+		}
 		if err := c.repairSegment(fsys, g, func(f vfs.File) error { return c.writeSegment(f, g) }); err != nil {
 			return err
 		}
