@@ -63,7 +63,7 @@ func (s *Server) bucketPlace() bucket.Place {
 	} else {
 		home = s.store.Known().Home()
 	}
-	return bucket.Place{Volume: uncached.At(vfs.OS, home), Dir: filepath.Join(home, layout.BucketName), ClusterID: s.store.ClusterID()}
+	return bucket.PlaceAt(vfs.OS, home, s.store.ClusterID())
 }
 
 // watchUncheckedBucket continues refuseEmptyVolume, also after a restart.

@@ -12,6 +12,7 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/sharedvolume"
 )
 
@@ -43,7 +44,6 @@ func (o *ArchiverOptions) setDefaults() {
 
 // Status describes an Archiver.
 type Status struct {
-	Running bool
 	// LastCut is a time before which everything acknowledged can be restored, except what Stale names.
 	// It is zero until the first upload has finished.
 	LastCut time.Time
@@ -126,8 +126,6 @@ func (a *Archiver) Flush(ctx context.Context) error {
 
 // Run archives until ctx ends. Errors show in the log and in Status. Calls must not overlap.
 func (a *Archiver) Run(ctx context.Context) {
-	a.update(func(s *Status) { s.Running = true })
-	defer a.update(func(s *Status) { s.Running = false })
 	defer a.committed.Store(nil)
 	var t *term
 	defer func() { t.close() }()
@@ -195,7 +193,7 @@ func (a *Archiver) claim(ctx context.Context) (*term, error) {
 			return nil, err
 		}
 	}
-	if err := a.busy.check(placeAt(s.home(), s.clusterID()), a.store, a.options.busyTimeout); err != nil {
+	if err := a.busy.check(bucket.PlaceAt(vfs.OS, s.home(), s.clusterID()), a.store, a.options.busyTimeout); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	return beginTerm(ctx, a.options, s)

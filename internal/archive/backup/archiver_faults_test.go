@@ -4,16 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/absence"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/layout"
 )
 
 var errTooLarge = errors.New("413 too large")
@@ -116,7 +122,7 @@ func TestRefusedSegmentsAreReportedOnce(t *testing.T) {
 func TestCutFromAClockThatRanAheadAges(t *testing.T) {
 	f := newFixture(t)
 	a := archive(t, nil, f.data)
-	w, err := bucket.Claim(t.Context(), a.memory, placeAt(f.data, "one"), bucket.Options{})
+	w, err := bucket.Claim(t.Context(), a.memory, bucket.PlaceAt(vfs.OS, f.data, "one"), bucket.Options{})
 	testutil.Must(t, err)
 	testutil.Must(t, w.Commit(t.Context(), &bucket.Cut{Time: time.Now().Add(time.Hour)}))
 	a.refuse("packs/")
@@ -137,4 +143,76 @@ func TestEmptiedBucketHasNoLastCut(t *testing.T) {
 	if err := a.try(); !errors.Is(err, errTooLarge) || !a.archiver.Status().LastCut.IsZero() {
 		t.Errorf("got %v and %+v", err, a.archiver.Status())
 	}
+}
+
+func TestMissingManifestBeginsANewChain(t *testing.T) {
+	for missing := range 3 {
+		f := newFixture(t)
+		a := archive(t, nil, f.data)
+		for range 3 {
+			a.round()
+		}
+		key := slices.Sorted(maps.Keys(a.objects("manifests/")))[missing]
+		testutil.Must(t, a.memory.Delete(t.Context(), []string{key}))
+		for range limits.BucketCheckDeltas {
+			a.round()
+		}
+		a.stop()
+		if a.follows(); strings.Count(a.logged.String(), "is missing") != 1 {
+			t.Errorf("without %s, logged was %s", key, &a.logged)
+		}
+	}
+}
+
+func TestRestoreWarnsOfStaleResources(t *testing.T) {
+	f := newFixture(t)
+	a := archive(t, nil, f.data)
+	warns := func(want bool) {
+		t.Helper()
+		a.round()
+		var said lockedText
+		_, err := Restore(t.Context(), Options{Bucket: a.memory, LogDirs: []string{testutil.MemoryDir(t)}, RestoreOptions: RestoreOptions{Copy: true}, Progress: &said})
+		if err != nil || strings.Contains(said.String(), "resources are as of") != want {
+			t.Errorf("the restore said %q, %v", &said, err)
+		}
+	}
+	warns(false)
+	testutil.Must(t, os.Remove(filepath.Join(f.data, "resources/user.yaml")))
+	warns(true)
+	f.write("resources/user.yaml", []byte("keys"))
+	warns(false)
+}
+
+func TestFirstPurgeIsNotedOnAFullVolume(t *testing.T) {
+	f := newFixture(t)
+	archive(t, nil, f.data).round()
+	notes := f.notes()
+	notes.Volume.FS = &vfs.Faulty{FS: vfs.OS, Before: func(op vfs.Op) error {
+		if op.Kind == vfs.OpMkdir {
+			return syscall.ENOSPC
+		}
+		return nil
+	}}
+	testutil.Must(t, notes.NotePurged(idOf("orders-0")))
+}
+
+func TestCompactionWaitsForALostNote(t *testing.T) {
+	f := newFixture(t)
+	f.append("orders-0", 5, batches(5, 7))
+	f.seal("orders-0", 0, 3)
+	a := archive(t, nil, f.data)
+	a.settle()
+	want, log, lost := a.stored(), absence.Log{TopicID: idOf("orders-0")}, absence.Range{From: 1, To: 2}
+	testutil.Must(t, errors.Join(f.notes().NoteLost(log, lost), f.notes().NoteLost(log, absence.Range{From: 20, To: 30})))
+	f.write("orders-0/00000000000000000000.log", batches(2, 3))
+	f.checkpoint(layout.CleanedToName, 3)
+	a.settle()
+	a.has(want)
+	if notes, err := f.notes().Lost(); len(notes[log]) != 1 || strings.Count(a.logged.String(), f.notes().LostPath(log, lost)) != 1 {
+		t.Errorf("the notes are %v, %v; logged was %s", notes, err, &a.logged)
+	}
+	testutil.Must(t, f.notes().ForgetLost(log, lost))
+	f.checkpoint(layout.CleanedToName, 5)
+	a.settle()
+	a.follows()
 }

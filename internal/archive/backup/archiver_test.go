@@ -194,8 +194,7 @@ func (f *fixture) checkpoint(name string, offset int64) {
 }
 
 func (f *fixture) notes() absence.Notes {
-	p := placeAt(f.data, "one")
-	return absence.Notes{Volume: p.Volume, Dir: p.Dir}
+	return absence.At(vfs.OS, f.data)
 }
 
 func idOf(partition string) (id [16]byte) {
@@ -586,7 +585,7 @@ func TestRunOutlivesTheBucket(t *testing.T) {
 		away.Store(false)
 		began := time.Now()
 		testutil.Must(t, a.archiver.Flush(ctx))
-		if s := a.archiver.Status(); s.Err != nil || s.LastCut.Before(began) || s.SizeBytes != int64(len(batches(0, end))) || !s.Running {
+		if s := a.archiver.Status(); s.Err != nil || s.LastCut.Before(began) || s.SizeBytes != int64(len(batches(0, end))) {
 			t.Errorf("the status is %+v", s)
 		}
 		a.has(contents(t, f.data))

@@ -20,7 +20,7 @@ import (
 
 const busyName = "busy"
 
-var errBusy error = classed{errors.New("kaas backup is writing to the bucket, and the continuous backup waits for it"), bucket.ErrDeposed}
+var errBusy = bucket.Classify(errors.New("kaas backup is writing to the bucket, and the continuous backup waits for it"), bucket.ErrDeposed)
 
 // markBusy writes the file until stop is called.
 func markBusy(ctx context.Context, p bucket.Place, s objstore.Store) (stop func() error, err error) {

@@ -54,10 +54,10 @@ func (c *cluster) close() error {
 	return c.pool.Close()
 }
 
-// forgot relies on the assignment log, which drops a topic only after it was Deleted.
-func (c *cluster) forgot(topicID meta.UUID, seen bool) bool {
+// deleted lasts as long as the topic's tombstone. The controller writes a note before it removes that.
+func (c *cluster) deleted(topicID meta.UUID) bool {
 	topic := c.pool.Log().Current().Topics[topicID]
-	return topic == nil && seen || topic != nil && topic.Phase == assignment.Deleted
+	return topic != nil && topic.Phase == assignment.Deleted
 }
 
 // locate finds each partition with its holder. Copies that deposed brokers have left do not count.

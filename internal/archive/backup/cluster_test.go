@@ -72,6 +72,9 @@ func TestArchiverFollowsATakeover(t *testing.T) {
 		t.Errorf("without its directory, the cut has %+v", a.cut().Partitions[0])
 	}
 	update(func(c *assignment.Change, topic *assignment.Topic) { c.RemoveTopic(topic.ID) })
+	a.round()
+	a.isStale("t-0", "no deletion is recorded")
+	testutil.Must(t, a.term.notes.NotePurged([16]byte{1}))
 	if a.round(); len(a.cut().Partitions) != 0 {
 		t.Errorf("a deleted topic leaves %+v", a.cut().Partitions[0])
 	}

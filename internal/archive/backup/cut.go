@@ -36,7 +36,8 @@ type cut struct {
 	// beforeRead makes visible what the brokers have acknowledged so far. It may be nil.
 	beforeRead func() error
 	// hold may be nil; see ArchiverOptions.Hold.
-	hold func(context.Context) (release func())
+	hold   func(context.Context) (release func())
+	heldAt time.Time // of the last hold, which may have been for an earlier cut
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -86,12 +87,12 @@ func (c *cut) find(ctx context.Context) error {
 
 // settle reads the marked logs and those that they depend on, until a pass has seen no transaction end.
 func (c *cut) settle(ctx context.Context) error {
-	release, heldAt := func() {}, time.Time{}
+	release := func() {}
 	defer func() { release() }()
 	for pass := 0; ; pass++ {
-		if c.hold != nil && pass >= limits.BackupPassesBeforeHold && time.Since(heldAt) > limits.BackupHoldInterval {
+		if c.hold != nil && pass >= limits.BackupPassesBeforeHold && time.Since(c.heldAt) > limits.BackupHoldInterval {
 			release()
-			release, heldAt = c.hold(ctx), time.Now()
+			release, c.heldAt = c.hold(ctx), time.Now()
 		}
 		if err := c.read(ctx, c.transactions, c.seeTransaction); err != nil {
 			return err

@@ -1,13 +1,16 @@
 package backup
 
 import (
+	"context"
 	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 )
@@ -53,5 +56,34 @@ func TestCutReadsAgainWhatATransactionDependsOn(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestHoldsOfSuccessiveCutsAreApart(t *testing.T) {
+	f := newFixture(t)
+	f.append(transactionsTopic+"-0", 0, nil)
+	a := archive(t, nil, f.data)
+	a.round()
+	var holds []time.Time
+	a.term.hold = func(context.Context) func() { holds = append(holds, time.Now()); return func() {} }
+	ending := kmsg.TxnMetadataValue{State: kmsg.TransactionStateCompleteCommit}
+	var end, until int64
+	a.term.source = hooked{source: a.term.source, beforeRead: func() {
+		if end < until {
+			f.append(transactionsTopic+"-0", 0, oneBatch(end, []byte("id"), ending.AppendTo(nil)))
+			end++
+		}
+	}, change: func(*place) {}}
+	for range 3 {
+		until += 10 * limits.BackupPassesBeforeHold
+		a.round()
+	}
+	if len(holds) == 0 {
+		t.Fatal("no cut has needed a hold")
+	}
+	for i, at := range holds[1:] {
+		if apart := at.Sub(holds[i]); apart < limits.BackupHoldInterval {
+			t.Errorf("two holds are %v apart", apart)
+		}
 	}
 }

@@ -113,6 +113,14 @@ func (t *term) judge(ctx context.Context, p *tracked) (verdict, err error) {
 	if differs < 0 && !straddled && l.end() >= e.End() || start >= e.End() {
 		return nil, nil
 	}
+	for _, r := range t.lostOf(p) {
+		if slices.ContainsFunc(e.Segments[n:], func(s *bucket.Segment) bool {
+			g := l.segmentAt(s.Base)
+			return r.Overlaps(s.Base, s.End) && (g == nil || !g.extends(s) && g.salvagedTo < r.To)
+		}) {
+			return fmt.Errorf("it has lost the offsets %d to %d, which the bucket has; %s", r.From, r.To-1, t.lostRemedy(p, r)), nil
+		}
+	}
 	// Only a takeover puts durable records into another active segment, and it raises the epoch.
 	active, last := l.segments[len(l.segments)-1].Base, e.Segments[len(e.Segments)-1].Base
 	rewritten := l.epoch == e.LeaderEpoch && active < e.Acknowledged && (e.Acknowledged >= e.End() || active < last && last < e.Acknowledged) &&
@@ -206,6 +214,11 @@ func (t *term) advanceEntry(p *tracked, began time.Time) {
 	}
 	if old.StaleSinceMs != 0 && old.StaleReason != FirstUploadReason {
 		t.Logger.Info("the bucket follows a partition again", "partition", l.name)
+	}
+	if lost := t.lostOf(p); len(lost) > 0 && lost[0].From < e.CleanedTo && e.CleanedTo > old.CleanedTo && !p.warnedOfLoss {
+		p.warnedOfLoss = true
+		t.Logger.Warn("the bucket keeps records that the volume has lost, and grows because it cannot follow their compaction",
+			"partition", l.name, "remedy", t.lostRemedy(p, lost[0]))
 	}
 	p.due = p.due || e.CleanedTo != old.CleanedTo || e.Acknowledged >= active && old.Acknowledged < active
 	if p.readAt, p.direct = began, false; !sameEntry(e, old) {

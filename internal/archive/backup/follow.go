@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"kaas/internal/base/limits"
 	"kaas/meta"
@@ -31,6 +32,7 @@ type follower struct {
 	// awaited reports whether the cut waits for a partition that has failed.
 	awaited func(*partitionLog) bool
 	hold    func(context.Context) (release func())
+	heldAt  time.Time
 }
 
 func newFollower(s source, descriptorLimit int) *follower {
@@ -103,7 +105,8 @@ func (f *follower) locate(ctx context.Context) error {
 // read again, but only while the cut depends on one. So topics that come and go all the time do not starve it.
 func (f *follower) findCut(ctx context.Context) error {
 	c := newCut(f.logs)
-	c.tolerant, c.beforeRead, c.hold = f.followed != nil, f.source.pollJournals, f.hold
+	c.tolerant, c.beforeRead, c.hold, c.heldAt = f.followed != nil, f.source.pollJournals, f.hold, f.heldAt
+	defer func() { f.heldAt = c.heldAt }()
 	if err := c.find(ctx); err != nil {
 		return err
 	}

@@ -131,7 +131,7 @@ func (t *term) applyResults(p *tracked, segments []*bucket.Segment) []*bucket.Se
 	for _, r := range p.results {
 		if r.segment == nil {
 			segments = r.replacePacks(segments)
-		} else if from, to, ok := replaces(segments, r.segment.Base, r.next, lost, p.job.direct); ok {
+		} else if from, to, ok := replaces(segments, r.segment.Base, r.next, r.segment.SizeBytes, lost, p.job.direct); ok {
 			segments = slices.Replace(segments, from, to, r.segment)
 		} else {
 			p.cancelJob() // its later results may rely on this one

@@ -92,12 +92,13 @@ func (j *job) failure() error {
 }
 
 // replaces returns the range of segments that a file with the offsets [base, next) takes the place of. It must
-// not split one, nor stand for records that the volume has lost. Only with extend may it reach the end.
-func replaces(segments []*bucket.Segment, base, next int64, lost []absence.Range, extend bool) (from, to int, ok bool) {
+// not split one, nor change records that the volume has lost. Only with extend may it reach the end.
+func replaces(segments []*bucket.Segment, base, next, sizeBytes int64, lost []absence.Range, extend bool) (from, to int, ok bool) {
 	from, to = headLength(segments, base), headLength(segments, next)
+	same := to-from == 1 && segments[from].SizeBytes == sizeBytes
 	return from, to, (from == 0 || segments[from-1].End <= base) && (to == 0 || segments[to-1].End <= next) &&
 		(extend || to < len(segments)) &&
-		!slices.ContainsFunc(lost, func(r absence.Range) bool { return r.From < next && next <= r.To })
+		(same || !slices.ContainsFunc(lost, func(r absence.Range) bool { return r.Overlaps(base, next) }))
 }
 
 // candidate is a file that the job will upload.
@@ -162,7 +163,7 @@ func (j *job) choose(plan *partdir.Plan) (candidates []candidate) {
 		}
 		c := candidate{Segment: g, stamp: stampOf(j.log.volume, g.File)}
 		sizeBytes := g.Limit(int64(c.stamp.sizeBytes))
-		from, to, fits := replaces(segments, g.Base, g.Next, j.lost, j.direct)
+		from, to, fits := replaces(segments, g.Base, g.Next, sizeBytes, j.lost, j.direct)
 		c.rewrites = stored == nil || stored.SizeBytes != sizeBytes || to-from != 1
 		if !c.rewrites && (isObject(stored) || sizeBytes == 0) {
 			continue

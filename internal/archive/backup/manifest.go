@@ -58,6 +58,8 @@ type segment struct {
 	Chunks     []chunk `json:"chunks,omitempty"`
 	// extents take the place of Chunks for a bucket.
 	extents []bucket.Extent
+	// salvagedTo is the offset up to which a changed file still had the extents.
+	salvagedTo int64
 }
 
 // chunk is a file of the backup with consecutive batches of one segment.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/vfs"
 )
 
 // takeIntoBucket is one round of an archiver. Large logs are uploaded before it.
@@ -19,7 +20,7 @@ func takeIntoBucket(ctx context.Context, o Options, logger *slog.Logger) (Summar
 	copied := newMeter(o)
 	options := ArchiverOptions{Store: &meteredStore{Store: o.Bucket, meter: copied}, RestoreWindow: bucket.KeepWindow, Logger: logger, patience: o.retryTime}
 	options.setDefaults()
-	stop, err := markBusy(ctx, placeAt(source.home(), source.clusterID()), o.Bucket)
+	stop, err := markBusy(ctx, bucket.PlaceAt(vfs.OS, source.home(), source.clusterID()), o.Bucket)
 	if err != nil {
 		return Summary{}, errors.Join(err, source.close())
 	}

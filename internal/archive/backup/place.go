@@ -11,17 +11,12 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
-	"kaas/logstore/layout"
 )
 
 // A snapshot of the volume knows the term in which it was taken, so the terms alone do not show that it is
 // older than the bucket. The archiver therefore writes the time of each cut into cuts/<term> before it commits it.
 
 const cutsName = "cuts"
-
-func placeAt(home, clusterID string) bucket.Place {
-	return bucket.Place{Volume: uncached.At(vfs.OS, home), Dir: filepath.Join(home, layout.BucketName), ClusterID: clusterID}
-}
 
 func cutFile(p bucket.Place, t bucket.Term) string { return filepath.Join(p.Dir, cutsName, t.String()) }
 
@@ -63,21 +58,13 @@ func CheckMadeHere(p bucket.Place, c *bucket.Cut) error {
 			continue
 		}
 		if ms < c.Time.UnixMilli() {
-			return classed{fmt.Errorf("the bucket has a cut of %s, which this volume has not made: it is an older copy, such as a snapshot or a clone. "+
-				"Bring the newer state back into empty log directories with kaas restore, or give this volume a prefix of its own", c.Time.UTC().Format(time.RFC3339)), bucket.ErrRefused}
+			return bucket.Classify(fmt.Errorf("the bucket has a cut of %s, which this volume has not made: it is an older copy, such as a snapshot or a clone. "+
+				"Bring the newer state back into empty log directories with kaas restore, or give this volume a prefix of its own", c.Time.UTC().Format(time.RFC3339)), bucket.ErrRefused)
 		}
 		break
 	}
 	return nil
 }
-
-// classed is an error of a class whose text it does not repeat.
-type classed struct {
-	error
-	class error
-}
-
-func (c classed) Unwrap() error { return c.class }
 
 // forgetCuts removes the records of terms that the volume has forgotten.
 func forgetCuts(p bucket.Place) error {

@@ -11,7 +11,6 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/limits"
-	"kaas/internal/base/uncached"
 )
 
 // claims reports whether the restored volume takes the place of the bucket's cluster.
@@ -112,9 +111,7 @@ func (r *restorer) takeOver(ctx context.Context, newest bucket.CutID, written []
 	if err := r.commit(ctx, partitions); err != nil {
 		return err
 	}
-	place := placeAt(r.LogDirs[0], r.from.ClusterID)
-	place.Volume = uncached.At(r.fs, r.LogDirs[0])
-	return place.Record(r.Bucket, r.claimed.Term())
+	return bucket.PlaceAt(r.fs, r.LogDirs[0], r.from.ClusterID).Record(r.Bucket, r.claimed.Term())
 }
 
 // checkTrailers reads what a segment object has behind its records, which a broker needs to serve it.

@@ -42,7 +42,7 @@ func newFilledBucket(t *testing.T) *filledBucket {
 	b := &filledBucket{t: t, store: new(objstore.Memory), want: map[string]string{"/resources/user.yaml": "keys"}}
 	b.cut = bucket.Cut{Time: time.Now().Add(-time.Hour), NodeID: 7, Files: []bucket.File{{Path: "resources/user.yaml", Mode: 0o600, Content: []byte("keys")}}}
 	var err error
-	b.writer, err = bucket.Claim(t.Context(), b.store, placeAt(testutil.MemoryDir(t), "one"), bucket.Options{Window: 24 * time.Hour})
+	b.writer, err = bucket.Claim(t.Context(), b.store, bucket.PlaceAt(vfs.OS, testutil.MemoryDir(t), "one"), bucket.Options{Window: 24 * time.Hour})
 	testutil.Must(t, err)
 	return b
 }
@@ -186,7 +186,7 @@ func TestRestoreReadsEachObjectOnceAndTakesTheBucket(t *testing.T) {
 	if err := b.commit(); !errors.Is(err, bucket.ErrDeposed) {
 		t.Errorf("the old cluster commits with %v", err)
 	}
-	_, err := bucket.Claim(t.Context(), b.store, placeAt(o.LogDirs[0], "one"), bucket.Options{})
+	_, err := bucket.Claim(t.Context(), b.store, bucket.PlaceAt(vfs.OS, o.LogDirs[0], "one"), bucket.Options{})
 	testutil.Must(t, err)
 
 	p := openRestored(t, o.LogDirs[0]).Get("t", 0)
@@ -219,7 +219,7 @@ func TestCopyAndChecksLeaveTheBucketAlone(t *testing.T) {
 	if want := fmt.Sprintf("%s  %s       3  0\n", FormatTime(b.cut.Time.Add(-2*time.Minute)), FormatTime(b.cut.Time)); !strings.HasSuffix(list.String(), "RESTORE\n"+want) {
 		t.Errorf("listed\n%swant\n%s", &list, want)
 	}
-	if _, err := bucket.Claim(t.Context(), o.Bucket, placeAt(o.LogDirs[0], "one"), bucket.Options{}); !errors.Is(err, bucket.ErrRefused) {
+	if _, err := bucket.Claim(t.Context(), o.Bucket, bucket.PlaceAt(vfs.OS, o.LogDirs[0], "one"), bucket.Options{}); !errors.Is(err, bucket.ErrRefused) {
 		t.Errorf("the copy claims the bucket with %v", err)
 	}
 	if strings.Contains(log.String(), "put ") || strings.Contains(log.String(), "delete ") {
@@ -322,7 +322,7 @@ func TestRestoreFromABucketCanBeRepeated(t *testing.T) {
 				_, err := Restore(t.Context(), o)
 				testutil.Must(t, err)
 			}
-			if _, err := bucket.Claim(t.Context(), o.Bucket, placeAt(o.LogDirs[0], "one"), bucket.Options{}); err != nil || !maps.Equal(contents(t, o.LogDirs...), b.want) {
+			if _, err := bucket.Claim(t.Context(), o.Bucket, bucket.PlaceAt(vfs.OS, o.LogDirs[0], "one"), bucket.Options{}); err != nil || !maps.Equal(contents(t, o.LogDirs...), b.want) {
 				t.Fatalf("after %d operations: %v; restored %q", n, err, contents(t, o.LogDirs...))
 			}
 			ended = crash == nil

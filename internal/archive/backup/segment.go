@@ -54,6 +54,7 @@ func (g *openSegment) salvage(ctx context.Context, extents []bucket.Extent) {
 		})
 		if err == nil && probe.SizeBytes == end && sum == last.CRC {
 			*g = probe
+			g.salvagedTo = g.End
 			return
 		}
 		end -= last.SizeBytes

@@ -32,9 +32,8 @@ type source interface {
 	readResources(context.Context, *manifest) error
 	// pollJournals makes visible what brokers on other machines have acknowledged.
 	pollJournals() error
-	// forgot reports whether the source's own records say that a topic was purged. seen says that
-	// this kind of source has had the topic.
-	forgot(topicID meta.UUID, seen bool) bool
+	// deleted reports whether the source's own records say that a topic was purged.
+	deleted(topicID meta.UUID) bool
 	// home returns the directory that has resources/ and trash/.
 	home() string
 	close() error
@@ -144,7 +143,7 @@ func (s *standalone) close() error { return nil }
 
 func (s *standalone) home() string { return s.dirs[0] }
 
-func (s *standalone) forgot(meta.UUID, bool) bool { return false }
+func (s *standalone) deleted(meta.UUID) bool { return false }
 
 func (s *standalone) locate(context.Context) (map[string]place, error) {
 	places := map[string]place{}

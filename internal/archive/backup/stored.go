@@ -73,8 +73,11 @@ func (s *stored) checkComplete() error {
 	return nil
 }
 
-// reportStale warns of the partitions that were damaged on the volume when the cut was taken.
+// reportStale warns of the resources and partitions that were damaged on the volume when the cut was taken.
 func (s *stored) reportStale(out io.Writer) (count int) {
+	if s.FilesStaleSinceMs != 0 {
+		fmt.Fprintf(out, "warning: the topics, users and other resources are as of %s, because the backup could not read them later\n", FormatTime(time.UnixMilli(s.FilesStaleSinceMs)))
+	}
 	for _, p := range s.Partitions {
 		if p.StaleSinceMs != 0 {
 			count++

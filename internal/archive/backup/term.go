@@ -16,6 +16,7 @@ import (
 	"kaas/internal/base/absence"
 	"kaas/internal/base/footprint"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 	"kaas/meta"
 )
@@ -57,19 +58,23 @@ type term struct {
 
 // beginTerm claims the bucket. The term owns the source, also after an error.
 func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) {
-	place := placeAt(s.home(), s.clusterID())
+	place := bucket.PlaceAt(vfs.OS, s.home(), s.clusterID())
 	w, err := bucket.Claim(ctx, o.Store, place, bucket.Options{
 		Window: o.RestoreWindow, Clock: o.clock, Accept: func(c *bucket.Cut) error { return CheckMadeHere(place, c) },
+		Broken: func(err error) {
+			o.Logger.Error("some cuts cannot be restored, and the next is written in full; check what else deletes from the bucket, and run kaas restore --verify-only", "error", err)
+		},
 	})
+	notes := absence.Notes{Volume: place.Volume, Dir: place.Dir}
 	if err == nil {
-		err = recordCut(place, w.Term(), 0)
+		err = errors.Join(recordCut(place, w.Term(), 0), notes.Prepare())
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	t := &term{
 		ArchiverOptions: o, follower: newFollower(s, footprint.OpenFiles()/limits.ArchiveDescriptorShare),
-		writer: w, place: place, notes: absence.Notes{Volume: place.Volume, Dir: place.Dir}, tracked: map[string]*tracked{},
+		writer: w, place: place, notes: notes, tracked: map[string]*tracked{},
 		gatherers: make(chan struct{}, limits.ArchiveGatherers), uploads: make(chan struct{}, limits.ArchiveUploads), uploaded: make(chan struct{}, 1),
 	}
 	t.followed, t.awaited, t.hold = t.match, func(l *partitionLog) bool { return t.awaits(t.tracked[l.name], l.failure) }, o.Hold
@@ -77,6 +82,9 @@ func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) 
 	t.spawn = func(work func(context.Context)) { t.background.Go(func() { work(ctx) }) }
 	if c := w.Cut(); c != nil {
 		t.resources, t.lastCut = bucket.Cut{Time: c.Time, NodeID: c.NodeID, NextProducerID: c.NextProducerID, Files: c.Files}, c.Time
+		if c.FilesStaleSinceMs != 0 {
+			t.resources.Time = time.UnixMilli(c.FilesStaleSinceMs)
+		}
 		if now := time.Now(); c.Time.After(now) { // another clock was ahead, and the cut would not age
 			t.lastCut = now
 		}
@@ -126,6 +134,7 @@ func (t *term) round(ctx context.Context) error {
 			return fmt.Errorf("%w (last attempt: %v)", ended, err)
 		}
 	}
+	idle := t.idleNotes()
 	c, complete := t.assemble(began)
 	t.startGathering()
 	if !complete && (t.once || t.rounds <= limits.ArchiveQuietRounds) {
@@ -141,6 +150,7 @@ func (t *term) round(ctx context.Context) error {
 	if err := t.writer.Commit(ctx, c); err != nil {
 		return err
 	}
+	t.forgetLost(idle)
 	if !t.once && t.collecting.CompareAndSwap(false, true) {
 		tidy := t.rounds%t.gatherRounds == 1
 		t.spawn(func(ctx context.Context) {
@@ -154,6 +164,17 @@ func (t *term) round(ctx context.Context) error {
 	t.warnOfUploads()
 	t.lastCut = began
 	return nil
+}
+
+// forgetLost follows a commit, which shows that no other archiver has the records.
+func (t *term) forgetLost(idle map[absence.Log][]absence.Range) {
+	for log, ranges := range idle {
+		for _, r := range ranges {
+			if err := t.notes.ForgetLost(log, r); err != nil && t.rounds%t.gatherRounds == 1 {
+				t.Logger.Warn("cannot remove a note that is no longer needed", "error", err)
+			}
+		}
+	}
 }
 
 // closeFiles leaves no descriptor between rounds. It would keep a deleted segment's space.
@@ -257,6 +278,9 @@ func (t *term) fresh() (logs []*partitionLog) {
 // assemble returns the cut. complete is false while a first upload is under way.
 func (t *term) assemble(began time.Time) (_ *bucket.Cut, complete bool) {
 	c := t.resources
+	if t.resourcesErr != nil {
+		c.FilesStaleSinceMs = t.resources.Time.UnixMilli()
+	}
 	c.Time, complete = began, true
 	for name, p := range t.tracked {
 		if p.failure == nil {

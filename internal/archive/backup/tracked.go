@@ -20,9 +20,6 @@ import (
 // FirstUploadReason is the StaleReason of a partition of which the bucket has only the beginning so far.
 const FirstUploadReason = "its first upload has not finished"
 
-// goneReason begins the StaleReason of a partition that the volume knows nothing of.
-const goneReason = "it is not on the volume, and no deletion is recorded"
-
 // tracked pairs a partition on the volume with its entry in the cut. Either may be missing.
 type tracked struct {
 	log   *partitionLog
@@ -49,8 +46,8 @@ type tracked struct {
 	// due says that there may be work for a job, and deep that it has to compare all files with their objects.
 	due, deep bool
 	// restUntil is the round before which no job starts, and gatherAt the one that gathers the packs.
-	restUntil, gatherAt int64
-	warned              bool
+	restUntil, gatherAt  int64
+	warned, warnedOfLoss bool
 }
 
 func (p *tracked) key() logKey {
@@ -128,6 +125,10 @@ func (t *term) aim(p *tracked) {
 	if p.entry != nil {
 		for _, r := range t.lostOf(p) {
 			next.floor = max(next.floor, r.To)
+			// A repair leaves its placeholder inside a segment, which the entry then keeps as a whole.
+			if n := headLength(p.entry.Segments, r.To); n < len(p.entry.Segments) {
+				next.floor = max(next.floor, p.entry.Segments[n-1].End)
+			}
 		}
 		for _, s := range slices.Backward(p.entry.Segments) {
 			if next.from = s.Base; s.SizeBytes > 0 {
@@ -147,12 +148,39 @@ func (t *term) lostOf(p *tracked) (ranges []absence.Range) {
 	if p.entry == nil {
 		return nil
 	}
-	for _, r := range t.lost[absence.Log{TopicID: p.entry.TopicID, Index: p.entry.Index}] {
-		if r.From < p.entry.End() && r.To > p.entry.LogStart {
+	for _, r := range t.lost[p.noted()] {
+		if n := headLength(p.entry.Segments, r.To); n > 0 && r.From < p.entry.Segments[n-1].End && r.To > p.entry.LogStart {
 			ranges = append(ranges, r)
 		}
 	}
 	return ranges
+}
+
+// noted names the partition in the volume's notes.
+func (p *tracked) noted() absence.Log {
+	key := p.key()
+	return absence.Log{TopicID: key.topicID, Index: key.index}
+}
+
+// idleNotes returns the lost ranges that the entries have no records of. Once an entry has the placeholder, its
+// note would keep that from compaction.
+func (t *term) idleNotes() map[absence.Log][]absence.Range {
+	if len(t.lost) == 0 || t.once { // the command may be writing to another bucket
+		return nil
+	}
+	needed := map[absence.Log][]absence.Range{} // two entries may have one topic id
+	for _, p := range t.tracked {
+		needed[p.noted()] = append(needed[p.noted()], t.lostOf(p)...)
+	}
+	for log, ranges := range needed {
+		needed[log] = slices.DeleteFunc(slices.Clone(t.lost[log]), func(r absence.Range) bool { return slices.Contains(ranges, r) })
+	}
+	return needed
+}
+
+// lostRemedy says how to end the keeping of a range.
+func (t *term) lostRemedy(p *tracked, r absence.Range) string {
+	return fmt.Sprintf("get them back with kaas doctor --repair --from %s, or give them up by removing %s", t.Store, t.notes.LostPath(p.noted(), r))
 }
 
 // prepare readies a partition for a cut. It runs beside that of other partitions.
@@ -182,15 +210,14 @@ func (t *term) prepare(p *tracked) {
 // purged reports whether a partition that is not on the volume leaves the cut.
 func (t *term) purged(p *tracked) (bool, error) {
 	e := p.entry
-	if !slices.ContainsFunc(e.Segments, func(s *bucket.Segment) bool { return s.SizeBytes > 0 }) ||
-		t.source.forgot(e.TopicID, !strings.HasPrefix(e.StaleReason, goneReason)) {
+	if !slices.ContainsFunc(e.Segments, func(s *bucket.Segment) bool { return s.SizeBytes > 0 }) || t.source.deleted(e.TopicID) {
 		return true, nil
 	}
 	return t.notes.Purged(e.TopicID)
 }
 
 func (t *term) errGone(p *tracked) error {
-	return errors.New(goneReason + "; restore its topic, or give it up by creating the empty file " + t.notes.PurgedPath(p.entry.TopicID))
+	return errors.New("it is not on the volume, and no deletion is recorded; restore its topic, or give it up by creating the empty file " + t.notes.PurgedPath(p.entry.TopicID))
 }
 
 // markStale keeps the entry's last good state.

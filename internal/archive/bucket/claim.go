@@ -26,6 +26,8 @@ type Options struct {
 	// Accept may refuse to continue the bucket's newest cut. It is called before the claim, so that a refused
 	// volume deposes nobody, and again if the cut has changed by then.
 	Accept func(*Cut) error
+	// Broken, which may be nil, is told of a manifest that has gone from the writer's chain. A new chain follows.
+	Broken func(error)
 	// Clock measures durations; nil means time.Now, whose monotonic reading does not jump.
 	Clock func() time.Time
 }

@@ -274,7 +274,7 @@ func TestRequestsOfSixHours(t *testing.T) {
 		testutil.Must(t, writer.Commit(ctx, w.cutOf(segmentsOf(first)...)))
 		testutil.Must(t, writer.Collect(ctx))
 	}
-	if r := w.requests; r[objstore.OpPut] != rounds || r[objstore.OpList] > rounds+6*5 || r[objstore.OpGet] > 6 || r[objstore.OpDelete] > 6 {
+	if r := w.requests; r[objstore.OpPut] != rounds || r[objstore.OpList] > rounds+rounds/limits.BucketCheckDeltas+6*5 || r[objstore.OpGet] > 6 || r[objstore.OpDelete] > 6 {
 		t.Fatalf("idle rounds made the requests %v", r)
 	}
 	if got := must(follower.Poll(ctx)); got.ID != writer.Cut().ID {

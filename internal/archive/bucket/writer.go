@@ -23,6 +23,7 @@ type Writer struct {
 	clusterID string
 	window    time.Duration
 	clock     func() time.Time
+	broken    func(error)
 	place     *Place // nil for a restore
 	restoring bool
 
@@ -54,7 +55,7 @@ func newWriter(s objstore.Store, term Term, clusterID string, o Options) *Writer
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
-	return &Writer{store: s, term: term, clusterID: clusterID, window: o.Window, clock: o.Clock, nextObject: 1, uploads: map[ObjectID]time.Time{}}
+	return &Writer{store: s, term: term, clusterID: clusterID, window: o.Window, clock: o.Clock, broken: o.Broken, nextObject: 1, uploads: map[ObjectID]time.Time{}}
 }
 
 // begin makes base, which may be nil, the manifest that the term continues. newest is the bucket's.
@@ -123,7 +124,11 @@ func (w *Writer) Commit(ctx context.Context, c *Cut) error {
 	if err != nil {
 		return err
 	}
-	if err := w.write(ctx, w.nextHeader(c), c); err != nil {
+	broken, err := w.chainIsBroken(ctx)
+	if err != nil {
+		return err
+	}
+	if err := w.write(ctx, w.nextHeader(c, broken), c); err != nil {
 		return err
 	}
 	w.committed.Store(w.last)
@@ -200,7 +205,31 @@ func (w *Writer) addedObjects(c *Cut) (map[ObjectID]bool, error) {
 	return added, nil
 }
 
-func (w *Writer) nextHeader(c *Cut) header {
+// chainIsBroken looks at every few deltas for a manifest that has gone, without which no further delta could be read.
+func (w *Writer) chainIsBroken(ctx context.Context) (bool, error) {
+	if w.last == nil || w.last.name.Term != w.term {
+		return false, nil
+	}
+	id := w.last.history[len(w.last.history)-1].start.CutID
+	if (w.last.name.Number+1-id.Number)%limits.BucketCheckDeltas != 0 {
+		return false, nil
+	}
+	list, err := listManifests(ctx, w.store, manifestsPrefix+id.String())
+	for _, l := range list {
+		if l.CutID == id {
+			id.Number++
+		}
+	}
+	if err != nil || id.Number > w.last.name.Number {
+		return false, err
+	}
+	if w.broken != nil {
+		w.broken(errGap(w.store, id))
+	}
+	return true, nil
+}
+
+func (w *Writer) nextHeader(c *Cut, newChain bool) header {
 	h := header{name: manifestName{CutID{w.term, 1}, c.Time.UnixMilli(), true}, clusterID: w.clusterID, windowMs: w.window.Milliseconds()}
 	now, last := w.clock(), w.last
 	if last == nil {
@@ -223,7 +252,7 @@ func (w *Writer) nextHeader(c *Cut) header {
 	}
 	h.name.Number = last.name.Number + 1
 	h.ageMs = max(w.baseAgeMs+now.Sub(w.baseTime).Milliseconds(), last.ageMs)
-	if h.ageMs-newest.ageMs >= limits.BucketCompleteInterval.Milliseconds() || newest.deltas >= limits.BucketDeltas || last.spentBytes > limits.BucketChainBytes/2 {
+	if newChain || h.ageMs-newest.ageMs >= limits.BucketCompleteInterval.Milliseconds() || newest.deltas >= limits.BucketDeltas || last.spentBytes > limits.BucketChainBytes/2 {
 		return w.completed(h, history, c)
 	}
 	h.name.complete = false

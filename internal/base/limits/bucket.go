@@ -7,6 +7,9 @@ const (
 	// deltas after one. They bound what a reader has to load, and a reader refuses more deltas.
 	BucketCompleteInterval = time.Hour
 	BucketDeltas           = 360
+	// BucketCheckDeltas is how many deltas a writer adds before it looks whether their chain is still
+	// whole. At the default interval that is one request a minute.
+	BucketCheckDeltas = 6
 	// BucketChainBytes bounds a complete manifest and its deltas, both as stored and in memory.
 	// It is enough for three million segments.
 	BucketChainBytes = 1 << 30
