@@ -51,7 +51,7 @@ func Verify(ctx context.Context, o Options) (_ Summary, err error) {
 	for _, fault := range faults[1:] {
 		fmt.Fprintln(o.Progress, fault)
 	}
-	return summary, fmt.Errorf("%w. Damaged segments: %d. While the volume has their records, kaas backup --full copies them again, except those of tiered topics", faults[0], len(faults))
+	return summary, fmt.Errorf("%w. Damaged segments: %d. While the volume has their records, kaas backup --full copies them again", faults[0], len(faults))
 }
 
 // restorer is one run of Restore.
