@@ -62,6 +62,8 @@ type consumer struct {
 	// noCommit is enable.auto.commit=false.
 	noCommit bool
 	checked  offsets // the positions at the last check
+	// unreadable has the time of the first KAFKA_STORAGE_ERROR at each partition and offset.
+	unreadable map[[2]int64]time.Time
 	// These are set before the client starts.
 	starts offsets
 	ends   offsets
@@ -80,7 +82,7 @@ type consumer struct {
 // Consume prints records until it is done, ctx ends, or the reader of the output goes away.
 func (s *Session) Consume(ctx context.Context, options Consume) error {
 	c := &consumer{Consume: options, session: s, out: bufio.NewWriterSize(s.Out, 64<<10), escape: isTerminal(s.Out), positions: offsets{}}
-	c.json = json.NewEncoder(c.out)
+	c.json, c.unreadable = json.NewEncoder(c.out), map[[2]int64]time.Time{}
 	c.json.SetEscapeHTML(false)
 	if err := c.start(ctx); err != nil {
 		return err

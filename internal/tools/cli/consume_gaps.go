@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -45,11 +46,21 @@ func (c *consumer) skipGaps(ctx context.Context) error {
 }
 
 // nextVisible returns an offset before which nothing can be printed, or from if it cannot tell. Its
-// only error is CORRUPT_MESSAGE, which franz-go would retry for ever in silence.
+// only errors are CORRUPT_MESSAGE and a lasting KAFKA_STORAGE_ERROR, which franz-go would retry for ever in silence.
 func (c *consumer) nextVisible(ctx context.Context, topic kadm.TopicDetail, partition int32, from int64) (int64, error) {
 	_, next, err := c.session.peek(ctx, topic, partition, from, c.ReadCommitted)
 	if errors.Is(err, kerr.CorruptMessage) {
 		return from, failure("topic", place(c.Topic, partition, from), err, "the broker cannot read the next batch")
+	}
+	if errors.Is(err, kerr.KafkaStorageError) {
+		err = failure("topic", place(c.Topic, partition, from), err, "the broker cannot read the next batch from its disk or bucket; its log has the cause")
+		at := [2]int64{int64(partition), from}
+		if since, known := c.unreadable[at]; !known {
+			c.unreadable[at] = time.Now()
+			c.session.notice("%v; trying again for %v", err, c.session.Timeout)
+		} else if time.Since(since) >= c.session.Timeout {
+			return from, err
+		}
 	}
 	return next, nil
 }

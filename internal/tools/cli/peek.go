@@ -2,12 +2,23 @@ package cli
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// firstTieredFetch is the version of Fetch that came with tiered storage.
+const firstTieredFetch = 14
+
+// isLocal reports whether an offset is known not to be in a remote segment.
+func (s *Session) isLocal(ctx context.Context, topic string, partition int32, offset int64) bool {
+	starts, _ := s.admin.ListLocalLogStartOffsets(ctx, topic) // a partition that failed is not listed
+	start, listed := starts.Lookup(topic, partition)
+	return listed && (start.Err == nil && offset >= start.Offset || errors.Is(start.Err, kerr.UnsupportedVersion))
+}
 
 // peek fetches once. It returns the first record that a consumer would get, or nil, and an offset before
 // which it gets none. That offset is from if the fetch shows nothing new.
@@ -31,6 +42,9 @@ func (s *Session) peek(ctx context.Context, topic kadm.TopicDetail, partition in
 		return nil, from, err
 	}
 	if len(p.RecordBatches) == 0 && response.ThrottleMillis == 0 {
+		if response.Version >= firstTieredFetch && from < p.HighWatermark && !s.isLocal(ctx, topic.Topic, partition, from) {
+			return nil, from, nil // the broker is still downloading the records
+		}
 		if readCommitted {
 			return nil, max(from, p.LastStableOffset), nil
 		}

@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// tieredBroker has the offsets 0 to 4 of topic t, and answers a fetch with code and no records.
+type tieredBroker struct {
+	port       int32
+	code       int16
+	localStart int64
+	// askedLocal counts the requests for localStart.
+	askedLocal atomic.Int32
+}
+
+func (b *tieredBroker) answer(request kmsg.Request) kmsg.Response {
+	id := [16]byte{1}
+	switch r := request.(type) {
+	case *kmsg.MetadataRequest:
+		return &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: b.port}},
+			Topics: []kmsg.MetadataResponseTopic{{Topic: new("t"), TopicID: id, Partitions: []kmsg.MetadataResponseTopicPartition{{}}}}}
+	case *kmsg.ListOffsetsRequest:
+		timestamp := r.Topics[0].Partitions[0].Timestamp
+		if timestamp == -4 {
+			b.askedLocal.Add(1)
+		}
+		offset := map[int64]int64{-1: 5, -4: b.localStart}[timestamp]
+		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: offset}}}}}
+	case *kmsg.FetchRequest:
+		time.Sleep(time.Duration(r.MaxWaitMillis) * time.Millisecond)
+		return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{TopicID: id,
+			Partitions: []kmsg.FetchResponseTopicPartition{{ErrorCode: b.code, HighWatermark: 5, PreferredReadReplica: -1}}}}}
+	}
+	return &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{
+		{ApiKey: 1, MaxVersion: 14}, {ApiKey: 2, MaxVersion: 8}, {ApiKey: 3, MaxVersion: 12}, {ApiKey: 18, MaxVersion: 3}}}
+}
+
+func (b *tieredBroker) serve(conn net.Conn) {
+	defer conn.Close()
+	for size := uint32(0); binary.Read(conn, binary.BigEndian, &size) == nil; {
+		frame := make([]byte, size)
+		if _, err := io.ReadFull(conn, frame); err != nil {
+			return
+		}
+		request, header := kmsg.RequestForKey(int16(binary.BigEndian.Uint16(frame))), slices.Clone(frame[4:8])
+		request.SetVersion(int16(binary.BigEndian.Uint16(frame[2:])))
+		if request.ReadFrom(frame[11+binary.BigEndian.Uint16(frame[8:]):]) != nil { // all these versions are flexible
+			return
+		}
+		if request.Key() != 18 {
+			header = append(header, 0)
+		}
+		response := b.answer(request)
+		response.SetVersion(request.GetVersion())
+		body := response.AppendTo(header)
+		if _, err := conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)); err != nil {
+			return
+		}
+	}
+}
+
+// consume reads to the end, or until the client has asked three times where the local records begin.
+func (b *tieredBroker) consume(t *testing.T) (said string, _ error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	b.port = int32(listener.Addr().(*net.TCPAddr).Port)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			go b.serve(conn)
+		}
+	}()
+	go func() {
+		for b.askedLocal.Load() < 3 && pause(ctx) {
+		}
+		cancel()
+	}()
+	var notices strings.Builder
+	err = Run(ctx, Options{Bootstrap: listener.Addr().String(), Timeout: 3 * time.Second, Out: io.Discard, Err: &notices}, func(ctx context.Context, s *Session) error {
+		return s.Consume(ctx, Consume{Topic: "t", Offset: new(int64(0)), Exit: true})
+	})
+	return notices.String(), err
+}
+
+func TestLastingStorageErrorEndsAConsumer(t *testing.T) {
+	t.Parallel()
+	said, err := (&tieredBroker{code: kerr.KafkaStorageError.Code}).consume(t)
+	if err == nil || !strings.Contains(err.Error(), "partition 0, offset 0") || strings.Count(said, "KAFKA_STORAGE_ERROR") != 1 {
+		t.Errorf("got %v after the notices %q", err, said)
+	}
+}
+
+func TestSlowDownloadIsNoGap(t *testing.T) {
+	t.Parallel()
+	if _, err := (&tieredBroker{localStart: 5}).consume(t); err == nil || !strings.Contains(err.Error(), "interrupted") {
+		t.Errorf("the consumer must wait for remote records, and ended with %v", err)
+	}
+	if _, err := (&tieredBroker{}).consume(t); err != nil {
+		t.Errorf("a gap in the local records: %v", err)
+	}
+}
