@@ -5,6 +5,7 @@ package objstore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"time"
 )
@@ -16,6 +17,8 @@ var (
 	ErrShort = errors.New("the object is shorter than expected")
 	// ErrSetup marks what lasts until somebody corrects the URL, the credentials or the permissions.
 	ErrSetup = errors.New("cannot use the bucket")
+	// ErrDenied is an ErrSetup in which the server has rejected the credentials or denied access.
+	ErrDenied = fmt.Errorf("%w", ErrSetup)
 )
 
 // Whole is the size with which Get reads to the end of an object.

@@ -20,7 +20,11 @@ import (
 )
 
 // backoff doubles from 100 ms. The SDK's begins at seconds, which would use up a round for one 503.
-func backoff(attempt int, _ error) (time.Duration, error) {
+// An error ends the attempts.
+func backoff(attempt int, err error) (time.Duration, error) {
+	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() && attempt >= limits.S3TimeoutAttempts {
+		return 0, err
+	}
 	longest := min(50*time.Millisecond<<min(attempt, 10), limits.S3Backoff)
 	return longest/2 + rand.N(longest/2), nil
 }
@@ -62,19 +66,23 @@ func (s *store) describeResponse(op objstore.Op, key string, response *smithyhtt
 	case code == "NoSuchBucket":
 		return s.setupError("the bucket %s does not exist; create it, or correct the URL or AWS_ENDPOINT_URL", s.url.Bucket)
 	case code == "InvalidAccessKeyId", code == "SignatureDoesNotMatch", code == "InvalidToken", code == "ExpiredToken":
-		return s.setupError("the server rejects the credentials with %s; check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN", code)
+		return s.deniedError("the server rejects the credentials with %s; check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN", code)
 	case code == "RequestTimeTooSkewed":
 		return s.setupError("the clocks of this machine and the server differ too much; set the clock")
 	case code == "PermanentRedirect", code == "AuthorizationHeaderMalformed", code == "IllegalLocationConstraintException":
 		return s.setupError("the bucket is in another region; set AWS_REGION (the server names %.40q)", response.Response.Header.Get("X-Amz-Bucket-Region"))
 	case code == "AccessDenied":
-		return s.setupError("access is denied for a %s; allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject", op)
+		return s.deniedError("access is denied for a %s; allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject", op)
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return s.setupError("the server refuses a %s with %s; check the credentials and their permissions", op, answer)
+		return s.deniedError("the server refuses a %s with %s; check the credentials and their permissions", op, answer)
 	case status == http.StatusNotFound, status == http.StatusMethodNotAllowed, code == "InvalidBucketName":
 		return s.setupError("the server answers a %s with %s; check the URL and AWS_ENDPOINT_URL", op, answer)
 	}
 	return fmt.Errorf("%s: the server answers a %s with %s", s.url, op, answer)
+}
+
+func (s *store) deniedError(format string, args ...any) error {
+	return fmt.Errorf("%w %s: %s", objstore.ErrDenied, s.url, fmt.Sprintf(format, args...))
 }
 
 func withoutAddresses(err error) error {

@@ -66,6 +66,9 @@ func TestSetupErrors(t *testing.T) {
 		if !errors.Is(err, objstore.ErrSetup) || !strings.Contains(err.Error(), want) || again.Error() != err.Error() {
 			t.Errorf("got %v, then %v; want twice the same with %q", err, again, want)
 		}
+		if denied := want == "rejects the credentials" || want == "s3:ListBucket"; errors.Is(err, objstore.ErrDenied) != denied {
+			t.Errorf("%v: want a denial: %v", err, denied)
+		}
 	}
 }
 
@@ -99,6 +102,18 @@ func TestDownloadContinuesAfterAStall(t *testing.T) {
 	defer body.Close()
 	if got, err := io.ReadAll(body); string(got) != "0123456789" || err != nil || requests.Load() < 2 {
 		t.Errorf("%q, %v after %d requests", got, err, requests.Load())
+	}
+}
+
+func TestSilentServerIsAskedTwice(t *testing.T) {
+	var requests atomic.Int32
+	s := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		requests.Add(1)
+		<-r.Context().Done()
+	})
+	s.stallTime = 200 * time.Millisecond
+	if _, err := s.List(t.Context(), "claims/", ""); err == nil || !strings.Contains(err.Error(), "no answer") || requests.Load() > 2 {
+		t.Errorf("got %v after %d requests", err, requests.Load())
 	}
 }
 

@@ -7,6 +7,8 @@ const (
 	// Callers repeat their work, so these only have to cover a throttled request or a closed connection.
 	S3Attempts = 5
 	S3Backoff  = 2 * time.Second
+	// S3TimeoutAttempts replaces S3Attempts after a timeout, so that a silent server is reported in time.
+	S3TimeoutAttempts = 2
 	// S3DialTime bounds the opening of a connection.
 	S3DialTime = 5 * time.Second
 	// S3StallTime ends an attempt in which no byte has moved. A limit on its whole duration would
