@@ -59,7 +59,7 @@ func CheckMadeHere(p bucket.Place, c *bucket.Cut) error {
 		}
 		if ms < c.Time.UnixMilli() {
 			return bucket.Classify(fmt.Errorf("the bucket has a cut of %s, which this volume has not made: it is an older copy, such as a snapshot or a clone. "+
-				"Bring the newer state back into empty log directories with kaas restore, or give this volume a prefix of its own", c.Time.UTC().Format(time.RFC3339)), bucket.ErrRefused)
+				"Bring the newer state back into empty log directories with kaas restore. %s", c.Time.UTC().Format(time.RFC3339), bucket.NewPrefixAdvice), bucket.ErrRefused)
 		}
 		break
 	}

@@ -110,19 +110,22 @@ func (v survey) owner(ctx context.Context) (clusterID string, found bool, err er
 	return body.ClusterID, true, nil
 }
 
+// NewPrefixAdvice ends an error after which a volume cannot go on with its prefix.
+const NewPrefixAdvice = "A volume without tiered records can instead start over on a prefix of its own; tiered records cannot be read from another prefix"
+
 func errOtherCluster(s objstore.Store, theirs, ours string) error {
-	return errorf(ErrOtherCluster, "%s belongs to cluster %.100q, and this is cluster %q. Give this cluster a prefix of its own, "+
-		"or bring that one back into empty log directories with kaas restore", s, theirs, ours)
+	return errorf(ErrOtherCluster, "%s belongs to cluster %.100q, and this is cluster %q. Give this cluster a prefix of its own "+
+		"(the one it had, if it has tiered records), or bring that one back into empty log directories with kaas restore", s, theirs, ours)
 }
 
 func errReplaced(s objstore.Store) error {
 	return errorf(ErrRefused, "kaas restore has claimed %s for another volume. Use the restored cluster, or run the restore again "+
-		"if it did not finish. To keep this volume, give it a new prefix", s)
+		"if it did not finish. %s", s, NewPrefixAdvice)
 }
 
 func errOtherVolume(s objstore.Store) error {
 	return errorf(ErrRefused, "the newest cut in %s was written from another volume, of which this one is a clone, a snapshot or a copy. "+
-		"Give this volume a prefix of its own, or bring the other back into empty log directories with kaas restore", s)
+		"Use the other, or bring it back into empty log directories with kaas restore. %s", s, NewPrefixAdvice)
 }
 
 // admit refuses a volume that has not written the newest manifest, or that a restore has replaced.
@@ -157,7 +160,7 @@ func (v survey) admit(ctx context.Context, p Place) error {
 		if committed, err := p.hasCommitted(c.Term); err != nil {
 			return err
 		} else if committed {
-			return errorf(ErrDamaged, "the manifests %s/%s%s/* are missing. Bring them back, or give this cluster a new prefix", v.store, manifestsPrefix, c.Term)
+			return errorf(ErrDamaged, "the manifests %s/%s%s/* are missing. Bring them back. %s", v.store, manifestsPrefix, c.Term, NewPrefixAdvice)
 		}
 	}
 	return nil
@@ -176,7 +179,7 @@ func (v survey) checkUnused(ctx context.Context) error {
 			return errors.Join(err, errorf(ErrDeposed, "another archiver has just claimed %s", v.store))
 		}
 		return errorf(ErrDamaged, "%s has records, such as %s, but its claims and manifests are missing. "+
-			"Bring them back, or give this cluster a new prefix", v.store, objects[0].Key())
+			"Bring them back. %s", v.store, objects[0].Key(), NewPrefixAdvice)
 	}
 	return nil
 }
@@ -207,7 +210,7 @@ func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (_ *Writer
 			return v, errGap(s, m.name.CutID)
 		}
 		if m, err = advance(ctx, s, m, news); errors.Is(err, ErrDamaged) {
-			return v, fmt.Errorf("%w. A cluster without tiered topics can also start over on a new prefix", withRemedy(err))
+			return v, fmt.Errorf("%w. %s", withRemedy(err), NewPrefixAdvice)
 		} else if err != nil {
 			return v, err
 		} else if m.clusterID != p.ClusterID {
