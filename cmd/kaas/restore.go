@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/internal/archive/backup"
+	"kaas/internal/archive/objstore"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/k8s/kuberestore"
 	"kaas/internal/tools/doctor"
@@ -113,7 +114,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, args []string) error {
 	case f.list:
 		return backup.List(ctx, o.Bucket, cmd.OutOrStdout())
 	case cmd.Flags().Changed("topic"):
-		return restoreTopic(ctx, cmd.OutOrStdout(), o, cfg, f.topic)
+		return restoreTopic(ctx, cmd.OutOrStdout(), o, cfg, f.topic, f.forShell(cfg))
 	case f.verify:
 		s, err := backup.Verify(ctx, o)
 		if err == nil {
@@ -128,6 +129,13 @@ func (f *restoreFlags) restore(ctx context.Context, cmd *cobra.Command, o backup
 	o.NodeID, o.ForceNodeID = cfg.NodeID, cfg.IsSet("node.id")
 	o.Copy, o.Force, o.SkipDamaged = f.copy, f.force, f.skipDamaged
 	o.Interval = time.Duration(cfg.ObjectStorageIntervalMs) * time.Millisecond
+	if cfg.ObjectStorageURL != "" {
+		url, err := objstore.ParseURL(cfg.ObjectStorageURL)
+		if err != nil {
+			return err
+		}
+		o.BrokerURL = url.String()
+	}
 	if f.kubernetes {
 		client, err := kubeclient.Connect(f.connection)
 		if err != nil {

@@ -46,7 +46,10 @@ func Verify(ctx context.Context, o Options) (_ Summary, err error) {
 	}
 	summary := from.summary(m)
 	if summary.Stale = from.reportStale(o.Progress); len(faults) == 0 {
-		return summary, from.checkComplete()
+		if err = from.checkComplete(); err == nil && (summary.Stale > 0 || from.FilesStaleSinceMs != 0) {
+			err = fmt.Errorf("the checksums are right, but the cut of %s has stale partitions or resources, which the warnings name. Check the volume with kaas doctor", FormatTime(from.Time))
+		}
+		return summary, err
 	}
 	for _, fault := range faults[1:] {
 		fmt.Fprintln(o.Progress, fault)
@@ -93,6 +96,9 @@ func Restore(ctx context.Context, o Options) (_ Summary, err error) {
 	leftovers, err := r.checkEmpty()
 	if err == nil && !r.SkipDamaged {
 		err = r.from.checkComplete()
+	}
+	if err == nil {
+		err = r.checkBrokerURL()
 	}
 	if err == nil && r.Resources != nil {
 		err = r.Resources.Check(ctx, r.from.ClusterID)

@@ -14,6 +14,8 @@ type RestoreOptions struct {
 	// Force claims the bucket although a cluster writes a cut every Interval.
 	Force    bool
 	Interval time.Duration
+	// BrokerURL is the object.storage.url with which the result will start, as objstore.URL prints it. It may be empty.
+	BrokerURL string
 	// SkipDamaged goes on after missing and corrupt records. The caller must repair the result if Summary.Damaged is set.
 	SkipDamaged bool
 	// Resources may be nil.

@@ -14,6 +14,19 @@ import (
 	"kaas/logstore/producer"
 )
 
+// checkBrokerURL refuses to leave records in a prefix in which the brokers will not look.
+func (r *restorer) checkBrokerURL() error {
+	if !r.claims() || r.BrokerURL == "" || r.BrokerURL == r.Bucket.String() {
+		return nil
+	}
+	mismatch := fmt.Sprintf("the configuration has object.storage.url=%s, but the restored volume takes over %s", r.BrokerURL, r.Bucket)
+	if slices.ContainsFunc(r.from.Partitions, func(p *bucket.Partition) bool { return p.Tiered && len(p.Segments) > 1 }) {
+		return fmt.Errorf("%s, where its tiered records stay. Correct the key, or add --copy to download them. Nothing was changed", mismatch)
+	}
+	fmt.Fprintf(r.Progress, "warning: %s. Correct the key to continue that backup\n", mismatch)
+	return nil
+}
+
 // leaveInBucket decides which segments of a tiered partition are not downloaded: the leading segment
 // objects below the last stable offset, at whose end a producer snapshot lets a start continue.
 //

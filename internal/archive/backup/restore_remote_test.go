@@ -119,3 +119,25 @@ func TestMissingObjectBeforeTheLocalSegmentsIsNamed(t *testing.T) {
 	b.change(objects[1], func([]byte) []byte { return nil })
 	fails(t, "t-0, segment of offsets 2 to 3")(Restore(t.Context(), b.options(RestoreOptions{})))
 }
+
+func TestRestoreForABrokerWithAnotherURL(t *testing.T) {
+	b := newFilledBucket(t)
+	b.tiered(-1, batches(0, 2), batches(2, 4))
+	o := b.options(RestoreOptions{Force: true, BrokerURL: "s3://other"})
+	var log *lockedText
+	o.Bucket, log = logged(b.store)
+	fails(t, "object.storage.url=s3://other")(Restore(t.Context(), o))
+	if strings.Contains(log.String(), "claims/0") {
+		t.Errorf("the refused restore made the requests\n%s", log)
+	}
+	b.restores(b.options(RestoreOptions{Copy: true, BrokerURL: "s3://other"}), b.want)
+	_, err := Restore(t.Context(), b.options(RestoreOptions{BrokerURL: "s3://memory"}))
+	testutil.Must(t, err)
+
+	b = newFilledBucket(t)
+	b.threeRounds()
+	o = b.options(RestoreOptions{BrokerURL: "s3://other"})
+	if b.restores(o, b.want); !strings.Contains(o.Progress.(*lockedText).String(), "warning: the configuration has object.storage.url=s3://other") {
+		t.Errorf("without tiered records, the restore said %s", o.Progress)
+	}
+}
