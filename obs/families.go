@@ -113,7 +113,7 @@ var Families = []Family{
 	{"kaas_recovery_missing_partitions_total", KindCounter, nil, "Partitions whose directory was missing and that were created again, empty.", ""},
 
 	{"kaas_backup_active", KindGauge, nil, "With a bucket: 1 on the broker that uploads the backup, which is the standalone broker or the controller, otherwise 0. Only that broker reports the age and the state of the backup.", ""},
-	{"kaas_backup_age_seconds", KindGauge, nil, "With a bucket: age of the newest cut, which is what a loss of the volume would cost. While no cut is known, the time since this broker began to upload.", ""},
+	{"kaas_backup_age_seconds", KindGauge, nil, "With a bucket: age of the newest cut, which is what a loss of the volume would cost. While neither the bucket nor the volume tells of a cut, the time since this broker began to upload.", ""},
 	{"kaas_backup_last_cut_timestamp_seconds", KindGauge, nil, "With a bucket: Unix time of the newest cut, or 0 while none is known.", ""},
 	{"kaas_backup_interval_seconds", KindGauge, nil, "With a bucket: object.storage.interval.ms.", ""},
 	{"kaas_backup_failing", KindGauge, nil, "With a bucket: 1 if the last round failed, otherwise 0. The log has the cause.", ""},

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -29,7 +30,7 @@ func (s *Server) backupReport() *backupReport {
 	report := &backupReport{URL: s.config.ObjectStorageURL}
 	if archiver := s.archiver.Load(); archiver != nil {
 		status := archiver.Status()
-		report.Active, report.LastCut = true, status.LastCut
+		report.Active, report.LastCut = true, cmp.Or(status.LastCut, status.NotedCut)
 		report.Reason, report.Message = judgeBackup(status, s.backupAge(status), s.backupInterval())
 		report.Message = fmt.Sprintf("%.*s", limits.BackupMessageBytes, report.Message)
 	}
@@ -38,10 +39,7 @@ func (s *Server) backupReport() *backupReport {
 
 // backupAge is the age of the newest cut, or the time for which this broker has been trying to make the first.
 func (s *Server) backupAge(status backup.Status) time.Duration {
-	if status.LastCut.IsZero() {
-		return time.Since(*s.archivingSince.Load())
-	}
-	return max(time.Since(status.LastCut), 0)
+	return max(time.Since(cmp.Or(status.LastCut, status.NotedCut, *s.archivingSince.Load())), 0)
 }
 
 // judgeBackup lets a few rounds fail without a change of the verdict.
@@ -52,6 +50,8 @@ func judgeBackup(status backup.Status, age, interval time.Duration) (reason, mes
 		return "Refused", fmt.Sprint(status.Err)
 	case status.Err != nil && (behind || status.LastCut.IsZero()):
 		return "Failing", status.Err.Error()
+	case status.LastCut.IsZero() && !status.Claimed:
+		return "NoAnswer", "the bucket has not answered since this broker began to upload"
 	case status.LastCut.IsZero():
 		return "NoCutYet", fmt.Sprintf("nothing can be restored until the first cut is complete; %d MiB are still to upload", status.PendingBytes>>20)
 	case behind:

@@ -98,14 +98,53 @@ func TestDevModeRefusesABucket(t *testing.T) {
 	}
 }
 
-func TestBucketThatHangsStopsNothing(t *testing.T) {
-	t.Parallel()
-	c := startArchiving(t, t.TempDir(), objstore.Intercept(&objstore.Memory{}, func(ctx context.Context, _ objstore.Op, _ string, _ func() error) error {
+func hangingBucket() objstore.Store {
+	return objstore.Intercept(&objstore.Memory{}, func(ctx context.Context, _ objstore.Op, _ string, _ func() error) error {
 		<-ctx.Done()
 		return ctx.Err()
-	}))
+	})
+}
+
+func TestRestartDoesNotHideTheAgeOfTheBackup(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := startArchiving(t, dir, &objstore.Memory{})
+	c.awaitBackup("Current")
+	c.end()
+	stopped := time.Now()
+	c = startArchiving(t, dir, hangingBucket())
+	testutil.Await(t, "the last cut is known", func() bool { return !c.backupReport().LastCut.IsZero() })
+	if down, age := time.Since(stopped), c.backupAge(c.archiver.Load().Status()); age < down {
+		t.Errorf("the backup is %v old, %v after the stop", age, down)
+	}
+	pageHas(t, c.page(200, "/console/"), "the bucket has not answered", "!nothing can be restored")
+	c.end()
+}
+
+func TestDeniedAccessStopsOnlyAnEmptyVolume(t *testing.T) {
+	t.Parallel()
+	failing := func(err error) objstore.Store {
+		return objstore.Intercept(&objstore.Memory{}, func(context.Context, objstore.Op, string, func() error) error { return err })
+	}
+	dir := t.TempDir()
+	if err := newArchiving(t, dir, failing(objstore.ErrDenied)).Start(t.Context()); !errors.Is(err, objstore.ErrDenied) {
+		t.Errorf("got %v, want the denial", err)
+	}
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
+		t.Errorf("a restore needs an empty directory: %v, %v", entries, err)
+	}
+	for _, err := range []error{objstore.ErrSetup, objstore.ErrDenied} { // the second start has a volume
+		c := startArchiving(t, dir, failing(err))
+		c.awaitBackup("Failing")
+		c.end()
+	}
+}
+
+func TestBucketThatHangsStopsNothing(t *testing.T) {
+	t.Parallel()
+	c := startArchiving(t, t.TempDir(), hangingBucket())
 	produceAndFetch(t, c.Server, 0)
-	c.awaitBackup("NoCutYet")
+	c.awaitBackup("NoAnswer")
 	c.page(200, "/readyz")
 	pageHas(t, c.page(200, "/metrics"), "\nkaas_backup_last_cut_timestamp_seconds 0\n", "\nkaas_backup_age_seconds ")
 	c.end()
@@ -193,6 +232,8 @@ func TestVerdictOnTheBackup(t *testing.T) {
 	}{
 		{backup.Status{LastCut: cut, Err: failure}, 90 * time.Second, "Current"},
 		{backup.Status{LastCut: cut, Err: failure}, 91 * time.Second, "Failing"},
+		{backup.Status{NotedCut: cut}, 0, "NoAnswer"},
+		{backup.Status{Claimed: true}, 0, "NoCutYet"},
 		{backup.Status{LastCut: cut}, 91 * time.Second, "Behind"},
 		{backup.Status{LastCut: cut, Stale: []backup.StalePartition{{Name: "orders-0"}}}, 0, "StalePartitions"},
 	} {

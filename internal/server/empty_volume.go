@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/archive/objstore"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
@@ -23,7 +24,7 @@ import (
 // cluster must not take the old one's place unnoticed, but the start must not depend on the bucket either.
 //
 // So a start on an empty volume asks the bucket once, briefly, and stops before it has written anything if
-// the bucket is in use. If there is no answer, the broker starts and notes the open question on the volume.
+// the bucket is in use or denies access. Without an answer, the broker starts and notes the open question on the volume.
 // Every broker that finds the note keeps asking, and is not ready while the bucket is another volume's.
 
 // uncheckedName is that note, in layout.BucketName. It holds the URL.
@@ -46,6 +47,9 @@ func (s *Server) refuseEmptyVolume(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, limits.EmptyVolumeCheckTimeout)
 	defer cancel()
 	claimed, err := bucket.Claimed(ctx, s.bucket)
+	if errors.Is(err, objstore.ErrDenied) && s.volumeIsEmpty() { // unlike an outage, this does not end by itself
+		return fmt.Errorf("log.dirs (%s) holds no cluster, and the bucket may hold the backup of one: %w", strings.Join(s.config.LogDirs, ","), err)
+	}
 	s.bucketUnchecked = err != nil    // the archiver reports the cause
 	if claimed && s.volumeIsEmpty() { // another broker may have made the cluster meanwhile
 		return fmt.Errorf("log.dirs (%s) holds no cluster, but %s holds the backup of one. If the volume is not mounted, mount it. "+
@@ -103,7 +107,8 @@ func (s *Server) watchUncheckedBucket(context.Context) error {
 // awaitOwnBucket returns true when the bucket is unused or this volume has claimed it, and false when ctx ends.
 func (s *Server) awaitOwnBucket(ctx context.Context, place bucket.Place) bool {
 	reason := fmt.Sprintf("this cluster began on an empty volume while its bucket did not answer, and %s holds the backup of another. "+
-		"To bring that back, stop the brokers, empty log.dirs and run kaas restore %[1]s. To keep this cluster, set object.storage.url to a prefix of its own", s.bucket)
+		"To bring that back, stop the brokers, empty log.dirs and run kaas restore %[1]s. That discards what clients have written to this cluster, "+
+		"which still accepts writes. To keep this cluster, set object.storage.url to a prefix of its own", s.bucket)
 	for reported := false; ; {
 		claimed, err := bucket.Claimed(ctx, s.bucket)
 		var terms []bucket.Term

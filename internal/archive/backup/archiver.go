@@ -47,6 +47,9 @@ type Status struct {
 	// LastCut is a time before which everything acknowledged can be restored, except what Stale names.
 	// It is zero until the first upload has finished.
 	LastCut time.Time
+	// Claimed says that LastCut comes from the bucket. Until then, NotedCut is the last one that the volume knows of.
+	Claimed  bool
+	NotedCut time.Time
 	// Err is the error of the last round. Refused says that it lasts until somebody acts.
 	Err     error
 	Refused bool
@@ -95,6 +98,9 @@ func (a *Archiver) Status() Status {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.status
+	if s.Claimed || s.Refused || errors.Is(s.Err, bucket.ErrDamaged) { // the bucket knows better
+		s.NotedCut = time.Time{}
+	}
 	a.store.report(&s)
 	return s
 }
@@ -163,11 +169,12 @@ func (a *Archiver) Run(ctx context.Context) {
 func (a *Archiver) round(ctx context.Context, t *term) (_ *term, err error) {
 	if t == nil {
 		if t, err = a.claim(ctx); err == nil {
-			a.update(t.report)
+			a.update(func(s *Status) { t.report(s); s.Claimed = true })
 		}
 	}
 	if err == nil {
 		err = t.round(ctx)
+		_ = writeLastCut(t.place, a.store, t.lastCut) // without it, a start knows an older cut or none
 	}
 	var committed *bucket.Cut
 	if err == nil {
@@ -193,7 +200,10 @@ func (a *Archiver) claim(ctx context.Context) (*term, error) {
 			return nil, err
 		}
 	}
-	if err := a.busy.check(bucket.PlaceAt(vfs.OS, s.home(), s.clusterID()), a.store, a.options.busyTimeout); err != nil {
+	place := bucket.PlaceAt(vfs.OS, s.home(), s.clusterID())
+	noted := readLastCut(place, a.store)
+	a.update(func(s *Status) { s.NotedCut = noted })
+	if err := a.busy.check(place, a.store, a.options.busyTimeout); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	return beginTerm(ctx, a.options, s)

@@ -1,0 +1,33 @@
+package backup
+
+import (
+	"testing"
+	"time"
+
+	"kaas/internal/archive/objstore"
+)
+
+type renamedStore struct{ objstore.Store }
+
+func (renamedStore) String() string { return "s3://memo" }
+
+func TestVolumeKnowsItsLastCommittedCut(t *testing.T) {
+	f := newFixture(t)
+	a := archive(t, nil, f.data)
+	a.follows()
+	committed, place := a.cut().Time.Truncate(time.Millisecond), a.term.place
+	time.Sleep(2 * time.Millisecond) // the next cut has another time
+	if a.refuse("manifests/"); a.try() == nil {
+		t.Fatal("a cut was committed")
+	}
+	a.stop()
+
+	restarted := archive(t, a.memory, f.data)
+	restarted.refuse("claims/")
+	if err, s := restarted.try(), restarted.archiver.Status(); err == nil || s.Claimed || !s.LastCut.IsZero() || !s.NotedCut.Equal(committed) {
+		t.Errorf("got %v and %+v, want the cut of %v", err, s, committed)
+	}
+	if at := readLastCut(place, renamedStore{}); !at.IsZero() {
+		t.Errorf("another prefix has a cut of %v", at)
+	}
+}
