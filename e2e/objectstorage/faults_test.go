@@ -114,8 +114,14 @@ func TestWrongSetupGivesOneMessage(t *testing.T) {
 			} else {
 				k.environment = append(k.environment, c.variable)
 			}
-			b := k.broker().start()
-			b.create("orders")
+			b := k.broker()
+			if want == "InvalidAccessKeyId" || want == "SignatureDoesNotMatch" { // these stop a start on an empty volume
+				settings := b.settings
+				b.settings = append(slices.Clone(settings), "object.storage.url=")
+				b.start().stop()
+				b.settings = settings
+			}
+			b.start().create("orders")
 			b.write("orders", 1)
 			b.awaitMetric("kaas_backup_failed_rounds_total", 3)
 			if found := b.complaints(k.url); len(found) != 1 || !strings.Contains(found[0], want) || strings.Contains(b.process.Said.String(), "hunter2") {
