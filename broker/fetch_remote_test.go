@@ -292,3 +292,7 @@ func TestStopAnswersWhatWaitsForTheBucket(t *testing.T) {
 	wantFetched(t, fetch, fetchSink, "0: 1:")
 	wantOffsets(t, lookup, lookupSink, "REQUEST_TIMED_OUT")
 }
+
+func (*remoteBatch) Confirm(_ remotelog.Log, segments []remotelog.Segment, done func([]remotelog.Segment)) {
+	done(segments)
+}

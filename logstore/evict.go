@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
@@ -21,21 +22,63 @@ func (p *Partition) tiered(c *Config) bool {
 	return c.RemoteStorage && !c.CleanupCompact && p.topic != "__consumer_offsets" && p.topic != "__transaction_state"
 }
 
-// evict applies local.retention.ms and local.retention.bytes. The caller holds no lock.
-func (p *Partition) evict(nowMs int64) error {
+// evictions lets Close wait for the evictions, which run on the goroutines of Options.Remote.
+type evictions struct {
+	mu sync.RWMutex
+	// +checklocks:mu
+	stopped bool
+}
+
+func (e *evictions) stop() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.stopped = true
+}
+
+func (e *evictions) unlessStopped(do func()) {
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	if !e.stopped {
+		do()
+	}
+}
+
+// evict applies local.retention.ms and local.retention.bytes. It removes the due segments among seen, and
+// has the objects of the others looked for, which calls it again. The caller holds no lock.
+func (p *Partition) evict(nowMs int64, seen []remotelog.Segment) {
+	s := p.store
+	var unseen []remotelog.Segment
+	s.evictions.unlessStopped(func() {
+		var err error
+		if unseen, err = p.evictSeen(nowMs, seen); err != nil && !errors.Is(err, ErrClosed) {
+			s.logger.Warn("eviction failed; retrying at the next check", "topic", p.topic, "partition", p.id, "error", err)
+		}
+	})
+	if len(unseen) == 0 || !p.confirming.CompareAndSwap(false, true) {
+		return
+	}
+	s.options.Remote.Confirm(p.remoteLog(), unseen, func(seen []remotelog.Segment) {
+		if p.confirming.Store(false); len(seen) > 0 && s.fence.Confirm() == nil {
+			p.evict(s.nowMs(), seen)
+		}
+	})
+}
+
+// evictSeen returns the segments that are due next, unless one of seen has stayed.
+func (p *Partition) evictSeen(nowMs int64, seen []remotelog.Segment) (unseen []remotelog.Segment, _ error) {
 	c := p.config.Load()
 	if !p.tiered(c) || c.RemoteCopyDisable || p.store.options.Remote == nil || p.RemoteLost() != nil {
-		return nil
+		return nil, nil
 	}
 	if err := p.findUntimed(nowMs, c.LocalRetentionMs); err != nil {
-		return err
+		return nil, err
 	}
 	p.headMu.Lock()
 	defer p.headMu.Unlock()
 	p.mu.Lock()
 	if p.failure.Load() != nil || p.frozen || p.RemoteLost() != nil {
 		p.mu.Unlock()
-		return nil
+		return nil, nil
 	}
 	all, stable, high := p.segments.Load().All, p.LastStableOffset(), p.high.Offset()
 	rules := retention.Rules{
@@ -45,18 +88,30 @@ func (p *Partition) evict(nowMs int64) error {
 	due, _, err := rules.Deletable(all)
 	p.mu.Unlock()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if l := p.archived.Load(); l != nil && !l.withdrawn {
 		archived, differs := l.prefix(all[:min(due, len(all)-1)], stable)
-		if err = p.evictArchived(all[:len(archived)], archived, high); err == nil && differs {
-			err = errDiffers(all[len(archived)])
+		n := 0
+		for n < min(len(archived), len(seen)) && archived[n].Locator == seen[n].Locator {
+			n++
+		}
+		if err := p.evictArchived(all[:n], archived, high); err != nil || len(seen) > 0 && p.Tiers().LocalStartOffset < seen[len(seen)-1].EndOffset {
+			return nil, err
+		}
+		if n < len(archived) {
+			if _, _, err := p.remoteEntry(all[n], archived[n]); err != nil { // or each check would look for all objects behind it
+				return nil, err
+			}
+			return archived[n:], nil
+		} else if differs {
+			return nil, errDiffers(all[n])
 		}
 	}
-	if err != nil || due < len(all) {
-		return err
+	if due < len(all) {
+		return nil, nil
 	}
-	return p.rollExpired(all[len(all)-1], nowMs)
+	return nil, p.rollExpired(all[len(all)-1], nowMs)
 }
 
 func errDiffers(g *segment.Segment) error {

@@ -21,6 +21,8 @@ type fakeBucket struct {
 	reads   atomic.Int64
 	pins    atomic.Int64
 	fault   atomic.Pointer[error] // of every read
+	// delay, if set, gets the end of a Confirm to run.
+	delay func(finish func())
 }
 
 func (b *fakeBucket) option(o *Options) { o.Remote = b }
@@ -72,6 +74,20 @@ func (b *fakeBucket) Read(_ remotelog.Log, segments []remotelog.Segment, offset,
 
 func (b *fakeBucket) ReadSince(_ remotelog.Log, s *remotelog.Segment, timestampMs, from int64) (remotelog.Range, error) {
 	return b.cut(s, 0, true, func(v batch.View) bool { return v.LastOffset() >= from && v.MaxTimestamp() >= timestampMs })
+}
+
+func (b *fakeBucket) Confirm(_ remotelog.Log, segments []remotelog.Segment, done func([]remotelog.Segment)) {
+	for i, s := range segments {
+		if _, ok := b.objects.Load(s.Locator); !ok {
+			segments = segments[:i]
+			break
+		}
+	}
+	if b.delay != nil {
+		b.delay(func() { done(segments) })
+	} else {
+		done(segments)
+	}
 }
 
 var errNoObject = errors.New("no such object")

@@ -411,6 +411,7 @@ func (s *Store) stopWorkers() {
 	s.healer.Wait()
 	s.mover.work.Wait()
 	s.probes.Wait()
+	s.evictions.stop()
 	s.stopShared()
 	s.janitor.Stop()
 }

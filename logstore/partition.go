@@ -97,6 +97,7 @@ type Partition struct {
 	place      atomic.Pointer[place]             // written with headMu and mu held
 	remote     atomic.Pointer[remotePart]        // nil: the log is all local; written with headMu held
 	archived   atomic.Pointer[archivedList]      // see SetArchived
+	confirming atomic.Bool                       // Options.Remote is looking for the objects of due segments
 	epochsCopy atomic.Pointer[checkpoint.Epochs] // for readers that cannot wait for mu; see publishEpochs
 	// +checkatomic
 	// +checklocks:mu

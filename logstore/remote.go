@@ -166,3 +166,38 @@ func (p *Partition) RebuildRemote(f *remotelog.File) error {
 	p.store.logger.Info("list of remote segments rebuilt from the bucket", "topic", p.topic, "partition", p.id, "segments", n, "logStartOffset", start)
 	return nil
 }
+
+// Relocate points the remote segments to the objects that a committed manifest has for them. A segment may
+// have been uploaded again while it was evicted, and its earlier object is deleted in time. Call SetArchived
+// with the same manifest first, so that no later eviction records an earlier object.
+func (p *Partition) Relocate(archived []remotelog.Segment) error {
+	p.headMu.Lock()
+	defer p.headMu.Unlock()
+	r := p.remote.Load()
+	if err := p.Err(); err != nil || r == nil {
+		return err
+	}
+	f, moved := r.File, 0
+	f.Segments = slices.Clone(f.Segments)
+	for i := range f.Segments {
+		s := &f.Segments[i]
+		for len(archived) > 0 && archived[0].BaseOffset < s.BaseOffset {
+			archived = archived[1:]
+		}
+		if len(archived) == 0 {
+			break
+		}
+		if a := &archived[0]; a.Locator != s.Locator && a.BaseOffset == s.BaseOffset && a.EndOffset == s.EndOffset && a.SizeBytes == s.SizeBytes && a.LastHeaderSum == s.LastHeaderSum {
+			s.Locator, moved = a.Locator, moved+1
+		}
+	}
+	if moved == 0 {
+		return nil
+	}
+	if err := remotelog.Write(p.store.fs, p.path(), &f); err != nil {
+		return p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
+	}
+	p.remote.Store(newRemotePart(&f, nil))
+	p.store.logger.Info("remote segments are read from their newer objects", "topic", p.topic, "partition", p.id, "segments", moved)
+	return nil
+}

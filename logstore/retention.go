@@ -49,9 +49,7 @@ func (s *Store) applyRetention() {
 		}
 	}
 	for _, p := range s.All() {
-		if err := p.evict(now); err != nil && !errors.Is(err, ErrClosed) {
-			s.logger.Warn("eviction failed; retrying at the next check", "topic", p.topic, "partition", p.id, "error", err)
-		}
+		p.evict(now, nil)
 	}
 }
 

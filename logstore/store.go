@@ -66,6 +66,7 @@ type Store struct {
 	ids       checkpoint.ProducerIDs
 	fence     *fence.Guard // nil without Options.Fence
 	shared    sharedState
+	evictions evictions
 
 	lastConfig atomic.Pointer[Config] // of the last SetConfig: partitions of a topic share theirs
 

@@ -106,11 +106,11 @@ func (t *term) uploadDirectly(p *tracked) bool {
 			return true
 		}
 	}
-	if t.full && p.passes == 0 {
-		t.forgetLocal(p)
-	}
+	evictable := t.full && p.passes == 0 && t.forgetLocal(p)
 	pendingBytes, leastBytes := l.sizeBeyond(p.entry), int64(limits.BackupSmallPassBytes)
-	if p.passes == 0 {
+	if evictable {
+		leastBytes = 0
+	} else if p.passes == 0 {
 		leastBytes = limits.ArchiveDirectBytes
 	}
 	p.passes++

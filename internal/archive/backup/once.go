@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"slices"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 )
 
@@ -57,6 +59,11 @@ func commitOnce(ctx context.Context, o ArchiverOptions, s source, full bool) (*b
 	for _, p := range t.tracked {
 		p.direct = true
 	}
+	if full {
+		if err := t.findIntact(ctx); err != nil {
+			return nil, err
+		}
+	}
 	for err = t.round(ctx); errors.Is(err, errFirstUpload); err = t.round(ctx) {
 		if t.firstUploads.Load() > 0 {
 			select {
@@ -72,24 +79,69 @@ func commitOnce(ctx context.Context, o ArchiverOptions, s source, full bool) (*b
 	return t.writer.Cut(), nil
 }
 
+// findIntact reads back the objects of the segments that tiered partitions still have on the volume.
+func (t *term) findIntact(ctx context.Context) error {
+	if err := t.locate(ctx); err != nil && !isTransient(err) {
+		return err
+	}
+	type object struct {
+		*bucket.Segment
+		of *tracked
+	}
+	var objects []object
+	for _, p := range t.tracked {
+		if p.log == nil || p.entry == nil {
+			continue
+		}
+		if plan, _, err := p.log.inspect(); err == nil && (p.entry.Tiered || plan.Tiered) { // the round reports an error
+			for _, s := range p.entry.Segments[headLength(p.entry.Segments, plan.Segments[0].Base):] {
+				objects = append(objects, object{s, p})
+			}
+		}
+	}
+	return each(objects, limits.RestoreDownloads, func(s object) error {
+		locator, whole := s.Locator()
+		if !whole {
+			return nil
+		}
+		_, _, err := bucket.ReadTrailer(ctx, t.Store, locator)
+		if err == nil {
+			err = bucket.ReadExtent(ctx, t.Store, s.Extents[0], io.Discard)
+		}
+		if err == nil {
+			s.of.intact.Store(locator.Object, true)
+		} else if errors.Is(err, bucket.ErrDamaged) {
+			t.Logger.Warn("a segment's object is missing or damaged, and is uploaded again", "error", err)
+			return nil
+		}
+		return err
+	})
+}
+
 // forgetLocal makes a partition be uploaded again, as far as the volume has it. Leaders may be about to
-// evict the segment objects of a tiered one, so those stay. If the partition was reported as stale, this
-// also gives up the records that conflict with the volume's.
-func (t *term) forgetLocal(p *tracked) {
+// evict the segment objects of a tiered one, so those stay up to the first that is not intact. If the partition
+// was reported as stale, this also gives up the records that conflict with the volume's. It reports whether
+// a leader may evict a forgotten segment, and would then need a whole object of it.
+func (t *term) forgetLocal(p *tracked) (evictable bool) {
 	plan, _, err := p.log.inspect()
 	if p.entry == nil || err != nil { // the round reports the error
-		return
+		return false
 	}
 	t.aim(p)
 	e := *p.entry
 	from, wasStale := max(plan.Segments[0].Base, p.log.tail.floor), e.StaleSinceMs != 0
 	if n := slices.IndexFunc(e.Segments, func(s *bucket.Segment) bool {
-		return (s.Base >= from || wasStale && s.End > from) && !((e.Tiered || plan.Tiered) && isObject(s))
+		if isObject(s) && (e.Tiered || plan.Tiered) {
+			_, intact := p.intact.Load(s.Extents[0].Object)
+			return s.Base >= from && !intact
+		}
+		return s.Base >= from || wasStale && s.End > from
 	}); n >= 0 {
-		e.Segments = e.Segments[:n]
+		e.Segments, evictable = e.Segments[:n], slices.ContainsFunc(e.Segments[n:], isObject)
 	}
 	if wasStale {
 		e.StaleSinceMs, e.StaleReason, e.Acknowledged = 0, "", 0
 	}
 	p.entry = &e
+	return evictable
 }

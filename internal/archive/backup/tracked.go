@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"kaas/internal/archive/bucket"
@@ -48,6 +49,8 @@ type tracked struct {
 	// restUntil is the round before which no job starts, and gatherAt the one that gathers the packs.
 	restUntil, gatherAt  int64
 	warned, warnedOfLoss bool
+	// intact has the ids of the segment objects that findIntact has read back.
+	intact sync.Map
 }
 
 func (p *tracked) key() logKey {

@@ -36,12 +36,15 @@ type Cache struct {
 	timing  timing
 	dir     directory
 
-	ctx     context.Context
-	cancel  context.CancelFunc
-	work    sync.WaitGroup
-	kicked  chan struct{}
-	cpu     semaphore
-	reloads semaphore
+	ctx      context.Context
+	cancel   context.CancelFunc
+	work     sync.WaitGroup
+	kicked   chan struct{}
+	cpu      semaphore
+	reloads  semaphore
+	confirms semaphore
+	// kept has the locator of the damaged object that the log has named, by remotelog.Log.
+	kept sync.Map
 	// outages and faults limit the lines about failures that pass and that last.
 	outages, faults obs.Limited
 
@@ -164,9 +167,10 @@ func NewCache(o CacheOptions) *Cache { return newCache(o).start() }
 func newCache(o CacheOptions) *Cache {
 	c := &Cache{
 		options: o, dir: localDirectory(o.Dir), kicked: make(chan struct{}, 1),
-		cpu:     make(semaphore, max(runtime.GOMAXPROCS(0)/limits.CacheCPUShare, 1)),
-		reloads: make(semaphore, limits.CacheReloads),
-		outages: obs.Limited{Every: limits.CacheLogInterval}, faults: obs.Limited{Every: limits.CacheLogInterval},
+		cpu:      make(semaphore, max(runtime.GOMAXPROCS(0)/limits.CacheCPUShare, 1)),
+		confirms: make(semaphore, limits.TierConfirmPartitions),
+		reloads:  make(semaphore, limits.CacheReloads),
+		outages:  obs.Limited{Every: limits.CacheLogInterval}, faults: obs.Limited{Every: limits.CacheLogInterval},
 		entries: map[key]*entry{}, byEnd: map[position]*entry{},
 		timing: timing{
 			finished: limits.CacheFinished, idle: limits.CacheIdle, turn: limits.CacheTurn, abandoned: limits.CacheAbandoned,

@@ -27,6 +27,7 @@ type Partition interface {
 	Config() logconfig.Config
 	Tiers() remotelog.Tiers
 	SetArchived([]remotelog.Segment)
+	Relocate([]remotelog.Segment) error
 	RemoteLost() error
 	RebuildRemote(*remotelog.File) error
 }
@@ -57,6 +58,7 @@ type Poller struct {
 type offer struct {
 	from        *bucket.Partition
 	copyEnabled bool
+	relocated   bucket.Term // only a new term uploads a segment object again
 }
 
 type partitionID struct {
@@ -92,7 +94,7 @@ func (p *Poller) step(ctx context.Context, now time.Time) {
 			// A directory that was set aside has the same id under another name.
 			log := logs[partitionID{archived.TopicID, archived.Index}]
 			if log != nil && archived.Name == layout.PartitionDir(log.Topic(), log.ID()) {
-				offers[log] = p.offer(log, archived)
+				offers[log] = p.offer(log, archived, cut.ID.Term)
 			}
 		}
 	}
@@ -142,16 +144,23 @@ func classOf(err error) string {
 	return "outage"
 }
 
-func (p *Poller) offer(log Partition, archived *bucket.Partition) offer {
+func (p *Poller) offer(log Partition, archived *bucket.Partition, term bucket.Term) offer {
 	if log.RemoteLost() != nil {
 		if err := log.RebuildRemote(archived.Remote(log.Tiers().LocalStartOffset)); err != nil {
 			p.rebuilds.Warn(p.Logger, "cannot rebuild a lost list of remote segments; its offsets get KAFKA_STORAGE_ERROR",
 				"topic", log.Topic(), "partition", log.ID(), "error", err)
 		}
 	}
-	o := offer{archived, !log.Config().RemoteCopyDisable}
+	o := offer{archived, !log.Config().RemoteCopyDisable, p.offers[log].relocated}
 	if p.offers[log] != o {
 		log.SetArchived(sealedFrom(archived, log.Tiers().LocalStartOffset))
+	}
+	if o.relocated != term {
+		if err := log.Relocate(sealedFrom(archived, 0)); err != nil {
+			p.rebuilds.Warn(p.Logger, "cannot bring the list of remote segments up to date; trying again", "topic", log.Topic(), "partition", log.ID(), "error", err)
+		} else {
+			o.relocated = term
+		}
 	}
 	return o
 }

@@ -23,6 +23,9 @@ type tieredPartition struct {
 	archived []remotelog.Segment
 	lost     error
 	rebuilt  *remotelog.File
+	// relocated has the number of segments of each Relocate, and relocateErr is its result.
+	relocated   []int
+	relocateErr error
 }
 
 func (*tieredPartition) Topic() string              { return "t" }
@@ -136,4 +139,23 @@ func TestPollerIgnoresOtherPartitionsOfTheSameName(t *testing.T) {
 	recreated.TopicID, setAside.Name = [16]byte{2}, "t-0.01000000000000000000000000000000-stray"
 	p.newest = &bucket.Cut{Partitions: []*bucket.Partition{&recreated, &setAside}}
 	p.want(1, 1, 0)
+}
+
+func (p *tieredPartition) Relocate(segments []remotelog.Segment) error {
+	p.relocated = append(p.relocated, len(segments))
+	return p.relocateErr
+}
+
+func TestPollerRelocatesOnceInEachTerm(t *testing.T) {
+	p := newPolled(t)
+	p.Own = func() (*bucket.Cut, bool) { return p.newest, true }
+	p.newest.ID.Term.Counter++
+	p.want(3, 0, 1)
+	p.newest.ID.Term.Counter++
+	p.partition.relocateErr = errors.New("full")
+	p.want(1, 0, 1)
+	p.partition.relocateErr = nil
+	if p.want(3, 0, 1); !slices.Equal(p.partition.relocated, []int{2, 2, 2}) {
+		t.Errorf("relocated %v", p.partition.relocated)
+	}
 }

@@ -70,6 +70,12 @@ const (
 	// partitions, which costs no request.
 	TierPollIntervals = 3
 	TierOfferInterval = time.Second
+	// TierConfirmPartitions look for the objects of their due segments at once, each with up to
+	// TierConfirmRequests. After TierConfirmTime a partition evicts what it has seen, while that is
+	// fresh, and lets the others have a turn.
+	TierConfirmPartitions = 4
+	TierConfirmRequests   = 16
+	TierConfirmTime       = 30 * time.Second
 
 	// RemoteLookups bounds the partitions of ListOffsets requests that may wait for a download, with
 	// a goroutine each. RemoteLookupWorkers of them read and decode at once.

@@ -22,6 +22,9 @@ type Reader interface {
 	// ReadSince returns the first batch of s that ends at or after the offset from and whose largest
 	// timestamp is at least timestampMs. The range is empty if there is none.
 	ReadSince(log Log, s *Segment, timestampMs, from int64) (Range, error)
+	// Confirm looks for the objects of segments that are about to be evicted, and passes done the first
+	// segments whose objects it has just seen. It reports the cause if that is none.
+	Confirm(log Log, segments []Segment, done func(seen []Segment))
 }
 
 // Range is a part of a local file that holds whole, verified batches and is in the page cache.

@@ -1,0 +1,68 @@
+package tiering
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"kaas/internal/archive/bucket"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/remotelog"
+)
+
+// Confirm implements remotelog.Reader. It reads each object's block table, which lies behind the log's bytes.
+// A closed cache does not call done.
+func (c *Cache) Confirm(log remotelog.Log, segments []remotelog.Segment, done func(seen []remotelog.Segment)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ctx.Err() != nil {
+		return
+	}
+	c.work.Go(func() {
+		select {
+		case c.confirms <- struct{}{}:
+			defer func() { <-c.confirms }()
+		case <-c.ctx.Done():
+			return
+		}
+		n, err := c.lookFor(segments)
+		if n > 0 {
+			c.kept.Delete(log)
+		}
+		if isObjectFault(err) {
+			if before, _ := c.kept.Swap(log, segments[n].Locator); before != segments[n].Locator {
+				c.options.Logger.Error("a segment's object is missing or damaged, so it and the later segments stay on the volume; upload it again with kaas backup --full "+c.options.Store.String(),
+					"topic", log.Topic, "partition", log.Partition, "baseOffset", segments[n].BaseOffset, "error", err)
+			}
+		} else if n == 0 && c.ctx.Err() == nil {
+			c.outages.Warn(c.options.Logger, "cannot read a segment's object, so the segment stays on the volume until the next check",
+				"topic", log.Topic, "partition", log.Partition, "error", err)
+		}
+		done(segments[:n])
+	})
+}
+
+// lookFor returns how many of the first segments have their object, and the error of the next one. It asks for
+// the first alone, so that a lasting fault costs one request at each check.
+func (c *Cache) lookFor(segments []remotelog.Segment) (n int, _ error) {
+	ctx, cancel := context.WithTimeout(c.ctx, limits.TierConfirmTime)
+	defer cancel()
+	for width := 1; n < len(segments); width = limits.TierConfirmRequests {
+		errs := make([]error, min(width, len(segments)-n))
+		var requests sync.WaitGroup
+		for i := range errs {
+			requests.Go(func() {
+				var locator bucket.Locator
+				if locator, errs[i] = bucket.ParseLocator([]byte(segments[n+i].Locator)); errs[i] == nil {
+					_, errs[i] = bucket.ReadTable(ctx, c.options.Store, locator)
+				}
+			})
+		}
+		requests.Wait()
+		if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
+			return n + i, errs[i]
+		}
+		n += len(errs)
+	}
+	return n, nil
+}
