@@ -36,8 +36,8 @@ type cut struct {
 	// beforeRead makes visible what the brokers have acknowledged so far. It may be nil.
 	beforeRead func() error
 	// hold may be nil; see ArchiverOptions.Hold.
-	hold   func(context.Context) (release func())
-	heldAt time.Time // of the last hold, which may have been for an earlier cut
+	hold     func(context.Context) (release func())
+	nextHold time.Time // the earliest; the last hold may have been for an earlier cut
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -87,12 +87,11 @@ func (c *cut) find(ctx context.Context) error {
 
 // settle reads the marked logs and those that they depend on, until a pass has seen no transaction end.
 func (c *cut) settle(ctx context.Context) error {
-	release := func() {}
-	defer func() { release() }()
+	h := holder{hold: c.hold, next: c.nextHold}
+	defer func() { h.release(); c.nextHold = h.next }()
 	for pass := 0; ; pass++ {
-		if c.hold != nil && pass >= limits.BackupPassesBeforeHold && time.Since(c.heldAt) > limits.BackupHoldInterval {
-			release()
-			release, c.heldAt = c.hold(ctx), time.Now()
+		if pass >= limits.BackupPassesBeforeHold {
+			h.beforePass(ctx)
 		}
 		if err := c.read(ctx, c.transactions, c.seeTransaction); err != nil {
 			return err

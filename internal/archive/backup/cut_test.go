@@ -65,7 +65,13 @@ func TestHoldsOfSuccessiveCutsAreApart(t *testing.T) {
 	a := archive(t, nil, f.data)
 	a.round()
 	var holds []time.Time
-	a.term.hold = func(context.Context) func() { holds = append(holds, time.Now()); return func() {} }
+	var held bool
+	a.term.hold = func(context.Context) func() {
+		if !held { // not a renewal
+			held, holds = true, append(holds, time.Now())
+		}
+		return func() { held = false }
+	}
 	ending := kmsg.TxnMetadataValue{State: kmsg.TransactionStateCompleteCommit}
 	var end, until int64
 	a.term.source = hooked{source: a.term.source, beforeRead: func() {

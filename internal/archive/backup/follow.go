@@ -30,9 +30,9 @@ type follower struct {
 	// An archiver sets these. With followed, a partition that cannot be read does not end the cut.
 	followed func()
 	// awaited reports whether the cut waits for a partition that has failed.
-	awaited func(*partitionLog) bool
-	hold    func(context.Context) (release func())
-	heldAt  time.Time
+	awaited  func(*partitionLog) bool
+	hold     func(context.Context) (release func())
+	nextHold time.Time
 }
 
 func newFollower(s source, descriptorLimit int) *follower {
@@ -105,8 +105,8 @@ func (f *follower) locate(ctx context.Context) error {
 // read again, but only while the cut depends on one. So topics that come and go all the time do not starve it.
 func (f *follower) findCut(ctx context.Context) error {
 	c := newCut(f.logs)
-	c.tolerant, c.beforeRead, c.hold, c.heldAt = f.followed != nil, f.source.pollJournals, f.hold, f.heldAt
-	defer func() { f.heldAt = c.heldAt }()
+	c.tolerant, c.beforeRead, c.hold, c.nextHold = f.followed != nil, f.source.pollJournals, f.hold, f.nextHold
+	defer func() { f.nextHold = c.nextHold }()
 	if err := c.find(ctx); err != nil {
 		return err
 	}

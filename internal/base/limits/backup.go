@@ -8,10 +8,12 @@ const (
 	// BackupProbeBytes is the first read at the end of a log, which mostly finds nothing.
 	BackupProbeBytes = 512
 	// BackupPassesBeforeHold is how many passes of a cut may see a transaction end before the coordinators
-	// are asked to pause. BackupHoldTime bounds that pause, and BackupHoldInterval separates two.
+	// are asked to pause. BackupHoldTime bounds the first pause, and BackupHoldInterval separates two.
 	BackupPassesBeforeHold = 3
 	BackupHoldTime         = 200 * time.Millisecond
 	BackupHoldInterval     = time.Second
+	// BackupLongestHold bounds the pauses that follow one that was too short. It is far below clients' request timeouts.
+	BackupLongestHold = 16 * BackupHoldTime
 	// BackupCopiers is how many partitions are copied at once, so that their syncs overlap.
 	BackupCopiers = 8
 	// BackupNetworkReaders is how many log ends are read at once from a network volume. A shorter

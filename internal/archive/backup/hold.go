@@ -1,0 +1,48 @@
+package backup
+
+import (
+	"context"
+	"time"
+
+	"kaas/internal/base/limits"
+)
+
+// holder pauses the transaction coordinators during one search for a cut. A pause ends the search only if two
+// passes fit into it, which takes longer on a slow volume. So each pause that was too short doubles the next.
+type holder struct {
+	hold   func(context.Context) (release func()) // see ArchiverOptions.Hold
+	length time.Duration                          // of the last pause
+	next   time.Time
+	end    func()
+}
+
+// beforePass begins a pause if one is due. Transactions get at least as much time as the pauses take.
+func (h *holder) beforePass(ctx context.Context) {
+	if h.hold == nil || time.Now().Before(h.next) {
+		return
+	}
+	h.release()
+	h.length = min(max(2*h.length, limits.BackupHoldTime), limits.BackupLongestHold)
+	h.next = time.Now().Add(max(2*h.length, limits.BackupHoldInterval))
+	// A coordinator goes on by itself after BackupHoldTime, in case this process dies. A longer pause is renewed.
+	renewing, stop := context.WithTimeout(ctx, h.length-limits.BackupHoldTime)
+	release, done := h.hold(ctx), make(chan struct{})
+	go func() {
+		defer close(done)
+		for pause(renewing, limits.BackupHoldTime/4) == nil {
+			release = h.hold(ctx)
+		}
+	}()
+	h.end = func() {
+		stop()
+		<-done
+		release()
+	}
+}
+
+func (h *holder) release() {
+	if h.end != nil {
+		h.end()
+		h.end = nil
+	}
+}
