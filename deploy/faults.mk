@@ -6,8 +6,9 @@
 FAULTS_TEST = bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath $(or $(BINARY),kaas)) FAULTS_LOGS=$(abspath bin/faults-logs) \
   KAAS_NOFENCE_BIN=$(abspath bin/kaas-nofence) $(TEST) -tags faults -count=1 -v -timeout 0
 
-# Needs root, micromamba, sshfs and openssh-sftp-server.
+# Needs root, micromamba, curl, sshfs and openssh-sftp-server. The sandbox has no network, so MinIO is installed first.
 faults: $(if $(BINARY),,build) $(if $(KAAS_NIGHTLY),bin/kaas-nofence)
+	e2e/s3/fetch minio
 	rm -rf bin/faults-logs
 	$(FAULTS_TEST) -exec $(abspath e2e/faults/sandbox) ./e2e/faults
 

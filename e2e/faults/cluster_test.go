@@ -71,14 +71,20 @@ type run struct {
 
 type broker struct {
 	*service
-	id      int32
-	address string
-	api     *kubeenv.Proxy
-	clients *link
+	id         int32
+	address    string
+	properties string // the path
+	api        *kubeenv.Proxy
+	clients    *link
 }
 
 // startCluster starts an API server, the operator and the brokers on an empty volume.
 func startCluster(t *testing.T, binary string, volumeMiB int) *run {
+	return prepareCluster(t, binary, volumeMiB, "").startBrokers()
+}
+
+// prepareCluster starts all but the brokers. They and the operator get more lines of settings.
+func prepareCluster(t *testing.T, binary string, volumeMiB int, more string) *run {
 	if os.Getenv("FAULTS_SANDBOX") == "" || binary == "" {
 		t.Fatal("run these tests with `make faults`, which builds the brokers and uses e2e/faults/sandbox")
 	}
@@ -99,7 +105,8 @@ func startCluster(t *testing.T, binary string, volumeMiB int) *run {
 	r.must(err)
 	r.script, err = filepath.Abs("volume-sshfs")
 	r.must(err)
-	operator := r.startService(machine{}, "operator", fmt.Sprintf("'%s' operator --override http.address= --kubeconfig '%s'", binary, release.Operator.Kubeconfig))
+	operator := r.startService(machine{}, "operator", fmt.Sprintf("'%s' operator --override %s --kubeconfig '%s'",
+		binary, strings.Join(strings.Fields(more+"http.address="), " --override "), release.Operator.Kubeconfig))
 	t.Cleanup(func() {
 		r.abort(errors.New("the test has ended"))
 		operator.end("KILL")
@@ -113,29 +120,32 @@ func startCluster(t *testing.T, binary string, volumeMiB int) *run {
 		r.slowdown = guestSlowdown
 	}
 	r.volume("create", volumeMiB)
-	var commands []string
 	for id := range int32(brokerCount) {
 		b := &broker{id: id, address: fmt.Sprint("127.0.0.1:", 9100+id), clients: &link{conns: map[*linkConn]struct{}{}}}
 		b.api, err = r.kubernetes.Proxy(release.Broker)
 		r.must(err)
 		t.Cleanup(b.api.Close)
 		r.volume("mount", int(id))
-		commands = append(commands, fmt.Sprintf("'%s' broker '%s' --kubeconfig '%s'", binary, r.writeProperties(b), r.writeKubeconfig(b)))
-		b.service = &service{run: r}
+		b.properties = r.writeProperties(b, more)
+		b.service = &service{run: r, command: fmt.Sprintf("'%s' broker '%s' --kubeconfig '%s'", binary, b.properties, r.writeKubeconfig(b))}
 		r.brokers = append(r.brokers, b)
 	}
 	r.must(context.Cause(r.ctx))
-	for i, b := range r.brokers {
-		b.service = r.startService(r.machine, fmt.Sprint("broker-", b.id), commands[i])
+	return r
+}
+
+func (r *run) startBrokers() *run {
+	for _, b := range r.brokers {
+		b.service = r.startService(r.machine, fmt.Sprint("broker-", b.id), b.command)
 	}
 	return r
 }
 
-func (r *run) writeProperties(b *broker) string {
+func (r *run) writeProperties(b *broker, more string) string {
 	path := fmt.Sprintf("%s/broker-%d.properties", r.dir, b.id)
 	own := fmt.Sprintf("node.id=%d\nlog.dirs=%s/mount-%[1]d/data\nlisteners=PLAINTEXT://0.0.0.0:%[3]d\nadvertised.listeners=PLAINTEXT://%s\nhttp.address=127.0.0.1:%d\npeer.address=127.0.0.1:%d\n",
 		b.id, r.dir, 9100+b.id, b.address, 8100+b.id, 7100+b.id)
-	r.must(r.machine.writeFile(path, settings+own+"log.roll.ms="+*r.milliseconds(5 * time.Second)))
+	r.must(r.machine.writeFile(path, settings+own+"log.roll.ms="+*r.milliseconds(5 * time.Second)+"\n"+more))
 	return path
 }
 

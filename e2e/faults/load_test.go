@@ -63,8 +63,8 @@ type load struct {
 	views     [brokerCount]view
 }
 
-// newLoad creates the topics and starts the probes.
-func (r *run) newLoad(seed uint64) *load {
+// connect waits for the brokers, and returns a load without topics and clients.
+func (r *run) connect(seed uint64) *load {
 	l := &load{run: r, seed: seed, admin: r.client("admin"), topicIDs: map[string][16]byte{}, succeeded: map[string]time.Duration{}}
 	l.history = history.History{
 		Source: ledger, Sink: copies, Logs: map[history.Partition]*history.Log{},
@@ -85,6 +85,12 @@ func (r *run) newLoad(seed uint64) *load {
 		}
 		return err
 	})
+	return l
+}
+
+// newLoad creates the topics and starts the probes.
+func (r *run) newLoad(seed uint64) *load {
+	l := r.connect(seed)
 	l.createTopic(ledger, history.Log{}, nil)
 	l.createTopic(direct, history.Log{}, nil)
 	l.createTopic(copies, history.Log{Transactional: true}, nil)
@@ -208,9 +214,14 @@ func recordOf(record *kgo.Record) history.Record {
 // consume follows the ends of topics, so it sees records that a later leader might not have.
 func (l *load) consume(name string, isolation kgo.IsolationLevel, topics ...string) {
 	client := l.client(name, kgo.ConsumeTopics(topics...), kgo.FetchIsolationLevel(isolation), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	l.consumeWith(l.reading, client, name)
+}
+
+// consumeWith closes the client when the context ends.
+func (l *load) consumeWith(ctx context.Context, client *kgo.Client, name string) {
 	defer client.Close()
-	for pause(l.reading, l.slowdown*20*time.Millisecond) {
-		fetches := client.PollFetches(l.reading)
+	for pause(ctx, l.slowdown*20*time.Millisecond) {
+		fetches := client.PollFetches(ctx)
 		fetches.EachError(func(topic string, partition int32, err error) {
 			l.trace("%s: %s-%d: %v", name, topic, partition, err)
 		})

@@ -1,0 +1,43 @@
+package history
+
+import (
+	"slices"
+	"time"
+)
+
+// Rewind returns the history that a cluster owes after a restore. The restored cut has everything that was
+// acknowledged before the given time, and each log's End must be that of the restored log. Later operations may be
+// lost, but a record below that end must be what its acknowledgement and its consumers said.
+//
+// Whether a transaction has survived cannot be told from its offsets. So the Reads of transactional logs are
+// kept, and the caller must have ended them before the cut.
+func (h *History) Rewind(cut time.Duration) *History {
+	rewound := &History{Source: h.Source, Sink: h.Sink, Logs: map[Partition]*Log{},
+		Offsets: rewindOffsets(h.Offsets, cut), PipelineOffsets: rewindOffsets(h.PipelineOffsets, cut)}
+	for partition, whole := range h.Logs {
+		log := *whole
+		log.Writes, log.Reads = slices.Clone(log.Writes), map[string][]Record{}
+		for i, write := range log.Writes {
+			log.Writes[i].Acked = write.Acked && (write.Return < cut || write.Offset < log.End)
+		}
+		for consumer, records := range whole.Reads {
+			log.Reads[consumer] = slices.DeleteFunc(slices.Clone(records), func(r Record) bool { return !log.Transactional && r.Offset >= log.End })
+		}
+		log.EndOffsets = slices.DeleteFunc(slices.Clone(log.EndOffsets), func(e EndOffset) bool { return e.Return >= cut })
+		rewound.Logs[partition] = &log
+	}
+	return rewound
+}
+
+func rewindOffsets(all map[string][]OffsetOp, cut time.Duration) map[string][]OffsetOp {
+	rewound := map[string][]OffsetOp{}
+	for name, ops := range all {
+		for _, op := range ops {
+			if op.Commit || op.Return < cut {
+				op.Acked = op.Acked && op.Return < cut
+				rewound[name] = append(rewound[name], op)
+			}
+		}
+	}
+	return rewound
+}
