@@ -27,9 +27,11 @@ func TestBackupAndRestoreByURL(t *testing.T) {
 		t.Errorf("a broker without a bucket made %d requests", requests)
 	}
 	k.refused("no ", "restore", k.url, "--config", k.broker().config())
-	if out := k.run("backup", k.url, "--config", b.config(), "--throttle", "2"); !strings.Contains(out, " done\n") {
-		t.Errorf("a backup of three seconds shows no progress:\n%s", out)
+	k.Set(s3env.Faults{Delay: 2600 * time.Millisecond, Only: func(r s3env.Request) bool { return r.Op == s3env.Put && strings.Contains(r.Key, "/segments/") }})
+	if out := k.run("backup", k.url, "--config", b.config()); !strings.Contains(out, " done\n") {
+		t.Errorf("a backup of several seconds shows no progress:\n%s", out)
 	}
+	k.Set(s3env.Faults{})
 	first, progress := k.Counts().UpBytes, load.Advance(20)
 	k.run("backup", k.url, "--config", b.config())
 	if second := k.Counts().UpBytes - first; second > first/2 {
@@ -179,6 +181,7 @@ func TestInterruptedRestoreRunsAgain(t *testing.T) {
 	b.create("orders")
 	b.write("orders", 4)
 	last := k.objectWith("orders", 2)
+	b.awaitCut()
 	b.stop()
 	k.Set(s3env.Faults{Down: true, Only: func(r s3env.Request) bool { return r.Key == last }})
 	next := k.broker()

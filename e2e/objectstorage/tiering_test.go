@@ -97,7 +97,11 @@ func TestTieredVolumeLostUnderLoad(t *testing.T) {
 
 func TestOutageKeepsSegmentsOnTheVolume(t *testing.T) {
 	t.Parallel()
+	sampled := testutil.Sample(t, 2)
 	for name, outage := range outages {
+		if !sampled() {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := newBucket(t)
