@@ -212,13 +212,7 @@ func (p *Partition) remoteEntry(g *segment.Segment, entry remotelog.Segment) (re
 // +checklocks:p.headMu
 func (p *Partition) recordEviction(segments []*segment.Segment, f *remotelog.File) error {
 	end := segments[len(segments)-1].EndOffset.Load()
-	write := func() error {
-		if err := p.writeStateBefore(end); err != nil {
-			return err
-		}
-		return remotelog.Write(p.store.fs, p.path(), f)
-	}
-	err := write()
+	err := p.writeEviction(end, f)
 	if vfs.IsFull(err) { // eviction is what makes room, so it must not depend on any
 		p.store.diskFull()
 		for _, g := range segments {
@@ -226,7 +220,7 @@ func (p *Partition) recordEviction(segments []*segment.Segment, f *remotelog.Fil
 				return err
 			}
 		}
-		err = write()
+		err = p.writeEviction(end, f)
 	}
 	if err == nil {
 		return nil
@@ -235,6 +229,14 @@ func (p *Partition) recordEviction(segments []*segment.Segment, f *remotelog.Fil
 		p.fail(err) // the file has its name, perhaps not durably; a recovery makes the lists agree with it
 	}
 	return err
+}
+
+// +checklocks:p.headMu
+func (p *Partition) writeEviction(end int64, f *remotelog.File) error {
+	if err := p.writeStateBefore(end); err != nil {
+		return err
+	}
+	return remotelog.Write(p.store.fs, p.path(), f)
 }
 
 // writeStateBefore makes the snapshots up to end and the leader epochs durable.

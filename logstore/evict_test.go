@@ -314,7 +314,7 @@ func TestOnlyTheInstructionDeletesRemoteSegments(t *testing.T) {
 		l.s.applyRetention()
 		l.expect(0, 8)
 	}
-	if cleanNow(t, l.p) || cleanNow(t, l.p) || strings.Count(l.logs.String(), "log not compacted") != 1 {
+	if first, second := cleanNow(t, l.p), cleanNow(t, l.p); first || second || strings.Count(l.logs.String(), "log not compacted") != 1 {
 		t.Fatalf("the cleaner and a log with remote segments:\n%s", l.logs)
 	}
 	l.p.ClearConfig()

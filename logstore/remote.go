@@ -53,18 +53,6 @@ func (p *Partition) remoteBetween(from, localStart int64) ([]remotelog.Segment, 
 	return all[sort.Search(len(all), func(i int) bool { return all[i].EndOffset > from }):], nil
 }
 
-// firstBaseOffset is the base offset of the first segment, remote or local. The log start cannot be
-// told from the segments if it lies above that. It is 0 if it is not known.
-func (p *Partition) firstBaseOffset() int64 {
-	all := p.segments.Load().All
-	if r := p.remote.Load(); r != nil && r.lost == nil {
-		return r.Segments[0].BaseOffset
-	} else if r != nil || len(all) == 0 {
-		return 0
-	}
-	return all[0].BaseOffset
-}
-
 // archivedList is what SetArchived was told. It is immutable.
 type archivedList struct {
 	segments  []remotelog.Segment

@@ -43,6 +43,13 @@ func (f *Follower) Poll(open func(name string) (vfs.File, error)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var files [2]vfs.File
+	defer func() {
+		for _, file := range files {
+			if file != nil {
+				_ = file.Close() // only read from
+			}
+		}
+	}()
 	var heads [2]header
 	for i, name := range Names {
 		file, err := open(name)
@@ -52,7 +59,7 @@ func (f *Follower) Poll(open func(name string) (vfs.File, error)) error {
 		} else if err != nil {
 			return err
 		}
-		defer func() { _ = file.Close() }() // only read from
+		files[i] = file
 		if heads[i], err = headerAt(file, 0); err != nil {
 			return err
 		}
@@ -60,7 +67,6 @@ func (f *Follower) Poll(open func(name string) (vfs.File, error)) error {
 		if h := heads[i]; h.id != f.halves[i].id || h.sequence != f.halves[i].first {
 			f.halves[i] = followedHalf{id: h.id, first: h.sequence, next: h.sequence, runs: map[followedLog][]Run{}}
 		}
-		files[i] = file
 	}
 	order := []int{0, 1}
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(heads[a].sequence, heads[b].sequence) })

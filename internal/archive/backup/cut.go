@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -266,10 +265,11 @@ func (c *cut) takeStale(logs []*partitionLog) (stale []*partitionLog) {
 func (c *cut) takeNeeded(names []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	needed := slices.ContainsFunc(names, func(name string) bool {
+	needed := false
+	for _, name := range names {
 		topic, _, _ := layout.ParsePartitionDir(name)
-		return c.all || c.needed[name] || topic == transactionsTopic
-	})
+		needed = needed || c.all || c.needed[name] || topic == transactionsTopic
+	}
 	c.all = false
 	clear(c.needed)
 	return needed

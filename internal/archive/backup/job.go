@@ -32,9 +32,6 @@ type job struct {
 	entry   *bucket.Partition
 	lost    []absence.Range
 
-	direct, deep, chunks bool // see tracked
-	pendingBytes         atomic.Int64
-
 	mu sync.Mutex
 	// +checklocks:mu
 	results []result
@@ -42,6 +39,9 @@ type job struct {
 	done bool
 	// +checklocks:mu
 	err error
+
+	direct, deep, chunks bool // see tracked
+	pendingBytes         atomic.Int64
 }
 
 // result is a segment that ends where next begins, or a chunk with the bytes of packs of the segment at base.

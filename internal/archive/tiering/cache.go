@@ -45,10 +45,6 @@ type Cache struct {
 	confirms semaphore
 	// kept has the locator of the damaged object that the log has named, by remotelog.Log.
 	kept sync.Map
-	// outages and faults limit the lines about failures that pass and that last.
-	outages, faults obs.Limited
-
-	misses, requests, failures, downloadedBytes, readBytes atomic.Int64
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -67,6 +63,11 @@ type Cache struct {
 	overflow signal
 	// +checklocks:mu
 	usage usage
+
+	// outages and faults limit the lines about failures that pass and that last.
+	outages, faults obs.Limited
+
+	misses, requests, failures, downloadedBytes, readBytes atomic.Int64
 }
 
 // usage counts what the limits apply to. A block counts from the start of its download.

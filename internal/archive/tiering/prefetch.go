@@ -108,7 +108,7 @@ func (c *Cache) setPrefetched(e *entry, prefetched bool) {
 // +checklocks:c.mu
 func (c *Cache) prefetch(p *pass) {
 	// Making room takes only spare blocks, and those are not in the list.
-	for e := range each(c.readers.Front()) {
+	for e, next := entryAt(c.readers.Front()); e != nil; e, next = entryAt(next) {
 		complete, exhausted := c.prefetchBehind(e, p)
 		if exhausted {
 			return

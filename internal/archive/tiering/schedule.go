@@ -2,7 +2,6 @@ package tiering
 
 import (
 	"container/list"
-	"iter"
 	"time"
 
 	"kaas/internal/base/limits"
@@ -160,7 +159,7 @@ func (c *Cache) evictPrefetched(p *pass) bool {
 // also ends those that have had their turn.
 // +checklocks:c.mu
 func (c *Cache) expire(now time.Time, short bool) {
-	for e := range each(c.lists[reserved].Front()) {
+	for e, next := entryAt(c.lists[reserved].Front()); e != nil; e, next = entryAt(next) {
 		idle := now.Sub(e.used)
 		if e.finished && idle >= c.timing.finished || idle >= c.timing.abandoned ||
 			short && (idle >= c.timing.idle || now.Sub(e.stored) >= c.timing.turn) {
@@ -183,7 +182,7 @@ func (c *Cache) release(e *entry) {
 func (c *Cache) sweep(p *pass) {
 	c.overflow.wake()
 	for _, s := range [...]state{queuedTable, queuedBlock} {
-		for e := range each(c.lists[s].Front()) {
+		for e, next := entryAt(c.lists[s].Front()); e != nil; e, next = entryAt(next) {
 			if idle := p.now.Sub(e.used); idle >= c.timing.unwanted {
 				c.drop(e, p)
 			} else if idle >= c.timing.sweep {
@@ -192,7 +191,7 @@ func (c *Cache) sweep(p *pass) {
 		}
 	}
 	for _, s := range [...]state{failed, tableReady, spare} {
-		for e := range each(c.lists[s].Front()) {
+		for e, next := entryAt(c.lists[s].Front()); e != nil; e, next = entryAt(next) {
 			if p.now.Sub(e.used) < c.timing.unused {
 				break
 			}
@@ -206,14 +205,11 @@ func (c *Cache) sweep(p *pass) {
 // +checklocks:c.mu
 func (c *Cache) oldest(s state) *entry { return c.lists[s].Front().Value.(*entry) }
 
-// each yields the entries of a list from first on. The body may take its entry out of the list.
-func each(first *list.Element) iter.Seq[*entry] {
-	return func(yield func(*entry) bool) {
-		for next := first; next != nil; {
-			e := next.Value.(*entry)
-			if next = next.Next(); !yield(e) {
-				return
-			}
-		}
+// entryAt returns the entry of a list's element, if any, and the next element. A loop that keeps that
+// element may take the entry out of the list.
+func entryAt(element *list.Element) (*entry, *list.Element) {
+	if element == nil {
+		return nil, nil
 	}
+	return element.Value.(*entry), element.Next()
 }

@@ -32,8 +32,6 @@ type Reader struct {
 	read     func(*logstore.Partition, int64) (header, error)
 	wait     time.Duration
 	failures obs.Limited
-	// reading and readingRemote hold a token while their goroutine runs.
-	reading, readingRemote chan struct{}
 
 	mu sync.Mutex
 	// searches were used since older was. When it is full it replaces older.
@@ -41,6 +39,9 @@ type Reader struct {
 	searches map[Position]search
 	// +checklocks:mu
 	older map[Position]search
+
+	// reading and readingRemote hold a token while their goroutine runs.
+	reading, readingRemote chan struct{}
 }
 
 // header describes the first batch that ends at or after an offset.
