@@ -43,13 +43,6 @@ func (f *Follower) Poll(open func(name string) (vfs.File, error)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var files [2]vfs.File
-	defer func() {
-		for _, file := range files {
-			if file != nil {
-				_ = file.Close() // only read from
-			}
-		}
-	}()
 	var heads [2]header
 	for i, name := range Names {
 		file, err := open(name)
@@ -59,7 +52,7 @@ func (f *Follower) Poll(open func(name string) (vfs.File, error)) error {
 		} else if err != nil {
 			return err
 		}
-		files[i] = file
+		defer func() { _ = file.Close() }() // only read from
 		if heads[i], err = headerAt(file, 0); err != nil {
 			return err
 		}
@@ -67,6 +60,7 @@ func (f *Follower) Poll(open func(name string) (vfs.File, error)) error {
 		if h := heads[i]; h.id != f.halves[i].id || h.sequence != f.halves[i].first {
 			f.halves[i] = followedHalf{id: h.id, first: h.sequence, next: h.sequence, runs: map[followedLog][]Run{}}
 		}
+		files[i] = file
 	}
 	order := []int{0, 1}
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(heads[a].sequence, heads[b].sequence) })
@@ -121,8 +115,8 @@ func (f *Follower) readOn(file vfs.File, half *followedHalf) error {
 		if _, err := io.ReadFull(r, block); err != nil {
 			return unlessEnd(err)
 		}
-		var entries []stored
-		if err := decode(block[:h.length], h, func(e *Entry, at, n int) { entries = append(entries, stored{Entry: *e, at: int64(at), n: n}) }); err != nil {
+		entries, err := entriesOf(block[:h.length], h)
+		if err != nil {
 			return unlessEnd(err)
 		}
 		for _, e := range entries {
@@ -135,6 +129,11 @@ func (f *Follower) readOn(file vfs.File, half *followedHalf) error {
 		}
 		half.at, half.next = half.at+length, half.next+1
 	}
+}
+
+func entriesOf(block []byte, h header) (entries []stored, err error) {
+	err = decode(block, h, func(e *Entry, at, n int) { entries = append(entries, stored{Entry: *e, at: int64(at), n: n}) })
+	return entries, err
 }
 
 // growingReader begins with small reads, because most polls find few blocks or none.

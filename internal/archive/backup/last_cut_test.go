@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kaas/internal/archive/objstore"
+	"kaas/internal/testkit/testutil"
 )
 
 type renamedStore struct{ objstore.Store }
@@ -16,7 +17,7 @@ func TestVolumeKnowsItsLastCommittedCut(t *testing.T) {
 	a := archive(t, nil, f.data)
 	a.follows()
 	committed, place := a.cut().Time.Truncate(time.Millisecond), a.term.place
-	time.Sleep(2 * time.Millisecond) // the next cut has another time
+	testutil.Await(t, "the next cut has another time", func() bool { return time.Since(committed) > 2*time.Millisecond })
 	if a.refuse("manifests/"); a.try() == nil {
 		t.Fatal("a cut was committed")
 	}

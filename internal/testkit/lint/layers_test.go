@@ -172,6 +172,7 @@ var layers = []layer{
 	{dir: "e2e/kubernetes", may: []string{"e2e/process"}, modules: []string{"github.com/twmb/franz-go", "sigs.k8s.io/yaml"}, why: "imports no room; an API server and kaas judge the same manifests"},
 	{dir: "e2e/pyroscope", may: []string{"e2e/process"}, modules: []string{"github.com/twmb/franz-go/pkg/kgo"}, why: "imports no room; what a Pyroscope server has of a broker is asked of that server"},
 	{dir: "e2e/packages", why: "tests only"},
+	{dir: "e2e/objectstorage", why: "tests only"},
 	{dir: "e2e/chart", why: "tests only"},
 	{dir: "e2e/pods", why: "tests only"},
 	{dir: "e2e/pods/pause", why: "the sandbox program of test pods"},
