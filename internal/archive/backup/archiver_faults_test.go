@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -158,7 +159,8 @@ func TestMissingManifestBeginsANewChain(t *testing.T) {
 			a.round()
 		}
 		a.stop()
-		if a.follows(); strings.Count(a.logged.String(), "is missing") != 1 {
+		a.follows() // its deletion may warn of the same manifest
+		if errs := regexp.MustCompile(`level=ERROR.*`).FindAllString(a.logged.String(), -1); len(errs) != 1 || !strings.Contains(errs[0], "is missing") {
 			t.Errorf("without %s, logged was %s", key, &a.logged)
 		}
 	}
