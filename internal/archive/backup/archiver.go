@@ -29,6 +29,7 @@ type ArchiverOptions struct {
 	Hold   func(context.Context) (release func())
 	Logger *slog.Logger
 
+	salvage      bool // see bucket.Options
 	patience     time.Duration
 	busyTimeout  time.Duration
 	gatherRounds int64

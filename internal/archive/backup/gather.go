@@ -106,7 +106,7 @@ func (t *term) uploadDirectly(p *tracked) bool {
 			return true
 		}
 	}
-	evictable := t.full && p.passes == 0 && t.forgetLocal(p)
+	evictable := t.full && p.passes == 0 && (t.forgetLocal(p) || t.writer.Salvaged())
 	pendingBytes, leastBytes := l.sizeBeyond(p.entry), int64(limits.BackupSmallPassBytes)
 	if evictable {
 		leastBytes = 0

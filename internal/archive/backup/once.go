@@ -50,6 +50,7 @@ func takeIntoBucket(ctx context.Context, o Options, logger *slog.Logger) (Summar
 }
 
 func commitOnce(ctx context.Context, o ArchiverOptions, s source, full bool) (*bucket.Cut, error) {
+	o.salvage = full
 	t, err := beginTerm(ctx, o, s)
 	if err != nil {
 		return nil, err
@@ -61,6 +62,12 @@ func commitOnce(ctx context.Context, o ArchiverOptions, s source, full bool) (*b
 	}
 	if full {
 		if err := t.findIntact(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if t.writer.Salvaged() {
+		t.Logger.Warn("a manifest of the newest chain is missing or damaged; starting a new chain")
+		if _, err := t.nameEvicted(ctx); err != nil {
 			return nil, err
 		}
 	}

@@ -60,7 +60,7 @@ type term struct {
 func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) {
 	place := bucket.PlaceAt(vfs.OS, s.home(), s.clusterID())
 	w, err := bucket.Claim(ctx, o.Store, place, bucket.Options{
-		Window: o.RestoreWindow, Clock: o.clock, Accept: func(c *bucket.Cut) error { return CheckMadeHere(place, c) },
+		Window: o.RestoreWindow, Clock: o.clock, Salvage: o.salvage, Accept: func(c *bucket.Cut) error { return CheckMadeHere(place, c) },
 		Broken: func(err error) {
 			o.Logger.Error("some cuts cannot be restored, and the next is written in full; check what else deletes from the bucket, and run kaas restore --verify-only", "error", err)
 		},
@@ -142,6 +142,12 @@ func (t *term) round(ctx context.Context) error {
 	}
 	if stale := t.stale(); t.full && len(stale) > 0 {
 		return fmt.Errorf("%s: %s. The backup is unchanged", stale[0].Name, stale[0].Reason)
+	}
+	if t.writer.Salvaged() { // a leader may still evict by a cut that it has read before the damage
+		var err error
+		if c.Partitions, err = t.nameEvicted(ctx); err != nil {
+			return err
+		}
 	}
 	t.recordedMs = max(t.recordedMs, began.UnixMilli())
 	if err := recordCut(t.place, t.writer.Term(), t.recordedMs); err != nil {

@@ -28,6 +28,8 @@ type Options struct {
 	Accept func(*Cut) error
 	// Broken, which may be nil, is told of a manifest that has gone from the writer's chain. A new chain follows.
 	Broken func(error)
+	// Salvage lets Claim go on if the newest cut cannot be read. Accept then gets only its id and time.
+	Salvage bool
 	// Clock measures durations; nil means time.Now, whose monotonic reading does not jump.
 	Clock func() time.Time
 }
@@ -160,7 +162,7 @@ func (v survey) admit(ctx context.Context, p Place) error {
 		if committed, err := p.hasCommitted(c.Term); err != nil {
 			return err
 		} else if committed {
-			return errorf(ErrDamaged, "the manifests %s/%s%s/* are missing. Bring them back. %s", v.store, manifestsPrefix, c.Term, NewPrefixAdvice)
+			return errorf(errBroken, "the manifests %s/%s%s/* are missing. Bring them back. %s", v.store, manifestsPrefix, c.Term, salvageAdvice)
 		}
 	}
 	return nil
@@ -197,8 +199,8 @@ func errExhausted(s objstore.Store, t Term) error {
 // Claim makes the volume at p the bucket's writer, and deposes the one before it.
 func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (_ *Writer, err error) {
 	var m *manifest
-	// load checks the volume against the bucket and brings m up to date.
-	load := func() (v survey, err error) {
+	// read checks the volume against the bucket and brings m up to date.
+	read := func() (v survey, err error) {
 		if v, err = takeSurvey(ctx, s); err == nil {
 			err = v.admit(ctx, p)
 		}
@@ -210,7 +212,7 @@ func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (_ *Writer
 			return v, errGap(s, m.name.CutID)
 		}
 		if m, err = advance(ctx, s, m, news); errors.Is(err, ErrDamaged) {
-			return v, fmt.Errorf("%w. %s", withRemedy(err), NewPrefixAdvice)
+			return v, classified{withRemedy(err), errBroken}
 		} else if err != nil {
 			return v, err
 		} else if m.clusterID != p.ClusterID {
@@ -220,7 +222,7 @@ func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (_ *Writer
 		}
 		return v, err
 	}
-	v, err := load()
+	v, _, err := o.tolerate(read())
 	if err != nil {
 		return nil, err
 	}
@@ -242,7 +244,10 @@ func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (_ *Writer
 		return nil, err
 	}
 	// Only what is read after the claim includes everything that earlier terms have committed.
-	if v, err = load(); err != nil {
+	if v, w.restoring, err = o.tolerate(read()); err == nil && w.restoring {
+		m, err = v.salvage(ctx, p.ClusterID)
+	}
+	if err != nil {
 		return nil, err
 	}
 	w.place = &p

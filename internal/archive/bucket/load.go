@@ -143,7 +143,7 @@ func Load(ctx context.Context, s objstore.Store, at time.Time) (*Cut, error) {
 
 func withRemedy(err error) error {
 	if errors.Is(err, ErrDamaged) {
-		return fmt.Errorf("%w. Bring the object back, or restore an earlier cut with kaas restore --at", err)
+		return fmt.Errorf("%w. Bring the object back, or restore an earlier cut with kaas restore --at. %s", err, salvageAdvice)
 	}
 	return err
 }

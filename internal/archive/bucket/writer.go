@@ -25,7 +25,7 @@ type Writer struct {
 	clock     func() time.Time
 	broken    func(error)
 	place     *Place // nil for a restore
-	restoring bool
+	restoring bool   // the term continues another cut than the newest: a restore or a salvage
 
 	// committed is the last manifest that Commit has reported, or the one that was loaded.
 	committed atomic.Pointer[manifest]
