@@ -248,6 +248,11 @@ func TestTiers(t *testing.T) {
 	check(4, 3, 4, 2, 2, 1)
 	l.configure(func(c *Config) { c.RemoteStorage = false })
 	check(4, -1, -1, 2, 2, 0)
+	l.configure()
+	l.p.logStart.Store(6) // as between retention's two steps
+	if got := l.p.Tiers().LastTieredOffset; got != -1 {
+		t.Errorf("the last tiered offset is %d, below the log start", got)
+	}
 }
 
 func TestRetentionCountsRemoteSegments(t *testing.T) {

@@ -115,7 +115,10 @@ func (p *Partition) Tiers() remotelog.Tiers {
 		last, t.TieredBytes, t.TieredSegments = a.EndOffset-1, t.TieredBytes+a.SizeBytes, t.TieredSegments+1
 	}
 	t.LagBytes, t.LagSegments = sizeOf(sealed[len(archived):]), int64(len(sealed)-len(archived))
-	if t.LastTieredOffset = last; max(last+1, start) < p.end.Offset() {
+	if last >= start { // the list is trimmed after the log start has moved
+		t.LastTieredOffset = last
+	}
+	if max(last+1, start) < p.end.Offset() {
 		t.PendingUploadOffset = max(last+1, start)
 	}
 	return t
