@@ -130,7 +130,7 @@ func produceWithBackup(o options, b bucket, out io.Writer) (figures []figure, er
 	}
 	sides := []string{"kaas", "kaas-backup"}
 	var acks [2]quantiles
-	var throughput, cpu [2][]float64
+	var throughput, uploaded, cpu [2][]float64
 	err = turns(o.Rounds, len(sides), func(i int) (err error) {
 		settings := []string{"log.retention.ms=-1", "object.storage.url=" + []string{"", bucketURL("produce")}[i]}
 		s, err := startKaas("1", settings...)(o, rig.CostOfAByte(-1))
@@ -146,13 +146,14 @@ func produceWithBackup(o options, b bucket, out io.Writer) (figures []figure, er
 			return err
 		}
 		var latencies rig.Latencies
-		began := time.Now()
+		began, before := time.Now(), b.Counts().UpBytes
 		used, err := cpuOf(s, func() (err error) { latencies, err = p.Run(); return err })
 		if err != nil {
 			return err
 		}
 		acks[i].add(latencies)
 		throughput[i] = append(throughput[i], float64(len(latencies)*s.driver.BatchLen())/(time.Since(began)-p.WarmUp).Seconds()/1e6)
+		uploaded[i] = append(uploaded[i], float64(b.Counts().UpBytes-before)/time.Since(began).Seconds()/1e6)
 		cpu[i] = append(cpu[i], used/time.Since(began).Seconds())
 		sayLatency(out, scenario, sides[i], latencies)
 		return nil
@@ -166,6 +167,7 @@ func produceWithBackup(o options, b bucket, out io.Writer) (figures []figure, er
 			[]figure{newFigure(scenario, side, "throughput", "MB/s", "", throughput[i]), newFigure(scenario, side, "CPU", "cores", "", cpu[i])})
 	}
 	return append(figures, newFigure(scenario, "bucket", "PUTs of 64 MiB, two at a time", "MB/s", "", []float64{bucketRate / 1e6}),
+		newFigure(scenario, "kaas-backup", "uploaded", "MB/s", "two thirds of the throughput if the rounds keep up: a turn ends before its third", uploaded[1]),
 		newFigure(scenario, "kaas-backup", "throughput, ratio to no backup", "1", note, ratios(throughput[1], throughput[0])).atLeast(0.9),
 		newFigure(scenario, "kaas-backup", "ack p99, ratio to no backup", "1", note, ratios(acks[1].p99, acks[0].p99)).atMost(1.25)), nil
 }
