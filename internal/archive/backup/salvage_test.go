@@ -182,3 +182,21 @@ func TestSalvageIsRefused(t *testing.T) {
 		})
 	}
 }
+
+// A chain without its last manifests looks whole, and the objects that only they name look like orphans.
+func TestEvictedSegmentsOutliveTheLastManifests(t *testing.T) {
+	b := newBrokenChain(t)
+	b.remove(b.second[1:]...)
+	evicted := b.last.Segment(5).Extents[0].Object.Key()
+	var ahead atomic.Int64
+	b.archiver.options.clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+	for range 4 {
+		b.settle()
+		b.isStale("orders-0", lacksRemote)
+		ahead.Add(int64(26 * time.Hour))
+		b.stop()
+	}
+	if b.objects("")[evicted] == 0 {
+		t.Errorf("%s was deleted, although the volume has evicted its segment", evicted)
+	}
+}

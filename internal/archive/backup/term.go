@@ -303,6 +303,10 @@ func (t *term) assemble(began time.Time) (_ *bucket.Cut, complete bool) {
 
 // collect deletes expired objects. tidy also removes the notes that the volume no longer needs.
 func (t *term) collect(ctx context.Context, tidy bool) {
+	// If the last manifests were lost, evicted segments would look like orphans.
+	if c := t.writer.Cut(); c != nil && slices.ContainsFunc(c.Partitions, func(p *bucket.Partition) bool { return strings.Contains(p.StaleReason, lacksRemote) }) {
+		return
+	}
 	err := t.writer.Collect(ctx)
 	if tidy {
 		err = errors.Join(err, forgetCuts(t.place), t.notes.ForgetPurged(time.Now().Add(-limits.ArchiveNoteTime)))

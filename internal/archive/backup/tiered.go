@@ -38,6 +38,9 @@ func (l *partitionLog) remote() remoteRange {
 	return r
 }
 
+// lacksRemote is how a stale partition's reason says that a cut does not name its evicted segments.
+const lacksRemote = "only in object storage, and this backup lacks them"
+
 // checkHeld returns an error unless an entry, which may be nil, has the range as far as it is at or after start.
 // If kaas-remote is lost, any entry with records counts, since it is what the file is rebuilt from.
 func (r remoteRange) checkHeld(dir string, e *bucket.Partition, start int64) error {
@@ -49,7 +52,7 @@ func (r remoteRange) checkHeld(dir string, e *bucket.Partition, start int64) err
 	if from >= r.to {
 		return nil
 	}
-	return fmt.Errorf("%s has the offsets %d to %d only in object storage, and this backup lacks them. The bucket of object.storage.url is the backup of a "+
+	return fmt.Errorf("%s has the offsets %d to %d "+lacksRemote+". The bucket of object.storage.url is the backup of a "+
 		"tiered topic; for another one, back up the directories that kaas restore --copy makes of it", dir, from, r.to-1)
 }
 
