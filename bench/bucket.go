@@ -24,7 +24,7 @@ func bucketScenarios() []scenario {
 		{"bucket-produce", "produce at half of the bucket's rate, with continuous backup against without", 440, 0, onBucket(produceWithBackup)},
 		{"bucket-read", "a sequential read of tiered segments against parallel ranged GETs, and a tail consumer beside it", 120, 0, onBucket(readFromBucket)},
 		{"bucket-restore", "kaas restore to the first fetch, with 10 times the tiered bytes", 45, 0, onBucket(restoreToServing)},
-		{"bucket-memory", "the broker's memory with 10,000 and 100,000 remote segments", 400, 0, onBucket(remoteSegmentMemory)},
+		{"bucket-memory", "the broker's memory with 10,000 and 100,000 remote segments", 600, 0, onBucket(remoteSegmentMemory)},
 	}
 }
 
