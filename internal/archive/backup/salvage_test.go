@@ -194,7 +194,6 @@ func TestEvictedSegmentsOutliveTheLastManifests(t *testing.T) {
 		b.settle()
 		b.isStale("orders-0", lacksRemote)
 		ahead.Add(int64(26 * time.Hour))
-		b.stop()
 	}
 	if b.objects("")[evicted] == 0 {
 		t.Errorf("%s was deleted, although the volume has evicted its segment", evicted)
