@@ -12,10 +12,10 @@ func TestRewind(t *testing.T) {
 		h.Logs[source].Final, h.Logs[source].End, h.Logs[sink].Final = h.Logs[source].Final[:3], 3, h.Logs[sink].Final[:3]
 	}
 	for _, c := range []struct {
-		name       string
-		cutSeconds time.Duration
-		edit       func(*History)
-		want       Kind
+		name     string
+		cutAfter time.Duration
+		edit     func(*History)
+		want     Kind
 	}{
 		{"a write after the cut is lost", 25, withoutLast, ""},
 		{"a write after the cut has survived", 25, func(*History) {}, ""},
@@ -27,9 +27,9 @@ func TestRewind(t *testing.T) {
 	} {
 		h := correct()
 		c.edit(h)
-		h = h.Rewind(c.cutSeconds * time.Second)
+		h = h.Rewind(c.cutAfter * time.Second)
 		restoredOffset := int64(2)
-		if c.cutSeconds < 10 {
+		if c.cutAfter < 10 {
 			restoredOffset = 1
 		}
 		h.Offsets["g"] = append(h.Offsets["g"], fetch(restoredOffset, 50, 51))
