@@ -249,7 +249,9 @@ func TestTiers(t *testing.T) {
 	l.configure(func(c *Config) { c.RemoteStorage = false })
 	check(4, -1, -1, 2, 2, 0)
 	l.configure()
+	l.p.mu.Lock()
 	l.p.logStart.Store(6) // as between retention's two steps
+	l.p.mu.Unlock()
 	if got := l.p.Tiers().LastTieredOffset; got != -1 {
 		t.Errorf("the last tiered offset is %d, below the log start", got)
 	}

@@ -3,7 +3,6 @@ package journal
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -43,6 +42,7 @@ func (f *Follower) Poll(open func(name string) (vfs.File, error)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var files [2]vfs.File
+	defer closeAll(&files)
 	var heads [2]header
 	for i, name := range Names {
 		file, err := open(name)
@@ -52,7 +52,7 @@ func (f *Follower) Poll(open func(name string) (vfs.File, error)) error {
 		} else if err != nil {
 			return err
 		}
-		defer func() { _ = file.Close() }() // only read from
+		files[i] = file
 		if heads[i], err = headerAt(file, 0); err != nil {
 			return err
 		}
@@ -60,10 +60,11 @@ func (f *Follower) Poll(open func(name string) (vfs.File, error)) error {
 		if h := heads[i]; h.id != f.halves[i].id || h.sequence != f.halves[i].first {
 			f.halves[i] = followedHalf{id: h.id, first: h.sequence, next: h.sequence, runs: map[followedLog][]Run{}}
 		}
-		files[i] = file
 	}
 	order := []int{0, 1}
-	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(heads[a].sequence, heads[b].sequence) })
+	if heads[1].sequence < heads[0].sequence {
+		order = []int{1, 0}
+	}
 	for _, i := range order {
 		if heads[i].sequence != 0 {
 			if err := f.readOn(files[i], &f.halves[i]); err != nil {
@@ -72,6 +73,14 @@ func (f *Follower) Poll(open func(name string) (vfs.File, error)) error {
 		}
 	}
 	return nil
+}
+
+func closeAll(files *[2]vfs.File) {
+	for _, file := range files {
+		if file != nil {
+			_ = file.Close() // only read from
+		}
+	}
 }
 
 // headerAt returns the zero header if no block begins at a position.
