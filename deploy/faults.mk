@@ -4,7 +4,7 @@
 .PHONY: faults faults-nfs
 
 FAULTS_TEST = bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath $(or $(BINARY),kaas)) FAULTS_LOGS=$(abspath bin/faults-logs) \
-  KAAS_NOFENCE_BIN=$(abspath bin/kaas-nofence) $(TEST) -tags faults -count=1 -v -timeout 0
+  KAAS_NOFENCE_BIN=$(abspath bin/kaas-nofence) $(TEST) -tags faults -count=1 -v -timeout $(if $(FAULTS_DURATION)$(KAAS_NIGHTLY),0,15m)
 
 # Needs root, micromamba, curl, sshfs and openssh-sftp-server. The sandbox has no network, so MinIO is installed first.
 faults: $(if $(BINARY),,build) $(if $(KAAS_NIGHTLY),bin/kaas-nofence)
