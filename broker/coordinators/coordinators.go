@@ -12,6 +12,7 @@ import (
 	"kaas/coord"
 	"kaas/group"
 	"kaas/internal/base/limits"
+	"kaas/internal/share/sharestate"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -93,6 +94,7 @@ type Coordinators struct {
 	kindOfKeyType map[int8]*kind
 	groups        coordinator[*group.Machine]
 	transactions  coordinator[*txn.Machine]
+	shareState    sharestate.Memory
 
 	// topicsLoaded: a topic that is not served now does not exist.
 	topicsLoaded atomic.Bool
