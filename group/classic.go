@@ -78,6 +78,8 @@ func (g *classicGroup) summary() summary {
 	return summary{typeClassic, g.protocolType, g.state.String(), len(g.members), len(g.pending)}
 }
 
+func (g *classicGroup) size() int { return len(g.members) + len(g.pending) }
+
 func (g *classicGroup) occupied() bool { return g.state != stateEmpty }
 
 func (g *classicGroup) tombstones() []coord.Record { return nil }
@@ -93,12 +95,20 @@ func (g *classicGroup) stop(t *coord.Turn) {
 	g.state = stateDead
 }
 
+// releasePending forgets an id that was handed out.
+func (g *classicGroup) releasePending(t *coord.Turn, p *pendingMember) {
+	t.Cancel(&p.session)
+	delete(g.pending, p.id)
+	g.recount()
+}
+
 // dropPending forgets the ids that nobody has come back with.
 func (g *classicGroup) dropPending(t *coord.Turn) {
 	for _, p := range g.pending {
 		t.Cancel(&p.session)
 	}
 	clear(g.pending)
+	g.recount()
 }
 
 // member is one member of a group.
@@ -183,6 +193,7 @@ func (g *classicGroup) add(mem *member) {
 	g.joined++
 	mem.number = g.joined
 	g.members[mem.id] = mem
+	g.recount()
 	if mem.isStatic {
 		g.static[mem.instanceID] = mem.id
 	}
@@ -199,6 +210,7 @@ func (g *classicGroup) add(mem *member) {
 // timers are the caller's business.
 func (g *classicGroup) remove(mem *member) {
 	delete(g.members, mem.id)
+	g.recount()
 	if mem.isStatic && g.static[mem.instanceID] == mem.id {
 		delete(g.static, mem.instanceID)
 	}

@@ -38,6 +38,9 @@ type Config struct {
 	// groups are planned by it. Given from outside, as an immutable value.
 	Image func() *meta.Image
 
+	// MaxGroups and MaxMembers bound all machines that share Counters together. 0: no bound.
+	MaxGroups, MaxMembers int64
+
 	// PlanInTurn is how many members and partitions a plan may have that is made in the
 	// shard's turn; 0: limits.GroupPlanInTurn, -1: none.
 	PlanInTurn int

@@ -41,15 +41,12 @@ const (
 // Everything but the last fields is durable: changed by Replay only.
 type consumerGroup struct {
 	*group
+	epochs
 
-	epoch           int32 // rises with each change of members, subscriptions or topics
-	metadataHash    int64 // of the subscribed topics, see subscriptionHash
-	assignmentEpoch int32 // the epoch that the plan was made for
-	assignmentMs    int64 // wall clock of the plan; 0: none, or not known
-	members         map[string]*consumerMember
-	static          map[string]string // member id by group.instance.id
-	names           map[string]int    // members that subscribe to each topic by name
-	targets         map[string]assignor.Partitions
+	members map[string]*consumerMember
+	static  map[string]string // member id by group.instance.id
+	names   map[string]int    // members that subscribe to each topic by name
+	targets map[string]assignor.Partitions
 	// owners says whose a partition is: of the member that has it assigned, or that
 	// has not yet given it back. A partition is given to a member only when nobody
 	// stands here.
@@ -58,10 +55,8 @@ type consumerGroup struct {
 	// partitionMetadata: the log has a record of Kafka 4.0's, which we only remove.
 	partitionMetadata bool
 
-	// Volatile: what the hash and the regular expressions were last compared with, and
-	// whether a plan is being made outside the shard.
-	seen     seenTopics
-	planning bool
+	// Volatile: what the hash and the regular expressions were last compared with.
+	seen seenTopics
 }
 
 // regexTopics are the topics that a regular expression matched.
@@ -102,6 +97,8 @@ func newConsumerGroup(of *group) *consumerGroup {
 func (c *consumerGroup) summary() summary {
 	return summary{groupType: typeConsumer, protocolType: consumerProtocolType, state: c.state(), members: len(c.members)}
 }
+
+func (c *consumerGroup) size() int { return len(c.members) }
 
 func (c *consumerGroup) occupied() bool { return len(c.members) > 0 }
 

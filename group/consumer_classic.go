@@ -21,13 +21,7 @@ import (
 // joinGroup adds a classic member. An empty group becomes a classic group and keeps its offsets.
 func (c *consumerGroup) joinGroup(m *Machine, t *coord.Turn, client Client, req *kmsg.JoinGroupRequest, done func(*kmsg.JoinGroupResponse)) {
 	if !c.occupied() {
-		if req.MemberID != unknownMemberID {
-			done(JoinError(codeUnknownMemberID, req.MemberID))
-		} else if m.emitTombstones(t, c.group, c.tombstones()); c.installed() {
-			done(JoinError(codeUnknownServerError, req.MemberID)) // emitTombstones has logged why
-		} else {
-			c.membership.joinGroup(m, t, client, req, done)
-		}
+		m.joinAsClassic(t, c.group, client, req, done)
 		return
 	}
 	response, code := m.classicBeat(t, c, client, req)

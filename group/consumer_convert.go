@@ -38,14 +38,22 @@ func (m *Machine) leaveClassic(t *coord.Turn, g *classicGroup, req *kmsg.Consume
 	if err := m.checkRegex(nil, req); err != nil {
 		return nil, err
 	}
+	if err := m.resetClassic(t, g); err != nil {
+		return nil, err
+	}
+	return newConsumerGroup(g.group), nil
+}
+
+// resetClassic deletes the record of an empty classic group, so that another type can take its id and offsets.
+func (m *Machine) resetClassic(t *coord.Turn, g *classicGroup) *refusal {
 	if g.recorded {
-		if err := m.emitConsumer(t, g.id, groupTombstone(g.id)); err != nil {
-			return nil, err
+		if err := m.emit(t, g.id, groupTombstone(g.id)); err != nil {
+			return err
 		}
 	}
 	g.stop(t) // ids that nobody has come back with are forgotten, as in Kafka
 	g.membership = m.newClassicGroup(g.group)
-	return newConsumerGroup(g.group), nil
+	return nil
 }
 
 // upgrade turns a classic group with members into a consumer group, while they go on
@@ -57,7 +65,7 @@ func (m *Machine) upgrade(t *coord.Turn, g *classicGroup, req *kmsg.ConsumerGrou
 		err = m.checkRegex(nil, req) // nothing is refused once the group is another one
 	}
 	if err == nil {
-		err = m.emitConsumer(t, g.id, records...)
+		err = m.emit(t, g.id, records...)
 	}
 	if err != nil {
 		return nil, err
@@ -184,13 +192,14 @@ func (m *Machine) downgrade(t *coord.Turn, c *consumerGroup, out []*consumerMemb
 	g.protocol = g.selectProtocol()
 	g.updateSubscribedTopics()
 	records := append(c.tombstones(), g.metadataRecord(g.assignments()))
-	if err := m.emitConsumer(t, c.id, records...); err != nil {
+	if err := m.emit(t, c.id, records...); err != nil {
 		for _, mem := range c.ordered() {
 			m.touchConsumer(t, c, mem)
 		}
 		return err
 	}
 	c.membership = g
+	g.recount()
 	m.logger.Info("consumer group becomes a classic group", "group", g.id, "generation", g.generation, "members", len(g.members))
 	for _, mem := range g.ordered() {
 		m.touch(t, mem)

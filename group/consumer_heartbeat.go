@@ -234,7 +234,7 @@ func (m *Machine) replaceConsumer(t *coord.Turn, c *consumerGroup, old *consumer
 	if old.id != id {
 		records = memberTombstones(c.id, old.id)
 	}
-	return m.emitConsumer(t, c.id, append(records,
+	return m.emit(t, c.id, append(records,
 		consumerMemberRecord(c.id, id, &said), consumerTargetRecord(c.id, id, target), consumerCurrentRecord(c.id, id, &at))...)
 }
 
@@ -288,7 +288,7 @@ func (m *Machine) recordSaid(t *coord.Turn, c *consumerGroup, mem *consumerMembe
 	if votes {
 		assignor = m.assignorName(c)
 	}
-	if err := m.emitConsumer(t, c.id, consumerMemberRecord(c.id, id, said)); err != nil {
+	if err := m.emit(t, c.id, consumerMemberRecord(c.id, id, said)); err != nil {
 		return false, err
 	}
 	return changed || votes && assignor != m.assignorName(c.membership.(*consumerGroup)), nil // c may be a stand-in
@@ -346,7 +346,7 @@ func (m *Machine) fence(t *coord.Turn, c *consumerGroup, out ...*consumerMember)
 	if len(out) == len(c.members) {
 		records = append(records, consumerPlanRecord(c.id, c.epoch+1, t.WallMs)) // there is nobody to plan for
 	}
-	if err := m.emitConsumer(t, c.id, records...); err != nil {
+	if err := m.emit(t, c.id, records...); err != nil {
 		return err
 	}
 	for _, mem := range out {
@@ -376,7 +376,7 @@ func (m *Machine) consumerLeave(t *coord.Turn, req *kmsg.ConsumerGroupHeartbeatR
 		// It keeps its partitions until its session ends, for the one who takes its place.
 		away := mem.current()
 		away.epoch, away.revoking = epochStaticLeave, nil
-		err = m.emitConsumer(t, c.id, consumerCurrentRecord(c.id, mem.id, &away))
+		err = m.emit(t, c.id, consumerCurrentRecord(c.id, mem.id, &away))
 		t.Cancel(&mem.revocation)
 	} else {
 		err = m.fence(t, c, mem)

@@ -2,7 +2,6 @@ package group
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"kaas/coord"
@@ -20,7 +19,7 @@ func (m *Machine) advance(t *coord.Turn, c *consumerGroup, mem *consumerMember, 
 	if err := m.raiseEpoch(t, c, image, changed, allowed); err != nil {
 		return err
 	}
-	if c.epoch > c.assignmentEpoch && m.mayPlan(t, c) {
+	if c.assignmentDue(t, m.config.assignmentIntervalMs(c.id)) {
 		if err := m.makePlan(t, c, image); err != nil {
 			return err
 		}
@@ -51,24 +50,7 @@ func (m *Machine) raiseEpoch(t *coord.Turn, c *consumerGroup, image *meta.Image,
 		return nil
 	}
 	m.logger.Info("consumer group epoch increased", "group", c.id, "epoch", epoch, "members", len(c.members), "membersChanged", changed)
-	return m.emitConsumer(t, c.id, consumerEpochRecord(c.id, epoch, hash))
-}
-
-// emitConsumer writes records of a consumer group.
-func (m *Machine) emitConsumer(t *coord.Turn, groupID string, records ...coord.Record) *refusal {
-	if err := t.Emit(records...); err != nil {
-		m.logger.Error("a consumer group cannot be recorded; raise max.message.bytes of the offsets topic or use fewer members and topics", "group", groupID, "records", len(records), "error", err)
-		return refuse(codeUnknownServerError, "the group's state does not fit into a batch of the offsets topic")
-	}
-	return nil
-}
-
-// mayPlan keeps group.consumer.assignment.interval.ms between two plans, so that
-// 1,000 members that come together cost a few plans, not 1,000 (KIP-1263). A
-// clock that was set back does not hold a group up.
-func (m *Machine) mayPlan(t *coord.Turn, c *consumerGroup) bool {
-	sinceMs := t.WallMs - c.assignmentMs
-	return !c.planning && (c.assignmentMs == 0 || sinceMs < 0 || sinceMs >= m.config.assignmentIntervalMs(c.id))
+	return m.emit(t, c.id, consumerEpochRecord(c.id, epoch, hash))
 }
 
 // makePlan assigns the partitions of all subscribed topics to the members, for the
@@ -87,7 +69,7 @@ func (m *Machine) makePlan(t *coord.Turn, c *consumerGroup, image *meta.Image) *
 	}
 	if c.assignmentEpoch == 0 {
 		// The first member is told an epoch, with nothing in it: 0 would be another join.
-		if err := m.emitConsumer(t, c.id, consumerPlanRecord(c.id, newConsumerEpoch, 0)); err != nil {
+		if err := m.emit(t, c.id, consumerPlanRecord(c.id, newConsumerEpoch, 0)); err != nil {
 			return err
 		}
 	}
@@ -102,7 +84,7 @@ func (m *Machine) makePlan(t *coord.Turn, c *consumerGroup, image *meta.Image) *
 			// epoch, so that a plan without it would stay.
 			return
 		}
-		_ = m.adoptPlan(t, c, p) // emitConsumer has logged it; the next heartbeat tries again
+		_ = m.adoptPlan(t, c, p) // emit has logged it; the next heartbeat tries again
 	})
 	return nil
 }
@@ -119,29 +101,7 @@ func (m *Machine) adoptPlan(t *coord.Turn, c *consumerGroup, p *assignor.Plan) *
 	}
 	m.counts.Plans.Add(1)
 	m.logger.Info("consumer group has a new target assignment", "group", c.id, "epoch", p.Epoch, "members", len(p.Members), "changed", len(records), "assignor", p.Assignor)
-	return m.emitSeries(t, c, append(records, consumerPlanRecord(c.id, p.Epoch, t.WallMs)))
-}
-
-// emitSeries writes targets, and the record of their plan last, in as many batches as
-// they need. A crash in between leaves targets of two plans under the older
-// plan's epoch, which is below the group's, so the next heartbeat makes a new plan.
-// Whatever a member does towards them until then, it gets no partition that another
-// one has.
-func (m *Machine) emitSeries(t *coord.Turn, c *consumerGroup, records []coord.Record) *refusal {
-	if len(records) <= 1 {
-		return m.emitConsumer(t, c.id, records...)
-	}
-	switch err := t.Emit(records...); {
-	case err == nil:
-		return nil
-	case !errors.Is(err, coord.ErrTooLarge):
-		return m.emitConsumer(t, c.id, records...) // which says it
-	}
-	half := len(records) / 2
-	if err := m.emitSeries(t, c, records[:half]); err != nil {
-		return err
-	}
-	return m.emitSeries(t, c, records[half:])
+	return m.emitSeries(t, c.id, append(records, consumerPlanRecord(c.id, p.Epoch, t.WallMs)))
 }
 
 // assignorName is what most members ask for, among equals uniform, as Kafka's table
@@ -195,7 +155,7 @@ func (m *Machine) reconcile(t *coord.Turn, c *consumerGroup, mem *consumerMember
 		sameOwned(next.assigned, before.assigned) && sameOwned(next.revoking, before.revoking) {
 		return nil
 	}
-	if err := m.emitConsumer(t, c.id, consumerCurrentRecord(c.id, mem.id, &next)); err != nil {
+	if err := m.emit(t, c.id, consumerCurrentRecord(c.id, mem.id, &next)); err != nil {
 		return err
 	}
 	if mem.isClassic() {

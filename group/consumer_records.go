@@ -125,6 +125,7 @@ func (m *Machine) replayConsumer(r *coord.Record) error {
 	if r.Value == nil {
 		if c, ok := lookup[*consumerGroup](m, key.Group); ok {
 			m.forgetConsumer(c, &key)
+			c.recount()
 		}
 		return nil
 	}
@@ -132,12 +133,9 @@ func (m *Machine) replayConsumer(r *coord.Record) error {
 	if err != nil {
 		return fmt.Errorf("group: %w", err)
 	}
-	c, ok := lookup[*consumerGroup](m, key.Group)
-	if !ok {
-		c = newConsumerGroup(m.groupOrNew(key.Group))
-		c.membership = c
-	}
+	c := install(m, key.Group, newConsumerGroup)
 	apply(m, c)
+	c.recount()
 	return nil
 }
 

@@ -1,8 +1,6 @@
 package group
 
 import (
-	"encoding/binary"
-	"hash/fnv"
 	"maps"
 	"slices"
 
@@ -144,25 +142,7 @@ func (c *consumerGroup) subscriptionHash(image *meta.Image, leaving []*consumerM
 			names = append(names, r.topics...)
 		}
 	}
-	slices.Sort(names)
-	hash := fnv.New64a()
-	found := false
-	var count [4]byte
-	for _, name := range slices.Compact(names) {
-		topic := image.Topic(name)
-		if topic == nil {
-			continue
-		}
-		found = true
-		binary.BigEndian.PutUint32(count[:], uint32(len(topic.Partitions)))
-		_, _ = hash.Write([]byte(name)) // a hash never fails
-		_, _ = hash.Write(topic.ID[:])
-		_, _ = hash.Write(count[:])
-	}
-	if !found {
-		return 0
-	}
-	return int64(hash.Sum64())
+	return topicsHash(image, names)
 }
 
 // stillUsed: a member other than those that leave has the expression.

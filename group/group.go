@@ -18,12 +18,17 @@ type group struct {
 	recorded bool
 	// loadedValue is that record while the shard is loading.
 	loadedValue []byte
+	// counted is how many members the group has added to usage.
+	counted int
+	usage   *usage
 }
 
 // membership is the part of a group that depends on its protocol. A request that only one
 // protocol has finds that protocol's type with lookup.
 type membership interface {
 	summary() summary
+	// size is the number of members, with ids that were handed out. It takes constant time.
+	size() int
 	// loaded rebuilds the volatile state after the log was replayed.
 	loaded(m *Machine, t *coord.Turn)
 	// occupied reports whether somebody is in the group or on the way, so that it cannot be deleted.
@@ -48,6 +53,33 @@ type membership interface {
 	retainedSince(topic string, commitMs int64) (sinceMs int64, expires bool)
 }
 
+// Group types in ListGroups v5 and in metrics, beside typeClassic and typeConsumer.
+const (
+	typeShare   = "share"
+	typeStreams = "streams"
+)
+
+// noClassicMembers answers the classic protocol for a type that has no such members.
+type noClassicMembers struct{}
+
+func (noClassicMembers) joinGroup(_ *Machine, _ *coord.Turn, _ Client, _ *kmsg.JoinGroupRequest, done func(*kmsg.JoinGroupResponse)) {
+	done(JoinError(codeInconsistentProtocol, unknownMemberID))
+}
+
+func (noClassicMembers) syncGroup(_ *Machine, _ *coord.Turn, _ *kmsg.SyncGroupRequest, done func(*kmsg.SyncGroupResponse)) {
+	done(SyncError(codeUnknownMemberID))
+}
+
+func (noClassicMembers) heartbeat(*Machine, *coord.Turn, *kmsg.HeartbeatRequest) int16 {
+	return codeUnknownMemberID
+}
+
+func (noClassicMembers) leaveGroup(_ *Machine, _ *coord.Turn, members []kmsg.LeaveGroupRequestMember, r *kmsg.LeaveGroupResponse) {
+	for i := range members {
+		addLeft(r, &members[i], codeUnknownMemberID)
+	}
+}
+
 // summary is what listings and metrics show of a group.
 type summary struct {
 	groupType, protocolType, state string
@@ -61,6 +93,18 @@ func lookup[T membership](m *Machine, id string) (typed T, ok bool) {
 		typed, ok = g.membership.(T)
 	}
 	return typed, ok
+}
+
+// install returns the group of type T for a record that is replayed. It makes the group, or replaces
+// its type, if need be.
+func install[T membership](m *Machine, id string, newType func(*group) T) T {
+	typed, ok := lookup[T](m, id)
+	if !ok {
+		g := m.groupOrNew(id)
+		typed = newType(g)
+		g.membership = typed
+	}
+	return typed
 }
 
 // session is a member's deadline. The timer may be armed earlier and then rearms itself, so that a

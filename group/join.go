@@ -48,6 +48,20 @@ func (m *Machine) JoinGroup(t *coord.Turn, client Client, req *kmsg.JoinGroupReq
 	g.membership.joinGroup(m, t, client, req, done)
 }
 
+// joinAsClassic turns an empty group of another type into a classic group, which keeps the offsets, and joins it.
+func (m *Machine) joinAsClassic(t *coord.Turn, g *group, client Client, req *kmsg.JoinGroupRequest, done func(*kmsg.JoinGroupResponse)) {
+	if req.MemberID != unknownMemberID {
+		done(JoinError(codeUnknownMemberID, req.MemberID))
+		return
+	}
+	m.emitTombstones(t, g, g.membership.tombstones())
+	if classic, ok := g.membership.(*classicGroup); ok {
+		classic.joinGroup(m, t, client, req, done)
+	} else {
+		done(JoinError(codeUnknownServerError, req.MemberID)) // emitTombstones has logged why
+	}
+}
+
 func (g *classicGroup) joinGroup(m *Machine, t *coord.Turn, client Client, req *kmsg.JoinGroupRequest, done func(*kmsg.JoinGroupResponse)) {
 	j := &joining{m: m, g: g, client: client, req: req, done: done}
 	switch {
@@ -141,14 +155,14 @@ func (j *joining) handOut(t *coord.Turn, id string) {
 	p := &pendingMember{id: id}
 	p.session.Fire = func(t *coord.Turn) { m.removePending(t, g, p) }
 	g.pending[id] = p
+	g.recount()
 	t.Schedule(&p.session, t.NowMs+int64(j.req.SessionTimeoutMillis))
 	j.done(JoinError(codeMemberIDRequired, id))
 }
 
 // removePending gives an id up; the group may only have been waiting for it.
 func (m *Machine) removePending(t *coord.Turn, g *classicGroup, p *pendingMember) {
-	t.Cancel(&p.session)
-	delete(g.pending, p.id)
+	g.releasePending(t, p)
 	m.maybeCompleteJoin(t, g)
 	m.dropIfVoid(t, g.group)
 }
@@ -157,8 +171,7 @@ func (m *Machine) removePending(t *coord.Turn, g *classicGroup, p *pendingMember
 func (j *joining) known(t *coord.Turn) {
 	g := j.g
 	if p := g.pending[j.req.MemberID]; p != nil && j.req.InstanceID == nil {
-		t.Cancel(&p.session)
-		delete(g.pending, p.id)
+		g.releasePending(t, p)
 		j.add(t, p.id)
 		return
 	}

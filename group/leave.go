@@ -65,8 +65,7 @@ func (m *Machine) leave(t *coord.Turn, g *classicGroup, one *kmsg.LeaveGroupRequ
 		}
 	} else if p := g.pending[memberID]; p != nil {
 		m.logger.Info("pending member id is released", "group", g.id, "member", p.id, "reason", givenReason(one.Reason))
-		t.Cancel(&p.session)
-		delete(g.pending, p.id)
+		g.releasePending(t, p)
 		return 0
 	} else if code := g.validate(memberID, one.InstanceID); code != 0 {
 		return code

@@ -22,6 +22,8 @@ type Machine struct {
 	// mostGroups since the map was made; a map never gives memory back by itself.
 	mostGroups int
 
+	usage usage
+
 	transactions transactions
 	// offsetRecords that were replayed, see offset.order.
 	offsetRecords int64
@@ -45,6 +47,7 @@ func NewMachine(config *Config) *Machine {
 	if m.counts == nil {
 		m.counts = &Counters{}
 	}
+	m.usage.broker = m.counts
 	m.retention.Fire = m.checkRetention
 	m.sweeps.timer.Fire = m.sweep
 	return m
@@ -77,6 +80,7 @@ func (m *Machine) Unloaded(err error) {
 		}
 	}
 	m.groups = nil
+	m.usage.add(-m.usage.groups, -m.usage.members)
 }
 
 // ErrorCode is what a client is told when coord could not handle its request.
@@ -101,7 +105,8 @@ func ErrorCode(err error) int16 {
 func (m *Machine) groupOrNew(id string) *group {
 	g := m.groups[id]
 	if g == nil {
-		g = &group{id: id}
+		g = &group{id: id, usage: &m.usage}
+		m.usage.add(1, 0)
 		g.membership = m.newClassicGroup(g)
 		m.groups[id] = g
 		m.mostGroups = max(m.mostGroups, len(m.groups))
@@ -112,11 +117,12 @@ func (m *Machine) groupOrNew(id string) *group {
 // dropIfVoid forgets a group of which nothing is left. A group of a newer protocol always has records.
 func (m *Machine) dropIfVoid(t *coord.Turn, g *group) {
 	classic, ok := g.membership.(*classicGroup)
-	if !ok || len(classic.members) > 0 || len(classic.pending) > 0 || g.recorded || !g.offsets.void() {
+	if !ok || m.groups[g.id] != g || len(classic.members) > 0 || len(classic.pending) > 0 || g.recorded || !g.offsets.void() {
 		return
 	}
 	classic.stop(t)
 	delete(m.groups, g.id)
+	m.usage.add(-1, 0)
 	if m.mostGroups > limits.GroupMapKept && len(m.groups) < m.mostGroups/4 {
 		smaller := make(map[string]*group, len(m.groups))
 		maps.Copy(smaller, m.groups)

@@ -5,7 +5,7 @@ import "kaas/meta"
 // Progress is a copy of a group's committed offsets, from which its lag is computed.
 type Progress struct {
 	ID string
-	// Protocol is "classic" or "consumer".
+	// Protocol is "classic", "consumer", "share" or "streams".
 	Protocol string
 	State    string
 	Members  int

@@ -18,7 +18,7 @@ func (m *Machine) goOn(t *coord.Turn, c *consumerGroup) {
 		c.seen.searches = c.seen.searches[1:]
 		used := slices.ContainsFunc(c.ordered(), func(mem *consumerMember) bool { return mem.regex() == s.Regex })
 		if known := c.regexes[s.Regex]; used && (known == nil || !slices.Equal(known.topics, s.Topics)) {
-			if m.emitConsumer(t, c.id, consumerRegexRecord(c.id, s.Regex, s.Topics, t.WallMs, t.WallMs)) == nil {
+			if m.emit(t, c.id, consumerRegexRecord(c.id, s.Regex, s.Topics, t.WallMs, t.WallMs)) == nil {
 				c.seen.image = nil // the next heartbeat looks at the hash
 			}
 		}

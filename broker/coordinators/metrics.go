@@ -20,6 +20,14 @@ type counters struct {
 	loadedRecords atomic.Int64
 }
 
+// groupStates are the states of each group type that have a series.
+var groupStates = map[string][]string{
+	"classic":  {"Empty", "PreparingRebalance", "CompletingRebalance", "Stable"},
+	"consumer": {"Empty", "Assigning", "Reconciling", "Stable"},
+	"share":    {"Empty", "Stable"},
+	"streams":  {"Empty", "NotReady", "Assigning", "Reconciling", "Stable"},
+}
+
 // census is what all shards hold, asked for at most once in limits.CoordCensusMs:
 // a scrape reads a dozen series.
 type census struct {
@@ -40,15 +48,17 @@ func (c *census) look() (group.Census, map[string]int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now := time.Now(); now.Sub(c.taken) > limits.CoordCensusMs*time.Millisecond {
-		groups := group.Census{Classic: map[string]int64{}, Consumer: map[string]int64{}}
+		var groups group.Census
 		transactions := map[string]int64{}
 		deadline := time.NewTimer(limits.CoordCensusWaitMs * time.Millisecond)
 		defer deadline.Stop()
 		askShards(c.coordinators.groups, (*group.Machine).Count, deadline.C, func(one group.Census) {
-			addStates(groups.Classic, one.Classic)
-			addStates(groups.Consumer, one.Consumer)
-			groups.ClassicMembers += one.ClassicMembers
-			groups.ConsumerMembers += one.ConsumerMembers
+			for groupType := range groupStates {
+				states, members := groups.OfType(groupType)
+				moreStates, moreMembers := one.OfType(groupType)
+				addStates(states, moreStates)
+				*members += *moreMembers
+			}
 			groups.Offsets += one.Offsets
 		})
 		askShards(c.coordinators.transactions, (*txn.Machine).Count, deadline.C, func(one map[string]int64) { addStates(transactions, one) })
@@ -96,6 +106,8 @@ func (c *Coordinators) Metrics(r *obs.Registry) {
 		"kaas_group_offset_expirations_total":              &c.counters.groups.Expired,
 		`kaas_group_rebalances_total{protocol="classic"}`:  &c.counters.groups.Rebalances,
 		`kaas_group_rebalances_total{protocol="consumer"}`: &c.counters.groups.Plans,
+		`kaas_group_rebalances_total{protocol="share"}`:    &c.counters.groups.ShareAssignments,
+		`kaas_group_rebalances_total{protocol="streams"}`:  &c.counters.groups.StreamsAssignments,
 		"kaas_group_members_dropped_total":                 &c.counters.groups.MembersDropped,
 		`kaas_transactions_ended_total{result="commit"}`:   &c.counters.transactions.Committed,
 		`kaas_transactions_ended_total{result="abort"}`:    &c.counters.transactions.Aborted,
@@ -104,14 +116,13 @@ func (c *Coordinators) Metrics(r *obs.Registry) {
 		r.CounterFunc(name, func() float64 { return float64(value.Load()) })
 	}
 	s := &census{coordinators: c}
-	for _, state := range []string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable"} {
-		r.Gauge(fmt.Sprintf("kaas_groups{protocol=\"classic\",state=%q}", state), func() float64 { g, _ := s.look(); return float64(g.Classic[state]) })
+	for groupType, states := range groupStates {
+		look := func() (map[string]int64, *int64) { g, _ := s.look(); return g.OfType(groupType) }
+		for _, state := range states {
+			r.Gauge(fmt.Sprintf("kaas_groups{protocol=%q,state=%q}", groupType, state), func() float64 { groups, _ := look(); return float64(groups[state]) })
+		}
+		r.Gauge(fmt.Sprintf("kaas_group_members{protocol=%q}", groupType), func() float64 { _, members := look(); return float64(*members) })
 	}
-	for _, state := range []string{"Empty", "Assigning", "Reconciling", "Stable"} {
-		r.Gauge(fmt.Sprintf("kaas_groups{protocol=\"consumer\",state=%q}", state), func() float64 { g, _ := s.look(); return float64(g.Consumer[state]) })
-	}
-	r.Gauge(`kaas_group_members{protocol="classic"}`, func() float64 { g, _ := s.look(); return float64(g.ClassicMembers) })
-	r.Gauge(`kaas_group_members{protocol="consumer"}`, func() float64 { g, _ := s.look(); return float64(g.ConsumerMembers) })
 	r.Gauge("kaas_group_offsets", func() float64 { g, _ := s.look(); return float64(g.Offsets) })
 	for state := txn.Empty; state <= txn.CompleteAbort; state++ {
 		r.Gauge(fmt.Sprintf("kaas_transactions{state=%q}", state), func() float64 { _, x := s.look(); return float64(x[state.String()]) })

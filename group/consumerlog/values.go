@@ -2,8 +2,9 @@ package consumerlog
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
+
+	"kaas/group/internal/flexible"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 )
@@ -99,19 +100,19 @@ type Regex struct {
 func (v *Group) Append(dst []byte) []byte {
 	dst = kbin.AppendInt16(dst, valueVersion)
 	dst = kbin.AppendInt32(dst, v.Epoch)
-	return appendInt64Tag(dst, v.MetadataHash)
+	return flexible.AppendInt64Tag(dst, v.MetadataHash)
 }
 
 // ReadGroup decodes one.
 func ReadGroup(src []byte) (*Group, error) {
-	d := newDecoder(src)
+	d := flexible.NewDecoder(src)
 	v := &Group{Epoch: d.Int32()}
-	d.tags(func(tag uint32, r *decoder) {
+	d.Tags(func(tag uint32, r *flexible.Decoder) {
 		if tag == 0 {
 			v.MetadataHash = r.Int64()
 		}
 	})
-	return v, d.end("group metadata")
+	return v, d.End("consumerlog: group metadata")
 }
 
 // Append encodes the value.
@@ -121,14 +122,14 @@ func (v *Member) Append(dst []byte) []byte {
 	dst = kbin.AppendCompactNullableString(dst, v.RackID)
 	dst = kbin.AppendCompactString(dst, v.ClientID)
 	dst = kbin.AppendCompactString(dst, v.ClientHost)
-	dst = appendStrings(dst, v.Topics)
+	dst = flexible.AppendStrings(dst, v.Topics)
 	dst = kbin.AppendCompactNullableString(dst, v.Regex)
 	dst = kbin.AppendInt32(dst, v.RebalanceTimeoutMs)
 	dst = kbin.AppendCompactNullableString(dst, v.Assignor)
 	if v.Classic == nil {
 		return append(dst, 0)
 	}
-	return appendTag(dst, v.Classic.append(nil))
+	return flexible.AppendTag(dst, v.Classic.append(nil))
 }
 
 // append encodes the struct as a nullable one: a byte that says that it is there.
@@ -146,32 +147,32 @@ func (c *Classic) append(dst []byte) []byte {
 
 // ReadMember decodes one.
 func ReadMember(src []byte) (*Member, error) {
-	d := newDecoder(src)
+	d := flexible.NewDecoder(src)
 	v := &Member{InstanceID: d.CompactNullableString(), RackID: d.CompactNullableString(), ClientID: d.CompactString(), ClientHost: d.CompactString()}
-	v.Topics = d.strings()
+	v.Topics = d.Strings()
 	v.Regex = d.CompactNullableString()
 	v.RebalanceTimeoutMs = d.Int32()
 	v.Assignor = d.CompactNullableString()
-	d.tags(func(tag uint32, r *decoder) {
+	d.Tags(func(tag uint32, r *flexible.Decoder) {
 		if tag == 0 {
-			v.Classic = r.classic()
+			v.Classic = readClassic(r)
 		}
 	})
-	return v, d.end("member metadata")
+	return v, d.End("consumerlog: member metadata")
 }
 
-func (d *decoder) classic() *Classic {
+func readClassic(d *flexible.Decoder) *Classic {
 	if d.Int8() < 0 {
 		return nil
 	}
 	c := &Classic{SessionTimeoutMs: d.Int32()}
-	for range d.length(3) {
+	for range d.Length(3) {
 		p := Protocol{Name: d.CompactString()}
 		p.Metadata = append([]byte{}, d.CompactBytes()...)
-		d.tags(nil)
+		d.Tags(nil)
 		c.Protocols = append(c.Protocols, p)
 	}
-	d.tags(nil)
+	d.Tags(nil)
 	return c
 }
 
@@ -179,19 +180,19 @@ func (d *decoder) classic() *Classic {
 func (v *Target) Append(dst []byte) []byte {
 	dst = kbin.AppendInt16(dst, valueVersion)
 	dst = kbin.AppendInt32(dst, v.Epoch)
-	return appendInt64Tag(dst, v.TimestampMs)
+	return flexible.AppendInt64Tag(dst, v.TimestampMs)
 }
 
 // ReadTarget decodes one.
 func ReadTarget(src []byte) (*Target, error) {
-	d := newDecoder(src)
+	d := flexible.NewDecoder(src)
 	v := &Target{Epoch: d.Int32()}
-	d.tags(func(tag uint32, r *decoder) {
+	d.Tags(func(tag uint32, r *flexible.Decoder) {
 		if tag == 0 {
 			v.TimestampMs = r.Int64()
 		}
 	})
-	return v, d.end("target assignment")
+	return v, d.End("consumerlog: target assignment")
 }
 
 // AppendTargetMember encodes ConsumerGroupTargetAssignmentMemberValue.
@@ -202,10 +203,10 @@ func AppendTargetMember(dst []byte, topics []TopicPartitions) []byte {
 
 // ReadTargetMember decodes one.
 func ReadTargetMember(src []byte) ([]TopicPartitions, error) {
-	d := newDecoder(src)
-	topics := d.topics()
-	d.tags(nil)
-	return topics, d.end("target assignment of a member")
+	d := flexible.NewDecoder(src)
+	topics := readTopics(d)
+	d.Tags(nil)
+	return topics, d.End("consumerlog: target assignment of a member")
 }
 
 // Append encodes the value.
@@ -221,16 +222,16 @@ func (v *Current) Append(dst []byte) []byte {
 
 // ReadCurrent decodes one.
 func ReadCurrent(src []byte) (*Current, error) {
-	d := newDecoder(src)
-	v := &Current{Epoch: d.Int32(), PreviousEpoch: d.Int32(), State: d.Int8(), Assigned: d.topics(), Revoking: d.topics()}
-	d.tags(nil)
-	return v, d.end("current assignment")
+	d := flexible.NewDecoder(src)
+	v := &Current{Epoch: d.Int32(), PreviousEpoch: d.Int32(), State: d.Int8(), Assigned: readTopics(d), Revoking: readTopics(d)}
+	d.Tags(nil)
+	return v, d.End("consumerlog: current assignment")
 }
 
 // Append encodes the value.
 func (v *Regex) Append(dst []byte) []byte {
 	dst = kbin.AppendInt16(dst, valueVersion)
-	dst = appendStrings(dst, v.Topics)
+	dst = flexible.AppendStrings(dst, v.Topics)
 	dst = kbin.AppendInt64(dst, v.Version)
 	dst = kbin.AppendInt64(dst, v.TimestampMs)
 	return append(dst, 0)
@@ -238,146 +239,40 @@ func (v *Regex) Append(dst []byte) []byte {
 
 // ReadRegex decodes one.
 func ReadRegex(src []byte) (*Regex, error) {
-	d := newDecoder(src)
-	v := &Regex{Topics: d.strings(), Version: d.Int64(), TimestampMs: d.Int64()}
-	d.tags(nil)
-	return v, d.end("regular expression")
-}
-
-func appendStrings(dst []byte, list []string) []byte {
-	dst = kbin.AppendCompactArrayLen(dst, len(list))
-	for _, s := range list {
-		dst = kbin.AppendCompactString(dst, s)
-	}
-	return dst
-}
-
-func appendInts(dst []byte, list []int32) []byte {
-	dst = kbin.AppendCompactArrayLen(dst, len(list))
-	for _, n := range list {
-		dst = kbin.AppendInt32(dst, n)
-	}
-	return dst
+	d := flexible.NewDecoder(src)
+	v := &Regex{Topics: d.Strings(), Version: d.Int64(), TimestampMs: d.Int64()}
+	d.Tags(nil)
+	return v, d.End("consumerlog: regular expression")
 }
 
 func appendTopics(dst []byte, topics []TopicPartitions) []byte {
 	dst = kbin.AppendCompactArrayLen(dst, len(topics))
 	for i := range topics {
 		dst = kbin.AppendUuid(dst, topics[i].TopicID)
-		dst = appendInts(dst, topics[i].Partitions)
+		dst = flexible.AppendInts(dst, topics[i].Partitions)
 		if topics[i].Epochs == nil {
 			dst = append(dst, 0)
 		} else {
-			dst = appendTag(dst, appendInts(nil, topics[i].Epochs))
+			dst = flexible.AppendTag(dst, flexible.AppendInts(nil, topics[i].Epochs))
 		}
 	}
 	return dst
 }
 
-// appendTag writes a list of tagged fields that has tag 0 only.
-func appendTag(dst, value []byte) []byte {
-	dst = append(dst, 1, 0)
-	dst = kbin.AppendUvarint(dst, uint32(len(value)))
-	return append(dst, value...)
-}
-
-// appendInt64Tag writes tag 0, or no tags when it has its default.
-func appendInt64Tag(dst []byte, n int64) []byte {
-	if n == 0 {
-		return append(dst, 0)
-	}
-	return appendTag(dst, kbin.AppendInt64(nil, n))
-}
-
-// decoder reads one value; kbin.Reader remembers the first mistake.
-type decoder struct {
-	kbin.Reader
-	version int16
-}
-
-func newDecoder(src []byte) *decoder {
-	d := &decoder{Reader: kbin.Reader{Src: src}}
-	d.version = d.Int16()
-	return d
-}
-
-// end says whether the value was whole.
-func (d *decoder) end(what string) error {
-	if d.Ok() && d.version != valueVersion {
-		return fmt.Errorf("consumerlog: %s value version %d, known is %d", what, d.version, valueVersion)
-	}
-	if err := d.Complete(); err != nil {
-		return fmt.Errorf("consumerlog: %s value: %w", what, err)
-	}
-	return nil
-}
-
-// bad makes everything after it fail.
-func (d *decoder) bad() { d.Span(-1) }
-
-// length of an array whose elements take at least that many bytes; 0 for one that
-// cannot be.
-func (d *decoder) length(elementBytes int) int {
-	n := int(d.CompactArrayLen())
-	if n < 0 || n > len(d.Src)/elementBytes {
-		if n >= 0 {
-			d.bad()
-		}
-		return 0
-	}
-	return n
-}
-
-func (d *decoder) strings() []string {
-	n := d.length(1)
-	list := make([]string, 0, n)
-	for range n {
-		list = append(list, d.CompactString())
-	}
-	return list
-}
-
-func (d *decoder) ints() []int32 {
-	n := d.length(4)
-	list := make([]int32, 0, n)
-	for range n {
-		list = append(list, d.Int32())
-	}
-	return list
-}
-
-func (d *decoder) topics() []TopicPartitions {
-	n := d.length(18)
+func readTopics(d *flexible.Decoder) []TopicPartitions {
+	n := d.Length(18)
 	list := make([]TopicPartitions, 0, n)
 	for range n {
-		t := TopicPartitions{TopicID: d.Uuid(), Partitions: d.ints()}
-		d.tags(func(tag uint32, r *decoder) {
+		t := TopicPartitions{TopicID: d.Uuid(), Partitions: d.Ints()}
+		d.Tags(func(tag uint32, r *flexible.Decoder) {
 			if tag == 0 {
-				t.Epochs = r.ints()
+				t.Epochs = r.Ints()
 			}
 		})
 		if t.Epochs != nil && len(t.Epochs) != len(t.Partitions) {
-			d.bad()
+			d.Fail()
 		}
 		list = append(list, t)
 	}
 	return list
-}
-
-// tags reads the tagged fields of a struct; each gets a decoder of its own bytes.
-func (d *decoder) tags(visit func(tag uint32, r *decoder)) {
-	for n := d.Uvarint(); n > 0 && d.Ok(); n-- {
-		tag, size := d.Uvarint(), d.Uvarint()
-		if int64(size) > int64(len(d.Src)) {
-			d.bad()
-			return
-		}
-		field := &decoder{Reader: kbin.Reader{Src: d.Span(int(size))}}
-		if visit != nil {
-			visit(tag, field)
-			if !field.Ok() {
-				d.bad()
-			}
-		}
-	}
 }
