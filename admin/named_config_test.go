@@ -45,8 +45,9 @@ func TestGroupAndMetricsConfigs(t *testing.T) {
 		{groupType, "g", operation{"consumer.assignment.interval.ms", opDelete, "-"}, 0, ""},
 		{groupType, "g", operation{"consumer.session.timeout.ms", opSet, "-"}, 42, "Null value not supported for : consumer.session.timeout.ms"},
 		{groupType, "a/b", operation{"consumer.session.timeout.ms", opSet, "50000"}, 0, ""},
-		{groupType, "g", operation{"share.session.timeout.ms", opSet, "50000"}, 40, "share groups are not implemented"},     // Kafka: taken
-		{groupType, "g", operation{"streams.session.timeout.ms", opSet, "50000"}, 40, "streams groups are not implemented"}, // Kafka: taken
+		{groupType, "a/b", operation{"share.session.timeout.ms", opSet, "50000"}, 0, ""},
+		{groupType, "a/b", operation{"streams.session.timeout.ms", opSet, "50000"}, 0, ""},
+		{groupType, "g", operation{"share.delivery.count.limit", opSet, "11"}, 40, "share.delivery.count.limit must be in the range 2 to 10 inclusive."},
 		{metricsType, "", operation{"interval.ms", opSet, "1000"}, 42, "Subscription name can't be empty"},
 		{metricsType, "m", operation{"interval.ms", opSet, "100"}, 0, ""},
 		{metricsType, "m", operation{"interval.ms", opSet, "99"}, 42, "Invalid value 99 for interval.ms, interval must be between 100 and 3600000 (1 hour)"},
@@ -177,7 +178,7 @@ func TestDescribeGroupAndMetricsConfigs(t *testing.T) {
 		{show(groupType, ""), "42 Group name must not be empty"},
 		{show(metricsType, ""), "42 Client metrics subscription name must not be empty"},
 		{show(groupType, "g", "consumer.session.timeout.ms", "nope"), "consumer.session.timeout.ms=45000 5 false [group.consumer.session.timeout.ms=45000 5]"},
-		{show(groupType, "g", "share.isolation.level"), "share.isolation.level=read_uncommitted 5 true [share.isolation.level=read_uncommitted 5]"},
+		{show(groupType, "g", "share.isolation.level"), "share.isolation.level=read_uncommitted 5 false [share.isolation.level=read_uncommitted 5]"},
 		{show(groupType, "g", "consumer.assignor.offload.enable"), ""},
 		{show(metricsType, "m"), "interval.ms=300000 5 false []; match= 5 false []; metrics= 5 false []"},
 	} {

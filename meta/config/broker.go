@@ -141,6 +141,71 @@ type Broker struct {
 	GroupConsumerMinAssignmentIntervalMs int32 `key:"group.consumer.min.assignment.interval.ms"`
 	GroupConsumerMaxAssignmentIntervalMs int32 `key:"group.consumer.max.assignment.interval.ms"`
 
+	// groups of all types
+	GroupCoordinatorMaxGroups  int32 `key:"group.coordinator.max.groups"`
+	GroupCoordinatorMaxMembers int32 `key:"group.coordinator.max.members"`
+
+	// share groups
+	GroupShareSessionTimeoutMs                  int32    `key:"group.share.session.timeout.ms"`
+	GroupShareMinSessionTimeoutMs               int32    `key:"group.share.min.session.timeout.ms"`
+	GroupShareMaxSessionTimeoutMs               int32    `key:"group.share.max.session.timeout.ms"`
+	GroupShareHeartbeatIntervalMs               int32    `key:"group.share.heartbeat.interval.ms"`
+	GroupShareMinHeartbeatIntervalMs            int32    `key:"group.share.min.heartbeat.interval.ms"`
+	GroupShareMaxHeartbeatIntervalMs            int32    `key:"group.share.max.heartbeat.interval.ms"`
+	GroupShareAssignmentIntervalMs              int32    `key:"group.share.assignment.interval.ms"`
+	GroupShareMinAssignmentIntervalMs           int32    `key:"group.share.min.assignment.interval.ms"`
+	GroupShareMaxAssignmentIntervalMs           int32    `key:"group.share.max.assignment.interval.ms"`
+	GroupShareMaxSize                           int32    `key:"group.share.max.size"`
+	GroupShareAssignors                         []string `key:"group.share.assignors"`
+	GroupShareInitializeRetryIntervalMs         int32    `key:"group.share.initialize.retry.interval.ms"`
+	GroupShareMaxShareSessions                  int32    `key:"group.share.max.share.sessions"`
+	GroupShareRecordLockDurationMs              int32    `key:"group.share.record.lock.duration.ms"`
+	GroupShareMinRecordLockDurationMs           int32    `key:"group.share.min.record.lock.duration.ms"`
+	GroupShareMaxRecordLockDurationMs           int32    `key:"group.share.max.record.lock.duration.ms"`
+	GroupShareDeliveryCountLimit                int32    `key:"group.share.delivery.count.limit"`
+	GroupShareMinDeliveryCountLimit             int32    `key:"group.share.min.delivery.count.limit"`
+	GroupShareMaxDeliveryCountLimit             int32    `key:"group.share.max.delivery.count.limit"`
+	GroupSharePartitionMaxRecordLocks           int32    `key:"group.share.partition.max.record.locks"`
+	GroupShareMinPartitionMaxRecordLocks        int32    `key:"group.share.min.partition.max.record.locks"`
+	GroupShareMaxPartitionMaxRecordLocks        int32    `key:"group.share.max.partition.max.record.locks"`
+	ErrorsDeadLetterQueueAutoCreateTopicsEnable bool     `key:"errors.deadletterqueue.auto.create.topics.enable"` // see CurrentDeadLetterTopics
+	ErrorsDeadLetterQueueTopicNamePrefix        string   `key:"errors.deadletterqueue.topic.name.prefix"`         // see CurrentDeadLetterTopics
+
+	// the share coordinator
+	ShareCoordinatorStateTopicNumPartitions          int32 `key:"share.coordinator.state.topic.num.partitions"`
+	ShareCoordinatorStateTopicSegmentBytes           int32 `key:"share.coordinator.state.topic.segment.bytes"`
+	ShareCoordinatorSnapshotUpdateRecordsPerSnapshot int32 `key:"share.coordinator.snapshot.update.records.per.snapshot"`
+	ShareCoordinatorWriteTimeoutMs                   int32 `key:"share.coordinator.write.timeout.ms"`
+	ShareCoordinatorStateTopicPruneIntervalMs        int32 `key:"share.coordinator.state.topic.prune.interval.ms"`
+	ShareCoordinatorColdPartitionSnapshotIntervalMs  int32 `key:"share.coordinator.cold.partition.snapshot.interval.ms"`
+
+	// streams groups
+	GroupStreamsSessionTimeoutMs        int32    `key:"group.streams.session.timeout.ms"`
+	GroupStreamsMinSessionTimeoutMs     int32    `key:"group.streams.min.session.timeout.ms"`
+	GroupStreamsMaxSessionTimeoutMs     int32    `key:"group.streams.max.session.timeout.ms"`
+	GroupStreamsHeartbeatIntervalMs     int32    `key:"group.streams.heartbeat.interval.ms"`
+	GroupStreamsMinHeartbeatIntervalMs  int32    `key:"group.streams.min.heartbeat.interval.ms"`
+	GroupStreamsMaxHeartbeatIntervalMs  int32    `key:"group.streams.max.heartbeat.interval.ms"`
+	GroupStreamsAssignmentIntervalMs    int32    `key:"group.streams.assignment.interval.ms"`
+	GroupStreamsMinAssignmentIntervalMs int32    `key:"group.streams.min.assignment.interval.ms"`
+	GroupStreamsMaxAssignmentIntervalMs int32    `key:"group.streams.max.assignment.interval.ms"`
+	GroupStreamsMaxSize                 int32    `key:"group.streams.max.size"`
+	GroupStreamsAssignors               []string `key:"group.streams.assignors"`
+	GroupStreamsInitialRebalanceDelayMs int32    `key:"group.streams.initial.rebalance.delay.ms"`
+	GroupStreamsNumStandbyReplicas      int32    `key:"group.streams.num.standby.replicas"`
+	GroupStreamsMaxStandbyReplicas      int32    `key:"group.streams.max.standby.replicas"`
+	GroupStreamsRackAwareAssignmentTags []string `key:"group.streams.rack.aware.assignment.tags"`
+	GroupStreamsTaskOffsetIntervalMs    int32    `key:"group.streams.task.offset.interval.ms"`
+	GroupStreamsMinTaskOffsetIntervalMs int32    `key:"group.streams.min.task.offset.interval.ms"`
+	GroupStreamsNumWarmupReplicas       int32    `key:"group.streams.num.warmup.replicas"`
+	GroupStreamsMaxWarmupReplicas       int32    `key:"group.streams.max.warmup.replicas"`
+	GroupStreamsAcceptableRecoveryLag   int64    `key:"group.streams.acceptable.recovery.lag"`
+
+	// client metrics
+	TelemetryMaxBytes         int32 `key:"telemetry.max.bytes"`
+	MetricsClientMaxInstances int32 `key:"metrics.client.max.instances"`
+	MetricsClientMaxSeries    int32 `key:"metrics.client.max.series"`
+
 	// transactions
 	TransactionStateLogNumPartitions                     int32 `key:"transaction.state.log.num.partitions"`
 	TransactionStateLogSegmentBytes                      int32 `key:"transaction.state.log.segment.bytes"`

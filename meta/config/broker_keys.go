@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	whyPlansAtOnce = "a small target assignment is always computed at once and a large one in the background, at most once per group.consumer.assignment.interval.ms"
+	whyPlansAtOnce = "a small target assignment is always computed at once and a large one in the background, at most once per assignment interval"
 	whyLoops       = "requests run on the event loops and on the admin workers"
 	// What Kafka does without a plug-in, which is what kaas does.
 	defaultPrincipalBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
@@ -17,7 +17,7 @@ func words(low int64) check { return between(low, math.MaxInt32) }
 // brokerKeys are the broker keys with a meaning of their own: those that kaas
 // honours, will honour, or refuses. The keys of Kafka that need no row stand in
 // inert_keys.go. Defaults are Kafka's unless KafkaDefault says otherwise.
-var brokerKeys = slices.Concat(generalKeys, securityKeys, objectStorageKeys, tieringKeys)
+var brokerKeys = slices.Concat(generalKeys, securityKeys, objectStorageKeys, tieringKeys, groupTypeKeys)
 
 var generalKeys = []Key{
 	// Who it is and where it listens.

@@ -243,7 +243,7 @@ func TestParseTopic(t *testing.T) {
 	if topic, err := ParseTopic(nil, map[string]string{"cleanup.policy": ""}); err != nil || topic.CleanupCompact || topic.CleanupDelete {
 		t.Errorf("empty policy: %+v %v", topic, err)
 	}
-	for key, value := range map[string]string{"retention.ms": "-2", "nope": "1", "segment.bytes": "1", "errors.deadletterqueue.group.enable": "true",
+	for key, value := range map[string]string{"retention.ms": "-2", "nope": "1", "segment.bytes": "1", "errors.deadletterqueue.group.enable": "yes",
 		"cleanup.policy": "delete,", "preallocate": "1", "min.cleanable.dirty.ratio": "NaN", "max.message.bytes": "99999999999", "compression.gzip.level": "0"} {
 		_, err := ParseTopic(nil, map[string]string{key: value})
 		if err == nil || !strings.Contains(err.Error(), key) {

@@ -213,7 +213,7 @@ func (b *Broker) CurrentTransactionPartitionVerification() bool {
 
 // current is a key's value of the layers, or the static one. Both layers are looked at
 // as they are now; of two keys read one after the other the second may be newer.
-func current[T bool | int32 | int64 | float64](b *Broker, name string, static T) T {
+func current[T bool | int32 | int64 | float64 | string](b *Broker, name string, static T) T {
 	text, ok := b.layers().get(name)
 	if !ok {
 		return static

@@ -94,6 +94,7 @@ func TestChangeableKeysAct(t *testing.T) {
 		"max.connections": true, "max.connections.per.ip": true, ipOverridesKey: true, creationRateKey: true,
 		"log.cleaner.threads": true, "log.cleaner.backoff.ms": true, "log.cleaner.dedupe.buffer.size": true,
 		"log.cleaner.io.buffer.size": true, "log.cleaner.io.buffer.load.factor": true, "log.cleaner.io.max.bytes.per.second": true,
+		"errors.deadletterqueue.auto.create.topics.enable": true, "errors.deadletterqueue.topic.name.prefix": true,
 		"transaction.partition.verification.enable": true, "remote.fetch.max.wait.ms": true, "remote.list.offsets.request.timeout.ms": true,
 	}
 	for _, k := range TopicKeys() {

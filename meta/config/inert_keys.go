@@ -56,32 +56,13 @@ var inertGroups = []inertGroup{
 		remote.log.metadata.manager.impl.prefix remote.log.metadata.manager.listener.name
 		remote.log.reader.max.pending.tasks remote.log.reader.threads remote.log.storage.manager.class.name
 		remote.log.storage.manager.class.path remote.log.storage.manager.impl.prefix`},
-	{why: "share groups and streams groups are not built", keys: `
-		errors.deadletterqueue.auto.create.topics.enable errors.deadletterqueue.topic.name.prefix
-		group.share.assignment.interval.ms group.share.assignor.offload.enable group.share.assignors
-		group.share.delivery.count.limit group.share.dlq.manager.class.name group.share.heartbeat.interval.ms
-		group.share.initialize.retry.interval.ms group.share.max.assignment.interval.ms
-		group.share.max.delivery.count.limit group.share.max.heartbeat.interval.ms
-		group.share.max.partition.max.record.locks group.share.max.record.lock.duration.ms
-		group.share.max.session.timeout.ms group.share.max.share.sessions group.share.max.size
-		group.share.min.assignment.interval.ms group.share.min.delivery.count.limit
-		group.share.min.heartbeat.interval.ms group.share.min.partition.max.record.locks
-		group.share.min.record.lock.duration.ms group.share.min.session.timeout.ms
-		group.share.partition.max.record.locks group.share.persister.class.name group.share.record.lock.duration.ms
-		group.share.session.timeout.ms group.streams.acceptable.recovery.lag group.streams.assignment.interval.ms
-		group.streams.assignor.offload.enable group.streams.assignors group.streams.heartbeat.interval.ms
-		group.streams.initial.rebalance.delay.ms group.streams.max.assignment.interval.ms
-		group.streams.max.heartbeat.interval.ms group.streams.max.session.timeout.ms group.streams.max.size
-		group.streams.max.standby.replicas group.streams.max.warmup.replicas group.streams.min.assignment.interval.ms
-		group.streams.min.heartbeat.interval.ms group.streams.min.session.timeout.ms
-		group.streams.min.task.offset.interval.ms group.streams.num.standby.replicas group.streams.num.warmup.replicas
-		group.streams.rack.aware.assignment.tags group.streams.session.timeout.ms
-		group.streams.task.offset.interval.ms group.streams.topology.description.plugin.class
-		share.coordinator.cached.buffer.max.bytes share.coordinator.cold.partition.snapshot.interval.ms
-		share.coordinator.load.buffer.size share.coordinator.snapshot.update.records.per.snapshot
-		share.coordinator.state.topic.compression.codec share.coordinator.state.topic.num.partitions
-		share.coordinator.state.topic.prune.interval.ms share.coordinator.state.topic.segment.bytes
-		share.coordinator.threads share.coordinator.write.timeout.ms share.fetch.purgatory.purge.interval.requests`},
+	{why: whyPlansAtOnce, keys: `
+		group.share.assignor.offload.enable group.streams.assignor.offload.enable`},
+	{why: "Java plug-ins cannot run in kaas; share state and dead-letter topics are built in, and topology descriptions are not stored", keys: `
+		group.share.dlq.manager.class.name group.share.persister.class.name
+		group.streams.topology.description.plugin.class`},
+	{why: "share state is written uncompressed", keys: `
+		share.coordinator.state.topic.compression.codec`},
 	{why: "delegation tokens and GSSAPI are not built", keys: `
 		delegation.token.expiry.check.interval.ms delegation.token.expiry.time.ms delegation.token.max.lifetime.ms
 		delegation.token.secret.key sasl.kerberos.kinit.cmd sasl.kerberos.min.time.before.relogin
@@ -105,20 +86,21 @@ var inertGroups = []inertGroup{
 	{why: "a request that adds a partition waits for the previous transaction to end instead of retrying", keys: `
 		add.partitions.to.txn.retry.backoff.max.ms add.partitions.to.txn.retry.backoff.ms`},
 	{why: "all coordinators load their logs with a fixed read size", keys: `
-		transaction.state.log.load.buffer.size`},
+		share.coordinator.load.buffer.size transaction.state.log.load.buffer.size`},
 	{why: "prepared transactions (KIP-939) are not built", keys: `
 		transaction.two.phase.commit.enable`},
 	{why: "quotas are counted over one second, and controller_mutation_rate over 11 seconds", keys: `
 		controller.quota.window.num controller.quota.window.size.seconds quota.window.num quota.window.size.seconds`},
 	{why: "metrics are served at http.address", keys: `
 		auto.include.jmx.reporter kafka.metrics.polling.interval.secs kafka.metrics.reporters metric.reporters
-		metrics.num.samples metrics.recording.level metrics.sample.window.ms telemetry.max.bytes`},
+		metrics.num.samples metrics.recording.level metrics.sample.window.ms`},
 	{why: "nothing in kaas corresponds to it", keys: `
 		cordoned.log.dirs delete.records.purgatory.purge.interval.requests
 		fetch.purgatory.purge.interval.requests group.coordinator.background.threads
 		group.coordinator.cached.buffer.max.bytes group.coordinator.rebalance.protocols group.coordinator.threads
 		log.dir.failure.timeout.ms offsets.load.buffer.size
-		producer.purgatory.purge.interval.requests`},
+		producer.purgatory.purge.interval.requests share.coordinator.cached.buffer.max.bytes
+		share.coordinator.threads share.fetch.purgatory.purge.interval.requests`},
 	{why: "Kafka 4 has removed it as well", keys: `
 		broker.id.generation.enable delegation.token.master.key group.coordinator.new.enable
 		inter.broker.protocol.version log.message.downconversion.enable log.message.format.version

@@ -222,6 +222,9 @@ func (b *Broker) fill() error {
 		return &ValueError{Key: "group.min.session.timeout.ms", Value: fmt.Sprint(b.GroupMinSessionTimeoutMs),
 			Allowed: fmt.Sprintf("at most group.max.session.timeout.ms, %d", b.GroupMaxSessionTimeoutMs)}
 	}
+	if err := b.checkGroupTypes(); err != nil {
+		return err
+	}
 	return b.fillTopicDefaults()
 }
 

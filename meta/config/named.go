@@ -26,8 +26,7 @@ type NamedKeys struct {
 	across func(b *Broker, parsed map[string]any) error
 }
 
-// GroupKeys are Kafka's GroupConfig. Configurations of share and streams groups are
-// shown and not taken: kaas does not serve those groups.
+// GroupKeys are Kafka's GroupConfig.
 var GroupKeys = &NamedKeys{Unknown: "Unknown group config name", keys: groupKeys, source: SourceGroup,
 	NoName: "Group name must not be empty", AlterNoName: "Default group resources are not allowed.", across: checkGroup}
 
@@ -103,34 +102,6 @@ func (n *NamedKeys) Describe(b *Broker, overrides map[string]string) []Entry {
 	return entries
 }
 
-// checkGroup holds Kafka's GroupConfig.validateValues for the keys that are taken.
-func checkGroup(b *Broker, parsed map[string]any) error {
-	if b == nil {
-		b = defaultBroker()
-	}
-	for _, rule := range []struct{ key, low, high string }{
-		{"consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms"},
-		{"consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"},
-		{"consumer.assignment.interval.ms", "group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms"},
-	} {
-		value, ok := parsed[rule.key].(int64)
-		if low, high := b.integer(rule.low), b.integer(rule.high); ok && (value < low || value > high) {
-			return fmt.Errorf("%s must be in the range %d to %d inclusive.", rule.key, low, high) //nolint:staticcheck // Kafka's words
-		}
-	}
-	inForce := func(key string) int64 {
-		if value, ok := parsed[key].(int64); ok {
-			return value
-		}
-		return b.integer("group." + key)
-	}
-	session, heartbeat := inForce("consumer.session.timeout.ms"), inForce("consumer.heartbeat.interval.ms")
-	if session <= heartbeat && (parsed["consumer.session.timeout.ms"] != nil || parsed["consumer.heartbeat.interval.ms"] != nil) {
-		return fmt.Errorf("consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms")
-	}
-	return nil
-}
-
 // integer is what is in force for a key of type int or long.
 func (b *Broker) integer(name string) int64 {
 	k := BrokerKey(name)
@@ -173,11 +144,6 @@ func checkClientMetrics(_ *Broker, parsed map[string]any) error {
 	return nil
 }
 
-const (
-	whyNoShareGroups   = "share groups are not implemented"
-	whyNoStreamsGroups = "streams groups are not implemented"
-)
-
 var groupKeys = []Key{
 	{Name: "consumer.session.timeout.ms", Type: Int, Default: "45000", check: words(1), Synonyms: []Synonym{{Name: "group.consumer.session.timeout.ms"}},
 		Doc: "Session timeout of the consumer group's members, in milliseconds."},
@@ -188,30 +154,53 @@ var groupKeys = []Key{
 	{Name: "consumer.assignor.offload.enable", Internal: true, Type: Boolean, Default: "true", Standing: NoEffect, Why: whyPlansAtOnce, Synonyms: []Synonym{{Name: "group.consumer.assignor.offload.enable"}},
 		Doc: "Whether target assignments are computed in the background."},
 
-	{Name: "share.session.timeout.ms", Type: Int, Default: "45000", Standing: Refused, Synonyms: []Synonym{{Name: "group.share.session.timeout.ms"}}, Why: whyNoShareGroups, Doc: "Session timeout of the share group's members, in milliseconds."},
-	{Name: "share.heartbeat.interval.ms", Type: Int, Default: "5000", Standing: Refused, Synonyms: []Synonym{{Name: "group.share.heartbeat.interval.ms"}}, Why: whyNoShareGroups, Doc: "Heartbeat interval of the share group's members, in milliseconds."},
-	{Name: "share.record.lock.duration.ms", Type: Int, Default: "30000", Standing: Refused, Synonyms: []Synonym{{Name: "group.share.record.lock.duration.ms"}}, Why: whyNoShareGroups, Doc: "How long a record stays locked by the member that acquired it, in milliseconds."},
-	{Name: "share.delivery.count.limit", Type: Int, Default: "5", Standing: Refused, Synonyms: []Synonym{{Name: "group.share.delivery.count.limit"}}, Why: whyNoShareGroups, Doc: "Maximum number of delivery attempts for a record."},
-	{Name: "share.partition.max.record.locks", Type: Int, Default: "2000", Standing: Refused, Synonyms: []Synonym{{Name: "group.share.partition.max.record.locks"}}, Why: whyNoShareGroups, Doc: "Maximum number of acquired records per partition."},
-	{Name: "share.auto.offset.reset", Type: String, Default: "latest", Standing: Refused, Why: whyNoShareGroups, Doc: "Where the share group begins in a partition."},
-	{Name: "share.isolation.level", Type: String, Default: "read_uncommitted", Standing: Refused, Why: whyNoShareGroups, Doc: "Whether records of open transactions are delivered."},
-	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Standing: Refused, Why: whyNoShareGroups, Doc: "Whether members may renew their lock on a record."},
-	{Name: "share.assignment.interval.ms", Type: Int, Default: "1000", Standing: Refused, Synonyms: []Synonym{{Name: "group.share.assignment.interval.ms"}}, Why: whyNoShareGroups, Doc: "Minimum time between two target assignments of the share group, in milliseconds."},
-	{Name: "share.assignor.offload.enable", Internal: true, Type: Boolean, Default: "true", Standing: Refused, Synonyms: []Synonym{{Name: "group.share.assignor.offload.enable"}}, Why: whyNoShareGroups, Doc: "Whether target assignments of the share group are computed in the background."},
-	{Name: "errors.deadletterqueue.topic.name", Type: String, Default: "", Standing: Refused, Why: whyNoShareGroups, Doc: "Dead-letter topic for records that the share group cannot deliver."},
-	{Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false", Standing: Refused, Why: whyNoShareGroups, Doc: "Whether the dead-letter topic gets a copy of the record."},
+	{Name: "share.session.timeout.ms", Type: Int, Default: "45000", check: words(1), Synonyms: []Synonym{{Name: "group.share.session.timeout.ms"}},
+		Doc: "Session timeout of the share group's members, in milliseconds."},
+	{Name: "share.heartbeat.interval.ms", Type: Int, Default: "5000", check: words(1), Synonyms: []Synonym{{Name: "group.share.heartbeat.interval.ms"}},
+		Doc: "Heartbeat interval of the share group's members, in milliseconds."},
+	{Name: "share.record.lock.duration.ms", Type: Int, Default: "30000", check: words(1000), Synonyms: []Synonym{{Name: "group.share.record.lock.duration.ms"}},
+		Doc: "How long a record stays locked by the member that acquired it, in milliseconds."},
+	{Name: "share.delivery.count.limit", Type: Int, Default: "5", check: words(2), Synonyms: []Synonym{{Name: "group.share.delivery.count.limit"}},
+		Doc: "Maximum number of delivery attempts for a record."},
+	{Name: "share.partition.max.record.locks", Type: Int, Default: "2000", check: words(100), Synonyms: []Synonym{{Name: "group.share.partition.max.record.locks"}},
+		Doc: "Maximum number of acquired records per partition."},
+	{Name: "share.auto.offset.reset", Type: String, Default: "latest", check: offsetResets,
+		Doc: "Where the share group begins in a partition."},
+	{Name: "share.isolation.level", Type: String, Default: "read_uncommitted", check: oneOf("read_committed", "read_uncommitted"),
+		Doc: "Whether records of open transactions are delivered."},
+	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true",
+		Doc: "Whether members may renew their lock on a record."},
+	{Name: "share.assignment.interval.ms", Type: Int, Default: "1000", check: words(0), Synonyms: []Synonym{{Name: "group.share.assignment.interval.ms"}},
+		Doc: "Minimum time between two target assignments of the share group, in milliseconds."},
+	{Name: "share.assignor.offload.enable", Internal: true, Type: Boolean, Default: "true", Standing: NoEffect, Why: whyPlansAtOnce, Synonyms: []Synonym{{Name: "group.share.assignor.offload.enable"}},
+		Doc: "Whether target assignments of the share group are computed in the background."},
+	{Name: "errors.deadletterqueue.topic.name", Type: String, Default: "",
+		Doc: "Dead-letter topic for records that the share group cannot deliver."},
+	{Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false",
+		Doc: "Whether the dead-letter topic gets a copy of the record."},
 
-	{Name: "streams.session.timeout.ms", Type: Int, Default: "45000", Standing: Refused, Synonyms: []Synonym{{Name: "group.streams.session.timeout.ms"}}, Why: whyNoStreamsGroups, Doc: "Session timeout of the streams group's members, in milliseconds."},
-	{Name: "streams.heartbeat.interval.ms", Type: Int, Default: "5000", Standing: Refused, Synonyms: []Synonym{{Name: "group.streams.heartbeat.interval.ms"}}, Why: whyNoStreamsGroups, Doc: "Heartbeat interval of the streams group's members, in milliseconds."},
-	{Name: "streams.num.standby.replicas", Type: Int, Default: "0", Standing: Refused, Synonyms: []Synonym{{Name: "group.streams.num.standby.replicas"}}, Why: whyNoStreamsGroups, Doc: "Standby replicas of each task."},
-	{Name: "streams.num.warmup.replicas", Internal: true, Type: Int, Default: "2", Standing: Refused, Synonyms: []Synonym{{Name: "group.streams.num.warmup.replicas"}}, Why: whyNoStreamsGroups, Doc: "Maximum number of warm-up replicas."},
-	{Name: "streams.initial.rebalance.delay.ms", Type: Int, Default: "3000", Standing: Refused, Synonyms: []Synonym{{Name: "group.streams.initial.rebalance.delay.ms"}}, Why: whyNoStreamsGroups, Doc: "How long a new streams group waits for more members, in milliseconds."},
-	{Name: "streams.assignment.interval.ms", Type: Int, Default: "1000", Standing: Refused, Synonyms: []Synonym{{Name: "group.streams.assignment.interval.ms"}}, Why: whyNoStreamsGroups, Doc: "Minimum time between two target assignments of the streams group, in milliseconds."},
-	{Name: "streams.assignor.name", Type: String, Default: "sticky", Standing: Refused, Synonyms: []Synonym{{Name: "group.streams.assignors"}}, Why: whyNoStreamsGroups, Doc: "Assignor of the streams group."},
-	{Name: "streams.assignor.offload.enable", Internal: true, Type: Boolean, Default: "true", Standing: Refused, Synonyms: []Synonym{{Name: "group.streams.assignor.offload.enable"}}, Why: whyNoStreamsGroups, Doc: "Whether target assignments of the streams group are computed in the background."},
-	{Name: "streams.rack.aware.assignment.tags", Type: List, Default: "", Standing: Refused, Synonyms: []Synonym{{Name: "group.streams.rack.aware.assignment.tags"}}, Why: whyNoStreamsGroups, Doc: "Client tags across which standby replicas are spread."},
-	{Name: "streams.task.offset.interval.ms", Internal: true, Type: Int, Default: "60000", Standing: Refused, Synonyms: []Synonym{{Name: "group.streams.task.offset.interval.ms"}}, Why: whyNoStreamsGroups, Doc: "How often clients report offsets of warm-up tasks, in milliseconds."},
-	{Name: "streams.acceptable.recovery.lag", Internal: true, Type: Long, Default: "10000", Standing: Refused, Synonyms: []Synonym{{Name: "group.streams.acceptable.recovery.lag"}}, Why: whyNoStreamsGroups, Doc: "Maximum lag at which a client counts as caught up, in offsets."},
+	{Name: "streams.session.timeout.ms", Type: Int, Default: "45000", check: words(1), Synonyms: []Synonym{{Name: "group.streams.session.timeout.ms"}},
+		Doc: "Session timeout of the streams group's members, in milliseconds."},
+	{Name: "streams.heartbeat.interval.ms", Type: Int, Default: "5000", check: words(1), Synonyms: []Synonym{{Name: "group.streams.heartbeat.interval.ms"}},
+		Doc: "Heartbeat interval of the streams group's members, in milliseconds."},
+	{Name: "streams.num.standby.replicas", Type: Int, Default: "0", check: words(0), Synonyms: []Synonym{{Name: "group.streams.num.standby.replicas"}},
+		Doc: "Standby replicas of each task."},
+	{Name: "streams.num.warmup.replicas", Internal: true, Type: Int, Default: "2", check: words(0), Synonyms: []Synonym{{Name: "group.streams.num.warmup.replicas"}},
+		Doc: "Maximum number of warm-up replicas."},
+	{Name: "streams.initial.rebalance.delay.ms", Type: Int, Default: "3000", check: words(0), Synonyms: []Synonym{{Name: "group.streams.initial.rebalance.delay.ms"}},
+		Doc: "How long a new streams group waits for more members, in milliseconds."},
+	{Name: "streams.assignment.interval.ms", Type: Int, Default: "1000", check: words(0), Synonyms: []Synonym{{Name: "group.streams.assignment.interval.ms"}},
+		Doc: "Minimum time between two target assignments of the streams group, in milliseconds."},
+	{Name: "streams.assignor.name", Type: String, Default: "sticky", Synonyms: []Synonym{{Name: "group.streams.assignors"}},
+		Doc: "Assignor of the streams group."},
+	{Name: "streams.assignor.offload.enable", Internal: true, Type: Boolean, Default: "true", Standing: NoEffect, Why: whyPlansAtOnce, Synonyms: []Synonym{{Name: "group.streams.assignor.offload.enable"}},
+		Doc: "Whether target assignments of the streams group are computed in the background."},
+	{Name: "streams.rack.aware.assignment.tags", Type: List, Default: "", Synonyms: []Synonym{{Name: "group.streams.rack.aware.assignment.tags"}},
+		Doc: "Client tags that the members are expected to have."},
+	{Name: "streams.task.offset.interval.ms", Internal: true, Type: Int, Default: "60000", check: words(1), Synonyms: []Synonym{{Name: "group.streams.task.offset.interval.ms"}},
+		Doc: "How often clients report offsets of warm-up tasks, in milliseconds."},
+	{Name: "streams.acceptable.recovery.lag", Internal: true, Type: Long, Default: "10000", check: atLeast(0), Synonyms: []Synonym{{Name: "group.streams.acceptable.recovery.lag"}},
+		Doc: "Maximum lag at which a client counts as caught up, in offsets."},
 }
 
 const whyNoTelemetry = "the subscription is stored, but clients are not asked for metrics, as with a Kafka broker that has no telemetry reporter"

@@ -41,13 +41,14 @@ var harmlessKeys = map[string]string{
 	"it applies only with GSSAPI, which stops the start": `sasl.kerberos.`,
 	"only a broker's own clients use it": `ssl.allow. ssl.endpoint.identification.algorithm sasl.oauthbearer.assertion. sasl.oauthbearer.client.
 		sasl.oauthbearer.jwt.retriever.class sasl.oauthbearer.scope sasl.oauthbearer.token.endpoint.url`,
-	"it selects an implementation in Java": `security.providers ssl.provider ssl.keymanager.algorithm ssl.secure.random.implementation`,
-	"the requests that it is about are refused": `delegation.token. group.share. group.streams. share. errors.deadletterqueue.
-		transaction.two.phase.commit.enable telemetry.max.bytes log.message.downconversion.enable log.message.format.version`,
+	"it selects an implementation in Java": `security.providers ssl.provider ssl.keymanager.algorithm ssl.secure.random.implementation
+		group.share.dlq.manager.class.name group.share.persister.class.name group.streams.topology.description.plugin.class`,
+	"the requests that it is about are refused": `delegation.token.
+		transaction.two.phase.commit.enable log.message.downconversion.enable log.message.format.version`,
 	"it tunes threads, buffers, timing or placement": `add.partitions.to.txn. background.threads num.io.threads queued.max.requests
 		group.coordinator. group.consumer.assignor.offload.enable delete.records.purgatory. fetch.purgatory. producer.purgatory.
 		offsets.commit.timeout.ms offsets.load.buffer.size transaction.state.log.load.buffer.size quota.window. log.preallocate
-		cordoned.log.dirs`,
+		cordoned.log.dirs group.share.assignor.offload.enable group.streams.assignor.offload.enable share.coordinator. share.fetch.purgatory.`,
 	"it is about metrics": `auto.include.jmx.reporter kafka.metrics. metric.reporters metrics.`,
 }
 

@@ -38,6 +38,9 @@ type Topic struct {
 	SegmentJitterMs        int64   `key:"segment.jitter.ms"`
 	SegmentMs              int64   `key:"segment.ms"`
 
+	// DeadLetterQueueEnable lets share groups write undeliverable records to the topic.
+	DeadLetterQueueEnable bool `key:"errors.deadletterqueue.group.enable"`
+
 	// RemoteStorageEnable is false if the broker has no tiering or the topic is compacted.
 	RemoteStorageEnable  bool `key:"remote.storage.enable"`
 	RemoteLogCopyDisable bool `key:"remote.log.copy.disable"`

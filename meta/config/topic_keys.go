@@ -25,7 +25,7 @@ var topicKeys = []Key{
 		Doc: "Level used when the broker itself compresses with zstd."},
 	{Name: "delete.retention.ms", Type: Long, Default: "86400000", check: atLeast(0), Synonyms: []Synonym{{Name: "log.cleaner.delete.retention.ms"}},
 		Doc: "How long a tombstone stays readable in a compacted topic, in milliseconds."},
-	{Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: "false", Standing: Fixed, Only: []string{"false"}, Why: "share groups are not built",
+	{Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: "false",
 		Doc: "Whether share groups may use this topic as their dead-letter queue."},
 	{Name: "file.delete.delay.ms", Type: Long, Default: "60000", check: atLeast(0), Synonyms: []Synonym{{Name: "log.segment.delete.delay.ms"}},
 		Doc: "How long a removed segment file stays on disk under its .deleted name, in milliseconds."},

@@ -78,7 +78,7 @@ func TestRecords(t *testing.T) {
 		"dynamic retention":   {records{record(4, 0, int8(4), "", "log.retention.ms", "9")}, "log.retention.hours=1", []string{`log.retention.ms="9"`}},
 		"other node's file":   {nil, "node.id=8", []string{"refused", "node.id 8"}},
 		"password":            {records{record(4, 0, int8(4), "7", "listener.name.a.ssl.key.password", "hunter2")}, "", []string{"left out", "!hunter2"}},
-		"share group key":     {records{record(4, 0, int8(32), "g", "share.auto.offset.reset", "earliest")}, "", []string{"accepted", "left out"}},
+		"share group key":     {records{record(4, 0, int8(32), "g", "share.auto.offset.reset", "earliest")}, "", []string{"accepted", `share.auto.offset.reset="earliest"`, "!left out"}},
 		"credential":          {records{record(11, 0, "a", int8(1), "salt", keys, keys, 4096)}, "", []string{`KafkaUser "a" credentials=SCRAM-SHA-256 `}},
 		"removed credential":  {records{record(11, 0, "a", int8(1), "salt", keys, keys, 4096), record(22, 0, "a", int8(1))}, "", []string{"accepted", "!KafkaUser"}},
 		"ACL":                 {records{acl(2, "User:CN=a", "*", 3)}, "", []string{`KafkaUser "CN=a" credentials=none acls=1`}},
