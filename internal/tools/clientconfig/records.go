@@ -2,17 +2,17 @@ package clientconfig
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/base/isoduration"
 )
 
 // Consumer is what the file says to a command that reads records.
@@ -83,8 +83,9 @@ func (c Config) Consumer() (Consumer, error) {
 	case "none", "error":
 		out.NeedsOffsets = true
 	default:
-		back, err := parseByDuration(reset)
-		if out.Back = &back; err != nil {
+		text, byDuration := strings.CutPrefix(reset, "by_duration:")
+		back, err := isoduration.Parse(text)
+		if out.Back = &back; !byDuration || err != nil {
 			r.fail("auto.offset.reset", "earliest, latest, none, or a time such as by_duration:PT1H30M")
 		}
 	}
@@ -103,16 +104,6 @@ func (c Config) Consumer() (Consumer, error) {
 	r.warnPlugIns("deserializer")
 	out.Warnings = r.Warnings
 	return out, r.err
-}
-
-// parseByDuration reads the days, hours, minutes and seconds of ISO 8601, in lower case.
-func parseByDuration(text string) (time.Duration, error) {
-	m := regexp.MustCompile(`^by_duration:p(?:(\d+)d)?(?:t((?:\d+h)?(?:\d+m)?(?:\d+(?:\.\d+)?s)?))?$`).FindStringSubmatch(text)
-	if m == nil || m[1]+m[2] == "" {
-		return 0, errors.New("not a duration")
-	}
-	// Days are repeated as hours, so that ParseDuration notices an overflow.
-	return time.ParseDuration(strings.Repeat(cmp.Or(m[1], "0")+"h", 24) + m[2])
 }
 
 func (r *reader) balancers() (balancers []kgo.GroupBalancer) {
