@@ -75,15 +75,10 @@ func (a *Admin) createTopics(r *codec.Request) {
 	ctx, cancel := a.deadline(r, request.TimeoutMillis)
 	defer cancel()
 	topics := a.checkNewTopics(r, request)
-	if a.DropTopic != nil { // dev mode: refused even when nothing would be written
-		for _, topic := range topics {
-			if topic.failure == nil {
-				topic.failure = a.asFailure(meta.ErrDevMode)
-			}
-		}
-	}
 	mutations := newMutationQuota(r, createTopicsStrictVersion)
-	if !request.ValidateOnly {
+	if a.DropTopic != nil {
+		a.createInDevMode(ctx, r, topics)
+	} else if !request.ValidateOnly {
 		for _, topic := range topics {
 			if topic.failure == nil {
 				topic.failure = mutations.charge(int(topic.partitions))

@@ -22,6 +22,7 @@ func (b *Broker) startCoordinators() {
 		NextProducerID: b.Store.NextProducerID,
 		Submit:         func(f func()) bool { return b.Pool != nil && b.Pool.Submit(f) },
 		CreateTopic:    func(name string) { b.createTopics([]string{name}) },
+		CreateTopicsAs: b.createTopicsAs,
 		Endpoint:       describe.Endpoint,
 		Logger:         b.Logger, Clock: b.Clock,
 		Cluster: b.observer.mode.coordinatorsCluster(),

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
 	"kaas/codec"
@@ -62,6 +63,8 @@ type Options struct {
 	Submit func(func()) bool
 	// CreateTopic has an internal topic made and waits for it, for a bounded time.
 	CreateTopic func(name string)
+	// CreateTopicsAs runs a CreateTopics request in the name of the client of cause. It never blocks.
+	CreateTopicsAs func(cause *codec.Request, request *kmsg.CreateTopicsRequest, done func(*kmsg.CreateTopicsResponse, error))
 	// Endpoint is where the client of the session finds a broker; false: nowhere.
 	Endpoint func(session *codec.Session, image *meta.Image, broker *meta.BrokerInfo) (meta.Endpoint, bool)
 	Logger   *slog.Logger
@@ -81,6 +84,7 @@ type Coordinators struct {
 	nextProducerID func() (int64, error)
 	submitWork     func(func()) bool
 	createTopic    func(name string)
+	createTopicsAs func(*codec.Request, *kmsg.CreateTopicsRequest, func(*kmsg.CreateTopicsResponse, error))
 	endpoint       func(*codec.Session, *meta.Image, *meta.BrokerInfo) (meta.Endpoint, bool)
 	logger         *slog.Logger
 	clock          func() time.Time
@@ -100,6 +104,7 @@ type Coordinators struct {
 	topicsLoaded atomic.Bool
 	// refusedPatterns limits the lines about patterns of ListTransactions.
 	refusedPatterns obs.Limited
+	topicAttempts   topicAttempts
 }
 
 // New makes coordinators that lead no shard yet.
@@ -107,6 +112,7 @@ func New(o Options) *Coordinators {
 	c := &Coordinators{
 		config: o.Config, authorizer: o.Authorizer, images: o.Images, topics: o.Topics, trashedLog: o.TrashedLog,
 		nextProducerID: o.NextProducerID, submitWork: o.Submit, createTopic: o.CreateTopic, endpoint: o.Endpoint, logger: o.Logger, clock: o.Clock,
+		createTopicsAs: o.CreateTopicsAs,
 	}
 	c.mode = alone{c}
 	if o.Cluster != nil {

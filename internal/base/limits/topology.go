@@ -16,7 +16,7 @@ const (
 	// occupies an admin worker. Other groups try again with a later heartbeat.
 	StreamsTopicCreations = 4
 	// StreamsTopicAttempts is how many recent attempts to create internal topics are remembered, one
-	// for each group and principal. While all are recent, no other attempt starts.
+	// for each group and principal. A forgotten one is retried early.
 	StreamsTopicAttempts = 1_000
 	// StreamsTopicCreationMs is how long one attempt waits for its topics, which is the default of
 	// request.timeout.ms that Kafka uses for it.
