@@ -45,7 +45,7 @@ func (p *Partition) TakeWrite() (id WriteID, change sharestate.State) {
 func (p *Partition) Written(id WriteID, committed bool) {
 	for i := range p.spans {
 		switch s := &p.spans[i]; {
-		case s.write != id:
+		case s.write == 0 || s.write != id:
 		case committed:
 			s.unlock(s.next)
 			p.deadLetters = p.deadLetters || s.state == sharestate.Archiving
@@ -71,8 +71,6 @@ func StoreError(err *kerr.Error) (answer *Error, stale bool) {
 		code, stale = err, true
 	case kerr.InvalidRequest:
 		return refuse(code, "The share group has no state for this partition. A heartbeat of a subscribed member creates it."), true
-	case kerr.CorruptMessage:
-		return refuse(err, "The share group's state for this partition is damaged. Reset or delete its offsets."), true
 	}
 	return refuse(code, "The share coordinator answered %s.", err.Message), stale
 }
