@@ -91,6 +91,7 @@ var layers = []layer{
 	{dir: "coord/coordtest", may: []string{"coord", "codec/batch", "logstore/producer"}, why: "a log in memory for the tests of coord and of its machines, and a data partition for simulations"},
 	{dir: "txn", may: []string{"coord"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "state machines without I/O"},
 	{dir: "internal/share/sharestate", may: []string{"coord"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr"}, why: "the share coordinator: a state machine without I/O"},
+	{dir: "internal/share/sharepartition", may: []string{"internal/base/limits", "internal/share/sharestate"}, modules: []string{"github.com/twmb/franz-go/pkg/kerr"}, why: "record locks of one group and partition: a state machine without I/O"},
 	{dir: "group/assignor", why: "which member gets which partition: functions, no state"},
 	{dir: "group/internal/topology", modules: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "the tasks and internal topics of a topology: functions, no state"},
 	{dir: "group/internal/taskassignor", why: "which member gets which task: functions, no state"},
