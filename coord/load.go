@@ -2,12 +2,21 @@ package coord
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
 )
+
+// DamageWatcher is a Machine that is told of the batches that a load skips. One with a wrong checksum is
+// skipped too.
+type DamageWatcher interface {
+	Unreadable(offset int64, err error)
+}
+
+var errChecksum = errors.New("the batch's checksum is wrong")
 
 // loader replays a shard's log into a fresh machine.
 type loader struct {
@@ -34,6 +43,12 @@ func (l *loader) load(ctx context.Context, log Log) (endOffset int64, err error)
 // visit replays one batch. Only a cancelled load ends with an error: a record
 // that nobody can read must not take all the other groups of the shard with it.
 func (l *loader) visit(view batch.View) error {
+	watcher, _ := l.machine.(DamageWatcher)
+	if watcher != nil && !view.VerifyCRC() {
+		l.skip(view.BaseOffset(), errChecksum)
+		watcher.Unreadable(view.BaseOffset(), errChecksum)
+		return nil
+	}
 	iterator := view.Stream(batch.Bounds{MaxBytes: limits.CoordLoadBatchBytes})
 	defer iterator.Close()
 	for iterator.Next() {
@@ -44,6 +59,9 @@ func (l *loader) visit(view batch.View) error {
 	}
 	if err := iterator.Err(); err != nil {
 		l.skip(view.BaseOffset(), err)
+		if watcher != nil {
+			watcher.Unreadable(view.BaseOffset(), err)
+		}
 	}
 	return nil
 }
