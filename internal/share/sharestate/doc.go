@@ -2,5 +2,6 @@
 // offset and what has happened to the records after it.
 //
 // Store is the interface that the group coordinator and the leaders of partitions use. Machine is
-// the share coordinator, which keeps the state in __share_group_state. Memory is a Store for tests.
+// the share coordinator, which keeps the state in __share_group_state, and Client is the Store that
+// reaches it. Memory is a Store for tests. docs/dev/formats/share-state.md has the records.
 package sharestate

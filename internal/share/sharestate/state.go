@@ -20,10 +20,14 @@ func (s *State) initial(stateEpoch int32, startOffset, nowMs int64) (*State, *ke
 		return nil, kerr.InvalidRequest
 	case s == nil:
 		return next, nil
+	case startOffset == NoOffset && stateEpoch >= s.StateEpoch:
+		return nil, nil
+	case startOffset == NoOffset: // the state is older than its group, which must be able to alter it
+		*next = s.clone()
+		next.StateEpoch = stateEpoch
+		return next, nil
 	case stateEpoch < s.StateEpoch:
 		return nil, kerr.FencedStateEpoch
-	case stateEpoch == s.StateEpoch && startOffset == NoOffset:
-		return nil, nil
 	}
 	next.LeaderEpoch, next.CreatedMs = s.LeaderEpoch, max(nowMs, s.CreatedMs+1)
 	return next, nil
@@ -43,7 +47,7 @@ func (s *State) checkWrite(change *State) *kerr.Error {
 	if err := s.checkRead(change.LeaderEpoch); err != nil {
 		return err
 	}
-	if change.StateEpoch != s.StateEpoch || change.CreatedMs != 0 && change.CreatedMs != s.CreatedMs {
+	if change.StateEpoch < s.StateEpoch || change.CreatedMs != 0 && change.CreatedMs != s.CreatedMs {
 		return kerr.FencedStateEpoch
 	}
 	if slices.ContainsFunc(change.Batches, Batch.invalid) {

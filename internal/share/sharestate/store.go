@@ -1,12 +1,22 @@
 package sharestate
 
-import "github.com/twmb/franz-go/pkg/kerr"
+import (
+	"encoding/base64"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
 
 // Key names a share partition.
 type Key struct {
 	Group     string
 	TopicID   [16]byte
 	Partition int32
+}
+
+// String is the key in FindCoordinator, whose hash selects the shard.
+func (k Key) String() string {
+	return k.Group + ":" + base64.RawURLEncoding.EncodeToString(k.TopicID[:]) + ":" + strconv.Itoa(int(k.Partition))
 }
 
 // DeliveryState is what has happened to a record. The numbers are Kafka's.
@@ -48,15 +58,15 @@ type State struct {
 
 // Store keeps the state of share partitions. No method blocks. done is called once, on any goroutine and
 // perhaps before the method returns, and must not block. Success means that the change, and all state that
-// the answer shows, is committed. Calls for one key take effect in their order.
+// the answer shows, is committed. Calls for one key take effect in their order, except that Write and
+// Summary may pass each other.
 //
 // A Store retries for a few seconds while its coordinator moves or loads. After that the error is
 // COORDINATOR_NOT_AVAILABLE, and the change may have been made or not. Repeating any call is safe.
-// CORRUPT_MESSAGE means that the stored state is damaged, until Initialize or Delete replaces it.
 type Store interface {
-	// Initialize replaces the state with an empty one at startOffset, which may be NoOffset. The error is
-	// FENCED_STATE_EPOCH if the stored epoch is higher. A repeated call, with the stored epoch and NoOffset,
-	// changes nothing.
+	// Initialize replaces the state with an empty one at startOffset. With NoOffset it only creates state
+	// that is missing, so a topic that returns from the trash keeps its positions. Errors:
+	// FENCED_STATE_EPOCH if the stored epoch is higher, UNKNOWN_TOPIC_OR_PARTITION.
 	Initialize(key Key, stateEpoch int32, startOffset int64, done func(*kerr.Error))
 	// Read gives a leader the state and fences earlier leaders. The caller owns the batches. Errors:
 	// INVALID_REQUEST if the partition is not initialized, FENCED_LEADER_EPOCH.
