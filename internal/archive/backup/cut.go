@@ -15,18 +15,21 @@ import (
 const (
 	offsetsTopic      = "__consumer_offsets"
 	transactionsTopic = "__transaction_state"
+	sharesTopic       = "__share_group_state"
 )
 
 // cut finds log ends that a crash of all brokers could have left. The logs are read one after the
 // other while they grow, so it reads again each log that a later record depends on:
 //
 //   - An offset commit depends on the records of its partition.
+//   - The state of a share partition does too. It names a topic id, so all partitions are read after it.
 //   - A transaction's Prepare record depends on its records, and its Complete record on its markers.
 //   - Those records and markers depend on the transaction log, which is therefore read last.
 type cut struct {
 	readers      int
 	transactions []*partitionLog
 	offsets      []*partitionLog
+	shares       []*partitionLog
 	data         []*partitionLog
 	byName       map[string]*partitionLog
 
@@ -58,13 +61,15 @@ func newCut(logs map[string]*partitionLog) *cut {
 
 // use replaces the logs of the cut.
 func (c *cut) use(logs map[string]*partitionLog) {
-	c.readers, c.byName, c.transactions, c.offsets, c.data = 1, logs, nil, nil, nil
+	c.readers, c.byName, c.transactions, c.offsets, c.shares, c.data = 1, logs, nil, nil, nil, nil
 	for name, l := range logs {
 		switch topic, _, _ := layout.ParsePartitionDir(name); topic {
 		case transactionsTopic:
 			c.transactions = append(c.transactions, l)
 		case offsetsTopic:
 			c.offsets = append(c.offsets, l)
+		case sharesTopic:
+			c.shares = append(c.shares, l)
 		default:
 			c.data = append(c.data, l)
 		}
@@ -76,7 +81,7 @@ func (c *cut) use(logs map[string]*partitionLog) {
 
 // find reads all logs, and returns after a pass in which no transaction has ended.
 func (c *cut) find(ctx context.Context) error {
-	for _, logs := range [][]*partitionLog{c.transactions, c.offsets, c.data} {
+	for _, logs := range [][]*partitionLog{c.transactions, c.offsets, c.shares, c.data} {
 		if err := c.read(ctx, logs, nil); err != nil {
 			return err
 		}
@@ -100,6 +105,12 @@ func (c *cut) settle(ctx context.Context) error {
 		}
 		if err := c.read(ctx, c.takeStale(c.offsets), c.seeOffset); err != nil {
 			return err
+		}
+		if shares := c.takeStale(c.shares); len(shares) > 0 { // they have moved or appeared
+			if err := c.read(ctx, shares, nil); err != nil {
+				return err
+			}
+			c.markAll(false)
 		}
 		if err := c.read(ctx, c.takeStale(c.data), nil); err != nil {
 			return err

@@ -115,6 +115,7 @@ func (f *follower) findCut(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		keepCheckpoints(c.shares, places)
 		moved, failed := f.changed(places)
 		if !c.takeNeeded(moved) && len(failed) == 0 {
 			for name, l := range f.logs {
@@ -138,6 +139,17 @@ func (f *follower) findCut(ctx context.Context) error {
 		c.mark(slices.Concat(moved, failed)...)
 		if err := c.settle(ctx); err != nil {
 			return err
+		}
+	}
+}
+
+// keepCheckpoints leaves the logs of share coordinators with the log start that they had before they were
+// read. A later one relies on snapshots that may lie beyond the cut.
+func keepCheckpoints(shares []*partitionLog, places map[string]place) {
+	for _, l := range shares {
+		if p, ok := places[l.name]; ok && l.isAt(p) {
+			p.checkpoints = l.checkpoints
+			places[l.name] = p
 		}
 	}
 }
