@@ -85,15 +85,17 @@ func (*inCluster) errUnclaimed(topic string) error {
 }
 
 // CreateInternalResources gives each internal topic that is not served a resource, with the partition
-// count of its data if it has any. It does not wait until the topics are served.
+// count of its data if it has any. It does not wait until the topics are served. __share_group_state
+// without data is left to its first use, since many clusters have no share group.
 func (b *Broker) CreateInternalResources(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, limits.TrashCoordinatorWait)
 	defer cancel()
-	for _, name := range []string{meta.ConsumerOffsetsTopic, meta.TransactionStateTopic} {
-		if b.topic(name) != nil {
+	for _, name := range []string{meta.ConsumerOffsetsTopic, meta.TransactionStateTopic, meta.ShareGroupStateTopic} {
+		partitions := b.observer.mode.currentUnclaimed().partitions[name]
+		if b.topic(name) != nil || name == meta.ShareGroupStateTopic && partitions == 0 {
 			continue
 		}
-		_, err := b.Resources.Create(ctx, b.firstUse.InternalResource(name, b.observer.mode.currentUnclaimed().partitions[name]))
+		_, err := b.Resources.Create(ctx, b.firstUse.InternalResource(name, partitions))
 		if err != nil && !errors.Is(err, meta.ErrAlreadyExists) {
 			return fmt.Errorf("topic %s: %w", name, err)
 		}

@@ -177,6 +177,9 @@ func (t *topicState) logConfig() logstore.Config {
 	if t.cleanupPaused {
 		logConfig.CleanupDelete, logConfig.CleanupCompact = false, false
 	}
+	if t.name == meta.ShareGroupStateTopic { // retention and compaction would lose state, whatever is configured
+		logConfig.CleanupDelete, logConfig.CleanupCompact, logConfig.RetentionMs, logConfig.RetentionBytes = !t.cleanupPaused, false, -1, -1
+	}
 	if t.cleanupPaused || t.internal {
 		logConfig.RemoteStorage, logConfig.DeleteRemote = false, false
 	}

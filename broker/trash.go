@@ -72,6 +72,7 @@ func (s binStore) Purge(it trash.Item, done func()) error {
 		return trash.ErrReserved
 	}
 	err := s.Bin.Purge(it.ID, b.Clock(), func() (err error) {
+		b.coordinators.TopicDestroyed(it.ID)
 		for partition := range it.Partitions {
 			err = errors.Join(err, b.Store.Purge(it.Name, it.ID, partition))
 		}
@@ -135,6 +136,9 @@ func (o *standalone) retire(c *change) {
 		}
 		for _, hook := range o.broker.hooks.topicRemoved {
 			hook(t.name, t.id)
+		}
+		if t.fate == deleteLogs {
+			o.broker.coordinators.TopicDestroyed(t.id)
 		}
 	}
 	c.deleteLogs()

@@ -19,7 +19,7 @@ import (
 // tiered reports whether the log takes part in tiering. The cleaner and the coordinators need their
 // logs whole and local.
 func (p *Partition) tiered(c *Config) bool {
-	return c.RemoteStorage && !c.CleanupCompact && p.topic != "__consumer_offsets" && p.topic != "__transaction_state"
+	return c.RemoteStorage && !c.CleanupCompact && p.topic != "__consumer_offsets" && p.topic != "__transaction_state" && p.topic != "__share_group_state"
 }
 
 // evictions lets Close wait for the evictions, which run on the goroutines of Options.Remote.

@@ -9,6 +9,9 @@ type CommittedOffset struct {
 	Offset      int64
 	LeaderEpoch int32
 	Metadata    string
+	// ShareState is set if the group is a share group, whose start offset is Offset. It is the value of a
+	// snapshot record of __share_group_state.
+	ShareState string
 }
 
 // RemovalHistory is a ResourceStore that knows which resources went away without a call of Delete, for

@@ -20,10 +20,10 @@ import (
 //     COORDINATOR_NOT_AVAILABLE until it is there; here the reply waits for it on
 //     the worker pool, for as long as the broker's package firstuse lets it.
 //   - The coordinator's address is on the listener that the client came by.
-//   - Share keys: share groups are off, so INVALID_REQUEST as Kafka answers with the
-//     share coordinator switched off.
+//   - Share keys are for brokers, and need ClusterAction.
 //   - Error messages as Kafka 4.4 writes them: up to v3 the error's own, also the
-//     word NONE for success; from v4 the empty string, except for an unknown key type.
+//     word NONE for success; from v4 the empty string, except for an unknown key type
+//     and a denied share key.
 
 // Key types (Kafka: CoordinatorType).
 const (
@@ -50,7 +50,7 @@ func (c *Coordinators) findCoordinatorAPI() codec.API {
 			}
 			return response
 		}),
-		Note: "group and transaction keys, batches; share keys are refused",
+		Note: "group, transaction and share keys, batches",
 	}
 }
 
@@ -113,7 +113,7 @@ func (c *Coordinators) coordinatorOf(r *codec.Request, keyType int8, key string)
 	}
 	if refused != nil {
 		coordinator.ErrorCode = refused.Code
-		if keyType < coordinatorGroup || keyType > coordinatorShare {
+		if keyType < coordinatorGroup || keyType > coordinatorShare || refused == kerr.ClusterAuthorizationFailed {
 			message = refused.Description
 		}
 		return coordinator

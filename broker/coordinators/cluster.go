@@ -56,7 +56,9 @@ func (c *cluster) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
 	c.running.Go(func() { c.routeMarkers(ctx) })
+	c.running.Go(func() { c.dropDeletedShareState(ctx) })
 	if c.Peers != nil {
+		c.Peers.Handle(peer.ShareState, c.serveShareState)
 		c.Peers.Handle(peer.WriteMarkers, c.serveMarkers)
 		c.Peers.Handle(peer.Enlist, c.serveEnlist)
 		c.Peers.Handle(peer.Hold, c.serveHold)

@@ -13,7 +13,6 @@ import (
 	"kaas/coord"
 	"kaas/group"
 	"kaas/internal/base/limits"
-	"kaas/internal/share/sharestate"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -73,7 +72,7 @@ type Options struct {
 	Cluster *Cluster
 }
 
-// Coordinators are the group and transaction coordinators of one broker. The fields
+// Coordinators are the group, transaction and share coordinators of one broker. The fields
 // are immutable.
 type Coordinators struct {
 	config         *config.Broker
@@ -98,7 +97,7 @@ type Coordinators struct {
 	kindOfKeyType map[int8]*kind
 	groups        coordinator[*group.Machine]
 	transactions  coordinator[*txn.Machine]
-	shareState    sharestate.Memory
+	shares        *shareState
 
 	// topicsLoaded: a topic that is not served now does not exist.
 	topicsLoaded atomic.Bool
@@ -165,9 +164,11 @@ func (c *Coordinators) TopicsLoaded() {
 	c.mode.topicsLoaded()
 }
 
-// DropDeletedTopics removes the offsets of topics whose deletion a crash has interrupted. deleted is
+// DropDeletedTopics removes the offsets and share state of topics whose deletion a crash has interrupted. deleted is
 // called on the goroutines of the shards.
 func (c *Coordinators) DropDeletedTopics(deleted func(meta.UUID) bool) {
+	c.shares.deletedTopics.Store(&deleted)
+	c.shares.dropTopics(c.shares.deleted)
 	c.tellGroups(func(m *group.Machine, t *coord.Turn) {
 		m.DropDeletedTopics(t, func(id [16]byte) bool { return deleted(id) })
 	})

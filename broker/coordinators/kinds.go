@@ -22,6 +22,7 @@ import (
 // goes from the last to the first.
 func (c *Coordinators) addKinds() {
 	c.kindOfTopic, c.kindOfKeyType = map[string]*kind{}, map[int8]*kind{}
+	c.addShareKind()
 	c.groups = addKind(c, c.groupMachines(), &kind{
 		name: "group", topic: meta.ConsumerOffsetsTopic, keyType: coordinatorGroup, errorCode: group.ErrorCode,
 		checkKey: c.needsDescribe(auth.ResourceGroup, kerr.GroupAuthorizationFailed),

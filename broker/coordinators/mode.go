@@ -1,9 +1,12 @@
 package coordinators
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"kaas/coord"
 	"kaas/group"
 	"kaas/internal/base/limits"
+	"kaas/internal/share/sharestate"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/txn"
@@ -26,6 +29,12 @@ type mode interface {
 	removed(meta.UUID) bool
 	// topicsLoaded is told once, after the first complete list of topics is served.
 	topicsLoaded()
+	// deleted reports whether the assignment has a topic as deleted for good.
+	deleted(meta.UUID) bool
+	// These are the parts of sharestate.Transport that may need another broker.
+	sendShareState(topic Topic, shard int32, r *sharestate.Request, done func(sharestate.State, *kerr.Error))
+	tellShareLeader(key sharestate.Key, done func())
+	confirmShareLeader(key sharestate.Key, leaderEpoch int32, done func(newest bool))
 }
 
 // alone is the mode of a standalone broker, which leads every partition and coordinates every key.

@@ -44,9 +44,17 @@ func (c *Coordinators) saveOffsets(ctx context.Context, shards []int32, topics m
 // of partitions of __consumer_offsets.
 func (c *Coordinators) RestoreOffsets(ctx context.Context, shards int32, topic string, id meta.UUID, saved []meta.CommittedOffset) (err error) {
 	byShard := map[int32][]meta.CommittedOffset{}
+	var shares []meta.CommittedOffset
 	for _, s := range saved {
+		if s.ShareState != "" {
+			shares = append(shares, s)
+			continue
+		}
 		shard := coord.PartitionFor(s.Group, shards)
 		byShard[shard] = append(byShard[shard], s)
+	}
+	if err := c.shares.restore(ctx, id, shares); err != nil {
+		return err
 	}
 	used := slices.Collect(maps.Keys(byShard))
 	return c.callShards(ctx, used, func(i int, m *group.Machine, t *coord.Turn, done func(error)) {

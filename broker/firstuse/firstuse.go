@@ -64,6 +64,10 @@ func (t *Topics) shape(name string) (partitions int32, overrides map[string]stri
 		return t.Config.OffsetsTopicNumPartitions, compacted(t.Config.OffsetsTopicSegmentBytes)
 	case meta.TransactionStateTopic:
 		return t.Config.TransactionStateLogNumPartitions, compacted(t.Config.TransactionStateLogSegmentBytes)
+	case meta.ShareGroupStateTopic: // its coordinator deletes the old records
+		overrides = compacted(t.Config.ShareCoordinatorStateTopicSegmentBytes)
+		overrides["cleanup.policy"], overrides["retention.ms"], overrides["retention.bytes"] = "delete", "-1", "-1"
+		return t.Config.ShareCoordinatorStateTopicNumPartitions, overrides
 	}
 	return -1, nil
 }

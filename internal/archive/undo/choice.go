@@ -28,7 +28,7 @@ type choice struct {
 	oldID, newID meta.UUID
 	partitions   int32
 	trashed      bool // at the cut
-	// internal are the coordinators' partitions, which have the topic's offsets and transactions.
+	// internal are the coordinators' partitions, which have the topic's offsets, transactions and share state.
 	internal []*bucket.Partition
 }
 
@@ -72,7 +72,7 @@ func (c *choice) choose(cut *bucket.Cut, wanted string) (*bucket.Cut, error) {
 	part.Partitions = nil
 	seen := map[int32]string{}
 	for _, p := range cut.Partitions {
-		if name, _, ok := layout.ParsePartitionDir(p.Name); ok && (name == meta.ConsumerOffsetsTopic || name == meta.TransactionStateTopic) {
+		if name, _, ok := layout.ParsePartitionDir(p.Name); ok && meta.IsInternalTopicName(name) {
 			c.internal = append(c.internal, p)
 		} else if p.TopicID == c.oldID {
 			if other := seen[p.Index]; other != "" || p.Index >= limits.MaxPartitionsPerBroker {

@@ -153,7 +153,11 @@ func (c *choice) prepare(ctx context.Context, dir string, nodeID int32, logger *
 	if err != nil {
 		return nil, err
 	}
-	entry, err := c.describe(ctx, dir, offsets, warnings)
+	shares, err := c.readShareState(ctx, dir, warnings)
+	if err != nil {
+		return nil, err
+	}
+	entry, err := c.describe(ctx, dir, append(offsets, shares...), warnings)
 	if err != nil {
 		return nil, err
 	}

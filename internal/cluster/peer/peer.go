@@ -38,6 +38,8 @@ const (
 	Console Method = 4
 	// Hold pauses or resumes the peer's transaction coordinators, for a backup.
 	Hold Method = 5
+	// ShareState calls the peer's share coordinator, or tells the leader of a share partition of new state.
+	ShareState Method = 6
 )
 
 // Handler serves one request, which it owns. It runs on the connection's goroutine and should not

@@ -51,13 +51,14 @@ type Offset struct {
 	Offset      int64  `json:"offset"`
 	LeaderEpoch int32  `json:"leaderEpoch"`
 	Metadata    []byte `json:"metadata,omitempty"`
+	ShareState  []byte `json:"shareState,omitempty"`
 }
 
 // NewEntry describes a topic that is in force according to its status.
 func NewEntry(topic *meta.KafkaTopic, removedAt time.Time, sizeBytes int64, offsets []meta.CommittedOffset) *Entry {
 	e := &Entry{Version: formatVersion, RemovedAt: removedAt.UTC(), SizeBytes: sizeBytes, Topic: topic}
 	for _, o := range offsets {
-		e.Offsets = append(e.Offsets, Offset{[]byte(o.Group), o.Partition, o.Offset, o.LeaderEpoch, []byte(o.Metadata)})
+		e.Offsets = append(e.Offsets, Offset{[]byte(o.Group), o.Partition, o.Offset, o.LeaderEpoch, []byte(o.Metadata), []byte(o.ShareState)})
 	}
 	return e
 }
@@ -88,7 +89,7 @@ func (e *Entry) Partitions() int32 { return e.Topic.Status.PartitionCount }
 func (e *Entry) committedOffsets() []meta.CommittedOffset {
 	offsets := make([]meta.CommittedOffset, len(e.Offsets))
 	for i, o := range e.Offsets {
-		offsets[i] = meta.CommittedOffset{Group: string(o.Group), Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: string(o.Metadata)}
+		offsets[i] = meta.CommittedOffset{Group: string(o.Group), Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: string(o.Metadata), ShareState: string(o.ShareState)}
 	}
 	return offsets
 }

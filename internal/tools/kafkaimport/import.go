@@ -11,7 +11,6 @@ import (
 	"kaas/internal/base/vfs"
 	"kaas/internal/tools/kafkaimport/kraft"
 	"kaas/logstore/layout"
-	"kaas/meta"
 	"kaas/meta/config"
 )
 
@@ -134,9 +133,6 @@ func (p *plan) checkSingleNode() error {
 		return fmt.Errorf("the metadata log does not show that node %d ever ran as a broker: %s", p.NodeID, useMirrorMaker)
 	}
 	for _, topic := range p.image.Topics {
-		if topic.Name == meta.ShareGroupStateTopic {
-			p.warn("kaas has no share groups: their consumers will not work, and %s is kept as a plain topic", topic.Name)
-		}
 		for partition, replicas := range topic.Replicas {
 			if len(replicas) != 1 || replicas[0] != p.NodeID {
 				return fmt.Errorf("partition %d of topic %q has the replicas %v: %s", partition, topic.Name, replicas, useMirrorMaker)

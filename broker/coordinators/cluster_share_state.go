@@ -1,0 +1,116 @@
+package coordinators
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/peer"
+	"kaas/internal/share/sharestate"
+	"kaas/meta"
+)
+
+// sendShareState goes by the assignment. A request that has failed is never handled after its retry: package
+// peer sees to that for one broker, and a deposed coordinator cannot commit.
+func (c *cluster) sendShareState(topic Topic, shard int32, r *sharestate.Request, done func(sharestate.State, *kerr.Error)) {
+	assigned := c.Log.Current()
+	p, _ := assigned.Partition(topic.ID(), shard)
+	if p.Holder == c.Self {
+		c.coordinators.shares.submit(shard, r, done)
+		return
+	}
+	c.send(assigned.Incarnations[p.Holder], peer.ShareState, r.Marshal(), func(response []byte, err error) {
+		var state sharestate.State
+		reader := kbin.Reader{Src: response}
+		code := reader.Int16()
+		if err == nil {
+			err = state.Unmarshal(reader.Src)
+		}
+		if err != nil {
+			c.coordinators.logger.Debug("a request to a share coordinator failed", "error", err)
+			state, code = sharestate.State{}, kerr.CoordinatorNotAvailable.Code
+		}
+		done(state, kerr.TypedErrorForCode(code))
+	})
+}
+
+// serveShareState never forwards: the sender tries again with a newer assignment.
+func (c *cluster) serveShareState(body []byte, respond func([]byte, error)) {
+	shares, r := c.coordinators.shares, new(sharestate.Request)
+	if err := r.Unmarshal(body); err != nil {
+		respond(nil, err)
+		return
+	}
+	done := func(state sharestate.State, err *kerr.Error) {
+		var code int16
+		if err != nil {
+			code = err.Code
+		}
+		respond(append(kbin.AppendInt16(nil, code), state.Marshal()...), nil)
+	}
+	if r.Op == sharestate.OpReplaced {
+		shares.client.Replaced(r.Key)
+		done(sharestate.State{}, nil)
+	} else if shard, ok := shares.shards.partitionOf(r.Key.String()); ok {
+		shares.submit(shard.Partition, r, done)
+	} else {
+		done(sharestate.State{}, kerr.CoordinatorNotAvailable)
+	}
+}
+
+// tellShareLeader ignores a failure, because the next write of that leader is fenced.
+func (c *cluster) tellShareLeader(key sharestate.Key, done func()) {
+	assigned := c.Log.Current()
+	if p, ok := assigned.Partition(key.TopicID, key.Partition); ok && p.Holder != c.Self {
+		r := sharestate.Request{Op: sharestate.OpReplaced, Key: key}
+		c.send(assigned.Incarnations[p.Holder], peer.ShareState, r.Marshal(), func([]byte, error) { done() })
+		return
+	}
+	done()
+}
+
+func (c *cluster) confirmShareLeader(key sharestate.Key, leaderEpoch int32, done func(bool)) {
+	if !c.coordinators.submitWork(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), limits.PeerTimeout)
+		defer cancel()
+		assigned, err := c.Log.Refresh(ctx)
+		if err != nil {
+			c.warnings.Warn(c.coordinators.logger, "the leader of a share partition cannot read the assignment", "error", err)
+			done(false)
+			return
+		}
+		p, ok := assigned.Partition(key.TopicID, key.Partition)
+		done(ok && p.Holder == c.Self && p.Epoch == leaderEpoch)
+	}) {
+		done(false)
+	}
+}
+
+func (c *cluster) deleted(id meta.UUID) bool {
+	topic := c.Log.Current().Topics[id]
+	return topic != nil && topic.Phase == assignment.Deleted
+}
+
+// dropDeletedShareState tells the shards when a topic has become Deleted. One that loads later looks for itself.
+func (c *cluster) dropDeletedShareState(ctx context.Context) {
+	var told map[meta.UUID]bool
+	for {
+		assigned, deleted, news := c.Log.Current(), map[meta.UUID]bool{}, false
+		for id, topic := range assigned.Topics {
+			if topic.Phase == assignment.Deleted {
+				deleted[id], news = true, news || !told[id]
+			}
+		}
+		if told = deleted; news {
+			c.coordinators.shares.dropTopics(func(id [16]byte) bool { return deleted[id] })
+		}
+		select {
+		case <-c.Log.Changed(assigned.Version):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
