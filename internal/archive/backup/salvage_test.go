@@ -185,17 +185,26 @@ func TestSalvageIsRefused(t *testing.T) {
 
 // A chain without its last manifests looks whole, and the objects that only they name look like orphans.
 func TestEvictedSegmentsOutliveTheLastManifests(t *testing.T) {
-	b := newBrokenChain(t)
-	b.remove(b.second[1:]...)
-	evicted := b.last.Segment(5).Extents[0].Object.Key()
-	var ahead atomic.Int64
-	b.archiver.options.clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
-	for range 4 {
-		b.settle()
-		b.isStale("orders-0", lacksRemote)
-		ahead.Add(int64(26 * time.Hour))
-	}
-	if b.objects("")[evicted] == 0 {
-		t.Errorf("%s was deleted, although the volume has evicted its segment", evicted)
+	for reason, damage := range map[string]func(dir string) error{
+		errLacksRemote.Error(): func(string) error { return nil },
+		"not on the volume":    os.RemoveAll,
+	} {
+		t.Run(reason, func(t *testing.T) {
+			b := newBrokenChain(t)
+			b.remove(b.second[1:]...)
+			b.f.write("resources/orders.yaml", []byte(tieredManifest()))
+			testutil.Must(t, damage(filepath.Join(b.f.data, "orders-0")))
+			evicted := b.last.Segment(5).Extents[0].Object.Key()
+			var ahead atomic.Int64
+			b.archiver.options.clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+			for range 4 {
+				b.settle()
+				b.isStale("orders-0", reason)
+				ahead.Add(int64(26 * time.Hour))
+			}
+			if b.objects("")[evicted] == 0 {
+				t.Errorf("%s was deleted, although the volume has evicted its segment", evicted)
+			}
+		})
 	}
 }

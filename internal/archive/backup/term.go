@@ -304,8 +304,10 @@ func (t *term) assemble(began time.Time) (_ *bucket.Cut, complete bool) {
 // collect deletes expired objects. tidy also removes the notes that the volume no longer needs.
 func (t *term) collect(ctx context.Context, tidy bool) {
 	// If the last manifests were lost, evicted segments would look like orphans.
-	if c := t.writer.Cut(); c != nil && slices.ContainsFunc(c.Partitions, func(p *bucket.Partition) bool { return strings.Contains(p.StaleReason, lacksRemote) }) {
-		return
+	for _, p := range t.tracked {
+		if t.mayLackRemote(p) {
+			return
+		}
 	}
 	err := t.writer.Collect(ctx)
 	if tidy {

@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -38,8 +39,15 @@ func (l *partitionLog) remote() remoteRange {
 	return r
 }
 
-// lacksRemote is how a stale partition's reason says that a cut does not name its evicted segments.
-const lacksRemote = "only in object storage, and this backup lacks them"
+// errLacksRemote says that a cut does not name a partition's evicted segments.
+var errLacksRemote = errors.New("only in object storage, and this backup lacks them")
+
+// mayLackRemote reports whether the partition may have evicted segments that the cut does not name. Of a
+// tiered partition that cannot be followed, nobody knows.
+func (t *term) mayLackRemote(p *tracked) bool {
+	e := p.entry
+	return errors.Is(p.failure, errLacksRemote) || e != nil && e.StaleSinceMs != 0 && (e.Tiered || t.tiered[e.TopicID])
+}
 
 // checkHeld returns an error unless an entry, which may be nil, has the range as far as it is at or after start.
 // If kaas-remote is lost, any entry with records counts, since it is what the file is rebuilt from.
@@ -52,8 +60,8 @@ func (r remoteRange) checkHeld(dir string, e *bucket.Partition, start int64) err
 	if from >= r.to {
 		return nil
 	}
-	return fmt.Errorf("%s has the offsets %d to %d "+lacksRemote+". The bucket of object.storage.url is the backup of a "+
-		"tiered topic; for another one, back up the directories that kaas restore --copy makes of it", dir, from, r.to-1)
+	return fmt.Errorf("%s has the offsets %d to %d %w. The bucket of object.storage.url is the backup of a "+
+		"tiered topic; for another one, back up the directories that kaas restore --copy makes of it", dir, from, r.to-1, errLacksRemote)
 }
 
 // isTiered reports whether a restore leaves the log's segments in the bucket. It must not if the topic has just

@@ -104,11 +104,15 @@ func TestBackupWithoutTheRemoteSegmentsIsRefused(t *testing.T) {
 	}
 }
 
+func tieredManifest() string {
+	return "apiVersion: " + meta.APIVersion + "\nkind: KafkaTopic\nmetadata:\n  name: orders\nstatus:\n  topicId: " + meta.UUID(idOf("orders-0")).String() +
+		"\n  config:\n    remote.storage.enable: \"true\"\n"
+}
+
 func TestTieredTopicsAreMarked(t *testing.T) {
 	id := meta.UUID(idOf("orders-0")).String()
 	for name, content := range map[string]string{
-		"resources/orders.yaml": "apiVersion: " + meta.APIVersion + "\nkind: KafkaTopic\nmetadata:\n  name: orders\nstatus:\n  topicId: " + id +
-			"\n  config:\n    remote.storage.enable: \"true\"\n",
+		"resources/orders.yaml":   tieredManifest(),
 		"resources/.kaas/journal": `{"kind":"KafkaTopic","name":"orders","readOnly":true,"status":{"topicId":"` + id + `","config":{"remote.storage.enable":"true"}}}` + "\n",
 	} {
 		f, a := newTiered(t)
