@@ -1,12 +1,14 @@
 package logstore
 
 import (
+	"fmt"
+
 	"kaas/internal/base/absence"
 	"kaas/logstore/checkpoint"
 )
 
-// This file tells a continuous backup why records leave the volume. A note that cannot be written stops
-// neither a deletion nor a start.
+// This file tells a continuous backup why records leave the volume. A deletion goes on without its note,
+// because the backup then only keeps too much. A partition that has lost records stays offline without it.
 
 func (s *Store) absences() absence.Notes { return absence.At(s.fs, s.known.Home()) }
 
@@ -29,17 +31,18 @@ func (s *Store) noteCreated(topicID [16]byte) {
 }
 
 // noteRecreated notes the loss of all records that d lists for p.
-func (p *Partition) noteRecreated(d *logDir, topicID [16]byte) {
+func (p *Partition) noteRecreated(d *logDir, topicID [16]byte) error {
 	listed, _ := d.Listed(checkpoint.Key{Topic: p.topic, Partition: p.id})
-	p.noteLost(topicID, listed.LogStart, listed.EndOffset)
+	return p.noteLost(topicID, listed.LogStart, listed.EndOffset)
 }
 
 // noteLost makes the backup keep its copy of the offsets [from, to).
-func (p *Partition) noteLost(topicID [16]byte, from, to int64) {
+func (p *Partition) noteLost(topicID [16]byte, from, to int64) error {
 	if from >= to {
-		return
+		return nil
 	}
 	if err := p.store.absences().NoteLost(absence.Log{TopicID: topicID, Index: p.id}, absence.Range{From: from, To: to}); err != nil {
-		p.store.logger.Error("cannot record the loss of records, so only the cuts that are in the bucket now will have them", "dir", p.path(), "error", err)
+		return fmt.Errorf("the offsets %d to %d are lost, and the note that makes the backup keep its copy cannot be written: %w", from, to-1, err)
 	}
+	return nil
 }

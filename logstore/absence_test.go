@@ -1,6 +1,14 @@
 package logstore
 
-import "testing"
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"kaas/internal/base/absence"
+	"kaas/internal/base/vfs"
+)
 
 // A manifest that is applied again after a purge may ask for the old id.
 func TestPurgeDoesNotCountForANewTopicWithTheSameID(t *testing.T) {
@@ -18,4 +26,32 @@ func TestPurgeDoesNotCountForANewTopicWithTheSameID(t *testing.T) {
 	isPurged(true)
 	h.partition("t")
 	isPurged(false)
+}
+
+// Without its note, the backup would replace its copy of the lost records by the placeholder.
+func TestLossIsNotServedUntilItIsNoted(t *testing.T) {
+	for name, l := range map[string]loss{"first segment": filesGone(0, 5, "*00.*"), "middle segment": middleSegmentGone, "last segment": lastSegmentGone, "directory": directoryGone} {
+		t.Run(name, func(t *testing.T) {
+			m := vfs.NewMem()
+			h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
+			dir, notes := l.fill(t, h), h.s.absences()
+			h.stop()
+			l.do(t, m, dir)
+			obstacle := filepath.Dir(notes.LostPath(absence.Log{}, absence.Range{}))
+			succeed(t, notes.Volume.MakeDir(notes.Dir))
+			succeed(t, vfs.WriteFileAtomic(m, obstacle, notes.Dir, nil))
+			h.open()
+			if _, err := h.s.Ensure("t", topicID, 0, DefaultConfig()); err == nil || !strings.Contains(err.Error(), "note") {
+				t.Fatalf("the partition opens with %v, although its loss is not noted", err)
+			}
+			h.stop()
+			succeed(t, m.Remove(obstacle))
+			h.open()
+			h.partition("t")
+			lost, err := notes.Lost()
+			if got, want := lost[absence.Log{TopicID: topicID}], []absence.Range{{From: l.from, To: l.to}}; err != nil || !slices.Equal(got, want) {
+				t.Errorf("noted as lost: %v, %v; want %v", got, err, want)
+			}
+		})
+	}
 }

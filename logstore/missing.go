@@ -175,7 +175,9 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 		return nil, nil
 	}
 	p := s.newPartition(d, key, filepath.Join(d.path, layout.PartitionDir(key.Topic, key.Partition)))
-	p.noteRecreated(d, topicID)
+	if err := p.noteRecreated(d, topicID); err != nil {
+		return nil, fmt.Errorf("%s-%d: %w: %w", key.Topic, key.Partition, ErrStorage, err)
+	}
 	p.SetConfig(c)
 	err := s.fs.Mkdir(p.path())
 	if errors.Is(err, fs.ErrExist) {

@@ -21,7 +21,9 @@ type gap struct {
 // fillGaps reports the offsets that the log has lost and puts a placeholder segment in their place.
 // filled says that files have changed.
 func (t *Task) fillGaps() (filled bool, err error) {
-	t.checkFirstSegment()
+	if err := t.checkFirstSegment(); err != nil {
+		return false, err
+	}
 	all := t.log.Segments
 	var gaps []gap
 	for i, g := range all[:len(all)-1] {
@@ -48,7 +50,9 @@ func (t *Task) fillGaps() (filled bool, err error) {
 	}
 	for _, h := range gaps {
 		if h.from < t.plan.Acknowledged {
-			t.noteLost(h.from, h.to)
+			if err := t.noteLost(h.from, h.to); err != nil {
+				return false, err
+			}
 		}
 		if err := t.keepJournaled(h); err != nil {
 			return false, err
@@ -63,21 +67,25 @@ func (t *Task) fillGaps() (filled bool, err error) {
 	return len(gaps) > 0, nil
 }
 
-func (t *Task) noteLost(from, to int64) {
-	if t.Lost != nil {
-		t.Lost(t.plan.TopicID, from, to)
+func (t *Task) noteLost(from, to int64) error {
+	if t.Lost == nil {
+		return nil
 	}
+	return t.Lost(t.plan.TopicID, from, to)
 }
 
 // checkFirstSegment reports segments that are missing at the start of the log.
-func (t *Task) checkFirstSegment() {
+func (t *Task) checkFirstSegment() error {
 	first := t.log.Segments[0].BaseOffset
 	if from := t.plan.MissingFrom(first); from < first {
-		t.noteLost(from, first)
+		if err := t.noteLost(from, first); err != nil {
+			return err
+		}
 		t.Gaps++
 		t.Logger.Error("the first segments of the log are missing: it starts after them",
 			"dir", t.Dir, "firstOffset", from, "lastOffset", first-1, "remedy", LostStartAdvice)
 	}
+	return nil
 }
 
 // checkLastSegment reports a last segment that is missing when nothing tells how many records it had.

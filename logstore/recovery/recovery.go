@@ -55,8 +55,9 @@ type Task struct {
 	// Arriving says that the directory has just come from another store, and nothing was appended since.
 	Arriving bool
 
-	// Lost is told of acknowledged offsets [from, to) before the log goes on without them. It may be nil.
-	Lost func(topicID [16]byte, from, to int64)
+	// Lost is told of acknowledged offsets [from, to) before the log goes on without them. Its error
+	// ends the recovery. It may be nil.
+	Lost func(topicID [16]byte, from, to int64) error
 
 	// ScannedBytes and CutBytes are counted also when Run fails.
 	ScannedBytes, CutBytes int64

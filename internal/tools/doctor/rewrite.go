@@ -124,10 +124,9 @@ func (c *partitionCheck) recover(fsys vfs.FS, report *Report) error {
 	t.FS, t.NowMs, t.Stop = fsys, time.Now().UnixMilli(), nil
 	t.Logger = slog.New(&lossHandler{slog.DiscardHandler, c.path, report})
 	t.IndexIntervalBytes, t.Acknowledged = int64(logconfig.Default().IndexIntervalBytes), c.plan.Acknowledged
-	var noteErr error
-	t.Lost = func(_ [16]byte, from, to int64) { noteErr = errors.Join(noteErr, c.noteLost(from, to)) }
+	t.Lost = func(_ [16]byte, from, to int64) error { return c.noteLost(from, to) }
 	log, err := t.Run()
-	if err = errors.Join(err, noteErr); err != nil {
+	if err != nil {
 		return err
 	}
 	files := func(name string, content []byte) {
