@@ -11,7 +11,7 @@ import (
 )
 
 func groupsCommand() *cobra.Command {
-	cmd := commandGroup("groups", "List, describe, reset and delete consumer groups", "  kaas groups list\n  kaas groups describe billing")
+	cmd := commandGroup("groups", "List, describe, reset and delete groups of any type", "  kaas groups list\n  kaas groups describe billing")
 	f := addClientFlags(cmd)
 	groups := f.complete((*cli.Session).GroupNames)
 	var timeLag bool
@@ -75,6 +75,7 @@ An offset outside a partition becomes the partition's start or end.`,
 	flags.Int64Var(&offset, "to-offset", 0, "to this `offset`")
 	flags.String("to-time", "", "to the first record at or after this `time`: "+timeForms)
 	flags.Int64Var(&shift, "shift-by", 0, "forward by this `number` of offsets, or back if it is negative")
+	flags.BoolVar(&reset.Share, "share", false, "if the group does not exist, create it as a share group")
 	flags.BoolVar(&reset.Execute, "execute", false, "commit the new offsets")
 	cmd.MarkFlagsMutuallyExclusive("topic", "all-topics")
 	cmd.MarkFlagsMutuallyExclusive("to-earliest", "to-latest", "to-offset", "to-time", "shift-by")

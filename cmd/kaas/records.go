@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
@@ -75,6 +77,9 @@ With --group, reading starts at the group's offsets, and printed records are com
 --from-beginning, --offset and --from-time then apply to partitions without an offset, or
 with one beyond the end.
 
+With --share-group, members share the records of each partition. Printed records are accepted,
+and --exit waits until the group has finished those that the topic had at the start.
+
 SIGINT and a closed pipe end the command with status 0. After SIGINT, the status is 1 if
 --exit or --count was not reached.`
 
@@ -88,6 +93,7 @@ func consumeCommand() *cobra.Command {
   kaas consume orders --offset -10 --print partition,offset,key,value
   kaas consume orders --from-time 15m --read-committed -o json
   kaas consume orders --group billing --count 100
+  kaas consume jobs --share-group workers
   kaas consume images --partition 0 --offset 7 --count 1 --raw > logo.png`,
 		Args: oneName("topic"),
 	}
@@ -107,7 +113,7 @@ func consumeCommand() *cobra.Command {
 		if cmd.Flags().Changed("group") && c.Group == "" {
 			return errors.New("--group is empty; give it a name or leave it out")
 		}
-		if err := c.Check(); err != nil {
+		if err := cmp.Or(checkShareGroup(cmd, c.ShareGroup), c.Check()); err != nil {
 			return err
 		}
 		return f.stream(cmd, func(ctx context.Context, s *cli.Session) error { return s.Consume(ctx, c) })
@@ -118,6 +124,7 @@ func consumeCommand() *cobra.Command {
 	flags.String("from-time", "", "start at this `time`: "+timeForms)
 	flags.Int32SliceVarP(&c.Partitions, "partition", "p", nil, "read only these `partitions`, separated by commas")
 	flags.StringVarP(&c.Group, "group", "g", "", "read as a member of this `group`, and commit offsets")
+	flags.StringVar(&c.ShareGroup, "share-group", "", "read as a member of this share `group`, and accept the printed records")
 	flags.BoolVar(&c.ReadCommitted, "read-committed", false, "leave out open and aborted transactions")
 	flags.BoolVarP(&c.Exit, "exit", "e", false, "exit at the end that the topic had when the command started")
 	flags.Int64VarP(&c.Count, "count", "n", 0, "exit after this `number` of records")
@@ -126,6 +133,27 @@ func consumeCommand() *cobra.Command {
 	flags.BoolVar(&c.Raw, "raw", false, "add no newline and escape nothing")
 	cmd.MarkFlagsMutuallyExclusive("from-beginning", "offset", "from-time")
 	cmd.MarkFlagsMutuallyExclusive("group", "partition")
+	cmd.MarkFlagsMutuallyExclusive("share-group", "group")
+	cmd.MarkFlagsMutuallyExclusive("share-group", "partition")
 	completeFlag(cmd, "group", f.complete((*cli.Session).GroupNames))
+	completeFlag(cmd, "share-group", f.complete((*cli.Session).GroupNames))
 	return cmd
+}
+
+// checkShareGroup refuses the flags that a share group decides for all of its members.
+func checkShareGroup(cmd *cobra.Command, group string) error {
+	switch flags := cmd.Flags(); {
+	case !flags.Changed("share-group"):
+		return nil
+	case group == "":
+		return errors.New("--share-group is empty; give it a name or leave it out")
+	case flags.Changed("read-committed"):
+		return errors.New("--read-committed does not apply to a share group; set the group's share.isolation.level")
+	}
+	for _, name := range []string{"from-beginning", "offset", "from-time"} {
+		if cmd.Flags().Changed(name) {
+			return fmt.Errorf("--%s does not apply to a share group; set its start with kaas groups reset --share", name)
+		}
+	}
+	return nil
 }

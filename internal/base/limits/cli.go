@@ -6,6 +6,8 @@ import "time"
 const (
 	// ClientTimeout is the default of --timeout. It outlasts the takeover of a dead broker's partitions.
 	ClientTimeout = 30 * time.Second
+	// ClientShareRecords is how many records kaas consume acquires at once in a share group, as Java's consumer does.
+	ClientShareRecords = 500
 	// ClientConnectTimeout is how long a command waits for its first response, so that a wrong address is reported quickly.
 	ClientConnectTimeout = 10 * time.Second
 	// ClientCompletionTimeout is how long a shell waits for topic and group names.

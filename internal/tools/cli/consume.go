@@ -29,6 +29,7 @@ type Consume struct {
 	Offset        *int64  // negative: that many before the end
 	Time          *time.Time
 	Group         string // its committed offsets come before Offset and Time
+	ShareGroup    string // the group's state and configuration decide what is read
 	ReadCommitted bool
 	Exit          bool  // at the end that the topic had at the start
 	Count         int64 // 0: no limit
@@ -84,11 +85,16 @@ func (s *Session) Consume(ctx context.Context, options Consume) error {
 	c := &consumer{Consume: options, session: s, out: bufio.NewWriterSize(s.Out, 64<<10), escape: isTerminal(s.Out), positions: offsets{}}
 	c.json, c.unreadable = json.NewEncoder(c.out), map[[2]int64]time.Time{}
 	c.json.SetEscapeHTML(false)
-	if err := c.start(ctx); err != nil {
+	start, run := c.start, c.run
+	if c.ShareGroup != "" {
+		share := &shareConsumer{consumer: c}
+		start, run = share.start, share.run
+	}
+	if err := start(ctx); err != nil {
 		return err
 	}
 	defer c.client.CloseAllowingRebalance()
-	err := c.run(ctx)
+	err := run(ctx)
 	switch {
 	case errors.Is(err, syscall.EPIPE):
 		err = nil
@@ -248,7 +254,7 @@ func (c *consumer) fetchError(fetches kgo.Fetches) error {
 		case isA[*kgo.ErrDataLoss](f.Err), session && (rejoins(f.Err) || !isA[*kerr.Error](f.Err)):
 			c.session.notice("%v", f.Err)
 		case session:
-			return failure("group", c.Group, f.Err, "")
+			return failure("group", cmp.Or(c.Group, c.ShareGroup), f.Err, "")
 		case f.Partition < 0:
 			return failure("topic", c.Topic, f.Err, "")
 		default:

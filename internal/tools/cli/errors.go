@@ -43,6 +43,10 @@ func failure(kind, name string, err error, message string) error {
 	return &refusal{text, code}
 }
 
+func partitionFailure(topic string, partition int32, err error) error {
+	return failure("partition", fmt.Sprintf("%s-%d", topic, partition), err, "")
+}
+
 // devModeMessage is how a kaas broker in dev mode refuses a change.
 const devModeMessage = "broker is not running in cluster mode"
 

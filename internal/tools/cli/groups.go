@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 type groupSummary struct {
@@ -66,46 +65,6 @@ func (s *Session) ListGroups(ctx context.Context) error {
 	return errors.Join(err, s.print(list, rows))
 }
 
-// group describes a group of the classic or the consumer protocol.
-func (s *Session) group(ctx context.Context, name string) (groupDescription, error) {
-	described, err := s.admin.DescribeGroups(ctx, name)
-	classic, found := described[name]
-	if err = cmp.Or(classic.Err, err, answered(found)); err == nil && classic.State != "Dead" {
-		g := groupDescription{groupSummary: groupSummary{name, "classic", classic.State, classic.Coordinator.NodeID}}
-		for _, m := range classic.Members {
-			assignment := map[string][]int32{}
-			if assigned, ok := m.Assigned.AsConsumer(); ok {
-				for _, t := range assigned.Topics {
-					assignment[t.Topic] = orEmpty(t.Partitions)
-				}
-			}
-			g.Members = append(g.Members, groupMember{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assignment})
-		}
-		return g, nil
-	} else if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return groupDescription{}, failure("group", name, err, classic.ErrMessage)
-	}
-	missing := failure("group", name, kerr.GroupIDNotFound, "there is no such consumer group")
-	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, s.client)
-	if err == nil && !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.ConsumerGroupDescribe.Int16() }) {
-		return groupDescription{}, missing
-	}
-	consumers, err := s.admin.DescribeConsumerGroups(ctx, name)
-	consumer, found := consumers[name]
-	if err = cmp.Or(consumer.Err, err, answered(found)); errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.UnsupportedVersion) {
-		return groupDescription{}, missing
-	}
-	g := groupDescription{groupSummary: groupSummary{name, "consumer", consumer.State, consumer.Coordinator.NodeID}}
-	for _, m := range consumer.Members {
-		assignment := map[string][]int32{}
-		for topic, partitions := range m.Assignment {
-			assignment[topic] = orEmpty(slices.Sorted(maps.Keys(partitions)))
-		}
-		g.Members = append(g.Members, groupMember{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assignment})
-	}
-	return g, failure("group", name, err, "")
-}
-
 // committed returns a group's offsets by topic.
 func (s *Session) committed(ctx context.Context, group string) (map[string]offsets, error) {
 	fetched, err := s.admin.FetchOffsets(ctx, group)
@@ -128,7 +87,7 @@ func (s *Session) committed(ctx context.Context, group string) (map[string]offse
 // addLag lists the partitions that are committed or assigned.
 func (s *Session) addLag(ctx context.Context, g *groupDescription) error {
 	var failed failures
-	committed, err := s.committed(ctx, g.Name)
+	committed, shareLag, err := s.positions(ctx, g.groupSummary)
 	failed.add(err)
 	owners := map[string]map[int32]*string{}
 	note := func(topic string, partition int32, member *string) {
@@ -143,9 +102,13 @@ func (s *Session) addLag(ctx context.Context, g *groupDescription) error {
 		}
 	}
 	for _, m := range g.Members {
+		owner := &m.ID
+		if g.Type == shareType { // several members read a partition
+			owner = nil
+		}
 		for topic, partitions := range m.Assignment {
 			for _, partition := range partitions {
-				note(topic, partition, &m.ID)
+				note(topic, partition, owner)
 			}
 		}
 	}
@@ -157,7 +120,7 @@ func (s *Session) addLag(ctx context.Context, g *groupDescription) error {
 		for _, partition := range slices.Sorted(maps.Keys(owners[topic])) {
 			p := groupPartition{topic, partition, committed[topic].at(partition), ends.at(partition), nil, owners[topic][partition], nil}
 			if p.Offset != nil && p.EndOffset != nil {
-				p.Lag = new(max(*p.EndOffset-*p.Offset, 0))
+				p.Lag = cmp.Or(shareLag[topic].at(partition), new(max(*p.EndOffset-*p.Offset, 0)))
 				g.Lag += *p.Lag
 			}
 			g.Partitions = append(g.Partitions, p)

@@ -22,6 +22,8 @@ type jsonRecord struct {
 	Value       *string      `json:"value"`
 	ValueBase64 []byte       `json:"valueBase64,omitempty"`
 	Headers     []jsonHeader `json:"headers"`
+	// DeliveryCount is set in a share group.
+	DeliveryCount int32 `json:"deliveryCount,omitempty"`
 }
 
 type jsonHeader struct {
@@ -46,6 +48,7 @@ func fromJSON(text *string, binary []byte) []byte {
 
 func encodeRecord(r *kgo.Record) jsonRecord {
 	j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, TimestampMs: r.Timestamp.UnixMilli(), Headers: []jsonHeader{}}
+	j.DeliveryCount = r.DeliveryCount()
 	j.Key, j.KeyBase64 = toJSON(r.Key)
 	j.Value, j.ValueBase64 = toJSON(r.Value)
 	for _, h := range r.Headers {

@@ -21,6 +21,7 @@ type Reset struct {
 	Time    *time.Time
 	Shift   *int64
 	Execute bool
+	Share   bool // a new group becomes a share group
 }
 
 type resetResult struct {
@@ -39,15 +40,21 @@ type resetPartition struct {
 // ResetGroup prints the new offsets, and commits them if r.Execute is set. As in Kafka, an offset
 // outside a partition becomes its start or its end, and the group need not exist.
 func (s *Session) ResetGroup(ctx context.Context, group string, r Reset) error {
-	switch g, err := s.group(ctx, group); {
+	g, err := s.group(ctx, group)
+	switch {
 	case errors.Is(err, kerr.GroupIDNotFound) && len(r.Topics) > 0:
+		if g.Name = group; r.Share {
+			g.Type = shareType
+		}
 		s.notice("group %s does not exist; a reset creates it", group)
 	case err != nil:
 		return err
 	case len(g.Members) > 0:
 		return errActive(g)
+	case r.Share && g.Type != shareType:
+		return fmt.Errorf("group %s is a %s group; leave out --share", group, g.Type)
 	}
-	committed, err := s.committed(ctx, group)
+	committed, _, err := s.positions(ctx, g.groupSummary)
 	if err != nil {
 		return err
 	}
@@ -77,14 +84,8 @@ func (s *Session) ResetGroup(ctx context.Context, group string, r Reset) error {
 		defer s.notice("nothing was changed; add --execute to commit these offsets")
 		return s.print(result, rows)
 	}
-	responses, err := s.admin.CommitOffsets(ctx, group, commits)
-	var failed failures
-	failed.add(failure("group", group, err, ""))
-	for _, o := range responses.Sorted() {
-		failed.add(failure("partition", fmt.Sprintf("%s-%d", o.Topic, o.Partition), o.Err, ""))
-	}
-	if len(failed) > 0 {
-		return fmt.Errorf("not every offset was reset: %w", failed.err())
+	if err := s.setPositions(ctx, g.groupSummary, commits); err != nil {
+		return fmt.Errorf("not every offset was reset: %w", err)
 	}
 	return s.print(result, rows)
 }

@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/base/limits"
+)
+
+// shareConsumer accepts a record after it has been written to the output, and releases the others.
+type shareConsumer struct {
+	*consumer
+	ackErr atomic.Pointer[error]
+}
+
+func (c *shareConsumer) start(ctx context.Context) error {
+	s := c.session
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	if _, err := s.topic(ctx, c.Topic); err != nil {
+		return err
+	}
+	switch g, err := s.group(ctx, c.ShareGroup); {
+	case errors.Is(err, kerr.GroupIDNotFound):
+		s.notice("share group %s is new and starts where its share.auto.offset.reset says, by default at the end", c.ShareGroup)
+	case err != nil:
+		return err
+	case g.Type != shareType:
+		return fmt.Errorf("group %s is a %s group; choose another name for the share group", g.Name, g.Type)
+	}
+	file, err := s.config.Consumer()
+	if err != nil {
+		return err
+	}
+	s.warn(file.Warnings)
+	if file.Group != "" || file.ReadCommitted || file.FromStart || file.Back != nil || file.NeedsOffsets || file.NoCommit {
+		s.notice("group.id, isolation.level, auto.offset.reset and enable.auto.commit are ignored with --share-group")
+	}
+	if c.ends, err = s.listOffsets(ctx, s.admin.ListEndOffsets, c.Topic); err != nil {
+		return err
+	}
+	// Each delivery counts towards a record's limit, so nothing is fetched ahead.
+	c.client, err = s.newClient(append(file.Options, kgo.ShareGroup(c.ShareGroup), kgo.ConsumeTopics(c.Topic), kgo.FetchMaxWait(500*time.Millisecond),
+		kgo.ShareMaxRecordsStrict(), kgo.ShareMaxRecords(int32(min(cmp.Or(c.Count, limits.ClientShareRecords), limits.ClientShareRecords))),
+		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
+			if err := results.Error(); err != nil {
+				c.ackErr.CompareAndSwap(nil, &err)
+			}
+		}))...)
+	return err
+}
+
+func (c *shareConsumer) run(ctx context.Context) error {
+	shown := c.session.newProgress(c.session.Out)
+	defer shown.clear()
+	for lastCheck := time.Now(); c.Count == 0 || c.printed < c.Count; shown.update("%d records", c.printed) {
+		poll, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
+		fetches := c.client.PollFetches(poll)
+		cancel()
+		if err := cmp.Or(c.deliver(ctx, fetches), ctx.Err(), c.fetchError(fetches)); err != nil {
+			return err
+		}
+		idle := fetches.NumRecords() == 0
+		if idle && pipeClosed(c.session.Out) {
+			return syscall.EPIPE
+		}
+		if idle && c.Exit || time.Since(lastCheck) > min(limits.ClientCommitInterval, c.session.Timeout) {
+			if done, err := c.finished(ctx); err != nil || done && c.Exit {
+				return err
+			}
+			lastCheck = time.Now()
+		}
+	}
+	return nil
+}
+
+// deliver prints the records and waits for the broker to confirm their acknowledgement.
+func (c *shareConsumer) deliver(ctx context.Context, fetches kgo.Fetches) (err error) {
+	records := fetches.Records()
+	if len(records) == 0 {
+		return nil
+	}
+	if c.Count > 0 {
+		records = records[:min(int64(len(records)), c.Count-c.printed)]
+	}
+	for _, r := range records {
+		err = cmp.Or(err, c.writeRecord(r))
+	}
+	if err = cmp.Or(err, c.out.Flush()); err == nil {
+		c.printed += int64(len(records))
+		c.client.MarkAcks(kgo.AckAccept, records...)
+	}
+	c.client.MarkAcks(kgo.AckRelease)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.session.Timeout)
+	defer cancel()
+	flushErr := c.client.FlushAcks(ctx)
+	if refused := c.ackErr.Swap(nil); refused != nil && err == nil {
+		c.session.notice("%v; printed records may be delivered again", failure("acknowledgement of group", c.ShareGroup, *refused, ""))
+	}
+	return cmp.Or(err, failure("acknowledgement of group", c.ShareGroup, flushErr, ""))
+}
+
+// finished reports whether the group has no records left of those that the topic had at the start. It
+// fails if the topic or its brokers are gone.
+func (c *shareConsumer) finished(ctx context.Context) (bool, error) {
+	s := c.session
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	if _, err := s.listOffsets(ctx, s.admin.ListStartOffsets, c.Topic); err != nil || !c.Exit {
+		return false, err
+	}
+	starts, lag, err := s.positions(ctx, groupSummary{Name: c.ShareGroup, Type: shareType})
+	if kerr.IsRetriable(err) {
+		return false, nil
+	}
+	for partition, end := range c.ends {
+		left, known := lag[c.Topic][partition]
+		if starts[c.Topic][partition] < end && (!known || left > 0) {
+			return false, err
+		}
+	}
+	return err == nil, err
+}
