@@ -23,8 +23,12 @@ func (b *Broker) startCoordinators() {
 		Submit:         func(f func()) bool { return b.Pool != nil && b.Pool.Submit(f) },
 		CreateTopic:    func(name string) { b.createTopics([]string{name}) },
 		CreateTopicsAs: b.createTopicsAs,
-		Endpoint:       describe.Endpoint,
-		Logger:         b.Logger, Clock: b.Clock,
+		Backlogs: func(positions []lag.Position) (backlogs []lag.Backlog) {
+			b.Pool.Park(func() { backlogs = b.backlogs(positions) })
+			return backlogs
+		},
+		Endpoint: describe.Endpoint,
+		Logger:   b.Logger, Clock: b.Clock,
 		Cluster: b.observer.mode.coordinatorsCluster(),
 	})
 	b.coordinators = c

@@ -13,6 +13,7 @@ import (
 	"kaas/coord"
 	"kaas/group"
 	"kaas/internal/base/limits"
+	"kaas/internal/service/lag"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -64,6 +65,8 @@ type Options struct {
 	CreateTopic func(name string)
 	// CreateTopicsAs runs a CreateTopics request in the name of the client of cause. It never blocks.
 	CreateTopicsAs func(cause *codec.Request, request *kmsg.CreateTopicsRequest, done func(*kmsg.CreateTopicsResponse, error))
+	// Backlogs asks the leaders of partitions for their high watermarks. It blocks, on the worker pool.
+	Backlogs func([]lag.Position) []lag.Backlog
 	// Endpoint is where the client of the session finds a broker; false: nowhere.
 	Endpoint func(session *codec.Session, image *meta.Image, broker *meta.BrokerInfo) (meta.Endpoint, bool)
 	Logger   *slog.Logger
@@ -84,6 +87,7 @@ type Coordinators struct {
 	submitWork     func(func()) bool
 	createTopic    func(name string)
 	createTopicsAs func(*codec.Request, *kmsg.CreateTopicsRequest, func(*kmsg.CreateTopicsResponse, error))
+	backlogs       func([]lag.Position) []lag.Backlog
 	endpoint       func(*codec.Session, *meta.Image, *meta.BrokerInfo) (meta.Endpoint, bool)
 	logger         *slog.Logger
 	clock          func() time.Time
@@ -112,6 +116,7 @@ func New(o Options) *Coordinators {
 		config: o.Config, authorizer: o.Authorizer, images: o.Images, topics: o.Topics, trashedLog: o.TrashedLog,
 		nextProducerID: o.NextProducerID, submitWork: o.Submit, createTopic: o.CreateTopic, endpoint: o.Endpoint, logger: o.Logger, clock: o.Clock,
 		createTopicsAs: o.CreateTopicsAs,
+		backlogs:       o.Backlogs,
 	}
 	c.mode = alone{c}
 	if o.Cluster != nil {
