@@ -1,6 +1,9 @@
 package group
 
-import "fmt"
+import (
+	"fmt"
+	"sync/atomic"
+)
 
 // usage is a machine's part of the groups and members of the broker. Shards do not lock each other
 // out, so each of them may take the last free place at the same moment.
@@ -28,8 +31,7 @@ func (g *group) recount() {
 // ask, so stored groups always load.
 func (m *Machine) admitGroup(id string) *refusal {
 	if limit := m.config.MaxGroups; limit > 0 && m.groups[id] == nil && m.counts.groups.Load() >= limit {
-		m.counts.GroupsRefused.Add(1)
-		return refuse(codeGroupMaxSizeReached, fmt.Sprintf("the broker has its limit of %d groups; delete unused groups or raise group.coordinator.max.groups", limit))
+		return m.beyondBound(&m.counts.GroupsRefused, id, fmt.Sprintf("the broker has its limit of %d groups; delete unused groups or raise group.coordinator.max.groups", limit))
 	}
 	return nil
 }
@@ -37,8 +39,16 @@ func (m *Machine) admitGroup(id string) *refusal {
 // admitMember refuses a new member, or the group that it would make, beyond the broker's bounds.
 func (m *Machine) admitMember(groupID string) *refusal {
 	if limit := m.config.MaxMembers; limit > 0 && m.counts.members.Load() >= limit {
-		m.counts.MembersRefused.Add(1)
-		return refuse(codeGroupMaxSizeReached, fmt.Sprintf("the broker has its limit of %d group members; stop unused clients or raise group.coordinator.max.members", limit))
+		return m.beyondBound(&m.counts.MembersRefused, groupID, fmt.Sprintf("the broker has its limit of %d group members; stop unused clients or raise group.coordinator.max.members", limit))
 	}
 	return m.admitGroup(groupID)
+}
+
+// beyondBound also logs, because JoinGroup and OffsetCommit have no field for the message. It does so
+// each time that the count doubles.
+func (m *Machine) beyondBound(refused *atomic.Int64, groupID, message string) *refusal {
+	if n := refused.Add(1); n&(n-1) == 0 {
+		m.logger.Warn("a request was refused: "+message, "group", groupID, "refused", n)
+	}
+	return refuse(codeGroupMaxSizeReached, message)
 }

@@ -50,11 +50,13 @@ func (m *Machine) admitCommit(t *coord.Turn, req *kmsg.OffsetCommitRequest) int1
 	if g := m.groups[req.Group]; g != nil {
 		return g.membership.admitCommit(m, t, req)
 	}
-	return commitWithoutGroup(req.Generation, req.Version >= commitNamesUnknownGroup)
+	return m.commitWithoutGroup(req.Group, req.Generation, req.Version >= commitNamesUnknownGroup)
 }
 
-func commitWithoutGroup(generation int32, namesUnknownGroup bool) int16 {
+func (m *Machine) commitWithoutGroup(id string, generation int32, namesUnknownGroup bool) int16 {
 	switch {
+	case generation < 0 && m.admitGroup(id) != nil:
+		return codeGroupMaxSizeReached
 	case generation < 0:
 		return 0 // a consumer that assigns by hand; its first commit makes the group
 	case namesUnknownGroup:

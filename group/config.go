@@ -5,6 +5,7 @@ import (
 
 	"log/slog"
 	"strconv"
+	"strings"
 
 	"kaas/group/assignor"
 	"kaas/meta"
@@ -37,6 +38,8 @@ type Config struct {
 	// Image returns the newest topics and never blocks; nil: there are none. Consumer
 	// groups are planned by it. Given from outside, as an immutable value.
 	Image func() *meta.Image
+
+	Share ShareConfig
 
 	// MaxGroups and MaxMembers bound all machines that share Counters together. 0: no bound.
 	MaxGroups, MaxMembers int64
@@ -72,7 +75,7 @@ func (c *Config) ofGroup(groupID, key string, brokers int32, bounds Bounds) int3
 	if !ok {
 		return brokers
 	}
-	n, err := strconv.ParseInt(text, 10, 32)
+	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
 	if err != nil {
 		return brokers
 	}
@@ -100,6 +103,10 @@ func DefaultConfig() Config {
 		ConsumerSessionTimeoutMs: 45_000, ConsumerHeartbeatIntervalMs: 5_000, ConsumerMaxSize: 1<<31 - 1, ConsumerAssignmentIntervalMs: 1_000,
 		ConsumerSessionTimeout: Bounds{45_000, 60_000}, ConsumerHeartbeatInterval: Bounds{5_000, 15_000}, ConsumerAssignmentInterval: Bounds{0, 15_000},
 		RegexRefreshIntervalMs: 600_000, ConsumerAssignors: []string{assignor.NameUniform, assignor.NameRange}, ConsumerMigrationPolicy: migrateBoth,
+		Share: ShareConfig{
+			SessionTimeoutMs: 45_000, HeartbeatIntervalMs: 5_000, AssignmentIntervalMs: 1_000, MaxSize: 200, StateTimeoutMs: 30_000,
+			SessionTimeout: Bounds{45_000, 60_000}, HeartbeatInterval: Bounds{5_000, 15_000}, AssignmentInterval: Bounds{0, 15_000},
+		},
 	}
 }
 

@@ -45,7 +45,7 @@ type consumerGroup struct {
 
 	members map[string]*consumerMember
 	static  map[string]string // member id by group.instance.id
-	names   map[string]int    // members that subscribe to each topic by name
+	names   subscriptions     // members that subscribe to each topic by name
 	targets map[string]assignor.Partitions
 	// owners says whose a partition is: of the member that has it assigned, or that
 	// has not yet given it back. A partition is given to a member only when nobody
@@ -178,15 +178,6 @@ func (c *consumerGroup) subscribesTo(topic string) bool {
 func (c *consumerGroup) ownedByAnother(topic assignor.TopicID, partition int32, memberID string) bool {
 	owner, ok := c.owners[topic][partition]
 	return ok && owner != memberID
-}
-
-// count adds delta to the members that subscribe to each of the topics.
-func (c *consumerGroup) count(topics []string, delta int) {
-	for _, name := range topics {
-		if c.names[name] += delta; c.names[name] == 0 {
-			delete(c.names, name)
-		}
-	}
 }
 
 // own moves a member's partitions in owners from what it had to what it has.

@@ -45,7 +45,8 @@ func (m *Machine) classicBeat(t *coord.Turn, c *consumerGroup, client Client, re
 	switch {
 	case strings.EqualFold(m.config.ConsumerMigrationPolicy, migrateNever):
 		return nil, codeInconsistentProtocol
-	case full(c.members, c.static, m.config.ConsumerMaxSize, req.MemberID, req.InstanceID):
+	case full(c.members, c.static, m.config.ConsumerMaxSize, req.MemberID, req.InstanceID),
+		isNew(c.members, c.static, req.MemberID, req.InstanceID) && m.admitMember(c.id) != nil:
 		return nil, codeGroupMaxSizeReached
 	case !c.supports(req):
 		return nil, codeInconsistentProtocol

@@ -32,6 +32,11 @@ func (m *Machine) leaveClassic(t *coord.Turn, g *classicGroup, req *kmsg.Consume
 	if full(g.members, g.static, m.config.ConsumerMaxSize, req.MemberID, req.InstanceID) {
 		return nil, consumerGroupFull
 	}
+	if isNew(g.members, g.static, req.MemberID, req.InstanceID) {
+		if err := m.admitMember(g.id); err != nil {
+			return nil, err
+		}
+	}
 	if g.occupied() {
 		return m.upgrade(t, g, req)
 	}
@@ -105,7 +110,7 @@ func (m *Machine) upgradeRecords(g *classicGroup) ([]coord.Record, *refusal) {
 		if !ok {
 			return nil, unreadable
 		}
-		subscribed.count(said.Topics, 1)
+		subscribed.names.count(said.Topics, 1)
 		at := current{epoch: g.generation, previousEpoch: g.generation, state: memberStable, assigned: assigned}
 		records = append(records, consumerMemberRecord(g.id, mem.id, said))
 		later = append(later, consumerTargetRecord(g.id, mem.id, assigned.plain()), consumerCurrentRecord(g.id, mem.id, &at))

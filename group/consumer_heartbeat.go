@@ -141,12 +141,18 @@ func (m *Machine) groupForConsumer(t *coord.Turn, req *kmsg.ConsumerGroupHeartbe
 		return nil, refuse(codeGroupIDNotFound, "group "+id+" does not exist")
 	}
 	if g == nil {
+		if err := m.admitMember(id); err != nil {
+			return nil, err
+		}
 		return newConsumerGroup(m.groupOrNew(id)), m.checkRegex(nil, req)
 	}
 	switch typed := g.membership.(type) {
 	case *consumerGroup:
 		if full(typed.members, typed.static, m.config.ConsumerMaxSize, req.MemberID, req.InstanceID) {
 			return nil, consumerGroupFull
+		}
+		if joins && isNew(typed.members, typed.static, req.MemberID, req.InstanceID) {
+			return typed, m.admitMember(id)
 		}
 		return typed, nil
 	case *classicGroup:
@@ -162,7 +168,11 @@ var consumerGroupFull = refuse(codeGroupMaxSizeReached, "the group has as many m
 // full: the group takes no further member of the consumer protocol. Who is in already,
 // and who comes to take the place of a static member, does not make it larger.
 func full[M any](members map[string]*M, static map[string]string, maxSize int32, memberID string, instanceID *string) bool {
-	return int64(len(members)) >= int64(maxSize) && members[memberID] == nil && (instanceID == nil || static[*instanceID] == "")
+	return int64(len(members)) >= int64(maxSize) && isNew(members, static, memberID, instanceID)
+}
+
+func isNew[M any](members map[string]*M, static map[string]string, memberID string, instanceID *string) bool {
+	return members[memberID] == nil && (instanceID == nil || static[*instanceID] == "")
 }
 
 // beatingMember finds who beats and checks its epoch; nil: it is new.

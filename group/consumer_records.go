@@ -34,11 +34,15 @@ func consumerPlanRecord(group string, epoch int32, wallMs int64) coord.Record {
 }
 
 func consumerTargetRecord(group, id string, target assignor.Partitions) coord.Record {
+	return coord.Record{Key: consumerKey(consumerlog.KindTargetMember, group, id), Value: targetValue(target)}
+}
+
+func targetValue(target assignor.Partitions) []byte {
 	topics := make([]consumerlog.TopicPartitions, 0, len(target))
 	for _, topic := range target.Sorted() {
 		topics = append(topics, consumerlog.TopicPartitions{TopicID: topic, Partitions: target[topic]})
 	}
-	return coord.Record{Key: consumerKey(consumerlog.KindTargetMember, group, id), Value: consumerlog.AppendTargetMember(nil, topics)}
+	return consumerlog.AppendTargetMember(nil, topics)
 }
 
 func consumerCurrentRecord(group, id string, now *current) coord.Record {
@@ -192,8 +196,8 @@ func (m *Machine) consumerMember(c *consumerGroup, id string) *consumerMember {
 func (mem *consumerMember) replaySaid(c *consumerGroup, said *consumerlog.Member) {
 	slices.Sort(said.Topics)
 	said.Topics = slices.Compact(said.Topics)
-	c.count(mem.said.Topics, -1)
-	c.count(said.Topics, 1)
+	c.names.count(mem.said.Topics, -1)
+	c.names.count(said.Topics, 1)
 	mem.releaseInstance(c) // it may be another one now
 	mem.said = *said
 	if said.InstanceID != nil {
@@ -226,7 +230,7 @@ func (m *Machine) forgetConsumer(c *consumerGroup, key *consumerlog.Key) {
 		if mem != nil {
 			c.own(mem.id, []ownedPartitions{mem.assigned, mem.revoking}, nil)
 			mem.releaseInstance(c)
-			c.count(mem.said.Topics, -1)
+			c.names.count(mem.said.Topics, -1)
 			delete(c.members, mem.id)
 		}
 	case consumerlog.KindTarget:

@@ -220,7 +220,7 @@ func checkConsumer(g *group) error {
 	if !reflect.DeepEqual(owners, c.owners) {
 		return fmt.Errorf("group %s: owners are %v, noted %v", g.id, owners, c.owners)
 	}
-	names := map[string]int{}
+	names := subscriptions{}
 	for _, mem := range c.members {
 		for _, name := range mem.said.Topics {
 			names[name]++

@@ -106,20 +106,10 @@ func (c *consumerGroup) wants(mem *consumerMember, image *meta.Image, id assigno
 
 // topicsOf are the ids of what a member subscribes to and what exists, sorted.
 func (c *consumerGroup) topicsOf(mem *consumerMember, image *meta.Image) []assignor.TopicID {
-	ids := make([]assignor.TopicID, 0, len(mem.said.Topics))
-	add := func(names []string) {
-		for _, name := range names {
-			if topic := image.Topic(name); topic != nil {
-				ids = append(ids, assignor.TopicID(topic.ID))
-			}
-		}
-	}
-	add(mem.said.Topics)
 	if r := c.regexes[mem.regex()]; r != nil {
-		add(r.topics)
+		return topicIDs(image, mem.said.Topics, r.topics)
 	}
-	slices.SortFunc(ids, assignor.CompareTopics)
-	return slices.Compact(ids)
+	return topicIDs(image, mem.said.Topics)
 }
 
 // subscriptionHash stands for the topics that the group subscribes to: their names,

@@ -13,11 +13,17 @@ func (m *Machine) DeleteGroup(t *coord.Turn, id string, done func(code int16)) {
 	switch {
 	case g == nil:
 		done(codeGroupIDNotFound)
-		return
 	case g.membership.occupied():
 		done(codeNonEmptyGroup)
-		return
+	case g.isShare():
+		m.deleteShareGroup(t, g.membership.(*shareGroup), done)
+	default:
+		m.removeGroup(t, g, done)
 	}
+}
+
+func (m *Machine) removeGroup(t *coord.Turn, g *group, done func(code int16)) {
+	id := g.id
 	tombstones := g.offsetTombstones(g.offsets.topicNames(), func(string, int32, offset) bool { return true })
 	for _, p := range g.offsets.pendingOnly() {
 		tombstones = append(tombstones, offsetTombstone(id, p.topic, p.partition))

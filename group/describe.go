@@ -94,5 +94,8 @@ func newFilter(filter []string) func(value string) bool {
 }
 
 func passes(filter []string, value string) bool {
+	if value == "NotReady" {
+		value = "not_ready" // the only spelling that Kafka's filter matches
+	}
 	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, value) })
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"kaas/coord"
+	"kaas/group/assignor"
 	"kaas/meta"
 )
 
@@ -26,6 +27,31 @@ type epochs struct {
 func (e *epochs) assignmentDue(t *coord.Turn, intervalMs int64) bool {
 	sinceMs := t.WallMs - e.assignmentMs
 	return e.epoch > e.assignmentEpoch && !e.planning && (e.assignmentMs == 0 || sinceMs < 0 || sinceMs >= intervalMs)
+}
+
+// subscriptions counts the members that subscribe to each topic by name.
+type subscriptions map[string]int
+
+func (s subscriptions) count(topics []string, delta int) {
+	for _, name := range topics {
+		if s[name] += delta; s[name] == 0 {
+			delete(s, name)
+		}
+	}
+}
+
+// topicIDs returns the sorted ids of the named topics that exist.
+func topicIDs(image *meta.Image, lists ...[]string) []assignor.TopicID {
+	ids := make([]assignor.TopicID, 0, len(lists[0]))
+	for _, names := range lists {
+		for _, name := range names {
+			if topic := image.Topic(name); topic != nil {
+				ids = append(ids, topic.ID)
+			}
+		}
+	}
+	slices.SortFunc(ids, assignor.CompareTopics)
+	return slices.Compact(ids)
 }
 
 // topicsHash covers the names, ids and partition counts of the topics that exist. It is 0 if none

@@ -42,6 +42,10 @@ func (m *Machine) JoinGroup(t *coord.Turn, client Client, req *kmsg.JoinGroupReq
 			done(JoinError(codeUnknownMemberID, req.MemberID))
 			return
 		}
+		if err := m.admitGroup(req.Group); err != nil {
+			done(JoinError(err.code, unknownMemberID))
+			return
+		}
 		g = m.groupOrNew(req.Group)
 		defer m.dropIfVoid(t, g)
 	}
@@ -138,6 +142,8 @@ func (j *joining) unknown(t *coord.Turn) {
 	switch {
 	case j.req.InstanceID != nil && j.g.static[*j.req.InstanceID] != "":
 		j.replaceStatic(t, j.g.members[j.g.static[*j.req.InstanceID]], id)
+	case j.m.admitMember(j.g.id) != nil:
+		j.done(JoinError(codeGroupMaxSizeReached, unknownMemberID))
 	case j.req.InstanceID == nil && j.req.Version >= joinRequiresMemberID:
 		j.handOut(t, id)
 	default:

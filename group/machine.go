@@ -23,6 +23,8 @@ type Machine struct {
 	mostGroups int
 
 	usage usage
+	// stateChanges are the changes of share state that are under way, by group.
+	stateChanges map[string]*stateChange
 
 	transactions transactions
 	// offsetRecords that were replayed, see offset.order.
@@ -39,7 +41,7 @@ type Machine struct {
 
 // NewMachine returns an empty machine.
 func NewMachine(config *Config) *Machine {
-	m := &Machine{config: config, logger: config.Logger, counts: config.Counters, groups: map[string]*group{},
+	m := &Machine{config: config, logger: config.Logger, counts: config.Counters, groups: map[string]*group{}, stateChanges: map[string]*stateChange{},
 		transactions: transactions{open: map[int64]*openTransaction{}, verifying: map[int64][]*Verification{}}}
 	if m.logger == nil {
 		m.logger = slog.New(slog.DiscardHandler)
@@ -68,7 +70,7 @@ func (m *Machine) Loaded(t *coord.Turn) {
 	t.Schedule(&m.retention, t.NowMs+m.config.RetentionCheckIntervalMs)
 }
 
-// Unloaded answers every request that waits for a rebalance.
+// Unloaded answers every request that waits for a rebalance or for the share coordinator.
 func (m *Machine) Unloaded(err error) {
 	code := ErrorCode(err)
 	for _, id := range m.sortedIDs() {
@@ -79,6 +81,7 @@ func (m *Machine) Unloaded(err error) {
 			}
 		}
 	}
+	m.failStateChanges(code)
 	m.groups = nil
 	m.usage.add(-m.usage.groups, -m.usage.members)
 }

@@ -19,10 +19,13 @@ type PartitionOffset struct {
 	TopicID   meta.UUID
 	Partition int32
 	Offset    int64
+	// Completed is the number of records after a share partition's start offset that are finished.
+	Completed int32
 }
 
 // Progress copies the offsets of all groups. It leaves out those of open transactions, and negative ones,
-// which stand for no offset.
+// which stand for no offset. For a share group it lists the initialized partitions with offset -1, because
+// the share coordinator has their start offsets.
 func (m *Machine) Progress() []Progress {
 	all := make([]Progress, 0, len(m.groups))
 	for _, g := range m.groups {
@@ -36,7 +39,14 @@ func (m *Machine) Progress() []Progress {
 		for topic, partitions := range g.offsets.topics {
 			for partition, o := range partitions {
 				if o.offset >= 0 {
-					p.Offsets = append(p.Offsets, PartitionOffset{topic, o.topicID, partition, o.offset})
+					p.Offsets = append(p.Offsets, PartitionOffset{Topic: topic, TopicID: o.topicID, Partition: partition, Offset: o.offset})
+				}
+			}
+		}
+		if share, ok := g.membership.(*shareGroup); ok {
+			for id, topic := range share.topics {
+				for _, partition := range topic.Initialized {
+					p.Offsets = append(p.Offsets, PartitionOffset{Topic: topic.Name, TopicID: id, Partition: partition, Offset: noOffset})
 				}
 			}
 		}

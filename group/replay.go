@@ -6,6 +6,7 @@ import (
 
 	"kaas/coord"
 	"kaas/group/consumerlog"
+	"kaas/group/internal/sharelog"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,6 +28,9 @@ func (m *Machine) Replay(r *coord.Record) error {
 	default:
 		if consumerlog.Kind(version).Known() {
 			return m.replayConsumer(r)
+		}
+		if sharelog.Kind(version).Known() {
+			return m.replayShare(r)
 		}
 		m.unknownRecords++
 		return nil

@@ -40,7 +40,7 @@ func (m *Machine) RestoreOffsets(t *coord.Turn, topic string, id meta.UUID, save
 	}
 	for _, s := range saved {
 		if g := m.groups[s.Group]; g != nil {
-			if o, ok := g.offsets.get(topic, s.Partition); ok && sameTopic(o.topicID, id) {
+			if o, ok := g.offsets.get(topic, s.Partition); ok && sameTopic(o.topicID, id) || g.isShare() {
 				continue
 			}
 		}

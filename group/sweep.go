@@ -68,6 +68,9 @@ func (m *Machine) checkRetention(t *coord.Turn) {
 // expire writes tombstones for what the retention has reached (KIP-211), and for
 // an empty group of which no offset is left.
 func (m *Machine) expire(t *coord.Turn, g *group) []coord.Record {
+	if g.isShare() {
+		return nil // it stays until it is deleted, as in Kafka
+	}
 	left := 0
 	tombstones := g.offsetTombstones(g.offsets.topicNames(), func(topic string, partition int32, o offset) bool {
 		expired := m.expired(t, g, topic, partition, &o)
@@ -113,7 +116,7 @@ func (m *Machine) TopicsDeleted(t *coord.Turn, topics map[string][16]byte) {
 				tombstones = append(tombstones, offsetTombstone(g.id, p.topic, p.partition))
 			}
 		}
-		return tombstones
+		return append(tombstones, g.dropShareTopics(func(name string, id [16]byte) bool { return topics[name] == id })...)
 	})
 }
 
@@ -134,6 +137,7 @@ func (m *Machine) DropDeletedTopics(t *coord.Turn, deleted func(id [16]byte) boo
 
 func (m *Machine) dropOffsets(t *coord.Turn, drop func(topic string, id [16]byte) bool) {
 	m.begin(t, func(_ *coord.Turn, g *group) []coord.Record {
-		return g.offsetTombstones(g.offsets.topicNames(), func(topic string, _ int32, o offset) bool { return drop(topic, o.topicID) })
+		tombstones := g.offsetTombstones(g.offsets.topicNames(), func(topic string, _ int32, o offset) bool { return drop(topic, o.topicID) })
+		return append(tombstones, g.dropShareTopics(drop)...)
 	})
 }

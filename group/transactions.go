@@ -154,8 +154,8 @@ func (m *Machine) checkTxnCommit(req *kmsg.TxnOffsetCommitRequest) int16 {
 	g := m.groups[req.Group]
 	switch {
 	case g == nil:
-		return commitWithoutGroup(req.Generation, req.Version >= txnCommitNamesEpochs)
-	case req.Generation < 0 && req.MemberID == unknownMemberID && req.InstanceID == nil:
+		return m.commitWithoutGroup(req.Group, req.Generation, req.Version >= txnCommitNamesEpochs)
+	case req.Generation < 0 && req.MemberID == unknownMemberID && req.InstanceID == nil && !g.isShare():
 		return 0
 	}
 	return g.membership.checkTxnCommit(m, req)

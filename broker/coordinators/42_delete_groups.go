@@ -13,7 +13,8 @@ import (
 // DeleteGroups (key 42), v0 to v3. Kafka: GroupMetadataManager.deleteGroups.
 //
 //   - Group Delete for each. A group with members is NON_EMPTY_GROUP, an unknown one
-//     GROUP_ID_NOT_FOUND. Its offsets go with it, by tombstones.
+//     GROUP_ID_NOT_FOUND. Its offsets go with it, by tombstones. So does a share
+//     group's state.
 //   - A name that is there twice is answered once.
 //   - v3: error messages, for errors only.
 func (c *Coordinators) deleteGroupsAPI() codec.API {

@@ -42,14 +42,8 @@ func (c *Coordinators) consumerGroupHeartbeat(r *codec.Request) {
 		r.Respond(group.ConsumerHeartbeatError(kerr.GroupAuthorizationFailed.Code, ""))
 		return
 	}
-	var hidden []string
-	for _, name := range request.SubscribedTopicNames {
-		if !c.allowed(r, auth.OperationDescribe, auth.ResourceTopic, name) {
-			hidden = append(hidden, name)
-		}
-	}
-	if len(hidden) > 0 {
-		r.Respond(group.ConsumerHeartbeatError(kerr.TopicAuthorizationFailed.Code, "not authorised to describe "+strings.Join(hidden, ", ")))
+	if message := c.checkSubscription(r, request.SubscribedTopicNames); message != "" {
+		r.Respond(group.ConsumerHeartbeatError(kerr.TopicAuthorizationFailed.Code, message))
 		return
 	}
 	client, session := groupClient(r), *r.Session // read here, on the loop that owns it
@@ -61,4 +55,18 @@ func (c *Coordinators) consumerGroupHeartbeat(r *codec.Request) {
 			m.ConsumerHeartbeat(t, client, request, visible, func(response *kmsg.ConsumerGroupHeartbeatResponse) { r.Respond(response) })
 		},
 		func(code int16) { r.Respond(group.ConsumerHeartbeatError(code, "")) })
+}
+
+// checkSubscription returns the message for a client that may not describe all the topics, or "".
+func (c *Coordinators) checkSubscription(r *codec.Request, topics []string) string {
+	var hidden []string
+	for _, name := range topics {
+		if !c.allowed(r, auth.OperationDescribe, auth.ResourceTopic, name) {
+			hidden = append(hidden, name)
+		}
+	}
+	if len(hidden) == 0 {
+		return ""
+	}
+	return "not authorised to describe " + strings.Join(hidden, ", ")
 }

@@ -66,20 +66,27 @@ func (c *Coordinators) consumerGroupDescribe(r *codec.Request) {
 
 // describesTopics: the client may see every topic that is assigned in the group.
 func (c *Coordinators) describesTopics(s *codec.Session, described *kmsg.ConsumerGroupDescribeResponseGroup) bool {
-	asked := map[string]bool{}
+	visible := c.topicVisibility(s)
 	for i := range described.Members {
 		member := &described.Members[i]
 		for _, list := range [][]kmsg.AssignmentTopicPartition{member.Assignment.TopicPartitions, member.TargetAssignment.TopicPartitions} {
 			for j := range list {
-				name := list[j].Topic
-				if _, known := asked[name]; !known {
-					asked[name] = c.authorizer.Authorize(s.Principal, s.RemoteHost, auth.OperationDescribe, auth.ResourceTopic, name)
-				}
-				if !asked[name] {
+				if !visible(list[j].Topic) {
 					return false
 				}
 			}
 		}
 	}
 	return true
+}
+
+// topicVisibility returns a function that asks the authorizer once for each topic.
+func (c *Coordinators) topicVisibility(s *codec.Session) func(topic string) bool {
+	asked := map[string]bool{}
+	return func(name string) bool {
+		if _, known := asked[name]; !known {
+			asked[name] = c.authorizer.Authorize(s.Principal, s.RemoteHost, auth.OperationDescribe, auth.ResourceTopic, name)
+		}
+		return asked[name]
+	}
 }

@@ -84,7 +84,12 @@ func askShards[M coord.Machine, A any](runtime coordinator[M], ask func(M) A, de
 			Refused: func(error) { answers <- func() {} },
 		})
 	}
-	for range shards {
+	applyAnswers(answers, len(shards), deadline)
+}
+
+// applyAnswers runs up to n functions as they arrive before the deadline.
+func applyAnswers(answers <-chan func(), n int, deadline <-chan time.Time) {
+	for range n {
 		select {
 		case answer := <-answers:
 			answer()
@@ -101,17 +106,19 @@ func (c *Coordinators) Metrics(r *obs.Registry) {
 		r.Gauge(fmt.Sprintf("kaas_coordinator_shards{coordinator=%q}", k.name), func() float64 { return float64(len(k.runtime.Shards())) })
 	}
 	for name, value := range map[string]*atomic.Int64{
-		"kaas_coordinator_loaded_records_total":            &c.counters.loadedRecords,
-		"kaas_group_offset_commits_total":                  &c.counters.groups.Commits,
-		"kaas_group_offset_expirations_total":              &c.counters.groups.Expired,
-		`kaas_group_rebalances_total{protocol="classic"}`:  &c.counters.groups.Rebalances,
-		`kaas_group_rebalances_total{protocol="consumer"}`: &c.counters.groups.Plans,
-		`kaas_group_rebalances_total{protocol="share"}`:    &c.counters.groups.ShareAssignments,
-		`kaas_group_rebalances_total{protocol="streams"}`:  &c.counters.groups.StreamsAssignments,
-		"kaas_group_members_dropped_total":                 &c.counters.groups.MembersDropped,
-		`kaas_transactions_ended_total{result="commit"}`:   &c.counters.transactions.Committed,
-		`kaas_transactions_ended_total{result="abort"}`:    &c.counters.transactions.Aborted,
-		"kaas_transactions_timed_out_total":                &c.counters.transactions.TimedOut,
+		"kaas_coordinator_loaded_records_total":              &c.counters.loadedRecords,
+		"kaas_group_offset_commits_total":                    &c.counters.groups.Commits,
+		"kaas_group_offset_expirations_total":                &c.counters.groups.Expired,
+		`kaas_group_rebalances_total{protocol="classic"}`:    &c.counters.groups.Rebalances,
+		`kaas_group_rebalances_total{protocol="consumer"}`:   &c.counters.groups.Plans,
+		`kaas_group_rebalances_total{protocol="share"}`:      &c.counters.groups.ShareAssignments,
+		`kaas_group_rebalances_total{protocol="streams"}`:    &c.counters.groups.StreamsAssignments,
+		`kaas_group_requests_refused_total{limit="groups"}`:  &c.counters.groups.GroupsRefused,
+		`kaas_group_requests_refused_total{limit="members"}`: &c.counters.groups.MembersRefused,
+		"kaas_group_members_dropped_total":                   &c.counters.groups.MembersDropped,
+		`kaas_transactions_ended_total{result="commit"}`:     &c.counters.transactions.Committed,
+		`kaas_transactions_ended_total{result="abort"}`:      &c.counters.transactions.Aborted,
+		"kaas_transactions_timed_out_total":                  &c.counters.transactions.TimedOut,
 	} {
 		r.CounterFunc(name, func() float64 { return float64(value.Load()) })
 	}
