@@ -135,6 +135,8 @@ func (c *Coordinators) APIs() []codec.API {
 		c.offsetCommitAPI(), c.offsetFetchAPI(), c.joinGroupAPI(), c.heartbeatAPI(), c.leaveGroupAPI(), c.syncGroupAPI(),
 		c.describeGroupsAPI(), c.listGroupsAPI(), c.deleteGroupsAPI(), c.offsetDeleteAPI(),
 		c.consumerGroupHeartbeatAPI(), c.consumerGroupDescribeAPI(),
+		c.shareGroupHeartbeatAPI(), c.shareGroupDescribeAPI(),
+		c.describeShareGroupOffsetsAPI(), c.alterShareGroupOffsetsAPI(), c.deleteShareGroupOffsetsAPI(),
 		c.initProducerIDAPI(), c.addPartitionsToTxnAPI(), c.addOffsetsToTxnAPI(), c.endTxnAPI(), c.writeTxnMarkersAPI(),
 		c.txnOffsetCommitAPI(), c.describeProducersAPI(), c.describeTransactionsAPI(), c.listTransactionsAPI(),
 	}
