@@ -36,9 +36,9 @@ func (c *Coordinators) groupMachines() func(shard int32) *group.Machine {
 		RegexRefreshIntervalMs:       int64(c.config.GroupConsumerRegexRefreshIntervalMs),
 		ConsumerMigrationPolicy:      c.config.GroupConsumerMigrationPolicy,
 		Image:                        c.images.Load,
-		Share: c.shareGroupConfig(),
-		MaxGroups: int64(c.config.GroupCoordinatorMaxGroups), MaxMembers: int64(c.config.GroupCoordinatorMaxMembers),
-		NewMemberSuffix:              newMemberSuffix, Counters: &c.counters.groups, Logger: c.logger.With("room", "group"),
+		Share:                        c.shareGroupConfig(),
+		MaxGroups:                    int64(c.config.GroupCoordinatorMaxGroups), MaxMembers: int64(c.config.GroupCoordinatorMaxMembers),
+		NewMemberSuffix: newMemberSuffix, Counters: &c.counters.groups, Logger: c.logger.With("room", "group"),
 	}
 	return func(int32) *group.Machine { return group.NewMachine(machine) }
 }
