@@ -41,6 +41,8 @@ type Config struct {
 
 	Share ShareConfig
 
+	Streams StreamsConfig
+
 	// MaxGroups and MaxMembers bound all machines that share Counters together. 0: no bound.
 	MaxGroups, MaxMembers int64
 
@@ -103,6 +105,7 @@ func DefaultConfig() Config {
 		ConsumerSessionTimeoutMs: 45_000, ConsumerHeartbeatIntervalMs: 5_000, ConsumerMaxSize: 1<<31 - 1, ConsumerAssignmentIntervalMs: 1_000,
 		ConsumerSessionTimeout: Bounds{45_000, 60_000}, ConsumerHeartbeatInterval: Bounds{5_000, 15_000}, ConsumerAssignmentInterval: Bounds{0, 15_000},
 		RegexRefreshIntervalMs: 600_000, ConsumerAssignors: []string{assignor.NameUniform, assignor.NameRange}, ConsumerMigrationPolicy: migrateBoth,
+		Streams: defaultStreamsConfig(),
 		Share: ShareConfig{
 			SessionTimeoutMs: 45_000, HeartbeatIntervalMs: 5_000, AssignmentIntervalMs: 1_000, MaxSize: 200, StateTimeoutMs: 30_000,
 			SessionTimeout: Bounds{45_000, 60_000}, HeartbeatInterval: Bounds{5_000, 15_000}, AssignmentInterval: Bounds{0, 15_000},
