@@ -6,6 +6,7 @@ import (
 
 	"kaas/coord"
 	"kaas/group/consumerlog"
+	"kaas/group/internal/streamslog"
 	"kaas/group/internal/sharelog"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -31,6 +32,9 @@ func (m *Machine) Replay(r *coord.Record) error {
 		}
 		if sharelog.Kind(version).Known() {
 			return m.replayShare(r)
+		}
+		if streamslog.Kind(version).Known() {
+			return m.replayStreams(r)
 		}
 		m.unknownRecords++
 		return nil

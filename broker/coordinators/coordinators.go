@@ -137,6 +137,7 @@ func (c *Coordinators) APIs() []codec.API {
 		c.consumerGroupHeartbeatAPI(), c.consumerGroupDescribeAPI(),
 		c.shareGroupHeartbeatAPI(), c.shareGroupDescribeAPI(),
 		c.describeShareGroupOffsetsAPI(), c.alterShareGroupOffsetsAPI(), c.deleteShareGroupOffsetsAPI(),
+		c.streamsGroupHeartbeatAPI(), c.streamsGroupDescribeAPI(), c.streamsGroupTopologyDescriptionUpdateAPI(),
 		c.initProducerIDAPI(), c.addPartitionsToTxnAPI(), c.addOffsetsToTxnAPI(), c.endTxnAPI(), c.writeTxnMarkersAPI(),
 		c.txnOffsetCommitAPI(), c.describeProducersAPI(), c.describeTransactionsAPI(), c.listTransactionsAPI(),
 	}

@@ -97,11 +97,12 @@ var layers = []layer{
 	{dir: "group/internal/topology", modules: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "the tasks and internal topics of a topology: functions, no state"},
 	{dir: "group/internal/taskassignor", why: "which member gets which task: functions, no state"},
 	{dir: "group/internal/flexible", modules: []string{"github.com/twmb/franz-go/pkg/kbin"}, why: "the encoding that the records of the newer group types share"},
+	{dir: "group/internal/streamslog", may: []string{"group/internal/flexible"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kmsg"}, why: "the bytes of streams groups' records"},
 	{dir: "group/consumerlog", may: []string{"group/internal/flexible"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kmsg"}, why: "the bytes of consumer groups' records, and of what classic members keep in theirs"},
 	{dir: "group/topicregex", may: []string{"meta"}, why: "which topics a regular expression matches, at a bounded cost"},
 	{dir: "group/internal/sharelog", may: []string{"group/assignor", "group/internal/flexible"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin"}, why: "the bytes of share groups' records"},
 	{dir: "group/internal/shareassignor", may: []string{"group/assignor"}, why: "which members share which partition: functions, no state"},
-	{dir: "group", may: []string{"internal/share/sharestate", "group/internal/sharelog", "group/internal/shareassignor", "group/internal/topology", "group/internal/taskassignor", "coord", "meta", "group/assignor", "group/consumerlog", "group/topicregex"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "state machines without I/O"},
+	{dir: "group", may: []string{"group/internal/streamslog", "internal/share/sharestate", "group/internal/sharelog", "group/internal/shareassignor", "group/internal/topology", "group/internal/taskassignor", "coord", "meta", "group/assignor", "group/consumerlog", "group/topicregex"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "state machines without I/O"},
 
 	{dir: "internal/service/errcode", may: []string{"codec/batch", "coord", "logstore", "meta"}, modules: []string{"github.com/twmb/franz-go/pkg/kerr"}, why: "errors to Kafka error codes"},
 	{dir: "internal/cluster/assignment", may: []string{"obs", "meta", "internal/base/vfs", "internal/base/uncached", "internal/base/limits", "internal/base/crc32c"}, modules: []string{"golang.org/x/sys"}, why: "who holds which partition; it opens no partition"},
