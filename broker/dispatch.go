@@ -79,7 +79,7 @@ func (b *Broker) OnOpen(c *netio.Conn) {
 	state := &connection{conn: c, Session: codec.Session{
 		ID: c.ID(), Listener: c.Listener(),
 		LocalHost: local.Addr().Unmap().String(), LocalPort: int32(local.Port()),
-		RemoteHost: remote.Addr().Unmap().String(), Principal: codec.AnonymousPrincipal,
+		RemoteHost: remote.Addr().Unmap().String(), RemotePort: int32(remote.Port()), Principal: codec.AnonymousPrincipal,
 	}}
 	state.Session.Context = state
 	c.Context = state

@@ -22,6 +22,8 @@ type Session struct {
 	Listener  string
 	LocalHost string
 	LocalPort int32
+	// RemotePort is the port of the client.
+	RemotePort int32
 	// ClientSoftwareName and ClientSoftwareVersion come with ApiVersions v3+
 	// (KIP-511), empty before.
 	ClientSoftwareName    string

@@ -31,10 +31,17 @@ var Families = []Family{
 	{"kaas_request_errors_total", KindCounter, []string{"api", "code", "error"}, "Error codes in responses, by number and name. Each partition or other entry with an error counts once. A series appears with its first error.", "kafka.network:type=RequestMetrics,name=ErrorsPerSec"},
 	{"kaas_authorization_denied_total", KindCounter, []string{"operation", "resource_type"}, "Authorization checks that were denied. The log has the principal and the resource. Counted only when ACLs are enforced.", ""},
 	{"kaas_requests_in_flight", KindGauge, nil, "Requests that were read and whose response has not been sent.", ""},
-	{"kaas_pool_requests", KindGauge, []string{"pool"}, "Requests that are running or queued in a worker pool: admin (topics, ACLs, configuration) or data (requests that may wait for a disk).", ""},
+	{"kaas_pool_requests", KindGauge, []string{"pool"}, "Requests that are running or queued in a worker pool: admin (topics, ACLs, configuration), data (requests that may wait for a disk) or telemetry (clients' metrics).", ""},
 	{"kaas_pool_workers", KindGauge, []string{"pool"}, "Workers in a pool. Requests beyond this number are queued.", ""},
 	{"kaas_throttled_total", KindCounter, []string{"quota"}, "Responses that throttled a client because of a client quota.", ""},
 	{"kaas_throttled_seconds_total", KindCounter, []string{"quota"}, "Total throttle time in responses.", "kafka.server:type=Produce throttle-time"},
+
+	{"kaas_client_metric_value", KindGauge, []string{"name", "client_id", "client_instance_id", "topic", "partition", "node_id", "attributes"}, "A gauge that a client pushed for a client metrics subscription.", ""},
+	{"kaas_client_metric_total", KindCounter, []string{"name", "client_id", "client_instance_id", "topic", "partition", "node_id", "attributes"}, "A counter of a client, summed over its pushes to this broker.", ""},
+	{"kaas_client_info", KindGauge, []string{"client_id", "client_instance_id", "software_name", "software_version", "client_rack", "group_id", "group_instance_id", "group_member_id", "transactional_id"}, "Always 1. Describes a client instance that has pushed values.", ""},
+	{"kaas_client_instances", KindGauge, nil, "Client instances that have asked for their subscriptions or pushed, and have not expired.", "kafka.server:type=client-metrics instance-count"},
+	{"kaas_client_series", KindGauge, nil, "Series of clients' metrics, which metrics.client.max.series bounds.", ""},
+	{"kaas_client_points_dropped_total", KindCounter, []string{"reason"}, "Data points of accepted pushes that are not shown, by reason.", ""},
 
 	{"kaas_connections", KindGauge, nil, "Open connections on the Kafka listeners.", "kafka.server:type=socket-server-metrics connection-count"},
 	{"kaas_connections_accepted_total", KindCounter, nil, "Connections that were accepted.", "kafka.server:type=socket-server-metrics connection-creation-total"},

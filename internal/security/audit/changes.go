@@ -18,11 +18,14 @@ var exempt = map[kmsg.Key]bool{
 	kmsg.OffsetCommit: true, kmsg.OffsetFetch: true, kmsg.JoinGroup: true, kmsg.Heartbeat: true, kmsg.LeaveGroup: true,
 	kmsg.SyncGroup: true, kmsg.ConsumerGroupHeartbeat: true, kmsg.InitProducerID: true, kmsg.AddPartitionsToTxn: true,
 	kmsg.AddOffsetsToTxn: true, kmsg.EndTxn: true, kmsg.TxnOffsetCommit: true,
+	kmsg.GetTelemetrySubscriptions: true, kmsg.PushTelemetry: true, kmsg.ShareGroupHeartbeat: true, kmsg.ShareFetch: true,
+	kmsg.ShareAcknowledge: true, kmsg.StreamsGroupHeartbeat: true, kmsg.StreamsGroupTopologyDescriptionUpdate: true,
 	// What only reads.
 	kmsg.DescribeGroups: true, kmsg.ListGroups: true, kmsg.DescribeACLs: true, kmsg.DescribeConfigs: true, kmsg.DescribeLogDirs: true,
 	kmsg.ListPartitionReassignments: true, kmsg.DescribeClientQuotas: true, kmsg.DescribeUserSCRAMCredentials: true,
 	kmsg.DescribeCluster: true, kmsg.DescribeProducers: true, kmsg.DescribeTransactions: true, kmsg.ListTransactions: true,
 	kmsg.ConsumerGroupDescribe: true, kmsg.ListConfigResources: true, kmsg.DescribeTopicPartitions: true, kmsg.DescribeQuorum: true,
+	kmsg.ShareGroupDescribe: true, kmsg.DescribeShareGroupOffsets: true, kmsg.StreamsGroupDescribe: true,
 }
 
 // Wrap changes the handlers of all APIs that are not exempt, so that their requests are logged.
