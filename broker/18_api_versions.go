@@ -31,12 +31,15 @@ import (
 
 const apiVersionsKey = 18
 
-// features of this broker. Kafka 4.4 has besides, all with lowest level 0:
-// kraft.version (1), share.version (2), streams.version (1) and
-// eligible.leader.replicas.version (1), which name what kaas has not.
+// features are those of a new Kafka 4.4 cluster, and cannot be changed. The first and kraft.version
+// concern only Kafka's controllers. They are listed for tools that expect the whole set.
 var features = []codec.Feature{
+	{Name: "eligible.leader.replicas.version", MinLevel: 0, MaxLevel: 1, FinalizedLevel: 1},
 	{Name: "group.version", MinLevel: 0, MaxLevel: 1, FinalizedLevel: 1},
+	{Name: "kraft.version", MinLevel: 0, MaxLevel: 1, FinalizedLevel: 1},
 	{Name: "metadata.version", MinLevel: 7, MaxLevel: 33, FinalizedLevel: 33}, // 3.3-IV3 to 4.4-IV2
+	{Name: "share.version", MinLevel: 0, MaxLevel: 2, FinalizedLevel: 2},
+	{Name: "streams.version", MinLevel: 0, MaxLevel: 1, FinalizedLevel: 1},
 	{Name: "transaction.version", MinLevel: 0, MaxLevel: 2, FinalizedLevel: 2},
 }
 

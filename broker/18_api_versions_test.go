@@ -37,14 +37,21 @@ func TestApiVersionsGolden(t *testing.T) {
 		groupVersion    = "0e" + "67726f75702e76657273696f6e"
 		txnVersion      = "14" + "7472616e73616374696f6e2e76657273696f6e"
 		epoch           = "01" + "08" + "0000000000000001"
-		finalized       = "02" + "43" + "04" + groupVersion + "00010001" + "00" + metadataVersion + "00210021" + "00" + txnVersion + "00020002" + "00"
+		elrVersion      = "21" + "656c696769626c652e6c65616465722e7265706c696361732e76657273696f6e"
+		kraftVersion    = "0e" + "6b726166742e76657273696f6e"
+		shareVersion    = "0e" + "73686172652e76657273696f6e"
+		streamsVersion  = "10" + "73747265616d732e76657273696f6e"
+		finalized       = "02" + "a401" + "08" + elrVersion + "0001000100" + groupVersion + "0001000100" + kraftVersion + "0001000100" +
+			metadataVersion + "0021002100" + shareVersion + "0002000200" + streamsVersion + "0001000100" + txnVersion + "0002000200"
+		supported = "00" + "a401" + "08" + elrVersion + "0000000100" + groupVersion + "0000000100" + kraftVersion + "0000000100" +
+			metadataVersion + "0007002100" + shareVersion + "0000000200" + streamsVersion + "0000000100" + txnVersion + "0000000200"
 	)
 	for version, want := range []string{
 		v0,
 		v0 + "00000000",
 		v0 + "00000000",
 		v3 + "03" + "00" + "17" + "02" + metadataVersion + "00070021" + "00" + epoch + finalized,
-		v3 + "03" + "00" + "43" + "04" + groupVersion + "00000001" + "00" + metadataVersion + "00070021" + "00" + txnVersion + "00000002" + "00" + epoch + finalized,
+		v3 + "03" + supported + epoch + finalized,
 	} {
 		request := kmsg.NewPtrApiVersionsRequest()
 		request.Version, request.ClientSoftwareName, request.ClientSoftwareVersion = int16(version), "name", "1.0"
