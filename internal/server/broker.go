@@ -82,7 +82,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 	s.onStop("the broker", func(context.Context) error { s.broker.Close(); return nil })
 	s.onStop("the admin worker pool", s.admin.Close)
 	s.onStop("the data worker pool", dataPool.Close)
-	if s.apis, err = codec.NewRegistry(labelled(s.config.ProfilingAPILabelsEnable, auditLog.Wrap(slices.Concat(s.broker.APIs(), s.admin.APIs())))...); err != nil {
+	if s.apis, err = codec.NewRegistry(labelled(s.config.ProfilingAPILabelsEnable, auditLog.Wrap(slices.Concat(s.broker.APIs(), s.admin.APIs(), s.startTelemetry())))...); err != nil {
 		return err
 	}
 	metrics.serves(s.registry, s.apis)

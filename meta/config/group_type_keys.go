@@ -123,7 +123,7 @@ var groupTypeKeys = []Key{
 	{Name: "telemetry.max.bytes", Type: Int, Default: "1048576", check: words(1),
 		Doc: "Maximum size of the metrics in one push of a client, before and after decompression."},
 	{Name: "metrics.client.max.instances", Type: Int, Default: "10000", check: words(1), OwnKey: true,
-		Doc: "Maximum number of subscribed client instances that this broker keeps track of."},
+		Doc: "Maximum number of client instances that this broker keeps track of."},
 	{Name: "metrics.client.max.series", Type: Int, Default: "20000", check: words(0), OwnKey: true,
 		Doc: "Maximum number of series of clients' metrics on /metrics. 0 turns client metrics off."},
 }

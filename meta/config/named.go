@@ -203,10 +203,8 @@ var groupKeys = []Key{
 		Doc: "Maximum lag at which a client counts as caught up, in offsets."},
 }
 
-const whyNoTelemetry = "the subscription is stored, but clients are not asked for metrics, as with a Kafka broker that has no telemetry reporter"
-
 var clientMetricsKeys = []Key{
-	{Name: "interval.ms", Type: Int, Default: "300000", Standing: NoEffect, Why: whyNoTelemetry, Doc: "How often clients push their metrics, in milliseconds."},
-	{Name: "match", Type: List, Default: "", Standing: NoEffect, Why: whyNoTelemetry, Doc: "Selects clients by property=regular expression. All entries must match."},
-	{Name: "metrics", Type: List, Default: "", Standing: NoEffect, Why: whyNoTelemetry, Doc: "Metric name prefixes; * selects all metrics."},
+	{Name: "interval.ms", Type: Int, Default: "300000", Doc: "How often clients push their metrics, in milliseconds."},
+	{Name: "match", Type: List, Default: "", Doc: "Selects clients by property=regular expression. All entries must match."},
+	{Name: "metrics", Type: List, Default: "", Doc: "Metric name prefixes; * selects all metrics."},
 }
