@@ -43,14 +43,24 @@ func TestPromtoolAcceptsTheMetrics(t *testing.T) {
 	if _, err := b.admin(t).CreateTopic(testContext(t), 1, 1, nil, "orders"); err == nil {
 		t.Fatal("the topic was created twice")
 	}
+	metrics := scrapeMetrics(t, address)
+	mustContain(t, metrics, `kaas_group_lag_offsets{group="a \"quoted\"\\\nname",topic="orders"} 1`, `error="TOPIC_ALREADY_EXISTS"`)
+	promtoolAccepts(t, promtool, metrics)
+}
+
+func scrapeMetrics(t *testing.T, address string) string {
+	t.Helper()
 	response, err := (&http.Client{Timeout: time.Minute}).Get("http://" + address + "/metrics")
 	must(t, err)
 	defer response.Body.Close()
 	metrics, err := io.ReadAll(response.Body)
 	must(t, err)
-	mustContain(t, string(metrics), `kaas_group_lag_offsets{group="a \"quoted\"\\\nname",topic="orders"} 1`, `error="TOPIC_ALREADY_EXISTS"`)
+	return string(metrics)
+}
 
-	stdout, stderr, err := try(t, metrics, promtool, "check", "metrics")
+func promtoolAccepts(t *testing.T, promtool, metrics string) {
+	t.Helper()
+	stdout, stderr, err := try(t, []byte(metrics), promtool, "check", "metrics")
 	if err != nil && stdout+stderr == "" {
 		t.Fatal(err)
 	}
