@@ -177,7 +177,6 @@ type Broker struct {
 	ShareCoordinatorSnapshotUpdateRecordsPerSnapshot int32 `key:"share.coordinator.snapshot.update.records.per.snapshot"`
 	ShareCoordinatorWriteTimeoutMs                   int32 `key:"share.coordinator.write.timeout.ms"`
 	ShareCoordinatorStateTopicPruneIntervalMs        int32 `key:"share.coordinator.state.topic.prune.interval.ms"`
-	ShareCoordinatorColdPartitionSnapshotIntervalMs  int32 `key:"share.coordinator.cold.partition.snapshot.interval.ms"`
 
 	// streams groups
 	GroupStreamsSessionTimeoutMs        int32    `key:"group.streams.session.timeout.ms"`
@@ -197,7 +196,6 @@ type Broker struct {
 	GroupStreamsRackAwareAssignmentTags []string `key:"group.streams.rack.aware.assignment.tags"`
 	GroupStreamsTaskOffsetIntervalMs    int32    `key:"group.streams.task.offset.interval.ms"`
 	GroupStreamsMinTaskOffsetIntervalMs int32    `key:"group.streams.min.task.offset.interval.ms"`
-	GroupStreamsNumWarmupReplicas       int32    `key:"group.streams.num.warmup.replicas"`
 	GroupStreamsMaxWarmupReplicas       int32    `key:"group.streams.max.warmup.replicas"`
 	GroupStreamsAcceptableRecoveryLag   int64    `key:"group.streams.acceptable.recovery.lag"`
 

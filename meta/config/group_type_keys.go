@@ -5,6 +5,8 @@ import (
 	"slices"
 )
 
+const whyNoWarmups = "the sticky assignor gives out no warm-up tasks, as in Kafka 4.4"
+
 // groupTypeKeys are the broker keys of share groups, streams groups and client metrics.
 var groupTypeKeys = []Key{
 	// groups of all types
@@ -75,6 +77,7 @@ var groupTypeKeys = []Key{
 	{Name: "share.coordinator.state.topic.prune.interval.ms", Type: Int, Default: "300000", check: words(1), Internal: true,
 		Doc: "Time between two deletions of obsolete records from __share_group_state, in milliseconds."},
 	{Name: "share.coordinator.cold.partition.snapshot.interval.ms", Type: Int, Default: "300000", check: words(1), Internal: true,
+		Standing: NoEffect, Why: "each deletion of obsolete share state first writes a snapshot of every share partition",
 		Doc: "Time after which an idle share partition gets a new snapshot, so that its old records can be deleted, in milliseconds."},
 
 	// streams groups
@@ -112,7 +115,7 @@ var groupTypeKeys = []Key{
 		Doc: "How often members report the offsets of their tasks, in milliseconds."},
 	{Name: "group.streams.min.task.offset.interval.ms", Type: Int, Default: "15000", check: words(1), Internal: true,
 		Doc: "Lowest value of the group key streams.task.offset.interval.ms."},
-	{Name: "group.streams.num.warmup.replicas", Type: Int, Default: "2", check: words(0), Internal: true,
+	{Name: "group.streams.num.warmup.replicas", Type: Int, Default: "2", check: words(0), Internal: true, Standing: NoEffect, Why: whyNoWarmups,
 		Doc: "Maximum number of warm-up tasks of a streams group."},
 	{Name: "group.streams.max.warmup.replicas", Type: Int, Default: "20", check: words(0), Internal: true,
 		Doc: "Highest value of the group key streams.num.warmup.replicas."},

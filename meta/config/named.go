@@ -185,7 +185,7 @@ var groupKeys = []Key{
 		Doc: "Heartbeat interval of the streams group's members, in milliseconds."},
 	{Name: "streams.num.standby.replicas", Type: Int, Default: "0", check: words(0), Synonyms: []Synonym{{Name: "group.streams.num.standby.replicas"}},
 		Doc: "Standby replicas of each task."},
-	{Name: "streams.num.warmup.replicas", Internal: true, Type: Int, Default: "2", check: words(0), Synonyms: []Synonym{{Name: "group.streams.num.warmup.replicas"}},
+	{Name: "streams.num.warmup.replicas", Internal: true, Type: Int, Default: "2", check: words(0), Standing: NoEffect, Why: whyNoWarmups, Synonyms: []Synonym{{Name: "group.streams.num.warmup.replicas"}},
 		Doc: "Maximum number of warm-up replicas."},
 	{Name: "streams.initial.rebalance.delay.ms", Type: Int, Default: "3000", check: words(0), Synonyms: []Synonym{{Name: "group.streams.initial.rebalance.delay.ms"}},
 		Doc: "How long a new streams group waits for more members, in milliseconds."},
