@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -373,6 +374,9 @@ func TestMetricsAreComplete(t *testing.T) {
 		}
 		if strings.HasPrefix(f.Help, "With a bucket:") {
 			continue // the tests of internal/server have one
+		}
+		if slices.Contains(f.Labels, "client_instance_id") {
+			continue // they have no series until a client pushes; TestClientMetrics scrapes them
 		}
 		if f.Name == "kaas_request_errors_total" || len(f.Labels) > 0 && f.Labels[0] == "group" {
 			continue // they have no series without errors and groups; the tests of internal/server make some

@@ -56,7 +56,7 @@ var kinds = []resourceKind{
 	},
 	{
 		object: meta.KafkaConfig{}, kind: meta.KindGroupConfig, plural: "kafkagroupconfigs", short: "kgc",
-		doc: "The configuration of one consumer group.", rules: withStatus(namedConfigRules("group")),
+		doc: "The configuration of one consumer, share or streams group.", rules: withStatus(namedConfigRules("group")),
 	},
 	{
 		object: meta.KafkaConfig{}, kind: meta.KindClientMetrics, plural: "kafkaclientmetrics", short: "kcm",
