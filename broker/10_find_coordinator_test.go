@@ -81,6 +81,27 @@ func TestFindCoordinatorBatch(t *testing.T) {
 	}
 }
 
+func TestFindShareCoordinator(t *testing.T) {
+	t.Parallel()
+	const id = "bMdVpGzaSoKnZxYKZHW9ZQ"
+	b := newImageBroker(t, topicOf(meta.ShareGroupStateTopic, 1, 50))
+	want := func(version int16, key string, want error) {
+		t.Helper()
+		response := call[*kmsg.FindCoordinatorResponse](t, b, testSession(), findCoordinator(version, 2, key))
+		if got := kerr.ErrorForCode(response.Coordinators[0].ErrorCode); got != want {
+			t.Errorf("v%d, %q: %v, want %v", version, key, got, want)
+		}
+	}
+	want(6, "g:"+id+":0", nil)
+	want(6, "a:b:"+id+":-1", nil)
+	for _, key := range []string{" :" + id + ":0", id + ":0", "g:x:0", "g:" + id + ":", "g", ""} {
+		want(6, key, kerr.InvalidRequest)
+	}
+	want(5, "g:"+id+":0", kerr.InvalidRequest)
+	b.Authorizer = deny{"CLUSTER_ACTION CLUSTER kafka-cluster": true}
+	want(6, "g:"+id+":0", kerr.ClusterAuthorizationFailed)
+}
+
 func TestFindCoordinatorCreatesTheInternalTopic(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

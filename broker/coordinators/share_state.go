@@ -150,6 +150,9 @@ func (alone) deleted(meta.UUID) bool                                        { re
 
 // restore stores the states that `kaas restore --topic` has taken from a backup, and waits for them.
 func (s *shareState) restore(ctx context.Context, id meta.UUID, saved []meta.CommittedOffset) error {
+	if len(saved) > 0 && !s.c.topicsLoaded.Load() { // the caller would wait for itself
+		return fmt.Errorf("%s is not served yet", meta.ShareGroupStateTopic)
+	}
 	results := make(chan *kerr.Error, len(saved))
 	for _, o := range saved {
 		key, state := sharestate.Key{Group: o.Group, TopicID: id, Partition: o.Partition}, sharestate.State{}

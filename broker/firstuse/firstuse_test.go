@@ -46,7 +46,7 @@ func TestTopicsThatDoNotComeToBeHoldUpOneReplyOnly(t *testing.T) {
 func TestInternalTopicsCanBeMade(t *testing.T) {
 	t.Parallel()
 	topics := &Topics{Config: config.DefaultBroker()}
-	for _, name := range []string{meta.ConsumerOffsetsTopic, meta.TransactionStateTopic} {
+	for _, name := range []string{meta.ConsumerOffsetsTopic, meta.TransactionStateTopic, meta.ShareGroupStateTopic} {
 		partitions, overrides := topics.shape(name)
 		if partitions != 50 {
 			t.Errorf("%s has %d partitions", name, partitions)

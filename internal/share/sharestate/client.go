@@ -94,7 +94,7 @@ func (c *Client) Summary(key Key, done func(State, *kerr.Error)) {
 	c.begin(&call{Request: Request{Op: OpSummary, Key: key}, answered: done})
 }
 
-// Restore stores the state from a backup, unless the partition has a start offset already.
+// Restore stores the state from a backup. A repeated call keeps what the group has done since.
 func (c *Client) Restore(key Key, state State, done func(*kerr.Error)) {
 	c.begin(&call{Request: Request{Op: OpRestore, Key: key, State: state}, done: done})
 }

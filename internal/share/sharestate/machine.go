@@ -98,11 +98,11 @@ func (m *Machine) handle(t *coord.Turn, r *Request) (State, *kerr.Error) {
 		}
 		return State{}, err
 	case OpRestore:
-		if stored != nil && stored.StartOffset != NoOffset {
+		if stored != nil && stored.CreatedMs == r.State.CreatedMs {
 			return State{}, nil
 		}
 		next := r.State // the epochs are those of another topic id
-		next.StateEpoch, next.LeaderEpoch, next.CreatedMs = 0, 0, max(t.WallMs, stored.summary().CreatedMs+1)
+		next.StateEpoch, next.LeaderEpoch = 0, 0
 		return State{}, m.snapshot(t, r.Key, &next)
 	case OpDelete:
 		if stored == nil {

@@ -16,7 +16,7 @@ const (
 	OpWrite      Op = 3
 	OpDelete     Op = 4
 	OpSummary    Op = 5
-	// OpRestore stores State, unless the partition has a start offset already.
+	// OpRestore stores State, unless the stored one has the same CreatedMs and thus stems from it.
 	OpRestore Op = 6
 	// OpReplaced goes to the leader of the partition; see Store.Watch.
 	OpReplaced Op = 7
