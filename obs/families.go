@@ -153,6 +153,7 @@ var Families = []Family{
 	{"kaas_coordinator_shards", KindGauge, []string{"coordinator"}, "Partitions of the internal topics for which this broker is the coordinator.", ""},
 	{"kaas_coordinator_load_seconds", KindHistogram, []string{"coordinator"}, "Time to load one partition of an internal topic into its coordinator.", "kafka.server:type=group-coordinator-metrics partition-load-time-max"},
 	{"kaas_coordinator_loaded_records_total", KindCounter, nil, "Records that coordinators loaded from the internal topics.", ""},
+	{"kaas_share_state_damaged_total", KindCounter, nil, "Records and share partitions that a load of __share_group_state could not read. Their groups may get accepted records again; the log names them.", ""},
 	{"kaas_groups", KindGauge, []string{"protocol", "state"}, "Groups that this broker coordinates.", "kafka.server:type=group-coordinator-metrics group-count"},
 	{"kaas_group_members", KindGauge, []string{"protocol"}, "Members of the groups that this broker coordinates.", ""},
 	{"kaas_group_offsets", KindGauge, nil, "Committed offsets held, one per group and partition.", "kafka.coordinator.group:type=GroupMetadataManager,name=NumOffsets"},

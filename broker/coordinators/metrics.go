@@ -107,6 +107,7 @@ func (c *Coordinators) Metrics(r *obs.Registry) {
 	}
 	for name, value := range map[string]*atomic.Int64{
 		"kaas_coordinator_loaded_records_total":              &c.counters.loadedRecords,
+		"kaas_share_state_damaged_total":                     &c.shares.damage,
 		"kaas_group_offset_commits_total":                    &c.counters.groups.Commits,
 		"kaas_group_offset_expirations_total":                &c.counters.groups.Expired,
 		`kaas_group_rebalances_total{protocol="classic"}`:    &c.counters.groups.Rebalances,
