@@ -40,6 +40,8 @@ const (
 	Hold Method = 5
 	// ShareState calls the peer's share coordinator, or tells the leader of a share partition of new state.
 	ShareState Method = 6
+	// DeadLetters appends a batch to a partition of a dead-letter topic that the peer holds.
+	DeadLetters Method = 7
 )
 
 // Handler serves one request, which it owns. It runs on the connection's goroutine and should not

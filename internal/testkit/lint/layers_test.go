@@ -93,6 +93,8 @@ var layers = []layer{
 	{dir: "txn", may: []string{"coord"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "state machines without I/O"},
 	{dir: "internal/share/sharestate", may: []string{"coord"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr"}, why: "the share coordinator: a state machine without I/O"},
 	{dir: "internal/share/sharepartition", may: []string{"internal/base/limits", "internal/share/sharestate"}, modules: []string{"github.com/twmb/franz-go/pkg/kerr"}, why: "record locks of one group and partition: a state machine without I/O"},
+	{dir: "internal/share/sharesession", modules: []string{"github.com/twmb/franz-go/pkg/kerr"}, why: "epochs and partitions of share sessions"},
+	{dir: "internal/share/deadletter", may: []string{"internal/base/limits", "codec/batch", "internal/share/sharepartition"}, why: "the records of dead-letter topics; no I/O"},
 	{dir: "group/assignor", why: "which member gets which partition: functions, no state"},
 	{dir: "group/internal/topology", modules: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "the tasks and internal topics of a topology: functions, no state"},
 	{dir: "group/internal/taskassignor", why: "which member gets which task: functions, no state"},
@@ -121,7 +123,7 @@ var layers = []layer{
 		modules: []string{"github.com/fsnotify/fsnotify", "github.com/google/uuid", "go.yaml.in/yaml", "golang.org/x/sys/unix", "sigs.k8s.io/yaml"}, why: "resources as files, behind a port of meta"},
 
 	// Siblings: none imports another.
-	{dir: "broker", may: []string{"internal/base/remotelog", "internal/service/lag", "internal/cluster/peer", "internal/cluster/assignment", "internal/service/listwatch", "internal/service/errcode", "auth/sasl", "quota", "broker/coordinators", "broker/describe", "broker/firstuse", "broker/leftover", "coord", "auth", "meta", "meta/config", "logstore", "codec", "codec/batch", "netio", "internal/base/bufpool", "obs/profiling", "internal/base/delay", "internal/service/trash"},
+	{dir: "broker", may: []string{"internal/share/sharestate", "internal/share/sharepartition", "internal/share/sharesession", "internal/share/deadletter", "internal/base/remotelog", "internal/service/lag", "internal/cluster/peer", "internal/cluster/assignment", "internal/service/listwatch", "internal/service/errcode", "auth/sasl", "quota", "broker/coordinators", "broker/describe", "broker/firstuse", "broker/leftover", "coord", "auth", "meta", "meta/config", "logstore", "codec", "codec/batch", "netio", "internal/base/bufpool", "obs/profiling", "internal/base/delay", "internal/service/trash"},
 		modules: []string{"github.com/google/uuid", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "the data plane"},
 	{dir: "admin", may: []string{"internal/cluster/assignment", "internal/service/errcode", "auth/scram", "quota", "auth", "meta", "meta/config", "codec", "logstore"},
 		modules: []string{"github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "the control plane"},
