@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"kaas/codec/batch"
 	"kaas/logstore/logfile"
 	"kaas/logstore/mark"
 )
@@ -30,6 +31,16 @@ func (p *Partition) CopyIntact(s *Slice, b []byte) (int, error) {
 		err = p.wrap(fmt.Errorf("%w: %w", ErrCorruptMessage, err))
 	}
 	return n, err
+}
+
+// EachHeader calls visit with the header of each batch of a slice, until it returns false. A header is valid during the
+// call. At a damaged one the error is ErrCorruptMessage. With noWait the slice must be Resident, and the error may be
+// ErrWouldBlock.
+func (p *Partition) EachHeader(s *Slice, noWait bool, visit func(header batch.View) bool) error {
+	if err := s.EachHeader(noWait, visit); err != nil {
+		return p.readFailed(err)
+	}
+	return nil
 }
 
 // OnNetwork reports whether a log directory is on a network volume. Then ReadNoWait returns no local records, their slices have

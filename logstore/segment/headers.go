@@ -1,0 +1,35 @@
+package segment
+
+import (
+	"kaas/codec/batch"
+	"kaas/internal/base/vfs"
+	"kaas/logstore/logfile"
+)
+
+// EachHeader calls visit with the header of each batch, until it returns false. A header is valid during the call.
+// With noWait the slice must be Resident, and the error may be logfile.ErrWouldBlock.
+func (s *Slice) EachHeader(noWait bool, visit func(header batch.View) bool) error {
+	var err error
+	fault := vfs.ReadMapped(func() { err = logfile.EachHeader(s.FD, s.Offset, s.Len, s.Mem, s.VisibleEnd, noWait, visit) })
+	if fault != nil {
+		err = fault
+	}
+	switch {
+	case err == nil || s.segment == nil && s.block == nil || err == logfile.ErrWouldBlock:
+		return err
+	case s.block != nil:
+		return blockError(err)
+	case fault != nil:
+		s.segment.ReadFailed()
+	}
+	return headerError(s.segment, s.Offset, err)
+}
+
+// Cut leaves the bytes between two batch boundaries, which are counted from the start of the slice.
+func (s *Slice) Cut(from, to int) {
+	s.more = s.more || to < s.Len
+	s.Offset, s.Len = s.Offset+int64(from), to-from
+	if s.Mem != nil {
+		s.Mem = s.Mem[from:to:to]
+	}
+}
