@@ -1,0 +1,233 @@
+package sharesession
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// The epochs that open and close a session.
+const (
+	OpenEpoch  = 0
+	CloseEpoch = -1
+)
+
+// Key names a session.
+type Key struct{ Group, Member string }
+
+// Partition is a partition of a topic.
+type Partition struct {
+	TopicID [16]byte
+	Index   int32
+}
+
+// Entry is a partition of a session.
+type Entry struct {
+	Partition
+	// Report says that the next response has the partition even without records or an error, because it
+	// is new or its last response had an error.
+	Report bool
+}
+
+// Session is one share session.
+type Session struct {
+	Key
+	connection uint64
+	ended      atomic.Bool
+
+	// The cache's mutex guards the rest.
+	epoch int32
+	// entries is replaced and never changed, so requests keep it without a copy.
+	entries []Entry
+	places  map[Partition]int
+	// interrupt ends the wait of the session's last ShareFetch.
+	interrupt func()
+}
+
+// Ended reports whether the session was closed or replaced.
+func (s *Session) Ended() bool { return s.ended.Load() }
+
+// Cache has the sessions. Set the bounds before the first call.
+type Cache struct {
+	// MaxPartitions bounds the sum over all sessions, and MaxSessionPartitions each one.
+	MaxSessions, MaxPartitions, MaxSessionPartitions int
+
+	mu sync.Mutex
+	// +checklocks:mu
+	sessions map[Key]*Session
+	// +checklocks:mu
+	byConnection map[uint64]map[*Session]struct{}
+	// +checklocks:mu
+	perGroup map[string]int
+	// +checklocks:mu
+	partitions int
+}
+
+// Request is what a ShareFetch or ShareAcknowledge says about its session.
+type Request struct {
+	Key
+	Epoch      int32
+	Connection uint64
+	// Add and Forget change the partitions, in this order.
+	Add, Forget []Partition
+	// Interrupt is called when the session gets another request or ends. It may be nil.
+	Interrupt func()
+}
+
+// Apply opens, continues or closes a session. It returns the session's partitions, which the caller must
+// not change.
+func (c *Cache) Apply(r *Request) (*Session, []Entry, *kerr.Error) {
+	c.mu.Lock()
+	s := c.sessions[r.Key]
+	var code *kerr.Error
+	var interrupt func()
+	var entries []Entry
+	switch {
+	case r.Epoch == OpenEpoch:
+		if s != nil {
+			interrupt = c.remove(s)
+		}
+		s, code = c.open(r)
+	case s == nil:
+		code = kerr.ShareSessionNotFound
+	case r.Epoch == CloseEpoch:
+		interrupt = c.remove(s)
+	case r.Epoch != s.epoch:
+		code = kerr.InvalidShareSessionEpoch
+	default:
+		if code = c.update(s, r); code == nil {
+			s.epoch = s.epoch%math.MaxInt32 + 1
+			interrupt, s.interrupt = s.interrupt, r.Interrupt
+		}
+	}
+	if code == nil {
+		entries = s.entries
+	}
+	c.mu.Unlock()
+	if interrupt != nil {
+		interrupt()
+	}
+	return s, entries, code
+}
+
+// +checklocks:c.mu
+func (c *Cache) open(r *Request) (*Session, *kerr.Error) {
+	if len(c.sessions) >= c.MaxSessions {
+		return nil, kerr.ShareSessionLimitReached
+	}
+	s := &Session{Key: r.Key, connection: r.Connection, epoch: 1, interrupt: r.Interrupt}
+	if code := c.update(s, &Request{Add: r.Add}); code != nil {
+		return nil, code
+	}
+	for i := range s.entries {
+		s.entries[i].Report = false // the first response has them all anyway
+	}
+	if c.sessions == nil {
+		c.sessions, c.byConnection, c.perGroup = map[Key]*Session{}, map[uint64]map[*Session]struct{}{}, map[string]int{}
+	}
+	if c.byConnection[s.connection] == nil {
+		c.byConnection[s.connection] = map[*Session]struct{}{}
+	}
+	c.sessions[s.Key], c.byConnection[s.connection][s] = s, struct{}{}
+	c.perGroup[s.Group]++
+	return s, nil
+}
+
+// update changes nothing if the result would be over a bound.
+//
+// +checklocks:c.mu
+func (c *Cache) update(s *Session, r *Request) *kerr.Error {
+	isNew := func(p Partition) bool { _, known := s.places[p]; return !known }
+	if len(r.Forget) == 0 && !slices.ContainsFunc(r.Add, isNew) {
+		return nil
+	}
+	forgotten := make(map[Partition]bool, len(r.Forget))
+	for _, p := range r.Forget {
+		forgotten[p] = true
+	}
+	var entries []Entry
+	places := make(map[Partition]int, len(s.entries))
+	add := func(e Entry) {
+		if _, known := places[e.Partition]; !known && !forgotten[e.Partition] {
+			places[e.Partition], entries = len(entries), append(entries, e)
+		}
+	}
+	for _, e := range s.entries {
+		add(e)
+	}
+	for _, p := range r.Add {
+		add(Entry{p, true})
+	}
+	growth := len(entries) - len(s.entries)
+	if len(entries) > c.MaxSessionPartitions || c.partitions+growth > c.MaxPartitions {
+		return kerr.ShareSessionLimitReached
+	}
+	s.entries, s.places = entries, places
+	c.partitions += growth
+	return nil
+}
+
+// +checklocks:c.mu
+func (c *Cache) remove(s *Session) (interrupt func()) {
+	s.ended.Store(true)
+	delete(c.sessions, s.Key)
+	c.partitions -= len(s.entries)
+	if delete(c.byConnection[s.connection], s); len(c.byConnection[s.connection]) == 0 {
+		delete(c.byConnection, s.connection)
+	}
+	if c.perGroup[s.Group]--; c.perGroup[s.Group] == 0 {
+		delete(c.perGroup, s.Group)
+	}
+	interrupt, s.interrupt = s.interrupt, nil
+	return interrupt
+}
+
+// SetReports stores Report of those entries that the session still has.
+func (c *Cache) SetReports(s *Session, changed []Entry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s.entries = slices.Clone(s.entries)
+	for _, e := range changed {
+		if at, known := s.places[e.Partition]; known {
+			s.entries[at] = e
+		}
+	}
+}
+
+// Disconnect ends the sessions that a connection has opened, and calls ended for each.
+func (c *Cache) Disconnect(connection uint64, ended func(Key, []Entry)) {
+	for {
+		c.mu.Lock()
+		var s *Session
+		for s = range c.byConnection[connection] {
+			break
+		}
+		if s == nil {
+			c.mu.Unlock()
+			return
+		}
+		interrupt, entries := c.remove(s), s.entries
+		c.mu.Unlock()
+		if interrupt != nil {
+			interrupt()
+		}
+		ended(s.Key, entries)
+	}
+}
+
+// HasGroup reports whether a member of the group has a session.
+func (c *Cache) HasGroup(group string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.perGroup[group] > 0
+}
+
+// Count returns the number of sessions and the sum of their partitions.
+func (c *Cache) Count() (sessions, partitions int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.sessions), c.partitions
+}
