@@ -440,16 +440,21 @@ func (p *fetchPartition) reset() {
 // fail turns the result into an error: no offsets, as Kafka's createLogReadResult.
 func (p *fetchPartition) fail(b *Broker, err error) {
 	p.reset()
-	if gone := b.noLongerServed(p.state); gone != nil {
+	p.code = b.readError(p.state, p.fetchOffset, err).Code
+}
+
+// readError is the error code for a read that failed. It logs what only an operator can mend.
+func (b *Broker) readError(p *partitionState, offset int64, err error) *kerr.Error {
+	if gone := b.noLongerServed(p); gone != nil {
 		err = gone // that is why the log was closed
 	}
 	code := kafkaError(err)
-	p.code = code.Code
 	if code == kerr.CorruptMessage {
 		b.data.faults.Warn(b.Logger, "a fetch met a damaged batch; check the data with kaas doctor",
-			"topic", p.state.topicName, "partition", p.index, "offset", p.fetchOffset, "error", err)
+			"topic", p.topicName, "partition", p.index, "offset", offset, "error", err)
 	}
-	b.storageFault("fetch failed", p.state.topicName, p.index, code, err)
+	b.storageFault("fetch failed", p.topicName, p.index, code, err)
+	return code
 }
 
 // read fills in offsets and records of a partition (Kafka: Partition.fetchRecords

@@ -182,6 +182,7 @@ func New(o Options) (*Broker, error) {
 		return nil, fmt.Errorf("broker: produce and fetch: %w", err)
 	}
 	b.startCoordinators()
+	b.data.shares.start(b, b.coordinators.ShareState())
 	return b, nil
 }
 

@@ -55,6 +55,7 @@ func (b *Broker) RegisterMetrics(r *obs.Registry) {
 	r.Collect((&trafficTotals{broker: b}).collect)
 	r.Collect(b.collectLag)
 	r.Collect(b.collectErrors)
+	r.Collect(b.data.shares.collect)
 }
 
 // describers are the handlers that answer from the image alone.

@@ -24,6 +24,7 @@ import (
 // workers and those that encode. All end with stop.
 type dataPart struct {
 	sessions         fetchSessions
+	shares           shareTable
 	transactions     coordinators.Order[*produceOperation] // transactional requests that wait
 	recoding         recoding                              // produce requests with batches to encode anew
 	offLoop          offLoopAppends
@@ -53,7 +54,7 @@ type dataPart struct {
 
 // dataAPIs is a list that APIs joins.
 func (b *Broker) dataAPIs() []codec.API {
-	return []codec.API{b.produceAPI(), b.fetchAPI(), b.listOffsetsAPI(), b.offsetForLeaderEpochAPI()}
+	return []codec.API{b.produceAPI(), b.fetchAPI(), b.listOffsetsAPI(), b.offsetForLeaderEpochAPI(), b.shareFetchAPI(), b.shareAcknowledgeAPI()}
 }
 
 // start runs at the end of New; stop runs in Close.
@@ -74,6 +75,7 @@ func (d *dataPart) start(b *Broker) error {
 
 func (d *dataPart) stop() {
 	d.answerParked()
+	d.shares.stop()
 	d.fetchDeadlines.Stop()
 	d.produceDeadlines.Stop()
 	d.woken.Stop()
@@ -164,6 +166,11 @@ func (b *Broker) wakeFetches(p *partitionState) {
 			o.run()
 		} else {
 			b.data.woken.Push(&o.woken)
+		}
+	}
+	if shares := p.shares.Load(); shares != nil {
+		for _, s := range *shares {
+			s.wake()
 		}
 	}
 }

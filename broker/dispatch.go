@@ -45,6 +45,9 @@ type connection struct {
 	fetchTurn atomic.Uint64
 	// transactionalID of its last transactional produce.
 	transactionalID string
+	// shareGroup is the group of the last share session that it opened.
+	shareGroup atomic.Pointer[string]
+	closed     atomic.Bool
 }
 
 // connectionOf is the connection that a request came by.
@@ -99,6 +102,8 @@ func (b *Broker) OnClose(c *netio.Conn, err error) {
 		return
 	}
 	state.fetches.close()
+	state.closed.Store(true)
+	b.data.shares.disconnect(state)
 	state.sasl.Close()
 	var failed *codec.FailedError
 	if errors.As(err, &failed) {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"kaas/internal/base/bufpool"
 	"kaas/internal/base/limits"
 	"kaas/logstore"
 )
@@ -48,17 +49,24 @@ func (o *fetchOperation) copyRecords() {
 		if p.slice.Len == 0 || !p.slice.OnNetwork() {
 			continue
 		}
-		n, err := p.state.log.CopyIntact(&p.slice, o.copied.B[at:at+p.slice.Len])
-		o.readable -= p.slice.Len - n
-		p.slice.Release()
-		if err != nil {
-			o.urgent, p.slice = true, logstore.Slice{}
+		o.readable -= p.slice.Len
+		if err := copySlice(p.state.log, &p.slice, o.copied, at); err != nil {
+			o.urgent = true
 			p.fail(o.broker, err)
-			continue
 		}
-		p.slice = logstore.Slice{FD: -1, Offset: int64(at), Len: n, Mem: o.copied.B[at : at+n]}
-		at += n
+		o.readable, at = o.readable+p.slice.Len, at+p.slice.Len
 	}
+}
+
+// copySlice replaces a slice by its intact batches, copied to position at of a buffer. After an error it is empty.
+func copySlice(log *logstore.Partition, s *logstore.Slice, to *bufpool.Buf, at int) error {
+	n, err := log.CopyIntact(s, to.B[at:at+s.Len])
+	if s.Release(); err != nil {
+		*s = logstore.Slice{}
+		return err
+	}
+	*s = logstore.Slice{FD: -1, Offset: int64(at), Len: n, Mem: to.B[at : at+n], VisibleEnd: s.VisibleEnd}
+	return nil
 }
 
 func (o *fetchOperation) releaseCopies() {

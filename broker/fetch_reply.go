@@ -43,8 +43,12 @@ type fetchReply struct {
 }
 
 func (o *fetchOperation) newReply(size int) fetchReply {
-	buf := o.request.NewReply(size)
-	return fetchReply{sink: o.request.Sink.(fetchSink), buf: buf, b: buf.B, flexible: o.version >= fetchFlexible, left: size}
+	return newFetchReply(o.request, size, o.version >= fetchFlexible)
+}
+
+func newFetchReply(request *codec.Request, size int, flexible bool) fetchReply {
+	buf := request.NewReply(size)
+	return fetchReply{sink: request.Sink.(fetchSink), buf: buf, b: buf.B, flexible: flexible, left: size}
 }
 
 func (r *fetchReply) int16(v int16) { r.b = binary.BigEndian.AppendUint16(r.b, uint16(v)) }
@@ -311,6 +315,17 @@ func appendCurrentLeader(b []byte, tag byte, leader, epoch int32) []byte {
 // names a leader: tag 0, where the brokers are reached by the client's listener
 // (KIP-951). An empty section when this listener has no address.
 func (b *Broker) appendNodeEndpoints(dst []byte, session *codec.Session) []byte {
+	list := b.nodeEndpoints(session)
+	if len(list) == 1 {
+		return append(dst, 0)
+	}
+	dst = append(dst, 1, 0)
+	dst = binary.AppendUvarint(dst, uint64(len(list)))
+	return append(dst, list...)
+}
+
+// nodeEndpoints is the encoded array of the brokers that have the client's listener.
+func (b *Broker) nodeEndpoints(session *codec.Session) []byte {
 	image := b.Images.Load()
 	var nodes []byte
 	count := 0
@@ -327,13 +342,7 @@ func (b *Broker) appendNodeEndpoints(dst []byte, session *codec.Session) []byte 
 		nodes = appendRack(nodes, node)
 		nodes = append(nodes, 0)
 	}
-	if count == 0 {
-		return append(dst, 0)
-	}
-	list := append(binary.AppendUvarint(nil, uint64(count+1)), nodes...)
-	dst = append(dst, 1, 0)
-	dst = binary.AppendUvarint(dst, uint64(len(list)))
-	return append(dst, list...)
+	return append(binary.AppendUvarint(nil, uint64(count+1)), nodes...)
 }
 
 func appendRack(b []byte, node *meta.BrokerInfo) []byte {

@@ -32,6 +32,15 @@ func (r *remoteLookups) start() {
 	r.workers = make(chan struct{}, limits.RemoteLookupWorkers)
 }
 
+// admit counts a lookup, which run must end. It is false if too many wait.
+func (r *remoteLookups) admit() bool {
+	if r.waiting.Add(1) > limits.RemoteLookups {
+		r.waiting.Add(-1)
+		return false
+	}
+	return true
+}
+
 type remoteLookup struct {
 	log         *logstore.Partition
 	timestampMs int64
@@ -39,8 +48,7 @@ type remoteLookup struct {
 
 // postpone leaves a partition's answer to respondAfterDownloads.
 func (l *listOffsets) postpone(name sessionName, lookup *remoteLookup) error {
-	if waiting := &l.broker.data.remoteLookups.waiting; waiting.Add(1) > limits.RemoteLookups {
-		waiting.Add(-1)
+	if !l.broker.data.remoteLookups.admit() {
 		return kerr.RequestTimedOut
 	}
 	if l.remote == nil {
@@ -66,7 +74,7 @@ func (l *listOffsets) respondAfterDownloads(response *kmsg.ListOffsetsResponse) 
 				answer := &topic.Partitions[j]
 				if lookup := l.remote[sessionName{topic.Topic, answer.Partition}]; lookup != nil {
 					lookups.Go(func() {
-						if err := l.finish(ctx, lookup, answer); err != nil {
+						if err := l.broker.data.remoteLookups.run(ctx, lookup, l.isolation(), answer); err != nil {
 							answer.ErrorCode = l.errorCode(topic.Topic, answer.Partition, err)
 						}
 					})
@@ -82,17 +90,20 @@ func (l *listOffsets) remoteTimeout() time.Duration {
 	if l.message.Version >= listOffsetsWithTimeout && l.message.TimeoutMillis > 0 {
 		return milliseconds(l.message.TimeoutMillis)
 	}
-	return time.Duration(min(l.broker.Config.CurrentRemoteListOffsetsTimeoutMs(), 1<<31)) * time.Millisecond
+	return l.broker.remoteLookupTimeout()
 }
 
-func (l *listOffsets) finish(ctx context.Context, lookup *remoteLookup, answer *kmsg.ListOffsetsResponseTopicPartition) error {
-	lookups := &l.broker.data.remoteLookups
-	defer lookups.waiting.Add(-1)
+func (b *Broker) remoteLookupTimeout() time.Duration {
+	return time.Duration(min(b.Config.CurrentRemoteListOffsetsTimeoutMs(), 1<<31)) * time.Millisecond
+}
+
+func (r *remoteLookups) run(ctx context.Context, lookup *remoteLookup, isolation logstore.Isolation, answer *kmsg.ListOffsetsResponseTopicPartition) error {
+	defer r.waiting.Add(-1)
 	return remotelog.Await(ctx, func() error {
 		select {
-		case lookups.workers <- struct{}{}:
-			defer func() { <-lookups.workers }()
-			return lookupByTime(ctx, lookup.log, lookup.timestampMs, l.isolation(), answer)
+		case r.workers <- struct{}{}:
+			defer func() { <-r.workers }()
+			return lookupByTime(ctx, lookup.log, lookup.timestampMs, isolation, answer)
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -63,6 +63,8 @@ type partitionState struct {
 	bytesIn, recordsIn atomic.Int64
 	// purgatory holds the parked fetches (purgatory.go).
 	purgatory partitionPurgatory
+	// shares are the share partitions that are loaded. shareTable replaces the list.
+	shares atomic.Pointer[[]*sharePartition]
 
 	// config is the topic's configuration, replaced by the observer before the view
 	// that goes with it.

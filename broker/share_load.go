@@ -1,0 +1,122 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/share/sharepartition"
+	"kaas/internal/share/sharestate"
+	"kaas/logstore"
+)
+
+// load reads the stored state. The read also fences the writes of earlier leaders.
+func (s *sharePartition) load() {
+	t, log := s.table, s.state.log
+	t.store.Read(s.key, s.leaderEpoch, func(stored sharestate.State, err *kerr.Error) {
+		switch end := log.LogEndOffset(); {
+		case err != nil:
+			s.loadFailed(err)
+		case stored.StartOffset == sharestate.NoOffset:
+			s.reset(stored)
+		case sharepartition.Rewound(stored, end):
+			s.rewind(stored, end)
+		default:
+			s.loaded(stored)
+		}
+	})
+}
+
+// rewind moves a group back that has consumed records which the log has lost since.
+func (s *sharePartition) rewind(stored sharestate.State, end int64) {
+	s.table.broker.Store.ConfirmFence(func(err error) { // the log of a deposed leader is short, too
+		if err != nil || s.table.broker.noLongerServed(s.state) != nil {
+			s.drop(kerr.NotLeaderForPartition)
+			return
+		}
+		s.warn("a share group has consumed beyond the end of the log, and continues at the end", "start_offset", stored.StartOffset, "log_end_offset", end)
+		s.table.store.Initialize(s.key, stored.StateEpoch, end, func(err *kerr.Error) {
+			if err != nil {
+				s.loadFailed(err)
+			} else {
+				s.drop(nil) // the waiting fetches load it again
+			}
+		})
+	})
+}
+
+// reset applies share.auto.offset.reset. The offset is stored before any record is delivered, or a
+// restart would choose a later one and skip records that are not acknowledged.
+func (s *sharePartition) reset(stored sharestate.State) {
+	t, log := s.table, s.state.log
+	begin := func(offset int64) {
+		stored.StartOffset, stored.CompleteCount, stored.Batches = offset, 0, nil
+		t.store.Write(s.key, stored, func(err *kerr.Error) {
+			if err != nil {
+				s.loadFailed(err)
+			} else {
+				s.loaded(stored)
+			}
+		})
+	}
+	switch strategy := t.config(s.key.Group).OffsetReset; {
+	case strategy.Earliest:
+		begin(log.LogStartOffset())
+	case !strategy.ByDuration:
+		begin(log.HighWatermark())
+	case !t.broker.data.remoteLookups.admit():
+		s.drop(kerr.OffsetNotAvailable)
+	default:
+		go func() {
+			offset, err := s.offsetSince(t.broker.Clock().Add(-strategy.Age))
+			if err != nil {
+				s.warn("the start offset of a share group could not be looked up by time", "error", err)
+				s.drop(kerr.OffsetNotAvailable)
+				return
+			}
+			begin(offset)
+		}()
+	}
+}
+
+// offsetSince is the first record at or after a time, or the end of the log if there is none.
+func (s *sharePartition) offsetSince(since time.Time) (int64, error) {
+	b, log := s.table.broker, s.state.log
+	ctx, cancel := context.WithTimeout(b.data.remoteLookups.ctx, b.remoteLookupTimeout())
+	defer cancel()
+	found := kmsg.ListOffsetsResponseTopicPartition{Offset: log.HighWatermark()}
+	err := b.data.remoteLookups.run(ctx, &remoteLookup{log, max(since.UnixMilli(), 0)}, logstore.ReadUncommitted, &found)
+	return found.Offset, err
+}
+
+func (s *sharePartition) loadFailed(err *kerr.Error) {
+	answer, _ := sharepartition.StoreError(err)
+	code := kerr.TypedErrorForCode(answer.Code)
+	if code == kerr.CoordinatorNotAvailable {
+		code = kerr.OffsetNotAvailable // the Java consumer throws on the former, and retries this
+	}
+	if code != kerr.NotLeaderForPartition {
+		s.warn("a share partition could not be loaded", "error", answer.Message)
+	}
+	s.drop(code)
+}
+
+func (s *sharePartition) loaded(stored sharestate.State) {
+	t := s.table
+	settings := t.config(s.key.Group)
+	s.mu.Lock()
+	if s.dropped.Load() {
+		s.mu.Unlock()
+		return
+	}
+	s.machine = sharepartition.New(machineConfig(&settings), stored, s.state.log.LogEndOffset())
+	s.committed, s.usedMs = settings.ReadCommitted, t.nowMs()
+	t.attach(s)
+	t.counters.loads.Add(1)
+	s.changedAndUnlock()
+	if s.state.removed.Load() { // the observer's hook may have run before attach
+		s.drop(nil)
+	}
+}
