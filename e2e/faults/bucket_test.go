@@ -231,7 +231,7 @@ func (r *run) restore(seed uint64, d disaster) {
 	}
 
 	l.history = *d.history.Rewind(d.cut)
-	activities := []string{"commit a transaction"}
+	activities := append(queueActivities(), "commit a transaction")
 	for _, partition := range partitionsOf(ledger, table, window) {
 		activities = append(activities, "produce to "+partition.String())
 	}
@@ -240,6 +240,7 @@ func (r *run) restore(seed uint64, d disaster) {
 	for i := range uint64(2) {
 		l.readers.Go(func() { l.copyRecords(fmt.Sprint("pipeline-", i), l.random(40+i)) })
 	}
+	l.startQueues()
 	l.awaitActivities("the clients make progress", activities)
 	l.drain()
 	l.awaitCut()

@@ -19,6 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/e2e/workqueue"
 	"kaas/internal/testkit/kubeenv"
 )
 
@@ -145,6 +146,7 @@ func (r *run) writeProperties(b *broker, more string) string {
 	path := fmt.Sprintf("%s/broker-%d.properties", r.dir, b.id)
 	own := fmt.Sprintf("node.id=%d\nlog.dirs=%s/mount-%[1]d/data\nlisteners=PLAINTEXT://0.0.0.0:%[3]d\nadvertised.listeners=PLAINTEXT://%s\nhttp.address=127.0.0.1:%d\npeer.address=127.0.0.1:%d\n",
 		b.id, r.dir, 9100+b.id, b.address, 8100+b.id, 7100+b.id)
+	own += strings.Join(workqueue.Settings(r.slowdown*recordLock), "\n") + "\n"
 	r.must(r.machine.writeFile(path, settings+own+"log.roll.ms="+*r.milliseconds(5 * time.Second)+"\n"+more))
 	return path
 }

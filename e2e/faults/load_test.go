@@ -3,7 +3,6 @@
 package faults
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,10 +17,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/faults/history"
+	"kaas/e2e/workqueue"
 )
 
 const (
-	ledger = "ledger" // keeps the records of idempotent producers; the pipeline's source
+	ledger = "ledger" // keeps the records of idempotent producers; the source of the pipeline and the share groups
 	copies = "copies" // the pipeline's sink
 	table  = "table"  // compacted
 	window = "window" // with a short retention
@@ -68,7 +68,7 @@ func (r *run) connect(seed uint64) *load {
 	l := &load{run: r, seed: seed, admin: r.client("admin"), topicIDs: map[string][16]byte{}, succeeded: map[string]time.Duration{}}
 	l.history = history.History{
 		Source: ledger, Sink: copies, Logs: map[history.Partition]*history.Log{},
-		Offsets: map[string][]history.OffsetOp{}, PipelineOffsets: map[string][]history.OffsetOp{},
+		Offsets: map[string][]history.OffsetOp{}, PipelineOffsets: map[string][]history.OffsetOp{}, Queues: map[string][]history.Delivery{},
 	}
 	l.writing, l.stopWriting = context.WithCancel(r.ctx)
 	l.reading, l.stopReading = context.WithCancel(r.ctx)
@@ -117,6 +117,8 @@ func (r *run) startProbesOnly() *load {
 // startLoad starts all clients and waits until they make progress.
 func (r *run) startLoad(seed uint64) *load {
 	l := r.newLoad(seed)
+	l.createQueues()
+	l.startQueues()
 	for i := range uint64(2) {
 		l.writers.Go(func() { l.produce(fmt.Sprint("producer-", i), l.random(10+i)) })
 		l.readers.Go(func() { l.copyRecords(fmt.Sprint("pipeline-", i), l.random(20+i)) })
@@ -207,8 +209,7 @@ func (l *load) produce(name string, random *rand.Rand) {
 }
 
 func recordOf(record *kgo.Record) history.Record {
-	id, _, _ := bytes.Cut(record.Value, []byte(" "))
-	return history.Record{Offset: record.Offset, Epoch: record.LeaderEpoch, ID: string(id), Key: string(record.Key)}
+	return history.Record{Offset: record.Offset, Epoch: record.LeaderEpoch, ID: workqueue.ID(record), Key: string(record.Key)}
 }
 
 // consume follows the ends of topics, so it sees records that a later leader might not have.
@@ -300,7 +301,7 @@ func (l *load) awaitActivities(what string, activities []string) {
 
 // awaitClients waits until every partition, every group and the pipeline have made progress.
 func (l *load) awaitClients() {
-	activities := []string{"commit a transaction"}
+	activities := append(queueActivities(), "commit a transaction")
 	for _, partition := range partitionsOf(ledger, table, window, direct) {
 		activities = append(activities, "produce to "+partition.String())
 	}

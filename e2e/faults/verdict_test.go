@@ -17,7 +17,7 @@ import (
 	"kaas/e2e/faults/history"
 )
 
-// drain stops the writers, waits until the pipeline has copied everything, and stops the readers.
+// drain stops the writers, waits until the pipeline and the share groups have consumed everything, and stops the readers.
 func (l *load) drain() {
 	l.stopWriting()
 	l.writers.Wait()
@@ -37,6 +37,7 @@ func (l *load) drain() {
 		}
 		return nil
 	})
+	l.drainQueues()
 	l.stopReading()
 	l.readers.Wait()
 }
@@ -54,6 +55,7 @@ func (l *load) verdict() *history.Report {
 	l.say("checked: %d acknowledged and %d unanswered writes, %d consumed records, %d offset commits and fetches, %d announced leaders, %d records through the pipeline",
 		report.Acked, report.Unknown, report.Consumed, report.OffsetOps, report.Leaders, report.Copied)
 	l.say("checked for linearizability: %d operations; removed by compaction: %d records, by retention: %d", report.Linearized, report.Compacted, report.Expired)
+	l.say("checked in the share groups: %+v", report.Queue)
 	return report
 }
 
@@ -134,7 +136,7 @@ func (l *load) saveHistory(report *history.Report) {
 	for partition, log := range l.history.Logs {
 		logs[partition.String()] = log
 	}
-	encoded, err := json.Marshal(map[string]any{"Violations": report.Violations, "Logs": logs, "Offsets": l.history.Offsets, "PipelineOffsets": l.history.PipelineOffsets})
+	encoded, err := json.Marshal(map[string]any{"Violations": report.Violations, "Logs": logs, "Offsets": l.history.Offsets, "PipelineOffsets": l.history.PipelineOffsets, "Queues": l.history.Queues})
 	l.must(err)
 	l.must(os.WriteFile(filepath.Join(l.logs, "history.json"), encoded, 0o644))
 }

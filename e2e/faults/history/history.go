@@ -96,6 +96,8 @@ type History struct {
 	// The pipeline copies each record of the topic Source to the topic Sink, and keeps its ID. The
 	// copies of one partition all go to one partition.
 	Source, Sink string
+	// Queues has the deliveries of each share group. They consume the topic Source.
+	Queues map[string][]Delivery
 }
 
 // Kind is the promise that a violation breaks.
@@ -115,6 +117,8 @@ const (
 	TwoLeaders      Kind = "two leaders in one epoch"
 	OffsetWentBack  Kind = "committed offset went back"
 	NotExactlyOnce  Kind = "pipeline not exactly once"
+	Redelivered     Kind = "record delivered after its confirmed completion"
+	Undelivered     Kind = "unacknowledged record not delivered"
 	NotLinearizable Kind = "not linearizable"
 	Undecided       Kind = "linearizability check timed out"
 )
@@ -133,6 +137,7 @@ type Report struct {
 	Acked, Unknown, Consumed, Leaders, OffsetOps, Copied, Linearized int
 	// The numbers of acknowledged records that compaction and retention have rightly removed.
 	Compacted, Expired int
+	Queue              QueueCounts
 }
 
 func (r *Report) add(kind Kind, where any, format string, arguments ...any) {
@@ -157,5 +162,6 @@ func (h *History) Check() *Report {
 		r.checkRising(name, fetches)
 	}
 	r.checkPipeline(h)
+	r.checkQueues(h)
 	return r
 }

@@ -13,7 +13,7 @@ import (
 // kept, and the caller must have ended them before the cut.
 func (h *History) Rewind(cut time.Duration) *History {
 	rewound := &History{Source: h.Source, Sink: h.Sink, Logs: map[Partition]*Log{},
-		Offsets: rewindOffsets(h.Offsets, cut), PipelineOffsets: rewindOffsets(h.PipelineOffsets, cut)}
+		Offsets: rewindOffsets(h.Offsets, cut), PipelineOffsets: rewindOffsets(h.PipelineOffsets, cut), Queues: h.rewindQueues(cut)}
 	for partition, whole := range h.Logs {
 		log := *whole
 		log.Writes, log.Reads = slices.Clone(log.Writes), map[string][]Record{}
@@ -25,6 +25,23 @@ func (h *History) Rewind(cut time.Duration) *History {
 		}
 		log.EndOffsets = slices.DeleteFunc(slices.Clone(log.EndOffsets), func(e EndOffset) bool { return e.Return >= cut })
 		rewound.Logs[partition] = &log
+	}
+	return rewound
+}
+
+func (h *History) rewindQueues(cut time.Duration) map[string][]Delivery {
+	rewound := map[string][]Delivery{}
+	for group, deliveries := range h.Queues {
+		var kept []Delivery
+		for _, d := range deliveries {
+			if d.Outcome == Confirmed && d.Answered >= cut {
+				d.Outcome = Unknown
+			}
+			if d.Offset < h.Logs[Partition{h.Source, d.Partition}].End {
+				kept = append(kept, d)
+			}
+		}
+		rewound[group] = kept
 	}
 	return rewound
 }
