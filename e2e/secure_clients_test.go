@@ -173,29 +173,33 @@ func (r clientRun) runProgram(t *testing.T, command ...string) (outcomes map[str
 	return outcomes
 }
 
+func javaProperties(t *testing.T, a clientLogin) map[string]string {
+	p := map[string]string{"bootstrap.servers": a.Address, "security.protocol": a.Protocol, "fetch.max.wait.ms": "50", "max.block.ms": "30000"}
+	if a.usesTLS() {
+		p["ssl.truststore.type"], p["ssl.truststore.location"] = "PEM", a.CA
+	}
+	if a.Keystore != "" {
+		p["ssl.keystore.type"], p["ssl.keystore.location"] = "PEM", a.Keystore
+	}
+	if a.Mechanism != "" {
+		p["sasl.mechanism"] = a.Mechanism
+	}
+	switch password := fmt.Sprintf(" required username=%q password=%q;", a.User, a.Password); a.Mechanism {
+	case "PLAIN":
+		p["sasl.jaas.config"] = jaasModules + "plain.PlainLoginModule" + password
+	case "SCRAM-SHA-256", "SCRAM-SHA-512":
+		p["sasl.jaas.config"] = jaasModules + "scram.ScramLoginModule" + password
+	case "OAUTHBEARER":
+		p["sasl.jaas.config"] = jaasModules + "oauthbearer.OAuthBearerLoginModule required;"
+		p["sasl.login.callback.handler.class"] = jaasModules + "oauthbearer.OAuthBearerLoginCallbackHandler"
+		p["sasl.oauthbearer.token.endpoint.url"] = "file:" + secretFile(t, []byte(a.Token))
+	}
+	return p
+}
+
 func (r clientRun) java(t *testing.T) map[string]clientOutcome {
 	for i, a := range r.attempts {
-		p := map[string]string{"bootstrap.servers": a.Address, "security.protocol": a.Protocol, "fetch.max.wait.ms": "50", "max.block.ms": "30000"}
-		if a.usesTLS() {
-			p["ssl.truststore.type"], p["ssl.truststore.location"] = "PEM", a.CA
-		}
-		if a.Keystore != "" {
-			p["ssl.keystore.type"], p["ssl.keystore.location"] = "PEM", a.Keystore
-		}
-		if a.Mechanism != "" {
-			p["sasl.mechanism"] = a.Mechanism
-		}
-		switch password := fmt.Sprintf(" required username=%q password=%q;", a.User, a.Password); a.Mechanism {
-		case "PLAIN":
-			p["sasl.jaas.config"] = jaasModules + "plain.PlainLoginModule" + password
-		case "SCRAM-SHA-256", "SCRAM-SHA-512":
-			p["sasl.jaas.config"] = jaasModules + "scram.ScramLoginModule" + password
-		case "OAUTHBEARER":
-			p["sasl.jaas.config"] = jaasModules + "oauthbearer.OAuthBearerLoginModule required;"
-			p["sasl.login.callback.handler.class"] = jaasModules + "oauthbearer.OAuthBearerLoginCallbackHandler"
-			p["sasl.oauthbearer.token.endpoint.url"] = "file:" + secretFile(t, []byte(a.Token))
-		}
-		r.attempts[i].Properties = p
+		r.attempts[i].Properties = javaProperties(t, a.clientLogin)
 	}
 	return r.runProgram(t, javaCommand(t, javaClassPath(t), "-Xmx256m", "SecureClients").Args...)
 }
