@@ -84,7 +84,7 @@ type adminDifference struct{ kaas, reason string }
 
 // The reasons.
 const (
-	notServed = "a key that kaas does not serve: share groups, streams groups, delegation tokens, a quorum"
+	notServed = "a key that kaas does not serve: delegation tokens, a quorum"
 	oneCopy   = "kaas keeps one copy, whatever is asked for, and tells what was asked for"
 	ownError  = "kaas has a rule of its own; Kafka's error"
 )
@@ -99,13 +99,6 @@ var adminDifferences = map[string]adminDifference{
 	"createDelegationToken":                            {"UnsupportedVersionException", notServed},
 	"renewDelegationToken":                             {"UnsupportedVersionException", notServed},
 	"expireDelegationToken":                            {"UnsupportedVersionException", notServed},
-	"describeShareGroups":                              {"{missing=UnsupportedVersionException}", notServed},
-	"listShareGroupOffsets":                            {"UnsupportedVersionException", notServed},
-	"alterShareGroupOffsets":                           {"UnsupportedVersionException", notServed},
-	"deleteShareGroupOffsets":                          {"UnsupportedVersionException", notServed},
-	"deleteShareGroups":                                {"{missing=GroupIdNotFoundException}", notServed},
-	"describeStreamsGroups":                            {"{missing=UnsupportedVersionException}", notServed},
-	"describeFeatures":                                 {"[group.version, metadata.version, transaction.version]", notServed},
 	"updateFeatures, only validated":                   {"{no.such.feature=UnsupportedVersionException}", notServed},
 	"unregisterBroker":                                 {"UnsupportedVersionException", notServed},
 	"unregisterController":                             {"UnsupportedVersionException", notServed},

@@ -17,7 +17,7 @@ func TestConformance(t *testing.T) {
 	// First the judge itself: it must refuse what it is there to find.
 	t.Log(run(t, nil, "java", append(java, "SelfTest")...))
 
-	b := startBroker(t)
+	b := startBroker(t, "group.streams.initial.rebalance.delay.ms=0", "group.streams.assignment.interval.ms=0", "group.share.assignment.interval.ms=0")
 	host, port, err := net.SplitHostPort(b.address)
 	must(t, err)
 	arguments := append(java, "Conformance", host, port)

@@ -22,12 +22,16 @@ type enforcementRow struct {
 	open          bool
 	minVersion    int16
 	ownConnection bool // the request changes the connection's state
+	onlyKaas      bool // Kafka serves the API only with a plug-in
 }
 
 type fieldValues map[string]any
 
 // theTopicID stands for the id that the topic has on each broker.
 const theTopicID = "id"
+
+// shareMemberID is a UUID, as Kafka requires of a share consumer.
+const shareMemberID = "AAAAAAAAAAAAAAAAAAAAQg"
 
 var (
 	aclFields    = fieldValues{"ResourceType": 2, "ResourcePatternType": 3, "Operation": 3, "PermissionType": 3, "Principal": "User:nobody", "Host": "*"}
@@ -91,9 +95,22 @@ var enforcementRows = map[kmsg.Key]enforcementRow{
 	kmsg.ConsumerGroupDescribe:        {set: fieldValues{"IncludeAuthorizedOperations": true}},
 	kmsg.ListConfigResources:          {},
 	kmsg.DescribeTopicPartitions:      {variants: allTopics},
+	kmsg.GetTelemetrySubscriptions:    {open: true, onlyKaas: true},
+	kmsg.PushTelemetry:                {open: true, onlyKaas: true},
+	kmsg.ShareGroupHeartbeat:          {set: fieldValues{"MemberID": shareMemberID, "SubscribedTopicNames": guardedName}},
+	kmsg.ShareGroupDescribe:           {set: fieldValues{"IncludeAuthorizedOperations": true}},
+	kmsg.ShareFetch:                   {set: fieldValues{"MemberID": shareMemberID, "AcknowledgementBatches": nil, "ForgottenTopicsData": nil, "MaxRecords": 1}},
+	kmsg.ShareAcknowledge:             {set: fieldValues{"MemberID": shareMemberID, "ShareSessionEpoch": 1, "AcknowledgeTypes": 1}},
+	kmsg.StreamsGroupHeartbeat:        {set: fieldValues{"MemberID": "member", "MemberEpoch": 1}},
+	kmsg.StreamsGroupDescribe:         {set: fieldValues{"IncludeAuthorizedOperations": true}},
+	kmsg.DescribeShareGroupOffsets:    {variants: allTopics},
+	kmsg.AlterShareGroupOffsets:       {},
+	kmsg.DeleteShareGroupOffsets:      {},
+
+	kmsg.StreamsGroupTopologyDescriptionUpdate: {set: fieldValues{"MemberID": "member"}},
 }
 
-var resourceNameFields = strings.Fields("Topic Topics TopicNames Group Groups TransactionalID TransactionalIDs ResourceName CoordinatorKey CoordinatorKeys")
+var resourceNameFields = strings.Fields("Topic Topics TopicNames Group Groups GroupID GroupIDs TransactionalID TransactionalIDs ResourceName CoordinatorKey CoordinatorKeys")
 
 func (row enforcementRow) request(key, version int16, variant fieldValues, resource string, topicID [16]byte) kmsg.Request {
 	values := fieldValues{"TopicID": theTopicID, "Partitions": 0}

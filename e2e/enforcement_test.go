@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -46,6 +45,12 @@ func TestEnforcementMatrix(t *testing.T) {
 		row, ok := enforcementRows[kmsg.Key(api.ApiKey)]
 		if !ok {
 			t.Errorf("%s is advertised and has no row in enforcementRows", name)
+			continue
+		}
+		if row.onlyKaas {
+			if got := row.ask(t, conns[0], logins[0], row.request(api.ApiKey, api.MaxVersion, nil, guardedName, p.ids[0])); strings.Contains(got, "AUTHORIZATION_FAILED") == row.open {
+				t.Errorf("%s: the row says open=%t, but kaas answers %s", name, row.open, got)
+			}
 			continue
 		}
 		denied := false
@@ -133,7 +138,7 @@ func outline(path string, v reflect.Value) (parts []string) {
 			parts = append(parts, path+kerr.TypedErrorForCode(int16(field.Int())).Message)
 		case strings.HasSuffix(name, "AuthorizedOperations"):
 			parts = append(parts, fmt.Sprintf("%s%s=%d", path, name, field.Int()))
-		case slices.Contains([]string{"ApiKeys", "SupportedFeatures", "FinalizedFeatures"}, name): // kaas has fewer
+		case name == "ApiKeys": // kaas has fewer
 		case field.Kind() == reflect.Slice && field.Type().Elem().Kind() == reflect.Struct:
 			parts = append(parts, fmt.Sprintf("%s%s[%d]", path, name, field.Len()))
 			for j := range field.Len() {

@@ -25,6 +25,8 @@ func TestRepeatedNamesAreRefused(t *testing.T) {
 	for _, request := range []kmsg.Request{
 		&kmsg.DescribeGroupsRequest{Version: 5, Groups: slices.Repeat([]string{f.classicGroup}, 10_000)},
 		&kmsg.ConsumerGroupDescribeRequest{Groups: slices.Repeat([]string{f.consumerGroup}, 10_000)},
+		&kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: slices.Repeat([]string{f.shareGroup}, 10_000)},
+		&kmsg.StreamsGroupDescribeRequest{Groups: slices.Repeat([]string{f.streamsGroup}, 10_000)},
 		&kmsg.OffsetFetchRequest{Version: 8, Groups: slices.Repeat([]kmsg.OffsetFetchRequestGroup{{Group: f.classicGroup}}, 30_000)},
 		&kmsg.OffsetFetchRequest{Version: 5, Group: f.classicGroup, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: f.topic, Partitions: make([]int32, 100_000)}}},
 		&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: f.topic, Partitions: make([]int32, 100_000)}}},

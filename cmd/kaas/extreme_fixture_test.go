@@ -28,6 +28,8 @@ const (
 	memoryCapBytes = 1 << 30
 	// peakBoundKiB is the resident memory that it may reach.
 	peakBoundKiB = 384 << 10
+
+	shareMemberID = "AAAAAAAAAAAAAAAAAAAAQg"
 )
 
 // loadedBroker is a broker process under a memory cap, with state that makes large answers.
@@ -49,6 +51,8 @@ type fixture struct {
 	classicGroup, classicID   string
 	consumerGroup, consumerID string
 	generation, consumerEpoch int32
+	shareGroup, streamsGroup  string
+	shareEpoch                int32
 	producerID                int64
 	producerEpoch             int16
 }
@@ -73,7 +77,8 @@ func startLoadedBroker(t *testing.T) *loadedBroker {
 func (b *loadedBroker) start() {
 	var arguments []string
 	for _, setting := range []string{standardAuthorizer, "super.users=User:ANONYMOUS", "log.dirs=" + b.dir, "auto.create.topics.enable=false",
-		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "group.initial.rebalance.delay.ms=0"} {
+		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0",
+		"group.streams.initial.rebalance.delay.ms=0"} {
 		arguments = append(arguments, "--override", setting)
 	}
 	b.process = startProcess(b.t, onFreePorts(arguments...)...)
@@ -168,7 +173,8 @@ func commitOf(group, topic string, offset int64, metadata string) *kmsg.OffsetCo
 func (b *loadedBroker) refresh() {
 	n := b.state.number + 1
 	name := func(kind string) string { return fmt.Sprint(kind, "-", n) }
-	b.state = fixture{number: n, topic: name("topic"), transactionalID: name("txn"), classicGroup: name("classic"), consumerGroup: name("consumer"), consumerID: "member"}
+	b.state = fixture{number: n, topic: name("topic"), transactionalID: name("txn"), classicGroup: name("classic"), consumerGroup: name("consumer"), consumerID: "member",
+		shareGroup: name("share"), streamsGroup: name("streams")}
 	f := &b.state
 	f.topicID = b.retry(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 30_000,
 		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: f.topic, NumPartitions: 1, ReplicationFactor: 1}}}).(*kmsg.CreateTopicsResponse).Topics[0].TopicID
@@ -182,6 +188,7 @@ func (b *loadedBroker) refresh() {
 		b.retry(produceOf(f.topic, records))
 	}
 	b.makeGroups()
+	b.makeShareAndStreamsGroups()
 	producer := b.retry(&kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &f.transactionalID, TransactionTimeoutMillis: 600_000,
 		ProducerID: -1, ProducerEpoch: -1}).(*kmsg.InitProducerIDResponse)
 	f.producerID, f.producerEpoch = producer.ProducerID, producer.ProducerEpoch
@@ -207,6 +214,38 @@ func (b *loadedBroker) makeGroups() {
 	f.consumerEpoch = b.retry(&kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: f.consumerGroup, MemberID: f.consumerID, RebalanceTimeoutMillis: 600_000,
 		RackID: kmsg.StringPtr(strings.Repeat("r", 30_000)), SubscribedTopicNames: []string{f.topic},
 		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}).(*kmsg.ConsumerGroupHeartbeatResponse).MemberEpoch
+}
+
+func (b *loadedBroker) makeShareAndStreamsGroups() {
+	f, rack := &b.state, kmsg.StringPtr(strings.Repeat("r", 30_000))
+	for _, group := range []string{f.shareGroup, "empty-" + f.shareGroup} {
+		b.retry(&kmsg.AlterShareGroupOffsetsRequest{GroupID: group,
+			Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: f.topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{}}}}})
+	}
+	f.shareEpoch = b.retry(&kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: f.shareGroup, MemberID: shareMemberID, RackID: rack,
+		SubscribedTopicNames: []string{f.topic}}).(*kmsg.ShareGroupHeartbeatResponse).MemberEpoch
+	none := []kmsg.TaskIDs{}
+	b.retry(&kmsg.StreamsGroupHeartbeatRequest{Group: f.streamsGroup, MemberID: f.consumerID, RebalanceTimeoutMillis: 600_000, RackID: rack,
+		ProcessID: &f.consumerID, ActiveTasks: none, StandbyTasks: none, WarmupTasks: none, Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{f.topic}}}},
+	})
+}
+
+// prepare adds what a request needs of earlier ones: an open share session on its connection, or a subscription.
+func (b *loadedBroker) prepare(c net.Conn, request kmsg.Request) {
+	b.t.Helper()
+	bystander := b.conn
+	b.conn = c
+	defer func() { b.conn = bystander }()
+	switch r := request.(type) {
+	case *kmsg.ShareFetchRequest, *kmsg.ShareAcknowledgeRequest:
+		b.retry(&kmsg.ShareFetchRequest{Version: 2, GroupID: &b.state.shareGroup, MemberID: new(shareMemberID), MaxWaitMillis: 50, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 1, BatchSize: 1,
+			Topics: []kmsg.ShareFetchRequestTopic{{TopicID: b.state.topicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}})
+	case *kmsg.PushTelemetryRequest:
+		subscribed := b.retry(&kmsg.GetTelemetrySubscriptionsRequest{}).(*kmsg.GetTelemetrySubscriptionsResponse)
+		r.ClientInstanceID = subscribed.ClientInstanceID
+		r.SubscriptionID ^= subscribed.SubscriptionID // a distorted id stays wrong
+	}
 }
 
 func (f *fixture) subscription(userDataBytes int) []byte {

@@ -67,8 +67,18 @@ func (f *fixture) validValues(consumerProtocol bool) map[string]any {
 		"DescribeUserSCRAMCredentials.Name": "alice", "AlterUserSCRAMCredentials.Name": "alice", "AlterUserSCRAMCredentials.Deletions": nil,
 		"AlterUserSCRAMCredentials.Mechanism": 2, "Iterations": 4096, "Salt": []byte("salt"), "SaltedPassword": make([]byte, 64),
 		"EntityType": "user", "Match": "alice", "Type": "user", "Key": "producer_byte_rate", "ClientSoftwareName": "test", "ClientSoftwareVersion": "1",
+		"GroupID": f.shareGroup, "GroupIDs": f.shareGroup, "AlterShareGroupOffsets.GroupID": "empty-" + f.shareGroup, "DeleteShareGroupOffsets.GroupID": "empty-" + f.shareGroup,
+		"ShareGroupHeartbeat.MemberID": shareMemberID, "ShareFetch.MemberID": shareMemberID, "ShareAcknowledge.MemberID": shareMemberID, "ShareGroupHeartbeat.MemberEpoch": f.shareEpoch,
+		"ShareSessionEpoch": 1, "MaxRecords": 5, "BatchSize": 5, "AcknowledgeTypes": 1, "ShareFetch.ForgottenTopicsData": nil,
+		// A join, since only that has a topology.
+		"StreamsGroupHeartbeat.Group": f.streamsGroup, "StreamsGroupDescribe.Groups": f.streamsGroup, "StreamsGroupHeartbeat.MemberID": "second", "StreamsGroupHeartbeat.MemberEpoch": 0,
+		"Topology": true, "UserEndpoint": true, "SubtopologyID": "0", "ProcessID": "process", "SourceTopics": f.topic, "SourceTopicRegex": nil, "RepartitionSinkTopics": nil, "RepartitionSourceTopics": nil,
+		"StateChangelogTopics": nil, "ActiveTasks": emptyList{}, "StandbyTasks": emptyList{}, "WarmupTasks": emptyList{},
 	}
 }
+
+// emptyList is the value of a list that has no element and is not null.
+type emptyList struct{}
 
 // validRequest has one element in each list and names what exists.
 func validRequest(key, version int16, values map[string]any) kmsg.Request {
@@ -92,6 +102,8 @@ func fillValid(v reflect.Value, api, name string, values map[string]any) {
 		for i := range v.NumField() {
 			fillValid(v.Field(i), api, v.Type().Field(i).Name, values)
 		}
+	case known && reflect.TypeOf(value) == reflect.TypeFor[emptyList]():
+		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 	case isList(v):
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fillValid(v.Index(0), api, name, values)

@@ -26,14 +26,15 @@ var (
 )
 
 // waitsByNature are requests that may get no answer for as long as they ask.
-var waitsByNature = []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.JoinGroup, kmsg.SyncGroup}
+var waitsByNature = []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.ShareFetch}
 
 // mustSucceed are requests whose valid form has to be answered without an error, which shows that
 // the generator gets past the first checks.
 var mustSucceed = []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets, kmsg.Metadata, kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.Heartbeat,
 	kmsg.SyncGroup, kmsg.DescribeGroups, kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.DeleteRecords, kmsg.AddPartitionsToTxn, kmsg.EndTxn, kmsg.TxnOffsetCommit,
 	kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.DescribeConfigs, kmsg.IncrementalAlterConfigs, kmsg.DescribeProducers, kmsg.DescribeTransactions,
-	kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe}
+	kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry, kmsg.ShareGroupHeartbeat, kmsg.ShareGroupDescribe,
+	kmsg.ShareFetch, kmsg.ShareAcknowledge, kmsg.StreamsGroupHeartbeat, kmsg.StreamsGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.AlterShareGroupOffsets, kmsg.DeleteShareGroupOffsets}
 
 // TestExtremeRequests sends requests with very long strings, repeated elements and extreme numbers
 // in every version of every key that the broker advertises. The broker must stay alive, answer
@@ -69,11 +70,12 @@ func extremeRound(t *testing.T, seed uint64, long bool) {
 		key, name := api.ApiKey, kmsg.NameForKey(api.ApiKey)
 		newest := validRequest(key, api.MaxVersion, b.state.validValues(strings.HasPrefix(name, "Consumer")))
 		if slices.Contains(mustSucceed, kmsg.Key(key)) {
+			b.prepare(b.conn, newest)
 			if err := kerr.ErrorForCode(firstError(b.call(newest))); err != nil {
 				t.Errorf("the valid form of %s: %v", name, err)
 			}
 		}
-		reads := strings.Contains(name, "Describe") || strings.HasPrefix(name, "List") || strings.HasSuffix(name, "Fetch")
+		reads := strings.Contains(name, "Describe") || strings.HasPrefix(name, "List") || strings.HasSuffix(name, "Fetch") && name != "ShareFetch"
 		for version := api.MinVersion; version <= api.MaxVersion; version++ {
 			if long && !reads {
 				b.refresh()
@@ -116,6 +118,7 @@ func (b *loadedBroker) sendExtreme(request kmsg.Request, clientID string) {
 		b.t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
+	b.prepare(c, request)
 	if _, err := c.Write(frameOf(request, clientID)); err != nil {
 		return // closed by the broker
 	}

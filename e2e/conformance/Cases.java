@@ -5,6 +5,7 @@ import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Predicate;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.ApiVersionsResponseData.ApiVersion;
 import org.apache.kafka.common.message.CreateTopicsRequestData;
@@ -48,6 +49,9 @@ final class Cases {
         new GroupCases(this).register(cases);
         new TransactionCases(this).register(cases);
         new AdminCases(this).register(cases);
+        new ShareCases(this).register(cases);
+        new StreamsCases(this).register(cases);
+        new TelemetryCases(this).register(cases);
     }
 
     Case of(ApiKeys key) {
@@ -126,6 +130,23 @@ final class Cases {
             }
             LockSupport.parkNanos(10_000_000);
         }
+    }
+
+    interface Step<T> {
+        /** Gets the previous answer, or null at first. */
+        T next(T last) throws IOException;
+    }
+
+    /** Repeats a request until its answer has what is waited for. */
+    static <T> T until(String what, Step<T> step, Predicate<T> done) throws IOException {
+        long giveUp = System.nanoTime() + Wire.READ_TIMEOUT_MS * 1_000_000L;
+        T answer = step.next(null);
+        while (!done.test(answer)) {
+            check(System.nanoTime() < giveUp, "waited for " + what, answer);
+            LockSupport.parkNanos(20_000_000);
+            answer = step.next(answer);
+        }
+        return answer;
     }
 
     static void check(boolean right, String what, Object seen) {
