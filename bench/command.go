@@ -37,6 +37,9 @@ type options struct {
 	Prefix         []string    // before the broker's command line: valgrind and its options
 	keyStore       *keyStore   // if set, brokers also serve TLS and loads use it
 	brokerFlags    []string    // after the word broker
+	settings       []string    // of both brokers of a comparison
+	CPUProfiles    string      // the directory for profiles of the share scenarios; empty: none are taken
+	pprofAddress   string      // of kaas, for CPUProfiles
 	Topics         int         // in kubernetes-operator; the other Kubernetes scenarios use a part of them
 	Headline       headlineOptions
 	headline       *headline // started before the first scenario that needs it
@@ -123,7 +126,7 @@ func Command() *cobra.Command {
 	flags.StringVar(&o.Broker, "broker", self, "kaas binary to measure; it is started with the broker command and overrides")
 	flags.StringVar(&o.DataParent, "data", os.TempDir(), "directory for temporary data directories")
 	flags.StringVar(&o.Results, "results", filepath.Join("bench", "results"), "directory to which results are appended; empty saves none")
-	flags.StringVar(&o.Rows, "rows", "", "comma-separated scenario names, regular expressions, or the groups headline, all and cluster; empty runs headline")
+	flags.StringVar(&o.Rows, "rows", "", "comma-separated scenario names, regular expressions, or the groups headline, all, cluster, bucket and share; empty runs headline")
 	flags.StringVar(&o.Headline.Rival, "rival", kafkaRival, "kafka, or none to run the headline scenarios without Apache Kafka")
 	flags.StringVar(&o.Headline.Launcher, "launcher", filepath.Join("e2e", "kafka", "broker"), "script that starts Apache Kafka from a server.properties")
 	flags.DurationVar(&o.Headline.RowWarmUp, "row-warm-up", 10*time.Second, "longest warm-up of Kafka before each headline scenario; it ends when the JVM stops compiling")
@@ -134,6 +137,7 @@ func Command() *cobra.Command {
 	flags.Int64Var(&recoveryMegabytes, "recovery-megabytes", 10_000, "megabytes written before the kill -9 in the recovery scenario")
 	flags.StringVar(&o.WithoutProfile, "without-profile", filepath.Join("bin", "kaas-without-profile"), "the same program built with -pgo=off, for the pgo scenario")
 	flags.IntVar(&o.Rounds, "rounds", 2, "number of A B B A rounds")
+	flags.StringVar(&o.CPUProfiles, "cpu-profiles", "", "directory for CPU profiles of kaas, for which the share scenarios repeat each load")
 	flags.IntVar(&o.Starts, "starts", 15, "number of broker starts to measure")
 	flags.IntVar(&o.Topics, "kubernetes-topics", 10_000, "topics in kubernetes-operator; kubernetes-apply uses a tenth of them, and cluster as many partitions for each broker")
 	command.AddCommand(generator.Command(), benchcmd.Frames(), rawCommand(), rawTLSCommand(), echoCommand(), pollsCommand(), compareCommand(self), goals.Command(), profileCommand(self), checkCommand(self), baselineCommand(self))

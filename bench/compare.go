@@ -128,7 +128,7 @@ func (o compareOptions) startSides(out io.Writer) (sides [2]*contender, err erro
 }
 
 func (o compareOptions) startOurs() (*contender, error) {
-	ours, err := startBroker(o.options, rig.CostOfAByte(1), deleteAtOnce)
+	ours, err := startBroker(o.options, rig.CostOfAByte(1), append([]string{deleteAtOnce}, o.settings...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -311,6 +311,7 @@ func startRival(o compareOptions) (*contender, error) {
 	if o.TLS {
 		settings = append(settings, kafkaTLSSettings...)
 	}
+	settings = append(settings, o.settings...)
 	text := strings.Join(append(settings, "log.dirs="+filepath.Join(dir, "data"), kafkaDeletesSoon), "\n") + "\n"
 	if err := os.WriteFile(properties, []byte(text), 0o644); err != nil {
 		return nil, errors.Join(err, c.close())

@@ -81,7 +81,7 @@ func knownScenarios() []scenario {
 		scenario{"kubernetes-operator", "the operator's memory, idle and with 10,000 topics", 150, 0, onKubernetes(operatorMemory)},
 		scenario{"kubernetes-produce", "CPU of produce in cluster mode, against standalone", 120, 0, onKubernetes(clusterProduce)},
 	)
-	return slices.Concat(known, clusterScenarios(), bucketScenarios())
+	return slices.Concat(known, clusterScenarios(), bucketScenarios(), shareScenarios())
 }
 
 // selected returns the scenarios that the words name, each once. No words name the headline.
@@ -115,6 +115,8 @@ func scenariosNamed(word string) (named []scenario, err error) {
 		return clusterScenarios(), nil
 	case bucketScenario:
 		return bucketScenarios(), nil
+	case shareScenario:
+		return shareScenarios(), nil
 	}
 	expression, err := regexp.Compile("^(?:" + word + ")$")
 	if err != nil {
@@ -127,7 +129,7 @@ func scenariosNamed(word string) (named []scenario, err error) {
 		}
 	}
 	if len(named) == 0 {
-		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all, cluster and bucket", word, strings.Join(known, " "))
+		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all, cluster, bucket and share", word, strings.Join(known, " "))
 	}
 	return named, nil
 }

@@ -59,7 +59,7 @@ func withResults(path string, lines []Line) (string, error) {
 		return "", err
 	}
 	text, found := string(content), false
-	for name, block := range map[string]func([]Line) (string, error){"verdicts": verdictsBlock, "headline": headlineBlock, "summary": summaryBlock} {
+	for name, block := range map[string]func([]Line) (string, error){"verdicts": verdictsBlock, "headline": headlineBlock, "summary": summaryBlock, "share": shareBlock} {
 		begin, end := "<!-- "+name+": ", "<!-- "+name+" end -->"
 		before, rest, ok := strings.Cut(text, begin)
 		if !ok {
@@ -80,7 +80,7 @@ func withResults(path string, lines []Line) (string, error) {
 		text, found = before+begin+command+"\n"+table+end+after, true
 	}
 	if !found {
-		return "", errors.New(`it has no lines "<!-- verdicts: make bench-docs -->" and "<!-- verdicts end -->", nor such lines for headline or summary`)
+		return "", errors.New(`it has no lines "<!-- verdicts: make bench-docs -->" and "<!-- verdicts end -->", nor such lines for headline, summary or share`)
 	}
 	return text, nil
 }

@@ -1,0 +1,55 @@
+package goals
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// The scenarios of share and streams groups.
+const (
+	SharePerf       = "share-perf"
+	ShareHeartbeats = "share-heartbeats"
+)
+
+// ToATenth ends the name of a ratio to a group with a tenth of the members or tasks.
+const ToATenth = ", ratio to a tenth of the size"
+
+// shareBlock has a line for each figure of both brokers, with the ratio by which it is judged.
+func shareBlock(lines []Line) (string, error) {
+	lines = slices.DeleteFunc(slices.Clone(lines), func(l Line) bool { return l.Scenario != SharePerf && l.Scenario != ShareHeartbeats })
+	if len(lines) == 0 {
+		return "Not measured.\n", nil
+	}
+	find := func(side, name string) Figure {
+		if i := slices.IndexFunc(lines, func(l Line) bool { return l.Side == side && l.Name == name }); i >= 0 {
+			return lines[i].Figure
+		}
+		return Figure{}
+	}
+	cells := [][]string{{"figure", "kaas", "Kafka", "ratio", "target", "verdict"}}
+	var commits []string
+	notes := ""
+	for _, l := range lines {
+		if !slices.Contains(commits, l.revision()) {
+			commits = append(commits, l.revision())
+		}
+		switch {
+		case l.Verdict == Failed:
+			cells = append(cells, []string{l.Scenario + ": " + FirstLine(l.Note), "", "", "", "", Failed})
+		case l.Name == WarmUp && l.Note != "":
+			notes += "Kafka's JIT compiler had not settled in `" + l.Scenario + "`, so its figures may flatter kaas.\n"
+		case l.Side == "kaas" && l.Unit != "1":
+			judged, against := find("kaas", l.Name+ToKafka), " × Kafka"
+			if l.Scenario == ShareHeartbeats {
+				judged, against = find("kaas", l.Name+ToATenth), " × the small group"
+			}
+			if judged.Target == "" {
+				against = ""
+			}
+			cells = append(cells, []string{l.Name + ", " + l.Unit, medianCell(l.Figure), medianCell(find("kafka", l.Name)), medianCell(judged),
+				judged.Target + against, cmp.Or(map[string]string{Missed: "**missed**"}[judged.Verdict], judged.Verdict)})
+		}
+	}
+	return markdown(cells, 1, 3) + "\nCommit " + strings.Join(commits, " and ") + ", " + strings.TrimSpace(hostsOf(lines)) + ".\n" + notes, nil
+}
