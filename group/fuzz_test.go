@@ -330,10 +330,20 @@ func (g *group) consumer() *consumerGroup {
 
 // checkMachine holds what must be true of the volatile half between two turns.
 func checkMachine(m *Machine) error {
+	if err := checkUsage(m); err != nil {
+		return err
+	}
 	for id, untyped := range m.groups {
 		g := untyped.classic()
 		if g == nil {
-			if err := checkConsumer(untyped); err != nil {
+			var err error
+			switch typed := untyped.membership.(type) {
+			case *consumerGroup:
+				err = checkConsumer(untyped)
+			case *shareGroup:
+				err = checkShare(typed)
+			}
+			if err != nil {
 				return err
 			}
 			continue

@@ -82,7 +82,7 @@ func firstDifference(want, got string) string {
 // script is one machine on a log in memory, with a clock that stands still until
 // advance.
 type script struct {
-	t      *testing.T
+	t      testing.TB
 	config Config
 	log    *coordtest.Log
 	steps  *coord.Steps[*Machine]
@@ -95,16 +95,18 @@ type script struct {
 	out    strings.Builder
 	// verified are the verifications that were taken, by producer id.
 	verified map[string]*Verification
+	store    *slowStore
 }
 
 // The scripts' time of day begins at 1,000,000 ms, so that records are readable.
 const scriptWallMs = 1_000_000
 
-func newScript(t *testing.T) *script {
+func newScript(t testing.TB) *script {
 	s := &script{t: t, config: DefaultConfig(), log: coordtest.NewLog(), own: map[string]map[string]string{}, verified: map[string]*Verification{}}
 	s.config.Image = func() *meta.Image { return s.image }
 	s.config.GroupConfig = func(id string) map[string]string { return s.own[id] }
 	s.config.NewMemberSuffix = func() string { s.ids++; return strconv.Itoa(s.ids) }
+	s.store = newSlowStore(&s.config)
 	s.load()
 	return s
 }
@@ -199,6 +201,7 @@ func (s *script) command(w words) {
 	}
 	maps.Copy(commands, s.consumerCommands())
 	maps.Copy(commands, s.transactionCommands())
+	maps.Copy(commands, s.shareCommands())
 	run, ok := commands[w.name]
 	if !ok {
 		s.t.Fatalf("no such command: %s", w.name)
@@ -233,6 +236,8 @@ func (s *script) setConfig(w words) {
 	s.config.PlanInTurn = int(w.num("plan-in-turn", int64(s.config.PlanInTurn)))
 	s.config.ConsumerAssignmentIntervalMs = int32(w.num("assignment-interval", int64(s.config.ConsumerAssignmentIntervalMs)))
 	s.config.ConsumerMigrationPolicy = w.get("migration", s.config.ConsumerMigrationPolicy)
+	s.config.Share.MaxSize = int32(w.num("share-max-size", int64(s.config.Share.MaxSize)))
+	s.config.MaxGroups, s.config.MaxMembers = w.num("max-groups", s.config.MaxGroups), w.num("max-members", s.config.MaxMembers)
 	s.log.MaxBytes = int(w.num("max-message-bytes", int64(s.log.MaxBytes)))
 	s.load()
 }
