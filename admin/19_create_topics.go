@@ -170,7 +170,7 @@ func (a *Admin) checkNewTopics(r *codec.Request, request *kmsg.CreateTopicsReque
 		case !all && !a.allowed(r, auth.OperationCreate, auth.ResourceTopic, name):
 			topic.failure = fail(kerr.TopicAuthorizationFailed, "Authorization failed.")
 		default:
-			topic.failure = a.checkNewTopic(image, topic, names)
+			topic.failure = a.checkNewTopic(image, topic, names, isAutomatic(r))
 		}
 		if topic.failure == nil {
 			sum += int64(topic.partitions)
@@ -204,7 +204,7 @@ func (a *Admin) boundPartitions(image *meta.Image, topics []*newTopic, sum int64
 }
 
 // checkNewTopic decides counts and configs of one topic.
-func (a *Admin) checkNewTopic(image *meta.Image, topic *newTopic, names *takenNames) *failure {
+func (a *Admin) checkNewTopic(image *meta.Image, topic *newTopic, names *takenNames, automatic bool) *failure {
 	name := topic.request.Topic
 	if name == clusterMetadataTopic {
 		return fail(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", name)
@@ -215,7 +215,7 @@ func (a *Admin) checkNewTopic(image *meta.Image, topic *newTopic, names *takenNa
 	if image.Topic(name) != nil {
 		return fail(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
 	}
-	if err := a.CheckCreation(name, false); err != nil {
+	if err := a.CheckCreation(name, automatic); err != nil {
 		return fail(kerr.TopicAlreadyExists, "%s", err)
 	}
 	if other := names.collision(name); other != "" {

@@ -29,13 +29,10 @@ func (b *Broker) createTopicsAs(cause *codec.Request, request *kmsg.CreateTopics
 	frame.B = request.AppendTo(frame.B[:0])
 	header := codec.Header{Key: api.Key, Version: request.Version, ClientID: slices.Clone(cause.ClientID)}
 
-	client := &representedClient{}
+	client := &representedClient{creator: b.TopicCreator}
 	client.quota.Enter(b.Quotas, strings.TrimPrefix(cause.Session.Principal, auth.UserPrefix), client, b.Throttled)
 	client.quota.Identify(header.ClientID)
 	session := &codec.Session{Context: client, Principal: cause.Session.Principal, RemoteHost: cause.Session.RemoteHost, Listener: cause.Session.Listener}
-	if b.Resources == nil {
-		session.Context = devClient{client, b.TopicCreator}
-	}
 
 	sink := &creationSink{response: request.ResponseKind().(*kmsg.CreateTopicsResponse), done: done}
 	r := codec.NewRequest(api, header, frame.B, frame, session, sink, time.Now(), nil)
@@ -47,7 +44,10 @@ func (b *Broker) createTopicsAs(cause *codec.Request, request *kmsg.CreateTopics
 
 // representedClient has the quotas of a client without its connection. An overdrawn quota refuses
 // the topics, and must not delay the client's heartbeats.
-type representedClient struct{ quota quota.Connection }
+type representedClient struct {
+	quota   quota.Connection
+	creator meta.TopicCreator
+}
 
 // Quota implements quota.Holder.
 func (c *representedClient) Quota() *quota.Connection { return &c.quota }
@@ -55,11 +55,8 @@ func (c *representedClient) Quota() *quota.Connection { return &c.quota }
 // Mute implements quota.Muter. There is no connection to mute.
 func (*representedClient) Mute(time.Duration) {}
 
-// devClient gives the handler a place for the topics in dev mode, which has no resources.
-type devClient struct {
-	*representedClient
-	meta.TopicCreator
-}
+// AutoCreator tells the handler that the client has not asked for the topics itself.
+func (c *representedClient) AutoCreator() meta.TopicCreator { return c.creator }
 
 // creationSink decodes the response.
 type creationSink struct {
