@@ -54,58 +54,88 @@ func startJava(t *testing.T, heap, program string, arguments ...string) *javaPro
 // Without a cache each word's counts are
 // records of their own: under read_committed they are 1, 2, 3, … up to how often the
 // word was written, each once and in order.
+//
+// In cluster mode there are three brokers. The group's coordinator is the one that is
+// killed, and the others take over.
 func TestStreamsWordCountOverKills(t *testing.T) {
 	t.Parallel()
 	needJava(t)
+	for _, protocol := range []string{"classic", "streams"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			countWordsOverKills(t, protocol)
+		})
+	}
+}
+
+// wordCountSettings let a broker miss a killed program, and end its transaction, within seconds.
+var wordCountSettings = []string{
+	"transaction.abort.timed.out.transaction.cleanup.interval.ms=500", "group.streams.initial.rebalance.delay.ms=0",
+	"group.streams.min.heartbeat.interval.ms=500", "group.streams.heartbeat.interval.ms=500",
+	"group.streams.min.session.timeout.ms=6000", "group.streams.session.timeout.ms=6000",
+}
+
+func countWordsOverKills(t *testing.T, protocol string) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
-	b := startBroker(t, "transaction.abort.timed.out.transaction.cleanup.interval.ms=500")
+	b := startBroker(t, wordCountSettings...)
+	brokers, bootstrap := []*broker{b}, b.address
+	for clusterMode() && len(brokers) < 3 {
+		brokers = append(brokers, b.startPeer(len(brokers)))
+		bootstrap += "," + brokers[len(brokers)-1].address
+	}
+	var lost *broker
+	killBroker := func() {
+		if !clusterMode() {
+			b.kill9()
+			b.start()
+			return
+		}
+		coordinator := b.admin(t).FindGroupCoordinators(testContext(t), "word-count")
+		must(t, coordinator.Error())
+		lost = brokers[coordinator["word-count"].NodeID]
+		lost.kill9()
+	}
 	b.createTopic(t, "lines", 3, nil)
 	b.createTopic(t, "counts", 3, nil)
 	state := filepath.Join(t.TempDir(), "state")
 	start := func() *javaProgram {
-		return startJava(t, "-Xmx256M", "WordCount", b.address, "word-count", state, "lines", "counts")
+		return startJava(t, "-Xmx256M", "WordCount", bootstrap, "word-count", state, "lines", "counts", "group.protocol="+protocol)
 	}
 	streams := start()
 	written := map[string]int{}
-	counts := newCounts(t, b)
+	counts, producer := newCounts(t, b), b.client(t, kgo.SeedBrokers(strings.Split(bootstrap, ",")...))
 	rounds := []struct {
 		name string
 		then func()
 	}{
 		{"streams killed", func() { streams.kill(); streams = start() }},
-		{"broker killed", func() { b.kill9(); b.start() }},
+		{"broker killed", killBroker},
 		{"streams killed, state lost", func() { streams.kill(); must(t, os.RemoveAll(state)); streams = start() }},
-		{"both killed", func() { b.kill9(); streams.kill(); b.start(); streams = start() }},
+		{"both killed", func() { streams.kill(); killBroker(); streams = start() }},
 		{"end", func() {}},
 	}
 	for _, round := range testutil.Size(rounds[3:], rounds) {
-		words := writeLines(t, b, random, 1_000, written)
+		words := writeLines(t, producer, random, 1_000, written)
 		// In the midst of the counting, not behind it.
 		counts.waitFor(t, words/4+random.IntN(words/2))
+		if lost != nil {
+			lost.start()
+			lost = nil
+		}
 		round.then()
 		t.Logf("%s when %d words were counted", round.name, counts.total())
 	}
-	total := 0
-	for _, n := range written {
-		total += n
-	}
-	counts.waitFor(t, total-counts.total())
-	for _, word := range slices.Sorted(maps.Keys(written)) {
-		if counts.seen[word] != written[word] {
-			t.Errorf("%s was written %d times and counted %d times", word, written[word], counts.seen[word])
-		}
-	}
+	counts.waitForAll(t, written)
 	counts.nothingMore(t)
-	t.Logf("%d words of %d kinds were counted once each", total, len(written))
+	t.Logf("%d words of %d kinds were counted once each", counts.total(), len(written))
 }
 
 // writeLines writes lines of words, adds them to written and returns how many words
 // they were.
-func writeLines(t *testing.T, b *broker, random *rand.Rand, lines int, written map[string]int) int {
+func writeLines(t *testing.T, producer *kgo.Client, random *rand.Rand, lines int, written map[string]int) int {
 	t.Helper()
-	producer := b.client(t, kgo.DefaultProduceTopic("lines"))
 	const perLine = 4
 	for range lines {
 		var words []string
@@ -114,7 +144,7 @@ func writeLines(t *testing.T, b *broker, random *rand.Rand, lines int, written m
 			words = append(words, word)
 			written[word]++
 		}
-		producer.Produce(testContext(t), &kgo.Record{Value: []byte(strings.Join(words, " "))}, func(_ *kgo.Record, err error) {
+		producer.Produce(testContext(t), &kgo.Record{Topic: "lines", Key: []byte(words[0]), Value: []byte(strings.Join(words, " "))}, func(_ *kgo.Record, err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -168,6 +198,20 @@ func (c *wordCounts) waitFor(t *testing.T, more int) {
 		more -= c.read(t, time.Second)
 		if more > 0 && time.Now().After(deadline) {
 			t.Fatalf("%d counts are committed, %d more are due", c.total(), more)
+		}
+	}
+}
+
+func (c *wordCounts) waitForAll(t *testing.T, written map[string]int) {
+	t.Helper()
+	total := 0
+	for _, n := range written {
+		total += n
+	}
+	c.waitFor(t, total-c.total())
+	for _, word := range slices.Sorted(maps.Keys(written)) {
+		if c.seen[word] != written[word] {
+			t.Errorf("%s was written %d times and counted %d times", word, written[word], c.seen[word])
 		}
 	}
 }
