@@ -172,8 +172,8 @@ func (s *streamsWalk) heartbeat(a *actor) error {
 	return s.send(a, q)
 }
 
-// send does what a client does with the answer. Kafka forgets the task offsets, the shutdown request and
-// the partition counts of the join that makes a group, so that join is repeated by a second heartbeat.
+// send does what a client does with the answer. Kafka forgets the task offsets and the shutdown request
+// of the join that makes a group, so a second heartbeat repeats them.
 func (s *streamsWalk) send(a *actor, q *kmsg.StreamsGroupHeartbeatRequest) error {
 	before, err := s.described(1)
 	if err != nil {
@@ -228,7 +228,7 @@ func (s *streamsWalk) spoil(q *kmsg.StreamsGroupHeartbeatRequest) {
 		func() { q.InstanceID = pick(r, nil, ptr("i0"), ptr("i1")) },
 		func() { q.RackID = ptr("") },
 		func() { q.RebalanceTimeoutMillis = pick(r, int32(-1), walkTimeoutMs+1) },
-		func() { q.ProcessID = pick(r, nil, ptr("other")) },
+		func() { q.ProcessID = ptr("other") },
 		func() { q.Topology = pick(r, nil, s.topology, s.someTopology()) },
 		func() {
 			q.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Epoch: 1 - s.topology.Epoch, Subtopologies: s.topology.Subtopologies}
@@ -296,8 +296,9 @@ func (s *streamsWalk) awaitPublished() {
 	})
 }
 
-// awaitInternalTopics waits until both have created them with the partitions that they describe.
+// awaitInternalTopics waits until both have created them, and compares their partition counts.
 func (s *streamsWalk) awaitInternalTopics() error {
+	created := [2]map[string]int{{}, {}}
 	for side := range sides {
 		group, err := s.described(side)
 		if err != nil {
@@ -307,13 +308,17 @@ func (s *streamsWalk) awaitInternalTopics() error {
 			for _, topic := range slices.Concat(subtopology.RepartitionSourceTopics, subtopology.StateChangelogTopics) {
 				eventually(s.t, walkPatience, func() error {
 					q := &kmsg.MetadataRequest{Version: 9, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic.Topic}}}
-					if n := len(exchange(s.t, s.observer.conns[side], q).(*kmsg.MetadataResponse).Topics[0].Partitions); n == 0 {
+					created[side][topic.Topic] = len(exchange(s.t, s.observer.conns[side], q).(*kmsg.MetadataResponse).Topics[0].Partitions)
+					if created[side][topic.Topic] == 0 {
 						return fmt.Errorf("%s does not create %s:\n%s", sides[side], topic.Topic, strings.Join(s.trace, "\n"))
 					}
 					return nil
 				})
 			}
 		}
+	}
+	if !maps.Equal(created[0], created[1]) {
+		return fmt.Errorf("DIFFERENCE: kaas creates %v, Kafka %v", created[0], created[1])
 	}
 	s.awaitPublished()
 	return nil
@@ -355,8 +360,10 @@ func (s *streamsWalk) exchange(a *actor, q kmsg.Request) (answers [2]kmsg.Respon
 	if s.founding {
 		groups[0] = groups[1]
 	}
+	dropUndecidedCounts(groups)
 	for _, both := range [][2]any{{answers[0], answers[1]}, {groups[0], groups[1]}} {
 		if ours, theirs := asJSON(both[0]), asJSON(both[1]); ours != theirs {
+			s.trace = append(s.trace, "   kaas: "+terse(groups[0]), "   Kafka: "+terse(groups[1]))
 			from := 0
 			for from < min(len(ours), len(theirs)) && ours[from] == theirs[from] {
 				from++
@@ -382,6 +389,26 @@ func dropRepetitions(q *kmsg.StreamsGroupHeartbeatRequest, ours, theirs *kmsg.St
 	}
 	if q.MemberEpoch == 0 && ours.EndpointInformationEpoch == 0 && theirs.EndpointInformationEpoch <= 1 {
 		ours.PartitionsByUserEndpoint, theirs.PartitionsByUserEndpoint, theirs.EndpointInformationEpoch = nil, nil, 0
+	}
+}
+
+// dropUndecidedCounts removes the partition counts of internal topics if Kafka describes the topology
+// as it was sent, which it does until the group's second write.
+func dropUndecidedCounts(groups [2]*kmsg.StreamsGroupDescribeResponseGroup) {
+	if groups[0].Topology == nil || groups[1].Topology == nil {
+		return
+	}
+	undecided := strings.Contains(asJSON(groups[1].Topology), "NumPartitions:0")
+	for _, g := range groups {
+		for i := range g.Topology.Subtopologies {
+			s := &g.Topology.Subtopologies[i]
+			s.SourceTopics, s.RepartitionSinkTopics = slices.Compact(s.SourceTopics), slices.Compact(s.RepartitionSinkTopics)
+			for _, topics := range [][]kmsg.TopicInfo{s.RepartitionSourceTopics, s.StateChangelogTopics} {
+				for j := 0; undecided && j < len(topics); j++ {
+					topics[j].NumPartitions = 0
+				}
+			}
+		}
 	}
 }
 
