@@ -82,7 +82,7 @@ func countWordsOverKills(t *testing.T, protocol string) {
 	b := startBroker(t, wordCountSettings...)
 	brokers, bootstrap := []*broker{b}, b.address
 	for clusterMode() && len(brokers) < 3 {
-		brokers = append(brokers, b.startPeer(len(brokers)))
+		brokers = append(brokers, b.startPeer(len(brokers)+1))
 		bootstrap += "," + brokers[len(brokers)-1].address
 	}
 	var lost *broker
@@ -94,7 +94,7 @@ func countWordsOverKills(t *testing.T, protocol string) {
 		}
 		coordinator := b.admin(t).FindGroupCoordinators(testContext(t), "word-count")
 		must(t, coordinator.Error())
-		lost = brokers[coordinator["word-count"].NodeID]
+		lost = brokers[coordinator["word-count"].NodeID-1]
 		lost.kill9()
 	}
 	b.createTopic(t, "lines", 3, nil)

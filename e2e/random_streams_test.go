@@ -24,7 +24,8 @@ func TestRandomStreamsGroupsAsKafka(t *testing.T) {
 	needJava(t)
 	testutil.Nightly(t, "some minutes")
 	settings := append(slices.Clone(walkSettings), "group.streams.initial.rebalance.delay.ms=0", "group.streams.assignment.interval.ms=0",
-		"group.streams.assignor.offload.enable=false", "group.streams.session.timeout.ms=600000", "group.streams.max.session.timeout.ms=600000")
+		"group.streams.assignor.offload.enable=false", "group.streams.session.timeout.ms=600000", "group.streams.max.session.timeout.ms=600000",
+		"group.streams.num.warmup.replicas=0") // or Kafka reconciles static members with a cached target that lacks their tasks
 	brokers := [2]*broker{startBrokerWithoutDisk(t, settings...), startReference(t, settings...)}
 	topics := []*pair{newPair(t, brokers, "in4", 4), newPair(t, brokers, "in2", 2), newPair(t, brokers, "in1", 1)}
 	for _, name := range []string{"log", "repartition"} {
@@ -169,6 +170,9 @@ func (s *streamsWalk) heartbeat(a *actor) error {
 	if s.rarely(6) {
 		s.spoil(q)
 	}
+	if q.MemberEpoch < 0 || q.MemberEpoch == 0 && q.InstanceID != nil { // Kafka does not check these, or forgets them
+		q.TaskOffsets, q.TaskEndOffsets = nil, nil
+	}
 	return s.send(a, q)
 }
 
@@ -183,6 +187,13 @@ func (s *streamsWalk) send(a *actor, q *kmsg.StreamsGroupHeartbeatRequest) error
 	answers, err := s.exchange(a, q)
 	s.founding = false
 	if err != nil {
+		takesInstance := func(m kmsg.StreamsGroupDescribeResponseGroupMember) bool {
+			return m.MemberID != q.MemberID && q.InstanceID != nil && quoted(m.InstanceID) == quoted(q.InstanceID)
+		}
+		isSender := func(m kmsg.StreamsGroupDescribeResponseGroupMember) bool { return m.MemberID == q.MemberID }
+		if q.MemberEpoch == 0 && slices.ContainsFunc(before.Members, takesInstance) && slices.ContainsFunc(before.Members, isSender) {
+			return errEnd{"known: a member replaces a static one, and Kafka leaves its own tasks unassigned"}
+		}
 		return err
 	}
 	k, m := answers[1].(*kmsg.StreamsGroupHeartbeatResponse), s.members[a]
@@ -268,7 +279,7 @@ func (s *streamsWalk) updateDescription(a *actor) error {
 
 func (s *streamsWalk) configure(*actor) error {
 	setting := pick(s.random, [2]string{"streams.num.standby.replicas", "0"}, [2]string{"streams.num.standby.replicas", "1"},
-		[2]string{"streams.rack.aware.assignment.tags", "zone"}, [2]string{"streams.num.warmup.replicas", "1"}, [2]string{"streams.heartbeat.interval.ms", "6000"})
+		[2]string{"streams.rack.aware.assignment.tags", "zone"}, [2]string{"streams.heartbeat.interval.ms", "6000"})
 	s.setConfig(setting[0], setting[1])
 	return nil
 }
@@ -361,6 +372,11 @@ func (s *streamsWalk) exchange(a *actor, q kmsg.Request) (answers [2]kmsg.Respon
 		groups[0] = groups[1]
 	}
 	dropUndecidedCounts(groups)
+	if ours, ok := answers[0].(*kmsg.StreamsGroupDescribeResponse); ok {
+		for i, theirs := 0, answers[1].(*kmsg.StreamsGroupDescribeResponse); i < min(len(ours.Groups), len(theirs.Groups)); i++ {
+			dropUndecidedCounts([2]*kmsg.StreamsGroupDescribeResponseGroup{&ours.Groups[i], &theirs.Groups[i]})
+		}
+	}
 	for _, both := range [][2]any{{answers[0], answers[1]}, {groups[0], groups[1]}} {
 		if ours, theirs := asJSON(both[0]), asJSON(both[1]); ours != theirs {
 			s.trace = append(s.trace, "   kaas: "+terse(groups[0]), "   Kafka: "+terse(groups[1]))
@@ -378,9 +394,9 @@ func (s *streamsWalk) exchange(a *actor, q kmsg.Request) (answers [2]kmsg.Respon
 // dropRepetitions removes what kaas tells on purpose and Kafka does not: the assignment to a member that
 // reports other tasks, and the endpoints at a join.
 func dropRepetitions(q *kmsg.StreamsGroupHeartbeatRequest, ours, theirs *kmsg.StreamsGroupHeartbeatResponse, group *kmsg.StreamsGroupDescribeResponseGroup) {
-	told := kmsg.StreamsAssignment{ActiveTasks: ours.ActiveTasks, StandbyTasks: ours.StandbyTasks, WarmupTasks: ours.WarmupTasks}
+	told := taskNames(kmsg.StreamsAssignment{ActiveTasks: ours.ActiveTasks, StandbyTasks: ours.StandbyTasks, WarmupTasks: ours.WarmupTasks})
 	for _, m := range group.Members {
-		if m.MemberID == q.MemberID && q.ActiveTasks != nil && theirs.ActiveTasks == nil && asJSON(told) == asJSON(m.Assignment) {
+		if m.MemberID == q.MemberID && q.ActiveTasks != nil && theirs.ActiveTasks == nil && slices.Equal(told, taskNames(m.Assignment)) {
 			ours.ActiveTasks, ours.StandbyTasks, ours.WarmupTasks = nil, nil, nil
 		}
 	}
@@ -421,18 +437,23 @@ func anotherTarget(groups [2]*kmsg.StreamsGroupDescribeResponseGroup) bool {
 		targets[side] = map[string]string{}
 		for _, m := range g.Members {
 			targets[side][m.MemberID] = asJSON(m.TargetAssignment)
-			for kind, set := range [][]kmsg.TaskIDs{m.TargetAssignment.ActiveTasks, m.TargetAssignment.StandbyTasks, m.TargetAssignment.WarmupTasks} {
-				for _, ids := range set {
-					for _, p := range ids.Partitions {
-						tasks[side] = append(tasks[side], fmt.Sprintf("%d %s_%d", kind, ids.SubtopologyID, p))
-					}
-				}
-			}
+			tasks[side] = append(tasks[side], taskNames(m.TargetAssignment)...)
 		}
 		slices.Sort(tasks[side])
 	}
 	return groups[0].AssignmentEpoch == groups[1].AssignmentEpoch && slices.Equal(tasks[0], tasks[1]) && !maps.Equal(targets[0], targets[1]) &&
 		slices.Equal(slices.Sorted(maps.Keys(targets[0])), slices.Sorted(maps.Keys(targets[1])))
+}
+
+func taskNames(a kmsg.StreamsAssignment) (names []string) {
+	for role, set := range [][]kmsg.TaskIDs{a.ActiveTasks, a.StandbyTasks, a.WarmupTasks} {
+		for _, ids := range set {
+			for _, p := range ids.Partitions {
+				names = append(names, fmt.Sprintf("%d %s_%d", role, ids.SubtopologyID, p))
+			}
+		}
+	}
+	return names
 }
 
 // evenStreams removes messages, and sorts what Kafka lists in the order of a hash table.
