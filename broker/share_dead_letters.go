@@ -96,7 +96,8 @@ func (s *sharePartition) tryDeadLetters(letters []sharepartition.DeadLetter) (no
 			return batches
 		}
 	}
-	encoded, err := source.Encode(letters, int(topic.config.MaxMessageBytes), b.Clock().UnixMilli())
+	maxBytes := min(int(topic.config.MaxMessageBytes), limits.PeerMessageBytes-deadLettersHeaderBytes)
+	encoded, err := source.Encode(letters, maxBytes, b.Clock().UnixMilli())
 	switch {
 	case err != nil:
 		return none, err

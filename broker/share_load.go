@@ -116,6 +116,7 @@ func (s *sharePartition) loaded(stored sharestate.State) {
 	t.attach(s)
 	t.counters.loads.Add(1)
 	s.changedAndUnlock()
+	s.wakeFor(wakeLoaded)
 	if s.state.removed.Load() { // the observer's hook may have run before attach
 		s.drop(nil)
 	}

@@ -241,15 +241,22 @@ func (s *sharePartition) dropAndUnlock(failure *kerr.Error) {
 
 // wake runs parked fetches in turn while there is something for them, so one new batch wakes one consumer
 // and not all. A fetch that stays parked goes to the back.
-func (s *sharePartition) wake() { s.wakeFor(true) }
+func (s *sharePartition) wake() { s.wakeFor(wakeNews) }
 
-// wakeFor is wake. Without news it only passes the turn on from a reader.
-func (s *sharePartition) wakeFor(news bool) {
+type shareWake uint8
+
+const (
+	wakeNews   shareWake = iota
+	wakeTurn             // a reader has finished
+	wakeLoaded           // all fetches run, because those with min_bytes 0 wait only for the load
+)
+
+func (s *sharePartition) wakeFor(reason shareWake) {
 	for n, most := 0, int(s.waiting.Load()); n < most; n++ {
 		s.mu.Lock()
 		first := s.waiters.Front()
-		s.missedWake = s.missedWake || news && s.reader != nil
-		if first == nil || !s.hasNews() {
+		s.missedWake = s.missedWake || reason != wakeTurn && s.reader != nil
+		if first == nil || reason != wakeLoaded && !s.hasNews() {
 			s.mu.Unlock()
 			return
 		}

@@ -43,7 +43,11 @@ func (o *shareOperation) collect(blocking, due bool) (cold bool) {
 	}
 	for i := range o.fetches {
 		p := &o.fetches[i]
-		if p.code != nil || len(p.acquired) > 0 || o.wants.MaxRecords <= 0 || o.maxBytes <= 0 || o.ranges >= limits.ShareFetchRanges {
+		if p.code != nil || len(p.acquired) > 0 {
+			continue
+		}
+		if o.wants.MaxRecords <= 0 || o.maxBytes <= 0 || o.ranges >= limits.ShareFetchRanges {
+			_, p.looked = p.share.next(o, false)
 			continue
 		}
 		err := o.acquire(p, blocking)
@@ -173,7 +177,7 @@ func (s *sharePartition) unreserve(o *shareOperation, foundNothing bool) {
 	}
 	s.mu.Unlock()
 	if wake {
-		s.wakeFor(false)
+		s.wakeFor(wakeTurn)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,6 +12,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/share/sharepartition"
 	"kaas/internal/share/sharestate"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -122,13 +122,18 @@ func (f *shareFixture) append(partition int32, records []byte, origin logstore.O
 	}
 }
 
-func (f *shareFixture) await(what string, condition func() bool) {
+func (f *shareFixture) configure(settings map[string]string) {
+	f.Images.SetConfigs(meta.KindGroupConfig, meta.NamedConfigs{"g": settings})
+}
+
+func (f *shareFixture) awaitLoaded(n int) {
 	f.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !condition(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			f.t.Fatal("timed out waiting until " + what)
-		}
-	}
+	testutil.Await(f.t, fmt.Sprint(n, " share partitions are in memory"), func() bool { return len(f.data.shares.all()) == n })
+}
+
+func (f *shareFixture) awaitParked(n int) {
+	f.t.Helper()
+	testutil.Await(f.t, fmt.Sprint(n, " fetches are parked"), func() bool { return f.data.fetchDeadlines.Len() == n })
 }
 
 // shareConsumer is a member of "g" with a connection and a session.
@@ -261,41 +266,4 @@ func (c shareCall) text() string {
 		}
 	}
 	return strings.Join(words, " ")
-}
-
-func TestShareRecordsLeaveAsFileRanges(t *testing.T) {
-	f := newShareFixture(t, 1)
-	for range 4 {
-		f.produce(0, 10, 10_000)
-	}
-	f.consumer("a").fetch(10).is("p0 0-9#1 [0-9]")
-	call := f.consumer("b").fetch(15)
-	call.is("p0 10-29#1 [10-19] [20-29]")
-	if len(call.sink.cold) != 1 {
-		t.Fatalf("the response has %d file ranges, want 1", len(call.sink.cold))
-	}
-}
-
-func TestAcknowledgementIsAnsweredAfterItsCommit(t *testing.T) {
-	f := newShareFixture(t, 1)
-	for range 4 {
-		f.produce(0, 10, 1)
-	}
-	a, b := f.consumer("a"), f.consumer("b")
-	a.fetch(10).is("p0 0-9#1 [0-9]")
-	b.fetch(10).is("p0 10-19#1 [10-19]")
-	f.store.hold()
-	alone, withFetch := a.ack(accept(0, 9)), b.fetch(10, accept(10, 19))
-	f.consumer("c").fetch(10).is("p0 20-29#1 [20-29]") // it does not wait for the commits of others
-	alone.waits()
-	withFetch.waits()
-	f.store.finish(nil)
-	alone.is("p0")
-	withFetch.is("p0 30-39#1 [30-39]")
-
-	f.store.hold()
-	failed := b.ack(accept(30, 39))
-	f.store.finish(kerr.CoordinatorNotAvailable)
-	failed.is("p0 COORDINATOR_NOT_AVAILABLE")
-	b.ack(accept(30, 39)).is("p0")
 }

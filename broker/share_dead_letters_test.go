@@ -1,0 +1,113 @@
+package broker
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/codec/batch"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/peer"
+	"kaas/internal/share/deadletter"
+	"kaas/internal/share/sharepartition"
+	"kaas/internal/share/sharestate"
+	"kaas/internal/testkit/testutil"
+	"kaas/meta/config"
+)
+
+// deadLetters waits for n records in a topic, and returns the value, offset and reason of each.
+func deadLetters(t *testing.T, b *Broker, topic string, n int64) string {
+	t.Helper()
+	testutil.Await(t, "the dead letters are committed", func() bool { log := b.Store.Get(topic, 0); return log != nil && log.HighWatermark() >= n })
+	records, err := copyBatches(t.Context(), b.Store.Get(topic, 0), 0)
+	testutil.Must(t, err)
+	var all []string
+	for len(records) > 0 {
+		var view batch.View
+		view, records, err = batch.Next(records)
+		testutil.Must(t, err)
+		it := view.Stream(batch.Bounds{})
+		for it.Next() {
+			r := it.Record()
+			all = append(all, fmt.Sprintf("%s|%s|%s", r.Value, r.Headers[2].Value, r.Headers[5].Value))
+		}
+		it.Close()
+	}
+	return strings.Join(all, " ")
+}
+
+func TestDeadLetters(t *testing.T) {
+	f := newShareFixture(t, 1, func(c *config.Broker) {
+		c.ErrorsDeadLetterQueueAutoCreateTopicsEnable, c.GroupShareDeliveryCountLimit = true, 2
+	})
+	f.configure(map[string]string{"errors.deadletterqueue.topic.name": "dlq.g", "errors.deadletterqueue.copy.record.enable": "true"})
+	f.produce(0, 3, 0)
+	a := f.consumer("a")
+	a.fetch(3).is("p0 0-2#1 [0-2]")
+	a.fetch(3, accept(0, 0), ackOf(sharepartition.Reject, 1, 1), ackOf(sharepartition.Release, 2, 2)).is("p0 2-2#2 [0-2]")
+	a.ack(ackOf(sharepartition.Release, 2, 2)).is("p0")
+	if got := deadLetters(t, f.Broker, "dlq.g", 2); got != "1|1|Offset rejected by client. 2|2|Offset delivery count exceeded the threshold." {
+		t.Fatal(got)
+	}
+	testutil.Await(t, "the records are archived", func() (archived bool) {
+		f.store.Summary(sharestate.Key{Group: "g", TopicID: f.topic}, func(s sharestate.State, _ *kerr.Error) { archived = s.StartOffset+int64(s.CompleteCount) == 3 })
+		return archived
+	})
+}
+
+func TestDeadLettersNeedTheConsentOfTheTopic(t *testing.T) {
+	for _, topic := range []string{"dlq.other", "dlq.missing"} {
+		f := shareFixtureOn(t, newDataBroker(t, testTopics{"t": 1, "dlq.other": 1}, func(c *config.Broker) { c.GroupSharePartitionMaxRecordLocks = 1 }))
+		f.configure(map[string]string{"errors.deadletterqueue.topic.name": topic})
+		f.produce(0, 1, 0)
+		f.produce(0, 1, 0)
+		a := f.consumer("a")
+		a.fetch(1).is("p0 0-0#1 [0-0]")
+		a.fetch(1, ackOf(sharepartition.Reject, 0, 0)).is("p0 1-1#1 [1-1]") // the partition goes on
+		if f.data.shares.counters.lostDeadLetters.Load() != 1 || f.Store.Get("dlq.other", 0).LogEndOffset() != 0 || f.Store.Get("dlq.missing", 0) != nil {
+			t.Fatalf("%s was written to, or the failure is not counted", topic)
+		}
+	}
+}
+
+func TestDeadLettersResumeOnAnotherBroker(t *testing.T) {
+	listen := func(node int32) *peer.Node {
+		peers, err := peer.Listen(peer.Options{Key: make([]byte, 32), NodeID: node, ListenerHost: "127.0.0.1", Logger: slog.New(slog.DiscardHandler)})
+		testutil.Must(t, err)
+		t.Cleanup(peers.Close)
+		return peers
+	}
+	here, there := newDataBroker(t, testTopics{"t": 1}), newDataBroker(t, nil)
+	testutil.Must(t, here.TopicCreator.EnsureTopic(t.Context(), "dlq.g", 1, deadletter.TopicConfig()))
+	testutil.Must(t, there.TopicCreator.EnsureTopic(t.Context(), "dlq.g", 1, deadletter.TopicConfig()))
+	holder, log := listen(2), assignment.NewMemory("cluster")
+	holder.Handle(peer.DeadLetters, func(request []byte, respond func([]byte, error)) {
+		copy(request, there.topic("dlq.g").id[:]) // the brokers of a real cluster agree on the id
+		there.serveDeadLetters(request, respond)
+	})
+	_, err := log.Update(t.Context(), func(c *assignment.Change) error {
+		c.AddIncarnation(assignment.Incarnation{NodeID: 1, Phase: assignment.Running})
+		c.AddIncarnation(assignment.Incarnation{NodeID: 2, Phase: assignment.Running, PeerAddress: holder.Address()})
+		c.PutTopic(&assignment.Topic{ID: here.topic("dlq.g").id, Name: "dlq.g", Phase: assignment.Active, Partitions: []assignment.Partition{{Holder: 2, Created: true}}})
+		return nil
+	})
+	testutil.Must(t, err)
+	here.Cluster = &Cluster{Log: log, Self: 1, Peers: listen(1)}
+
+	f := shareFixtureOn(t, here)
+	f.configure(map[string]string{"errors.deadletterqueue.topic.name": "dlq.g"})
+	f.produce(0, 1, 0)
+	key := sharestate.Key{Group: "g", TopicID: f.topic}
+	f.store.Read(key, 0, func(state sharestate.State, _ *kerr.Error) { // as an earlier leader has left it
+		state.Batches = []sharestate.Batch{{State: sharestate.Archiving, DeliveryCount: 1}}
+		f.store.Write(key, state, func(*kerr.Error) {})
+	})
+	f.consumer("a").poll(1).is("p0")
+	if got := deadLetters(t, there, "dlq.g", 1); got != "|0|Offset rejected by client." || here.Store.Get("dlq.g", 0).LogEndOffset() != 0 {
+		t.Fatal(got)
+	}
+	testutil.Await(t, "the holder has answered", func() bool { return here.data.shares.counters.deadLetters.Load() == 1 })
+}

@@ -1,0 +1,73 @@
+package sharesession
+
+import (
+	"math"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func partitions(indexes ...int32) (all []Partition) {
+	for _, i := range indexes {
+		all = append(all, Partition{Index: i})
+	}
+	return all
+}
+
+func TestEpochsAndBounds(t *testing.T) {
+	c := Cache{MaxSessions: 2, MaxPartitions: 4, MaxSessionPartitions: 3}
+	for i, step := range []struct {
+		member      string
+		epoch       int32
+		add, forget []Partition
+		want        *kerr.Error
+		total       int
+	}{
+		{"a", 1, nil, nil, kerr.ShareSessionNotFound, 0},
+		{"a", 0, partitions(0, 1, 2, 3), nil, kerr.ShareSessionLimitReached, 0},
+		{"a", 0, partitions(0, 1, 1), nil, nil, 2},
+		{"a", 2, nil, nil, kerr.InvalidShareSessionEpoch, 2},
+		{"a", 1, partitions(2, 3), partitions(0, 9), nil, 3},
+		{"b", 0, partitions(0), nil, nil, 4},
+		{"b", 1, partitions(1), nil, kerr.ShareSessionLimitReached, 4},
+		{"b", 1, nil, nil, nil, 4},
+		{"c", 0, nil, nil, kerr.ShareSessionLimitReached, 4},
+		{"a", 0, partitions(5), nil, nil, 2},
+		{"a", -1, nil, nil, nil, 1},
+		{"a", -1, nil, nil, kerr.ShareSessionNotFound, 1},
+	} {
+		_, _, code := c.Apply(&Request{Key: Key{"g", step.member}, Epoch: step.epoch, Add: step.add, Forget: step.forget})
+		if _, total := c.Count(); code != step.want || total != step.total {
+			t.Fatalf("step %d: %v, %d partitions", i, code, total)
+		}
+	}
+}
+
+func TestEpochWrapsToOne(t *testing.T) {
+	c := Cache{MaxSessions: 1}
+	s, _, _ := c.Apply(&Request{})
+	s.epoch = math.MaxInt32
+	for _, epoch := range []int32{math.MaxInt32, 1} {
+		if _, _, code := c.Apply(&Request{Epoch: epoch}); code != nil {
+			t.Fatal(epoch, code)
+		}
+	}
+}
+
+func TestDisconnectEndsOnlyTheSessionsOfItsConnection(t *testing.T) {
+	c := Cache{MaxSessions: 9}
+	interrupts := 0
+	open := func(member string, connection uint64) *Session {
+		s, _, _ := c.Apply(&Request{Key: Key{"g", member}, Connection: connection, Interrupt: func() { interrupts++ }})
+		return s
+	}
+	a, b, replaced, moved := open("a", 1), open("b", 1), open("c", 1), open("c", 2)
+	ended := 0
+	c.Disconnect(1, func(Key, []Entry) { ended++ })
+	if ended != 2 || interrupts != 3 || !a.Ended() || !b.Ended() || !replaced.Ended() || moved.Ended() || !c.HasGroup("g") {
+		t.Fatalf("%d ended, %d interrupted", ended, interrupts)
+	}
+	if c.Disconnect(2, func(Key, []Entry) {}); c.HasGroup("g") {
+		t.Fatal("the group still has a session")
+	}
+}
