@@ -125,6 +125,13 @@ func (s *streamsGroup) joinGroup(m *Machine, t *coord.Turn, client Client, req *
 
 // loaded gives each member a whole session, and a whole rebalance timeout if it must give up tasks.
 func (s *streamsGroup) loaded(m *Machine, t *coord.Turn) {
+	// An older release has skipped the group's records and has run a classic group under its id since.
+	if s.recorded {
+		if m.emitTombstones(t, s.group, s.tombstones()); !s.installed() {
+			s.membership.loaded(m, t)
+			return
+		}
+	}
 	timeoutMs := int64(m.config.streamsOf(s.id).SessionTimeoutMs)
 	for _, mem := range s.ordered() {
 		mem.session.extend(t, timeoutMs)
@@ -173,5 +180,8 @@ func (s *streamsGroup) remove(m *Machine, t *coord.Turn, mem *streamsMember) *re
 		return err
 	}
 	mem.stopTimers(t)
+	if !s.occupied() && s.topology != nil {
+		s.topology.image = nil // an idle group must not keep an old image in memory
+	}
 	return nil
 }

@@ -20,7 +20,7 @@ type (
 type streamsEndpoints struct {
 	// epoch changes with the list. A member that sends another epoch gets the list.
 	epoch int32
-	// list is shared by responses. It is nil after a member has changed, and holds for the topics of hash.
+	// list is shared by responses. It is nil after one of its members has changed, and holds for the topics of hash.
 	list []endpointPartitions
 	hash int64
 }

@@ -25,11 +25,12 @@ func (s *streamsGroup) memberTombstones(id string) []coord.Record {
 	}
 }
 
-// tombstones delete a group without members. Its own record goes last, because they may be split.
-func (s *streamsGroup) tombstones() []coord.Record {
-	return []coord.Record{
-		s.record(streamslog.KindTarget, "", nil), s.record(streamslog.KindTopology, "", nil), s.record(streamslog.KindGroup, "", nil),
+// tombstones delete the group. Its own record goes last, because they may be split.
+func (s *streamsGroup) tombstones() (records []coord.Record) {
+	for _, mem := range s.ordered() {
+		records = append(records, s.memberTombstones(mem.id)...)
 	}
+	return append(records, s.record(streamslog.KindTarget, "", nil), s.record(streamslog.KindTopology, "", nil), s.record(streamslog.KindGroup, "", nil))
 }
 
 // replayStreams applies a record of a streams group. Any value makes the group, and a value that
@@ -128,7 +129,10 @@ func (s *streamsGroup) setMetadata(mem *streamsMember, v *streamslog.Member) {
 	if v.InstanceID != nil {
 		s.static[*v.InstanceID] = mem.id
 	}
-	mem.metadata, s.endpoints.list = *v, nil
+	if !mem.metadata.SameEndpoint(v) {
+		s.endpoints.list = nil
+	}
+	mem.metadata = *v
 }
 
 // setCurrent keeps holders up to date. A member touches only its own entries, so the order of the
@@ -144,5 +148,7 @@ func (s *streamsGroup) setCurrent(mem *streamsMember, v *streamslog.Current) {
 	for i, task := range slices.Concat(v.Assigned, v.Revoking) {
 		s.holders[task.TaskID] = append(s.holders[task.TaskID], taskHolder{mem, task.Role, i >= len(v.Assigned)})
 	}
-	mem.Current, s.endpoints.list = *v, nil
+	if mem.Current = *v; mem.metadata.Endpoint != nil {
+		s.endpoints.list = nil
+	}
 }
