@@ -342,6 +342,8 @@ func checkMachine(m *Machine) error {
 				err = checkConsumer(untyped)
 			case *shareGroup:
 				err = checkShare(typed)
+			case *streamsGroup:
+				err = checkStreams(typed)
 			}
 			if err != nil {
 				return err

@@ -6,8 +6,8 @@ import (
 
 	"kaas/coord"
 	"kaas/group/consumerlog"
-	"kaas/group/internal/streamslog"
 	"kaas/group/internal/sharelog"
+	"kaas/group/internal/streamslog"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -202,6 +202,7 @@ func (s *script) command(w words) {
 	maps.Copy(commands, s.consumerCommands())
 	maps.Copy(commands, s.transactionCommands())
 	maps.Copy(commands, s.shareCommands())
+	maps.Copy(commands, s.streamsCommands())
 	run, ok := commands[w.name]
 	if !ok {
 		s.t.Fatalf("no such command: %s", w.name)

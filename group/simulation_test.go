@@ -287,6 +287,9 @@ func durable(m *Machine) map[string]string {
 		if g.consumer() != nil {
 			text += consumerText(g.consumer())
 		}
+		if s, ok := g.membership.(*streamsGroup); ok {
+			text += streamsText(s)
+		}
 		if text != "" {
 			all[id] = text
 		}
