@@ -68,11 +68,13 @@ func TestLogAsKafkas(t *testing.T) {
 	needJava(t)
 	settings := []string{"log.cleaner.backoff.ms=50", "log.cleaner.dedupe.buffer.size=2097152", "log.retention.check.interval.ms=1000",
 		"log.segment.delete.delay.ms=0", "transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1"}
+	settings = append(settings, shareSettings...)
 	brokers := [2]*broker{startBroker(t, settings...), startReference(t, settings...)}
 	t.Run("bad batches", func(t *testing.T) { compareBadBatches(t, brokers) })
 	t.Run("frames", func(t *testing.T) { compareFrames(t, brokers) })
 	t.Run("recoded batches", func(t *testing.T) { compareRecoded(t, brokers) })
 	t.Run("min_bytes", func(t *testing.T) { compareMinBytes(t, brokers) })
+	t.Run("share fetches", func(t *testing.T) { shareAnswers(t, brokers) })
 	t.Run("cleaner", func(t *testing.T) {
 		testutil.Nightly(t, "a random search")
 		compareCleaners(t, brokers)
