@@ -29,7 +29,7 @@ func (b *Broker) ConsumerLag() []lag.Group {
 			// Offsets of a deleted topic are swept a moment later, and its name may be in use again.
 			t := image.Topic(o.Topic)
 			if t != nil && (o.TopicID.IsZero() || o.TopicID == t.ID) && int(o.Partition) < len(t.Partitions) {
-				partitions = append(partitions, lag.Partition{Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Committed: o.Offset})
+				partitions = append(partitions, lag.Partition{Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Committed: o.Offset, Completed: o.Completed})
 			}
 		}
 		groups = append(groups, lag.Group{ID: g.ID, Protocol: g.Protocol, State: g.State, Members: g.Members, Partitions: partitions})

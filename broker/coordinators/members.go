@@ -8,9 +8,10 @@ import (
 
 	"kaas/coord"
 	"kaas/group"
+	"kaas/internal/base/streamstask"
 )
 
-// Member is a member of a group of either protocol.
+// Member is a member of a group of any type.
 type Member struct {
 	ID, ClientID, Host string
 	InstanceID         *string
@@ -21,34 +22,34 @@ type Member struct {
 // Members returns the members of a group without asking the authorizer. It blocks, and returns
 // NOT_COORDINATOR if another broker has the group.
 func (c *Coordinators) Members(ctx context.Context, groupID string) ([]Member, error) {
-	// The answers are converted on this goroutine, so that the shard does not wait for that.
-	consumer, classic := make(chan *kmsg.ConsumerGroupDescribeResponseGroup, 1), make(chan *kmsg.DescribeGroupsResponseGroup, 1)
+	// Each type has its own description, and those of the other types have no members. They are converted
+	// on this goroutine, so that the shard does not wait for that.
+	const types = 4
+	answers := make(chan func() ([]Member, int16), types)
 	c.groups.submit(groupID, func(m *group.Machine, t *coord.Turn) {
-		m.DescribeGroup(t, groupID, 0, func(g *kmsg.DescribeGroupsResponseGroup) { classic <- g })
-	}, func(code int16) { classic <- describeGroupError(groupID, code) })
-	select {
-	case g := <-classic:
-		if g.ErrorCode != 0 || len(g.Members) > 0 {
-			return classicMembers(g), kerr.ErrorForCode(g.ErrorCode)
+		m.DescribeGroup(t, groupID, 0, converted(answers, classicMembers))
+		m.DescribeConsumerGroup(t, groupID, converted(answers, consumerMembers))
+		m.DescribeShareGroup(t, groupID, converted(answers, shareMembers))
+		m.DescribeStreamsGroup(t, groupID, converted(answers, streamsMembers))
+	}, func(code int16) { answers <- func() ([]Member, int16) { return nil, code } })
+	for range types {
+		select {
+		case convert := <-answers:
+			if members, code := convert(); len(members) > 0 || code != 0 && code != kerr.GroupIDNotFound.Code && code != kerr.InvalidGroupID.Code {
+				return members, kerr.ErrorForCode(code)
+			}
+		case <-ctx.Done():
+			return nil, ctx.Err()
 		}
-	case <-ctx.Done():
-		return nil, ctx.Err()
 	}
-	c.groups.submit(groupID, func(m *group.Machine, t *coord.Turn) {
-		m.DescribeConsumerGroup(t, groupID, func(g *kmsg.ConsumerGroupDescribeResponseGroup) { consumer <- g })
-	}, func(code int16) { consumer <- group.DescribeConsumerError(groupID, code) })
-	select {
-	case g := <-consumer:
-		if g.ErrorCode == kerr.GroupIDNotFound.Code || g.ErrorCode == kerr.InvalidGroupID.Code {
-			return nil, nil
-		}
-		return consumerMembers(g), kerr.ErrorForCode(g.ErrorCode)
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return nil, nil
 }
 
-func classicMembers(g *kmsg.DescribeGroupsResponseGroup) (members []Member) {
+func converted[G any](answers chan<- func() ([]Member, int16), convert func(G) ([]Member, int16)) func(G) {
+	return func(g G) { answers <- func() ([]Member, int16) { return convert(g) } }
+}
+
+func classicMembers(g *kmsg.DescribeGroupsResponseGroup) (members []Member, code int16) {
 	for _, m := range g.Members {
 		assigned := map[string][]int32{}
 		// The assignment is the leader's bytes, and is missing during the first rebalance.
@@ -60,10 +61,10 @@ func classicMembers(g *kmsg.DescribeGroupsResponseGroup) (members []Member) {
 		}
 		members = append(members, Member{m.MemberID, m.ClientID, m.ClientHost, m.InstanceID, assigned})
 	}
-	return members
+	return members, g.ErrorCode
 }
 
-func consumerMembers(g *kmsg.ConsumerGroupDescribeResponseGroup) (members []Member) {
+func consumerMembers(g *kmsg.ConsumerGroupDescribeResponseGroup) (members []Member, code int16) {
 	for _, m := range g.Members {
 		assigned := map[string][]int32{}
 		for _, t := range m.Assignment.TopicPartitions {
@@ -71,5 +72,23 @@ func consumerMembers(g *kmsg.ConsumerGroupDescribeResponseGroup) (members []Memb
 		}
 		members = append(members, Member{m.MemberID, m.ClientID, m.ClientHost, m.InstanceID, assigned})
 	}
-	return members
+	return members, g.ErrorCode
+}
+
+func shareMembers(g *kmsg.ShareGroupDescribeResponseGroup) (members []Member, code int16) {
+	for _, m := range g.Members {
+		assigned := map[string][]int32{}
+		for _, t := range m.Assignment.TopicPartitions {
+			assigned[t.Topic] = t.Partitions
+		}
+		members = append(members, Member{m.MemberID, m.ClientID, m.ClientHost, nil, assigned})
+	}
+	return members, g.ErrorCode
+}
+
+func streamsMembers(g *kmsg.StreamsGroupDescribeResponseGroup) (members []Member, code int16) {
+	for _, m := range g.Members {
+		members = append(members, Member{m.MemberID, m.ClientID, m.ClientHost, m.InstanceID, streamstask.Partitions(g.Topology, m.Assignment.ActiveTasks)})
+	}
+	return members, g.ErrorCode
 }

@@ -46,7 +46,8 @@ func (c *Coordinators) fillShareProgress(groups []group.Progress) {
 		c.ShareState().Summary(key, func(state sharestate.State, err *kerr.Error) {
 			answers <- func() {
 				if err == nil {
-					offsets[i].Offset, offsets[i].Completed = state.StartOffset, max(state.CompleteCount, 0)
+					first := state.FirstUnfinished()
+					offsets[i].Offset, offsets[i].Completed = first, int32(max(int64(state.CompleteCount)-(first-state.StartOffset), 0))
 				}
 			}
 		})

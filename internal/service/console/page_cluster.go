@@ -53,7 +53,7 @@ func (c *Console) overview(p *page) error {
 	slices.SortStableFunc(topics, func(a, b topicRow) int { return cmp.Compare(b.sizeBytes, a.sizeBytes) })
 	p.Pair = []*table{
 		shortTable("topics", "Largest topics", topics, topicColumns()[:5]...).ifEmpty(p.noneOr("No topics yet. Create one with: kaas topics create NAME")),
-		shortTable("groups", "Groups with the most lag", byLag(groups), groupColumns()[:5]...).ifEmpty(p.noneOr("No consumer groups yet.")),
+		shortTable("groups", "Groups with the most lag", byLag(groups), groupColumns()[:5]...).ifEmpty(p.noneOr("No groups yet.")),
 	}
 	p.plotThroughput(s.history, p.visibleRates)
 	if p.seesCluster() {

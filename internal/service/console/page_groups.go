@@ -37,7 +37,7 @@ func (c *Console) groupList(p *page) error {
 	s := c.snapshot()
 	p.noticeFailures(s.replies)
 	rows := matching(p.visibleGroups(s.groups), p.Query, func(g groupRow) string { return g.ID })
-	p.Tables = []*table{pagedTable("groups", "", p.Query, rows, groupColumns()...).ifEmpty(p.noMatchOr(p.noneOr("No consumer groups yet.")))}
+	p.Tables = []*table{pagedTable("groups", "", p.Query, rows, groupColumns()...).ifEmpty(p.noMatchOr(p.noneOr("No groups yet.")))}
 	return nil
 }
 

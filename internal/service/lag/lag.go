@@ -19,7 +19,7 @@ const Unknown = -1
 // Group is one consumer group at one moment.
 type Group struct {
 	ID string
-	// Protocol is "classic" or "consumer".
+	// Protocol is "classic", "consumer", "share" or "streams".
 	Protocol string
 	State    string
 	Members  int
@@ -32,7 +32,9 @@ type Partition struct {
 	Topic     string
 	TopicID   meta.UUID
 	Partition int32
+	// Committed is a share group's first unfinished offset, and Completed counts its finished records after that.
 	Committed int64
+	Completed int32
 	// HighWatermark and Offsets are Unknown if the partition has no leader that answers.
 	HighWatermark, Offsets int64
 	// Seconds is the age of the batch with the first unread record: 0 without one, or Unknown.
@@ -84,9 +86,11 @@ func Resolve(groups []Group, ask func([]Position) []Backlog) {
 func (p *Partition) set(b Backlog) {
 	p.HighWatermark, p.Offsets, p.Seconds = b.HighWatermark, Unknown, Unknown
 	if b.HighWatermark != Unknown {
-		p.Offsets = max(b.HighWatermark-p.Committed, 0) // a client may commit any offset
+		p.Offsets = max(b.HighWatermark-p.Committed-int64(p.Completed), 0) // a client may commit any offset
 	}
-	if b.AgeMs != Unknown {
+	if p.Offsets == 0 && p.Completed > 0 {
+		p.Seconds = 0
+	} else if b.AgeMs != Unknown {
 		p.Seconds = float64(b.AgeMs) / 1000
 	}
 }

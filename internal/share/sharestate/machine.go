@@ -90,7 +90,7 @@ func (m *Machine) handle(t *coord.Turn, r *Request) (State, *kerr.Error) {
 	case OpRead:
 		return m.read(t, r, e)
 	case OpSummary:
-		return stored.summary(), nil
+		return stored.progress(), nil
 	case OpInitialize:
 		next, err := stored.initial(r.State.StateEpoch, r.State.StartOffset, t.WallMs)
 		if next != nil {

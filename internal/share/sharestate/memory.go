@@ -77,7 +77,7 @@ func (m *Memory) Delete(key Key, done func(*kerr.Error)) {
 // Summary implements Store.
 func (m *Memory) Summary(key Key, done func(State, *kerr.Error)) {
 	m.mu.Lock()
-	state := m.states[key].summary()
+	state := m.states[key].progress()
 	m.mu.Unlock()
 	done(state, nil)
 }

@@ -130,6 +130,28 @@ func (s *State) clone() State {
 	return c
 }
 
+// FirstUnfinished is StartOffset, or the offset after the finished records that follow it directly. A write
+// has the start offset from before its own acknowledgements, so that is the usual case.
+func (s *State) FirstUnfinished() int64 {
+	next := s.StartOffset
+	for _, b := range s.Batches {
+		if b.First != next || b.State != Acknowledged && b.State != Archived {
+			break
+		}
+		next = b.Last + 1
+	}
+	return next
+}
+
+// progress is the answer of Store.Summary.
+func (s *State) progress() State {
+	p := s.summary()
+	if s != nil && s.FirstUnfinished() > s.StartOffset {
+		p.Batches = []Batch{{First: s.StartOffset, Last: s.FirstUnfinished() - 1, State: Acknowledged}}
+	}
+	return p
+}
+
 func (s *State) summary() State {
 	if s == nil {
 		return State{StartOffset: NoOffset, CompleteCount: -1}

@@ -78,8 +78,8 @@ type Store interface {
 	Write(key Key, change State, done func(*kerr.Error))
 	// Delete removes the state, if there is any.
 	Delete(key Key, done func(*kerr.Error))
-	// Summary is the state without its batches. For a partition that is not initialized, StartOffset is
-	// NoOffset and CompleteCount is -1.
+	// Summary is the state with at most one batch, which is enough for FirstUnfinished. For a partition that is
+	// not initialized, StartOffset is NoOffset and CompleteCount is -1.
 	Summary(key Key, done func(State, *kerr.Error))
 	// Watch sets the function that is told when Initialize or Delete has replaced the state of a partition
 	// that this broker may lead. The leader drops what it has in memory. If it misses the call, its next

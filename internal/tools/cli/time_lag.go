@@ -19,6 +19,10 @@ func (s *Session) addTimeLag(ctx context.Context, g *groupDescription) error {
 		if p.Lag == nil {
 			continue
 		}
+		if *p.Lag == 0 { // also of a share group whose start offset has not passed its finished records yet
+			p.LagSeconds = new(0.0)
+			continue
+		}
 		if topic.Topic != p.Topic {
 			var err error
 			if topic, err = s.topic(ctx, p.Topic); err == nil {
