@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/base/limits"
 )
@@ -27,6 +28,9 @@ func (c *shareConsumer) start(ctx context.Context) error {
 	defer cancel()
 	if _, err := s.topic(ctx, c.Topic); err != nil {
 		return err
+	}
+	if serves, err := s.servedKeys(ctx); err != nil || !serves[kmsg.ShareFetch] { // franz-go would wait in silence
+		return cmp.Or(err, errors.New("the broker has no share groups; upgrade it, or use --group"))
 	}
 	switch g, err := s.group(ctx, c.ShareGroup); {
 	case errors.Is(err, kerr.GroupIDNotFound):

@@ -24,7 +24,7 @@ func (s *Session) group(ctx context.Context, name string) (groupDescription, err
 	if !errors.Is(err, kerr.GroupIDNotFound) {
 		return g, err
 	}
-	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, s.client)
+	serves, err := s.servedKeys(ctx)
 	if err != nil {
 		return g, failure("group", name, err, "")
 	}
@@ -32,7 +32,7 @@ func (s *Session) group(ctx context.Context, name string) (groupDescription, err
 		key      kmsg.Key
 		describe func(context.Context, string) (groupDescription, error)
 	}{{kmsg.ConsumerGroupDescribe, s.consumerGroup}, {kmsg.ShareGroupDescribe, s.shareGroup}, {kmsg.StreamsGroupDescribe, s.streamsGroup}} {
-		if !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kind.key.Int16() }) {
+		if !serves[kind.key] {
 			continue
 		}
 		if g, err := kind.describe(ctx, name); !errors.Is(err, kerr.GroupIDNotFound) && !errors.Is(err, kerr.UnsupportedVersion) {
@@ -40,6 +40,18 @@ func (s *Session) group(ctx context.Context, name string) (groupDescription, err
 		}
 	}
 	return groupDescription{}, failure("group", name, kerr.GroupIDNotFound, "there is no such group")
+}
+
+func (s *Session) servedKeys(ctx context.Context) (map[kmsg.Key]bool, error) {
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, s.client)
+	if err != nil {
+		return nil, err
+	}
+	serves := map[kmsg.Key]bool{}
+	for _, k := range versions.ApiKeys {
+		serves[kmsg.Key(k.ApiKey)] = true
+	}
+	return serves, nil
 }
 
 func (s *Session) classicGroup(ctx context.Context, name string) (groupDescription, error) {
