@@ -23,8 +23,9 @@ type sharePair struct {
 	group   string
 	topics  [][2][16]byte // the ids that requests name: the topic's, one that is unknown, and those of deleted topics
 	trace   []string
-	// onlyLag is set once records are deleted. Locks before the log start offset hold only Kafka's start offset back.
-	onlyLag bool
+	// deleted is set once records are deleted. kaas forgets what lies before the log start offset, and Kafka keeps it
+	// for a while. That changes when the start offset is stored, and which error an offset that was not delivered gets.
+	deleted bool
 }
 
 // shareMember has a connection and perhaps a session on each broker.
@@ -165,6 +166,9 @@ func (s *sharePair) alter(offsets ...int64) {
 // describe compares the stored start offsets and the lag.
 func (s *sharePair) describe(partitions ...int32) {
 	s.t.Helper()
+	if s.deleted {
+		return
+	}
 	var texts [2]string
 	for side, conn := range s.conns {
 		group := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: s.group, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: s.topic, Partitions: partitions}}}
@@ -172,9 +176,6 @@ func (s *sharePair) describe(partitions ...int32) {
 		var lines []string
 		for _, topic := range r.Groups[0].Topics {
 			for _, p := range topic.Partitions {
-				if s.onlyLag {
-					p.StartOffset = 0
-				}
 				lines = append(lines, fmt.Sprintf("partition %d: error %d, start %d, lag %d", p.Partition, p.ErrorCode, p.StartOffset, p.Lag))
 			}
 		}
@@ -285,11 +286,19 @@ func (s *sharePair) topicIndex(side int, id [16]byte) int {
 	return slices.IndexFunc(s.topics, func(ids [2][16]byte) bool { return ids[side] == id })
 }
 
+// refusal is the error code of an acknowledgement as it is compared.
+func (s *sharePair) refusal(code int16) int16 {
+	if s.deleted && code == kerr.InvalidRequest.Code {
+		return kerr.InvalidRecordState.Code
+	}
+	return code
+}
+
 func (s *sharePair) acknowledged(side int, r *kmsg.ShareAcknowledgeResponse) shareAnswer {
 	var lines []string
 	for _, topic := range r.Topics {
 		for _, p := range topic.Partitions {
-			lines = append(lines, fmt.Sprintf("%d/%d: error %d", s.topicIndex(side, topic.TopicID), p.Partition, p.ErrorCode))
+			lines = append(lines, fmt.Sprintf("%d/%d: error %d", s.topicIndex(side, topic.TopicID), p.Partition, s.refusal(p.ErrorCode)))
 		}
 	}
 	slices.Sort(lines)
@@ -309,7 +318,7 @@ func (s *sharePair) fetched(side int, q shareRequest, r *kmsg.ShareFetchResponse
 			if !acknowledged && p.ErrorCode == 0 && p.AcknowledgeErrorCode == 0 && len(p.Records) == 0 && len(p.AcquiredRecords) == 0 {
 				continue
 			}
-			line := fmt.Sprintf("%d/%d: errors %d %d, acquired", index, p.Partition, p.ErrorCode, p.AcknowledgeErrorCode)
+			line := fmt.Sprintf("%d/%d: errors %d %d, acquired", index, p.Partition, p.ErrorCode, s.refusal(p.AcknowledgeErrorCode))
 			for _, a := range p.AcquiredRecords {
 				line += fmt.Sprintf(" %d-%dx%d", a.FirstOffset, a.LastOffset, a.DeliveryCount)
 				for offset := a.FirstOffset; offset <= a.LastOffset; offset++ {

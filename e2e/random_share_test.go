@@ -255,9 +255,10 @@ func (w *shareWalk) askPast(m *shareMember, q shareRequest) shareAnswer {
 		w.ended = true
 		return answers[0]
 	}
-	if w.kind != shareTransactions || answers[0].code != 0 {
+	if w.kind != shareTransactions && !w.deleted || answers[0].code != 0 {
 		return w.compare(m, answers)
 	}
+	// After a deletion Kafka may go back before the log start offset, and need another request to leave it.
 	// Only the first request has the acknowledgements, so then the records alone can be compared.
 	q.open, q.skew, q.parts, q.forgotten = false, 0, nil, nil
 	const tries = 1000 // more than a walk has aborted records
@@ -390,7 +391,7 @@ func (w *shareWalk) endTransaction() {
 
 func (w *shareWalk) deleteRecords() {
 	w.start = max(w.start, pick(w.random, pick(w.random, w.bounds...), w.random.Int64N(w.ends[0]+1)))
-	w.onlyLag = true
+	w.deleted = true
 	w.note("records before %d are deleted", w.start)
 	topic := kmsg.DeleteRecordsRequestTopic{Topic: w.topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: w.start}}}
 	for _, conn := range w.conns {
