@@ -210,7 +210,7 @@ func (c *cut) seeTransaction(r *batch.Record) {
 func (c *cut) seeOffset(r *batch.Record) {
 	var key kmsg.OffsetCommitKey
 	if key.ReadFrom(r.Key) == nil && (key.Version == 0 || key.Version == 1) { // other versions are group state
-		if key.Topic != offsetsTopic && key.Topic != transactionsTopic {
+		if key.Topic != offsetsTopic && key.Topic != transactionsTopic && key.Topic != sharesTopic {
 			c.mark(layout.PartitionDir(key.Topic, key.Partition))
 		}
 	}
