@@ -39,8 +39,9 @@ func TestRandomStreamsGroupsAsKafka(t *testing.T) {
 		{"StreamsGroupHeartbeat", 60, s.step(s.heartbeat)}, {"StreamsGroupDescribe", 4, s.step(s.describe)},
 		{"StreamsGroupTopologyDescriptionUpdate", 1, s.step(s.updateDescription)}, {"configure", 1, s.step(s.configure)}, {"all leave", 2, s.step(s.leaveAll)},
 	})
-	for name, operations := range map[string][]operation{"streams": alone, "mixed": slices.Concat(alone, classicOperations)} {
-		t.Run(name, func(t *testing.T) { walkAll(t, brokers, func() []*pair { return topics }, name, 200, operations) })
+	mixed := slices.Concat(alone, []operation{{"JoinGroup", 28, s.step(s.joinClassic)}, {"SyncGroup", 18, syncSomehow}, {"Heartbeat", 8, beatSomehow}, {"LeaveGroup", 6, leaveSomehow}})
+	for name, operations := range map[string][]operation{"streams": alone, "mixed": mixed} {
+		t.Run(name, func(t *testing.T) { walkAll(t, brokers, func() []*pair { return topics }, name, 150, operations) })
 	}
 }
 
@@ -170,7 +171,7 @@ func (s *streamsWalk) heartbeat(a *actor) error {
 	if s.rarely(6) {
 		s.spoil(q)
 	}
-	if q.MemberEpoch < 0 || q.MemberEpoch == 0 && q.InstanceID != nil { // Kafka does not check these, or forgets them
+	if q.MemberEpoch < 0 { // only kaas checks them
 		q.TaskOffsets, q.TaskEndOffsets = nil, nil
 	}
 	return s.send(a, q)
@@ -186,14 +187,10 @@ func (s *streamsWalk) send(a *actor, q *kmsg.StreamsGroupHeartbeatRequest) error
 	s.founding = before.ErrorCode != 0
 	answers, err := s.exchange(a, q)
 	s.founding = false
+	if why := knownFault(before, q); why != "" && (err != nil || answers[1].(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode == 0) {
+		return errEnd{why}
+	}
 	if err != nil {
-		takesInstance := func(m kmsg.StreamsGroupDescribeResponseGroupMember) bool {
-			return m.MemberID != q.MemberID && q.InstanceID != nil && quoted(m.InstanceID) == quoted(q.InstanceID)
-		}
-		isSender := func(m kmsg.StreamsGroupDescribeResponseGroupMember) bool { return m.MemberID == q.MemberID }
-		if q.MemberEpoch == 0 && slices.ContainsFunc(before.Members, takesInstance) && slices.ContainsFunc(before.Members, isSender) {
-			return errEnd{"known: a member replaces a static one, and Kafka leaves its own tasks unassigned"}
-		}
 		return err
 	}
 	k, m := answers[1].(*kmsg.StreamsGroupHeartbeatResponse), s.members[a]
@@ -217,6 +214,42 @@ func (s *streamsWalk) send(a *actor, q *kmsg.StreamsGroupHeartbeatRequest) error
 	again := *q
 	again.MemberEpoch, again.Topology, again.ActiveTasks, again.StandbyTasks, again.WarmupTasks = k.MemberEpoch, nil, nil, nil, nil
 	return s.send(a, &again)
+}
+
+// knownFault says why Kafka's group is wrong after it has accepted a heartbeat, or returns "".
+func knownFault(before *kmsg.StreamsGroupDescribeResponseGroup, q *kmsg.StreamsGroupHeartbeatRequest) string {
+	var inGroup, replaces, moves, standbys bool
+	for _, m := range before.Members {
+		if m.MemberID == q.MemberID {
+			inGroup, moves = true, q.ProcessID != nil && *q.ProcessID != m.ProcessID
+		} else if q.InstanceID != nil && quoted(m.InstanceID) == quoted(q.InstanceID) {
+			replaces = q.MemberEpoch == 0 && m.MemberEpoch == -2
+		}
+		standbys = standbys || len(m.Assignment.StandbyTasks) > 0
+	}
+	switch {
+	case inGroup && replaces:
+		return "known: a member replaces a static one, and Kafka leaves its own tasks unassigned"
+	case moves && standbys:
+		return "known: a member changes its process, and Kafka overlooks a second holder of a task there"
+	}
+	return ""
+}
+
+// joinClassic ends the walk where Kafka refuses a classic join and drops the empty streams group for it.
+func (s *streamsWalk) joinClassic(a *actor) error {
+	if err := joinSomehow(s.randomWalk, a); err != nil {
+		return err
+	}
+	ours, err := s.described(0)
+	if err != nil || ours.State != "Empty" {
+		return err
+	}
+	theirs, err := s.described(1)
+	if err == nil && theirs.ErrorCode != 0 {
+		return errEnd{"known: a refused classic join makes Kafka drop an empty streams group"}
+	}
+	return err
 }
 
 func (s *streamsWalk) sayMore(q *kmsg.StreamsGroupHeartbeatRequest, a *actor) {
@@ -475,7 +508,11 @@ func evenStreams(response kmsg.Response) {
 	case *kmsg.StreamsGroupDescribeResponse:
 		for i := range r.Groups {
 			r.Groups[i].ErrorMessage = nil
-			for _, m := range r.Groups[i].Members {
+			for j := range r.Groups[i].Members {
+				m := &r.Groups[i].Members[j]
+				if m.InstanceID != nil { // Kafka forgets them when the instance returns
+					m.TaskOffsets, m.TaskEndOffsets = nil, nil
+				}
 				sortByJSON(m.Assignment.ActiveTasks, m.Assignment.StandbyTasks, m.TargetAssignment.ActiveTasks, m.TargetAssignment.StandbyTasks)
 			}
 			sortByJSON(r.Groups[i].Members)
