@@ -189,6 +189,8 @@ nightly: build kaas-bench race-long model packages
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -parallel 8 -timeout 10m -v ./e2e -run TestDeadlinesAsKafka
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -timeout 2h -v ./e2e -skip TestDeadlinesAsKafka
 	$(MAKE) --no-print-directory --keep-going -j1 console object-storage kubernetes kubernetes-admin faults pods
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) KAAS_E2E_TARGET=cluster $(TEST) -tags e2e -count=1 -v -timeout 20m ./e2e \
+	  -run '^TestStreams(WordCountOverKills|TopicsNeedTheClientsRights)$$/^streams$$'
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -v ./e2e -run TestColdReadsStallNoLoop -cold.backlog=1000000000 -cold.memory=200000000 # root, perf
 
 clean:
