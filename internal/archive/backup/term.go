@@ -157,7 +157,7 @@ func (t *term) round(ctx context.Context) error {
 		return err
 	}
 	t.forgetLost(idle)
-	if !t.once && t.collecting.CompareAndSwap(false, true) {
+	if !t.once && !t.anyMayLackRemote() && t.collecting.CompareAndSwap(false, true) {
 		tidy := t.rounds%t.gatherRounds == 1
 		t.spawn(func(ctx context.Context) {
 			defer t.collecting.Store(false)
@@ -303,12 +303,6 @@ func (t *term) assemble(began time.Time) (_ *bucket.Cut, complete bool) {
 
 // collect deletes expired objects. tidy also removes the notes that the volume no longer needs.
 func (t *term) collect(ctx context.Context, tidy bool) {
-	// If the last manifests were lost, evicted segments would look like orphans.
-	for _, p := range t.tracked {
-		if t.mayLackRemote(p) {
-			return
-		}
-	}
 	err := t.writer.Collect(ctx)
 	if tidy {
 		err = errors.Join(err, forgetCuts(t.place), t.notes.ForgetPurged(time.Now().Add(-limits.ArchiveNoteTime)))

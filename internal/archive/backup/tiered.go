@@ -42,11 +42,16 @@ func (l *partitionLog) remote() remoteRange {
 // errLacksRemote says that a cut does not name a partition's evicted segments.
 var errLacksRemote = errors.New("only in object storage, and this backup lacks them")
 
-// mayLackRemote reports whether the partition may have evicted segments that the cut does not name. Of a
-// tiered partition that cannot be followed, nobody knows.
-func (t *term) mayLackRemote(p *tracked) bool {
-	e := p.entry
-	return errors.Is(p.failure, errLacksRemote) || e != nil && e.StaleSinceMs != 0 && (e.Tiered || t.tiered[e.TopicID])
+// anyMayLackRemote reports whether a partition may have evicted segments that the cut does not name, which
+// would look like orphans. Of a tiered partition that cannot be followed, nobody knows.
+func (t *term) anyMayLackRemote() bool {
+	for _, p := range t.tracked {
+		e := p.entry
+		if errors.Is(p.failure, errLacksRemote) || e != nil && e.StaleSinceMs != 0 && (e.Tiered || t.tiered[e.TopicID]) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkHeld returns an error unless an entry, which may be nil, has the range as far as it is at or after start.
