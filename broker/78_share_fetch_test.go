@@ -432,7 +432,9 @@ func TestShareFetchOverTheNetwork(t *testing.T) {
 	}
 	f.awaitLoaded(0)
 	f.produce(0, 1, 900_000)
-	if response := b.request(f.consumer("c").fetchRequest(2)).(*kmsg.ShareFetchResponse); response.ThrottleMillis == 0 || len(response.Topics[0].Partitions[0].Records) < 900_000 {
+	large := f.consumer("c").fetchRequest(2) // it runs on the pool
+	large.UnknownTags.Set(99, make([]byte, limits.InlineBodyBytes))
+	if response := b.request(large).(*kmsg.ShareFetchResponse); response.ThrottleMillis == 0 || len(response.Topics[0].Partitions[0].Records) < 900_000 {
 		t.Fatalf("throttled for %d ms", response.ThrottleMillis)
 	}
 }

@@ -112,7 +112,7 @@ func testConnection() *connection {
 	return c
 }
 
-// File implements fetchSink.
+// File implements fileSink.
 func (s *replySink) File(r netio.FileRange) {
 	b := make([]byte, r.Len)
 	if r.Mem != nil {

@@ -18,10 +18,15 @@ import (
 // The answer to a Fetch is encoded by hand: pooled buffers for what lies between
 // the records, file ranges for the records.
 
-// fetchSink is what a Fetch needs beyond codec.Sink. netio's *Slot is one.
-type fetchSink interface {
-	codec.Sink
-	File(netio.FileRange)
+// fileSink is what a Fetch needs beyond codec.Sink. netio's *Slot is one.
+type fileSink interface{ File(netio.FileRange) }
+
+// fileSinkOf looks through the guard of a request that runs on the pool.
+func fileSinkOf(sink codec.Sink) fileSink {
+	if guard, ok := sink.(interface{ Unwrap() codec.Sink }); ok {
+		sink = guard.Unwrap()
+	}
+	return sink.(fileSink)
 }
 
 // Bytes of the parts of an answer, rounded up: what a buffer is sized by.
@@ -34,7 +39,7 @@ const (
 
 // fetchReply writes one answer.
 type fetchReply struct {
-	sink     fetchSink
+	sink     codec.Sink
 	buf      *bufpool.Buf
 	b        []byte
 	flexible bool
@@ -48,7 +53,7 @@ func (o *fetchOperation) newReply(size int) fetchReply {
 
 func newFetchReply(request *codec.Request, size int, flexible bool) fetchReply {
 	buf := request.NewReply(size)
-	return fetchReply{sink: request.Sink.(fetchSink), buf: buf, b: buf.B, flexible: flexible, left: size}
+	return fetchReply{sink: request.Sink, buf: buf, b: buf.B, flexible: flexible, left: size}
 }
 
 func (r *fetchReply) int16(v int16) { r.b = binary.BigEndian.AppendUint16(r.b, uint16(v)) }
@@ -84,7 +89,7 @@ func (r *fetchReply) records(slice *logstore.Slice, copies *bufpool.Buf) {
 	if copies != nil && slice.FD < 0 {
 		r.sink.Bytes(copies.Part(int(slice.Offset), int(slice.Offset)+slice.Len))
 	} else {
-		r.sink.File(netio.FileRange{FD: slice.FD, Offset: slice.Offset, Len: slice.Len, Mem: slice.Mem, Cold: slice.Populated, Pin: slice.Pin()})
+		fileSinkOf(r.sink).File(netio.FileRange{FD: slice.FD, Offset: slice.Offset, Len: slice.Len, Mem: slice.Mem, Cold: slice.Populated, Pin: slice.Pin()})
 	}
 	*slice = logstore.Slice{}
 	r.buf = bufpool.Get(max(r.left, fetchReplyBytes))

@@ -13,6 +13,9 @@ type guardedSink struct {
 	ended atomic.Bool
 }
 
+// Unwrap gives access to what the sink has beyond Sink. The reply must still end through the guard.
+func (s *guardedSink) Unwrap() Sink { return s.Sink }
+
 func (s *guardedSink) Done() {
 	s.ended.Store(true)
 	s.Sink.Done()
