@@ -105,7 +105,7 @@ func TestRulesAndRetentionSurvive(t *testing.T) {
 		t.Errorf("user %+v", billing)
 	}
 	got, err := objects["orders"].(*meta.KafkaTopic).ConfigOverrides()
-	if want := map[string]string{"retention.ms": "9223372036854775807", "cleanup.policy": "compact,delete", "min.insync.replicas": "2"}; err != nil || !reflect.DeepEqual(got, want) {
+	if want := map[string]string{"retention.ms": "9223372036854775807", "cleanup.policy": "compact,delete", "min.insync.replicas": "2", "errors.deadletterqueue.group.enable": "true"}; err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("topic config %v, %v", got, err)
 	}
 	got, err = objects["all-brokers"].(*meta.KafkaBrokerConfig).ConfigValues()

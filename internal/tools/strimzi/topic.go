@@ -72,8 +72,6 @@ func (r *resource) convertTopicConfig(topic *meta.KafkaTopic) {
 		case name == "remote.storage.enable" && strings.EqualFold(values[name], "true"):
 			r.reportf(Warning, field, "set objectStorage.url and objectStorage.tiering in the Helm values, or the topic is refused; kaas cannot read the segments that Kafka has tiered")
 			continue
-		case key.Standing == config.Fixed && strings.EqualFold(values[name], "true") && key.Validate(values[name]) != nil:
-			r.reportf(Warning, field, "dropped: %s", key.Why)
 		case key.Standing == config.NoEffect:
 			r.reportf(Note, field, "no effect: %s", key.Why)
 			continue
