@@ -34,7 +34,7 @@ func (m *Machine) findEmptyShare(id string, create bool) (*shareGroup, *refusal)
 	}
 	s, err := m.findShare(id, create)
 	if err == nil && s.occupied() {
-		err = refuse(codeNonEmptyGroup, "group "+id+" has members; stop them first")
+		err = refuse(codeNonEmptyGroup, "group "+id+" is not empty; stop its members first")
 	}
 	return s, err
 }
