@@ -91,7 +91,7 @@ var layers = []layer{
 	{dir: "coord", may: []string{"codec/batch", "meta"}, why: "the single-owner shard runtime; its log is a port"},
 	{dir: "coord/coordtest", may: []string{"coord", "codec/batch", "logstore/producer"}, why: "a log in memory for the tests of coord and of its machines, and a data partition for simulations"},
 	{dir: "txn", may: []string{"coord"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr", "github.com/twmb/franz-go/pkg/kmsg"}, why: "state machines without I/O"},
-	{dir: "internal/share/sharestate", may: []string{"coord"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr"}, why: "the share coordinator: a state machine without I/O"},
+	{dir: "internal/share/sharestate", may: []string{"coord", "obs", "internal/base/limits"}, modules: []string{"github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr"}, why: "the share coordinator: a state machine without I/O"},
 	{dir: "internal/share/sharepartition", may: []string{"internal/base/limits", "internal/share/sharestate"}, modules: []string{"github.com/twmb/franz-go/pkg/kerr"}, why: "record locks of one group and partition: a state machine without I/O"},
 	{dir: "internal/share/sharesession", modules: []string{"github.com/twmb/franz-go/pkg/kerr"}, why: "epochs and partitions of share sessions"},
 	{dir: "internal/share/deadletter", may: []string{"internal/base/limits", "codec/batch", "internal/share/sharepartition"}, why: "the records of dead-letter topics; no I/O"},
@@ -148,7 +148,7 @@ var layers = []layer{
 	{dir: "internal/tools/kafkaimport", may: []string{"quota", "meta/config", "meta", "logstore/layout", "logstore/checkpoint", "kube/filestore", "internal/base/vfs", "internal/base/limits", "internal/tools/kafkaimport/kraft", "auth/scram", "auth"}, modules: []string{"golang.org/x/sys"}, why: "kaas import kafka"},
 	{dir: "internal/archive/backup", may: []string{"kube/filestore", "internal/base/remotelog", "internal/base/bufpool", "logstore/producer", "internal/base/absence", "logstore/index", "internal/base/footprint", "internal/archive/objstore", "internal/archive/bucket", "internal/base/partdir", "internal/base/logscan", "logstore/logfile", "meta", "logstore/volume", "logstore/recovery", "logstore/layout", "logstore/journal", "logstore/checkpoint", "internal/base/vfs", "internal/k8s/userkeys", "internal/base/uncached", "internal/service/trash", "internal/cluster/sharedvolume", "internal/k8s/resourcecache", "internal/base/limits", "internal/cluster/lifecycle", "internal/base/crc32c", "internal/cluster/assignment", "codec/batch"}, modules: []string{"sigs.k8s.io/yaml", "golang.org/x/sys", "github.com/twmb/franz-go"}, why: "the cut, the archiver and the restore; it only reads a broker's logs"},
 	{dir: "internal/archive/tiering", may: []string{"logstore/logconfig", "logstore/layout", "obs", "internal/archive/objstore", "internal/archive/bucket", "internal/base/crc32c", "logstore/logfile", "internal/base/vfs", "internal/base/remotelog", "codec/batch", "internal/base/limits"}, modules: []string{"golang.org/x/sys"}, why: "the block cache, and what leaders may evict"},
-	{dir: "internal/archive/undo", may: []string{"logstore/checkpoint", "internal/cluster/sharedvolume", "logstore", "internal/cluster/lifecycle", "logstore/logfile", "codec/batch", "logstore/layout", "kube/filestore", "internal/base/limits", "meta", "internal/archive/bucket", "internal/service/trash", "internal/base/vfs", "internal/archive/backup"}, modules: []string{"github.com/twmb/franz-go"}, why: "one topic of a backup into the trash"},
+	{dir: "internal/archive/undo", may: []string{"coord", "internal/share/sharestate", "logstore/checkpoint", "internal/cluster/sharedvolume", "logstore", "internal/cluster/lifecycle", "logstore/logfile", "codec/batch", "logstore/layout", "kube/filestore", "internal/base/limits", "meta", "internal/archive/bucket", "internal/service/trash", "internal/base/vfs", "internal/archive/backup"}, modules: []string{"github.com/twmb/franz-go"}, why: "one topic of a backup into the trash"},
 	{dir: "internal/k8s/kuberestore", may: []string{"internal/k8s/kubestore", "internal/k8s/kubeclient", "internal/k8s/brokerlease", "internal/base/limits", "meta/config", "meta", "kube/filestore", "internal/archive/backup"}, why: "the resources of a restored backup into Kubernetes"},
 	{dir: "internal/security/audit", may: []string{"internal/base/limits", "codec", "auth"}, modules: []string{"github.com/twmb/franz-go"}, why: "the audit log"},
 	{dir: "internal/security/tlsconfig", may: []string{"internal/base/limits"}, why: "key stores and principal mapping; it knows no connection"},
@@ -240,7 +240,7 @@ func leaf(dir string) bool {
 
 func TestInternalPackagesAreGrouped(t *testing.T) {
 	t.Parallel()
-	groups := []string{"archive", "base", "cluster", "k8s", "security", "service", "testkit", "tools"}
+	groups := []string{"archive", "base", "cluster", "k8s", "security", "service", "share", "testkit", "tools"}
 	for _, dir := range packageDirs(t) {
 		path := strings.Split(dir, "/")
 		if path[0] == "internal" && dir != "internal/server" && (len(path) < 3 || !slices.Contains(groups, path[1])) {
