@@ -35,7 +35,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: The configuration of one consumer group.
+        description: The configuration of one consumer, share or streams group.
         properties:
           apiVersion:
             type: string
