@@ -167,7 +167,7 @@ func (w *shareWalk) load(offsets []int64) {
 		}
 		q := shareRequest{open: true, maxRecords: 1, batchSize: 1, maxBytes: 1 << 20, waitMs: 10_000, recordLimit: true, parts: []sharePart{{partition: p}}}
 		w.keeper.held[p] = nil
-		if w.askPast(w.keeper, q).empty() && w.askPast(w.keeper, q).empty() { // the first may be before the log's start
+		if first := w.askPast(w.keeper, q); first.empty() && w.askPast(w.keeper, q).empty() { // the first may be before the log's start
 			w.t.Fatal("neither broker delivers a record")
 		}
 		if w.ended {

@@ -40,12 +40,12 @@ func newMembers(input []Member, results []Assignment) (members []*member, proces
 	return members, processes
 }
 
-func (m *member) compare(o *member) int {
+func (m *member) Compare(o *member) int {
 	return cmp.Or(cmp.Compare(m.tasks, o.tasks), strings.Compare(m.ID, o.ID))
 }
 
-// compare orders processes by their least loaded member, and then by tasks per member.
-func (p *process) compare(o *process) int {
+// Compare orders processes by their least loaded member, and then by tasks per member.
+func (p *process) Compare(o *process) int {
 	return cmp.Or(cmp.Compare(p.members[0].tasks, o.members[0].tasks), cmp.Compare(p.tasks*len(o.members), o.tasks*len(p.members)), strings.Compare(p.id, o.id))
 }
 
@@ -73,10 +73,10 @@ func deal(tasks []*task, copies int, processes queue[*process]) {
 }
 
 // queue is a heap with the least element first.
-type queue[T interface{ compare(T) int }] []T
+type queue[T interface{ Compare(T) int }] []T
 
 func (q *queue[T]) Len() int           { return len(*q) }
-func (q *queue[T]) Less(i, j int) bool { return (*q)[i].compare((*q)[j]) < 0 }
+func (q *queue[T]) Less(i, j int) bool { return (*q)[i].Compare((*q)[j]) < 0 }
 func (q *queue[T]) Swap(i, j int)      { (*q)[i], (*q)[j] = (*q)[j], (*q)[i] }
 func (q *queue[T]) Push(x any)         { *q = append(*q, x.(T)) }
 func (q *queue[T]) Pop() any {
