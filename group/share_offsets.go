@@ -72,7 +72,7 @@ func (m *Machine) AlterShareOffsets(t *coord.Turn, req *kmsg.AlterShareGroupOffs
 		return
 	}
 	if len(calls) > 0 {
-		if err := m.recordInitializing(t, s, image, calls, false); err != nil {
+		if err := m.recordInitializing(t, s, image, calls); err != nil {
 			refused(err)
 			return
 		}
@@ -117,7 +117,11 @@ func alterCalls(req *kmsg.AlterShareGroupOffsetsRequest, image *meta.Image) (
 					indexes[key], calls = len(calls), append(calls, stateCall{})
 				}
 				// Initialize with NoOffset would keep the state.
-				calls[indexes[key]] = stateCall{topic: answered.TopicID, partition: p.Partition, delete: p.StartOffset == sharestate.NoOffset, initialize: true, startOffset: p.StartOffset}
+				offset := p.StartOffset
+				if offset == sharestate.FromZero {
+					offset-- // as invalid for a client as all offsets below it
+				}
+				calls[indexes[key]] = stateCall{topic: answered.TopicID, partition: p.Partition, delete: p.StartOffset == sharestate.NoOffset, initialize: true, startOffset: offset}
 				answers[answer] = indexes[key]
 			}
 		}

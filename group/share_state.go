@@ -160,7 +160,7 @@ func (m *Machine) initializeShare(t *coord.Turn, s *shareGroup, image *meta.Imag
 	if s.stateChecked || t.NowMs < s.initializeAtMs || m.stateChanges[s.id] != nil {
 		return nil
 	}
-	calls, repeated := s.uninitialized(image)
+	calls := s.uninitialized(image)
 	if len(calls) == 0 {
 		s.stateChecked = true
 		return nil
@@ -172,8 +172,7 @@ func (m *Machine) initializeShare(t *coord.Turn, s *shareGroup, image *meta.Imag
 	if m.resumeDeletion(t, s, calls, func(*coord.Turn) { s.initializeAtMs = 0 }, failed) {
 		return nil
 	}
-	// The earlier attempt may still arrive, even after records were acknowledged. A higher epoch fences it.
-	if err := m.recordInitializing(t, s, image, calls, repeated); err != nil {
+	if err := m.recordInitializing(t, s, image, calls); err != nil {
 		return err
 	}
 	m.changeState(t, s, calls, func(t *coord.Turn) {
@@ -207,9 +206,9 @@ func contains(sorted []int32, partition int32) bool {
 	return ok
 }
 
-// uninitialized returns the calls for the subscribed partitions that may have no state. A call with
-// NoOffset keeps any state that exists. repeated reports whether one of the others was tried before.
-func (s *shareGroup) uninitialized(image *meta.Image) (calls []stateCall, repeated bool) {
+// uninitialized returns the calls for the subscribed partitions that may have no state. They keep any
+// state that exists: the group forgets a topic in the trash, and an earlier attempt may arrive late.
+func (s *shareGroup) uninitialized(image *meta.Image) (calls []stateCall) {
 	for _, id := range topicIDs(image, slices.Collect(maps.Keys(s.names))) {
 		known := s.topics[id]
 		for p := range partitionCount(image)(id) {
@@ -219,12 +218,12 @@ func (s *shareGroup) uninitialized(image *meta.Image) (calls []stateCall, repeat
 				continue
 			case !initialized && len(known.Initialized) > 0:
 				// A partition that is added to a topic is read from its start, whatever share.auto.offset.reset says.
-				call.startOffset, repeated = 0, repeated || tried
+				call.startOffset = sharestate.FromZero
 			}
 			calls = append(calls, call)
 		}
 	}
-	return calls, repeated
+	return calls
 }
 
 // resumeDeletion reports whether a topic of the calls has an interrupted deletion. It then completes that
@@ -250,18 +249,13 @@ func (m *Machine) resumeDeletion(t *coord.Turn, s *shareGroup, calls []stateCall
 }
 
 // recordInitializing is step 1 for calls of Initialize.
-func (m *Machine) recordInitializing(t *coord.Turn, s *shareGroup, image *meta.Image, calls []stateCall, newEpoch bool) *refusal {
+func (m *Machine) recordInitializing(t *coord.Turn, s *shareGroup, image *meta.Image, calls []stateCall) *refusal {
 	topics := maps.Clone(s.topics)
 	changes := slices.DeleteFunc(slices.Clone(calls), func(call stateCall) bool {
 		return !call.delete && call.startOffset == sharestate.NoOffset && contains(topics[call.topic].Initialized, call.partition)
 	})
 	for id, partitions := range callsByTopic(changes) {
 		topics[id] = sharelog.Topic{Name: image.TopicByID(id).Name, Initializing: sharelog.Union(topics[id].Initializing, partitions), Initialized: topics[id].Initialized}
-	}
-	if newEpoch {
-		if err := m.emit(t, s.id, s.epochRecord(s.epoch+1, s.metadataHash)); err != nil {
-			return err
-		}
 	}
 	return m.recordTopics(t, s, topics)
 }

@@ -7,6 +7,8 @@ const (
 	// ShareStateCalls bounds the calls that wait for share coordinators, at about 300 bytes each. Further
 	// ones fail at once.
 	ShareStateCalls = 1 << 17
+	// ShareStateSummaryCalls leaves the rest to acknowledgements, however many offsets are being described.
+	ShareStateSummaryCalls = ShareStateCalls / 2
 	// ShareStateRetryFirst doubles up to ShareStateRetryMax, which a failover adds to an acknowledgement.
 	ShareStateRetryFirst = 5 * time.Millisecond
 	ShareStateRetryMax   = 200 * time.Millisecond

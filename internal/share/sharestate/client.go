@@ -112,7 +112,7 @@ func (c *Client) Replaced(key Key) {
 func (c *Client) begin(next *call) {
 	next.client, next.deadline, next.pause = c, time.Now().Add(c.timeout), limits.ShareStateRetryFirst
 	c.mu.Lock()
-	if c.calls >= limits.ShareStateCalls {
+	if c.calls >= limits.ShareStateCalls || next.Op == OpSummary && c.calls >= limits.ShareStateSummaryCalls {
 		c.mu.Unlock()
 		next.tell(State{}, kerr.CoordinatorNotAvailable)
 		return
@@ -183,7 +183,7 @@ func (c *call) receive(state State, err *kerr.Error) {
 }
 
 func (c *call) replaces() bool {
-	return c.Op == OpDelete || c.Op == OpRestore || c.Op == OpInitialize && c.State.StartOffset != NoOffset
+	return c.Op == OpDelete || c.Op == OpRestore || c.Op == OpInitialize && !keepsState(c.State.StartOffset)
 }
 
 func (c *call) end(state State, err *kerr.Error) {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/internal/base/limits"
 )
 
 // manualTransport hands each attempt to the test.
@@ -67,5 +69,34 @@ func TestLeaderIsToldOfEachPossibleReplacement(t *testing.T) {
 		if (<-sent).done(State{}, step.answer); told != step.told || got != step.answer {
 			t.Errorf("%+v: told %v, error %v", step, told, got)
 		}
+	}
+}
+
+type silentTransport struct{ Transport }
+
+func (silentTransport) Send(*Request, func(State, *kerr.Error)) {}
+
+func TestSummariesLeaveRoomForWrites(t *testing.T) {
+	c, refused := NewClient(silentTransport{}, time.Minute), 0
+	for range limits.ShareStateCalls {
+		c.Summary(Key{}, func(State, *kerr.Error) { refused++ })
+	}
+	c.Write(Key{}, State{}, func(err *kerr.Error) { t.Errorf("the write has ended with %v", err) })
+	if refused != limits.ShareStateCalls-limits.ShareStateSummaryCalls {
+		t.Errorf("%d summaries were refused", refused)
+	}
+}
+
+func TestFromZeroKeepsExistingState(t *testing.T) {
+	var m Memory
+	kept, added := Key{Partition: 0}, Key{Partition: 1}
+	m.Initialize(kept, 1, 7, func(*kerr.Error) {})
+	for key, want := range map[Key]int64{kept: 7, added: 0} {
+		m.Initialize(key, 5, FromZero, func(*kerr.Error) {})
+		m.Summary(key, func(s State, _ *kerr.Error) {
+			if s.StartOffset != want {
+				t.Errorf("partition %d starts at %d, want %d", key.Partition, s.StartOffset, want)
+			}
+		})
 	}
 }

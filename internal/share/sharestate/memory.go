@@ -30,7 +30,7 @@ func (m *Memory) Initialize(key Key, stateEpoch int32, startOffset int64, done f
 	}
 	replaced := m.replaced
 	m.mu.Unlock()
-	if err == nil && startOffset != NoOffset && replaced != nil {
+	if err == nil && !keepsState(startOffset) && replaced != nil {
 		replaced(key)
 	}
 	done(err)

@@ -11,6 +11,10 @@ import (
 
 // initial is the state that Initialize stores in place of s. It is nil if nothing changes.
 func (s *State) initial(stateEpoch int32, startOffset, nowMs int64) (*State, *kerr.Error) {
+	keeps := keepsState(startOffset)
+	if startOffset == FromZero {
+		startOffset = 0
+	}
 	next := &State{StateEpoch: stateEpoch, CreatedMs: nowMs, StartOffset: startOffset}
 	if startOffset == NoOffset {
 		next.CompleteCount = -1
@@ -20,9 +24,9 @@ func (s *State) initial(stateEpoch int32, startOffset, nowMs int64) (*State, *ke
 		return nil, kerr.InvalidRequest
 	case s == nil:
 		return next, nil
-	case startOffset == NoOffset && stateEpoch >= s.StateEpoch:
+	case keeps && stateEpoch >= s.StateEpoch:
 		return nil, nil
-	case startOffset == NoOffset: // the state is older than its group, which must be able to alter it
+	case keeps: // the state is older than its group, which must be able to alter it
 		*next = s.clone()
 		next.StateEpoch = stateEpoch
 		return next, nil

@@ -41,6 +41,12 @@ type Batch struct {
 // NoOffset is the start offset of a partition from which the group has not fetched yet.
 const NoOffset = -1
 
+// FromZero makes Initialize start a partition at 0, unless it has state.
+const FromZero = -2
+
+// keepsState reports whether Initialize with this start offset only creates missing state.
+func keepsState(startOffset int64) bool { return startOffset == NoOffset || startOffset == FromZero }
+
 // State is the state of a share partition, or a change to it.
 type State struct {
 	// StateEpoch is set by Initialize. LeaderEpoch is the highest one that Read has seen.
@@ -64,8 +70,8 @@ type State struct {
 // A Store retries for a few seconds while its coordinator moves or loads. After that the error is
 // COORDINATOR_NOT_AVAILABLE, and the change may have been made or not. Repeating any call is safe.
 type Store interface {
-	// Initialize replaces the state with an empty one at startOffset. With NoOffset it only creates state
-	// that is missing, so a topic that returns from the trash keeps its positions. Errors:
+	// Initialize replaces the state with an empty one at startOffset. With NoOffset or FromZero it only creates
+	// state that is missing, so a topic that returns from the trash keeps its positions. Errors:
 	// FENCED_STATE_EPOCH if the stored epoch is higher, UNKNOWN_TOPIC_OR_PARTITION.
 	Initialize(key Key, stateEpoch int32, startOffset int64, done func(*kerr.Error))
 	// Read gives a leader the state and fences earlier leaders. The caller owns the batches. Errors:
