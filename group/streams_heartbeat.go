@@ -72,7 +72,7 @@ func (m *Machine) streamsBeat(t *coord.Turn, r *streamsRequest, response *kmsg.S
 		return nil, err
 	}
 	mem := s.members[r.MemberID]
-	mem.noteVolatile(t, r, &config)
+	mem.noteVolatile(t, r, &config, m.counts.members.Load())
 	if r.ShutdownApplication {
 		s.requestShutdown(m, mem.id)
 	}
@@ -246,13 +246,13 @@ func (s *streamsGroup) memberRecords(r *streamsRequest, known *streamsMember) (r
 }
 
 // noteVolatile keeps what a heartbeat says and no record holds.
-func (mem *streamsMember) noteVolatile(t *coord.Turn, r *streamsRequest, config *StreamsConfig) {
+func (mem *streamsMember) noteVolatile(t *coord.Turn, r *streamsRequest, config *StreamsConfig, brokerMembers int64) {
 	mem.session.extend(t, int64(config.SessionTimeoutMs))
 	if r.offsets != nil {
-		mem.offsets = r.offsets
+		mem.offsets = keptTaskOffsets(r.offsets, brokerMembers)
 	}
 	if r.endOffsets != nil {
-		mem.endOffsets = r.endOffsets
+		mem.endOffsets = keptTaskOffsets(r.endOffsets, brokerMembers)
 	}
 }
 

@@ -56,8 +56,8 @@ func readStreamsRequest(client Client, req *kmsg.StreamsGroupHeartbeatRequest) (
 		return nil, refuse(codeInvalidRequest, "the client tags have a key twice")
 	}
 	var err *refusal
-	if r.offsets, err = keptTaskOffsets(req.TaskOffsets); err == nil {
-		r.endOffsets, err = keptTaskOffsets(req.TaskEndOffsets)
+	if r.offsets, err = sortedTaskOffsets(req.TaskOffsets); err == nil {
+		r.endOffsets, err = sortedTaskOffsets(req.TaskEndOffsets)
 	}
 	return r, err
 }
@@ -130,26 +130,27 @@ func checkOfferedTopology(t *topology.Topology) *refusal {
 	return nil
 }
 
-// keptTaskOffsets sorts the reported offsets and copies as many as a member may keep in memory.
-func keptTaskOffsets(reported []kmsg.TaskOffset) ([]kmsg.TaskOffset, *refusal) {
-	if reported == nil {
-		return nil, nil
-	}
+func sortedTaskOffsets(reported []kmsg.TaskOffset) ([]kmsg.TaskOffset, *refusal) {
 	id := func(o kmsg.TaskOffset) streamslog.TaskID {
 		return streamslog.TaskID{Subtopology: o.SubtopologyID, Partition: o.Partition}
 	}
 	if !sortDistinct(reported, func(a, b kmsg.TaskOffset) int { return id(a).Compare(id(b)) }) {
 		return nil, refuse(codeInvalidRequest, "the task offsets have a task twice")
 	}
+	return reported, nil
+}
+
+// keptTaskOffsets copies as many offsets as a member may keep in memory.
+func keptTaskOffsets(reported []kmsg.TaskOffset, brokerMembers int64) []kmsg.TaskOffset {
 	const entryBytes = 40
-	kept, room := []kmsg.TaskOffset{}, limits.StreamsTaskOffsetBytes
+	kept, room := []kmsg.TaskOffset{}, int(min(limits.StreamsTaskOffsetBytes, limits.StreamsSharedOffsetBytes/max(brokerMembers, 1)))
 	for _, o := range reported {
 		if room -= entryBytes + len(o.SubtopologyID); room < 0 {
 			break
 		}
 		kept = append(kept, kmsg.TaskOffset{SubtopologyID: strings.Clone(o.SubtopologyID), Partition: o.Partition, Offset: o.Offset})
 	}
-	return kept, nil
+	return kept
 }
 
 // sortDistinct sorts the list and reports whether no two elements are equal.

@@ -66,7 +66,9 @@ func TestTaskOffsetsTakeBoundedMemory(t *testing.T) {
 	for i := range reported {
 		reported[i].SubtopologyID = strings.Repeat("x", 200) + strconv.Itoa(i)
 	}
-	if kept, err := keptTaskOffsets(reported); err != nil || len(kept) == 0 || 200*len(kept) > limits.StreamsTaskOffsetBytes {
-		t.Errorf("%d offsets are kept: %v", len(kept), err)
+	for members, room := range map[int64]int{1: limits.StreamsTaskOffsetBytes, 1000: limits.StreamsSharedOffsetBytes / 1000} {
+		if kept := keptTaskOffsets(reported, members); len(kept) == 0 || 200*len(kept) > room {
+			t.Errorf("with %d members, %d offsets are kept", members, len(kept))
+		}
 	}
 }

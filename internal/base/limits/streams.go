@@ -15,4 +15,7 @@ const (
 	// StreamsTaskOffsetBytes of memory hold a member's task offsets, and as many its end offsets: about
 	// 25,000 tasks. The rest is dropped, because the offsets only help to choose among members.
 	StreamsTaskOffsetBytes = 1 << 20
+	// StreamsSharedOffsetBytes, divided by the broker's group members, lowers that: with 1,000 a member keeps
+	// 200 tasks. Earlier members keep their larger share, so a million hold 13 times this for each list.
+	StreamsSharedOffsetBytes = 8 << 20
 )
