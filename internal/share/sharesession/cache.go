@@ -1,6 +1,7 @@
 package sharesession
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -42,7 +43,10 @@ type Session struct {
 	epoch int32
 	// entries is replaced and never changed, so requests keep it without a copy.
 	entries []Entry
-	places  map[Partition]int
+	// Each entry has a rank that rises with its index. order has them by index.
+	ranks    map[Partition]uint64
+	order    []uint64
+	nextRank uint64
 	// interrupt ends the wait of the session's last ShareFetch.
 	interrupt func()
 }
@@ -53,7 +57,9 @@ func (s *Session) Ended() bool { return s.ended.Load() }
 // Cache has the sessions. Set the bounds before the first call.
 type Cache struct {
 	// MaxPartitions bounds the sum over all sessions, and MaxSessionPartitions each one.
-	MaxSessions, MaxPartitions, MaxSessionPartitions int
+	MaxSessions          int
+	MaxPartitions        int
+	MaxSessionPartitions int
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -118,7 +124,7 @@ func (c *Cache) open(r *Request) (*Session, *kerr.Error) {
 	if len(c.sessions) >= c.MaxSessions {
 		return nil, kerr.ShareSessionLimitReached
 	}
-	s := &Session{Key: r.Key, connection: r.Connection, epoch: 1, interrupt: r.Interrupt}
+	s := &Session{Key: r.Key, connection: r.Connection, epoch: 1, ranks: map[Partition]uint64{}, interrupt: r.Interrupt}
 	if code := c.update(s, &Request{Add: r.Add}); code != nil {
 		return nil, code
 	}
@@ -140,34 +146,57 @@ func (c *Cache) open(r *Request) (*Session, *kerr.Error) {
 //
 // +checklocks:c.mu
 func (c *Cache) update(s *Session, r *Request) *kerr.Error {
-	isNew := func(p Partition) bool { _, known := s.places[p]; return !known }
-	if len(r.Forget) == 0 && !slices.ContainsFunc(r.Add, isNew) {
-		return nil
-	}
-	forgotten := make(map[Partition]bool, len(r.Forget))
+	// Only the copy of the entries may grow with the session: a small request runs on the event loop.
+	var gone []int
+	var added []Entry
+	seen := make(map[Partition]bool, len(r.Forget))
 	for _, p := range r.Forget {
-		forgotten[p] = true
-	}
-	var entries []Entry
-	places := make(map[Partition]int, len(s.entries))
-	add := func(e Entry) {
-		if _, known := places[e.Partition]; !known && !forgotten[e.Partition] {
-			places[e.Partition], entries = len(entries), append(entries, e)
+		if at, known := s.find(p); known && !seen[p] {
+			gone = append(gone, at)
 		}
-	}
-	for _, e := range s.entries {
-		add(e)
+		seen[p] = true
 	}
 	for _, p := range r.Add {
-		add(Entry{p, true})
+		if _, known := s.ranks[p]; !known && !seen[p] {
+			added, seen[p] = append(added, Entry{p, true}), true
+		}
 	}
-	growth := len(entries) - len(s.entries)
-	if len(entries) > c.MaxSessionPartitions || c.partitions+growth > c.MaxPartitions {
+	growth := len(added) - len(gone)
+	if len(s.entries)+growth > c.MaxSessionPartitions || c.partitions+growth > c.MaxPartitions {
 		return kerr.ShareSessionLimitReached
 	}
-	s.entries, s.places = entries, places
-	c.partitions += growth
+	if len(added)+len(gone) > 0 {
+		s.replace(gone, added)
+		c.partitions += growth
+	}
 	return nil
+}
+
+// find returns the index of a partition's entry.
+func (s *Session) find(p Partition) (at int, known bool) {
+	rank, known := s.ranks[p]
+	if !known {
+		return 0, false
+	}
+	return slices.BinarySearch(s.order, rank)
+}
+
+// replace removes the entries at the indexes gone, and appends added.
+func (s *Session) replace(gone []int, added []Entry) {
+	slices.Sort(gone)
+	entries, order, from := make([]Entry, 0, len(s.entries)+len(added)-len(gone)), s.order[:0], 0
+	for _, at := range gone {
+		entries, order, from = append(entries, s.entries[from:at]...), append(order, s.order[from:at]...), at+1
+		delete(s.ranks, s.entries[at].Partition)
+	}
+	s.entries, s.order = append(append(entries, s.entries[from:]...), added...), append(order, s.order[from:]...)
+	if cap(s.order) > 4*len(s.entries) { // maps and slices keep their capacity
+		s.order, s.ranks = slices.Clone(s.order), maps.Collect(maps.All(s.ranks))
+	}
+	for _, e := range added {
+		s.nextRank++
+		s.order, s.ranks[e.Partition] = append(s.order, s.nextRank), s.nextRank
+	}
 }
 
 // +checklocks:c.mu
@@ -191,7 +220,7 @@ func (c *Cache) SetReports(s *Session, changed []Entry) {
 	defer c.mu.Unlock()
 	s.entries = slices.Clone(s.entries)
 	for _, e := range changed {
-		if at, known := s.places[e.Partition]; known {
+		if at, known := s.find(e.Partition); known {
 			s.entries[at] = e
 		}
 	}

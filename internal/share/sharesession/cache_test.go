@@ -71,3 +71,23 @@ func TestDisconnectEndsOnlyTheSessionsOfItsConnection(t *testing.T) {
 		t.Fatal("the group still has a session")
 	}
 }
+
+func TestSmallChangeOfAWideSessionOnlyCopiesItsEntries(t *testing.T) {
+	const width = 10_000
+	c, r := Cache{MaxSessions: 1, MaxPartitions: width, MaxSessionPartitions: width}, Request{}
+	for i := range int32(width) {
+		r.Add = append(r.Add, Partition{Index: i})
+	}
+	s, entries, _ := c.Apply(&r)
+	allocations := testing.AllocsPerRun(99, func() {
+		r.Epoch++
+		r.Add, r.Forget = partitions(-r.Epoch), partitions(2*r.Epoch, 2*r.Epoch)
+		_, entries, _ = c.Apply(&r)
+	})
+	if len(entries) != width || entries[2].Index != 3 || entries[width-1].Index != -100 || allocations > 8 {
+		t.Fatalf("%d entries that begin with %v, and %v allocations for a change", len(entries), entries[:3], allocations)
+	}
+	if c.SetReports(s, []Entry{{Partition{Index: 3}, true}, {Partition{Index: 2}, true}}); !s.entries[2].Report || s.entries[0].Report {
+		t.Errorf("the entries begin with %v", s.entries[:3])
+	}
+}
