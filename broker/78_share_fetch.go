@@ -155,6 +155,7 @@ func (o *shareOperation) abandoned() bool {
 
 func (o *shareOperation) link() {
 	o.linked = true
+	o.request.ReleaseAnswer() // it may wait for days; the sessions bound the partitions of waiting fetches
 	for i := range o.fetches {
 		if p := &o.fetches[i]; p.share != nil {
 			p.waiter = p.share.addWaiter(o)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/codec"
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
@@ -275,6 +276,36 @@ func TestShareGroupBeyondTheEndOfTheLog(t *testing.T) {
 	call := f.consumer("a").fetch(10).waits()
 	f.produce(0, 1, 1)
 	call.is("p0 0-0#1 [0-0]")
+}
+
+func TestRepairOfLostOffsetsIsRepeated(t *testing.T) {
+	f := newShareFixture(t, 1)
+	key := sharestate.Key{Group: "g", TopicID: f.topic}
+	f.store.Read(key, 0, func(state sharestate.State, _ *kerr.Error) {
+		state.Batches = []sharestate.Batch{{First: 0, Last: 9, State: sharestate.Acknowledged, DeliveryCount: 1}}
+		f.store.Write(key, state, func(*kerr.Error) {})
+	})
+	f.store.hold()
+	f.consumer("a").fetch(10).waits()
+	testutil.Await(t, "the repair is sent", func() bool { f.store.mu.Lock(); defer f.store.mu.Unlock(); return len(f.store.held) > 0 })
+	f.store.finish(kerr.CoordinatorNotAvailable)
+	testutil.Await(t, "the offsets are free again", func() (free bool) {
+		f.store.Summary(key, func(stored sharestate.State, _ *kerr.Error) { free = stored.FirstUnfinished() == 0 })
+		return free
+	})
+}
+
+func TestWaitingShareFetchHoldsNoMemoryForResponses(t *testing.T) {
+	f := newShareFixture(t, 50)
+	budget := &codec.AnswerBudget{LimitBytes: 1 << 20}
+	r := testRequest(t, f.Broker, f.consumer("a").fetchRequest(1), newReplySink())
+	r.Answers = budget
+	f.handleShareFetch(r)
+	f.awaitParked(1)
+	if used := budget.UsedBytes(); used != 0 {
+		t.Errorf("%d bytes are reserved", used)
+	}
+	f.AnswerParked()
 }
 
 func TestShareFetchOfCommittedRecords(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/base/limits"
 	"kaas/internal/share/sharepartition"
 	"kaas/internal/share/sharestate"
 	"kaas/logstore"
@@ -115,9 +116,29 @@ func (s *sharePartition) loaded(stored sharestate.State) {
 	s.committed, s.usedMs = settings.ReadCommitted, t.nowMs()
 	t.attach(s)
 	t.counters.loads.Add(1)
+	id, repair := s.machine.TakeWrite()
+	if id != 0 {
+		s.writes++
+	}
 	s.changedAndUnlock()
+	if id != 0 {
+		s.writeRepair(id, repair)
+	}
 	s.wakeFor(wakeLoaded)
 	if s.state.removed.Load() { // the observer's hook may have run before attach
 		s.drop(nil)
 	}
+}
+
+// writeRepair repeats the write that frees offsets beyond the log's end until it is committed. Nobody else
+// would, and a later load would skip the records that have taken those offsets.
+func (s *sharePartition) writeRepair(id sharepartition.WriteID, repair sharestate.State) {
+	s.table.store.Write(s.key, repair, func(err *kerr.Error) {
+		if err != kerr.CoordinatorNotAvailable || s.dropped.Load() || s.table.broker.data.stopping.Load() {
+			s.written(id, err, nil)
+			return
+		}
+		s.table.counters.failedWrites.Add(1)
+		time.AfterFunc(limits.ShareStateRetryMax, func() { s.writeRepair(id, repair) })
+	})
 }

@@ -187,7 +187,8 @@ func (r *Request) takeAnswerBytes() int64 {
 	return held
 }
 
-func (r *Request) releaseAnswer() {
+// ReleaseAnswer gives back what the request has reserved, as before a long wait.
+func (r *Request) ReleaseAnswer() {
 	if held := r.takeAnswerBytes(); held > 0 {
 		_ = r.Answers.resize(held, 0) // shrinking always succeeds
 	}
@@ -200,7 +201,7 @@ func (r *Request) refuseAnswer(err *AnswerError) {
 		return
 	}
 	r.noteRefusal(err)
-	r.releaseAnswer()
+	r.ReleaseAnswer()
 	if err.TooLarge {
 		r.API.Refuse(r, codeInvalidRequest, 0)
 	} else {

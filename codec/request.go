@@ -280,7 +280,7 @@ func (r *Request) Finish() {
 	if r.observer != nil {
 		r.observer.RequestEnded(r, r.replyBytes)
 	}
-	r.releaseAnswer()
+	r.ReleaseAnswer()
 	r.ReleaseFrame()
 	*r = Request{}
 	requestPool.Put(r)
