@@ -219,12 +219,12 @@ func TestShareStateSurvivesACrashAnywhere(t *testing.T) {
 	t.Logf("seed %d", seed)
 	random, files := rand.New(rand.NewPCG(seed, 5)), vfs.NewRecording()
 	testutil.Must(t, errors.Join(files.MkdirAll("/data"), files.SyncDir("/")))
-	var mu sync.Mutex // serializes the crashes
+	oneCrash := make(chan struct{}, 1)
 	var accepted atomic.Int64
 	busy, idle := sharestate.Key{Group: "busy"}, sharestate.Key{Group: "idle"}
 	store, log, config := shareShard(t, &vfs.Faulty{FS: files, Before: func(op vfs.Op) error {
-		mu.Lock()
-		defer mu.Unlock()
+		oneCrash <- struct{}{}
+		defer func() { <-oneCrash }()
 		before := accepted.Load()
 		if before == 0 || random.IntN(3) != 0 {
 			return nil
