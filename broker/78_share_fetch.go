@@ -43,7 +43,7 @@ func (b *Broker) handleShareFetch(request *codec.Request) {
 	}
 	o.renews, o.maxWait = m.IsRenewAck, milliseconds(m.MaxWaitMillis)
 	o.wants = sharepartition.Fetch{Member: o.key.Member, MaxRecords: m.MaxRecords, BatchSize: m.BatchSize, RecordLimit: m.ShareAcquireMode == shareRecordLimit}
-	o.maxBytes = int(min(m.MaxBytes, b.Config.FetchMaxBytes, o.conn.quota.MaxFetchBytes()))
+	o.maxBytes = int(min(m.MaxBytes, b.Config.FetchMaxBytes, o.conn.quota.FetchBytesIn(limits.QuotaShareFetchMs)))
 	if b.data.copiesRecords {
 		o.maxBytes = min(o.maxBytes, limits.NetworkFetchBytes)
 	}

@@ -307,15 +307,18 @@ type shareThrottles struct{ atomic.Int32 }
 
 func (n *shareThrottles) OnBrokerThrottle(kgo.BrokerMetadata, time.Duration, bool) { n.Add(1) }
 
-// shareUnderQuota reads a little more than a user's quota allows in its whole window of 10 s.
+// shareUnderQuota reads what the quota allows in 8 s. In one response, its throttle would cost franz-go the session.
 func (s *secureBroker) shareUnderQuota(t *testing.T) {
-	job := &shareJob{Topic: "quota", keys: strings.Repeat("accept ", 11), valueBytes: 50_000,
+	job := &shareJob{Topic: "quota", keys: "accept accept", valueBytes: 20_000,
 		login: s.login("SASL_SSL", credentials{Mechanism: "SCRAM-SHA-256", User: "scram256", Password: "scram256-secret"})}
 	altered, err := s.superUser.AlterClientQuotas(testContext(t), []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: &job.login.User}}, Ops: []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 45_000}}}})
 	must(t, err)
 	must(t, altered[0].Err)
 	s.prepareShareJob(t, job)
+	for producer := s.adminClient(t, kgo.ManualFlushing()); job.Deliveries < 18; job.Deliveries = len(job.want) {
+		job.want = append(job.want, job.produce(t, producer)...)
+	}
 	var throttles shareThrottles
 	s.checkShareJob(t, job, s.franzShareJob(t, job, kgo.WithHooks(&throttles)))
 	if throttles.Load() == 0 {

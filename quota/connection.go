@@ -92,7 +92,10 @@ func (c *Connection) MutationThrottleMs() int32 { return milliseconds(c.Charge(M
 
 // MaxFetchBytes is what the longest throttle pays for, and so the most that an answer may have if the rate is to hold
 // (Kafka: ClientQuotaManager.maxValueInQuotaWindow). It is math.MaxInt32 without a quota of consumers.
-func (c *Connection) MaxFetchBytes() int32 {
+func (c *Connection) MaxFetchBytes() int32 { return c.FetchBytesIn(limits.QuotaThrottleMaxMs) }
+
+// FetchBytesIn returns what the consumer quota allows in ms milliseconds, or math.MaxInt32 without one.
+func (c *Connection) FetchBytesIn(ms float64) int32 {
 	b := c.bucket(Consume)
 	if b == nil {
 		return math.MaxInt32
@@ -101,7 +104,7 @@ func (c *Connection) MaxFetchBytes() int32 {
 	if rate == 0 {
 		return math.MaxInt32
 	}
-	return int32(min(math.Ceil(rate*limits.QuotaThrottleMaxMs/1000), math.MaxInt32))
+	return int32(min(math.Ceil(rate*ms/1000), math.MaxInt32))
 }
 
 // Charge takes an amount and mutes the connection when that overdraws the quota.
