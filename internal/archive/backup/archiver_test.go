@@ -215,6 +215,12 @@ func copyOf(t *testing.T, dir string) string {
 	return into
 }
 
+// snapshot copies the volume once the work beside the rounds no longer writes to it.
+func (a *archived) snapshot() string {
+	a.term.background.Wait()
+	return copyOf(a.t, a.dirs[0])
+}
+
 func TestRoundsUploadOnlyNewBytes(t *testing.T) {
 	f := newFixture(t)
 	for i := range 50 {
@@ -385,7 +391,7 @@ func TestOlderCopyIsRefused(t *testing.T) {
 	unused := copyOf(t, f.data)
 	a := archive(t, nil, f.data)
 	a.follows()
-	snapshot := copyOf(t, f.data)
+	snapshot := a.snapshot()
 	testutil.Await(t, "the next millisecond", func() bool { return time.Now().UnixMilli() > a.cut().Time.UnixMilli() })
 	f.append("orders-0", 3, batches(5, 6))
 	a.follows()

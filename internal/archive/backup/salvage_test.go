@@ -38,7 +38,7 @@ func newBrokenChain(t *testing.T) *brokenChain {
 	b := &brokenChain{archived: a, f: f, first: slices.Sorted(maps.Keys(a.objects("manifests/")))}
 	a.stop()
 	a.settle()
-	b.snapshot = copyOf(t, f.data)
+	b.snapshot = a.snapshot()
 	testutil.Await(t, "the next millisecond", func() bool { return time.Now().UnixMilli() > a.cut().Time.UnixMilli() })
 	f.append("orders-0", 5, slices.Concat(oneBatch(5, nil, make([]byte, 8<<20)), batches(6, 7))) // two blocks
 	aborted := index.EncodeAbortedAll([]index.AbortedTxn{{ProducerID: 1, FirstOffset: 5, LastOffset: 6, LastStableOffset: 7}})
