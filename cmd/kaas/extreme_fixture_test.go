@@ -227,7 +227,8 @@ func (b *loadedBroker) makeShareAndStreamsGroups() {
 	none := []kmsg.TaskIDs{}
 	b.retry(&kmsg.StreamsGroupHeartbeatRequest{Group: f.streamsGroup, MemberID: f.consumerID, RebalanceTimeoutMillis: 600_000, RackID: rack,
 		ProcessID: &f.consumerID, ActiveTasks: none, StandbyTasks: none, WarmupTasks: none, Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
-			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{f.topic}}}},
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{f.topic},
+				CopartitionGroups: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{{SourceTopics: []int16{0}}}}}},
 	})
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -71,8 +72,9 @@ func extremeRound(t *testing.T, seed uint64, long bool) {
 		newest := validRequest(key, api.MaxVersion, b.state.validValues(strings.HasPrefix(name, "Consumer")))
 		if slices.Contains(mustSucceed, kmsg.Key(key)) {
 			b.prepare(b.conn, newest)
-			if err := kerr.ErrorForCode(firstError(b.call(newest))); err != nil {
-				t.Errorf("the valid form of %s: %v", name, err)
+			if response := b.call(newest); firstError(response) != 0 {
+				text, _ := json.Marshal(response)
+				t.Errorf("the valid form of %s: %v: %.500s", name, kerr.ErrorForCode(firstError(response)), text)
 			}
 		}
 		reads := strings.Contains(name, "Describe") || strings.HasPrefix(name, "List") || strings.HasSuffix(name, "Fetch") && name != "ShareFetch"
