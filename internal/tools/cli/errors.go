@@ -50,6 +50,8 @@ func partitionFailure(topic string, partition int32, err error) error {
 // devModeMessage is how a kaas broker in dev mode refuses a change.
 const devModeMessage = "broker is not running in cluster mode"
 
+const stopConsumers = "stop its consumers first; a killed one stays a member until its session times out"
+
 func remedyFor(code *kerr.Error, message string) string {
 	if strings.Contains(message, devModeMessage) {
 		return "the broker runs in dev mode, which stores no settings and creates topics on first use; start it without --dev for this command"
@@ -62,7 +64,9 @@ func remedyFor(code *kerr.Error, message string) string {
 	case kerr.GroupIDNotFound:
 		return "see kaas groups list"
 	case kerr.NonEmptyGroup:
-		return "stop its consumers first"
+		return stopConsumers
+	case kerr.InconsistentGroupProtocol:
+		return "kaas groups describe shows its type; read a share group with --share-group"
 	case kerr.MessageTooLarge, kerr.RecordListTooLarge:
 		return "raise max.message.bytes with kaas topics alter"
 	case kerr.SecurityDisabled:

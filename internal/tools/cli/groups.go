@@ -183,5 +183,5 @@ func (s *Session) DeleteGroups(ctx context.Context, names []string) error {
 }
 
 func errActive(g groupDescription) error {
-	return fmt.Errorf("group %s has %d members and is %s; stop its consumers first", g.Name, len(g.Members), g.State)
+	return fmt.Errorf("group %s is %s and has members (%d); %s", g.Name, g.State, len(g.Members), stopConsumers)
 }

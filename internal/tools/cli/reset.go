@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,7 +47,7 @@ func (s *Session) ResetGroup(ctx context.Context, group string, r Reset) error {
 		if g.Name = group; r.Share {
 			g.Type = shareType
 		}
-		s.notice("group %s does not exist; a reset creates it", group)
+		s.notice("group %s does not exist; a reset creates it as a %s group", group, cmp.Or(g.Type, "classic"))
 	case err != nil:
 		return err
 	case len(g.Members) > 0:
