@@ -26,6 +26,9 @@ type sharePair struct {
 	// deleted is set once records are deleted. kaas forgets what lies before the log start offset, and Kafka keeps it
 	// for a while. That changes when the start offset is stored, and which error an offset that was not delivered gets.
 	deleted bool
+	// aborted is set once a transaction is. Kafka acquires while a fetch's acknowledgements are written, so it
+	// is chance whether the stored start offset passes the aborted records behind them. The lag is the same.
+	aborted bool
 }
 
 // shareMember has a connection and perhaps a session on each broker.
@@ -176,6 +179,9 @@ func (s *sharePair) describe(partitions ...int32) {
 		var lines []string
 		for _, topic := range r.Groups[0].Topics {
 			for _, p := range topic.Partitions {
+				if s.aborted {
+					p.StartOffset = min(p.StartOffset, 0)
+				}
 				lines = append(lines, fmt.Sprintf("partition %d: error %d, start %d, lag %d", p.Partition, p.ErrorCode, p.StartOffset, p.Lag))
 			}
 		}

@@ -377,6 +377,7 @@ func (w *shareWalk) endTransaction() {
 		return
 	}
 	commit := w.rarely(3)
+	w.aborted = w.aborted || !commit
 	w.note("marker at %d, commit %t", w.ends[0], commit)
 	for side, conn := range w.conns {
 		w.retry(func() int16 {

@@ -187,7 +187,11 @@ func (s *streamsWalk) send(a *actor, q *kmsg.StreamsGroupHeartbeatRequest) error
 	s.founding = before.ErrorCode != 0
 	answers, err := s.exchange(a, q)
 	s.founding = false
-	if why := knownFault(before, q); why != "" && (err != nil || answers[1].(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode == 0) {
+	after, describeErr := s.described(1)
+	if describeErr != nil {
+		return describeErr
+	}
+	if why := knownFault(before, after, q); why != "" && (err != nil || answers[1].(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode == 0) {
 		return errEnd{why}
 	}
 	if err != nil {
@@ -217,7 +221,7 @@ func (s *streamsWalk) send(a *actor, q *kmsg.StreamsGroupHeartbeatRequest) error
 }
 
 // knownFault says why Kafka's group is wrong after it has accepted a heartbeat, or returns "".
-func knownFault(before *kmsg.StreamsGroupDescribeResponseGroup, q *kmsg.StreamsGroupHeartbeatRequest) string {
+func knownFault(before, after *kmsg.StreamsGroupDescribeResponseGroup, q *kmsg.StreamsGroupHeartbeatRequest) string {
 	var inGroup, replaces, moves, standbys bool
 	for _, m := range before.Members {
 		if m.MemberID == q.MemberID {
@@ -225,6 +229,8 @@ func knownFault(before *kmsg.StreamsGroupDescribeResponseGroup, q *kmsg.StreamsG
 		} else if q.InstanceID != nil && quoted(m.InstanceID) == quoted(q.InstanceID) {
 			replaces = q.MemberEpoch == 0 && m.MemberEpoch == -2
 		}
+	}
+	for _, m := range slices.Concat(before.Members, after.Members) {
 		standbys = standbys || len(m.Assignment.StandbyTasks) > 0
 	}
 	switch {
@@ -245,11 +251,8 @@ func (s *streamsWalk) joinClassic(a *actor) error {
 	if err != nil || ours.State != "Empty" {
 		return err
 	}
-	theirs, err := s.described(1)
-	if err == nil && theirs.ErrorCode != 0 {
-		return errEnd{"known: a refused classic join makes Kafka drop an empty streams group"}
-	}
-	return err
+	// Kafka writes no record for that, so it may still describe the group.
+	return errEnd{"known: a refused classic join makes Kafka drop an empty streams group"}
 }
 
 func (s *streamsWalk) sayMore(q *kmsg.StreamsGroupHeartbeatRequest, a *actor) {
