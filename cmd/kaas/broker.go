@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -74,7 +76,7 @@ passwords) are refused. ACLs are accepted but not stored.`,
 			if err != nil {
 				return err
 			}
-			if err := server.CheckInitialTopics(cfg.InitialTopics); err != nil {
+			if err := config.CheckInitialTopics(cfg.InitialTopics); err != nil {
 				return err
 			}
 			cfg.Dev = mode.dev

@@ -15,19 +15,6 @@ import (
 // environmentAnnotation marks a KafkaUser whose password follows KAFKA_CLIENT_PASSWORDS.
 const environmentAnnotation = "kaas.io/from-environment"
 
-// CheckInitialTopics finds bad names in KAFKA_CREATE_TOPICS before anything is written.
-func CheckInitialTopics(topics []config.InitialTopic) error {
-	for _, topic := range topics {
-		if err := meta.ValidateTopicName(topic.Name); err != nil {
-			return fmt.Errorf("KAFKA_CREATE_TOPICS: %w", err)
-		}
-		if meta.IsInternalTopicName(topic.Name) {
-			return fmt.Errorf("KAFKA_CREATE_TOPICS: the broker creates %s itself, with its own configuration; remove the entry", topic.Name)
-		}
-	}
-	return nil
-}
-
 // createInitial creates the users and topics that the environment asks for. It runs before the
 // listeners open, so that auto-creation cannot make a topic with other settings first.
 func (s *Server) createInitial(ctx context.Context) error {

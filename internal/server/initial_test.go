@@ -75,7 +75,7 @@ func TestInitialTopicThatIsDeniedStopsTheStart(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	for _, name := range []string{"a/b", "__consumer_offsets"} {
-		if err := CheckInitialTopics([]config.InitialTopic{{Name: name}}); err == nil || !strings.Contains(err.Error(), name) {
+		if err := config.CheckInitialTopics([]config.InitialTopic{{Name: name}}); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

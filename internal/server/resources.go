@@ -33,7 +33,7 @@ func (s *Server) startReconcilers(ctx context.Context) error {
 		NamedConfigsChanged: s.images.SetConfigs,
 	})
 	s.reconcilers.stopStack = &s.stopStack
-	if err := s.reconcilers.startTopicsAndConfigs(ctx); err != nil {
+	if err := s.reconcilers.StartTopicsAndConfigs(ctx); err != nil {
 		return err
 	}
 	return s.security.start(ctx)
@@ -55,7 +55,7 @@ func (s *Server) existingPartitions(topic string, id meta.UUID) (count int32) {
 // not changed any user.
 func (s *Server) startUserReconciler(context.Context) error {
 	if s.reconcilers != nil {
-		s.reconcilers.startUsers()
+		s.reconcilers.StartUsers()
 	}
 	return nil
 }

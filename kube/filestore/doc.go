@@ -1,6 +1,8 @@
 // Package filestore is the ResourceStore of standalone mode: resources are YAML
 // files below one directory, the same manifests that kubectl apply takes.
 //
+// Only the parser of manifests builds on other systems than Linux, for kaas validate.
+//
 // It is not the place where a resource is judged: what a spec means, and what
 // status says of it, is the reconcilers' business, one floor up.
 //

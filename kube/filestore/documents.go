@@ -1,3 +1,5 @@
+//go:build linux
+
 package filestore
 
 import (
@@ -6,18 +8,7 @@ import (
 	"strings"
 
 	"kaas/internal/base/limits"
-	"kaas/meta"
 )
-
-// parsedDocument is one segment of a file. The object is nil when the segment
-// is empty or foreign; it is as written in the file, without what the journal
-// adds, and is never changed.
-type parsedDocument struct {
-	key    resourceKey
-	object meta.Object
-	note   string // what of it has no effect, most likely by mistake
-	sum    uint64 // of the segment's text; 0: only the journal knows the document
-}
 
 // parseFile reads all documents; one that is broken breaks the file. Foreign
 // documents are none of our business.

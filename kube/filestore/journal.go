@@ -1,3 +1,5 @@
+//go:build linux
+
 package filestore
 
 import (
@@ -27,18 +29,6 @@ const (
 	journalDir  = ".kaas"
 	journalFile = "journal"
 )
-
-// resourceKey identifies a resource.
-type resourceKey struct {
-	Kind meta.Kind
-	Name string
-}
-
-func (k resourceKey) String() string { return string(k.Kind) + " " + k.Name }
-
-func keyOf(object meta.Object) resourceKey {
-	return resourceKey{object.ResourceKind(), object.Meta().Name}
-}
 
 // journalEntry is what a resource's file can't be trusted to keep, because its
 // user may write the file anew.

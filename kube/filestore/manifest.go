@@ -477,3 +477,32 @@ func untagMergeKeys(node *yaml.Node) {
 		untagMergeKeys(child)
 	}
 }
+
+// resourceKey identifies a resource.
+type resourceKey struct {
+	Kind meta.Kind
+	Name string
+}
+
+func (k resourceKey) String() string { return string(k.Kind) + " " + k.Name }
+
+func keyOf(object meta.Object) resourceKey {
+	return resourceKey{object.ResourceKind(), object.Meta().Name}
+}
+
+func treeAt(tree map[string]any, path ...string) map[string]any {
+	for _, key := range path {
+		tree, _ = tree[key].(map[string]any)
+	}
+	return tree
+}
+
+// parsedDocument is one segment of a file. The object is nil when the segment
+// is empty or foreign; it is as written in the file, without what the journal
+// adds, and is never changed.
+type parsedDocument struct {
+	key    resourceKey
+	object meta.Object
+	note   string // what of it has no effect, most likely by mistake
+	sum    uint64 // of the segment's text; 0: only the journal knows the document
+}

@@ -1,3 +1,5 @@
+//go:build linux
+
 package filestore
 
 import (
@@ -344,13 +346,6 @@ func patchTo(object meta.Object) func(meta.Object) (map[string]any, error) {
 		}
 		return patch, nil
 	}
-}
-
-func treeAt(tree map[string]any, path ...string) map[string]any {
-	for _, key := range path {
-		tree, _ = tree[key].(map[string]any)
-	}
-	return tree
 }
 
 // Patch implements meta.ResourceStore.

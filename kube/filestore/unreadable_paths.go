@@ -1,3 +1,5 @@
+//go:build linux
+
 package filestore
 
 // UnreadablePaths returns the files that could not be read, sorted. It may wait for a write to the disk.

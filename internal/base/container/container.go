@@ -10,8 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // ImageVariable is set by the image. It selects the image's defaults, which must lose against a
@@ -53,7 +52,7 @@ func IsMainProcess() bool {
 // exists counts a file that cannot be looked at as present, so that its user reports the error.
 func exists(path string) bool {
 	_, err := os.Stat(path)
-	return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.ENOTDIR)
+	return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
 }
 
 func (r Root) hasData(dir string) bool {
@@ -126,7 +125,7 @@ func (r Root) checkWritable(dir string) error {
 	for existing != "/" && !exists(string(r)+existing) {
 		existing = filepath.Dir(existing)
 	}
-	if err := unix.Access(string(r)+existing, unix.W_OK|unix.X_OK); errors.Is(err, unix.EACCES) {
+	if err := mayWriteIn(string(r) + existing); errors.Is(err, syscall.EACCES) {
 		return fmt.Errorf("log directory %s: %s: %w for user %d; mount a volume that this user owns (chown -R %[4]d), or run the container as the volume's owner (--user, or user: in a compose file)",
 			dir, existing, err, os.Getuid())
 	}

@@ -2,7 +2,6 @@ package validate
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -12,7 +11,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
-	"kaas/internal/server"
+	"kaas/internal/service/reconcilers"
 	"kaas/kube"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -27,16 +26,23 @@ func (c *checker) reconcile(ctx context.Context, resources []resource) error {
 	ctx, cancel := context.WithTimeout(ctx, limits.ValidateTimeout)
 	defer cancel()
 	store := newMemoryStore(resources)
-	reconcilers := server.NewReconcilers(store, cfg, slog.New(slog.DiscardHandler), server.ReconcilerHooks{})
-	reconcilers.AllBrokers, reconcilers.UnknownBroker = true, len(c.configs) != 1
-	if err := reconcilers.Start(ctx); err != nil {
+	var stops []func()
+	defer func() {
+		for _, stop := range slices.Backward(stops) {
+			stop()
+		}
+	}()
+	all := reconcilers.Set{
+		Store: store, Config: cfg, Logger: slog.New(slog.DiscardHandler), AllBrokers: true, UnknownBroker: len(c.configs) != 1,
+		Started: func(_ meta.Kind, stop func()) { stops = append(stops, stop) },
+	}
+	if err := all.StartAll(ctx); err != nil {
 		return fmt.Errorf("cannot check the resources: %w", err)
 	}
-	var err error
 	for _, r := range resources {
-		var ready meta.Condition
-		if ready, err = store.awaitReady(ctx, r.object); err != nil {
-			break
+		ready, err := store.awaitReady(ctx, r.object)
+		if err != nil {
+			return err
 		}
 		message := fmt.Sprintf("%s: %s (%s)", nameOf(r.object), ready.Message, ready.Reason)
 		switch {
@@ -54,7 +60,7 @@ func (c *checker) reconcile(ctx context.Context, resources []resource) error {
 			c.add(r.file, r.locate(strings.TrimPrefix(r.note, nameOf(r.object))), severity, r.note)
 		}
 	}
-	return errors.Join(err, reconcilers.Shutdown(context.WithoutCancel(ctx)))
+	return nil
 }
 
 // memoryStore lists fixed resources and keeps the conditions that reconcilers write.

@@ -17,7 +17,6 @@ import (
 	"strings"
 
 	"kaas/internal/base/limits"
-	"kaas/internal/server"
 	"kaas/kube/filestore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -158,7 +157,7 @@ func (c *checker) readProperties(path string, in io.Reader) {
 	for _, w := range warnings {
 		c.add(path, place.locateProperty(w.Message), severityWarning, w.Message)
 	}
-	problems := []error{server.CheckInitialTopics(cfg.InitialTopics)}
+	problems := []error{config.CheckInitialTopics(cfg.InitialTopics)}
 	for kind, expression := range map[policy.Kind]string{policy.CreateTopic: cfg.CreateTopicPolicy, policy.AlterConfig: cfg.AlterConfigPolicy, policy.DeleteTopic: cfg.DeleteTopicPolicy} {
 		_, err := policy.Compile(kind, expression)
 		problems = append(problems, err)

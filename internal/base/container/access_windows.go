@@ -1,0 +1,6 @@
+package container
+
+import "errors"
+
+// mayWriteIn is not reached, because the image runs on Linux.
+func mayWriteIn(string) error { return errors.ErrUnsupported }

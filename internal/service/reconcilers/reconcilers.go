@@ -1,0 +1,176 @@
+// Package reconcilers starts the reconcilers that validate resources and write their status. They need
+// neither a broker nor a log store, so the operator and kaas validate run the same ones as a broker.
+package reconcilers
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+
+	"kaas/auth"
+	"kaas/internal/base/limits"
+	"kaas/kube"
+	"kaas/meta"
+	"kaas/meta/config"
+	"kaas/quota"
+)
+
+// Hooks connect the reconcilers to a broker in the same process. Each may be nil.
+type Hooks struct {
+	// ExistingTopicID returns the id of the data on disk for a topic whose status has lost its id.
+	ExistingTopicID func(topic string) (meta.UUID, bool)
+	// ExistingPartitions returns how many partitions of that data are on disk, or 0 if that is not known.
+	ExistingPartitions func(topic string, id meta.UUID) int32
+	// PartitionsAccepted reports that the partitions of a topic from this index on are new. It is
+	// called before the status lists them.
+	PartitionsAccepted func(id meta.UUID, from int32)
+	// BrokerConfigChanged is called after the configuration has received new dynamic values, and
+	// before the status reports them.
+	BrokerConfigChanged func()
+	// CheckBrokerConfig refuses dynamic values of this broker with which its listeners cannot be served.
+	CheckBrokerConfig func(values map[string]string) error
+	// NamedConfigsChanged receives all group configs or all client metrics configs, before the
+	// status reports them.
+	NamedConfigsChanged func(meta.Kind, meta.NamedConfigs)
+}
+
+// Set is the reconcilers of all kinds. Only one set may run on a resource store. Once they run, they
+// keep the dynamic values of Config up to date.
+type Set struct {
+	Store  meta.ResourceStore
+	Config *config.Broker
+	Logger *slog.Logger
+	Hooks  Hooks
+	// AllBrokers reconciles the KafkaBrokerConfigs of every broker id.
+	AllBrokers bool
+	// UnknownBroker says that the configuration is not the brokers', which may have tiering.
+	UnknownBroker bool
+	// Passwords, if set, keeps the users' keys outside the resource store.
+	Passwords kube.UserPasswords
+	// Started is given the function that stops each reconciler. The owner calls them, also after an error.
+	Started func(kind meta.Kind, stop func())
+}
+
+// StartAll returns after the first pass over topics and configuration. Users are reconciled in the background.
+func (r *Set) StartAll(ctx context.Context) error {
+	if err := r.StartTopicsAndConfigs(ctx); err != nil {
+		return err
+	}
+	if err := r.StartQuotas(ctx, func(meta.NamedConfigs) {}); err != nil {
+		return err
+	}
+	r.StartUsers()
+	return nil
+}
+
+// StartTopicsAndConfigs returns after their first pass.
+func (r *Set) StartTopicsAndConfigs(ctx context.Context) error {
+	if err := r.startTopics(ctx); err != nil {
+		return err
+	}
+	if err := r.startBrokerConfig(ctx); err != nil {
+		return err
+	}
+	if err := r.startNamedConfigs(ctx, meta.KindGroupConfig, config.GroupKeys); err != nil {
+		return err
+	}
+	return r.startNamedConfigs(ctx, meta.KindClientMetrics, config.ClientMetricsKeys)
+}
+
+func (r *Set) startTopics(ctx context.Context) error {
+	reconciler, err := kube.StartReconciler(ctx, kube.ReconcilerOptions{
+		Store: r.Store, Logger: r.Logger,
+		DefaultPartitions: func() int32 { return r.Config.NumPartitions },
+		MaxPartitions:     func() int32 { return limits.MaxPartitionsPerBroker },
+		ValidateChange: func(topic string, inForce, next map[string]string) error {
+			if r.UnknownBroker && strings.EqualFold(next["remote.storage.enable"], "true") {
+				return config.CheckTopic(nil, topic, inForce, next)
+			}
+			return config.CheckTopic(r.Config, topic, inForce, next)
+		},
+		ExistingTopicID: r.Hooks.ExistingTopicID,
+		Accepted:        r.Hooks.PartitionsAccepted,
+
+		ExistingPartitions:    r.Hooks.ExistingPartitions,
+		InternalTopicsMayGrow: r.Config.ControllerUnstableAllowInternalCoordinatorPartitionIncrease,
+	})
+	if err != nil {
+		return err
+	}
+	r.Started(meta.KindTopic, reconciler.Close)
+	return nil
+}
+
+func (r *Set) startBrokerConfig(ctx context.Context) error {
+	reconciler, err := kube.StartBrokerConfig(ctx, kube.BrokerConfigOptions{
+		Store: r.Store, Logger: r.Logger, NodeID: r.Config.NodeID, AllBrokers: r.AllBrokers,
+		Check: func(forBroker bool, values map[string]string) error {
+			layer := config.ForCluster
+			if forBroker {
+				layer = config.ForBroker
+			}
+			err := r.Config.CheckDynamic(layer, values)
+			if err == nil && forBroker && r.Hooks.CheckBrokerConfig != nil {
+				return r.Hooks.CheckBrokerConfig(values)
+			}
+			return err
+		},
+		Apply: func(cluster, broker map[string]string) {
+			if err := r.Config.SetDynamic(cluster, broker); err != nil {
+				r.Logger.Warn("part of the dynamic broker configuration cannot be applied", slog.Any("error", err))
+			}
+			if r.Hooks.BrokerConfigChanged != nil {
+				r.Hooks.BrokerConfigChanged()
+			}
+		},
+	})
+	if err != nil {
+		return err
+	}
+	r.Started(meta.KindBrokerConfig, reconciler.Close)
+	return nil
+}
+
+func (r *Set) startNamedConfigs(ctx context.Context, kind meta.Kind, keys *config.NamedKeys) error {
+	reconciler, err := kube.StartConfigs(ctx, kube.ConfigOptions{
+		Kind: kind, Store: r.Store, Logger: r.Logger,
+		Check: func(_ string, values map[string]string) error { return keys.Check(r.Config, values) },
+		Apply: func(configs meta.NamedConfigs) {
+			if r.Hooks.NamedConfigsChanged != nil {
+				r.Hooks.NamedConfigsChanged(kind, configs)
+			}
+		},
+	})
+	if err != nil {
+		return err
+	}
+	r.Started(kind, reconciler.Close)
+	return nil
+}
+
+// StartUsers does not wait for a first pass, because checking passwords is slow by design.
+func (r *Set) StartUsers() {
+	reconciler := kube.StartUsers(kube.UserOptions{
+		Store: r.Store, Logger: r.Logger, Derive: auth.NewScramKeys, Fits: auth.ScramKeysFit, Passwords: r.Passwords,
+		AddSHA256:     r.Config.EnablesMechanism("SCRAM-SHA-256"),
+		Check:         func(user *meta.KafkaUser) error { _, err := auth.ParseUser(user); return err },
+		CheckOverride: func(user *meta.KafkaUser) error { _, err := auth.ParseQuotaOverride(user); return err },
+	})
+	r.Started(meta.KindUser, reconciler.Close)
+}
+
+// StartQuotas reconciles the KafkaQuota resources and passes what is in force to apply.
+func (r *Set) StartQuotas(ctx context.Context, apply func(meta.NamedConfigs)) error {
+	reconciler, err := kube.StartConfigs(ctx, kube.ConfigOptions{
+		Kind: meta.KindQuota, Store: r.Store, Logger: r.Logger, Apply: apply,
+		Check: func(name string, values map[string]string) error {
+			_, _, err := quota.ParseConfig(name, values)
+			return err
+		},
+	})
+	if err != nil {
+		return err
+	}
+	r.Started(meta.KindQuota, reconciler.Close)
+	return nil
+}
