@@ -10,7 +10,7 @@ import (
 	"kaas/internal/base/limits"
 )
 
-// Pattern is a compiled expression that matches whole texts.
+// Pattern is a compiled expression.
 type Pattern struct {
 	*regexp.Regexp
 	// Size is the number of steps that matching takes for each character, at the worst.
@@ -18,7 +18,12 @@ type Pattern struct {
 }
 
 // Compile compiles an expression that must match a text as a whole.
-func Compile(expression string) (*Pattern, error) {
+func Compile(expression string) (*Pattern, error) { return compile(expression, `\A(?:`, `)\z`) }
+
+// CompileSearch compiles an expression that may match any part of a text.
+func CompileSearch(expression string) (*Pattern, error) { return compile(expression, "", "") }
+
+func compile(expression, before, after string) (*Pattern, error) {
 	var cost parseCost
 	openQuote := cost.add(expression)
 	if err := cost.check(); err != nil {
@@ -31,7 +36,7 @@ func Compile(expression string) (*Pattern, error) {
 	if openQuote {
 		expression += `\E`
 	}
-	compiled, err := regexp.Compile(`\A(?:` + expression + `)\z`)
+	compiled, err := regexp.Compile(before + expression + after)
 	if err != nil {
 		return nil, err
 	}

@@ -99,3 +99,18 @@ func (s *State) Unmarshal(value []byte) error {
 	_, err := readValue(&kbin.Reader{Src: value}, snapshotRecord, s)
 	return err
 }
+
+// DecodeRecord reads a record for people. It returns Kafka's name of its type. A tombstone's value is nil.
+func DecodeRecord(rawKey, rawValue []byte) (name string, key, value any, err error) {
+	r := kbin.Reader{Src: rawKey}
+	recordType, key := readKey(&r)
+	if name = map[int16]string{snapshotRecord: "ShareSnapshot", updateRecord: "ShareUpdate"}[recordType]; name == "" || !r.Ok() {
+		return "", nil, nil, errMalformed
+	}
+	if rawValue == nil {
+		return name, key, nil, nil
+	}
+	var state State
+	_, err = readValue(&kbin.Reader{Src: rawValue}, recordType, &state)
+	return name, key, state, err
+}

@@ -1,0 +1,104 @@
+// Package record is a record as it is shown and searched: its bytes, and the
+// JSON that a schema or the format of an internal topic makes of them.
+package record
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"kaas/codec/batch"
+	"kaas/internal/message/schema"
+)
+
+// Record shares its bytes with whoever has read it.
+type Record struct {
+	Topic               string
+	Partition           int32
+	Offset, TimestampMs int64
+	Key, Value          Field
+	Headers             []batch.Header
+}
+
+// Field is a key or a value.
+type Field struct {
+	Raw []byte
+	// Decoded is nil if Raw stands for itself.
+	Decoded *schema.Decoded
+	// Problem says why bytes that look encoded are not decoded.
+	Problem error
+}
+
+// Text is what people read and search.
+func (f *Field) Text() []byte {
+	if f.Decoded != nil {
+		return f.Decoded.JSON
+	}
+	return f.Raw
+}
+
+// Tree returns the maps, lists and scalars of a field that is JSON, and otherwise a string, bytes or nil.
+func (f *Field) Tree() any {
+	switch text := f.Text(); {
+	case text == nil:
+		return nil
+	case f.Decoded != nil && f.Decoded.Tree != nil:
+		return f.Decoded.Tree()
+	case !utf8.Valid(text):
+		return text
+	default:
+		var tree any
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.UseNumber() // a float64 would round large integers
+		if decoder.Decode(&tree) != nil || len(bytes.TrimSpace(text[decoder.InputOffset():])) > 0 {
+			return string(text)
+		}
+		return tree
+	}
+}
+
+// Decoder decodes records.
+type Decoder struct {
+	// Registry may be nil.
+	Registry *schema.Registry
+	// MaxBytes is the largest key or value that is decoded.
+	MaxBytes int
+}
+
+// Decode sets Decoded or Problem of the fields that are encoded. If the registry is unavailable, that is also the error.
+func (d Decoder) Decode(ctx context.Context, r *Record) (unavailable error) {
+	if read := internalFormat(r.Topic); read != nil {
+		if r.Value.Problem = d.checkSize(r.Value.Raw); r.Value.Problem == nil {
+			r.Value.Problem = decodeInternal(r, read)
+		}
+		return nil
+	}
+	if d.Registry == nil {
+		return nil
+	}
+	for _, f := range [...]*Field{&r.Key, &r.Value} {
+		if schema.IDOf(f.Raw) == 0 {
+			continue
+		}
+		if f.Problem = d.checkSize(f.Raw); f.Problem != nil {
+			continue
+		}
+		decoded, err := d.Registry.Decode(ctx, f.Raw)
+		if f.Problem = err; err == nil {
+			f.Decoded = &decoded
+		} else if errors.Is(err, schema.ErrUnavailable) {
+			unavailable = err
+		}
+	}
+	return unavailable
+}
+
+func (d Decoder) checkSize(data []byte) error {
+	if len(data) > d.MaxBytes {
+		return fmt.Errorf("it has %d bytes, and at most %d are decoded", len(data), d.MaxBytes)
+	}
+	return nil
+}

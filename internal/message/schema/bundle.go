@@ -1,0 +1,67 @@
+package schema
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"kaas/internal/base/limits"
+)
+
+var errTooLarge = fmt.Errorf("with its references it has more than %d bytes or %d parts", limits.RegistrySchemaBytes, limits.RegistryReferences)
+
+// bundle is a schema with all that it refers to.
+type bundle struct {
+	root sr.Schema
+	// references come after those that they need themselves.
+	references []reference
+	seen       map[string]bool
+	sizeBytes  int
+}
+
+type reference struct{ name, text string }
+
+func (b *bundle) fetch(ctx context.Context, client *sr.Client, id int) (err error) {
+	if b.root, err = client.SchemaByID(ctx, id); err != nil {
+		return explain(err)
+	}
+	b.seen = map[string]bool{}
+	return b.follow(ctx, client, b.root)
+}
+
+func (b *bundle) follow(ctx context.Context, client *sr.Client, from sr.Schema) error {
+	if b.sizeBytes += len(from.Schema); b.sizeBytes > limits.RegistrySchemaBytes || len(b.seen) > limits.RegistryReferences {
+		return errTooLarge
+	}
+	for _, to := range from.References {
+		if b.seen[to.Name] {
+			continue
+		}
+		b.seen[to.Name] = true
+		found, err := client.SchemaByVersion(ctx, to.Subject, to.Version)
+		if err != nil {
+			return fmt.Errorf("its reference %.200q: %w", to.Name, explain(err))
+		}
+		if err := b.follow(ctx, client, found.Schema); err != nil {
+			return err
+		}
+		b.references = append(b.references, reference{to.Name, found.Schema.Schema})
+	}
+	return nil
+}
+
+func (b *bundle) compile(ctx context.Context) (c codec, err error) {
+	switch b.root.Type {
+	case sr.TypeProtobuf:
+		c, err = compileProtobuf(ctx, b)
+	case sr.TypeJSON:
+		c = jsonCodec{b}
+	default:
+		c, err = compileAvro(b)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the schema cannot be used: %.500v", err)
+	}
+	return c, nil
+}

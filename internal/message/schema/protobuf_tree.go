@@ -1,0 +1,78 @@
+package schema
+
+import (
+	"encoding/json"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// countFields counts the fields of all messages in one, whether they are set or not.
+func countFields(message protoreflect.Message) int {
+	count := message.Descriptor().Fields().Len()
+	message.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case field.IsMap() && field.MapValue().Message() != nil:
+			v.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool {
+				count += countFields(v.Message())
+				return true
+			})
+		case field.IsMap() || field.Message() == nil:
+		case field.IsList():
+			for i := range v.List().Len() {
+				count += countFields(v.List().Get(i).Message())
+			}
+		default:
+			count += countFields(v.Message())
+		}
+		return true
+	})
+	return count
+}
+
+// messageTree has the fields of the message's JSON. That has 64-bit integers as strings, which a filter could not compare.
+func (c *protobufCodec) messageTree(message protoreflect.Message) any {
+	fields := message.Descriptor().Fields()
+	if message.Descriptor().ParentFile().Package() == "google.protobuf" {
+		if wrapped := fields.ByName("value"); wrapped != nil && fields.Len() == 1 {
+			return message.Get(wrapped).Interface()
+		}
+		var tree any
+		if text, err := c.toJSON(message); err == nil && json.Unmarshal(text, &tree) == nil {
+			return tree
+		}
+	}
+	tree := make(map[string]any, fields.Len())
+	for i := range fields.Len() {
+		if field := fields.Get(i); !field.HasPresence() || message.Has(field) {
+			tree[string(field.Name())] = c.fieldTree(field, message.Get(field))
+		}
+	}
+	return tree
+}
+
+func (c *protobufCodec) fieldTree(field protoreflect.FieldDescriptor, value protoreflect.Value) any {
+	switch v := value.Interface().(type) {
+	case protoreflect.Message:
+		return c.messageTree(v)
+	case protoreflect.List:
+		list := make([]any, v.Len())
+		for i := range list {
+			list[i] = c.fieldTree(field, v.Get(i))
+		}
+		return list
+	case protoreflect.Map:
+		entries := make(map[string]any, v.Len())
+		v.Range(func(key protoreflect.MapKey, value protoreflect.Value) bool {
+			entries[key.String()] = c.fieldTree(field.MapValue(), value)
+			return true
+		})
+		return entries
+	case protoreflect.EnumNumber:
+		if known := field.Enum().Values().ByNumber(v); known != nil {
+			return string(known.Name())
+		}
+		return int64(v)
+	default:
+		return v
+	}
+}
