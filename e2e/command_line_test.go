@@ -94,6 +94,7 @@ func TestCommandLine(t *testing.T) {
 	b := startBrokerWithoutDisk(t, "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")
 	for name, test := range map[string]func(commandLine, *broker){
 		"topics": commandLineTopics, "records": commandLineRecords, "groups": commandLineGroups, "transactions": commandLineTransactions,
+		"search": commandLineSearch, "schemas": commandLineSchemas, "settings": commandLineSettings, "aborts": commandLineAborts,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -18,7 +18,8 @@ import (
 
 // clientCommands talk to a running cluster.
 func clientCommands() []*cobra.Command {
-	return []*cobra.Command{topicsCommand(), produceCommand(), consumeCommand(), groupsCommand(), usersCommand(), aclsCommand(), clusterCommand()}
+	return []*cobra.Command{topicsCommand(), produceCommand(), consumeCommand(), groupsCommand(), usersCommand(), aclsCommand(), clusterCommand(),
+		configsCommand(), quotasCommand(), transactionsCommand(), profilesCommand()}
 }
 
 // outputFlag is the value of -o.
@@ -48,6 +49,8 @@ func (f *outputFlag) addTo(cmd *cobra.Command) {
 // clientFlags are the flags that all client commands have.
 type clientFlags struct {
 	bootstrap, commandConfig string
+	profile                  string
+	overrides                []string
 	timeout                  time.Duration
 	output                   outputFlag
 }
@@ -56,23 +59,37 @@ func addClientFlags(cmd *cobra.Command) *clientFlags {
 	f, flags := &clientFlags{}, cmd.PersistentFlags()
 	flags.StringVarP(&f.bootstrap, "bootstrap", "b", "", "brokers as `host:port`, separated by commas (default: $KAAS_BOOTSTRAP, bootstrap.servers, or "+cli.DefaultBootstrap+")")
 	flags.StringVar(&f.commandConfig, "command-config", "", "a `file` of Kafka client properties for TLS and SASL (default: $KAAS_COMMAND_CONFIG)")
+	flags.StringArrayVarP(&f.overrides, "property", "X", nil, "a client property as `key=value`, which wins over the file and the profile; may be repeated")
+	flags.StringVar(&f.profile, "profile", "", "take the cluster from the profile of this `name` (default: $KAAS_PROFILE, or the current one)")
+	completeFlag(cmd, "profile", completeProfiles)
 	flags.DurationVar(&f.timeout, "timeout", limits.ClientTimeout, "how long to wait for the cluster")
 	f.output.addTo(cmd)
 	// An unset shell variable must not send a command to the default broker, or without its login.
 	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		for _, name := range []string{"bootstrap", "command-config"} {
-			if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
-				return fmt.Errorf("--%s is empty; give it a value or leave it out", name)
-			}
-		}
-		return nil
+		return refuseEmpty(cmd, "bootstrap", "command-config", "profile")
 	}
 	return f
 }
 
 func (f *clientFlags) options(cmd *cobra.Command) cli.Options {
+	o := f.givenOptions(cmd)
+	// A variable for one cluster must not be mixed with a profile of another.
+	if o.Profile == "" && o.Bootstrap == "" && o.CommandConfig == "" {
+		o.Profile = getenv("KAAS_PROFILE")
+	}
+	if o.Profile == "" {
+		o.CommandConfig = cmp.Or(o.CommandConfig, getenv("KAAS_COMMAND_CONFIG"))
+		if !slices.ContainsFunc(o.Overrides, func(setting string) bool { return strings.HasPrefix(setting, "bootstrap.servers=") }) {
+			o.Bootstrap = cmp.Or(o.Bootstrap, getenv("KAAS_BOOTSTRAP"))
+		}
+	}
+	return o
+}
+
+// givenOptions leaves out the environment.
+func (f *clientFlags) givenOptions(cmd *cobra.Command) cli.Options {
 	return cli.Options{
-		Bootstrap: cmp.Or(f.bootstrap, getenv("KAAS_BOOTSTRAP")), CommandConfig: cmp.Or(f.commandConfig, getenv("KAAS_COMMAND_CONFIG")),
+		Bootstrap: f.bootstrap, CommandConfig: f.commandConfig, Profile: f.profile, Overrides: f.overrides,
 		JSON: f.output.json, Timeout: f.timeout, In: cmd.InOrStdin(), Out: cmd.OutOrStdout(), Err: cmd.ErrOrStderr(),
 	}
 }
@@ -88,7 +105,7 @@ func checkArguments(root *cobra.Command, args []string) error {
 	if err != nil || cmd.Flag("command-config") == nil || slices.Contains([]string{"list", "describe", "delete"}, cmd.Name()) {
 		return nil // Execute reports an unknown command
 	}
-	anyText := []string{"--separator", "--key-separator", "-K", "--to-time", "--from-time"}
+	anyText := []string{"--separator", "--key-separator", "-K", "--to-time", "--from-time", "--before-time"}
 	for i, arg := range args {
 		flag, _, _ := strings.Cut(arg, "=")
 		if slices.Contains(anyText, flag) || i > 0 && slices.Contains(anyText, args[i-1]) {
@@ -186,6 +203,16 @@ func ifSet[T any](cmd *cobra.Command, name string, value T) *T {
 		return nil
 	}
 	return &value
+}
+
+// refuseEmpty keeps an unset shell variable from turning a flag off.
+func refuseEmpty(cmd *cobra.Command, names ...string) error {
+	for _, name := range names {
+		if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
+			return fmt.Errorf("--%s is empty; give it a value or leave it out", name)
+		}
+	}
+	return nil
 }
 
 // timeFlag parses a flag's time, and returns nil if the flag was not given.

@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -96,6 +98,8 @@ type faultsFound int
 func (n faultsFound) Error() string { return fmt.Sprintf("faults found: %d", int(n)) }
 
 const exitFaultsFound = 3
+
+func (faultsFound) exitStatus() int { return exitFaultsFound }
 
 func runDoctor(cmd *cobra.Command, options doctor.Options, repair, asJSON bool) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

@@ -29,7 +29,7 @@ func groupsCommand() *cobra.Command {
 		RunE:    f.admin(func(ctx context.Context, s *cli.Session, names []string) error { return s.DeleteGroups(ctx, names) }),
 	}, func(names []string) string { return cli.Named("group", names) + " with all offsets" })
 	cmd.AddCommand(&cobra.Command{
-		Use: "list", Short: "List groups", Args: cobra.NoArgs, Example: "  kaas groups list -o json",
+		Use: "list", Short: "List groups with their lag", Args: cobra.NoArgs, Example: "  kaas groups list -o json",
 		RunE: f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ListGroups(ctx) }),
 	}, describe, remove, groupsResetCommand(f))
 	return cmd

@@ -26,12 +26,18 @@ func run(args []string) int {
 	}
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "kaas: %v\n", err)
-		if errors.As(err, new(faultsFound)) {
-			return exitFaultsFound
+		if own, ok := errors.AsType[exitError](err); ok {
+			return own.exitStatus()
 		}
 		return 1
 	}
 	return 0
+}
+
+// exitError has its own exit status.
+type exitError interface {
+	error
+	exitStatus() int
 }
 
 func rootCommand() *cobra.Command {
@@ -47,7 +53,6 @@ func rootCommand() *cobra.Command {
 		return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	})
 	root.AddCommand(append(clientCommands(), validateCommand())...)
-	root.AddCommand(brokerCommand(), operatorCommand(), crdsCommand(), trashCommand(), importCommand(), doctorCommand(), benchCommand(), versionCommand())
-	root.AddCommand(backupCommand(), restoreCommand())
+	root.AddCommand(append(serverCommands(), crdsCommand(), versionCommand())...)
 	return root
 }

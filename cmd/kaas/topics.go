@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -9,14 +10,14 @@ import (
 )
 
 func topicsCommand() *cobra.Command {
-	cmd := commandGroup("topics", "List, describe, create, alter and delete topics", "  kaas topics create orders --partitions 3\n  kaas topics list")
+	cmd := commandGroup("topics", "List, describe, create, alter, trim, move and delete topics", "  kaas topics create orders --partitions 3\n  kaas topics list")
 	f := addClientFlags(cmd)
 	topics := f.complete((*cli.Session).TopicNames)
 	var internal, allConfigs bool
 	var created, altered cli.TopicSpec
 
 	list := &cobra.Command{
-		Use: "list", Short: "List topics", Args: cobra.NoArgs,
+		Use: "list", Short: "List topics with their sizes", Args: cobra.NoArgs,
 		Example: "  kaas topics list\n  kaas topics list -o json | jq -r '.[].name'",
 		RunE:    f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ListTopics(ctx, internal) }),
 	}
@@ -54,7 +55,7 @@ func topicsCommand() *cobra.Command {
 	alter.Flags().StringArrayVarP(&altered.Configs, "config", "c", nil, "set a config, as `key=value`; may be repeated")
 	alter.Flags().StringArrayVar(&altered.DeleteConfigs, "delete-config", nil, "return a `key` to the broker's default; may be repeated")
 	alter.MarkFlagsOneRequired("partitions", "config", "delete-config")
-	cmd.AddCommand(list, describe, create, alter, topicsDeleteCommand(f))
+	cmd.AddCommand(list, describe, create, alter, topicsTrimCommand(f), topicsMoveCommand(f), topicsDeleteCommand(f))
 	return cmd
 }
 
@@ -77,4 +78,48 @@ func topicsDeleteCommand(f *clientFlags) *cobra.Command {
 		}
 		return cli.Named("topic", names) + " with " + cli.Contents(names)
 	})
+}
+
+func topicsTrimCommand(f *clientFlags) *cobra.Command {
+	var trim cli.Trim
+	var offset int64
+	cmd := &cobra.Command{
+		Use: "trim TOPIC", Short: "Preview or delete a topic's oldest records", Args: oneName("topic"), ValidArgsFunction: f.complete((*cli.Session).TopicNames),
+		Long:    "Show where each partition would start, and delete the records before that with --execute.\nThey do not go to the trash.",
+		Example: "  kaas topics trim orders --before-time 7d\n  kaas topics trim orders --partition 0 --before-offset 1200 --execute",
+		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
+			trim.Offset = ifSet(cmd, "before-offset", offset)
+			if trim.Time, err = timeFlag(cmd, "before-time"); err == nil && (offset < 0 || (trim.Offset == nil) == (trim.Time == nil)) {
+				return errors.New("give either --before-time, or --before-offset with an offset of 0 or more")
+			}
+			return err
+		},
+		RunE: f.admin(func(ctx context.Context, s *cli.Session, args []string) error { return s.TrimTopic(ctx, args[0], trim) }),
+	}
+	cmd.Flags().Int64Var(&offset, "before-offset", 0, "keep the records from this `offset` on")
+	cmd.Flags().String("before-time", "", "keep the records from the first one at or after this `time`: "+timeForms)
+	cmd.Flags().Int32SliceVarP(&trim.Partitions, "partition", "p", nil, "only these `partitions`, separated by commas")
+	cmd.Flags().BoolVar(&trim.Execute, "execute", false, "delete the records")
+	return cmd
+}
+
+func topicsMoveCommand(f *clientFlags) *cobra.Command {
+	var partitions, brokers []int32
+	cmd := &cobra.Command{
+		Use: "move TOPIC", Short: "Move partitions to another broker, and wait for that", Args: oneName("topic"), ValidArgsFunction: f.complete((*cli.Session).TopicNames),
+		Long:    "Move partitions to another broker, and wait for that. On kaas, they stay pinned there.\nOn Apache Kafka, --to lists as many brokers as a partition has replicas.",
+		Example: "  kaas topics move orders --partition 0,1 --to 2",
+		PreRunE: func(*cobra.Command, []string) error {
+			if len(partitions) == 0 || len(brokers) == 0 {
+				return errors.New("name the partitions with --partition, and their broker with --to")
+			}
+			return nil
+		},
+		RunE: f.admin(func(ctx context.Context, s *cli.Session, args []string) error {
+			return s.MovePartitions(ctx, args[0], partitions, brokers)
+		}),
+	}
+	cmd.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "the `partitions`, separated by commas")
+	cmd.Flags().Int32SliceVar(&brokers, "to", nil, "the `id` of the broker, from kaas cluster")
+	return cmd
 }

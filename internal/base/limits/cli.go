@@ -20,6 +20,13 @@ const (
 	ClientBatchBytes = 96 << 20
 	// ClientBufferBytes is what produce buffers beyond one batch before it stops reading.
 	ClientBufferBytes = 32 << 20
+	// ClientDetailsTimeout is how long a list waits for the sizes of its topics or the lag of its groups.
+	ClientDetailsTimeout = 10 * time.Second
+	// ClientDecodeBytes is the largest key or value that consume decodes, or reads in a filter.
+	ClientDecodeBytes = 16 << 20
+	// ClientMergeBytes is how much consume holds back to merge partitions by time before it pauses
+	// those that are ahead. At four times as much it gives up the order.
+	ClientMergeBytes = 64 << 20
 	// ClientSecretBytes is the longest password or token that is read from a file.
 	ClientSecretBytes = 64 << 10
 	// ValidateTimeout is how long kaas validate may take to reconcile the manifests.

@@ -28,7 +28,8 @@ var limitSections = []struct{ title, names string }{
 	{"Cluster mode", `BrokerMinSession BrokerMinHeartbeat HandOverTimeout AdminStoreWait TopicVolumes VolumeNameBytes
 		KeySecrets UsersPerKeySecret`},
 	{"Console", `ConsoleHistory ConsoleBatchBytes ConsoleValueBytes ConsoleKeyBytes ConsoleHeaders`},
-	{"Commands", `ClientConnectTimeout ClientSecretBytes ValidateTimeout BackupCutTime ImportFileBytes`},
+	{"Commands", `ClientConnectTimeout ClientSecretBytes ClientDecodeBytes ClientMergeBytes SearchExpressionBytes
+		SearchFilterCost RegistryTimeout RegistrySchemaBytes RegistryReferences ValidateTimeout BackupCutTime ImportFileBytes`},
 	{"Process", `HeapPercent RequestPercent OpenFiles OpenFilesShare FileMaps MetricsTopics DrainTimeout
 		StopTimeout ForcedExitTimeout`},
 }

@@ -22,7 +22,9 @@ func TestRecordsSurviveJSON(t *testing.T) {
 	t.Parallel()
 	for _, data := range [][]byte{nil, {}, []byte("a\n\x00"), {0xff}} {
 		want := &kgo.Record{Key: data, Value: data, Headers: []kgo.RecordHeader{{Key: "h", Value: data}}}
-		line, err := json.Marshal(encodeRecord(want))
+		var m message
+		m.read(want)
+		line, err := json.Marshal(encodeRecord(&m))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,30 +8,30 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sys/unix"
 
+	"kaas/internal/base/boundedregex"
 	"kaas/internal/base/limits"
+	"kaas/internal/message/search"
 )
 
 // Consume says what to read and how to print it. Without Offset and Time it starts at the end.
 type Consume struct {
-	Topic         string
+	Topics        []string
+	TopicPattern  string  // adds the topics whose whole name matches, except internal ones
 	Partitions    []int32 // none: all
 	Offset        *int64  // negative: that many before the end
 	Time          *time.Time
 	Group         string // its committed offsets come before Offset and Time
 	ShareGroup    string // the group's state and configuration decide what is read
 	ReadCommitted bool
-	Exit          bool  // at the end that the topic had at the start
+	Exit          bool  // at the end that the topics had at the start
 	Count         int64 // 0: no limit
 	Print         []string
 
@@ -40,16 +40,28 @@ type Consume struct {
 
 	Separator string
 	Raw       bool // no newline after a record
+	NoDecode  bool
+	Unordered bool // records are printed as they arrive
+
+	Search     search.Query
+	MaxScanned int64 // the number of records after which it stops; 0: no limit
 }
 
 // Check reports options that cannot work.
 func (c Consume) Check() error {
 	for _, field := range c.Print {
-		if !slices.Contains([]string{"timestamp", "partition", "offset", "headers", "key", "value"}, field) {
-			return fmt.Errorf("--print takes timestamp, partition, offset, headers, key and value, got %q", field)
+		if !slices.Contains([]string{"timestamp", "topic", "partition", "offset", "headers", "key", "value"}, field) {
+			return fmt.Errorf("--print takes timestamp, topic, partition, offset, headers, key and value, got %q", field)
 		}
 	}
-	return nil
+	if c.ShareGroup != "" && (!c.Search.IsEmpty() || c.MaxScanned > 0) {
+		return errors.New("a search would use up the records of a share group that it does not print; leave out --share-group")
+	}
+	if _, err := boundedregex.Compile(c.TopicPattern); err != nil {
+		return fmt.Errorf("--topic-pattern: %w", err)
+	}
+	_, err := search.Compile(c.Search, limits.ClientDecodeBytes)
+	return err
 }
 
 type consumer struct {
@@ -60,49 +72,57 @@ type consumer struct {
 	json    *json.Encoder
 	escape  bool // the output is a terminal
 	printed int64
+	shown   *progress
+	scan    scanner
+	// order is nil if records are printed as they arrive.
+	order *timeOrder
 	// noCommit is enable.auto.commit=false.
 	noCommit bool
-	checked  offsets // the positions at the last check
-	// unreadable has the time of the first KAFKA_STORAGE_ERROR at each partition and offset.
-	unreadable map[[2]int64]time.Time
+	checked  places // the positions at the last check
+	// unreadable has the time of the first KAFKA_STORAGE_ERROR at each place.
+	unreadable map[string]time.Time
 	// These are set before the client starts.
-	starts offsets
-	ends   offsets
-	first  offsets
+	starts places
+	ends   places
+	first  places
 
 	// mu is shared with the callbacks of a group.
 	mu sync.Mutex
-	// positions has the next offset to print of each partition that is read, or -1 until a group's
-	// offset is fetched. It moves only after the output is flushed, so it is what may be committed.
+	// positions has the next offset to read of each partition, or -1 until a group's offset is fetched.
+	// In a group it moves only after the output is flushed, so it is what may be committed.
 	// +checklocks:mu
-	positions offsets
+	positions places
 	// +checklocks:mu
 	assigned bool
 }
 
 // Consume prints records until it is done, ctx ends, or the reader of the output goes away.
 func (s *Session) Consume(ctx context.Context, options Consume) error {
-	c := &consumer{Consume: options, session: s, out: bufio.NewWriterSize(s.Out, 64<<10), escape: isTerminal(s.Out), positions: offsets{}}
-	c.json, c.unreadable = json.NewEncoder(c.out), map[[2]int64]time.Time{}
-	c.json.SetEscapeHTML(false)
+	c := &consumer{Consume: options, session: s, out: bufio.NewWriterSize(s.Out, 64<<10), escape: isTerminal(s.Out), positions: places{}}
+	c.json, c.unreadable = newJSONEncoder(c.out, c.escape), map[string]time.Time{}
 	start, run := c.start, c.run
 	if c.ShareGroup != "" {
 		share := &shareConsumer{consumer: c}
 		start, run = share.start, share.run
+	}
+	if err := c.prepareScan(); err != nil {
+		return err
 	}
 	if err := start(ctx); err != nil {
 		return err
 	}
 	defer c.client.CloseAllowingRebalance()
 	err := run(ctx)
+	c.shown.clear()
 	switch {
-	case errors.Is(err, syscall.EPIPE):
+	case errors.Is(err, errClosedPipe):
 		err = nil
 	case ctx.Err() != nil && (c.Exit || c.Count > 0):
 		err = fmt.Errorf("interrupted after %d records", c.printed)
 	case ctx.Err() != nil:
 		err = nil
 	}
+	c.summarizeScan()
 	return cmp.Or(err, c.commit(context.WithoutCancel(ctx), c.client))
 }
 
@@ -110,17 +130,14 @@ func (c *consumer) start(ctx context.Context) (err error) {
 	s := c.session
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	if _, err := s.topic(ctx, c.Topic); err != nil {
+	if err := c.findTopics(ctx); err != nil {
 		return err
 	}
 	fromFile, err := c.applyConsumerKeys(ctx)
 	if err != nil {
 		return err
 	}
-	if c.starts, c.ends, err = s.bounds(ctx, c.Topic, c.ReadCommitted); err != nil {
-		return err
-	}
-	if err := checkPartitions(c.Topic, c.Partitions, len(c.ends)); err != nil {
+	if c.starts, c.ends, err = s.placeBounds(ctx, c.Topics, c.ReadCommitted); err != nil {
 		return err
 	}
 	if c.first, err = c.firstOffsets(ctx); err != nil {
@@ -135,22 +152,26 @@ func (c *consumer) start(ctx context.Context) (err error) {
 		options = append(options, c.groupOptions()...)
 	} else {
 		options = append(options, kgo.ConsumePartitions(c.take(c.first)))
+		if behind, _ := c.unfinished(); len(behind) > 1 && !c.Unordered {
+			c.order = newTimeOrder(behind)
+			options = append(options, kgo.FetchMaxPartitionBytes(c.order.fetchBytes()))
+		}
 	}
 	c.client, err = s.newClient(append(options, fromFile...)...)
 	return err
 }
 
 // firstOffsets returns where each wanted partition starts, within the offsets that it has.
-func (c *consumer) firstOffsets(ctx context.Context) (first offsets, err error) {
+func (c *consumer) firstOffsets(ctx context.Context) (first places, err error) {
 	first = maps.Clone(c.ends)
 	if c.Time != nil {
-		if first, err = c.session.offsetsAt(ctx, c.Topic, *c.Time); err != nil {
+		if first, err = c.session.listPlaces(ctx, c.session.timeLister(*c.Time), c.Topics...); err != nil {
 			return nil, err
 		}
 	}
-	for partition, offset := range first {
-		if len(c.Partitions) > 0 && !slices.Contains(c.Partitions, partition) {
-			delete(first, partition)
+	for at, offset := range first {
+		if len(c.Partitions) > 0 && !slices.Contains(c.Partitions, at.partition) {
+			delete(first, at)
 			continue
 		}
 		if c.Offset != nil && *c.Offset < 0 {
@@ -158,86 +179,107 @@ func (c *consumer) firstOffsets(ctx context.Context) (first offsets, err error) 
 		} else if c.Offset != nil {
 			offset = *c.Offset
 		}
-		if end := c.ends[partition]; c.Offset != nil && offset > end {
-			c.session.notice("partition %d ends at offset %d; starting there", partition, end)
+		if end := c.ends[at]; c.Offset != nil && offset > end {
+			c.session.notice("%s ends at offset %d; starting there", c.nameOf(at), end)
 		}
-		first[partition] = max(min(offset, c.ends[partition]), c.starts[partition])
+		first[at] = max(min(offset, c.ends[at]), c.starts[at])
 	}
 	return first, nil
 }
 
 // take starts to track the partitions that are new, and returns them for franz-go.
-func (c *consumer) take(first offsets) map[string]map[int32]kgo.Offset {
+func (c *consumer) take(first places) map[string]map[int32]kgo.Offset {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	added := map[int32]kgo.Offset{}
-	for partition, offset := range first {
-		if _, known := c.positions[partition]; !known {
-			c.positions[partition], added[partition] = offset, kgo.NewOffset().At(offset)
+	added := map[string]map[int32]kgo.Offset{}
+	for at, offset := range first {
+		if _, known := c.positions[at]; !known {
+			c.positions[at] = offset
+			setAt(added, at, kgo.NewOffset().At(offset))
 		}
 	}
 	c.assigned = true
-	return map[string]map[int32]kgo.Offset{c.Topic: added}
+	return added
 }
 
 // unfinished returns the positions that are before the end, and whether none is.
-func (c *consumer) unfinished() (behind offsets, done bool) {
+func (c *consumer) unfinished() (behind places, done bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	behind = maps.Clone(c.positions)
-	maps.DeleteFunc(behind, func(partition int32, next int64) bool { return next >= c.ends[partition] })
+	maps.DeleteFunc(behind, func(at topicPartition, next int64) bool { return next >= c.ends[at] })
 	return behind, c.assigned && len(behind) == 0
 }
 
-func (c *consumer) advance(to offsets) {
+func (c *consumer) position(at topicPartition) (next int64, held bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for partition, next := range to {
-		if _, held := c.positions[partition]; held {
-			c.positions[partition] = next
+	next, held = c.positions[at]
+	return next, held
+}
+
+func (c *consumer) advance(to places) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for at, next := range to {
+		if _, held := c.positions[at]; held {
+			c.positions[at] = next
+		}
+		if next >= c.ends[at] {
+			c.order.finish(at)
 		}
 	}
 }
 
+func (c *consumer) hasCount() bool { return c.Count > 0 && c.printed >= c.Count }
+
 func (c *consumer) run(ctx context.Context) error {
-	shown := c.session.newProgress(c.session.Out)
-	defer shown.clear()
 	for lastCheck := time.Now(); ; c.client.AllowRebalance() {
-		if _, done := c.unfinished(); done && c.Exit || c.Count > 0 && c.printed >= c.Count {
-			return nil
+		behind, done := c.unfinished()
+		if done && c.Exit || c.hasCount() || c.scannedEnough() {
+			return c.printOrdered(true)
 		}
+		c.showProgress(behind)
 		poll, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
 		fetches := c.client.PollFetches(poll)
 		cancel()
-		err := cmp.Or(ctx.Err(), c.write(fetches), c.fetchError(fetches))
+		err := cmp.Or(c.write(ctx, fetches), ctx.Err(), c.fetchError(fetches))
 		idle := fetches.NumRecords() == 0
 		if err == nil && idle && pipeClosed(c.session.Out) {
-			err = syscall.EPIPE
+			err = errClosedPipe
 		}
-		if err == nil && idle && c.Exit {
-			err = c.skipGaps(ctx)
+		if err == nil && idle && (c.Exit || c.order.holdsRecords()) {
+			err = cmp.Or(c.skipGaps(ctx), c.printOrdered(false))
 		}
 		if err == nil && time.Since(lastCheck) > min(limits.ClientCommitInterval, c.session.Timeout) {
 			err, lastCheck = c.check(ctx), time.Now()
 		}
-		if err != nil {
+		if err != nil { // what was found before it is still printed
+			if printErr := c.printOrdered(true); c.hasCount() && c.order != nil {
+				return printErr
+			}
 			return err
 		}
-		shown.update("%d records", c.printed)
 	}
 }
 
-// check commits, follows new partitions, and fails if the topic or its brokers are gone, which
+// check commits, follows new partitions and topics, and fails if a topic or its brokers are gone, which
 // franz-go would wait out in silence.
 func (c *consumer) check(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
 	defer cancel()
-	starts, err := c.session.listOffsets(ctx, c.session.admin.ListStartOffsets, c.Topic)
+	follows := c.Group == "" && len(c.Partitions) == 0 && !c.Exit
+	if follows {
+		if err := c.followPattern(ctx); err != nil {
+			return err
+		}
+	}
+	starts, err := c.session.listPlaces(ctx, c.session.admin.ListStartOffsets, c.Topics...)
 	if err != nil {
 		return err
 	}
-	if c.Group == "" && len(c.Partitions) == 0 && !c.Exit {
-		if added := c.take(starts); len(added[c.Topic]) > 0 {
+	if follows {
+		if added := c.take(starts); len(added) > 0 {
 			c.client.AddConsumePartitions(added)
 		}
 	}
@@ -256,9 +298,9 @@ func (c *consumer) fetchError(fetches kgo.Fetches) error {
 		case session:
 			return failure("group", cmp.Or(c.Group, c.ShareGroup), f.Err, "")
 		case f.Partition < 0:
-			return failure("topic", c.Topic, f.Err, "")
+			return failure("topic", cmp.Or(f.Topic, strings.Join(c.Topics, ", ")), f.Err, "")
 		default:
-			if err := c.partitionError(f.Partition, f.Err); err != nil {
+			if err := c.partitionError(topicPartition{f.Topic, f.Partition}, f.Err); err != nil {
 				return err
 			}
 		}
@@ -268,104 +310,65 @@ func (c *consumer) fetchError(fetches kgo.Fetches) error {
 
 // partitionError names the offset at which a partition failed. It returns nil if all that was asked
 // for lies before it.
-func (c *consumer) partitionError(partition int32, err error) error {
-	c.mu.Lock()
-	next, known := c.positions[partition]
-	c.mu.Unlock()
+func (c *consumer) partitionError(at topicPartition, err error) error {
+	next, known := c.position(at)
 	switch {
 	case !known || next < 0:
-		return failure("topic", fmt.Sprintf("%s, partition %d", c.Topic, partition), err, "")
-	case c.Count > 0 && c.printed >= c.Count:
+		return failure("topic", fmt.Sprintf("%s, partition %d", at.topic, at.partition), err, "")
+	case c.hasCount():
 		return nil
-	case c.Exit && next >= c.ends[partition]:
-		c.client.PauseFetchPartitions(map[string][]int32{c.Topic: {partition}})
+	case c.Exit && next >= c.ends[at]:
+		c.client.PauseFetchPartitions(at.set())
 		return nil
 	case strings.Contains(err.Error(), "crc"): // franz-go has no type for it
 		err = fmt.Errorf("the next batch is damaged (%w); check the broker's data with kaas doctor", err)
 	}
-	return failure("topic", place(c.Topic, partition, next), err, "")
+	return failure("topic", place(at.topic, at.partition, next), err, "")
 }
 
 // write prints what is wanted of the records, and then moves the positions past them.
-func (c *consumer) write(fetches kgo.Fetches) error {
-	reached := offsets{}
-	for r := range fetches.RecordsAll() {
-		if c.Count > 0 && c.printed >= c.Count {
-			break
+func (c *consumer) write(ctx context.Context, fetches kgo.Fetches) (err error) {
+	reached := places{}
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+		if err == nil && len(p.Records) > 0 {
+			err = c.writePartition(ctx, topicPartition{p.Topic, p.Partition}, p.Records, reached)
 		}
-		if end := c.ends[r.Partition]; c.Exit && r.Offset >= end {
-			if behind, _ := c.unfinished(); behind.at(r.Partition) != nil {
-				reached[r.Partition] = end
-			}
-			c.client.PauseFetchPartitions(map[string][]int32{c.Topic: {r.Partition}})
-			continue
-		}
-		reached[r.Partition] = r.Offset + 1
-		if r.Attrs.IsControl() {
-			continue
-		}
-		c.printed++
-		if err := c.writeRecord(r); err != nil {
-			return err
-		}
-	}
+	})
 	if err := c.out.Flush(); err != nil {
 		return err
 	}
 	c.advance(reached)
-	return nil
+	return cmp.Or(err, c.printOrdered(false))
 }
 
-func (c *consumer) writeRecord(r *kgo.Record) error {
-	if c.session.JSON {
-		return c.json.Encode(encodeRecord(r))
-	}
-	line := c.out.AvailableBuffer()
-	for i, field := range c.Print {
-		if i > 0 {
-			line = append(line, c.Separator...)
+func (c *consumer) writePartition(ctx context.Context, at topicPartition, records []*kgo.Record, reached places) (err error) {
+	end, queue := c.ends[at], c.order.queueOf(at)
+	var last *kgo.Record
+	for _, r := range records {
+		if c.hasCount() || c.scannedEnough() {
+			break
 		}
-		if data := fieldOf(r, field); c.escape && !c.Raw {
-			line = append(line, Escape(string(data))...)
-		} else {
-			line = append(line, data...)
+		if c.Exit && r.Offset >= end {
+			if next, held := c.position(at); held && next < end {
+				reached[at] = end
+			}
+			c.client.PauseFetchPartitions(at.set())
+			return nil
 		}
+		var found *message
+		if found, err = c.examine(ctx, r); found != nil && queue != nil {
+			c.order.push(queue, found)
+		} else if found != nil {
+			err = c.writeRecord(found)
+		}
+		if err != nil {
+			break
+		}
+		last = r
 	}
-	if !c.Raw {
-		line = append(line, '\n')
+	if last != nil {
+		reached[at] = last.Offset + 1
+		c.order.advance(queue, last)
 	}
-	_, err := c.out.Write(line)
 	return err
-}
-
-func fieldOf(r *kgo.Record, field string) []byte {
-	switch field {
-	case "timestamp":
-		return r.Timestamp.UTC().AppendFormat(nil, "2006-01-02T15:04:05.000Z")
-	case "partition":
-		return fmt.Append(nil, r.Partition)
-	case "offset":
-		return fmt.Append(nil, r.Offset)
-	case "headers":
-		pairs := make([]string, len(r.Headers))
-		for i, h := range r.Headers {
-			pairs[i] = h.Key + "=" + string(h.Value)
-		}
-		return []byte(strings.Join(pairs, ","))
-	case "key":
-		return r.Key
-	}
-	return r.Value
-}
-
-// pipeClosed reports whether out is a pipe without a reader. A write would tell, but an idle topic
-// causes none.
-func pipeClosed(out any) bool {
-	f, ok := out.(*os.File)
-	if !ok {
-		return false
-	}
-	polled := []unix.PollFd{{Fd: int32(f.Fd())}}
-	n, err := unix.Poll(polled, 0)
-	return err == nil && n > 0 && polled[0].Revents&unix.POLLERR != 0
 }

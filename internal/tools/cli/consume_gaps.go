@@ -6,7 +6,6 @@ import (
 	"maps"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -20,43 +19,43 @@ func (c *consumer) skipGaps(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
 	defer cancel()
-	starts, err := c.session.listOffsets(ctx, c.session.admin.ListStartOffsets, c.Topic)
+	starts, err := c.session.listPlaces(ctx, c.session.admin.ListStartOffsets, c.Topics...)
 	if err != nil {
 		return err
 	}
-	detail, err := c.session.topic(ctx, c.Topic)
-	if err != nil {
-		return err
-	}
-	for partition, next := range behind {
-		if next < 0 {
+	for at, next := range behind {
+		if next < 0 || c.order.isPaused(at) {
 			continue
 		}
-		next = max(next, starts[partition])
-		for next < c.ends[partition] {
-			after, err := c.nextVisible(ctx, detail, partition, next)
+		next = max(next, starts[at])
+		for next < c.ends[at] {
+			after, err := c.nextVisible(ctx, at, next)
 			if after <= next {
 				return err // without one there is more to print, or the consumer meets the same error
 			}
 			next = after
 		}
-		c.advance(offsets{partition: c.ends[partition]})
+		c.advance(places{at: c.ends[at]})
 	}
 	return nil
 }
 
 // nextVisible returns an offset before which nothing can be printed, or from if it cannot tell. Its
-// only errors are CORRUPT_MESSAGE and a lasting KAFKA_STORAGE_ERROR, which franz-go would retry for ever in silence.
-func (c *consumer) nextVisible(ctx context.Context, topic kadm.TopicDetail, partition int32, from int64) (int64, error) {
-	_, next, err := c.session.peek(ctx, topic, partition, from, c.ReadCommitted)
+// only errors are a missing topic, CORRUPT_MESSAGE and a lasting KAFKA_STORAGE_ERROR, which franz-go would retry for ever in silence.
+func (c *consumer) nextVisible(ctx context.Context, at topicPartition, from int64) (int64, error) {
+	topic, err := c.session.topic(ctx, at.topic)
+	if err != nil {
+		return from, err
+	}
+	_, next, err := c.session.peek(ctx, topic, at.partition, from, c.ReadCommitted)
+	where := place(at.topic, at.partition, from)
 	if errors.Is(err, kerr.CorruptMessage) {
-		return from, failure("topic", place(c.Topic, partition, from), err, "the broker cannot read the next batch")
+		return from, failure("topic", where, err, "the broker cannot read the next batch")
 	}
 	if errors.Is(err, kerr.KafkaStorageError) {
-		err = failure("topic", place(c.Topic, partition, from), err, "the broker cannot read the next batch from its disk or bucket; its log has the cause")
-		at := [2]int64{int64(partition), from}
-		if since, known := c.unreadable[at]; !known {
-			c.unreadable[at] = time.Now()
+		err = failure("topic", where, err, "the broker cannot read the next batch from its disk or bucket; its log has the cause")
+		if since, known := c.unreadable[where]; !known {
+			c.unreadable[where] = time.Now()
 			c.session.notice("%v; trying again for %v", err, c.session.Timeout)
 		} else if time.Since(since) >= c.session.Timeout {
 			return from, err
@@ -72,19 +71,18 @@ func (c *consumer) checkStalled(ctx context.Context) error {
 	c.mu.Unlock()
 	stalled := c.checked
 	c.checked = now
-	maps.DeleteFunc(stalled, func(partition int32, next int64) bool { return next < 0 || now[partition] != next })
+	maps.DeleteFunc(stalled, func(at topicPartition, next int64) bool { return next < 0 || now[at] != next || c.order.isPaused(at) })
 	if len(stalled) == 0 || c.Exit { // skipGaps does it then
 		return nil
 	}
-	ends, err := c.session.listOffsets(ctx, c.session.endLister(c.ReadCommitted), c.Topic)
-	maps.DeleteFunc(stalled, func(partition int32, next int64) bool { return next >= ends[partition] })
-	if err != nil || len(stalled) == 0 {
-		return err
-	}
-	detail, err := c.session.topic(ctx, c.Topic)
-	for partition, next := range stalled {
-		if err == nil {
-			_, err = c.nextVisible(ctx, detail, partition, next)
+	ends, err := c.session.listPlaces(ctx, c.session.endLister(c.ReadCommitted), c.Topics...)
+	for at, next := range stalled {
+		if err != nil || next >= ends[at] {
+			continue
+		}
+		// New records of other partitions keep the consumer from being idle, and so from skipGaps.
+		if next, err = c.nextVisible(ctx, at, next); next >= c.ends[at] {
+			c.order.finish(at)
 		}
 	}
 	return err

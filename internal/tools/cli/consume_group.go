@@ -13,12 +13,14 @@ import (
 // groupOptions make the client a member that commits only what was written to the output.
 func (c *consumer) groupOptions() []kgo.Opt {
 	return []kgo.Opt{
-		kgo.ConsumerGroup(c.Group), kgo.ConsumeTopics(c.Topic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+		kgo.ConsumerGroup(c.Group), kgo.ConsumeTopics(c.Topics...), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.Balancers(kgo.RangeBalancer(), kgo.CooperativeStickyBalancer()), // as Java's consumer
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, assigned map[string][]int32) {
-			unknown := offsets{}
-			for _, partition := range assigned[c.Topic] {
-				unknown[partition] = -1
+			unknown := places{}
+			for topic, partitions := range assigned {
+				for _, partition := range partitions {
+					unknown[topicPartition{topic, partition}] = -1
+				}
 			}
 			c.take(unknown)
 		}),
@@ -38,24 +40,26 @@ func (c *consumer) startAtCommitted(ctx context.Context, fetched map[string]map[
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
 	defer cancel()
 	// The ends are listed again, because other members may have read on since the start.
-	ends, err := c.session.listOffsets(ctx, c.session.admin.ListEndOffsets, c.Topic)
+	ends, err := c.session.listPlaces(ctx, c.session.admin.ListEndOffsets, c.Topics...)
 	if err != nil {
 		return nil, err
 	}
-	positions := offsets{}
-	for partition, committed := range fetched[c.Topic] {
-		at := committed.EpochOffset().Offset
-		switch end, listed := ends[partition]; {
-		case at < 0:
-			at = c.first[partition]
-		case listed && at > end:
-			c.session.notice("group %s has offset %d in partition %d, which ends at %d; starting at %d", c.Group, at, partition, end, c.first[partition])
-			at = c.first[partition]
-		case at < c.starts[partition]:
-			c.session.notice("group %s has offset %d in partition %d, which starts at %d; starting there", c.Group, at, partition, c.starts[partition])
+	positions := places{}
+	for topic, partitions := range fetched {
+		for partition, committed := range partitions {
+			at, offset := topicPartition{topic, partition}, committed.EpochOffset().Offset
+			switch end, listed := ends[at]; {
+			case offset < 0:
+				offset = c.first[at]
+			case listed && offset > end:
+				c.session.notice("group %s has offset %d in %s, which ends at %d; starting at %d", c.Group, offset, c.nameOf(at), end, c.first[at])
+				offset = c.first[at]
+			case offset < c.starts[at]:
+				c.session.notice("group %s has offset %d in %s, which starts at %d; starting there", c.Group, offset, c.nameOf(at), c.starts[at])
+			}
+			positions[at] = max(offset, c.starts[at])
+			partitions[partition] = kgo.NewOffset().At(positions[at])
 		}
-		positions[partition] = max(at, c.starts[partition])
-		fetched[c.Topic][partition] = kgo.NewOffset().At(positions[partition])
 	}
 	c.advance(positions)
 	return fetched, nil
@@ -66,17 +70,19 @@ func (c *consumer) release(_ context.Context, client *kgo.Client, partitions map
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.assigned = false
-	for _, partition := range partitions[c.Topic] {
-		delete(c.positions, partition)
+	for topic, ids := range partitions {
+		for _, partition := range ids {
+			delete(c.positions, topicPartition{topic, partition})
+		}
 	}
 }
 
 func (c *consumer) commit(ctx context.Context, client *kgo.Client) error {
-	commits := map[int32]kgo.EpochOffset{}
+	commits := map[string]map[int32]kgo.EpochOffset{}
 	c.mu.Lock()
-	for partition, next := range c.positions {
+	for at, next := range c.positions {
 		if next >= 0 {
-			commits[partition] = kgo.EpochOffset{Epoch: -1, Offset: next}
+			setAt(commits, at, kgo.EpochOffset{Epoch: -1, Offset: next})
 		}
 	}
 	c.mu.Unlock()
@@ -86,7 +92,7 @@ func (c *consumer) commit(ctx context.Context, client *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
 	defer cancel()
 	var result error
-	client.CommitOffsetsSync(ctx, map[string]map[int32]kgo.EpochOffset{c.Topic: commits},
+	client.CommitOffsetsSync(ctx, commits,
 		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, response *kmsg.OffsetCommitResponse, err error) {
 			if result = err; err != nil {
 				return

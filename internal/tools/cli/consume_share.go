@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,7 +25,7 @@ func (c *shareConsumer) start(ctx context.Context) error {
 	s := c.session
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	if _, err := s.topic(ctx, c.Topic); err != nil {
+	if err := c.findTopics(ctx); err != nil {
 		return err
 	}
 	if serves, err := s.servedKeys(ctx); err != nil || !serves[kmsg.ShareFetch] { // franz-go would wait in silence
@@ -48,11 +47,11 @@ func (c *shareConsumer) start(ctx context.Context) error {
 	if file.Group != "" || file.ReadCommitted || file.FromStart || file.Back != nil || file.NeedsOffsets || file.NoCommit {
 		s.notice("group.id, isolation.level, auto.offset.reset and enable.auto.commit are ignored with --share-group")
 	}
-	if c.ends, err = s.listOffsets(ctx, s.admin.ListEndOffsets, c.Topic); err != nil {
+	if c.ends, err = s.listPlaces(ctx, s.admin.ListEndOffsets, c.Topics...); err != nil {
 		return err
 	}
 	// Each delivery counts towards a record's limit, so nothing is fetched ahead.
-	c.client, err = s.newClient(append(file.Options, kgo.ShareGroup(c.ShareGroup), kgo.ConsumeTopics(c.Topic), kgo.FetchMaxWait(500*time.Millisecond),
+	c.client, err = s.newClient(append(file.Options, kgo.ShareGroup(c.ShareGroup), kgo.ConsumeTopics(c.Topics...), kgo.FetchMaxWait(500*time.Millisecond),
 		kgo.ShareMaxRecordsStrict(), kgo.ShareMaxRecords(int32(min(cmp.Or(c.Count, limits.ClientShareRecords), limits.ClientShareRecords))),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {
@@ -63,9 +62,7 @@ func (c *shareConsumer) start(ctx context.Context) error {
 }
 
 func (c *shareConsumer) run(ctx context.Context) error {
-	shown := c.session.newProgress(c.session.Out)
-	defer shown.clear()
-	for lastCheck := time.Now(); c.Count == 0 || c.printed < c.Count; shown.update("%d records", c.printed) {
+	for lastCheck := time.Now(); !c.hasCount(); c.showProgress(nil) {
 		poll, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
 		fetches := c.client.PollFetches(poll)
 		cancel()
@@ -74,7 +71,7 @@ func (c *shareConsumer) run(ctx context.Context) error {
 		}
 		idle := fetches.NumRecords() == 0
 		if idle && pipeClosed(c.session.Out) {
-			return syscall.EPIPE
+			return errClosedPipe
 		}
 		if idle && c.Exit || time.Since(lastCheck) > min(limits.ClientCommitInterval, c.session.Timeout) {
 			if done, err := c.finished(ctx); err != nil || done && c.Exit {
@@ -96,10 +93,16 @@ func (c *shareConsumer) deliver(ctx context.Context, fetches kgo.Fetches) (err e
 		records = records[:min(int64(len(records)), c.Count-c.printed)]
 	}
 	for _, r := range records {
-		err = cmp.Or(err, c.writeRecord(r))
+		var m *message
+		if err == nil {
+			m, err = c.examine(ctx, r)
+		}
+		if m != nil {
+			m.deliveryCount = r.DeliveryCount()
+			err = c.writeRecord(m)
+		}
 	}
 	if err = cmp.Or(err, c.out.Flush()); err == nil {
-		c.printed += int64(len(records))
 		c.client.MarkAcks(kgo.AckAccept, records...)
 	}
 	c.client.MarkAcks(kgo.AckRelease)
@@ -118,16 +121,16 @@ func (c *shareConsumer) finished(ctx context.Context) (bool, error) {
 	s := c.session
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	if _, err := s.listOffsets(ctx, s.admin.ListStartOffsets, c.Topic); err != nil || !c.Exit {
+	if _, err := s.listPlaces(ctx, s.admin.ListStartOffsets, c.Topics...); err != nil || !c.Exit {
 		return false, err
 	}
 	starts, lag, err := s.positions(ctx, groupSummary{Name: c.ShareGroup, Type: shareType})
 	if kerr.IsRetriable(err) {
 		return false, nil
 	}
-	for partition, end := range c.ends {
-		left, known := lag[c.Topic][partition]
-		if starts[c.Topic][partition] < end && (!known || left > 0) {
+	for at, end := range c.ends {
+		left, known := lag[at.topic][at.partition]
+		if starts[at.topic][at.partition] < end && (!known || left > 0) {
 			return false, err
 		}
 	}

@@ -92,7 +92,7 @@ func (b *tieredBroker) consume(t *testing.T) (said string, _ error) {
 	}()
 	var notices strings.Builder
 	err = Run(ctx, Options{Bootstrap: listener.Addr().String(), Timeout: 3 * time.Second, Out: io.Discard, Err: &notices}, func(ctx context.Context, s *Session) error {
-		return s.Consume(ctx, Consume{Topic: "t", Offset: new(int64(0)), Exit: true})
+		return s.Consume(ctx, Consume{Topics: []string{"t"}, Offset: new(int64(0)), Exit: true})
 	})
 	return notices.String(), err
 }

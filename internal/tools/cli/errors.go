@@ -61,6 +61,8 @@ func remedyFor(code *kerr.Error, message string) string {
 		return "if the broker's data is damaged, see kaas doctor"
 	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID:
 		return "see kaas topics list, or create it with kaas topics create"
+	case kerr.TransactionalIDNotFound:
+		return "see kaas transactions list"
 	case kerr.GroupIDNotFound:
 		return "see kaas groups list"
 	case kerr.NonEmptyGroup:

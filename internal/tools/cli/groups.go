@@ -9,7 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/internal/base/limits"
 )
 
 type groupSummary struct {
@@ -56,11 +59,17 @@ func (s *Session) ListGroups(ctx context.Context) error {
 	if err != nil && len(groups) == 0 {
 		return err
 	}
-	list, rows := []groupSummary{}, table{heading: "GROUP TYPE STATE COORDINATOR"}
+	list, rows := []listedGroup{}, table{heading: "GROUP TYPE STATE COORDINATOR LAG"}
 	for _, g := range groups.Sorted() {
-		kind := strings.ToLower(cmp.Or(g.GroupType, "classic"))
-		list = append(list, groupSummary{g.Group, kind, g.State, g.Coordinator})
-		rows.add(g.Group, kind, g.State, g.Coordinator)
+		list = append(list, listedGroup{groupSummary: groupSummary{g.Group, strings.ToLower(cmp.Or(g.GroupType, "classic")), g.State, g.Coordinator}})
+	}
+	ctx, cancel := context.WithTimeout(ctx, limits.ClientDetailsTimeout)
+	defer cancel()
+	if err := s.addLags(ctx, list); err != nil {
+		s.notice("the lag of some groups is not known: %v", err)
+	}
+	for _, g := range list {
+		rows.add(g.Name, g.Type, g.State, g.Coordinator, g.Lag)
 	}
 	return errors.Join(err, s.print(list, rows))
 }
@@ -68,6 +77,10 @@ func (s *Session) ListGroups(ctx context.Context) error {
 // committed returns a group's offsets by topic.
 func (s *Session) committed(ctx context.Context, group string) (map[string]offsets, error) {
 	fetched, err := s.admin.FetchOffsets(ctx, group)
+	return committedIn(group, fetched, err)
+}
+
+func committedIn(group string, fetched kadm.OffsetResponses, err error) (map[string]offsets, error) {
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		err = nil
 	}
@@ -120,7 +133,7 @@ func (s *Session) addLag(ctx context.Context, g *groupDescription) error {
 		for _, partition := range slices.Sorted(maps.Keys(owners[topic])) {
 			p := groupPartition{topic, partition, committed[topic].at(partition), ends.at(partition), nil, owners[topic][partition], nil}
 			if p.Offset != nil && p.EndOffset != nil {
-				p.Lag = cmp.Or(shareLag[topic].at(partition), new(max(*p.EndOffset-*p.Offset, 0)))
+				p.Lag = new(lagAt(*p.Offset, *p.EndOffset, shareLag[topic].at(partition)))
 				g.Lag += *p.Lag
 			}
 			g.Partitions = append(g.Partitions, p)

@@ -36,39 +36,16 @@ func (s *Session) topic(ctx context.Context, name string) (kadm.TopicDetail, err
 	return detail, failure("topic", name, err, message)
 }
 
-// listOffsets retries while a partition is between leaders. With an error it returns what it has.
+// listOffsets is listPlaces for one topic.
 func (s *Session) listOffsets(ctx context.Context, list offsetLister, topic string) (offsets, error) {
-	for {
-		listed, err := list(ctx, topic)
-		found := offsets{}
-		for partition, o := range listed[topic] {
-			if o.Err == nil {
-				found[partition] = o.Offset
-			} else if err == nil {
-				err = o.Err
-			}
-		}
-		if err == nil {
-			return found, nil
-		}
-		if errors.Is(err, kerr.UnknownTopicOrPartition) {
-			if _, err := s.topic(ctx, topic); err != nil {
-				return found, err
-			}
-		}
-		if !kerr.IsRetriable(err) || !pause(ctx) {
-			return found, failure("offsets of topic", topic, err, "")
-		}
-	}
+	found, err := s.listPlaces(ctx, list, topic)
+	return found.ofOneTopic(), err
 }
 
 // bounds returns the start and end offsets of a topic.
 func (s *Session) bounds(ctx context.Context, topic string, readCommitted bool) (starts, ends offsets, err error) {
-	if starts, err = s.listOffsets(ctx, s.admin.ListStartOffsets, topic); err != nil {
-		return starts, nil, err
-	}
-	ends, err = s.listOffsets(ctx, s.endLister(readCommitted), topic)
-	return starts, ends, err
+	first, last, err := s.placeBounds(ctx, []string{topic}, readCommitted)
+	return first.ofOneTopic(), last.ofOneTopic(), err
 }
 
 func (s *Session) endLister(readCommitted bool) offsetLister {
@@ -80,9 +57,13 @@ func (s *Session) endLister(readCommitted bool) offsetLister {
 
 // offsetsAt returns the first offsets at or after a time, or the end where there is none.
 func (s *Session) offsetsAt(ctx context.Context, topic string, at time.Time) (offsets, error) {
-	return s.listOffsets(ctx, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+	return s.listOffsets(ctx, s.timeLister(at), topic)
+}
+
+func (s *Session) timeLister(at time.Time) offsetLister {
+	return func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 		return s.admin.ListOffsetsAfterMilli(ctx, max(at.UnixMilli(), 0), topics...)
-	}, topic)
+	}
 }
 
 func (o offsets) at(partition int32) *int64 {

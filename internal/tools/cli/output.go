@@ -12,6 +12,7 @@ import (
 	"text/tabwriter"
 	"time"
 	"unicode"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"golang.org/x/term"
@@ -32,6 +33,33 @@ func Escape(text string) string {
 		text = text[size:]
 	}
 	return out.String()
+}
+
+func newJSONEncoder(out io.Writer, toTerminal bool) *json.Encoder {
+	if toTerminal {
+		out = terminalJSON{out}
+	}
+	encoder := json.NewEncoder(out)
+	encoder.SetEscapeHTML(false)
+	return encoder
+}
+
+// terminalJSON also escapes the control characters that JSON allows in a string. It takes whole values.
+type terminalJSON struct{ io.Writer }
+
+func (w terminalJSON) Write(text []byte) (int, error) {
+	escaped := make([]byte, 0, len(text))
+	for _, r := range string(text) {
+		if r == '\n' || unicode.IsGraphic(r) {
+			escaped = utf8.AppendRune(escaped, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			escaped = fmt.Appendf(escaped, `\u%04x`, unit)
+		}
+	}
+	_, err := w.Writer.Write(escaped)
+	return len(text), err
 }
 
 // table has a heading, whose words are the columns, and rows.
@@ -65,8 +93,7 @@ func cell(value any) string {
 // print writes value as JSON, or else the tables. Tables after the first are left out when empty.
 func (s *Session) print(value any, tables ...table) error {
 	if s.JSON {
-		encoder := json.NewEncoder(s.Out)
-		encoder.SetEscapeHTML(false)
+		encoder := newJSONEncoder(s.Out, isTerminal(s.Out))
 		encoder.SetIndent("", "  ")
 		return encoder.Encode(value)
 	}
@@ -96,7 +123,7 @@ func (s *Session) print(value any, tables ...table) error {
 // change is the outcome of a command for one name.
 type change struct {
 	Name   string `json:"name"`
-	Result string `json:"result"` // created, altered, set, deleted, would be deleted, unchanged or failed
+	Result string `json:"result"` // such as created, would be deleted, unchanged or failed
 	Error  string `json:"error,omitempty"`
 }
 
@@ -181,6 +208,7 @@ func (p *progress) update(format string, args ...any) {
 
 func (p *progress) clear() {
 	if p.shown {
+		p.shown = false
 		fmt.Fprint(p.out, "\r\x1b[K")
 	}
 }

@@ -33,6 +33,8 @@ type Produce struct {
 	CompressionGiven bool
 	// MaxMessageBytes replaces the topic's max.message.bytes if it is not 0.
 	MaxMessageBytes int32
+	// KeySchema and ValueSchema encode JSON from the input.
+	KeySchema, ValueSchema SchemaChoice
 }
 
 // Check reports options that cannot work.
@@ -64,6 +66,7 @@ type producer struct {
 	client                      *kgo.Client
 	maxBytes                    int32
 	sent, settled, acknowledged atomic.Int64
+	encodeKey, encodeValue      encoder
 	refused                     chan error // the first failure of a record
 }
 
@@ -88,6 +91,9 @@ func (s *Session) Produce(ctx context.Context, options Produce) error {
 func (s *Session) prepareProducer(ctx context.Context, p *producer) error {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
+	if err := s.prepareEncoders(ctx, p); err != nil {
+		return err
+	}
 	detail, err := s.topic(ctx, p.Topic)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) && s.autoCreate(ctx, p.Topic) {
 		s.notice("topic %s did not exist; the broker has created it", p.Topic)
@@ -98,7 +104,7 @@ func (s *Session) prepareProducer(ctx context.Context, p *producer) error {
 	}
 	if p.maxBytes = p.MaxMessageBytes; p.maxBytes == 0 {
 		p.maxBytes = 1048588 // Kafka's default, for users who may not describe configs
-		configs, _ := s.topicConfigs(ctx, p.Topic)
+		configs, _ := s.configsOf(ctx, ConfigResource{TopicConfigs, p.Topic})
 		for _, c := range configs {
 			if n, err := strconv.ParseInt(*cmp.Or(c.Value, new("")), 10, 32); err == nil && c.Name == "max.message.bytes" {
 				p.maxBytes = int32(n)
@@ -210,11 +216,15 @@ func (p *producer) send(ctx context.Context, input io.Reader) error {
 			return fmt.Errorf("line %d of the input: %w", number, err)
 		case r == nil:
 			continue
-		case len(r.Key)+len(r.Value) > int(p.maxBytes):
-			return p.tooLarge(number)
 		}
 		if r.Key == nil && p.Key != nil {
 			r.Key = append([]byte{}, *p.Key...)
+		}
+		if len(r.Key)+len(r.Value) > int(p.maxBytes) {
+			return p.tooLarge(number)
+		}
+		if err := cmp.Or(p.encodeKey.apply("key", &r.Key), p.encodeValue.apply("value", &r.Value)); err != nil {
+			return fmt.Errorf("line %d of the input: %w", number, err)
 		}
 		for _, header := range p.Headers {
 			key, value, _ := strings.Cut(header, "=")
@@ -261,6 +271,9 @@ func (p *producer) next(in io.Reader, lines *lineReader, number int) (*kgo.Recor
 		return decodeRecord(line)
 	}
 	line, err := lines.next()
+	if err == nil && p.encodeValue != nil && len(bytes.TrimSpace(line)) == 0 {
+		return nil, nil
+	}
 	if err != nil || p.KeySeparator == "" {
 		return &kgo.Record{Value: line}, err
 	}

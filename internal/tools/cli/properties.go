@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -55,13 +57,13 @@ func (c *consumer) requireCommitted(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	starts, ends, err := c.session.bounds(ctx, c.Topic, false)
+	starts, ends, err := c.session.placeBounds(ctx, c.Topics, false)
 	if err != nil {
 		return err
 	}
-	for partition := range int32(len(starts)) {
-		if at, ok := committed[c.Topic][partition]; !ok || at < starts[partition] || at > ends[partition] {
-			return fmt.Errorf("group %s has no valid offset for partition %d, and %s", c.Group, partition, remedy)
+	for _, at := range slices.SortedFunc(maps.Keys(starts), topicPartition.compare) {
+		if offset, ok := committed[at.topic][at.partition]; !ok || offset < starts[at] || offset > ends[at] {
+			return fmt.Errorf("group %s has no valid offset for %s, and %s", c.Group, c.nameOf(at), remedy)
 		}
 	}
 	return nil

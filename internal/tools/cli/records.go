@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/message/record"
 )
 
 // jsonRecord is a line of consume -o json and of produce --input json. Bytes that are not UTF-8 go
@@ -24,6 +26,28 @@ type jsonRecord struct {
 	Headers     []jsonHeader `json:"headers"`
 	// DeliveryCount is set in a share group.
 	DeliveryCount int32 `json:"deliveryCount,omitempty"`
+	// These come in addition to the bytes, so that a copy does not change them.
+	DecodedKey   json.RawMessage `json:"decodedKey,omitempty"`
+	DecodedValue json.RawMessage `json:"decodedValue,omitempty"`
+	KeySchema    *jsonSchema     `json:"keySchema,omitempty"`
+	ValueSchema  *jsonSchema     `json:"valueSchema,omitempty"`
+	DecodeError  string          `json:"decodeError,omitempty"`
+}
+
+type jsonSchema struct {
+	ID     int    `json:"id"`
+	Format string `json:"format"`
+}
+
+func decodedJSON(f *record.Field) (json.RawMessage, *jsonSchema) {
+	switch d := f.Decoded; {
+	case d == nil:
+		return nil, nil
+	case d.SchemaID == 0:
+		return d.JSON, nil
+	default:
+		return d.JSON, &jsonSchema{d.SchemaID, d.Format}
+	}
 }
 
 type jsonHeader struct {
@@ -46,14 +70,18 @@ func fromJSON(text *string, binary []byte) []byte {
 	return binary
 }
 
-func encodeRecord(r *kgo.Record) jsonRecord {
-	j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, TimestampMs: r.Timestamp.UnixMilli(), Headers: []jsonHeader{}}
-	j.DeliveryCount = r.DeliveryCount()
-	j.Key, j.KeyBase64 = toJSON(r.Key)
-	j.Value, j.ValueBase64 = toJSON(r.Value)
-	for _, h := range r.Headers {
+func encodeRecord(m *message) jsonRecord {
+	j := jsonRecord{Topic: m.Topic, Partition: m.Partition, Offset: m.Offset, TimestampMs: m.TimestampMs, Headers: []jsonHeader{}, DeliveryCount: m.deliveryCount}
+	j.Key, j.KeyBase64 = toJSON(m.Key.Raw)
+	j.Value, j.ValueBase64 = toJSON(m.Value.Raw)
+	j.DecodedKey, j.KeySchema = decodedJSON(&m.Key)
+	j.DecodedValue, j.ValueSchema = decodedJSON(&m.Value)
+	if problem := m.problem(); problem != nil {
+		j.DecodeError = problem.Error()
+	}
+	for _, h := range m.Headers {
 		text, binary := toJSON(h.Value)
-		j.Headers = append(j.Headers, jsonHeader{h.Key, text, binary})
+		j.Headers = append(j.Headers, jsonHeader{string(h.Key), text, binary})
 	}
 	return j
 }

@@ -1,5 +1,5 @@
-// Package cli implements the client commands of kaas: topics, produce, consume, groups, users, acls
-// and cluster. It speaks only the Kafka protocol, through franz-go, so it works with any broker.
+// Package cli implements the client commands of kaas, such as topics, produce, consume and groups. It
+// speaks only the Kafka protocol, through franz-go, so it works with any broker.
 //
 // Results go to standard output, notices and progress to standard error. A command with several
 // items handles all of them, prints those that succeeded, and returns one error for the rest.
@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/message/schema"
 	"kaas/internal/tools/clientconfig"
 )
 
@@ -32,7 +33,10 @@ const DefaultBootstrap = "localhost:9092"
 type Options struct {
 	Bootstrap     string
 	CommandConfig string
-	JSON          bool
+	Profile       string
+	// Overrides are client properties as key=value. They win over the profile and the file.
+	Overrides []string
+	JSON      bool
 	// Timeout bounds an admin command, and how long produce and consume go without a broker.
 	Timeout  time.Duration
 	In       io.Reader
@@ -78,6 +82,10 @@ func Run(ctx context.Context, o Options, command func(context.Context, *Session)
 		defer s.client.Close()
 		err = s.explain(command(ctx, s))
 	}
+	return oneLine(err)
+}
+
+func oneLine(err error) error {
 	if err != nil {
 		return errors.New(Escape(strings.ReplaceAll(err.Error(), "\n", "; ")))
 	}
@@ -103,7 +111,11 @@ func connect(ctx context.Context, o Options) (*Session, error) {
 	if o.Timeout <= 0 {
 		return nil, errors.New("--timeout must be positive, such as 30s")
 	}
-	config, err := clientconfig.Load(o.CommandConfig)
+	o, overrides, err := o.withProfile()
+	if err != nil {
+		return nil, err
+	}
+	config, err := clientconfig.LoadWith(o.CommandConfig, overrides)
 	if err != nil {
 		return nil, err
 	}
@@ -145,6 +157,13 @@ func connect(ctx context.Context, o Options) (*Session, error) {
 
 func (s *Session) newClient(more ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(slices.Concat(s.clientOptions, more)...)
+}
+
+// registry returns nil without schema.registry.url.
+func (s *Session) registry() (*schema.Registry, error) {
+	registry, warnings, err := schema.Open(s.config.RegistryProperties())
+	s.warn(warnings)
+	return registry, err
 }
 
 // notice tells the user something that is not part of the result.

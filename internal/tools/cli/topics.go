@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/base/limits"
 )
 
 type topicSummary struct {
@@ -37,10 +39,10 @@ type partitionDescription struct {
 	EndOffset   *int64  `json:"endOffset"`
 }
 
-type configEntry struct {
-	Name   string  `json:"name"`
-	Value  *string `json:"value"`
-	Source string  `json:"source"`
+// listedTopic has no size if that of a partition is not known.
+type listedTopic struct {
+	topicSummary
+	SizeBytes *int64 `json:"sizeBytes"`
 }
 
 func summarize(t kadm.TopicDetail) topicSummary {
@@ -59,14 +61,57 @@ func (s *Session) ListTopics(ctx context.Context, internal bool) error {
 	if err != nil {
 		return err
 	}
-	list, rows := []topicSummary{}, table{heading: "TOPIC PARTITIONS REPLICAS"}
+	sizes, err := s.leaderSizes(ctx, topics)
+	if err != nil {
+		s.notice("some sizes are not known: %v", s.explain(err))
+	}
+	list, rows := []listedTopic{}, table{heading: "TOPIC PARTITIONS REPLICAS SIZE"}
 	for _, detail := range topics.Sorted() {
-		if t := summarize(detail); internal || !t.Internal {
-			list = append(list, t)
-			rows.add(t.Name, t.PartitionCount, t.ReplicationFactor)
+		t, size, known := listedTopic{topicSummary: summarize(detail)}, int64(0), true
+		if t.Internal && !internal {
+			continue
 		}
+		for partition := range detail.Partitions {
+			bytes, listed := sizes[topicPartition{t.Name, partition}]
+			size, known = size+bytes, known && listed
+		}
+		text := ""
+		if known {
+			t.SizeBytes, text = &size, formatSize(size)
+		}
+		list = append(list, t)
+		rows.add(t.Name, t.PartitionCount, t.ReplicationFactor, text)
 	}
 	return s.print(list, rows)
+}
+
+// leaderSizes returns the bytes on the leaders' disks. The list is worth more than its sizes, so a broker
+// that is away gets little time.
+func (s *Session) leaderSizes(ctx context.Context, topics kadm.TopicDetails) (map[topicPartition]int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, limits.ClientDetailsTimeout)
+	defer cancel()
+	sizes := map[topicPartition]int64{}
+	brokers, err := s.admin.DescribeAllLogDirs(ctx, nil)
+	brokers.Each(func(dir kadm.DescribedLogDir) {
+		dir.Topics.Each(func(p kadm.DescribedLogDirPartition) {
+			if !p.IsFuture && topics[p.Topic].Partitions[p.Partition].Leader == p.Broker {
+				sizes[topicPartition{p.Topic, p.Partition}] = p.Size
+			}
+		})
+	})
+	return sizes, err
+}
+
+// formatSize writes one word, so that a table's columns can be split at spaces.
+func formatSize(bytes int64) string {
+	if bytes < 1024 {
+		return fmt.Sprint(bytes, "B")
+	}
+	size, unit := float64(bytes)/1024, 0
+	for ; size >= 1000 && unit < 4; unit++ {
+		size /= 1024
+	}
+	return fmt.Sprintf("%.1f%ciB", size, "KMGTP"[unit])
 }
 
 // DescribeTopics prints partitions and configs. Without allConfigs, only the topic's own are shown.
@@ -82,7 +127,7 @@ func (s *Session) DescribeTopics(ctx context.Context, names []string, allConfigs
 		}
 		t := topicDescription{topicSummary: summarize(detail)}
 		topics.add(name, t.ID, t.PartitionCount, t.ReplicationFactor)
-		t.Configs, err = s.topicConfigs(ctx, name)
+		t.Configs, err = s.configsOf(ctx, ConfigResource{TopicConfigs, name})
 		failed.add(err)
 		t.Configs = slices.DeleteFunc(t.Configs, func(c configEntry) bool {
 			return !allConfigs && c.Source != kmsg.ConfigSourceDynamicTopicConfig.String()
@@ -103,19 +148,6 @@ func (s *Session) DescribeTopics(ctx context.Context, names []string, allConfigs
 		failed.add(s.print(list, topics, partitions, configs))
 	}
 	return failed.err()
-}
-
-func (s *Session) topicConfigs(ctx context.Context, name string) ([]configEntry, error) {
-	described, err := s.admin.DescribeTopicConfigs(ctx, name)
-	entries, message := []configEntry{}, ""
-	for _, resource := range described {
-		err, message = cmp.Or(err, resource.Err), resource.ErrMessage
-		for _, c := range resource.Configs {
-			entries = append(entries, configEntry{c.Key, c.Value, c.Source.String()})
-		}
-	}
-	slices.SortFunc(entries, func(a, b configEntry) int { return strings.Compare(a.Name, b.Name) })
-	return entries, failure("configs of topic", name, err, message)
 }
 
 // TopicSpec is what create and alter set. -1 leaves a number to the broker, or as it is.
@@ -169,12 +201,12 @@ func (s *Session) AlterTopics(ctx context.Context, names []string, spec TopicSpe
 	if err != nil {
 		return err
 	}
-	var changes []kadm.AlterConfig
-	for key, value := range configs {
-		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: value})
+	changes, err := configChanges(nil, spec.DeleteConfigs)
+	if err != nil {
+		return err
 	}
-	for _, key := range spec.DeleteConfigs {
-		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
+	for key, value := range configs {
+		changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: value})
 	}
 	return s.changeEach("topic", names, func(name string) (string, error) {
 		detail, err := s.topic(ctx, name)
@@ -190,7 +222,7 @@ func (s *Session) AlterTopics(ctx context.Context, names []string, spec TopicSpe
 			err = setPartitions(ctx, s.admin.ValidateUpdatePartitions, name, spec.Partitions)
 		}
 		if err == nil && len(changes) > 0 {
-			err = s.alterConfigs(ctx, name, changes)
+			err = s.alterConfigs(ctx, ConfigResource{TopicConfigs, name}, changes)
 		}
 		if err == nil && grow {
 			err = setPartitions(ctx, s.admin.UpdatePartitions, name, spec.Partitions)
@@ -203,14 +235,6 @@ func setPartitions(ctx context.Context, update func(context.Context, int, ...str
 	responses, err := update(ctx, int(count), name)
 	r, found := responses[name]
 	return failure("topic", name, cmp.Or(err, r.Err, answered(found)), r.ErrMessage)
-}
-
-func (s *Session) alterConfigs(ctx context.Context, name string, changes []kadm.AlterConfig) error {
-	responses, err := s.admin.AlterTopicConfigs(ctx, changes, name)
-	if err != nil || len(responses) == 0 {
-		return failure("topic", name, cmp.Or(err, answered(false)), "")
-	}
-	return failure("topic", name, responses[0].Err, responses[0].ErrMessage)
 }
 
 // answered turns an item that a response lacks into an error.

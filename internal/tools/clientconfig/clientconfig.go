@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -37,19 +38,38 @@ type Config struct {
 }
 
 // Load reads a properties file. Without a path it returns the defaults.
-func Load(path string) (Config, error) {
-	if path == "" {
-		return Config{Protocol: "PLAINTEXT"}, nil
+func Load(path string) (Config, error) { return LoadWith(path, nil) }
+
+// LoadWith is Load with properties that win over the file's.
+func LoadWith(path string, overrides map[string]string) (c Config, err error) {
+	c = Config{path: path, properties: map[string]string{}}
+	if path != "" {
+		if c.properties, err = config.ReadClientKeys(path, isUsed); err != nil {
+			return Config{}, fmt.Errorf("--command-config: %w", err)
+		}
 	}
-	properties, err := config.ReadClientKeys(path, isUsed)
-	if err != nil {
-		return Config{}, fmt.Errorf("--command-config: %w", err)
+	if len(overrides) > 0 {
+		c.path = strings.TrimPrefix(path+" with -X", " with ")
 	}
-	c := Config{path: path, properties: properties}
+	for other, key := range spellings { // an override also replaces the other spelling
+		if _, given := overrides[key]; given {
+			delete(c.properties, other)
+		} else if _, given := overrides[other]; given {
+			delete(c.properties, key)
+		}
+	}
+	maps.Copy(c.properties, overrides)
 	if err := c.parse(); err != nil {
-		return Config{}, fmt.Errorf("%s: %w", path, err)
+		return Config{}, fmt.Errorf("%s: %w", c.path, err)
 	}
 	return c, nil
+}
+
+// RegistryProperties are those of the schema registry.
+func (c Config) RegistryProperties() map[string]string {
+	properties := maps.Clone(c.properties)
+	maps.DeleteFunc(properties, func(key, _ string) bool { return !listed(registryKeys, key) })
+	return properties
 }
 
 func (c *Config) warnf(format string, args ...any) {

@@ -47,7 +47,10 @@ const tuningKeys = `client.dns.lookup connections.max.idle.ms default.api.timeou
 	api.version. broker.address.family broker.version.fallback debug log_level log. statistics.interval.ms topic.metadata.
 	queue.buffering. queued. batch.num.messages message.timeout.ms message.send.max.retries max.in.flight compression.level
 	enable.partition.eof receive.message.max.bytes
-	config.providers config.providers. schema.registry. basic.auth. bearer.auth.`
+	config.providers config.providers.`
+
+// registryKeys are those of the schema registry, which has its own TLS and login.
+const registryKeys = `schema.registry. basic.auth. bearer.auth.`
 
 // spellings are librdkafka's names of Java's keys.
 var spellings = map[string]string{
@@ -85,7 +88,7 @@ func (c *Config) checkKeys() error {
 			name = "(a malformed name)" // it may be part of a secret
 		}
 		switch {
-		case listed(tuningKeys, key), value == "" && isUsed(key):
+		case listed(tuningKeys, key), listed(registryKeys, key), value == "" && isUsed(key):
 		case listed(securityKeys, key) || listed(securityKeys, spellings[key]):
 			if !hasProtocol && !listed(defaults, key+"="+strings.ReplaceAll(value, " ", "")) {
 				return fmt.Errorf("%s is set, but security.protocol is not; set it to SSL, SASL_SSL or SASL_PLAINTEXT", key)

@@ -1,0 +1,98 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func commandLineSettings(c commandLine, _ *broker) {
+	var cluster struct{ Brokers []struct{ ID int } }
+	must(c.t, json.Unmarshal([]byte(c.ok("", "cluster -o json")), &cluster))
+	id := fmt.Sprint(cluster.Brokers[0].ID)
+	c.ok("", "configs set --broker "+id+" log.retention.bytes=5000000000")
+	c.shows("configs describe", "broker "+id+" log.retention.bytes 5000000000 DYNAMIC_BROKER_CONFIG")
+	c.ok("", "configs unset --broker "+id+" log.retention.bytes")
+	c.shows("configs describe --all --broker "+id, "log.retention.bytes -1 DEFAULT_CONFIG")
+	c.ok("", "configs set --default-broker log.retention.bytes=6000000000")
+	c.shows("configs describe --default-broker -o json", `"value": "6000000000"`)
+	c.prints("configs set -g tuned share.auto.offset.reset=earliest", "group tuned altered\n")
+	c.shows("configs describe -g tuned", "SOURCE group tuned share.auto.offset.reset earliest")
+	c.fails("", "configs set -g tuned no.such.key=1", "INVALID_CONFIG")
+	c.fails("", "configs set a=b", "whose settings")
+	c.fails("", "configs set -g tuned a-secret", "key=value")
+	c.fails("", "configs describe --broker 77", "no running broker 77")
+
+	c.ok("", "quotas set --client-id loader producer_byte_rate=1048576 consumer_byte_rate=2e6")
+	c.ok("", "quotas set --default-user --client-id loader request_percentage=50")
+	c.shows("quotas list", "client-id=loader consumer_byte_rate 2000000 client-id=loader producer_byte_rate 1048576 user=<default>,client-id=loader request_percentage 50")
+	c.ok("", "quotas delete --client-id loader")
+	c.shows("quotas list --client-id loader", "VALUE user=<default>,client-id=loader request_percentage 50")
+	c.fails("", "quotas delete --client-id loader", "has no quotas")
+	c.fails("", "quotas set --client-id loader producer_byte_rate=1MB", "without a unit")
+
+	c.ok("", "topics create sized -p 1")
+	c.ok(strings.Repeat("x", 3000), "produce sized")
+	c.shows("topics list", "sized 1 1 3.0KiB")
+	c.ok("", "groups reset lagging --topic sized --to-earliest --execute")
+	c.shows("groups list", "lagging classic Empty "+id+" 1")
+	c.prints("topics move sized -p 0 --to "+id, "partition sized-0 unchanged\n")
+	c.fails("", "topics move sized -p 0 --to 77", "INVALID_REPLICA_ASSIGNMENT")
+	c.fails("", "topics move sized -p 0 --to 1,2", "as many brokers")
+}
+
+func commandLineAborts(c commandLine, b *broker) {
+	c.ok("", "topics create stuck -p 1")
+	client := b.client(c.t, kgo.TransactionalID("slow"))
+	must(c.t, client.BeginTransaction())
+	must(c.t, client.ProduceSync(testContext(c.t), &kgo.Record{Topic: "stuck", Timestamp: time.Now().Add(-time.Hour)}).FirstErr())
+	c.ok("after\n", "produce stuck")
+	c.shows("transactions list --state ongoing", "slow Ongoing")
+	c.shows("transactions describe slow", "stuck-0")
+	c.prints("transactions abort --hanging -t stuck --execute -o json", "[]\n")
+	c.prints("transactions abort slow", "transaction slow would be aborted\n")
+	c.prints("consume stuck --from-beginning --exit --read-committed", "")
+	c.prints("transactions abort slow --execute", "transaction slow aborted\n")
+	c.shows("consume stuck --from-beginning --exit --read-committed", "after")
+	c.shows("consume __transaction_state --from-beginning --exit --contains slow", `"state":"CompleteAbort"`)
+	c.fails("", "transactions abort slow --execute", "only an Ongoing one")
+	c.fails("", "transactions describe absent", "TRANSACTIONAL_ID_NOT_FOUND")
+}
+
+func TestCommandLineProfiles(t *testing.T) {
+	t.Parallel()
+	b := startBrokerWithoutDisk(t)
+	file, gone := filepath.Join(t.TempDir(), "kaas", "profiles.json"), freeAddress(t)
+	kaas := func(words, want string, env ...string) {
+		t.Helper()
+		cmd := commandLine{t, nil}.command("", words)
+		cmd.Env = append(append(os.Environ(), "KAAS_PROFILES="+file), env...)
+		if out, err := cmd.CombinedOutput(); !strings.Contains(string(out), want) || strings.Contains(string(out), "-secret") {
+			t.Fatalf("kaas %s: %v, want %q in %s", words, err, want, out)
+		}
+	}
+	kaas("profiles set here -b "+b.address, "profile here set")
+	kaas("profiles set gone -b "+gone+" -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN -X sasl.username=a -X sasl.password=a-secret", "profile gone set")
+	kaas("profiles set here -X security.protocol=TLS", "security.protocol must be")
+	kaas("profiles use gone", "is current")
+	kaas("profiles list", "sasl.password")
+	kaas("cluster", "cannot connect to "+gone)
+	kaas("cluster -b "+b.address, "BROKER") // without the current profile's login
+	kaas("cluster --profile here", "BROKER", "KAAS_BOOTSTRAP="+gone)
+	kaas("cluster", "BROKER", "KAAS_PROFILE=here")
+	kaas("cluster --profile here -X bootstrap.servers="+gone, "cannot connect to "+gone)
+	kaas("cluster --profile here -X a-secret", "-X takes key=value")
+	kaas("profiles delete gone", "deleted")
+	kaas("cluster --profile gone", "there is no profile gone")
+	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("the file is %v, %v", info, err)
+	}
+}

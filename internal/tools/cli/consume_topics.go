@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"kaas/internal/base/boundedregex"
+)
+
+// findTopics checks the topics and their partitions, and adds those of the pattern.
+func (c *consumer) findTopics(ctx context.Context) error {
+	if err := c.followPattern(ctx); err != nil {
+		return err
+	}
+	if c.Topics = distinct(c.Topics); len(c.Topics) == 0 {
+		return fmt.Errorf("no topic's whole name matches --topic-pattern %s; see kaas topics list", c.TopicPattern)
+	}
+	for _, topic := range c.Topics {
+		detail, err := c.session.topic(ctx, topic)
+		if err == nil {
+			err = checkPartitions(topic, c.Partitions, len(detail.Partitions))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// followPattern adds the topics that match, and drops those that matched and are deleted.
+func (c *consumer) followPattern(ctx context.Context) error {
+	if c.TopicPattern == "" {
+		return nil
+	}
+	pattern, err := boundedregex.Compile(c.TopicPattern)
+	if err != nil {
+		return err
+	}
+	names, err := c.session.TopicNames(ctx)
+	if err != nil {
+		return err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !pattern.MatchString(name) })
+	kept := slices.DeleteFunc(slices.Clone(c.Topics), func(name string) bool {
+		_, exists := slices.BinarySearch(names, name)
+		gone := c.client != nil && !exists && pattern.MatchString(name)
+		if gone {
+			c.forget(name)
+		}
+		return gone
+	})
+	c.Topics = distinct(append(kept, names...))
+	return nil
+}
+
+func (c *consumer) forget(topic string) {
+	c.session.notice("topic %s is gone", topic)
+	c.client.PurgeTopicsFromConsuming(topic)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for at := range c.positions {
+		if at.topic == topic {
+			c.order.finish(at)
+			delete(c.positions, at)
+			delete(c.ends, at)
+		}
+	}
+}
+
+// nameOf leaves out the topic if there is only one.
+func (c *consumer) nameOf(at topicPartition) string {
+	if len(c.Topics) == 1 {
+		return fmt.Sprint("partition ", at.partition)
+	}
+	return fmt.Sprintf("partition %d of %s", at.partition, at.topic)
+}

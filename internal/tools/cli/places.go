@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// places are offsets in the partitions of several topics.
+type places map[topicPartition]int64
+
+func (a topicPartition) compare(b topicPartition) int {
+	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+}
+
+func (a topicPartition) set() map[string][]int32 { return map[string][]int32{a.topic: {a.partition}} }
+
+// setAt stores a value in a map of the shape that franz-go takes.
+func setAt[V any](byTopic map[string]map[int32]V, at topicPartition, value V) {
+	if byTopic[at.topic] == nil {
+		byTopic[at.topic] = map[int32]V{}
+	}
+	byTopic[at.topic][at.partition] = value
+}
+
+// listPlaces retries while a partition is between leaders. With an error it returns what it has.
+func (s *Session) listPlaces(ctx context.Context, list offsetLister, topics ...string) (places, error) {
+	for len(topics) > 0 { // none would mean all
+		listed, err := list(ctx, topics...)
+		found, failed := places{}, topics[0]
+		for topic, partitions := range listed {
+			for partition, o := range partitions {
+				if o.Err == nil {
+					found[topicPartition{topic, partition}] = o.Offset
+				} else if err == nil {
+					err, failed = o.Err, topic
+				}
+			}
+		}
+		if err == nil {
+			return found, nil
+		}
+		if errors.Is(err, kerr.UnknownTopicOrPartition) {
+			if _, err := s.topic(ctx, failed); err != nil {
+				return found, err
+			}
+		}
+		if !kerr.IsRetriable(err) || !pause(ctx) {
+			return found, failure("offsets of topic", failed, err, "")
+		}
+	}
+	return places{}, nil
+}
+
+// placeBounds returns the start and end offsets of topics.
+func (s *Session) placeBounds(ctx context.Context, topics []string, readCommitted bool) (starts, ends places, err error) {
+	if starts, err = s.listPlaces(ctx, s.admin.ListStartOffsets, topics...); err != nil {
+		return starts, nil, err
+	}
+	ends, err = s.listPlaces(ctx, s.endLister(readCommitted), topics...)
+	return starts, ends, err
+}
+
+// ofOneTopic drops the topic's name.
+func (p places) ofOneTopic() offsets {
+	byPartition := offsets{}
+	for at, offset := range p {
+		byPartition[at.partition] = offset
+	}
+	return byPartition
+}
