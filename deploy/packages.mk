@@ -3,6 +3,8 @@
 PREFIX ?= /usr/local
 DIST   ?= dist
 ARCHS  ?= amd64 arm64
+# The systems that get only the client commands and kaas validate.
+CLIENTS ?= darwin-arm64 darwin-amd64 windows-amd64
 # Not every shell expands the tilde of PREFIX=~/.local.
 INSTALL_DIR = $(DESTDIR)$(if $(filter ~ ~/%,$(firstword $(PREFIX))),$(subst ~,$(HOME),$(PREFIX)),$(PREFIX))/bin
 
@@ -19,9 +21,10 @@ install: build kaas-bench
 uninstall:
 	rm -f '$(INSTALL_DIR)/kaas' '$(INSTALL_DIR)/kaas-bench'
 
-# For each of ARCHS a .tar.gz, a .deb and an image archive, and SHA256SUMS. They replace the packages of earlier builds.
-dist: bin/dist $(ARCHS:%=bin/kaas-linux-%) $(ARCHS:%=bin/kaas-linux-%-bench)
-	bin/dist all $(PACKAGER_FLAGS) -out '$(DIST)' $(ARCHS:%=bin/kaas-linux-%)
+# For each of ARCHS a .tar.gz, a .deb and an image archive, for each of CLIENTS an archive, and SHA256SUMS.
+# They replace the packages of earlier builds.
+dist: bin/dist $(ARCHS:%=bin/kaas-linux-%) $(ARCHS:%=bin/kaas-linux-%-bench) $(CLIENTS:%=bin/kaas-client-%)
+	bin/dist all $(PACKAGER_FLAGS) -out '$(DIST)' $(CLIENTS:%=-client bin/kaas-client-%) $(ARCHS:%=bin/kaas-linux-%)
 
 # Only an image archive: make image IMAGE=example/kaas:test [BINARY=path/to/kaas] [IMAGE_FILE=out.tar]
 # With BINARY, the image has no kaas-bench.
@@ -34,6 +37,10 @@ bin/kaas-linux-%-bench: FORCE
 
 bin/kaas-linux-%: FORCE
 	GOOS=linux GOARCH=$* $(BUILD) -o $@ ./cmd/kaas
+
+# The profile is a broker's, so it is left out.
+bin/kaas-client-%: FORCE
+	GOOS=$(word 1,$(subst -, ,$*)) GOARCH=$(word 2,$(subst -, ,$*)) $(BUILD) -pgo=off -o $@ ./cmd/kaas
 
 bin/dist: FORCE
 	CGO_ENABLED=0 GOOS= GOARCH= $(GO) -C tools/dist build -o '$(CURDIR)/$@' .

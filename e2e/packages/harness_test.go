@@ -48,7 +48,7 @@ var architectures = testutil.Size([]string{runtime.GOARCH}, []string{"amd64", "a
 
 // With the default flags the build reuses what make build compiled.
 var makeDist = sync.OnceValues(func() ([]byte, error) {
-	return exec.Command("make", "-C", repository, "dist", "ARCHS="+strings.Join(architectures, " "), "DIST="+distDir).CombinedOutput()
+	return exec.Command("make", "-C", repository, "dist", "ARCHS="+strings.Join(architectures, " "), "CLIENTS="+strings.Join(clients, " "), "DIST="+distDir).CombinedOutput()
 })
 
 // packageFile returns the path of one file of `make dist`.

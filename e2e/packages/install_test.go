@@ -96,6 +96,9 @@ func TestChecksumsAndArchitectures(t *testing.T) {
 			must(t, binary.Close())
 		}
 	}
+	for _, client := range clients {
+		files = append(files, checkClientArchive(t, client))
+	}
 	checked := run(t, distDir, "env", "LC_ALL=C", "sha256sum", "--check", "--strict", "SHA256SUMS")
 	for _, file := range files {
 		if !strings.Contains(checked, filepath.Base(file)+": OK") {

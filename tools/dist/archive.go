@@ -49,7 +49,11 @@ func packArchive(b build) ([]byte, error) {
 		}
 		entries = append(entries, entry{name: dir + path.Base(source), mode: 0o644, data: data})
 	}
-	archive, err := tarOf(entries, b.time)
+	return compressedTar(entries, b.time)
+}
+
+func compressedTar(entries []entry, modified time.Time) ([]byte, error) {
+	archive, err := tarOf(entries, modified)
 	if err != nil {
 		return nil, err
 	}

@@ -1,11 +1,12 @@
 // Command dist packs built kaas binaries. Run it from the root of the repository, by `make dist`
 // or `make image`.
 //
-//	dist all   -version V -time SECONDS -out DIR BINARY...
+//	dist all   -version V -time SECONDS -out DIR [-client BINARY]... BINARY...
 //	dist image -version V -time SECONDS -out FILE [-name NAME:TAG] [-bench] BINARY
 //
 // The file BINARY-bench is packed as kaas-bench: always by all, and by image with -bench.
-// The architecture is read from each binary. Equal inputs give equal bytes.
+// A -client is a binary for macOS or Windows. The architecture is read from each binary.
+// Equal inputs give equal bytes.
 package main
 
 import (
@@ -33,6 +34,7 @@ type build struct {
 	path    string
 	binary  []byte
 	bench   []byte // kaas-bench; an image may have none
+	system  string // linux, darwin or windows
 	arch    string // Go, Debian and OCI agree on amd64 and arm64
 	version string
 	time    time.Time
@@ -40,16 +42,16 @@ type build struct {
 
 func (b build) benchPath() string { return b.path + "-bench" }
 
-func (b build) baseName() string { return "kaas_" + b.version + "_linux_" + b.arch }
+func (b build) baseName() string { return "kaas_" + b.version + "_" + b.system + "_" + b.arch }
 
-// formats are the packages of each binary.
-var formats = []struct {
+// formats are the packages of each binary, by its system.
+var formats = map[string][]struct {
 	suffix string
 	pack   func(build) ([]byte, error)
 }{
-	{".tar.gz", packArchive},
-	{".deb", packDeb},
-	{".oci.tar", func(b build) ([]byte, error) { return packImage(b, "") }},
+	"linux":   {{".tar.gz", packArchive}, {".deb", packDeb}, {".oci.tar", func(b build) ([]byte, error) { return packImage(b, "") }}},
+	"darwin":  {{".tar.gz", packClientArchive}},
+	"windows": {{".zip", packClientZip}},
 }
 
 func main() {
@@ -72,6 +74,12 @@ func run(args []string) error {
 	out := flags.String("out", "", "directory (all) or file (image) to write")
 	name := flags.String("name", "", "NAME:TAG for the command image (default kaas:VERSION)")
 	bench := flags.Bool("bench", false, "the command image also packs BINARY-bench, as kaas-bench")
+	var clients []build
+	flags.Func("client", "the command all also packs this `binary` for macOS or Windows; may be repeated", func(path string) error {
+		b, err := readClient(path)
+		clients = append(clients, b)
+		return err
+	})
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
@@ -83,7 +91,7 @@ func run(args []string) error {
 	}
 	var builds []build
 	for _, path := range flags.Args() {
-		b := build{path: path, version: *version, time: time.Unix(*seconds, 0).UTC()}
+		b := build{path: path, system: "linux", version: *version, time: time.Unix(*seconds, 0).UTC()}
 		var err error
 		if b.binary, b.arch, err = readBinary(path); err != nil {
 			return err
@@ -100,6 +108,10 @@ func run(args []string) error {
 		builds = append(builds, b)
 	}
 	if args[0] == "all" {
+		for _, b := range clients {
+			b.version, b.time = builds[0].version, builds[0].time
+			builds = append(builds, b)
+		}
 		return packAll(builds, *out)
 	}
 	image, err := packImage(builds[0], *name)
@@ -150,7 +162,7 @@ func packAll(builds []build, dir string) error {
 	var sums []byte
 	written := map[string]bool{}
 	for _, b := range builds {
-		for _, format := range formats {
+		for _, format := range formats[b.system] {
 			name := b.baseName() + format.suffix
 			if written[name] {
 				return fmt.Errorf("%s is the second binary for %s", b.path, b.arch)
@@ -176,7 +188,7 @@ func packAll(builds []build, dir string) error {
 	return writeFile(sumsPath, sums)
 }
 
-var listedPackage = regexp.MustCompile(`(?m)^[0-9a-f]{64}  (kaas_[^/\s]+_linux_[^/\s]+)$`)
+var listedPackage = regexp.MustCompile(`(?m)^[0-9a-f]{64}  (kaas_[^/\s]+_(?:linux|darwin|windows)_[^/\s]+)$`)
 
 func writeFile(path string, data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
