@@ -39,6 +39,7 @@ func commandLineSearch(c commandLine, b *broker) {
 	c.shows("groups describe finder", "finder find-b 1 3 3 0")
 	c.shows("consume __consumer_offsets --from-beginning --exit --contains finder --print key,value", `"topic":"find-b","type":"OffsetCommit"} {"commitTimestamp":`)
 	c.fails("", both+"--grep (", "missing closing")
+	c.fails("", both+"--grep a --grep b", "may be given once")
 	c.fails("", both+"--grep=", "--grep is empty")
 	c.fails("", "consume find-a --share-group s --grep x", "leave out --share-group")
 	c.fails("", "consume --topic-pattern find", "no topic")

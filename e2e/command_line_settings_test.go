@@ -27,6 +27,8 @@ func commandLineSettings(c commandLine, _ *broker) {
 	c.prints("configs set -g tuned share.auto.offset.reset=earliest", "group tuned altered\n")
 	c.shows("configs describe -g tuned", "SOURCE group tuned share.auto.offset.reset earliest")
 	c.fails("", "configs set -g tuned no.such.key=1", "INVALID_CONFIG")
+	_, said, _ := c.try("", "configs unset -g tuned share.auto.offset.rest")
+	mustContain(c.t, said, "is not set on group tuned")
 	c.fails("", "configs set a=b", "whose settings")
 	c.fails("", "configs set -g tuned a-secret", "key=value")
 	c.fails("", "configs describe --broker 77", "no running broker 77")

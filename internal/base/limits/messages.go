@@ -4,7 +4,7 @@ import "time"
 
 // Decoding and searching messages.
 const (
-	// RegistryTimeout bounds the download of a schema with all that it refers to.
+	// RegistryTimeout is how long the download of a schema may take, with all that it refers to.
 	RegistryTimeout = 10 * time.Second
 	// RegistryRetry is how long a failure of the schema registry is remembered, so that not every record waits for it.
 	RegistryRetry = 10 * time.Second

@@ -149,6 +149,18 @@ func (s *Session) AlterConfigs(ctx context.Context, r ConfigResource, settings, 
 	if err != nil {
 		return err
 	}
+	// A broker takes the removal of any key. A user who may alter configs may also describe them.
+	if len(removed) > 0 {
+		entries, err := s.configsOf(ctx, r)
+		if err != nil {
+			return err
+		}
+		for _, key := range removed {
+			if !slices.ContainsFunc(entries, func(c configEntry) bool { return c.Name == key && r.isOwn(c) }) {
+				s.notice("%s is not set on %s %s; check its spelling with kaas configs describe", key, r.kind(), r.shownName())
+			}
+		}
+	}
 	return s.changeEach(r.kind(), []string{r.shownName()}, func(string) (string, error) { return "altered", s.alterConfigs(ctx, r, changes) })
 }
 

@@ -14,7 +14,7 @@ func (c *consumer) findTopics(ctx context.Context) error {
 		return err
 	}
 	if c.Topics = distinct(c.Topics); len(c.Topics) == 0 {
-		return fmt.Errorf("no topic's whole name matches --topic-pattern %s; see kaas topics list", c.TopicPattern)
+		return fmt.Errorf("no topic's whole name matches --topic-pattern %s; see kaas topics list, and give an internal topic by its name", c.TopicPattern)
 	}
 	for _, topic := range c.Topics {
 		detail, err := c.session.topic(ctx, topic)
