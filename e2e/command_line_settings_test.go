@@ -60,6 +60,7 @@ func commandLineAborts(c commandLine, b *broker) {
 	c.shows("transactions list --state ongoing", "slow Ongoing")
 	c.shows("transactions describe slow", "stuck-0")
 	c.prints("transactions abort --hanging -t stuck --execute -o json", "[]\n")
+	c.fails("", "transactions abort slow --producer-id 1 --execute", "--producer-id needs --hanging")
 	c.prints("transactions abort slow", "transaction slow would be aborted\n")
 	c.prints("consume stuck --from-beginning --exit --read-committed", "")
 	c.prints("transactions abort slow --execute", "transaction slow aborted\n")

@@ -30,6 +30,8 @@ func (h *hangingFlags) addTo(cmd *cobra.Command, f *clientFlags, usage string) {
 		switch {
 		case !h.wanted && (len(h.Topics) > 0 || cmd.Flags().Changed("older-than")):
 			return errors.New("--topic and --older-than need --hanging")
+		case !h.wanted && len(h.Producers) > 0:
+			return errors.New("--producer-id needs --hanging")
 		case h.OlderThan < 0 || slices.Contains(h.Topics, ""):
 			return errors.New("--older-than must not be negative, and --topic not empty")
 		}
@@ -75,6 +77,7 @@ func transactionsCommand() *cobra.Command {
 		}),
 	}
 	abort.Flags().BoolVar(&execute, "execute", false, "abort them")
+	abort.Flags().Int64SliceVar(&hanging.Producers, "producer-id", nil, "with --hanging: abort only for these producer `ids`")
 	hanging.addTo(abort, f, "the hanging transactions; needs Alter on the cluster")
 	cmd.AddCommand(list, abort, &cobra.Command{
 		Use: "describe ID...", Short: "Show the state, age and partitions of transactions", Args: someNames("transactional id"),

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -18,6 +19,17 @@ type Hanging struct {
 	Topics []string // none: all
 	// OlderThan is the least age of the producer's last record.
 	OlderThan time.Duration
+	// Producers are the ids whose transactions may be aborted.
+	Producers []int64
+}
+
+// confirm refuses a producer that the user has not named. A coordinator also leaves out the running
+// transactions that the user may not describe, so its silence is no instruction to abort.
+func (h Hanging) confirm(x hangingTransaction) error {
+	if slices.Contains(h.Producers, x.ProducerID) {
+		return nil
+	}
+	return fmt.Errorf("producer %d in %s-%d: not aborted; make sure that it is not running, and add --producer-id %[1]d", x.ProducerID, x.Topic, x.Partition)
 }
 
 type hangingTransaction struct {
@@ -98,7 +110,7 @@ func (s *Session) coordinated(ctx context.Context, open []hangingTransaction) (m
 	return known, nil
 }
 
-// HangingTransactions prints the hanging transactions. With abort it ends them first.
+// HangingTransactions prints the hanging transactions. With abort it first ends those of h.Producers.
 func (s *Session) HangingTransactions(ctx context.Context, h Hanging, abort bool) error {
 	list, err := s.findHanging(ctx, h)
 	var failed failures
@@ -108,13 +120,13 @@ func (s *Session) HangingTransactions(ctx context.Context, h Hanging, abort bool
 	rows := table{heading: "TOPIC PARTITION START-OFFSET PRODUCER EPOCH LAST-RECORD-AGE STATE"}
 	for i, x := range list {
 		state := "hanging"
-		if abort && !failed.add(s.writeAbortMarker(ctx, x)) {
+		if abort && !failed.add(h.confirm(x)) && !failed.add(s.writeAbortMarker(ctx, x)) {
 			list[i].Aborted, state = true, "aborted"
 		}
 		rows.add(x.Topic, x.Partition, x.StartOffset, x.ProducerID, x.ProducerEpoch, ageOf(x.LastTimestampMs), state)
 	}
 	if failed.add(s.print(orEmpty(list), rows)); len(list) > 0 && !abort {
-		s.notice("nothing was changed; kaas transactions abort --hanging --execute ends these. " +
+		s.notice("nothing was changed; kaas transactions abort --hanging --producer-id ID --execute ends these. " +
 			"A running transaction looks the same to a user who may not describe its transactional id")
 	}
 	return failed.err()
