@@ -97,7 +97,7 @@ func (a *Admin) alterBrokerOnce(ctx context.Context, layer config.Layer, brokerI
 	if validateOnly {
 		return nil
 	}
-	if !maps.Equal(have, want) {
+	if len(have)+len(want) > 0 {
 		if err := a.storeBrokerConfig(ctx, layer, brokerID, resource, have, want, passwords); err != nil {
 			return err
 		}
@@ -111,6 +111,9 @@ func (a *Admin) alterBrokerOnce(ctx context.Context, layer config.Layer, brokerI
 // storeBrokerConfig writes the passwords and the resource, and waits a moment until want is in force.
 func (a *Admin) storeBrokerConfig(ctx context.Context, layer config.Layer, brokerID *int32, resource *meta.KafkaBrokerConfig, have, want, passwords map[string]string) (err error) {
 	a.callStore(func() {
+		if maps.Equal(have, want) {
+			return // the wait remains, because the reconciler may have refused these values
+		}
 		if len(passwords) > 0 {
 			if err = a.BrokerSecurity.StorePasswords(ctx, passwords); err != nil {
 				return

@@ -135,7 +135,6 @@ func (a *Admin) alterTopicConfig(r *codec.Request, name string, validateOnly boo
 		return fail(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
 	}
 	var after map[string]string
-	changed := false
 	ctx, cancel := a.storeContext(r, noTimeout)
 	defer cancel()
 	patched, err := a.alterResource(ctx, name, func(topic *meta.KafkaTopic) (map[string]any, error) {
@@ -155,14 +154,12 @@ func (a *Admin) alterTopicConfig(r *codec.Request, name string, validateOnly boo
 		if validateOnly {
 			return nil, nil
 		}
-		patch := specPatch(topic, change)
-		changed = len(patch) > 0
-		return patch, nil
+		return specPatch(topic, change), nil
 	})
 	if errors.Is(err, meta.ErrNotFound) {
 		return fail(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
 	}
-	if err != nil || !changed {
+	if err != nil || validateOnly {
 		return a.asFailure(err)
 	}
 	return a.awaitConfig(name, patched, after)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -66,6 +67,15 @@ type harnessOptions struct {
 	policies   Policies
 	quiet      bool // nothing is logged
 	remote     bool // the store counts as an API server
+	// refusedKey is a key that only the reconcilers refuse, as an operator with another configuration would.
+	refusedKey string
+}
+
+func (o harnessOptions) refusal(values map[string]string) error {
+	if _, set := values[o.refusedKey]; set {
+		return fmt.Errorf("the operator refuses %s", o.refusedKey)
+	}
+	return nil
 }
 
 func testLogger(t testing.TB) *slog.Logger {
@@ -102,7 +112,10 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 		h.store = files
 		reconciler, err := kube.StartReconciler(t.Context(), kube.ReconcilerOptions{
 			Store: files, Logger: logger, DefaultPartitions: func() int32 { return cfg.NumPartitions },
-			ValidateConfig:        func(overrides map[string]string) error { _, err := config.ParseTopic(cfg, overrides); return err },
+			ValidateConfig: func(overrides map[string]string) error {
+				_, err := config.ParseTopic(cfg, overrides)
+				return cmp.Or(err, o.refusal(overrides))
+			},
 			InternalTopicsMayGrow: cfg.ControllerUnstableAllowInternalCoordinatorPartitionIncrease,
 		})
 		if err != nil {
@@ -114,7 +127,7 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 				if forBroker {
 					return cfg.CheckDynamic(config.ForBroker, values)
 				}
-				return cfg.CheckDynamic(config.ForCluster, values)
+				return cmp.Or(cfg.CheckDynamic(config.ForCluster, values), o.refusal(values))
 			},
 			Apply: func(cluster, broker map[string]string) {
 				if err := cfg.SetDynamic(cluster, broker); err != nil {
@@ -135,7 +148,9 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 		for kind, keys := range map[meta.Kind]*config.NamedKeys{meta.KindGroupConfig: config.GroupKeys, meta.KindClientMetrics: config.ClientMetricsKeys} {
 			named, err := kube.StartConfigs(t.Context(), kube.ConfigOptions{
 				Kind: kind, Store: files, Logger: logger,
-				Check: func(_ string, values map[string]string) error { return keys.Check(cfg, values) },
+				Check: func(_ string, values map[string]string) error {
+					return cmp.Or(keys.Check(cfg, values), o.refusal(values))
+				},
 				Apply: func(configs meta.NamedConfigs) { h.images.SetConfigs(kind, configs) },
 			})
 			if err != nil {

@@ -124,11 +124,12 @@ func (a *Admin) alterNamedOnce(ctx context.Context, r *codec.Request, k *namedKi
 	if denied := a.vetNamed(r, k, validateOnly, metadata, name, have, want); denied != nil {
 		return denied
 	}
-	if validateOnly || maps.Equal(have, want) {
+	if validateOnly || len(have)+len(want) == 0 {
 		return nil
 	}
 	a.callStore(func() {
 		switch {
+		case maps.Equal(have, want): // a repeated request must not succeed if the reconciler has refused the values
 		case len(want) == 0:
 			err = a.Resources.Delete(ctx, k.kind, resource.Metadata.Name, resource.Metadata.UID)
 		case resource == nil:

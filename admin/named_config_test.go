@@ -201,3 +201,24 @@ func TestDescribeGroupAndMetricsConfigs(t *testing.T) {
 		t.Errorf("%d keys, Kafka shows 21", got)
 	}
 }
+
+func TestRepeatedChangeIsRefusedAgain(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		kind             kmsg.ConfigResourceType
+		name, key, value string
+	}{
+		{groupType, "g", "share.delivery.count.limit", "9"},
+		{kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "9000"},
+		{kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", "9000"},
+	} {
+		h := newHarness(t, harnessOptions{refusedKey: row.key})
+		h.mustCreate("t", 1)
+		for attempt := range 2 {
+			code, message := h.incremental(1, false, row.kind, row.name, operation{row.key, opSet, row.value})
+			if code == 0 || !strings.Contains(message, "the operator refuses") {
+				t.Errorf("%s, attempt %d: %d %q", row.key, attempt, code, message)
+			}
+		}
+	}
+}
