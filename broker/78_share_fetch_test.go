@@ -463,10 +463,16 @@ func TestShareFetchOverTheNetwork(t *testing.T) {
 	}
 	f.awaitLoaded(0)
 	f.produce(0, 1, 900_000)
-	large := f.consumer("c").fetchRequest(2) // it runs on the pool
-	large.UnknownTags.Set(99, make([]byte, limits.InlineBodyBytes))
-	if response := b.request(large).(*kmsg.ShareFetchResponse); response.ThrottleMillis == 0 || len(response.Topics[0].Partitions[0].Records) < 900_000 {
-		t.Fatalf("throttled for %d ms", response.ThrottleMillis)
+	consumer, conn := f.consumer("c"), b.dial()
+	// A fetch takes one second of the quota, and only its first batch may exceed that.
+	for _, oversized := range []bool{false, true} {
+		large := consumer.fetchRequest(2) // it runs on the pool
+		large.UnknownTags.Set(99, make([]byte, limits.InlineBodyBytes))
+		conn.send(large, 1)
+		response := conn.receive(large, 1).(*kmsg.ShareFetchResponse)
+		if size := len(response.Topics[0].Partitions[0].Records); size == 0 || size > 900_000 != oversized || response.ThrottleMillis > 0 != oversized {
+			t.Fatalf("%d bytes, throttled for %d ms", size, response.ThrottleMillis)
+		}
 	}
 }
 
