@@ -28,8 +28,9 @@ func operatorCommand() *cobra.Command {
 		Long: `Run the operator, which validates kaas' custom resources and writes their status, their
 Events and the users' Secrets. Brokers in Kubernetes serve what that status says.
 
-Give it the broker's configuration: it takes num.partitions, the topic defaults,
-kubernetes.*, http.address and profiling.* from there. It needs no volume.
+Give it the broker's configuration: it takes num.partitions, the topic defaults, the
+bounds of group settings, kubernetes.*, http.address and profiling.* from there. It needs
+no volume.
 
 Several operators elect one leader through a Lease. While the API server, a
 CustomResourceDefinition or an RBAC right is missing, the operator says so and waits.

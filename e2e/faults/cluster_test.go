@@ -106,8 +106,10 @@ func prepareCluster(t *testing.T, binary string, volumeMiB int, more string) *ru
 	r.must(err)
 	r.script, err = filepath.Abs("volume-sshfs")
 	r.must(err)
+	// The operator checks the share groups' configuration against its own bounds.
+	overrides := append(workqueue.Settings(recordLock), strings.Fields(more+"http.address=")...)
 	operator := r.startService(machine{}, "operator", fmt.Sprintf("'%s' operator --override %s --kubeconfig '%s'",
-		binary, strings.Join(strings.Fields(more+"http.address="), " --override "), release.Operator.Kubeconfig))
+		binary, strings.Join(overrides, " --override "), release.Operator.Kubeconfig))
 	t.Cleanup(func() {
 		r.abort(errors.New("the test has ended"))
 		operator.end("KILL")
