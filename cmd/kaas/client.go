@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/timetext"
 	"kaas/internal/tools/cli"
 )
 
@@ -220,7 +221,7 @@ func timeFlag(cmd *cobra.Command, name string) (*time.Time, error) {
 	if !cmd.Flags().Changed(name) {
 		return nil, nil
 	}
-	at, err := cli.ParseTime(cmd.Flag(name).Value.String(), time.Now())
+	at, err := timetext.Parse(cmd.Flag(name).Value.String(), time.Now())
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", name, err)
 	}

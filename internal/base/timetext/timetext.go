@@ -1,4 +1,5 @@
-package cli
+// Package timetext reads the times that people type.
+package timetext
 
 import (
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"kaas/internal/base/textenc"
 )
 
 const day = 24 * time.Hour
@@ -24,10 +27,10 @@ var (
 	errNoTime = errors.New("is not a time; write 2026-01-31T12:00:00Z, 2026-01-31, seconds or milliseconds since 1970, or an age such as 90m or 7d")
 )
 
-// ParseTime reads a date with an optional time and zone, a Unix time, or an age before now. Without
+// Parse reads a date with an optional time and zone, a Unix time, or an age before now. Without
 // a zone, that of now applies. Text that has two plausible meanings is an error.
-func ParseTime(text string, now time.Time) (at time.Time, err error) {
-	trimmed := strings.Join(strings.Fields(strings.TrimPrefix(text, byteOrderMark)), " ")
+func Parse(text string, now time.Time) (at time.Time, err error) {
+	trimmed := strings.Join(strings.Fields(strings.TrimPrefix(text, textenc.ByteOrderMark)), " ")
 	if number := numberPattern.FindStringSubmatch(trimmed); number != nil {
 		at, err = parseUnixTime(number[1] != "", number[2], number[3], now)
 	} else if age, ok := parseAge(trimmed); ok {
