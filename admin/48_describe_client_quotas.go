@@ -113,6 +113,11 @@ func checkQuotaFilter(request *kmsg.DescribeClientQuotasRequest) *failure {
 	return nil
 }
 
+// QuotasInForce returns the quotas of all entities, without asking the authorizer.
+func (a *Admin) QuotasInForce() map[quota.Entity]map[string]float64 {
+	return a.matchingQuotas(&kmsg.DescribeClientQuotasRequest{})
+}
+
 func (a *Admin) matchingQuotas(request *kmsg.DescribeClientQuotasRequest) map[quota.Entity]map[string]float64 {
 	if a.Quotas == nil {
 		return nil

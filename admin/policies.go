@@ -60,6 +60,15 @@ func (a *Admin) vetCreation(r *codec.Request, validateOnly bool, resource *meta.
 	})
 }
 
+// CheckCreationPolicy asks create.topic.policy about a topic that this client brings back from the trash.
+func (a *Admin) CheckCreationPolicy(client *codec.Session, topic meta.KafkaTopic, partitions int32) error {
+	topic.Spec.Partitions = &partitions
+	if denied := a.vetCreation(&codec.Request{Session: client}, false, &topic, a.Config.DefaultReplicationFactor); denied != nil {
+		return denied
+	}
+	return nil
+}
+
 // vetConfigs asks alter.config.policy. The change holds nil for keys that are
 // removed; effective is what is set after it. Of topic and broker one is "".
 func (a *Admin) vetConfigs(r *codec.Request, validateOnly bool, metadata *meta.ObjectMeta, topic, broker string, change configChange, effective map[string]string) *failure {

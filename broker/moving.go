@@ -66,18 +66,18 @@ func (h *heldProduces) hold(o *produceOperation) bool {
 	if !moving && h.sessions.Load() == 0 {
 		return false
 	}
-	conn, bytes, session := connectionOf(o.request).conn, int32(o.request.FrameBytes()), o.request.Session.ID
+	conn, bytes, session := connectionOf(o.request), int32(o.request.FrameBytes()), o.request.Session.ID
 	job := func() {
 		o.holdExpired = !o.broker.awaitMove(o.namesMovingPartition)
 		o.begin(false) // o may be recycled now
-		conn.AddBacklog(-bytes)
+		conn.addBacklog(-bytes)
 	}
-	conn.AddBacklog(bytes)
+	conn.addBacklog(bytes)
 	if h.order.Queue(session, job) {
 		return true
 	}
 	if !moving {
-		conn.AddBacklog(-bytes)
+		conn.addBacklog(-bytes)
 		return false
 	}
 	h.sessions.Add(1)

@@ -16,14 +16,14 @@ type offLoopAppends struct {
 
 // submit takes over a Produce request, and calls prepare before it appends. It is called on the connection's event loop.
 func (a *offLoopAppends) submit(o *produceOperation, prepare func(*produceOperation)) {
-	conn, bytes, session := connectionOf(o.request).conn, int32(o.request.FrameBytes()), o.request.Session.ID
-	conn.AddBacklog(bytes)
+	conn, bytes, session := connectionOf(o.request), int32(o.request.FrameBytes()), o.request.Session.ID
+	conn.addBacklog(bytes)
 	job := func() {
 		prepare(o)
 		if !o.queuedTransaction() {
 			o.append() // o may be recycled now
 		}
-		conn.AddBacklog(-bytes)
+		conn.addBacklog(-bytes)
 	}
 	if a.order.Queue(session, job) {
 		return

@@ -17,17 +17,7 @@ func (m *Machine) Describe(t *coord.Turn, id string, done func(kmsg.DescribeTran
 	if x := m.transactions[id]; x == nil {
 		r.ErrorCode = kerr.TransactionalIDNotFound.Code
 	} else {
-		r.State, r.TimeoutMillis, r.StartTimestamp = x.state.String(), x.timeoutMs, x.startMs
-		r.ProducerID, r.ProducerEpoch = x.producerID, x.epoch
-		for _, p := range x.sortedPartitions() {
-			if n := len(r.Topics); n == 0 || r.Topics[n-1].Topic != p.Topic {
-				topic := kmsg.NewDescribeTransactionsResponseTransactionStateTopic()
-				topic.Topic = p.Topic
-				r.Topics = append(r.Topics, topic)
-			}
-			last := &r.Topics[len(r.Topics)-1]
-			last.Partitions = append(last.Partitions, p.Partition)
-		}
+		r = x.describe()
 	}
 	answer := func(err error) {
 		if err != nil {
@@ -41,6 +31,38 @@ func (m *Machine) Describe(t *coord.Turn, id string, done func(kmsg.DescribeTran
 		return
 	}
 	t.Reply(answer)
+}
+
+func (x *transaction) describe() kmsg.DescribeTransactionsResponseTransactionState {
+	r := kmsg.NewDescribeTransactionsResponseTransactionState()
+	r.TransactionalID = x.id
+	r.State, r.TimeoutMillis, r.StartTimestamp = x.state.String(), x.timeoutMs, x.startMs
+	r.ProducerID, r.ProducerEpoch = x.producerID, x.epoch
+	for _, p := range x.sortedPartitions() {
+		if n := len(r.Topics); n == 0 || r.Topics[n-1].Topic != p.Topic {
+			topic := kmsg.NewDescribeTransactionsResponseTransactionStateTopic()
+			topic.Topic = p.Topic
+			r.Topics = append(r.Topics, topic)
+		}
+		last := &r.Topics[len(r.Topics)-1]
+		last.Partitions = append(last.Partitions, p.Partition)
+	}
+	return r
+}
+
+// DescribeAll describes at most limit ids with a transaction that has not ended, and as many others.
+// It includes changes that are not committed yet.
+func (m *Machine) DescribeAll(limit int) (open, ended []kmsg.DescribeTransactionsResponseTransactionState) {
+	for _, id := range m.sortedIDs() {
+		x, list := m.transactions[id], &ended
+		if x.state == Ongoing || x.state.prepared() {
+			list = &open
+		}
+		if len(*list) < limit {
+			*list = append(*list, x.describe())
+		}
+	}
+	return open, ended
 }
 
 // Filter of a listing; empty lists and a nil pattern let everything through.

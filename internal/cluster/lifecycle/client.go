@@ -21,13 +21,18 @@ func WithTrash(logDirs []string, use func(trash.Client) error) error {
 		return err
 	}
 	if pool != nil {
-		return errors.Join(use(trash.Client{Inbox: inbox{pool.Log()}, Dir: TrashDir(pool.Home().Path)}), pool.Close())
+		return errors.Join(use(TrashOf(pool)), pool.Close())
 	}
 	dir, err := trash.FindDir(logDirs)
 	if err != nil {
 		return err
 	}
 	return use(trash.Client{Inbox: dir, Dir: dir})
+}
+
+// TrashOf returns the client of a cluster's trash.
+func TrashOf(pool *sharedvolume.Pool) trash.Client {
+	return trash.Client{Inbox: inbox{pool.Log()}, Dir: TrashDir(pool.Home().Path)}
 }
 
 // TrashDir returns the trash directory of a cluster's home volume.
@@ -47,7 +52,8 @@ func (i inbox) Rows() (rows []trash.Row, _ error) {
 			continue
 		}
 		row := trash.Row{Item: it, Pending: trash.Action(t.Removal.Request)}
-		row.Partitions = entryOf(t).Partitions() // the controller may not have placed the last ones
+		entry := entryOf(t)
+		row.Manifest, row.Partitions = entry.Topic, entry.Partitions() // the controller may not have placed the last ones
 		if row.Pending == "" && it.Restoring {
 			row.Pending = trash.Restore
 		}

@@ -125,3 +125,17 @@ func (r *recorder) eachLine(admit func() bool, emit func(slog.Record)) {
 		}
 	}
 }
+
+// Change logs a change that was not made by an admin request. result is the name of a Kafka error, or NONE.
+func (l *Log) Change(principal, host, listener, request string, change map[string]any, result string) {
+	if l == nil {
+		return
+	}
+	for key, value := range change {
+		if text, ok := value.(string); ok {
+			change[key] = clip(text)
+		}
+	}
+	l.write(newLine("change", slog.String("principal", clip(principal)), slog.String("host", host), slog.String("listener", listener),
+		slog.String("request", request), slog.Any("change", change), slog.String("result", result)))
+}

@@ -2,6 +2,7 @@ package trash
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
+	"kaas/meta"
 )
 
 // This file is the side of the trash that `kaas trash` runs, in a process of its own.
@@ -47,6 +49,8 @@ type Row struct {
 	Item
 	Offsets int
 	Pending Action
+	// Manifest is what a restore brings back.
+	Manifest *meta.KafkaTopic
 }
 
 // Outcome reports whether the broker has answered a request, and its reason if it refused.
@@ -58,11 +62,17 @@ type Client struct {
 	Dir   Dir
 }
 
+// List returns the topics, oldest first. Those that can be read are returned even with an error.
+func (c Client) List() ([]Row, error) {
+	rows, unreadable := c.Inbox.Rows()
+	slices.SortFunc(rows, func(a, b Row) int { return oldestFirst(a.Item, b.Item) })
+	return rows, unreadable
+}
+
 // WriteTable writes one row per topic, oldest first. defaultRetentionMs applies until a broker has
 // recorded its own retention.
 func (c Client) WriteTable(out io.Writer, defaultRetentionMs int64) error {
-	rows, unreadable := c.Inbox.Rows()
-	slices.SortFunc(rows, func(a, b Row) int { return oldestFirst(a.Item, b.Item) })
+	rows, unreadable := c.List()
 	retentionMs, err := c.Dir.RetentionMs()
 	if err != nil { // no broker has written it yet
 		retentionMs = defaultRetentionMs
@@ -101,27 +111,41 @@ func (c Client) SubmitAndWait(out io.Writer, wanted string, action Action) error
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), limits.TrashRequestWait)
+	defer cancel()
+	answered, err := c.Apply(ctx, it, action)
+	switch {
+	case err != nil:
+	case answered:
+		_, err = fmt.Fprintf(out, "topic %s (id %s) is %s\n", it.Name, it.ID, action.done())
+	default:
+		_, err = fmt.Fprintf(out, "topic %s (id %s) is not %s yet; the request is saved, and completes when the broker runs (in Kubernetes, the operator too)\n", it.Name, it.ID, action.done())
+	}
+	return err
+}
+
+func (a Action) done() string {
+	if a == Purge {
+		return "purged"
+	}
+	return "restored"
+}
+
+// Apply leaves a request, and waits for the broker's answer until ctx ends. It returns a refusal as an error.
+func (c Client) Apply(ctx context.Context, it Item, action Action) (answered bool, _ error) {
 	outcome, err := c.Inbox.Submit(it, action)
 	if err != nil {
-		return fmt.Errorf("the request cannot be written; run this as the broker's user: %w", err)
+		return false, fmt.Errorf("the request cannot be written; run this as the broker's user: %w", err)
 	}
-	done := "restored"
-	if action == Purge {
-		done = "purged"
-	}
-	poll, deadline := time.NewTicker(limits.TrashPoll/20), time.Now().Add(limits.TrashRequestWait)
+	poll := time.NewTicker(limits.TrashPoll / 20)
 	defer poll.Stop()
-	for now := time.Now(); now.Before(deadline); now = <-poll.C {
+	for ; ctx.Err() == nil; <-poll.C {
 		switch answered, refusal, err := outcome(); {
 		case refusal != "":
-			return errors.Join(fmt.Errorf("topic %s is not %s: %s", it.Name, done, refusal), err)
-		case err != nil:
-			return err
-		case answered:
-			_, err = fmt.Fprintf(out, "topic %s (id %s) is %s\n", it.Name, it.ID, done)
-			return err
+			return true, errors.Join(fmt.Errorf("topic %s is not %s: %s", it.Name, action.done(), refusal), err)
+		case err != nil || answered:
+			return answered, err
 		}
 	}
-	_, err = fmt.Fprintf(out, "topic %s (id %s) is not %s yet; the request is saved, and completes when the broker runs (in Kubernetes, the operator too)\n", it.Name, it.ID, done)
-	return err
+	return false, nil
 }

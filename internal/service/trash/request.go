@@ -40,7 +40,7 @@ func (d Dir) Rows() (rows []Row, err error) {
 		pending[r.ID] = r.Action
 	}
 	for _, e := range entries {
-		rows = append(rows, Row{e.Item(), len(e.Offsets), pending[e.ID()]})
+		rows = append(rows, Row{e.Item(), len(e.Offsets), pending[e.ID()], e.Topic})
 	}
 	return rows, errors.Join(unreadable, err)
 }
