@@ -3,6 +3,7 @@ const assert = require("node:assert/strict");
 const { spawn } = require("node:child_process");
 const { once } = require("node:events");
 const fs = require("node:fs");
+const http = require("node:http");
 const os = require("node:os");
 const path = require("node:path");
 const readline = require("node:readline");
@@ -38,12 +39,12 @@ async function startBroker(...more) {
     child.kill("SIGKILL");
     await exited;
   };
-  return { kafka, connect, stop, origin: `http://${ready.http}` };
+  return { kafka, connect, stop, dir, origin: `http://${ready.http}` };
 }
 
 // open records whatever a page must never do: a violation of the policy, a dialog, an error, a request to another host.
 async function open(url, options = {}) {
-  const page = await browser.newPage({ viewport: { width: 1200, height: 800 }, ...options });
+  const page = await (await browser.newContext({ viewport: { width: 1200, height: 800 }, ...options })).newPage();
   await page.exposeFunction("fault", (text) => faults.push(text));
   await page.addInitScript(() => addEventListener("securitypolicyviolation", (e) => fault(`${e.violatedDirective} ${e.blockedURI}`)));
   page.on("dialog", (dialog) => (faults.push(`dialog ${dialog.message()}`), dialog.dismiss()));
@@ -146,7 +147,8 @@ test("the theme follows the system, and a choice is kept", async () => {
 test("no page is wider than a narrow window", async () => {
   const page = await open(`${origin}/console/`, { viewport: { width: 360, height: 700 } });
   await screenshot(page, "narrow");
-  for (const name of ["", "topics", "topic?name=orders", "messages?name=orders", "groups", "group?name=billing", "brokers", "resources", "denials"]) {
+  for (const name of ["", "topics", "topic?name=orders", "messages?name=orders", "groups", "group?name=billing", "brokers", "resources", "denials",
+    "transactions", "configuration", "users", "acls", "quotas", "trash"]) {
     assert.equal((await page.goto(`${origin}/console/${name}`)).status(), 200, name);
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), name);
   }
@@ -159,9 +161,14 @@ test("hostile names and values stay text", async () => {
   await broker.admin.setOffsets({ groupId: hostile, topic: "hostile", partitions: [{ partition: 0, offset: "1" }] });
   const page = await open(`${origin}/console/messages?name=hostile`);
   const markup = () => page.locator("main :is(img, script)").count();
-  assert.deepEqual((await page.locator("pre").allTextContents()).slice(0, 4), [hostile, `${hostile}: ${hostile}`, hostile, '{\n  "a": [\n    1\n  ]\n}']);
+  assert.deepEqual((await page.locator("pre").allTextContents()).slice(-4), ['{\n  "a": [\n    1\n  ]\n}', hostile, `${hostile}: ${hostile}`, hostile]);
+  assert.equal(await page.locator("summary .line").last().textContent(), hostile);
   assert.equal(await markup(), 0);
-  await screenshot(page, "messages");
+  await page.getByLabel("Search").fill(hostile);
+  await page.getByRole("button", { name: "Show" }).click();
+  await page.getByText("1 found; the search is complete").waitFor();
+  assert.equal(await page.getByRole("textbox", { name: "Search" }).inputValue(), hostile);
+  assert.equal(await markup(), 0);
   await page.goto(`${origin}/console/groups?q=${encodeURIComponent(hostile)}`);
   assert.equal(await page.getByRole("searchbox").inputValue(), hostile);
   await page.locator("#groups tbody a").click();
@@ -169,6 +176,104 @@ test("hostile names and values stay text", async () => {
   assert.equal(await page.locator("h1").textContent(), hostile);
   assert.deepEqual(await column(page, "offsets"), ["hostile"]);
   assert.equal(await markup(), 0);
+});
+
+// everyLook checks the width of a page and takes its pictures, on a desktop and a phone and in both themes.
+async function everyLook(page, name) {
+  for (const width of [360, 1200]) {
+    await page.setViewportSize({ width, height: 800 });
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} at ${width}`);
+    for (const colorScheme of ["dark", "light"]) {
+      await page.emulateMedia({ colorScheme });
+      if (process.env.SCREENSHOTS) await page.screenshot({ path: path.join(process.env.SCREENSHOTS, `${name}-${width}-${colorScheme}.png`) });
+    }
+  }
+}
+
+test("messages of all partitions are compact rows that expand, and the tail keeps an open row", async () => {
+  const page = await open(`${origin}/console/messages?name=orders`);
+  const rows = page.locator("#rows details");
+  assert.ok(new Set((await page.locator(".position").allTextContents()).map((text) => text.split(":")[0])).size > 1);
+  assert.ok((await rows.first().boundingBox()).height < 40);
+  const position = await rows.nth(2).locator(".position").textContent();
+  await rows.nth(2).locator("summary").click();
+  await rows.nth(2).locator("pre.value").waitFor();
+  await everyLook(page, "messages");
+  await page.getByRole("button", { name: "Live tail" }).click();
+  await broker.producer.send({ topic: "orders", messages: [{ value: "just now" }] });
+  await page.locator("summary", { hasText: "just now" }).waitFor();
+  assert.equal(await page.locator("details[open] .position").textContent(), position);
+  const positions = await page.locator(".position").allTextContents();
+  assert.equal(new Set(positions).size, positions.length);
+});
+
+test("a search shows its progress, stops on request and goes on", async () => {
+  await broker.admin.createTopics({ topics: [{ topic: "large", numPartitions: 2 }] });
+  await broker.producer.send({ topic: "large", messages: [{ value: "the needle" }] });
+  for (let i = 0; i < 200; i++) { // more than two steps read
+    await broker.producer.send({ topic: "large", acks: 1, messages: Array(10).fill({ value: "hay ".repeat(20_000) }) });
+  }
+  const page = await open(`${origin}/console/messages?name=large`);
+  let asked = 0;
+  await page.route(/before=/, () => void asked++); // the second step gets no answer
+  await page.getByLabel("Search").fill("NEEDLE");
+  await page.getByRole("button", { name: "Show" }).click();
+  await page.getByRole("button", { name: "Stop" }).waitFor();
+  const part = await page.getByRole("progressbar").evaluate((bar) => bar.value);
+  assert.ok(part > 0 && part < 1, `${part}`);
+  await everyLook(page, "search");
+  const cancelled = page.waitForEvent("requestfailed");
+  await page.getByRole("button", { name: "Stop" }).click();
+  await cancelled;
+  assert.equal(asked, 1);
+  await page.unrouteAll();
+  await page.getByRole("link", { name: "Continue" }).click();
+  await page.getByText("1 found; the search is complete").waitFor();
+  assert.deepEqual(await page.locator("summary .line").allTextContents(), ["the needle"]);
+});
+
+test("a user produces, resets and restores, and another site cannot", async (t) => {
+  const changing = await startBroker("http.console.changes.enable=true", "http.auth.users=ann:secret");
+  t.after(changing.stop);
+  const admin = await changing.connect(changing.kafka.admin());
+  await admin.createTopics({ topics: [{ topic: "orders" }, { topic: "removed" }] });
+  await admin.setOffsets({ groupId: "billing", topic: "orders", partitions: [{ partition: 0, offset: "0" }] });
+  fs.rmSync(path.join(changing.dir, "kaas-data", "resources", "kafkatopic-removed.yaml"));
+  const page = await open(`${changing.origin}/console/topic?name=orders`, { httpCredentials: { username: "ann", password: "secret" } });
+  await page.getByRole("link", { name: "Produce a message" }).click();
+  await page.getByLabel("Value").fill(`a/b\n${hostile}`);
+  await everyLook(page, "produce");
+  await page.getByRole("button", { name: "Produce" }).click();
+  await page.getByRole("link", { name: "offset 0 of partition 0" }).click();
+  assert.equal(await page.locator("pre.value").textContent(), `a/b\n${hostile}`);
+
+  const site = http.createServer((_, response) => response.setHeader("Content-Type", "text/html")
+    .end(`<form method="post" action="${changing.origin}/console/produce?name=orders"><button name="value" value="forged">Go</button></form>`));
+  await once(site.listen(0, "127.0.0.1"), "listening");
+  t.after(() => site.close().closeAllConnections());
+  const foreign = await page.context().newPage();
+  await foreign.goto(`http://127.0.0.1:${site.address().port}/`);
+  await foreign.getByRole("button").click();
+  await foreign.getByText("changes must come from the console's own pages").waitFor();
+  assert.equal((await admin.fetchTopicOffsets("orders"))[0].high, "1");
+
+  await page.goto(`${changing.origin}/console/group?name=billing`);
+  await page.getByRole("link", { name: "Reset offsets" }).click();
+  await page.getByRole("textbox").fill("latest");
+  await page.getByRole("button", { name: "Preview" }).click();
+  await page.getByText("skips 1 offsets").waitFor();
+  await everyLook(page, "reset");
+  await page.getByRole("button", { name: "Reset the offsets" }).click();
+  await page.waitForURL(/\/group\?/);
+  assert.equal((await admin.fetchOffsets({ groupId: "billing", topics: ["orders"] }))[0].partitions[0].offset, "1");
+
+  await page.getByRole("link", { name: "Trash" }).click();
+  await page.getByRole("link", { name: "Restore" }).waitFor();
+  await everyLook(page, "trash");
+  await page.getByRole("link", { name: "Restore" }).click();
+  await page.getByRole("button", { name: "Restore" }).click();
+  await page.getByRole("link", { name: "Topics" }).click();
+  await page.getByRole("link", { name: "removed", exact: true }).waitFor();
 });
 
 test("the policy refuses markup from a script", async () => {
@@ -182,6 +287,7 @@ test("a local caller logs in, and then sees only what the user may", async (t) =
   const guarded = await startBroker(
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users=User:ANONYMOUS",
+    "admin.compatibility=kafka",
     "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.2:0",
     "sasl.enabled.mechanisms=PLAIN",
     'listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="secret";',
@@ -191,6 +297,18 @@ test("a local caller logs in, and then sees only what the user may", async (t) =
   await admin.createTopics({ topics: [{ topic: "orders" }] });
   const page = await open(`${guarded.origin}/console/`, { httpCredentials: { username: "ann", password: "secret" } });
   assert.deepEqual(await column(page, "topics"), ["orders"]);
+  const rule = { resourceType: 2, resourceName: "ord", resourcePatternType: 4, principal: "User:bob", host: "*", operation: 3, permissionType: 3 };
+  await admin.createAcls({ acl: [rule] });
+  await page.getByRole("link", { name: "ACLs" }).click();
+  await page.getByLabel("May the user").fill("bob");
+  await page.getByLabel("named").fill("orders");
+  await page.getByRole("button", { name: "Check" }).click();
+  await page.getByText("Allowed", { exact: true }).waitFor();
+  assert.equal(await page.locator("#matching tbody").innerText(), "User:bob\tALLOW\tREAD\tTOPIC\tord\tPREFIXED\t*");
+  await everyLook(page, "acls");
+  await page.getByRole("link", { name: "Configuration" }).click();
+  await page.getByText("super.users").waitFor();
+  await everyLook(page, "configuration");
   await page.getByRole("link", { name: "Log in" }).click();
   await page.getByText("User:ann").waitFor();
   assert.deepEqual(await column(page, "topics"), []);
@@ -213,11 +331,12 @@ test(`${manyText} topics are paged and filtered, and a broker that is gone is re
   }
   const page = await open(`${large.origin}/console/topics`);
   await page.getByText(`1 to 50 of ${manyText}`).waitFor();
+  const firstMs = await page.evaluate(() => performance.getEntriesByType("navigation")[0].domContentLoadedEventEnd);
   await page.getByRole("link", { name: "Next" }).click();
   await page.waitForURL(/page=2/);
   assert.equal((await column(page, "topics"))[0], "t-0050");
-  const tookMs = await page.evaluate(() => performance.getEntriesByType("navigation")[0].responseEnd);
-  t.diagnostic(`a page of ${manyText} topics arrived in ${Math.round(tookMs)} ms`);
+  const tookMs = await page.evaluate(() => performance.getEntriesByType("navigation")[0].domContentLoadedEventEnd);
+  t.diagnostic(`a page of ${manyText} topics was usable after ${Math.round(firstMs)} ms, and the next after ${Math.round(tookMs)} ms`);
   assert.ok(tookMs < 3000, `${tookMs} ms`);
   await screenshot(page, "topics");
   const late = name(many - 24);

@@ -52,6 +52,7 @@ func (s *Server) self() meta.BrokerInfo {
 // startBroker creates the data plane and the admin handlers, which share one API registry.
 func (s *Server) startBroker(ctx context.Context) (err error) {
 	auditLog := s.startAudit()
+	s.console.audit = auditLog
 	authorizer := s.console.watch(auditLog.Authorizer(s.authorizer()))
 	s.admin = admin.New(admin.Options{
 		Config: s.config, Logger: s.logger, LogLevel: s.level,

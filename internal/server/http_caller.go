@@ -72,12 +72,18 @@ func (u *kafkaUsers) reject(host string, cause error) {
 // needsPassword also turns away those who would get in without one.
 func (l *httpLogins) identify(w http.ResponseWriter, r *http.Request, needsPassword bool) (caller console.Caller, ok bool) {
 	caller = console.Caller{Principal: codec.AnonymousPrincipal, SeesAll: true}
-	if !l.config.EnforcesACLs() {
-		caller.LoggedIn = len(l.users) > 0 || l.needsCertificate
-		return caller, l.admitUser(w, r)
-	}
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero value is not local and matches no ACL's host
 	caller.Host = remote.Addr().Unmap().String()
+	if !l.config.EnforcesACLs() { // the name is only for the audit log and quotas
+		if name, _, _ := r.BasicAuth(); len(l.users) > 0 {
+			caller.Principal, caller.LoggedIn = auth.UserPrefix+name, true
+		} else if caller.LoggedIn = l.needsCertificate; caller.LoggedIn {
+			if name, err := l.certificates.Principal(r.TLS); err == nil {
+				caller.Principal = auth.UserPrefix + name
+			}
+		}
+		return caller, l.admitUser(w, r)
+	}
 	caller.SeesAll = l.config.HTTPConsoleTrustLoopback && isLocal(remote.Addr().Unmap(), r)
 	kafka := l.kafka.Load()
 	if name, password, given := r.BasicAuth(); given {

@@ -84,7 +84,7 @@ stringData: {password: %[2]s}
 }
 
 var consolePaths = []string{
-	"", "topics", "topic?name=orders", "messages?name=orders", "groups", "group?name=readers", "brokers", "resources", "denials",
+	"", "topics", "topic?name=orders", "messages?name=orders", "groups", "group?name=readers", "brokers", "resources", "denials", "transactions", "trash",
 }
 
 func TestConsoleNeedsALoginFromAnotherHost(t *testing.T) {

@@ -10,14 +10,20 @@ import (
 	"time"
 
 	"kaas/auth"
+	"kaas/broker"
 	"kaas/codec"
+	"kaas/internal/cluster/lifecycle"
+	"kaas/internal/message/schema"
+	"kaas/internal/security/audit"
 	"kaas/internal/service/console"
-	"kaas/internal/service/lag"
+	"kaas/internal/service/trash"
 )
 
 // consoleFeeds are what the broker's requests tell the console. They exist before the console does.
 type consoleFeeds struct {
 	authorizer     auth.Authorizer
+	audit          *audit.Log
+	registry       *schema.Registry
 	denials        console.Denials
 	produceLatency console.Latency
 }
@@ -82,16 +88,32 @@ func consoleUnavailable(w http.ResponseWriter, _ *http.Request) {
 	http.Error(w, "the broker is starting or stopping; /readyz has the details", http.StatusServiceUnavailable)
 }
 
+// openRegistry comes before anything is touched, because a failure is a mistake in the configuration.
+func (s *Server) openRegistry(context.Context) (err error) {
+	if !s.config.HTTPConsoleMessagesEnable {
+		return nil
+	}
+	var warnings []string
+	s.console.registry, warnings, err = schema.Open(s.config.SchemaRegistry())
+	for _, warning := range warnings {
+		s.logger.Warn("the schema registry's TLS settings have a problem", "problem", warning)
+	}
+	return err
+}
+
 // startConsole also runs without http.address, because the consoles of other brokers ask this one.
 func (s *Server) startConsole(context.Context) error {
 	o := console.Options{
 		Config: s.config, Version: s.version, Logger: s.logger, Health: s.health, Images: s.images, Store: s.store,
-		Broker: consoleBroker{s}, Resources: s.resources, Hosts: s.consoleHosts(),
+		Broker: consoleBroker{s.broker}, Resources: s.resources, Hosts: s.consoleHosts(),
 		Authorizer: s.console.authorizer, Denials: &s.console.denials, ProduceLatency: &s.console.produceLatency,
+		Admin: s.admin, Audit: s.console.audit.Change, Users: s.users, Registry: s.console.registry,
 		Backup: func() *console.Backup { return (*console.Backup)(s.backupReport()) },
 	}
 	if i := s.incarnation; i != nil {
-		o.Peers, o.Assignment = i.peers, i.log
+		o.Peers, o.Assignment, o.Trash = i.peers, i.log, new(lifecycle.TrashOf(i.pool))
+	} else if s.trash != nil {
+		o.Trash = &trash.Client{Inbox: s.trash.Dir(), Dir: s.trash.Dir()}
 	}
 	c := console.New(o)
 	if s.http != nil {
@@ -126,10 +148,10 @@ func (s *Server) consoleHosts() []string {
 }
 
 // consoleBroker keeps the console from importing the broker.
-type consoleBroker struct{ *Server }
+type consoleBroker struct{ *broker.Broker }
 
 func (b consoleBroker) Partitions() []console.Partition {
-	traffic := b.broker.Traffic()
+	traffic := b.Traffic()
 	partitions := make([]console.Partition, len(traffic))
 	for i, p := range traffic {
 		partitions[i] = console.Partition{
@@ -140,10 +162,8 @@ func (b consoleBroker) Partitions() []console.Partition {
 	return partitions
 }
 
-func (b consoleBroker) ConsumerLag() []lag.Group { return b.broker.ConsumerLag() }
-
 func (b consoleBroker) Members(ctx context.Context, group string) ([]console.Member, error) {
-	found, err := b.broker.GroupMembers(ctx, group)
+	found, err := b.GroupMembers(ctx, group)
 	members := make([]console.Member, len(found))
 	for i, m := range found {
 		members[i] = console.Member(m)

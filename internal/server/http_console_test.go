@@ -166,7 +166,9 @@ func TestConsoleShowsCommittedMessagesWithinBounds(t *testing.T) {
 	if len(newest) > 100_000 {
 		t.Errorf("the page has %d bytes", len(newest))
 	}
-	pageHas(t, c.page(200, path+"&from=3"), "!Offset 2 ", "Offset 3 ", "Offset 52 ", "!Offset 53 ", "from=53")
+	fromThree := c.page(200, path+"&from=3")
+	pageHas(t, fromThree, "!Offset 2 ", "Offset 3 ", "Offset 52 ", "!Offset 53 ")
+	pageHas(t, c.page(200, "/console/messages"+linkIn(fromThree, `href="LINK">Newer`)), "!Offset 52 ", "Offset 53 ", "Offsets 61 to 61 are not shown", "was-committed")
 	pageHas(t, c.page(200, path+"&from=2020-01-01+00:40&format=hex"), "!Offset 39 ", "Offset 40 ", "3c 6d 34 30 3e")
 	pageHas(t, c.page(200, path+"&from=99999"), "No committed messages")
 	pageHas(t, c.page(400, path+"&from=soon"), "neither an offset nor a time")

@@ -109,6 +109,7 @@ func (s *Server) Start(ctx context.Context) error {
 	processMetrics(s.registry, s.health, s.version)
 	for _, step := range []func(context.Context) error{
 		s.compilePolicies,
+		s.openRegistry,
 		s.startHTTP,
 		s.openBucket,
 		s.refuseEmptyVolume,

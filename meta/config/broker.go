@@ -32,6 +32,7 @@ type Broker struct {
 	// console
 	HTTPConsoleEnable         bool     `key:"http.console.enable"`
 	HTTPConsoleMessagesEnable bool     `key:"http.console.messages.enable"`
+	HTTPConsoleChangesEnable  bool     `key:"http.console.changes.enable"`
 	HTTPConsoleTrustLoopback  bool     `key:"http.console.trust.loopback"`
 	HTTPConsoleAllowedHosts   []string `key:"http.console.allowed.hosts"`
 

@@ -133,7 +133,7 @@ func TestFieldsMatchKeys(t *testing.T) {
 	}
 	for _, k := range BrokerKeys() {
 		_, tagged := brokerFields()[k.Name]
-		if k.Standing == Honoured && !tagged && !readElsewhere[k.Name] && !synonyms[k.Name] && !perListener(k.Name) {
+		if k.Standing == Honoured && !tagged && !readElsewhere[k.Name] && !synonyms[k.Name] && !perListener(k.Name) && !strings.HasPrefix(k.Name, registryPrefix) {
 			t.Errorf("broker key %s is honoured and nothing reads it", k.Name)
 		}
 	}

@@ -4,6 +4,10 @@ package brokers
 
 import (
 	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -14,10 +18,12 @@ import (
 func TestConsoleShowsTheWholeCluster(t *testing.T) {
 	c := newCluster(t)
 	for node := range int32(3) {
-		c.running[node] = c.launch(node, "--kubeconfig", c.proxy.Kubeconfig, "--override", "http.console.messages.enable=true")
+		c.running[node] = c.launch(node, "--kubeconfig", c.proxy.Kubeconfig, "--override", "http.console.messages.enable=true",
+			"--override", "http.console.changes.enable=true", "--override", "http.auth.users=ann:secret")
 	}
 	for node := range int32(3) {
 		c.awaitReady(node)
+		c.http[node] = "ann:secret@" + c.http[node]
 	}
 	c.createTopic(partitions)
 	c.settled()
@@ -40,6 +46,31 @@ func TestConsoleShowsTheWholeCluster(t *testing.T) {
 	}
 	for p := range partitions {
 		shows(0, fmt.Sprint("messages?name=orders&partition=", p), fmt.Sprintf("in partition %d.", p))
+	}
+	post := func(node int32, path string, form url.Values, text string) {
+		t.Helper()
+		response, err := http.PostForm("http://"+c.http[node]+"/console/"+path, form)
+		must(t, err)
+		defer func() { _ = response.Body.Close() }()
+		if body, err := io.ReadAll(response.Body); err != nil || !strings.Contains(string(body), text) {
+			t.Fatalf("%s on broker %d lacks %q: %v, %s", path, node, text, err, body)
+		}
+	}
+	for p := range partitions { // most of them have another leader
+		post(0, "produce?name=orders", url.Values{"partition": {fmt.Sprint(p)}, "value": {"typed"}}, fmt.Sprint("offset 1 of partition ", p))
+	}
+	shows(1, "messages?name=orders&search=typed", "12 found; the search is complete")
+	shows(1, "configuration?broker=2&q=node.id", "<td>node.id</td><td>2</td>")
+	for node, to := range []string{"1", "0", "2"} { // two of them are not the coordinator
+		form := url.Values{}
+		for _, field := range regexp.MustCompile(`name="(id|offsets)" value="([^"]*)"`).FindAllStringSubmatch(c.get(int32(node), "/console/reset?name=readers&topic=orders&to="+to), -1) {
+			form.Set(field[1], field[2])
+		}
+		post(int32(node), "reset?name=readers&topic=orders", form, "Reset offsets")
+		committed, err := kadm.NewClient(client).FetchOffsets(t.Context(), "readers")
+		if last, _ := committed.Lookup(topic, partitions-1); err != nil || fmt.Sprint(last.At) != to {
+			t.Errorf("the reset to %s has committed %d: %v", to, last.At, err)
+		}
 	}
 	// The page is asked for long before the broker's Lease runs out.
 	defer c.suspend(2)()

@@ -32,6 +32,10 @@ const (
 	ConsoleOverviewRows = 8
 	// ConsoleDenials is the number of different denials that a broker remembers.
 	ConsoleDenials = 100
+	// ConsoleTransactions is the number of transactional ids that the console shows of one broker.
+	ConsoleTransactions = 5000
+	// ConsoleFormBytes is the largest form, as the browser encodes it.
+	ConsoleFormBytes = 256 << 10
 	// ConsoleNameBytes is where a client's text is cut in a table or a denial.
 	ConsoleNameBytes = 512
 )
@@ -53,8 +57,30 @@ const (
 const (
 	// ConsoleReads is the number of pages of messages that a broker reads at once.
 	ConsoleReads = 2
+	// ConsoleSearches is the number of searches that a broker works on at once. Others take turns with it.
+	ConsoleSearches = 1
+	// ConsoleScanWait is how long a page of messages waits for its turn, and ConsoleScanTime how long it then
+	// reads. A step of a search takes ConsoleSearchTime.
+	ConsoleScanWait   = 700 * time.Millisecond
+	ConsoleScanTime   = time.Second
+	ConsoleSearchTime = 300 * time.Millisecond
+	// ConsoleSchemaWait is how long a page waits for the schema registry. Downloads go on afterwards.
+	ConsoleSchemaWait = 800 * time.Millisecond
+	// ConsoleSearchSlice is how long a search works before it rests ConsoleSearchRests times as long. It
+	// looks at the clock after each read of the log and after ConsoleSearchRecords records.
+	ConsoleSearchSlice   = 250 * time.Microsecond
+	ConsoleSearchRests   = 3
+	ConsoleSearchRecords = 32
+	// ConsoleScanWindow is the most offsets of one step from newer to older messages, which cannot be interrupted.
+	ConsoleScanWindow = 2048
+	// ConsoleMergedPartitions is the most partitions of one page. Its links have an offset for each.
+	ConsoleMergedPartitions = 1000
 	// ConsoleReadBytes is the size of one read of the log.
-	ConsoleReadBytes = 1 << 20
+	ConsoleReadBytes = 256 << 10
+	// ConsoleDecodeBytes is the largest key or value that is decoded, or that a filter parses.
+	ConsoleDecodeBytes = 1 << 20
+	// ConsoleLineBytes is how much of a key or value the row of a message has.
+	ConsoleLineBytes = 200
 	// ConsoleBatchBytes is the largest batch, and the largest decompressed record, that is opened.
 	ConsoleBatchBytes = 16 << 20
 	// ConsoleScanBytes bounds what is read for one page, and what one batch decompresses to.

@@ -4,6 +4,7 @@ package record
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -71,7 +72,7 @@ type Decoder struct {
 // Decode sets Decoded or Problem of the fields that are encoded. If the registry is unavailable, that is also the error.
 func (d Decoder) Decode(ctx context.Context, r *Record) (unavailable error) {
 	if read := internalFormat(r.Topic); read != nil {
-		if r.Value.Problem = d.checkSize(r.Value.Raw); r.Value.Problem == nil {
+		if r.Value.Problem = cmp.Or(d.checkSize(r.Key.Raw), d.checkSize(r.Value.Raw)); r.Value.Problem == nil {
 			r.Value.Problem = decodeInternal(r, read)
 		}
 		return nil

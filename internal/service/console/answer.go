@@ -16,6 +16,7 @@ import (
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
 	"kaas/internal/service/lag"
+	"kaas/internal/service/trash"
 )
 
 var (
@@ -27,18 +28,29 @@ var (
 type question struct {
 	Kind string
 	// Name is that of the topic or the group.
-	Name     string
-	Messages messageQuery
+	Name    string
+	Scan    *messageQuery `json:",omitempty"`
+	Offsets *offsetQuery  `json:",omitempty"`
+	// Caller makes the change.
+	Caller     Caller      `json:",omitzero"`
+	Production *production `json:",omitempty"`
+	Reset      *reset      `json:",omitempty"`
+	trash      *trash.Row
 }
 
 type answer struct {
-	Summary    *summary     `json:",omitempty"`
-	Partitions []Partition  `json:",omitempty"`
-	Groups     []groupRow   `json:",omitempty"`
-	Group      *lag.Group   `json:",omitempty"`
-	Members    []Member     `json:",omitempty"`
-	Denials    []denial     `json:",omitempty"`
-	Messages   *messagePage `json:",omitempty"`
+	Summary      *summary      `json:",omitempty"`
+	Partitions   []Partition   `json:",omitempty"`
+	Groups       []groupRow    `json:",omitempty"`
+	Group        *lag.Group    `json:",omitempty"`
+	Members      []Member      `json:",omitempty"`
+	Denials      []denial      `json:",omitempty"`
+	Scan         *messagePage  `json:",omitempty"`
+	Offsets      []int64       `json:",omitempty"`
+	Settings     []setting     `json:",omitempty"`
+	Transactions []transaction `json:",omitempty"`
+	Outcome      *outcome      `json:",omitempty"`
+	trash        []trash.Row
 	// Incomplete says which part is missing, and why.
 	Incomplete string `json:",omitempty"`
 }
@@ -93,6 +105,16 @@ func (c *Console) nodes() []*assignment.Incarnation {
 	}
 	slices.SortFunc(nodes, func(a, b *assignment.Incarnation) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	return nodes
+}
+
+// node returns nil unless the broker is live.
+func (c *Console) node(id int32) *assignment.Incarnation {
+	for _, n := range c.nodes() {
+		if n.NodeID == id {
+			return n
+		}
+	}
+	return nil
 }
 
 func (c *Console) askAll(q question) []reply {
@@ -192,10 +214,34 @@ func (c *Console) answer(q question) (a answer, err error) {
 		}
 	case "denials":
 		a.Denials = c.Denials.list()
-	case "messages":
-		a.Messages, err = c.readMessages(ctx, q.Name, q.Messages)
+	case "settings":
+		a.Settings = c.settings()
+	case "transactions":
+		c.listTransactions(ctx, &a)
+	case "trash":
+		if c.Trash != nil {
+			a.trash, err = c.Trash.List()
+		}
 	default:
-		err = fmt.Errorf("the question %q is unknown; the broker is of an older release", q.Kind)
+		return c.answerWithArguments(ctx, q)
+	}
+	return a, err
+}
+
+func (c *Console) answerWithArguments(ctx context.Context, q question) (a answer, err error) {
+	switch {
+	case q.Scan != nil:
+		a.Scan, err = c.readMessages(ctx, q.Name, *q.Scan)
+	case q.Offsets != nil:
+		a.Offsets, err = c.findOffsets(ctx, q.Name, q.Offsets)
+	case q.Production != nil:
+		a.Outcome, err = c.runProduction(ctx, q)
+	case q.Reset != nil:
+		a.Outcome, err = c.runReset(ctx, q)
+	case q.trash != nil:
+		a.Outcome, err = c.runRestore(ctx, q)
+	default:
+		err = fmt.Errorf("the question %q is unknown; the brokers are of different releases", q.Kind)
 	}
 	return a, err
 }

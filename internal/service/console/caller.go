@@ -3,6 +3,7 @@ package console
 import (
 	"net/http"
 	"slices"
+	"strings"
 
 	"kaas/auth"
 	"kaas/internal/service/lag"
@@ -14,7 +15,7 @@ type Caller struct {
 	Principal, Host string
 	// LoggedIn says that a password or a certificate was checked.
 	LoggedIn bool
-	// SeesAll says that ACLs apply only to messages.
+	// SeesAll says that ACLs apply only to messages and changes.
 	SeesAll bool
 }
 
@@ -25,7 +26,8 @@ type viewer struct {
 }
 
 func (v viewer) may(op auth.Operation, resource auth.ResourceType, name string) bool {
-	return v.SeesAll && op != auth.OperationRead || v.authorizer.Authorize(v.Principal, v.Host, op, resource, name)
+	describes := op == auth.OperationDescribe || op == auth.OperationDescribeConfigs
+	return v.SeesAll && describes || v.authorizer.Authorize(v.Principal, v.Host, op, resource, name)
 }
 
 func (v viewer) seesTopic(name string) bool {
@@ -66,15 +68,11 @@ func (p *page) denies(op auth.Operation, resource auth.ResourceType, name string
 		return false
 	}
 	auth.Denied(p.authorizer, "Console", p.Principal, p.Host, op, resource, name)
-	permission, kind := "Describe", "topic"
-	if op == auth.OperationRead {
-		permission = "Read"
-	}
-	if resource == auth.ResourceGroup {
-		kind = "group"
-	}
+	permission := map[auth.Operation]string{
+		auth.OperationDescribe: "Describe", auth.OperationDescribeConfigs: "DescribeConfigs", auth.OperationRead: "Read", auth.OperationWrite: "Write", auth.OperationCreate: "Create",
+	}[op]
 	p.status = http.StatusForbidden
-	p.notice("%s_AUTHORIZATION_FAILED: %s has no %s permission on this %s from %s.", resource, p.Principal, permission, kind, p.Host)
+	p.notice("%s_AUTHORIZATION_FAILED: %s has no %s permission on this %s from %s.", resource, p.Principal, permission, strings.ToLower(resource.String()), p.Host)
 	return true
 }
 
@@ -111,14 +109,19 @@ func (v viewer) visibleLag(g groupRow) groupRow {
 func (v viewer) visibleMembers(members []Member) []Member {
 	members = slices.Clone(members)
 	for i, m := range members {
-		members[i].Assigned = map[string][]int32{}
-		for topic, partitions := range m.Assigned {
-			if v.seesTopic(topic) {
-				members[i].Assigned[topic] = partitions
-			}
-		}
+		members[i].Assigned = v.visiblePartitions(m.Assigned)
 	}
 	return members
+}
+
+func (v viewer) visiblePartitions(byTopic map[string][]int32) map[string][]int32 {
+	visible := map[string][]int32{}
+	for topic, partitions := range byTopic {
+		if v.seesTopic(topic) {
+			visible[topic] = partitions
+		}
+	}
+	return visible
 }
 
 // visibleRates is the throughput of the topics that the caller sees.

@@ -1,6 +1,6 @@
-// Package console serves the read-only web console.
+// Package console serves the web console.
 //
-// Pages are rendered on the server (view.go), and work without their one script. The broker
+// Pages are rendered on the server (view.go), and work without their scripts. The broker
 // that serves a page asks all brokers for their parts (answer.go). While somebody looks, it also samples
 // their counters and keeps a short history (history.go). Otherwise the package runs no goroutine.
 package console
@@ -15,15 +15,21 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"kaas/auth"
+	"kaas/codec"
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
+	"kaas/internal/message/schema"
 	"kaas/internal/service/lag"
+	"kaas/internal/service/trash"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"
+	"kaas/quota"
 )
 
 //go:embed assets
@@ -36,6 +42,16 @@ type Broker interface {
 	// ConsumerLag has the groups that are coordinated here, sorted by id.
 	ConsumerLag() []lag.Group
 	Members(ctx context.Context, group string) ([]Member, error)
+	// Transactions are at most limit of those that are coordinated here.
+	Transactions(ctx context.Context, limit int) ([]kmsg.DescribeTransactionsResponseTransactionState, error)
+	// RequestAs runs a request with the ACLs and quotas of a client.
+	RequestAs(ctx context.Context, client codec.Session, clientID string, request kmsg.Request) (kmsg.Response, error)
+}
+
+// Admin is what the console needs of the admin handlers.
+type Admin interface {
+	QuotasInForce() map[quota.Entity]map[string]float64
+	CheckCreationPolicy(client *codec.Session, topic meta.KafkaTopic, partitions int32) error
 }
 
 // Partition is a partition as its leader sees it. End is the high watermark.
@@ -71,6 +87,13 @@ type Options struct {
 	ProduceLatency *Latency
 	Peers          *peer.Node
 	Assignment     assignment.Log
+	Admin          Admin
+	// Audit writes a line of the audit log.
+	Audit func(principal, host, listener, request string, change map[string]any, result string)
+	// Users, Trash and Registry may be nil.
+	Users    *auth.Directory
+	Trash    *trash.Client
+	Registry *schema.Registry
 	// Backup may be nil, and returns nil without a bucket.
 	Backup func() *Backup
 	// Hosts are the names that are accepted without a login, besides localhost and IP addresses.
@@ -87,8 +110,8 @@ type Console struct {
 	started time.Time
 	ctx     context.Context
 	cancel  context.CancelFunc
-	// requests, answers and reads are semaphores.
-	requests, answers, reads chan struct{}
+	// requests, answers, reads and searches are semaphores.
+	requests, answers, reads, searches chan struct{}
 
 	sampler      sampler
 	lags         cached[[]lag.Group]
@@ -101,7 +124,7 @@ type Console struct {
 func New(o Options) *Console {
 	c := &Console{
 		Options: o, started: time.Now(), requests: make(chan struct{}, limits.ConsoleRequests),
-		answers: make(chan struct{}, limits.ConsoleAnswers), reads: make(chan struct{}, limits.ConsoleReads),
+		answers: make(chan struct{}, limits.ConsoleAnswers), reads: make(chan struct{}, limits.ConsoleReads), searches: make(chan struct{}, limits.ConsoleSearches),
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.latencyTimer = time.AfterFunc(limits.ConsoleHistory, func() { o.ProduceLatency.wanted.Store(false) })
@@ -120,16 +143,11 @@ func (c *Console) Close() {
 
 // Serve answers a request of a caller that the server has identified.
 func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
-	if !c.admit(w, r, caller) {
-		return
-	}
-	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		w.Header().Set("Allow", "GET, HEAD")
-		http.Error(w, "the console is read-only", http.StatusMethodNotAllowed)
+	if !c.admit(w, r, caller) || r.Method != http.MethodGet && r.Method != http.MethodHead && !admitChange(w, r) {
 		return
 	}
 	switch path := r.URL.Path; path {
-	case "/assets/console.css", "/assets/console.js", "/assets/icon.svg":
+	case "/assets/console.css", "/assets/console.js", "/assets/messages.js", "/assets/icon.svg":
 		http.ServeFileFS(w, r, files, path)
 		return
 	case LoginPath:
@@ -142,7 +160,8 @@ func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
 		http.NotFound(w, r)
 		return
 	}
-	status, body, err := c.render(r.Context(), c.newPage(r, caller), build)
+	p := c.newPage(r, caller)
+	body, err := c.render(r.Context(), p, build)
 	if err != nil {
 		if !errors.Is(err, errBusy) {
 			c.failures.Warn(c.Logger, "cannot build a page of the console", "path", r.URL.Path, "error", err)
@@ -150,30 +169,35 @@ func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
+	if p.redirect != "" {
+		w.Header().Set("Location", p.redirect) // relative, for a proxy that adds a prefix
+		w.WriteHeader(http.StatusSeeOther)
+		return
+	}
 	// These fail only if the client has gone, or for a test's writer, which has no deadline.
 	sender := http.NewResponseController(w)
 	_ = sender.SetWriteDeadline(time.Now().Add(limits.ConsoleRequestTimeout))
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.WriteHeader(status)
+	w.WriteHeader(p.status)
 	_, _ = w.Write(body)                     // the view has escaped it
 	_ = sender.SetWriteDeadline(time.Time{}) // the connection may be used for other paths
 }
 
-func (c *Console) render(ctx context.Context, p *page, build func(*page) error) (status int, body []byte, err error) {
+func (c *Console) render(ctx context.Context, p *page, build func(*page) error) (body []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, limits.ConsoleRequestTimeout)
 	defer cancel()
 	select {
 	case c.requests <- struct{}{}:
 		defer func() { <-c.requests }()
 	case <-ctx.Done():
-		return 0, nil, errBusy
+		return nil, errBusy
 	}
 	if err := build(p); err != nil {
-		return 0, nil, err
+		return nil, err
 	}
 	var html bytes.Buffer
 	err = p.view().Render(&html)
-	return p.status, html.Bytes(), err
+	return html.Bytes(), err
 }
 
 // cached shares one slow computation between its callers.
@@ -207,6 +231,15 @@ func (c *cached[T]) get(ctx context.Context, maxAge time.Duration, compute func(
 		return run.value, nil
 	case <-ctx.Done():
 		return value, errTimeout
+	}
+}
+
+// forget makes the next get compute again.
+func (c *cached[T]) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.latest != nil && isClosed(c.latest.done) {
+		c.latest = nil
 	}
 }
 

@@ -104,7 +104,7 @@ func (e excerpt) Cut() bool { return len(e.Data) < e.Size }
 
 // As returns the bytes as "text", "json" or "hex". Any other format chooses by the content.
 func (e excerpt) As(format string) string {
-	if format == "hex" || format != "text" && format != "json" && !e.isText() {
+	if e.showsHex(format) {
 		return hex.Dump(e.Data)
 	}
 	if format != "text" && indentedBytes(e.Data) <= limits.ConsoleJSONBytes {
@@ -114,6 +114,10 @@ func (e excerpt) As(format string) string {
 		}
 	}
 	return visible(string(e.Data))
+}
+
+func (e excerpt) showsHex(format string) bool {
+	return format == "hex" || format != "text" && format != "json" && !e.isText()
 }
 
 func (e excerpt) isText() bool {

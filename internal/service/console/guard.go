@@ -6,6 +6,9 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
+
+	"kaas/internal/base/limits"
 )
 
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
@@ -17,7 +20,7 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request, caller Caller) b
 	h.Set("Content-Security-Policy", contentSecurityPolicy)
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Referrer-Policy", "no-referrer")
+	h.Set("Referrer-Policy", "same-origin") // with no-referrer, a form's Origin would be null
 	h.Set("Cache-Control", "no-store")
 	site := r.Header.Get("Sec-Fetch-Site")
 	switch {
@@ -30,6 +33,30 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request, caller Caller) b
 		return true
 	}
 	return false
+}
+
+// admitChange reads the form of a POST. Browsers add the login to requests of any site, so it answers and
+// returns false if Sec-Fetch-Site or Origin names another one.
+func admitChange(w http.ResponseWriter, r *http.Request) bool {
+	if changes := slices.Contains([]string{"/produce", "/reset", "/restore"}, r.URL.Path); !changes || r.Method != http.MethodPost {
+		w.Header().Set("Allow", "GET, HEAD"+toneIf(changes, ", POST"))
+		http.Error(w, "this page does not take this method", http.StatusMethodNotAllowed)
+		return false
+	}
+	if err := new(http.CrossOriginProtection).Check(r); err != nil {
+		http.Error(w, "changes must come from the console's own pages; a proxy must keep the Host header", http.StatusForbidden)
+		return false
+	}
+	// These fail only if the client has gone, or for a test's writer, which has no deadline.
+	receiver := http.NewResponseController(w)
+	_ = receiver.SetReadDeadline(time.Now().Add(limits.ConsoleRequestTimeout))
+	r.Body = http.MaxBytesReader(w, r.Body, limits.ConsoleFormBytes)
+	if err := r.ParseForm(); err != nil {
+		http.Error(w, "the form is damaged, or larger than "+formatBytes(limits.ConsoleFormBytes)+"; use kaas produce for large messages", http.StatusBadRequest)
+		return false
+	}
+	_ = receiver.SetReadDeadline(time.Time{})
+	return true
 }
 
 // knowsHost prevents DNS rebinding, in which a foreign page's own name resolves to this broker.

@@ -11,9 +11,15 @@ import (
 type page struct {
 	Title, Section, Footer string
 	Query                  url.Values
+	// Posted is nil unless the request is a change.
+	Posted url.Values
 	// Filter is the page that the filter field leads to.
 	Filter  string
-	Action  *fact
+	Actions []fact
+	// Form stands above the content, and Confirm below it.
+	Form, Confirm *form
+	// Static pages are not updated.
+	Static  bool
 	Notices []string
 	Facts   []fact
 	Plots   []plot
@@ -25,7 +31,9 @@ type page struct {
 	OffersLogin bool
 
 	viewer
-	status int
+	status        int
+	redirect      string
+	offersChanges bool
 }
 
 type fact struct{ Title, Value, Link, Tone string }
@@ -33,7 +41,8 @@ type fact struct{ Title, Value, Link, Tone string }
 func (c *Console) route(path string) func(*page) error {
 	return map[string]func(*page) error{
 		"/": c.overview, "/topics": c.topics, "/topic": c.topic, "/messages": c.messages, "/groups": c.groupList, "/group": c.group,
-		"/brokers": c.brokers, "/resources": c.resources, "/denials": c.denials,
+		"/brokers": c.brokers, "/resources": c.resources, "/denials": c.denials, "/transactions": c.transactions, "/configuration": c.configuration,
+		"/users": c.users, "/acls": c.acls, "/quotas": c.quotas, "/trash": c.trash, "/produce": c.produce, "/reset": c.resetGroup, "/restore": c.restore,
 	}[path]
 }
 
@@ -42,10 +51,15 @@ func (c *Console) newPage(r *http.Request, caller Caller) *page {
 		viewer: viewer{caller, c.Authorizer}, status: http.StatusOK, Query: r.URL.Query(),
 		Footer: fmt.Sprintf("kaas %s · cluster %s · served by broker %d", c.Version, c.Store.ClusterID(), c.Config.NodeID),
 	}
-	if c.Config.EnforcesACLs() {
-		if p.OffersLogin = !caller.LoggedIn; caller.LoggedIn {
-			p.User = caller.Principal
-		}
+	p.OffersLogin, p.offersChanges = c.Config.EnforcesACLs() && !caller.LoggedIn, c.Config.HTTPConsoleChangesEnable
+	if caller.LoggedIn {
+		p.User = caller.Principal
+	}
+	if !p.offersChanges {
+		p.Footer += " · read-only"
+	}
+	if r.Method == http.MethodPost {
+		p.Posted = r.PostForm
 	}
 	return p
 }

@@ -41,18 +41,31 @@ func (c *Console) groupList(p *page) error {
 	return nil
 }
 
+// findGroup returns the reply of the group's coordinator, or nil if it has refused the page.
+func (c *Console) findGroup(p *page, id string) *reply {
+	for _, r := range p.noticeFailures(c.askAll(question{Kind: "group", Name: id})) {
+		if r.Group != nil {
+			return &r
+		}
+	}
+	p.status = http.StatusNotFound
+	p.notice("No group of this name with members or offsets was found.")
+	return nil
+}
+
 func (c *Console) group(p *page) error {
 	id := p.Query.Get("name")
 	p.Title, p.Section = id, "Groups"
 	if p.denies(auth.OperationDescribe, auth.ResourceGroup, id) {
 		return nil
 	}
-	replies := p.noticeFailures(c.askAll(question{Kind: "group", Name: id}))
-	at := slices.IndexFunc(replies, func(r reply) bool { return r.Group != nil })
-	if at < 0 {
-		return p.refuse(http.StatusNotFound, "No group of this name with members or offsets was found.")
+	found := c.findGroup(p, id)
+	if found == nil {
+		return nil
 	}
-	found := replies[at]
+	if p.offersChanges && p.may(auth.OperationRead, auth.ResourceGroup, id) {
+		p.Actions = []fact{{Title: "Reset offsets", Link: link("reset", "name", id)}}
+	}
 	offsets := only(found.Group.Partitions, func(o lag.Partition) bool { return p.seesTopic(o.Topic) })
 	total := sumLag(*found.Group, offsets)
 	p.Facts = []fact{
@@ -63,10 +76,10 @@ func (c *Console) group(p *page) error {
 	p.Tables = []*table{
 		pagedTable("members", "Members", p.Query, p.visibleMembers(found.Members),
 			textColumn("Member", func(m Member) string { return m.ID }),
-			textColumn("Instance", Member.instance),
+			textColumn("Instance", func(m Member) string { return textOf(m.InstanceID) }),
 			textColumn("Client", func(m Member) string { return m.ClientID }),
 			textColumn("Host", func(m Member) string { return strings.TrimPrefix(m.Host, "/") }),
-			textColumn("Assignment", Member.assignment)).ifEmpty("The group has no members."),
+			textColumn("Assignment", func(m Member) string { return formatPartitions(m.Assigned) })).ifEmpty("The group has no members."),
 		pagedTable("offsets", "Offsets", p.Query, offsets,
 			textColumn("Topic", func(o lag.Partition) string { return o.Topic }).linked(func(o lag.Partition) string { return link("topic", "name", o.Topic) }),
 			countColumn("Partition", func(o lag.Partition) int64 { return int64(o.Partition) }),
@@ -81,17 +94,10 @@ func (c *Console) group(p *page) error {
 	return nil
 }
 
-func (m Member) instance() string {
-	if m.InstanceID == nil {
-		return ""
-	}
-	return *m.InstanceID
-}
-
-func (m Member) assignment() string {
+func formatPartitions(byTopic map[string][]int32) string {
 	var topics []string
-	for _, topic := range slices.Sorted(maps.Keys(m.Assigned)) {
-		topics = append(topics, fmt.Sprint(topic, " ", slices.Sorted(slices.Values(m.Assigned[topic]))))
+	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
+		topics = append(topics, fmt.Sprint(topic, " ", slices.Sorted(slices.Values(byTopic[topic]))))
 	}
 	return strings.Join(topics, ", ")
 }

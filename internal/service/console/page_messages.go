@@ -2,88 +2,224 @@ package console
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
+	"sync"
 
 	"kaas/auth"
 	"kaas/internal/base/limits"
-	"kaas/internal/cluster/assignment"
+	"kaas/internal/message/merge"
 	"kaas/meta"
 )
 
-// browser is the form and the result of the messages page.
+// browser is the result of the messages page.
 type browser struct {
-	Topic, From, Format      string
-	Partition, LastPartition int32
-	Page                     *messagePage
-	Links                    []fact
+	Title, Format, Status, Empty string
+	Messages                     []message
+	Notices                      []string
+	Links                        []fact
+	// Progress is the part of the offsets that a search has passed, or nil.
+	Progress *float64
+	// Follow is the next step of a search that is not finished. Tail asks for the messages after these.
+	Follow, Tail string
 }
 
 func (c *Console) messages(p *page) error {
-	name, image := p.Query.Get("name"), c.Images.Load()
-	p.Title, p.Section, p.Action = name, "Topics", &fact{Title: "Back to the topic", Link: link("topic", "name", name)}
+	name := p.Query.Get("name")
+	p.Title, p.Section, p.Static = name, "Topics", true
+	p.Actions = []fact{{Title: "Back to the topic", Link: link("topic", "name", name)}}
 	if !c.Config.HTTPConsoleMessagesEnable {
 		return p.refuse(http.StatusForbidden, "Not available: %v.", errMessagesOff)
 	}
-	if p.denies(auth.OperationRead, auth.ResourceTopic, name) {
+	topic := c.findTopic(p, auth.OperationRead, name)
+	if topic == nil {
 		return nil
 	}
-	topic := image.Topic(name)
-	if topic == nil {
-		return p.refuse(http.StatusNotFound, "There is no topic of this name.")
-	}
-	b := &browser{Topic: name, From: strings.TrimSpace(p.Query.Get("from")), Format: p.Query.Get("format"), LastPartition: int32(len(topic.Partitions)) - 1}
-	p.Browser = b
-	q, err := b.parse(cmp.Or(p.Query.Get("partition"), "0"))
+	p.offerProduce(name)
+	p.Form = messagesForm(p.Query)
+	q, err := parseMessageQuery(p.Query, len(topic.Partitions))
 	if err != nil {
 		return p.refuse(http.StatusBadRequest, "Cannot show messages: %v.", err)
 	}
-	leadership, nodes := image.Leadership(topic, q.Partition), c.nodes()
-	at := slices.IndexFunc(nodes, func(n *assignment.Incarnation) bool { return n.NodeID == leadership.Leader })
-	if at < 0 || leadership.State == meta.PartitionOffline {
-		return p.refuse(http.StatusServiceUnavailable, "Partition %d has no leader.", q.Partition)
+	found := c.gatherMessages(topic, q)
+	p.Browser = &browser{Title: "All partitions", Format: p.Query.Get("format"), Messages: found.Messages}
+	if len(q.Spans) == 1 {
+		p.Browser.Title = fmt.Sprint("Partition ", q.Spans[0].Partition)
 	}
-	r := c.ask(nodes[at], question{Kind: "messages", Name: name, Messages: q})
-	if r.err != nil || r.Messages == nil {
-		return p.refuse(http.StatusServiceUnavailable, "Broker %d cannot read the partition: %v.", r.node, p.cause(r.err))
+	failed := p.noticeSpans(found)
+	if failed == len(q.Spans) && len(found.Messages) == 0 {
+		p.status = http.StatusServiceUnavailable
 	}
-	b.Page = r.Messages
-	add := func(title string, offset int64) {
-		b.Links = append(b.Links, fact{Title: title, Link: withQuery("", p.Query, "from", strconv.FormatInt(offset, 10))})
-	}
-	if b.Page.From > b.Page.Start {
-		add("Oldest", b.Page.Start)
-		add("Older", max(b.Page.From-limits.ConsoleRows, b.Page.Start))
-	}
-	if b.Page.Next < b.Page.End {
-		add("Newer", b.Page.Next)
-	}
-	b.Links = append(b.Links, fact{Title: "Newest", Link: withQuery("", p.Query, "from", "")})
+	p.Browser.describe(p.Query, &q, found, failed > 0)
 	return nil
 }
 
-func (b *browser) parse(partition string) (q messageQuery, err error) {
-	id, err := strconv.ParseInt(partition, 10, 32)
-	if err != nil || id < 0 || id > int64(b.LastPartition) {
-		return q, fmt.Errorf("the partition must be a number from 0 to %d", b.LastPartition)
+// gatherMessages asks the leaders and merges their pages. The spans keep their order.
+func (c *Console) gatherMessages(topic *meta.Topic, q messageQuery) *messagePage {
+	all := &messagePage{Spans: slices.Clone(q.Spans)}
+	spans := map[int32]*span{}
+	for i := range all.Spans {
+		spans[all.Spans[i].Partition] = &all.Spans[i]
 	}
-	q.Partition, b.Partition = int32(id), int32(id)
-	if b.From == "" {
-		return q, nil
+	var mu sync.Mutex
+	pages := map[int32][]message{}
+	c.askLeaders(topic, slices.Sorted(maps.Keys(spans)), func(partitions []int32) question {
+		own := q
+		own.Spans = nil
+		for _, id := range partitions {
+			own.Spans = append(own.Spans, q.Spans[id-q.Spans[0].Partition])
+		}
+		return question{Kind: "scan", Name: topic.Name, Scan: &own}
+	}, func(partitions []int32, r reply) {
+		mu.Lock()
+		defer mu.Unlock()
+		if r.err != nil || r.Scan == nil || len(r.Scan.Spans) != len(partitions) {
+			for _, id := range partitions {
+				spans[id].Problem = cmp.Or(r.err, errNotServed).Error()
+			}
+			return
+		}
+		for i, id := range partitions {
+			*spans[id] = r.Scan.Spans[i]
+		}
+		pages[r.node], all.Short = r.Scan.Messages, all.Short || r.Scan.Short
+		all.Checked, all.Undecided = all.Checked+r.Scan.Checked, all.Undecided+r.Scan.Undecided
+		all.UndecidedWhy, all.RegistryProblem = cmp.Or(all.UndecidedWhy, r.Scan.UndecidedWhy), cmp.Or(all.RegistryProblem, r.Scan.RegistryProblem)
+	})
+	var merger merge.Merger[message]
+	for _, node := range slices.Sorted(maps.Keys(pages)) {
+		source := merger.Add()
+		for _, m := range pages[node] {
+			merger.Push(source, q.order(m.TimestampMs), m)
+		}
+		merger.Finish(source)
 	}
-	if offset, err := strconv.ParseInt(b.From, 10, 64); err == nil && offset >= 0 {
-		q.Offset = &offset
-		return q, nil
-	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.Parse(layout, strings.Replace(b.From, " ", "T", 1)); err == nil {
-			q.TimeMs = new(max(t.UnixMilli(), 0))
-			return q, nil
+	for m, ok := merger.Next(); ok; m, ok = merger.Next() {
+		if len(all.Messages) < limits.ConsoleRows {
+			all.Messages = append(all.Messages, m)
+		} else {
+			spans[m.Partition].putBack(&m, q.Backward)
 		}
 	}
-	return q, fmt.Errorf("%q is neither an offset nor a time such as 2026-01-31 12:00:00", b.From)
+	return all
+}
+
+var errNoLeader = errors.New("there is no leader")
+
+// askLeaders asks the leaders of some partitions at once. got may be called on several goroutines.
+func (c *Console) askLeaders(topic *meta.Topic, partitions []int32, ask func([]int32) question, got func([]int32, reply)) {
+	image, byLeader := c.Images.Load(), map[int32][]int32{}
+	for _, id := range partitions {
+		leadership := image.Leadership(topic, id)
+		if leadership.State == meta.PartitionOffline {
+			leadership.Leader = -1
+		}
+		byLeader[leadership.Leader] = append(byLeader[leadership.Leader], id)
+	}
+	var asking sync.WaitGroup
+	for leader, led := range byLeader {
+		if node := c.node(leader); node == nil {
+			got(led, reply{node: leader, err: errNoLeader})
+		} else {
+			asking.Go(func() { got(led, c.ask(node, ask(led))) })
+		}
+	}
+	asking.Wait()
+}
+
+// noticeSpans says what the page lacks, and returns the number of partitions that have failed.
+func (p *page) noticeSpans(found *messagePage) (failed int) {
+	byProblem := map[string][]int32{}
+	for _, s := range found.Spans {
+		if s.Problem != "" {
+			byProblem[s.Problem], failed = append(byProblem[s.Problem], s.Partition), failed+1
+		}
+	}
+	b := p.Browser
+	for _, problem := range slices.Sorted(maps.Keys(byProblem)) {
+		partitions := byProblem[problem]
+		which := fmt.Sprint("Partition ", partitions[0])
+		if len(partitions) > 1 {
+			which += fmt.Sprintf(" and %d more", len(partitions)-1)
+		}
+		b.Notices = append(b.Notices, fmt.Sprintf("%s cannot be read: %v.", which, p.cause(problem)))
+	}
+	if found.RegistryProblem != "" {
+		b.Notices = append(b.Notices, fmt.Sprintf("Records are not decoded: %v.", p.cause(found.RegistryProblem)))
+	}
+	return failed
+}
+
+// describe sets the status and the links. The counts of a search travel in the links from step to step.
+func (b *browser) describe(query url.Values, q *messageQuery, page *messagePage, failed bool) {
+	total := func(name string, more int64) int64 {
+		before, _ := strconv.ParseInt(query.Get(name), 10, 62) // anything else is 0
+		return max(before, 0) + more
+	}
+	var left, size, newer, older int64
+	for _, s := range page.Spans {
+		left, size, newer, older = left+max(s.High-s.Low, 0), size+s.End-s.Start, newer+s.End-s.From, older+s.From-s.Start
+	}
+	searching, tailing, more := !q.Search.IsEmpty(), query.Has("tail"), left > 0 || failed
+	found, undecided := total("found", int64(len(page.Messages))), total("undecided", page.Undecided)
+	at := func(pairs ...string) string { return withQuery("", formQuery(query), pairs...) }
+	begun := cursorOf(page.Spans, func(s span) int64 { return s.From })
+	next := []string{"after", cursorOf(page.Spans, func(s span) int64 { return s.Low })}
+	if q.Backward {
+		next = []string{"before", cursorOf(page.Spans, func(s span) int64 { return s.High })}
+	}
+	counts := []string{"found", fmt.Sprint(found), "undecided", fmt.Sprint(undecided)}
+	b.Empty, b.Status = "No committed messages here.", map[bool]string{true: "newest first", false: "oldest first"}[q.Backward]
+	if undecided > 0 {
+		b.Notices = append(b.Notices, strings.TrimSpace(fmt.Sprintf("The search has no answer for %s records, and leaves them out. %s", formatCount(undecided), page.UndecidedWhy)))
+	}
+	add := func(title, link string) { b.Links = append(b.Links, fact{Title: title, Link: link}) }
+	switch {
+	case tailing:
+		skipped := total("skipped", left)
+		b.Tail, b.Status = at(append(counts, "tail", "1", "after", begun, "skipped", fmt.Sprint(skipped))...), "live"
+		if skipped > 0 {
+			b.Status = fmt.Sprintf("live; %s offsets came too fast and were skipped", formatCount(skipped))
+		}
+		b.Empty = "Waiting for messages."
+		add("Newest", at("from", ""))
+		return
+	case searching:
+		b.Progress, b.Empty = new(1-float64(left)/float64(max(size, 1))), "Nothing found so far."
+		b.Status = fmt.Sprintf("%s found, %s; %s offsets left to search", formatCount(found), b.Status, formatCount(left))
+		if !more {
+			b.Status, b.Empty = formatCount(found)+" found; the search is complete", "Nothing matches."
+		} else if !failed && found/limits.ConsoleRows == (found-int64(len(page.Messages)))/limits.ConsoleRows {
+			b.Follow = at(append(next, counts...)...)
+		}
+		if more {
+			add("Continue", at(append(next, counts...)...))
+		}
+	default:
+		if page.Short {
+			b.Notices = append(b.Notices, "The time or the bytes for one page have run out. The next page may have messages from between these.")
+		}
+		if !q.Backward && older > 0 {
+			add("Older", at("before", begun))
+		} else if q.Backward && more {
+			add("Older", at(next...))
+		}
+		if q.Backward && newer > 0 {
+			add("Newer", at("after", begun))
+		} else if !q.Backward && more {
+			add("Newer", at(next...))
+		}
+		b.Links = slices.Concat([]fact{{Title: "Oldest", Link: at("from", "0")}}, b.Links, []fact{{Title: "Newest", Link: at("from", "")}})
+	}
+	if q.Backward && !query.Has("before") {
+		b.Tail = at("tail", "1", "after", begun)
+	} else if searching && q.Backward {
+		b.Tail = at("tail", "1", "after", cursorOf(page.Spans, func(s span) int64 { return s.End }))
+	}
 }

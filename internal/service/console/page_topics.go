@@ -65,17 +65,28 @@ type partitionRow struct {
 	meta.Leadership
 }
 
+// findTopic returns nil if it has refused the page.
+func (c *Console) findTopic(p *page, op auth.Operation, name string) *meta.Topic {
+	if p.denies(op, auth.ResourceTopic, name) {
+		return nil
+	}
+	topic := c.Images.Load().Topic(name)
+	if topic == nil {
+		p.status = http.StatusNotFound
+		p.notice("There is no topic of this name.")
+	}
+	return topic
+}
+
 func (c *Console) topic(p *page) error {
 	name, image := p.Query.Get("name"), c.Images.Load()
 	p.Title, p.Section = name, "Topics"
-	if p.denies(auth.OperationDescribe, auth.ResourceTopic, name) {
+	topic := c.findTopic(p, auth.OperationDescribe, name)
+	if topic == nil {
 		return nil
 	}
-	topic := image.Topic(name)
-	if topic == nil {
-		return p.refuse(http.StatusNotFound, "There is no topic of this name.")
-	}
-	p.Action = &fact{Title: "Browse messages", Link: link("messages", "name", name)}
+	p.Actions = []fact{{Title: "Browse messages", Link: link("messages", "name", name)}}
+	p.offerProduce(name)
 	partitions := make([]partitionRow, len(topic.Partitions))
 	for id := range int32(len(partitions)) {
 		partitions[id] = partitionRow{Partition{ID: id, Start: -1, End: -1, Totals: Totals{SizeBytes: -1}}, image.Leadership(topic, id)}

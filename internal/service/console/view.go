@@ -15,7 +15,9 @@ import (
 // sections are the links of the navigation bar.
 var sections = []fact{
 	{Title: "Overview", Link: "./"}, {Title: "Topics", Link: "topics"}, {Title: "Groups", Link: "groups"},
-	{Title: "Brokers", Link: "brokers"}, {Title: "Resources", Link: "resources"}, {Title: "Denials", Link: "denials"},
+	{Title: "Transactions", Link: "transactions"}, {Title: "Brokers", Link: "brokers"}, {Title: "Configuration", Link: "configuration"},
+	{Title: "Users", Link: "users"}, {Title: "ACLs", Link: "acls"}, {Title: "Quotas", Link: "quotas"}, {Title: "Denials", Link: "denials"},
+	{Title: "Resources", Link: "resources"}, {Title: "Trash", Link: "trash"},
 }
 
 func (p *page) view() g.Node {
@@ -27,6 +29,7 @@ func (p *page) view() g.Node {
 			h.Link(h.Rel("icon"), h.Href("assets/icon.svg")),
 			h.Link(h.Rel("stylesheet"), h.Href("assets/console.css")),
 			h.Script(h.Type("module"), h.Src("assets/console.js"), g.Attr("blocking", "render")),
+			g.If(p.Browser != nil, h.Script(h.Type("module"), h.Src("assets/messages.js"))),
 		),
 		h.Body(
 			h.A(h.Class("skip"), h.Href("#main"), g.Text("Skip to the content")),
@@ -34,10 +37,10 @@ func (p *page) view() g.Node {
 			h.Main(h.ID("main"), h.TabIndex("-1"),
 				p.headingView(),
 				h.P(h.ID("offline"), h.Class("notice"), h.Role("status"), g.Attr("hidden")),
-				g.Iff(p.Browser != nil, p.Browser.formView),
+				g.Iff(p.Form != nil, p.Form.view),
 				p.liveView(),
 			),
-			h.Footer(g.Text(p.Footer+" · read-only · times in UTC")),
+			h.Footer(g.Text(p.Footer+" · times in UTC")),
 		),
 	))
 }
@@ -51,7 +54,7 @@ func (p *page) headerView() g.Node {
 		h.Div(h.Class("tools"),
 			g.If(p.User != "", h.Span(h.ID("user"), h.Class("muted"), nameText(p.User))),
 			g.If(p.OffersLogin, fact{Title: "Log in", Link: "login"}.buttonView()),
-			g.If(p.Browser == nil, h.Button(h.ID("pause"), h.Type("button"), h.Aria("pressed", "false"), g.Attr("hidden"), g.Text("Pause"))),
+			g.If(!p.Static, h.Button(h.ID("pause"), h.Type("button"), h.Aria("pressed", "false"), g.Attr("hidden"), g.Text("Pause"))),
 			h.Button(h.ID("theme"), h.Type("button"), g.Attr("hidden"), g.Text("Theme")),
 		),
 	)
@@ -60,7 +63,7 @@ func (p *page) headerView() g.Node {
 func (p *page) headingView() g.Node {
 	return h.Div(h.Class("heading"),
 		h.H1(nameText(p.Title)),
-		g.Iff(p.Action != nil, func() g.Node { return p.Action.buttonView() }),
+		g.Map(p.Actions, fact.buttonView),
 		g.If(p.Filter != "", h.Form(h.ID("filter"), h.Role("search"), h.Action(p.Filter),
 			h.Input(h.Type("search"), h.Name("q"), h.Value(p.Query.Get("q")), h.Placeholder("Filter "+p.Filter+" ( / )"),
 				h.Aria("label", "Filter "+p.Filter), h.AutoComplete("off")),
@@ -71,14 +74,17 @@ func (p *page) headingView() g.Node {
 // liveView is the part that console.js replaces.
 func (p *page) liveView() g.Node {
 	return h.Div(h.ID("live"),
-		g.Map(p.Notices, func(text string) g.Node { return h.P(h.Class("notice"), nameText(text)) }),
+		g.Map(p.Notices, noticeView),
 		g.If(len(p.Facts) > 0, h.Dl(h.Class("facts"), g.Map(p.Facts, fact.view))),
 		g.If(len(p.Plots) > 0, h.Div(h.Class("plots"), g.Map(p.Plots, plot.view))),
 		g.If(len(p.Pair) > 0, h.Div(h.Class("pair"), g.Map(p.Pair, (*table).view))),
 		g.Map(p.Tables, (*table).view),
-		g.Iff(p.Browser != nil && p.Browser.Page != nil, p.Browser.messagesView),
+		g.Iff(p.Confirm != nil, p.Confirm.view),
+		g.Iff(p.Browser != nil, p.Browser.view),
 	)
 }
+
+func noticeView(text string) g.Node { return h.P(h.Class("notice"), nameText(text)) }
 
 func nameText(name string) g.Node { return g.Text(formatName(name)) }
 

@@ -1,66 +1,83 @@
 package console
 
 import (
-	"fmt"
+	"encoding/hex"
+	"strconv"
 	"time"
 
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
+
+	"kaas/internal/base/limits"
 )
 
-func (b *browser) formView() g.Node {
-	return h.Form(h.Class("card fields"), h.Action("messages"),
-		h.Input(h.Type("hidden"), h.Name("name"), h.Value(b.Topic)),
-		h.Label(g.Text("Partition "),
-			h.Input(h.Type("number"), h.Name("partition"), h.Min("0"), h.Max(fmt.Sprint(b.LastPartition)), h.Value(fmt.Sprint(b.Partition)))),
-		h.Label(g.Text("From offset or time "),
-			h.Input(h.Name("from"), h.Value(b.From), g.Attr("size", "28"), h.Placeholder("1200 or 2026-01-31 12:00"))),
-		h.Label(g.Text("Show as "), h.Select(h.Name("format"), g.Map([]string{"auto", "text", "json", "hex"}, func(format string) g.Node {
-			return h.Option(g.If(format == b.Format, h.Selected()), g.Text(format))
-		}))),
-		h.Button(g.Text("Show")),
-	)
-}
-
-func (b *browser) messagesView() g.Node {
+// view has three parts. messages.js replaces #status, and adds to #rows.
+func (b *browser) view() g.Node {
 	return h.Section(h.Class("card"), h.ID("messages"),
 		h.Div(h.Class("bar"),
-			h.H2(g.Textf("Partition %d", b.Partition)),
-			h.Span(h.Class("muted"), g.Textf("starts at %d, committed up to %d", b.Page.Start, b.Page.End)),
-			g.Map(b.Links, fact.buttonView),
+			h.H2(g.Text(b.Title)),
+			h.Button(h.ID("stop"), h.Type("button"), g.Attr("hidden"), g.Text("Stop")),
+			h.Button(h.ID("tail"), h.Type("button"), h.Aria("pressed", "false"), g.Attr("hidden"), g.Text("Live tail")),
 		),
-		g.Map(b.Page.Messages, b.messageView),
-		g.If(len(b.Page.Messages) == 0, h.P(h.Class("empty"), g.Textf("No committed messages from offset %d to %d.", b.Page.From, b.Page.Next))),
+		h.Div(h.ID("status"), h.Data("follow", b.Follow), h.Data("tail", b.Tail), h.Data("empty", b.Empty),
+			h.Div(h.Class("bar"),
+				h.Span(h.Class("muted"), g.Text(b.Status)),
+				g.Iff(b.Progress != nil, func() g.Node {
+					return h.Progress(h.Aria("label", "Searched"), h.Value(strconv.FormatFloat(*b.Progress, 'f', 3, 64)))
+				}),
+				g.Map(b.Links, fact.buttonView),
+			),
+			g.Map(b.Notices, noticeView),
+		),
+		h.Div(h.ID("rows"), g.Map(b.Messages, b.messageView)),
+		h.P(h.Class("empty"), g.Text(b.Empty)),
 	)
 }
 
 func (b *browser) messageView(m message) g.Node {
 	if m.Problem != "" {
-		return h.P(h.Class("notice"), g.Text(m.Problem))
+		return noticeView(m.Problem)
 	}
 	entry := func(title string, content ...g.Node) g.Node { return g.Group{h.Dt(g.Text(title)), h.Dd(content...)} }
-	return h.Article(
-		h.H3(g.Textf("Offset %d ", m.Offset), h.Span(h.Class("muted"), g.Text(formatTime(time.UnixMilli(m.TimestampMs))))),
+	return h.Details(
+		h.Summary(
+			h.Span(h.Class("muted"), g.Text(formatTime(time.UnixMilli(m.TimestampMs)))),
+			h.Span(h.Class("muted position"), h.Title("partition:offset"), g.Textf("%d:%d", m.Partition, m.Offset)),
+			h.Span(h.Class("key"), g.If(m.Key.Size >= 0, m.Key.lineView(b.Format))),
+			h.Span(h.Class("line"), m.Value.lineView(b.Format)),
+		),
 		h.Dl(
-			g.If(m.Key.Size >= 0, entry("Key", h.Pre(g.Text(m.Key.As(b.Format))), m.Key.sizeView())),
+			entry("Record", g.Textf("Offset %d of partition %d", m.Offset, m.Partition)),
+			g.If(m.Key.Size >= 0, entry("Key", h.Pre(g.Text(m.Key.As(b.Format))), m.Key.notesView())),
 			g.Map(m.Headers, func(header [2]excerpt) g.Node {
-				return entry("Header", h.Pre(g.Text(header[0].As("text")+": "+header[1].As(b.Format))), header[1].sizeView())
+				return entry("Header", h.Pre(g.Text(header[0].As("text")+": "+header[1].As(b.Format))), header[1].notesView())
 			}),
 			g.If(m.MoreHeaders != 0, entry("Header", h.Class("muted"), g.Textf("and %d more", m.MoreHeaders))),
-			entry("Value", h.Pre(h.Class("value"), g.Text(m.Value.As(b.Format))), m.Value.sizeView()),
+			entry("Value", h.Pre(h.Class("value"), g.Text(m.Value.As(b.Format))), m.Value.notesView()),
 		),
 	)
 }
 
-// sizeView is nil if the text says it all.
-func (e excerpt) sizeView() g.Node {
-	switch {
-	case e.Size < 0:
-		return h.I(h.Class("muted"), g.Text("null"))
-	case e.Size == 0:
-		return h.I(h.Class("muted"), g.Text("empty"))
-	case e.Cut():
-		return h.I(h.Class("muted"), g.Textf("the first %d of %d bytes", len(e.Data), e.Size))
+// lineView is the beginning of the bytes on one line.
+func (e excerpt) lineView(format string) g.Node {
+	if e.Size <= 0 {
+		return e.notesView()
 	}
-	return nil
+	data := e.Data[:min(len(e.Data), limits.ConsoleLineBytes)]
+	text := visible(string(data))
+	if e.showsHex(format) {
+		text = hex.EncodeToString(data[:min(len(data), limits.ConsoleLineBytes/2)])
+	}
+	return g.Group{g.If(e.Problem != "", h.Span(h.Class("badge warn"), g.Text("not decoded"))), g.Text(text)}
+}
+
+// notesView is empty if the text says it all.
+func (e excerpt) notesView() g.Node {
+	note := func(show bool, format string, args ...any) g.Node {
+		return g.If(show, h.I(h.Class("muted"), g.Textf(format, args...)))
+	}
+	return g.Group{
+		note(e.Size < 0, "null"), note(e.Size == 0, "empty"), note(e.Cut(), "the first %d of %d bytes", len(e.Data), e.Size),
+		note(e.Decoded != "", "%s", e.Decoded), note(e.Problem != "", "not decoded: %s", visible(e.Problem)),
+	}
 }

@@ -15,16 +15,18 @@ func pageOf(text string) *page {
 	to, bytes := withQuery("", query), excerptOf([]byte(text), 100)
 	cells := []cell{{Text: text}, {Text: text, Link: to, Sorted: text, Numeric: true}, {Text: text, Tone: text}}
 	facts := []fact{{text, text, to, text}, {Title: text, Value: text}}
+	forms := newForm(to, text, nil, field{Name: text, Value: text, Kind: hiddenField}, field{Label: text, Hint: text, Value: text},
+		field{Hint: text, Value: text, Kind: linesField}, field{Value: text, Options: []string{text}}).changing()
 	return &page{
-		Title: text, Section: "Topics", Footer: text, Query: query, Filter: "topics", Action: &facts[0], Notices: []string{text}, Facts: facts,
+		Title: text, Section: "Topics", Footer: text, Query: query, Filter: "topics", Actions: facts, Form: forms, Confirm: forms, Notices: []string{text}, Facts: facts,
 		User: text, OffersLogin: true, Plots: []plot{{Title: text, Legend: []legendEntry{{text, text}}}},
 		Pair:   []*table{{ID: text, Title: text, Empty: text, Range: text, All: to}},
 		Tables: []*table{{ID: text, Range: text, Previous: to, Next: to, Heads: cells, Rows: [][]cell{cells}}},
-		Browser: &browser{Topic: text, From: text, Format: "text", Links: facts, Page: &messagePage{Messages: []message{
+		Browser: &browser{Title: text, Status: text, Empty: text, Follow: to, Tail: to, Notices: []string{text}, Format: "text", Links: facts, Messages: []message{
 			{Problem: text},
-			{Key: bytes, Value: excerpt{bytes.Data, 1000}, Headers: [][2]excerpt{{bytes, bytes}}, MoreHeaders: 1},
+			{Key: bytes, Value: excerpt{bytes.Data, 1000, text, text}, Headers: [][2]excerpt{{bytes, bytes}}, MoreHeaders: 1},
 			{Key: excerpt{Size: -1}, Value: excerpt{Size: -1}, Headers: [][2]excerpt{{}}},
-		}}},
+		}},
 	}
 }
 

@@ -89,7 +89,7 @@ if (filter && new URL(filter.action).pathname === location.pathname) {
 }
 
 addEventListener("keydown", (event) => {
-  if (event.key !== "/" || !filter || event.ctrlKey || event.metaKey || event.target.matches("input, select")) return;
+  if (event.key !== "/" || !filter || event.ctrlKey || event.metaKey || event.target.matches("input, select, textarea")) return;
   event.preventDefault();
   filter.elements.q.select();
   filter.elements.q.focus();
