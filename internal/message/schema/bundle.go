@@ -22,16 +22,24 @@ type bundle struct {
 
 type reference struct{ name, text string }
 
+// referenceBytes is what a reference counts besides its names.
+const referenceBytes = 40
+
 func (b *bundle) fetch(ctx context.Context, client *sr.Client, id int) (err error) {
 	if b.root, err = client.SchemaByID(ctx, id); err != nil {
 		return explain(err)
 	}
+	b.root = sr.Schema{Schema: b.root.Schema, Type: b.root.Type, References: b.root.References} // rules and metadata are not counted
 	b.seen = map[string]bool{}
 	return b.follow(ctx, client, b.root)
 }
 
 func (b *bundle) follow(ctx context.Context, client *sr.Client, from sr.Schema) error {
-	if b.sizeBytes += len(from.Schema); b.sizeBytes > limits.RegistrySchemaBytes || len(b.seen) > limits.RegistryReferences {
+	b.sizeBytes += len(from.Schema)
+	for _, to := range from.References {
+		b.sizeBytes += referenceBytes + len(to.Name) + len(to.Subject)
+	}
+	if b.sizeBytes > limits.RegistrySchemaBytes || len(b.seen) > limits.RegistryReferences {
 		return errTooLarge
 	}
 	for _, to := range from.References {
@@ -51,10 +59,11 @@ func (b *bundle) follow(ctx context.Context, client *sr.Client, from sr.Schema) 
 	return nil
 }
 
-func (b *bundle) compile(ctx context.Context) (c codec, err error) {
+func (b *bundle) compile() (c codec, err error) {
+	defer recoverTo(&err)
 	switch b.root.Type {
 	case sr.TypeProtobuf:
-		c, err = compileProtobuf(ctx, b)
+		c, err = compileProtobuf(b)
 	case sr.TypeJSON:
 		c = jsonCodec{b}
 	default:

@@ -53,7 +53,8 @@ func Open(properties map[string]string) (r *Registry, warnings []string, err err
 	// The login is meant for the configured hosts alone.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	client, err := sr.NewClient(append(options, sr.HTTPClient(&http.Client{Transport: boundedTransport{transport}, CheckRedirect: stay}))...)
-	return &Registry{client: client, byID: map[int]*download{}}, warnings, err
+	r = &Registry{client: client, slots: make(chan struct{}, limits.RegistryDownloads), byID: map[int]*download{}, failed: map[int]*download{}}
+	return r, warnings, err
 }
 
 // parseURLs takes the login out of the URLs.

@@ -19,6 +19,8 @@ func (jsonCodec) decode(payload []byte) (Decoded, error) {
 	return Decoded{Format: "json", JSON: compact.Bytes()}, err
 }
 
+func (c jsonCodec) memoryBytes() int { return c.sizeBytes }
+
 func (c jsonCodec) encoder(string) (func(dst, json []byte) ([]byte, error), error) {
 	var root jsonschema.Schema
 	if err := json.Unmarshal([]byte(c.root.Schema), &root); err != nil {

@@ -2,16 +2,12 @@ package schema
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
-	"github.com/bufbuild/protocompile"
-	"github.com/bufbuild/protocompile/linker"
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -21,46 +17,17 @@ import (
 	"kaas/internal/base/limits"
 )
 
-// builtInImports declare the types that Kafka Connect's schemas import without a reference.
-var builtInImports = map[string]string{
-	"confluent/meta.proto": `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
-		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
-		extend google.protobuf.FileOptions { Meta file_meta = 1088; }
-		extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
-		extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
-		extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
-		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
-	"confluent/type/decimal.proto": `syntax = "proto3"; package confluent.type;
-		message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
-	"google/type/date.proto": `syntax = "proto3"; package google.type;
-		message Date { int32 year = 1; int32 month = 2; int32 day = 3; }`,
-	"google/type/timeofday.proto": `syntax = "proto3"; package google.type;
-		message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }`,
-}
-
 // protobufCodec has payloads that begin with the path of their message type in the file.
 type protobufCodec struct {
-	file  protoreflect.FileDescriptor
-	types linker.Resolver
+	file      protoreflect.FileDescriptor
+	types     *dynamicpb.Types
+	sizeBytes int
 }
 
-func compileProtobuf(ctx context.Context, b *bundle) (codec, error) {
-	const rootName = "(schema)"
-	sources := maps.Clone(builtInImports)
-	for _, r := range append(slices.Clone(b.references), reference{rootName, b.root.Schema}) {
-		sources[r.name] = r.text
-	}
-	resolver := &protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(sources)}
-	files, err := (&protocompile.Compiler{Resolver: protocompile.WithStandardImports(resolver), MaxParallelism: 1}).Compile(ctx, rootName)
-	if err != nil {
-		return nil, err
-	}
-	return &protobufCodec{files[0], linker.ResolverFromFile(files[0])}, nil
-}
+func (c *protobufCodec) memoryBytes() int { return c.sizeBytes }
 
 func (c *protobufCodec) decode(payload []byte) (Decoded, error) {
-	const maxNesting = 100
-	path, payload, err := new(sr.ConfluentHeader).DecodeIndex(payload, maxNesting)
+	path, payload, err := new(sr.ConfluentHeader).DecodeIndex(payload, limits.ProtobufNesting)
 	if err != nil {
 		return Decoded{}, errors.New("the index of the Protobuf message type is malformed")
 	}
@@ -73,12 +40,9 @@ func (c *protobufCodec) decode(payload []byte) (Decoded, error) {
 		messageType = types.Get(index)
 		types = messageType.Messages()
 	}
-	message := dynamicpb.NewMessage(messageType)
-	if err := (proto.UnmarshalOptions{Resolver: c.types, RecursionLimit: maxNesting}).Unmarshal(payload, message); err != nil {
+	message, err := (&protobufReader{types: c.types, budget: budgetFor(payload)}).unmarshal(messageType, payload, 0)
+	if err != nil {
 		return Decoded{}, err
-	}
-	if countFields(message) > limits.DecodedFreeValues+limits.DecodedValuesPerByte*len(payload) {
-		return Decoded{}, errors.New("the value has too many fields that take no bytes")
 	}
 	text, err := c.toJSON(message)
 	return Decoded{Format: "protobuf", JSON: text, Tree: func() any { return c.messageTree(message) }}, err

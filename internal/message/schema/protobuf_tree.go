@@ -6,35 +6,12 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// countFields counts the fields of all messages in one, whether they are set or not.
-func countFields(message protoreflect.Message) int {
-	count := message.Descriptor().Fields().Len()
-	message.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case field.IsMap() && field.MapValue().Message() != nil:
-			v.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool {
-				count += countFields(v.Message())
-				return true
-			})
-		case field.IsMap() || field.Message() == nil:
-		case field.IsList():
-			for i := range v.List().Len() {
-				count += countFields(v.List().Get(i).Message())
-			}
-		default:
-			count += countFields(v.Message())
-		}
-		return true
-	})
-	return count
-}
-
 // messageTree has the fields of the message's JSON. That has 64-bit integers as strings, which a filter could not compare.
 func (c *protobufCodec) messageTree(message protoreflect.Message) any {
 	fields := message.Descriptor().Fields()
 	if message.Descriptor().ParentFile().Package() == "google.protobuf" {
 		if wrapped := fields.ByName("value"); wrapped != nil && fields.Len() == 1 {
-			return message.Get(wrapped).Interface()
+			return c.fieldTree(wrapped, message.Get(wrapped))
 		}
 		var tree any
 		if text, err := c.toJSON(message); err == nil && json.Unmarshal(text, &tree) == nil {

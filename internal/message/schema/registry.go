@@ -24,11 +24,15 @@ const prefixBytes = 5
 // ErrUnavailable marks a failure of the registry, as opposed to one of a record or a schema.
 var ErrUnavailable = errors.New("the schema registry is not available")
 
+var errNoAnswer = fmt.Errorf("%w: it has not answered yet", ErrUnavailable)
+
 // codec converts the payloads of one schema.
 type codec interface {
 	decode(payload []byte) (Decoded, error)
 	// encoder returns a function that appends a payload. Only Protobuf has several message types.
 	encoder(messageType string) (func(dst, json []byte) ([]byte, error), error)
+	// memoryBytes estimates what the codec keeps.
+	memoryBytes() int
 }
 
 // Decoded is a key or a value.
@@ -44,12 +48,20 @@ type Decoded struct {
 // Registry caches schemas. It is safe for concurrent use.
 type Registry struct {
 	client *sr.Client
+	// slots has an element for each download.
+	slots chan struct{}
+	// compiling lets one schema compile at a time, which takes far more memory than its text.
+	compiling sync.Mutex
 
 	mu sync.Mutex
+	// byID has the running downloads and the usable schemas.
 	// +checklocks:mu
 	byID map[int]*download
 	// +checklocks:mu
 	cachedBytes int
+	// failed is separate, so that unknown ids do not evict schemas.
+	// +checklocks:mu
+	failed map[int]*download
 	// outage is the last download that found the registry unavailable.
 	// +checklocks:mu
 	outage *download
@@ -60,8 +72,9 @@ type download struct {
 	done  chan struct{}
 	codec codec
 	err   error
-	// retryAt is set under the registry's mutex, after an error.
-	retryAt time.Time
+	// retryAt is set after an error, and sizeBytes after success. The registry's mutex guards them.
+	retryAt   time.Time
+	sizeBytes int
 }
 
 // IDOf returns the schema id that data begins with, or 0.
@@ -78,7 +91,7 @@ func (r *Registry) Decode(ctx context.Context, data []byte) (Decoded, error) {
 	c, err := r.codecOf(ctx, id)
 	var decoded Decoded
 	if err == nil {
-		decoded, err = c.decode(data[prefixBytes:])
+		decoded, err = decode(c, data[prefixBytes:])
 	}
 	if err != nil {
 		return Decoded{}, fmt.Errorf("schema %d: %w", id, err)
@@ -87,8 +100,15 @@ func (r *Registry) Decode(ctx context.Context, data []byte) (Decoded, error) {
 	return decoded, nil
 }
 
+func decode(c codec, payload []byte) (_ Decoded, err error) {
+	defer recoverTo(&err)
+	return c.decode(payload)
+}
+
 // Encoder returns a function that converts JSON. name is a schema's id, a subject, or SUBJECT:VERSION.
 // messageType names a Protobuf message; the default is the schema's first.
+//
+// Unlike Decode, it trusts the schema: the libraries that validate and encode have no budget.
 func (r *Registry) Encoder(ctx context.Context, name, messageType string) (func(json []byte) ([]byte, error), error) {
 	id, err := r.find(ctx, name)
 	if err != nil {
@@ -102,7 +122,8 @@ func (r *Registry) Encoder(ctx context.Context, name, messageType string) (func(
 		return nil, errors.New("only a Protobuf schema has message types")
 	}
 	encode, err := c.encoder(messageType)
-	return func(json []byte) ([]byte, error) {
+	return func(json []byte) (_ []byte, err error) {
+		defer recoverTo(&err)
 		return encode(binary.BigEndian.AppendUint32([]byte{0}, uint32(id)), json)
 	}, err
 }
@@ -127,35 +148,48 @@ func (r *Registry) find(ctx context.Context, name string) (id int, err error) {
 
 // codecOf downloads in the background, so that a caller that gives up does not fail the others.
 func (r *Registry) codecOf(ctx context.Context, id int) (codec, error) {
-	d := r.begin(id)
+	d := r.cached(id, nil)
+	if d == nil {
+		select {
+		case r.slots <- struct{}{}:
+		case <-ctx.Done():
+			return nil, errNoAnswer
+		}
+		fresh := &download{done: make(chan struct{})}
+		if d = r.cached(id, fresh); d == fresh {
+			go r.complete(d, id)
+		} else {
+			<-r.slots
+		}
+	}
 	select {
 	case <-d.done:
 	default:
 		select {
 		case <-d.done:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%w: it has not answered yet", ErrUnavailable)
+			return nil, errNoAnswer
 		}
 	}
 	return d.codec, d.err
 }
 
-func (r *Registry) begin(id int) *download {
+// cached returns the download that answers for id. If there is none, it stores and returns fresh, which may be nil.
+func (r *Registry) cached(id int, fresh *download) *download {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if d := r.byID[id]; d != nil && (d.retryAt.IsZero() || time.Now().Before(d.retryAt)) {
+	if d := r.byID[id]; d != nil {
 		return d
 	}
-	if r.outage != nil && time.Now().Before(r.outage.retryAt) {
-		return r.outage
+	for _, d := range [...]*download{r.failed[id], r.outage} {
+		if d != nil && time.Now().Before(d.retryAt) {
+			return d
+		}
 	}
-	if r.cachedBytes += limits.RegistryEntryBytes; r.cachedBytes > limits.RegistryCacheBytes {
-		r.byID, r.cachedBytes = map[int]*download{}, 0
+	if fresh != nil {
+		r.byID[id] = fresh
 	}
-	d := &download{done: make(chan struct{})}
-	r.byID[id] = d
-	go r.complete(d, id)
-	return d
+	return fresh
 }
 
 func (r *Registry) complete(d *download, id int) {
@@ -164,13 +198,47 @@ func (r *Registry) complete(d *download, id int) {
 	defer cancel()
 	var all bundle
 	if d.err = all.fetch(ctx, r.client, id); d.err == nil {
-		d.codec, d.err = all.compile(ctx)
+		r.compiling.Lock()
+		d.codec, d.err = all.compile()
+		r.compiling.Unlock()
 	}
+	if d.err == nil {
+		r.keep(d)
+		<-r.slots
+		return
+	}
+	r.keepFailure(d, id)
+	// Binary keys can look like any number of ids. Refusing new ids would leave good records
+	// undecoded, so the requests are only slowed down.
+	time.AfterFunc(limits.RegistryFailurePause, func() { <-r.slots })
+}
+
+// keep evicts random schemas until the new one fits.
+func (r *Registry) keep(d *download) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.cachedBytes += all.sizeBytes; d.err != nil {
-		d.retryAt = time.Now().Add(limits.RegistryRetry)
+	sizeBytes := limits.RegistryEntryBytes + d.codec.memoryBytes()
+	for id, other := range r.byID {
+		if r.cachedBytes+sizeBytes <= limits.RegistryCacheBytes {
+			break
+		}
+		if other.sizeBytes > 0 {
+			r.cachedBytes -= other.sizeBytes
+			delete(r.byID, id)
+		}
 	}
+	d.sizeBytes = sizeBytes
+	r.cachedBytes += sizeBytes
+}
+
+func (r *Registry) keepFailure(d *download, id int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.byID, id)
+	if len(r.failed) >= limits.RegistryFailures {
+		clear(r.failed)
+	}
+	r.failed[id], d.retryAt = d, time.Now().Add(limits.RegistryRetry)
 	if errors.Is(d.err, ErrUnavailable) {
 		r.outage = d
 	}

@@ -98,7 +98,7 @@ func TestBadRecordsHaveAReason(t *testing.T) {
 		"\x00\x00\x00\x00\x02\x01\x02\x7e": "schema 2: ",
 		"\x00\x00\x00\x00\x04\x02\x10":     "no message type",
 		"\x00\x00\x00\x00\x06{":            "schema 6: ",
-		"\x00\x00\x00\x00\x07":             "take no bytes",
+		"\x00\x00\x00\x00\x07":             "too large when it is decoded",
 	} {
 		if _, err := r.Decode(t.Context(), []byte(wire)); err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, ErrUnavailable) {
 			t.Errorf("%q: %v, want %q", wire, err, want)

@@ -1,0 +1,211 @@
+package schema
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"unicode/utf8"
+
+	"kaas/internal/base/limits"
+)
+
+var errAvroShort = errors.New("the Avro value is cut short, or has a wrong length")
+
+// avroReader converts Avro's binary encoding to JSON in one pass. It keeps the first error, and
+// reads nothing after it.
+type avroReader struct {
+	rest, json []byte
+	budget     budget
+	// paidBytes is the part of json that the budget has been charged for.
+	paidBytes int
+	err       error
+}
+
+func (r *avroReader) fail(err error) {
+	if r.err == nil {
+		r.err = err
+	}
+}
+
+// spend charges bytes and the JSON that was written since the last call.
+func (r *avroReader) spend(bytes int) (ok bool) {
+	r.fail(r.budget.spend(bytes + len(r.json) - r.paidBytes))
+	r.paidBytes = len(r.json)
+	return r.err == nil
+}
+
+func (r *avroReader) long() int64 {
+	n, size := binary.Varint(r.rest)
+	if size <= 0 {
+		r.fail(errAvroShort)
+		return 0
+	}
+	r.rest = r.rest[size:]
+	return n
+}
+
+func (r *avroReader) take(size int64) (taken []byte) {
+	if size < 0 || size > int64(len(r.rest)) {
+		r.fail(errAvroShort)
+		return nil
+	}
+	taken, r.rest = r.rest[:size], r.rest[size:]
+	return taken
+}
+
+func (r *avroReader) index(count int, of string) (i int64, ok bool) {
+	if i = r.long(); i < 0 || i >= int64(count) {
+		r.fail(fmt.Errorf("an Avro %s has no index %d", of, i))
+	}
+	return i, r.err == nil
+}
+
+func (r *avroReader) value(t *avroType, depth int) {
+	if depth > limits.DecodedNesting {
+		r.fail(errTooDeep)
+	}
+	if !r.spend(valueBytes) {
+		return
+	}
+	switch t.kind {
+	case avroRecord:
+		r.record(t, depth+1)
+	case avroArray, avroMap:
+		r.blocks(t, depth+1)
+	case avroUnion:
+		if i, ok := r.index(len(t.parts), "union"); ok {
+			if t.parts[i].kind == avroUnion { // without this, recursion would not count as nesting
+				r.fail(errors.New("an Avro union contains a union"))
+			}
+			r.value(t.parts[i], depth)
+		}
+	case avroEnum:
+		if i, ok := r.index(len(t.names), "enum"); ok {
+			r.json = appendString(r.json, t.names[i])
+		}
+	case avroFixed:
+		r.json = appendAvroBytes(r.json, r.take(int64(t.sizeBytes)))
+	default:
+		r.primitive(t.kind)
+	}
+}
+
+func (r *avroReader) primitive(kind avroKind) {
+	switch kind {
+	case avroNull:
+		r.json = append(r.json, "null"...)
+	case avroBoolean:
+		if b := r.take(1); r.err == nil {
+			r.json = strconv.AppendBool(r.json, b[0] == 1) // as in Java
+		}
+	case avroInt, avroLong:
+		n := r.long()
+		if kind == avroInt && (n < math.MinInt32 || n > math.MaxInt32) {
+			r.fail(errors.New("an Avro int has more than 32 bits"))
+		}
+		r.json = strconv.AppendInt(r.json, n, 10)
+	case avroFloat:
+		if b := r.take(4); r.err == nil {
+			r.json = appendFloat(r.json, float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), 32)
+		}
+	case avroDouble:
+		if b := r.take(8); r.err == nil {
+			r.json = appendFloat(r.json, math.Float64frombits(binary.LittleEndian.Uint64(b)), 64)
+		}
+	case avroBytes:
+		r.json = appendAvroBytes(r.json, r.take(r.long()))
+	case avroString:
+		r.json = appendString(r.json, string(r.take(r.long())))
+	}
+}
+
+func (r *avroReader) record(t *avroType, depth int) {
+	r.json = append(r.json, '{')
+	r.spend(recordBytes)
+	for i := 0; i < len(t.parts) && r.err == nil; i++ {
+		if i > 0 {
+			r.json = append(r.json, ',')
+		}
+		r.json = append(appendString(r.json, t.names[i]), ':')
+		r.value(t.parts[i], depth)
+	}
+	r.json = append(r.json, '}')
+}
+
+// blocks reads an array or a map. A count allocates nothing, so a false one ends at the budget or with the input.
+func (r *avroReader) blocks(t *avroType, depth int) {
+	brackets := "[]"
+	if t.kind == avroMap {
+		brackets = "{}"
+		r.spend(recordBytes)
+	}
+	r.json = append(r.json, brackets[0])
+	start := len(r.json)
+	for count := r.long(); count != 0 && r.err == nil; count = r.long() {
+		if count < 0 {
+			count = -max(count, -math.MaxInt64)
+			r.long() // the block's size, for readers that skip it
+		}
+		for ; count > 0 && r.err == nil; count-- {
+			if len(r.json) > start {
+				r.json = append(r.json, ',')
+			}
+			if t.kind == avroMap {
+				r.primitive(avroString)
+				r.json = append(r.json, ':')
+			}
+			r.value(t.parts[0], depth)
+		}
+	}
+	r.json = append(r.json, brackets[1])
+}
+
+// appendFloat writes the numbers that JSON lacks as strings.
+func appendFloat(dst []byte, f float64, bits int) []byte {
+	switch {
+	case math.IsNaN(f):
+		return append(dst, `"NaN"`...)
+	case math.IsInf(f, 1):
+		return append(dst, `"Infinity"`...)
+	case math.IsInf(f, -1):
+		return append(dst, `"-Infinity"`...)
+	}
+	return strconv.AppendFloat(dst, f, 'g', -1, bits)
+}
+
+// appendString replaces bytes that are not UTF-8.
+func appendString(dst []byte, text string) []byte {
+	dst = append(dst, '"')
+	for _, c := range text {
+		if c < utf8.RuneSelf {
+			dst = appendEscaped(dst, byte(c))
+		} else {
+			dst = utf8.AppendRune(dst, c)
+		}
+	}
+	return append(dst, '"')
+}
+
+// appendAvroBytes writes each byte as the character with its number, as Avro's JSON encoding does.
+func appendAvroBytes(dst, data []byte) []byte {
+	dst = append(dst, '"')
+	for _, c := range data {
+		dst = appendEscaped(dst, c)
+	}
+	return append(dst, '"')
+}
+
+func appendEscaped(dst []byte, c byte) []byte {
+	const hex = "0123456789abcdef"
+	switch {
+	case c == '"', c == '\\':
+		return append(dst, '\\', c)
+	case c >= ' ' && c <= '~':
+		return append(dst, c)
+	case c >= '\b' && c <= '\r' && c != '\v':
+		return append(dst, '\\', "btnvfr"[c-'\b'])
+	}
+	return append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
+}

@@ -1,0 +1,242 @@
+package schema
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"strings"
+
+	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/ast"
+	"github.com/bufbuild/protocompile/linker"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/dynamicpb"
+
+	"kaas/internal/base/limits"
+)
+
+// builtInImports declare the types that Kafka Connect's schemas import without a reference.
+var builtInImports = map[string]string{
+	"confluent/meta.proto": `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
+		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+		extend google.protobuf.FileOptions { Meta file_meta = 1088; }
+		extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
+		extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
+		extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
+		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
+	"confluent/type/decimal.proto": `syntax = "proto3"; package confluent.type;
+		message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
+	"google/type/date.proto": `syntax = "proto3"; package google.type;
+		message Date { int32 year = 1; int32 month = 2; int32 day = 3; }`,
+	"google/type/timeofday.proto": `syntax = "proto3"; package google.type;
+		message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }`,
+}
+
+var (
+	errTooComplex    = errors.New("it has too many declarations or imports")
+	errSchemaTooDeep = fmt.Errorf("it is nested more than %d levels deep", limits.ProtobufNesting)
+)
+
+// protobufSources parses files and refuses those that would be expensive to link. Linking recurses
+// over the nesting, builds the full name of each declaration, and looks for each name in every
+// enclosing scope and along every path of public imports.
+type protobufSources struct {
+	texts  map[string]string
+	parsed map[string]*protobufSource
+	// nodes and nameBytes are sums over all files.
+	nodes, nameBytes int
+}
+
+type protobufSource struct {
+	tree    *ast.FileNode
+	imports []*ast.ImportNode
+	// lookups is the number of identifiers times the scopes around each.
+	lookups int
+}
+
+func compileProtobuf(b *bundle) (codec, error) {
+	const rootName = "(schema)"
+	s := protobufSources{texts: maps.Clone(builtInImports), parsed: map[string]*protobufSource{}}
+	for _, r := range b.references {
+		s.texts[r.name] = r.text
+	}
+	s.texts[rootName] = b.root.Schema
+	if err := s.parse(rootName); err != nil {
+		return nil, err
+	}
+	lookups := 0
+	for _, file := range s.parsed {
+		paths := 0
+		s.countPaths(file, false, &paths)
+		if lookups += file.lookups * (1 + paths); paths > limits.ProtobufImportPaths || lookups > limits.ProtobufLookups {
+			return nil, errTooComplex
+		}
+	}
+	// With a deadline, Compile would return while its goroutines go on.
+	linked, err := (&protocompile.Compiler{Resolver: protocompile.WithStandardImports(&s), MaxParallelism: 1}).Compile(context.Background(), rootName)
+	if err != nil {
+		return nil, err
+	}
+	const perNode = 192
+	files := new(protoregistry.Files)
+	c := &protobufCodec{types: dynamicpb.NewTypes(files), sizeBytes: b.sizeBytes + perNode*s.nodes + s.nameBytes}
+	c.file, err = register(files, linked[0])
+	return c, err
+}
+
+// register copies a file and its imports to descriptors of the Protobuf runtime. The compiler's own
+// search linearly for each field and extension of a record.
+func register(files *protoregistry.Files, file protoreflect.FileDescriptor) (protoreflect.FileDescriptor, error) {
+	if known, err := files.FindFileByPath(file.Path()); err == nil {
+		return known, nil
+	}
+	for i := range file.Imports().Len() {
+		if _, err := register(files, file.Imports().Get(i).FileDescriptor); err != nil {
+			return nil, err
+		}
+	}
+	if _, compiled := file.(linker.Result); compiled { // the standard imports are shared
+		var err error
+		if file, err = protodesc.NewFile(protodesc.ToFileDescriptorProto(file), files); err != nil {
+			return nil, err
+		}
+	}
+	return file, files.RegisterFile(file)
+}
+
+// FindFileByPath gives the compiler a parsed file.
+func (s *protobufSources) FindFileByPath(name string) (protocompile.SearchResult, error) {
+	if file := s.parsed[name]; file != nil {
+		return protocompile.SearchResult{AST: file.tree}, nil
+	}
+	return protocompile.SearchResult{}, fmt.Errorf("%.200s: %w", name, fs.ErrNotExist)
+}
+
+// parse reads a file and those that it imports. The compiler finds or reports the ones without a text.
+func (s *protobufSources) parse(name string) (err error) {
+	text, ok := s.texts[name]
+	if !ok || s.parsed[name] != nil {
+		return nil
+	}
+	if err := checkPunctuation(text); err != nil {
+		return err
+	}
+	file := new(protobufSource)
+	s.parsed[name] = file
+	if file.tree, err = parser.Parse(name, strings.NewReader(text), reporter.NewHandler(nil)); err != nil {
+		return err
+	}
+	var top scope
+	for _, declaration := range file.tree.Decls {
+		switch d := declaration.(type) {
+		case *ast.PackageNode:
+			name := string(d.Name.AsIdentifier())
+			top = scope{nameBytes: len(name), depth: strings.Count(name, ".") + 1}
+		case *ast.ImportNode:
+			file.imports = append(file.imports, d)
+		}
+	}
+	err = s.measure(file, file.tree, top)
+	for i := 0; i < len(file.imports) && err == nil; i++ {
+		err = s.parse(file.imports[i].Name.AsString())
+	}
+	return err
+}
+
+// checkPunctuation protects the parser, which takes kilobytes for each open bracket. The parser stops at
+// its first error, so only valid text must be read as it does.
+func checkPunctuation(text string) error {
+	depth, marks := 0, 0
+	for text != "" {
+		c := text[0]
+		switch text = text[1:]; {
+		case c == '/' && strings.HasPrefix(text, "/"):
+			_, text, _ = strings.Cut(text, "\n")
+		case c == '/' && strings.HasPrefix(text, "*"):
+			_, text, _ = strings.Cut(text[1:], "*/")
+		case c == '"', c == '\'':
+			end := 0
+			for ; end < len(text) && text[end] != c; end++ {
+				if text[end] == '\\' {
+					end++
+				}
+			}
+			text, marks = text[min(end+1, len(text)):], marks+1
+		case strings.IndexByte("{[<(", c) >= 0:
+			depth, marks = depth+1, marks+1
+		case strings.IndexByte("}]>)", c) >= 0:
+			depth--
+		case strings.IndexByte(";,.:=", c) >= 0:
+			marks++
+		}
+		if depth > limits.ProtobufNesting {
+			return errSchemaTooDeep
+		} else if marks > limits.ProtobufNodes {
+			return errTooComplex
+		}
+	}
+	return nil
+}
+
+// scope describes the package and the declarations around a node.
+type scope struct{ nameBytes, depth int }
+
+func (s *protobufSources) measure(file *protobufSource, node ast.Node, in scope) error {
+	nameBytes := 0
+	switch n := node.(type) {
+	case *ast.MessageNode:
+		in = scope{in.nameBytes + len(n.Name.Val), in.depth + 1}
+	case *ast.GroupNode:
+		in = scope{in.nameBytes + len(n.Name.Val), in.depth + 1}
+	case *ast.ServiceNode:
+		in = scope{in.nameBytes + len(n.Name.Val), in.depth + 1}
+	case *ast.MessageLiteralNode, *ast.ArrayLiteralNode:
+		in.depth++
+	case *ast.OptionNameNode:
+		in.depth += len(n.Parts)
+	case *ast.CompoundIdentNode:
+		nameBytes = len(n.Val)
+	case *ast.IdentNode:
+		nameBytes = len(n.Val)
+		file.lookups += 1 + in.depth
+		s.nameBytes += in.nameBytes + nameBytes
+	}
+	switch s.nodes++; {
+	case s.nodes > limits.ProtobufNodes:
+		return errTooComplex
+	case in.depth > limits.ProtobufNesting:
+		return errSchemaTooDeep
+	case in.nameBytes+nameBytes > limits.SchemaNameBytes:
+		return fmt.Errorf("a name has more than %d bytes", limits.SchemaNameBytes)
+	}
+	if parent, ok := node.(ast.CompositeNode); ok {
+		for _, child := range parent.Children() {
+			if err := s.measure(file, child, in); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// countPaths counts the ways to the files whose names a file sees. It stops above the limit.
+func (s *protobufSources) countPaths(file *protobufSource, publicOnly bool, paths *int) {
+	for _, i := range file.imports {
+		if *paths > limits.ProtobufImportPaths {
+			return
+		}
+		if publicOnly && i.Public == nil {
+			continue
+		}
+		*paths++
+		if imported := s.parsed[i.Name.AsString()]; imported != nil {
+			s.countPaths(imported, true, paths)
+		}
+	}
+}
