@@ -45,10 +45,14 @@ type Consume struct {
 
 	Search     search.Query
 	MaxScanned int64 // the number of records after which it stops; 0: no limit
+
+	// Check sets these. They are nil without a search and without a pattern.
+	matcher *search.Matcher
+	pattern *boundedregex.Pattern
 }
 
-// Check reports options that cannot work.
-func (c Consume) Check() error {
+// Check reports options that cannot work, and compiles the search and the pattern unless it has done so before.
+func (c *Consume) Check() (err error) {
 	for _, field := range c.Print {
 		if !slices.Contains([]string{"timestamp", "topic", "partition", "offset", "headers", "key", "value"}, field) {
 			return fmt.Errorf("--print takes timestamp, topic, partition, offset, headers, key and value, got %q", field)
@@ -57,10 +61,14 @@ func (c Consume) Check() error {
 	if c.ShareGroup != "" && (!c.Search.IsEmpty() || c.MaxScanned > 0) {
 		return errors.New("a search would use up the records of a share group that it does not print; leave out --share-group")
 	}
-	if _, err := boundedregex.Compile(c.TopicPattern); err != nil {
-		return fmt.Errorf("--topic-pattern: %w", err)
+	if c.TopicPattern != "" && c.pattern == nil {
+		if c.pattern, err = boundedregex.Compile(c.TopicPattern); err != nil {
+			return fmt.Errorf("--topic-pattern: %w", err)
+		}
 	}
-	_, err := search.Compile(c.Search, limits.ClientDecodeBytes)
+	if !c.Search.IsEmpty() && c.matcher == nil {
+		c.matcher, err = search.Compile(c.Search, limits.ClientDecodeBytes)
+	}
 	return err
 }
 
@@ -98,6 +106,9 @@ type consumer struct {
 
 // Consume prints records until it is done, ctx ends, or the reader of the output goes away.
 func (s *Session) Consume(ctx context.Context, options Consume) error {
+	if err := options.Check(); err != nil {
+		return err
+	}
 	c := &consumer{Consume: options, session: s, out: bufio.NewWriterSize(s.Out, 64<<10), escape: isTerminal(s.Out), positions: places{}}
 	c.json, c.unreadable = newJSONEncoder(c.out, c.escape), map[string]time.Time{}
 	start, run := c.start, c.run
@@ -254,13 +265,23 @@ func (c *consumer) run(ctx context.Context) error {
 		if err == nil && time.Since(lastCheck) > min(limits.ClientCommitInterval, c.session.Timeout) {
 			err, lastCheck = c.check(ctx), time.Now()
 		}
-		if err != nil { // what was found before it is still printed
-			if printErr := c.printOrdered(true); c.hasCount() && c.order != nil {
-				return printErr
-			}
-			return err
+		if err != nil {
+			return c.endWith(err)
 		}
 	}
+}
+
+// endWith prints what was found before an error. The error stays even if that completes the count,
+// because the failed partition may have had earlier records.
+func (c *consumer) endWith(err error) error {
+	printErr := c.printOrdered(true)
+	if printErr == nil || errors.Is(err, printErr) || errors.Is(printErr, errClosedPipe) {
+		return err
+	}
+	if errors.Is(err, errClosedPipe) {
+		return printErr
+	}
+	return fmt.Errorf("%w; the records before that were not all printed: %w", err, printErr)
 }
 
 // check commits, follows new partitions and topics, and fails if a topic or its brokers are gone, which

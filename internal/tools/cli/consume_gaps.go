@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -23,13 +24,17 @@ func (c *consumer) skipGaps(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	topics, err := c.session.topics(ctx, c.Topics...)
+	if err != nil {
+		return err
+	}
 	for at, next := range behind {
 		if next < 0 || c.order.isPaused(at) {
 			continue
 		}
 		next = max(next, starts[at])
 		for next < c.ends[at] {
-			after, err := c.nextVisible(ctx, at, next)
+			after, err := c.nextVisible(ctx, topics[at.topic], at.partition, next)
 			if after <= next {
 				return err // without one there is more to print, or the consumer meets the same error
 			}
@@ -41,14 +46,10 @@ func (c *consumer) skipGaps(ctx context.Context) error {
 }
 
 // nextVisible returns an offset before which nothing can be printed, or from if it cannot tell. Its
-// only errors are a missing topic, CORRUPT_MESSAGE and a lasting KAFKA_STORAGE_ERROR, which franz-go would retry for ever in silence.
-func (c *consumer) nextVisible(ctx context.Context, at topicPartition, from int64) (int64, error) {
-	topic, err := c.session.topic(ctx, at.topic)
-	if err != nil {
-		return from, err
-	}
-	_, next, err := c.session.peek(ctx, topic, at.partition, from, c.ReadCommitted)
-	where := place(at.topic, at.partition, from)
+// only errors are CORRUPT_MESSAGE and a lasting KAFKA_STORAGE_ERROR, which franz-go would retry for ever in silence.
+func (c *consumer) nextVisible(ctx context.Context, topic kadm.TopicDetail, partition int32, from int64) (int64, error) {
+	_, next, err := c.session.peek(ctx, topic, partition, from, c.ReadCommitted)
+	where := place(topic.Topic, partition, from)
 	if errors.Is(err, kerr.CorruptMessage) {
 		return from, failure("topic", where, err, "the broker cannot read the next batch")
 	}
@@ -76,12 +77,16 @@ func (c *consumer) checkStalled(ctx context.Context) error {
 		return nil
 	}
 	ends, err := c.session.listPlaces(ctx, c.session.endLister(c.ReadCommitted), c.Topics...)
+	if err != nil {
+		return err
+	}
+	topics, err := c.session.topics(ctx, c.Topics...)
 	for at, next := range stalled {
 		if err != nil || next >= ends[at] {
 			continue
 		}
 		// New records of other partitions keep the consumer from being idle, and so from skipGaps.
-		if next, err = c.nextVisible(ctx, at, next); next >= c.ends[at] {
+		if next, err = c.nextVisible(ctx, topics[at.topic], at.partition, next); next >= c.ends[at] {
 			c.order.finish(at)
 		}
 	}

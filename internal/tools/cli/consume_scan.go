@@ -10,7 +10,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
 	"kaas/internal/message/record"
-	"kaas/internal/message/search"
 )
 
 // message is a record to print.
@@ -43,8 +42,6 @@ func (m *message) problem() error {
 // scanner decodes and searches records, and counts them.
 type scanner struct {
 	decoder record.Decoder
-	// matcher is nil without a search.
-	matcher *search.Matcher
 	current message
 
 	records               int64
@@ -67,11 +64,8 @@ func (t *tally) add(m *message, problem error) {
 
 func (c *consumer) prepareScan() (err error) {
 	c.shown, c.scan.decoder.MaxBytes = c.session.newProgress(c.session.Out), limits.ClientDecodeBytes
-	if !c.Search.IsEmpty() {
+	if c.matcher != nil {
 		c.shown = c.session.newProgress(nil) // a search may print nothing for long
-		if c.scan.matcher, err = search.Compile(c.Search, limits.ClientDecodeBytes); err != nil {
-			return err
-		}
 	}
 	if !c.NoDecode {
 		c.scan.decoder.Registry, err = c.session.registry()
@@ -87,7 +81,7 @@ func (c *consumer) examine(ctx context.Context, r *kgo.Record) (*message, error)
 	s, m := &c.scan, &c.scan.current
 	if m.read(r); !c.NoDecode {
 		// A search without the schemas would miss records, and a group would pass them for good.
-		if err := s.decoder.Decode(ctx, &m.Record); err != nil && (s.matcher != nil || ctx.Err() != nil) {
+		if err := s.decoder.Decode(ctx, &m.Record); err != nil && (c.matcher != nil || ctx.Err() != nil) {
 			return nil, cmp.Or(ctx.Err(), fmt.Errorf("%s: %w; --no-decode searches the raw bytes", m.place(), err))
 		}
 	}
@@ -95,10 +89,10 @@ func (c *consumer) examine(ctx context.Context, r *kgo.Record) (*message, error)
 	if problem := m.problem(); problem != nil {
 		s.undecoded.add(m, problem)
 	}
-	if s.matcher == nil {
+	if c.matcher == nil {
 		return m, nil
 	}
-	found, err := s.matcher.Match(ctx, &m.Record)
+	found, err := c.matcher.Match(ctx, &m.Record)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, ctx.Err()
@@ -113,7 +107,7 @@ func (c *consumer) examine(ctx context.Context, r *kgo.Record) (*message, error)
 func (c *consumer) scannedEnough() bool { return c.MaxScanned > 0 && c.scan.records >= c.MaxScanned }
 
 func (c *consumer) showProgress(behind places) {
-	if c.scan.matcher == nil {
+	if c.matcher == nil {
 		c.shown.update("%d records", c.printed)
 		return
 	}
@@ -134,7 +128,7 @@ func (c *consumer) showProgress(behind places) {
 // summarizeScan says what the output does not show.
 func (c *consumer) summarizeScan() {
 	s, notice := &c.scan, c.session.notice
-	if s.undecoded.count > s.explained && (s.matcher != nil || !c.session.JSON && !c.Raw) {
+	if s.undecoded.count > s.explained && (c.matcher != nil || !c.session.JSON && !c.Raw) {
 		notice("%d records could not be decoded; the first is in %s", s.undecoded.count, s.undecoded.first)
 	}
 	if s.unanswered.count > 0 {
@@ -142,7 +136,7 @@ func (c *consumer) summarizeScan() {
 	}
 	if _, done := c.unfinished(); c.scannedEnough() && !(done && c.Exit) {
 		notice("stopped at --max-scanned, after %d records", s.records)
-	} else if s.matcher != nil && isTerminal(c.session.Err) {
+	} else if c.matcher != nil && isTerminal(c.session.Err) {
 		notice("found %d in %d records", c.printed, s.records)
 	}
 }

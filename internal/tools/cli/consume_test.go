@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"bufio"
 	"context"
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
 	"slices"
@@ -13,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/message/record"
 )
 
 // tieredBroker has the offsets 0 to 4 of topic t, and answers a fetch with code and no records.
@@ -22,9 +26,16 @@ type tieredBroker struct {
 	localStart int64
 	// askedLocal counts the requests for localStart.
 	askedLocal atomic.Int32
+	// answerFirst, if set, may answer instead.
+	answerFirst func(kmsg.Request) kmsg.Response
 }
 
 func (b *tieredBroker) answer(request kmsg.Request) kmsg.Response {
+	if b.answerFirst != nil {
+		if response := b.answerFirst(request); response != nil {
+			return response
+		}
+	}
 	id := [16]byte{1}
 	switch r := request.(type) {
 	case *kmsg.MetadataRequest:
@@ -72,6 +83,12 @@ func (b *tieredBroker) serve(conn net.Conn) {
 
 // consume reads to the end, or until the client has asked three times where the local records begin.
 func (b *tieredBroker) consume(t *testing.T) (said string, _ error) {
+	return b.run(t, func(ctx context.Context, s *Session) error {
+		return s.Consume(ctx, Consume{Topics: []string{"t"}, Offset: new(int64(0)), Exit: true})
+	})
+}
+
+func (b *tieredBroker) run(t *testing.T, command func(context.Context, *Session) error) (said string, _ error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -91,9 +108,7 @@ func (b *tieredBroker) consume(t *testing.T) (said string, _ error) {
 		cancel()
 	}()
 	var notices strings.Builder
-	err = Run(ctx, Options{Bootstrap: listener.Addr().String(), Timeout: 3 * time.Second, Out: io.Discard, Err: &notices}, func(ctx context.Context, s *Session) error {
-		return s.Consume(ctx, Consume{Topics: []string{"t"}, Offset: new(int64(0)), Exit: true})
-	})
+	err = Run(ctx, Options{Bootstrap: listener.Addr().String(), Timeout: 3 * time.Second, Out: io.Discard, Err: &notices}, command)
 	return notices.String(), err
 }
 
@@ -112,5 +127,75 @@ func TestSlowDownloadIsNoGap(t *testing.T) {
 	}
 	if _, err := (&tieredBroker{}).consume(t); err != nil {
 		t.Errorf("a gap in the local records: %v", err)
+	}
+}
+
+// brokerOfAllTopics has every topic that it is asked for, and flags none as internal.
+func brokerOfAllTopics(requests *atomic.Int32) *tieredBroker {
+	b := new(tieredBroker)
+	b.answerFirst = func(request kmsg.Request) kmsg.Response {
+		r, ok := request.(*kmsg.MetadataRequest)
+		if !ok || len(r.Topics) == 0 {
+			return nil
+		}
+		requests.Add(1)
+		response := &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: b.port}}}
+		for _, topic := range r.Topics {
+			response.Topics = append(response.Topics, kmsg.MetadataResponseTopic{Topic: topic.Topic, Partitions: []kmsg.MetadataResponseTopicPartition{{}}})
+		}
+		return response
+	}
+	return b
+}
+
+func TestTopicsAreFoundWithOneRequest(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int32
+	_, err := brokerOfAllTopics(&requests).run(t, func(ctx context.Context, s *Session) error {
+		return (&consumer{Consume: Consume{Topics: []string{"a", "b", "c"}}, session: s}).findTopics(ctx)
+	})
+	if err != nil || requests.Load() != 1 {
+		t.Errorf("%d requests, %v", requests.Load(), err)
+	}
+}
+
+func TestTrimKnowsInternalTopicsByName(t *testing.T) {
+	t.Parallel()
+	_, err := brokerOfAllTopics(new(atomic.Int32)).run(t, func(ctx context.Context, s *Session) error {
+		return s.TrimTopic(ctx, "__share_group_state", Trim{Offset: new(int64(0))})
+	})
+	if err == nil || !strings.Contains(err.Error(), "cannot be trimmed") {
+		t.Errorf("got %v", err)
+	}
+}
+
+type failingWriter struct{ err error }
+
+func (w failingWriter) Write(p []byte) (int, error) {
+	if w.err != nil {
+		return 0, w.err
+	}
+	return len(p), nil
+}
+
+// One record waits for another partition when the consumer fails. Printing it completes the count.
+func TestMergingConsumerKeepsItsErrors(t *testing.T) {
+	t.Parallel()
+	full := errors.New("the disk is full")
+	for _, writeErr := range []error{nil, full} {
+		_, err := new(tieredBroker).run(t, func(ctx context.Context, s *Session) error {
+			both := places{{"t", 0}: 0, {"t", 1}: 0}
+			c := &consumer{Consume: Consume{Count: 1}, session: s, client: s.client, out: bufio.NewWriter(failingWriter{writeErr}), order: newTimeOrder(both), shown: s.newProgress(nil)}
+			c.order.push(c.order.queueOf(topicPartition{"t", 0}), &message{Record: record.Record{Topic: "t", TimestampMs: 1}})
+			ctx, cancel := context.WithCancel(ctx)
+			cancel()
+			if err := c.run(ctx); c.printed != 1 || !errors.Is(err, context.Canceled) || writeErr != nil && !errors.Is(err, full) {
+				t.Errorf("with the write error %v, it prints %d records and ends with %v", writeErr, c.printed, err)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 }

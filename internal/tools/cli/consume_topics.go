@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-
-	"kaas/internal/base/boundedregex"
 )
 
 // findTopics checks the topics and their partitions, and adds those of the pattern.
@@ -16,35 +14,26 @@ func (c *consumer) findTopics(ctx context.Context) error {
 	if c.Topics = distinct(c.Topics); len(c.Topics) == 0 {
 		return fmt.Errorf("no topic's whole name matches --topic-pattern %s; see kaas topics list, and give an internal topic by its name", c.TopicPattern)
 	}
-	for _, topic := range c.Topics {
-		detail, err := c.session.topic(ctx, topic)
-		if err == nil {
-			err = checkPartitions(topic, c.Partitions, len(detail.Partitions))
-		}
-		if err != nil {
-			return err
-		}
+	details, err := c.session.topics(ctx, c.Topics...)
+	for i := 0; i < len(c.Topics) && err == nil; i++ {
+		err = checkPartitions(c.Topics[i], c.Partitions, len(details[c.Topics[i]].Partitions))
 	}
-	return nil
+	return err
 }
 
 // followPattern adds the topics that match, and drops those that matched and are deleted.
 func (c *consumer) followPattern(ctx context.Context) error {
-	if c.TopicPattern == "" {
+	if c.pattern == nil {
 		return nil
-	}
-	pattern, err := boundedregex.Compile(c.TopicPattern)
-	if err != nil {
-		return err
 	}
 	names, err := c.session.TopicNames(ctx)
 	if err != nil {
 		return err
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return !pattern.MatchString(name) })
+	names = slices.DeleteFunc(names, func(name string) bool { return !c.pattern.MatchString(name) })
 	kept := slices.DeleteFunc(slices.Clone(c.Topics), func(name string) bool {
 		_, exists := slices.BinarySearch(names, name)
-		gone := c.client != nil && !exists && pattern.MatchString(name)
+		gone := c.client != nil && !exists && c.pattern.MatchString(name)
 		if gone {
 			c.forget(name)
 		}

@@ -70,18 +70,10 @@ func (s *Session) allPositions(ctx context.Context, groups []listedGroup, failed
 
 // endsOf does not wait for a partition without a leader.
 func (s *Session) endsOf(ctx context.Context, topics []string) (places, error) {
-	ends := places{}
-	if len(topics) == 0 {
-		return ends, nil
-	}
-	listed, err := s.admin.ListEndOffsets(ctx, topics...)
-	for topic, partitions := range listed {
-		for partition, o := range partitions {
-			if o.Err == nil {
-				ends[topicPartition{topic, partition}] = o.Offset
-			} else if err == nil && !errors.Is(o.Err, kerr.UnknownTopicOrPartition) {
-				err = partitionFailure(topic, partition, o.Err)
-			}
+	ends, failed, err := listPlacesOnce(ctx, s.admin.ListEndOffsets, topics)
+	for _, o := range failed {
+		if err == nil && !errors.Is(o.Err, kerr.UnknownTopicOrPartition) {
+			err = partitionFailure(o.Topic, o.Partition, o.Err)
 		}
 	}
 	return ends, err

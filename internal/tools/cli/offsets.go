@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,23 +19,36 @@ type offsetLister func(context.Context, ...string) (kadm.ListedOffsets, error)
 
 // topic returns the metadata of a topic without creating it.
 func (s *Session) topic(ctx context.Context, name string) (kadm.TopicDetail, error) {
-	if name == "" {
-		return kadm.TopicDetail{}, errors.New("the topic name is empty")
+	details, err := s.topics(ctx, name)
+	return details[name], err
+}
+
+// topics describes topics with one request. Its error is that of the first that fails.
+func (s *Session) topics(ctx context.Context, names ...string) (kadm.TopicDetails, error) {
+	if len(names) == 0 { // that would mean all
+		return nil, nil
+	} else if slices.Contains(names, "") {
+		return nil, errors.New("the topic name is empty")
 	}
-	metadata, err := s.admin.Metadata(ctx, name)
-	detail, found := metadata.Topics[name]
-	switch {
-	case err != nil:
-	case !found:
-		err = kerr.UnknownTopicOrPartition
-	default:
-		err = detail.Err
+	metadata, err := s.admin.Metadata(ctx, names...)
+	if isA[*kadm.AuthError](err) && len(names) > 1 { // kadm does not say which topic is denied
+		for _, name := range names {
+			if _, err := s.topic(ctx, name); err != nil {
+				return nil, err
+			}
+		}
 	}
-	message := ""
-	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		message = "it does not exist"
+	if err != nil {
+		return nil, failure("topic", strings.Join(names, ", "), err, "")
 	}
-	return detail, failure("topic", name, err, message)
+	for _, name := range names {
+		if detail, found := metadata.Topics[name]; !found || errors.Is(detail.Err, kerr.UnknownTopicOrPartition) {
+			return metadata.Topics, failure("topic", name, kerr.UnknownTopicOrPartition, "it does not exist")
+		} else if detail.Err != nil {
+			return metadata.Topics, failure("topic", name, detail.Err, "")
+		}
+	}
+	return metadata.Topics, nil
 }
 
 // listOffsets is listPlaces for one topic.

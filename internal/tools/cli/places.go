@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -30,33 +31,44 @@ func setAt[V any](byTopic map[string]map[int32]V, at topicPartition, value V) {
 	byTopic[at.topic][at.partition] = value
 }
 
-// listPlaces retries while a partition is between leaders. With an error it returns what it has.
-func (s *Session) listPlaces(ctx context.Context, list offsetLister, topics ...string) (places, error) {
-	for len(topics) > 0 { // none would mean all
-		listed, err := list(ctx, topics...)
-		found, failed := places{}, topics[0]
-		for topic, partitions := range listed {
-			for partition, o := range partitions {
-				if o.Err == nil {
-					found[topicPartition{topic, partition}] = o.Offset
-				} else if err == nil {
-					err, failed = o.Err, topic
-				}
+// listPlacesOnce returns the offsets that it gets, and the partitions that failed.
+func listPlacesOnce(ctx context.Context, list offsetLister, topics []string) (found places, failed []kadm.ListedOffset, _ error) {
+	if found = (places{}); len(topics) == 0 { // none would mean all
+		return found, nil, nil
+	}
+	listed, err := list(ctx, topics...)
+	for topic, partitions := range listed {
+		for partition, o := range partitions {
+			if o.Err == nil {
+				found[topicPartition{topic, partition}] = o.Offset
+			} else {
+				failed = append(failed, kadm.ListedOffset{Topic: topic, Partition: partition, Err: o.Err})
 			}
 		}
-		if err == nil {
+	}
+	return found, failed, err
+}
+
+// listPlaces retries while a partition is between leaders. With an error it returns what it has.
+func (s *Session) listPlaces(ctx context.Context, list offsetLister, topics ...string) (places, error) {
+	for {
+		found, failed, err := listPlacesOnce(ctx, list, topics)
+		if err == nil && len(failed) == 0 {
 			return found, nil
 		}
+		topic := topics[0]
+		if err == nil {
+			topic, err = failed[0].Topic, failed[0].Err
+		}
 		if errors.Is(err, kerr.UnknownTopicOrPartition) {
-			if _, err := s.topic(ctx, failed); err != nil {
+			if _, err := s.topic(ctx, topic); err != nil {
 				return found, err
 			}
 		}
 		if !kerr.IsRetriable(err) || !pause(ctx) {
-			return found, failure("offsets of topic", failed, err, "")
+			return found, failure("offsets of topic", topic, err, "")
 		}
 	}
-	return places{}, nil
 }
 
 // placeBounds returns the start and end offsets of topics.

@@ -46,13 +46,13 @@ type listedTopic struct {
 }
 
 func summarize(t kadm.TopicDetail) topicSummary {
-	return topicSummary{t.Topic, base64.RawURLEncoding.EncodeToString(t.ID[:]), t.IsInternal, len(t.Partitions), t.Partitions.NumReplicas()}
+	return topicSummary{t.Topic, base64.RawURLEncoding.EncodeToString(t.ID[:]), isInternal(t), len(t.Partitions), t.Partitions.NumReplicas()}
 }
 
 // TopicNames returns the names of the topics that are not internal.
 func (s *Session) TopicNames(ctx context.Context) ([]string, error) {
-	topics, err := s.admin.ListTopics(ctx)
-	return topics.Names(), err
+	topics, err := s.admin.ListTopicsWithInternal(ctx)
+	return slices.DeleteFunc(topics.Names(), func(name string) bool { return isInternal(topics[name]) }), err
 }
 
 // ListTopics prints the topics by name.

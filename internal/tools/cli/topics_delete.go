@@ -30,6 +30,9 @@ var internalTopics = map[string]string{
 	"__share_group_state": "the state of all share groups",
 }
 
+// isInternal also goes by the name, because a broker flags only the internal topics that its release knows.
+func isInternal(t kadm.TopicDetail) bool { return t.IsInternal || internalTopics[t.Topic] != "" }
+
 // Check refuses internal topics unless they are allowed.
 func (d TopicDeletion) Check(names []string) error {
 	for _, name := range names {

@@ -61,7 +61,7 @@ func (s *Session) planTrim(ctx context.Context, topic string, t Trim) (planned [
 	switch {
 	case err != nil:
 		return nil, err
-	case detail.IsInternal:
+	case isInternal(detail):
 		return nil, fmt.Errorf("%s holds the state of the brokers, and cannot be trimmed", topic)
 	case t.Time != nil && t.Time.After(time.Now()):
 		return nil, fmt.Errorf("--before-time is in the future (%s); use 0s for all records so far", t.Time.UTC().Format(time.RFC3339))
