@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -64,6 +65,12 @@ func TestNewGroupTypesInTheTools(t *testing.T) {
 		c.fails("", "groups reset workers --all-topics --to-earliest", "stop its consumers")
 		must(t, out.Close())
 		must(t, member.Wait())
+		c.decodesInternal("__share_group_state", "workers",
+			`"type":"ShareSnapshot"} .*"startOffset":4,`, `"type":"ShareUpdate"} .*"deliveryCount":1,"first":0,`)
+		c.decodesInternal("__consumer_offsets", "workers",
+			`"type":"ShareGroupMemberMetadata"} .*"clientId":"kaas-cli".*"topics":\["jobs"\]`, `"type":"ShareGroupMemberMetadata"} $`,
+			`"type":"ShareGroupMetadata"} {"epoch":[1-9]`, `"type":"ShareGroupStatePartitionMetadata"} .*"initialized":\[0\].*"name":"jobs"`,
+			`"type":"ShareGroupTargetAssignmentMember"} .*"partitions":\[0\]`, `"type":"ShareGroupCurrentMemberAssignment"} {"assigned":{"[^"]{22}":\[0\]}`)
 		c.prints("groups delete workers", "group workers deleted\n")
 	})
 	t.Run("streams", func(t *testing.T) {
@@ -87,8 +94,27 @@ func TestNewGroupTypesInTheTools(t *testing.T) {
 			return nil
 		})
 		c.shows("groups list", "count streams")
+		c.decodesInternal("__consumer_offsets", "count",
+			`"member":"first","type":"StreamsGroupMemberMetadata"} .*"processId":"process"`, `"type":"StreamsGroupTopology"} .*"sourceTopics":\["words"\]`,
+			`"type":"StreamsGroupMetadata"} .*"epoch":[1-9]`, `"type":"StreamsGroupTargetAssignmentMember"} .*"partition":1,`,
+			`"type":"StreamsGroupCurrentMemberAssignment"} {"assigned":.*"partition":1,`)
 		c.shows("groups describe count", "count words 1 0 2 2 first")
 		serves(t, "/metrics", `kaas_group_lag_offsets{group="count",topic="words"} 2`+"\n")
 		serves(t, "/console/group?name=count", "counter", "words [0 1]", ">streams<")
 	})
+}
+
+// decodesInternal requires that all records of an internal topic are decoded, and that each pattern
+// matches the key and value of one of the group's.
+func (c commandLine) decodesInternal(topic, group string, patterns ...string) {
+	c.t.Helper()
+	printed, said, err := c.try("", "consume "+topic+` --from-beginning --exit --print key,value --filter key.group=="`+group+`"`)
+	if err != nil || said != "" {
+		c.t.Errorf("%s: %v: %s", topic, err, said)
+	}
+	for _, pattern := range patterns {
+		if !regexp.MustCompile("(?m)" + pattern).MatchString(strings.ReplaceAll(printed, "\t", " ")) {
+			c.t.Errorf("%s lacks %s in:\n%s", topic, pattern, printed)
+		}
+	}
 }

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -11,7 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 func commandLineSettings(c commandLine, _ *broker) {
@@ -98,4 +102,42 @@ func TestCommandLineProfiles(t *testing.T) {
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the file is %v, %v", info, err)
 	}
+}
+
+// Without verification, a broker takes a transaction's batch that the coordinator does not know of.
+func TestCommandLineAbortsAHangingTransaction(t *testing.T) {
+	t.Parallel()
+	b := startBrokerWithoutDisk(t, "transaction.partition.verification.enable=false", "transaction.state.log.num.partitions=1")
+	c := commandLine{t, []string{"--bootstrap", b.address}}
+	c.ok("", "topics create stuck -p 1")
+	c.ok("before\n", "produce stuck")
+	producer, epoch, err := b.client(t, kgo.TransactionalID("lost")).ProducerID(testContext(t))
+	must(t, err)
+	records := rawBatch(time.Now().Add(-time.Hour).UnixMilli(), func(batch []byte) {
+		const attributesLow, producerAt, epochAt, sequenceAt, transactional = 22, 43, 51, 53, 0x10
+		batch[attributesLow] |= transactional
+		binary.BigEndian.PutUint64(batch[producerAt:], uint64(producer))
+		binary.BigEndian.PutUint16(batch[epochAt:], uint16(epoch))
+		binary.BigEndian.PutUint32(batch[sequenceAt:], 0)
+	}, "hanging")
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 11) // later ones add the partition to the transaction
+	request := &kmsg.ProduceRequest{TransactionID: new("lost"), Acks: -1, TimeoutMillis: 30_000,
+		Topics: []kmsg.ProduceRequestTopic{{Topic: "stuck", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}}}}
+	response, err := request.RequestWith(testContext(t), b.client(t, kgo.MaxVersions(versions)).SeedBrokers()[0])
+	must(t, err)
+	must(t, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
+	c.ok("after\n", "produce stuck")
+
+	const committed = "consume stuck --from-beginning --exit --read-committed"
+	abort := fmt.Sprint("transactions abort --hanging --producer-id ", producer)
+	c.shows("transactions list --hanging", fmt.Sprintf("stuck 0 1 %d %d", producer, epoch))
+	c.prints("transactions list --hanging --older-than 2h -o json", "[]\n")
+	c.shows(abort+" -o json", `"aborted": false`)
+	c.fails("", "transactions abort --hanging --execute", fmt.Sprint("add --producer-id ", producer))
+	c.fails("", fmt.Sprint("transactions abort --hanging --execute --producer-id ", producer+1), "not aborted")
+	c.prints(committed, "before\n")
+	mustContain(t, c.ok("", abort+" --execute -o json"), `"aborted": true`)
+	c.prints(committed, "before\nafter\n")
+	c.prints("transactions list --hanging --older-than 0s -o json", "[]\n")
 }

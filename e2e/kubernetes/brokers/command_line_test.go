@@ -24,6 +24,12 @@ func TestCommandLineOnThreeBrokers(t *testing.T) {
 		{"", "groups reset billing --all-topics --to-earliest --execute", "NEW-OFFSET"},
 		{"", "groups describe billing -o json", `"lag": 80,`},
 		{"", "topics describe orders", `orders +5 +[012] `},
+		// The first move may find a partition there already. The second cannot.
+		{"", "topics move orders --partition 0,1,2,3,4,5 --to 0", `^(partition orders-\d (moved|unchanged)\n){6}$`},
+		{"", "topics move orders --partition 0,1,2,3,4,5 --to 2", `^(partition orders-\d moved\n){6}$`},
+		{"", "topics describe orders", `(orders +\d +2 .*\n){6}`},
+		{"a:x\n", "produce orders --key-separator :", "^$"},
+		{"", "consume orders --from-beginning --exit", `^(x\n){81}$`},
 		{"", "groups delete billing", "deleted"},
 		{"", "topics delete orders", "deleted"},
 	} {
