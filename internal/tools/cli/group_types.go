@@ -21,6 +21,10 @@ const shareType = "share"
 // group describes a group of any type.
 func (s *Session) group(ctx context.Context, name string) (groupDescription, error) {
 	g, err := s.classicGroup(ctx, name)
+	// A new Kafka cluster creates its offsets topic at the first request, and franz-go does not wait for that.
+	for (errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.CoordinatorLoadInProgress)) && pause(ctx) {
+		g, err = s.classicGroup(ctx, name)
+	}
 	if !errors.Is(err, kerr.GroupIDNotFound) {
 		return g, err
 	}
