@@ -24,14 +24,16 @@ const (
 	RegistryFailurePause = 20 * time.Millisecond
 	// SchemaNameBytes is the longest full name in an Avro or Protobuf schema.
 	SchemaNameBytes = 512
-	// ProtobufNodes bounds the syntax trees of a schema and its imports. A field has about six nodes.
-	ProtobufNodes = 200_000
-	// ProtobufNesting bounds the depth of a schema's declarations and options, with the parts of its package name.
+	// ProtobufNodes is the number of syntax nodes in a Protobuf schema and its imports. A field has about six nodes.
+	ProtobufNodes = 100_000
+	// ProtobufExtensionRanges is the number of extension ranges in them. Linking compares each with every extension.
+	ProtobufExtensionRanges = 500
+	// ProtobufNesting is the depth of a Protobuf schema's declarations and options, with the parts of its package name.
 	ProtobufNesting = 48
 	// ProtobufImportPaths is the number of imports of one file, with each path through public imports.
 	ProtobufImportPaths = 1000
 	// ProtobufLookups bounds an estimate of the lookups that link the names of a schema.
-	ProtobufLookups = 20_000_000
+	ProtobufLookups = 5_000_000
 	// DecodedFreeBytes and DecodedBytesPerByte bound the estimated memory of a decoded Avro or Protobuf value by
 	// its encoded size. Nulls, default values and names take no bytes, so a small record could otherwise fill the memory.
 	DecodedFreeBytes    = 512 << 10

@@ -49,8 +49,8 @@ var (
 type protobufSources struct {
 	texts  map[string]string
 	parsed map[string]*protobufSource
-	// nodes and nameBytes are sums over all files.
-	nodes, nameBytes int
+	// These are sums over all files.
+	nodes, nameBytes, extensionRanges int
 }
 
 type protobufSource struct {
@@ -200,6 +200,13 @@ func (s *protobufSources) measure(file *protobufSource, node ast.Node, in scope)
 		in.depth++
 	case *ast.OptionNameNode:
 		in.depth += len(n.Parts)
+	case *ast.ExtensionRangeNode:
+		s.extensionRanges += len(n.Ranges)
+		for i := 1; i < len(n.Ranges) && n.Options != nil; i++ { // each range gets a copy
+			if err := s.measure(file, n.Options, in); err != nil {
+				return err
+			}
+		}
 	case *ast.CompoundIdentNode:
 		nameBytes = len(n.Val)
 	case *ast.IdentNode:
@@ -208,7 +215,7 @@ func (s *protobufSources) measure(file *protobufSource, node ast.Node, in scope)
 		s.nameBytes += in.nameBytes + nameBytes
 	}
 	switch s.nodes++; {
-	case s.nodes > limits.ProtobufNodes:
+	case s.nodes > limits.ProtobufNodes, s.extensionRanges > limits.ProtobufExtensionRanges:
 		return errTooComplex
 	case in.depth > limits.ProtobufNesting:
 		return errSchemaTooDeep

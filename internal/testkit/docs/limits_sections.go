@@ -29,7 +29,8 @@ var limitSections = []struct{ title, names string }{
 		KeySecrets UsersPerKeySecret`},
 	{"Console", `ConsoleHistory ConsoleBatchBytes ConsoleValueBytes ConsoleKeyBytes ConsoleHeaders`},
 	{"Commands", `ClientConnectTimeout ClientSecretBytes ClientDecodeBytes ClientMergeBytes SearchExpressionBytes
-		SearchFilterCost RegistryTimeout RegistrySchemaBytes RegistryReferences ValidateTimeout BackupCutTime ImportFileBytes`},
+		SearchFilterCost RegistryTimeout RegistrySchemaBytes RegistryReferences RegistryCacheBytes SchemaNameBytes
+		ProtobufNodes ProtobufNesting DecodedNesting ValidateTimeout BackupCutTime ImportFileBytes`},
 	{"Process", `HeapPercent RequestPercent OpenFiles OpenFilesShare FileMaps MetricsTopics DrainTimeout
 		StopTimeout ForcedExitTimeout`},
 }
