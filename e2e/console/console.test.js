@@ -261,7 +261,7 @@ test("a user produces, resets and restores, and another site cannot", async (t) 
   await page.getByRole("link", { name: "Reset offsets" }).click();
   await page.getByRole("textbox").fill("latest");
   await page.getByRole("button", { name: "Preview" }).click();
-  await page.getByText("skips 1 offsets").waitFor();
+  await page.getByText("skips 1").waitFor();
   await everyLook(page, "reset");
   await page.getByRole("button", { name: "Reset the offsets" }).click();
   await page.waitForURL(/\/group\?/);

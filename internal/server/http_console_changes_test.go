@@ -119,9 +119,9 @@ func TestConsoleChangesFollowTheACLsAndAreAudited(t *testing.T) {
 
 	const reset = "reset?name=readers&topic=orders"
 	preview := ann.get(200, "/console/"+reset+"&to=1")
-	pageHas(t, preview, "reads 3 offsets again")
-	pageHas(t, ann.get(200, "/console/"+reset+"&to=latest"), "skips 2 offsets")
-	pageHas(t, ann.get(200, "/console/"+reset+"&to=1h"), "skips 1 offsets")
+	pageHas(t, preview, "goes back by 3<")
+	pageHas(t, ann.get(200, "/console/"+reset+"&to=latest"), "skips 2<")
+	pageHas(t, ann.get(200, "/console/"+reset+"&to=1h"), "skips 1<")
 	ann.get(400, "/console/"+reset+"&to=")
 	eve.post(403, reset, confirmation(preview))
 	pageHas(t, ann.post(409, reset, "id=other&offsets=1"), "Preview again")

@@ -138,9 +138,9 @@ func (r resetRow) effect() string {
 	case r.current < 0:
 		return "the first commit"
 	case r.new < r.current:
-		return "reads " + formatCount(r.current-r.new) + " offsets again"
+		return "goes back by " + formatCount(r.current-r.new)
 	case r.new > r.current:
-		return "skips " + formatCount(r.new-r.current) + " offsets"
+		return "skips " + formatCount(r.new-r.current)
 	}
 	return "none"
 }

@@ -36,7 +36,7 @@ func (c *Console) trash(p *page) error {
 		textColumn("Pending", func(r trash.Row) string { return strings.TrimPrefix(string(r.Pending), ".") }),
 	}
 	if p.offersChanges {
-		columns = append(columns, textColumn("Action", func(trash.Row) string { return "Restore" }).
+		columns = slices.Insert(columns, 1, textColumn("Action", func(trash.Row) string { return "Restore" }).
 			linked(func(r trash.Row) string { return link("restore", "id", r.ID.String()) }))
 	}
 	p.Tables = []*table{pagedTable("trash", "", p.Query, rows, columns...).ifEmpty(p.noMatchOr(p.noneOr("The trash is empty. It keeps topics whose manifest was removed.")))}
