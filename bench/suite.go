@@ -74,6 +74,7 @@ func knownScenarios() []scenario {
 		scenario{"monitoring", "CPU of produce with a scraper and an open console, against without", 35, 0, monitoringCost},
 		scenario{"scrape", "a scrape of 10,000 partitions with consumer lag in each", 20, 0, scrapeCost},
 		scenario{"cli", "kaas topics list, against kafka-topics --list", 15, 0, listTopics},
+		scenario{searchScenario, "kaas consume --grep against kcat and grep, and produce beside a search in the console", 150, 0, searchSpeed},
 		scenario{"doctor", "kaas doctor, against a plain read of the same files", 25, 0, doctorSpeed},
 		scenario{"tls", "produce, fetch and handshakes over TLS, against a bare crypto/tls loop", 60, 0, costOfTLS},
 		scenario{"kubernetes-create", "CreateTopics to the first acknowledged produce in cluster mode, against a bare create", 60, 0, onKubernetes(createToProduce)},
