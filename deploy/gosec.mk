@@ -13,7 +13,7 @@ GOSEC_ALLOW = $(addsuffix :bench/,G122 G204 G301 G302 G306 G404)
 GOSEC_ALLOW += $(addsuffix :internal/testkit/kubeenv/,G112 G204 G404)
 GOSEC_ALLOW += $(addsuffix :internal/testkit/s3env/,G112 G204 G404)
 # Random numbers that protect nothing, such as jitter.
-GOSEC_ALLOW += G404:admin/remote.go G404:logstore/ G404:internal/cluster/assignment/ G404:internal/archive/s3store/errors.go
+GOSEC_ALLOW += G404:admin/remote.go G404:logstore/ G404:internal/cluster/assignment/ G404:internal/archive/s3store/errors.go G404:internal/service/console/page_produce.go
 # Content-MD5 is the checksum that all S3 servers verify.
 GOSEC_ALLOW += G401:internal/archive/s3store/requests.go G501:internal/archive/s3store/requests.go
 # Log directories have Kafka's modes. Files with credentials have the mode 0600.
@@ -27,6 +27,8 @@ GOSEC_ALLOW += G204:cmd/kaas/bench.go G702:cmd/kaas/bench.go
 GOSEC_ALLOW += G705:internal/service/console/console.go G602:internal/tools/kafkaimport/kraft/records.go
 # The cancel functions are kept in a struct.
 GOSEC_ALLOW += G118:coord/shard.go G118:logstore/healer/healer.go
+# A download outlives the caller that began it, because others wait for it too.
+GOSEC_ALLOW += G118:internal/message/schema/registry.go
 # Names of keys and messages that look like credentials.
 GOSEC_ALLOW += $(addprefix G101:,auth/sasl/oauthbearer.go internal/tools/clientconfig/keys.go internal/k8s/userkeys/records.go meta/config/image_security.go meta/config/safeguards.go)
 # The TLS versions come from ssl.enabled.protocols.

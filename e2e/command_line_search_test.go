@@ -51,6 +51,8 @@ func commandLineSearch(c commandLine, b *broker) {
 	c.fails("", "topics trim find-a --before-offset 4 --execute", "ends at offset 3")
 	c.fails("", "topics trim find-a --execute", "give either")
 	c.fails("", "topics trim __consumer_offsets --before-offset 0", "cannot be trimmed")
+	c.ok("", "topics create find-table --config cleanup.policy=compact")
+	c.fails("", "topics trim find-table --before-offset 0", "cleanup.policy=compact")
 }
 
 func commandLineSchemas(c commandLine, _ *broker) {

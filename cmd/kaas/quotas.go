@@ -33,7 +33,10 @@ func quotasCommand() *cobra.Command {
 		Use: "set QUOTA=NUMBER...", Short: "Set quotas", Args: someNames("quota"), PreRunE: choose,
 		Long: `Set quotas. Each holds for each broker. Users and client ids have producer_byte_rate,
 consumer_byte_rate, request_percentage and controller_mutation_rate. An IP address has
-connection_creation_rate.`,
+connection_creation_rate.
+
+By default, kaas keeps the quotas of a user without a KafkaUser only until the broker stops.
+Write that user's manifest first, or run the broker with admin.compatibility=kafka.`,
 		Example: "  kaas quotas set --user alice --default-client-id consumer_byte_rate=10485760",
 		RunE: f.admin(func(ctx context.Context, s *cli.Session, settings []string) error {
 			return s.SetQuotas(ctx, entity, settings)

@@ -208,11 +208,12 @@ test("messages of all partitions are compact rows that expand, and the tail keep
 });
 
 test("a search shows its progress, stops on request and goes on", async () => {
-  await broker.admin.createTopics({ topics: [{ topic: "large", numPartitions: 2 }] });
+  await broker.admin.createTopics({ topics: [{ topic: "large" }] });
   await broker.producer.send({ topic: "large", messages: [{ value: "the needle" }] });
   for (let i = 0; i < 200; i++) { // more than two steps read
     await broker.producer.send({ topic: "large", acks: 1, messages: Array(10).fill({ value: "hay ".repeat(20_000) }) });
   }
+  await broker.producer.send({ topic: "large", messages: [{ value: "a new needle" }] });
   const page = await open(`${origin}/console/messages?name=large`);
   let asked = 0;
   await page.route(/before=/, () => void asked++); // the second step gets no answer
@@ -228,8 +229,8 @@ test("a search shows its progress, stops on request and goes on", async () => {
   assert.equal(asked, 1);
   await page.unrouteAll();
   await page.getByRole("link", { name: "Continue" }).click();
-  await page.getByText("1 found; the search is complete").waitFor();
-  assert.deepEqual(await page.locator("summary .line").allTextContents(), ["the needle"]);
+  await page.getByText("2 found; the search is complete").waitFor();
+  assert.deepEqual(await page.locator("summary .line").allTextContents(), ["a new needle", "the needle"]);
 });
 
 test("a user produces, resets and restores, and another site cannot", async (t) => {

@@ -162,7 +162,7 @@ func TestConsoleShowsCommittedMessagesWithinBounds(t *testing.T) {
 	const path = "/console/messages?name=orders"
 	newest := c.page(200, path)
 	pageHas(t, newest, "&lt;m59&gt;", "!<m59>", "Offsets 60 to 60 are not shown", "Offsets 61 to 61 are not shown", "the first 16384 of 1048576 bytes",
-		"was-committed", "!was-aborted", "!still-open", "!Offset 64 ")
+		"was-committed", "!was-aborted", "!still-open", "!Offset 64 ", "until an open transaction ends: 1.")
 	if len(newest) > 100_000 {
 		t.Errorf("the page has %d bytes", len(newest))
 	}

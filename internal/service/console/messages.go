@@ -24,7 +24,9 @@ type span struct {
 	// The leader sets the rest. From is where it began to read. Start and End are the log start offset and the
 	// last stable offset.
 	From, Start, End int64
-	Problem          string `json:",omitempty"`
+	// Held is the number of offsets from End on, which wait for an open transaction.
+	Held    int64  `json:",omitempty"`
+	Problem string `json:",omitempty"`
 }
 
 // messageQuery asks a broker for the next messages of some partitions that it leads.

@@ -26,8 +26,9 @@ type browser struct {
 	Links                        []fact
 	// Progress is the part of the offsets that a search has passed, or nil.
 	Progress *float64
-	// Follow is the next step of a search that is not finished. Tail asks for the messages after these.
-	Follow, Tail string
+	// Continue is the next step of a search that is not finished, and so is Follow unless the search pauses.
+	// Tail asks for the messages after these.
+	Continue, Follow, Tail string
 }
 
 func (c *Console) messages(p *page) error {
@@ -136,8 +137,9 @@ func (c *Console) askLeaders(topic *meta.Topic, partitions []int32, ask func([]i
 // noticeSpans says what the page lacks, and returns the number of partitions that have failed.
 func (p *page) noticeSpans(found *messagePage) (failed int) {
 	byProblem := map[string][]int32{}
+	var held int64
 	for _, s := range found.Spans {
-		if s.Problem != "" {
+		if held += s.Held; s.Problem != "" {
 			byProblem[s.Problem], failed = append(byProblem[s.Problem], s.Partition), failed+1
 		}
 	}
@@ -149,6 +151,9 @@ func (p *page) noticeSpans(found *messagePage) (failed int) {
 			which += fmt.Sprintf(" and %d more", len(partitions)-1)
 		}
 		b.Notices = append(b.Notices, fmt.Sprintf("%s cannot be read: %v.", which, p.cause(problem)))
+	}
+	if held > 0 {
+		b.Notices = append(b.Notices, "Offsets that are not shown until an open transaction ends: "+formatCount(held)+".")
 	}
 	if found.RegistryProblem != "" {
 		b.Notices = append(b.Notices, fmt.Sprintf("Records are not decoded: %v.", p.cause(found.RegistryProblem)))
@@ -199,7 +204,7 @@ func (b *browser) describe(query url.Values, q *messageQuery, page *messagePage,
 			b.Follow = at(append(next, counts...)...)
 		}
 		if more {
-			add("Continue", at(append(next, counts...)...))
+			b.Continue = at(append(next, counts...)...)
 		}
 	default:
 		if page.Short {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -36,6 +37,9 @@ func (c *Console) produce(p *page) error {
 	if topic == nil {
 		return nil
 	}
+	if topic.Internal {
+		return p.refuse(http.StatusConflict, "Only the brokers write to this topic.")
+	}
 	p.Form = newForm(link("produce", "name", name), "Produce", p.Posted,
 		field{Name: "key", Label: "Key", Hint: "none", Wide: true},
 		field{Name: "partition", Label: "Partition", Hint: "by key", Size: 8},
@@ -56,6 +60,9 @@ func (c *Console) produce(p *page) error {
 	change := map[string]any{"topic": name, "partition": record.Partition, "bytes": len(record.Key) + len(record.Value)}
 	if r.Outcome != nil && r.Outcome.Code == 0 {
 		change["offset"] = r.Outcome.Offset
+	}
+	if r.Outcome != nil && r.Outcome.Code == kerr.InvalidRecord.Code && record.Key == nil {
+		r.Outcome.Message = "The topic is compacted, so a message needs a key."
 	}
 	if c.conclude(p, "Produce", change, r) {
 		p.redirect = link("produce", "name", name, "partition", fmt.Sprint(record.Partition), "offset", fmt.Sprint(r.Outcome.Offset))

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -87,13 +89,17 @@ func (c *Console) resetGroup(p *page) error {
 
 func (c *Console) previewReset(p *page, group *lag.Group, topic *meta.Topic) (err error) {
 	var q offsetQuery
-	switch to := strings.TrimSpace(p.Query.Get("to")); strings.ToLower(to) {
+	to := strings.TrimSpace(p.Query.Get("to"))
+	switch strings.ToLower(to) {
 	case "earliest":
 	case "latest":
 		q.Offset = math.MaxInt64
 	default:
 		if q.Offset, q.TimeMs, err = parsePosition(to); err != nil {
 			return p.refuse(http.StatusBadRequest, "Cannot preview: %v; earliest and latest work too.", err)
+		}
+		if to = fmt.Sprintf("offset %d, or the nearest one", q.Offset); q.TimeMs != nil {
+			to = formatTime(time.UnixMilli(*q.TimeMs))
 		}
 	}
 	rows, partitions := make([]resetRow, len(topic.Partitions)), make([]int32, len(topic.Partitions))
@@ -125,7 +131,7 @@ func (c *Console) previewReset(p *page, group *lag.Group, topic *meta.Topic) (er
 	p.Confirm = newForm(link("reset", "name", group.ID, "topic", topic.Name), "Reset the offsets", nil,
 		field{Name: "id", Kind: hiddenField, Value: topic.ID.String()},
 		field{Name: "offsets", Kind: hiddenField, Value: cursorOf(rows, func(r resetRow) int64 { return r.new })}).changing()
-	p.Tables = []*table{pagedTable("preview", "Preview: nothing is changed yet", p.Query, rows,
+	p.Tables = []*table{pagedTable("preview", "Preview of a reset to "+to, p.Query, rows,
 		countColumn("Partition", func(r resetRow) int64 { return int64(r.partition) }),
 		countColumn("Committed", func(r resetRow) int64 { return r.current }),
 		countColumn("New offset", func(r resetRow) int64 { return r.new }),

@@ -85,7 +85,9 @@ func (c *Console) topic(p *page) error {
 	if topic == nil {
 		return nil
 	}
-	p.Actions = []fact{{Title: "Browse messages", Link: link("messages", "name", name)}}
+	if p.OffersLogin || p.may(auth.OperationRead, auth.ResourceTopic, name) {
+		p.Actions = []fact{{Title: "Browse messages", Link: link("messages", "name", name)}}
+	}
 	p.offerProduce(name)
 	partitions := make([]partitionRow, len(topic.Partitions))
 	for id := range int32(len(partitions)) {

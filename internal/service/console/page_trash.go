@@ -87,7 +87,7 @@ func (c *Console) runRestore(ctx context.Context, q question) (*outcome, error) 
 	}
 	answered, err := c.Trash.Apply(ctx, q.trash.Item, trash.Restore)
 	if answered && err != nil {
-		return &outcome{Code: kerr.InvalidRequest.Code, Message: err.Error()}, nil
+		return &outcome{Code: kerr.InvalidRequest.Code, Message: strings.Replace(err.Error(), "add --replace", "run kaas trash restore --replace", 1)}, nil
 	}
 	return &outcome{Pending: !answered}, err
 }

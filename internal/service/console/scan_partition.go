@@ -43,6 +43,7 @@ func (s *scan) open(log *logstore.Partition, p *span) *partitionReader {
 		return r
 	}
 	p.Start, p.End = log.LogStartOffset(), log.LastStableOffset()
+	p.Held = max(log.HighWatermark()-p.End, 0)
 	if p.Low == unset && s.TimeMs != nil {
 		offset, err := offsetAt(s.ctx, log, *s.TimeMs)
 		if err != nil {

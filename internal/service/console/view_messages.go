@@ -25,6 +25,7 @@ func (b *browser) view() g.Node {
 				g.Iff(b.Progress != nil, func() g.Node {
 					return h.Progress(h.Aria("label", "Searched"), h.Value(strconv.FormatFloat(*b.Progress, 'f', 3, 64)))
 				}),
+				g.If(b.Continue != "", h.A(h.Class("button"), h.Rel("next"), h.Href(b.Continue), g.Text("Continue"))),
 				g.Map(b.Links, fact.buttonView),
 			),
 			g.Map(b.Notices, noticeView),

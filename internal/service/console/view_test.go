@@ -22,7 +22,7 @@ func pageOf(text string) *page {
 		User: text, OffersLogin: true, Plots: []plot{{Title: text, Legend: []legendEntry{{text, text}}}},
 		Pair:   []*table{{ID: text, Title: text, Empty: text, Range: text, All: to}},
 		Tables: []*table{{ID: text, Range: text, Previous: to, Next: to, Heads: cells, Rows: [][]cell{cells}}},
-		Browser: &browser{Title: text, Status: text, Empty: text, Follow: to, Tail: to, Notices: []string{text}, Format: "text", Links: facts, Messages: []message{
+		Browser: &browser{Title: text, Status: text, Empty: text, Continue: to, Follow: to, Tail: to, Notices: []string{text}, Format: "text", Links: facts, Messages: []message{
 			{Problem: text},
 			{Key: bytes, Value: excerpt{bytes.Data, 1000, text, text}, Headers: [][2]excerpt{{bytes, bytes}}, MoreHeaders: 1},
 			{Key: excerpt{Size: -1}, Value: excerpt{Size: -1}, Headers: [][2]excerpt{{}}},

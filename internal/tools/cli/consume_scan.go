@@ -133,6 +133,9 @@ func (c *consumer) summarizeScan() {
 	}
 	if s.unanswered.count > 0 {
 		notice("the filter failed on %d of %d records, which are left out; the first is in %s", s.unanswered.count, s.records, s.unanswered.first)
+		if s.decoder.Registry == nil && s.unanswered.count == s.records {
+			notice("if the records are Avro or Protobuf, set schema.registry.url")
+		}
 	}
 	if _, done := c.unfinished(); c.scannedEnough() && !(done && c.Exit) {
 		notice("stopped at --max-scanned, after %d records", s.records)

@@ -3,12 +3,15 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // Trim says which records go. One of Offset and Time is set.
@@ -66,6 +69,9 @@ func (s *Session) planTrim(ctx context.Context, topic string, t Trim) (planned [
 	case t.Time != nil && t.Time.After(time.Now()):
 		return nil, fmt.Errorf("--before-time is in the future (%s); use 0s for all records so far", t.Time.UTC().Format(time.RFC3339))
 	}
+	if err := s.checkDeletes(ctx, topic); err != nil {
+		return nil, err
+	}
 	starts, ends, err := s.bounds(ctx, topic, false)
 	var atTime offsets
 	if err = cmp.Or(err, checkPartitions(topic, t.Partitions, len(detail.Partitions))); err == nil && t.Time != nil {
@@ -88,6 +94,20 @@ func (s *Session) planTrim(ctx context.Context, topic string, t Trim) (planned [
 		planned = append(planned, trimPartition{partition, starts[partition], max(before, starts[partition]), ends[partition], ""})
 	}
 	return planned, nil
+}
+
+// checkDeletes refuses a topic for which DeleteRecords would answer a bare POLICY_VIOLATION.
+func (s *Session) checkDeletes(ctx context.Context, topic string) error {
+	configs, err := s.configsOf(ctx, ConfigResource{Type: TopicConfigs, Name: topic})
+	if errors.Is(err, kerr.TopicAuthorizationFailed) { // trimming needs no DescribeConfigs
+		return nil
+	}
+	for _, c := range configs {
+		if c.Name == "cleanup.policy" && c.Value != nil && strings.Contains(*c.Value, "compact") && !strings.Contains(*c.Value, "delete") {
+			return fmt.Errorf("%s has cleanup.policy=compact, and cannot be trimmed; add delete to its policy first", topic)
+		}
+	}
+	return err
 }
 
 // deleteRecords corrects the plan by what has happened.

@@ -52,6 +52,13 @@ function proceed() {
 }
 
 stop.addEventListener("click", halt);
+byId("messages").addEventListener("click", (event) => {
+  if (!event.target.matches("a[rel=next]")) return;
+  event.preventDefault(); // a new page would lose the results so far
+  halt();
+  stop.hidden = false;
+  load(event.target.href);
+});
 tail.addEventListener("click", () => {
   const start = !tailing();
   halt();
