@@ -33,7 +33,7 @@ func searchSpeed(o options, out io.Writer) (figures []figure, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(s.explain(err), s.close()) }()
-	size := 4 * o.Bytes
+	size := 2 * o.Bytes
 	if err := errors.Join(writeHaystack(o, s, size), rig.SyncVolume(s.dir)); err != nil {
 		return nil, err
 	}

@@ -29,6 +29,7 @@ type scan struct {
 	matcher  *search.Matcher // nil without a search
 
 	deadline, rested time.Time
+	overslept        time.Duration // timers are coarser than the slices
 	spentBytes       int
 	buffer           []byte
 }
@@ -116,8 +117,10 @@ func (s *scan) rest() {
 		return
 	}
 	if worked := time.Since(s.rested); worked >= limits.ConsoleSearchSlice {
-		time.Sleep(min(limits.ConsoleSearchRests*worked, time.Until(s.deadline)))
+		began, due := time.Now(), limits.ConsoleSearchRests*worked-s.overslept
+		time.Sleep(min(due, time.Until(s.deadline)))
 		s.rested = time.Now()
+		s.overslept = min(max(s.rested.Sub(began)-due, 0), limits.ConsoleSearchRests*limits.ConsoleSearchSlice)
 	}
 }
 

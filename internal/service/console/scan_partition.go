@@ -105,7 +105,7 @@ func (r *partitionReader) read() []message {
 }
 
 func (r *partitionReader) forward() error {
-	c, err := r.fetch(r.Low)
+	c, err := r.fetch(r.Low, 0)
 	if err != nil {
 		return err
 	}
@@ -119,13 +119,16 @@ func (r *partitionReader) forward() error {
 // and moves that up until one read reaches the end.
 func (r *partitionReader) backward() error {
 	from := max(r.Low, r.High-r.window)
-	c, err := r.fetch(from)
+	c, err := r.fetch(from, r.High)
 	for err == nil && c.next < r.High {
 		from = max(c.next, from+(r.High-from)/2)
-		c, err = r.fetch(from)
+		c, err = r.fetch(from, r.High)
 	}
 	if err != nil {
 		return err
+	}
+	if r.scan.matcher != nil && len(c.batches) > 0 { // a search takes all of a batch that it has read anyway
+		from = min(from, max(r.Low, c.batches[0].BaseOffset(), r.High-limits.ConsoleScanWindow))
 	}
 	r.next = from
 	if err := r.addChunk(c); err != nil {
@@ -162,8 +165,9 @@ func (c chunk) moreThanHalfBelow(offset int64) bool {
 	return size > limits.ConsoleReadBytes/2 && len(c.batches) > 1
 }
 
-// fetch reads into the scan's buffer. Of a batch that is too large, it reads only the header.
-func (r *partitionReader) fetch(offset int64) (c chunk, err error) {
+// fetch reads into the scan's buffer. Of a batch that is too large, it reads only the header. A chunk that
+// is known to end before the offset atLeast has no batches.
+func (r *partitionReader) fetch(offset, atLeast int64) (c chunk, err error) {
 	var slice logstore.Slice
 	if err := awaitRemote(r.scan.ctx, func() (err error) {
 		slice, c.aborted, err = r.log.ReadWithAborted(offset, limits.ConsoleReadBytes, true, false, nil)
@@ -172,6 +176,9 @@ func (r *partitionReader) fetch(offset int64) (c chunk, err error) {
 		return c, err
 	}
 	defer slice.Release()
+	if c.next = slice.UpperOffset(); c.next > offset && c.next < atLeast {
+		return c, nil
+	}
 	oversized := slice.Len > limits.ConsoleBatchBytes
 	if oversized {
 		slice.Len = batch.HeaderBytes
