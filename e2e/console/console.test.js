@@ -191,7 +191,10 @@ async function everyLook(page, name) {
 }
 
 test("messages of all partitions are compact rows that expand, and the tail keeps an open row", async () => {
-  const page = await open(`${origin}/console/messages?name=orders`);
+  // The tail of a topic with load could skip the awaited message.
+  await broker.admin.createTopics({ topics: [{ topic: "invoices", numPartitions: 3 }] });
+  await broker.producer.send({ topic: "invoices", messages: Array.from({ length: 60 }, (_, id) => ({ key: `customer-${id}`, value: JSON.stringify({ id }), timestamp: `${Date.now() - 60 + id}` })) });
+  const page = await open(`${origin}/console/messages?name=invoices`);
   const rows = page.locator("#rows details");
   assert.ok(new Set((await page.locator(".position").allTextContents()).map((text) => text.split(":")[0])).size > 1);
   assert.ok((await rows.first().boundingBox()).height < 40);
@@ -200,7 +203,7 @@ test("messages of all partitions are compact rows that expand, and the tail keep
   await rows.nth(2).locator("pre.value").waitFor();
   await everyLook(page, "messages");
   await page.getByRole("button", { name: "Live tail" }).click();
-  await broker.producer.send({ topic: "orders", messages: [{ value: "just now" }] });
+  await broker.producer.send({ topic: "invoices", messages: [{ value: "just now" }] });
   await page.locator("summary", { hasText: "just now" }).waitFor();
   assert.equal(await page.locator("details[open] .position").textContent(), position);
   const positions = await page.locator(".position").allTextContents();
