@@ -118,7 +118,10 @@ func (s *scan) rest() {
 	}
 	if worked := time.Since(s.rested); worked >= limits.ConsoleSearchSlice {
 		began, due := time.Now(), limits.ConsoleSearchRests*worked-s.overslept
-		time.Sleep(min(due, time.Until(s.deadline)))
+		select {
+		case <-time.After(min(due, time.Until(s.deadline))):
+		case <-s.ctx.Done():
+		}
 		s.rested = time.Now()
 		s.overslept = min(max(s.rested.Sub(began)-due, 0), limits.ConsoleSearchRests*limits.ConsoleSearchSlice)
 	}
