@@ -22,6 +22,15 @@ func Resident(fd int, offset int64, length int, mem []byte) bool {
 		_, last := pread(fd, b[:], max(offset, offset+int64(length)-lookBytes), true)
 		return first != ErrWouldBlock && last != ErrWouldBlock
 	}
+	return lacksAtMost(mem, 0)
+}
+
+// MostlyResident reports whether no more than a small part of a map's pages is missing. mem is not empty.
+func MostlyResident(mem []byte) bool {
+	return lacksAtMost(mem, len(mem)/pageBytes/limits.ColdMissingPart)
+}
+
+func lacksAtMost(mem []byte, missing int) bool {
 	var state [1024]byte // 4 MiB at a time
 	start, left := pages(mem)
 	for left > 0 {
@@ -32,7 +41,9 @@ func Resident(fd int, offset int64, length int, mem []byte) bool {
 		}
 		for _, b := range state[:pages] {
 			if b&1 == 0 {
-				return false
+				if missing--; missing < 0 {
+					return false
+				}
 			}
 		}
 		start += uintptr(n)

@@ -210,7 +210,7 @@ func (s *Slice) AppendMapped(b []byte) ([]byte, bool) {
 // Load is Populate, and returns an error if some of the bytes cannot be read.
 func (s *Slice) Load() error {
 	if s.segment != nil && !logfile.Resident(s.FD, s.Offset, s.Len, s.Mem) {
-		s.segment.Missed()
+		s.segment.missedAt(s.Offset)
 	}
 	s.Populated = true
 	err := logfile.Load(s.FD, s.Offset, s.Len, s.Mem)

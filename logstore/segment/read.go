@@ -112,7 +112,7 @@ func (s *Slice) Resident() bool {
 	if s.resident || logfile.Resident(s.FD, s.Offset, s.Len, s.Mem) {
 		return true
 	}
-	g.Missed()
+	g.missedAt(s.Offset)
 	return false
 }
 
@@ -129,6 +129,18 @@ func (g *Segment) isCold(missed int64) bool {
 
 // Missed notes that a reader has to wait for a disk.
 func (g *Segment) Missed() { g.missedMs.Store(g.env.clock().UnixMilli()) }
+
+// missedAt is Missed for a read at a position, unless nearly all that follows is in memory. Some hosts evict single
+// idle pages all the time. Few pages are read then, so there is no readahead to distrust.
+func (g *Segment) missedAt(at int64) {
+	if m := g.log.Load(); m != nil && !g.isCold(g.missedMs.Load()) {
+		to := min(at+limits.ColdWindowBytes, g.SizeBytes.Load())
+		if from := max(min(at, to-limits.ColdWindowBytes), 0); from < to && to <= int64(len(*m)) && logfile.MostlyResident((*m)[from:to]) {
+			return
+		}
+	}
+	g.Missed()
+}
 
 // Populate brings the bytes into memory and into this process' page table; it blocks, so never call it on an event loop.
 func (s *Slice) Populate() {
@@ -185,7 +197,7 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 		}
 	}
 	if !noWait && !g.env.network && (cold || !ok) && at < end && !logfile.Resident(fd, at, int(min(end-at, int64(maxBytes))), nil) {
-		g.Missed()
+		g.missedAt(at)
 	}
 	if noWait && mapBytes > 0 && (!ok || end-at > int64(maxBytes)) {
 		g.lookInto(&walk, at, end, maxBytes, mapBytes)
@@ -291,7 +303,7 @@ func (g *Segment) wholeBatches(walk *logfile.HeaderWalk, at, size, stop int64) (
 
 func headerError(g *Segment, at int64, err error) error {
 	if err == logfile.ErrWouldBlock {
-		g.Missed()
+		g.missedAt(at)
 		return err
 	}
 	if errors.Is(err, logfile.ErrTorn) { // the disk answers; what it has is no log

@@ -63,6 +63,10 @@ const (
 	MoveJournalWait = 20 * time.Millisecond
 	// ColdReaderMs is how long reads of a segment leave the event loops after one that met bytes that were not in memory.
 	ColdReaderMs = 10_000
+	// ColdWindowBytes is how far such a read looks ahead. If at most one in ColdMissingPart of those pages is
+	// missing, the read has met a hole in a cached segment, and only that read leaves the event loop.
+	ColdWindowBytes = 8 << 20
+	ColdMissingPart = 8
 	// ResidentSeconds and ResidentTailBytes bound what a reader takes for being in memory because it was appended just now.
 	ResidentSeconds   = 2
 	ResidentTailBytes = 64 << 20
