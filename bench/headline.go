@@ -144,8 +144,9 @@ type quantity struct {
 
 // The sides that are floors.
 const (
-	diskFloor = "bare-fdatasync"
-	rawFloor  = "raw-loop"
+	diskFloor    = "bare-fdatasync"
+	rawFloor     = "raw-loop"
+	durableFloor = "raw-durable"
 )
 
 // rows returns the values of each side that has some, and the ratios of kaas to the others.
@@ -174,17 +175,6 @@ func (b bounds) apply(rows []figure) []figure {
 		}
 	}
 	return slices.DeleteFunc(rows, func(f figure) bool { return len(f.Values) == 0 && f.Verdict == "" })
-}
-
-// eitherOr judges throughput, which must reach Kafka's or 0.85 of the floor. The row has the values
-// of the ratio that does better against its bound.
-func eitherOr(scenario string, q quantity) figure {
-	const ofFloor = 0.85
-	toKafka, toFloor := ratios(q.kaas, q.kafka), ratios(q.kaas, q.floor)
-	if median(toKafka) > median(toFloor)/ofFloor {
-		return newFigure(scenario, "kaas", q.name+goals.ToEither, "1", "this is the ratio to kafka", toKafka).atLeast(1)
-	}
-	return newFigure(scenario, "kaas", q.name+goals.ToEither, "1", "this is the ratio to the floor", toFloor).atLeast(ofFloor)
 }
 
 // noted adds what a reader must know about Kafka's side to the ratios to it, and the row of its warm-up.

@@ -52,18 +52,16 @@ func TestHeadlineVerdicts(t *testing.T) {
 	run := func(megabytesPerSecond, cpuSeconds, written float64) bout {
 		return bout{Outcome: rig.Outcome{Bytes: 1e9, Produces: 1000, Took: time.Duration(1e12 / megabytesPerSecond)}, cpu: time.Duration(cpuSeconds * 1e9), written: int64(written * 1e9)}
 	}
-	const either, cpu = goals.Throughput + goals.ToEither, goals.CPUPerGB + goals.ToKafka
 	for name, c := range map[string]struct {
-		kaas, kafka, floor      bout
-		throughput, cpu, device string
+		kaas, kafka, floor bout
+		throughput, device string
 	}{
-		"near the floor":      {run(90, 1, 1.1), run(200, 4, 0), run(100, 1, 1), met, met, met},
-		"as fast as Kafka":    {run(50, 2, 2), run(50, 4, 0), run(100, 1, 1), met, missed, missed},
-		"below both":          {run(84, 1, 1.1), run(85, 4, 0), run(100, 1, 1), missed, met, met},
-		"no Kafka":            {run(90, 1, 1.1), bout{}, run(100, 1, 1), met, goals.NotMeasured, met},
-		"no device statistic": {run(90, 1, 0), run(200, 4, 0), run(100, 1, 0), met, met, goals.NotMeasured},
+		"near the floor":      {run(90, 1, 1.1), run(200, 4, 0), run(100, 1, 1), met, met},
+		"as fast as Kafka":    {run(84, 2, 2), run(84, 4, 0), run(100, 1, 1), missed, missed},
+		"no Kafka":            {run(90, 1, 1.1), bout{}, run(100, 1, 1), met, met},
+		"no device statistic": {run(90, 1, 0), run(200, 4, 0), run(100, 1, 0), met, goals.NotMeasured},
 	} {
-		if got := verdictsOf("produce-4", c.kaas, c.kafka, c.floor); len(got) != 3 || got[either] != c.throughput || got[cpu] != c.cpu || got[goals.DeviceBytes] != c.device {
+		if got := verdictsOf("produce-4", c.kaas, c.kafka, c.floor); len(got) != 2 || got[goals.Throughput+goals.ToFloor] != c.throughput || got[goals.DeviceBytes] != c.device {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

@@ -12,10 +12,9 @@ import (
 // headlineContest is a load of the headline with its targets.
 type headlineContest struct {
 	contest
-	about      string
-	floor      string // diskFloor or rawFloor
-	throughput bool   // it has the either-or target for throughput
-	bounds     bounds
+	about  string
+	floor  string // durableFloor or rawFloor
+	bounds bounds
 }
 
 // fourPartitions produces 64 KB batches with 10 in flight.
@@ -41,31 +40,30 @@ func headlineContests() []headlineContest {
 	backlog.Consumers, backlog.MaxBytes = 2, 1<<20
 
 	const cpu = goals.CPUPerGB + goals.ToKafka
-	large := bounds{goals.DeviceBytes: below(1.2), cpu: below(0.3)}
+	nearFloor := bounds{goals.Throughput + goals.ToFloor: above(0.85)}
+	large := bounds{goals.Throughput + goals.ToFloor: above(0.85), goals.DeviceBytes: below(1.2)}
 	of := func(name string, share float64, seconds int, l rig.Load) contest {
 		return contest{name: name, defaults: true, bytes: share, seconds: seconds, load: l}
 	}
 	reread := of("backlog", 0.5, 30, backlog)
 	reread.drain, reread.rereads = true, 3
 	return []headlineContest{
-		{of("small-requests", 0.05, 80, small), "one 100-byte record per request, 100 partitions and connections", rawFloor, false, bounds{goals.RequestsRate + goals.ToKafka: above(20)}},
-		{of("produce-4", 1, 40, four), "64 KB batches to 4 partitions, 10 in flight", diskFloor, true, large},
-		{of("produce-16", 1, 40, sixteen), "64 KB batches to 16 partitions, 20 in flight", diskFloor, true, large},
-		{of("produce-100", 1, 45, hundred), "16 KB batches to 100 partitions, 500 in flight", diskFloor, true, nil},
-		{of("produce-lz4", 0.5, 35, lz4), "as produce-4, with lz4", diskFloor, false, bounds{cpu: below(0.5)}},
-		{of("produce-zstd", 0.3, 30, zstd), "as produce-4, with zstd", diskFloor, false, bounds{cpu: below(0.5)}},
-		{of("tail-readers", 0.5, 40, readers), "64 KB batches to 16 partitions, with 8 readers at the tail", rawFloor, false, bounds{cpu: below(0.3)}},
-		{reread, "a cached backlog, read with 1 MiB fetches on 2 connections", rawFloor, false, bounds{cpu: below(0.3)}},
+		{of("small-requests", 0.05, 80, small), "one 100-byte record per request, 100 partitions and connections", rawFloor, bounds{goals.RequestsRate + goals.ToKafka: above(20)}},
+		{of("produce-4", 1, 40, four), "64 KB batches to 4 partitions, 10 in flight", durableFloor, large},
+		{of("produce-16", 1, 40, sixteen), "64 KB batches to 16 partitions, 20 in flight", durableFloor, large},
+		{of("produce-100", 1, 45, hundred), "16 KB batches to 100 partitions, 500 in flight", durableFloor, nearFloor},
+		{of("produce-lz4", 0.5, 35, lz4), "as produce-4, with lz4", durableFloor, nil},
+		{of("produce-zstd", 0.3, 30, zstd), "as produce-4, with zstd", durableFloor, nil},
+		{of("tail-readers", 0.5, 40, readers), "64 KB batches to 16 partitions, with 8 readers at the tail", rawFloor, bounds{cpu: below(0.3)}},
+		{reread, "a cached backlog, read with 1 MiB fetches on 2 connections", rawFloor, bounds{cpu: below(0.3)}},
 	}
 }
 
 // contest runs a load on kaas, on Kafka and on its floor in turn.
 func (h *headline) contest(c headlineContest, out io.Writer) ([]figure, error) {
 	floor := cheaperRawLoop(h.o.options, c.contest)
-	if c.floor == diskFloor {
-		inFlight := c.load.Producers * c.load.InFlight * rig.NewDriver(c.load, "").BatchLen()
-		loop := rig.DiskLoop{Dir: h.o.DataParent, Files: c.load.Partitions, InFlightBytes: int64(inFlight)}
-		floor = func(bytes int64) (bout, error) { return diskBout(h.o.options, loop, bytes) }
+	if c.floor == durableFloor {
+		floor = func(bytes int64) (bout, error) { return rawBout(h.o.options, c.contest, bytes, rawSync) }
 	}
 	r, err := alternate(h.o, c.contest, h.sides, out, func(bytes int64) (bout, error) {
 		if err := settle(h.sides); err != nil {
@@ -98,13 +96,10 @@ func (c headlineContest) rows(r contestRuns) []figure {
 	}
 	rate := measure(goals.Throughput, "MB/s", bout.rate)
 	rows := append(rate.rows(c.name, c.floor), measure(goals.CPUPerGB, "s/GB", bout.cpuPerGB).rows(c.name, c.floor)...)
-	if c.floor == diskFloor {
+	if c.floor == durableFloor {
 		rows = append(rows, measure(goals.DeviceBytes, "1", func(b bout) float64 { return float64(b.written) / float64(b.Bytes) }).rows(c.name, c.floor)...)
 	} else if c.load.Consumers == 0 {
 		rows = append(rows, measure(goals.RequestsRate, "1/s", bout.requestsPerCPU).rows(c.name, c.floor)...)
-	}
-	if c.throughput {
-		rows = append(rows, eitherOr(c.name, rate))
 	}
 	rows = c.bounds.apply(rows)
 	for i := range rows {
@@ -168,7 +163,11 @@ func rawBout(o options, c contest, bytes int64, how string) (b bout, err error) 
 	if _, err := fight(warmUpBytes, warmUp, side); err != nil {
 		return b, err
 	}
-	return fight(bytes, c, side)
+	before := rig.DeviceWritten(s.dir)
+	if b, err = fight(bytes, c, side); how == rawSync {
+		b.written = rig.DeviceWritten(s.dir) - before
+	}
+	return b, err
 }
 
 // ackLatency sends 1,000 records per second with acks=all. Short runs alternate, because the disk

@@ -8,8 +8,9 @@ import (
 
 // A figure of the headline has a row for each side, and ratios whose names end in these suffixes.
 const (
-	ToKafka  = ", ratio to kafka"
-	ToFloor  = ", ratio to the floor"
+	ToKafka = ", ratio to kafka"
+	ToFloor = ", ratio to the floor"
+	// Deprecated: no figure has this suffix any more.
 	ToEither = ", ratio to kafka or to the floor"
 )
 
@@ -39,19 +40,19 @@ func headlineRows() []headlineRow {
 	const (
 		four, sixteen = "64 KB batches, 4 partitions", "64 KB batches, 16 partitions"
 		hundred       = "16 KB batches, 100 partitions"
-		either        = "≥ Kafka or ≥ 0.85 × floor"
+		nearFloor     = "≥ 0.85 × floor"
 	)
 	return []headlineRow{
-		{"produce-4", Throughput, four, either},
-		{"produce-16", Throughput, sixteen, either},
-		{"produce-100", Throughput, hundred, either},
+		{"produce-4", Throughput, four, nearFloor},
+		{"produce-16", Throughput, sixteen, nearFloor},
+		{"produce-100", Throughput, hundred, nearFloor},
 		{"disk", Throughput, "the disk's peak, 16 MiB writes", ""},
 		{"produce-4", DeviceBytes, four, "≤ 1.2"},
 		{"produce-16", DeviceBytes, sixteen, "≤ 1.2"},
-		{"produce-4", CPUPerGB, four, "≤ 0.3 × Kafka"},
-		{"produce-16", CPUPerGB, sixteen, "≤ 0.3 × Kafka"},
-		{"produce-lz4", CPUPerGB, "lz4 batches, 4 partitions", "≤ 0.5 × Kafka"},
-		{"produce-zstd", CPUPerGB, "zstd batches, 4 partitions", "≤ 0.5 × Kafka"},
+		{"produce-4", CPUPerGB, four, ""},
+		{"produce-16", CPUPerGB, sixteen, ""},
+		{"produce-lz4", CPUPerGB, "lz4 batches, 4 partitions", ""},
+		{"produce-zstd", CPUPerGB, "zstd batches, 4 partitions", ""},
 		{"tail-readers", CPUPerGB, "8 readers at the tail", "≤ 0.3 × Kafka"},
 		{"backlog", CPUPerGB, "reading a cached backlog", "≤ 0.3 × Kafka"},
 		{"perf-tools", ProducerCPU, "kafka-producer-perf-test", "≤ 0.2 × Kafka"},

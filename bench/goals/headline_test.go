@@ -20,13 +20,12 @@ func sampleHeadline() (lines []Line) {
 	}
 	add("produce-4", "kaas", Throughput, "MB/s", 300, "")
 	add("produce-4", "kafka", Throughput, "MB/s", 1200, "")
-	add("produce-4", "bare-fdatasync", Throughput, "MB/s", 500, "")
+	add("produce-4", "raw-durable", Throughput, "MB/s", 500, "")
 	add("produce-4", "kaas", Throughput+ToKafka, "1", 0.25, "")
-	add("produce-4", "kaas", Throughput+ToFloor, "1", 0.6, "")
-	add("produce-4", "kaas", Throughput+ToEither, "1", 0.6, Missed)
+	add("produce-4", "kaas", Throughput+ToFloor, "1", 0.6, Missed)
 	add("produce-4", "kaas", CPUPerGB, "s/GB", 1, "")
 	add("produce-4", "kafka", CPUPerGB, "s/GB", 4, "")
-	add("produce-4", "kaas", CPUPerGB+ToKafka, "1", 0.25, Met)
+	add("produce-4", "kaas", CPUPerGB+ToKafka, "1", 0.25, "")
 	add("backlog", "kaas", CPUPerGB, "s/GB", 0.2, "")
 	add("backlog", "kaas", CPUPerGB+ToKafka, "1", 0, NotMeasured)
 	add("produce-lz4", "kaas", "not measured", "", 0, Failed)
@@ -54,9 +53,9 @@ func TestHeadlineInDocuments(t *testing.T) {
 		t.Errorf("first:\n%s\nsecond:\n%s", texts[0], texts[1])
 	}
 	for _, want := range []string{
-		"| throughput, MB/s | 300 | 1,200 | 500 | 0.250 (0.125–0.500) | 0.600 (0.300–1.20) | ≥ Kafka or ≥ 0.85 × floor | **missed** |",
+		"| throughput, MB/s | 300 | 1,200 | 500 | 0.250 (0.125–0.500) | 0.600 (0.300–1.20) | ≥ 0.85 × floor | **missed** |",
 		"| 0.200 |  |  |  |  | ≤ 0.3 × Kafka | not measured |",
-		"| ≤ 0.5 × Kafka | **failed** |",
+		"|  | **failed** |",
 		"Commit c0ffee, measured on a CPU",
 		"<!-- headline end -->\nb\n",
 	} {

@@ -113,7 +113,7 @@ func plotOf(figures []Figure) (string, error) {
 	p.text(16, 30, "title", title)
 	p.text(16, 52, "dim", "With acks=all, kaas syncs to disk before it acknowledges, and Kafka does not. Bars are median ratios of paired runs.")
 	p.axis(bottom + 10)
-	p.text(16, height-14, "dim", "The floor is a loop that appends to files and syncs them, without a broker, in the same run.")
+	p.text(16, height-14, "dim", "The floor is the least that a server must do for the same load, measured in the same run.")
 	y := float64(plotTop)
 	for i, r := range results {
 		if newGroup(i) {

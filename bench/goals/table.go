@@ -87,6 +87,8 @@ func all() []goal {
 		g("12 share consumers ≤ 0.5 × Kafka's CPU per record", SharePerf, "CPU per record, .*"+ToKafka),
 		g("12 share consumers ≥ Kafka's throughput", SharePerf, "throughput, .*"+ToKafka),
 		g("12 a heartbeat with 10 × the members or tasks ≤ 2 ×", ShareHeartbeats, ".*"+ToATenth),
+		g("13 consume --grep ≤ kcat and grep; produce p99 beside a console search ≤ 1.5 ×", "search", ".* against .*"),
+		g("14 a backlog with 0.02 % evicted ≤ 1.25 × raw sendfile", "backlog-holes", "CPU, ratio to raw sendfile"),
 		g("metrics and an open console ≤ 1.01 × none", "monitoring", "CPU, ratio to no watching"),
 		g("profiles ≤ 1.02 × none", "profiling", "CPU, ratio to no profiles"),
 		g("the gain of the build's profile", "pgo", "CPU per .*, ratio to a build without the profile.*"),

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"sync"
 
 	"kaas/internal/base/crc32c"
 
@@ -57,6 +58,7 @@ type rawConn struct {
 	acks   []byte
 	out    []rawPiece
 	armed  bool   // EPOLLOUT is asked for
+	more   bool   // the last read has filled in
 	fetch  []byte // the parked request, a copy
 }
 
@@ -152,7 +154,11 @@ func (s *rawServer) run() error {
 				continue
 			}
 			c := s.conns[int(event.Fd)]
-			if err := s.serve(c, event.Events); err != nil {
+			err := s.serve(c, event.Events)
+			for s.sync && err == nil && c.more { // a round has all that has arrived
+				err = s.serve(c, unix.EPOLLIN)
+			}
+			if err != nil {
 				s.drop(c)
 				if !errors.Is(err, errRawClosed) {
 					return err
@@ -173,15 +179,12 @@ func (s *rawServer) commit() error {
 	if len(s.answered) == 0 {
 		return nil
 	}
-	for i, p := range s.partitions {
-		if p.visible == p.bytes {
-			continue
+	if s.sync {
+		if err := s.syncAppended(); err != nil {
+			return err
 		}
-		if s.sync {
-			if err := unix.Fdatasync(p.fd); err != nil {
-				return fmt.Errorf("sync partition %d: %w", i, err)
-			}
-		}
+	}
+	for _, p := range s.partitions {
 		p.visible = p.bytes
 	}
 	for _, c := range s.answered {
@@ -192,6 +195,22 @@ func (s *rawServer) commit() error {
 		}
 	}
 	s.answered = s.answered[:0]
+	return nil
+}
+
+// syncAppended syncs the files of a round in parallel, as a group commit does.
+func (s *rawServer) syncAppended() error {
+	var syncs sync.WaitGroup
+	failures := make([]error, len(s.partitions))
+	for i, p := range s.partitions {
+		if p.visible < p.bytes {
+			syncs.Go(func() { failures[i] = unix.Fdatasync(p.fd) })
+		}
+	}
+	syncs.Wait()
+	if err := errors.Join(failures...); err != nil {
+		return fmt.Errorf("sync: %w", err)
+	}
 	return nil
 }
 
@@ -223,6 +242,7 @@ func (s *rawServer) serve(c *rawConn, events uint32) error {
 		return nil
 	}
 	n, err := unix.Read(c.fd, c.in[c.filled:])
+	c.more = n == len(c.in)-c.filled
 	switch {
 	case errors.Is(err, unix.EAGAIN):
 		return nil
