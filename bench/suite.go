@@ -45,7 +45,7 @@ func scenarios() []scenario {
 	return []scenario{
 		{"bytes", "the cost of a byte: produce and follow, against the raw loop", 25, 0, costOfBytes},
 		{"drain", "a warm backlog, against sendfile and mmap", 50, 0, drain},
-		{holesScenario, "a backlog of which 0.02 % was evicted, against sendfile", 60, 0, backlogWithHoles},
+		{holesScenario, "a backlog of which 0.02 % was evicted, against sendfile", 25, 0, backlogWithHoles},
 		{"fan-out", "8 readers at the tail", 10, 0, fanOut},
 		{"storm", "small keyed requests of 200 connections, against a bare gnet echo", 20, 0, storm},
 		{"durable", "acks=all after fdatasync: throughput with 20, 80 and 320 batches in flight", 100, 0, durable},
