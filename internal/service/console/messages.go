@@ -44,9 +44,9 @@ type messageQuery struct {
 type messagePage struct {
 	Messages []message
 	Spans    []span
-	// Checked counts the records that were read. Undecided are those for which the search has no answer.
-	Checked, Undecided int64
-	UndecidedWhy       string `json:",omitempty"`
+	// Undecided counts the records for which the search has no answer.
+	Undecided    int64
+	UndecidedWhy string `json:",omitempty"`
 	// Short says that the time or the bytes for a page have run out.
 	Short bool
 	// RegistryProblem says why the schema registry is not available.

@@ -90,7 +90,7 @@ func (c *Console) gatherMessages(topic *meta.Topic, q messageQuery) *messagePage
 			*spans[id] = r.Scan.Spans[i]
 		}
 		pages[r.node], all.Short = r.Scan.Messages, all.Short || r.Scan.Short
-		all.Checked, all.Undecided = all.Checked+r.Scan.Checked, all.Undecided+r.Scan.Undecided
+		all.Undecided += r.Scan.Undecided
 		all.UndecidedWhy, all.RegistryProblem = cmp.Or(all.UndecidedWhy, r.Scan.UndecidedWhy), cmp.Or(all.RegistryProblem, r.Scan.RegistryProblem)
 	})
 	var merger merge.Merger[message]

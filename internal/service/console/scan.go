@@ -28,10 +28,10 @@ type scan struct {
 	decoding context.Context
 	matcher  *search.Matcher // nil without a search
 
-	deadline, rested time.Time
-	overslept        time.Duration // timers are coarser than the slices
-	spentBytes       int
-	buffer           []byte
+	deadline, rested    time.Time
+	overslept           time.Duration // timers are coarser than the slices
+	records, spentBytes int
+	buffer              []byte
 }
 
 func (c *Console) readMessages(ctx context.Context, topic string, q messageQuery) (_ *messagePage, err error) {
@@ -134,7 +134,7 @@ func (s *scan) check(r *record.Record) (found bool, _ error) {
 			return false, errors.New("its records cannot be searched without the schema registry")
 		}
 	}
-	if s.page.Checked++; s.matcher == nil {
+	if s.records++; s.matcher == nil {
 		return true, nil
 	}
 	found, err := s.matcher.Match(s.ctx, r)
@@ -143,7 +143,7 @@ func (s *scan) check(r *record.Record) (found bool, _ error) {
 			s.page.UndecidedWhy = fmt.Sprintf("offset %d of partition %d: %v", r.Offset, r.Partition, err)
 		}
 	}
-	if s.page.Checked%limits.ConsoleSearchRecords == 0 {
+	if s.records%limits.ConsoleSearchRecords == 0 {
 		s.rest()
 	}
 	return found, nil

@@ -271,7 +271,7 @@ func (r *partitionReader) addBatch(view batch.View) error {
 		if found {
 			r.add(messageOf(&decoded, s.Raw))
 		}
-		r.stopped = r.stopped || !s.Backward && s.page.Checked%limits.ConsoleSearchRecords == 0 && s.spent()
+		r.stopped = r.stopped || !s.Backward && s.records%limits.ConsoleSearchRecords == 0 && s.spent()
 	}
 	if err := records.Err(); err != nil {
 		r.skip(view, false, err)
