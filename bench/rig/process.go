@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -19,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"kaas/internal/base/loopback"
 )
 
 // Process is a child under measurement. Everything is read from outside, so
@@ -200,16 +201,8 @@ func Metric(httpAddress, name string) (int64, error) {
 	return 0, fmt.Errorf("/metrics has no %s", name)
 }
 
-// FreeAddress is an address that a child can listen on later. Its host is nobody else's:
-// the port would be free at this moment only, since clients of 127.0.0.1 get theirs from
-// the same range.
-func FreeAddress() (string, error) {
-	listener, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254)))
-	if err != nil {
-		return "", err
-	}
-	return listener.Addr().String(), listener.Close()
-}
+// FreeAddress is an address that a child can listen on later. Its host is nobody else's.
+func FreeAddress() (string, error) { return loopback.FreeAddress(loopback.RandomHost()) }
 
 // Written is how many bytes the child has made dirty or sent to disks.
 func (p *Process) Written() (int64, error) {

@@ -62,7 +62,6 @@ func (c *cluster) deployIn(namespace, name string, extra ...string) *deployment 
 	must(t, err)
 	settings := []string{
 		"listeners=PLAINTEXT://" + d.address + ",SASL_PLAINTEXT://" + d.sasl, "log.dirs=" + d.logDir, "http.address=",
-		"peer.address=127.0.0.1:0", // on the listeners' host it could take a port that FreeAddress has given out
 		"kubernetes.cluster.name=" + name, "auto.create.topics.enable=false",
 		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",

@@ -1,14 +1,13 @@
 package process
 
 import (
-	"fmt"
-	"math/rand/v2"
-	"net"
 	"os/exec"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"kaas/internal/base/loopback"
 )
 
 // Process is a program that was started.
@@ -54,29 +53,11 @@ func (p *Process) Stop() int {
 // Ended is closed when the program is gone.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
-// Loopback is the host of all programs that this process starts, and nobody else's: a port of 127.0.0.1 would be free for a moment
-// only, since clients get theirs from the same range.
-var Loopback = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
-
-// given are the addresses that FreeAddress returned, which it does once.
-var given sync.Map
+// Loopback is the host of all programs that this process starts, and nobody else's.
+var Loopback = loopback.RandomHost()
 
 // FreeAddress is an address of [Loopback], host:port, that a program can listen on later.
-func FreeAddress() (string, error) {
-	for {
-		listener, err := net.Listen("tcp", Loopback+":0")
-		if err != nil {
-			return "", err
-		}
-		address := listener.Addr().String()
-		if err := listener.Close(); err != nil {
-			return "", err
-		}
-		if _, twice := given.LoadOrStore(address, true); !twice {
-			return address, nil
-		}
-	}
-}
+func FreeAddress() (string, error) { return loopback.FreeAddress(Loopback) }
 
 // Tail keeps the last 64 KiB that were written to it.
 type Tail struct {

@@ -1,10 +1,6 @@
 package kubeenv
 
 import (
-	"errors"
-	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"syscall"
@@ -51,23 +47,4 @@ func (c *child) logTail() string {
 		return err.Error()
 	}
 	return string(text[max(0, len(text)-8<<10):])
-}
-
-// randomLoopback returns a loopback address for one control plane. A free port of 127.0.0.1
-// could be taken by an outgoing connection before the server binds it, or while it restarts.
-func randomLoopback() string {
-	return fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
-}
-
-// freeAddresses returns n different addresses of host on which nothing listens.
-func freeAddresses(host string, n int) (addresses []string, err error) {
-	for range n {
-		listener, listenErr := net.Listen("tcp", host+":0")
-		if listenErr != nil {
-			return nil, listenErr
-		}
-		defer func() { err = errors.Join(err, listener.Close()) }()
-		addresses = append(addresses, listener.Addr().String())
-	}
-	return addresses, nil
 }

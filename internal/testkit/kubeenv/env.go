@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"kaas/internal/base/loopback"
 )
 
 // Options selects the optional parts of a control plane.
@@ -57,7 +59,7 @@ func Start(options Options) (_ *Env, err error) {
 	if options.Bin == "" {
 		return nil, errors.New("KUBERNETES_BIN must name the directory that e2e/kubernetes/build prints; run the tests with `make kubernetes`")
 	}
-	e := &Env{Bin: options.Bin, options: options, host: randomLoopback(), token: rand.Text()}
+	e := &Env{Bin: options.Bin, options: options, host: loopback.RandomHost(), token: rand.Text()}
 	if e.dir, err = os.MkdirTemp("", "kaas-kubernetes-"); err != nil {
 		return nil, err
 	}
@@ -66,9 +68,11 @@ func Start(options Options) (_ *Env, err error) {
 			e.Stop()
 		}
 	}()
-	addresses, err := freeAddresses(e.host, 3)
-	if err != nil {
-		return nil, err
+	var addresses [3]string
+	for i := range addresses {
+		if addresses[i], err = loopback.FreeAddress(e.host); err != nil {
+			return nil, err
+		}
 	}
 	etcd, peers := "http://"+addresses[0], "http://"+addresses[1]
 	e.URL = "https://" + addresses[2]

@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"kaas/internal/base/loopback"
 )
 
 // Kind is an implementation of S3.
@@ -48,7 +50,7 @@ func Start(kind Kind, dir string) (*Server, error) {
 		return nil, err
 	}
 	// On an address of its own, the server finds all its ports free. They lie below the ephemeral ones.
-	s := &Server{host: fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))}
+	s := &Server{host: loopback.RandomHost()}
 	s.command = exec.Command(script, fmt.Sprintf("%s:%d", s.host, 10000+rand.IntN(10000)), dir, string(kind))
 	s.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	var complaint bytes.Buffer
