@@ -23,7 +23,9 @@ func enter(c contest, topic string, side *contender) error {
 	l := c.load
 	l.Topic = topic
 	side.driver, side.storm = rig.NewDriver(l, side.address), nil
-	side.driver.TLS = side.tls
+	if c.tls {
+		side.driver.TLS = side.tls
+	}
 	if c.storm {
 		side.storm = stormOf(side.address, topic, rig.ProduceAnswer(topic))
 	}
@@ -202,7 +204,7 @@ func (w *warmUpLoad) run(bytes int64) (bout, error) {
 		return bring(bytes, w.contest, w.sides, 1)
 	}
 	if rival := w.sides[1]; w.scratch == nil {
-		scratch := &contender{name: rival.name, address: rival.address, process: rival.process, memory: rival.memory}
+		scratch := &contender{name: rival.name, address: rival.address, tls: rival.tls, process: rival.process, memory: rival.memory}
 		if err := enter(w.contest, newTopicName("warm"), scratch); err != nil {
 			return bout{}, err
 		}

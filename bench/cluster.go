@@ -18,9 +18,10 @@ const clusterSize = 3
 // brokerSet is brokers on one directory, indexed by node id.
 type brokerSet struct {
 	*rig.Router
-	brokers  []*subject
-	operator *subject // nil for standalone brokers
-	volume   string
+	brokers   []*subject
+	operator  *subject // nil for standalone brokers
+	volume    string
+	namespace string
 }
 
 // withBrokers runs use with a new cluster.
@@ -31,24 +32,29 @@ func withBrokers(o options, k *controlPlane, use func(*brokerSet) error) error {
 // withBrokerCount runs use with count new brokers. If k is nil they are standalone, each with its own directory.
 func withBrokerCount(o options, k *controlPlane, count int, use func(*brokerSet) error) (err error) {
 	s := &brokerSet{}
-	if s.volume, err = os.MkdirTemp(o.DataParent, "kaas-bench-volume-"); err != nil {
+	parent := o.DataParent
+	if o.network != nil {
+		parent = o.network.export
+	}
+	if s.volume, err = os.MkdirTemp(parent, "kaas-bench-volume-"); err != nil {
 		return err
 	}
 	defer func() { err = s.close(err) }()
 	if k != nil {
-		namespace, err := k.Namespace(k.ctx)
-		if err != nil {
+		if s.namespace, err = k.Namespace(k.ctx); err != nil {
 			return err
 		}
-		if s.operator, err = k.startOperator(o, namespace); err != nil {
+		if s.operator, err = k.startOperator(o, s.namespace); err != nil {
 			return err
 		}
-		o.brokerFlags = []string{"--kubeconfig", k.Kubeconfig, "--namespace", namespace}
+		o.brokerFlags = []string{"--kubeconfig", k.Kubeconfig, "--namespace", s.namespace}
 	}
 	for node := range count {
 		id, dir := node, s.volume
 		if k == nil {
 			id, dir = 0, filepath.Join(dir, fmt.Sprint(node))
+		} else if o.network != nil {
+			dir = filepath.Join(o.network.mounts[node], filepath.Base(dir))
 		}
 		// The first broker gets the internal topics. Small ones are spread before anything is measured.
 		broker, err := startBroker(o, idleLoad, fmt.Sprint("node.id=", id), "log.dirs="+dir,
@@ -103,18 +109,6 @@ func (s *brokerSet) createOn(node int, topic string, partitions int) error {
 		return err
 	}
 	return s.Reassign(topic, partitions, int32(node))
-}
-
-// cpuSeconds is the sum over all brokers.
-func (s *brokerSet) cpuSeconds() (sum float64, err error) {
-	for _, broker := range s.brokers {
-		cpu, err := broker.CPU()
-		if err != nil {
-			return 0, err
-		}
-		sum += cpu.Total.Seconds()
-	}
-	return sum, nil
 }
 
 // segments returns the sizes of a topic's .log files by inode.

@@ -30,17 +30,18 @@ type options struct {
 	WithoutProfile string // the binary built without profiles/default.pgo
 	Children       *children
 	Meter          *meter
-	Rounds         int         // each is one A B B A
-	Starts         int         // measured starts
-	warmUpBytes    int64       // go through a side before it is measured; 0: warmUpBytes
-	memory         *rig.Memory // of the runs; nil where time is not measured
-	Prefix         []string    // before the broker's command line: valgrind and its options
-	keyStore       *keyStore   // if set, brokers also serve TLS and loads use it
-	brokerFlags    []string    // after the word broker
-	settings       []string    // of both brokers of a comparison
-	CPUProfiles    string      // the directory for profiles of the share scenarios; empty: none are taken
-	pprofAddress   string      // of kaas, for CPUProfiles
-	Topics         int         // in kubernetes-operator; the other Kubernetes scenarios use a part of them
+	Rounds         int            // each is one A B B A
+	Starts         int            // measured starts
+	warmUpBytes    int64          // go through a side before it is measured; 0: warmUpBytes
+	memory         *rig.Memory    // of the runs; nil where time is not measured
+	Prefix         []string       // before the broker's command line: valgrind and its options
+	keyStore       *keyStore      // if set, brokers also serve TLS and loads use it
+	network        *networkVolume // if set, the logs of a cluster are on its mounts
+	brokerFlags    []string       // after the word broker
+	settings       []string       // of both brokers of a comparison
+	CPUProfiles    string         // the directory for profiles of the share scenarios; empty: none are taken
+	pprofAddress   string         // of kaas, for CPUProfiles
+	Topics         int            // in kubernetes-operator; the other Kubernetes scenarios use a part of them
 	Headline       headlineOptions
 	headline       *headline // started before the first scenario that needs it
 
@@ -139,7 +140,7 @@ func Command() *cobra.Command {
 	flags.IntVar(&o.Rounds, "rounds", 2, "number of A B B A rounds")
 	flags.StringVar(&o.CPUProfiles, "cpu-profiles", "", "directory for CPU profiles of kaas, for which the share scenarios repeat each load")
 	flags.IntVar(&o.Starts, "starts", 15, "number of broker starts to measure")
-	flags.IntVar(&o.Topics, "kubernetes-topics", 10_000, "topics in kubernetes-operator; kubernetes-apply uses a tenth of them, and cluster as many partitions for each broker")
+	flags.IntVar(&o.Topics, "kubernetes-topics", 10_000, "topics in kubernetes-operator and cluster-topics; kubernetes-apply uses a tenth of them, and cluster-failover a fifth as partitions of each broker")
 	command.AddCommand(generator.Command(), benchcmd.Frames(), rawCommand(), rawTLSCommand(), echoCommand(), pollsCommand(), compareCommand(self), goals.Command(), profileCommand(self), checkCommand(self), baselineCommand(self))
 	return command
 }

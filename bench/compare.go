@@ -222,7 +222,7 @@ func (o compareOptions) parts(sides [2]*contender, out io.Writer) (parts []part)
 // time is not known.
 type contender struct {
 	name, address string
-	tls           *rig.TLSListener // where loads connect, if set
+	tls           *rig.TLSListener // where the contests with tls connect
 	mu            sync.Mutex       // process is written with it, and read with it by kill: all else is of the run's goroutine
 	process       *rig.Process
 	dir           string        // to be removed
@@ -308,7 +308,7 @@ func startRival(o compareOptions) (*contender, error) {
 	if settings, c.tls, err = o.keyStore.listeners(c.address); err != nil {
 		return nil, errors.Join(err, c.close())
 	}
-	if o.TLS {
+	if o.keyStore != nil {
 		settings = append(settings, kafkaTLSSettings...)
 	}
 	settings = append(settings, o.settings...)
@@ -425,14 +425,23 @@ func (o compareOptions) warmFor(scenario string, rival *contender, out io.Writer
 		fmt.Fprintf(out, "%-60s %-6s warms up: %.3f CPU s, and %.3f of compilers\n", scenario, rival.name, other.Seconds(), compilers.Seconds())
 		return compilers, other, err
 	})
-	f := newFigure(scenario, rival.name, goals.WarmUp, "s", "", []float64{time.Since(began).Seconds()})
-	switch {
-	case rival.process == nil:
-		f = f.noting(rival.name + " is not known to be warm (--rival-pid): the ratios may flatter kaas")
-	case !warm:
-		f = f.noting(rival.name + " is not known to be warm (--row-warm-up): the ratios may flatter kaas")
+	f := warmUpRow(scenario, rival.name, began, warm)
+	if rival.process == nil {
+		f.Note = rival.name + " is not known to be warm (--rival-pid): the ratios may flatter kaas"
 	}
 	return f, naming(rival.name, err)
+}
+
+func warmUpRow(scenario, rival string, began time.Time, warm bool) figure {
+	f := newFigure(scenario, rival, goals.WarmUp, "s", "", []float64{time.Since(began).Seconds()})
+	if !warm {
+		f.Note = coldNote(rival)
+	}
+	return f
+}
+
+func coldNote(rival string) string {
+	return rival + " is not known to be warm (--row-warm-up): the ratios may flatter kaas"
 }
 
 func contestFigures(c contest, sides [2]*contender, bouts [2][]bout) (figures []figure) {

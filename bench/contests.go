@@ -15,6 +15,7 @@ type contest struct {
 	defaults bool // flush.messages is not set: kaas syncs and Kafka does not
 	rereads  int  // of a drain, after the first read of each run
 	drain    bool // produce first; only reading is measured
+	tls      bool
 	storm    bool // small keyed requests; load says only the topic
 	bytes    float64
 	load     rig.Load

@@ -25,14 +25,18 @@ func headlineScenarios() (all []scenario) {
 	return append(all,
 		scenario{"perf-tools", "broker CPU with kafka-producer-perf-test and kafka-consumer-perf-test", 115, 0, onHeadline(perfTools)},
 		scenario{"ack-latency", "acks=all at 1,000 records/s, against Kafka and a bare append and fdatasync", 45, 0, onHeadline(ackLatency)},
+		scenario{steadyScenario, "franz-go with 5,000 records/s of 1 KB on 12 partitions, and 2 consumers", 45, 0, onHeadline(steady)},
 		scenario{diskScenario, "the disk's peak durable bandwidth, without a broker", 5, 0, diskPeak},
+		scenario{replicatedScenario, "three kaas brokers on one volume, against three of Kafka with three replicas; needs KUBERNETES_BIN", 170, 0, threeBrokers},
 	)
 }
 
 const diskScenario = "disk"
 
 // usesHeadline reports whether a scenario runs on the brokers of the headline.
-func usesHeadline(s scenario) bool { return s.name != diskScenario && goals.InHeadline(s.name) }
+func usesHeadline(s scenario) bool {
+	return s.name != diskScenario && s.name != replicatedScenario && goals.InHeadline(s.name)
+}
 
 // noRival as --rival measures only kaas and the floors.
 const noRival = "none"
@@ -58,8 +62,11 @@ type headline struct {
 func startHeadline(ctx context.Context, o options, out io.Writer) (*headline, error) {
 	h := &headline{o: compareOptions{options: o, Rival: kafkaRival, Launcher: o.Headline.Launcher}}
 	var err error
+	if h.o.keyStore, err = newKeyStore(o.DataParent); err != nil {
+		return nil, err
+	}
 	if h.sides[0], err = h.o.startOurs(); err != nil {
-		return nil, fmt.Errorf("start %s: %w", o.Broker, err)
+		return nil, errors.Join(fmt.Errorf("start %s: %w", o.Broker, err), h.close())
 	}
 	if o.Headline.Rival == noRival {
 		h.absent = "--rival none"
@@ -112,7 +119,7 @@ func (h *headline) close() error {
 	}
 	sides := h.sides
 	h.sides = [2]*contender{}
-	return closeSides(sides)
+	return errors.Join(closeSides(sides), h.o.keyStore.remove())
 }
 
 // onHeadline runs a scenario on the shared brokers. After a failure, the next scenario gets new

@@ -21,7 +21,9 @@ func profileLoads() []contest {
 		{name: "unsynced", bytes: 1, load: rig.CostOfAByte(1)},
 	}
 	for _, c := range headlineContests() {
-		loads = append(loads, c.contest)
+		if !c.tls {
+			loads = append(loads, c.contest)
+		}
 	}
 	return loads
 }

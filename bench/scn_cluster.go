@@ -21,13 +21,16 @@ const (
 	roundsScenario   = "cluster-rounds"
 )
 
-// clusterScenarios measure three brokers on one local directory. The name clusterScenario selects them all.
+// clusterScenarios measure three brokers on one directory. The name clusterScenario selects them all.
 func clusterScenarios() []scenario {
 	return []scenario{
 		{movesScenario, "three brokers on one directory: the pause of a planned move, and what it copies", 40, 0, onKubernetes(plannedMoves)},
-		{failoverScenario, "three brokers on one directory: SIGKILL of one that leads 1,000 partitions", 100, 0, onKubernetes(failovers)},
+		{failoverScenario, "three brokers on one directory: SIGKILL of one that leads 2,000 partitions", 100, 0, onKubernetes(failovers)},
 		{cpuScenario, "three brokers on one directory: CPU of durable produce, against standalone", 80, 0, onKubernetes(clusterCPU)},
 		{roundsScenario, "three brokers on one directory: calls per commit round", 20, 0, onKubernetes(commitRoundCalls)},
+		{idleClusterScenario, "three brokers on one directory: CPU without clients", 35, 0, onKubernetes(idleCluster)},
+		{topicsScenario, "three brokers on one directory: 10,000 topics against 1,000, until served, a restart, memory", 300, 0, onKubernetes(clusterTopics)},
+		{networkScenario, "three brokers on sshfs with 1 ms of delay: produce, tail and backlog, against plain files and Kafka", 240, 0, onKubernetes(onNetworkVolume)},
 	}
 }
 
@@ -104,13 +107,13 @@ type failover struct {
 	copiedBytes           float64
 }
 
-// failovers kills a broker that leads 1,000 partitions, in a new cluster each time.
+// failovers kills a broker that leads 2,000 partitions, in a new cluster each time.
 func failovers(o options, k *controlPlane, out io.Writer) (figures []figure, err error) {
 	for _, victim := range []string{"a broker", "the controller"} {
 		var detected, first, last, takeover, copied []float64
 		var f failover
 		for range o.Rounds {
-			if err := withBrokers(o, k, func(s *brokerSet) error { return f.measure(s, o.Topics/10, victim == "the controller") }); err != nil {
+			if err := withBrokers(o, k, func(s *brokerSet) error { return f.measure(s, o.Topics/5, victim == "the controller") }); err != nil {
 				return figures, err
 			}
 			fmt.Fprintf(out, "%-24s SIGKILL of %s with %d partitions: detected after %.2f s, the first acknowledges after %.2f s, the last after %.2f s\n",
@@ -118,12 +121,12 @@ func failovers(o options, k *controlPlane, out io.Writer) (figures []figure, err
 			detected, first, last = append(detected, f.detected), append(first, f.first), append(last, f.last)
 			takeover, copied = append(takeover, f.last-f.detected), append(copied, f.copiedBytes/float64(f.partitions))
 		}
-		name := "SIGKILL of " + victim + " with " + thousands(o.Topics/10) + " partitions, "
+		name := "SIGKILL of " + victim + " with " + thousands(o.Topics/5) + " partitions, "
 		figures = append(figures,
 			newFigure(failoverScenario, "kaas", name+"detection", "s", "until Metadata stops naming it", detected),
 			newFigure(failoverScenario, "kaas", name+"takeover", "s", "from detection to the last partition's acknowledgement", takeover),
 			newFigure(failoverScenario, "kaas", name+"to the first acknowledged produce", "s", "", first),
-			newFigure(failoverScenario, "kaas", name+"to an acknowledged produce on each", "s", fmt.Sprintf("it led %d", f.partitions), last).atMost(6),
+			newFigure(failoverScenario, "kaas", name+"to an acknowledged produce on each", "s", fmt.Sprintf("it led %d", f.partitions), last).atMost(5),
 			newFigure(failoverScenario, "kaas", name+"copied", "bytes/partition", "the tail that was only in the journal", copied))
 	}
 	return figures, nil

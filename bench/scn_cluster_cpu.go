@@ -1,13 +1,8 @@
 package bench
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"sync"
-	"sync/atomic"
-
-	"kaas/bench/rig"
 )
 
 // clusterCPU sends the same durable load to three brokers and to one standalone broker. Two more sides tell the
@@ -43,43 +38,17 @@ func clusterCPU(o options, k *controlPlane, out io.Writer) ([]figure, error) {
 
 // durableCPU produces to three topics at once, each on its own broker if there are several.
 func (s *brokerSet) durableCPU(o options) (perGB float64, err error) {
-	var drivers [clusterSize]*rig.Driver
-	for i := range drivers {
-		l, node := rig.CostOfAByte(-1), i%len(s.brokers)
-		l.Topic, l.Partitions, l.Producers, l.Consumers = fmt.Sprint("bench", i), 6, 2, 0
-		if err := s.createOn(node, l.Topic, l.Partitions); err != nil {
-			return 0, err
-		}
-		drivers[i] = rig.NewDriver(l, s.brokers[node].address)
-	}
-	var moved atomic.Int64
-	run := func(bytes int64) error {
-		var failures [clusterSize]error
-		var running sync.WaitGroup
-		moved.Store(0)
-		for i, driver := range drivers {
-			running.Go(func() {
-				outcome, err := driver.Run(bytes / clusterSize)
-				failures[i] = err
-				moved.Add(outcome.Bytes)
-			})
-		}
-		running.Wait()
-		return errors.Join(failures[:]...)
+	f := s.fleet()
+	if err := f.createTopics(fleetLoad(0)); err != nil {
+		return 0, err
 	}
 	if err := o.memory.Warm(o.Bytes + durableWarmUpBytes + 256<<20); err != nil {
 		return 0, err
 	}
-	if err := run(durableWarmUpBytes); err != nil {
+	if _, err := f.run(durableWarmUpBytes); err != nil {
 		return 0, err
 	}
-	before, err := s.cpuSeconds()
-	if err != nil {
-		return 0, err
-	}
-	if err := o.Meter.during(func() error { return run(o.Bytes) }); err != nil {
-		return 0, err
-	}
-	after, err := s.cpuSeconds()
-	return (after - before) / (float64(moved.Load()) / 1e9), err
+	var b bout
+	err = o.Meter.during(func() (err error) { b, err = f.run(o.Bytes); return err })
+	return b.cpuPerGB(), err
 }

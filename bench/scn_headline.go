@@ -13,7 +13,7 @@ import (
 type headlineContest struct {
 	contest
 	about  string
-	floor  string // durableFloor or rawFloor
+	floor  string // durableFloor, rawFloor, or empty for none
 	bounds bounds
 }
 
@@ -47,6 +47,8 @@ func headlineContests() []headlineContest {
 	}
 	reread := of("backlog", 0.5, 30, backlog)
 	reread.drain, reread.rereads = true, 3
+	secure := of("tls-tail", 0.5, 30, rig.CostOfAByte(-1))
+	secure.tls = true
 	return []headlineContest{
 		{of("small-requests", 0.05, 80, small), "one 100-byte record per request, 100 partitions and connections", rawFloor, bounds{goals.RequestsRate + goals.ToKafka: above(20)}},
 		{of("produce-4", 1, 40, four), "64 KB batches to 4 partitions, 10 in flight", durableFloor, large},
@@ -56,6 +58,7 @@ func headlineContests() []headlineContest {
 		{of("produce-zstd", 0.3, 30, zstd), "as produce-4, with zstd", durableFloor, nil},
 		{of("tail-readers", 0.5, 40, readers), "64 KB batches to 16 partitions, with 8 readers at the tail", rawFloor, bounds{cpu: below(0.3)}},
 		{reread, "a cached backlog, read with 1 MiB fetches on 2 connections", rawFloor, bounds{cpu: below(0.3)}},
+		{secure, "64 KB batches to 16 partitions, produced and read at the tail over TLS", "", nil},
 	}
 }
 
@@ -65,12 +68,16 @@ func (h *headline) contest(c headlineContest, out io.Writer) ([]figure, error) {
 	if c.floor == durableFloor {
 		floor = func(bytes int64) (bout, error) { return rawBout(h.o.options, c.contest, bytes, rawSync) }
 	}
-	r, err := alternate(h.o, c.contest, h.sides, out, func(bytes int64) (bout, error) {
-		if err := settle(h.sides); err != nil {
-			return bout{}, err
+	var settled runner
+	if c.floor != "" {
+		settled = func(bytes int64) (bout, error) {
+			if err := settle(h.sides); err != nil {
+				return bout{}, err
+			}
+			return floor(bytes)
 		}
-		return floor(bytes)
-	})
+	}
+	r, err := alternate(h.o, c.contest, h.sides, out, settled)
 	if err != nil {
 		return nil, err
 	}

@@ -159,7 +159,7 @@ func tlsContests() []contest {
 	backlog.Consumers, backlog.MaxBytes = 2, 1<<20
 	judge := judging(cpuRatio, below(tlsToKafka))
 	return []contest{
-		{name: "TLS: produce only, 64 KB batches, 16 partitions", bytes: 1, seconds: 60, load: only, judge: judge},
-		{name: "TLS: read a backlog, 1 MiB fetches on 2 connections", drain: true, bytes: 1, seconds: 40, load: backlog, judge: judge},
+		{name: "TLS: produce only, 64 KB batches, 16 partitions", tls: true, bytes: 1, seconds: 60, load: only, judge: judge},
+		{name: "TLS: read a backlog, 1 MiB fetches on 2 connections", tls: true, drain: true, bytes: 1, seconds: 40, load: backlog, judge: judge},
 	}
 }

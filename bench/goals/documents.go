@@ -45,7 +45,7 @@ func checkComparison(lines []Line) error {
 			return l.Scenario == row.scenario && l.Name == row.name+ToKafka && len(l.Values) > 0
 		}
 		if row.scenario != "disk" && row.name != DeviceBytes && !slices.ContainsFunc(lines, compared) {
-			return fmt.Errorf("the newest selected run of %s has no comparison with Kafka; run make bench with Java and Maven, or select another run with --commit", row.scenario)
+			return fmt.Errorf("the newest selected run of %s has no comparison with Kafka; run make bench with Java, Maven and KUBERNETES_BIN, or select another run with --commit", row.scenario)
 		}
 	}
 	return nil
@@ -152,16 +152,31 @@ func headlineBlock(lines []Line) (string, error) {
 	return text, nil
 }
 
+// winner names the better side if it was better in each pair of runs.
+func (r headlineResult) winner() string {
+	switch factor := r.advantage(); {
+	case r.toKafka.Low <= 1 && r.toKafka.High >= 1:
+		return "within the spread"
+	case factor > 1:
+		return fmt.Sprintf("kaas, %.1f×", factor)
+	default:
+		return fmt.Sprintf("**Kafka**, %.1f×", 1/factor)
+	}
+}
+
 // summaryBlock is the README's short form of the headline.
 func summaryBlock(lines []Line) (string, error) {
 	if err := checkComparison(lines); err != nil {
 		return "", err
 	}
 	lines = headlineLines(lines)
-	cells := [][]string{{"Load", "Figure", "kaas (durable)", "Kafka (not durable)"}}
+	if slices.ContainsFunc(lines, func(l Line) bool { return l.Time != lines[0].Time }) {
+		return "", errors.New("the newest results of the headline are from several runs; run make bench as a whole, or select a run with --commit")
+	}
+	cells := [][]string{{"Load", "Figure", "kaas", "Kafka", "Better"}}
 	for _, r := range headlineResults(figuresOf(lines)) {
-		if len(r.kafka.Values) > 0 && (r.scenario == "produce-4" || r.name == RequestsRate || r.name == AckP50) {
-			cells = append(cells, []string{r.load, r.label(), medianCell(r.kaas), medianCell(r.kafka)})
+		if len(r.kafka.Values) > 0 {
+			cells = append(cells, []string{r.load, r.label(), medianCell(r.kaas), medianCell(r.kafka), r.winner()})
 		}
 	}
 	host := lines[0].Host

@@ -18,6 +18,7 @@ const (
 const (
 	Throughput   = "throughput"
 	CPUPerGB     = "CPU per GB"
+	CPUShare     = "share of a core"
 	DeviceBytes  = "bytes written per byte produced"
 	RequestsRate = "requests per CPU second"
 	AckP50       = "ack p50"
@@ -40,12 +41,18 @@ func headlineRows() []headlineRow {
 	const (
 		four, sixteen = "64 KB batches, 4 partitions", "64 KB batches, 16 partitions"
 		hundred       = "16 KB batches, 100 partitions"
+		steady        = "5,000 records/s, franz-go"
+		secure        = "TLS, 64 KB batches, read at the tail"
+		three         = "3 brokers, 64 KB batches, read at the tail"
+		threeSteady   = "3 brokers, 5,000 records/s"
 		nearFloor     = "≥ 0.85 × floor"
 	)
 	return []headlineRow{
 		{"produce-4", Throughput, four, nearFloor},
 		{"produce-16", Throughput, sixteen, nearFloor},
 		{"produce-100", Throughput, hundred, nearFloor},
+		{"tls-tail", Throughput, secure, ""},
+		{"three-brokers", Throughput, three, ""},
 		{"disk", Throughput, "the disk's peak, 16 MiB writes", ""},
 		{"produce-4", DeviceBytes, four, "≤ 1.2"},
 		{"produce-16", DeviceBytes, sixteen, "≤ 1.2"},
@@ -55,11 +62,17 @@ func headlineRows() []headlineRow {
 		{"produce-zstd", CPUPerGB, "zstd batches, 4 partitions", ""},
 		{"tail-readers", CPUPerGB, "8 readers at the tail", "≤ 0.3 × Kafka"},
 		{"backlog", CPUPerGB, "reading a cached backlog", "≤ 0.3 × Kafka"},
+		{"tls-tail", CPUPerGB, secure, ""},
+		{"three-brokers", CPUPerGB, three, ""},
 		{"perf-tools", ProducerCPU, "kafka-producer-perf-test", "≤ 0.2 × Kafka"},
 		{"perf-tools", ConsumerCPU, "kafka-consumer-perf-test", "≤ 0.2 × Kafka"},
 		{"small-requests", RequestsRate, "one 100-byte record per request", "≥ 20 × Kafka"},
+		{"steady", CPUShare, steady, "≤ 0.17 × Kafka"},
+		{"three-brokers", CPUShare, threeSteady, ""},
 		{"ack-latency", AckP50, "1,000 records/s", ""},
 		{"ack-latency", AckP99, "1,000 records/s", "≤ 1.2 × floor"},
+		{"steady", AckP99, steady, "≤ 0.5 × Kafka"},
+		{"three-brokers", AckP99, threeSteady, ""},
 	}
 }
 
@@ -117,6 +130,8 @@ func (r headlineResult) label() string {
 	switch r.unit {
 	case "", "1", "1/s":
 		return r.figure()
+	case "% of a core":
+		return "CPU, % of a core"
 	case "s/GB":
 		return "CPU seconds per GB"
 	}

@@ -111,19 +111,36 @@ func (r *Router) AwaitLeaders(topic string, wanted func(leader int32) bool) erro
 
 // CreateTopic creates a topic without retention and waits for its leaders.
 func (r *Router) CreateTopic(topic string, partitions int) error {
+	if err := r.create(kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: int32(partitions)}); err != nil {
+		return err
+	}
+	return r.AwaitLeaders(topic, func(leader int32) bool { return leader >= 0 })
+}
+
+// CreateTopicOn is CreateTopic with the same replicas for each partition. It waits until the first one serves them.
+func (r *Router) CreateTopicOn(topic string, partitions int, replicas []int32) error {
+	wanted := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: -1}
+	for p := range int32(partitions) {
+		wanted.ReplicaAssignment = append(wanted.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: replicas})
+	}
+	if err := r.create(wanted); err != nil {
+		return err
+	}
+	return retry("the leader serves "+topic, func() (bool, error) { return r.serves(replicas[0], topic, partitions) })
+}
+
+func (r *Router) create(topic kmsg.CreateTopicsRequestTopic) error {
+	topic.ReplicationFactor, topic.Configs = -1, []kmsg.CreateTopicsRequestTopicConfig{{Name: "retention.ms", Value: kmsg.StringPtr("-1")}}
 	request := kmsg.NewPtrCreateTopicsRequest()
-	request.Version, request.Topics = 4, []kmsg.CreateTopicsRequestTopic{{
-		Topic: topic, NumPartitions: int32(partitions), ReplicationFactor: -1,
-		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "retention.ms", Value: kmsg.StringPtr("-1")}},
-	}}
+	request.Version, request.Topics = 4, []kmsg.CreateTopicsRequestTopic{topic}
 	answer, err := r.askAny(request)
 	if err == nil {
 		err = kerr.ErrorForCode(answer.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 	}
 	if err != nil {
-		return fmt.Errorf("create topic %s: %w", topic, err)
+		return fmt.Errorf("create topic %s: %w", topic.Topic, err)
 	}
-	return r.AwaitLeaders(topic, func(leader int32) bool { return leader >= 0 })
+	return nil
 }
 
 // Reassign moves all partitions of a topic to a node and waits until it leads them.

@@ -155,24 +155,27 @@ func (p *Process) CPU() (c CPU, err error) {
 // Memory returns the resident memory in bytes: all of it, and the part that
 // is not a view of a file (mapped segments count in the first only).
 func (p *Process) Memory() (resident, anonymous int64, err error) {
+	sizes, err := p.sizes()
+	return sizes["VmRSS:"], sizes["RssAnon:"], err
+}
+
+// PeakMemory is the most that was resident since the start, in bytes.
+func (p *Process) PeakMemory() (int64, error) {
+	sizes, err := p.sizes()
+	return sizes["VmHWM:"], err
+}
+
+// sizes returns the sizes in the process's status file, in bytes.
+func (p *Process) sizes() (map[string]int64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Command.Process.Pid))
-	if err != nil {
-		return 0, 0, err
-	}
+	sizes := map[string]int64{}
 	for line := range strings.Lines(string(status)) {
-		fields := strings.Fields(line)
-		if len(fields) < 2 {
-			continue
-		}
-		kib, parseErr := strconv.ParseInt(fields[1], 10, 64)
-		switch fields[0] {
-		case "VmRSS:":
-			resident, err = kib<<10, errors.Join(err, parseErr)
-		case "RssAnon:":
-			anonymous, err = kib<<10, errors.Join(err, parseErr)
+		if fields := strings.Fields(line); len(fields) == 3 && fields[2] == "kB" {
+			kib, parseErr := strconv.ParseInt(fields[1], 10, 64)
+			sizes[fields[0]], err = kib<<10, errors.Join(err, parseErr)
 		}
 	}
-	return resident, anonymous, err
+	return sizes, err
 }
 
 // Mallocs reads how many objects the broker has allocated since its start.

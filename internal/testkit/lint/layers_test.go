@@ -186,7 +186,7 @@ var layers = []layer{
 	{dir: "bench/goals", modules: []string{"github.com/spf13/cobra"}, why: "reads what was measured, and measures nothing"},
 	{dir: "bench/record", may: []string{"bench/goals"}, modules: []string{"golang.org/x/sys/unix"}, why: "writes what was measured, and where"},
 	{dir: "internal/tools/benchcmd", may: []string{"bench/generator", "bench/rig"}, modules: []string{"github.com/spf13/cobra"}, why: "what kaas and kaas-bench share"},
-	{dir: "bench", may: []string{"internal/testkit/s3env", "internal/tools/benchcmd", "internal/testkit/kubeenv", "bench/baseline", "bench/generator", "bench/goals", "bench/record", "bench/rig"}, modules: []string{"github.com/twmb/franz-go", "github.com/spf13/cobra", "golang.org/x/sys/unix"}, why: "imports no room, so it cannot agree with a bug of one"},
+	{dir: "bench", may: []string{"bench/pacing", "internal/testkit/s3env", "internal/tools/benchcmd", "internal/testkit/kubeenv", "bench/baseline", "bench/generator", "bench/goals", "bench/record", "bench/rig"}, modules: []string{"github.com/twmb/franz-go", "github.com/spf13/cobra", "golang.org/x/sys/unix"}, why: "imports no room, so it cannot agree with a bug of one"},
 	{dir: "bench/commitbench", modules: []string{"golang.org/x/sys/unix"}, why: "system calls of its own: what it measures is below kaas"},
 	{dir: "e2e/process", may: []string{"internal/base/loopback"}, why: "programs under test, whatever they are"},
 	{dir: "e2e/workqueue", may: []string{"e2e/faults/history"}, modules: []string{"github.com/twmb/franz-go"}, why: "a load of share consumers for tests"},
