@@ -50,7 +50,8 @@ func (c *shareConsumer) start(ctx context.Context) error {
 	if c.ends, err = s.listPlaces(ctx, s.admin.ListEndOffsets, c.Topics...); err != nil {
 		return err
 	}
-	// Each delivery counts towards a record's limit, so nothing is fetched ahead.
+	// Each delivery counts towards a record's limit, so only a poll fetches. franz-go may start one
+	// more fetch as the poll returns; those records are released if they are not printed.
 	c.client, err = s.newClient(append(file.Options, kgo.ShareGroup(c.ShareGroup), kgo.ConsumeTopics(c.Topics...), kgo.FetchMaxWait(500*time.Millisecond),
 		kgo.ShareMaxRecordsStrict(), kgo.ShareMaxRecords(int32(min(cmp.Or(c.Count, limits.ClientShareRecords), limits.ClientShareRecords))),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
