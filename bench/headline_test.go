@@ -18,7 +18,10 @@ func TestHeadlinePlan(t *testing.T) {
 	t.Parallel()
 	total := 0
 	for _, s := range headlineScenarios() {
-		if total += s.seconds; !goals.InHeadline(s.name) {
+		if s.name != replicatedScenario { // it runs only with KUBERNETES_BIN
+			total += s.seconds
+		}
+		if !goals.InHeadline(s.name) {
 			t.Errorf("the table has no row for %s", s.name)
 		}
 	}

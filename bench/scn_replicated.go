@@ -23,7 +23,7 @@ func threeBrokers(o options, out io.Writer) ([]figure, error) {
 	if o.Headline.Rival == noRival {
 		missing = errors.New("--rival none")
 	} else if o.headline != nil && o.headline.absent != "" {
-		missing = errors.New("Apache Kafka did not start")
+		missing = errors.New("no Kafka has started")
 	}
 	if missing != nil {
 		fmt.Fprintf(out, "%s is not measured: %v\n", replicatedScenario, missing)

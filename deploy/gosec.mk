@@ -13,7 +13,7 @@ GOSEC_ALLOW = $(addsuffix :bench/,G122 G204 G301 G302 G306 G404)
 GOSEC_ALLOW += $(addsuffix :internal/testkit/kubeenv/,G112 G204 G404)
 GOSEC_ALLOW += $(addsuffix :internal/testkit/s3env/,G112 G204 G404)
 # Random numbers that protect nothing, such as jitter.
-GOSEC_ALLOW += G404:admin/remote.go G404:logstore/ G404:internal/cluster/assignment/ G404:internal/archive/s3store/errors.go G404:internal/service/console/page_produce.go
+GOSEC_ALLOW += G404:admin/remote.go G404:internal/base/loopback/ G404:logstore/ G404:internal/cluster/assignment/ G404:internal/archive/s3store/errors.go G404:internal/service/console/page_produce.go
 # Content-MD5 is the checksum that all S3 servers verify.
 GOSEC_ALLOW += G401:internal/archive/s3store/requests.go G501:internal/archive/s3store/requests.go
 # Log directories have Kafka's modes. Files with credentials have the mode 0600.
