@@ -285,7 +285,8 @@ func TestLongPollEndsOnTimeWithEmptyRecords(t *testing.T) {
 // +checklocksignore: what is asserted is that nobody is left who could lock.
 func assertNothingParked(t testing.TB, b *Broker) {
 	t.Helper()
-	for name, topic := range b.view.Load().topics {
+	for topic := range b.view.Load().topics.Values() {
+		name := topic.name
 		for _, p := range topic.partitions {
 			if n := p.purgatory.waiting.Load(); n != 0 || p.purgatory.head != nil {
 				t.Fatalf("%d fetches are still parked on %s-%d", n, name, p.index)

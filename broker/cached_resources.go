@@ -105,8 +105,8 @@ func (b *Broker) CreateInternalResources(ctx context.Context) error {
 
 // whyUnclaimed does not count internal topics as served, because the broker creates their resources itself.
 func (c *inCluster) whyUnclaimed(u *unclaimedData) string {
-	for name := range c.o.broker.view.Load().topics {
-		if !meta.IsInternalTopicName(name) {
+	for t := range c.o.broker.view.Load().topics.Values() {
+		if !t.internal {
 			return ""
 		}
 	}

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"maps"
 	"slices"
 	"testing"
 
@@ -31,10 +30,10 @@ func setLeader(b *Broker, leader meta.PartitionInfo) {
 // hideTopic takes t out of the view, as on a broker that has none of its logs.
 func hideTopic(b *Broker) {
 	old := b.view.Load()
-	next := &view{topics: maps.Clone(old.topics), byID: maps.Clone(old.byID)}
-	delete(next.byID, old.topics["t"].id)
-	delete(next.topics, "t")
-	b.view.Store(next)
+	topics, byID := old.topics.Edit(), old.byID.Edit()
+	byID.Set(topics.Get("t").id, nil)
+	topics.Set("t", nil)
+	b.view.Store(&view{topics: topics.Snapshot(), byID: byID.Snapshot()})
 }
 
 // leadershipCaller sends one kind of request for a partition of t.

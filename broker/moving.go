@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/broker/coordinators"
+	"kaas/internal/base/cowmap"
 	"kaas/internal/base/limits"
 	"kaas/meta"
 )
@@ -29,9 +30,9 @@ type heldProduces struct {
 
 // isMoving reports whether a partition is about to leave this broker, or to be served by it.
 func (v *view) isMoving(name partitionName) bool {
-	t := v.byID[name.id]
+	t := v.byID.Get(name.id)
 	if !name.byID {
-		t = v.topics[string(name.topic)]
+		t = cowmap.GetBytes(&v.topics, name.topic)
 	}
 	if t == nil {
 		return false

@@ -198,7 +198,7 @@ func (o *observer) applyDefaults(ctx context.Context) {
 	o.updateCleanupPause(ctx)
 	change := o.begin()
 	for _, topic := range o.wanted {
-		served := change.topics[topic.Status.TopicName]
+		served := change.topics.Get(topic.Status.TopicName)
 		if served == nil || served.id != topic.Status.TopicID {
 			continue
 		}

@@ -2,10 +2,10 @@ package broker
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 
+	"kaas/internal/base/cowmap"
 	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/meta"
@@ -17,8 +17,9 @@ import (
 type change struct {
 	o *observer
 
-	topics map[string]*topicState // copy of the view's, written
-	byID   map[meta.UUID]*topicState
+	topics  cowmap.Draft[string, topicState]
+	byID    cowmap.Draft[meta.UUID, topicState]
+	touched map[string]bool // the names that were set or dropped
 
 	opening []openingTopic // in topics, with partitions that are not open yet
 	image   []*meta.Topic  // to set
@@ -65,7 +66,7 @@ func (o *observer) begin() *change {
 // reset starts from what is served now: what was published is immutable.
 func (c *change) reset() {
 	current := c.o.broker.view.Load()
-	c.topics, c.byID = maps.Clone(current.topics), maps.Clone(current.byID)
+	c.topics, c.byID, c.touched = current.topics.Edit(), current.byID.Edit(), map[string]bool{}
 	c.image, c.removed, c.left = nil, nil, nil
 }
 
@@ -95,7 +96,7 @@ func (c *change) set(topic *meta.KafkaTopic) {
 		return
 	}
 	name, status := inForce.Name, &topic.Status
-	served := c.topics[name]
+	served := c.topics.Get(name)
 	if served != nil && served.id == status.TopicID && c.o.mode.frozen(topic) {
 		return
 	}
@@ -169,7 +170,13 @@ func (c *change) serve(topic *meta.KafkaTopic, served, next *topicState) {
 		}
 	}
 	c.opening = append(c.opening, openingTopic{c.o.mode.keyOf(topic), next, logConfig})
-	c.topics[next.name], c.byID[next.id] = next, next
+	c.put(next)
+}
+
+func (c *change) put(t *topicState) {
+	c.topics.Set(t.name, t)
+	c.byID.Set(t.id, t)
+	c.touched[t.name] = true
 }
 
 func (t *topicState) logConfig() logstore.Config {
@@ -250,7 +257,7 @@ func (c *change) remove(topic *meta.KafkaTopic) {
 	c.open()
 	delete(c.o.failed, c.o.mode.keyOf(topic))
 	delete(c.o.wanted, c.o.mode.keyOf(topic))
-	if served := c.topics[topic.Status.TopicName]; served != nil && served.id == topic.Status.TopicID {
+	if served := c.topics.Get(topic.Status.TopicName); served != nil && served.id == topic.Status.TopicID {
 		fate := moveToTrash
 		if c.o.mode.deleted(served.id) {
 			fate = deleteLogs
@@ -261,8 +268,9 @@ func (c *change) remove(topic *meta.KafkaTopic) {
 
 func (c *change) drop(t removedTopic) {
 	c.open() // it may be one of them
-	delete(c.topics, t.name)
-	delete(c.byID, t.id)
+	c.topics.Set(t.name, nil)
+	c.byID.Set(t.id, nil)
+	c.touched[t.name] = true
 	c.removed = append(c.removed, t)
 }
 
@@ -297,32 +305,42 @@ func (c *change) publish() {
 	}
 	c.runAdded(previous)
 	c.o.mode.beforePublish(c)
-	next := &view{topics: c.topics, byID: c.byID}
-	for _, t := range next.topics {
-		next.partitions += len(t.partitions)
-		next.moving += len(t.moving)
-	}
-	c.o.publish(next, c.nextImage())
+	c.o.publish(c.nextView(previous), c.nextImage())
 	for _, p := range c.left {
 		for _, hook := range b.hooks.partitionRemoved {
 			hook(p)
 		}
 	}
-	c.o.noteClaims(c.topics)
+	c.o.noteClaims(&c.topics.Map)
 	c.o.mode.retire(c)
+}
+
+func (c *change) nextView(previous *view) *view {
+	next := &view{topics: c.topics.Snapshot(), byID: c.byID.Snapshot(), partitions: previous.partitions, moving: previous.moving}
+	count := func(t *topicState, sign int) {
+		if t != nil {
+			next.partitions += sign * len(t.partitions)
+			next.moving += sign * len(t.moving)
+		}
+	}
+	for name := range c.touched {
+		count(previous.topics.Get(name), -1)
+		count(next.topics.Get(name), 1)
+	}
+	return next
 }
 
 func (c *change) nextImage() *meta.Image {
 	var remove []string
 	for _, t := range c.removed {
-		if c.topics[t.name] == nil {
+		if c.topics.Get(t.name) == nil {
 			remove = append(remove, t.name)
 		}
 	}
 	var set []*meta.Topic
 	for _, t := range c.image {
 		// A topic that was set and then removed in the same change is not there.
-		if now := c.topics[t.Name]; now != nil && now.id == t.ID {
+		if now := c.topics.Get(t.Name); now != nil && now.id == t.ID {
 			set = append(set, t)
 		}
 	}
@@ -335,11 +353,11 @@ func (c *change) runAdded(previous *view) {
 		return
 	}
 	for _, topic := range c.image {
-		now := c.topics[topic.Name]
+		now := c.topics.Get(topic.Name)
 		if now == nil || now.id != topic.ID {
 			continue
 		}
-		old := previous.byID[now.id]
+		old := previous.byID.Get(now.id)
 		for i, p := range now.partitions {
 			if p == nil || old != nil && i < len(old.partitions) && old.partitions[i] == p {
 				continue

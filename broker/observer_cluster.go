@@ -208,13 +208,13 @@ func (c *inCluster) active(id meta.UUID) bool {
 func (c *change) followPhases(cluster *inCluster, ids map[meta.UUID]bool) {
 	var added []*meta.KafkaTopic
 	for id := range ids {
-		served, active := c.byID[id], cluster.active(id)
+		served, active := c.byID.Get(id), cluster.active(id)
 		switch {
 		case served != nil && active:
 			next := *served
 			next.partitions = slices.Clone(next.partitions)
 			c.opening = append(c.opening, openingTopic{next.name, &next, next.logConfig()})
-			c.topics[next.name], c.byID[id] = &next, &next
+			c.put(&next)
 		case served != nil:
 			c.drop(removedTopic{topicState: served, fate: moveToTrash, resource: c.o.wanted[served.name]})
 		case active:

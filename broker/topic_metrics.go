@@ -13,7 +13,7 @@ func (b *Broker) topicMetrics(r *obs.Registry) {
 		add("kaas_trash_bytes", float64(trashBytes))
 		add("kaas_partitions_unclaimed", float64(b.observer.mode.currentUnclaimed().count()))
 		paused := 0
-		for _, t := range b.view.Load().topics {
+		for t := range b.view.Load().topics.Values() {
 			if t.cleanupPaused {
 				paused++
 			}

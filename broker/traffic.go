@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -42,7 +41,7 @@ func (b *Broker) Traffic() []PartitionTraffic {
 }
 
 func (v *view) sortedTopics() []*topicState {
-	return slices.SortedFunc(maps.Values(v.topics), func(a, b *topicState) int { return strings.Compare(a.name, b.name) })
+	return slices.SortedFunc(v.topics.Values(), func(a, b *topicState) int { return strings.Compare(a.name, b.name) })
 }
 
 // trafficTotals sums the partitions' counts by topic. A plain sum would fall when a partition moves to

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 
+	"kaas/internal/base/cowmap"
 	"kaas/internal/base/limits"
 	"kaas/internal/service/trash"
 	"kaas/logstore"
@@ -86,7 +87,7 @@ func (s binStore) Purge(it trash.Item, done func()) error {
 
 // tendTrash runs every limits.TrashPoll while the trash has entries, or may get one from the bucket.
 func (o *standalone) tendTrash(ctx context.Context) {
-	o.finishRestores(o.broker.view.Load().topics)
+	o.finishRestores(&o.broker.view.Load().topics)
 	o.setAsideDrained()
 	store := binStore{o.bin, o}
 	o.warn("requests of kaas trash cannot be read or answered", o.keeper.AnswerRequests(ctx, store))
@@ -123,7 +124,7 @@ func (o *standalone) beforePublish(c *change) {
 			}
 		}
 	}
-	o.finishRestores(c.topics)
+	o.finishRestores(&c.topics.Map)
 }
 
 // retire does steps 2 and 3.
@@ -259,7 +260,7 @@ func (o *standalone) admit(name string, id meta.UUID, isNew bool) bool {
 
 // finishRestores gives restored topics their offsets back and removes their entries. topics are those that are
 // served, or about to be. What fails is tried again at the next tick.
-func (o *standalone) finishRestores(topics map[string]*topicState) {
+func (o *standalone) finishRestores(topics *cowmap.Map[string, topicState]) {
 	var restoring []trash.Item
 	for it := range o.bin.Items() {
 		if it.Restoring {
@@ -272,11 +273,11 @@ func (o *standalone) finishRestores(topics map[string]*topicState) {
 	ctx, cancel := context.WithTimeout(context.Background(), limits.TrashCoordinatorWait)
 	defer cancel()
 	for _, it := range restoring {
-		t, id := topics[it.Name], it.ID
+		t, id := topics.Get(it.Name), it.ID
 		if t == nil || t.id != id {
 			continue // it is on its way out again
 		}
-		if err := o.restoreOffsets(ctx, t, topics[meta.ConsumerOffsetsTopic]); err != nil {
+		if err := o.restoreOffsets(ctx, t, topics.Get(meta.ConsumerOffsetsTopic)); err != nil {
 			o.warnings.Warn(o.log, "the committed offsets of a restored topic are not restored yet; trying again", "topic", t.name, "error", err)
 			continue
 		}

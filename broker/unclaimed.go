@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"kaas/broker/leftover"
+	"kaas/internal/base/cowmap"
 	"kaas/internal/base/limits"
 	"kaas/internal/service/trash"
 	"kaas/logstore"
@@ -35,7 +36,7 @@ func (o *standalone) afterFirstList(ctx context.Context, objects []meta.Object) 
 		return inTrash(p) || meta.IsInternalTopicName(p.Topic()) && b.topic(p.Topic()) == nil
 	})
 	o.listSetAside(before)
-	found := &unclaimedData{partitions: map[string]int32{}, resourcesMissing: len(b.view.Load().topics) == 0}
+	found := &unclaimedData{partitions: map[string]int32{}, resourcesMissing: len(b.view.Load().sortedTopics()) == 0}
 	for _, p := range b.Store.All() {
 		if b.topic(p.Topic()) == nil && !inTrash(p) {
 			found.partitions[p.Topic()] = p.ID() + 1 // All is sorted
@@ -67,13 +68,13 @@ func (o *standalone) listSetAside(before map[*logstore.Partition]int64) {
 }
 
 // noteClaims takes the topics that are served out of the unclaimed data.
-func (o *observer) noteClaims(topics map[string]*topicState) {
+func (o *observer) noteClaims(topics *cowmap.Map[string, topicState]) {
 	before := o.unclaimed.Load()
 	if len(before.partitions) == 0 {
 		return
 	}
 	after := &unclaimedData{maps.Clone(before.partitions), before.ids, before.resourcesMissing}
-	maps.DeleteFunc(after.partitions, func(name string, _ int32) bool { return topics[name] != nil })
+	maps.DeleteFunc(after.partitions, func(name string, _ int32) bool { return topics.Get(name) != nil })
 	o.resourcesAreBack = o.resourcesAreBack || len(after.partitions) < len(before.partitions)
 	o.unclaimed.Store(after)
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"sync/atomic"
 
+	"kaas/internal/base/cowmap"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -16,15 +17,15 @@ import (
 // logstore.ErrClosed, and removed is set before the new view is stored, so
 // whoever parks on a partition checks it after parking (see partitionState).
 type view struct {
-	topics map[string]*topicState
-	byID   map[meta.UUID]*topicState
+	topics cowmap.Map[string, topicState]
+	byID   cowmap.Map[meta.UUID, topicState]
 	// partitions is the number of partitions of all topics.
 	partitions int
 	// moving is the number of partitions that requests wait for (moving.go).
 	moving int
 }
 
-var emptyView = &view{topics: map[string]*topicState{}, byID: map[meta.UUID]*topicState{}}
+var emptyView = &view{}
 
 // topicState is one topic of a view. Immutable; a change of configuration or a
 // new partition makes a new one with the same partitionStates.
@@ -78,13 +79,15 @@ type partitionState struct {
 }
 
 // topic finds a served topic by name, or nil. Lock-free.
-func (b *Broker) topic(name string) *topicState { return b.view.Load().topics[name] }
+func (b *Broker) topic(name string) *topicState { return b.view.Load().topics.Get(name) }
 
 // topicBytes is topic for a name that is a view into a request; it does not allocate.
-func (b *Broker) topicBytes(name []byte) *topicState { return b.view.Load().topics[string(name)] }
+func (b *Broker) topicBytes(name []byte) *topicState {
+	return cowmap.GetBytes(&b.view.Load().topics, name)
+}
 
 // topicByID finds a served topic by id, or nil. Lock-free.
-func (b *Broker) topicByID(id meta.UUID) *topicState { return b.view.Load().byID[id] }
+func (b *Broker) topicByID(id meta.UUID) *topicState { return b.view.Load().byID.Get(id) }
 
 // stateOf finds the broker's state of a partition of the log store, or nil before
 // the observer has attached it.

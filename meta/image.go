@@ -2,11 +2,12 @@ package meta
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"kaas/internal/base/cowmap"
 )
 
 // PartitionInfo is who leads a partition.
@@ -49,8 +50,8 @@ type Image struct {
 	// Clustered is set in cluster mode, where a partition without a leader may get another one.
 	Clustered bool
 
-	byName map[string]*Topic
-	byID   map[UUID]*Topic
+	byName cowmap.Map[string, Topic]
+	byID   cowmap.Map[UUID, Topic]
 	sorted []*Topic // by name
 	// notLedHere counts the partitions that are offline or led by another broker.
 	notLedHere int
@@ -70,13 +71,13 @@ func NewImage(clusterID string, nodeID, controllerID int32, brokers []BrokerInfo
 }
 
 // Topic returns the topic of that name, or nil.
-func (i *Image) Topic(name string) *Topic { return i.byName[name] }
+func (i *Image) Topic(name string) *Topic { return i.byName.Get(name) }
 
 // TopicBytes is Topic for a view into a frame; it does not allocate.
-func (i *Image) TopicBytes(name []byte) *Topic { return i.byName[string(name)] }
+func (i *Image) TopicBytes(name []byte) *Topic { return cowmap.GetBytes(&i.byName, name) }
 
 // TopicByID returns the topic with that id, or nil.
-func (i *Image) TopicByID(id UUID) *Topic { return i.byID[id] }
+func (i *Image) TopicByID(id UUID) *Topic { return i.byID.Get(id) }
 
 // Topics returns all topics sorted by name; read only.
 func (i *Image) Topics() []*Topic { return i.sorted }
@@ -103,31 +104,38 @@ func (i *Image) ClientMetrics() NamedConfigs {
 
 // WithTopics returns a new image in which the topics of set were added or
 // replaced (by name) and those named in remove are gone. The receiver stays as
-// it is. Cost is linear in the number of topics, so callers batch changes.
+// it is. Each call copies the sorted list of topics, so callers batch changes.
 func (i *Image) WithTopics(set []*Topic, remove []string) *Image {
 	next := *i
-	next.byName, next.byID = maps.Clone(i.byName), maps.Clone(i.byID)
-	if next.byName == nil {
-		next.byName, next.byID = make(map[string]*Topic, len(set)), make(map[UUID]*Topic, len(set))
-	}
-	for _, name := range remove {
-		next.drop(name)
-	}
-	for _, topic := range set {
-		next.drop(topic.Name)
-		next.byName[topic.Name] = topic
-		next.notLedHere += next.countNotLedHere(topic)
-		if !topic.ID.IsZero() {
-			next.byID[topic.ID] = topic
+	byName, byID := i.byName.Edit(), i.byID.Edit()
+	drop := func(name string) {
+		if old := byName.Get(name); old != nil {
+			byName.Set(name, nil)
+			next.notLedHere -= next.countNotLedHere(old)
+			if byID.Get(old.ID) == old {
+				byID.Set(old.ID, nil)
+			}
 		}
 	}
+	for _, name := range remove {
+		drop(name)
+	}
+	for _, topic := range set {
+		drop(topic.Name)
+		byName.Set(topic.Name, topic)
+		next.notLedHere += next.countNotLedHere(topic)
+		if !topic.ID.IsZero() {
+			byID.Set(topic.ID, topic)
+		}
+	}
+	next.byName, next.byID = byName.Snapshot(), byID.Snapshot()
 	touched := slices.Clone(remove)
 	for _, topic := range set {
 		touched = append(touched, topic.Name)
 	}
 	slices.Sort(touched)
 	// What lies between two touched names is in order already and is copied as it is.
-	next.sorted = make([]*Topic, 0, len(next.byName))
+	next.sorted = make([]*Topic, 0, len(i.sorted)+len(set))
 	rest := i.sorted
 	for _, name := range slices.Compact(touched) {
 		at, found := slices.BinarySearchFunc(rest, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) })
@@ -135,7 +143,7 @@ func (i *Image) WithTopics(set []*Topic, remove []string) *Image {
 		if rest = rest[at:]; found {
 			rest = rest[1:]
 		}
-		if topic := next.byName[name]; topic != nil {
+		if topic := next.byName.Get(name); topic != nil {
 			next.sorted = append(next.sorted, topic)
 		}
 	}
@@ -148,16 +156,6 @@ func (i *Image) WithBrokers(brokers []BrokerInfo, controllerID int32) *Image {
 	next := *i
 	next.Brokers, next.ControllerID = brokers, controllerID
 	return &next
-}
-
-func (i *Image) drop(name string) {
-	if old := i.byName[name]; old != nil {
-		delete(i.byName, name)
-		i.notLedHere -= i.countNotLedHere(old)
-		if i.byID[old.ID] == old {
-			delete(i.byID, old.ID)
-		}
-	}
 }
 
 // Images publishes the current Image. The zero value holds an empty one.

@@ -19,7 +19,7 @@ type layer struct {
 }
 
 // everybody may be imported by every room: bounds, observation, assertions.
-var everybody = []string{"internal/base/limits", "internal/base/invariants", "internal/base/boundedregex", "obs"}
+var everybody = []string{"internal/base/limits", "internal/base/invariants", "internal/base/boundedregex", "internal/base/cowmap", "obs"}
 
 var layers = []layer{
 	{dir: ".", why: "empty"},
@@ -32,6 +32,7 @@ var layers = []layer{
 	{dir: "internal/base/bufpool", may: []string{"internal/base/limits", "internal/base/invariants"}, why: "pooled buffers with poison in the invariants build"},
 	{dir: "internal/base/crc32c", why: "the checksum of batches and files"},
 	{dir: "internal/base/boundedregex", may: []string{"internal/base/limits"}, why: "regular expressions of clients, at a bounded cost"},
+	{dir: "internal/base/cowmap", why: "the maps of snapshots"},
 	{dir: "internal/base/delay", why: "deadlines and work queues whose links are fields of what waits"},
 	{dir: "internal/base/footprint", modules: []string{"golang.org/x/sys/unix"}, why: "what the kernel counts as the process's memory"},
 	{dir: "internal/security/jaas", why: "the syntax of JAAS files and of sasl.jaas.config"},
