@@ -122,8 +122,8 @@ func TestTimeBounded(t *testing.T) {
 
 func TestFailedScenarioIsAnError(t *testing.T) {
 	t.Parallel()
-	o := trialOptions(t.TempDir(), "acls")
-	if err := runAll(t.Context(), o, io.Discard); err == nil || !strings.Contains(err.Error(), "failed: acls") {
+	o := trialOptions(t.TempDir(), "growth")
+	if err := runAll(t.Context(), o, io.Discard); err == nil || !strings.Contains(err.Error(), "failed: growth") {
 		t.Error(err)
 	}
 	o.Headline.Rival = "localhost:9092"

@@ -47,10 +47,10 @@ func withKafkaCluster(o options, replicas int, settings []string, use func(*flee
 			"listeners=PLAINTEXT://" + f.addresses[node] + ",CONTROLLER://" + controllers[node],
 			"log.dirs=" + logs, "metadata.log.dir=" + own + "-metadata", fmt.Sprint("default.replication.factor=", replicas), kafkaDeletesSoon,
 		}, settings...), "\n")
-		if err := os.WriteFile(own+".properties", []byte(text+"\n"), 0o644); err != nil {
+		if err := os.WriteFile(own+"-node.properties", []byte(text+"\n"), 0o644); err != nil {
 			return err
 		}
-		p, err := rig.StartProcess(o.Headline.Launcher, own+".properties")
+		p, err := rig.StartProcess(o.Headline.Launcher, own+"-node.properties")
 		if err != nil {
 			return err
 		}

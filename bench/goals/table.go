@@ -89,6 +89,7 @@ func all() []goal {
 		g("12 a heartbeat with 10 × the members or tasks ≤ 2 ×", ShareHeartbeats, ".*"+ToATenth),
 		g("13 consume --grep ≤ kcat and grep; produce p99 beside a console search ≤ 1.5 ×", "search", ".* against .*"),
 		g("14 a backlog with 0.02 % evicted ≤ 1.25 × raw sendfile", "backlog-holes", "CPU, ratio to raw sendfile"),
+		g("14 large batches with retention ≥ 1.2 × the minimal server, or ≤ 0.7 × its CPU", "produce-retention", ".*"+ToFloor),
 		g("14 a network volume ≥ 0.8 × plain files, and ≥ Kafka", "cluster-network", ".*, ratio to .*"),
 		g("14 three idle brokers ≤ 1.5 % of a core", "cluster-idle", "CPU of three idle brokers"),
 		g("14 10,000 topics in a cluster ≤ 12 × 1,000, within the chart's memory", "cluster-topics", ".*"),
