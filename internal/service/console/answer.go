@@ -219,9 +219,7 @@ func (c *Console) answer(q question) (a answer, err error) {
 	case "transactions":
 		c.listTransactions(ctx, &a)
 	case "trash":
-		if c.Trash != nil {
-			a.trash, err = c.Trash.List()
-		}
+		a.trash, err = c.readTrash(ctx)
 	default:
 		return c.answerWithArguments(ctx, q)
 	}

@@ -15,17 +15,31 @@ import (
 
 // Every broker reaches the whole trash, so these pages ask only their own. They ask, because a volume may hang.
 
-func (c *Console) listTrash(p *page) []trash.Row {
+// readTrash reads the assignment log to its end first: `kaas trash list` does, and may have shown the id.
+func (c *Console) readTrash(ctx context.Context) ([]trash.Row, error) {
+	if c.Assignment != nil {
+		if _, err := c.Assignment.Refresh(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if c.Trash == nil {
+		return nil, nil
+	}
+	return c.Trash.List()
+}
+
+func (c *Console) listTrash(p *page) (_ []trash.Row, complete bool) {
 	r := c.ask(c.node(c.Config.NodeID), question{Kind: "trash"})
 	if r.err != nil {
 		p.notice("The list is incomplete: %v.", p.cause(r.err))
 	}
-	return only(r.trash, func(row trash.Row) bool { return p.seesTopic(row.Name) })
+	return only(r.trash, func(row trash.Row) bool { return p.seesTopic(row.Name) }), r.err == nil
 }
 
 func (c *Console) trash(p *page) error {
 	p.section("Trash", "trash")
-	rows := matching(c.listTrash(p), p.Query, func(r trash.Row) string { return r.Name + " " + r.ID.String() })
+	rows, _ := c.listTrash(p)
+	rows = matching(rows, p.Query, func(r trash.Row) string { return r.Name + " " + r.ID.String() })
 	columns := []column[trash.Row]{
 		textColumn("Topic", func(r trash.Row) string { return r.Name }),
 		textColumn("Topic id", func(r trash.Row) string { return r.ID.String() }),
@@ -55,8 +69,11 @@ func (c *Console) restore(p *page) error {
 	if c.refusesChange(p) {
 		return nil
 	}
-	rows := c.listTrash(p)
+	rows, complete := c.listTrash(p)
 	at := slices.IndexFunc(rows, func(r trash.Row) bool { return r.ID.String() == p.Query.Get("id") })
+	if at < 0 && !complete {
+		return p.refuse(http.StatusServiceUnavailable, "Nothing was restored. Try again, or run kaas trash restore.")
+	}
 	if at < 0 {
 		return p.refuse(http.StatusNotFound, "No topic that you may see is in the trash with this id.")
 	}
