@@ -285,7 +285,7 @@ func TestLongPollEndsOnTimeWithEmptyRecords(t *testing.T) {
 // +checklocksignore: what is asserted is that nobody is left who could lock.
 func assertNothingParked(t testing.TB, b *Broker) {
 	t.Helper()
-	for topic := range b.view.Load().topics.Values() {
+	for _, topic := range slices.Collect(b.view.Load().topics.Values()) {
 		name := topic.name
 		for _, p := range topic.partitions {
 			if n := p.purgatory.waiting.Load(); n != 0 || p.purgatory.head != nil {
