@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"kaas/broker/coordinators"
+	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/service/lag"
 	"kaas/internal/service/listwatch"
@@ -36,6 +37,7 @@ type inCluster struct {
 	controller int32
 	// reachable maps the incarnations that are in brokers to their node ids.
 	reachable map[assignment.IncarnationID]int32
+	rest      pace.Rest
 
 	mu sync.Mutex
 	// offered has the logs that may be served. A nil log is one that cannot be opened.
@@ -98,7 +100,7 @@ func newInCluster(o *observer, options Options) *inCluster {
 		Cluster: options.Cluster, o: o, cache: asCache(options.Resources), vetRemoval: options.VetRemoval, stopped: make(chan struct{}),
 		offered: map[partitionKey]*logstore.Partition{}, dirty: map[meta.UUID]bool{},
 	}
-	c.task = o.loop.NewTask(c.applyAssignment)
+	c.task = o.loop.NewTask(c.applyAfterRest)
 	return c
 }
 
@@ -177,6 +179,14 @@ func (c *inCluster) listBrokers(configured meta.BrokerInfo) {
 	}
 }
 
+func (c *inCluster) applyAfterRest(ctx context.Context) {
+	if left := c.rest.Left(); left > 0 {
+		c.task.Schedule(left)
+		return
+	}
+	c.applyAssignment(ctx)
+}
+
 // applyAssignment brings view and image up to date with the assignment and the offered logs.
 func (c *inCluster) applyAssignment(context.Context) {
 	c.mu.Lock()
@@ -196,6 +206,13 @@ func (c *inCluster) applyAssignment(context.Context) {
 	if brokersChanged {
 		c.o.broker.Images.Store(c.withBrokers(c.o.broker.Images.Load()))
 	}
+	visited := len(c.state.Topics)
+	for id := range dirty {
+		if topic := c.state.Topics[id]; topic != nil {
+			visited += len(topic.Partitions)
+		}
+	}
+	c.rest.Begin(visited)
 }
 
 func (c *inCluster) active(id meta.UUID) bool {

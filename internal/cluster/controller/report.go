@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/meta"
@@ -22,7 +23,7 @@ func (t *term) report(ctx context.Context) {
 	warnings, volumeWarnings := obs.Limited{Every: time.Minute}, obs.Limited{Every: time.Minute}
 	var last brokerlease.Placement
 	var lastAt time.Time
-	for pause(ctx, limits.PlacementInterval) {
+	for pace.Sleep(ctx, limits.PlacementInterval) {
 		state := t.Log.Current()
 		wanted := t.Topics.WantedTopics()
 		placement := summarize(state, wanted, t.Pool.Home().Name)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/obs"
@@ -55,13 +56,15 @@ func (c *Controller) lead(ctx context.Context) {
 
 func (t *term) run(ctx context.Context) {
 	warnings := obs.Limited{Every: time.Minute}
-	for force := true; ctx.Err() == nil; {
+	var rest pace.Rest
+	for force := true; pace.Sleep(ctx, rest.Left()); {
 		leases, state, now := t.Leases.Changed(), t.Log.Current(), time.Now()
 		var timer <-chan time.Time
 		var err error
 		if force || state.Version > t.planned || !t.balanced && !now.Before(t.nextBalance) ||
 			!maps.Equal(t.verdicts, t.phases.verdicts(state, t.Leases, now)) {
 			err = t.step(ctx)
+			rest.Begin(len(state.Topics))
 		}
 		switch force = err != nil; {
 		case errors.Is(err, errSuperseded) || ctx.Err() != nil:
@@ -163,7 +166,7 @@ func (t *term) record(state *assignment.State, out outcome) {
 
 func (t *term) cleanUp(ctx context.Context) {
 	warnings := obs.Limited{Every: time.Minute}
-	for pause(ctx, limits.ControllerCleanUpInterval) {
+	for pace.Sleep(ctx, limits.ControllerCleanUpInterval) {
 		if err := t.Pool.CleanUp(ctx); err != nil && ctx.Err() == nil {
 			warnings.Warn(t.Logger, "cannot clean up the directories of dead brokers; retrying", "error", err)
 		}
@@ -173,7 +176,7 @@ func (t *term) cleanUp(ctx context.Context) {
 // readSizes merges the brokers' reports. Both ends of a recent move may report a partition.
 func (t *term) readSizes(ctx context.Context) {
 	warnings := obs.Limited{Every: time.Minute}
-	for !t.DisableBalancing && pause(ctx, limits.ControllerSizesInterval) {
+	for !t.DisableBalancing && pace.Sleep(ctx, limits.ControllerSizesInterval) {
 		state, sizes := t.Log.Current(), sharedvolume.Sizes{}
 		live := state.Live()
 		if len(live) < 2 {
@@ -206,16 +209,6 @@ func mergeSizes(into, from sharedvolume.Sizes, state *assignment.State, accept f
 			}
 			into[id][index] = bytes
 		}
-	}
-}
-
-// pause returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/k8s/resourcecache"
@@ -134,7 +135,8 @@ const (
 
 // run calls pass after each change of the log, after each wake, and when pass has asked for it.
 func (m *Manager) run(ctx context.Context, wake <-chan struct{}, pass func(context.Context, *assignment.State) urgency) {
-	for wait := limits.RemovalRetryMin; ctx.Err() == nil; {
+	var rest pace.Rest
+	for wait := limits.RemovalRetryMin; pace.Sleep(ctx, rest.Left()); {
 		state := m.log.Current()
 		var again <-chan time.Time
 		switch pass(ctx, state) {
@@ -145,6 +147,7 @@ func (m *Manager) run(ctx context.Context, wake <-chan struct{}, pass func(conte
 		case idle:
 			wait = limits.RemovalRetryMin
 		}
+		rest.Begin(len(state.Topics))
 		select {
 		case <-ctx.Done():
 		case <-again:

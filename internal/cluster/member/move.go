@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 	"kaas/logstore"
 )
@@ -49,7 +50,7 @@ func (m *Member) move(ctx context.Context, batch []partition) []error {
 	if announced {
 		pause = limits.MoveAnnouncement
 	}
-	for from := 0; from < len(batch) && sleep(ctx, pause); from += limits.MoveBatch {
+	for from := 0; from < len(batch) && pace.Sleep(ctx, pause); from += limits.MoveBatch {
 		to := min(from+limits.MoveBatch, len(batch))
 		copy(errs[from:], m.moveTogether(ctx, batch[from:to]))
 		pause = limits.MoveGap

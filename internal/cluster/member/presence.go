@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 	"kaas/meta"
 	"kaas/obs"
@@ -27,7 +28,7 @@ func (m *Member) Announce(endpoints map[string]meta.Endpoint, done func()) {
 				done()
 				return
 			}
-			if !sleep(m.ctx, limits.MemberCheckInterval) {
+			if !pace.Sleep(m.ctx, limits.MemberCheckInterval) {
 				return
 			}
 			warnings.Warn(m.Logger, "cannot tell the other brokers this broker's addresses; retrying", "error", err)
@@ -55,7 +56,7 @@ func (m *Member) HandOver(ctx context.Context) error {
 		}
 	}
 	if len(m.Log.Current().Live()) > 1 {
-		sleep(ctx, limits.HandOverLinger)
+		pace.Sleep(ctx, limits.HandOverLinger)
 	}
 	return nil
 }

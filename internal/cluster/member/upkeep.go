@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/logstore"
@@ -19,7 +20,7 @@ func (m *Member) upkeep(ctx context.Context) {
 	var prunedVersion int64
 	var reported sharedvolume.Sizes
 	var reportedAt time.Time
-	for sleep(ctx, limits.MemberCheckInterval) {
+	for pace.Sleep(ctx, limits.MemberCheckInterval) {
 		m.opens.rescan() // a log may have been set aside while its topic was in the trash
 		state := m.Log.Current()
 		m.forgetClosed()

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/k8s/election"
 	"kaas/meta/config"
 )
@@ -60,7 +61,7 @@ func (e *elector) run(ctx context.Context, work termWork) {
 			leader = held.Holder
 			logger.Info("standing by: another operator holds the Lease", "leader", leader)
 		}
-		sleep(ctx, limits.OperatorRetry)
+		pace.Sleep(ctx, limits.OperatorRetry)
 	}
 }
 

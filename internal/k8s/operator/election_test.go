@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/obs"
 )
@@ -105,7 +106,7 @@ func (c *candidate) request(ctx context.Context, handle func() error) (*v1.Lease
 	lease := c.lease.DeepCopy()
 	c.mu.Unlock()
 	if delay := c.responseDelay.Load(); delay > 0 {
-		sleep(ctx, time.Duration(delay))
+		pace.Sleep(ctx, time.Duration(delay))
 	}
 	if c.losesResponses.Load() || ctx.Err() != nil {
 		return nil, errors.New("no response")

@@ -18,6 +18,7 @@ import (
 	"k8s.io/utils/lru"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/meta"
 	"kaas/obs"
@@ -152,7 +153,7 @@ func (w *eventWriter) awaitQuiet(ctx context.Context) {
 		if wait <= 0 {
 			return
 		}
-		sleep(ctx, wait)
+		pace.Sleep(ctx, wait)
 	}
 }
 
@@ -172,7 +173,7 @@ func (w *eventWriter) work(ctx context.Context, eventType string, queue workqueu
 				w.failed.Inc()
 				w.failures.Warn(w.logger, "cannot write an Event", "kind", n.kind, "resource", n.name, "error", err)
 			}
-			sleep(ctx, time.Second/limits.EventsPerSecond)
+			pace.Sleep(ctx, time.Second/limits.EventsPerSecond)
 		}
 		queue.Done(key)
 	}

@@ -9,13 +9,13 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/client-go/dynamic"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/k8s/election"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/k8s/kubestore"
@@ -121,7 +121,7 @@ func (o *Operator) lead(ctx context.Context, fence func(http.RoundTripper) http.
 			return
 		}
 		o.logger.Warn("cannot start the reconcilers; retrying", "retryIn", wait, "error", err)
-		sleep(ctx, wait)
+		pace.Sleep(ctx, wait)
 	}
 }
 
@@ -183,12 +183,4 @@ func wrapClient(base *kubeclient.Client, wrap func(http.RoundTripper) http.Round
 		panic(fmt.Sprintf("BUG: the configuration of a connected client is invalid: %v", err))
 	}
 	return &kubeclient.Client{Config: base.Config, HTTP: &httpClient, Dynamic: dynamicClient, Namespace: base.Namespace}
-}
-
-// sleep returns early when ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/internal/k8s/crd"
 	"kaas/internal/k8s/kubeclient"
@@ -151,13 +152,13 @@ func (c *checker) run(ctx context.Context) {
 		c.report(last, found)
 		last = found
 		if found.required != "" {
-			sleep(ctx, wait)
+			pace.Sleep(ctx, wait)
 			wait = min(2*wait, limits.OperatorMaxRetry)
 			continue
 		}
 		pass()
 		wait = limits.OperatorRetry
-		sleep(ctx, limits.OperatorMaxRetry)
+		pace.Sleep(ctx, limits.OperatorMaxRetry)
 		select {
 		case <-c.suspect:
 		case <-ctx.Done():

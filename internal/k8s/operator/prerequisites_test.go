@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"kaas/internal/base/pace"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
@@ -43,7 +44,7 @@ func reviewedBy(t *testing.T, review func(*http.Request) (code int, allowed bool
 func TestCheckPassesOnASlowAPIServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := reviewedBy(t, func(r *http.Request) (int, bool) {
-			sleep(r.Context(), 2*time.Second)
+			pace.Sleep(r.Context(), 2*time.Second)
 			return http.StatusOK, true
 		})
 		if found := c.check(t.Context()); found != (findings{}) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/base/vfs"
 	"kaas/internal/service/listwatch"
 	"kaas/meta"
@@ -196,17 +197,22 @@ func (c *Cache) load() error {
 
 func (c *Cache) newLoop(kind meta.Kind) *listwatch.Loop {
 	var retry, sweep *listwatch.Task
+	var rest pace.Rest
 	loop := listwatch.New(listwatch.Options{
 		Store: listObserver{c.options.Upstream, c}, Kinds: []meta.Kind{kind},
 		Logger:   slog.New(slog.DiscardHandler), // listObserver logs
 		MaxBatch: limits.ResourceBatch, MaxBackoff: limits.ResourceCacheRetry,
 		Sync: func(_ context.Context, objects []meta.Object) { c.sync(kind, objects) },
-		Apply: func(_ context.Context, batch iter.Seq[meta.Event]) {
+		Apply: func(ctx context.Context, batch iter.Seq[meta.Event]) {
+			pace.Sleep(ctx, rest.Left())
 			events := slices.Collect(batch)
 			c.writeMu.Lock()
 			defer c.writeMu.Unlock()
 			if kind == meta.KindTopic {
 				c.applyTopics(events)
+				if len(events) < limits.ResourceBatch { // else the next batch has gathered already
+					rest.Begin(len(c.topics.resources))
+				}
 			} else {
 				c.applyObjects(kind, events)
 			}

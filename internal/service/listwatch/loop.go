@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"kaas/internal/base/pace"
 	"kaas/meta"
 )
 
@@ -123,7 +124,7 @@ func (l *Loop) run(w *watches) {
 	for w != nil {
 		l.serve(w)
 		w.cancel()
-		l.sleep(minListInterval - time.Since(l.listedAt))
+		pace.Sleep(l.ctx, minListInterval-time.Since(l.listedAt))
 		w = l.syncWithBackoff()
 	}
 }
@@ -137,7 +138,7 @@ func (l *Loop) syncWithBackoff() *watches {
 		}
 		if l.ctx.Err() == nil {
 			l.options.Logger.Warn("cannot read resources; keeping the last known state and retrying", "retryIn", backoff, "error", err)
-			l.sleep(backoff)
+			pace.Sleep(l.ctx, backoff)
 		}
 	}
 	return nil
@@ -221,15 +222,4 @@ func (l *Loop) apply(event meta.Event, more <-chan meta.Event) (open bool) {
 		}
 	})
 	return open
-}
-
-// sleep returns early when the loop is stopped.
-func (l *Loop) sleep(d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	select {
-	case <-time.After(d):
-	case <-l.ctx.Done():
-	}
 }
