@@ -14,9 +14,9 @@ const (
 	// are served while the rest are still being prepared.
 	MemberBatch = 256
 	// After a pass over all topics or partitions, a loop lets changes gather for RestPerItem times their
-	// number, which is about ten times the pass, and for at most MaxRest.
-	RestPerItem = 5 * time.Microsecond
-	MaxRest     = 50 * time.Millisecond
+	// number, which is several times the pass, and for at most MaxRest.
+	RestPerItem = 10 * time.Microsecond
+	MaxRest     = 100 * time.Millisecond
 	// MoveBatch bounds the partitions that are stopped together for a planned move. Each of them
 	// pauses until all are released and adopted.
 	MoveBatch = 32

@@ -10,7 +10,7 @@ import (
 func TestRestGrowsWithThePassUpToABound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r Rest
-		for items, want := range map[int]time.Duration{0: 0, 10: 50 * time.Microsecond, 1000: 5 * time.Millisecond, 1e6: 50 * time.Millisecond} {
+		for items, want := range map[int]time.Duration{0: 0, 10: 100 * time.Microsecond, 1000: 10 * time.Millisecond, 1e6: 100 * time.Millisecond} {
 			r.Begin(items)
 			began := time.Now()
 			if !Sleep(t.Context(), r.Left()) || time.Since(began) != want || r.Left() != 0 {

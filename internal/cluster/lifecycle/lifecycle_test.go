@@ -92,14 +92,15 @@ func TestOffsetsOfACoordinatorThatIsDown(t *testing.T) {
 	delete(c.api, "deleted")
 	c.expect(orders, "trashed, 1 open, 3 on disk, offsets [2]")
 	c.expect(deleted, "deleted, 1 open, 1 on disk, offsets [2]")
-	if names := c.brokers[0].NamesInUse(); len(names) != 3 {
+	asked := []string{"__consumer_offsets", "deleted", "orders"}
+	if names := c.brokers[0].NamesInUse(asked); len(names) != 3 {
 		t.Errorf("a name is free while a coordinator has offsets for it: %v", names)
 	}
 
 	c.takeOverShard(2, c.brokers[1])
 	c.expect(orders, "trashed, 1 open, 3 on disk, offsets []")
 	c.expect(deleted, "deleted, 1 open, 1 on disk, offsets []")
-	if names := c.brokers[0].NamesInUse(); len(names) != 1 {
+	if names := c.brokers[0].NamesInUse(asked); len(names) != 1 {
 		t.Errorf("the names in use are %v", names)
 	}
 	mustContain(t, c.list(), orders.Status.TopicID.String()+" 3 100 3 ") // the size is from the dead holder's report

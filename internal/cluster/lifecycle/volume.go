@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"slices"
 
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
@@ -64,12 +65,15 @@ func (m *Manager) Removed(name string, id meta.UUID) bool {
 	return activeByName(state, name) != nil
 }
 
-// NamesInUse returns the ids that keep another topic from taking their names. A removed topic does
+// NamesInUse returns the ids that keep another topic from taking these names. A removed topic does
 // so until the coordinators have dropped its offsets, because groups commit offsets by name.
-func (m *Manager) NamesInUse() map[string]meta.UUID {
+func (m *Manager) NamesInUse(sorted []string) map[string]meta.UUID {
 	state, now := m.log.Current(), m.options.Clock()
-	names := make(map[string]meta.UUID, len(state.Topics))
+	names := map[string]meta.UUID{}
 	for _, t := range state.Topics {
+		if _, asked := slices.BinarySearch(sorted, t.Name); !asked {
+			continue
+		}
 		if t.Phase == assignment.Active || restoring(t) {
 			names[t.Name] = t.ID
 		} else if r := t.Removal; r != nil && len(r.Undropped) > 0 && now.Sub(r.At) < limits.RemovalShardWait && names[t.Name].IsZero() {

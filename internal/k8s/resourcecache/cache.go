@@ -40,8 +40,8 @@ type Volume interface {
 	Reserve(topic string, id meta.UUID) bool
 	// Removed reports that the topic has gone to the trash or was deleted, perhaps by another broker.
 	Removed(topic string, id meta.UUID) bool
-	// NamesInUse returns, by Kafka name, the id that keeps other topics from taking the name.
-	NamesInUse() map[string]meta.UUID
+	// NamesInUse returns, for each of these Kafka names, the id that keeps other topics from taking the name.
+	NamesInUse(sorted []string) map[string]meta.UUID
 	// Deleted is told of topics whose tombstones are written, before DeleteTopics is answered.
 	Deleted(ctx context.Context, ids []meta.UUID)
 	// Complete reports that no log directory is missing.

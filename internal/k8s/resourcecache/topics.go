@@ -175,9 +175,9 @@ func (c *Cache) retry() {
 // +checklocks:c.writeMu
 func (c *Cache) reconcile(names []string, why cause) {
 	slices.Sort(names)
-	d := &decisions{why: why, holds: map[string]string{}}
+	d := &decisions{why: why, names: slices.Compact(names), holds: map[string]string{}}
 	requests := map[string]*request{}
-	for _, name := range slices.Compact(names) {
+	for _, name := range d.names {
 		if c.topics.listed && c.topics.deleting[name] == 0 {
 			delete(c.topics.retry, name)
 			d.holds[name], requests[name] = c.decide(d, name)
@@ -242,6 +242,7 @@ func (c *Cache) claimant(name string, cached *meta.KafkaTopic) (best *meta.Kafka
 // decisions collects the changes of one batch.
 type decisions struct {
 	why     cause
+	names   []string // sorted
 	changes []change
 	growths []growth
 	holds   map[string]string // the new values of Cache.held; "" removes one
@@ -432,7 +433,7 @@ func (c *Cache) update(d *decisions, cached, claim *meta.KafkaTopic) {
 // +checklocks:c.writeMu
 func (c *Cache) addIfNameIsFree(d *decisions, claim *meta.KafkaTopic) (held string) {
 	if d.namesInUse == nil {
-		d.namesInUse = c.options.Volume.NamesInUse()
+		d.namesInUse = c.options.Volume.NamesInUse(d.names)
 	}
 	name := claim.Status.TopicName
 	other, inUse := d.namesInUse[name]
