@@ -42,12 +42,14 @@ func onNetworkVolume(o options, k *controlPlane, out io.Writer) (figures []figur
 
 func networkLoads(o options, sides []*fleet, out io.Writer) (figures []figure, err error) {
 	l := fleetLoad(0)
-	write := func() (rig.Outcome, error) {
-		return inParallel(func(node int) (rig.Outcome, error) {
-			loop := rig.DiskLoop{Dir: o.network.mounts[node], Files: l.Partitions, InFlightBytes: int64(l.Producers * l.InFlight * l.BatchBytes)}
-			run, err := loop.Run(o.Bytes / clusterSize)
-			return rig.Outcome{Bytes: run.Bytes}, err
-		})
+	write := func(tail bool) func() (rig.Outcome, error) {
+		return func() (rig.Outcome, error) {
+			return inParallel(func(node int) (rig.Outcome, error) {
+				loop := rig.DiskLoop{Dir: o.network.mounts[node], Files: l.Partitions, InFlightBytes: int64(l.Producers * l.InFlight * l.BatchBytes), Tail: tail}
+				run, err := loop.Run(o.Bytes / clusterSize)
+				return rig.Outcome{Bytes: run.Bytes}, err
+			})
+		}
 	}
 	produce := func(f *fleet) (bout, error) { return f.run(o.Bytes) }
 	for _, load := range []struct {
@@ -57,8 +59,8 @@ func networkLoads(o options, sides []*fleet, out io.Writer) (figures []figure, e
 		run       func(*fleet) (bout, error)
 		floor     func() (rig.Outcome, error)
 	}{
-		{"produce", 0, o.Bytes / 4, produce, write},
-		{"tail", 1, o.Bytes / 4, produce, write},
+		{"produce", 0, o.Bytes / 4, produce, write(false)},
+		{"tail", 1, o.Bytes / 4, produce, write(true)},
 		{"backlog", 1, o.Bytes, o.network.rereadCold, func() (rig.Outcome, error) { return o.network.readCold(o.Bytes) }},
 	} {
 		for _, side := range sides {

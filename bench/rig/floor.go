@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -21,14 +22,16 @@ type DiskLoop struct {
 	Dir           string // a temporary directory is created below it
 	Files         int
 	InFlightBytes int64 // of all files together
+	Tail          bool  // each file also has a reader, which follows the syncs
 }
 
 // DiskRun is the result of DiskLoop.Run.
 type DiskRun struct {
 	Bytes       int64
+	ReadBytes   int64
 	DeviceBytes int64         // written by the device during the run; 0 if that is unknown
-	Took        time.Duration // from the first write to the end of the last sync
-	CPU         time.Duration // of the loop's threads
+	Took        time.Duration // from the first write to the end of the last sync or read
+	CPU         time.Duration // of the writing threads
 }
 
 // Run appends at least the given number of bytes.
@@ -51,27 +54,48 @@ func (l DiskLoop) Run(bytes int64) (run DiskRun, err error) {
 	share := randomBytes(int(l.InFlightBytes) / l.Files)
 	round := int64(len(share) * l.Files)
 	rounds := (bytes + round - 1) / round
-	used, failures := make([]int64, l.Files), make([]error, l.Files)
+	used, failures := make([]int64, l.Files), make([]error, 2*l.Files)
+	var read atomic.Int64
 	var threads sync.WaitGroup
 	device, began := DeviceWritten(dir), time.Now()
 	for i, file := range files {
-		threads.Go(func() { used[i], failures[i] = appendSynced(file, share, rounds) })
+		synced := make(chan struct{}, rounds)
+		threads.Go(func() { used[i], failures[i] = appendSynced(file, share, rounds, synced) })
+		if l.Tail {
+			threads.Go(func() { failures[l.Files+i] = readSynced(file, len(share), synced, &read) })
+		}
 	}
 	threads.Wait()
-	run = DiskRun{Bytes: rounds * round, Took: time.Since(began), DeviceBytes: DeviceWritten(dir) - device}
+	run = DiskRun{Bytes: rounds * round, ReadBytes: read.Load(), Took: time.Since(began), DeviceBytes: DeviceWritten(dir) - device}
 	for _, ns := range used {
 		run.CPU += time.Duration(ns)
 	}
 	return run, errors.Join(failures...)
 }
 
+func readSynced(file *os.File, bytesEach int, synced <-chan struct{}, read *atomic.Int64) error {
+	data, at := make([]byte, bytesEach), int64(0)
+	for range synced {
+		n, err := file.ReadAt(data, at)
+		if err != nil {
+			return err
+		}
+		at += int64(n)
+		read.Add(int64(n))
+	}
+	return nil
+}
+
 // appendSynced returns the CPU time that it used.
-func appendSynced(file *os.File, data []byte, times int64) (cpuNs int64, err error) {
+func appendSynced(file *os.File, data []byte, times int64, synced chan<- struct{}) (cpuNs int64, err error) {
+	defer close(synced)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	before, err := threadCPU()
 	for i := int64(0); i < times && err == nil; i++ {
-		err = writeAndSync(file, data)
+		if err = writeAndSync(file, data); err == nil {
+			synced <- struct{}{}
+		}
 	}
 	after, cpuErr := threadCPU()
 	return after - before, errors.Join(err, cpuErr)

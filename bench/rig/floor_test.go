@@ -13,6 +13,9 @@ func TestDiskLoop(t *testing.T) {
 	if err != nil || run.Bytes != 9000 || run.Took <= 0 || run.CPU <= 0 {
 		t.Errorf("want three whole rounds: %+v, %v", run, err)
 	}
+	if tailed, err := (DiskLoop{Dir: dir, Files: 3, InFlightBytes: 3000, Tail: true}).Run(7000); err != nil || tailed.ReadBytes != 9000 || run.ReadBytes != 0 {
+		t.Errorf("read %d bytes with readers and %d without: %v", tailed.ReadBytes, run.ReadBytes, err)
+	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
