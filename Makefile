@@ -124,7 +124,7 @@ kaas-bench: FORCE
 bench bench-compare bench-table bench-docs bench-check bench-baseline profile compat e2e: kaas-bench
 
 # The headline table: kaas beside Apache Kafka (Java and Maven, else without it), both with their defaults. It takes
-# under 10 minutes, alone. ROWS=produce-4,tail measures only these scenarios, and ROWS=all about 30 minutes of others;
+# about 15 minutes, alone. ROWS=produce-4,tail measures only these scenarios, and ROWS=all about 30 minutes of others;
 # ./kaas bench --list names them. Ctrl-C keeps the finished rows. A run in pieces is one table with make bench-table.
 # Only the pgo scenario needs kaas-without-profile. ROWS holds regular expressions, so kaas bench resolves it.
 bench: build

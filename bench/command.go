@@ -61,7 +61,7 @@ func (o options) check() error {
 
 const benchHelp = `Benchmark the broker against Apache Kafka and this machine's limits.
 
-Without --rows it measures the headline table, in under 10 minutes. kaas and Kafka run
+Without --rows it measures the headline table, in about 15 minutes. kaas and Kafka run
 with their default settings, so kaas syncs before it acknowledges and Kafka does not.
 Kafka needs Java and Maven; without them, its rows are marked as not measured.
 
@@ -75,9 +75,9 @@ Run it on an otherwise idle machine. --rows all runs the scenarios against this
 machine's limits, in about 30 minutes. You can run scenarios in parts and combine the
 results with bench table. Ctrl-C keeps the rows of the finished scenarios.
 
-The cluster-* and kubernetes-* scenarios need KUBERNETES_BIN, a directory with etcd,
-kube-apiserver and kubectl. The bucket-* scenarios run in the repository, and install
-an S3 server with micromamba.
+The three-brokers, cluster-* and kubernetes-* scenarios need KUBERNETES_BIN, a directory
+with etcd, kube-apiserver and kubectl. The bucket-* scenarios run in the repository, and
+install an S3 server with micromamba.
 
 For a running broker of any implementation, bench load generates client load, bench
 frames measures peak throughput, and bench compare --rival host:port runs the same
