@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/k8s/brokerlease"
@@ -128,10 +129,10 @@ func TestOutageOfTheAPIServerKillsNobody(t *testing.T) {
 	for _, n := range nodes {
 		n.cut.Store(true)
 	}
-	pause(t.Context(), 5*time.Second)
+	pace.Sleep(t.Context(), 5*time.Second)
 	for _, n := range nodes {
 		n.cut.Store(false)
-		pause(t.Context(), 700*time.Millisecond)
+		pace.Sleep(t.Context(), 700*time.Millisecond)
 	}
 	s.await("there is a controller again", func() bool { return s.log.Current().ControllerEpoch > epoch })
 	if got := len(s.load().brokers); got != 3 {
@@ -155,7 +156,7 @@ func BenchmarkIdleRequests(b *testing.B) {
 			}
 			before := total()
 			for b.Loop() {
-				pause(b.Context(), time.Second)
+				pace.Sleep(b.Context(), time.Second)
 			}
 			b.ReportMetric(float64(total()-before)/b.Elapsed().Seconds(), "requests/s")
 			b.ReportMetric(float64(count-len(s.load().brokers)), "brokers-lost")

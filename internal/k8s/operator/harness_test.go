@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/base/pace"
 	"kaas/internal/k8s/crd"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/testkit/kubeenv"
@@ -156,7 +157,7 @@ func (s *site) await(kind meta.Kind, name, reason string) (r resource) {
 }
 
 // pause keeps the polls of parallel tests from overloading the API server.
-func pause(t *testing.T) { sleep(t.Context(), 50*time.Millisecond) }
+func pause(t *testing.T) { pace.Sleep(t.Context(), 50*time.Millisecond) }
 
 // awaitEvents waits until the namespace has exactly these Events, as "name type reason count".
 func (s *site) awaitEvents(want ...string) {
