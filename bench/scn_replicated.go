@@ -82,6 +82,9 @@ func compareClusters(o options, sides [2]*fleet, routers [2]*rig.Router, out io.
 			return nil, err
 		}
 	}
+	if err := prepareSteady(o); err != nil {
+		return nil, err
+	}
 	var runs [2]steadyRuns
 	if err := turns(o.Rounds, len(sides), func(i int) error {
 		b, p99, err := runSteady(i)

@@ -40,6 +40,11 @@ func steadyBout(o options, address, topic string, processes ...*rig.Process) (b 
 	return b, p99, err
 }
 
+// prepareSteady keeps the host's stalls, which follow the freeing of memory, out of the p99.
+func prepareSteady(o options) error {
+	return errors.Join(o.memory.WarmSlow(512<<20), rig.AwaitCalm(o.DataParent))
+}
+
 func (r *steadyRuns) add(b bout, p99 float64) {
 	r.bouts, r.cores, r.p99 = append(r.bouts, b), append(r.cores, 100*b.cpu.Seconds()/b.Took.Seconds()), append(r.p99, p99)
 }
@@ -72,10 +77,13 @@ func steady(h *headline, o options, out io.Writer) (figures []figure, err error)
 	if _, _, err := run(sides[0]); err != nil { // the commit journal grows to its size for this load
 		return nil, err
 	}
+	if err := errors.Join(settle(h.sides), prepareSteady(o)); err != nil {
+		return nil, err
+	}
 	var runs [2]steadyRuns
 	var floor quantiles
 	err = turns(o.Rounds, len(sides)+1, func(turn int) error {
-		if err := errors.Join(settle(h.sides), o.memory.Warm(256<<20)); err != nil {
+		if err := settle(h.sides); err != nil {
 			return err
 		}
 		if turn == len(sides) {
