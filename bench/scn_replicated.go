@@ -88,8 +88,9 @@ func compareClusters(o options, sides [2]*fleet, routers [2]*rig.Router, out io.
 	var runs [2]steadyRuns
 	if err := turns(o.Rounds, len(sides), func(i int) error {
 		b, p99, err := runSteady(i)
-		runs[i].add(b, p99)
-		runs[i].sayLast(out, replicatedScenario, sides[i].name)
+		if runs[i].add(b, p99); err == nil {
+			runs[i].sayLast(out, replicatedScenario, sides[i].name)
+		}
 		return err
 	}); err != nil {
 		return nil, err

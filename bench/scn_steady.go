@@ -93,8 +93,9 @@ func steady(h *headline, o options, out io.Writer) (figures []figure, err error)
 		}
 		i := len(sides) - 1 - turn
 		b, p99, err := run(sides[i])
-		runs[i].add(b, p99)
-		runs[i].sayLast(out, steadyScenario, sides[i].name)
+		if runs[i].add(b, p99); err == nil {
+			runs[i].sayLast(out, steadyScenario, sides[i].name)
+		}
 		return naming(sides[i].name, err)
 	})
 	if err != nil {

@@ -152,10 +152,12 @@ func headlineBlock(lines []Line) (string, error) {
 	return text, nil
 }
 
+func (r headlineResult) withinSpread() bool { return r.toKafka.Low <= 1 && r.toKafka.High >= 1 }
+
 // winner names the better side if it was better in each pair of runs.
 func (r headlineResult) winner() string {
 	switch factor := r.advantage(); {
-	case r.toKafka.Low <= 1 && r.toKafka.High >= 1:
+	case r.withinSpread():
 		return "within the spread"
 	case factor > 1:
 		return fmt.Sprintf("kaas, %.1f×", factor)

@@ -75,6 +75,8 @@ func (p *plot) bar(r headlineResult, y float64) {
 	p.text(28, y, "", r.load)
 	fmt.Fprintf(p, "<rect x=\"%.1f\" y=\"%.0f\" width=\"%.1f\" height=\"14\" class=\"%s\"/>\n", from, y-12, max(to-from, 1), class)
 	switch {
+	case r.withinSpread():
+		p.text(to+5, y, "dim", "within the spread")
 	case label == "1.0×":
 		p.text(to+5, y, "", "equal")
 	case factor < 1:
@@ -113,7 +115,7 @@ func plotOf(figures []Figure) (string, error) {
 	p.text(16, 30, "title", title)
 	p.text(16, 52, "dim", "With acks=all, kaas syncs to disk before it acknowledges, and Kafka does not. Bars are median ratios of paired runs.")
 	p.axis(bottom + 10)
-	p.text(16, height-14, "dim", "The floor is the least that a server must do for the same load, measured in the same run.")
+	p.text(16, height-14, "dim", "The floor is a minimal server or a bare disk loop with the same load, measured in the same run.")
 	y := float64(plotTop)
 	for i, r := range results {
 		if newGroup(i) {
