@@ -143,7 +143,13 @@ func (s *tieringScript) writeSegments(timesMs ...int64) {
 func (s *tieringScript) lookUp(version int16, isolation int8, timestamp int64) kmsg.ListOffsetsResponseTopicPartition {
 	request := &kmsg.ListOffsetsRequest{Version: version, ReplicaID: -1, IsolationLevel: isolation, TimeoutMillis: 20_000, Topics: []kmsg.ListOffsetsRequestTopic{
 		{Topic: s.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: timestamp, CurrentLeaderEpoch: -1}}}}}
-	return exchange(s.t, s.conn, request).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+	for attempt := 1; ; attempt++ {
+		answer := exchange(s.t, s.conn, request).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+		// Rarely Kafka ends a remote lookup with this retriable code, long before the timeout. kaas gets no second try.
+		if !s.b.reference || answer.ErrorCode != kerr.RequestTimedOut.Code || attempt == 3 {
+			return answer
+		}
+	}
 }
 
 func (s *tieringScript) await(timestamp, want int64) {
