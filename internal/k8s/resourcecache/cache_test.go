@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -78,8 +79,16 @@ func (v fakeVolume) Trashed(id meta.UUID) *meta.KafkaTopic { return v.f.trash[id
 func (fakeVolume) Reserve(string, meta.UUID) bool          { return true }
 func (fakeVolume) Complete() bool                          { return true }
 
-func (v fakeVolume) Removed(_ string, id meta.UUID) bool      { return v.f.trash[id] != nil }
-func (v fakeVolume) NamesInUse([]string) map[string]meta.UUID { return v.f.namesInUse }
+func (v fakeVolume) Removed(_ string, id meta.UUID) bool { return v.f.trash[id] != nil }
+func (v fakeVolume) NamesInUse(sorted []string) map[string]meta.UUID {
+	found := map[string]meta.UUID{}
+	for name, id := range v.f.namesInUse {
+		if _, asked := slices.BinarySearch(sorted, name); asked {
+			found[name] = id
+		}
+	}
+	return found
+}
 func (v fakeVolume) Deleted(_ context.Context, ids []meta.UUID) {
 	v.f.deleted = append(v.f.deleted, ids...)
 }
