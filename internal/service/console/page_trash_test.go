@@ -2,6 +2,8 @@ package console
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"testing"
 
 	"kaas/internal/cluster/assignment"
@@ -31,4 +33,22 @@ func TestTrashIsAsNewAsTheVolume(t *testing.T) {
 	a, err := c.answer(question{Kind: "trash"})
 	expect(t, "the error", err, nil)
 	expect(t, "the number of topics", len(a.trash), 1)
+}
+
+type unreadableLog struct{ assignment.Log }
+
+func (unreadableLog) Refresh(context.Context) (*assignment.State, error) {
+	return nil, errors.New("the volume is gone")
+}
+
+func TestRestoreFromAnUnreadableTrashIsNotAMissingTopic(t *testing.T) {
+	readable := assignment.NewMemory("cluster")
+	for log, want := range map[assignment.Log]int{readable: http.StatusNotFound, unreadableLog{readable}: http.StatusServiceUnavailable} {
+		c := New(Options{Config: &config.Broker{HTTPConsoleChangesEnable: true}, Health: &obs.Health{}, ProduceLatency: &Latency{}, Assignment: log})
+		p := &page{}
+		p.LoggedIn, p.authorizer = true, onlyName("mine")
+		expect(t, "the error", c.restore(p), nil)
+		expect(t, "the status", p.status, want)
+		c.Close()
+	}
 }
