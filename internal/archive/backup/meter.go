@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 )
 
 // meter counts copied bytes, throttles them and reports progress.
@@ -69,12 +70,7 @@ func FormatBytes(n int64) string {
 }
 
 func pause(ctx context.Context, d time.Duration) error {
-	if d > 0 {
-		select {
-		case <-ctx.Done():
-		case <-time.After(d):
-		}
-	}
+	pace.Sleep(ctx, d)
 	return context.Cause(ctx)
 }
 

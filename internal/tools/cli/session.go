@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/message/schema"
 	"kaas/internal/tools/clientconfig"
 )
@@ -172,14 +173,7 @@ func (s *Session) notice(format string, args ...any) {
 }
 
 // pause waits before a retry. It returns false if ctx has ended.
-func pause(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(100 * time.Millisecond):
-		return true
-	}
-}
+func pause(ctx context.Context) bool { return pace.Sleep(ctx, 100*time.Millisecond) }
 
 func (s *Session) warn(warnings []string) {
 	for _, warning := range warnings {
