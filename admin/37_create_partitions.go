@@ -211,7 +211,7 @@ func (a *Admin) awaitGrowth(ctx context.Context, growing map[string]*growth) {
 		topic := image.Topic(name)
 		return growth.failure != nil || topic == nil || int32(len(topic.Partitions)) >= growth.count
 	}
-	poll := time.Duration(limits.AdminRefusalPollMs) * time.Millisecond
+	poll := time.Duration(adminRefusalPollMs) * time.Millisecond
 	for len(growing) > 0 {
 		slice, cancel := context.WithTimeout(ctx, poll)
 		done := a.await(slice, func(image *meta.Image) bool {
@@ -239,7 +239,7 @@ func (a *Admin) awaitGrowth(ctx context.Context, growing map[string]*growth) {
 				}
 			}
 		})
-		poll = min(2*poll, limits.AdminRefusalPollMaxMs*time.Millisecond)
+		poll = min(2*poll, adminRefusalPollMaxMs*time.Millisecond)
 	}
 }
 

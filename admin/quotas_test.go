@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
-	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/quota"
 )
@@ -255,7 +254,7 @@ func TestQuotaPatchesAreRepeated(t *testing.T) {
 		return store
 	}})
 	h.mustCreateUser("alice", "")
-	for times, want := range map[int32]int16{3: 0, limits.AdminConflictRetries + 5: -1} {
+	for times, want := range map[int32]int16{3: 0, adminConflictRetries + 5: -1} {
 		store.times.Store(times)
 		if got := h.alterQuotas(1, false, quotaChange("alice", map[string]float64{"request_percentage": float64(times)})); !equalCodes(got, want) {
 			t.Errorf("%d conflicts: %v, want %d", times, got, want)

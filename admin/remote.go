@@ -11,6 +11,22 @@ import (
 	"kaas/meta"
 )
 
+const (
+	// adminConflictRetries is how often a read-modify-write of a resource is
+	// repeated when someone else changed it in between.
+	adminConflictRetries = 10
+	// adminStoreMinWait is the least time that an admin request gives the API server, however short
+	// its timeout is.
+	adminStoreMinWait = 900 * time.Millisecond
+	// adminStoreParkAfter is how long a call of the API server may keep an admin worker.
+	adminStoreParkAfter = 50 * time.Millisecond
+	// adminStoreGets is how many topics an admin request reads one by one. For more it lists them.
+	adminStoreGets = 8
+	// adminConflictBackoff is the step by which the random pause between conflicting writes to the
+	// API server grows.
+	adminConflictBackoff = 10 * time.Millisecond
+)
+
 // This file has what changes when the resource store is across a network (Options.RemoteStore).
 
 // noTimeout is the timeout of the requests that have no such field.
@@ -32,14 +48,14 @@ func storeWait(timeoutMs int32) time.Duration {
 		return limits.AdminStoreWait
 	}
 	timeout := time.Duration(min(timeoutMs, limits.AdminMaxWaitMs)) * time.Millisecond
-	return max(timeout-timeout/10, limits.AdminStoreMinWait)
+	return max(timeout-timeout/10, adminStoreMinWait)
 }
 
 // callStore runs calls of the store. If they take long, the request gives its worker to the next,
 // so that an API server that hangs does not hold up requests that only read. Only inside a request.
 func (a *Admin) callStore(calls func()) {
 	if a.RemoteStore {
-		a.pool.parkIfSlow(limits.AdminStoreParkAfter, calls)
+		a.pool.parkIfSlow(adminStoreParkAfter, calls)
 	} else {
 		calls()
 	}
@@ -49,12 +65,12 @@ func (a *Admin) callStore(calls func()) {
 // gets more attempts, and pauses between them, because the window for conflicts is wider.
 func (a *Admin) retryConflict(ctx context.Context, attempts int) bool {
 	if !a.RemoteStore {
-		return attempts <= limits.AdminConflictRetries
+		return attempts <= adminConflictRetries
 	}
 	if attempts > limits.AdminRemoteConflictRetries || ctx.Err() != nil {
 		return false
 	}
-	pause := rand.N(time.Duration(min(attempts, limits.AdminConflictRetries)) * limits.AdminConflictBackoff)
+	pause := rand.N(time.Duration(min(attempts, adminConflictRetries)) * adminConflictBackoff)
 	a.pool.Park(func() {
 		select {
 		case <-time.After(pause):
@@ -72,7 +88,7 @@ func (a *Admin) retriable(err error) bool {
 // listTopics returns the topic resources from the store's cache if a request has too many topics to
 // ask the API server for each. Otherwise, or if the list fails, it returns nil.
 func (a *Admin) listTopics(ctx context.Context, wanted int) []meta.Object {
-	if !a.RemoteStore || wanted <= limits.AdminStoreGets {
+	if !a.RemoteStore || wanted <= adminStoreGets {
 		return nil
 	}
 	objects, _, err := a.Resources.List(ctx, meta.KindTopic)

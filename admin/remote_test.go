@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
@@ -49,7 +48,7 @@ func TestManyConflictsAreRetried(t *testing.T) {
 	t.Parallel()
 	h, away := newRemoteHarness(t)
 	h.mustCreate("t", 1)
-	away.conflicts.Store(limits.AdminConflictRetries + 1)
+	away.conflicts.Store(adminConflictRetries + 1)
 	if code, message := h.incremental(1, false, kmsg.ConfigResourceTypeTopic, "t", operation{"segment.ms", opSet, "700000"}); code != 0 || h.overrides("t")["segment.ms"] != "700000" {
 		t.Errorf("got %d %s and %v", code, message, h.overrides("t"))
 	}
@@ -127,7 +126,7 @@ func TestManyTopicsInOneRequest(t *testing.T) {
 	t.Parallel()
 	h, _ := newRemoteHarness(t)
 	deletion := kmsg.NewPtrDeleteTopicsRequest()
-	for i := range limits.AdminStoreGets + 1 {
+	for i := range adminStoreGets + 1 {
 		deletion.TopicNames = append(deletion.TopicNames, fmt.Sprint("T", i))
 		h.mustCreate(deletion.TopicNames[i], 1)
 	}

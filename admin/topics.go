@@ -10,9 +10,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
+)
+
+const (
+	// adminRefusalPollMs is the first wait before a request that sees no effect
+	// looks whether its resource was refused; it doubles up to
+	// adminRefusalPollMaxMs.
+	adminRefusalPollMs    = 50
+	adminRefusalPollMaxMs = 1_000
 )
 
 // topicResource returns the resource of a topic that this broker serves or that
@@ -184,7 +191,7 @@ func (p *pendingTopic) servedIn(image *meta.Image) *meta.Topic {
 // refused gets its failure, and its resource is removed again: nothing is left
 // half-made. When the time is over the rest is simply not served yet.
 func (a *Admin) awaitTopics(ctx context.Context, pending []*pendingTopic) {
-	poll := time.Duration(limits.AdminRefusalPollMs) * time.Millisecond
+	poll := time.Duration(adminRefusalPollMs) * time.Millisecond
 	for {
 		open := func(image *meta.Image) bool {
 			for _, p := range pending {
@@ -201,7 +208,7 @@ func (a *Admin) awaitTopics(ctx context.Context, pending []*pendingTopic) {
 			return
 		}
 		a.callStore(func() { a.removeRefused(ctx, pending) })
-		poll = min(2*poll, limits.AdminRefusalPollMaxMs*time.Millisecond)
+		poll = min(2*poll, adminRefusalPollMaxMs*time.Millisecond)
 	}
 }
 
@@ -261,7 +268,7 @@ func (c topicCreator) EnsureTopic(ctx context.Context, name string, partitions i
 	if created == nil {
 		created = topic // somebody else makes it; any partition count will do
 	}
-	for poll := time.Duration(limits.AdminRefusalPollMs) * time.Millisecond; ; poll = min(2*poll, limits.AdminRefusalPollMaxMs*time.Millisecond) {
+	for poll := time.Duration(adminRefusalPollMs) * time.Millisecond; ; poll = min(2*poll, adminRefusalPollMaxMs*time.Millisecond) {
 		slice, cancel := context.WithTimeout(ctx, poll)
 		err := a.Images.Await(slice, func(image *meta.Image) bool { return a.placement().hasLeaders(image.Topic(name), 0) })
 		cancel()

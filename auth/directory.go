@@ -17,6 +17,10 @@ import (
 	"kaas/meta"
 )
 
+// goneUsersKept is how many removed users are remembered, for a request that changed
+// one of them and waits until the change is in force.
+const goneUsersKept = 256
+
 // Account is a user in force with its resource.
 type Account struct {
 	*User
@@ -75,7 +79,7 @@ type Directory struct {
 	// +checklocks:mu
 	observed map[string]observation // by resource name
 	// +checklocks:mu
-	gone []string // uids of the last resources that went, at most limits.GoneUsersKept
+	gone []string // uids of the last resources that went, at most goneUsersKept
 	// published is closed and replaced by each publication.
 	// +checklocks:mu
 	published chan struct{}
@@ -322,7 +326,7 @@ func (d *Directory) publish() {
 	d.mu.Lock()
 	d.observed = observed
 	d.gone = append(d.gone, d.leaving...)
-	d.gone = slices.Delete(d.gone, 0, max(0, len(d.gone)-limits.GoneUsersKept))
+	d.gone = slices.Delete(d.gone, 0, max(0, len(d.gone)-goneUsersKept))
 	close(d.published)
 	d.published = make(chan struct{})
 	d.mu.Unlock()

@@ -20,6 +20,13 @@ import (
 	"kaas/netio"
 )
 
+const (
+	// producePartitionsKept is the most partitions for which a finished produce keeps its memory.
+	producePartitionsKept = 2_048
+	// produceNameBytesKept is the room for names of topics that a pooled produce keeps: 16 of the longest.
+	produceNameBytesKept = 4 << 10
+)
+
 // Produce (key 0), v3 to v13; v0 to v2 are advertised, since librdkafka chooses
 // its codecs by the range, and answered 35 for each partition (Kafka closes).
 //
@@ -685,11 +692,11 @@ func (o *produceOperation) recycle() {
 		p.operation, p.topicName, p.state, p.batch, p.records, p.commitError = nil, nil, nil, nil, nil, nil
 	}
 	o.partitions = o.partitions[:0]
-	if cap(o.partitions) > limits.ProducePartitionsKept {
+	if cap(o.partitions) > producePartitionsKept {
 		o.partitions = nil
 	}
 	o.names = o.names[:0]
-	if cap(o.names) > limits.ProduceNameBytesKept {
+	if cap(o.names) > produceNameBytesKept {
 		o.names = nil
 	}
 	o.named.end()

@@ -19,6 +19,14 @@ import (
 	"kaas/meta"
 )
 
+const (
+	// fetchInlinePartitions is how many partitions are read on an event loop, at some microseconds each; a fetch of more
+	// goes to the cold workers.
+	fetchInlinePartitions = 1_000
+	// fetchPartitionsKept is the most partitions for which a finished fetch keeps its memory.
+	fetchPartitionsKept = 2_048
+)
+
 // Fetch (key 1), v4 to v18.
 //
 //	v5   log start offset in request and answer
@@ -292,7 +300,7 @@ func (p *fetchPartition) refuse(code *kerr.Error) { p.state, p.refused = nil, co
 
 // start reads for the first time, on the event loop.
 func (o *fetchOperation) start() {
-	if len(o.partitions) > limits.FetchInlinePartitions || o.collect(false) {
+	if len(o.partitions) > fetchInlinePartitions || o.collect(false) {
 		o.broker.data.cold.Push(&o.cold)
 		return
 	}
@@ -673,11 +681,11 @@ func (o *fetchOperation) finish() {
 		p.waiter.dirty.Store(false)
 	}
 	o.partitions, o.aborted, o.readable = o.partitions[:0], o.aborted[:0], 0
-	if cap(o.partitions) > limits.FetchPartitionsKept {
+	if cap(o.partitions) > fetchPartitionsKept {
 		o.partitions = nil
 	}
 	o.named.end()
-	if cap(o.aborted) > limits.FetchPartitionsKept {
+	if cap(o.aborted) > fetchPartitionsKept {
 		o.aborted = nil
 	}
 	o.request, o.broker, o.session, o.makesSession, o.wasHeld = nil, nil, nil, false, false

@@ -187,7 +187,7 @@ func TestFetchOfManyPartitions(t *testing.T) {
 	t.Parallel()
 	b := newDataBroker(t, testTopics{"t": 1})
 	put(t, b, "t", 0, "a")
-	for _, n := range []int{limits.FetchInlinePartitions + 1, limits.FetchPartitions, limits.FetchPartitions + 1} {
+	for _, n := range []int{fetchInlinePartitions + 1, limits.FetchPartitions, limits.FetchPartitions + 1} {
 		request := fetchOf(t, b, fetchSpec{version: 12, topic: "t", partitions: map[int32]int64{0: 0}, epoch: -1})
 		for len(request.Topics[0].Partitions) < n {
 			p := kmsg.NewFetchRequestTopicPartition()
@@ -440,7 +440,7 @@ func TestColdRecordsLeaveTheLoop(t *testing.T) {
 	}
 	var busy sync.WaitGroup
 	hold := make(chan struct{})
-	for range limits.FetchColdWorkers {
+	for range fetchColdWorkers {
 		busy.Add(1)
 		b.data.cold.Push(&delay.Job{Run: func() { busy.Done(); <-hold }})
 	}

@@ -9,10 +9,13 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore"
 )
+
+// offsetsInlineBytes is the largest ListOffsets or OffsetForLeaderEpoch that is answered on an event loop; a larger
+// one (some 2,000 partitions) goes to the cold workers.
+const offsetsInlineBytes = 64 << 10
 
 // ListOffsets (key 2), v1 to v11.
 //
@@ -76,7 +79,7 @@ func (b *Broker) handleListOffsets(request *codec.Request) {
 // run answers; it does not block.
 func (l *listOffsets) run() {
 	request := l.request
-	if !l.byTime() && len(request.Body) <= limits.OffsetsInlineBytes {
+	if !l.byTime() && len(request.Body) <= offsetsInlineBytes {
 		request.Respond(l.answer())
 		return
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -173,7 +172,7 @@ func TestLargeOffsetRequestsLeaveTheLoop(t *testing.T) {
 		t.Fatalf("%d answers", len(got.Topics[0].Partitions))
 	}
 	testutil.Await(t, "the lookups are over", func() bool { return b.data.lookups.Load() == 0 }) // they answer before they are
-	b.data.lookups.Store(limits.ListOffsetsLookups)
+	b.data.lookups.Store(listOffsetsLookups)
 	if got := listOffsetsNow(t, b, list); got[0].ErrorCode != kerr.RequestTimedOut.Code {
 		t.Fatalf("error %d", got[0].ErrorCode)
 	}

@@ -6,7 +6,6 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/limits"
 	"kaas/logstore"
 )
 
@@ -36,7 +35,7 @@ func (b *Broker) handleOffsetForLeaderEpoch(request *codec.Request) {
 		request.Fail(err)
 		return
 	}
-	if len(request.Body) <= limits.OffsetsInlineBytes {
+	if len(request.Body) <= offsetsInlineBytes {
 		request.Respond(b.offsetsForLeaderEpochs(request, message))
 		return
 	}

@@ -12,6 +12,14 @@ import (
 	"kaas/internal/share/sharesession"
 )
 
+const (
+	// quotaShareFetchMs is how much of its quota one ShareFetch may take. A throttled connection cannot
+	// acknowledge, so locks would expire, and franz-go gives up its share session after 5 s.
+	quotaShareFetchMs = 1_000
+	// shareFetchPartitionBytes is the memory that a request is charged for each partition of its session.
+	shareFetchPartitionBytes = 512
+)
+
 // ShareFetch (key 78), v1 to v2.
 //
 //	v2   acquire mode (KIP-1206); renewal of locks, without a fetch (KIP-1222)
@@ -43,7 +51,7 @@ func (b *Broker) handleShareFetch(request *codec.Request) {
 	}
 	o.renews, o.maxWait = m.IsRenewAck, milliseconds(m.MaxWaitMillis)
 	o.wants = sharepartition.Fetch{Member: o.key.Member, MaxRecords: m.MaxRecords, BatchSize: m.BatchSize, RecordLimit: m.ShareAcquireMode == shareRecordLimit}
-	o.maxBytes = int(min(m.MaxBytes, b.Config.FetchMaxBytes, o.conn.quota.FetchBytesIn(limits.QuotaShareFetchMs)))
+	o.maxBytes = int(min(m.MaxBytes, b.Config.FetchMaxBytes, o.conn.quota.FetchBytesIn(quotaShareFetchMs)))
 	if b.data.copiesRecords {
 		o.maxBytes = min(o.maxBytes, limits.NetworkFetchBytes)
 	}
@@ -58,7 +66,7 @@ func (b *Broker) handleShareFetch(request *codec.Request) {
 	case !o.applySession(&change):
 	case o.renews || o.epoch == sharesession.CloseEpoch:
 		o.acknowledge(o.closeOrRespond)
-	case !request.ReserveAnswerBytes(int64(len(o.entries)) * limits.ShareFetchPartitionBytes):
+	case !request.ReserveAnswerBytes(int64(len(o.entries)) * shareFetchPartitionBytes):
 		request.Respond(&kmsg.ShareFetchResponse{}) // sends the refusal
 	default:
 		o.acknowledge(func() { o.offLoopIf(o.isWide(), o.beginFetch) })
@@ -90,7 +98,7 @@ func (o *shareOperation) readPartitions(m *kmsg.ShareFetchRequest) sharesession.
 	return change
 }
 
-func (o *shareOperation) isWide() bool { return len(o.entries) > limits.FetchInlinePartitions }
+func (o *shareOperation) isWide() bool { return len(o.entries) > fetchInlinePartitions }
 
 // beginFetch starts with another partition at each epoch, so that each gets its turn.
 func (o *shareOperation) beginFetch() {

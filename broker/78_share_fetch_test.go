@@ -335,7 +335,7 @@ func TestColdShareRecordsLeaveTheLoop(t *testing.T) {
 	f.produce(1, 1, 100_000)
 	f.data.resident = func(s *logstore.Slice) bool { return s.Len < 1000 }
 	resume := make(chan struct{})
-	for range limits.FetchColdWorkers {
+	for range fetchColdWorkers {
 		f.data.lookup(func() { <-resume })
 	}
 	call := f.consumer("a").fetch(10)

@@ -11,11 +11,27 @@ import (
 	"kaas/broker/coordinators"
 	"kaas/codec"
 	"kaas/internal/base/delay"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore"
 	"kaas/netio"
 	"kaas/obs"
+)
+
+const (
+	// fetchInlineWakes is how many parked fetches are completed by the goroutine that moved the high watermark; the
+	// rest goes to the completion workers, so that a partition with many readers doesn't hold up the next commit.
+	fetchInlineWakes = 16
+	// fetchWorkers complete woken fetches; fetchColdWorkers read what is not in memory. Their queues are chains
+	// through the operations, so they are bounded by the requests under way.
+	fetchWorkers     = 2
+	fetchColdWorkers = 4
+	// recodeWorkers encode batches anew (compression.type). Each has at most one batch as it was sent, decompressed and encoded in memory.
+	recodeWorkers = 2
+	// listOffsetsLookups bounds the offset lookups that wait for or hold a cold worker.
+	listOffsetsLookups = 10_000
+	// validateMaxWorkers bounds the workers that validate and recode the rest. There is one for each
+	// processor, and at least recodeWorkers.
+	validateMaxWorkers = 8
 )
 
 // dataPart is the state of produce, fetch and the offset lookups.
@@ -66,9 +82,9 @@ func (d *dataPart) start(b *Broker) error {
 	d.remoteLookups.start()
 	d.fetchDeadlines.Start()
 	d.produceDeadlines.Start()
-	d.woken.Start(limits.FetchWorkers)
-	d.cold.Start(limits.FetchColdWorkers)
-	d.recoding.workers.Start(min(max(runtime.GOMAXPROCS(0), limits.RecodeWorkers), limits.ValidateMaxWorkers))
+	d.woken.Start(fetchWorkers)
+	d.cold.Start(fetchColdWorkers)
+	d.recoding.workers.Start(min(max(runtime.GOMAXPROCS(0), recodeWorkers), validateMaxWorkers))
 	b.hooks.partitionRemoved = append(b.hooks.partitionRemoved, func(p *partitionState) { b.wakeFetches(p) })
 	return nil
 }
@@ -87,7 +103,7 @@ var errTooManyLookups = errors.New("too many offset lookups are in progress")
 
 // lookup runs f on a cold worker. False: too many wait already, f is not run.
 func (d *dataPart) lookup(f func()) bool {
-	if d.lookups.Add(1) > limits.ListOffsetsLookups {
+	if d.lookups.Add(1) > listOffsetsLookups {
 		d.lookups.Add(-1)
 		return false
 	}
@@ -162,7 +178,7 @@ func (b *Broker) wakeFetches(p *partitionState) {
 	for n := 0; woken != nil; n++ {
 		o := woken
 		woken, o.nextWoken = o.nextWoken, nil
-		if n < limits.FetchInlineWakes {
+		if n < fetchInlineWakes {
 			o.run()
 		} else {
 			b.data.woken.Push(&o.woken)

@@ -19,6 +19,10 @@ import (
 	"kaas/quota"
 )
 
+// requestMemoryPauseMs: above half of limits.RequestMemoryBytes, connections that send
+// more are paused for so long with each request.
+const requestMemoryPauseMs = 20
+
 // errNotServed is wrapped by the errors of keys and versions that are not
 // served: the connection closes, as Kafka's does (SocketServer.processException).
 var errNotServed = errors.New("not served")
@@ -163,7 +167,7 @@ func (b *Broker) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 		b.refuse(request, "memory of requests under way")
 		return nil
 	case total > b.dispatch.memoryBytes/2:
-		c.Mute(limits.RequestMemoryPauseMs * time.Millisecond)
+		c.Mute(requestMemoryPauseMs * time.Millisecond)
 	}
 	state.quota.Identify(header.ClientID)
 	if state.quota.Measured() {

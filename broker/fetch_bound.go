@@ -2,6 +2,13 @@ package broker
 
 import "kaas/internal/base/limits"
 
+const (
+	// fetchAnswerPartitionBytes for each partition of a fetch may be in its answer, where that is more, up to fetchWideAnswerBytes:
+	// a partition costs each fetch about as much as sending a kilobyte does, with records or without.
+	fetchAnswerPartitionBytes = 8 << 10
+	fetchWideAnswerBytes      = 8 << 20
+)
+
 // kaas answers with less than a client takes, and so has to see to it that each partition gets its share.
 
 // answerBound is how many bytes an answer may have, whatever max_bytes says: what
@@ -16,7 +23,7 @@ func (o *fetchOperation) answerBound(hasQuota bool) int {
 	}
 	bound = max(bound, 2*buffer*4/5) // the system doubles it, and counts its own bytes for each segment against that
 	if !hasQuota {                   // each connection of a user gets an answer after the longest throttle, whatever is owed
-		bound = max(bound, min(len(o.partitions)*limits.FetchAnswerPartitionBytes, limits.FetchWideAnswerBytes))
+		bound = max(bound, min(len(o.partitions)*fetchAnswerPartitionBytes, fetchWideAnswerBytes))
 	}
 	for i := range o.partitions {
 		bound = max(bound, int(o.partitions[i].maxBytes))

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
@@ -270,7 +269,7 @@ func TestLookupsThatWaitForTheBucketBlockNoOthers(t *testing.T) {
 	put(t, b, "t", 1, "local")
 	waiting := offsetRequest(600_000, 1, 1)
 	var sinks []*replySink
-	for range 2 * (limits.FetchColdWorkers + limits.RemoteLookupWorkers) {
+	for range 2 * (fetchColdWorkers + remoteLookupWorkers) {
 		sinks = append(sinks, send(t, b, testConnection(), waiting))
 	}
 	request := offsetRequest(1, timestampMax, 1)

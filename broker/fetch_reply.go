@@ -8,12 +8,15 @@ import (
 	"kaas/broker/describe"
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/netio"
 	"kaas/quota"
 )
+
+// fetchCopyBytes: records up to this size are copied into the header buffer. Below about a page, one more
+// file range (pin, entry, iovec) costs more than the copy.
+const fetchCopyBytes = 2_048
 
 // The answer to a Fetch is encoded by hand: pooled buffers for what lies between
 // the records, file ranges for the records.
@@ -75,7 +78,7 @@ func (r *fetchReply) records(slice *logstore.Slice, copies *bufpool.Buf) {
 	if slice.Len == 0 {
 		return
 	}
-	if slice.Len <= limits.FetchCopyBytes {
+	if slice.Len <= fetchCopyBytes {
 		var copied bool
 		if r.b, copied = slice.AppendMapped(r.b); copied {
 			slice.Release()
@@ -196,7 +199,7 @@ func (o *fetchOperation) measure() (topics, size int) {
 			size += fetchReplyTopicBytes + len(p.topicName)
 		}
 		size += fetchReplyPartitionBytes
-		if p.slice.Len <= limits.FetchCopyBytes {
+		if p.slice.Len <= fetchCopyBytes {
 			size += p.slice.Len
 		}
 		last = p

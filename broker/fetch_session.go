@@ -13,6 +13,10 @@ import (
 	"kaas/meta"
 )
 
+// fetchSessionEvictAfter is how long a session is safe from being replaced by another one. Kafka:
+// MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS.
+const fetchSessionEvictAfter = 2 * time.Minute
+
 // Incremental fetch sessions (KIP-227; Kafka: FetchSession.scala). A client
 // sends its partitions once; later requests carry what changed, and answers only
 // the partitions that have something new.
@@ -186,7 +190,7 @@ func (c *fetchSessions) evictFor(size int, now time.Time) bool {
 		if stale == nil || s.lastUsed.Before(stale.lastUsed) {
 			stale = s
 		}
-		if s.lastUsed.Sub(s.created) > limits.FetchSessionEvictAfter &&
+		if s.lastUsed.Sub(s.created) > fetchSessionEvictAfter &&
 			(smallest == nil || s.size < smallest.size || s.size == smallest.size && s.id < smallest.id) {
 			smallest = s
 		}
@@ -194,7 +198,7 @@ func (c *fetchSessions) evictFor(size int, now time.Time) bool {
 	switch {
 	case stale == nil:
 		return false
-	case now.Sub(stale.lastUsed) > limits.FetchSessionEvictAfter:
+	case now.Sub(stale.lastUsed) > fetchSessionEvictAfter:
 		c.drop(stale.id)
 		return true
 	case smallest == nil || size < smallest.size:

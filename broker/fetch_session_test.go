@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 )
@@ -251,7 +250,7 @@ func TestSessionCacheEviction(t *testing.T) {
 	if small == nil || large == nil || create(9) != nil {
 		t.Fatal("a full cache of young sessions must refuse")
 	}
-	now = now.Add(limits.FetchSessionEvictAfter + time.Second)
+	now = now.Add(fetchSessionEvictAfter + time.Second)
 	cache.use(small.id)
 	cache.use(large.id)
 	// Both are old and in use: only one that is not smaller than the smallest replaces it.
@@ -262,7 +261,7 @@ func TestSessionCacheEviction(t *testing.T) {
 		t.Fatal("a young session was replaced, or a larger one by a smaller")
 	}
 	// What nobody used for two minutes goes first, whatever its size.
-	now = now.Add(limits.FetchSessionEvictAfter + time.Second)
+	now = now.Add(fetchSessionEvictAfter + time.Second)
 	for id := range cache.byID {
 		if id != large.id {
 			cache.use(id)

@@ -9,9 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore"
+)
+
+const (
+	// remoteLookupsWaiting bounds the partitions of ListOffsets requests that may wait for a download, with
+	// a goroutine each. remoteLookupWorkers of them read and decode at once.
+	remoteLookupsWaiting = 10_000
+	remoteLookupWorkers  = 8
 )
 
 // A lookup by time in a partition with remote segments may wait for the bucket, so it runs in a goroutine
@@ -29,12 +35,12 @@ type remoteLookups struct {
 
 func (r *remoteLookups) start() {
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	r.workers = make(chan struct{}, limits.RemoteLookupWorkers)
+	r.workers = make(chan struct{}, remoteLookupWorkers)
 }
 
 // admit counts a lookup, which run must end. It is false if too many wait.
 func (r *remoteLookups) admit() bool {
-	if r.waiting.Add(1) > limits.RemoteLookups {
+	if r.waiting.Add(1) > remoteLookupsWaiting {
 		r.waiting.Add(-1)
 		return false
 	}

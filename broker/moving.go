@@ -11,9 +11,12 @@ import (
 
 	"kaas/broker/coordinators"
 	"kaas/internal/base/cowmap"
-	"kaas/internal/base/limits"
 	"kaas/meta"
 )
+
+// moveHold is how long a Produce or Fetch request waits for a partition that is changing its
+// leader. The client then gets the new leader with the refusal, and need not back off.
+const moveHold = time.Second
 
 // Nobody serves a partition for some milliseconds of a planned move. A client that is refused then backs
 // off and asks for metadata, which takes far longer. So Produce and Fetch wait until the move is over: the
@@ -24,7 +27,7 @@ type heldProduces struct {
 	// sessions counts the connections in order, so that the others take no lock.
 	sessions atomic.Int32
 	order    coordinators.Order[func()]
-	// limit replaces limits.MoveHold in tests.
+	// limit replaces moveHold in tests.
 	limit time.Duration
 }
 
@@ -41,9 +44,9 @@ func (v *view) isMoving(name partitionName) bool {
 	return found
 }
 
-// awaitMove returns true when moving is false, and false after limits.MoveHold.
+// awaitMove returns true when moving is false, and false after moveHold.
 func (b *Broker) awaitMove(moving func() bool) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(b.data.held.limit, limits.MoveHold))
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(b.data.held.limit, moveHold))
 	defer cancel()
 	// After a timeout the request is refused without a leader.
 	return b.Images.Await(ctx, func(*meta.Image) bool { return !moving() }) == nil

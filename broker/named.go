@@ -6,9 +6,12 @@ import (
 	"math/bits"
 
 	"kaas/codec"
-	"kaas/internal/base/limits"
 	"kaas/meta"
 )
+
+// partitionsCompared: up to so many partitions of a request are compared with each other to find one that is named
+// twice, more are hashed.
+const partitionsCompared = 8
 
 // namedPartitions finds a partition that a Produce, or a full Fetch, names again. Few are compared, many are hashed.
 type namedPartitions struct {
@@ -23,7 +26,7 @@ var namedSeed = maphash.MakeSeed()
 
 func (n *namedPartitions) begin(count int) {
 	n.table = nil
-	if count <= limits.PartitionsCompared {
+	if count <= partitionsCompared {
 		return
 	}
 	size := 1 << bits.Len(uint(2*count-1))
@@ -37,7 +40,7 @@ func (n *namedPartitions) begin(count int) {
 // end gives back what a large request has taken.
 func (n *namedPartitions) end() {
 	n.table = nil
-	if cap(n.kept) > 4*limits.FetchPartitionsKept {
+	if cap(n.kept) > 4*fetchPartitionsKept {
 		n.kept = nil
 	}
 }

@@ -10,10 +10,20 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/service/listwatch"
 	"kaas/meta"
 	"kaas/meta/config"
+)
+
+const (
+	// observerRetryMinMs and observerRetryMaxMs bound the wait before the resources
+	// are listed again after an error; the latter is also how often partitions that
+	// could not be opened are tried again.
+	observerRetryMinMs = 50
+	observerRetryMaxMs = 5_000
+	// observerEventsPerChange is how many events are applied before they are
+	// published: enough to share the copy of the maps, few enough to be seen soon.
+	observerEventsPerChange = 512
 )
 
 // observer makes the broker serve what the topic resources say. It writes
@@ -72,8 +82,8 @@ func (o *observer) init(b *Broker, options Options) {
 	o.wanted, o.failed = map[string]*meta.KafkaTopic{}, map[string]string{}
 	watch := listwatch.Options{
 		Store: b.Resources, Kinds: []meta.Kind{meta.KindTopic}, Logger: o.log,
-		Sync: o.sync, Apply: o.applyEvents, MaxBatch: limits.ObserverEventsPerChange, BeforeWait: o.beforeWait,
-		MinBackoff: limits.ObserverRetryMinMs * time.Millisecond, MaxBackoff: limits.ObserverRetryMaxMs * time.Millisecond,
+		Sync: o.sync, Apply: o.applyEvents, MaxBatch: observerEventsPerChange, BeforeWait: o.beforeWait,
+		MinBackoff: observerRetryMinMs * time.Millisecond, MaxBackoff: observerRetryMaxMs * time.Millisecond,
 	}
 	if b.Config.Dev || b.Resources == nil { // dev mode: topics come from commands only
 		watch.Kinds, watch.Sync = nil, func(context.Context, []meta.Object) { o.markLoaded() }
@@ -159,7 +169,7 @@ func (o *observer) markLoaded() {
 
 func (o *observer) beforeWait(ctx context.Context) {
 	o.mode.beforeWait(ctx)
-	o.retryTask.Schedule(limits.ObserverRetryMaxMs * time.Millisecond)
+	o.retryTask.Schedule(observerRetryMaxMs * time.Millisecond)
 }
 
 // applyEvents applies a batch of events as one change.

@@ -231,7 +231,7 @@ func (c *change) opened(o openingTopic, err error) {
 		c.errs = append(c.errs, err)
 		if failed[o.resource] != err.Error() {
 			failed[o.resource] = err.Error()
-			c.o.log.Error("partitions of a topic cannot be served; retrying", "topic", o.topic.name, "everyMs", limits.ObserverRetryMaxMs, "error", err)
+			c.o.log.Error("partitions of a topic cannot be served; retrying", "topic", o.topic.name, "everyMs", observerRetryMaxMs, "error", err)
 		}
 	}
 	c.image = append(c.image, c.imageTopic(o.topic))

@@ -15,6 +15,16 @@ import (
 	"kaas/logstore"
 )
 
+const (
+	// validateInlineBytes of compressed batches in one Produce request are validated on the event
+	// loop, until they have made validateInlinePlainBytes: about 0.3 ms of zstd, 1 ms of gzip.
+	validateInlineBytes      = 64 << 10
+	validateInlinePlainBytes = 256 << 10
+	// validateTurnBytes is how much a worker decompresses for one request before the requests of
+	// other connections get their turn. It finishes the batch that it has begun.
+	validateTurnBytes = 16 << 20
+)
+
 // A compressed batch is decompressed to validate it, and one in another codec than its topic's compression.type is encoded again. Both
 // take milliseconds a MiB, so the event loop only validates what is small and stays small; the rest goes to a worker. All of its
 // request waits, and so do the produce requests of its connection that come after it, whatever their topics: a producer's batches of one
@@ -53,11 +63,11 @@ func (r *recoding) begin(o *produceOperation) {
 // validateInline validates the compressed batches of a small request, on the event loop. It leaves the request to a
 // worker as soon as they have made more than their budget. Uncompressed batches are validated by their append.
 func (o *produceOperation) validateInline() {
-	if o.compressedBytes > limits.ValidateInlineBytes || o.needsWorker {
+	if o.compressedBytes > validateInlineBytes || o.needsWorker {
 		o.needsWorker = true
 		return
 	}
-	o.budget = batch.Budget{LeftBytes: limits.ValidateInlinePlainBytes, NoWait: true}
+	o.budget = batch.Budget{LeftBytes: validateInlinePlainBytes, NoWait: true}
 	for i := range o.partitions {
 		if p := &o.partitions[i]; p.batch != nil && !o.validate(p) {
 			o.needsWorker = true
@@ -93,7 +103,7 @@ func (o *produceOperation) limitRecordErrors(err error) error {
 // runRecode validates and encodes what has to be and goes on with the request, and with those behind it up to the next one that needs a worker.
 func (o *produceOperation) runRecode() {
 	r, session := &o.broker.data.recoding, o.request.Session.ID
-	o.budget = batch.Budget{LeftBytes: limits.ValidateTurnBytes}
+	o.budget = batch.Budget{LeftBytes: validateTurnBytes}
 	for ; o.decoded < len(o.partitions); o.decoded++ {
 		if o.budget.LeftBytes <= 0 {
 			r.workers.Push(&o.recoder)
@@ -129,7 +139,7 @@ func (o *produceOperation) decodeOffLoop() {
 			continue
 		}
 		o.broker.data.recoding.onWorker(func() {
-			o.budget = batch.Budget{LeftBytes: limits.ValidateTurnBytes}
+			o.budget = batch.Budget{LeftBytes: validateTurnBytes}
 			appendNow = o.decode(p)
 		})
 		if appendNow {

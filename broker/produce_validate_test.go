@@ -19,7 +19,7 @@ import (
 // holdWorkers keeps all workers that decompress busy until release is called.
 func holdWorkers(t *testing.T, b *Broker) (release func()) {
 	held := make(chan struct{})
-	for range limits.ValidateMaxWorkers {
+	for range validateMaxWorkers {
 		b.data.recoding.workers.Push(&delay.Job{Run: func() { <-held }})
 	}
 	release = sync.OnceFunc(func() { close(held) })
@@ -37,7 +37,7 @@ func TestInflatingBatchLeavesTheLoop(t *testing.T) {
 	}
 	c, other := testConnection(), testConnection()
 	c.ID, other.ID = 1, 2
-	large, small, end := zstd(strings.Repeat("a", limits.ValidateInlinePlainBytes)), zstd("b"), listOffsetsOf(7, "t", offsetQuery{timestamp: timestampLatest, currentEpoch: -1})
+	large, small, end := zstd(strings.Repeat("a", validateInlinePlainBytes)), zstd("b"), listOffsetsOf(7, "t", offsetQuery{timestamp: timestampLatest, currentEpoch: -1})
 	sinks := []*replySink{send(t, b, c, large), send(t, b, c, small), send(t, b, c, end)}
 	if a := receive[*kmsg.ProduceResponse](t, small, send(t, b, other, small)).Topics[0].Partitions[0]; a.ErrorCode != 0 || a.BaseOffset != 0 {
 		t.Fatalf("another connection: %+v", a)
@@ -60,7 +60,7 @@ func TestInflatingBatchLeavesTheLoop(t *testing.T) {
 func TestValidationInSeveralTurns(t *testing.T) {
 	t.Parallel()
 	b := newDataBroker(t, testTopics{"t": 4})
-	good := buildBatch(batch.Builder{Compression: batch.LZ4}, strings.Repeat("a", limits.ValidateTurnBytes))
+	good := buildBatch(batch.Builder{Compression: batch.LZ4}, strings.Repeat("a", validateTurnBytes))
 	request := produceOne(t, b, 9, -1, "t", 0, good)
 	for i, records := range [][]byte{resummed(slices.Clone(good[:len(good)-20])), testBatch("plain"), good} {
 		request.Topics[0].Partitions = append(request.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Partition: int32(i + 1), Records: records})

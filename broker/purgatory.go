@@ -3,8 +3,6 @@ package broker
 import (
 	"sync"
 	"sync/atomic"
-
-	"kaas/internal/base/limits"
 )
 
 // The purgatory (Kafka: DelayedOperationPurgatory) keeps requests that wait:
@@ -161,7 +159,7 @@ func (d *deferredWakes) wake(b *Broker) {
 		d.partitions[i] = nil
 	}
 	d.partitions = d.partitions[:0]
-	if cap(d.partitions) > limits.ProducePartitionsKept {
+	if cap(d.partitions) > producePartitionsKept {
 		d.partitions = nil
 	}
 }

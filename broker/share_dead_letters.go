@@ -19,6 +19,16 @@ import (
 	"kaas/meta"
 )
 
+const (
+	// shareReadBytes is the smallest read of the log. A read is sized by the records that the last one met.
+	shareReadBytes = 32 << 10
+	// deadLetterAttempts is how often a batch is written before its records are given up, as in Kafka. The pause
+	// begins at deadLetterBackoff and doubles, so the attempts outlast a failover. Each has deadLetterTimeout.
+	deadLetterAttempts = 9
+	deadLetterBackoff  = 125 * time.Millisecond
+	deadLetterTimeout  = 30 * time.Second
+)
+
 // A record that is due for the dead-letter topic is stored as Archiving, written to that topic, and then
 // stored as Archived. After a crash in between it is written again. As in Kafka, a record that cannot be
 // written is archived all the same, or it would stop the whole partition.
@@ -44,7 +54,7 @@ func (s *sharePartition) writeDeadLetters() {
 // writeSomeDeadLetters writes one batch, or gives all letters up.
 func (s *sharePartition) writeSomeDeadLetters(letters []sharepartition.DeadLetter) (finished, rest []sharepartition.DeadLetter) {
 	t := s.table
-	for attempt, pause := 1, limits.DeadLetterBackoff; ; attempt, pause = attempt+1, 2*pause {
+	for attempt, pause := 1, deadLetterBackoff; ; attempt, pause = attempt+1, 2*pause {
 		written, err := s.tryDeadLetters(slices.Clone(letters))
 		switch {
 		case err == nil:
@@ -52,7 +62,7 @@ func (s *sharePartition) writeSomeDeadLetters(letters []sharepartition.DeadLette
 			return written.Letters, written.Rest
 		case t.ctx.Err() != nil || s.dropped.Load():
 			return nil, letters // the next leader writes them
-		case attempt == limits.DeadLetterAttempts || !kerr.IsRetriable(err):
+		case attempt == deadLetterAttempts || !kerr.IsRetriable(err):
 			t.counters.lostDeadLetters.Add(countLetters(letters))
 			s.warn("records are archived without being written to the dead-letter topic", "first_offset", letters[0].First, "records", countLetters(letters), "error", err)
 			return letters, nil
@@ -79,7 +89,7 @@ func (s *sharePartition) tryDeadLetters(letters []sharepartition.DeadLetter) (no
 	case <-t.ctx.Done():
 		return none, t.ctx.Err()
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, limits.DeadLetterTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, deadLetterTimeout)
 	defer cancel()
 	settings := t.config(s.key.Group)
 	topic, err := b.deadLetterTopic(ctx, settings.DeadLetterTopic)
@@ -116,7 +126,7 @@ func (s *sharePartition) tryDeadLetters(letters []sharepartition.DeadLetter) (no
 // copyBatches returns nothing if the records are deleted.
 func copyBatches(ctx context.Context, log *logstore.Partition, offset int64) (batches []byte, err error) {
 	err = remotelog.Await(ctx, func() error {
-		slice, err := log.Read(offset, limits.ShareReadBytes, true, logstore.ReadUncommitted)
+		slice, err := log.Read(offset, shareReadBytes, true, logstore.ReadUncommitted)
 		if err != nil || slice.Len == 0 {
 			return err
 		}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/share/sharepartition"
 	"kaas/internal/share/sharestate"
 	"kaas/meta/config"
@@ -264,7 +263,7 @@ func (s *sharePartition) wakeFor(reason shareWake) {
 		s.mu.Unlock()
 		switch o := first.Value.(*shareOperation); {
 		case !o.parked.signal(parkDirty):
-		case n < limits.FetchInlineWakes:
+		case n < fetchInlineWakes:
 			o.run()
 		default:
 			s.table.broker.data.woken.Push(&o.woken)

@@ -8,10 +8,17 @@ import (
 	"sync"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/share/sharepartition"
 	"kaas/logstore"
+)
+
+const (
+	// shareFetchRanges ends a response once it has so many ranges of acquired records, of 19 bytes each.
+	shareFetchRanges = 10_000
+	// shareReadRounds is how often a fetch reads one partition in a row while it finds only aborted records,
+	// before it lets other work run.
+	shareReadRounds = 4
 )
 
 // A ShareFetch reads the log without a lock, walks over the batch headers, and then acquires among those
@@ -46,7 +53,7 @@ func (o *shareOperation) collect(blocking, due bool) (cold bool) {
 		if p.code != nil || len(p.acquired) > 0 {
 			continue
 		}
-		if o.wants.MaxRecords <= 0 || o.maxBytes <= 0 || o.ranges >= limits.ShareFetchRanges {
+		if o.wants.MaxRecords <= 0 || o.maxBytes <= 0 || o.ranges >= shareFetchRanges {
 			_, p.looked = p.share.next(o, false)
 			continue
 		}
@@ -163,7 +170,7 @@ func (s *sharePartition) next(o *shareOperation, reserve bool) (r shareRead, ok 
 		s.reader = o
 	}
 	r.horizon = s.machine.Horizon(r.offset, o.wants.MaxRecords)
-	r.bytes = int(min(max((r.horizon-r.offset+1)*s.recordBytes*9/8+2*s.batchBytes, limits.ShareReadBytes), int64(o.maxBytes)))
+	r.bytes = int(min(max((r.horizon-r.offset+1)*s.recordBytes*9/8+2*s.batchBytes, shareReadBytes), int64(o.maxBytes)))
 	return r, true
 }
 
@@ -204,7 +211,7 @@ func (o *shareOperation) acquire(p *shareItem, blocking bool) error {
 	found := shareBatchesPool.Get().(*shareBatches)
 	defer shareBatchesPool.Put(found)
 	previous := int64(-1)
-	for range limits.ShareReadRounds {
+	for range shareReadRounds {
 		read, ok := s.next(o, false)
 		if !ok || read.offset == previous {
 			return nil

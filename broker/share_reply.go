@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/codec"
-	"kaas/internal/base/limits"
 	"kaas/internal/share/sharesession"
 	"kaas/quota"
 )
@@ -24,7 +23,7 @@ func (o *shareOperation) respond() {
 		if i == 0 || p.TopicID != rows[i-1].TopicID {
 			topics, size = topics+1, size+fetchReplyTopicBytes
 		}
-		if size += fetchReplyPartitionBytes; p.slice.Len <= limits.FetchCopyBytes {
+		if size += fetchReplyPartitionBytes; p.slice.Len <= fetchCopyBytes {
 			size += p.slice.Len
 		}
 		if p.ackErr != nil {

@@ -16,13 +16,16 @@ import (
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/delay"
-	"kaas/internal/base/limits"
 	"kaas/internal/share/sharepartition"
 	"kaas/internal/share/sharesession"
 	"kaas/internal/share/sharestate"
 	"kaas/logstore"
 	"kaas/meta/config"
 )
+
+// shareSessionLimitWait bounds the delay of SHARE_SESSION_LIMIT_REACHED. Clients ask again at once, so
+// the refusal waits for the request's max_wait_ms, but it must not hold memory for weeks.
+const shareSessionLimitWait = 2 * time.Second
 
 // shareOperation is one ShareFetch or ShareAcknowledge. Its steps run one after the other, each on the
 // goroutine that ended the one before:
@@ -137,7 +140,7 @@ func (o *shareOperation) applySession(r *sharesession.Request) bool {
 	switch {
 	case code == kerr.ShareSessionLimitReached:
 		shares.counters.refusedSessions.Add(1)
-		time.AfterFunc(min(o.maxWait, limits.ShareSessionLimitWait), func() {
+		time.AfterFunc(min(o.maxWait, shareSessionLimitWait), func() {
 			refuseShare(request, code, "The broker has too many share sessions, or too many partitions in them. See group.share.max.share.sessions.")
 		})
 	case code != nil:
@@ -232,7 +235,7 @@ func (o *shareOperation) closeOrRespond() {
 		o.respond()
 		return
 	}
-	o.offLoopIf(len(o.entries) > limits.FetchInlinePartitions, func() {
+	o.offLoopIf(len(o.entries) > fetchInlinePartitions, func() {
 		done := o.await(len(o.entries)+1, o.respond)
 		o.broker.data.shares.release(o.key, o.entries, done)
 		done()

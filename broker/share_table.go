@@ -16,6 +16,16 @@ import (
 	"kaas/meta/config"
 )
 
+const (
+	// sharePartitions bounds the share partitions that a broker has in memory, at about 1 KiB each without
+	// records in flight. A fetch of one more gets REPLICA_NOT_AVAILABLE, which clients retry.
+	sharePartitions = 200_000
+	// sharePartitionIdle is how long a share partition without fetches and locks stays in memory.
+	sharePartitionIdle = 5 * time.Minute
+	// deadLetterWriters is the number of share partitions that read and write dead letters at once.
+	deadLetterWriters = 4
+)
+
 // shareTable has the share sessions and the share partitions of this broker.
 type shareTable struct {
 	broker   *Broker
@@ -42,11 +52,11 @@ type shareTable struct {
 
 func (t *shareTable) start(b *Broker, store sharestate.Store) {
 	t.broker, t.started = b, time.Now()
-	t.maxPartitions, t.idle = limits.SharePartitions, limits.SharePartitionIdle
+	t.maxPartitions, t.idle = sharePartitions, sharePartitionIdle
 	t.sessions.MaxSessions = int(b.Config.GroupShareMaxShareSessions)
 	t.sessions.MaxPartitions, t.sessions.MaxSessionPartitions = limits.FetchSessionPartitions, limits.FetchPartitions
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.deadLetterSlots = make(chan struct{}, limits.DeadLetterWriters)
+	t.deadLetterSlots = make(chan struct{}, deadLetterWriters)
 	t.use(store)
 	if b.Cluster != nil && b.Cluster.Peers != nil {
 		b.Cluster.Peers.Handle(peer.DeadLetters, b.serveDeadLetters)

@@ -9,6 +9,18 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// answerLargeBytes: larger answers may fill only answerLargePercent of limits.AnswerMemoryBytes, which
+	// leaves the rest to ordinary clients.
+	answerLargeBytes   = 1 << 20
+	answerLargePercent = 75
+	// answerUncountedBytes: an answer up to this size is never refused. The limits of a connection
+	// bound the memory of such answers.
+	answerUncountedBytes = 16 << 10
+	// refusalMessages is how many entries of a refusal carry the message that names the limit.
+	refusalMessages = 1_000
+)
+
 // Error codes for API.Refuse.
 const (
 	codeInvalidRequest          = 42
@@ -74,7 +86,7 @@ func (b *AnswerBudget) resize(from, to int64) *AnswerError {
 		return nil
 	}
 	available := b.LimitBytes
-	if to > limits.AnswerLargeBytes {
+	if to > answerLargeBytes {
 		available = b.largeBytes()
 	}
 	b.mu.Lock()
@@ -91,7 +103,7 @@ func (b *AnswerBudget) resize(from, to int64) *AnswerError {
 	return &AnswerError{LimitBytes: b.LimitBytes}
 }
 
-func (b *AnswerBudget) largeBytes() int64 { return b.LimitBytes * limits.AnswerLargePercent / 100 }
+func (b *AnswerBudget) largeBytes() int64 { return b.LimitBytes * answerLargePercent / 100 }
 
 // evict closes connections with old unsent answers until these add up to the missing bytes, so that
 // the retry of a refused request finds memory.
@@ -169,7 +181,7 @@ func (r *Request) reserve(leastBytes, partBytes int64) *AnswerError {
 	defer a.mu.Unlock()
 	a.partBytes += partBytes
 	needed := max(leastBytes, a.partBytes)
-	if a.err == nil && needed > max(a.heldBytes, limits.AnswerUncountedBytes) {
+	if a.err == nil && needed > max(a.heldBytes, answerUncountedBytes) {
 		if a.err = r.Answers.resize(a.heldBytes, needed); a.err == nil {
 			a.heldBytes = needed
 		}
@@ -224,7 +236,7 @@ func (r *Request) noteRefusal(err *AnswerError) {
 
 // explain returns an editMessage that puts the reason of a refusal into its first error messages.
 func explain(refusal *AnswerError) func(*string) *string {
-	reason, left := refusal.Error(), limits.RefusalMessages
+	reason, left := refusal.Error(), refusalMessages
 	return func(message *string) *string {
 		if left == 0 {
 			return cutMessage(message)

@@ -9,7 +9,7 @@ import (
 // responses until its last release. The result is nil while that memory is in use.
 func (r *Request) CountedBuffer(bytes int) *bufpool.Buf {
 	counted := int64(bufpool.Capacity(bytes))
-	if r.Answers == nil || counted <= limits.AnswerUncountedBytes {
+	if r.Answers == nil || counted <= answerUncountedBytes {
 		return bufpool.Get(bytes)
 	}
 	// A record batch above the limit for one response must still be readable. It takes all the memory for large responses.

@@ -239,7 +239,7 @@ func (r *Request) RespondVersion(response kmsg.Response, version int16) {
 	// When tagged fields outgrow the pooled memory, B becomes a heap slice; the pool
 	// takes back its own memory all the same (bufpool.Buf).
 	buf.B = response.AppendTo(r.appendReplyHeader(buf.B[:0]))
-	if r.Answers != nil && bufferBytes > limits.AnswerUncountedBytes {
+	if r.Answers != nil && bufferBytes > answerUncountedBytes {
 		_ = r.Answers.resize(r.takeAnswerBytes(), bufferBytes) // shrinking always succeeds
 		buf.OnRelease(r.Answers.awaitSend(r.Session, bufferBytes))
 	}

@@ -16,7 +16,7 @@ import (
 // Handlers repeat the name of a topic or group for each entry below it, in messages, map keys and
 // records. So an entry also counts the names above it, as far as they are unusually long.
 func scanBody(message kmsg.Request, body []byte) (entryBytes int64, err error) {
-	if len(body)*limits.RequestEntryBytes <= limits.AnswerUncountedBytes {
+	if len(body)*limits.RequestEntryBytes <= answerUncountedBytes {
 		return 0, nil
 	}
 	s := scanner{rest: body, flexible: message.IsFlexible()}

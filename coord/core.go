@@ -5,8 +5,11 @@ import (
 	"sync"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 )
+
+// coordBufferKept is what a shard keeps of its batch buffer, and of its append buffer, from turn to turn. Two buffers
+// of 50 shards: 6.4 MiB when all were busy once.
+const coordBufferKept = 64 << 10
 
 // core is one incarnation of a shard: from a load to the failure or unload that
 // ends it. It has no goroutine, no lock and no clock: whoever calls its methods
@@ -147,7 +150,7 @@ func (c *core) seal() {
 		panic(fmt.Sprintf("coord: a plain batch cannot be built: %v", err))
 	}
 	c.sealed = sealed
-	if c.builder.SizeBytes() > limits.CoordBufferKept {
+	if c.builder.SizeBytes() > coordBufferKept {
 		c.builder = batch.Builder{}
 	}
 	c.builder.Reset()
@@ -196,7 +199,7 @@ func (c *core) release() error {
 	}
 	if c.parkedHead == len(c.parked) {
 		c.parked, c.parkedHead = c.parked[:0], 0
-		if cap(c.parked) > limits.CoordTurnEvents*4 {
+		if cap(c.parked) > coordTurnEvents*4 {
 			c.parked = nil
 		}
 	} else if c.parkedHead > len(c.parked)/2 {
@@ -238,7 +241,7 @@ func (c *core) flush() error {
 		return nil
 	}
 	endOffset, err := c.log.Append(c.sealed)
-	if cap(c.sealed) > limits.CoordBufferKept {
+	if cap(c.sealed) > coordBufferKept {
 		c.sealed = nil // one huge turn is not remembered for ever
 	}
 	c.sealed = c.sealed[:0]

@@ -10,6 +10,9 @@ import (
 	"kaas/internal/base/limits"
 )
 
+// coordSkippedRecordLines of log about records that a load can't read; the rest is only counted.
+const coordSkippedRecordLines = 5
+
 // DamageWatcher is a Machine that is told of the batches that a load skips. One with a wrong checksum is
 // skipped too.
 type DamageWatcher interface {
@@ -86,7 +89,7 @@ func (l *loader) replay(view batch.View, r *batch.Record) error {
 
 func (l *loader) skip(offset int64, err error) {
 	l.skipped++
-	if l.skipped <= limits.CoordSkippedRecordLines {
+	if l.skipped <= coordSkippedRecordLines {
 		l.logger.Warn("a record of the coordinator's log is skipped", "offset", offset, "error", err)
 	}
 }

@@ -100,7 +100,7 @@ func (r *Runtime[M]) Submit(index int32, e Event[M]) {
 
 // Post is Submit for messages of the broker itself, which must not get lost: they
 // wait while the shard is loading and are not counted with the requests. At most
-// limits.CoordPosted wait.
+// coordPosted wait.
 func (r *Runtime[M]) Post(index int32, e Event[M]) {
 	r.mu.RLock()
 	s := r.shards[index]

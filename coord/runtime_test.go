@@ -12,7 +12,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/internal/base/limits"
 )
 
 func newRuntime(t *testing.T) *coord.Runtime[*words] {
@@ -113,7 +112,7 @@ func TestRuntimeBoundsItsQueue(t *testing.T) {
 	<-entered
 	var refused atomic.Int64
 	var ran sync.WaitGroup
-	ran.Add(limits.CoordQueueEvents)
+	ran.Add(coord.QueueEvents)
 	event := coord.Event[*words]{
 		Run: func(*words, *coord.Turn) { ran.Done() },
 		Refused: func(err error) {
@@ -123,7 +122,7 @@ func TestRuntimeBoundsItsQueue(t *testing.T) {
 			refused.Add(1)
 		},
 	}
-	for range limits.CoordQueueEvents + 10 {
+	for range coord.QueueEvents + 10 {
 		r.Submit(1, event)
 	}
 	close(leave)

@@ -7,8 +7,30 @@ import (
 	"runtime"
 	"sync"
 	"time"
+)
 
-	"kaas/internal/base/limits"
+// One coordinator shard (coord). A shard holds at most the queue, plus what its machine parks itself (requests that
+// wait for a rebalance: one per member), plus the replies that wait for a commit: each of those was an event of the
+// queue, and a shard takes no new turn while coordParkedReplies wait.
+const (
+	// coordQueueEvents is the requests that wait for a shard's owner. Beyond it Submit refuses, and the client is told
+	// to come again. 16,384 heartbeats are 5 s of 10,000 members, some milliseconds of work.
+	coordQueueEvents = 16_384
+	// coordPosted messages of the broker (a topic was deleted) wait for a shard that is loading. One that does not fit
+	// leaves offsets of a deleted topic behind until their retention.
+	coordPosted = 4_096
+	// coordTurnEvents bounds a turn, so that the replies of its first event do not wait for an endless queue.
+	coordTurnEvents = 1_024
+	// coordTurnBytes of records end a turn early: a write of 1 MiB is already efficient.
+	coordTurnBytes = 1 << 20
+	// coordParkedReplies wait for a commit; a storage that stalls stops the intake of the shard there.
+	coordParkedReplies = 65_536
+	// coordLoaders replay logs at the same time; more only make the disk seek.
+	coordLoaders = 2
+	// coordReloadFirstMs and coordReloadMaxMs: how long a shard whose log failed waits before it is loaded again,
+	// doubling in between.
+	coordReloadFirstMs = 100
+	coordReloadMaxMs   = 30_000
 )
 
 // shard is the owner goroutine of one partition's machines and its mailbox.
@@ -48,7 +70,7 @@ const (
 	stopNow           // end, answering ErrNotCoordinator
 )
 
-func newLoaderTokens() chan struct{} { return make(chan struct{}, limits.CoordLoaders) }
+func newLoaderTokens() chan struct{} { return make(chan struct{}, coordLoaders) }
 
 // newOffloaderTokens leaves processors to the event loops.
 func newOffloaderTokens() chan struct{} { return make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)) }
@@ -72,7 +94,7 @@ func (s *shard[M]) submit(e Event[M]) error {
 	b := s.box
 	b.mu.Lock()
 	stopping, open := b.stopping != running, b.open
-	accepted := !stopping && open && len(b.queue) < limits.CoordQueueEvents
+	accepted := !stopping && open && len(b.queue) < coordQueueEvents
 	if accepted {
 		b.queue = append(b.queue, e)
 		if len(b.queue) == 1 {
@@ -87,7 +109,7 @@ func (s *shard[M]) post(e Event[M]) error {
 	b := s.box
 	b.mu.Lock()
 	stopping := b.stopping != running
-	accepted := !stopping && len(b.posted) < limits.CoordPosted
+	accepted := !stopping && len(b.posted) < coordPosted
 	if accepted {
 		b.posted = append(b.posted, e)
 		b.ring()
@@ -136,17 +158,17 @@ func (s *shard[M]) own() {
 	defer close(s.ended)
 	defer s.refusePosted()
 	defer s.stop(false) // also when it is the log that says ErrNotCoordinator
-	waitMs := int64(limits.CoordReloadFirstMs)
+	waitMs := int64(coordReloadFirstMs)
 	for s.stopState() == running {
 		core, machine, err := s.load()
 		if err == nil {
 			loadedMs := s.runtime.nowMs()
 			err = s.run(core, machine)
 			s.close(core, err)
-			if s.runtime.nowMs()-loadedMs > limits.CoordReloadMaxMs {
+			if s.runtime.nowMs()-loadedMs > coordReloadMaxMs {
 				// It has worked for a while. A log that can be read and not written fails at
 				// once again, and must not be read ten times a second.
-				waitMs = limits.CoordReloadFirstMs
+				waitMs = coordReloadFirstMs
 			}
 		}
 		if errors.Is(err, ErrNotCoordinator) || s.ctx.Err() != nil {
@@ -158,7 +180,7 @@ func (s *shard[M]) own() {
 			return
 		case <-time.After(time.Duration(waitMs) * time.Millisecond):
 		}
-		waitMs = min(2*waitMs, limits.CoordReloadMaxMs)
+		waitMs = min(2*waitMs, coordReloadMaxMs)
 	}
 }
 
@@ -244,7 +266,7 @@ func (s *shard[M]) run(core *core, machine M) error {
 		for i := range events {
 			events[i].Run(machine, turn)
 			events[i] = Event[M]{}
-			if core.emittedBytes >= limits.CoordTurnBytes {
+			if core.emittedBytes >= coordTurnBytes {
 				// A long turn is cut into several appends, so that memory stays small.
 				if err := core.flush(); err != nil {
 					refuse(events[i+1:], err)
@@ -258,7 +280,7 @@ func (s *shard[M]) run(core *core, machine M) error {
 // take moves at most one turn's events out of the mailbox. Nothing is taken
 // while too many replies wait: the storage is slower than the clients.
 func (s *shard[M]) take(core *core, into []Event[M]) []Event[M] {
-	if core.parkedCount() >= limits.CoordParkedReplies {
+	if core.parkedCount() >= coordParkedReplies {
 		return into
 	}
 	b := s.box
@@ -266,14 +288,14 @@ func (s *shard[M]) take(core *core, into []Event[M]) []Event[M] {
 	defer b.mu.Unlock()
 	into = append(into, b.posted...)
 	b.posted = nil
-	n := min(len(b.queue), limits.CoordTurnEvents)
+	n := min(len(b.queue), coordTurnEvents)
 	into = append(into, b.queue[:n]...)
 	rest := copy(b.queue, b.queue[n:])
 	clear(b.queue[rest:])
 	b.queue = b.queue[:rest]
 	if rest > 0 {
 		b.ring()
-	} else if cap(b.queue) > limits.CoordTurnEvents {
+	} else if cap(b.queue) > coordTurnEvents {
 		b.queue = nil // the memory of a burst returns
 	}
 	return into

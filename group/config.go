@@ -1,8 +1,6 @@
 package group
 
 import (
-	"kaas/internal/base/limits"
-
 	"log/slog"
 	"strconv"
 	"strings"
@@ -10,6 +8,10 @@ import (
 	"kaas/group/assignor"
 	"kaas/meta"
 )
+
+// groupPlanInTurn members and partitions: a larger plan is made outside the shard, and the member that asked for it has
+// its part by its next heartbeat only. 5,000 take the shard 10 to 25 ms at the worst, 11,000 up to 60.
+const groupPlanInTurn = 5_000
 
 // Config is the part of the broker's configuration that groups obey. It is
 // immutable.
@@ -47,7 +49,7 @@ type Config struct {
 	MaxGroups, MaxMembers int64
 
 	// PlanInTurn is how many members and partitions a plan may have that is made in the
-	// shard's turn; 0: limits.GroupPlanInTurn, -1: none.
+	// shard's turn; 0: groupPlanInTurn, -1: none.
 	PlanInTurn int
 
 	// NewMemberSuffix makes the random part of a member id (a UUID). Given from
@@ -121,7 +123,7 @@ type Client struct {
 
 func (c *Config) planInTurn() int {
 	if c.PlanInTurn == 0 {
-		return limits.GroupPlanInTurn
+		return groupPlanInTurn
 	}
 	return c.PlanInTurn
 }

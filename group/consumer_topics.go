@@ -12,6 +12,10 @@ import (
 	"kaas/meta"
 )
 
+// groupRegexRefreshMs: the regular expressions of a group are matched against changed topics at most this often
+// (GroupMetadataManager's batched refresh).
+const groupRegexRefreshMs = 10_000
+
 // seenTopics is what a group's hash was last compared with; volatile.
 type seenTopics struct {
 	image *meta.Image // nil: nothing yet
@@ -45,11 +49,11 @@ func (m *Machine) image() *meta.Image {
 
 // refreshRegexes records what the group's regular expressions match now: new ones
 // at once, the others after a change of the topics, at most once in
-// limits.GroupRegexRefreshMs, and every group.consumer.regex.refresh.interval.ms,
+// groupRegexRefreshMs, and every group.consumer.regex.refresh.interval.ms,
 // because rights may have changed. True: something is different.
 func (m *Machine) refreshRegexes(t *coord.Turn, c *consumerGroup, image *meta.Image, subscriptionChanged bool, allowed TopicFilter) (changed bool) {
 	sinceMs := t.NowMs - c.seen.matchedMs
-	all := c.seen.matched == nil || sinceMs >= m.config.RegexRefreshIntervalMs || c.seen.matched != image && sinceMs >= limits.GroupRegexRefreshMs
+	all := c.seen.matched == nil || sinceMs >= m.config.RegexRefreshIntervalMs || c.seen.matched != image && sinceMs >= groupRegexRefreshMs
 	if !subscriptionChanged && !all {
 		return false
 	}

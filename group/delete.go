@@ -2,10 +2,13 @@ package group
 
 import (
 	"kaas/coord"
-	"kaas/internal/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// groupTombstonesPerBatch when a whole group is deleted; not atomic, and need not be: the group's own tombstone
+// comes last.
+const groupTombstonesPerBatch = 1_000
 
 // DeleteGroup forgets a group without members, with all its offsets.
 func (m *Machine) DeleteGroup(t *coord.Turn, id string, done func(code int16)) {
@@ -55,7 +58,7 @@ func (g *group) offsetTombstones(topics []string, drop func(topic string, partit
 func (m *Machine) emitTombstones(t *coord.Turn, g *group, tombstones []coord.Record) {
 	for len(tombstones) > 0 {
 		n, room := 1, t.Room()-tombstones[0].Bytes()
-		for ; n < min(len(tombstones), limits.GroupTombstonesPerBatch) && tombstones[n].Bytes() <= room; n++ {
+		for ; n < min(len(tombstones), groupTombstonesPerBatch) && tombstones[n].Bytes() <= room; n++ {
 			room -= tombstones[n].Bytes()
 		}
 		if err := t.Emit(tombstones[:n]...); err != nil {

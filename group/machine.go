@@ -7,10 +7,12 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/internal/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
+
+// groupMapKept: the table of a shard's groups is made smaller when it once held more than this and is three quarters empty.
+const groupMapKept = 1_024
 
 // Machine is the state machine of one shard: all groups that hash to it.
 // Owner: the shard's goroutine.
@@ -126,7 +128,7 @@ func (m *Machine) dropIfVoid(t *coord.Turn, g *group) {
 	classic.stop(t)
 	delete(m.groups, g.id)
 	m.usage.add(-1, 0)
-	if m.mostGroups > limits.GroupMapKept && len(m.groups) < m.mostGroups/4 {
+	if m.mostGroups > groupMapKept && len(m.groups) < m.mostGroups/4 {
 		smaller := make(map[string]*group, len(m.groups))
 		maps.Copy(smaller, m.groups)
 		m.groups, m.mostGroups = smaller, len(smaller)

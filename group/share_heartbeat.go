@@ -10,11 +10,13 @@ import (
 	"kaas/group/consumerlog"
 	"kaas/group/internal/shareassignor"
 	"kaas/group/internal/sharelog"
-	"kaas/internal/base/limits"
 	"kaas/meta"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// shareMemberIDChars is the longest member id of a share group, as in Kafka: the text of a UUID.
+const shareMemberIDChars = 36
 
 // ShareHeartbeat handles a member of a share group that joins, stays or leaves.
 func (m *Machine) ShareHeartbeat(t *coord.Turn, client Client, req *kmsg.ShareGroupHeartbeatRequest, done func(*kmsg.ShareGroupHeartbeatResponse)) {
@@ -39,7 +41,7 @@ func (m *Machine) ShareHeartbeat(t *coord.Turn, client Client, req *kmsg.ShareGr
 
 func checkShareHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) *refusal {
 	switch {
-	case strings.TrimSpace(req.MemberID) == "" || coord.JavaLength(req.MemberID) > limits.ShareMemberIDChars:
+	case strings.TrimSpace(req.MemberID) == "" || coord.JavaLength(req.MemberID) > shareMemberIDChars:
 		return refuse(codeInvalidRequest, "the member id is missing or longer than a UUID")
 	case strings.TrimSpace(req.GroupID) == "":
 		return refuse(codeInvalidRequest, "a group id is missing")

@@ -10,11 +10,19 @@ import (
 	"kaas/coord"
 	"kaas/group/assignor"
 	"kaas/group/internal/sharelog"
-	"kaas/internal/base/limits"
 	"kaas/internal/share/sharestate"
 	"kaas/meta"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+const (
+	// shareGroupWaitingRequests may wait to alter or delete the offsets of one share group while another
+	// such change is under way. More get COORDINATOR_LOAD_IN_PROGRESS, which clients retry.
+	shareGroupWaitingRequests = 16
+	// shareInitializeBackoffMs passes after a failed initialization of share partitions, so that the
+	// heartbeats of a large group do not each try again.
+	shareInitializeBackoffMs = 1_000
 )
 
 // A share group and the state of its partitions are in different logs, so a change has three steps:
@@ -55,7 +63,7 @@ func (m *Machine) postpone(groupID string, request stateRequest) bool {
 	switch {
 	case change == nil:
 		return false
-	case len(change.waiting) >= limits.ShareGroupWaitingRequests:
+	case len(change.waiting) >= shareGroupWaitingRequests:
 		request.failed(ErrorCode(coord.ErrOverloaded))
 	default:
 		change.waiting = append(change.waiting, request)
@@ -165,7 +173,7 @@ func (m *Machine) initializeShare(t *coord.Turn, s *shareGroup, image *meta.Imag
 		s.stateChecked = true
 		return nil
 	}
-	s.initializeAtMs = t.NowMs + limits.ShareInitializeBackoffMs
+	s.initializeAtMs = t.NowMs + shareInitializeBackoffMs
 	failed := func(code int16) {
 		m.logger.Warn("share partitions were not initialized; a later heartbeat tries again", "group", s.id, "error", kerr.ErrorForCode(code))
 	}

@@ -13,6 +13,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+const (
+	// streamsNameBytes is the longest subtopology id and the longest host of an endpoint. The id is
+	// compared once for each task, and the host is sent to every member. Kafka Streams numbers its
+	// subtopologies, and a DNS name has at most 253 bytes.
+	streamsNameBytes = 255
+	// streamsClientTags is the maximum number of client tags of a member. Kafka Streams uses at most 5
+	// for the assignment.
+	streamsClientTags = 1_000
+	// streamsReportedTasks is the maximum number of tasks that a heartbeat lists as owned, and of its
+	// task offsets and end offsets. The shard sorts them. A member may have each task in two roles for a moment.
+	streamsReportedTasks = 2 * limits.StreamsTasks
+	// streamsTaskOffsetBytes of memory hold a member's task offsets, and as many its end offsets: about
+	// 25,000 tasks. The rest is dropped, because the offsets only help to choose among members.
+	streamsTaskOffsetBytes = 1 << 20
+	// streamsSharedOffsetBytes, divided by the broker's group members, lowers that: with 1,000 a member keeps
+	// 200 tasks. Earlier members keep their larger share, so a million hold 13 times this for each list.
+	streamsSharedOffsetBytes = 8 << 20
+)
+
 // streamsRequest is a valid heartbeat with its lists sorted. A nil list has not changed.
 type streamsRequest struct {
 	*kmsg.StreamsGroupHeartbeatRequest
@@ -103,14 +122,14 @@ func streamsSizeProblem(req *kmsg.StreamsGroupHeartbeatRequest) string {
 		}
 	}
 	switch tasks := max(owned, len(req.TaskOffsets), len(req.TaskEndOffsets)); {
-	case tasks > limits.StreamsReportedTasks:
-		return fmt.Sprintf("the heartbeat lists %d tasks, and at most %d are allowed", tasks, limits.StreamsReportedTasks)
-	case longestID > limits.StreamsNameBytes:
-		return fmt.Sprintf("a subtopology id has %d bytes, and at most %d are allowed", longestID, limits.StreamsNameBytes)
-	case len(req.ClientTags) > limits.StreamsClientTags:
-		return fmt.Sprintf("the member has %d client tags, and at most %d are allowed", len(req.ClientTags), limits.StreamsClientTags)
-	case req.UserEndpoint != nil && len(req.UserEndpoint.Host) > limits.StreamsNameBytes:
-		return fmt.Sprintf("the host of application.server has %d bytes, and at most %d are allowed", len(req.UserEndpoint.Host), limits.StreamsNameBytes)
+	case tasks > streamsReportedTasks:
+		return fmt.Sprintf("the heartbeat lists %d tasks, and at most %d are allowed", tasks, streamsReportedTasks)
+	case longestID > streamsNameBytes:
+		return fmt.Sprintf("a subtopology id has %d bytes, and at most %d are allowed", longestID, streamsNameBytes)
+	case len(req.ClientTags) > streamsClientTags:
+		return fmt.Sprintf("the member has %d client tags, and at most %d are allowed", len(req.ClientTags), streamsClientTags)
+	case req.UserEndpoint != nil && len(req.UserEndpoint.Host) > streamsNameBytes:
+		return fmt.Sprintf("the host of application.server has %d bytes, and at most %d are allowed", len(req.UserEndpoint.Host), streamsNameBytes)
 	}
 	return ""
 }
@@ -120,8 +139,8 @@ func checkOfferedTopology(t *topology.Topology) *refusal {
 		return nil
 	}
 	for i := range t.Subtopologies {
-		if n := len(t.Subtopologies[i].SubtopologyID); n > limits.StreamsNameBytes {
-			return refuse(kerr.StreamsInvalidTopology.Code, fmt.Sprintf("a subtopology id has %d bytes, and at most %d are allowed", n, limits.StreamsNameBytes))
+		if n := len(t.Subtopologies[i].SubtopologyID); n > streamsNameBytes {
+			return refuse(kerr.StreamsInvalidTopology.Code, fmt.Sprintf("a subtopology id has %d bytes, and at most %d are allowed", n, streamsNameBytes))
 		}
 	}
 	if err := topology.Validate(t); err != nil {
@@ -143,7 +162,7 @@ func sortedTaskOffsets(reported []kmsg.TaskOffset) ([]kmsg.TaskOffset, *refusal)
 // keptTaskOffsets copies as many offsets as a member may keep in memory.
 func keptTaskOffsets(reported []kmsg.TaskOffset, brokerMembers int64) []kmsg.TaskOffset {
 	const entryBytes = 40
-	kept, room := []kmsg.TaskOffset{}, int(min(limits.StreamsTaskOffsetBytes, limits.StreamsSharedOffsetBytes/max(brokerMembers, 1)))
+	kept, room := []kmsg.TaskOffset{}, int(min(streamsTaskOffsetBytes, streamsSharedOffsetBytes/max(brokerMembers, 1)))
 	for _, o := range reported {
 		if room -= entryBytes + len(o.SubtopologyID); room < 0 {
 			break

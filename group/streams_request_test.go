@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/limits"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -14,7 +12,7 @@ import (
 func TestBadStreamsHeartbeats(t *testing.T) {
 	t.Parallel()
 	type request = kmsg.StreamsGroupHeartbeatRequest
-	long, one := strings.Repeat("x", limits.StreamsNameBytes+1), []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: []int32{0}}}
+	long, one := strings.Repeat("x", streamsNameBytes+1), []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: []int32{0}}}
 	inGroup := func(r *request, epoch int32) { r.MemberEpoch, r.Topology = epoch, nil }
 	for _, tc := range []struct {
 		message string
@@ -37,14 +35,14 @@ func TestBadStreamsHeartbeats(t *testing.T) {
 		{"task twice", func(r *request) { r.TaskOffsets = make([]kmsg.TaskOffset, 2) }},
 		{"task twice", func(r *request) { r.TaskEndOffsets = make([]kmsg.TaskOffset, 2) }},
 		{"1001 client tags", func(r *request) {
-			r.ClientTags = make([]kmsg.StreamsGroupHeartbeatRequestClientTag, limits.StreamsClientTags+1)
+			r.ClientTags = make([]kmsg.StreamsGroupHeartbeatRequestClientTag, streamsClientTags+1)
 		}},
 		{"application.server", func(r *request) { r.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: long} }},
 		{"subtopology id has 256", func(r *request) { r.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: long}} }},
 		{"subtopology id has 256", func(r *request) { inGroup(r, 1); r.ActiveTasks = []kmsg.TaskIDs{{SubtopologyID: long}} }},
 		{"200001 tasks", func(r *request) {
 			inGroup(r, 1)
-			r.ActiveTasks = []kmsg.TaskIDs{{Partitions: make([]int32, limits.StreamsReportedTasks+1)}}
+			r.ActiveTasks = []kmsg.TaskIDs{{Partitions: make([]int32, streamsReportedTasks+1)}}
 		}},
 	} {
 		r := streamsJoinRequest("g", "m", "p", testTopology("", 0))
@@ -66,7 +64,7 @@ func TestTaskOffsetsTakeBoundedMemory(t *testing.T) {
 	for i := range reported {
 		reported[i].SubtopologyID = strings.Repeat("x", 200) + strconv.Itoa(i)
 	}
-	for members, room := range map[int64]int{1: limits.StreamsTaskOffsetBytes, 1000: limits.StreamsSharedOffsetBytes / 1000} {
+	for members, room := range map[int64]int{1: streamsTaskOffsetBytes, 1000: streamsSharedOffsetBytes / 1000} {
 		if kept := keptTaskOffsets(reported, members); len(kept) == 0 || 200*len(kept) > room {
 			t.Errorf("with %d members, %d offsets are kept", members, len(kept))
 		}

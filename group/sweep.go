@@ -4,7 +4,16 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/internal/base/limits"
+)
+
+const (
+	// groupSweepRecords a turn: tombstones of expired offsets, deleted topics and groups are written in turns of this
+	// size, so that a sweep over a million offsets neither holds the shard nor fills the memory.
+	groupSweepRecords = 5_000
+	// groupSweepGroups visited a turn.
+	groupSweepGroups = 2_000
+	// groupSweeps that wait for one another (one per retention check and per change of the image that deletes topics).
+	groupSweeps = 16
 )
 
 // sweeps are walks over all groups that write tombstones, in turns of bounded
@@ -32,12 +41,12 @@ func (m *Machine) begin(t *coord.Turn, visit func(t *coord.Turn, g *group) []coo
 
 // sweep goes on with the oldest walk and comes back in the next turn for the rest.
 func (m *Machine) sweep(t *coord.Turn) {
-	groups, tombstones := limits.GroupSweepGroups, limits.GroupSweepRecords
+	groups, tombstones := groupSweepGroups, groupSweepRecords
 	for len(m.sweeps.queue) > 0 {
 		s := &m.sweeps.queue[0]
 		for len(s.ids) > 0 {
 			// A walk that is too far behind ends now, so that the queue stays short.
-			if (groups <= 0 || tombstones <= 0) && len(m.sweeps.queue) <= limits.GroupSweeps {
+			if (groups <= 0 || tombstones <= 0) && len(m.sweeps.queue) <= groupSweeps {
 				t.Schedule(&m.sweeps.timer, t.NowMs)
 				return
 			}

@@ -5,11 +5,14 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/internal/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// groupVerificationMs: the transaction coordinator's answer about a commit comes within milliseconds or, when a shard
+// refuses it, never.
+const groupVerificationMs = 60_000
 
 // Verification is a producer's first commit in a transaction on this shard, while
 // the transaction coordinator is being asked about it (KIP-890): valid until a marker
@@ -80,7 +83,7 @@ func (x *transactions) release(v *Verification) bool {
 // expire forgets verifications whose answer never came back.
 func (x *transactions) expire(nowMs int64) {
 	for id, list := range x.verifying {
-		list = slices.DeleteFunc(list, func(v *Verification) bool { return nowMs-v.sinceMs > limits.GroupVerificationMs })
+		list = slices.DeleteFunc(list, func(v *Verification) bool { return nowMs-v.sinceMs > groupVerificationMs })
 		if len(list) == 0 {
 			delete(x.verifying, id)
 		} else {

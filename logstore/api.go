@@ -22,13 +22,13 @@ type Options struct {
 	NumRecoveryThreadsPerDataDir int     // num.recovery.threads.per.data.dir; 0: 2
 	BrokerID                     int32   // node.id, written to meta.properties
 	ClusterID                    string  // "": taken from meta.properties, or made
-	FlushWorkers                 int     // parallel fdatasync calls of one group commit; 0: limits.FlushWorkers
-	JournalBytes                 int64   // a half of the commit journal, at most; 0: limits.CommitJournalMaxBytes on local volumes, else none; -1: none
+	FlushWorkers                 int     // parallel fdatasync calls of one group commit; 0: flushWorkers
+	JournalBytes                 int64   // a half of the commit journal, at most; 0: commitJournalMaxBytes on local volumes, else none; -1: none
 	ProducerIDExpirationMs       int64   // producer.id.expiration.ms; 0: 86,400,000
 	RetentionCheckIntervalMs     int64   // log.retention.check.interval.ms; 0: 300,000
 	CheckpointIntervalMs         int64   // log.flush.offset.checkpoint.interval.ms; 0: 60,000
 	InitialDelayMs               int64   // log.initial.task.delay.ms; 0: 30,000
-	ReopenIntervalMs             int64   // how often a partition that a failing disk took down is tried again; 0: limits.ReopenIntervalMs
+	ReopenIntervalMs             int64   // how often a partition that a failing disk took down is tried again; 0: reopenIntervalMs
 	ProbeIntervalMs              int64   // how often a log directory is asked whether it takes writes; 0: limits.ProbeIntervalMs, but not InMemory; -1: never
 	MoveMaxBytesPerSecond        float64 // replica.alter.log.dirs.io.max.bytes.per.second; 0: no bound
 	InMemory                     bool    // dev mode: memfd files, nothing reaches a disk

@@ -6,13 +6,16 @@ import (
 	"fmt"
 	"slices"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/journal"
 	"kaas/logstore/mark"
 	"kaas/logstore/segment"
 )
+
+// commitBehindBytes: a log with so much that is durable in the journal only is synced in the background, since commits wait
+// behind a sync for as long as it is large.
+const commitBehindBytes = 4 << 20
 
 // commit makes everything durable that was appended before it began, by a sync of the partition's own files. It runs on a
 // worker; one commit of a partition runs at a time.
@@ -35,7 +38,7 @@ func (p *Partition) syncFiles() {
 }
 
 // isBehind says that the files lack enough for a sync of their own.
-func (p *Partition) isBehind() bool { return p.journalBytes.Load() >= limits.CommitBehindBytes }
+func (p *Partition) isBehind() bool { return p.journalBytes.Load() >= commitBehindBytes }
 
 // catchUp looks again: a log may be offered twice before its sync begins.
 func (p *Partition) catchUp() {

@@ -6,8 +6,19 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/logstore/producer"
+)
+
+// Bounds on what a blocked volume or a long log may take from the rest of the broker (docs/dev/storage.md).
+const (
+	// volumeAppends is how many appends may be in progress in one log directory when log.dirs spans several file systems. Each
+	// may hold a thread. Others wait, and are refused once none has returned for volumeStalled.
+	volumeAppends = 32
+	volumeStalled = time.Second
+	// Background work that all volumes share tries a partition's lock partitionLockTries times, partitionLockPause apart, and then
+	// skips the partition.
+	partitionLockTries = 4
+	partitionLockPause = 100 * time.Microsecond
 )
 
 // A write to a frozen volume blocks until the thaw, cannot be interrupted, and holds its partition's lock. With several volumes,
@@ -24,7 +35,7 @@ type appendGate struct {
 	late map[*Partition][]*Waiter
 }
 
-// enter waits for a slot. It is false if all slots have been held for limits.VolumeStalled without any progress.
+// enter waits for a slot. It is false if all slots have been held for volumeStalled without any progress.
 func (g *appendGate) enter(upMs func() int64) bool {
 	for {
 		select {
@@ -33,7 +44,7 @@ func (g *appendGate) enter(upMs func() int64) bool {
 			return true
 		default:
 		}
-		left := limits.VolumeStalled - time.Duration(upMs()-g.progressMs.Load())*time.Millisecond
+		left := volumeStalled - time.Duration(upMs()-g.progressMs.Load())*time.Millisecond
 		if left <= 0 {
 			return false
 		}
@@ -59,12 +70,12 @@ func (s *Store) SeveralVolumes() bool { return s.segments.SeveralVolumes() }
 func (p *Partition) SeveralVolumes() bool { return p.store.SeveralVolumes() }
 
 // TryAppend is Append for requests, of which there may be any number. It returns ErrStalled instead of joining
-// limits.VolumeAppends others that are blocked in the log directory, and closes sealed segments first if too many files are open.
+// volumeAppends others that are blocked in the log directory, and closes sealed segments first if too many files are open.
 func (p *Partition) TryAppend(records []byte, o AppendOptions) (AppendResult, error) {
 	if p.SeveralVolumes() {
 		d := p.logDir()
 		if !d.journal.gate.enter(p.store.upMs) {
-			return AppendResult{LogAppendTimeMs: -1}, p.wrap(fmt.Errorf("%w: %d writes to %s do not return; is its volume frozen?", ErrStalled, limits.VolumeAppends, d.path))
+			return AppendResult{LogAppendTimeMs: -1}, p.wrap(fmt.Errorf("%w: %d writes to %s do not return; is its volume frozen?", ErrStalled, volumeAppends, d.path))
 		}
 		defer func() { d.journal.gate.leave(p.store.upMs()) }()
 	}
@@ -82,24 +93,24 @@ func (p *Partition) lockUnlessBlocked() bool {
 		p.mu.Lock()
 		return true
 	}
-	for range limits.PartitionLockTries {
+	for range partitionLockTries {
 		if p.mu.TryLock() {
 			return true
 		}
-		<-time.After(limits.PartitionLockPause)
+		<-time.After(partitionLockPause)
 	}
 	return false
 }
 
 // lockOrStalled locks mu for a request that runs on a shared worker. With several volumes it returns ErrStalled instead when the
-// lock stays taken for limits.VolumeStalled, or at once if the appends of the log directory have not moved for that long.
+// lock stays taken for volumeStalled, or at once if the appends of the log directory have not moved for that long.
 func (p *Partition) lockOrStalled() error {
 	d := p.logDir()
 	for beganMs := p.store.upMs(); !p.lockUnlessBlocked(); {
 		if gate := &d.journal.gate; len(gate.slots) > 0 {
 			beganMs = min(beganMs, gate.progressMs.Load())
 		}
-		if p.store.upMs()-beganMs >= limits.VolumeStalled.Milliseconds() {
+		if p.store.upMs()-beganMs >= volumeStalled.Milliseconds() {
 			return fmt.Errorf("%w: a write to %s does not return; is its volume frozen?", ErrStalled, d.path)
 		}
 	}

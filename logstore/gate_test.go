@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 )
@@ -40,7 +39,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 	put(t, p, records("before"))
 	frozen.Store(true)
 	var writers sync.WaitGroup
-	for range limits.VolumeAppends {
+	for range volumeAppends {
 		writers.Go(func() {
 			if _, err := p.TryAppend(records("during"), AppendOptions{}); err != nil {
 				t.Error(err)
@@ -48,7 +47,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 		})
 	}
 	testutil.Eventually(t, func() error {
-		if n := len(p.logDir().journal.gate.slots); n < limits.VolumeAppends {
+		if n := len(p.logDir().journal.gate.slots); n < volumeAppends {
 			return fmt.Errorf("%d appends have begun", n)
 		}
 		if p.mu.TryLock() {
@@ -57,7 +56,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 		}
 		return nil
 	})
-	skipped.Store(int64(limits.VolumeStalled))
+	skipped.Store(int64(volumeStalled))
 
 	if _, err := p.TryAppend(records("refused"), AppendOptions{}); !errors.Is(err, ErrStalled) {
 		t.Errorf("one append too many: %v", err)
@@ -72,7 +71,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 		t.Errorf("epoch %d ends at %d", epoch, end)
 	}
 	committed := make(chan error, 1)
-	p.WhenCommitted(&Waiter{Offset: 1 + limits.VolumeAppends, Done: func(_ *Waiter, err error) { committed <- err }})
+	p.WhenCommitted(&Waiter{Offset: 1 + volumeAppends, Done: func(_ *Waiter, err error) { committed <- err }})
 	mustHave(t, p, "before")
 	for range 3 {
 		r, err := healthy.TryAppend(records("beside"), AppendOptions{})
@@ -85,7 +84,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 
 	thaw()
 	writers.Wait()
-	if err := <-committed; err != nil || p.HighWatermark() != 1+limits.VolumeAppends {
+	if err := <-committed; err != nil || p.HighWatermark() != 1+volumeAppends {
 		t.Errorf("after the thaw the high watermark is %d, %v", p.HighWatermark(), err)
 	}
 }

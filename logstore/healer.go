@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/base/limits"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/healer"
 	"kaas/logstore/volume"
@@ -14,7 +13,7 @@ import (
 // works. A failed sync is never repeated on the same pages: what was not synced is cut (nobody was told that it is durable)
 // or, under a relaxed flush policy, written again.
 func newHealer(pauseMs int64) *healer.Healer[*Partition] {
-	return healer.New(pauseMs, limits.ReopenMaxMs, (*Partition).heal, func(p *Partition) bool {
+	return healer.New(pauseMs, reopenMaxMs, (*Partition).heal, func(p *Partition) bool {
 		f := p.failure.Load()
 		return f != nil && !errors.Is(*f, ErrClosed)
 	})

@@ -16,6 +16,21 @@ import (
 	"kaas/logstore/mark"
 )
 
+const (
+	// A half of the commit journal of a log directory is commitJournalMinBytes long at first and grows up to
+	// commitJournalMaxBytes.
+	commitJournalMinBytes = 1 << 20
+	commitJournalMaxBytes = 64 << 20
+	// commitJournalBlockBytes bounds what one sync of the journal makes durable.
+	commitJournalBlockBytes = 2 << 20
+	// commitJournalMarkBytes is the end of a half that only marks may use: a compaction must not wait for its write-back.
+	commitJournalMarkBytes = 8 << 10
+	// reopenIntervalMs is how often a partition that a failing disk took down is tried again, at first; the pause doubles
+	// up to reopenMaxMs.
+	reopenIntervalMs = 1_000
+	reopenMaxMs      = 30_000
+)
+
 // commitJournal is the group commit of one log directory: a round takes what its partitions appended and makes all of it
 // durable by one block of the journal (docs/dev/storage.md). What is large is left to workers, which sync the partition's
 // files; so is everything while there is no journal, or no room in it. Files are written back when a half is full, before
@@ -97,7 +112,7 @@ func newCommitJournal(s *Store, d *logDir) *commitJournal {
 	if !j.wanted {
 		j.state = journalOff
 	}
-	j.gate.slots = make(chan struct{}, limits.VolumeAppends)
+	j.gate.slots = make(chan struct{}, volumeAppends)
 	if device, ok := vfs.Device(d.path); ok {
 		s.segments.AddDevice(device)
 	}
@@ -196,13 +211,13 @@ func (j *commitJournal) begin(work func()) {
 // +checklocks:j.mu
 func (j *commitJournal) pauseMs() int64 {
 	if j.state == journalDead {
-		return limits.ReopenIntervalMs
+		return reopenIntervalMs
 	}
-	return limits.ReopenMaxMs
+	return reopenMaxMs
 }
 
 func (j *commitJournal) make() {
-	size := min(int64(limits.CommitJournalMinBytes), j.maxBytes())
+	size := min(int64(commitJournalMinBytes), j.maxBytes())
 	made, err := journal.Create(j.store.fs, j.dir.path, size, rand.Uint64()|1)
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -218,7 +233,7 @@ func (j *commitJournal) maxBytes() int64 {
 	if n := j.store.options.JournalBytes; n > 0 {
 		return n
 	}
-	return limits.CommitJournalMaxBytes
+	return commitJournalMaxBytes
 }
 
 // gather fills the block from tasks[from] on and returns where the next one begins.
@@ -227,7 +242,7 @@ func (j *commitJournal) maxBytes() int64 {
 func (j *commitJournal) gather(tasks []*groupcommit.Task, from int) (next int) {
 	j.block.Reset()
 	j.parts = j.parts[:0]
-	room := min(j.room(), limits.CommitJournalBlockBytes)
+	room := min(j.room(), commitJournalBlockBytes)
 	limitBytes := j.bandwidth.LimitBytes(j.store.upMs())
 	for i := from; i < len(tasks); i++ {
 		p := tasks[i].Owner.(*Partition)
@@ -254,7 +269,7 @@ func (j *commitJournal) gather(tasks []*groupcommit.Task, from int) (next int) {
 func (j *commitJournal) room() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	room, size := j.journal.Room()-limits.CommitJournalMarkBytes, j.journal.Size(j.journal.Active())
+	room, size := j.journal.Room()-commitJournalMarkBytes, j.journal.Size(j.journal.Active())
 	if j.busy && room < size/2 {
 		j.hurry.Store(true)
 	}
@@ -274,7 +289,7 @@ func (j *commitJournal) room() int64 {
 	j.hurry.Store(false)
 	filledMs, factor := j.journal.Switch(j.store.upMs())
 	j.begin(func() { j.writeBack(full, filledMs, factor) })
-	return j.journal.Room() - limits.CommitJournalMarkBytes
+	return j.journal.Room() - commitJournalMarkBytes
 }
 
 // free says that nobody needs what a half holds.
@@ -460,7 +475,7 @@ func (j *commitJournal) retireAlone() {
 	defer j.mu.Unlock()
 	j.triedMs = j.store.upMs()
 	if err == nil && gone {
-		j.triedMs -= limits.ReopenMaxMs // nothing is wrong with the disk: the next commit makes a new one
+		j.triedMs -= reopenMaxMs // nothing is wrong with the disk: the next commit makes a new one
 	}
 	if err != nil {
 		j.store.logger.Warn("commit journal not yet replaced", "dir", j.dir.path, "error", err)

@@ -431,11 +431,11 @@ func expectOfSynced(t *testing.T, m *vfs.Mem, topic string, want ...string) {
 // TestLogsAreSyncedBehindTheJournal: no log gathers a half of the journal for one sync, behind which all commits would wait.
 func TestLogsAreSyncedBehindTheJournal(t *testing.T) {
 	t.Parallel()
-	h := journaled(t, nil, func(o *Options) { o.JournalBytes = 4 * limits.CommitBehindBytes })
+	h := journaled(t, nil, func(o *Options) { o.JournalBytes = 4 * commitBehindBytes })
 	j := h.s.dirs[0].journal
 	awaitWriteBack(t, j)
 	j.turn.Lock()
-	err := j.journal.Grow(j.journal.Active(), 4*limits.CommitBehindBytes, nil)
+	err := j.journal.Grow(j.journal.Active(), 4*commitBehindBytes, nil)
 	j.turn.Unlock()
 	if err != nil {
 		t.Fatal(err)
@@ -444,7 +444,7 @@ func TestLogsAreSyncedBehindTheJournal(t *testing.T) {
 	put(t, p, records("first"))
 	for range 2 {
 		p.syncFiles()
-		for from, synced := p.SizeBytes(), p.synced.Load(); p.SizeBytes()-from < limits.CommitBehindBytes; {
+		for from, synced := p.SizeBytes(), p.synced.Load(); p.SizeBytes()-from < commitBehindBytes; {
 			if p.synced.Load() != synced {
 				t.Fatalf("synced after %d bytes", p.SizeBytes()-from)
 			}

@@ -5,6 +5,9 @@ import (
 	"kaas/logstore/segment"
 )
 
+// letGoSegments of a partition are looked at while its appends wait: 20 µs.
+const letGoSegments = 256
+
 // letGo closes the files of sealed segments that were not read since the last call, and if that leaves less than a fourth of the
 // limit free, of others that nobody is reading. The janitor does it, or a reader that it does not keep up with, who holds no lock.
 func (s *Store) letGo() {
@@ -46,7 +49,7 @@ func (p *Partition) letGo(anyway bool) {
 		return
 	}
 	defer p.headMu.Unlock()
-	for at, more := 0, true; more && !(anyway && p.store.segments.Enough()); at += limits.LetGoSegments {
+	for at, more := 0, true; more && !(anyway && p.store.segments.Enough()); at += letGoSegments {
 		more = p.letGoFrom(at, anyway)
 		p.store.segments.CloseReleased()
 	}
@@ -62,7 +65,7 @@ func (p *Partition) letGoFrom(at int, anyway bool) (more bool) {
 	p.markLocked()
 	defer p.mu.Unlock()
 	list := p.segments.Load()
-	to := min(at+limits.LetGoSegments, len(list.All)-1)
+	to := min(at+letGoSegments, len(list.All)-1)
 	if at >= to {
 		return false
 	}

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/cleaner"
@@ -18,6 +17,14 @@ import (
 	"kaas/logstore/layout"
 	"kaas/logstore/segment"
 	"kaas/logstore/volume"
+)
+
+const (
+	// moveFinalBytes is how much of a log may be left to copy when a move to another directory stops appends for its last
+	// step: what a slow disk writes in a few tens of milliseconds.
+	moveFinalBytes = 1 << 20
+	// moveJournalWait is the pause before such a step is tried again, when the commit journal had no room for what it notes.
+	moveJournalWait = 20 * time.Millisecond
 )
 
 // mover moves partitions between log directories (AlterReplicaLogDirs, KIP-113): the log is copied beside the running one,
@@ -178,7 +185,7 @@ func (v *move) run(m *mover) error {
 		if err != nil {
 			return err
 		}
-		if left > limits.MoveFinalBytes {
+		if left > moveFinalBytes {
 			continue
 		}
 		if err = v.finish(m); !errors.Is(err, errJournalBusy) {
@@ -187,7 +194,7 @@ func (v *move) run(m *mover) error {
 		select { // until the journal's worker has written back
 		case <-v.ctx.Done():
 			return v.ctx.Err()
-		case <-time.After(limits.MoveJournalWait):
+		case <-time.After(moveJournalWait):
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 )
@@ -43,7 +42,7 @@ func TestLargeFilesGoInSteps(t *testing.T) {
 				t.Error("not busy right after a commit")
 			}
 			h.s.committer.Wait()
-			if upMs.Add(limits.ReclaimBusyMs); h.s.segments.Reclaim.Busy() {
+			if upMs.Add(reclaimBusyMs); h.s.segments.Reclaim.Busy() {
 				t.Error("busy long after the last commit")
 			}
 			if err := remove(h.s, p); err != nil {

@@ -7,13 +7,16 @@ import (
 	"path/filepath"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 )
+
+// releaseJournalWait is how long a release waits for room in the commit journal before it is given
+// up and the partition goes on serving.
+const releaseJournalWait = 2 * time.Second
 
 // Release hands a partition over to the store of another log directory on the same volume. It commits what
 // was appended, writes what lets Adopt read nothing of the log, closes the partition and durably renames its
@@ -108,7 +111,7 @@ func (p *Partition) prepareRelease() error {
 // a start would write them over it. Its files are synced.
 func (p *Partition) leaveJournal() error {
 	d := p.logDir()
-	for deadline := time.Now().Add(limits.ReleaseJournalWait); ; <-time.After(limits.MoveJournalWait) {
+	for deadline := time.Now().Add(releaseJournalWait); ; <-time.After(moveJournalWait) {
 		err := p.store.transfers.forgets.do(d, p, d.journal.forgetAll)
 		if !errors.Is(err, errJournalBusy) || time.Now().After(deadline) {
 			return err

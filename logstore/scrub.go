@@ -8,13 +8,19 @@ import (
 	"time"
 
 	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
+)
+
+const (
+	// scrubSlots is the number of parts into which the scrub divides its interval and the segments.
+	scrubSlots = 64
+	// scrubStartDelay keeps the scrub away from the start, when consumers catch up.
+	scrubStartDelay = 5 * time.Minute
 )
 
 // scrubber verifies closed segments in the background.
@@ -45,9 +51,9 @@ func (s *Store) Scrub(ctx context.Context, interval time.Duration, bytesPerSecon
 		return
 	}
 	c := &scrubber{store: s, throttle: cleaner.NewThrottle(float64(bytesPerSecond)), damaged: map[scrubbed]bool{}}
-	slotMs := max(interval.Milliseconds()/limits.ScrubSlots, 1)
+	slotMs := max(interval.Milliseconds()/scrubSlots, 1)
 	slotLength := time.Duration(slotMs) * time.Millisecond
-	timer := time.NewTimer(min(slotLength, limits.ScrubStartDelay))
+	timer := time.NewTimer(min(slotLength, scrubStartDelay))
 	defer timer.Stop()
 	for slot, done := s.nowMs()/slotMs, 1; ; slot, done = slot+1, done+1 {
 		select {
@@ -56,24 +62,24 @@ func (s *Store) Scrub(ctx context.Context, interval time.Duration, bytesPerSecon
 		case <-timer.C:
 		}
 		c.scrubSlot(ctx, slot)
-		if done%limits.ScrubSlots == 0 && ctx.Err() == nil {
+		if done%scrubSlots == 0 && ctx.Err() == nil {
 			s.counters.ScrubPasses.Add(1)
 		}
 		// A scrub that is late, or whose clock was set, skips only whole intervals.
-		slot += (s.nowMs()/slotMs - slot) / limits.ScrubSlots * limits.ScrubSlots
+		slot += (s.nowMs()/slotMs - slot) / scrubSlots * scrubSlots
 		timer.Reset(min(time.Duration((slot+1)*slotMs-s.nowMs())*time.Millisecond, slotLength))
 	}
 }
 
 func (c *scrubber) scrubSlot(ctx context.Context, slot int64) {
 	// The turns shift with each interval, or a broker that is always down at one time of the week would always miss the same segments.
-	turn := uint32((slot + slot/limits.ScrubSlots) % limits.ScrubSlots)
+	turn := uint32((slot + slot/scrubSlots) % scrubSlots)
 	var key []byte
 	for _, p := range c.store.All() {
 		all := p.segments.Load().All
 		for i := 0; i+1 < len(all) && ctx.Err() == nil; i++ {
 			key = fmt.Appendf(key[:0], "%s %d %d", p.topic, p.id, all[i].BaseOffset)
-			if crc32c.Sum(key)%limits.ScrubSlots == turn {
+			if crc32c.Sum(key)%scrubSlots == turn {
 				c.scrubSegment(ctx, scrubbed{p, all[i].BaseOffset, all[i+1].BaseOffset, all[i].SizeBytes.Load()})
 			}
 		}

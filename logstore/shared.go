@@ -7,13 +7,17 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/internal/fence"
 	"kaas/obs"
 )
+
+// fenceIdleInterval is how often a store without commits reads its fence. It bounds how long a deposed broker goes on
+// serving reads, and answering writes that wait for no commit.
+const fenceIdleInterval = 250 * time.Millisecond
 
 // Fence tells a store on a shared volume whether it still owns its log directories.
 type Fence interface {
@@ -62,7 +66,7 @@ func (s *Store) startShared() error {
 	if err := s.fence.Confirm(); err != nil {
 		return err
 	}
-	s.shared.workers.Go(func() { s.fence.Watch(limits.FenceIdleInterval, s.shared.stop) })
+	s.shared.workers.Go(func() { s.fence.Watch(fenceIdleInterval, s.shared.stop) })
 	s.shared.workers.Go(s.snapshotTails)
 	return nil
 }

@@ -242,7 +242,7 @@ func TestJournalHalfIsNotReusedBehindASealedFence(t *testing.T) {
 	t.Parallel()
 	h, v := behindFence(t, false, func(o *Options) { o.JournalBytes = smallJournal })
 	p, j := h.partition("a"), h.s.dirs[0].journal
-	for j.journal.Room()-limits.CommitJournalMarkBytes >= smallJournal/2 {
+	for j.journal.Room()-commitJournalMarkBytes >= smallJournal/2 {
 		put(t, p, records("x"))
 	}
 	h.s.committer.Wait()
@@ -408,7 +408,7 @@ func TestLongTailGetsASnapshot(t *testing.T) {
 	h, _ := behindFence(t, true)
 	p, short := h.partition("a"), h.partition("b")
 	put(t, short, records("x"))
-	for large := strings.Repeat("x", 900_000); p.SizeBytes() <= limits.TakeoverTailBytes; {
+	for large := strings.Repeat("x", 900_000); p.SizeBytes() <= takeoverTailBytes; {
 		put(t, p, records(large))
 	}
 	testutil.Eventually(t, func() error {

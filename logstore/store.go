@@ -28,6 +28,15 @@ import (
 	"kaas/logstore/volume"
 )
 
+const (
+	// flushWorkers is how many fdatasync calls of a group commit run at once. Each holds one OS thread while it waits
+	// for the disk; a journalling file system folds parallel calls into one journal commit, so more is better up to
+	// the number of partitions that are written at the same time.
+	flushWorkers = 64
+	// reclaimBusyMs is for how long after a commit another one is expected.
+	reclaimBusyMs = 250
+)
+
 // Counters are things that should be rare; a test asserts zero after plain traffic where that is promised.
 type Counters struct {
 	segment.LookupCounters
@@ -153,7 +162,7 @@ func newStore(o Options) (*Store, error) {
 	s.initShared()
 	s.segments.LimitFiles(min(o.OpenFiles, limits.OpenFiles))
 	s.committer = groupcommit.New(o.FlushWorkers, s.upMs, &s.counters.Counters)
-	s.segments.Reclaim.Busy = func() bool { return s.committer.AskedWithin(limits.ReclaimBusyMs) }
+	s.segments.Reclaim.Busy = func() bool { return s.committer.AskedWithin(reclaimBusyMs) }
 	s.janitor = newJanitor(s)
 	s.compactor = newCompactor(s)
 	s.healer = newHealer(s.options.ReopenIntervalMs)
@@ -180,7 +189,7 @@ func setDefaults(o *Options) {
 		o.windows = &segment.WindowRules{}
 	}
 	orElse(&o.OpenFiles, limits.OpenFiles)
-	orElse(&o.ReopenIntervalMs, limits.ReopenIntervalMs)
+	orElse(&o.ReopenIntervalMs, reopenIntervalMs)
 	if o.JournalBytes == 0 && (o.InMemory || o.FS != nil && o.FS != vfs.OS) {
 		o.JournalBytes = -1 // nothing is gained in memory
 	}
@@ -197,7 +206,7 @@ func setDefaults(o *Options) {
 		o.NumRecoveryThreadsPerDataDir = 2
 	}
 	if o.FlushWorkers <= 0 {
-		o.FlushWorkers = limits.FlushWorkers
+		o.FlushWorkers = flushWorkers
 	}
 	if o.Clock == nil {
 		o.Clock = time.Now

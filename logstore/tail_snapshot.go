@@ -5,12 +5,24 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/mark"
 	"kaas/logstore/segment"
+)
+
+const (
+	// takeoverTailBytes is how much a partition on a shared volume may grow before its producer state and indexes are written
+	// again. A takeover reads and copies what follows them.
+	takeoverTailBytes = 16 << 20
+	// takeoverShortTailBytes replaces takeoverTailBytes while the tails of a store add up to more than takeoverTailsBytes. A
+	// snapshot takes five syncs or more, so more frequent ones would undo what the commit journal saves.
+	takeoverShortTailBytes = 4 << 20
+	takeoverTailsBytes     = 128 << 20
+	// takeoverTailInterval is how often the partitions are compared with takeoverTailBytes. It bounds the rate of snapshots of a
+	// fast partition.
+	takeoverTailInterval = 500 * time.Millisecond
 )
 
 // A takeover trusts a partition's files up to its newest producer snapshot, and reads and copies the tail behind it. So in shared
@@ -25,7 +37,7 @@ type tailState struct {
 
 // snapshotTails bounds the tails until the store stops.
 func (s *Store) snapshotTails() {
-	ticker := time.NewTicker(limits.TakeoverTailInterval)
+	ticker := time.NewTicker(takeoverTailInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -45,10 +57,10 @@ func (s *Store) tailLimit() int64 {
 	for _, p := range s.All() {
 		total += p.tailBytes()
 	}
-	if total > limits.TakeoverTailsBytes {
-		return limits.TakeoverShortTailBytes
+	if total > takeoverTailsBytes {
+		return takeoverShortTailBytes
 	}
-	return limits.TakeoverTailBytes
+	return takeoverTailBytes
 }
 
 // snapshotTailsAbove writes a snapshot of each partition whose tail is longer than bytes. It does nothing without a fence.

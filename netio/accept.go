@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"kaas/internal/base/limits"
 )
+
+// netHandshakeGraceAtLimit is netHandshakeGrace at max.connections. It is longer because that limit
+// may be small and reached all the time, and distant clients must still get in.
+const netHandshakeGraceAtLimit = 2 * time.Second
 
 // listener is a socket that listens.
 type listener struct {
@@ -149,9 +151,9 @@ func (s *Server) enter(name string, ip netip.Addr) admission {
 			s.quotaFaults.warn("max.connections is reached; new connections wait until one closes", "listener", name)
 		}
 		if verdict == listenerFull {
-			return s.handshakes.makeRoom(limits.NetHandshakeGraceAtLimit, name)
+			return s.handshakes.makeRoom(netHandshakeGraceAtLimit, name)
 		}
-		return s.handshakes.makeRoom(limits.NetHandshakeGraceAtLimit, "")
+		return s.handshakes.makeRoom(netHandshakeGraceAtLimit, "")
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
 )
 
 func TestListenBacklog(t *testing.T) {
@@ -39,7 +38,7 @@ func TestBacklogPausesReading(t *testing.T) {
 		if backlog := c.backlog.Load(); backlog != 0 {
 			t.Errorf("a request was read with a backlog of %d bytes", backlog)
 		}
-		c.AddBacklog(limits.NetBacklogBytes)
+		c.AddBacklog(netBacklogBytes)
 		queued <- c
 		return nil
 	}}, nil)
@@ -51,6 +50,6 @@ func TestBacklogPausesReading(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range requests {
-		(<-queued).AddBacklog(-limits.NetBacklogBytes)
+		(<-queued).AddBacklog(-netBacklogBytes)
 	}
 }

@@ -4,7 +4,25 @@ import (
 	"sync/atomic"
 
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
+)
+
+const (
+	// netReadBufferBytes is what the event engine reads before it calls netio: neither a batch of 16 KiB (the default of the Java
+	// producer) nor several small requests need a second read. While paused connections of the loop hold netRestBytesPerLoop it
+	// is netReadBufferLeastBytes.
+	netReadBufferBytes      = 20 << 10
+	netReadBufferLeastBytes = 4 << 10
+	// netChunkBytes is the memory that one event loop reads into, and so the most that one read takes. Frames are handed
+	// on where they lie in it. It fits into the second-level cache of a core, where checksum and append find the bytes.
+	netChunkBytes = 512 << 10
+	// netChunkLeastBytes must be free in a chunk that is read into; one with less is left to the frames in it.
+	netChunkLeastBytes = 128 << 10
+	// netChunksPinned chunks of an event loop may be kept by frames that wait (and the one that is read into): 16 MiB, whatever
+	// the size of those frames, which is all that is counted of them elsewhere. Beyond it frames are copied.
+	netChunksPinned = 32
+	// netInPlaceBytes: a smaller frame is copied out of the chunk. One that is held (until its commit, in a long poll)
+	// would keep the whole chunk, and a copy this small costs less than a microsecond.
+	netInPlaceBytes = 8 << 10
 )
 
 // chunk is the memory that the sockets of one loop are read into. A frame that lies in it whole is handed on as a part
@@ -21,14 +39,14 @@ type chunk struct {
 	pinned atomic.Int32 // chunks before this one of which parts are held; by the loop and who releases the last part
 }
 
-func (h *chunk) begin() { h.buf, h.used = bufpool.Get(limits.NetChunkBytes), 0 }
+func (h *chunk) begin() { h.buf, h.used = bufpool.Get(netChunkBytes), 0 }
 
 // settle makes room. Nothing unparsed lies in the chunk.
 func (h *chunk) settle() {
 	switch {
 	case h.buf.Unshared():
 		h.used = 0
-	case len(h.buf.B)-h.used < limits.NetChunkLeastBytes:
+	case len(h.buf.B)-h.used < netChunkLeastBytes:
 		h.buf.ReleasePinned(&h.pinned)
 		h.begin()
 	}
@@ -36,14 +54,14 @@ func (h *chunk) settle() {
 
 // mayBeHeld says whether a frame may be handed on where it lies.
 func (h *chunk) mayBeHeld(bytes int) bool {
-	return bytes >= limits.NetInPlaceBytes && h.pinned.Load() < limits.NetChunksPinned
+	return bytes >= netInPlaceBytes && h.pinned.Load() < netChunksPinned
 }
 
 // engineBuffer is where the engine's next read goes. The chunk is settled.
 func (l *loop) engineBuffer() []byte {
-	bytes := limits.NetReadBufferBytes
+	bytes := netReadBufferBytes
 	if l.restBytes >= l.restLimit {
-		bytes = limits.NetReadBufferLeastBytes
+		bytes = netReadBufferLeastBytes
 	}
 	return l.chunk.buf.B[l.chunk.used:][:bytes:bytes]
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -18,8 +17,8 @@ import (
 func TestHeldFramesKeepTheirBytes(t *testing.T) {
 	t.Parallel()
 	random := seeded(t)
-	sizes := []int{0, 3, limits.NetReadBufferLeastBytes, limits.NetReadBufferBytes - 4, limits.NetReadBufferBytes, limits.NetInPlaceBytes - 1, limits.NetInPlaceBytes,
-		65_000, limits.NetChunkLeastBytes, limits.NetChunkBytes - 4, limits.NetChunkBytes, limits.NetChunkBytes + 1, 700_000}
+	sizes := []int{0, 3, netReadBufferLeastBytes, netReadBufferBytes - 4, netReadBufferBytes, netInPlaceBytes - 1, netInPlaceBytes,
+		65_000, netChunkLeastBytes, netChunkBytes - 4, netChunkBytes, netChunkBytes + 1, 700_000}
 	held := make(chan *bufpool.Buf, 64)
 	var holders sync.WaitGroup
 	holders.Go(func() {
@@ -110,7 +109,7 @@ func TestChunkSettles(t *testing.T) {
 	if h.used != 0 {
 		t.Fatalf("nothing is held: %d bytes are used", h.used)
 	}
-	full := limits.NetChunkBytes - limits.NetChunkLeastBytes + 1
+	full := netChunkBytes - netChunkLeastBytes + 1
 	part = h.buf.Part(0, full)
 	h.used = full
 	h.settle()
@@ -132,7 +131,7 @@ func TestChunkSettles(t *testing.T) {
 func TestHeldFramesPinFewChunks(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	const small, large, rounds = limits.NetInPlaceBytes, 60_000, 180
+	const small, large, rounds = netInPlaceBytes, 60_000, 180
 	var mu sync.Mutex
 	var held []*bufpool.Buf
 	h := &testHandler{frame: func(c *Conn, frame *bufpool.Buf) error {
@@ -158,7 +157,7 @@ func TestHeldFramesPinFewChunks(t *testing.T) {
 		for range 7 {
 			receiveFrame(t, c)
 		}
-		if most = max(most, pinned()); most > limits.NetChunksPinned {
+		if most = max(most, pinned()); most > netChunksPinned {
 			t.Fatalf("%d chunks are pinned by %d frames of %d bytes", most, i+1, small)
 		}
 	}

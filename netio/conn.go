@@ -12,6 +12,17 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// netOutboundBytesPerLoop of replies of all connections of an event loop: above it the loop reads only from
+	// connections that owe nothing, so a crowd that does not read holds this and one reply each.
+	netOutboundBytesPerLoop = 64 * limits.OutboundBytes
+	// netLingerMs is how long a connection that the broker ends is still read, and thrown away, so that the replies before
+	// the end arrive; a peer that closes ends it earlier.
+	netLingerMs = 1_000
+	// netBacklogBytes is how many bytes of a connection's requests may wait for their append before it is not read any more.
+	netBacklogBytes = 2 << 20
+)
+
 // Conn is one connection. Its owner is its event loop: fields without another word belong to it and are touched on it
 // only. Among thousands of connections a request finds nothing of its own in the processor's caches, so what each request
 // touches stands first and together, down to the blank comment line.
@@ -32,7 +43,7 @@ type Conn struct {
 	frameBytes     int          // announced length of frame
 	arrived        int          // bytes of it in frame
 	trusted        int          // size of the last frame: so much is taken at once for the next
-	ahead          int          // bytes to read at once behind what the engine read; 0: limits.NetReadAheadBytes
+	ahead          int          // bytes to read at once behind what the engine read; 0: netReadAheadBytes
 	rest           *bufpool.Buf // read but not parsed while not reading; nil: none
 	handedOver     bool         // a frame, since the last OnFramesEnd
 	reading        bool         // the engine reads; false while paused or muted
@@ -147,9 +158,9 @@ func (c *Conn) Mute(d time.Duration) {
 }
 
 // AddBacklog counts bytes of requests that the handler has queued, or with a negative number has finished. The connection is not
-// read while they amount to limits.NetBacklogBytes. Any goroutine may subtract; only the owner adds.
+// read while they amount to netBacklogBytes. Any goroutine may subtract; only the owner adds.
 func (c *Conn) AddBacklog(bytes int32) {
-	if now := c.backlog.Add(bytes); now < limits.NetBacklogBytes && now-bytes >= limits.NetBacklogBytes {
+	if now := c.backlog.Add(bytes); now < netBacklogBytes && now-bytes >= netBacklogBytes {
 		c.schedule()
 	}
 }
@@ -202,7 +213,7 @@ func (c *Conn) shutGently(reason error) {
 	}
 	c.closing.CompareAndSwap(nil, &closeReason{reason})
 	c.lingering = true
-	c.lingerTimer = time.AfterFunc(limits.NetLingerMs*time.Millisecond, func() {
+	c.lingerTimer = time.AfterFunc(netLingerMs*time.Millisecond, func() {
 		c.lingerOver.Store(true)
 		c.schedule()
 	})
@@ -289,7 +300,7 @@ func (c *Conn) mayTakeFrame() bool {
 	return !c.refused && !c.awaitingMemory &&
 		c.inFlight < c.server.config.MaxInFlightPerConnection &&
 		c.mayOweMore() &&
-		c.backlog.Load() < limits.NetBacklogBytes &&
+		c.backlog.Load() < netBacklogBytes &&
 		!c.muted() &&
 		!c.server.draining.Load()
 }
@@ -298,7 +309,7 @@ func (c *Conn) mayTakeFrame() bool {
 // connections that owe nothing.
 func (c *Conn) mayOweMore() bool {
 	owed := c.outboundBytes.Load()
-	return owed == 0 || owed < limits.OutboundBytes && c.loop.outboundBytes.Load() < limits.NetOutboundBytesPerLoop
+	return owed == 0 || owed < limits.OutboundBytes && c.loop.outboundBytes.Load() < netOutboundBytesPerLoop
 }
 
 // muted says whether Mute holds, and lets its timer schedule the connection at its end.

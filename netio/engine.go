@@ -11,8 +11,6 @@ import (
 	"github.com/panjf2000/gnet/v2"
 	"github.com/panjf2000/gnet/v2/pkg/pool/goroutine"
 	"golang.org/x/sys/unix"
-
-	"kaas/internal/base/limits"
 )
 
 // engine runs connections on gnet's event loops.
@@ -50,8 +48,8 @@ func startEngine(threads int, logger *slog.Logger, loops []*loop) (*engine, erro
 	goroutine.DefaultWorkerPool.Release()
 	client, err := gnet.NewClient(e,
 		gnet.WithNumEventLoop(threads),
-		gnet.WithReadBufferCap(limits.NetReadBufferLeastBytes), // a power of two, or gnet rounds it up
-		gnet.WithTCPNoDelay(gnet.TCPDelay),                     // set on accept; this only avoids a second system call
+		gnet.WithReadBufferCap(netReadBufferLeastBytes), // a power of two, or gnet rounds it up
+		gnet.WithTCPNoDelay(gnet.TCPDelay),              // set on accept; this only avoids a second system call
 		gnet.WithLogger(gnetLogger{logger}))
 	if err != nil {
 		return nil, fmt.Errorf("event engine: %w", err)
@@ -137,7 +135,7 @@ func (e *engine) OnTraffic(raw gnet.Conn) gnet.Action {
 		own := l.beginEvent(c)
 		// This copy is rare and short: onward reads all later events straight into the chunk.
 		n := copy(l.engineBuffer(), data)
-		c.socket.received(n, n == limits.NetReadBufferLeastBytes)
+		c.socket.received(n, n == netReadBufferLeastBytes)
 		l.endEvent(c, own)
 		l.chunk.settle()
 		if action := c.gnet.action(); action != gnet.None {

@@ -10,8 +10,17 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// netHandshakeGrace is how long a handshake must have waited for its client before a new one may
+	// replace it at limits.NetHandshakes. Stalled handshakes then make room for 8,000 new ones per second.
+	netHandshakeGrace = 250 * time.Millisecond
+	// netHandshakeOwnBytes may be sent in every handshake: a hello and a chain of three certificates.
+	// Larger handshakes share netHandshakeSharedBytes, and none may exceed netHandshakeBytes.
+	netHandshakeOwnBytes    = 12 << 10
+	netHandshakeSharedBytes = 16 << 20
+	netHandshakeBytes       = 128 << 10
 )
 
 // handshakes are the TLS handshakes in progress, each on its own goroutine.
@@ -24,7 +33,7 @@ type handshakes struct {
 	timeout time.Duration // immutable
 	cpu     chan struct{} // one element per handshake that is computing, so event loops keep their Ps
 
-	sharedBytes atomic.Int64 // received beyond limits.NetHandshakeOwnBytes each
+	sharedBytes atomic.Int64 // received beyond netHandshakeOwnBytes each
 
 	mu sync.Mutex
 	// pending holds *handshake, oldest first.
@@ -68,7 +77,7 @@ func (a *handshakes) begin(socket *net.TCPConn, listener string) *handshake {
 	defer a.mu.Unlock()
 	for a.pending.Len() >= a.limit {
 		a.mu.Unlock()
-		a.makeRoom(limits.NetHandshakeGrace, "")
+		a.makeRoom(netHandshakeGrace, "")
 		a.mu.Lock()
 	}
 	if a.stopped {
@@ -152,7 +161,7 @@ func (a *handshakes) stop() {
 }
 
 func sharedPart(receivedBytes int) int64 {
-	return int64(max(receivedBytes-limits.NetHandshakeOwnBytes, 0))
+	return int64(max(receivedBytes-netHandshakeOwnBytes, 0))
 }
 
 // read waits for the client, and then for a CPU to process what came.
@@ -163,7 +172,7 @@ func (h *handshake) read(p []byte) (int, error) {
 	}
 	more := sharedPart(h.receivedBytes+n) - sharedPart(h.receivedBytes)
 	h.receivedBytes += n
-	if more > 0 && (h.all.sharedBytes.Add(more) > limits.NetHandshakeSharedBytes || h.receivedBytes > limits.NetHandshakeBytes) {
+	if more > 0 && (h.all.sharedBytes.Add(more) > netHandshakeSharedBytes || h.receivedBytes > netHandshakeBytes) {
 		return 0, errHandshakeTooLarge
 	}
 	select {

@@ -3,8 +3,14 @@ package netio
 import (
 	"runtime"
 	"time"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// A loop that has left its thread to another goroutine, and was without one for longer than netSlowYield, does not do so again
+	// for netYieldPauseFactor times as long, netYieldMaxPause at most.
+	netSlowYield        = 200 * time.Microsecond
+	netYieldPauseFactor = 100
+	netYieldMaxPause    = 200 * time.Millisecond
 )
 
 // Chore is short work that makes a later request faster, and that may be left out.
@@ -51,7 +57,7 @@ func (i *idle) giveWay(gosched func()) {
 		return
 	}
 	gosched()
-	if took := time.Since(began); took > limits.NetSlowYield {
-		i.yieldsFrom = began.Add(took + min(took*limits.NetYieldPauseFactor, limits.NetYieldMaxPause))
+	if took := time.Since(began); took > netSlowYield {
+		i.yieldsFrom = began.Add(took + min(took*netYieldPauseFactor, netYieldMaxPause))
 	}
 }

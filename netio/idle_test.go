@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -66,11 +65,11 @@ func TestSlowYieldPausesYields(t *testing.T) {
 			after, takes time.Duration
 			want         bool
 		}{
-			{0, limits.NetSlowYield, true},
+			{0, netSlowYield, true},
 			{0, time.Millisecond, true},
-			{limits.NetYieldPauseFactor*time.Millisecond - 1, 0, false},
+			{netYieldPauseFactor*time.Millisecond - 1, 0, false},
 			{1, time.Hour, true},
-			{limits.NetYieldMaxPause, 0, true},
+			{netYieldMaxPause, 0, true},
 		} {
 			time.Sleep(step.after)
 			yielded := false

@@ -7,6 +7,22 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// netReadAheadBytes is what a connection is read at first beyond netReadBufferBytes. It doubles, up to a chunk, while
+	// the socket has as much, and begins anew when the connection is paused: what was read beyond waits in memory.
+	netReadAheadBytes = 64 << 10
+	// netReadBytesPerEvent bounds what one connection may read before the other connections of its loop have their turn.
+	netReadBytesPerEvent = 1 << 20
+	// netFrameFirstBytes is the most memory that is taken for the announced length of a frame of an unknown peer (one that
+	// has sent a larger frame gets as much at once, up to limits.BufLargestBytes): beyond it, a frame's
+	// buffer doubles when it is full, so memory follows the bytes that have arrived (at most twice, three times while
+	// the bytes move).
+	netFrameFirstBytes = 64 << 10
+	// netShortReplyBytes is the most that is sent out of turn: before the handler's work at the end of an event, or by another
+	// goroutine for a loop that sleeps. More waits for the connection's turn.
+	netShortReplyBytes = 16 << 10
+)
+
 // received takes the n bytes that the engine has read for this connection into the loop's chunk. full: the engine filled
 // its buffer, so more is likely there; it is read at once. Owner only.
 func (c *Conn) received(n int, full bool) {
@@ -18,7 +34,7 @@ func (c *Conn) received(n int, full bool) {
 func (c *Conn) endFrames() {
 	if c.handedOver {
 		c.handedOver = false
-		if c.outboundBytes.Load() <= limits.NetShortReplyBytes {
+		if c.outboundBytes.Load() <= netShortReplyBytes {
 			c.flush()
 		}
 		c.server.config.Handler.OnFramesEnd(c)
@@ -38,7 +54,7 @@ func (c *Conn) receive(n int, full bool) {
 		return
 	}
 	from, to := h.used, h.used+n
-	for budget := limits.NetReadBytesPerEvent - n; ; budget -= n {
+	for budget := netReadBytesPerEvent - n; ; budget -= n {
 		more := full && budget > 0
 		ahead := more && c.mayReadAhead()
 		var ok bool
@@ -77,7 +93,7 @@ func (c *Conn) parseChunk(from, to int, more bool) (at int, ok bool) {
 		if end := from + len(c.header) + int(binary.BigEndian.Uint32(left)); end <= len(h.buf.B) && end <= to+c.readAhead() {
 			return from, true
 		}
-	} else if to+limits.NetReadAheadBytes <= len(h.buf.B) {
+	} else if to+netReadAheadBytes <= len(h.buf.B) {
 		return from, true
 	}
 	left, ok = c.parse(left, from, false)
@@ -85,11 +101,11 @@ func (c *Conn) parseChunk(from, to int, more bool) (at int, ok bool) {
 }
 
 // mayReadAhead says whether more may be read than the engine did and what a frame still lacks. Not when paused connections
-// of this loop keep much already: each further one then keeps at most limits.NetReadBufferLeastBytes.
+// of this loop keep much already: each further one then keeps at most netReadBufferLeastBytes.
 func (c *Conn) mayReadAhead() bool { return c.loop.restBytes < c.loop.restLimit }
 
 // readAhead is how many bytes are read into the chunk at once.
-func (c *Conn) readAhead() int { return max(c.ahead, limits.NetReadAheadBytes) }
+func (c *Conn) readAhead() int { return max(c.ahead, netReadAheadBytes) }
 
 // receiveMore reads the rest of a frame that has a buffer into it, and what follows into the chunk from at on. It
 // returns how much came into the chunk and whether the socket may have more; false: the connection is closing.
@@ -112,7 +128,7 @@ func (c *Conn) receiveMore(at int) (n int, full, ok bool) {
 	full = n == len(direct)+len(b)
 	c.intoFrame = min(n, len(direct))
 	if full && len(b) > 0 {
-		c.ahead = min(2*c.readAhead(), limits.NetChunkBytes)
+		c.ahead = min(2*c.readAhead(), netChunkBytes)
 	}
 	if c.intoFrame > 0 && !c.frameArrived(c.intoFrame) {
 		return 0, false, false
@@ -202,7 +218,7 @@ func (c *Conn) beginFrame() bool {
 	c.headerBytes = 0
 	c.frameBytes = int(size)
 	c.arrived = 0
-	c.frame = bufpool.Get(min(c.frameBytes, max(limits.NetFrameFirstBytes, min(c.trusted, limits.BufLargestBytes))))
+	c.frame = bufpool.Get(min(c.frameBytes, max(netFrameFirstBytes, min(c.trusted, limits.BufLargestBytes))))
 	if size == 0 {
 		return c.frameArrived(0)
 	}

@@ -15,9 +15,13 @@ import (
 	"time"
 
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
+
+// netRestBytes bounds the bytes that were read and not yet parsed when a connection is paused:
+// what one read brings beyond the frame that filled the connection. A connection that is paused again and again is
+// down to netReadBufferBytes + netReadAheadBytes.
+const netRestBytes = netChunkBytes + netReadBufferBytes
 
 // lockedBuffer is a log that tests read while the server writes.
 type lockedBuffer struct {
@@ -219,7 +223,7 @@ func TestPauseAndResumeUnderFlood(t *testing.T) {
 			default:
 			}
 			most = max(most, len(open))
-			if c.rest != nil && len(c.rest.B) > limits.NetRestBytes {
+			if c.rest != nil && len(c.rest.B) > netRestBytes {
 				t.Errorf("%d bytes lie unparsed", len(c.rest.B))
 			}
 			return nil
@@ -432,13 +436,13 @@ func (m *memorySocket) close() {
 }
 
 func memoryConn(h Handler, maxRequestBytes int32) (*Conn, *memorySocket) {
-	s := &Server{quota: newQuota(0, 0), arrivals: arrivals{limit: limits.NetArrivingBytes}}
+	s := &Server{quota: newQuota(0, 0), arrivals: arrivals{limit: netArrivingBytes}}
 	s.config = Config{Listeners: []Listener{{}}, Handler: h, MaxRequestBytes: maxRequestBytes}
 	if err := s.config.complete(); err != nil {
 		panic(err)
 	}
 	s.malformed.logger = s.config.Logger
-	l := &loop{server: s, vectors: make([][]byte, 0, limits.NetIovecs), restLimit: limits.NetRestBytesPerLoop}
+	l := &loop{server: s, vectors: make([][]byte, 0, netIovecs), restLimit: netRestBytesPerLoop}
 	l.chunk.begin()
 	l.woken.Store(true) // there is no loop to wake
 	c := &Conn{id: 1, server: s, loop: l}
@@ -511,7 +515,7 @@ func TestPausedConnectionsKeepLittle(t *testing.T) {
 			held += bufpool.Capacity(len(c.rest.B))
 		}
 	}
-	if most := limit + limits.NetRestBytes + count*limits.NetReadBufferLeastBytes; held != shared.restBytes || held > most || held < limit {
+	if most := limit + netRestBytes + count*netReadBufferLeastBytes; held != shared.restBytes || held > most || held < limit {
 		t.Errorf("%d bytes are held, %d counted; at most %d and at least %d", held, shared.restBytes, most, limit)
 	}
 	for c, socket := range left {
@@ -553,7 +557,7 @@ func FuzzFrames(f *testing.F) {
 		for i := 0; len(left) > 0 && !c.isEnding(); i++ {
 			cut := len(left)
 			if i < len(cuts) {
-				cut = min(cut, 1+int(cuts[i])*37%limits.NetReadBufferBytes)
+				cut = min(cut, 1+int(cuts[i])*37%netReadBufferBytes)
 			}
 			cut = min(cut, len(c.loop.engineBuffer()))
 			full := i < len(cuts) && cuts[i]&0x80 != 0

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-
-	"kaas/internal/base/limits"
 )
 
 // lending lets who ends a short reply send it while its loop sleeps. To wake the loop for that is an eventfd write, a switch of
@@ -52,7 +50,7 @@ func (c *Conn) sendForLoop() bool {
 		return false
 	}
 	s := c.head // perhaps a later one than the caller's, which the loop has sent meanwhile
-	if s.state.Load() != slotEnded || len(s.entries) != 1 || s.bytes > limits.NetShortReplyBytes {
+	if s.state.Load() != slotEnded || len(s.entries) != 1 || s.bytes > netShortReplyBytes {
 		return false
 	}
 	vectors := append(l.vectors[:0], s.entries[0].buf.B[c.entryOffset:])

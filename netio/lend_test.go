@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -77,8 +76,8 @@ func TestWhoSendsAReply(t *testing.T) {
 		first              func(socket, []byte) (int, error)
 		wakes              bool
 	}{
-		"short":  {bytes: limits.NetShortReplyBytes - 4},
-		"long":   {bytes: limits.NetShortReplyBytes, wakes: true},
+		"short":  {bytes: netShortReplyBytes - 4},
+		"long":   {bytes: netShortReplyBytes, wakes: true},
 		"paused": {bytes: 10, maxInFlight: 1, wakes: true},
 		"full":   {bytes: 10, wakes: true, first: func(socket, []byte) (int, error) { return 0, errWouldBlock }},
 		"a part": {bytes: 10, wakes: true, first: func(s socket, b []byte) (int, error) { return s.send([][]byte{b[:7]}, false) }},

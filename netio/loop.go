@@ -9,6 +9,12 @@ import (
 	"kaas/internal/base/limits"
 )
 
+// netRestBytesPerLoop bounds the bytes that the paused connections of an event loop have read and not
+// yet parsed. Above it connections are read no further than netReadBufferLeastBytes and the end of
+// the frame that is arriving, so each further one that is paused keeps as much.
+// 5,000 of them hold 85 MB in two loops, where they could hold 5 GB.
+const netRestBytesPerLoop = 32 << 20
+
 // loop is what the connections of one event loop share. Fields without another word are touched on the loop only.
 //
 // The ready list. Any goroutine that has news for a connection (a reply ended, a close was asked for, the socket takes
@@ -43,16 +49,16 @@ type loop struct {
 
 	connections int // from first on
 
-	freeSlots     *Slot // at most limits.NetSlotsKept
+	freeSlots     *Slot // at most netSlotsKept
 	freeSlotCount int
 
 	chunk   chunk    // that sockets are read into
-	vectors [][]byte // limits.NetIovecs, for gather
+	vectors [][]byte // netIovecs, for gather
 	buffers ioBuffers
 	tls     *tlsBuffers // nil until the loop has a TLS connection
 
 	restBytes int // of the buffers in which connections keep what they may not parse
-	restLimit int // limits.NetRestBytesPerLoop; immutable
+	restLimit int // netRestBytesPerLoop; immutable
 
 	outboundBytes atomic.Int64 // of replies that were ended and have not left, all connections; by who ends them and the loop
 
@@ -76,9 +82,9 @@ func newLoop(s *Server) (*loop, error) {
 	l := &loop{
 		server:  s,
 		wakeFD:  fd,
-		vectors: make([][]byte, 0, limits.NetIovecs),
+		vectors: make([][]byte, 0, netIovecs),
 
-		restLimit: limits.NetRestBytesPerLoop,
+		restLimit: netRestBytesPerLoop,
 	}
 	l.chunk.begin()
 	l.lending.reclaim()

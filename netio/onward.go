@@ -10,9 +10,11 @@ import (
 
 	"github.com/panjf2000/gnet/v2"
 	"golang.org/x/sys/unix"
-
-	"kaas/internal/base/limits"
 )
+
+// netSlice is how long a loop goes without a Gosched: after 10 ms the runtime's monitor takes the scheduling slot of a goroutine in a
+// system call, and then wakes every 20 to 70 µs for some milliseconds.
+const netSlice = 5 * time.Millisecond
 
 // A loop goes on by itself from the end of an event: it asks gnet's epoll instance, reads the sockets and serves its
 // connections, inside the event, and returns to gnet only for what is gnet's: its tasks (a connection that comes, the end), a peer that
@@ -128,7 +130,7 @@ func (l *loop) found(n int) (int, bool) {
 
 // block waits in a system call. Below 0: gnet has something to do.
 func (r *rest) block() int {
-	if now := time.Now(); now.Sub(r.scheduled) > limits.NetSlice {
+	if now := time.Now(); now.Sub(r.scheduled) > netSlice {
 		r.scheduled = now
 		runtime.Gosched()
 	}

@@ -9,6 +9,9 @@ import (
 	"kaas/internal/base/limits"
 )
 
+// netSendBytesPerEvent bounds what one connection may send before the others of its loop have their turn.
+const netSendBytesPerEvent = 4 << 20
+
 // errShortFile is a bug or a damaged file: the reply's length has been sent already, so only closing is left.
 var errShortFile = errors.New("the file ended inside a range that was being sent to a client")
 
@@ -28,7 +31,7 @@ func (c *Conn) flush() {
 }
 
 func (c *Conn) sendShare() {
-	for budget := limits.NetSendBytesPerEvent; budget > 0; {
+	for budget := netSendBytesPerEvent; budget > 0; {
 		if !c.dropEmpty() || c.awaitStorage() {
 			return
 		}
@@ -156,7 +159,7 @@ func (c *Conn) gather() (vectors [][]byte, total int, fileFollows bool) {
 			offset = 0
 			vectors = append(vectors, piece)
 			total += len(piece)
-			if len(vectors) == limits.NetIovecs || total >= limits.NetSendBytesPerEvent || e.endsEarly() {
+			if len(vectors) == netIovecs || total >= netSendBytesPerEvent || e.endsEarly() {
 				return vectors, total, false
 			}
 		}

@@ -5,8 +5,16 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// netRateBurst is the time whose connections may all arrive at once. Kafka averages over as long.
+	netRateBurst = 10 * time.Second
+	// netRateMaxDelay is the longest delay of one connection, as in Kafka.
+	netRateMaxDelay = time.Second
+	// netRateHeldSockets that exceeded their address's rate may wait to be closed. Further ones are
+	// closed at once.
+	netRateHeldSockets = 1_024
 )
 
 // bucket is a token bucket for a connection creation rate. The zero value is full.
@@ -18,12 +26,12 @@ type bucket struct {
 // take counts a connection and returns how long it has to wait to stay within the rate.
 func (b *bucket) take(now time.Time, perSecond float64) time.Duration {
 	if perSecond <= 0 {
-		return limits.NetRateMaxDelay
+		return netRateMaxDelay
 	}
-	burst := max(perSecond*limits.NetRateBurst.Seconds(), 1)
+	burst := max(perSecond*netRateBurst.Seconds(), 1)
 	b.used = max(b.used-now.Sub(b.at).Seconds()*perSecond, 0)
 	b.used, b.at = min(b.used, burst)+1, now // a lowered rate inherits no debt
-	seconds := min((b.used-burst)/perSecond, limits.NetRateMaxDelay.Seconds())
+	seconds := min((b.used-burst)/perSecond, netRateMaxDelay.Seconds())
 	return time.Duration(max(seconds, 0) * float64(time.Second))
 }
 
@@ -45,7 +53,7 @@ type ipRates struct {
 func (r *ipRates) take(now time.Time, ip netip.Addr, perSecond float64) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now.Sub(r.rotated) > 2*limits.NetRateBurst {
+	if now.Sub(r.rotated) > 2*netRateBurst {
 		r.previous, r.current, r.rotated = r.current, map[netip.Addr]bucket{}, now
 	}
 	b, known := r.current[ip]
@@ -78,7 +86,7 @@ func (s *Server) refuseForRate(name string, socket *net.TCPConn, remote netip.Ad
 	}
 	s.refusedByRate.Add(1)
 	s.quotaFaults.warn("closing a new connection: its address exceeds its connection_creation_rate quota", "listener", name, "peer", remote.String())
-	if s.heldSockets.Add(1) > limits.NetRateHeldSockets {
+	if s.heldSockets.Add(1) > netRateHeldSockets {
 		delay = 0
 	}
 	s.acceptors.Go(func() {

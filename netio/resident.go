@@ -1,10 +1,6 @@
 package netio
 
-import (
-	"sync/atomic"
-
-	"kaas/internal/base/limits"
-)
+import "sync/atomic"
 
 // A reply may wait for long between its end and its last byte: the peer reads slowly, or a reply before it takes long. Meanwhile
 // the system may evict the pages of its file ranges, and then the event loop that sends them would wait for a disk. So a range that
@@ -30,7 +26,7 @@ func (c *Conn) awaitStorage() bool {
 	if !e.isStale(nowMs) && (e.buf != nil || c.entryOffset < e.residentTo) {
 		return false
 	}
-	e.residentTo, e.residentMs = min(e.file.Len, c.entryOffset+limits.NetSendBytesPerEvent), nowMs
+	e.residentTo, e.residentMs = min(e.file.Len, c.entryOffset+netSendBytesPerEvent), nowMs
 	next := e.file
 	next.Offset, next.Len, next.Pin = next.Offset+int64(c.entryOffset), e.residentTo-c.entryOffset, nil
 	if next.Mem != nil {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -40,7 +39,7 @@ func newEvicting() *evicting { return &evicting{populates: make(chan populating,
 // time, from the mapping and by sendfile.
 func TestSlowReaderOfEvictedPages(t *testing.T) {
 	t.Parallel()
-	const bytesOfFile = 3*limits.NetSendBytesPerEvent + 12_345
+	const bytesOfFile = 3*netSendBytesPerEvent + 12_345
 	file, content, mapping := testFile(t, bytesOfFile)
 	for _, mapped := range []bool{true, false} {
 		pins, storage := &countedPin{t: t}, newEvicting()
@@ -87,7 +86,7 @@ func TestSlowReaderOfEvictedPages(t *testing.T) {
 				}
 			}
 		}
-		if p.Len <= 0 || p.Len > limits.NetSendBytesPerEvent || mapped && (len(p.Mem) != p.Len || &p.Mem[0] != &mapping[p.Offset]) || !mapped && p.Mem != nil {
+		if p.Len <= 0 || p.Len > netSendBytesPerEvent || mapped && (len(p.Mem) != p.Len || &p.Mem[0] != &mapping[p.Offset]) || !mapped && p.Mem != nil {
 			t.Fatalf("asked for %d bytes at %d, of the mapping %d", p.Len, p.Offset, len(p.Mem))
 		}
 		read(4 + int(p.Offset) - len(got)) // all before
@@ -103,7 +102,7 @@ func TestSlowReaderOfEvictedPages(t *testing.T) {
 			t.Fatal("the reply arrived changed")
 		}
 		testutil.Await(t, "the pin is back", pins.allBack)
-		if least := int64((bytesOfFile - int(p.Offset)) / limits.NetSendBytesPerEvent); storage.looked.Load() < least {
+		if least := int64((bytesOfFile - int(p.Offset)) / netSendBytesPerEvent); storage.looked.Load() < least {
 			t.Errorf("looked %d times for the rest from %d on", storage.looked.Load(), p.Offset)
 		}
 	}

@@ -9,8 +9,18 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// netQuietEvents: a loop with fewer in 5 s is quiet.
+	netQuietEvents = 10_000
+	// netRestConnections: a loop with fewer does not rest. So many that poll each half second, as Java clients do, are one
+	// event each 8 ms, which is when the monitor begins to stay awake.
+	netRestConnections = 64
+	// netLongWait is long against the time that a client takes to answer; after netShortWaits shorter ones without a
+	// long one the loop is not quiet any more.
+	netLongWait   = time.Millisecond
+	netShortWaits = 256
 )
 
 // rest is how a loop waits for its next events (onward.go), never in gnet's own way, which is an epoll_wait of 0 ms, a Gosched, and
@@ -20,7 +30,7 @@ import (
 //
 // A Gosched wakes another thread, which looks for work, takes this loop's goroutine from the queue of all, and leaves this thread to
 // sleep: at 1,000 requests and 1,000 answers a second three futex calls a request, and each request on another thread. So the loop waits
-// with epoll_wait alone (block), and calls Gosched each limits.NetSlice only.
+// with epoll_wait alone (block), and calls Gosched each netSlice only.
 //
 // # Resting
 //
@@ -86,7 +96,7 @@ func (r *rest) begin(poller gnetPoller, nowMs int64) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("add an epoll instance to the runtime's poller: %w", err), r.middle.Close())
 	}
-	r.poller, r.periodMs, r.patience = poller, nowMs, limits.NetShortWaits
+	r.poller, r.periodMs, r.patience = poller, nowMs, netShortWaits
 	r.wait = func(fd uintptr) bool {
 		if r.armed {
 			r.arm(int(fd), 0)
@@ -125,15 +135,15 @@ func (r *rest) more() bool {
 func (r *rest) look(nowMs int64, connections, events int) {
 	r.events += events
 	if nowMs != r.periodMs {
-		r.quiet = r.middle != nil && r.failed == nil && r.events < limits.NetQuietEvents && connections >= limits.NetRestConnections
-		r.periodMs, r.events, r.patience = nowMs, 0, limits.NetShortWaits
+		r.quiet = r.middle != nil && r.failed == nil && r.events < netQuietEvents && connections >= netRestConnections
+		r.periodMs, r.events, r.patience = nowMs, 0, netShortWaits
 	}
 }
 
 // waited ends the quiet of a loop that does not wait for long any more.
 func (r *rest) waited(length time.Duration) {
-	if length >= limits.NetLongWait {
-		r.patience = limits.NetShortWaits
+	if length >= netLongWait {
+		r.patience = netShortWaits
 		return
 	}
 	r.patience--

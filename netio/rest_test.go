@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -119,7 +118,7 @@ func TestRestsBeginWithTheClock(t *testing.T) {
 		c.NumNetworkThreads, c.ConnectionsMaxIdleMs = 1, 3_600_000 // the janitor comes every 5 s
 	})
 	var conn net.Conn
-	for range limits.NetRestConnections {
+	for range netRestConnections {
 		conn = dial(t, addr)
 		send(t, conn, frameOf([]byte("x"))) // it has been added to its loop when this is answered
 		receiveFrame(t, conn)
@@ -137,33 +136,33 @@ func TestRestsBeginWithTheClock(t *testing.T) {
 
 func TestBusyLoopsDoNotRest(t *testing.T) {
 	t.Parallel()
-	const enough = limits.NetRestConnections
-	r := &rest{middle: os.Stdin, patience: limits.NetShortWaits}
-	for range limits.NetQuietEvents {
+	const enough = netRestConnections
+	r := &rest{middle: os.Stdin, patience: netShortWaits}
+	for range netQuietEvents {
 		r.look(0, enough, 1)
 	}
 	if r.look(1, enough, 1); r.quiet {
-		t.Fatalf("quiet after %d events", limits.NetQuietEvents)
+		t.Fatalf("quiet after %d events", netQuietEvents)
 	}
 	if r.look(2, enough, 1); !r.quiet {
 		t.Fatal("not quiet after one event")
 	}
-	for range 10 * limits.NetShortWaits {
-		r.waited(limits.NetLongWait)
+	for range 10 * netShortWaits {
+		r.waited(netLongWait)
 	}
-	for range limits.NetShortWaits - 1 {
-		r.waited(limits.NetLongWait - 1)
+	for range netShortWaits - 1 {
+		r.waited(netLongWait - 1)
 	}
 	if !r.quiet {
 		t.Fatal("not quiet while waits are long")
 	}
 	if r.waited(0); r.quiet {
-		t.Fatalf("quiet after %d short waits", limits.NetShortWaits)
+		t.Fatalf("quiet after %d short waits", netShortWaits)
 	}
 	if r.look(2, enough, 1); r.quiet {
 		t.Fatal("quiet again before the clock has moved")
 	}
-	if r.look(3, enough, 1); !r.quiet || r.patience != limits.NetShortWaits {
+	if r.look(3, enough, 1); !r.quiet || r.patience != netShortWaits {
 		t.Fatal("not quiet again")
 	}
 	if r.look(4, enough-1, 1); r.quiet {
@@ -197,7 +196,7 @@ func TestBlocksEndForTheEngine(t *testing.T) {
 	if r.blocks != 2 {
 		t.Fatalf("waited %d times, want 2", r.blocks)
 	}
-	scheduled := time.Now().Add(-2 * limits.NetSlice)
+	scheduled := time.Now().Add(-2 * netSlice)
 	r.scheduled = scheduled
 	if r.block(); !r.scheduled.After(scheduled) {
 		t.Fatal("the goroutine was due to be let go")

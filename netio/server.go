@@ -18,6 +18,14 @@ import (
 	"kaas/internal/base/limits"
 )
 
+// netArrivingBytes is the memory of frames above limits.BufLargestBytes that are arriving, over all connections; one frame
+// may always arrive, and while a buffer doubles half of it more is held. Five of the largest default size.
+//
+// Besides such a frame, a peer can make its connection hold limits.BufLargestBytes of a smaller one,
+// netChunkBytes + netReadBufferBytes that were read beyond the frame at which reading paused,
+// and limits.OutboundBytes of responses, which the last response may exceed by its own size.
+const netArrivingBytes = 512 << 20
+
 // Server serves all listeners.
 type Server struct {
 	config    Config
@@ -94,7 +102,7 @@ func Start(config Config) (*Server, error) {
 		listeners:   map[string]*listener{},
 		addrs:       map[string]net.Addr{},
 		quota:       newQuota(config.MaxConnections, config.MaxConnectionsPerIP),
-		arrivals:    arrivals{limit: limits.NetArrivingBytes},
+		arrivals:    arrivals{limit: netArrivingBytes},
 		stopping:    make(chan struct{}),
 		closed:      make(chan struct{}),
 		stopJanitor: make(chan struct{}),
@@ -290,7 +298,7 @@ func (s *Server) endConnections() {
 	const pause = time.Millisecond
 	ticker := time.NewTicker(pause)
 	defer ticker.Stop()
-	for deadline := time.Now().Add(limits.NetLingerMs * time.Millisecond); s.quota.count() > 0 && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(netLingerMs * time.Millisecond); s.quota.count() > 0 && time.Now().Before(deadline); {
 		<-ticker.C
 	}
 }

@@ -7,7 +7,13 @@ import (
 
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/invariants"
-	"kaas/internal/base/limits"
+)
+
+const (
+	// netSlotsKept for reuse by each event loop, so that reserving one does not allocate.
+	netSlotsKept = 4_096
+	// netSlotEntriesKept is the largest entry array that a reused slot keeps (a fetch reply of 128 partitions has 256).
+	netSlotEntriesKept = 256
 )
 
 // Slot is the place of one reply in the order of its connection's requests.
@@ -158,10 +164,10 @@ func (l *loop) newSlot() *Slot {
 // that a handler which goes on using its slot is found.
 func (l *loop) freeSlot(s *Slot) {
 	s.state.Store(slotFree)
-	if invariants.Enabled || l.freeSlotCount >= limits.NetSlotsKept {
+	if invariants.Enabled || l.freeSlotCount >= netSlotsKept {
 		return
 	}
-	if cap(s.entries) > limits.NetSlotEntriesKept {
+	if cap(s.entries) > netSlotEntriesKept {
 		s.entries = nil
 	}
 	s.conn, s.err, s.closes, s.bytes = nil, nil, false, 0

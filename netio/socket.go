@@ -5,9 +5,10 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
-
-	"kaas/internal/base/limits"
 )
+
+// netIovecs a writev: IOV_MAX of Linux.
+const netIovecs = 1_024
 
 // socket is the transport of a connection: gnetSocket for plaintext, or tlsSocket on top of it. Conn
 // sees only plaintext, and all counts are of plaintext bytes. No method blocks, and only the
@@ -49,7 +50,7 @@ const errWouldBlock = unix.EAGAIN
 // ioBuffers are the system call arguments of one event loop. The kernel gets pointers into them, so they live on the
 // heap once instead of escaping for each call. Owner: the loop.
 type ioBuffers struct {
-	vectors [limits.NetIovecs]unix.Iovec
+	vectors [netIovecs]unix.Iovec
 	message unix.Msghdr
 }
 
@@ -81,7 +82,7 @@ func (b *ioBuffers) readv(fd int, first, second []byte) (int, error) {
 	}
 }
 
-// sendmsg sends the vectors, at most limits.NetIovecs of them; retried when interrupted.
+// sendmsg sends the vectors, at most netIovecs of them; retried when interrupted.
 func (b *ioBuffers) sendmsg(fd int, vectors [][]byte, more bool) (int, error) {
 	flags := unix.MSG_NOSIGNAL | unix.MSG_DONTWAIT
 	if more {
@@ -90,7 +91,7 @@ func (b *ioBuffers) sendmsg(fd int, vectors [][]byte, more bool) (int, error) {
 	if len(vectors) == 1 {
 		return sendto(fd, vectors[0], flags)
 	}
-	count := min(len(vectors), limits.NetIovecs)
+	count := min(len(vectors), netIovecs)
 	for i, v := range vectors[:count] {
 		b.vectors[i].Base = unsafe.SliceData(v)
 		b.vectors[i].SetLen(len(v))

@@ -12,7 +12,20 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
+)
+
+const (
+	// netTLSRecordBytes is the most plaintext that one TLS record carries.
+	netTLSRecordBytes = 16 << 10
+	// netTLSBatchBytes is the most ciphertext that one system call reads or writes, and so the most
+	// that a connection with a full socket keeps. It fits the L2 cache together with the chunk.
+	netTLSBatchBytes = 128 << 10
+	// netTLSSurplusBytes of ciphertext that yielded no plaintext end a connection's turn. Key updates
+	// and tiny records cost CPU without counting toward netReadBytesPerEvent.
+	netTLSSurplusBytes = 48 << 10
+	// netTLSUnsentBytes of unsent ciphertext close a connection. Responses never exceed one batch, so
+	// only a client that requests key updates and does not read gets there.
+	netTLSUnsentBytes = 2 * netTLSBatchBytes
 )
 
 // tlsSocket is the socket of a TLS connection after its handshake. It runs crypto/tls on the event
@@ -53,10 +66,10 @@ func (s *tlsSocket) buffers() *tlsBuffers {
 	l := s.conn.loop
 	if l.tls == nil {
 		l.tls = &tlsBuffers{
-			in:     make([]byte, limits.NetTLSBatchBytes),
-			out:    make([]byte, 0, limits.NetTLSBatchBytes),
-			record: make([]byte, 0, limits.NetTLSRecordBytes),
-			file:   make([]byte, limits.NetTLSBatchBytes),
+			in:     make([]byte, netTLSBatchBytes),
+			out:    make([]byte, 0, netTLSBatchBytes),
+			record: make([]byte, 0, netTLSRecordBytes),
+			file:   make([]byte, netTLSBatchBytes),
 		}
 	}
 	return l.tls
@@ -165,7 +178,7 @@ func (s *tlsSocket) encrypt(vectors [][]byte, more bool) (taken int, err error) 
 			b.out = b.out[:0]
 		}
 	}()
-	const recordBytes = limits.NetTLSRecordBytes
+	const recordBytes = netTLSRecordBytes
 	taken = s.unreported
 	skip := s.unreported
 	for _, piece := range vectors {
@@ -184,8 +197,8 @@ func (s *tlsSocket) encrypt(vectors [][]byte, more bool) (taken int, err error) 
 				return 0, err
 			}
 			taken += recordBytes
-			if len(b.out)+recordBytes+recordOverheadBytes > limits.NetTLSBatchBytes {
-				if err := s.write(false); err != nil || taken >= limits.NetSendBytesPerEvent {
+			if len(b.out)+recordBytes+recordOverheadBytes > netTLSBatchBytes {
+				if err := s.write(false); err != nil || taken >= netSendBytesPerEvent {
 					return taken, err
 				}
 			}
@@ -255,7 +268,7 @@ func (s *tlsSocket) keep(p []byte, err error) error {
 	if s.unwritten != nil {
 		earlier = s.unwritten.B[s.writtenTo:]
 	}
-	if len(earlier)+len(p) > limits.NetTLSUnsentBytes {
+	if len(earlier)+len(p) > netTLSUnsentBytes {
 		return errKeyUpdates
 	}
 	kept := bufpool.Get(len(earlier) + len(p))
@@ -307,10 +320,10 @@ func (r *recordStream) Read(p []byte) (int, error) {
 	if r.handshake != nil {
 		return r.handshake.read(p)
 	}
-	if len(r.input) == 0 && r.readable && r.surplus < limits.NetTLSSurplusBytes {
+	if len(r.input) == 0 && r.readable && r.surplus < netTLSSurplusBytes {
 		// At most one record more than is wanted, because a paused connection has to keep the excess.
 		in := r.socket.buffers().in
-		in = in[:min(len(in), r.wanted+limits.NetTLSRecordBytes)]
+		in = in[:min(len(in), r.wanted+netTLSRecordBytes)]
 		n := r.socket.gnetSocket.receive(in, nil)
 		r.input, r.readable = in[:n], n == len(in)
 	}

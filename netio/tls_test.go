@@ -25,7 +25,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -330,8 +329,8 @@ func TestOversizedHandshake(t *testing.T) {
 		config.Certificates = []tls.Certificate{certificate}
 		return tls.Client(dial(t, addr), config)
 	}
-	expectEcho(t, withChain(2*limits.NetHandshakeOwnBytes))
-	expectClosed(t, withChain(limits.NetHandshakeBytes+10_000))
+	expectEcho(t, withChain(2*netHandshakeOwnBytes))
+	expectClosed(t, withChain(netHandshakeBytes+10_000))
 	testutil.Await(t, "the refusal is logged", func() bool { return strings.Contains(log.String(), "too large") })
 	if held := server.handshakes.sharedBytes.Load(); held != 0 {
 		t.Errorf("%d bytes are still counted", held)

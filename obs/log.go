@@ -5,14 +5,19 @@ import (
 	"log/slog"
 	"os"
 	"time"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// logWriteWait is how long a goroutine waits for its log line to be written. After that, lines are buffered up to
+	// logBufferBytes until the output takes them again, and further ones are dropped and counted.
+	logWriteWait   = 250 * time.Millisecond
+	logBufferBytes = 1 << 20
 )
 
 // NewLogger writes text lines to a terminal and JSON lines elsewhere. A file that blocks does not block the caller for long.
 func NewLogger(w io.Writer, terminal bool, level slog.Leveler) *slog.Logger {
 	if file, ok := w.(*os.File); ok {
-		return newNonBlockingLogger(file, terminal, level, limits.LogWriteWait)
+		return newNonBlockingLogger(file, terminal, level, logWriteWait)
 	}
 	options := &slog.HandlerOptions{Level: level}
 	if terminal {

@@ -4,13 +4,11 @@ import (
 	"io"
 	"sync"
 	"time"
-
-	"kaas/internal/base/limits"
 )
 
 // logWriter keeps an output that blocks, such as a file on a frozen volume or a pipe that nobody reads, from stopping the event
 // loops that log. Write normally returns after the line is written, so that a crash loses none. Once a line has waited for
-// limits.LogWriteWait, Write only buffers until the output has caught up.
+// logWriteWait, Write only buffers until the output has caught up.
 type logWriter struct {
 	out     io.Writer
 	wait    time.Duration
@@ -31,7 +29,7 @@ type logWriter struct {
 // Write never fails: there is nowhere to report an error of the log itself.
 func (w *logWriter) Write(line []byte) (int, error) {
 	w.mu.Lock()
-	if w.blocked && len(w.buffer)+len(line) > limits.LogBufferBytes {
+	if w.blocked && len(w.buffer)+len(line) > logBufferBytes {
 		w.lost++
 	} else {
 		w.buffer = append(w.buffer, line...)

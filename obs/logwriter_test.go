@@ -7,8 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"kaas/internal/base/limits"
 )
 
 // gatedOutput takes nothing until open is closed.
@@ -38,7 +36,7 @@ func TestBlockedLogOutput(t *testing.T) {
 		close(out.open)
 		synctest.Wait()
 		kept := strings.Count(out.String(), `"msg":"line"`)
-		if kept == 0 || kept*1000 > limits.LogBufferBytes || !strings.Contains(out.String(), fmt.Sprintf(`"lines":%d}`, lines-kept)) {
+		if kept == 0 || kept*1000 > logBufferBytes || !strings.Contains(out.String(), fmt.Sprintf(`"lines":%d}`, lines-kept)) {
 			t.Errorf("%d of %d lines were kept, and the output ends with %s", kept, lines, out.String()[out.Len()-200:])
 		}
 		logger.Info("afterwards")

@@ -6,9 +6,16 @@ import (
 	"math"
 
 	"kaas/coord"
-	"kaas/internal/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+const (
+	// txnWaiting requests of one id wait for the end of its last transaction; a producer has at most five under way.
+	txnWaiting = 16
+	// txnPatienceMs: how long they wait before they are told CONCURRENT_TRANSACTIONS
+	// (add.partitions.to.txn.retry.backoff.max.ms).
+	txnPatienceMs = 100
 )
 
 // AddRequest adds partitions to a transaction, or asks whether they are in it.
@@ -63,12 +70,12 @@ func (m *Machine) Verify(t *coord.Turn, req AddRequest, done func(codes []int16)
 }
 
 // AddPartitions begins a transaction or makes it larger. While the one before is
-// being completed it waits, at most limits.TxnPatienceMs, for what Kafka has its
+// being completed it waits, at most txnPatienceMs, for what Kafka has its
 // callers ask again at once (CONCURRENT_TRANSACTIONS).
 func (m *Machine) AddPartitions(t *coord.Turn, req AddRequest, done func(code int16)) {
 	x, code := m.check(&req)
 	switch {
-	case code == kerr.ConcurrentTransactions.Code && len(x.waiting) < limits.TxnWaiting:
+	case code == kerr.ConcurrentTransactions.Code && len(x.waiting) < txnWaiting:
 		x.waiting = append(x.waiting, func(t *coord.Turn, expired bool) {
 			switch {
 			case errors.Is(m.unloaded, coord.ErrNotCoordinator):
@@ -80,7 +87,7 @@ func (m *Machine) AddPartitions(t *coord.Turn, req AddRequest, done func(code in
 			}
 		})
 		if !x.patience.Active() {
-			t.Schedule(&x.patience, t.NowMs+limits.TxnPatienceMs)
+			t.Schedule(&x.patience, t.NowMs+txnPatienceMs)
 		}
 		return
 	case code == 0 && (x.state != Ongoing || !x.hasAll(req.Partitions)):

@@ -13,6 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// txnMapKept: the table of a shard's ids is made smaller when it once held more than this and is three quarters empty.
+const txnMapKept = 1_024
+
 // Machine is the state machine of one shard: all transactional ids that hash to it.
 // Owner: the shard's goroutine.
 type Machine struct {
@@ -83,7 +86,7 @@ func (m *Machine) Replay(r *coord.Record) error {
 func (m *Machine) forget(id string) {
 	delete(m.ongoing, id)
 	delete(m.transactions, id)
-	if m.mostTransactions > limits.TxnMapKept && len(m.transactions) < m.mostTransactions/4 {
+	if m.mostTransactions > txnMapKept && len(m.transactions) < m.mostTransactions/4 {
 		smaller := make(map[string]*transaction, len(m.transactions))
 		maps.Copy(smaller, m.transactions)
 		m.transactions, m.mostTransactions = smaller, len(smaller)

@@ -5,8 +5,10 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/internal/base/limits"
 )
+
+// txnExpirationsPerTurn tombstones, so that a look over a million ids neither holds the shard nor fills the memory.
+const txnExpirationsPerTurn = 2_000
 
 // abortTimedOut aborts transactions that are open for longer than their producer
 // has asked for.
@@ -36,7 +38,7 @@ func (m *Machine) removeExpired(t *coord.Turn) {
 		}
 		slices.Sort(m.expiryLeft)
 	}
-	n := min(len(m.expiryLeft), limits.TxnExpirationsPerTurn)
+	n := min(len(m.expiryLeft), txnExpirationsPerTurn)
 	for _, id := range m.expiryLeft[:n] {
 		if x := m.transactions[id]; x != nil && m.expired(t, x) {
 			if err := t.Emit(tombstone(id)); err != nil {

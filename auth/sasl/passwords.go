@@ -11,7 +11,17 @@ import (
 	"time"
 
 	"kaas/auth/scram"
-	"kaas/internal/base/limits"
+)
+
+// Logins of Kafka users to the console. One password is verified at a time.
+const (
+	// httpPasswordPauses is the pause after a wrong password, as a multiple of the time that it took
+	// to verify. Wrong passwords thus get a quarter of one processor.
+	httpPasswordPauses = 3
+	// httpPasswordLanes is the number of queues that take turns. A hash of the client's address chooses one.
+	httpPasswordLanes = 64
+	// httpVerifiedPasswords is the number of right passwords that need no second key derivation.
+	httpVerifiedPasswords = 1024
 )
 
 // Passwords verifies passwords for a protocol that sends one with every request, as HTTP does.
@@ -21,7 +31,7 @@ type Passwords struct {
 	secret    *scram.Secret
 	seed      maphash.Seed
 	// A check waits in its host's lane and then for the turn, so one host cannot fill the queue.
-	lanes [limits.HTTPPasswordLanes]chan struct{}
+	lanes [httpPasswordLanes]chan struct{}
 	turn  chan struct{}
 
 	mu sync.Mutex
@@ -69,7 +79,7 @@ func (p *Passwords) Check(ctx context.Context, host, user, password string, list
 	if p.isVerified(key) {
 		return nil
 	}
-	for _, queue := range []chan struct{}{p.lanes[maphash.String(p.seed, host)%limits.HTTPPasswordLanes], p.turn} {
+	for _, queue := range []chan struct{}{p.lanes[maphash.String(p.seed, host)%httpPasswordLanes], p.turn} {
 		select {
 		case queue <- struct{}{}:
 			defer func() { <-queue }()
@@ -80,7 +90,7 @@ func (p *Passwords) Check(ctx context.Context, host, user, password string, list
 	began := time.Now()
 	if !scram.CheckPassword(key.credentials, user, password) {
 		// The pause ignores ctx, or a client could skip it by hanging up.
-		<-time.After(limits.HTTPPasswordPauses * time.Since(began))
+		<-time.After(httpPasswordPauses * time.Since(began))
 		return fmt.Errorf("user %.100q is unknown or gave a wrong password", user)
 	}
 	p.remember(key)
@@ -96,7 +106,7 @@ func (p *Passwords) isVerified(key verifiedPassword) bool {
 func (p *Passwords) remember(key verifiedPassword) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.verified) >= limits.HTTPVerifiedPasswords {
+	if len(p.verified) >= httpVerifiedPasswords {
 		clear(p.verified)
 	}
 	p.verified[key] = true

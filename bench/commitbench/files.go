@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// parallel is how many syncs run at once, as in the log store (limits.FlushWorkers).
+// parallel is how many syncs run at once, as in the log store (logstore.flushWorkers).
 const parallel = 64
 
 // appended are n files that grow together.

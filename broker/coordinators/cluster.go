@@ -8,13 +8,16 @@ import (
 	"sync/atomic"
 
 	"kaas/coord"
-	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/obs"
 )
+
+// peerMarkerRetryMaxMs is the longest wait before a transaction marker is sent again in a cluster.
+// read_committed consumers wait this much longer after a failover.
+const peerMarkerRetryMaxMs = 200
 
 // Cluster is what coordinators need when partitions and shards may be on other brokers.
 type Cluster struct {
@@ -130,7 +133,7 @@ func (c *cluster) removed(id meta.UUID) bool {
 // topicsLoaded does nothing: the image may lag, so only the assignment says which offsets to delete.
 func (*cluster) topicsLoaded() {}
 
-func (*cluster) markerRetryMaxMs() int64 { return limits.PeerMarkerRetryMaxMs }
+func (*cluster) markerRetryMaxMs() int64 { return peerMarkerRetryMaxMs }
 
 // fencedShardLog is a shard's log on a shared volume.
 type fencedShardLog struct {

@@ -15,8 +15,10 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/group"
-	"kaas/internal/base/limits"
 )
+
+// groupStopMs: how long a stopping broker waits for the commit of what its coordinators have appended.
+const groupStopMs = 10_000
 
 // groupMachines returns what makes the machine of a shard of __consumer_offsets.
 func (c *Coordinators) groupMachines() func(shard int32) *group.Machine {
@@ -73,7 +75,7 @@ func (c *Coordinators) tellGroups(run func(*group.Machine, *coord.Turn)) {
 // Close answers what is under way, after its commit, and then what waits for others
 // and whatever still comes: NOT_COORDINATOR. It may be called again.
 func (c *Coordinators) Close() {
-	ctx, cancel := context.WithTimeout(context.Background(), limits.GroupStopMs*time.Millisecond)
+	ctx, cancel := context.WithTimeout(context.Background(), groupStopMs*time.Millisecond)
 	defer cancel()
 	// What is not committed in time is answered with an error. Markers are written again after the next load.
 	for _, k := range slices.Backward(c.kinds) {

@@ -5,9 +5,11 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/logstore"
 )
+
+// groupLoadReadBytes of the log are read at once while a shard loads.
+const groupLoadReadBytes = 1 << 20
 
 // shardLog is a partition of an internal topic as coord's log.
 type shardLog struct{ log *logstore.Partition }
@@ -66,7 +68,7 @@ func (l *shardLog) Replay(ctx context.Context, visit func(batch.View) error) (en
 // readAll copies one read of the log into memory of its own, so that a load never
 // faults on a mapped page and pins no segment while it decodes.
 func readAll(log *logstore.Partition, offset int64, scratch *[]byte) ([]byte, error) {
-	slice, err := log.Read(offset, limits.GroupLoadReadBytes, true, logstore.ReadLogEnd)
+	slice, err := log.Read(offset, groupLoadReadBytes, true, logstore.ReadLogEnd)
 	if err != nil {
 		return nil, err
 	}

@@ -8,9 +8,15 @@ import (
 
 	"kaas/coord"
 	"kaas/group"
-	"kaas/internal/base/limits"
 	"kaas/obs"
 	"kaas/txn"
+)
+
+const (
+	// coordCensusMs is how long a count of all groups and transactions serves the metrics, and coordCensusWaitMs how
+	// long a scrape waits for shards that load or are busy.
+	coordCensusMs     = 1_000
+	coordCensusWaitMs = 250
 )
 
 // counters are what the metrics show without asking a shard.
@@ -28,7 +34,7 @@ var groupStates = map[string][]string{
 	"streams":  {"Empty", "NotReady", "Assigning", "Reconciling", "Stable"},
 }
 
-// census is what all shards hold, asked for at most once in limits.CoordCensusMs:
+// census is what all shards hold, asked for at most once in coordCensusMs:
 // a scrape reads a dozen series.
 type census struct {
 	coordinators *Coordinators
@@ -47,10 +53,10 @@ type census struct {
 func (c *census) look() (group.Census, map[string]int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now := time.Now(); now.Sub(c.taken) > limits.CoordCensusMs*time.Millisecond {
+	if now := time.Now(); now.Sub(c.taken) > coordCensusMs*time.Millisecond {
 		var groups group.Census
 		transactions := map[string]int64{}
-		deadline := time.NewTimer(limits.CoordCensusWaitMs * time.Millisecond)
+		deadline := time.NewTimer(coordCensusWaitMs * time.Millisecond)
 		defer deadline.Stop()
 		askShards(c.coordinators.groups, (*group.Machine).Count, deadline.C, func(one group.Census) {
 			for groupType := range groupStates {

@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"slices"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/logstore"
 	"kaas/meta"
 )
+
+// removalMarkers is the most transaction markers that the log keeps for one topic in the trash. Beyond
+// it, a restored partition whose holder died may have an open transaction.
+const removalMarkers = 10_000
 
 // Nobody takes over a partition in the trash. While its holder is not live, its markers are saved in the
 // assignment log, and whoever opens the partition next appends them before it is served. Only the first
@@ -47,7 +50,7 @@ func (c *cluster) unsavedMarkers(names, state *assignment.State, jobs []markerJo
 				same := func(other assignment.Marker) bool {
 					return other.Partition == named.Partition && other.ProducerID == m.producerID
 				}
-				if len(saved) < limits.RemovalMarkers && !slices.ContainsFunc(saved, same) {
+				if len(saved) < removalMarkers && !slices.ContainsFunc(saved, same) {
 					save(topic.ID, assignment.Marker{
 						Partition: named.Partition, ProducerID: m.producerID, ProducerEpoch: m.epoch,
 						CoordinatorEpoch: m.coordinatorEpoch, Commit: m.commit, Raised: m.raised,

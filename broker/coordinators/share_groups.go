@@ -8,7 +8,6 @@ import (
 
 	"kaas/coord"
 	"kaas/group"
-	"kaas/internal/base/limits"
 	"kaas/internal/share/sharestate"
 )
 
@@ -52,7 +51,7 @@ func (c *Coordinators) fillShareProgress(groups []group.Progress) {
 			}
 		})
 	}
-	deadline := time.NewTimer(limits.CoordCensusWaitMs * time.Millisecond)
+	deadline := time.NewTimer(coordCensusWaitMs * time.Millisecond)
 	defer deadline.Stop()
 	applyAnswers(answers, len(keys), deadline.C)
 	for i := range groups {

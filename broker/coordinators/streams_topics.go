@@ -17,6 +17,21 @@ import (
 	"kaas/obs"
 )
 
+const (
+	// streamsTopicCreations is how many batches of internal topics are being created at once. Each
+	// occupies an admin worker. Other groups try again with a later heartbeat.
+	streamsTopicCreations = 4
+	// streamsTopicAttempts is how many recent attempts to create internal topics are remembered, one
+	// for each group and principal. A forgotten one is retried early.
+	streamsTopicAttempts = 1_000
+	// streamsTopicCreationMs is how long one attempt waits for its topics, which is the default of
+	// request.timeout.ms that Kafka uses for it.
+	streamsTopicCreationMs = 30_000
+	// streamsRefusalBytes is the maximum length of one topic's reason in a heartbeat's status. The
+	// reason can quote a config value of the client.
+	streamsRefusalBytes = 1_000
+)
+
 // checkTopologyTopics returns the error of a heartbeat whose topology names a topic that is internal
 // to the broker, has an invalid name or is hidden from the client. t may be nil.
 func (c *Coordinators) checkTopologyTopics(r *codec.Request, t *kmsg.StreamsGroupHeartbeatRequestTopology) (code int16, message string) {
@@ -123,7 +138,7 @@ func (c *Coordinators) attemptTopics(r *codec.Request, key attemptKey, missing [
 
 func creationRequest(image *meta.Image, missing []kmsg.TopicInfo) *kmsg.CreateTopicsRequest {
 	request := kmsg.NewPtrCreateTopicsRequest()
-	request.TimeoutMillis = limits.StreamsTopicCreationMs
+	request.TimeoutMillis = streamsTopicCreationMs
 	for _, info := range missing {
 		if image.Topic(info.Topic) != nil {
 			continue
@@ -164,7 +179,7 @@ func creationRefusal(response *kmsg.CreateTopicsResponse) (firstTopic, reason st
 		}
 		why := kerr.TypedErrorForCode(topic.ErrorCode).Message
 		if message := topic.ErrorMessage; message != nil {
-			why += ": " + strings.ToValidUTF8((*message)[:min(len(*message), limits.StreamsRefusalBytes)], "")
+			why += ": " + strings.ToValidUTF8((*message)[:min(len(*message), streamsRefusalBytes)], "")
 		}
 		reasons = append(reasons, topic.Topic+" ("+why+")")
 	}
@@ -194,7 +209,7 @@ func (a *topicAttempts) begin(key attemptKey, missing []kmsg.TopicInfo, now time
 		delete(a.latest, key)
 		last = topicAttempt{}
 	}
-	if now.Before(last.retryAt) || a.running >= limits.StreamsTopicCreations {
+	if now.Before(last.retryAt) || a.running >= streamsTopicCreations {
 		return false
 	}
 	if a.latest == nil {
@@ -204,7 +219,7 @@ func (a *topicAttempts) begin(key attemptKey, missing []kmsg.TopicInfo, now time
 	a.latest[key] = last
 	a.running++
 	for other, attempt := range a.latest {
-		if len(a.latest) <= limits.StreamsTopicAttempts {
+		if len(a.latest) <= streamsTopicAttempts {
 			break
 		}
 		if !attempt.running {

@@ -12,7 +12,6 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/obs"
 )
@@ -54,9 +53,9 @@ func TestRefusedInternalTopicsBackOff(t *testing.T) {
 	expect(c.heartbeat("g", "alice", "a"), "", 1)
 	expect(c.heartbeat("g", "alice", "a"), "", 1)
 	c.pending[0](&kmsg.CreateTopicsResponse{Topics: []kmsg.CreateTopicsResponseTopic{
-		{Topic: "a", ErrorCode: kerr.PolicyViolation.Code, ErrorMessage: new(strings.Repeat("x", 2*limits.StreamsRefusalBytes))},
+		{Topic: "a", ErrorCode: kerr.PolicyViolation.Code, ErrorMessage: new(strings.Repeat("x", 2*streamsRefusalBytes))},
 	}}, nil)
-	refusal := "; Creation failed: a (POLICY_VIOLATION: " + strings.Repeat("x", limits.StreamsRefusalBytes) + ")."
+	refusal := "; Creation failed: a (POLICY_VIOLATION: " + strings.Repeat("x", streamsRefusalBytes) + ")."
 	c.now = c.now.Add(9999 * time.Millisecond)
 	expect(c.heartbeat("g", "alice", "a"), refusal, 1)
 	expect(c.heartbeat("g", "bob", "a"), "", 2)
@@ -74,16 +73,16 @@ func TestAttemptsAtInternalTopicsAreBounded(t *testing.T) {
 	for i := range 100 {
 		c.heartbeat(fmt.Sprint("stuck", i), "alice", "a")
 	}
-	if len(c.pending) != limits.StreamsTopicCreations {
+	if len(c.pending) != streamsTopicCreations {
 		t.Fatalf("%d attempts run at once", len(c.pending))
 	}
-	for i := range 2 * limits.StreamsTopicAttempts {
+	for i := range 2 * streamsTopicAttempts {
 		c.pending[i](nil, errors.New("refused"))
 		c.heartbeat(fmt.Sprint(i), "alice", "a")
 	}
 	c.topicAttempts.mu.Lock()
 	defer c.topicAttempts.mu.Unlock()
-	if n := len(c.topicAttempts.latest); n != limits.StreamsTopicAttempts {
+	if n := len(c.topicAttempts.latest); n != streamsTopicAttempts {
 		t.Errorf("%d attempts are remembered", n)
 	}
 }

@@ -12,6 +12,10 @@ import (
 	"kaas/meta"
 )
 
+// metadataInlinePartitions is how many partitions a Metadata reply describes on
+// the event loop: about 0.3 ms.
+const metadataInlinePartitions = 2_000
+
 // Metadata (key 3), v0 to v13. Kafka: KafkaApis.handleTopicMetadataRequest.
 //
 //   - Topics of the request: null is all topics (v1+), in v0 the empty list is.
@@ -57,7 +61,7 @@ func (h *Handlers) metadata(r *codec.Request) {
 		return
 	}
 	missing := h.topicsToCreate(r, request)
-	large := wantsAllTopics(request) && h.Partitions() > limits.MetadataInlinePartitions
+	large := wantsAllTopics(request) && h.Partitions() > metadataInlinePartitions
 	if (len(missing) > 0 || large) && h.Submit(r, func(r *codec.Request) {
 		if len(missing) > 0 {
 			h.CreateTopics(missing)

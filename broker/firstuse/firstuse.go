@@ -14,6 +14,13 @@ import (
 	"kaas/obs"
 )
 
+const (
+	// autoCreateStalledMs is how long, after a wait for a new topic ran out, the others are cut
+	// to autoCreateStalledWaitMs, about what the making of a topic takes.
+	autoCreateStalledMs     = 30_000
+	autoCreateStalledWaitMs = 100
+)
+
 // Topics makes topics on first use. Its exported fields are set before the first
 // request and not changed after.
 type Topics struct {
@@ -37,7 +44,7 @@ func (t *Topics) Create(creator meta.TopicCreator, names []string) {
 		partitions, overrides := t.shape(name)
 		err := creator.EnsureTopic(ctx, name, partitions, overrides)
 		if errors.Is(err, context.DeadlineExceeded) {
-			t.stalledUntilMs.Store(t.Clock().Add(limits.AutoCreateStalledMs * time.Millisecond).UnixMilli())
+			t.stalledUntilMs.Store(t.Clock().Add(autoCreateStalledMs * time.Millisecond).UnixMilli())
 		}
 		if err != nil {
 			t.failures.Warn(t.Logger, "a topic could not be created on first use", "topic", name, "error", err)
@@ -47,11 +54,11 @@ func (t *Topics) Create(creator meta.TopicCreator, names []string) {
 
 // wait is how long a reply may wait for topics. Replies leave a connection in
 // order, so a client's Fetch waits behind its FindCoordinator: where topics do not
-// come to be (a full disk), one reply in limits.AutoCreateStalledMs waits long, and
+// come to be (a full disk), one reply in autoCreateStalledMs waits long, and
 // the others answer nearly at once, as Kafka's always do.
 func (t *Topics) wait() time.Duration {
 	if t.Clock().UnixMilli() < t.stalledUntilMs.Load() {
-		return limits.AutoCreateStalledWaitMs * time.Millisecond
+		return autoCreateStalledWaitMs * time.Millisecond
 	}
 	return limits.AutoCreateWaitMs * time.Millisecond
 }

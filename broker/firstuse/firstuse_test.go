@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -30,11 +29,11 @@ func TestTopicsThatDoNotComeToBeHoldUpOneReplyOnly(t *testing.T) {
 	for _, name := range []string{meta.ConsumerOffsetsTopic, meta.ConsumerOffsetsTopic, "t"} {
 		topics.Create(creator, []string{name})
 	}
-	now = now.Add(limits.AutoCreateStalledMs * time.Millisecond)
+	now = now.Add(autoCreateStalledMs * time.Millisecond)
 	topics.Create(creator, []string{"t"})
 	var long []bool
 	for _, wait := range creator.waits {
-		long = append(long, wait > limits.AutoCreateStalledWaitMs*time.Millisecond)
+		long = append(long, wait > autoCreateStalledWaitMs*time.Millisecond)
 	}
 	if want := []bool{true, false, false, true}; !slices.Equal(long, want) {
 		t.Errorf("waits %v", creator.waits)

@@ -24,6 +24,10 @@ import (
 	"kaas/obs"
 )
 
+// signalEcho is how long after the first signal another one counts as the
+// same: timeout and make pass one on that the process group has had already.
+const signalEcho = 100 * time.Millisecond
+
 const brokerExamples = `  # Listen on :9092 and store data in ./kaas-data
   kaas broker
 
@@ -218,7 +222,7 @@ func awaitForcedExit(signals <-chan os.Signal, first time.Time, limit time.Durat
 	for {
 		select {
 		case s := <-signals:
-			if time.Since(first) < limits.SignalEcho {
+			if time.Since(first) < signalEcho {
 				continue
 			}
 			logger.Warn("second signal: exiting immediately, without a final commit", slog.String("signal", s.String()))

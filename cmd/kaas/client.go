@@ -12,9 +12,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/timetext"
 	"kaas/internal/tools/cli"
+)
+
+const (
+	// clientTimeout is the default of --timeout. It outlasts the takeover of a dead broker's partitions.
+	clientTimeout = 30 * time.Second
+	// clientCompletionTimeout is how long a shell waits for topic and group names.
+	clientCompletionTimeout = time.Second
 )
 
 // clientCommands talk to a running cluster.
@@ -63,7 +69,7 @@ func addClientFlags(cmd *cobra.Command) *clientFlags {
 	flags.StringArrayVarP(&f.overrides, "property", "X", nil, "a client property as `key=value`, which wins over the file and the profile; may be repeated")
 	flags.StringVar(&f.profile, "profile", "", "take the cluster from the profile of this `name` (default: $KAAS_PROFILE, or the current one)")
 	completeFlag(cmd, "profile", completeProfiles)
-	flags.DurationVar(&f.timeout, "timeout", limits.ClientTimeout, "how long to wait for the cluster")
+	flags.DurationVar(&f.timeout, "timeout", clientTimeout, "how long to wait for the cluster")
 	f.output.addTo(cmd)
 	// An unset shell variable must not send a command to the default broker, or without its login.
 	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
@@ -147,7 +153,7 @@ func (f *clientFlags) admin(command func(ctx context.Context, s *cli.Session, ar
 func (f *clientFlags) complete(list func(*cli.Session, context.Context) ([]string, error)) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) (names []string, _ cobra.ShellCompDirective) {
 		options := f.options(cmd)
-		options.Timeout = limits.ClientCompletionTimeout
+		options.Timeout = clientCompletionTimeout
 		err := cli.RunAdmin(cmd.Context(), options, func(ctx context.Context, s *cli.Session) (err error) {
 			names, err = list(s, ctx)
 			return err

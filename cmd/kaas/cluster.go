@@ -12,9 +12,11 @@ import (
 	"syscall"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/meta/config"
 )
+
+// restartMinUptime keeps a broker whose incarnations end at once from restarting in a busy loop.
+const restartMinUptime = 2 * time.Second
 
 // restartedVariable is set in the environment of a process that execSelf has started.
 const restartedVariable = "KAAS_RESTARTED"
@@ -47,7 +49,7 @@ func restartWhenEnded(ended <-chan error, stopping <-chan struct{}, started time
 	logger.Error("this broker has lost its partitions and starts again", slog.Any("reason", reason))
 	select {
 	case <-stopping:
-	case <-time.After(time.Until(started.Add(limits.RestartMinUptime))):
+	case <-time.After(time.Until(started.Add(restartMinUptime))):
 	}
 	select {
 	case <-stopping:

@@ -25,7 +25,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/obs"
 )
@@ -610,7 +609,7 @@ func TestSecondSignalExitsAtOnce(t *testing.T) {
 	p.signal(syscall.SIGTERM)
 	testutil.Await(t, "the first signal is being handled", func() bool { return strings.Contains(p.text(), `"msg":"stopping"`) })
 	handled := time.Now()
-	testutil.Await(t, "a second signal is no echo", func() bool { return time.Since(handled) > limits.SignalEcho })
+	testutil.Await(t, "a second signal is no echo", func() bool { return time.Since(handled) > signalEcho })
 	p.signal(syscall.SIGTERM)
 	if code := p.awaitExit(); code != 128+int(syscall.SIGTERM) {
 		t.Errorf("exit code %d", code)

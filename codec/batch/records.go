@@ -6,8 +6,13 @@ import (
 	"math/bits"
 	"slices"
 	"sync"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// streamedRecordBytes and streamedRecordHeaders bound one record that has to be in memory as a
+	// whole, which only the coordinators need when they load their logs.
+	streamedRecordBytes   = 64 << 20
+	streamedRecordHeaders = 1 << 16
 )
 
 // Layout of a record (DefaultRecord); lengths are zigzag varints, -1 is null:
@@ -70,7 +75,7 @@ func (v View) Records(maxBytes int) (*Iterator, error) {
 }
 
 // Stream starts an iteration that holds one decompressed record at a time in memory, of at most
-// limits.StreamedRecordBytes. Close it before the goroutine reads another batch.
+// streamedRecordBytes. Close it before the goroutine reads another batch.
 func (v View) Stream(b Bounds) *Iterator {
 	i := iterators.Get().(*Iterator)
 	*i = Iterator{view: v, plain: i.plain, left: v.RecordCount(), last: -1, record: Record{Headers: i.record.Headers[:0]}}
@@ -90,8 +95,8 @@ func (i *Iterator) gather() {
 		i.err = s.err
 		return
 	}
-	if s.SizeBytes > limits.StreamedRecordBytes {
-		i.err = fmt.Errorf("%w of %d bytes for one record, which has %d", ErrTooLarge, limits.StreamedRecordBytes, s.SizeBytes)
+	if s.SizeBytes > streamedRecordBytes {
+		i.err = fmt.Errorf("%w of %d bytes for one record, which has %d", ErrTooLarge, streamedRecordBytes, s.SizeBytes)
 		return
 	}
 	out := sliceWriter{binary.AppendVarint(slices.Grow(i.plain[:0], binary.MaxVarintLen32+s.SizeBytes), int64(s.SizeBytes))}
@@ -195,8 +200,8 @@ func (i *Iterator) decode(b []byte) error {
 	if d.bad || headers < 0 || headers > int64(len(d.b))/2 {
 		return fmt.Errorf("%w: record of %d bytes", ErrCorrupt, len(b))
 	}
-	if headers > limits.StreamedRecordHeaders && i.stream.in != nil { // each takes 24 times its bytes in memory
-		return fmt.Errorf("%w of %d headers for one record, which has %d", ErrTooLarge, limits.StreamedRecordHeaders, headers)
+	if headers > streamedRecordHeaders && i.stream.in != nil { // each takes 24 times its bytes in memory
+		return fmt.Errorf("%w of %d headers for one record, which has %d", ErrTooLarge, streamedRecordHeaders, headers)
 	}
 	r.Headers = r.Headers[:0]
 	for range headers {

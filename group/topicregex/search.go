@@ -9,6 +9,10 @@ import (
 	"kaas/meta"
 )
 
+// groupRegexCompileSteps is what compiling an expression counts, so that a turn compiles a few of a
+// group's expressions at most.
+const groupRegexCompileSteps = limits.GroupRegexTurnSteps / 4
+
 // Compile reads an expression of RE2's syntax. Topics must match as a whole.
 func Compile(expression string) (*regexp.Regexp, error) {
 	pattern, err := boundedregex.Compile(expression)
@@ -52,7 +56,7 @@ func (s *Search) StepWithin(left *int) bool {
 	}
 	if !s.started {
 		s.started = true
-		*left -= limits.GroupRegexCompileSteps
+		*left -= groupRegexCompileSteps
 		// An expression of a newer syntax, from another broker's log, matches nothing.
 		if pattern, err := boundedregex.Compile(s.Regex); err == nil {
 			s.pattern = pattern

@@ -13,6 +13,9 @@ import (
 	"kaas/internal/cluster/assignment"
 )
 
+// lastCutTimeout is the part of limits.StopTimeout in which a stopping broker uploads its last cut.
+const lastCutTimeout = 3 * time.Second
+
 // The steps of this file do nothing without object.storage.url.
 
 // openBucket makes no request. A test may have set s.bucket.
@@ -101,7 +104,7 @@ func (s *Server) uploadLastCut(ctx context.Context) error {
 	if archiver == nil || archiver.Status().Refused {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, limits.LastCutTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lastCutTimeout)
 	defer cancel()
 	if err := archiver.Flush(ctx); err != nil && s.archiver.Load() != nil {
 		s.logger.Warn("stopping without a last cut; the bucket lacks the newest records until a broker runs again",

@@ -7,8 +7,16 @@ import (
 
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
 	"kaas/obs"
+)
+
+const (
+	// backupGrace and backupGraceRounds add up to the age from which a backup is reported as behind.
+	// They cover a failover of the controller and a round with retries.
+	backupGrace       = time.Minute
+	backupGraceRounds = 3
+	// backupMessageBytes bounds the cause of a failure in a broker's Lease and in the KafkaCluster.
+	backupMessageBytes = 1000
 )
 
 // backupReport is a broker's view of the continuous backup. The console and the broker's Lease have
@@ -32,7 +40,7 @@ func (s *Server) backupReport() *backupReport {
 		status := archiver.Status()
 		report.Active, report.LastCut = true, cmp.Or(status.LastCut, status.NotedCut)
 		report.Reason, report.Message = judgeBackup(status, s.backupAge(status), s.backupInterval())
-		report.Message = fmt.Sprintf("%.*s", limits.BackupMessageBytes, report.Message)
+		report.Message = fmt.Sprintf("%.*s", backupMessageBytes, report.Message)
 	}
 	return report
 }
@@ -44,7 +52,7 @@ func (s *Server) backupAge(status backup.Status) time.Duration {
 
 // judgeBackup lets a few rounds fail without a change of the verdict.
 func judgeBackup(status backup.Status, age, interval time.Duration) (reason, message string) {
-	behind := age > limits.BackupGrace+limits.BackupGraceRounds*interval
+	behind := age > backupGrace+backupGraceRounds*interval
 	switch {
 	case status.Refused:
 		return "Refused", fmt.Sprint(status.Err)

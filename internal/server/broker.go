@@ -14,6 +14,14 @@ import (
 	"kaas/policy"
 )
 
+const (
+	// dataPoolWorkers and dataPoolQueue size the pool for requests that wait for a disk of
+	// the log store (InitProducerId, DescribeProducers): one block of producer ids is
+	// written for 1,000 of them.
+	dataPoolWorkers = 4
+	dataPoolQueue   = 4096
+)
+
 // compilePolicies comes before anything is touched: a policy that does not compile
 // is a mistake in the configuration.
 func (s *Server) compilePolicies(context.Context) error {
@@ -61,9 +69,9 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 		DropTopic: s.dropTopic, CheckCreation: s.checkCreation, RemoteStore: s.adminResources != nil,
 		BrokerSecurity: s.security, Cluster: s.adminCluster(),
 	})
-	dataPool := admin.NewPool(limits.DataPoolWorkers, limits.DataPoolQueue, s.logger)
+	dataPool := admin.NewPool(dataPoolWorkers, dataPoolQueue, s.logger)
 	poolMetrics(s.registry, "admin", int(s.config.AdminWorkers), s.admin.Pool())
-	poolMetrics(s.registry, "data", limits.DataPoolWorkers, dataPool)
+	poolMetrics(s.registry, "data", dataPoolWorkers, dataPool)
 	metrics := newRequestMetrics(s.registry)
 	s.broker, err = broker.New(broker.Options{
 		Config: s.config, Logger: s.logger, Metrics: timedProduce{metrics, &s.console.produceLatency}, Cluster: s.brokerCluster(),

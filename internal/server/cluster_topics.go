@@ -28,6 +28,10 @@ import (
 	"kaas/meta"
 )
 
+// resourceCacheStartWait is how long a start with a cache waits for the API server before it opens its
+// listeners. Within it, a user that was revoked while the broker was down never gets in.
+const resourceCacheStartWait = 2 * time.Second
+
 const scramKeysName = "scram-keys.json"
 
 // clusterTopics are the resource cache and the removal of topics. The zero value is a
@@ -93,7 +97,7 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 	follow := func(ctx context.Context) {
 		removals.Start(cache, s.broker.Removals())
 		s.onStop("the removal of topics", bounded(limits.StopStepTimeout, func() error { removals.Stop(); return nil }))
-		ctx, cancel := context.WithTimeout(ctx, limits.ResourceCacheStartWait)
+		ctx, cancel := context.WithTimeout(ctx, resourceCacheStartWait)
 		defer cancel()
 		cache.Follow(ctx)
 	}

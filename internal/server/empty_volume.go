@@ -20,6 +20,11 @@ import (
 	"kaas/logstore/layout"
 )
 
+// emptyVolumeCheckTimeout is how long the first start on a volume waits to learn whether its bucket
+// is in use. It is enough for one request with a new connection and new credentials. If the answer
+// comes later, it takes the broker's readiness away instead of stopping the start.
+const emptyVolumeCheckTimeout = time.Second
+
 // An empty volume beside a bucket that is in use means that a volume was lost or is not mounted. A new
 // cluster must not take the old one's place unnoticed, but the start must not depend on the bucket either.
 //
@@ -44,7 +49,7 @@ func (s *Server) refuseEmptyVolume(ctx context.Context) error {
 	if cluster, ok := s.mode.(*clusterMode); s.bucket == nil || ok && cluster.restarted || !s.volumeIsEmpty() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, limits.EmptyVolumeCheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, emptyVolumeCheckTimeout)
 	defer cancel()
 	claimed, err := bucket.Claimed(ctx, s.bucket)
 	if errors.Is(err, objstore.ErrDenied) && s.volumeIsEmpty() { // unlike an outage, this does not end by itself
@@ -128,7 +133,7 @@ func (s *Server) awaitOwnBucket(ctx context.Context, place bucket.Place) bool {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-time.After(min(s.backupInterval(), limits.BackupGrace)):
+		case <-time.After(min(s.backupInterval(), backupGrace)):
 		}
 	}
 }

@@ -15,6 +15,9 @@ import (
 	"kaas/obs"
 )
 
+// metricsVolumeWait is how long a scrape waits for the answer how full a volume is.
+const metricsVolumeWait = time.Second
+
 // storeMetrics registers the log store's series.
 func storeMetrics(registry *obs.Registry, store *logstore.Store) {
 	counters := store.Counters()
@@ -154,7 +157,7 @@ func (c *storeCensus) add(add obs.Add) {
 
 // volume asks how full a log directory's volume is. A network volume that is
 // gone may answer never: then there is no sample, a scrape has waited for
-// limits.MetricsVolumeWait, and one question stays open however many scrapes
+// metricsVolumeWait, and one question stays open however many scrapes
 // come.
 type volume struct {
 	dir string
@@ -183,7 +186,7 @@ func (v *volume) usage() (totalBytes, usableBytes int64, ok bool) {
 	select {
 	case <-q.answered:
 		return q.totalBytes, q.usableBytes, q.err == nil
-	case <-time.After(limits.MetricsVolumeWait):
+	case <-time.After(metricsVolumeWait):
 		return 0, 0, false
 	}
 }

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"kaas/internal/base/limits"
 )
 
 // A volume that hangs costs each scrape a second and all of them one question; when it answers, the next scrape has it.
@@ -22,7 +20,7 @@ func TestVolumeThatHangs(t *testing.T) {
 		}}
 		for range 3 {
 			began := time.Now()
-			if _, _, ok := v.usage(); ok || time.Since(began) != limits.MetricsVolumeWait {
+			if _, _, ok := v.usage(); ok || time.Since(began) != metricsVolumeWait {
 				t.Errorf("%v after %v", ok, time.Since(began))
 			}
 		}

@@ -10,11 +10,18 @@ import (
 	"net/http"
 	"sync/atomic"
 	"syscall"
+	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/security/tlsconfig"
 	"kaas/meta/config"
 	"kaas/obs"
+)
+
+const (
+	// httpHeaderTimeout and httpHeaderBytes bound what an idle or hostile peer
+	// of http.address costs.
+	httpHeaderTimeout = 5 * time.Second
+	httpHeaderBytes   = 16 << 10
 )
 
 // httpServer serves /healthz, /readyz, /metrics and the console.
@@ -57,8 +64,8 @@ func startHTTP(cfg *config.Broker, health *obs.Health, registry *obs.Registry, l
 	h := &httpServer{addr: listener.Addr(), done: make(chan struct{}), logins: newHTTPLogins(cfg, certificates)}
 	h.server = &http.Server{
 		Handler:           h.logins.requireCertificate(h.withConsole(h.logins.requireUser(httpHandler(health, registry, cfg.ProfilingPprofEnable)))),
-		ReadHeaderTimeout: limits.HTTPHeaderTimeout,
-		MaxHeaderBytes:    limits.HTTPHeaderBytes,
+		ReadHeaderTimeout: httpHeaderTimeout,
+		MaxHeaderBytes:    httpHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(logger.Handler(), slog.LevelWarn),
 	}
 	if certificates != nil {

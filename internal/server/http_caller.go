@@ -9,15 +9,18 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"kaas/auth"
 	"kaas/auth/sasl"
 	"kaas/codec"
-	"kaas/internal/base/limits"
 	"kaas/internal/service/console"
 	"kaas/meta/config"
 	"kaas/obs"
 )
+
+// httpPasswordWait is how long a password waits for its turn.
+const httpPasswordWait = 5 * time.Second
 
 // kafkaUsers lets the users of a broker with an authorizer log in over HTTP.
 type kafkaUsers struct {
@@ -47,7 +50,7 @@ func (u *kafkaUsers) check(ctx context.Context, host, name, password string) err
 	for _, mechanisms := range *u.logins.current.Load() {
 		lists = append(lists, mechanisms.PlainUsers)
 	}
-	ctx, cancel := context.WithTimeout(ctx, limits.HTTPPasswordWait)
+	ctx, cancel := context.WithTimeout(ctx, httpPasswordWait)
 	defer cancel()
 	err := u.passwords.Check(ctx, host, name, password, lists)
 	if err != nil {

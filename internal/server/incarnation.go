@@ -20,6 +20,9 @@ import (
 	"kaas/obs"
 )
 
+// fenceCheckInterval is how often the fence is read apart from commit rounds.
+const fenceCheckInterval = 500 * time.Millisecond
+
 // incarnation is this process's run as a broker of a cluster, from its entry in the assignment to its end.
 type incarnation struct {
 	*sharedvolume.Incarnation
@@ -199,12 +202,12 @@ func (i *incarnation) end(reason error) {
 // watch ends the incarnation when it is declared dead, or its fence cannot be read. The Lease is renewed
 // only while these reads succeed. A read that hangs is waited for, unless other brokers take over meanwhile.
 func (i *incarnation) watch(ctx context.Context) {
-	ticker := time.NewTicker(limits.FenceCheckInterval)
+	ticker := time.NewTicker(fenceCheckInterval)
 	defer ticker.Stop()
 	checked := make(chan error, 1)
 	// Ticks are counted instead of time, so that a process that was suspended does not blame the volume.
 	pendingTicks := 0
-	const hangTicks = int(limits.VolumeHangTimeout / limits.FenceCheckInterval)
+	const hangTicks = int(limits.VolumeHangTimeout / fenceCheckInterval)
 	var asked time.Time
 	var reason error
 	for reason == nil || !logstore.FenceEnabled {

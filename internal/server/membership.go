@@ -18,6 +18,10 @@ import (
 	"kaas/meta"
 )
 
+// joinWait is how long a broker with peers stays unready until the controller has accepted it. A
+// rolling update would otherwise stop the next broker while this one cannot take its partitions.
+const joinWait = 15 * time.Second
+
 // The steps of this file do nothing outside cluster mode.
 
 func (s *Server) brokerCluster() *broker.Cluster {
@@ -93,7 +97,7 @@ func (s *Server) announce(context.Context) error {
 	announced := time.Now()
 	s.health.Probe("cluster", func() string {
 		state := i.log.Current()
-		if self := state.Incarnations[i.ID]; self != nil && self.Phase == assignment.Starting && len(state.Live()) > 1 && time.Since(announced) < limits.JoinWait {
+		if self := state.Incarnations[i.ID]; self != nil && self.Phase == assignment.Starting && len(state.Live()) > 1 && time.Since(announced) < joinWait {
 			return "waiting for the controller to accept this broker"
 		}
 		return ""

@@ -13,6 +13,10 @@ import (
 	"kaas/meta"
 )
 
+// reservedFiles are the open files that the data needs none of: connections,
+// listeners, event loops. Each partition that has been written holds one more.
+const reservedFiles = 1_000
+
 func (s *Server) startStore(ctx context.Context) (err error) {
 	dirs, inMemory := s.mode.logDirs()
 	s.listener = &storeListener{}
@@ -117,7 +121,7 @@ func (l *storeListener) Failed(p *logstore.Partition, err error) {
 }
 
 func (s *Server) checkOpenFileLimit() {
-	if files, partitions := footprint.OpenFiles(), len(s.store.All()); files > 0 && partitions+limits.ReservedFiles > files {
+	if files, partitions := footprint.OpenFiles(), len(s.store.All()); files > 0 && partitions+reservedFiles > files {
 		s.logger.Warn("the open file limit is too low for this broker's partitions and connections; raise it (ulimit -Hn, LimitNOFILE=)",
 			slog.Int("limit", files), slog.Int("partitions", partitions))
 	}

@@ -18,6 +18,15 @@ import (
 	"kaas/obs"
 )
 
+const (
+	// cacheBlocks is the most blocks in the cache. Each holds a descriptor, a map and an index of
+	// about 8 KiB. The cache also takes at most one in cacheOpenFilesShare of the open file limit.
+	cacheBlocks         = 8_192
+	cacheOpenFilesShare = 8
+	// cacheKeepFreeBytes stay free for producers when the cache is in a log directory.
+	cacheKeepFreeBytes = 1 << 30
+)
+
 // With a bucket, remote segments are served whatever remote.log.storage.system.enable says: turning
 // tiering off must not hide the records that have left the volume.
 
@@ -28,14 +37,14 @@ func (s *Server) prepareTiering(options *logstore.Options) error {
 	}
 	o := tiering.CacheOptions{
 		Store: s.bucket, Dir: s.config.ObjectStorageCacheDir, SizeBytes: s.config.ObjectStorageCacheBytes, Logger: s.logger,
-		MaxFiles: limits.CacheBlocks,
+		MaxFiles: cacheBlocks,
 	}
 	if files := footprint.OpenFiles(); files > 0 {
-		o.MaxFiles = min(o.MaxFiles, max(files/limits.CacheOpenFilesShare, 1))
+		o.MaxFiles = min(o.MaxFiles, max(files/cacheOpenFilesShare, 1))
 	}
 	if o.Dir == "" && s.incarnation == nil && !willBeOnNetwork(s.config.LogDirs[0]) {
 		// The log store makes and checks this directory. Creating it here would hide a lost mount.
-		o.Dir, o.KeepFreeBytes = s.config.LogDirs[0], limits.CacheKeepFreeBytes
+		o.Dir, o.KeepFreeBytes = s.config.LogDirs[0], cacheKeepFreeBytes
 	} else {
 		named := o.Dir != ""
 		if !named {

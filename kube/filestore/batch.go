@@ -15,6 +15,10 @@ import (
 	"kaas/meta"
 )
 
+// resourceBatchWorkers write and sync files of one batch at a time; the reason for
+// so few is that of limits.ObserverEnsureWorkers.
+const resourceBatchWorkers = 2
+
 // Group commit of resource files. Who writes queues its writes and takes writeMu;
 // whoever gets it first does all that wait at that moment as one batch: the new
 // files are written and synced in parallel, renamed, and each directory is synced
@@ -274,7 +278,7 @@ func (s *Store) stage(changes []*fileChange) {
 		}
 	}
 	var group sync.WaitGroup
-	slots := make(chan struct{}, limits.ResourceBatchWorkers)
+	slots := make(chan struct{}, resourceBatchWorkers)
 	for _, change := range changes {
 		if change.path == "" || change.remove {
 			continue

@@ -8,8 +8,16 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"kaas/internal/base/limits"
 	"kaas/meta"
+)
+
+// Limits on the YAML of one resource file, in addition to limits.ResourceFileBytes. Together they
+// keep the time and the memory of reading a file proportional to its size.
+const (
+	// reportedFields is how many unknown fields of a resource a condition names.
+	reportedFields = 10
+	// reportedNameBytes is the length at which a name from a file is cut in a message.
+	reportedNameBytes = 100
 )
 
 // Every field that kaas does not know is named in the condition FieldsKnown. Most have no
@@ -44,7 +52,7 @@ func checkFields(kind meta.Kind, tree map[string]any, anchorHolders map[string]b
 	for _, item := range carried {
 		// Annotations are carried themselves, and may have been removed since.
 		if text, ok := item.(string); ok && !strings.HasPrefix(text, annotationProblem) && !slices.Contains(c.unresolved, text) {
-			c.report(true, clip(text, 4*limits.ReportedNameBytes))
+			c.report(true, clip(text, 4*reportedNameBytes))
 		}
 	}
 	if len(c.unresolved) > 0 && kind != meta.KindSecret {
@@ -57,12 +65,12 @@ func checkFields(kind meta.Kind, tree map[string]any, anchorHolders map[string]b
 }
 
 func (c *fieldCheck) report(unresolved bool, finding string) {
-	if len(c.findings) < limits.ReportedFields {
+	if len(c.findings) < reportedFields {
 		c.findings = append(c.findings, finding)
 	} else {
 		c.omitted++
 	}
-	if unresolved && len(c.unresolved) < limits.ReportedFields {
+	if unresolved && len(c.unresolved) < reportedFields {
 		c.unresolved = append(c.unresolved, finding)
 	}
 }
@@ -99,7 +107,7 @@ func (p fieldPath) String() string {
 	var text strings.Builder
 	for _, step := range p {
 		if key, ok := step.(string); ok {
-			text.WriteString("." + clip(key, limits.ReportedNameBytes))
+			text.WriteString("." + clip(key, reportedNameBytes))
 		} else {
 			fmt.Fprintf(&text, "[%d]", step)
 		}
@@ -111,7 +119,7 @@ func (c *fieldCheck) walk(path fieldPath, value any, known meta.FieldSet) {
 	switch v := value.(type) {
 	case ambiguousNumber:
 		if path[0] == "spec" {
-			c.report(true, fmt.Sprintf("ambiguous number in %q (YAML reads %s as %s; write plain digits)", path, clip(v.written, limits.ReportedNameBytes), v.value))
+			c.report(true, fmt.Sprintf("ambiguous number in %q (YAML reads %s as %s; write plain digits)", path, clip(v.written, reportedNameBytes), v.value))
 		}
 	case []any:
 		if known == nil {
@@ -170,7 +178,7 @@ var decisiveFields = []string{"spec", "config", "brokerId", "userName", "authent
 
 // unknown reports a field that is not among known.
 func (c *fieldCheck) unknown(path fieldPath, value any, known meta.FieldSet) {
-	if len(c.findings) == limits.ReportedFields && (len(c.unresolved) > 0 && c.kind != meta.KindUser || isUserPart(path[:len(path)-1])) {
+	if len(c.findings) == reportedFields && (len(c.unresolved) > 0 && c.kind != meta.KindUser || isUserPart(path[:len(path)-1])) {
 		c.omitted++ // it would change nothing but the count
 		return
 	}
@@ -202,7 +210,7 @@ func misplaced(key, parent string, fields meta.FieldSet) (name, path string) {
 		return name, parent + "." + name
 	}
 	if _, hasConfig := fields["config"]; hasConfig && strings.Contains(key, ".") && !strings.Contains(key, "/") {
-		return "", parent + ".config." + clip(key, limits.ReportedNameBytes)
+		return "", parent + ".config." + clip(key, reportedNameBytes)
 	}
 	for _, inner := range fields.Names() {
 		if _, ok := fields[inner][key]; ok && key != "type" {

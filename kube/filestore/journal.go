@@ -23,6 +23,10 @@ import (
 	"kaas/meta"
 )
 
+// resourceJournalSlack: the journal is rewritten at a start when it has
+// more than twice the live lines and this many more.
+const resourceJournalSlack = 256
+
 // journalDir holds what is ours below the resources' directory. Its name begins
 // with a dot and the file's ends in no suffix that kubectl reads.
 const (
@@ -42,7 +46,7 @@ type journalEntry struct {
 	Status     json.RawMessage `json:"status,omitempty"`
 	// Path, Labels, Annotations and Spec are the last good content, for a start
 	// that finds the file broken. Spec is left out when it is larger than
-	// limits.ResourceJournalSpecBytes.
+	// resourceJournalSpecBytes.
 	// Path is relative to the resources' directory, which may be spelt or lie
 	// elsewhere at the next start.
 	Path string `json:"path,omitempty"`
@@ -187,10 +191,10 @@ func openJournal(fsys vfs.FS, dir, home string, logger *slog.Logger, now time.Ti
 	for key, entry := range j.entries {
 		if !entry.LostSince.IsZero() && now.Sub(entry.LostSince) > limits.ResourceLostRetention {
 			delete(j.entries, key)
-			j.lines += limits.ResourceJournalSlack // write it anew
+			j.lines += resourceJournalSlack // write it anew
 		}
 	}
-	if j.lines > 2*(len(j.entries)+len(j.retired))+limits.ResourceJournalSlack || missing {
+	if j.lines > 2*(len(j.entries)+len(j.retired))+resourceJournalSlack || missing {
 		return j, j.rewrite()
 	}
 	return j, j.reopen(int64(whole))
@@ -288,7 +292,7 @@ func (j *journal) flush() error {
 		}
 		return j.rewrite()
 	}
-	if j.lines > 4*(len(j.entries)+len(j.retired)+limits.ResourceJournalSlack) && j.present() {
+	if j.lines > 4*(len(j.entries)+len(j.retired)+resourceJournalSlack) && j.present() {
 		// Else the next start would take as long as the broker's history is.
 		j.stale = true
 		return j.rewrite()

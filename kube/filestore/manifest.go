@@ -13,7 +13,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 
@@ -98,7 +97,7 @@ func refuseList(apiVersion string, kind meta.Kind, tree map[string]any) error {
 		mapping, _ := item.(map[string]any)
 		return isMeantForKaas(typeOf(mapping))
 	}) {
-		return fmt.Errorf("a %s is not read: write each of its items as a document of its own, after a --- line", clip(string(kind), limits.ReportedNameBytes))
+		return fmt.Errorf("a %s is not read: write each of its items as a document of its own, after a --- line", clip(string(kind), reportedNameBytes))
 	}
 	return nil
 }
@@ -125,7 +124,7 @@ func manifestTree(text string) (tree map[string]any, err error) {
 // noteForeign returns what to say of a document of another kind, when it looks as
 // if it was meant for kaas.
 func noteForeign(apiVersion string, kind meta.Kind) string {
-	what := fmt.Sprintf("apiVersion %s, kind %s", clip(apiVersion, limits.ReportedNameBytes), clip(string(kind), limits.ReportedNameBytes))
+	what := fmt.Sprintf("apiVersion %s, kind %s", clip(apiVersion, reportedNameBytes), clip(string(kind), reportedNameBytes))
 	switch {
 	case isCluster(apiVersion, kind):
 		return what + " (it has an effect only in Kubernetes)"
@@ -190,7 +189,7 @@ func objectFromJSON(kind meta.Kind, raw json.RawMessage) (meta.Object, error) {
 		}
 	}
 	if name := object.Meta().Name; !meta.IsResourceName(name) {
-		return nil, fmt.Errorf("metadata.name %q is not an RFC 1123 subdomain; give the Kafka name in spec (topicName, userName) and a plain name here", clip(name, 3*limits.ReportedNameBytes))
+		return nil, fmt.Errorf("metadata.name %q is not an RFC 1123 subdomain; give the Kafka name in spec (topicName, userName) and a plain name here", clip(name, 3*reportedNameBytes))
 	}
 	return object, nil
 }

@@ -198,13 +198,13 @@ func TestJournalDoesNotGrowWithHistory(t *testing.T) {
 	d := newCountedDisk(t)
 	d.write(t, "a.yaml", numberedManifests(1)[0])
 	s := d.open(t)
-	for range 5 * limits.ResourceJournalSlack {
+	for range 5 * resourceJournalSlack {
 		giveIDs(t, s)
 	}
 	id := mustTopic(t, s, "t0").Status.TopicID
 	mustClose(t, s)
 	content, err := readFile(d, filepath.Join(countedDir, journalDir, journalFile), 1<<30)
-	if lines := strings.Count(string(content), "\n"); err != nil || lines > 2*limits.ResourceJournalSlack || !strings.Contains(string(content), id.String()) {
+	if lines := strings.Count(string(content), "\n"); err != nil || lines > 2*resourceJournalSlack || !strings.Contains(string(content), id.String()) {
 		t.Errorf("%d lines, %v", lines, err)
 	}
 }

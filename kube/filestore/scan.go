@@ -21,6 +21,10 @@ import (
 	"kaas/meta"
 )
 
+// resourceWriterPoll is how soon a file is looked at again that somebody has open
+// for writing. (When it is closed there is a notification, on most volumes.)
+const resourceWriterPoll = time.Second
+
 // A scan makes the store follow what users did to the files. Its order matters:
 // first all changed files are read, then each resource is given its file (it may
 // have moved), then changed resources are published, then those without a file
@@ -208,7 +212,7 @@ func (s *Store) scan(now time.Time) time.Duration {
 			continue
 		}
 		if isRegular(stat) && openForWriting(s.fs, path) {
-			again = max(again, s.options.Debounce, limits.ResourceWriterPoll)
+			again = max(again, s.options.Debounce, resourceWriterPoll)
 			continue
 		}
 		if s.readChanged(path, stat) {
@@ -423,7 +427,7 @@ func (s *Store) settle(now time.Time) time.Duration {
 		}
 		left := s.options.DeleteGrace - now.Sub(place.missingSince)
 		if left <= 0 && s.heldByGit() {
-			return limits.ResourceWriterPoll
+			return resourceWriterPoll
 		}
 		if left <= 0 && isInternal(key, s.current(key)) {
 			s.putBackInternal(key, s.current(key))

@@ -24,6 +24,14 @@ import (
 	"kaas/meta"
 )
 
+const (
+	// resourceJournalSpecBytes bounds the copy of a spec that a journal line has.
+	resourceJournalSpecBytes = 64 << 10
+	// resourceNameAttempts is how many numbered file names are tried when a user's
+	// files stand where a new resource's would.
+	resourceNameAttempts = 100
+)
+
 // Store is the ResourceStore over YAML files.
 type Store struct {
 	options Options
@@ -307,7 +315,7 @@ func (s *Store) newPath(key resourceKey) (string, error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}
-		if attempt == limits.ResourceNameAttempts {
+		if attempt == resourceNameAttempts {
 			return "", fmt.Errorf("%s and its numbered variants exist", path)
 		}
 	}
@@ -692,7 +700,7 @@ func (s *Store) remember(object meta.Object, kept bool) {
 				entry.FileBytes, entry.ReadOnly = file.goodBytes, file.readOnly != nil
 			}
 		}
-		if len(spec) <= limits.ResourceJournalSpecBytes && !hasConfigPassword(object) {
+		if len(spec) <= resourceJournalSpecBytes && !hasConfigPassword(object) {
 			entry.Spec = spec
 		}
 		err = s.journal.put(entry, kept)

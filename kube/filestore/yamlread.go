@@ -115,7 +115,7 @@ func estimateValues(text string) int {
 
 // syntaxError adds the likely cause where the parser's message does not give it.
 func syntaxError(text string, err error) error {
-	message := clip(strings.TrimPrefix(err.Error(), "yaml: "), 2*limits.ReportedNameBytes)
+	message := clip(strings.TrimPrefix(err.Error(), "yaml: "), 2*reportedNameBytes)
 	if strings.Contains(message, "unknown anchor") { // its name may be a password
 		return errors.New("YAML: an alias has no anchor; quote values that begin with *")
 	}
@@ -199,7 +199,7 @@ func (r *yamlReader) mapping(node *yaml.Node, depth int, aliased bool) (map[stri
 			return nil, err
 		}
 		if _, twice := out[key]; twice {
-			return nil, fmt.Errorf("YAML: line %d: key %q is given twice; remove one, or put a line --- between two documents", keyNode.Line, clip(key, limits.ReportedNameBytes))
+			return nil, fmt.Errorf("YAML: line %d: key %q is given twice; remove one, or put a line --- between two documents", keyNode.Line, clip(key, reportedNameBytes))
 		}
 		out[key] = value
 	}
@@ -254,7 +254,7 @@ func scalarValue(node *yaml.Node) (any, error) {
 	}
 	var value any
 	if err := node.Decode(&value); err != nil {
-		return nil, fmt.Errorf("YAML: line %d: the value is not a %s", node.Line, clip(tag, limits.ReportedNameBytes))
+		return nil, fmt.Errorf("YAML: line %d: the value is not a %s", node.Line, clip(tag, reportedNameBytes))
 	}
 	switch v := value.(type) {
 	case time.Time:

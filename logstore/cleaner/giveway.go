@@ -4,8 +4,14 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// cleanerTurn is how long a cleaner computes before it offers the processor to whoever waits for it: less than what an
+	// acknowledgement takes, much more than the offer (1 µs).
+	cleanerTurn = 100 * time.Microsecond
+	// cleanerRecordWorkBytes stands for the work on a record that does not depend on its length, in bytes.
+	cleanerRecordWorkBytes = 256
 )
 
 // turn is a round's turn on a processor. A round computes for seconds, and who is woken behind a thread that computes gets the processor only
@@ -25,12 +31,12 @@ type turn struct {
 // worked says that so many bytes were worked on.
 func (t *turn) worked(bytes int) {
 	// A small record costs as much as its map entry.
-	if t.bytes += bytes + limits.CleanerRecordWorkBytes; t.bytes < limits.CleanerTurnBytes {
+	if t.bytes += bytes + cleanerRecordWorkBytes; t.bytes < cleanerTurnBytes {
 		return
 	}
 	t.bytes = 0
 	now := t.clock()
-	if now.Sub(t.began) < limits.CleanerTurn {
+	if now.Sub(t.began) < cleanerTurn {
 		return
 	}
 	if t.offer != nil {

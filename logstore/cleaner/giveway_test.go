@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 )
 
@@ -36,11 +35,11 @@ func TestTurn(t *testing.T) {
 			now = now.Add(tc.cost)
 			x.worked(tc.step)
 		}
-		between := max(tc.cost, time.Duration(limits.CleanerTurnBytes/(tc.step+limits.CleanerRecordWorkBytes)+1)*tc.cost) // two looks at the clock
-		if longest >= limits.CleanerTurn+between {
+		between := max(tc.cost, time.Duration(cleanerTurnBytes/(tc.step+cleanerRecordWorkBytes)+1)*tc.cost) // two looks at the clock
+		if longest >= cleanerTurn+between {
 			t.Errorf("%s: a turn of %v", tc.what, longest)
 		}
-		if most := int(100*time.Millisecond/limits.CleanerTurn) + 1; offers > most {
+		if most := int(100*time.Millisecond/cleanerTurn) + 1; offers > most {
 			t.Errorf("%s: %d offers in 100 ms, not more than %d are needed", tc.what, offers, most)
 		}
 	}
@@ -104,12 +103,12 @@ func TestRoundGivesWay(t *testing.T) {
 	if none+still > 1 { // the first turn began at the beginning of time
 		t.Errorf("%d and %d offers while no time passes", none, still)
 	}
-	got, ofMap, ofClean := clean(limits.CleanerTurn)
+	got, ofMap, ofClean := clean(cleanerTurn)
 	if got != want || recordsOfFirst(got) != records {
 		t.Errorf("%d bytes, %d records in the last batch; %d bytes without a clock, want %d records", len(got), recordsOfFirst(got), len(want), records)
 	}
-	// Every CleanerTurnBytes of records, at least.
-	if least := batches * records * 1000 / limits.CleanerTurnBytes; ofMap < least || ofClean < least {
+	// Every cleanerTurnBytes of records, at least.
+	if least := batches * records * 1000 / cleanerTurnBytes; ofMap < least || ofClean < least {
 		t.Errorf("%d offers while the map was built, %d while the log was cleaned; want %d at least", ofMap, ofClean, least)
 	}
 }

@@ -10,6 +10,15 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// cleanerTurnBytes is what it works on before it looks at the clock: some 10 µs.
+	cleanerTurnBytes = 16 << 10
+	// cleanerGrowthRatio and cleanerGrowthBytes bound a batch that the cleaner compresses again, as
+	// a multiple of its size plus a constant. One that would be larger is kept as it is.
+	cleanerGrowthRatio = 3
+	cleanerGrowthBytes = 8 << 20
+)
+
 // keyScanner walks over the records of a batch and hashes their keys, without holding either.
 type keyScanner struct {
 	batch.Scanner
@@ -62,7 +71,7 @@ func (r *Round) mapBatch(v batch.View, from int64) (full bool, err error) {
 		}
 		err = s.Err()
 	}
-	r.turn.worked(limits.CleanerTurnBytes)
+	r.turn.worked(cleanerTurnBytes)
 	if opaque(err) {
 		return false, nil
 	}
@@ -90,7 +99,7 @@ func (r *Round) selectRecords(v batch.View) (kept int32, tombstones bool, err er
 			kept, tombstones = kept+1, tombstones || s.ValueBytes < 0
 		}
 	}
-	r.turn.worked(limits.CleanerTurnBytes)
+	r.turn.worked(cleanerTurnBytes)
 	return kept, tombstones, s.Err()
 }
 
@@ -120,13 +129,13 @@ func (r *Round) keep(v batch.View, x *keyScanner) bool {
 func (r *Round) rewrite(v batch.View, horizonMs int64) error {
 	out, err := v.Rewrite(r.out, batch.Rewrite{
 		Encoding: v.Compression().Encoding(), Bounds: r.bounds(), SetHorizon: horizonMs >= 0, HorizonMs: horizonMs,
-		MaxBytes: limits.CleanerGrowthRatio*len(v) + limits.CleanerGrowthBytes,
+		MaxBytes: cleanerGrowthRatio*len(v) + cleanerGrowthBytes,
 		Keep: func(index int) bool {
 			r.turn.worked(0)
 			return r.kept[index/64]>>(index%64)&1 != 0
 		},
 	})
-	r.turn.worked(limits.CleanerTurnBytes)
+	r.turn.worked(cleanerTurnBytes)
 	if err == nil {
 		r.out = out
 	}

@@ -7,12 +7,15 @@ import (
 	"math"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/logfile"
 	"kaas/logstore/producer"
 )
+
+// cleanerSyncBytes is how much a cleaner writes between two syncs: commits of producers wait for what is not synced.
+// A disk takes what one sync writes as one request, and the block of a commit behind it: 4 MiB took 2.5 to 2.8 ms.
+const cleanerSyncBytes = 512 << 10
 
 // ErrTooLarge: a batch has more keys than the map, or a segment would outgrow its positions.
 var ErrTooLarge = errors.New("too large to be cleaned")
@@ -240,11 +243,11 @@ func (r *Round) flush(ctx context.Context, o *Output) error {
 	if _, err := o.File.WriteAt(r.out, o.SizeBytes); err != nil {
 		return err
 	}
-	r.turn.worked(limits.CleanerTurnBytes)
+	r.turn.worked(cleanerTurnBytes)
 	o.SizeBytes += int64(len(r.out))
 	// A journaling file system lets the commit of a producer wait until what others wrote before it has reached the disk, so
 	// there must never be much of it.
-	if o.unsynced += int64(len(r.out)); o.unsynced >= limits.CleanerSyncBytes {
+	if o.unsynced += int64(len(r.out)); o.unsynced >= cleanerSyncBytes {
 		if err := o.File.Datasync(); err != nil {
 			return err
 		}

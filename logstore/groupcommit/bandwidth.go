@@ -7,6 +7,13 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// commitSyncCost is what one more sync of a file is taken to cost. A log also syncs its own files if its mean
+	// commit takes longer than that to write, and is larger than commitDirectMinBytes.
+	commitSyncCost       = 400 * time.Microsecond
+	commitDirectMinBytes = 24 << 10
+)
+
 // Bandwidth estimates a volume's durable write rate from the blocks of its journal, and from that
 // which commits are too large to be written twice. It has no lock: its owner's lock guards it.
 type Bandwidth struct {
@@ -26,8 +33,8 @@ func (b *Bandwidth) Wrote(bytes int64, took time.Duration, nowMs int64) {
 	if b.bytes < limits.CommitRateSampleBytes {
 		return
 	}
-	limitBytes := b.bytes * int64(limits.CommitSyncCost) / int64(max(b.took, 1))
-	*b = Bandwidth{limitBytes: max(limitBytes, limits.CommitDirectMinBytes), expiresMs: nowMs + limits.CommitRateMs}
+	limitBytes := b.bytes * int64(commitSyncCost) / int64(max(b.took, 1))
+	*b = Bandwidth{limitBytes: max(limitBytes, commitDirectMinBytes), expiresMs: nowMs + limits.CommitRateMs}
 }
 
 // LimitBytes is the size of a commit whose second write takes as long as a sync of its file.

@@ -19,7 +19,7 @@ func TestLimitFollowsTheBandwidth(t *testing.T) {
 	}{
 		{"1 GB/s", 1_000_000, time.Millisecond, 400_000},
 		{"125 MB/s", 1_000_000, 8 * time.Millisecond, 50_000},
-		{"stalled", 1_000_000, time.Minute, limits.CommitDirectMinBytes},
+		{"stalled", 1_000_000, time.Minute, commitDirectMinBytes},
 		{"small blocks, high latency", 64_000, 5 * time.Millisecond, math.MaxInt64},
 	} {
 		var b Bandwidth

@@ -7,6 +7,13 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// commitJournalWriters files of partitions are synced at once when a half of the journal is full.
+	commitJournalWriters = 8
+	// commitBehindMaxRest bounds the rest that follows a sync in the background.
+	commitBehindMaxRest = 50 * time.Millisecond
+)
+
 // Behind syncs logs in the background, one at a time and with a rest after each, so that it takes a bounded share of a disk's time.
 // It has no queue: what is offered while one waits already is dropped, and offered again by a later round.
 //
@@ -35,7 +42,7 @@ func (b *Behind[L]) run() {
 	for log := range b.offered {
 		began := time.Now()
 		b.Sync(log)
-		rest.Reset(min(limits.CommitBehindRestFactor*time.Since(began), limits.CommitBehindMaxRest))
+		rest.Reset(min(limits.CommitBehindRestFactor*time.Since(began), commitBehindMaxRest))
 		<-rest.C
 	}
 }
@@ -57,7 +64,7 @@ func SyncAll[L any](logs []L, syncLog func(L), rests time.Duration, hurry func()
 	}
 	close(queue)
 	var workers sync.WaitGroup
-	writers := min(1+len(logs)/64, limits.CommitJournalWriters) // few, and each file by itself: those who wait for a commit share the disk with them
+	writers := min(1+len(logs)/64, commitJournalWriters) // few, and each file by itself: those who wait for a commit share the disk with them
 	rest := min(rests*time.Duration(writers)/time.Duration(max(len(logs), 1)), limits.CommitJournalMaxRest)
 	for range writers {
 		workers.Go(func() {

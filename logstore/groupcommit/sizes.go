@@ -2,6 +2,13 @@ package groupcommit
 
 import "kaas/internal/base/limits"
 
+const (
+	// commitDirectBatchBytes: a log whose batches are larger on average syncs its own files on any volume.
+	commitDirectBatchBytes = 48 << 10
+	// commitZerosBytes: a log that syncs its own files gets zeros behind its end only if its mean commit is this large.
+	commitZerosBytes = 512 << 10
+)
+
 // Sizes follows how much the commits of a log take. It has no lock: its owner's lock guards it.
 type Sizes struct {
 	meanBytes                  int64
@@ -11,7 +18,7 @@ type Sizes struct {
 
 // Appended notes the size of an append. One very large append among small ones changes little.
 func (s *Sizes) Appended(bytes int) {
-	s.meanBatchBytes += (int32(min(bytes, 2*limits.CommitDirectBatchBytes)) - s.meanBatchBytes) / 4
+	s.meanBatchBytes += (int32(min(bytes, 2*commitDirectBatchBytes)) - s.meanBatchBytes) / 4
 }
 
 // Direct reports whether the log's usual commit is better made by a sync of its own files: its
@@ -21,7 +28,7 @@ func (s *Sizes) Appended(bytes int) {
 // writes some bytes twice.
 func (s *Sizes) Direct(limitBytes int64) bool {
 	s.largeCommits = exceeds(s.meanBytes, min(limitBytes, limits.CommitJournalEntryBytes*3/4), s.largeCommits)
-	s.largeBatches = exceeds(int64(s.meanBatchBytes), limits.CommitDirectBatchBytes, s.largeBatches)
+	s.largeBatches = exceeds(int64(s.meanBatchBytes), commitDirectBatchBytes, s.largeBatches)
 	return s.largeCommits || s.largeBatches
 }
 
@@ -36,7 +43,7 @@ func exceeds(value, bound int64, exceeded bool) bool {
 // SyncsOften reports whether the log's file is synced after so few bytes that zeros behind its
 // end would be a large part of what is written.
 func (s *Sizes) SyncsOften() bool {
-	return (s.largeCommits || s.largeBatches) && s.meanBytes < limits.CommitZerosBytes
+	return (s.largeCommits || s.largeBatches) && s.meanBytes < commitZerosBytes
 }
 
 // Large notes a commit of so many bytes, and says that it is one for the log's own files instead of a journal. So is a small one

@@ -5,9 +5,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/logstore/segment"
 )
+
+// idleSegmentPause is the time until that is done again if no more files are opened.
+const idleSegmentPause = time.Second
 
 // Chores are the works, done on the janitor's goroutine with no lock held. LetGo has a goroutine of its own, because
 // files go on being opened while another chore takes long or waits for a frozen volume.
@@ -79,7 +81,7 @@ func (j *Janitor[P]) closeFiles() {
 		before := j.segments.OpenFiles()
 		j.chores.LetGo()
 		if again = nil; asked || j.segments.OpenFiles() < before {
-			again = time.After(limits.IdleSegmentPause)
+			again = time.After(idleSegmentPause)
 		}
 	}
 }

@@ -11,6 +11,14 @@ import (
 	"kaas/internal/base/vfs"
 )
 
+const (
+	// A half of the journal grows while it is filled within commitJournalGrowMs, because the partitions'
+	// files are synced each time.
+	commitJournalGrowMs = 10_000
+	// commitJournalDiskShare: a half grows by no more than this part of what is free on the volume.
+	commitJournalDiskShare = 16
+)
+
 // Names are the files of the two halves. Kafka takes a plain file in a log directory for nothing of its own.
 var Names = [2]string{"kaas-commit-0.journal", "kaas-commit-1.journal"}
 
@@ -101,7 +109,7 @@ func (j *Journal) Grow(half int, bytes int64, hurry func() bool) error {
 // HasDiskFor says that a half may take so many bytes more: on a small volume the logs need them.
 func (j *Journal) HasDiskFor(bytes int64) bool {
 	_, usable, err := j.fs.Usage(j.dir)
-	return err == nil && bytes <= usable/limits.CommitJournalDiskShare
+	return err == nil && bytes <= usable/commitJournalDiskShare
 }
 
 // ID tells this journal from any other one of the directory.
@@ -127,9 +135,9 @@ func (j *Journal) Switch(nowMs int64) (tookMs, factor int64) {
 	tookMs = nowMs - j.switchedMs
 	j.switchedMs = nowMs
 	switch {
-	case tookMs < limits.CommitJournalGrowMs/10:
+	case tookMs < commitJournalGrowMs/10:
 		return tookMs, 8
-	case tookMs < limits.CommitJournalGrowMs:
+	case tookMs < commitJournalGrowMs:
 		return tookMs, 2
 	}
 	return tookMs, 1

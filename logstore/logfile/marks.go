@@ -1,9 +1,11 @@
 package logfile
 
-import (
-	"sync/atomic"
+import "sync/atomic"
 
-	"kaas/internal/base/limits"
+const (
+	// residentSeconds and residentTailBytes bound what a reader takes for being in memory because it was appended just now.
+	residentSeconds   = 2
+	residentTailBytes = 64 << 20
 )
 
 // SizeMarks remember how large a segment was in each of the last seconds in which it was read. What was appended after
@@ -14,7 +16,7 @@ import (
 //
 // One atomic word a second, so no mark is torn: second << 32 | size. The size is loaded before the mark is stored, so
 // every byte behind it was appended in that second or later.
-type SizeMarks [limits.ResidentSeconds + 2]atomic.Uint64
+type SizeMarks [residentSeconds + 2]atomic.Uint64
 
 // Cover says whether the byte at a position, and so all behind it, was appended in the last seconds; size is the segment's.
 func (m *SizeMarks) Cover(at, nowMs int64, size *atomic.Int64) bool {
@@ -24,10 +26,10 @@ func (m *SizeMarks) Cover(at, nowMs int64, size *atomic.Int64) bool {
 	if old := slot.Load(); old>>32 != second {
 		slot.CompareAndSwap(old, second<<32|uint64(end))
 	}
-	if end-at > limits.ResidentTailBytes {
+	if end-at > residentTailBytes {
 		return false
 	}
-	for back := uint64(0); back <= limits.ResidentSeconds; back++ {
+	for back := uint64(0); back <= residentSeconds; back++ {
 		mark := m[(second-back)%uint64(len(m))].Load()
 		if mark>>32 == second-back && at >= int64(mark&(1<<32-1)) {
 			return true

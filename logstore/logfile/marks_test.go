@@ -3,8 +3,6 @@ package logfile
 import (
 	"sync/atomic"
 	"testing"
-
-	"kaas/internal/base/limits"
 )
 
 // Only bytes behind the end of the last seconds are young, and only as long as those are the last.
@@ -27,7 +25,7 @@ func TestSizeMarks(t *testing.T) {
 		{3_000, 1000, 0, false}, // appended after the mark at 0: three seconds old
 		{3_000, 1500, 100, true},
 		{9_000, 1500, 0, false},
-		{9_100, 1600, limits.ResidentTailBytes + 1, true},
+		{9_100, 1600, residentTailBytes + 1, true},
 		{9_200, 1600, 0, false}, // too far behind the end
 		{9_200, 1601, 0, true},
 	} {

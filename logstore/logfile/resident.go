@@ -5,8 +5,14 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// If at most one in coldMissingPart of the pages ahead of a read is missing, the read has met a hole
+	// in a cached segment, and only that read leaves the event loop.
+	coldMissingPart = 8
+	// populateStepBytes of a cold read are brought into memory before the processor is offered to whoever waits for it.
+	populateStepBytes = 64 << 10
 )
 
 const pageBytes = 4096
@@ -27,7 +33,7 @@ func Resident(fd int, offset int64, length int, mem []byte) bool {
 
 // MostlyResident reports whether no more than a small part of a map's pages is missing. mem is not empty.
 func MostlyResident(mem []byte) bool {
-	return lacksAtMost(mem, len(mem)/pageBytes/limits.ColdMissingPart)
+	return lacksAtMost(mem, len(mem)/pageBytes/coldMissingPart)
 }
 
 func lacksAtMost(mem []byte, missing int) bool {
@@ -74,7 +80,7 @@ func Load(fd int, offset int64, length int, mem []byte) error {
 		return nil
 	}
 	// Older kernels, slices without a map, and pages that cannot be read: reading fills the page cache, or tells why not.
-	buf := make([]byte, min(length, limits.PopulateStepBytes))
+	buf := make([]byte, min(length, populateStepBytes))
 	for at := 0; at < length; {
 		n, err := unix.Pread(fd, buf[:min(len(buf), length-at)], offset+int64(at))
 		if err != nil && err != unix.EINTR {
@@ -93,7 +99,7 @@ func Load(fd int, offset int64, length int, mem []byte) error {
 func populateMap(mem []byte) bool {
 	start, left := pages(mem)
 	for left > 0 {
-		n := min(left, limits.PopulateStepBytes)
+		n := min(left, populateStepBytes)
 		if _, _, errno := unix.Syscall(unix.SYS_MADVISE, start, uintptr(n), unix.MADV_POPULATE_READ); errno != 0 {
 			return false
 		}
@@ -128,7 +134,7 @@ func touch(start uintptr, n int) int {
 var (
 	self = unix.Getpid()
 	// touched is written by the kernel for all callers of touch, and never read. A stack could move before the call.
-	touched [limits.PopulateStepBytes / pageBytes]byte
+	touched [populateStepBytes / pageBytes]byte
 )
 
 // giveWay can't fail.

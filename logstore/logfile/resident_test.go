@@ -7,8 +7,6 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
-
-	"kaas/internal/base/limits"
 )
 
 // mapped is a file of so many pages and its map.
@@ -38,7 +36,7 @@ func TestTouchReadsEachPage(t *testing.T) {
 	t.Parallel()
 	_, mem := mapped(t, 16)
 	start := uintptr(unsafe.Pointer(&mem[0]))
-	for _, c := range []struct{ bytes, pages int }{{1, 1}, {pageBytes, 1}, {pageBytes + 1, 2}, {limits.PopulateStepBytes, 16}} {
+	for _, c := range []struct{ bytes, pages int }{{1, 1}, {pageBytes, 1}, {pageBytes + 1, 2}, {populateStepBytes, 16}} {
 		if got := touch(start, c.bytes); got != c.pages {
 			t.Errorf("%d bytes: %d pages were read, want %d", c.bytes, got, c.pages)
 		}

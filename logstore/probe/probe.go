@@ -16,6 +16,13 @@ import (
 	"kaas/logstore/layout"
 )
 
+const (
+	// probeAgainMs is how often a log directory is asked while its answers are errors, of which
+	// probeFailures in a row count.
+	probeAgainMs  = 1_000
+	probeFailures = 3
+)
+
 // Probe asks one directory.
 type Probe struct {
 	fs      vfs.FS
@@ -77,7 +84,7 @@ func (p *Probe) run(intervalMs int64, changed func(error)) {
 		p.judge(err, changed)
 		pauseMs = intervalMs
 		if p.failed > 0 {
-			pauseMs = min(intervalMs, limits.ProbeAgainMs)
+			pauseMs = min(intervalMs, probeAgainMs)
 		}
 		timer.Reset(time.Duration(pauseMs) * time.Millisecond)
 	}
@@ -93,7 +100,7 @@ func (p *Probe) judge(err error, changed func(error)) {
 			p.fault.Store(nil)
 			changed(nil)
 		}
-	case p.failed+1 < limits.ProbeFailures:
+	case p.failed+1 < probeFailures:
 		p.failed++
 	default:
 		p.fault.Store(&err)

@@ -70,7 +70,7 @@ func awaitMs(n int64) {
 }
 
 // enoughMs is the longest from a fault to its report.
-const enoughMs = limits.ProbeIntervalMs + (limits.ProbeFailures-1)*limits.ProbeAgainMs + 1
+const enoughMs = limits.ProbeIntervalMs + (probeFailures-1)*probeAgainMs + 1
 
 // TestFaults: whatever becomes of the directory is told, with why, and taken back when it is well again.
 func TestFaults(t *testing.T) {
@@ -132,7 +132,7 @@ func TestFaults(t *testing.T) {
 					}
 				}
 				c.well(t, a)
-				awaitMs(limits.ProbeAgainMs)
+				awaitMs(probeAgainMs)
 				if err := a.p.Fault(); err != nil || strings.Join(a.turns, " ") != "ill well" {
 					t.Fatalf("when it is well again: %v, %v", err, a.turns)
 				}
@@ -152,18 +152,18 @@ func TestHiccups(t *testing.T) {
 			if op.Kind != vfs.OpCreate {
 				return nil
 			}
-			if questions++; questions%limits.ProbeFailures == 0 {
+			if questions++; questions%probeFailures == 0 {
 				return nil
 			}
 			return unix.EIO
 		})
 		for range 100 {
-			awaitMs(limits.ProbeAgainMs)
+			awaitMs(probeAgainMs)
 			if err := a.p.Fault(); err != nil {
 				t.Fatalf("after %d questions: %v", questions, err)
 			}
 		}
-		if questions < 3*limits.ProbeFailures || a.turns != nil {
+		if questions < 3*probeFailures || a.turns != nil {
 			t.Fatalf("%d questions, %v", questions, a.turns)
 		}
 	})

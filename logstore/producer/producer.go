@@ -15,6 +15,9 @@ import (
 	"kaas/logstore/index"
 )
 
+// producersSampled is how many producers are looked at to find one that may be forgotten above that bound.
+const producersSampled = 64
+
 // Errors of Check and CheckMarker.
 var (
 	ErrOutOfOrderSequence   = errors.New("out of order sequence number")
@@ -303,7 +306,7 @@ func (s *States) Expire(lock sync.Locker, nowMs, expirationMs int64) {
 
 // makeRoom keeps the map at its bound: of some producers, as the map gives them (it begins anywhere, and ids are hashed), the one
 // goes that was silent for longest. Appends wait for this, so it looks at few: the chance that one goes that is not among the
-// tenth that was silent for longest is 0.9^ProducersSampled, 0.1 %.
+// tenth that was silent for longest is 0.9^producersSampled, 0.1 %.
 func (s *States) makeRoom() {
 	for len(s.byID) >= limits.ProducersPerPartition {
 		var oldestID int64
@@ -313,7 +316,7 @@ func (s *States) makeRoom() {
 			if e.txnFirstOffset < 0 && (oldest == nil || e.lastTimestampMs < oldest.lastTimestampMs) {
 				oldestID, oldest = id, e
 			}
-			if seen++; seen == limits.ProducersSampled {
+			if seen++; seen == producersSampled {
 				break
 			}
 		}

@@ -8,9 +8,11 @@ import (
 	"hash/crc32"
 	"slices"
 	"sync"
-
-	"kaas/internal/base/limits"
 )
+
+// snapshotProducersAtOnce is how many producers are looked at under the lock of their partition before appends have their
+// turn: some 30 µs.
+const snapshotProducersAtOnce = 256
 
 // Snapshot is the state at one moment, which is encoded later: with many producers that takes longer than appends may wait.
 //
@@ -36,7 +38,7 @@ func Encoded(b []byte) *Snapshot { return &Snapshot{encoded: b} }
 
 // Snapshot takes one of now. Of few producers it is encoded at once.
 func (s *States) Snapshot() *Snapshot {
-	if len(s.byID) <= limits.SnapshotProducersAtOnce {
+	if len(s.byID) <= snapshotProducersAtOnce {
 		return Encoded(s.Encode())
 	}
 	n := &Snapshot{states: s, saved: map[int64]savedEntry{}}
@@ -130,7 +132,7 @@ func (s *States) inParts(lock sync.Locker, f func(id int64, e *entry)) {
 	n := 0
 	for id, e := range s.byID {
 		f(id, e)
-		if n++; n%limits.SnapshotProducersAtOnce == 0 {
+		if n++; n%snapshotProducersAtOnce == 0 {
 			lock.Unlock()
 			lock.Lock() //nolint:staticcheck // the iteration bears changes between its steps
 		}

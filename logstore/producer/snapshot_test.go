@@ -6,8 +6,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"kaas/internal/base/limits"
 )
 
 // TestSnapshotsAreOfTheirMoment: whatever is applied and expired while snapshots wait and are being encoded, each is byte for
@@ -17,7 +15,7 @@ func TestSnapshotsAreOfTheirMoment(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 1))
-	const producers = 5 * limits.SnapshotProducersAtOnce
+	const producers = 5 * snapshotProducersAtOnce
 	var mu sync.Mutex
 	s := New()
 	sequences := map[int64]int32{}
@@ -86,7 +84,7 @@ func TestSnapshotsAreOfTheirMoment(t *testing.T) {
 func TestLockIsNotHeldForAllProducers(t *testing.T) {
 	t.Parallel()
 	s := New()
-	for id := range int64(10 * limits.SnapshotProducersAtOnce) {
+	for id := range int64(10 * snapshotProducersAtOnce) {
 		s.Apply(data(t, id, 0, 0, false, 1), Marker{}, Position{Offset: id}, 1)
 	}
 	var lock countedLock

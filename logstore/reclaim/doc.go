@@ -2,7 +2,7 @@
 //
 // To unlink a large file is one long operation of a file system, and of a disk that discards what is freed; each commit waits behind
 // it. So a large file is cut from its end in steps, with rests between them while commits go on. Space comes first: nothing rests on
-// a volume that is nearly full, for what has waited limits.ReclaimPatience, or after Hurry. Figures: docs/dev/storage.md.
+// a volume that is nearly full, for what has waited reclaimPatience, or after Hurry. Figures: docs/dev/storage.md.
 //
 // A cut destroys what an unlink would leave to others, so three things hold:
 //

@@ -10,8 +10,21 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
+)
+
+const (
+	// reclaimStepBytes: beside commits a deleted file shrinks by so much at a time, because a disk that discards what is freed answers
+	// nothing else meanwhile. It takes about as long as a commit. A rest of reclaimRestFactor times as long follows, of
+	// reclaimMaxRest at most; shorter ones than reclaimMinRest are saved up.
+	reclaimStepBytes  = 256 << 10
+	reclaimRestFactor = 3
+	reclaimMinRest    = 500 * time.Microsecond
+	reclaimMaxRest    = 20 * time.Millisecond
+	// reclaimPatience is how long a deleted file may wait for the rests, the default of log.retention.check.interval.ms. There are
+	// none where less than one in reclaimFreeShare bytes of the volume is free.
+	reclaimPatience  = 5 * time.Minute
+	reclaimFreeShare = 5
 )
 
 // Queue removes files and directories, large ones in the background and in the order of their coming. Any goroutine that may wait
@@ -175,7 +188,7 @@ func (l *lane) shrink(name string, came time.Time) (err error) {
 	size, err := f.Size()
 	for err == nil && size > 0 && !l.hurry.Load() {
 		to := (size - 1) / vfs.LargestFolioBytes * vfs.LargestFolioBytes
-		if l.Busy() && time.Since(came) < limits.ReclaimPatience && l.hasRoom() {
+		if l.Busy() && time.Since(came) < reclaimPatience && l.hasRoom() {
 			err = l.cutGently(f, size, to)
 		} else {
 			err = f.Truncate(to)
@@ -187,14 +200,14 @@ func (l *lane) shrink(name string, came time.Time) (err error) {
 
 func (l *lane) hasRoom() bool {
 	total, usable, err := l.fs.Usage(l.logDir)
-	return err == nil && usable > total/limits.ReclaimFreeShare
+	return err == nil && usable > total/reclaimFreeShare
 }
 
 // cutGently cuts one piece off and rests: in small steps if the page cache lets go of all of it, else whole.
 func (l *lane) cutGently(f vfs.File, size, to int64) error {
 	step := vfs.LargestFolioBytes
 	if vfs.Evict(f, to, to+step) {
-		step = limits.ReclaimStepBytes
+		step = reclaimStepBytes
 	}
 	for size > to && !l.hurry.Load() {
 		size = (size - 1) / step * step
@@ -202,8 +215,8 @@ func (l *lane) cutGently(f vfs.File, size, to int64) error {
 		if err := f.Truncate(size); err != nil {
 			return err
 		}
-		if l.owed += limits.ReclaimRestFactor * time.Since(began); l.owed >= limits.ReclaimMinRest {
-			<-time.After(min(l.owed, limits.ReclaimMaxRest))
+		if l.owed += reclaimRestFactor * time.Since(began); l.owed >= reclaimMinRest {
+			<-time.After(min(l.owed, reclaimMaxRest))
 			l.owed = 0
 		}
 	}

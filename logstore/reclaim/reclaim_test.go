@@ -16,7 +16,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 )
@@ -117,7 +116,7 @@ func TestPace(t *testing.T) {
 		var volume unix.Statfs_t
 		testutil.Must(t, unix.Statfs(d.dir, &volume))
 		d.remove(t, d.dir)
-		if want := time.Duration(len(d.sizes)-1) * limits.ReclaimRestFactor * time.Millisecond; len(d.sizes) < 3 || d.rested() != want {
+		if want := time.Duration(len(d.sizes)-1) * reclaimRestFactor * time.Millisecond; len(d.sizes) < 3 || d.rested() != want {
 			t.Errorf("%d cuts with rests of %v, want %v", len(d.sizes), d.rested(), want)
 		}
 		if volume.Type != unix.TMPFS_MAGIC && len(d.sizes) == 3 {
@@ -126,9 +125,9 @@ func TestPace(t *testing.T) {
 	})
 	for name, change := range map[string]func(*disk){
 		"without commits": func(d *disk) { d.q.Busy = func() bool { return false } },
-		"nearly full":     func(d *disk) { d.percent = 100 / limits.ReclaimFreeShare },
+		"nearly full":     func(d *disk) { d.percent = 100 / reclaimFreeShare },
 		"overdue": func(d *disk) {
-			d.began = d.began.Add(limits.ReclaimPatience)
+			d.began = d.began.Add(reclaimPatience)
 			d.q.Busy = func() bool { time.Sleep(time.Until(d.began)); return true }
 		},
 	} {

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
@@ -20,6 +19,9 @@ import (
 	"kaas/logstore/logfile"
 	"kaas/logstore/producer"
 )
+
+// recoveryFiles is how many files of a partition its recovery has open at a time, of those that may have 20,000.
+const recoveryFiles = 8
 
 // Task is one recovery: where, and what is known from elsewhere.
 type Task struct {
@@ -479,7 +481,7 @@ func (t *Task) open(g *Segment) (vfs.File, error) {
 	if g.file != nil {
 		return g.file, nil
 	}
-	if len(t.opened) == limits.RecoveryFiles {
+	if len(t.opened) == recoveryFiles {
 		oldest := t.opened[0]
 		t.opened = append(t.opened[:0], t.opened[1:]...)
 		if err := oldest.close(); err != nil {

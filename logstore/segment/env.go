@@ -23,6 +23,10 @@ import (
 	"kaas/logstore/recovery"
 )
 
+// heapIndexSweepBytes of index files may be read into the heap, as on a network volume, before the segments that nobody has
+// read since the last time are closed. Idle indexes therefore hold about twice as much.
+const heapIndexSweepBytes = 32 << 20
+
 // ErrStorage is wrapped by the errors of a disk.
 var ErrStorage = errors.New("storage error")
 
@@ -127,7 +131,7 @@ func (e *Env) takeMap() bool {
 
 // indexRead counts an index that is held in the heap instead of a map, and now and then has idle segments closed.
 func (e *Env) indexRead(bytes int) {
-	if e.indexes.Add(int64(bytes)) > limits.HeapIndexSweepBytes {
+	if e.indexes.Add(int64(bytes)) > heapIndexSweepBytes {
 		e.indexes.Store(0)
 		e.askForLess()
 	}

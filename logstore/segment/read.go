@@ -12,6 +12,15 @@ import (
 	"kaas/logstore/logfile"
 )
 
+const (
+	// coldWindowBytes is how far a read that misses the page cache looks ahead.
+	coldWindowBytes = 8 << 20
+	// lookIntoBytes bounds how far a read asks whether a map is in memory before it looks for batches there, and
+	// lookBehindBytes is what it asks for beyond the bytes of the answer: the way from an index entry to the batch.
+	lookIntoBytes   = 4 << 20
+	lookBehindBytes = 64 << 10
+)
+
 // Slice is a range of a segment file that holds whole batches. It pins the segment until Release: the descriptor stays
 // open, the map mapped and the bytes as they are, whatever rolls, retention or compaction do meanwhile.
 type Slice struct {
@@ -134,8 +143,8 @@ func (g *Segment) Missed() { g.missedMs.Store(g.env.clock().UnixMilli()) }
 // idle pages all the time. Few pages are read then, so there is no readahead to distrust.
 func (g *Segment) missedAt(at int64) {
 	if m := g.log.Load(); m != nil && !g.isCold(g.missedMs.Load()) {
-		to := min(at+limits.ColdWindowBytes, g.SizeBytes.Load())
-		if from := max(min(at, to-limits.ColdWindowBytes), 0); from < to && to <= int64(len(*m)) && logfile.MostlyResident((*m)[from:to]) {
+		to := min(at+coldWindowBytes, g.SizeBytes.Load())
+		if from := max(min(at, to-coldWindowBytes), 0); from < to && to <= int64(len(*m)) && logfile.MostlyResident((*m)[from:to]) {
 			return
 		}
 	}
@@ -268,7 +277,7 @@ func (g *Segment) slice(walk *logfile.HeaderWalk, at, size, end int64, maxBytes 
 // lookInto lets the walk read headers from the map, if what a read from at on may return is in memory. It was appended just now,
 // or the system is asked once, which the answer would need anyway, instead of for each header.
 func (g *Segment) lookInto(walk *logfile.HeaderWalk, at, end int64, maxBytes int, mapBytes int64) {
-	to := min(end, at+min(int64(maxBytes), limits.LookIntoBytes)+limits.LookBehindBytes)
+	to := min(end, at+min(int64(maxBytes), lookIntoBytes)+lookBehindBytes)
 	if at >= to {
 		return
 	}

@@ -118,7 +118,7 @@ func TestValidate(t *testing.T) {
 		"an index beyond":       func(_ *Topology, s *subtopology) { s.CopartitionGroups[0].SourceTopics = []int16{0} },
 		"has an index":          func(_ *Topology, s *subtopology) { s.CopartitionGroups[0].RepartitionSourceTopics = []int16{-1} },
 		`config "" twice`:       func(_ *Topology, s *subtopology) { s.StateChangelogTopics[0].Configs = make([]kmsg.TopicInfoConfig, 2) },
-		"2001 subtopologies":    func(t *Topology, _ *subtopology) { t.Subtopologies = make([]subtopology, limits.Subtopologies+1) },
+		"2001 subtopologies":    func(t *Topology, _ *subtopology) { t.Subtopologies = make([]subtopology, maxSubtopologies+1) },
 		"copartition entries": func(_ *Topology, s *subtopology) {
 			s.CopartitionGroups = make([]copartitionGroup, limits.TopologyEntries)
 		},
@@ -134,7 +134,7 @@ func TestValidate(t *testing.T) {
 // TestLongestChain has the order that takes the most passes.
 func TestLongestChain(t *testing.T) {
 	var parts []string
-	for i := range limits.Subtopologies - 1 {
+	for i := range maxSubtopologies - 1 {
 		parts = append(parts, fmt.Sprintf("<r%d >r%d join +c%d", i+1, i, i))
 	}
 	lookups := 0
@@ -142,7 +142,7 @@ func TestLongestChain(t *testing.T) {
 	if err != nil || len(c.Missing) != 2*len(parts) || c.Subtopology("0").Tasks != 3 || c.Subtopology("nope") != nil {
 		t.Fatalf("%.200s", outcome(c, err))
 	}
-	if lookups > 10*limits.Subtopologies {
+	if lookups > 10*maxSubtopologies {
 		t.Errorf("%d lookups of topics", lookups)
 	}
 }

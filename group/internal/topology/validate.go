@@ -11,6 +11,10 @@ import (
 	"kaas/internal/base/limits"
 )
 
+// maxSubtopologies is the maximum number of subtopologies of one topology. Deciding the partition
+// counts takes up to one pass over them for each, on the goroutine of the group's shard.
+const maxSubtopologies = 2_000
+
 // Topology is a topology as a member sends it.
 type Topology = kmsg.StreamsGroupHeartbeatRequestTopology
 
@@ -55,8 +59,8 @@ func Validate(t *Topology) *Error {
 }
 
 func checkSize(t *Topology) *Error {
-	if len(t.Subtopologies) > limits.Subtopologies {
-		return invalid("The topology has %d subtopologies, and at most %d are allowed. Split the application.", len(t.Subtopologies), limits.Subtopologies)
+	if len(t.Subtopologies) > maxSubtopologies {
+		return invalid("The topology has %d subtopologies, and at most %d are allowed. Split the application.", len(t.Subtopologies), maxSubtopologies)
 	}
 	entries := 0
 	for i := range t.Subtopologies {

@@ -16,6 +16,24 @@ import (
 	"kaas/internal/cluster/sharedvolume"
 )
 
+const (
+	// archiveInterval is the time between two rounds if nobody has said it.
+	archiveInterval = 10 * time.Second
+	// archiveGatherRounds is how many rounds a segment's bytes stay in packs: an hour at the default
+	// interval. It bounds the extents of a segment and the requests of a restore.
+	archiveGatherRounds = 360
+	// archivePatience is how long a partition that cannot be read holds up the cuts before it is marked stale.
+	// It covers a move. archiveRetryPause is the longest pause between two attempts.
+	archivePatience   = 5 * time.Second
+	archiveRetryPause = 500 * time.Millisecond
+	// archiveBusyInterval is how often kaas backup shows a running archiver that it is at work.
+	// After archiveBusyTimeout without a sign, the archiver claims the bucket back.
+	archiveBusyInterval = time.Second
+	archiveBusyTimeout  = 10 * time.Second
+	// archiveBackoffRounds is the longest pause after failed rounds, in intervals.
+	archiveBackoffRounds = 3
+)
+
 // ArchiverOptions configure an Archiver.
 type ArchiverOptions struct {
 	Store   objstore.Store
@@ -37,9 +55,9 @@ type ArchiverOptions struct {
 }
 
 func (o *ArchiverOptions) setDefaults() {
-	o.Interval, o.RestoreWindow = cmp.Or(o.Interval, limits.ArchiveInterval), cmp.Or(o.RestoreWindow, limits.BucketRestoreWindow)
-	o.patience, o.gatherRounds = cmp.Or(o.patience, limits.ArchivePatience), cmp.Or(o.gatherRounds, limits.ArchiveGatherRounds)
-	o.busyTimeout = cmp.Or(o.busyTimeout, limits.ArchiveBusyTimeout)
+	o.Interval, o.RestoreWindow = cmp.Or(o.Interval, archiveInterval), cmp.Or(o.RestoreWindow, limits.BucketRestoreWindow)
+	o.patience, o.gatherRounds = cmp.Or(o.patience, archivePatience), cmp.Or(o.gatherRounds, archiveGatherRounds)
+	o.busyTimeout = cmp.Or(o.busyTimeout, archiveBusyTimeout)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 }
 
@@ -153,7 +171,7 @@ func (a *Archiver) Run(ctx context.Context) {
 		} else if errors.Is(err, bucket.ErrDeposed) {
 			failures = 0
 		}
-		next := began.Add(a.options.Interval * time.Duration(min(max(failures, 1), limits.ArchiveBackoffRounds)))
+		next := began.Add(a.options.Interval * time.Duration(min(max(failures, 1), archiveBackoffRounds)))
 		select {
 		case <-ctx.Done():
 			return

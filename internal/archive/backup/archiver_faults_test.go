@@ -87,7 +87,7 @@ func TestDamageDuringAnOutageStopsOnlyItsPartition(t *testing.T) {
 func TestRefusedFirstUploadFailsTheRounds(t *testing.T) {
 	f := newFixture(t)
 	f.append("large-0", 0, oneBatch(0, nil, make([]byte, 2<<20)))
-	testutil.Must(t, os.Truncate(f.path("large-0", 0), limits.BackupSmallPassBytes)) // less would go into packs
+	testutil.Must(t, os.Truncate(f.path("large-0", 0), backupSmallPassBytes)) // less would go into packs
 	a := archive(t, nil, f.data)
 	a.refuse("chunks/")
 	for i := range 6 {

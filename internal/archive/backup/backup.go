@@ -13,8 +13,20 @@ import (
 
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/footprint"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
+)
+
+const (
+	// backupCopiers is how many partitions are copied at once, so that their syncs overlap.
+	backupCopiers = 8
+	// backupPasses bounds the copying passes before the cut, which end early once a pass has copied
+	// less than backupSmallPassBytes. The cut keeps every segment open that is not copied yet.
+	backupPasses         = 4
+	backupSmallPassBytes = 64 << 20
+	// backupRetryTime is how long files may be missing or unreadable before a backup fails. It covers
+	// a move or a compaction on a slow volume. backupRetryPause separates the attempts.
+	backupRetryTime  = 15 * time.Second
+	backupRetryPause = 20 * time.Millisecond
 )
 
 // Options configure Take, Restore and Verify.
@@ -51,7 +63,7 @@ type Summary struct {
 }
 
 func (o *Options) setDefaults() {
-	o.fs, o.retryTime = cmp.Or(o.fs, vfs.OS), cmp.Or(o.retryTime, limits.BackupRetryTime)
+	o.fs, o.retryTime = cmp.Or(o.fs, vfs.OS), cmp.Or(o.retryTime, backupRetryTime)
 	o.Progress = cmp.Or(o.Progress, io.Discard)
 }
 
@@ -161,7 +173,7 @@ func (t *taker) take(ctx context.Context, m *manifest) error {
 	if err := cmp.Or(t.checkNotOlder(), t.checkStarts()); err != nil {
 		return err
 	}
-	err := each(t.sortedLogs(), limits.BackupCopiers, func(l *partitionLog) error {
+	err := each(t.sortedLogs(), backupCopiers, func(l *partitionLog) error {
 		return l.copyUnsaved(func(g *openSegment) error {
 			return g.copyChunk(ctx, t.store, t.meter, func(use func([]byte) error) error { return g.readUnsaved(ctx, use) })
 		})
@@ -193,7 +205,7 @@ func (t *taker) retry(ctx context.Context, attempt func() error) error {
 		} else if time.Since(first) > t.retryTime {
 			return err
 		}
-		if ended := pause(ctx, limits.BackupRetryPause); ended != nil {
+		if ended := pause(ctx, backupRetryPause); ended != nil {
 			return fmt.Errorf("%w (last attempt: %v)", ended, err)
 		}
 	}
@@ -201,13 +213,13 @@ func (t *taker) retry(ctx context.Context, attempt func() error) error {
 
 // copyAhead does the bulk of the work, in no particular order.
 func (t *taker) copyAhead(ctx context.Context) error {
-	for range limits.BackupPasses {
+	for range backupPasses {
 		if err := t.retry(ctx, func() error { return t.locate(ctx) }); err != nil {
 			return err
 		}
 		var skipped atomic.Bool
 		before := t.meter.copied()
-		err := each(t.sortedLogs(), limits.BackupCopiers, func(l *partitionLog) error {
+		err := each(t.sortedLogs(), backupCopiers, func(l *partitionLog) error {
 			err := l.copyAhead(ctx, t.store, t.meter)
 			if isTransient(err) {
 				skipped.Store(true)
@@ -215,7 +227,7 @@ func (t *taker) copyAhead(ctx context.Context) error {
 			}
 			return err
 		})
-		if err != nil || !skipped.Load() && t.meter.copied()-before < limits.BackupSmallPassBytes {
+		if err != nil || !skipped.Load() && t.meter.copied()-before < backupSmallPassBytes {
 			return err
 		}
 	}

@@ -37,7 +37,7 @@ func markBusy(ctx context.Context, p bucket.Place, s objstore.Store) (stop func(
 	ctx, cancel := context.WithCancel(ctx)
 	var writing sync.WaitGroup
 	writing.Go(func() {
-		for pause(ctx, limits.ArchiveBusyInterval) == nil {
+		for pause(ctx, archiveBusyInterval) == nil {
 			_ = write() // the archiver then claims the bucket, which the command reports
 		}
 	})

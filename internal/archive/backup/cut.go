@@ -13,6 +13,16 @@ import (
 )
 
 const (
+	// backupPassesBeforeHold is how many passes of a cut may see a transaction end before the coordinators
+	// are asked to pause. backupHoldInterval separates two pauses.
+	backupPassesBeforeHold = 3
+	backupHoldInterval     = time.Second
+	// backupNetworkReaders is how many log ends are read at once from a network volume. A shorter
+	// round is more likely to see no transaction end.
+	backupNetworkReaders = 64
+)
+
+const (
 	offsetsTopic      = "__consumer_offsets"
 	transactionsTopic = "__transaction_state"
 	sharesTopic       = "__share_group_state"
@@ -74,7 +84,7 @@ func (c *cut) use(logs map[string]*partitionLog) {
 			c.data = append(c.data, l)
 		}
 		if !l.volume.Local {
-			c.readers = limits.BackupNetworkReaders
+			c.readers = backupNetworkReaders
 		}
 	}
 }
@@ -94,7 +104,7 @@ func (c *cut) settle(ctx context.Context) error {
 	h := holder{hold: c.hold, next: c.nextHold}
 	defer func() { h.release(); c.nextHold = h.next }()
 	for pass := 0; ; pass++ {
-		if pass >= limits.BackupPassesBeforeHold {
+		if pass >= backupPassesBeforeHold {
 			h.beforePass(ctx)
 		}
 		if err := c.read(ctx, c.transactions, c.seeTransaction); err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 )
@@ -81,14 +80,14 @@ func TestHoldsOfSuccessiveCutsAreApart(t *testing.T) {
 		}
 	}, change: func(*place) {}}
 	for range 3 {
-		until += 10 * limits.BackupPassesBeforeHold
+		until += 10 * backupPassesBeforeHold
 		a.round()
 	}
 	if len(holds) == 0 {
 		t.Fatal("no cut has needed a hold")
 	}
 	for i, at := range holds[1:] {
-		if apart := at.Sub(holds[i]); apart < limits.BackupHoldInterval {
+		if apart := at.Sub(holds[i]); apart < backupHoldInterval {
 			t.Errorf("two holds are %v apart", apart)
 		}
 	}

@@ -10,10 +10,13 @@ import (
 	"sync"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
+
+// restoreDownloads is how many objects a restore reads at once. One connection to S3 carries
+// less than 100 MB/s, and a pack costs a round trip.
+const restoreDownloads = 16
 
 // download copies the extents of partitions into their segment files. It goes object by object, because
 // a pack has a few bytes of each of many partitions. A worker has one file and one buffer at a time.
@@ -70,7 +73,7 @@ func (d *download) run(ctx context.Context, targets []*restoredPartition) (map[*
 	})
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	err := each(objects, limits.RestoreDownloads, func(id bucket.ObjectID) error {
+	err := each(objects, restoreDownloads, func(id bucket.ObjectID) error {
 		err := d.copyObject(ctx, byObject[id])
 		if err != nil {
 			cancel(err) // the other workers may have gigabytes to go

@@ -110,7 +110,7 @@ func (f *follower) findCut(ctx context.Context) error {
 	if err := c.find(ctx); err != nil {
 		return err
 	}
-	for wait := limits.BackupRetryPause; ; {
+	for wait := backupRetryPause; ; {
 		places, err := f.places(ctx)
 		if err != nil {
 			return err
@@ -129,7 +129,7 @@ func (f *follower) findCut(ctx context.Context) error {
 			if err := pause(ctx, wait); err != nil {
 				return fmt.Errorf("%w (last attempt: %v)", err, f.logs[failed[0]].failure)
 			}
-			wait = min(2*wait, limits.ArchiveRetryPause)
+			wait = min(2*wait, archiveRetryPause)
 		}
 		for _, name := range failed {
 			f.logs[name].failure = f.logs[name].err

@@ -6,8 +6,10 @@ import (
 	"slices"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/limits"
 )
+
+// archiveDirectBytes is the size from which a partition's first upload runs beside the rounds.
+const archiveDirectBytes = 1 << 20
 
 // This file starts the jobs that upload segments and chunks beside the rounds, and enters their results.
 
@@ -107,14 +109,14 @@ func (t *term) uploadDirectly(p *tracked) bool {
 		}
 	}
 	evictable := t.full && p.passes == 0 && (t.forgetLocal(p) || t.writer.Salvaged())
-	pendingBytes, leastBytes := l.sizeBeyond(p.entry), int64(limits.BackupSmallPassBytes)
+	pendingBytes, leastBytes := l.sizeBeyond(p.entry), int64(backupSmallPassBytes)
 	if evictable {
 		leastBytes = 0
 	} else if p.passes == 0 {
-		leastBytes = limits.ArchiveDirectBytes
+		leastBytes = archiveDirectBytes
 	}
 	p.passes++
-	if p.direct, p.due = pendingBytes >= leastBytes && p.passes <= limits.BackupPasses, true; p.direct {
+	if p.direct, p.due = pendingBytes >= leastBytes && p.passes <= backupPasses, true; p.direct {
 		j := &job{direct: true}
 		j.pendingBytes.Store(pendingBytes)
 		t.startJob(p, j)
@@ -156,7 +158,7 @@ func (t *term) endJob(p *tracked) {
 		p.gatherAt = t.rounds
 	}
 	_, ofStore := errors.AsType[uploadError](err)
-	if p.restUntil = t.rounds + limits.ArchiveBackoffRounds; ofStore {
+	if p.restUntil = t.rounds + archiveBackoffRounds; ofStore {
 		p.uploadErr = err
 		return
 	} else if isTransient(err) { // the broker has moved or replaced a file

@@ -7,6 +7,9 @@ import (
 	"kaas/internal/base/limits"
 )
 
+// backupLongestHold bounds the pauses that follow one that was too short. It is far below clients' request timeouts.
+const backupLongestHold = 16 * limits.BackupHoldTime
+
 // holder pauses the transaction coordinators during one search for a cut. A pause ends the search only if two
 // passes fit into it, which takes longer on a slow volume. So each pause that was too short doubles the next.
 type holder struct {
@@ -22,8 +25,8 @@ func (h *holder) beforePass(ctx context.Context) {
 		return
 	}
 	h.release()
-	h.length = min(max(2*h.length, limits.BackupHoldTime), limits.BackupLongestHold)
-	h.next = time.Now().Add(max(2*h.length, limits.BackupHoldInterval))
+	h.length = min(max(2*h.length, limits.BackupHoldTime), backupLongestHold)
+	h.next = time.Now().Add(max(2*h.length, backupHoldInterval))
 	// A coordinator goes on by itself after BackupHoldTime, in case this process dies. A longer pause is renewed.
 	renewing, stop := context.WithTimeout(ctx, h.length-limits.BackupHoldTime)
 	release, done := h.hold(ctx), make(chan struct{})

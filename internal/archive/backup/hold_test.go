@@ -12,7 +12,7 @@ import (
 
 func TestHoldGrowsUntilTwoPassesFit(t *testing.T) {
 	for passTime, wantLongest := range map[time.Duration]time.Duration{
-		60 * time.Millisecond: limits.BackupHoldTime, 300 * time.Millisecond: 800 * time.Millisecond, time.Minute: limits.BackupLongestHold,
+		60 * time.Millisecond: limits.BackupHoldTime, 300 * time.Millisecond: 800 * time.Millisecond, time.Minute: backupLongestHold,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var mu sync.Mutex

@@ -196,7 +196,7 @@ func (j *job) putSegments(ctx context.Context, plan *partdir.Plan, candidates []
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	running := make(chan chan outcome, limits.ArchiveUploads)
+	running := make(chan chan outcome, archiveUploads)
 	go func() {
 		defer close(running)
 		for _, c := range candidates {

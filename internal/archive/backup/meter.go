@@ -9,9 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
 )
+
+// backupProgressInterval is the time between two lines of progress.
+const backupProgressInterval = 5 * time.Second
 
 // meter counts copied bytes, throttles them and reports progress.
 type meter struct {
@@ -42,7 +44,7 @@ func (m *meter) add(ctx context.Context, n int) error {
 	if m.bytesPerSecond > 0 {
 		m.due = m.due.Add(time.Duration(float64(n) / float64(m.bytesPerSecond) * float64(time.Second)))
 	}
-	if now.Sub(m.reported) >= limits.BackupProgressInterval {
+	if now.Sub(m.reported) >= backupProgressInterval {
 		m.reported = now
 		line := FormatBytes(m.copiedBytes)
 		if m.totalBytes > 0 {

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 )
 
@@ -106,7 +105,7 @@ func (t *term) findIntact(ctx context.Context) error {
 			}
 		}
 	}
-	return each(objects, limits.RestoreDownloads, func(s object) error {
+	return each(objects, restoreDownloads, func(s object) error {
 		locator, whole := s.Locator()
 		if !whole {
 			return nil

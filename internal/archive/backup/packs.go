@@ -10,6 +10,13 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// archivePackBytes is the size of a pack, unless one batch is larger. At 10 MB/s a day has 60,000 packs.
+	// archivePackUploads are sent at once while one more is filled, which bounds a round's memory.
+	archivePackBytes   = 16 << 20
+	archivePackUploads = 3
+)
+
 // packer puts the new batches of many segments into few objects.
 type packer struct {
 	writer  *bucket.Writer
@@ -56,7 +63,7 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 			small = append(small, l)
 		}
 	}
-	p := &packer{writer: t.writer, fail: cancel, buffers: make(chan []byte, limits.ArchivePackUploads+1), remainingBytes: totalBytes, pieces: map[*openSegment][]piece{}}
+	p := &packer{writer: t.writer, fail: cancel, buffers: make(chan []byte, archivePackUploads+1), remainingBytes: totalBytes, pieces: map[*openSegment][]piece{}}
 	for range cap(p.buffers) {
 		p.buffers <- nil
 	}
@@ -72,7 +79,7 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 		l.pinned = l.pinned && err == nil // the next cut reads it again, and leaves it out if the fault lasts
 		return err
 	}
-	err := each(small, limits.BackupCopiers, copyLog)
+	err := each(small, backupCopiers, copyLog)
 	if err == nil {
 		err = each(large, 1, copyLog) // one at a time, so that each has one extent in a pack
 	}
@@ -86,11 +93,11 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 func (p *packer) add(ctx context.Context, g *openSegment, batches []byte) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.current != nil && len(p.current.content)+len(batches) > limits.ArchivePackBytes {
+	if p.current != nil && len(p.current.content)+len(batches) > archivePackBytes {
 		p.send(ctx)
 	}
 	if p.current == nil {
-		p.current = &pack{content: slices.Grow(<-p.buffers, int(min(max(p.remainingBytes, 0), limits.ArchivePackBytes)))}
+		p.current = &pack{content: slices.Grow(<-p.buffers, int(min(max(p.remainingBytes, 0), archivePackBytes)))}
 	}
 	pieces, at := p.pieces[g], int64(len(p.current.content))
 	if n := len(pieces); n == 0 || pieces[n-1].pack != p.current || pieces[n-1].At+pieces[n-1].SizeBytes != at {

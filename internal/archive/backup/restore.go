@@ -152,7 +152,7 @@ func (r *restorer) write(ctx context.Context, newest bucket.CutID) (Summary, err
 	}
 	if r.claims() {
 		tiered := slices.DeleteFunc(slices.Clone(targets), func(p *restoredPartition) bool { return !p.Tiered })
-		if err := each(tiered, limits.RestoreDownloads, func(p *restoredPartition) error { return p.leaveInBucket(ctx, r.Bucket) }); err != nil {
+		if err := each(tiered, restoreDownloads, func(p *restoredPartition) error { return p.leaveInBucket(ctx, r.Bucket) }); err != nil {
 			return Summary{}, err
 		}
 	}

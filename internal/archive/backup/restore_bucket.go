@@ -10,7 +10,19 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
+)
+
+const (
+	// restoreQuietIntervals is for how many intervals a bucket must have had no new cut before a restore
+	// claims it, and restoreQuietTime the least of that time. A round can take longer than its interval.
+	restoreQuietIntervals = 3
+	restoreQuietTime      = 2 * time.Second
+	// restoreMaxQuietTime keeps a long interval from delaying a recovery.
+	restoreMaxQuietTime = time.Minute
+	// restoreQuietPolls is how often the bucket is listed in that time.
+	restoreQuietPolls = 10
+	// restoreListPause is the pause between two cuts at which --list begins a new line.
+	restoreListPause = 10 * time.Minute
 )
 
 // claims reports whether the restored volume takes the place of the bucket's cluster.
@@ -33,13 +45,13 @@ func (r *restorer) awaitQuiet(ctx context.Context) (bucket.CutID, error) {
 	if r.At.IsZero() && newest.ID.Compare(r.from.ID) > 0 {
 		return bucket.CutID{}, r.stillArchiving(newest)
 	}
-	quiet := min(max(limits.RestoreQuietIntervals*r.Interval, limits.RestoreQuietTime), limits.RestoreMaxQuietTime)
+	quiet := min(max(restoreQuietIntervals*r.Interval, restoreQuietTime), restoreMaxQuietTime)
 	left := quiet - max(time.Since(newest.Time), 0)
 	if left > 0 {
 		fmt.Fprintf(r.Progress, "the newest cut is recent; waiting %v to see that its cluster has stopped\n", left.Round(100*time.Millisecond))
 	}
 	for until := time.Now().Add(left); time.Now().Before(until); {
-		if err := pause(ctx, min(quiet/limits.RestoreQuietPolls, time.Until(until))); err != nil {
+		if err := pause(ctx, min(quiet/restoreQuietPolls, time.Until(until))); err != nil {
 			return bucket.CutID{}, err
 		}
 		if err := r.checkQuiet(ctx, newest.ID); err != nil {
@@ -129,7 +141,7 @@ func checkTrailers(ctx context.Context, store objstore.Store, cut *bucket.Cut, k
 			}
 		}
 	}
-	err := each(objects, limits.RestoreDownloads, func(o *object) error {
+	err := each(objects, restoreDownloads, func(o *object) error {
 		locator, _ := o.segment.Locator()
 		_, _, err := bucket.ReadTrailer(ctx, store, locator)
 		if (bucketRecords{}).isDamage(err) {
@@ -155,7 +167,7 @@ func List(ctx context.Context, store objstore.Store, out io.Writer) error {
 	text := fmt.Appendf(nil, "%-24s  %-24s  %6s  %s\n", "FROM", "TO", "CUTS", "RESTORE")
 	first := 0
 	for i, c := range cuts {
-		if next := i + 1; next < len(cuts) && cuts[next].ID.Term.Restore == c.ID.Term.Restore && cuts[next].Time.Sub(c.Time) < limits.RestoreListPause {
+		if next := i + 1; next < len(cuts) && cuts[next].ID.Term.Restore == c.ID.Term.Restore && cuts[next].Time.Sub(c.Time) < restoreListPause {
 			continue
 		}
 		text = fmt.Appendf(text, "%s  %s  %6d  %d\n", FormatTime(cuts[first].Time), FormatTime(c.Time), i+1-first, c.ID.Term.Restore)

@@ -12,12 +12,18 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/meta"
+)
+
+const (
+	// restoreEpochSkip is the least by which a restore raises a leader epoch: more than a day of
+	// failovers. restoreEpochReserve is what it leaves of the range for later ones.
+	restoreEpochSkip    = 100_000
+	restoreEpochReserve = 1 << 24
 )
 
 // restoredPartition is a partition of a backup and the directory that it becomes.
@@ -58,7 +64,7 @@ func (w partitionWriter) write(ctx context.Context, targets []*restoredPartition
 	if err != nil {
 		return nil, err
 	}
-	return faultsOf(targets, damage), each(targets, limits.BackupCopiers, func(p *restoredPartition) error {
+	return faultsOf(targets, damage), each(targets, backupCopiers, func(p *restoredPartition) error {
 		if err := errors.Join(context.Cause(ctx), w.finish(p, damage)); err != nil {
 			return fmt.Errorf("%s: %w", p.Name, err)
 		}
@@ -174,7 +180,7 @@ func (w partitionWriter) writeEpochs(p *bucket.Partition, dir string) error {
 // skippedEpoch goes by the clock, so that it is also above the epochs of an earlier restore of the same cut.
 func skippedEpoch(known int32, now time.Time) int32 {
 	seconds := now.Unix() - time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
-	return max(known, int32(min(max(int64(known)+limits.RestoreEpochSkip, seconds), math.MaxInt32-limits.RestoreEpochReserve)))
+	return max(known, int32(min(max(int64(known)+restoreEpochSkip, seconds), math.MaxInt32-restoreEpochReserve)))
 }
 
 // writeTree writes files below root, and syncs root and the directories between.
@@ -188,7 +194,7 @@ func writeTree(fsys vfs.FS, root string, files []bucket.File) error {
 			}
 		}
 	}
-	err := each(files, limits.BackupCopiers, func(f bucket.File) error { return writeFile(fsys, filepath.Join(root, f.Path), f.Content, f.Mode) })
+	err := each(files, backupCopiers, func(f bucket.File) error { return writeFile(fsys, filepath.Join(root, f.Path), f.Content, f.Mode) })
 	for dir := range dirs {
 		err = errors.Join(err, fsys.SyncDir(filepath.Join(root, dir)))
 	}

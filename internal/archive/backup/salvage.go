@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 )
@@ -46,7 +45,7 @@ func (t *term) nameEvictedOf(ctx context.Context, p *tracked) error {
 	for i, g := range remote.Segments {
 		positions[g.BaseOffset] = i
 	}
-	err = each(remote.Segments, limits.RestoreDownloads, func(g remotelog.Segment) (err error) {
+	err = each(remote.Segments, restoreDownloads, func(g remotelog.Segment) (err error) {
 		s := e.Segment(g.BaseOffset)
 		if !isObjectOf(s, g) {
 			s, err = t.writer.Adopt(ctx, g)

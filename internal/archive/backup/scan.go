@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
@@ -121,7 +120,7 @@ func (d *scannedDir) read(logger *slog.Logger, entries []vfs.Entry) error {
 		}
 		all = append(all, f)
 	}
-	_ = each(all, limits.BackupCopiers, func(f *found) error { // the error stays with its partition
+	_ = each(all, backupCopiers, func(f *found) error { // the error stays with its partition
 		if f.topicID == (meta.UUID{}) {
 			f.readTopicID(f.task.TopicID)
 		}
@@ -196,7 +195,7 @@ func (s *scanner) pollJournals() error {
 			remote = append(remote, d)
 		}
 	}
-	return each(remote, limits.BackupNetworkReaders, func(d *scannedDir) error {
+	return each(remote, backupNetworkReaders, func(d *scannedDir) error {
 		err := d.blank.journal.Poll(func(name string) (vfs.File, error) { return d.blank.openFile(filepath.Join(d.path, name)) })
 		if err != nil {
 			return fmt.Errorf("the commit journal of %s: %w", d.path, whileReading(err))

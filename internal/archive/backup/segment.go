@@ -17,6 +17,9 @@ import (
 	"kaas/logstore/logfile"
 )
 
+// backupProbeBytes is the first read at the end of a log, which mostly finds nothing.
+const backupProbeBytes = 512
+
 // openSegment is a segment as far as it has been read. Its descriptor keeps the bytes readable
 // after compaction or retention has removed the file.
 type openSegment struct {
@@ -75,7 +78,7 @@ const toEnd = math.MaxInt64
 // advance reads on to the end of the valid batches, or to a position, and passes them to use in runs.
 // Bytes with the offsets of the next segment are a deposed leader's and are left out.
 func (g *openSegment) advance(ctx context.Context, limitBytes int64, use func(batches []byte) error) error {
-	stopBytes, want := limitBytes, int64(limits.BackupProbeBytes)
+	stopBytes, want := limitBytes, int64(backupProbeBytes)
 	if stopBytes != toEnd {
 		want = limits.BackupReadBytes
 	}

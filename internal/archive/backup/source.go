@@ -23,6 +23,9 @@ import (
 	"kaas/meta"
 )
 
+// backupDirectoryDepth ends a loop of symbolic links below resources/.
+const backupDirectoryDepth = 16
+
 // source is a standalone broker or a cluster.
 type source interface {
 	clusterID() string
@@ -203,7 +206,7 @@ func (s *standalone) readResources(_ context.Context, m *manifest) error {
 // readTree reads the regular files below a directory. It follows symbolic links, and makes their
 // files read-only, which is how the broker treats a link.
 func readTree(root, dir string, depth int, into *[]file) error {
-	if depth > limits.BackupDirectoryDepth {
+	if depth > backupDirectoryDepth {
 		return fmt.Errorf("%s is nested too deeply; is there a loop of symbolic links?", filepath.Join(root, dir))
 	}
 	entries, err := os.ReadDir(filepath.Join(root, dir))

@@ -18,6 +18,9 @@ import (
 	"kaas/logstore/checkpoint"
 )
 
+// backupManifestBytes bounds the manifest, which is held in memory.
+const backupManifestBytes = 2 << 30
+
 const (
 	identityName = checkpoint.BackupName
 	manifestName = "manifest"
@@ -153,7 +156,7 @@ func (s *store) initialize(clusterID string) error {
 }
 
 func (s *store) readDocument(name string, into any) error {
-	content, err := vfs.ReadFile(s.fs, s.path(name), limits.BackupManifestBytes)
+	content, err := vfs.ReadFile(s.fs, s.path(name), backupManifestBytes)
 	if err != nil {
 		return err
 	}
@@ -168,7 +171,7 @@ func (s *store) writeDocument(name string, value any) error {
 	if err != nil {
 		return err
 	}
-	if len(content) > limits.BackupManifestBytes {
+	if len(content) > backupManifestBytes {
 		return fmt.Errorf("%s would have %d bytes, more than a restore reads", s.path(name), len(content))
 	}
 	temporary := s.path(name + tmpSuffix)

@@ -15,10 +15,24 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/absence"
 	"kaas/internal/base/footprint"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 	"kaas/meta"
+)
+
+const (
+	// archiveUploads is how many segments and chunks are sent at once beside the rounds, and
+	// archiveGatherers for how many partitions. Small objects cost a round trip each.
+	archiveUploads   = 8
+	archiveGatherers = 8
+	// archiveQuietRounds is how many rounds a first upload may take before incomplete cuts record its progress.
+	archiveQuietRounds = 3
+	// archiveDescriptorShare is the part of the process's descriptors that keep segments open between a
+	// cut and its upload. The log store may use five eighths.
+	archiveDescriptorShare = 16
+	// archiveNoteTime is how long the volume remembers a purged topic, for a
+	// bucket that gets only an occasional backup.
+	archiveNoteTime = 400 * 24 * time.Hour
 )
 
 // errFirstUpload ends a round that could not include everything yet.
@@ -73,9 +87,9 @@ func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) 
 		return nil, errors.Join(err, s.close())
 	}
 	t := &term{
-		ArchiverOptions: o, follower: newFollower(s, footprint.OpenFiles()/limits.ArchiveDescriptorShare),
+		ArchiverOptions: o, follower: newFollower(s, footprint.OpenFiles()/archiveDescriptorShare),
 		writer: w, place: place, notes: notes, tracked: map[string]*tracked{},
-		gatherers: make(chan struct{}, limits.ArchiveGatherers), uploads: make(chan struct{}, limits.ArchiveUploads), uploaded: make(chan struct{}, 1),
+		gatherers: make(chan struct{}, archiveGatherers), uploads: make(chan struct{}, archiveUploads), uploaded: make(chan struct{}, 1),
 	}
 	t.followed, t.awaited, t.hold = t.match, func(l *partitionLog) bool { return t.awaits(t.tracked[l.name], l.failure) }, o.Hold
 	ctx, t.stop = context.WithCancel(ctx)
@@ -118,7 +132,7 @@ func (t *term) round(ctx context.Context) error {
 	cutCtx, cancel := withCutTime(ctx)
 	defer cancel()
 	var began time.Time
-	for wait := limits.BackupRetryPause; ; wait = min(2*wait, limits.ArchiveRetryPause) {
+	for wait := backupRetryPause; ; wait = min(2*wait, archiveRetryPause) {
 		began = time.Now()
 		err := t.cut(cutCtx)
 		if err == nil {
@@ -137,7 +151,7 @@ func (t *term) round(ctx context.Context) error {
 	idle := t.idleNotes()
 	c, complete := t.assemble(began)
 	t.startGathering()
-	if !complete && (t.once || t.rounds <= limits.ArchiveQuietRounds) {
+	if !complete && (t.once || t.rounds <= archiveQuietRounds) {
 		return cmp.Or(t.uploadErr(errFirstUpload), errFirstUpload)
 	}
 	if stale := t.stale(); t.full && len(stale) > 0 {
@@ -200,7 +214,7 @@ func (t *term) cut(ctx context.Context) (err error) {
 	if err := t.locate(ctx); err != nil {
 		return err
 	}
-	_ = each(slices.Collect(maps.Values(t.tracked)), limits.BackupCopiers, func(p *tracked) error { // it has no error
+	_ = each(slices.Collect(maps.Values(t.tracked)), backupCopiers, func(p *tracked) error { // it has no error
 		t.prepare(p)
 		return nil
 	})
@@ -305,7 +319,7 @@ func (t *term) assemble(began time.Time) (_ *bucket.Cut, complete bool) {
 func (t *term) collect(ctx context.Context, tidy bool) {
 	err := t.writer.Collect(ctx)
 	if tidy {
-		err = errors.Join(err, forgetCuts(t.place), t.notes.ForgetPurged(time.Now().Add(-limits.ArchiveNoteTime)))
+		err = errors.Join(err, forgetCuts(t.place), t.notes.ForgetPurged(time.Now().Add(-archiveNoteTime)))
 	}
 	if err != nil && ctx.Err() == nil {
 		t.Logger.Warn("the backup is complete, but what it has superseded remains", "error", err)

@@ -12,11 +12,13 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/absence"
-	"kaas/internal/base/limits"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/meta"
 )
+
+// archiveStampTime is the coarsest resolution of a directory's times. A later change gets another stamp.
+const archiveStampTime = 2 * time.Second
 
 // FirstUploadReason is the StaleReason of a partition of which the bucket has only the beginning so far.
 const FirstUploadReason = "its first upload has not finished"
@@ -205,7 +207,7 @@ func (t *term) prepare(p *tracked) {
 	now := stampOf(l.volume, l.path)
 	if now != p.stamp {
 		p.stamp, p.unsureSince, p.due, l.pinned = now, time.Now(), true, false
-	} else if !p.unsureSince.IsZero() && time.Since(p.unsureSince) > limits.ArchiveStampTime {
+	} else if !p.unsureSince.IsZero() && time.Since(p.unsureSince) > archiveStampTime {
 		p.unsureSince, p.due, l.pinned = time.Time{}, true, false
 	}
 }

@@ -245,10 +245,10 @@ func TestPlaceForgetsOnlyOldTermsOfItsBucket(t *testing.T) {
 	w := newWorld(t)
 	p, elsewhere := w.place(), Term{Counter: 1}
 	testutil.Must(t, p.put(elsewhere.String(), "s3://other\n"))
-	for range limits.BucketPlaceTerms + 5 {
+	for range bucketPlaceTerms + 5 {
 		w.roll(w.claim(p), time.Second)
 	}
-	if terms := must(p.Terms()); len(terms) != limits.BucketPlaceTerms+2 || terms[0] != elsewhere {
+	if terms := must(p.Terms()); len(terms) != bucketPlaceTerms+2 || terms[0] != elsewhere {
 		t.Fatal(terms)
 	}
 	if claims := w.keys(claimsPrefix); len(claims) != 1 {

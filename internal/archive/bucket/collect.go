@@ -7,7 +7,15 @@ import (
 	"time"
 
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
+)
+
+const (
+	// bucketCollectRetry is the pause after a deletion that failed, since each attempt lists the bucket.
+	bucketCollectRetry = 5 * time.Minute
+	// bucketSegmentsPerHour spaces the listings of segment objects, so that they cost ten requests an
+	// hour. bucketListingInterval is the longest time between two.
+	bucketSegmentsPerHour = 10_000
+	bucketListingInterval = 24 * time.Hour
 )
 
 // collector is the state of Collect. It only saves requests: what may be deleted follows from the bucket.
@@ -46,7 +54,7 @@ func (w *Writer) Collect(ctx context.Context) error {
 		}
 	}
 	if err = errors.Join(err, settleErr); err != nil {
-		c.retryAt = w.clock().Add(limits.BucketCollectRetry)
+		c.retryAt = w.clock().Add(bucketCollectRetry)
 	}
 	return err
 }
@@ -90,8 +98,8 @@ func (w *Writer) collect(ctx context.Context, history []chain) error {
 			return err
 		}
 		if kind == KindSegment {
-			hours := (len(ids) - len(keys)) / limits.BucketSegmentsPerHour
-			w.collector.segmentsDue = w.clock().Add(min(time.Duration(hours)*time.Hour, limits.BucketListingInterval))
+			hours := (len(ids) - len(keys)) / bucketSegmentsPerHour
+			w.collector.segmentsDue = w.clock().Add(min(time.Duration(hours)*time.Hour, bucketListingInterval))
 		}
 	}
 	claims, err := listClaims(ctx, w.store)

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -23,7 +22,7 @@ func TestObjectsOutliveTheWindowByAnHour(t *testing.T) {
 			cuts = append(cuts, w.roll(writer, 0))
 			for i, c := range cuts[:len(cuts)-1] {
 				replaced, err := w.now.Sub(cuts[i+1].Time), w.whole(c)
-				if replaced <= w.window+limits.BucketGrace && err != nil || replaced > w.window+limits.BucketGrace+2*time.Hour && err == nil {
+				if replaced <= w.window+bucketGrace && err != nil || replaced > w.window+bucketGrace+2*time.Hour && err == nil {
 					t.Fatalf("restarts %v: a cut that was replaced %v ago: %v", restarts, replaced, err)
 				}
 				if replaced <= w.window {

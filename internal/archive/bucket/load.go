@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
 )
+
+// bucketManifestReaders is how many manifests are downloaded at once.
+const bucketManifestReaders = 16
 
 // listed is a manifest in a listing.
 type listed struct {
@@ -72,8 +74,8 @@ func (d *decoder) read(ctx context.Context, s objstore.Store, l listed) (*manife
 
 // readAll applies manifests to m in their order.
 func (d *decoder) readAll(ctx context.Context, s objstore.Store, m *manifest, list []listed) (*manifest, error) {
-	budgetBytes := int64(limits.BucketChainBytes)
-	for group := range slices.Chunk(list, limits.BucketManifestReaders) {
+	budgetBytes := int64(bucketChainBytes)
+	for group := range slices.Chunk(list, bucketManifestReaders) {
 		contents, errs := make([][]byte, len(group)), make([]error, len(group))
 		var readers sync.WaitGroup
 		for i, l := range group {
@@ -111,7 +113,7 @@ func advance(ctx context.Context, s objstore.Store, m *manifest, list []listed) 
 			break
 		} else if first == 0 || list[first-1].CutID != needed {
 			return nil, errGap(s, needed)
-		} else if len(list)-first > limits.BucketDeltas {
+		} else if len(list)-first > bucketDeltas {
 			return nil, damaged(s, list[len(list)-1].key(), errors.New("it follows too many deltas"))
 		}
 	}

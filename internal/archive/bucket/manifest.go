@@ -19,6 +19,16 @@ import (
 	"kaas/logstore/layout"
 )
 
+const (
+	// bucketChainBytes bounds a complete manifest and its deltas, both as stored and in memory.
+	// It is enough for three million segments.
+	bucketChainBytes = 1 << 30
+	// bucketWindowBytes is the compression window of a manifest, which a reader has to allocate.
+	bucketWindowBytes = 1 << 20
+	// bucketTableBytes bounds a block table: 1,300 times what a segment of 1 GiB needs.
+	bucketTableBytes = 6 << 20
+)
+
 // maxQuantity bounds sizes, positions and ages, so that sums of them cannot overflow.
 const maxQuantity = 1 << 50
 
@@ -253,7 +263,7 @@ func checkSegment(w *wire, s *Segment) {
 	if sum != s.SizeBytes || s.LastAt > sum {
 		w.failf("segment %d has %d of %d bytes, and its last batch at %d", s.Base, sum, s.SizeBytes, s.LastAt)
 	}
-	if s.TableBytes > limits.BucketTableBytes || s.TableBytes > 0 && len(s.Extents) == 0 {
+	if s.TableBytes > bucketTableBytes || s.TableBytes > 0 && len(s.Extents) == 0 {
 		w.failf("segment %d has a block table of %d bytes in %d objects", s.Base, s.TableBytes, len(s.Extents))
 	}
 }
@@ -291,7 +301,7 @@ func equalSegments(a, b *Segment) bool {
 func encodeManifest(h header, before *manifest, c *Cut) ([]byte, error) {
 	var body bytes.Buffer
 	packer, err := zstd.NewWriter(&body, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest),
-		zstd.WithLowerEncoderMem(true), zstd.WithWindowSize(limits.BucketWindowBytes))
+		zstd.WithLowerEncoderMem(true), zstd.WithWindowSize(bucketWindowBytes))
 	if err != nil {
 		return nil, err
 	}
@@ -318,7 +328,7 @@ type decoder struct {
 func (d *decoder) decode(name manifestName, content []byte, before *manifest) (*manifest, error) {
 	body, err := unseal(content)
 	if err == nil && d.unpacker == nil {
-		d.unpacker, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(limits.BucketWindowBytes))
+		d.unpacker, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(bucketWindowBytes))
 	}
 	if err == nil {
 		err = d.unpacker.Reset(bytes.NewReader(body))
@@ -329,7 +339,7 @@ func (d *decoder) decode(name manifestName, content []byte, before *manifest) (*
 	if name.complete || d.headerOnly {
 		before = &manifest{cut: new(Cut)}
 	}
-	w := &wire{r: bufio.NewReader(d.unpacker), budgetBytes: limits.BucketChainBytes - before.spentBytes}
+	w := &wire{r: bufio.NewReader(d.unpacker), budgetBytes: bucketChainBytes - before.spentBytes}
 	m := new(manifest)
 	if w.header(&m.header); m.name != name {
 		w.failf("it is the manifest %s", m.name.key())
@@ -348,6 +358,6 @@ func (d *decoder) decode(name manifestName, content []byte, before *manifest) (*
 	if _, err := w.r.ReadByte(); err != io.EOF {
 		w.failf("it does not end after its cut")
 	}
-	m.spentBytes = limits.BucketChainBytes - w.budgetBytes
+	m.spentBytes = bucketChainBytes - w.budgetBytes
 	return m, w.err
 }

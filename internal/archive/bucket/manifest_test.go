@@ -151,7 +151,7 @@ func TestRandomChangesSurviveTheirDeltas(t *testing.T) {
 	writer, follower := w.claim(p), NewFollower(w, p)
 	partitions := map[string]*Partition{}
 	var seen, committed []*Cut
-	for range limits.BucketDeltas + 10 {
+	for range bucketDeltas + 10 {
 		w.pass(time.Second)
 		c, extent := &Cut{Time: w.now, NextProducerID: w.now.Unix()}, must(upload(writer, KindPack, 0)).Extents[0]
 		for range 4 {
@@ -181,7 +181,7 @@ func TestRandomChangesSurviveTheirDeltas(t *testing.T) {
 	if !slices.EqualFunc(seen, committed, equalCuts) {
 		t.Error("the follower's cuts differ from the committed ones")
 	}
-	w.expect(committed[limits.BucketDeltas].Time, committed[limits.BucketDeltas])
+	w.expect(committed[bucketDeltas].Time, committed[bucketDeltas])
 	w.expect(newest, writer.Cut())
 }
 
@@ -260,7 +260,7 @@ func TestHostileCutsAreNeitherWrittenNorRead(t *testing.T) {
 }
 
 func sealed(plain []byte) []byte {
-	return seal(must(zstd.NewWriter(nil, zstd.WithWindowSize(limits.BucketWindowBytes), zstd.WithEncoderConcurrency(1))).EncodeAll(plain, nil))
+	return seal(must(zstd.NewWriter(nil, zstd.WithWindowSize(bucketWindowBytes), zstd.WithEncoderConcurrency(1))).EncodeAll(plain, nil))
 }
 
 func TestManifestsOfOtherShapes(t *testing.T) {
@@ -282,7 +282,7 @@ func TestManifestsOfOtherShapes(t *testing.T) {
 	c.Files = []File{{"zeros", 0, make([]byte, 4<<20)}}
 	h := header{name: manifestName{CutID{name.Term, 2}, 0, false}, clusterID: "cluster"}
 	nearlyFull := *writer.last
-	nearlyFull.spentBytes = limits.BucketChainBytes - 1<<20
+	nearlyFull.spentBytes = bucketChainBytes - 1<<20
 	_, err = new(decoder).decode(h.name, must(encodeManifest(h, writer.last, &c)), &nearlyFull)
 	wantError(t, err, err, "too large")
 }

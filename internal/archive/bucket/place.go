@@ -12,6 +12,9 @@ import (
 	"kaas/logstore/layout"
 )
 
+// bucketPlaceTerms is how many of its earlier terms a volume remembers for each URL.
+const bucketPlaceTerms = 16
+
 // committedSuffix marks a term that has committed a manifest.
 const committedSuffix = ".committed"
 
@@ -83,7 +86,7 @@ func (p Place) settle(s objstore.Store, own Term) error {
 		if string(url) != s.String()+"\n" || t.Compare(own) >= 0 {
 			continue
 		}
-		if kept++; kept > limits.BucketPlaceTerms {
+		if kept++; kept > bucketPlaceTerms {
 			if err := p.forget(t); err != nil {
 				return err
 			}

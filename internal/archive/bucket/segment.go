@@ -197,7 +197,7 @@ func (readable) Close() error         { return nil }
 
 // ReadTable reads and verifies a block table with one request.
 func ReadTable(ctx context.Context, s objstore.Store, l Locator) (*Table, error) {
-	content, err := get(ctx, s, l.Object.Key(), l.SizeBytes, int64(l.TableBytes), limits.BucketTableBytes)
+	content, err := get(ctx, s, l.Object.Key(), l.SizeBytes, int64(l.TableBytes), bucketTableBytes)
 	if err != nil {
 		return nil, err
 	} else if crc32c.Sum(content) != l.TableCRC {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
 )
 
 // timeline is the cuts that count, oldest first. It lacks what a deposed term wrote after its successor had
@@ -60,7 +59,7 @@ func readTimeline(ctx context.Context, s objstore.Store, list []listed) (*timeli
 	if first+newest.deltas < len(list)-1 { // later manifests exist, and none of them can be read
 		newest.deltas++
 	}
-	t.add(*newest, newest.ageMs+limits.BucketCompleteInterval.Milliseconds())
+	t.add(*newest, newest.ageMs+bucketCompleteInterval.Milliseconds())
 	if damage != nil {
 		t.points[len(t.points)-1].err = damage
 	}

@@ -15,6 +15,18 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// bucketCompleteInterval is the time between two complete manifests, and bucketDeltas the most
+	// deltas after one. They bound what a reader has to load, and a reader refuses more deltas.
+	bucketCompleteInterval = time.Hour
+	bucketDeltas           = 360
+	// bucketGrace is how long objects stay after their last cut has left the window. A restore without
+	// a claim, or a leader with an old cut, may still read them.
+	bucketGrace = time.Hour
+	// bucketUploadLife is how long an upload may wait for a cut that names it, before it is an orphan.
+	bucketUploadLife = 24 * time.Hour
+)
+
 // Writer is the holder of a claim. Only one goroutine at a time may call Commit, and one Collect.
 // Everything else may run beside them.
 type Writer struct {
@@ -88,7 +100,7 @@ func (w *Writer) Cut() *Cut {
 	return nil
 }
 
-// Put uploads a pack or a chunk under a new key. A cut may name it within limits.BucketUploadLife.
+// Put uploads a pack or a chunk under a new key. A cut may name it within bucketUploadLife.
 func (w *Writer) Put(ctx context.Context, kind Kind, body io.ReaderAt, sizeBytes int64) (ObjectID, error) {
 	w.mu.Lock()
 	id := ObjectID{w.term, w.nextObject, kind}
@@ -138,7 +150,7 @@ func (w *Writer) Commit(ctx context.Context, c *Cut) error {
 	defer w.mu.Unlock()
 	waiting := map[ObjectID]time.Time{} // a map never shrinks, and the first cut of a bucket adds everything
 	for id, ended := range w.uploads {
-		if !added[id] && (ended.IsZero() || now.Sub(ended) < limits.BucketUploadLife) {
+		if !added[id] && (ended.IsZero() || now.Sub(ended) < bucketUploadLife) {
 			waiting[id] = ended
 		}
 	}
@@ -252,7 +264,7 @@ func (w *Writer) nextHeader(c *Cut, newChain bool) header {
 	}
 	h.name.Number = last.name.Number + 1
 	h.ageMs = max(w.baseAgeMs+now.Sub(w.baseTime).Milliseconds(), last.ageMs)
-	if newChain || h.ageMs-newest.ageMs >= limits.BucketCompleteInterval.Milliseconds() || newest.deltas >= limits.BucketDeltas || last.spentBytes > limits.BucketChainBytes/2 {
+	if newChain || h.ageMs-newest.ageMs >= bucketCompleteInterval.Milliseconds() || newest.deltas >= bucketDeltas || last.spentBytes > bucketChainBytes/2 {
 		return w.completed(h, history, c)
 	}
 	h.name.complete = false
@@ -262,7 +274,7 @@ func (w *Writer) nextHeader(c *Cut, newChain bool) header {
 // completed adds what only a complete manifest has. The chains that it leaves out may be deleted.
 func (w *Writer) completed(h header, history []chain, c *Cut) header {
 	h.history = append(history, chain{start: h.name, ageMs: h.ageMs, restored: w.restoring && h.name.Number == 1})
-	for len(h.history) > 1 && h.history[1].ageMs < h.ageMs-h.windowMs-limits.BucketGrace.Milliseconds() {
+	for len(h.history) > 1 && h.history[1].ageMs < h.ageMs-h.windowMs-bucketGrace.Milliseconds() {
 		h.history = h.history[1:]
 	}
 	// If this commit fails, the next cut may be built on the last committed one again.

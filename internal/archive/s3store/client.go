@@ -23,7 +23,20 @@ import (
 	"github.com/aws/smithy-go/middleware"
 
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
+)
+
+const (
+	// s3Attempts is how often a request is sent, and s3Backoff the longest pause between two attempts.
+	// Callers repeat their work, so these only have to cover a throttled request or a closed connection.
+	s3Attempts = 5
+	s3Backoff  = 2 * time.Second
+	// s3DialTime bounds the opening of a connection.
+	s3DialTime = 5 * time.Second
+	// s3StallTime ends an attempt in which no byte has moved. A limit on its whole duration would
+	// keep a large segment from ever crossing a slow link.
+	s3StallTime = 20 * time.Second
+	// s3IdleConnections covers all uploads and downloads that run at once.
+	s3IdleConnections = 64
 )
 
 type store struct {
@@ -37,7 +50,7 @@ type store struct {
 
 // Open returns the store at a URL without any I/O. The first request reads the SDK's standard
 // environment variables and files.
-func Open(u objstore.URL) objstore.Store { return &store{url: u, stallTime: limits.S3StallTime} }
+func Open(u objstore.URL) objstore.Store { return &store{url: u, stallTime: s3StallTime} }
 
 func (s *store) String() string { return s.url.String() }
 
@@ -70,7 +83,7 @@ func configureClient(o *s3.Options) {
 	o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 	o.ContinueHeaderThresholdBytes = -1 // saves a round trip
 	o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) {
-		r.MaxAttempts, r.RateLimiter, r.Backoff = limits.S3Attempts, ratelimit.None, retry.BackoffDelayerFunc(backoff)
+		r.MaxAttempts, r.RateLimiter, r.Backoff = s3Attempts, ratelimit.None, retry.BackoffDelayerFunc(backoff)
 		r.Retryables = append(r.Retryables, retry.IsErrorRetryableFunc(cutOff))
 	})
 	if o.Credentials != nil {
@@ -106,11 +119,11 @@ func checkOptions(o s3.Options) error {
 
 func (s *store) configureTransport(t *http.Transport) {
 	t.DisableCompression = true
-	t.MaxIdleConnsPerHost, t.IdleConnTimeout = limits.S3IdleConnections, s.stallTime*3/4
+	t.MaxIdleConnsPerHost, t.IdleConnTimeout = s3IdleConnections, s.stallTime*3/4
 	t.ForceAttemptHTTP2, t.Protocols = false, new(http.Protocols)
 	t.Protocols.SetHTTP1(true) // with one request on a connection, a silent connection is a stalled request
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := (&net.Dialer{Timeout: limits.S3DialTime}).DialContext(ctx, network, address)
+		c, err := (&net.Dialer{Timeout: s3DialTime}).DialContext(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
 )
 
 // download is the body of a Get. It continues with a new request when the connection breaks, which is
@@ -80,7 +79,7 @@ func (d *download) Read(p []byte) (int, error) {
 			err = io.ErrUnexpectedEOF
 		}
 		_ = d.body.Close() // broken already
-		if d.breaks++; d.breaks >= limits.S3Attempts || d.ctx.Err() != nil {
+		if d.breaks++; d.breaks >= s3Attempts || d.ctx.Err() != nil {
 			return 0, d.store.describe(d.ctx, objstore.OpGet, d.key, err)
 		}
 		if err := d.request(); err != nil {

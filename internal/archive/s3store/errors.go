@@ -16,16 +16,18 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
 )
+
+// s3TimeoutAttempts replaces s3Attempts after a timeout, so that a silent server is reported in time.
+const s3TimeoutAttempts = 2
 
 // backoff doubles from 100 ms. The SDK's begins at seconds, which would use up a round for one 503.
 // An error ends the attempts.
 func backoff(attempt int, err error) (time.Duration, error) {
-	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() && attempt >= limits.S3TimeoutAttempts {
+	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() && attempt >= s3TimeoutAttempts {
 		return 0, err
 	}
-	longest := min(50*time.Millisecond<<min(attempt, 10), limits.S3Backoff)
+	longest := min(50*time.Millisecond<<min(attempt, 10), s3Backoff)
 	return longest/2 + rand.N(longest/2), nil
 }
 

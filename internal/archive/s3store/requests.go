@@ -24,6 +24,9 @@ import (
 	"kaas/internal/base/limits"
 )
 
+// s3DeleteKeys is S3's limit for one DeleteObjects request.
+const s3DeleteKeys = 1000
+
 // Put sends one request, never a multipart upload. The signature covers Content-MD5, which saves
 // the SHA-256 of the body.
 func (s *store) Put(ctx context.Context, key string, body io.ReaderAt, sizeBytes int64) error {
@@ -95,7 +98,7 @@ func startAfter(prefix, after string) string {
 }
 
 func (s *store) Delete(ctx context.Context, keys []string) error {
-	for some := range slices.Chunk(keys, limits.S3DeleteKeys) {
+	for some := range slices.Chunk(keys, s3DeleteKeys) {
 		client, err := s.connect(ctx)
 		if err == nil {
 			err = s.deleteTogether(ctx, client, some)

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/s3env"
 	"kaas/internal/testkit/testutil"
 )
@@ -116,7 +115,7 @@ func testLastingFaults(t *testing.T, proxy *s3env.Proxy) {
 			err = s.Put(t.Context(), "other", strings.NewReader("x"), 1)
 		}
 		requests := proxy.Counts().Total() - before
-		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, objstore.ErrSetup) || errors.Is(err, objstore.ErrNotFound) || requests > limits.S3Attempts {
+		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, objstore.ErrSetup) || errors.Is(err, objstore.ErrNotFound) || requests > s3Attempts {
 			t.Errorf("got %v after %d requests, want %q", err, requests, want)
 		}
 	}

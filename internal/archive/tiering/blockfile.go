@@ -11,11 +11,14 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/logfile"
 )
+
+// cacheIndexBytes is the distance between a block's index entries. A read passes at most a few
+// hundred batch headers behind one, which takes about a microsecond.
+const cacheIndexBytes = 16 << 10
 
 // blockFile holds one block. It is written once and then only closed, never truncated or used again:
 // what sendfile has sent is still the file's own pages until the peer has it.
@@ -23,7 +26,7 @@ type blockFile struct {
 	file *os.File
 	fd   int
 	mem  []byte
-	// marks has the first batch, and then one in every limits.CacheIndexBytes.
+	// marks has the first batch, and then one in every cacheIndexBytes.
 	marks []mark
 	// references counts the cache's own and the pins. The cache evicts no pinned block, so a Release on
 	// an event loop is not the last one.
@@ -80,7 +83,7 @@ func (f *blockFile) index(from, end int64) (err error) {
 				return
 			}
 			if at >= markAt {
-				f.marks, markAt = append(f.marks, mark{v.BaseOffset(), at}), at+limits.CacheIndexBytes
+				f.marks, markAt = append(f.marks, mark{v.BaseOffset(), at}), at+cacheIndexBytes
 			}
 			at, from = at+len(v), v.LastOffset()+1
 		}
@@ -120,7 +123,7 @@ func (f *blockFile) markBefore(offset int64) int {
 func (f *blockFile) read(offset, limit int64, maxBytes int, minOneBatch, resident bool) (r remotelog.Range, err error) {
 	at := f.markBefore(offset)
 	maxBytes = min(maxBytes, len(f.mem))
-	if !resident && !f.isResident(at, at+limits.CacheIndexBytes+batch.HeaderBytes) {
+	if !resident && !f.isResident(at, at+cacheIndexBytes+batch.HeaderBytes) {
 		return r, errNotResident
 	}
 	fault := vfs.ReadMapped(func() {

@@ -13,9 +13,46 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/obs"
+)
+
+// Reads of remote segments. docs/dev/tiering.md explains how they work together.
+const (
+	// cacheTableRows bounds the block tables in memory, at 40 bytes a row. A table counts as
+	// cacheTableOverheadRows more. It is enough for 2,000 readers of 1 GiB segments.
+	cacheTableRows         = 300_000
+	cacheTableOverheadRows = 16
+	// cacheWaiting bounds the downloads that are queued, and the failed ones that are remembered.
+	cacheWaiting = 20_000
+	// cacheCPUShare: one in this many CPUs writes and indexes blocks. More downloads would only
+	// lengthen the run queues in which event loops wait.
+	cacheCPUShare = 4
+	// cacheReloads is how many blocks are read back into the page cache at once.
+	cacheReloads = 2
+	// cacheResident is how long a block that was just written or read back counts as being in the page
+	// cache. Without it, a reader could make no progress under memory pressure.
+	cacheResident = time.Second
+	// cacheFinished is how long a block stays reserved after a read to its end. A fetch may drop what
+	// it has read and repeat the read at once.
+	cacheFinished = 200 * time.Millisecond
+	// cacheIdle is how long a block stays reserved without a read while others wait for room. It is
+	// several times a consumer's default fetch.max.wait.ms.
+	cacheIdle = 2 * time.Second
+	// cacheTurn is how long a slow reader may keep a block while others wait for room.
+	cacheTurn = 15 * time.Second
+	// cacheAbandoned is how long a block stays reserved without a read while nobody waits.
+	cacheAbandoned = 30 * time.Second
+	// cacheUnused is when an unused block, table or failure is dropped, to give disk and memory back.
+	cacheUnused = 10 * time.Minute
+	// cacheSweep is how often the readers of queued downloads are woken to ask again. A download that
+	// nobody has asked for during cacheUnwanted leaves the queue.
+	cacheSweep    = time.Second
+	cacheUnwanted = 5 * time.Second
+	// cacheTick is how often reservations are looked at while the cache is in use.
+	cacheTick = 50 * time.Millisecond
+	// cacheLogInterval spaces the lines about a failure that all downloads share.
+	cacheLogInterval = time.Minute
 )
 
 // CacheOptions configure a Cache.
@@ -168,15 +205,15 @@ func NewCache(o CacheOptions) *Cache { return newCache(o).start() }
 func newCache(o CacheOptions) *Cache {
 	c := &Cache{
 		options: o, dir: localDirectory(o.Dir), kicked: make(chan struct{}, 1),
-		cpu:      make(semaphore, max(runtime.GOMAXPROCS(0)/limits.CacheCPUShare, 1)),
-		confirms: make(semaphore, limits.TierConfirmPartitions),
-		reloads:  make(semaphore, limits.CacheReloads),
-		outages:  obs.Limited{Every: limits.CacheLogInterval}, faults: obs.Limited{Every: limits.CacheLogInterval},
+		cpu:      make(semaphore, max(runtime.GOMAXPROCS(0)/cacheCPUShare, 1)),
+		confirms: make(semaphore, tierConfirmPartitions),
+		reloads:  make(semaphore, cacheReloads),
+		outages:  obs.Limited{Every: cacheLogInterval}, faults: obs.Limited{Every: cacheLogInterval},
 		entries: map[key]*entry{}, byEnd: map[position]*entry{},
 		timing: timing{
-			finished: limits.CacheFinished, idle: limits.CacheIdle, turn: limits.CacheTurn, abandoned: limits.CacheAbandoned,
-			unused: limits.CacheUnused, sweep: limits.CacheSweep, unwanted: limits.CacheUnwanted, tick: limits.CacheTick,
-			resident: limits.CacheResident,
+			finished: cacheFinished, idle: cacheIdle, turn: cacheTurn, abandoned: cacheAbandoned,
+			unused: cacheUnused, sweep: cacheSweep, unwanted: cacheUnwanted, tick: cacheTick,
+			resident: cacheResident,
 		},
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -385,7 +422,7 @@ func (c *Cache) admitsMore() error {
 	if c.ctx.Err() != nil {
 		return errClosed
 	}
-	if c.queued() >= limits.CacheWaiting {
+	if c.queued() >= cacheWaiting {
 		return c.overflow.wait()
 	}
 	return nil
@@ -447,7 +484,7 @@ func (c *Cache) drop(e *entry, p *pass) {
 	e.done.wake()
 }
 
-func rowsOf(t *bucket.Table) int { return len(t.Blocks) + limits.CacheTableOverheadRows }
+func rowsOf(t *bucket.Table) int { return len(t.Blocks) + cacheTableOverheadRows }
 
 // kick makes the scheduler run a pass.
 func (c *Cache) kick() {

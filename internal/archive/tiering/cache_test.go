@@ -22,7 +22,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
@@ -360,7 +359,7 @@ func TestPrefetchDeepensAcrossSegments(t *testing.T) {
 	close(gates[l.key(t, 0)])
 	testutil.Must(t, l.consume(c, 0, 4, 1))
 	testutil.Await(t, "two blocks are being prefetched", func() bool { return held.Load() == 2 })
-	for i, want := range []int64{1 + 8, limits.CachePrefetches} {
+	for i, want := range []int64{1 + 8, cachePrefetches} {
 		offset := int64(4 + 4*i)
 		if _, err := l.try(c, offset, l.end(), 1, true); remotelog.PendingOf(err) == nil {
 			t.Fatalf("got %v", err)
@@ -546,7 +545,7 @@ func TestOutageIsWaitedOutWithBackoff(t *testing.T) {
 	})
 	began := time.Now()
 	testutil.Must(t, l.consume(c, 0, 8, 1))
-	if took, log := time.Since(began), f.log.String(); took < 7*limits.CacheRetryFirst || strings.Count(log, "\n") != 1 || !strings.Contains(log, "SlowDown") {
+	if took, log := time.Since(began), f.log.String(); took < 7*cacheRetryFirst || strings.Count(log, "\n") != 1 || !strings.Contains(log, "SlowDown") {
 		t.Errorf("after %v the log is %q", took, log)
 	}
 }

@@ -4,10 +4,19 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
+)
+
+const (
+	// tierConfirmPartitions look for the objects of their due segments at once, each with up to
+	// tierConfirmRequests. After tierConfirmTime a partition evicts what it has seen, while that is
+	// fresh, and lets the others have a turn.
+	tierConfirmPartitions = 4
+	tierConfirmRequests   = 16
+	tierConfirmTime       = 30 * time.Second
 )
 
 // Confirm implements remotelog.Reader. It reads each object's block table, which lies behind the log's bytes.
@@ -45,9 +54,9 @@ func (c *Cache) Confirm(log remotelog.Log, segments []remotelog.Segment, done fu
 // lookFor returns how many of the first segments have their object, and the error of the next one. It asks for
 // the first alone, so that a lasting fault costs one request at each check.
 func (c *Cache) lookFor(segments []remotelog.Segment) (n int, _ error) {
-	ctx, cancel := context.WithTimeout(c.ctx, limits.TierConfirmTime)
+	ctx, cancel := context.WithTimeout(c.ctx, tierConfirmTime)
 	defer cancel()
-	for width := 1; n < len(segments); width = limits.TierConfirmRequests {
+	for width := 1; n < len(segments); width = tierConfirmRequests {
 		errs := make([]error, min(width, len(segments)-n))
 		var requests sync.WaitGroup
 		for i := range errs {

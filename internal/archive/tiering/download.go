@@ -5,8 +5,13 @@ import (
 	"time"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
+)
+
+const (
+	// cacheRetryFirst is the pause after a failed download. It doubles up to cacheRetryMax.
+	cacheRetryFirst = 100 * time.Millisecond
+	cacheRetryMax   = 10 * time.Second
 )
 
 // download fills an entry for which the scheduler has reserved room.
@@ -132,7 +137,7 @@ func (c *Cache) fail(e *entry, cause error) {
 		e.done.wake()
 		return
 	}
-	pause := min(limits.CacheRetryFirst<<min(e.failures, 16), limits.CacheRetryMax)
+	pause := min(cacheRetryFirst<<min(e.failures, 16), cacheRetryMax)
 	e.failures, e.retryAt = e.failures+1, time.Now().Add(pause)
 	if lasts(cause) {
 		e.err = err

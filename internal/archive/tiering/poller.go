@@ -9,11 +9,18 @@ import (
 	"time"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore/layout"
 	"kaas/logstore/logconfig"
 	"kaas/obs"
+)
+
+const (
+	// tierPollIntervals: a broker without the archiver asks the bucket for the newest cut once in this
+	// many object.storage.interval.ms. tierOfferInterval is how often, at most, it hands that cut to its
+	// partitions, which costs no request.
+	tierPollIntervals = 3
+	tierOfferInterval = time.Second
 )
 
 // Source returns the newest cut that this volume's archiver is known to have committed, or nil.
@@ -68,8 +75,8 @@ type partitionID struct {
 
 // Run returns when ctx ends. It sends no request while no partition is tiered.
 func (p *Poller) Run(ctx context.Context) {
-	p.rebuilds.Every = limits.CacheLogInterval
-	ticker := time.NewTicker(min(p.Interval, limits.TierOfferInterval))
+	p.rebuilds.Every = cacheLogInterval
+	ticker := time.NewTicker(min(p.Interval, tierOfferInterval))
 	defer ticker.Stop()
 	for {
 		p.step(ctx, time.Now())
@@ -120,7 +127,7 @@ func (p *Poller) cut(ctx context.Context, needed bool, now time.Time) *bucket.Cu
 	}
 	var err error
 	p.polled, err = p.source(ctx)
-	p.nextPoll = now.Add(limits.TierPollIntervals * p.Interval)
+	p.nextPoll = now.Add(tierPollIntervals * p.Interval)
 	switch {
 	case err == nil && p.lastErr != "":
 		p.lastErr = ""

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore/index"
 	"kaas/logstore/logconfig"
@@ -104,7 +103,7 @@ func TestPollerAsksOnlyForTieredPartitions(t *testing.T) {
 	c.RemoteStorage = false
 	p.want(10, 0, 0)
 	c.RemoteStorage, c.RemoteCopyDisable = true, true
-	p.want(2*limits.TierPollIntervals, 2, 0)
+	p.want(2*tierPollIntervals, 2, 0)
 	c.RemoteCopyDisable = false
 	p.want(1, 3, 1)
 }
@@ -120,7 +119,7 @@ func TestPollerTakesTheCutOfItsOwnArchiver(t *testing.T) {
 
 func TestPollerWithdrawsWhileTheBucketFails(t *testing.T) {
 	p := newPolled(t)
-	const poll = limits.TierPollIntervals
+	const poll = tierPollIntervals
 	p.want(poll, 1, 1)
 	p.err = errors.New("timeout")
 	p.want(3*poll, 4, 0)

@@ -8,6 +8,20 @@ import (
 	"kaas/internal/base/remotelog"
 )
 
+const (
+	// cacheDownloads is the number of requests at once. Prefetching uses at most cachePrefetches of
+	// them, so a reader that waits always finds one.
+	cacheDownloads  = 24
+	cachePrefetches = 16
+	// cacheFirstDepth is how many blocks are prefetched for a sequential reader. Each time that it has
+	// to wait all the same, the depth grows by the factor cacheDepthGrowth, up to cachePrefetches.
+	cacheFirstDepth  = 2
+	cacheDepthGrowth = 4
+	// cacheSequentialShare: a reader that has read one in this many bytes of its first block is
+	// sequential. A look at a few records prefetches nothing.
+	cacheSequentialShare = 8
+)
+
 // The cache does not know its readers. It takes one to be sequential if it comes to a block from the end
 // of the one before, or has read a good part of its first. The depth passes from block to block.
 
@@ -36,7 +50,7 @@ func (c *Cache) enter(e *entry, segments []remotelog.Segment, now time.Time) {
 	}
 	depth := before.depth
 	if e.file == nil {
-		depth *= limits.CacheDepthGrowth
+		depth *= cacheDepthGrowth
 	} else if now.Sub(e.stored) >= c.timing.idle {
 		depth /= 2
 	}
@@ -57,7 +71,7 @@ func (c *Cache) advance(e *entry, r *remotelog.Range, segments []remotelog.Segme
 	e.finished = end == e.spec.SizeBytes
 	if e.firstAt < 0 {
 		e.firstAt = r.Offset
-	} else if e.depth == 0 && e.entered && r.Offset-e.firstAt >= e.spec.SizeBytes/limits.CacheSequentialShare {
+	} else if e.depth == 0 && e.entered && r.Offset-e.firstAt >= e.spec.SizeBytes/cacheSequentialShare {
 		c.follow(e, segments, 0)
 	}
 }
@@ -65,7 +79,7 @@ func (c *Cache) advance(e *entry, r *remotelog.Range, segments []remotelog.Segme
 // follow has the scheduler prefetch behind e.
 // +checklocks:c.mu
 func (c *Cache) follow(e *entry, segments []remotelog.Segment, depth int) {
-	e.depth, e.segments = min(max(depth, limits.CacheFirstDepth), limits.CachePrefetches), segments
+	e.depth, e.segments = min(max(depth, cacheFirstDepth), cachePrefetches), segments
 	if e.inReaders == nil {
 		e.inReaders = c.readers.PushBack(e)
 	}
@@ -157,7 +171,7 @@ func (c *Cache) prefetchBehind(e *entry, p *pass) (complete, exhausted bool) {
 
 // +checklocks:c.mu
 func (c *Cache) hasPrefetchWorker() bool {
-	return c.lists[prefetching].Len() < limits.CachePrefetches && c.running() < limits.CacheDownloads
+	return c.lists[prefetching].Len() < cachePrefetches && c.running() < cacheDownloads
 }
 
 // makePrefetchRoom leaves half of the cache to the blocks that are being read.

@@ -3,8 +3,6 @@ package tiering
 import (
 	"container/list"
 	"time"
-
-	"kaas/internal/base/limits"
 )
 
 // One goroutine decides which downloads start and which blocks make room for them. Readers that wait
@@ -85,10 +83,10 @@ func (c *Cache) plan(s *schedule, p *pass) {
 	if c.queued() == 0 {
 		c.prefetch(p)
 	}
-	for c.usage.tableRows > limits.CacheTableRows && c.lists[tableReady].Len() > 1 {
+	for c.usage.tableRows > cacheTableRows && c.lists[tableReady].Len() > 1 {
 		c.drop(c.oldest(tableReady), p)
 	}
-	for c.lists[failed].Len() > limits.CacheWaiting {
+	for c.lists[failed].Len() > cacheWaiting {
 		c.drop(c.oldest(failed), p)
 	}
 }
@@ -96,10 +94,10 @@ func (c *Cache) plan(s *schedule, p *pass) {
 // startQueued returns false if a block has to wait for room.
 // +checklocks:c.mu
 func (c *Cache) startQueued(p *pass) bool {
-	for c.lists[queuedTable].Len() > 0 && c.running() < limits.CacheDownloads {
+	for c.lists[queuedTable].Len() > 0 && c.running() < cacheDownloads {
 		c.begin(c.oldest(queuedTable), downloading, p)
 	}
-	for c.lists[queuedBlock].Len() > 0 && c.running() < limits.CacheDownloads {
+	for c.lists[queuedBlock].Len() > 0 && c.running() < cacheDownloads {
 		e := c.oldest(queuedBlock)
 		for !c.makeRoom(p, e.spec.SizeBytes, 1) {
 			if !c.evictPrefetched(p) {

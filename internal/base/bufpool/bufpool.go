@@ -11,6 +11,26 @@ import (
 	"kaas/internal/base/limits"
 )
 
+// Size classes of bufpool: powers of two, so a buffer wastes less than half of itself.
+const (
+	bufSmallestBytes = 512 // a request header with a small body; below, the header of the buffer dominates
+)
+
+const (
+	// bufIdleBytesPerClass bounds what a class keeps for reuse in the hands of nobody: 32 frames of the largest class,
+	// what a group commit of many producers gives back at once. The sum over the 12 classes is reached
+	// only when all of them were that busy within bufIdleMs.
+	bufIdleBytesPerClass = 32 << 20
+	// bufPartsKept headers of released parts, at about 100 bytes each: more than the frames of one commit.
+	bufPartsKept = 4_096
+	// bufIdleMs without use, then a buffer goes to the collector.
+	bufIdleMs = 2_000
+	// bufQuietMs after the last buffer has gone, what was collected is given back to the system, when it is at least
+	// bufReturnBytes: an idle broker is small again after half a minute, and a pause in the traffic costs nothing.
+	bufQuietMs     = 30_000
+	bufReturnBytes = 16 << 20
+)
+
 // Buf is a buffer with a reference count. B may be re-sliced by its owner; the memory behind it returns to the pool
 // whole, from Get's own slice.
 type Buf struct {
@@ -34,7 +54,7 @@ const (
 )
 
 // Compile-time: the shifts are the limits.
-var _ = [1]struct{}{}[(1<<smallestShift)-limits.BufSmallestBytes]
+var _ = [1]struct{}{}[(1<<smallestShift)-bufSmallestBytes]
 var _ = [1]struct{}{}[(1<<largestShift)-limits.BufLargestBytes]
 
 // class is a LIFO free list: the buffer that was released last is warm in the cache.
@@ -101,7 +121,7 @@ func Capacity(n int) int {
 }
 
 func classOf(n int) int {
-	if n <= limits.BufSmallestBytes {
+	if n <= bufSmallestBytes {
 		return 0
 	}
 	return bits.Len(uint(n-1)) - smallestShift
@@ -184,7 +204,7 @@ func (b *Buf) releasePart() {
 	whole := b.whole
 	b.B, b.whole = nil, nil
 	parts.mu.Lock()
-	if parts.count < limits.BufPartsKept {
+	if parts.count < bufPartsKept {
 		b.next = parts.free
 		parts.free = b
 		parts.count++
@@ -208,7 +228,7 @@ func put(b *Buf) {
 	c := &classes[b.class]
 	b.B = nil
 	c.mu.Lock()
-	if (c.count+1)<<(smallestShift+int(b.class)) > limits.BufIdleBytesPerClass {
+	if (c.count+1)<<(smallestShift+int(b.class)) > bufIdleBytesPerClass {
 		c.mu.Unlock()
 		return // the collector takes it
 	}
@@ -223,9 +243,9 @@ func put(b *Buf) {
 
 // trimLoop gives back what was not used during a whole interval, and ends when nothing idle has been left for a while.
 func trimLoop() {
-	ticker := time.NewTicker(limits.BufIdleMs * time.Millisecond)
+	ticker := time.NewTicker(bufIdleMs * time.Millisecond)
 	defer ticker.Stop()
-	const quietTicks = limits.BufQuietMs / limits.BufIdleMs
+	const quietTicks = bufQuietMs / bufIdleMs
 	var returned int64
 	for quiet := 0; quiet < quietTicks; quiet++ {
 		<-ticker.C
@@ -234,7 +254,7 @@ func trimLoop() {
 			quiet = 0
 		}
 	}
-	if returned >= limits.BufReturnBytes {
+	if returned >= bufReturnBytes {
 		debug.FreeOSMemory() // one collection on an idle broker, instead of up to two minutes at the size of the last burst
 	}
 	trimming.Store(false) // a buffer put since the last trim is found by the next put: it starts another trimmer

@@ -105,7 +105,7 @@ func TestSteadyStateAndIdle(t *testing.T) {
 	for _, b := range held {
 		b.Release()
 	}
-	if idle := Idle(); idle > 2*limits.BufIdleBytesPerClass {
+	if idle := Idle(); idle > 2*bufIdleBytesPerClass {
 		t.Errorf("%d idle bytes after 40 MiB were released: more than the class may keep", idle)
 	}
 	trim()

@@ -7,11 +7,6 @@ const (
 	//
 	// Each waiting request occupies the worker pool.
 	AdminMaxWaitMs = 120_000
-	// AdminRefusalPollMs is the first wait before a request that sees no effect
-	// looks whether its resource was refused; it doubles up to
-	// AdminRefusalPollMaxMs.
-	AdminRefusalPollMs    = 50
-	AdminRefusalPollMaxMs = 1_000
 	// PartitionsPerRequest is the maximum number of partitions that one request may create, as in
 	// Kafka.
 	//
@@ -26,9 +21,6 @@ const (
 	// That is about a megabyte of manifest, the most that Kubernetes keeps in one resource. Each
 	// change costs time and memory in proportion to all entries.
 	ACLsPerUser = 10_000
-	// AdminConflictRetries is how often a read-modify-write of a resource is
-	// repeated when someone else changed it in between.
-	AdminConflictRetries = 10
 )
 
 // AdminConfigWaitMs is how long a configuration change waits to take effect. These requests have

@@ -7,9 +7,6 @@ const (
 	//
 	// It is below the clients' request timeout (30 s), after which they would reconnect.
 	QuotaThrottleMaxMs = 10_000
-	// QuotaShareFetchMs is how much of its quota one ShareFetch may take. A throttled connection cannot
-	// acknowledge, so locks would expire, and franz-go gives up its share session after 5 s.
-	QuotaShareFetchMs = 1_000
 	// QuotaOverrides is the maximum number of users without a KafkaUser that AlterClientQuotas may
 	// give a quota.
 	QuotaOverrides = 100_000

@@ -31,19 +31,6 @@ const (
 	// is included in HeapPercent.
 	RequestPercent = 25
 
-	// ReservedFiles are the open files that the data needs none of: connections,
-	// listeners, event loops. Each partition that has been written holds one more.
-	ReservedFiles = 1_000
-
-	// SignalEcho is how long after the first signal another one counts as the
-	// same: timeout and make pass one on that the process group has had already.
-	SignalEcho = 100 * time.Millisecond
-
-	// HTTPHeaderTimeout and HTTPHeaderBytes bound what an idle or hostile peer
-	// of http.address costs.
-	HTTPHeaderTimeout = 5 * time.Second
-	HTTPHeaderBytes   = 16 << 10
-
 	// MaxPartitionsPerBroker is the maximum number of partitions of all topics together.
 	//
 	// A partition costs about two file descriptors while it is written, and always a few kilobytes of
@@ -54,7 +41,4 @@ const (
 	//
 	// With more, one scrape would dominate the monitoring system's storage.
 	MetricsTopics = 1000
-
-	// MetricsVolumeWait is how long a scrape waits for the answer how full a volume is.
-	MetricsVolumeWait = time.Second
 )

@@ -1,9 +1,12 @@
-// Package limits holds every bound of the program: how many, how long, how many bytes. A queue, map or buffer anywhere
-// takes its bound from here or from the broker's configuration.
+// Package limits holds two kinds of fixed bounds, each with its reason:
 //
-// Each room has its own file. A bound that is the sum of others is written as that sum, one holder a line with its
-// reason, so that a change of one moves the others.
+//   - Limits that a user can meet. docs/reference/limits.md is generated from their comments, and
+//     limitSections in internal/testkit/docs lists them.
+//   - Bounds on which several packages, or their tests, must agree.
 //
-// It is not configuration: what an operator may change is a Kafka key in meta/config. It starts no goroutines and has
-// no locks.
+// Any other constant, such as the size of a buffer, a number of workers or a retry interval, is
+// unexported and stands beside the code that uses it. Most packages import this one, so each edit
+// here rebuilds them and runs their tests again.
+//
+// What an operator may change is a key in meta/config.
 package limits

@@ -19,17 +19,9 @@ const (
 	// ResourceWatchBuffer is the capacity of a watcher's channel; the history
 	// is the real queue.
 	ResourceWatchBuffer = 256
-	// ResourceJournalSlack: the journal is rewritten at a start when it has
-	// more than twice the live lines and this many more.
-	ResourceJournalSlack = 256
-	// ResourceJournalSpecBytes bounds the copy of a spec that a journal line has.
-	ResourceJournalSpecBytes = 64 << 10
 
 	// ResourceDebounce is how long a file must stay unchanged before an edit is read.
 	ResourceDebounce = 150 * time.Millisecond
-	// ResourceWriterPoll is how soon a file is looked at again that somebody has open
-	// for writing. (When it is closed there is a notification, on most volumes.)
-	ResourceWriterPoll = time.Second
 	// ResourceDeleteGrace is how long a file must be missing before it counts as deleted.
 	ResourceDeleteGrace = time.Second
 	// ResourceRescanInterval is the interval at which all files are checked for changes.
@@ -39,10 +31,6 @@ const (
 	ResourceLostRetention = 7 * 24 * time.Hour
 )
 
-// ResourceNameAttempts is how many numbered file names are tried when a user's
-// files stand where a new resource's would.
-const ResourceNameAttempts = 100
-
 // ReconcileRetry is how long the reconciler waits before it tries again what the
 // store refused for the moment.
 const ReconcileRetry = time.Second
@@ -51,11 +39,4 @@ const (
 	// ResourceBatch is how many writes of resource files share their syncs. A larger
 	// request is done in several batches, and who waits behind it gets in between.
 	ResourceBatch = 512
-	// ResourceBatchWorkers write and sync files of one batch at a time; the reason for
-	// so few is that of ObserverEnsureWorkers.
-	ResourceBatchWorkers = 2
 )
-
-// GoneUsersKept is how many removed users are remembered, for a request that changed
-// one of them and waits until the change is in force.
-const GoneUsersKept = 256

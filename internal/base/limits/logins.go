@@ -21,9 +21,6 @@ const (
 	JWKSBytes = 1 << 20
 	// JWKSTimeout is the longest that one request to a JWKS endpoint may take.
 	JWKSTimeout = 10 * time.Second
-	// JWKSRefetchInterval is the shortest time between two reads of a key set that tokens with an
-	// unknown key id cause.
-	JWKSRefetchInterval = time.Second
 	// JWKSWait is the longest that a login with an unknown key id waits for the key set.
 	JWKSWait = 3 * time.Second
 )

@@ -52,19 +52,7 @@ const (
 	// half of the memory for requests. Above it, requests get a retriable error.
 	AnswerMemoryBytes = 128 << 20
 
-	// AnswerLargeBytes: larger answers may fill only AnswerLargePercent of AnswerMemoryBytes, which
-	// leaves the rest to ordinary clients.
-	AnswerLargeBytes   = 1 << 20
-	AnswerLargePercent = 75
-
-	// AnswerUncountedBytes: an answer up to this size is never refused. The limits of a connection
-	// bound the memory of such answers.
-	AnswerUncountedBytes = 16 << 10
-
 	// AnswerUnreadMs is how long a response may wait to be sent while memory for responses is short.
 	// After that, its connection is closed.
 	AnswerUnreadMs = 5_000
-
-	// RefusalMessages is how many entries of a refusal carry the message that names the limit.
-	RefusalMessages = 1_000
 )

@@ -15,9 +15,6 @@ const (
 	TrashFreeShare = 10
 	// TrashFreeBytes is the free space above which topics in the trash are never purged early.
 	TrashFreeBytes = 2 << 30
-	// TrashEvictionPause is the wait after an eviction. Space is freed in the background, and without the wait
-	// the same shortage would evict further entries.
-	TrashEvictionPause = 10 * time.Second
 	// TrashReservation keeps an entry from being purged after its manifest has come back, until it is served.
 	TrashReservation = time.Minute
 	// TrashCoordinatorWait bounds the wait for group coordinators and the resource store when a topic enters or

@@ -14,11 +14,4 @@ const (
 	UsersPerKeySecret = 2000
 	// SecretRequestTimeout is the longest that the operator waits for one request about a Secret.
 	SecretRequestTimeout = 10 * time.Second
-	// KeysLoadTimeout is the longest that a starting broker waits for the keys before it uses the
-	// copy on its volume.
-	KeysLoadTimeout = 2 * time.Second
-	// KeysSaveInterval is the shortest time between two writes of that copy.
-	KeysSaveInterval = 250 * time.Millisecond
-	// SecretWatchBackoffMax is the longest wait before a failed watch of Secrets is tried again.
-	SecretWatchBackoffMax = 4 * time.Second
 )

@@ -19,9 +19,4 @@ const (
 	// Each key and value counts with its length plus YAMLAliasValueBytes.
 	YAMLAliasBytes      = 4 << 20
 	YAMLAliasValueBytes = 16
-
-	// ReportedFields is how many unknown fields of a resource a condition names.
-	ReportedFields = 10
-	// ReportedNameBytes is the length at which a name from a file is cut in a message.
-	ReportedNameBytes = 100
 )

@@ -11,6 +11,13 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// scanSearchFactor times the size of a file, plus scanSearchBytes, is how much a search for the
+	// batch after damage may checksum in vain. Record values can imitate any number of headers.
+	scanSearchFactor = 8
+	scanSearchBytes  = 64 << 20
+)
+
 // Positions in a batch header.
 const (
 	lengthAt = 8
@@ -70,7 +77,7 @@ func (h *header) offsets() int64   { return int64(h.view().LastOffsetDelta()) + 
 func (w *Walker) Walk(s Segment, visit func(Batch), damaged func(Damage)) (endOffset int64, err error) {
 	w.window = window{file: s.File, size: s.SizeBytes, buffer: w.buffer, failOnEIO: w.FailOnEIO}
 	w.segment, w.next, w.epoch = s, s.BaseOffset, math.MaxInt32
-	w.searchBytes = limits.ScanSearchFactor*s.SizeBytes + limits.ScanSearchBytes
+	w.searchBytes = scanSearchFactor*s.SizeBytes + scanSearchBytes
 	if w.limit = s.NextOffset; w.limit < 0 {
 		w.limit = s.BaseOffset + min(math.MaxInt32+1, math.MaxInt64-s.BaseOffset)
 	}

@@ -4,8 +4,13 @@ package pace
 import (
 	"context"
 	"time"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// After a pass over all topics or partitions, a loop lets changes gather for restPerItem times their
+	// number, which is several times the pass, and for at most maxRest.
+	restPerItem = 10 * time.Microsecond
+	maxRest     = 100 * time.Millisecond
 )
 
 // Rest lets changes gather for a loop whose pass visits every topic or partition. With a pass for
@@ -14,7 +19,7 @@ type Rest struct{ until time.Time }
 
 // Begin starts the rest after a pass that visited so many items.
 func (r *Rest) Begin(items int) {
-	r.until = time.Now().Add(min(time.Duration(items)*limits.RestPerItem, limits.MaxRest))
+	r.until = time.Now().Add(min(time.Duration(items)*restPerItem, maxRest))
 }
 
 // Left is how long the next pass must wait.

@@ -16,6 +16,10 @@ import (
 	"kaas/logstore/producer"
 )
 
+// remoteFileBytes bounds a partition's kaas-remote, which is read whole. It is enough for a million
+// segments and 25 million aborted transactions.
+const remoteFileBytes = 1 << 30
+
 // File is the content of kaas-remote. A segment in it is evicted: a start removes its local files.
 type File struct {
 	TopicID [16]byte
@@ -94,9 +98,9 @@ func Write(fsys vfs.FS, dir string, f *File) error {
 		return err
 	}
 	b := encode(f, copies)
-	if len(b) > limits.RemoteFileBytes {
+	if len(b) > remoteFileBytes {
 		return fmt.Errorf("%s not written: %d segments and %d aborted transactions take more than %d bytes; lower the topic's retention",
-			Path(dir), len(f.Segments), len(f.Aborted), limits.RemoteFileBytes)
+			Path(dir), len(f.Segments), len(f.Aborted), remoteFileBytes)
 	}
 	if err := Guard(fsys, dir); err != nil {
 		return err
@@ -193,7 +197,7 @@ func Read(fsys vfs.FS, dir string) (*File, error) {
 
 // ReadAll is Read that also returns the copies.
 func ReadAll(fsys vfs.FS, dir string) (*File, Copies, error) {
-	b, err := vfs.ReadFile(fsys, Path(dir), limits.RemoteFileBytes)
+	b, err := vfs.ReadFile(fsys, Path(dir), remoteFileBytes)
 	if err != nil {
 		return nil, Copies{}, err
 	}

@@ -5,10 +5,12 @@ import (
 	"fmt"
 
 	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 )
+
+// remoteLocatorBytes bounds a locator in that file. S3 allows keys of this length.
+const remoteLocatorBytes = 1024
 
 const (
 	magic        = "kaasrmte"
@@ -38,7 +40,7 @@ func (h header) summary() Summary {
 func (f *File) check() error {
 	end := int64(0)
 	for _, g := range f.Segments {
-		if g.BaseOffset < end || g.EndOffset <= g.BaseOffset || g.SizeBytes < 0 || len(g.Locator) > limits.RemoteLocatorBytes {
+		if g.BaseOffset < end || g.EndOffset <= g.BaseOffset || g.SizeBytes < 0 || len(g.Locator) > remoteLocatorBytes {
 			return fmt.Errorf("a segment of offsets %d to %d, with %d bytes and a locator of %d, follows offset %d", g.BaseOffset, g.EndOffset-1, g.SizeBytes, len(g.Locator), end-1)
 		}
 		end = g.EndOffset

@@ -14,7 +14,7 @@ type Segment struct {
 	ModifiedMs            int64 // of the last append
 	LastHeaderSum         uint32
 	Untimed               bool // a batch may lack a timestamp, and then counts from ModifiedMs
-	// Locator names the object. It has at most limits.RemoteLocatorBytes, of any value.
+	// Locator names the object. It has at most remoteLocatorBytes, of any value.
 	Locator string
 }
 

@@ -17,6 +17,23 @@ import (
 	"kaas/obs"
 )
 
+const (
+	// assignmentPoll is how often a broker reads the head of the log. It bounds how long brokers
+	// disagree about leaders.
+	assignmentPoll = 50 * time.Millisecond
+	// assignmentHurriedPoll replaces it while a broker waits for a partition.
+	assignmentHurriedPoll = 3 * time.Millisecond
+	// assignmentListInterval is how often a broker lists the log for entries that its head lacks.
+	assignmentListInterval = time.Second
+	// assignmentSnapshotInterval is the number of entries between snapshots, which a start reads at
+	// most. The directory holds up to twice as many. Brokers of one cluster must agree on it.
+	assignmentSnapshotInterval = 128
+	// assignmentBatch is the most updates that share one entry.
+	assignmentBatch = 256
+	// assignmentCloseWait is how long a stop waits for a call on a volume that hangs.
+	assignmentCloseWait = 2 * time.Second
+)
+
 // ErrClosed is returned by a FileLog after Close.
 var ErrClosed = errors.New("the assignment log is closed")
 
@@ -69,7 +86,7 @@ func Open(o Options) (*FileLog, error) {
 	l := &FileLog{
 		files: files{
 			volume: o.Volume, dir: o.Dir, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), link: o.link,
-			interval: cmp.Or(o.interval, limits.AssignmentSnapshotInterval), block: vfs.AlignedBytes(uncached.BlockBytes),
+			interval: cmp.Or(o.interval, assignmentSnapshotInterval), block: vfs.AlignedBytes(uncached.BlockBytes),
 		},
 		warnings: obs.Limited{Every: limits.AssignmentWarningInterval},
 		requests: make(chan *request), wake: make(chan struct{}, 1), close: cancel, closed: ctx.Done(), stopped: make(chan struct{}),
@@ -89,7 +106,7 @@ func (l *FileLog) Close() error {
 	select {
 	case <-l.stopped:
 		return l.files.closeHead()
-	case <-time.After(limits.AssignmentCloseWait):
+	case <-time.After(assignmentCloseWait):
 		return fmt.Errorf("the volume of %s does not answer", l.files.dir)
 	}
 }
@@ -134,7 +151,7 @@ func (l *FileLog) Hurry() (stop func()) {
 
 func (l *FileLog) run(poll bool) {
 	defer close(l.stopped)
-	timer := time.NewTimer(limits.AssignmentPoll)
+	timer := time.NewTimer(assignmentPoll)
 	defer timer.Stop()
 	if !poll {
 		timer.Stop()
@@ -150,15 +167,15 @@ func (l *FileLog) run(poll bool) {
 		case <-l.wake:
 		case <-timer.C:
 		}
-		thorough := time.Since(listed) >= limits.AssignmentListInterval
+		thorough := time.Since(listed) >= assignmentListInterval
 		if thorough {
 			listed = time.Now()
 		}
 		l.poll(thorough)
 		if l.hurried.Load() > 0 {
-			timer.Reset(limits.AssignmentHurriedPoll)
+			timer.Reset(assignmentHurriedPoll)
 		} else {
-			timer.Reset(limits.AssignmentPoll)
+			timer.Reset(assignmentPoll)
 		}
 	}
 }
@@ -182,7 +199,7 @@ func (l *FileLog) poll(thorough bool) {
 
 func (l *FileLog) gather(first *request) []*request {
 	batch := []*request{first}
-	for len(batch) < limits.AssignmentBatch {
+	for len(batch) < assignmentBatch {
 		select {
 		case r := <-l.requests:
 			batch = append(batch, r)

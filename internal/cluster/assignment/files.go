@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 
 	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 )
@@ -255,7 +254,7 @@ func (f *files) writeHead() {
 	}
 	if err != nil {
 		f.logger.Debug("cannot write the head of the assignment log; other brokers see changes later",
-			"delay", limits.AssignmentListInterval, "error", errors.Join(err, f.closeHead()))
+			"delay", assignmentListInterval, "error", errors.Join(err, f.closeHead()))
 	}
 }
 

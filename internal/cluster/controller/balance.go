@@ -3,8 +3,15 @@ package controller
 import (
 	"cmp"
 	"slices"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// balanceMovesPerBroker is how many partitions may be moving to or from one broker before balancing adds no more.
+	balanceMovesPerBroker = 32
+	// balanceBytesPercent is how far a broker's bytes must exceed the mean before partitions are exchanged.
+	balanceBytesPercent = 25
+	// balanceMinBytes is the least difference between two brokers for which partitions are exchanged.
+	balanceMinBytes = 1 << 30
 )
 
 // balance plans one round of moves between Running brokers and returns their number.
@@ -66,7 +73,7 @@ func (b *balancer) survey() (pinned []partition) {
 
 // mayMove reports whether both brokers have room for this many moves.
 func mayMove(from, to *broker, moves int) bool {
-	return max(from.moving, to.moving)+moves <= limits.BalanceMovesPerBroker
+	return max(from.moving, to.moving)+moves <= balanceMovesPerBroker
 }
 
 func (b *balancer) move(part partition, from, to *broker) {
@@ -165,8 +172,8 @@ func (b *balancer) evenOutBytes() bool {
 		total += x.bytes
 	}
 	mean := total / int64(len(b.brokers))
-	return b.tryPairs(func(x *broker) int64 { return x.bytes }, limits.BalanceMinBytes, 2, func(from, to *broker) bool {
-		if from.bytes <= mean+mean/100*limits.BalanceBytesPercent || to.bytes >= mean {
+	return b.tryPairs(func(x *broker) int64 { return x.bytes }, balanceMinBytes, 2, func(from, to *broker) bool {
+		if from.bytes <= mean+mean/100*balanceBytesPercent || to.bytes >= mean {
 			return false
 		}
 		large, small, found := pickExchange(from, to)
@@ -179,7 +186,7 @@ func (b *balancer) evenOutBytes() bool {
 }
 
 // pickExchange returns the pair of partitions that brings two brokers' bytes closest, among those that keep
-// their topics spread. The pair must narrow the gap by limits.BalanceMinBytes or a fifth, so that growing
+// their topics spread. The pair must narrow the gap by balanceMinBytes or a fifth, so that growing
 // partitions do not move back and forth.
 func pickExchange(from, to *broker) (large, small partition, found bool) {
 	// For each topic, and under nil for all topics that may give one, the smallest partition of to.
@@ -197,7 +204,7 @@ func pickExchange(from, to *broker) (large, small partition, found bool) {
 		}
 	}
 	gap := from.bytes - to.bytes
-	least := gap - min(gap/5, limits.BalanceMinBytes)
+	least := gap - min(gap/5, balanceMinBytes)
 	for _, part := range from.movable {
 		for _, key := range [...]*topic{part.topic, nil} {
 			back, known := smallest[key]

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"testing"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/testkit/testutil"
@@ -156,7 +155,7 @@ func TestNewBrokerGetsOnlyItsShareAtALimitedRate(t *testing.T) {
 	}
 	s.join(3, "", "home")
 	first, second := s.plan(true), s.plan(true)
-	if first != limits.BalanceMovesPerBroker || second != 0 {
+	if first != balanceMovesPerBroker || second != 0 {
 		t.Errorf("%d moves, and %d more while those are under way", first, second)
 	}
 	if moves := first + s.settle(); moves != 150 {

@@ -18,12 +18,21 @@ import (
 	"kaas/obs"
 )
 
+const (
+	// placementInterval is the shortest time between two reports of the controller to the operator.
+	placementInterval = time.Second
+	// placementTopicBytes bounds the part of that report that lists topics by volume. Further topics are left out.
+	//
+	// The annotations of an object may have 256 KiB.
+	placementTopicBytes = 200 << 10
+)
+
 // report tells the operator where the partitions are, whenever that has changed.
 func (t *term) report(ctx context.Context) {
 	warnings, volumeWarnings := obs.Limited{Every: time.Minute}, obs.Limited{Every: time.Minute}
 	var last brokerlease.Placement
 	var lastAt time.Time
-	for pace.Sleep(ctx, limits.PlacementInterval) {
+	for pace.Sleep(ctx, placementInterval) {
 		state := t.Log.Current()
 		wanted := t.Topics.WantedTopics()
 		placement := summarize(state, wanted, t.Pool.Home().Name)
@@ -116,7 +125,7 @@ func topicVolumes(state *assignment.State, wanted []WantedTopic, home string, al
 		for name := range counts {
 			size += len(`"":100000,`) + len(name)
 		}
-		if size > limits.PlacementTopicBytes {
+		if size > placementTopicBytes {
 			break
 		}
 		topics[id.String()] = counts

@@ -9,11 +9,21 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/obs"
+)
+
+const (
+	// controllerRetry is the controller's wait after a failed append.
+	controllerRetry = 250 * time.Millisecond
+	// controllerCleanUpInterval is the pause between two clean-ups of dead brokers' directories.
+	controllerCleanUpInterval = 5 * time.Second
+	// controllerSizesInterval is how often the controller reads the brokers' reports of partition sizes.
+	controllerSizesInterval = 30 * time.Second
+	// balanceInterval is the shortest time between two rounds of balancing.
+	balanceInterval = time.Second
 )
 
 var errSuperseded = errors.New("the assignment log names a newer controller")
@@ -71,7 +81,7 @@ func (t *term) run(ctx context.Context) {
 			return
 		case err != nil:
 			warnings.Warn(t.Logger, "the controller cannot append to the assignment log; retrying", "error", err)
-			timer = time.After(limits.ControllerRetry)
+			timer = time.After(controllerRetry)
 		case !t.balanced:
 			timer = time.After(time.Until(t.nextBalance))
 		}
@@ -127,7 +137,7 @@ func (t *term) step(ctx context.Context) error {
 	}
 	t.planned, t.verdicts, t.balanced = state.Version, out.verdicts, t.DisableBalancing || balance && out.balanced == 0
 	if balance {
-		t.nextBalance = time.Now().Add(limits.BalanceInterval)
+		t.nextBalance = time.Now().Add(balanceInterval)
 	}
 	t.record(state, out)
 	return nil
@@ -166,7 +176,7 @@ func (t *term) record(state *assignment.State, out outcome) {
 
 func (t *term) cleanUp(ctx context.Context) {
 	warnings := obs.Limited{Every: time.Minute}
-	for pace.Sleep(ctx, limits.ControllerCleanUpInterval) {
+	for pace.Sleep(ctx, controllerCleanUpInterval) {
 		if err := t.Pool.CleanUp(ctx); err != nil && ctx.Err() == nil {
 			warnings.Warn(t.Logger, "cannot clean up the directories of dead brokers; retrying", "error", err)
 		}
@@ -176,7 +186,7 @@ func (t *term) cleanUp(ctx context.Context) {
 // readSizes merges the brokers' reports. Both ends of a recent move may report a partition.
 func (t *term) readSizes(ctx context.Context) {
 	warnings := obs.Limited{Every: time.Minute}
-	for !t.DisableBalancing && pace.Sleep(ctx, limits.ControllerSizesInterval) {
+	for !t.DisableBalancing && pace.Sleep(ctx, controllerSizesInterval) {
 		state, sizes := t.Log.Current(), sharedvolume.Sizes{}
 		live := state.Live()
 		if len(live) < 2 {

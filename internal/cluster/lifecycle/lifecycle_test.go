@@ -48,7 +48,7 @@ func TestDeletionWinsOverTheTrash(t *testing.T) {
 	if err := notes.Volume.MakeDir(notes.Dir); err != nil {
 		t.Fatal(err)
 	}
-	c.now = c.now.Add(limits.RemovalTombstoneAge)
+	c.now = c.now.Add(removalTombstoneAge)
 	c.expect(orders, "forgotten, 0 open, 0 on disk, offsets []")
 	if purged, err := notes.Purged(orders.Status.TopicID); !purged {
 		t.Errorf("nothing tells a continuous backup of the deletion: %v", err)
@@ -111,7 +111,7 @@ func TestOffsetsOfACoordinatorThatIsDown(t *testing.T) {
 	c.expect(orders, "trashed, 1 open, 3 on disk, offsets [0]")
 	c.takeOverShard(1, c.brokers[0])
 	c.expect(orders, "trashed, 1 open, 3 on disk, offsets [0 1]")
-	c.now = c.now.Add(limits.RemovalShardWait)
+	c.now = c.now.Add(removalShardWait)
 	c.expect(orders, "active, 1 open, 3 on disk, offsets [0 1]")
 	c.takeOverShard(2, c.brokers[0])
 	c.expect(orders, "active, 1 open, 3 on disk, offsets [0 1 2]")

@@ -19,6 +19,13 @@ import (
 	"kaas/obs"
 )
 
+const (
+	// removalBatch is the most topics that one append to the assignment log removes or restores.
+	removalBatch = 1000
+	// removalRetryMin is the first wait before a step of a removal is tried again. It doubles up to limits.TrashPoll.
+	removalRetryMin = 10 * time.Millisecond
+)
+
 // Cache is what a Manager needs of *resourcecache.Cache.
 type Cache interface {
 	Live() meta.ResourceStore
@@ -130,22 +137,22 @@ type urgency int
 const (
 	idle urgency = iota
 	poll         // after limits.TrashPoll
-	soon         // after waits that grow from limits.RemovalRetryMin to limits.TrashPoll
+	soon         // after waits that grow from removalRetryMin to limits.TrashPoll
 )
 
 // run calls pass after each change of the log, after each wake, and when pass has asked for it.
 func (m *Manager) run(ctx context.Context, wake <-chan struct{}, pass func(context.Context, *assignment.State) urgency) {
 	var rest pace.Rest
-	for wait := limits.RemovalRetryMin; pace.Sleep(ctx, rest.Left()); {
+	for wait := removalRetryMin; pace.Sleep(ctx, rest.Left()); {
 		state := m.log.Current()
 		var again <-chan time.Time
 		switch pass(ctx, state) {
 		case soon:
 			again, wait = time.After(wait), min(2*wait, limits.TrashPoll)
 		case poll:
-			again, wait = time.After(limits.TrashPoll), limits.RemovalRetryMin
+			again, wait = time.After(limits.TrashPoll), removalRetryMin
 		case idle:
-			wait = limits.RemovalRetryMin
+			wait = removalRetryMin
 		}
 		rest.Begin(len(state.Topics))
 		select {
@@ -179,7 +186,7 @@ type edit struct {
 var errDead = errors.New("this broker has been declared dead")
 
 func (m *Manager) commit(ctx context.Context, edits []edit) error {
-	for batch := range slices.Chunk(edits, limits.RemovalBatch) {
+	for batch := range slices.Chunk(edits, removalBatch) {
 		applied := make([]bool, len(batch))
 		_, err := m.log.Update(ctx, func(c *assignment.Change) error {
 			if c.IsDead(m.options.Self) {

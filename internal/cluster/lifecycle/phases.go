@@ -13,6 +13,15 @@ import (
 	"kaas/meta"
 )
 
+const (
+	// removalShardWait is how long the reuse of a topic's name, or its restore, waits for group
+	// coordinators that do not answer. It is longer than a failover.
+	removalShardWait = 30 * time.Second
+	// removalTombstoneAge is how long the assignment log keeps the id of a deleted topic, so that a
+	// broker whose watch lags does not add it again.
+	removalTombstoneAge = 10 * time.Minute
+)
+
 // The cache of this broker may lag behind those of the others by any amount. So a topic is removed
 // only if this cache has seen its resource go, and wherever the log may be the newer of the two, the
 // API server is asked first. The change then applies only if the log has not moved on since.
@@ -47,7 +56,7 @@ func (m *Manager) removeDeparted(ctx context.Context, state *assignment.State) (
 		seen := state.Topics[d.Topic.Status.TopicID]
 		switch {
 		case seen == nil || seen.Phase == assignment.Deleted:
-		case d.Deleted && now.Sub(d.At) < limits.RemovalTombstoneAge && isResourceOf(d.Topic, seen):
+		case d.Deleted && now.Sub(d.At) < removalTombstoneAge && isResourceOf(d.Topic, seen):
 			edits = append(edits, edit{id: seen.ID, apply: func(c *assignment.Change, t *assignment.Topic) bool {
 				return isResourceOf(d.Topic, t) && m.markDeleted(c, t, shards)
 			}})
@@ -219,7 +228,7 @@ func (m *Manager) finishRestores(ctx context.Context, state *assignment.State, t
 		for holder := range seen.Removal.SizeBytes {
 			waits = waits || state.Incarnations[holder].Live()
 		}
-		if waits && m.options.Clock().Sub(seen.Removal.RestoringSince) < limits.RemovalShardWait {
+		if waits && m.options.Clock().Sub(seen.Removal.RestoringSince) < removalShardWait {
 			continue
 		}
 		e := editRemoval(seen, func(c *assignment.Change, t *assignment.Topic) bool {

@@ -76,7 +76,7 @@ func (m *Manager) NamesInUse(sorted []string) map[string]meta.UUID {
 		}
 		if t.Phase == assignment.Active || restoring(t) {
 			names[t.Name] = t.ID
-		} else if r := t.Removal; r != nil && len(r.Undropped) > 0 && now.Sub(r.At) < limits.RemovalShardWait && names[t.Name].IsZero() {
+		} else if r := t.Removal; r != nil && len(r.Undropped) > 0 && now.Sub(r.At) < removalShardWait && names[t.Name].IsZero() {
 			names[t.Name] = t.ID
 		}
 	}

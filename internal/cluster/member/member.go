@@ -16,13 +16,16 @@ import (
 	"log/slog"
 	"sync"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/obs"
 )
+
+// memberWorkers is how many partitions are created, taken over, released or adopted at a time.
+// Their syncs overlap.
+const memberWorkers = 32
 
 // Options configure a Member. All fields are required.
 type Options struct {
@@ -225,7 +228,7 @@ func (m *Member) withdraw(k key) {
 // inParallel returns the errors of work by the index of the partition.
 func inParallel(partitions []partition, work func(i int, p partition) error) []error {
 	errs := make([]error, len(partitions))
-	slots := make(chan struct{}, limits.MemberWorkers)
+	slots := make(chan struct{}, memberWorkers)
 	var group sync.WaitGroup
 	for i, p := range partitions {
 		slots <- struct{}{}

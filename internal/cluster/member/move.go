@@ -7,10 +7,22 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 	"kaas/logstore"
+)
+
+const (
+	// moveBatch bounds the partitions that are stopped together for a planned move. Each of them
+	// pauses until all are released and adopted.
+	moveBatch = 32
+	// moveAnnouncement is how long a holder serves on after it has set MoveTo. It is more than the poll
+	// interval of the assignment, so that the successor polls faster when the pause begins.
+	moveAnnouncement = 60 * time.Millisecond
+	// moveGap lets the requests that waited for one batch of moves be answered before the next begins.
+	moveGap = 10 * time.Millisecond
+	// moveHurry is how long a successor polls faster after it last saw a move towards it.
+	moveHurry = 2 * time.Second
 )
 
 // successor returns the incarnation to which a partition of this broker should move, or 0.
@@ -48,12 +60,12 @@ func (m *Member) move(ctx context.Context, batch []partition) []error {
 	}
 	pause := time.Duration(0)
 	if announced {
-		pause = limits.MoveAnnouncement
+		pause = moveAnnouncement
 	}
-	for from := 0; from < len(batch) && pace.Sleep(ctx, pause); from += limits.MoveBatch {
-		to := min(from+limits.MoveBatch, len(batch))
+	for from := 0; from < len(batch) && pace.Sleep(ctx, pause); from += moveBatch {
+		to := min(from+moveBatch, len(batch))
 		copy(errs[from:], m.moveTogether(ctx, batch[from:to]))
-		pause = limits.MoveGap
+		pause = moveGap
 	}
 	return errs
 }
@@ -180,7 +192,7 @@ func (m *Member) hurryForArrivals(ctx context.Context) {
 		state := m.Log.Current()
 		changedTopics(seen, state, func(topic *assignment.Topic) {
 			if slices.ContainsFunc(topic.Partitions, func(p assignment.Partition) bool { return p.MoveTo == m.Self }) {
-				if over = time.After(limits.MoveHurry); stop == nil {
+				if over = time.After(moveHurry); stop == nil {
 					stop = m.Log.Hurry()
 				}
 			}

@@ -6,11 +6,19 @@ import (
 	"maps"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 	"kaas/meta"
 	"kaas/obs"
+)
+
+const (
+	// memberCheckInterval is how often all partitions are compared with the assignment, not only
+	// those that changed.
+	memberCheckInterval = 2 * time.Second
+	// handOverLinger is how long it then keeps answering, so that clients are told the new leaders
+	// and do not find a closed connection.
+	handOverLinger = 300 * time.Millisecond
 )
 
 // Announce writes the addresses of the open listeners into the assignment, and then calls done. It does not
@@ -28,7 +36,7 @@ func (m *Member) Announce(endpoints map[string]meta.Endpoint, done func()) {
 				done()
 				return
 			}
-			if !pace.Sleep(m.ctx, limits.MemberCheckInterval) {
+			if !pace.Sleep(m.ctx, memberCheckInterval) {
 				return
 			}
 			warnings.Warn(m.Logger, "cannot tell the other brokers this broker's addresses; retrying", "error", err)
@@ -50,13 +58,13 @@ func (m *Member) HandOver(ctx context.Context) error {
 		}
 		select {
 		case <-m.Log.Changed(state.Version):
-		case <-time.After(limits.MemberRetryMin): // a partition may have failed to open
+		case <-time.After(memberRetryMin): // a partition may have failed to open
 		case <-ctx.Done():
 			return fmt.Errorf("%d partitions are left: %w", left, ctx.Err())
 		}
 	}
 	if len(m.Log.Current().Live()) > 1 {
-		pace.Sleep(ctx, limits.HandOverLinger)
+		pace.Sleep(ctx, handOverLinger)
 	}
 	return nil
 }

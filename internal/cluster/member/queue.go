@@ -9,8 +9,18 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
+)
+
+const (
+	// memberBatch bounds the partitions of one append that creates or takes over, so that the first
+	// are served while the rest are still being prepared.
+	memberBatch = 256
+	// memberErrorsLogged bounds the lines about one batch, whose partitions often fail for one reason.
+	memberErrorsLogged = 8
+	// memberRetryMin and memberRetryMax bound the backoff after a step has failed.
+	memberRetryMin = 100 * time.Millisecond
+	memberRetryMax = 5 * time.Second
 )
 
 // queue finds the partitions that need one kind of work, does it in batches, and retries what fails.
@@ -115,9 +125,9 @@ func (q *queue) attempt(ctx context.Context, batch []partition) {
 			continue
 		}
 		last := q.pending[p.key]
-		backoff := min(max(2*last.backoff, limits.MemberRetryMin), limits.MemberRetryMax)
+		backoff := min(max(2*last.backoff, memberRetryMin), memberRetryMax)
 		q.pending[p.key] = retry{at: now.Add(backoff), backoff: backoff, reason: errs[i].Error()}
-		if last.reason != errs[i].Error() && logged < limits.MemberErrorsLogged {
+		if last.reason != errs[i].Error() && logged < memberErrorsLogged {
 			logged++
 			q.member.Logger.Error(q.message, "topic", p.name, "partition", p.index, "error", errs[i])
 		}
@@ -127,7 +137,7 @@ func (q *queue) attempt(ctx context.Context, batch []partition) {
 // runOnce attempts each partition that is due.
 func (q *queue) runOnce(ctx context.Context) {
 	due, _ := q.scan()
-	for batch := range slices.Chunk(due, limits.MemberBatch) {
+	for batch := range slices.Chunk(due, memberBatch) {
 		if ctx.Err() == nil {
 			q.attempt(ctx, batch)
 		}
@@ -139,7 +149,7 @@ func (q *queue) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		due, next := q.scan()
 		if len(due) > 0 {
-			q.attempt(ctx, due[:min(len(due), limits.MemberBatch)])
+			q.attempt(ctx, due[:min(len(due), memberBatch)])
 			continue
 		}
 		if q.idle != nil {

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
@@ -14,13 +13,16 @@ import (
 	"kaas/obs"
 )
 
+// sizeReportInterval is how often a broker with peers reports the sizes of its partitions.
+const sizeReportInterval = 10 * time.Second
+
 // upkeep does what nobody waits for.
 func (m *Member) upkeep(ctx context.Context) {
 	warnings := obs.Limited{Every: time.Minute}
 	var prunedVersion int64
 	var reported sharedvolume.Sizes
 	var reportedAt time.Time
-	for pace.Sleep(ctx, limits.MemberCheckInterval) {
+	for pace.Sleep(ctx, memberCheckInterval) {
 		m.opens.rescan() // a log may have been set aside while its topic was in the trash
 		state := m.Log.Current()
 		m.forgetClosed()
@@ -31,7 +33,7 @@ func (m *Member) upkeep(ctx context.Context) {
 				warnings.Warn(m.Logger, "cannot remove obsolete copies of partitions; retrying", "error", err)
 			}
 		}
-		if time.Since(reportedAt) < limits.SizeReportInterval {
+		if time.Since(reportedAt) < sizeReportInterval {
 			continue
 		}
 		reportedAt = time.Now()

@@ -13,9 +13,10 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"kaas/internal/base/limits"
 )
+
+// peerCalls is the number of unanswered requests on one connection. The sender refuses more.
+const peerCalls = 16_384
 
 // link is one connection to a peer. After a failure the next Send makes another.
 type link struct {
@@ -58,7 +59,7 @@ func (n *Node) enqueue(address string, method Method, request []byte, done func(
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.calls) >= limits.PeerCalls {
+	if len(l.calls) >= peerCalls {
 		return ErrOverloaded
 	}
 	l.lastID++

@@ -12,6 +12,9 @@ import (
 	"kaas/internal/base/limits"
 )
 
+// peerQueuedBytes bounds what waits to be written to one connection.
+const peerQueuedBytes = 2 * limits.PeerMessageBytes
+
 // frame is a request or a response.
 type frame struct {
 	id uint64
@@ -61,7 +64,7 @@ func (o *outbox) put(f frame) error {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.queued)+len(f.body) > limits.PeerQueuedBytes {
+	if len(o.queued)+len(f.body) > peerQueuedBytes {
 		return ErrOverloaded
 	}
 	o.queued = binary.BigEndian.AppendUint32(o.queued, uint32(len(f.body)))

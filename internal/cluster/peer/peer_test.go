@@ -176,7 +176,7 @@ func TestBounds(t *testing.T) {
 	if _, err := readFrame(bytes.NewReader(append(binary.BigEndian.AppendUint32(nil, 1<<31), make([]byte, headerBytes)...))); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("a large frame: %v", err)
 	}
-	for range limits.PeerCalls {
+	for range peerCalls {
 		send(a, b.Address(), "")
 	}
 	if got := <-send(a, b.Address(), ""); !errors.Is(got.err, ErrOverloaded) {

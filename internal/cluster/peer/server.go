@@ -14,6 +14,13 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// peerHandshakes is the number of connections that may be unauthenticated at once.
+	peerHandshakes = 256
+	// peerAcceptPause is the wait after a failed accept, such as at the limit of open files.
+	peerAcceptPause = 100 * time.Millisecond
+)
+
 // caller is the connection from one node.
 type caller struct {
 	close context.CancelFunc
@@ -22,7 +29,7 @@ type caller struct {
 }
 
 func (n *Node) accept() {
-	handshakes := make(chan struct{}, limits.PeerHandshakes)
+	handshakes := make(chan struct{}, peerHandshakes)
 	for {
 		raw, err := n.listener.Accept()
 		if err != nil {
@@ -32,7 +39,7 @@ func (n *Node) accept() {
 			select {
 			case <-n.ctx.Done():
 				return
-			case <-time.After(limits.PeerAcceptPause):
+			case <-time.After(peerAcceptPause):
 				continue
 			}
 		}
@@ -102,7 +109,7 @@ func (n *Node) replaceCaller(node int32, closeConn context.CancelFunc) (leave fu
 
 // handleRequests returns when the connection ends. The caller reports why.
 func (n *Node) handleRequests(ctx context.Context, reader io.Reader, out *outbox, closeConn func()) {
-	unanswered := make(chan struct{}, limits.PeerCalls)
+	unanswered := make(chan struct{}, peerCalls)
 	for ctx.Err() == nil {
 		request, err := readFrame(reader)
 		if err != nil {

@@ -11,10 +11,16 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
+)
+
+const (
+	// migrationHeartbeat is how often a migrating broker shows that it is alive on a network volume,
+	// and migrationTimeout how long the others wait for that before they take over.
+	migrationHeartbeat = 500 * time.Millisecond
+	migrationTimeout   = 15 * time.Second
 )
 
 // claimPrefix and a number name the file with which a broker claims a migration on a network volume,
@@ -139,7 +145,7 @@ func (m *migration) claim(ctx context.Context, home Volume) (_ context.Context, 
 }
 
 func heartbeat(ctx context.Context, home Volume, number int) error {
-	ticker := time.NewTicker(limits.MigrationHeartbeat)
+	ticker := time.NewTicker(migrationHeartbeat)
 	defer ticker.Stop()
 	for {
 		select {

@@ -22,6 +22,14 @@ import (
 	"kaas/obs"
 )
 
+const (
+	// volumeRetry is how often a start looks for a volume that is missing or being migrated.
+	volumeRetry = 200 * time.Millisecond
+	// volumeLockWait is how long a start waits for the lock of a plain log directory. A broker that
+	// migrates it marks it within that time, so any other holder is a standalone broker.
+	volumeLockWait = 3 * time.Second
+)
+
 // Options configure Open.
 type Options struct {
 	Dirs      []string // log.dirs
@@ -47,8 +55,8 @@ type Options struct {
 func (o *Options) setDefaults() {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.fs = cmp.Or(o.fs, vfs.OS)
-	o.lockWait = cmp.Or(o.lockWait, limits.VolumeLockWait)
-	o.migrationTimeout = cmp.Or(o.migrationTimeout, limits.MigrationTimeout)
+	o.lockWait = cmp.Or(o.lockWait, volumeLockWait)
+	o.migrationTimeout = cmp.Or(o.migrationTimeout, migrationTimeout)
 	if o.Waiting == nil {
 		o.Waiting = func(string) {}
 	}
@@ -94,7 +102,7 @@ func retry(ctx context.Context, o Options, step func() error) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", err, ctx.Err())
-		case <-time.After(limits.VolumeRetry):
+		case <-time.After(volumeRetry):
 		}
 	}
 }

@@ -9,6 +9,15 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// activityInterval is the shortest time between two Events of one broker about failovers, takeovers or moves.
+	//
+	// What happens in between is added up.
+	activityInterval = 5 * time.Second
+	// activitiesPerKind is how many failovers, takeovers or moves a broker's Lease keeps for an operator that is away.
+	activitiesPerKind = 3
+)
+
 // ActivityKind is also the reason of the Event that the operator makes of an Activity.
 type ActivityKind string
 
@@ -62,10 +71,10 @@ func (a *activities) recent(now time.Time, last bool) (all []Activity) {
 	defer a.mu.Unlock()
 	age := func(activity Activity) time.Duration { return now.Sub(time.UnixMilli(activity.AtMs)).Abs() }
 	for kind, sum := range a.pending {
-		if list := a.entered[kind]; last || len(list) == 0 || age(list[len(list)-1]) >= limits.ActivityInterval {
+		if list := a.entered[kind]; last || len(list) == 0 || age(list[len(list)-1]) >= activityInterval {
 			sum.AtMs = now.UnixMilli()
 			list = append(list, sum)
-			a.entered[kind] = list[max(len(list)-limits.ActivitiesPerKind, 0):]
+			a.entered[kind] = list[max(len(list)-activitiesPerKind, 0):]
 			delete(a.pending, kind)
 		}
 	}

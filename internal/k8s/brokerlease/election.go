@@ -8,11 +8,13 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/k8s/election"
 	"kaas/meta/config"
 	"kaas/obs"
 )
+
+// brokerLeaseReleaseTimeout is how long a stopping broker waits for the API server to release a Lease.
+const brokerLeaseReleaseTimeout = time.Second
 
 // ControllerLeaseName returns the name of the Lease that the controller holds.
 func ControllerLeaseName(cfg *config.Broker) string { return cfg.KubernetesCluster() + "-controller" }
@@ -47,7 +49,7 @@ func (l *Lease) Lead(ctx context.Context, term func(context.Context)) error {
 				warnings.Warn(l.options.Logger, "cannot acquire or keep the controller's Lease", "lease", candidate.Name(), "error", err)
 			}
 			if ctx.Err() != nil && led {
-				if err := candidate.Release(ctx, limits.BrokerLeaseReleaseTimeout); err != nil {
+				if err := candidate.Release(ctx, brokerLeaseReleaseTimeout); err != nil {
 					l.options.Logger.Info("cannot release the controller's Lease; it will expire", "error", err)
 				}
 			}

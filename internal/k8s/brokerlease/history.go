@@ -187,7 +187,7 @@ func (h *history) othersWorkedSince(since time.Time) bool {
 	if since.Before(h.othersSince) {
 		since = h.othersSince
 	}
-	return h.othersLast.Sub(since) >= max(limits.VolumeHangTimeout, limits.BrokerFenceAge+h.session)
+	return h.othersLast.Sub(since) >= max(limits.VolumeHangTimeout, brokerFenceAge+h.session)
 }
 
 // watching reports whether an own renewal has come back within the session.

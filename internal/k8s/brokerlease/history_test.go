@@ -99,7 +99,7 @@ func TestOnlyAHangOfTheOwnMountEndsABroker(t *testing.T) {
 		l := newTimeline()
 		l.run(time.Minute, 1, 2)
 		hung := l.now
-		l.run(limits.BrokerFenceAge, 1, 2)
+		l.run(brokerFenceAge, 1, 2)
 		l.run(pause)
 		l.run(limits.VolumeHangTimeout, 2) // its mount is back first
 		if l.othersWorkedSince(hung) {

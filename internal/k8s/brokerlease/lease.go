@@ -31,6 +31,11 @@ import (
 	"kaas/obs"
 )
 
+// brokerFenceAge is how long a broker renews its Leases after its last good read of the fence.
+//
+// A broker that is cut from the volume then loses its partitions like one that has crashed.
+const brokerFenceAge = 3 * time.Second
+
 const (
 	// ClusterLabel marks the Leases of the brokers and of the controller. Its value is the name of the KafkaCluster.
 	ClusterLabel = "kaas.io/broker-of"
@@ -224,15 +229,15 @@ func (l *Lease) renew(ctx context.Context) {
 	if !verified {
 		return
 	}
-	if err := apply(context.WithoutCancel(ctx), limits.BrokerLeaseReleaseTimeout, ""); err != nil {
+	if err := apply(context.WithoutCancel(ctx), brokerLeaseReleaseTimeout, ""); err != nil {
 		logger.Info("cannot release the broker's Lease; it will expire", "error", err)
 	}
 }
 
 // checkVolume fails while the broker is cut from the volume.
 func (l *Lease) checkVolume() error {
-	if l.options.FenceRead != nil && time.Since(l.options.FenceRead()) > limits.BrokerFenceAge {
-		return fmt.Errorf("the fence on the volume has not been read for %v", limits.BrokerFenceAge)
+	if l.options.FenceRead != nil && time.Since(l.options.FenceRead()) > brokerFenceAge {
+		return fmt.Errorf("the fence on the volume has not been read for %v", brokerFenceAge)
 	}
 	return nil
 }

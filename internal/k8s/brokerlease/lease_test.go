@@ -17,7 +17,6 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
@@ -122,7 +121,7 @@ func TestStopDoesNotWaitForAStalledServer(t *testing.T) {
 		synctest.Wait()
 		began := time.Now()
 		lease.Stop()
-		if took := time.Since(began); took > limits.BrokerLeaseReleaseTimeout {
+		if took := time.Since(began); took > brokerLeaseReleaseTimeout {
 			t.Errorf("Stop took %v", took)
 		}
 	})
@@ -137,7 +136,7 @@ func TestNoRenewalWhileTheFenceIsNotRead(t *testing.T) {
 		lease := Start(o)
 		defer lease.Stop()
 		time.Sleep(time.Minute)
-		if r := server.record(t); r.Renewed.Sub(lastRead) != limits.BrokerFenceAge || !r.Broker.Starting {
+		if r := server.record(t); r.Renewed.Sub(lastRead) != brokerFenceAge || !r.Broker.Starting {
 			t.Errorf("%+v", r)
 		}
 	})

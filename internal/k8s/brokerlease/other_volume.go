@@ -8,17 +8,19 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/meta/config"
 )
+
+// brokerLeaseListTimeout is how long a starting broker waits for the API server to list the brokers' Leases.
+const brokerLeaseListTimeout = 2 * time.Second
 
 // A broker with a wrong log.dirs would serve the cluster's topics from a volume of its own, empty.
 // The brokers' Leases outlive their processes, so they are Kubernetes' record of the right volume.
 
 // newestRecord returns the most recently renewed Lease of the brokers that accept takes, or the zero Record.
 func newestRecord(ctx context.Context, client *kubeclient.Client, cfg *config.Broker, accept func(Broker) bool) (newest Record, err error) {
-	ctx, cancel := context.WithTimeout(ctx, limits.BrokerLeaseListTimeout)
+	ctx, cancel := context.WithTimeout(ctx, brokerLeaseListTimeout)
 	defer cancel()
 	leases, err := client.Dynamic.Resource(Resource).Namespace(client.Namespace).
 		List(ctx, metav1.ListOptions{LabelSelector: ClusterLabel + "=" + cfg.KubernetesCluster()})

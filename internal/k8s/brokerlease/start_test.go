@@ -108,7 +108,7 @@ func TestActivitiesAreAddedUpAndBounded(t *testing.T) {
 		for _, a := range recent {
 			partitions[a.AtMs] = a.Partitions
 		}
-		if len(recent) > limits.ActivitiesPerKind || i == notes-1 && fmt.Sprint(recent[0].Brokers) != "[0 1 2]" {
+		if len(recent) > activitiesPerKind || i == notes-1 && fmt.Sprint(recent[0].Brokers) != "[0 1 2]" {
 			t.Fatalf("%+v", recent)
 		}
 	}

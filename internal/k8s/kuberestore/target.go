@@ -13,14 +13,21 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"kaas/internal/archive/backup"
-	"kaas/internal/base/limits"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/k8s/kubestore"
 	"kaas/meta"
 	"kaas/meta/config"
+)
+
+const (
+	// restoreKubernetesWait bounds the first lists of resources.
+	restoreKubernetesWait = time.Minute
+	// restoreKubernetesWriters is how many resources are created at once.
+	restoreKubernetesWriters = 8
 )
 
 // kinds has the topics last, so that their defaults and ACLs are there before them.
@@ -67,7 +74,7 @@ func (t *Target) withStore(ctx context.Context, use func(meta.ResourceStore, map
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	listing, cancel := context.WithTimeout(ctx, limits.RestoreKubernetesWait)
+	listing, cancel := context.WithTimeout(ctx, restoreKubernetesWait)
 	defer cancel()
 	present := map[identity]meta.Object{}
 	for _, kind := range kinds {
@@ -159,7 +166,7 @@ func (t *Target) apply(ctx context.Context, store meta.ResourceStore, saved []me
 
 // create stops at the first error.
 func create(ctx context.Context, store meta.ResourceStore, objects []meta.Object) error {
-	for group := range slices.Chunk(objects, limits.RestoreKubernetesWriters) {
+	for group := range slices.Chunk(objects, restoreKubernetesWriters) {
 		errs := make([]error, len(group))
 		var writers sync.WaitGroup
 		for i, object := range group {

@@ -7,9 +7,12 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/base/limits"
 	"kaas/meta"
 )
+
+// kubernetesParallelWrites is how many writes of one batch are in flight. It hides the latency
+// of etcd's syncs and stays within the seats that the API server gives a service account.
+const kubernetesParallelWrites = 16
 
 // CreateAll implements meta.BatchWriter.
 func (s *Store) CreateAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
@@ -46,7 +49,7 @@ func inParallel(n int, write func(i int) error) []error {
 	var next atomic.Int64
 	var timedOut atomic.Bool
 	var workers sync.WaitGroup
-	for range min(n, limits.KubernetesParallelWrites) {
+	for range min(n, kubernetesParallelWrites) {
 		workers.Go(func() {
 			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
 				if timedOut.Load() {

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 
@@ -247,7 +246,7 @@ func (c *kindCache) expectations() map[string]*expectation {
 // awaitCurrent waits until every source is watching and has caught up with the store.
 func (c *kindCache) awaitCurrent(ctx context.Context, closed <-chan struct{}) error {
 	expected := c.expectations()
-	timeout := time.NewTimer(limits.KubernetesRequestTimeout)
+	timeout := time.NewTimer(kubernetesRequestTimeout)
 	defer timeout.Stop()
 	for ctx.Err() == nil {
 		changed, err := c.check(expected)

@@ -16,8 +16,21 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
-	"kaas/internal/base/limits"
 	"kaas/meta"
+)
+
+const (
+	// kubernetesRequestTimeout bounds one request to the API server. It is above the 10 s that an
+	// admission webhook gets by default, and below the 30 s that Kafka's clients wait.
+	kubernetesRequestTimeout = 15 * time.Second
+	// kubernetesListPage is the number of objects in one response to a list. It bounds the JSON
+	// that is in memory at once.
+	kubernetesListPage = 500
+	// kubernetesMinBackoff is the wait before the first new list after a watch has ended.
+	kubernetesMinBackoff = 50 * time.Millisecond
+	// kubernetesMaxBackoff is the longest wait between failed lists, and so the time in which a
+	// restored API server, CRD or Role is noticed.
+	kubernetesMaxBackoff = 2 * time.Second
 )
 
 // source feeds a kindCache with the objects of one namespace, or of all. It is both the
@@ -41,15 +54,15 @@ func (s *source) run() {
 	functions := &cache.ListWatch{ListWithContextFunc: s.list, WatchFuncWithContext: s.watch}
 	reflector := cache.NewReflectorWithOptions(cache.ToListWatcherWithWatchListSemantics(functions, s), &item{}, s,
 		cache.ReflectorOptions{Name: s.location().String(), TypeDescription: string(s.kind)})
-	for backoff := limits.KubernetesMinBackoff; ctx.Err() == nil; backoff = min(2*backoff, limits.KubernetesMaxBackoff) {
+	for backoff := kubernetesMinBackoff; ctx.Err() == nil; backoff = min(2*backoff, kubernetesMaxBackoff) {
 		started := time.Now()
 		err := reflector.ListAndWatchWithContext(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		s.ended(err)
-		if time.Since(started) > 2*limits.KubernetesMaxBackoff {
-			backoff = limits.KubernetesMinBackoff
+		if time.Since(started) > 2*kubernetesMaxBackoff {
+			backoff = kubernetesMinBackoff
 		}
 		select {
 		case <-time.After(wait.Jitter(backoff, 0.25)):
@@ -100,7 +113,7 @@ func (s *source) list(ctx context.Context, _ metav1.ListOptions) (runtime.Object
 	s.cache.beginList(s.namespace)
 	list := &itemList{}
 	for next := ""; ; {
-		request := s.request().Param("limit", strconv.Itoa(limits.KubernetesListPage))
+		request := s.request().Param("limit", strconv.Itoa(kubernetesListPage))
 		if next != "" {
 			request.Param("continue", next)
 		}
@@ -131,8 +144,8 @@ func (s *source) list(ctx context.Context, _ metav1.ListOptions) (runtime.Object
 func (s *source) watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
 	seconds := *options.TimeoutSeconds
 	// The server ends the watch at its timeout. The deadline is for one that has stopped responding.
-	streaming, cancel := context.WithTimeout(ctx, time.Duration(seconds)*time.Second+limits.KubernetesRequestTimeout)
-	opening := time.AfterFunc(limits.KubernetesRequestTimeout, cancel)
+	streaming, cancel := context.WithTimeout(ctx, time.Duration(seconds)*time.Second+kubernetesRequestTimeout)
+	opening := time.AfterFunc(kubernetesRequestTimeout, cancel)
 	body, err := s.request().Param("watch", "true").Param("allowWatchBookmarks", "true").
 		Param("resourceVersion", options.ResourceVersion).Param("timeoutSeconds", strconv.FormatInt(seconds, 10)).Stream(streaming)
 	if !opening.Stop() && err != nil {

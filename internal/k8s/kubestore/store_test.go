@@ -11,7 +11,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
@@ -175,7 +174,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	c := newKindCache(meta.KindTopic, []string{"home"})
 	for i := range 3 {
 		large := version(t, "a", "u", i+1)
-		large.size = limits.KubernetesHistoryBytes / 2
+		large.size = kubernetesHistoryBytes / 2
 		c.apply("home", large, false)
 	}
 	for revision, want := range []bool{false, true, true, true, false} {
@@ -191,7 +190,7 @@ func TestBatchEndsAfterATimeout(t *testing.T) {
 		sent <- struct{}{}
 		return translate(t.Context(), location{}, context.DeadlineExceeded)
 	})
-	if len(sent) > limits.KubernetesParallelWrites || slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, meta.ErrUnavailable) }) {
+	if len(sent) > kubernetesParallelWrites || slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, meta.ErrUnavailable) }) {
 		t.Errorf("%d writes were sent; the last error is %v", len(sent), errs[len(errs)-1])
 	}
 }

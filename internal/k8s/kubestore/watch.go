@@ -6,8 +6,15 @@ import (
 	"slices"
 	"strconv"
 
-	"kaas/internal/base/limits"
 	"kaas/meta"
+)
+
+const (
+	// kubernetesHistoryEvents is how many changes of one kind are kept for watchers. A watcher
+	// that falls further behind lists again, from memory.
+	kubernetesHistoryEvents = 16384
+	// kubernetesHistoryBytes bounds the same changes by the size of their JSON.
+	kubernetesHistoryBytes = 16 << 20
 )
 
 type change struct {
@@ -26,7 +33,7 @@ type history struct {
 
 func (h *history) add(c change) {
 	h.changes, h.bytes, h.revision = append(h.changes, c), h.bytes+c.size, h.revision+1
-	for len(h.changes) > limits.KubernetesHistoryEvents || h.bytes > limits.KubernetesHistoryBytes && len(h.changes) > 1 {
+	for len(h.changes) > kubernetesHistoryEvents || h.bytes > kubernetesHistoryBytes && len(h.changes) > 1 {
 		h.bytes -= h.changes[0].size
 		h.changes[0] = change{}
 		h.changes = h.changes[1:]

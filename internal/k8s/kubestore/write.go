@@ -11,14 +11,16 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
-	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 )
 
+// kubernetesConflictRetries bounds the attempts of a write whose object keeps changing.
+const kubernetesConflictRetries = 8
+
 // send runs one request with a bounded wait, and returns the body of the response.
 func send(ctx context.Context, at location, request *rest.Request) ([]byte, error) {
-	bounded, cancel := context.WithTimeout(ctx, limits.KubernetesRequestTimeout)
+	bounded, cancel := context.WithTimeout(ctx, kubernetesRequestTimeout)
 	defer cancel()
 	result := request.Do(bounded)
 	if err := result.Error(); err != nil {
@@ -96,7 +98,7 @@ func (s *Store) createAt(ctx context.Context, at location, givenName string, obj
 		if !errors.Is(getErr, meta.ErrNotFound) {
 			return nil, false, getErr
 		}
-		if attempt == limits.KubernetesConflictRetries { // it is deleted and created all the time
+		if attempt == kubernetesConflictRetries { // it is deleted and created all the time
 			return nil, false, err
 		}
 	}
@@ -156,7 +158,7 @@ func (s *Store) withCurrent(ctx context.Context, at location, write func(current
 		if errors.Is(err, errStale) {
 			return fmt.Errorf("%s: %w", at, meta.ErrConflict)
 		}
-		if !errors.Is(err, meta.ErrConflict) || attempt == limits.KubernetesConflictRetries {
+		if !errors.Is(err, meta.ErrConflict) || attempt == kubernetesConflictRetries {
 			return err
 		}
 	}

@@ -30,6 +30,13 @@ import (
 	"kaas/obs"
 )
 
+const (
+	// clusterStatusDelay is how long the operator collects changes of Leases before it updates the KafkaCluster.
+	clusterStatusDelay = 100 * time.Millisecond
+	// clusterConfirmInterval is how often the operator writes a KafkaCluster's status that has not changed.
+	clusterConfirmInterval = 30 * time.Second
+)
+
 var clusterResource = kubestore.Resource(meta.KindTopic).GroupVersion().WithResource(crd.Plural(crd.KindCluster))
 
 // clusterController creates the KafkaCluster and makes its status follow the brokers' Leases.
@@ -61,7 +68,7 @@ func runClusterController(ctx context.Context, client *kubeclient.Client, cfg *c
 	c := &clusterController{
 		config: cfg, logger: logger, topicReports: topicReports, report: report, failures: obs.Limited{Every: time.Minute},
 		clusters: client.Dynamic.Resource(clusterResource).Namespace(client.Namespace),
-		queue:    workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](limits.OperatorRetry, limits.OperatorMaxRetry)),
+		queue:    workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](operatorRetry, operatorMaxRetry)),
 	}
 	var clusters, leases, placement cache.Controller
 	c.clusterCache, clusters = c.newInformer(c.clusters, func(o *metav1.ListOptions) { o.FieldSelector = "metadata.name=" + name })
@@ -85,7 +92,7 @@ func runClusterController(ctx context.Context, client *kubeclient.Client, cfg *c
 }
 
 func (c *clusterController) newInformer(resource dynamic.ResourceInterface, selectObjects func(*metav1.ListOptions)) (cache.Store, cache.Controller) {
-	enqueue := func(any) { c.queue.AddAfter(c.config.KubernetesCluster(), limits.ClusterStatusDelay) }
+	enqueue := func(any) { c.queue.AddAfter(c.config.KubernetesCluster(), clusterStatusDelay) }
 	return cache.NewInformerWithOptions(cache.InformerOptions{
 		ObjectType: &unstructured.Unstructured{},
 		Handler:    cache.ResourceEventHandlerFuncs{AddFunc: enqueue, DeleteFunc: enqueue, UpdateFunc: func(_, now any) { enqueue(now) }},
@@ -157,14 +164,14 @@ func (c *clusterController) writeStatus(ctx context.Context, name string, stored
 	if err := errors.Join(errBefore, errAfter, errWhole); err != nil {
 		return err
 	}
-	if !bytes.Equal(before, after) || now.Sub(c.confirmed) >= limits.ClusterConfirmInterval {
+	if !bytes.Equal(before, after) || now.Sub(c.confirmed) >= clusterConfirmInterval {
 		patch := []byte(`[{"op":"add","path":"/status","value":` + string(whole) + `}]`)
 		if _, err := c.clusters.Patch(ctx, name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status"); err != nil {
 			return err
 		}
 		c.confirmed = now
 	}
-	c.queue.AddAfter(name, time.Until(c.confirmed.Add(limits.ClusterConfirmInterval)))
+	c.queue.AddAfter(name, time.Until(c.confirmed.Add(clusterConfirmInterval)))
 	return nil
 }
 

@@ -7,10 +7,16 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/internal/k8s/crd"
 	"kaas/meta"
+)
+
+const (
+	// clusterDropStopped is how long the KafkaCluster lists a broker that has stopped cleanly while others run.
+	clusterDropStopped = 15 * time.Second
+	// clusterDropSilent is how long the KafkaCluster lists a broker whose Lease has expired while others run.
+	clusterDropSilent = 5 * time.Minute
 )
 
 // member is a broker that has a Lease.
@@ -62,7 +68,7 @@ func withoutRemoved(members []member) []member {
 	newest := slices.MinFunc(members, func(a, b member) int { return cmp.Compare(a.silentFor, b.silentFor) })
 	return slices.DeleteFunc(slices.Clone(members), func(m member) bool {
 		outlived := m.silentFor - newest.silentFor
-		return m.liveFor <= 0 && (outlived >= limits.ClusterDropSilent || m.stopped && outlived >= limits.ClusterDropStopped)
+		return m.liveFor <= 0 && (outlived >= clusterDropSilent || m.stopped && outlived >= clusterDropStopped)
 	})
 }
 

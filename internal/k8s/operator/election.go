@@ -10,10 +10,23 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
 	"kaas/internal/k8s/election"
 	"kaas/meta/config"
+)
+
+const (
+	// operatorLeaseDuration is how long a standby operator waits for a leader that has stopped renewing.
+	//
+	// It is short because admin requests wait for the operator.
+	operatorLeaseDuration = 5 * time.Second
+	// operatorWriteWindow is how long the leader may write after it has sent a successful renewal.
+	//
+	// Standbys of earlier releases compare renewal times in whole seconds, so their wait can begin one second early.
+	// The remaining half second is for writes that are on their way.
+	operatorWriteWindow = operatorLeaseDuration - 1500*time.Millisecond
+	// operatorRetry is the interval of the leader's renewals, and the operator's shortest wait after a failure.
+	operatorRetry = time.Second
 )
 
 var errNotLeader = errors.New("this operator does not hold the Lease")
@@ -39,8 +52,8 @@ type termWork func(ctx context.Context, fence func(http.RoundTripper) http.Round
 // prerequisite check reports the cause once.
 func (e *elector) run(ctx context.Context, work termWork) {
 	candidate := &election.Candidate{
-		Leases: e.leases, Lease: e.lease, Identity: e.identity, Duration: limits.OperatorLeaseDuration,
-		Window: limits.OperatorWriteWindow, Interval: limits.OperatorRetry, Timeout: limits.OperatorWriteWindow,
+		Leases: e.leases, Lease: e.lease, Identity: e.identity, Duration: operatorLeaseDuration,
+		Window: operatorWriteWindow, Interval: operatorRetry, Timeout: operatorWriteWindow,
 	}
 	logger, leader := e.logger.With("lease", candidate.Name()), ""
 	for ctx.Err() == nil {
@@ -51,7 +64,7 @@ func (e *elector) run(ctx context.Context, work termWork) {
 		})
 		switch held, isHeld := errors.AsType[*election.HeldError](err); {
 		case led && ctx.Err() != nil:
-			if err := candidate.Release(ctx, limits.OperatorWriteWindow); err != nil {
+			if err := candidate.Release(ctx, operatorWriteWindow); err != nil {
 				logger.Warn("cannot release the Lease; a standby takes over when it expires", "error", err)
 			}
 		case led:
@@ -61,7 +74,7 @@ func (e *elector) run(ctx context.Context, work termWork) {
 			leader = held.Holder
 			logger.Info("standing by: another operator holds the Lease", "leader", leader)
 		}
-		pace.Sleep(ctx, limits.OperatorRetry)
+		pace.Sleep(ctx, operatorRetry)
 	}
 }
 
@@ -75,7 +88,7 @@ func (e *elector) expired(lease *coordinationv1.Lease) bool {
 	if version != e.seen {
 		e.seen, e.seenAt = version, time.Now()
 	}
-	return time.Since(e.seenAt) >= limits.OperatorLeaseDuration
+	return time.Since(e.seenAt) >= operatorLeaseDuration
 }
 
 // fence lets reads pass, and holds a write until the term may write or has ended.

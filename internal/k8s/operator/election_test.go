@@ -15,7 +15,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/obs"
@@ -72,7 +71,7 @@ func (e *contest) join(name string) *candidate {
 func (e *contest) write(name string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if gap := time.Since(e.writtenAt); name != e.writer && !e.released && gap < limits.OperatorLeaseDuration-limits.OperatorWriteWindow {
+	if gap := time.Since(e.writtenAt); name != e.writer && !e.released && gap < operatorLeaseDuration-operatorWriteWindow {
 		e.t.Errorf("%s writes %v after %s", name, gap, e.writer)
 	}
 	e.writer, e.writtenAt, e.released = name, time.Now(), false
@@ -142,8 +141,8 @@ func (c *candidate) Put(ctx context.Context, lease *v1.Lease) (*v1.Lease, error)
 
 const (
 	// standbyPoll is the longest interval between a standby's reads.
-	standbyPoll = limits.OperatorRetry + 20*time.Millisecond
-	takeover    = limits.OperatorLeaseDuration + 2*standbyPoll
+	standbyPoll = operatorRetry + 20*time.Millisecond
+	takeover    = operatorLeaseDuration + 2*standbyPoll
 )
 
 func TestLeaderKeepsAndReleasesTheLease(t *testing.T) {
@@ -168,11 +167,11 @@ func TestLeaderStopsBeforeItsSuccessorStarts(t *testing.T) {
 		"lost responses": func(c *candidate) { c.losesResponses.Store(true) },
 		"one late response": func(c *candidate) {
 			c.responseDelay.Store(int64(2500 * time.Millisecond))
-			time.Sleep(limits.OperatorRetry)
+			time.Sleep(operatorRetry)
 			c.cut.Store(true)
 		},
 	} {
-		for phase := time.Duration(0); phase < limits.OperatorRetry; phase += 130 * time.Millisecond {
+		for phase := time.Duration(0); phase < operatorRetry; phase += 130 * time.Millisecond {
 			t.Run(name+"/"+phase.String(), func(t *testing.T) {
 				inElection(t, func(t *testing.T, e *contest) {
 					a := e.join("a")
@@ -180,7 +179,7 @@ func TestLeaderStopsBeforeItsSuccessorStarts(t *testing.T) {
 					e.join("b")
 					e.expect(2*time.Second, "a")
 					fail(a)
-					e.expect(takeover+limits.OperatorRetry, "b")
+					e.expect(takeover+operatorRetry, "b")
 					a.cut.Store(false)
 					a.hangs.Store(false)
 					a.losesResponses.Store(false)
@@ -195,7 +194,7 @@ func TestOutages(t *testing.T) {
 	inElection(t, func(t *testing.T, e *contest) {
 		a := e.join("a")
 		a.losesResponses.Store(true)
-		e.expect(limits.OperatorRetry*3/2, "a")
+		e.expect(operatorRetry*3/2, "a")
 		a.losesResponses.Store(false)
 		if e.expect(takeover, "a"); a.terms.Load() != 1 {
 			t.Error("one lost response ended the term")
@@ -211,7 +210,7 @@ func TestOutages(t *testing.T) {
 func TestSlowAPIServerEndsNoTerm(t *testing.T) {
 	inElection(t, func(t *testing.T, e *contest) {
 		a, b := e.join("a"), e.join("b")
-		for _, latency := range []time.Duration{time.Second, 2 * time.Second, limits.OperatorWriteWindow - 100*time.Millisecond} {
+		for _, latency := range []time.Duration{time.Second, 2 * time.Second, operatorWriteWindow - 100*time.Millisecond} {
 			a.responseDelay.Store(int64(latency))
 			time.Sleep(time.Minute)
 			e.mu.Lock()
@@ -227,9 +226,9 @@ func TestSlowAPIServerEndsNoTerm(t *testing.T) {
 func TestDeletedLeaseMakesNoSecondLeader(t *testing.T) {
 	inElection(t, func(t *testing.T, e *contest) {
 		a := e.join("a")
-		time.Sleep(limits.OperatorRetry / 2) // so that the standby misses the Lease first
+		time.Sleep(operatorRetry / 2) // so that the standby misses the Lease first
 		e.join("b")
-		e.expect(limits.OperatorRetry*3/4, "a")
+		e.expect(operatorRetry*3/4, "a")
 		e.mu.Lock()
 		e.lease = nil
 		e.mu.Unlock()

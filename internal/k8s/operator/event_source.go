@@ -13,6 +13,9 @@ import (
 	"kaas/obs"
 )
 
+// eventMessageBytes is the longest message of an Event.
+const eventMessageBytes = 1024
+
 // eventSource watches the resources and reports each change of a Ready condition. It works from
 // stored statuses, so it never delays a reconciler and never reports a write that failed. What it
 // finds in its first list is not reported, so a restart repeats nothing.
@@ -37,7 +40,7 @@ func startEventSource(ctx context.Context, store meta.ResourceStore, locate func
 	s := &eventSource{locate: locate, report: report}
 	s.loop = listwatch.New(listwatch.Options{
 		Store: store, Kinds: reconciledKinds, Sync: s.sync, Apply: s.apply, MaxBatch: limits.ResourceBatch,
-		Logger: logger.With("component", "events"), MinBackoff: limits.OperatorRetry, MaxBackoff: limits.OperatorMaxRetry,
+		Logger: logger.With("component", "events"), MinBackoff: operatorRetry, MaxBackoff: operatorMaxRetry,
 	})
 	return s, s.loop.Start(ctx)
 }
@@ -90,8 +93,8 @@ func (s *eventSource) compare(object meta.Object, before, now readiness) {
 	if now.status == "True" {
 		n.eventType, n.reason, n.message = eventNormal, meta.ConditionReady, strings.TrimSpace("The spec is in effect. "+now.message)
 	}
-	if len(n.message) > limits.EventMessageBytes {
-		n.message = strings.ToValidUTF8(n.message[:limits.EventMessageBytes], "")
+	if len(n.message) > eventMessageBytes {
+		n.message = strings.ToValidUTF8(n.message[:eventMessageBytes], "")
 	}
 	s.report(n)
 }

@@ -25,6 +25,21 @@ import (
 )
 
 const (
+	// eventsPerSecond is the rate at which the operator writes Events of one type, Normal or Warning.
+	//
+	// It leaves the API server to the status writes when many resources arrive at once.
+	eventsPerSecond = 10
+	// eventQuietTime is how long no Ready condition must have changed before the operator writes a Normal Event.
+	eventQuietTime = 500 * time.Millisecond
+	// eventMaxDelay is the longest wait for such a pause before each Normal Event.
+	eventMaxDelay = 5 * time.Second
+	// pendingEvents is the maximum number of Events of one type that wait to be written. More are dropped.
+	pendingEvents = 1000
+	// recentEvents is how many written Events the operator remembers, to count repetitions instead of adding Events.
+	recentEvents = 1000
+)
+
+const (
 	eventComponent = "kaas-operator"
 	eventNormal    = "Normal"
 	eventWarning   = "Warning"
@@ -86,7 +101,7 @@ func startEventWriter(ctx context.Context, client *kubeclient.Client, identity s
 	w := &eventWriter{
 		client:   client.Dynamic.Resource(schema.GroupVersionResource{Version: "v1", Resource: "events"}),
 		identity: identity, logger: logger, failures: obs.Limited{Every: time.Minute},
-		recent:  lru.New(limits.RecentEvents),
+		recent:  lru.New(recentEvents),
 		queues:  make(map[string]workqueue.TypedInterface[string]),
 		pending: make(map[string]timedNotice),
 		written: registry.Counter(`kaas_operator_events_total{result="written"}`),
@@ -122,7 +137,7 @@ func (w *eventWriter) add(n notice) {
 		w.dropped.Inc()
 	}
 	queue := w.queues[n.eventType]
-	if queue.Len() >= limits.PendingEvents {
+	if queue.Len() >= pendingEvents {
 		w.dropped.Inc()
 		return
 	}
@@ -144,11 +159,11 @@ func (w *eventWriter) take(key, eventType string) (timedNotice, bool) {
 
 // awaitQuiet lets a burst of changes pass, since clients may be waiting for those.
 func (w *eventWriter) awaitQuiet(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, limits.EventMaxDelay)
+	ctx, cancel := context.WithTimeout(ctx, eventMaxDelay)
 	defer cancel()
 	for ctx.Err() == nil {
 		w.mu.Lock()
-		wait := limits.EventQuietTime - time.Since(w.lastAdded)
+		wait := eventQuietTime - time.Since(w.lastAdded)
 		w.mu.Unlock()
 		if wait <= 0 {
 			return
@@ -173,7 +188,7 @@ func (w *eventWriter) work(ctx context.Context, eventType string, queue workqueu
 				w.failed.Inc()
 				w.failures.Warn(w.logger, "cannot write an Event", "kind", n.kind, "resource", n.name, "error", err)
 			}
-			pace.Sleep(ctx, time.Second/limits.EventsPerSecond)
+			pace.Sleep(ctx, time.Second/eventsPerSecond)
 		}
 		queue.Done(key)
 	}

@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/meta"
 	"kaas/obs"
@@ -45,7 +44,7 @@ func (c *eventCounter) Create(_ context.Context, event *unstructured.Unstructure
 func TestEventsAreBoundedAndWarningsDoNotWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const topics = 3 * limits.PendingEvents
+		const topics = 3 * pendingEvents
 		api := &eventCounter{}
 		w := startEventWriter(t.Context(), &kubeclient.Client{Dynamic: api}, "me", obs.NewRegistry(), obs.Discard())
 		defer w.stop()
@@ -53,15 +52,15 @@ func TestEventsAreBoundedAndWarningsDoNotWait(t *testing.T) {
 			w.add(notice{uid: strconv.Itoa(i), eventType: eventNormal})
 		}
 		w.add(notice{uid: "5", eventType: eventWarning}) // replaces its Normal Event
-		time.Sleep(limits.EventQuietTime - time.Millisecond)
+		time.Sleep(eventQuietTime - time.Millisecond)
 		if api.normal.Load() != 0 || api.warnings.Load() != 1 {
 			t.Errorf("%d Normal and %d Warning Events during the burst", api.normal.Load(), api.warnings.Load())
 		}
-		if time.Sleep(time.Second); api.normal.Load() != limits.EventsPerSecond {
+		if time.Sleep(time.Second); api.normal.Load() != eventsPerSecond {
 			t.Errorf("%d Normal Events in a second", api.normal.Load())
 		}
 		time.Sleep(time.Hour)
-		if written := uint64(api.normal.Load()); written > limits.PendingEvents || written+w.dropped.Get() != topics {
+		if written := uint64(api.normal.Load()); written > pendingEvents || written+w.dropped.Get() != topics {
 			t.Errorf("%d written, %d dropped", written, w.dropped.Get())
 		}
 	})
@@ -78,10 +77,10 @@ func TestOnlyChangesAfterTheFirstListAreReported(t *testing.T) {
 	var got []notice
 	s := &eventSource{locate: func(meta.Object) (string, string) { return "n", "a" }, report: func(n notice) { got = append(got, n) }}
 	s.sync(t.Context(), []meta.Object{topic("1", "True", ""), topic("2", "False", "bad")})
-	s.sync(t.Context(), []meta.Object{topic("1", "False", strings.Repeat("€", limits.EventMessageBytes)), topic("2", "False", "bad")})
+	s.sync(t.Context(), []meta.Object{topic("1", "False", strings.Repeat("€", eventMessageBytes)), topic("2", "False", "bad")})
 	s.note(meta.Event{Type: meta.Modified, Object: topic("2", "False", "bad")})
 	s.note(meta.Event{Type: meta.Deleted, Object: topic("2", "False", "bad")})
-	if len(got) != 1 || got[0].uid != "1" || got[0].eventType != eventWarning || len(got[0].message) > limits.EventMessageBytes || !utf8.ValidString(got[0].message) {
+	if len(got) != 1 || got[0].uid != "1" || got[0].eventType != eventWarning || len(got[0].message) > eventMessageBytes || !utf8.ValidString(got[0].message) {
 		t.Errorf("%+v", got)
 	}
 }

@@ -115,7 +115,7 @@ func (o *Operator) lead(ctx context.Context, fence func(http.RoundTripper) http.
 	topicReports := make(chan topicVolumes, 1)
 	cluster.Go(func() { runClusterController(ctx, client, o.config, topicReports, writer.add, o.logger) })
 
-	for wait := limits.OperatorRetry; ; wait = min(2*wait, limits.OperatorMaxRetry) {
+	for wait := operatorRetry; ; wait = min(2*wait, operatorMaxRetry) {
 		err := o.reconcile(ctx, client, topicReports, writer)
 		if ctx.Err() != nil {
 			return

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -26,6 +27,13 @@ import (
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"
+)
+
+const (
+	// operatorMaxRetry is the operator's longest wait after repeated failures.
+	operatorMaxRetry = 4 * time.Second
+	// operatorAccessReviews is how many access reviews run at once when the operator checks its RBAC rights.
+	operatorAccessReviews = 4
 )
 
 // reconciledKinds are the kinds whose status the reconcilers write.
@@ -144,7 +152,7 @@ func (c *checker) awaitFirstPass(ctx context.Context) bool {
 func (c *checker) run(ctx context.Context) {
 	pass := sync.OnceFunc(func() { close(c.passed) })
 	var last findings
-	for wait := limits.OperatorRetry; ; {
+	for wait := operatorRetry; ; {
 		found := c.check(ctx)
 		if ctx.Err() != nil {
 			return
@@ -153,12 +161,12 @@ func (c *checker) run(ctx context.Context) {
 		last = found
 		if found.required != "" {
 			pace.Sleep(ctx, wait)
-			wait = min(2*wait, limits.OperatorMaxRetry)
+			wait = min(2*wait, operatorMaxRetry)
 			continue
 		}
 		pass()
-		wait = limits.OperatorRetry
-		pace.Sleep(ctx, limits.OperatorMaxRetry)
+		wait = operatorRetry
+		pace.Sleep(ctx, operatorMaxRetry)
 		select {
 		case <-c.suspect:
 		case <-ctx.Done():
@@ -222,7 +230,7 @@ func (c *checker) checkDefinitions(ctx context.Context) (findings, error) {
 func (c *checker) checkRights(ctx context.Context) (findings, error) {
 	denied := make([][]string, len(c.rights))
 	errs := make([]error, len(c.rights))
-	workqueue.ParallelizeUntil(ctx, limits.OperatorAccessReviews, len(c.rights), func(i int) {
+	workqueue.ParallelizeUntil(ctx, operatorAccessReviews, len(c.rights), func(i int) {
 		denied[i], errs[i] = c.deniedVerbs(ctx, c.rights[i])
 	})
 	if err := cmp.Or(cmp.Or(errs...), ctx.Err()); apierrors.IsForbidden(err) {

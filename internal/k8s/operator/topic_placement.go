@@ -32,7 +32,7 @@ func showPlacement(ctx context.Context, store meta.ResourceStore, reports <-chan
 			if !errors.Is(err, meta.ErrConflict) && !errors.Is(err, meta.ErrNotFound) {
 				failures.Warn(logger, "cannot write the placement into a topic's status; retrying", "error", err)
 			}
-			again = time.After(limits.OperatorRetry)
+			again = time.After(operatorRetry)
 		}
 	}
 }

@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
+
+// resourceCacheBytes is the largest cache file that a start reads. 10,000 topics take about 10 MB.
+const resourceCacheBytes = 2 << 30
 
 // This file has what the cache offers because several brokers share the volume.
 
@@ -66,7 +68,7 @@ func (c *Cache) topicsChanged() {
 // Inherit copies the cache file of another directory, whose broker may be running, and these other
 // files with it. It returns false if there is no usable cache file. Open checks namespace and cluster name.
 func Inherit(fsys vfs.FS, dir, from string, others ...string) (bool, error) {
-	content, err := vfs.ReadFile(fsys, filepath.Join(from, fileName), limits.ResourceCacheBytes)
+	content, err := vfs.ReadFile(fsys, filepath.Join(from, fileName), resourceCacheBytes)
 	if err != nil || !intact(content) {
 		return false, err
 	}
@@ -74,7 +76,7 @@ func Inherit(fsys vfs.FS, dir, from string, others ...string) (bool, error) {
 		return false, err
 	}
 	for _, name := range others {
-		other, err := vfs.ReadFile(fsys, filepath.Join(from, name), limits.ResourceCacheBytes)
+		other, err := vfs.ReadFile(fsys, filepath.Join(from, name), resourceCacheBytes)
 		if err == nil {
 			err = writePrivate(fsys, dir, name, other)
 		}

@@ -18,6 +18,9 @@ import (
 	"kaas/obs"
 )
 
+// resourceCacheListTimeout ends a list that the API server does not answer, so that it is reported.
+const resourceCacheListTimeout = 30 * time.Second
+
 var kinds = []meta.Kind{meta.KindTopic, meta.KindUser, meta.KindBrokerConfig, meta.KindGroupConfig, meta.KindClientMetrics, meta.KindQuota}
 
 // Partition is a partition directory that is not in the trash.
@@ -282,7 +285,7 @@ type listObserver struct {
 }
 
 func (o listObserver) List(ctx context.Context, kind meta.Kind) ([]meta.Object, string, error) {
-	bounded, cancel := context.WithTimeout(ctx, limits.ResourceCacheListTimeout)
+	bounded, cancel := context.WithTimeout(ctx, resourceCacheListTimeout)
 	defer cancel()
 	objects, revision, err := o.ResourceStore.List(bounded, kind)
 	if err != nil && ctx.Err() == nil {

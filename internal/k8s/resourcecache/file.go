@@ -15,10 +15,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
+
+// resourceCacheSlackBytes is the disk space that the cache file reserves for tombstones, and its growth
+// that never causes a rewrite.
+const resourceCacheSlackBytes = 1 << 20
 
 const (
 	formatVersion = 1
@@ -99,7 +102,7 @@ func (f *cacheFile) path() string { return filepath.Join(f.dir, fileName) }
 // load reads the file, if there is one. After an error there are no entries.
 func (f *cacheFile) load() error {
 	f.entries, f.dirty = map[key]entry{}, map[key]bool{}
-	content, err := vfs.ReadFile(f.fs, f.path(), limits.ResourceCacheBytes)
+	content, err := vfs.ReadFile(f.fs, f.path(), resourceCacheBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -253,7 +256,7 @@ func (f *cacheFile) flush() error {
 	if !f.exists || len(f.dirty) == 0 {
 		return nil
 	}
-	if f.mustRewrite || f.sizeBytes > 2*f.snapshotBytes+limits.ResourceCacheSlackBytes {
+	if f.mustRewrite || f.sizeBytes > 2*f.snapshotBytes+resourceCacheSlackBytes {
 		err := f.rewrite()
 		if err == nil || f.mustRewrite {
 			return err
@@ -284,11 +287,11 @@ func (f *cacheFile) flush() error {
 
 // reserve allocates space ahead, so that DeleteTopics can write its tombstone on a full volume.
 func (f *cacheFile) reserve() {
-	if f.reservedBytes-f.sizeBytes >= limits.ResourceCacheSlackBytes/2 {
+	if f.reservedBytes-f.sizeBytes >= resourceCacheSlackBytes/2 {
 		return
 	}
 	// Not every file system can do this. A lack of space shows at the next write.
-	if end := f.sizeBytes + limits.ResourceCacheSlackBytes; f.file.Allocate(f.sizeBytes, end) == nil {
+	if end := f.sizeBytes + resourceCacheSlackBytes; f.file.Allocate(f.sizeBytes, end) == nil {
 		f.reservedBytes = end
 	}
 }

@@ -8,6 +8,18 @@ import (
 	"kaas/meta"
 )
 
+const (
+	// lostResourceWait is how long a topic whose resource Kubernetes has lost waits for its manifest. Then
+	// the broker creates the resource, which before that could be in the way of a restore.
+	lostResourceWait = 10 * time.Minute
+	// lostTeardownAge is how long the deletion of a namespace or CRD may take, from its first topic on, so that
+	// none of its topics expires from the trash.
+	lostTeardownAge = time.Hour
+	// lostConfigAge is how long before the loss of all topic resources a KafkaBrokerConfig may have been
+	// deleted and still counts as lost with them.
+	lostConfigAge = 24 * time.Hour
+)
+
 // This file tells a loss of resources from their deletion. A topic that is deleted and declared again
 // starts empty, whereas the next resource of a lost topic gets its records.
 //
@@ -79,8 +91,8 @@ func (c *Cache) noteLosses() {
 // awaitManifest keeps a lost topic without a resource. One that a Kafka client made has no manifest.
 // +checklocks:c.writeMu
 func (c *Cache) awaitManifest(cached *meta.KafkaTopic, since time.Time) (string, *request) {
-	held := fmt.Sprintf("it is served although Kubernetes has lost its resource; apply its manifest, or the broker creates the resource after %v", limits.LostResourceWait)
-	if c.options.Clock().Sub(since) >= limits.LostResourceWait {
+	held := fmt.Sprintf("it is served although Kubernetes has lost its resource; apply its manifest, or the broker creates the resource after %v", lostResourceWait)
+	if c.options.Clock().Sub(since) >= lostResourceWait {
 		return held, recreateRequest(cached)
 	}
 	c.topics.retry[cached.Status.TopicName] = true
@@ -112,7 +124,7 @@ func (c *Cache) undecidedRemovals() func(entry) bool {
 		ongoing = ongoing || e.cause == causeRemoved && now.Sub(e.at) < limits.ResourceCacheDepartureAge
 	}
 	return func(e entry) bool {
-		return e.cause == causeRemoved && (blind || ongoing && now.Sub(e.at) < limits.LostTeardownAge)
+		return e.cause == causeRemoved && (blind || ongoing && now.Sub(e.at) < lostTeardownAge)
 	}
 }
 
@@ -125,7 +137,7 @@ func (c *Cache) countDeparturesAsLost() {
 		case !k.Gone || e.cause != causeRemoved:
 		case k.Kind == meta.KindTopic:
 			c.stage(&topics, k, entry{e.object, causeEmptyList, e.at})
-		case c.options.Clock().Sub(e.at) < limits.LostConfigAge:
+		case c.options.Clock().Sub(e.at) < lostConfigAge:
 			c.stage(&configs, k, entry{e.object, causeMissing, e.at})
 		}
 	}

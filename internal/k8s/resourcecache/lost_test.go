@@ -53,7 +53,7 @@ func TestLostTopicWaitsForItsManifestAcrossRestarts(t *testing.T) {
 	if f.MayClean(orders) {
 		t.Error("a topic without a resource may be cleaned")
 	}
-	f.now = f.now.Add(limits.LostResourceWait)
+	f.now = f.now.Add(lostResourceWait)
 	f.retry()
 	f.awaitPatch("create orders " + id(1).String())
 
@@ -183,7 +183,7 @@ func TestDeletionIsRememberedWhileItMayBeginATeardown(t *testing.T) {
 		"a start without the API server": {func(f *fixture) { f.startWithoutAPIServer(); idle(f); f.away.Store(false) }, causeEmptyList},
 		"the API server goes":            {func(f *fixture) { f.listFailed(meta.KindTopic, errors.New("away")); idle(f) }, causeEmptyList},
 		"a slow teardown":                {func(f *fixture) { removeOthers(f, 5*limits.ResourceCacheDepartureAge) }, causeEmptyList},
-		"deletions without an end":       {func(f *fixture) { removeOthers(f, limits.LostTeardownAge) }, ""},
+		"deletions without an end":       {func(f *fixture) { removeOthers(f, lostTeardownAge) }, ""},
 		"nothing":                        {idle, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
@@ -16,7 +15,7 @@ import (
 // namespace. It leaves out those that are gone, and writes nothing.
 func ReadObjects(fsys vfs.FS, dir string) (objects []meta.Object, err error) {
 	f := &cacheFile{dir: dir, entries: map[key]entry{}}
-	content, err := vfs.ReadFile(fsys, f.path(), limits.ResourceCacheBytes)
+	content, err := vfs.ReadFile(fsys, f.path(), resourceCacheBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -13,9 +13,10 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/tools/cache"
-
-	"kaas/internal/base/limits"
 )
+
+// secretWatchBackoffMax is the longest wait before a failed watch of Secrets is tried again.
+const secretWatchBackoffMax = 4 * time.Second
 
 func (a apiServer) watchSecret(ctx context.Context, name objectName, seen func(*secret)) {
 	secrets := a.Client.Dynamic.Resource(secretResource).Namespace(name.namespace)
@@ -54,7 +55,7 @@ func (a apiServer) watchVersions(ctx context.Context, namespace string, sink ver
 // runReflector retries sooner than client-go's default of up to a minute, during which a revoked
 // password would still be accepted.
 func runReflector(ctx context.Context, what string, source cache.ListerWatcher, example runtime.Object, sink cache.ReflectorStore) {
-	backoff := wait.Backoff{Duration: 250 * time.Millisecond, Factor: 2, Jitter: 0.25, Steps: math.MaxInt32, Cap: limits.SecretWatchBackoffMax}
+	backoff := wait.Backoff{Duration: 250 * time.Millisecond, Factor: 2, Jitter: 0.25, Steps: math.MaxInt32, Cap: secretWatchBackoffMax}
 	options := cache.ReflectorOptions{Name: what, TypeDescription: what, Backoff: &backoff}
 	cache.NewReflectorWithOptions(source, example, sink, options).RunWithContext(ctx)
 }

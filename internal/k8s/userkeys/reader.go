@@ -17,6 +17,14 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// keysLoadTimeout is the longest that a starting broker waits for the keys before it uses the
+	// copy on its volume.
+	keysLoadTimeout = 2 * time.Second
+	// keysSaveInterval is the shortest time between two writes of that copy.
+	keysSaveInterval = 250 * time.Millisecond
+)
+
 // Reader gives a broker the keys in the key Secrets. It keeps a copy in a file, so that users can
 // log in after a restart without an API server.
 //
@@ -85,7 +93,7 @@ func (r *Reader) Load(ctx context.Context) {
 	if err := r.loadFile(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		r.logger.Warn("cannot read the saved SCRAM keys; logins depend on the API server", "file", r.file, "error", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, limits.KeysLoadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, keysLoadTimeout)
 	defer cancel()
 	var requests sync.WaitGroup
 	var firstError sync.Once
@@ -158,7 +166,7 @@ func (r *Reader) Watch(ctx context.Context, changed func()) {
 		case <-ctx.Done():
 		}
 		select {
-		case <-time.After(limits.KeysSaveInterval):
+		case <-time.After(keysSaveInterval):
 		case <-ctx.Done():
 		}
 	}

@@ -7,6 +7,16 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// decodedFreeBytes and decodedBytesPerByte bound the estimated memory of a decoded Avro or Protobuf value by
+	// its encoded size. Nulls, default values and names take no bytes, so a small record could otherwise fill the memory.
+	decodedFreeBytes    = 512 << 10
+	decodedBytesPerByte = 1024
+	// decodedLargeBytes and decodedLargeBytesPerByte are a second such bound, which is the lower one above 32 KB.
+	decodedLargeBytes        = 32 << 20
+	decodedLargeBytesPerByte = 8
+)
+
 // What a value and a container of fields cost besides their text. A filter builds a tree of them.
 const (
 	valueBytes  = 32
@@ -23,8 +33,8 @@ var (
 type budget int
 
 func budgetFor(payload []byte) budget {
-	return budget(min(limits.DecodedFreeBytes+limits.DecodedBytesPerByte*len(payload),
-		limits.DecodedLargeBytes+limits.DecodedLargeBytesPerByte*len(payload)))
+	return budget(min(decodedFreeBytes+decodedBytesPerByte*len(payload),
+		decodedLargeBytes+decodedLargeBytesPerByte*len(payload)))
 }
 
 func (b *budget) spend(bytes int) error {

@@ -17,6 +17,9 @@ import (
 	"kaas/internal/security/tlsconfig"
 )
 
+// registryDownloads is the number of schemas that are downloaded at once.
+const registryDownloads = 4
+
 const keyPrefix = "schema.registry."
 
 // Open makes a registry from the properties of Confluent's serializers, without connecting. It returns
@@ -53,7 +56,7 @@ func Open(properties map[string]string) (r *Registry, warnings []string, err err
 	// The login is meant for the configured hosts alone.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	client, err := sr.NewClient(append(options, sr.HTTPClient(&http.Client{Transport: boundedTransport{transport}, CheckRedirect: stay}))...)
-	r = &Registry{client: client, slots: make(chan struct{}, limits.RegistryDownloads), byID: map[int]*download{}, failed: map[int]*download{}}
+	r = &Registry{client: client, slots: make(chan struct{}, registryDownloads), byID: map[int]*download{}, failed: map[int]*download{}}
 	return r, warnings, err
 }
 

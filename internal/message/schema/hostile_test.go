@@ -210,21 +210,21 @@ func TestUnknownIDsAreSlowedAndEvictNothing(t *testing.T) {
 	testutil.Must(t, decode(1))
 	const rounds = 10
 	start := time.Now()
-	for i := range (rounds + 1) * limits.RegistryDownloads {
+	for i := range (rounds + 1) * registryDownloads {
 		if err := decode(100 + i); err == nil || errors.Is(err, ErrUnavailable) {
 			t.Fatal(err)
 		}
 	}
-	if took := time.Since(start); took < rounds*limits.RegistryFailurePause {
+	if took := time.Since(start); took < rounds*registryFailurePause {
 		t.Errorf("the unknown ids took only %v", took)
 	}
-	for i := range 3 * limits.RegistryFailures {
+	for i := range 3 * registryFailures {
 		r.keepFailure(&download{err: errors.New("unknown")}, 1000+i)
 	}
 	testutil.Must(t, errors.Join(decode(1), decode(2)))
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if known.Load() != 1 || len(r.failed) > limits.RegistryFailures || len(r.byID) != 2 {
+	if known.Load() != 1 || len(r.failed) > registryFailures || len(r.byID) != 2 {
 		t.Errorf("%d downloads of the known schema, %d failures and %d schemas kept", known.Load(), len(r.failed), len(r.byID))
 	}
 }
@@ -247,7 +247,7 @@ func TestCallersThatGiveUpLeaveFewDownloads(t *testing.T) {
 	callers.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.byID) > limits.RegistryDownloads {
+	if len(r.byID) > registryDownloads {
 		t.Errorf("%d downloads run", len(r.byID))
 	}
 }

@@ -21,6 +21,16 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// protobufExtensionRanges is the number of extension ranges in a schema and its imports.
+	// Linking compares each with every extension.
+	protobufExtensionRanges = 500
+	// protobufImportPaths is the number of imports of one file, with each path through public imports.
+	protobufImportPaths = 1000
+	// protobufLookups bounds an estimate of the lookups that link the names of a schema.
+	protobufLookups = 5_000_000
+)
+
 // builtInImports declare the types that Kafka Connect's schemas import without a reference.
 var builtInImports = map[string]string{
 	"confluent/meta.proto": `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
@@ -74,7 +84,7 @@ func compileProtobuf(b *bundle) (codec, error) {
 	for _, file := range s.parsed {
 		paths := 0
 		s.countPaths(file, false, &paths)
-		if lookups += file.lookups * (1 + paths); paths > limits.ProtobufImportPaths || lookups > limits.ProtobufLookups {
+		if lookups += file.lookups * (1 + paths); paths > protobufImportPaths || lookups > protobufLookups {
 			return nil, errTooComplex
 		}
 	}
@@ -215,7 +225,7 @@ func (s *protobufSources) measure(file *protobufSource, node ast.Node, in scope)
 		s.nameBytes += in.nameBytes + nameBytes
 	}
 	switch s.nodes++; {
-	case s.nodes > limits.ProtobufNodes, s.extensionRanges > limits.ProtobufExtensionRanges:
+	case s.nodes > limits.ProtobufNodes, s.extensionRanges > protobufExtensionRanges:
 		return errTooComplex
 	case in.depth > limits.ProtobufNesting:
 		return errSchemaTooDeep
@@ -235,7 +245,7 @@ func (s *protobufSources) measure(file *protobufSource, node ast.Node, in scope)
 // countPaths counts the ways to the files whose names a file sees. It stops above the limit.
 func (s *protobufSources) countPaths(file *protobufSource, publicOnly bool, paths *int) {
 	for _, i := range file.imports {
-		if *paths > limits.ProtobufImportPaths {
+		if *paths > protobufImportPaths {
 			return
 		}
 		if publicOnly && i.Public == nil {

@@ -19,6 +19,16 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// registryRetry is how long a failure of the schema registry is remembered, so that not every record waits for it.
+	registryRetry = 10 * time.Second
+	// registryFailures is the number of unknown ids and unusable schemas that are remembered.
+	registryFailures = 4096
+	// registryFailurePause is how long a failed download still counts as running. So unknown ids cause
+	// at most 200 requests per second.
+	registryFailurePause = 20 * time.Millisecond
+)
+
 const prefixBytes = 5
 
 // ErrUnavailable marks a failure of the registry, as opposed to one of a record or a schema.
@@ -210,7 +220,7 @@ func (r *Registry) complete(d *download, id int) {
 	r.keepFailure(d, id)
 	// Binary keys can look like any number of ids. Refusing new ids would leave good records
 	// undecoded, so the requests are only slowed down.
-	time.AfterFunc(limits.RegistryFailurePause, func() { <-r.slots })
+	time.AfterFunc(registryFailurePause, func() { <-r.slots })
 }
 
 // keep evicts random schemas until the new one fits.
@@ -235,10 +245,10 @@ func (r *Registry) keepFailure(d *download, id int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.byID, id)
-	if len(r.failed) >= limits.RegistryFailures {
+	if len(r.failed) >= registryFailures {
 		clear(r.failed)
 	}
-	r.failed[id], d.retryAt = d, time.Now().Add(limits.RegistryRetry)
+	r.failed[id], d.retryAt = d, time.Now().Add(registryRetry)
 	if errors.Is(d.err, ErrUnavailable) {
 		r.outage = d
 	}

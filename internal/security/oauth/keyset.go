@@ -13,6 +13,10 @@ import (
 	"kaas/internal/base/limits"
 )
 
+// jwksRefetchInterval is the shortest time between two reads of a key set that tokens with an
+// unknown key id cause.
+const jwksRefetchInterval = time.Second
+
 // snapshot is the keys after one attempt to read them. Immutable.
 type snapshot struct {
 	keys []jose.JSONWebKey
@@ -101,7 +105,7 @@ func (k *keySet) sleep(ctx context.Context, wait time.Duration) bool {
 		case <-timer.C:
 			return true
 		case <-k.wanted:
-			allowed := k.current.Load().begunAt.Add(limits.JWKSRefetchInterval)
+			allowed := k.current.Load().begunAt.Add(jwksRefetchInterval)
 			timer.Reset(min(time.Until(due), time.Until(allowed)))
 		}
 	}

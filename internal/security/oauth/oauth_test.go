@@ -148,7 +148,7 @@ func TestRotation(t *testing.T) {
 		<-time.After(time.Millisecond)
 		accepts(t, v, sign(next, nil))
 		logins.Wait()
-		if took := v.keys.current.Load().begunAt.Sub(begun); took != limits.JWKSRefetchInterval || !accepts(t, v, sign(old, nil)) {
+		if took := v.keys.current.Load().begunAt.Sub(begun); took != jwksRefetchInterval || !accepts(t, v, sign(old, nil)) {
 			t.Errorf("the keys were read again after %v, or the old ones are lost", took)
 		}
 		<-time.After(time.Millisecond)

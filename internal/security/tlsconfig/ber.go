@@ -3,8 +3,13 @@ package tlsconfig
 import (
 	"crypto/x509"
 	"errors"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// tlsStoreElements and tlsStoreDepth bound the memory and the stack for one structure in a
+	// store. A certificate in a PKCS12 file has about 15 elements.
+	tlsStoreElements = 200_000
+	tlsStoreDepth    = 32
 )
 
 const (
@@ -29,8 +34,8 @@ type element struct {
 
 // parseBER reads the first value of data.
 func parseBER(data []byte) (element, error) {
-	budget := limits.TLSStoreElements
-	e, ok := readElement(data, limits.TLSStoreDepth, &budget)
+	budget := tlsStoreElements
+	e, ok := readElement(data, tlsStoreDepth, &budget)
 	if !ok {
 		return element{}, errDamaged
 	}

@@ -6,8 +6,6 @@ import (
 	"encoding/binary"
 	"slices"
 	"strings"
-
-	"kaas/internal/base/limits"
 )
 
 // JKS and JCEKS files differ in these first bytes, in how keys are encrypted, and in that JCEKS
@@ -64,7 +62,7 @@ func readJKS(data []byte, password setting) (*contents, error) {
 			c.certificates = append(c.certificates, e)
 		case secretKey: // TLS has no use for it
 			r.take(4) // the header of a serialized Java object
-			r.skipObject(limits.TLSStoreDepth)
+			r.skipObject(tlsStoreDepth)
 		default:
 			r.failed = true
 		}

@@ -14,9 +14,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"kaas/internal/base/limits"
 )
+
+// tlsFilePoll is how often the stores are read again. Polling also sees replaced symbolic
+// links and network file systems, which inotify misses.
+const tlsFilePoll = time.Second
 
 // Anonymous is the principal of a client that showed no certificate.
 const Anonymous = "ANONYMOUS"
@@ -130,7 +132,7 @@ func (l *Listener) Update(settings Settings) {
 
 // Watch picks up changed files until ctx ends.
 func (l *Listener) Watch(ctx context.Context) {
-	ticker := time.NewTicker(limits.TLSFilePoll)
+	ticker := time.NewTicker(tlsFilePoll)
 	defer ticker.Stop()
 	for {
 		select {

@@ -18,7 +18,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -176,7 +175,7 @@ func TestRotation(t *testing.T) {
 			errors                   int
 		}{{first, second, first, 1}, {expired, expired, first, 2}, {second, second, second, 2}} {
 			mountSecret(t, dir, keyPEM(t, step.key), certificatePEM(step.certificate))
-			time.Sleep(5 * limits.TLSFilePoll)
+			time.Sleep(5 * tlsFilePoll)
 			synctest.Wait()
 			config, err := served.GetConfigForClient(nil)
 			testutil.Must(t, err)

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"slices"
 	"unicode/utf16"
-
-	"kaas/internal/base/limits"
 )
 
 // This file reads PKCS#12 (RFC 7292). The Go libraries for it take only DER, one key, and either
@@ -101,7 +99,7 @@ func (c *contents) readSafe(safe []byte, password string) error {
 			return err
 		}
 		c.readBags(bags)
-		if len(c.keys)+len(c.certificates) > limits.TLSStoreElements {
+		if len(c.keys)+len(c.certificates) > tlsStoreElements {
 			return errDamaged
 		}
 	}

@@ -5,9 +5,11 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-
-	"kaas/internal/base/limits"
 )
+
+// tlsStoreEntries bounds the keys and certificates of a store. Each takes over a kilobyte of
+// memory, however short it is in the file.
+const tlsStoreEntries = 25_000
 
 // contents are the entries of a store of any format.
 type contents struct {
@@ -73,8 +75,8 @@ func (s store) open(f file) (c *contents, err error) {
 	default:
 		err = errors.New("the file is neither JKS nor PKCS12; convert it with keytool -importkeystore")
 	}
-	if err == nil && c.entries() > limits.TLSStoreEntries {
-		err = fmt.Errorf("it has more than %d keys and certificates; remove some", limits.TLSStoreEntries)
+	if err == nil && c.entries() > tlsStoreEntries {
+		err = fmt.Errorf("it has more than %d keys and certificates; remove some", tlsStoreEntries)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s, err)

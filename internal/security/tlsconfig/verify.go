@@ -11,9 +11,11 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"kaas/internal/base/limits"
 )
+
+// tlsChainSignatures bounds the signatures that are checked for a peer whose chain crypto/x509
+// has refused. Java follows chains of up to 10 certificates.
+const tlsChainSignatures = 20
 
 // trust is the content of a trust store. Its zero value trusts the system's authorities.
 type trust struct {
@@ -55,7 +57,7 @@ func (t trust) signedPath(shown []*x509.Certificate) []*x509.Certificate {
 			return false
 		}
 		checks++
-		return checks <= limits.TLSChainSignatures && signedBy(last, issuer)
+		return checks <= tlsChainSignatures && signedBy(last, issuer)
 	}
 	for {
 		if i := slices.IndexFunc(t.certificates, signedLast); i >= 0 {

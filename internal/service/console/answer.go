@@ -12,11 +12,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
 	"kaas/internal/service/lag"
 	"kaas/internal/service/trash"
+)
+
+const (
+	// consoleSampleInterval is the time between two points of a plot.
+	consoleSampleInterval = 5 * time.Second
+	// consoleAnswerTimeout bounds one broker's part of a page. It is below limits.PeerTimeout, which would
+	// close the connection that transaction markers use.
+	consoleAnswerTimeout = 3 * time.Second
+	// consoleWorkTimeout ends the work for an answer early enough to send what there is.
+	consoleWorkTimeout = 2 * time.Second
 )
 
 var (
@@ -128,7 +137,7 @@ func (c *Console) askAll(q question) []reply {
 	return replies
 }
 
-// ask returns within limits.ConsoleAnswerTimeout, whatever the broker or its disk does.
+// ask returns within consoleAnswerTimeout, whatever the broker or its disk does.
 func (c *Console) ask(node *assignment.Incarnation, q question) reply {
 	done := make(chan reply, 1)
 	go func() {
@@ -143,7 +152,7 @@ func (c *Console) ask(node *assignment.Incarnation, q question) reply {
 	select {
 	case r := <-done:
 		return r
-	case <-time.After(limits.ConsoleAnswerTimeout):
+	case <-time.After(consoleAnswerTimeout):
 		return reply{node: node.NodeID, err: errTimeout}
 	case <-c.ctx.Done():
 		return reply{node: node.NodeID, err: errors.New("the broker is stopping")}
@@ -189,7 +198,7 @@ func (c *Console) answer(q question) (a answer, err error) {
 	default:
 		return a, errBusy
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, limits.ConsoleWorkTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, consoleWorkTimeout)
 	defer cancel()
 	switch q.Kind {
 	case "summary":
@@ -246,7 +255,7 @@ func (c *Console) answerWithArguments(ctx context.Context, q question) (a answer
 
 // groups computes the lag about once for each sample, however many pages are open.
 func (c *Console) groups(ctx context.Context, a *answer) []lag.Group {
-	groups, err := c.lags.get(ctx, limits.ConsoleSampleInterval-time.Second, c.Broker.ConsumerLag)
+	groups, err := c.lags.get(ctx, consoleSampleInterval-time.Second, c.Broker.ConsumerLag)
 	if err != nil {
 		a.Incomplete = "its groups are missing: " + err.Error()
 	}
@@ -255,7 +264,7 @@ func (c *Console) groups(ctx context.Context, a *answer) []lag.Group {
 
 func (c *Console) summarize() *summary {
 	c.ProduceLatency.wanted.Store(true)
-	c.latencyTimer.Reset(4 * limits.ConsoleSampleInterval)
+	c.latencyTimer.Reset(4 * consoleSampleInterval)
 	s := &summary{Version: c.Version, Started: c.started, Topics: map[string]Totals{}, TopicPartitions: map[string]int64{}, Latency: c.ProduceLatency.read()}
 	if ready, reasons := c.Health.State(); !ready {
 		s.NotReady = reasons

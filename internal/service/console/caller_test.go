@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"kaas/auth"
-	"kaas/internal/base/limits"
 	"kaas/internal/service/lag"
 )
 
@@ -42,7 +41,7 @@ func TestHistoryOfOtherBrokersIsFiltered(t *testing.T) {
 	expect(t, "the broker's visible rate", v.sumRates(s.byNode[1]).bytesIn, 10)
 	expect(t, "the total lag", at.lagOf("mine").lagSum, lagSum{907, lag.Unknown})
 	expect(t, "the visible lag", v.visibleLag(at.lagOf("mine")).lagSum, lagSum{7, 2})
-	crowded := sample(s, 3, limits.ConsoleSeries).history[1]
+	crowded := sample(s, 3, consoleSeries).history[1]
 	expect(t, "whether a partial sum is unknown", math.IsNaN(v.visibleRates(crowded).bytesIn), true)
 
 	var ofOlderBroker groupRow

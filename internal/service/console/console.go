@@ -32,6 +32,19 @@ import (
 	"kaas/quota"
 )
 
+const (
+	// consoleAnswers is the number of answers that a broker works on at once, including those that hang on a disk.
+	consoleAnswers = 32
+	// consoleRequests is the number of pages that are built at once. Others wait.
+	consoleRequests = 4
+	// consoleRequestTimeout bounds the wait for a turn, and the sending of a page.
+	consoleRequestTimeout = 10 * time.Second
+	// consoleReads is the number of pages of messages that a broker reads at once.
+	consoleReads = 2
+	// consoleSearches is the number of searches that a broker works on at once. Others take turns with it.
+	consoleSearches = 1
+)
+
 //go:embed assets
 var files embed.FS
 
@@ -123,8 +136,8 @@ type Console struct {
 // New returns a console, which answers other brokers from then on.
 func New(o Options) *Console {
 	c := &Console{
-		Options: o, started: time.Now(), requests: make(chan struct{}, limits.ConsoleRequests),
-		answers: make(chan struct{}, limits.ConsoleAnswers), reads: make(chan struct{}, limits.ConsoleReads), searches: make(chan struct{}, limits.ConsoleSearches),
+		Options: o, started: time.Now(), requests: make(chan struct{}, consoleRequests),
+		answers: make(chan struct{}, consoleAnswers), reads: make(chan struct{}, consoleReads), searches: make(chan struct{}, consoleSearches),
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.latencyTimer = time.AfterFunc(limits.ConsoleHistory, func() { o.ProduceLatency.wanted.Store(false) })
@@ -176,7 +189,7 @@ func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
 	}
 	// These fail only if the client has gone, or for a test's writer, which has no deadline.
 	sender := http.NewResponseController(w)
-	_ = sender.SetWriteDeadline(time.Now().Add(limits.ConsoleRequestTimeout))
+	_ = sender.SetWriteDeadline(time.Now().Add(consoleRequestTimeout))
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(p.status)
 	_, _ = w.Write(body)                     // the view has escaped it
@@ -184,7 +197,7 @@ func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
 }
 
 func (c *Console) render(ctx context.Context, p *page, build func(*page) error) (body []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, limits.ConsoleRequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, consoleRequestTimeout)
 	defer cancel()
 	select {
 	case c.requests <- struct{}{}:

@@ -26,14 +26,14 @@ func expect[T comparable](t *testing.T, what string, got, want T) {
 
 func TestDenialsAreBoundedAndRepeatsAreCounted(t *testing.T) {
 	var ring Denials
-	for i := range 2 * limits.ConsoleDenials {
+	for i := range 2 * consoleDenials {
 		ring.Add(auth.Denial{Name: fmt.Sprint(i, strings.Repeat("x", 30_000))})
 	}
 	expect(t, "the allocations of a repeat", testing.AllocsPerRun(499, func() { ring.Add(auth.Denial{Name: "again"}) }), 0)
 	list := ring.list()
-	expect(t, "the length", len(list), limits.ConsoleDenials)
+	expect(t, "the length", len(list), consoleDenials)
 	expect(t, "the count of the repeat", list[len(list)-1].Count, 500)
-	expect(t, "the oldest name", list[0].Name, "101"+strings.Repeat("x", limits.ConsoleNameBytes-3))
+	expect(t, "the oldest name", list[0].Name, "101"+strings.Repeat("x", consoleNameBytes-3))
 }
 
 func TestQuantilesAreWithinAnEighth(t *testing.T) {
@@ -109,7 +109,7 @@ type manyGroups struct {
 func (b manyGroups) Partitions() []Partition { b.samples <- struct{}{}; return nil }
 
 func (manyGroups) ConsumerLag() (groups []lag.Group) {
-	for i := range limits.ConsoleSeries + 1 {
+	for i := range consoleSeries + 1 {
 		groups = append(groups, lag.Group{ID: fmt.Sprint(i)})
 	}
 	return groups
@@ -127,8 +127,8 @@ func TestSamplingRunsOnlyWhileAConsoleIsOpen(t *testing.T) {
 			time.Sleep(limits.ConsoleHistory * 2 / 3)
 		}
 		history := c.snapshot().history
-		expect(t, "the history's length", len(history), int(limits.ConsoleHistory/limits.ConsoleSampleInterval))
-		expect(t, "the groups of a point", len(history[0].groups), limits.ConsoleSeries)
+		expect(t, "the history's length", len(history), int(limits.ConsoleHistory/consoleSampleInterval))
+		expect(t, "the groups of a point", len(history[0].groups), consoleSeries)
 		time.Sleep(limits.ConsoleHistory + time.Minute)
 		samples := len(broker.samples)
 		time.Sleep(time.Hour)

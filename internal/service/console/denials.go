@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"kaas/auth"
-	"kaas/internal/base/limits"
 )
+
+// consoleDenials is the number of different denials that a broker remembers.
+const consoleDenials = 100
 
 // Denials remembers the latest denied authorization checks. The zero value is ready for use.
 type Denials struct {
@@ -31,7 +33,7 @@ type denial struct {
 func (r *Denials) Add(d auth.Denial) {
 	texts := [...]*string{&d.Principal, &d.Host, &d.Name}
 	for _, text := range texts {
-		*text = (*text)[:min(len(*text), limits.ConsoleNameBytes)]
+		*text = (*text)[:min(len(*text), consoleNameBytes)]
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -44,7 +46,7 @@ func (r *Denials) Add(d auth.Denial) {
 			*text = strings.Clone(*text) // it may point into the request's buffer
 		}
 		entry.Denial = d
-		if len(r.recent) == limits.ConsoleDenials {
+		if len(r.recent) == consoleDenials {
 			r.recent = slices.Delete(r.recent, 0, 1)
 		}
 	}

@@ -15,6 +15,13 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// consoleNameBytes is where a client's text is cut in a table or a denial.
+	consoleNameBytes = 512
+	// consoleJSONBytes bounds an indented value. Deep nesting makes indentation quadratic.
+	consoleJSONBytes = 4 * limits.ConsoleValueBytes
+)
+
 // unknown stands for a figure that is not known, which is NaN in the code.
 const unknown = "–"
 
@@ -93,8 +100,8 @@ func formatName(name string) string {
 	if name == "" {
 		return `""`
 	}
-	if len(name) > limits.ConsoleNameBytes {
-		return visible(name[:limits.ConsoleNameBytes]) + "…"
+	if len(name) > consoleNameBytes {
+		return visible(name[:consoleNameBytes]) + "…"
 	}
 	return visible(name)
 }
@@ -107,7 +114,7 @@ func (e excerpt) As(format string) string {
 	if e.showsHex(format) {
 		return hex.Dump(e.Data)
 	}
-	if format != "text" && indentedBytes(e.Data) <= limits.ConsoleJSONBytes {
+	if format != "text" && indentedBytes(e.Data) <= consoleJSONBytes {
 		var indented bytes.Buffer
 		if json.Indent(&indented, e.Data, "", "  ") == nil {
 			return visible(indented.String())

@@ -7,9 +7,10 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"kaas/internal/base/limits"
 )
+
+// consoleFormBytes is the largest form, as the browser encodes it.
+const consoleFormBytes = 256 << 10
 
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
@@ -49,10 +50,10 @@ func admitChange(w http.ResponseWriter, r *http.Request) bool {
 	}
 	// These fail only if the client has gone, or for a test's writer, which has no deadline.
 	receiver := http.NewResponseController(w)
-	_ = receiver.SetReadDeadline(time.Now().Add(limits.ConsoleRequestTimeout))
-	r.Body = http.MaxBytesReader(w, r.Body, limits.ConsoleFormBytes)
+	_ = receiver.SetReadDeadline(time.Now().Add(consoleRequestTimeout))
+	r.Body = http.MaxBytesReader(w, r.Body, consoleFormBytes)
 	if err := r.ParseForm(); err != nil {
-		http.Error(w, "the form is damaged, or larger than "+formatBytes(limits.ConsoleFormBytes)+"; use kaas produce for large messages", http.StatusBadRequest)
+		http.Error(w, "the form is damaged, or larger than "+formatBytes(consoleFormBytes)+"; use kaas produce for large messages", http.StatusBadRequest)
 		return false
 	}
 	_ = receiver.SetReadDeadline(time.Time{})

@@ -11,6 +11,15 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// consoleFirstInterval is shorter, so that a console that was just opened shows rates soon.
+	consoleFirstInterval = time.Second
+	// consoleSeries is the number of topics, and of groups, that one point of the history keeps.
+	consoleSeries = 500
+	// consoleLagSeries is the number of pairs of group and topic whose lag one point keeps.
+	consoleLagSeries = 2000
+)
+
 // sampler is the state of the goroutine that samples the cluster while a console is open.
 type sampler struct {
 	mu sync.Mutex
@@ -77,7 +86,7 @@ func (c *Console) snapshot() *snapshot {
 func (c *Console) sample(sampled chan struct{}) {
 	s := &c.sampler
 	var latest *snapshot
-	for wait := limits.ConsoleFirstInterval; ; wait = limits.ConsoleSampleInterval {
+	for wait := consoleFirstInterval; ; wait = consoleSampleInterval {
 		began := time.Now()
 		latest = nextSnapshot(latest, began, c.askAll(question{Kind: "summary"}))
 		s.mu.Lock()
@@ -163,14 +172,14 @@ func (s *snapshot) point(latency *[latencyBuckets]int64) *point {
 	busiest := slices.SortedFunc(maps.Keys(s.rates), func(a, b string) int {
 		return cmp.Compare(s.rates[b].bytesIn+s.rates[b].bytesOut, s.rates[a].bytesIn+s.rates[a].bytesOut)
 	})
-	if len(busiest) > limits.ConsoleSeries {
-		busiest, p.otherTopics = busiest[:limits.ConsoleSeries], unknownRates()
+	if len(busiest) > consoleSeries {
+		busiest, p.otherTopics = busiest[:consoleSeries], unknownRates()
 	}
 	for _, topic := range busiest {
 		p.topics[topic] = s.rates[topic]
 	}
-	room := limits.ConsoleLagSeries
-	for _, g := range byLag(s.groups)[:min(len(s.groups), limits.ConsoleSeries)] {
+	room := consoleLagSeries
+	for _, g := range byLag(s.groups)[:min(len(s.groups), consoleSeries)] {
 		if len(g.Topics) > room {
 			g.Topics = nil
 		}

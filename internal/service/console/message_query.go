@@ -8,10 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/timetext"
 	"kaas/internal/message/search"
 )
+
+// consoleMergedPartitions is the most partitions of one page. Its links have an offset for each.
+const consoleMergedPartitions = 1000
 
 // The messages page has these parameters besides those of its form:
 //
@@ -52,8 +54,8 @@ func parseMessageQuery(query url.Values, partitions int) (q messageQuery, err er
 			return q, err
 		}
 		partitions = 1
-	} else if partitions > limits.ConsoleMergedPartitions {
-		return q, fmt.Errorf("at most %d partitions are merged; choose one, or use kaas consume", limits.ConsoleMergedPartitions)
+	} else if partitions > consoleMergedPartitions {
+		return q, fmt.Errorf("at most %d partitions are merged; choose one, or use kaas consume", consoleMergedPartitions)
 	}
 	from := strings.TrimSpace(query.Get("from"))
 	offset := int64(unset)
@@ -92,7 +94,7 @@ func parseSearch(by, text string) (q search.Query, _ error) {
 	default:
 		return q, errors.New("a search is by text, regex, key, header or filter")
 	}
-	_, err := search.Compile(q, limits.ConsoleDecodeBytes)
+	_, err := search.Compile(q, consoleDecodeBytes)
 	return q, err
 }
 

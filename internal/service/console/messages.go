@@ -119,7 +119,7 @@ func fieldExcerpt(f *record.Field, raw bool, maxBytes int) excerpt {
 	case errors.Is(f.Problem, schema.ErrUnavailable):
 		e.Problem = schema.ErrUnavailable.Error() // the cause may name addresses
 	case f.Problem != nil:
-		e.Problem = fmt.Sprintf("%.*v", limits.ConsoleNameBytes, f.Problem)
+		e.Problem = fmt.Sprintf("%.*v", consoleNameBytes, f.Problem)
 	}
 	return e
 }

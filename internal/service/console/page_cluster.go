@@ -11,9 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/meta"
 )
+
+// consoleResourcesAge is how long the first page reuses its count of resources that are not Ready.
+const consoleResourcesAge = 30 * time.Second
 
 func (c *Console) overview(p *page) error {
 	p.section("Overview", "topics")
@@ -36,7 +38,7 @@ func (c *Console) overview(p *page) error {
 		p.notice("Partitions without a leader: %s.", formatCount(offline))
 	}
 	topics = slices.DeleteFunc(topics, func(t topicRow) bool { return t.Internal })
-	problems := c.resourceProblems(p.viewer, limits.ConsoleResourcesAge)
+	problems := c.resourceProblems(p.viewer, consoleResourcesAge)
 	notReady := formatCount(int64(len(problems.rows)))
 	if len(problems.rows) == 0 && problems.err != nil {
 		notReady = unknown
@@ -217,14 +219,14 @@ func (c *Console) resources(p *page) error {
 }
 
 func (c *Console) resourceProblems(v viewer, maxAge time.Duration) resourceProblems {
-	ctx, cancel := context.WithTimeout(c.ctx, limits.ConsoleAnswerTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, consoleAnswerTimeout)
 	defer cancel()
 	problems, err := c.problems.get(ctx, maxAge, c.listProblems)
 	return resourceProblems{only(problems.rows, v.seesProblem), cmp.Or(err, problems.err)}
 }
 
 func (c *Console) listProblems() (found resourceProblems) {
-	ctx, cancel := context.WithTimeout(c.ctx, limits.ConsoleWorkTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, consoleWorkTimeout)
 	defer cancel()
 	if store, ok := c.Resources.(interface{ UnreadablePaths() []string }); ok {
 		for _, path := range store.UnreadablePaths() {

@@ -13,7 +13,6 @@ import (
 	"sync"
 
 	"kaas/auth"
-	"kaas/internal/base/limits"
 	"kaas/internal/message/merge"
 	"kaas/meta"
 )
@@ -102,7 +101,7 @@ func (c *Console) gatherMessages(topic *meta.Topic, q messageQuery) *messagePage
 		merger.Finish(source)
 	}
 	for m, ok := merger.Next(); ok; m, ok = merger.Next() {
-		if len(all.Messages) < limits.ConsoleRows {
+		if len(all.Messages) < consoleRows {
 			all.Messages = append(all.Messages, m)
 		} else {
 			spans[m.Partition].putBack(&m, q.Backward)
@@ -200,7 +199,7 @@ func (b *browser) describe(query url.Values, q *messageQuery, page *messagePage,
 		b.Status = fmt.Sprintf("%s found, %s; %s offsets left to search", formatCount(found), b.Status, formatCount(left))
 		if !more {
 			b.Status, b.Empty = formatCount(found)+" found; the search is complete", "Nothing matches."
-		} else if !failed && found/limits.ConsoleRows == (found-int64(len(page.Messages)))/limits.ConsoleRows {
+		} else if !failed && found/consoleRows == (found-int64(len(page.Messages)))/consoleRows {
 			b.Follow = at(append(next, counts...)...)
 		}
 		if more {

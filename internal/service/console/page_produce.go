@@ -17,7 +17,6 @@ import (
 
 	"kaas/auth"
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 )
 
 // production is one record on its way to the partition's leader.
@@ -114,7 +113,7 @@ func (c *Console) runProduction(ctx context.Context, q question) (*outcome, erro
 	if err != nil {
 		return nil, err
 	}
-	response, err := c.requestAs(ctx, q.Caller, &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: int32(limits.ConsoleAnswerTimeout.Milliseconds()),
+	response, err := c.requestAs(ctx, q.Caller, &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: int32(consoleAnswerTimeout.Milliseconds()),
 		Topics: []kmsg.ProduceRequestTopic{{Topic: q.Name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: record.Partition, Records: records}}}}})
 	if err != nil {
 		return nil, err

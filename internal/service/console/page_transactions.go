@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"kaas/auth"
-	"kaas/internal/base/limits"
 )
+
+// consoleTransactions is the number of transactional ids that the console shows of one broker.
+const consoleTransactions = 5000
 
 type transaction struct {
 	ID, State          string
@@ -24,10 +26,10 @@ type transaction struct {
 }
 
 func (c *Console) listTransactions(ctx context.Context, a *answer) {
-	found, err := c.Broker.Transactions(ctx, limits.ConsoleTransactions)
+	found, err := c.Broker.Transactions(ctx, consoleTransactions)
 	if err != nil {
 		a.Incomplete = "some of its transactions are missing: " + err.Error()
-	} else if len(found) == limits.ConsoleTransactions {
+	} else if len(found) == consoleTransactions {
 		a.Incomplete = fmt.Sprintf("only %d of its transactional ids are shown, the open ones first", len(found))
 	}
 	for _, x := range found {

@@ -6,16 +6,35 @@ import (
 	"fmt"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/message/merge"
 	"kaas/internal/message/record"
 	"kaas/internal/message/search"
 )
 
+// Browsing messages in the console. A page has at most consoleRows messages.
+const (
+	// consoleScanWait is how long a page of messages waits for its turn, and consoleScanTime how long it then
+	// reads. A step of a search takes consoleSearchTime.
+	consoleScanWait   = 700 * time.Millisecond
+	consoleScanTime   = time.Second
+	consoleSearchTime = 300 * time.Millisecond
+	// consoleSchemaWait is how long a page waits for the schema registry. Downloads go on afterwards.
+	consoleSchemaWait = 800 * time.Millisecond
+	// consoleSearchSlice is how long a search works before it rests consoleSearchRests times as long. It
+	// looks at the clock after each read of the log and after consoleSearchRecords records.
+	consoleSearchSlice   = 250 * time.Microsecond
+	consoleSearchRests   = 3
+	consoleSearchRecords = 32
+	// consoleDecodeBytes is the largest key or value that is decoded, or that a filter parses.
+	consoleDecodeBytes = 1 << 20
+	// consoleScanBytes bounds what is read for one page, and what one batch decompresses to.
+	consoleScanBytes = 64 << 20
+)
+
 // scan reads one page of messages from the partitions of this broker, merged by time. It reads as a
 // read_committed consumer does.
 //
-// A scan stops at its deadline or at limits.ConsoleScanBytes, but never before it has got past one
+// A scan stops at its deadline or at consoleScanBytes, but never before it has got past one
 // record. A search is a series of scans that the browser asks for, so it ends when the page is closed.
 type scan struct {
 	ctx   context.Context
@@ -38,24 +57,24 @@ func (c *Console) readMessages(ctx context.Context, topic string, q messageQuery
 	if !c.Config.HTTPConsoleMessagesEnable {
 		return nil, errMessagesOff
 	}
-	s := &scan{ctx: ctx, topic: topic, messageQuery: q, decoder: record.Decoder{Registry: c.Registry, MaxBytes: limits.ConsoleDecodeBytes}}
-	turns, duration := c.reads, limits.ConsoleScanTime
+	s := &scan{ctx: ctx, topic: topic, messageQuery: q, decoder: record.Decoder{Registry: c.Registry, MaxBytes: consoleDecodeBytes}}
+	turns, duration := c.reads, consoleScanTime
 	if !q.Search.IsEmpty() {
-		if s.matcher, err = search.Compile(q.Search, limits.ConsoleDecodeBytes); err != nil {
+		if s.matcher, err = search.Compile(q.Search, consoleDecodeBytes); err != nil {
 			return nil, err
 		}
-		turns, duration = c.searches, limits.ConsoleSearchTime
+		turns, duration = c.searches, consoleSearchTime
 	}
 	select {
 	case turns <- struct{}{}:
 		defer func() { <-turns }()
-	case <-time.After(limits.ConsoleScanWait):
+	case <-time.After(consoleScanWait):
 		return nil, errBusy
 	}
 	s.rested = time.Now()
 	s.deadline = s.rested.Add(duration)
 	var cancel context.CancelFunc
-	s.decoding, cancel = context.WithTimeout(ctx, limits.ConsoleSchemaWait)
+	s.decoding, cancel = context.WithTimeout(ctx, consoleSchemaWait)
 	defer cancel()
 	s.page.Spans = append([]span{}, q.Spans...)
 	readers := make([]*partitionReader, len(q.Spans))
@@ -74,7 +93,7 @@ func (s *scan) merge(readers []*partitionReader) {
 			merger.Finish(sources[i])
 		}
 	}
-	for progressed := false; len(s.page.Messages) < limits.ConsoleRows; progressed = true {
+	for progressed := false; len(s.page.Messages) < consoleRows; progressed = true {
 		if m, ok := merger.Next(); ok {
 			s.page.Messages = append(s.page.Messages, m)
 			continue
@@ -108,7 +127,7 @@ func (s *scan) merge(readers []*partitionReader) {
 }
 
 func (s *scan) spent() bool {
-	return s.spentBytes >= limits.ConsoleScanBytes || time.Now().After(s.deadline)
+	return s.spentBytes >= consoleScanBytes || time.Now().After(s.deadline)
 }
 
 // rest keeps a search to a part of one processor, in slices so short that a Produce request hardly waits for one.
@@ -116,14 +135,14 @@ func (s *scan) rest() {
 	if s.matcher == nil {
 		return
 	}
-	if worked := time.Since(s.rested); worked >= limits.ConsoleSearchSlice {
-		began, due := time.Now(), limits.ConsoleSearchRests*worked-s.overslept
+	if worked := time.Since(s.rested); worked >= consoleSearchSlice {
+		began, due := time.Now(), consoleSearchRests*worked-s.overslept
 		select {
 		case <-time.After(min(due, time.Until(s.deadline))):
 		case <-s.ctx.Done():
 		}
 		s.rested = time.Now()
-		s.overslept = min(max(s.rested.Sub(began)-due, 0), limits.ConsoleSearchRests*limits.ConsoleSearchSlice)
+		s.overslept = min(max(s.rested.Sub(began)-due, 0), consoleSearchRests*consoleSearchSlice)
 	}
 }
 
@@ -143,7 +162,7 @@ func (s *scan) check(r *record.Record) (found bool, _ error) {
 			s.page.UndecidedWhy = fmt.Sprintf("offset %d of partition %d: %v", r.Offset, r.Partition, err)
 		}
 	}
-	if s.records%limits.ConsoleSearchRecords == 0 {
+	if s.records%consoleSearchRecords == 0 {
 		s.rest()
 	}
 	return found, nil

@@ -13,6 +13,13 @@ import (
 	"kaas/logstore"
 )
 
+const (
+	// consoleScanWindow is the most offsets of one step from newer to older messages, which cannot be interrupted.
+	consoleScanWindow = 2048
+	// consoleReadBytes is the size of one read of the log.
+	consoleReadBytes = 256 << 10
+)
+
 var (
 	errNotServed   = errors.New("the partition is offline or moving; try again")
 	errDownloading = errors.New("these messages are in object storage and are still being downloaded; try again")
@@ -37,7 +44,7 @@ type partitionReader struct {
 
 // open resolves the bounds of a span. log may be nil.
 func (s *scan) open(log *logstore.Partition, p *span) *partitionReader {
-	r := &partitionReader{span: p, scan: s, log: log, window: limits.ConsoleRows}
+	r := &partitionReader{span: p, scan: s, log: log, window: consoleRows}
 	if log == nil {
 		p.Problem = errNotServed.Error()
 		return r
@@ -128,20 +135,20 @@ func (r *partitionReader) backward() error {
 		return err
 	}
 	if r.scan.matcher != nil && len(c.batches) > 0 { // a search takes all of a batch that it has read anyway
-		from = min(from, max(r.Low, c.batches[0].BaseOffset(), r.High-limits.ConsoleScanWindow))
+		from = min(from, max(r.Low, c.batches[0].BaseOffset(), r.High-consoleScanWindow))
 	}
 	r.next = from
 	if err := r.addChunk(c); err != nil {
 		r.found = nil
 		return err
 	}
-	if r.window = r.High - from; len(r.found) < limits.ConsoleRows && !c.moreThanHalfBelow(r.High) {
+	if r.window = r.High - from; len(r.found) < consoleRows && !c.moreThanHalfBelow(r.High) {
 		r.window *= 2
 	}
 	if r.hasTime { // a gap from compaction is crossed in steps of any size
-		r.window = min(r.window, limits.ConsoleScanWindow)
+		r.window = min(r.window, consoleScanWindow)
 	}
-	if r.High = from; len(r.found) > 0 && (len(r.found) == limits.ConsoleRows || r.found[0].Offset < from) {
+	if r.High = from; len(r.found) > 0 && (len(r.found) == consoleRows || r.found[0].Offset < from) {
 		r.High = r.found[0].Offset
 	}
 	slices.Reverse(r.found)
@@ -162,7 +169,7 @@ func (c chunk) moreThanHalfBelow(offset int64) bool {
 			size += len(view)
 		}
 	}
-	return size > limits.ConsoleReadBytes/2 && len(c.batches) > 1
+	return size > consoleReadBytes/2 && len(c.batches) > 1
 }
 
 // fetch reads into the scan's buffer. Of a batch that is too large, it reads only the header. A chunk that
@@ -170,7 +177,7 @@ func (c chunk) moreThanHalfBelow(offset int64) bool {
 func (r *partitionReader) fetch(offset, atLeast int64) (c chunk, err error) {
 	var slice logstore.Slice
 	if err := awaitRemote(r.scan.ctx, func() (err error) {
-		slice, c.aborted, err = r.log.ReadWithAborted(offset, limits.ConsoleReadBytes, true, false, nil)
+		slice, c.aborted, err = r.log.ReadWithAborted(offset, consoleReadBytes, true, false, nil)
 		return err
 	}); err != nil {
 		return c, err
@@ -249,7 +256,7 @@ func (r *partitionReader) skip(view batch.View, whole bool, why error) {
 
 func (r *partitionReader) addBatch(view batch.View) error {
 	s := r.scan
-	records := view.Stream(batch.Bounds{MaxBytes: limits.ConsoleScanBytes, MaxRecordBytes: limits.ConsoleBatchBytes})
+	records := view.Stream(batch.Bounds{MaxBytes: consoleScanBytes, MaxRecordBytes: limits.ConsoleBatchBytes})
 	defer records.Close()
 	var decoded record.Record
 	for !r.stopped && r.next < r.High && records.Next() {
@@ -271,7 +278,7 @@ func (r *partitionReader) addBatch(view batch.View) error {
 		if found {
 			r.add(messageOf(&decoded, s.Raw))
 		}
-		r.stopped = r.stopped || !s.Backward && s.records%limits.ConsoleSearchRecords == 0 && s.spent()
+		r.stopped = r.stopped || !s.Backward && s.records%consoleSearchRecords == 0 && s.spent()
 	}
 	if err := records.Err(); err != nil {
 		r.skip(view, false, err)
@@ -281,10 +288,10 @@ func (r *partitionReader) addBatch(view batch.View) error {
 
 // add keeps the first page of a forward step, and the last of a backward one.
 func (r *partitionReader) add(m message) {
-	if len(r.found) == limits.ConsoleRows {
+	if len(r.found) == consoleRows {
 		r.found = r.found[1:]
 	}
 	r.found = append(r.found, m)
 	r.scan.spentBytes += m.sizeBytes()
-	r.stopped = !r.scan.Backward && len(r.found) == limits.ConsoleRows
+	r.stopped = !r.scan.Backward && len(r.found) == consoleRows
 }

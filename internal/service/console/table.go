@@ -7,8 +7,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// consoleRows is the length of a page of a table, and consoleOverviewRows that on the first page.
+	consoleRows         = 50
+	consoleOverviewRows = 8
 )
 
 // column describes one column of a table. A column with a number sorts by it, largest first.
@@ -78,10 +82,10 @@ func pagedTable[R any](id, title string, query url.Values, rows []R, columns ...
 		}
 		t.Heads = append(t.Heads, head)
 	}
-	pages := max((len(rows)+limits.ConsoleRows-1)/limits.ConsoleRows, 1)
+	pages := max((len(rows)+consoleRows-1)/consoleRows, 1)
 	page, _ := strconv.Atoi(query.Get(pageKey)) // anything else is the first page
 	page = min(max(page, 1), pages)
-	from, to := (page-1)*limits.ConsoleRows, min(page*limits.ConsoleRows, len(rows))
+	from, to := (page-1)*consoleRows, min(page*consoleRows, len(rows))
 	if pages > 1 {
 		t.Range = formatCount(int64(from+1)) + " to " + formatCount(int64(to)) + " of " + formatCount(int64(len(rows)))
 	}
@@ -97,7 +101,7 @@ func pagedTable[R any](id, title string, query url.Values, rows []R, columns ...
 
 // shortTable shows the first rows and links to the page with all of them.
 func shortTable[R any](id, title string, rows []R, columns ...column[R]) *table {
-	t := &table{ID: id, Title: title, Empty: "None.", All: id, Rows: cellsOf(rows[:min(len(rows), limits.ConsoleOverviewRows)], columns)}
+	t := &table{ID: id, Title: title, Empty: "None.", All: id, Rows: cellsOf(rows[:min(len(rows), consoleOverviewRows)], columns)}
 	t.Range = "All " + formatCount(int64(len(rows)))
 	for _, c := range columns {
 		t.Heads = append(t.Heads, cell{Text: c.title, Numeric: c.number != nil})

@@ -7,9 +7,10 @@ import (
 
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
-
-	"kaas/internal/base/limits"
 )
+
+// consoleLineBytes is how much of a key or value the row of a message has.
+const consoleLineBytes = 200
 
 // view has three parts. messages.js replaces #status, and adds to #rows.
 func (b *browser) view() g.Node {
@@ -64,10 +65,10 @@ func (e excerpt) lineView(format string) g.Node {
 	if e.Size <= 0 {
 		return e.notesView()
 	}
-	data := e.Data[:min(len(e.Data), limits.ConsoleLineBytes)]
+	data := e.Data[:min(len(e.Data), consoleLineBytes)]
 	text := visible(string(data))
 	if e.showsHex(format) {
-		text = hex.EncodeToString(data[:min(len(data), limits.ConsoleLineBytes/2)])
+		text = hex.EncodeToString(data[:min(len(data), consoleLineBytes/2)])
 	}
 	return g.Group{g.If(e.Problem != "", h.Span(h.Class("badge warn"), g.Text("not decoded"))), g.Text(text)}
 }

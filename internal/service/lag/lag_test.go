@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
@@ -96,7 +95,7 @@ func TestLongRunOfSkippedBatchesIsReadOnce(t *testing.T) {
 	t.Parallel()
 	log := logWithOneRecord(t)
 	r := NewReader(func(meta.UUID, int32) *logstore.Partition { return log }, func() time.Time { return time.UnixMilli(5000) }, obs.Discard())
-	const run = limits.LagReads + 1000
+	const run = lagReads + 1000
 	reads := 0
 	r.wait, r.read = time.Minute, func(*logstore.Partition, int64) (header, error) {
 		reads++

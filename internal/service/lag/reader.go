@@ -10,11 +10,25 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/obs"
+)
+
+const (
+	// lagReadWait is how long a snapshot waits for the timestamps that are read in the background.
+	// Those that take longer are in a later snapshot.
+	lagReadWait = 250 * time.Millisecond
+	// lagReads is the number of batch headers that one snapshot may ask to be read. It bounds the I/O
+	// that a scrape causes, and is half of the headers that are remembered.
+	lagReads = 50_000
+	// lagBatchesSkipped is the number of transaction markers and aborted batches that one snapshot passes
+	// over for each position, in search of the first unread record. Longer runs share another lagReads
+	// headers, and the next snapshot goes on where this one stopped.
+	lagBatchesSkipped = 16
+	// lagRemoteWait is how long the search for a group's oldest unread record waits for the bucket.
+	lagRemoteWait = 30 * time.Second
 )
 
 // Reader answers for the partitions that this broker leads.
@@ -28,7 +42,7 @@ type Reader struct {
 	find   func(meta.UUID, int32) *logstore.Partition
 	clock  func() time.Time
 	logger *slog.Logger
-	// read and wait are readHeader and limits.LagReadWait, except in tests.
+	// read and wait are readHeader and lagReadWait, except in tests.
 	read     func(*logstore.Partition, int64) (header, error)
 	wait     time.Duration
 	failures obs.Limited
@@ -75,11 +89,11 @@ func (s search) settled(log *logstore.Partition, highWatermark int64) bool {
 
 // NewReader returns a Reader. find must not block, and returns nil for a partition that is not served here.
 func NewReader(find func(topic meta.UUID, partition int32) *logstore.Partition, clock func() time.Time, logger *slog.Logger) *Reader {
-	return &Reader{find: find, clock: clock, logger: logger, read: readHeader, wait: limits.LagReadWait,
+	return &Reader{find: find, clock: clock, logger: logger, read: readHeader, wait: lagReadWait,
 		reading: make(chan struct{}, 1), readingRemote: make(chan struct{}, 1)}
 }
 
-// Backlogs returns one Backlog for each position. It waits at most limits.LagReadWait.
+// Backlogs returns one Backlog for each position. It waits at most lagReadWait.
 func (r *Reader) Backlogs(positions []Position) []Backlog {
 	backlogs := Unanswered(len(positions))
 	var missing []int
@@ -92,7 +106,7 @@ func (r *Reader) Backlogs(positions []Position) []Backlog {
 		}
 		b, cached := &backlogs[i], false
 		b.HighWatermark = log.HighWatermark()
-		if b.AgeMs, cached = r.age(log, p, b.HighWatermark, nowMs); !cached && len(missing) < limits.LagReads {
+		if b.AgeMs, cached = r.age(log, p, b.HighWatermark, nowMs); !cached && len(missing) < lagReads {
 			missing, toRead = append(missing, i), append(toRead, p)
 		}
 	}
@@ -139,7 +153,7 @@ func (r *Reader) readInBackground(positions []Position) {
 		}
 	}
 	var both sync.WaitGroup
-	both.Go(func() { r.readAll(timeout, r.readingRemote, remote, limits.LagRemoteWait) })
+	both.Go(func() { r.readAll(timeout, r.readingRemote, remote, lagRemoteWait) })
 	r.readAll(timeout, r.reading, local, 0)
 	both.Wait()
 }
@@ -159,11 +173,11 @@ func (r *Reader) readAll(timeout context.Context, token chan struct{}, positions
 	go func() {
 		defer close(done)
 		defer func() { <-token }()
-		spare := limits.LagReads
+		spare := lagReads
 		for _, p := range positions {
 			if log := r.find(p.TopicID, p.Partition); log != nil {
-				reads := r.advance(log, p, limits.LagBatchesSkipped+spare, remoteWait)
-				spare -= max(reads-limits.LagBatchesSkipped, 0)
+				reads := r.advance(log, p, lagBatchesSkipped+spare, remoteWait)
+				spare -= max(reads-lagBatchesSkipped, 0)
 			}
 		}
 	}()
@@ -221,7 +235,7 @@ func (r *Reader) cached(p Position) search {
 
 // +checklocks:r.mu
 func (r *Reader) remember(p Position, s search) {
-	if r.searches == nil || len(r.searches) >= limits.LagReads {
+	if r.searches == nil || len(r.searches) >= lagReads {
 		r.older, r.searches = r.searches, map[Position]search{}
 	}
 	r.searches[p] = s

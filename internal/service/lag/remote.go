@@ -7,10 +7,16 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
 	"kaas/obs"
+)
+
+const (
+	// lagPeerWait is how long a snapshot waits for other brokers. It includes their lagReadWait.
+	lagPeerWait = time.Second
+	// lagPeerPositions is the number of positions in one request to another broker, 1.4 MB.
+	lagPeerPositions = 50_000
 )
 
 // The sizes of one element of a request and of a response. See docs/dev/formats/peer.md.
@@ -35,7 +41,7 @@ func NewCluster(local *Reader, log assignment.Log, self assignment.IncarnationID
 	return &Cluster{local: local, log: log, self: self, peers: peers, logger: local.logger}
 }
 
-// Backlogs returns one Backlog for each position. It waits at most limits.LagPeerWait.
+// Backlogs returns one Backlog for each position. It waits at most lagPeerWait.
 func (c *Cluster) Backlogs(positions []Position) []Backlog {
 	state := c.log.Current()
 	byHolder := map[assignment.IncarnationID][]int{}
@@ -49,9 +55,9 @@ func (c *Cluster) Backlogs(positions []Position) []Backlog {
 		backlogs []Backlog
 	}
 	// The channel has room for every answer, so that a late one blocks nobody.
-	answers, asked := make(chan answer, len(byHolder)+len(positions)/limits.LagPeerPositions), 0
+	answers, asked := make(chan answer, len(byHolder)+len(positions)/lagPeerPositions), 0
 	for holder, all := range byHolder {
-		for indexes := range slices.Chunk(all, limits.LagPeerPositions) {
+		for indexes := range slices.Chunk(all, lagPeerPositions) {
 			part := make([]Position, len(indexes))
 			for i, at := range indexes {
 				part[i] = positions[at]
@@ -61,7 +67,7 @@ func (c *Cluster) Backlogs(positions []Position) []Backlog {
 		}
 	}
 	backlogs := Unanswered(len(positions))
-	timeout := time.NewTimer(limits.LagPeerWait)
+	timeout := time.NewTimer(lagPeerWait)
 	defer timeout.Stop()
 	for range asked {
 		select {

@@ -9,9 +9,12 @@ import (
 
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/meta"
 )
+
+// telemetryExpiryMs is the shortest time for which a silent instance is kept, as in Kafka. It is
+// also how long the last values of a closed client stay for a scrape.
+const telemetryExpiryMs = 60_000
 
 // PushTelemetry (key 72), v0. It needs no ACL.
 //
@@ -38,7 +41,7 @@ func (s *Service) push(c *client, request *kmsg.PushTelemetryRequest) kmsg.Respo
 		refusal := s.admit(in, request, now)
 		in.pace.mayGet = refusal == kerr.UnknownSubscriptionID || refusal == kerr.UnsupportedCompressionType
 		if in.pace.terminated = request.Terminating; request.Terminating {
-			in.expires = now.Add(limits.TelemetryExpiryMs * time.Millisecond)
+			in.expires = now.Add(telemetryExpiryMs * time.Millisecond)
 		}
 		return refusal
 	})

@@ -5,8 +5,17 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/meta"
+)
+
+// Metrics that clients push. The keys telemetry.max.bytes, metrics.client.max.instances and
+// metrics.client.max.series set the other bounds.
+const (
+	// telemetryInstanceSeries keeps one client from using up metrics.client.max.series. A Java
+	// consumer has about 150 series, and about 10 more for each partition.
+	telemetryInstanceSeries = 2_000
+	// telemetrySweepMs spaces the searches for expired instances between scrapes.
+	telemetrySweepMs = 10_000
 )
 
 // instance is one client object, such as a producer. Service.mu guards it.
@@ -74,7 +83,7 @@ func (all *instances) get(id meta.UUID, c *client, now time.Time) *instance {
 }
 
 func (all *instances) sweep(now time.Time) {
-	all.nextSweep = now.Add(limits.TelemetrySweepMs * time.Millisecond)
+	all.nextSweep = now.Add(telemetrySweepMs * time.Millisecond)
 	for _, in := range all.byID {
 		if !now.Before(in.expires) {
 			all.remove(in)
@@ -139,7 +148,7 @@ func (all *instances) store(in *instance, p *payload) {
 			next = append(next, old)
 		}
 	}
-	room := min(limits.TelemetryInstanceSeries, all.maxSeries-all.series+len(in.samples))
+	room := min(telemetryInstanceSeries, all.maxSeries-all.series+len(in.samples))
 	for i := range p.samples { // in the client's order, so that the same ones are dropped each time
 		key := p.samples[i].seriesKey
 		if s, ok := fresh[key]; ok && len(next) < room {

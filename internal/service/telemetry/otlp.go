@@ -9,8 +9,13 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// telemetryLabelBytes bounds a label of a client's series, and holds every topic name.
+	telemetryLabelBytes = 256
+	// telemetryAttributes bounds the attributes of one data point. Kafka Streams sends up to 5.
+	telemetryAttributes = 16
 )
 
 // This file reads OpenTelemetry's MetricsData. The generated types would add to the binary, and
@@ -39,7 +44,7 @@ const (
 // payload is what is kept of one push. It has no views into the request.
 type payload struct {
 	resource resource
-	samples  []sample // at most limits.TelemetryInstanceSeries
+	samples  []sample // at most telemetryInstanceSeries
 	dropped  drops
 }
 
@@ -186,7 +191,7 @@ func (d *decoder) readMetric(message []byte) {
 		d.dropped[dropNotSubscribed] += points
 	case kind != metricGauge && kind != metricSum:
 		d.dropped[dropUnsupported] += points
-	case base.name == "" || len(base.name) > limits.TelemetryLabelBytes:
+	case base.name == "" || len(base.name) > telemetryLabelBytes:
 		d.dropped[dropLabels] += points
 	default:
 		for point := range d.messages(data, dataPoint) {
@@ -209,7 +214,7 @@ func (d *decoder) readPoint(message []byte, s sample) {
 	case math.IsNaN(s.value): // Java's average of no measurements; there is nothing to show
 	case s.sum && math.IsInf(s.value, 0), s.counter && s.value < 0:
 		d.dropped[dropUnsupported]++
-	case len(d.samples) == limits.TelemetryInstanceSeries:
+	case len(d.samples) == telemetryInstanceSeries:
 		d.dropped[dropSeries]++
 	case !d.readLabels(message, &s.seriesKey):
 		d.dropped[dropLabels]++
@@ -224,7 +229,7 @@ func (d *decoder) readLabels(point []byte, into *seriesKey) bool {
 	var others []string
 	count := 0
 	for attribute := range d.messages(point, pointAttribute) {
-		if count++; count > limits.TelemetryAttributes {
+		if count++; count > telemetryAttributes {
 			return false
 		}
 		key, value := d.readAttribute(attribute)
@@ -241,5 +246,5 @@ func (d *decoder) readLabels(point []byte, into *seriesKey) bool {
 	}
 	slices.Sort(others)
 	into.attributes = strings.Join(others, ",")
-	return max(len(into.topic), len(into.partition), len(into.nodeID), len(into.attributes)) <= limits.TelemetryLabelBytes
+	return max(len(into.topic), len(into.partition), len(into.nodeID), len(into.attributes)) <= telemetryLabelBytes
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 
@@ -78,7 +77,7 @@ func FuzzPush(f *testing.F) {
 			}
 			seen[series] = true
 			for _, l := range labels {
-				if len(l) > limits.TelemetryLabelBytes || !utf8.ValidString(l) || strings.ContainsFunc(l, unicode.IsControl) {
+				if len(l) > telemetryLabelBytes || !utf8.ValidString(l) || strings.ContainsFunc(l, unicode.IsControl) {
 					t.Errorf("label %q", l)
 				}
 			}

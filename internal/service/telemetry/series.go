@@ -4,7 +4,6 @@ import (
 	"strings"
 	"unicode"
 
-	"kaas/internal/base/limits"
 	"kaas/obs"
 )
 
@@ -65,8 +64,8 @@ func label(text string) string {
 
 // shortLabel is label for text that may be cut, because it does not tell series apart.
 func shortLabel(text string) string {
-	text = label(text[:min(len(text), limits.TelemetryLabelBytes)])
-	return strings.Clone(strings.ToValidUTF8(text[:min(len(text), limits.TelemetryLabelBytes)], ""))
+	text = label(text[:min(len(text), telemetryLabelBytes)])
+	return strings.Clone(strings.ToValidUTF8(text[:min(len(text), telemetryLabelBytes)], ""))
 }
 
 // Collect gives the samples of a scrape.

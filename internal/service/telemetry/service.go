@@ -130,6 +130,6 @@ func (s *Service) withInstance(id meta.UUID, c *client, use func(in *instance, n
 		return nil, kerr.InvalidRequest
 	}
 	s.instances.subscribe(in, own)
-	in.expires = now.Add(max(limits.TelemetryExpiryMs*time.Millisecond, 3*own.interval()))
+	in.expires = now.Add(max(telemetryExpiryMs*time.Millisecond, 3*own.interval()))
 	return in, use(in, now)
 }

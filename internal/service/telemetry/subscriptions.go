@@ -11,10 +11,13 @@ import (
 	"time"
 
 	"kaas/internal/base/boundedregex"
-	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 )
+
+// telemetryMatchRounds bounds the matching of one expression against one client, in units of
+// limits.RegexUninterruptedSteps. Beyond it the expression does not match.
+const telemetryMatchRounds = 2
 
 // defaultIntervalMs is the interval without a subscription, and the longest one, as in Kafka.
 const defaultIntervalMs = 300_000
@@ -70,7 +73,7 @@ func (r *rule) matches(id meta.UUID, c *client) bool {
 		rounds := 0
 		matches, done := pattern.MatchUntil(c.property(property, id), func() bool {
 			rounds++
-			return rounds > limits.TelemetryMatchRounds
+			return rounds > telemetryMatchRounds
 		})
 		if !matches || !done {
 			return false

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"
@@ -221,25 +220,25 @@ func TestOneInstanceIsBounded(t *testing.T) {
 	a := f.get(meta.UUID{}, nil)
 	for push := range 2 {
 		var sums [][]byte
-		for i := range limits.TelemetryInstanceSeries + 1 {
+		for i := range telemetryInstanceSeries + 1 {
 			sums = append(sums, sum(fmt.Sprint("app.", push, ".", i), 1, true, 1))
 		}
 		f.later(a, sums...)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if series, dropped := f.instances.series, f.instances.dropped[dropSeries]; series != limits.TelemetryInstanceSeries || dropped != limits.TelemetryInstanceSeries+2 {
+	if series, dropped := f.instances.series, f.instances.dropped[dropSeries]; series != telemetryInstanceSeries || dropped != telemetryInstanceSeries+2 {
 		t.Errorf("%d series, %d dropped", series, dropped)
 	}
 }
 
 func TestClientsTextStaysText(t *testing.T) {
 	t.Parallel()
-	f, long := newFixture(t), strings.Repeat("x", limits.TelemetryLabelBytes+1)
+	f, long := newFixture(t), strings.Repeat("x", telemetryLabelBytes+1)
 	f.client.id = "a" + strings.Repeat("é", 1000)
 	a := f.get(meta.UUID{}, nil)
 	f.later(a, gauge("app.\"} 1\nkaas_ready 0", 1), gauge("app.\xff", 1), gauge("app.\xfe", 2), gauge("app."+long, 1),
-		gauge("app.a", 1, "topic", long), gauge("app.a", 1, long, "v"), gauge("app.a", 1, slices.Repeat([]string{"k"}, 2*limits.TelemetryAttributes+2)...))
+		gauge("app.a", 1, "topic", long), gauge("app.a", 1, long, "v"), gauge("app.a", 1, slices.Repeat([]string{"k"}, 2*telemetryAttributes+2)...))
 	f.shows("value app.\"} 1\uFFFDkaas_ready 0 1", "value app.\uFFFD 2", "dropped labels 4")
 	registry, scrape := obs.NewRegistry(), &strings.Builder{}
 	registry.Collect(f.Collect)

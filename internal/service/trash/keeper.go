@@ -13,6 +13,10 @@ import (
 	"kaas/meta"
 )
 
+// trashEvictionPause is the wait after an eviction. Space is freed in the background, and without the wait
+// the same shortage would evict further entries.
+const trashEvictionPause = 10 * time.Second
+
 // ErrReserved refuses to purge a topic whose resource has come back.
 var ErrReserved = errors.New("the topic is being restored")
 
@@ -47,7 +51,7 @@ type Keeper struct {
 	Clock  func() time.Time
 
 	retentionPublished bool
-	// evictAfter delays the next eviction, see limits.TrashEvictionPause.
+	// evictAfter delays the next eviction, see trashEvictionPause.
 	evictAfter time.Time
 }
 
@@ -140,7 +144,7 @@ func (k *Keeper) shortfalls() map[string]int64 {
 		// An error leaves the directory out: it says nothing about space, and /readyz reports it.
 		if total, usable, err := k.Usage(dir); err == nil {
 			if lacking := Shortfall(total, usable); lacking > 0 {
-				short[dir], k.evictAfter = lacking, now.Add(limits.TrashEvictionPause)
+				short[dir], k.evictAfter = lacking, now.Add(trashEvictionPause)
 			}
 		}
 	}

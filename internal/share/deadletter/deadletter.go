@@ -9,9 +9,11 @@ import (
 	"strings"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/share/sharepartition"
 )
+
+// deadLetterBatchBytes bounds a batch of dead letters. One record may be larger.
+const deadLetterBatchBytes = 1 << 20
 
 // Target is what the broker knows about the topic that a group names.
 type Target struct {
@@ -84,7 +86,7 @@ func (s *Source) Encode(letters []sharepartition.DeadLetter, maxBytes int, nowMs
 		if batch.HeaderBytes+size > maxBytes {
 			original, size = nil, bare
 		}
-		if builder.Count() > 0 && builder.SizeBytes()+size > min(maxBytes, limits.DeadLetterBatchBytes) {
+		if builder.Count() > 0 && builder.SizeBytes()+size > min(maxBytes, deadLetterBatchBytes) {
 			break
 		}
 		if original != nil {

@@ -4,8 +4,17 @@ import (
 	"math"
 	"slices"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/share/sharestate"
+)
+
+const (
+	// shareLockOvershoot is how many offsets a share partition tracks beyond its limit on record locks.
+	// Consumers acquire whole batches, and a compacted batch can span two billion offsets, each of which
+	// a client may acknowledge differently. The rest of a longer batch is acquired by a later fetch.
+	shareLockOvershoot = 1 << 15
+	// shareIdleRanges is the capacity of the buffers that a share partition keeps while no record is in
+	// flight. Larger ones are freed.
+	shareIdleRanges = 256
 )
 
 // Config is the group's configuration, with the broker's defaults filled in.
@@ -129,14 +138,14 @@ func (p *Partition) advance() {
 		return
 	}
 	p.start = p.end
-	if max(cap(p.spans), cap(p.spare), cap(p.ranges)) > limits.ShareIdleRanges {
+	if max(cap(p.spans), cap(p.spare), cap(p.ranges)) > shareIdleRanges {
 		p.spans, p.spare, p.ranges = nil, nil, nil
 	}
 }
 
 // reach is the last offset that may be acquired before the start offset moves. It bounds the spans.
 func (p *Partition) reach() int64 {
-	return lastOf(p.start, int64(p.Config.MaxRecordLocks)+limits.ShareLockOvershoot)
+	return lastOf(p.start, int64(p.Config.MaxRecordLocks)+shareLockOvershoot)
 }
 
 // lastOf is the last of n offsets that begin at first. One more offset always fits into an int64.

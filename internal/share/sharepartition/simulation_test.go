@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/share/sharestate"
 )
 
@@ -297,7 +296,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		}
 		o.commit()
 	}
-	if got, want := len(o.p.spans), testConfig.MaxRecordLocks+limits.ShareLockOvershoot; got != want {
+	if got, want := len(o.p.spans), testConfig.MaxRecordLocks+shareLockOvershoot; got != want {
 		t.Errorf("%d spans, want %d", got, want)
 	}
 	o.ack("", []string{"0:a"})

@@ -10,6 +10,16 @@ import (
 	"kaas/internal/base/limits"
 )
 
+const (
+	// shareStateCalls bounds the calls that wait for share coordinators, at about 300 bytes each. Further
+	// ones fail at once.
+	shareStateCalls = 1 << 17
+	// shareStateSummaryCalls leaves the rest to acknowledgements, however many offsets are being described.
+	shareStateSummaryCalls = shareStateCalls / 2
+	// shareStateRetryFirst doubles up to limits.ShareStateRetryMax.
+	shareStateRetryFirst = 5 * time.Millisecond
+)
+
 // Transport connects a Client to the brokers. No method blocks.
 type Transport interface {
 	// Send brings a request to its coordinator, once. After COORDINATOR_NOT_AVAILABLE the request takes
@@ -110,9 +120,9 @@ func (c *Client) Replaced(key Key) {
 }
 
 func (c *Client) begin(next *call) {
-	next.client, next.deadline, next.pause = c, time.Now().Add(c.timeout), limits.ShareStateRetryFirst
+	next.client, next.deadline, next.pause = c, time.Now().Add(c.timeout), shareStateRetryFirst
 	c.mu.Lock()
-	if c.calls >= limits.ShareStateCalls || next.Op == OpSummary && c.calls >= limits.ShareStateSummaryCalls {
+	if c.calls >= shareStateCalls || next.Op == OpSummary && c.calls >= shareStateSummaryCalls {
 		c.mu.Unlock()
 		next.tell(State{}, kerr.CoordinatorNotAvailable)
 		return

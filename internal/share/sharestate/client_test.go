@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"kaas/internal/base/limits"
 )
 
 // manualTransport hands each attempt to the test.
@@ -78,11 +76,11 @@ func (silentTransport) Send(*Request, func(State, *kerr.Error)) {}
 
 func TestSummariesLeaveRoomForWrites(t *testing.T) {
 	c, refused := NewClient(silentTransport{}, time.Minute), 0
-	for range limits.ShareStateCalls {
+	for range shareStateCalls {
 		c.Summary(Key{}, func(State, *kerr.Error) { refused++ })
 	}
 	c.Write(Key{}, State{}, func(err *kerr.Error) { t.Errorf("the write has ended with %v", err) })
-	if refused != limits.ShareStateCalls-limits.ShareStateSummaryCalls {
+	if refused != shareStateCalls-shareStateSummaryCalls {
 		t.Errorf("%d summaries were refused", refused)
 	}
 }

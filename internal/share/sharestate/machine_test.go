@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/coord"
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -112,11 +111,11 @@ func TestCrashesDuringPruning(t *testing.T) {
 func TestPruningOfManyPartitionsTakesSeveralTurns(t *testing.T) {
 	t.Parallel()
 	s := newShard(t)
-	const keys = 2*limits.ShareStateSnapshotsPerTurn + 1
+	const keys = 2*shareStateSnapshotsPerTurn + 1
 	for i := range keys + 1 {
 		s.send(&Request{Op: OpInitialize, Key: Key{Partition: int32(i % keys)}}, func(State, *kerr.Error) {})
 	}
-	if s.advance(testPruneMs); s.log.end != keys+1+limits.ShareStateSnapshotsPerTurn || s.log.start != 0 {
+	if s.advance(testPruneMs); s.log.end != keys+1+shareStateSnapshotsPerTurn || s.log.start != 0 {
 		t.Errorf("after one turn the log has the offsets %d to %d", s.log.start, s.log.end)
 	}
 	s.advance(3 * testPruneMs)
@@ -139,7 +138,7 @@ func TestBusyLogIsPrunedAheadOfTime(t *testing.T) {
 	s.config.PruneIntervalMs = 1 << 40
 	s.load()
 	s.send(&Request{Op: OpInitialize}, func(State, *kerr.Error) {})
-	for range limits.ShareStateLogBytes / (1000 * batchBytes) {
+	for range shareStateLogBytes / (1000 * batchBytes) {
 		s.send(&Request{Op: OpWrite, State: State{Batches: alternating(0, 1000)}}, func(State, *kerr.Error) {})
 	}
 	if s.advance(testPruneMs); s.log.end-s.log.start > 20 {

@@ -5,7 +5,19 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/internal/base/limits"
+)
+
+const (
+	// shareStateLogBytes is how much a shard writes before it prunes its log ahead of time. It keeps a load
+	// near 100 ms.
+	shareStateLogBytes = 16 << 20
+	// shareStateLogBytesPerKey raises that for a shard with many share partitions, so that the snapshots of
+	// a pruning stay a small part of its writes.
+	shareStateLogBytesPerKey = 1 << 10
+	// shareStateSnapshotsPerTurn keeps a turn of a pruning near a millisecond.
+	shareStateSnapshotsPerTurn = 1024
+	// shareStatePruneRetryMs is the pause before each attempt to delete the old records.
+	shareStatePruneRetryMs = 250
 )
 
 // Compaction would drop updates that no snapshot has, and retention the state of idle groups. So the
@@ -42,7 +54,7 @@ type pruning struct {
 func (m *Machine) planPruning(t *coord.Turn) {
 	switch keys := int64(len(m.entries)); {
 	case m.running || m.kept+m.logRecords <= keys:
-	case m.logBytes > max(limits.ShareStateLogBytes, keys*limits.ShareStateLogBytesPerKey, 4*m.snapshotBytes):
+	case m.logBytes > max(shareStateLogBytes, keys*shareStateLogBytesPerKey, 4*m.snapshotBytes):
 		t.Schedule(&m.timer, t.NowMs)
 	case !m.timer.Active():
 		t.Schedule(&m.timer, t.NowMs+m.config.PruneIntervalMs)
@@ -58,7 +70,7 @@ func (m *Machine) prune(t *coord.Turn) {
 		m.deleteOldRecords(t)
 		return
 	}
-	n, bytes := min(len(m.keys), limits.ShareStateSnapshotsPerTurn), m.logBytes
+	n, bytes := min(len(m.keys), shareStateSnapshotsPerTurn), m.logBytes
 	for _, key := range m.keys[:n] {
 		e := m.entries[key]
 		if e != nil && m.snapshot(t, key, &e.State) != nil { // its old records are still needed
@@ -73,7 +85,7 @@ func (m *Machine) prune(t *coord.Turn) {
 		return
 	}
 	m.keys, m.logBytes, m.logRecords = nil, 0, 0
-	t.Schedule(&m.timer, t.NowMs+limits.ShareStatePruneRetryMs)
+	t.Schedule(&m.timer, t.NowMs+shareStatePruneRetryMs)
 }
 
 // deleteOldRecords runs in a later turn than the last snapshot, which the log therefore has.
@@ -90,7 +102,7 @@ func (m *Machine) deleteOldRecords(t *coord.Turn) {
 			m.config.Logger.Warn("old records of __share_group_state cannot be deleted; trying again", "error", err)
 			t.Schedule(&m.timer, t.NowMs+m.config.PruneIntervalMs)
 		case !deleted:
-			t.Schedule(&m.timer, t.NowMs+limits.ShareStatePruneRetryMs)
+			t.Schedule(&m.timer, t.NowMs+shareStatePruneRetryMs)
 		default:
 			m.running = false
 			m.planPruning(t)

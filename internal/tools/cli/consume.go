@@ -21,6 +21,9 @@ import (
 	"kaas/internal/message/search"
 )
 
+// clientCommitInterval is how often consume commits offsets and checks an idle topic.
+const clientCommitInterval = 5 * time.Second
+
 // Consume says what to read and how to print it. Without Offset and Time it starts at the end.
 type Consume struct {
 	Topics        []string
@@ -262,7 +265,7 @@ func (c *consumer) run(ctx context.Context) error {
 		if err == nil && idle && (c.Exit || c.order.holdsRecords()) {
 			err = cmp.Or(c.skipGaps(ctx), c.printOrdered(false))
 		}
-		if err == nil && time.Since(lastCheck) > min(limits.ClientCommitInterval, c.session.Timeout) {
+		if err == nil && time.Since(lastCheck) > min(clientCommitInterval, c.session.Timeout) {
 			err, lastCheck = c.check(ctx), time.Now()
 		}
 		if err != nil {

@@ -11,9 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"kaas/internal/base/limits"
 )
+
+// clientShareRecords is how many records kaas consume acquires at once in a share group, as Java's consumer does.
+const clientShareRecords = 500
 
 // shareConsumer accepts a record after it has been written to the output, and releases the others.
 type shareConsumer struct {
@@ -53,7 +54,7 @@ func (c *shareConsumer) start(ctx context.Context) error {
 	// Each delivery counts towards a record's limit, so only a poll fetches. franz-go may start one
 	// more fetch as the poll returns; those records are released if they are not printed.
 	c.client, err = s.newClient(append(file.Options, kgo.ShareGroup(c.ShareGroup), kgo.ConsumeTopics(c.Topics...), kgo.FetchMaxWait(500*time.Millisecond),
-		kgo.ShareMaxRecordsStrict(), kgo.ShareMaxRecords(int32(min(cmp.Or(c.Count, limits.ClientShareRecords), limits.ClientShareRecords))),
+		kgo.ShareMaxRecordsStrict(), kgo.ShareMaxRecords(int32(min(cmp.Or(c.Count, clientShareRecords), clientShareRecords))),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {
 				c.ackErr.CompareAndSwap(nil, &err)
@@ -74,7 +75,7 @@ func (c *shareConsumer) run(ctx context.Context) error {
 		if idle && pipeClosed(c.session.Out) {
 			return errClosedPipe
 		}
-		if idle && c.Exit || time.Since(lastCheck) > min(limits.ClientCommitInterval, c.session.Timeout) {
+		if idle && c.Exit || time.Since(lastCheck) > min(clientCommitInterval, c.session.Timeout) {
 			if done, err := c.finished(ctx); err != nil || done && c.Exit {
 				return err
 			}

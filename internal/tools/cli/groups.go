@@ -8,12 +8,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"kaas/internal/base/limits"
 )
+
+// clientDetailsTimeout is how long a list waits for the sizes of its topics or the lag of its groups.
+const clientDetailsTimeout = 10 * time.Second
 
 type groupSummary struct {
 	Name        string `json:"name"`
@@ -63,7 +65,7 @@ func (s *Session) ListGroups(ctx context.Context) error {
 	for _, g := range groups.Sorted() {
 		list = append(list, listedGroup{groupSummary: groupSummary{g.Group, strings.ToLower(cmp.Or(g.GroupType, "classic")), g.State, g.Coordinator}})
 	}
-	ctx, cancel := context.WithTimeout(ctx, limits.ClientDetailsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, clientDetailsTimeout)
 	defer cancel()
 	if err := s.addLags(ctx, list); err != nil {
 		s.notice("the lag of some groups is not known: %v", err)

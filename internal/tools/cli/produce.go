@@ -16,8 +16,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
-	"kaas/internal/base/limits"
+const (
+	// clientAutoCreateWait is how long produce waits for a broker to auto-create its topic.
+	clientAutoCreateWait = 2 * time.Second
+	// clientBatchBytes keeps a produce request below Kafka's default socket.request.max.bytes.
+	clientBatchBytes = 96 << 20
+	// clientBufferBytes is what produce buffers beyond one batch before it stops reading.
+	clientBufferBytes = 32 << 20
 )
 
 // Produce says how standard input becomes records.
@@ -115,10 +122,10 @@ func (s *Session) prepareProducer(ctx context.Context, p *producer) error {
 	if err != nil {
 		return err
 	}
-	p.maxBytes = min(max(p.maxBytes, 512), limits.ClientBatchBytes) // franz-go takes no less
+	p.maxBytes = min(max(p.maxBytes, 512), clientBatchBytes) // franz-go takes no less
 	compression, _ := codec(p.Compression)
 	options := []kgo.Opt{kgo.DefaultProduceTopic(p.Topic), kgo.ProducerBatchCompression(compression), kgo.ProducerBatchMaxBytes(p.maxBytes),
-		kgo.MaxBufferedBytes(int(p.maxBytes) + limits.ClientBufferBytes), kgo.StopProducerOnDataLossDetected()}
+		kgo.MaxBufferedBytes(int(p.maxBytes) + clientBufferBytes), kgo.StopProducerOnDataLossDetected()}
 	if p.Partition != nil {
 		if err := checkPartitions(p.Topic, []int32{*p.Partition}, len(detail.Partitions)); err != nil {
 			return err
@@ -134,7 +141,7 @@ func (s *Session) prepareProducer(ctx context.Context, p *producer) error {
 func (s *Session) autoCreate(ctx context.Context, topic string) bool {
 	request := kmsg.NewPtrMetadataRequest()
 	request.AllowAutoTopicCreation, request.Topics = true, []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	for giveUp := time.Now().Add(limits.ClientAutoCreateWait); ; {
+	for giveUp := time.Now().Add(clientAutoCreateWait); ; {
 		response, err := request.RequestWith(ctx, s.client)
 		if err != nil || len(response.Topics) != 1 {
 			return false

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"kaas/internal/base/limits"
 )
 
 // This file applies the producer's and consumer's keys of --command-config. A flag wins over a key.
@@ -80,7 +78,7 @@ func (s *Session) applyProducerKeys(p *producer) ([]kgo.Opt, error) {
 		p.Compression = cmp.Or(file.Compression, p.Compression)
 	}
 	if p.MaxMessageBytes == 0 {
-		p.maxBytes = min(p.maxBytes, cmp.Or(file.MaxBytes, limits.ClientBatchBytes))
+		p.maxBytes = min(p.maxBytes, cmp.Or(file.MaxBytes, clientBatchBytes))
 	}
 	if file.Partitioner != nil && p.Partition == nil {
 		return append(file.Options, kgo.RecordPartitioner(file.Partitioner)), nil

@@ -12,8 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"kaas/internal/base/limits"
 )
 
 type topicSummary struct {
@@ -88,7 +86,7 @@ func (s *Session) ListTopics(ctx context.Context, internal bool) error {
 // leaderSizes returns the bytes on the leaders' disks. The list is worth more than its sizes, so a broker
 // that is away gets little time.
 func (s *Session) leaderSizes(ctx context.Context, topics kadm.TopicDetails) (map[topicPartition]int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, limits.ClientDetailsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, clientDetailsTimeout)
 	defer cancel()
 	sizes := map[topicPartition]int64{}
 	brokers, err := s.admin.DescribeAllLogDirs(ctx, nil)

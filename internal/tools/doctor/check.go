@@ -15,11 +15,17 @@ import (
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
+)
+
+const (
+	// doctorWorkers is how many partitions are checked at a time, at most.
+	doctorWorkers = 8
+	// doctorLooks is how often a fault must be seen in a directory that a broker may be changing.
+	doctorLooks = 3
 )
 
 // Options say what to check.
@@ -106,7 +112,7 @@ func Check(ctx context.Context, o Options) (*Report, error) {
 	defer r.progress.show(o.Progress)()
 	report, _, err := r.look(nil)
 	// A running broker changes files while they are read. A real fault stays where it is.
-	for looks := 1; err == nil && looks < limits.DoctorLooks && report.Count(Note) < len(report.Findings) && r.mayChange(); looks++ {
+	for looks := 1; err == nil && looks < doctorLooks && report.Count(Note) < len(report.Findings) && r.mayChange(); looks++ {
 		var again *Report
 		if again, _, err = r.look(suspects(report)); err == nil {
 			seen := map[findingKey]bool{}
@@ -177,7 +183,7 @@ func (r *run) look(only map[string]bool) (*Report, *survey, error) {
 	var next atomic.Int64
 	var mu sync.Mutex
 	var workers sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0), limits.DoctorWorkers) {
+	for range min(runtime.GOMAXPROCS(0), doctorWorkers) {
 		workers.Go(func() {
 			walker := new(logscan.Walker)
 			for i := next.Add(1) - 1; i < int64(len(todo)) && r.ctx.Err() == nil; i = next.Add(1) - 1 {

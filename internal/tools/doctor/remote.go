@@ -6,12 +6,14 @@ import (
 	"path/filepath"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
+
+// doctorFindingsPerFile bounds the report of a file that is damaged all over.
+const doctorFindingsPerFile = 100
 
 // This file checks the remote segments of a partition, and rebuilds their list from the bucket.
 
@@ -88,12 +90,12 @@ func (c *partitionCheck) compareRemote(f *remotelog.File, p *bucket.Partition) {
 		if err == nil {
 			continue
 		}
-		if faults++; faults <= limits.DoctorFindingsPerFile {
+		if faults++; faults <= doctorFindingsPerFile {
 			c.add(Fault, kindRemote, name, remedy, "the remote segment with the offsets %d to %d: %v", g.BaseOffset, g.EndOffset-1, err).Offset = g.BaseOffset
 		}
 	}
-	if faults > limits.DoctorFindingsPerFile {
-		c.add(Fault, kindRemote, name, "", "%d more remote segments have faults", faults-limits.DoctorFindingsPerFile)
+	if faults > doctorFindingsPerFile {
+		c.add(Fault, kindRemote, name, "", "%d more remote segments have faults", faults-doctorFindingsPerFile)
 	}
 	if c.remote.Checked = "sizes"; c.readObjects {
 		c.remote.Checked = "checksums"

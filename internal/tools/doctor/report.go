@@ -14,9 +14,10 @@ import (
 	"unicode"
 
 	"golang.org/x/sys/unix"
-
-	"kaas/internal/base/limits"
 )
+
+// doctorProgressInterval is how often the progress line is redrawn.
+const doctorProgressInterval = 200 * time.Millisecond
 
 // Severities of a finding.
 const (
@@ -189,7 +190,7 @@ func (p *progress) show(terminal io.Writer) (stop func()) {
 	quit, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		ticker, began := time.NewTicker(limits.DoctorProgressInterval), time.Now()
+		ticker, began := time.NewTicker(doctorProgressInterval), time.Now()
 		defer ticker.Stop()
 		for {
 			select {

@@ -134,8 +134,8 @@ func (c *partitionCheck) checkSegment(g *segmentCheck) error {
 	if n := len(g.holes); n > 0 {
 		g.end = max(g.end, g.holes[n-1].to)
 	}
-	if g.findings > limits.DoctorFindingsPerFile {
-		c.add(Fault, kindBatch, g.File, remedyRecords, "%d more damaged places", g.findings-limits.DoctorFindingsPerFile)
+	if g.findings > doctorFindingsPerFile {
+		c.add(Fault, kindBatch, g.File, remedyRecords, "%d more damaged places", g.findings-doctorFindingsPerFile)
 	}
 	if gap := c.checkEnd(g); gap {
 		g.reindex = true
@@ -147,7 +147,7 @@ func (c *partitionCheck) checkSegment(g *segmentCheck) error {
 }
 
 func (c *partitionCheck) addInSegment(g *segmentCheck, severity, remedy string, position, offset int64, message string) {
-	if g.findings++; g.findings <= limits.DoctorFindingsPerFile && g.source == "" {
+	if g.findings++; g.findings <= doctorFindingsPerFile && g.source == "" {
 		c.add(severity, kindBatch, g.File, remedy, "%s", message).at(position, offset)
 	}
 }

@@ -10,8 +10,16 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
+)
+
+const (
+	// volumeCheckFreeBytes must be free for kaas doctor volume to pass. A broker needs room for its commit journal and its
+	// checkpoints before it stores a record.
+	volumeCheckFreeBytes = 64 << 20
+	// volumeCheckSlowSync is the time of a small durable write above which kaas doctor volume warns. Every produce with acks=all
+	// waits for one.
+	volumeCheckSlowSync = 50 * time.Millisecond
 )
 
 // repeats is how often a check does what may pass by chance, or what it times.
@@ -59,9 +67,9 @@ func (v *volume) freeSpace() (string, error) {
 		return "", err
 	case total == 0:
 		return "", warning{errors.New("the file system reports no size, so kaas cannot tell when it is nearly full")}
-	case usable < limits.VolumeCheckFreeBytes:
+	case usable < volumeCheckFreeBytes:
 		return "", fmt.Errorf("the volume is full: %d of %d MiB are free, and a broker needs at least %d; free some space or enlarge it",
-			usable>>20, total>>20, limits.VolumeCheckFreeBytes>>20)
+			usable>>20, total>>20, volumeCheckFreeBytes>>20)
 	}
 	return fmt.Sprintf("%d of %d MiB", usable>>20, total>>20), nil
 }
@@ -98,7 +106,7 @@ func (v *volume) fsync() (detail string, err error) {
 	slices.Sort(took)
 	median := took[repeats/2]
 	detail = fmt.Sprintf("a durable write of 4 KiB takes %v", median.Round(time.Microsecond))
-	if median > limits.VolumeCheckSlowSync {
+	if median > volumeCheckSlowSync {
 		return "", warning{errors.New(detail + ", and every produce with acks=all waits for one")}
 	}
 	return detail, nil

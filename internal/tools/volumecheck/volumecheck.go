@@ -12,9 +12,11 @@ import (
 	"syscall"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 )
+
+// volumeCheckTimeout is how long kaas doctor volume waits for one check. A volume that is slower cannot serve a broker.
+const volumeCheckTimeout = 30 * time.Second
 
 // Status is the outcome of one check.
 type Status string
@@ -74,7 +76,7 @@ var checks = []check{
 
 // Run checks the volume that holds the directory path, and removes what it has written, also when ctx ends early.
 func Run(ctx context.Context, path string) *Report {
-	return run(ctx, vfs.OS, path, limits.VolumeCheckTimeout)
+	return run(ctx, vfs.OS, path, volumeCheckTimeout)
 }
 
 func run(ctx context.Context, fsys vfs.FS, path string, timeout time.Duration) *Report {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
@@ -76,7 +75,7 @@ type Source struct {
 func Open(fsys vfs.FS, logger *slog.Logger, dir string) (*Source, error) {
 	s := &Source{fs: bypassCaches(fsys, filepath.Dir(dir)), logger: logger, dir: dir}
 	var err error
-	for range limits.TakeoverAttempts {
+	for range takeoverAttempts {
 		var entries []vfs.Entry
 		if entries, err = listOptional(s.fs, dir); err != nil || len(entries) == 0 {
 			break

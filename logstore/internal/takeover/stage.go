@@ -18,6 +18,10 @@ import (
 	"kaas/logstore/recovery"
 )
 
+// takeoverAttempts is how often a takeover starts over because the previous owner has changed its
+// files. A sealed owner stops after the step that it is in, so a few attempts are enough.
+const takeoverAttempts = 32
+
 // Request names a partition and where its copy goes.
 type Request struct {
 	Key         checkpoint.Key
@@ -35,7 +39,7 @@ type Result struct{ LinkedBytes, CopiedBytes int64 }
 func (s *Source) Stage(ctx context.Context, r Request) (Result, error) {
 	var outdated *view
 	var err error
-	for attempt := range limits.TakeoverAttempts {
+	for attempt := range takeoverAttempts {
 		if err := ctx.Err(); err != nil {
 			return Result{}, err
 		}
@@ -54,7 +58,7 @@ func (s *Source) Stage(ctx context.Context, r Request) (Result, error) {
 		}
 		outdated = v
 	}
-	return Result{}, fmt.Errorf("gave up after %d attempts: %w", limits.TakeoverAttempts, err)
+	return Result{}, fmt.Errorf("gave up after %d attempts: %w", takeoverAttempts, err)
 }
 
 // staging is one attempt. Its directory first gets links to all files, so that the previous owner

@@ -19,6 +19,11 @@ import (
 	"kaas/internal/base/vfs"
 )
 
+// importMetadataBatchBytes is the largest batch of a KRaft metadata log that kaas import kafka reads.
+//
+// Kafka writes at most 8 MiB, so a greater length is damage.
+const importMetadataBatchBytes = 16 << 20
+
 // snapshotFooter is the type of the control record that ends a snapshot.
 const snapshotFooter = 4
 
@@ -107,7 +112,7 @@ func (l *logReader) readSegments(dir string, segments []int64) error {
 
 // replayBatch applies the records at or after an offset, and reports whether the batch ends a snapshot.
 func (l *logReader) replayBatch(v batch.View, from int64) (footer bool, err error) {
-	records, err := v.Records(limits.ImportMetadataBatchBytes)
+	records, err := v.Records(importMetadataBatchBytes)
 	if err != nil {
 		return false, err
 	}
@@ -160,7 +165,7 @@ func readBatch(in io.Reader, buffer *bytes.Buffer) (batch.View, error) {
 		return nil, err
 	}
 	length := int64(binary.BigEndian.Uint32(buffer.Bytes()[8:]))
-	if length > limits.ImportMetadataBatchBytes {
+	if length > importMetadataBatchBytes {
 		return nil, fmt.Errorf("a batch cannot have %d bytes", length)
 	}
 	if _, err := io.CopyN(buffer, in, length); err != nil {
