@@ -2,7 +2,7 @@
 // serves produce, fetch and offset lookups from the partitions of the log store. The
 // packages below it serve what needs none of that: describe the metadata,
 // coordinators the groups and transactions. One API key is one file, NN_name.go;
-// what is left out on purpose stands in internal/testkit/docs/ledger.go.
+// what is left out on purpose stands in docs/compatibility.md.
 //
 // It is not the control plane: topics, users and settings change through
 // resources (admin writes them, the reconcilers act on them). The observer

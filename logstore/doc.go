@@ -2,7 +2,7 @@
 // indexes (.index, .timeindex), aborted-transaction index (.txnindex), producer snapshots (.snapshot), checkpoints.
 // The bytes that a client sent are the bytes on disk and the bytes that a consumer receives; the store patches base
 // offset and leader epoch (and, for LogAppendTime, the time stamps) in place and never re-encodes. The formats, the
-// crash procedure of each operation and what is assumed of disks stand in docs/format.
+// crash procedure of each operation and what is assumed of disks stand in docs/dev/formats.
 //
 // The oldest segments of a tiered log may be only in a bucket (remote.go, evict.go). The store knows no bucket: it is told which
 // segments are archived, and reads them through Options.Remote.

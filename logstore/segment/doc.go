@@ -1,5 +1,5 @@
 // Package segment is one .log file of a partition with its indexes: when it is open and mapped and who closes it, lookups by
-// offset and by time, reads that hand out its bytes, and what is written beside it. docs/format has the bytes.
+// offset and by time, reads that hand out its bytes, and what is written beside it. docs/dev/formats has the bytes.
 //
 // It is not a log: which segments there are, what may be seen of them and what is appended is the partition's (logstore), and it
 // decides neither when a segment is sealed nor when it is deleted.
