@@ -191,6 +191,17 @@ func costOfBytes(o options, out io.Writer) (figures []figure, err error) {
 	return figures, nil
 }
 
+// appendOnly is half of it: what goes in and is not read.
+func appendOnly(o options, out io.Writer) ([]figure, error) {
+	l := rig.CostOfAByte(1)
+	l.Consumers = 0
+	samples, err := measureInTurn(o, "append", l, 1, unforced(), out)
+	if err != nil {
+		return nil, err
+	}
+	return againstRaw("append", unforced(), samples), nil
+}
+
 // drain reads a warm backlog with two connections and fetches of 1 MiB, again
 // and again.
 func drain(o options, out io.Writer) (figures []figure, err error) {
@@ -243,4 +254,17 @@ func drain(o options, out io.Writer) (figures []figure, err error) {
 		best = 2
 	}
 	return append(figures, newFigure(scenario, "kaas", "GB per CPU second, ratio to the cheaper raw loop", "1", sides[best].name, ratios(costs[best], costs[0])).atLeast(0.95).noting(kept[0].Caveat)), nil
+}
+
+// fanOut produces once and follows eight times.
+func fanOut(o options, out io.Writer) ([]figure, error) {
+	const scenario = "fan-out"
+	l := rig.CostOfAByte(1)
+	l.FanOut, l.Consumers = 8, 1
+	o.Bytes /= 2
+	samples, err := measureInTurn(o, scenario, l, 1, unforced(), out)
+	if err != nil {
+		return nil, err
+	}
+	return againstRaw(scenario, unforced(), samples), nil
 }

@@ -84,15 +84,3 @@ func readAllFiles(dir string) (size int64, err error) {
 	})
 	return size, err
 }
-
-// writeOld makes a topic of one partition with so many bytes on the disk.
-func writeOld(s *subject, topic string, bytes int64) (*rig.Driver, error) {
-	l := rig.CostOfAByte(1)
-	l.Topic, l.Partitions, l.Producers, l.Consumers = topic, 1, 1, 0
-	d := rig.NewDriver(l, s.address)
-	if err := d.CreateTopic([][2]string{{"flush.messages", neverFlush}}); err != nil {
-		return nil, err
-	}
-	_, err := d.Run(bytes)
-	return d, errors.Join(err, rig.SyncVolume(s.dir))
-}

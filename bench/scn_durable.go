@@ -26,6 +26,44 @@ func allOf(o options, out io.Writer, parts ...func(options, io.Writer) ([]figure
 // durableWarmUpBytes let the broker's journal of commits grow to the size that it has under a load.
 const durableWarmUpBytes = 300_000_000
 
+// durable measures the throughput of acks=all with consumers, by the number of batches in flight: one
+// batch per request (20), the bytes of Java producers with four partitions each (80), and requests as
+// Java producers of all partitions send them, up to max.request.size (320). The unsynced side still has
+// all that it wrote in memory at the end of a run, so the ratio has no target.
+func durable(o options, out io.Writer) (figures []figure, err error) {
+	const scenario = "durable"
+	sides := []side{{"kaas", startKaas("1"), -1}, {"kaas-unsynced", startKaas(neverFlush), -1}}
+	o.warmUpBytes = durableWarmUpBytes
+	narrow := rig.CostOfAByte(-1)
+	middle, wide := narrow, narrow
+	middle.InFlight *= narrow.Partitions / narrow.Producers
+	wide.Wide = true
+	for _, l := range []rig.Load{narrow, middle, wide} {
+		what := inFlight(l)
+		samples, err := measureInTurn(o, scenario+what, l, o.Rounds, sides, out)
+		if err != nil {
+			return figures, err
+		}
+		for i, sd := range sides {
+			figures = append(figures, newFigure(scenario, sd.name, "throughput"+what, "MB/s", "produce and follow, 64 KB batches, 16 partitions, acks=all", each(samples[i], megabytesPerSecond)),
+				newFigure(scenario, sd.name, "CPU"+what, "s/GB", "", each(samples[i], cpuPerGB)))
+		}
+		figures = append(figures, newFigure(scenario, "kaas", "throughput"+what+", ratio to its own unsynced mode", "1", "a burst: what the unsynced side wrote is in memory at the end",
+			ratios(each(samples[0], megabytesPerSecond), each(samples[1], megabytesPerSecond))))
+	}
+	return figures, nil
+}
+
+func inFlight(l rig.Load) string {
+	batches := l.InFlight * l.Producers
+	if l.Wide {
+		batches *= l.Partitions
+	}
+	return fmt.Sprintf(", %d in flight", batches)
+}
+
+func megabytesPerSecond(s sample) float64 { return s.gigabytes() * 1000 / s.Took.Seconds() }
+
 // durableLatency compares an acknowledged 4 KB with a bare 4 KB append and fdatasync, one at a time, in short blocks that take
 // turns: the disk has better and worse seconds.
 func durableLatency(o options, out io.Writer) (figures []figure, err error) {

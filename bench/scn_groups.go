@@ -11,6 +11,66 @@ import (
 	"kaas/bench/rig"
 )
 
+// groups measures the coordinator: one large group, and many small ones.
+func groups(o options, out io.Writer) (figures []figure, err error) {
+	for _, shape := range []struct {
+		groups, members int
+		name            string
+	}{{1, 1000, "1,000 members in one group"}, {1000, 3, "1,000 groups of 3"}} {
+		found, failure := groupsOf(o, shape.groups, shape.members, shape.name, out)
+		figures = append(figures, found...)
+		if failure != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", shape.name, failure))
+		}
+	}
+	return figures, err
+}
+
+func groupsOf(o options, count, members int, name string, out io.Writer) (figures []figure, err error) {
+	const scenario = "groups"
+	s, err := startBroker(o, rig.CostOfAByte(1))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(s.explain(err), s.close()) }()
+	if err := s.driver.CreateTopic(nil); err != nil {
+		return nil, err
+	}
+	if err := firstCommit(s); err != nil { // the coordinator's topic is made by it
+		return nil, err
+	}
+	var m *rig.Members
+	var took time.Duration
+	cpu, err := cpuOf(s, func() (err error) { m, took, err = rig.Join(s.address, count, members); return err })
+	if m != nil {
+		defer func() { err = errors.Join(err, m.Close()) }()
+	}
+	if err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(out, "%-24s %s stable in %.2f s, %.2f CPU s\n", scenario, name, took.Seconds(), cpu)
+	figures = append(figures, newFigure(scenario, "kaas", "time to stable, "+name, "s", "group.initial.rebalance.delay.ms=3000 is in it", []float64{took.Seconds()}),
+		newFigure(scenario, "kaas", "CPU to stable, "+name, "s", "", []float64{cpu}))
+	// Clients heartbeat each 3 s by default.
+	const every, length = 3 * time.Second, 9 * time.Second
+	before, err := s.Written()
+	if err != nil {
+		return figures, err
+	}
+	var beats int
+	cpu, err = cpuOf(s, func() (err error) { beats, err = m.Beat(every, length); return err })
+	if err != nil {
+		return figures, err
+	}
+	after, err := s.Written()
+	seconds := length.Seconds()
+	fmt.Fprintf(out, "%-24s %s: %d heartbeats, %.1f ms CPU and %.0f bytes written a second\n", scenario, name, beats, 1000*cpu/seconds, float64(after-before)/seconds)
+	return append(figures,
+		newFigure(scenario, "kaas", "CPU of a heartbeat-second, "+name, "ms/s", fmt.Sprintf("%.0f heartbeats a second", float64(beats)/seconds), []float64{1000 * cpu / seconds}),
+		newFigure(scenario, "kaas", "CPU of a heartbeat, "+name, "µs", "", []float64{1e6 * cpu / float64(beats)}),
+		newFigure(scenario, "kaas", "bytes written in a heartbeat-second, "+name, "B/s", "all of the broker's", []float64{float64(after-before) / seconds})), err
+}
+
 // firstCommit asks for a coordinator, which makes its topic, and commits one
 // offset, until it serves.
 func firstCommit(s *subject) error {
