@@ -1,0 +1,95 @@
+package lint
+
+import (
+	"strings"
+	"testing"
+)
+
+// libraries says who may import each third-party library; the longest matching path decides. A
+// library stays behind few packages so that it can be replaced, and a new one needs a row because
+// it adds to the binary and to what must be kept up to date.
+var libraries = map[string]group{
+	"golang.org/x/sync":      module,
+	"golang.org/x/sys":       module,
+	"github.com/google/uuid": module,
+
+	"github.com/twmb/franz-go/pkg/kbin": speaksKafka,
+	"github.com/twmb/franz-go/pkg/kerr": speaksKafka,
+	"github.com/twmb/franz-go/pkg/kmsg": speaksKafka,
+	"github.com/twmb/franz-go/pkg/sr":   dirs("internal/message/schema"),
+	"github.com/twmb/franz-go":          union(drivers, dirs("internal/tools", "internal/service/console")),
+
+	"github.com/panjf2000/gnet":          dirs("netio", "bench"),
+	"github.com/klauspost/compress":      dirs("codec/batch", "internal/archive"),
+	"github.com/pierrec/lz4":             dirs("codec/batch"),
+	"github.com/VictoriaMetrics/metrics": dirs("obs"),
+	"github.com/grafana/pyroscope-go":    dirs("obs/profiling"),
+
+	"k8s.io":                       dirs("internal/k8s"),
+	"sigs.k8s.io/yaml":             module.without(components, dirs("broker", "admin")),
+	"go.yaml.in/yaml":              dirs("kube/filestore"),
+	"github.com/fsnotify/fsnotify": dirs("kube/filestore"),
+	"github.com/aws":               dirs("internal/archive/s3store"),
+	"github.com/go-jose/go-jose":   dirs("internal/security"),
+	"maragu.dev/gomponents":        dirs("internal/service/console"),
+
+	"github.com/google/cel-go":         dirs("policy", "internal/message"),
+	"github.com/bufbuild/protocompile": dirs("internal/message/schema"),
+	"github.com/google/jsonschema-go":  dirs("internal/message/schema"),
+	"github.com/twmb/avro":             dirs("internal/message/schema"),
+	"google.golang.org/protobuf":       dirs("internal/message/schema", "internal/service/telemetry"),
+
+	"github.com/spf13/cobra":            dirs("cmd", "bench", "internal/tools"),
+	"golang.org/x/oauth2":               dirs("internal/tools"),
+	"golang.org/x/term":                 dirs("internal/tools"),
+	"github.com/HdrHistogram":           drivers,
+	"github.com/anishathalye/porcupine": drivers,
+}
+
+// speaksKafka are the packages that may know Kafka's requests and error codes.
+var speaksKafka = module.without(storage, dirs("netio", "obs", "meta", "auth", "quota", "policy", "kube"))
+
+func libraryAllowed(pkg, path string) bool {
+	host, _, _ := strings.Cut(path, "/")
+	if !strings.Contains(host, ".") {
+		return true // the standard library or this module
+	}
+	longest := ""
+	for library := range libraries {
+		if trees(library)(path) && len(library) > len(longest) {
+			longest = library
+		}
+	}
+	return longest != "" && libraries[longest](pkg)
+}
+
+func checkLibraries(t *testing.T, graph importGraph) {
+	t.Helper()
+	for pkg, paths := range graph {
+		for _, path := range paths {
+			if !libraryAllowed(pkg, path) {
+				t.Errorf("%s imports %s: use the package that wraps it, or extend libraries", pkg, path)
+			}
+		}
+	}
+}
+
+func TestLibrariesStayBehindTheirPackages(t *testing.T) {
+	t.Parallel()
+	checkLibraries(t, moduleImports(t))
+}
+
+func TestMisplacedLibrariesAreRefused(t *testing.T) {
+	t.Parallel()
+	for pkg, path := range map[string]string{
+		"kaas/kube":     "k8s.io/client-go/rest",
+		"kaas/logstore": "github.com/twmb/franz-go/pkg/kmsg",
+		"kaas/group":    "github.com/twmb/franz-go/pkg/kgo",
+		"kaas/broker":   "github.com/panjf2000/gnet/v2",
+		"kaas/cmd/kaas": "example.com/unlisted",
+	} {
+		if libraryAllowed(pkg, path) {
+			t.Errorf("%s may import %s", pkg, path)
+		}
+	}
+}
