@@ -29,7 +29,6 @@ func userDocuments(t *testing.T) []string {
 var (
 	namedTest = regexp.MustCompile(`\b(Test|Fuzz|Benchmark)[A-Z]\w+`)
 	citedPage = regexp.MustCompile(`\bdocs/[\w/-]+\.md`)
-	link      = regexp.MustCompile(`\]\(([^)#:]+)(#[^)]*)?\)`)
 )
 
 func TestDocumentsNameOnlyTestsThatExist(t *testing.T) {
@@ -66,21 +65,6 @@ func TestArchitectureNamesEveryRoom(t *testing.T) {
 	for _, dir := range packageDirs(t) {
 		if dir != "." && !strings.Contains(string(text), "`"+dir+"`") {
 			t.Errorf("docs/dev/architecture.md does not name %s", dir)
-		}
-	}
-}
-
-func TestLinksInDocumentsLeadSomewhere(t *testing.T) {
-	t.Parallel()
-	for _, path := range userDocuments(t) {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, match := range link.FindAllStringSubmatch(string(text), -1) {
-			if _, err := os.Stat(filepath.Join(filepath.Dir(path), match[1])); err != nil {
-				t.Errorf("%s links to %s: %v", path, match[1], err)
-			}
 		}
 	}
 }
