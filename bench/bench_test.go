@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -89,7 +90,10 @@ func TestRow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Figures = []figure{newFigure("s", "kaas", "CPU", "s/GB", "", []float64{3, 1, 2, 10}).atMost(2), failure("broken", errors.New("the disk is gone\nand more"))}
+	r.Figures = judged([]figure{
+		newFigure("bytes, 64 KB", "kaas", allocationsPerRequest, "objects/request", "", []float64{3, 1, 2, 10}),
+		failure("broken", errors.New("the disk is gone\nand more")),
+	})
 	for range 2 {
 		if _, err := r.save(filepath.Join(dir, "results"), r.Figures); err != nil {
 			t.Fatal(err)
@@ -107,7 +111,7 @@ func TestRow(t *testing.T) {
 		header
 		figure
 	}
-	if err := json.Unmarshal([]byte(lines[2]), &back); err != nil || back.Median != 2.5 || back.High != 10 || back.Verdict != missed || back.Target != "≤ 2" || back.Commit == "" || back.Host.Cores < 1 {
+	if err := json.Unmarshal([]byte(lines[2]), &back); err != nil || back.Median != 2.5 || back.High != 10 || back.Verdict != goals.Missed || back.Target != "≤ 0.1" || back.Commit == "" || back.Host.Cores < 1 {
 		t.Errorf("%v in %s", err, lines[2])
 	}
 	if table := tableOf(r.Figures); !strings.Contains(table, "missed") || !strings.Contains(table, "FAILED: the disk is gone\n") {
@@ -115,17 +119,6 @@ func TestRow(t *testing.T) {
 	}
 	if v := verdicts(r.Figures); v != "0 targets met, 1 missed, 1 scenarios failed" {
 		t.Error(v)
-	}
-}
-
-func TestTargets(t *testing.T) {
-	t.Parallel()
-	f := newFigure("s", "kaas", "n", "1", "", []float64{1, 2, 3})
-	if f.atMost(2).Verdict != met || f.atMost(1.9).Verdict != missed || f.atLeast(2).Verdict != met || f.atLeast(2.1).Verdict != missed {
-		t.Error("a bound is met by the median that equals it")
-	}
-	if newFigure("s", "kaas", "n", "1", "", nil).atMost(1).Verdict != missed {
-		t.Error("what was not measured has met its target")
 	}
 }
 
@@ -325,30 +318,34 @@ func TestParseBenchmarks(t *testing.T) {
 	t.Parallel()
 	text := "goos: linux\nBenchmarkAuthorize/deny-2   \t  100\t  52.5 ns/op\t 0 B/op\t 0 allocs/op\nBenchmarkAuthorize/deny-2   \t  100\t  53.5 ns/op\t 0 B/op\t 0 allocs/op\nPASS\n"
 	f := parseBenchmarks("micro", "auth", text)
-	if len(f) != 2 || f[0].Name != "Authorize/deny" || f[0].Median != 53 || f[1].Unit != "allocs/op" || f[1].Verdict != met {
+	if len(f) != 2 || f[0].Name != "Authorize/deny" || f[0].Median != 53 || f[1].Unit != "allocs/op" || !slices.Equal(f[1].Values, []float64{0, 0}) {
 		t.Errorf("%+v", f)
 	}
 }
 
-// Each row of a comparison says what an acknowledgement meant, and the ratios to Apache Kafka that have a target are judged.
+// Each row of a comparison says what an acknowledgement meant, and each contest has its ratios to the rival.
 func TestContestFigures(t *testing.T) {
 	t.Parallel()
 	sides := [2]*contender{{name: "kaas", process: &rig.Process{}}, {name: kafkaRival, process: &rig.Process{}}}
 	run := func(cpu time.Duration, took time.Duration) []bout {
 		return []bout{{Outcome: rig.Outcome{Bytes: 1e9, Produces: 1000, Fetches: 1000, Took: took}, cpu: cpu}}
 	}
-	wanted := map[string]string{}
 	for _, c := range contests() {
-		for _, f := range judged(c, contestFigures(c, sides, [2][]bout{run(time.Second, time.Second), run(5*time.Second, 11*time.Second)})) {
+		figures := contestFigures(c, sides, [2][]bout{run(time.Second, time.Second), run(5*time.Second, 11*time.Second)})
+		var got []float64
+		for _, f := range ratiosAndFailures(figures) {
+			got = append(got, math.Round(100*f.Median)/100)
+		}
+		if !slices.Equal(got, []float64{11, 0.2, 5}) {
+			t.Errorf("%s: the ratios of throughput, CPU and requests are %v", c.name, got)
+		}
+		for _, f := range figures {
 			word := "not durable on either side"
 			if c.durable {
 				word = "durable on both sides"
 			}
 			if !strings.HasPrefix(f.Note, word) {
 				t.Errorf("%s, %s: %q", c.name, f.Name, f.Note)
-			}
-			if f.Verdict != "" {
-				wanted[c.name] = f.Name + " " + f.Target + " " + f.Verdict
 			}
 		}
 	}
@@ -357,22 +354,6 @@ func TestContestFigures(t *testing.T) {
 		if f := contestFigures(c, sides, [2][]bout{run(time.Second, time.Second), run(time.Second, time.Second)})[0]; !strings.Contains(f.Note, "the rival refuses flush.messages") {
 			t.Errorf("%s: %q", c.name, f.Note)
 		}
-	}
-	for name, want := range map[string]string{
-		"produce and follow, 64 KB batches, 16 partitions":       "CPU per GB, ratio to kafka ≤ 0.25 met",
-		"produce and follow, 256 KB batches, 16 partitions":      "CPU per GB, ratio to kafka ≤ 0.25 met",
-		"storm: 1 to 10 keyed records of 100 B, 200 connections": "requests per CPU second, ratio to kafka ≥ 5 met",
-		"read a backlog, 1 MiB fetches on 2 connections":         "CPU per GB, ratio to kafka ≤ 0.3 met",
-		"read a backlog of 1,000 partitions, 50 MiB fetches":     "CPU per GB, ratio to kafka ≤ 0.3 met",
-		"8 readers at the tail":                                  "CPU per GB, ratio to kafka ≤ 0.3 met",
-	} {
-		if wanted[name] != want {
-			t.Errorf("%s: %q instead of %q", name, wanted[name], want)
-		}
-		delete(wanted, name)
-	}
-	if len(wanted) > 0 {
-		t.Errorf("also judged: %v", wanted)
 	}
 	if err := checkRows("storm;latency;", compareRows()); err != nil {
 		t.Error(err)

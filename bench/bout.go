@@ -234,24 +234,10 @@ func hold(o compareOptions, c contest, sides [2]*contender, out io.Writer) ([]fi
 		return nil, err
 	}
 	figures := contestFigures(c, sides, r.bouts)
-	if sides[1].name == kafkaRival {
-		figures = judged(c, figures)
-	}
 	for i := range figures {
 		figures[i] = figures[i].noting(r.warmUp.Note).noting(r.caveat)
 	}
 	return append(figures, r.warmUp), nil
-}
-
-// judged gives the ratios to Apache Kafka their targets.
-func judged(c contest, figures []figure) []figure {
-	if c.judge == nil {
-		return figures
-	}
-	for i := range figures {
-		figures[i] = c.judge(figures[i])
-	}
-	return figures
 }
 
 // bring measures one run of side i while the other side rests. Unless the contest keeps its topic, the

@@ -67,9 +67,8 @@ Kafka needs Java and Maven; without them, its rows are marked as not measured.
 
 Each load alternates between the brokers and a floor: a loop that appends and calls
 fdatasync, a raw loop (socket read, CRC32C, append, and the cheaper of sendfile and
-mmap+write) or an echo server. Each result row has its commit, host, spread and target,
-and whether the target was met. A failed scenario is reported as a row, and makes the
-exit code 1. A missed target does not.
+mmap+write) or an echo server. Each result row has its commit, host and spread.
+A failed scenario is reported as a row, and makes the exit code 1.
 
 Run it on an otherwise idle machine. --rows all runs the scenarios against this
 machine's limits, in about 30 minutes. You can run scenarios in parts and combine the
@@ -101,7 +100,7 @@ func Command() *cobra.Command {
   # Some scenarios, without Kafka; --list prints their names
   kaas bench --rows produce-4,ack-latency --rival none
 
-  # Show the latest result for each target
+  # Show the latest results of each scenario
   kaas bench table
 
   # A short run that saves no results

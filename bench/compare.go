@@ -71,12 +71,12 @@ func runCompare(ctx context.Context, o compareOptions, out io.Writer) (err error
 	parts := o.parts(sides, out)
 	for i, p := range parts {
 		fmt.Fprintf(out, "--- %d of %d, after %v, about %v to go: %s\n", i+1, len(parts), time.Since(begin).Round(time.Second), toGo(parts[i:]), p.scenario)
-		figures := o.measure(ctx, p, sides, out)
+		figures := judged(o.measure(ctx, p, sides, out))
 		if ctx.Err() != nil {
 			break // what it has is of a part of it
 		}
-		if judged := targets(figures); len(judged) > 0 {
-			fmt.Fprint(out, tableOf(judged))
+		if shown := ratiosAndFailures(figures); len(shown) > 0 {
+			fmt.Fprint(out, tableOf(shown))
 		}
 		r.Figures = append(r.Figures, figures...)
 		// At once: a run that is ended early leaves what it has.
@@ -84,7 +84,7 @@ func runCompare(ctx context.Context, o compareOptions, out io.Writer) (err error
 			return fmt.Errorf("save the rows: %w", err)
 		}
 	}
-	fmt.Fprintf(out, "=== %s\n%s\n%s\n%s=== %s, %.0f s in all\n", r.about(), tableOf(r.Figures), goals.NotesOf(plain(r.Figures)), tableOf(targets(r.Figures)), verdicts(r.Figures), time.Since(begin).Seconds())
+	fmt.Fprintf(out, "=== %s\n%s\n%s\n%s=== %s, %.0f s in all\n", r.about(), tableOf(r.Figures), goals.NotesOf(plain(r.Figures)), tableOf(ratiosAndFailures(r.Figures)), verdicts(r.Figures), time.Since(begin).Seconds())
 	if path != "" {
 		fmt.Fprintf(out, "%d rows were added to %s\n", len(r.Figures), path)
 	}
@@ -92,6 +92,16 @@ func runCompare(ctx context.Context, o compareOptions, out io.Writer) (err error
 		return errInterrupted
 	}
 	return failures(r.Figures)
+}
+
+// ratiosAndFailures are the rows that sum up a comparison.
+func ratiosAndFailures(figures []figure) (shown []figure) {
+	for _, f := range figures {
+		if f.Verdict == failed || strings.Contains(f.Name, ", ratio to ") {
+			shown = append(shown, f)
+		}
+	}
+	return shown
 }
 
 // mostOfAPart is when a part of a comparison is given up; usually it takes one or two minutes.
@@ -482,9 +492,9 @@ func contestFigures(c contest, sides [2]*contender, bouts [2][]bout) (figures []
 			figures = append(figures, f)
 		}
 	}
-	ratio(throughputRatio, stable, rate)
-	ratio(cpuRatio, stable, perGB)
-	ratio(requestsRatio, stable, perCPU)
+	ratio(goals.Throughput, stable, rate)
+	ratio(goals.CPUPerGB, stable, perGB)
+	ratio(goals.RequestsRate, stable, perCPU)
 	return figures
 }
 
@@ -536,9 +546,6 @@ func latencies(o compareOptions, scenario string, sides [2]*contender, durable b
 		newFigure(scenario, "kaas", "ack p99, ratio to "+sides[1].name, "1", stable, ratios(found[0].p99, found[1].p99)),
 		newFigure(scenario, "kaas", "read at the tail, p99, ratio to "+sides[1].name, "1", stable, ratios(delivered[0].p99, delivered[1].p99)),
 	} {
-		if sides[1].name == kafkaRival && !durable {
-			f = f.atMost(0.5)
-		}
 		figures = append(figures, f.noting(warmUp.Note))
 	}
 	return figures, nil

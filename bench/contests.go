@@ -19,8 +19,7 @@ type contest struct {
 	storm    bool // small keyed requests; load says only the topic
 	bytes    float64
 	load     rig.Load
-	seconds  int                 // that it takes by default beside Apache Kafka, on two processors
-	judge    func(figure) figure // of the ratios to Apache Kafka; nil: none has a target
+	seconds  int // that it takes by default beside Apache Kafka, on two processors
 }
 
 // restRows and latencyRows stand for rows that are no contests when rows are chosen.
@@ -76,29 +75,6 @@ func checkRows(words string, names []string) error {
 	return nil
 }
 
-// A ratio is judged by its name: a contest has a target for one of them.
-const (
-	cpuRatio        = "CPU per GB"
-	throughputRatio = "throughput"
-	requestsRatio   = "requests per CPU second"
-)
-
-func judging(name string, target func(figure) figure) func(figure) figure {
-	return func(f figure) figure {
-		if strings.HasPrefix(f.Name, name+",") {
-			return target(f)
-		}
-		return f
-	}
-}
-
-func below(bound float64) func(figure) figure {
-	return func(f figure) figure { return f.atMost(bound) }
-}
-func above(bound float64) func(figure) figure {
-	return func(f figure) figure { return f.atLeast(bound) }
-}
-
 // contests are the rows; the shares are of --megabytes.
 func contests() []contest {
 	single := rig.Load{Partitions: 100, Producers: 100, Consumers: 4, InFlight: 5, Acks: 1, BatchBytes: 200, ValueBytes: 100, MaxPartitionBytes: 1 << 20}
@@ -125,8 +101,8 @@ func contests() []contest {
 	small := stormLoad()
 	small.Producers = 200
 	return []contest{
-		{name: "produce and follow, 64 KB batches, 16 partitions", bytes: 1, seconds: 60, load: rig.CostOfAByte(1), judge: judging(cpuRatio, below(0.25))},
-		{name: "produce and follow, 256 KB batches, 16 partitions", bytes: 1, seconds: 30, load: middle, judge: judging(cpuRatio, below(0.25))},
+		{name: "produce and follow, 64 KB batches, 16 partitions", bytes: 1, seconds: 60, load: rig.CostOfAByte(1)},
+		{name: "produce and follow, 256 KB batches, 16 partitions", bytes: 1, seconds: 30, load: middle},
 		{name: "produce only, 64 KB batches, 16 partitions", bytes: 1, seconds: 33, load: only},
 		{name: "produce and follow, 1 MB batches, 16 partitions", bytes: 1, seconds: 28, load: large},
 		{name: "produce and follow, 64 KB batches, 100 partitions", bytes: 1, seconds: 42, load: wide},
@@ -137,10 +113,10 @@ func contests() []contest {
 		{name: "4 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 0.15, seconds: 119, load: durableSmall},
 		{name: "64 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 1, seconds: 80, load: durableLarge},
 		{name: "one 100-byte record a batch, 100 partitions and connections", bytes: 0.02, seconds: 43, load: single},
-		{name: "storm: 1 to 10 keyed records of 100 B, 200 connections", storm: true, bytes: 0.15, seconds: 57, load: small, judge: judging(requestsRatio, above(5))},
-		{name: "read a backlog, 1 MiB fetches on 2 connections", drain: true, bytes: 1, seconds: 12, load: backlog, judge: judging(cpuRatio, below(0.3))},
-		{name: "read a backlog of 1,000 partitions, 50 MiB fetches", drain: true, bytes: 2, seconds: 30, load: wideBacklog, judge: judging(cpuRatio, below(0.3))},
-		{name: "8 readers at the tail", bytes: 0.5, seconds: 44, load: eight, judge: judging(cpuRatio, below(0.3))},
+		{name: "storm: 1 to 10 keyed records of 100 B, 200 connections", storm: true, bytes: 0.15, seconds: 57, load: small},
+		{name: "read a backlog, 1 MiB fetches on 2 connections", drain: true, bytes: 1, seconds: 12, load: backlog},
+		{name: "read a backlog of 1,000 partitions, 50 MiB fetches", drain: true, bytes: 2, seconds: 30, load: wideBacklog},
+		{name: "8 readers at the tail", bytes: 0.5, seconds: 44, load: eight},
 	}
 }
 

@@ -3,8 +3,8 @@
 // that no change makes it slower unnoticed.
 //
 // What it is: scenarios over the loads and loops of bench/rig, each run in
-// turn with what it is compared with (A B B A), rows with their targets and
-// verdicts in bench/results, the headline (kaas and Kafka with their defaults),
+// turn with what it is compared with (A B B A), their rows
+// in bench/results, the headline (kaas and Kafka with their defaults),
 // the comparison with another broker, the profile for builds,
 // and the regression guard with its baselines.
 //

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -157,11 +156,16 @@ const (
 )
 
 // rows returns the values of each side that has some, and the ratios of kaas to the others.
-// The ratio to Kafka is always there, so that a target on it can say "not measured".
+// If kaas has none, its row says "not measured".
 func (q quantity) rows(scenario, floorSide string) []figure {
-	rows := []figure{newFigure(scenario, "kaas", q.name, q.unit, "", q.kaas), newFigure(scenario, "kaas", q.name+goals.ToKafka, "1", "", ratios(q.kaas, q.kafka))}
+	if len(q.kaas) == 0 {
+		return []figure{notMeasured(scenario, "kaas", q.name, q.unit, "")}
+	}
+	rows := []figure{newFigure(scenario, "kaas", q.name, q.unit, "", q.kaas)}
 	if len(q.kafka) > 0 {
-		rows = append(rows, newFigure(scenario, kafkaRival, q.name, q.unit, "", q.kafka))
+		rows = append(rows,
+			newFigure(scenario, "kaas", q.name+goals.ToKafka, "1", "", ratios(q.kaas, q.kafka)),
+			newFigure(scenario, kafkaRival, q.name, q.unit, "", q.kafka))
 	}
 	if len(q.floor) > 0 {
 		rows = append(rows, newFigure(scenario, floorSide, q.name, q.unit, "", q.floor), newFigure(scenario, "kaas", q.name+goals.ToFloor, "1", "", ratios(q.kaas, q.floor)))
@@ -169,30 +173,16 @@ func (q quantity) rows(scenario, floorSide string) []figure {
 	return rows
 }
 
-// bounds are the targets of kaas's rows, by the name of the row.
-type bounds map[string]func(figure) figure
-
-// apply judges the rows. A row without values is "not measured" if it has a target, and is dropped otherwise.
-func (b bounds) apply(rows []figure) []figure {
-	for i, f := range rows {
-		if judge := b[f.Name]; judge != nil && f.Side == "kaas" {
-			if rows[i] = judge(f); len(f.Values) == 0 {
-				rows[i].Verdict = goals.NotMeasured
-			}
-		}
-	}
-	return slices.DeleteFunc(rows, func(f figure) bool { return len(f.Values) == 0 && f.Verdict == "" })
-}
-
 // noted adds what a reader must know about Kafka's side to the ratios to it, and the row of its warm-up.
+// Without Kafka, it adds a row that says why.
 func (h *headline) noted(rows []figure, warmUp figure) []figure {
-	note := warmUp.Note
 	if h.sides[1] == nil {
-		note = "Kafka was not measured: " + goals.FirstLine(h.absent)
+		why := goals.FirstLine(h.absent)
+		return append(rows, notMeasured(rows[0].Scenario, kafkaRival, "all figures", "", why))
 	}
 	for i, f := range rows {
 		if strings.Contains(f.Name, goals.ToKafka) {
-			rows[i] = f.noting(note)
+			rows[i] = f.noting(warmUp.Note)
 		}
 	}
 	if len(warmUp.Values) > 0 {

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -35,8 +36,8 @@ func TestHeadlinePlan(t *testing.T) {
 	}
 }
 
-// verdictsOf judges a contest in which each side has the given run. A side without bytes did not run.
-func verdictsOf(name string, kaas, kafka, floor bout) map[string]string {
+// rowsOfKaas are those of a contest in which each side has the given run. A side without bytes did not run.
+func rowsOfKaas(name string, kaas, kafka, floor bout) map[string]string {
 	all := headlineContests()
 	c := all[slices.IndexFunc(all, func(c headlineContest) bool { return c.name == name })]
 	r := contestRuns{bouts: [2][]bout{{kaas}}, floor: []bout{floor}}
@@ -44,34 +45,37 @@ func verdictsOf(name string, kaas, kafka, floor bout) map[string]string {
 		r.bouts[1] = []bout{kafka}
 	}
 	found := map[string]string{}
-	for _, f := range targets(c.rows(r)) {
-		found[f.Name] = f.Verdict
+	for _, f := range c.rows(r) {
+		if f.Side == "kaas" {
+			found[f.Name] = cmp.Or(f.Verdict, goals.Short(f.Median))
+		}
 	}
 	return found
 }
 
-func TestHeadlineVerdicts(t *testing.T) {
+func TestHeadlineRows(t *testing.T) {
 	t.Parallel()
 	run := func(megabytesPerSecond, cpuSeconds, written float64) bout {
 		return bout{Outcome: rig.Outcome{Bytes: 1e9, Produces: 1000, Took: time.Duration(1e12 / megabytesPerSecond)}, cpu: time.Duration(cpuSeconds * 1e9), written: int64(written * 1e9)}
 	}
 	for name, c := range map[string]struct {
 		kaas, kafka, floor bout
-		throughput, device string
+		want               [3]string // throughput against Kafka and against the floor; bytes written
 	}{
-		"near the floor":      {run(90, 1, 1.1), run(200, 4, 0), run(100, 1, 1), met, met},
-		"as fast as Kafka":    {run(84, 2, 2), run(84, 4, 0), run(100, 1, 1), missed, missed},
-		"no Kafka":            {run(90, 1, 1.1), bout{}, run(100, 1, 1), met, met},
-		"no device statistic": {run(90, 1, 0), run(200, 4, 0), run(100, 1, 0), met, goals.NotMeasured},
+		"near the floor":      {run(90, 1, 1.1), run(200, 4, 0), run(100, 1, 1), [3]string{"0.45", "0.9", "1.1"}},
+		"as fast as Kafka":    {run(84, 2, 2), run(84, 4, 0), run(100, 1, 1), [3]string{"1", "0.84", "2"}},
+		"no Kafka":            {run(90, 1, 1.1), bout{}, run(100, 1, 1), [3]string{"", "0.9", "1.1"}},
+		"no device statistic": {run(90, 1, 0), run(200, 4, 0), run(100, 1, 0), [3]string{"0.45", "0.9", goals.NotMeasured}},
 	} {
-		if got := verdictsOf("produce-4", c.kaas, c.kafka, c.floor); len(got) != 2 || got[goals.Throughput+goals.ToFloor] != c.throughput || got[goals.DeviceBytes] != c.device {
-			t.Errorf("%s: %v", name, got)
+		rows := rowsOfKaas("produce-4", c.kaas, c.kafka, c.floor)
+		got := [3]string{rows[goals.Throughput+goals.ToKafka], rows[goals.Throughput+goals.ToFloor], rows[goals.DeviceBytes]}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
-	for kafkaCPU, want := range map[float64]string{19: missed, 21: met} {
-		if got := verdictsOf("small-requests", run(1, 1, 0), run(1, kafkaCPU, 0), run(1, 1, 0)); len(got) != 1 || got[goals.RequestsRate+goals.ToKafka] != want {
-			t.Errorf("%v times Kafka's requests: %v", kafkaCPU, got)
-		}
+	rows := rowsOfKaas("small-requests", run(1, 1, 0), run(1, 19, 0), run(1, 1, 0))
+	if rows[goals.RequestsRate+goals.ToKafka] != "19" {
+		t.Errorf("19 times Kafka's requests: %v", rows)
 	}
 }
 
@@ -79,7 +83,7 @@ func TestPerfToolsWithoutKafka(t *testing.T) {
 	t.Parallel()
 	h := &headline{absent: "no java found"}
 	rows, err := perfTools(h, options{}, io.Discard)
-	if err != nil || verdicts(rows) != "0 targets met, 0 missed, 2 not measured, 0 scenarios failed" || !strings.Contains(rows[0].Note, h.absent) || failures(rows) != nil {
+	if err != nil || verdicts(rows) != "3 not measured, 0 scenarios failed" || !strings.Contains(rows[2].Note, h.absent) || failures(rows) != nil {
 		t.Errorf("%+v, %v", rows, err)
 	}
 	if notice := h.notice(); !strings.Contains(notice, h.absent) || !strings.Contains(notice, "apt-get install") {

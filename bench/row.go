@@ -21,12 +21,8 @@ type header struct{ goals.Header }
 // figure is one measured quantity.
 type figure struct{ goals.Figure }
 
-// The verdicts of a figure that has a target.
-const (
-	met    = goals.Met
-	missed = goals.Missed
-	failed = goals.Failed
-)
+// failed is the verdict of a scenario that has not come to its end.
+const failed = goals.Failed
 
 func newFigure(scenario, side, name, unit, note string, values []float64) figure {
 	f := figure{goals.Figure{Scenario: scenario, Side: side, Name: name, Unit: unit, Median: median(values), Values: values, Note: note}}
@@ -36,21 +32,18 @@ func newFigure(scenario, side, name, unit, note string, values []float64) figure
 	return f
 }
 
-// atMost judges the median by an upper bound.
-func (f figure) atMost(bound float64) figure {
-	return f.judged(fmt.Sprintf("≤ %.4g", bound), f.Median <= bound)
-}
-
-// atLeast judges the median by a lower bound.
-func (f figure) atLeast(bound float64) figure {
-	return f.judged(fmt.Sprintf("≥ %.4g", bound), f.Median >= bound)
-}
-
-func (f figure) judged(target string, ok bool) figure {
-	f.Target, f.Verdict = target, missed
-	if len(f.Values) > 0 && ok {
-		f.Verdict = met
+// judged gives the figures that have a target in bench/goals their verdicts.
+func judged(figures []figure) []figure {
+	for i, f := range figures {
+		figures[i].Figure = f.Judged()
 	}
+	return figures
+}
+
+// notMeasured is the row of a figure for which the machine lacks something, such as Apache Kafka.
+func notMeasured(scenario, side, name, unit, why string) figure {
+	f := newFigure(scenario, side, name, unit, why, nil)
+	f.Verdict = goals.NotMeasured
 	return f
 }
 

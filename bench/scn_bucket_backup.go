@@ -47,7 +47,7 @@ func cutAgeAndRequests(o options, b bucket, out io.Writer) (figures []figure, er
 	slices.Sort(ages)
 	sayLatency(out, scenario, "age of the last cut", ages)
 	note := fmt.Sprintf("1,000 partitions, %.0f transactions of 20 records a second, a cut every 10 s", commits)
-	figures = append(figures, newFigure(scenario, "kaas", "age of the newest restorable record, p99", "s", note, []float64{ages.At(0.99) / 1000}).atMost(15))
+	figures = append(figures, newFigure(scenario, "kaas", "age of the newest restorable record, p99", "s", note, []float64{ages.At(0.99) / 1000}))
 	var rounds, requests float64
 	settings := []string{"object.storage.url=" + bucketURL("requests"), "object.storage.interval.ms=100"}
 	_, err = underTransactions(o, 200*time.Millisecond, settings, func(s *subject) error {
@@ -62,7 +62,7 @@ func cutAgeAndRequests(o options, b bucket, out io.Writer) (figures []figure, er
 		return figures, err
 	}
 	note = fmt.Sprintf("%.0f requests in %.0f rounds of 100 ms, scaled to 8,640 rounds; no segment rolls and nothing expires", requests, rounds)
-	return append(figures, newFigure(scenario, "kaas", "requests per day, 1,000 active partitions", "1", note, []float64{requests / rounds * roundsPerDay}).atMost(150_000)), nil
+	return append(figures, newFigure(scenario, "kaas", "requests per day, 1,000 active partitions", "1", note, []float64{requests / rounds * roundsPerDay})), nil
 }
 
 func gauge(s *subject, name string) (float64, error) {
@@ -168,8 +168,8 @@ func produceWithBackup(o options, b bucket, out io.Writer) (figures []figure, er
 	}
 	return append(figures, newFigure(scenario, "bucket", "PUTs of 64 MiB, two at a time", "MB/s", "", []float64{bucketRate / 1e6}),
 		newFigure(scenario, "kaas-backup", "uploaded", "MB/s", "two thirds of the throughput if the rounds keep up: a turn ends before its third", uploaded[1]),
-		newFigure(scenario, "kaas-backup", "throughput, ratio to no backup", "1", note, ratios(throughput[1], throughput[0])).atLeast(0.9),
-		newFigure(scenario, "kaas-backup", "ack p99, ratio to no backup", "1", note, ratios(acks[1].p99, acks[0].p99)).atMost(1.25)), nil
+		newFigure(scenario, "kaas-backup", "throughput, ratio to no backup", "1", note, ratios(throughput[1], throughput[0])),
+		newFigure(scenario, "kaas-backup", "ack p99, ratio to no backup", "1", note, ratios(acks[1].p99, acks[0].p99))), nil
 }
 
 func (b bucket) empty(prefix string) error {

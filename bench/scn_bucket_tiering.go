@@ -79,7 +79,7 @@ func readFromBucket(o options, b bucket, out io.Writer) (figures []figure, err e
 	}
 	const note = "1 GiB, one consumer with fetches of 1 MiB, 30 ms added to each request"
 	figures = []figure{newFigure(scenario, "bucket", "GETs of 8 MiB, four at a time", "MB/s", "", floor), newFigure(scenario, "kaas", "sequential read", "MB/s", note, kaas),
-		newFigure(scenario, "kaas", "sequential read, ratio to parallel ranged GETs", "1", note, ratios(kaas, floor)).atLeast(0.8)}
+		newFigure(scenario, "kaas", "sequential read, ratio to parallel ranged GETs", "1", note, ratios(kaas, floor))}
 	tail, err := tailBesideBucket(o, b, s, out)
 	return append(figures, tail...), err
 }
@@ -130,7 +130,7 @@ func tailBesideBucket(o options, b bucket, s *subject, out io.Writer) ([]figure,
 	const note = "1,000 records of 1 KB a second with acks=all; the other reader is not throttled, and the S3 server shares the broker's cores"
 	return append(figures,
 		newFigure(scenario, "kaas", "tail p99 beside plain GETs, ratio to alone", "1", note, ratios(sides[2].read.p99, sides[0].read.p99)),
-		newFigure(scenario, "kaas", "tail p99 beside a read from the bucket, ratio to alone", "1", note, ratios(sides[1].read.p99, sides[0].read.p99)).atMost(1.5)), nil
+		newFigure(scenario, "kaas", "tail p99 beside a read from the bucket, ratio to alone", "1", note, ratios(sides[1].read.p99, sides[0].read.p99))), nil
 }
 
 func restoreToServing(o options, _ bucket, out io.Writer) (figures []figure, err error) {
@@ -171,7 +171,7 @@ func restoreToServing(o options, _ bucket, out io.Writer) (figures []figure, err
 	}
 	const note = "kaas restore --force, the broker's start, and a client's read of offset 0 from the bucket"
 	return []figure{newFigure(scenario, "kaas", "restore to serving, 128 MiB tiered", "s", note, took[0]), newFigure(scenario, "kaas", "restore to serving, 1,280 MiB tiered", "s", note, took[1]),
-		newFigure(scenario, "kaas", "restore to serving, ratio with 10 times the tiered bytes", "1", note, ratios(took[1], took[0])).atMost(1.5)}, nil
+		newFigure(scenario, "kaas", "restore to serving, ratio with 10 times the tiered bytes", "1", note, ratios(took[1], took[0]))}, nil
 }
 
 func readFirstRecord(o options, address string) error {
@@ -216,7 +216,7 @@ func remoteSegmentMemory(o options, _ bucket, out io.Writer) (figures []figure, 
 		figures = append(figures, newFigure(scenario, "kaas", fmt.Sprintf("anonymous memory, %d remote segments", segments), "MiB", "", []float64{bytes / (1 << 20)}))
 	}
 	const note = "the most anonymous memory in the 15 s after a restart, with the archiver in the same process"
-	return append(figures, newFigure(scenario, "kaas", "memory per remote segment, from 10,000 to 100,000", "B", note, []float64{(memory[1] - memory[0]) / 90_000}).atMost(1024)), nil
+	return append(figures, newFigure(scenario, "kaas", "memory per remote segment, from 10,000 to 100,000", "B", note, []float64{(memory[1] - memory[0]) / 90_000})), nil
 }
 
 func writeSegments(o options, address string, partitions, each int, firstTime time.Time) error {

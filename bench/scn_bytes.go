@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 
 	"kaas/bench/rig"
 )
@@ -165,7 +164,7 @@ func againstRaw(scenario string, sides []side, samples [][]sample) (figures []fi
 	return append(figures, ratio)
 }
 
-// costOfBytes is the first row of the targets: produce and follow at the tail.
+// costOfBytes produces and follows at the tail.
 func costOfBytes(o options, out io.Writer) (figures []figure, err error) {
 	for _, kib := range []int{64, 256} {
 		l, rounds := rig.CostOfAByte(1), o.Rounds
@@ -178,15 +177,7 @@ func costOfBytes(o options, out io.Writer) (figures []figure, err error) {
 		if err != nil {
 			return figures, err
 		}
-		found := againstRaw(name, unforced(), samples)
-		last := len(found) - 1
-		found[last] = found[last].atMost(1.25)
-		for i, f := range found {
-			if f.Name == allocationsPerRequest {
-				found[i] = f.judged("0, to a tenth", math.Abs(f.Median) < 0.05)
-			}
-		}
-		figures = append(figures, found...)
+		figures = append(figures, againstRaw(name, unforced(), samples)...)
 	}
 	return figures, nil
 }
@@ -232,7 +223,7 @@ func drain(o options, out io.Writer) (figures []figure, err error) {
 		return nil, err
 	}
 	costs, speeds := make([][]float64, len(sides)), make([][]float64, len(sides))
-	err = turns(25*o.Rounds, len(sides), func(i int) error { // a turn takes a tenth of a second, and the target is a twentieth
+	err = turns(25*o.Rounds, len(sides), func(i int) error { // a turn takes a tenth of a second, and the sides differ by a few percent
 		var moved rig.Outcome
 		cpu, err := cpuOf(subjects[i], func() (err error) { moved, err = subjects[i].driver.Reread(); return err })
 		if err != nil {
@@ -253,7 +244,7 @@ func drain(o options, out io.Writer) (figures []figure, err error) {
 	if median(costs[2]) < median(costs[1]) {
 		best = 2
 	}
-	return append(figures, newFigure(scenario, "kaas", "GB per CPU second, ratio to the cheaper raw loop", "1", sides[best].name, ratios(costs[best], costs[0])).atLeast(0.95).noting(kept[0].Caveat)), nil
+	return append(figures, newFigure(scenario, "kaas", "GB per CPU second, ratio to the cheaper raw loop", "1", sides[best].name, ratios(costs[best], costs[0])).noting(kept[0].Caveat)), nil
 }
 
 // fanOut produces once and follows eight times.

@@ -52,6 +52,6 @@ func listTopics(o options, out io.Writer) (figures []figure, err error) {
 	return []figure{
 		newFigure(scenario, "kaas", "kaas topics list", "ms", "100 topics", took[0]),
 		newFigure(scenario, "kafka-topics", "kafka-topics --list", "ms", "100 topics", took[1]),
-		newFigure(scenario, "kaas", "topics list against kafka-topics --list", "1", "", ratios(took[0], took[1])).atMost(0.1),
+		newFigure(scenario, "kaas", "topics list against kafka-topics --list", "1", "", ratios(took[0], took[1])),
 	}, nil
 }

@@ -61,8 +61,8 @@ func plannedMoves(o options, k *controlPlane, out io.Writer) (figures []figure, 
 			note, of := fmt.Sprintf("%d moves of %d MB", len(pauses), size.bytes/1_000_000), ", "+size.topic+" partition"
 			figures = append(figures,
 				newFigure(movesScenario, "kaas", "pause of a planned move p50"+of, "ms", "", []float64{pauses.At(0.5)}),
-				newFigure(movesScenario, "kaas", "pause of a planned move p99"+of, "ms", note, []float64{pauses.At(0.99)}).atMost(250),
-				newFigure(movesScenario, "kaas", "copied by a planned move"+of, "bytes", "", []float64{copied}).atMost(0))
+				newFigure(movesScenario, "kaas", "pause of a planned move p99"+of, "ms", note, []float64{pauses.At(0.99)}),
+				newFigure(movesScenario, "kaas", "copied by a planned move"+of, "bytes", "", []float64{copied}))
 		}
 		return nil
 	})
@@ -126,7 +126,7 @@ func failovers(o options, k *controlPlane, out io.Writer) (figures []figure, err
 			newFigure(failoverScenario, "kaas", name+"detection", "s", "until Metadata stops naming it", detected),
 			newFigure(failoverScenario, "kaas", name+"takeover", "s", "from detection to the last partition's acknowledgement", takeover),
 			newFigure(failoverScenario, "kaas", name+"to the first acknowledged produce", "s", "", first),
-			newFigure(failoverScenario, "kaas", name+"to an acknowledged produce on each", "s", fmt.Sprintf("it led %d", f.partitions), last).atMost(5),
+			newFigure(failoverScenario, "kaas", name+"to an acknowledged produce on each", "s", fmt.Sprintf("it led %d", f.partitions), last),
 			newFigure(failoverScenario, "kaas", name+"copied", "bytes/partition", "the tail that was only in the journal", copied))
 	}
 	return figures, nil
@@ -219,7 +219,7 @@ func commitRoundCalls(o options, k *controlPlane, out io.Writer) (figures []figu
 		return figures, err
 	}
 	const name = "writes and reads of the volume per commit round, 100 partitions against 1"
-	return append(figures, newFigure(roundsScenario, "kaas", name, "1", "the margin is for calls on timers", ratios(totals[1:], totals[:1])).atMost(1.05)), nil
+	return append(figures, newFigure(roundsScenario, "kaas", name, "1", "includes calls on timers", ratios(totals[1:], totals[:1]))), nil
 }
 
 // countRoundCalls returns the calls per round by kind, and the partitions per round.

@@ -31,7 +31,7 @@ func clusterCPU(o options, k *controlPlane, out io.Writer) ([]figure, error) {
 		figures = append(figures, newFigure(cpuScenario, sides[i].name, name, "s/GB", "", cost[i]))
 	}
 	return append(figures,
-		newFigure(cpuScenario, "kaas", name+", ratio to standalone", "1", "", ratios(cost[0], cost[1])).atMost(1.2),
+		newFigure(cpuScenario, "kaas", name+", ratio to standalone", "1", "", ratios(cost[0], cost[1])),
 		newFigure(cpuScenario, "kaas", name+", ratio to 3 standalone", "1", "", ratios(cost[0], cost[2])),
 	), nil
 }

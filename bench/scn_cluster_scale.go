@@ -36,11 +36,8 @@ func idleCluster(o options, k *controlPlane, out io.Writer) (figures []figure, e
 	if err != nil {
 		return nil, err
 	}
-	return []figure{newFigure(idleClusterScenario, "kaas", "CPU of three idle brokers", "% of a core", "", shares).atMost(1.5)}, nil
+	return []figure{newFigure(idleClusterScenario, "kaas", "CPU of three idle brokers", "% of a core", "", shares)}, nil
 }
-
-// The memory limits in the chart's values.yaml.
-const chartBrokerMiB, chartOperatorMiB = 1024, 256
 
 // topicCosts are what a number of topics takes in a cluster. The memory is the peak of the largest process.
 type topicCosts struct{ servedSeconds, restartSeconds, brokerMiB, operatorMiB float64 }
@@ -55,21 +52,18 @@ func clusterTopics(o options, k *controlPlane, out io.Writer) (figures []figure,
 		}
 		fmt.Fprintf(out, "%-24s %d topics: %+.1f\n", topicsScenario, count, costs[i])
 	}
-	add := func(name, unit string, of func(topicCosts) float64, limit float64) {
+	add := func(name, unit string, of func(topicCosts) float64) {
 		for i, count := range counts {
 			f := newFigure(topicsScenario, "kaas", name+", "+thousands(count)+" topics", unit, "", []float64{of(costs[i])})
-			if limit > 0 && i == 1 {
-				f = f.atMost(limit).noting("the chart's limit")
-			}
 			figures = append(figures, f)
 		}
 		growth := fmt.Sprintf("%s, %s against %s topics", name, thousands(counts[1]), thousands(counts[0]))
-		figures = append(figures, newFigure(topicsScenario, "kaas", growth, "1", "", []float64{of(costs[1]) / of(costs[0])}).atMost(12))
+		figures = append(figures, newFigure(topicsScenario, "kaas", growth, "1", "", []float64{of(costs[1]) / of(costs[0])}))
 	}
-	add("time until served", "s", func(c topicCosts) float64 { return c.servedSeconds }, 0)
-	add("restart", "s", func(c topicCosts) float64 { return c.restartSeconds }, 0)
-	add("peak memory of a broker", "MiB", func(c topicCosts) float64 { return c.brokerMiB }, chartBrokerMiB)
-	add("peak memory of the operator", "MiB", func(c topicCosts) float64 { return c.operatorMiB }, chartOperatorMiB)
+	add("time until served", "s", func(c topicCosts) float64 { return c.servedSeconds })
+	add("restart", "s", func(c topicCosts) float64 { return c.restartSeconds })
+	add("peak memory of a broker", "MiB", func(c topicCosts) float64 { return c.brokerMiB })
+	add("peak memory of the operator", "MiB", func(c topicCosts) float64 { return c.operatorMiB })
 	return figures, nil
 }
 

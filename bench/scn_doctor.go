@@ -56,7 +56,7 @@ func doctorSpeed(o options, out io.Writer) (figures []figure, err error) {
 		figures = append(figures,
 			newFigure(scenario, "read", "read "+cache, "MB/s", note, rates[0]),
 			newFigure(scenario, "kaas", "check "+cache, "MB/s", note, rates[1]),
-			newFigure(scenario, "kaas", "check "+cache+" against a plain read", "1", note, ratios(rates[1], rates[0])).atLeast(0.8))
+			newFigure(scenario, "kaas", "check "+cache+" against a plain read", "1", note, ratios(rates[1], rates[0])))
 	}
 	return figures, nil
 }

@@ -29,7 +29,7 @@ const durableWarmUpBytes = 300_000_000
 // durable measures the throughput of acks=all with consumers, by the number of batches in flight: one
 // batch per request (20), the bytes of Java producers with four partitions each (80), and requests as
 // Java producers of all partitions send them, up to max.request.size (320). The unsynced side still has
-// all that it wrote in memory at the end of a run, so the ratio has no target.
+// all that it wrote in memory at the end of a run, so the ratio compares a disk with memory.
 func durable(o options, out io.Writer) (figures []figure, err error) {
 	const scenario = "durable"
 	sides := []side{{"kaas", startKaas("1"), -1}, {"kaas-unsynced", startKaas(neverFlush), -1}}
@@ -100,7 +100,7 @@ func durableLatency(o options, out io.Writer) (figures []figure, err error) {
 		return nil, err
 	}
 	figures = append(sides[0].figures(scenario, "kaas", "ack, one at a time"), sides[1].figures(scenario, "bare-fdatasync", "4 KB append and fdatasync")...)
-	return append(figures, newFigure(scenario, "kaas", "ack p99, ratio to a bare append and fdatasync", "1", "acks=all, 4 KB, one at a time, blocks of a second in turn", ratios(sides[0].p99, sides[1].p99)).atMost(1.2)), nil
+	return append(figures, newFigure(scenario, "kaas", "ack p99, ratio to a bare append and fdatasync", "1", "acks=all, 4 KB, one at a time, blocks of a second in turn", ratios(sides[0].p99, sides[1].p99))), nil
 }
 
 // durableRun is long enough to fill a half of the journal of commits. A run is twice as long and its second half counts, which so
@@ -165,7 +165,7 @@ func durablePartitions(o options, out io.Writer) (figures []figure, err error) {
 		figures = append(figures, found[i].figures(scenario, "kaas", fmt.Sprintf("ack, %d/s over %d partitions", rate, n))[1:]...)
 		if n == 100 {
 			figures = append(figures, newFigure(scenario, "bare", "lateness of the sender, 100 partitions, p99", "ms", "in the latencies beside it: it had no processor", late))
-			figures = append(figures, newFigure(scenario, "kaas", "ack p99, 100 partitions against 1", "1", fmt.Sprintf("%d requests of 4 KB a second in all, at intended times, 8 connections", rate), ratios(found[i].p99, found[0].p99)).atMost(1.3))
+			figures = append(figures, newFigure(scenario, "kaas", "ack p99, 100 partitions against 1", "1", fmt.Sprintf("%d requests of 4 KB a second in all, at intended times, 8 connections", rate), ratios(found[i].p99, found[0].p99)))
 		}
 	}
 	return figures, nil

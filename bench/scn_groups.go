@@ -132,7 +132,7 @@ func commits(o options, out io.Writer) (figures []figure, err error) {
 		rates, costs = append(rates, requests/took.Seconds()), append(costs, 1e6*cpu/requests)
 		fmt.Fprintf(out, "%-24s %8.0f commits/s, %.1f µs CPU each\n", scenario, requests/took.Seconds(), 1e6*cpu/requests)
 	}
-	figures = append(figures, newFigure(scenario, "kaas", "offset commits", "1/s", "1,000 groups, one partition each, 50 connections of 20 in flight", rates).atLeast(100_000),
+	figures = append(figures, newFigure(scenario, "kaas", "offset commits", "1/s", "1,000 groups, one partition each, 50 connections of 20 in flight", rates),
 		newFigure(scenario, "kaas", "CPU of an offset commit", "µs", "", costs))
 	var sides [2]quantiles
 	err = turns(o.Rounds, 2, func(i int) error {

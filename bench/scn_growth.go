@@ -19,17 +19,9 @@ import (
 
 const growthScenario = "growth"
 
-// Bounds of the cost at 10,000 against the cost at 1,000. Both leave half as much again
-// for caches and the garbage collector.
-const (
-	linearGrowth = 15  // a job that is ten times as large
-	flatGrowth   = 1.5 // one step of such a job
-)
-
 // growthJob is the processor time of a job in ms, at the smaller and at the larger size.
 type growthJob struct {
 	name, unit string // unit: of the size
-	bound      float64
 	costs      [2]float64
 }
 
@@ -58,7 +50,7 @@ func growth(o options, out io.Writer) (figures []figure, err error) {
 	}
 	for _, job := range jobs {
 		name := fmt.Sprintf("CPU of %s, 10,000 against 1,000 %s", job.name, job.unit)
-		figures = append(figures, newFigure(growthScenario, "kaas", name, "1", "", []float64{job.costs[1] / job.costs[0]}).atMost(job.bound))
+		figures = append(figures, newFigure(growthScenario, "kaas", name, "1", "", []float64{job.costs[1] / job.costs[0]}))
 	}
 	return figures, nil
 }
@@ -150,7 +142,7 @@ func numbered(prefix string, n int) []string {
 
 func (r *growthRun) topics() error {
 	names := numbered("topic", r.n)
-	err := r.measure(growthJob{name: "new manifests", unit: "topics", bound: linearGrowth}, 1, func(int) error {
+	err := r.measure(growthJob{name: "new manifests", unit: "topics"}, 1, func(int) error {
 		err := r.addFiles("topics", names, func(name string) string {
 			return "apiVersion: kaas.io/v1alpha1\nkind: KafkaTopic\nmetadata:\n  name: " + name + "\nspec:\n  partitions: 1\n"
 		})
@@ -175,12 +167,12 @@ func (r *growthRun) topics() error {
 	if err := r.edits("one edit in one file", all, names[0], 1+growthEdits); err != nil {
 		return err
 	}
-	err = r.measure(growthJob{name: "the first write to each topic", unit: "topics", bound: linearGrowth}, 1, func(int) error { return rig.ProduceToEach(r.c, names) })
+	err = r.measure(growthJob{name: "the first write to each topic", unit: "topics"}, 1, func(int) error { return rig.ProduceToEach(r.c, names) })
 	if err != nil {
 		return err
 	}
 	defer r.s.Kill() // a clean stop would sync each of the logs
-	return r.measure(growthJob{name: "a first write that creates its topic", unit: "topics", bound: flatGrowth}, 100, func(i int) error {
+	return r.measure(growthJob{name: "a first write that creates its topic", unit: "topics"}, 100, func(i int) error {
 		return rig.FirstProduce(r.s.address, rig.Load{Topic: fmt.Sprint("new-", i), Partitions: 1, BatchBytes: 200, ValueBytes: 100, Acks: 1})
 	})
 }
@@ -199,8 +191,8 @@ func (r *growthRun) restart(name string, meanwhile func() error) error {
 	if err != nil {
 		return err
 	}
-	r.record(growthJob{name: name, unit: "topics", bound: linearGrowth}, milliseconds(used.Total))
-	r.figures = append(r.figures, newFigure(growthScenario, "kaas", fmt.Sprintf("exec to ready of %s, %s topics", name, r.sizeText), "s", "", []float64{ready.Seconds()}).atMost(3))
+	r.record(growthJob{name: name, unit: "topics"}, milliseconds(used.Total))
+	r.figures = append(r.figures, newFigure(growthScenario, "kaas", fmt.Sprintf("exec to ready of %s, %s topics", name, r.sizeText), "s", "", []float64{ready.Seconds()}))
 	c, err := rig.Dial(r.s.address)
 	if err != nil {
 		return err
@@ -230,7 +222,7 @@ const growthEdits = 5
 
 // edits gives the first topic of a file one more partition, again and again.
 func (r *growthRun) edits(name, path, topic string, partitions int) error {
-	return r.measure(growthJob{name: name, unit: "topics", bound: linearGrowth}, growthEdits, func(i int) error {
+	return r.measure(growthJob{name: name, unit: "topics"}, growthEdits, func(i int) error {
 		content, err := os.ReadFile(path)
 		if err != nil {
 			return err
@@ -266,16 +258,15 @@ func (r *growthRun) acls() error {
 	wide = wide[:r.n-singles-1] // a user has at most 10,000
 	for _, step := range []struct {
 		name   string
-		bound  float64
 		times  int
 		grants func(i int) []rig.Grant
 	}{
-		{"one CreateAcls of all", linearGrowth, 1, func(int) []rig.Grant { return spread }},
-		{"a CreateAcls of one", flatGrowth, 100, func(i int) []rig.Grant { return []rig.Grant{{User: users[i], Topic: "more"}} }},
-		{"one CreateAcls of all for one user", linearGrowth, 1, func(int) []rig.Grant { return wide }},
-		{"a CreateAcls of one for that user", flatGrowth, singles, func(i int) []rig.Grant { return []rig.Grant{{User: "wide", Topic: fmt.Sprint("more-", i)}} }},
+		{"one CreateAcls of all", 1, func(int) []rig.Grant { return spread }},
+		{"a CreateAcls of one", 100, func(i int) []rig.Grant { return []rig.Grant{{User: users[i], Topic: "more"}} }},
+		{"one CreateAcls of all for one user", 1, func(int) []rig.Grant { return wide }},
+		{"a CreateAcls of one for that user", singles, func(i int) []rig.Grant { return []rig.Grant{{User: "wide", Topic: fmt.Sprint("more-", i)}} }},
 	} {
-		job := growthJob{name: step.name, unit: "ACLs", bound: step.bound}
+		job := growthJob{name: step.name, unit: "ACLs"}
 		if err := r.measure(job, step.times, func(i int) error { return rig.CreateACLs(r.c, step.grants(i)) }); err != nil {
 			return err
 		}

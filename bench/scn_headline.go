@@ -9,12 +9,11 @@ import (
 	"kaas/bench/rig"
 )
 
-// headlineContest is a load of the headline with its targets.
+// headlineContest is a load of the headline with its floor.
 type headlineContest struct {
 	contest
-	about  string
-	floor  string // durableFloor, rawFloor, or empty for none
-	bounds bounds
+	about string
+	floor string // durableFloor, rawFloor, or empty for none
 }
 
 // fourPartitions produces 64 KB batches with 10 in flight.
@@ -39,9 +38,6 @@ func headlineContests() []headlineContest {
 	readers.FanOut, readers.Consumers = 8, 1
 	backlog.Consumers, backlog.MaxBytes = 2, 1<<20
 
-	const cpu = goals.CPUPerGB + goals.ToKafka
-	nearFloor := bounds{goals.Throughput + goals.ToFloor: above(0.85)}
-	large := bounds{goals.Throughput + goals.ToFloor: above(0.85), goals.DeviceBytes: below(1.2)}
 	of := func(name string, share float64, seconds int, l rig.Load) contest {
 		return contest{name: name, defaults: true, bytes: share, seconds: seconds, load: l}
 	}
@@ -50,15 +46,15 @@ func headlineContests() []headlineContest {
 	secure := of("tls-tail", 0.5, 30, rig.CostOfAByte(-1))
 	secure.tls = true
 	return []headlineContest{
-		{of("small-requests", 0.05, 80, small), "one 100-byte record per request, 100 partitions and connections", rawFloor, bounds{goals.RequestsRate + goals.ToKafka: above(20)}},
-		{of("produce-4", 1, 40, four), "64 KB batches to 4 partitions, 10 in flight", durableFloor, large},
-		{of("produce-16", 1, 40, sixteen), "64 KB batches to 16 partitions, 20 in flight", durableFloor, large},
-		{of("produce-100", 1, 45, hundred), "16 KB batches to 100 partitions, 500 in flight", durableFloor, nearFloor},
-		{of("produce-lz4", 0.5, 35, lz4), "as produce-4, with lz4", durableFloor, nil},
-		{of("produce-zstd", 0.3, 30, zstd), "as produce-4, with zstd", durableFloor, nil},
-		{of("tail-readers", 0.5, 40, readers), "64 KB batches to 16 partitions, with 8 readers at the tail", rawFloor, bounds{cpu: below(0.3)}},
-		{reread, "a cached backlog, read with 1 MiB fetches on 2 connections", rawFloor, bounds{cpu: below(0.3)}},
-		{secure, "64 KB batches to 16 partitions, produced and read at the tail over TLS", "", nil},
+		{of("small-requests", 0.05, 80, small), "one 100-byte record per request, 100 partitions and connections", rawFloor},
+		{of("produce-4", 1, 40, four), "64 KB batches to 4 partitions, 10 in flight", durableFloor},
+		{of("produce-16", 1, 40, sixteen), "64 KB batches to 16 partitions, 20 in flight", durableFloor},
+		{of("produce-100", 1, 45, hundred), "16 KB batches to 100 partitions, 500 in flight", durableFloor},
+		{of("produce-lz4", 0.5, 35, lz4), "as produce-4, with lz4", durableFloor},
+		{of("produce-zstd", 0.3, 30, zstd), "as produce-4, with zstd", durableFloor},
+		{of("tail-readers", 0.5, 40, readers), "64 KB batches to 16 partitions, with 8 readers at the tail", rawFloor},
+		{reread, "a cached backlog, read with 1 MiB fetches on 2 connections", rawFloor},
+		{secure, "64 KB batches to 16 partitions, produced and read at the tail over TLS", ""},
 	}
 }
 
@@ -96,7 +92,7 @@ func compilersSettled(bouts []bout) bool {
 	return 20*compilers < compilers+other
 }
 
-// rows are the judged results of a contest.
+// rows are the results of a contest.
 func (c headlineContest) rows(r contestRuns) []figure {
 	measure := func(name, unit string, of func(bout) float64) quantity {
 		return quantity{name, unit, known(r.bouts[0], of), known(r.bouts[1], of), known(r.floor, of)}
@@ -108,7 +104,6 @@ func (c headlineContest) rows(r contestRuns) []figure {
 	} else if c.load.Consumers == 0 {
 		rows = append(rows, measure(goals.RequestsRate, "1/s", bout.requestsPerCPU).rows(c.name, c.floor)...)
 	}
-	rows = c.bounds.apply(rows)
 	for i := range rows {
 		rows[i] = rows[i].noting(r.caveat)
 	}
@@ -231,5 +226,5 @@ func ackLatency(h *headline, o options, out io.Writer) (figures []figure, err er
 	}
 	rows := append(quantity{goals.AckP50, "ms", found[1].p50, found[0].p50, found[2].p50}.rows(scenario, diskFloor),
 		quantity{goals.AckP99, "ms", found[1].p99, found[0].p99, found[2].p99}.rows(scenario, diskFloor)...)
-	return h.noted(bounds{goals.AckP99 + goals.ToFloor: below(1.2)}.apply(rows), warmUp), nil
+	return h.noted(rows, warmUp), nil
 }

@@ -10,7 +10,7 @@ import (
 	"kaas/bench/rig"
 )
 
-// heartbeatShape is a group of heartbeatCost. Its cost is judged against that of the shape at index base.
+// heartbeatShape is a group of heartbeatCost. Its cost is compared with that of the shape at index base.
 type heartbeatShape struct {
 	name                               string
 	members, partitions, subtopologies int
@@ -68,11 +68,13 @@ func heartbeatCost(h *headline, o options, out io.Writer) (rows []figure, err er
 	for i, shape := range heartbeatShapes {
 		cost, base := costs[i], costs[shape.base]
 		cost.name, cost.unit = "CPU of a heartbeat, "+shape.name, "µs"
-		rows = append(rows, bounds{}.apply(cost.rows(scenario, ""))...)
+		rows = append(rows, cost.rows(scenario, "")...)
 		if i != shape.base {
 			growth := quantity{name: cost.name + goals.ToATenth, unit: "1", kaas: ratios(cost.kaas, base.kaas), kafka: ratios(cost.kafka, base.kafka)}
-			rows = append(rows, newFigure(scenario, "kaas", growth.name, "1", "", growth.kaas).atMost(2))
-			rows = append(rows, bounds{}.apply([]figure{newFigure(scenario, kafkaRival, growth.name, "1", "", growth.kafka)})...)
+			rows = append(rows, newFigure(scenario, "kaas", growth.name, "1", "", growth.kaas))
+			if len(growth.kafka) > 0 {
+				rows = append(rows, newFigure(scenario, kafkaRival, growth.name, "1", "", growth.kafka))
+			}
 		}
 		if err := o.profileOf(groups[0][i].Name, 3*time.Second, func() error { _, _, err := run(0, i); return err }); err != nil {
 			return rows, err

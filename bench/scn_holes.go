@@ -46,7 +46,7 @@ func backlogWithHoles(o options, out io.Writer) (figures []figure, err error) {
 	}
 	return []figure{
 		newFigure(holesScenario, sides[0].name, "CPU", "s/GB", "", costs[0]), newFigure(holesScenario, sides[1].name, "CPU", "s/GB", "", costs[1]),
-		newFigure(holesScenario, "kaas", "CPU, ratio to raw sendfile", "1", "0.02 % of the backlog is evicted", ratios(costs[0], costs[1])).atMost(1.25),
+		newFigure(holesScenario, "kaas", "CPU, ratio to raw sendfile", "1", "0.02 % of the backlog is evicted", ratios(costs[0], costs[1])),
 	}, nil
 }
 

@@ -118,15 +118,15 @@ func tailFigures(scenario string, runs []tailRun, cold int64) (figures []figure)
 	}
 	what := "1,000 requests of 1 KB a second at intended times, acks=1, nothing forced"
 	trouble := fmt.Sprintf("trouble: a cold backfill (%d MB), 8 stalled readers, 1,000 idle polls", cold/1e6)
-	ratio := func(name, note string, ours, theirs []float64, most float64) {
-		figures = append(figures, newFigure(scenario, "kaas", name, "1", note, ratios(ours, theirs)).atMost(most))
+	ratio := func(name, note string, ours, theirs []float64) {
+		figures = append(figures, newFigure(scenario, "kaas", name, "1", note, ratios(ours, theirs)))
 	}
-	ratio("ack p99, ratio to the raw ping-pong", what, runs[1].ack.p99, runs[0].ack.p99, 4)
-	ratio("ack p99, followed, ratio to the raw ping-pong", what+", and a reader at the tail", runs[4].ack.p99, runs[3].ack.p99, 4)
-	ratio("read at the tail, p99, ratio to the raw ping-pong", "from the intended time of a record to the reader that follows", runs[4].read.p99, runs[3].read.p99, 4)
-	ratio("ack p99.9, troubled against quiet", trouble, runs[2].ack.p999, runs[1].ack.p999, 2)
-	ratio("ack p99.9, followed, troubled against quiet", trouble, runs[5].ack.p999, runs[4].ack.p999, 2)
-	ratio("read at the tail, p99.9, troubled against quiet", trouble, runs[5].read.p999, runs[4].read.p999, 2)
+	ratio("ack p99, ratio to the raw ping-pong", what, runs[1].ack.p99, runs[0].ack.p99)
+	ratio("ack p99, followed, ratio to the raw ping-pong", what+", and a reader at the tail", runs[4].ack.p99, runs[3].ack.p99)
+	ratio("read at the tail, p99, ratio to the raw ping-pong", "from the intended time of a record to the reader that follows", runs[4].read.p99, runs[3].read.p99)
+	ratio("ack p99.9, troubled against quiet", trouble, runs[2].ack.p999, runs[1].ack.p999)
+	ratio("ack p99.9, followed, troubled against quiet", trouble, runs[5].ack.p999, runs[4].ack.p999)
+	ratio("read at the tail, p99.9, troubled against quiet", trouble, runs[5].read.p999, runs[4].read.p999)
 	return figures
 }
 

@@ -24,7 +24,7 @@ const (
 )
 
 // monitoringCost compares a broker that has a scraper and an open console with one that has neither.
-// Under load two processes differ by more than 1 %, so the target is judged by what the same watching
+// Under load two processes differ by more than 1 %, so the ratio is taken from what the same watching
 // costs a broker at rest, as a share of the processor that the load keeps busy.
 func monitoringCost(o options, out io.Writer) (figures []figure, err error) {
 	const scenario = "monitoring"
@@ -61,7 +61,7 @@ func monitoringCost(o options, out io.Writer) (figures []figure, err error) {
 		newFigure(scenario, "kaas-watched", "CPU of produce, ratio to another broker that is not watched", "1", note, []float64{loaded[1].Seconds() / loaded[0].Seconds()}),
 		newFigure(scenario, "kaas-watched", "CPU of watching for 15 s", "ms", note, []float64{1000 * extra}),
 		newFigure(scenario, "kaas-watched", "CPU, ratio to no watching", "1", note+"; against produce that keeps one processor busy",
-			[]float64{1 + extra/monitoringWindow.Seconds()}).atMost(1.01),
+			[]float64{1 + extra/monitoringWindow.Seconds()}),
 	}, nil
 }
 

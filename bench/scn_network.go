@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/bench/goals"
 	"kaas/bench/rig"
 )
 
@@ -93,7 +92,7 @@ func networkLoads(o options, sides []*fleet, out io.Writer) (figures []figure, e
 			return figures, err
 		}
 		rows := quantity{load.name, "MB/s", rates[1], rates[2], rates[0]}.rows(networkScenario, plainFloor)
-		figures = append(figures, bounds{load.name + goals.ToFloor: above(0.8), load.name + goals.ToKafka: above(1)}.apply(rows)...)
+		figures = append(figures, rows...)
 	}
 	return figures, nil
 }

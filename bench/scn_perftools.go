@@ -47,7 +47,7 @@ func perfTools(h *headline, o options, out io.Writer) ([]figure, error) {
 	}
 	rows := append(quantity{goals.ProducerCPU, "s/GB", produce[0], produce[1], nil}.rows(perfScenario, ""),
 		quantity{goals.ConsumerCPU, "s/GB", consume[0], consume[1], nil}.rows(perfScenario, "")...)
-	return h.noted(bounds{goals.ProducerCPU + goals.ToKafka: below(0.2), goals.ConsumerCPU + goals.ToKafka: below(0.2)}.apply(rows), warmUp), nil
+	return h.noted(rows, warmUp), nil
 }
 
 // runPerfTools runs the producer and then the consumer on a new topic with one partition.

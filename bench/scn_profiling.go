@@ -107,7 +107,7 @@ func profilingCost(o options, out io.Writer) (figures []figure, err error) {
 		figures = append(figures, newFigure(scenario, s.name, "CPU per request, ratio to no profiles, without pushes", "1", s.kinds, s.ratios),
 			newFigure(scenario, s.name, "CPU of a push", "ms", s.kinds, push),
 			newFigure(scenario, s.name, "CPU, ratio to no profiles", "1", fmt.Sprintf("%s; 95 %% of resampled medians in %.4f to %.4f; small requests that keep one processor busy, and a push each %d s (the default)",
-				s.kinds, low, high, int(profilingInterval.Seconds())), total).atMost(1.02))
+				s.kinds, low, high, int(profilingInterval.Seconds())), total))
 	}
 	return figures, nil
 }

@@ -27,9 +27,7 @@ func threeBrokers(o options, out io.Writer) ([]figure, error) {
 	}
 	if missing != nil {
 		fmt.Fprintf(out, "%s is not measured: %v\n", replicatedScenario, missing)
-		row := newFigure(replicatedScenario, "kaas", goals.Throughput, "MB/s", missing.Error(), nil)
-		row.Verdict = goals.NotMeasured
-		return []figure{row}, nil
+		return []figure{notMeasured(replicatedScenario, "kaas", goals.Throughput, "MB/s", missing.Error())}, nil
 	}
 	if err := fetchKafka(o.ctx, o.Headline.Launcher); err != nil {
 		return nil, err

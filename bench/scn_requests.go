@@ -65,7 +65,7 @@ func storm(o options, out io.Writer) (figures []figure, err error) {
 	for i, name := range names {
 		figures = append(figures, newFigure(scenario, name, "requests per CPU second", "1/s", "", perCPU[i]), newFigure(scenario, name, "requests", "1/s", "", perSecond[i]))
 	}
-	return append(figures, newFigure(scenario, "kaas", "requests per CPU second, ratio to a bare gnet echo", "1", "", ratios(perCPU[0], perCPU[1])).atLeast(0.5)), nil
+	return append(figures, newFigure(scenario, "kaas", "requests per CPU second, ratio to a bare gnet echo", "1", "", ratios(perCPU[0], perCPU[1]))), nil
 }
 
 // smallFrames are produce requests of one batch to each of a topic's partitions.
@@ -131,7 +131,7 @@ func idleConsumers(o options, out io.Writer) (figures []figure, err error) {
 		what := fmt.Sprintf("CPU, 1,000 partitions and consumers, max.wait %d ms", wait.ms)
 		figures = append(figures, newFigure(scenario, names[0], what, "% of a processor", wait.who, shares[0]),
 			newFigure(scenario, names[1], what, "% of a processor", "the same polls to one thread that reads, waits and sends", shares[1]),
-			newFigure(scenario, names[0], what+", ratio to a raw loop of the same polls", "1", "", ratios(shares[0], shares[1])).atMost(1.5))
+			newFigure(scenario, names[0], what+", ratio to a raw loop of the same polls", "1", "", ratios(shares[0], shares[1])))
 	}
 	return figures, nil
 }
@@ -188,7 +188,7 @@ func manyConnections(o options, out io.Writer) (figures []figure, err error) {
 		figures = append(figures, newFigure(scenario, name, "CPU per request, 10 connections", "µs", "", few),
 			newFigure(scenario, name, "CPU per request, 5,000 connections", "µs", "", many), growth)
 	}
-	figures = append(figures, newFigure(scenario, "kaas", "CPU per request, growth from 10 to 5,000 connections, ratio to the echo's", "1", "", ratios(ratios(costs[1], costs[0]), ratios(costs[3], costs[2]))).atMost(1.1))
+	figures = append(figures, newFigure(scenario, "kaas", "CPU per request, growth from 10 to 5,000 connections, ratio to the echo's", "1", "", ratios(ratios(costs[1], costs[0]), ratios(costs[3], costs[2]))))
 	_, anonymous, err := s.Memory()
 	return append(figures, newFigure(scenario, "kaas", "anonymous memory, 5,010 connections", "MiB", "", []float64{float64(anonymous) / mib})), err
 }

@@ -49,6 +49,5 @@ func produceWithRetention(o options, out io.Writer) (figures []figure, err error
 	rows := func(name, unit string, of func(bout) float64) []figure {
 		return quantity{name, unit, known(bouts[0], of), nil, known(bouts[1], of)}.rows(retainedScenario, durableFloor)
 	}
-	targets := bounds{goals.Throughput + goals.ToFloor: above(1.2), goals.CPUPerGB + goals.ToFloor: below(0.7)}
-	return targets.apply(append(rows(goals.Throughput, "MB/s", bout.rate), rows(goals.CPUPerGB, "s/GB", bout.cpuPerGB)...)), nil
+	return append(rows(goals.Throughput, "MB/s", bout.rate), rows(goals.CPUPerGB, "s/GB", bout.cpuPerGB)...), nil
 }

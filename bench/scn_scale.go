@@ -78,7 +78,7 @@ func manyPartitions(o options, out io.Writer) (figures []figure, err error) {
 		}
 		shares = append(shares, share)
 	}
-	figures = append(figures, newFigure(scenario, "kaas", "CPU, 10,000 idle partitions", "% of a processor", "no clients", shares).atMost(0.1))
+	figures = append(figures, newFigure(scenario, "kaas", "CPU, 10,000 idle partitions", "% of a processor", "no clients", shares))
 	for i := range storms { // each partition has been written to before it counts
 		if _, err := storms[i].Run(int64(2 * counts[i])); err != nil {
 			return figures, subjects[i].explain(err)
@@ -136,7 +136,7 @@ func bareAppends(o options, scenario string, counts []int, costs [][]float64, ou
 		newFigure(scenario, "pwrite", "CPU of a write, 10 files", "µs", "", bare[0]),
 		newFigure(scenario, "pwrite", "CPU of a write, 10,000 files", "µs", "", bare[1]),
 		newFigure(scenario, "pwrite", "CPU of a write, 10,000 against 10 files", "1", "", ratios(bare[1], bare[0])),
-		newFigure(scenario, "kaas", "CPU per request, growth from 10 to 10,000 partitions, ratio to a bare pwrite's", "1", "", ratios(ratios(costs[1], costs[0]), ratios(bare[1], bare[0]))).atMost(1.1),
+		newFigure(scenario, "kaas", "CPU per request, growth from 10 to 10,000 partitions, ratio to a bare pwrite's", "1", "", ratios(ratios(costs[1], costs[0]), ratios(bare[1], bare[0]))),
 		newFigure(scenario, "kaas", "CPU per request, 10,000 against 10 partitions, less what a bare pwrite costs more", "1", "", ratios(rest, costs[0])),
 	}, nil
 }

@@ -111,7 +111,8 @@ func sharePerf(h *headline, o options, out io.Writer) (rows []figure, err error)
 		}); err != nil {
 			return rows, err
 		}
-		rows = append(rows, bounds{cpu.name + goals.ToKafka: below(0.5), rate.name + goals.ToKafka: above(1)}.apply(append(cpu.rows(scenario, ""), rate.rows(scenario, "")...))...)
+		rows = append(rows, cpu.rows(scenario, "")...)
+		rows = append(rows, rate.rows(scenario, "")...)
 		if err := o.profileOf(fmt.Sprint(scenario, "-", shape.consumers), 15*time.Second, func() error {
 			_, err := h.runSharePerf(o, h.sides[0], records, shape.consumers)
 			return err

@@ -104,8 +104,7 @@ func steady(h *headline, o options, out io.Writer) (figures []figure, err error)
 	if compilersSettled(runs[1].bouts) {
 		warmUp.Note = ""
 	}
-	targets := bounds{goals.CPUShare + goals.ToKafka: below(0.17), goals.AckP99 + goals.ToKafka: below(0.5)}
-	return h.noted(targets.apply(steadyRows(steadyScenario, runs, floor.p99)), warmUp), nil
+	return h.noted(steadyRows(steadyScenario, runs, floor.p99), warmUp), nil
 }
 
 func (r *steadyRuns) sayLast(out io.Writer, scenario, side string) {

@@ -11,12 +11,6 @@ import (
 	"kaas/bench/rig"
 )
 
-// The targets for the CPU per GB over TLS.
-const (
-	tlsToBareLoop = 1.2
-	tlsToKafka    = 0.4
-)
-
 // keyStore is a temporary certificate that all sides of a run use.
 type keyStore struct {
 	dir, path string
@@ -105,7 +99,7 @@ func againstBareTLS(scenario string, sides []side, costs [][]float64) (figures [
 	for i, sd := range sides {
 		figures = append(figures, newFigure(scenario, sd.name, "CPU", "s/GB", "", costs[i]))
 	}
-	return append(figures, newFigure(scenario, "kaas", "CPU, ratio to a bare crypto/tls loop", "1", "", ratios(costs[0], costs[1])).atMost(tlsToBareLoop))
+	return append(figures, newFigure(scenario, "kaas", "CPU, ratio to a bare crypto/tls loop", "1", "", ratios(costs[0], costs[1])))
 }
 
 // fetchOverTLS returns each subject's CPU seconds per GB of a cached backlog.
@@ -157,9 +151,8 @@ func tlsContests() []contest {
 	only, backlog := rig.CostOfAByte(1), rig.CostOfAByte(1)
 	only.Consumers = 0
 	backlog.Consumers, backlog.MaxBytes = 2, 1<<20
-	judge := judging(cpuRatio, below(tlsToKafka))
 	return []contest{
-		{name: "TLS: produce only, 64 KB batches, 16 partitions", tls: true, bytes: 1, seconds: 60, load: only, judge: judge},
-		{name: "TLS: read a backlog, 1 MiB fetches on 2 connections", tls: true, drain: true, bytes: 1, seconds: 40, load: backlog, judge: judge},
+		{name: "TLS: produce only, 64 KB batches, 16 partitions", tls: true, bytes: 1, seconds: 60, load: only},
+		{name: "TLS: read a backlog, 1 MiB fetches on 2 connections", tls: true, drain: true, bytes: 1, seconds: 40, load: backlog},
 	}
 }

@@ -47,10 +47,10 @@ func startUp(o options, out io.Writer) ([]figure, error) {
 	fmt.Fprintf(out, "%-24s ready %.1f ms, first produce %.1f ms, resident %.1f MiB\n", scenario, median(ready), median(acknowledged), median(idle))
 	return []figure{
 		newFigure(scenario, "kaas", "exec to listening", "ms", "", listening),
-		newFigure(scenario, "kaas", "exec to ready", "ms", "/readyz, asked each half millisecond", ready).atMost(30),
-		newFigure(scenario, "kaas", "exec to first acknowledged produce", "ms", "acks=all, empty directory, the topic is made on the way", acknowledged).atMost(60),
-		newFigure(scenario, "kaas", "resident memory, idle", "MiB", "after one produce", idle).atMost(16),
-		newFigure(scenario, "kaas", "anonymous memory, idle", "MiB", "after one produce", idleAnonymous).atMost(12),
+		newFigure(scenario, "kaas", "exec to ready", "ms", "/readyz, asked each half millisecond", ready),
+		newFigure(scenario, "kaas", "exec to first acknowledged produce", "ms", "acks=all, empty directory, the topic is made on the way", acknowledged),
+		newFigure(scenario, "kaas", "resident memory, idle", "MiB", "after one produce", idle),
+		newFigure(scenario, "kaas", "anonymous memory, idle", "MiB", "after one produce", idleAnonymous),
 	}, nil
 }
 

@@ -178,7 +178,7 @@ func runAll(ctx context.Context, o options, out io.Writer) (err error) {
 		}
 		fmt.Fprintf(out, "--- %d of %d, after %v, about %v to go: %s: %s\n", i+1, len(chosen), time.Since(begin).Round(time.Second), left, s.name, s.about)
 		began := time.Now()
-		figures := s.measure(ctx, o, out)
+		figures := judged(s.measure(ctx, o, out))
 		fmt.Fprint(out, tableOf(figures))
 		if ctx.Err() != nil {
 			break // what it has is of a part of it
@@ -205,14 +205,14 @@ func runAll(ctx context.Context, o options, out io.Writer) (err error) {
 	return failures(r.Figures)
 }
 
-// summary is the headline table, the targets of the other scenarios, and the reasons of failures.
+// summary is the headline table, the figures that have a target, and the reasons of failures.
 func summary(figures []figure) string {
 	var text strings.Builder
 	if table := goals.HeadlineOf(plain(figures)); table != "" {
 		text.WriteString("Both brokers have their defaults: kaas syncs before it acknowledges, and Kafka does not.\n" + table)
 	}
-	if others := slices.DeleteFunc(targets(figures), func(f figure) bool { return goals.InHeadline(f.Scenario) }); len(others) > 0 {
-		text.WriteString(tableOf(others))
+	if with := targets(figures); len(with) > 0 {
+		text.WriteString(tableOf(with))
 	}
 	for _, f := range figures {
 		switch {
@@ -239,10 +239,10 @@ func failures(figures []figure) error {
 	return fmt.Errorf("these scenarios failed: %s", strings.Join(names, "; "))
 }
 
-// targets are the figures that have one, and those that failed.
+// targets are the figures that have one.
 func targets(figures []figure) (with []figure) {
 	for _, f := range figures {
-		if f.Verdict != "" {
+		if f.Target != "" {
 			with = append(with, f)
 		}
 	}

@@ -1,12 +1,8 @@
-// Package goals is the targets, and the table that says which of them are met.
+// Package goals has the format of bench/results, the targets, and the tables that show both.
 //
-// What it is: the format of bench/results, the list of targets with the rows by
-// which each is judged, and `kaas bench table`, which shows the newest of those
-// rows, whichever run they come from. It also writes the tables and the plot of
-// the documents.
-//
-// What it is not: a measurement. Who measures gives a row its verdict, unless
-// the bound has changed since; what stands in no file has none.
+// `kaas bench table` shows the newest rows of each scenario, whichever run they come from. It also
+// writes the tables and the plot of the documents. Scenarios only measure: a row gets its target and
+// its verdict from the list in targets.go, when it is measured and again when it is read.
 //
 // It owns no goroutines and no locks.
 package goals

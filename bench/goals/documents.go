@@ -106,11 +106,10 @@ func markdown(cells [][]string, firstNumber, lastNumber int) string {
 }
 
 func verdictsBlock(lines []Line) (string, error) {
-	lines = slices.DeleteFunc(slices.Clone(lines), func(l Line) bool { return InHeadline(l.Scenario) })
 	if len(lines) == 0 {
 		return "", noResults("verdicts")
 	}
-	return markdown(goalCells(lines), 2, 5) + "\n" + hostsOf(lines), nil
+	return markdown(targetCells(lines), 2, 5) + "\n" + hostsOf(lines), nil
 }
 
 func headlineLines(lines []Line) []Line {
@@ -131,11 +130,6 @@ func headlineBlock(lines []Line) (string, error) {
 		return "", noResults("headline")
 	}
 	cells := headlineCells(results)
-	for _, row := range cells[1:] {
-		if verdict := &row[len(row)-1]; *verdict == Missed || *verdict == Failed {
-			*verdict = "**" + *verdict + "**"
-		}
-	}
 	var commits, cold []string
 	for _, l := range lines {
 		if !slices.Contains(commits, l.revision()) {

@@ -2,6 +2,7 @@ package goals
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -49,7 +50,7 @@ type Line struct {
 	Figure
 }
 
-// The verdicts of a figure that has a target.
+// The verdicts of a figure. Only one with a target is Met or Missed.
 const (
 	Met    = "met"
 	Missed = "missed"
@@ -60,7 +61,11 @@ const (
 
 // TableOf writes figures for a reader, each column as wide as it must be.
 func TableOf(figures []Figure) string {
-	lines := [][]string{{"scenario", "side", "figure", "median", "min", "max", "unit", "target", ""}}
+	targetHead := ""
+	if slices.ContainsFunc(figures, func(f Figure) bool { return f.Target != "" }) {
+		targetHead = "target"
+	}
+	lines := [][]string{{"scenario", "side", "figure", "median", "min", "max", "unit", targetHead, ""}}
 	for _, f := range figures {
 		if f.Verdict == Failed {
 			lines = append(lines, []string{f.Scenario, f.Side, f.Name, "", "", "", "", "", "FAILED: " + FirstLine(f.Note)})
@@ -89,6 +94,8 @@ func Aligned(lines [][]string, firstNumber, lastNumber int) string {
 		for i, cell := range line {
 			padding := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell))
 			switch {
+			case i == lastNumber && i == len(line)-1:
+				out.WriteString(padding + cell + "\n")
 			case i >= firstNumber && i <= lastNumber:
 				out.WriteString(padding + cell + "  ")
 			case i == len(line)-1:
@@ -110,17 +117,20 @@ func FirstLine(text string) string {
 // Short is a number as tables have it.
 func Short(v float64) string { return fmt.Sprintf("%.4g", v) }
 
-// Verdicts counts what has a target.
+// Verdicts counts the failed scenarios, and any targets and rows that were not measured.
 func Verdicts(figures []Figure) string {
 	count := map[string]int{}
 	for _, f := range figures {
 		count[f.Verdict]++
 	}
-	skipped := ""
-	if count[NotMeasured] > 0 {
-		skipped = fmt.Sprintf(", %d not measured", count[NotMeasured])
+	text := ""
+	if count[Met]+count[Missed] > 0 {
+		text = fmt.Sprintf("%d targets met, %d missed, ", count[Met], count[Missed])
 	}
-	return fmt.Sprintf("%d targets met, %d missed%s, %d scenarios failed", count[Met], count[Missed], skipped, count[Failed])
+	if count[NotMeasured] > 0 {
+		text += fmt.Sprintf("%d not measured, ", count[NotMeasured])
+	}
+	return text + fmt.Sprintf("%d scenarios failed", count[Failed])
 }
 
 // NotesOf writes each note once, below the scenario that it belongs to.

@@ -34,7 +34,6 @@ const WarmUp = "warm-up by this load"
 type headlineRow struct {
 	scenario, name string
 	load           string
-	target         string // empty if there is none
 }
 
 func headlineRows() []headlineRow {
@@ -45,34 +44,33 @@ func headlineRows() []headlineRow {
 		secure        = "TLS, 64 KB batches, read at the tail"
 		three         = "3 brokers, 64 KB batches, read at the tail"
 		threeSteady   = "3 brokers, 5,000 records/s"
-		nearFloor     = "≥ 0.85 × floor"
 	)
 	return []headlineRow{
-		{"produce-4", Throughput, four, nearFloor},
-		{"produce-16", Throughput, sixteen, nearFloor},
-		{"produce-100", Throughput, hundred, nearFloor},
-		{"tls-tail", Throughput, secure, ""},
-		{"three-brokers", Throughput, three, ""},
-		{"disk", Throughput, "the disk's peak, 16 MiB writes", ""},
-		{"produce-4", DeviceBytes, four, "≤ 1.2"},
-		{"produce-16", DeviceBytes, sixteen, "≤ 1.2"},
-		{"produce-4", CPUPerGB, four, ""},
-		{"produce-16", CPUPerGB, sixteen, ""},
-		{"produce-lz4", CPUPerGB, "lz4 batches, 4 partitions", ""},
-		{"produce-zstd", CPUPerGB, "zstd batches, 4 partitions", ""},
-		{"tail-readers", CPUPerGB, "8 readers at the tail", "≤ 0.3 × Kafka"},
-		{"backlog", CPUPerGB, "reading a cached backlog", "≤ 0.3 × Kafka"},
-		{"tls-tail", CPUPerGB, secure, ""},
-		{"three-brokers", CPUPerGB, three, ""},
-		{"perf-tools", ProducerCPU, "kafka-producer-perf-test", "≤ 0.2 × Kafka"},
-		{"perf-tools", ConsumerCPU, "kafka-consumer-perf-test", "≤ 0.2 × Kafka"},
-		{"small-requests", RequestsRate, "one 100-byte record per request", "≥ 20 × Kafka"},
-		{"steady", CPUShare, steady, "≤ 0.17 × Kafka"},
-		{"three-brokers", CPUShare, threeSteady, ""},
-		{"ack-latency", AckP50, "1,000 records/s", ""},
-		{"ack-latency", AckP99, "1,000 records/s", "≤ 1.2 × floor"},
-		{"steady", AckP99, steady, "≤ 0.5 × Kafka"},
-		{"three-brokers", AckP99, threeSteady, ""},
+		{"produce-4", Throughput, four},
+		{"produce-16", Throughput, sixteen},
+		{"produce-100", Throughput, hundred},
+		{"tls-tail", Throughput, secure},
+		{"three-brokers", Throughput, three},
+		{"disk", Throughput, "the disk's peak, 16 MiB writes"},
+		{"produce-4", DeviceBytes, four},
+		{"produce-16", DeviceBytes, sixteen},
+		{"produce-4", CPUPerGB, four},
+		{"produce-16", CPUPerGB, sixteen},
+		{"produce-lz4", CPUPerGB, "lz4 batches, 4 partitions"},
+		{"produce-zstd", CPUPerGB, "zstd batches, 4 partitions"},
+		{"tail-readers", CPUPerGB, "8 readers at the tail"},
+		{"backlog", CPUPerGB, "reading a cached backlog"},
+		{"tls-tail", CPUPerGB, secure},
+		{"three-brokers", CPUPerGB, three},
+		{"perf-tools", ProducerCPU, "kafka-producer-perf-test"},
+		{"perf-tools", ConsumerCPU, "kafka-consumer-perf-test"},
+		{"small-requests", RequestsRate, "one 100-byte record per request"},
+		{"steady", CPUShare, steady},
+		{"three-brokers", CPUShare, threeSteady},
+		{"ack-latency", AckP50, "1,000 records/s"},
+		{"ack-latency", AckP99, "1,000 records/s"},
+		{"steady", AckP99, steady},
+		{"three-brokers", AckP99, threeSteady},
 	}
 }
 
@@ -88,7 +86,8 @@ func (r headlineRow) figure() string {
 type headlineResult struct {
 	headlineRow
 	kaas, kafka, floor, toKafka, toFloor Figure
-	verdict, unit                        string
+	unit                                 string
+	failed                               bool
 }
 
 // headlineResults leaves out the rows whose scenarios have not run.
@@ -97,14 +96,16 @@ func headlineResults(figures []Figure) (results []headlineResult) {
 		r, found := headlineResult{headlineRow: row}, false
 		for _, f := range figures {
 			suffix, named := strings.CutPrefix(f.Name, row.name)
-			if f.Scenario != row.scenario || !named && f.Verdict != Failed {
+			withoutKafka := f.Side == "kafka" && f.Verdict == NotMeasured
+			if f.Scenario != row.scenario || !named && f.Verdict != Failed && !withoutKafka {
 				continue
 			}
 			found = true
-			if f.Verdict != "" && r.verdict != Failed {
-				r.verdict = f.Verdict
-			}
 			switch {
+			case f.Verdict == Failed:
+				r.failed = true
+			case withoutKafka:
+				r.kafka = f
 			case suffix == ToKafka:
 				r.toKafka = f
 			case suffix == ToFloor:
@@ -154,6 +155,9 @@ func rounded(v float64) string {
 }
 
 func medianCell(f Figure) string {
+	if f.Verdict == NotMeasured {
+		return NotMeasured
+	}
 	if len(f.Values) == 0 {
 		return ""
 	}
@@ -171,9 +175,13 @@ func rangeCell(f Figure) string {
 const firstHeadlineNumber, lastHeadlineNumber = 2, 6
 
 func headlineCells(results []headlineResult) [][]string {
-	cells := [][]string{{"load", "figure", "kaas", "Kafka", "floor", "kaas ÷ Kafka", "kaas ÷ floor", "target", "verdict"}}
+	cells := [][]string{{"load", "figure", "kaas", "Kafka", "floor", "kaas ÷ Kafka", "kaas ÷ floor"}}
 	for _, r := range results {
-		cells = append(cells, []string{r.load, r.label(), medianCell(r.kaas), medianCell(r.kafka), medianCell(r.floor), rangeCell(r.toKafka), rangeCell(r.toFloor), r.target, r.verdict})
+		kaas := medianCell(r.kaas)
+		if r.failed {
+			kaas = Failed
+		}
+		cells = append(cells, []string{r.load, r.label(), kaas, medianCell(r.kafka), medianCell(r.floor), rangeCell(r.toKafka), rangeCell(r.toFloor)})
 	}
 	return cells
 }

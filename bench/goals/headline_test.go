@@ -22,12 +22,12 @@ func sampleHeadline() (lines []Line) {
 	add("produce-4", "kafka", Throughput, "MB/s", 1200, "")
 	add("produce-4", "raw-durable", Throughput, "MB/s", 500, "")
 	add("produce-4", "kaas", Throughput+ToKafka, "1", 0.25, "")
-	add("produce-4", "kaas", Throughput+ToFloor, "1", 0.6, Missed)
+	add("produce-4", "kaas", Throughput+ToFloor, "1", 0.6, "")
 	add("produce-4", "kaas", CPUPerGB, "s/GB", 1, "")
 	add("produce-4", "kafka", CPUPerGB, "s/GB", 4, "")
 	add("produce-4", "kaas", CPUPerGB+ToKafka, "1", 0.25, "")
 	add("backlog", "kaas", CPUPerGB, "s/GB", 0.2, "")
-	add("backlog", "kaas", CPUPerGB+ToKafka, "1", 0, NotMeasured)
+	add("backlog", "kafka", "all figures", "", 0, NotMeasured)
 	add("produce-lz4", "kaas", "not measured", "", 0, Failed)
 	return append(lines, Line{Figure: echo(0.6)})
 }
@@ -53,9 +53,9 @@ func TestHeadlineInDocuments(t *testing.T) {
 		t.Errorf("first:\n%s\nsecond:\n%s", texts[0], texts[1])
 	}
 	for _, want := range []string{
-		"| throughput, MB/s | 300 | 1,200 | 500 | 0.250 (0.125–0.500) | 0.600 (0.300–1.20) | ≥ 0.85 × floor | **missed** |",
-		"| 0.200 |  |  |  |  | ≤ 0.3 × Kafka | not measured |",
-		"|  | **failed** |",
+		"| throughput, MB/s | 300 | 1,200 | 500 | 0.250 (0.125–0.500) | 0.600 (0.300–1.20) |\n",
+		"| 0.200 | not measured |  |  |  |\n",
+		"| lz4 batches, 4 partitions | CPU per GB | failed |",
 		"Commit c0ffee, measured on a CPU",
 		"<!-- headline end -->\nb\n",
 	} {
@@ -68,6 +68,14 @@ func TestHeadlineInDocuments(t *testing.T) {
 	}
 	if err := publish([]string{path}, "", nil); err == nil || !strings.Contains(err.Error(), "headline end") {
 		t.Errorf("a block without an end: %v", err)
+	}
+}
+
+func TestHeadlineOfHasALineForEachRow(t *testing.T) {
+	t.Parallel()
+	table := HeadlineOf(figuresOf(sampleHeadline()))
+	if strings.Count(table, "\n") != 5 {
+		t.Errorf("want the head and four rows:\n%s", table)
 	}
 }
 
@@ -88,7 +96,6 @@ func TestPublishChangesAllOrNothing(t *testing.T) {
 	}{
 		{summary, "a.svg", complete, ""},
 		{summary, "", nil, "no results"},
-		{"<!-- verdicts: make -->\n<!-- verdicts end -->\n", "", complete, "no results"},
 		{summary, "", sampleHeadline(), "produce-16 has no comparison with Kafka"},
 		{headline, "a.svg", sampleHeadline(), "produce-16 has no comparison with Kafka"},
 		{"<!-- summary: make -->\nprose\n" + summary, "", complete, "more than one line"},
@@ -141,13 +148,5 @@ func TestPlotShowsLossesAsLargeAsWins(t *testing.T) {
 	}
 	if _, err := plotOf([]Figure{echo(0.6)}); err == nil {
 		t.Error("results without Kafka gave a plot")
-	}
-}
-
-func TestChangedBoundJudgesOldRows(t *testing.T) {
-	t.Parallel()
-	old := Figure{Scenario: "8 readers at the tail", Side: "kaas", Name: CPUPerGB + ToKafka, Median: 0.34, Values: []float64{0.34}, Target: "≤ 0.35", Verdict: Met}
-	if got := counted(goalCells([]Line{{Figure: old}})); !strings.HasPrefix(got, "0 rows of targets met, 1 missed") {
-		t.Error(got)
 	}
 }

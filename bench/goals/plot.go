@@ -11,11 +11,10 @@ import (
 
 // The layout of the plot, in pixels.
 const (
-	plotWidth, plotTop, plotBottom = 1010, 92, 66
-	barsLeft, barsRight            = 260, 570
+	plotWidth, plotTop, plotBottom = 820, 92, 44
+	barsLeft, barsRight            = 310, 620
 	rowHeight, groupHeight         = 22, 28
-	kaasColumn, kafkaColumn        = 670, 735
-	verdictColumn, targetColumn    = 755, 815
+	kaasColumn, kafkaColumn        = 730, 800
 )
 
 // The background is opaque, so the plot is readable on a page whose theme differs from the system's.
@@ -61,7 +60,6 @@ func (p *plot) axis(bottom float64) {
 	p.text(p.x(1)+8, plotTop-8, "head", "kaas is better →")
 	p.text(kaasColumn, plotTop-8, "head end", "kaas")
 	p.text(kafkaColumn, plotTop-8, "head end", "Kafka")
-	p.text(verdictColumn, plotTop-8, "head", "target")
 }
 
 // bar draws one result, with its text on the baseline y.
@@ -86,10 +84,6 @@ func (p *plot) bar(r headlineResult, y float64) {
 	}
 	p.text(kaasColumn, y, "end", medianCell(r.kaas))
 	p.text(kafkaColumn, y, "end", medianCell(r.kafka))
-	if r.target != "" {
-		p.text(verdictColumn, y, "head", r.verdict)
-		p.text(targetColumn, y, "dim", r.target)
-	}
 }
 
 // plotOf is an SVG image of the headline's ratios to Kafka.
@@ -115,7 +109,6 @@ func plotOf(figures []Figure) (string, error) {
 	p.text(16, 30, "title", title)
 	p.text(16, 52, "dim", "With acks=all, kaas syncs to disk before it acknowledges, and Kafka does not. Bars are median ratios of paired runs.")
 	p.axis(bottom + 10)
-	p.text(16, height-14, "dim", "The floor is a minimal server or a bare disk loop with the same load, measured in the same run.")
 	y := float64(plotTop)
 	for i, r := range results {
 		if newGroup(i) {

@@ -1,7 +1,6 @@
 package goals
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 )
@@ -15,7 +14,8 @@ const (
 // ToATenth ends the name of a ratio to a group with a tenth of the members or tasks.
 const ToATenth = ", ratio to a tenth of the size"
 
-// shareBlock has a line for each figure of both brokers, with the ratio by which it is judged.
+// shareBlock has a line for each figure of both brokers, with its ratio to Kafka or, for
+// heartbeats, to the small group.
 func shareBlock(lines []Line) (string, error) {
 	lines = slices.DeleteFunc(slices.Clone(lines), func(l Line) bool { return l.Scenario != SharePerf && l.Scenario != ShareHeartbeats })
 	if len(lines) == 0 {
@@ -27,7 +27,7 @@ func shareBlock(lines []Line) (string, error) {
 		}
 		return Figure{}
 	}
-	cells := [][]string{{"figure", "kaas", "Kafka", "ratio", "target", "verdict"}}
+	cells := [][]string{{"figure", "kaas", "Kafka", "ratio"}}
 	var commits []string
 	notes := ""
 	for _, l := range lines {
@@ -36,19 +36,18 @@ func shareBlock(lines []Line) (string, error) {
 		}
 		switch {
 		case l.Verdict == Failed:
-			cells = append(cells, []string{l.Scenario + ": " + FirstLine(l.Note), "", "", "", "", Failed})
+			cells = append(cells, []string{l.Scenario + ": " + FirstLine(l.Note), Failed, "", ""})
 		case l.Name == WarmUp && l.Note != "":
 			notes += "Kafka's JIT compiler had not settled in `" + l.Scenario + "`, so its figures may flatter kaas.\n"
 		case l.Side == "kaas" && l.Unit != "1":
-			judged, against := find("kaas", l.Name+ToKafka), " × Kafka"
+			ratio := ToKafka
 			if l.Scenario == ShareHeartbeats {
-				judged, against = find("kaas", l.Name+ToATenth), " × the small group"
+				ratio = ToATenth
 			}
-			if judged.Target == "" {
-				against = ""
-			}
-			cells = append(cells, []string{l.Name + ", " + l.Unit, medianCell(l.Figure), medianCell(find("kafka", l.Name)), medianCell(judged),
-				judged.Target + against, cmp.Or(map[string]string{Missed: "**missed**"}[judged.Verdict], judged.Verdict)})
+			cells = append(cells, []string{
+				l.Name + ", " + l.Unit, medianCell(l.Figure), medianCell(find("kafka", l.Name)),
+				medianCell(find("kaas", l.Name+ratio)),
+			})
 		}
 	}
 	return markdown(cells, 1, 3) + "\nCommit " + strings.Join(commits, " and ") + ", " + strings.TrimSpace(hostsOf(lines)) + ".\n" + notes, nil

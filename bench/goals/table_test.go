@@ -10,13 +10,21 @@ import (
 	"time"
 )
 
-// echo is a row of one of the targets.
+// echo is a row without a target.
 func echo(value float64) Figure {
-	f := Figure{Scenario: "storm", Side: "kaas", Name: "requests per CPU second, ratio to a bare gnet echo", Unit: "1", Median: value, Low: value, High: value, Values: []float64{value}, Target: "≥ 0.5", Verdict: Met}
-	if value < 0.5 {
-		f.Verdict = Missed
+	return single("storm", "requests per CPU second, ratio to a bare gnet echo", value)
+}
+
+// allocations is a row with a target.
+func allocations(value float64) Figure {
+	return single("bytes, 64 KB", "allocations", value)
+}
+
+func single(scenario, name string, value float64) Figure {
+	return Figure{
+		Scenario: scenario, Side: "kaas", Name: name, Unit: "1",
+		Median: value, Low: value, High: value, Values: []float64{value},
 	}
-	return f
 }
 
 // TestPieces: what was measured in pieces is one table, of each scenario its newest run, and a target without a row says so.
@@ -41,8 +49,8 @@ func TestPieces(t *testing.T) {
 	failure := func(scenario, why string) Figure {
 		return Figure{Scenario: scenario, Side: "kaas", Name: "not measured", Verdict: Failed, Note: why}
 	}
-	run("aaaa", "2026-01-01T10:00:00Z", echo(0.4), Figure{Scenario: "storm", Side: "kaas", Name: "a row that is measured no more", Values: []float64{1}})
-	run("bbbb", "2026-01-01T12:00:00Z", echo(0.6))
+	run("aaaa", "2026-01-01T10:00:00Z", echo(0.4), allocations(2), Figure{Scenario: "storm", Side: "kaas", Name: "a row that is measured no more", Values: []float64{1}})
+	run("bbbb", "2026-01-01T12:00:00Z", echo(0.6), allocations(0))
 	run("bbbb", "2026-01-01T11:00:00Z", echo(0.5)) // began before and ended after the one that counts
 	run("bbbb", "2026-01-02T09:00:00Z", failure("drain", "the disk is gone\nand more"))
 	run("bbbb", "2026-01-02T09:30:00Z", failure("bytes", "no space"))
@@ -52,8 +60,9 @@ func TestPieces(t *testing.T) {
 		want   []string
 		not    string
 	}{
-		{"", time.Time{}, []string{"0.6", "met", "bbbb", "drain: the disk is gone", "bytes: no space", "not measured", "1 rows of targets met, 0 missed, 3 failed, "}, "no more"},
-		{"aa", time.Time{}, []string{"0.4", "missed", "no more"}, "drain: "},
+		{"", time.Time{}, []string{"0.6", "met", "bbbb", "drain: the disk is gone", "bytes: no space", "1 targets met, 0 missed, 2 scenarios failed"}, "no more"},
+		{"cc", time.Time{}, []string{"not measured", "no rows"}, "storm"},
+		{"aa", time.Time{}, []string{"0.4", "0 targets met, 1 missed", "no more"}, "drain: "},
 		{"", time.Date(2026, 1, 1, 11, 30, 0, 0, time.UTC), []string{"0.6"}, "0.4"},
 	} {
 		lines, err := readResults(dir, c.commit, c.since)
@@ -61,7 +70,7 @@ func TestPieces(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		writeTable(&out, lines, true)
+		writeTable(&out, lines, false)
 		for _, want := range c.want {
 			if !strings.Contains(out.String(), want) {
 				t.Errorf("%+v: no %q in\n%s", c, want, &out)
@@ -73,11 +82,24 @@ func TestPieces(t *testing.T) {
 	}
 }
 
+func TestReferencesAreShownWithAll(t *testing.T) {
+	t.Parallel()
+	reference := echo(1)
+	reference.Side = "gnet-echo"
+	for _, all := range []bool{false, true} {
+		var out bytes.Buffer
+		writeTable(&out, []Line{{Figure: reference}}, all)
+		if strings.Contains(out.String(), reference.Side) != all {
+			t.Errorf("--all=%v:\n%s", all, &out)
+		}
+	}
+}
+
 // TestVerdictsOfADocument: the table replaces the one that stands there, and nothing else.
 func TestVerdictsOfADocument(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "doc.md")
-	lines := []Line{{Header{Commit: "c0ffee", Host: Host{CPU: "a processor", Cores: 2}}, echo(0.6)}}
+	lines := []Line{{Header{Commit: "c0ffee", Host: Host{CPU: "a processor", Cores: 2}}, allocations(0).Judged()}}
 	for begin, old := range map[string]string{"<!-- verdicts: make bench-docs -->": "", "<!-- verdicts: make bench-table INTO=docs/benchmarks.md -->": "| old |\n"} {
 		if err := os.WriteFile(path, []byte("before\n"+begin+"\n"+old+"<!-- verdicts end -->\nafter\n"), 0o644); err != nil {
 			t.Fatal(err)
@@ -87,9 +109,12 @@ func TestVerdictsOfADocument(t *testing.T) {
 		}
 		text, err := os.ReadFile(path)
 		if err != nil || !strings.HasPrefix(string(text), "before\n"+begin+"\n") || !strings.HasSuffix(string(text), "\nafter\n") || strings.Contains(string(text), "old") ||
-			!strings.Contains(string(text), "| 0.6 | 0.6 | 0.6 | 1 | 1 | met | c0ffee |") || !strings.Contains(string(text), "a processor, 2 cores") {
+			!strings.Contains(string(text), "| 0 | 0 | 0 | 1 | 1 | met | c0ffee |") || !strings.Contains(string(text), "a processor, 2 cores") {
 			t.Errorf("%v\n%s", err, text)
 		}
+	}
+	if err := publish([]string{path}, "", nil); err == nil || !strings.Contains(err.Error(), "no results") {
+		t.Error(err)
 	}
 	if err := os.WriteFile(path, []byte("nothing"), 0o644); err != nil {
 		t.Fatal(err)

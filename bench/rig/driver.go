@@ -34,7 +34,7 @@ type Load struct {
 	Wide bool
 }
 
-// CostOfAByte is the first row of the targets: 1 KB records in 64 KB batches,
+// CostOfAByte is the basic load of large batches: 1 KB records in 64 KB batches,
 // produced to 16 partitions and followed at the tail.
 func CostOfAByte(acks int16) Load {
 	return Load{Topic: "bench", Partitions: 16, Producers: 4, Consumers: 4, InFlight: 5, Acks: acks,

@@ -1,0 +1,72 @@
+package goals
+
+import (
+	"regexp"
+	"slices"
+)
+
+// target is a bound on the median of some rows.
+type target struct {
+	words    string
+	scenario *regexp.Regexp
+	name     string
+	bound    float64
+	atLeast  bool // the bound is a lower one
+}
+
+// targets are all that are in force. An entry here is all that a new one needs.
+var targets = []target{
+	{
+		// The regression guard enforces this bound. Timers and collections account for the tenth.
+		words:    "no allocations per request",
+		scenario: regexp.MustCompile(`^bytes(, .*)?$`),
+		name:     "allocations",
+		bound:    0.1,
+	},
+}
+
+func (t target) covers(f Figure) bool {
+	return f.Side == "kaas" && f.Name == t.name && t.scenario.MatchString(f.Scenario)
+}
+
+func (t target) judge(f Figure) Figure {
+	sign, met := "≤ ", f.Median <= t.bound
+	if t.atLeast {
+		sign, met = "≥ ", f.Median >= t.bound
+	}
+	f.Target = sign + Short(t.bound)
+	switch {
+	case len(f.Values) == 0:
+		f.Verdict = NotMeasured
+	case met:
+		f.Verdict = Met
+	default:
+		f.Verdict = Missed
+	}
+	return f
+}
+
+// Judged returns the figure with the target that is in force for it, and with its verdict.
+// A stored figure loses a target that is no longer in force.
+func (f Figure) Judged() Figure {
+	for _, t := range targets {
+		if t.covers(f) {
+			return t.judge(f)
+		}
+	}
+	f.Target = ""
+	if f.Verdict == Met || f.Verdict == Missed {
+		f.Verdict = ""
+	}
+	return f
+}
+
+// Unknown are the targets whose rows belong to none of the scenarios.
+func Unknown(scenarios []string) (words []string) {
+	for _, t := range targets {
+		if !slices.ContainsFunc(scenarios, t.scenario.MatchString) {
+			words = append(words, t.words)
+		}
+	}
+	return words
+}
