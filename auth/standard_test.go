@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
@@ -138,8 +137,7 @@ func naive(users []*User, allowEveryone bool, principal, host string, op Operati
 
 func TestAuthorizeIsTheNaiveDecision(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	name := func() string { // from few letters, so that names are prefixes of each other
 		var b strings.Builder

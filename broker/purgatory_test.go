@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // Whoever signals and whoever parks agree on one owner, and no signal is lost.
@@ -103,8 +105,7 @@ func TestReadersFollowWriters(t *testing.T) {
 	t.Parallel()
 	const partitions, perPartition, readers = 4, 150, 6
 	b := newDataBroker(t, testTopics{"t": partitions})
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	var wait sync.WaitGroup
 	for p := range int32(partitions) {
 		wait.Go(func() {

@@ -3,13 +3,14 @@ package coord
 import (
 	"math/rand/v2"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // Random schedules against a plain list.
 func TestTimerHeap(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	var heap timerHeap
 	timers := make([]*Timer, 100)

@@ -24,7 +24,7 @@ import (
 )
 
 var (
-	cleanerSeed  = flag.Uint64("cleaner.seed", 0, "seed of the comparison of the cleaners; 0: by the clock")
+	cleanerSeed  = flag.Uint64("cleaner.seed", 0, "seed of the comparison of the cleaners; 0: from KAAS_SEED or the sources")
 	cleanerSteps = flag.Int("cleaner.steps", 100, "random things that are done to a topic before it is cleaned")
 )
 
@@ -86,10 +86,7 @@ func TestLogAsKafkas(t *testing.T) {
 // same offsets, timestamps, keys, values, control records. Two rounds, because tombstones and markers go in a later one than
 // that which meets them first. It stops the brokers.
 func compareCleaners(t *testing.T, brokers [2]*broker) {
-	seed := *cleanerSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testutil.SeedOr(t, *cleanerSeed)
 	t.Logf("seed %d (-cleaner.seed)", seed)
 	topics := map[string]string{"kept-tombstones": "3600000", "no-tombstones": "0"}
 	var names []string

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // The same bytes go to kaas and to Apache Kafka, and the answers must be the
@@ -325,8 +327,7 @@ func wholeBatches(records []byte) []byte {
 // Random sessions: full, incremental, forgotten partitions, wrong epochs and ids,
 // offsets in and out of range, both isolation levels, small and large bounds.
 func fetchAnswers(t *testing.T, brokers [2]*broker) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	fetches := 0
 	for round, version := range []int16{4, 6, 7, 9, 11, 12, 13, 15, 16, 17, 18} {

@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // TestGoClientsReadBack: Sarama 1.38, which leaves the largest timestamp of a batch at -1, and kafka-go,
@@ -36,12 +37,13 @@ func TestGoClientsReadBack(t *testing.T) {
 				firstMs := time.Now().Add(-time.Hour).UnixMilli()
 				var input strings.Builder
 				var written []string
+				random := testutil.Rand(t)
 				for i := range int64(count) {
 					key := "same"
 					if i%200 < 5 || i == count-1 {
 						key = fmt.Sprint("own-", i)
 					}
-					line := fmt.Sprintf("%d %s %x%x%x%s\n", firstMs+i*stepMs, key, rand.Uint64(), rand.Uint64(), rand.Uint64(), strings.Repeat("z", 40))
+					line := fmt.Sprintf("%d %s %x%x%x%s\n", firstMs+i*stepMs, key, random.Uint64(), random.Uint64(), random.Uint64(), strings.Repeat("z", 40))
 					input.WriteString(line)
 					written = append(written, fmt.Sprint(i, " ", line))
 				}

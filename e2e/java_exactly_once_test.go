@@ -76,8 +76,7 @@ var wordCountSettings = []string{
 }
 
 func countWordsOverKills(t *testing.T, protocol string) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	b := startBroker(t, wordCountSettings...)
 	brokers, bootstrap := []*broker{b}, b.address
@@ -228,8 +227,7 @@ func (c *wordCounts) nothingMore(t *testing.T) {
 func TestJavaLoopOverKills(t *testing.T) {
 	t.Parallel()
 	needJava(t)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	b := startBroker(t, "transaction.abort.timed.out.transaction.cleanup.interval.ms=500",
 		"group.consumer.min.heartbeat.interval.ms=500", "group.consumer.heartbeat.interval.ms=500", "group.consumer.session.timeout.ms=6000", "group.consumer.min.session.timeout.ms=6000")

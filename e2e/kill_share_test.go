@@ -33,6 +33,7 @@ func TestWorkQueueAcrossKills(t *testing.T) {
 	var deliveries []history.Delivery
 	confirmed, began := 0, time.Now()
 	queue := &workqueue.Queue{Group: "workers", Topic: topic, Now: func() time.Duration { return time.Since(began) }, Pace: 5 * time.Millisecond, Trace: t.Logf,
+		Seed: testutil.Seed(t),
 		Note: func(d history.Delivery) {
 			mu.Lock()
 			defer mu.Unlock()

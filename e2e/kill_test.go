@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // The producer of TestKillAndRestart; partition p's records carry 0, 1, 2, …
@@ -32,8 +34,7 @@ const (
 // before a kill are there after it.
 func TestKillAndRestart(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	b := startBroker(t)
 	b.createTopic(t, killTopic, killPartitions, nil)

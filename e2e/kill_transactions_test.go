@@ -62,8 +62,7 @@ type transactionHistory struct {
 // gets a record of any other transaction.
 func TestTransactionsOverKillsWithCleanup(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	b := startBroker(t, "log.initial.task.delay.ms=1", "log.retention.check.interval.ms=50", "log.cleaner.backoff.ms=20",
 		"log.segment.delete.delay.ms=10", "transaction.abort.timed.out.transaction.cleanup.interval.ms=500")

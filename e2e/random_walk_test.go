@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // A random walk sends the same random requests, good and bad, from several clients to
@@ -89,24 +91,14 @@ type walks struct {
 	ends             map[string]int
 }
 
-// walkSeeds: that of KAAS_SEED alone, or as many random ones.
+// walkSeeds returns a seed for each walk. KAAS_WALKS overrides their number.
 func walkSeeds(t *testing.T, many int) []uint64 {
-	first := rand.Uint64()
-	if text := os.Getenv("KAAS_SEED"); text != "" && text != "random" {
-		seed, err := strconv.ParseUint(text, 10, 64)
-		must(t, err)
-		return []uint64{seed}
-	}
 	if text := os.Getenv("KAAS_WALKS"); text != "" {
 		n, err := strconv.Atoi(text)
 		must(t, err)
 		many = n
 	}
-	seeds := make([]uint64, many)
-	for i := range seeds {
-		seeds[i] = first + uint64(i)
-	}
-	return seeds
+	return testutil.Seeds(t, many)
 }
 
 // walkAll makes walks of random operations until they are done or some differ.

@@ -5,7 +5,6 @@ package e2e
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -19,6 +18,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // clientAttempt is one round trip of a client: it produces the records to Topic and reads them back.
@@ -47,9 +48,10 @@ func TestSecureClients(t *testing.T) {
 	s := startSecureBroker(t)
 	// About 700 KB, in records both shorter and longer than a TLS record of 16 KiB.
 	var records []byte
+	source := testutil.Source(t)
 	for size := 1; size < 200_000; size += size/3 + 1 {
 		value := make([]byte, size)
-		rand.Read(value)
+		_, _ = source.Read(value) // it never fails
 		records = append(append(records, base64URL(value)[:size]...), '\n')
 	}
 	attempts := s.attempts(t)

@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/e2e/workqueue"
+	"kaas/internal/testkit/testutil"
 )
 
 // quickShareGroups give a member its assignment soon, and allow a short lock.
@@ -178,9 +178,10 @@ func (s *secureBroker) prepareShareJob(t *testing.T, job *shareJob) {
 func (job *shareJob) produce(t *testing.T, client *kgo.Client) (deliveries []string) {
 	var records []*kgo.Record
 	promise := kgo.AbortingFirstErrPromise(client)
+	source := testutil.Source(t)
 	for key := range strings.FieldsSeq(job.keys) {
 		value := make([]byte, max(job.valueBytes, 20))
-		rand.Read(value)
+		_, _ = source.Read(value) // it never fails
 		records = append(records, &kgo.Record{Topic: job.Topic, Key: []byte(key), Value: []byte(base64URL(value)[:len(value)])})
 		client.Produce(testContext(t), records[len(records)-1], promise.Promise())
 	}

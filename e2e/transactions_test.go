@@ -40,8 +40,7 @@ var (
 // input appears exactly once under read_committed.
 func TestExactlyOnceOverKills(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	b := startBroker(t, "transaction.abort.timed.out.transaction.cleanup.interval.ms=500")
 	b.createTopic(t, "in", loopPartitions, nil)

@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -17,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // loopMount makes a file system in a file and mounts it until the test ends. It skips the test where that is not possible.
@@ -91,7 +92,7 @@ func topicIDOf(t *testing.T, b *broker, topic string) [16]byte {
 
 func (c volumeClient) produce(ctx context.Context, partition int32, bytes int, codec byte) error {
 	value := make([]byte, bytes)
-	rand.Read(value)
+	_, _ = testutil.Source(c.t).Read(value) // it never fails
 	record := kmsg.Record{Value: value}
 	record.Length = int32(len(record.AppendTo(nil)) - 1) // a length of 0 takes one byte
 	records := batchOf(time.Now().UnixMilli(), codec, 1, packed(c.t, codec, record.AppendTo(nil)))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"reflect"
 	"slices"
 	"strconv"
@@ -47,27 +46,14 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
-// simSeeds are the seeds of the runs: that of KAAS_SEED alone, or random ones and
+// simSeeds are the seeds of the runs: that of KAAS_SEED alone, or derived ones and
 // simWildSeed; for KAAS_SEED=random (make nightly) many.
-func simSeeds(t *testing.T, runs int) []uint64 {
-	text := os.Getenv("KAAS_SEED")
-	switch {
-	case text == "random":
+func simSeeds(t *testing.T, nightlyRuns int) []uint64 {
+	runs := testutil.Size(2, nightlyRuns)
+	if testutil.SeedIsRandom() {
 		runs = 500
-	case text != "":
-		seed, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return []uint64{seed}
-	case !testutil.IsNightly():
-		runs = 2
 	}
-	seeds := make([]uint64, 0, runs)
-	for first := rand.Uint64(); len(seeds) < runs-1; {
-		seeds = append(seeds, first+uint64(len(seeds)))
-	}
-	return append(seeds, simWildSeed)
+	return testutil.Seeds(t, runs-1, simWildSeed)
 }
 
 // written are the records of the log.

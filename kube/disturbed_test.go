@@ -210,7 +210,7 @@ func TestDisturbedWrites(t *testing.T) {
 			}
 			sampled := testutil.Sample(t, 7)
 			for at, write := range writes {
-				for disturbance := range disturbances {
+				for disturbance := range testutil.Sorted(disturbances) {
 					if !sampled() {
 						continue
 					}

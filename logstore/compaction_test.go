@@ -281,8 +281,7 @@ func TestMinCompactionLag(t *testing.T) {
 func TestCompactionAgainstModel(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	rounds := 0
 	for end := time.Now().Add(*metamorphicFor / 3); time.Now().Before(end) && !t.Failed(); rounds++ {
 		runCompactionModel(t, rand.New(rand.NewPCG(seed, uint64(rounds))), rounds)
@@ -525,8 +524,7 @@ func (m *cleanModel) check(when string) {
 func TestCrashInCompaction(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	m := vfs.NewRecording()
 	var armed atomic.Bool

@@ -11,12 +11,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
 
@@ -88,8 +88,7 @@ func TestDamageBelowTheRecoveryPoint(t *testing.T) {
 // checksum, or CORRUPT_MESSAGE, as from Kafka. It never gets something else, nothing, or what stands behind.
 func TestBitFlipsInSealedSegments(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 2))
 	m := vfs.NewMem()
 	h := start(t, func(o *Options) { o.Dirs, o.FS, o.Cleaner = []string{"/data"}, m, byHand })
@@ -182,8 +181,7 @@ func fetched(t *testing.T, p *Partition, offset int64, want uint32) (what string
 // nothing is dropped.
 func TestCleanerMeetsBitFlips(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 3))
 	m := vfs.NewMem()
 	h := start(t, func(o *Options) { o.Dirs, o.FS, o.Cleaner = []string{"/data"}, m, byHand })

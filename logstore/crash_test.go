@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -36,8 +35,7 @@ type crashModel struct {
 func TestCrashAtEveryOperation(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	m := vfs.NewRecording()
 	var model crashModel

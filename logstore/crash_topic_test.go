@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
@@ -18,8 +17,7 @@ import (
 func TestCrashAroundDeletion(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	m := vfs.NewRecording()
 	var armed atomic.Bool

@@ -281,8 +281,7 @@ func damages(rng *rand.Rand, file string, size int, older []byte) []damage {
 func TestDerivedFiles(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	for _, clean := range []bool{true, false} {
 		name := map[bool]string{true: "after a clean stop", false: "after a crash"}[clean]
 		t.Run(name, func(t *testing.T) {

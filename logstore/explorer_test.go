@@ -158,7 +158,7 @@ func (x *explorer) crash(op vfs.Op) {
 func TestCrashExplorer(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
+	seed := testutil.Seed(t)
 	t.Logf("seed %d, at most %d outcomes a crash point (-explore.limit)", seed, *exploreLimit)
 	var states, points atomic.Int64
 	t.Cleanup(func() { t.Logf("%d states at %d crash points of all operations", states.Load(), points.Load()) })

@@ -218,7 +218,7 @@ func (r *faultyRun) try() error {
 func TestExactlyOnceOverFaults(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	phase := time.Now().UnixNano()
+	phase := testutil.Rand(t).Int64()
 	t.Logf("phase %d, stride %d", phase, *faultStride)
 	for _, tc := range []struct {
 		name    string

@@ -3,7 +3,6 @@ package logstore
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -99,7 +98,7 @@ func TestFigureRecovery(t *testing.T) {
 	h := figures(t)
 	const partitions = 8
 	one := make([]byte, 900<<10)
-	_, _ = rand.Read(one) // never fails
+	_, _ = testutil.Source(t).Read(one) // never fails
 	b := records(string(one))
 	each := *figuresBytes / partitions
 	var writers sync.WaitGroup
@@ -229,7 +228,7 @@ func TestFigureFlat(t *testing.T) {
 	h := figures(t)
 	const producers = 4
 	one := make([]byte, 900<<10)
-	_, _ = rand.Read(one) // never fails
+	_, _ = testutil.Source(t).Read(one) // never fails
 	big := records(string(one))
 	fill := func(p *Partition, bytes int64) {
 		for p.SizeBytes() < bytes {

@@ -19,7 +19,7 @@ import (
 
 var (
 	metamorphicFor  = flag.Duration("metamorphic.for", testutil.Size(3*time.Second, 30*time.Second), "how long the metamorphic test runs")
-	metamorphicSeed = flag.Uint64("metamorphic.seed", 0, "seed of the metamorphic test; 0: by the clock")
+	metamorphicSeed = flag.Uint64("metamorphic.seed", 0, "seed of the metamorphic test; 0: from KAAS_SEED or the sources")
 	metamorphicOnly = flag.Int("metamorphic.round", -1, "the one round of a seed that is repeated; -1: all")
 )
 
@@ -83,10 +83,7 @@ type metamorph struct {
 func TestMetamorphic(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	seed := *metamorphicSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testutil.SeedOr(t, *metamorphicSeed)
 	t.Logf("seed %d (-metamorphic.seed)", seed)
 	rounds, steps := 0, 0
 	for end := time.Now().Add(*metamorphicFor); time.Now().Before(end) && !t.Failed(); rounds++ {

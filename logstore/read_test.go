@@ -108,8 +108,7 @@ func TestPinnedReaders(t *testing.T) {
 	p := h.partition("a", func(c *Config) {
 		c.SegmentBytes, c.IndexIntervalBytes, c.RetentionBytes, c.FileDeleteDelayMs = 3000, 100, 6000, 0
 	})
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	var stop atomic.Bool
 	var wg sync.WaitGroup
 	for w := range 3 {

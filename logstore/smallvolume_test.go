@@ -21,7 +21,7 @@ import (
 
 var (
 	volumeFor  = flag.Duration("volume.for", 2*time.Second, "how long TestExactlyOnceOnASmallVolume runs")
-	volumeSeed = flag.Uint64("volume.seed", 0, "its seed; 0: by the clock")
+	volumeSeed = flag.Uint64("volume.seed", 0, "its seed; 0: from KAAS_SEED or the sources")
 )
 
 // smallVolume is a volume that runs full, and now and then says so when it is not.
@@ -200,10 +200,7 @@ func verifyVolume(t *testing.T, p *Partition, clients []*client) error {
 // again what failed, or what they did not wait for, over kills, power failures and clean stops: no value twice, none lost.
 func TestExactlyOnceOnASmallVolume(t *testing.T) {
 	t.Parallel()
-	seed := *volumeSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testutil.SeedOr(t, *volumeSeed)
 	t.Logf("seed %d (-volume.seed)", seed)
 	rounds, records, refused, failed := 0, 0, 0, 0
 	for end := time.Now().Add(*volumeFor); rounds == 0 || time.Now().Before(end) && !t.Failed(); rounds++ {

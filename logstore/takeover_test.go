@@ -424,8 +424,7 @@ func TestTakeoverOfDamage(t *testing.T) {
 func TestCrashInTransfers(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	for _, planned := range []bool{true, false} {
 		t.Run(fmt.Sprint("planned=", planned), func(t *testing.T) {
 			t.Parallel()

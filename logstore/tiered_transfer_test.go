@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/remotelog"
@@ -205,8 +204,7 @@ func TestTakeoverInsideAnEviction(t *testing.T) {
 func TestCrashInTieredTransfers(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	for _, kind := range []string{"release", "takeover", "move"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()

@@ -218,9 +218,9 @@ func TestPowerFailureWhileATransactionIndexIsMended(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
 	sampled := testutil.Sample(t, 3)
-	for what, suffixes := range map[string][]string{
+	for what, suffixes := range testutil.Sorted(map[string][]string{
 		"index": {layout.TxnIndexSuffix}, "copy": {layout.TxnCopySuffix}, "both": {layout.TxnIndexSuffix, layout.TxnCopySuffix},
-	} {
+	}) {
 		if !sampled() {
 			continue
 		}

@@ -16,7 +16,7 @@ import (
 // another goroutine, the others released at once.
 func TestHeldFramesKeepTheirBytes(t *testing.T) {
 	t.Parallel()
-	random := seeded(t)
+	random := testutil.Rand(t)
 	sizes := []int{0, 3, netReadBufferLeastBytes, netReadBufferBytes - 4, netReadBufferBytes, netInPlaceBytes - 1, netInPlaceBytes,
 		65_000, netChunkLeastBytes, netChunkBytes - 4, netChunkBytes, netChunkBytes + 1, 700_000}
 	held := make(chan *bufpool.Buf, 64)

@@ -46,7 +46,7 @@ func TestFramesSplitAtEveryByte(t *testing.T) {
 func TestFramesOfEverySize(t *testing.T) {
 	t.Parallel()
 	_, addr := startServer(t, &testHandler{frame: echo}, nil)
-	random := seeded(t)
+	random := testutil.Rand(t)
 	c := dial(t, addr)
 	for _, size := range []int{0, 1, 511, 512, 4091, 4092, 4093, 4096, 65_535, 65_536, 262_143, 262_144, 262_145, 1 << 20, 1<<20 + 1, 5_000_000} {
 		payload := randomBytes(random, size)

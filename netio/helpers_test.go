@@ -153,12 +153,6 @@ func isTimeout(err error) bool {
 	return ok && timeout.Timeout()
 }
 
-func seeded(t testing.TB) *rand.Rand {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
-
 func randomBytes(random *rand.Rand, size int) []byte {
 	b := make([]byte, size+7)
 	for i := 0; i < size; i += 8 {

@@ -149,7 +149,7 @@ func TestLargeFramesShareMemory(t *testing.T) {
 	server.arrivals.limit = 2 * size
 	server.arrivals.mu.Unlock()
 	close(started)
-	payload := randomBytes(seeded(t), size)
+	payload := randomBytes(testutil.Rand(t), size)
 	reserved := func() int64 {
 		server.arrivals.mu.Lock()
 		defer server.arrivals.mu.Unlock()

@@ -23,7 +23,7 @@ import (
 // testFile is a file of random bytes, with a mapping of it.
 func testFile(t testing.TB, size int) (file *os.File, content, mapping []byte) {
 	t.Helper()
-	content = randomBytes(seeded(t), size)
+	content = randomBytes(testutil.Rand(t), size)
 	path := filepath.Join(t.TempDir(), "segment")
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)
@@ -51,7 +51,7 @@ func TestPartialWritesOfMixedReplies(t *testing.T) {
 	const fileBytes = 1 << 20
 	file, content, mapping := testFile(t, fileBytes)
 	pins := &countedPin{t: t}
-	random := seeded(t) // used on the loop only
+	random := testutil.Rand(t) // used on the loop only
 	expected := make(chan []byte, 10_000)
 	h := &testHandler{frame: func(c *Conn, frame *bufpool.Buf) error {
 		frame.Release()

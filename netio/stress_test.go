@@ -20,7 +20,7 @@ func TestEverythingAtOnce(t *testing.T) {
 	t.Parallel()
 	file, content, mapping := testFile(t, 1<<20)
 	pins := &countedPin{t: t}
-	random := seeded(t)
+	random := testutil.Rand(t)
 	seed := random.Uint64()
 	var late sync.WaitGroup
 	t.Cleanup(late.Wait) // once the server is closed: until then a frame of a peer that left may begin one more

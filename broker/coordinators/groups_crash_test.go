@@ -86,8 +86,7 @@ func loadedOffset(t testing.TB, s *coord.Steps[*group.Machine], name string) int
 // not tried.
 func TestCommittedOffsetsSurviveACrashAnywhere(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 3))
 	const groups, commits = 6, 25
 	var tried, acked [groups]atomic.Int64

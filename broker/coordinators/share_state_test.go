@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -215,8 +214,7 @@ func shareShard(t *testing.T, files vfs.FS) (*logstore.Store, *logstore.Partitio
 // The power fails at operations of the disk, with a random part of what was not synced, while the log is pruned.
 func TestShareStateSurvivesACrashAnywhere(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	random, files := rand.New(rand.NewPCG(seed, 5)), vfs.NewRecording()
 	testutil.Must(t, errors.Join(files.MkdirAll("/data"), files.SyncDir("/")))
 	oneCrash := make(chan struct{}, 1)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"testing"
 
@@ -58,24 +57,12 @@ func TestSimulationRepeats(t *testing.T) {
 	}
 }
 
-func simSeeds(t *testing.T) (seeds []uint64) {
-	runs := 6
-	switch text := os.Getenv("KAAS_SEED"); {
-	case text == "random":
+func simSeeds(t *testing.T) []uint64 {
+	runs := testutil.Size(1, 6)
+	if testutil.SeedIsRandom() {
 		runs = 500
-	case text != "":
-		seed, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return []uint64{seed}
-	case !testutil.IsNightly():
-		return []uint64{simWildSeed}
 	}
-	for first := rand.Uint64(); len(seeds) < runs-1; {
-		seeds = append(seeds, first+uint64(len(seeds)))
-	}
-	return append(seeds, simWildSeed)
+	return testutil.Seeds(t, runs-1, simWildSeed)
 }
 
 // simWildSeed is of a run in which everything happens.

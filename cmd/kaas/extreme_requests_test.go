@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	extremeSeed = flag.Uint64("extreme.seed", 1, "the first seed of TestExtremeRequests; 0 takes one from the clock")
+	extremeSeed = flag.Uint64("extreme.seed", 1, "the first seed of TestExtremeRequests; 0 takes it from KAAS_SEED or the sources")
 	extremeFor  = flag.Duration("extreme.for", 0, "run TestExtremeRequests with more and larger requests, and with further seeds for this long")
 )
 
@@ -43,10 +43,7 @@ var mustSucceed = []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets, kmsg.Metadata, kmsg.O
 func TestExtremeRequests(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	seed := *extremeSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testutil.SeedOr(t, *extremeSeed)
 	end := time.Now().Add(*extremeFor)
 	for t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { extremeRound(t, seed, *extremeFor > 0) }) && time.Now().Before(end) {
 		seed++

@@ -57,6 +57,7 @@ func TestVolumeLost(t *testing.T) {
 	proxy, err := server.Proxy()
 	testutil.Must(t, err)
 	t.Cleanup(proxy.Close)
+	proxy.Seed(p.seed)
 	testutil.Must(t, s3env.Setenv(proxy.Endpoint))
 	proxy.Set(cloud)
 	volumeMiB := 512 + int(p.duration.Seconds())/2

@@ -33,12 +33,14 @@ type plan struct {
 }
 
 func readPlan(t *testing.T) plan {
-	p := plan{seed: uint64(rand.Uint32()), duration: testutil.Size(0, nightlyDuration), volumePause: defaultVolumePause, faults: slices.Clone(faults)}
+	p := plan{duration: testutil.Size(0, nightlyDuration), volumePause: defaultVolumePause, faults: slices.Clone(faults)}
 	var err error
 	if text := os.Getenv("FAULTS_SEED"); text != "" {
 		if p.seed, err = strconv.ParseUint(text, 10, 64); err != nil {
 			t.Fatalf("FAULTS_SEED must be a number: %v", err)
 		}
+	} else {
+		p.seed = testutil.Seed(t)
 	}
 	if text := os.Getenv("FAULTS_DURATION"); text != "" {
 		if p.duration, err = time.ParseDuration(text); err != nil {
@@ -107,7 +109,9 @@ func (l *load) inject(random *rand.Rand, chosen []fault, inMove bool, volumePaus
 	inMove = inMove && random.IntN(2) == 0
 	var running sync.WaitGroup
 	for i, f := range chosen {
-		in := &injection{load: l, victim: l.brokers[(int(first.id)+i)%brokerCount], random: l.random(random.Uint64()), overlaps: len(chosen) > 1, volumePause: volumePause}
+		stream := random.Uint64()
+		in := &injection{load: l, victim: l.brokers[(int(first.id)+i)%brokerCount], random: l.random(stream), overlaps: len(chosen) > 1, volumePause: volumePause}
+		in.moveRandom = l.random(^stream)
 		running.Go(func() {
 			if i > 0 {
 				in.hold(0, 6*time.Second) // up to the time when the first fault causes a takeover

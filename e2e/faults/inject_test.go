@@ -3,8 +3,10 @@
 package faults
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -49,6 +51,9 @@ type injection struct {
 	*load
 	victim *broker
 	random *rand.Rand
+	// moveRandom chooses moves. The number of its draws depends on the cluster's state, and must not
+	// shift the choices of random.
+	moveRandom *rand.Rand
 	// overlaps is set if another fault acts at the same time. The cluster then owes no progress until both end.
 	overlaps bool
 	// volumePause is the length of pause-volume.
@@ -246,9 +251,13 @@ func (in *injection) killAPIServer() {
 func (in *injection) requestMoves() (map[history.Partition]int32, error) {
 	moves := map[history.Partition]int32{}
 	var request kadm.AlterPartitionAssignmentsReq
-	for partition, leader := range in.view(in.victim).leaders {
-		if rand.IntN(2) == 0 { // not from the seed: the number of draws depends on the cluster's state
-			moves[partition] = (leader + 1 + rand.Int32N(brokerCount-1)) % brokerCount
+	leaders := in.view(in.victim).leaders
+	partitions := slices.SortedFunc(maps.Keys(leaders), func(a, b history.Partition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
+	})
+	for _, partition := range partitions {
+		if in.moveRandom.IntN(2) == 0 {
+			moves[partition] = (leaders[partition] + 1 + in.moveRandom.Int32N(brokerCount-1)) % brokerCount
 			request.Assign(partition.Topic, partition.Index, []int32{moves[partition]})
 		}
 	}

@@ -23,7 +23,7 @@ const (
 var shareGroups = []string{workerGroup, consumerGroup}
 
 func (l *load) queue(group string) *workqueue.Queue {
-	return &workqueue.Queue{Group: group, Topic: ledger, Now: l.now, Pace: l.slowdown * 150 * time.Millisecond, Trace: l.trace, Note: func(d history.Delivery) {
+	return &workqueue.Queue{Group: group, Topic: ledger, Seed: l.seed, Now: l.now, Pace: l.slowdown * 150 * time.Millisecond, Trace: l.trace, Note: func(d history.Delivery) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.history.Queues[group] = append(l.history.Queues[group], d)

@@ -24,7 +24,7 @@ var outages = map[string]s3env.Faults{
 func TestOutageBlocksNothing(t *testing.T) {
 	t.Parallel()
 	sampled := testutil.Sample(t, 2)
-	for name, outage := range outages {
+	for name, outage := range testutil.Sorted(outages) {
 		if !sampled() {
 			continue
 		}
@@ -259,11 +259,11 @@ func TestLossOnTheVolumeStaysInTheBucket(t *testing.T) {
 		return remove(func(b *broker) []string { return []string{b.segmentFile("orders", base)} })
 	}
 	sampled := testutil.Sample(t, 3)
-	for name, lose := range map[string]func(*broker){
+	for name, lose := range testutil.Sorted(map[string]func(*broker){
 		"first segment": segment(0), "middle segment": segment(1), "last segment": segment(3),
 		"partition":      remove(func(b *broker) []string { return []string{filepath.Dir(b.segmentFile("orders", 0))} }),
 		"half a segment": func(b *broker) { must(b.t, os.Truncate(b.segmentFile("orders", 1), 1000)) },
-	} {
+	}) {
 		for _, when := range []string{"running", "stopped"} {
 			if !sampled() {
 				continue

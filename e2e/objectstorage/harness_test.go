@@ -74,6 +74,7 @@ func newBucket(t *testing.T) *bucket {
 	proxy, err := server.Proxy()
 	must(t, err)
 	t.Cleanup(proxy.Close)
+	proxy.Seed(testutil.Rand(t).Uint64())
 	prefix := fmt.Sprintf("tests/%d/", prefixes.Add(1))
 	return &bucket{proxy, t, prefix, "s3://" + s3env.Bucket + "/" + strings.TrimSuffix(prefix, "/"), []string{"AWS_ENDPOINT_URL=" + proxy.Endpoint}}
 }

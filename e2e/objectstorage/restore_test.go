@@ -3,7 +3,6 @@
 package objectstorage
 
 import (
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -64,14 +63,15 @@ func loseVolume(t *testing.T, prepare func(*broker), more ...string) {
 	prepare(b)
 	load.Advance(20)
 	early := b.awaitCut()
+	random := testutil.Rand(t)
 	for range testutil.Size(2, 20) {
-		load.Advance(1 + rand.Int64N(200))
+		load.Advance(1 + random.Int64N(200))
 		b.process.Kill()
 		b.start()
 	}
 	progress := load.Advance(50)
 	b.awaitCut()
-	load.Advance(1 + rand.Int64N(100))
+	load.Advance(1 + random.Int64N(100))
 	b.destroy()
 	load.Stop()
 	if k.Counts().Faults == 0 {

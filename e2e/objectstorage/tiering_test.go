@@ -98,7 +98,7 @@ func TestTieredVolumeLostUnderLoad(t *testing.T) {
 func TestOutageKeepsSegmentsOnTheVolume(t *testing.T) {
 	t.Parallel()
 	sampled := testutil.Sample(t, 2)
-	for name, outage := range outages {
+	for name, outage := range testutil.Sorted(outages) {
 		if !sampled() {
 			continue
 		}

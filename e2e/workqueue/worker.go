@@ -2,7 +2,6 @@ package workqueue
 
 import (
 	"context"
-	cryptorand "crypto/rand"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +22,7 @@ import (
 type worker struct {
 	*Queue
 	name, member string
+	random       *rand.Rand
 	to           *kgo.Broker
 	nodeID       int32
 	topicID      [16]byte
@@ -33,9 +34,9 @@ type worker struct {
 // Work consumes from the partitions that the client's first seed broker, nodeID, claims to lead, until the context ends.
 // It stays with that broker when it is deposed.
 func (q *Queue) Work(ctx context.Context, name string, client *kgo.Client, nodeID int32) {
-	var id [16]byte
-	cryptorand.Read(id[:])
+	id := uuid.New()
 	w := &worker{Queue: q, name: name, member: base64.RawURLEncoding.EncodeToString(id[:]), to: client.SeedBrokers()[0], nodeID: nodeID}
+	w.random = q.newRandom(name)
 	for last := ""; pause(ctx, q.Pace); {
 		err := w.step(ctx)
 		if err == nil {
@@ -68,7 +69,7 @@ func (w *worker) step(ctx context.Context) error {
 	case len(led) == 0:
 		return errors.New("the broker leads no partition")
 	}
-	if w.partitions = led; len(w.held) > 0 && rand.IntN(2) == 0 {
+	if w.partitions = led; len(w.held) > 0 && w.random.IntN(2) == 0 {
 		return w.acknowledge(ctx)
 	}
 	return w.fetch(ctx)
@@ -158,7 +159,7 @@ func (w *worker) fetch(ctx context.Context) error {
 		topic.Partitions = append(topic.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: partition, AcknowledgementBatches: w.batches(partition)})
 	}
 	request := &kmsg.ShareFetchRequest{GroupID: &w.Group, MemberID: &w.member, ShareSessionEpoch: w.epoch, MaxWaitMillis: 200, MinBytes: 1, MaxBytes: 1 << 20,
-		MaxRecords: 1 + rand.Int32N(100), BatchSize: 50, ShareAcquireMode: int8(rand.IntN(2)), Topics: []kmsg.ShareFetchRequestTopic{topic}}
+		MaxRecords: 1 + w.random.Int32N(100), BatchSize: 50, ShareAcquireMode: int8(w.random.IntN(2)), Topics: []kmsg.ShareFetchRequestTopic{topic}}
 	asked := w.Now()
 	response, err := request.RequestWith(ctx, w.to)
 	if err != nil {
@@ -192,7 +193,7 @@ func (w *worker) receive(partition kmsg.ShareFetchResponseTopicPartition, asked 
 	for _, acquired := range partition.AcquiredRecords {
 		for offset := acquired.FirstOffset; offset <= acquired.LastOffset; offset++ {
 			d := history.Delivery{Consumer: w.name, Partition: partition.Partition, Offset: offset, ID: ids[offset], Count: int32(acquired.DeliveryCount), Asked: asked}
-			if d.Ack = choose(d.Count, true); d.Ack == history.NoAck {
+			if d.Ack = choose(w.random, d.Count, true); d.Ack == history.NoAck {
 				w.Note(d)
 			} else {
 				w.held = append(w.held, d)

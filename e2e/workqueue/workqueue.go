@@ -5,6 +5,7 @@ package workqueue
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -39,6 +40,12 @@ type Queue struct {
 	// Note gets each delivery when no more will be known of it, and Trace the errors. All consumers call them.
 	Note  func(history.Delivery)
 	Trace func(format string, arguments ...any)
+	// Seed decides, with a consumer's name, what that consumer does.
+	Seed uint64
+}
+
+func (q *Queue) newRandom(consumer string) *rand.Rand {
+	return rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Appendf(nil, "%d %s", q.Seed, consumer))))
 }
 
 // Start sets the group to offset 0. Its offset reset stays "latest", so records are skipped if its state is lost.
@@ -75,8 +82,8 @@ func Drained(ctx context.Context, client *kgo.Client, group, topic string, parti
 }
 
 // choose completes a record at the latest on its third delivery.
-func choose(count int32, mayAbandon bool) history.Ack {
-	switch n := rand.IntN(40); {
+func choose(random *rand.Rand, count int32, mayAbandon bool) history.Ack {
+	switch n := random.IntN(40); {
 	case n < 4:
 		return history.Reject
 	case n < 12 && count < 3:
@@ -98,6 +105,7 @@ func ID(record *kgo.Record) string {
 func (q *Queue) Consume(ctx context.Context, name string, options ...kgo.Opt) error {
 	var results sync.Map // by partition: whether all acknowledgements of a poll have succeeded
 	began := q.Now()
+	random := q.newRandom(name)
 	client, err := kgo.NewClient(append(options, kgo.WithContext(ctx), kgo.ShareGroup(q.Group), kgo.ConsumeTopics(q.Topic),
 		kgo.ShareAckCallback(func(_ *kgo.Client, acks kgo.ShareAckResults) {
 			for _, ack := range acks {
@@ -118,7 +126,7 @@ func (q *Queue) Consume(ctx context.Context, name string, options ...kgo.Opt) er
 		var deliveries []history.Delivery
 		for record := range fetches.RecordsAll() {
 			d := history.Delivery{Consumer: name, Partition: record.Partition, Offset: record.Offset, ID: ID(record), Count: record.DeliveryCount(), Asked: began}
-			d.Ack = choose(d.Count, false) // the next poll would accept an abandoned record
+			d.Ack = choose(random, d.Count, false) // the next poll would accept an abandoned record
 			record.Ack(kgo.AckStatus(d.Ack))
 			deliveries = append(deliveries, d)
 		}

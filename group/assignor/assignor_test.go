@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
 func id(n int) TopicID { return TopicID{byte(n >> 8), byte(n)} }
@@ -105,16 +107,10 @@ func moved(members []Member, plan []Partitions) int {
 	return n
 }
 
-func seedOf(t *testing.T) uint64 {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	return seed
-}
-
 // Members come and go, topics grow: plans stay whole, even and sticky.
 func TestUniformHomogeneous(t *testing.T) {
 	t.Parallel()
-	seed := seedOf(t)
+	seed := testutil.Seed(t)
 	for run := range 60 {
 		w := newWorld(seed+uint64(run), 1+run%7, 1+run%11, 9, true)
 		for step := range 12 {
@@ -180,7 +176,7 @@ func TestUniformAsKafka(t *testing.T) {
 // Subscriptions differ: no single move would make the plan more even.
 func TestUniformHeterogeneous(t *testing.T) {
 	t.Parallel()
-	seed := seedOf(t)
+	seed := testutil.Seed(t)
 	for run := range 80 {
 		w := newWorld(seed+uint64(run), 1+run%9, 2+run%13, 8, false)
 		plan := Uniform(w.members, w.count)

@@ -46,7 +46,7 @@ func TestHalfWrittenFileChangesNothing(t *testing.T) {
 	texts := map[string]string{one: read(t, one), two: read(t, two)}
 	before := spec("orders") + spec("first") + spec("second")
 	sampled := testutil.Sample(t, 5)
-	for path, text := range texts {
+	for path, text := range testutil.Sorted(texts) {
 		for cut := 0; cut < len(text); cut++ {
 			if !sampled() {
 				continue

@@ -5,15 +5,15 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
-	"time"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // TestSnapshotsAreOfTheirMoment: whatever is applied and expired while snapshots wait and are being encoded, each is byte for
 // byte what was known when it was taken.
 func TestSnapshotsAreOfTheirMoment(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Log("seed", seed)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 1))
 	const producers = 5 * snapshotProducersAtOnce
 	var mu sync.Mutex

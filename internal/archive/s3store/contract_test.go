@@ -105,7 +105,7 @@ func testListings(t *testing.T, s objstore.Store) {
 	wantKeys(t, s, "", "")
 	wantKeys(t, s, "a/", "a/1")
 	keys := []string{"a-b/1", "a.b/1", "a/1-1/x", "a/1-1/y.2", "a/1-10/x", "a/2-1/x", "a0/1", "ab", "b/1"} // ascending
-	for _, i := range rand.Perm(len(keys)) {
+	for _, i := range testutil.Rand(t).Perm(len(keys)) {
 		put(t, s, keys[i], []byte(keys[i]))
 		put(t, s, keys[i], []byte(keys[i])) // a retry
 	}

@@ -4,10 +4,10 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
-	"time"
 
 	"kaas/internal/base/invariants"
 	"kaas/internal/base/limits"
+	"kaas/internal/testkit/testutil"
 )
 
 func TestSizes(t *testing.T) {
@@ -65,8 +65,7 @@ func TestPoisonInInvariantsBuilds(t *testing.T) {
 // No buffer is in two hands: every holder fills its buffer with its own byte and finds it unchanged.
 func TestManyHands(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	var group sync.WaitGroup
 	for hand := range 8 {
 		random := rand.New(rand.NewPCG(seed, uint64(hand)))

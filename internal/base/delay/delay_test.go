@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"kaas/internal/testkit/testutil"
 )
 
 type testExpirer struct {
@@ -30,8 +32,7 @@ func (e *testExpirer) Expired() {
 // The heap against a sorted list, by seeded random adds, cancels and firings.
 func TestDeadlinesAgainstAModel(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 1))
 	d := &Timer{start: time.Now(), moved: make(chan struct{}, 1)}
 	model := make(map[*testExpirer]bool)

@@ -40,23 +40,12 @@ var polls = []string{"await", "eventually"}
 func TestBannedCalls(t *testing.T) {
 	t.Parallel()
 	for _, f := range sources(t) {
-		imports := f.imports()
-		ast.Inspect(f.ast, func(n ast.Node) bool {
-			selector, ok := n.(*ast.SelectorExpr)
-			if !ok {
-				return true
+		for _, b := range bans {
+			forbidden := func(pkg, call string) bool { return b.forbids(f, pkg, call) }
+			for _, place := range f.uses(f.ast, forbidden) {
+				t.Errorf("%s: banned use of %s: %s", f.set.Position(place), b.pkg, b.why)
 			}
-			name, ok := selector.X.(*ast.Ident)
-			if !ok || name.Obj != nil { // a local variable of the same name
-				return true
-			}
-			for _, b := range bans {
-				if b.forbids(f, imports[name.Name], selector.Sel.Name) {
-					t.Errorf("%s: %s.%s: %s", f.set.Position(selector.Pos()), name.Name, selector.Sel.Name, b.why)
-				}
-			}
-			return true
-		})
+		}
 	}
 }
 

@@ -41,13 +41,29 @@ func (f *sourceFile) imports() map[string]string {
 	m := make(map[string]string, len(f.ast.Imports))
 	for _, spec := range f.ast.Imports {
 		path := strings.Trim(spec.Path.Value, `"`)
-		name := path[strings.LastIndex(path, "/")+1:]
+		name := filepath.Base(strings.TrimSuffix(path, "/v2"))
 		if spec.Name != nil {
 			name = spec.Name.Name
 		}
 		m[name] = path
 	}
 	return m
+}
+
+// uses returns the places in node that name a member of an imported package for which match holds.
+func (f *sourceFile) uses(node ast.Node, match func(pkg, member string) bool) []token.Pos {
+	imports := f.imports()
+	var places []token.Pos
+	ast.Inspect(node, func(n ast.Node) bool {
+		if selector, ok := n.(*ast.SelectorExpr); ok {
+			name, ok := selector.X.(*ast.Ident)
+			if ok && name.Obj == nil && match(imports[name.Name], selector.Sel.Name) {
+				places = append(places, selector.Pos())
+			}
+		}
+		return true
+	})
+	return places
 }
 
 var parsedSources = sync.OnceValues(func() ([]*sourceFile, error) {

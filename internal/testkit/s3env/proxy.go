@@ -75,6 +75,8 @@ type Proxy struct {
 	// +checklocks:mu
 	counts Counts
 	// +checklocks:mu
+	random *rand.Rand
+	// +checklocks:mu
 	busyUntil time.Time // when the rate limit allows the next byte
 }
 
@@ -88,6 +90,7 @@ func (s *Server) Proxy() (*Proxy, error) {
 		Endpoint: "http://" + listener.Addr().String(), target: strings.TrimPrefix(s.Endpoint, "http://"), changed: make(chan struct{}),
 		upstream: &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 64, IdleConnTimeout: 10 * time.Second},
 	}
+	p.Seed(0)
 	p.server = &http.Server{Handler: http.HandlerFunc(p.serve), ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)}
 	go func() {
 		_ = p.server.Serve(listener) // it returns when the proxy is closed
@@ -108,6 +111,20 @@ func (p *Proxy) Set(faults Faults) {
 	defer p.mu.Unlock()
 	close(p.changed)
 	p.faults, p.changed, p.busyUntil = faults, make(chan struct{}), time.Time{}
+}
+
+// Seed sets the seed that decides which requests fall into the shares of [Faults].
+func (p *Proxy) Seed(seed uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.random = rand.New(rand.NewPCG(seed, 0))
+}
+
+// hits is true for the given share of its calls.
+func (p *Proxy) hits(share float64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return share > 0 && p.random.Float64() < share
 }
 
 // Counts returns the traffic since the start.
@@ -149,7 +166,7 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	case faults.Down:
 		p.countFault()
 		panic(http.ErrAbortHandler)
-	case rand.Float64() < faults.SlowDown:
+	case p.hits(faults.SlowDown):
 		p.refuse(w, r, http.StatusServiceUnavailable, "SlowDown", "Please reduce your request rate.")
 	case faults.Full && request.Op == Put:
 		p.refuse(w, r, http.StatusInsufficientStorage, "XMinioStorageFull", "The storage is full.")
@@ -170,14 +187,14 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, faults Faults, l
 		panic(http.ErrAbortHandler)
 	}
 	defer response.Body.Close()
-	if rand.Float64() < faults.LoseResponse {
+	if p.hits(faults.LoseResponse) {
 		p.countFault()
 		panic(http.ErrAbortHandler)
 	}
 	maps.Copy(w.Header(), response.Header)
 	w.WriteHeader(response.StatusCode)
 	body := metered{r.Context(), response.Body, p, false, limited}
-	if response.ContentLength != 0 && rand.Float64() < faults.CutBody {
+	if response.ContentLength != 0 && p.hits(faults.CutBody) {
 		p.countFault()
 		_, _ = io.CopyN(w, body, response.ContentLength/2) // the connection is cut in any case
 		_ = http.NewResponseController(w).Flush()

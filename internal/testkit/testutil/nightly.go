@@ -1,8 +1,11 @@
 package testutil
 
 import (
-	"math/rand/v2"
+	"cmp"
+	"iter"
+	"maps"
 	"os"
+	"slices"
 	"sync/atomic"
 	"testing"
 )
@@ -26,14 +29,26 @@ func Size[T any](usual, full T) T {
 	return usual
 }
 
-// Sample thins out an exhaustive search. The function that it returns is true at every nth call, from a
-// random one of the first n, and at every call in make nightly.
+// Sample thins out an exhaustive search. The function that it returns is true at every nth call, from
+// one of the first n that Seed decides, and at every call in make nightly. The cases must come in a
+// fixed order, so range over a map with Sorted.
 func Sample(t testing.TB, n int64) func() bool {
 	t.Helper()
 	if n = Size(n, 1); n > 1 {
 		t.Logf("one case in %d; KAAS_NIGHTLY=1 runs all", n)
 	}
 	var calls atomic.Int64
-	calls.Store(rand.Int64N(n))
+	calls.Store(Rand(t).Int64N(n))
 	return func() bool { return calls.Add(1)%n == 0 }
+}
+
+// Sorted returns the entries of a map in the order of their keys.
+func Sorted[K cmp.Ordered, V any](m map[K]V) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) {
+		for _, key := range slices.Sorted(maps.Keys(m)) {
+			if !yield(key, m[key]) {
+				return
+			}
+		}
+	}
 }

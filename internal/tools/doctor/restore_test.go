@@ -108,15 +108,15 @@ func TestRestoreLosesNothing(t *testing.T) {
 		if next, _, _ := layout.ParseSegmentFile(filepath.Base(logs[i+1])); next > backupEnd {
 			break
 		}
-		for name, damage := range segmentDamage {
-			for first, before := range map[string]func(t *testing.T, dir string){
+		for name, damage := range testutil.Sorted(segmentDamage) {
+			for first, before := range testutil.Sorted(map[string]func(t *testing.T, dir string){
 				"nothing":  func(*testing.T, string) {},
 				"a repair": func(t *testing.T, dir string) { repair(t, dir) },
 				"a start": func(t *testing.T, dir string) {
 					testutil.Must(t, removeIfThere(vfs.OS, filepath.Join(dir, layout.CleanShutdownName), filepath.Join(dir, layout.RecoveryPointName)))
 					appendPlain(t, dir)
 				},
-			} {
+			}) {
 				if i == 0 && first != "nothing" && strings.HasPrefix(name, "no ") {
 					continue // the log starts after the segment then, as after retention
 				}
