@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"strings"
 	"testing"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/crc32c"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -165,6 +165,6 @@ func TestRecodeRefusals(t *testing.T) {
 func resummed(b []byte) []byte {
 	const lengthAt, crcAt, attributesAt = 8, 17, 21
 	binary.BigEndian.PutUint32(b[lengthAt:], uint32(len(b)-batchOverheadBytes))
-	binary.BigEndian.PutUint32(b[crcAt:], crc32.Checksum(b[attributesAt:], crc32.MakeTable(crc32.Castagnoli)))
+	binary.BigEndian.PutUint32(b[crcAt:], crc32c.Sum(b[attributesAt:]))
 	return b
 }

@@ -4,12 +4,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"strings"
 	"testing"
 	"time"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/crc32c"
 )
 
 func rejectedBatch(t *testing.T, codec batch.Compression, records ...batch.Record) []byte {
@@ -130,7 +130,7 @@ func TestBatchesThatSayABrokerStampedThem(t *testing.T) {
 	}{{create, -1<<15 | 0x80}, {onAppend, 0x08}} {
 		v := batch.View(rejectedBatch(t, batch.None, batch.Record{TimestampMs: now}))
 		v[21], v[22] = 0x80, 0x80
-		binary.BigEndian.PutUint32(v[17:], crc32.Checksum(v[21:], crc32.MakeTable(crc32.Castagnoli)))
+		binary.BigEndian.PutUint32(v[17:], crc32c.Sum(v[21:]))
 		if _, err := c.p.Append(v, AppendOptions{}); err != nil || v.Attributes() != c.want || !v.VerifyCRC() {
 			t.Fatalf("%v, attributes %#x, want %#x", err, v.Attributes(), c.want)
 		}
@@ -164,7 +164,7 @@ func TestRecordsOfCompactedTopics(t *testing.T) {
 		for i := range v[batch.HeaderBytes:] {
 			v[batch.HeaderBytes+i] = 0x55
 		}
-		binary.BigEndian.PutUint32(v[17:], crc32.Checksum(v[21:], crc32.MakeTable(crc32.Castagnoli)))
+		binary.BigEndian.PutUint32(v[17:], crc32c.Sum(v[21:]))
 		if _, err := p.Append(v, AppendOptions{}); !errors.Is(err, ErrInvalidRecord) {
 			t.Fatalf("bytes that are no records: %v", err)
 		}

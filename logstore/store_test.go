@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/vfs"
 )
 
@@ -584,7 +584,7 @@ func TestProducerIDsAreNeverReused(t *testing.T) {
 
 // fixCRC sums a batch up after a test changed it.
 func fixCRC(b []byte) []byte {
-	put32(b[17:], int32(crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli))))
+	put32(b[17:], int32(crc32c.Sum(b[21:])))
 	return b
 }
 

@@ -6,13 +6,13 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 )
@@ -159,7 +159,7 @@ func WriteMeta(fsys vfs.FS, dir string, m MetaProperties) error {
 const metaSum = "# crc32c "
 
 func metaSumOf(body string) string {
-	return fmt.Sprintf("%s%08x", metaSum, crc32.Checksum([]byte(body), castagnoli))
+	return fmt.Sprintf("%s%08x", metaSum, crc32c.Sum([]byte(body)))
 }
 
 // RandomUUID is a version 4 UUID.

@@ -3,7 +3,6 @@ package checkpoint
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"iter"
 	"log/slog"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 )
@@ -65,7 +65,7 @@ func parseProducerIDs(b []byte) (next int64, ok bool) {
 
 func encodeProducerIDs(next int64) []byte {
 	text := fmt.Appendf(nil, "1\n%d\n", next)
-	return fmt.Appendf(text, "%08x\n", crc32.Checksum(text, castagnoli))
+	return fmt.Appendf(text, "%08x\n", crc32c.Sum(text))
 }
 
 // Settle makes sure that no producer id is given out twice although the file with the next one is lost, damaged, or older than what

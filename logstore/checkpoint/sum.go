@@ -3,7 +3,8 @@ package checkpoint
 import (
 	"bytes"
 	"errors"
-	"hash/crc32"
+
+	"kaas/internal/base/crc32c"
 )
 
 // The last line of a checkpoint file that we wrote ends with its checksum: CRC-32C of the file without it, as 32 blanks, most
@@ -12,14 +13,12 @@ import (
 // not be replaced in one step with what it is about.
 const sumBlanks = 32
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // addSum puts the checksum into the last line. A file without entries has none: its two lines are checked by what they say.
 func addSum(text []byte, entries int) []byte {
 	if entries == 0 {
 		return text
 	}
-	sum := crc32.Checksum(text, castagnoli)
+	sum := crc32c.Sum(text)
 	text = text[:len(text)-1]
 	for bit := sumBlanks - 1; bit >= 0; bit-- {
 		text = append(text, " \t"[sum>>bit&1])
@@ -46,7 +45,7 @@ func checkSum(text []byte) ([]byte, error) {
 			}
 		}
 		text = append(data[:len(data):len(data)], '\n')
-		if crc32.Checksum(text, castagnoli) != sum {
+		if crc32c.Sum(text) != sum {
 			return nil, errors.New("its checksum does not match")
 		}
 		return text, nil

@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/vfs"
 )
 
@@ -28,10 +28,8 @@ type Sums struct {
 	Aborted int
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // SumOf is the sum of the bytes of a file.
-func SumOf(b []byte) Sum { return Sum{int64(len(b)), crc32.Checksum(b, castagnoli)} }
+func SumOf(b []byte) Sum { return Sum{int64(len(b)), crc32c.Sum(b)} }
 
 // Check says whether these are the bytes of both files. Nil sums know nothing.
 func (s *Sums) Check(offsets, times []byte) error {
@@ -69,7 +67,7 @@ func (s *Sums) Encode() []byte {
 		b = binary.BigEndian.AppendUint32(b, x.CRC)
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(s.Aborted))
-	binary.BigEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli))
+	binary.BigEndian.PutUint32(b[8:], crc32c.Sum(b[12:]))
 	return b
 }
 
@@ -77,7 +75,7 @@ func (s *Sums) Encode() []byte {
 func ReadSums(fsys vfs.FS, name string) *Sums {
 	b, err := vfs.ReadFile(fsys, name, sumsBytes)
 	old := len(b) == sumsBytes-4 && string(b[:8]) == oldSumsMagic
-	if err != nil || !old && (len(b) != sumsBytes || string(b[:8]) != sumsMagic) || binary.BigEndian.Uint32(b[8:]) != crc32.Checksum(b[12:], castagnoli) {
+	if err != nil || !old && (len(b) != sumsBytes || string(b[:8]) != sumsMagic) || binary.BigEndian.Uint32(b[8:]) != crc32c.Sum(b[12:]) {
 		return nil
 	}
 	sum := func(b []byte) Sum { return Sum{be64(b), binary.BigEndian.Uint32(b[8:])} }
@@ -91,7 +89,7 @@ func ReadSums(fsys vfs.FS, name string) *Sums {
 // EncodeAbortedCopy makes the bytes of <base offset>.kaas-txnindex: those of the transaction index, and their CRC-32C.
 func EncodeAbortedCopy(all []AbortedTxn) []byte {
 	b := EncodeAbortedAll(all)
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return binary.BigEndian.AppendUint32(b, crc32c.Sum(b))
 }
 
 // AbortedFiles is what both files of a transaction index say.
@@ -148,7 +146,7 @@ func readAbortedCopy(fsys vfs.FS, name string, base int64) ([]AbortedTxn, error)
 		return nil, err
 	}
 	at := len(b) - 4 // one without entries is never written, and would be whole when cut to four zeroes
-	if at <= 0 || binary.BigEndian.Uint32(b[at:]) != crc32.Checksum(b[:at], castagnoli) {
+	if at <= 0 || binary.BigEndian.Uint32(b[at:]) != crc32c.Sum(b[:at]) {
 		return nil, fmt.Errorf("the copy of the transaction index, %s, is damaged", name)
 	}
 	return DecodeAborted(b[:at], base)

@@ -2,10 +2,10 @@ package journal
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"strings"
 	"testing"
 
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/vfs"
 )
 
@@ -14,7 +14,7 @@ func batchOf(offset int64, bytes int, fill byte) string {
 	b := []byte(strings.Repeat(string(fill), bytes))
 	binary.BigEndian.PutUint64(b, uint64(offset))
 	binary.BigEndian.PutUint32(b[batchLengthAt:], uint32(bytes-batchPrefix))
-	binary.BigEndian.PutUint32(b[batchCRCAt:], crc32.Checksum(b[batchCRCAt+4:], crc32.MakeTable(crc32.Castagnoli)))
+	binary.BigEndian.PutUint32(b[batchCRCAt:], crc32c.Sum(b[batchCRCAt+4:]))
 	return string(b)
 }
 

@@ -4,13 +4,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"iter"
 	"maps"
 	"sort"
 	"sync"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
 	"kaas/logstore/index"
 )
@@ -340,8 +340,6 @@ const (
 	snapshotEntryBytes  = 46
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // Encode makes the bytes of a snapshot of now.
 func (s *States) Encode() []byte {
 	b := make([]byte, 0, len(s.byID)*wideEntryBytes)
@@ -359,7 +357,7 @@ func Decode(b []byte) (*States, error) {
 	if v := be16(b); v != snapshotVersion {
 		return nil, fmt.Errorf("snapshot version %d", v)
 	}
-	if got, want := crc32.Checksum(b[6:], castagnoli), binary.BigEndian.Uint32(b[2:]); got != want {
+	if got, want := crc32c.Sum(b[6:]), binary.BigEndian.Uint32(b[2:]); got != want {
 		return nil, fmt.Errorf("snapshot CRC32C is %#x, computed %#x", want, got)
 	}
 	if n := be32(b[6:]); n < 0 || int64(len(b)-snapshotHeaderBytes) < int64(n)*snapshotEntryBytes {

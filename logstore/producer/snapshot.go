@@ -5,9 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"sync"
+
+	"kaas/internal/base/crc32c"
 )
 
 // snapshotProducersAtOnce is how many producers are looked at under the lock of their partition before appends have their
@@ -198,7 +199,7 @@ func finishSnapshot(wide []byte) []byte {
 	}
 	put16(b, snapshotVersion)
 	put32(b[6:], int32(len(all)))
-	binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[6:], castagnoli))
+	binary.BigEndian.PutUint32(b[2:], crc32c.Sum(b[6:]))
 	return b
 }
 

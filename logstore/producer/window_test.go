@@ -2,11 +2,11 @@ package producer
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"maps"
 	"math/rand/v2"
 	"testing"
 
+	"kaas/internal/base/crc32c"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -41,7 +41,7 @@ func TestSnapshotsKeepWindows(t *testing.T) {
 		}
 		for cut := snapshotHeaderBytes + len(s.byID)*snapshotEntryBytes + 1; cut < len(b); cut++ {
 			torn := append([]byte(nil), b[:cut]...)
-			binary.BigEndian.PutUint32(torn[2:], crc32.Checksum(torn[6:], castagnoli))
+			binary.BigEndian.PutUint32(torn[2:], crc32c.Sum(torn[6:]))
 			if _, err := Decode(torn); err == nil {
 				t.Fatalf("seed %d: a snapshot cut to %d of %d bytes is taken", seed, cut, len(b))
 			}
@@ -61,7 +61,7 @@ func TestWindowsThatAreNone(t *testing.T) {
 		s := New()
 		s.byID[1] = &entry{epoch: 1, coordinatorEpoch: -1, txnFirstOffset: -1, count: count, batches: [Window]Batch{{lastSequence: 3, LastOffset: 9}}}
 		b := append(s.Encode(), tail...)
-		binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[6:], castagnoli))
+		binary.BigEndian.PutUint32(b[2:], crc32c.Sum(b[6:]))
 		return b
 	}
 	older := func(n int) string { return string(make([]byte, n*olderBatchBytes)) }

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"log/slog"
 
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/logscan"
 	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
@@ -168,7 +168,7 @@ func (t *Task) asideName(f io.ReaderAt, at, size, from, to int64) (string, error
 }
 
 func checksum(f io.ReaderAt, at, size int64) (uint32, error) {
-	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	sum := crc32c.New()
 	_, err := io.Copy(sum, io.NewSectionReader(f, at, size-at))
 	return sum.Sum32(), err
 }

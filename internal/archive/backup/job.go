@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"math"
@@ -15,6 +14,7 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/absence"
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
@@ -275,7 +275,7 @@ func (j *job) putActive(ctx context.Context, planned partdir.Segment) error {
 	defer l.close(g)
 	var chunk bucket.Extent
 	err := g.advance(ctx, toEnd, func(batches []byte) error {
-		chunk.CRC = updateCRC(chunk.CRC, batches)
+		chunk.CRC = crc32c.Update(chunk.CRC, batches)
 		return nil
 	})
 	if chunk.SizeBytes = g.SizeBytes; err != nil || g.SizeBytes == 0 {
@@ -301,9 +301,9 @@ func (j *job) putChunk(ctx context.Context, s *bucket.Segment) error {
 	defer func() { _ = f.Close() }() // only read from
 	first := firstPack(s)
 	r, from := result{base: s.Base}, extentBytes(s.Extents[:first])
-	whole, buffer := crc32.New(crc32.MakeTable(crc32.Castagnoli)), make([]byte, min(s.SizeBytes-from, limits.BackupReadBytes))
+	whole, buffer := crc32c.New(), make([]byte, min(s.SizeBytes-from, limits.BackupReadBytes))
 	has := func(e bucket.Extent, at int64, also io.Writer) bool {
-		sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+		sum := crc32c.New()
 		n, err := io.CopyBuffer(io.MultiWriter(sum, also), io.NewSectionReader(f, at, e.SizeBytes), buffer)
 		return err == nil && n == e.SizeBytes && sum.Sum32() == e.CRC
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
 )
 
@@ -104,7 +105,7 @@ func (p *packer) add(ctx context.Context, g *openSegment, batches []byte) error 
 		pieces = append(pieces, piece{bucket.Extent{At: at}, p.current})
 	}
 	last := &pieces[len(pieces)-1]
-	last.SizeBytes, last.CRC = last.SizeBytes+int64(len(batches)), updateCRC(last.CRC, batches)
+	last.SizeBytes, last.CRC = last.SizeBytes+int64(len(batches)), crc32c.Update(last.CRC, batches)
 	p.pieces[g], p.current.content = pieces, append(p.current.content, batches...)
 	p.remainingBytes -= int64(len(batches))
 	return context.Cause(ctx)

@@ -12,6 +12,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/bufpool"
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/logfile"
@@ -52,7 +53,7 @@ func (g *openSegment) salvage(ctx context.Context, extents []bucket.Extent) {
 		probe, sum := *g, uint32(0)
 		probe.SizeBytes, probe.extents = end-last.SizeBytes, extents[:n]
 		err := probe.advance(ctx, end, func(batches []byte) error {
-			sum = updateCRC(sum, batches)
+			sum = crc32c.Update(sum, batches)
 			return nil
 		})
 		if err == nil && probe.SizeBytes == end && sum == last.CRC {

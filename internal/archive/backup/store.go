@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -13,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -268,7 +268,7 @@ func (w *chunkWriter) write(p []byte) (err error) {
 		}
 	}
 	if _, err = w.file.WriteAt(p, w.SizeBytes); err == nil {
-		w.SizeBytes, w.CRC = w.SizeBytes+int64(len(p)), updateCRC(w.CRC, p)
+		w.SizeBytes, w.CRC = w.SizeBytes+int64(len(p)), crc32c.Update(w.CRC, p)
 	}
 	return err
 }
@@ -280,10 +280,6 @@ func (w *chunkWriter) finish(g *segment) error {
 	}
 	g.Chunks = append(g.Chunks[:len(g.Chunks):len(g.Chunks)], w.chunk)
 	return errors.Join(w.file.Datasync(), w.file.Close())
-}
-
-func updateCRC(sum uint32, p []byte) uint32 {
-	return crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), p)
 }
 
 // readChunk passes the bytes of a chunk to use, and then checks them.
@@ -302,7 +298,7 @@ func (s *store) readChunk(c chunk, use func([]byte) error) error {
 		} else if n < len(buffer) {
 			return err
 		}
-		sum = updateCRC(sum, buffer)
+		sum = crc32c.Update(sum, buffer)
 		if err := use(buffer); err != nil {
 			return err
 		}

@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/crc32c"
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func (e Extent) errChecksum(s objstore.Store) error {
 	return damaged(s, e.Object.Key(), fmt.Errorf("the %d bytes at %d have a wrong checksum", e.SizeBytes, e.At))
@@ -25,7 +23,7 @@ func ReadExtent(ctx context.Context, s objstore.Store, e Extent, w io.Writer) er
 	if err != nil {
 		return missing(err)
 	}
-	sum := crc32.New(castagnoli)
+	sum := crc32c.New()
 	n, err := io.CopyBuffer(io.MultiWriter(sum, w), io.LimitReader(body, e.SizeBytes), make([]byte, min(e.SizeBytes, 256<<10)))
 	if err = errors.Join(err, body.Close()); err != nil {
 		return missing(err)

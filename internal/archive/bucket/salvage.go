@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 )
@@ -119,7 +119,7 @@ func (t *Table) logCRC() (sum uint32) {
 	zeros := make([]byte, 64<<10)
 	for _, b := range t.Blocks {
 		for left := b.SizeBytes; left > 0; left -= int64(len(zeros)) {
-			sum = ^crc32.Update(^sum, castagnoli, zeros[:min(left, int64(len(zeros)))])
+			sum = ^crc32c.Update(^sum, zeros[:min(left, int64(len(zeros)))])
 		}
 		sum ^= b.CRC
 	}

@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"slices"
 	"sort"
@@ -178,7 +177,7 @@ func scanSegment(ctx context.Context, src SegmentSource, blockBytes int64) (*Seg
 		}
 		b := &blocks[len(blocks)-1]
 		b.SizeBytes += int64(len(v))
-		b.CRC, whole.CRC = crc32.Update(b.CRC, castagnoli, v), crc32.Update(whole.CRC, castagnoli, v)
+		b.CRC, whole.CRC = crc32c.Update(b.CRC, v), crc32c.Update(whole.CRC, v)
 		if v.RecordCount() > 0 { // as in the time index
 			s.Untimed = s.Untimed || v.MaxTimestamp() < 0
 			if b.MaxTimestampMs = max(b.MaxTimestampMs, v.MaxTimestamp()); b.MaxTimestampMs > s.MaxTimestampMs {

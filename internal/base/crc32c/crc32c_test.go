@@ -19,3 +19,20 @@ func TestKnownSums(t *testing.T) {
 		}
 	}
 }
+
+func TestPiecesGiveTheSumOfTheWhole(t *testing.T) {
+	t.Parallel()
+	data := []byte("123456789")
+	for cut := range len(data) + 1 {
+		sum, stream := uint32(0), New()
+		for _, piece := range [][]byte{data[:cut], data[cut:]} {
+			sum = Update(sum, piece)
+			if _, err := stream.Write(piece); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if want := Sum(data); sum != want || stream.Sum32() != want {
+			t.Errorf("cut at %d: Update gives %#x and New %#x, want %#x", cut, sum, stream.Sum32(), want)
+		}
+	}
+}

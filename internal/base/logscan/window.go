@@ -2,7 +2,6 @@ package logscan
 
 import (
 	"errors"
-	"hash/crc32"
 	"io"
 	"syscall"
 
@@ -97,7 +96,7 @@ func (w *window) checksum(from, to int64) (sum uint32) {
 		if first {
 			sum, first = crc32c.Sum(b), false
 		} else {
-			sum = crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), b)
+			sum = crc32c.Update(sum, b)
 		}
 		return true
 	})

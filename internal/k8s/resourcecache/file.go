@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"maps"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
@@ -31,7 +31,6 @@ const (
 
 var (
 	errDamaged = errors.New("the file is damaged")
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
 // header is the first line of the file.
@@ -211,7 +210,7 @@ func decode(kind meta.Kind, text []byte) (meta.Object, error) {
 func checkLine(line []byte) (payload []byte, ok bool) {
 	sum, payload, _ := bytes.Cut(line, []byte(" "))
 	payload, complete := bytes.CutSuffix(payload, []byte("\n"))
-	return payload, complete && string(sum) == fmt.Sprintf("%08x", crc32.Checksum(payload, castagnoli))
+	return payload, complete && string(sum) == fmt.Sprintf("%08x", crc32c.Sum(payload))
 }
 
 func appendLine(out []byte, value any) ([]byte, error) {
@@ -219,7 +218,7 @@ func appendLine(out []byte, value any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fmt.Appendf(out, "%08x %s\n", crc32.Checksum(payload, castagnoli), payload), nil
+	return fmt.Appendf(out, "%08x %s\n", crc32c.Sum(payload), payload), nil
 }
 
 func (f *cacheFile) appendRecords(out []byte, keys []key) ([]byte, error) {

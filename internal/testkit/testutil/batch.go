@@ -2,9 +2,10 @@ package testutil
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/base/crc32c"
 )
 
 // SampleBatch is a batch of one record of 64 bytes.
@@ -15,6 +16,6 @@ func SampleBatch() []byte {
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: 1, Records: record.AppendTo(nil)}
 	raw := batch.AppendTo(nil)
 	binary.BigEndian.PutUint32(raw[8:], uint32(len(raw)-12))
-	binary.BigEndian.PutUint32(raw[17:], crc32.Checksum(raw[21:], crc32.MakeTable(crc32.Castagnoli)))
+	binary.BigEndian.PutUint32(raw[17:], crc32c.Sum(raw[21:]))
 	return raw
 }
