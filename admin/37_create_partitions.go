@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"encoding/json"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -211,9 +210,9 @@ func (a *Admin) awaitGrowth(ctx context.Context, growing map[string]*growth) {
 		topic := image.Topic(name)
 		return growth.failure != nil || topic == nil || int32(len(topic.Partitions)) >= growth.count
 	}
-	poll := time.Duration(adminRefusalPollMs) * time.Millisecond
+	poll := refusalPoll()
 	for len(growing) > 0 {
-		slice, cancel := context.WithTimeout(ctx, poll)
+		slice, cancel := context.WithTimeout(ctx, poll.Next())
 		done := a.await(slice, func(image *meta.Image) bool {
 			for name, growth := range growing {
 				topic := image.Topic(name)
@@ -239,7 +238,6 @@ func (a *Admin) awaitGrowth(ctx context.Context, growing map[string]*growth) {
 				}
 			}
 		})
-		poll = min(2*poll, adminRefusalPollMaxMs*time.Millisecond)
 	}
 }
 

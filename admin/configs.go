@@ -186,8 +186,9 @@ func (a *Admin) awaitConfig(name string, patched *meta.KafkaTopic, overrides map
 func (a *Admin) pollInForce(inForce func(context.Context) bool, refusal func(context.Context) *failure) *failure {
 	ctx, cancel := context.WithTimeout(a.pool.ctx, limits.AdminConfigWaitMs*time.Millisecond)
 	defer cancel()
-	for poll := time.Duration(adminRefusalPollMs) * time.Millisecond; ; poll = min(2*poll, adminRefusalPollMaxMs*time.Millisecond) {
-		slice, stop := context.WithTimeout(ctx, poll)
+	poll := refusalPoll()
+	for {
+		slice, stop := context.WithTimeout(ctx, poll.Next())
 		done := inForce(slice)
 		stop()
 		if done || ctx.Err() != nil {

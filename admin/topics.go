@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/internal/base/pace"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -191,7 +192,7 @@ func (p *pendingTopic) servedIn(image *meta.Image) *meta.Topic {
 // refused gets its failure, and its resource is removed again: nothing is left
 // half-made. When the time is over the rest is simply not served yet.
 func (a *Admin) awaitTopics(ctx context.Context, pending []*pendingTopic) {
-	poll := time.Duration(adminRefusalPollMs) * time.Millisecond
+	poll := refusalPoll()
 	for {
 		open := func(image *meta.Image) bool {
 			for _, p := range pending {
@@ -201,14 +202,21 @@ func (a *Admin) awaitTopics(ctx context.Context, pending []*pendingTopic) {
 			}
 			return false
 		}
-		slice, cancel := context.WithTimeout(ctx, poll)
+		slice, cancel := context.WithTimeout(ctx, poll.Next())
 		done := a.await(slice, func(image *meta.Image) bool { return !open(image) })
 		cancel()
 		if done || ctx.Err() != nil {
 			return
 		}
 		a.callStore(func() { a.removeRefused(ctx, pending) })
-		poll = min(2*poll, adminRefusalPollMaxMs*time.Millisecond)
+	}
+}
+
+// refusalPoll spaces the checks whether the reconciler has refused a change.
+func refusalPoll() pace.Backoff {
+	return pace.Backoff{
+		First: adminRefusalPollMs * time.Millisecond,
+		Max:   adminRefusalPollMaxMs * time.Millisecond,
 	}
 }
 
@@ -268,8 +276,9 @@ func (c topicCreator) EnsureTopic(ctx context.Context, name string, partitions i
 	if created == nil {
 		created = topic // somebody else makes it; any partition count will do
 	}
-	for poll := time.Duration(adminRefusalPollMs) * time.Millisecond; ; poll = min(2*poll, adminRefusalPollMaxMs*time.Millisecond) {
-		slice, cancel := context.WithTimeout(ctx, poll)
+	poll := refusalPoll()
+	for {
+		slice, cancel := context.WithTimeout(ctx, poll.Next())
 		err := a.Images.Await(slice, func(image *meta.Image) bool { return a.placement().hasLeaders(image.Topic(name), 0) })
 		cancel()
 		if err == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/cluster/peer"
 	"kaas/internal/share/deadletter"
@@ -54,7 +55,8 @@ func (s *sharePartition) writeDeadLetters() {
 // writeSomeDeadLetters writes one batch, or gives all letters up.
 func (s *sharePartition) writeSomeDeadLetters(letters []sharepartition.DeadLetter) (finished, rest []sharepartition.DeadLetter) {
 	t := s.table
-	for attempt, pause := 1, deadLetterBackoff; ; attempt, pause = attempt+1, 2*pause {
+	backoff := pace.Backoff{First: deadLetterBackoff, Max: deadLetterBackoff << deadLetterAttempts}
+	for attempt := 1; ; attempt++ {
 		written, err := s.tryDeadLetters(slices.Clone(letters))
 		switch {
 		case err == nil:
@@ -67,10 +69,7 @@ func (s *sharePartition) writeSomeDeadLetters(letters []sharepartition.DeadLette
 			s.warn("records are archived without being written to the dead-letter topic", "first_offset", letters[0].First, "records", countLetters(letters), "error", err)
 			return letters, nil
 		}
-		select {
-		case <-time.After(pause):
-		case <-t.ctx.Done():
-		}
+		pace.Sleep(t.ctx, backoff.Next())
 	}
 }
 

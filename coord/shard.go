@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"kaas/internal/base/pace"
 )
 
 // One coordinator shard (coord). A shard holds at most the queue, plus what its machine parks itself (requests that
@@ -158,7 +160,10 @@ func (s *shard[M]) own() {
 	defer close(s.ended)
 	defer s.refusePosted()
 	defer s.stop(false) // also when it is the log that says ErrNotCoordinator
-	waitMs := int64(coordReloadFirstMs)
+	backoff := pace.Backoff{
+		First: coordReloadFirstMs * time.Millisecond,
+		Max:   coordReloadMaxMs * time.Millisecond,
+	}
 	for s.stopState() == running {
 		core, machine, err := s.load()
 		if err == nil {
@@ -168,19 +173,17 @@ func (s *shard[M]) own() {
 			if s.runtime.nowMs()-loadedMs > coordReloadMaxMs {
 				// It has worked for a while. A log that can be read and not written fails at
 				// once again, and must not be read ten times a second.
-				waitMs = coordReloadFirstMs
+				backoff.Reset()
 			}
 		}
 		if errors.Is(err, ErrNotCoordinator) || s.ctx.Err() != nil {
 			return
 		}
-		s.logger.Error("the coordinator's log failed; the shard is loaded again", "error", err, "retryMs", waitMs)
-		select {
-		case <-s.ctx.Done():
+		wait := backoff.Next()
+		s.logger.Error("the coordinator's log failed; the shard is loaded again", "error", err, "retryMs", wait.Milliseconds())
+		if !pace.Sleep(s.ctx, wait) {
 			return
-		case <-time.After(time.Duration(waitMs) * time.Millisecond):
 		}
-		waitMs = min(2*waitMs, coordReloadMaxMs)
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"kaas/internal/base/pace"
 )
 
 // netHandshakeGraceAtLimit is netHandshakeGrace at max.connections. It is longer because that limit
@@ -86,13 +88,12 @@ func setSocketOptions(fd int, config *Config) error {
 // accept runs one listener until it is closed. Being out of descriptors or memory is waited for, never fatal.
 func (s *Server) accept(name string, listener *listener) {
 	defer s.acceptors.Done()
-	const firstWait, longestWait = 5 * time.Millisecond, time.Second
-	wait := firstWait
+	backoff := pace.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 	for {
 		socket, err := listener.AcceptTCP() // sets TCP_NODELAY
 		switch {
 		case err == nil:
-			wait = firstWait
+			backoff.Reset()
 			s.admit(name, socket, listener)
 		case errors.Is(err, net.ErrClosed):
 			return
@@ -101,9 +102,8 @@ func (s *Server) accept(name string, listener *listener) {
 			select {
 			case <-s.stopping:
 				return
-			case <-time.After(wait):
+			case <-time.After(backoff.Next()):
 			}
-			wait = min(2*wait, longestWait)
 		}
 	}
 }

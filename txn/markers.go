@@ -2,9 +2,11 @@ package txn
 
 import (
 	"cmp"
+	"time"
 
 	"kaas/coord"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 )
 
 // beginMarkers has the markers of a prepared transaction written.
@@ -17,7 +19,7 @@ func (m *Machine) beginMarkers(t *coord.Turn, x *transaction) {
 	for p := range x.partitions {
 		x.outstanding[p] = struct{}{}
 	}
-	x.retryMs, x.warnAtMs = limits.TxnMarkerRetryFirstMs, t.NowMs+limits.TxnMarkerRetryMaxMs
+	x.retries, x.warnAtMs = 0, t.NowMs+limits.TxnMarkerRetryMaxMs
 	m.writeMarkers(t, x)
 }
 
@@ -57,13 +59,17 @@ func (m *Machine) MarkersWritten(t *coord.Turn, markers Markers, results []Marke
 		m.complete(t, x)
 		return
 	}
-	t.Schedule(&x.retry, t.NowMs+x.retryMs)
+	backoff := pace.Backoff{
+		First: limits.TxnMarkerRetryFirstMs * time.Millisecond,
+		Max:   time.Duration(cmp.Or(m.config.MarkerRetryMaxMs, limits.TxnMarkerRetryMaxMs)) * time.Millisecond,
+	}
+	t.Schedule(&x.retry, t.NowMs+backoff.Delay(x.retries).Milliseconds())
+	x.retries++
 	if t.NowMs >= x.warnAtMs {
 		x.warnAtMs = t.NowMs + limits.TxnMarkerRetryMaxMs
 		m.logger.Warn("cannot write transaction markers; the transaction stays open for read_committed consumers", "transactionalId", x.id,
 			"producerId", x.producerID, "epoch", x.epoch, "partitions", len(x.outstanding))
 	}
-	x.retryMs = min(2*x.retryMs, cmp.Or(m.config.MarkerRetryMaxMs, limits.TxnMarkerRetryMaxMs))
 }
 
 // complete ends a prepared transaction whose markers are written.

@@ -91,7 +91,7 @@ type transaction struct {
 	// wait before the next one.
 	outstanding map[TopicPartition]struct{}
 	attempt     uint64
-	retryMs     int64
+	retries     int
 	warnAtMs    int64 // when markers that are still outstanding are logged next
 	retry       coord.Timer
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"kaas/internal/base/pace"
 )
 
 // Healer tries for keys. The zero value is not usable, see New.
@@ -53,20 +55,14 @@ func (h *Healer[K]) Wait() { h.work.Wait() }
 
 func (h *Healer[K]) run(k K) {
 	defer h.forget(k)
-	pauseMs := h.pauseMs
-	timer := time.NewTimer(time.Duration(pauseMs) * time.Millisecond)
-	defer timer.Stop()
-	for {
-		select {
-		case <-h.ctx.Done():
-			return
-		case <-timer.C:
-		}
+	backoff := pace.Backoff{
+		First: time.Duration(h.pauseMs) * time.Millisecond,
+		Max:   time.Duration(h.maxPauseMs) * time.Millisecond,
+	}
+	for pace.Sleep(h.ctx, backoff.Next()) {
 		if !h.try(k) {
 			return
 		}
-		pauseMs = min(2*pauseMs, h.maxPauseMs)
-		timer.Reset(time.Duration(pauseMs) * time.Millisecond)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/meta"
 )
 
@@ -110,7 +111,8 @@ func (f *follower) findCut(ctx context.Context) error {
 	if err := c.find(ctx); err != nil {
 		return err
 	}
-	for wait := backupRetryPause; ; {
+	backoff := pace.Backoff{First: backupRetryPause, Max: archiveRetryPause}
+	for {
 		places, err := f.places(ctx)
 		if err != nil {
 			return err
@@ -126,10 +128,9 @@ func (f *follower) findCut(ctx context.Context) error {
 			return nil
 		}
 		if len(moved) == 0 {
-			if err := pause(ctx, wait); err != nil {
+			if err := pause(ctx, backoff.Next()); err != nil {
 				return fmt.Errorf("%w (last attempt: %v)", err, f.logs[failed[0]].failure)
 			}
-			wait = min(2*wait, archiveRetryPause)
 		}
 		for _, name := range failed {
 			f.logs[name].failure = f.logs[name].err

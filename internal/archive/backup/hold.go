@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 )
 
 // backupLongestHold bounds the pauses that follow one that was too short. It is far below clients' request timeouts.
@@ -14,7 +15,7 @@ const backupLongestHold = 16 * limits.BackupHoldTime
 // passes fit into it, which takes longer on a slow volume. So each pause that was too short doubles the next.
 type holder struct {
 	hold   func(context.Context) (release func()) // see ArchiverOptions.Hold
-	length time.Duration                          // of the last pause
+	pauses int                                    // so far
 	next   time.Time
 	end    func()
 }
@@ -25,10 +26,12 @@ func (h *holder) beforePass(ctx context.Context) {
 		return
 	}
 	h.release()
-	h.length = min(max(2*h.length, limits.BackupHoldTime), backupLongestHold)
-	h.next = time.Now().Add(max(2*h.length, backupHoldInterval))
+	backoff := pace.Backoff{First: limits.BackupHoldTime, Max: backupLongestHold}
+	length := backoff.Delay(h.pauses)
+	h.pauses++
+	h.next = time.Now().Add(max(2*length, backupHoldInterval))
 	// A coordinator goes on by itself after BackupHoldTime, in case this process dies. A longer pause is renewed.
-	renewing, stop := context.WithTimeout(ctx, h.length-limits.BackupHoldTime)
+	renewing, stop := context.WithTimeout(ctx, length-limits.BackupHoldTime)
 	release, done := h.hold(ctx), make(chan struct{})
 	go func() {
 		defer close(done)

@@ -15,6 +15,7 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/absence"
 	"kaas/internal/base/footprint"
+	"kaas/internal/base/pace"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 	"kaas/meta"
@@ -132,7 +133,8 @@ func (t *term) round(ctx context.Context) error {
 	cutCtx, cancel := withCutTime(ctx)
 	defer cancel()
 	var began time.Time
-	for wait := backupRetryPause; ; wait = min(2*wait, archiveRetryPause) {
+	backoff := pace.Backoff{First: backupRetryPause, Max: archiveRetryPause}
+	for {
 		began = time.Now()
 		err := t.cut(cutCtx)
 		if err == nil {
@@ -144,7 +146,7 @@ func (t *term) round(ctx context.Context) error {
 		if !isTransient(err) {
 			return err
 		}
-		if ended := pause(cutCtx, wait); ended != nil {
+		if ended := pause(cutCtx, backoff.Next()); ended != nil {
 			return fmt.Errorf("%w (last attempt: %v)", ended, err)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/pace"
 )
 
 // s3TimeoutAttempts replaces s3Attempts after a timeout, so that a silent server is reported in time.
@@ -27,7 +28,8 @@ func backoff(attempt int, err error) (time.Duration, error) {
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() && attempt >= s3TimeoutAttempts {
 		return 0, err
 	}
-	longest := min(50*time.Millisecond<<min(attempt, 10), s3Backoff)
+	delays := pace.Backoff{First: 50 * time.Millisecond, Max: s3Backoff}
+	longest := delays.Delay(attempt)
 	return longest/2 + rand.N(longest/2), nil
 }
 

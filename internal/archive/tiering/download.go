@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/pace"
 	"kaas/internal/base/remotelog"
 )
 
@@ -137,7 +138,8 @@ func (c *Cache) fail(e *entry, cause error) {
 		e.done.wake()
 		return
 	}
-	pause := min(cacheRetryFirst<<min(e.failures, 16), cacheRetryMax)
+	backoff := pace.Backoff{First: cacheRetryFirst, Max: cacheRetryMax}
+	pause := backoff.Delay(e.failures)
 	e.failures, e.retryAt = e.failures+1, time.Now().Add(pause)
 	if lasts(cause) {
 		e.err = err

@@ -1,4 +1,4 @@
-// Package pace spaces the passes of background loops.
+// Package pace spaces the passes of background loops and the attempts after a failure.
 package pace
 
 import (

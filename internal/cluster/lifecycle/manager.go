@@ -143,16 +143,18 @@ const (
 // run calls pass after each change of the log, after each wake, and when pass has asked for it.
 func (m *Manager) run(ctx context.Context, wake <-chan struct{}, pass func(context.Context, *assignment.State) urgency) {
 	var rest pace.Rest
-	for wait := removalRetryMin; pace.Sleep(ctx, rest.Left()); {
+	backoff := pace.Backoff{First: removalRetryMin, Max: limits.TrashPoll}
+	for pace.Sleep(ctx, rest.Left()) {
 		state := m.log.Current()
 		var again <-chan time.Time
 		switch pass(ctx, state) {
 		case soon:
-			again, wait = time.After(wait), min(2*wait, limits.TrashPoll)
+			again = time.After(backoff.Next())
 		case poll:
-			again, wait = time.After(limits.TrashPoll), removalRetryMin
+			again = time.After(limits.TrashPoll)
+			backoff.Reset()
 		case idle:
-			wait = removalRetryMin
+			backoff.Reset()
 		}
 		rest.Begin(len(state.Topics))
 		select {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
 )
 
@@ -44,9 +45,9 @@ type queue struct {
 }
 
 type retry struct {
-	at      time.Time
-	backoff time.Duration
-	reason  string
+	at       time.Time
+	failures int
+	reason   string
 }
 
 func newQueue(m *Member, message string, needs func(*assignment.State, partition) bool, work func(context.Context, []partition) []error) *queue {
@@ -125,8 +126,9 @@ func (q *queue) attempt(ctx context.Context, batch []partition) {
 			continue
 		}
 		last := q.pending[p.key]
-		backoff := min(max(2*last.backoff, memberRetryMin), memberRetryMax)
-		q.pending[p.key] = retry{at: now.Add(backoff), backoff: backoff, reason: errs[i].Error()}
+		backoff := pace.Backoff{First: memberRetryMin, Max: memberRetryMax}
+		at := now.Add(backoff.Delay(last.failures))
+		q.pending[p.key] = retry{at: at, failures: last.failures + 1, reason: errs[i].Error()}
 		if last.reason != errs[i].Error() && logged < memberErrorsLogged {
 			logged++
 			q.member.Logger.Error(q.message, "topic", p.name, "partition", p.index, "error", errs[i])

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
+	"kaas/internal/base/pace"
 	"kaas/meta"
 )
 
@@ -54,7 +55,8 @@ func (s *source) run() {
 	functions := &cache.ListWatch{ListWithContextFunc: s.list, WatchFuncWithContext: s.watch}
 	reflector := cache.NewReflectorWithOptions(cache.ToListWatcherWithWatchListSemantics(functions, s), &item{}, s,
 		cache.ReflectorOptions{Name: s.location().String(), TypeDescription: string(s.kind)})
-	for backoff := kubernetesMinBackoff; ctx.Err() == nil; backoff = min(2*backoff, kubernetesMaxBackoff) {
+	backoff := pace.Backoff{First: kubernetesMinBackoff, Max: kubernetesMaxBackoff}
+	for ctx.Err() == nil {
 		started := time.Now()
 		err := reflector.ListAndWatchWithContext(ctx)
 		if ctx.Err() != nil {
@@ -62,12 +64,9 @@ func (s *source) run() {
 		}
 		s.ended(err)
 		if time.Since(started) > 2*kubernetesMaxBackoff {
-			backoff = kubernetesMinBackoff
+			backoff.Reset()
 		}
-		select {
-		case <-time.After(wait.Jitter(backoff, 0.25)):
-		case <-ctx.Done():
-		}
+		pace.Sleep(ctx, wait.Jitter(backoff.Next(), 0.25))
 	}
 }
 

@@ -115,11 +115,13 @@ func (o *Operator) lead(ctx context.Context, fence func(http.RoundTripper) http.
 	topicReports := make(chan topicVolumes, 1)
 	cluster.Go(func() { runClusterController(ctx, client, o.config, topicReports, writer.add, o.logger) })
 
-	for wait := operatorRetry; ; wait = min(2*wait, operatorMaxRetry) {
+	backoff := pace.Backoff{First: operatorRetry, Max: operatorMaxRetry}
+	for {
 		err := o.reconcile(ctx, client, topicReports, writer)
 		if ctx.Err() != nil {
 			return
 		}
+		wait := backoff.Next()
 		o.logger.Warn("cannot start the reconcilers; retrying", "retryIn", wait, "error", err)
 		pace.Sleep(ctx, wait)
 	}

@@ -152,7 +152,8 @@ func (c *checker) awaitFirstPass(ctx context.Context) bool {
 func (c *checker) run(ctx context.Context) {
 	pass := sync.OnceFunc(func() { close(c.passed) })
 	var last findings
-	for wait := operatorRetry; ; {
+	backoff := pace.Backoff{First: operatorRetry, Max: operatorMaxRetry}
+	for {
 		found := c.check(ctx)
 		if ctx.Err() != nil {
 			return
@@ -160,12 +161,11 @@ func (c *checker) run(ctx context.Context) {
 		c.report(last, found)
 		last = found
 		if found.required != "" {
-			pace.Sleep(ctx, wait)
-			wait = min(2*wait, operatorMaxRetry)
+			pace.Sleep(ctx, backoff.Next())
 			continue
 		}
 		pass()
-		wait = operatorRetry
+		backoff.Reset()
 		pace.Sleep(ctx, operatorMaxRetry)
 		select {
 		case <-c.suspect:

@@ -11,6 +11,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 )
 
 // jwksRefetchInterval is the shortest time between two reads of a key set that tokens with an
@@ -69,7 +70,8 @@ func startKeySet(o Options) (*keySet, error) {
 }
 
 func (k *keySet) refresh(ctx context.Context, wait time.Duration) {
-	failing, backoff := false, time.Duration(0)
+	failing := false
+	backoff := pace.Backoff{First: k.options.Backoff, Max: k.options.MaxBackoff}
 	for k.sleep(ctx, wait) {
 		err := k.read(ctx)
 		switch {
@@ -77,14 +79,12 @@ func (k *keySet) refresh(ctx context.Context, wait time.Duration) {
 			return
 		case err != nil && !failing:
 			k.options.Logger.Warn("cannot read the JSON Web Key Set; keeping the previous keys and retrying", "url", k.source.name, "error", err)
-			backoff = k.options.Backoff
-		case err != nil:
-			backoff = min(2*backoff, k.options.MaxBackoff)
-		case failing:
+			backoff.Reset()
+		case err == nil && failing:
 			k.options.Logger.Info("the JSON Web Key Set can be read again", "url", k.source.name)
 		}
 		if wait, failing = k.options.Refresh, err != nil; failing {
-			wait = backoff
+			wait = backoff.Next()
 		}
 		wait = max(wait, minPause)
 	}

@@ -131,14 +131,16 @@ func (l *Loop) run(w *watches) {
 
 // syncWithBackoff retries sync until it succeeds. It returns nil when the loop is stopped.
 func (l *Loop) syncWithBackoff() *watches {
-	for backoff := l.options.MinBackoff; l.ctx.Err() == nil; backoff = min(2*backoff, l.options.MaxBackoff) {
+	backoff := pace.Backoff{First: l.options.MinBackoff, Max: l.options.MaxBackoff}
+	for l.ctx.Err() == nil {
 		w, err := l.sync()
 		if err == nil {
 			return w
 		}
 		if l.ctx.Err() == nil {
-			l.options.Logger.Warn("cannot read resources; keeping the last known state and retrying", "retryIn", backoff, "error", err)
-			pace.Sleep(l.ctx, backoff)
+			wait := backoff.Next()
+			l.options.Logger.Warn("cannot read resources; keeping the last known state and retrying", "retryIn", wait, "error", err)
+			pace.Sleep(l.ctx, wait)
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 )
 
 const (
@@ -59,7 +60,7 @@ type call struct {
 	Request
 	client   *Client
 	deadline time.Time
-	pause    time.Duration
+	retries  int
 	// One of these is set.
 	done     func(*kerr.Error)
 	answered func(State, *kerr.Error)
@@ -120,7 +121,7 @@ func (c *Client) Replaced(key Key) {
 }
 
 func (c *Client) begin(next *call) {
-	next.client, next.deadline, next.pause = c, time.Now().Add(c.timeout), shareStateRetryFirst
+	next.client, next.deadline, next.retries = c, time.Now().Add(c.timeout), 0
 	c.mu.Lock()
 	if c.calls >= shareStateCalls || next.Op == OpSummary && c.calls >= shareStateSummaryCalls {
 		c.mu.Unlock()
@@ -172,8 +173,9 @@ func (c *call) receive(state State, err *kerr.Error) {
 	client := c.client
 	switch {
 	case err == kerr.CoordinatorNotAvailable && !client.closed.Load() && time.Now().Before(c.deadline):
-		pause := c.pause
-		c.pause = min(2*pause, limits.ShareStateRetryMax)
+		backoff := pace.Backoff{First: shareStateRetryFirst, Max: limits.ShareStateRetryMax}
+		pause := backoff.Delay(c.retries)
+		c.retries++
 		time.AfterFunc(pause, c.send)
 	case err == kerr.FencedLeaderEpoch && c.Op == OpRead && c.StaleEpoch == 0:
 		// A log that was imported, repaired or migrated can go on in a lower epoch than one that had no records.
