@@ -10,6 +10,7 @@ import (
 	"kaas/broker/coordinators"
 	"kaas/broker/leftover"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/parallel"
 	"kaas/internal/service/lag"
 	"kaas/internal/service/listwatch"
 	"kaas/internal/service/trash"
@@ -60,8 +61,7 @@ func (*standalone) backlogs(local *lag.Reader) func([]lag.Position) []lag.Backlo
 // open opens partitions several at a time: each may wait for the disk. A partition that fails stays
 // nil, the others are served.
 func (*standalone) open(c *change) {
-	var group sync.WaitGroup
-	slots := make(chan struct{}, limits.ObserverEnsureWorkers)
+	group := parallel.NewGroup(limits.ObserverEnsureWorkers)
 	errs := make([][]error, len(c.opening))
 	for n, o := range c.opening {
 		errs[n] = make([]error, len(o.topic.partitions))
@@ -69,11 +69,7 @@ func (*standalone) open(c *change) {
 			if o.topic.partitions[i] != nil {
 				continue
 			}
-			slots <- struct{}{}
-			group.Go(func() {
-				errs[n][i] = c.ensure(o.topic, int32(i), o.logConfig)
-				<-slots
-			})
+			group.Go(func() { errs[n][i] = c.ensure(o.topic, int32(i), o.logConfig) })
 		}
 	}
 	group.Wait()

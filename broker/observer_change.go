@@ -3,10 +3,10 @@ package broker
 import (
 	"errors"
 	"slices"
-	"sync"
 
 	"kaas/internal/base/cowmap"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/parallel"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -384,20 +384,17 @@ func (c *change) forget(t removedTopic) {
 
 // deleteLogs deletes the logs of what was removed, several at a time.
 func (c *change) deleteLogs() {
-	var group sync.WaitGroup
-	slots := make(chan struct{}, limits.ObserverEnsureWorkers)
+	group := parallel.NewGroup(limits.ObserverEnsureWorkers)
 	for _, t := range c.removed {
 		for i := range t.partitions {
 			// A partition that could not be served may have the directory of another topic id in its place.
 			if log := c.o.broker.Store.Get(t.name, int32(i)); t.fate != deleteLogs || log != nil && log.TopicID() != t.id {
 				continue
 			}
-			slots <- struct{}{}
 			group.Go(func() {
 				if err := c.o.broker.Store.Delete(t.name, int32(i)); err != nil {
 					c.o.log.Error("a deleted topic's partition could not be removed from disk; remove the directory by hand", "topic", t.name, "partition", i, "error", err)
 				}
-				<-slots
 			})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"kaas/internal/base/parallel"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
@@ -445,33 +446,27 @@ func (s *Store) finishAll(ctx context.Context, all []*Partition) (ends map[*logD
 		ends[d] = new(checkpoint.Offsets)
 	}
 	var mu sync.Mutex // guards ends and errs
-	var workers sync.WaitGroup
-	queue := make(chan *Partition)
-	for range min(s.options.FlushWorkers, max(len(all), 1)) {
-		workers.Go(func() {
-			for p := range queue {
-				err := p.finish(func(numbers ...int64) {
-					mu.Lock()
-					defer mu.Unlock()
-					ends[p.logDir()].Add(p.topic, p.id, numbers...)
-				})
-				if err != nil {
-					mu.Lock()
-					errs = append(errs, p.wrap(err))
-					mu.Unlock()
-				}
-			}
+	finish := func(p *Partition) {
+		err := p.finish(func(numbers ...int64) {
+			mu.Lock()
+			defer mu.Unlock()
+			ends[p.logDir()].Add(p.topic, p.id, numbers...)
 		})
+		if err != nil {
+			mu.Lock()
+			errs = append(errs, p.wrap(err))
+			mu.Unlock()
+		}
 	}
+	workers := parallel.NewGroup(s.options.FlushWorkers)
 	for _, p := range all {
 		if ctx.Err() != nil {
 			break
 		}
 		if p.failure.Load() == nil { // else recovered at the next start: it has no line
-			queue <- p
+			workers.Go(func() { finish(p) })
 		}
 	}
-	close(queue)
 	workers.Wait()
 	if err := ctx.Err(); err != nil {
 		errs = append(errs, err)

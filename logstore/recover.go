@@ -7,8 +7,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"sync"
 
+	"kaas/internal/base/parallel"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
@@ -47,23 +47,14 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 	if err := s.noteMissing(d, &st, present); err != nil {
 		return 0, errors.Join(err, st.Journal.Close())
 	}
-	var wg sync.WaitGroup
-	queue := make(chan volume.Partition)
-	for range min(s.options.NumRecoveryThreadsPerDataDir, max(len(tasks), 1)) {
-		wg.Go(func() {
-			for t := range queue {
-				s.openPartition(d, t.Key, t.Path, &st)
-			}
-		})
-	}
+	workers := parallel.NewGroup(s.options.NumRecoveryThreadsPerDataDir)
 	for _, t := range tasks {
 		if ctx.Err() != nil {
 			break
 		}
-		queue <- t
+		workers.Go(func() { s.openPartition(d, t.Key, t.Path, &st) })
 	}
-	close(queue)
-	wg.Wait()
+	workers.Wait()
 	if err := ctx.Err(); err != nil {
 		if st.Journal != nil {
 			err = errors.Join(err, st.Journal.Close())

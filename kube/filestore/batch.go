@@ -9,9 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"sync"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/parallel"
 	"kaas/meta"
 )
 
@@ -277,8 +277,7 @@ func (s *Store) stage(changes []*fileChange) {
 			change.err = errors.Join(err, ignoreMissing(s.fs.Remove(tempName(change.path))))
 		}
 	}
-	var group sync.WaitGroup
-	slots := make(chan struct{}, resourceBatchWorkers)
+	group := parallel.NewGroup(resourceBatchWorkers)
 	for _, change := range changes {
 		if change.path == "" || change.remove {
 			continue
@@ -288,11 +287,7 @@ func (s *Store) stage(changes []*fileChange) {
 			stage(change, before)
 			continue
 		}
-		slots <- struct{}{}
-		group.Go(func() {
-			stage(change, before)
-			<-slots
-		})
+		group.Go(func() { stage(change, before) })
 	}
 	group.Wait()
 }

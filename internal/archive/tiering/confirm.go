@@ -3,10 +3,10 @@ package tiering
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/parallel"
 	"kaas/internal/base/remotelog"
 )
 
@@ -57,17 +57,14 @@ func (c *Cache) lookFor(segments []remotelog.Segment) (n int, _ error) {
 	ctx, cancel := context.WithTimeout(c.ctx, tierConfirmTime)
 	defer cancel()
 	for width := 1; n < len(segments); width = tierConfirmRequests {
-		errs := make([]error, min(width, len(segments)-n))
-		var requests sync.WaitGroup
-		for i := range errs {
-			requests.Go(func() {
-				var locator bucket.Locator
-				if locator, errs[i] = bucket.ParseLocator([]byte(segments[n+i].Locator)); errs[i] == nil {
-					_, errs[i] = bucket.ReadTable(ctx, c.options.Store, locator)
-				}
-			})
-		}
-		requests.Wait()
+		errs := parallel.Map(min(width, len(segments)-n), width, func(i int) error {
+			locator, err := bucket.ParseLocator([]byte(segments[n+i].Locator))
+			if err != nil {
+				return err
+			}
+			_, err = bucket.ReadTable(ctx, c.options.Store, locator)
+			return err
+		})
 		if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
 			return n + i, errs[i]
 		}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/parallel"
 	"kaas/internal/cluster/assignment"
 	"kaas/logstore"
 )
@@ -101,17 +101,12 @@ func (m *Manager) destroy(ctx context.Context, state *assignment.State, topics [
 		return nil
 	}
 	errs := make([][]error, len(topics))
-	var group sync.WaitGroup
-	slots := make(chan struct{}, limits.ObserverEnsureWorkers)
+	group := parallel.NewGroup(limits.ObserverEnsureWorkers)
 	for n, t := range topics {
 		indexes := m.held(t)
 		errs[n] = make([]error, len(indexes))
 		for i, index := range indexes {
-			slots <- struct{}{}
-			group.Go(func() {
-				errs[n][i] = m.options.Store.Purge(t.Name, t.ID, index)
-				<-slots
-			})
+			group.Go(func() { errs[n][i] = m.options.Store.Purge(t.Name, t.ID, index) })
 		}
 	}
 	group.Wait()

@@ -16,6 +16,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"kaas/internal/base/parallel"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/logstore"
@@ -227,18 +228,9 @@ func (m *Member) withdraw(k key) {
 
 // inParallel returns the errors of work by the index of the partition.
 func inParallel(partitions []partition, work func(i int, p partition) error) []error {
-	errs := make([]error, len(partitions))
-	slots := make(chan struct{}, memberWorkers)
-	var group sync.WaitGroup
-	for i, p := range partitions {
-		slots <- struct{}{}
-		group.Go(func() {
-			errs[i] = work(i, p)
-			<-slots
-		})
-	}
-	group.Wait()
-	return errs
+	return parallel.Map(len(partitions), memberWorkers, func(i int) error {
+		return work(i, partitions[i])
+	})
 }
 
 // failRest gives err to the partitions that have no error yet.

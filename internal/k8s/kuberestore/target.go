@@ -12,10 +12,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"kaas/internal/archive/backup"
+	"kaas/internal/base/parallel"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/k8s/kubestore"
@@ -167,12 +167,10 @@ func (t *Target) apply(ctx context.Context, store meta.ResourceStore, saved []me
 // create stops at the first error.
 func create(ctx context.Context, store meta.ResourceStore, objects []meta.Object) error {
 	for group := range slices.Chunk(objects, restoreKubernetesWriters) {
-		errs := make([]error, len(group))
-		var writers sync.WaitGroup
-		for i, object := range group {
-			writers.Go(func() { _, errs[i] = store.Create(ctx, object) })
-		}
-		writers.Wait()
+		errs := parallel.Map(len(group), len(group), func(i int) error {
+			_, err := store.Create(ctx, group[i])
+			return err
+		})
 		for i, err := range errs {
 			if err != nil {
 				return fmt.Errorf("cannot create %v: %w", identityOf(group[i]), err)

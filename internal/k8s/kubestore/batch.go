@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 
+	"kaas/internal/base/parallel"
 	"kaas/meta"
 )
 
@@ -45,21 +45,15 @@ func writeAll(ctx context.Context, objects []meta.Object, write func(context.Con
 // inParallel runs n writes, a bounded number at a time. After one has timed out, the rest is not
 // sent: each would wait as long.
 func inParallel(n int, write func(i int) error) []error {
-	errs := make([]error, n)
-	var next atomic.Int64
 	var timedOut atomic.Bool
-	var workers sync.WaitGroup
-	for range min(n, kubernetesParallelWrites) {
-		workers.Go(func() {
-			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
-				if timedOut.Load() {
-					errs[i] = fmt.Errorf("%w: %w", meta.ErrUnavailable, errNoResponse)
-				} else if errs[i] = write(i); errors.Is(errs[i], errNoResponse) {
-					timedOut.Store(true)
-				}
-			}
-		})
-	}
-	workers.Wait()
-	return errs
+	return parallel.Map(n, kubernetesParallelWrites, func(i int) error {
+		if timedOut.Load() {
+			return fmt.Errorf("%w: %w", meta.ErrUnavailable, errNoResponse)
+		}
+		err := write(i)
+		if errors.Is(err, errNoResponse) {
+			timedOut.Store(true)
+		}
+		return err
+	})
 }
