@@ -18,6 +18,7 @@ import (
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/archive/s3store"
+	"kaas/internal/base/sizetext"
 	"kaas/meta/config"
 )
 
@@ -103,7 +104,7 @@ func describeBackup(o backup.Options, s backup.Summary) string {
 	if s.Stale > 0 {
 		text += fmt.Sprintf(" (%d stale)", s.Stale)
 	}
-	return text + ", " + backup.FormatBytes(s.SizeBytes)
+	return text + ", " + sizetext.MiB(s.SizeBytes)
 }
 
 func backupCommand() *cobra.Command {
@@ -132,7 +133,7 @@ AWS_ENDPOINT_URL.`,
 			o.Full = full
 			s, err := backup.Take(ctx, o)
 			if err == nil {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s; copied %s\n", describeBackup(o, s), backup.FormatBytes(s.CopiedBytes))
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s; copied %s\n", describeBackup(o, s), sizetext.MiB(s.CopiedBytes))
 			}
 			return err
 		},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kaas/internal/base/pace"
+	"kaas/internal/base/sizetext"
 )
 
 // backupProgressInterval is the time between two lines of progress.
@@ -46,9 +47,9 @@ func (m *meter) add(ctx context.Context, n int) error {
 	}
 	if now.Sub(m.reported) >= backupProgressInterval {
 		m.reported = now
-		line := FormatBytes(m.copiedBytes)
+		line := sizetext.MiB(m.copiedBytes)
 		if m.totalBytes > 0 {
-			line += " of " + FormatBytes(m.totalBytes)
+			line += " of " + sizetext.MiB(m.totalBytes)
 		}
 		fmt.Fprintln(m.out, line, "done")
 	}
@@ -61,14 +62,6 @@ func (m *meter) copied() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.copiedBytes
-}
-
-// FormatBytes formats a size for people.
-func FormatBytes(n int64) string {
-	if n < 1<<20 {
-		return fmt.Sprintf("%d bytes", n)
-	}
-	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
 }
 
 func pause(ctx context.Context, d time.Duration) error {

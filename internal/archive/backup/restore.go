@@ -15,6 +15,7 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/sizetext"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -177,7 +178,7 @@ func (r *restorer) write(ctx context.Context, newest bucket.CutID) (Summary, err
 		}
 	}
 	if left := r.from.SizeBytes() - r.meter.totalBytes; left > 0 {
-		fmt.Fprintf(r.Progress, "%s of tiered topics stay in the bucket; the brokers need object.storage.url=%s to serve them\n", FormatBytes(left), r.Bucket)
+		fmt.Fprintf(r.Progress, "%s of tiered topics stay in the bucket; the brokers need object.storage.url=%s to serve them\n", sizetext.MiB(left), r.Bucket)
 	}
 	if !r.ForceNodeID && r.from.NodeID >= 0 {
 		r.NodeID = r.from.NodeID

@@ -17,6 +17,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/sizetext"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/lifecycle"
 	"kaas/internal/cluster/sharedvolume"
@@ -81,7 +82,7 @@ func (t target) admit(part *bucket.Cut) error {
 	totalBytes, usableBytes, err := t.trash.FS.Usage(t.home)
 	if lacking := trash.Shortfall(totalBytes, usableBytes-part.SizeBytes()); err == nil && lacking > 0 {
 		return fmt.Errorf("the topic and the coordinators' logs have %s, and %s needs %s more free space to take them; "+
-			"make room, or restore everything elsewhere with --copy", backup.FormatBytes(part.SizeBytes()), t.home, backup.FormatBytes(lacking))
+			"make room, or restore everything elsewhere with --copy", sizetext.MiB(part.SizeBytes()), t.home, sizetext.MiB(lacking))
 	}
 	return err
 }

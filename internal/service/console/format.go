@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/sizetext"
 )
 
 const (
@@ -30,13 +31,7 @@ func scaled(v, step float64, units ...string) string {
 	if math.IsNaN(v) {
 		return unknown
 	}
-	for len(units) > 1 && v >= 999.5 {
-		v, units = v/step, units[1:]
-	}
-	if v >= 99.5 {
-		return strconv.FormatFloat(v, 'f', 0, 64) + units[0]
-	}
-	return strconv.FormatFloat(math.Round(v*100)/100, 'g', 3, 64) + units[0]
+	return sizetext.Rounded(v, step, units...)
 }
 
 func formatBytes(v float64) string {

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/base/sizetext"
 )
 
 type topicSummary struct {
@@ -75,7 +77,7 @@ func (s *Session) ListTopics(ctx context.Context, internal bool) error {
 		}
 		text := ""
 		if known {
-			t.SizeBytes, text = &size, formatSize(size)
+			t.SizeBytes, text = &size, sizetext.Word(size)
 		}
 		list = append(list, t)
 		rows.add(t.Name, t.PartitionCount, t.ReplicationFactor, text)
@@ -98,18 +100,6 @@ func (s *Session) leaderSizes(ctx context.Context, topics kadm.TopicDetails) (ma
 		})
 	})
 	return sizes, err
-}
-
-// formatSize writes one word, so that a table's columns can be split at spaces.
-func formatSize(bytes int64) string {
-	if bytes < 1024 {
-		return fmt.Sprint(bytes, "B")
-	}
-	size, unit := float64(bytes)/1024, 0
-	for ; size >= 1000 && unit < 4; unit++ {
-		size /= 1024
-	}
-	return fmt.Sprintf("%.1f%ciB", size, "KMGTP"[unit])
 }
 
 // DescribeTopics prints partitions and configs. Without allConfigs, only the topic's own are shown.
