@@ -11,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 
+	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/vfs"
 	"kaas/internal/k8s/userkeys"
 	"kaas/logstore/layout"
@@ -93,12 +94,5 @@ func (m *missingSaver) write(file string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = temporary.Write(content)
-	if err = errors.Join(err, temporary.Sync(), temporary.Close()); err == nil {
-		err = os.Rename(temporary.Name(), file)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(temporary.Name()))
-	}
-	return vfs.OS.SyncDir(m.dir)
+	return atomicfile.Write(vfs.OS, temporary, file, content, atomicfile.Options{SyncDir: m.dir})
 }

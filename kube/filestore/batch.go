@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/parallel"
 	"kaas/meta"
@@ -302,12 +303,8 @@ func (s *Store) replace(change *fileChange) error {
 		delete(s.files, change.path)
 		return nil
 	}
-	err := stillAsRead(s.fs, change.path, s.files[change.path])
-	if err == nil {
-		err = s.fs.Rename(tempName(change.path), change.path)
-	}
-	if err != nil {
-		return errors.Join(err, ignoreMissing(s.fs.Remove(tempName(change.path))))
-	}
-	return nil
+	before := s.files[change.path]
+	return atomicfile.Replace(s.fs, tempName(change.path), change.path, atomicfile.Options{}, func() error {
+		return stillAsRead(s.fs, change.path, before)
+	})
 }

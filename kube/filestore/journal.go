@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/meta"
@@ -362,17 +363,14 @@ func readFile(fsys vfs.FS, path string, maxBytes int64) ([]byte, error) {
 // or the new content, and perhaps the file beside it, whose name readers skip.
 // Only the broker's user may read the file. last, when given, is asked just before the rename and may still refuse.
 func replaceFile(fsys vfs.FS, path string, content []byte, last func() error) error {
-	err := stageFile(fsys, path, content, true)
-	if err == nil && last != nil {
-		err = last()
-	}
-	if err == nil {
-		err = fsys.Rename(tempName(path), path)
-	}
-	if err != nil {
-		return errors.Join(err, ignoreMissing(fsys.Remove(tempName(path))))
-	}
-	return fsys.SyncDir(filepath.Dir(path))
+	options := atomicfile.Options{SyncDir: filepath.Dir(path)}
+	return atomicfile.Replace(fsys, tempName(path), path, options, func() error {
+		err := stageFile(fsys, path, content, true)
+		if err == nil && last != nil {
+			err = last()
+		}
+		return err
+	})
 }
 
 // tempName is the file beside path that will replace it.

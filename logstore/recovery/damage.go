@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 
+	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/logscan"
 	"kaas/internal/base/partdir"
@@ -146,13 +147,15 @@ func (t *Task) copyAside(f io.ReaderAt, at, size, from, to int64) (name string, 
 	if err != nil {
 		return "", err
 	}
-	if _, err = io.Copy(io.NewOffsetWriter(out, 0), io.NewSectionReader(f, at, size-at)); err == nil {
-		err = out.Datasync()
-	}
-	if err = errors.Join(err, out.Close()); err != nil {
-		return "", errors.Join(err, t.FS.Remove(temporary)) // a full disk needs the space back
-	}
-	if err := t.FS.Rename(temporary, name); err != nil {
+	options := atomicfile.Options{Cleanup: atomicfile.RemoveIfIncomplete}
+	err = atomicfile.Replace(t.FS, temporary, name, options, func() error {
+		_, err := io.Copy(io.NewOffsetWriter(out, 0), io.NewSectionReader(f, at, size-at))
+		if err == nil {
+			err = out.Datasync()
+		}
+		return errors.Join(err, out.Close())
+	})
+	if err != nil {
 		return "", err
 	}
 	t.SetAsideBytes += size - at

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
@@ -175,13 +176,10 @@ func (s *store) writeDocument(name string, value any) error {
 		return fmt.Errorf("%s would have %d bytes, more than a restore reads", s.path(name), len(content))
 	}
 	temporary := s.path(name + tmpSuffix)
-	if err := writeFile(s.fs, temporary, content, 0o600); err != nil {
-		return errors.Join(err, ignoreAbsent(s.fs.Remove(temporary)))
-	}
-	if err := s.fs.Rename(temporary, s.path(name)); err != nil {
-		return err
-	}
-	return s.fs.SyncDir(s.dir)
+	options := atomicfile.Options{SyncDir: s.dir, Cleanup: atomicfile.RemoveIfIncomplete}
+	return atomicfile.Replace(s.fs, temporary, s.path(name), options, func() error {
+		return writeFile(s.fs, temporary, content, 0o600)
+	})
 }
 
 func ignoreAbsent(err error) error {

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	"kaas/internal/base/atomicfile"
 )
 
 // osFile is a descriptor; Mem uses it too, over a memfd.
@@ -180,20 +182,17 @@ func WriteFileAtomic(fsys FS, name, dir string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(data, 0)
-	if err == nil {
-		err = f.Datasync()
-	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
+	options := atomicfile.Options{SyncDir: dir, Cleanup: atomicfile.Keep}
+	return atomicfile.Replace(fsys, tmp, name, options, func() error {
+		_, err := f.WriteAt(data, 0)
+		if err == nil {
+			err = f.Datasync()
+		}
+		if closeErr := f.Close(); err == nil {
+			err = closeErr
+		}
 		return err
-	}
-	if err := fsys.Rename(tmp, name); err != nil {
-		return err
-	}
-	return fsys.SyncDir(dir)
+	})
 }
 
 // ReadFile reads the whole of name; it fails when the file is larger than maxBytes.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
@@ -35,11 +36,11 @@ func (p *Pool) WriteSizes(id assignment.IncarnationID, sizes Sizes) error {
 	if err != nil {
 		return err
 	}
-	_, err = file.WriteAt(content, 0)
-	if err = errors.Join(err, file.Close()); err != nil {
-		return err
-	}
-	return fsys.Rename(name+layout.TemporarySuffix, name)
+	options := atomicfile.Options{Cleanup: atomicfile.Keep}
+	return atomicfile.Replace(fsys, name+layout.TemporarySuffix, name, options, func() error {
+		_, err := file.WriteAt(content, 0)
+		return errors.Join(err, file.Close())
+	})
 }
 
 // ReadSizes returns the last report of an incarnation, or nil if it has written none.

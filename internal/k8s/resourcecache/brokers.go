@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
@@ -94,13 +95,10 @@ func writePrivate(fsys vfs.FS, dir, name string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(file.WriteSync(content, 0), file.Close()); err != nil {
-		return errors.Join(err, fsys.Remove(path+".tmp"))
-	}
-	if err := fsys.Rename(path+".tmp", path); err != nil {
-		return err
-	}
-	return fsys.SyncDir(dir)
+	options := atomicfile.Options{SyncDir: dir, Cleanup: atomicfile.RemoveIfIncomplete}
+	return atomicfile.Replace(fsys, path+".tmp", path, options, func() error {
+		return errors.Join(file.WriteSync(content, 0), file.Close())
+	})
 }
 
 // intact reports whether only the last line, after the second, has a wrong checksum.

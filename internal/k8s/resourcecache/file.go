@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/vfs"
 	"kaas/meta"
@@ -309,11 +310,15 @@ func (f *cacheFile) rewrite() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(file.WriteSync(content, 0), file.Close()); err != nil {
-		return errors.Join(err, f.fs.Remove(temporary))
-	}
-	f.mustRewrite = true
-	if err := f.fs.Rename(temporary, f.path()); err != nil {
+	options := atomicfile.Options{Cleanup: atomicfile.RemoveIfIncomplete}
+	err = atomicfile.Replace(f.fs, temporary, f.path(), options, func() error {
+		if err := errors.Join(file.WriteSync(content, 0), file.Close()); err != nil {
+			return err
+		}
+		f.mustRewrite = true
+		return nil
+	})
+	if err != nil {
 		return err
 	}
 	if err := errors.Join(f.close(), f.fs.SyncDir(f.dir)); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"kaas/auth"
 	"kaas/auth/scram"
+	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/limits"
 )
 
@@ -202,16 +203,6 @@ func writePrivateFile(path string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(content)
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(file.Name(), path); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	options := atomicfile.Options{SyncDir: filepath.Dir(path), Cleanup: atomicfile.Keep}
+	return atomicfile.Write(atomicfile.OS, file, path, content, options)
 }

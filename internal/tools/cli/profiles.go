@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/textenc"
 	"kaas/internal/tools/clientconfig"
 )
@@ -80,14 +81,7 @@ func (all *profiles) write() error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(append(data, '\n'))
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	return atomicfile.Write(atomicfile.OS, f, path, append(data, '\n'), atomicfile.Options{})
 }
 
 func (all *profiles) find(name string) (*profile, error) {

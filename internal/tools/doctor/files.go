@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
@@ -143,16 +144,14 @@ func (k *keepingFS) copyFile(from, to string) error {
 	if err := k.FS.RemoveAll(temporary); err != nil {
 		return err
 	}
-	if err = vfs.CopyRange(k.FS, temporary, f, 0, size, func(int) error { return nil }); err == nil {
-		err = inheritOwner(temporary)
-	}
-	if err == nil {
-		err = k.FS.Rename(temporary, to)
-	}
-	if err != nil {
-		return errors.Join(err, k.FS.RemoveAll(temporary))
-	}
-	return k.FS.SyncDir(filepath.Dir(to))
+	options := atomicfile.Options{SyncDir: filepath.Dir(to)}
+	return atomicfile.Replace(k.FS, temporary, to, options, func() error {
+		err := vfs.CopyRange(k.FS, temporary, f, 0, size, func(int) error { return nil })
+		if err != nil {
+			return err
+		}
+		return inheritOwner(temporary)
+	})
 }
 
 func (k *keepingFS) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {

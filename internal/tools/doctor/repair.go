@@ -14,6 +14,7 @@ import (
 
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/logscan"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/journal"
@@ -313,17 +314,15 @@ func replaceFile(fsys vfs.FS, name string, write func(vfs.File) error, prepare f
 	if err != nil {
 		return err
 	}
-	if err = write(f); err == nil {
-		err = f.Datasync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = prepare()
-	}
-	if err == nil {
-		err = fsys.Rename(temporary, name)
-	}
-	if err != nil {
-		return errors.Join(err, removeIfThere(fsys, temporary))
-	}
-	return fsys.SyncDir(filepath.Dir(name))
+	options := atomicfile.Options{SyncDir: filepath.Dir(name)}
+	return atomicfile.Replace(fsys, temporary, name, options, func() error {
+		err := write(f)
+		if err == nil {
+			err = f.Datasync()
+		}
+		if err := errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+		return prepare()
+	})
 }
