@@ -87,8 +87,8 @@ type transaction struct {
 	lastEpoch int16
 
 	// outstanding are the partitions whose marker is not known to be written, nil
-	// outside of a Prepare state. attempt numbers the tries of this id; retryMs is the
-	// wait before the next one.
+	// outside of a Prepare state. attempt numbers the tries of this id; retries counts the
+	// failed ones since the decision.
 	outstanding map[TopicPartition]struct{}
 	attempt     uint64
 	retries     int

@@ -30,9 +30,7 @@ const (
 	damagedSuffix = ".damaged"
 )
 
-var (
-	errDamaged = errors.New("the file is damaged")
-)
+var errDamaged = errors.New("the file is damaged")
 
 // header is the first line of the file.
 type header struct {
