@@ -6,13 +6,13 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/bench/rig"
+	"kaas/internal/base/parallel"
 	"kaas/internal/testkit/s3env"
 )
 
@@ -71,20 +71,19 @@ func (b bucket) parallel(connections, requests int, request func(i int) (*http.R
 	transport := &http.Transport{MaxIdleConnsPerHost: connections}
 	defer transport.CloseIdleConnections()
 	client := &http.Client{Transport: transport, Timeout: rig.Patience}
-	var all sync.WaitGroup
-	failures, before, began := make([]error, connections), b.Counts(), time.Now()
-	for c := range connections {
-		all.Go(func() {
-			for i := c; i < requests && failures[c] == nil; i += connections {
-				r, err := request(i)
-				if err == nil {
-					err = send(client, r)
-				}
-				failures[c] = err
+	before, began := b.Counts(), time.Now()
+	failures := parallel.Map(connections, connections, func(c int) error {
+		for i := c; i < requests; i += connections {
+			r, err := request(i)
+			if err != nil {
+				return err
 			}
-		})
-	}
-	all.Wait()
+			if err := send(client, r); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 	after := b.Counts()
 	return float64(after.UpBytes+after.DownBytes-before.UpBytes-before.DownBytes) / time.Since(began).Seconds(), errors.Join(failures...)
 }

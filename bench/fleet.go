@@ -3,10 +3,10 @@ package bench
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"kaas/bench/rig"
+	"kaas/internal/base/parallel"
 )
 
 // fleet is one side of a scenario with several brokers, kaas or Kafka. Its load has three topics, each led by one broker.
@@ -69,18 +69,16 @@ func (f *fleet) onEach(work func(*rig.Driver) (rig.Outcome, error)) (b bout, err
 // inParallel runs work once for each node, and adds up what was moved.
 func inParallel(work func(node int) (rig.Outcome, error)) (sum rig.Outcome, err error) {
 	var outcomes [clusterSize]rig.Outcome
-	var failures [clusterSize]error
-	var running sync.WaitGroup
 	began := time.Now()
-	for i := range outcomes {
-		running.Go(func() { outcomes[i], failures[i] = work(i) })
-	}
-	running.Wait()
+	failures := parallel.Map(clusterSize, clusterSize, func(i int) (err error) {
+		outcomes[i], err = work(i)
+		return err
+	})
 	sum.Took = time.Since(began)
 	for _, o := range outcomes {
 		sum.Bytes, sum.Produces, sum.Fetches = sum.Bytes+o.Bytes, sum.Produces+o.Produces, sum.Fetches+o.Fetches
 	}
-	return sum, errors.Join(failures[:]...)
+	return sum, errors.Join(failures...)
 }
 
 // cpuOfAll is Process.Compiling for several processes together.

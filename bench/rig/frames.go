@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"math/rand/v2"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/base/crc32c"
 )
 
 // The frames that the generator sends are made before a run, so that sending
@@ -39,8 +40,6 @@ const (
 	// aborted transactions (none), preferred replica, length.
 	fetchPartitionHeaderBytes = 4 + 2 + 8 + 8 + 8 + 4 + 4 + 4
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // frame builds a request: a length, a header of version 1, a body.
 type frame struct{ b []byte }
@@ -135,7 +134,7 @@ func sealBatch(batch []byte, records int) {
 	be.PutUint16(batch[51:], 1<<16-1) // producer epoch
 	be.PutUint32(batch[53:], 1<<32-1) // base sequence
 	be.PutUint32(batch[57:], uint32(records))
-	be.PutUint32(batch[17:], crc32.Checksum(batch[21:], castagnoli))
+	be.PutUint32(batch[17:], crc32c.Sum(batch[21:]))
 }
 
 // ProduceFrame wraps one batch for one partition.

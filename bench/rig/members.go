@@ -3,11 +3,12 @@ package rig
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/base/parallel"
 )
 
 // Members are members of classic consumer groups, each with a connection of
@@ -80,12 +81,7 @@ func Join(address string, groups, each int) (m *Members, took time.Duration, err
 }
 
 func (m *Members) each(do func(*member) error) error {
-	failures := make([]error, len(m.all))
-	var wg sync.WaitGroup
-	for i, one := range m.all {
-		wg.Go(func() { failures[i] = do(one) })
-	}
-	wg.Wait()
+	failures := parallel.Map(len(m.all), len(m.all), func(i int) error { return do(m.all[i]) })
 	for i, err := range failures {
 		if err != nil {
 			return fmt.Errorf("member %d of %d: %w", i, len(m.all), err)

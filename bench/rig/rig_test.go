@@ -3,7 +3,6 @@ package rig
 import (
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -15,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
+
+	"kaas/internal/base/crc32c"
 )
 
 // TestFetchChecks feeds the driver answers that it must not take.
@@ -102,7 +103,7 @@ func TestWideAcks(t *testing.T) {
 func TestFramesDecode(t *testing.T) {
 	t.Parallel()
 	batch, records := MakeBatch(rand.New(rand.NewPCG(3, 4)), 64<<10, 1<<10)
-	if len(batch) > 64<<10 || records != 63 || crc32.Checksum(batch[21:], castagnoli) != binary.BigEndian.Uint32(batch[17:]) {
+	if len(batch) > 64<<10 || records != 63 || crc32c.Sum(batch[21:]) != binary.BigEndian.Uint32(batch[17:]) {
 		t.Errorf("a batch of %d bytes with %d records", len(batch), records)
 	}
 	var decoded kmsg.RecordBatch
@@ -259,7 +260,7 @@ func TestKeyedBatchDecodes(t *testing.T) {
 	t.Parallel()
 	batch := KeyedBatch(rand.New(rand.NewPCG(1, 1)), 7, 100)
 	var decoded kmsg.RecordBatch
-	if err := decoded.ReadFrom(batch); err != nil || decoded.NumRecords != 7 || crc32.Checksum(batch[21:], castagnoli) != binary.BigEndian.Uint32(batch[17:]) {
+	if err := decoded.ReadFrom(batch); err != nil || decoded.NumRecords != 7 || crc32c.Sum(batch[21:]) != binary.BigEndian.Uint32(batch[17:]) {
 		t.Errorf("%v, %d records", err, decoded.NumRecords)
 	}
 	at := decoded.Records
