@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,11 +13,10 @@ import (
 	"kaas/bench/baseline"
 )
 
-// The regression guard compares what it measures with a committed baseline.
-// Its rows are counts that other work on the machine does not change, and one
-// ratio of times, which comes with an interval and is judged by the end of it
-// that speaks for the broker. It fails when a row is worse than its baseline
-// by more than the row's tolerance, and never when a row is better.
+// The regression guard has two kinds of rows. Counts hardly depend on other work on the machine,
+// so each is measured once and has a fixed tolerance. Timed rows come from pairs of runs; see
+// guard_loads.go. guard_base.go compares both kinds with another build. This file measures the
+// counts, and compares them with a file that was written on the same machine.
 
 // guardRow is one measured row, and one line of the baselines.
 type guardRow = baseline.Row
@@ -29,6 +29,12 @@ type guardOptions struct {
 	Only         string // a regular expression over the names of gates
 	Reason       string // of a new baseline
 	Rounds       int    // of A B B A, for the ratio of times
+
+	Base             string // the binary to compare with; empty: the file Baseline is used
+	BaseInstrumented string
+	BaseName         string // its commit
+	Accepted         string // the file of regressions that are meant
+	SteadyOnly       bool   // the other timed rows are only printed
 }
 
 // gate measures some rows.
@@ -37,25 +43,46 @@ type gate struct {
 	measure func(guardOptions) ([]guardRow, error)
 }
 
+const timeGateName = "time"
+
 var gates = []gate{
 	{"size", sizeGate},
 	{"memory", memoryGate},
 	{"allocations", allocationGate},
 	{"syscalls", syscallGate},
 	{"instructions", instructionGate},
-	{"time", timeGate},
+	{timeGateName, timeGate},
 }
 
-func measureGates(o guardOptions, out io.Writer) (rows []guardRow, err error) {
+// chosenGates checks the options and returns the gates that --only names.
+func (o guardOptions) chosenGates() (chosen []gate, err error) {
+	if o.Rounds < 1 {
+		return nil, fmt.Errorf("--rounds is %d; it must be at least 1", o.Rounds)
+	}
 	only, err := regexp.Compile(o.Only)
 	if err != nil {
 		return nil, fmt.Errorf("--only: %w", err)
 	}
-	var failures []error
+	var names []string
 	for _, g := range gates {
-		if !only.MatchString(g.name) {
-			continue
+		names = append(names, g.name)
+		if only.MatchString(g.name) {
+			chosen = append(chosen, g)
 		}
+	}
+	if len(chosen) == 0 {
+		return nil, fmt.Errorf("--only %q matches none of %s", o.Only, strings.Join(names, ", "))
+	}
+	return chosen, nil
+}
+
+func measureGates(o guardOptions, out io.Writer) (rows []guardRow, err error) {
+	chosen, err := o.chosenGates()
+	if err != nil {
+		return nil, err
+	}
+	var failures []error
+	for _, g := range chosen {
 		begin := time.Now()
 		measured, err := g.measure(o)
 		if err != nil {
@@ -68,13 +95,20 @@ func measureGates(o guardOptions, out io.Writer) (rows []guardRow, err error) {
 }
 
 // checkAll measures, compares and fails when a row is worse.
-func checkAll(o guardOptions, out io.Writer) error {
-	rows, err := measureGates(o, out)
+func checkAll(ctx context.Context, o guardOptions, out io.Writer) error {
+	if o.Base != "" {
+		return checkAgainstBase(ctx, o, out)
+	}
+	base, err := baseline.Read(o.Baseline)
+	if errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("%w; run make bench-check, name a binary with --base, "+
+			"or write that file with kaas bench baseline", err)
+	}
 	if err != nil {
 		return err
 	}
-	base, err := baseline.Read(o.Baseline)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+	rows, err := measureGates(o, out)
+	if err != nil {
 		return err
 	}
 	r, err := newRow(o.DataParent)
@@ -83,16 +117,19 @@ func checkAll(o guardOptions, out io.Writer) error {
 	}
 	fmt.Fprintln(out, "now: "+r.about())
 	if worse := baseline.Table(out, baseline.Judge(rows, base)); len(worse) > 0 {
-		return fmt.Errorf("%d rows are worse at %s than their baseline:\n  %s\nif that is meant: make bench-baseline REASON='…'", len(worse), r.Commit, strings.Join(worse, "\n  "))
+		return fmt.Errorf("%d rows are worse at %s than their baseline:\n  %s\nif that is meant: kaas bench baseline --reason '…'", len(worse), r.Commit, strings.Join(worse, "\n  "))
 	}
 	fmt.Fprintln(out, "no row is worse than its baseline")
 	return nil
 }
 
 // saveBaseline measures and writes the baseline.
-func saveBaseline(o guardOptions, out io.Writer) error {
+func saveBaseline(ctx context.Context, o guardOptions, out io.Writer) error {
 	if strings.TrimSpace(o.Reason) == "" {
 		return errors.New("a new baseline needs a reason: say with --reason why the results changed")
+	}
+	if o.Base != "" {
+		return acceptRegressions(ctx, o, out)
 	}
 	r, err := newRow(o.DataParent)
 	if err != nil {
@@ -119,6 +156,6 @@ func saveBaseline(o guardOptions, out io.Writer) error {
 	if err := baseline.Write(o.Baseline, rows); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%d rows were written to %s: commit it, with the reason\n", len(rows), o.Baseline)
+	fmt.Fprintf(out, "%d rows were written to %s\n", len(rows), o.Baseline)
 	return nil
 }

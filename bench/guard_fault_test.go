@@ -3,18 +3,18 @@
 package bench
 
 import (
-	"io"
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
-// TestGuardCatches builds the broker with the tag guardtest, takes its rows as
-// the baseline, and makes its hot path worse by one copy, one allocation and
-// one system call a request. Each must move a row of its own, and without a
-// fault nothing may. Not parallel: the fault goes by the environment.
+// TestGuardCatches compares the broker with a build that has the tag guardtest, and so the fault
+// that KAAS_GUARD_FAULT names. Each fault must fail its own rows, among those that CI gates on.
+// Not parallel: the fault goes by the environment.
 func TestGuardCatches(t *testing.T) {
 	dir := t.TempDir()
 	build := func(name, tags, flags string) string {
@@ -27,32 +27,31 @@ func TestGuardCatches(t *testing.T) {
 		}
 		return path
 	}
-	o := guardOptions{Baseline: filepath.Join(dir, "guard.ndjson"), Reason: "the test's own",
-		Instrumented: build("instrumented", "guardtest,valgrind", ""),
-		options:      options{Broker: build("kaas", "guardtest", "-s -w"), DataParent: dir}}
-	o.Only = "allocations|syscalls|instructions"
-	if err := saveBaseline(o, io.Discard); err != nil {
-		t.Fatal(err)
-	}
-	if err := checkAll(o, io.Discard); err != nil {
-		t.Errorf("without a fault: %v", err)
-	}
-	for fault, want := range map[string]struct{ gate, words string }{
-		"copy":       {"instructions", "instructions, produce and fetch, 64 KB"},
-		"allocation": {"allocations", "allocations, produce, small: "},
-		"syscall":    {"syscalls", "getppid"},
-		"write":      {"syscalls", "syscalls, produce, small, durable: "}, // a wake is one, too
+	o := guardOptions{Rounds: 1, SteadyOnly: true, BaseName: "the build without faults",
+		Base:             build("base", "", "-s -w"),
+		BaseInstrumented: build("base-instrumented", "valgrind", ""),
+		Instrumented:     build("instrumented", "guardtest,valgrind", ""),
+		options:          options{Broker: build("kaas", "guardtest", "-s -w"), DataParent: dir}}
+	for _, c := range []struct{ fault, gates, words string }{
+		{"", "", ""},
+		{"copy", "instructions", "instructions, produce and fetch, 64 KB"},
+		{"allocation", "allocations", "allocations, produce, small: "},
+		{"syscall", "syscalls", "getppid"},
+		{"write", "syscalls", "syscalls, produce, small, durable: "}, // a wake is one, too
+		{"slow-commit", "time", "ack p50, paced"},
+		{"stall", "time", "ack p99, paced"},
+		{"double-write", "time", "device bytes, "},
 	} {
-		t.Run(fault, func(t *testing.T) {
-			t.Setenv("KAAS_GUARD_FAULT", fault)
-			o := o
-			o.Only = want.gate
-			err := checkAll(o, io.Discard)
-			if err == nil || !strings.Contains(err.Error(), want.words) {
-				t.Errorf("the guard says: %v", err)
-			} else {
-				t.Log(err)
+		t.Run(cmp.Or(c.fault, "none"), func(t *testing.T) {
+			t.Setenv("KAAS_GUARD_FAULT", c.fault)
+			o.Only = c.gates
+			err := checkAll(t.Context(), o, t.Output())
+			if c.fault == "" {
+				testutil.Must(t, err)
+				return
 			}
+			wantGuardError(t, err, c.words)
+			t.Log(err)
 		})
 	}
 }

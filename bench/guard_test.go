@@ -32,7 +32,7 @@ func TestIdle(t *testing.T) {
 func TestBaselineWithoutAReason(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	if err := saveBaseline(guardOptions{}, &out); err == nil || !strings.Contains(err.Error(), "reason") {
+	if err := saveBaseline(t.Context(), guardOptions{}, &out); err == nil || !strings.Contains(err.Error(), "reason") {
 		t.Errorf("without a reason: %v", err)
 	}
 }

@@ -37,7 +37,13 @@ type Row struct {
 }
 
 // limit is the largest value that passes against a baseline.
-func (r Row) limit(baseline float64) float64 { return baseline + r.Relative*baseline + r.Absolute }
+func (r Row) limit(baseline float64) float64 {
+	limit := baseline + r.Relative*baseline + r.Absolute
+	if r.Most > 0 {
+		return min(limit, r.Most)
+	}
+	return limit
+}
 
 // Verdict is the comparison of one row.
 type Verdict struct {
@@ -67,7 +73,7 @@ func Judge(rows, base []Row) []Verdict {
 		case now.Most > 0 && now.Value > now.Most:
 			v.worse, v.why = true, fmt.Sprintf("%.4g %s, and more than %.4g is a failure whatever the baseline", now.Value, now.Unit, now.Most)
 		case !v.known:
-			v.worse, v.why = true, "there is no baseline: make bench-baseline REASON=… makes one"
+			v.worse, v.why = true, "there is no baseline: kaas bench baseline --reason … makes one"
 		case now.Value > now.limit(v.base.Value):
 			v.worse = true
 			v.why = fmt.Sprintf("%.4g %s against %.4g at commit %s (%+.1f %%), tolerated up to %.4g%s",

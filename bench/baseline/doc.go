@@ -1,4 +1,4 @@
-// Package baseline is how the regression guard judges: rows, the committed
+// Package baseline is how the regression guard judges: counts, the
 // ones they are compared with, and their table.
 //
 // What it is not: a measurement. Package bench has the gates.

@@ -5,6 +5,7 @@ package server
 import (
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 
 	"kaas/internal/base/bufpool"
@@ -16,8 +17,9 @@ import (
 // Only builds with the tag guardtest hold this.
 func faulty(h netio.Handler) netio.Handler {
 	fault := os.Getenv("KAAS_GUARD_FAULT")
-	if !slices.Contains([]string{"", "copy", "allocation", "syscall", "write"}, fault) {
-		panic("KAAS_GUARD_FAULT is " + fault + "; allowed values are copy, allocation, syscall or write")
+	known := append([]string{"copy", "allocation", "syscall", "write"}, diskFaults...)
+	if fault != "" && !slices.Contains(known, fault) {
+		panic("KAAS_GUARD_FAULT is " + fault + "; allowed values are " + strings.Join(known, ", "))
 	}
 	return &faultyHandler{h, fault, make([]byte, 1<<20)}
 }
