@@ -1,0 +1,38 @@
+# Runs steps of .ci/run for the other workflows. They need Debian, and root for mounts and pods.
+name: ci
+
+on:
+  workflow_call:
+    inputs:
+      step:
+        description: The step of .ci/run after setup. Empty runs all of CI.
+        type: string
+        default: ""
+      seed:
+        description: KAAS_SEED. Empty derives it from the sources.
+        type: string
+        default: ""
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init --volume /tmp
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # make compat and make bench-check build released commits
+          persist-credentials: false
+      - run: git config --global --add safe.directory '*'
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/run ${STEP:+setup "$STEP"}
+        env:
+          STEP: ${{ inputs.step }}
+          KAAS_SEED: ${{ inputs.seed }}
