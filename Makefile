@@ -1,4 +1,4 @@
-# A machine needs Go, git and make for run, build, test and lint. What the
+# A machine needs Go, git and make for run, build, test and check. What the
 # other targets need stands beside them; .ci/run installs all of it.
 
 GO      ?= go
@@ -12,10 +12,8 @@ BUILD   := $(COMPILE) -trimpath -pgo=$(PGO) -ldflags '-s -w -X main.version=$(VE
 TEST := env AWS_EC2_METADATA_DISABLED=true $(GO) test -vet=off
 # With the assertions of the invariants build, too. By default each package would sleep for a second at its end.
 TEST_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(TEST) -race -tags invariants
-# The race detector links against the C library.
-CC_FOUND := $(shell command -v gcc || command -v clang)
 
-.PHONY: build run test race without-race race-long lint generate e2e conformance compat compat-release kubernetes kubernetes-admin pyroscope bench profile bench-compare bench-table bench-docs bench-check bench-baseline fuzz-short nightly clean FORCE
+.PHONY: build run check repository workflows stress bench-base test race without-race race-long lint generate e2e conformance compat compat-release kubernetes kubernetes-admin pyroscope bench profile bench-compare bench-table bench-docs bench-check bench-baseline fuzz-short clean FORCE
 
 build: kaas
 
@@ -31,23 +29,42 @@ run: build
 # Tests also wait, so more packages run at once than there are cores.
 PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))
 
-# Each test once: under the race detector, or without it if it is too slow there. TESTFLAGS=-v shows each test.
+# All unit tests, without the race detector. TESTFLAGS=-v shows each test.
 test:
-ifeq ($(CC_FOUND),)
 	$(TEST) $(PACKAGES_AT_ONCE) $(TESTFLAGS) ./...
-	@echo "no C compiler (gcc or clang): the race detector cannot run here; everything else has"
-else
-	@$(MAKE) --no-print-directory --keep-going race without-race
-endif
 
+without-race: test
+
+# Needs a C compiler.
 race:
 	$(TEST_RACE) -short $(PACKAGES_AT_ONCE) $(TESTFLAGS) ./...
 
-without-race:
-	tools/without-race $(TEST) $(PACKAGES_AT_ONCE) $(TESTFLAGS)
+# A test 20 times under CPU load: make stress PKG=./broker RUN=TestVisibleMeansDurable
+# With TAGS=e2e the test gets the built binary. Make must not expand a dollar sign in RUN.
+COUNT ?= 20
+stress: export STRESS_RUN := $(value RUN)
+stress: $(if $(TAGS),build kaas-bench)
+	@$(if $(TAGS),KAAS_BIN=$(abspath kaas)) tools/stress '$(PKG)' "$$STRESS_RUN" '$(COUNT)' \
+	  $(TEST) -tags '$(TAGS)' $(TESTFLAGS)
 
 race-long:
 	KAAS_NIGHTLY=1 $(TEST_RACE) -timeout 2h $(TESTFLAGS) ./...
+
+# All that can be checked without running a broker, the quickest first.
+check: workflows repository lint gosec
+
+# The rules of the repository, and whether the generated files are current.
+GENERATED = -count=1 -run TestGenerated ./internal/testkit/docs ./cmd/kaas
+repository:
+	$(TEST) -count=1 ./internal/testkit/lint
+	$(TEST) $(GENERATED)
+
+workflows: bin/actionlint
+	bin/actionlint .github/workflows/*.yml
+
+bin/actionlint: tools/actionlint/go.mod tools/actionlint/go.sum
+	$(GO) -C tools/actionlint build -o $(abspath $@) github.com/rhysd/actionlint/cmd/actionlint
+	@touch $@
 
 # The tags that only add test files, so that one pass of a linter sees them all.
 TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,faults,pyroscope,objectstorage
@@ -79,7 +96,7 @@ bin/staticcheck bin/checklocks &: tools/go.mod tools/go.sum
 
 # Writes docs/reference and deploy/crds from the code; a test says when to.
 generate:
-	KAAS_GENERATE=1 $(TEST) -count=1 -run TestGenerated ./internal/testkit/docs ./cmd/kaas
+	KAAS_GENERATE=1 $(TEST) $(GENERATED)
 
 # The built binary, driven by kcat, Apache Kafka's tools, clients and Streams (Java and Maven) and franz-go.
 e2e: build
@@ -153,16 +170,20 @@ bench-docs: build
 profile: build
 	./kaas bench profile --out profiles/default.pgo
 
-# The regression guard. strace and valgrind count.
-bench-check: build bin/kaas-valgrind
-	./kaas bench check
+# The regression guard: the working tree in turn with the commit BASE, by default the last release.
+# It needs strace and valgrind, except with ONLY=time.
+GUARD_FLAGS = --base bin/base/kaas --base-name "$$(cat bin/base/commit)" --only '$(ONLY)' $(BENCHFLAGS)
+bench-check: bench-base build bin/kaas-valgrind
+	./kaas bench check $(GUARD_FLAGS)
 
-# New baselines: make bench-baseline REASON='why the rows may move' [ONLY=gates]
-# The binary is linked again: straight from the linker its RSS is highest, and bench-check meets it like that.
-bench-baseline: bin/kaas-valgrind
-	rm -f kaas
-	$(MAKE) --no-print-directory build
-	./kaas bench baseline --reason '$(REASON)' --only '$(ONLY)'
+# Accepts the rows that are worse than at BASE: make bench-baseline REASON='why' [ONLY=syscalls]
+bench-baseline: export GUARD_REASON := $(value REASON)
+bench-baseline: bench-base build bin/kaas-valgrind
+	./kaas bench baseline --reason "$$GUARD_REASON" $(GUARD_FLAGS)
+
+bench-base: export GUARD_BASE := $(value BASE)
+bench-base:
+	GO='$(GO)' tools/build-base "$$GUARD_BASE"
 
 bin/kaas-valgrind: FORCE
 	$(COMPILE) -trimpath -pgo=$(PGO) -tags valgrind -o $@ ./cmd/kaas
@@ -175,25 +196,8 @@ fuzz-short:
 	    echo "$$package $$target"; $(TEST) -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package; \
 	  done; done
 
-# For a night: the searches that other targets only sample, longer random runs, the arm64 packages,
-# and the test that the regression guard catches a copy, an allocation and a system call more.
-nightly: export KAAS_NIGHTLY = 1
-nightly: build kaas-bench race-long model packages
-	$(TEST) -count=1 -timeout 1h ./...
-	$(TEST) -tags guardtest -count=1 -v -timeout 20m -run TestGuardCatches ./bench
-	$(TEST) -count=1 -timeout 3h -v -run 'TestMetamorphic|TestCompactionAgainstModel|TestCrashExplorer|TestDerivedFiles|TestExactlyOnceOverFaults' ./logstore -metamorphic.for=10m -explore.limit=5000 -derived.samples=40 -fault.stride=1
-	$(TEST) -count=1 -v -timeout 10m -run 'TestStoreThatHangs' ./internal/server -hang.for=1m
-	$(TEST) -count=1 -v -timeout 30m -run TestExtremeRequests ./cmd/kaas -extreme.for=10m -extreme.seed=0
-	KAAS_SEED=random $(TEST) -count=4 -timeout 1h -run 'TestConsumerSimulation|TestSimulation$$' ./group ./broker/coordinators
-	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=20 -timeout 2h ./e2e -run TestLogAsKafkas -cleaner.steps=400
-	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -parallel 8 -timeout 10m -v ./e2e -run TestDeadlinesAsKafka
-	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -timeout 2h -v ./e2e -skip TestDeadlinesAsKafka
-	$(MAKE) --no-print-directory --keep-going -j1 console object-storage kubernetes kubernetes-admin faults pods
-	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) KAAS_E2E_TARGET=cluster $(TEST) -tags e2e -count=1 -v -timeout 20m ./e2e \
-	  -run '^TestStreams(WordCountOverKills|TopicsNeedTheClientsRights)$$/^streams$$'
-	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -v ./e2e -run TestColdReadsStallNoLoop -cold.backlog=1000000000 -cold.memory=200000000 # root, perf
-
 clean:
 	rm -rf kaas kaas-bench bin dist
 
 include deploy/packages.mk deploy/pods.mk deploy/movein.mk deploy/gosec.mk deploy/model.mk deploy/faults.mk deploy/sshfs.mk deploy/console.mk deploy/objectstorage.mk
+include deploy/nightly.mk

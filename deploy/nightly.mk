@@ -1,0 +1,48 @@
+# The searches that other targets only sample, and the variants that they skip. The Makefile
+# includes this file. Each piece also runs alone; docs/dev/testing.md has their times.
+
+NIGHTLY = nightly-unit nightly-crash nightly-race nightly-e2e nightly-cluster nightly-faults \
+  nightly-packages nightly-guard
+.PHONY: nightly $(NIGHTLY)
+
+# A piece that fails does not stop the later ones.
+IN_TURN = --no-print-directory --keep-going -j1
+nightly:
+	@$(MAKE) $(IN_TURN) $(NIGHTLY)
+
+$(filter-out nightly-race,$(NIGHTLY)): export KAAS_NIGHTLY = 1
+
+nightly-unit: model
+	$(TEST) -count=1 -timeout 30m $(PACKAGES_AT_ONCE) $$($(GO) list ./... | grep -vx kaas/logstore)
+	$(TEST) -count=1 -v -run TestStoreThatHangs ./internal/server -hang.for=1m
+	$(TEST) -count=1 -v -run TestExtremeRequests ./cmd/kaas -extreme.for=1m -extreme.seed=0
+
+# Every crash point with up to EXPLORE_LIMIT outcomes, and a failure of every operation.
+EXPLORE_LIMIT ?= 64
+nightly-crash:
+	$(TEST) -count=1 -v -timeout 3h ./logstore -explore.limit=$(EXPLORE_LIMIT) -fault.stride=1 \
+	  -derived.samples=10 -metamorphic.for=1m
+
+# With the tests that make race skips as slow. Only make race-long has the full searches too.
+nightly-race:
+	$(TEST_RACE) -count=1 -timeout 30m $(PACKAGES_AT_ONCE) \
+	  $$(grep -rl --include='*_test.go' 'testutil.SkipIfShort(' . | \
+	    xargs grep -L '^//go:build [a-z]' | xargs dirname | sort -u)
+
+E2E_TEST = KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -v -timeout 1h ./e2e
+nightly-e2e: build kaas-bench console object-storage
+	$(E2E_TEST) -parallel 8 -run TestDeadlinesAsKafka
+	$(E2E_TEST) -skip TestDeadlinesAsKafka -cleaner.steps=400
+	$(E2E_TEST) -run TestColdReadsStallNoLoop -cold.backlog=1000000000 -cold.memory=200000000
+
+nightly-cluster: kubernetes kubernetes-admin move-in pods
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_E2E_TARGET=cluster $(E2E_TEST) \
+	  -run '^TestStreams(WordCountOverKills|TopicsNeedTheClientsRights)$$/^streams$$'
+
+nightly-faults: export FAULTS_DURATION ?= 4m
+nightly-faults: bin/kaas-nofence faults
+
+nightly-packages: packages
+
+nightly-guard:
+	$(TEST) -tags guardtest -count=1 -v -timeout 30m -run TestGuardCatches ./bench
