@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"kaas/bench/goals"
+	"kaas/bench/internal/paired"
 	"kaas/bench/record"
 )
 
@@ -68,17 +69,7 @@ func ratios(ours, theirs []float64) (values []float64) {
 	return values
 }
 
-func median(values []float64) float64 {
-	if len(values) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(values))
-	middle := len(sorted) / 2
-	if len(sorted)%2 == 1 {
-		return sorted[middle]
-	}
-	return (sorted[middle-1] + sorted[middle]) / 2
-}
+func median(values []float64) float64 { return paired.Median(values) }
 
 func newRow(dataDir string) (row, error) {
 	h, err := record.Header(dataDir)
