@@ -30,6 +30,7 @@ nightly-race:
 	    xargs grep -L '^//go:build [a-z]' | xargs dirname | sort -u)
 
 E2E_TEST = KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -v -timeout 1h ./e2e
+nightly-e2e: export KAAS_WALKS ?= 50
 nightly-e2e: build kaas-bench console object-storage
 	$(E2E_TEST) -parallel 8 -run TestDeadlinesAsKafka
 	$(E2E_TEST) -skip TestDeadlinesAsKafka -cleaner.steps=400
@@ -39,7 +40,6 @@ nightly-cluster: kubernetes kubernetes-admin move-in pods
 	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_E2E_TARGET=cluster $(E2E_TEST) \
 	  -run '^TestStreams(WordCountOverKills|TopicsNeedTheClientsRights)$$/^streams$$'
 
-nightly-faults: export FAULTS_DURATION ?= 4m
 nightly-faults: bin/kaas-nofence faults
 
 nightly-packages: packages

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	nightlyDuration = 10 * time.Minute
+	nightlyDuration = 4 * time.Minute
 	// defaultVolumePause outlasts the 8 s after which a broker whose own mount hangs restarts.
 	defaultVolumePause = 10 * time.Second
 )
