@@ -6,6 +6,7 @@ import (
 	"context"
 	"net"
 	"os/exec"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -24,6 +25,7 @@ type broker struct {
 	command     *exec.Cmd
 	log         process.Tail
 	plain, sasl string
+	requests    *kgo.Client // for the requests that admin lacks
 	admin       *kadm.Client
 }
 
@@ -32,17 +34,22 @@ func startBroker(t *testing.T, binary, dir string, flags ...string) *broker {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	b := &broker{t: t, ctx: ctx, plain: value(process.FreeAddress())(t), sasl: value(process.FreeAddress())(t)}
-	b.command = exec.Command(binary, "broker")
-	for _, setting := range []string{
-		"log.dirs=data", "http.address=", "listeners=PLAINTEXT://" + b.plain + ",SASL_PLAINTEXT://" + b.sasl,
+	settings := overrides(
+		"log.dirs=data", "http.address=", "listeners=PLAINTEXT://"+b.plain+",SASL_PLAINTEXT://"+b.sasl,
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 		"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2", "group.initial.rebalance.delay.ms=0",
 		// The test data ages, and nothing in it may expire.
 		"log.retention.ms=-1", "offsets.retention.minutes=100000000", "topic.trash.retention.ms=-1", "log.cleaner.backoff.ms=50",
-	} {
-		b.command.Args = append(b.command.Args, "--override", setting)
-	}
-	b.command.Args = append(b.command.Args, flags...)
+		// Nor may the members that send no heartbeats, and their locks.
+		"group.share.session.timeout.ms=600000", "group.share.max.session.timeout.ms=600000",
+		"group.streams.session.timeout.ms=600000", "group.streams.max.session.timeout.ms=600000",
+		"group.share.record.lock.duration.ms=600000", "group.share.max.record.lock.duration.ms=600000",
+		"group.streams.initial.rebalance.delay.ms=0", "group.streams.assignment.interval.ms=0",
+		"group.share.assignment.interval.ms=0", "share.coordinator.state.topic.num.partitions=2",
+		// The share state then ends with a snapshot that has batches, and with updates of it.
+		"share.coordinator.snapshot.update.records.per.snapshot=4",
+	)
+	b.command = exec.Command(binary, slices.Concat([]string{"broker"}, settings, flags)...)
 	b.command.Dir, b.command.Stderr = dir, &b.log
 	b.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	testutil.Must(t, b.command.Start())
@@ -61,8 +68,16 @@ func startBroker(t *testing.T, binary, dir string, flags ...string) *broker {
 		}
 		return conn.Close()
 	})
-	b.admin = kadm.NewClient(b.client())
+	b.requests = b.client()
+	b.admin = kadm.NewClient(b.requests)
 	return b
+}
+
+func overrides(settings ...string) (flags []string) {
+	for _, setting := range settings {
+		flags = append(flags, "--override", setting)
+	}
+	return flags
 }
 
 func (b *broker) stop(signal syscall.Signal) {

@@ -78,6 +78,13 @@ func (b *broker) records(topic string, isolation kgo.IsolationLevel) (records []
 
 func (b *broker) groupLines() (lines []string) {
 	for _, group := range value(b.admin.ListGroups(b.ctx))(b.t).Groups() {
+		switch group {
+		case shareGroup:
+			lines = append(lines, b.shareGroupLines()...)
+			continue // it has no committed offsets
+		case streamsGroup:
+			lines = append(lines, b.streamsGroupLines()...)
+		}
 		value(b.admin.FetchOffsets(b.ctx, group))(b.t).Each(func(o kadm.OffsetResponse) {
 			testutil.Must(b.t, o.Err)
 			lines = append(lines, fmt.Sprintf("group %s committed %s-%d %d %q", group, o.Topic, o.Partition, o.At, o.Metadata))

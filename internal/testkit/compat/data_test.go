@@ -34,9 +34,7 @@ func TestReleasedDataOpensWhole(t *testing.T) {
 				want := storedContents(t, commit, c.archive)
 
 				b := startBroker(t, binary, dir)
-				b.mustHold(want)
-				b.checkLogin()
-				b.checkTransactions()
+				b.checkWhole(commit, want)
 				if record := b.produce(b.client(), "recent", 0, "key", []byte("new")); record.Offset != 1 {
 					t.Errorf("a new record got offset %d, want 1", record.Offset)
 				}
@@ -49,9 +47,23 @@ func TestReleasedDataOpensWhole(t *testing.T) {
 	}
 }
 
+const (
+	firstRelease  = "f4f0cdf"
+	secondRelease = "90e5285"
+)
+
 // laterReleases are those with a trash, backups and cluster mode.
 func laterReleases(t *testing.T) []string {
-	return slices.DeleteFunc(releases(t), func(commit string) bool { return commit == "f4f0cdf" })
+	return slices.DeleteFunc(releases(t), func(commit string) bool { return commit == firstRelease })
+}
+
+// beforeThirdRelease says that a release lacks the bucket, tiering, share groups and streams groups.
+func beforeThirdRelease(commit string) bool {
+	return commit == firstRelease || commit == secondRelease
+}
+
+func releasesWithBucket(t *testing.T) []string {
+	return slices.DeleteFunc(releases(t), beforeThirdRelease)
 }
 
 func TestReleasedTrashRestores(t *testing.T) {
@@ -70,9 +82,7 @@ func TestReleasedBackupRestores(t *testing.T) {
 				dir, source := t.TempDir(), unpack(t, commit, archive)
 				run(t, dir, binary, "restore", filepath.Join(source, "backup"), "--override", "log.dirs=data")
 				b := startBroker(t, binary, dir)
-				b.mustHold(storedContents(t, commit, archive))
-				b.checkLogin()
-				b.checkTransactions()
+				b.checkWhole(commit, storedContents(t, commit, archive))
 				if archive == "cluster-stopped" {
 					testutil.Must(t, b.login(storedPassword(t, source)))
 				}
@@ -130,6 +140,23 @@ func (b *broker) login(password string) error {
 	client := b.client(kgo.SeedBrokers(b.sasl), kgo.SASL(scram.Auth{User: "app", Pass: password}.AsSha512Mechanism()))
 	defer client.Close()
 	return client.Ping(b.ctx)
+}
+
+// checkWhole compares the contents, and then goes on with what writeEverything has left.
+func (b *broker) checkWhole(commit string, want []string) {
+	b.t.Helper()
+	b.mustHold(want)
+	b.checkLogin()
+	b.checkTransactions()
+	b.checkGroups(commit)
+}
+
+func (b *broker) checkGroups(commit string) {
+	b.t.Helper()
+	if !beforeThirdRelease(commit) {
+		b.checkShareGroup()
+		b.checkStreamsGroup()
+	}
 }
 
 func (b *broker) mustHold(want []string) {

@@ -50,7 +50,7 @@ func TestMoveIn(t *testing.T) {
 				for step := range strings.FieldsSeq(c.order) {
 					steps[step]()
 				}
-				m.check()
+				m.check(commit)
 			})
 		}
 	}
@@ -138,13 +138,17 @@ func awaitTopics(b *broker, count int) {
 	})
 }
 
-func (m *move) check() {
+func (m *move) check(commit string) {
 	b := m.broker
-	awaitTopics(b, 6)
+	topics := 0
+	for _, line := range m.want {
+		if strings.HasPrefix(line, "topic ") && strings.Contains(line, " id ") {
+			topics++
+		}
+	}
+	awaitTopics(b, topics)
 	b.awaitLines(m.want)
-	b.mustHold(m.want)
-	b.checkLogin()
-	b.checkTransactions()
+	b.checkWhole(commit, m.want)
 	if m.password != "" {
 		testutil.Eventually(m.t, func() error { return b.login(m.password) })
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -23,14 +24,14 @@ func newInstallation(t *testing.T, binary string) *move {
 }
 
 // writeCluster fills a cluster of two brokers, and leaves them running.
-func (m *move) writeCluster() []*broker {
+func (m *move) writeCluster(commit string) []*broker {
 	t := m.t
 	testutil.Must(t, m.env.Apply(t.Context(), m.namespace, manifests+"---\n"+removedManifest+"---\n"+appManifest))
 	brokers := startBrokers(t, m.binary, m.dir, m.flags(m.accounts.Broker)...)
 	b := brokers[0]
 	awaitTopics(b, 4)
 	b.writeRemoved(func() { value(m.env.Kubectl(t.Context(), "delete", "-n", m.namespace, "kafkatopic", "removed"))(t) })
-	b.writeEverything()
+	b.writeEverything(commit)
 	encoded := value(m.env.Kubectl(t.Context(), "get", "-n", m.namespace, "secret", "app", "-o", "jsonpath={.data.password}"))(t)
 	m.password = string(value(base64.StdEncoding.DecodeString(encoded))(t))
 	testutil.Eventually(t, func() error { return b.login(m.password) })
@@ -48,11 +49,14 @@ func TestWriteReleasedCluster(t *testing.T) {
 			stored := value(filepath.Abs(filepath.Join("testdata", *release, name)))(t)
 			m := newInstallation(t, binary)
 			m.startOperator()
-			for _, b := range m.writeCluster() {
+			for _, b := range m.writeCluster(*release) {
 				b.stop(signal)
 			}
 			if signal == syscall.SIGTERM {
 				run(t, m.dir, binary, "backup", "backup", "--override", "log.dirs=data")
+				server := startS3(t)
+				run(t, m.dir, binary, "backup", bucketURL, "--override", "log.dirs=data")
+				saveBucket(t, server, m.dir)
 			}
 			testutil.Must(t, os.WriteFile(filepath.Join(m.dir, "password"), []byte(m.password), 0o600))
 			pack(t, m.dir, stored, m.want)
@@ -62,12 +66,16 @@ func TestWriteReleasedCluster(t *testing.T) {
 
 // TestUpgrade replaces the operator and then one broker after the other, as helm upgrade does.
 func TestUpgrade(t *testing.T) {
+	newest := run(t, root, "git", append([]string{"rev-list", "-1", "--topo-order"}, releases(t)...)...)
 	for _, commit := range laterReleases(t) {
 		t.Run(commit, func(t *testing.T) {
+			if !strings.HasPrefix(newest, commit) {
+				testutil.Nightly(t, "an upgrade that skips a release")
+			}
 			_, released := checkout(t, commit)
 			m := newInstallation(t, released)
 			m.startOperator()
-			brokers := m.writeCluster()
+			brokers := m.writeCluster(commit)
 
 			m.binary = program(t, "KAAS_BIN")
 			m.stopOperator()
@@ -83,6 +91,7 @@ func TestUpgrade(t *testing.T) {
 			b.checkLogin()
 			testutil.Must(t, b.login(m.password))
 			b.checkTransactions()
+			b.checkGroups(commit)
 			b.checkRemoved()
 		})
 	}

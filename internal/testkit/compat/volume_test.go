@@ -65,6 +65,7 @@ func TestReleasedVolumeOpensWhole(t *testing.T) {
 					b.awaitLines(want)
 					b.mustHold(want)
 					b.checkLogin()
+					b.checkGroups(commit)
 					testutil.Must(t, b.login(storedPassword(t, dir)))
 					if list := b.trash("list"); !strings.Contains(list, "removed") {
 						t.Errorf("the trash has lost its topic:\n%s", list)

@@ -63,11 +63,9 @@ func TestWriteReleasedData(t *testing.T) {
 	_, binary := checkout(t, *release)
 	target := value(filepath.Abs(filepath.Join("testdata", *release)))(t)
 	for name, signal := range map[string]syscall.Signal{"stopped": syscall.SIGTERM, "killed": syscall.SIGKILL} {
-		dir := t.TempDir()
-		testutil.Must(t, os.MkdirAll(dir+"/data/resources", 0o755))
-		testutil.Must(t, os.WriteFile(dir+"/data/resources/team.yaml", []byte(manifests), 0o644))
+		dir := dirWithManifests(t)
 		b := startBroker(t, binary, dir)
-		b.writeEverything()
+		b.writeEverything(*release)
 		contents := b.contents()
 		b.stop(signal)
 		if name == "stopped" {
@@ -86,6 +84,13 @@ func TestWriteReleasedData(t *testing.T) {
 	pack(t, dir, filepath.Join(target, "trash"), nil)
 }
 
+func dirWithManifests(t *testing.T) string {
+	dir := t.TempDir()
+	testutil.Must(t, os.MkdirAll(dir+"/data/resources", 0o755))
+	testutil.Must(t, os.WriteFile(dir+"/data/resources/team.yaml", []byte(manifests), 0o644))
+	return dir
+}
+
 // pack writes everything in dir to an archive, and beside it what clients must see.
 func pack(t *testing.T, dir, stored string, contents []string) {
 	if _, err := os.Stat(stored + ".tar.gz"); err == nil {
@@ -98,10 +103,14 @@ func pack(t *testing.T, dir, stored string, contents []string) {
 	run(t, dir, "tar", "--owner=0", "--group=0", "--numeric-owner", "-czf", stored+".tar.gz", ".")
 }
 
-func (b *broker) writeEverything() {
+func (b *broker) writeEverything(commit string) {
 	b.writeUsers()
 	b.writeOrders()
 	b.writeCompacted()
+	if !beforeThirdRelease(commit) {
+		b.writeShareGroup()
+		b.writeStreamsGroup()
+	}
 	b.writeTransactions()
 	b.createTopic("recent", nil)
 	b.produce(b.client(), "recent", 0, "key", []byte("durable in the commit journal"))
