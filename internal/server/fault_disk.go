@@ -3,6 +3,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/base/pace"
 	"kaas/internal/base/vfs"
 )
 
@@ -59,13 +61,15 @@ type delayedFile struct {
 	delay func() time.Duration
 }
 
+func (f delayedFile) wait() { pace.Sleep(context.Background(), f.delay()) }
+
 func (f delayedFile) Datasync() error {
-	time.Sleep(f.delay())
+	f.wait()
 	return f.File.Datasync()
 }
 
 func (f delayedFile) WriteSync(p []byte, off int64) error {
-	time.Sleep(f.delay())
+	f.wait()
 	return f.File.WriteSync(p, off)
 }
 
