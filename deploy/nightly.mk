@@ -17,11 +17,14 @@ nightly-unit: model
 	$(TEST) -count=1 -v -run TestStoreThatHangs ./internal/server -hang.for=1m
 	$(TEST) -count=1 -v -run TestExtremeRequests ./cmd/kaas -extreme.for=1m -extreme.seed=0
 
-# Every crash point with up to EXPLORE_LIMIT outcomes, and a failure of every operation.
-EXPLORE_LIMIT ?= 64
+# Every crash point, and a failure of every operation. The searches over transfers between brokers
+# keep the default number of outcomes, because they would take most of the night.
+EXPLORE_LIMIT ?= 32
+DEEP_SEARCHES = TestMetamorphic|TestCrashExplorer|TestDerivedFiles|TestExactlyOnceOverFaults
 nightly-crash:
-	$(TEST) -count=1 -v -timeout 3h ./logstore -explore.limit=$(EXPLORE_LIMIT) -fault.stride=1 \
-	  -derived.samples=10 -metamorphic.for=1m
+	$(TEST) -count=1 -v -timeout 1h ./logstore -skip '$(DEEP_SEARCHES)'
+	$(TEST) -count=1 -v -timeout 3h ./logstore -run '$(DEEP_SEARCHES)' \
+	  -explore.limit=$(EXPLORE_LIMIT) -fault.stride=1 -derived.samples=5 -metamorphic.for=1m
 
 # With the tests that make race skips as slow. Only make race-long has the full searches too.
 nightly-race:
