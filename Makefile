@@ -77,6 +77,10 @@ SYSCALL_PACKAGES = $$($(GO) list -f '{{.Name}} {{.ImportPath}} {{.Imports}}|{{.D
 lint gosec: export GOGC = 400
 lint gosec: export GOMEMLIMIT = 4GiB
 
+# ST1005: error texts that go to clients are Kafka's, which begin with capitals. This is a flag because
+# staticcheck ignores its configuration file in a checkout below the user's cache directory.
+STATICCHECK = $(abspath bin/staticcheck) -checks inherit,-ST1005
+
 # gofmt, a tidy go.mod, vet, staticcheck, checklocks; versions are pinned in tools/go.mod.
 lint: bin/staticcheck bin/checklocks
 	@unformatted="$$(gofmt -l . )"; test -z "$$unformatted" || { echo "not gofmt'd:"; echo "$$unformatted"; exit 1; }
@@ -85,8 +89,8 @@ lint: bin/staticcheck bin/checklocks
 	$(GO) -C tools/dist mod tidy -diff
 	$(GO) -C tools/dist vet ./...
 	GOOS=linux GOARCH=arm64 $(BUILD) $(SYSCALL_PACKAGES)
-	bin/staticcheck -tags $(TEST_TAGS) ./...
-	cd tools/dist && ../../bin/staticcheck ./...
+	$(STATICCHECK) -tags $(TEST_TAGS),guardtest ./...
+	cd tools/dist && $(STATICCHECK) ./...
 	# Annotated locks only: checklocks also guesses, from how often a lock is held.
 	$(GO) vet -vettool=$(abspath bin/checklocks) -inferred=false ./...
 
@@ -157,7 +161,7 @@ RIVAL ?= kafka
 bench-compare: build
 	./kaas bench compare --rival $(RIVAL) --rows '$(ROWS)' $(BENCHFLAGS)
 
-# The newest row of each target, of whichever run; BENCHFLAGS='--commit 190826d --all'
+# The newest results of each scenario, and the targets; BENCHFLAGS='--commit 1a3152d --all'
 # INTO=FILE also writes the table between that file's verdicts markers.
 bench-table: build
 	./kaas bench table --into '$(INTO)' $(BENCHFLAGS)
