@@ -6,7 +6,7 @@
 // turn with what it is compared with (A B B A), their rows
 // in bench/results, the headline (kaas and Kafka with their defaults),
 // the comparison with another broker, the profile for builds,
-// and the regression guard with its baselines.
+// and the regression guard.
 //
 // What it is not: a part of the broker. It imports no room of the tower and
 // none imports it; cmd/kaas-bench mounts Command as `kaas bench`. Driving and

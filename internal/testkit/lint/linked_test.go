@@ -43,7 +43,7 @@ func TestOnlyLeasesAreLinked(t *testing.T) {
 
 // Once a program can call a method by a name that is not a constant, the linker keeps every exported
 // method, which adds a sixth to the binary. Go's templates do that, and so do cobra's when one is set.
-// If a library begins to, the size row of make bench-check fails; -ldflags=-dumpdep marks it <ReflectMethod>.
+// If a library begins to, the size row of make bench-check shows it; -ldflags=-dumpdep marks it <ReflectMethod>.
 func TestUnusedMethodsAreDropped(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
