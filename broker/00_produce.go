@@ -477,6 +477,7 @@ func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
 	}
 	if o.acks == -1 {
 		p.waiter.Offset = result.LastOffset + 1
+		p.waiter.OpenCount = result.OpenCount
 		p.commit.Store(commitPending)
 	}
 	return true

@@ -236,5 +236,5 @@ func (b *Broker) appendDeadLetters(topic meta.UUID, partition int32, records []b
 	}
 	l.served.bytesIn.Add(int64(len(records)))
 	l.served.recordsIn.Add(result.LastOffset - result.BaseOffset + 1)
-	log.WhenCommitted(&logstore.Waiter{Offset: result.LastOffset + 1, Done: func(_ *logstore.Waiter, err error) { done(errorCode(err)) }})
+	log.WhenCommitted(result.Waiter(func(err error) { done(errorCode(err)) }))
 }

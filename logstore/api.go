@@ -110,6 +110,17 @@ type AppendResult struct {
 	Duplicate       bool // the batch was appended before; the offsets are the first append's
 	BeganCommit     bool // it woke the goroutine that commits
 	WantsRoom       bool // the next append of this size is slower unless MakeRoom is called before
+
+	OpenCount int32 // of the partition at the append; a Waiter for these records needs it
+}
+
+// Waiter returns a waiter for the commit of the appended records.
+func (r AppendResult) Waiter(done func(error)) *Waiter {
+	return &Waiter{
+		Offset:    r.LastOffset + 1,
+		OpenCount: r.OpenCount,
+		Done:      func(_ *Waiter, err error) { done(err) },
+	}
 }
 
 // Isolation bounds what a read may see.

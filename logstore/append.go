@@ -107,6 +107,7 @@ func (p *Partition) warm() error {
 // +checklocks:p.mu
 func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOptions, c *Config, nowMs int64) (AppendResult, error) {
 	result := AppendResult{LogStartOffset: p.logStart.Load(), LogAppendTimeMs: info.AppendTimeMs}
+	result.OpenCount = p.OpenCount()
 	if f := p.failure.Load(); f != nil {
 		return result, *f
 	}

@@ -271,7 +271,7 @@ func (p *Partition) sync(syncDir bool) (err error) {
 }
 
 // WhenCommitted calls w.Done once, when every offset below w.Offset is committed by the flush policy or the partition
-// failed; possibly before it returns.
+// failed; possibly before it returns. Set w.OpenCount before acknowledging records; see OpenCount.
 func (p *Partition) WhenCommitted(w *Waiter) {
 	if p.mu.TryLock() {
 		p.markLocked()
@@ -290,6 +290,8 @@ func (p *Partition) addWaiterAndUnlock(w *Waiter) {
 	var err error
 	if f := p.failure.Load(); f != nil {
 		err = *f
+	} else if w.OpenCount != 0 && w.OpenCount != p.OpenCount() {
+		err = p.wrap(errReopened)
 	} else if p.high.Offset() < w.Offset {
 		p.waiters.Add(w)
 		p.mu.Unlock()

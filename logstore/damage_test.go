@@ -309,7 +309,8 @@ func TestReadBeyondTheDurableEnd(t *testing.T) {
 	}
 	defer s.Release()
 	failing.Store(true)
-	if _, err := p.Append(records(big), AppendOptions{}); err != nil {
+	lost, err := p.Append(records(big), AppendOptions{})
+	if err != nil {
 		t.Fatal(err)
 	}
 	tail, err := p.Read(1, 1<<20, true, ReadLogEnd)
@@ -318,12 +319,12 @@ func TestReadBeyondTheDurableEnd(t *testing.T) {
 	}
 	defer tail.Release()
 	close(hold)
-	if err := awaitErr(p, 2); !errors.Is(err, ErrStorage) {
+	if err := awaitAppend(p, lost); !errors.Is(err, ErrStorage) {
 		t.Fatal(err)
 	}
 	failing.Store(false)
 	for r, err := p.Append(records("again"), AppendOptions{}); ; r, err = p.Append(records("again"), AppendOptions{}) {
-		if err == nil && r.BaseOffset == 1 && awaitErr(p, 2) == nil {
+		if err == nil && r.BaseOffset == 1 && awaitAppend(p, r) == nil {
 			break
 		}
 		if err != nil && !errors.Is(err, ErrStorage) {
@@ -668,15 +669,16 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 	p.SetConfig(func() Config { c := p.Config(); c.IndexIntervalBytes = 100_000; return c }())
 	p.recoveryPoint.Store(0) // all of it is scanned, and indexed sparsely
 	failing.Store(true)
-	if _, err := p.Append(records("lost"), AppendOptions{}); err != nil {
+	lost, err := p.Append(records("lost"), AppendOptions{})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := awaitErr(p, 2501); !errors.Is(err, ErrStorage) {
+	if err := awaitAppend(p, lost); !errors.Is(err, ErrStorage) {
 		t.Fatal(err)
 	}
 	failing.Store(false)
 	for r, err := p.Append(records("again"), AppendOptions{}); ; r, err = p.Append(records("again"), AppendOptions{}) {
-		if err == nil && awaitErr(p, r.LastOffset+1) == nil {
+		if err == nil && awaitAppend(p, r) == nil {
 			break
 		}
 		if err != nil && !errors.Is(err, ErrStorage) {

@@ -512,11 +512,12 @@ func exploreInPlace(t *testing.T, x *explorer) {
 	x.fault.Store(&fault)
 	failing.Store(true)
 	i := n.model.tried.Add(1) - 1
-	if _, err := n.p.Append(produced(7, 0, int32(i), false, fmt.Sprint(i)), AppendOptions{}); err != nil {
+	lost, err := n.p.Append(produced(7, 0, int32(i), false, fmt.Sprint(i)), AppendOptions{})
+	if err != nil {
 		t.Fatal(err)
 	}
 	<-tried
-	if err := awaitErr(n.p, i+1); !errors.Is(err, ErrStorage) {
+	if err := awaitAppend(n.p, lost); !errors.Is(err, ErrStorage) {
 		t.Fatalf("%v", err)
 	}
 	x.armed.Store(true)
@@ -525,7 +526,7 @@ func exploreInPlace(t *testing.T, x *explorer) {
 	again.Append(1000, []byte("longer"), fmt.Append(nil, i))
 	for { // other bytes at the same place: nothing that remembers those of the failed commit may bring them back
 		r, err := n.p.Append(build(&again), AppendOptions{})
-		if err == nil && awaitErr(n.p, r.LastOffset+1) == nil {
+		if err == nil && awaitAppend(n.p, r) == nil {
 			break
 		}
 		if err != nil && !errors.Is(err, ErrStorage) {

@@ -48,7 +48,7 @@ func TestDirectoryThatFailsWhileServing(t *testing.T) {
 			for _, p := range in["/b"] {
 				r, err := p.Append(records("lost"), AppendOptions{})
 				if err == nil {
-					err = awaitErr(p, r.LastOffset+1)
+					err = awaitAppend(p, r)
 				}
 				if !errors.Is(err, ErrStorage) {
 					t.Errorf("%s in the directory that fails: %v", p.Topic(), err)

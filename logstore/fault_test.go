@@ -106,7 +106,7 @@ func (r *faultyRun) sendWindow(p *Partition, producer int) error {
 		sent = append(sent, result)
 	}
 	for _, result := range sent {
-		if err := awaitErr(p, result.LastOffset+1); err != nil {
+		if err := awaitAppend(p, result); err != nil {
 			failure = err
 			break
 		}

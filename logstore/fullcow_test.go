@@ -58,7 +58,7 @@ func TestReadsGoOnAfterASyncFoundNoSpace(t *testing.T) {
 	full.Store(true)
 	r, err := p.Append(records("b"), AppendOptions{})
 	if err == nil {
-		err = awaitErr(p, r.LastOffset+1)
+		err = awaitAppend(p, r)
 	}
 	if !errors.Is(err, ErrStorage) {
 		t.Fatalf("commit on a full volume: %v", err)

@@ -28,6 +28,17 @@ func (p *Partition) heal() (again bool) {
 	return true
 }
 
+// OpenCount is 1, plus the number of recoveries after a failure.
+//
+// A recovery truncates what was not committed, and later records get the same offsets. The failure
+// completes all waiters that the partition has, but an append and its WhenCommitted are two calls,
+// and a failing disk can hold up the caller between them until the recovery is over. Such a waiter
+// would be acknowledged by the commit of other records. So it carries the count of its append, and
+// fails if that has changed.
+func (p *Partition) OpenCount() int32 { return p.reopens.Load() + 1 }
+
+var errReopened = fmt.Errorf("%w: the partition was recovered before the commit", ErrStorage)
+
 // recoverInPlace opens the partition's directory as a start does and puts what it finds into p. Readers that hold slices of
 // the old segments keep them.
 func (p *Partition) recoverInPlace() error {
@@ -122,6 +133,9 @@ func (p *Partition) adopt(q *Partition) error {
 	p.generation, p.syncErr = p.generation+1, nil
 	spare := p.spare
 	p.spare, p.spareWanted = nil, false
+	if p.failure.Load() != nil {
+		p.reopens.Add(1)
+	}
 	p.failure.Store(nil)
 	pending := len(p.pending) > 0
 	p.mu.Unlock()

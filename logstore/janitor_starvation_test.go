@@ -19,7 +19,7 @@ func TestRetentionRunsBesideEndlessRolls(t *testing.T) {
 	fillSegment := func(p *Partition) {
 		r, err := p.Append(records(strings.Repeat("x", 120)), AppendOptions{})
 		if err == nil && p == retained {
-			err = awaitErr(p, r.LastOffset+1)
+			err = awaitAppend(p, r)
 		}
 		if err != nil {
 			t.Error(err)

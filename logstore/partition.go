@@ -44,6 +44,9 @@ type Partition struct {
 	// +checkatomic
 	// +checklocks:mu
 	totalBytes atomic.Int64 // of the local segments
+	// +checkatomic
+	// +checklocks:mu
+	reopens atomic.Int32 // recoveries after a failure; unlike generation, it leaves out moves
 
 	// mu serializes appends. It is never held across a sync or a rename.
 	mu sync.Mutex

@@ -201,6 +201,13 @@ func awaitErr(p *Partition, offset int64) error {
 	return <-done
 }
 
+// awaitAppend also returns if a recovery has truncated the records before the wait begins.
+func awaitAppend(p *Partition, r AppendResult) error {
+	done := make(chan error, 1)
+	p.WhenCommitted(r.Waiter(func(err error) { done <- err }))
+	return <-done
+}
+
 // content copies the bytes of a slice; what is not durable is not mapped.
 func content(t testing.TB, s *Slice) []byte {
 	t.Helper()

@@ -3,6 +3,7 @@ package coordinators
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"kaas/codec/batch"
 	"kaas/logstore"
@@ -12,18 +13,28 @@ import (
 const groupLoadReadBytes = 1 << 20
 
 // shardLog is a partition of an internal topic as coord's log.
-type shardLog struct{ log *logstore.Partition }
+type shardLog struct {
+	log *logstore.Partition
+	// openCount is that of the last Append or Replay, until WhenCommitted takes it. Later waits for
+	// the same offset need none, because a failure of the first one ends the shard.
+	openCount atomic.Int32
+}
 
 func (l *shardLog) Append(batches []byte) (endOffset int64, err error) {
 	result, err := l.log.Append(batches, logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: l.log.LeaderEpoch()})
 	if err != nil {
 		return 0, err
 	}
+	l.openCount.Store(result.OpenCount)
 	return result.LastOffset + 1, nil
 }
 
 func (l *shardLog) WhenCommitted(endOffset int64, done func(err error)) {
-	l.log.WhenCommitted(&logstore.Waiter{Offset: endOffset, Done: func(_ *logstore.Waiter, err error) { done(err) }})
+	l.log.WhenCommitted(&logstore.Waiter{
+		Offset:    endOffset,
+		OpenCount: l.openCount.Swap(0),
+		Done:      func(_ *logstore.Waiter, err error) { done(err) },
+	})
 }
 
 // CheckProducer implements coord.Log.
@@ -38,6 +49,7 @@ func (l *shardLog) MaxBatchBytes() int { return int(l.log.Config().MaxMessageByt
 // meanwhile: the shard that is loading is the only writer.
 func (l *shardLog) Replay(ctx context.Context, visit func(batch.View) error) (endOffset int64, err error) {
 	log := l.log
+	l.openCount.Store(log.OpenCount())
 	endOffset = log.LogEndOffset()
 	var scratch []byte
 	for offset := log.LogStartOffset(); offset < endOffset; {

@@ -230,7 +230,7 @@ func TestShareStateSurvivesACrashAnywhere(t *testing.T) {
 		clone, err := files.Clone(random.IntN)
 		testutil.Must(t, err)
 		store, log, config := shareShard(t, clone)
-		steps, err := coord.NewSteps(sharestate.NewMachine(config), &shardLog{log}, 1, 1)
+		steps, err := coord.NewSteps(sharestate.NewMachine(config), &shardLog{log: log}, 1, 1)
 		testutil.Must(t, err)
 		whole := 0
 		for key, s := range steps.Machine.All {
@@ -244,7 +244,7 @@ func TestShareStateSurvivesACrashAnywhere(t *testing.T) {
 		testutil.Must(t, errors.Join(store.Close(context.Background()), clone.Close()))
 		return nil
 	}})
-	steps, err := coord.NewSteps(sharestate.NewMachine(config), &shardLog{log}, 1, 1)
+	steps, err := coord.NewSteps(sharestate.NewMachine(config), &shardLog{log: log}, 1, 1)
 	testutil.Must(t, err)
 	var nowMs int64
 	handle := func(op sharestate.Op, key sharestate.Key, state sharestate.State) {

@@ -131,7 +131,7 @@ func (c *Coordinators) appendMarker(log *logstore.Partition, m marker, done func
 				done(err)
 				return
 			}
-			log.WhenCommitted(&logstore.Waiter{Offset: result.LastOffset + 1, Done: func(_ *logstore.Waiter, err error) { done(err) }})
+			log.WhenCommitted(result.Waiter(done))
 		}
 		if log.SeveralVolumes() { // this goroutine also serves partitions of other volumes, and the write may block
 			go write()

@@ -6,6 +6,8 @@ type Waiter struct {
 	Offset int64
 	Done   func(w *Waiter, err error) // called once, with no lock held, on a worker or on the caller's goroutine
 	User   any
+	// OpenCount is that of the log when Offset was taken from it. With 0 it is not checked.
+	OpenCount int32
 
 	next *Waiter // owner: the lock of the list while queued
 }

@@ -208,7 +208,7 @@ func endTransactions(p *logstore.Partition, decided decisions) error {
 			return err
 		}
 		committed := make(chan error, 1)
-		p.WhenCommitted(&logstore.Waiter{Offset: result.LastOffset + 1, Done: func(_ *logstore.Waiter, err error) { committed <- err }})
+		p.WhenCommitted(result.Waiter(func(err error) { committed <- err }))
 		if err := <-committed; err != nil {
 			return err
 		}
