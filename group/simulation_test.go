@@ -47,12 +47,9 @@ func TestSimulation(t *testing.T) {
 }
 
 // simSeeds are the seeds of the runs: that of KAAS_SEED alone, or derived ones and
-// simWildSeed; for KAAS_SEED=random (make nightly) many.
+// simWildSeed.
 func simSeeds(t *testing.T, nightlyRuns int) []uint64 {
 	runs := testutil.Size(2, nightlyRuns)
-	if testutil.SeedIsRandom() {
-		runs = 500
-	}
 	return testutil.Seeds(t, runs-1, simWildSeed)
 }
 

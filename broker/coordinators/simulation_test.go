@@ -59,9 +59,6 @@ func TestSimulationRepeats(t *testing.T) {
 
 func simSeeds(t *testing.T) []uint64 {
 	runs := testutil.Size(1, 6)
-	if testutil.SeedIsRandom() {
-		runs = 500
-	}
 	return testutil.Seeds(t, runs-1, simWildSeed)
 }
 

@@ -69,10 +69,10 @@ func Rand(t testing.TB) *rand.Rand {
 	return rand.New(Source(t))
 }
 
-// SeedIsRandom reports whether KAAS_SEED=random asks for new cases.
-func SeedIsRandom() bool { return os.Getenv("KAAS_SEED") == "random" }
+// seedIsRandom reports whether KAAS_SEED=random asks for new cases.
+func seedIsRandom() bool { return os.Getenv("KAAS_SEED") == "random" }
 
-func seedIsPinned() bool { return os.Getenv("KAAS_SEED") != "" && !SeedIsRandom() }
+func seedIsPinned() bool { return os.Getenv("KAAS_SEED") != "" && !seedIsRandom() }
 
 func repeatCommand(t testing.TB, seed string) string {
 	test, _, _ := strings.Cut(t.Name(), "/")
@@ -134,7 +134,7 @@ func seedOfRepetition(repetition uint64) (uint64, error) {
 		}
 		return seed, nil
 	}
-	if SeedIsRandom() {
+	if seedIsRandom() {
 		return randomSeed + repetition*repetitionStride, nil
 	}
 	hash, err := packageHash()
