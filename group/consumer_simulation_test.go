@@ -29,7 +29,7 @@ import (
 //   - When the faults end, every group becomes stable and all partitions have an owner
 //     who knows it; when the clients end, nothing is left in memory.
 //
-// KAAS_SEED repeats a run, which is a function of its seed; KAAS_SEED=random makes many.
+// KAAS_SEED repeats a run, which is a function of its seed.
 func TestConsumerSimulation(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
