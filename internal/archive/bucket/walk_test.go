@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,9 +22,14 @@ type walk struct {
 	faulty   objstore.Store
 	volume   Place // the last one that was restored
 	actors   []*actor
-	late     []func() error
+	late     []lateRequest
 	promised []*Cut // that a commit or a poll has reported
 	offset   int64
+}
+
+type lateRequest struct {
+	isClaim bool
+	call    func() error
 }
 
 type actor struct {
@@ -33,7 +39,7 @@ type actor struct {
 	uploads  []*Segment
 }
 
-func (k *walk) intercept(_ context.Context, op objstore.Op, _ string, call func() error) error {
+func (k *walk) intercept(_ context.Context, op objstore.Op, key string, call func() error) error {
 	if op == objstore.OpGet { // which run in parallel
 		return call()
 	}
@@ -45,11 +51,20 @@ func (k *walk) intercept(_ context.Context, op objstore.Op, _ string, call func(
 	case 1:
 		testutil.Must(k.t, call())
 	case 2:
-		k.late = append(k.late, call)
+		k.late = append(k.late, lateRequest{strings.HasPrefix(key, claimsPrefix), call})
 	default:
 		return call()
 	}
 	return errLost
+}
+
+// deliverLate lets the delayed requests for claims arrive, or all the others.
+func (k *walk) deliverLate(claims bool) {
+	for _, request := range k.late {
+		if request.isClaim == claims {
+			testutil.Must(k.t, request.call())
+		}
+	}
 }
 
 func (k *walk) step() {
@@ -64,7 +79,7 @@ func (k *walk) step() {
 	switch n := k.random.IntN(100); {
 	case n < 4 && len(k.late) > 0:
 		i := k.random.IntN(len(k.late))
-		err, k.late = k.late[i](), slices.Delete(k.late, i, i+1)
+		err, k.late = k.late[i].call(), slices.Delete(k.late, i, i+1)
 	case n < 6:
 		err = k.restore()
 	case n < 20:
@@ -171,11 +186,12 @@ func TestRandomWalks(t *testing.T) {
 				t.Fatalf("only %d cuts were committed", len(k.promised))
 			}
 			// Once the faults have ended, nothing stays that the last cut does not name.
+			// The late claim of a failed restore would have the number of the next restore, and
+			// depose it if its random id is higher. That is a fault, so claims arrive first.
+			k.deliverLate(true)
 			_, volume := k.world.restore(newest)
 			writer := k.claim(volume)
-			for _, call := range k.late {
-				testutil.Must(t, call())
-			}
+			k.deliverLate(false)
 			for range 7 {
 				k.pass(time.Hour)
 				testutil.Must(t, writer.Commit(ctx, k.cutOf(segmentsOf(writer.Cut())...)))
