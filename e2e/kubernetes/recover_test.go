@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -155,7 +156,8 @@ func TestRecoverACluster(t *testing.T) {
 	backup, secrets := velero.backUp(), running.backUp()
 	running.addBroker(11, patience).Kill() // its cache must not be needed
 	orders := running.loads[0]
-	producer := running.client(kgo.TransactionalID("open"), kgo.TransactionTimeout(patience), kgo.DefaultProduceTopic("orders"))
+	// The transaction stays open during several recoveries, each of which has its own patience.
+	producer := running.client(kgo.TransactionalID("open"), kgo.TransactionTimeout(15*time.Minute), kgo.DefaultProduceTopic("orders"))
 	must(t, producer.BeginTransaction())
 	records, err := orders.send(running.context(), producer, "open")
 	must(t, cmp.Or(err, orders.remember(records)))
