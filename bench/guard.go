@@ -43,14 +43,17 @@ type gate struct {
 	measure func(guardOptions) ([]guardRow, error)
 }
 
-const timeGateName = "time"
+const (
+	instructionGateName = "instructions"
+	timeGateName        = "time"
+)
 
 var gates = []gate{
 	{"size", sizeGate},
 	{"memory", memoryGate},
 	{"allocations", allocationGate},
 	{"syscalls", syscallGate},
-	{"instructions", instructionGate},
+	{instructionGateName, instructionGate},
 	{timeGateName, timeGate},
 }
 

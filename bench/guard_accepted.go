@@ -21,7 +21,7 @@ type acceptedRows []guardRow
 func readAccepted(o guardOptions) (acceptedRows, error) {
 	rows, err := baseline.Read(o.Accepted)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, err
+		return nil, fmt.Errorf("%w; correct or remove that file of accepted regressions", err)
 	}
 	return slices.DeleteFunc(rows, func(r guardRow) bool { return r.Commit != o.BaseName }), nil
 }

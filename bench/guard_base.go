@@ -13,6 +13,7 @@ import (
 	"kaas/bench/baseline"
 	"kaas/bench/generator"
 	"kaas/bench/internal/paired"
+	"kaas/internal/base/parallel"
 )
 
 // guardTime is how long after its start the guard begins further rounds for unclear rows.
@@ -41,7 +42,8 @@ func checkAgainstBase(ctx context.Context, o guardOptions, out io.Writer) error 
 	}
 	if worse := result.print(out); len(worse) > 0 {
 		return fmt.Errorf("these rows are worse than at %s:\n  %s\n"+
-			"if that is meant: make bench-baseline BASE=%[1]s REASON='…'", o.BaseName, strings.Join(worse, "\n  "))
+			"if that is meant, and no ceiling: make bench-baseline REASON='…', with the same BASE",
+			o.BaseName, strings.Join(worse, "\n  "))
 	}
 	fmt.Fprintf(out, "no gated row is worse than at %s\n", o.BaseName)
 	return nil
@@ -114,20 +116,25 @@ func (o *guardOptions) copyBroker(flag string) error {
 }
 
 func (r *guardResult) measureCounts(base, now guardOptions, accepted acceptedRows, g gate) error {
-	rows, err := g.measure(base)
-	if err != nil {
-		return naming(guardSideNames[0], err)
+	sides := []guardOptions{base, now}
+	atOnce := 1
+	if g.name == instructionGateName {
+		atOnce = len(sides) // valgrind is slow, and uses one core
 	}
-	for _, row := range rows {
+	var rows [2][]guardRow
+	failures := parallel.Map(len(sides), atOnce, func(side int) (err error) {
+		rows[side], err = g.measure(sides[side])
+		return naming(guardSideNames[side], err)
+	})
+	for _, row := range rows[0] {
 		row.Commit = now.BaseName
 		r.baseCounts = append(r.baseCounts, row)
 	}
-	rows, err = g.measure(now)
-	for _, row := range rows {
+	for _, row := range rows[1] {
 		row.Absolute += accepted.increase(row.Row)
 		r.counts = append(r.counts, row)
 	}
-	return naming(guardSideNames[1], err)
+	return errors.Join(failures...)
 }
 
 func (r *guardResult) measureTimed(base, now guardOptions, accepted acceptedRows, deadline time.Time) error {

@@ -3,6 +3,7 @@ package bench
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"kaas/bench/internal/paired"
@@ -14,20 +15,24 @@ type guardLoad struct {
 	name       string
 	partitions int
 	batchBytes int
-	tail       bool    // a consumer reads at the tail; a paced load must then have one partition
-	unsynced   bool    // acks=1 without syncs, which shows the CPU cost of a byte best
-	rate       float64 // requests per second
-	bytes      int64   // of a saturated run
+	tail       bool     // a consumer reads at the tail; a paced load must then have one partition
+	unsynced   bool     // acks=1 without syncs, which shows the CPU cost of a byte best
+	rate       float64  // requests per second
+	bytes      int64    // of a saturated run
+	noisy      []string // the quantities that --steady-only only prints
 }
 
 var guardLoads = []guardLoad{
 	{name: "paced 1 KB, 1 partition, tail", partitions: 1, batchBytes: 1100, tail: true, rate: 1000},
 	{name: "paced 1 KB, 100 partitions", partitions: 100, batchBytes: 1100, rate: 2000},
 	{name: "paced 64 KB, 4 partitions", partitions: 4, batchBytes: 64 << 10, rate: 300},
-	{name: "saturated 1 KB, 4 partitions", partitions: 4, batchBytes: 1100, bytes: 10e6},
+	{name: "saturated 1 KB, 4 partitions", partitions: 4, batchBytes: 1100, bytes: 10e6,
+		noisy: []string{"throughput", "device bytes"}},
 	{name: "saturated 64 KB, 4 partitions", partitions: 4, batchBytes: 64 << 10, bytes: 80e6},
-	{name: "saturated 16 KB, 100 partitions, tail", partitions: 100, batchBytes: 16 << 10, tail: true, bytes: 40e6},
-	{name: "unsynced 64 KB, 16 partitions, tail", partitions: 16, batchBytes: 64 << 10, tail: true, unsynced: true, bytes: 100e6},
+	{name: "saturated 16 KB, 100 partitions, tail", partitions: 100, batchBytes: 16 << 10, tail: true,
+		bytes: 40e6},
+	{name: "unsynced 64 KB, 16 partitions, tail", partitions: 16, batchBytes: 64 << 10, tail: true,
+		unsynced: true, bytes: 100e6, noisy: []string{"throughput", "CPU"}},
 }
 
 const (
@@ -50,7 +55,6 @@ type guardQuantity struct {
 	name, unit     string
 	limit          float64
 	higherIsBetter bool
-	noisy          bool // --steady-only does not gate on it
 	of             func(guardRun) float64
 }
 
@@ -91,7 +95,7 @@ func (l guardLoad) against(base, now guardOptions) paired.Load {
 	var rows []*paired.Row
 	for _, q := range quantities {
 		rows = append(rows, &paired.Row{Name: q.name + ", " + l.name, Unit: q.unit, Limit: q.limit,
-			HigherIsBetter: q.higherIsBetter, Gated: !q.noisy || !now.SteadyOnly})
+			HigherIsBetter: q.higherIsBetter, Gated: !now.SteadyOnly || !slices.Contains(l.noisy, q.name)})
 	}
 	sides := []guardOptions{base, now}
 	round := func() error {

@@ -79,7 +79,7 @@ func Judge(rows, base []Row) []Verdict {
 			v.why = fmt.Sprintf("%.4g %s against %.4g at commit %s (%+.1f %%), tolerated up to %.4g%s",
 				now.Value, now.Unit, v.base.Value, v.base.Commit, 100*(now.Value/v.base.Value-1), now.limit(v.base.Value), moved(now.Detail, v.base.Detail))
 		default:
-			v.slack = max(now.Value, now.Typical) < v.base.Value-(now.limit(v.base.Value)-v.base.Value)
+			v.slack = now.Most == 0 && max(now.Value, now.Typical) < v.base.Value-(now.limit(v.base.Value)-v.base.Value)
 		}
 		verdicts = append(verdicts, v)
 	}
