@@ -30,7 +30,8 @@ type faultyHandler struct {
 	scratch []byte // loops write it at the same time: nobody reads it
 }
 
-var kept []byte // what is allocated must not stay on the stack
+//lint:ignore U1000 it is only written, so that the allocation cannot stay on the stack
+var kept []byte
 
 func (f *faultyHandler) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 	switch f.fault {
