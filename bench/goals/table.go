@@ -171,6 +171,10 @@ uncommitted changes), the start time of its run and the load average at that tim
 			if err != nil {
 				return err
 			}
+			if len(lines) == 0 {
+				return fmt.Errorf("no results found in %q; check --results, --commit and --since, "+
+					"or run make bench", dir)
+			}
 			writeTable(command.OutOrStdout(), lines, all)
 			return publish(strings.FieldsFunc(into, func(r rune) bool { return r == ',' }), plot, lines)
 		},

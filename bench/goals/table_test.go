@@ -82,6 +82,29 @@ func TestPieces(t *testing.T) {
 	}
 }
 
+func TestTableWithoutResultsFails(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		args  []string
+		fails bool
+	}{
+		{[]string{"--results", "../results"}, false},
+		{[]string{"--results", "../no-results"}, true},
+		{[]string{"--results", "../results", "--commit", "unknown"}, true},
+		{[]string{"--results", "../results", "--since", "2999-01-01T00:00:00Z"}, true},
+	} {
+		command := Command()
+		var out bytes.Buffer
+		command.SetOut(&out)
+		command.SetErr(&out)
+		command.SetArgs(c.args)
+		err := command.Execute()
+		if (err != nil) != c.fails || c.fails && !strings.Contains(err.Error(), "no results found") {
+			t.Errorf("%q: %v", c.args, err)
+		}
+	}
+}
+
 func TestReferencesAreShownWithAll(t *testing.T) {
 	t.Parallel()
 	reference := echo(1)
