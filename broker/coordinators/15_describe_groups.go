@@ -1,6 +1,8 @@
 package coordinators
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -25,6 +27,7 @@ func (c *Coordinators) describeGroupsAPI() codec.API {
 				return nil
 			}
 			response := kmsg.NewPtrDescribeGroupsResponse()
+			response.Groups = slices.Grow(response.Groups, len(request.Groups))
 			for _, id := range request.Groups {
 				response.Groups = append(response.Groups, *describeGroupError(id, code))
 			}

@@ -74,9 +74,11 @@ func (c *Coordinators) describeProducers(r *codec.Request) {
 
 func describedProducers(request *kmsg.DescribeProducersRequest, find func(string, int32) ([]producer.Producer, *kerr.Error)) *kmsg.DescribeProducersResponse {
 	response := kmsg.NewPtrDescribeProducersResponse()
+	response.Topics = slices.Grow(response.Topics, len(request.Topics))
 	for _, asked := range request.Topics {
 		topic := kmsg.NewDescribeProducersResponseTopic()
 		topic.Topic = asked.Topic
+		topic.Partitions = slices.Grow(topic.Partitions, len(asked.Partitions))
 		for _, index := range asked.Partitions {
 			partition := kmsg.NewDescribeProducersResponseTopicPartition()
 			partition.Partition = index

@@ -26,6 +26,7 @@ func (c *Coordinators) describeTransactionsAPI() codec.API {
 				return nil
 			}
 			response := kmsg.NewPtrDescribeTransactionsResponse()
+			response.TransactionStates = slices.Grow(response.TransactionStates, len(request.TransactionalIDs))
 			for _, id := range request.TransactionalIDs {
 				response.TransactionStates = append(response.TransactionStates, describedFailed(id, code))
 			}

@@ -1,6 +1,8 @@
 package coordinators
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -26,6 +28,7 @@ func (c *Coordinators) consumerGroupDescribeAPI() codec.API {
 				return nil
 			}
 			response := kmsg.NewPtrConsumerGroupDescribeResponse()
+			response.Groups = slices.Grow(response.Groups, len(request.Groups))
 			for _, id := range request.Groups {
 				response.Groups = append(response.Groups, *group.DescribeConsumerError(id, code))
 			}

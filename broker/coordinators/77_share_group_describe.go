@@ -1,6 +1,8 @@
 package coordinators
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -24,6 +26,7 @@ func (c *Coordinators) shareGroupDescribeAPI() codec.API {
 				return nil
 			}
 			response := kmsg.NewPtrShareGroupDescribeResponse()
+			response.Groups = slices.Grow(response.Groups, len(request.GroupIDs))
 			for _, id := range request.GroupIDs {
 				response.Groups = append(response.Groups, *describeShareError(id, code))
 			}

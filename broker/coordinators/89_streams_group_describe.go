@@ -29,6 +29,7 @@ func (c *Coordinators) streamsGroupDescribeAPI() codec.API {
 				return nil
 			}
 			response := kmsg.NewPtrStreamsGroupDescribeResponse()
+			response.Groups = slices.Grow(response.Groups, len(request.Groups))
 			for _, id := range request.Groups {
 				response.Groups = append(response.Groups, *group.DescribeStreamsError(id, code))
 			}

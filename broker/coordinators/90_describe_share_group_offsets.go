@@ -2,6 +2,7 @@ package coordinators
 
 import (
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,6 +32,7 @@ func (c *Coordinators) describeShareGroupOffsetsAPI() codec.API {
 				return nil
 			}
 			response := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
+			response.Groups = slices.Grow(response.Groups, len(request.Groups))
 			for _, g := range request.Groups {
 				response.Groups = append(response.Groups, shareOffsetsGroup{GroupID: g.GroupID, ErrorCode: code})
 			}
