@@ -64,7 +64,7 @@ func loseVolume(t *testing.T, prepare func(*broker), more ...string) {
 	load.Advance(20)
 	early := b.awaitCut()
 	random := testutil.Rand(t)
-	for range testutil.Size(2, 20) {
+	for range pipeline.MaxKills() {
 		load.Advance(1 + random.Int64N(200))
 		b.process.Kill()
 		b.start()

@@ -21,15 +21,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
 )
 
 const (
 	partitions = 3
 	tableKeys  = 7
+	// spareRestarts are for moves of a coordinator, and for the final loss of the broker.
+	spareRestarts = 2
 	// The topics. Each partition of input has the numbers from 0 on. Its processor copies them to
 	// output and table, and commits its offset, in one transaction.
 	input, output, table, expiring = "input", "output", "table", "expiring"
 )
+
+// MaxKills is how often a test may kill the broker. Each kill can cost a processor its client.
+func MaxKills() int { return testutil.Size(2, 20) }
 
 // Connect returns a client that is closed with the test.
 type Connect func(...kgo.Opt) *kgo.Client
@@ -83,7 +89,8 @@ func Start(t *testing.T, connect Connect) *Load {
 				time.Sleep(time.Millisecond)
 			}
 		})
-		clients := make([]*kgo.Client, 5) // connect may only be called on the test's goroutine
+		// connect may only be called on the test's goroutine.
+		clients := make([]*kgo.Client, 1+MaxKills()+spareRestarts)
 		for i := range clients {
 			clients[i] = processor(connect, p)
 		}
