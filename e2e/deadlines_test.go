@@ -143,6 +143,8 @@ func walkConsumerDeadlines(t *testing.T, m *memberPair) {
 		r.RebalanceTimeoutMillis = 1000
 	}
 	m.heartbeat(t, "m1 joins", "m1", 0, quick)
+	// Without an offset, the next retention check would delete the group once it is empty.
+	m.commit(t, "m1 commits", 9, "m1", 2, 0)
 	m.heartbeat(t, "m2 joins", "m2", 0, quick)
 	m.heartbeat(t, "m1 is told", "m1", 2, nil)
 	for side := range sides { // m2 beats until m1, which does not give up, is out
