@@ -267,6 +267,8 @@ func TestTruncatedLog(t *testing.T) {
 		must(t, os.Truncate(filepath.Join(b.logDir, fmt.Sprint("t-", i), "00000000000000000000.log"), 0))
 		err := c.fetch(ctx, partition, 1)
 		if bytes > 48<<10 && err != nil { // new bytes are sent unchecked, which may close the connection once
+			// The client reports the error before it drops the connection, and could use it again.
+			c = newVolumeClient(t, b, c.topic, c.id)
 			err = c.fetch(ctx, partition, 1)
 		}
 		if !errors.Is(err, kerr.KafkaStorageError) {
