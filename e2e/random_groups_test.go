@@ -331,14 +331,20 @@ func waitingMember(request kmsg.Request) string {
 	return ""
 }
 
-// incomparable says why answers may differ: "" when they may not.
-func (w *randomWalk) incomparable(request kmsg.Request, answers [2]kmsg.Response) string {
-	if q, ok := request.(*kmsg.ConsumerGroupHeartbeatRequest); ok && q.MemberEpoch == 0 && q.InstanceID != nil {
-		// Kafka has no plan for it until the next heartbeat, kaas has that of the member.
-		if m, in := w.plan.members[w.named(0, q.MemberID)]; in && m.instance != *q.InstanceID {
-			return "known: a member joins again under another instance id"
-		}
+// changesInstance reports whether a member joins again under another instance id. Kafka reconciles
+// it with an empty target assignment, and kaas with the member's own. If its partitions are not yet
+// released, the responses are equal and only a later heartbeat shows the difference.
+func (w *randomWalk) changesInstance(request kmsg.Request) bool {
+	q, ok := request.(*kmsg.ConsumerGroupHeartbeatRequest)
+	if !ok || q.MemberEpoch != 0 || q.InstanceID == nil {
+		return false
 	}
+	m, in := w.plan.members[w.named(0, q.MemberID)]
+	return in && m.instance != *q.InstanceID
+}
+
+// incomparable says why answers may differ: "" when they may not.
+func (w *randomWalk) incomparable(answers [2]kmsg.Response) string {
 	if k, ok := answers[1].(*kmsg.ConsumerGroupHeartbeatResponse); ok && k.ErrorCode == -1 {
 		return "known: UNKNOWN_SERVER_ERROR of Kafka"
 	}

@@ -378,10 +378,13 @@ func (w *randomWalk) compare(a *actor, waited *waiting, answers [2]kmsg.Response
 	w.learnTransaction(a, waited.requests[0], answers[0])
 	text := [2]string{w.text(0, answers[0]), w.text(1, answers[1])}
 	w.trace = append(w.trace, fmt.Sprintf("   %s <- %.700s", a.symbol, text[1]))
+	if w.changesInstance(waited.requests[0]) && (!w.refused || text[0] != text[1]) {
+		return errEnd{"known: a member joins again under another instance id"}
+	}
 	if text[0] == text[1] {
 		return nil
 	}
-	if why := w.incomparable(waited.requests[0], answers); why != "" {
+	if why := w.incomparable(answers); why != "" {
 		return errEnd{why}
 	}
 	if w.consumers {
