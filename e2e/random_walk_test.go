@@ -378,7 +378,8 @@ func (w *randomWalk) compare(a *actor, waited *waiting, answers [2]kmsg.Response
 	w.learnTransaction(a, waited.requests[0], answers[0])
 	text := [2]string{w.text(0, answers[0]), w.text(1, answers[1])}
 	w.trace = append(w.trace, fmt.Sprintf("   %s <- %.700s", a.symbol, text[1]))
-	if w.changesInstance(waited.requests[0]) && (!w.refused || text[0] != text[1]) {
+	unassigned := ok && beat.Assignment != nil && len(beat.Assignment.Topics) == 0
+	if w.changesInstance(waited.requests[0]) && (unassigned || text[0] != text[1]) {
 		return errEnd{"known: a member joins again under another instance id"}
 	}
 	if text[0] == text[1] {
