@@ -150,7 +150,7 @@ func roundTrips(t *testing.T, client *kgo.Client, n int) []time.Duration {
 }
 
 // hangFor makes TestStoreThatHangs measure under load, for that long with the store
-// hanging, and for that long before and after it (make nightly).
+// hanging (make nightly).
 var hangFor = flag.Duration("hang.for", 0, "how long the resource store hangs under load")
 
 // produceFor is a load of four producers with acks=all, of one record each at least; it
@@ -188,11 +188,9 @@ func produceFor(t *testing.T, address string, length time.Duration) []time.Durat
 	return all
 }
 
-// A resource store that hangs leaves produce and fetch untouched; what is asked of
-// it waits in order, what is too much is refused at once, and all goes on when it
-// answers again.
-func TestStoreThatHangs(t *testing.T) {
-	t.Parallel()
+// startWithHangingStore starts a broker with the topic "data" and a store that can be made to hang.
+func startWithHangingStore(t *testing.T) (*Server, *hangingResources, string) {
+	t.Helper()
 	cfg, _, err := config.LoadBroker(nil, nil, []string{"listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=" + t.TempDir(), "http.address=", "admin.workers=2", "admin.queue.size=2"})
 	if err != nil {
 		t.Fatal(err)
@@ -219,6 +217,36 @@ func TestStoreThatHangs(t *testing.T) {
 	if _, body := first.receive(); createdIn(t, body).Topics[0].ErrorCode != 0 {
 		t.Fatal("the topic was not made")
 	}
+	return s, store, address
+}
+
+// compareWithControl loads the broker at address and a healthy one at the same time, because a
+// disk's latency changes from one minute to the next by more than the bound.
+func compareWithControl(t *testing.T, address string) {
+	t.Helper()
+	_, _, controlAddress := startWithHangingStore(t)
+	var control []time.Duration
+	var running sync.WaitGroup
+	running.Go(func() { control = produceFor(t, controlAddress, *hangFor) })
+	hanging := produceFor(t, address, *hangFor)
+	running.Wait()
+	if t.Failed() {
+		return
+	}
+	p99 := func(took []time.Duration) time.Duration { return took[len(took)*99/100] }
+	t.Logf("p99 of %d produces while the store hangs: %v; of %d to the control: %v",
+		len(hanging), p99(hanging), len(control), p99(control))
+	if p99(hanging) > p99(control)*5/4 {
+		t.Errorf("p99 is %v while the store hangs, %v when it does not", p99(hanging), p99(control))
+	}
+}
+
+// A resource store that hangs leaves produce and fetch untouched; what is asked of
+// it waits in order, what is too much is refused at once, and all goes on when it
+// answers again.
+func TestStoreThatHangs(t *testing.T) {
+	t.Parallel()
+	s, store, address := startWithHangingStore(t)
 	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics("data"), kgo.FetchMaxWait(time.Second))
 	if err != nil {
 		t.Fatal(err)
@@ -226,10 +254,6 @@ func TestStoreThatHangs(t *testing.T) {
 	defer client.Close()
 	const n = 100
 	before := roundTrips(t, client, n)
-	var free []time.Duration
-	if *hangFor > 0 {
-		free = produceFor(t, address, *hangFor)
-	}
 
 	store.hang(true)
 	// Two workers hang in the store, two requests wait for a worker.
@@ -262,16 +286,7 @@ func TestStoreThatHangs(t *testing.T) {
 		t.Errorf("%d records of new producers", len(got))
 	}
 	if *hangFor > 0 {
-		loaded := produceFor(t, address, *hangFor)
-		store.hang(false)
-		testutil.Await(t, "the last topic is served", func() bool { return s.images.Load().Topic("hangs-d") != nil })
-		again := produceFor(t, address, *hangFor)
-		p99 := func(took []time.Duration) time.Duration { return took[len(took)*99/100] }
-		t.Logf("p99 of %d produces in %v: %v; of %d while the store hung: %v; of %d afterwards: %v",
-			len(free), *hangFor, p99(free), len(loaded), p99(loaded), len(again), p99(again))
-		if worse := max(p99(free), p99(again)); p99(loaded) > worse*5/4 {
-			t.Errorf("p99 is %v while the store hangs, %v when it does not", p99(loaded), worse)
-		}
+		compareWithControl(t, address)
 	} else if got := s.admin.Pool().Waiting(); got != 4 {
 		t.Errorf("%d admin requests wait", got)
 	}
