@@ -340,7 +340,7 @@ func TestLargeFirstUploadRunsBesideTheRounds(t *testing.T) {
 		return c != nil && len(c.Partition("large-0").Segments) == 3
 	})
 	c, status := a.cut(), a.archiver.Status()
-	if c.Partition("orders-0").End() != 5 || c.Partition("large-0").StaleReason != FirstUploadReason || !status.LastCut.IsZero() || status.PendingBytes < 1<<20 || status.Err != nil {
+	if c.Partition("orders-0").End() != 5 || c.Partition("large-0").State() != bucket.Uploading || !status.LastCut.IsZero() || status.PendingBytes < 1<<20 || status.Err != nil {
 		t.Errorf("the cut has %+v, and the status is %+v", c.Partition("large-0"), status)
 	}
 	a.stop()

@@ -22,8 +22,8 @@ import (
 // place. The volume wins then, and the entry's tail is replaced. But a log that merely lacks records never
 // takes them out of the entry: only a recorded log start or a compaction does.
 
-// olderReason begins the StaleReason of a partition that lacks what was durable.
-const olderReason = "it is an older copy, or has lost records"
+// errDiverged is the failure of a partition that lacks what was durable.
+var errDiverged = errors.New("the bucket has other durable records")
 
 func fromBucket(s *bucket.Segment) segment {
 	g := segment{Base: s.Base, End: s.End, SizeBytes: s.SizeBytes, ModifiedMs: s.ModifiedMs, Inode: s.Inode, LastAt: s.LastAt, extents: s.Extents}
@@ -126,7 +126,7 @@ func (t *term) judge(ctx context.Context, p *tracked) (verdict, err error) {
 	rewritten := l.epoch == e.LeaderEpoch && active < e.Acknowledged && (e.Acknowledged >= e.End() || active < last && last < e.Acknowledged) &&
 		slices.ContainsFunc(e.Segments[n:], func(s *bucket.Segment) bool { return s.Base >= active && !l.segments[len(l.segments)-1].extends(s) })
 	switch {
-	case rewritten || strings.HasPrefix(e.StaleReason, olderReason):
+	case rewritten || e.State() == bucket.Diverged:
 		return t.errOlder(e), nil
 	case straddled && start < first:
 		return fmt.Errorf("it has lost the records before offset %d, and uses offsets again that the bucket has; %s", first, t.remedy()), nil
@@ -141,7 +141,7 @@ func (t *term) judge(ctx context.Context, p *tracked) (verdict, err error) {
 }
 
 func (t *term) errOlder(e *bucket.Partition) error {
-	return fmt.Errorf("%s: the bucket has other durable records below offset %d; %s", olderReason, e.Acknowledged, t.remedy())
+	return fmt.Errorf("%w below offset %d; %s", errDiverged, e.Acknowledged, t.remedy())
 }
 
 func (t *term) remedy() string {
@@ -212,7 +212,7 @@ func (t *term) advanceEntry(p *tracked, began time.Time) {
 		Tiered:       t.isTiered(l, start),
 		Segments:     segments, Files: entryFiles(l, old, segments[0].Base), Appended: l.closingBatches(),
 	}
-	if old.StaleSinceMs != 0 && old.StaleReason != FirstUploadReason {
+	if old.State().Failed() {
 		t.Logger.Info("the bucket follows a partition again", "partition", l.name)
 	}
 	if lost := t.lostOf(p); len(lost) > 0 && lost[0].From < e.CleanedTo && e.CleanedTo > old.CleanedTo && !p.warnedOfLoss {

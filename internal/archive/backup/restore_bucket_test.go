@@ -425,7 +425,7 @@ func TestUnfinishedFirstUploadIsNoBackup(t *testing.T) {
 	b := newFilledBucket(t)
 	b.seal(bucket.SegmentSource{}, batches(0, 4))
 	p := b.edit(0)
-	p.StaleSinceMs, p.StaleReason = 1000, FirstUploadReason
+	p.SetState(bucket.Uploading, 1000, "")
 	testutil.Must(t, b.commit())
 	fails(t, "t-0 has only the offsets below 4")(Restore(t.Context(), b.options(RestoreOptions{})))
 	fails(t, "the first upload had not finished")(Verify(t.Context(), b.options(RestoreOptions{})))

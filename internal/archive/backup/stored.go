@@ -65,7 +65,7 @@ func (s *stored) summary(m *meter) Summary {
 // checkComplete refuses a cut that only notes the progress of a first upload.
 func (s *stored) checkComplete() error {
 	for _, p := range s.Partitions {
-		if p.StaleSinceMs != 0 && p.StaleReason == FirstUploadReason {
+		if p.State() == bucket.Uploading {
 			return fmt.Errorf("the first upload had not finished at %s: %s has only the offsets below %d. Wait for it, or restore what there is with --skip-damaged",
 				FormatTime(s.Time), p.Name, p.End())
 		}

@@ -37,7 +37,7 @@ const (
 )
 
 // errFirstUpload ends a round that could not include everything yet.
-var errFirstUpload = errors.New(FirstUploadReason)
+var errFirstUpload = errors.New("the first upload has not finished")
 
 // term makes the rounds under one claim of the bucket. One goroutine calls its methods.
 type term struct {
@@ -104,8 +104,8 @@ func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) 
 			t.lastCut = now
 		}
 		for _, p := range c.Partitions {
-			t.tracked[p.Name] = &tracked{entry: p, readAt: c.Time, direct: p.StaleReason == FirstUploadReason, deep: true}
-			if p.StaleReason == FirstUploadReason {
+			t.tracked[p.Name] = &tracked{entry: p, readAt: c.Time, direct: p.State() == bucket.Uploading, deep: true}
+			if p.State() == bucket.Uploading {
 				t.lastCut = time.Time{}
 			}
 		}
@@ -262,7 +262,7 @@ func (t *term) awaits(p *tracked, failure error) bool {
 	if p.failingSince.IsZero() {
 		p.failingSince = time.Now()
 	}
-	isStale := p.entry != nil && p.entry.StaleSinceMs != 0 && p.entry.StaleReason != FirstUploadReason
+	isStale := p.entry != nil && p.entry.State().Failed()
 	return !isStale && time.Since(p.failingSince) < t.patience
 }
 
@@ -330,7 +330,7 @@ func (t *term) collect(ctx context.Context, tidy bool) {
 
 func (t *term) stale() (stale []StalePartition) {
 	for _, p := range t.tracked {
-		if e := p.entry; e != nil && e.StaleSinceMs != 0 && e.StaleReason != FirstUploadReason {
+		if e := p.entry; e != nil && e.State().Failed() {
 			stale = append(stale, StalePartition{e.Name, time.UnixMilli(e.StaleSinceMs), e.StaleReason})
 		}
 	}

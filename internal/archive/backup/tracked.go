@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,9 +18,6 @@ import (
 
 // archiveStampTime is the coarsest resolution of a directory's times. A later change gets another stamp.
 const archiveStampTime = 2 * time.Second
-
-// FirstUploadReason is the StaleReason of a partition of which the bucket has only the beginning so far.
-const FirstUploadReason = "its first upload has not finished"
 
 // tracked pairs a partition on the volume with its entry in the cut. Either may be missing.
 type tracked struct {
@@ -232,18 +228,27 @@ func (t *term) markStale(name string, p *tracked, began time.Time) {
 		p.entry = &bucket.Partition{TopicID: l.topicID, Index: l.index, LogDir: l.logDir, CleanedTo: -1}
 	}
 	e := *p.entry
-	reason := fmt.Sprintf("%.1000s", p.failure)
-	if strings.HasPrefix(e.StaleReason, olderReason) {
-		reason = e.StaleReason // judge remembers it by that
+	e.Name = name
+	before := e.State()
+	if before != bucket.Diverged { // judge needs that state until the log fits again
+		sinceMs := cmp.Or(e.StaleSinceMs, cmp.Or(p.readAt, began).UnixMilli())
+		e.SetState(stateAfter(p.failure), sinceMs, fmt.Sprintf("%.1000s", p.failure))
 	}
-	if e.StaleSinceMs == 0 {
-		e.StaleSinceMs = cmp.Or(p.readAt, began).UnixMilli()
+	if e.State().Failed() && !before.Failed() && !t.once {
+		t.Logger.Error("the bucket keeps the last good state of a partition, and the backup goes on with the others", "partition", name, "reason", e.StaleReason)
 	}
-	if p.failure != errFirstUpload && (e.StaleReason == "" || e.StaleReason == FirstUploadReason) && !t.once {
-		t.Logger.Error("the bucket keeps the last good state of a partition, and the backup goes on with the others", "partition", name, "reason", reason)
-	}
-	if e.Name != name || e.StaleReason != reason {
-		e.Name, e.StaleReason = name, reason
+	if e.Name != p.entry.Name || e.StaleReason != p.entry.StaleReason {
 		p.entry = &e
 	}
+}
+
+// stateAfter returns the state of an entry that a failure keeps from following its log.
+func stateAfter(failure error) bucket.State {
+	switch {
+	case errors.Is(failure, errFirstUpload):
+		return bucket.Uploading
+	case errors.Is(failure, errDiverged):
+		return bucket.Diverged
+	}
+	return bucket.Stale
 }
