@@ -153,6 +153,7 @@ func (t *taker) remember(previous *manifest) {
 		segments := map[int64]segment{}
 		for _, g := range p.Segments {
 			if !t.Full && t.store.has(g) {
+				g.cleanedTo = p.CleanedTo
 				segments[g.Base] = g
 			}
 		}

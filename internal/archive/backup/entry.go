@@ -207,20 +207,22 @@ func (t *term) advanceEntry(p *tracked, began time.Time) {
 	e := &bucket.Partition{
 		Name: l.name, TopicID: p.key().topicID, Index: l.index, LogDir: l.logDir, LeaderEpoch: l.epoch,
 		LogStart:     min(max(start, old.LogStart, segments[0].Base), end),
-		CleanedTo:    min(max(l.head.cleanedTo, l.checkpoints.CleanedTo), active),
 		Acknowledged: min(max(old.Acknowledged, l.head.acknowledged, l.checkpoints.Acknowledged, l.checkpoints.Point), end),
 		Tiered:       t.isTiered(l, start),
 		Segments:     segments, Files: entryFiles(l, old, segments[0].Base), Appended: l.closingBatches(),
 	}
+	cleanedTo := min(max(l.head.cleanedTo, l.checkpoints.CleanedTo), active)
+	e.CleanedTo = l.cleanedIn(e, old.CleanedTo, cleanedTo)
 	if old.State().Failed() {
 		t.Logger.Info("the bucket follows a partition again", "partition", l.name)
 	}
-	if lost := t.lostOf(p); len(lost) > 0 && lost[0].From < e.CleanedTo && e.CleanedTo > old.CleanedTo && !p.warnedOfLoss {
+	if lost := t.lostOf(p); len(lost) > 0 && lost[0].From < cleanedTo && cleanedTo > old.CleanedTo && !p.warnedOfLoss {
 		p.warnedOfLoss = true
 		t.Logger.Warn("the bucket keeps records that the volume has lost, and grows because it cannot follow their compaction",
 			"partition", l.name, "remedy", t.lostRemedy(p, lost[0]))
 	}
-	p.due = p.due || e.CleanedTo != old.CleanedTo || e.Acknowledged >= active && old.Acknowledged < active
+	p.due = p.due || cleanedTo != p.cleanedTo || e.Acknowledged >= active && old.Acknowledged < active
+	p.cleanedTo = cleanedTo
 	if p.readAt, p.direct = began, false; !sameEntry(e, old) {
 		p.entry = e
 	}
@@ -254,6 +256,7 @@ func (t *term) trim(p *tracked) {
 		l.segments, l.known = slices.Clone(l.segments[len(l.segments)-1:]), map[int64]segment{}
 	}
 	active := l.segments[0]
+	active.compacted = false
 	active.extents = p.entry.Segments[len(p.entry.Segments)-1].Extents
 	if l.journal != nil {
 		l.journal.Drop(l.topicID, l.index, active.Base, active.LastAt)

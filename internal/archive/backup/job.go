@@ -118,7 +118,7 @@ func (j *job) run(ctx context.Context) error {
 	if j.direct && (!j.continuesEntry(plan) || remoteOf(plan).checkHeld(j.log.path, j.entry, 0) != nil) {
 		return nil
 	}
-	candidates := j.choose(plan)
+	candidates := j.choose(ctx, plan)
 	uploaded, err := j.putSegments(ctx, plan, candidates)
 	if active := plan.Segments[len(plan.Segments)-1]; j.direct && err == nil && j.entry.Segment(active.Base) == nil &&
 		(len(plan.Segments) == 1 || j.entry.End() == active.Base || len(candidates) > 0 && candidates[len(candidates)-1].Next == active.Base) {
@@ -153,19 +153,23 @@ func (j *job) continuesEntry(plan *partdir.Plan) bool {
 // choose returns the sealed, durable segments that the entry does not have as objects. The cleaner goes from
 // old to new, and a later segment may lack a tombstone for a record of an earlier one. So its output is taken
 // only up to the first that has to be left out.
-func (j *job) choose(plan *partdir.Plan) (candidates []candidate) {
+func (j *job) choose(ctx context.Context, plan *partdir.Plan) (candidates []candidate) {
 	segments, blocked := j.entry.Segments, false
-	for _, g := range plan.Segments[:len(plan.Segments)-1] {
-		stored := j.entry.Segment(g.Base)
-		whole := stored != nil && stored.End == g.Next
-		if whole && isObject(stored) && !j.deep && plan.CleanedTo < 0 && !g.Swapping {
-			continue
-		}
-		c := candidate{Segment: g, stamp: stampOf(j.log.volume, g.File)}
+	for _, c := range j.stampSealed(plan) {
+		g, stored := c.Segment, j.entry.Segment(c.Base)
 		sizeBytes := g.Limit(int64(c.stamp.sizeBytes))
 		from, to, fits := replaces(segments, g.Base, g.Next, sizeBytes, j.lost, j.direct)
 		c.rewrites = stored == nil || stored.SizeBytes != sizeBytes || to-from != 1
+		otherFile := !c.rewrites && plan.CleanedTo >= 0 && stored.Inode != c.stamp.inode
+		if otherFile {
+			c.rewrites = !j.log.hasBytesOf(ctx, g.File, stored)
+		}
 		if !c.rewrites && (isObject(stored) || sizeBytes == 0) {
+			if otherFile && fits { // after a move or a restore; with its new inode it is not read again
+				same := *stored
+				same.Inode = c.stamp.inode
+				j.deliver(result{segment: &same, next: g.Next})
+			}
 			continue
 		}
 		durable := !g.Swapping && (plan.HasSums(g.Base) || g.Limited || g.Next <= plan.Point || j.direct && g.Next != plan.Segments[len(plan.Segments)-1].Base)
@@ -178,6 +182,20 @@ func (j *job) choose(plan *partdir.Plan) (candidates []candidate) {
 		}
 	}
 	return candidates
+}
+
+// stampSealed returns the sealed segments that may differ from their objects. It goes against the
+// cleaner's direction, so that no stamp is from an earlier compaction than those after it.
+func (j *job) stampSealed(plan *partdir.Plan) (sealed []candidate) {
+	all := j.deep || j.direct || plan.CleanedTo >= 0
+	for _, g := range slices.Backward(plan.Segments[:len(plan.Segments)-1]) {
+		stored := j.entry.Segment(g.Base)
+		if all || g.Swapping || stored == nil || stored.End != g.Next || !isObject(stored) {
+			sealed = append(sealed, candidate{Segment: g, stamp: stampOf(j.log.volume, g.File)})
+		}
+	}
+	slices.Reverse(sealed)
+	return sealed
 }
 
 func sizeOf(segments []*bucket.Segment) (sum int64) {
@@ -281,6 +299,9 @@ func (j *job) putActive(ctx context.Context, planned partdir.Segment) error {
 	if chunk.SizeBytes = g.SizeBytes; err != nil || g.SizeBytes == 0 {
 		return err
 	}
+	if g.compacted { // since the plan was made; a round takes it with the segments before it
+		return nil
+	}
 	if chunk.Object, err = j.put(ctx, g.file, 0, chunk.SizeBytes); err != nil {
 		return err
 	}
@@ -301,26 +322,17 @@ func (j *job) putChunk(ctx context.Context, s *bucket.Segment) error {
 	defer func() { _ = f.Close() }() // only read from
 	first := firstPack(s)
 	r, from := result{base: s.Base}, extentBytes(s.Extents[:first])
-	whole, buffer := crc32c.New(), make([]byte, min(s.SizeBytes-from, limits.BackupReadBytes))
-	has := func(e bucket.Extent, at int64, also io.Writer) bool {
-		sum := crc32c.New()
-		n, err := io.CopyBuffer(io.MultiWriter(sum, also), io.NewSectionReader(f, at, e.SizeBytes), buffer)
-		return err == nil && n == e.SizeBytes && sum.Sum32() == e.CRC
-	}
-	for i, e := range s.Extents[first:] {
-		if ctx.Err() != nil || !has(e, from+r.chunk.SizeBytes, whole) {
-			break
-		}
-		r.packs, r.chunk.SizeBytes, r.chunk.CRC = s.Extents[first:][:i+1], r.chunk.SizeBytes+e.SizeBytes, whole.Sum32()
-	}
-	if len(r.packs) == 0 {
+	n, sum := matchingExtents(ctx, f, from, s.Extents[first:])
+	if n == 0 {
 		return nil
 	}
+	r.packs = s.Extents[first:][:n]
+	r.chunk.SizeBytes, r.chunk.CRC = extentBytes(r.packs), sum
 	if r.chunk.Object, err = j.put(ctx, f, from, r.chunk.SizeBytes); err != nil {
 		return err
 	}
 	// Only a truncation can have changed the bytes since they were checked.
-	if last := r.packs[len(r.packs)-1]; has(last, from+r.chunk.SizeBytes-last.SizeBytes, io.Discard) {
+	if same, _ := matchingExtents(ctx, f, from+extentBytes(r.packs[:n-1]), r.packs[n-1:]); same == 1 {
 		j.deliver(r)
 	}
 	return nil

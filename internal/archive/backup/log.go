@@ -147,6 +147,7 @@ func (l *partitionLog) pin(ctx context.Context) error {
 		if err := l.open(g); err != nil {
 			return err
 		}
+		g.cleanedTo = plan.CleanedTo
 		l.resume(ctx, g)
 		l.rest(g, g.End < g.next || g.unsaved() > 0)
 		l.segments = append(l.segments, g)
@@ -223,16 +224,25 @@ func (l *partitionLog) resume(ctx context.Context, g *openSegment) {
 	if l.tail != nil && l.tail.stored != nil && (!found || old.SizeBytes == 0) {
 		if stored := l.tail.stored.Segment(g.Base); stored != nil {
 			old = fromBucket(stored)
+			old.cleanedTo = l.tail.stored.CleanedTo
 		}
+	}
+	same := (l.tail != nil || old.Inode == g.Inode) && g.continues(old)
+	if g.mayBeCleaned(old) && (same || l.tail != nil) {
+		stored := old.storedExtents()
+		n, _ := matchingExtents(ctx, g.file, 0, stored)
+		same = same && extentBytes(stored[:n]) == old.SizeBytes
+		old.extents = old.extents[:min(n, len(old.extents))]
 	}
 	switch {
 	case old.SizeBytes == 0:
-	case (l.tail != nil || old.Inode == g.Inode) && g.continues(old):
-		old.Inode, old.ModifiedMs = g.Inode, g.ModifiedMs
+	case same:
+		old.Inode, old.ModifiedMs, old.cleanedTo = g.Inode, g.ModifiedMs, g.cleanedTo
 		g.segment = old
 	default:
 		l.rewound = true
 		g.salvage(ctx, old.extents)
+		g.compacted = g.compacted || old.compacted // salvage does not read all that it keeps
 	}
 }
 
@@ -296,6 +306,10 @@ func (l *partitionLog) catchUp(ctx context.Context, see func(batch.View)) (err e
 		if next := l.segments[i+1].Base; g.End < next && !plan.MayEndEarly(g.Base, next) {
 			return transient{fmt.Errorf("%s ends at offset %d, and the next segment begins at %d; check it with kaas doctor", g.path, g.End, next)}
 		}
+	}
+	if l.outrunByCleaner() {
+		l.tail.from, l.pinned = l.tail.floor, false
+		return l.catchUp(ctx, see)
 	}
 	if floor := l.head.acknowledged; l.end() < floor {
 		return transient{fmt.Errorf("%s ends at offset %d, but records up to %d were acknowledged. "+

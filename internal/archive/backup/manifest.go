@@ -60,6 +60,10 @@ type segment struct {
 	extents []bucket.Extent
 	// salvagedTo is the offset up to which a changed file still had the extents.
 	salvagedTo int64
+	// cleanedTo is the cleaner's offset from before the file was opened.
+	cleanedTo int64
+	// compacted says that records were removed from the bytes that were read since the last cut.
+	compacted bool
 }
 
 // chunk is a file of the backup with consecutive batches of one segment.

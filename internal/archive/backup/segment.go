@@ -99,6 +99,7 @@ func (g *openSegment) advance(ctx context.Context, limitBytes int64, use func(ba
 			if err := errors.Join(context.Cause(ctx), use(read[:valid])); err != nil {
 				return err
 			}
+			g.compacted = g.compacted || lacksRecords(read[:valid], g.End)
 			g.SizeBytes += int64(valid)
 			g.End, g.LastAt, g.LastHeader = last.LastOffset()+1, g.SizeBytes-int64(len(last)), bytes.Clone(last[:batch.HeaderBytes])
 		} else if g.active() && claimed <= batch.LogOverheadBytes {
