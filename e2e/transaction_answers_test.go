@@ -32,7 +32,7 @@ func (x *txnPair) producerID(side int, n int64) int64 {
 
 // nth is the reverse, for an answer.
 func (x *txnPair) nth(side int, id int64) int64 {
-	if id < 0 || id >= unknownProducer {
+	if id < 0 || unknownProducer <= id && id < 2*unknownProducer {
 		return id
 	}
 	at := slices.Index(x.producers[side], id)
@@ -43,6 +43,7 @@ func (x *txnPair) nth(side int, id int64) int64 {
 	return int64(at)
 }
 
+// unknownProducer is the first id that tests make up. Kafka gives out lower ids, and kaas far higher ones.
 const unknownProducer = 99_000_000
 
 // comeAgain are the errors after which a client asks again: the coordinator loads, or

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -156,15 +157,13 @@ func TestHeaderThatLiesAboutTime(t *testing.T) {
 // starts.
 func TestDamagedProducerIDs(t *testing.T) {
 	t.Parallel()
-	fresh := start(t, inMemory)
-	if id, err := fresh.s.NextProducerID(); id != 0 || err != nil {
-		t.Fatalf("the first id is %d, %v", id, err)
-	}
 	for name, content := range map[string]string{
 		"a digit is missing": "0\n300", "whole lines, no end": "0\n3000", "zeroes": string(make([]byte, 7)), "empty": "",
 		"garbage": "x", "only the version": "0\n", "negative": "0\n-5\n", "another version": "1\n3000\n", "missing": "-",
+		"never used": "0\n0\n",
 	} {
-		h := start(t)
+		// The loop below takes ids faster than clients can, so its store is a minute in the past.
+		h := start(t, func(o *Options) { o.Clock = func() time.Time { return time.Now().Add(-time.Minute) } })
 		put(t, h.partition("t"), records("x"))
 		highest := int64(-1)
 		for range 2500 {
@@ -175,6 +174,7 @@ func TestDamagedProducerIDs(t *testing.T) {
 			highest = id
 		}
 		h.kill()
+		h.o.Clock = nil
 		file := filepath.Join(h.o.Dirs[0], checkpoint.ProducerIDsName)
 		err := vfs.WriteFileAtomic(h.s0(), file, h.o.Dirs[0], []byte(content))
 		if content == "-" {

@@ -573,8 +573,7 @@ func (s *Store) Stray(keep func(topic string, partition int32, id [16]byte) bool
 	return errors.Join(errs...)
 }
 
-// settleProducerIDs tells what the logs know of producer ids; known: the file says something. A store without records has given none out
-// that matters.
+// settleProducerIDs tells what the logs know of producer ids; known: the file says something.
 func (s *Store) settleProducerIDs(known bool) {
 	s.mu.Lock()
 	used := len(s.broken) > 0

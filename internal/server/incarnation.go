@@ -16,6 +16,7 @@ import (
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/logstore"
+	"kaas/logstore/checkpoint"
 	"kaas/meta"
 	"kaas/obs"
 )
@@ -245,6 +246,9 @@ func (i *incarnation) watch(ctx context.Context) {
 // takeProducerIDs implements logstore.Options.ProducerIDs.
 func (i *incarnation) takeProducerIDs() (first, count int64, err error) {
 	_, err = i.log.Update(context.Background(), func(c *assignment.Change) error {
+		if c.NextProducerID == 0 {
+			c.NextProducerID = checkpoint.ProducerIDAt(time.Now().UnixMilli())
+		}
 		first = c.NextProducerID
 		c.NextProducerID += limits.ProducerIDBlock
 		return nil

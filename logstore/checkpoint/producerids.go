@@ -68,26 +68,30 @@ func encodeProducerIDs(next int64) []byte {
 	return fmt.Appendf(text, "%08x\n", crc32c.Sum(text))
 }
 
-// Settle makes sure that no producer id is given out twice although the file with the next one is lost, damaged, or older than what
-// the logs have seen (known: it says something), or the directory was Kafka's: it goes on above all that can have been given out. Ids
-// grow from 0, and 1,024 for each millisecond since 1970 are more than any broker hands out; larger ones a client made up. used: there are
-// records, so ids that nothing has seen any more may have been given out.
+// ProducerIDAt returns an id above all that any cluster has given out before the given time, since
+// none gives out 1,024 per millisecond. A new or restored cluster starts there. Producers of its
+// predecessor may still be running, and if a new producer got one of their ids, its records would
+// be acknowledged as duplicates and not stored.
+func ProducerIDAt(nowMs int64) int64 { return max(nowMs, 0) << 10 }
+
+// Settle chooses the next id from the clock if the store is new, or if the file is lost, damaged or
+// older than the logs. known is the result of Open, and used says that the store has records. seen
+// has the ids in the logs; those above the clock's were made up by a client.
 func (p *ProducerIDs) Settle(known, used bool, seen iter.Seq[int64], nowMs int64, logger *slog.Logger) {
-	highest, all := int64(-1), nowMs<<10
+	highest, all := int64(0), ProducerIDAt(nowMs)
 	for id := range seen {
 		if id <= all {
 			highest = max(highest, id)
 		}
 	}
-	if known && !p.behind(highest) {
+	if known && !p.behind(highest) { // a file with 0 has given out no id, and counts as new
 		return
 	}
 	name := filepath.Join(p.dir, ProducerIDsName)
-	if used {
-		highest = max(highest, all)
-		logger.Warn("the allocated producer ids are unknown; continuing above all ids that may be in use", "file", name, "next", highest+1)
+	if used && (!known || highest > 0) {
+		logger.Warn("the allocated producer ids are unknown; continuing above all ids that may be in use", "file", name, "next", all+1)
 	}
-	if err := p.StartAbove(highest); err != nil { // none is given out before the file is there
+	if err := p.StartAbove(all); err != nil { // none is given out before the file is there
 		logger.Warn("producer id file not written; retrying at the first allocation", "file", name, "error", err)
 	}
 }

@@ -263,12 +263,12 @@ func (r *restorer) writeHome() error {
 	if err := errors.Join(r.fs.MkdirAll(filepath.Join(home, layout.ResourcesName)), writeTree(r.fs, home, files)); err != nil {
 		return err
 	}
-	// The source has gone on giving out ids. No broker gives out more than 1,024 per millisecond.
+	// The source has gone on giving out ids.
 	var ids checkpoint.ProducerIDs
 	if _, err := ids.Open(r.fs, home); err != nil {
 		return err
 	}
-	return ids.StartAbove(max(r.from.NextProducerID, time.Now().UnixMilli()<<10))
+	return ids.StartAbove(max(r.from.NextProducerID, checkpoint.ProducerIDAt(time.Now().UnixMilli())))
 }
 
 // finish lets brokers start. The home directory's meta.properties comes last.
