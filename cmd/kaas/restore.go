@@ -110,6 +110,13 @@ func (f *restoreFlags) run(cmd *cobra.Command, args []string) error {
 	} else if at != nil {
 		o.At = at.Add(time.Nanosecond) // the zero time would mean the newest cut
 	}
+	if cfg.ObjectStorageURL != "" {
+		url, err := objstore.ParseURL(cfg.ObjectStorageURL)
+		if err != nil {
+			return err
+		}
+		o.BrokerURL = url.String()
+	}
 	ctx, stop := untilSignal(cmd)
 	defer stop()
 	switch {
@@ -131,13 +138,6 @@ func (f *restoreFlags) restore(ctx context.Context, cmd *cobra.Command, o backup
 	o.NodeID, o.ForceNodeID = cfg.NodeID, cfg.IsSet("node.id")
 	o.Copy, o.Force, o.SkipDamaged = f.copy, f.force, f.skipDamaged
 	o.Interval = time.Duration(cfg.ObjectStorageIntervalMs) * time.Millisecond
-	if cfg.ObjectStorageURL != "" {
-		url, err := objstore.ParseURL(cfg.ObjectStorageURL)
-		if err != nil {
-			return err
-		}
-		o.BrokerURL = url.String()
-	}
 	if f.kubernetes {
 		client, err := kubeclient.Connect(f.connection)
 		if err != nil {

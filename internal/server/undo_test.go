@@ -14,6 +14,8 @@ import (
 	"kaas/internal/service/trash"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
+	"kaas/meta/config"
+	"kaas/obs"
 )
 
 // cutNow returns the time of a cut with everything that was acknowledged.
@@ -48,10 +50,9 @@ func (c *configured) mustReadCommitted(topic, want string) {
 	}
 }
 
-func TestUndoOfOneTopic(t *testing.T) {
-	t.Parallel()
-	overrides := append([]string{"topic.trash.retention.ms=0", "offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=1"}, withBucket...)
-	for mode, prepare := range map[string]func(*testing.T, objstore.Store) func() *configured{
+// archivingModes has, for each mode, what prepares a volume and returns the start of a broker on it.
+func archivingModes(overrides []string) map[string]func(*testing.T, objstore.Store) func() *configured {
+	return map[string]func(*testing.T, objstore.Store) func() *configured{
 		"standalone": func(t *testing.T, store objstore.Store) func() *configured {
 			t.Parallel()
 			dir := t.TempDir()
@@ -59,13 +60,24 @@ func TestUndoOfOneTopic(t *testing.T) {
 		},
 		"cluster": func(t *testing.T, store objstore.Store) func() *configured {
 			f := newFakeCluster(t)
+			f.stopOperator() // it needs the brokers' settings to accept a tiered topic
+			cfg, _, err := config.LoadBroker(nil, nil, overrides)
+			testutil.Must(t, err)
+			f.operator = NewReconcilers(f.api, cfg, obs.Discard(), ReconcilerHooks{})
+			testutil.Must(t, f.operator.Start(t.Context()))
 			return func() *configured {
 				s := f.newBroker(overrides...)
 				s.bucket = store
 				return f.start(s)
 			}
 		},
-	} {
+	}
+}
+
+func TestUndoOfOneTopic(t *testing.T) {
+	t.Parallel()
+	overrides := append([]string{"topic.trash.retention.ms=0", "offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=1"}, withBucket...)
+	for mode, prepare := range archivingModes(overrides) {
 		t.Run(mode, func(t *testing.T) {
 			store := new(objstore.Memory)
 			start := prepare(t, store)
@@ -119,6 +131,50 @@ func TestUndoOfOneTopic(t *testing.T) {
 			if c.cutNow(); backedUpEnd(t, store, "orders-0") != 6 || len(c.archiver.Load().Status().Stale) > 0 {
 				t.Errorf("the backup ends at %d with the status %+v", backedUpEnd(t, store, "orders-0"), c.archiver.Load().Status())
 			}
+		})
+	}
+}
+
+func TestUndoOfATieredTopicDownloadsNoClosedSegment(t *testing.T) {
+	t.Parallel()
+	overrides := append([]string{
+		"topic.trash.retention.ms=0", "offsets.topic.num.partitions=1", "remote.log.storage.system.enable=true",
+		"log.retention.check.interval.ms=20", "log.initial.task.delay.ms=1",
+	}, withBucket...)
+	for mode, prepare := range archivingModes(overrides) {
+		t.Run(mode, func(t *testing.T) {
+			store := new(objstore.Memory)
+			c := prepare(t, store)()
+			awaitEviction := func(end int64) {
+				testutil.Await(t, "all records are evicted", func() bool {
+					p := c.store.Get("orders", 0)
+					return p != nil && p.Tiers().LocalStartOffset == end
+				})
+			}
+			c.fill("orders", 3, map[string]*string{"remote.storage.enable": new("true"), "retention.ms": new("-1"), "local.retention.ms": new("1")})
+			awaitEviction(3)
+			o := backup.Options{Bucket: store, LogDirs: c.config.LogDirs, Progress: t.Output()}
+			o.At = c.cutNow()
+			_, err := kadm.NewClient(c.client).DeleteTopic(t.Context(), "orders")
+			testutil.Must(t, err)
+			testutil.Await(t, "the records are gone", func() bool { return c.directoriesOf("orders") == 0 })
+			c.cutNow()
+
+			for _, action := range []trash.Action{trash.Restore, trash.Replace} {
+				r, err := undo.Topic(t.Context(), o, "orders")
+				testutil.Must(t, err)
+				c.cutNow()
+				if stale := c.archiver.Load().Status().Stale; r.CopiedBytes != 0 || r.Entry.SizeBytes != 0 || len(stale) > 0 {
+					t.Fatalf("downloaded %d bytes, the trash has %d, and %v are stale", r.CopiedBytes, r.Entry.SizeBytes, stale)
+				}
+				testutil.Must(t, c.askTrash(action, r.Entry.ID().String()))
+				c.awaitTopic("orders", r.Entry.ID(), 3)
+				c.mustReadCommitted("orders", "0:x 1:x 2:x 3:end ")
+				awaitEviction(4)
+			}
+			c.cutNow()
+			_, err = backup.Verify(t.Context(), backup.Options{Bucket: store})
+			testutil.Must(t, err)
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/sizetext"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
@@ -38,6 +39,13 @@ type downloadPiece struct {
 	segment *bucket.Segment
 	extent  *bucket.Extent
 	at      int64
+	// An earlier attempt has written the first presentBytes, whose checksum is presentCRC.
+	presentBytes int64
+	presentCRC   uint32
+}
+
+func (p downloadPiece) path() string {
+	return layout.SegmentFile(p.target.dir, p.segment.Base, layout.LogSuffix)
 }
 
 // damagedBackup is a missing or corrupt part of a backup.
@@ -53,19 +61,49 @@ func damageOf(p *bucket.Partition, g *bucket.Segment, err error) error {
 	return damagedBackup{fmt.Errorf("%s, segment of offsets %d to %d: %w", p.Name, g.Base, g.End-1, err), p.Name, g.Base}
 }
 
-// run returns the first fault of each damaged segment if d.goOn is set. The files are not synced.
-func (d *download) run(ctx context.Context, targets []*restoredPartition) (map[*bucket.Segment]error, error) {
-	byObject := map[bucket.ObjectID][]downloadPiece{}
+// plan returns the pieces that the files lack.
+func (d *download) plan(ctx context.Context, targets []*restoredPartition) (map[bucket.ObjectID][]downloadPiece, error) {
+	var files, resumed [][]downloadPiece
 	for _, t := range targets {
 		for _, g := range t.local() {
-			at := int64(0)
+			pieces, at := make([]downloadPiece, len(g.Extents)), int64(0)
 			for i := range g.Extents {
-				e := &g.Extents[i]
-				byObject[e.Object] = append(byObject[e.Object], downloadPiece{t, g, e, at})
-				at += e.SizeBytes
+				pieces[i] = downloadPiece{target: t, segment: g, extent: &g.Extents[i], at: at}
+				at += g.Extents[i].SizeBytes
 			}
-			d.meter.totalBytes += at
+			files = append(files, pieces)
+			if t.resumed && len(pieces) > 0 {
+				resumed = append(resumed, pieces)
+			}
 		}
+	}
+	if len(resumed) > 0 {
+		fmt.Fprintln(d.meter.out, "checking the files of an earlier attempt")
+	}
+	if err := each(resumed, restoreDownloads, func(pieces []downloadPiece) error { return d.findPresent(ctx, pieces) }); err != nil {
+		return nil, err
+	}
+	byObject, presentBytes := map[bucket.ObjectID][]downloadPiece{}, int64(0)
+	for _, pieces := range files {
+		for _, p := range pieces {
+			presentBytes += p.presentBytes
+			d.meter.totalBytes += p.extent.SizeBytes - p.presentBytes
+			if p.presentBytes < p.extent.SizeBytes {
+				byObject[p.extent.Object] = append(byObject[p.extent.Object], p)
+			}
+		}
+	}
+	if presentBytes > 0 {
+		fmt.Fprintf(d.meter.out, "resuming: %s are there, and %s are left\n", sizetext.MiB(presentBytes), sizetext.MiB(d.meter.totalBytes))
+	}
+	return byObject, nil
+}
+
+// run returns the first fault of each damaged segment if d.goOn is set. The files are not synced.
+func (d *download) run(ctx context.Context, targets []*restoredPartition) (map[*bucket.Segment]error, error) {
+	byObject, err := d.plan(ctx, targets)
+	if err != nil {
+		return nil, err
 	}
 	// In the order of their uploads, most files grow from front to back.
 	objects := slices.SortedFunc(maps.Keys(byObject), func(a, b bucket.ObjectID) int {
@@ -73,7 +111,7 @@ func (d *download) run(ctx context.Context, targets []*restoredPartition) (map[*
 	})
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	err := each(objects, restoreDownloads, func(id bucket.ObjectID) error {
+	err = each(objects, restoreDownloads, func(id bucket.ObjectID) error {
 		err := d.copyObject(ctx, byObject[id])
 		if err != nil {
 			cancel(err) // the other workers may have gigabytes to go
@@ -102,6 +140,11 @@ func (d *download) copyObject(ctx context.Context, pieces []downloadPiece) error
 }
 
 func (d *download) copyPiece(ctx context.Context, records storedRecords, p downloadPiece) error {
+	if p.presentBytes > 0 {
+		if done, err := d.completePiece(ctx, records, p); done || err != nil {
+			return err
+		}
+	}
 	w := &pieceWriter{ctx: ctx, download: d, piece: p}
 	err := records.stream(ctx, *p.extent, w)
 	if own := errors.Join(w.err, w.close()); own != nil {
@@ -134,7 +177,7 @@ type pieceWriter struct {
 
 func (w *pieceWriter) Write(b []byte) (int, error) {
 	if fsys := w.download.fs; fsys != nil && w.file == nil {
-		w.file, w.err = fsys.OpenFile(layout.SegmentFile(w.piece.target.dir, w.piece.segment.Base, layout.LogSuffix), vfs.Create)
+		w.file, w.err = fsys.OpenFile(w.piece.path(), vfs.Create)
 	}
 	if w.err == nil && w.file != nil {
 		_, w.err = w.file.WriteAt(b, w.piece.at)

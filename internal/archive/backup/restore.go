@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -109,17 +108,17 @@ func Restore(ctx context.Context, o Options) (_ Summary, err error) {
 		newest, err = r.awaitQuiet(ctx)
 	}
 	if err == nil {
-		err = r.markUnfinished(leftovers)
+		err = r.markUnfinished()
 	}
 	if err != nil {
 		return Summary{}, err
 	}
-	summary, err := r.write(ctx, newest)
+	summary, err := r.write(ctx, newest, leftovers)
 	if errors.As(err, new(damagedBackup)) {
 		err = fmt.Errorf("%w. %s", err, r.damageAdvice())
 	}
 	if err != nil {
-		return Summary{}, fmt.Errorf("%w. No broker starts on %s until a restore has finished", err, o.LogDirs[0])
+		return Summary{}, fmt.Errorf("%w. No broker starts on %s until a restore has finished; a repeated one keeps what it has downloaded", err, o.LogDirs[0])
 	}
 	return summary, nil
 }
@@ -131,8 +130,8 @@ func (r *restorer) damageAdvice() string {
 	return "Put the object back, choose an earlier cut with --at, or add --skip-damaged to restore all other records"
 }
 
-// write is given the bucket's newest cut at the time of the checks.
-func (r *restorer) write(ctx context.Context, newest bucket.CutID) (Summary, error) {
+// write is given the bucket's newest cut at the time of the checks, and what an earlier attempt has written.
+func (r *restorer) write(ctx context.Context, newest bucket.CutID, leftovers []string) (Summary, error) {
 	if r.claims() && r.Force {
 		if err := r.claimBucket(ctx); err != nil {
 			return Summary{}, err
@@ -141,22 +140,32 @@ func (r *restorer) write(ctx context.Context, newest bucket.CutID) (Summary, err
 			return Summary{}, err
 		}
 	}
-	stale := r.from.reportStale(r.Progress)
 	if r.Resources != nil {
 		if err := r.Resources.Apply(ctx, r.from.manifests()); err != nil {
 			return Summary{}, err
 		}
 	}
-	var targets []*restoredPartition
-	for _, p := range r.from.Partitions {
-		targets = append(targets, &restoredPartition{Partition: p, dir: filepath.Join(r.LogDirs[r.logDirOf(p)], p.Name)})
-	}
+	targets := r.targets()
 	if r.claims() {
-		tiered := slices.DeleteFunc(slices.Clone(targets), func(p *restoredPartition) bool { return !p.Tiered })
-		if err := each(tiered, restoreDownloads, func(p *restoredPartition) error { return p.leaveInBucket(ctx, r.Bucket) }); err != nil {
+		if err := r.leaveTiered(ctx, targets); err != nil {
 			return Summary{}, err
 		}
 	}
+	if err := r.removeLeftovers(leftovers, targets); err != nil {
+		return Summary{}, err
+	}
+	return r.writeTargets(ctx, newest, targets)
+}
+
+func (r *restorer) targets() (targets []*restoredPartition) {
+	for _, p := range r.from.Partitions {
+		targets = append(targets, &restoredPartition{Partition: p, dir: filepath.Join(r.LogDirs[r.logDirOf(p)], p.Name)})
+	}
+	return targets
+}
+
+func (r *restorer) writeTargets(ctx context.Context, newest bucket.CutID, targets []*restoredPartition) (Summary, error) {
+	stale := r.from.reportStale(r.Progress)
 	w := partitionWriter{fs: r.fs, records: r.from.records, meter: r.meter, skipEpochs: r.Bucket != nil, skipDamaged: r.SkipDamaged}
 	faults, err := w.write(ctx, targets)
 	if err != nil {
@@ -177,7 +186,7 @@ func (r *restorer) write(ctx context.Context, newest bucket.CutID) (Summary, err
 			return Summary{}, err
 		}
 	}
-	if left := r.from.SizeBytes() - r.meter.totalBytes; left > 0 {
+	if left := remoteBytes(targets); left > 0 {
 		fmt.Fprintf(r.Progress, "%s of tiered topics stay in the bucket; the brokers need object.storage.url=%s to serve them\n", sizetext.MiB(left), r.Bucket)
 	}
 	if !r.ForceNodeID && r.from.NodeID >= 0 {
@@ -221,16 +230,32 @@ func (r *restorer) checkEmpty() (leftovers []string, _ error) {
 	return leftovers, nil
 }
 
-// markUnfinished keeps brokers out of the log directories, and removes the leftovers.
-func (r *restorer) markUnfinished(leftovers []string) error {
+// markUnfinished keeps brokers out of the log directories.
+func (r *restorer) markUnfinished() error {
 	marker := checkpoint.UnfinishedRestore + "# " + strings.Join(r.ids, "\n# ") + "\n"
 	for _, dir := range r.LogDirs {
 		if err := vfs.WriteFileAtomic(r.fs, filepath.Join(dir, checkpoint.MetaName), dir, []byte(marker)); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// removeLeftovers keeps only the segment files that may save a download.
+func (r *restorer) removeLeftovers(leftovers []string, targets []*restoredPartition) error {
+	byDir := map[string]*restoredPartition{}
+	for _, p := range targets {
+		byDir[p.dir] = p
+	}
 	for _, path := range leftovers {
-		if err := r.fs.RemoveAll(path); err != nil {
+		info, err := os.Lstat(path)
+		if p := byDir[path]; p != nil && err == nil && info.IsDir() {
+			p.resumed = true
+			err = p.keepSegments(r.fs)
+		} else {
+			err = r.fs.RemoveAll(path)
+		}
+		if err != nil {
 			return err
 		}
 	}

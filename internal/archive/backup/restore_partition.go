@@ -29,8 +29,9 @@ const (
 // restoredPartition is a partition of a backup and the directory that it becomes.
 type restoredPartition struct {
 	*bucket.Partition
-	dir    string // must not exist yet
-	remote int    // so many first segments stay in the bucket
+	dir     string
+	resumed bool // dir exists, with segment files of an earlier attempt
+	remote  int  // so many first segments stay in the bucket
 }
 
 // local returns the segments that become files.
@@ -56,6 +57,9 @@ type partitionWriter struct {
 // that skipDamaged has let pass.
 func (w partitionWriter) write(ctx context.Context, targets []*restoredPartition) (faults []error, err error) {
 	for _, p := range targets {
+		if p.resumed {
+			continue
+		}
 		if err := w.fs.Mkdir(p.dir); err != nil {
 			return nil, err
 		}

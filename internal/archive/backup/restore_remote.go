@@ -20,11 +20,31 @@ func (r *restorer) checkBrokerURL() error {
 		return nil
 	}
 	mismatch := fmt.Sprintf("the configuration has object.storage.url=%s, but the restored volume takes over %s", r.BrokerURL, r.Bucket)
-	if slices.ContainsFunc(r.from.Partitions, func(p *bucket.Partition) bool { return p.Tiered && len(p.Segments) > 1 }) {
+	if slices.ContainsFunc(r.from.Partitions, mayStayInBucket) {
 		return fmt.Errorf("%s, where its tiered records stay. Correct the key, or add --copy to download them. Nothing was changed", mismatch)
 	}
 	fmt.Fprintf(r.Progress, "warning: %s. Correct the key to continue that backup\n", mismatch)
 	return nil
+}
+
+func mayStayInBucket(p *bucket.Partition) bool { return p.Tiered && len(p.Segments) > 1 }
+
+// leaveTiered decides for all partitions what stays in the bucket.
+func (r *restorer) leaveTiered(ctx context.Context, targets []*restoredPartition) error {
+	return each(targets, restoreDownloads, func(p *restoredPartition) error {
+		if !mayStayInBucket(p.Partition) {
+			return nil
+		}
+		return p.leaveInBucket(ctx, r.Bucket)
+	})
+}
+
+// remoteBytes returns the size of what stays in the bucket.
+func remoteBytes(targets []*restoredPartition) (sum int64) {
+	for _, p := range targets {
+		sum += sizeOf(p.Segments[:p.remote])
+	}
+	return sum
 }
 
 // leaveInBucket decides which segments of a tiered partition are not downloaded: the leading segment

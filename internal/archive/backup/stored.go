@@ -145,7 +145,7 @@ func (d *directoryRecords) asCut(m *manifest) *bucket.Cut {
 		for _, g := range from.Segments {
 			s := &bucket.Segment{Base: g.Base, End: g.End, SizeBytes: g.SizeBytes, ModifiedMs: g.ModifiedMs}
 			for _, c := range g.Chunks {
-				s.Extents = append(s.Extents, bucket.Extent{Object: bucket.ObjectID{Number: uint64(len(d.chunks))}, SizeBytes: c.SizeBytes})
+				s.Extents = append(s.Extents, bucket.Extent{Object: bucket.ObjectID{Number: uint64(len(d.chunks))}, SizeBytes: c.SizeBytes, CRC: c.CRC})
 				d.chunks = append(d.chunks, c)
 			}
 			p.Segments = append(p.Segments, s)

@@ -233,6 +233,9 @@ func (t *term) cut(ctx context.Context) (err error) {
 	} else if !maps.EqualFunc(lost, t.lost, slices.Equal) {
 		return transient{errors.New("a partition was being recovered")}
 	}
+	if err := t.namePinned(ctx); err != nil {
+		return err
+	}
 	var awaited error // the patience with all missing partitions begins together
 	for name, p := range t.tracked {
 		if p.log != nil {

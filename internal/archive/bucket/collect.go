@@ -49,8 +49,11 @@ func (w *Writer) Collect(ctx context.Context) error {
 		c.settled = settleErr == nil
 	}
 	if floor := m.history[0].start.CutID; floor != c.floor {
-		if err = w.collect(ctx, m.history); err == nil {
-			c.floor = floor
+		var pinned bool
+		if pinned, err = w.awaitsPin(m.cut); err == nil && !pinned {
+			if err = w.collect(ctx, m.history); err == nil {
+				c.floor = floor
+			}
 		}
 	}
 	if err = errors.Join(err, settleErr); err != nil {

@@ -52,7 +52,7 @@ type Partition struct {
 	Tiered bool
 	// StaleSinceMs is the time of the last cut that could read the partition, or 0 if this one could.
 	StaleSinceMs int64
-	StaleReason  string // for people; code uses State
+	StaleReason  string     // for people; code uses State
 	Segments     []*Segment // ascending by base offset
 	Files        []File     // the leader epochs, and the producer snapshot at the first segment
 	// Appended are batches that follow the last segment's.

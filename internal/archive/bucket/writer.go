@@ -48,6 +48,8 @@ type Writer struct {
 	deposed   error
 	baseAgeMs int64 // the age at baseTime
 	baseTime  time.Time
+	// readmitted says that the next cut names objects that earlier cuts have dropped.
+	readmitted bool
 	// parentTime is the time of the last cut of the terms before. idle is the time from its upload to the
 	// claim, by the store's clock.
 	parentTime time.Time
@@ -140,10 +142,11 @@ func (w *Writer) Commit(ctx context.Context, c *Cut) error {
 	if err != nil {
 		return err
 	}
-	if err := w.write(ctx, w.nextHeader(c, broken), c); err != nil {
+	if err := w.write(ctx, w.nextHeader(c, broken || w.readmitted), c); err != nil {
 		return err
 	}
 	w.committed.Store(w.last)
+	w.readmitted = false
 
 	now := w.clock()
 	w.mu.Lock()
@@ -273,7 +276,7 @@ func (w *Writer) nextHeader(c *Cut, newChain bool) header {
 
 // completed adds what only a complete manifest has. The chains that it leaves out may be deleted.
 func (w *Writer) completed(h header, history []chain, c *Cut) header {
-	h.history = append(history, chain{start: h.name, ageMs: h.ageMs, restored: w.restoring && h.name.Number == 1})
+	h.history = append(history, chain{start: h.name, ageMs: h.ageMs, restored: w.readmitted || w.restoring && h.name.Number == 1})
 	for len(h.history) > 1 && h.history[1].ageMs < h.ageMs-h.windowMs-bucketGrace.Milliseconds() {
 		h.history = h.history[1:]
 	}

@@ -74,15 +74,18 @@ func (t target) checkUser() error {
 	return nil
 }
 
-// admit refuses a part of a backup before it is downloaded.
-func (t target) admit(part *bucket.Cut) error {
+func (t target) checkCluster(part *bucket.Cut) error {
 	if part.ClusterID != t.clusterID { // its producer ids and coordinator epochs would be confused with this cluster's
 		return fmt.Errorf("the backup is of cluster %.100q, and %s belongs to cluster %q; --topic works only within one cluster", part.ClusterID, t.home, t.clusterID)
 	}
+	return nil
+}
+
+func (t target) checkRoom(sizeBytes int64) error {
 	totalBytes, usableBytes, err := t.trash.FS.Usage(t.home)
-	if lacking := trash.Shortfall(totalBytes, usableBytes-part.SizeBytes()); err == nil && lacking > 0 {
-		return fmt.Errorf("the topic and the coordinators' logs have %s, and %s needs %s more free space to take them; "+
-			"make room, or restore everything elsewhere with --copy", sizetext.MiB(part.SizeBytes()), t.home, sizetext.MiB(lacking))
+	if lacking := trash.Shortfall(totalBytes, usableBytes-sizeBytes); err == nil && lacking > 0 {
+		return fmt.Errorf("the topic and the coordinators' logs have %s to download, and %s needs %s more free space to take them; "+
+			"make room, or restore everything elsewhere with --copy", sizetext.MiB(sizeBytes), t.home, sizetext.MiB(lacking))
 	}
 	return err
 }
@@ -90,7 +93,7 @@ func (t target) admit(part *bucket.Cut) error {
 // Topic puts the topic with this name or id, as the backup in o has it, into the trash of o.LogDirs.
 //
 // The topic gets a new id. The old one may still be in use, and if it was deleted, brokers and the archiver
-// destroy whatever has it. All segments are downloaded, because no later cut would keep their objects.
+// destroy whatever has it. The closed segments of a tiered topic stay in the bucket, under a bucket.Pin.
 func Topic(ctx context.Context, o backup.Options, wanted string) (r Result, err error) {
 	if meta.IsInternalTopicName(wanted) {
 		return r, errInternal(wanted)
@@ -121,19 +124,31 @@ func Topic(ctx context.Context, o backup.Options, wanted string) (r Result, err 
 		return r, err
 	}
 	c := &choice{newID: meta.NewUUID()}
-	r.Summary, err = backup.Extract(ctx, o, dir, func(cut *bucket.Cut) (*bucket.Cut, error) {
+	choose := func(cut *bucket.Cut) (*bucket.Cut, error) {
 		part, err := c.choose(cut, wanted)
 		if err != nil {
 			return nil, err
 		}
-		return part, t.admit(part)
-	})
+		return part, t.checkCluster(part)
+	}
+	place := bucket.PlaceAt(vfs.OS, t.home, t.clusterID)
+	var unusedPin *bucket.Pin
+	r.Summary, unusedPin, err = backup.Extract(ctx, o, dir, backup.Part{Choose: choose, Admit: t.checkRoom, For: place})
+	defer func() {
+		if unusedPin != nil {
+			err = errors.Join(err, place.Unpin(*unusedPin))
+		}
+	}()
 	if err != nil {
 		return r, err
 	}
 	if r.Entry, err = c.prepare(ctx, dir, r.NodeID, logger, o.Progress); err != nil {
 		return r, err
 	}
+	if unusedPin != nil && time.Since(time.UnixMilli(unusedPin.TimeMs)) > bucket.PinTime {
+		return r, fmt.Errorf("the restore took more than %v, for which the bucket keeps the tiered records; run it again", bucket.PinTime)
+	}
+	unusedPin = nil // even a failure may leave partitions on the volume from here on
 	r.Partitions, r.SizeBytes, r.Clustered = int(r.Entry.Partitions()), r.Entry.SizeBytes, t.pool != nil
 	if t.pool != nil {
 		return r, lifecycle.AddToTrash(ctx, t.pool, r.Entry, func(logDir string) error { return moveStrays(dir, logDir) })

@@ -130,7 +130,8 @@ func (c *partitionCheck) checkObject(g remotelog.Segment) error {
 	if err != nil {
 		return err
 	}
-	if table.TopicID != c.topicID || table.Index != c.key.Partition || table.Base != g.BaseOffset || table.End != g.EndOffset {
+	// The topic id is not compared, because kaas restore --topic gives the same objects a new one.
+	if table.Index != c.key.Partition || table.Base != g.BaseOffset || table.End != g.EndOffset {
 		return fmt.Errorf("%s/%s is %w: it holds another segment", c.bucket, l.Object.Key(), bucket.ErrDamaged)
 	}
 	for _, b := range table.Blocks {
