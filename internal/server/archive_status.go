@@ -2,10 +2,12 @@ package server
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
 	"kaas/internal/archive/backup"
+	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
 	"kaas/obs"
 )
@@ -56,8 +58,10 @@ func judgeBackup(status backup.Status, age, interval time.Duration) (reason, mes
 	switch {
 	case status.Refused:
 		return "Refused", fmt.Sprint(status.Err)
-	case status.Err != nil && (behind || status.LastCut.IsZero()):
+	case status.Err != nil && (behind || status.LastCut.IsZero() || errors.Is(status.Err, bucket.ErrDamaged)):
 		return "Failing", status.Err.Error()
+	case status.Damage != nil:
+		return "Failing", status.Damage.Error()
 	case status.LastCut.IsZero() && !status.Claimed:
 		return "NoAnswer", "the bucket has not answered since this broker began to upload"
 	case status.LastCut.IsZero():
@@ -94,7 +98,7 @@ func (s *Server) backupMetrics(archiver *backup.Archiver) {
 		}
 		add("kaas_backup_age_seconds", s.backupAge(status).Seconds())
 		add("kaas_backup_last_cut_timestamp_seconds", float64(max(status.LastCut.UnixMilli(), 0))/1000)
-		add("kaas_backup_failing", flag(status.Err != nil))
+		add("kaas_backup_failing", flag(status.Err != nil || status.Damage != nil))
 		add("kaas_backup_refused", flag(status.Refused))
 		add("kaas_backup_stale_partitions", float64(len(status.Stale)))
 		add("kaas_backup_size_bytes", float64(status.SizeBytes))

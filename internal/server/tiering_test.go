@@ -212,6 +212,10 @@ func TestMissingObjectIsAStorageError(t *testing.T) {
 		t.Errorf("a lookup by time got %+v", got)
 	}
 	testutil.Must(t, b.fetchError(1))
+	b.awaitSample("kaas_backup_failing", 1, 1)
+	if report := b.backupReport(); report.Reason != "Failing" {
+		t.Errorf("the backup is reported as %+v", report)
+	}
 
 	for _, o := range objects {
 		body, err := whole.Get(t.Context(), o.Key, 0, objstore.Whole)
@@ -220,6 +224,7 @@ func TestMissingObjectIsAStorageError(t *testing.T) {
 		testutil.Must(t, errors.Join(err, b.memory.Put(t.Context(), o.Key, bytes.NewReader(content), o.SizeBytes)))
 	}
 	testutil.Eventually(t, func() error { return b.fetchError(0) })
+	b.awaitSample("kaas_backup_failing", 0, 0)
 }
 
 func TestLostListOfRemoteSegmentsIsRebuilt(t *testing.T) {

@@ -73,6 +73,8 @@ type Status struct {
 	Err     error
 	Refused bool
 	Stale   []StalePartition // by name
+	// Damage says that objects of the newest cut are missing. Rounds go on, but LastCut stands still.
+	Damage error
 	// Partitions and SizeBytes describe the last cut. PendingBytes is what a first upload still has to send.
 	Partitions              int
 	SizeBytes, PendingBytes int64
@@ -97,6 +99,7 @@ type Archiver struct {
 	flushes   chan chan<- error
 	committed atomic.Pointer[bucket.Cut]
 	busy      busyWatch // belongs to Run
+	rechain   rechain   // belongs to Run
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -225,7 +228,7 @@ func (a *Archiver) claim(ctx context.Context) (*term, error) {
 	if err := a.busy.check(place, a.store, a.options.busyTimeout); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
-	return beginTerm(ctx, a.options, s)
+	return a.begin(ctx, s, place)
 }
 
 // record logs an error once, however many rounds it lasts.

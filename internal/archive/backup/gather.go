@@ -25,6 +25,7 @@ func firstPack(s *bucket.Segment) int {
 func (p *tracked) cancelJob() {
 	if p.job != nil {
 		p.job.cancel()
+		p.repair = p.repair || p.job.repair
 	}
 	p.job, p.results, p.jobDone, p.due = nil, nil, false, true
 }
@@ -32,7 +33,15 @@ func (p *tracked) cancelJob() {
 // startGathering gives a job to each partition that may have work.
 func (t *term) startGathering() {
 	for _, p := range t.tracked {
-		if p.failure != nil || p.job != nil || t.once {
+		if p.failure != nil || p.job != nil {
+			continue
+		}
+		repair := p.repair && t.canRepair(p)
+		p.repair = false
+		if repair {
+			t.startJob(p, &job{repair: true})
+		}
+		if repair || t.once {
 			continue
 		}
 		segments := p.entry.Segments
@@ -50,14 +59,15 @@ func (t *term) startGathering() {
 
 func (t *term) startJob(p *tracked, j *job) {
 	j.writer, j.uploads, j.log, j.entry, j.deep = t.writer, t.uploads, partitionLog{place: p.log.place}, p.entry, p.deep
-	j.lost = t.lostOf(p)
+	j.lost, j.missing = t.lostOf(p), t.audits.missing
 	if j.entry == nil {
 		j.entry = new(bucket.Partition)
 	}
 	if p.job, p.due, p.deep = j, false, false; j.chunks {
 		p.gatherAt = 0
 	}
-	if j.direct {
+	awaited := j.direct || j.repair
+	if awaited {
 		t.firstUploads.Add(1)
 	}
 	canceled, cancel := context.WithCancel(context.Background())
@@ -71,7 +81,7 @@ func (t *term) startJob(p *tracked, j *job) {
 			err = j.run(ctx)
 			<-t.gatherers
 		}
-		if j.finish(err); j.direct && t.firstUploads.Add(-1) == 0 {
+		if j.finish(err); awaited && t.firstUploads.Add(-1) == 0 {
 			select {
 			case t.uploaded <- struct{}{}:
 			default:
@@ -108,7 +118,7 @@ func (t *term) uploadDirectly(p *tracked) bool {
 			return true
 		}
 	}
-	evictable := t.full && p.passes == 0 && (t.forgetLocal(p) || t.writer.Salvaged())
+	evictable := p.passes == 0 && (t.full && t.forgetLocal(p) || t.writer.Salvaged())
 	pendingBytes, leastBytes := l.sizeBeyond(p.entry), int64(backupSmallPassBytes)
 	if evictable {
 		leastBytes = 0
@@ -198,6 +208,7 @@ func (r result) replacePacks(segments []*bucket.Segment) []*bucket.Segment {
 	s := *segments[i]
 	if at := slices.Index(s.Extents, r.packs[0]); at >= 0 && len(s.Extents)-at >= len(r.packs) && slices.Equal(s.Extents[at:][:len(r.packs)], r.packs) {
 		s.Extents = slices.Concat(s.Extents[:at], []bucket.Extent{r.chunk}, s.Extents[at+len(r.packs):])
+		s.TableBytes, s.TableCRC, s.Aborted = 0, 0, nil // it may have replaced a missing segment object
 		segments[i] = &s
 	}
 	return segments

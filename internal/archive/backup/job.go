@@ -31,6 +31,7 @@ type job struct {
 	log     partitionLog
 	entry   *bucket.Partition
 	lost    []absence.Range
+	missing missingObjects
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -40,8 +41,8 @@ type job struct {
 	// +checklocks:mu
 	err error
 
-	direct, deep, chunks bool // see tracked
-	pendingBytes         atomic.Int64
+	direct, deep, chunks, repair bool // see tracked
+	pendingBytes                 atomic.Int64
 }
 
 // result is a segment that ends where next begins, or a chunk with the bytes of packs of the segment at base.
@@ -125,12 +126,26 @@ func (j *job) run(ctx context.Context) error {
 		return j.putActive(ctx, active)
 	}
 	for _, s := range j.entry.Segments {
-		if j.chunks && firstPack(s) >= 0 && !uploaded[s.Base] {
-			err = cmp.Or(err, j.putChunk(ctx, s))
+		if first := j.chunkStart(s); first >= 0 && !uploaded[s.Base] {
+			err = cmp.Or(err, j.putChunk(ctx, s, first))
 		}
 	}
 	return err
 }
+
+// chunkStart returns the index of the extent from which on a chunk is due, or -1.
+func (j *job) chunkStart(s *bucket.Segment) int {
+	switch {
+	case j.repair:
+		return j.missing.firstIn(s)
+	case j.chunks:
+		return firstPack(s)
+	}
+	return -1
+}
+
+// hasObject reports whether the bucket still has a segment as one object.
+func (j *job) hasObject(s *bucket.Segment) bool { return isObject(s) && j.missing.firstIn(s) < 0 }
 
 // continuesEntry reports whether the log still has the entry's last batch. Only a round can judge one that does not.
 func (j *job) continuesEntry(plan *partdir.Plan) bool {
@@ -164,7 +179,7 @@ func (j *job) choose(ctx context.Context, plan *partdir.Plan) (candidates []cand
 		if otherFile {
 			c.rewrites = !j.log.hasBytesOf(ctx, g.File, stored)
 		}
-		if !c.rewrites && (isObject(stored) || sizeBytes == 0) {
+		if !c.rewrites && (j.hasObject(stored) || sizeBytes == 0) {
 			if otherFile && fits { // after a move or a restore; with its new inode it is not read again
 				same := *stored
 				same.Inode = c.stamp.inode
@@ -190,7 +205,7 @@ func (j *job) stampSealed(plan *partdir.Plan) (sealed []candidate) {
 	all := j.deep || j.direct || plan.CleanedTo >= 0
 	for _, g := range slices.Backward(plan.Segments[:len(plan.Segments)-1]) {
 		stored := j.entry.Segment(g.Base)
-		if all || g.Swapping || stored == nil || stored.End != g.Next || !isObject(stored) {
+		if all || g.Swapping || stored == nil || stored.End != g.Next || !j.hasObject(stored) {
 			sealed = append(sealed, candidate{Segment: g, stamp: stampOf(j.log.volume, g.File)})
 		}
 	}
@@ -313,14 +328,13 @@ func (j *job) putActive(ctx context.Context, planned partdir.Segment) error {
 	return nil
 }
 
-// putChunk gathers a segment's packs, as far as the file has their bytes.
-func (j *job) putChunk(ctx context.Context, s *bucket.Segment) error {
+// putChunk gathers a segment's extents from first on, as far as the file has their bytes.
+func (j *job) putChunk(ctx context.Context, s *bucket.Segment, first int) error {
 	f, err := j.log.openFile(layout.SegmentFile(j.log.path, s.Base, layout.LogSuffix))
 	if err != nil {
 		return ignoreAbsent(err) // its packs stay until the segment leaves the cut
 	}
 	defer func() { _ = f.Close() }() // only read from
-	first := firstPack(s)
 	r, from := result{base: s.Base}, extentBytes(s.Extents[:first])
 	n, sum := matchingExtents(ctx, f, from, s.Extents[first:])
 	if n == 0 {

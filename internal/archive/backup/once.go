@@ -49,7 +49,7 @@ func takeIntoBucket(ctx context.Context, o Options, logger *slog.Logger) (Summar
 }
 
 func commitOnce(ctx context.Context, o ArchiverOptions, s source, full bool) (*bucket.Cut, error) {
-	o.salvage = full
+	o.salvage = o.salvage || full
 	t, err := beginTerm(ctx, o, s)
 	if err != nil {
 		return nil, err
@@ -58,6 +58,11 @@ func commitOnce(ctx context.Context, o ArchiverOptions, s source, full bool) (*b
 	t.once, t.full = true, full
 	for _, p := range t.tracked {
 		p.direct = true
+	}
+	if o.salvage {
+		if err := t.locate(ctx); err != nil && !isTransient(err) {
+			return nil, err
+		}
 	}
 	if full {
 		if err := t.findIntact(ctx); err != nil {
@@ -81,15 +86,17 @@ func commitOnce(ctx context.Context, o ArchiverOptions, s source, full bool) (*b
 	if err != nil {
 		return nil, err
 	}
-	t.collect(ctx, true)
+	switch damage := t.audits.damage; {
+	case damage == nil:
+		t.collect(ctx, true)
+	case !errors.Is(damage, errLacksRemote): // the caller reports stale partitions
+		return nil, fmt.Errorf("%w. Everything else is in %s", damage, t.Store)
+	}
 	return t.writer.Cut(), nil
 }
 
 // findIntact reads back the objects of the segments that tiered partitions still have on the volume.
 func (t *term) findIntact(ctx context.Context) error {
-	if err := t.locate(ctx); err != nil && !isTransient(err) {
-		return err
-	}
 	type object struct {
 		*bucket.Segment
 		of *tracked

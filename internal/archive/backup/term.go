@@ -60,6 +60,7 @@ type term struct {
 	lastCut      time.Time
 	recordedMs   int64
 	warned       bool // of uploads that still fail
+	audits       audits
 
 	// background has the uploads beside the rounds and the deletion of objects.
 	background         sync.WaitGroup
@@ -67,7 +68,7 @@ type term struct {
 	stop               context.CancelFunc
 	gatherers, uploads chan struct{} // semaphores
 	firstUploads       atomic.Int64
-	uploaded           chan struct{} // signals the end of the first uploads
+	uploaded           chan struct{} // signals the end of the first uploads and repairs
 	collecting         atomic.Bool
 }
 
@@ -130,6 +131,9 @@ func (t *term) close() {
 func (t *term) round(ctx context.Context) error {
 	t.rounds++
 	defer t.closeFiles()
+	if err := t.audit(ctx); err != nil {
+		return err
+	}
 	cutCtx, cancel := withCutTime(ctx)
 	defer cancel()
 	var began time.Time
@@ -156,7 +160,10 @@ func (t *term) round(ctx context.Context) error {
 	if !complete && (t.once || t.rounds <= archiveQuietRounds) {
 		return cmp.Or(t.uploadErr(errFirstUpload), errFirstUpload)
 	}
-	if stale := t.stale(); t.full && len(stale) > 0 {
+	if t.once && t.repairing() {
+		return errFirstUpload
+	}
+	if stale := t.stale(); (t.full || t.writer.Salvaged()) && len(stale) > 0 {
 		return fmt.Errorf("%s: %s. The backup is unchanged", stale[0].Name, stale[0].Reason)
 	}
 	if t.writer.Salvaged() { // a leader may still evict by a cut that it has read before the damage
@@ -173,7 +180,9 @@ func (t *term) round(ctx context.Context) error {
 		return err
 	}
 	t.forgetLost(idle)
-	if !t.once && !t.anyMayLackRemote() && t.collecting.CompareAndSwap(false, true) {
+	t.noteDamage()
+	whole := t.audits.damage == nil // otherwise the packs of earlier cuts may have the only copy
+	if !t.once && whole && !t.anyMayLackRemote() && t.collecting.CompareAndSwap(false, true) {
 		tidy := t.rounds%t.gatherRounds == 1
 		t.spawn(func(ctx context.Context) {
 			defer t.collecting.Store(false)
@@ -184,7 +193,9 @@ func (t *term) round(ctx context.Context) error {
 		return cmp.Or(t.uploadErr(errFirstUpload), errFirstUpload)
 	}
 	t.warnOfUploads()
-	t.lastCut = began
+	if whole {
+		t.lastCut = began
+	}
 	return nil
 }
 
@@ -346,6 +357,7 @@ func (t *term) stale() (stale []StalePartition) {
 
 func (t *term) report(s *Status) {
 	s.LastCut, s.Stale, s.Partitions, s.SizeBytes, s.PendingBytes = t.lastCut, t.stale(), len(t.tracked), 0, 0
+	s.Damage = t.audits.damage
 	if c := t.writer.Cut(); c != nil {
 		s.SizeBytes = c.SizeBytes()
 	}

@@ -45,6 +45,8 @@ type tracked struct {
 	// due says that there may be work for a job, and deep that it has to compare all files with their objects.
 	due, deep bool
 	cleanedTo int64 // the volume's at the last cut; the entry's may lag
+	// repair says that an audit has found objects missing, and no job has tried to replace them since.
+	repair bool
 	// restUntil is the round before which no job starts, and gatherAt the one that gathers the packs.
 	restUntil, gatherAt  int64
 	warned, warnedOfLoss bool

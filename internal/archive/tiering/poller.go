@@ -65,7 +65,7 @@ type Poller struct {
 type offer struct {
 	from        *bucket.Partition
 	copyEnabled bool
-	relocated   bucket.Term // only a new term uploads a segment object again
+	relocated   bucket.Term // zero if a segment object may have been uploaded again since
 }
 
 type partitionID struct {
@@ -162,6 +162,9 @@ func (p *Poller) offer(log Partition, archived *bucket.Partition, term bucket.Te
 	if p.offers[log] != o {
 		log.SetArchived(sealedFrom(archived, log.Tiers().LocalStartOffset))
 	}
+	if uploadedAgain(p.offers[log].from, archived) {
+		o.relocated = bucket.Term{}
+	}
 	if o.relocated != term {
 		if err := log.Relocate(sealedFrom(archived, 0)); err != nil {
 			p.rebuilds.Warn(p.Logger, "cannot bring the list of remote segments up to date; trying again", "topic", log.Topic(), "partition", log.ID(), "error", err)
@@ -170,6 +173,23 @@ func (p *Poller) offer(log Partition, archived *bucket.Partition, term bucket.Te
 		}
 	}
 	return o
+}
+
+// uploadedAgain reports whether a segment has another object than before, as after the loss of the first.
+func uploadedAgain(before, now *bucket.Partition) bool {
+	if before == nil || before == now {
+		return false
+	}
+	for _, old := range before.Segments {
+		if s := now.Segment(old.Base); s != nil && s != old {
+			was, _ := old.Locator()
+			is, whole := s.Locator()
+			if whole && was != is && was != (bucket.Locator{}) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // sealedFrom returns the segment objects from the one that has an offset on.

@@ -158,3 +158,19 @@ func TestPollerRelocatesOnceInEachTerm(t *testing.T) {
 		t.Errorf("relocated %v", p.partition.relocated)
 	}
 }
+
+func TestPollerRelocatesAfterARepair(t *testing.T) {
+	p := newPolled(t)
+	p.Own = func() (*bucket.Cut, bool) { return p.newest, true }
+	p.newest.ID.Term.Counter++
+	p.want(2, 0, 1)
+	entry := *p.newest.Partitions[0]
+	repaired := *entry.Segments[0]
+	repaired.Extents = []bucket.Extent{{Object: bucket.ObjectID{Kind: bucket.KindSegment, Number: 9}}}
+	entry.Segments = append([]*bucket.Segment{&repaired}, entry.Segments[1:]...)
+	p.newest.Partitions[0] = &entry
+	p.want(2, 0, 1)
+	if len(p.partition.relocated) != 2 {
+		t.Errorf("relocated %v", p.partition.relocated)
+	}
+}
