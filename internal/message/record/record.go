@@ -80,14 +80,19 @@ func (d Decoder) Decode(ctx context.Context, r *Record) (unavailable error) {
 	if d.Registry == nil {
 		return nil
 	}
-	for _, f := range [...]*Field{&r.Key, &r.Value} {
-		if schema.IDOf(f.Raw) == 0 {
+	roles := [...]schema.Role{schema.Key, schema.Value}
+	for i, f := range [...]*Field{&r.Key, &r.Value} {
+		part := schema.Part{Topic: r.Topic, Role: roles[i], Data: f.Raw, Headers: r.Headers}
+		if !part.NamesSchema() {
 			continue
 		}
 		if f.Problem = d.checkSize(f.Raw); f.Problem != nil {
 			continue
 		}
-		decoded, err := d.Registry.Decode(ctx, f.Raw)
+		decoded, err := d.Registry.Decode(ctx, part)
+		if errors.Is(err, schema.ErrPlain) {
+			continue
+		}
 		if f.Problem = err; err == nil {
 			f.Decoded = &decoded
 		} else if errors.Is(err, schema.ErrUnavailable) {

@@ -13,6 +13,7 @@ var errTooLarge = fmt.Errorf("with its references it has more than %d bytes or %
 
 // bundle is a schema with all that it refers to.
 type bundle struct {
+	id   int
 	root sr.Schema
 	// references come after those that they need themselves.
 	references []reference
@@ -25,17 +26,19 @@ type reference struct{ name, text string }
 // referenceBytes is what a reference counts besides its names.
 const referenceBytes = 40
 
-func (b *bundle) fetch(ctx context.Context, client *sr.Client, id int) (err error) {
-	if b.root, err = client.SchemaByID(ctx, id); err != nil {
-		return explain(err)
+func (b *bundle) fetch(ctx context.Context, client *sr.Client, at address) error {
+	found, err := at.get(ctx, client)
+	if err != nil {
+		return err
 	}
-	b.root = sr.Schema{Schema: b.root.Schema, Type: b.root.Type, References: b.root.References} // rules and metadata are not counted
+	b.id = found.ID
+	b.root = sr.Schema{Schema: found.Schema.Schema, Type: found.Type} // rules and metadata are not counted
 	b.seen = map[string]bool{}
-	return b.follow(ctx, client, b.root)
+	return b.follow(ctx, client, found)
 }
 
-func (b *bundle) follow(ctx context.Context, client *sr.Client, from sr.Schema) error {
-	b.sizeBytes += len(from.Schema)
+func (b *bundle) follow(ctx context.Context, client *sr.Client, from sr.SubjectSchema) error {
+	b.sizeBytes += len(from.Schema.Schema)
 	for _, to := range from.References {
 		b.sizeBytes += referenceBytes + len(to.Name) + len(to.Subject)
 	}
@@ -47,11 +50,11 @@ func (b *bundle) follow(ctx context.Context, client *sr.Client, from sr.Schema) 
 			continue
 		}
 		b.seen[to.Name] = true
-		found, err := client.SchemaByVersion(ctx, to.Subject, to.Version)
+		found, err := getReference(ctx, client, from.Subject, to)
 		if err != nil {
-			return fmt.Errorf("its reference %.200q: %w", to.Name, explain(err))
+			return fmt.Errorf("its reference %.200q: %w", to.Name, err)
 		}
-		if err := b.follow(ctx, client, found.Schema); err != nil {
+		if err := b.follow(ctx, client, found); err != nil {
 			return err
 		}
 		b.references = append(b.references, reference{to.Name, found.Schema.Schema})

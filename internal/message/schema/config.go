@@ -56,7 +56,7 @@ func Open(properties map[string]string) (r *Registry, warnings []string, err err
 	// The login is meant for the configured hosts alone.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	client, err := sr.NewClient(append(options, sr.HTTPClient(&http.Client{Transport: boundedTransport{transport}, CheckRedirect: stay}))...)
-	r = &Registry{client: client, slots: make(chan struct{}, registryDownloads), byID: map[int]*download{}, failed: map[int]*download{}}
+	r = &Registry{client: client, slots: make(chan struct{}, registryDownloads), byID: map[address]*download{}, failed: map[address]*download{}}
 	return r, warnings, err
 }
 

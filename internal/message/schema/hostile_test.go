@@ -27,9 +27,11 @@ import (
 	"kaas/internal/testkit/testutil"
 )
 
-func withID(id int, payload string) []byte {
-	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(id)), payload...)
+func withID(id int, payload string) Part {
+	return valueOf(string(binary.BigEndian.AppendUint32([]byte{0}, uint32(id))) + payload)
 }
+
+func valueOf(wire string) Part { return Part{Role: Value, Data: []byte(wire)} }
 
 func long(n int64) string { return string(binary.AppendVarint(nil, n)) }
 
@@ -219,7 +221,7 @@ func TestUnknownIDsAreSlowedAndEvictNothing(t *testing.T) {
 		t.Errorf("the unknown ids took only %v", took)
 	}
 	for i := range 3 * registryFailures {
-		r.keepFailure(&download{err: errors.New("unknown")}, 1000+i)
+		r.keepFailure(&download{err: errors.New("unknown")}, address{id: 1000 + i})
 	}
 	testutil.Must(t, errors.Join(decode(1), decode(2)))
 	r.mu.Lock()
@@ -263,7 +265,7 @@ func TestCacheStaysWithinItsLimit(t *testing.T) {
 		r := open(t, serve(t, registrytest.Handler("", slices.Repeat([]fixture{schema}, count)...)))
 		before := heapBytes()
 		for id := range count {
-			_, err := r.codecOf(t.Context(), 1+id)
+			_, err := r.schemaAt(t.Context(), address{id: 1 + id})
 			testutil.Must(t, err)
 		}
 		grown := heapBytes() - before

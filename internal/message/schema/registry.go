@@ -1,6 +1,6 @@
 // Package schema converts between JSON and records in Avro, Protobuf or JSON Schema, with the schemas of a
-// Confluent-compatible registry. Such a record begins with a zero byte and the schema's id in four bytes.
-// The package only reads from the registry.
+// Confluent-compatible registry. Such a record begins with a zero byte and the schema's id in four bytes,
+// or has the id in a header. The package only reads from the registry.
 package schema
 
 import (
@@ -9,8 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -29,10 +27,10 @@ const (
 	registryFailurePause = 20 * time.Millisecond
 )
 
-const prefixBytes = 5
-
 // ErrUnavailable marks a failure of the registry, as opposed to one of a record or a schema.
 var ErrUnavailable = errors.New("the schema registry is not available")
+
+var errNoSchema = errors.New("the registry has no such schema")
 
 var errNoAnswer = fmt.Errorf("%w: it has not answered yet", ErrUnavailable)
 
@@ -62,16 +60,17 @@ type Registry struct {
 	slots chan struct{}
 	// compiling lets one schema compile at a time, which takes far more memory than its text.
 	compiling sync.Mutex
+	misses    misses
 
 	mu sync.Mutex
 	// byID has the running downloads and the usable schemas.
 	// +checklocks:mu
-	byID map[int]*download
+	byID map[address]*download
 	// +checklocks:mu
 	cachedBytes int
 	// failed is separate, so that unknown ids do not evict schemas.
 	// +checklocks:mu
-	failed map[int]*download
+	failed map[address]*download
 	// outage is the last download that found the registry unavailable.
 	// +checklocks:mu
 	outage *download
@@ -80,34 +79,12 @@ type Registry struct {
 // download may be read once done is closed.
 type download struct {
 	done  chan struct{}
+	id    int
 	codec codec
 	err   error
 	// retryAt is set after an error, and sizeBytes after success. The registry's mutex guards them.
 	retryAt   time.Time
 	sizeBytes int
-}
-
-// IDOf returns the schema id that data begins with, or 0.
-func IDOf(data []byte) int {
-	if len(data) < prefixBytes || data[0] != 0 {
-		return 0
-	}
-	return max(int(int32(binary.BigEndian.Uint32(data[1:]))), 0)
-}
-
-// Decode converts data for which IDOf is not 0.
-func (r *Registry) Decode(ctx context.Context, data []byte) (Decoded, error) {
-	id := IDOf(data)
-	c, err := r.codecOf(ctx, id)
-	var decoded Decoded
-	if err == nil {
-		decoded, err = decode(c, data[prefixBytes:])
-	}
-	if err != nil {
-		return Decoded{}, fmt.Errorf("schema %d: %w", id, err)
-	}
-	decoded.SchemaID = id
-	return decoded, nil
 }
 
 func decode(c codec, payload []byte) (_ Decoded, err error) {
@@ -120,45 +97,27 @@ func decode(c codec, payload []byte) (_ Decoded, err error) {
 //
 // Unlike Decode, it trusts the schema: the libraries that validate and encode have no budget.
 func (r *Registry) Encoder(ctx context.Context, name, messageType string) (func(json []byte) ([]byte, error), error) {
-	id, err := r.find(ctx, name)
+	found, err := r.schemaAt(ctx, parseAddress(name))
 	if err != nil {
 		return nil, err
 	}
-	c, err := r.codecOf(ctx, id)
-	if err != nil {
-		return nil, err
+	if found.id <= 0 {
+		return nil, errors.New("the registry has not told its id")
 	}
+	c := found.codec
 	if _, isProtobuf := c.(*protobufCodec); messageType != "" && !isProtobuf {
 		return nil, errors.New("only a Protobuf schema has message types")
 	}
 	encode, err := c.encoder(messageType)
 	return func(json []byte) (_ []byte, err error) {
 		defer recoverTo(&err)
-		return encode(binary.BigEndian.AppendUint32([]byte{0}, uint32(id)), json)
+		return encode(binary.BigEndian.AppendUint32([]byte{0}, uint32(found.id)), json)
 	}, err
 }
 
-func (r *Registry) find(ctx context.Context, name string) (id int, err error) {
-	if id, err := strconv.ParseInt(name, 10, 32); err == nil && id > 0 {
-		return int(id), nil
-	}
-	version := -1 // the latest
-	if at := strings.LastIndexByte(name, ':'); at > 0 {
-		if n, err := strconv.Atoi(name[at+1:]); err == nil && n > 0 {
-			name, version = name[:at], n
-		} else if name[at+1:] == "latest" {
-			name = name[:at]
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, limits.RegistryTimeout)
-	defer cancel()
-	found, err := r.client.SchemaByVersion(ctx, name, version)
-	return found.ID, explain(err)
-}
-
-// codecOf downloads in the background, so that a caller that gives up does not fail the others.
-func (r *Registry) codecOf(ctx context.Context, id int) (codec, error) {
-	d := r.cached(id, nil)
+// schemaAt downloads in the background, so that a caller that gives up does not fail the others.
+func (r *Registry) schemaAt(ctx context.Context, at address) (*download, error) {
+	d := r.cached(at, nil)
 	if d == nil {
 		select {
 		case r.slots <- struct{}{}:
@@ -166,8 +125,8 @@ func (r *Registry) codecOf(ctx context.Context, id int) (codec, error) {
 			return nil, errNoAnswer
 		}
 		fresh := &download{done: make(chan struct{})}
-		if d = r.cached(id, fresh); d == fresh {
-			go r.complete(d, id)
+		if d = r.cached(at, fresh); d == fresh {
+			go r.complete(d, at)
 		} else {
 			<-r.slots
 		}
@@ -181,33 +140,34 @@ func (r *Registry) codecOf(ctx context.Context, id int) (codec, error) {
 			return nil, errNoAnswer
 		}
 	}
-	return d.codec, d.err
+	return d, d.err
 }
 
-// cached returns the download that answers for id. If there is none, it stores and returns fresh, which may be nil.
-func (r *Registry) cached(id int, fresh *download) *download {
+// cached returns the download that answers for at. If there is none, it stores and returns fresh, which may be nil.
+func (r *Registry) cached(at address, fresh *download) *download {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if d := r.byID[id]; d != nil {
+	if d := r.byID[at]; d != nil {
 		return d
 	}
-	for _, d := range [...]*download{r.failed[id], r.outage} {
+	for _, d := range [...]*download{r.failed[at], r.outage} {
 		if d != nil && time.Now().Before(d.retryAt) {
 			return d
 		}
 	}
 	if fresh != nil {
-		r.byID[id] = fresh
+		r.byID[at] = fresh
 	}
 	return fresh
 }
 
-func (r *Registry) complete(d *download, id int) {
+func (r *Registry) complete(d *download, at address) {
 	defer close(d.done)
 	ctx, cancel := context.WithTimeout(context.Background(), limits.RegistryTimeout)
 	defer cancel()
 	var all bundle
-	if d.err = all.fetch(ctx, r.client, id); d.err == nil {
+	if d.err = all.fetch(ctx, r.client, at); d.err == nil {
+		d.id = all.id
 		r.compiling.Lock()
 		d.codec, d.err = all.compile()
 		r.compiling.Unlock()
@@ -217,8 +177,8 @@ func (r *Registry) complete(d *download, id int) {
 		<-r.slots
 		return
 	}
-	r.keepFailure(d, id)
-	// Binary keys can look like any number of ids. Refusing new ids would leave good records
+	r.keepFailure(d, at)
+	// Binary values can look like any number of ids. Refusing new ids would leave good records
 	// undecoded, so the requests are only slowed down.
 	time.AfterFunc(registryFailurePause, func() { <-r.slots })
 }
@@ -228,28 +188,28 @@ func (r *Registry) keep(d *download) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	sizeBytes := limits.RegistryEntryBytes + d.codec.memoryBytes()
-	for id, other := range r.byID {
+	for at, other := range r.byID {
 		if r.cachedBytes+sizeBytes <= limits.RegistryCacheBytes {
 			break
 		}
 		if other.sizeBytes > 0 {
 			r.cachedBytes -= other.sizeBytes
-			delete(r.byID, id)
+			delete(r.byID, at)
 		}
 	}
 	d.sizeBytes = sizeBytes
 	r.cachedBytes += sizeBytes
 }
 
-func (r *Registry) keepFailure(d *download, id int) {
+func (r *Registry) keepFailure(d *download, at address) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.byID, id)
+	delete(r.byID, at)
 	if len(r.failed) >= registryFailures {
 		clear(r.failed)
 	}
-	r.failed[id], d.retryAt = d, time.Now().Add(registryRetry)
-	if errors.Is(d.err, ErrUnavailable) {
+	r.failed[at], d.retryAt = d, time.Now().Add(registryRetry)
+	if errors.Is(d.err, ErrUnavailable) && at.version == 0 { // a forbidden subject must not stop the ids
 		r.outage = d
 	}
 }
@@ -267,7 +227,7 @@ func explain(err error) error {
 	case refused.StatusCode == http.StatusUnauthorized, refused.StatusCode == http.StatusForbidden:
 		return fmt.Errorf("%w: it refuses the login with status %d; check basic.auth.user.info or bearer.auth.token", ErrUnavailable, refused.StatusCode)
 	case refused.StatusCode == http.StatusNotFound && refused.ErrorCode > http.StatusNotFound, refused.StatusCode == http.StatusUnprocessableEntity:
-		return errors.New("the registry has no such schema")
+		return errNoSchema
 	}
 	return fmt.Errorf("%w: it answers with status %d; check schema.registry.url", ErrUnavailable, refused.StatusCode)
 }

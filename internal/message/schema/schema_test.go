@@ -75,14 +75,14 @@ func TestFormatsInBothDirections(t *testing.T) {
 		if wire, err := encode([]byte(c.json)); err != nil || string(wire) != c.wire {
 			t.Errorf("%s is encoded as %q, %v", c.json, wire, err)
 		}
-		if decoded, err := r.Decode(t.Context(), []byte(c.wire)); err != nil || string(decoded.JSON) != c.json {
+		if decoded, err := r.Decode(t.Context(), valueOf(c.wire)); err != nil || string(decoded.JSON) != c.json {
 			t.Errorf("%q is decoded as %s, %v", c.wire, decoded.JSON, err)
 		}
 		if _, err := encode([]byte(`{"id":"x"}`)); err == nil {
 			t.Errorf("%s takes a value of another shape", c.name)
 		}
 	}
-	decoded, err := r.Decode(t.Context(), []byte("\x00\x00\x00\x00\x04\x00\x08\x07"))
+	decoded, err := r.Decode(t.Context(), valueOf("\x00\x00\x00\x00\x04\x00\x08\x07"))
 	testutil.Must(t, err)
 	if got := fmt.Sprintf("%#v", decoded.Tree()); got != `map[string]interface {}{"order_id":7, "paid":false}` {
 		t.Errorf("the tree is %s", got)
@@ -100,7 +100,7 @@ func TestBadRecordsHaveAReason(t *testing.T) {
 		"\x00\x00\x00\x00\x06{":            "schema 6: ",
 		"\x00\x00\x00\x00\x07":             "too large when it is decoded",
 	} {
-		if _, err := r.Decode(t.Context(), []byte(wire)); err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, ErrUnavailable) {
+		if _, err := r.Decode(t.Context(), valueOf(wire)); err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, ErrUnavailable) {
 			t.Errorf("%q: %v, want %q", wire, err, want)
 		}
 	}
@@ -119,7 +119,7 @@ func TestLoginAndTLS(t *testing.T) {
 		open(t, server.URL, trust, authority, login, "ann:wrong-secret"): "refuses the login",
 		open(t, withLogin): "certificate",
 	} {
-		_, err := r.Decode(t.Context(), []byte("\x00\x00\x00\x00\x01\x00"))
+		_, err := r.Decode(t.Context(), valueOf("\x00\x00\x00\x00\x01\x00"))
 		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "-secret") || err != nil && !errors.Is(err, ErrUnavailable) {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -133,8 +133,8 @@ func TestOutageCostsOneRequest(t *testing.T) {
 		requests.Add(1)
 		w.WriteHeader(http.StatusBadGateway)
 	})))
-	for id := range byte(20) {
-		if _, err := r.Decode(t.Context(), []byte{0, 0, 0, 1, id}); !errors.Is(err, ErrUnavailable) {
+	for id := range 20 {
+		if _, err := r.Decode(t.Context(), withID(256+id, "")); !errors.Is(err, ErrUnavailable) {
 			t.Fatal(err)
 		}
 	}
