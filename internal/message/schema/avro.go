@@ -6,18 +6,17 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/twmb/avro"
-
 	"kaas/internal/base/limits"
 )
 
-// avroCodec writes unions without their wrapper, as a filter wants them, and reads both forms.
+// avroCodec reads and writes with one parsed schema, so that both directions agree on unions and
+// logical types.
 //
-// Only encoding uses the library. Its decoder cannot be given a budget, and its parser copies each
-// named type once for every type and reference around it.
+// The library is only the tests' second opinion. Its decoder cannot be given a budget, and its JSON
+// reader drops unknown fields and takes a decimal in quotes for bytes.
 type avroCodec struct {
-	*bundle
-	layout *avroType
+	layout    *avroType
+	textBytes int
 }
 
 type avroKind uint8
@@ -39,12 +38,25 @@ const (
 	avroUnion
 )
 
+var avroKindNames = [...]string{"null", "boolean", "int", "long", "float", "double", "bytes", "string",
+	"fixed", "enum", "record", "array", "map", "union"}
+
+func (k avroKind) isFloat() bool { return k == avroFloat || k == avroDouble }
+
+// bits is the width of a number.
+func (k avroKind) bits() int {
+	if k == avroInt || k == avroFloat {
+		return 32
+	}
+	return 64
+}
+
 var avroPrimitives = map[string]*avroType{
 	"null": {kind: avroNull}, "boolean": {kind: avroBoolean}, "int": {kind: avroInt}, "long": {kind: avroLong},
 	"float": {kind: avroFloat}, "double": {kind: avroDouble}, "bytes": {kind: avroBytes}, "string": {kind: avroString},
 }
 
-// avroType is what decoding needs of a schema. Recursive types form cycles.
+// avroType is a parsed schema. Recursive types form cycles.
 type avroType struct {
 	kind      avroKind
 	sizeBytes int
@@ -52,6 +64,38 @@ type avroType struct {
 	names []string
 	// parts are the types of a record's fields, a union's branches, or the one of an array's or map's items.
 	parts []*avroType
+	// logical and named may be nil.
+	logical avroLogical
+	named   *avroNamed
+}
+
+// avroNamed is what only a record, an enum or a fixed type has.
+type avroNamed struct {
+	namespace, name string
+	// positions has the index of each field.
+	positions map[string]int
+	// defaults has the JSON of each field's default, or nil.
+	defaults [][]byte
+}
+
+// label names the type in a union's wrapper.
+func (t *avroType) label() string {
+	switch {
+	case t.named == nil:
+		return avroKindNames[t.kind]
+	case t.named.namespace == "":
+		return t.named.name
+	}
+	return t.named.namespace + "." + t.named.name
+}
+
+// hasLabel compares without building the label.
+func (t *avroType) hasLabel(label string) bool {
+	if t.named == nil {
+		return label == t.label()
+	}
+	return strings.HasSuffix(label, t.named.name) && len(label) <= limits.SchemaNameBytes+1 &&
+		qualify(label, "") == [2]string{t.named.namespace, t.named.name}
 }
 
 // avroNames has the named types by namespace and name. Joining the two would copy a long namespace for each name.
@@ -65,12 +109,14 @@ func compileAvro(b *bundle) (codec, error) {
 		}
 	}
 	layout, err := names.parseText(b.root.Schema)
-	return avroCodec{b, layout}, err
+	return avroCodec{layout, b.sizeBytes}, err
 }
 
 func (n avroNames) parseText(text string) (*avroType, error) {
 	var tree any // encoding/json limits the depth
-	if err := json.Unmarshal([]byte(text), &tree); err != nil {
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.UseNumber() // a float64 would round a default
+	if err := decoder.Decode(&tree); err != nil {
 		return nil, err
 	}
 	return n.parse(tree, "")
@@ -99,7 +145,14 @@ func (n avroNames) parse(tree any, namespace string) (t *avroType, err error) {
 		case "record", "error", "enum", "fixed":
 			return n.define(tree, namespace)
 		}
-		return n.parse(tree["type"], namespace)
+		t, err = n.parse(tree["type"], namespace)
+		if err != nil || t.named != nil { // only its definition gives a named type a meaning
+			return t, err
+		}
+		if logical := logicalOf(t, tree); logical != nil {
+			return &avroType{kind: t.kind, logical: logical}, nil
+		}
+		return t, nil
 	}
 	return nil, errors.New("a type is missing, or is not a name, a list or an object")
 }
@@ -124,13 +177,14 @@ func (n avroNames) define(tree map[string]any, namespace string) (*avroType, err
 	if name == "" || len(full[0])+len(full[1]) > limits.SchemaNameBytes {
 		return nil, fmt.Errorf("a type's name is missing or has more than %d bytes", limits.SchemaNameBytes)
 	}
+	t.named = &avroNamed{namespace: full[0], name: full[1]}
 	n[full] = t // before its fields, which may refer to it
 	var valid bool
 	var members []any
 	switch tree["type"] {
 	case "fixed":
-		size, ok := tree["size"].(float64)
-		t.kind, t.sizeBytes = avroFixed, int(size)
+		size, ok := integerAttribute(tree, "size")
+		t.kind, t.sizeBytes = avroFixed, size
 		valid = ok && t.sizeBytes >= 0
 	case "enum":
 		t.kind = avroEnum
@@ -145,6 +199,9 @@ func (n avroNames) define(tree map[string]any, namespace string) (*avroType, err
 			if err := n.parseParts(t, full[0], field["type"]); err != nil {
 				return nil, err
 			}
+			if err := t.named.addField(field); err != nil {
+				return nil, err
+			}
 			member = field["name"]
 		}
 		text, ok := member.(string)
@@ -153,7 +210,25 @@ func (n avroNames) define(tree map[string]any, namespace string) (*avroType, err
 	if !valid {
 		return nil, fmt.Errorf("the size, symbols or fields of %.200q are not valid", name)
 	}
+	t.logical = logicalOf(t, tree)
 	return t, nil
+}
+
+func (n *avroNamed) addField(field map[string]any) (err error) {
+	name, _ := field["name"].(string)
+	if _, taken := n.positions[name]; taken {
+		return fmt.Errorf("%.200q has the field %.200q twice", n.name, name)
+	}
+	if n.positions == nil {
+		n.positions = map[string]int{}
+	}
+	n.positions[name] = len(n.defaults)
+	var text []byte
+	if value, ok := field["default"]; ok {
+		text, err = json.Marshal(value)
+	}
+	n.defaults = append(n.defaults, text)
+	return err
 }
 
 func qualify(name, namespace string) [2]string {
@@ -168,39 +243,39 @@ func (c avroCodec) isBytes() bool { return c.layout.kind == avroBytes }
 
 func (c avroCodec) decode(payload []byte) (Decoded, error) {
 	if c.isBytes() {
-		return Decoded{Format: "avro", JSON: appendAvroBytes(nil, payload)}, nil
+		payload = appendSized(nil, payload)
 	}
-	r := avroReader{rest: payload, budget: budgetFor(payload), json: make([]byte, 0, 2*len(payload))}
+	r := newAvroReader(payload)
 	if r.value(c.layout, 0); r.err == nil && len(r.rest) > 0 {
 		r.err = fmt.Errorf("%d bytes follow the Avro value", len(r.rest))
 	}
-	return Decoded{Format: "avro", JSON: r.json}, r.err
+	tree := func() any {
+		again := newAvroReader(payload)
+		again.buildsTree = true
+		return again.value(c.layout, 0)
+	}
+	return Decoded{Format: "avro", JSON: r.json, Tree: tree}, r.err
 }
 
 func (c avroCodec) encoder(string) (func(dst, json []byte) ([]byte, error), error) {
-	var cache avro.SchemaCache
-	for _, r := range c.references {
-		if _, err := cache.Parse(r.text); err != nil {
-			return nil, fmt.Errorf("the schema cannot be used: %.200s: %w", r.name, err)
-		}
-	}
-	parsed, err := cache.Parse(c.root.Schema)
-	if err != nil {
-		return nil, fmt.Errorf("the schema cannot be used: %w", err)
-	}
-	return func(dst, json []byte) ([]byte, error) {
-		var value any
-		if err := parsed.DecodeJSON(json, &value, avro.TaggedUnions()); err != nil {
+	return func(dst, text []byte) ([]byte, error) {
+		v, err := parseJSON(text)
+		if err != nil {
 			return nil, err
 		}
-		if raw, ok := value.([]byte); ok && c.isBytes() {
-			return append(dst, raw...), nil
+		w := avroWriter{budget: budget(decodedLargeBytes + decodedBytesPerByte*len(text))}
+		payload, _, err := w.value(nil, c.layout, v, 0)
+		if err != nil {
+			return nil, err
 		}
-		return parsed.AppendEncode(dst, value)
+		if c.isBytes() {
+			payload = (&avroReader{rest: payload}).bytes(c.layout)
+		}
+		return append(dst, payload...), nil
 	}, nil
 }
 
 func (c avroCodec) memoryBytes() int {
-	const perTextByte = 32 // at worst, the three bytes "[]," become an avroType
-	return perTextByte * c.sizeBytes
+	const perTextByte = 40 // at worst, the three bytes "[]," become an avroType
+	return perTextByte * c.textBytes
 }

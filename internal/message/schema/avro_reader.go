@@ -21,6 +21,17 @@ type avroReader struct {
 	// paidBytes is the part of json that the budget has been charged for.
 	paidBytes int
 	err       error
+	// chooser tells which values of unions need a wrapper.
+	chooser avroWriter
+	// buildsTree makes the methods return what they read, with the types that a filter needs.
+	buildsTree bool
+	// aliases counts the wrappers in the tree.
+	aliases int
+}
+
+func newAvroReader(payload []byte) *avroReader {
+	return &avroReader{rest: payload, json: make([]byte, 0, 2*len(payload)),
+		budget: budgetFor(payload), chooser: avroWriter{budget: budgetFor(payload)}}
 }
 
 func (r *avroReader) fail(err error) {
@@ -62,34 +73,72 @@ func (r *avroReader) index(count int, of string) (i int64, ok bool) {
 	return i, r.err == nil
 }
 
-func (r *avroReader) value(t *avroType, depth int) {
+func (r *avroReader) integer(kind avroKind) int64 {
+	n := r.long()
+	if kind == avroInt && (n < math.MinInt32 || n > math.MaxInt32) {
+		r.fail(errors.New("an Avro int has more than 32 bits"))
+	}
+	return n
+}
+
+// bytes reads a value of the type bytes or of a fixed type.
+func (r *avroReader) bytes(t *avroType) []byte {
+	if t.kind == avroFixed {
+		return r.take(int64(t.sizeBytes))
+	}
+	return r.take(r.long())
+}
+
+func (r *avroReader) decimal(d decimal, err error) {
+	r.fail(err)
+	if r.err == nil {
+		r.json = d.appendTo(r.json)
+	}
+}
+
+func (r *avroReader) value(t *avroType, depth int) (tree any) {
 	if depth > limits.DecodedNesting {
 		r.fail(errTooDeep)
 	}
 	if !r.spend(valueBytes) {
-		return
+		return nil
 	}
-	switch t.kind {
-	case avroRecord:
-		r.record(t, depth+1)
-	case avroArray, avroMap:
-		r.blocks(t, depth+1)
-	case avroUnion:
-		if i, ok := r.index(len(t.parts), "union"); ok {
-			if t.parts[i].kind == avroUnion { // without this, recursion would not count as nesting
-				r.fail(errors.New("an Avro union contains a union"))
-			}
-			r.value(t.parts[i], depth)
-		}
-	case avroEnum:
+	start := len(r.json)
+	switch {
+	case t.logical != nil:
+		t.logical.read(r, t)
+	case t.kind == avroRecord:
+		return r.record(t, depth+1)
+	case t.kind == avroArray, t.kind == avroMap:
+		return r.blocks(t, depth+1)
+	case t.kind == avroUnion:
+		return r.union(t, depth)
+	case t.kind == avroEnum:
 		if i, ok := r.index(len(t.names), "enum"); ok {
 			r.json = appendString(r.json, t.names[i])
 		}
-	case avroFixed:
-		r.json = appendAvroBytes(r.json, r.take(int64(t.sizeBytes)))
+	case t.kind == avroBytes, t.kind == avroFixed:
+		r.json = appendAvroBytes(r.json, r.bytes(t))
 	default:
 		r.primitive(t.kind)
 	}
+	return r.leaf(t.kind, start)
+}
+
+// leaf takes a value of the tree from the JSON after start, so that a filter compares what is shown.
+func (r *avroReader) leaf(kind avroKind, start int) any {
+	if !r.buildsTree || r.err != nil {
+		return nil
+	}
+	v, err := (&jsonSplitter{string(r.json[start:])}).value()
+	switch {
+	case err != nil:
+		r.fail(err)
+		return nil
+	case kind.isFloat():
+		return v.float()
+	}
+	return v.tree((*jsonValue).scalar)
 }
 
 func (r *avroReader) primitive(kind avroKind) {
@@ -101,11 +150,7 @@ func (r *avroReader) primitive(kind avroKind) {
 			r.json = strconv.AppendBool(r.json, b[0] == 1) // as in Java
 		}
 	case avroInt, avroLong:
-		n := r.long()
-		if kind == avroInt && (n < math.MinInt32 || n > math.MaxInt32) {
-			r.fail(errors.New("an Avro int has more than 32 bits"))
-		}
-		r.json = strconv.AppendInt(r.json, n, 10)
+		r.json = strconv.AppendInt(r.json, r.integer(kind), 10)
 	case avroFloat:
 		if b := r.take(4); r.err == nil {
 			r.json = appendFloat(r.json, float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), 32)
@@ -114,14 +159,15 @@ func (r *avroReader) primitive(kind avroKind) {
 		if b := r.take(8); r.err == nil {
 			r.json = appendFloat(r.json, math.Float64frombits(binary.LittleEndian.Uint64(b)), 64)
 		}
-	case avroBytes:
-		r.json = appendAvroBytes(r.json, r.take(r.long()))
 	case avroString:
 		r.json = appendString(r.json, string(r.take(r.long())))
 	}
 }
 
-func (r *avroReader) record(t *avroType, depth int) {
+func (r *avroReader) record(t *avroType, depth int) (fields map[string]any) {
+	if r.buildsTree {
+		fields = make(map[string]any, len(t.parts))
+	}
 	r.json = append(r.json, '{')
 	r.spend(recordBytes)
 	for i := 0; i < len(t.parts) && r.err == nil; i++ {
@@ -129,13 +175,19 @@ func (r *avroReader) record(t *avroType, depth int) {
 			r.json = append(r.json, ',')
 		}
 		r.json = append(appendString(r.json, t.names[i]), ':')
-		r.value(t.parts[i], depth)
+		field := r.value(t.parts[i], depth)
+		if r.buildsTree {
+			fields[t.names[i]] = field
+		}
 	}
 	r.json = append(r.json, '}')
+	return fields
 }
 
 // blocks reads an array or a map. A count allocates nothing, so a false one ends at the budget or with the input.
-func (r *avroReader) blocks(t *avroType, depth int) {
+func (r *avroReader) blocks(t *avroType, depth int) (tree any) {
+	var keys []string
+	var items []any
 	brackets := "[]"
 	if t.kind == avroMap {
 		brackets = "{}"
@@ -153,26 +205,28 @@ func (r *avroReader) blocks(t *avroType, depth int) {
 				r.json = append(r.json, ',')
 			}
 			if t.kind == avroMap {
+				keyStart := len(r.json)
 				r.primitive(avroString)
+				if key, ok := r.leaf(avroString, keyStart).(string); ok {
+					keys = append(keys, key)
+				}
 				r.json = append(r.json, ':')
 			}
-			r.value(t.parts[0], depth)
+			item := r.value(t.parts[0], depth)
+			if r.buildsTree {
+				items = append(items, item)
+			}
 		}
 	}
 	r.json = append(r.json, brackets[1])
-}
-
-// appendFloat writes the numbers that JSON lacks as strings.
-func appendFloat(dst []byte, f float64, bits int) []byte {
-	switch {
-	case math.IsNaN(f):
-		return append(dst, `"NaN"`...)
-	case math.IsInf(f, 1):
-		return append(dst, `"Infinity"`...)
-	case math.IsInf(f, -1):
-		return append(dst, `"-Infinity"`...)
+	if t.kind == avroArray || !r.buildsTree {
+		return items
 	}
-	return strconv.AppendFloat(dst, f, 'g', -1, bits)
+	entries := make(map[string]any, len(keys))
+	for i, key := range keys {
+		entries[key] = items[i]
+	}
+	return entries
 }
 
 // appendString replaces bytes that are not UTF-8.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-	"reflect"
 	"runtime"
 	"slices"
 	"strings"
@@ -32,6 +31,12 @@ func withID(id int, payload string) Part {
 }
 
 func valueOf(wire string) Part { return Part{Role: Value, Data: []byte(wire)} }
+
+func marshal(t *testing.T, tree any) string {
+	text, err := json.Marshal(tree)
+	testutil.Must(t, err)
+	return string(text)
+}
 
 func long(n int64) string { return string(binary.AppendVarint(nil, n)) }
 
@@ -316,13 +321,13 @@ func FuzzAvroAsTheLibrary(f *testing.F) {
 		testutil.Must(t, err)
 		text, err := library.EncodeJSON(value)
 		testutil.Must(t, err)
-		var trees [2]any
+		var trees [2]any // a map may repeat a key, which SameJSON refuses
 		for i, text := range [][]byte{decoded.JSON, text} {
 			decoder := json.NewDecoder(bytes.NewReader(text))
 			decoder.UseNumber()
 			testutil.Must(t, decoder.Decode(&trees[i]))
 		}
-		if !reflect.DeepEqual(trees[0], trees[1]) {
+		if !SameJSON([]byte(marshal(t, trees[0])), []byte(marshal(t, trees[1]))) {
 			t.Errorf("got  %s\nwant %s", decoded.JSON, text)
 		}
 	})

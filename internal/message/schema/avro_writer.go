@@ -1,0 +1,187 @@
+package schema
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"kaas/internal/base/limits"
+)
+
+// kindError says that a value is not even the right kind of JSON. Of a union's branches, those with
+// another error tell more.
+type kindError struct {
+	got  *jsonValue
+	want string
+}
+
+func (e *kindError) Error() string { return fmt.Sprintf("expected %s, and got %v", e.want, e.got) }
+
+// avroWriter converts JSON to Avro's binary encoding. It refuses whatever it would have to drop or change.
+type avroWriter struct {
+	// budget bounds the attempts at branches and the defaults, which both can nest.
+	budget budget
+	// inDefault is set within a field's default, which a schema writes in the underlying types.
+	inDefault bool
+	// choices keeps nested unions from being tried again for each branch around them.
+	choices map[unionValue]choice
+}
+
+func appendSized[T string | []byte](dst []byte, data T) []byte {
+	return append(binary.AppendVarint(dst, int64(len(data))), data...)
+}
+
+func (w *avroWriter) value(dst []byte, t *avroType, v *jsonValue, depth int) (_ []byte, how fit, err error) {
+	if depth > limits.DecodedNesting {
+		return nil, 0, errTooDeep
+	}
+	if err := w.budget.spend(valueBytes + len(v.text) + len(v.items) + len(t.names)); err != nil {
+		return nil, 0, err
+	}
+	switch {
+	case t.logical != nil && !w.inDefault:
+		return t.logical.write(dst, t, v)
+	case t.kind == avroUnion:
+		chosen := w.choose(t, v, depth)
+		return append(binary.AppendVarint(dst, int64(chosen.branch)), chosen.data...), fitNatural, chosen.err
+	case t.kind == avroRecord && v.kind == jsonObject:
+		return w.record(dst, t, v, depth+1)
+	case t.kind == avroMap && v.kind == jsonObject:
+		dst, err = w.block(dst, t, v, depth+1)
+		return dst, fitConverted, err
+	case t.kind == avroArray && v.kind == jsonArray:
+		dst, err = w.block(dst, t, v, depth+1)
+		return dst, fitNatural, err
+	case t.kind == avroNull && v.kind == jsonNull:
+		return dst, fitNatural, nil
+	case t.kind == avroBoolean && v.kind == jsonBool:
+		if v.text == "true" {
+			return append(dst, 1), fitNatural, nil
+		}
+		return append(dst, 0), fitNatural, nil
+	case t.kind.isFloat() && (v.kind == jsonNumber || isFloatName(v.text)):
+		return writeFloat(dst, t.kind, v)
+	case (t.kind == avroInt || t.kind == avroLong) && v.kind == jsonNumber:
+		n, err := parseInteger(v.text, t.kind.bits())
+		if !isIntegerLiteral(v.text) {
+			how = fitConverted
+		}
+		return binary.AppendVarint(dst, n), how, err
+	case v.kind == jsonString:
+		return writeText(dst, t, v)
+	}
+	return nil, 0, &kindError{v, t.label()}
+}
+
+func writeFloat(dst []byte, kind avroKind, v *jsonValue) (_ []byte, how fit, _ error) {
+	f, err := parseFloat(v.text, kind.bits())
+	if v.kind == jsonString || isIntegerLiteral(v.text) {
+		how = fitClose
+	}
+	if err == nil && v.kind == jsonNumber {
+		if !sameNumber(v.text, strconv.FormatFloat(f, 'f', -1, 64)) {
+			how = fitRounded
+		}
+		if f != v.float() {
+			how = fitRoundedToFloat
+		}
+	}
+	if kind == avroFloat {
+		return binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(f))), how, err
+	}
+	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(f)), how, err
+}
+
+func writeText(dst []byte, t *avroType, v *jsonValue) ([]byte, fit, error) {
+	switch t.kind {
+	case avroString:
+		return appendSized(dst, v.text), fitNatural, nil
+	case avroEnum:
+		index := slices.Index(t.names, v.text)
+		if index < 0 {
+			return nil, 0, fmt.Errorf("%v is not a symbol of %s", v, t.label())
+		}
+		return binary.AppendVarint(dst, int64(index)), fitNatural, nil
+	case avroBytes, avroFixed:
+		data := make([]byte, 0, len(v.text))
+		for _, c := range v.text {
+			if c > math.MaxUint8 {
+				return nil, 0, fmt.Errorf(`%q is not a byte; write bytes as \u0000 to \u00ff`, c)
+			}
+			data = append(data, byte(c))
+		}
+		if t.kind == avroBytes {
+			return appendSized(dst, data), fitClose, nil
+		}
+		if len(data) != t.sizeBytes {
+			return nil, 0, fmt.Errorf("%v has %d bytes, and %s has %d", v, len(data), t.label(), t.sizeBytes)
+		}
+		return append(dst, data...), fitClose, nil
+	}
+	return nil, 0, &kindError{v, t.label()}
+}
+
+func (w *avroWriter) block(dst []byte, t *avroType, v *jsonValue, depth int) (_ []byte, err error) {
+	if len(v.items) > 0 {
+		dst = binary.AppendVarint(dst, int64(len(v.items)))
+	}
+	for i, item := range v.items {
+		if t.kind == avroMap {
+			dst = appendSized(dst, item.name)
+		}
+		dst, _, err = w.value(dst, t.parts[0], item, depth)
+		switch {
+		case err != nil && t.kind == avroMap:
+			return nil, within(fmt.Sprintf("%.60s", item.name), err)
+		case err != nil:
+			return nil, within(strconv.Itoa(i), err)
+		}
+	}
+	return append(dst, 0), nil
+}
+
+func (w *avroWriter) record(dst []byte, t *avroType, v *jsonValue, depth int) (_ []byte, how fit, err error) {
+	given := make([]*jsonValue, len(t.names))
+	for _, member := range v.items {
+		if i, known := t.named.positions[member.name]; known {
+			given[i] = member
+		} else if !w.inDefault {
+			return nil, 0, fmt.Errorf("%s has no field %.60q", t.label(), member.name)
+		}
+	}
+	for i, member := range given {
+		switch {
+		case member != nil:
+			dst, _, err = w.value(dst, t.parts[i], member, depth)
+		case t.named.defaults[i] != nil:
+			how = fitClose
+			dst, err = w.defaultValue(dst, t.parts[i], t.named.defaults[i], depth)
+		default:
+			return nil, 0, fmt.Errorf("the field %.60q of %s is missing, and has no default", t.names[i], t.label())
+		}
+		if err != nil {
+			return nil, 0, within(fmt.Sprintf("%.60s", t.names[i]), err)
+		}
+	}
+	return dst, how, nil
+}
+
+func (w *avroWriter) defaultValue(dst []byte, t *avroType, text []byte, depth int) ([]byte, error) {
+	if err := w.budget.spend(len(text)); err != nil {
+		return nil, err
+	}
+	v, err := parseJSON(text)
+	if err != nil {
+		return nil, err
+	}
+	nested := w.inDefault
+	w.inDefault = true
+	dst, _, err = w.value(dst, t, v, depth)
+	w.inDefault = nested
+	if err != nil && !nested {
+		return nil, fmt.Errorf("it is missing, and its default is not valid: %v", err)
+	}
+	return dst, err
+}
