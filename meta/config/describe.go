@@ -3,6 +3,8 @@ package config
 import (
 	"slices"
 	"strings"
+
+	"kaas/internal/base/redact"
 )
 
 // Source is where a value comes from, with the numbers of DescribeConfigs
@@ -144,7 +146,10 @@ func (b *Broker) describe(k *Key) Entry {
 	if !ok && !k.NullDefault {
 		value, ok = k.Default, true
 	}
-	e.Value, e.Null = value, !ok
+	e.Value, e.Null = redact.Setting(k.Name, value), !ok
+	for i := range e.Synonyms {
+		e.Synonyms[i].Value = redact.Setting(k.Name, e.Synonyms[i].Value)
+	}
 	if k.Sensitive() {
 		e.Value, e.Null = "", true
 		for i := range e.Synonyms {

@@ -99,7 +99,7 @@ func RedactSetting(setting string) string {
 	name = strings.TrimSpace(name)
 	k := AnyBrokerKey(name)
 	switch {
-	case k != nil && !k.Sensitive() && !strings.Contains(value, "@") && !strings.HasSuffix(name, ".url"):
+	case k != nil && !k.Sensitive() && !strings.ContainsAny(value, "@?") && !strings.HasSuffix(name, ".url"):
 		return setting
 	case !hasValue && k != nil:
 		return name

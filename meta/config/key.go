@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"kaas/internal/base/redact"
 )
 
 // Type is the type of a value, in the words of Kafka's ConfigDef.Type.
@@ -132,7 +134,8 @@ type ValueError struct {
 }
 
 func (e *ValueError) Error() string {
-	s := fmt.Sprintf("invalid value %q for configuration %s: allowed is %s", e.Value, e.Key, e.Allowed)
+	value := redact.Text(redact.Setting(e.Key, e.Value))
+	s := fmt.Sprintf("invalid value %q for configuration %s: allowed is %s", value, e.Key, e.Allowed)
 	if e.Why != "" {
 		s += " (" + e.Why + ")"
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/grafana/pyroscope-go"
 
+	"kaas/internal/base/redact"
 	"kaas/obs"
 )
 
@@ -51,7 +52,7 @@ func Start(o Options) (stop func() error, err error) {
 		UploadRate: o.UploadInterval, ProfileTypes: types, DisableGCRuns: true, Logger: &clientLog{logger: o.Logger, failed: obs.Limited{Every: time.Minute}},
 	})
 	if err != nil {
-		return nil, fmt.Errorf("profiling.pyroscope.server.address %s: %w", o.ServerAddress, err)
+		return nil, fmt.Errorf("profiling.pyroscope.server.address %s: %s", redact.URL(o.ServerAddress), redact.Text(err.Error()))
 	}
 	return func() error {
 		done := make(chan error, 1)
@@ -66,7 +67,7 @@ func Start(o Options) (stop func() error, err error) {
 		case err := <-done:
 			return err
 		case <-time.After(stopTimeout):
-			return fmt.Errorf("the last profiles were not pushed to %s within %v", o.ServerAddress, stopTimeout)
+			return fmt.Errorf("the last profiles were not pushed to %s within %v", redact.URL(o.ServerAddress), stopTimeout)
 		}
 	}, nil
 }
@@ -97,10 +98,12 @@ type clientLog struct {
 	failed obs.Limited
 }
 
-func (l *clientLog) Infof(format string, args ...any) { l.logger.Debug(fmt.Sprintf(format, args...)) }
-func (l *clientLog) Debugf(string, ...any)            {}
+func (l *clientLog) Infof(format string, args ...any) {
+	l.logger.Debug(redact.Text(fmt.Sprintf(format, args...)))
+}
+func (l *clientLog) Debugf(string, ...any) {}
 func (l *clientLog) Errorf(format string, args ...any) {
-	l.failed.Warn(l.logger, "a profile was not pushed", slog.String("reason", fmt.Sprintf(format, args...)))
+	l.failed.Warn(l.logger, "a profile was not pushed", slog.String("reason", redact.Text(fmt.Sprintf(format, args...))))
 }
 
 // Labels are the goroutine labels of one API, made once.

@@ -27,7 +27,10 @@ func IsURL(s string) bool {
 
 // ParseURL reads s3://bucket or s3://bucket/prefix. The prefix is taken literally, as the AWS CLI takes it.
 func ParseURL(s string) (URL, error) {
-	scheme, rest, _ := strings.Cut(s, "://")
+	scheme, rest, hasScheme := strings.Cut(s, "://")
+	if !hasScheme {
+		scheme, rest = "", s
+	}
 	bucket, prefix, _ := strings.Cut(rest, "/")
 	prefix = strings.TrimRight(prefix, "/")
 	if strings.Contains(bucket, "@") || strings.Contains(bucket, ":") && strings.Contains(rest, "@") { // never print a password

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/redact"
 )
 
 // Admin requests have one shape: a few options and lists of entries, such as topics or ACLs. Their
@@ -168,6 +169,9 @@ func (d *describer) fields(v reflect.Value, withLists bool) map[string]any {
 			continue
 		}
 		if key := v.FieldByName("Name"); name == "Value" && key.Kind() == reflect.String && d.publicConfig(key.String()) {
+			if text := reflect.Indirect(field); text.Kind() == reflect.String {
+				field = reflect.ValueOf(redact.Setting(key.String(), text.String()))
+			}
 			fields["value"] = d.value("Name", field)
 		} else {
 			fields[lowerFirst(name)] = d.value(name, field)

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/redact"
 	"kaas/internal/security/tlsconfig"
 )
 
@@ -136,6 +137,9 @@ func requestToken(ctx context.Context, credentials *clientcredentials.Config) (s
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text has the response body, which may echo the secret
 		return "", fmt.Errorf("the issuer answered %s; check the URL, the client id, secret and scope", refused.Response.Status)
 	} else if err != nil {
+		if failed, ok := errors.AsType[*url.Error](err); ok {
+			failed.URL = redact.URL(failed.URL)
+		}
 		return "", err
 	}
 	return token.AccessToken, nil

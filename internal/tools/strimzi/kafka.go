@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kaas/internal/base/redact"
 	"kaas/kube/filestore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -210,7 +211,7 @@ func (r *resource) carries(field, name, value string) bool {
 		if key.Sensitive() {
 			r.reportf(Warning, field, "a broker reads it at its start; set it %s", inBrokerConfig)
 		} else if value != key.Default {
-			r.reportf(Warning, field, "a broker reads it at its start; set %s=%s %s", name, value, inBrokerConfig)
+			r.reportf(Warning, field, "a broker reads it at its start; set %s=%s %s", name, redact.Setting(name, value), inBrokerConfig)
 		}
 		return false
 	}
