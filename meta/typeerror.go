@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,14 +69,20 @@ func badText(raw json.RawMessage, wrong *json.UnmarshalTypeError) (in json.RawMe
 	return nil, ""
 }
 
+// secretField and secretValue match values that may hold a password or a key.
+var (
+	secretField = regexp.MustCompile(`(authentication|scram|sha256|salt|Key|valueFrom|secretKeyRef)$`)
+	secretValue = regexp.MustCompile(`(?i)password|secret|jaas|key|@`)
+)
+
 // valueAt is the text of the value, or what kind of value it is when it can't be
-// found (in a list) or is long.
+// found (in a list) or is long or secret.
 func valueAt(raw json.RawMessage, wrong *json.UnmarshalTypeError) string {
 	const longest = 60
 	raw = at(raw, wrong.Field)
 	kind, number, isNumber := strings.Cut(wrong.Value, " ")
 	switch {
-	case raw != nil && len(raw) <= longest:
+	case raw != nil && len(raw) <= longest && !secretField.MatchString(wrong.Field) && !secretValue.Match(raw):
 		return string(raw)
 	case isNumber:
 		return number

@@ -191,6 +191,8 @@ func (c *fieldCheck) unknown(path fieldPath, value any, known meta.FieldSet) {
 	}
 	if suggestion != "" {
 		finding += fmt.Sprintf(" (did you mean %q?)", suggestion)
+	} else if c.kind == meta.KindSecret { // it may be a line of the content that lost its indentation
+		finding = "an unknown field (the keys of a Secret belong below data or stringData)"
 	}
 	isHolder := len(path) == 1 && c.anchorHolders[key]
 	unresolved := !isUserPart(path[:len(path)-1]) && (slices.Contains(decisiveFields, meant) || c.mayDecide(key, value))

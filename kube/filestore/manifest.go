@@ -185,10 +185,16 @@ func objectFromJSON(kind meta.Kind, raw json.RawMessage) (meta.Object, error) {
 		}
 		object = newObject(kind)
 		if err := decodeJSON(raw, object); err != nil {
+			if kind == meta.KindSecret {
+				raw = nil // so that no value is quoted
+			}
 			return nil, fmt.Errorf("%s: %w", kind, meta.ExplainType(raw, err))
 		}
 	}
 	if name := object.Meta().Name; !meta.IsResourceName(name) {
+		if kind == meta.KindSecret {
+			name = firstWord(name)
+		}
 		return nil, fmt.Errorf("metadata.name %q is not an RFC 1123 subdomain; give the Kafka name in spec (topicName, userName) and a plain name here", clip(name, 3*reportedNameBytes))
 	}
 	return object, nil

@@ -145,6 +145,14 @@ func clip(text string, maxBytes int) string {
 	return strings.ToValidUTF8(text[:maxBytes], "") + "..."
 }
 
+// firstWord cuts off what a slip may have joined to a name, as in password:value or by an indented line.
+func firstWord(name string) string {
+	if end := strings.IndexAny(name, ":= \n"); end >= 0 {
+		return name[:end+1] + "..."
+	}
+	return name
+}
+
 // value returns a node as JSON values. Nothing in the result is shared.
 func (r *yamlReader) value(node *yaml.Node) (any, error) { return r.convert(node, 0, false) }
 
@@ -199,7 +207,7 @@ func (r *yamlReader) mapping(node *yaml.Node, depth int, aliased bool) (map[stri
 			return nil, err
 		}
 		if _, twice := out[key]; twice {
-			return nil, fmt.Errorf("YAML: line %d: key %q is given twice; remove one, or put a line --- between two documents", keyNode.Line, clip(key, reportedNameBytes))
+			return nil, fmt.Errorf("YAML: line %d: key %q is given twice; remove one, or put a line --- between two documents", keyNode.Line, clip(firstWord(key), reportedNameBytes))
 		}
 		out[key] = value
 	}
