@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/VictoriaMetrics/metrics"
 )
@@ -198,6 +200,19 @@ func (f *Family) head(out *bytes.Buffer) {
 
 var labelEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
+// printable quotes a label, as Go does, if it has invalid UTF-8 or a control character for which the
+// text format has no escape. It also quotes one that looks quoted, so that two series never merge.
+func printable(label string) string {
+	hasControl := strings.ContainsFunc(label, func(r rune) bool {
+		return unicode.IsControl(r) && r != '\n' || r == '\u2028' || r == '\u2029'
+	})
+	looksQuoted := strings.HasPrefix(label, `"`) && strings.Contains(label, `\`)
+	if hasControl || looksQuoted || !utf8.ValidString(label) {
+		return strconv.QuoteToASCII(label)
+	}
+	return label
+}
+
 func (f *Family) sample(out *bytes.Buffer, value float64, labels []string) {
 	out.WriteString(f.Name)
 	for i, label := range labels {
@@ -208,7 +223,7 @@ func (f *Family) sample(out *bytes.Buffer, value float64, labels []string) {
 		out.WriteByte(separator)
 		out.WriteString(f.Labels[i])
 		out.WriteString(`="`)
-		out.WriteString(labelEscapes.Replace(label))
+		out.WriteString(labelEscapes.Replace(printable(label)))
 		out.WriteByte('"')
 	}
 	if len(labels) > 0 {

@@ -26,7 +26,7 @@ func TestReportKeepsTheWorst(t *testing.T) {
 			{Topic: "a", Partition: 3, Offsets: 50, Seconds: Unknown},
 			{Topic: "b", Partition: 0},
 		}},
-		{ID: "stuck\xff", Partitions: []Partition{{Topic: "b", Partition: 0, Offsets: 1, Seconds: 900}}},
+		{ID: "stuck", Partitions: []Partition{{Topic: "b", Partition: 0, Offsets: 1, Seconds: 900}}},
 	}
 	var got []string
 	Report(groups, 2, func(family string, value float64, labels ...string) {
@@ -34,10 +34,10 @@ func TestReportKeepsTheWorst(t *testing.T) {
 	})
 	want := []string{
 		"lag_unknown_partitions[] 1", "lag_omitted[topic] 1", "lag_omitted[partition] 3",
-		"lag_offsets[busy a] 950", `lag_offsets["stuck\xff" b] 1`,
-		`lag_seconds["stuck\xff" b] 900`, "lag_seconds[busy a] 2",
+		"lag_offsets[busy a] 950", `lag_offsets[stuck b] 1`,
+		`lag_seconds[stuck b] 900`, "lag_seconds[busy a] 2",
 		"partition_lag_offsets[busy a 0] 500", "partition_lag_offsets[busy a 1] 400",
-		`partition_lag_seconds["stuck\xff" b 0] 900`, "partition_lag_seconds[busy a 1] 2",
+		`partition_lag_seconds[stuck b 0] 900`, "partition_lag_seconds[busy a 1] 2",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))

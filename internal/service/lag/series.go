@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-	"unicode/utf8"
 
 	"kaas/obs"
 )
@@ -24,9 +23,6 @@ func Report(groups []Group, maxSeries int, add obs.Add) {
 	unknown := 0
 	for _, g := range groups {
 		id, first := g.ID, len(topics)
-		if !utf8.ValidString(id) { // Prometheus would refuse the whole scrape
-			id = strconv.QuoteToASCII(g.ID)
-		}
 		for _, p := range g.Partitions {
 			if p.Offsets == Unknown {
 				unknown++
