@@ -133,6 +133,9 @@ func TestClusterIsRestoredFromItsBucket(t *testing.T) {
 	create("replaced", "later")
 	c.kubectl("patch", "kafkatopic", "shortened", "--type=merge", "-p", `{"spec": {"config": {"retention.ms": 1}}}`)
 	c.write("replaced", "lost")
+	_, err = admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("1")}, {Name: "log.retention.bytes", Value: new("1")}})
+	must(t, err)
+	c.kubectl("apply", "-f", c.file(`{apiVersion: kaas.io/v1alpha1, kind: KafkaUser, metadata: {name: bob}, spec: {}}`))
 	c.awaitCut()
 	c.dir = t.TempDir()
 	if out, err := c.restore("--kubernetes", "--kubeconfig", c.proxy.Kubeconfig, "--force"); err == nil || !strings.Contains(out, "stop all brokers") {
@@ -140,7 +143,8 @@ func TestClusterIsRestoredFromItsBucket(t *testing.T) {
 	}
 	c.kill(0)
 	c.kill(1)
-	c.restoreAsTheJobDoes(at, `"deleted" was deleted after the backup and comes back`, `"replaced" was created again`, `"later" is not in the backup`, "stay in the bucket")
+	c.restoreAsTheJobDoes(at, `"deleted" was deleted after the backup and comes back`, `"replaced" was created again`, `"later" is not in the backup`, "stay in the bucket",
+		`"all brokers" gets the backup's defaults`, `"bob" is not in the backup and stays`)
 	if got := c.kubectl("get", "kafkatopic", "shortened", "-o", "jsonpath={.spec.config}"); strings.Contains(got, "retention") {
 		t.Errorf("the mistaken configuration stays: %s", got)
 	}

@@ -35,4 +35,6 @@ type Manifests struct {
 	// OfCluster says that kaas wrote them from a cluster's resources. A standalone broker's are the user's.
 	OfCluster bool
 	ByPath    map[string][]byte
+	// Trash has the entries of the trash.
+	Trash [][]byte
 }

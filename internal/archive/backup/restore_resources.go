@@ -26,6 +26,9 @@ func (s *stored) manifests() Manifests {
 		if (names[0] == layout.ResourcesName || names[0] == layout.LocalResourcesName) && !hidden && (extension == ".yaml" || extension == ".yml") {
 			m.ByPath[f.Path] = f.Content
 		}
+		if names[0] == layout.TrashName && extension == ".json" {
+			m.Trash = append(m.Trash, f.Content)
+		}
 	}
 	return m
 }

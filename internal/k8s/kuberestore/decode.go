@@ -1,7 +1,9 @@
 package kuberestore
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -55,4 +57,24 @@ func (t *Target) place(object meta.Object, ofCluster bool) meta.Object {
 		}
 	}
 	return object
+}
+
+// withUntrashed adds the topics that were in the trash at the cut and have a resource again. That
+// resource brings their records back, and its configuration applies to them.
+func withUntrashed(saved []meta.Object, entries [][]byte, present map[identity]meta.Object) []meta.Object {
+	for _, content := range entries {
+		var e struct{ Topic *meta.KafkaTopic }
+		decoder := json.NewDecoder(bytes.NewReader(content))
+		decoder.UseNumber()
+		if decoder.Decode(&e) != nil || e.Topic == nil { // the brokers report it, and keep its partitions
+			continue
+		}
+		id := identityOf(e.Topic)
+		now, _ := present[id].(*meta.KafkaTopic)
+		if now != nil && now.Status.TopicID == e.Topic.Status.TopicID &&
+			!slices.ContainsFunc(saved, func(o meta.Object) bool { return identityOf(o) == id }) {
+			saved = append(saved, e.Topic)
+		}
+	}
+	return saved
 }

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// restoreKubernetesWait bounds the first lists of resources.
+	// restoreKubernetesWait bounds the first lists of resources, and the wait for the operator.
 	restoreKubernetesWait = time.Minute
 	// restoreKubernetesWriters is how many resources are created at once.
 	restoreKubernetesWriters = 8
@@ -38,10 +38,13 @@ type Target struct {
 	Client *kubeclient.Client
 	Config *config.Broker
 	// GoBack says that the user has asked for an earlier state. It brings back the resources that were
-	// deleted since, and the configuration of topics.
+	// deleted since, the configuration of topics, and their defaults.
 	GoBack bool
 	// Out gets a line for each difference between Kubernetes and the backup.
 	Out io.Writer
+
+	// expected has the configurations that must be in force before a broker starts.
+	expected map[identity]map[string]any
 }
 
 // identity is what a resource stands for, whatever its name.
@@ -74,13 +77,22 @@ func (t *Target) withStore(ctx context.Context, use func(meta.ResourceStore, map
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
+	present, err := list(ctx, store, kinds...)
+	if err != nil {
+		return err
+	}
+	return use(store, present)
+}
+
+// list returns the oldest resource of each identity, which is the one in force.
+func list(ctx context.Context, store meta.ResourceStore, kinds ...meta.Kind) (map[identity]meta.Object, error) {
 	listing, cancel := context.WithTimeout(ctx, restoreKubernetesWait)
 	defer cancel()
 	present := map[identity]meta.Object{}
 	for _, kind := range kinds {
 		objects, _, err := store.List(listing, kind)
 		if err != nil {
-			return fmt.Errorf("cannot list the %s resources; are the CRDs installed, and has this account the brokers' rights? %w", kind, err)
+			return nil, fmt.Errorf("cannot list the %s resources; are the CRDs installed, and has this account the brokers' rights? %w", kind, err)
 		}
 		for _, object := range objects {
 			if other := present[identityOf(object)]; other == nil || meta.CompareAge(object, other) < 0 {
@@ -88,7 +100,7 @@ func (t *Target) withStore(ctx context.Context, use func(meta.ResourceStore, map
 			}
 		}
 	}
-	return use(store, present)
+	return present, nil
 }
 
 // Check implements backup.ResourceTarget.
@@ -113,7 +125,10 @@ func (t *Target) Apply(ctx context.Context, m backup.Manifests) error {
 	saved, err := t.decode(m)
 	if err == nil {
 		err = t.withStore(ctx, func(store meta.ResourceStore, present map[identity]meta.Object) error {
-			return t.apply(ctx, store, saved, present)
+			if err := t.apply(ctx, store, withUntrashed(saved, m.Trash, present), present); err != nil {
+				return err
+			}
+			return t.awaitInForce(ctx, store)
 		})
 	}
 	if err != nil {
@@ -126,20 +141,31 @@ func (t *Target) apply(ctx context.Context, store meta.ResourceStore, saved []me
 	// Only a broker creates the resources of internal topics, so they show that this cluster has run here.
 	survived := slices.ContainsFunc(saved, func(object meta.Object) bool {
 		topic, _ := object.(*meta.KafkaTopic)
-		other, _ := present[identityOf(object)].(*meta.KafkaTopic)
-		return other != nil && meta.IsInternalTopicName(topic.ClaimedName()) && topic.Status.TopicID == other.Status.TopicID
+		return topic != nil && meta.IsInternalTopicName(topic.ClaimedName()) && isSameTopic(topic, present[identityOf(object)])
 	})
+	t.expected = map[identity]map[string]any{}
 	var missing []meta.Object
 	newer := maps.Clone(present)
 	for _, object := range saved {
 		id := identityOf(object)
 		delete(newer, id)
 		topic, isTopic := object.(*meta.KafkaTopic)
+		brokers, isBrokers := object.(*meta.KafkaBrokerConfig)
 		switch other := present[id]; {
-		case isTopic && meta.IsInternalTopicName(id.name): // the brokers fit these to the volume
+		case isTopic && meta.IsInternalTopicName(id.name) && (!t.GoBack || !isSameTopic(topic, other)): // the brokers fit these to the volume
 		case other != nil && isTopic:
 			if err := t.adjustTopic(ctx, store, topic, other.(*meta.KafkaTopic)); err != nil {
 				return fmt.Errorf("cannot change %v: %w", id, err)
+			}
+		case other != nil && isBrokers:
+			if err := t.adjustBrokerConfig(ctx, store, asInForce(brokers).Spec.Config, other.(*meta.KafkaBrokerConfig)); err != nil {
+				return err
+			}
+		case isBrokers && t.GoBack:
+			brokers = asInForce(brokers)
+			missing = append(missing, brokers)
+			if servesTopics(present) { // otherwise brokers wait for the operator anyway
+				t.expected[id] = brokers.Spec.Config
 			}
 		case other != nil:
 			t.reportKept(object, other, survived)
@@ -151,7 +177,17 @@ func (t *Target) apply(ctx context.Context, store meta.ResourceStore, saved []me
 			fmt.Fprintf(t.Out, "%v was deleted after the backup and stays deleted; its manifest is in resources/\n", id)
 		}
 	}
-	t.reportNewer(newer)
+	for _, id := range sortedIdentities(newer) {
+		if brokers, ok := newer[id].(*meta.KafkaBrokerConfig); !ok {
+			t.reportNewer(id)
+		} else if err := t.adjustBrokerConfig(ctx, store, nil, brokers); err != nil {
+			return err
+		}
+	}
+	if t.GoBack {
+		t.reportStatic()
+		t.reportPasswords(present)
+	}
 	if survived {
 		for _, object := range missing {
 			fmt.Fprintf(t.Out, "%v was deleted after the backup and comes back\n", identityOf(object))
@@ -162,6 +198,21 @@ func (t *Target) apply(ctx context.Context, store meta.ResourceStore, saved []me
 	}
 	fmt.Fprintf(t.Out, "created %d resources in Kubernetes\n", len(missing))
 	return nil
+}
+
+func isSameTopic(saved *meta.KafkaTopic, present meta.Object) bool {
+	topic, ok := present.(*meta.KafkaTopic)
+	return ok && topic.Status.TopicID == saved.Status.TopicID
+}
+
+// servesTopics reports whether the operator has accepted any topic.
+func servesTopics(present map[identity]meta.Object) bool {
+	for _, object := range present {
+		if topic, ok := object.(*meta.KafkaTopic); ok && !topic.Status.TopicID.IsZero() {
+			return true
+		}
+	}
+	return false
 }
 
 // create stops at the first error.
@@ -198,6 +249,10 @@ func (t *Target) adjustTopic(ctx context.Context, store meta.ResourceStore, save
 		fmt.Fprintf(t.Out, "%v gets the backup's configuration: %s\n", id, differences)
 	} else if differences != "" {
 		fmt.Fprintf(t.Out, "warning: %v keeps its configuration, which will apply to the restored records: %s\n", id, differences)
+	}
+	// The status of another topic id never applies to the restored records.
+	if t.GoBack && !present.Status.TopicID.IsZero() && (isSameTopic(saved, present) || saved.Status.TopicID.IsZero()) {
+		t.expected[id] = changed.Spec.Config
 	}
 	if maps.Equal(changed.Metadata.Annotations, present.Metadata.Annotations) && describeDifferences(changed.Spec.Config, present.Spec.Config) == "" {
 		return nil

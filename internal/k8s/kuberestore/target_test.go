@@ -29,6 +29,9 @@ func (r *recorder) note(verb string, object meta.Object) (meta.Object, error) {
 	if topic, ok := object.(*meta.KafkaTopic); ok {
 		line += fmt.Sprint(" ", topic.Metadata.Annotations[meta.TopicIDAnnotation], " ", topic.Spec.Config)
 	}
+	if brokers, ok := object.(*meta.KafkaBrokerConfig); ok {
+		line += fmt.Sprint(" ", brokers.Spec.Config)
+	}
 	r.writes = append(r.writes, line)
 	return object, nil
 }
@@ -52,11 +55,25 @@ func user(name, annotations string) string {
 	return fmt.Sprintf("{apiVersion: kaas.io/v1alpha1, kind: KafkaUser, metadata: {name: %s, annotations: {%s}}, spec: {userName: %[1]s}}", name, annotations)
 }
 
+func brokerConfig(name, spec, status string) string {
+	return fmt.Sprintf("{apiVersion: kaas.io/v1alpha1, kind: KafkaBrokerConfig, metadata: {name: %s}, spec: {%s}, status: {%s}}", name, spec, status)
+}
+
+func groupConfig(name, timeoutMs string) string {
+	return fmt.Sprintf("{apiVersion: kaas.io/v1alpha1, kind: KafkaGroupConfig, metadata: {name: %s}, spec: {config: {consumer.session.timeout.ms: %s}}}", name, timeoutMs)
+}
+
 func TestWhatARestoreWrites(t *testing.T) {
 	internal := topic(meta.ConsumerOffsetsTopic, first, "", "9")
 	saved := []string{internal, topic("same", first, "", "9"), topic("shortened", first, "", "9"), topic("deleted", first, "", "9"), topic("replaced", first, "", "9"), user("revoked", "")}
 	survivors := []string{internal, topic("same", first, "", "9"), topic("shortened", first, "", "1"), topic("later", second, "", "9"),
 		topic("replaced", second, fmt.Sprintf("%s: %q", meta.TopicIDAnnotation, second), "9")}
+	defaults := []string{brokerConfig("all", "config: {log.retention.ms: 9}", "")}
+	mistaken := []string{
+		brokerConfig("all", "config: {log.retention.ms: 1, log.cleanup.policy: compact, max.connections: 5}", ""),
+		brokerConfig("one", "brokerId: 1, config: {logRetentionBytes: 1}", ""),
+	}
+	const acls = "authorization: {type: simple, acls: [{resource: {type: topic, name: a}, operations: [Read]}]}, userName"
 	withID := func(write string) string { return fmt.Sprint(write, " ", first, " map[retention.ms:9]") }
 	for name, c := range map[string]struct {
 		saved, present []string
@@ -71,6 +88,17 @@ func TestWhatARestoreWrites(t *testing.T) {
 			said:   []string{`"revoked" was deleted after the backup and comes back`}},
 		"tiered since": {saved: saved[2:3], goBack: true, writes: []string{"update shortened  map[remote.storage.enable:true retention.ms:9]"},
 			present: []string{strings.Replace(survivors[2], "partitionCount", `config: {remote.storage.enable: "true"}, partitionCount`, 1)}},
+		"mistaken defaults": {saved: defaults, present: mistaken, goBack: true,
+			writes: []string{"update all map[log.retention.ms:9 max.connections:5]", "update one map[]"},
+			said:   []string{`no defaults of topics: it differs in ["max.connections"]`}},
+		"newer defaults and the newest cut": {saved: defaults, present: mistaken, said: []string{`"broker 1" keeps its settings`}},
+		"defaults that were refused at the cut": {present: defaults, goBack: true, writes: []string{"update all map[log.retention.ms:99]"},
+			saved: []string{brokerConfig("all", "config: {log.retention.ms: x}", `config: {log.retention.ms: "99"}, conditions: [{type: Ready, status: "False"}]`)}},
+		"an internal topic": {saved: saved[:1], present: []string{topic(meta.ConsumerOffsetsTopic, first, "", "1")}, goBack: true,
+			writes: []string{"update consumer-offsets  map[retention.ms:9]"}},
+		"what stays": {saved: []string{user("a", ""), groupConfig("g", "50000")}, goBack: true,
+			present: []string{strings.Replace(user("a", ""), "userName", acls, 1), user("b", ""), groupConfig("g", "51000"), groupConfig("h", "50000")},
+			said:    []string{"keeps its present ACLs\n", `"b" is not in the backup and stays`, `"g" keeps its settings`, `"h" is not in the backup and stays`, "present passwords"}},
 		"other namespaces": {saved: []string{user("a", backup.OriginAnnotation+": watched/x"), user("b", backup.OriginAnnotation+": other/y")}, writes: []string{"create b", "create watched/x"}},
 	} {
 		t.Run(name, func(t *testing.T) {
