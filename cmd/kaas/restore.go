@@ -13,6 +13,7 @@ import (
 
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/objstore"
+	"kaas/internal/archive/s3store"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/k8s/kuberestore"
 	"kaas/internal/tools/doctor"
@@ -23,6 +24,7 @@ type restoreFlags struct {
 	backupFlags
 	verify, list, copy, force, skipDamaged, kubernetes bool
 	topic                                              string
+	retryTime                                          time.Duration
 	connection                                         kubeclient.Options
 }
 
@@ -32,9 +34,9 @@ func restoreCommand() *cobra.Command {
 		Use:   "restore DIR|s3://BUCKET/PREFIX",
 		Short: "Restore a backup into empty log directories",
 		Long: `Writes a backup into log.dirs and checks every checksum. The log directories must be empty.
-No broker starts on them until the restore has finished, and an interrupted restore can be
-run again. A standalone broker or a cluster can start on the result. For a cluster, add
---kubernetes, which also creates the resources that Kubernetes lacks.
+No broker starts on them until the restore has finished, and an interrupted restore resumes
+when it is run again. A standalone broker or a cluster can start on the result. For a cluster,
+add --kubernetes, which also creates the resources that Kubernetes lacks.
 
 From a bucket it restores the newest cut, or that of --at. The restored volume then owns
 the bucket, and the cluster that wrote it can never archive there again. Use --copy for a
@@ -63,6 +65,7 @@ server's address from AWS_ENDPOINT_URL.`,
 	flags.BoolVar(&f.copy, "copy", false, "download everything and leave the bucket to its cluster; the copy never writes to it")
 	flags.BoolVar(&f.force, "force", false, "take the bucket even from a cluster that still archives to it")
 	flags.BoolVar(&f.skipDamaged, "skip-damaged", false, "give up the records that are missing or corrupt in the backup, and restore all others")
+	flags.DurationVar(&f.retryTime, "retry-for", 10*time.Minute, "repeat a request for this `duration` while the bucket throttles, fails or is away")
 	flags.BoolVar(&f.kubernetes, "kubernetes", false, "also create the topics, users and configuration that Kubernetes lacks; all brokers must be stopped")
 	flags.StringVar(&f.connection.Kubeconfig, "kubeconfig", "", "with --kubernetes, the kubeconfig `file` (default: the pod's service account)")
 	flags.StringVar(&f.connection.Namespace, "namespace", "", "with --kubernetes, the cluster's `namespace` (default: that of the kubeconfig's context or of the pod)")
@@ -74,7 +77,7 @@ func (f *restoreFlags) check(cmd *cobra.Command, isBucket bool) error {
 	given := func(name string) bool {
 		return cmd.Flags().Changed(name) && (name == "topic" || cmd.Flag(name).Value.String() != "false")
 	}
-	for _, name := range []string{"list", "at", "copy", "force"} {
+	for _, name := range []string{"list", "at", "copy", "force", "retry-for"} {
 		if given(name) && !isBucket {
 			return fmt.Errorf("--%s needs s3://bucket/prefix; a directory holds one backup, and a restore never changes it", name)
 		}
@@ -90,6 +93,9 @@ func (f *restoreFlags) check(cmd *cobra.Command, isBucket bool) error {
 				return fmt.Errorf("--%s and --%s exclude each other", excluded[0], other)
 			}
 		}
+	}
+	if f.retryTime < 0 {
+		return fmt.Errorf("--retry-for is %v; give a duration such as 30m, or 0", f.retryTime)
 	}
 	if !f.kubernetes && (given("kubeconfig") || given("namespace")) {
 		return errors.New("--kubeconfig and --namespace need --kubernetes")
@@ -116,6 +122,9 @@ func (f *restoreFlags) run(cmd *cobra.Command, args []string) error {
 			return err
 		}
 		o.BrokerURL = url.String()
+	}
+	if o.Bucket != nil {
+		o.Bucket = s3store.Retrying(o.Bucket, f.retryTime, o.Progress)
 	}
 	ctx, stop := untilSignal(cmd)
 	defer stop()

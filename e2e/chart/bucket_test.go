@@ -18,6 +18,7 @@ broker: {env: [{name: AWS_PROFILE, value: kaas}]}
 objectStorage:
   url: s3://backups/shop
   endpoint: https://s3.example.test:9000
+  addressingStyle: virtual
   region: eu-west-1
   credentialsSecret: bucket
   caSecret: authority
@@ -64,7 +65,7 @@ func TestBucketReachesTheBrokers(t *testing.T) {
 		t.Errorf("the broker has %s, want %s", got, want)
 	}
 	container := fmt.Sprint(renderWorkload(t, withBucket, "broker.yaml").Spec.Template.Spec.Containers)
-	for _, want := range []string{"AWS_ENDPOINT_URL https://s3.example.test:9000", "AWS_REGION eu-west-1", "AWS_SECRET_ACCESS_KEY", "AWS_CA_BUNDLE", "{/cache}"} {
+	for _, want := range []string{"AWS_ENDPOINT_URL https://s3.example.test:9000", "AWS_S3_ADDRESSING_STYLE virtual", "AWS_REGION eu-west-1", "AWS_SECRET_ACCESS_KEY", "AWS_CA_BUNDLE", "{/cache}"} {
 		if !strings.Contains(container, want) {
 			t.Errorf("the broker lacks %q: %s", want, container)
 		}

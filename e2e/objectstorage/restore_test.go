@@ -185,12 +185,14 @@ func TestInterruptedRestoreRunsAgain(t *testing.T) {
 	b.stop()
 	k.Set(s3env.Faults{Down: true, Only: func(r s3env.Request) bool { return r.Key == last }})
 	next := k.broker()
-	k.refused(k.url, "restore", k.url, "--config", next.config())
+	k.refused("tried for", "restore", k.url, "--config", next.config(), "--retry-for", "1s")
 	if next.launch(); next.exitCode() != 1 || !strings.Contains(next.process.Said.String(), "restore") {
 		t.Fatal("a broker has started on an unfinished restore, or does not say why not")
 	}
 	k.Set(s3env.Faults{})
-	k.run("restore", k.url, "--config", next.config())
+	if out := k.run("restore", k.url, "--config", next.config()); !strings.Contains(out, "an earlier attempt") {
+		t.Errorf("the restore does not resume:\n%s", out)
+	}
 	next.start().read("orders", 0, 4)
 	next.awaitCut()
 }

@@ -101,6 +101,8 @@ objectStorage:
   url: ""
   # The address of a server other than AWS, such as https://minio.example.com:9000.
   endpoint: ""
+  # path (host/bucket) or virtual (bucket.host). Empty: path with an endpoint, and virtual for AWS.
+  addressingStyle: ""
   region: ""
   # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Restart the brokers after you change it.
   credentialsSecret: ""

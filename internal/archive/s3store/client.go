@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -39,18 +40,28 @@ const (
 	s3IdleConnections = 64
 )
 
+// addressingVariable chooses between host/bucket and bucket.host. The SDK has no setting for that.
+const addressingVariable = "AWS_S3_ADDRESSING_STYLE"
+
 type store struct {
 	url       objstore.URL
 	stallTime time.Duration
+	attempts  int
 
 	mu sync.Mutex
 	// +checklocks:mu
 	client *s3.Client
+	// +checklocks:mu
+	credentials aws.CredentialsProvider
+	// +checklocks:mu
+	files sharedFiles // from before the client read them
 }
 
 // Open returns the store at a URL without any I/O. The first request reads the SDK's standard
-// environment variables and files.
-func Open(u objstore.URL) objstore.Store { return &store{url: u, stallTime: s3StallTime} }
+// environment variables and files, and so does the first after a change of the files.
+func Open(u objstore.URL) objstore.Store {
+	return &store{url: u, stallTime: s3StallTime, attempts: s3Attempts}
+}
 
 func (s *store) String() string { return s.url.String() }
 
@@ -58,24 +69,31 @@ func (s *store) String() string { return s.url.String() }
 func (s *store) connect(ctx context.Context) (*s3.Client, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.client != nil {
+	files := statSharedFiles()
+	if s.client != nil && !files.rewrittenSince(s.files) {
 		return s.client, nil
 	}
 	transport := awshttp.NewBuildableClient().WithTransportOptions(s.configureTransport)
 	c, err := config.LoadDefaultConfig(ctx, config.WithHTTPClient(transport), config.WithLogger(logging.Nop{}))
 	if err != nil {
-		return nil, s.setupError("the AWS configuration is invalid: %v", err)
+		return nil, retryable{s.setupError("the AWS configuration is invalid: %v", err), likelySetup}
 	}
-	client := s3.NewFromConfig(c, configureClient)
+	style := os.Getenv(addressingVariable)
+	if style != "" && style != "path" && style != "virtual" {
+		return nil, s.setupError("%s is %.40q; set it to path or virtual", addressingVariable, style)
+	}
+	client := s3.NewFromConfig(c, s.configureClient, func(o *s3.Options) {
+		o.UsePathStyle = style == "path" || style == "" && o.BaseEndpoint != nil
+	})
 	if err := checkOptions(client.Options()); err != nil {
 		return nil, s.setupError("%v", err)
 	}
-	s.client = client
+	s.client, s.credentials, s.files = client, c.Credentials, files
 	return client, nil
 }
 
-func configureClient(o *s3.Options) {
-	if o.UsePathStyle = o.BaseEndpoint != nil; o.UsePathStyle && o.Region == "" {
+func (s *store) configureClient(o *s3.Options) {
+	if o.BaseEndpoint != nil && o.Region == "" {
 		o.Region = "us-east-1"
 	}
 	// Many other servers lack the SDK's default checksums. Content-MD5 protects uploads instead.
@@ -83,7 +101,7 @@ func configureClient(o *s3.Options) {
 	o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 	o.ContinueHeaderThresholdBytes = -1 // saves a round trip
 	o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) {
-		r.MaxAttempts, r.RateLimiter, r.Backoff = s3Attempts, ratelimit.None, retry.BackoffDelayerFunc(backoff)
+		r.MaxAttempts, r.RateLimiter, r.Backoff = s.attempts, ratelimit.None, retry.BackoffDelayerFunc(backoff)
 		r.Retryables = append(r.Retryables, retry.IsErrorRetryableFunc(cutOff))
 	})
 	if o.Credentials != nil {

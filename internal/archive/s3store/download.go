@@ -15,13 +15,14 @@ import (
 )
 
 // download is the body of a Get. It continues with a new request when the connection breaks, which is
-// safe because a key never has two contents.
+// safe because a key never has two contents. A Read after an error tries again from the same position.
 type download struct {
 	ctx           context.Context
 	store         *store
 	key           string
 	at, leftBytes int64
 	body          io.ReadCloser
+	broken        bool
 	breaks        int
 }
 
@@ -70,6 +71,12 @@ func (d *download) request() error {
 
 func (d *download) Read(p []byte) (int, error) {
 	for d.leftBytes > 0 {
+		if d.broken {
+			if err := d.request(); err != nil {
+				return 0, err
+			}
+			d.broken = false
+		}
 		n, err := d.body.Read(p[:min(int64(len(p)), d.leftBytes)])
 		d.at, d.leftBytes = d.at+int64(n), d.leftBytes-int64(n)
 		if n > 0 || err == nil {
@@ -79,11 +86,10 @@ func (d *download) Read(p []byte) (int, error) {
 			err = io.ErrUnexpectedEOF
 		}
 		_ = d.body.Close() // broken already
-		if d.breaks++; d.breaks >= s3Attempts || d.ctx.Err() != nil {
+		d.body, d.broken = http.NoBody, true
+		d.breaks++
+		if d.breaks%d.store.attempts == 0 || d.ctx.Err() != nil {
 			return 0, d.store.describe(d.ctx, objstore.OpGet, d.key, err)
-		}
-		if err := d.request(); err != nil {
-			return 0, err
 		}
 	}
 	return 0, io.EOF

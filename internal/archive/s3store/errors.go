@@ -39,6 +39,49 @@ func (s *store) describe(ctx context.Context, op objstore.Op, key string, err er
 	if ctx.Err() != nil {
 		return fmt.Errorf("%s %s/%s: %w", op, s.url, key, context.Cause(ctx))
 	}
+	if isExpired(errorCode(err)) {
+		s.expireCredentials()
+	}
+	return retryable{s.describeCause(op, key, err), outlookOf(err)}
+}
+
+func isExpired(code string) bool { return code == "ExpiredToken" || code == "TokenRefreshRequired" }
+
+func isRejected(code string) bool {
+	return code == "InvalidAccessKeyId" || code == "SignatureDoesNotMatch" || code == "InvalidToken"
+}
+
+// outlookOf classifies an error of the SDK.
+func outlookOf(err error) outlook {
+	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "dial" {
+		return likelySetup
+	}
+	if errors.As(err, new(credentialsError)) || errors.As(err, new(*tls.CertificateVerificationError)) || errors.Is(err, http.ErrSchemeMismatch) {
+		return likelySetup
+	}
+	response, ok := errors.AsType[*smithyhttp.ResponseError](err)
+	if !ok || response.Response == nil || response.Response.Response == nil {
+		return doubtful
+	}
+	status, code := response.HTTPStatusCode(), errorCode(err)
+	switch status {
+	case http.StatusRequestTimeout, http.StatusConflict, http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusServiceUnavailable:
+		return passing
+	case http.StatusNotImplemented:
+		return lasting
+	}
+	switch {
+	case code == "RequestTimeout", code == "SlowDown", code == "IncompleteBody", code == "BadDigest", strings.Contains(code, "Throttl"):
+		return passing
+	case isExpired(code), status < 300, status >= 500: // below 300, the response is missing or broken
+		return doubtful
+	case isRejected(code), status == http.StatusNotFound && (code == "" || code == "NotFound"): // a rotation of keys; a proxy without its server
+		return likelySetup
+	}
+	return lasting
+}
+
+func (s *store) describeCause(op objstore.Op, key string, err error) error {
 	if e, ok := errors.AsType[credentialsError](err); ok {
 		return s.setupError("there are no usable AWS credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the process a role (%v)", e)
 	}
@@ -61,7 +104,7 @@ func (s *store) describeResponse(op objstore.Op, key string, response *smithyhtt
 	if e, ok := errors.AsType[smithy.APIError](response); ok {
 		code, message = e.ErrorCode(), e.ErrorMessage()
 	}
-	answer := fmt.Sprintf("%d %.300q", status, strings.TrimPrefix(code+": "+message, ": "))
+	answer := fmt.Sprintf("%d %.600q", status, strings.TrimPrefix(code+": "+message, ": "))
 	switch {
 	case code == "NoSuchKey" && op == objstore.OpGet:
 		return fmt.Errorf("%s/%s: %w", s.url, key, objstore.ErrNotFound)
@@ -69,14 +112,16 @@ func (s *store) describeResponse(op objstore.Op, key string, response *smithyhtt
 		return fmt.Errorf("%s/%s: %w", s.url, key, objstore.ErrShort)
 	case code == "NoSuchBucket":
 		return s.setupError("the bucket %s does not exist; create it, or correct the URL or AWS_ENDPOINT_URL", s.url.Bucket)
-	case code == "InvalidAccessKeyId", code == "SignatureDoesNotMatch", code == "InvalidToken", code == "ExpiredToken":
+	case isRejected(code), isExpired(code):
 		return s.deniedError("the server rejects the credentials with %s; check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN", code)
 	case code == "RequestTimeTooSkewed":
 		return s.setupError("the clocks of this machine and the server differ too much; set the clock")
 	case code == "PermanentRedirect", code == "AuthorizationHeaderMalformed", code == "IllegalLocationConstraintException":
 		return s.setupError("the bucket is in another region; set AWS_REGION (the server names %.40q)", response.Response.Header.Get("X-Amz-Bucket-Region"))
+	case outlookOf(response) == lasting && (strings.HasPrefix(strings.ToLower(code), "kms") || strings.Contains(message, "kms:")):
+		return s.deniedError("the server refuses a %s with %s; check that the bucket's KMS key is enabled, and allow kms:GenerateDataKey and kms:Decrypt on it", op, answer)
 	case code == "AccessDenied":
-		return s.deniedError("access is denied for a %s; allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject", op)
+		return s.deniedError("access is denied for a %s; allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject (the server says %.600q)", op, message)
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return s.deniedError("the server refuses a %s with %s; check the credentials and their permissions", op, answer)
 	case status == http.StatusNotFound, status == http.StatusMethodNotAllowed, code == "InvalidBucketName":

@@ -65,7 +65,7 @@ func (s *store) List(ctx context.Context, prefix, after string) (found []objstor
 			return nil, s.describe(ctx, objstore.OpList, prefix, err)
 		}
 		if page.IsTruncated == nil { // any web server answers 200, and that must not pass for an empty bucket
-			return nil, s.setupError("the server's answer is no S3 listing; check AWS_ENDPOINT_URL")
+			return nil, retryable{s.setupError("the server's answer is no S3 listing; check AWS_ENDPOINT_URL"), likelySetup}
 		}
 		for _, o := range page.Contents {
 			if key, ok := strings.CutPrefix(aws.ToString(o.Key), s.url.Prefix); ok && strings.HasPrefix(key, prefix) && key > after {
@@ -123,7 +123,7 @@ func (s *store) deleteTogether(ctx context.Context, client *s3.Client, keys []st
 	}
 	for _, e := range result.Errors {
 		if code := aws.ToString(e.Code); code == "AccessDenied" {
-			return s.setupError("access is denied for a delete; allow s3:DeleteObject")
+			return s.setupError("access is denied for a delete; allow s3:DeleteObject (the server says %.600q)", aws.ToString(e.Message))
 		} else if code != "NoSuchKey" {
 			return fmt.Errorf("%s: the server did not delete %q: %.300q", s.url, aws.ToString(e.Key), code+": "+aws.ToString(e.Message))
 		}

@@ -55,6 +55,7 @@ func TestSetupErrors(t *testing.T) {
 		"no S3 listing":             {handler: func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html></html>") }},
 		"no usable AWS credentials": {http.NotFound, "AWS_ACCESS_KEY_ID", ""},
 		"must have the form":        {http.NotFound, "AWS_ENDPOINT_URL", "127.0.0.1:1"},
+		"set it to path or virtual": {http.NotFound, "AWS_S3_ADDRESSING_STYLE", "host"},
 		"set AWS_REGION":            {http.NotFound, "AWS_ENDPOINT_URL", ""},
 	} {
 		s := serve(t, c.handler)

@@ -17,6 +17,7 @@ the component is broker or restore. The values may be missing after `helm upgrad
 {{- end -}}
 {{- if or $bucket.url (eq (last .) "restore") -}}
   {{- with $bucket.endpoint -}}{{- $env = append $env (dict "name" "AWS_ENDPOINT_URL" "value" .) -}}{{- end -}}
+  {{- with $bucket.addressingStyle -}}{{- $env = append $env (dict "name" "AWS_S3_ADDRESSING_STYLE" "value" .) -}}{{- end -}}
   {{- with $bucket.region -}}{{- $env = append $env (dict "name" "AWS_REGION" "value" .) -}}{{- end -}}
   {{- with $secret := $bucket.credentialsSecret -}}
     {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" -}}
