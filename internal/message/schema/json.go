@@ -2,12 +2,24 @@ package schema
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
+	"time"
 
-	"github.com/google/jsonschema-go/jsonschema"
+	"github.com/dlclark/regexp2"
+	"github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+const (
+	// jsonRootURL is what relative references are resolved against in a schema without an id.
+	jsonRootURL = "registry://schemas/"
+	// patternTimeout ends a match that backtracks without end.
+	patternTimeout = 2 * time.Second
 )
 
 // jsonCodec needs the schema only to validate what is produced.
@@ -22,33 +34,142 @@ func (jsonCodec) decode(payload []byte) (Decoded, error) {
 func (c jsonCodec) memoryBytes() int { return c.sizeBytes }
 
 func (c jsonCodec) encoder(string) (func(dst, json []byte) ([]byte, error), error) {
-	var root jsonschema.Schema
-	if err := json.Unmarshal([]byte(c.root.Schema), &root); err != nil {
-		return nil, fmt.Errorf("the schema cannot be used: %w", err)
-	}
-	if root.Schema == "" { // the registry's default differs from the library's
-		root.Schema = "http://json-schema.org/draft-07/schema#"
-	}
-	resolved, err := root.Resolve(&jsonschema.ResolveOptions{BaseURI: "registry://schemas/", Loader: c.load})
-	if err != nil {
-		return nil, fmt.Errorf("the schema cannot be used: %w", err)
+	v := &jsonValidator{bundle: c.bundle}
+	// Draft 7 is the registry's default. A schema that names no draft may also be older.
+	err := v.compile(jsonschema.Draft7)
+	if err != nil && v.compile(jsonschema.Draft4) != nil {
+		return nil, fmt.Errorf("the schema cannot be used: %.500s", oneLine(err.Error()))
 	}
 	return func(dst, text []byte) ([]byte, error) {
-		var value any
-		if err := json.Unmarshal(text, &value); err != nil {
-			return nil, err
-		}
-		return append(dst, bytes.TrimSpace(text)...), resolved.Validate(value)
+		return append(dst, bytes.TrimSpace(text)...), v.validate(text)
 	}, nil
 }
 
-// load takes a schema from the references, and never from its URI.
-func (c jsonCodec) load(uri *url.URL) (*jsonschema.Schema, error) {
-	for _, r := range c.references {
-		if uri.String() == r.name || strings.HasSuffix(uri.String(), "/"+strings.TrimLeft(r.name, "./")) {
-			loaded := new(jsonschema.Schema)
-			return loaded, json.Unmarshal([]byte(r.text), loaded)
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// jsonValidator checks one value at a time.
+type jsonValidator struct {
+	*bundle
+	schema *jsonschema.Schema
+	// undecided is the failure of a pattern, for which the library has no result.
+	undecided error
+}
+
+// jsonFormats stay annotations in all drafts, as the newer drafts say. Validators disagree on them.
+const jsonFormats = `date date-time duration email hostname ipv4 ipv6 iri iri-reference json-pointer period
+	relative-json-pointer semver time uri uri-reference uri-template uuid`
+
+func (v *jsonValidator) compile(defaultDraft *jsonschema.Draft) error {
+	compiler := jsonschema.NewCompiler()
+	compiler.DefaultDraft(defaultDraft)
+	compiler.UseLoader(v)
+	compiler.UseRegexpEngine(v.compilePattern)
+	for name := range strings.FieldsSeq(jsonFormats) {
+		compiler.RegisterFormat(&jsonschema.Format{Name: name, Validate: func(any) error { return nil }})
+	}
+	root, err := parseJSONSchema(v.root.Schema)
+	if err != nil {
+		return err
+	}
+	if err := compiler.AddResource(jsonRootURL, root); err != nil {
+		return err
+	}
+	v.schema, err = compiler.Compile(jsonRootURL)
+	return err
+}
+
+func (v *jsonValidator) validate(text []byte) error {
+	parsed, err := parseJSON(text)
+	if err != nil {
+		return err
+	}
+	tree := parsed.tree(func(scalar *jsonValue) any {
+		if scalar.kind == jsonString {
+			return scalar.text
+		}
+		_, tooLong := parseDecimal(scalar.text) // the library computes with all digits
+		err = cmp.Or(err, tooLong)
+		return json.Number(scalar.text)
+	})
+	if err != nil {
+		return err
+	}
+	v.undecided = nil
+	err = v.schema.Validate(tree)
+	if err == nil || v.undecided != nil {
+		return v.undecided
+	}
+	_, causes, _ := strings.Cut(err.Error(), "\n- ") // the first line only names jsonRootURL
+	return errors.New(oneLine(cmp.Or(causes, err.Error())))
+}
+
+// parseJSONSchema leaves a schema to the default draft unless it names one that the library has.
+func parseJSONSchema(text string) (any, error) {
+	tree, err := jsonschema.UnmarshalJSON(strings.NewReader(text))
+	keywords, _ := tree.(map[string]any)
+	named, _ := keywords["$schema"].(string)
+	if strings.Contains(named, "draft-03") {
+		return nil, errors.New("it is of draft 3, and only drafts 4 to 2020-12 can be checked")
+	}
+	delete(keywords, "$schema")
+	for mark, draft := range map[string]*jsonschema.Draft{"draft-04": jsonschema.Draft4, "draft-06": jsonschema.Draft6,
+		"draft-07": jsonschema.Draft7, "2019-09": jsonschema.Draft2019, "2020-12": jsonschema.Draft2020} {
+		if strings.Contains(named, mark) {
+			keywords["$schema"] = draft.String()
 		}
 	}
-	return nil, fmt.Errorf("%s is not among its references", uri)
+	return tree, err
+}
+
+// Load takes a schema from the references, and never from its URL. A reference's name is the URL or
+// an end of it. The longest wins, so that id.json is not taken for user/id.json.
+func (v *jsonValidator) Load(location string) (any, error) {
+	unescaped, err := url.PathUnescape(location)
+	if err != nil {
+		return nil, err
+	}
+	var text string
+	longest := 0
+	for _, r := range v.references {
+		name, _, _ := strings.Cut(r.name, "#")
+		end := "/" + strings.TrimLeft(name, "./")
+		if len(end) > longest && (strings.HasSuffix("/"+location, end) || strings.HasSuffix("/"+unescaped, end)) {
+			text = r.text
+			longest = len(end)
+		}
+	}
+	if longest == 0 {
+		return nil, errors.New("it is not among the schema's references")
+	}
+	return parseJSONSchema(text)
+}
+
+// compilePattern prefers Go's engine, which takes linear time. Lookaround and backreferences need the other.
+func (v *jsonValidator) compilePattern(pattern string) (jsonschema.Regexp, error) {
+	if linear, err := regexp.Compile(pattern); err == nil {
+		return linear, nil
+	}
+	compiled, err := regexp2.Compile(pattern, regexp2.ECMAScript|regexp2.Unicode)
+	if err != nil {
+		return nil, err
+	}
+	compiled.MatchTimeout = patternTimeout
+	return backtrackingPattern{compiled, v}, nil
+}
+
+type backtrackingPattern struct {
+	*regexp2.Regexp
+	validator *jsonValidator
+}
+
+// MatchString implements jsonschema.Regexp.
+func (p backtrackingPattern) MatchString(text string) bool {
+	if p.validator.undecided != nil {
+		return false
+	}
+	found, err := p.Regexp.MatchString(text)
+	if err != nil {
+		p.validator.undecided = fmt.Errorf("the pattern %.100q takes more than %v", p.String(), patternTimeout)
+	}
+	return found
 }

@@ -2,97 +2,100 @@ package schema
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"slices"
 
-	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
-
-	"kaas/internal/base/limits"
 )
 
 // protobufCodec has payloads that begin with the path of their message type in the file.
 type protobufCodec struct {
-	file      protoreflect.FileDescriptor
-	types     *dynamicpb.Types
-	sizeBytes int
+	file  protoreflect.FileDescriptor
+	types protobufTypes
+	// declaredEntries are the entry types of maps that the schema's text spells out.
+	declaredEntries map[protoreflect.FullName]bool
+	sizeBytes       int
 }
 
 func (c *protobufCodec) memoryBytes() int { return c.sizeBytes }
 
 func (c *protobufCodec) decode(payload []byte) (Decoded, error) {
-	path, payload, err := new(sr.ConfluentHeader).DecodeIndex(payload, limits.ProtobufNesting)
-	if err != nil {
-		return Decoded{}, errors.New("the index of the Protobuf message type is malformed")
-	}
-	var messageType protoreflect.MessageDescriptor
-	types := c.file.Messages()
-	for _, index := range path {
-		if index < 0 || index >= types.Len() {
-			return Decoded{}, fmt.Errorf("it has no message type with the index %v", path)
-		}
-		messageType = types.Get(index)
-		types = messageType.Messages()
-	}
-	message, err := (&protobufReader{types: c.types, budget: budgetFor(payload)}).unmarshal(messageType, payload, 0)
+	path, payload, err := readIndex(payload)
 	if err != nil {
 		return Decoded{}, err
 	}
-	text, err := c.toJSON(message)
-	return Decoded{Format: "protobuf", JSON: text, Tree: func() any { return c.messageTree(message) }}, err
+	message, err := c.unmarshal(path, payload)
+	if err != nil {
+		return Decoded{}, err
+	}
+	t := message.Descriptor()
+	text, err := c.toJSON(message, budgetFor(payload))
+	return Decoded{Format: "protobuf", MessageType: string(t.FullName()), JSON: text,
+		Tree: func() any { return c.treeOf(t, text) }}, err
 }
 
-func (c *protobufCodec) toJSON(message protoreflect.Message) ([]byte, error) {
-	text, err := protojson.MarshalOptions{Resolver: c.types, UseProtoNames: true, EmitDefaultValues: true}.Marshal(message.Interface())
-	var compact bytes.Buffer // protojson varies its spaces
-	if err == nil {
-		err = json.Compact(&compact, text)
+// unmarshal takes the first type at the path that knows all fields of the payload. Failing that, it
+// takes the first, since the writer may have had a newer version of it.
+func (c *protobufCodec) unmarshal(path []int64, payload []byte) (first protoreflect.Message, firstErr error) {
+	types := c.typesAt(path)
+	if len(types) == 0 {
+		return nil, fmt.Errorf("it has no message type with the index %v", path)
 	}
-	return compact.Bytes(), err
+	for i, t := range types {
+		message, err := (&protobufReader{types: c.types, budget: budgetFor(payload)}).unmarshal(t, payload, 0)
+		if err == nil && len(message.GetUnknown()) == 0 {
+			return message, nil
+		}
+		if i == 0 {
+			first, firstErr = message, err
+		}
+	}
+	return first, firstErr
+}
+
+func (c *protobufCodec) toJSON(message protoreflect.Message, memory budget) ([]byte, error) {
+	text, err := protojson.MarshalOptions{Resolver: c.types, UseProtoNames: true, EmitDefaultValues: true}.Marshal(message.Interface())
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.types.FindMessageByName(confluentDecimal); err != nil {
+		var compact bytes.Buffer // protojson varies its spaces
+		err = json.Compact(&compact, text)
+		return compact.Bytes(), err
+	}
+	return c.rewrite(message.Descriptor(), text, func(field protoreflect.FieldDescriptor, v *jsonValue) error {
+		return showDecimal(field, v, &memory)
+	})
+}
+
+func (c *protobufCodec) rewrite(t protoreflect.MessageDescriptor, text []byte, visit func(protoreflect.FieldDescriptor, *jsonValue) error) ([]byte, error) {
+	v, err := parseJSON(text)
+	if err != nil {
+		return nil, err
+	}
+	if err := (protobufWalk{c.types, visit}).message(t, v); err != nil {
+		return nil, err
+	}
+	return v.appendTo(nil), nil
 }
 
 func (c *protobufCodec) encoder(name string) (func(dst, json []byte) ([]byte, error), error) {
-	messageType := findMessage(c.file.Messages(), name)
-	if messageType == nil {
-		return nil, fmt.Errorf("it has no message type %q", name)
-	}
-	var path []int
-	for d := protoreflect.Descriptor(messageType); d.Parent() != nil; d = d.Parent() {
-		path = slices.Insert(path, 0, d.Index())
-	}
-	index := []byte{0} // the short form of the first type
-	if !slices.Equal(path, []int{0}) {
-		index = binary.AppendVarint(nil, int64(len(path)))
-		for _, i := range path {
-			index = binary.AppendVarint(index, int64(i))
-		}
+	t, err := c.typeNamed(name)
+	if err != nil {
+		return nil, err
 	}
 	return func(dst, text []byte) ([]byte, error) {
-		message := dynamicpb.NewMessage(messageType)
+		text, err := c.rewrite(t, text, prepareInput)
+		if err != nil {
+			return nil, err
+		}
+		message := dynamicpb.NewMessage(t.MessageDescriptor)
 		if err := (protojson.UnmarshalOptions{Resolver: c.types}).Unmarshal(text, message); err != nil {
 			return nil, err
 		}
-		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(append(dst, index...), message)
+		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(t.appendIndex(dst), message)
 	}, nil
-}
-
-// findMessage takes a full or a short name, or "" for the first type.
-func findMessage(types protoreflect.MessageDescriptors, name string) protoreflect.MessageDescriptor {
-	for i := range types.Len() {
-		if t := types.Get(i); name == "" || string(t.FullName()) == name || string(t.Name()) == name {
-			return t
-		}
-	}
-	for i := range types.Len() {
-		if nested := findMessage(types.Get(i).Messages(), name); nested != nil {
-			return nested
-		}
-	}
-	return nil
 }

@@ -12,7 +12,7 @@ import (
 // protobufReader unmarshals a payload only after it has charged the budget for all that the
 // payload will become, since the library has no limit on memory.
 type protobufReader struct {
-	types  *dynamicpb.Types
+	types  protobufTypes
 	budget budget
 	// sawAny is set if a message is an Any, whose contents protojson will unmarshal too.
 	sawAny bool
@@ -133,8 +133,8 @@ func scalarsCost(field protoreflect.FieldDescriptor, wireType protowire.Type, da
 func (r *protobufReader) chargeAnys(message protoreflect.Message, depth int) (err error) {
 	if fields := message.Descriptor().Fields(); message.Descriptor().FullName() == anyName {
 		contents, err := r.types.FindMessageByURL(message.Get(fields.ByNumber(1)).String())
-		if err != nil {
-			return nil // protojson prints an empty Any, and reports an unknown type
+		if _, staysBytes := contents.(opaqueType); staysBytes || err != nil {
+			return err
 		}
 		_, err = r.unmarshal(contents.Descriptor(), message.Get(fields.ByNumber(2)).Bytes(), depth+1)
 		return err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"strings"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
-	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
@@ -31,23 +29,6 @@ const (
 	protobufLookups = 5_000_000
 )
 
-// builtInImports declare the types that Kafka Connect's schemas import without a reference.
-var builtInImports = map[string]string{
-	"confluent/meta.proto": `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
-		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
-		extend google.protobuf.FileOptions { Meta file_meta = 1088; }
-		extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
-		extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
-		extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
-		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
-	"confluent/type/decimal.proto": `syntax = "proto3"; package confluent.type;
-		message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
-	"google/type/date.proto": `syntax = "proto3"; package google.type;
-		message Date { int32 year = 1; int32 month = 2; int32 day = 3; }`,
-	"google/type/timeofday.proto": `syntax = "proto3"; package google.type;
-		message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }`,
-}
-
 var (
 	errTooComplex    = errors.New("it has too many declarations or imports")
 	errSchemaTooDeep = fmt.Errorf("it is nested more than %d levels deep", limits.ProtobufNesting)
@@ -57,8 +38,11 @@ var (
 // over the nesting, builds the full name of each declaration, and looks for each name in every
 // enclosing scope and along every path of public imports.
 type protobufSources struct {
-	texts  map[string]string
-	parsed map[string]*protobufSource
+	texts           map[string]string
+	parsed          map[string]*protobufSource
+	declaredEntries map[protoreflect.FullName]bool
+	// missing is an import that is neither a reference nor a common one.
+	missing string
 	// These are sums over all files.
 	nodes, nameBytes, extensionRanges int
 }
@@ -72,7 +56,8 @@ type protobufSource struct {
 
 func compileProtobuf(b *bundle) (codec, error) {
 	const rootName = "(schema)"
-	s := protobufSources{texts: maps.Clone(builtInImports), parsed: map[string]*protobufSource{}}
+	s := protobufSources{texts: maps.Clone(confluentImports), parsed: map[string]*protobufSource{},
+		declaredEntries: map[protoreflect.FullName]bool{}}
 	for _, r := range b.references {
 		s.texts[r.name] = r.text
 	}
@@ -89,48 +74,47 @@ func compileProtobuf(b *bundle) (codec, error) {
 		}
 	}
 	// With a deadline, Compile would return while its goroutines go on.
-	linked, err := (&protocompile.Compiler{Resolver: protocompile.WithStandardImports(&s), MaxParallelism: 1}).Compile(context.Background(), rootName)
+	linked, err := (&protocompile.Compiler{Resolver: &s, MaxParallelism: 1}).Compile(context.Background(), rootName)
+	if err != nil && s.missing != "" {
+		return nil, fmt.Errorf("%w; its import %.200q is not among its references", err, s.missing)
+	}
 	if err != nil {
 		return nil, err
 	}
 	const perNode = 192
 	files := new(protoregistry.Files)
-	c := &protobufCodec{types: dynamicpb.NewTypes(files), sizeBytes: b.sizeBytes + perNode*s.nodes + s.nameBytes}
-	c.file, err = register(files, linked[0])
+	c := &protobufCodec{types: protobufTypes{dynamicpb.NewTypes(files)}, declaredEntries: s.declaredEntries,
+		sizeBytes: b.sizeBytes + perNode*s.nodes + s.nameBytes}
+	c.file, err = s.register(files, linked[0])
 	return c, err
 }
 
 // register copies a file and its imports to descriptors of the Protobuf runtime. The compiler's own
 // search linearly for each field and extension of a record.
-func register(files *protoregistry.Files, file protoreflect.FileDescriptor) (protoreflect.FileDescriptor, error) {
+func (s *protobufSources) register(files *protoregistry.Files, file protoreflect.FileDescriptor) (protoreflect.FileDescriptor, error) {
 	if known, err := files.FindFileByPath(file.Path()); err == nil {
 		return known, nil
 	}
 	for i := range file.Imports().Len() {
-		if _, err := register(files, file.Imports().Get(i).FileDescriptor); err != nil {
+		if _, err := s.register(files, file.Imports().Get(i).FileDescriptor); err != nil {
 			return nil, err
 		}
 	}
 	if _, compiled := file.(linker.Result); compiled { // the standard imports are shared
 		var err error
-		if file, err = protodesc.NewFile(protodesc.ToFileDescriptorProto(file), files); err != nil {
+		if file, err = s.restoreMapEntries(file, files); err != nil {
 			return nil, err
 		}
 	}
 	return file, files.RegisterFile(file)
 }
 
-// FindFileByPath gives the compiler a parsed file.
-func (s *protobufSources) FindFileByPath(name string) (protocompile.SearchResult, error) {
-	if file := s.parsed[name]; file != nil {
-		return protocompile.SearchResult{AST: file.tree}, nil
-	}
-	return protocompile.SearchResult{}, fmt.Errorf("%.200s: %w", name, fs.ErrNotExist)
-}
-
-// parse reads a file and those that it imports. The compiler finds or reports the ones without a text.
+// parse reads a file and those that it imports. FindFileByPath supplies the ones without a text.
 func (s *protobufSources) parse(name string) (err error) {
 	text, ok := s.texts[name]
+	if !ok && commonImport(name) == nil {
+		s.missing = name
+	}
 	if !ok || s.parsed[name] != nil {
 		return nil
 	}
@@ -143,16 +127,25 @@ func (s *protobufSources) parse(name string) (err error) {
 		return err
 	}
 	var top scope
+	var packageName protoreflect.FullName
 	for _, declaration := range file.tree.Decls {
 		switch d := declaration.(type) {
 		case *ast.PackageNode:
 			name := string(d.Name.AsIdentifier())
+			packageName = protoreflect.FullName(name)
 			top = scope{nameBytes: len(name), depth: strings.Count(name, ".") + 1}
 		case *ast.ImportNode:
 			file.imports = append(file.imports, d)
 		}
 	}
-	err = s.measure(file, file.tree, top)
+	if err := s.measure(file, file.tree, top); err != nil {
+		return err
+	}
+	for _, declaration := range file.tree.Decls {
+		if message, ok := declaration.(*ast.MessageNode); ok {
+			s.hideMapEntries(message, packageName)
+		}
+	}
 	for i := 0; i < len(file.imports) && err == nil; i++ {
 		err = s.parse(file.imports[i].Name.AsString())
 	}

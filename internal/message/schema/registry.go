@@ -48,7 +48,9 @@ type Decoded struct {
 	// Format is avro, protobuf or json.
 	Format   string
 	SchemaID int
-	JSON     []byte
+	// MessageType is the full name of a Protobuf message.
+	MessageType string
+	JSON        []byte
 	// Tree, if set, returns maps, lists and scalars with types that JSON cannot tell.
 	Tree func() any
 }

@@ -35,8 +35,9 @@ var libraries = map[string]group{
 
 	"github.com/google/cel-go":         dirs("policy", "internal/message"),
 	"github.com/bufbuild/protocompile": dirs("internal/message/schema"),
-	"github.com/google/jsonschema-go":  dirs("internal/message/schema"),
-	"github.com/twmb/avro":             dirs("internal/message/schema"),
+	"github.com/santhosh-tekuri":       dirs("internal/message/schema"),
+	"github.com/dlclark/regexp2":       dirs("internal/message/schema"),
+	"google.golang.org/genproto":       dirs("internal/message/schema"),
 	"google.golang.org/protobuf":       dirs("internal/message/schema", "internal/service/telemetry"),
 
 	"github.com/spf13/cobra":            dirs("cmd", "bench", "internal/tools"),
