@@ -67,7 +67,8 @@ func (p *Partition) evict(nowMs int64, seen []remotelog.Segment) {
 // evictSeen returns the segments that are due next, unless one of seen has stayed.
 func (p *Partition) evictSeen(nowMs int64, seen []remotelog.Segment) (unseen []remotelog.Segment, _ error) {
 	c := p.config.Load()
-	if !p.tiered(c) || c.RemoteCopyDisable || p.store.options.Remote == nil || p.RemoteLost() != nil {
+	if !p.tiered(c) || c.RemoteCopyDisable || p.store.options.Remote == nil {
+		p.noteDue(nil, nowMs)
 		return nil, nil
 	}
 	if err := p.findUntimed(nowMs, c.LocalRetentionMs); err != nil {
@@ -76,19 +77,23 @@ func (p *Partition) evictSeen(nowMs int64, seen []remotelog.Segment) (unseen []r
 	p.headMu.Lock()
 	defer p.headMu.Unlock()
 	p.mu.Lock()
-	if p.failure.Load() != nil || p.frozen || p.RemoteLost() != nil {
+	if p.failure.Load() != nil || p.frozen {
 		p.mu.Unlock()
 		return nil, nil
 	}
 	all, stable, high := p.segments.Load().All, p.LastStableOffset(), p.high.Offset()
 	rules := retention.Rules{
 		Delete: true, RetentionBytes: c.LocalRetentionBytes, RetentionMs: c.LocalRetentionMs, NowMs: nowMs,
-		LogStart: p.logStart.Load(), HighWatermark: high, TotalBytes: p.totalBytes.Load(),
+		LogStart: p.logStart.Load(), HighWatermark: high, TotalBytes: p.totalBytes.Load(), Local: true,
 	}
 	due, _, err := rules.Deletable(all)
 	p.mu.Unlock()
 	if err != nil {
 		return nil, err
+	}
+	p.noteDue(all[:due], nowMs)
+	if p.RemoteLost() != nil {
+		return nil, nil
 	}
 	if l := p.archived.Load(); l != nil && !l.withdrawn {
 		archived, differs := l.prefix(all[:min(due, len(all)-1)], stable)

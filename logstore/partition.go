@@ -97,11 +97,13 @@ type Partition struct {
 	syncErr error
 
 	// These are read without a lock.
-	place      atomic.Pointer[place]             // written with headMu and mu held
-	remote     atomic.Pointer[remotePart]        // nil: the log is all local; written with headMu held
-	archived   atomic.Pointer[archivedList]      // see SetArchived
-	confirming atomic.Bool                       // Options.Remote is looking for the objects of due segments
-	epochsCopy atomic.Pointer[checkpoint.Epochs] // for readers that cannot wait for mu; see publishEpochs
+	place      atomic.Pointer[place]        // written with headMu and mu held
+	remote     atomic.Pointer[remotePart]   // nil: the log is all local; written with headMu held
+	archived   atomic.Pointer[archivedList] // see SetArchived
+	confirming atomic.Bool                  // Options.Remote is looking for the objects of due segments
+
+	evictionStall atomic.Pointer[evictionStall]
+	epochsCopy    atomic.Pointer[checkpoint.Epochs] // for readers that cannot wait for mu; see publishEpochs
 	// +checkatomic
 	// +checklocks:mu
 	durable       atomic.Int64 // every offset below is on stable storage

@@ -438,6 +438,22 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: kaas}
             exp_annotations: {summary: "The bucket of kaas has no recent cut."}
+  # One topic evicts nothing. Another is a check late, and a third is seen during a rare check.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_topic_tiering_stalled_seconds{job="kaas",instance="a",topic="stuck"}', values: '0+60x40'}
+      - {series: 'kaas_topic_tiering_stalled_seconds{job="kaas",instance="b",topic="stuck"}', values: '0+60x40'}
+      - {series: 'kaas_topic_tiering_stalled_seconds{job="kaas",instance="a",topic="late"}', values: '300x40'}
+      - {series: 'kaas_topic_tiering_stalled_seconds{job="kaas",instance="a",topic="rare"}', values: '0x29 3600 0x9'}
+    alert_rule_test:
+      - alertname: KaasTieringStalled
+        eval_time: 15m
+        exp_alerts: []
+      - alertname: KaasTieringStalled
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kaas, topic: stuck}
+            exp_annotations: {summary: "Segments of stuck stay on the volume beyond their local retention."}
   # A refusal raises one alert.
   - interval: 1m
     input_series:

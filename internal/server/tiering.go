@@ -137,6 +137,7 @@ func addTierMetrics(add obs.Add, store *logstore.Store) {
 	type topicTiers struct {
 		name string
 		remotelog.Tiers
+		stalledMs int64
 	}
 	var topics []topicTiers
 	var segments, lost int64
@@ -152,6 +153,7 @@ func addTierMetrics(add obs.Add, store *logstore.Store) {
 		}
 		sum, t := &topics[len(topics)-1], p.Tiers()
 		sum.RemoteBytes, sum.TieredBytes, sum.LagBytes = sum.RemoteBytes+t.RemoteBytes, sum.TieredBytes+t.TieredBytes, sum.LagBytes+t.LagBytes
+		sum.stalledMs = max(sum.stalledMs, p.EvictionStalledMs())
 		segments += t.RemoteSegments
 	}
 	add("kaas_remote_segments", float64(segments))
@@ -160,5 +162,6 @@ func addTierMetrics(add obs.Add, store *logstore.Store) {
 		add("kaas_topic_remote_bytes", float64(t.RemoteBytes), t.name)
 		add("kaas_topic_tiered_bytes", float64(t.TieredBytes), t.name)
 		add("kaas_topic_tiering_lag_bytes", float64(t.LagBytes), t.name)
+		add("kaas_topic_tiering_stalled_seconds", float64(t.stalledMs)/1000, t.name)
 	}
 }

@@ -185,6 +185,7 @@ func TestNothingIsEvictedWhileTheBucketIsAway(t *testing.T) {
 	b.down.Store(true)
 	testutil.Must(t, b.client.ProduceSync(t.Context(), b.records(5)...).FirstErr())
 	b.awaitSample(`kaas_topic_tiering_lag_bytes{topic="orders"}`, 50_000, 60_000)
+	b.awaitSample(`kaas_topic_tiering_stalled_seconds{topic="orders"}`, 0.001, 1e9)
 	b.awaitSample("kaas_backup_failed_rounds_total", 2, 1e9)
 	if got := b.offset(-4).Offset; got != 5 {
 		t.Errorf("the local log starts at %d", got)

@@ -11,6 +11,9 @@ type Rules struct {
 	RetentionBytes int64 // -1: any size
 	RetentionMs    int64 // -1: any age
 	StartOnly      bool  // only what lies below the log start
+	// Local says that the segments only leave the volume. One with a timestamp in the future then
+	// counts from its last append, or it would keep all later ones there (KAFKA-20609).
+	Local bool
 
 	LogStart, HighWatermark, TotalBytes int64
 	NowMs                               int64
@@ -27,6 +30,9 @@ func (r *Rules) Deletable(all []*segment.Segment) (n int, reason string, err err
 		}
 		why := r.reason(end, size, surplus, func() int64 {
 			err = g.LoadMaxTimestamp()
+			if r.Local && g.NewestMs() > r.NowMs {
+				return g.Age.AppendedMs
+			}
 			return g.NewestMs()
 		})
 		if why == "" || err != nil {

@@ -80,6 +80,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The backup of some partitions of {{ $labels.job }} stands still."
+      - alert: KaasTieringStalled
+        expr: group by (namespace, job, topic) (kaas_topic_tiering_stalled_seconds{job!=""} > 900)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Segments of {{ $labels.topic }} stay on the volume beyond their local retention."
       - alert: KaasCleanupStopped
         expr: kaas_topics_cleanup_paused{job!=""} > 0 or sum without (dir) (kaas_cleaner_uncleanable_partitions{job!=""}) > 0
         for: 15m
