@@ -116,7 +116,7 @@ func (s *Session) Consume(ctx context.Context, options Consume) error {
 	c.json, c.unreadable = newJSONEncoder(c.out, c.escape), map[string]time.Time{}
 	start, run := c.start, c.run
 	if c.ShareGroup != "" {
-		share := &shareConsumer{consumer: c}
+		share := &shareConsumer{consumer: c, quiet: map[topicPartition]quietSince{}}
 		start, run = share.start, share.run
 	}
 	if err := c.prepareScan(); err != nil {

@@ -45,13 +45,18 @@ func (c *consumer) skipGaps(ctx context.Context) error {
 	return nil
 }
 
-// nextVisible returns an offset before which nothing can be printed, or from if it cannot tell. Its
-// only errors are CORRUPT_MESSAGE and a lasting KAFKA_STORAGE_ERROR, which franz-go would retry for ever in silence.
+// nextVisible returns an offset before which nothing can be printed, or from if it cannot tell.
 func (c *consumer) nextVisible(ctx context.Context, topic kadm.TopicDetail, partition int32, from int64) (int64, error) {
 	_, next, err := c.session.peek(ctx, topic, partition, from, c.ReadCommitted)
-	where := place(topic.Topic, partition, from)
+	return next, c.readFailure(topicPartition{topic.Topic, partition}, from, err)
+}
+
+// readFailure takes an error of peek. It returns only CORRUPT_MESSAGE and a lasting
+// KAFKA_STORAGE_ERROR, which franz-go would retry for ever in silence.
+func (c *consumer) readFailure(at topicPartition, from int64, err error) error {
+	where := place(at.topic, at.partition, from)
 	if errors.Is(err, kerr.CorruptMessage) {
-		return from, failure("topic", where, err, "the broker cannot read the next batch")
+		return failure("topic", where, err, "the broker cannot read the next batch")
 	}
 	if errors.Is(err, kerr.KafkaStorageError) {
 		err = failure("topic", where, err, "the broker cannot read the next batch from its disk or bucket; its log has the cause")
@@ -59,10 +64,10 @@ func (c *consumer) nextVisible(ctx context.Context, topic kadm.TopicDetail, part
 			c.unreadable[where] = time.Now()
 			c.session.notice("%v; trying again for %v", err, c.session.Timeout)
 		} else if time.Since(since) >= c.session.Timeout {
-			return from, err
+			return err
 		}
 	}
-	return next, nil
+	return nil
 }
 
 // checkStalled fails if a partition has not moved since the last call because its next batch is damaged.

@@ -5,21 +5,32 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/base/pace"
 )
 
 // clientShareRecords is how many records kaas consume acquires at once in a share group, as Java's consumer does.
 const clientShareRecords = 500
 
+// shareRenewInterval is how often the locks of records are renewed while the output blocks.
+const shareRenewInterval = 500 * time.Millisecond
+
 // shareConsumer accepts a record after it has been written to the output, and releases the others.
 type shareConsumer struct {
 	*consumer
 	ackErr atomic.Pointer[error]
+
+	// These tell when --exit has reached the end. lastActive is the last delivery or look at the log.
+	fetches    shareFetchCounter
+	quiet      map[topicPartition]quietSince
+	lastActive time.Time
 }
 
 func (c *shareConsumer) start(ctx context.Context) error {
@@ -55,6 +66,7 @@ func (c *shareConsumer) start(ctx context.Context) error {
 	// more fetch as the poll returns; those records are released if they are not printed.
 	c.client, err = s.newClient(append(file.Options, kgo.ShareGroup(c.ShareGroup), kgo.ConsumeTopics(c.Topics...), kgo.FetchMaxWait(500*time.Millisecond),
 		kgo.ShareMaxRecordsStrict(), kgo.ShareMaxRecords(int32(min(cmp.Or(c.Count, clientShareRecords), clientShareRecords))),
+		kgo.WithHooks(&c.fetches),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {
 				c.ackErr.CompareAndSwap(nil, &err)
@@ -65,6 +77,9 @@ func (c *shareConsumer) start(ctx context.Context) error {
 
 func (c *shareConsumer) run(ctx context.Context) error {
 	for lastCheck := time.Now(); !c.hasCount(); c.showProgress(nil) {
+		if pipeClosed(c.session.Out) { // a fetch would use up a delivery of each record
+			return errClosedPipe
+		}
 		poll, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
 		fetches := c.client.PollFetches(poll)
 		cancel()
@@ -72,8 +87,9 @@ func (c *shareConsumer) run(ctx context.Context) error {
 			return err
 		}
 		idle := fetches.NumRecords() == 0
-		if idle && pipeClosed(c.session.Out) {
-			return errClosedPipe
+		if !idle {
+			c.lastActive = time.Now()
+			clear(c.quiet)
 		}
 		if idle && c.Exit || time.Since(lastCheck) > min(clientCommitInterval, c.session.Timeout) {
 			if done, err := c.finished(ctx); err != nil || done && c.Exit {
@@ -91,50 +107,82 @@ func (c *shareConsumer) deliver(ctx context.Context, fetches kgo.Fetches) (err e
 	if len(records) == 0 {
 		return nil
 	}
-	if c.Count > 0 {
-		records = records[:min(int64(len(records)), c.Count-c.printed)]
-	}
+	var written atomic.Int64
+	var keeper sync.WaitGroup
+	var keepErr error
+	printing, stop := context.WithCancel(context.WithoutCancel(ctx))
+	keeper.Go(func() { keepErr = c.keepLocks(printing, records, &written) })
 	for _, r := range records {
-		var m *message
-		if err == nil {
-			m, err = c.examine(ctx, r)
+		if c.hasCount() || ctx.Err() != nil {
+			break
 		}
-		if m != nil {
-			m.deliveryCount = r.DeliveryCount()
-			err = c.writeRecord(m)
+		if err = c.print(ctx, r); err != nil {
+			break
 		}
+		written.Add(1)
 	}
-	if err = cmp.Or(err, c.out.Flush()); err == nil {
-		c.client.MarkAcks(kgo.AckAccept, records...)
+	stop()
+	keeper.Wait()
+	if rest := records[written.Load():]; len(rest) > 0 {
+		c.client.MarkAcks(kgo.AckRelease, rest...)
 	}
-	c.client.MarkAcks(kgo.AckRelease)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.session.Timeout)
-	defer cancel()
-	flushErr := c.client.FlushAcks(ctx)
-	if refused := c.ackErr.Swap(nil); refused != nil && err == nil {
-		c.session.notice("%v; printed records may be delivered again", failure("acknowledgement of group", c.ShareGroup, *refused, ""))
-	}
-	return cmp.Or(err, failure("acknowledgement of group", c.ShareGroup, flushErr, ""))
+	return cmp.Or(c.accept(ctx, records[:written.Load()]), keepErr, err)
 }
 
-// finished reports whether the group has no records left of those that the topic had at the start. It
-// fails if the topic or its brokers are gone.
-func (c *shareConsumer) finished(ctx context.Context) (bool, error) {
-	s := c.session
-	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
-	defer cancel()
-	if _, err := s.listPlaces(ctx, s.admin.ListStartOffsets, c.Topics...); err != nil || !c.Exit {
-		return false, err
+// print flushes each record, so that after a failure it is known which ones were written.
+func (c *shareConsumer) print(ctx context.Context, r *kgo.Record) error {
+	m, err := c.examine(ctx, r)
+	if m == nil {
+		return err
 	}
-	starts, lag, err := s.positions(ctx, groupSummary{Name: c.ShareGroup, Type: shareType})
-	if kerr.IsRetriable(err) {
-		return false, nil
-	}
-	for at, end := range c.ends {
-		left, known := lag[at.topic][at.partition]
-		if starts[at.topic][at.partition] < end && (!known || left > 0) {
-			return false, err
+	m.deliveryCount = r.DeliveryCount()
+	return cmp.Or(c.writeRecord(m), c.out.Flush())
+}
+
+// keepLocks accepts the written records and renews the locks of the others, until ctx ends. Without
+// it, the locks would expire behind a slow reader of the output, which would get its records twice.
+func (c *shareConsumer) keepLocks(ctx context.Context, records []*kgo.Record, written *atomic.Int64) error {
+	renewing := true
+	for pace.Sleep(ctx, shareRenewInterval) {
+		// These are two requests, because a refused renewal would take the acceptances with it.
+		n := written.Load()
+		if err := c.accept(ctx, records[:n]); err != nil {
+			return err
+		}
+		if !renewing {
+			continue
+		}
+		refusal, err := c.acknowledge(ctx, kgo.AckRenew, records[n:])
+		if refusal != nil {
+			renewing = false
+			c.session.notice("locks were not renewed: %v; printed records may be delivered again", refusal)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return err == nil, err
+	return nil
+}
+
+// accept ignores records that are accepted already.
+func (c *shareConsumer) accept(ctx context.Context, records []*kgo.Record) error {
+	refusal, err := c.acknowledge(ctx, kgo.AckAccept, records)
+	if refusal != nil {
+		c.session.notice("%v; printed records may be delivered again", refusal)
+	}
+	return err
+}
+
+// acknowledge waits for the broker's answer, also after ctx has ended.
+func (c *shareConsumer) acknowledge(ctx context.Context, status kgo.AckStatus, records []*kgo.Record) (refusal, err error) {
+	if len(records) > 0 { // none would mean all
+		c.client.MarkAcks(status, records...)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.session.Timeout)
+	defer cancel()
+	err = c.client.FlushAcks(ctx)
+	if refused := c.ackErr.Swap(nil); refused != nil {
+		refusal = failure("acknowledgement of group", c.ShareGroup, *refused, "")
+	}
+	return refusal, failure("acknowledgement of group", c.ShareGroup, err, "")
 }

@@ -55,6 +55,10 @@ func (s *Session) ResetGroup(ctx context.Context, group string, r Reset) error {
 	case r.Share && g.Type != shareType:
 		return fmt.Errorf("group %s is a %s group; leave out --share", group, g.Type)
 	}
+	if r.Shift != nil && g.Type == shareType {
+		return fmt.Errorf("--shift-by would repeat finished records, because the offset of share group %s trails them; "+
+			"use --to-offset, or skip records with kaas consume --share-group --count", group)
+	}
 	committed, _, err := s.positions(ctx, g.groupSummary)
 	if err != nil {
 		return err
