@@ -70,6 +70,11 @@ func commandLineSchemas(c commandLine, _ *broker) {
 	}
 	c.ok("\x00\x00\x00\x00\x63", "produce encoded --input raw")
 	const all = "consume encoded --from-beginning --exit"
+	for flags, want := range map[string]string{"": "4 records", known: "1 records"} {
+		_, said, err := c.try("", all+" --contains c"+flags)
+		must(c.t, err)
+		mustContain(c.t, said, want+" could not be decoded")
+	}
 	printed, said, err := c.try("", all+known)
 	if want := "{\"id\":1}\n{\"id\":\"2\"}\n{\"id\":3}\n\x00\x00\x00\x00\x63\n"; err != nil || printed != want {
 		c.t.Errorf("printed %q, %v", printed, err)

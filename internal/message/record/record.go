@@ -3,13 +3,10 @@
 package record
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"unicode/utf8"
 
 	"kaas/codec/batch"
 	"kaas/internal/message/schema"
@@ -39,26 +36,6 @@ func (f *Field) Text() []byte {
 		return f.Decoded.JSON
 	}
 	return f.Raw
-}
-
-// Tree returns the maps, lists and scalars of a field that is JSON, and otherwise a string, bytes or nil.
-func (f *Field) Tree() any {
-	switch text := f.Text(); {
-	case text == nil:
-		return nil
-	case f.Decoded != nil && f.Decoded.Tree != nil:
-		return f.Decoded.Tree()
-	case !utf8.Valid(text):
-		return text
-	default:
-		var tree any
-		decoder := json.NewDecoder(bytes.NewReader(text))
-		decoder.UseNumber() // a float64 would round large integers
-		if decoder.Decode(&tree) != nil || len(bytes.TrimSpace(text[decoder.InputOffset():])) > 0 {
-			return string(text)
-		}
-		return tree
-	}
 }
 
 // Decoder decodes records.

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"github.com/google/cel-go/cel"
 	"github.com/google/cel-go/common/ast"
@@ -14,6 +14,7 @@ import (
 	"github.com/google/cel-go/common/overloads"
 	"github.com/google/cel-go/common/types"
 	"github.com/google/cel-go/common/types/ref"
+	"github.com/google/cel-go/common/types/traits"
 	"github.com/google/cel-go/interpreter"
 
 	"kaas/internal/base/limits"
@@ -30,6 +31,7 @@ type filter struct {
 	ctx       context.Context
 	record    *record.Record
 	variables map[string]any
+	failure   error // of a document
 }
 
 func compileFilter(expression string, maxBytes int) (*filter, error) {
@@ -56,7 +58,8 @@ func compileFilter(expression string, maxBytes int) (*filter, error) {
 	if err := f.compilePatterns(compiled); err != nil {
 		return nil, err
 	}
-	f.program, err = environment.Program(compiled, cel.CostLimit(limits.SearchFilterCost), cel.InterruptCheckFrequency(limits.PolicyInterruptCheck))
+	f.program, err = environment.Program(compiled, cel.CustomDecorator(mixNumbers),
+		cel.CostLimit(limits.SearchFilterCost), cel.InterruptCheckFrequency(limits.PolicyInterruptCheck))
 	return f, err
 }
 
@@ -84,9 +87,12 @@ func (f *filter) matches(text, expression ref.Val) ref.Val {
 }
 
 func (f *filter) match(ctx context.Context, r *record.Record) (bool, error) {
-	f.ctx, f.record = ctx, r
+	f.ctx, f.record, f.failure = ctx, r, nil
 	defer clear(f.variables)
 	result, _, err := f.program.ContextEval(ctx, f)
+	if f.failure != nil {
+		return false, f.failure
+	}
 	if err != nil {
 		return false, fmt.Errorf("%.200v", err)
 	}
@@ -107,7 +113,8 @@ func (f *filter) ResolveName(name string) (value any, known bool) {
 	}
 	switch r := f.record; name {
 	case "key":
-		if value = f.treeOf(&r.Key); r.Key.Decoded == nil && !isContainer(value) && len(r.Key.Raw) > 0 && !isA[[]byte](value) {
+		value = f.treeOf(&r.Key)
+		if r.Key.Decoded == nil && !isA[traits.Indexer](value) && len(r.Key.Raw) > 0 && !isA[[]byte](value) {
 			value = string(r.Key.Raw) // the key 42 is a name, not a number
 		}
 	case "value":
@@ -144,7 +151,18 @@ func (f *filter) treeOf(field *record.Field) any {
 	if len(field.Raw) > f.maxBytes {
 		return types.NewErr("it has %d bytes, and a filter reads at most %d", len(field.Raw), f.maxBytes)
 	}
-	return withNumbers(field.Tree())
+	switch text := field.Text(); {
+	case text == nil:
+		return nil
+	case field.Decoded != nil && field.Decoded.Tree != nil:
+		return withNumbers(field.Decoded.Tree())
+	case !utf8.Valid(text):
+		return text
+	case !json.Valid(text):
+		return string(text)
+	default:
+		return readDocument(f.ctx, text, &f.failure)
+	}
 }
 
 // withNumbers replaces the numbers of JSON by CEL's, in place.
@@ -161,14 +179,7 @@ func withNumbers(tree any) any {
 			v[i] = withNumbers(v[i])
 		}
 	case json.Number:
-		if n, err := v.Int64(); err == nil {
-			return n
-		}
-		if n, err := strconv.ParseUint(string(v), 10, 64); err == nil {
-			return n
-		}
-		n, _ := v.Float64() // infinite if it is out of range
-		return n
+		return numberOf(string(v))
 	}
 	return tree
 }

@@ -22,6 +22,7 @@ type pattern struct {
 	// isLiteral says that finding a literal is a match.
 	isLiteral   bool
 	lowered     []byte
+	speller     speller
 	interrupted error
 }
 
@@ -103,15 +104,23 @@ func literalOf(re *syntax.Regexp) literal {
 }
 
 func (p *pattern) inRecord(ctx context.Context, r *record.Record) bool {
-	if p.in(ctx, r.Value.Text()) || p.in(ctx, r.Key.Text()) {
+	if p.inAnySpelling(ctx, r.Value.Text()) || p.inAnySpelling(ctx, r.Key.Text()) {
 		return true
 	}
 	for _, h := range r.Headers {
-		if p.in(ctx, h.Key) || p.in(ctx, h.Value) {
+		if p.in(ctx, h.Key) || p.inAnySpelling(ctx, h.Value) {
 			return true
 		}
 	}
 	return false
+}
+
+func (p *pattern) inAnySpelling(ctx context.Context, data []byte) bool {
+	if p.in(ctx, data) {
+		return true
+	}
+	plain := p.speller.plain(data)
+	return p.speller.sawWanted || p.in(ctx, plain)
 }
 
 func (p *pattern) in(ctx context.Context, data []byte) bool {

@@ -2,10 +2,8 @@
 package search
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -35,6 +33,8 @@ type Matcher struct {
 	query    Query
 	patterns []*pattern
 	filter   *filter
+
+	key, headerValue wholeText
 }
 
 // Compile checks a query. maxBytes is the largest key or value that a filter parses.
@@ -43,14 +43,23 @@ func Compile(q Query, maxBytes int) (*Matcher, error) {
 		return nil, fmt.Errorf("a condition has %d bytes, and at most %d are allowed", n, limits.SearchExpressionBytes)
 	}
 	m := &Matcher{query: q}
-	for _, condition := range [][2]string{{"the text", regexp.QuoteMeta(q.Text)}, {"the regular expression", q.Regexp}} {
-		if condition[1] == "" {
+	_, headerValue, _ := strings.Cut(q.Header, "=")
+	m.key, m.headerValue = newWholeText(q.Key), newWholeText(headerValue)
+	for _, condition := range []struct {
+		name, expression string
+		speller          speller
+	}{
+		{"the text", textExpression(q.Text), textSpeller(q.Text)},
+		{"the regular expression", q.Regexp, regexpSpeller(q.Regexp)},
+	} {
+		if condition.expression == "" {
 			continue
 		}
-		p, err := compilePattern(condition[1], q.IgnoreCase)
+		p, err := compilePattern(condition.expression, q.IgnoreCase)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", condition[0], err)
+			return nil, fmt.Errorf("%s: %w", condition.name, err)
 		}
+		p.speller = condition.speller
 		m.patterns = append(m.patterns, p)
 	}
 	if q.Filter != "" {
@@ -65,7 +74,10 @@ func Compile(q Query, maxBytes int) (*Matcher, error) {
 // Match takes a decoded record. An error says why a condition has no answer for it, as for a missing
 // field or when ctx has ended; the record is then not found.
 func (m *Matcher) Match(ctx context.Context, r *record.Record) (bool, error) {
-	if m.query.Key != "" && !hasKey(r, m.query.Key) || m.query.Header != "" && !hasHeader(r, m.query.Header) {
+	if m.query.Key != "" && !m.key.equals(r.Key.Text(), r.Key.Decoded != nil) {
+		return false, nil
+	}
+	if m.query.Header != "" && !m.hasHeader(r) {
 		return false, nil
 	}
 	for _, p := range m.patterns {
@@ -79,15 +91,9 @@ func (m *Matcher) Match(ctx context.Context, r *record.Record) (bool, error) {
 	return true, nil
 }
 
-// hasKey also takes a decoded string without its quotes.
-func hasKey(r *record.Record, key string) bool {
-	text := r.Key.Text()
-	return string(text) == key || r.Key.Decoded != nil && bytes.HasPrefix(text, []byte(`"`)) && r.Key.Tree() == any(key)
-}
-
-func hasHeader(r *record.Record, wanted string) bool {
-	name, value, hasValue := strings.Cut(wanted, "=")
+func (m *Matcher) hasHeader(r *record.Record) bool {
+	name, _, hasValue := strings.Cut(m.query.Header, "=")
 	return slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
-		return string(h.Key) == name && (!hasValue || string(h.Value) == value)
+		return string(h.Key) == name && (!hasValue || m.headerValue.equals(h.Value, false))
 	})
 }

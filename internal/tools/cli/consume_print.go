@@ -14,7 +14,7 @@ func (c *consumer) writeRecord(m *message) error {
 		return c.json.Encode(encodeRecord(m))
 	}
 	const explainedRecords = 10
-	if problem := m.problem(); problem != nil && !c.Raw && c.scan.explained < explainedRecords {
+	if problem := m.Problem(); problem != nil && !c.Raw && c.scan.explained < explainedRecords {
 		c.scan.explained++
 		c.session.notice("%s is shown raw: %v", m.place(), problem)
 	}

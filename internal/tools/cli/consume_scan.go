@@ -31,14 +31,6 @@ func (m *message) read(r *kgo.Record) {
 
 func (m *message) place() string { return place(m.Topic, m.Partition, m.Offset) }
 
-// problem says why the key or the value is not decoded, or is nil.
-func (m *message) problem() error {
-	if m.Value.Problem == nil && m.Key.Problem != nil {
-		return fmt.Errorf("its key: %w", m.Key.Problem)
-	}
-	return m.Value.Problem
-}
-
 // scanner decodes and searches records, and counts them.
 type scanner struct {
 	decoder record.Decoder
@@ -86,7 +78,11 @@ func (c *consumer) examine(ctx context.Context, r *kgo.Record) (*message, error)
 		}
 	}
 	s.records++
-	if problem := m.problem(); problem != nil {
+	problem := m.Problem()
+	if c.matcher != nil && !c.NoDecode {
+		problem = s.decoder.Undecoded(&m.Record)
+	}
+	if problem != nil {
 		s.undecoded.add(m, problem)
 	}
 	if c.matcher == nil {
@@ -128,7 +124,7 @@ func (c *consumer) showProgress(behind places) {
 // summarizeScan says what the output does not show.
 func (c *consumer) summarizeScan() {
 	s, notice := &c.scan, c.session.notice
-	if s.undecoded.count > s.explained && (c.matcher != nil || !c.session.JSON && !c.Raw) {
+	if s.undecoded.count > 0 && c.matcher != nil || s.undecoded.count > s.explained && !c.session.JSON && !c.Raw {
 		notice("%d records could not be decoded; the first is in %s", s.undecoded.count, s.undecoded.first)
 	}
 	if s.unanswered.count > 0 {

@@ -76,7 +76,7 @@ func encodeRecord(m *message) jsonRecord {
 	j.Value, j.ValueBase64 = toJSON(m.Value.Raw)
 	j.DecodedKey, j.KeySchema = decodedJSON(&m.Key)
 	j.DecodedValue, j.ValueSchema = decodedJSON(&m.Value)
-	if problem := m.problem(); problem != nil {
+	if problem := m.Problem(); problem != nil {
 		j.DecodeError = problem.Error()
 	}
 	for _, h := range m.Headers {
