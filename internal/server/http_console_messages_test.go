@@ -181,6 +181,10 @@ func TestConsoleDecodesMessages(t *testing.T) {
 	pageHas(t, c.page(200, path), "{&#34;amount&#34;:7}", "avro, schema 1", "not decoded: schema 9: the registry has no such schema", "00 00 00 00 09 0e")
 	pageHas(t, c.page(200, path+"&format=hex"), "00 00 00 00 01 0e", "!amount&#34;")
 	pageHas(t, c.page(200, path+"&by=filter&search=value.amount%3D%3D7"), "Offset 0 ", "!Offset 1 ")
+	pageHas(t, c.page(200, path+"&search=value.amount+%3E+6"), "1 found", "1 records could not be decoded", "no such schema")
+	pageHas(t, c.page(200, path+"&search=value.amount+%3E+6&by=text"), "0 found")
+	pageHas(t, c.page(200, path+"&search=the+value+(new)"), "0 found")
+	pageHas(t, c.page(400, path+"&search=value.amount+%3E+six"), "the filter: column")
 	pageHas(t, c.page(200, "/console/messages?name=__consumer_offsets"), "&#34;group&#34;:&#34;readers&#34;", "internal format")
 	pageHas(t, c.page(200, "/console/configuration?q=schema.registry"), registry.URL, "(hidden)", "!kaas:secret")
 
@@ -188,4 +192,22 @@ func TestConsoleDecodesMessages(t *testing.T) {
 	c.produce(client, kgo.StringRecord("\x00\x00\x00\x00\x02\x0e"))
 	pageHas(t, c.page(200, path), "Records are not decoded", "00 00 00 00 02 0e")
 	pageHas(t, c.page(503, path+"&search=amount"), "cannot be searched without the schema registry", "!search is complete")
+}
+
+func TestConsoleCountsEachUndecodedRecordOnce(t *testing.T) {
+	t.Parallel()
+	c := startIn(t, t.TempDir(), browsing...)
+	c.fill("orders", 0, nil)
+	var records []*kgo.Record
+	for range 120 {
+		records = append(records, kgo.StringRecord("\x00\x00\x00\x00\x01hit"), kgo.StringRecord("\x00\x00\x00\x00\x01"), kgo.StringRecord("text"))
+	}
+	c.produce(c.newClient(), records...)
+	for _, query := range []string{"?name=orders&search=hit", "?name=orders&search=hit&from=0"} {
+		var page string
+		for ; query != ""; query = linkIn(page, `href="LINK">Continue`) {
+			page = c.page(200, "/console/messages"+query)
+		}
+		pageHas(t, page, "120 found; the search is complete", "240 records could not be decoded")
+	}
 }

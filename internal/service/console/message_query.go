@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -27,7 +28,7 @@ func messagesForm(query url.Values) *form {
 	return newForm("messages", "Show", query,
 		field{Name: "name", Kind: hiddenField},
 		field{Name: "search", Label: "Search", Hint: `text, or a filter such as value.amount > 100`, Wide: true},
-		field{Name: "by", Label: "By", Options: []string{"text", "regex", "key", "header", "filter"}},
+		field{Name: "by", Label: "By", Options: []string{"auto", "text", "regex", "key", "header", "filter"}},
 		field{Name: "partition", Label: "Partition", Hint: "all", Size: 6},
 		field{Name: "from", Label: "From offset or time", Hint: "1200, 2h or 2026-01-31 12:00", Size: 26},
 		field{Name: "format", Label: "Show as", Options: []string{"auto", "text", "json", "hex"}})
@@ -79,9 +80,28 @@ func parseMessageQuery(query url.Values, partitions int) (q messageQuery, err er
 	return q, nil
 }
 
+var (
+	// fieldCondition begins as value.amount > 100 does.
+	fieldCondition = regexp.MustCompile(`^[\s(!]*(value|key|headers)[.\[]\S*\s*(==|!=|<|>)`)
+	filterVariable = regexp.MustCompile(`\b(value|key|headers|topic|partition|offset|timestamp)\b`)
+	filterOperator = regexp.MustCompile(`==|!=|[<>(]| in `)
+)
+
+// isFilter also takes a broken comparison of a field for a filter, so that its error is shown.
+func isFilter(text string) bool {
+	if !filterVariable.MatchString(text) || !filterOperator.MatchString(text) {
+		return false
+	}
+	_, err := search.Compile(search.Query{Filter: text}, consoleDecodeBytes)
+	return err == nil || fieldCondition.MatchString(text)
+}
+
 func parseSearch(by, text string) (q search.Query, _ error) {
+	if (by == "" || by == "auto") && isFilter(text) {
+		by = "filter"
+	}
 	switch by {
-	case "", "text":
+	case "", "auto", "text":
 		q.Text, q.IgnoreCase = text, true
 	case "regex":
 		q.Regexp = text

@@ -27,6 +27,9 @@ type span struct {
 	// Held is the number of offsets from End on, which wait for an open transaction.
 	Held    int64  `json:",omitempty"`
 	Problem string `json:",omitempty"`
+	// Undecoded has the records that a search could not decode, and UndecodedWhy the reason of one.
+	Undecoded    []recordRun `json:",omitempty"`
+	UndecodedWhy string      `json:",omitempty"`
 }
 
 // messageQuery asks a broker for the next messages of some partitions that it leads.
@@ -78,6 +81,7 @@ func (s *span) putBack(m *message, backward bool) {
 	} else {
 		s.Low = min(s.Low, m.Offset)
 	}
+	s.dropUnreadRuns()
 }
 
 // excerpt is the beginning of Size bytes. A Size of -1 means null.

@@ -183,6 +183,13 @@ func (b *browser) describe(query url.Values, q *messageQuery, page *messagePage,
 	if undecided > 0 {
 		b.Notices = append(b.Notices, strings.TrimSpace(fmt.Sprintf("The search has no answer for %s records, and leaves them out. %s", formatCount(undecided), page.UndecidedWhy)))
 	}
+	undecoded, why := page.undecoded()
+	undecoded = total("undecoded", undecoded)
+	if undecoded > 0 {
+		counts = append(counts, "undecoded", fmt.Sprint(undecoded))
+		notice := fmt.Sprintf("%s records could not be decoded, and were searched as bytes. %s", formatCount(undecoded), why)
+		b.Notices = append(b.Notices, strings.TrimSpace(notice))
+	}
 	add := func(title, link string) { b.Links = append(b.Links, fact{Title: title, Link: link}) }
 	switch {
 	case tailing:

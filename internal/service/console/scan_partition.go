@@ -40,6 +40,7 @@ type partitionReader struct {
 	next    int64
 	stopped bool
 	found   []message
+	inRun   bool // the last run of Undecoded may grow
 }
 
 // open resolves the bounds of a span. log may be nil.
@@ -100,7 +101,7 @@ func (r *partitionReader) done() bool { return r.Problem != "" || r.Low >= r.Hig
 
 // read makes one step, and returns at most a page of messages in the order of the scan.
 func (r *partitionReader) read() []message {
-	r.found, r.stopped, r.hasTime = nil, false, false
+	r.found, r.stopped, r.hasTime, r.inRun = nil, false, false, false
 	step := r.forward
 	if r.scan.Backward {
 		step = r.backward
@@ -108,6 +109,7 @@ func (r *partitionReader) read() []message {
 	if err := step(); err != nil {
 		r.Problem = err.Error()
 	}
+	r.dropUnreadRuns()
 	return r.found
 }
 
@@ -275,6 +277,9 @@ func (r *partitionReader) addBatch(view batch.View) error {
 		if r.next = in.Offset + 1; !s.Backward || !r.hasTime {
 			r.timestampMs, r.hasTime = in.TimestampMs, true
 		}
+		if s.matcher != nil {
+			r.noteUndecoded(&decoded, found)
+		}
 		if found {
 			r.add(messageOf(&decoded, s.Raw))
 		}
@@ -288,6 +293,7 @@ func (r *partitionReader) addBatch(view batch.View) error {
 
 // add keeps the first page of a forward step, and the last of a backward one.
 func (r *partitionReader) add(m message) {
+	r.inRun = false
 	if len(r.found) == consoleRows {
 		r.found = r.found[1:]
 	}
