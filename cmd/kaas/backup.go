@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -109,7 +110,7 @@ func describeBackup(o backup.Options, s backup.Summary) string {
 
 func backupCommand() *cobra.Command {
 	var flags backupFlags
-	var full bool
+	var full, force, release bool
 	cmd := flags.register(&cobra.Command{
 		Use:   "backup DIR|s3://BUCKET/PREFIX",
 		Short: "Take a consistent, incremental copy of a running broker or cluster",
@@ -128,9 +129,15 @@ AWS_ENDPOINT_URL.`,
 			if err != nil {
 				return err
 			}
+			if (force || release) && o.Bucket == nil {
+				return fmt.Errorf("--force and --release need s3://bucket/prefix, but %q is a directory", args[0])
+			}
+			if force && release {
+				return errors.New("run --force first, and --release once the other volume is no longer needed")
+			}
 			ctx, stop := untilSignal(cmd)
 			defer stop()
-			o.Full = full
+			o.Full, o.TakePrefix, o.Release = full, force, release
 			s, err := backup.Take(ctx, o)
 			if err == nil {
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s; copied %s\n", describeBackup(o, s), sizetext.MiB(s.CopiedBytes))
@@ -139,5 +146,9 @@ AWS_ENDPOINT_URL.`,
 		},
 	})
 	cmd.Flags().BoolVar(&full, "full", false, "copy everything again, such as after damage to the backup")
+	cmd.Flags().BoolVar(&force, "force", false,
+		"take the prefix back from a restore or a clone of this cluster; implies --full")
+	cmd.Flags().BoolVar(&release, "release", false,
+		"let the tiered segments expire that are reserved for other copies of this volume")
 	return cmd
 }

@@ -44,9 +44,11 @@ func (s *Server) prepareArchiver(context.Context) error {
 	options := backup.ArchiverOptions{
 		Store: s.bucket, LogDirs: s.config.LogDirs, Logger: s.logger, Interval: s.backupInterval(), Hold: s.broker.HoldTransactions,
 		RestoreWindow: max(time.Duration(s.config.ObjectStorageRestoreWindowMs)*time.Millisecond, time.Millisecond), // 0 would be the default
+		Tiering:       s.config.RemoteLogStorageSystemEnable,
 	}
-	if s.incarnation != nil {
+	if cluster, ok := s.mode.(*clusterMode); ok {
 		options.Pool = s.incarnation.pool
+		options.Installation = cluster.client.Namespace + "/" + s.config.KubernetesCluster()
 	}
 	archiver := backup.NewArchiver(options)
 	s.backupMetrics(archiver)

@@ -133,7 +133,8 @@ func TestDeniedAccessStopsOnlyAnEmptyVolume(t *testing.T) {
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
 		t.Errorf("a restore needs an empty directory: %v, %v", entries, err)
 	}
-	for _, err := range []error{objstore.ErrSetup, objstore.ErrDenied} { // the second start has a volume
+	startIn(t, dir).end()
+	for _, err := range []error{objstore.ErrSetup, objstore.ErrDenied} {
 		c := startArchiving(t, dir, failing(err))
 		c.awaitBackup("Failing")
 		c.end()
@@ -142,7 +143,9 @@ func TestDeniedAccessStopsOnlyAnEmptyVolume(t *testing.T) {
 
 func TestBucketThatHangsStopsNothing(t *testing.T) {
 	t.Parallel()
-	c := startArchiving(t, t.TempDir(), hangingBucket())
+	dir := t.TempDir()
+	startIn(t, dir).end()
+	c := startArchiving(t, dir, hangingBucket())
 	produceAndFetch(t, c.Server, 0)
 	c.awaitBackup("NoAnswer")
 	c.page(200, "/readyz")
@@ -161,31 +164,58 @@ func TestEmptyVolumeBesideAUsedBucketDoesNotStart(t *testing.T) {
 	}
 }
 
-func TestEmptyVolumeIsNotReadyOnceItsUsedBucketAnswers(t *testing.T) {
-	t.Parallel()
-	var back atomic.Bool
-	dir, store := t.TempDir(), objstore.Intercept(usedBucket(t), func(_ context.Context, _ objstore.Op, _ string, call func() error) error {
+// awayUntil fails all requests until back is set.
+func awayUntil(back *atomic.Bool, failure error, store objstore.Store) objstore.Store {
+	return objstore.Intercept(store, func(_ context.Context, _ objstore.Op, _ string, call func() error) error {
 		if !back.Load() {
-			return errors.New("<away>")
+			return failure
 		}
 		return call()
 	})
-	c := startArchiving(t, dir, store)
+}
+
+func TestEmptyVolumeWaitsForItsBucket(t *testing.T) {
+	t.Parallel()
+	used := usedBucket(t)
+	for _, failure := range []error{errors.New("connection refused"), objstore.ErrSetup} {
+		for store, want := range map[*objstore.Memory]error{used: bucket.ErrRefused, {}: nil} {
+			var back atomic.Bool
+			dir := t.TempDir()
+			s := newArchiving(t, dir, awayUntil(&back, failure, store))
+			started := make(chan error, 1)
+			go func() { started <- s.Start(t.Context()) }()
+			testutil.Await(t, "/readyz has the cause", func() bool {
+				ready, reason := s.health.State()
+				return !ready && strings.Contains(reason, failure.Error())
+			})
+			if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 || len(started) > 0 {
+				t.Errorf("the start has not waited: %v, %v", entries, err)
+			}
+			back.Store(true)
+			if err := <-started; !errors.Is(err, want) {
+				t.Errorf("got %v, want %v", err, want)
+			}
+			testutil.Must(t, s.Shutdown(t.Context()))
+		}
+	}
+}
+
+func TestUncheckedVolumeOfAnEarlierReleaseAsksItsBucket(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	startIn(t, dir).end()
+	testutil.Must(t, os.Mkdir(dir+"/kaas-bucket", 0o755))
+	testutil.Must(t, os.WriteFile(dir+"/kaas-bucket/unchecked", []byte("s3://memory"), 0o644))
+	if err := newArchiving(t, dir, usedBucket(t)).Start(t.Context()); !errors.Is(err, bucket.ErrOtherCluster) {
+		t.Errorf("got %v", err)
+	}
+	startArchiving(t, dir, &objstore.Memory{}).end()
+
+	// The answer counts for good.
+	c := startArchiving(t, dir, awayUntil(new(atomic.Bool), errors.New("<away>"), &objstore.Memory{}))
 	c.awaitBackup("Failing")
 	c.page(200, "/readyz")
 	pageHas(t, c.page(200, "/console/"), "The backup is not current", "&lt;away&gt;")
-	back.Store(true)
-	for range 2 { // a restart does not make it forget
-		testutil.Await(t, "the broker is not ready", func() bool { ready, _ := c.health.State(); return !ready })
-		pageHas(t, c.page(503, "/readyz"), "kaas restore s3://memory")
-		c.end()
-		c = startArchiving(t, dir, store)
-	}
-	c.end()
-
-	c = startArchiving(t, dir, &objstore.Memory{})
-	c.awaitBackup("Current")
-	c.page(200, "/readyz")
 }
 
 func TestClusterWithDataStaysReadyWhenItsBucketRefusesIt(t *testing.T) {

@@ -14,26 +14,26 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/pace"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/obs"
 )
 
-// emptyVolumeCheckTimeout is how long the first start on a volume waits to learn whether its bucket
-// is in use. It is enough for one request with a new connection and new credentials. If the answer
-// comes later, it takes the broker's readiness away instead of stopping the start.
-const emptyVolumeCheckTimeout = time.Second
+// An empty volume beside a bucket that is in use means that a volume was lost or is not mounted. A
+// new cluster must not take the old one's place, because the restore would discard its writes. So
+// the first start waits for the bucket, and writes nothing until then.
 
-// An empty volume beside a bucket that is in use means that a volume was lost or is not mounted. A new
-// cluster must not take the old one's place unnoticed, but the start must not depend on the bucket either.
-//
-// So a start on an empty volume asks the bucket once, briefly, and stops before it has written anything if
-// the bucket is in use or denies access. Without an answer, the broker starts and notes the open question on the volume.
-// Every broker that finds the note keeps asking, and is not ready while the bucket is another volume's.
-
-// uncheckedName is that note, in layout.BucketName. It holds the URL.
-const uncheckedName = "unchecked"
+const (
+	// The pause between two questions to the bucket grows from the first to the second.
+	emptyVolumeFirstPause = 100 * time.Millisecond
+	emptyVolumeMaxPause   = 5 * time.Second
+	// uncheckedName is a note in layout.BucketName with the bucket's URL. v0.3.0 writes it when it
+	// starts on an empty volume without an answer.
+	uncheckedName = "unchecked"
+)
 
 func (s *Server) volumeIsEmpty() bool {
 	return !slices.ContainsFunc(s.config.LogDirs, func(dir string) bool {
@@ -49,91 +49,55 @@ func (s *Server) refuseEmptyVolume(ctx context.Context) error {
 	if cluster, ok := s.mode.(*clusterMode); s.bucket == nil || ok && cluster.restarted || !s.volumeIsEmpty() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, emptyVolumeCheckTimeout)
-	defer cancel()
-	claimed, err := bucket.Claimed(ctx, s.bucket)
-	if errors.Is(err, objstore.ErrDenied) && s.volumeIsEmpty() { // unlike an outage, this does not end by itself
-		return fmt.Errorf("log.dirs (%s) holds no cluster, and the bucket may hold the backup of one: %w", strings.Join(s.config.LogDirs, ","), err)
-	}
-	s.bucketUnchecked = err != nil    // the archiver reports the cause
-	if claimed && s.volumeIsEmpty() { // another broker may have made the cluster meanwhile
-		return fmt.Errorf("log.dirs (%s) holds no cluster, but %s holds the backup of one. If the volume is not mounted, mount it. "+
-			"If it is lost, run kaas restore %[2]s with this configuration. For a new cluster, set object.storage.url to a prefix of its own",
-			strings.Join(s.config.LogDirs, ","), s.bucket)
-	}
-	return nil
-}
-
-// bucketPlace is the volume's record of its claims. The log store is open.
-func (s *Server) bucketPlace() bucket.Place {
-	var home string
-	if s.incarnation != nil {
-		home = s.incarnation.pool.Home().Path
-	} else {
-		home = s.store.Known().Home()
-	}
-	return bucket.PlaceAt(vfs.OS, home, s.store.ClusterID())
-}
-
-// watchUncheckedBucket continues refuseEmptyVolume, also after a restart.
-func (s *Server) watchUncheckedBucket(context.Context) error {
-	if s.bucket == nil {
+	err := s.awaitBucket(ctx, bucket.PlaceAt(vfs.OS, s.config.LogDirs[0], ""))
+	if err == nil || ctx.Err() == nil && !s.volumeIsEmpty() { // another broker may have made the cluster
 		return nil
 	}
-	place := s.bucketPlace()
+	return fmt.Errorf("log.dirs (%s) holds no cluster: %w", strings.Join(s.config.LogDirs, ","), err)
+}
+
+// awaitBucket asks until the bucket accepts the volume, or until waiting cannot help.
+func (s *Server) awaitBucket(ctx context.Context, place bucket.Place) error {
+	reason := fmt.Sprintf("waiting for %s: this volume is new, and the bucket may hold the backup "+
+		"of a cluster. To start without it, remove object.storage.url", s.bucket)
+	s.health.NotReady("bucket", reason)
+	defer s.health.Ready("bucket")
+	// A request to a silent server takes long to fail.
+	slow := time.AfterFunc(bucketCheckTimeout, func() { s.logger.Info(reason) })
+	defer slow.Stop()
+	warnings := obs.Limited{Every: time.Minute}
+	backoff := pace.Backoff{First: emptyVolumeFirstPause, Max: emptyVolumeMaxPause}
+	for {
+		err := bucket.Check(ctx, s.bucket, place, bucket.LastCut{})
+		slow.Stop()
+		if err == nil || errors.Is(err, bucket.ErrRefused) {
+			return err
+		}
+		if errors.Is(err, objstore.ErrDenied) || errors.Is(err, bucket.ErrDamaged) {
+			return fmt.Errorf("the bucket may hold the backup of one, for kaas restore: %w", err)
+		}
+		if ctx.Err() == nil {
+			s.health.NotReady("bucket", fmt.Sprintf("%s. The last error: %v", reason, err))
+			warnings.Warn(s.logger, reason, "error", err)
+		}
+		if !pace.Sleep(ctx, backoff.Next()) {
+			return ctx.Err()
+		}
+	}
+}
+
+// resolveUnchecked asks the question that a start of v0.3.0 has left open.
+func (s *Server) resolveUnchecked(ctx context.Context, place bucket.Place) error {
 	note := filepath.Join(place.Dir, uncheckedName)
-	if s.bucketUnchecked {
-		if err := errors.Join(place.Volume.MakeDir(place.Dir), place.Volume.PutIfAbsent(note, []byte(s.bucket.String()), 0o644)); err != nil {
-			return fmt.Errorf("cannot note that %s has not been checked: %w", s.bucket, err)
-		}
-	}
-	switch url, err := place.Volume.ReadFile(note, limits.BucketNameBytes); {
-	case uncached.IsAbsent(err):
+	url, err := place.Volume.ReadFile(note, limits.BucketNameBytes)
+	if uncached.IsAbsent(err) {
 		return nil
-	case err != nil:
-		return err
-	case string(url) != s.bucket.String(): // the operator has chosen another prefix
-		return place.Volume.Remove(note)
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		if s.awaitOwnBucket(ctx, place) {
-			if err := place.Volume.Remove(note); err != nil {
-				s.logger.Warn("cannot remove a file; the next start checks the bucket again", "error", err)
-			}
-		}
-	}()
-	s.onStop("the check of the bucket", bounded(limits.StopStepTimeout, func() error { cancel(); <-done; return nil }))
-	return nil
-}
-
-// awaitOwnBucket returns true when the bucket is unused or this volume has claimed it, and false when ctx ends.
-func (s *Server) awaitOwnBucket(ctx context.Context, place bucket.Place) bool {
-	reason := fmt.Sprintf("this cluster began on an empty volume while its bucket did not answer, and %s holds the backup of another. "+
-		"To bring that back, stop the brokers, empty log.dirs and run kaas restore %[1]s. That discards what clients have written to this cluster, "+
-		"which still accepts writes. To keep this cluster, set object.storage.url to a prefix of its own", s.bucket)
-	for reported := false; ; {
-		claimed, err := bucket.Claimed(ctx, s.bucket)
-		var terms []bucket.Term
-		if claimed {
-			terms, err = place.Terms() // a term is recorded before it is claimed
-		}
-		switch {
-		case err != nil: // the archiver meets the same failure, and reports it
-		case !claimed || len(terms) > 0:
-			s.health.Ready("backup")
-			return true
-		case !reported:
-			reported = true
-			s.health.NotReady("backup", reason)
-			s.logger.Error("not ready: " + reason)
-		}
-		select {
-		case <-ctx.Done():
-			return false
-		case <-time.After(min(s.backupInterval(), backupGrace)):
-		}
+	if err == nil && string(url) == s.bucket.String() {
+		err = s.awaitBucket(ctx, place)
 	}
+	if err != nil {
+		return fmt.Errorf("this cluster began on an empty volume while its bucket was away: %w", err)
+	}
+	return place.Volume.Remove(note)
 }

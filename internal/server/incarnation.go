@@ -10,7 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/archive/bucket"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/lineage"
+	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
 	"kaas/internal/cluster/sharedvolume"
@@ -31,6 +34,7 @@ type incarnation struct {
 	pool   *sharedvolume.Pool
 	log    assignment.Log
 	lease  *brokerlease.Lease
+	run    *sharedvolume.Run
 	peers  *peer.Node
 	logger *slog.Logger
 
@@ -79,13 +83,14 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 		return err
 	}
 	s.logger.Info("joining the cluster", slog.Int64("incarnation", int64(i.ID)), slog.Bool("resumed", i.Resumed))
+	i.run = i.pool.StartRun(cfg.NodeID)
 	lease := brokerlease.Options{
 		Client: m.client, Config: cfg, ClusterID: i.pool.ClusterID(), Version: s.version, Addr: s.Addr, Logger: s.logger,
-		Incarnation: i.ID, FenceRead: i.fenceRead, Unused: i.unused,
+		Incarnation: i.ID, FenceRead: i.fenceRead, Unused: i.unused, Marks: i.run.Marks,
 		Backup: func() *brokerlease.Backup { return (*brokerlease.Backup)(s.backupReport()) },
 	}
 	if unverified {
-		lease.WrongVolume = i.end
+		lease.Verify, lease.WrongVolume = i.pool.Verify, i.end
 	}
 	i.lease = brokerlease.Start(lease)
 	s.onStop("the broker's Lease", func(context.Context) error { i.lease.Stop(); return nil })
@@ -94,6 +99,7 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 	s.onStop("the incarnation", bounded(limits.StopStepTimeout, func() error {
 		stopWatching()
 		i.markStopped()
+		i.run.Stop()
 		return i.Close()
 	}))
 
@@ -110,12 +116,15 @@ func (m *clusterMode) openPool(ctx context.Context, s *Server, i *incarnation) (
 		Waiting:   func(reason string) { s.health.NotReady("volumes", reason) },
 		StartOver: "stop all brokers and run: " + brokerlease.ForgetCommand(m.client, m.config),
 	}
-	if s.testLeases == nil {
-		options.Expected = func(ctx context.Context) (string, bool, error) {
-			id, unused, err := brokerlease.ExpectedClusterID(ctx, m.client, m.config)
-			unverified = err != nil
-			return id, unused, err
+	var expected lineage.Cluster
+	options.Expected = func(ctx context.Context) (_ lineage.Cluster, err error) {
+		if s.testLeases != nil {
+			expected = m.testExpected
+			return expected, nil
 		}
+		expected, err = brokerlease.Expected(ctx, m.client, m.config)
+		unverified = err != nil
+		return expected, err
 	}
 	if i.pool, err = sharedvolume.Open(ctx, options); err != nil {
 		return false, err
@@ -123,7 +132,16 @@ func (m *clusterMode) openPool(ctx context.Context, s *Server, i *incarnation) (
 	s.health.Ready("volumes")
 	s.onStop("the volumes", bounded(limits.StopStepTimeout, i.pool.Close))
 	i.log = i.pool.Log()
-	return unverified, nil
+	// This comes before the Lease is written, which would confirm the volume for the next start.
+	place := bucket.PlaceAt(vfs.OS, i.pool.Home().Path, i.pool.ClusterID())
+	doubt, err := s.compareWithBucket(ctx, place, expected.ID == place.ClusterID)
+	if doubt != nil && !unverified {
+		err = doubt
+	}
+	if errors.Is(err, bucket.ErrOtherCopy) {
+		err = fmt.Errorf("%w. To run that in a broker's pod, first start once without object.storage.url", err)
+	}
+	return unverified, err
 }
 
 func (m *clusterMode) awaitNodeID(ctx context.Context, s *Server, log assignment.Log) error {

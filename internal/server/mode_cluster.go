@@ -10,6 +10,7 @@ import (
 
 	"kaas/auth"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/lineage"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/k8s/kubestore"
 	"kaas/internal/k8s/userkeys"
@@ -26,6 +27,8 @@ type clusterMode struct {
 	restarted bool
 	// testStore replaces the store over client.
 	testStore meta.ResourceStore
+	// testExpected is what Server.testLeases remember.
+	testExpected lineage.Cluster
 
 	// incarnation is set by prepareStore. It has the pool, the assignment log and this broker's id in it.
 	incarnation *incarnation

@@ -60,9 +60,8 @@ type Server struct {
 	// ended is written at most once, see Ended.
 	ended chan error
 
-	// bucket is nil without object.storage.url. bucketUnchecked is set by refuseEmptyVolume.
-	bucket          objstore.Store
-	bucketUnchecked bool
+	// bucket is nil without object.storage.url.
+	bucket objstore.Store
 	// archiver is set while this broker runs it, which it has done since archivingSince.
 	archiver       atomic.Pointer[backup.Archiver]
 	archivingSince atomic.Pointer[time.Time]
@@ -114,7 +113,7 @@ func (s *Server) Start(ctx context.Context) error {
 		s.openBucket,
 		s.refuseEmptyVolume,
 		s.startStore,
-		s.watchUncheckedBucket,
+		s.compareStandalone,
 		s.startProfiling,
 		s.startResources,
 		s.startReconcilers,

@@ -6,9 +6,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"kaas/internal/archive/backup"
 	"kaas/internal/archive/bucket"
-	"kaas/internal/archive/objstore"
 	"kaas/internal/archive/tiering"
 	"kaas/internal/base/footprint"
 	"kaas/internal/base/limits"
@@ -89,7 +87,7 @@ func (s *Server) startTiering(context.Context) error {
 	}
 	if s.incarnation != nil {
 		place := s.bucketPlace()
-		poller.Follow = func() tiering.Source { return followCuts(s.bucket, place) }
+		poller.Follow = func() tiering.Source { return bucket.NewFollower(s.bucket, place).Poll }
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -105,18 +103,6 @@ func (s *Server) ownCut() (cut *bucket.Cut, running bool) {
 		return nil, false
 	}
 	return archiver.Committed(), true
-}
-
-// followCuts also refuses the cuts of a volume of which this one is a clone, and whose terms it has.
-func followCuts(store objstore.Store, place bucket.Place) tiering.Source {
-	follower := bucket.NewFollower(store, place)
-	return func(ctx context.Context) (*bucket.Cut, error) {
-		cut, err := follower.Poll(ctx)
-		if cut == nil {
-			return nil, err
-		}
-		return cut, backup.CheckMadeHere(place, cut)
-	}
 }
 
 func addCacheMetrics(add obs.Add, s tiering.Stats) {

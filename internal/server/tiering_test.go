@@ -262,7 +262,7 @@ func TestUnusableCacheDirectoryStopsTheStart(t *testing.T) {
 	}
 }
 
-// In a cluster, the brokers without the archiver evict by what followCuts returns.
+// In a cluster, the brokers without the archiver evict by what a Follower returns.
 func TestCloneOfAVolumeFollowsNoCuts(t *testing.T) {
 	b := startTiered(t)
 	b.produceAndEvict(1)
@@ -272,10 +272,10 @@ func TestCloneOfAVolumeFollowsNoCuts(t *testing.T) {
 		return os.CopyFS(clone.Dir, os.DirFS(own.Dir))
 	})
 	b.produceAndEvict(1)
-	if cut, err := followCuts(b.memory, own)(t.Context()); err != nil || cut.Partition("orders-0").End() != 2 {
+	if cut, err := bucket.NewFollower(b.memory, own).Poll(t.Context()); err != nil || cut.Partition("orders-0").End() != 2 {
 		t.Errorf("the volume itself got %v, %v", cut, err)
 	}
-	if _, err := followCuts(b.memory, clone)(t.Context()); !errors.Is(err, bucket.ErrRefused) {
+	if _, err := bucket.NewFollower(b.memory, clone).Poll(t.Context()); !errors.Is(err, bucket.ErrRefused) {
 		t.Errorf("the clone got %v", err)
 	}
 }

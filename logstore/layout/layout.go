@@ -66,7 +66,7 @@ var OwnNames = map[string]bool{
 	HighWatermarkName: true, EndStateName: true, checkpoint.ProducerIDsName: true, ResourcesName: true, TrashName: true,
 	CleanedToName: true, journal.Names[0]: true, journal.Names[1]: true, "bootstrap.checkpoint": true, KnownDirsName: true, ProbeName: true,
 	LocalResourcesName: true, InventoryName: true, KubernetesName: true, IncomingName: true, FenceName: true, SizesName: true,
-	KafkaMetadataName: true, ImportedMetadataName: true,
+	KafkaMetadataName: true, ImportedMetadataName: true, SupersedesName: true,
 }
 
 // SegmentFile is <dir>/<20 digits><suffix>.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -46,8 +47,15 @@ type ArchiverOptions struct {
 	// limits.BackupHoldTime. A cut checks itself, so Hold may fail silently, or be nil.
 	Hold   func(context.Context) (release func())
 	Logger *slog.Logger
+	// Tiering says that brokers evict what the cuts have. The archiver then refuses a prefix that lacks
+	// the volume's last cut, or the only copies of records would end up in two places.
+	Tiering bool
+	// Installation and the next three fields are those of bucket.Options.
+	Installation string
+	salvage      bool
+	force        bool
+	required     bucket.LastCut
 
-	salvage      bool // see bucket.Options
 	patience     time.Duration
 	busyTimeout  time.Duration
 	gatherRounds int64
@@ -72,7 +80,10 @@ type Status struct {
 	// Err is the error of the last round. Refused says that it lasts until somebody acts.
 	Err     error
 	Refused bool
-	Stale   []StalePartition // by name
+	// Replaced is the refusal after another copy of the volume has taken over its backup. It stays
+	// until a claim succeeds, also while the bucket is away.
+	Replaced error
+	Stale    []StalePartition // by name
 	// Damage says that objects of the newest cut are missing. Rounds go on, but LastCut stands still.
 	Damage error
 	// Partitions and SizeBytes describe the last cut. PendingBytes is what a first upload still has to send.
@@ -100,6 +111,7 @@ type Archiver struct {
 	committed atomic.Pointer[bucket.Cut]
 	busy      busyWatch // belongs to Run
 	rechain   rechain   // belongs to Run
+	reserved  bool      // belongs to Run: the evicted segments are reserved
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -191,12 +203,17 @@ func (a *Archiver) Run(ctx context.Context) {
 func (a *Archiver) round(ctx context.Context, t *term) (_ *term, err error) {
 	if t == nil {
 		if t, err = a.claim(ctx); err == nil {
-			a.update(func(s *Status) { t.report(s); s.Claimed = true })
+			a.reserved = false
+			a.update(func(s *Status) {
+				t.report(s)
+				s.Claimed = true
+				s.Replaced = nil
+			})
 		}
 	}
 	if err == nil {
 		err = t.round(ctx)
-		_ = writeLastCut(t.place, a.store, t.lastCut) // without it, a start knows an older cut or none
+		_ = t.place.WriteLastCut(a.store, t.lastCut) // without it, a start knows an older cut or none
 	}
 	var committed *bucket.Cut
 	if err == nil {
@@ -213,22 +230,50 @@ func (a *Archiver) round(ctx context.Context, t *term) (_ *term, err error) {
 	return t, err
 }
 
-func (a *Archiver) claim(ctx context.Context) (*term, error) {
+func (a *Archiver) openSource() (source, error) {
 	quiet := slog.New(slog.DiscardHandler) // the broker reports its own files
-	var s source = &cluster{scanner: newScanner(quiet), pool: a.options.Pool}
-	if a.options.Pool == nil {
-		var err error
-		if s, err = openStandalone(a.options.LogDirs, quiet, true); err != nil {
-			return nil, err
-		}
+	if a.options.Pool != nil {
+		return &cluster{scanner: newScanner(quiet), pool: a.options.Pool}, nil
+	}
+	return openStandalone(a.options.LogDirs, quiet, true)
+}
+
+func (a *Archiver) claim(ctx context.Context) (*term, error) {
+	s, err := a.openSource()
+	if err != nil {
+		return nil, err
 	}
 	place := bucket.PlaceAt(vfs.OS, s.home(), s.clusterID())
-	noted := readLastCut(place, a.store)
-	a.update(func(s *Status) { s.NotedCut = noted })
-	if err := a.busy.check(place, a.store, a.options.busyTimeout); err != nil {
+	last, err := place.LastCut()
+	if err == nil {
+		a.update(func(s *Status) { s.NotedCut = last.TimeIn(a.store) })
+		err = a.busy.check(place, a.store, a.options.busyTimeout)
+	}
+	if err != nil {
 		return nil, errors.Join(err, s.close())
 	}
-	return a.begin(ctx, s, place)
+	t, err := a.begin(ctx, s, place, last)
+	if errors.Is(err, bucket.ErrOtherCopy) && last.URL != "" { // a drill's volume never had a backup
+		a.update(func(s *Status) { s.Replaced = err })
+		err = errors.Join(err, a.reserveOnce(ctx))
+	}
+	return t, err
+}
+
+// reserveOnce is enough, because a volume that is refused evicts nothing more.
+func (a *Archiver) reserveOnce(ctx context.Context) error {
+	if a.reserved {
+		return nil
+	}
+	s, err := a.openSource()
+	if err == nil {
+		err = errors.Join(reserveEvicted(ctx, a.store, s), s.close())
+	}
+	if err != nil {
+		return fmt.Errorf("cannot reserve all tiered segments of this volume: %w", err)
+	}
+	a.reserved = true
+	return nil
 }
 
 // record logs an error once, however many rounds it lasts.

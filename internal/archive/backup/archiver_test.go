@@ -217,7 +217,9 @@ func copyOf(t *testing.T, dir string) string {
 
 // snapshot copies the volume once the work beside the rounds no longer writes to it.
 func (a *archived) snapshot() string {
-	a.term.background.Wait()
+	if a.term != nil {
+		a.term.background.Wait()
+	}
 	return copyOf(a.t, a.dirs[0])
 }
 

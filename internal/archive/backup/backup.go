@@ -40,6 +40,10 @@ type Options struct {
 	Progress io.Writer
 	// Full makes Take copy everything again.
 	Full bool
+	// TakePrefix makes this volume the bucket's writer although another copy of it is. It implies Full.
+	TakePrefix bool
+	// Release lets the bucket's writer delete the segments that are reserved for other copies.
+	Release bool
 	// NodeID is the node.id that Restore writes. A standalone broker's own id takes its place
 	// unless ForceNodeID is set.
 	NodeID      int32

@@ -84,14 +84,15 @@ func (r *restorer) pinTiered(ctx context.Context, place bucket.Place) (*bucket.P
 // servesBucket reports whether the volume's brokers read remote segments from the bucket, and are
 // the ones who delete from it. The command may have been given log.dirs alone.
 func (r *restorer) servesBucket(ctx context.Context, place bucket.Place) (bool, error) {
-	configured := r.BrokerURL == r.Bucket.String() || r.BrokerURL == "" && !readLastCut(place, r.Bucket).IsZero()
+	last, err := place.LastCut()
+	if err != nil {
+		return false, err
+	}
+	configured := r.BrokerURL == r.Bucket.String() || r.BrokerURL == "" && !last.TimeIn(r.Bucket).IsZero()
 	if !configured {
 		return false, nil
 	}
-	newest, err := bucket.NewFollower(r.Bucket, place).Poll(ctx)
-	if err == nil && newest != nil {
-		err = CheckMadeHere(place, newest)
-	}
+	_, err = bucket.NewFollower(r.Bucket, place).Poll(ctx)
 	if errors.Is(err, bucket.ErrRefused) || errors.Is(err, bucket.ErrDamaged) {
 		return false, nil
 	}

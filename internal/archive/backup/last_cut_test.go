@@ -28,7 +28,9 @@ func TestVolumeKnowsItsLastCommittedCut(t *testing.T) {
 	if err, s := restarted.try(), restarted.archiver.Status(); err == nil || s.Claimed || !s.LastCut.IsZero() || !s.NotedCut.Equal(committed) {
 		t.Errorf("got %v and %+v, want the cut of %v", err, s, committed)
 	}
-	if at := readLastCut(place, renamedStore{}); !at.IsZero() {
+	last, err := place.LastCut()
+	testutil.Must(t, err)
+	if at := last.TimeIn(renamedStore{}); !at.IsZero() {
 		t.Errorf("another prefix has a cut of %v", at)
 	}
 }

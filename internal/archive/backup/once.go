@@ -18,6 +18,11 @@ func takeIntoBucket(ctx context.Context, o Options, logger *slog.Logger) (Summar
 	if err != nil {
 		return Summary{}, err
 	}
+	if o.TakePrefix {
+		if err := checkEvicted(ctx, o.Bucket, source); err != nil {
+			return Summary{}, errors.Join(err, source.close())
+		}
+	}
 	copied := newMeter(o)
 	options := ArchiverOptions{Store: &meteredStore{Store: o.Bucket, meter: copied}, RestoreWindow: bucket.KeepWindow, Logger: logger, patience: o.retryTime}
 	options.setDefaults()
@@ -25,7 +30,7 @@ func takeIntoBucket(ctx context.Context, o Options, logger *slog.Logger) (Summar
 	if err != nil {
 		return Summary{}, errors.Join(err, source.close())
 	}
-	c, err := commitOnce(ctx, options, source, o.Full)
+	c, err := commitOnce(ctx, options, source, o)
 	if errors.Is(err, bucket.ErrDeposed) {
 		err = fmt.Errorf("%w; run the backup again", err)
 	}
@@ -48,8 +53,9 @@ func takeIntoBucket(ctx context.Context, o Options, logger *slog.Logger) (Summar
 	return summary, err
 }
 
-func commitOnce(ctx context.Context, o ArchiverOptions, s source, full bool) (*bucket.Cut, error) {
-	o.salvage = o.salvage || full
+func commitOnce(ctx context.Context, o ArchiverOptions, s source, command Options) (*bucket.Cut, error) {
+	full := command.Full || command.TakePrefix
+	o.salvage, o.force = o.salvage || full, command.TakePrefix
 	t, err := beginTerm(ctx, o, s)
 	if err != nil {
 		return nil, err
@@ -70,7 +76,9 @@ func commitOnce(ctx context.Context, o ArchiverOptions, s source, full bool) (*b
 		}
 	}
 	if t.writer.Salvaged() {
-		t.Logger.Warn("a manifest of the newest chain is missing or damaged; starting a new chain")
+		if !o.force {
+			t.Logger.Warn("a manifest of the newest chain is missing or damaged; starting a new chain")
+		}
 		if _, err := t.nameEvicted(ctx); err != nil {
 			return nil, err
 		}
@@ -86,10 +94,15 @@ func commitOnce(ctx context.Context, o ArchiverOptions, s source, full bool) (*b
 	if err != nil {
 		return nil, err
 	}
+	if command.Release {
+		if err := t.writer.Release(ctx); err != nil {
+			return nil, err
+		}
+	}
 	switch damage := t.audits.damage; {
-	case damage == nil:
+	case damage == nil && !t.anyMayLackRemote():
 		t.collect(ctx, true)
-	case !errors.Is(damage, errLacksRemote): // the caller reports stale partitions
+	case damage != nil && !errors.Is(damage, errLacksRemote): // the caller reports stale partitions
 		return nil, fmt.Errorf("%w. Everything else is in %s", damage, t.Store)
 	}
 	return t.writer.Cut(), nil

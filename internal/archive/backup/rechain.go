@@ -22,7 +22,11 @@ type rechain struct {
 
 // begin starts a term, and owns the source. A broken chain fails one round, so that the status shows
 // it, and the next round salvages it. Unlike kaas backup --full, that gives up no records.
-func (a *Archiver) begin(ctx context.Context, s source, place bucket.Place) (*term, error) {
+func (a *Archiver) begin(ctx context.Context, s source, place bucket.Place, last bucket.LastCut) (*term, error) {
+	o := a.options
+	if o.Tiering {
+		o.required = last
+	}
 	r := &a.rechain
 	if r.due {
 		r.due = false
@@ -36,10 +40,10 @@ func (a *Archiver) begin(ctx context.Context, s source, place bucket.Place) (*te
 		r.wait = r.pause
 		return nil, bucket.Classify(r.err, bucket.ErrDamaged)
 	}
-	t, err := beginTerm(ctx, a.options, s)
+	t, err := beginTerm(ctx, o, s)
 	if err == nil {
 		*r = rechain{}
-		if noted := readLastCut(place, a.store); t.writer.Cut() == nil && !noted.IsZero() {
+		if noted := last.TimeIn(a.store); t.writer.Cut() == nil && !noted.IsZero() {
 			a.options.Logger.Error("the bucket has lost all cuts, and the volume is uploaded again; "+
 				"check the bucket's lifecycle rules, and what else deletes from it", "bucket", a.store.String(), "lastCut", noted)
 		}
@@ -66,6 +70,6 @@ func (a *Archiver) salvage(ctx context.Context, s source, place bucket.Place) er
 	}
 	o := a.options
 	o.salvage = true
-	_, err = commitOnce(ctx, o, s, false)
+	_, err = commitOnce(ctx, o, s, Options{})
 	return err
 }

@@ -14,6 +14,7 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/lineage"
 	"kaas/internal/base/sizetext"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -274,6 +275,9 @@ func (r *restorer) logDirOf(p *bucket.Partition) int { return p.LogDir % len(r.L
 // writeHome writes what belongs to no partition.
 func (r *restorer) writeHome() error {
 	home, files := r.LogDirs[0], r.from.homeFiles()
+	// Kubernetes accepts the volume in place of one that has not served since.
+	now := lineage.EncodeTime(time.Now().UnixMilli())
+	files = append([]bucket.File{{Path: layout.SupersedesName, Mode: 0o644, Content: now}}, files...)
 	if len(r.LogDirs) > 1 {
 		known := bucket.File{Path: layout.KnownDirsName, Mode: 0o644}
 		for i, dir := range r.LogDirs {

@@ -123,7 +123,14 @@ func (r *restorer) takeOver(ctx context.Context, newest bucket.CutID, written []
 	if err := r.commit(ctx, partitions); err != nil {
 		return err
 	}
-	return bucket.PlaceAt(r.fs, r.LogDirs[0], r.from.ClusterID).Record(r.Bucket, r.claimed.Term())
+	place := bucket.PlaceAt(r.fs, r.LogDirs[0], r.from.ClusterID)
+	if err := place.Record(r.Bucket, r.claimed.Term()); err != nil {
+		return err
+	}
+	if err := place.WriteLastCut(r.Bucket, r.claimed.Cut().Time); err != nil {
+		return err
+	}
+	return r.fs.SyncDir(place.Dir)
 }
 
 // checkTrailers reads what a segment object has behind its records, which a broker needs to serve it.

@@ -76,14 +76,19 @@ type term struct {
 func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) {
 	place := bucket.PlaceAt(vfs.OS, s.home(), s.clusterID())
 	w, err := bucket.Claim(ctx, o.Store, place, bucket.Options{
-		Window: o.RestoreWindow, Clock: o.clock, Salvage: o.salvage, Accept: func(c *bucket.Cut) error { return CheckMadeHere(place, c) },
+		Window: o.RestoreWindow, Clock: o.clock, Salvage: o.salvage,
+		Force: o.force, Required: o.required, Installation: o.Installation,
+		Reserved: func(objects int) {
+			o.Logger.Warn("expired segments stay in the bucket, because another copy of the volume may need them; "+
+				"once no such copy is in use, run kaas backup --release "+o.Store.String(), "objects", objects)
+		},
 		Broken: func(err error) {
 			o.Logger.Error("some cuts cannot be restored, and the next is written in full; check what else deletes from the bucket, and run kaas restore --verify-only", "error", err)
 		},
 	})
 	notes := absence.Notes{Volume: place.Volume, Dir: place.Dir}
 	if err == nil {
-		err = errors.Join(recordCut(place, w.Term(), 0), notes.Prepare())
+		err = errors.Join(place.RecordCut(w.Term(), 0), notes.Prepare())
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.close())
@@ -173,7 +178,7 @@ func (t *term) round(ctx context.Context) error {
 		}
 	}
 	t.recordedMs = max(t.recordedMs, began.UnixMilli())
-	if err := recordCut(t.place, t.writer.Term(), t.recordedMs); err != nil {
+	if err := t.place.RecordCut(t.writer.Term(), t.recordedMs); err != nil {
 		return err
 	}
 	if err := t.writer.Commit(ctx, c); err != nil {
@@ -335,7 +340,7 @@ func (t *term) assemble(began time.Time) (_ *bucket.Cut, complete bool) {
 func (t *term) collect(ctx context.Context, tidy bool) {
 	err := t.writer.Collect(ctx)
 	if tidy {
-		err = errors.Join(err, forgetCuts(t.place), t.notes.ForgetPurged(time.Now().Add(-archiveNoteTime)))
+		err = errors.Join(err, t.place.ForgetCuts(), t.notes.ForgetPurged(time.Now().Add(-archiveNoteTime)))
 	}
 	if err != nil && ctx.Err() == nil {
 		t.Logger.Warn("the backup is complete, but what it has superseded remains", "error", err)

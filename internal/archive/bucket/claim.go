@@ -28,8 +28,17 @@ type Options struct {
 	Accept func(*Cut) error
 	// Broken, which may be nil, is told of a manifest that has gone from the writer's chain. A new chain follows.
 	Broken func(error)
-	// Salvage lets Claim go on if the newest cut cannot be read. Accept then gets only its id and time.
+	// Salvage lets Claim go on if the newest cut cannot be read.
 	Salvage bool
+	// Force lets Claim take the prefix from another copy of the volume. The term then begins with an
+	// empty cut. As in a salvage, its first commit may name any object.
+	Force bool
+	// Required is a cut that the bucket must have, or the zero value.
+	Required LastCut
+	// Installation names the cluster in Kubernetes, and is empty elsewhere.
+	Installation string
+	// Reserved, which may be nil, is told how many expired objects Collect has kept for another volume.
+	Reserved func(objects int)
 	// Clock measures durations; nil means time.Now, whose monotonic reading does not jump.
 	Clock func() time.Time
 }
@@ -112,80 +121,6 @@ func (v survey) owner(ctx context.Context) (clusterID string, found bool, err er
 	return body.ClusterID, true, nil
 }
 
-// NewPrefixAdvice ends an error after which a volume cannot go on with its prefix.
-const NewPrefixAdvice = "A volume without tiered records can instead start over on a prefix of its own; tiered records cannot be read from another prefix"
-
-func errOtherCluster(s objstore.Store, theirs, ours string) error {
-	return errorf(ErrOtherCluster, "%s belongs to cluster %.100q, and this is cluster %q. Give this cluster a prefix of its own "+
-		"(the one it had, if it has tiered records), or bring that one back into empty log directories with kaas restore", s, theirs, ours)
-}
-
-func errReplaced(s objstore.Store) error {
-	return errorf(ErrRefused, "kaas restore has claimed %s for another volume. Use the restored cluster, or run the restore again "+
-		"if it did not finish. %s", s, NewPrefixAdvice)
-}
-
-func errOtherVolume(s objstore.Store) error {
-	return errorf(ErrRefused, "the newest cut in %s was written from another volume, of which this one is a clone, a snapshot or a copy. "+
-		"Use the other, or bring it back into empty log directories with kaas restore. %s", s, NewPrefixAdvice)
-}
-
-// admit refuses a volume that has not written the newest manifest, or that a restore has replaced.
-func (v survey) admit(ctx context.Context, p Place) error {
-	terms, err := p.Terms()
-	if err != nil {
-		return err
-	}
-	newest, written := v.newest(), len(v.manifests) > 0
-	if !written || !slices.Contains(terms, newest.Term) {
-		if owner, found, err := v.owner(ctx); err != nil {
-			return err
-		} else if found && owner != p.ClusterID {
-			return errOtherCluster(v.store, owner, p.ClusterID)
-		}
-	}
-	switch {
-	case !v.top().sameRestore(newest.Term):
-		return errReplaced(v.store)
-	case written && !slices.Contains(terms, newest.Term):
-		if newest.Term.Restore > 0 && len(terms) > 0 && !slices.ContainsFunc(terms, newest.Term.sameRestore) {
-			return errReplaced(v.store)
-		}
-		return errOtherVolume(v.store)
-	case !written && len(v.claims) == 0:
-		return v.checkUnused(ctx)
-	}
-	for _, c := range v.claims {
-		if c.Compare(newest.Term) <= 0 || !slices.Contains(terms, c.Term) {
-			continue
-		}
-		if committed, err := p.hasCommitted(c.Term); err != nil {
-			return err
-		} else if committed {
-			return errorf(errBroken, "the manifests %s/%s%s/* are missing. Bring them back. %s", v.store, manifestsPrefix, c.Term, salvageAdvice)
-		}
-	}
-	return nil
-}
-
-// checkUnused refuses records without claims and manifests, which a new writer would delete as orphans.
-func (v survey) checkUnused(ctx context.Context) error {
-	for kind := KindPack; kind <= KindSegment; kind++ {
-		objects, err := listObjects(ctx, v.store, kind)
-		if err != nil {
-			return err
-		} else if len(objects) == 0 {
-			continue
-		}
-		if claims, err := listClaims(ctx, v.store); err != nil || len(claims) > 0 {
-			return errors.Join(err, errorf(ErrDeposed, "another archiver has just claimed %s", v.store))
-		}
-		return errorf(ErrDamaged, "%s has records, such as %s, but its claims and manifests are missing. "+
-			"Bring them back. %s", v.store, objects[0].Key(), NewPrefixAdvice)
-	}
-	return nil
-}
-
 func random() uint32 {
 	var b [4]byte
 	_, _ = rand.Read(b[:]) // never fails
@@ -196,13 +131,28 @@ func errExhausted(s objstore.Store, t Term) error {
 	return errorf(ErrDamaged, "no term can follow %s/%s; remove that object if kaas has not written it", s, t.claimKey())
 }
 
+// nextTerm returns the term of a new claim. One that takes the prefix from another volume has the
+// next restore number, so that volume's archiver cannot claim it back.
+func (v survey) nextTerm(takesOver bool) (Term, error) {
+	top := v.top()
+	switch {
+	case takesOver && top.Restore < math.MaxUint32:
+		return Term{top.Restore + 1, random(), 1, random()}, nil
+	case !takesOver && top.Counter < math.MaxUint32:
+		return Term{top.Restore, top.RestoreID, top.Counter + 1, random()}, nil
+	}
+	return Term{}, errExhausted(v.store, top)
+}
+
+func (o Options) takesOver(refusal error) bool { return o.Force && errors.Is(refusal, ErrOtherCopy) }
+
 // Claim makes the volume at p the bucket's writer, and deposes the one before it.
 func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (_ *Writer, err error) {
 	var m *manifest
 	// read checks the volume against the bucket and brings m up to date.
 	read := func() (v survey, err error) {
 		if v, err = takeSurvey(ctx, s); err == nil {
-			err = v.admit(ctx, p)
+			err = v.admit(ctx, p, o.Required)
 		}
 		if err != nil || len(v.manifests) == 0 && m == nil || m != nil && m.name == v.newest().manifestName {
 			return v, err
@@ -222,15 +172,15 @@ func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (_ *Writer
 		}
 		return v, err
 	}
-	v, _, err := o.tolerate(read())
+	v, err := read()
+	takesOver := o.takesOver(err)
+	if err != nil && !takesOver && !o.salvages(err) {
+		return nil, err
+	}
+	term, err := v.nextTerm(takesOver)
 	if err != nil {
 		return nil, err
 	}
-	term := v.top()
-	if term.Counter == math.MaxUint32 {
-		return nil, errExhausted(s, term)
-	}
-	term.Counter, term.Suffix = term.Counter+1, random()
 	if err := p.Record(s, term); err != nil {
 		return nil, fmt.Errorf("cannot record the claim of %s on the volume: %w", s, err)
 	}
@@ -244,8 +194,20 @@ func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (_ *Writer
 		return nil, err
 	}
 	// Only what is read after the claim includes everything that earlier terms have committed.
-	if v, w.restoring, err = o.tolerate(read()); err == nil && w.restoring {
+	v, err = read()
+	w.restoring = o.Force || o.salvages(err)
+	reserve := func() error { return v.reserveForLastWriter(ctx, nil) }
+	if takesOver && o.takesOver(err) || o.salvages(err) {
 		m, err = v.salvage(ctx, p.ClusterID)
+	} else if o.Force && m != nil { // a term that is restoring does not count the last chain itself
+		last := &m.history[len(m.history)-1]
+		last.deltas = int(m.name.Number - last.start.Number)
+	}
+	if err == nil && takesOver {
+		err = reserve()
+	}
+	if err == nil {
+		err = p.updateOrigin(o.Installation, reserve)
 	}
 	if err != nil {
 		return nil, err
@@ -254,12 +216,13 @@ func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (_ *Writer
 	return w.begin(ctx, m, v.newest())
 }
 
-// ClaimRestore takes the bucket from its cluster, for good, to continue from the newest cut or from the
+// ClaimRestore takes the bucket from its cluster, to continue from the newest cut or from the
 // newest one at or before a time. The caller commits that cut as its first. Later cuts stay restorable.
 func ClaimRestore(ctx context.Context, s objstore.Store, at time.Time, o Options) (*Writer, error) {
 	var m *manifest
 	var t *timeline
 	load := func() (v survey, err error) {
+		v.store = s
 		if v.manifests, err = listCuts(ctx, s); err != nil {
 			return v, err
 		}
@@ -286,15 +249,20 @@ func ClaimRestore(ctx context.Context, s objstore.Store, at time.Time, o Options
 	}
 	if err != nil {
 		return nil, err
-	} else if v.top().Restore == math.MaxUint32 {
-		return nil, errExhausted(s, v.top())
 	}
-	w := newWriter(s, Term{v.top().Restore + 1, random(), 1, random()}, m.clusterID, o)
+	term, err := v.nextTerm(true)
+	if err != nil {
+		return nil, err
+	}
+	w := newWriter(s, term, m.clusterID, o)
 	if err := w.putClaim(ctx); err != nil {
 		return nil, err
 	}
 	// The old writer may have moved the window on, and may still delete what lies before it.
 	if v, err = load(); err != nil {
+		return nil, err
+	}
+	if err := v.reserveForLastWriter(ctx, m); err != nil {
 		return nil, err
 	}
 	base := &manifest{header: t.head.header, cut: m.cut}

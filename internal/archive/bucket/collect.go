@@ -97,6 +97,11 @@ func (w *Writer) collect(ctx context.Context, history []chain) error {
 				keys = append(keys, id.Key())
 			}
 		}
+		if kind == KindSegment {
+			if keys, err = w.withoutReserved(ctx, keys); err != nil {
+				return err
+			}
+		}
 		if err := w.remove(ctx, keys); err != nil {
 			return err
 		}

@@ -16,6 +16,10 @@ var (
 	ErrRefused = errors.New("refused")
 	// ErrOtherCluster is an ErrRefused because of another cluster id.
 	ErrOtherCluster = fmt.Errorf("%w: another cluster", ErrRefused)
+	// ErrOtherCopy is an ErrRefused because another copy of the volume has the prefix.
+	ErrOtherCopy = fmt.Errorf("%w: another copy of the volume", ErrRefused)
+	// ErrOlderVolume is an ErrOtherCopy in which this volume is certainly not the original.
+	ErrOlderVolume = fmt.Errorf("%w, which is newer", ErrOtherCopy)
 	// ErrDeposed says that the writer's claim is no longer the highest. The writer is of no further use.
 	ErrDeposed = errors.New("deposed")
 	// ErrDropped says that a cut names an object that may have been deleted.

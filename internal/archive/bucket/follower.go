@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"context"
-	"slices"
 
 	"kaas/internal/archive/objstore"
 )
@@ -25,11 +24,13 @@ func (f *Follower) Poll(ctx context.Context) (*Cut, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n := len(news); n > 0 && (f.newest == nil || news[n-1].Term != f.newest.name.Term) {
-		if terms, err := f.place.Terms(); err != nil {
+	if len(news) > 0 {
+		terms, err := f.place.Terms()
+		if err == nil {
+			err = survey{store: f.store, manifests: news}.compare(ctx, f.place, terms, LastCut{})
+		}
+		if err != nil {
 			return nil, err
-		} else if !slices.Contains(terms, news[n-1].Term) {
-			return nil, errOtherVolume(f.store)
 		}
 	}
 	m, err := advance(ctx, f.store, f.newest, news)

@@ -13,8 +13,8 @@ const (
 	manifestsPrefix = "manifests/"
 )
 
-// Term is the time from one claim to the next. Only a restore raises Restore, so the cluster that it
-// replaces can never outrank the restored one.
+// Term is the time from one claim to the next. Only a restore or a forced backup raises Restore, so
+// the cluster that it replaces cannot outrank it.
 type Term struct {
 	Restore, RestoreID uint32
 	Counter, Suffix    uint32

@@ -13,16 +13,24 @@ const listingPage = 1000
 // FindMissing returns the objects that a cut names and that the store lacks or has cut short, and
 // about how many requests that took. It lists each kind from the oldest object that is named.
 func FindMissing(ctx context.Context, s objstore.Store, c *Cut) (missing map[ObjectID]bool, requests int64, _ error) {
-	neededBytes, oldest := map[ObjectID]int64{}, map[Kind]ObjectID{}
+	neededBytes := map[ObjectID]int64{}
 	for _, p := range c.Partitions {
 		for _, g := range p.Segments {
 			for _, e := range g.Extents {
 				id := e.Object
 				neededBytes[id] = max(neededBytes[id], e.At+e.SizeBytes+int64(g.TableBytes))
-				if first, ok := oldest[id.Kind]; !ok || id.compare(first) < 0 {
-					oldest[id.Kind] = id
-				}
 			}
+		}
+	}
+	return FindShort(ctx, s, neededBytes)
+}
+
+// FindShort is FindMissing for objects with their least sizes. It changes the map.
+func FindShort(ctx context.Context, s objstore.Store, neededBytes map[ObjectID]int64) (missing map[ObjectID]bool, requests int64, _ error) {
+	oldest := map[Kind]ObjectID{}
+	for id := range neededBytes {
+		if first, ok := oldest[id.Kind]; !ok || id.compare(first) < 0 {
+			oldest[id.Kind] = id
 		}
 	}
 	for kind, first := range oldest {

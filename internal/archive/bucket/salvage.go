@@ -16,16 +16,9 @@ var errBroken = fmt.Errorf("%w: the newest chain", ErrDamaged)
 
 const salvageAdvice = "While the cluster's volume exists, kaas backup --full starts a new chain from it"
 
-// tolerate lets a broken chain pass if it may be salvaged. The newest manifest's key still tells a snapshot of the
-// volume from the original.
-func (o Options) tolerate(v survey, err error) (_ survey, broken bool, _ error) {
-	if !o.Salvage || !errors.Is(err, errBroken) {
-		return v, false, err
-	} else if o.Accept == nil || len(v.manifests) == 0 {
-		return v, true, nil
-	}
-	return v, true, o.Accept(&Cut{ID: v.newest().CutID, Time: v.newest().time()})
-}
+// salvages lets a broken chain pass if it may be salvaged. The newest manifest's key has still told
+// a snapshot of the volume from the original.
+func (o Options) salvages(err error) bool { return o.Salvage && errors.Is(err, errBroken) }
 
 // salvage returns what a new chain continues if the newest cut cannot be read: the last readable cut, or an
 // empty one. The damaged chain stays in the history, so its objects last for another restore window.
@@ -74,7 +67,7 @@ func (v survey) lostStart() manifestName {
 	return name
 }
 
-// Salvaged reports whether Cut is older than the bucket's newest one, which could not be read.
+// Salvaged reports whether Cut may lack evicted segments: after damage, or with Options.Force.
 func (w *Writer) Salvaged() bool { return w.restoring && w.place != nil }
 
 // Adopt describes an evicted segment from its object's trailer and last block, and lets the next cut name it.

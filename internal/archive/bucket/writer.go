@@ -36,6 +36,7 @@ type Writer struct {
 	window    time.Duration
 	clock     func() time.Time
 	broken    func(error)
+	reserved  func(objects int)
 	place     *Place // nil for a restore
 	restoring bool   // the term continues another cut than the newest: a restore or a salvage
 
@@ -69,7 +70,7 @@ func newWriter(s objstore.Store, term Term, clusterID string, o Options) *Writer
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
-	return &Writer{store: s, term: term, clusterID: clusterID, window: o.Window, clock: o.Clock, broken: o.Broken, nextObject: 1, uploads: map[ObjectID]time.Time{}}
+	return &Writer{store: s, term: term, clusterID: clusterID, window: o.Window, clock: o.Clock, broken: o.Broken, reserved: o.Reserved, nextObject: 1, uploads: map[ObjectID]time.Time{}}
 }
 
 // begin makes base, which may be nil, the manifest that the term continues. newest is the bucket's.

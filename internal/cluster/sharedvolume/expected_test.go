@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"kaas/internal/base/lineage"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -30,7 +31,9 @@ func TestOnlyTheExpectedClusterIsOpened(t *testing.T) {
 	testutil.Must(t, p.Close())
 	writePlain(t, plain)
 	expect := func(dirs []string, id string, err error) Options {
-		return Options{Dirs: dirs, Expected: func(context.Context) (string, bool, error) { return id, id == "unused", err }}
+		return Options{Dirs: dirs, Expected: func(context.Context) (lineage.Cluster, error) {
+			return lineage.Cluster{ID: id, Unused: id == "unused"}, err
+		}}
 	}
 	before, outage := describeTree(t, root), errors.New("no API server")
 	for _, dirs := range [][]string{empty, cluster, plain} {

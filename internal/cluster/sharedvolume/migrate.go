@@ -174,6 +174,8 @@ func movesIn(e vfs.Entry) bool {
 	switch strings.TrimSuffix(e.Name, layout.TemporarySuffix) {
 	case checkpoint.MetaName, layout.LockName, layout.ResourcesName, layout.LocalResourcesName, layout.TrashName, FenceName, IncomingName, SizesName:
 		return false
+	case layout.SupersedesName: // it is about the whole volume
+		return false
 	}
 	return isStoreFile(e) || isPartition(e) || e.Dir && slices.ContainsFunc(
 		[]string{layout.StrayDirSuffix, layout.DeleteDirSuffix, layout.FutureDirSuffix},

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/lineage"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
@@ -40,11 +41,11 @@ type Options struct {
 	// MustExist says that the cluster has run before. If all directories are empty, Open then waits
 	// for the mount and does not take this for a first start.
 	MustExist bool
-	// Expected, if set, returns the cluster id with which the cluster has last run, or "" if it never has. Open
-	// waits for a volume with that id. While Expected fails, it opens only a volume that is a cluster's already.
-	// A standalone broker's directory may take the place of a cluster that is unused.
-	Expected func(context.Context) (clusterID string, unused bool, err error)
-	// StartOver tells the user how to make Expected return "".
+	// Expected, if set, returns what Kubernetes remembers of the cluster. Open waits for the volumes
+	// from which that has last served. While Expected fails, it opens only a volume that is a cluster's
+	// already. A standalone broker's directory may take the place of a cluster that is unused.
+	Expected func(context.Context) (lineage.Cluster, error)
+	// StartOver tells the user how to make Kubernetes forget the cluster.
 	StartOver string
 
 	// Tests set these.
@@ -114,7 +115,7 @@ func open(ctx context.Context, m *migration) (*Pool, error) {
 		return nil, err
 	}
 	first := mounts[0]
-	if err := m.checkExpected(ctx, first); err != nil {
+	if err := m.checkExpected(ctx, mounts); err != nil {
 		return nil, err
 	}
 	switch {

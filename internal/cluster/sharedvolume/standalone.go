@@ -67,6 +67,9 @@ func (m *migration) toStandalone(ctx context.Context, mounts []mount, nodeID int
 		if err := moveEntries(ctx, v.Volume, v.dir(id), v.Path, movesOut); err != nil {
 			return err
 		}
+		if err := v.supersedeRuns(); err != nil {
+			return err
+		}
 		for _, remove := range []func() error{
 			func() error { return m.fs.RemoveAll(v.dir(id)) },
 			func() error { return v.files.Remove(v.join(incarnationsName)) },

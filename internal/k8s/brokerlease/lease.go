@@ -25,6 +25,7 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/lineage"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/meta/config"
@@ -63,6 +64,8 @@ type Broker struct {
 	Process    string     `json:"process,omitempty"`
 	Activities []Activity `json:"activities,omitempty"`
 	Backup     *Backup    `json:"backup,omitempty"`
+	// Marks say how far this process has got on each volume.
+	Marks map[string]lineage.Mark `json:"marks,omitempty"`
 }
 
 // Backup is a broker's view of the continuous backup. Only the broker that is Active knows more than the URL.
@@ -82,7 +85,7 @@ type Listener struct {
 	Address  string `json:"address"`
 }
 
-// Options describe the broker. All fields but the last four are required.
+// Options describe the broker. The fields before FenceRead are required.
 type Options struct {
 	Client    *kubeclient.Client
 	Config    *config.Broker
@@ -99,8 +102,12 @@ type Options struct {
 	Unused func() bool
 	// Backup returns Broker.Backup, which is nil without a bucket. It must not block.
 	Backup func() *Backup
-	// WrongVolume is set if ClusterID could not be compared with ExpectedClusterID. The Lease is then written
-	// only after that has been done. If the two differ, it is never written, and WrongVolume is called.
+	// Marks returns Broker.Marks. It must not block.
+	Marks func() map[string]lineage.Mark
+	// Verify and WrongVolume are set if the volumes could not be compared with Expected. The Lease is
+	// then written only after Verify has passed. After lineage.ErrWrongVolume it is never written, and
+	// WrongVolume is called.
+	Verify      func(lineage.Cluster) error
 	WrongVolume func(error)
 }
 
@@ -191,6 +198,9 @@ func (l *Lease) renew(ctx context.Context) {
 	apply := func(ctx context.Context, timeout time.Duration, holder string) error {
 		broker.Process, broker.Activities = process, l.activities.recent(time.Now(), holder == "")
 		broker.Unused = l.options.Unused != nil && l.options.Unused()
+		if l.options.Marks != nil {
+			broker.Marks = l.options.Marks()
+		}
 		if l.options.Backup != nil {
 			broker.Backup = l.options.Backup()
 		}
@@ -202,7 +212,7 @@ func (l *Lease) renew(ctx context.Context) {
 	for failing := false; ctx.Err() == nil; {
 		err := l.checkVolume()
 		if err == nil && !verified {
-			if err = l.verifyClusterID(ctx); errors.Is(err, errWrongVolume) {
+			if err = l.verifyVolumes(ctx); errors.Is(err, lineage.ErrWrongVolume) {
 				l.options.WrongVolume(err)
 				return
 			}

@@ -2,12 +2,13 @@ package brokerlease
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"kaas/internal/base/lineage"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/meta/config"
 )
@@ -18,28 +19,54 @@ const brokerLeaseListTimeout = 2 * time.Second
 // A broker with a wrong log.dirs would serve the cluster's topics from a volume of its own, empty.
 // The brokers' Leases outlive their processes, so they are Kubernetes' record of the right volume.
 
-// newestRecord returns the most recently renewed Lease of the brokers that accept takes, or the zero Record.
-func newestRecord(ctx context.Context, client *kubeclient.Client, cfg *config.Broker, accept func(Broker) bool) (newest Record, err error) {
+// listRecords returns the Leases of the brokers that accept takes, the most recently renewed first.
+func listRecords(ctx context.Context, client *kubeclient.Client, cfg *config.Broker, accept func(Broker) bool) (records []Record, err error) {
 	ctx, cancel := context.WithTimeout(ctx, brokerLeaseListTimeout)
 	defer cancel()
 	leases, err := client.Dynamic.Resource(Resource).Namespace(client.Namespace).
 		List(ctx, metav1.ListOptions{LabelSelector: ClusterLabel + "=" + cfg.KubernetesCluster()})
 	if err != nil {
-		return Record{}, fmt.Errorf("cannot list the brokers' Leases at the API server: %w", err)
+		return nil, fmt.Errorf("cannot list the brokers' Leases at the API server: %w", err)
 	}
 	for i := range leases.Items {
-		if record, err := Parse(&leases.Items[i]); err == nil && accept(record.Broker) && record.Renewed.After(newest.Renewed) {
-			newest = record
+		if record, err := Parse(&leases.Items[i]); err == nil && accept(record.Broker) {
+			records = append(records, record)
 		}
 	}
-	return newest, nil
+	slices.SortStableFunc(records, func(a, b Record) int { return b.Renewed.Compare(a.Renewed) })
+	return records, nil
 }
 
-// ExpectedClusterID returns the cluster id with which a broker of the cluster has last run, or "" if none has.
-// unused says that the cluster then had only internal topics, and that no broker runs.
-func ExpectedClusterID(ctx context.Context, client *kubeclient.Client, cfg *config.Broker) (id string, unused bool, err error) {
-	record, err := newestRecord(ctx, client, cfg, func(b Broker) bool { return b.ClusterID != "" })
-	return record.Broker.ClusterID, record.Broker.Unused && !record.isRecent(), err
+// newestRecord returns the first of listRecords, or the zero Record.
+func newestRecord(ctx context.Context, client *kubeclient.Client, cfg *config.Broker, accept func(Broker) bool) (Record, error) {
+	records, err := listRecords(ctx, client, cfg, accept)
+	if len(records) == 0 {
+		return Record{}, err
+	}
+	return records[0], nil
+}
+
+// Expected returns what the Leases remember of the cluster in which a broker has last run.
+func Expected(ctx context.Context, client *kubeclient.Client, cfg *config.Broker) (lineage.Cluster, error) {
+	records, err := listRecords(ctx, client, cfg, func(b Broker) bool { return b.ClusterID != "" })
+	if len(records) == 0 {
+		return lineage.Cluster{}, err
+	}
+	newest := records[0]
+	cluster := lineage.Cluster{
+		ID:     newest.Broker.ClusterID,
+		Unused: newest.Broker.Unused && !newest.isRecent(),
+		Marks:  map[string][]lineage.Mark{},
+	}
+	for _, record := range records {
+		if record.Broker.ClusterID != cluster.ID {
+			continue
+		}
+		for volume, mark := range record.Broker.Marks {
+			cluster.Marks[volume] = append(cluster.Marks[volume], mark)
+		}
+	}
+	return cluster, nil
 }
 
 // ForgetCommand returns the command after which no cluster id is expected.
@@ -47,15 +74,13 @@ func ForgetCommand(client *kubeclient.Client, cfg *config.Broker) string {
 	return fmt.Sprintf("kubectl -n %s delete lease -l %s=%s", client.Namespace, ClusterLabel, cfg.KubernetesCluster())
 }
 
-var errWrongVolume = errors.New("this broker has the wrong volume")
-
-// verifyClusterID makes up for the check that a start without the API server has left out.
-func (l *Lease) verifyClusterID(ctx context.Context) error {
-	expected, _, err := ExpectedClusterID(ctx, l.options.Client, l.options.Config)
-	if expected != "" && expected != l.options.ClusterID {
-		return fmt.Errorf("%w: it belongs to cluster.id %s, but cluster.id %s is expected", errWrongVolume, l.options.ClusterID, expected)
+// verifyVolumes makes up for the check that a start without the API server has left out.
+func (l *Lease) verifyVolumes(ctx context.Context) error {
+	expected, err := Expected(ctx, l.options.Client, l.options.Config)
+	if err != nil {
+		return err
 	}
-	return err
+	return l.options.Verify(expected)
 }
 
 // isRecent compares clocks, so it must not decide a failover.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/lineage"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/testkit/testutil"
 )
@@ -85,13 +86,19 @@ func TestUnverifiedBrokerKeepsTheExpectedClusterID(t *testing.T) {
 		server.with(func() { server.down = true })
 		ended, end := context.WithCancelCause(t.Context())
 		o.ClusterID, o.WrongVolume = "wrong", end
+		o.Verify = func(expected lineage.Cluster) error {
+			if expected.ID != o.ClusterID {
+				return lineage.ErrWrongVolume
+			}
+			return nil
+		}
 		lease := Start(o)
 		time.Sleep(time.Minute)
 		server.with(func() { server.down = false })
 		time.Sleep(time.Minute)
 		lease.Stop()
-		if id, _, err := ExpectedClusterID(t.Context(), o.Client, o.Config); id != "id" || err != nil || !errors.Is(context.Cause(ended), errWrongVolume) {
-			t.Errorf("%q is expected (%v), and the broker has ended with %v", id, err, context.Cause(ended))
+		if c, err := Expected(t.Context(), o.Client, o.Config); c.ID != "id" || err != nil || !errors.Is(context.Cause(ended), lineage.ErrWrongVolume) {
+			t.Errorf("%q is expected (%v), and the broker has ended with %v", c.ID, err, context.Cause(ended))
 		}
 	})
 }

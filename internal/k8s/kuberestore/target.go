@@ -111,11 +111,11 @@ func (t *Target) Check(ctx context.Context, clusterID string) error {
 	} else if running {
 		return fmt.Errorf("broker %d is running on %s; stop all brokers of %s/%s first", b.ID, b.Host, t.Client.Namespace, t.Config.KubernetesCluster())
 	}
-	if expected, unused, err := brokerlease.ExpectedClusterID(ctx, t.Client, t.Config); err != nil {
+	if expected, err := brokerlease.Expected(ctx, t.Client, t.Config); err != nil {
 		return err
-	} else if expected != "" && expected != clusterID && !unused {
+	} else if expected.ID != "" && expected.ID != clusterID && !expected.Unused {
 		return fmt.Errorf("the backup is of cluster %s, but cluster %s has run as %s/%s. Restore into another namespace, or give that cluster up with: %s",
-			clusterID, expected, t.Client.Namespace, t.Config.KubernetesCluster(), brokerlease.ForgetCommand(t.Client, t.Config))
+			clusterID, expected.ID, t.Client.Namespace, t.Config.KubernetesCluster(), brokerlease.ForgetCommand(t.Client, t.Config))
 	}
 	return t.withStore(ctx, func(meta.ResourceStore, map[identity]meta.Object) error { return nil })
 }

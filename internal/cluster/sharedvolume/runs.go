@@ -1,0 +1,198 @@
+package sharedvolume
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/base/lineage"
+	"kaas/internal/base/pace"
+	"kaas/internal/base/vfs"
+	"kaas/logstore/layout"
+	"kaas/obs"
+)
+
+const (
+	// runsName is the directory, in clusterName of every volume, with a file for each Run.
+	runsName = "runs"
+	// runInterval is how often a run records its progress. After a crash, a snapshot from the last
+	// interval and the last renewal of the Lease passes for the volume itself.
+	runInterval = time.Second
+	// keptRuns is how many runs of each node a volume remembers, for a Kubernetes that is restored
+	// from an etcd snapshot.
+	keptRuns = 256
+	// homeKey stands for the home volume's id among the marks, since a restore changes that id.
+	homeKey = "home"
+)
+
+// runName is the node id, the time of the start and a random part.
+var runName = regexp.MustCompile(`^\d{1,10}-\d{20}-[A-Z0-9]{10}$`)
+
+// Run records on each volume that a broker's process is serving from it. Package lineage says why.
+type Run struct {
+	pool    *Pool
+	name    string
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu sync.Mutex
+	// +checklocks:mu
+	marks map[string]lineage.Mark
+}
+
+// StartRun returns when the volumes have the run. A volume that cannot be written stops nothing,
+// because a broker must run on a full one.
+func (p *Pool) StartRun(node int32) *Run {
+	ctx, cancel := context.WithCancel(context.Background())
+	prefix := fmt.Sprintf("%d-", node)
+	r := &Run{
+		pool:   p,
+		name:   fmt.Sprintf("%s%020d-%s", prefix, time.Now().UnixMilli(), rand.Text()[:10]),
+		cancel: cancel,
+		marks:  map[string]lineage.Mark{},
+	}
+	for _, v := range p.volumes {
+		warnings := &obs.Limited{Every: limits.AssignmentWarningInterval}
+		report := func(err error) {
+			if err != nil {
+				warnings.Warn(p.logger, "cannot record this broker's run, so a later start "+
+					"may not notice an older copy of the volume", "volume", v.Path, "error", err)
+			}
+		}
+		report(errors.Join(v.forgetRuns(prefix), r.begin(v)))
+		r.running.Go(func() {
+			for more := true; more; {
+				more = pace.Sleep(ctx, runInterval)
+				report(r.advance(v))
+			}
+		})
+	}
+	return r
+}
+
+// Stop records the end of the run. It must follow the last write of the log store.
+func (r *Run) Stop() {
+	r.cancel()
+	r.running.Wait()
+}
+
+// Marks returns, by volume, how far the run has durably got. It does not wait for a volume.
+func (r *Run) Marks() map[string]lineage.Mark {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.marks)
+}
+
+func (r *Run) begin(v Volume) error {
+	for _, dir := range []string{v.join(clusterName), v.join(clusterName, runsName)} {
+		if err := v.files.MakeDir(dir); err != nil {
+			return err
+		}
+	}
+	// An empty file needs no block, and already tells this volume from its earlier copies.
+	if err := v.files.PutIfAbsent(v.runFile(r.name), nil, 0o664); err != nil {
+		return err
+	}
+	r.setMark(v, 0)
+	return r.advance(v)
+}
+
+// advance creates no file, so it writes nothing into the directory below a lost mount.
+func (r *Run) advance(v Volume) error {
+	last, begun := r.Marks()[r.pool.markKey(v)]
+	if !begun {
+		if err := v.checkMounted(); err != nil {
+			return err
+		}
+		return r.begin(v)
+	}
+	ms := max(time.Now().UnixMilli(), last.TimeMs+1)
+	if err := v.files.WriteSynced(v.runFile(r.name), 0, lineage.EncodeTime(ms)); err != nil {
+		return err
+	}
+	r.setMark(v, ms)
+	return nil
+}
+
+func (r *Run) setMark(v Volume, ms int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.marks[r.pool.markKey(v)] = lineage.Mark{Run: r.name, TimeMs: ms}
+}
+
+func (p *Pool) markKey(v Volume) string {
+	if v.ID == p.Home().ID {
+		return homeKey
+	}
+	return v.ID
+}
+
+func (v Volume) runFile(run string) string { return v.join(clusterName, runsName, run) }
+
+// listRuns returns the runs whose names have a prefix. Those of one node are sorted by their start.
+func (v Volume) listRuns(prefix string) (runs []string, err error) {
+	entries, err := v.files.List(v.join(clusterName, runsName))
+	for _, e := range entries {
+		if runName.MatchString(e.Name) && strings.HasPrefix(e.Name, prefix) {
+			runs = append(runs, e.Name)
+		}
+	}
+	slices.Sort(runs)
+	return runs, err
+}
+
+func (v Volume) forgetRuns(prefix string) error {
+	runs, err := v.listRuns(prefix)
+	for _, run := range runs[:max(len(runs)-keptRuns, 0)] {
+		err = errors.Join(err, v.files.Remove(v.runFile(run)))
+	}
+	return err
+}
+
+// reached implements lineage.Volume.Reached. The name comes from a Lease, so it may be any text.
+func (v Volume) reached(run string) (timeMs int64, found bool, err error) {
+	if !runName.MatchString(run) {
+		return 0, false, nil
+	}
+	return lineage.ReadTime(v.files, v.runFile(run))
+}
+
+// supersedesMs returns lineage.Volume.SupersedesMs.
+func (v Volume) supersedesMs() (int64, error) {
+	ms, _, err := lineage.ReadTime(v.files, v.join(layout.SupersedesName))
+	if ms == lineage.Unknown {
+		return 0, err
+	}
+	return ms, err
+}
+
+// supersedeRuns lets a volume return to its cluster after standalone mode, which keeps no runs.
+func (v Volume) supersedeRuns() error {
+	runs, err := v.listRuns("")
+	if err != nil || len(runs) == 0 {
+		return err
+	}
+	newestMs, err := v.supersedesMs()
+	if err != nil {
+		return err
+	}
+	for _, run := range runs {
+		ms, _, err := v.reached(run)
+		if err != nil {
+			return err
+		}
+		if ms != lineage.Unknown {
+			newestMs = max(newestMs, ms)
+		}
+	}
+	name := v.join(layout.SupersedesName)
+	return vfs.WriteFileAtomic(v.files.FS, name, v.Path, lineage.EncodeTime(newestMs))
+}
