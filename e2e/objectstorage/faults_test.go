@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,8 +31,8 @@ func TestOutageBlocksNothing(t *testing.T) {
 			t.Parallel()
 			k := newBucket(t)
 			k.Set(outage)
-			b := k.broker()
-			// The first start has an empty volume, and the second has records.
+			b := k.broker().format()
+			// The first start has no topics, and the second has records.
 			for round := range int64(2) {
 				began, faults := time.Now(), k.Counts()
 				if b.start(); round == 0 {
@@ -119,13 +118,7 @@ func TestWrongSetupGivesOneMessage(t *testing.T) {
 			} else {
 				k.environment = append(k.environment, c.variable)
 			}
-			b := k.broker()
-			if want == "InvalidAccessKeyId" || want == "SignatureDoesNotMatch" { // these stop a start on an empty volume
-				settings := b.settings
-				b.settings = append(slices.Clone(settings), "object.storage.url=")
-				b.start().stop()
-				b.settings = settings
-			}
+			b := k.broker().format()
 			b.start().create("orders")
 			b.write("orders", 1)
 			b.awaitMetric("kaas_backup_failed_rounds_total", 3)
@@ -200,15 +193,9 @@ func TestOtherWritersAreRefused(t *testing.T) {
 	b.awaitCut()
 	claims := k.keys("claims/")
 
-	empty := k.broker()
-	if empty.launch(); empty.exitCode() != 1 || !strings.Contains(empty.process.Said.String(), "kaas restore") {
-		t.Error("a broker with an empty volume must stop and name kaas restore")
-	}
-	second := k.broker("object.storage.url=").start()
-	second.stop()
-	second.settings = b.settings
-	for _, other := range []*broker{second, snapshot} {
-		other.start().awaitRefusal()
+	k.broker().refusesToStart("kaas restore")
+	for _, other := range []*broker{k.broker().format().start(), snapshot.startReplaced()} {
+		other.awaitRefusal()
 		k.refused(k.url, "backup", k.url, "--config", other.config())
 	}
 	drill := k.restore("--copy").start()
@@ -237,7 +224,7 @@ func TestOldClusterAfterARestoreIsRefused(t *testing.T) {
 	old.awaitRefusal()
 	old.write("orders", 3)
 	old.stop()
-	old.start().awaitMetric("kaas_backup_refused", 1)
+	old.startReplaced()
 	restored.write("orders", 1)
 	restored.awaitCut()
 	k.wantOnly(3)

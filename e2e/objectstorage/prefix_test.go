@@ -1,0 +1,122 @@
+//go:build objectstorage
+
+package objectstorage
+
+import (
+	"strings"
+	"testing"
+
+	"kaas/internal/testkit/s3env"
+)
+
+// refusesToStart requires exit code 1 and a text in the log.
+func (b *broker) refusesToStart(want string) {
+	b.t.Helper()
+	b.launch()
+	if b.exitCode() != 1 || !strings.Contains(b.process.Said.String(), want) {
+		b.t.Fatalf("want exit code 1 and %q in the log", want)
+	}
+}
+
+// startReplaced starts a broker whose prefix another copy of its volume has taken.
+func (b *broker) startReplaced() *broker {
+	b.t.Helper()
+	b.launch()
+	b.awaitMetric("kaas_backup_refused", 1)
+	if reason := b.get("/readyz"); !strings.Contains(reason, "kaas backup --force") {
+		b.t.Errorf("/readyz says %q", reason)
+	}
+	return b
+}
+
+// format makes the volume a cluster's, whose start does not wait for the bucket.
+func (b *broker) format() *broker {
+	plain := b.broker("object.storage.url=")
+	plain.volume = b.volume
+	plain.start().stop()
+	return b
+}
+
+func TestEmptyVolumeWaitsForASlowBucket(t *testing.T) {
+	t.Parallel()
+	k := newBucket(t)
+	b := k.broker().start()
+	b.awaitCut()
+	b.destroy()
+	k.Set(s3env.Faults{Down: true})
+	b.launch()
+	eventually(t, "the broker says why it waits", func() bool {
+		return strings.Contains(b.process.Said.String(), "waiting for "+k.url)
+	})
+	k.Set(s3env.Faults{})
+	if b.exitCode() != 1 || !strings.Contains(b.process.Said.String(), "kaas restore") {
+		t.Error("the broker must stop and name kaas restore")
+	}
+	k.run("restore", k.url, "--force", "--config", b.config()) // the volume is still empty
+}
+
+func TestRunningClusterTakesItsPrefixBack(t *testing.T) {
+	t.Parallel()
+	k := newBucket(t)
+	production := k.broker(tiering).start()
+	production.tier("orders", 3)
+	production.stop()
+	drill := k.restore("--force").start()
+	drill.create("refused")
+	drill.write("orders", 1)
+	drill.awaitCut()
+
+	production.startReplaced().write("orders", 2)
+	k.run("backup", "--force", k.url, "--config", production.config())
+	drill.awaitMetric("kaas_backup_refused", 1)
+	production.awaitLocalStart("orders", 4)
+	production.awaitCut()
+	if reason := production.get("/readyz"); reason != "ready\n" {
+		t.Errorf("/readyz says %q", reason)
+	}
+	production.read("orders", 0, 5)
+	k.wantOnly(5)
+}
+
+// TestMoveToAnotherBucket follows the guide, after the mistakes that it guards against.
+func TestMoveToAnotherBucket(t *testing.T) {
+	t.Parallel()
+	from, to := newBucket(t), newBucket(t)
+	syncAllBut := func(left string) {
+		for _, key := range from.keys("") {
+			if key != left {
+				content, err := server.Get(key)
+				must(t, err)
+				must(t, server.Put(to.prefix+strings.TrimPrefix(key, from.prefix), content))
+			}
+		}
+	}
+	b := from.broker(tiering).start()
+	b.tier("orders", 3)
+	b.stop()
+	moved := to.broker(tiering)
+	moved.volume = b.volume
+	moved.refusesToStart("has no backup")
+	to.refused("lacks 2 segments", "backup", "--force", to.url, "--config", moved.config())
+	if keys := to.keys(""); len(keys) > 0 {
+		t.Errorf("the wrong prefix has %q", keys)
+	}
+	syncAllBut(from.objectWith("orders", 0))
+	moved.refusesToStart("lacks 1 objects")
+	syncAllBut("")
+	b.start().write("orders", 1)
+	b.awaitLocalStart("orders", 3)
+	b.stop()
+	moved.refusesToStart("lacks the last cut")
+
+	syncAllBut("")
+	moved.start().write("orders", 1)
+	moved.awaitLocalStart("orders", 4)
+	moved.stop()
+	b.refusesToStart("lacks the last cut")
+	for _, key := range from.keys("") {
+		must(t, server.Delete(key))
+	}
+	moved.start().read("orders", 0, 5)
+	to.wantOnly(5)
+}
