@@ -29,9 +29,11 @@ func backoff(attempt int, err error) (time.Duration, error) {
 		return 0, err
 	}
 	delays := pace.Backoff{First: 50 * time.Millisecond, Max: s3Backoff}
-	longest := delays.Delay(attempt)
-	return longest/2 + rand.N(longest/2), nil
+	return jittered(delays.Delay(attempt)), nil
 }
+
+// jittered keeps requests that were throttled together from coming back together.
+func jittered(longest time.Duration) time.Duration { return longest/2 + rand.N(longest/2) }
 
 // describe turns an error of the SDK into one sentence with a remedy. It leaves out request ids and local
 // ports, so that a caller can recognize a repeated failure by its text.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -97,8 +96,7 @@ func (r *retryingStore) retry(ctx context.Context, call func() error) error {
 			return fmt.Errorf("%w (tried for %v)", err, time.Since(began).Round(time.Second))
 		}
 		r.warn(err, left)
-		longest := delays.Next()
-		if !pace.Sleep(ctx, min(longest/2+rand.N(longest/2), left)) {
+		if !pace.Sleep(ctx, min(jittered(delays.Next()), left)) {
 			return fmt.Errorf("%w (last attempt: %v)", context.Cause(ctx), err)
 		}
 	}
