@@ -81,6 +81,9 @@ func (x *tiered) upload(g partdir.Segment) *bucket.Segment {
 	log, err := os.ReadFile(g.File)
 	testutil.Must(x.t, err)
 	source := bucket.SegmentSource{TopicID: topicID, Base: g.Base, SizeBytes: int64(len(log)), Log: bytes.NewReader(log)}
+	if g.Base == 0 { // as after kaas restore --topic
+		source.TopicID[0]++
+	}
 	if g.Next >= 0 {
 		source.Aborted = index.ReadAborted(vfs.OS, layout.SegmentFile(x.path(""), g.Base, layout.TxnIndexSuffix), "", g.Base).All
 		source.Snapshot, err = os.ReadFile(layout.SegmentFile(x.path(""), g.Next, layout.SnapshotSuffix))
