@@ -257,8 +257,8 @@ func (c avroCodec) decode(payload []byte) (Decoded, error) {
 	return Decoded{Format: "avro", JSON: r.json, Tree: tree}, r.err
 }
 
-func (c avroCodec) encoder(string) (func(dst, json []byte) ([]byte, error), error) {
-	return func(dst, text []byte) ([]byte, error) {
+func (c avroCodec) encoder(string) (*Encoder, error) {
+	appendPayload := func(dst, text []byte) ([]byte, error) {
 		v, err := parseJSON(text)
 		if err != nil {
 			return nil, err
@@ -272,7 +272,8 @@ func (c avroCodec) encoder(string) (func(dst, json []byte) ([]byte, error), erro
 			payload = (&avroReader{rest: payload}).bytes(c.layout)
 		}
 		return append(dst, payload...), nil
-	}, nil
+	}
+	return &Encoder{appendPayload: appendPayload}, nil
 }
 
 func (c avroCodec) memoryBytes() int {

@@ -82,6 +82,10 @@ func (w *avroWriter) try(union *avroType, branch int, v *jsonValue, depth int) c
 	if union.parts[branch].kind == avroUnion {
 		return choice{err: errNestedUnion}
 	}
+	const attemptBytes = 128 // a choice, and its data or its error
+	if err := w.budget.spend(attemptBytes); err != nil {
+		return choice{err: err}
+	}
 	data, how, err := w.value(nil, union.parts[branch], v, depth)
 	return choice{branch: branch, data: data, fit: how, err: err}
 }

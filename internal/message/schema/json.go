@@ -33,16 +33,17 @@ func (jsonCodec) decode(payload []byte) (Decoded, error) {
 
 func (c jsonCodec) memoryBytes() int { return c.sizeBytes }
 
-func (c jsonCodec) encoder(string) (func(dst, json []byte) ([]byte, error), error) {
+func (c jsonCodec) encoder(string) (*Encoder, error) {
 	v := &jsonValidator{bundle: c.bundle}
 	// Draft 7 is the registry's default. A schema that names no draft may also be older.
 	err := v.compile(jsonschema.Draft7)
 	if err != nil && v.compile(jsonschema.Draft4) != nil {
 		return nil, fmt.Errorf("the schema cannot be used: %.500s", oneLine(err.Error()))
 	}
-	return func(dst, text []byte) ([]byte, error) {
+	appendPayload := func(dst, text []byte) ([]byte, error) {
 		return append(dst, bytes.TrimSpace(text)...), v.validate(text)
-	}, nil
+	}
+	return &Encoder{appendPayload: appendPayload}, nil
 }
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
@@ -67,7 +68,7 @@ func (v *jsonValidator) compile(defaultDraft *jsonschema.Draft) error {
 	for name := range strings.FieldsSeq(jsonFormats) {
 		compiler.RegisterFormat(&jsonschema.Format{Name: name, Validate: func(any) error { return nil }})
 	}
-	root, err := parseJSONSchema(v.root.Schema)
+	root, err := v.parseSchema(v.root.Schema)
 	if err != nil {
 		return err
 	}
@@ -103,24 +104,6 @@ func (v *jsonValidator) validate(text []byte) error {
 	return errors.New(oneLine(cmp.Or(causes, err.Error())))
 }
 
-// parseJSONSchema leaves a schema to the default draft unless it names one that the library has.
-func parseJSONSchema(text string) (any, error) {
-	tree, err := jsonschema.UnmarshalJSON(strings.NewReader(text))
-	keywords, _ := tree.(map[string]any)
-	named, _ := keywords["$schema"].(string)
-	if strings.Contains(named, "draft-03") {
-		return nil, errors.New("it is of draft 3, and only drafts 4 to 2020-12 can be checked")
-	}
-	delete(keywords, "$schema")
-	for mark, draft := range map[string]*jsonschema.Draft{"draft-04": jsonschema.Draft4, "draft-06": jsonschema.Draft6,
-		"draft-07": jsonschema.Draft7, "2019-09": jsonschema.Draft2019, "2020-12": jsonschema.Draft2020} {
-		if strings.Contains(named, mark) {
-			keywords["$schema"] = draft.String()
-		}
-	}
-	return tree, err
-}
-
 // Load takes a schema from the references, and never from its URL. A reference's name is the URL or
 // an end of it. The longest wins, so that id.json is not taken for user/id.json.
 func (v *jsonValidator) Load(location string) (any, error) {
@@ -130,7 +113,10 @@ func (v *jsonValidator) Load(location string) (any, error) {
 	}
 	var text string
 	longest := 0
-	for _, r := range v.references {
+	for i, r := range v.references {
+		if location == pinnedURL(i) {
+			return v.parseSchema(r.text)
+		}
 		name, _, _ := strings.Cut(r.name, "#")
 		end := "/" + strings.TrimLeft(name, "./")
 		if len(end) > longest && (strings.HasSuffix("/"+location, end) || strings.HasSuffix("/"+unescaped, end)) {
@@ -141,7 +127,7 @@ func (v *jsonValidator) Load(location string) (any, error) {
 	if longest == 0 {
 		return nil, errors.New("it is not among the schema's references")
 	}
-	return parseJSONSchema(text)
+	return v.parseSchema(text)
 }
 
 // compilePattern prefers Go's engine, which takes linear time. Lookaround and backreferences need the other.

@@ -43,6 +43,12 @@ func parseJSON(text []byte) (*jsonValue, error) {
 	return (&jsonSplitter{string(text)}).value()
 }
 
+// CheckJSON refuses text of which encoding/json would drop or replace a part.
+func CheckJSON(text []byte) error {
+	_, err := parseJSON(text)
+	return err
+}
+
 // jsonSplitter takes apart text that is known to be valid JSON.
 type jsonSplitter struct{ rest string }
 

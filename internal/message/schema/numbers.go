@@ -2,6 +2,7 @@ package schema
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"math/big"
@@ -146,6 +147,9 @@ func parseFloat(text string, bits int) (float64, error) {
 		return math.Float64frombits(0x7ff8 << 48), nil // the one that Java and Python write
 	}
 	f, err := strconv.ParseFloat(text, bits)
+	if errors.Is(err, strconv.ErrSyntax) {
+		return 0, fmt.Errorf("%.60q is not a number", text)
+	}
 	mantissa, _, hasExponent := strings.Cut(strings.ToLower(text), "e")
 	if err != nil || f == 0 && strings.ContainsAny(mantissa, "123456789") {
 		return 0, fmt.Errorf("%.60s is out of range for a floating-point number of %d bits", text, bits)

@@ -82,12 +82,12 @@ func (c *protobufCodec) rewrite(t protoreflect.MessageDescriptor, text []byte, v
 	return v.appendTo(nil), nil
 }
 
-func (c *protobufCodec) encoder(name string) (func(dst, json []byte) ([]byte, error), error) {
+func (c *protobufCodec) encoder(name string) (*Encoder, error) {
 	t, err := c.typeNamed(name)
 	if err != nil {
 		return nil, err
 	}
-	return func(dst, text []byte) ([]byte, error) {
+	appendPayload := func(dst, text []byte) ([]byte, error) {
 		text, err := c.rewrite(t, text, prepareInput)
 		if err != nil {
 			return nil, err
@@ -97,5 +97,6 @@ func (c *protobufCodec) encoder(name string) (func(dst, json []byte) ([]byte, er
 			return nil, err
 		}
 		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(t.appendIndex(dst), message)
-	}, nil
+	}
+	return &Encoder{MessageType: string(t.FullName()), appendPayload: appendPayload}, nil
 }

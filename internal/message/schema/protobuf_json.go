@@ -149,7 +149,7 @@ func prepareInput(field protoreflect.FieldDescriptor, v *jsonValue) (err error) 
 			{kind: jsonNumber, name: "scale", text: strconv.Itoa(d.scale)},
 		}}
 	case v.kind == jsonString && field.Kind() != protoreflect.StringKind && field.Kind() != protoreflect.BytesKind:
-		_, err = parseDecimal(v.text) // protojson reads "1,000" and "1 000" as 1
+		_, err = parseDecimal(v.text) // protojson only looks at the first token of "1,000"
 	}
 	return err
 }

@@ -37,8 +37,8 @@ var errNoAnswer = fmt.Errorf("%w: it has not answered yet", ErrUnavailable)
 // codec converts the payloads of one schema.
 type codec interface {
 	decode(payload []byte) (Decoded, error)
-	// encoder returns a function that appends a payload. Only Protobuf has several message types.
-	encoder(messageType string) (func(dst, json []byte) ([]byte, error), error)
+	// encoder leaves the id to its caller. Only Protobuf has several message types.
+	encoder(messageType string) (*Encoder, error)
 	// memoryBytes estimates what the codec keeps.
 	memoryBytes() int
 }
@@ -94,11 +94,27 @@ func decode(c codec, payload []byte) (_ Decoded, err error) {
 	return c.decode(payload)
 }
 
-// Encoder returns a function that converts JSON. name is a schema's id, a subject, or SUBJECT:VERSION.
+// Encoder converts JSON with one schema, for one goroutine.
+type Encoder struct {
+	// MessageType is the full name of a Protobuf message.
+	MessageType string
+
+	id            int
+	appendPayload func(dst, json []byte) ([]byte, error)
+}
+
+// Encode returns a key or a value that begins with the schema's id.
+func (e *Encoder) Encode(json []byte) (_ []byte, err error) {
+	defer recoverTo(&err)
+	return e.appendPayload(binary.BigEndian.AppendUint32([]byte{0}, uint32(e.id)), json)
+}
+
+// Encoder downloads a schema. name is a schema's id, a subject, or SUBJECT:VERSION.
 // messageType names a Protobuf message; the default is the schema's first.
 //
 // Unlike Decode, it trusts the schema: the libraries that validate and encode have no budget.
-func (r *Registry) Encoder(ctx context.Context, name, messageType string) (func(json []byte) ([]byte, error), error) {
+func (r *Registry) Encoder(ctx context.Context, name, messageType string) (_ *Encoder, err error) {
+	defer recoverTo(&err)
 	found, err := r.schemaAt(ctx, parseAddress(name))
 	if err != nil {
 		return nil, err
@@ -110,11 +126,12 @@ func (r *Registry) Encoder(ctx context.Context, name, messageType string) (func(
 	if _, isProtobuf := c.(*protobufCodec); messageType != "" && !isProtobuf {
 		return nil, errors.New("only a Protobuf schema has message types")
 	}
-	encode, err := c.encoder(messageType)
-	return func(json []byte) (_ []byte, err error) {
-		defer recoverTo(&err)
-		return encode(binary.BigEndian.AppendUint32([]byte{0}, uint32(found.id)), json)
-	}, err
+	e, err := c.encoder(messageType)
+	if err != nil {
+		return nil, err
+	}
+	e.id = found.id
+	return e, nil
 }
 
 // schemaAt downloads in the background, so that a caller that gives up does not fail the others.

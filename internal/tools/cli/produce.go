@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/message/schema"
 )
 
 const (
@@ -74,6 +76,8 @@ type producer struct {
 	maxBytes                    int32
 	sent, settled, acknowledged atomic.Int64
 	encodeKey, encodeValue      encoder
+	registry                    func() (*schema.Registry, error)
+	notice                      func(format string, args ...any)
 	refused                     chan error // the first failure of a record
 }
 
@@ -209,7 +213,7 @@ func (p *producer) send(ctx context.Context, input io.Reader) error {
 	}
 	lines := newLineReader(input, maxLineBytes, p.Input == "binary-lines")
 	for number := 1; ; number++ {
-		r, err := p.next(input, lines, number)
+		r, err := p.next(ctx, input, lines, number)
 		switch {
 		case ctx.Err() != nil:
 			return errors.New("interrupted before the end of the input")
@@ -230,7 +234,7 @@ func (p *producer) send(ctx context.Context, input io.Reader) error {
 		if len(r.Key)+len(r.Value) > int(p.maxBytes) {
 			return p.tooLarge(number)
 		}
-		if err := cmp.Or(p.encodeKey.apply("key", &r.Key), p.encodeValue.apply("value", &r.Value)); err != nil {
+		if err := cmp.Or(p.encodeKey.apply(r, &r.Key), p.encodeValue.apply(r, &r.Value)); err != nil {
 			return fmt.Errorf("line %d of the input: %w", number, err)
 		}
 		for _, header := range p.Headers {
@@ -262,7 +266,7 @@ func (p *producer) settle(number int, err error) {
 }
 
 // next returns the record of the next line, or nil for a blank line where JSON or a key is expected.
-func (p *producer) next(in io.Reader, lines *lineReader, number int) (*kgo.Record, error) {
+func (p *producer) next(ctx context.Context, in io.Reader, lines *lineReader, number int) (*kgo.Record, error) {
 	switch p.Input {
 	case "raw":
 		if number > 1 {
@@ -275,10 +279,10 @@ func (p *producer) next(in io.Reader, lines *lineReader, number int) (*kgo.Recor
 		if err != nil || len(bytes.TrimSpace(line)) == 0 {
 			return nil, err
 		}
-		return decodeRecord(line)
+		return p.readJSONLine(ctx, line)
 	}
 	line, err := lines.next()
-	if err == nil && p.encodeValue != nil && len(bytes.TrimSpace(line)) == 0 {
+	if err == nil && p.encodeValue.schema != nil && len(bytes.TrimSpace(line)) == 0 {
 		return nil, nil
 	}
 	if err != nil || p.KeySeparator == "" {

@@ -4,6 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/message/schema"
 )
 
 // SchemaChoice names a schema of the registry: its id, a subject, or SUBJECT:VERSION.
@@ -13,41 +20,57 @@ type SchemaChoice struct {
 	MessageType string
 }
 
-// encoder is nil without a schema.
-type encoder func(json []byte) ([]byte, error)
+// encoder converts the keys or the values of the input.
+type encoder struct {
+	role   schema.Role
+	choice SchemaChoice
+	// schema is nil if the bytes are sent as they are.
+	schema *schema.Encoder
+	// warned is set once the user knows that decoded JSON is ignored.
+	warned bool
+}
 
-func (s *Session) prepareEncoders(ctx context.Context, p *producer) (err error) {
-	if p.encodeKey, err = s.encoderOf(ctx, p.KeySchema); err != nil {
-		return fmt.Errorf("the key's schema %s: %w", p.KeySchema.Name, err)
-	}
-	if p.encodeValue, err = s.encoderOf(ctx, p.ValueSchema); err != nil {
-		return fmt.Errorf("the value's schema %s: %w", p.ValueSchema.Name, err)
+func (s *Session) prepareEncoders(ctx context.Context, p *producer) error {
+	p.registry = sync.OnceValues(s.registry)
+	p.notice = s.notice
+	p.encodeKey = encoder{role: schema.Key, choice: p.KeySchema}
+	p.encodeValue = encoder{role: schema.Value, choice: p.ValueSchema}
+	for _, e := range [...]*encoder{&p.encodeKey, &p.encodeValue} {
+		if err := p.findSchema(ctx, e); err != nil {
+			return fmt.Errorf("the %s's schema %s: %w", e.role, e.choice.Name, err)
+		}
 	}
 	return nil
 }
 
-func (s *Session) encoderOf(ctx context.Context, choice SchemaChoice) (encoder, error) {
-	if choice == (SchemaChoice{}) {
-		return nil, nil
-	} else if choice.Name == "" {
-		return nil, errors.New("a message type needs a schema")
+func (p *producer) findSchema(ctx context.Context, e *encoder) error {
+	switch {
+	case e.choice == SchemaChoice{}:
+		return nil
+	case e.choice.Name == "":
+		return errors.New("a message type needs a schema")
+	case slices.ContainsFunc(p.Headers, func(h string) bool { return strings.HasPrefix(h, e.role.Header()+"=") }):
+		return fmt.Errorf("--header %s would name another schema; leave it out", e.role.Header())
 	}
-	registry, err := s.registry()
+	registry, err := p.registry()
 	if err != nil {
-		return nil, err
+		return err
 	} else if registry == nil {
-		return nil, errors.New("no registry is known; set schema.registry.url")
+		return errors.New("no registry is known; set schema.registry.url")
 	}
-	return registry.Encoder(ctx, choice.Name, choice.MessageType)
+	e.schema, err = registry.Encoder(ctx, e.choice.Name, e.choice.MessageType)
+	return err
 }
 
-// apply leaves a null as it is.
-func (encode encoder) apply(what string, data *[]byte) (err error) {
-	if encode == nil || *data == nil {
+// apply encodes data, which is the key or the value of r. It leaves a null as it is.
+func (e *encoder) apply(r *kgo.Record, data *[]byte) (err error) {
+	if e.schema == nil || *data == nil {
 		return nil
 	}
-	if *data, err = encode(*data); err != nil {
-		return fmt.Errorf("the %s is not JSON that fits its schema: %.300v", what, err)
+	if *data, err = e.schema.Encode(*data); err != nil {
+		return fmt.Errorf("the %s is not JSON that fits its schema: %.300v", e.role, err)
 	}
+	// The id is now in the first bytes, and a deserializer would prefer a copied header to them.
+	r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == e.role.Header() })
 	return nil
 }

@@ -100,10 +100,12 @@ func decodeRecord(line []byte) (*kgo.Record, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf(`%w; expected an object such as {"key":"k","value":"v"}`, err)
-	case present.Value == nil && j.ValueBase64 == nil:
+	case present.Value == nil && j.ValueBase64 == nil && j.DecodedValue == nil:
 		return nil, errors.New(`it has no "value"; write "value":null for a tombstone`)
 	case !utf8.Valid(line):
 		return nil, errors.New("it is not UTF-8; put binary data into keyBase64 and valueBase64")
+	case j.Key != nil && j.KeyBase64 != nil, j.Value != nil && j.ValueBase64 != nil:
+		return nil, errors.New("it has a key or a value both as text and in Base64; remove one of them")
 	}
 	r := &kgo.Record{Key: fromJSON(j.Key, j.KeyBase64), Value: fromJSON(j.Value, j.ValueBase64)}
 	for _, h := range j.Headers {
