@@ -71,7 +71,7 @@ func outcomeOfStart(t *testing.T, s *Server) (outcome, reason string) {
 			})
 			return outcome, reason
 		case <-time.After(time.Millisecond):
-			if _, reason := s.health.State(); strings.Contains(reason, "wrong volume") {
+			if _, reason := s.health.State(); strings.Contains(reason, "volumes: ") {
 				cancel()
 				<-started
 				return "waits", reason

@@ -68,14 +68,23 @@ func (v Volume) compare(clusterID string, kubernetes lineage.Witness) error {
 		return err
 	}
 	if relation == lineage.EmptyVolume || relation == lineage.Foreign {
-		return fmt.Errorf("%w: %s %s, but the volume of cluster.id %s is expected; "+
+		return wrongVolume("%s %s, but the volume of cluster.id %s is expected; "+
 			"mount it there, or correct log.dirs",
-			lineage.ErrWrongVolume, v.Path, describeOwner(clusterID), kubernetes.ClusterID)
+			v.Path, describeOwner(clusterID), kubernetes.ClusterID)
 	}
-	return fmt.Errorf("%w: %s is an older copy or a clone of the volume from which this cluster "+
+	return wrongVolume("%s is an older copy or a clone of the volume from which this cluster "+
 		"served at %s; mount that one there (the chart's storage.existingClaim), or a copy of it "+
 		"that was made after all brokers had stopped",
-		lineage.ErrWrongVolume, v.Path, time.UnixMilli(lacking.TimeMs).UTC().Format(time.RFC3339))
+		v.Path, time.UnixMilli(lacking.TimeMs).UTC().Format(time.RFC3339))
+}
+
+// wrongVolumeError is a lineage.ErrWrongVolume whose text begins with the volume's path.
+type wrongVolumeError struct{ error }
+
+func (wrongVolumeError) Unwrap() error { return lineage.ErrWrongVolume }
+
+func wrongVolume(format string, args ...any) error {
+	return wrongVolumeError{fmt.Errorf(format, args...)}
 }
 
 func describeOwner(clusterID string) string {
