@@ -390,5 +390,7 @@ func (l *load) follow() (verify func()) {
 			defer l.mu.Unlock()
 			return ctx.Err() != nil || slices.Equal(read, l.written)
 		})
+		cancel() // the test may go on with another volume
+		reader.Wait()
 	}
 }
