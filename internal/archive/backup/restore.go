@@ -189,6 +189,8 @@ func (r *restorer) writeTargets(ctx context.Context, newest bucket.CutID, target
 	}
 	if left := remoteBytes(targets); left > 0 {
 		fmt.Fprintf(r.Progress, "%s of tiered topics stay in the bucket; the brokers need object.storage.url=%s to serve them\n", sizetext.MiB(left), r.Bucket)
+		fmt.Fprintf(r.Progress, "they are reserved for the old volume too, and do not expire until "+
+			"you run kaas backup --release %s\n", r.Bucket)
 	}
 	if !r.ForceNodeID && r.from.NodeID >= 0 {
 		r.NodeID = r.from.NodeID
