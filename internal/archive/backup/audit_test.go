@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -12,6 +13,8 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/absence"
+	"kaas/internal/base/remotelog"
+	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
@@ -149,6 +152,11 @@ func TestEmptiedPrefixWithEvictedSegmentsFailsTheBackup(t *testing.T) {
 		if s := a.archiver.Status(); s.Err == nil && s.Damage == nil || len(a.objects("claims/")) > 4 {
 			t.Errorf("the status is %+v, and the bucket has %v", s, a.objects(""))
 		}
+		f.checkpoint(layout.LogStartName, 3) // as DeleteRecords does
+		testutil.Must(t, remotelog.Write(vfs.OS, filepath.Join(f.data, "orders-0"), new(remotelog.File)))
+		a.audited()
+		a.audited()
+		a.isSound()
 	}
 }
 

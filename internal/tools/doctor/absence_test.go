@@ -82,7 +82,9 @@ func TestSkipDamagedWithRemoteSegments(t *testing.T) {
 		remote := x.partition.Segments[missing].Base < p.Tiers().LocalStartOffset
 		testutil.Must(t, s.Close(t.Context()))
 		_, err = backup.Take(t.Context(), o)
-		testutil.Must(t, err)
+		if remote != (err != nil) || remote && !strings.Contains(err.Error(), "the newest cut cannot be restored") {
+			t.Errorf("without segment %d, the backup ends with %v", missing, err)
+		}
 		// A restore reads no remote segment, so only a check finds that one is missing.
 		_, err = backup.Verify(t.Context(), o)
 		report := x.run(Check, Options{Bucket: x.store})
