@@ -143,13 +143,9 @@ func committedValues(t testing.TB, b *Broker, partition int32) []string {
 	t.Helper()
 	log := b.topic("t").partitions[partition].log
 	testutil.Await(t, "every transaction has ended", func() bool { return log.LastStableOffset() == log.LogEndOffset() })
-	aborted := map[int64]int64{}
-	all, err := log.AbortedTransactions(0, log.LogEndOffset(), nil)
+	aborted, err := log.AbortedTransactions(0, log.LogEndOffset(), nil)
 	if err != nil {
 		t.Fatal(err)
-	}
-	for _, a := range all {
-		aborted[a.LastOffset] = a.FirstOffset<<32 | a.ProducerID
 	}
 	var values []string
 	slice, err := log.Read(0, 1<<20, true, logstore.ReadCommitted)
@@ -164,8 +160,8 @@ func committedValues(t testing.TB, b *Broker, partition int32) []string {
 		}
 		rest = after
 		hidden := v.IsControl()
-		for last, first := range aborted {
-			hidden = hidden || v.ProducerID() == first&0xffffffff && v.BaseOffset() >= first>>32 && v.BaseOffset() <= last
+		for _, a := range aborted {
+			hidden = hidden || v.ProducerID() == a.ProducerID && v.BaseOffset() >= a.FirstOffset && v.BaseOffset() <= a.LastOffset
 		}
 		if !hidden {
 			seen, _ := valuesOf(t, v)
