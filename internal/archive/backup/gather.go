@@ -60,6 +60,7 @@ func (t *term) startGathering() {
 func (t *term) startJob(p *tracked, j *job) {
 	j.writer, j.uploads, j.log, j.entry, j.deep = t.writer, t.uploads, partitionLog{place: p.log.place}, p.entry, p.deep
 	j.lost, j.missing = t.lostOf(p), t.audits.missing
+	_, j.shared = t.source.(*cluster)
 	if j.entry == nil {
 		j.entry = new(bucket.Partition)
 	}

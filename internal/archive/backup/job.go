@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/absence"
@@ -32,6 +33,7 @@ type job struct {
 	entry   *bucket.Partition
 	lost    []absence.Range
 	missing missingObjects
+	shared  bool // the log is a cluster's
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -187,7 +189,10 @@ func (j *job) choose(ctx context.Context, plan *partdir.Plan) (candidates []cand
 			}
 			continue
 		}
-		durable := !g.Swapping && (plan.HasSums(g.Base) || g.Limited || g.Next <= plan.Point || j.direct && g.Next != plan.Segments[len(plan.Segments)-1].Base)
+		// A recovery point at the segment's end can be older than the roll, whose snapshot follows it.
+		// Without that snapshot in its object, a restore would have to download the segment.
+		recovered := g.Next < plan.Point || g.Next == plan.Point && slices.Contains(plan.Snapshots, g.Next)
+		durable := !g.Swapping && (plan.HasSums(g.Base) || g.Limited || recovered || j.direct && g.Next != plan.Segments[len(plan.Segments)-1].Base)
 		// Only the cleaner may make a segment smaller. Its checkpoint follows its last segment.
 		shrinks := c.rewrites && fits && sizeBytes < sizeOf(segments[from:to]) && plan.CleanedTo < g.Next
 		if fits && durable && !shrinks && sizeBytes > 0 && !(blocked && c.rewrites) {
@@ -262,6 +267,19 @@ func (j *job) putSegments(ctx context.Context, plan *partdir.Plan, candidates []
 	return uploaded, cmp.Or(failure, ofUpload(context.Cause(ctx)))
 }
 
+// archiveSnapshotTime is how long a sealed segment waits for its producer snapshot.
+const archiveSnapshotTime = 10 * time.Second
+
+// snapshotFollows reports whether a roll may be about to write the snapshot at a segment's end. In a
+// cluster that comes after the sums.
+func (j *job) snapshotFollows(c candidate) bool {
+	if !j.shared || c.rewrites || c.Limited {
+		return false
+	}
+	sums := stampOf(j.log.volume, layout.SegmentFile(j.log.path, c.Base, layout.SumsSuffix))
+	return time.Since(time.Unix(sums.modified.Sec, 0)).Abs() < archiveSnapshotTime
+}
+
 func (j *job) putSegment(ctx context.Context, plan *partdir.Plan, c candidate) (*bucket.Segment, error) {
 	l := &j.log
 	f, err := l.openFile(c.File)
@@ -278,6 +296,9 @@ func (j *job) putSegment(ctx context.Context, plan *partdir.Plan, c candidate) (
 	}
 	source.Aborted = aborted.All
 	source.Snapshot, err = vfs.ReadFile(l.fs(), layout.SegmentFile(l.path, c.Next, layout.SnapshotSuffix), limits.BackupFileBytes)
+	if errors.Is(err, fs.ErrNotExist) && j.snapshotFollows(c) {
+		return nil, transient{err}
+	}
 	// Compaction replaces the files beside the log first, and the log last.
 	if now := stampOf(l.volume, c.File); now.inode != c.stamp.inode || now.modified != c.stamp.modified && !c.Limited ||
 		exists(name(layout.LogSuffix+layout.SwapSuffix)) || !exists(name(layout.SumsSuffix)) && plan.HasSums(c.Base) {

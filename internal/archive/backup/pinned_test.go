@@ -162,6 +162,22 @@ func TestCutThatExpiresBeforeItsPinIsRefused(t *testing.T) {
 	fails(t, "has just left the restore window")(s, err)
 }
 
+func TestSegmentObjectWaitsForTheSnapshotOfItsRoll(t *testing.T) {
+	f := newFixture(t)
+	f.append("orders-0", 5, nil)
+	f.checkpoint(layout.RecoveryPointName, 5)
+	a := archive(t, nil, f.data)
+	a.settle()
+	want := producer.New().Encode()
+	f.write(layout.SegmentFile("orders-0", 5, layout.SnapshotSuffix), want)
+	a.stop()
+	a.settle()
+	locator, _ := a.cut().Partitions[0].Segment(3).Locator()
+	if _, got, err := bucket.ReadTrailer(t.Context(), a.memory, locator); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the object has the snapshot %x, %v", got, err)
+	}
+}
+
 func TestPinOfAKilledCommandExpires(t *testing.T) {
 	d := newDeletedTopic(t)
 	d.f.write("kaas-bucket/pins/AAAAAAAAAAAAAAAAAAAAAQ.3.1000.00000001-00000002-00000003-00000004.000000000000001f", nil)
