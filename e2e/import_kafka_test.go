@@ -357,8 +357,8 @@ func continueAfterImport(t *testing.T, b *broker, open *kmsg.EndTxnRequest) {
 	ctx, cancel := context.WithTimeout(testContext(t), time.Minute)
 	defer cancel()
 	client := b.client(t)
-	if id, _, err := client.ProducerID(ctx); err != nil || id < 1000 || id > 10000 {
-		t.Errorf("producer id %d does not follow Kafka's blocks of 1000: %v", id, err)
+	if id, _, err := client.ProducerID(ctx); err != nil || id < time.Now().Add(-time.Hour).UnixMilli()<<10 {
+		t.Errorf("producer id %d is not from the clock, so Kafka may have given it out: %v", id, err)
 	}
 	ended, err := open.RequestWith(ctx, client)
 	must(t, err)

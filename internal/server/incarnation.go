@@ -264,11 +264,8 @@ func (i *incarnation) watch(ctx context.Context) {
 // takeProducerIDs implements logstore.Options.ProducerIDs.
 func (i *incarnation) takeProducerIDs() (first, count int64, err error) {
 	_, err = i.log.Update(context.Background(), func(c *assignment.Change) error {
-		if c.NextProducerID == 0 {
-			c.NextProducerID = checkpoint.ProducerIDAt(time.Now().UnixMilli())
-		}
-		first = c.NextProducerID
-		c.NextProducerID += limits.ProducerIDBlock
+		first = max(c.NextProducerID, checkpoint.ProducerIDAt(time.Now().UnixMilli()))
+		c.NextProducerID = first + limits.ProducerIDBlock
 		return nil
 	})
 	return first, limits.ProducerIDBlock, err

@@ -23,8 +23,21 @@ func TestNewClusterGivesOutNewProducerIDs(t *testing.T) {
 		}
 		highest = id
 	}
-	check("standalone", startIn(t, t.TempDir()).Addr("PLAINTEXT"))
-	check("cluster", f.startBroker().Addr("PLAINTEXT"))
+	for mode, start := range map[string]func(dir string) *configured{
+		"standalone": func(dir string) *configured { return startIn(t, dir) },
+		"cluster":    func(dir string) *configured { return f.startBroker("log.dirs=" + dir) },
+	} {
+		run := func(volume, dir string) {
+			c := start(dir)
+			check(mode+" on "+volume, c.Addr("PLAINTEXT"))
+			c.end()
+		}
+		dir := t.TempDir()
+		run("a new volume", dir)
+		snapshot := copyOfVolume(t, dir)
+		run("the same volume", dir)
+		run("a snapshot", snapshot)
+	}
 	dev, _, err := startFromEnv(t, true, t.TempDir(), appsPlaintext)
 	testutil.Must(t, err)
 	check("dev", dev.Addr("APPS"))

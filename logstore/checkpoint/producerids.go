@@ -69,12 +69,12 @@ func encodeProducerIDs(next int64) []byte {
 }
 
 // ProducerIDAt returns an id above all that any cluster has given out before the given time, since
-// none gives out 1,024 per millisecond. A new or restored cluster starts there. Producers of its
-// predecessor may still be running, and if a new producer got one of their ids, its records would
-// be acknowledged as duplicates and not stored.
+// none gives out 1,024 per millisecond. Every start continues there, because the volume may be new,
+// restored or a snapshot. Producers of its predecessor may still be running, and if a new producer
+// got one of their ids, its records would be acknowledged as duplicates and not stored.
 func ProducerIDAt(nowMs int64) int64 { return max(nowMs, 0) << 10 }
 
-// Settle chooses the next id from the clock if the store is new, or if the file is lost, damaged or
+// Settle chooses the next id from the clock, and replaces a file that is lost, damaged or
 // older than the logs. known is the result of Open, and used says that the store has records. seen
 // has the ids in the logs; those above the clock's were made up by a client.
 func (p *ProducerIDs) Settle(known, used bool, seen iter.Seq[int64], nowMs int64, logger *slog.Logger) {
@@ -85,6 +85,7 @@ func (p *ProducerIDs) Settle(known, used bool, seen iter.Seq[int64], nowMs int64
 		}
 	}
 	if known && !p.behind(highest) { // a file with 0 has given out no id, and counts as new
+		p.skipTo(all + 1)
 		return
 	}
 	name := filepath.Join(p.dir, ProducerIDsName)
@@ -94,6 +95,14 @@ func (p *ProducerIDs) Settle(known, used bool, seen iter.Seq[int64], nowMs int64
 	if err := p.StartAbove(all); err != nil { // none is given out before the file is there
 		logger.Warn("producer id file not written; retrying at the first allocation", "file", name, "error", err)
 	}
+}
+
+// skipTo writes nothing, since Next reserves a block before it gives out an id.
+func (p *ProducerIDs) skipTo(id int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.reserved = max(p.reserved, id)
+	p.nextID = p.reserved
 }
 
 // behind says that an id was given out which the file takes for new.

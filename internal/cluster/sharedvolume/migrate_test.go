@@ -176,7 +176,7 @@ func checkPlainAgain(t *testing.T, dirs []string, node int32, ends map[string]in
 	}
 	store := openStore(t, dirs, node)
 	id, err := store.NextProducerID()
-	if id <= producerID || id > producerID+1<<20 || !store.Known().Complete() || store.Known().Home() != dirs[0] {
+	if id <= producerID || id > max(producerID+1<<20, checkpoint.ProducerIDAt(time.Now().UnixMilli()+1)) || !store.Known().Complete() || store.Known().Home() != dirs[0] {
 		t.Errorf("producer id %d after %d; missing: %v", id, producerID, store.Known().Missing())
 	}
 	_, strayErr := store.Ensure("stray", strayID, 0, logconfig.Default())
@@ -215,11 +215,11 @@ func TestWayBackResumesAfterACrash(t *testing.T) {
 	ends := endOffsets(t, twoDirs(original), oldNode)
 	p := openPool(t, Options{Dirs: twoDirs(original)})
 	setPhase(t, p, start(t, p, 2).ID, assignment.Stopped)
-	change(t, p, func(c *assignment.Change) { c.NextProducerID = 5_000_000 })
+	change(t, p, func(c *assignment.Change) { c.NextProducerID = 1 << 60 })
 	atEveryCrash(t, original, func(_ int64, dirs []string, crashing vfs.FS) {
 		_ = toPlain(t.Context(), Options{Dirs: dirs, fs: crashing}, 3)
 		testutil.Must(t, toPlain(t.Context(), Options{Dirs: dirs, fs: unsynced{vfs.OS}}, 3))
-		checkPlainAgain(t, dirs, 3, ends, 5_000_000-1)
+		checkPlainAgain(t, dirs, 3, ends, 1<<60-1)
 		for _, dir := range dirs {
 			if names := list(t, dir); slices.Contains(names, clusterName) || slices.Contains(names, incarnationsName) {
 				t.Errorf("%s has %v", dir, names)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"kaas/internal/base/vfs"
 	"kaas/logstore"
@@ -176,7 +177,7 @@ func TestSeveralDirectories(t *testing.T) {
 	}
 	has(t, contents(t, first), "/resources/kafkatopic-orders.yaml", "topicId: "+ordersID.String(), " "+second+"\n")
 
-	store, err := logstore.Open(t.Context(), logstore.Options{Dirs: []string{second, first}, BrokerID: 7})
+	store, err := logstore.Open(t.Context(), logstore.Options{Clock: func() time.Time { return time.UnixMilli(1) }, Dirs: []string{second, first}, BrokerID: 7})
 	must(t, err)
 	defer func() { must(t, store.Close(context.Background())) }()
 	if id, err := store.NextProducerID(); id != 3000 || err != nil || len(store.All()) != 1 {
