@@ -254,7 +254,8 @@ func (c avroCodec) decode(payload []byte) (Decoded, error) {
 		again.buildsTree = true
 		return again.value(c.layout, 0)
 	}
-	return Decoded{Format: "avro", JSON: r.json, Tree: tree}, r.err
+	return Decoded{Format: "avro", Hidden: func() error { return r.hidden },
+		JSON: r.json, Tree: tree}, r.err
 }
 
 func (c avroCodec) encoder(string) (*Encoder, error) {

@@ -27,6 +27,8 @@ type avroReader struct {
 	buildsTree bool
 	// aliases counts the wrappers in the tree.
 	aliases int
+	// hidden is the result of Decoded.Hidden.
+	hidden error
 }
 
 func newAvroReader(payload []byte) *avroReader {
@@ -160,7 +162,11 @@ func (r *avroReader) primitive(kind avroKind) {
 			r.json = appendFloat(r.json, math.Float64frombits(binary.LittleEndian.Uint64(b)), 64)
 		}
 	case avroString:
-		r.json = appendString(r.json, string(r.take(r.long())))
+		text := r.take(r.long())
+		if !utf8.Valid(text) {
+			r.hidden = errors.New("bytes of a string that are not UTF-8")
+		}
+		r.json = appendString(r.json, string(text))
 	}
 }
 

@@ -67,6 +67,10 @@ func parseURLs(list string) (urls []string, login string, _ error) {
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 			return nil, "", errors.New("schema.registry.url must be http:// or https:// URLs, separated by commas")
 		}
+		if strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") { // errors would quote the password
+			return nil, "", errors.New("schema.registry.url has an @ after its host; " +
+				"percent-encode the password, or put it into basic.auth.user.info")
+		}
 		if password, given := u.User.Password(); given {
 			login = u.User.Username() + ":" + password
 		}

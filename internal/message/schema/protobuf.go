@@ -3,10 +3,13 @@ package schema
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
@@ -34,7 +37,18 @@ func (c *protobufCodec) decode(payload []byte) (Decoded, error) {
 	t := message.Descriptor()
 	text, err := c.toJSON(message, budgetFor(payload))
 	return Decoded{Format: "protobuf", MessageType: string(t.FullName()), JSON: text,
-		Tree: func() any { return c.treeOf(t, text) }}, err
+		Tree:   func() any { return c.treeOf(t, text) },
+		Hidden: func() error { return c.findUnknown(message) }}, err
+}
+
+// findUnknown also looks into nested messages and the contents of an Any.
+func (c *protobufCodec) findUnknown(message protoreflect.Message) error {
+	return protorange.Options{Resolver: c.types}.Range(message, func(at protopath.Values) error {
+		if at.Index(-1).Step.Kind() == protopath.UnknownAccessStep {
+			return errors.New("fields that its schema lacks")
+		}
+		return nil
+	}, nil)
 }
 
 // unmarshal takes the first type at the path that knows all fields of the payload. Failing that, it
@@ -66,17 +80,18 @@ func (c *protobufCodec) toJSON(message protoreflect.Message, memory budget) ([]b
 		err = json.Compact(&compact, text)
 		return compact.Bytes(), err
 	}
-	return c.rewrite(message.Descriptor(), text, func(field protoreflect.FieldDescriptor, v *jsonValue) error {
+	show := func(field protoreflect.FieldDescriptor, v *jsonValue) error {
 		return showDecimal(field, v, &memory)
-	})
+	}
+	return protobufWalk{types: c.types, visit: show}.rewrite(message.Descriptor(), text)
 }
 
-func (c *protobufCodec) rewrite(t protoreflect.MessageDescriptor, text []byte, visit func(protoreflect.FieldDescriptor, *jsonValue) error) ([]byte, error) {
+func (w protobufWalk) rewrite(t protoreflect.MessageDescriptor, text []byte) ([]byte, error) {
 	v, err := parseJSON(text)
 	if err != nil {
 		return nil, err
 	}
-	if err := (protobufWalk{c.types, visit}).message(t, v); err != nil {
+	if err := w.message(t, v); err != nil {
 		return nil, err
 	}
 	return v.appendTo(nil), nil
@@ -88,7 +103,7 @@ func (c *protobufCodec) encoder(name string) (*Encoder, error) {
 		return nil, err
 	}
 	appendPayload := func(dst, text []byte) ([]byte, error) {
-		text, err := c.rewrite(t, text, prepareInput)
+		text, err := protobufWalk{types: c.types, visit: prepareInput, isInput: true}.rewrite(t, text)
 		if err != nil {
 			return nil, err
 		}

@@ -17,12 +17,17 @@ type protobufWalk struct {
 	types protobufTypes
 	// visit gets each scalar and each of Confluent's decimals, and may change it.
 	visit func(protoreflect.FieldDescriptor, *jsonValue) error
+	// isInput says that protojson will read the result.
+	isInput bool
 }
 
 func (w protobufWalk) message(t protoreflect.MessageDescriptor, v *jsonValue) error {
 	switch {
 	case t.FullName() == anyName:
 		return w.contents(v)
+	case t.FullName() == "google.protobuf.Timestamp" && strings.Contains(v.text, ","):
+		// After a comma, protojson drops the digits beyond nanoseconds.
+		return fmt.Errorf("%v has a comma; write the fraction after a point", v)
 	case t.ParentFile().Package() == "google.protobuf":
 		// A wrapper is written as its value, and a Struct as any JSON.
 		if wrapped := t.Fields().ByName("value"); wrapped != nil && t.Fields().Len() == 1 {
@@ -36,6 +41,10 @@ func (w protobufWalk) message(t protoreflect.MessageDescriptor, v *jsonValue) er
 		if field := w.fieldNamed(t, member.name); field != nil {
 			if err := w.field(field, member); err != nil {
 				return within(member.name, err)
+			}
+			// protojson would prefer another field whose json_name this is.
+			if w.isInput && t.Fields().ByJSONName(member.name) != nil {
+				member.name = field.JSONName()
 			}
 		}
 	}
@@ -158,7 +167,7 @@ func prepareInput(field protoreflect.FieldDescriptor, v *jsonValue) (err error) 
 // as strings, and whole doubles as integers.
 func (c *protobufCodec) treeOf(t protoreflect.MessageDescriptor, text []byte) any {
 	typed := map[*jsonValue]any{}
-	walk := protobufWalk{c.types, func(field protoreflect.FieldDescriptor, v *jsonValue) (err error) {
+	walk := protobufWalk{types: c.types, visit: func(field protoreflect.FieldDescriptor, v *jsonValue) (err error) {
 		switch field.Kind() {
 		case protoreflect.FloatKind, protoreflect.DoubleKind:
 			typed[v] = v.float()

@@ -39,7 +39,7 @@ func TestProtobufAsRegistriesHoldIt(t *testing.T) {
 		{envelope, delimited(1, "x/google.protobuf.Duration") + delimited(2, "\x08\x05"), `{"@type":"x/google.protobuf.Duration","value":"5s"}`},
 	} {
 		c, payload, json := proto3Of(t, row[0]), "\x00"+delimited(1, row[1]), `{"v":`+row[2]+`}`
-		c.shows(payload, json)
+		testutil.Must(t, c.shows(payload, json).Hidden())
 		c.stores(json, payload)
 	}
 }
@@ -105,6 +105,15 @@ func TestProtobufRefusesWhatItWouldChange(t *testing.T) {
 	} {
 		c.refuses(json, reason)
 	}
+}
+
+func TestProtobufNamesAndTimesAreStoredAsTyped(t *testing.T) {
+	t.Parallel()
+	c := proto3Of(t, `import "google/protobuf/timestamp.proto"; message M {
+		int32 a = 1 [json_name = "b"]; int32 b = 2 [json_name = "c"]; google.protobuf.Timestamp at = 3; }`)
+	c.stores(`{"a":1,"b":2}`, "\x00\x08\x01\x10\x02")
+	c.stores(`{"b":2}`, "\x00\x10\x02")
+	c.refuses(`{"at":"2026-01-01T00:00:00,1234567891Z"}`, "has a comma")
 }
 
 func TestProtobufTreeHasTheTypesOfTheSchema(t *testing.T) {

@@ -53,6 +53,8 @@ type Decoded struct {
 	JSON        []byte
 	// Tree, if set, returns maps, lists and scalars with types that JSON cannot tell.
 	Tree func() any
+	// Hidden, if set, returns an error that names what JSON leaves out of the bytes, or nil.
+	Hidden func() error
 }
 
 // Registry caches schemas. It is safe for concurrent use.

@@ -74,6 +74,12 @@ func (p *producer) readJSONLine(ctx context.Context, line []byte) (*kgo.Record, 
 }
 
 func (d decodedPart) useJSON() error {
+	if stored := d.stored.Decoded; stored != nil && stored.Hidden != nil {
+		if hidden := stored.Hidden(); hidden != nil {
+			return fmt.Errorf("its %s would lose %w; leave out --%[1]s-schema to send the bytes, "+
+				"or remove them from the line to send only %[3]s", d.role, hidden, d.name)
+		}
+	}
 	switch stored := d.stored.Decoded; {
 	case stored == nil && json.Valid(*d.data) && !schema.SameJSON(*d.data, d.typed):
 		return fmt.Errorf("its %s and its %s are different JSON; remove one of them", d.role, d.name)

@@ -14,7 +14,8 @@ import (
 func TestEditedDecodedValueIsNeverIgnoredInSilence(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(registrytest.Handler("", registrytest.Schema{Text: `"int"`},
-		registrytest.Schema{Type: "PROTOBUF", Text: `syntax = "proto3"; message A {} message B {}`}))
+		registrytest.Schema{Type: "PROTOBUF", Text: `syntax = "proto3"; message A { A a = 1; } message B {}`},
+		registrytest.Schema{Text: `"string"`}))
 	defer server.Close()
 	const id, seven = `\u0000\u0000\u0000\u0000\u0001`, `"\u0000\u0000\u0000\u0000\u0001\u000e"`
 	const inHeader = `"value":"\u000e","headers":[{"key":"__value_schema_id","value":"` + id + `"}]`
@@ -34,6 +35,8 @@ func TestEditedDecodedValueIsNeverIgnoredInSilence(t *testing.T) {
 		{server.URL, "1", `"value":"9","decodedValue":8`, "its value and its decodedValue are different"},
 		{server.URL, "1", `"value":null,"decodedValue":8`, "its value is null"},
 		{server.URL, "2", `"valueBase64":"AAAAAAICAg==","decodedValue":{}`, "its value has the type B and would get the type A"},
+		{server.URL, "2", `"valueBase64":"AAAAAAIACgIQAQ==","decodedValue":{"a":{}}`, "its value would lose fields"},
+		{server.URL, "3", `"valueBase64":"AAAAAAMC/A==","decodedValue":"\ufffd"`, "its value would lose bytes"},
 	} {
 		registry, _, err := schema.Open(map[string]string{"schema.registry.url": c.url})
 		testutil.Must(t, err)
