@@ -142,6 +142,12 @@ AWS_ENDPOINT_URL.`,
 			if err == nil {
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s; copied %s\n", describeBackup(o, s), sizetext.MiB(s.CopiedBytes))
 			}
+			if err == nil && force {
+				fmt.Fprintf(o.Progress, "%s belongs to this volume now\n", o.Bucket)
+			}
+			if err == nil && release {
+				fmt.Fprintf(o.Progress, "%s reserves no segments for other volumes now\n", o.Bucket)
+			}
 			return err
 		},
 	})

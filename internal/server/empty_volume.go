@@ -59,7 +59,7 @@ func (s *Server) refuseEmptyVolume(ctx context.Context) error {
 // awaitBucket asks until the bucket accepts the volume, or until waiting cannot help.
 func (s *Server) awaitBucket(ctx context.Context, place bucket.Place) error {
 	reason := fmt.Sprintf("waiting for %s: this volume is new, and the bucket may hold the backup "+
-		"of a cluster. To start without it, remove object.storage.url", s.bucket)
+		"of a cluster. To start without it, turn tiering off and remove object.storage.url", s.bucket)
 	s.health.NotReady("bucket", reason)
 	defer s.health.Ready("bucket")
 	// A request to a silent server takes long to fail.

@@ -129,7 +129,7 @@ func wantOutcome(t *testing.T, s *Server, bucketBefore objstore.Store, want stri
 		return
 	}
 	hasWayOut := false
-	for _, text := range []string{"; mount ", "kaas restore", "Correct object.storage.url"} {
+	for _, text := range []string{"; mount ", "kaas restore", "Correct the endpoint"} {
 		hasWayOut = hasWayOut || strings.Contains(reason, text)
 	}
 	if !hasWayOut {

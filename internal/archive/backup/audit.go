@@ -171,8 +171,10 @@ func (t *term) findDamage() (damage error) {
 			gone = headLength(segments, p.log.head.first)
 		}
 		if gone > 0 {
-			return fmt.Errorf("%w, and %w. Bring the objects back from earlier versions, or give the records up "+
-				"with kafka-delete-records.sh below offset %d, or by purging the topic",
+			return fmt.Errorf("%w, and %w. Bring the objects back from earlier versions. "+
+				"Otherwise try an earlier cut with kaas restore --topic --at, or save the other "+
+				"records with kaas restore --copy --skip-damaged. Then purge the topic, or run "+
+				"kafka-delete-records.sh below offset %d, which also deletes all earlier records",
 				t.errMissing(name, segments[:gone]), errOnlyCopy, segments[gone-1].End)
 		}
 		if damage == nil {

@@ -80,6 +80,7 @@ func checkEvicted(ctx context.Context, store objstore.Store, s source) error {
 	g := evicted[last]
 	return fmt.Errorf("%s lacks %d segments that have left this volume, such as %s with the offsets "+
 		"%d to %d of %s. Nothing was changed. Correct the URL, or copy all objects from the prefix "+
-		"that has them. If they are lost, give those offsets up with kaas topics trim",
+		"that has them. If they are lost, kaas topics trim gives those offsets up, "+
+		"with all before them",
 		store, len(absent), last.Key(), g.BaseOffset, g.EndOffset-1, g.partition)
 }

@@ -98,23 +98,3 @@ func (r *restorer) servesBucket(ctx context.Context, place bucket.Place) (bool, 
 	}
 	return err == nil, err
 }
-
-// checkRemoteExists looks for the objects that stay in the bucket. Nothing has watched over those of a deleted topic.
-func (r *restorer) checkRemoteExists(ctx context.Context, targets []*restoredPartition) error {
-	listed, err := r.Bucket.List(ctx, "segments/", "")
-	if err != nil {
-		return err
-	}
-	sizes := make(map[string]int64, len(listed))
-	for _, o := range listed {
-		sizes[o.Key] = o.SizeBytes
-	}
-	for _, p := range targets {
-		for _, g := range p.Segments[:p.remote] {
-			if key := g.Extents[0].Object.Key(); sizes[key] < g.SizeBytes+int64(g.TableBytes) {
-				return damageOf(p.Partition, g, fmt.Errorf("%s/%s is missing or truncated; put the object back", r.Bucket, key))
-			}
-		}
-	}
-	return nil
-}

@@ -151,6 +151,9 @@ func (r *restorer) write(ctx context.Context, newest bucket.CutID, leftovers []s
 		if err := r.leaveTiered(ctx, targets); err != nil {
 			return Summary{}, err
 		}
+		if err := r.checkRemoteExists(ctx, targets); err != nil {
+			return Summary{}, err
+		}
 	}
 	if err := r.removeLeftovers(leftovers, targets); err != nil {
 		return Summary{}, err
@@ -189,8 +192,10 @@ func (r *restorer) writeTargets(ctx context.Context, newest bucket.CutID, target
 	}
 	if left := remoteBytes(targets); left > 0 {
 		fmt.Fprintf(r.Progress, "%s of tiered topics stay in the bucket; the brokers need object.storage.url=%s to serve them\n", sizetext.MiB(left), r.Bucket)
-		fmt.Fprintf(r.Progress, "they are reserved for the old volume too, and do not expire until "+
-			"you run kaas backup --release %s\n", r.Bucket)
+		if r.claims() {
+			fmt.Fprintf(r.Progress, "they are reserved for the old volume too, and do not expire until "+
+				"you run kaas backup --release %s\n", r.Bucket)
+		}
 	}
 	if !r.ForceNodeID && r.from.NodeID >= 0 {
 		r.NodeID = r.from.NodeID

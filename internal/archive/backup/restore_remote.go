@@ -101,3 +101,30 @@ func (p *restoredPartition) startAt(n int, snapshot []byte) {
 	changed.Files = append(changed.Files, bucket.File{Path: layout.SegmentFile("", p.Segments[n].Base, layout.SnapshotSuffix), Mode: 0o644, Content: snapshot})
 	p.Partition, p.remote = &changed, n
 }
+
+// checkRemoteExists lists the objects that stay in the bucket, since no download would miss them.
+func (r *restorer) checkRemoteExists(ctx context.Context, targets []*restoredPartition) error {
+	var remote bucket.Cut
+	for _, p := range targets {
+		remote.Partitions = append(remote.Partitions, &bucket.Partition{Segments: p.Segments[:p.remote]})
+	}
+	missing, _, err := bucket.FindMissing(ctx, r.Bucket, &remote)
+	if err != nil {
+		return err
+	}
+	for _, p := range targets {
+		for _, g := range p.Segments[:p.remote] {
+			id := g.Extents[0].Object
+			if !missing[id] {
+				continue
+			}
+			cause := fmt.Errorf("%s/%s is missing or truncated; put the object back", r.Bucket, id.Key())
+			fault := damageOf(p.Partition, g, cause)
+			if !r.SkipDamaged {
+				return fault
+			}
+			fmt.Fprintf(r.Progress, "warning: %v. Until then, consumers get an error there\n", fault)
+		}
+	}
+	return nil
+}

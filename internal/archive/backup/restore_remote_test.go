@@ -120,6 +120,18 @@ func TestMissingObjectBeforeTheLocalSegmentsIsNamed(t *testing.T) {
 	fails(t, "t-0, segment of offsets 2 to 3")(Restore(t.Context(), b.options(RestoreOptions{})))
 }
 
+func TestMissingObjectThatWouldStayInTheBucketIsNamed(t *testing.T) {
+	b := newFilledBucket(t)
+	objects := b.tiered(-1, batches(0, 2), batches(2, 4), batches(4, 6))
+	b.change(objects[0], func([]byte) []byte { return nil })
+	const want = "t-0, segment of offsets 0 to 1"
+	fails(t, want)(Restore(t.Context(), b.options(RestoreOptions{})))
+	o := b.options(RestoreOptions{SkipDamaged: true})
+	if _, err := Restore(t.Context(), o); err != nil || !strings.Contains(o.Progress.(*lockedText).String(), want) {
+		t.Errorf("got %v and %s", err, o.Progress)
+	}
+}
+
 func TestRestoreForABrokerWithAnotherURL(t *testing.T) {
 	b := newFilledBucket(t)
 	b.tiered(-1, batches(0, 2), batches(2, 4))

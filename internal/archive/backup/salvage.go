@@ -17,7 +17,8 @@ func (t *term) nameEvicted(ctx context.Context) (entries []*bucket.Partition, _ 
 	for name, p := range t.tracked {
 		if p.log != nil && p.log.err == nil { // the round refuses the others
 			if err := t.nameEvictedOf(ctx, p); err != nil {
-				return nil, fmt.Errorf("%s: cannot enter its tiered segments into a new chain: %w. The backup is unchanged", name, err)
+				return nil, fmt.Errorf("%s: cannot enter its tiered segments into a new chain: %w. "+
+					"The backup is unchanged; kaas doctor names the offsets that the bucket lacks", name, err)
 			}
 		}
 		entries = append(entries, p.entry)

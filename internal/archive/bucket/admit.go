@@ -191,8 +191,12 @@ func errOlderVolume(s objstore.Store, lacking lineage.Mark) error {
 }
 
 func errOlderBucket(s objstore.Store, required LastCut, fault string) error {
+	remedy := "Correct the endpoint, or bring the objects back"
+	if required.Elsewhere(s) {
+		remedy = "Correct object.storage.url, or stop the brokers and copy all objects of that prefix"
+	}
 	return errorf(ErrRefused, "%s %s. This volume made its last cut into %s at %s, and tiering "+
-		"needs all records in one prefix. Correct object.storage.url or the endpoint, or stop the "+
-		"brokers and copy all objects of that prefix. To go on with %[1]s as it is, run "+
-		"kaas backup --force %[1]s", s, fault, required.URL, formatMs(required.TimeMs))
+		"needs all records in one prefix. %s. If no tiered segment is missing there, "+
+		"kaas backup --force %[1]s goes on with it as it is",
+		s, fault, required.URL, formatMs(required.TimeMs), remedy)
 }

@@ -85,7 +85,7 @@ func TestSkipDamagedWithRemoteSegments(t *testing.T) {
 		if remote != (err != nil) || remote && !strings.Contains(err.Error(), "the newest cut cannot be restored") {
 			t.Errorf("without segment %d, the backup ends with %v", missing, err)
 		}
-		// A restore reads no remote segment, so only a check finds that one is missing.
+		// A restore only warns of a missing remote segment, and writes no placeholder for it.
 		_, err = backup.Verify(t.Context(), o)
 		report := x.run(Check, Options{Bucket: x.store})
 		if remote != (fromEnd == 4) || remote != (restored.Damaged == 0) || remote != (err != nil) || remote != (report.Count(Fault) > 0) {
