@@ -272,8 +272,16 @@ func (l *load) transact(session *kgo.GroupTransactSession, commit bool) error {
 	for record := range fetches.RecordsAll() {
 		records = append(records, &kgo.Record{Topic: copies, Partition: record.Partition % partitionCounts[copies], Value: []byte(recordOf(record).ID)})
 	}
-	if err := session.ProduceSync(l.ctx, records...).FirstErr(); err != nil {
-		return fmt.Errorf("produce: %w", err)
+	// An idempotent batch in flight ignores its context, and waits for ever for a destroyed cluster.
+	produced := make(chan error, 1)
+	go func() { produced <- session.ProduceSync(l.ctx, records...).FirstErr() }()
+	select {
+	case err := <-produced:
+		if err != nil {
+			return fmt.Errorf("produce: %w", err)
+		}
+	case <-l.ctx.Done():
+		return context.Cause(l.ctx)
 	}
 	committed, err := session.End(l.ctx, kgo.TransactionEndTry(commit))
 	if committed {
