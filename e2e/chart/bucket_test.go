@@ -87,7 +87,7 @@ func TestRestoreJobRunsInPlaceOfTheBrokers(t *testing.T) {
 	container := pod.Spec.Containers[0]
 	got := fmt.Sprintln(brokers.Spec.Replicas, pod.Spec.ServiceAccountName, pod.Metadata.Labels["app.kubernetes.io/component"], container.Args, container.VolumeMounts, len(container.Env))
 	want := "0 kaas-broker restore [restore s3://backups/shop --kubernetes --config /etc/kaas/server.properties --at=2026-03-01T10:00:00Z --force --skip-damaged] " +
-		"[{/etc/kaas} {/data} {/pool/fast} {/etc/kaas-bucket-ca}] 6\n"
+		"[{/etc/kaas} {/data} {/pool/fast} {/etc/kaas-bucket-ca}] 7\n"
 	if got != want {
 		t.Errorf("got  %swant %s", got, want)
 	}
