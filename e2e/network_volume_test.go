@@ -133,7 +133,7 @@ func TestDoctorVolume(t *testing.T) {
 		t.Helper()
 		before, err := os.ReadDir(dir)
 		must(t, err)
-		stdout, stderr, err := try(t, nil, os.Getenv("KAAS_BIN"), "doctor", "volume", dir)
+		stdout, stderr, err := try(t, nil, os.Getenv("KAAS_BIN"), "doctor", "volume", dir, "--duration", "1s")
 		if t.Log(stdout, stderr); (err == nil) != suitable {
 			t.Errorf("the command ended with %v", err)
 		}
@@ -144,7 +144,7 @@ func TestDoctorVolume(t *testing.T) {
 	}
 	t.Run("sshfs", func(t *testing.T) {
 		dir, _ := sshfsMount(t)
-		doctor(t, dir, true, "fuse.sshfs", "verdict: suitable for several brokers")
+		doctor(t, dir, true, "fuse.sshfs", "least ack latency", "verdict: suitable for several brokers")
 	})
 	t.Run("without hard links", func(t *testing.T) {
 		dir, _ := sshfsMount(t, "disable_hardlink")

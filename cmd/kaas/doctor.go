@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -131,27 +132,41 @@ func runDoctor(cmd *cobra.Command, options doctor.Options, repair, asJSON bool) 
 }
 
 func doctorVolumeCommand() *cobra.Command {
-	return &cobra.Command{
+	var options volumecheck.Options
+	cmd := &cobra.Command{
 		Use:   "volume PATH",
-		Short: "Check whether several brokers can share a volume",
+		Short: "Check whether several brokers can share a volume, and estimate what it can carry",
 		Long: `Checks the mount options, free space, fsync, exclusive create, rename, hard links, direct
 reads, NFS version and NFS delegations of the volume that holds the directory PATH, and prints
 a verdict. The exit code is 1 if a check fails.
 
-Run it as the broker's user, on a broker's machine or in its pod. It writes about 1 MiB into
-a temporary directory below PATH and removes it. Brokers may be running meanwhile.`,
-		Example: "  kaas doctor volume /var/lib/kaas",
+It then measures latency, bandwidth, operations a second and file syncs, and estimates the ack
+latency and the MB/s that producers can get. This load test saturates the volume. It is skipped
+if a broker may be running in PATH, above it or directly below it. If one runs elsewhere on the
+volume, use --duration 0. The checks do not disturb a broker.
+
+Run it as the broker's user, on a broker's machine or in its pod. It works in a temporary
+directory below PATH and removes it. The checks take about 2 MiB, and the load test at most
+256 MiB and less than half of the free space.`,
+		Example: "  kaas doctor volume /var/lib/kaas\n  kaas doctor volume /mnt/new --duration 30m",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 || args[0] == "" {
 				return fmt.Errorf("%s takes one directory, got %q", cmd.CommandPath(), args)
+			}
+			if d := options.Duration; d != 0 && (d < time.Second || d > 24*time.Hour) {
+				return fmt.Errorf("--duration must be between 1s and 24h, or 0 to measure nothing, got %v", d)
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 			defer stop()
-			report := volumecheck.Run(ctx, args[0])
+			options.Saturating = func() { cmd.PrintErrf("measuring the volume for %v\n", options.Duration) }
+			report := volumecheck.Run(ctx, args[0], options)
 			return errors.Join(report.Print(cmd.OutOrStdout()), report.Err())
 		},
 	}
+	cmd.Flags().DurationVar(&options.Duration, "duration", 10*time.Second, "length of the load test; 0 runs only the checks")
+	cmd.Flags().BoolVar(&options.Force, "force", false, "run the load test also beside a broker, which slows its clients, or after a failed check")
+	return cmd
 }

@@ -25,6 +25,8 @@ func TestDoctorExitCodes(t *testing.T) {
 	expect(0, "--help")
 	expect(1, filepath.Join(dir, "missing"))
 	expect(1, "-o", "xml", data)
+	expect(0, "volume", "--duration", "0", dir)
+	expect(1, "volume", "--duration", "-1s", dir)
 	name := filepath.Join(data, "Ledger_1-0", "00000000000000000000.log")
 	log, err := os.ReadFile(name)
 	testutil.Must(t, err)

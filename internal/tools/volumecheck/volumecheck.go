@@ -25,6 +25,7 @@ type Status string
 const (
 	Passed  Status = "ok"
 	Warning Status = "warning"
+	Skipped Status = "skipped"
 	Failed  Status = "FAILED"
 )
 
@@ -40,6 +41,10 @@ type Report struct {
 	Path    string
 	Network bool // other nodes can mount the volume
 	Results []Result
+
+	speed       speed
+	shared      bool // speed may have been measured beside a broker
+	interrupted bool
 }
 
 // volume is the state that the checks share.
@@ -60,6 +65,9 @@ type check struct {
 
 type warning struct{ error }
 
+// skipped says why a measurement was left out. It does not affect the verdict.
+type skipped struct{ error }
+
 var checks = []check{
 	{"file system", (*volume).identify, true},
 	{"mount options", (*volume).mountOptions, false},
@@ -74,24 +82,17 @@ var checks = []check{
 	{"NFS delegations", (*volume).delegations, false},
 }
 
-// Run checks the volume that holds the directory path, and removes what it has written, also when ctx ends early.
-func Run(ctx context.Context, path string) *Report {
-	return run(ctx, vfs.OS, path, volumeCheckTimeout)
+// Run checks and measures the volume that holds the directory path. It removes what it has
+// written, also when ctx ends early.
+func Run(ctx context.Context, path string, o Options) *Report {
+	return run(ctx, vfs.OS, path, o, volumeCheckTimeout)
 }
 
-func run(ctx context.Context, fsys vfs.FS, path string, timeout time.Duration) *Report {
+func run(ctx context.Context, fsys vfs.FS, path string, o Options, timeout time.Duration) *Report {
 	v, report := &volume{fs: fsys, path: path}, &Report{Path: path}
-	for _, c := range checks {
-		if ctx.Err() != nil {
-			report.Results = append(report.Results, Result{c.name, Failed, "interrupted"})
-			break
-		}
-		result, returned := v.try(c, timeout)
-		report.Results = append(report.Results, result)
-		if !returned || c.required && result.Status == Failed {
-			break
-		}
-		report.Network = v.network != ""
+	complete := v.checkAll(ctx, report, timeout)
+	if complete && o.Duration > 0 && (o.Force || report.Err() == nil) {
+		v.measure(ctx, o, report, timeout)
 	}
 	if dir := v.scratch.Load(); dir != nil {
 		remove := func(*volume) (string, error) { return "", fsys.RemoveAll(*dir) }
@@ -103,6 +104,28 @@ func run(ctx context.Context, fsys vfs.FS, path string, timeout time.Duration) *
 	return report
 }
 
+// checkAll reports whether every check has run and returned.
+func (v *volume) checkAll(ctx context.Context, report *Report, timeout time.Duration) bool {
+	for _, c := range checks {
+		if ctx.Err() != nil {
+			report.interrupt(c.name)
+			return false
+		}
+		result, returned := v.try(c, timeout)
+		report.Results = append(report.Results, result)
+		if !returned || c.required && result.Status == Failed {
+			return false
+		}
+		report.Network = v.network != ""
+	}
+	return true
+}
+
+func (r *Report) interrupt(name string) {
+	r.Results = append(r.Results, Result{name, Failed, "interrupted"})
+	r.interrupted = true
+}
+
 // try runs a check on a goroutine of its own, because a call into a volume that hangs cannot be cancelled.
 func (v *volume) try(c check, timeout time.Duration) (result Result, returned bool) {
 	done := make(chan Result, 1)
@@ -110,6 +133,8 @@ func (v *volume) try(c check, timeout time.Duration) (result Result, returned bo
 		detail, err := c.run(v)
 		if _, warns := errors.AsType[warning](err); warns {
 			done <- Result{c.name, Warning, err.Error()}
+		} else if _, skips := errors.AsType[skipped](err); skips {
+			done <- Result{c.name, Skipped, err.Error()}
 		} else if err != nil {
 			done <- Result{c.name, Failed, err.Error() + remedy(err)}
 		} else {
@@ -138,6 +163,9 @@ func remedy(err error) string {
 
 // Err names the checks that have failed. It is nil for a suitable volume.
 func (r *Report) Err() error {
+	if r.interrupted {
+		return fmt.Errorf("the check of the volume of %q was interrupted", r.Path)
+	}
 	var failed []string
 	for _, result := range r.Results {
 		if result.Status == Failed {
@@ -150,7 +178,7 @@ func (r *Report) Err() error {
 	return fmt.Errorf("the volume of %q has failed these checks: %s", r.Path, strings.Join(failed, ", "))
 }
 
-// Print writes one line for each result, and the verdict.
+// Print writes one line for each result, the estimate and the verdict.
 func (r *Report) Print(out io.Writer) error {
 	var b strings.Builder
 	for _, result := range r.Results {
@@ -160,11 +188,13 @@ func (r *Report) Print(out io.Writer) error {
 	if r.Network {
 		verdict = "suitable for several brokers, as far as one client can tell"
 	}
-	if r.Err() != nil {
+	if r.interrupted {
+		verdict = "none, because the run was interrupted"
+	} else if r.Err() != nil {
 		verdict = "not suitable"
 	} else if slices.ContainsFunc(r.Results, func(result Result) bool { return result.Status == Warning }) {
 		verdict += "; see the warnings"
 	}
-	_, err := fmt.Fprintf(out, "%s\nverdict: %s\n", b.String(), verdict)
+	_, err := fmt.Fprintf(out, "%s%s\nverdict: %s\n", b.String(), r.estimate(), verdict)
 	return err
 }

@@ -79,7 +79,7 @@ func TestVerdicts(t *testing.T) {
 		{copiesLinks{vfs.OS}, "direct reads", "returned old data"},
 	} {
 		dir := t.TempDir()
-		r := run(t.Context(), c.fs, dir, time.Minute)
+		r := run(t.Context(), c.fs, dir, Options{}, time.Minute)
 		out, err := printed(t, r), r.Err()
 		if (err == nil) != (c.failed == "") || err != nil && !strings.HasSuffix(err.Error(), "checks: "+c.failed) {
 			t.Errorf("want %q to fail, got %v", c.failed, err)
@@ -95,7 +95,7 @@ func TestPathThatIsNoDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for _, path := range []string{filepath.Join(dir, "missing"), os.DevNull} {
-		if r := Run(t.Context(), path); r.Err() == nil || len(r.Results) != 1 || !strings.Contains(r.Results[0].Detail, path) {
+		if r := Run(t.Context(), path, Options{}); r.Err() == nil || len(r.Results) != 1 || !strings.Contains(r.Results[0].Detail, path) {
 			t.Errorf("%s:\n%s", path, printed(t, r))
 		}
 	}
@@ -107,7 +107,7 @@ func TestInterruptionLeavesNothing(t *testing.T) {
 	dir := t.TempDir()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	r := run(ctx, &vfs.Faulty{FS: vfs.OS, Before: func(vfs.Op) error { interrupt(); return nil }}, dir, time.Minute)
+	r := run(ctx, &vfs.Faulty{FS: vfs.OS, Before: func(vfs.Op) error { interrupt(); return nil }}, dir, Options{}, time.Minute)
 	if out := printed(t, r); r.Err() == nil || !strings.Contains(out, "interrupted") {
 		t.Error(out)
 	}
