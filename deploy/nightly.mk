@@ -21,7 +21,7 @@ nightly-unit: model
 # keep the default number of outcomes, because they would take most of the night.
 EXPLORE_LIMIT ?= 32
 DEEP_SEARCHES = TestMetamorphic|TestCrashExplorer|TestDerivedFiles|TestExactlyOnceOverFaults
-nightly-crash:
+nightly-crash: power
 	$(TEST) -count=1 -v -timeout 1h ./logstore -skip '$(DEEP_SEARCHES)'
 	$(TEST) -count=1 -v -timeout 3h ./logstore -run '$(DEEP_SEARCHES)' \
 	  -explore.limit=$(EXPLORE_LIMIT) -fault.stride=1 -derived.samples=5 -metamorphic.for=1m
