@@ -10,7 +10,6 @@ import (
 
 	"kaas/bench/baseline"
 	"kaas/bench/rig"
-	"kaas/internal/base/limits"
 )
 
 // sizeGate is the binary as it is shipped.
@@ -60,24 +59,6 @@ func (p paced) connect(s *subject, number int) (*rig.PingPong, error) {
 	return rig.NewPingPong(s.address, fmt.Sprintf("paced-%d", number), p.acks, p.batchBytes, p.valueBytes, [][2]string{{"flush.messages", p.flush}})
 }
 
-// warmUp goes on until small batches are appended through their window. A log gets one by its pace, so a stall of the disk puts
-// that off. If it never comes, the rows say so.
-func (p paced) warmUp(s *subject, c *rig.PingPong) error {
-	before, err := rig.Metric(s.httpAddress, baseline.WindowAsks)
-	if err != nil {
-		return err
-	}
-	for range 10 {
-		if err := c.Both(500); err != nil || p.batchBytes > limits.WindowMeanBytes {
-			return err
-		}
-		if asks, err := rig.Metric(s.httpAddress, baseline.WindowAsks); err != nil || asks > before {
-			return err
-		}
-	}
-	return nil
-}
-
 // withPaced starts a broker and hands over the connection of each paced load,
 // warmed up.
 func withPaced(o guardOptions, use func(s *subject, p paced, c *rig.PingPong) error) (err error) {
@@ -96,7 +77,7 @@ func withPaced(o guardOptions, use func(s *subject, p paced, c *rig.PingPong) er
 		if err != nil {
 			return err
 		}
-		if err = p.warmUp(s, c); err == nil {
+		if err = c.Both(500); err == nil {
 			err = use(s, p, c)
 		}
 		if err := errors.Join(err, c.Close()); err != nil {

@@ -467,13 +467,8 @@ func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
 		return true
 	}
 	p.baseOffset, p.logAppendTimeMs, p.logStartOffset = result.BaseOffset, result.LogAppendTimeMs, result.LogStartOffset
-	if c := o.inFrameOf; c != nil {
-		if result.BeganCommit && o.acks == -1 {
-			c.YieldWhenIdle()
-		}
-		if result.WantsRoom {
-			c.WhenIdle(makeRoom{p.state.log})
-		}
+	if c := o.inFrameOf; c != nil && result.BeganCommit && o.acks == -1 {
+		c.YieldWhenIdle()
 	}
 	if o.acks == -1 {
 		p.waiter.Offset = result.LastOffset + 1
@@ -482,11 +477,6 @@ func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
 	}
 	return true
 }
-
-// makeRoom is a netio.Chore.
-type makeRoom struct{ log *logstore.Partition }
-
-func (m makeRoom) Run() { m.log.MakeRoom() }
 
 func (o *produceOperation) mayWrite(p *producePartition) bool {
 	name := ""

@@ -3,8 +3,6 @@ package broker
 import (
 	"encoding/binary"
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -332,38 +330,4 @@ func BenchmarkProduce(b *testing.B) {
 		once()
 	}
 	b.ReportMetric(float64(b.N)/time.Since(start).Seconds(), "requests/s")
-}
-
-// TestRoomIsMadeAfterTheAnswer: a lone producer finds zeros for its next batch, without asking for anything more.
-func TestRoomIsMadeAfterTheAnswer(t *testing.T) {
-	t.Parallel()
-	tb := startBroker(t, nil)
-	tb.createTopic("t", 1, map[string]string{"flush.messages": "1000000"})
-	c, records := tb.dial(), testBatch(strings.Repeat("x", 1000))
-	request := produceOne(t, tb.Broker, 9, 1, "t", 0, records)
-	room := func(batches int) int {
-		info, err := os.Stat(filepath.Join(tb.dir, "t-0", "00000000000000000000.log"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return int(info.Size()) - batches*len(records)
-	}
-	for n := 1; n < 1000; n++ {
-		before := room(n - 1)
-		c.send(request, 1)
-		c.receive(request, 1)
-		switch {
-		case n == 100 && room(n) == 0:
-			t.Skip("no windows on this volume")
-		case before >= len(records) && before < 2*len(records):
-			// A loop that had another event at the same moment leaves it out; then it is the turn of the next window.
-			for range 200 {
-				if room(n) >= len(records) {
-					return
-				}
-				<-time.After(time.Millisecond)
-			}
-		}
-	}
-	t.Error("each window was moved on by the append that needed it")
 }

@@ -32,10 +32,9 @@ type Options struct {
 	ProbeIntervalMs              int64   // how often a log directory is asked whether it takes writes; 0: limits.ProbeIntervalMs, but not InMemory; -1: never
 	MoveMaxBytesPerSecond        float64 // replica.alter.log.dirs.io.max.bytes.per.second; 0: no bound
 	InMemory                     bool    // dev mode: memfd files, nothing reaches a disk
-	DisableMappedAppends         bool    // log.mapped.appends.enable=false: appends are plain writes, with no zeros after a log's end
+	DisableMappedAppends         bool    // Deprecated: it has no effect.
 	Cleaner                      CleanerOptions
 	Listener                     Listener
-	windows                      *segment.WindowRules // of tests; nil: as limits has them
 	Clock                        func() time.Time     // nil: time.Now. For what outlives the process: timestamps, retention
 	Uptime                       func() time.Duration // nil: by Clock. For how long something takes: it does not jump when somebody sets the clock
 
@@ -109,7 +108,7 @@ type AppendResult struct {
 	LogStartOffset  int64
 	Duplicate       bool // the batch was appended before; the offsets are the first append's
 	BeganCommit     bool // it woke the goroutine that commits
-	WantsRoom       bool // the next append of this size is slower unless MakeRoom is called before
+	WantsRoom       bool // Deprecated: it is always false.
 
 	OpenCount int32 // of the partition at the append; a Waiter for these records needs it
 }

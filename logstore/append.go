@@ -149,10 +149,7 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 		offset, rest = v.LastOffset()+1, after
 	}
 	size := g.SizeBytes.Load()
-	a := segment.Appending{SegmentBytes: int64(c.SegmentBytes), Synced: c.FlushMessages <= 1, NowMs: nowMs}
-	a.Journaled = a.Synced && p.logDir().journal.wanted
-	a.NoZeros = a.Journaled && p.commitSizes.SyncsOften()
-	err = g.Write(f, records, size, &a)
+	err = g.Append(f, records, size)
 	if err == nil && info.Controls {
 		err = p.writeAborted(g, records)
 	}
@@ -162,18 +159,7 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 	p.appended(g, records, info, o, c, nowMs)
 	p.commitSizes.Appended(len(records))
 	p.wantSpare(g, c)
-	result.WantsRoom = g.WindowEnds(len(records), &a)
 	return result, nil
-}
-
-// MakeRoom does now what the next append would have to do first, see AppendResult.WantsRoom. It changes nothing of the log, and
-// nobody has to call it.
-func (p *Partition) MakeRoom() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if g := p.active.Load(); g != nil && p.failure.Load() == nil && !p.frozen {
-		g.MoveWindowEarly(p.store.nowMs())
-	}
 }
 
 // checkProducers decides over all batches without a change; a batch that was appended before is returned.

@@ -74,7 +74,6 @@ func (p *Partition) syncInTurn() (waiters *Waiter, moved bool, err error) {
 		if g.Unsynced && g.Acquire() {
 			p.syncing = append(p.syncing, g)
 			g.Unsynced = false
-			g.FlushWindow()
 		}
 	}
 	p.mu.Unlock()

@@ -53,20 +53,6 @@ func TestLargeBatchesAreWrittenOnce(t *testing.T) {
 	}
 }
 
-// It needs a real file system: the one in memory never gets zeros.
-func TestLargeBatchesGetNoPadding(t *testing.T) {
-	t.Parallel()
-	h := mapped(t, func(o *Options) { o.JournalBytes = 1 << 20 })
-	h.makeJournals()
-	p := h.partition("a")
-	for i := range 30 {
-		put(t, p, records(strings.Repeat("v", 63_000)))
-		if size := fileSize(t, activeLog(p)); i >= 10 && size != p.SizeBytes() {
-			t.Fatalf("after %d batches the file has %d bytes, and the log %d", i+1, size, p.SizeBytes())
-		}
-	}
-}
-
 func TestSlowVolumeSyncsLogsInsteadOfTheJournal(t *testing.T) {
 	t.Parallel()
 	const perByte = 20 * time.Nanosecond // 50 MB/s
@@ -111,7 +97,7 @@ func TestSlowVolumeSyncsLogsInsteadOfTheJournal(t *testing.T) {
 }
 
 // exploreSwitch: a log goes from the journal to syncs of its own file and back, so its older
-// journal entries and the zeros behind its end meet batches that are only in the file.
+// journal entries meet batches that are only in the file.
 func exploreSwitch(t *testing.T, x *explorer) {
 	n := newNumbers(t, x)
 	n.segmentBytes = 4 << 20

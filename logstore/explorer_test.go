@@ -37,13 +37,10 @@ type explorer struct {
 
 	mark    func()      // notes what was acknowledged before the clones are made; nil: nothing
 	journal bool        // commits go through a commit journal
-	windows bool        // batches are appended through mapped memory
-	pads    bool        // there are zeros behind each batch
 	limit   int         // outcomes a crash point
 	sampled func() bool // whether a crash point is looked at
 	armed   atomic.Bool
-	maps    atomic.Int64 // windows that were mapped
-	mu      sync.Mutex   // one crash point at a time; guards what follows
+	mu      sync.Mutex // one crash point at a time; guards what follows
 	// points are crash points, whole those of them whose outcomes were all looked at, states the outcomes.
 	points, whole, states int
 }
@@ -64,12 +61,6 @@ func (x *explorer) start(dirs ...string) *harness {
 		if x.journal {
 			o.JournalBytes = smallJournal
 		}
-		if x.windows {
-			o.windows = eagerWindows()
-		}
-		if x.pads {
-			o.windows = eagerPads()
-		}
 	})
 	if x.journal {
 		h.makeJournals()
@@ -80,9 +71,6 @@ func (x *explorer) start(dirs ...string) *harness {
 type choice struct{ of, picked int }
 
 func (x *explorer) before(op vfs.Op) error {
-	if op.Kind == vfs.OpMap {
-		x.maps.Add(1)
-	}
 	if x.armed.Load() {
 		x.crash(op)
 	}
@@ -168,25 +156,16 @@ func TestCrashExplorer(t *testing.T) {
 		journal bool
 	}{
 		{"append and commit", exploreAppend, false}, {"append and commit, journal", exploreAppend, true}, {"journal that wraps", exploreWrap, true},
-		{"journal and direct syncs in turn", exploreSwitch, true}, {"journal and direct syncs in turn, mapped", exploreSwitch, true},
-		{"journal and direct syncs in turn, padded", exploreSwitch, true},
-		{"append and commit, mapped", exploreAppend, false}, {"append and commit, journal, mapped", exploreAppend, true},
+		{"journal and direct syncs in turn", exploreSwitch, true},
 		{"roll and checkpoint", exploreRoll, false}, {"roll and checkpoint, journal", exploreRoll, true},
-		{"roll and checkpoint, mapped", exploreRoll, false}, {"roll and checkpoint, journal, mapped", exploreRoll, true},
 		{"DeleteRecords and retention", exploreDeletion, false}, {"DeleteRecords and retention, journal", exploreDeletion, true},
-		{"eviction", exploreEviction, false}, {"eviction, journal", exploreEviction, true}, {"eviction, journal, mapped", exploreEviction, true},
+		{"eviction", exploreEviction, false}, {"eviction, journal", exploreEviction, true},
 		{"deletion of remote segments", exploreRemoteDeletion, false}, {"deletion of remote segments, journal", exploreRemoteDeletion, true},
-		{"clean stop and start, journal, mapped", exploreStop, true},
 		{"clean stop and start", exploreStop, false}, {"clean stop and start, journal", exploreStop, true},
 		{"recovery", exploreRecovery, false}, {"recovery, journal", exploreRecovery, true},
-		{"recovery, mapped", exploreRecovery, false}, {"recovery in place, mapped", exploreInPlace, false},
 		{"recovery in place", exploreInPlace, false}, {"recovery in place, journal", exploreInPlace, true},
-		{"append and commit, padded", exploreAppend, false}, {"roll and checkpoint, journal, padded", exploreRoll, true},
-		{"roll and checkpoint, padded", exploreRoll, false}, {"clean stop and start, journal, padded", exploreStop, true},
-		{"recovery, padded", exploreRecovery, false}, {"recovery in place, padded", exploreInPlace, false},
 		{"failed write-back", exploreWriteBack, true}, {"journal that is removed", exploreRemoved, true},
 		{"compaction", exploreCompaction, false}, {"compaction, journal", exploreCompaction, true},
-		{"compaction, mapped", exploreCompaction, false}, {"move, journal, mapped", exploreMove, true},
 		{"recovery of a compaction", exploreSwapRecovery, false}, {"first start", exploreFirstStart, false},
 		{"move", exploreMove, false}, {"move, journal", exploreMove, true},
 		{"create and delete", exploreTopics, false}, {"create and delete, journal", exploreTopics, true},
@@ -199,13 +178,10 @@ func TestCrashExplorer(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			x := newExplorer(t, seed)
-			x.journal, x.windows, x.pads = s.journal, strings.HasSuffix(s.name, "mapped"), strings.HasSuffix(s.name, "padded")
+			x.journal = s.journal
 			s.run(t, x)
 			x.mu.Lock() // the store's own goroutines may be at a crash point yet
 			defer x.mu.Unlock()
-			if x.windows && x.maps.Load() == 0 {
-				t.Error("nothing was appended through mapped memory")
-			}
 			t.Logf("%d states at %d crash points, %d of them with every outcome", x.states, x.points, x.whole)
 			states.Add(int64(x.states))
 			points.Add(int64(x.points))
@@ -269,7 +245,6 @@ func exploreAppend(t *testing.T, x *explorer) {
 			t.Fatal(err)
 		}
 	}
-	n.p.MakeRoom()
 	await(t, n.p, 6)
 	x.disarm()
 	n.model.acked.Store(6)

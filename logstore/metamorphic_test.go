@@ -117,11 +117,6 @@ func runMetamorph(t *testing.T, rng *rand.Rand, round int) int {
 		if round%2 == 1 {
 			o.JournalBytes = smallJournal
 		}
-		if round%6 < 2 {
-			o.windows = eagerWindows()
-		} else if round%6 < 4 {
-			o.windows = eagerPads()
-		}
 	})
 	x.ensure()
 	step := 0
@@ -251,9 +246,6 @@ func (x *metamorph) put(b []byte, origin Origin, first int64) {
 	if err != nil || r.BaseOffset != first || r.LastOffset != x.m.end()-1 || r.Duplicate {
 		x.t.Errorf("append at %d: %+v %v", first, r, err)
 		return
-	}
-	if first%2 == 0 {
-		x.p.MakeRoom()
 	}
 	if x.rng.IntN(10) > 0 {
 		await(x.t, x.p, x.m.end())

@@ -25,7 +25,7 @@ func TestLargeFilesGoInSteps(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var cuts, upMs atomic.Int64
-			h := mapped(t, func(o *Options) {
+			h := onDisk(t, func(o *Options) {
 				o.Uptime = func() time.Duration { return time.Duration(upMs.Load()) * time.Millisecond }
 				o.FS = &vfs.Faulty{FS: o.FS, Before: func(op vfs.Op) error {
 					if op.Kind == vfs.OpTruncate && strings.Contains(op.Name, "delete") {
@@ -81,7 +81,7 @@ func TestFullDiskEndsTheSteps(t *testing.T) {
 	var cuts atomic.Int64
 	hurried, goOn := context.WithCancel(t.Context())
 	defer goOn()
-	h := mapped(t, func(o *Options) {
+	h := onDisk(t, func(o *Options) {
 		o.FS = &vfs.Faulty{FS: o.FS, Before: func(op vfs.Op) error {
 			if op.Kind == vfs.OpTruncate && strings.Contains(op.Name, "delete") {
 				cuts.Add(1)
@@ -117,7 +117,7 @@ func TestFullDiskEndsTheSteps(t *testing.T) {
 func TestDeleteRecordsWaitsForItsRoom(t *testing.T) {
 	t.Parallel()
 	var fills atomic.Pointer[string]
-	h := mapped(t, func(o *Options) {
+	h := onDisk(t, func(o *Options) {
 		o.FS = &vfs.Faulty{FS: o.FS, Before: func(op vfs.Op) error {
 			if name := fills.Load(); name != nil && op.Kind == vfs.OpWrite {
 				if there, _ := filepath.Glob(*name + "*"); len(there) > 0 {
@@ -140,7 +140,7 @@ func TestDeleteRecordsWaitsForTheJanitor(t *testing.T) {
 	t.Parallel()
 	var begun, full atomic.Bool
 	removing, again := make(chan struct{}), make(chan struct{})
-	h := mapped(t, func(o *Options) {
+	h := onDisk(t, func(o *Options) {
 		o.FS = &vfs.Faulty{FS: o.FS, Before: func(op vfs.Op) error {
 			switch {
 			case op.Kind == vfs.OpRemove && strings.HasSuffix(op.Name, ".deleted") && !begun.Swap(true):

@@ -158,7 +158,7 @@ func newStore(o Options) (*Store, error) {
 	}
 	setDefaults(&o)
 	s := &Store{options: o, fs: o.FS, logger: o.Logger, partitions: registry.New[*Partition](), started: o.Clock(), broken: map[checkpoint.Key]*broken{}}
-	s.segments = segment.NewEnv(s.fs, s.logger, func() time.Time { return s.started.Add(o.Uptime()) }, &s.counters.LookupCounters, o.windows)
+	s.segments = segment.NewEnv(s.fs, s.logger, func() time.Time { return s.started.Add(o.Uptime()) }, &s.counters.LookupCounters, nil)
 	s.initShared()
 	s.segments.LimitFiles(min(o.OpenFiles, limits.OpenFiles))
 	s.committer = groupcommit.New(o.FlushWorkers, s.upMs, &s.counters.Counters)
@@ -184,9 +184,6 @@ func setDefaults(o *Options) {
 		o.ProbeIntervalMs = -1 // there is no disk
 	} else if o.ProbeIntervalMs == 0 {
 		o.ProbeIntervalMs = limits.ProbeIntervalMs
-	}
-	if o.DisableMappedAppends {
-		o.windows = &segment.WindowRules{}
 	}
 	orElse(&o.OpenFiles, limits.OpenFiles)
 	orElse(&o.ReopenIntervalMs, reopenIntervalMs)

@@ -379,6 +379,27 @@ func TestTakeoverFindsTheCopy(t *testing.T) {
 	h.expect(t, p)
 }
 
+// TestTakeoverOfAPaddedLog: the broker that died was of a release that kept zeros after a log's end.
+func TestTakeoverOfAPaddedLog(t *testing.T) {
+	t.Parallel()
+	m := memoryVolume(t)
+	a, b := incarnation(t, m, "/v/a", roomyJournal), incarnation(t, m, "/v/b")
+	var h history
+	old := a.create()
+	writeWithTail(t, &h, old)
+	g := old.active.Load()
+	a.kill()
+	f, err := m.OpenFile(g.Path(layout.LogSuffix), 0)
+	testutil.Must(t, err)
+	testutil.Must(t, f.WriteSync(make([]byte, oldPaddingBytes), g.SizeBytes.Load()))
+	testutil.Must(t, f.Close())
+	p, _ := b.takeOver(a.dir(), 1)
+	h.expect(t, p)
+	b.kill()
+	b.open()
+	h.expect(t, b.adopt(1))
+}
+
 // TestTakeoverOfDamage: synced bytes are never given up, and damage in the tail is recovery's to report.
 func TestTakeoverOfDamage(t *testing.T) {
 	t.Parallel()

@@ -13,23 +13,13 @@ const (
 	netYieldMaxPause    = 200 * time.Millisecond
 )
 
-// Chore is short work that makes a later request faster, and that may be left out.
-type Chore interface {
-	// Run is called on the loop's goroutine, which is not the owner of any connection then.
-	Run()
-}
-
 // idle is what handlers wish for the moment when all replies have left and the loop is about to wait. Only a loop whose last wait
 // found a single event grants it: a busy one gains nothing by another order of its work. Owner: the loop's goroutine.
 type idle struct {
 	events     int // that the last wait found
-	chore      Chore
 	yield      bool
 	yieldsFrom time.Time
 }
-
-// WhenIdle asks for a chore, in place of any that this event has asked for before. Owner only.
-func (c *Conn) WhenIdle(chore Chore) { c.loop.idle.chore = chore }
 
 // YieldWhenIdle says that the handler has woken a goroutine which the connection's only reply waits for. That gets the loop's thread,
 // so it need not wait for another one to wake: the loop does instead. Owner only.
@@ -37,17 +27,10 @@ func (c *Conn) YieldWhenIdle() { c.loop.idle.yield = c.inFlight == 1 }
 
 // grant is called before each wait.
 func (i *idle) grant() {
-	chore, yield := i.chore, i.yield
-	i.chore, i.yield = nil, false
-	if i.events > 1 {
-		return
-	}
-	if yield {
+	if i.yield && i.events <= 1 {
 		i.giveWay(runtime.Gosched)
 	}
-	if chore != nil {
-		chore.Run()
-	}
+	i.yield = false
 }
 
 // giveWay pauses after a yield that was slow: no scheduling slot or no processor was free, and the loop's other connections waited.

@@ -10,12 +10,8 @@ import (
 	"kaas/internal/testkit/testutil"
 )
 
-type choreFunc func()
-
-func (f choreFunc) Run() { f() }
-
-// TestRepliesComeFirst: a request's own reply has left before OnFramesEnd, and one that it ends there for another connection before
-// its chore.
+// TestRepliesComeFirst: a request's own reply has left before OnFramesEnd, and one that it ends there for another connection
+// leaves without a further event.
 func TestRepliesComeFirst(t *testing.T) {
 	t.Parallel()
 	var parked atomic.Pointer[Slot]
@@ -33,7 +29,6 @@ func TestRepliesComeFirst(t *testing.T) {
 			if s := parked.Load(); s != nil && s.conn != c {
 				owed <- c.loop.openSlots.Load()
 				finish(s, nil)
-				c.WhenIdle(choreFunc(func() { owed <- c.loop.openSlots.Load() }))
 			}
 		},
 	}, func(c *Config) { c.NumNetworkThreads, c.neverRest = 1, true })
@@ -43,18 +38,10 @@ func TestRepliesComeFirst(t *testing.T) {
 	send(t, reader, frameOf(nil))
 	testutil.Await(t, "the reader waits", func() bool { return parked.Load() != nil })
 	send(t, producer, frameOf([]byte("record")))
-	testutil.Await(t, "the chore has run", func() bool { return len(owed) == 2 })
-	if atEnd, atChore := <-owed, <-owed; atEnd != 1 || atChore != 0 {
-		t.Errorf("%d replies were owed at the end of the frames and %d at the chore, want 1 and 0", atEnd, atChore)
+	receiveFrame(t, reader)
+	if atEnd := <-owed; atEnd != 1 {
+		t.Errorf("%d replies were owed at the end of the frames, want 1", atEnd)
 	}
-}
-
-func TestBusyLoopDropsItsChore(t *testing.T) {
-	t.Parallel()
-	i := idle{events: 2, chore: choreFunc(func() { t.Error("it ran") })}
-	i.grant()
-	i.events = 1
-	i.grant()
 }
 
 func TestSlowYieldPausesYields(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 // Calls whose number depends on timing, and that have the name of others, are counted under the name of the broker's metric of them.
 const (
-	WindowAsks = "kaas_log_window_asks_total" // a pwrite64 each
+	WindowAsks = "kaas_log_window_asks_total" // a pwrite64 each, in a base with mapped appends
 	Wakes      = "kaas_network_wakes_total"   // a write and a read each
 )
 

@@ -93,11 +93,4 @@ func (f doubledLog) WriteAt(p []byte, off int64) (int, error) {
 	return f.File.WriteAt(p, off)
 }
 
-func (f doubledLog) WritePadded(p, padding []byte, off int64) error {
-	if _, err := f.second.WriteAt(p, off); err != nil {
-		return err
-	}
-	return f.File.WritePadded(p, padding, off)
-}
-
 func (f doubledLog) Close() error { return errors.Join(f.second.Close(), f.File.Close()) }

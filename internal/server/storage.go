@@ -30,7 +30,6 @@ func (s *Server) startStore(ctx context.Context) (err error) {
 		RetentionCheckIntervalMs:     s.config.RetentionIntervalMs(),
 		InitialDelayMs:               s.config.FirstRetentionMs(),
 		CheckpointIntervalMs:         s.config.CheckpointIntervalMs(),
-		DisableMappedAppends:         !s.config.LogMappedAppendsEnable,
 		Cleaner:                      s.cleanerOptions(),
 		MoveMaxBytesPerSecond:        1, // moves that a stop interrupted wait for the rate of brokerConfigChanged
 	}

@@ -212,15 +212,18 @@ func (t *Task) freeBehind(f vfs.File, g *Segment, at, end int64, reason error) (
 	return reason, freeAhead(f, g.SizeBytes)
 }
 
+// paddingBytes bounds the zeros that earlier releases kept after the end of a busy log.
+const paddingBytes = 128 << 10
+
 // cutAhead cuts zeros from position at on; false: what lies there is something else.
 func (t *Task) cutAhead(f vfs.File, g *Segment, at int64) (bool, error) {
 	n := g.SizeBytes - at
 	if zeros, err := allZeros(f, at, g.SizeBytes); !zeros || err != nil {
 		return false, err
 	}
-	if n <= 2*limits.WindowBytes {
+	if n <= paddingBytes {
 		t.Logger.Debug("zero padding after the end of the log truncated", "file", g.path(layout.LogSuffix), "bytes", n, "position", at)
-	} else { // a broker that serves has not so many there: a batch was going to be written over them
+	} else { // too many for padding: a batch was going to be written over them
 		t.CutBytes += n
 		t.Logger.Info(unfinishedAppend, "file", g.path(layout.LogSuffix), "bytes", n, "position", at, "endOffset", g.EndOffset, "reason", "it holds only zeros where data was expected")
 	}

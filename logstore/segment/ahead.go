@@ -16,11 +16,12 @@ import (
 // which is a fifth of what an append costs. So a segment that grows fast gets space behind its end, without a change of its size
 // (FALLOC_FL_KEEP_SIZE): no reader and no recovery sees it.
 //
-// Logs that get many small batches have something else behind their ends, see window.
-//
 // It is asked for under Partition.mu and made by one goroutine of the store, because it waits for the file system's journal. It
 // is a fourth of the segment at most, so what is small holds little. Who does not grow any more, is sealed, or stops gives it back,
 // everybody on a full disk, and a recovery what a crash has left.
+
+// restBytes: a log that grew by less between two checkpoints gives its space back.
+const restBytes = 8 << 10
 
 // ahead is what the segments of a store share of it.
 type ahead struct {
@@ -61,7 +62,7 @@ func (e *Env) StopAhead() {
 }
 
 // AheadBytes is how much room files have behind the ends of their logs, at most.
-func (e *Env) AheadBytes() int64 { return e.ahead.held.Load() + e.windows.Load()*e.rules.Bytes }
+func (e *Env) AheadBytes() int64 { return e.ahead.held.Load() }
 
 // AllocatesAhead says that the file system has not refused it yet.
 func (e *Env) AllocatesAhead() bool { return e.ahead.wanted != nil && !e.ahead.off.Load() }
@@ -78,7 +79,6 @@ func (g *Segment) AskAhead(sizeBytes, nowMs int64) {
 	switch {
 	case !g.env.AllocatesAhead():
 		g.AheadAt = math.MaxInt64
-	case g.window.Mapped(): // the zeros have their blocks
 	case fast && bytes > 0 && g.Acquire():
 		select {
 		case a.wanted <- wantedAhead{g, sizeBytes + bytes}:
@@ -140,23 +140,13 @@ func (g *Segment) FreeAhead() error {
 	return nil
 }
 
-// endWindow lets the file end where the log does before the segment is sealed: a recovery by an earlier release, or by Kafka, takes zeros
-// at the end of a segment for damage, and what comes behind them away. Caller: Partition.mu.
-func (g *Segment) endWindow() error {
-	f, err := g.Open()
-	if err == nil {
-		err = g.dropZeros(f, g.SizeBytes.Load())
-	}
-	return err
-}
-
 // GiveBackAhead does it for an active segment that has hardly grown since the last call, or in any case; it gets more when it
 // grows again. Caller: Partition.mu, without which an append could stand where the file is cut.
 //
 // +checklocksignore: it does not know TryLock.
 func (g *Segment) GiveBackAhead(anyway bool) error {
 	size := g.SizeBytes.Load()
-	rests := size-g.restedAt < limits.WindowRestBytes
+	rests := size-g.restedAt < restBytes
 	g.restedAt = size
 	if !rests && !anyway {
 		return nil
@@ -169,18 +159,19 @@ func (g *Segment) GiveBackAhead(anyway bool) error {
 	return g.freeAhead(size)
 }
 
-// freeAhead is called by the owner of the window.
+// freeAhead is called by the owner of the tail.
 //
 // +checklocks:g.aheadMu
 func (g *Segment) freeAhead(size int64) error {
-	if err := g.unmapWindow(); err != nil {
-		return err
-	}
-	if f := g.file.Load(); g.window.long {
+	if f := g.file.Load(); g.tail.unsure {
 		if err := g.cut(f, size); err != nil {
 			return err
 		}
 	} else if g.allocatedTo > size {
+		if err := g.checkLength(f, size); err != nil {
+			g.tail.unsure = true // so that the next append reports it
+			return err
+		}
 		if err := f.Truncate(size); err != nil {
 			return err
 		}

@@ -107,7 +107,7 @@ func (g *Segment) fresh(anyway bool) *Segment {
 	}
 	ahead := g.aheadBytes
 	g.aheadMu.Unlock()
-	if ahead > 0 || g.window.counted || g.window.long || g.endUnsynced.Load() {
+	if ahead > 0 || g.tail.unsure || g.endUnsynced.Load() {
 		return nil // it is freed with the indexes, or not yet durable
 	}
 	n := New(g.env, g.dir, g.BaseOffset)

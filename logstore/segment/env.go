@@ -44,9 +44,6 @@ type Env struct {
 	ahead   ahead
 	files   openFiles
 	asides  atomic.Int64 // segments that were moved aside
-	windows atomic.Int64 // how many segments have one
-	rules   WindowRules
-	volumes vfs.Volumes
 	rebuilt chan struct{}
 	indexes atomic.Int64 // bytes of index files read into the heap since indexRead last asked for a sweep
 
@@ -59,18 +56,14 @@ type Env struct {
 
 // LookupCounters count what should be rare, for what it does.
 type LookupCounters struct {
-	WindowAsks         atomic.Int64 // whether a file system takes writes, before a batch was copied into a window (vfs.Volumes)
+	WindowAsks         atomic.Int64 // Deprecated: it stays 0.
 	TimeLookupBatches  atomic.Int64 // batches decoded to answer a lookup by time
 	UndecodableBatches atomic.Int64 // batches that a lookup by time passed over because their records can't be decoded
 }
 
-// NewEnv is the environment of a store that is being made. lookups may be read at any time. windows nil: as limits has them.
-func NewEnv(fsys vfs.FS, logger *slog.Logger, clock func() time.Time, lookups *LookupCounters, windows *WindowRules) *Env {
-	e := &Env{Reclaim: reclaim.New(fsys, logger), fs: fsys, logger: logger, clock: clock, lookups: lookups, rules: defaultWindows}
-	if windows != nil {
-		e.rules = *windows
-	}
-	e.volumes.Clock, e.volumes.Asks = e.rules.Clock, &lookups.WindowAsks
+// NewEnv is the environment of a store that is being made. lookups may be read at any time. The last argument is ignored.
+func NewEnv(fsys vfs.FS, logger *slog.Logger, clock func() time.Time, lookups *LookupCounters, _ *WindowRules) *Env {
+	e := &Env{Reclaim: reclaim.New(fsys, logger), fs: fsys, logger: logger, clock: clock, lookups: lookups}
 	e.rebuilt, e.maxMaps, e.devices = make(chan struct{}, 1), mapBudget(), map[uint64]bool{}
 	e.dead.wake = make(chan struct{}, 1)
 	e.files.crowded = make(chan struct{}, 1)
@@ -220,7 +213,7 @@ func (g *Segment) bury(unlink bool) error {
 	g.aheadMu.Lock()
 	g.forgetAhead()
 	g.aheadMu.Unlock()
-	errs := []error{g.unmapWindow()}
+	var errs []error
 	maps := g.oldMaps
 	if m := g.log.Load(); m != nil {
 		maps = append(maps, *m)

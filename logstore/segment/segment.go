@@ -53,7 +53,7 @@ type Segment struct {
 	MaxTimestampMs   int64 // UnknownTimestamp until loaded from the time index
 	MaxTimestampAt   int64 // last offset of the first batch that carries MaxTimestampMs
 	FirstTimestampMs int64 // largest timestamp of the first batch, UnknownTimestamp until known
-	window           window
+	tail             tail
 	CreatedMs        int64
 	Age              Age
 	WrittenOffsets   int  // entries of mem that are in the .index file
@@ -326,16 +326,12 @@ func (g *Segment) Sync() error {
 		return err
 	}
 	g.endUnsynced.Store(false)
-	g.window.synced.Store(true)
 	size := g.SizeBytes.Load()
 	if err := f.Datasync(); err != nil {
 		return err
 	}
-	if g.window.was.Load() {
-		if err := g.whole(f, size); err != nil {
-			return err
-		}
+	if err := g.checkTail(f, size); err != nil {
+		return err
 	}
-	g.window.synced.Store(true) // an append between may have been before the write-back
 	return g.SyncTxnIndex()
 }

@@ -103,7 +103,7 @@ func (g *openSegment) advance(ctx context.Context, limitBytes int64, use func(ba
 			g.SizeBytes += int64(valid)
 			g.End, g.LastAt, g.LastHeader = last.LastOffset()+1, g.SizeBytes-int64(len(last)), bytes.Clone(last[:batch.HeaderBytes])
 		} else if g.active() && claimed <= batch.LogOverheadBytes {
-			return nil // the end of the file, or the zeros of mapped appends
+			return nil // the end of the file, or zeros that an earlier release or a crash left
 		}
 		if limitBytes == toEnd { // without a limit, a throttled copy could follow a producer for ever
 			if limitBytes, err = g.file.Size(); err != nil {

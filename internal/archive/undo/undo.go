@@ -185,7 +185,7 @@ func (c *choice) prepare(ctx context.Context, dir string, nodeID int32, logger *
 	// The store builds the indexes and the producer state here, so that the broker need not stop for that.
 	store, err := logstore.Open(ctx, logstore.Options{
 		Dirs: []string{dir}, BrokerID: nodeID, Logger: logger, JournalBytes: -1, ProbeIntervalMs: -1,
-		DisableMappedAppends: true, Cleaner: logstore.CleanerOptions{Disabled: true},
+		Cleaner: logstore.CleanerOptions{Disabled: true},
 	})
 	if err != nil {
 		return nil, err

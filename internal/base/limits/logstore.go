@@ -47,26 +47,6 @@ const (
 	AllocateFreeShare      = 20
 	AllocateFreeBytes      = 4 << 30
 	AllocateQueue          = 64
-	// WindowBytes of zeros are written behind the end of a log that gets many batches. It gets them after WindowAfterBatches
-	// within WindowAfterMs; where each commit syncs, and so writes the zeros too, after WindowBytes within WindowDurableMs.
-	// While the mean of its batches is WindowMeanBytes at most, the zeros are mapped, and batches of up to WindowBatchBytes
-	// are copied into them; else a batch is written with zeros up to the next multiple of WindowBytes.
-	// A log that fills a window within WindowQuickMs is mapped WindowMapBytes at a time. A segment with less
-	// than WindowLeastBytes to go gets none, and a log that grew by less than WindowRestBytes between two checkpoints gives
-	// it back. All windows together are bounded as space ahead is, and by one part in WindowMemoryShare of the memory that
-	// the process may take: they are dirty pages. A batch each WindowStaleMs is written by a system call all the same.
-	WindowBytes        = 64 << 10
-	WindowMapBytes     = 1 << 20
-	WindowBatchBytes   = 16 << 10
-	WindowMeanBytes    = 6 << 10
-	WindowAfterBatches = 8
-	WindowAfterMs      = 10_000
-	WindowDurableMs    = 2_000
-	WindowQuickMs      = 2_000
-	WindowLeastBytes   = 16 << 10
-	WindowRestBytes    = 8 << 10
-	WindowMemoryShare  = 16
-	WindowStaleMs      = 1_000
 	// StoreFileBytes bounds the small files that are read whole: checkpoints, meta.properties, snapshots.
 	StoreFileBytes = 64 << 20
 	// OpenFilesShare is the fraction of the open file limit (ulimit -n) that replaces OpenFiles if it

@@ -65,7 +65,7 @@ func (w *window) loadPages() error {
 }
 
 // read fills b, whose capacity reaches to the end of its last page. What the file lacks counts as
-// zeros, because a running broker truncates its padding.
+// zeros, because a running broker truncates a failed write.
 func (w *window) read(b []byte, at int64) error {
 	n, err := w.file.ReadAt(b[:(len(b)+pageBytes-1)&^(pageBytes-1)], at)
 	if n >= len(b) {

@@ -1,9 +1,6 @@
 package vfs
 
-import (
-	"fmt"
-	"slices"
-)
+import "fmt"
 
 // OpKind is a kind of operation that Faulty can see.
 type OpKind uint8
@@ -15,8 +12,6 @@ const (
 	OpWrite
 	OpTruncate
 	OpAllocate
-	OpMap
-	OpAsk // a write to a window that asks first whether the file system takes it
 	OpDatasync
 	OpSyncDir
 	OpRename
@@ -29,8 +24,8 @@ const (
 type Op struct {
 	Kind   OpKind
 	Name   string // the file or directory; of a rename, the old name
-	Offset int64  // of a write, an allocation or a map, or the size of a truncation
-	Len    int    // of a write, an allocation or a map
+	Offset int64  // of a write or an allocation, or the size of a truncation
+	Len    int    // of a write or an allocation
 }
 
 // ShortWrite is an error that a hook returns to let a write store its first Len bytes and then fail with Err.
@@ -114,24 +109,13 @@ type faultyFile struct {
 }
 
 func (f *faultyFile) WriteAt(p []byte, off int64) (int, error) {
-	return f.write(p, off, f.File.WriteAt)
-}
-
-// WritePadded is one OpWrite.
-func (f *faultyFile) WritePadded(p, padding []byte, off int64) error {
-	_, err := f.WriteAt(slices.Concat(p, padding), off)
-	return err
-}
-
-// write asks the hook before each write, by whatever way.
-func (f *faultyFile) write(p []byte, off int64, write func(p []byte, off int64) (int, error)) (int, error) {
 	err := f.f.before(Op{Kind: OpWrite, Name: f.name, Offset: off, Len: len(p)})
 	if err == nil {
-		return write(p, off)
+		return f.File.WriteAt(p, off)
 	}
 	n := 0
 	if short, ok := err.(*ShortWrite); ok {
-		n, _ = write(p[:min(short.Len, len(p))], off) // the injected error is the one to report
+		n, _ = f.File.WriteAt(p[:min(short.Len, len(p))], off) // the injected error is the one to report
 	}
 	return n, pathError("pwrite", f.name, err)
 }
@@ -148,22 +132,6 @@ func (f *faultyFile) Allocate(from, to int64) error {
 		return pathError("fallocate", f.name, err)
 	}
 	return f.File.Allocate(from, to)
-}
-
-// MapWindow: a write to the window is an OpWrite, with an OpAsk in it where it asks.
-func (f *faultyFile) MapWindow(from, to int64) (Window, error) {
-	if err := f.f.before(Op{Kind: OpMap, Name: f.name, Offset: from, Len: int(to - from)}); err != nil {
-		return Window{}, pathError("mmap", f.name, err)
-	}
-	w, err := f.File.MapWindow(from, to)
-	if w.through == nil { // else asks come with a lock of Mem
-		w.asks = func() error { return f.f.before(Op{Kind: OpAsk, Name: f.name}) }
-	}
-	w.Through(func(p []byte, off int64, write func(p []byte, off int64) error) error {
-		_, err := f.write(p, off, func(p []byte, off int64) (int, error) { return len(p), write(p, off) })
-		return err
-	})
-	return w, err
 }
 
 func (f *faultyFile) Datasync() error {

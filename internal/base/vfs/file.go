@@ -79,24 +79,6 @@ func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-func (f *osFile) WritePadded(p, padding []byte, off int64) error {
-	n, err := unix.Pwritev(f.fd, [][]byte{p, padding}, off)
-	if err != nil && err != unix.EINTR {
-		return f.fail("pwritev", err)
-	}
-	return f.writeRest(p, padding, off, max(n, 0))
-}
-
-// writeRest writes what is left of p and padding when so many bytes of them are written, and so learns why a write was short.
-func (f *osFile) writeRest(p, padding []byte, off int64, written int) error {
-	ofP := min(written, len(p))
-	if _, err := f.WriteAt(p[ofP:], off+int64(ofP)); err != nil {
-		return err
-	}
-	_, err := f.WriteAt(padding[written-ofP:], off+int64(len(p)+written-ofP))
-	return err
-}
-
 func (f *osFile) Truncate(size int64) error {
 	for {
 		err := unix.Ftruncate(f.fd, size)

@@ -50,10 +50,6 @@ type File interface {
 	FD() int // for pread, sendfile, mmap, mincore; valid until Close
 	ReadAt(p []byte, off int64) (int, error)
 	WriteAt(p []byte, off int64) (int, error)
-	// WritePadded is WriteAt of p and, behind it, padding, by one system call as a rule.
-	WritePadded(p, padding []byte, off int64) error
-	// TakesZeros says that zeros which are written ahead make later writes cheaper here, and that those need no more room.
-	TakesZeros() bool
 	Truncate(size int64) error
 	// Allocate reserves room on the disk for [from, to) behind the end of the file, whose size and contents stay as they are;
 	// Truncate to the size gives it back. AllocatedBytes is the room that the file has, which may be less than its size.
@@ -67,9 +63,6 @@ type File interface {
 	Size() (int64, error)
 	Map(length int) ([]byte, error) // read-only, shared; length may be larger than the file, touching beyond it is SIGBUS
 	Unmap(b []byte) error
-	// MapWindow maps [from, to), multiples of WindowPage, to be written; the part behind the end of the file may be touched
-	// when the file has it. EOPNOTSUPP: not TakesZeros.
-	MapWindow(from, to int64) (Window, error)
 	Close() error
 }
 

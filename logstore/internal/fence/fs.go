@@ -107,13 +107,6 @@ func (f *guardedFile) WriteAt(p []byte, off int64) (int, error) {
 	return f.File.WriteAt(p, off)
 }
 
-func (f *guardedFile) WritePadded(p, padding []byte, off int64) error {
-	if err := f.fs.guard.Err(); err != nil {
-		return refused("pwritev", f.name, err)
-	}
-	return f.File.WritePadded(p, padding, off)
-}
-
 func (f *guardedFile) WriteSync(p []byte, off int64) error {
 	if err := f.fs.guard.Err(); err != nil {
 		return refused("pwritev2", f.name, err)

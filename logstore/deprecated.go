@@ -1,0 +1,6 @@
+package logstore
+
+// MakeRoom does nothing.
+//
+// Deprecated: an append needs no preparation.
+func (p *Partition) MakeRoom() {}
