@@ -54,6 +54,7 @@ type bout struct {
 	own       time.Duration // of the load itself, which shares the machine with both sides
 	idle      time.Duration // of all processors together
 	written   int64         // bytes that the device wrote until nothing was dirty; 0 if that is unknown
+	stalls    []stall       // of a run beside the sync loop
 }
 
 func (b bout) rate() float64     { return float64(b.Bytes) / 1e6 / b.Took.Seconds() }
@@ -256,17 +257,23 @@ func bring(bytes int64, c contest, sides [2]*contender, i int) (b bout, err erro
 	if err := settle(sides); err != nil {
 		return b, err
 	}
-	if i != 0 || !c.defaults || c.drain { // only kaas is durable
+	if !c.defaults || c.drain {
 		return fight(bytes, c, side)
 	}
-	before := rig.DeviceWritten(side.dir)
-	if b, err = fight(bytes, c, side); err != nil {
+	return untilOnDisk(side.dir, func() (bout, error) { return fight(bytes, c, side) })
+}
+
+// untilOnDisk adds to a run, in bytes and in time, the writing of what kaas has only in its
+// journal and Kafka only in the page cache.
+func untilOnDisk(dir string, run func() (bout, error)) (bout, error) {
+	before := rig.DeviceWritten(dir)
+	b, err := run()
+	if err != nil {
 		return b, err
 	}
-	// What is only in the journal so far must still be written to the logs. That counts, in bytes and in time.
 	began := time.Now()
-	err = rig.SyncVolume(side.dir)
-	b.Took, b.written = b.Took+time.Since(began), rig.DeviceWritten(side.dir)-before
+	err = rig.SyncVolume(dir)
+	b.Took, b.written = b.Took+time.Since(began), rig.DeviceWritten(dir)-before
 	return b, err
 }
 

@@ -44,8 +44,12 @@ type options struct {
 	Topics         int            // in kubernetes-operator; the other Kubernetes scenarios use a part of them
 	Headline       headlineOptions
 	headline       *headline // started before the first scenario that needs it
+	Volume         volumeOptions
+	cloud          *cloudVolume
+	onCloud        bool // DataParent is on that volume
 
-	ctx context.Context // of the running scenario; ends when that is given up
+	scenario string          // the name of the running one
+	ctx      context.Context // of the running scenario; ends when that is given up
 }
 
 // check refuses headline flags with which nothing can be measured; checkFlags has the others.
@@ -76,7 +80,8 @@ results with bench table. Ctrl-C keeps the rows of the finished scenarios.
 
 The three-brokers, cluster-* and kubernetes-* scenarios need KUBERNETES_BIN, a directory
 with etcd, kube-apiserver and kubectl. The bucket-* scenarios run in the repository, and
-install an S3 server with micromamba.
+install an S3 server with micromamba. The cloud-* scenarios and readme-cloud simulate a
+cloud disk, which needs root, FUSE and loop devices.
 
 For a running broker of any implementation, bench load generates client load, bench
 frames measures peak throughput, and bench compare --rival host:port runs the same
@@ -126,7 +131,7 @@ func Command() *cobra.Command {
 	flags.StringVar(&o.Broker, "broker", self, "kaas binary to measure; it is started with the broker command and overrides")
 	flags.StringVar(&o.DataParent, "data", os.TempDir(), "directory for temporary data directories")
 	flags.StringVar(&o.Results, "results", filepath.Join("bench", "results"), "directory to which results are appended; empty saves none")
-	flags.StringVar(&o.Rows, "rows", "", "comma-separated scenario names, regular expressions, or the groups headline, all, cluster, bucket and share; empty runs headline")
+	flags.StringVar(&o.Rows, "rows", "", "comma-separated scenario names, regular expressions, or the groups headline, all, cluster, bucket, share, volumes and readme; empty runs headline")
 	flags.StringVar(&o.Headline.Rival, "rival", kafkaRival, "kafka, or none to run the headline scenarios without Apache Kafka")
 	flags.StringVar(&o.Headline.Launcher, "launcher", filepath.Join("e2e", "kafka", "broker"), "script that starts Apache Kafka from a server.properties")
 	flags.DurationVar(&o.Headline.RowWarmUp, "row-warm-up", 10*time.Second, "longest warm-up of Kafka before each headline scenario; it ends when the JVM stops compiling")
@@ -140,7 +145,8 @@ func Command() *cobra.Command {
 	flags.StringVar(&o.CPUProfiles, "cpu-profiles", "", "directory for CPU profiles of kaas, for which the share scenarios repeat each load")
 	flags.IntVar(&o.Starts, "starts", 15, "number of broker starts to measure")
 	flags.IntVar(&o.Topics, "kubernetes-topics", 10_000, "topics in kubernetes-operator and cluster-topics; kubernetes-apply uses a tenth of them, and cluster-failover a fifth as partitions of each broker")
-	command.AddCommand(generator.Command(), benchcmd.Frames(), rawCommand(), rawTLSCommand(), echoCommand(), pollsCommand(), compareCommand(self), goals.Command(), profileCommand(self), checkCommand(self), baselineCommand(self))
+	o.Volume.addFlags(command)
+	command.AddCommand(generator.Command(), syncLoopCommand(), benchcmd.Frames(), rawCommand(), rawTLSCommand(), echoCommand(), pollsCommand(), compareCommand(self), goals.Command(), profileCommand(self), checkCommand(self), baselineCommand(self))
 	return command
 }
 

@@ -73,7 +73,7 @@ func durableLatency(o options, out io.Writer) (figures []figure, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	if err := errors.Join(o.memory.WarmSlow(1<<30), rig.AwaitCalm(s.dir)); err != nil {
+	if err := errors.Join(o.memory.WarmSlow(1<<30), rig.SyncVolume(s.dir)); err != nil {
 		return nil, err
 	}
 	frames := smallFrames("one", 1, -1, 4096)
@@ -118,7 +118,7 @@ func durablePartitions(o options, out io.Writer) (figures []figure, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	if err := errors.Join(o.memory.WarmSlow(0), rig.AwaitCalm(s.dir)); err != nil {
+	if err := errors.Join(o.memory.WarmSlow(0), rig.SyncVolume(s.dir)); err != nil {
 		return nil, err
 	}
 	found := make([]quantiles, len(counts))

@@ -204,7 +204,7 @@ func ackLatency(h *headline, o options, out io.Writer) (figures []figure, err er
 	if _, err := runs[0](); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(settle(h.sides), rig.AwaitCalm(o.DataParent)); err != nil {
+	if err := settle(h.sides); err != nil {
 		return nil, err
 	}
 	names := []string{kafkaRival, "kaas", diskFloor}

@@ -62,7 +62,7 @@ func tailLatency(o options, out io.Writer) (figures []figure, err error) {
 	sent := make([]int64, len(subjects)) // records of a subject, each of which a later reader would find
 	var late []float64
 	from, cold := int64(0), int64(0)
-	if err := errors.Join(o.memory.WarmSlow(coldBytes), rig.AwaitCalm(troubled.dir)); err != nil {
+	if err := errors.Join(o.memory.WarmSlow(coldBytes), rig.SyncVolume(troubled.dir)); err != nil {
 		return nil, err
 	}
 	err = turns(o.Rounds, len(runs), func(i int) error {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -52,37 +53,47 @@ func perfTools(h *headline, o options, out io.Writer) ([]figure, error) {
 
 // runPerfTools runs the producer and then the consumer on a new topic with one partition.
 func (h *headline) runPerfTools(o options, side *contender, records int64) (bouts [2]bout, err error) {
-	topic, count := newTopicName(perfScenario), strconv.FormatInt(records, 10)
+	topic := newTopicName(perfScenario)
 	if err := enter(contest{defaults: true, load: rig.Load{Partitions: 1, BatchBytes: 200, ValueBytes: 100}}, topic, side); err != nil {
 		return bouts, err
 	}
 	defer func() { err = errors.Join(err, side.driver.DeleteTopic()) }()
-	tool, err := filepath.Abs(filepath.Join(filepath.Dir(h.o.Launcher), "tool"))
-	if err != nil {
-		return bouts, err
-	}
-	for i, t := range []struct {
-		arguments []string
-		complete  string // is in the output when all records were moved; the tools exit with 0 in any case
-	}{
-		{[]string{"kafka-producer-perf-test", "--record-size", strconv.Itoa(perfRecordBytes), "--throughput", "-1"}, "\n" + count + " records sent"},
-		{[]string{"kafka-consumer-perf-test"}, ", " + count + ", "},
-	} {
+	for i, tool := range []perfTool{perfProducer, perfConsumer} {
 		if err := errors.Join(settle(h.sides), o.memory.Warm(2*records*perfRecordBytes+256<<20)); err != nil {
 			return bouts, err
 		}
-		command := exec.CommandContext(o.ctx, tool, append(t.arguments, "--bootstrap-server", side.address, "--topic", topic, "--num-records", count)...)
 		bouts[i].Bytes = records * perfRecordBytes
 		bouts[i].compilers, bouts[i].cpu, err = side.process.Compiling(func() error {
-			output, err := command.CombinedOutput()
-			if err != nil || !strings.Contains("\n"+string(output), t.complete) {
-				return errors.Join(fmt.Errorf("%s did not move %d records: %.2000s", t.arguments[0], records, output), err)
-			}
-			return nil
+			_, err := tool.run(o, side.address, topic, records)
+			return err
 		})
 		if err != nil {
 			return bouts, err
 		}
 	}
 	return bouts, nil
+}
+
+// perfTool is one of Kafka's load tools. They exit with 0 in any case.
+type perfTool struct {
+	arguments []string
+	complete  string // is in the output, with the number of records, when all were moved
+}
+
+var (
+	perfProducer = perfTool{[]string{"kafka-producer-perf-test", "--record-size", strconv.Itoa(perfRecordBytes), "--throughput", "-1"}, "\n%d records sent"}
+	perfConsumer = perfTool{[]string{"kafka-consumer-perf-test"}, ", %d, "}
+)
+
+func (t perfTool) run(o options, address, topic string, records int64) (string, error) {
+	tool, err := filepath.Abs(filepath.Join(filepath.Dir(o.Headline.Launcher), "tool"))
+	if err != nil {
+		return "", err
+	}
+	arguments := append(slices.Clone(t.arguments), "--bootstrap-server", address, "--topic", topic, "--num-records", fmt.Sprint(records))
+	output, err := exec.CommandContext(o.ctx, tool, arguments...).CombinedOutput()
+	if err != nil || !strings.Contains("\n"+string(output), fmt.Sprintf(t.complete, records)) {
+		return "", errors.Join(fmt.Errorf("%s did not move %d records: %.2000s", t.arguments[0], records, output), err)
+	}
+	return string(output), nil
 }

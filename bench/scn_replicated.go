@@ -54,7 +54,9 @@ func compareClusters(o options, sides [2]*fleet, routers [2]*rig.Router, out io.
 		if err := errors.Join(side.createTopics(load), routers[i].CreateTopic(steadyScenario, steadyPartitions)); err != nil {
 			return nil, err
 		}
-		next[i] = timeBounded(side.run, o.Bytes, 2*o.Headline.RunTime)
+		next[i] = timeBounded(func(bytes int64) (bout, error) {
+			return untilOnDisk(o.DataParent, func() (bout, error) { return side.run(bytes) })
+		}, o.Bytes, 2*o.Headline.RunTime)
 	}
 	var bouts [2][]bout
 	if err := turns(o.Rounds, len(sides), func(i int) error {

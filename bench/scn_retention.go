@@ -64,7 +64,7 @@ func deletions(o options, out io.Writer) (figures []figure, err error) {
 			}
 		}
 		if i == 0 || w.cached {
-			err = rig.AwaitCalm(s.dir)
+			err = rig.SyncVolume(s.dir)
 		}
 		if err := errors.Join(err, w.measure(live, logs[i], out)); err != nil {
 			return nil, err

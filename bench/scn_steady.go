@@ -28,21 +28,21 @@ func steadyBout(o options, address, topic string, processes ...*rig.Process) (b 
 	plan := generator.DefaultPlan()
 	plan.Bootstrap, plan.Topic, plan.Rate = []string{address}, topic, steadyRate
 	plan.WarmUp, plan.Duration, plan.Interval = o.Headline.RunTime/2, 5*o.Headline.RunTime/2, max(o.Headline.RunTime/4, 10*time.Millisecond)
-	began := time.Now()
 	b.compilers, b.cpu, err = cpuOfAll(processes, func() error {
-		result, err := generator.Run(o.ctx, plan, func(generator.Point) {})
-		if err == nil {
-			b.Bytes, p99 = result.Summary.Acked*int64(plan.ValueBytes), result.Summary.Produce.P99Ms
+		run, err := runWatched(o, plan, nil)
+		if err := errors.Join(err, run.shortfall); err != nil {
+			return err
 		}
-		return err
+		b.Bytes, p99 = run.Summary.Acked*int64(plan.ValueBytes), run.Summary.Produce.P99Ms
+		b.Took, b.stalls = time.Duration(run.Summary.Elapsed*1e9), run.stalls
+		return nil
 	})
-	b.Took = time.Since(began)
 	return b, p99, err
 }
 
 // prepareSteady keeps the host's stalls, which follow the freeing of memory, out of the p99.
 func prepareSteady(o options) error {
-	return errors.Join(o.memory.WarmSlow(512<<20), rig.AwaitCalm(o.DataParent))
+	return o.memory.WarmSlow(512 << 20)
 }
 
 func (r *steadyRuns) add(b bout, p99 float64) {
@@ -51,8 +51,14 @@ func (r *steadyRuns) add(b bout, p99 float64) {
 
 // steadyRows are the figures of kaas and Kafka. floorP99 may be empty.
 func steadyRows(scenario string, runs [2]steadyRuns, floorP99 []float64) []figure {
-	return append(quantity{goals.CPUShare, "% of a core", runs[0].cores, runs[1].cores, nil}.rows(scenario, ""),
+	rows := append(quantity{goals.CPUShare, "% of a core", runs[0].cores, runs[1].cores, nil}.rows(scenario, ""),
 		quantity{goals.AckP99, "ms", runs[0].p99, runs[1].p99, floorP99}.rows(scenario, diskFloor)...)
+	for i, side := range []string{"kaas", kafkaRival} {
+		for _, b := range runs[i].bouts {
+			rows = withReadings(rows, scenario, side, stallReadings(b.stalls))
+		}
+	}
+	return rows
 }
 
 // steady measures a real client at a moderate rate, against Kafka and a bare append and fdatasync.

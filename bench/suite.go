@@ -84,7 +84,7 @@ func knownScenarios() []scenario {
 		scenario{"kubernetes-operator", "the operator's memory, idle and with 10,000 topics", 150, 0, onKubernetes(operatorMemory)},
 		scenario{"kubernetes-produce", "CPU of produce in cluster mode, against standalone", 120, 0, onKubernetes(clusterProduce)},
 	)
-	return slices.Concat(known, clusterScenarios(), bucketScenarios(), shareScenarios())
+	return slices.Concat(known, clusterScenarios(), bucketScenarios(), shareScenarios(), sustainedScenarios())
 }
 
 // selected returns the scenarios that the words name, each once. No words name the headline.
@@ -118,6 +118,10 @@ func scenariosNamed(word string) (named []scenario, err error) {
 		return clusterScenarios(), nil
 	case bucketScenario:
 		return bucketScenarios(), nil
+	case volumesGroup:
+		return volumeScenarios(), nil
+	case readmeGroup:
+		return readmeScenarios(), nil
 	case shareScenario:
 		return shareScenarios(), nil
 	}
@@ -132,7 +136,7 @@ func scenariosNamed(word string) (named []scenario, err error) {
 		}
 	}
 	if len(named) == 0 {
-		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all, cluster, bucket and share", word, strings.Join(known, " "))
+		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all, cluster, bucket, share, volumes and readme", word, strings.Join(known, " "))
 	}
 	return named, nil
 }
@@ -162,11 +166,22 @@ func runAll(ctx context.Context, o options, out io.Writer) (err error) {
 		fmt.Fprintf(out, "the load average is %.1f: other work on this machine affects every figure\n", r.Host.Load1)
 	}
 	r.Settings = map[string]string{"megabytes": fmt.Sprint(o.Bytes / 1_000_000), "rounds": fmt.Sprint(o.Rounds), "starts": fmt.Sprint(o.Starts)}
+	r.Settings[goals.OnDiskSetting] = "true"
+	if err := o.Volume.apply(chosen, r.Settings); err != nil {
+		return err
+	}
+	o.cloud = &cloudVolume{}
+	defer func() { err = errors.Join(err, o.cloud.close()) }()
 	o.memory = new(rig.Memory)
 	defer func() { err = errors.Join(err, o.memory.Close()) }()
 	defer func() { err = errors.Join(err, o.headline.close()) }()
 	begin, path := time.Now(), ""
 	for i, s := range chosen {
+		if !usesCloud(s) {
+			if err := o.cloud.close(); err != nil {
+				return err
+			}
+		}
 		if usesHeadline(s) && o.headline == nil {
 			if o.headline, err = startHeadline(ctx, o, out); err != nil {
 				return err
@@ -252,7 +267,7 @@ func targets(figures []figure) (with []figure) {
 // measure runs one scenario within its limit and until ctx ends, and turns
 // what goes wrong into a row.
 func (s scenario) measure(ctx context.Context, o options, out io.Writer) (figures []figure) {
-	o.Children, o.Meter = &children{}, &meter{}
+	o.Children, o.Meter, o.scenario = &children{}, &meter{}, s.name
 	began, limit := time.Now(), s.most(o.Rounds)
 	var cancel context.CancelFunc
 	o.ctx, cancel = context.WithTimeout(ctx, limit)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,11 +25,11 @@ func publish(documents []string, plotPath string, lines []Line) error {
 		if filepath.Ext(plotPath) != ".svg" {
 			return fmt.Errorf("--plot %s: the name must end with .svg", plotPath)
 		}
-		svg, err := plotOf(figuresOf(lines))
+		plots, err := plotsOf(plotPath, lines)
 		if err = cmp.Or(checkComparison(lines), err); err != nil {
 			return fmt.Errorf("--plot %s: %w", plotPath, err)
 		}
-		files[plotPath] = svg
+		maps.Copy(files, plots)
 	}
 	for path, text := range files {
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
@@ -36,6 +37,16 @@ func publish(documents []string, plotPath string, lines []Line) error {
 		}
 	}
 	return nil
+}
+
+// plotsOf returns the plots by path: that of the headline, and the README's if it was measured.
+func plotsOf(headlinePath string, lines []Line) (plots map[string]string, err error) {
+	plots = map[string]string{}
+	plots[headlinePath], err = plotOf(figuresOf(lines))
+	if sustained := readmeLines(lines); err == nil && len(sustained) > 0 {
+		plots[filepath.Join(filepath.Dir(headlinePath), readmePlotName)], err = readmePlot(sustained)
+	}
+	return plots, err
 }
 
 // checkComparison refuses results from which the README's table or the plot would silently omit a load.
@@ -59,7 +70,7 @@ func withResults(path string, lines []Line) (string, error) {
 		return "", err
 	}
 	text, found := string(content), false
-	for name, block := range map[string]func([]Line) (string, error){"verdicts": verdictsBlock, "headline": headlineBlock, "summary": summaryBlock, "share": shareBlock} {
+	for name, block := range map[string]func([]Line) (string, error){"verdicts": verdictsBlock, "headline": headlineBlock, "summary": summaryBlock, "share": shareBlock, "volumes": volumesBlock} {
 		begin, end := "<!-- "+name+": ", "<!-- "+name+" end -->"
 		before, rest, ok := strings.Cut(text, begin)
 		if !ok {
@@ -80,7 +91,7 @@ func withResults(path string, lines []Line) (string, error) {
 		text, found = before+begin+command+"\n"+table+end+after, true
 	}
 	if !found {
-		return "", errors.New(`it has no lines "<!-- verdicts: make bench-docs -->" and "<!-- verdicts end -->", nor such lines for headline, summary or share`)
+		return "", errors.New(`it has no lines "<!-- verdicts: make bench-docs -->" and "<!-- verdicts end -->", nor such lines for headline, summary, share or volumes`)
 	}
 	return text, nil
 }
@@ -140,10 +151,18 @@ func headlineBlock(lines []Line) (string, error) {
 		}
 	}
 	text := markdown(cells, firstHeadlineNumber, lastHeadlineNumber) + "\nCommit " + strings.Join(commits, " and ") + ", " + strings.TrimSpace(hostsOf(lines)) + ".\n"
+	text += kafkaThroughputNote(lines)
 	if len(cold) > 0 {
 		text += "Kafka's JIT compiler had not settled in " + strings.Join(cold, ", ") + ", so those ratios may flatter kaas.\n"
 	}
 	return text, nil
+}
+
+func kafkaThroughputNote(lines []Line) string {
+	if slices.ContainsFunc(lines, func(l Line) bool { return l.Settings[OnDiskSetting] == "" }) {
+		return "Kafka's throughput in this run is that of writes to the page cache.\n"
+	}
+	return "Throughput counts until the bytes are on the disk. In such short runs, the kernel writes most of Kafka's only after the load.\n"
 }
 
 func (r headlineResult) withinSpread() bool { return r.toKafka.Low <= 1 && r.toKafka.High >= 1 }
@@ -160,8 +179,12 @@ func (r headlineResult) winner() string {
 	}
 }
 
-// summaryBlock is the README's short form of the headline.
+// summaryBlock is the README's table: that of the sustained loads, or without their results the
+// short form of the headline.
 func summaryBlock(lines []Line) (string, error) {
+	if sustained := readmeLines(lines); len(sustained) > 0 {
+		return readmeBlock(sustained)
+	}
 	if err := checkComparison(lines); err != nil {
 		return "", err
 	}
@@ -176,5 +199,13 @@ func summaryBlock(lines []Line) (string, error) {
 		}
 	}
 	host := lines[0].Host
-	return markdown(cells, 2, 3) + fmt.Sprintf("\nMeasured over loopback on %d cores (%s) and %s.\n", host.Cores, host.CPU, host.FileSystem), nil
+	return markdown(cells, 2, 3) + fmt.Sprintf("\nMeasured over loopback on %d cores (%s) and %s.\n", host.Cores, host.CPU, host.FileSystem) +
+		kafkaThroughputNote(lines) + summaryCaveats, nil
 }
+
+const summaryCaveats = `
+Both have their default settings, and one broker unless a row says three.
+A factor is the median over neighbouring runs, so it can differ from that of the two columns. "Within the spread" means that each side won some.
+Two things flatter kaas: three JVMs starve on two cores, and in several rows Kafka's JIT compiler had not settled. kaas's CPU time leaves out the operator and the API server.
+
+` + "With Java 17 and Maven, `KUBERNETES_BIN=$(e2e/kubernetes/build) make bench` repeats this on your machine in about 15 minutes.\n"

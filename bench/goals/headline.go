@@ -30,6 +30,9 @@ const (
 // WarmUp is the row of a rival's warm-up. It has a note if the rival is not known to be warm.
 const WarmUp = "warm-up by this load"
 
+// OnDiskSetting marks a run in which Kafka's throughput, too, counts until its bytes are on the disk.
+const OnDiskSetting = "kafkaUntilOnDisk"
+
 // headlineRow is one line of the headline table.
 type headlineRow struct {
 	scenario, name string
@@ -87,6 +90,7 @@ type headlineResult struct {
 	headlineRow
 	kaas, kafka, floor, toKafka, toFloor Figure
 	unit                                 string
+	group                                string // its heading in a plot
 	failed                               bool
 }
 
@@ -160,6 +164,9 @@ func medianCell(f Figure) string {
 	}
 	if len(f.Values) == 0 {
 		return ""
+	}
+	if f.overloaded() {
+		return Overloaded
 	}
 	return rounded(f.Median)
 }

@@ -26,6 +26,9 @@ const plotStyle = `text{font:13px system-ui,sans-serif;fill:#1f2328}.page{fill:#
 
 // advantage is the factor by which kaas is better than Kafka. Below 1, it is worse.
 func (r headlineResult) advantage() float64 {
+	if r.overload() != "" {
+		return 1
+	}
 	if r.name == Throughput || r.name == RequestsRate {
 		return r.toKafka.Median
 	}
@@ -49,6 +52,9 @@ func (p *plot) text(x, y float64, class, text string) {
 // axis draws the grid lines and their labels.
 func (p *plot) axis(bottom float64) {
 	for power := p.low; power <= p.high; power++ {
+		if p.high-p.low > 8 && int(power)%2 != 0 { // the labels would overlap
+			continue
+		}
 		x, class, label := p.x(math.Exp2(power)), "grid", fmt.Sprintf("%.0f×", math.Exp2(math.Abs(power)))
 		if power == 0 {
 			class, label = "even", "equal"
@@ -73,6 +79,8 @@ func (p *plot) bar(r headlineResult, y float64) {
 	p.text(28, y, "", r.load)
 	fmt.Fprintf(p, "<rect x=\"%.1f\" y=\"%.0f\" width=\"%.1f\" height=\"14\" class=\"%s\"/>\n", from, y-12, max(to-from, 1), class)
 	switch {
+	case r.overload() != "":
+		p.text(to+5, y, "", r.overload())
 	case r.withinSpread():
 		p.text(to+5, y, "dim", "within the spread")
 	case label == "1.0×":
@@ -92,8 +100,16 @@ func plotOf(figures []Figure) (string, error) {
 	if len(results) == 0 {
 		return "", errors.New("the results have no comparison with Kafka; run make bench with Java and Maven")
 	}
+	for i, r := range results {
+		results[i].group = r.label()
+	}
+	return drawPlot(results, "kaas and Apache Kafka with their default settings",
+		"With acks=all, kaas syncs to disk before it acknowledges, and Kafka does not. Bars are median ratios of paired runs."), nil
+}
+
+func drawPlot(results []headlineResult, title, subtitle string) string {
 	p, bottom := &plot{low: -1, high: 1}, float64(plotTop)
-	newGroup := func(i int) bool { return i == 0 || results[i].label() != results[i-1].label() }
+	newGroup := func(i int) bool { return i == 0 || results[i].group != results[i-1].group }
 	for i, r := range results {
 		power := math.Log2(r.advantage()) // a loss needs one step more, for its label
 		p.low, p.high = min(p.low, math.Floor(power-1)), max(p.high, math.Ceil(power))
@@ -101,22 +117,21 @@ func plotOf(figures []Figure) (string, error) {
 			bottom += groupHeight
 		}
 	}
-	const title = "kaas and Apache Kafka with their default settings"
 	height := bottom + plotBottom
 	fmt.Fprintf(p, "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%.0f\" viewBox=\"0 0 %d %.0f\" role=\"img\">\n", plotWidth, height, plotWidth, height)
 	fmt.Fprintf(p, "<title>%s</title>\n<style>%s</style>\n", title, plotStyle)
 	fmt.Fprintf(p, "<rect x=\"0.5\" y=\"0.5\" width=\"%d\" height=\"%.0f\" rx=\"6\" class=\"page\"/>\n", plotWidth-1, height-1)
 	p.text(16, 30, "title", title)
-	p.text(16, 52, "dim", "With acks=all, kaas syncs to disk before it acknowledges, and Kafka does not. Bars are median ratios of paired runs.")
+	p.text(16, 52, "dim", subtitle)
 	p.axis(bottom + 10)
 	y := float64(plotTop)
 	for i, r := range results {
 		if newGroup(i) {
 			y += groupHeight
-			p.text(16, y, "head", r.label())
+			p.text(16, y, "head", r.group)
 		}
 		y += rowHeight
 		p.bar(r, y)
 	}
-	return p.String() + "</svg>\n", nil
+	return p.String() + "</svg>\n"
 }

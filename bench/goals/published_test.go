@@ -55,11 +55,13 @@ func TestDocumentsShowThePublishedRuns(t *testing.T) {
 			t.Errorf("%s differs from the published runs; see bench/results/README.md", name)
 		}
 	}
-	want, err := plotOf(figuresOf(lines))
+	plots, err := plotsOf(filepath.Join(repository, "docs/images/headline.svg"), lines)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if readText(t, filepath.Join(repository, "docs/images/headline.svg")) != want {
-		t.Error("the plot differs from the published runs; see bench/results/README.md")
+	for path, want := range plots {
+		if readText(t, path) != want {
+			t.Errorf("%s differs from the published runs; see bench/results/README.md", path)
+		}
 	}
 }

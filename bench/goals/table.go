@@ -184,7 +184,7 @@ uncommitted changes), the start time of its run and the load average at that tim
 	flags.StringVar(&commit, "commit", "", "only rows of the commit with this hash prefix")
 	flags.StringVar(&since, "since", "", "only rows of runs that started at or after this RFC 3339 time")
 	flags.StringVar(&into, "into", "", "also replace the tables between the marker comments of these comma-separated documents")
-	flags.StringVar(&plot, "plot", "", "also draw the headline's comparison with Kafka into this SVG file")
+	flags.StringVar(&plot, "plot", "", "also draw the headline's comparison with Kafka into this SVG file, and the README's into sustained.svg beside it")
 	flags.BoolVar(&all, "all", false, "every row, also those of the references and of the load")
 	return command
 }

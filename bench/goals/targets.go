@@ -23,6 +23,18 @@ var targets = []target{
 		name:     "allocations",
 		bound:    0.1,
 	},
+	ratioTarget("cloud-steady", AckP99, LoopSide, 2),
+	ratioTarget("cloud-wide", AckP50, UnsyncedSide, 3),
+	ratioTarget("cloud-wide", DeviceBytes, LoopSide, 1.25),
+	ratioTarget("cloud-saturated", Throughput, LoopSide, 0.8),
+	ratioTarget("cloud-batches", Throughput, LoopSide, 0.9),
+	ratioTarget("cloud-perf-tool", Throughput, HalfDiskSide, 0.9),
+	ratioTarget("cloud-backlog", AckP99, AloneSide, 3),
+	ratioTarget("cloud-backlog", ReaderRate, HalfDiskSide, 1),
+	// The base of these is e7d57c8c.
+	ratioTarget("own-steady", AckP99, BaseSide, 0.5),
+	ratioTarget("own-steady", CPUShare, BaseSide, 0.75),
+	ratioTarget("cloud-recovery", RecoveryTime, BaseSide, 1.5),
 }
 
 func (t target) covers(f Figure) bool {
@@ -38,7 +50,7 @@ func (t target) judge(f Figure) Figure {
 	switch {
 	case len(f.Values) == 0:
 		f.Verdict = NotMeasured
-	case met:
+	case met && !f.overloaded():
 		f.Verdict = Met
 	default:
 		f.Verdict = Missed

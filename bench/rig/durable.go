@@ -202,6 +202,12 @@ func DeviceWritten(dir string) int64 {
 	return sectorBytes * deviceCounter(dir, sectorsAt)
 }
 
+// DeviceRead is like DeviceWritten, but counts the bytes that were read.
+func DeviceRead(dir string) int64 {
+	const sectorBytes, sectorsAt = 512, 2
+	return sectorBytes * deviceCounter(dir, sectorsAt)
+}
+
 // DeviceWrites is like DeviceWritten, but counts write requests.
 func DeviceWrites(dir string) int64 {
 	const writesAt = 4
@@ -235,6 +241,8 @@ func threadCPU() (int64, error) {
 
 // AwaitCalm returns when the disk of dir has answered without a stall for three seconds, after half a minute at the latest. A host
 // that takes freed memory back does so each two seconds, for long after much was freed, and its guest's disk stands still meanwhile.
+//
+// Deprecated: waiting hides stalls that users meet too, so no scenario does it.
 func AwaitCalm(dir string) (err error) {
 	if err := SyncVolume(dir); err != nil {
 		return err

@@ -12,10 +12,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/bench"
+	"kaas/internal/testkit/clouddisk"
 	"kaas/internal/tools/benchcmd"
 )
 
 func main() {
+	if clouddisk.IsServer() {
+		os.Exit(clouddisk.Serve())
+	}
 	if err := run(os.Args[1:]); err != nil {
 		fmt.Fprintf(os.Stderr, "kaas: %v\n", err)
 		os.Exit(1)
