@@ -21,7 +21,7 @@ func TestStallIsSharedOnlyWithALongProbeOfItsTime(t *testing.T) {
 	for i, ms := range []float64{5, 200, 5, 200, 200} {
 		result.Points = append(result.Points, generator.Point{Second: float64(i + 1), Produce: generator.Latency{MaxMs: ms}})
 	}
-	at := func(ms, tookMs time.Duration) probe { return probe{began.Add(ms * 1e6), tookMs * 1e6} }
+	at := func(start, took time.Duration) probe { return probe{began.Add(start * 1e6), took * 1e6} }
 	got := findStalls(result, began, []probe{at(850, 125), at(2100, 500), at(4500, 1)})
 	if want := []stall{{2, 200, 125}, {4, 200, 0}, {5, 200, 1}}; !slices.Equal(got, want) {
 		t.Fatalf("got %v, want %v", got, want)

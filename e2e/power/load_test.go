@@ -90,6 +90,10 @@ func (l *ledger) verify(m *machine) {
 			if want != nil && (!bytes.Equal(got.Key, want.Key) || !bytes.Equal(got.Value, want.Value)) {
 				t.Fatalf("%+v, with key %s, is not the acknowledged record with key %s", at, got.Key, want.Key)
 			}
+			before := position{at.topic, at.partition, at.offset - 1}
+			if missing[before] != nil {
+				t.Fatalf("the acknowledged record %+v is lost; its log has a gap", before)
+			}
 			delete(missing, at)
 			unread--
 		}
