@@ -80,9 +80,11 @@ func (l *ledger) verify(m *machine) {
 	ends.Each(func(end kadm.ListedOffset) { unread += end.Offset })
 	missing := maps.Clone(l.acknowledged)
 	for unread > 0 {
-		fetches := client.PollFetches(ctx)
+		poll, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		fetches := client.PollFetches(poll)
+		cancel()
 		if err := fetches.Err(); err != nil {
-			t.Fatalf("%d records below the end offsets are unread: %v", unread, err)
+			t.Fatalf("%d records below the end offsets are lost or cannot be read: %v", unread, err)
 		}
 		for got := range fetches.RecordsAll() {
 			at := position{got.Topic, got.Partition, got.Offset}
