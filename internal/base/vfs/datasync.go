@@ -15,7 +15,7 @@ func entersyscallblock()
 //go:linkname exitsyscall runtime.exitsyscall
 func exitsyscall()
 
-// fdatasync releases its P before it waits for the disk. An ordinary system call keeps the P until
+// waitForDisk releases its P before it makes a system call. An ordinary system call keeps the P until
 // sysmon takes it, so a few parallel syncs would leave none for the event loops, and sysmon would
 // wake every 20 µs.
 //
@@ -24,9 +24,9 @@ func exitsyscall()
 //go:nosplit
 //go:norace
 //go:noinline
-func fdatasync(fd int) syscall.Errno {
+func waitForDisk(call, a1, a2, a3, a4 uintptr) syscall.Errno {
 	entersyscallblock()
-	_, _, errno := syscall.RawSyscall6(syscall.SYS_FDATASYNC, uintptr(fd), 0, 0, 0, 0, 0)
+	_, _, errno := syscall.RawSyscall6(call, a1, a2, a3, a4, 0, 0)
 	exitsyscall()
 	return errno
 }

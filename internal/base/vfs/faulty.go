@@ -18,6 +18,7 @@ const (
 	OpRemove
 	OpMkdir
 	OpLink
+	OpWriteOut
 )
 
 // Op is one operation that is about to be made.

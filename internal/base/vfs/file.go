@@ -116,7 +116,7 @@ func (f *osFile) AllocatedBytes() (int64, error) {
 
 // Datasync is not repeated on EINTR: a second call may succeed although the pages of the first were lost.
 func (f *osFile) Datasync() error {
-	if errno := fdatasync(f.fd); errno != 0 {
+	if errno := waitForDisk(unix.SYS_FDATASYNC, uintptr(f.fd), 0, 0, 0); errno != 0 {
 		return f.fail("fdatasync", errno)
 	}
 	return nil

@@ -56,6 +56,11 @@ type File interface {
 	Allocate(from, to int64) error
 	AllocatedBytes() (int64, error)
 	Datasync() error // contents and the size; on error the caller must assume the pages are lost
+	// WriteOut sends the dirty pages of [from, to) to the disk and waits, which makes nothing durable.
+	// Its error is that of a Datasync: no later call reports it again. See SplitsSyncs.
+	WriteOut(from, to int64) error
+	// SyncWritten is Datasync for what WriteOut has sent.
+	SyncWritten() error
 	// WriteSync is WriteAt and then Datasync, which is about p at least, in one system call where that is possible: a disk
 	// that takes single writes past its cache needs no flush.
 	WriteSync(p []byte, off int64) error
