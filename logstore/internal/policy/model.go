@@ -1,0 +1,214 @@
+package policy
+
+import (
+	"slices"
+	"time"
+)
+
+// Kind is a kind of operation on a volume.
+type Kind uint8
+
+const (
+	// JournalWrite is a durable overwrite, which needs no metadata.
+	JournalWrite Kind = iota
+	// FileSync commits a log in its own files: the data, and then the file system's metadata.
+	FileSync
+	// Transfer moves bytes in the background, to or from the volume, and makes nothing durable.
+	Transfer
+)
+
+const (
+	// smallBytes is the size up to which the time of a write is mostly latency.
+	smallBytes = 32 << 10
+	// largeSyncSlices is the size from which the time of a sync is mostly its bytes.
+	largeSyncSlices = 8
+	// A sample of the bandwidth covers sampleSlices slices.
+	sampleSlices = 8
+	// The cost of a sync is measured while parallelSyncs run at once, which hides the latency. A
+	// sample covers sampleSyncs. It expires, because logs that it sends to the journal give no more.
+	parallelSyncs = 8
+	sampleSyncs   = 128
+	syncCostValid = 30 * time.Second
+)
+
+// Estimate is what is known about a volume. A field is zero until it has been measured.
+type Estimate struct {
+	Latency        time.Duration // of a small durable write
+	BytesPerSecond float64
+	SyncCost       time.Duration // what one of many parallel syncs takes besides its bytes
+	Syncs          int           // in flight now
+}
+
+// Op is an operation in progress.
+type Op struct {
+	kind       Kind
+	bytes      int64
+	began      time.Duration
+	perByte    float64 // of the model at its start
+	ops, syncs int     // the others that were in flight then
+}
+
+// Model measures a volume from the operations that the broker makes anyway. The zero value is ready.
+//
+// The duration of an operation says little, since it includes the wait behind others. So the time
+// that passes is divided among the operations in flight, by their bytes, which gives each one's
+// share. And each figure is taken only from operations that show it: the latency from small writes
+// to an idle volume, the bandwidth from large ones, and the cost of a sync from many parallel ones.
+type Model struct {
+	estimate Estimate
+	now      time.Duration
+
+	ops     int     // in flight
+	bytes   int64   // in flight
+	perByte float64 // the share, in nanoseconds, of a byte that has always been in flight
+
+	large, syncs    sample
+	rates           [5]float64 // the last samples of the bandwidth
+	hasJournal      bool
+	rateCount       int
+	syncCostExpires time.Duration
+
+	window window
+	usage  Usage
+}
+
+// sample sums completed operations.
+type sample struct {
+	ops   int
+	bytes int64
+	share time.Duration
+}
+
+func (s *sample) add(bytes int64, share time.Duration) {
+	s.ops++
+	s.bytes += bytes
+	s.share += share
+}
+
+// Estimate returns the figures as of the last operation.
+func (m *Model) Estimate() Estimate { return m.estimate }
+
+// Begin notes the start of an operation that is expected to move so many bytes.
+func (m *Model) Begin(now time.Duration, kind Kind, bytes int64) Op {
+	m.advance(now)
+	op := Op{kind: kind, bytes: bytes, began: now, perByte: m.perByte, ops: m.ops, syncs: m.estimate.Syncs}
+	m.ops++
+	m.bytes += bytes
+	if kind == FileSync {
+		m.estimate.Syncs++
+	}
+	return op
+}
+
+// End notes the end of an operation, and the bytes that it moved: 0 if it failed or had no work.
+func (m *Model) End(now time.Duration, op Op, bytes int64) {
+	m.advance(now)
+	m.ops--
+	m.bytes -= op.bytes
+	if op.kind == FileSync {
+		m.estimate.Syncs--
+	}
+	took := now - op.began
+	// The kernel may have moved these pages already, which would look like a very fast volume.
+	if bytes <= 0 || op.kind == Transfer && m.hasJournal && took < m.estimate.Latency/4 {
+		return
+	}
+	m.count(op.kind, bytes, took)
+	m.measureLatency(op, took)
+	share := time.Duration(float64(op.bytes) * (m.perByte - op.perByte))
+	otherSyncs := max(op.syncs, m.estimate.Syncs)
+	if op.kind == FileSync && otherSyncs >= parallelSyncs {
+		m.measureSyncCost(bytes, share)
+	}
+	if bytes == op.bytes && m.showsBandwidth(op, otherSyncs) {
+		m.measureBandwidth(bytes, share)
+	}
+}
+
+// showsBandwidth is false beside syncs, whose metadata would count as time without bytes. The
+// first sample is taken in any case.
+func (m *Model) showsBandwidth(op Op, otherSyncs int) bool {
+	if op.kind == FileSync {
+		return op.bytes >= largeSyncSlices*m.estimate.SliceBytes()
+	}
+	if m.rateCount == 0 {
+		return op.bytes >= assumedSliceBytes
+	}
+	return op.bytes >= m.estimate.SliceBytes()*3/4 && otherSyncs == 0
+}
+
+func (m *Model) advance(now time.Duration) {
+	passed := max(now-m.now, 0)
+	m.now += passed
+	if m.bytes > 0 {
+		m.perByte += float64(passed) / float64(m.bytes)
+	} else if m.ops == 0 {
+		m.perByte = 0 // keeps its precision
+	}
+	if m.now >= m.syncCostExpires {
+		m.estimate.SyncCost = 0
+	}
+	m.advanceWindow(passed)
+}
+
+// measureLatency falls quickly and rises slowly, so that stalls hardly move it. Until there is a
+// journal, the quickest syncs stand in for its writes.
+func (m *Model) measureLatency(op Op, took time.Duration) {
+	m.hasJournal = m.hasJournal || op.kind == JournalWrite
+	latency := &m.estimate.Latency
+	switch {
+	case op.kind == Transfer || op.kind == FileSync && m.hasJournal:
+	case *latency == 0 || op.kind == JournalWrite && took < *latency/2:
+		*latency = took
+	case took < *latency:
+		*latency -= (*latency - took) / 4
+	case op.ops == 0 && op.bytes <= smallBytes:
+		*latency += min(took-*latency, *latency) / 64
+	}
+}
+
+// measureBandwidth takes the median of the last samples, so that one stall does not move it.
+func (m *Model) measureBandwidth(bytes int64, share time.Duration) {
+	s := &m.large
+	s.add(bytes, share)
+	// The first operations of a queue get too small a share, and the last ones too large a one.
+	enough := sampleSlices * max(m.estimate.SliceBytes(), m.bytes)
+	if s.bytes < enough && m.rateCount > 0 || s.share == 0 {
+		return
+	}
+	m.addRate(float64(s.bytes) / s.share.Seconds())
+	*s = sample{}
+}
+
+func (m *Model) addRate(bytesPerSecond float64) {
+	m.rates[m.rateCount%len(m.rates)] = bytesPerSecond
+	m.rateCount++
+	rates := m.rates
+	known := rates[:min(m.rateCount, len(rates))]
+	slices.Sort(known)
+	m.estimate.BytesPerSecond = known[len(known)/2]
+}
+
+func (m *Model) measureSyncCost(bytes int64, share time.Duration) {
+	s := &m.syncs
+	s.add(bytes, share)
+	if s.ops < sampleSyncs {
+		return
+	}
+	cost := max(s.share-m.estimate.timeOf(s.bytes), 0) / sampleSyncs
+	known := m.estimate.syncCost()
+	m.estimate.SyncCost = known + (min(cost, 3*known)-known)/4
+	m.syncCostExpires = m.now + syncCostValid
+	*s = sample{}
+}
+
+// timeOf is how long the volume takes for so many bytes, or 0 if that is not known.
+func (e Estimate) timeOf(bytes int64) time.Duration {
+	if e.BytesPerSecond == 0 {
+		return 0
+	}
+	return time.Duration(float64(bytes) / e.BytesPerSecond * float64(time.Second))
+}
+
+// bytesIn is how many bytes the volume takes in that time.
+func (e Estimate) bytesIn(d time.Duration) int64 { return int64(e.BytesPerSecond * d.Seconds()) }

@@ -1,0 +1,81 @@
+package policy
+
+import "time"
+
+const (
+	// MaxEntryBytes is the largest commit that uses the journal. Above it, the copy into the block
+	// delays the other logs of the round for too long on any volume.
+	MaxEntryBytes = 256 << 10
+	// Batches above largeBatchBytes are written once on any volume, so that users can plan with it.
+	largeBatchBytes = 48 << 10
+	// minSyncBytes is about twice what a sync writes besides the batches.
+	minSyncBytes = 24 << 10
+	// minSyncCost is the CPU time of a sync, which no volume saves.
+	minSyncCost = 200 * time.Microsecond
+	// assumedSyncCost holds until the cost has been measured.
+	assumedSyncCost = 2 * minSyncCost
+	// Waves pay on a volume that takes slowWrite or longer for a large batch. On a faster one the
+	// CPU is the limit, and a wave leaves it idle while it waits for its last log.
+	slowWrite = 4 * minSyncCost
+	// A wave takes in appends for waveLatencies times the latency, which is a few times as long as
+	// the commit that it saves.
+	waveLatencies = 12
+)
+
+func (e Estimate) syncCost() time.Duration {
+	if e.SyncCost == 0 {
+		return assumedSyncCost
+	}
+	return max(e.SyncCost, minSyncCost)
+}
+
+// BreakEvenBytes is the size of a commit whose second write, which the journal causes, takes the
+// volume as long as a sync of the log's file does. A sync costs operations, and round trips that
+// are shared by the logs that commit at the same time.
+func (e Estimate) BreakEvenBytes(logs int) int64 {
+	const most = MaxEntryBytes * 3 / 4
+	if e.BytesPerSecond == 0 {
+		return most
+	}
+	roundTrips := (syncRoundTrips - 1) * e.Latency / time.Duration(max(logs, 1))
+	return min(max(e.bytesIn(max(e.syncCost(), roundTrips)), minSyncBytes), most)
+}
+
+// PrefersWaves reports whether logs that commit in their own files should do so together.
+func (e Estimate) PrefersWaves() bool { return e.Latency+e.timeOf(largeBatchBytes) >= slowWrite }
+
+// WaveTime is for how long a wave takes in more appends, if they keep arriving.
+func (e Estimate) WaveTime() time.Duration { return waveLatencies * e.Latency }
+
+// MeanBatchBytes adds a batch to a moving mean. One very large batch changes it little.
+func MeanBatchBytes(mean int32, bytes int) int32 {
+	return mean + (int32(min(bytes, 2*largeBatchBytes))-mean)/4
+}
+
+// Route chooses between the journal and the own files for the commits of one log.
+//
+// It goes by means, and returns to the journal only well below the bounds. A small commit among
+// large ones gains nothing from the journal, because the next sync writes its bytes again.
+type Route struct {
+	meanBytes                  int32
+	largeCommits, largeBatches bool
+}
+
+// Committed notes the size of a commit.
+func (r *Route) Committed(bytes int64) {
+	r.meanBytes += (int32(min(bytes, 2*MaxEntryBytes)) - r.meanBytes) / 4
+}
+
+// OwnFiles reports whether a commit of so many bytes syncs the log's own files.
+func (r *Route) OwnFiles(bytes int64, meanBatchBytes int32, breakEvenBytes int64) bool {
+	r.largeCommits = exceeds(int64(r.meanBytes), breakEvenBytes, r.largeCommits)
+	r.largeBatches = exceeds(int64(meanBatchBytes), largeBatchBytes, r.largeBatches)
+	return r.largeCommits || r.largeBatches || bytes > MaxEntryBytes
+}
+
+func exceeds(value, bound int64, exceeded bool) bool {
+	if exceeded {
+		bound = bound * 2 / 3
+	}
+	return value > bound
+}

@@ -1,0 +1,93 @@
+package policy
+
+import (
+	"math/bits"
+	"time"
+)
+
+const (
+	// A slice takes the volume sliceLatencies times its latency. A commit that meets one is
+	// delayed by that much, and shorter ones would leave the volume idle between them.
+	sliceLatencies = 2
+	sliceUnit      = 64 << 10
+	minSliceBytes  = 2 * sliceUnit
+	maxSliceBytes  = 2 << 20
+	// assumedSliceBytes holds until the volume has been measured.
+	assumedSliceBytes = 256 << 10
+
+	// The write-back of a half aims to end when the other half is dueShare full.
+	dueShare = 0.75
+	// Its growth ends when the other half is lastGrowthShare full.
+	lastGrowthShare = 0.85
+	// MaxSlices are in flight when it is a third of its work late.
+	MaxSlices = 32
+	// On time, it pauses restFactor times as long as a step took, so that a commit that met one
+	// step does not meet the next.
+	restFactor = 2
+	maxRest    = 10 * time.Millisecond
+
+	// Each turn of the journal costs a commit of the file system, and a sync for each log. A half
+	// is large enough when they are rare, by time or by bytes.
+	turnTime        = 500 * time.Millisecond
+	turnTimePerLog  = 100 * time.Millisecond
+	maxTurnTime     = 10 * time.Second
+	turnBytes       = 4 << 20
+	turnBytesPerLog = 1 << 20
+)
+
+// SliceBytes is how much background work may be ahead of a commit in the volume's queue.
+func (e Estimate) SliceBytes() int64 {
+	if e.BytesPerSecond == 0 || e.Latency == 0 {
+		return assumedSliceBytes
+	}
+	bytes := (e.bytesIn(sliceLatencies*e.Latency) + sliceUnit - 1) / sliceUnit * sliceUnit
+	return min(max(bytes, minSliceBytes), maxSliceBytes)
+}
+
+// Step is the next piece of background work.
+type Step struct {
+	Slices int // how many may be in flight
+	late   bool
+}
+
+// Rest is the pause after a step that took so long.
+func (s Step) Rest(took time.Duration) time.Duration {
+	if s.late {
+		return 0
+	}
+	return min(restFactor*took, maxRest)
+}
+
+// StepOfHalf paces the write-back of a half. done is the finished share of that work, and filled
+// the used share of the other half. A late write-back takes more and more of the volume, which
+// slows the commits down until both keep pace.
+func StepOfHalf(done, filled float64) Step {
+	late := filled/dueShare - done
+	if late <= 0 {
+		return Step{Slices: 1}
+	}
+	return Step{Slices: min(1+int(3*late*MaxSlices), MaxSlices), late: true}
+}
+
+// StepOfLog paces the early write-back of a log that has so many slices in the page cache only.
+func StepOfLog(slices int64) Step {
+	return Step{Slices: int(min(max(slices/2, 1), MaxSlices)), late: slices >= 2}
+}
+
+// HalfBytes is how large a half of the journal should be, if so many logs wrote bytes to it in a
+// time. It is a power of two, so that small changes of the load do not grow the journal.
+func HalfBytes(logs int, bytes int64, took time.Duration) int64 {
+	lasts := min(turnTime+time.Duration(logs)*turnTimePerLog, maxTurnTime)
+	byTime := float64(bytes) * lasts.Seconds() / max(took, time.Millisecond).Seconds()
+	wanted := max(min(int64(byTime), turnBytes+int64(logs)*turnBytesPerLog), 1)
+	return 1 << bits.Len64(uint64(wanted-1))
+}
+
+// StepOfGrowth paces the zeros that grow a free half. They never take more than one slice, and end
+// early rather than make the commits wait for the half.
+func StepOfGrowth(done, filled float64) (step Step, goOn bool) {
+	return Step{Slices: 1, late: StepOfHalf(done, filled).late}, filled < lastGrowthShare
+}
+
+// FullSpeed is the step for a volume without commits.
+func FullSpeed() Step { return Step{Slices: MaxSlices, late: true} }
