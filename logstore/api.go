@@ -9,6 +9,7 @@ import (
 	"kaas/logstore/cleaner"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/index"
+	"kaas/logstore/internal/commit"
 	"kaas/logstore/logconfig"
 	"kaas/logstore/segment"
 )
@@ -23,7 +24,7 @@ type Options struct {
 	BrokerID                     int32   // node.id, written to meta.properties
 	ClusterID                    string  // "": taken from meta.properties, or made
 	FlushWorkers                 int     // parallel fdatasync calls of one group commit; 0: flushWorkers
-	JournalBytes                 int64   // a half of the commit journal, at most; 0: commitJournalMaxBytes on local volumes, else none; -1: none
+	JournalBytes                 int64   // a half of the commit journal, at most; 0: 64 MiB on local volumes, else none; -1: none
 	ProducerIDExpirationMs       int64   // producer.id.expiration.ms; 0: 86,400,000
 	RetentionCheckIntervalMs     int64   // log.retention.check.interval.ms; 0: 300,000
 	CheckpointIntervalMs         int64   // log.flush.offset.checkpoint.interval.ms; 0: 60,000
@@ -35,6 +36,7 @@ type Options struct {
 	DisableMappedAppends         bool    // Deprecated: it has no effect.
 	Cleaner                      CleanerOptions
 	Listener                     Listener
+	waves                        commit.Waves         // of tests
 	Clock                        func() time.Time     // nil: time.Now. For what outlives the process: timestamps, retention
 	Uptime                       func() time.Duration // nil: by Clock. For how long something takes: it does not jump when somebody sets the clock
 
@@ -98,6 +100,9 @@ type AppendOptions struct {
 	// RaisedEpoch: the epoch of the marker is above that of its transaction (transaction version 2), so a marker with the
 	// epoch of an open transaction is refused: ErrInvalidProducerEpoch.
 	RaisedEpoch bool
+	// Pipelined: the producer sends on without waiting for this commit, which may therefore wait a
+	// moment for more appends.
+	Pipelined bool
 }
 
 // AppendResult tells where the records stand.

@@ -59,17 +59,17 @@ func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error
 		return result, err
 	}
 	if config.FlushMessages <= 1 {
-		result.BeganCommit = p.store.committer.Enqueue(&p.commits)
+		result.BeganCommit = p.commits.Appended(len(records), o.Pipelined)
 		p.mu.Unlock()
 		return result, nil
 	}
 	waiters, moved := p.advance(p.end.Load())
 	p.unflushed += info.Records
 	if p.unflushed >= config.FlushMessages {
-		p.store.committer.Enqueue(&p.commits)
+		p.store.committer.Enqueue(&p.commits.Task)
 	} else if config.FlushMs < 1<<62 && p.flushDueMs == 0 {
 		p.flushDueMs = p.store.upMs() + config.FlushMs
-		p.store.committer.Delay(&p.commits, p.flushDueMs)
+		p.store.committer.Delay(&p.commits.Task, p.flushDueMs)
 	}
 	p.mu.Unlock()
 	p.announce(waiters, moved)
@@ -157,7 +157,6 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 		return result, fmt.Errorf("%w: %w", ErrStorage, p.noteFailedWrite(g.TakeBack(f, size, err)))
 	}
 	p.appended(g, records, info, o, c, nowMs)
-	p.commitSizes.Appended(len(records))
 	p.wantSpare(g, c)
 	return result, nil
 }

@@ -8,61 +8,41 @@ import (
 
 	"kaas/internal/base/vfs"
 	"kaas/logstore/groupcommit"
-	"kaas/logstore/journal"
+	"kaas/logstore/internal/commit"
 	"kaas/logstore/mark"
 	"kaas/logstore/segment"
 )
 
-// commitBehindBytes: a log with so much that is durable in the journal only is synced in the background, since commits wait
-// behind a sync for as long as it is large.
-const commitBehindBytes = 4 << 20
-
-// commit makes everything durable that was appended before it began, by a sync of the partition's own files. It runs on a
-// worker; one commit of a partition runs at a time.
-func (p *Partition) commit() {
-	p.syncFiles()
-	p.commits.SinceMs.Store(0)
-}
-
 // syncFiles syncs the files up to the log end. It is a commit of the partition, and what lets the journal forget it. Calls
 // take turns: one that found nothing to sync because another one is at it must not return before that one. Caller: no lock.
-func (p *Partition) syncFiles() {
-	waiters, moved, err := p.syncInTurn()
-	if err != nil {
+func (p *Partition) syncFiles() { p.endCommit(p.syncInTurn()) }
+
+// endCommit announces the result of a commit. Caller: no lock.
+func (p *Partition) endCommit(result commit.Result) {
+	if result.Err != nil {
 		// The kernel may have dropped the dirty pages and reports the error once: a second fdatasync would succeed
 		// without having written them. Only a recovery from disk tells what is left.
-		p.fail(err)
+		p.fail(result.Err)
 		return
 	}
-	p.announce(waiters, moved)
+	p.announce(result.Waiters, result.Moved)
 }
 
-// isBehind says that the files lack enough for a sync of their own.
-func (p *Partition) isBehind() bool { return p.journalBytes.Load() >= commitBehindBytes }
-
-// catchUp looks again: a log may be offered twice before its sync begins.
-func (p *Partition) catchUp() {
-	if p.isBehind() {
-		p.syncFiles()
-	}
-}
-
-func (p *Partition) syncInTurn() (waiters *Waiter, moved bool, err error) {
+func (p *Partition) syncInTurn() commit.Result {
 	p.syncMu.Lock()
 	defer p.syncMu.Unlock()
 	p.mu.Lock()
 	if p.failure.Load() != nil {
 		p.mu.Unlock()
-		return nil, false, nil
+		return commit.Result{}
 	}
 	if err := p.syncErr; err != nil {
 		p.mu.Unlock()
-		return nil, false, err
+		return commit.Result{Err: err}
 	}
 	generation := p.generation
 	end := p.end.Load()
 	p.unflushed, p.flushDueMs = 0, 0
-	p.journalBytes.Store(0)
 	syncDir := p.dirUnsynced
 	p.dirUnsynced, p.dirSyncing = false, syncDir
 	all := p.segments.Load().All
@@ -78,28 +58,45 @@ func (p *Partition) syncInTurn() (waiters *Waiter, moved bool, err error) {
 	}
 	p.mu.Unlock()
 
-	err = p.sync(syncDir)
+	err := p.sync(syncDir)
 	if err == nil && p.store.segments.Network() { // an append may have got the error in its place
 		p.mu.Lock()
 		err = p.syncErr
 		p.mu.Unlock()
 	}
 	if err != nil {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		if p.generation != generation {
-			return nil, false, nil // recovered from disk meanwhile: this was about files that it has let go of
-		}
-		p.syncErr = fmt.Errorf("commit up to offset %d: %w", end.Offset, markFull(err))
-		return nil, false, p.syncErr
+		return commit.Result{Err: p.syncFailed(generation, end.Offset, err)}
 	}
+	if syncDir {
+		p.mu.Lock()
+		p.dirSyncing = false
+		p.mu.Unlock()
+	}
+	return p.filesSynced(end, generation)
+}
+
+// filesSynced commits what a sync of the partition's own files has made durable.
+func (p *Partition) filesSynced(end mark.Position, generation int64) commit.Result {
 	if end.Offset > p.durable.Load() { // a write-back of what the journal has committed acknowledges nothing
 		if err := p.store.fence.Confirm(); err != nil {
-			return nil, false, err
+			return commit.Result{Err: err}
 		}
 	}
-	waiters, moved = p.committed(end, generation, true)
-	return waiters, moved, nil
+	return p.committed(end, generation, true)
+}
+
+// syncFailed makes all later syncs fail too, and returns their error. That is nil if the partition
+// was recovered from disk meanwhile, and so has other files.
+//
+// +checklocks:p.syncMu
+func (p *Partition) syncFailed(generation, endOffset int64, cause error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.generation != generation {
+		return nil
+	}
+	p.syncErr = fmt.Errorf("commit up to offset %d: %w", endOffset, markFull(cause))
+	return p.syncErr
 }
 
 // errSyncFull marks a sync that failed for lack of space, which a copy-on-write file system may report only then. See readErr.
@@ -124,24 +121,24 @@ func (p *Partition) syncEnd(g *segment.Segment) error {
 }
 
 // committed takes over that everything below end is durable; inFiles: in the partition's own files. announce what it returns.
-func (p *Partition) committed(end mark.Position, generation int64, inFiles bool) (waiters *Waiter, moved bool) {
+func (p *Partition) committed(end mark.Position, generation int64, inFiles bool) commit.Result {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.generation != generation {
-		return nil, false // recovered from disk meanwhile
+		return commit.Result{} // recovered from disk meanwhile
 	}
 	if end.Offset >= p.durable.Load() {
 		p.durable.Store(end.Offset)
 		p.committedTo = end
 	}
 	if inFiles {
-		p.dirSyncing = false
 		p.synced.Store(max(p.synced.Load(), end.Offset))
 	}
 	if p.failure.Load() != nil {
-		return nil, false // its waiters know; the recovery keeps what is durable
+		return commit.Result{} // its waiters know; the recovery keeps what is durable
 	}
-	return p.advance(end)
+	waiters, moved := p.advance(end)
+	return commit.Result{Waiters: waiters, Moved: moved}
 }
 
 // announce tells who waited for a commit. Caller: no lock.
@@ -150,104 +147,6 @@ func (p *Partition) announce(waiters *Waiter, moved bool) {
 	if l := p.store.options.Listener; l != nil && moved {
 		l.Advanced(p)
 	}
-}
-
-// What gather says.
-const (
-	gathered      = iota
-	gatherNothing // nothing to commit
-	gatherDirect  // its files have to be synced
-	gatherFull    // the block has no room
-)
-
-// gather copies what was appended since the last commit into the block of j, which may become room bytes long.
-// limitBytes is that of j.bandwidth. It runs on the group's goroutine.
-//
-// +checklocks:j.turn
-func (p *Partition) gather(j *commitJournal, room, limitBytes int64) (part roundPart, verdict int) {
-	p.mu.Lock()
-	if p.failure.Load() != nil || p.end.Offset() == p.durable.Load() && !p.dirUnsynced && !p.dirSyncing {
-		p.unflushed, p.flushDueMs = 0, 0
-		p.commits.SinceMs.Store(0)
-		p.mu.Unlock()
-		return part, gatherNothing
-	}
-	part = roundPart{p: p, end: p.end.Load(), generation: p.generation}
-	segments, at := p.segments.Load().From(p.committedTo)
-	if p.logDir() != j.dir || p.dirUnsynced || p.dirSyncing || len(segments) == 0 || len(segments) > 2 {
-		p.mu.Unlock()
-		return part, gatherDirect
-	}
-	bytes := segments[0].SizeBytes.Load() - at
-	if len(segments) > 1 {
-		bytes += segments[1].SizeBytes.Load()
-	}
-	if bytes <= 0 || p.prefersOwnFiles(bytes, limitBytes) {
-		p.mu.Unlock()
-		return part, gatherDirect
-	}
-	if j.block.Room(p.topic, int(bytes)) > room {
-		p.mu.Unlock()
-		return part, gatherFull
-	}
-	// The sizes are this moment's, and so are the ends.
-	var pieces [2]piece
-	for i, g := range segments {
-		pieces[i] = piece{segment: g, bytes: g.SizeBytes.Load(), end: g.EndOffset.Load()}
-	}
-	pieces[0].at = at
-	if !pieces[0].segment.Acquire() || len(segments) > 1 && !pieces[1].segment.Acquire() {
-		panic("logstore: a segment of the list has no reference") // the list holds one, and mu is held
-	}
-	p.unflushed, p.flushDueMs = 0, 0
-	p.journalBytes.Add(bytes)
-	p.mu.Unlock()
-	verdict = gathered
-	before := j.block.Mark()
-	for i := range segments {
-		if verdict == gathered && !j.add(p, &pieces[i]) {
-			j.block.Rewind(before) // a block has nothing of a partition that is not committed by it
-			verdict = gatherDirect
-		}
-		pieces[i].segment.Release()
-	}
-	return part, verdict
-}
-
-// prefersOwnFiles notes a commit, and reports whether a sync of the partition's files is cheaper for it than the journal.
-//
-// +checklocks:p.mu
-func (p *Partition) prefersOwnFiles(bytes, limitBytes int64) bool {
-	large := p.commitSizes.Large(bytes)
-	return p.commitSizes.Direct(limitBytes) || large
-}
-
-// piece is a part of a segment.
-type piece struct {
-	segment *segment.Segment
-	at      int64
-	bytes   int64 // end of it in the file
-	end     int64 // offset
-}
-
-// add copies a piece into the block.
-//
-// +checklocks:j.turn
-func (j *commitJournal) add(p *Partition, x *piece) bool {
-	if x.bytes == x.at {
-		return true
-	}
-	f, err := x.segment.Open()
-	if err != nil {
-		return false
-	}
-	e := journal.Entry{Topic: p.topic, TopicID: p.topicID, Partition: p.id, BaseOffset: x.segment.BaseOffset, Position: x.at, EndOffset: x.end}
-	batches := j.block.Add(&e, int(x.bytes-x.at))
-	if _, err := f.ReadAt(batches, x.at); err != nil {
-		return false
-	}
-	// A network volume may have dropped the pages. The sync of the file then reports why.
-	return !p.store.segments.Network() || intactBatches(batches, x.end)
 }
 
 // sync flushes what syncFiles has taken into p.syncing and releases it.

@@ -45,7 +45,7 @@ func TestDeletedBeforeItWasSynced(t *testing.T) {
 	p := h.partition("t", config)
 	acked := 0
 	one := func() {
-		awaitWriteBack(t, h.s.dirs[0].journal)
+		awaitWriteBack(t, h.s.dirs[0].commits)
 		put(t, p, produced(7, 0, int32(acked), false, fmt.Sprint(acked)))
 		acked++
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
@@ -53,46 +52,31 @@ func TestLargeBatchesAreWrittenOnce(t *testing.T) {
 	}
 }
 
-func TestSlowVolumeSyncsLogsInsteadOfTheJournal(t *testing.T) {
+func TestVolumeDecidesBetweenJournalAndFiles(t *testing.T) {
 	t.Parallel()
-	const perByte = 20 * time.Nanosecond // 50 MB/s
-	var uptime atomic.Int64
-	h := journaled(t, func(op vfs.Op) error {
-		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".journal") {
-			uptime.Add(int64(op.Len) * int64(perByte))
+	for perByte, wantJournal := range map[time.Duration]bool{20: false, 1: true} { // 50 and 1,000 MB/s
+		var uptime atomic.Int64
+		h := journaled(t, func(op vfs.Op) error {
+			if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".journal") {
+				uptime.Add(int64(op.Len) * int64(perByte))
+			}
+			return nil
+		}, func(o *Options) { o.Uptime = func() time.Duration { return time.Duration(uptime.Load()) } })
+		small, p := h.partition("small"), h.partition("a")
+		put(t, small, records("first"))
+		for range 10 { // the batches are too small for the rule that holds on any volume
+			put(t, p, records(strings.Repeat("v", 40_000)))
 		}
-		return nil
-	}, func(o *Options) { o.Uptime = func() time.Duration { return time.Duration(uptime.Load()) } })
-	// The batches are too small for the rule that holds on any volume.
-	load := newCommitted(t, h, 24, 40_000)
-	journalBytes, unchanged := &h.s.counters.JournalBytes, 0
-	for unchanged < 5 {
-		before := journalBytes.Load()
-		if before > 4*limits.CommitRateSampleBytes {
-			t.Fatalf("%d bytes went through the journal of a slow volume", before)
+		if journaled := p.synced.Load() < p.LogEndOffset(); journaled != wantJournal {
+			t.Errorf("%v for each byte: journaled is %t; %+v", perByte, journaled, h.s.VolumeLoads())
 		}
-		j := h.s.dirs[0].journal
-		awaitWriteBack(t, j)
-		j.turn.Lock() // so that one round gets most partitions
-		load.appendAll(t)
-		j.turn.Unlock()
-		<-load.done
-		if unchanged++; journalBytes.Load() != before {
-			unchanged = 0
+		if put(t, small, records("second")); small.synced.Load() == small.LogEndOffset() {
+			t.Error("a small commit did not use the journal")
 		}
-	}
-	if journalBytes.Load() < limits.CommitRateSampleBytes {
-		t.Errorf("the journal was avoided after %d bytes, before the volume was measured", journalBytes.Load())
-	}
-	small := h.partition("small")
-	put(t, small, records("first"))
-	if put(t, small, records("second")); small.synced.Load() == small.LogEndOffset() {
-		t.Error("a small commit did not use the journal")
-	}
-	uptime.Add(int64(limits.CommitRateMs * time.Millisecond))
-	before := journalBytes.Load()
-	if load.round(t); journalBytes.Load() == before {
-		t.Error("the volume is not measured again when its rate has expired")
+		got, want := h.s.VolumeLoads()[0].BytesPerSecond, 1e9/float64(perByte)
+		if got < 0.99*want || got > 1.01*want {
+			t.Errorf("the bandwidth is %g, want %g", got, want)
+		}
 	}
 }
 
@@ -107,12 +91,7 @@ func exploreSwitch(t *testing.T, x *explorer) {
 	if !journaled() {
 		t.Fatal("the first commits did not use the journal")
 	}
-	// As after a run of large batches, which would make each crash state slow to check.
-	n.p.mu.Lock()
-	for range 20 {
-		n.p.commitSizes.Appended(1 << 20)
-	}
-	n.p.mu.Unlock()
+	n.asAfterLargeBatches()
 	x.armed.Store(true)
 	i := n.model.tried.Add(1) - 1
 	long := batch.Builder{HasProducer: true, ProducerID: 7, BaseSequence: int32(i)}

@@ -54,7 +54,7 @@ func TestPartitionComesBackFromAFailedSync(t *testing.T) {
 		p := h.partition("bad", policy)
 		put(t, p, produced(7, 0, 0, false, "one"))
 		p.mu.Lock()
-		h.s.committer.Enqueue(&p.commits)
+		h.s.committer.Enqueue(&p.commits.Task)
 		p.mu.Unlock()
 		h.s.committer.Wait()
 		failing.Store(true)
@@ -64,7 +64,7 @@ func TestPartitionComesBackFromAFailedSync(t *testing.T) {
 			}
 		}
 		p.mu.Lock()
-		h.s.committer.Enqueue(&p.commits)
+		h.s.committer.Enqueue(&p.commits.Task)
 		p.mu.Unlock()
 		for range 3 {
 			<-tried
@@ -96,7 +96,7 @@ func TestPartitionComesBackFromAFailedSync(t *testing.T) {
 			want = append(want, value)
 		}
 		p.mu.Lock()
-		h.s.committer.Enqueue(&p.commits)
+		h.s.committer.Enqueue(&p.commits.Task)
 		p.mu.Unlock()
 		h.s.committer.Wait()
 		clone, err := m.Clone(nil)

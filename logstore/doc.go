@@ -13,9 +13,9 @@
 // # Goroutines
 //
 // A Store owns them all: the cleaner threads (log.cleaner.threads), one for each partition that a failing disk took down, one
-// for each that is being moved to another directory, one committer (group
-// commit) with a goroutine for each log directory and a bounded set of flush workers, at most one for each directory that makes its
-// journal or writes back what it holds and one that syncs logs ahead of that, one that allocates space behind segments that grow fast (segment.Env.StartAhead), one background janitor
+// for each that is being moved to another directory, those of each log directory's
+// commit pipeline (logstore/internal/commit) with a bounded set of flush workers,
+// one that allocates space behind segments that grow fast (segment.Env.StartAhead), one background janitor
 // (retention, eviction, index write-out, checkpoints, deletion of files), one for each directory whose large files are being removed (package reclaim), one for each log directory that asks it now and then whether it takes
 // writes (package probe) and, during Open only, the recovery workers. Append,
 // Read and WhenCommitted run on the caller's goroutine; with several volumes, a WhenCommitted that finds its partition locked starts one.
@@ -25,12 +25,10 @@
 //
 // In each chain, a lock is taken before those to its right:
 //
-//	Partition.headMu → Partition.writeOutMu → commitJournal.turn → Partition.syncMu → Partition.mu
+//	Partition.headMu → Partition.writeOutMu → commit.Pipeline.turn → Partition.syncMu → Partition.mu
 //	Partition.headMu → Partition.writeOutMu → logDir.checkpointMu → Store.mu → Partition.mu
 //	Partition.headMu → the locks of volume.Dir
 //	Store.lettingGo → Partition.headMu (TryLock only) → Partition.mu
-//	commitJournal.turn → commitJournal.mu
-//	Partition.mu → commitJournal.mu
 //	Partition.mu → segment.Segment.mu → segment.Segment.aheadMu
 //	Partition.mu → groupcommit.Committer.mu
 //	Partition.mu → janitor.Janitor.mu

@@ -133,7 +133,7 @@ func (p *Partition) rollExpired(active *segment.Segment, nowMs int64) error {
 	}
 	_, err := p.roll(nowMs)
 	if err == nil {
-		p.store.committer.Enqueue(&p.commits) // makes the new file durable
+		p.store.committer.Enqueue(&p.commits.Task) // makes the new file durable
 	}
 	return err
 }

@@ -164,6 +164,7 @@ func TestCrashExplorer(t *testing.T) {
 		{"clean stop and start", exploreStop, false}, {"clean stop and start, journal", exploreStop, true},
 		{"recovery", exploreRecovery, false}, {"recovery, journal", exploreRecovery, true},
 		{"recovery in place", exploreInPlace, false}, {"recovery in place, journal", exploreInPlace, true},
+		{"split syncs, journal", exploreSplitSyncs, true},
 		{"failed write-back", exploreWriteBack, true}, {"journal that is removed", exploreRemoved, true},
 		{"compaction", exploreCompaction, false}, {"compaction, journal", exploreCompaction, true},
 		{"recovery of a compaction", exploreSwapRecovery, false}, {"first start", exploreFirstStart, false},
@@ -259,7 +260,7 @@ func exploreWrap(t *testing.T, x *explorer) {
 	x.armed.Store(true)
 	for range 12 {
 		n.produce(2)
-		awaitWriteBack(n.t, n.h.s.dirs[0].journal) // the write-back: without it the files are synced
+		awaitWriteBack(n.t, n.h.s.dirs[0].commits) // the write-back: without it the files are synced
 	}
 	x.disarm()
 }
@@ -295,7 +296,7 @@ func exploreWriteBack(t *testing.T, x *explorer) {
 	x.disarm()
 	for range 16 { // until the journal has forgotten the first records
 		n.produce(1)
-		awaitWriteBack(n.t, n.h.s.dirs[0].journal)
+		awaitWriteBack(n.t, n.h.s.dirs[0].commits)
 	}
 	x.armed.Store(true)
 	n.produce(1)
@@ -316,7 +317,7 @@ func exploreRemoved(t *testing.T, x *explorer) {
 		x.armed.Store(true)
 		for range 4 + half*smallJournal/journal.Alignment { // it is found when that half is written; then the log is synced, a new journal made, and used
 			n.produce(1)
-			awaitWriteBack(n.t, n.h.s.dirs[0].journal)
+			awaitWriteBack(n.t, n.h.s.dirs[0].commits)
 		}
 		x.disarm()
 		n.p.syncFiles()

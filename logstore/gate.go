@@ -74,10 +74,10 @@ func (p *Partition) SeveralVolumes() bool { return p.store.SeveralVolumes() }
 func (p *Partition) TryAppend(records []byte, o AppendOptions) (AppendResult, error) {
 	if p.SeveralVolumes() {
 		d := p.logDir()
-		if !d.journal.gate.enter(p.store.upMs) {
+		if !d.gate.enter(p.store.upMs) {
 			return AppendResult{LogAppendTimeMs: -1}, p.wrap(fmt.Errorf("%w: %d writes to %s do not return; is its volume frozen?", ErrStalled, volumeAppends, d.path))
 		}
-		defer func() { d.journal.gate.leave(p.store.upMs()) }()
+		defer func() { d.gate.leave(p.store.upMs()) }()
 	}
 	if p.tooManyFiles.Load() && p.tooManyFiles.Swap(false) {
 		p.closeSealed()
@@ -107,7 +107,7 @@ func (p *Partition) lockUnlessBlocked() bool {
 func (p *Partition) lockOrStalled() error {
 	d := p.logDir()
 	for beganMs := p.store.upMs(); !p.lockUnlessBlocked(); {
-		if gate := &d.journal.gate; len(gate.slots) > 0 {
+		if gate := &d.gate; len(gate.slots) > 0 {
 			beganMs = min(beganMs, gate.progressMs.Load())
 		}
 		if p.store.upMs()-beganMs >= volumeStalled.Milliseconds() {
@@ -129,7 +129,7 @@ func (p *Partition) TryProducers() ([]producer.Producer, error) {
 
 // addWaiterLater is WhenCommitted without waiting for the partition's lock.
 func (p *Partition) addWaiterLater(w *Waiter) {
-	g := &p.logDir().journal.gate
+	g := &p.logDir().gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.late == nil {

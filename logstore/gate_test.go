@@ -47,7 +47,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 		})
 	}
 	testutil.Eventually(t, func() error {
-		if n := len(p.logDir().journal.gate.slots); n < volumeAppends {
+		if n := len(p.logDir().gate.slots); n < volumeAppends {
 			return fmt.Errorf("%d appends have begun", n)
 		}
 		if p.mu.TryLock() {

@@ -6,7 +6,16 @@ import (
 
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/healer"
+	"kaas/logstore/journal"
+	"kaas/logstore/layout"
 	"kaas/logstore/volume"
+)
+
+// reopenIntervalMs is how often a partition that a failing disk took down is tried again, at first;
+// the pause doubles up to reopenMaxMs.
+const (
+	reopenIntervalMs = 1_000
+	reopenMaxMs      = 30_000
 )
 
 // newHealer brings partitions back that a failing disk took down: it recovers each from disk, again and again, until that
@@ -51,7 +60,7 @@ func (p *Partition) recoverInPlace() error {
 	if f := p.failure.Load(); f == nil || errors.Is(*f, ErrClosed) {
 		return ErrClosed
 	}
-	if err := p.logDir().journal.restore(p); err != nil {
+	if err := p.restoreFromJournal(); err != nil {
 		return err
 	}
 	key := checkpoint.Key{Topic: p.topic, Partition: p.id}
@@ -69,6 +78,39 @@ func (p *Partition) recoverInPlace() error {
 		return fmt.Errorf("%s belongs to topic id %s now, it was %s", p.path(), checkpoint.UUIDString(q.topicID), checkpoint.UUIDString(p.topicID))
 	}
 	return p.takeOver(q)
+}
+
+// restoreFromJournal writes again what the journal holds of a failed partition, since a failed sync
+// may have dropped it from the files. It waits for a round that p may be part of.
+func (p *Partition) restoreFromJournal() (err error) {
+	commits := p.logDir().commits
+	commits.BetweenRounds(func() { err = p.applyJournal(commits.Status().LastBlock) })
+	if err != nil {
+		return err
+	}
+	return commits.Retire()
+}
+
+func (p *Partition) applyJournal(lastBlock uint64) error {
+	synced, durable := p.synced.Load(), p.durable.Load()
+	if synced >= durable {
+		return nil
+	}
+	c, err := journal.Load(p.store.fs, p.Dir(), lastBlock)
+	if err != nil {
+		return err
+	}
+	if c == nil {
+		return fmt.Errorf("the commit journal of %s is gone, and offsets from %d to %d were stored only there",
+			p.Dir(), synced, durable)
+	}
+	file := func(base int64) string { return layout.SegmentFile(p.path(), base, layout.LogSuffix) }
+	_, err = c.Apply(p.topic, p.id, p.topicID, synced, file)
+	if err := errors.Join(err, c.Close()); err != nil {
+		return err
+	}
+	p.synced.Store(durable)
+	return nil
 }
 
 // takeOver lets p serve again with the state of q.
@@ -124,7 +166,7 @@ func (p *Partition) adopt(q *Partition) error {
 	p.durable.Store(q.durable.Load())
 	p.synced.Store(q.synced.Load())
 	p.committedTo = q.committedTo
-	p.store.committer.SetGroup(&p.commits, q.logDir().journal.group)
+	p.commits.Join(q.logDir().commits)
 	p.recoveryPoint.Store(q.recoveryPoint.Load())
 	p.cleanedTo.Store(q.cleanedTo.Load())
 	p.totalBytes.Store(q.totalBytes.Load())

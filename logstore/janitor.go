@@ -138,20 +138,29 @@ func (p *Partition) writeOutLocked() error {
 	}
 }
 
+// checkpointWorkers partitions write their indexes at a time, and share the commits of the file system.
+const checkpointWorkers = 32
+
 // checkpoint writes everything that lets the next recovery start late: index entries, epochs, then the recovery points.
 func (s *Store) checkpoint() {
+	for _, d := range s.dirs {
+		d.commits.WriteBack()
+	}
 	s.snapshotTailsAbove(0)
+	all := s.All()
+	changed := make([]bool, len(all))
+	errs := parallel.Map(len(all), checkpointWorkers, func(i int) error {
+		gone := all[i].failIfDirectoryIsGone() // the inventory then needs its end offset
+		_, moved, err := all[i].checkpointSynced()
+		changed[i] = gone || moved
+		return err
+	})
 	dirty := map[*logDir]bool{}
-	for _, p := range s.All() {
-		if p.failIfDirectoryIsGone() {
-			dirty[p.logDir()] = true // for its end offset in the inventory
+	for i, p := range all {
+		if errs[i] != nil {
+			s.logger.Warn("partition left out of the checkpoint", "topic", p.topic, "partition", p.id, "error", errs[i])
 		}
-		_, changed, err := p.prepareCheckpoint()
-		if err != nil {
-			s.logger.Warn("partition left out of the checkpoint", "topic", p.topic, "partition", p.id, "error", err)
-			continue
-		}
-		if changed {
+		if changed[i] {
 			dirty[p.logDir()] = true
 		}
 	}
@@ -167,6 +176,11 @@ func (p *Partition) prepareCheckpoint() (point int64, changed bool, err error) {
 	if p.synced.Load() < p.durable.Load() {
 		p.syncFiles() // the journal lets the point stand where it was
 	}
+	return p.checkpointSynced()
+}
+
+// checkpointSynced is prepareCheckpoint for what is synced in the partition's own files already.
+func (p *Partition) checkpointSynced() (point int64, changed bool, err error) {
 	p.mu.Lock()
 	same := p.synced.Load() == p.recoveryPoint.Load() && !p.epochs.Dirty && len(p.pending) == 0 && !p.txnMissing
 	p.mu.Unlock()
@@ -379,7 +393,7 @@ func (s *Store) Close(ctx context.Context) error {
 		for _, p := range all {
 			p.mu.Lock()
 			if p.end.Offset() > p.durable.Load() {
-				s.committer.Enqueue(&p.commits)
+				s.committer.Enqueue(&p.commits.Task)
 			}
 			p.mu.Unlock()
 		}
@@ -408,6 +422,9 @@ func (s *Store) Close(ctx context.Context) error {
 
 // stopWorkers waits for the background work that Close has told to end, and ends the rest.
 func (s *Store) stopWorkers() {
+	for _, d := range s.dirs {
+		d.commits.Hurry()
+	}
 	s.compactor.wait()
 	s.healer.Wait()
 	s.mover.work.Wait()
@@ -422,6 +439,7 @@ func (s *Store) stopWorkers() {
 func (s *Store) endJournals(ctx context.Context, all []*Partition) error {
 	whole := map[*logDir]bool{}
 	for _, d := range s.dirs {
+		d.commits.WriteBack()
 		whole[d] = true
 	}
 	for _, p := range all {
@@ -434,7 +452,7 @@ func (s *Store) endJournals(ctx context.Context, all []*Partition) error {
 	}
 	var errs []error
 	for _, d := range s.dirs {
-		errs = append(errs, d.journal.stop(whole[d] && ctx.Err() == nil))
+		errs = append(errs, d.commits.Stop(whole[d] && ctx.Err() == nil))
 	}
 	return errors.Join(errs...)
 }

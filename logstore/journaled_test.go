@@ -12,9 +12,10 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/internal/commit"
+	"kaas/logstore/internal/policy"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )
@@ -52,7 +53,7 @@ func TestNoLockIsHeldAcrossACommit(t *testing.T) {
 			const partitions, rounds = 20, 5
 			value := "v"
 			if direct {
-				value = strings.Repeat("v", limits.CommitJournalEntryBytes)
+				value = strings.Repeat("v", policy.MaxEntryBytes)
 			}
 			var parts []*Partition
 			for i := range partitions {
@@ -233,13 +234,14 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	j := h.s.dirs[0].journal
-	ask := func() int {
-		j.turn.Lock()
-		defer j.turn.Unlock()
-		j.block.Reset()
-		_, verdict := p.gather(j, 1<<20, 1<<20)
-		return verdict
+	j := h.s.dirs[0].commits
+	ask := func() commit.Pending {
+		var c commit.Commit
+		pending := commitLog{p}.Pending(j, &c)
+		if pending == commit.Batches {
+			c.Pieces[0].Segment.Release()
+		}
+		return pending
 	}
 	add()
 	h.s.checkpoint()
@@ -252,23 +254,23 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 	if err := p.writeOut(); err != nil { // it syncs the directory, too
 		t.Fatal(err)
 	}
-	if got := ask(); got != gatherDirect {
+	if got := ask(); got != commit.Files {
 		t.Errorf("after a roll: %d", got)
 	}
 	holding.Store(true)
 	var work sync.WaitGroup
 	work.Go(p.syncFiles)
 	<-began
-	if got := ask(); got != gatherDirect {
+	if got := ask(); got != commit.Files {
 		t.Errorf("while the directory is synced, nothing appended: %d", got)
 	}
 	add()
-	if got := ask(); got != gatherDirect {
+	if got := ask(); got != commit.Files {
 		t.Errorf("while the directory is synced: %d", got)
 	}
 	close(proceed)
 	work.Wait()
-	if got := ask(); got != gathered {
+	if got := ask(); got != commit.Batches {
 		t.Errorf("after it: %d", got)
 	}
 }
@@ -279,9 +281,9 @@ func TestMarksAloneFillTheJournal(t *testing.T) {
 	h := journaled(t, nil, func(o *Options) { o.JournalBytes = smallJournal })
 	p := h.partition("t")
 	put(t, p, records("x"))
-	j := h.s.dirs[0].journal
+	j := h.s.dirs[0].commits
 	for range 3 * smallJournal / journal.Alignment {
-		if err := j.forget(p, 0); err != nil {
+		if err := j.Forget(0, &p.commits); err != nil {
 			t.Fatal(err)
 		}
 		awaitWriteBack(t, j)
@@ -310,8 +312,8 @@ func TestJournalIsRemoved(t *testing.T) {
 			p, idle := h.partition("t"), h.partition("idle")
 			put(t, p, records("0"))
 			put(t, idle, records("kept"))
-			j := h.s.dirs[0].journal
-			id := j.journal.ID()
+			j := h.s.dirs[0].commits
+			id := j.Status().ID
 			if err := errors.Join(m.Remove(filepath.Join("/data", name)), m.SyncDir("/data")); err != nil {
 				t.Fatal(err)
 			}
@@ -324,10 +326,7 @@ func TestJournalIsRemoved(t *testing.T) {
 				}
 				expectOfSynced(t, m, "t", want...)
 				awaitWriteBack(t, j)
-				j.mu.Lock()
-				done := j.state == journalReady && j.journal.ID() != id
-				j.mu.Unlock()
-				if done {
+				if now := j.Status(); now.State == commit.Ready && now.ID != id {
 					if idle.synced.Load() != 1 {
 						t.Error("the old journal is given up and has the only durable copy of a record")
 					}
@@ -352,11 +351,11 @@ func TestStopOfADeadJournal(t *testing.T) {
 		h := journaled(t, nil)
 		p := h.partition("t")
 		put(t, p, records("0"))
-		if err := h.o.FS.Remove(filepath.Join("/data", journal.Names[h.s.dirs[0].journal.journal.Active()])); err != nil {
+		if err := h.o.FS.Remove(filepath.Join("/data", journal.Names[0])); err != nil {
 			t.Fatal(err)
 		}
 		put(t, p, records("1")) // finds out, and syncs the log
-		if state := stateOfJournal(h.s.dirs[0].journal); state != journalDead {
+		if state := h.s.dirs[0].commits.Status().State; state != commit.Failed {
 			t.Fatalf("state %d", state)
 		}
 		h.restart() // a stop without an error
@@ -382,12 +381,12 @@ func TestStopOfADeadJournal(t *testing.T) {
 		})
 		p := h.partition("t")
 		put(t, p, records("0"))
-		j := h.s.dirs[0].journal
+		j := h.s.dirs[0].commits
 		broken.Store(true)
-		if err := j.forget(p, 0); !errors.Is(err, errBroken) {
+		if err := j.Forget(0, &p.commits); !errors.Is(err, errBroken) {
 			t.Fatalf("a mark: %v", err)
 		}
-		if err := j.stop(true); !errors.Is(err, errBroken) || !strings.Contains(err.Error(), "/data") { // before anything is written back
+		if err := j.Stop(true); !errors.Is(err, errBroken) || !strings.Contains(err.Error(), "/data") { // before anything is written back
 			t.Errorf("stop: %v", err)
 		}
 		h.stop()
@@ -399,16 +398,25 @@ func TestStopOfADeadJournal(t *testing.T) {
 
 // awaitWriteBack returns when no write-back runs. A round may begin the next one meanwhile, which a Wait for the journal's
 // WaitGroup does not bear.
-func awaitWriteBack(t testing.TB, j *commitJournal) {
+func awaitWriteBack(t testing.TB, j *commit.Pipeline) {
 	t.Helper()
 	testutil.Eventually(t, func() error {
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		if j.busy {
+		if j.Status().Busy {
 			return errors.New("a write-back of the journal still runs")
 		}
 		return nil
 	})
+}
+
+// holdRounds lets no block be written until resume is called.
+func holdRounds(j *commit.Pipeline) (resume func()) {
+	step := make(chan struct{})
+	go j.BetweenRounds(func() {
+		step <- struct{}{}
+		<-step
+	})
+	<-step
+	return func() { close(step) }
 }
 
 // expectOfSynced is expect of a partition 0 after a power failure in which nothing survives that was not synced.
@@ -428,43 +436,12 @@ func expectOfSynced(t *testing.T, m *vfs.Mem, topic string, want ...string) {
 	}
 }
 
-// TestLogsAreSyncedBehindTheJournal: no log gathers a half of the journal for one sync, behind which all commits would wait.
-func TestLogsAreSyncedBehindTheJournal(t *testing.T) {
-	t.Parallel()
-	h := journaled(t, nil, func(o *Options) { o.JournalBytes = 4 * commitBehindBytes })
-	j := h.s.dirs[0].journal
-	awaitWriteBack(t, j)
-	j.turn.Lock()
-	err := j.journal.Grow(j.journal.Active(), 4*commitBehindBytes, nil)
-	j.turn.Unlock()
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := h.partition("a")
-	put(t, p, records("first"))
-	for range 2 {
-		p.syncFiles()
-		for from, synced := p.SizeBytes(), p.synced.Load(); p.SizeBytes()-from < commitBehindBytes; {
-			if p.synced.Load() != synced {
-				t.Fatalf("synced after %d bytes", p.SizeBytes()-from)
-			}
-			put(t, p, records(strings.Repeat("v", 40_000)))
-		}
-		testutil.Eventually(t, func() error {
-			if p.synced.Load() != p.LogEndOffset() {
-				return fmt.Errorf("its files have %d of %d records", p.synced.Load(), p.LogEndOffset())
-			}
-			return nil
-		})
-	}
-}
-
 // TestStreamsStayOutOfTheJournal: a small commit among large ones syncs the log's files.
 func TestStreamsStayOutOfTheJournal(t *testing.T) {
 	t.Parallel()
 	p := journaled(t, nil).partition("a")
 	for range 5 {
-		put(t, p, records(strings.Repeat("v", 3*limits.CommitJournalEntryBytes)))
+		put(t, p, records(strings.Repeat("v", 3*policy.MaxEntryBytes)))
 	}
 	if put(t, p, records("small")); p.synced.Load() != p.LogEndOffset() {
 		t.Errorf("its files have %d of %d records", p.synced.Load(), p.LogEndOffset())
@@ -487,7 +464,7 @@ func TestNoSyncSucceedsAfterOneThatFailed(t *testing.T) {
 	put(t, p, records("in the journal"))
 	failing.Store(true)
 	for turn := range 2 {
-		if _, _, err := p.syncInTurn(); !errors.Is(err, syscall.EIO) || p.synced.Load() != 1 {
+		if err := p.syncInTurn().Err; !errors.Is(err, syscall.EIO) || p.synced.Load() != 1 {
 			t.Fatalf("sync %d: %v, and %d records count as synced, want 1", turn, err, p.synced.Load())
 		}
 	}

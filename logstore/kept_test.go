@@ -11,6 +11,7 @@ import (
 
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/internal/commit"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )
@@ -62,12 +63,12 @@ func TestJournalOfABrokenPartition(t *testing.T) {
 		}
 		p := h.partition("well")
 		expect(t, p, "0", "1")
-		awaitWriteBack(t, h.s.dirs[0].journal)
+		awaitWriteBack(t, h.s.dirs[0].commits)
 		for i := range 2 * smallJournal / journal.Alignment {
 			put(t, p, records(fmt.Sprint("more ", i)))
-			awaitWriteBack(t, h.s.dirs[0].journal)
+			awaitWriteBack(t, h.s.dirs[0].commits)
 		}
-		if state := stateOf(h.s.dirs[0].journal); state != journalReady {
+		if state := h.s.dirs[0].commits.Status().State; state != commit.Ready {
 			t.Errorf("no journal is used: %d", state)
 		}
 		if err := h.s.MoveTo("well", 0, "/more"); err != nil {
@@ -93,12 +94,6 @@ func TestJournalOfABrokenPartition(t *testing.T) {
 		expect(t, h.partition("broken"), "0", "1", "2")
 		h.stop()
 	}
-}
-
-func stateOf(j *commitJournal) journalState {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.state
 }
 
 // TestHalfIsNotReusedWhileItIsNeeded: records that were acknowledged from the journal and can't be written back stay in it,
@@ -130,7 +125,7 @@ func TestHalfIsNotReusedWhileItIsNeeded(t *testing.T) {
 	if bad.synced.Load() != 1 || bad.durable.Load() != 3 {
 		t.Fatalf("synced up to %d, durable up to %d: the test proves nothing", bad.synced.Load(), bad.durable.Load())
 	}
-	j := h.s.dirs[0].journal
+	j := h.s.dirs[0].commits
 	for i := range 5 * smallJournal / journal.Alignment { // more than both halves hold
 		put(t, well, records(fmt.Sprint(i)))
 		awaitWriteBack(t, j)

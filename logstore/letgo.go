@@ -70,7 +70,7 @@ func (p *Partition) letGoFrom(at int, anyway bool) (more bool) {
 		return false
 	}
 	if list.All[to-1].NeedsSync() { // with flush.messages above 1 nothing else may ever sync it
-		p.store.committer.Enqueue(&p.commits)
+		p.store.committer.Enqueue(&p.commits.Task)
 	}
 	if changed, gone := segment.LetGo(list.All, at, to, anyway); changed != nil {
 		p.setSegments(changed)

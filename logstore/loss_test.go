@@ -137,7 +137,7 @@ func (l loss) fill(t testing.TB, h *harness) (dir string) {
 	p := h.partition("t", fiveToASegment)
 	for i := range lossRecords {
 		put(t, p, produced(7, 0, int32(i), false, fmt.Sprint(i)))
-		awaitWriteBack(t, p.logDir().journal) // a full journal would be passed by
+		awaitWriteBack(t, p.logDir().commits) // a full journal would be passed by
 	}
 	succeed(t, p.writeOut())
 	return p.path()

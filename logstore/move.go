@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/index"
+	"kaas/logstore/internal/commit"
 	"kaas/logstore/layout"
 	"kaas/logstore/segment"
 	"kaas/logstore/volume"
@@ -188,7 +188,7 @@ func (v *move) run(m *mover) error {
 		if left > moveFinalBytes {
 			continue
 		}
-		if err = v.finish(m); !errors.Is(err, errJournalBusy) {
+		if err = v.finish(m); !errors.Is(err, commit.ErrBusy) {
 			return err
 		}
 		select { // until the journal's worker has written back
@@ -209,9 +209,9 @@ func (v *move) finish(m *mover) error {
 		p.freeze(false)
 	}()
 	p.mu.Lock()
-	p.store.committer.Enqueue(&p.commits)
+	p.store.committer.Enqueue(&p.commits.Task)
 	p.mu.Unlock()
-	p.store.committer.Settle(&p.commits)
+	p.store.committer.Settle(&p.commits.Task)
 	return v.replace(m)
 }
 
@@ -356,7 +356,7 @@ func (v *move) leaveJournal(dir *logDir) error {
 	if synced, end := p.synced.Load(), p.end.Offset(); synced < end {
 		return fmt.Errorf("%w: offsets from %d to %d are not synced", ErrStorage, synced, end)
 	}
-	return dir.journal.forget(p, math.MaxInt64)
+	return dir.commits.Forget(commit.AllSegments, &p.commits)
 }
 
 // takeBack takes the mark away before anything is appended to the old directory: a start would take the copy for the newer

@@ -16,6 +16,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/internal/commit"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )
@@ -186,8 +187,12 @@ func TestDeleteWhileMoving(t *testing.T) {
 func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
-	var failing, moving, logSynced atomic.Bool
+	var failing, moving, logSynced, holding atomic.Bool
+	writtenBack := make(chan struct{})
 	fsys := &vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
+		if op.Kind == vfs.OpWriteOut && strings.Contains(op.Name, "/warm") && holding.Load() {
+			<-writtenBack
+		}
 		switch {
 		case !moving.Load():
 		case op.Kind == vfs.OpDatasync && strings.HasSuffix(op.Name, layout.LogSuffix) && !strings.Contains(op.Name, layout.FutureDirSuffix):
@@ -229,8 +234,8 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 		t.Fatal("moved away from a journal that could not be told")
 	}
 	expect(t, p, want...)
-	for stateOfJournal(from.journal) == journalReady { // until the journal is given up
-		if err := from.journal.forget(p, 0); err != nil {
+	for from.commits.Status().State == commit.Ready { // until the journal is given up
+		if err := from.commits.Forget(0, &p.commits); err != nil {
 			break
 		}
 	}
@@ -243,13 +248,19 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 	write(3)
 	from = p.logDir()
 	// Whatever there is of it in the journal, nothing is applied when it is back with other bytes at the same places.
-	for { // no room in either half
-		from.journal.mu.Lock()
-		from.journal.busy = true
-		from.journal.mu.Unlock()
-		if errors.Is(from.journal.forget(p, 0), errJournalBusy) {
-			break
-		}
+	h.s.checkpoint()
+	other := h.partition("warm0")
+	if other.logDir() != from {
+		other = h.partition("warm1")
+	}
+	holding.Store(true)
+	put(t, other, records("its write-back hangs"))
+	for turns := h.s.counters.JournalTurns.Load(); h.s.counters.JournalTurns.Load() == turns; {
+		awaitWriteBack(t, from.commits)
+		succeed(t, from.commits.Forget(0, &p.commits))
+	}
+	write(1)
+	for !errors.Is(from.commits.Forget(0, &p.commits), commit.ErrBusy) { // until neither half has room
 	}
 	if p.synced.Load() == p.end.Offset() {
 		t.Fatal("nothing stands in the journal alone")
@@ -264,9 +275,7 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 	if dir, _, _ := p.Future(); dir != to {
 		t.Fatalf("it is moved to %q", dir)
 	}
-	from.journal.mu.Lock()
-	from.journal.busy = false
-	from.journal.mu.Unlock()
+	close(writtenBack)
 	settled(p)
 	moving.Store(false)
 	if p.Dir() != to {

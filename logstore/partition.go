@@ -10,6 +10,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/groupcommit"
+	"kaas/logstore/internal/commit"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
@@ -66,11 +67,9 @@ type Partition struct {
 	rollJitterMs int64
 	// +checklocks:mu
 	waiters groupcommit.Waiters
-	// +checklocks:mu
-	commitSizes groupcommit.Sizes
-	// commits is guarded by the committer. It stands among the fields of mu because every append uses
+	// commits belongs to the commit pipeline. It stands among the fields of mu because every append uses
 	// it, and most appends use none of those below.
-	commits groupcommit.Task
+	commits commit.Member
 	// +checklocks:mu
 	generation int64 // recoveries from disk in this process
 	// +checklocks:mu
@@ -108,7 +107,6 @@ type Partition struct {
 	// +checklocks:mu
 	durable       atomic.Int64 // every offset below is on stable storage
 	synced        atomic.Int64 // every offset below is, in the partition's own files; written under mu or by a recovery
-	journalBytes  atomic.Int64 // that went to the journal since the last sync of the files began
 	recoveryPoint atomic.Int64 // recovery may trust everything below; written by the janitor, a recovery and Close
 	cleanedTo     atomic.Int64 // everything below was cleaned, -1: nothing; written by a recovery and the cleaner
 
@@ -134,8 +132,7 @@ type Partition struct {
 	topic   string
 	tail    *tailState // nil without a fence
 
-	// These are guarded by locks of other objects, which checklocks cannot follow.
-	journalID  uint64     // the journal that has records of it, 0: none; guarded by commitJournal.turn
+	// This is guarded by the lock of another object, which checklocks cannot follow.
 	cleanState cleanState // guarded by compactor.mu
 }
 

@@ -104,7 +104,7 @@ func (s *Store) settleJournal(d *logDir, st *volume.State) error {
 		}
 		if err := c.Extract(key.Topic, key.Partition, b.path, rand.Uint64()|1); err != nil {
 			log.Error("the commit journal is kept for a partition that can't be recovered, and not used meanwhile", "topic", key.Topic, "partition", key.Partition, "error", err)
-			d.journal.hold(c)
+			d.commits.Keep(c)
 			return nil
 		}
 		kept := *b.st // its directory has what the journal had

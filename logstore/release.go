@@ -3,13 +3,12 @@ package logstore
 import (
 	"errors"
 	"fmt"
-	"math"
 	"path/filepath"
 	"time"
 
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
-	"kaas/logstore/journal"
+	"kaas/logstore/internal/commit"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 )
@@ -112,54 +111,20 @@ func (p *Partition) prepareRelease() error {
 func (p *Partition) leaveJournal() error {
 	d := p.logDir()
 	for deadline := time.Now().Add(releaseJournalWait); ; <-time.After(moveJournalWait) {
-		err := p.store.transfers.forgets.do(d, p, d.journal.forgetAll)
-		if !errors.Is(err, errJournalBusy) || time.Now().After(deadline) {
+		err := p.store.transfers.forgets.do(d, p, d.forgetAll)
+		if !errors.Is(err, commit.ErrBusy) || time.Now().After(deadline) {
 			return err
 		}
 	}
 }
 
-// forgetAll is forget of whole partitions, in as few blocks as there is room for.
-func (j *commitJournal) forgetAll(partitions []*Partition) error {
-	j.turn.Lock()
-	defer j.turn.Unlock()
-	j.mu.Lock()
-	state, file, failed := j.state, j.journal, j.failed
-	j.mu.Unlock()
-	var named []*Partition
-	for _, p := range partitions {
-		if j.found != nil && j.found.Has(p.topic, p.id) {
-			return fmt.Errorf("the commit journal of %s is kept for a partition that could not be recovered", j.dir.path)
-		}
-		if file != nil && p.journalID == file.ID() {
-			named = append(named, p)
-		}
+// forgetAll cancels the journal's entries of whole partitions.
+func (d *logDir) forgetAll(partitions []*Partition) error {
+	members := make([]*commit.Member, len(partitions))
+	for i, p := range partitions {
+		members[i] = &p.commits
 	}
-	if len(named) > 0 && state == journalDead {
-		return fmt.Errorf("the commit journal failed: %w", failed)
-	}
-	var b journal.Block
-	for len(named) > 0 {
-		j.room() // it goes on to the other half when it can
-		b.Reset()
-		for _, p := range named {
-			if b.Room(p.topic, 0) > file.Room() {
-				break
-			}
-			b.Add(&journal.Entry{Topic: p.topic, TopicID: p.topicID, Partition: p.id, BaseOffset: math.MaxInt64, Forget: true}, 0)
-		}
-		if b.Entries() == 0 {
-			return errJournalBusy
-		}
-		if err := j.append(&b, nil); err != nil {
-			return err
-		}
-		for _, p := range named[:b.Entries()] {
-			p.journalID = 0
-		}
-		named = named[b.Entries():]
-	}
-	return nil
+	return d.commits.Forget(commit.AllSegments, members...)
 }
 
 // renameAway closes p and renames its directory durably into another directory.

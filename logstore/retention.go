@@ -147,7 +147,7 @@ func (p *Partition) expireLocal(nowMs int64, startOnly bool) (found bool, err er
 			n--
 		} else if _, rollErr := p.roll(nowMs); rollErr == nil {
 			list = p.segments.Load()
-			p.store.committer.Enqueue(&p.commits) // makes the new file durable
+			p.store.committer.Enqueue(&p.commits.Task) // makes the new file durable
 		} else if n--; n == 0 { // a full disk: the others make the room for the next try
 			err = rollErr
 		}

@@ -147,7 +147,7 @@ func (s *Store) closeFenced(ctx context.Context) error {
 		s.committer.Close()
 		var errs []error
 		for _, d := range s.dirs {
-			errs = append(errs, d.journal.stop(false))
+			errs = append(errs, d.commits.Stop(false))
 		}
 		for _, p := range s.All() {
 			p.close()

@@ -17,10 +17,11 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/internal/commit"
+	"kaas/logstore/internal/policy"
 	"kaas/logstore/layout"
 )
 
@@ -91,7 +92,7 @@ func behindFence(t *testing.T, timers bool, change ...func(*Options)) (*harness,
 
 func TestCommitReadsTheFenceAfterItsWrite(t *testing.T) {
 	t.Parallel()
-	for name, value := range map[string]string{"journal": "v", "direct": strings.Repeat("v", limits.CommitJournalEntryBytes)} {
+	for name, value := range map[string]string{"journal": "v", "direct": strings.Repeat("v", policy.MaxEntryBytes)} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h, v := behindFence(t, false, func(o *Options) { o.JournalBytes = smallJournal })
@@ -241,8 +242,8 @@ func TestCompactionReadsTheFenceBeforeItsSwap(t *testing.T) {
 func TestJournalHalfIsNotReusedBehindASealedFence(t *testing.T) {
 	t.Parallel()
 	h, v := behindFence(t, false, func(o *Options) { o.JournalBytes = smallJournal })
-	p, j := h.partition("a"), h.s.dirs[0].journal
-	for j.journal.Room()-commitJournalMarkBytes >= smallJournal/2 {
+	p, j := h.partition("a"), h.s.dirs[0].commits
+	for smallJournal-j.Status().UsedBytes-commit.ForgetBytes >= smallJournal/2 {
 		put(t, p, records("x"))
 	}
 	h.s.committer.Wait()
@@ -511,7 +512,7 @@ func TestSharedNetworkVolumeHasAJournalAndNoLocksOrMaps(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.options.JournalBytes = 0 // as with vfs.OS
-	if err := s.openDirs(); err != nil || !s.dirs[0].journal.wanted {
+	if err := s.openDirs(); err != nil || s.dirs[0].commits.Status().State == commit.Off {
 		t.Errorf("no journal: %v", err)
 	}
 	h := start(t, func(options *Options) { *options = o }) // beside s, which would hold the lock

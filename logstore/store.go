@@ -18,6 +18,7 @@ import (
 	"kaas/logstore/cleaner"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/healer"
+	"kaas/logstore/internal/commit"
 	"kaas/logstore/internal/fence"
 	"kaas/logstore/janitor"
 	"kaas/logstore/layout"
@@ -101,7 +102,8 @@ type logDir struct {
 	// +checklocks:checkpointMu
 	hasCleanedTo bool // there is a cleaner-offset-checkpoint
 	partitions   int  // served or being made; owner: Store.mu
-	journal      *commitJournal
+	commits      *commit.Pipeline
+	gate         appendGate
 	stale        map[checkpoint.Key]bool // deleted partitions that the checkpoint files may still name; owner: Store.mu
 }
 
@@ -196,6 +198,9 @@ func setDefaults(o *Options) {
 			o.FS = vfs.NewMem()
 		}
 	}
+	if o.FS != vfs.OS && o.waves == commit.WavesByModel {
+		o.waves = commit.WavesNever // its times say nothing about a volume
+	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -224,9 +229,7 @@ func (s *Store) openDirs() error {
 	dirs, known, clusterID, err := volume.OpenAll(s.fs, s.logger, s.options.Dirs, s.options.BrokerID, s.options.ClusterID)
 	s.known, s.clusterID = known, clusterID
 	for _, d := range dirs {
-		dir := &logDir{Dir: d, path: d.Path, stale: map[checkpoint.Key]bool{}}
-		dir.journal = newCommitJournal(s, dir)
-		s.dirs = append(s.dirs, dir)
+		s.dirs = append(s.dirs, s.newLogDir(d))
 	}
 	return err
 }
@@ -460,8 +463,8 @@ func (s *Store) newPartition(d *logDir, key checkpoint.Key, path string) *Partit
 	if s.Shared() {
 		p.tail = new(tailState)
 	}
-	p.commits.Commit, p.commits.Owner = p.commit, p
-	s.committer.SetGroup(&p.commits, d.journal.group)
+	p.commits.Init(commitLog{p})
+	p.commits.Join(d.commits)
 	p.ClearConfig()
 	p.cleanedTo.Store(-1)
 	p.segments.Store(&segment.List{})

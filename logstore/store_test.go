@@ -16,6 +16,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/vfs"
+	"kaas/logstore/internal/commit"
 )
 
 var topicID = [16]byte{1, 2, 3}
@@ -95,7 +96,7 @@ func (h *harness) kill() {
 	s.janitor.Stop()
 	s.committer.Close()
 	for _, d := range s.dirs {
-		if err := d.journal.stop(false); err != nil {
+		if err := d.commits.Stop(false); err != nil {
 			h.t.Error(err)
 		}
 	}
@@ -122,17 +123,11 @@ func (h *harness) makeJournals() {
 		put(h.t, h.partition(fmt.Sprint("warm", i)), records("x"))
 	}
 	for _, d := range h.s.dirs {
-		awaitWriteBack(h.t, d.journal)
-		if state := stateOfJournal(d.journal); state != journalReady {
+		awaitWriteBack(h.t, d.commits)
+		if state := d.commits.Status().State; state != commit.Ready {
 			h.t.Fatalf("no journal in %s: %d", d.path, state)
 		}
 	}
-}
-
-func stateOfJournal(j *commitJournal) journalState {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.state
 }
 
 func (h *harness) restart() { h.t.Helper(); h.stop(); h.open() }

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"path/filepath"
 
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/internal/commit"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
@@ -23,7 +23,7 @@ func (s *Store) setStray(p *Partition) (aside string, err error) {
 	p.freeze(true)
 	p.syncFiles()
 	if err = p.Err(); err == nil {
-		err = p.logDir().journal.forget(p, math.MaxInt64)
+		err = p.logDir().commits.Forget(commit.AllSegments, &p.commits)
 	}
 	if err == nil {
 		err = p.noteLogStart(p.logStart.Load())

@@ -52,7 +52,7 @@ func (p *Partition) swap(group []*segment.Segment, g *segment.Segment) (swapped 
 		return false, err
 	}
 	next := group[len(group)-1].EndOffset.Load()
-	if err := p.logDir().journal.forget(p, next); err != nil { // a start would write into the new file what stood in the old ones
+	if err := p.logDir().commits.Forget(next, &p.commits); err != nil { // a start would write into the new file what stood in the old ones
 		return false, err
 	}
 	fsys := p.store.fs

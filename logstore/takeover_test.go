@@ -15,6 +15,7 @@ import (
 
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/internal/commit"
 	"kaas/logstore/layout"
 )
 
@@ -84,9 +85,9 @@ func compactNow(t *testing.T, p *Partition) {
 	if err := p.writeOut(); err != nil {
 		t.Fatal(err)
 	}
-	err := errJournalBusy
-	for errors.Is(err, errJournalBusy) {
-		awaitWriteBack(t, p.logDir().journal)
+	err := commit.ErrBusy
+	for errors.Is(err, commit.ErrBusy) {
+		awaitWriteBack(t, p.logDir().commits)
 		err = tryClean(t, p)
 	}
 	if err != nil {

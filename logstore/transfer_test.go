@@ -403,13 +403,13 @@ func TestReleasesShareJournalBlocks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for p.journalID == 0 {
+		for p.synced.Load() == p.DurableOffset() {
 			new(history).write(t, p, 1)
 		}
 	}
-	j, forgets := a.s.dirs[0].journal, &a.s.transfers.forgets
-	j.turn.Lock()
-	before := j.journal.Sequence()
+	j, forgets := a.s.dirs[0].commits, &a.s.transfers.forgets
+	resume := holdRounds(j)
+	before := j.Status().LastBlock
 	var wg sync.WaitGroup
 	wg.Go(func() { eachPartition(t, count, 1, func(l Lead) error { return a.s.Release(l, b.dir()) }) })
 	testutil.Eventually(t, func() error {
@@ -420,9 +420,9 @@ func TestReleasesShareJournalBlocks(t *testing.T) {
 		}
 		return nil
 	})
-	j.turn.Unlock()
+	resume()
 	wg.Wait()
-	if blocks := j.journal.Sequence() - before; blocks == 0 || blocks > count/2+1 {
+	if blocks := j.Status().LastBlock - before; blocks == 0 || blocks > count/2+1 {
 		t.Errorf("%d blocks for %d partitions", blocks, count)
 	}
 }

@@ -324,7 +324,7 @@ func TestFailedSyncOfAnEndIsKept(t *testing.T) {
 	if err := p.syncEnd(p.segments.Load().Active()); !errors.Is(err, unix.EIO) {
 		t.Fatalf("the sync itself: %v", err)
 	}
-	if p.commit(); !errors.Is(p.Err(), unix.EIO) {
+	if p.commits.Commit(); !errors.Is(p.Err(), unix.EIO) {
 		t.Fatalf("after the next commit: %v", p.Err())
 	}
 }

@@ -3,8 +3,6 @@ package logstore
 import (
 	"errors"
 	"fmt"
-
-	"kaas/codec/batch"
 )
 
 // The client of a network volume writes pages back on its own, for example when any descriptor of the file is
@@ -27,17 +25,4 @@ func (p *Partition) noteFailedWrite(err error) error {
 		p.syncErr = err
 	}
 	return err
-}
-
-// intactBatches reports whether b is a run of valid batches that ends at an offset.
-func intactBatches(b []byte, endOffset int64) bool {
-	next := int64(-1)
-	for len(b) > 0 {
-		v, rest, err := batch.Next(b)
-		if err != nil || v.Validate() != nil || next >= 0 && v.BaseOffset() != next {
-			return false
-		}
-		next, b = v.LastOffset()+1, rest
-	}
-	return next == endOffset
 }

@@ -80,13 +80,12 @@ func TestFailedWriteRestoresDroppedPagesFromTheJournal(t *testing.T) {
 func TestDroppedPagesAreNotJournaled(t *testing.T) {
 	t.Parallel()
 	h, d := onDroppingVolume(t)
-	turn := &d.p.logDir().journal.turn
-	turn.Lock()
+	resume := holdRounds(d.p.logDir().commits)
 	_, err := d.p.Append(records("dropped"), AppendOptions{})
 	d.drop("dropped")
 	done := make(chan error, 1)
 	d.p.WhenCommitted(&Waiter{Offset: 2, Done: func(_ *Waiter, err error) { done <- err }})
-	turn.Unlock()
+	resume()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,6 +30,12 @@ type Task struct {
 
 // Group are logs that are committed together: those of one volume.
 type Group struct {
+	// BeforeRound may delay a round, which then also takes what was queued meanwhile. It runs on the
+	// group's goroutine with no lock held. Set it before the first Enqueue, or leave it nil.
+	BeforeRound func()
+	// OwnFiles counts each task of its rounds as one that was committed alone. Set it likewise.
+	OwnFiles bool
+
 	commit func(tasks []*Task)
 	first  *Task      // queue; owner: Committer.mu
 	last   *Task      // owner: Committer.mu
@@ -142,7 +148,11 @@ func (c *Committer) push(p *Task) {
 		c.pushDirect(p)
 		return
 	}
-	g := p.group
+	c.pushTo(p.group, p)
+}
+
+// +checklocks:c.mu
+func (c *Committer) pushTo(g *Group, p *Task) {
 	if g.last == nil {
 		g.first = p
 	} else {
@@ -198,6 +208,37 @@ func (c *Committer) Direct(tasks []*Task, i int) {
 	tasks[i] = nil
 }
 
+// Pass hands tasks[i] of a round to the next round of another group, for this one commit.
+func (c *Committer) Pass(tasks []*Task, i int, to *Group) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pushTo(to, tasks[i])
+	tasks[i] = nil
+}
+
+// TakeMore adds what was queued meanwhile to the running round of g, which calls it, and returns
+// all tasks of that round.
+func (c *Committer) TakeMore(g *Group) []*Task {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	g.take()
+	return g.tasks
+}
+
+// take moves the queue into the round. Caller: Committer.mu.
+func (g *Group) take() {
+	for p := g.first; p != nil; {
+		next := p.next
+		p.next = nil
+		if p.state == queued { // one that was passed on is running, or wanted again, already
+			p.state = running
+		}
+		g.tasks = append(g.tasks, p)
+		p = next
+	}
+	g.first, g.last = nil, nil
+}
+
 // runGroup is the goroutine of a group.
 func (c *Committer) runGroup(g *Group) {
 	c.mu.Lock()
@@ -215,18 +256,23 @@ func (c *Committer) runGroup(g *Group) {
 			g.work.Wait()
 			g.parked = false
 		}
-		g.tasks = g.tasks[:0]
-		for p := g.first; p != nil; {
-			next := p.next
-			p.next, p.state = nil, running
-			g.tasks = append(g.tasks, p)
-			p = next
+		if g.BeforeRound != nil {
+			c.mu.Unlock()
+			g.BeforeRound()
+			c.mu.Lock()
 		}
-		g.first, g.last = nil, nil
+		g.tasks = g.tasks[:0]
+		g.take()
 		c.mu.Unlock()
 		began := time.Now()
 		g.commit(g.tasks)
-		c.counters.round(g.tasks, began)
+		if g.OwnFiles {
+			for range g.tasks {
+				observe(&c.counters.TaskSeconds, began)
+			}
+		} else {
+			c.counters.round(g.tasks, began)
+		}
 		c.mu.Lock()
 		for i, p := range g.tasks {
 			if g.tasks[i] = nil; p != nil {

@@ -5,19 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"time"
+	"sync"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 )
 
-const (
-	// A half of the journal grows while it is filled within commitJournalGrowMs, because the partitions'
-	// files are synced each time.
-	commitJournalGrowMs = 10_000
-	// commitJournalDiskShare: a half grows by no more than this part of what is free on the volume.
-	commitJournalDiskShare = 16
-)
+// commitJournalDiskShare: a half takes no more than this part of what is free on the volume.
+const commitJournalDiskShare = 16
 
 // Names are the files of the two halves. Kafka takes a plain file in a log directory for nothing of its own.
 var Names = [2]string{"kaas-commit-0.journal", "kaas-commit-1.journal"}
@@ -31,17 +25,18 @@ type Journal struct {
 	sequence uint64 // of the last block
 	halves   [2]half
 	active   int
-	// switchedMs is when the active half was begun.
+	// switchedMs is the time of the last Switch.
 	switchedMs int64
 }
 
 type half struct {
-	file vfs.File
-	size int64
-	at   int64
+	file  vfs.File
+	size  int64
+	zeros int64 // written after size, and not yet synced
+	at    int64
 }
 
-// zeroBytes is how much a file is filled by at a time: much, so that few rounds of commits meet such a write.
+// zeroBytes is how much a file is filled by at a time.
 const zeroBytes = 1 << 20
 
 // Create makes the two files, durably, in place of any that are there: nobody may need what they hold. id is random. Blocks go
@@ -75,38 +70,55 @@ func (j *Journal) open(half int, name string, bytes int64, flag vfs.Flag) error 
 		return err
 	}
 	j.halves[half].file = f
-	if err = j.Grow(half, bytes, nil); err != nil && vfs.Refused(err) {
+	if err = j.grow(half, bytes); err != nil && vfs.Refused(err) {
 		err = errors.Join(err, f.Close())
 		j.halves[half].file = nil
 	}
 	return err
 }
 
-// Grow makes a half larger, durably. It may run beside a Write, if half is not the active one and stays so.
-// So that no Write waits behind all of its zeros, it syncs them piece by piece and rests, until hurry says otherwise; nil always does.
-func (j *Journal) Grow(half int, bytes int64, hurry func() bool) error {
+var zeros = sync.OnceValue(func() []byte { return vfs.AlignedBytes(zeroBytes) })
+
+// WriteZeros sends so many zeros to the volume, after the end of a half. They are part of it after
+// SyncZeros. Both may run beside a Write, if half is not the active one and stays so.
+func (j *Journal) WriteZeros(half int, bytes int64) error {
 	h := &j.halves[half]
-	bytes = pad(bytes)
-	zero := vfs.AlignedBytes(int(min(zeroBytes, max(bytes-h.size, 0))))
-	for at := h.size; at < bytes; at += int64(len(zero)) {
-		began := time.Now()
-		_, err := h.file.WriteAt(zero[:min(int64(len(zero)), bytes-at)], at)
-		if err == nil && hurry != nil && !hurry() {
-			err = h.file.Datasync()
-			<-time.After(min(limits.CommitBehindRestFactor*time.Since(began), limits.CommitJournalMaxRest))
-		}
+	for left := pad(bytes); left > 0; left -= zeroBytes {
+		at, n := h.size+h.zeros, min(left, zeroBytes)
+		_, err := h.file.WriteAt(zeros()[:n], at)
 		if err != nil {
-			return errors.Join(err, h.file.Truncate(h.size)) // on a full disk what was written would be in the way
+			return h.dropZeros(err)
 		}
+		h.zeros += n
 	}
-	if err := h.file.Datasync(); err != nil {
-		return err
-	}
-	h.size = bytes
 	return nil
 }
 
-// HasDiskFor says that a half may take so many bytes more: on a small volume the logs need them.
+// SyncZeros durably adds the written zeros to a half.
+func (j *Journal) SyncZeros(half int) error {
+	h := &j.halves[half]
+	if err := h.file.Datasync(); err != nil {
+		return h.dropZeros(err)
+	}
+	h.size += h.zeros
+	h.zeros = 0
+	return nil
+}
+
+// dropZeros gives their space back after an error: on a full disk the logs need it.
+func (h *half) dropZeros(cause error) error {
+	h.zeros = 0
+	return errors.Join(cause, h.file.Truncate(h.size))
+}
+
+func (j *Journal) grow(half int, moreBytes int64) error {
+	if err := j.WriteZeros(half, moreBytes); err != nil {
+		return err
+	}
+	return j.SyncZeros(half)
+}
+
+// HasDiskFor says that a half may take so many bytes: on a small volume the logs need them.
 func (j *Journal) HasDiskFor(bytes int64) bool {
 	_, usable, err := j.fs.Usage(j.dir)
 	return err == nil && bytes <= usable/commitJournalDiskShare
@@ -127,20 +139,10 @@ func (j *Journal) Room() int64 { return j.halves[j.active].size - j.halves[j.act
 // Size is how much a half holds.
 func (j *Journal) Size(half int) int64 { return j.halves[half].size }
 
-// Switch goes on with the other half. Nobody may need what that one holds. It says how long the half that was filled took, and
-// by which factor it should grow, 1: not at all.
-func (j *Journal) Switch(nowMs int64) (tookMs, factor int64) {
+// Turn goes on with the other half. Nobody may need what that one holds.
+func (j *Journal) Turn() {
 	j.active = 1 - j.active
 	j.halves[j.active].at = 0
-	tookMs = nowMs - j.switchedMs
-	j.switchedMs = nowMs
-	switch {
-	case tookMs < commitJournalGrowMs/10:
-		return tookMs, 8
-	case tookMs < commitJournalGrowMs:
-		return tookMs, 2
-	}
-	return tookMs, 1
 }
 
 // Write makes a block durable. It needs Room for it. After an error the journal must not be written again: what the files hold
@@ -157,6 +159,13 @@ func (j *Journal) Write(b *Block) error {
 	j.sequence++
 	h.at += int64(len(bytes))
 	return nil
+}
+
+// Probe durably writes zeros where the next block will be, which takes as long as a small block
+// does. It needs Room for one. No error of it harms the journal.
+func (j *Journal) Probe() error {
+	h := &j.halves[j.active]
+	return h.file.WriteSync(zeros()[:Alignment], h.at)
 }
 
 // Linked says that the file of the last block still has a name: what is durable in one without is gone with this process.

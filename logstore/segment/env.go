@@ -47,6 +47,8 @@ type Env struct {
 	rebuilt chan struct{}
 	indexes atomic.Int64 // bytes of index files read into the heap since indexRead last asked for a sweep
 
+	pacers map[string]Pacer // by log directory; immutable once the store is open
+
 	maxMaps int64           // immutable
 	devices map[uint64]bool // of the log directories; immutable once the store is open
 	several atomic.Bool     // there is more than one, or one on the network

@@ -205,6 +205,9 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 			g.lookedUpMs.Store(now)
 		}
 	}
+	if cold && !g.env.network && at < end {
+		g.readPaced(f, at, end, min(int64(maxBytes), end-at), mapBytes)
+	}
 	if !noWait && !g.env.network && (cold || !ok) && at < end && !logfile.Resident(fd, at, int(min(end-at, int64(maxBytes))), nil) {
 		g.missedAt(at)
 	}

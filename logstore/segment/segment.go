@@ -80,6 +80,8 @@ type Segment struct {
 	env     *Env
 	dir     string // the directory at the time of creation; after Delete the path is stale, the open file is not
 
+	writtenTo atomic.Int64 // the bytes before it were synced or written out; who syncs sets it
+
 	txnUnsynced atomic.Bool // the .txnindex was written since its last sync began
 	endUnsynced atomic.Bool // the .log was cut behind its end since its last sync began
 
@@ -136,6 +138,7 @@ func Recovered(e *Env, dir string, f *recovery.Segment, inPlace bool) *Segment {
 	g := New(e, dir, f.BaseOffset)
 	g.recovered = inPlace
 	g.SizeBytes.Store(f.SizeBytes)
+	g.writtenTo.Store(f.SizeBytes)
 	g.EndOffset.Store(f.EndOffset)
 	g.Sealed.Store(f.Sealed)
 	g.mem.Store(f.Index)
@@ -330,6 +333,7 @@ func (g *Segment) Sync() error {
 	if err := f.Datasync(); err != nil {
 		return err
 	}
+	g.writtenTo.Store(size)
 	if err := g.checkTail(f, size); err != nil {
 		return err
 	}

@@ -76,7 +76,7 @@ func (g *Segment) writeIndex(suffix string, b []byte, at int64) error {
 		err = f.Truncate(at + int64(len(b)))
 	}
 	if err == nil {
-		err = f.Datasync()
+		err = g.syncIndexFile(f, at, at+int64(len(b)))
 	}
 	if closeErr := f.Close(); err == nil {
 		err = closeErr

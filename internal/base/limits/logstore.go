@@ -1,21 +1,7 @@
 package limits
 
-import "time"
-
 // Bounds of logstore.
 const (
-	// CommitJournalMaxRest bounds how long the worker rests after the sync of a file.
-	CommitJournalMaxRest = 10 * time.Millisecond
-	// A rest of CommitBehindRestFactor times its length follows a sync in the background.
-	CommitBehindRestFactor = 3
-	// What a partition appended since its last commit goes into the journal up to CommitJournalEntryBytes;
-	// beyond it a sync of its own file costs less than a second writing of its bytes (docs/dev/storage.md).
-	CommitJournalEntryBytes = 256 << 10
-	// A volume's write rate is measured over CommitRateSampleBytes of journal blocks that have at least
-	// CommitRateBlockBytes, and is valid for CommitRateMs.
-	CommitRateBlockBytes  = 512 << 10
-	CommitRateSampleBytes = 8 << 20
-	CommitRateMs          = 10_000
 	// CommitStalledMs is how long a commit may take before appends to its partition fail at once with
 	// a retriable error.
 	CommitStalledMs = 30_000

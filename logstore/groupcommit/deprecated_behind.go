@@ -3,8 +3,6 @@ package groupcommit
 import (
 	"sync"
 	"time"
-
-	"kaas/internal/base/limits"
 )
 
 const (
@@ -12,12 +10,17 @@ const (
 	commitJournalWriters = 8
 	// commitBehindMaxRest bounds the rest that follows a sync in the background.
 	commitBehindMaxRest = 50 * time.Millisecond
+
+	commitJournalMaxRest   = 10 * time.Millisecond
+	commitBehindRestFactor = 3
 )
 
 // Behind syncs logs in the background, one at a time and with a rest after each, so that it takes a bounded share of a disk's time.
 // It has no queue: what is offered while one waits already is dropped, and offered again by a later round.
 //
 // Its goroutine runs from the first Offer to Stop. Offer and Stop must not run at the same time as each other or themselves.
+//
+// Deprecated: the store no longer uses it; its commit pipeline decides this.
 type Behind[L any] struct {
 	Sync func(L) // set before the first Offer
 
@@ -42,7 +45,7 @@ func (b *Behind[L]) run() {
 	for log := range b.offered {
 		began := time.Now()
 		b.Sync(log)
-		rest.Reset(min(limits.CommitBehindRestFactor*time.Since(began), commitBehindMaxRest))
+		rest.Reset(min(commitBehindRestFactor*time.Since(began), commitBehindMaxRest))
 		<-rest.C
 	}
 }
@@ -57,6 +60,8 @@ func (b *Behind[L]) Stop() {
 }
 
 // SyncAll syncs the logs and returns. Between them it rests, for no more than rests in all, unless hurry says otherwise.
+//
+// Deprecated: the store no longer uses it; its commit pipeline decides this.
 func SyncAll[L any](logs []L, syncLog func(L), rests time.Duration, hurry func() bool) {
 	queue := make(chan L, len(logs))
 	for _, log := range logs {
@@ -65,14 +70,14 @@ func SyncAll[L any](logs []L, syncLog func(L), rests time.Duration, hurry func()
 	close(queue)
 	var workers sync.WaitGroup
 	writers := min(1+len(logs)/64, commitJournalWriters) // few, and each file by itself: those who wait for a commit share the disk with them
-	rest := min(rests*time.Duration(writers)/time.Duration(max(len(logs), 1)), limits.CommitJournalMaxRest)
+	rest := min(rests*time.Duration(writers)/time.Duration(max(len(logs), 1)), commitJournalMaxRest)
 	for range writers {
 		workers.Go(func() {
 			for log := range queue {
 				began := time.Now()
 				syncLog(log)
 				if !hurry() {
-					<-time.After(min(rest, limits.CommitBehindRestFactor*time.Since(began)))
+					<-time.After(min(rest, commitBehindRestFactor*time.Since(began)))
 				}
 			}
 		})

@@ -5,8 +5,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"kaas/internal/base/limits"
 )
 
 // TestBehind: one log is synced, one waits for the rest after that, a third is dropped, and nobody who offers waits.
@@ -26,7 +24,7 @@ func TestBehind(t *testing.T) {
 			t.Errorf("offers took %v", waited)
 		}
 		b.Stop()
-		if want := (map[string]time.Duration{"a": 0, "b": (1 + limits.CommitBehindRestFactor) * time.Millisecond}); !maps.Equal(at, want) {
+		if want := (map[string]time.Duration{"a": 0, "b": (1 + commitBehindRestFactor) * time.Millisecond}); !maps.Equal(at, want) {
 			t.Errorf("synced at %v, want %v", at, want)
 		}
 	})

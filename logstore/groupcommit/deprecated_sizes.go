@@ -1,15 +1,17 @@
 package groupcommit
 
-import "kaas/internal/base/limits"
-
 const (
 	// commitDirectBatchBytes: a log whose batches are larger on average syncs its own files on any volume.
 	commitDirectBatchBytes = 48 << 10
 	// commitZerosBytes: a log that syncs its own files gets zeros behind its end only if its mean commit is this large.
 	commitZerosBytes = 512 << 10
+
+	commitJournalEntryBytes = 256 << 10
 )
 
 // Sizes follows how much the commits of a log take. It has no lock: its owner's lock guards it.
+//
+// Deprecated: the store no longer uses it; its commit pipeline decides this.
 type Sizes struct {
 	meanBytes                  int64
 	meanBatchBytes             int32
@@ -27,7 +29,7 @@ func (s *Sizes) Appended(bytes int) {
 // A log goes back to the journal only well below both bounds, since each change of the path
 // writes some bytes twice.
 func (s *Sizes) Direct(limitBytes int64) bool {
-	s.largeCommits = exceeds(s.meanBytes, min(limitBytes, limits.CommitJournalEntryBytes*3/4), s.largeCommits)
+	s.largeCommits = exceeds(s.meanBytes, min(limitBytes, commitJournalEntryBytes*3/4), s.largeCommits)
 	s.largeBatches = exceeds(int64(s.meanBatchBytes), commitDirectBatchBytes, s.largeBatches)
 	return s.largeCommits || s.largeBatches
 }
@@ -50,7 +52,7 @@ func (s *Sizes) SyncsOften() bool {
 // among large ones: the next sync of the files, which is about to come, would write its bytes a second time. One large commit
 // among small ones changes nothing for those.
 func (s *Sizes) Large(bytes int64) bool {
-	const most = limits.CommitJournalEntryBytes
+	const most = commitJournalEntryBytes
 	s.meanBytes += (min(bytes, 3*most) - s.meanBytes) / 4
 	return bytes > most || s.meanBytes > most*3/4
 }

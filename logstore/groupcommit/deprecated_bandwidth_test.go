@@ -4,8 +4,6 @@ import (
 	"math"
 	"testing"
 	"time"
-
-	"kaas/internal/base/limits"
 )
 
 func TestLimitFollowsTheBandwidth(t *testing.T) {
@@ -30,10 +28,10 @@ func TestLimitFollowsTheBandwidth(t *testing.T) {
 		for range 200 {
 			b.Wrote(c.blockBytes, c.took, nowMs)
 		}
-		if got := b.LimitBytes(nowMs + limits.CommitRateMs - 1); got != c.want {
+		if got := b.LimitBytes(nowMs + commitRateMs - 1); got != c.want {
 			t.Errorf("%s: the limit is %d, want %d", c.name, got, c.want)
 		}
-		if got := b.LimitBytes(nowMs + limits.CommitRateMs); got != math.MaxInt64 {
+		if got := b.LimitBytes(nowMs + commitRateMs); got != math.MaxInt64 {
 			t.Errorf("%s: the limit is still %d when it has expired", c.name, got)
 		}
 	}

@@ -3,8 +3,6 @@ package groupcommit
 import (
 	"math"
 	"time"
-
-	"kaas/internal/base/limits"
 )
 
 const (
@@ -12,10 +10,16 @@ const (
 	// commit takes longer than that to write, and is larger than commitDirectMinBytes.
 	commitSyncCost       = 400 * time.Microsecond
 	commitDirectMinBytes = 24 << 10
+
+	commitRateBlockBytes  = 512 << 10
+	commitRateSampleBytes = 8 << 20
+	commitRateMs          = 10_000
 )
 
 // Bandwidth estimates a volume's durable write rate from the blocks of its journal, and from that
 // which commits are too large to be written twice. It has no lock: its owner's lock guards it.
+//
+// Deprecated: the store no longer uses it; its commit pipeline decides this.
 type Bandwidth struct {
 	bytes int64 // of the sample that is being collected
 	took  time.Duration
@@ -26,15 +30,15 @@ type Bandwidth struct {
 
 // Wrote notes a durable write. Small ones are ignored, because their time is mostly latency.
 func (b *Bandwidth) Wrote(bytes int64, took time.Duration, nowMs int64) {
-	if bytes < limits.CommitRateBlockBytes {
+	if bytes < commitRateBlockBytes {
 		return
 	}
 	b.bytes, b.took = b.bytes+bytes, b.took+took
-	if b.bytes < limits.CommitRateSampleBytes {
+	if b.bytes < commitRateSampleBytes {
 		return
 	}
 	limitBytes := b.bytes * int64(commitSyncCost) / int64(max(b.took, 1))
-	*b = Bandwidth{limitBytes: max(limitBytes, commitDirectMinBytes), expiresMs: nowMs + limits.CommitRateMs}
+	*b = Bandwidth{limitBytes: max(limitBytes, commitDirectMinBytes), expiresMs: nowMs + commitRateMs}
 }
 
 // LimitBytes is the size of a commit whose second write takes as long as a sync of its file.

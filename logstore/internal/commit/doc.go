@@ -1,0 +1,57 @@
+// Package commit is the commit pipeline: one Pipeline for each log directory makes the appends of
+// its logs durable. It owns the journal, the write-back and the model of the volume, and sees a log
+// through the interface Log. Its decisions are in package policy.
+//
+// # The problem
+//
+// A rented volume charges for bytes, for operations and for each round trip, and serves all of them
+// from one queue. A sync of a log's file costs all three: it writes the data, and then waits for a
+// commit of the file system's own journal. On ext4 that commit also carries the inode of every file
+// that was appended to since the last one, and appends wait while it is written. So with many logs
+// there must be few of those commits. A journal of our own commits any number of logs with one
+// write, but their bytes must later be written again, and a producer waits behind whatever such
+// work is in the queue.
+//
+// # Invariants
+//
+//  1. A log's records are acknowledged only after they are durable, in a block of the journal or in
+//     its own files, and after the fence has been confirmed.
+//  2. A log has one commit in progress, and that begins where the previous one ended.
+//  3. An entry holds exactly the bytes at its position in a file whose name is durable, so a start
+//     may replay it at any time. Before those bytes change, Forget cancels it.
+//  4. A half of the journal is reused only when no log Needs it.
+//  5. After a failed write or sync, no later sync of that file counts. The log goes offline, and is
+//     restored from the journal. A journal whose write failed is removed before its logs serve again.
+//  6. The model affects only speed. Any estimate and any order of background work keep 1 to 5.
+//
+// # Steps
+//
+//  1. An append goes to the page cache and queues its log (Member.Appended).
+//  2. A round takes all queued logs. It starts at once if any producer waits for it. While all of
+//     them send on regardless, rounds are spaced (spacing.go).
+//  3. The round copies small commits into one block, writes that durably, and answers (round.go).
+//  4. Commits that would cost more to write twice than to sync go to the logs' own files (syncs.go).
+//     On a fast volume each is synced by a worker. On a slow one they form a wave, which writes all
+//     files out and then syncs them with one commit of the file system.
+//  5. A journaled log that has a slice of unwritten bytes is written out, without a sync. A slice is
+//     what the volume takes in a few times its latency, and one is in the queue at a time.
+//  6. When a half is full, the rounds go on with the other. The rest of the full half's bytes are
+//     written out slice by slice, and only then are its logs synced (writeback.go). If that falls
+//     behind, it takes more of the volume, and the active half is extended (halves.go). If no room is
+//     left even so, commits take step 4.
+//  7. The free half grows until a turn is rare for the number of logs.
+//
+// Reads of a backlog and writes of index files are cut into slices too (pacer.go). All of these
+// operations are timed for the model (meter.go).
+//
+// # Goroutines and locks
+//
+// Rounds and waves each have a goroutine of the groupcommit.Committer. The worker (steps 6 and 7,
+// and the journal's creation and removal) and step 5 have one each while they have work.
+//
+//	Pipeline.turn → the log's locks
+//	Pipeline.turn → Pipeline.mu
+//	Pipeline.stepMu → the log's locks
+//
+// No lock is taken under Pipeline.mu or meter.mu.
+package commit

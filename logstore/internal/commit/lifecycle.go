@@ -1,0 +1,169 @@
+package commit
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"kaas/internal/base/vfs"
+	"kaas/logstore/journal"
+)
+
+// State is the state of a pipeline's journal. Unless it is Ready, logs sync their own files.
+type State uint8
+
+const (
+	// Missing means that the next commit has a journal made.
+	Missing State = iota
+	// Ready means that rounds write to it.
+	Ready
+	// Failed means that a write failed or its files were removed. It is replaced once no log needs it.
+	Failed
+	// Off means that the volume gets no journal, that a start has kept one, or that the store stops.
+	Off
+)
+
+const (
+	// The pauses after a failure to create a journal, and to remove one.
+	createRetry = 30 * time.Second
+	removeRetry = time.Second
+	// createdBytes is the size with which the halves are created. Their growth to firstHalfBytes is
+	// the first measurement of the volume's bandwidth.
+	createdBytes = 64 << 10
+)
+
+var errRemoved = errors.New("its files were removed while it was in use")
+
+// leavesLogsIntact reports whether a failed write of the journal says nothing about the logs, which
+// are then synced themselves. On a copy-on-write file system, overwriting the journal needs free
+// space, while the logs got theirs when they were appended to.
+func leavesLogsIntact(err error) bool { return errors.Is(err, errRemoved) || vfs.IsFull(err) }
+
+// ready reports whether there is a journal, and otherwise starts the work that leads to one.
+//
+// +checklocks:v.turn
+func (v *Pipeline) ready() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	switch {
+	case v.state == Ready:
+		return true
+	case v.busy || v.Clock() < v.retryAt:
+	case v.state == Missing:
+		v.startWorker(v.create)
+	case v.state == Failed:
+		v.startWorker(v.retireInBackground)
+	}
+	return false
+}
+
+func (v *Pipeline) create() {
+	j, err := v.createFiles()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if err != nil {
+		v.retryAt = v.Clock() + createRetry
+		v.Logger.Warn("no commit journal: each partition's files are synced", "dir", v.Dir, "error", err)
+		return
+	}
+	v.state, v.journal, v.lastBlock = Ready, j, 0
+	v.active = activeHalf{since: v.Clock(), dueBytes: j.Size(0)}
+}
+
+func (v *Pipeline) createFiles() (*journal.Journal, error) {
+	size := min(firstHalfBytes, v.HalfBytes)
+	j, err := journal.Create(v.FS, v.Dir, min(size, createdBytes), rand.Uint64()|1)
+	if err != nil || size <= createdBytes {
+		return j, err
+	}
+	for half := range journal.Names {
+		if err := v.growAtOnce(j, half, size-createdBytes); err != nil {
+			return nil, errors.Join(err, j.Remove())
+		}
+	}
+	return j, nil
+}
+
+// Retire removes a journal that has failed, and does nothing otherwise. No log of its last block
+// may serve before that, because a start would write the block over what was appended since.
+func (v *Pipeline) Retire() error { return v.retire(false) }
+
+func (v *Pipeline) retire(byWorker bool) error {
+	if v.Status().State == Failed {
+		for _, d := range v.needed(0, 1) {
+			v.writeBackWhole(d.log)
+		}
+	}
+	v.turn.Lock()
+	defer v.turn.Unlock()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	switch {
+	case v.state != Failed:
+		return nil
+	case v.busy && !byWorker: // it may be writing to the files
+		return errors.New("the commit journal failed and is still being written back")
+	case !v.free(0) || !v.free(1):
+		return errors.New("the commit journal failed, and a partition is not recovered from it yet")
+	}
+	if err := v.journal.Remove(); err != nil {
+		return fmt.Errorf("the commit journal failed and can't be removed: %w", err)
+	}
+	if byWorker && !errors.Is(v.failure, errRemoved) {
+		v.retryAt = v.Clock() + createRetry
+	}
+	v.state, v.journal, v.failure = Missing, nil, nil
+	v.Logger.Info("commit journal removed after its failure", "dir", v.Dir)
+	return nil
+}
+
+// retireInBackground is for failures that took no log offline, so that no recovery calls Retire.
+func (v *Pipeline) retireInBackground() {
+	err := v.retire(true)
+	if err == nil {
+		return
+	}
+	v.Logger.Warn("commit journal not yet replaced", "dir", v.Dir, "error", err)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.retryAt = v.Clock() + removeRetry
+}
+
+// Keep leaves a journal in place, unused, that has entries of a log which the start could not
+// recover. Call it before the first commit.
+func (v *Pipeline) Keep(c *journal.Contents) {
+	v.kept = c
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.state = Off
+}
+
+// Hurry ends the pauses of background work for good, because the store stops.
+func (v *Pipeline) Hurry() { v.stopping.Store(true) }
+
+// Stop ends the background work and closes the journal. With remove, all logs are synced and the
+// journal is removed. No commit may run any more.
+func (v *Pipeline) Stop(remove bool) error {
+	v.Hurry()
+	v.workers.Wait()
+	if v.kept != nil {
+		return v.kept.Close()
+	}
+	v.mu.Lock()
+	j, failure := v.journal, v.failure
+	needed := v.state == Failed && (!v.free(0) || !v.free(1))
+	v.state, v.journal = Off, nil
+	v.mu.Unlock()
+	switch {
+	case j == nil:
+		return nil
+	case remove && needed:
+		err := fmt.Errorf("the commit journal of %s failed, and holds records that are in no log; "+
+			"the next start recovers them: %w", v.Dir, failure)
+		return errors.Join(err, j.Close())
+	case remove:
+		return j.Remove()
+	}
+	return j.Close()
+}

@@ -1,0 +1,131 @@
+package commit
+
+import (
+	"sync/atomic"
+
+	"kaas/logstore/groupcommit"
+	"kaas/logstore/internal/policy"
+	"kaas/logstore/journal"
+	"kaas/logstore/mark"
+	"kaas/logstore/segment"
+)
+
+// Log is what a pipeline sees of a partition. A log whose write or sync fails goes offline,
+// and from then on Needs the journal until it is recovered.
+type Log interface {
+	// Entry returns a journal entry that has only the log's name.
+	Entry() journal.Entry
+	// Pending describes in c what was appended since the last commit.
+	Pending(v *Pipeline, c *Commit) Pending
+	// Committed says that the log is durable up to a point, thanks to the journal.
+	Committed(Point) Result
+	// Announce answers the waiters of a result, or takes the log offline. Each result needs it.
+	Announce(Result)
+
+	// End returns the end of what was appended.
+	End() Point
+	// Unwritten is how many bytes of the active segment are in the page cache only.
+	Unwritten() int64
+	// Written reports whether WriteOut has nothing left to do before a point.
+	Written(Point) bool
+	// WriteOut sends up to maxBytes to the volume and returns how many. It leaves out the
+	// last page, which the next append changes, unless that has bytes before the point.
+	WriteOut(needed Point, maxBytes int64) int64
+	// SyncTo is Sync at least up to a point. It is cheap if that is Written.
+	SyncTo(Point) Result
+	// Sync commits all that was appended in the log's own files.
+	Sync() Result
+	// Needs reports whether records below an offset are durable only in the journal of v.
+	Needs(v *Pipeline, offset int64) bool
+}
+
+// Pending says what a log has to commit.
+type Pending uint8
+
+const (
+	// Nothing is pending.
+	Nothing Pending = iota
+	// Batches are pending, which the journal can commit.
+	Batches
+	// Files must be synced: one has no durable name yet, or the log has left the volume.
+	Files
+)
+
+// Point is a position in a log. A recovery or a move begins a new generation of its files.
+type Point struct {
+	mark.Position
+	Generation int64
+}
+
+// Commit is the part of one log in a round.
+type Commit struct {
+	End    Point
+	Pieces [2]Piece // the second is used if the log has rolled
+
+	member *Member
+	task   int // index in the round
+	result Result
+}
+
+// Result is the outcome of a commit, which is announced once no lock of the commit is held.
+type Result struct {
+	Waiters *groupcommit.Waiter
+	Moved   bool // a watermark has advanced
+	Err     error
+}
+
+// Piece is whole batches of a segment, with a reference to it that the pipeline releases.
+type Piece struct {
+	Segment   *segment.Segment
+	From, To  int64
+	EndOffset int64
+}
+
+func (c *Commit) bytes() int64 {
+	return c.Pieces[0].To - c.Pieces[0].From + c.Pieces[1].To - c.Pieces[1].From
+}
+
+func (c *Commit) release() {
+	for _, piece := range c.Pieces {
+		if piece.Segment != nil {
+			piece.Segment.Release()
+		}
+	}
+	c.Pieces = [2]Piece{}
+}
+
+// Member is the pipeline's state for one log. It is a field of the log, since each append uses it.
+type Member struct {
+	pipeline       atomic.Pointer[Pipeline]
+	meanBatchBytes atomic.Int32
+	early          atomic.Bool // it is queued for early write-back
+	groupcommit.Task
+
+	log       Log
+	route     policy.Route // belongs to whoever runs Task
+	journalID uint64       // the journal that has entries of the log, or 0; guarded by Pipeline.turn
+}
+
+// Init ties m to its log, before its first Join.
+func (m *Member) Init(log Log) {
+	m.log = log
+	m.Owner = m
+	m.Commit = func() { m.pipeline.Load().syncAlone(m) }
+}
+
+// Join gives the log's next commits to v. A round of its former pipeline may still see it.
+func (m *Member) Join(v *Pipeline) {
+	m.pipeline.Store(v)
+	v.Committer.SetGroup(&m.Task, v.group)
+}
+
+// Appended asks for a commit after an append of so many bytes. pipelined says that the producer
+// sends on without waiting for it. The result says whether that woke the goroutine of the rounds.
+// Calls for one log must not be concurrent.
+func (m *Member) Appended(bytes int, pipelined bool) (woke bool) {
+	m.meanBatchBytes.Store(policy.MeanBatchBytes(m.meanBatchBytes.Load(), bytes))
+	v := m.pipeline.Load()
+	woke = v.Committer.Enqueue(&m.Task)
+	v.spacing.appended(bytes, pipelined)
+	return woke
+}

@@ -1,0 +1,55 @@
+package commit
+
+import (
+	"sync"
+	"time"
+
+	"kaas/logstore/internal/policy"
+)
+
+// meter feeds the model of the volume from any goroutine.
+type meter struct {
+	clock func() time.Duration
+
+	mu sync.Mutex
+	// +checklocks:mu
+	model policy.Model
+}
+
+func (m *meter) begin(kind policy.Kind, bytes int64) policy.Op {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.model.Begin(m.clock(), kind, bytes)
+}
+
+func (m *meter) end(op policy.Op, bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.model.End(m.clock(), op, bytes)
+}
+
+// measure runs an operation that moves so many bytes unless it fails.
+func (m *meter) measure(kind policy.Kind, bytes int64, run func() error) error {
+	op := m.begin(kind, bytes)
+	err := run()
+	if err != nil {
+		bytes = 0
+	}
+	m.end(op, bytes)
+	return err
+}
+
+func (m *meter) estimate() policy.Estimate {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.model.Estimate()
+}
+
+// Load returns what is known about the volume and its load. It never waits for the volume.
+func (v *Pipeline) Load() (policy.Estimate, policy.Usage) {
+	m := &v.meter
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	usage := m.model.Usage(m.clock())
+	return m.model.Estimate(), usage
+}

@@ -1,0 +1,146 @@
+package commit
+
+import (
+	"math"
+	"time"
+
+	"kaas/internal/base/parallel"
+	"kaas/logstore/groupcommit"
+	"kaas/logstore/internal/policy"
+	"kaas/logstore/journal"
+)
+
+// Waves says when logs that commit in their own files do so in waves.
+type Waves uint8
+
+// The model decides, except in tests.
+const (
+	WavesByModel Waves = iota
+	WavesNever
+	WavesAlways
+)
+
+// waveWriters logs of a wave are written at a time. That keeps the volume busy, and its queue
+// short enough for the journal's blocks.
+const waveWriters = 16
+
+// The latency is probed after each of the first waves, and then once in probeInterval.
+const (
+	firstProbes   = 4
+	probeInterval = time.Second
+)
+
+// waves is the state of the goroutine that runs the waves.
+type waves struct {
+	group    *groupcommit.Group
+	parts    []wavePart
+	grown    []*wavePart
+	probes   int
+	probedAt time.Duration
+}
+
+// wavePart is a log in a wave.
+type wavePart struct {
+	member *Member
+	op     policy.Op
+	end    Point // what has been written
+	bytes  int64
+}
+
+// toOwnFiles takes tasks[i] out of a round, for a commit in the log's own files.
+func (v *Pipeline) toOwnFiles(tasks []*groupcommit.Task, i int, estimate policy.Estimate) {
+	if v.Split && (v.Waves == WavesAlways || v.Waves == WavesByModel && estimate.PrefersWaves()) {
+		v.Committer.Pass(tasks, i, v.waves.group)
+		return
+	}
+	v.Committer.Direct(tasks, i)
+}
+
+// syncAlone commits one log on a worker.
+func (v *Pipeline) syncAlone(m *Member) { m.synced(v.syncWhole(m.log)) }
+
+// synced ends a commit in the log's own files.
+func (m *Member) synced(result Result, bytes int64) {
+	m.route.Committed(bytes)
+	m.SinceMs.Store(0) // first, or a producer that has its answer could still find the log stalled
+	m.log.Announce(result)
+}
+
+// syncWhole syncs a log's files, and returns about how many bytes that wrote.
+func (v *Pipeline) syncWhole(log Log) (Result, int64) {
+	bytes := log.Unwritten()
+	op := v.meter.begin(policy.FileSync, bytes)
+	result := log.Sync()
+	v.meter.end(op, bytes)
+	return result, bytes
+}
+
+// wave commits logs in their own files, with one commit of the file system for all. While that
+// commit runs the volume moves no records, so for a short time the wave takes in what arrives.
+func (v *Pipeline) wave(tasks []*groupcommit.Task) {
+	w := &v.waves
+	until := v.Clock() + v.meter.estimate().WaveTime()
+	for v.writeWave(tasks) && v.Clock() < until {
+		tasks = v.Committer.TakeMore(w.group)
+	}
+	each(len(w.parts), v.Workers, func(i int) {
+		part := &w.parts[i]
+		result := part.member.log.SyncTo(part.end)
+		v.meter.end(part.op, part.bytes)
+		part.member.synced(result, part.bytes)
+	})
+	clear(w.parts)
+	w.parts = w.parts[:0]
+	if v.Waves == WavesByModel && (w.probes < firstProbes || v.Clock()-w.probedAt >= probeInterval) {
+		w.probes++
+		w.probedAt = v.Clock()
+		v.probeLatency()
+	}
+}
+
+// writeWave writes out what the wave's logs have appended, and reports whether there was anything.
+func (v *Pipeline) writeWave(tasks []*groupcommit.Task) bool {
+	w := &v.waves
+	for _, task := range tasks[len(w.parts):] {
+		m := task.Owner.(*Member)
+		w.parts = append(w.parts, wavePart{member: m, op: v.meter.begin(policy.FileSync, m.log.Unwritten())})
+	}
+	w.grown = w.grown[:0]
+	for i := range w.parts {
+		if part := &w.parts[i]; part.end != part.member.log.End() {
+			w.grown = append(w.grown, part)
+		}
+	}
+	each(len(w.grown), waveWriters, func(i int) {
+		part := w.grown[i]
+		part.end = part.member.log.End()
+		part.bytes += part.member.log.WriteOut(part.end, math.MaxInt32)
+	})
+	return len(w.grown) > 0
+}
+
+// probeLatency measures a small write while the volume is idle between two waves. A load that has
+// only waves would otherwise never show that the volume is too fast for them.
+func (v *Pipeline) probeLatency() {
+	v.turn.Lock()
+	defer v.turn.Unlock()
+	if v.Status().State != Ready || v.journal.Room() < journal.Alignment {
+		return
+	}
+	if err := v.meter.measure(policy.JournalWrite, journal.Alignment, v.journal.Probe); err != nil {
+		v.Logger.Warn("cannot measure the latency of the volume", "dir", v.Dir, "error", err)
+	}
+}
+
+// each calls work for the numbers below n, up to limit at a time.
+func each(n, limit int, work func(i int)) {
+	if n == 1 {
+		work(0)
+		return
+	}
+	workers := parallel.NewGroup(limit)
+	for i := range n {
+		workers.Go(func() { work(i) })
+	}
+	workers.Wait()
+}

@@ -1,0 +1,179 @@
+package commit
+
+import (
+	"context"
+	"time"
+
+	"kaas/internal/base/pace"
+	"kaas/logstore/internal/policy"
+)
+
+const (
+	// writeOutShare is the part of a write-back's work that is sending the bytes. The rest is syncs.
+	writeOutShare = 0.8
+	// syncsPerSlice syncs run together once their bytes are on the volume.
+	syncsPerSlice = 4
+	// wholeSyncBytes is the slice on a file system that syncs only whole files, where each one
+	// also pays for the metadata.
+	wholeSyncBytes = 4 << 20
+	// writeBackTime is how long WriteBack may take.
+	writeBackTime = 10 * time.Second
+)
+
+// debt says that a log is durable up to a point only thanks to the journal.
+type debt struct {
+	log Log
+	end Point
+}
+
+// needed returns the logs that need the given halves.
+func (v *Pipeline) needed(halves ...int) (debts []debt) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, half := range halves {
+		for m, end := range v.held[half] {
+			if m.log.Needs(v, end.Offset) {
+				debts = append(debts, debt{m.log, end})
+			}
+		}
+	}
+	return debts
+}
+
+// WriteBack makes all that the journal has committed so far durable in the logs' own files, at a
+// pace that commits can bear. Logs that fail at that go offline.
+func (v *Pipeline) WriteBack() {
+	began := v.Clock()
+	v.writeBack(v.needed(0, 1), func() float64 { return (v.Clock() - began).Seconds() / writeBackTime.Seconds() })
+}
+
+// writeBack sends the bytes of all logs, and only then syncs them. filled tells how urgent that is.
+func (v *Pipeline) writeBack(debts []debt, filled func() float64) {
+	share := func(count int) float64 { return float64(count) / float64(len(debts)) }
+	if !v.Split {
+		for done := 0; done < len(debts); {
+			step := v.stepOfHalf(share(done), filled())
+			done += v.runEach(step, debts[done:], step.Slices, func(d debt) { v.writeBackWhole(d.log) })
+		}
+		return
+	}
+	for done := 0; done < len(debts); {
+		step := v.stepOfHalf(writeOutShare*share(done), filled())
+		done += v.writeOutStep(step, debts[done:])
+	}
+	for done := 0; done < len(debts); {
+		step := v.stepOfHalf(writeOutShare+(1-writeOutShare)*share(done), filled())
+		count := min(step.Slices*syncsPerSlice, policy.MaxSlices)
+		done += v.runEach(step, debts[done:], count, func(d debt) { d.log.Announce(d.log.SyncTo(d.end)) })
+	}
+}
+
+func (v *Pipeline) stepOfHalf(done, filled float64) policy.Step {
+	if !v.committing() {
+		return policy.FullSpeed()
+	}
+	return policy.StepOfHalf(done, filled)
+}
+
+// writeOutStep spends a step on the first debts, and returns how many need no further step.
+func (v *Pipeline) writeOutStep(step policy.Step, debts []debt) (done int) {
+	sliceBytes := v.meter.estimate().SliceBytes()
+	budget := int64(step.Slices) * sliceBytes
+	left := budget
+	count := 0
+	for count < len(debts) && left > 0 {
+		left -= max(debts[count].log.Unwritten(), sliceBytes)
+		count++
+	}
+	v.runEach(step, debts, count, func(d debt) {
+		if !d.log.Written(d.end) {
+			v.writeOut(d.log, d.end, budget)
+		}
+	})
+	for done < len(debts) && debts[done].log.Written(debts[done].end) {
+		done++
+	}
+	return done
+}
+
+func (v *Pipeline) writeOut(log Log, needed Point, maxBytes int64) {
+	op := v.meter.begin(policy.Transfer, min(log.Unwritten(), maxBytes))
+	v.meter.end(op, log.WriteOut(needed, maxBytes))
+}
+
+func (v *Pipeline) writeBackWhole(log Log) {
+	result, _ := v.syncWhole(log)
+	log.Announce(result)
+}
+
+// runEach is a step that works on up to count debts in parallel. It returns their number.
+func (v *Pipeline) runEach(step policy.Step, debts []debt, count int, work func(debt)) int {
+	count = min(count, len(debts))
+	v.runStep(step, func() { each(count, count, func(i int) { work(debts[i]) }) })
+	return count
+}
+
+// runStep does a piece of background work in its turn, and then leaves the volume to the commits.
+func (v *Pipeline) runStep(step policy.Step, work func()) {
+	v.stepMu.Lock()
+	began := v.Clock()
+	work()
+	rest := step.Rest(v.Clock() - began)
+	v.stepMu.Unlock()
+	if rest > 0 && v.committing() {
+		pace.Sleep(context.Background(), rest)
+	}
+}
+
+func (v *Pipeline) earlyBytes(estimate policy.Estimate) int64 {
+	if !v.Split {
+		return wholeSyncBytes
+	}
+	return estimate.SliceBytes()
+}
+
+// offerEarly queues a log that has a slice to write. Left in the page cache, its bytes would pile
+// up for the kernel or the next roll, which write them all at once.
+func (v *Pipeline) offerEarly(m *Member, estimate policy.Estimate) {
+	if m.log.Unwritten() < v.earlyBytes(estimate) || m.early.Swap(true) {
+		return
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.early = append(v.early, m)
+	if len(v.early) == 1 {
+		v.workers.Go(func() { v.writeEarly(m) })
+	}
+}
+
+// writeEarly works through the queue, whose first member is m.
+func (v *Pipeline) writeEarly(m *Member) {
+	for ; m != nil; m = v.nextEarly() {
+		sliceBytes := v.earlyBytes(v.meter.estimate())
+		bytes := m.log.Unwritten()
+		if bytes < sliceBytes/2 || v.stopping.Load() {
+			continue
+		}
+		step := policy.StepOfLog(bytes / sliceBytes)
+		v.runStep(step, func() {
+			if v.Split {
+				v.writeOut(m.log, Point{}, int64(step.Slices)*sliceBytes)
+			} else {
+				v.writeBackWhole(m.log)
+			}
+		})
+	}
+}
+
+// nextEarly removes the first member of the queue and returns the next, or nil.
+func (v *Pipeline) nextEarly() *Member {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.early[0].early.Store(false)
+	v.early[0] = nil
+	v.early = v.early[1:]
+	if len(v.early) == 0 {
+		return nil
+	}
+	return v.early[0]
+}
