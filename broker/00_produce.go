@@ -125,6 +125,8 @@ type produceOperation struct {
 	timed      bool // deadline was added
 	// inFrameOf is the connection while the appends are made in its OnFrame, else nil.
 	inFrameOf *netio.Conn
+	// pipelined is valid while inFrameOf is set; see pipelining.
+	pipelined bool
 }
 
 // commitState of a partition.
@@ -237,6 +239,7 @@ func (o *produceOperation) begin(onLoop bool) {
 	if connection := connectionOf(o.request); onLoop && connection.inFrame {
 		o.deferWakes(&connection.wakes)
 		o.inFrameOf = connection.conn
+		o.pipelined = connection.pipelining.next(connection.conn.InFlight())
 	}
 	o.append()
 }
@@ -443,7 +446,7 @@ func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
 	}
 	result, err := p.state.log.TryAppend(p.batch, logstore.AppendOptions{
 		Origin: logstore.OriginClient, LeaderEpoch: p.state.log.LeaderEpoch(), Verify: o.verify, Guard: p.guard, Stamped: p.stamped,
-		Validated: p.validated, Refused: p.refused,
+		Validated: p.validated, Refused: p.refused, Pipelined: o.inFrameOf != nil && o.pipelined,
 	})
 	if err != nil && errors.Is(err, logstore.ErrUnverified) {
 		if !errors.Is(err, logstore.ErrInvalidProducerEpoch) {

@@ -37,9 +37,10 @@ type connection struct {
 	// receivedAt is when the frames came that OnFrame is called with now; zero: not asked yet.
 	receivedAt time.Time
 	// wakes may be deferred from OnFrame to OnFramesEnd.
-	wakes   deferredWakes
-	inFrame bool
-	quota   quota.Connection // of its user, from the login on
+	wakes      deferredWakes
+	inFrame    bool
+	pipelining pipelining
+	quota      quota.Connection // of its user, from the login on
 	codec.Session
 
 	conn *netio.Conn

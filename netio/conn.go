@@ -115,6 +115,9 @@ var errStalled = errors.New("the client has not read its responses for longer th
 // ID is unique in the life of the server, from 1.
 func (c *Conn) ID() uint64 { return c.id }
 
+// InFlight is the number of requests whose responses are not yet sent. Owner only.
+func (c *Conn) InFlight() int { return c.inFlight }
+
 // Listener is the name of the listener that accepted the connection.
 func (c *Conn) Listener() string { return c.listener }
 
