@@ -470,3 +470,49 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: kaas}
             exp_annotations: {summary: "kaas is not backed up, because its prefix belongs to another cluster or volume."}
+  # Two brokers of one volume raise one alert.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_volume_limited_seconds_total{job="kaas",instance="a",volume="/d",limit="bytes"}', values: '0+50x40'}
+      - {series: 'kaas_volume_limited_seconds_total{job="kaas",instance="a",volume="/d",limit="operations"}', values: '0+5x40'}
+      - {series: 'kaas_volume_limited_seconds_total{job="kaas",instance="b",volume="/d",limit="bytes"}', values: '0+50x40'}
+    alert_rule_test:
+      - alertname: KaasVolumeSaturated
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kaas, volume: /d, limit: bytes}
+            exp_annotations: {summary: "The volume of /d is at its limit of bytes per second."}
+  # A restart does not end it.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_volume_limited_seconds_total{job="kaas",instance="a",volume="/d",limit="bytes"}', values: '0x40'}
+      - {series: 'kaas_volume_limited_seconds_total{job="kaas",instance="a",volume="/d",limit="operations"}', values: '0+55x24 0+55x15'}
+    alert_rule_test:
+      - alertname: KaasVolumeSaturated
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kaas, volume: /d, limit: operations}
+            exp_annotations: {summary: "The volume of /d is at its limit of operations per second."}
+  # A volume alternates between its limits.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_volume_limited_seconds_total{job="kaas",instance="a",volume="/d",limit="bytes"}', values: '0+20x40'}
+      - {series: 'kaas_volume_limited_seconds_total{job="kaas",instance="a",volume="/d",limit="operations"}', values: '0+20x40'}
+    alert_rule_test:
+      - alertname: KaasVolumeSaturated
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kaas, volume: /d, limit: bytes}
+            exp_annotations: {summary: "The volume of /d is at its limit of bytes per second."}
+          - exp_labels: {severity: warning, job: kaas, volume: /d, limit: operations}
+            exp_annotations: {summary: "The volume of /d is at its limit of operations per second."}
+  # Neither a third of the time nor a burst of 7 minutes raises it.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_volume_limited_seconds_total{job="kaas",instance="a",volume="/d",limit="bytes"}', values: '0+20x40'}
+      - {series: 'kaas_volume_limited_seconds_total{job="kaas",instance="b",volume="/d",limit="bytes"}', values: '0+20x40'}
+      - {series: 'kaas_volume_limited_seconds_total{job="kaas",instance="c",volume="/d",limit="operations"}', values: '0x18 60+60x6 420x15'}
+    alert_rule_test:
+      - alertname: KaasVolumeSaturated
+        eval_time: 30m
+        exp_alerts: []

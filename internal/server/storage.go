@@ -51,6 +51,7 @@ func (s *Server) startStore(ctx context.Context) (err error) {
 	s.health.Probe("storage", func() string { return storageFaults(s.store) })
 	s.onStop("the log store's listener", func(context.Context) error { s.listener.target.Store(nil); return nil })
 	storeMetrics(s.registry, s.store)
+	volumeMetrics(s.registry, s.volumeLoads)
 	s.images.Store(meta.NewImage(s.store.ClusterID(), s.config.NodeID, s.config.NodeID, []meta.BrokerInfo{s.self()}, nil))
 	return nil
 }

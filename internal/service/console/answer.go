@@ -74,7 +74,8 @@ type summary struct {
 	Latency    [latencyBuckets]int64
 	// TopicPartitions has the parts of Partitions. Older brokers do not send it.
 	TopicPartitions map[string]int64
-	Backup          *Backup `json:",omitempty"`
+	Backup          *Backup      `json:",omitempty"`
+	Volumes         []volumeLoad `json:",omitempty"`
 }
 
 // groupRow is a group's lag, summed over its partitions. Figures that are not known are -1.
@@ -269,6 +270,7 @@ func (c *Console) summarize() *summary {
 	if ready, reasons := c.Health.State(); !ready {
 		s.NotReady = reasons
 	}
+	s.Volumes = c.volumeLoads()
 	if c.Backup != nil {
 		s.Backup = c.Backup()
 	}

@@ -109,6 +109,8 @@ type Options struct {
 	Registry *schema.Registry
 	// Backup may be nil, and returns nil without a bucket.
 	Backup func() *Backup
+	// Volumes may be nil. It must not wait for a disk.
+	Volumes func() []logstore.VolumeLoad
 	// Hosts are the names that are accepted without a login, besides localhost and IP addresses.
 	Hosts []string
 }

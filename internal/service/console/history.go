@@ -42,6 +42,7 @@ type snapshot struct {
 	// byNode has each broker's part of rates.
 	byNode  map[int32]map[string]rates
 	groups  []groupRow
+	volumes []volumeRow
 	history []*point
 }
 
@@ -120,6 +121,7 @@ func nextSnapshot(previous *snapshot, now time.Time, replies []reply) *snapshot 
 	}
 	slices.SortStableFunc(s.groups, func(a, b groupRow) int { return cmp.Compare(a.ID, b.ID) })
 	s.groups = slices.CompactFunc(s.groups, func(a, b groupRow) bool { return a.ID == b.ID }) // it moved during the sample
+	s.volumes = s.volumeRows(previous)
 	if previous == nil {
 		return s
 	}

@@ -52,6 +52,7 @@ func (c *Console) overview(p *page) error {
 		{"Resources not Ready", notReady, "resources", toneIf(notReady != "0", "warn")},
 	}
 	p.showBackup(s.replies)
+	p.noticeVolumeLimits(s.volumes)
 	slices.SortStableFunc(topics, func(a, b topicRow) int { return cmp.Compare(b.sizeBytes, a.sizeBytes) })
 	p.Pair = []*table{
 		shortTable("topics", "Largest topics", topics, topicColumns()[:5]...).ifEmpty(p.noneOr("No topics yet. Create one with: kaas topics create NAME")),
@@ -115,6 +116,7 @@ func (c *Console) brokers(p *page) error {
 		p.notice("Details of the brokers need Describe on the cluster.")
 	}
 	p.Tables = []*table{pagedTable("brokers", "", p.Query, rows, columns...)}
+	p.showVolumes(s.volumes)
 	return nil
 }
 

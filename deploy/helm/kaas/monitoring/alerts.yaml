@@ -57,6 +57,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The volume of {{ $labels.dir }} on {{ $labels.instance }} is running out of space."
+      - alert: KaasVolumeSaturated
+        # By job, because brokers share their volumes. Both limits count towards the half, so a volume that
+        # alternates between them is reported too; at least one of them then has a quarter.
+        expr: |-
+          max by (namespace, job, volume, limit) (
+            rate(kaas_volume_limited_seconds_total{job!=""}[10m]) > 0.25
+            and ignoring (limit) sum without (limit) (rate(kaas_volume_limited_seconds_total{job!=""}[10m])) > 0.5)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The volume of {{ $labels.volume }} is at its limit of {{ $labels.limit }} per second."
       - alert: KaasBackupBehind
         # By job, because the backup moves with the controller. A new controller that cannot reach the bucket
         # knows no cut, so its age starts at 0, but it fails.
