@@ -66,16 +66,41 @@ func (l commitLog) Written(point commit.Point) bool {
 
 func (l commitLog) WriteOut(needed commit.Point, maxBytes int64) (bytes int64) {
 	l.onActiveFile(func(g *segment.Segment) (err error) {
-		bytes, err = g.WriteOut(needed.At, maxBytes)
+		if err = l.writeOutBefore(g); err == nil {
+			bytes, err = g.WriteOut(needed.At, maxBytes)
+		}
 		return err
 	})
 	return bytes
+}
+
+// writeOutBefore writes the ends of the segments that were sealed since the last sync. If the
+// active one survived a power failure without them, the recovery would report a gap.
+func (l commitLog) writeOutBefore(active *segment.Segment) (err error) {
+	synced := l.p.synced.Load()
+	if active.BaseOffset <= synced {
+		return nil
+	}
+	for _, g := range l.p.segments.Load().All {
+		if err == nil && g.BaseOffset < active.BaseOffset && g.EndOffset.Load() > synced && g.Acquire() {
+			size := g.SizeBytes.Load()
+			_, err = g.WriteOut(size, size)
+			g.Release()
+		}
+	}
+	return err
 }
 
 func (l commitLog) End() commit.Point {
 	l.p.mu.Lock()
 	defer l.p.mu.Unlock()
 	return commit.Point{Position: l.p.end.Load(), Generation: l.p.generation}
+}
+
+func (l commitLog) Rolled() bool {
+	l.p.mu.Lock()
+	defer l.p.mu.Unlock()
+	return l.p.dirUnsynced
 }
 
 func (l commitLog) SyncTo(point commit.Point) commit.Result {

@@ -165,6 +165,7 @@ func TestCrashExplorer(t *testing.T) {
 		{"recovery", exploreRecovery, false}, {"recovery, journal", exploreRecovery, true},
 		{"recovery in place", exploreInPlace, false}, {"recovery in place, journal", exploreInPlace, true},
 		{"split syncs, journal", exploreSplitSyncs, true},
+		{"rolls in waves, journal", exploreRollsInWaves, true},
 		{"failed write-back", exploreWriteBack, true}, {"journal that is removed", exploreRemoved, true},
 		{"compaction", exploreCompaction, false}, {"compaction, journal", exploreCompaction, true},
 		{"recovery of a compaction", exploreSwapRecovery, false}, {"first start", exploreFirstStart, false},

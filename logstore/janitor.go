@@ -26,6 +26,7 @@ func newJanitor(s *Store) *janitor.Janitor[*Partition] {
 				s.logger.Warn("cannot write the indexes of a sealed segment; retrying at the next checkpoint", "topic", p.topic, "partition", p.id, "error", err)
 			}
 		},
+		Each:      func(all []*Partition, work func(*Partition)) { s.chores(all, sealWithin, work) },
 		MakeSpare: (*Partition).makeSpare,
 		Remove:    s.segments.Reclaim.Remove,
 		DiskFull:  s.diskFull,
@@ -118,7 +119,7 @@ func (p *Partition) writeOutLocked() error {
 			err = p.writeBeforeSnapshot(seal.segment, alive)
 		}
 		if err == nil && seal.snapshot != nil { // also when the segment is gone: it tells of what was in it
-			err = vfs.WriteFileAtomic(p.store.fs, layout.SegmentFile(p.path(), seal.snapshotOffset, layout.SnapshotSuffix), p.path(), seal.snapshot.Encode(&p.mu))
+			err = vfs.WriteFileAtomic(p.choreFS(), layout.SegmentFile(p.path(), seal.snapshotOffset, layout.SnapshotSuffix), p.path(), seal.snapshot.Encode(&p.mu))
 		}
 		if alive {
 			if err == nil {
@@ -138,32 +139,26 @@ func (p *Partition) writeOutLocked() error {
 	}
 }
 
-// checkpointWorkers partitions write their indexes at a time, and share the commits of the file system.
-const checkpointWorkers = 32
-
 // checkpoint writes everything that lets the next recovery start late: index entries, epochs, then the recovery points.
 func (s *Store) checkpoint() {
 	for _, d := range s.dirs {
 		d.commits.WriteBack()
 	}
 	s.snapshotTailsAbove(0)
-	all := s.All()
-	changed := make([]bool, len(all))
-	errs := parallel.Map(len(all), checkpointWorkers, func(i int) error {
-		gone := all[i].failIfDirectoryIsGone() // the inventory then needs its end offset
-		_, moved, err := all[i].checkpointSynced()
-		changed[i] = gone || moved
-		return err
-	})
+	var mu sync.Mutex // guards dirty
 	dirty := map[*logDir]bool{}
-	for i, p := range all {
-		if errs[i] != nil {
-			s.logger.Warn("partition left out of the checkpoint", "topic", p.topic, "partition", p.id, "error", errs[i])
+	s.chores(s.All(), s.checkpointWithin(), func(p *Partition) {
+		gone := p.failIfDirectoryIsGone() // the inventory then needs its end offset
+		_, changed, err := p.checkpointSynced()
+		if err != nil {
+			s.logger.Warn("partition left out of the checkpoint", "topic", p.topic, "partition", p.id, "error", err)
 		}
-		if changed[i] {
+		if gone || changed {
+			mu.Lock()
+			defer mu.Unlock()
 			dirty[p.logDir()] = true
 		}
-	}
+	})
 	for d := range dirty {
 		if err := s.writeCheckpoints(d, nil); err != nil {
 			s.logger.Warn("checkpoint not written; the next recovery reads more", "dir", d.path, "error", err)
@@ -258,7 +253,7 @@ func (p *Partition) writeEpochs() error {
 	epochs := p.epochs.Encode()
 	p.epochs.Dirty = false
 	p.mu.Unlock()
-	err := vfs.WriteFileAtomic(p.store.fs, filepath.Join(p.path(), checkpoint.EpochsName), p.path(), epochs)
+	err := vfs.WriteFileAtomic(p.choreFS(), filepath.Join(p.path(), checkpoint.EpochsName), p.path(), epochs)
 	if err != nil {
 		p.mu.Lock()
 		p.epochs.Dirty = true
@@ -284,7 +279,7 @@ func (p *Partition) syncNames() error {
 	if !p.namesUnsynced {
 		return nil
 	}
-	if err := p.store.fs.SyncDir(p.path()); err != nil {
+	if err := p.choreFS().SyncDir(p.path()); err != nil {
 		return err
 	}
 	p.namesUnsynced = false

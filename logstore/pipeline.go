@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"sync"
 	"time"
 
 	"kaas/internal/base/vfs"
@@ -42,6 +43,30 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 	s.segments.SetPacer(d.Path, dir.commits)
 	return dir
 }
+
+// sealWithin is the time over which the files of sealed segments are spread. Retention waits for it.
+const sealWithin = time.Second
+
+// checkpointWithin is that time for a checkpoint. A recovery reads what was appended since its start.
+func (s *Store) checkpointWithin() time.Duration {
+	return min(time.Duration(s.options.CheckpointIntervalMs)*time.Millisecond, time.Minute) / 2
+}
+
+// chores runs work for each partition, at the pace of its volume.
+func (s *Store) chores(all []*Partition, within time.Duration, work func(*Partition)) {
+	byDir := map[*logDir][]*Partition{}
+	for _, p := range all {
+		d := p.logDir()
+		byDir[d] = append(byDir[d], p)
+	}
+	var dirs sync.WaitGroup
+	for d, here := range byDir {
+		dirs.Go(func() { d.commits.Chores(len(here), within, func(i int) { work(here[i]) }) })
+	}
+	dirs.Wait()
+}
+
+func (p *Partition) choreFS() vfs.FS { return p.logDir().commits.ChoreFS() }
 
 // VolumeLimit says what holds a volume's load back: "none", "bytes" or "operations".
 type VolumeLimit = policy.Limit

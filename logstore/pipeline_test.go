@@ -203,8 +203,7 @@ func TestActiveHalfGrowsWhileTheWriteBackIsLate(t *testing.T) {
 			put(t, h.partition("slow"), records("x"))
 			p := h.partition("a")
 			var want []string
-			for before := int64(-1); h.s.counters.JournalBytes.Load() > before; {
-				before = h.s.counters.JournalBytes.Load()
+			for range 85 { // more than both halves take
 				if len(want) == 40 { // the last records are only in the extension
 					expectOfSynced(t, m, "a", want...)
 				}
@@ -279,5 +278,43 @@ func (n *numbers) asAfterLargeBatches() {
 	defer n.p.mu.Unlock()
 	for range 20 {
 		n.p.commits.Appended(1<<20, false)
+	}
+}
+
+// exploreRollsInWaves: logs roll before a wave of rolls, and in the middle of a wave.
+func exploreRollsInWaves(t *testing.T, x *explorer) {
+	n := newNumbers(t, x)
+	inWaves(&n.h.o)
+	unmeasured(&n.h.o)
+	n.h.restart()
+	n.h.makeJournals()
+	n.open()
+	n.produce(4)
+	x.armed.Store(true)
+	for range 4 {
+		n.asAfterLargeBatches()
+		wait := n.appendDuringWriteOut()
+		n.produce(1)
+		wait()
+	}
+	x.disarm()
+	if count := len(n.p.segments.Load().All); count != 3 {
+		t.Errorf("%d segments, want 3", count)
+	}
+}
+
+func TestSealedSegmentIsWrittenOutBeforeItsSuccessor(t *testing.T) {
+	t.Parallel()
+	var seen logOps
+	h := journaled(t, seen.note, inWaves, unmeasured)
+	p := h.partition("a", func(c *Config) { c.SegmentBytes, c.FlushMessages = 100, 100 })
+	put(t, p, records("first"))
+	put(t, p, records("second"))
+	log := commitLog{p}
+	log.WriteOut(log.End(), 1<<20)
+	ops, _ := seen.take()
+	ops = slices.DeleteFunc(ops, func(op vfs.Op) bool { return op.Kind != vfs.OpWriteOut })
+	if len(ops) != 2 || ops[0].Name >= ops[1].Name {
+		t.Errorf("written: %+v", ops)
 	}
 }

@@ -1,6 +1,8 @@
 package janitor
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,7 +14,8 @@ import (
 const idleSegmentPause = time.Second
 
 // Chores are the works, done on the janitor's goroutine with no lock held. LetGo has a goroutine of its own, because
-// files go on being opened while another chore takes long or waits for a frozen volume.
+// files go on being opened while another chore takes long or waits for a frozen volume. So has Checkpoint, which
+// may spread its work over a long time.
 type Chores[P comparable] struct {
 	WriteOut   func(P)          // after Sealed
 	MakeSpare  func(P)          // after Spare
@@ -22,6 +25,8 @@ type Chores[P comparable] struct {
 	Reindexed  func()           // an index was rebuilt in memory; may be nil
 	Checkpoint func()
 	Retention  func()
+	// Each calls WriteOut for several logs, possibly in parallel. If it is nil, they take turns.
+	Each func(all []P, work func(P))
 
 	CheckpointMs     int64 // between two checkpoints
 	FirstRetentionMs int64 // from Start to the first look
@@ -63,6 +68,21 @@ func New[P comparable](env *segment.Env, chores Chores[P]) *Janitor[P] {
 func (j *Janitor[P]) Start() {
 	j.running.Go(j.run)
 	j.running.Go(j.closeFiles)
+	j.running.Go(j.checkpoints)
+}
+
+func (j *Janitor[P]) checkpoints() {
+	ticker := time.NewTicker(time.Duration(j.chores.CheckpointMs) * time.Millisecond)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-j.stop:
+			return
+		case <-ticker.C:
+			j.chores.Checkpoint()
+			j.Signal()
+		}
+	}
 }
 
 // closeFiles calls LetGo when it is asked to, and again after a pause for as long as that closes files: segments that were still
@@ -138,8 +158,6 @@ func (j *Janitor[P]) Remove(dir string) {
 
 func (j *Janitor[P]) run() {
 	c := &j.chores
-	checkpoint := time.NewTicker(time.Duration(c.CheckpointMs) * time.Millisecond)
-	defer checkpoint.Stop()
 	retention := time.NewTimer(time.Duration(c.FirstRetentionMs) * time.Millisecond)
 	defer retention.Stop()
 	expiry := time.NewTimer(time.Hour)
@@ -156,8 +174,6 @@ func (j *Janitor[P]) run() {
 			if c.Reindexed != nil {
 				c.Reindexed()
 			}
-		case <-checkpoint.C:
-			c.Checkpoint()
 		case <-retention.C:
 			c.Retention()
 			retention.Reset(time.Duration(c.RetentionMs) * time.Millisecond)
@@ -181,8 +197,12 @@ func (j *Janitor[P]) work() (nextMs int64) {
 	for _, p := range spares {
 		c.MakeSpare(p)
 	}
-	for p := range seal {
-		c.WriteOut(p)
+	if c.Each != nil {
+		c.Each(slices.Collect(maps.Keys(seal)), c.WriteOut)
+	} else {
+		for p := range seal {
+			c.WriteOut(p)
+		}
 	}
 	nextMs = j.Doomed.Release(c.UpMs())
 	j.segments.Bury()

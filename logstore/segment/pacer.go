@@ -12,8 +12,8 @@ type Pacer interface {
 	ReadBytes() int64
 	// Read calls read when it is its turn.
 	Read(bytes int64, read func() error) error
-	// SyncFile is f.Datasync after a write of the bytes from..to.
-	SyncFile(f vfs.File, from, to int64) error
+	// ChoreFS is the file system for files that no producer waits for.
+	ChoreFS() vfs.FS
 }
 
 // SetPacer sets the pacer of a log directory. Call it before the store is open.
@@ -27,9 +27,9 @@ func (e *Env) SetPacer(logDir string, pacer Pacer) {
 // pacer is nil for a segment outside the log directories.
 func (g *Segment) pacer() Pacer { return g.env.pacers[filepath.Dir(g.dir)] }
 
-func (g *Segment) syncIndexFile(f vfs.File, from, to int64) error {
+func (g *Segment) choreFS() vfs.FS {
 	if pacer := g.pacer(); pacer != nil {
-		return pacer.SyncFile(f, from, to)
+		return pacer.ChoreFS()
 	}
-	return f.Datasync()
+	return g.env.fs
 }

@@ -25,7 +25,7 @@ func (g *Segment) WriteSealed() error {
 		return err
 	}
 	if sums := sumsOf(m, len(aborted)).Encode(); g.env.shared {
-		err = vfs.WriteFileAtomic(g.env.fs, g.Path(layout.SumsSuffix), g.dir, sums)
+		err = vfs.WriteFileAtomic(g.choreFS(), g.Path(layout.SumsSuffix), g.dir, sums)
 	} else {
 		err = g.writeIndex(layout.SumsSuffix, sums, 0)
 	}
@@ -51,10 +51,10 @@ func (g *Segment) WriteIndexes(m *index.Writable, fromOffsets, fromTimes int) er
 		// A file that is cut below a reader's map raises SIGBUS: those who still have the segment as it was keep the old files.
 		// So does another broker that has linked them.
 		dir := filepath.Dir(g.Path(layout.IndexSuffix))
-		if err := vfs.WriteFileAtomic(g.env.fs, g.Path(layout.IndexSuffix), dir, index.EncodeOffsets(offsets)); err != nil {
+		if err := vfs.WriteFileAtomic(g.choreFS(), g.Path(layout.IndexSuffix), dir, index.EncodeOffsets(offsets)); err != nil {
 			return err
 		}
-		return vfs.WriteFileAtomic(g.env.fs, g.Path(layout.TimeIndexSuffix), dir, index.EncodeTimes(times))
+		return vfs.WriteFileAtomic(g.choreFS(), g.Path(layout.TimeIndexSuffix), dir, index.EncodeTimes(times))
 	}
 	if err := g.writeIndex(layout.IndexSuffix, index.EncodeOffsets(offsets[fromOffsets:]), int64(fromOffsets)*index.OffsetEntryBytes); err != nil {
 		return err
@@ -63,10 +63,10 @@ func (g *Segment) WriteIndexes(m *index.Writable, fromOffsets, fromTimes int) er
 }
 
 func (g *Segment) writeIndex(suffix string, b []byte, at int64) error {
-	f, err := g.env.fs.OpenFile(g.Path(suffix), 0)
+	f, err := g.choreFS().OpenFile(g.Path(suffix), 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		g.madeNames = true
-		f, err = g.env.fs.OpenFile(g.Path(suffix), vfs.Create)
+		f, err = g.choreFS().OpenFile(g.Path(suffix), vfs.Create)
 	}
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (g *Segment) writeIndex(suffix string, b []byte, at int64) error {
 		err = f.Truncate(at + int64(len(b)))
 	}
 	if err == nil {
-		err = g.syncIndexFile(f, at, at+int64(len(b)))
+		err = f.Datasync()
 	}
 	if closeErr := f.Close(); err == nil {
 		err = closeErr

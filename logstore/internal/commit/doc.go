@@ -27,12 +27,14 @@
 // # Steps
 //
 //  1. An append goes to the page cache and queues its log (Member.Appended).
-//  2. A round takes all queued logs. It starts at once if any producer waits for it. While all of
-//     them send on regardless, rounds are spaced (spacing.go).
+//  2. A round takes all queued logs. It first waits for the producers that were just answered, if
+//     they come back faster than a write takes. While all producers send on without waiting for
+//     answers, rounds are spaced (spacing.go).
 //  3. The round copies small commits into one block, writes that durably, and answers (round.go).
 //  4. Commits that would cost more to write twice than to sync go to the logs' own files (syncs.go).
 //     On a fast volume each is synced by a worker. On a slow one they form a wave, which writes all
-//     files out and then syncs them with one commit of the file system.
+//     files out and then syncs them with one commit of the file system. So do logs that have a
+//     new file, if there are many logs (rolls.go).
 //  5. A journaled log that has a slice of unwritten bytes is written out, without a sync. A slice is
 //     what the volume takes in a few times its latency, and one is in the queue at a time.
 //  6. When a half is full, the rounds go on with the other. The rest of the full half's bytes are
@@ -41,13 +43,13 @@
 //     left even so, commits take step 4.
 //  7. The free half grows until a turn is rare for the number of logs.
 //
-// Reads of a backlog and writes of index files are cut into slices too (pacer.go). All of these
-// operations are timed for the model (meter.go).
+// Reads of a backlog are cut into slices too, and take turns with the write-back (pacer.go). Indexes
+// and other small files are written in batches (chores.go). All of this is timed for the model.
 //
 // # Goroutines and locks
 //
-// Rounds and waves each have a goroutine of the groupcommit.Committer. The worker (steps 6 and 7,
-// and the journal's creation and removal) and step 5 have one each while they have work.
+// Rounds, waves and rolls each have a goroutine of the groupcommit.Committer. The worker (steps 6
+// and 7, and the journal's creation and removal) and step 5 have one each while they have work.
 //
 //	Pipeline.turn → the log's locks
 //	Pipeline.turn → Pipeline.mu

@@ -31,6 +31,8 @@ type Log interface {
 	// WriteOut sends up to maxBytes to the volume and returns how many. It leaves out the
 	// last page, which the next append changes, unless that has bytes before the point.
 	WriteOut(needed Point, maxBytes int64) int64
+	// Rolled reports whether the log has a file whose name is not durable yet.
+	Rolled() bool
 	// SyncTo is Sync at least up to a point. It is cheap if that is Written.
 	SyncTo(Point) Result
 	// Sync commits all that was appended in the log's own files.
@@ -125,7 +127,8 @@ func (m *Member) Join(v *Pipeline) {
 func (m *Member) Appended(bytes int, pipelined bool) (woke bool) {
 	m.meanBatchBytes.Store(policy.MeanBatchBytes(m.meanBatchBytes.Load(), bytes))
 	v := m.pipeline.Load()
+	total := v.spacing.count(bytes)
 	woke = v.Committer.Enqueue(&m.Task)
-	v.spacing.appended(bytes, pipelined)
+	v.spacing.wake(total, pipelined)
 	return woke
 }

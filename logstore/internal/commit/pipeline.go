@@ -41,9 +41,11 @@ type Pipeline struct {
 	meter       meter
 	spacing     spacing
 	waves       waves
-	files       barrier
+	rolls       *groupcommit.Group
+	rollsDue    time.Duration // belongs to the goroutine of rolls
+	cohort      cohort
 	fileWriters chan struct{}
-	reads       *semaphore.Weighted
+	queue       *semaphore.Weighted
 	workers     sync.WaitGroup
 	stopping    atomic.Bool
 	// committedAt is when the last round began, or 0.
@@ -92,7 +94,7 @@ func New(o Options) *Pipeline {
 	v := &Pipeline{
 		Options:     o,
 		meter:       meter{clock: o.Clock},
-		reads:       semaphore.NewWeighted(readShares),
+		queue:       semaphore.NewWeighted(queueShares),
 		fileWriters: make(chan struct{}, fileWriters),
 		state:       state,
 		held:        [2]map[*Member]Point{{}, {}},
@@ -101,6 +103,9 @@ func New(o Options) *Pipeline {
 	v.group.BeforeRound = func() { v.spacing.beforeRound(o.Clock) }
 	v.waves.group = o.Committer.NewGroup(v.wave)
 	v.waves.group.OwnFiles = true
+	v.rolls = o.Committer.NewGroup(v.commitRolls)
+	v.rolls.BeforeRound = v.beforeRolls
+	v.rolls.OwnFiles = true
 	return v
 }
 

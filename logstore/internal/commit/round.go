@@ -27,6 +27,9 @@ func (v *Pipeline) round(tasks []*groupcommit.Task) {
 		}
 		next = v.gather(tasks, next, estimate)
 		err := v.commitBlock()
+		if len(v.commits) > 0 {
+			v.spacing.beforeAnswers(v.Clock(), v.block.Len(), estimate)
+		}
 		v.turn.Unlock()
 		for i := range v.commits {
 			c := &v.commits[i]
@@ -68,7 +71,7 @@ func (v *Pipeline) gather(tasks []*groupcommit.Task, from int, estimate policy.E
 		case tooLarge, blockFull:
 			v.toOwnFiles(tasks, i, estimate)
 		case needsWholeSync:
-			v.Committer.Direct(tasks, i)
+			v.toWholeSync(tasks, i, estimate)
 		}
 	}
 	return len(tasks)

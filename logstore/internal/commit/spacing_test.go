@@ -2,6 +2,7 @@ package commit
 
 import (
 	"errors"
+	"runtime"
 	"testing"
 	"time"
 
@@ -17,15 +18,38 @@ func TestWaitingProducerEndsThePause(t *testing.T) {
 		s.sleep(time.Hour) // the round has not begun, so the producer still waits
 	}()
 	testutil.Eventually(t, func() error {
-		if s.appended(1, true); s.state.Load() != waiting {
+		if s.wake(s.count(1), true); s.state.Load() != waiting {
 			return errors.New("the round does not wait")
 		}
 		return nil
 	})
-	s.appended(1, false)
+	s.wake(s.count(1), false)
 	select {
 	case <-awake:
 	case <-time.After(time.Minute):
 		t.Fatal("the round still waits")
+	}
+}
+
+func TestExpectedAppendEndsTheWaitOfAMerge(t *testing.T) {
+	var s spacing
+	inTime := make(chan bool)
+	go func() {
+		began := time.Now()
+		for !s.awaitAppends(2, time.Minute) { // a signal ends a wait too
+			runtime.Gosched()
+		}
+		inTime <- time.Since(began) < time.Minute
+	}()
+	for s.expected.Load() == 0 {
+		runtime.Gosched()
+	}
+	s.wake(s.count(1), false)
+	s.wake(s.count(1), false)
+	if !<-inTime {
+		t.Error("the wait timed out")
+	}
+	if s.awaitAppends(3, time.Millisecond) {
+		t.Error("an append that never came was in time")
 	}
 }

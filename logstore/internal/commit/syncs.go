@@ -47,9 +47,13 @@ type wavePart struct {
 	bytes  int64
 }
 
+func (v *Pipeline) inWaves(byModel bool) bool {
+	return v.Split && (v.Waves == WavesAlways || v.Waves == WavesByModel && byModel)
+}
+
 // toOwnFiles takes tasks[i] out of a round, for a commit in the log's own files.
 func (v *Pipeline) toOwnFiles(tasks []*groupcommit.Task, i int, estimate policy.Estimate) {
-	if v.Split && (v.Waves == WavesAlways || v.Waves == WavesByModel && estimate.PrefersWaves()) {
+	if v.inWaves(estimate.PrefersWaves()) {
 		v.Committer.Pass(tasks, i, v.waves.group)
 		return
 	}
@@ -85,6 +89,11 @@ func (v *Pipeline) wave(tasks []*groupcommit.Task) {
 	}
 	each(len(w.parts), v.Workers, func(i int) {
 		part := &w.parts[i]
+		if part.member.log.Rolled() { // that takes three syncs in a row, and the volume would be idle
+			v.meter.end(part.op, part.bytes)
+			v.Committer.Direct(tasks, i)
+			return
+		}
 		result := part.member.log.SyncTo(part.end)
 		v.meter.end(part.op, part.bytes)
 		part.member.synced(result, part.bytes)

@@ -116,9 +116,17 @@ func (v *Pipeline) runEach(step policy.Step, debts []debt, count int, work func(
 // runStep does a piece of background work in its turn, and then leaves the volume to the commits.
 func (v *Pipeline) runStep(step policy.Step, work func()) {
 	v.stepMu.Lock()
-	began := v.Clock()
-	work()
-	rest := step.Rest(v.Clock() - began)
+	var rest time.Duration
+	timed := func() {
+		began := v.Clock()
+		work()
+		rest = step.Rest(v.Clock() - began)
+	}
+	if step.Slices == 1 {
+		v.inQueue(queueShares, timed)
+	} else { // it is late, and would starve the readers if they had to wait for it
+		timed()
+	}
 	v.stepMu.Unlock()
 	if rest > 0 && v.committing() {
 		pace.Sleep(context.Background(), rest)
@@ -128,6 +136,9 @@ func (v *Pipeline) runStep(step policy.Step, work func()) {
 func (v *Pipeline) earlyBytes(estimate policy.Estimate) int64 {
 	if !v.Split {
 		return wholeSyncBytes
+	}
+	if v.spacing.merging.Load() {
+		return estimate.GapBytes()
 	}
 	return estimate.SliceBytes()
 }
@@ -154,7 +165,7 @@ func (v *Pipeline) writeEarly(m *Member) {
 		if bytes < sliceBytes/2 || v.stopping.Load() {
 			continue
 		}
-		step := policy.StepOfLog(bytes / sliceBytes)
+		step := policy.StepOfLog(bytes/sliceBytes, v.spacing.merging.Load())
 		v.runStep(step, func() {
 			if v.Split {
 				v.writeOut(m.log, Point{}, int64(step.Slices)*sliceBytes)

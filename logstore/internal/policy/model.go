@@ -29,6 +29,9 @@ const (
 	parallelSyncs = 8
 	sampleSyncs   = 128
 	syncCostValid = 30 * time.Second
+	// After settledSamples the cost rises only slowly. Rolls and deletions make syncs wait for some
+	// seconds, and the journal would not help with that.
+	settledSamples = 16
 )
 
 // Estimate is what is known about a volume. A field is zero until it has been measured.
@@ -37,6 +40,7 @@ type Estimate struct {
 	BytesPerSecond float64
 	SyncCost       time.Duration // what one of many parallel syncs takes besides its bytes
 	Syncs          int           // in flight now
+	CommitBytes    int64         // in flight now, in syncs and in the journal
 }
 
 // Op is an operation in progress.
@@ -66,6 +70,7 @@ type Model struct {
 	rates           [5]float64 // the last samples of the bandwidth
 	hasJournal      bool
 	rateCount       int
+	syncSamples     int
 	syncCostExpires time.Duration
 
 	window window
@@ -94,6 +99,9 @@ func (m *Model) Begin(now time.Duration, kind Kind, bytes int64) Op {
 	op := Op{kind: kind, bytes: bytes, began: now, perByte: m.perByte, ops: m.ops, syncs: m.estimate.Syncs}
 	m.ops++
 	m.bytes += bytes
+	if kind != Transfer {
+		m.estimate.CommitBytes += bytes
+	}
 	if kind == FileSync {
 		m.estimate.Syncs++
 	}
@@ -105,6 +113,9 @@ func (m *Model) End(now time.Duration, op Op, bytes int64) {
 	m.advance(now)
 	m.ops--
 	m.bytes -= op.bytes
+	if op.kind != Transfer {
+		m.estimate.CommitBytes -= op.bytes
+	}
 	if op.kind == FileSync {
 		m.estimate.Syncs--
 	}
@@ -147,6 +158,7 @@ func (m *Model) advance(now time.Duration) {
 	}
 	if m.now >= m.syncCostExpires {
 		m.estimate.SyncCost = 0
+		m.syncSamples = 0
 	}
 	m.advanceWindow(passed)
 }
@@ -197,7 +209,12 @@ func (m *Model) measureSyncCost(bytes int64, share time.Duration) {
 	}
 	cost := max(s.share-m.estimate.timeOf(s.bytes), 0) / sampleSyncs
 	known := m.estimate.syncCost()
-	m.estimate.SyncCost = known + (min(cost, 3*known)-known)/4
+	change := (min(cost, 3*known) - known) / 4
+	if change > 0 && m.syncSamples >= settledSamples {
+		change /= 32
+	}
+	m.syncSamples++
+	m.estimate.SyncCost = known + change
 	m.syncCostExpires = m.now + syncCostValid
 	*s = sample{}
 }

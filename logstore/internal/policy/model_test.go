@@ -137,3 +137,27 @@ func TestOnlySlowVolumesGetWaves(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowSecondsHardlyRaiseTheCostOfSyncs(t *testing.T) {
+	v := cloudDisk().start()
+	v.load(5*time.Second, 50, FileSync, 4096)
+	before := v.model.Estimate().SyncCost
+	v.opsPerSecond /= 3
+	v.load(2*time.Second, 50, FileSync, 4096)
+	if after := v.model.Estimate().SyncCost; after <= before || after > before*5/4 {
+		t.Errorf("the cost went from %v to %v", before, after)
+	}
+}
+
+func TestReadersGetAsMuchAsLargeCommits(t *testing.T) {
+	v := cloudDisk().start()
+	v.do(FileSync, 4<<20, func() {})
+	v.do(Transfer, 1<<20, func() {})
+	if bytes := v.model.Estimate().ReadBytes(); bytes != 4<<20 {
+		t.Errorf("beside a commit of 4 MiB: %d", bytes)
+	}
+	v.run(time.Second)
+	if e := v.model.Estimate(); e.ReadBytes() != e.SliceBytes() {
+		t.Errorf("after it: %d, want %d", e.ReadBytes(), e.SliceBytes())
+	}
+}

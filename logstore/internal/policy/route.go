@@ -20,6 +20,11 @@ const (
 	// A wave takes in appends for waveLatencies times the latency, which is a few times as long as
 	// the commit that it saves.
 	waveLatencies = 12
+	// From manyLogs on, their inodes make a commit of the file system longer than its round trips.
+	manyLogs = 128
+	// Producers wait for the pause between two waves of rolls, so it is short.
+	rollRestPerLog = 50 * time.Microsecond
+	maxRollRest    = 50 * time.Millisecond
 )
 
 func (e Estimate) syncCost() time.Duration {
@@ -46,6 +51,14 @@ func (e Estimate) PrefersWaves() bool { return e.Latency+e.timeOf(largeBatchByte
 
 // WaveTime is for how long a wave takes in more appends, if they keep arriving.
 func (e Estimate) WaveTime() time.Duration { return waveLatencies * e.Latency }
+
+// GathersRolls reports whether logs with new files should commit together, among so many busy ones.
+func (e Estimate) GathersRolls(logs int) bool { return logs >= manyLogs && e.PrefersWaves() }
+
+// RollRest is the pause after such a commit.
+func RollRest(took time.Duration, logs int) time.Duration {
+	return min(restFactor*took, time.Duration(logs)*rollRestPerLog, maxRollRest)
+}
 
 // MeanBatchBytes adds a batch to a moving mean. One very large batch changes it little.
 func MeanBatchBytes(mean int32, bytes int) int32 {

@@ -4,7 +4,7 @@ import "time"
 
 // RoundInterval is the time between the starts of spaced rounds, and so the most that spacing
 // adds to a commit.
-const RoundInterval = time.Millisecond
+const RoundInterval = 1500 * time.Microsecond
 
 const (
 	// Below minSpacedRate appends a second, spacing would add latency and merge few rounds.

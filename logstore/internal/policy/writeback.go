@@ -12,6 +12,8 @@ const (
 	sliceUnit      = 64 << 10
 	minSliceBytes  = 2 * sliceUnit
 	maxSliceBytes  = 2 << 20
+	// Between merged rounds, a part of a slice is already worth a write.
+	gapsPerSlice = 4
 	// assumedSliceBytes holds until the volume has been measured.
 	assumedSliceBytes = 256 << 10
 
@@ -25,6 +27,12 @@ const (
 	// step does not meet the next.
 	restFactor = 2
 	maxRest    = 10 * time.Millisecond
+
+	// A batch of chores is followed by choreRestFactor times its duration. A commit of the file
+	// system grows with the logs that are appended to, so with few of them the pause is short.
+	choreRestFactor = 6
+	choreRestPerLog = 500 * time.Microsecond
+	maxChoreRest    = 500 * time.Millisecond
 
 	// Each turn of the journal costs a commit of the file system, and a sync for each log. A half
 	// is large enough when they are rare, by time or by bytes.
@@ -40,9 +48,16 @@ func (e Estimate) SliceBytes() int64 {
 	if e.BytesPerSecond == 0 || e.Latency == 0 {
 		return assumedSliceBytes
 	}
-	bytes := (e.bytesIn(sliceLatencies*e.Latency) + sliceUnit - 1) / sliceUnit * sliceUnit
+	bytes := (e.bytesIn(sliceLatencies*e.Latency) + sliceUnit/2) / sliceUnit * sliceUnit
 	return min(max(bytes, minSliceBytes), maxSliceBytes)
 }
+
+// ReadBytes is how much the readers of backlogs may have in the volume's queue. Beside large commits
+// they get as much as those, or they could never catch up.
+func (e Estimate) ReadBytes() int64 { return max(e.SliceBytes(), e.CommitBytes/sliceUnit*sliceUnit) }
+
+// GapBytes is the slice for the gap between two merged rounds.
+func (e Estimate) GapBytes() int64 { return e.SliceBytes() / gapsPerSlice }
 
 // Step is the next piece of background work.
 type Step struct {
@@ -70,8 +85,17 @@ func StepOfHalf(done, filled float64) Step {
 }
 
 // StepOfLog paces the early write-back of a log that has so many slices in the page cache only.
-func StepOfLog(slices int64) Step {
+// inGap says that the volume is idle until the producers are back.
+func StepOfLog(slices int64, inGap bool) Step {
+	if inGap {
+		return Step{Slices: int(min(slices+1, MaxSlices)), late: true}
+	}
 	return Step{Slices: int(min(max(slices/2, 1), MaxSlices)), late: slices >= 2}
+}
+
+// ChoreRest is the pause after a batch of chores, while so many logs are appended to.
+func ChoreRest(took time.Duration, logs int) time.Duration {
+	return min(choreRestFactor*took, time.Duration(logs)*choreRestPerLog, maxChoreRest)
 }
 
 // HalfBytes is how large a half of the journal should be, if so many logs wrote bytes to it in a
