@@ -239,7 +239,7 @@ func (o *produceOperation) begin(onLoop bool) {
 	if connection := connectionOf(o.request); onLoop && connection.inFrame {
 		o.deferWakes(&connection.wakes)
 		o.inFrameOf = connection.conn
-		o.pipelined = connection.pipelining.next(connection.conn.InFlight())
+		o.pipelined = connection.conn != nil && connection.pipelining.next(connection.conn.InFlight())
 	}
 	o.append()
 }
