@@ -222,22 +222,25 @@ func TestActiveHalfGrowsWhileTheWriteBackIsLate(t *testing.T) {
 // appendDuringWriteOut has the next write-out of the log meet an append, so that the sync after it
 // covers only a part of the file. The returned function waits for that append's commit.
 func (n *numbers) appendDuringWriteOut() (wait func()) {
-	var once sync.Once
 	appended := make(chan int64, 1)
+	appendOnce := sync.OnceFunc(func() {
+		i := n.model.tried.Add(1) - 1
+		if _, err := n.p.Append(produced(7, 0, int32(i), false, fmt.Sprint(i)), AppendOptions{}); err != nil {
+			n.t.Error(err)
+		}
+		appended <- i + 1
+	})
 	fault := func(op vfs.Op) error {
 		if isLogOp(op, vfs.OpWriteOut) {
-			once.Do(func() {
-				i := n.model.tried.Add(1) - 1
-				if _, err := n.p.Append(produced(7, 0, int32(i), false, fmt.Sprint(i)), AppendOptions{}); err != nil {
-					n.t.Error(err)
-				}
-				appended <- i + 1
-			})
+			appendOnce()
 		}
 		return nil
 	}
 	n.x.fault.Store(&fault)
 	return func() {
+		if len(n.p.segments.Load().All) > 1 { // after a roll the janitor may sync first, without a write-out
+			appendOnce()
+		}
 		end := <-appended
 		await(n.t, n.p, end)
 		n.model.acked.Store(end)

@@ -1,11 +1,9 @@
 package commit
 
 import (
-	"context"
 	"sync"
 	"time"
 
-	"kaas/internal/base/pace"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/internal/policy"
 )
@@ -46,7 +44,7 @@ func (v *Pipeline) Chores(n int, within time.Duration, work func(i int)) {
 		}
 		rest := min(policy.ChoreRest(now-batchBegan, v.busyLogs()), due-now)
 		if rest > 0 && v.committing() {
-			pace.Sleep(context.Background(), rest)
+			v.rest(rest)
 		}
 	}
 }

@@ -17,12 +17,16 @@ const (
 
 // inQueue runs work once there is room for it.
 func (v *Pipeline) inQueue(shares int64, work func()) {
-	ctx, cancel := context.WithTimeout(context.Background(), maxQueueWait)
-	defer cancel()
-	if v.queue.Acquire(ctx, shares) == nil {
+	if v.queue.TryAcquire(shares) || v.awaitQueue(shares) {
 		defer v.queue.Release(shares)
 	}
 	work()
+}
+
+func (v *Pipeline) awaitQueue(shares int64) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), maxQueueWait)
+	defer cancel()
+	return v.queue.Acquire(ctx, shares) == nil
 }
 
 // ReadBytes is the largest read that commits can bear, or 0 if there are no commits.

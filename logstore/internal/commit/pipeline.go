@@ -46,6 +46,7 @@ type Pipeline struct {
 	cohort      cohort
 	fileWriters chan struct{}
 	queue       *semaphore.Weighted
+	timers      sync.Pool
 	workers     sync.WaitGroup
 	stopping    atomic.Bool
 	// committedAt is when the last round began, or 0.

@@ -1,10 +1,8 @@
 package commit
 
 import (
-	"context"
 	"math"
 
-	"kaas/internal/base/pace"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/internal/policy"
 )
@@ -34,6 +32,6 @@ func (v *Pipeline) commitRolls(tasks []*groupcommit.Task) {
 
 func (v *Pipeline) beforeRolls() {
 	if rest := v.rollsDue - v.Clock(); rest > 0 {
-		pace.Sleep(context.Background(), rest)
+		v.rest(rest)
 	}
 }

@@ -2,9 +2,10 @@ package commit
 
 import (
 	"math"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/parallel"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/internal/policy"
 	"kaas/logstore/journal"
@@ -141,15 +142,26 @@ func (v *Pipeline) probeLatency() {
 	}
 }
 
-// each calls work for the numbers below n, up to limit at a time.
+// each calls work for the numbers below n, up to limit at a time. Unlike package parallel, it
+// allocates nothing for each number.
 func each(n, limit int, work func(i int)) {
 	if n == 1 {
 		work(0)
 		return
 	}
-	workers := parallel.NewGroup(limit)
-	for i := range n {
-		workers.Go(func() { work(i) })
+	var shared struct {
+		taken   atomic.Int64
+		workers sync.WaitGroup
 	}
-	workers.Wait()
+	worker := func() {
+		defer shared.workers.Done()
+		for i := int(shared.taken.Add(1)); i <= n; i = int(shared.taken.Add(1)) {
+			work(i - 1)
+		}
+	}
+	for range min(n, limit) {
+		shared.workers.Add(1)
+		go worker()
+	}
+	shared.workers.Wait()
 }

@@ -1,10 +1,8 @@
 package commit
 
 import (
-	"context"
 	"time"
 
-	"kaas/internal/base/pace"
 	"kaas/logstore/internal/policy"
 )
 
@@ -109,7 +107,13 @@ func (v *Pipeline) writeBackWhole(log Log) {
 // runEach is a step that works on up to count debts in parallel. It returns their number.
 func (v *Pipeline) runEach(step policy.Step, debts []debt, count int, work func(debt)) int {
 	count = min(count, len(debts))
-	v.runStep(step, func() { each(count, count, func(i int) { work(debts[i]) }) })
+	v.runStep(step, func() {
+		if count == 1 {
+			work(debts[0])
+			return
+		}
+		each(count, count, func(i int) { work(debts[i]) })
+	})
 	return count
 }
 
@@ -129,8 +133,19 @@ func (v *Pipeline) runStep(step policy.Step, work func()) {
 	}
 	v.stepMu.Unlock()
 	if rest > 0 && v.committing() {
-		pace.Sleep(context.Background(), rest)
+		v.rest(rest)
 	}
+}
+
+// rest sleeps without an allocation.
+func (v *Pipeline) rest(d time.Duration) {
+	timer, ok := v.timers.Get().(*time.Timer)
+	if !ok {
+		timer = time.NewTimer(d)
+	}
+	timer.Reset(d)
+	<-timer.C
+	v.timers.Put(timer)
 }
 
 func (v *Pipeline) earlyBytes(estimate policy.Estimate) int64 {

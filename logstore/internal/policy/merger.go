@@ -3,6 +3,8 @@ package policy
 import "time"
 
 const (
+	// Below minMergeLatency the CPU is the limit, and two groups keep it busier than one.
+	minMergeLatency = 2 * minSyncCost
 	// A wait that succeeds earns one credit, and one that times out costs timeoutCredits.
 	timeoutCredits = 3
 	maxCredits     = 32
@@ -31,6 +33,9 @@ type Merger struct {
 // Answered notes that a round has written so many bytes, and is about to answer. appends is a
 // running total. The volume can write those bytes back during a wait, which makes it worth longer.
 func (m *Merger) Answered(now time.Duration, appends, bytes int64, e Estimate) {
+	if e.Latency < minMergeLatency {
+		return
+	}
 	m.expected = appends + m.lastRound
 	m.deadline = now + e.Latency + min(e.timeOf(bytes), e.Latency)
 }

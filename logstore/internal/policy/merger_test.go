@@ -91,6 +91,12 @@ func TestMergerSpeedsUpAWindowAndSlowsNoProducer(t *testing.T) {
 			perRequest := time.Duration(c.perRequest * float64(v.latency))
 			with := windowed(v, c.inFlight, perRequest, false)
 			without := windowed(volumes()[i], c.inFlight, perRequest, true)
+			if v.name == "local" {
+				if with.delayed > 0 {
+					t.Errorf("%s: %d rounds waited on a fast volume", name, with.delayed)
+				}
+				continue
+			}
 			if ratio := float64(with.appends) / float64(without.appends); ratio < c.least {
 				t.Errorf("%s on %s: %.2f times the rate, want %.2f", name, v.name, ratio, c.least)
 			}
