@@ -22,8 +22,8 @@ const (
 	// The bytes are the limit from bandwidthShare of the bandwidth on. The file system's own writes
 	// take much of the rest.
 	bandwidthShare = 0.7
-	// Below that, operations are the limit if they take queuedFactor times as long as they would
-	// on an idle volume.
+	// Below that, the volume is the limit if operations take queuedFactor times as long as they
+	// would on an idle one.
 	queuedFactor = 3
 	// syncRoundTrips: a sync waits in turn for the data, the metadata and the commit record.
 	syncRoundTrips = 3
@@ -40,7 +40,7 @@ type Usage struct {
 // window is the load since the limit was last decided.
 type window struct {
 	length, busy time.Duration
-	bytes        int64
+	bytes, ops   int64
 	// The sums over the completed operations, as measured and as expected of an idle volume.
 	took, expected time.Duration
 }
@@ -59,6 +59,7 @@ func (m *Model) count(kind Kind, bytes int64, took time.Duration) {
 		latency *= syncRoundTrips
 	}
 	m.window.bytes += bytes
+	m.window.ops++
 	m.window.took += took
 	m.window.expected += latency + m.estimate.timeOf(bytes)
 }
@@ -74,13 +75,16 @@ func (m *Model) advanceWindow(passed time.Duration) {
 	}
 	rate := float64(w.bytes) / w.length.Seconds()
 	bandwidth := m.estimate.BytesPerSecond
+	queued := w.took > queuedFactor*w.expected
+	// Bytes explain a queue if they take most of the time, or more than the latency of each operation.
+	mostlyBytes := m.estimate.timeOf(w.bytes) > min(w.length*3/5, time.Duration(w.ops)*m.estimate.Latency)
 	m.usage.Limit = NotLimited
 	switch {
 	case w.busy.Seconds() < busyShare*w.length.Seconds():
-	case bandwidth > 0 && rate >= bandwidthShare*bandwidth:
+	case bandwidth > 0 && rate >= bandwidthShare*bandwidth, queued && mostlyBytes:
 		m.usage.Limit = LimitedByBytes
 		m.usage.LimitedByBytes += w.length
-	case w.took > queuedFactor*w.expected:
+	case queued:
 		m.usage.Limit = LimitedByOperations
 		m.usage.LimitedByOperations += w.length
 	}

@@ -161,3 +161,14 @@ func TestReadersGetAsMuchAsLargeCommits(t *testing.T) {
 		t.Errorf("after it: %d, want %d", e.ReadBytes(), e.SliceBytes())
 	}
 }
+
+// The file system's own writes, or the end of a burst credit, leave less than was measured.
+func TestLargeOperationsAreLimitedByBytesBelowTheEstimate(t *testing.T) {
+	v := cloudDisk()
+	v.bytesPerSecond = 30e6
+	v.start().bytesPerSecond = 13e6
+	v.load(4*time.Second, 8, FileSync, 60_000)
+	if u := v.model.Usage(v.now); u.Limit != LimitedByBytes || u.LimitedByOperations > 0 {
+		t.Errorf("%+v", u)
+	}
+}
