@@ -9,9 +9,11 @@ const (
 	// A slice takes the volume sliceLatencies times its latency. A commit that meets one is
 	// delayed by that much, and shorter ones would leave the volume idle between them.
 	sliceLatencies = 2
-	sliceUnit      = 64 << 10
-	minSliceBytes  = 2 * sliceUnit
-	maxSliceBytes  = 2 << 20
+	// On a fast volume, shorter slices would cost a tenth more CPU.
+	minSliceTime  = 1500 * time.Microsecond
+	sliceUnit     = 64 << 10
+	minSliceBytes = 2 * sliceUnit
+	maxSliceBytes = 2 << 20
 	// Between merged rounds, a part of a slice is already worth a write.
 	gapsPerSlice = 4
 	// assumedSliceBytes holds until the volume has been measured.
@@ -41,6 +43,10 @@ const (
 	maxTurnTime     = 10 * time.Second
 	turnBytes       = 4 << 20
 	turnBytesPerLog = 1 << 20
+	// Growing writes zeros, which a short burst would never use. So beyond these sizes, a half at
+	// most doubles with each turn.
+	atOnceBytes       = 2 << 20
+	atOnceBytesPerLog = 64 << 10
 )
 
 // SliceBytes is how much background work may be ahead of a commit in the volume's queue.
@@ -48,7 +54,7 @@ func (e Estimate) SliceBytes() int64 {
 	if e.BytesPerSecond == 0 || e.Latency == 0 {
 		return assumedSliceBytes
 	}
-	bytes := (e.bytesIn(sliceLatencies*e.Latency) + sliceUnit/2) / sliceUnit * sliceUnit
+	bytes := (e.bytesIn(max(sliceLatencies*e.Latency, minSliceTime)) + sliceUnit/2) / sliceUnit * sliceUnit
 	return min(max(bytes, minSliceBytes), maxSliceBytes)
 }
 
@@ -104,6 +110,7 @@ func HalfBytes(logs int, bytes int64, took time.Duration) int64 {
 	lasts := min(turnTime+time.Duration(logs)*turnTimePerLog, maxTurnTime)
 	byTime := float64(bytes) * lasts.Seconds() / max(took, time.Millisecond).Seconds()
 	wanted := max(min(int64(byTime), turnBytes+int64(logs)*turnBytesPerLog), 1)
+	wanted = min(wanted, max(2*bytes, atOnceBytes, int64(logs)*atOnceBytesPerLog))
 	return 1 << bits.Len64(uint64(wanted-1))
 }
 

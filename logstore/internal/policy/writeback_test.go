@@ -46,7 +46,7 @@ func TestWriteBackOfALightLoadDelaysACommitByOneSlice(t *testing.T) {
 	for _, v := range volumes() {
 		_, longest := v.start().turn(12, 0.05)
 		e := v.model.Estimate()
-		if most := v.latency + e.timeOf(e.SliceBytes())*5/4; longest > most || most > 10*v.latency {
+		if most := v.latency + e.timeOf(e.SliceBytes())*5/4; longest > most || most > max(10*v.latency, 2*minSliceTime) {
 			t.Errorf("%s: a commit took %v, want at most %v", v.name, longest, most)
 		}
 	}
@@ -73,7 +73,9 @@ func TestHalfBytes(t *testing.T) {
 		{50, 20 << 10, 128 << 10},
 		{1, 500 << 20, 8 << 20},
 		{12, 6 << 20, 16 << 20},
-		{1000, 20 << 20, 256 << 20},
+		{100, 1 << 20, 8 << 20},
+		{100, 7 << 20, 16 << 20},
+		{1000, 20 << 20, 64 << 20},
 	} {
 		if got := HalfBytes(c.logs, c.perSecond, time.Second); got != c.want {
 			t.Errorf("%+v: %d", c, got)
