@@ -15,15 +15,11 @@ const (
 	maxQueueWait = 50 * time.Millisecond
 )
 
-// inQueue runs work once there is room for it.
-func (v *Pipeline) inQueue(shares int64, work func()) {
-	if v.queue.TryAcquire(shares) || v.awaitQueue(shares) {
-		defer v.queue.Release(shares)
+// enterQueue waits for room, and reports whether it got the shares. The caller goes on either way.
+func (v *Pipeline) enterQueue(shares int64) bool {
+	if v.queue.TryAcquire(shares) {
+		return true
 	}
-	work()
-}
-
-func (v *Pipeline) awaitQueue(shares int64) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), maxQueueWait)
 	defer cancel()
 	return v.queue.Acquire(ctx, shares) == nil
@@ -38,8 +34,10 @@ func (v *Pipeline) ReadBytes() int64 {
 }
 
 // Read runs a read of so many bytes from the volume in its turn.
-func (v *Pipeline) Read(bytes int64, read func() error) (err error) {
+func (v *Pipeline) Read(bytes int64, read func() error) error {
 	shares := min(1+bytes*queueShares/v.meter.estimate().ReadBytes(), queueShares)
-	v.inQueue(shares, func() { err = v.meter.measure(policy.Transfer, bytes, read) })
-	return err
+	if v.enterQueue(shares) {
+		defer v.queue.Release(shares)
+	}
+	return v.meter.measure(policy.Transfer, bytes, read)
 }

@@ -120,16 +120,13 @@ func (v *Pipeline) runEach(step policy.Step, debts []debt, count int, work func(
 // runStep does a piece of background work in its turn, and then leaves the volume to the commits.
 func (v *Pipeline) runStep(step policy.Step, work func()) {
 	v.stepMu.Lock()
-	var rest time.Duration
-	timed := func() {
-		began := v.Clock()
-		work()
-		rest = step.Rest(v.Clock() - began)
-	}
-	if step.Slices == 1 {
-		v.inQueue(queueShares, timed)
-	} else { // it is late, and would starve the readers if they had to wait for it
-		timed()
+	// A late step would starve the readers if they had to wait for it.
+	queued := step.Slices == 1 && v.enterQueue(queueShares)
+	began := v.Clock()
+	work()
+	rest := step.Rest(v.Clock() - began)
+	if queued {
+		v.queue.Release(queueShares)
 	}
 	v.stepMu.Unlock()
 	if rest > 0 && v.committing() {
