@@ -14,8 +14,7 @@ import (
 const idleSegmentPause = time.Second
 
 // Chores are the works, done on the janitor's goroutine with no lock held. LetGo has a goroutine of its own, because
-// files go on being opened while another chore takes long or waits for a frozen volume. So has Checkpoint, which
-// may spread its work over a long time.
+// files go on being opened while another chore takes long or waits for a frozen volume.
 type Chores[P comparable] struct {
 	WriteOut   func(P)          // after Sealed
 	MakeSpare  func(P)          // after Spare
@@ -25,7 +24,8 @@ type Chores[P comparable] struct {
 	Reindexed  func()           // an index was rebuilt in memory; may be nil
 	Checkpoint func()
 	Retention  func()
-	// Each calls WriteOut for several logs, possibly in parallel. If it is nil, they take turns.
+	// Each calls WriteOut for several logs, possibly in parallel. Checkpoint then has a goroutine of
+	// its own too, so it may spread its work over a long time. If Each is nil, chores take turns.
 	Each func(all []P, work func(P))
 
 	CheckpointMs     int64 // between two checkpoints
@@ -68,17 +68,14 @@ func New[P comparable](env *segment.Env, chores Chores[P]) *Janitor[P] {
 func (j *Janitor[P]) Start() {
 	j.running.Go(j.run)
 	j.running.Go(j.closeFiles)
-	j.running.Go(j.checkpoints)
 }
 
-func (j *Janitor[P]) checkpoints() {
-	ticker := time.NewTicker(time.Duration(j.chores.CheckpointMs) * time.Millisecond)
-	defer ticker.Stop()
+func (j *Janitor[P]) checkpoints(due <-chan time.Time) {
 	for {
 		select {
 		case <-j.stop:
 			return
-		case <-ticker.C:
+		case <-due:
 			j.chores.Checkpoint()
 			j.Signal()
 		}
@@ -158,6 +155,13 @@ func (j *Janitor[P]) Remove(dir string) {
 
 func (j *Janitor[P]) run() {
 	c := &j.chores
+	checkpoint := time.NewTicker(time.Duration(c.CheckpointMs) * time.Millisecond)
+	defer checkpoint.Stop()
+	checkpointDue := checkpoint.C
+	if c.Each != nil {
+		checkpointDue = nil
+		j.running.Go(func() { j.checkpoints(checkpoint.C) })
+	}
 	retention := time.NewTimer(time.Duration(c.FirstRetentionMs) * time.Millisecond)
 	defer retention.Stop()
 	expiry := time.NewTimer(time.Hour)
@@ -174,6 +178,8 @@ func (j *Janitor[P]) run() {
 			if c.Reindexed != nil {
 				c.Reindexed()
 			}
+		case <-checkpointDue:
+			c.Checkpoint()
 		case <-retention.C:
 			c.Retention()
 			retention.Reset(time.Duration(c.RetentionMs) * time.Millisecond)

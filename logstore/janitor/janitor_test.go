@@ -68,3 +68,32 @@ func TestChores(t *testing.T) {
 		}
 	})
 }
+
+func TestLongCheckpointDelaysNoOtherChore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		began, written := make(chan struct{}), make(chan int)
+		env := segment.NewEnv(vfs.NewMem(), slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters), nil)
+		got := 0
+		j := New(env, Chores[int]{
+			WriteOut: func(p int) { written <- p },
+			Checkpoint: func() {
+				close(began)
+				got = <-written
+			},
+			Each: func(all []int, work func(int)) {
+				for _, p := range all {
+					work(p)
+				}
+			},
+			CheckpointMs: 100, FirstRetentionMs: 1000, UpMs: func() int64 { return 0 },
+		})
+		j.Start()
+		<-began
+		j.Sealed(7)
+		j.Stop()
+		if got != 7 {
+			t.Errorf("log %d was written out during the checkpoint, want 7", got)
+		}
+	})
+}
