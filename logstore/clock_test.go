@@ -196,6 +196,7 @@ func TestStalledDiskWhateverTheClock(t *testing.T) {
 	h := start(t, inMemory, j.options, func(o *Options) { o.FS = fsys })
 	p := h.partition("t")
 	put(t, p, records("0"))
+	h.s.committer.Wait() // a commit is timed until just after its records are visible
 	holding.Store(true)
 	if _, err := p.Append(stamped(jumpStartMs, "1"), AppendOptions{}); err != nil {
 		t.Fatal(err)

@@ -237,6 +237,7 @@ func TestStalledDiskStopsAllThatWaitForIt(t *testing.T) {
 	first, queued := h.partition("first"), h.partition("queued")
 	put(t, first, records("a"))
 	put(t, queued, records("a"))
+	h.s.committer.Wait() // a commit is timed until just after its records are visible
 	armed.Store(true)
 	for _, p := range []*Partition{first, queued} {
 		if _, err := p.Append(records("b"), AppendOptions{}); err != nil {
@@ -257,6 +258,7 @@ func TestStalledDiskStopsAllThatWaitForIt(t *testing.T) {
 	}
 	armed.Store(false)
 	close(gate)
+	h.s.committer.Wait()
 	for _, p := range []*Partition{first, queued} {
 		await(t, p, 2)
 		put(t, p, records("d"))

@@ -122,8 +122,12 @@ func (c *Committer) Enqueue(p *Task) (woke bool) {
 		delete(c.delayed, p)
 	}
 	switch p.state {
-	case running:
+	case running, again:
 		p.state = again
+		// Its own commit is over, but it is queued only when the round ends, and that may hang.
+		if p.SinceMs.Load() == 0 {
+			p.SinceMs.Store(c.now())
+		}
 	case idle:
 		woke = p.group != nil && p.group.parked
 		c.push(p)

@@ -123,3 +123,27 @@ func TestOneRoundForAll(t *testing.T) {
 		t.Errorf("%d more rounds", len(began))
 	}
 }
+
+func TestWaitIsTimedWhileTheRestOfARoundHangs(t *testing.T) {
+	t.Parallel()
+	c := New(1, func() int64 { return 7 }, &Counters{})
+	defer c.Close()
+	answered, proceed := make(chan struct{}, 2), make(chan struct{})
+	var task Task
+	c.SetGroup(&task, c.NewGroup(func([]*Task) {
+		task.SinceMs.Store(0)
+		answered <- struct{}{}
+		<-proceed
+	}))
+	c.Enqueue(&task)
+	<-answered
+	c.Enqueue(&task)
+	if since := task.SinceMs.Load(); since != 7 {
+		t.Errorf("it waits since %d, want 7", since)
+	}
+	close(proceed)
+	c.Wait()
+	if since := task.SinceMs.Load(); since != 0 {
+		t.Errorf("after its commit it waits since %d", since)
+	}
+}
