@@ -61,9 +61,12 @@ func TestDeletedBeforeItWasSynced(t *testing.T) {
 	retention := make(chan error, 1)
 	go func() { retention <- p.applyRetention(h.s.nowMs(), false) }()
 	<-atRename
-	if p.LogStartOffset() != int64(deleted) {
-		t.Fatalf("the log starts at %d", p.LogStartOffset())
-	}
+	testutil.Eventually(t, func() error { // the janitor may rename the roll's snapshot before this
+		if p.LogStartOffset() != int64(deleted) {
+			return fmt.Errorf("the log starts at %d", p.LogStartOffset())
+		}
+		return nil
+	})
 	for range 45 {
 		one()
 	}

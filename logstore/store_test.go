@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"kaas/codec/batch"
 	"kaas/internal/base/crc32c"
@@ -74,7 +75,13 @@ func (h *harness) open() {
 
 func (h *harness) stop() {
 	h.t.Helper()
-	if err := h.s.Close(context.Background()); err != nil {
+	ctx := context.Background()
+	if h.t.Failed() { // it may have left the disk blocked, and a hang would hide its message
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+	}
+	if err := h.s.Close(ctx); err != nil {
 		h.t.Error(err)
 	}
 	h.s = nil
