@@ -374,9 +374,14 @@ func TestShareFetchFromTheBucket(t *testing.T) {
 
 func TestSharePartitionsLeaveTheMemory(t *testing.T) {
 	f := newShareFixture(t, 2)
-	f.data.shares.maxPartitions, f.data.shares.idle = 1, 5*time.Millisecond
+	f.data.shares.maxPartitions = 1
 	a := f.consumer("a")
 	a.poll(1).is("p0 p1 REPLICA_NOT_AVAILABLE")
+	loaded := f.data.shares.all()[0]
+	loaded.mu.Lock()
+	f.data.shares.idle = 5 * time.Millisecond // only now, or it could end during the poll
+	loaded.timer.Reset(0)
+	loaded.mu.Unlock()
 	f.awaitLoaded(0)
 
 	f = newShareFixture(t, 1)

@@ -297,9 +297,7 @@ func TestRefusedVerifications(t *testing.T) {
 		if code := p.end(4, true); code != 0 {
 			t.Fatal(code)
 		}
-		testutil.Await(t, "the transaction has ended", func() bool {
-			return b.topic("t").partitions[0].log.LastStableOffset() == b.topic("t").partitions[0].log.LogEndOffset()
-		})
+		awaitCompleteCommit(t, b, p.txn)
 		if version < 12 { // a later version would begin another transaction
 			for _, sequence := range []int32{0, 1, 7} {
 				if r := p.produce(version, 0, sequence, "never"); r.ErrorCode != kerr.TransactionAbortable.Code || r.LogStartOffset != -1 {
@@ -637,8 +635,14 @@ func TestTransactionOfADeletedTopic(t *testing.T) {
 	if code := p.end(5, true); code != 0 {
 		t.Fatal(code)
 	}
+	awaitCompleteCommit(t, b, "x")
+}
+
+// awaitCompleteCommit waits for the coordinator, which ends a transaction after its markers.
+func awaitCompleteCommit(t *testing.T, b *Broker, txn string) {
+	t.Helper()
 	describe := kmsg.NewPtrDescribeTransactionsRequest()
-	describe.TransactionalIDs = []string{"x"}
+	describe.TransactionalIDs = []string{txn}
 	testutil.Await(t, "the transaction is complete", func() bool {
 		return call[*kmsg.DescribeTransactionsResponse](t, b, testSession(), describe).TransactionStates[0].State == "CompleteCommit"
 	})

@@ -118,10 +118,10 @@ func TestIdleDirectoryThatFails(t *testing.T) {
 	for i := range 4 {
 		put(t, h.partition(fmt.Sprint("t", i)), records("1"))
 	}
+	h.restart() // which waits for the probe: it logs after it has published its state
 	if !strings.Contains(h.logs.String(), "log directory is failing") || !strings.Contains(h.logs.String(), "log directory has recovered") {
 		t.Errorf("the log says nothing:\n%s", h.logs)
 	}
-	h.restart()
 	if strings.Contains(h.logs.String(), "ignoring a") {
 		t.Errorf("the next start does not know the file:\n%s", h.logs)
 	}
