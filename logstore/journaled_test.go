@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -113,10 +114,17 @@ func TestRoundAllocatesNothing(t *testing.T) {
 	h := journaled(t, nil)
 	const partitions = 50
 	b := newCommitted(t, h, partitions, 100)
-	for range 150 { // until every index has its first piece of memory
+	round := func() {
 		b.round(t)
+		// A starved write-back would let the journal fill up, and the logs would start sync workers.
+		for h.s.dirs[0].commits.Status().Busy {
+			runtime.Gosched() // awaitWriteBack allocates
+		}
 	}
-	if n := testing.AllocsPerRun(100, func() { b.round(t) }); n > partitions/10 { // an index takes memory now and then; one for each append would be 50
+	for range 150 { // until every index has its first piece of memory
+		round()
+	}
+	if n := testing.AllocsPerRun(100, round); n > partitions/10 { // an index takes memory now and then; one for each append would be 50
 		t.Errorf("%v allocations a round of %d partitions", n, partitions)
 	}
 }
