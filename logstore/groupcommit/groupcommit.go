@@ -76,6 +76,8 @@ type Committer struct {
 	work      *sync.Cond // something was queued, or closed; uses mu
 	parkedAll *sync.Cond // a group parked, or the last worker with an empty queue; uses mu
 	// +checklocks:mu
+	unfinished int // tasks that workers run or that are in their queue
+	// +checklocks:mu
 	delayed map[*Task]int64
 	// +checklocks:mu
 	timer *time.Timer // for the earliest of delayed
@@ -194,7 +196,9 @@ func (c *Committer) pushDirect(p *Task) {
 		c.tail.next = p
 	}
 	c.tail = p
+	c.unfinished++
 	switch {
+	case c.unfinished <= c.workers-c.parked: // one that is awake has yet to look at the queue
 	case c.parked > 0:
 		c.parked-- // counted out here, so that the next push does not wake the same worker
 		c.work.Signal()
@@ -326,6 +330,7 @@ func (c *Committer) run() {
 		p.Commit()
 		observe(&c.counters.TaskSeconds, began)
 		c.mu.Lock()
+		c.unfinished--
 		c.freeShare(p)
 		c.finish(p)
 	}

@@ -2,6 +2,7 @@ package groupcommit
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -145,5 +146,26 @@ func TestWaitIsTimedWhileTheRestOfARoundHangs(t *testing.T) {
 	c.Wait()
 	if since := task.SinceMs.Load(); since != 0 {
 		t.Errorf("after its commit it waits since %d", since)
+	}
+}
+
+// On one processor, a worker that was woken can wait long while another one takes its task.
+func TestWorkersDoNotOutnumberTheTasks(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	c := New(64, func() int64 { return 1 }, &Counters{})
+	defer c.Close()
+	tasks := []*Task{{Commit: func() {}}, {Commit: func() {}}}
+	for range 1000 {
+		for _, task := range tasks {
+			c.Enqueue(task)
+		}
+		for _, task := range tasks {
+			c.Settle(task)
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.workers > len(tasks) {
+		t.Errorf("%d workers for %d tasks", c.workers, len(tasks))
 	}
 }
