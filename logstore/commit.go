@@ -15,7 +15,7 @@ import (
 
 // syncFiles syncs the files up to the log end. It is a commit of the partition, and what lets the journal forget it. Calls
 // take turns: one that found nothing to sync because another one is at it must not return before that one. Caller: no lock.
-func (p *Partition) syncFiles() { p.endCommit(p.syncInTurn()) }
+func (p *Partition) syncFiles() { p.endCommit(p.syncInTurn(nil)) }
 
 // endCommit announces the result of a commit. Caller: no lock.
 func (p *Partition) endCommit(result commit.Result) {
@@ -28,7 +28,9 @@ func (p *Partition) endCommit(result commit.Result) {
 	p.announce(result.Waiters, result.Moved)
 }
 
-func (p *Partition) syncInTurn() commit.Result {
+// syncInTurn syncs the files up to the log end. If the caller has written the log out up to a
+// point, it may stop there.
+func (p *Partition) syncInTurn(written *commit.Point) commit.Result {
 	p.syncMu.Lock()
 	defer p.syncMu.Unlock()
 	p.mu.Lock()
@@ -42,7 +44,15 @@ func (p *Partition) syncInTurn() commit.Result {
 	}
 	generation := p.generation
 	end := p.end.Load()
-	p.unflushed, p.flushDueMs = 0, 0
+	writtenOut := p.isWrittenOut(written)
+	// If nothing was appended after the point, a whole sync does the same with fewer system calls.
+	var partial *segment.Segment
+	if writtenOut && written.Offset < end.Offset {
+		partial = p.active.Load()
+		end = written.Position
+	} else {
+		p.unflushed, p.flushDueMs = 0, 0
+	}
 	syncDir := p.dirUnsynced
 	p.dirUnsynced, p.dirSyncing = false, syncDir
 	all := p.segments.Load().All
@@ -53,12 +63,12 @@ func (p *Partition) syncInTurn() commit.Result {
 		}
 		if g.Unsynced && g.Acquire() {
 			p.syncing = append(p.syncing, g)
-			g.Unsynced = false
+			g.Unsynced = g == partial
 		}
 	}
 	p.mu.Unlock()
 
-	err := p.sync(syncDir)
+	err := p.sync(syncDir, writtenOut, partial)
 	if err == nil && p.store.segments.Network() { // an append may have got the error in its place
 		p.mu.Lock()
 		err = p.syncErr
@@ -73,6 +83,18 @@ func (p *Partition) syncInTurn() commit.Result {
 		p.mu.Unlock()
 	}
 	return p.filesSynced(end, generation)
+}
+
+// isWrittenOut reports whether a point is in the active segment, and all before it is on the volume.
+//
+// +checklocks:p.mu
+func (p *Partition) isWrittenOut(point *commit.Point) bool {
+	// The partition may have moved to another kind of file system since its commit was queued.
+	if point == nil || point.Generation != p.generation || !p.logDir().commits.Split {
+		return false
+	}
+	g := p.active.Load()
+	return point.Base == g.BaseOffset && g.WrittenTo(point.At)
 }
 
 // filesSynced commits what a sync of the partition's own files has made durable.
@@ -149,20 +171,31 @@ func (p *Partition) announce(waiters *Waiter, moved bool) {
 	}
 }
 
-// sync flushes what syncFiles has taken into p.syncing and releases it.
+// sync flushes what syncInTurn has taken into p.syncing and releases it. Of the segment partial it
+// flushes only what is written out.
+//
+// On ext4, the sync of a directory always waits for a new commit of the file system. If the bytes
+// are written out already, it comes first, so that this commit serves the files too.
 //
 // +checklocks:p.syncMu
-func (p *Partition) sync(syncDir bool) (err error) {
+func (p *Partition) sync(syncDir, writtenOut bool, partial *segment.Segment) (err error) {
+	if syncDir && writtenOut {
+		err = p.store.fs.SyncDir(p.path())
+	}
 	syncing := p.syncing
 	for i, g := range slices.Backward(syncing) { // oldest first
-		if err == nil {
+		switch {
+		case err != nil:
+		case g == partial:
+			err = g.SyncWritten()
+		default:
 			err = g.Sync()
 		}
 		g.Release()
 		syncing[i] = nil
 	}
 	p.syncing = p.syncing[:0]
-	if err == nil && syncDir {
+	if err == nil && syncDir && !writtenOut {
 		err = p.store.fs.SyncDir(p.path())
 	}
 	return err

@@ -45,7 +45,7 @@ func (l commitLog) Committed(end commit.Point) commit.Result {
 
 func (l commitLog) Announce(result commit.Result) { l.p.endCommit(result) }
 
-func (l commitLog) Sync() commit.Result { return l.p.syncInTurn() }
+func (l commitLog) Sync() commit.Result { return l.p.syncInTurn(nil) }
 
 func (l commitLog) Needs(v *commit.Pipeline, offset int64) bool {
 	return l.p.synced.Load() < offset && l.p.logDir().commits == v && !errors.Is(l.p.Err(), ErrClosed)
@@ -97,41 +97,15 @@ func (l commitLog) End() commit.Point {
 	return commit.Point{Position: l.p.end.Load(), Generation: l.p.generation}
 }
 
-func (l commitLog) Rolled() bool {
-	l.p.mu.Lock()
-	defer l.p.mu.Unlock()
-	return l.p.dirUnsynced
-}
-
 func (l commitLog) SyncTo(point commit.Point) commit.Result {
 	p := l.p
-	if p.synced.Load() >= point.Offset {
+	p.mu.Lock()
+	done := p.synced.Load() >= point.Offset && !p.dirUnsynced
+	p.mu.Unlock()
+	if done {
 		return commit.Result{}
 	}
-	synced := false
-	l.onActiveFile(func(g *segment.Segment) error {
-		if !l.isWrittenPrefix(g, point) {
-			return nil
-		}
-		err := g.SyncWritten()
-		synced = err == nil
-		return err
-	})
-	if !synced {
-		return p.syncInTurn()
-	}
-	return p.filesSynced(point.Position, point.Generation)
-}
-
-// isWrittenPrefix reports whether all that is not synced before a point is in g and written out.
-// It is false at the end of g, where a whole sync does the same with fewer system calls.
-func (l commitLog) isWrittenPrefix(g *segment.Segment, point commit.Point) bool {
-	p := l.p
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.generation == point.Generation && !p.dirUnsynced &&
-		g.BaseOffset == point.Base && g.BaseOffset <= p.synced.Load() &&
-		g.WrittenTo(point.At) && point.At < g.SizeBytes.Load()
+	return p.syncInTurn(&point)
 }
 
 // onActiveFile runs part of a sync on the active segment. Its error counts as that of a whole sync,

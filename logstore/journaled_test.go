@@ -472,7 +472,7 @@ func TestNoSyncSucceedsAfterOneThatFailed(t *testing.T) {
 	put(t, p, records("in the journal"))
 	failing.Store(true)
 	for turn := range 2 {
-		if err := p.syncInTurn().Err; !errors.Is(err, syscall.EIO) || p.synced.Load() != 1 {
+		if err := p.syncInTurn(nil).Err; !errors.Is(err, syscall.EIO) || p.synced.Load() != 1 {
 			t.Fatalf("sync %d: %v, and %d records count as synced, want 1", turn, err, p.synced.Load())
 		}
 	}

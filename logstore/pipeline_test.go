@@ -321,3 +321,69 @@ func TestSealedSegmentIsWrittenOutBeforeItsSuccessor(t *testing.T) {
 		t.Errorf("written: %+v", ops)
 	}
 }
+
+// One commit of the file system serves a roll only if the directory's sync follows the bytes and
+// precedes the syncs of the files.
+func TestRollInAWaveSyncsItsDirectoryBetweenWritesAndSyncs(t *testing.T) {
+	t.Parallel()
+	for name, size := range map[string]int{"journaled log": 100, "large batches": 100_000} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var seen logOps
+			var armed atomic.Bool
+			beforeDirectory := make(chan string, 1)
+			m := vfs.NewRecording()
+			h := recorded(t, m, func(op vfs.Op) error {
+				if op.Kind == vfs.OpSyncDir && strings.Contains(op.Name, "/a-") && armed.Swap(false) {
+					_, order := seen.take()
+					beforeDirectory <- order
+				}
+				return seen.note(op)
+			}, inWaves, unmeasured)
+			p := h.partition("a", func(c *Config) { c.SegmentBytes = 1 << 20 })
+			want := slices.Repeat([]string{strings.Repeat("v", size)}, 6)
+			for _, value := range want[1:] {
+				put(t, p, records(value))
+			}
+			h.s.committer.Wait()
+			awaitWriteBack(t, p.logDir().commits)
+
+			// The janitor would sync the sealed segment too.
+			p.writeOutMu.Lock()
+			defer p.writeOutMu.Unlock()
+			p.mu.Lock()
+			_, err := p.roll(0)
+			p.mu.Unlock()
+			succeed(t, err)
+			seen.take()
+			armed.Store(true)
+			put(t, p, records(want[0]))
+			if order := <-beforeDirectory; order == "" || strings.Contains(order, "s") {
+				t.Errorf("before the directory's sync: %q, want only write-outs", order)
+			}
+			expectOfSynced(t, m, "a", want...)
+		})
+	}
+}
+
+func TestFailedDirectorySyncInAWaveAcknowledgesNothing(t *testing.T) {
+	t.Parallel()
+	var failing atomic.Bool
+	h := journaled(t, func(op vfs.Op) error {
+		if op.Kind == vfs.OpSyncDir && strings.Contains(op.Name, "/a-") && failing.Load() {
+			return syscall.EIO
+		}
+		return nil
+	}, inWaves, unmeasured)
+	defer failing.Store(false)
+	p := h.partition("a", func(c *Config) { c.SegmentBytes = 100 })
+	put(t, p, records("first"))
+	failing.Store(true)
+	r, err := p.Append(records("in a new segment"), AppendOptions{})
+	succeed(t, err)
+	done := make(chan error, 1)
+	p.WhenCommitted(r.Waiter(func(err error) { done <- err }))
+	if err := <-done; !errors.Is(err, ErrStorage) {
+		t.Errorf("the commit ended with %v", err)
+	}
+}

@@ -33,8 +33,9 @@
 //  3. The round copies small commits into one block, writes that durably, and answers (round.go).
 //  4. Commits that would cost more to write twice than to sync go to the logs' own files (syncs.go).
 //     On a fast volume each is synced by a worker. On a slow one they form a wave, which writes all
-//     files out and then syncs them with one commit of the file system. So do logs that have a
-//     new file, if there are many logs (rolls.go).
+//     files out and then syncs them with one commit of the file system, which also covers the names
+//     of new files. Journaled logs that have a new file form waves of their own, if there are many
+//     logs (rolls.go).
 //  5. A journaled log that has a slice of unwritten bytes is written out, without a sync. A slice is
 //     what the volume takes in a few times its latency, and one is in the queue at a time.
 //  6. When a half is full, the rounds go on with the other. The rest of the full half's bytes are

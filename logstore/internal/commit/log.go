@@ -31,8 +31,6 @@ type Log interface {
 	// WriteOut sends up to maxBytes to the volume and returns how many. It leaves out the
 	// last page, which the next append changes, unless that has bytes before the point.
 	WriteOut(needed Point, maxBytes int64) int64
-	// Rolled reports whether the log has a file whose name is not durable yet.
-	Rolled() bool
 	// SyncTo is Sync at least up to a point. It is cheap if that is Written.
 	SyncTo(Point) Result
 	// Sync commits all that was appended in the log's own files.

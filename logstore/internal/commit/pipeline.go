@@ -41,7 +41,7 @@ type Pipeline struct {
 	meter       meter
 	spacing     spacing
 	waves       waves
-	rolls       *groupcommit.Group
+	rolls       waves
 	rollsDue    time.Duration // belongs to the goroutine of rolls
 	cohort      cohort
 	fileWriters chan struct{}
@@ -104,9 +104,9 @@ func New(o Options) *Pipeline {
 	v.group.BeforeRound = func() { v.spacing.beforeRound(o.Clock) }
 	v.waves.group = o.Committer.NewGroup(v.wave)
 	v.waves.group.OwnFiles = true
-	v.rolls = o.Committer.NewGroup(v.commitRolls)
-	v.rolls.BeforeRound = v.beforeRolls
-	v.rolls.OwnFiles = true
+	v.rolls.group = o.Committer.NewGroup(v.commitRolls)
+	v.rolls.group.BeforeRound = v.beforeRolls
+	v.rolls.group.OwnFiles = true
 	return v
 }
 

@@ -1,31 +1,31 @@
 package commit
 
 import (
-	"math"
-
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/internal/policy"
 )
 
-// toWholeSync takes tasks[i] out of a round, for a log that has a new file.
+// toWholeSync takes tasks[i] out of a round, for a log that has a new file. One with large commits
+// stays with its neighbours. Alone it would miss their wave, and since responses keep their order,
+// the producers would stall and the next waves would be small.
 func (v *Pipeline) toWholeSync(tasks []*groupcommit.Task, i int, estimate policy.Estimate) {
-	if v.inWaves(estimate.GathersRolls(v.busyLogs())) {
-		v.Committer.Pass(tasks, i, v.rolls)
-		return
+	switch {
+	case tasks[i].Owner.(*Member).route.UsuallyOwnFiles():
+		v.toOwnFiles(tasks, i, estimate)
+	case v.inWaves(estimate.GathersRolls(v.busyLogs())):
+		v.Committer.Pass(tasks, i, v.rolls.group)
+	default:
+		v.Committer.Direct(tasks, i)
 	}
-	v.Committer.Direct(tasks, i)
 }
 
 // commitRolls syncs the files and directories of logs together, and then pauses. Logs with an even
 // load roll at about the same time. One by one, they would keep the file system committing, and
 // all appends waiting.
 func (v *Pipeline) commitRolls(tasks []*groupcommit.Task) {
-	each(len(tasks), waveWriters, func(i int) {
-		log := tasks[i].Owner.(*Member).log
-		v.writeOut(log, log.End(), math.MaxInt32)
-	})
+	v.writeWave(&v.rolls, tasks)
 	began := v.Clock()
-	each(len(tasks), v.Workers, func(i int) { v.syncAlone(tasks[i].Owner.(*Member)) })
+	v.syncWave(&v.rolls)
 	now := v.Clock()
 	v.rollsDue = now + policy.RollRest(now-began, v.busyLogs())
 }

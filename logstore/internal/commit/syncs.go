@@ -31,7 +31,7 @@ const (
 	probeInterval = time.Second
 )
 
-// waves is the state of the goroutine that runs the waves.
+// waves is the state of a goroutine that commits logs in waves.
 type waves struct {
 	group    *groupcommit.Group
 	parts    []wavePart
@@ -85,22 +85,10 @@ func (v *Pipeline) syncWhole(log Log) (Result, int64) {
 func (v *Pipeline) wave(tasks []*groupcommit.Task) {
 	w := &v.waves
 	until := v.Clock() + v.meter.estimate().WaveTime()
-	for v.writeWave(tasks) && v.Clock() < until {
+	for v.writeWave(w, tasks) && v.Clock() < until {
 		tasks = v.Committer.TakeMore(w.group)
 	}
-	each(len(w.parts), v.Workers, func(i int) {
-		part := &w.parts[i]
-		if part.member.log.Rolled() { // that takes three syncs in a row, and the volume would be idle
-			v.meter.end(part.op, part.bytes)
-			v.Committer.Direct(tasks, i)
-			return
-		}
-		result := part.member.log.SyncTo(part.end)
-		v.meter.end(part.op, part.bytes)
-		part.member.synced(result, part.bytes)
-	})
-	clear(w.parts)
-	w.parts = w.parts[:0]
+	v.syncWave(w)
 	if v.Waves == WavesByModel && (w.probes < firstProbes || v.Clock()-w.probedAt >= probeInterval) {
 		w.probes++
 		w.probedAt = v.Clock()
@@ -109,8 +97,7 @@ func (v *Pipeline) wave(tasks []*groupcommit.Task) {
 }
 
 // writeWave writes out what the wave's logs have appended, and reports whether there was anything.
-func (v *Pipeline) writeWave(tasks []*groupcommit.Task) bool {
-	w := &v.waves
+func (v *Pipeline) writeWave(w *waves, tasks []*groupcommit.Task) bool {
 	for _, task := range tasks[len(w.parts):] {
 		m := task.Owner.(*Member)
 		w.parts = append(w.parts, wavePart{member: m, op: v.meter.begin(policy.FileSync, m.log.Unwritten())})
@@ -127,6 +114,18 @@ func (v *Pipeline) writeWave(tasks []*groupcommit.Task) bool {
 		part.bytes += part.member.log.WriteOut(part.end, math.MaxInt32)
 	})
 	return len(w.grown) > 0
+}
+
+// syncWave commits what writeWave has written, and ends the wave.
+func (v *Pipeline) syncWave(w *waves) {
+	each(len(w.parts), v.Workers, func(i int) {
+		part := &w.parts[i]
+		result := part.member.log.SyncTo(part.end)
+		v.meter.end(part.op, part.bytes)
+		part.member.synced(result, part.bytes)
+	})
+	clear(w.parts)
+	w.parts = w.parts[:0]
 }
 
 // probeLatency measures a small write while the volume is idle between two waves. A load that has

@@ -83,8 +83,11 @@ func (r *Route) Committed(bytes int64) {
 func (r *Route) OwnFiles(bytes int64, meanBatchBytes int32, breakEvenBytes int64) bool {
 	r.largeCommits = exceeds(int64(r.meanBytes), breakEvenBytes, r.largeCommits)
 	r.largeBatches = exceeds(int64(meanBatchBytes), largeBatchBytes, r.largeBatches)
-	return r.largeCommits || r.largeBatches || bytes > MaxEntryBytes
+	return r.UsuallyOwnFiles() || bytes > MaxEntryBytes
 }
+
+// UsuallyOwnFiles reports whether the means kept the log's last commit out of the journal.
+func (r *Route) UsuallyOwnFiles() bool { return r.largeCommits || r.largeBatches }
 
 func exceeds(value, bound int64, exceeded bool) bool {
 	if exceeded {
