@@ -154,10 +154,19 @@ func (f *failover) measure(s *brokerSet, partitionsEach int, killController bool
 			led = append(led, int32(p))
 		}
 	}
-	if *f = (failover{partitions: len(led)}); len(led) == 0 {
+	if len(led) == 0 {
 		return fmt.Errorf("node %d leads no partition", victim)
 	}
-	if err := errors.Join(s.Produce(topic, led, nil), s.Forget(victim)); err != nil {
+	if err := s.Produce(topic, led, nil); err != nil {
+		return err
+	}
+	return f.kill(s, victim, topic, led)
+}
+
+// kill returns when each partition that the victim led has acknowledged a batch on another broker.
+func (f *failover) kill(s *brokerSet, victim int32, topic string, led []int32) (err error) {
+	*f = failover{partitions: len(led)}
+	if err := s.Forget(victim); err != nil {
 		return err
 	}
 	f.copiedBytes, err = s.copiedBy(topic, func() error {
@@ -228,10 +237,7 @@ func (s *brokerSet) countRoundCalls(partitions int) (perRound []float64, committ
 	if err := s.createOn(0, topic, partitions); err != nil {
 		return nil, 0, err
 	}
-	all := make([]int32, partitions)
-	for p := range all {
-		all[p] = int32(p)
-	}
+	all := partitionsBelow(partitions)
 	produce := func() (err error) {
 		for i := 0; i < 200 && err == nil; i++ {
 			err = s.Produce(topic, all, nil)

@@ -62,6 +62,8 @@ func sustainedScenarios() []scenario {
 	return append(slices.Concat(volumeScenarios(), readmeScenarios()),
 		scenario{cloudRecoveryScenario, "a start after a power failure under the load of cloud-wide, against --base", 150, 0,
 			onCloud(comparing([]string{goals.RecoveryTime}, onKaas(goals.BaseSide, recoverFromCut), onKaas("kaas", recoverFromCut)))},
+		scenario{takeoverScenario, "three brokers: SIGKILL of one after the load of cloud-wide, against --base", 130, 0,
+			comparing([]string{goals.TakeoverTime}, takeOverFrom(goals.BaseSide), takeOverFrom("kaas"))},
 		scenario{soakScenario, "the load of cloud-wide with retention: drift of latency, memory and descriptors", 1800, 0, onCloud(soak)})
 }
 

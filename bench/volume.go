@@ -34,10 +34,10 @@ func (v *volumeOptions) addFlags(command *cobra.Command) {
 	flags.Float64Var(&d.OperationsPerSecond, "disk-iops", d.OperationsPerSecond, "operations per second of the simulated disk")
 	flags.DurationVar(&d.Latency, "disk-latency", d.Latency, "latency of each operation of the simulated disk")
 	flags.Int64Var(&d.Megabytes, "disk-megabytes", d.Megabytes, "size of the simulated disk, which is held in memory")
-	flags.DurationVar(&v.LoadTime, "load-time", goals.SustainedTime, "length of one run in the groups volumes and readme, and in cloud-recovery")
-	flags.IntVar(&v.Runs, "load-runs", 1, "runs of each side in the groups volumes and readme, and in cloud-recovery")
+	flags.DurationVar(&v.LoadTime, "load-time", goals.SustainedTime, "length of one run in the groups volumes and readme, and in cloud-recovery and own-takeover")
+	flags.IntVar(&v.Runs, "load-runs", 1, "runs of each side in the groups volumes and readme, and in cloud-recovery and own-takeover")
 	flags.DurationVar(&v.SoakTime, "soak-time", 30*time.Minute, "length of cloud-soak")
-	flags.StringVar(&v.Base, "base", filepath.Join("bin", "base", "kaas"), "kaas binary that own-steady and cloud-recovery compare with")
+	flags.StringVar(&v.Base, "base", filepath.Join("bin", "base", "kaas"), "kaas binary that own-steady, own-takeover and cloud-recovery compare with")
 }
 
 func (v volumeOptions) check() error {
@@ -65,7 +65,7 @@ func (v volumeOptions) apply(chosen []scenario, settings map[string]string) erro
 		if err := v.check(); err != nil {
 			return err
 		}
-		if s.name == ownSteadyScenario || s.name == cloudRecoveryScenario {
+		if slices.Contains([]string{ownSteadyScenario, cloudRecoveryScenario, takeoverScenario}, s.name) {
 			if _, err := os.Stat(v.Base); err != nil {
 				return fmt.Errorf("%s needs --base, which make bench-base builds: %w", s.name, err)
 			}

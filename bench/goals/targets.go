@@ -35,6 +35,7 @@ var targets = []target{
 	ratioTarget("own-steady", AckP99, BaseSide, 0.5),
 	ratioTarget("own-steady", CPUShare, BaseSide, 0.75),
 	ratioTarget("cloud-recovery", RecoveryTime, BaseSide, 1.5),
+	ratioTarget("own-takeover", TakeoverTime, BaseSide, 1.5),
 }
 
 func (t target) covers(f Figure) bool {

@@ -32,6 +32,7 @@ const (
 const (
 	ReaderRate   = "throughput of the reader"
 	RecoveryTime = "time to recover"
+	TakeoverTime = "time to take over"
 	RunLength    = "length of the run"
 	Compiling    = "CPU of unsettled JIT compilers"
 	Drift        = ", last tenth against the second"
