@@ -387,3 +387,43 @@ func TestFailedDirectorySyncInAWaveAcknowledgesNothing(t *testing.T) {
 		t.Errorf("the commit ended with %v", err)
 	}
 }
+
+// Their syncs can share a commit of the file system only if they are in flight together.
+func TestRetentionDeletesInSeveralPartitionsAtOnce(t *testing.T) {
+	t.Parallel()
+	var armed atomic.Bool
+	var arrived atomic.Int32
+	together := make(chan struct{})
+	h := journaled(t, func(op vfs.Op) error {
+		if !armed.Load() || op.Kind != vfs.OpRename || !strings.Contains(op.Name, layout.LogSuffix) {
+			return nil
+		}
+		if arrived.Add(1) == 2 {
+			close(together)
+		}
+		select {
+		case <-together:
+		case <-time.After(30 * time.Second):
+			t.Error("the partitions were handled one after the other")
+		}
+		return nil
+	})
+	var parts []*Partition
+	for _, topic := range []string{"a", "b"} {
+		p := h.partition(topic, func(c *Config) { c.SegmentBytes, c.RetentionBytes = 100, 1 })
+		put(t, p, records("expires"))
+		put(t, p, records("stays"))
+		parts = append(parts, p)
+	}
+	armed.Store(true)
+	h.s.applyRetention()
+	armed.Store(false)
+	for _, p := range parts {
+		if count := len(p.segments.Load().All); count != 1 {
+			t.Errorf("%s has %d segments, want 1", p.topic, count)
+		}
+	}
+	if arrived.Load() != 2 {
+		t.Errorf("%d segments were renamed, want 2", arrived.Load())
+	}
+}

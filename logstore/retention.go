@@ -44,9 +44,9 @@ func (s *Store) applyRetention() {
 	}
 	for d, partitions := range expired {
 		s.checkpointLogStarts(d)
-		for _, p := range partitions {
-			warn(p, p.deleteBelowStart())
-		}
+		// A deletion first writes the files of a segment that has just been sealed. One partition at
+		// a time, each of those syncs would be a commit of the file system, which appends wait for.
+		s.chores(partitions, sealWithin, func(p *Partition) { warn(p, p.deleteBelowStart()) })
 	}
 	for _, p := range s.All() {
 		p.evict(now, nil)
