@@ -3,7 +3,8 @@ package kubeenv
 import (
 	"os"
 	"os/exec"
-	"syscall"
+
+	"kaas/internal/base/childproc"
 )
 
 // child is a server process whose output goes to a file.
@@ -21,8 +22,7 @@ func spawn(program, log string, arguments ...string) (*child, error) {
 	defer out.Close()
 	c := &child{command: exec.Command(program, arguments...), log: log, ended: make(chan struct{})}
 	c.command.Stdout, c.command.Stderr = out, out
-	c.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := c.command.Start(); err != nil {
+	if err := childproc.Start(c.command); err != nil {
 		return nil, err
 	}
 	go func() {

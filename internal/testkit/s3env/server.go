@@ -12,8 +12,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 
+	"kaas/internal/base/childproc"
 	"kaas/internal/base/loopback"
 )
 
@@ -52,14 +52,13 @@ func Start(kind Kind, dir string) (*Server, error) {
 	// On an address of its own, the server finds all its ports free. They lie below the ephemeral ones.
 	s := &Server{host: loopback.RandomHost()}
 	s.command = exec.Command(script, fmt.Sprintf("%s:%d", s.host, 10000+rand.IntN(10000)), dir, string(kind))
-	s.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	var complaint bytes.Buffer
 	s.command.Stderr = &complaint
 	out, err := s.command.StdoutPipe()
 	if err != nil {
 		return nil, err
 	}
-	if err := s.command.Start(); err != nil {
+	if err := childproc.Start(s.command); err != nil {
 		return nil, err
 	}
 	line, err := bufio.NewReader(out).ReadString('\n')
