@@ -37,6 +37,10 @@ func volumeScenarios() []scenario {
 	rate := []string{goals.Throughput}
 	steady := onKaas("kaas", steadyLoad.latency)
 	return []scenario{
+		// This comes first, because freeing the simulated disk's memory can stall the machine's own disk.
+		{ownSteadyScenario, "5,000 records/s on the disk of --data, against --base and no syncs", 105, 0,
+			comparing([]string{goals.AckP99, goals.CPUShare},
+				onKaas(goals.BaseSide, steadyLoad.latency), steady, onKaas(goals.UnsyncedSide, steadyLoad.latency, unsynced))},
 		{"cloud-steady", "5,000 records/s on the simulated disk, against a bare journal loop", 70, 0,
 			onCloud(comparing([]string{goals.AckP99}, steady, steadyLoad.floor()))},
 		{"cloud-wide", "20,000 keyed records/s to 1,000 partitions, against no syncs and that loop", 130, 0,
@@ -51,9 +55,6 @@ func volumeScenarios() []scenario {
 		{"cloud-backlog", "5,000 records/s while a backlog is read from the disk, against no reader", 130, 0,
 			onCloud(comparing([]string{goals.AckP99, goals.ReaderRate},
 				onKaas(goals.AloneSide, steadyLoad.latency), onKaas("kaas", steadyBesideReader), halfOfTheDisk(goals.ReaderRate)))},
-		{ownSteadyScenario, "5,000 records/s on the disk of --data, against --base and no syncs", 105, 0,
-			comparing([]string{goals.AckP99, goals.CPUShare},
-				onKaas(goals.BaseSide, steadyLoad.latency), steady, onKaas(goals.UnsyncedSide, steadyLoad.latency, unsynced))},
 	}
 }
 

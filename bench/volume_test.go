@@ -94,7 +94,7 @@ func TestVolumeFlags(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := v.apply(chosen, map[string]string{})
-		got := chosen[0].name
+		got := chosen[1].name
 		if err != nil {
 			got = err.Error()
 		}
