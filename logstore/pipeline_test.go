@@ -395,7 +395,7 @@ func TestRetentionDeletesInSeveralPartitionsAtOnce(t *testing.T) {
 	var arrived atomic.Int32
 	together := make(chan struct{})
 	h := journaled(t, func(op vfs.Op) error {
-		if !armed.Load() || op.Kind != vfs.OpRename || !strings.Contains(op.Name, layout.LogSuffix) {
+		if !armed.Load() || !isLogOp(op, vfs.OpRename) || !strings.Contains(op.Name, "/expiring") {
 			return nil
 		}
 		if arrived.Add(1) == 2 {
@@ -409,8 +409,10 @@ func TestRetentionDeletesInSeveralPartitionsAtOnce(t *testing.T) {
 		return nil
 	})
 	var parts []*Partition
-	for _, topic := range []string{"a", "b"} {
-		p := h.partition(topic, func(c *Config) { c.SegmentBytes, c.RetentionBytes = 100, 1 })
+	for _, topic := range []string{"expiring1", "expiring2"} {
+		p := h.partition(topic, func(c *Config) {
+			c.SegmentBytes, c.RetentionBytes, c.RetentionMs = 100, 1, -1
+		})
 		put(t, p, records("expires"))
 		put(t, p, records("stays"))
 		parts = append(parts, p)
