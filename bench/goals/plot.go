@@ -14,7 +14,7 @@ const (
 	plotWidth, plotTop, plotBottom = 820, 92, 44
 	barsLeft, barsRight            = 310, 620
 	rowHeight, groupHeight         = 22, 28
-	kaasColumn, kafkaColumn        = 730, 800
+	kaasColumn, kafkaColumn        = 718, 800
 )
 
 // The background is opaque, so the plot is readable on a page whose theme differs from the system's.
