@@ -258,6 +258,27 @@ func (c *cluster) picture(node int32) (p picture) {
 	return p
 }
 
+// awaitBalance waits until each running broker leads the same number of partitions of every topic.
+func (c *cluster) awaitBalance() {
+	c.t.Helper()
+	eventually(c.t, "the partitions are balanced", func() bool {
+		response, err := c.ask(0, kmsg.NewPtrMetadataRequest())
+		must(c.t, err)
+		for _, t := range response.(*kmsg.MetadataResponse).Topics {
+			led := map[int32]int{}
+			for _, partition := range t.Partitions {
+				led[partition.Leader]++
+			}
+			for node := range c.running {
+				if led[node]*len(c.running) != len(t.Partitions) {
+					return false
+				}
+			}
+		}
+		return true
+	})
+}
+
 // settled waits until the running brokers, and only they, lead all partitions and each leads some. It then
 // requires that all of them say the same within a second of the last change.
 func (c *cluster) settled() picture {
