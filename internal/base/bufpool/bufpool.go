@@ -81,7 +81,7 @@ var parts struct {
 
 var (
 	classes  [classCount]class
-	trimming atomic.Bool // a trimmer goroutine exists
+	trimming atomic.Bool // a trimmer is running
 )
 
 // Get returns a buffer with len(B) == n and one reference. Its contents are undefined.
@@ -237,24 +237,43 @@ func put(b *Buf) {
 	c.count++
 	c.mu.Unlock()
 	if !trimming.Load() && trimming.CompareAndSwap(false, true) {
-		go trimLoop()
+		startTrimmer()
 	}
 }
 
-// trimLoop gives back what was not used during a whole interval, and ends when nothing idle has been left for a while.
-func trimLoop() {
-	ticker := time.NewTicker(bufIdleMs * time.Millisecond)
-	defer ticker.Stop()
-	const quietTicks = bufQuietMs / bufIdleMs
-	var returned int64
-	for quiet := 0; quiet < quietTicks; quiet++ {
-		<-ticker.C
-		kept, dropped := trim()
-		if returned += dropped; kept > 0 || dropped > 0 {
-			quiet = 0
-		}
+// trimmer gives back what was not used during a whole interval, and ends when nothing idle has been left for a while.
+// It runs on a timer, so that a broker in a test leaves no goroutine behind.
+type trimmer struct {
+	mu sync.Mutex
+	// +checklocks:mu
+	timer *time.Timer
+	// +checklocks:mu
+	quietTicks int
+	// +checklocks:mu
+	returnedBytes int64
+}
+
+func startTrimmer() {
+	t := &trimmer{}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.timer = time.AfterFunc(bufIdleMs*time.Millisecond, t.tick)
+}
+
+func (t *trimmer) tick() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	kept, dropped := trim()
+	t.returnedBytes += dropped
+	if kept > 0 || dropped > 0 {
+		t.quietTicks = 0
 	}
-	if returned >= bufReturnBytes {
+	t.quietTicks++
+	if t.quietTicks < bufQuietMs/bufIdleMs {
+		t.timer.Reset(bufIdleMs * time.Millisecond)
+		return
+	}
+	if t.returnedBytes >= bufReturnBytes {
 		debug.FreeOSMemory() // one collection on an idle broker, instead of up to two minutes at the size of the last burst
 	}
 	trimming.Store(false) // a buffer put since the last trim is found by the next put: it starts another trimmer
