@@ -7,8 +7,10 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"sync"
 
 	"github.com/panjf2000/gnet/v2"
+	"github.com/panjf2000/gnet/v2/pkg/logging"
 	"github.com/panjf2000/gnet/v2/pkg/pool/goroutine"
 	"golang.org/x/sys/unix"
 )
@@ -40,17 +42,27 @@ type gnetSocket struct {
 	detached   bool // fd is netio's own, gnet does not know it
 }
 
+// gnetDefaults is held while a start has replaced gnet's default logger.
+var gnetDefaults sync.Mutex
+
 // startEngine starts the event loops; none has a connection yet.
-func startEngine(threads int, logger *slog.Logger, loops []*loop) (*engine, error) {
+func startEngine(config *Config, loops []*loop) (*engine, error) {
 	e := &engine{}
-	// The pool in which gnet dials, which nobody here asks for: as long as it is open it ticks twice a second, for which an
-	// idle broker woke more often than for everything else.
-	goroutine.DefaultWorkerPool.Release()
+	gnetDefaults.Lock()
+	defer gnetDefaults.Unlock()
+	if config.SharedProcess {
+		// NewClient makes its logger the default. The event loops have their own reference to it.
+		defer logging.SetDefaultLoggerAndFlusher(logging.GetDefaultLogger(), logging.GetDefaultFlusher())
+	} else {
+		// The pool in which gnet dials, which nobody here asks for: as long as it is open it ticks twice a second, for which an
+		// idle broker woke more often than for everything else.
+		goroutine.DefaultWorkerPool.Release()
+	}
 	client, err := gnet.NewClient(e,
-		gnet.WithNumEventLoop(threads),
+		gnet.WithNumEventLoop(config.NumNetworkThreads),
 		gnet.WithReadBufferCap(netReadBufferLeastBytes), // a power of two, or gnet rounds it up
 		gnet.WithTCPNoDelay(gnet.TCPDelay),              // set on accept; this only avoids a second system call
-		gnet.WithLogger(gnetLogger{logger}))
+		gnet.WithLogger(gnetLogger{config.Logger}))
 	if err != nil {
 		return nil, fmt.Errorf("event engine: %w", err)
 	}

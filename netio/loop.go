@@ -1,7 +1,7 @@
 package netio
 
 import (
-	"runtime"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
@@ -36,7 +36,11 @@ type loop struct {
 	woken atomic.Bool          // an eventfd write is on its way, or the loop will look before its event ends
 	tick  atomic.Bool          // the server asks to look at all connections: for idle ones, or to end them
 
-	wakeFD int // eventfd; open as long as the loop is reachable, so a late Slot.Done never writes to a foreign descriptor
+	// wakeMu keeps a late Slot.Done from writing to a descriptor that has been closed, and may be another file's.
+	wakeMu sync.RWMutex
+	// +checklocks:wakeMu
+	wakeClosed bool
+	wakeFD     int // eventfd
 
 	engine engineLoop // gnet's side, see engine.go
 
@@ -88,8 +92,15 @@ func newLoop(s *Server) (*loop, error) {
 	}
 	l.chunk.begin()
 	l.lending.reclaim()
-	runtime.AddCleanup(l, func(fd int) { unix.Close(fd) }, fd)
 	return l, nil
+}
+
+// closeWake closes the eventfd of a loop that has ended. Later wakes do nothing.
+func (l *loop) closeWake() error {
+	l.wakeMu.Lock()
+	defer l.wakeMu.Unlock()
+	l.wakeClosed = true
+	return unix.Close(l.wakeFD)
 }
 
 // schedule lets the connection's loop take a turn for it. Any goroutine; one call of many costs something.
@@ -112,7 +123,9 @@ func (l *loop) wake() {
 }
 
 func (l *loop) writeWake() {
-	for {
+	l.wakeMu.RLock()
+	defer l.wakeMu.RUnlock()
+	for !l.wakeClosed {
 		_, err := unix.Write(l.wakeFD, eventfdOne[:])
 		if err == unix.EINTR {
 			continue
@@ -120,7 +133,6 @@ func (l *loop) writeWake() {
 		if err != nil && err != unix.EAGAIN { // EAGAIN: the counter is full, so the loop has been woken
 			panic("netio: cannot wake an event loop: " + err.Error())
 		}
-		runtime.KeepAlive(l)
 		return
 	}
 }

@@ -158,6 +158,9 @@ func (c *Config) complete() error {
 	if c.ConnectionsMaxIdleMs == 0 {
 		c.ConnectionsMaxIdleMs = defaultMaxIdleMs
 	}
+	if c.CloseLinger <= 0 {
+		c.CloseLinger = netLingerMs * time.Millisecond
+	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -179,7 +182,14 @@ func (s *Server) listenAll() error {
 	return nil
 }
 
-func (s *Server) startLoops() error {
+func (s *Server) startLoops() (err error) {
+	defer func() {
+		if err != nil {
+			for _, l := range s.loops {
+				err = errors.Join(err, l.closeWake())
+			}
+		}
+	}()
 	for range s.config.NumNetworkThreads {
 		l, err := newLoop(s)
 		if err != nil {
@@ -192,7 +202,7 @@ func (s *Server) startLoops() error {
 		return err
 	}
 	s.writable = writable
-	s.engine, err = startEngine(s.config.NumNetworkThreads, s.config.Logger, s.loops)
+	s.engine, err = startEngine(&s.config, s.loops)
 	if err != nil {
 		writable.stop()
 		return err
@@ -274,7 +284,7 @@ func (s *Server) Close(ctx context.Context) error {
 			s.closeErr = s.engine.stop()
 			for _, l := range s.loops {
 				l.closeDetached()
-				s.closeErr = errors.Join(s.closeErr, l.rest.end())
+				s.closeErr = errors.Join(s.closeErr, l.rest.end(), l.closeWake())
 			}
 			s.writable.stop()
 			close(s.closed)
@@ -298,7 +308,7 @@ func (s *Server) endConnections() {
 	const pause = time.Millisecond
 	ticker := time.NewTicker(pause)
 	defer ticker.Stop()
-	for deadline := time.Now().Add(netLingerMs * time.Millisecond); s.quota.count() > 0 && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(s.config.CloseLinger); s.quota.count() > 0 && time.Now().Before(deadline); {
 		<-ticker.C
 	}
 }
