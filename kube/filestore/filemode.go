@@ -65,7 +65,7 @@ func hasCredentialKey[V any](config map[string]V) bool {
 // The file is created with privateMode and opened up afterwards. The other way round,
 // another user could open it before the chmod and read what is written later.
 func createReplacement(fsys vfs.FS, path, temp string, private bool) (vfs.File, error) {
-	if fsys != vfs.OS {
+	if !vfs.IsOS(fsys) {
 		return fsys.OpenFile(temp, vfs.Create|vfs.Truncate)
 	}
 	mode := privateMode
@@ -104,7 +104,7 @@ func createReplacement(fsys vfs.FS, path, temp string, private bool) (vfs.File, 
 
 // makePrivate gives an existing file privateMode. A missing file is no error.
 func makePrivate(fsys vfs.FS, path string) error {
-	if fsys != vfs.OS {
+	if !vfs.IsOS(fsys) {
 		return nil
 	}
 	info, err := os.Stat(path)

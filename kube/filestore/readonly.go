@@ -74,7 +74,7 @@ func refusesWrites(err error) bool {
 // trying. A rename would succeed for a link and for a file without write permission, but
 // whoever made them so does not expect them to change.
 func whyReadOnly(fsys vfs.FS, path string) error {
-	if fsys != vfs.OS {
+	if !vfs.IsOS(fsys) {
 		return nil
 	}
 	var stat unix.Stat_t
@@ -92,7 +92,7 @@ func whyReadOnly(fsys vfs.FS, path string) error {
 
 func whyDirIsReadOnly(fsys vfs.FS, dir string) error {
 	var stat unix.Stat_t
-	if fsys != vfs.OS || unix.Stat(dir, &stat) != nil {
+	if !vfs.IsOS(fsys) || unix.Stat(dir, &stat) != nil {
 		return nil
 	}
 	if err := whyNoAccess(dir, stat.Mode); err != nil {

@@ -31,7 +31,7 @@ var (
 
 // mountOf identifies the mount that a directory is on; "" when that can't be known.
 func mountOf(fsys vfs.FS, dir string) string {
-	if fsys != vfs.OS {
+	if !vfs.IsOS(fsys) {
 		return ""
 	}
 	var statx unix.Statx_t

@@ -20,7 +20,7 @@ import (
 // Who opens the file for writing while the lease is held, some microseconds, waits
 // until it is given back.
 func openForWriting(fsys vfs.FS, path string) bool {
-	if fsys != vfs.OS || !leasesAreLocal(path) {
+	if !vfs.IsOS(fsys) || !leasesAreLocal(path) {
 		return false
 	}
 	file, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
@@ -48,7 +48,7 @@ func leasesAreLocal(path string) bool {
 // that can't be known.
 func fileIdentity(fsys vfs.FS, path string) string {
 	var stat unix.Statx_t
-	if fsys != vfs.OS || unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO|unix.STATX_BTIME, &stat) != nil || stat.Mask&unix.STATX_BTIME == 0 {
+	if !vfs.IsOS(fsys) || unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO|unix.STATX_BTIME, &stat) != nil || stat.Mask&unix.STATX_BTIME == 0 {
 		return ""
 	}
 	return fmt.Sprint(stat.Ino, " ", stat.Btime.Sec, " ", stat.Btime.Nsec)
