@@ -14,6 +14,8 @@ type Broker struct {
 	InitialUsers  []InitialUser
 	// Dev is the in-memory mode (--dev); no key sets it.
 	Dev bool
+	// Ephemeral is set by LoadEphemeral (--ephemeral): nothing is synced, and LogDirs are temporary.
+	Ephemeral bool
 
 	image imageState
 

@@ -57,7 +57,7 @@ type imageState struct {
 // CheckContainer returns what a broker in a container must say about its log directories before it
 // starts. A cluster's volume is not looked at, because it may hang.
 func (b *Broker) CheckContainer(clusterMode bool) (warnings []string, err error) {
-	if b.Dev || !b.image.active && !container.IsMainProcess() {
+	if b.Dev || b.Ephemeral || !b.image.active && !container.IsMainProcess() {
 		return nil, nil
 	}
 	if b.image.active && !clusterMode {

@@ -19,6 +19,11 @@ type Warning struct {
 	Message string
 }
 
+const unknownKeyPrefix = "unknown configuration key "
+
+// IsUnknownKey reports whether the warning is about a key that neither kaas nor Kafka has.
+func (w Warning) IsUnknownKey() bool { return strings.HasPrefix(w.Message, unknownKeyPrefix) }
+
 // LoadBroker reads properties files (in order), then the KAFKA_ variables of
 // env (as os.Environ returns it), then overrides ("key=value"); what comes
 // later wins. The error of a bad value names the key, the value and what is
@@ -30,9 +35,21 @@ func LoadBroker(files, env, overrides []string) (*Broker, []Warning, error) {
 }
 
 func loadBelow(root container.Root, files, env, overrides []string) (*Broker, []Warning, error) {
+	return loadWith(nil, root, files, env, overrides)
+}
+
+// loadWith takes the value of a key that is not set from defaults.
+func loadWith(
+	defaults map[string]string, root container.Root, files, env, overrides []string,
+) (*Broker, []Warning, error) {
 	in, image, err := imageInput(root, files, env, overrides)
 	if err != nil {
 		return nil, nil, err
+	}
+	for key, value := range defaults {
+		if _, isSet := in.values[key]; !isSet {
+			in.set(key, value, "the default of this mode")
+		}
 	}
 	in.resolveReferences()
 	b, warnings, err := build(in)
@@ -133,7 +150,7 @@ func (b *Broker) ignoredWarnings(in *input, dropped []string) []Warning {
 		why, known := b.whyIgnored(in, name)
 		switch {
 		case !known:
-			message := fmt.Sprintf("unknown configuration key %s: it has no effect", in.describe(name))
+			message := unknownKeyPrefix + in.describe(name) + ": it has no effect"
 			if meant := meantKey(name, in.values[name]); meant != "" {
 				message += fmt.Sprintf(" (did you mean %s?)", meant)
 			}
