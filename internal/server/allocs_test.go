@@ -27,15 +27,7 @@ func TestProduceAndFetchAllocateNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newServer(cfg)
-	if err := s.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := s.Shutdown(t.Context()); err != nil {
-			t.Error(err)
-		}
-	}()
+	s := mustStart(t, cfg)
 	conn, err := net.Dial("tcp", s.network.Addrs()["PLAINTEXT"].String())
 	if err != nil {
 		t.Fatal(err)

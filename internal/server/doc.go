@@ -4,6 +4,6 @@
 // Server.Start lists the steps of a start. What differs between dev and standalone mode is behind
 // the mode interface. Reconcilers run inside a standalone broker, and can also run without one.
 //
-// A process can run several Servers. They share what is in process.go, the buffer pools, the Go
-// and process metrics, and gnet's logger, which is that of the Server that started last.
+// A process can run several Servers. They share what is in process.go, the buffer pools, and the Go
+// and process metrics. A Server tunes its process, unless it is Embedded.
 package server

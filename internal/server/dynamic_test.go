@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,8 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/testkit/testutil"
-	"kaas/meta/config"
-	"kaas/obs"
 )
 
 // configured is a broker in this process with a client of it.
@@ -23,20 +20,10 @@ type configured struct {
 	client *kgo.Client
 }
 
-func newServer(cfg *config.Broker) *Server {
-	return New(Options{Config: cfg, Logger: obs.Discard(), LogLevel: new(slog.LevelVar)})
-}
-
 func startConfigured(t *testing.T, overrides ...string) *configured {
 	t.Helper()
-	cfg, _, err := config.LoadBroker(nil, nil, append([]string{"listeners=PLAINTEXT://127.0.0.1:0", "http.address="}, overrides...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := newServer(cfg)
-	if err := s.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	s := mustStart(t, loadConfig(t, overrides...))
+	var err error
 	c := &configured{Server: s, t: t}
 	c.client, err = kgo.NewClient(kgo.SeedBrokers(s.network.Addrs()["PLAINTEXT"].String()))
 	if err != nil {

@@ -23,8 +23,7 @@ func startFromEnv(t *testing.T, dev bool, dir string, env ...string) (s *Server,
 		t.Fatal(err)
 	}
 	cfg.Dev = dev
-	s = newServer(cfg)
-	if err := s.Start(t.Context()); err != nil {
+	if s, err = tryStart(t, cfg); err != nil {
 		return nil, nil, err
 	}
 	stop = func() {
@@ -32,7 +31,6 @@ func startFromEnv(t *testing.T, dev bool, dir string, env ...string) (s *Server,
 			t.Error(err)
 		}
 	}
-	t.Cleanup(stop)
 	return s, stop, nil
 }
 

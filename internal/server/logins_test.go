@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"crypto/ed25519"
 	"encoding/json"
 	"os"
@@ -52,9 +51,7 @@ func TestMechanismsOfEachListener(t *testing.T) {
 		"listener.name.jobs.sasl.oauthbearer.jwks.endpoint.url=file:" + jwks, "sasl.oauthbearer.expected.issuer=idp", "sasl.oauthbearer.expected.audience=kaas",
 	})
 	testutil.Must(t, err)
-	s := newServer(cfg)
-	testutil.Must(t, s.Start(t.Context()))
-	t.Cleanup(func() { testutil.Must(t, s.Shutdown(context.Background())) })
+	s := mustStart(t, cfg)
 
 	// alice has only the keys for SCRAM-SHA-512, as older releases wrote them.
 	keys, err := auth.NewScramKeys("pw")

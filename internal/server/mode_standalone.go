@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
@@ -30,8 +31,16 @@ type standaloneMode struct {
 
 func (m *standaloneMode) logDirs() (dirs []string, inMemory bool) { return m.config.LogDirs, false }
 
+func (m *standaloneMode) fileSystem() vfs.FS {
+	if m.config.Ephemeral {
+		return vfs.Unsynced
+	}
+	return vfs.OS
+}
+
 // prepareStore takes a cluster's volumes back, but only when asked to.
-func (m *standaloneMode) prepareStore(ctx context.Context, s *Server, _ *logstore.Options) error {
+func (m *standaloneMode) prepareStore(ctx context.Context, s *Server, options *logstore.Options) error {
+	options.FS = m.fileSystem()
 	if m.forced {
 		if err := exportTrash(m.config.LogDirs, s.logger); err != nil {
 			return fmt.Errorf("the cluster's trash: %w", err)
@@ -62,7 +71,9 @@ func (m *standaloneMode) openResources(_ context.Context, s *Server) (_ resource
 	bin := trash.Open(s.store, s.logger)
 	vetRemoval := func(topic *meta.KafkaTopic) error { return admin.VetRemoval(m.config, s.policies, topic) }
 	m.files, err = filestore.Open(filestore.Options{
-		Dir: dir, Logger: s.logger, VetRemoval: vetRemoval,
+		Dir: dir, FS: m.fileSystem(), Logger: s.logger, VetRemoval: vetRemoval,
+		// A user has only 128 inotify instances by default, and tests run many brokers at once.
+		NoNotify:   m.config.Ephemeral,
 		Restorable: func(topic string, id meta.UUID) bool { return bin.Restorable(topic, id, time.Now()) },
 	})
 	if err != nil {
@@ -98,4 +109,9 @@ func (m *standaloneMode) openUsers(ctx context.Context, options auth.DirectoryOp
 	return users, nil
 }
 
-func (*standaloneMode) readyAttributes() []any { return nil }
+func (m *standaloneMode) readyAttributes() []any {
+	if m.config.Ephemeral {
+		return []any{slog.Bool("ephemeral", true)}
+	}
+	return nil
+}

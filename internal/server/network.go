@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"time"
 
 	"kaas/internal/base/limits"
 	"kaas/netio"
@@ -29,7 +30,7 @@ func (s *Server) startNetwork(context.Context) (err error) {
 	}
 	s.network, err = netio.Start(netio.Config{
 		Listeners: listeners, Logger: s.logger, Handler: faulty(s.broker), Storage: s.broker,
-		NumNetworkThreads:        eventLoops(int(s.config.NumNetworkThreads)),
+		NumNetworkThreads:        s.eventLoops(int(s.config.NumNetworkThreads)),
 		MaxRequestBytes:          s.config.SocketRequestMaxBytes,
 		ConnectionLimits:         s.connectionLimits(),
 		ConnectionsMaxIdleMs:     s.config.ConnectionsMaxIdleMs,
@@ -37,6 +38,8 @@ func (s *Server) startNetwork(context.Context) (err error) {
 		SocketSendBufferBytes:    int(s.config.SocketSendBufferBytes),
 		SocketReceiveBufferBytes: int(s.config.SocketReceiveBufferBytes),
 		KeepCongestionControl:    !s.config.SocketLocalRenoEnable,
+		SharedProcess:            s.embedded,
+		CloseLinger:              s.closeLinger(),
 	})
 	if err != nil {
 		return err
@@ -49,10 +52,23 @@ func (s *Server) startNetwork(context.Context) (err error) {
 	return nil
 }
 
+// closeLinger is short for an ephemeral broker. Idle clients do not notice its end, so each test
+// that still has one would take a second longer.
+func (s *Server) closeLinger() time.Duration {
+	if s.config.Ephemeral {
+		return 10 * time.Millisecond
+	}
+	return 0
+}
+
 // eventLoops is num.network.threads, at most one per processor. An event loop waits only for its
 // sockets, so additional loops would just take turns.
-func eventLoops(configured int) int {
-	return min(max(configured, 1), reserveSpareProcs())
+func (s *Server) eventLoops(configured int) int {
+	processors := usableCPUs
+	if !s.embedded {
+		processors = reserveSpareProcs
+	}
+	return min(max(configured, 1), processors())
 }
 
 // drain takes no new connections and answers what is in flight. Peers that do not

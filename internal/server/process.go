@@ -37,14 +37,16 @@ func userMaxProcs(value string) bool {
 	return err == nil && n > 0
 }
 
+func usableCPUs() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) }
+
 // reserveSpareProcs raises GOMAXPROCS by spareProcs, once, unless the user has set it. It returns
 // the number of CPUs that the broker can use.
 var reserveSpareProcs = sync.OnceValue(func() int {
-	procs := runtime.GOMAXPROCS(0)
+	cpus := usableCPUs()
 	if !userMaxProcs(os.Getenv("GOMAXPROCS")) {
-		runtime.GOMAXPROCS(procs + spareProcs)
+		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + spareProcs)
 	}
-	return min(procs, runtime.NumCPU())
+	return cpus
 })
 
 // profilerInUse is set while a broker pushes profiles. A process has only one CPU profiler, and

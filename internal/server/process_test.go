@@ -90,5 +90,5 @@ func serveAndReportProcs(t *testing.T) {
 	producers.Wait()
 	produceAndFetch(t, s, 1+clients*records)
 	testutil.Must(t, s.Shutdown(t.Context()))
-	fmt.Println("procs:", before, runtime.GOMAXPROCS(0), eventLoops(1<<20))
+	fmt.Println("procs:", before, runtime.GOMAXPROCS(0), s.eventLoops(1<<20))
 }

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -14,17 +13,11 @@ import (
 
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
-	"kaas/meta/config"
 )
 
 func startQuotaServer(t *testing.T, dir string, settings ...string) *Server {
 	t.Helper()
-	cfg, _, err := config.LoadBroker(nil, nil, append(settings, "listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "log.dirs="+dir))
-	testutil.Must(t, err)
-	s := newServer(cfg)
-	testutil.Must(t, s.Start(t.Context()))
-	t.Cleanup(func() { testutil.Must(t, s.Shutdown(context.Background())) })
-	return s
+	return mustStart(t, loadConfig(t, append(settings, "log.dirs="+dir)...))
 }
 
 // callAs uses a new connection, so that an earlier throttle does not delay the request.

@@ -38,6 +38,9 @@ type Options struct {
 	// Restarted says that the process has replaced itself after Ended. An empty log directory is then a
 	// lost mount, and not the first start of a cluster.
 	Restarted bool
+
+	// embedded is set by StartEmbedded.
+	embedded bool
 }
 
 // Server is one broker. Its methods must not be called concurrently.
@@ -52,6 +55,7 @@ type Server struct {
 	images   *meta.Images
 	quotas   *quota.Manager
 	console  consoleFeeds
+	embedded bool // the process belongs to a test, and is left as it is
 	// wrapResources lets a test intercept calls to the resource store.
 	wrapResources func(meta.ResourceStore) meta.ResourceStore
 
@@ -97,14 +101,18 @@ func New(o Options) *Server {
 		config: o.Config, logger: o.Logger, level: o.LogLevel, version: o.Version, mode: chooseMode(o),
 		health: &obs.Health{}, registry: obs.NewRegistry(), images: &meta.Images{}, ended: make(chan error, 1),
 	}
+	s.embedded = o.embedded
 	s.quotas = quota.NewManager(s.quotasOf)
+	s.health.NotReady("start", "the broker is starting")
 	return s
 }
+
+// Health is the state that /readyz shows. It may be called at any time.
+func (s *Server) Health() *obs.Health { return s.health }
 
 // Start returns when the broker accepts connections. If a step fails or ctx ends first,
 // Start stops what it has started. It must be called at most once.
 func (s *Server) Start(ctx context.Context) error {
-	s.health.NotReady("start", "the broker is starting")
 	processMetrics(s.registry, s.health, s.version)
 	for _, step := range []func(context.Context) error{
 		s.compilePolicies,

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"os"
 	"strings"
 	"testing"
@@ -88,9 +87,7 @@ func TestStreamsTopicsInDevMode(t *testing.T) {
 	cfg, _, err := config.LoadBroker(nil, nil, append([]string{"listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "num.partitions=3", `create.topic.policy=topic != "denied"`}, quickStreams...))
 	testutil.Must(t, err)
 	cfg.Dev = true
-	s := newServer(cfg)
-	testutil.Must(t, s.Start(t.Context()))
-	t.Cleanup(func() { testutil.Must(t, s.Shutdown(context.Background())) })
+	s := mustStart(t, cfg)
 	callAs(t, s, "app", &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("in")}}})
 
 	awaitStreamsStatus(t, s, "store", "", compactedChangelog)

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -54,9 +53,7 @@ spec:
 `), 0o600))
 	cfg, withCertificate := tlsTestConfig(t, "listeners=SSL://127.0.0.1:0", "ssl.client.auth=requested", "log.dirs="+dir,
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
-	s := newServer(cfg)
-	testutil.Must(t, s.Start(t.Context()))
-	t.Cleanup(func() { testutil.Must(t, s.Shutdown(context.Background())) })
+	s := mustStart(t, cfg)
 	anonymous := withCertificate.Clone()
 	anonymous.Certificates = nil
 	for i, c := range []struct {
