@@ -20,6 +20,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/server"
+	"kaas/internal/service/healthsocket"
 	"kaas/meta/config"
 	"kaas/obs"
 )
@@ -44,7 +45,10 @@ const brokerExamples = `  # Listen on :9092 and store data in ./kaas-data
   kaas broker --kubeconfig ~/.kube/config --namespace kafka
 
   # Keep everything in memory and auto-create topics
-  kaas broker --dev`
+  kaas broker --dev
+
+  # A broker for tests, on a free port, which removes its data when it stops
+  kaas broker --ephemeral --override listeners=PLAINTEXT://127.0.0.1:0`
 
 func brokerCommand() *cobra.Command {
 	var overrides []string
@@ -71,7 +75,12 @@ a cluster, and node.id defaults to the ordinal in MY_POD_NAME. See docs/kubernet
 
 With --dev, everything is kept in memory and topics are auto-created. DeleteTopics and
 DeleteRecords work. Requests that write resources (CreateTopics, config changes,
-passwords) are refused. ACLs are accepted but not stored.`,
+passwords) are refused. ACLs are accepted but not stored.
+
+With --ephemeral, the broker serves the whole admin API as Kafka does, but keeps
+nothing. It does not sync, a new group does not wait for more members, and its data is
+in a temporary directory that it removes when it stops. That directory is in $TMPDIR,
+or in log.dirs if that is set, which must then hold no data. See docs/in-tests.md.`,
 		Example: brokerExamples,
 		Args:    oneFile,
 		RunE: func(cmd *cobra.Command, files []string) error {
@@ -106,26 +115,30 @@ passwords) are refused. ACLs are accepted but not stored.`,
 	}
 	cmd.Flags().StringArrayVar(&overrides, "override", nil, "a `key=value` that overrides the file and the environment; may be repeated")
 	cmd.Flags().BoolVar(&mode.dev, "dev", false, "keep everything in memory; topics are auto-created and can be deleted")
+	cmd.Flags().BoolVar(&mode.ephemeral, "ephemeral", false, "for tests: do not sync, and remove all data at the end")
 	cmd.Flags().StringVar(&mode.kubeconfig, "kubeconfig", "", "run in cluster mode, with the resources of the Kubernetes API server that this `file` names")
 	cmd.Flags().StringVar(&mode.namespace, "namespace", "", "the `namespace` of the resources in cluster mode; by default that of the kubeconfig or the pod")
 	cmd.Flags().BoolVar(&mode.standalone, "standalone", false, "keep resources in files even if MY_POD_NAME is set or the directory was used in cluster mode")
 	return cmd
 }
 
-// modeFlags choose between standalone, dev and cluster mode.
+// modeFlags choose between standalone, ephemeral, dev and cluster mode.
 type modeFlags struct {
 	dev, standalone       bool
+	ephemeral             bool
 	kubeconfig, namespace string
 }
 
 // connect returns the client for cluster mode, or nil for the other modes. It makes no network call.
 func (f modeFlags) connect(cmd *cobra.Command, podName string, logger *slog.Logger) (*kubeclient.Client, error) {
-	local := f.dev || f.standalone
+	local := f.dev || f.standalone || f.ephemeral
 	switch {
 	case cmd.Flags().Changed("kubeconfig") && f.kubeconfig == "":
 		return nil, errors.New("--kubeconfig is empty; give it the path of a kubeconfig file")
 	case f.dev && f.standalone:
 		return nil, errors.New("--dev and --standalone select different modes; use one of them")
+	case f.ephemeral && (f.dev || f.standalone || f.kubeconfig+f.namespace != ""):
+		return nil, errors.New("--ephemeral is a mode of its own; remove it, or --dev, --standalone, --kubeconfig and --namespace")
 	case f.dev && f.kubeconfig+f.namespace != "":
 		return nil, errors.New("--dev has no Kubernetes resources; remove --dev, or --kubeconfig and --namespace")
 	case f.standalone && f.kubeconfig+f.namespace != "":
@@ -178,10 +191,23 @@ func stopSignals() []os.Signal {
 }
 
 // serve runs a broker until a signal ends it.
-func serve(options server.Options, started time.Time) error {
+func serve(options server.Options, started time.Time) (err error) {
 	logger := options.Logger
 	signals := make(chan os.Signal, 2) // two: the second one must not be lost while the first is handled
 	signal.Notify(signals, stopSignals()...)
+	// The directories come after the handler, so that no signal leaves them behind.
+	var temporary server.EphemeralDirs
+	if options.Config.Ephemeral {
+		if options.Config, temporary, err = server.MakeEphemeralDirs(options.Config); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, temporary.Remove()) }()
+		// A test harness may close the log's pipe after the line "ready". The next line would
+		// then end the process, and leave the directories.
+		signal.Ignore(syscall.SIGPIPE)
+		logger.Warn("this broker is ephemeral and keeps nothing: "+
+			"it does not sync, and removes all data when it stops", slog.Any("logDirs", temporary))
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	stopping := make(chan os.Signal, 1)
@@ -190,10 +216,15 @@ func serve(options server.Options, started time.Time) error {
 		first := time.Now() // before the stop is logged: who has read that and waited sends no echo
 		stopping <- received
 		cancel() // a start that is still under way ends here
-		os.Exit(awaitForcedExit(signals, first, limits.ForcedExitTimeout, logger))
+		status := awaitForcedExit(signals, first, limits.ForcedExitTimeout, logger)
+		if err := temporary.Remove(); err != nil {
+			logger.Error("temporary data is left behind", slog.Any("error", err))
+		}
+		os.Exit(status)
 	}()
 
 	s := server.New(options)
+	defer healthsocket.Serve(s.Health().State, logger)()
 	go restartWhenEnded(s.Ended(), ctx.Done(), started, logger)
 	if err := s.Start(ctx); err != nil {
 		if ctx.Err() != nil {

@@ -23,6 +23,9 @@ const restartedVariable = "KAAS_RESTARTED"
 
 // loadBroker loads the configuration. In cluster mode node.id defaults to the ordinal of a StatefulSet's pod.
 func loadBroker(files, overrides []string, mode modeFlags, podName string) (*config.Broker, []config.Warning, error) {
+	if mode.ephemeral {
+		return config.LoadEphemeral(files, os.Environ(), overrides)
+	}
 	cfg, warnings, err := config.LoadBroker(files, os.Environ(), overrides)
 	if err != nil || mode.dev || mode.standalone || cfg.IsSet("node.id") {
 		return cfg, warnings, err

@@ -10,7 +10,7 @@ import (
 
 // serverCommands only say that they need Linux.
 func serverCommands() (commands []*cobra.Command) {
-	for _, name := range []string{"broker", "operator", "trash", "import", "doctor", "bench", "backup", "restore"} {
+	for _, name := range []string{"broker", "operator", "health", "trash", "import", "doctor", "bench", "backup", "restore"} {
 		commands = append(commands, &cobra.Command{
 			Use: name, Hidden: true, DisableFlagParsing: true,
 			RunE: func(*cobra.Command, []string) error {

@@ -18,6 +18,10 @@ func TestModeFlagsThatCannotWork(t *testing.T) {
 		{"", "--dev --kubeconfig " + bad, "--dev has no Kubernetes resources"},
 		{"", "--standalone --kubeconfig " + bad, "--standalone has no Kubernetes resources"},
 		{"", "--dev --standalone", "different modes"},
+		{"", "--ephemeral --dev", "a mode of its own"},
+		{"", "--ephemeral --standalone", "a mode of its own"},
+		{"", "--ephemeral --kubeconfig " + bad, "a mode of its own"},
+		{"", "--ephemeral --override object.storage.url=s3://bucket", "makes no backup"},
 		{"", "--namespace kafka", "add --kubeconfig"},
 		{"", "--kubeconfig=", "--kubeconfig is empty"},
 		{"", "--kubeconfig " + bad, bad},
@@ -39,7 +43,7 @@ func TestModeFlagsThatCannotWork(t *testing.T) {
 
 func TestLocalModesIgnoreThePodName(t *testing.T) {
 	t.Parallel()
-	for _, flags := range []modeFlags{{dev: true}, {standalone: true}} {
+	for _, flags := range []modeFlags{{dev: true}, {standalone: true}, {ephemeral: true}} {
 		if client, err := flags.connect(brokerCommand(), "kaas-0", nil); client != nil || err != nil {
 			t.Errorf("%+v: got %v, %v", flags, client, err)
 		}

@@ -15,6 +15,7 @@ import (
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/k8s/operator"
 	"kaas/internal/server"
+	"kaas/internal/service/healthsocket"
 	"kaas/meta/config"
 	"kaas/obs"
 )
@@ -80,6 +81,7 @@ func operate(options operator.Options) error {
 	if err != nil {
 		return err
 	}
+	defer healthsocket.Serve(o.Health().State, options.Logger)()
 	server.LimitHeap()
 	if err := o.Run(ctx); err != nil {
 		return err

@@ -63,7 +63,7 @@ func startProcess(t *testing.T, args ...string) *process {
 func startCommand(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
 	p := &process{t: t, cmd: cmd, ready: make(chan map[string]any, 1), done: make(chan struct{})}
-	p.cmd.Env = append(os.Environ(), runAsProgram+"=1")
+	p.cmd.Env = append(p.cmd.Environ(), runAsProgram+"=1")
 	p.cmd.Dir = t.TempDir()
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	stderr, err := p.cmd.StderrPipe()

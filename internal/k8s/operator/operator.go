@@ -68,6 +68,9 @@ func New(o Options) (*Operator, error) {
 	return op, nil
 }
 
+// Health is the state that /readyz shows. It may be called at any time.
+func (o *Operator) Health() *obs.Health { return o.health }
+
 // Run takes part in the election until ctx ends, and then releases the Lease. Failures of the API
 // server are retried and never end it. It must be called at most once.
 func (o *Operator) Run(ctx context.Context) error {
