@@ -53,7 +53,7 @@ var (
 	components = union(bottom, storage, stateMachines,
 		dirs("netio", "codec", "meta", "auth", "quota", "policy", "internal/security"))
 
-	testkit = dirs("internal/testkit", "coord/coordtest", "kube/kubetest")
+	testkit = dirs("internal/testkit", "coord/coordtest", "kube/kubetest", "kaastest")
 	drivers = dirs("e2e", "bench", "cmd/kaas-bench")
 	product = module.without(testkit, drivers)
 )
@@ -63,7 +63,7 @@ func TestPackagesAreGrouped(t *testing.T) {
 	t.Parallel()
 	groups := []string{"archive", "base", "cluster", "k8s", "message", "security", "server", "service",
 		"share", "testkit", "tools"}
-	topLevel := union(components, drivers, dirs(".", "admin", "broker", "cmd", "kube"))
+	topLevel := union(components, drivers, dirs(".", "admin", "broker", "cmd", "kube", "kaastest"))
 	for _, dir := range packageDirs(t) {
 		path := strings.Split(dir, "/")
 		grouped := topLevel("kaas/" + dir)

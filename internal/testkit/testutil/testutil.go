@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 )
@@ -80,6 +81,19 @@ func ResidentBytes(t testing.TB) int64 {
 	_, err = fmt.Sscan(string(text), &size, &resident)
 	Must(t, err)
 	return resident * int64(os.Getpagesize())
+}
+
+// CodeBlock returns the first fenced block of a language in a Markdown file.
+func CodeBlock(t testing.TB, path, language string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	Must(t, err)
+	_, rest, _ := strings.Cut(string(text), "\n```"+language+"\n")
+	block, _, found := strings.Cut(rest, "\n```\n")
+	if !found {
+		t.Fatalf("%s has no block of %s", path, language)
+	}
+	return block + "\n"
 }
 
 // MemoryDir is t.TempDir on tmpfs if possible, where syncs cost nothing.
