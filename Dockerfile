@@ -1,5 +1,6 @@
-# docker build -t kaas .
-# `make dist` builds an equivalent image without a Docker engine; keep tools/dist/image.go in step.
+# The production image:                docker build -t kaas .
+# The test image, for Testcontainers:  docker build -t kaas-test:8.0.0 --target test .
+# `make dist` and `make test-image` build equivalent images without a Docker engine; keep tools/dist in step.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
@@ -14,7 +15,7 @@ RUN make install DESTDIR=/image PREFIX=/usr \
 # the common Kafka images. Group 0 is the group of any other --user.
 RUN umask 002 && mkdir -p /volumes/data /volumes/var/lib/kafka/data /volumes/bitnami/kafka/data /volumes/kafka/data
 
-FROM scratch
+FROM scratch AS production
 COPY --from=build /image/ /
 COPY --from=build --chown=65532:0 /volumes/ /
 USER 65532:65532
@@ -23,5 +24,22 @@ ENV PATH=/usr/bin KAAS_IMAGE=true
 WORKDIR /data
 VOLUME /data
 EXPOSE 9092 8080
+# Failures do not count during the start period, which leaves time for recovery after a crash.
+HEALTHCHECK --interval=5s --timeout=5s --start-period=10m0s CMD ["/usr/bin/kaas", "health"]
 ENTRYPOINT ["/usr/bin/kaas"]
 CMD ["broker"]
+
+FROM golang:1.26 AS test-files
+RUN apt-get update && apt-get install -y --no-install-recommends bash-static busybox-static
+COPY deploy/test-image /src
+RUN /src/assemble /files
+
+FROM production AS test
+COPY --from=test-files /files/ /
+# Testcontainers for Node would wait for the first check, and so for a whole interval.
+HEALTHCHECK NONE
+ENTRYPOINT ["/usr/bin/kaas-entrypoint"]
+CMD ["broker"]
+
+# The last stage is the default.
+FROM production

@@ -12,7 +12,7 @@ INSTALL_DIR = $(DESTDIR)$(if $(filter ~ ~/%,$(firstword $(PREFIX))),$(subst ~,$(
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 PACKAGER_FLAGS = -version '$(VERSION)' -time '$(SOURCE_DATE_EPOCH)'
 
-.PHONY: install uninstall dist image packages
+.PHONY: install uninstall dist image test-image packages
 
 install: build kaas-bench
 	mkdir -p '$(INSTALL_DIR)'
@@ -31,6 +31,14 @@ dist: bin/dist $(ARCHS:%=bin/kaas-linux-%) $(ARCHS:%=bin/kaas-linux-%-bench) $(C
 IMAGE_FILE ?= bin/kaas.oci.tar
 image: bin/dist $(if $(BINARY),,build kaas-bench)
 	bin/dist image $(PACKAGER_FLAGS) -name '$(IMAGE)' -out '$(IMAGE_FILE)' $(if $(BINARY),'$(BINARY)',-bench kaas)
+
+# The image for Testcontainers, for this machine's architecture. It needs Debian's bash-static and busybox-static.
+# The modules take the tag for a version of Confluent Platform.
+TEST_IMAGE      ?= kaas-test:8.0.0
+TEST_IMAGE_FILE ?= bin/kaas-test.oci.tar
+test-image: bin/dist $(if $(BINARY),,build)
+	rm -rf bin/test-image && deploy/test-image/assemble bin/test-image
+	bin/dist image $(PACKAGER_FLAGS) -name '$(TEST_IMAGE)' -out '$(TEST_IMAGE_FILE)' -test bin/test-image '$(or $(BINARY),kaas)'
 
 bin/kaas-linux-%-bench: FORCE
 	GOOS=linux GOARCH=$* $(BUILD) -o $@ ./cmd/kaas-bench

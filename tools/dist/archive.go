@@ -17,6 +17,7 @@ type entry struct {
 	mode  int64
 	owner int // the user; the group is 0
 	data  []byte
+	link  string // the target of a symbolic link
 }
 
 func tarOf(entries []entry, modified time.Time) ([]byte, error) {
@@ -26,6 +27,9 @@ func tarOf(entries []entry, modified time.Time) ([]byte, error) {
 		header := tar.Header{Typeflag: tar.TypeReg, Name: e.name, Mode: e.mode, Uid: e.owner, Size: int64(len(e.data)), ModTime: modified}
 		if strings.HasSuffix(e.name, "/") {
 			header.Typeflag = tar.TypeDir
+		}
+		if e.link != "" {
+			header.Typeflag, header.Linkname = tar.TypeSymlink, e.link
 		}
 		if err := w.WriteHeader(&header); err != nil {
 			return nil, err

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/distribution/reference"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -36,6 +37,9 @@ func packImage(b build, name string) ([]byte, error) {
 		return nil, fmt.Errorf("image name %q must have the form NAME:TAG", name)
 	}
 	image, err := newImage(b)
+	if err == nil && b.testFiles != nil {
+		image, err = newTestImage(image, b)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -71,15 +75,6 @@ func newImage(b build) (v1.Image, error) {
 		"var/", "var/lib/", "var/lib/kafka/", "var/lib/kafka/data/"} {
 		entries = append(entries, entry{name: dir, mode: 0o775, owner: imageUser})
 	}
-	root, err := tarOf(entries, b.time)
-	if err != nil {
-		return nil, err
-	}
-	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(root)), nil }
-	layer, err := tarball.LayerFromOpener(open, tarball.WithMediaType(types.OCILayer), tarball.WithCompressedCaching)
-	if err != nil {
-		return nil, err
-	}
 	created := v1.Time{Time: b.time}
 	base := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	image, err := mutate.ConfigFile(base, &v1.ConfigFile{
@@ -88,6 +83,10 @@ func newImage(b build) (v1.Image, error) {
 			User:       fmt.Sprintf("%d:%[1]d", imageUser),
 			Entrypoint: []string{"/usr/bin/kaas"},
 			Cmd:        []string{"broker"},
+			Healthcheck: &v1.HealthConfig{
+				Test:     []string{"CMD", "/usr/bin/kaas", "health"},
+				Interval: 5 * time.Second, Timeout: 5 * time.Second, StartPeriod: 10 * time.Minute,
+			},
 			// A KAFKA_ variable would override a mounted file.
 			Env:          []string{"PATH=/usr/bin", "KAAS_IMAGE=true"},
 			WorkingDir:   "/data",
@@ -99,7 +98,21 @@ func newImage(b build) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	return mutate.Append(image, mutate.Addendum{Layer: layer, History: v1.History{Created: created, CreatedBy: "make dist"}})
+	return withLayer(image, entries, b.time)
+}
+
+func withLayer(image v1.Image, entries []entry, created time.Time) (v1.Image, error) {
+	root, err := tarOf(entries, created)
+	if err != nil {
+		return nil, err
+	}
+	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(root)), nil }
+	layer, err := tarball.LayerFromOpener(open, tarball.WithMediaType(types.OCILayer), tarball.WithCompressedCaching)
+	if err != nil {
+		return nil, err
+	}
+	history := v1.History{Created: v1.Time{Time: created}, CreatedBy: "make dist"}
+	return mutate.Append(image, mutate.Addendum{Layer: layer, History: history})
 }
 
 // rootCertificates returns Mozilla's trust store as pinned in go.mod. The build machine's store

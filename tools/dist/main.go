@@ -2,9 +2,10 @@
 // or `make image`.
 //
 //	dist all   -version V -time SECONDS -out DIR [-client BINARY]... BINARY...
-//	dist image -version V -time SECONDS -out FILE [-name NAME:TAG] [-bench] BINARY
+//	dist image -version V -time SECONDS -out FILE [-name NAME:TAG] [-bench] [-test DIR] BINARY
 //
 // The file BINARY-bench is packed as kaas-bench: always by all, and by image with -bench.
+// With -test it is the test image, and DIR is what deploy/test-image/assemble has written.
 // A -client is a binary for macOS or Windows. The architecture is read from each binary.
 // Equal inputs give equal bytes.
 package main
@@ -38,6 +39,8 @@ type build struct {
 	arch    string // Go, Debian and OCI agree on amd64 and arm64
 	version string
 	time    time.Time
+	// testFiles make the image the test image.
+	testFiles []entry
 }
 
 func (b build) benchPath() string { return b.path + "-bench" }
@@ -74,6 +77,7 @@ func run(args []string) error {
 	out := flags.String("out", "", "directory (all) or file (image) to write")
 	name := flags.String("name", "", "NAME:TAG for the command image (default kaas:VERSION)")
 	bench := flags.Bool("bench", false, "the command image also packs BINARY-bench, as kaas-bench")
+	testDir := flags.String("test", "", "the command image packs the test image, with the files of this `directory`")
 	var clients []build
 	flags.Func("client", "the command all also packs this `binary` for macOS or Windows; may be repeated", func(path string) error {
 		b, err := readClient(path)
@@ -83,7 +87,7 @@ func run(args []string) error {
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
-	if *out == "" || flags.NArg() == 0 || args[0] == "image" && flags.NArg() != 1 || args[0] == "all" && *name != "" {
+	if *out == "" || flags.NArg() == 0 || args[0] == "image" && flags.NArg() != 1 || args[0] == "all" && *name+*testDir != "" {
 		return usage
 	}
 	if !validVersion.MatchString(*version) {
@@ -113,6 +117,11 @@ func run(args []string) error {
 			builds = append(builds, b)
 		}
 		return packAll(builds, *out)
+	}
+	if *testDir != "" {
+		if err := builds[0].readTestFiles(*testDir); err != nil {
+			return err
+		}
 	}
 	image, err := packImage(builds[0], *name)
 	if err != nil {
