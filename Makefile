@@ -67,7 +67,7 @@ bin/actionlint: tools/actionlint/go.mod tools/actionlint/go.sum
 	@touch $@
 
 # The tags that only add test files, so that one pass of a linter sees them all.
-TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,faults,pyroscope,objectstorage,power
+TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,containers,faults,pyroscope,objectstorage,power
 
 # Not every system call of amd64 exists on arm64. Packages that link client-go are left to make dist, which make nightly runs.
 SYSCALL_PACKAGES = $$($(GO) list -f '{{.Name}} {{.ImportPath}} {{.Imports}}|{{.Deps}}' ./... | \
@@ -209,5 +209,5 @@ fuzz-short:
 clean:
 	rm -rf kaas kaas-bench bin dist
 
-include deploy/packages.mk deploy/pods.mk deploy/movein.mk deploy/gosec.mk deploy/model.mk deploy/faults.mk deploy/sshfs.mk deploy/console.mk deploy/objectstorage.mk
+include deploy/packages.mk deploy/pods.mk deploy/containers.mk deploy/movein.mk deploy/gosec.mk deploy/model.mk deploy/faults.mk deploy/sshfs.mk deploy/console.mk deploy/objectstorage.mk
 include deploy/nightly.mk

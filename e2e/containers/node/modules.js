@@ -1,0 +1,51 @@
+// Starts an image with the Kafka module of Testcontainers for Node, in each of its modes, and sends
+// a record to a consumer group. It prints "ok VARIANT" for each.
+//
+// Usage: modules.js IMAGE OLDER_IMAGE STORES
+// OLDER_IMAGE has a tag below 8, for which the module starts ZooKeeper. STORES has the test keys.
+const fs = require("node:fs");
+const { KafkaContainer } = require("@testcontainers/kafka");
+const { Kafka, logLevel } = require("kafkajs");
+
+const [image, olderImage, stores] = process.argv.slice(2);
+
+async function roundTrip(variant, container, port, security = {}) {
+  const started = await container.start();
+  const brokers = [`${started.getHost()}:${started.getMappedPort(port)}`];
+  const kafka = new Kafka({ brokers, logLevel: logLevel.WARN, ...security });
+
+  const producer = kafka.producer();
+  await producer.connect();
+  await producer.send({ topic: "orders", messages: [{ value: variant }] });
+  await producer.disconnect();
+
+  const consumer = kafka.consumer({ groupId: "billing", maxWaitTimeInMs: 100 });
+  await consumer.connect();
+  await consumer.subscribe({ topic: "orders", fromBeginning: true });
+  const value = await new Promise((resolve, reject) => {
+    consumer.run({ eachMessage: async ({ message }) => resolve(message.value) }).catch(reject);
+  });
+  await consumer.disconnect();
+  await started.stop();
+  console.log(`ok ${value}`);
+}
+
+async function main() {
+  await roundTrip("kraft", new KafkaContainer(image), 9093);
+  await roundTrip("zookeeper", new KafkaContainer(olderImage), 9093);
+
+  const secure = new KafkaContainer(image).withSaslSslListener({
+    port: 9096,
+    sasl: { mechanism: "SCRAM-SHA-512", user: { name: "app", password: "app-secret" } },
+    keystore: { content: fs.readFileSync(`${stores}/keytool.p12`), passphrase: "store-secret" },
+  });
+  await roundTrip("sasl", secure, 9096, {
+    ssl: { ca: [fs.readFileSync(`${stores}/ca.pem`)] },
+    sasl: { mechanism: "scram-sha-512", username: "app", password: "app-secret" },
+  });
+}
+
+main().catch((error) => {
+  console.error(error);
+  process.exit(1);
+});

@@ -1,0 +1,116 @@
+//go:build containers
+
+package containers
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"kaas/internal/testkit/testutil"
+)
+
+// healthChecks are those of Compose files for the images of Apache, Confluent and Bitnami.
+var healthChecks = []string{
+	"nc -z localhost 9092",
+	"nc -vz -w 1 127.0.0.1 9092",
+	"nc localhost 9092 -z -w2",
+	"echo >/dev/tcp/localhost/9092",
+	"kafka-topics --bootstrap-server localhost:9092 --list",
+	"kafka-topics.sh --list --bootstrap-server=localhost:9092",
+	"/bin/kafka-topics --list --bootstrap-server PLAINTEXT://localhost:9092 --command-config /dev/null",
+	"/opt/kafka/bin/kafka-topics.sh --bootstrap-server localhost:9092 --list",
+	"/opt/bitnami/kafka/bin/kafka-topics.sh --bootstrap-server localhost:9092 --list",
+	"kafka-broker-api-versions --bootstrap-server localhost:9092",
+	"/opt/kafka/bin/kafka-broker-api-versions.sh --bootstrap-server=localhost:9092",
+	"kaas health",
+}
+
+func TestHealthChecksFollowTheBroker(t *testing.T) {
+	t.Parallel()
+	c := start(t, "--env=KAFKA_CREATE_TOPICS=orders:3:1", testImage, "sh", "-c", "sleep 3600")
+	for _, check := range healthChecks {
+		if output, err := c.try("sh", "-c", check); err == nil || !strings.Contains(err.Error(), "exit status 1") {
+			t.Errorf("without a broker, %s ends with %v: %s", check, err, output)
+		}
+	}
+	run(t, "docker", "exec", "--detach", string(c), "/etc/kafka/docker/run")
+	c.run(t, "kaas", "health", "--wait", "1m")
+	for _, check := range healthChecks {
+		c.run(t, "sh", "-c", check)
+	}
+
+	c.run(t, "sh", "-c", "echo one | kaas produce orders && kaas consume orders --group g --from-beginning --exit")
+	for command, want := range map[string]string{
+		"kafka-topics --list":                    "__consumer_offsets\norders",
+		"kafka-topics --list --exclude-internal": "orders",
+		"kafka-broker-api-versions":              "127.0.0.1:9092 (id: 1)",
+	} {
+		if got := c.run(t, "sh", "-c", command+" --bootstrap-server 127.0.0.1:9092"); got != want {
+			t.Errorf("%s prints %q, want %q", command, got, want)
+		}
+	}
+}
+
+func TestOtherUsesNameTheCommandOfKaas(t *testing.T) {
+	t.Parallel()
+	c := start(t, testImage)
+	for command, want := range map[string]string{
+		"kafka-topics --bootstrap-server localhost:9092 --create --topic a": "kaas topics create",
+		"kafka-topics.sh --describe":                                        "kaas topics describe",
+		"kafka-topics --list --topic a":                                     "kaas topics --help",
+		"kafka-topics --list --bootstrap-server":                            "kaas topics --help",
+		"kafka-topics":                                                      "kaas topics --help",
+		"kafka-broker-api-versions.sh --version":                            "kaas cluster",
+		"kafka-console-consumer.sh --topic a":                               "kaas consume",
+		"nc localhost 9092":                                                 "kaas health",
+		"nc -z localhost":                                                   "kaas health",
+		"nc -l -p 80":                                                       "kaas health",
+		"kafka-storage format --feature a=1":                                "--feature is not supported",
+	} {
+		output, err := c.try("sh", "-c", command)
+		if err == nil {
+			t.Errorf("%s succeeds", command)
+		}
+		mustContain(t, output, want)
+	}
+}
+
+func TestEntrypointOfTheTestImage(t *testing.T) {
+	t.Parallel()
+	for _, arguments := range [][]string{nil, {"broker", "--ephemeral"}} {
+		c := start(t, slices.Concat([]string{testImage}, arguments)...)
+		testutil.Await(t, "the log has Kafka's phrase", func() bool {
+			return strings.Contains(c.log(t), "Transitioning from RECOVERY to RUNNING")
+		})
+		c.run(t, "sh", "-c", "echo secret | kaas users set ann")
+		run(t, "docker", "stop", "--time=60", string(c))
+		if status := c.inspect(t, "{{.State.ExitCode}}"); status != "0" {
+			t.Errorf("%v: the container ends with the status %s", arguments, status)
+		}
+	}
+	mustContain(t, run(t, "docker", "run", "--rm", testImage, "groups", "--help"), "kaas groups")
+
+	output, err := try("docker", "run", "--rm", "--env=KAFKA_NUM_PARTITIONS=many", testImage)
+	if err == nil || strings.Contains(output, "RUNNING") {
+		t.Errorf("a broker with a bad setting ends with %v:\n%s", err, output)
+	}
+	mustContain(t, output, "KAFKA_NUM_PARTITIONS")
+}
+
+// No test can build the Dockerfile, because it needs a registry.
+func TestDockerfileHasTheSettingsOfTheImages(t *testing.T) {
+	t.Parallel()
+	dockerfile, err := os.ReadFile("../../Dockerfile")
+	testutil.Must(t, err)
+	const entrypoint = "\nENTRYPOINT {{json .Config.Entrypoint}}\nCMD {{json .Config.Cmd}}"
+	for image, format := range map[string]string{
+		productionImage: "{{with .Config.Healthcheck}}HEALTHCHECK --interval={{.Interval}} --timeout={{.Timeout}} " +
+			"--start-period={{.StartPeriod}} {{index .Test 0}} {{json (slice .Test 1)}}{{end}}" + entrypoint,
+		testImage: "HEALTHCHECK {{index .Config.Healthcheck.Test 0}}" + entrypoint,
+	} {
+		lines := run(t, "docker", "image", "inspect", "--format", format, image)
+		mustContain(t, string(dockerfile), "\n"+strings.ReplaceAll(lines, `","`, `", "`)+"\n")
+	}
+}
