@@ -75,6 +75,7 @@ func knownScenarios() []scenario {
 	known := append(slices.Concat(headlineScenarios(), scenarios()),
 		scenario{"monitoring", "CPU of produce with a scraper and an open console, against without", 35, 0, monitoringCost},
 		scenario{"scrape", "a scrape of 10,000 partitions with consumer lag in each", 20, 0, scrapeCost},
+		scenario{goals.FirstUse, "an ephemeral broker from exec to a group's first record and a first transaction, against Kafka", 90, 0, firstUses},
 		scenario{"cli", "kaas topics list, against kafka-topics --list", 15, 0, listTopics},
 		scenario{searchScenario, "kaas consume --grep against kcat and grep, and produce beside a search in the console", 150, 0, searchSpeed},
 		scenario{"doctor", "kaas doctor, against a plain read of the same files", 25, 0, doctorSpeed},

@@ -36,6 +36,10 @@ var targets = []target{
 	ratioTarget("own-steady", CPUShare, BaseSide, 0.75),
 	ratioTarget("cloud-recovery", RecoveryTime, BaseSide, 1.5),
 	ratioTarget("own-takeover", TakeoverTime, BaseSide, 1.5),
+	ratioTarget(FirstUse, FirstReadTime, "kafka", 0.05),
+	ratioTarget(FirstUse, FirstCommitTime, "kafka", 0.05),
+	ratioTarget(FirstUse, FirstReadMemory, "kafka", 0.15),
+	ratioTarget(FirstUse, FirstCommitMemory, "kafka", 0.15),
 }
 
 func (t target) covers(f Figure) bool {
