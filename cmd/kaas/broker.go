@@ -137,8 +137,10 @@ func (f modeFlags) connect(cmd *cobra.Command, podName string, logger *slog.Logg
 		return nil, errors.New("--kubeconfig is empty; give it the path of a kubeconfig file")
 	case f.dev && f.standalone:
 		return nil, errors.New("--dev and --standalone select different modes; use one of them")
-	case f.ephemeral && (f.dev || f.standalone || f.kubeconfig+f.namespace != ""):
-		return nil, errors.New("--ephemeral is a mode of its own; remove it, or --dev, --standalone, --kubeconfig and --namespace")
+	case f.ephemeral && (f.dev || f.standalone):
+		return nil, errors.New("--ephemeral, --dev and --standalone select different modes; use one of them")
+	case f.ephemeral && f.kubeconfig+f.namespace != "":
+		return nil, errors.New("--ephemeral has no Kubernetes resources; remove --ephemeral, or --kubeconfig and --namespace")
 	case f.dev && f.kubeconfig+f.namespace != "":
 		return nil, errors.New("--dev has no Kubernetes resources; remove --dev, or --kubeconfig and --namespace")
 	case f.standalone && f.kubeconfig+f.namespace != "":

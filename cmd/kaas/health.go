@@ -63,7 +63,8 @@ func awaitHealth(ctx context.Context, pid int, wait time.Duration) error {
 	defer cancel()
 	for {
 		err := healthsocket.Check(pid)
-		if err == nil || errors.Is(err, healthsocket.ErrSeveral) || !pace.Sleep(ctx, healthPoll) {
+		final := errors.Is(err, healthsocket.ErrSeveral) || errors.Is(err, healthsocket.ErrNoProcess)
+		if err == nil || final || !pace.Sleep(ctx, healthPoll) {
 			return err
 		}
 	}

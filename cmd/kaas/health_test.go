@@ -33,5 +33,5 @@ func TestHealthCommand(t *testing.T) {
 
 	first.signal(syscall.SIGTERM)
 	first.awaitExit()
-	expect(1, "is not a running broker", pid)
+	expect(1, "there is no process "+pid, "--wait", "1h", pid)
 }

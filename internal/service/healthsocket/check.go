@@ -14,8 +14,11 @@ import (
 	"time"
 )
 
-// ErrSeveral says that Check needs a pid.
-var ErrSeveral = errors.New("several brokers or operators run here")
+// These errors of Check do not pass by waiting.
+var (
+	ErrSeveral   = errors.New("several brokers or operators run here")
+	ErrNoProcess = errors.New("there is no process")
+)
 
 // Check returns nil if the process is ready. With pid 0 it asks the only one in this pid namespace.
 func Check(pid int) error {
@@ -30,6 +33,10 @@ func Check(pid int) error {
 	}
 	text, err := ask(prefix, pid)
 	if errors.Is(err, syscall.ECONNREFUSED) {
+		// Signal 0 only asks whether the process exists.
+		if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
+			return fmt.Errorf("%w %d; if the broker has ended, its log says why", ErrNoProcess, pid)
+		}
 		return fmt.Errorf("process %d is not a running broker or operator", pid)
 	}
 	if err != nil {
