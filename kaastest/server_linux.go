@@ -59,7 +59,7 @@ func (s setup) brokerConfig(logger *slog.Logger) (*config.Broker, error) {
 	for _, warning := range warnings {
 		// Nobody reads the log of a test that passes.
 		if warning.IsUnknownKey() {
-			return nil, errors.New(fromOption(warning.Message))
+			return nil, errors.New(strings.Replace(fromOption(warning.Message), ": it has no effect", "", 1))
 		}
 		logger.Warn(fromOption(warning.Message))
 	}
@@ -71,8 +71,7 @@ func (s setup) load(defaults ...string) (*config.Broker, []config.Warning, error
 	settings := server.EmbeddedSettings(defaults...)
 	for _, setting := range s.settings {
 		if setting.key == "" || strings.Contains(setting.key, "=") {
-			return nil, nil, fmt.Errorf("WithConfig: %q is not a key; give the key and the value separately",
-				config.RedactSetting(setting.key))
+			return nil, nil, errors.New("WithConfig: a key is empty or has a =; give key and value separately")
 		}
 		settings = append(settings, setting.key+"="+setting.value)
 	}
