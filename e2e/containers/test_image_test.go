@@ -53,6 +53,16 @@ func TestHealthChecksFollowTheBroker(t *testing.T) {
 	}
 }
 
+// Compose files often advertise a port of the host, which the container itself cannot reach.
+func TestListingTopicsNeedsOnlyTheBootstrapAddress(t *testing.T) {
+	t.Parallel()
+	c := start(t, "--env=KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:19092", "--env=KAFKA_CREATE_TOPICS=orders", testImage)
+	c.run(t, "kaas", "health", "--wait", "1m")
+	if got := c.run(t, "kafka-topics", "--list", "--exclude-internal", "--bootstrap-server=localhost:9092"); got != "orders" {
+		t.Errorf("it prints %q", got)
+	}
+}
+
 func TestOtherUsesNameTheCommandOfKaas(t *testing.T) {
 	t.Parallel()
 	c := start(t, testImage)
@@ -64,6 +74,7 @@ func TestOtherUsesNameTheCommandOfKaas(t *testing.T) {
 		"kafka-topics":                                                      "kaas topics --help",
 		"kafka-broker-api-versions.sh --version":                            "kaas cluster",
 		"kafka-console-consumer.sh --topic a":                               "kaas consume",
+		"cub kafka-ready -b localhost:9092 1 20":                            "kaas health",
 		"nc localhost 9092":                                                 "kaas health",
 		"nc -z localhost":                                                   "kaas health",
 		"nc -l -p 80":                                                       "kaas health",
@@ -79,7 +90,9 @@ func TestOtherUsesNameTheCommandOfKaas(t *testing.T) {
 
 func TestEntrypointOfTheTestImage(t *testing.T) {
 	t.Parallel()
-	for _, arguments := range [][]string{nil, {"broker", "--ephemeral"}} {
+	for _, arguments := range [][]string{
+		nil, {"broker", "--ephemeral"}, {"/opt/bitnami/scripts/kafka/entrypoint.sh", "/opt/bitnami/scripts/kafka/run.sh"},
+	} {
 		c := start(t, slices.Concat([]string{testImage}, arguments)...)
 		testutil.Await(t, "the log has Kafka's phrase", func() bool {
 			return strings.Contains(c.log(t), "Transitioning from RECOVERY to RUNNING")
