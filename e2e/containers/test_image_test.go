@@ -56,7 +56,8 @@ func TestHealthChecksFollowTheBroker(t *testing.T) {
 // Compose files often advertise a port of the host, which the container itself cannot reach.
 func TestListingTopicsNeedsOnlyTheBootstrapAddress(t *testing.T) {
 	t.Parallel()
-	c := start(t, "--env=KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:19092", "--env=KAFKA_CREATE_TOPICS=orders", testImage)
+	c := start(t, "--env=KAFKA_LISTENERS=PLAINTEXT://:9092", "--env=KAFKA_CREATE_TOPICS=orders",
+		"--env=KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:19092", testImage)
 	c.run(t, "kaas", "health", "--wait", "1m")
 	if got := c.run(t, "kafka-topics", "--list", "--exclude-internal", "--bootstrap-server=localhost:9092"); got != "orders" {
 		t.Errorf("it prints %q", got)
