@@ -80,6 +80,18 @@ func TestEphemeralBrokerCleansUpAfterItsLogIsClosed(t *testing.T) {
 	mustBeEmpty(t, temporary)
 }
 
+func TestNormalBrokerIgnoresWhatAKilledEphemeralOneLeft(t *testing.T) {
+	t.Parallel()
+	inDir := []string{"--override", "log.dirs=" + t.TempDir()}
+	killed := startCommand(t, ephemeralCommand(t.TempDir(), inDir...))
+	killed.awaitReady()
+	killed.signal(syscall.SIGKILL)
+	killed.awaitExit()
+	if ready := startProcess(t, onFreePorts(inDir...)...).awaitReady(); ready["partitions"] != 0.0 {
+		t.Errorf("the broker finds %v partitions", ready["partitions"])
+	}
+}
+
 func TestEphemeralBrokersShareAnEmptyDirectoryAndRefuseOneWithData(t *testing.T) {
 	t.Parallel()
 	temporary, named := t.TempDir(), filepath.Join(t.TempDir(), "new")

@@ -10,8 +10,9 @@ import (
 	"kaas/meta/config"
 )
 
-// ephemeralPrefix begins the name of each directory of an ephemeral broker.
-const ephemeralPrefix = "kaas-ephemeral-"
+// ephemeralPrefix begins the name of each directory of an ephemeral broker. It does not end with a
+// dash, or a normal broker would take a directory that was left behind for a partition.
+const ephemeralPrefix = "kaas-ephemeral."
 
 // EphemeralDirs are the log directories of an ephemeral broker. They are always new, so that
 // removing them cannot destroy anything that the broker did not write itself.
