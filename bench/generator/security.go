@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/tools/clientconfig"
+	"kaas/internal/service/clientconfig"
 )
 
 // applyCommandConfig takes the brokers from the file unless a flag names them, and says which

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/tools/clientconfig"
+	"kaas/internal/service/clientconfig"
 )
 
 // TestSecurity reads files as they are written for Kafka's own tools.

@@ -103,7 +103,7 @@ var rules = []rule{
 	},
 	{
 		why:      "the client commands use the Kafka protocol alone, so they work with any broker",
-		from:     dirs("internal/tools/cli", "internal/tools/clientconfig"),
+		from:     dirs("internal/tools/cli", "internal/service/clientconfig"),
 		to:       union(storage, dirs("kube", "internal/k8s", "internal/cluster")),
 		indirect: true,
 		refuses:  [2]string{"kaas/internal/tools/cli", "kaas/logstore"},
@@ -112,7 +112,7 @@ var rules = []rule{
 		why: "what judges a broker from outside shares no broker code, so it cannot share a bug",
 		from: union(drivers, dirs("internal/testkit/testutil", "internal/testkit/kubeenv",
 			"internal/testkit/s3env", "internal/testkit/registrytest")),
-		to:      product.without(base, dirs("internal/tools/benchcmd", "internal/tools/clientconfig")),
+		to:      product.without(base, dirs("internal/tools/benchcmd", "internal/service/clientconfig")),
 		refuses: [2]string{"kaas/e2e/faults/history", "kaas/codec/batch"},
 	},
 	{

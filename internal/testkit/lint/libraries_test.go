@@ -17,7 +17,7 @@ var libraries = map[string]group{
 	"github.com/twmb/franz-go/pkg/kerr": speaksKafka,
 	"github.com/twmb/franz-go/pkg/kmsg": speaksKafka,
 	"github.com/twmb/franz-go/pkg/sr":   dirs("internal/message/schema"),
-	"github.com/twmb/franz-go":          union(drivers, dirs("internal/tools", "internal/service/console")),
+	"github.com/twmb/franz-go":          kafkaClients,
 
 	"github.com/panjf2000/gnet":          dirs("netio", "bench"),
 	"github.com/klauspost/compress":      dirs("codec/batch", "internal/archive"),
@@ -41,12 +41,16 @@ var libraries = map[string]group{
 	"google.golang.org/protobuf":       dirs("internal/message/schema", "internal/service/telemetry"),
 
 	"github.com/spf13/cobra":            dirs("cmd", "bench", "internal/tools"),
-	"golang.org/x/oauth2":               dirs("internal/tools"),
+	"golang.org/x/oauth2":               dirs("internal/service/clientconfig"),
 	"golang.org/x/term":                 dirs("internal/tools"),
 	"github.com/hanwen/go-fuse":         dirs("internal/testkit/clouddisk"),
 	"github.com/HdrHistogram":           drivers,
 	"github.com/anishathalye/porcupine": drivers,
 }
+
+// kafkaClients are the packages that may connect to brokers.
+var kafkaClients = union(drivers, dirs("internal/tools", "internal/mirror",
+	"internal/service/console", "internal/service/clientconfig"))
 
 // speaksKafka are the packages that may know Kafka's requests and error codes.
 var speaksKafka = module.without(storage, dirs("netio", "obs", "meta", "auth", "quota", "policy", "kube"))

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/tools/clientconfig"
+	"kaas/internal/service/clientconfig"
 )
 
 // refusal is a Kafka error code with the item that it is about and what to do.

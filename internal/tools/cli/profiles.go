@@ -15,7 +15,7 @@ import (
 
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/textenc"
-	"kaas/internal/tools/clientconfig"
+	"kaas/internal/service/clientconfig"
 )
 
 // profiles is the content of profiles.json.

@@ -24,7 +24,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
 	"kaas/internal/message/schema"
-	"kaas/internal/tools/clientconfig"
+	"kaas/internal/service/clientconfig"
 )
 
 // DefaultBootstrap applies when neither the options nor the properties name a broker.
