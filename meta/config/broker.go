@@ -114,6 +114,12 @@ type Broker struct {
 	ObjectStorageCacheDir        string `key:"object.storage.cache.dir"` // "" depends on the mode
 	ObjectStorageCacheBytes      int64  `key:"object.storage.cache.bytes"`
 
+	MirrorSourceConfig      string `key:"mirror.source.config"` // "" is off
+	MirrorTopics            string `key:"mirror.topics"`
+	MirrorGroups            string `key:"mirror.groups"`
+	MirrorMaxBytesPerSecond int64  `key:"mirror.max.bytes.per.second"` // 0: no limit
+	MirrorSyncIntervalMs    int64  `key:"mirror.sync.interval.ms"`
+
 	RemoteLogStorageSystemEnable      bool  `key:"remote.log.storage.system.enable"`
 	RemoteFetchMaxWaitMs              int32 `key:"remote.fetch.max.wait.ms"`
 	RemoteListOffsetsRequestTimeoutMs int64 `key:"remote.list.offsets.request.timeout.ms"`

@@ -179,6 +179,9 @@ func (b *Broker) lossOfIgnoring(name, value string) (loss, advice string) {
 	if loss, advice := lossOfUnknownBucketKey(name); loss != "" {
 		return loss, advice
 	}
+	if loss, advice := lossOfUnknownMirrorKey(name); loss != "" {
+		return loss, advice
+	}
 	return b.lossOfUnknownSwitch(name, value)
 }
 

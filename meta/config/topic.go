@@ -41,6 +41,9 @@ type Topic struct {
 	// DeadLetterQueueEnable lets share groups write undeliverable records to the topic.
 	DeadLetterQueueEnable bool `key:"errors.deadletterqueue.group.enable"`
 
+	// MirrorState is "", MirrorFollowing or MirrorPromoted.
+	MirrorState string `key:"mirror.state"`
+
 	// RemoteStorageEnable is false if the broker has no tiering or the topic is compacted.
 	RemoteStorageEnable  bool `key:"remote.storage.enable"`
 	RemoteLogCopyDisable bool `key:"remote.log.copy.disable"`

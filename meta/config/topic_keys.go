@@ -63,6 +63,11 @@ var topicKeys = []Key{
 		Doc: "Shortest time that a record stays uncompacted, in milliseconds."},
 	{Name: "min.insync.replicas", Type: Int, Default: "1", check: between(1, math.MaxInt32), Standing: NoEffect, Why: whyNoReplicas, Synonyms: []Synonym{{Name: "min.insync.replicas"}},
 		Doc: "Number of replicas that must hold a record before acks=all is acknowledged. No value makes a produce fail."},
+	{Name: MirrorStateKey, Type: String, Default: "", OwnKey: true, Internal: true,
+		check: check{oneOf("", MirrorFollowing, MirrorPromoted).ok, "following or promoted"},
+		Doc: "State of a mirrored topic. With following it is a read-only copy of the source's topic. " +
+			"Setting promoted ends the copy at once and for good, so use kaas mirror promote, which " +
+			"first waits for the last records. See docs/mirroring.md."},
 	{Name: "preallocate", Type: Boolean, Default: "false", Standing: NoEffect, Why: "the log store decides by itself how it lays out segments", Synonyms: []Synonym{{Name: "log.preallocate"}},
 		Doc: "Whether segment files are allocated at their full size when they are created."},
 	{Name: "remote.copy.lag.bytes", Type: Long, Default: "-1", check: atLeast(-1), Standing: NoEffect, Why: whyNoCopyLag, Synonyms: []Synonym{{Name: "log.remote.copy.lag.bytes"}},

@@ -1,0 +1,51 @@
+package config
+
+import (
+	"strings"
+
+	"kaas/internal/base/boundedregex"
+)
+
+// The topic key of mirroring, and its values.
+const (
+	MirrorStateKey  = "mirror.state"
+	MirrorFollowing = "following"
+	MirrorPromoted  = "promoted"
+)
+
+const mirrorSourceKey = "mirror.source.config"
+
+var mirrorKeys = []Key{
+	{Name: mirrorSourceKey, Type: String, Default: "", OwnKey: true,
+		Doc: "Client properties file with bootstrap.servers and the login of a Kafka or kaas cluster " +
+			"whose topics and group offsets are mirrored. Empty disables mirroring. See docs/mirroring.md."},
+	{Name: "mirror.topics", Type: String, Default: ".*", OwnKey: true, check: wholeNamePattern,
+		Doc: "Regular expression for the source's topics that are mirrored. It must match the whole " +
+			"name. The brokers' internal topics never match."},
+	{Name: "mirror.groups", Type: String, Default: ".*", OwnKey: true, check: wholeNamePattern,
+		Doc: "Regular expression for the source's groups whose committed offsets are copied. It must " +
+			"match the whole name. Empty copies none."},
+	{Name: "mirror.max.bytes.per.second", Type: Long, Default: "0", OwnKey: true, check: atLeast(0),
+		Doc: "Rate at which each broker may read records from the source. 0 means no limit."},
+	{Name: "mirror.sync.interval.ms", Type: Long, Default: "5000", OwnKey: true, check: between(100, 600_000),
+		Doc: "Time between two copies of the source's topic list, configuration and group offsets, " +
+			"in milliseconds. Records are copied continuously."},
+}
+
+var wholeNamePattern = check{
+	ok: func(parsed any) bool {
+		_, err := boundedregex.Compile(parsed.(string))
+		return err == nil
+	},
+	allowed: "a regular expression in RE2 syntax",
+}
+
+// lossOfUnknownMirrorKey judges keys such as mirror.source.bootstrap.servers and mirror.topic.
+func lossOfUnknownMirrorKey(name string) (loss, advice string) {
+	if !strings.HasPrefix(normalKey(name), "mirror.") {
+		return "", ""
+	}
+	return "other topics would be mirrored than it asks for, or none",
+		"the key is unknown; use mirror.topics and mirror.groups, and put the source's address and " +
+			"login into the file that " + mirrorSourceKey + " names"
+}
