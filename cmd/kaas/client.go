@@ -26,7 +26,7 @@ const (
 // clientCommands talk to a running cluster.
 func clientCommands() []*cobra.Command {
 	return []*cobra.Command{topicsCommand(), produceCommand(), consumeCommand(), groupsCommand(), usersCommand(), aclsCommand(), clusterCommand(),
-		configsCommand(), quotasCommand(), transactionsCommand(), profilesCommand()}
+		configsCommand(), quotasCommand(), transactionsCommand(), mirrorCommand(), profilesCommand()}
 }
 
 // outputFlag is the value of -o.

@@ -1,0 +1,198 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/mirror/report"
+	"kaas/meta/config"
+)
+
+const (
+	// mirrorReportTimeout keeps one broker that hangs from hiding the reports of the others.
+	mirrorReportTimeout = 5 * time.Second
+	// mirrorTopicsPerRequest keeps a response about topics below a broker's limit for its size.
+	mirrorTopicsPerRequest = 1000
+)
+
+// mirrorView is one look at the mirroring of a cluster.
+type mirrorView struct {
+	reports []*report.Report
+	layouts map[string]report.Layout
+	// gaps say why the view is incomplete.
+	gaps []string
+	// The brokers made their reports between asked and answered, by this machine's clock.
+	asked, answered time.Time
+}
+
+// observeMirror looks at the named topics, or at all.
+func (s *Session) observeMirror(ctx context.Context, topics []string) (*mirrorView, error) {
+	v := &mirrorView{}
+	brokers, err := s.readLayouts(ctx, topics, v)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.readMirrorStates(ctx, v); err != nil {
+		return nil, err
+	}
+	if err := s.readReports(ctx, brokers, v); err != nil {
+		return nil, err
+	}
+	if len(topics) == 0 && v.hasUnlistedTopic() {
+		v.gaps = append(v.gaps, "some mirrored topics are left out: they need Describe, or were just created or deleted")
+	}
+	return v, nil
+}
+
+// readLayouts returns the brokers. It does not use kadm, whose metadata comes from a cache.
+func (s *Session) readLayouts(ctx context.Context, topics []string, v *mirrorView) ([]int32, error) {
+	request := kmsg.NewPtrMetadataRequest()
+	for _, name := range topics {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	response, err := request.RequestWith(ctx, s.client)
+	if err != nil {
+		return nil, err
+	}
+	v.layouts = map[string]report.Layout{}
+	for _, t := range response.Topics {
+		name := *cmp.Or(t.Topic, new(""))
+		if err := codeFailure("topic", name, t.ErrorCode, nil); err != nil && len(topics) > 0 {
+			return nil, err
+		}
+		leaders := slices.Repeat([]int32{-1}, len(t.Partitions))
+		for _, p := range t.Partitions {
+			if p.Partition >= 0 && int(p.Partition) < len(leaders) {
+				leaders[p.Partition] = p.Leader
+			}
+		}
+		v.layouts[name] = report.Layout{Leaders: leaders}
+	}
+	var brokers []int32
+	for _, b := range response.Brokers {
+		brokers = append(brokers, b.NodeID)
+	}
+	slices.Sort(brokers)
+	return brokers, nil
+}
+
+// readMirrorStates finds the mirrored topics of which no broker may report a partition.
+func (s *Session) readMirrorStates(ctx context.Context, v *mirrorView) error {
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(v.layouts)), mirrorTopicsPerRequest) {
+		request := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range names {
+			request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: TopicConfigs, ResourceName: name, ConfigNames: []string{config.MirrorStateKey},
+			})
+		}
+		response, err := request.RequestWith(ctx, s.client)
+		if err != nil {
+			return err
+		}
+		for _, r := range response.Resources {
+			// The reports still show a topic whose configuration the user may not see.
+			err := codeFailure("configs of topic", r.ResourceName, r.ErrorCode, r.ErrorMessage)
+			if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+				return err
+			}
+			for _, c := range r.Configs {
+				if c.Name == config.MirrorStateKey && c.Value != nil {
+					layout := v.layouts[r.ResourceName]
+					layout.Following = *c.Value == config.MirrorFollowing
+					layout.Promoted = *c.Value == config.MirrorPromoted
+					v.layouts[r.ResourceName] = layout
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// readReports fails only if no broker gives one.
+func (s *Session) readReports(ctx context.Context, brokers []int32, v *mirrorView) error {
+	ctx, cancel := context.WithTimeout(ctx, min(mirrorReportTimeout, s.Timeout/2))
+	defer cancel()
+	type answer struct {
+		report *report.Report
+		err    error
+	}
+	v.asked = time.Now()
+	answers := make([]chan answer, len(brokers))
+	for i, broker := range brokers {
+		answers[i] = make(chan answer, 1)
+		go func() {
+			r, err := s.mirrorReport(ctx, broker)
+			answers[i] <- answer{r, err}
+		}()
+	}
+	var first error
+	for i, broker := range brokers {
+		// franz-go does not watch the context during a handshake.
+		var a answer
+		select {
+		case a = <-answers[i]:
+		case <-ctx.Done():
+			a.err = ctx.Err()
+			if len(answers[i]) > 0 {
+				a = <-answers[i]
+			}
+		}
+		if a.err == nil {
+			v.reports = append(v.reports, a.report)
+			continue
+		}
+		err := failure("mirror status of broker", fmt.Sprint(broker), a.err, "")
+		first = cmp.Or(first, err)
+		v.gaps = append(v.gaps, err.Error())
+	}
+	v.answered = time.Now()
+	if len(v.reports) == 0 {
+		return cmp.Or(first, errors.New("the cluster lists no broker"))
+	}
+	return nil
+}
+
+func (s *Session) mirrorReport(ctx context.Context, broker int32) (*report.Report, error) {
+	response, err := report.Request(broker).RequestWith(ctx, s.client.Broker(int(broker)))
+	if err != nil {
+		return nil, err
+	}
+	return report.Parse(response)
+}
+
+func (v *mirrorView) hasUnlistedTopic() bool {
+	for _, r := range v.reports {
+		for i := range r.Partitions {
+			_, listed := v.layouts[r.Partitions[i].Topic]
+			if !listed && r.Partitions[i].State != report.Promoted {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (v *mirrorView) status() *report.Status { return report.Merge(v.reports, v.layouts) }
+
+// notMirrored returns an error for the names that status lacks, or nil.
+func notMirrored(status *report.Status, names []string) error {
+	mirrored := map[string]bool{}
+	for _, t := range status.Topics {
+		mirrored[t.Name] = true
+	}
+	var failed failures
+	for _, name := range names {
+		if !mirrored[name] {
+			failed.add(fmt.Errorf("topic %s is not mirrored; kaas mirror status lists those that are", name))
+		}
+	}
+	return failed.err()
+}
