@@ -89,6 +89,7 @@ podDisruptionBudget: {enabled: false}
 	"bucket":           withBucket,
 	"restore":          restoring,
 	"drill":            drill,
+	"mirror":           mirroring,
 	"no storage class": `{storage: {className: "-"}, podSecurityContext: {runAsUser: 1000680000, fsGroup: null}}`,
 }
 

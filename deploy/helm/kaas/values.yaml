@@ -134,6 +134,18 @@ restore:
   # Goes on without the segments whose objects are missing or corrupt.
   skipDamaged: false
 
+# Copies topics and group offsets from another Kafka or kaas (docs/mirroring.md). In config, mirror.sync.interval.ms sets
+# how often topics and group offsets are copied.
+mirror:
+  # A Secret whose key client.properties has the source's bootstrap.servers and login (docs/client-files.md). Its other
+  # keys, such as key stores, are files in /etc/kaas-mirror. Restart the brokers after you change it. Empty: no mirroring.
+  sourceSecret: ""
+  # Regular expressions that match whole names. Empty groups copies no offsets.
+  topics: ".*"
+  groups: ".*"
+  # How fast each broker may read from the source. 0: no limit.
+  maxBytesPerSecond: 0
+
 broker:
   # 0 stops the cluster. A change does not restart the other brokers.
   replicas: 1

@@ -43,6 +43,7 @@ what `--set config.log.retention.hours=72` produces.
       "node.id" "the ordinal of the pod" "broker.id" "the ordinal of the pod"
       "peer.address" "the chart (port 9091)" "advertised.port.per.node" "listeners"
       "object.storage.url" "objectStorage" "object.storage.cache.dir" "objectStorage" "object.storage.cache.bytes" "objectStorage"
+      "mirror.source.config" "mirror.sourceSecret"
       "kubernetes.cluster.name" "clusterName" "kubernetes.watch.namespaces" "watchNamespaces" -}}
 {{- range $key, $owner := $owners -}}
   {{- if hasKey $keys $key -}}{{- fail (printf "config cannot set %s: it follows from %s" $key $owner) -}}{{- end -}}
@@ -66,6 +67,7 @@ what `--set config.log.retention.hours=72` produces.
 {{- $own := dict "listeners" $listeners "listener.security.protocol.map" $protocols "log.dirs" $dirs "http.address" ":8080" "peer.address" ":9091" -}}
 {{- $_ := merge $own $security -}}
 {{- include "kaas.bucketKeys" (list . $own) -}}
+{{- include "kaas.mirrorKeys" (list . $own) -}}
 {{- $optional := dict "kubernetes.cluster.name" .Values.clusterName "kubernetes.watch.namespaces" .Values.watchNamespaces -}}
 {{- if .Values.authorization.enabled -}}
   {{- $_ := set $own "authorizer.class.name" "org.apache.kafka.metadata.authorizer.StandardAuthorizer" -}}
@@ -92,7 +94,7 @@ what `--set config.log.retention.hours=72` produces.
 {{- end -}}{{- end -}}
 {{- range $key, $value := $optional -}}{{- if $value -}}{{- $_ := set $own $key $value -}}{{- end -}}{{- end -}}
 {{- range $key, $value := $own -}}
-  {{- if hasKey $keys $key -}}{{- fail (printf "config cannot set %s: the values listeners, http, authorization, objectStorage, argocd or pyroscope set it already" $key) -}}{{- end -}}
+  {{- if hasKey $keys $key -}}{{- fail (printf "config cannot set %s: the values listeners, http, authorization, objectStorage, mirror, argocd or pyroscope set it already" $key) -}}{{- end -}}
   {{- $_ := set $keys $key $value -}}
 {{- end -}}
 

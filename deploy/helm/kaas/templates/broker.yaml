@@ -76,7 +76,13 @@ spec:
             {{- range $secrets }}
             - {name: {{ .name }}, mountPath: {{ .path }}, readOnly: true}
             {{- end }}
+            {{- if (.Values.mirror).sourceSecret }}
+            - {name: mirror-source, mountPath: /etc/kaas-mirror, readOnly: true}
+            {{- end }}
       volumes:
+        {{- with (.Values.mirror).sourceSecret }}
+        - {name: mirror-source, secret: {secretName: {{ toJson . }}}}
+        {{- end }}
         {{- range $secrets }}
         - {name: {{ .name }}, secret: {{ toJson .secret }}}
         {{- end }}
