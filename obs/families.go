@@ -156,6 +156,16 @@ var Families = []Family{
 	{"kaas_remote_downloaded_bytes_total", KindCounter, nil, "With a bucket: bytes that were downloaded into the cache.", "kafka.server:type=BrokerTopicMetrics,name=RemoteFetchBytesPerSec"},
 	{"kaas_remote_read_bytes_total", KindCounter, nil, "With a bucket: bytes that were read from the cache. A fetch that was parked may read its bytes twice.", ""},
 
+	{"kaas_mirror_partitions", KindGauge, []string{"state"}, "Mirroring: mirrored partitions that this broker leads: following, waiting, stopped, promoting or promoted.", ""},
+	{"kaas_mirror_problems", KindGauge, nil, "Mirroring: problems with the source, a topic or a group that this broker reports. kaas mirror status names them.", ""},
+	{"kaas_mirror_lag_offsets", KindGauge, []string{"topic"}, "Mirroring: offsets that a topic's partitions on this broker lacked at the last contact with the source. It is absent until each has had one.", ""},
+	{"kaas_mirror_behind_seconds", KindGauge, []string{"topic"}, "Mirroring: the longest time since one of a topic's partitions had all that the source had.", ""},
+	{"kaas_mirror_last_contact_seconds", KindGauge, []string{"topic"}, "Mirroring: the longest time since the source responded for one of a topic's partitions.", ""},
+	{"kaas_mirror_skipped_offsets", KindGauge, []string{"topic"}, "Mirroring: offsets that the source deleted before they were copied.", ""},
+	{"kaas_mirror_left_behind_offsets", KindGauge, []string{"topic"}, "Mirroring: offsets that the source has beyond a topic's promotion.", ""},
+	{"kaas_mirror_group_offsets_age_seconds", KindGauge, nil, "Mirroring: time since the last complete copy of the group offsets began. Only the broker that copies them has it.", ""},
+	{"kaas_mirror_copied_bytes_total", KindCounter, nil, "Mirroring: bytes of the batches that this broker has copied from the source.", ""},
+
 	{"kaas_coordinator_shards", KindGauge, []string{"coordinator"}, "Partitions of the internal topics for which this broker is the coordinator.", ""},
 	{"kaas_coordinator_load_seconds", KindHistogram, []string{"coordinator"}, "Time to load one partition of an internal topic into its coordinator.", "kafka.server:type=group-coordinator-metrics partition-load-time-max"},
 	{"kaas_coordinator_loaded_records_total", KindCounter, nil, "Records that coordinators loaded from the internal topics.", ""},

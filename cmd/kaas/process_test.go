@@ -371,8 +371,8 @@ func TestMetricsAreComplete(t *testing.T) {
 		if strings.HasPrefix(f.Name, "kaas_controller_") || strings.HasPrefix(f.Help, "Cluster mode:") {
 			continue // e2e/kubernetes/brokers scrapes these
 		}
-		if strings.HasPrefix(f.Help, "With a bucket:") {
-			continue // the tests of internal/server have one
+		if strings.HasPrefix(f.Help, "With a bucket:") || strings.HasPrefix(f.Help, "Mirroring:") {
+			continue // the tests of internal/server scrape these
 		}
 		if slices.Contains(f.Labels, "client_instance_id") {
 			continue // they have no series until a client pushes; TestClientMetrics scrapes them

@@ -516,3 +516,61 @@ tests:
       - alertname: KaasVolumeSaturated
         eval_time: 30m
         exp_alerts: []
+  # Each cause of a failing mirror raises one alert for its job.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_mirror_partitions{job="kaas",instance="a",state="stopped"}', values: '1x40'}
+      - {series: 'kaas_mirror_partitions{job="kaas",instance="b",state="stopped"}', values: '2x40'}
+      - {series: 'kaas_mirror_problems{job="login",instance="a"}', values: '1x40'}
+      - {series: 'kaas_mirror_partitions{job="waits",instance="a",state="waiting"}', values: '1x40'}
+      - {series: 'kaas_mirror_group_offsets_age_seconds{job="groups",instance="a"}', values: '0+60x40'}
+      - {series: 'kaas_mirror_behind_seconds{job="kaas",instance="a",topic="orders"}', values: '0+60x40'}
+      - {series: 'kaas_mirror_left_behind_offsets{job="kaas",instance="a",topic="payments"}', values: '0x20 1x20'}
+    alert_rule_test:
+      - alertname: KaasMirrorStopped
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kaas}
+            exp_annotations: {summary: "kaas has stopped mirroring some partitions."}
+      - alertname: KaasMirrorFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: login}
+            exp_annotations: {summary: "login cannot mirror all topics and groups of its source."}
+          - exp_labels: {severity: warning, job: waits}
+            exp_annotations: {summary: "waits cannot mirror all topics and groups of its source."}
+          - exp_labels: {severity: warning, job: groups}
+            exp_annotations: {summary: "groups cannot mirror all topics and groups of its source."}
+      - alertname: KaasMirrorBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kaas, topic: orders}
+            exp_annotations: {summary: "The copy of orders is behind its source."}
+      - alertname: KaasMirrorLeftBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kaas, topic: payments}
+            exp_annotations: {summary: "The source has records of payments beyond its promotion."}
+  # A restart of the source for 3 minutes raises none.
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_mirror_partitions{job="kaas",instance="a",state="stopped"}', values: '0x40'}
+      - {series: 'kaas_mirror_partitions{job="kaas",instance="a",state="following"}', values: '9x40'}
+      - {series: 'kaas_mirror_partitions{job="kaas",instance="a",state="waiting"}', values: '0x27 9x2 0x9'}
+      - {series: 'kaas_mirror_problems{job="kaas",instance="a"}', values: '0x27 1x2 0x9'}
+      - {series: 'kaas_mirror_group_offsets_age_seconds{job="kaas",instance="a"}', values: '3x27 60+60x2 3x9'}
+      - {series: 'kaas_mirror_behind_seconds{job="kaas",instance="a",topic="orders"}', values: '1x27 60+60x2 1x9'}
+      - {series: 'kaas_mirror_left_behind_offsets{job="kaas",instance="a",topic="payments"}', values: '0x40'}
+    alert_rule_test:
+      - alertname: KaasMirrorStopped
+        eval_time: 30m
+        exp_alerts: []
+      - alertname: KaasMirrorFailing
+        eval_time: 30m
+        exp_alerts: []
+      - alertname: KaasMirrorBehind
+        eval_time: 30m
+        exp_alerts: []
+      - alertname: KaasMirrorLeftBehind
+        eval_time: 30m
+        exp_alerts: []

@@ -88,7 +88,7 @@ func Merge(reports []*Report, layouts map[string]Layout) *Status {
 	}
 	for _, name := range slices.Sorted(maps.Keys(layouts)) {
 		if partitions := layouts[name].complete(name, reported[name], answered); len(partitions) > 0 {
-			s.Topics = append(s.Topics, Sum(partitions))
+			s.Topics = append(s.Topics, sum(partitions))
 		}
 	}
 	return s
@@ -151,8 +151,26 @@ func (l Layout) whyUnreported(index int32, answered map[int32]bool) string {
 	return fmt.Sprintf("the leader, broker %d, has not opened the log", leader)
 }
 
-// Sum takes one or more partitions of one topic.
-func Sum(partitions []Partition) Topic {
+// Empty reports whether the broker has no source and no mirrored partition. r may be nil.
+func (r *Report) Empty() bool {
+	return r == nil || r.Source == "" && r.Problem == "" && r.Sync == nil && len(r.Partitions) == 0
+}
+
+// Topics sums up the partitions that one broker leads.
+func (r *Report) Topics() []Topic {
+	var topics []Topic
+	first := 0
+	for i := range r.Partitions {
+		if i+1 == len(r.Partitions) || r.Partitions[i+1].Topic != r.Partitions[i].Topic {
+			topics = append(topics, sum(r.Partitions[first:i+1]))
+			first = i + 1
+		}
+	}
+	return topics
+}
+
+// sum takes one or more partitions of one topic.
+func sum(partitions []Partition) Topic {
 	t := Topic{Name: partitions[0].Topic, State: Promoted, Partitions: partitions}
 	for i := range partitions {
 		p := &partitions[i]

@@ -97,6 +97,35 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Segments of {{ $labels.topic }} stay on the volume beyond their local retention."
+      - alert: KaasMirrorStopped
+        expr: group by (namespace, job) (kaas_mirror_partitions{job!="", state="stopped"} > 0)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has stopped mirroring some partitions."
+      - alert: KaasMirrorFailing
+        # By job, because partitions and the copy of the group offsets move between brokers.
+        expr: |-
+          group by (namespace, job) (
+            kaas_mirror_problems{job!=""} > 0
+            or kaas_mirror_partitions{job!="", state=~"waiting|promoting"} > 0
+            or kaas_mirror_group_offsets_age_seconds{job!=""} > 900)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} cannot mirror all topics and groups of its source."
+      - alert: KaasMirrorBehind
+        expr: group by (namespace, job, topic) (kaas_mirror_behind_seconds{job!=""} > 300)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The copy of {{ $labels.topic }} is behind its source."
+      - alert: KaasMirrorLeftBehind
+        expr: group by (namespace, job, topic) (kaas_mirror_left_behind_offsets{job!=""} > 0)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The source has records of {{ $labels.topic }} beyond its promotion."
       - alert: KaasCleanupStopped
         expr: kaas_topics_cleanup_paused{job!=""} > 0 or sum without (dir) (kaas_cleaner_uncleanable_partitions{job!=""}) > 0
         for: 15m
