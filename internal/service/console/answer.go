@@ -14,6 +14,7 @@ import (
 
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
+	"kaas/internal/mirror/report"
 	"kaas/internal/service/lag"
 	"kaas/internal/service/trash"
 )
@@ -74,8 +75,9 @@ type summary struct {
 	Latency    [latencyBuckets]int64
 	// TopicPartitions has the parts of Partitions. Older brokers do not send it.
 	TopicPartitions map[string]int64
-	Backup          *Backup      `json:",omitempty"`
-	Volumes         []volumeLoad `json:",omitempty"`
+	Backup          *Backup        `json:",omitempty"`
+	Volumes         []volumeLoad   `json:",omitempty"`
+	Mirror          *report.Report `json:",omitempty"`
 }
 
 // groupRow is a group's lag, summed over its partitions. Figures that are not known are -1.
@@ -273,6 +275,11 @@ func (c *Console) summarize() *summary {
 	s.Volumes = c.volumeLoads()
 	if c.Backup != nil {
 		s.Backup = c.Backup()
+	}
+	if c.Mirror != nil {
+		if r := c.Mirror(); !r.Empty() {
+			s.Mirror = r
+		}
 	}
 	for _, p := range c.Broker.Partitions() {
 		t := s.Topics[p.Topic]

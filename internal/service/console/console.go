@@ -23,6 +23,7 @@ import (
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
 	"kaas/internal/message/schema"
+	"kaas/internal/mirror/report"
 	"kaas/internal/service/lag"
 	"kaas/internal/service/trash"
 	"kaas/logstore"
@@ -109,6 +110,8 @@ type Options struct {
 	Registry *schema.Registry
 	// Backup may be nil, and returns nil without a bucket.
 	Backup func() *Backup
+	// Mirror may be nil, and may return nil.
+	Mirror func() *report.Report
 	// Volumes may be nil. It must not wait for a disk.
 	Volumes func() []logstore.VolumeLoad
 	// Hosts are the names that are accepted without a login, besides localhost and IP addresses.

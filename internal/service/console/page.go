@@ -34,6 +34,7 @@ type page struct {
 	status        int
 	redirect      string
 	offersChanges bool
+	mirrors       bool
 }
 
 type fact struct{ Title, Value, Link, Tone string }
@@ -43,6 +44,7 @@ func (c *Console) route(path string) func(*page) error {
 		"/": c.overview, "/topics": c.topics, "/topic": c.topic, "/messages": c.messages, "/groups": c.groupList, "/group": c.group,
 		"/brokers": c.brokers, "/resources": c.resources, "/denials": c.denials, "/transactions": c.transactions, "/configuration": c.configuration,
 		"/users": c.users, "/acls": c.acls, "/quotas": c.quotas, "/trash": c.trash, "/produce": c.produce, "/reset": c.resetGroup, "/restore": c.restore,
+		"/mirror": c.mirror,
 	}[path]
 }
 
@@ -52,6 +54,7 @@ func (c *Console) newPage(r *http.Request, caller Caller) *page {
 		Footer: fmt.Sprintf("kaas %s · cluster %s · served by broker %d", c.Version, c.Store.ClusterID(), c.Config.NodeID),
 	}
 	p.OffersLogin, p.offersChanges = c.Config.EnforcesACLs() && !caller.LoggedIn, c.Config.HTTPConsoleChangesEnable
+	p.mirrors = c.mirrors(p.viewer)
 	if caller.LoggedIn {
 		p.User = caller.Principal
 	}

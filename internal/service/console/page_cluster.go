@@ -52,6 +52,7 @@ func (c *Console) overview(p *page) error {
 		{"Resources not Ready", notReady, "resources", toneIf(notReady != "0", "warn")},
 	}
 	p.showBackup(s.replies)
+	c.showMirror(p, s.replies)
 	p.noticeVolumeLimits(s.volumes)
 	slices.SortStableFunc(topics, func(a, b topicRow) int { return cmp.Compare(b.sizeBytes, a.sizeBytes) })
 	p.Pair = []*table{

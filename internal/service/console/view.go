@@ -1,6 +1,7 @@
 package console
 
 import (
+	"slices"
 	"strconv"
 
 	g "maragu.dev/gomponents"
@@ -46,9 +47,13 @@ func (p *page) view() g.Node {
 }
 
 func (p *page) headerView() g.Node {
+	links := sections
+	if p.mirrors {
+		links = append(slices.Clip(links), mirrorSection)
+	}
 	return h.Header(
 		h.A(h.Class("brand"), h.Href("./"), h.Img(h.Src("assets/icon.svg"), h.Alt(""), h.Width("22"), h.Height("22")), g.Text("kaas")),
-		h.Nav(h.Aria("label", "Pages"), g.Map(sections, func(s fact) g.Node {
+		h.Nav(h.Aria("label", "Pages"), g.Map(links, func(s fact) g.Node {
 			return h.A(h.Href(s.Link), g.If(s.Title == p.Section, h.Aria("current", "page")), g.Text(s.Title))
 		})),
 		h.Div(h.Class("tools"),
