@@ -79,6 +79,9 @@ type Origin uint8
 const (
 	OriginClient Origin = iota
 	OriginCoordinator
+
+	originCopy      // AppendCopied
+	originPromotion // the markers of Promote
 )
 
 // AppendOptions go with one Append.

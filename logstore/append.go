@@ -40,11 +40,16 @@ func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error
 	if info.Decoded {
 		p.store.counters.CountCheckBatches.Add(1)
 	}
+	return p.appendValid(records, &info, o, config, nowMs)
+}
+
+// appendValid is Append after the checks that need no state.
+func (p *Partition) appendValid(records []byte, info *validate.Info, o AppendOptions, config *Config, nowMs int64) (AppendResult, error) {
 	if err := p.warm(); err != nil {
 		return AppendResult{}, p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 	}
 	p.mu.Lock()
-	result, err := p.appendLocked(records, &info, o, config, nowMs)
+	result, err := p.appendLocked(records, info, o, config, nowMs)
 	if err != nil || result.Duplicate {
 		p.mu.Unlock()
 		if err != nil {
@@ -102,6 +107,8 @@ func (p *Partition) warm() error {
 	return err
 }
 
+var errFrozen = fmt.Errorf("%w: the partition is being moved to another log directory, try again", ErrStalled)
+
 // appendLocked decides by the partition's state, writes, and only then changes the state.
 //
 // +checklocks:p.mu
@@ -112,16 +119,23 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 		return result, *f
 	}
 	if p.frozen {
-		return result, fmt.Errorf("%w: the partition is being moved to another log directory, try again", ErrStalled)
+		return result, errFrozen
 	}
 	if since := p.commits.SinceMs.Load(); since != 0 && p.store.upMs()-since >= limits.CommitStalledMs {
 		return result, fmt.Errorf("%w: a commit has not returned for %d ms; check the volume of %s", ErrStalled, p.store.upMs()-since, p.logDir().path)
 	}
-	if o.LeaderEpoch < p.leaderEpoch.Load() {
+	switch {
+	case o.Origin == originCopy:
+		if err := p.admitCopied(records); err != nil {
+			return result, err
+		}
+	case p.readOnly(c) && o.Origin != originPromotion:
+		return result, ErrMirrored
+	case o.LeaderEpoch < p.leaderEpoch.Load():
 		return result, fmt.Errorf("%w: epoch %d, the log has %d", ErrFencedLeaderEpoch, o.LeaderEpoch, p.leaderEpoch.Load())
 	}
 	end := p.end.Load()
-	if info.Producers {
+	if info.Producers && o.Origin != originCopy {
 		repeated, err := p.checkProducers(records, o)
 		if err != nil {
 			return result, err
@@ -288,7 +302,7 @@ func (p *Partition) appended(g *segment.Segment, records []byte, info *validate.
 func (p *Partition) noteEpoch(epoch int32) {
 	if epoch > p.epochs.Latest() {
 		p.epochs.Assign(epoch, p.end.Offset())
-		p.leaderEpoch.Store(epoch)
+		p.leaderEpoch.Store(max(epoch, p.leaderEpoch.Load())) // a copied epoch is below the serving one
 		p.publishEpochs()
 	}
 	p.epochNoted = epoch + 1

@@ -157,6 +157,7 @@ func (p *Partition) adopt(q *Partition) error {
 	p.epochNoted = 0
 	p.producers, p.epochs, p.pending, p.dirUnsynced, p.txnMissing = q.producers, q.epochs, q.pending, q.dirUnsynced, q.txnMissing
 	p.publishEpochs()
+	p.mirror.Store(q.mirror.Load())
 	p.leaderEpoch.Store(max(p.leaderEpoch.Load(), q.leaderEpoch.Load()))
 	p.logStart.Store(q.logStart.Load())
 	p.startNoted = q.startNoted

@@ -94,7 +94,11 @@ func (s *Store) EnsureIn(logDir string, l Lead, c Config) (*Partition, error) {
 func (p *Partition) RaiseLeaderEpoch(epoch int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if epoch > p.leaderEpoch.Load() {
+	switch {
+	case epoch <= p.leaderEpoch.Load():
+	case p.mirror.Load().Following(): // its table has only copied epochs
+		p.leaderEpoch.Store(epoch)
+	default:
 		p.noteEpoch(epoch)
 	}
 }

@@ -32,6 +32,9 @@ type Partition struct {
 	active   atomic.Pointer[segment.Segment] // the last of segments, nil when closed
 	segments atomic.Pointer[segment.List]    // immutable lists
 	failure  atomic.Pointer[error]           // the partition is offline (until it is recovered) or closed
+
+	mirror atomic.Pointer[checkpoint.Mirror] // immutable values; nil unless it has followed a source
+
 	// +checkatomic
 	// +checklocks:mu
 	leaderEpoch  atomic.Int32
@@ -159,7 +162,7 @@ func (p *Partition) EndOffsetForEpoch(epoch int32) (epochFound int32, endOffset 
 		if epochs := p.epochsCopy.Load(); epochs != nil {
 			current := epochs.Clone()
 			current.TruncateStart(p.logStart.Load())
-			return current.EndOffset(epoch, p.end.Offset())
+			return p.endOfEpoch(current, epoch)
 		}
 		if p.SeveralVolumes() { // a new log, whose first append may be waiting for the volume
 			return new(checkpoint.Epochs).EndOffset(epoch, p.end.Offset())
@@ -167,10 +170,11 @@ func (p *Partition) EndOffsetForEpoch(epoch int32) (epochFound int32, endOffset 
 		p.mu.Lock()
 	}
 	defer p.mu.Unlock()
-	return p.epochs.EndOffset(epoch, p.end.Offset())
+	return p.endOfEpoch(&p.epochs, epoch)
 }
 
-// LeaderEpoch is the newest epoch that the log knows; 0 for a new log.
+// LeaderEpoch is the newest epoch that the log knows; 0 for a new log. In a mirrored
+// partition it is the serving epoch.
 func (p *Partition) LeaderEpoch() int32 { return p.leaderEpoch.Load() }
 
 // place is a log directory and the partition's directory in it. Immutable.

@@ -204,6 +204,7 @@ func (p *Partition) recoverFrom(t *recovery.Task) error {
 	active := found.Active()
 	end := mark.Position{Offset: found.EndOffset, Base: active.BaseOffset, At: active.SizeBytes}
 	p.end.Store(end)
+	p.setMirror(found.Mirror.ForLogEnd(end.Offset))
 	p.durable.Store(end.Offset)
 	p.synced.Store(end.Offset)
 	p.committedTo = end

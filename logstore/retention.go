@@ -85,8 +85,9 @@ func (p *Partition) expireSegments(nowMs int64, startOnly bool) (found bool, err
 
 func (p *Partition) retentionRules(nowMs int64, startOnly bool) retention.Rules {
 	c := p.config.Load()
+	expires := c.CleanupDelete && !p.readOnly(c) // a copy follows the log start of its source
 	return retention.Rules{
-		Delete: c.CleanupDelete, RetentionBytes: c.RetentionBytes, RetentionMs: c.RetentionMs, StartOnly: startOnly, NowMs: nowMs,
+		Delete: expires, RetentionBytes: c.RetentionBytes, RetentionMs: c.RetentionMs, StartOnly: startOnly, NowMs: nowMs,
 		LogStart: p.logStart.Load(), HighWatermark: p.high.Offset(), TotalBytes: p.totalBytes.Load(),
 	}
 }
@@ -283,6 +284,13 @@ func (p *Partition) startAt(before int64) error {
 // DeleteRecords moves the log start offset to before (-1: the high watermark), durably before it returns (KIP-107), and
 // deletes the segments below it. A lower offset than the log start changes nothing.
 func (p *Partition) DeleteRecords(before int64) (lowWatermark int64, err error) {
+	if p.ReadOnly() {
+		return 0, p.wrap(ErrMirrored)
+	}
+	return p.deleteRecords(before)
+}
+
+func (p *Partition) deleteRecords(before int64) (lowWatermark int64, err error) {
 	if err := p.Err(); err != nil {
 		return 0, err
 	}

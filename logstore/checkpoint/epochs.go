@@ -3,10 +3,12 @@ package checkpoint
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
@@ -134,4 +136,19 @@ func (c *Epochs) Decode(b []byte) error {
 	}
 	c.Dirty = false
 	return nil
+}
+
+const (
+	// epochSkip is the least by which SkippedEpoch raises a leader epoch: more than a day of
+	// failovers. epochReserve is what it leaves of the range for later ones.
+	epochSkip    = 100_000
+	epochReserve = 1 << 24
+)
+
+// SkippedEpoch returns a leader epoch that no client has seen in the cluster where known is from.
+// It goes by the clock, so that it is also above the results of earlier calls anywhere.
+func SkippedEpoch(known int32, now time.Time) int32 {
+	seconds := now.Unix() - time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
+	skipped := min(max(int64(known)+epochSkip, seconds), math.MaxInt32-epochReserve)
+	return max(known, int32(skipped))
 }

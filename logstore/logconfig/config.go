@@ -41,6 +41,10 @@ type Config struct {
 	DeleteRemote        bool
 	LocalRetentionMs    int64 // -1: no limit
 	LocalRetentionBytes int64 // -1: no limit
+
+	// MirrorFollowing keeps a new partition read-only until it follows its source. From then on,
+	// its file kaas-mirror decides.
+	MirrorFollowing bool
 }
 
 // Default returns Kafka's defaults for a topic, except FlushMessages: 1 (every acknowledged write is durable).

@@ -99,6 +99,9 @@ type Log struct {
 	DirUnsynced bool // a file was made and the directory is not synced
 	Clean       bool // the end was taken from a clean stop
 
+	// Mirror is nil unless the partition has followed a source.
+	Mirror *checkpoint.Mirror
+
 	// Remote are the segments from LogStart to the first of Segments; nil: there are none, or RemoteLost is set.
 	Remote *remotelog.File
 	// RemoteLost says why the offsets from LogStart to the first of Segments cannot be read until kaas-remote is rebuilt.
@@ -177,6 +180,7 @@ func (t *Task) run() error {
 	if err := t.findSegments(); err != nil {
 		return err
 	}
+	t.log.Mirror = t.plan.Mirror
 	first := t.log.Segments[0].BaseOffset
 	if t.log.LogStart = t.plan.Start(first, t.log.EndOffset); t.log.LogStart < t.LogStart {
 		t.Logger.Warn("log start offset was beyond the log end and was reset", "dir", t.Dir, "start", t.LogStart, "end", t.log.EndOffset)

@@ -60,8 +60,11 @@ type Plan struct {
 	// Paths of files that are no part of the log. UnusedSwapFiles have no .log.swap that replaces segments.
 	Leftovers, UnusedSwapFiles, StraySwaps, Foreign []string
 
+	// Mirror is nil unless the partition has followed a source.
+	Mirror *checkpoint.Mirror
+
 	// The plan was made without the files that these errors are about. See Usable.
-	LogStartErr, HandoverErr, KeptErr, RemoteErr error
+	LogStartErr, HandoverErr, KeptErr, RemoteErr, MirrorErr error
 
 	fs    vfs.FS
 	files map[segmentFile]bool
@@ -198,6 +201,8 @@ func (p *Plan) readMetadata(name string) {
 		for _, start := range starts { // one
 			p.StartNoted, p.LogStart = start[0], max(p.LogStart, start[0])
 		}
+	case checkpoint.MirrorName:
+		p.Mirror, p.MirrorErr = checkpoint.ReadMirror(p.fs, p.Dir)
 	case layout.HandoverName:
 		var h Handover
 		h, p.HandoverErr = ReadHandover(p.fs, p.Dir)
@@ -249,6 +254,9 @@ func (p *Plan) Usable(logger *slog.Logger) error {
 		logger.Warn("checkpoint ignored", "file", p.path(layout.HandoverName), "reason", p.HandoverErr)
 	} else if p.HandoverErr != nil {
 		return p.HandoverErr
+	}
+	if p.MirrorErr != nil { // without the file, a copy could become writable
+		return p.MirrorErr
 	}
 	if p.RemoteErr != nil && !remotelog.IsLost(p.RemoteErr) {
 		return p.RemoteErr

@@ -1,0 +1,210 @@
+package logstore
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"kaas/logstore/checkpoint"
+)
+
+// A mirrored partition is a copy of a partition in another cluster, with the same batches at the
+// same offsets. Its file kaas-mirror says so, and wins over the configuration.
+//
+// Such a partition has two leader epochs. Batches keep the source's, and the table of epochs has
+// only those, so that the epochs in consumers' positions keep their meaning. LeaderEpoch is the
+// serving epoch, which clients see in Metadata. They ignore a leader whose epoch is below one that
+// they know, so the serving epoch stays above all of the source's. It enters the table only with
+// the promotion.
+//
+// The file is replaced under headMu, and the fence is confirmed before anything depends on the new
+// content. A broker that takes the partition over thus never finds records that are newer than the
+// file. The caller runs one changing method of a partition at a time.
+
+// Errors of mirrored partitions.
+var (
+	// ErrMirrored refuses a write to a partition that is not promoted.
+	ErrMirrored = errors.New("the topic is mirrored from another cluster, and is read-only until " +
+		"kaas mirror promote")
+	// ErrNotFollowing refuses a step of the copy in a partition that is no copy, or no longer one.
+	ErrNotFollowing = errors.New("the partition does not follow a source")
+	// ErrHasRecords refuses to make a copy of a partition that has been written to.
+	ErrHasRecords = errors.New("the partition has records of its own")
+)
+
+// Mirror returns the content of kaas-mirror, which must not be changed. It is nil for a partition
+// that has never followed a source.
+func (p *Partition) Mirror() *checkpoint.Mirror { return p.mirror.Load() }
+
+// ReadOnly reports whether the partition is mirrored and not promoted.
+func (p *Partition) ReadOnly() bool { return p.readOnly(p.config.Load()) }
+
+func (p *Partition) readOnly(c *Config) bool {
+	if m := p.mirror.Load(); m != nil {
+		return m.Phase != checkpoint.MirrorPromoted
+	}
+	return c.MirrorFollowing
+}
+
+// RecordEpoch is the leader epoch that goes with the log end: LeaderEpoch, or in a copy the last
+// copied epoch. That is -1 before the first batch.
+func (p *Partition) RecordEpoch() int32 {
+	serving := p.LeaderEpoch()
+	if !p.mirror.Load().Following() {
+		return serving
+	}
+	if copied, _ := p.EndOffsetForEpoch(serving); copied < serving {
+		return copied
+	}
+	return -1
+}
+
+// endOfEpoch is Epochs.EndOffset. In a mirrored partition, an epoch between the table's last and
+// the serving epoch is one that the source may have had without a record.
+func (p *Partition) endOfEpoch(epochs *checkpoint.Epochs, epoch int32) (int32, int64) {
+	if last := epochs.Latest(); last >= 0 && p.mirror.Load() != nil && epoch <= p.LeaderEpoch() {
+		epoch = min(epoch, last)
+	}
+	return epochs.EndOffset(epoch, p.end.Offset())
+}
+
+// Follow makes an empty partition with Config.MirrorFollowing the copy of a source's partition,
+// whose leader has sourceEpoch. It raises LeaderEpoch.
+func (p *Partition) Follow(sourceCluster string, sourceTopicID [16]byte, sourceEpoch int32) error {
+	m := &checkpoint.Mirror{
+		Phase:         checkpoint.MirrorFollowing,
+		SourceCluster: sourceCluster,
+		SourceTopicID: checkpoint.UUIDString(sourceTopicID),
+		CaughtUpMs:    p.store.nowMs(),
+	}
+	var err error
+	if m.ServingEpoch, err = p.epochAbove(sourceEpoch); err != nil {
+		return err
+	}
+	if err := p.becomeCopy(m); err != nil {
+		return p.wrap(err)
+	}
+	return p.storePhase(m)
+}
+
+// becomeCopy refuses other appends from now on, also if the configuration changes while the file
+// is written.
+func (p *Partition) becomeCopy(m *checkpoint.Mirror) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.mirror.Load() != nil || !p.config.Load().MirrorFollowing:
+		return ErrNotFollowing
+	case p.end.Offset() > 0:
+		return ErrHasRecords
+	case p.frozen:
+		return errFrozen
+	}
+	p.setMirror(m)
+	return nil
+}
+
+// setMirror takes the state of a new copy, or of one that was recovered.
+//
+// +checklocks:p.mu
+func (p *Partition) setMirror(m *checkpoint.Mirror) {
+	p.mirror.Store(m)
+	if m == nil {
+		return
+	}
+	p.leaderEpoch.Store(max(p.leaderEpoch.Load(), m.ServingEpoch))
+	if m.Following() { // an epoch without records is not a copied one
+		p.epochs.TruncateEnd(p.end.Offset())
+		p.epochNoted = 0
+		p.publishEpochs()
+	}
+}
+
+// epochAbove returns a serving epoch above the present one and one of the source.
+func (p *Partition) epochAbove(sourceEpoch int32) (int32, error) {
+	known := max(sourceEpoch, p.LeaderEpoch())
+	if known == math.MaxInt32 {
+		return 0, p.wrap(fmt.Errorf("%w: no leader epoch is above %d", ErrInvalidRecord, known))
+	}
+	return max(checkpoint.SkippedEpoch(known, time.UnixMilli(p.store.nowMs())), known+1), nil
+}
+
+// KeepEpochAbove durably raises the serving epoch of a copy if an epoch of the source has reached it.
+func (p *Partition) KeepEpochAbove(sourceEpoch int32) error {
+	if m := p.mirror.Load(); m.Following() && sourceEpoch < m.ServingEpoch {
+		return nil
+	}
+	epoch, err := p.epochAbove(sourceEpoch)
+	if err != nil {
+		return err
+	}
+	return p.updateCopy(func(m *checkpoint.Mirror) { m.ServingEpoch = epoch })
+}
+
+// NoteCaughtUp durably records a time at which the source had no record beyond the present log end.
+func (p *Partition) NoteCaughtUp(atMs int64) error {
+	if err := p.syncAll(); err != nil {
+		return err
+	}
+	return p.updateCopy(func(m *checkpoint.Mirror) { m.CaughtUpMs = atMs })
+}
+
+// StopFollowing durably refuses further copied batches. The partition stays read-only.
+func (p *Partition) StopFollowing(reason string) error {
+	return p.updateCopy(func(m *checkpoint.Mirror) { m.Stopped = reason })
+}
+
+// updateCopy changes the state of a partition that is following.
+func (p *Partition) updateCopy(change func(*checkpoint.Mirror)) error {
+	current := p.mirror.Load()
+	if !current.Following() {
+		return p.wrap(ErrNotFollowing)
+	}
+	next := *current
+	change(&next)
+	return p.storeMirror(&next)
+}
+
+// storePhase is storeMirror for a new phase. After an error only a recovery can tell which phase
+// the file has, so the partition goes offline.
+func (p *Partition) storePhase(m *checkpoint.Mirror) error {
+	err := p.storeMirror(m)
+	if err != nil {
+		p.fail(err)
+	}
+	return err
+}
+
+// storeMirror replaces the file, and then puts its content in force.
+func (p *Partition) storeMirror(m *checkpoint.Mirror) error {
+	p.headMu.Lock() // a move, a release or a recovery sees the old state or the new one
+	defer p.headMu.Unlock()
+	if err := p.Err(); err != nil {
+		return err
+	}
+	if err := m.Write(p.store.fs, p.path()); err != nil {
+		return p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
+	}
+	if err := p.store.fence.Confirm(); err != nil {
+		return p.wrap(err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mirror.Store(m)
+	p.leaderEpoch.Store(max(p.leaderEpoch.Load(), m.ServingEpoch))
+	return nil
+}
+
+// syncAll makes all that was appended durable and visible.
+func (p *Partition) syncAll() error {
+	end := p.end.Offset()
+	p.syncFiles()
+	if err := p.Err(); err != nil {
+		return err
+	}
+	if p.synced.Load() < end {
+		return p.wrap(errReopened)
+	}
+	return nil
+}
