@@ -38,6 +38,8 @@ type partitionLog struct {
 	pinned   bool  // segments are the files that were at place.path at one moment
 	rewound  bool  // a file no longer has bytes that were read of it
 	failure  error // of the last read for this cut
+
+	mirror *checkpoint.Mirror // what files has of kaas-mirror; nil: nothing
 }
 
 // head is what the plan says about the log as a whole.
@@ -269,6 +271,7 @@ func (l *partitionLog) readSmallFiles(plan *partdir.Plan, entries []vfs.Entry) e
 			l.files = append(l.files, file{name, 0o644, content})
 		}
 	}
+	l.setMirror(plan.Mirror)
 	return nil
 }
 
@@ -285,14 +288,19 @@ func (l *partitionLog) catchUp(ctx context.Context, see func(batch.View)) (err e
 	}
 	defer func() { l.pinned = l.pinned && err == nil }()
 	if l.pinned {
-		if done, err := l.readActive(ctx, use); done || err != nil {
+		before := l.end()
+		done, err := l.readActive(ctx, use)
+		if done && err == nil && l.mirrorMayHaveChanged(before) {
+			err = l.readMirror()
+		}
+		if done || err != nil {
 			return err
 		}
 	}
 	if err := l.pin(ctx); err != nil {
 		return err
 	}
-	plan := l.plan
+	plan, pinnedEnd := l.plan, l.end()
 	if l.tail != nil {
 		l.plan = nil // it is as large as the log
 	}
@@ -314,6 +322,9 @@ func (l *partitionLog) catchUp(ctx context.Context, see func(batch.View)) (err e
 	if floor := l.head.acknowledged; l.end() < floor {
 		return transient{fmt.Errorf("%s ends at offset %d, but records up to %d were acknowledged. "+
 			"After a power failure, start the broker first; otherwise check it with kaas doctor", l.path, l.end(), floor)}
+	}
+	if l.mirrorMayHaveChanged(pinnedEnd) {
+		return l.readMirror()
 	}
 	return nil
 }
@@ -395,6 +406,9 @@ func (l *partitionLog) describe() partition {
 
 // closingBatches turn what a cluster keeps in its assignment log into batches of this log.
 func (l *partitionLog) closingBatches() (batches []byte) {
+	if l.mirror.Following() { // no transaction of this cluster has records in a copy
+		return nil
+	}
 	offset, timestampMs := l.end(), l.segments[len(l.segments)-1].ModifiedMs
 	add := func(v batch.View) {
 		v.SetBaseOffset(offset)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -17,13 +16,6 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/meta"
-)
-
-const (
-	// restoreEpochSkip is the least by which a restore raises a leader epoch: more than a day of
-	// failovers. restoreEpochReserve is what it leaves of the range for later ones.
-	restoreEpochSkip    = 100_000
-	restoreEpochReserve = 1 << 24
 )
 
 // restoredPartition is a partition of a backup and the directory that it becomes.
@@ -92,7 +84,11 @@ func (w partitionWriter) finish(p *restoredPartition, damage map[*bucket.Segment
 	if err := writeTree(w.fs, p.dir, p.Files); err != nil {
 		return err
 	}
-	if p.StaleSinceMs != 0 {
+	mirror, err := checkpoint.ReadMirror(w.fs, p.dir)
+	if err != nil {
+		return err
+	}
+	if p.StaleSinceMs != 0 && !mirror.Following() { // a copy gets its markers from the source
 		if err := w.abortOpen(p); err != nil {
 			return err
 		}
@@ -130,7 +126,7 @@ func (w partitionWriter) finish(p *restoredPartition, damage map[*bucket.Segment
 		}
 	}
 	if w.skipEpochs {
-		if err := w.writeEpochs(p.Partition, p.dir); err != nil {
+		if err := w.writeEpochs(p.Partition, p.dir, mirror); err != nil {
 			return err
 		}
 	}
@@ -155,7 +151,7 @@ func (w partitionWriter) finishSegment(path string, g *bucket.Segment, appended 
 
 // writeEpochs begins a leader epoch at the log's end. Clients ignore a leader with an epoch below one
 // that they know, and they find out by a higher one that the log was truncated.
-func (w partitionWriter) writeEpochs(p *bucket.Partition, dir string) error {
+func (w partitionWriter) writeEpochs(p *bucket.Partition, dir string, mirror *checkpoint.Mirror) error {
 	var epochs checkpoint.Epochs
 	if err := epochs.Load(w.fs, dir); errors.As(err, new(*fs.PathError)) && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -177,14 +173,15 @@ func (w partitionWriter) writeEpochs(p *bucket.Partition, dir string) error {
 		}
 	}
 	eachHeader(p.Appended, see)
-	epochs.Assign(skippedEpoch(max(known, epochs.Latest()), time.Now()), end)
+	if mirror != nil {
+		known = max(known, mirror.ServingEpoch)
+	}
+	if !mirror.Following() {
+		epochs.Assign(checkpoint.SkippedEpoch(max(known, epochs.Latest()), time.Now()), end)
+	} else if err := w.skipServingEpoch(*mirror, known, dir); err != nil {
+		return err
+	}
 	return vfs.WriteFileAtomic(w.fs, filepath.Join(dir, checkpoint.EpochsName), dir, epochs.Encode())
-}
-
-// skippedEpoch goes by the clock, so that it is also above the epochs of an earlier restore of the same cut.
-func skippedEpoch(known int32, now time.Time) int32 {
-	seconds := now.Unix() - time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
-	return max(known, int32(min(max(int64(known)+restoreEpochSkip, seconds), math.MaxInt32-restoreEpochReserve)))
 }
 
 // writeTree writes files below root, and syncs root and the directories between.

@@ -212,6 +212,9 @@ func (c *choice) prepare(ctx context.Context, dir string, nodeID int32, logger *
 // endTransactions writes the markers that a coordinator would write after a restore of the whole cut.
 // The running coordinators have long forgotten these transactions.
 func endTransactions(p *logstore.Partition, decided decisions) error {
+	if p.ReadOnly() { // a copy gets its markers from the source, or from its promotion
+		return nil
+	}
 	for _, producer := range p.Producers() {
 		if producer.TxnFirstOffset < 0 {
 			continue

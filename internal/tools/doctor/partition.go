@@ -139,6 +139,10 @@ func (c *partitionCheck) checkSmallFiles() {
 	removable(checkpoint.EpochsName, new(checkpoint.Epochs).Load(c.fs, c.path))
 	removable(layout.LogStartName, c.plan.LogStartErr)
 	removable(layout.HandoverName, c.plan.HandoverErr)
+	if err := c.plan.MirrorErr; err != nil {
+		const remedy = "No repair can tell whether the partition was promoted."
+		c.failed(kindCheckpoint, filepath.Join(c.path, checkpoint.MirrorName), remedy, err, nil)
+	}
 	for _, offset := range c.plan.Snapshots {
 		name := c.file(offset, layout.SnapshotSuffix)
 		if _, err := c.readSnapshot(offset); err == nil {
