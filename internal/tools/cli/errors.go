@@ -3,12 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -101,32 +98,12 @@ func (s *Session) explain(err error) error {
 
 // connectionProblem says why the first request failed, and what to do.
 func (s *Session) connectionProblem(err error) string {
-	mismatch := fmt.Sprintf("check that it is a Kafka listener with security.protocol=%s, or set another in --command-config", s.protocol)
-	code, _ := errors.AsType[*kerr.Error](err)
-	operation, _ := errors.AsType[*net.OpError](err)
-	switch {
-	case errors.Is(err, context.Canceled):
-		return "interrupted"
-	case errors.Is(err, clientconfig.ErrToken):
-		return err.Error()
-	case code == kerr.SaslAuthenticationFailed:
-		return "the login was refused (SASL_AUTHENTICATION_FAILED); check sasl.mechanism and the credentials in --command-config"
-	case code == kerr.UnsupportedSaslMechanism:
-		return "the listener does not offer this sasl.mechanism (UNSUPPORTED_SASL_MECHANISM); choose another in --command-config"
-	case code != nil:
-		return code.Message + "; " + mismatch
-	case isA[x509.HostnameError](err):
-		return err.Error() + "; connect by a name that the broker's certificate has"
-	case isA[*tls.CertificateVerificationError](err), isA[x509.UnknownAuthorityError](err):
-		return err.Error() + "; check ssl.truststore.location in --command-config"
-	case operation != nil && operation.Op == "remote error":
-		return err.Error() + "; check ssl.keystore.location and ssl.enabled.protocols in --command-config"
-	case operation != nil && operation.Op == "dial":
-		return operation.Err.Error() + "; start the broker, or name another with --bootstrap"
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "no answer; " + mismatch
+	advice := clientconfig.Advice{
+		File:        "--command-config",
+		Protocol:    s.protocol,
+		Unreachable: "start the broker, or name another with --bootstrap",
 	}
-	return "the broker closed the connection or sent an unexpected answer; " + mismatch + " (" + err.Error() + ")"
+	return advice.Explain(err)
 }
 
 func isA[T error](err error) bool {
