@@ -37,27 +37,14 @@ func deletionDefaults(t config.Topic) map[string]string {
 	}
 }
 
-// governsDeletion reports whether records may go earlier without this topic or broker key.
-func governsDeletion(key string) bool {
-	if strings.Contains(key, "local.") || strings.Contains(key, "remote.") { // tiered storage
-		return false
-	}
-	return strings.Contains(key, "retention") || strings.Contains(key, "cleanup.policy") || strings.Contains(key, "compaction.lag")
-}
-
-// accepted returns the values that pass check. The others are left out with a warning, unless that
-// could cost records.
+// accepted is config.FilterForeign with the owner in its warnings and errors.
 func (p *plan) accepted(owner string, values map[string]string, check func(key, value string) error) (map[string]string, error) {
-	kept := map[string]string{}
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		switch err := check(key, values[key]); {
-		case err == nil:
-			kept[key] = values[key]
-		case governsDeletion(key):
-			return nil, fmt.Errorf("%s: %w; change or delete that setting in Kafka first", owner, err)
-		default:
-			p.warn("%s: %q is left out: %v", owner, key, err)
-		}
+	kept, leftOut, err := config.FilterForeign(values, check)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w; change or delete that setting in Kafka first", owner, err)
+	}
+	for _, why := range leftOut {
+		p.warn("%s: %s", owner, why)
 	}
 	return kept, nil
 }
@@ -199,12 +186,7 @@ func (p *plan) topicValues(name string, wasCompacted bool) (map[string]string, e
 	if strings.EqualFold(strings.TrimSpace(values["remote.storage.enable"]), "true") {
 		return nil, fmt.Errorf("topic %s uses tiered storage, so some of its records are not in the directory; copy it with MirrorMaker 2 (docs/import.md)", name)
 	}
-	values, err := p.accepted("topic "+name, values, func(key, value string) error {
-		if known := config.TopicKey(key); known != nil {
-			return known.Validate(value)
-		}
-		return fmt.Errorf("kaas has no topic configuration %q", key)
-	})
+	values, err := p.accepted("topic "+name, values, config.CheckTopicValue)
 	if err != nil {
 		return nil, err
 	}
