@@ -513,6 +513,9 @@ func (p *producePartition) appendFailed(b *Broker, err error) {
 	if errors.As(err, &rejected) {
 		p.records, p.message = rejected.Records, rejected.Message
 	}
+	if errors.Is(err, logstore.ErrMirrored) {
+		p.message = err.Error()
+	}
 	if errors.Is(err, logstore.ErrWrongCRC) {
 		end := p.state.log.LogEndOffset()
 		p.message = fmt.Sprintf("The batch for %s-%d does not match its CRC and was not appended at offset %d.", p.state.topicName, p.index, end)

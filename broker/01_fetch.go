@@ -490,7 +490,8 @@ func (p *fetchPartition) read(o *fetchOperation, maxBytes int, first, blocking b
 	}
 	if p.fetchOffset >= p.bound || p.fetchOffset < p.logStartOffset {
 		// Nothing to read, in range or not, without a look at the segments.
-		if p.fetchOffset < p.logStartOffset || p.fetchOffset > log.LogEndOffset() {
+		// A consumer that comes from the source of a copy may be ahead of it, and must not be reset.
+		if p.fetchOffset < p.logStartOffset || p.fetchOffset > log.LogEndOffset() && !log.ReadOnly() {
 			return logstore.ErrOffsetOutOfRange
 		}
 		return log.Err() // offline: not a partition without news

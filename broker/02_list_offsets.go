@@ -199,7 +199,7 @@ func (l *listOffsets) lookup(topic string, asked *kmsg.ListOffsetsRequestTopicPa
 	isolation := l.isolation()
 	switch asked.Timestamp {
 	case timestampLatest:
-		answer.Offset, answer.LeaderEpoch = visibleEnd(log, isolation), log.LeaderEpoch()
+		answer.Offset, answer.LeaderEpoch = visibleEnd(log, isolation), log.RecordEpoch()
 	case timestampEarliest:
 		answerOffset(log, log.LogStartOffset(), answer)
 	case timestampEarliestLocal:
@@ -227,7 +227,7 @@ func answerOffset(log *logstore.Partition, offset int64, answer *kmsg.ListOffset
 	if answer.Offset = offset; offset < 0 {
 		return
 	}
-	answer.LeaderEpoch = log.LeaderEpoch()
+	answer.LeaderEpoch = log.RecordEpoch()
 	if epoch, found := epochOfOffset(log, offset); found {
 		answer.LeaderEpoch = epoch
 	}
@@ -306,7 +306,7 @@ func knownTimestamp(timestamp int64, version int16) bool {
 // epochOfOffset finds the leader epoch under which the offset was written. The
 // end of an epoch is the start of the next one, and epochs are few.
 func epochOfOffset(log *logstore.Partition, offset int64) (int32, bool) {
-	for epoch := log.LeaderEpoch(); epoch >= 0; {
+	for epoch := log.RecordEpoch(); epoch >= 0; {
 		// The largest epoch below this one ends where this one begins.
 		previous, end := log.EndOffsetForEpoch(epoch - 1)
 		if previous < 0 || end <= offset {

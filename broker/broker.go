@@ -51,6 +51,8 @@ type Options struct {
 	Trash *trash.Bin
 	// VetRemoval refuses to move a topic to the trash for a restore over it. nil refuses nothing.
 	VetRemoval func(*meta.KafkaTopic) error
+	// MirroredChanged, when given, is called after MirroredLogs has gained or changed an entry. It must not block.
+	MirroredChanged func()
 	// Authorizer nil allows everything.
 	Authorizer auth.Authorizer
 	// Sasl authenticates clients of listeners with SASL. Without it such a listener

@@ -46,6 +46,9 @@ type observer struct {
 	loop *listwatch.Loop
 	// defaultsTask follows a change of the broker's topic defaults, and retryTask retries failed partitions.
 	defaultsTask, retryTask *listwatch.Task
+	// epochsTask serves LeaderEpochsRaised, and mirroredChanged is that of Options.
+	epochsTask      *listwatch.Task
+	mirroredChanged func()
 	// ready is made by start, and closed when the first list is served.
 	ready chan struct{}
 
@@ -90,6 +93,7 @@ func (o *observer) init(b *Broker, options Options) {
 	}
 	o.loop = listwatch.New(watch)
 	o.defaultsTask, o.retryTask = o.loop.NewTask(o.applyDefaults), o.loop.NewTask(o.retry)
+	o.epochsTask, o.mirroredChanged = o.loop.NewTask(o.publishLeaderEpochs), options.MirroredChanged
 	o.mode = newMode(o, options)
 }
 

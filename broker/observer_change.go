@@ -190,6 +190,7 @@ func (t *topicState) logConfig() logstore.Config {
 	if t.cleanupPaused || t.internal {
 		logConfig.RemoteStorage, logConfig.DeleteRemote = false, false
 	}
+	logConfig.MirrorFollowing = t.config.MirrorState == config.MirrorFollowing && !t.internal
 	return logConfig
 }
 
@@ -311,6 +312,7 @@ func (c *change) publish() {
 			hook(p)
 		}
 	}
+	c.announceMirrored()
 	c.o.noteClaims(&c.topics.Map)
 	c.o.mode.retire(c)
 }

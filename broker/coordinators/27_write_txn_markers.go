@@ -80,7 +80,8 @@ func (c *Coordinators) writeTxnMarkers(r *codec.Request) {
 	for i := range request.Markers {
 		asked := &request.Markers[i]
 		mark := marker{producerID: asked.ProducerID, epoch: asked.ProducerEpoch, coordinatorEpoch: asked.CoordinatorEpoch, commit: asked.Committed,
-			raised: asked.TransactionVersion >= int8(txn.Version2)}
+			requested: true,
+			raised:    asked.TransactionVersion >= int8(txn.Version2)}
 		for j := range asked.Topics {
 			for _, p := range asked.Topics[j].Partitions {
 				place := places[next]

@@ -97,6 +97,7 @@ type marker struct {
 	coordinatorEpoch int32
 	commit           bool
 	raised           bool // the epoch is above that of the transaction
+	requested        bool // by a client's WriteTxnMarkers, and not by a coordinator
 }
 
 // writeMarker ends a transaction in a partition. done is called once, after the
@@ -127,6 +128,10 @@ func (c *Coordinators) appendMarker(log *logstore.Partition, m marker, done func
 		write := func() {
 			control := batch.EndTxnMarker(nil, m.producerID, m.epoch, m.commit, m.coordinatorEpoch, c.clock().UnixMilli())
 			result, err := log.TryAppend(control, logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: log.LeaderEpoch(), RaisedEpoch: m.raised})
+			if errors.Is(err, logstore.ErrMirrored) && !m.requested {
+				done(nil) // the partition has refused the transaction's records too
+				return
+			}
 			if err != nil {
 				done(err)
 				return

@@ -19,6 +19,10 @@ func (m *Member) needsOpening(_ *assignment.State, p partition) bool {
 	return log == nil || !p.Created || log.LeaderEpoch() > p.Epoch
 }
 
+// LeaderEpochsRaised records in the assignment the epochs that mirrored logs have raised. It does
+// not wait for that.
+func (m *Member) LeaderEpochsRaised() { m.opens.rescan() }
+
 // open creates or adopts partitions, offers them to the broker, and records that they exist.
 func (m *Member) open(ctx context.Context, batch []partition) []error {
 	errs := inParallel(batch, func(_ int, p partition) error {

@@ -42,6 +42,8 @@ const (
 	ShareState Method = 6
 	// DeadLetters appends a batch to a partition of a dead-letter topic that the peer holds.
 	DeadLetters Method = 7
+	// Mirror runs a Kafka request of the broker that copies topics and group offsets from a source.
+	Mirror Method = 8
 )
 
 // Handler serves one request, which it owns. It runs on the connection's goroutine and should not

@@ -48,6 +48,9 @@ var table = []struct {
 	{logstore.ErrOffsetOutOfRange, kerr.OffsetOutOfRange, Data | Admin},
 	{logstore.ErrLogDirNotFound, kerr.LogDirNotFound, Admin},
 	{logstore.ErrUnknownPartition, kerr.UnknownTopicOrPartition, Admin},
+	// Producers retry this code, so they wait for the promotion within their delivery timeout.
+	{logstore.ErrMirrored, kerr.NotEnoughReplicas, Data},
+	{logstore.ErrMirrored, kerr.PolicyViolation, Admin | Markers},
 
 	// A marker for __consumer_offsets goes through the group coordinator. Its sender addresses a
 	// partition leader, so it expects a leader's error.
