@@ -40,7 +40,7 @@ func (p *Partition) AppendCopied(end int64, records []byte) error {
 			return p.wrapCopied(end, err)
 		}
 		if first.BaseOffset() < end {
-			if !isFiller(first) {
+			if !first.IsFiller() {
 				return p.wrapCopied(end, fmt.Errorf("%w: it has the offsets %d to %d",
 					ErrCopyOverlaps, first.BaseOffset(), first.LastOffset()))
 			}
@@ -91,9 +91,6 @@ func nextCopied(records []byte) (v batch.View, rest []byte, err error) {
 	}
 	return v, rest, nil
 }
-
-// isFiller reports whether a batch only stands for offsets.
-func isFiller(v batch.View) bool { return v.RecordCount() == 0 && !v.HasProducerID() }
 
 // measureRun finds the batches that can be appended together with first: those that follow it
 // without a gap and in the same epoch. A marker goes alone, because its entry in the transaction

@@ -154,6 +154,9 @@ func (v View) IsTransactional() bool    { return v[attributesAt+1]&transactional
 func (v View) IsControl() bool          { return v[attributesAt+1]&controlBit != 0 }
 func (v View) HasProducerID() bool      { return v.ProducerID() > noProducerID }
 
+// IsFiller reports whether the batch only stands for offsets: it has no records and no producer.
+func (v View) IsFiller() bool { return v.RecordCount() == 0 && !v.HasProducerID() }
+
 // DeleteHorizonMs is the time at which tombstones of a cleaned batch may go; it stands in BaseTimestamp then.
 func (v View) DeleteHorizonMs() (int64, bool) {
 	return v.BaseTimestamp(), v[attributesAt+1]&deleteHorizonBit != 0

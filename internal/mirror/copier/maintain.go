@@ -1,0 +1,105 @@
+package copier
+
+import (
+	"context"
+	"time"
+
+	"kaas/internal/base/pace"
+	"kaas/internal/base/parallel"
+	"kaas/logstore/checkpoint"
+)
+
+const (
+	// maintainInterval is the time between two looks at the mirrored partitions.
+	maintainInterval = time.Second
+	// A compacted partition records its progress four times per delete.retention.ms, but not more
+	// often than this. Each record takes three syncs.
+	minNoteInterval = 10 * time.Second
+)
+
+// maintain does the work that takes syncs and no source. Without mirrored partitions it sleeps.
+func (c *Copier) maintain(ctx context.Context) {
+	var rest pace.Rest
+	var interval time.Duration
+	for await(ctx, c.wakeLocal, interval) && pace.Sleep(ctx, rest.Left()) {
+		partitions := c.refresh()
+		group := parallel.NewGroup(workers)
+		for _, p := range partitions {
+			if task := c.dueTask(p); task != nil && ctx.Err() == nil {
+				group.Go(func() { p.run(task) })
+			} else if p.progress().local != (trouble{}) {
+				p.update(func(k *progress) { k.local = trouble{} })
+			}
+		}
+		group.Wait()
+		rest.Begin(len(partitions))
+		interval = 0
+		if len(partitions) > 0 {
+			interval = maintainInterval
+		}
+	}
+}
+
+// dueTask returns what has to be done with a partition's log, or nil.
+func (c *Copier) dueTask(p *partition) func() error {
+	m := p.log.Mirror()
+	switch {
+	case m == nil || m.Phase == checkpoint.MirrorPromoted:
+		return nil
+	case p.promote.Load() || m.Phase == checkpoint.MirrorPromoting:
+		return func() error { return c.promote(p) }
+	case p.startIsBehind():
+		return p.followStart
+	}
+	config, caughtUp := p.log.Config(), p.caughtUp(m)
+	noteIntervalMs := max(config.DeleteRetentionMs/4, minNoteInterval.Milliseconds())
+	if config.CleanupCompact && caughtUp.UnixMilli()-m.CaughtUpMs > noteIntervalMs {
+		return func() error { return p.log.NoteCaughtUp(caughtUp.UnixMilli()) }
+	}
+	return nil
+}
+
+func (p *partition) run(task func() error) {
+	p.work.Lock()
+	defer p.work.Unlock()
+	var t trouble
+	if err := task(); err != nil {
+		t = waiting("%v", err)
+	}
+	p.update(func(k *progress) {
+		if t != k.local && t.reason != "" {
+			p.logger.Warn("a mirrored partition cannot be updated; retrying", "error", t.reason)
+		}
+		k.local = t
+	})
+}
+
+func (p *partition) sourceStart() int64 {
+	return max(p.progress().sourceStart, p.log.Mirror().SkippedTo)
+}
+
+func (p *partition) startIsBehind() bool {
+	m := p.log.Mirror()
+	return m.Following() && m.Stopped == "" &&
+		min(p.sourceStart(), p.log.HighWatermark()) > p.log.LogStartOffset()
+}
+
+func (p *partition) followStart() error {
+	if !p.startIsBehind() {
+		return nil
+	}
+	return p.log.FollowLogStart(p.sourceStart())
+}
+
+func (c *Copier) promote(p *partition) error {
+	if err := p.followStart(); err != nil {
+		return err
+	}
+	defer c.o.EpochsRaised() // a promotion that fails may have raised it too
+	if err := p.log.Promote(); err != nil {
+		return err
+	}
+	m := p.log.Mirror()
+	p.logger.Info("mirrored partition promoted", "offset", m.PromotedAt, "abortedTransactions", len(m.Aborted))
+	return nil
+}

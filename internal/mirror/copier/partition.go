@@ -1,0 +1,228 @@
+package copier
+
+import (
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kaas/internal/base/pace"
+	"kaas/internal/mirror/report"
+	"kaas/logstore"
+	"kaas/logstore/checkpoint"
+)
+
+// retryBackoff spaces the fetches of a partition that fails.
+var retryBackoff = pace.Backoff{First: 100 * time.Millisecond, Max: 5 * time.Second}
+
+// startAgain is the remedy for a copy that cannot go on.
+const startAgain = "delete the topic here to copy it again, or keep what it has with " +
+	"kaas mirror promote --force"
+
+// trouble is why a partition copies nothing. The zero value is none.
+type trouble struct {
+	state  report.State
+	reason string
+}
+
+func waiting(format string, values ...any) trouble {
+	return trouble{report.Waiting, fmt.Sprintf(format, values...)}
+}
+
+func stopped(format string, values ...any) trouble {
+	return trouble{report.Stopped, fmt.Sprintf(format, values...)}
+}
+
+// partition is what is known of a mirrored partition beside its log. The position of the copy is
+// not here: it is the log's end.
+type partition struct {
+	log    *logstore.Partition
+	logger *slog.Logger
+	since  time.Time
+
+	promote atomic.Bool // the topic has mirror.state=promoted
+	gone    atomic.Bool // this broker no longer leads it
+
+	// work is held while the log is changed.
+	work sync.Mutex
+
+	mu sync.Mutex
+	// +checklocks:mu
+	known progress
+}
+
+// progress is the changing part of a partition.
+type progress struct {
+	// Each of these is set and cleared by one goroutine: the watcher of the source's metadata, a
+	// fetcher, and the local one.
+	routing, fetching, local trouble
+
+	failures int
+	retryAt  time.Time
+	// checkedOn is the connection on which the copy's last batch was compared with the source's.
+	checkedOn connection
+
+	sourceStart int64
+	sourceEnd   int64 // -1: not known
+	contact     time.Time
+
+	// caughtUp is a time at which the source had nothing that the copy lacks now. A copy that is
+	// always a little behind never has the source's present end, so an earlier one is kept in
+	// goalEnd, and its time goalAt counts once the copy has passed it.
+	caughtUp time.Time
+	goalEnd  int64
+	goalAt   time.Time
+}
+
+func newPartition(log *logstore.Partition, logger *slog.Logger) *partition {
+	return &partition{
+		log:    log,
+		logger: logger.With("topic", log.Topic(), "partition", log.ID()),
+		since:  time.Now(),
+		known:  progress{sourceEnd: -1, checkedOn: -1},
+	}
+}
+
+func (p *partition) progress() progress {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.known
+}
+
+func (p *partition) update(change func(*progress)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change(&p.known)
+}
+
+// copying reports whether batches may be appended.
+func (p *partition) copying() bool {
+	m := p.log.Mirror()
+	return m.Following() && m.Stopped == "" && !p.promote.Load() && !p.gone.Load()
+}
+
+// setRouting notes what the source's metadata says against a copy.
+func (p *partition) setRouting(t trouble) {
+	p.update(func(k *progress) {
+		p.logChange(k.routing, t)
+		k.routing = t
+	})
+}
+
+// fetchFailed notes an error and delays the next fetch.
+func (p *partition) fetchFailed(t trouble) {
+	p.update(func(k *progress) {
+		p.logChange(k.fetching, t)
+		k.fetching = t
+		k.retryAt = time.Now().Add(retryBackoff.Delay(k.failures))
+		k.failures++
+	})
+}
+
+func (p *partition) logChange(before, now trouble) {
+	if now != before && now.state == report.Stopped {
+		p.logger.Error("mirroring of a partition has stopped", "reason", now.reason)
+	}
+}
+
+// stopForGood is for what cannot be seen again later, or could then be overlooked. Caller: work.
+func (p *partition) stopForGood(format string, values ...any) trouble {
+	t := stopped("%s; %s", fmt.Sprintf(format, values...), startAgain)
+	if err := p.log.StopFollowing(t.reason); err != nil {
+		p.logger.Error("cannot record that mirroring has stopped; retrying", "error", err)
+	}
+	return t
+}
+
+// fetched notes a good response to a request that was sent at the given time.
+func (p *partition) fetched(sent time.Time, sourceStart, sourceEnd int64) {
+	end := p.log.LogEndOffset()
+	p.update(func(k *progress) {
+		k.fetching, k.failures = trouble{}, 0
+		k.contact = time.Now()
+		k.sourceStart = max(k.sourceStart, sourceStart)
+		k.sourceEnd = sourceEnd
+		if !k.goalAt.IsZero() && end >= k.goalEnd {
+			k.caughtUp, k.goalAt = k.goalAt, time.Time{}
+		}
+		if end >= sourceEnd {
+			k.caughtUp, k.goalAt = sent, time.Time{}
+		} else if k.goalAt.IsZero() {
+			k.goalEnd, k.goalAt = sourceEnd, sent
+		}
+	})
+}
+
+// caughtUp is the later one of progress.caughtUp and what the log has recorded.
+func (p *partition) caughtUp(m *checkpoint.Mirror) time.Time {
+	return later(p.progress().caughtUp, time.UnixMilli(m.CaughtUpMs))
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+func (p *partition) status(now time.Time, hasSource bool) report.Partition {
+	m, k := p.log.Mirror(), p.progress()
+	t := p.state(m, &k, hasSource)
+	s := report.Partition{
+		Topic: p.log.Topic(), Index: p.log.ID(), State: t.state, Reason: t.reason,
+		End: p.log.HighWatermark(), SourceEnd: k.sourceEnd, ContactAgeMs: ageMs(now, k.contact),
+	}
+	if t.state != report.Promoted {
+		s.BehindMs = ageMs(now, later(k.caughtUp, p.since))
+	}
+	if m == nil {
+		return s
+	}
+	s.SourceTopicID, s.SkippedOffsets, s.PromotedAt = m.SourceTopicID, m.SkippedOffsets, m.PromotedAt
+	for _, aborted := range m.Aborted {
+		s.Aborted = append(s.Aborted, report.Transaction(aborted))
+	}
+	// The count needs the log's lock and a walk over its producers, which few partitions are worth.
+	if t.state != report.Promoted && p.log.LastStableOffset() < s.End {
+		s.OpenTransactions = max(len(p.log.OpenTransactions()), 1)
+	}
+	return s
+}
+
+func (p *partition) state(m *checkpoint.Mirror, k *progress, hasSource bool) trouble {
+	switch {
+	case !p.log.ReadOnly():
+		return trouble{state: report.Promoted}
+	case p.promote.Load() || m != nil && !m.Following():
+		return trouble{report.Promoting, k.local.reason}
+	case m != nil && m.Stopped != "":
+		return stopped("%s", m.Stopped)
+	case m == nil && p.log.LogEndOffset() > 0:
+		return stopped("it has records that were not copied from the source; remove mirror.state " +
+			"from the topic, or delete the topic")
+	case !hasSource:
+		return stopped("mirror.source.config is not set; set it, or make the topic writable with " +
+			"kaas mirror promote --force")
+	}
+	if err := p.log.Err(); err != nil {
+		return waiting("%v", err)
+	}
+	for _, t := range []trouble{k.routing, k.fetching, k.local} {
+		if t != (trouble{}) {
+			return t
+		}
+	}
+	if k.contact.IsZero() {
+		return waiting("the source has not responded yet")
+	}
+	return trouble{state: report.Following}
+}
+
+// ageMs is -1 for the zero time.
+func ageMs(now, then time.Time) int64 {
+	if then.IsZero() {
+		return -1
+	}
+	return max(now.Sub(then).Milliseconds(), 0)
+}

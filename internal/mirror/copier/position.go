@@ -1,0 +1,219 @@
+package copier
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/codec/batch"
+	"kaas/logstore"
+)
+
+// position is one partition's part of one fetch.
+//
+// A source that was truncated or restored may have other records at offsets that are copied
+// already. Two checks find that. Each request names the epoch of the copy's last batch, and the
+// source says if that epoch ends earlier in its log. But a source that was set back to a snapshot
+// keeps its epoch, and Kafka before 2.7 ignores the field. So on each new connection the last batch
+// is first fetched again and compared. Nothing else of the source counts until then.
+type position struct {
+	route
+	index int // among the fetcher's routes
+	sent  time.Time
+
+	end       int64 // of the log, when the request was made
+	offset    int64 // to fetch
+	lastEpoch int32 // -1: the source may not have the last batch
+	// last is the header of the batch to compare, or nil if this fetch is for new batches.
+	last batch.View
+	// unchecked says that there is nothing to compare, on whatever connection.
+	unchecked bool
+
+	got      *kmsg.FetchResponseTopicPartition // nil: the response lacks the partition
+	startErr error                             // of fetcher.findLogStarts
+}
+
+func newPosition(r route, index int, sent time.Time, on connection) *position {
+	at := &position{route: r, index: index, sent: sent, end: r.log.LogEndOffset(), lastEpoch: -1}
+	at.offset = max(at.end, r.log.Mirror().SkippedTo)
+	if at.end <= max(r.log.LogStartOffset(), r.sourceStart()) {
+		at.unchecked = true
+		return at
+	}
+	at.lastEpoch = r.log.RecordEpoch()
+	if r.progress().checkedOn == on {
+		return at
+	}
+	last, err := lastHeader(r.log, at.end)
+	if err != nil { // it may be only in the bucket; the check of the epoch remains
+		r.logger.Debug("cannot read the last copied batch", "error", err)
+	}
+	if last == nil {
+		at.unchecked = true
+		return at
+	}
+	at.last, at.offset = last, at.end-1
+	return at
+}
+
+// lastHeader returns nil if the batch before end is gone or only fills a gap.
+func lastHeader(log *logstore.Partition, end int64) (last batch.View, err error) {
+	s, err := log.Read(end-1, batch.HeaderBytes, true, logstore.ReadLogEnd)
+	if err != nil || s.Len == 0 {
+		return nil, err
+	}
+	defer s.Release()
+	err = log.EachHeader(&s, false, func(header batch.View) bool {
+		if header.LastOffset() == end-1 && !header.IsFiller() {
+			last = slices.Clone(header[:batch.HeaderBytes])
+		}
+		return false
+	})
+	return last, err
+}
+
+// apply acts on the response, which has come on the given connection.
+func (at *position) apply(on connection) trouble {
+	if at.got == nil {
+		return waiting("the source's response lacks the partition")
+	}
+	at.work.Lock()
+	defer at.work.Unlock()
+	if !at.copying() || at.log.LogEndOffset() != at.end {
+		return trouble{} // promoted, recovered, or copied from another leader meanwhile
+	}
+	switch code := kerr.TypedErrorForCode(at.got.ErrorCode); {
+	case code == kerr.OffsetOutOfRange:
+		return at.outOfRange()
+	case code == kerr.TopicAuthorizationFailed:
+		return stopped("%s", missingACL(code, "Read", "topic"))
+	case code != nil:
+		return waiting("the source responds with %s", code.Message)
+	case at.lastEpoch >= 0 && at.got.DivergingEpoch.EndOffset >= 0:
+		return at.diverged("its leader epoch %d ends at offset %d, and the copy ends at %d in epoch %d",
+			at.got.DivergingEpoch.Epoch, at.got.DivergingEpoch.EndOffset, at.end, at.lastEpoch)
+	case at.got.HighWatermark < at.end:
+		// A new leader of Kafka learns the high watermark only from its followers.
+		return waiting("the source's high watermark is %d, below the copy's end at %d; if this lasts, "+
+			"the source has lost records", at.got.HighWatermark, at.end)
+	case at.last != nil:
+		return at.compare(on)
+	case at.unchecked:
+		at.update(func(k *progress) { k.checkedOn = on })
+	case at.progress().checkedOn != on:
+		return trouble{} // the client has reconnected for this request
+	}
+	return at.appendBatches()
+}
+
+func (at *position) diverged(format string, values ...any) trouble {
+	return at.stopForGood("the source was truncated or restored: "+format, values...)
+}
+
+func (at *position) outOfRange() trouble {
+	start := at.got.LogStartOffset
+	switch {
+	case at.startErr != nil:
+		return waiting("%v", at.startErr)
+	case start <= at.offset:
+		return at.diverged("it does not have the copy's end, offset %d in leader epoch %d", at.end, at.lastEpoch)
+	case start > at.end:
+		if err := at.log.SkipTo(start); err != nil {
+			return waiting("%v", err)
+		}
+		if at.end > 0 {
+			at.logger.Warn("the source has deleted records before they were copied; going on behind them",
+				"from", at.end, "to", start)
+		}
+	}
+	at.update(func(k *progress) { k.sourceStart = max(k.sourceStart, start) })
+	return trouble{}
+}
+
+// compare checks the source's version of the copy's last batch.
+func (at *position) compare(on connection) trouble {
+	records := at.got.RecordBatches
+	if len(records) < batch.HeaderBytes {
+		return trouble{} // the response had no room for it
+	}
+	if theirs := batch.View(records); theirs.BaseOffset() < at.end && !sameBatch(at.last, theirs) {
+		return at.diverged("its batch at offset %d is not the one that was copied", at.end-1)
+	}
+	at.update(func(k *progress) { k.checkedOn = on })
+	return trouble{}
+}
+
+// sameBatch compares two headers, either of which compaction may have changed.
+func sameBatch(ours, theirs batch.View) bool {
+	if theirs.IsFiller() {
+		return true
+	}
+	if ours.BaseOffset() != theirs.BaseOffset() || ours.LastOffset() != theirs.LastOffset() ||
+		ours.ProducerID() != theirs.ProducerID() || ours.PartitionLeaderEpoch() != theirs.PartitionLeaderEpoch() {
+		return false
+	}
+	return ours.CRC() == theirs.CRC() || wasCompacted(ours) || wasCompacted(theirs)
+}
+
+func wasCompacted(v batch.View) bool {
+	_, hasHorizon := v.DeleteHorizonMs()
+	return hasHorizon || lacksRecords(v)
+}
+
+func lacksRecords(v batch.View) bool { return v.RecordCount() <= v.LastOffsetDelta() }
+
+func (at *position) appendBatches() trouble {
+	got := at.got
+	if behind, retention := at.behindTombstones(); behind {
+		return at.stopForGood("the copy was behind for longer than delete.retention.ms, which is %d, "+
+			"and the source has compacted what it lacks, so tombstones and transaction markers may be "+
+			"gone. Raise delete.retention.ms at the source if the copy needs more time", retention)
+	}
+	err := at.log.AppendCopied(at.end, got.RecordBatches)
+	if err == nil && len(got.RecordBatches) == 0 && got.HighWatermark == at.offset {
+		err = at.log.FillSkipped()
+	}
+	switch {
+	case errors.Is(err, logstore.ErrCopyOverlaps):
+		return at.diverged("%v", err)
+	case errors.Is(err, logstore.ErrUnsupportedMagic):
+		return stopped("%v; only format 2, of Kafka 0.11 and later, can be mirrored: delete the older "+
+			"records at the source", err)
+	case errors.Is(err, logstore.ErrCorruptMessage), errors.Is(err, logstore.ErrInvalidRecord):
+		return stopped("the source has sent an invalid batch: %v; repair or delete it at the source", err)
+	case err != nil:
+		return waiting("%v", err)
+	}
+	at.fetched(at.sent, got.LogStartOffset, got.HighWatermark)
+	return trouble{}
+}
+
+// behindTombstones reports whether the response may lack a tombstone or a marker that the copy
+// needs. The source keeps those for delete.retention.ms after they were written, which was after
+// the copy last had everything. Later, a response is still safe if nothing is missing from it, or
+// if the copy has no record that a tombstone could be about.
+func (at *position) behindTombstones() (behind bool, retentionMs int64) {
+	config := at.log.Config()
+	if at.end <= max(at.log.LogStartOffset(), at.log.Mirror().SkippedTo) {
+		at.update(func(k *progress) { k.caughtUp = at.sent })
+		return false, 0
+	}
+	age := time.Since(at.caughtUp(at.log.Mirror()))
+	if !config.CleanupCompact || age.Milliseconds() <= config.DeleteRetentionMs {
+		return false, 0
+	}
+	next := at.end
+	for rest := at.got.RecordBatches; ; {
+		v, after, err := batch.Next(rest)
+		if err != nil { // the end, or something that AppendCopied reports
+			return false, 0
+		}
+		if v.BaseOffset() > next || lacksRecords(v) {
+			return true, config.DeleteRetentionMs
+		}
+		next, rest = v.LastOffset()+1, after
+	}
+}

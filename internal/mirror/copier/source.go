@@ -1,0 +1,199 @@
+package copier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/service/clientconfig"
+)
+
+const (
+	dialTimeout = 5 * time.Second
+	// requestTimeout bounds a request to the source or to this cluster. It is long because a fetch
+	// of a large batch has to fit.
+	requestTimeout = 30 * time.Second
+	// metadataTimeout is how long a source may be silent before the status says so.
+	metadataTimeout = 10 * time.Second
+
+	// Earlier versions of Metadata create the topics that they name.
+	metadataWithoutCreation = 4
+	// Later versions of OffsetFetch name topics by id.
+	offsetFetchWithNames = 9
+
+	timestampLatest   = -1
+	timestampEarliest = -2
+)
+
+// connection identifies the newest connection to one broker of the source. No two are equal.
+type connection int64
+
+var connections atomic.Int64
+
+// source is the client of the other cluster.
+type source struct {
+	address  string
+	file     clientconfig.Config
+	seeds    []string
+	modified time.Time // of the client file
+
+	client    *kgo.Client // set by connect
+	connected sync.Map    // node id → connection
+}
+
+func loadSource(path string) (*source, error) {
+	s, err := readClientFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("mirror.source.config: %w", err)
+	}
+	return s, nil
+}
+
+func readClientFile(path string) (*source, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	s := &source{modified: info.ModTime()}
+	if s.file, err = clientconfig.Load(path); err != nil {
+		return nil, err
+	}
+	if s.file.Bootstrap == "" {
+		return nil, fmt.Errorf("%s has no bootstrap.servers; add the source's address", path)
+	}
+	if s.seeds, err = s.file.Seeds(s.file.Bootstrap); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if err := kgo.ValidateOpts(s.options()...); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	s.address = strings.Join(s.seeds, ",")
+	return s, nil
+}
+
+func (s *source) options() []kgo.Opt {
+	least, most := new(kversion.Versions), kversion.Stable()
+	least.SetMaxKeyVersion(int16(kmsg.Metadata), metadataWithoutCreation)
+	most.SetMaxKeyVersion(int16(kmsg.OffsetFetch), offsetFetchWithNames)
+	return append([]kgo.Opt{
+		kgo.SeedBrokers(s.seeds...), kgo.ClientID("kaas-mirror"), kgo.WithHooks(s),
+		kgo.MinVersions(least), kgo.MaxVersions(most), kgo.DisableClientMetrics(),
+		kgo.BrokerMaxReadBytes(limits.MirrorResponseBytes), kgo.RequestTimeoutOverhead(requestTimeout),
+		kgo.RequestRetries(2), kgo.MetadataMinAge(100 * time.Millisecond),
+	}, s.file.Options(dialTimeout)...)
+}
+
+func (s *source) connect() (err error) {
+	s.client, err = kgo.NewClient(s.options()...)
+	return err
+}
+
+// OnBrokerConnect implements kgo.HookBrokerConnect.
+func (s *source) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, _ error) {
+	s.connected.Store(broker.NodeID, connection(connections.Add(1)))
+}
+
+func (s *source) connectionTo(node int32) connection {
+	value, _ := s.connected.Load(node)
+	c, _ := value.(connection)
+	return c
+}
+
+// explain says why a request has got no response, and what to do.
+func (s *source) explain(err error) string {
+	advice := clientconfig.Advice{
+		File:        "mirror.source.config",
+		Protocol:    s.file.Protocol,
+		Unreachable: "check that the source runs, and bootstrap.servers in mirror.source.config",
+	}
+	return advice.Explain(err)
+}
+
+// explainBroker is explain for a broker that the source's metadata has named.
+func (s *source) explainBroker(node int32, err error) trouble {
+	if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
+		return waiting("broker %d of the source: %v; check that it runs, and its advertised.listeners", node, dial)
+	}
+	return waiting("broker %d of the source: %s", node, s.explain(err))
+}
+
+// metadata describes the named topics, or all for nil.
+func (s *source) metadata(ctx context.Context, topics []string) (*kmsg.MetadataResponse, error) {
+	request := kmsg.NewPtrMetadataRequest()
+	request.AllowAutoTopicCreation = false
+	if topics != nil {
+		request.Topics = make([]kmsg.MetadataRequestTopic, len(topics))
+	}
+	for i := range topics {
+		request.Topics[i].Topic = &topics[i]
+	}
+	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+	defer cancel()
+	return request.RequestWith(ctx, s.client)
+}
+
+type topicPartition struct {
+	topic string
+	index int32
+}
+
+func (p *partition) key() topicPartition { return topicPartition{p.log.Topic(), p.log.ID()} }
+
+// listOffsets asks a leader for the earliest or the latest offsets. It leaves out the partitions
+// for which the leader has an error.
+func (s *source) listOffsets(ctx context.Context, node int32, routes []route, timestamp int64) (map[topicPartition]int64, error) {
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.TimeoutMillis = int32(requestTimeout.Milliseconds())
+	topics := map[string]int{}
+	for _, r := range routes {
+		i, listed := topics[r.log.Topic()]
+		if !listed {
+			i = len(request.Topics)
+			topics[r.log.Topic()] = i
+			request.Topics = append(request.Topics, kmsg.ListOffsetsRequestTopic{Topic: r.log.Topic()})
+		}
+		asked := kmsg.NewListOffsetsRequestTopicPartition()
+		asked.Partition, asked.CurrentLeaderEpoch, asked.Timestamp = r.log.ID(), r.leaderEpoch, timestamp
+		request.Topics[i].Partitions = append(request.Topics[i].Partitions, asked)
+	}
+	response, err := request.RequestWith(ctx, s.client.Broker(int(node)))
+	if err != nil {
+		return nil, err
+	}
+	offsets := map[topicPartition]int64{}
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 && p.Offset >= 0 {
+				offsets[topicPartition{t.Topic, p.Partition}] = p.Offset
+			}
+		}
+	}
+	return offsets, nil
+}
+
+// missingACL words an authorization error of the source.
+func missingACL(code *kerr.Error, operation, resource string) string {
+	return fmt.Sprintf("the source denies access (%s); allow the login of mirror.source.config "+
+		"the operation %s on the %s", code.Message, operation, resource)
+}
+
+// describeCode words an error code with the message that came with it, which may be nil.
+func describeCode(code int16, message *string) string {
+	err := kerr.TypedErrorForCode(code)
+	if message != nil && *message != "" {
+		return fmt.Sprintf("%s (%s)", strings.TrimRight(*message, ". "), err.Message)
+	}
+	return err.Message
+}

@@ -1,0 +1,303 @@
+package copier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/base/pace"
+	"kaas/internal/base/parallel"
+	"kaas/internal/mirror/report"
+	"kaas/logstore"
+	"kaas/logstore/checkpoint"
+)
+
+// minWatchInterval is the least time between two requests for the source's metadata.
+const minWatchInterval = 200 * time.Millisecond
+
+// route is a partition with what a request to its leader at the source needs.
+type route struct {
+	*partition
+	topicID     [16]byte
+	leaderEpoch int32
+}
+
+// watcher follows the source's metadata, and gives each partition to the fetcher of its leader.
+// It lasts as long as one version of the client file.
+type watcher struct {
+	*Copier
+	source  *source
+	started sync.WaitGroup
+	// idsAreHigh is set once checkProducerIDs has passed.
+	idsAreHigh bool
+
+	routesMu sync.Mutex
+	// routes has an entry for each running fetcher, by the source's node id.
+	// +checklocks:routesMu
+	routes map[int32][]route
+}
+
+// followSource runs a watcher for each version of the client file, so that a corrected address or
+// a new password needs no restart.
+func (c *Copier) followSource(ctx context.Context) {
+	for s := c.first; s != nil; {
+		c.o.Logger.Info("mirroring", "source", s.address, "topics", c.o.Config.MirrorTopics)
+		for _, warning := range s.file.Warnings {
+			c.o.Logger.Warn("mirror.source.config has a problem", "problem", warning)
+		}
+		c.summarize(func(r *report.Report) { r.Source = s.address })
+		if err := s.connect(); err != nil {
+			c.setProblem(fmt.Sprintf("mirror.source.config: %v; correct it and restart", err))
+			return
+		}
+		w := &watcher{Copier: c, source: s, routes: map[int32][]route{}}
+		s = w.run(ctx)
+	}
+}
+
+// run returns the source of a changed client file, or nil when ctx ends.
+func (w *watcher) run(ctx context.Context) *source {
+	ctx, cancel := context.WithCancel(ctx)
+	defer func() {
+		cancel()
+		w.source.client.Close()
+		w.started.Wait()
+	}()
+	for round := 0; ; round++ {
+		problem := w.round(ctx)
+		if ctx.Err() != nil {
+			return nil
+		}
+		next, err := w.reload(problem != "")
+		if next != nil {
+			return next
+		}
+		if err != nil && problem != "" {
+			problem = err.Error()
+		}
+		w.setProblem(problem)
+		if round == 0 {
+			w.started.Go(func() { newSyncer(w.Copier, w.source).run(ctx) })
+		}
+		if !pace.Sleep(ctx, minWatchInterval) {
+			return nil
+		}
+		wake := w.wakeWatcher
+		if problem != "" {
+			wake = nil // each failed login is in the source's log
+		}
+		await(ctx, wake, w.syncInterval)
+	}
+}
+
+// reload reads the client file again if it has changed. A connection that works is kept while the
+// file is unreadable, and without a complaint, since it may be read in the middle of an update.
+func (w *watcher) reload(failing bool) (*source, error) {
+	path := w.o.Config.MirrorSourceConfig
+	info, err := os.Stat(path)
+	if err == nil && info.ModTime().Equal(w.source.modified) || err != nil && !failing {
+		return nil, nil
+	}
+	return loadSource(path)
+}
+
+func (c *Copier) setProblem(problem string) {
+	c.summarize(func(r *report.Report) {
+		if problem != "" && r.Problem == "" {
+			c.o.Logger.Error("mirroring has failed; retrying", "problem", problem)
+		} else if problem == "" && r.Problem != "" {
+			c.o.Logger.Info("the source of mirroring responds again")
+		}
+		r.Problem = problem
+	})
+}
+
+// round returns what keeps this broker from copying anything, or "". The routes stay then.
+func (w *watcher) round(ctx context.Context) (problem string) {
+	partitions := w.refresh()
+	refusal := w.checkProducerIDs(ctx, partitions)
+	w.summarize(func(r *report.Report) { r.Refusal = refusal })
+
+	names := []string{}
+	for _, p := range partitions {
+		if w.selects(p.log.Topic()) {
+			names = append(names, p.log.Topic())
+		}
+	}
+	metadata, err := w.source.metadata(ctx, slices.Compact(names))
+	if err != nil {
+		return fmt.Sprintf("cannot use the source %s: %s", w.source.address, w.source.explain(err))
+	}
+	described := indexMetadata(metadata)
+
+	following, promoted := map[int32][]route{}, map[int32][]route{}
+	group := parallel.NewGroup(workers)
+	for _, p := range partitions {
+		leader, t := w.locate(p, described)
+		r := route{p, leader.topicID, leader.LeaderEpoch}
+		if !p.log.ReadOnly() {
+			if t == (trouble{}) && p.log.Mirror() != nil {
+				promoted[leader.Leader] = append(promoted[leader.Leader], r)
+			}
+			continue
+		}
+		if t == (trouble{}) && p.log.Mirror() == nil && refusal != "" {
+			t = waiting("this broker does not begin to mirror")
+		}
+		if t != (trouble{}) {
+			p.setRouting(t)
+			continue
+		}
+		following[leader.Leader] = append(following[leader.Leader], r)
+		group.Go(func() { p.setRouting(w.prepare(r, described.cluster)) })
+	}
+	group.Wait()
+	w.assign(ctx, following)
+	w.watchPromoted(ctx, promoted)
+	return ""
+}
+
+// sourceMetadata is a Metadata response by topic and partition.
+type sourceMetadata struct {
+	cluster    string
+	topics     map[string]*kmsg.MetadataResponseTopic
+	partitions map[topicPartition]sourcePartition
+}
+
+type sourcePartition struct {
+	kmsg.MetadataResponseTopicPartition
+	topicID [16]byte // zero before Kafka 2.8
+}
+
+func indexMetadata(response *kmsg.MetadataResponse) sourceMetadata {
+	m := sourceMetadata{
+		topics:     map[string]*kmsg.MetadataResponseTopic{},
+		partitions: map[topicPartition]sourcePartition{},
+	}
+	if response.ClusterID != nil {
+		m.cluster = *response.ClusterID
+	}
+	for i := range response.Topics {
+		t := &response.Topics[i]
+		if t.Topic == nil {
+			continue
+		}
+		m.topics[*t.Topic] = t
+		for _, p := range t.Partitions {
+			m.partitions[topicPartition{*t.Topic, p.Partition}] = sourcePartition{p, t.TopicID}
+		}
+	}
+	return m
+}
+
+// locate finds a partition at the source, and checks that it is the one that was copied so far.
+// Nothing that it finds is final: a wrong address is corrected, and metadata can be stale.
+func (w *watcher) locate(p *partition, source sourceMetadata) (sourcePartition, trouble) {
+	m := p.log.Mirror()
+	topic := source.topics[p.log.Topic()]
+	found, exists := source.partitions[p.key()]
+	var t trouble
+	switch {
+	case !w.selects(p.log.Topic()):
+		// Otherwise, whoever may create a topic here could read any of the source's.
+		t = stopped("the topic does not match mirror.topics; change that, delete the topic, or promote it")
+	case m != nil && m.SourceCluster != source.cluster:
+		t = stopped("it was copied from the cluster %q, but the source is now %q; "+
+			"correct bootstrap.servers in mirror.source.config, or %s", m.SourceCluster, source.cluster, startAgain)
+	case topic == nil || topic.ErrorCode == kerr.UnknownTopicOrPartition.Code:
+		t = stopped("the source has no such topic; delete it here, or keep it with kaas mirror promote --force")
+	case topic.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+		t = stopped("%s", missingACL(kerr.TopicAuthorizationFailed, "Read", "topic"))
+	case topic.ErrorCode != 0:
+		t = waiting("the source cannot describe the topic: %s", describeCode(topic.ErrorCode, nil))
+	case m != nil && m.SourceTopicID != checkpoint.UUIDString(topic.TopicID):
+		t = stopped("the source's topic was created again: its id is %s, and was %s; %s",
+			checkpoint.UUIDString(topic.TopicID), m.SourceTopicID, startAgain)
+	case !exists:
+		t = stopped("the source's topic has only %d partitions; add more there, or %s", len(topic.Partitions), startAgain)
+	case found.Leader < 0:
+		t = waiting("the partition has no leader at the source")
+	case m.Following() && found.LeaderEpoch >= 0 && found.LeaderEpoch < p.log.RecordEpoch():
+		// A deposed leader would look like a truncated source, so it is not asked.
+		t = waiting("the source names a leader of epoch %d, but epoch %d was copied; if this lasts, "+
+			"the source was set back: %s", found.LeaderEpoch, p.log.RecordEpoch(), startAgain)
+	}
+	return found, t
+}
+
+// prepare lets a new partition follow the source, and keeps the serving epoch above the source's.
+func (w *watcher) prepare(r route, cluster string) trouble {
+	if m := r.log.Mirror(); m != nil && r.leaderEpoch < m.ServingEpoch || r.promote.Load() {
+		return trouble{}
+	}
+	r.work.Lock()
+	defer r.work.Unlock()
+	var err error
+	if r.log.Mirror() == nil {
+		err = r.log.Follow(cluster, r.topicID, r.leaderEpoch)
+	} else {
+		err = r.log.KeepEpochAbove(r.leaderEpoch)
+	}
+	if !errors.Is(err, logstore.ErrHasRecords) {
+		w.o.EpochsRaised()
+	}
+	if err != nil {
+		return waiting("%v", err)
+	}
+	return trouble{}
+}
+
+// assign replaces the routes, and starts the fetchers that are missing.
+func (w *watcher) assign(ctx context.Context, routes map[int32][]route) {
+	w.routesMu.Lock()
+	defer w.routesMu.Unlock()
+	for node := range w.routes {
+		w.routes[node] = nil
+	}
+	for node, assigned := range routes {
+		if _, running := w.routes[node]; !running {
+			w.started.Go(func() { newFetcher(w, node).run(ctx) })
+		}
+		w.routes[node] = assigned
+	}
+}
+
+// routesOf returns a fetcher's partitions. If there are none, the fetcher must end.
+func (w *watcher) routesOf(node int32) []route {
+	w.routesMu.Lock()
+	defer w.routesMu.Unlock()
+	routes := w.routes[node]
+	if len(routes) == 0 {
+		delete(w.routes, node)
+	}
+	return routes
+}
+
+// watchPromoted notes the source's ends of promoted partitions, which show a forgotten producer.
+// A leader that does not respond shows in the age of the last contact.
+func (w *watcher) watchPromoted(ctx context.Context, routes map[int32][]route) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	for node, assigned := range routes {
+		asking.Go(func() {
+			ends, err := w.source.listOffsets(ctx, node, assigned, timestampLatest)
+			if err != nil {
+				w.o.Logger.Debug("cannot ask the source about promoted partitions", "broker", node, "error", err)
+			}
+			for _, r := range assigned {
+				if end, listed := ends[r.key()]; listed {
+					r.update(func(k *progress) { k.sourceEnd, k.contact = end, time.Now() })
+				}
+			}
+		})
+	}
+	asking.Wait()
+}
