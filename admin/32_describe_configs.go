@@ -72,10 +72,13 @@ func (a *Admin) describeConfigs(r *codec.Request) {
 		if failure == nil && resource.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
 			result.Configs = a.describedLogger(resource, result.Configs)
 		}
+		if failure == nil && a.asksMirrorStatus(resource, request.Version) {
+			result.Configs = append(result.Configs, a.describedMirrorStatus())
+		}
 		if key != "" {
 			shared[key] = result.Configs
 		}
-		r.ReserveAnswerBytes(int64(len(entries)-len(result.Configs)) * skippedConfigBytes)
+		r.ReserveAnswerBytes(int64(max(len(entries)-len(result.Configs), 0)) * skippedConfigBytes)
 		r.ReserveAnswer(&result)
 		response.Resources = append(response.Resources, result)
 	}

@@ -13,6 +13,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/base/limits"
+	"kaas/internal/mirror/report"
 	"kaas/internal/service/errcode"
 	"kaas/logstore"
 	"kaas/meta"
@@ -53,6 +54,8 @@ type Options struct {
 	// CheckCreation refuses a new topic whose name has data on disk (broker.Broker.CheckCreation).
 	// nil refuses nothing.
 	CheckCreation func(name string, automatic bool) error
+	// MirrorReport is what the broker key mirror.status shows; nil: not served.
+	MirrorReport func() *report.Report
 	// LogLevel is what BROKER_LOGGER shows and changes; nil: not served.
 	LogLevel *slog.LevelVar
 	// BrokerSecurity nil refuses changes of the TLS and SASL keys.

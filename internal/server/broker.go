@@ -67,7 +67,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 		Authorizer: authorizer, Users: s.users, Quotas: s.quotas, Policies: s.policies,
 		Resources: cmp.Or(s.adminResources, s.resources), ResourcesDir: s.resourcesDir, Images: s.images, Logs: s.store,
 		DropTopic: s.dropTopic, CheckCreation: s.checkCreation, RemoteStore: s.adminResources != nil,
-		BrokerSecurity: s.security, Cluster: s.adminCluster(),
+		BrokerSecurity: s.security, Cluster: s.adminCluster(), MirrorReport: s.mirrorReport,
 	})
 	dataPool := admin.NewPool(dataPoolWorkers, dataPoolQueue, s.logger)
 	poolMetrics(s.registry, "admin", int(s.config.AdminWorkers), s.admin.Pool())
@@ -77,7 +77,8 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 		Config: s.config, Logger: s.logger, Metrics: timedProduce{metrics, &s.console.produceLatency}, Cluster: s.brokerCluster(),
 		Store: s.store, Images: s.images, Pool: s.admin.Pool(), DataPool: dataPool,
 		Resources: s.resources, TopicCreator: s.admin.TopicCreator(), Trash: s.trash, VetRemoval: s.vetRemoval,
-		Authorizer: authorizer, Sasl: s.saslMechanisms(), CertificateUser: s.tlsPrincipal, Quotas: s.quotas, Throttled: newThrottleMetrics(s.registry),
+		MirroredChanged: s.mirror.Wake,
+		Authorizer:      authorizer, Sasl: s.saslMechanisms(), CertificateUser: s.tlsPrincipal, Quotas: s.quotas, Throttled: newThrottleMetrics(s.registry),
 		RequestMemoryBytes: s.config.RequestMemoryBytes(memoryLimit() / 100 * limits.RequestPercent),
 	})
 	if err != nil {

@@ -42,8 +42,9 @@ func (s *Server) authorizer() auth.Authorizer {
 	if !s.config.EnforcesACLs() {
 		return auth.AllowAll{}
 	}
+	superUsers := append(s.config.SuperUserList(), mirrorPrincipal)
 	return auth.Audited{
-		StandardAuthorizer: auth.NewStandardAuthorizer(s.users, s.config.SuperUserList(), s.config.AllowEveryoneIfNoACLFound),
+		StandardAuthorizer: auth.NewStandardAuthorizer(s.users, superUsers, s.config.AllowEveryoneIfNoACLFound),
 		Tell:               newDenialMetrics(s.registry, s.logger),
 	}
 }

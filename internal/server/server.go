@@ -16,6 +16,7 @@ import (
 	"kaas/internal/cluster/controller"
 	"kaas/internal/cluster/member"
 	"kaas/internal/k8s/kubeclient"
+	"kaas/internal/mirror/copier"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -71,6 +72,10 @@ type Server struct {
 	archivingSince atomic.Pointer[time.Time]
 	startArchiver  func() // nil without a bucket
 
+	// mirror exists from the first steps of Start on, and runs from the last.
+	mirror        *copier.Copier
+	mirrorCluster *copier.Cluster
+
 	// Start sets these, in this order.
 	policies    admin.Policies
 	http        *httpServer  // nil without http.address
@@ -117,6 +122,7 @@ func (s *Server) Start(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
 		s.compilePolicies,
 		s.openRegistry,
+		s.openMirror,
 		s.startHTTP,
 		s.openBucket,
 		s.refuseEmptyVolume,
@@ -138,6 +144,7 @@ func (s *Server) Start(ctx context.Context) error {
 		s.limitIPConnectionRate,
 		s.startConsole,
 		s.announce,
+		s.startMirror,
 	} {
 		if err := step(ctx); err != nil {
 			s.health.NotReady("start", "the broker is stopping")

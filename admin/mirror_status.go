@@ -1,0 +1,26 @@
+package admin
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/mirror/report"
+)
+
+// asksMirrorStatus reports whether the description of a resource gets the entry mirror.status. The
+// entry can be larger than other clients expect, so it is only for requests that name it.
+func (a *Admin) asksMirrorStatus(resource *kmsg.DescribeConfigsRequestResource, version int16) bool {
+	return a.MirrorReport != nil && version >= report.MinVersion &&
+		resource.ResourceType == kmsg.ConfigResourceTypeBroker && resource.ResourceName != "" &&
+		slices.Contains(resource.ConfigNames, report.Key)
+}
+
+func (a *Admin) describedMirrorStatus() kmsg.DescribeConfigsResponseResourceConfig {
+	value, _ := json.Marshal(a.MirrorReport()) // only strings and integers, so it cannot fail
+	described := kmsg.NewDescribeConfigsResponseResourceConfig()
+	described.Name, described.Value, described.ReadOnly = report.Key, new(string(value)), true
+	described.Source, described.ConfigType = kmsg.ConfigSourceDefaultConfig, kmsg.ConfigTypeString
+	return described
+}
