@@ -34,7 +34,7 @@ func (a Advice) Explain(err error) string {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
-	case errors.Is(err, ErrToken):
+	case errors.Is(err, ErrToken), errors.Is(err, ErrAWSCredentials):
 		return err.Error()
 	case code == kerr.SaslAuthenticationFailed:
 		return "the login was refused (SASL_AUTHENTICATION_FAILED); check sasl.mechanism and the credentials in " + a.File

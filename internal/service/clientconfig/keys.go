@@ -11,7 +11,7 @@ import (
 // securityKeys are applied. They need security.protocol.
 const securityKeys = `security.protocol sasl.mechanism sasl.jaas.config sasl.username sasl.password
 	sasl.login.callback.handler.class sasl.oauthbearer.jwt.retriever.class sasl.oauthbearer.token.endpoint.url
-	sasl.oauthbearer.scope sasl.oauthbearer.extensions https.ca.location
+	sasl.oauthbearer.scope sasl.oauthbearer.extensions https.ca.location sasl.client.callback.handler.class
 	sasl.oauthbearer.client.credentials.client.id sasl.oauthbearer.client.credentials.client.secret
 	ssl.keystore.type ssl.keystore.location ssl.keystore.password ssl.keystore.key ssl.keystore.certificate.chain
 	ssl.key.password ssl.key.location ssl.certificate.location

@@ -18,8 +18,12 @@ import (
 func (c *Config) mechanism() (_ sasl.Mechanism, err error) {
 	p := c.properties
 	name := strings.ToUpper(p["sasl.mechanism"])
-	if !slices.Contains([]string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"}, name) {
-		return nil, errors.New("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+	if !slices.Contains([]string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", iamMechanism}, name) {
+		return nil, errors.New("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM")
+	}
+	if class := p["sasl.client.callback.handler.class"]; class != "" && (name != iamMechanism || class != iamHandlerClass) {
+		return nil, errors.New("sasl.client.callback.handler.class names a Java class that kaas cannot run; " +
+			"for Amazon MSK use sasl.mechanism=AWS_MSK_IAM and remove the key")
 	}
 	for _, key := range []string{"sasl.login.callback.handler.class", "sasl.oauthbearer.jwt.retriever.class"} {
 		if class := p[key]; class != "" && !listed(tokenClasses, class) {
@@ -37,6 +41,9 @@ func (c *Config) mechanism() (_ sasl.Mechanism, err error) {
 		return nil, fmt.Errorf(`sasl.jaas.config must have the form: LoginModule required name="value" …; (%w)`, err)
 	}
 	options := entry.Options
+	if name == iamMechanism {
+		return c.iamMechanism(options)
+	}
 	if name == "OAUTHBEARER" {
 		return c.oauthMechanism(options)
 	}

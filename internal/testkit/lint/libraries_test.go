@@ -29,7 +29,7 @@ var libraries = map[string]group{
 	"sigs.k8s.io/yaml":             module.without(components, dirs("broker", "admin")),
 	"go.yaml.in/yaml":              dirs("kube/filestore"),
 	"github.com/fsnotify/fsnotify": dirs("kube/filestore"),
-	"github.com/aws":               dirs("internal/archive/s3store"),
+	"github.com/aws":               dirs("internal/archive/s3store", "internal/service/clientconfig"),
 	"github.com/go-jose/go-jose":   dirs("internal/security"),
 	"maragu.dev/gomponents":        dirs("internal/service/console"),
 
