@@ -8,13 +8,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/internal/tools/cli"
+	"kaas/kube/filestore"
 )
 
 func mirrorCommand() *cobra.Command {
 	cmd := commandGroup("mirror", "Watch and promote topics that are mirrored from another cluster",
 		"  kaas mirror status\n  kaas mirror promote --all")
 	f := addClientFlags(cmd)
-	cmd.AddCommand(mirrorStatusCommand(f), mirrorPromoteCommand(f))
+	cmd.AddCommand(mirrorStatusCommand(f), mirrorPromoteCommand(f), mirrorUsersCommand(f))
 	return cmd
 }
 
@@ -78,4 +79,23 @@ It needs DescribeConfigs on the cluster, and AlterConfigs on the topics.`,
 	cmd.Flags().BoolVar(&all, "all", false, "promote every mirrored topic")
 	cmd.Flags().BoolVar(&force, "force", false, "promote what has been copied so far, and lose the rest")
 	return cmd
+}
+
+func mirrorUsersCommand(f *clientFlags) *cobra.Command {
+	return &cobra.Command{
+		Use:   "users",
+		Short: "Print the users, ACLs and quotas of the source as manifests",
+		Long: `Print the users, ACLs and quotas of a cluster as KafkaUsers and KafkaQuotas. Unlike for the
+other mirror commands, --bootstrap and --command-config name the source. Nothing is changed.
+
+Passwords cannot be fetched, so set them with kaas users set. What kaas cannot express is
+named on stderr. If leaving it out could widen access, the command fails and prints nothing.
+
+It needs Describe and DescribeConfigs on the cluster.`,
+		Example: "  kaas mirror users --command-config source.properties > users.yaml\n  kaas validate users.yaml",
+		Args:    cobra.NoArgs,
+		RunE: f.admin(func(ctx context.Context, s *cli.Session, _ []string) error {
+			return s.MirrorUsers(ctx, filestore.EncodeDocument)
+		}),
+	}
 }

@@ -113,6 +113,3 @@ func (d Document) Decode() (object meta.Object, leftOut []string, err error) {
 	object, err = objectFromTree(d.Kind, tree)
 	return object, c.findings, err
 }
-
-// EncodeDocument returns a resource as the store would write it to a new file.
-func EncodeDocument(object meta.Object) (string, error) { return encodeManifest(object) }

@@ -511,3 +511,6 @@ type parsedDocument struct {
 	note   string // what of it has no effect, most likely by mistake
 	sum    uint64 // of the segment's text; 0: only the journal knows the document
 }
+
+// EncodeDocument returns a resource as the store would write it to a new file.
+func EncodeDocument(object meta.Object) (string, error) { return encodeManifest(object) }

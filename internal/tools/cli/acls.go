@@ -141,6 +141,15 @@ func codeFailure(kind, name string, code int16, message *string) error {
 
 // ListACLs prints the ACLs of the filter's principals that apply to its resources; by default all.
 func (s *Session) ListACLs(ctx context.Context, filter ACLs) error {
+	list, err := s.allACLs(ctx)
+	if err != nil {
+		return err
+	}
+	resources := filter.resources()
+	return s.printACLs(slices.DeleteFunc(list, func(b acl) bool { return !filter.selects(b, resources) }), nil)
+}
+
+func (s *Session) allACLs(ctx context.Context) ([]acl, error) {
 	request := kmsg.NewPtrDescribeACLsRequest()
 	request.ResourceType, request.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	request.Operation, request.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
@@ -149,18 +158,15 @@ func (s *Session) ListACLs(ctx context.Context, filter ACLs) error {
 		err = codeFailure("ACLs", "", response.ErrorCode, response.ErrorMessage)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var list []acl
-	resources := filter.resources()
 	for _, r := range response.Resources {
 		for _, a := range r.ACLs {
-			if b := (acl{a.Principal, a.Host, r.ResourceType, r.ResourceName, r.ResourcePatternType, a.Operation, a.PermissionType}); filter.selects(b, resources) {
-				list = append(list, b)
-			}
+			list = append(list, acl{a.Principal, a.Host, r.ResourceType, r.ResourceName, r.ResourcePatternType, a.Operation, a.PermissionType})
 		}
 	}
-	return s.printACLs(list, nil)
+	return list, nil
 }
 
 // CreateACLs prints the ACLs that it has created.
