@@ -121,8 +121,8 @@ func (l Layout) complete(topic string, reported map[int32]Partition, answered ma
 		count = max(count, index+1)
 	}
 	for index, leader := range l.Leaders {
-		// A partition that was added after the promotion is an ordinary one. Only its leader can tell.
-		if l.Following || !answered[leader] {
+		// Without mirror.state, a partition that was added later is an ordinary one. Its leader can tell.
+		if l.Following || l.Promoted || !answered[leader] {
 			count = max(count, int32(index)+1)
 		}
 	}

@@ -45,7 +45,8 @@ func TestUnreportedPartitionsAreNeverCaughtUp(t *testing.T) {
 		"none reported":  {Layout{Leaders: []int32{1}, Following: true}, nil, []State{Unreported}},
 		"key removed":    {Layout{Leaders: []int32{1, 1, 2}}, []Partition{following("a", 1, 1, 1)}, []State{Unreported, Following, Unreported}},
 		"silent leader":  {Layout{Leaders: []int32{1, 2}, Promoted: true}, []Partition{promoted}, []State{Promoted, Unreported}},
-		"added later on": {Layout{Leaders: []int32{1, 1}, Promoted: true}, []Partition{promoted}, []State{Promoted}},
+		"added later on": {Layout{Leaders: []int32{1, 1}}, []Partition{promoted}, []State{Promoted}},
+		"not opened yet": {Layout{Leaders: []int32{1, 1}, Promoted: true}, []Partition{promoted}, []State{Promoted, Unreported}},
 	} {
 		s := Merge([]*Report{{Broker: 1, Partitions: c.reported}}, map[string]Layout{"a": c.layout})
 		a, incomplete := s.Topics[0], slices.Contains(c.want, Unreported)

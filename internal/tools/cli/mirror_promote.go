@@ -58,7 +58,7 @@ func (p *promotion) run(ctx context.Context) error {
 			accepted = append(accepted, t.Name)
 		}
 	}
-	after, err := p.awaitPromoted(ctx, before, accepted)
+	after, err := p.awaitPromoted(ctx, accepted)
 	return errors.Join(p.printPromotion(status, after, refused), err)
 }
 
@@ -152,7 +152,7 @@ func hasEnded(ctx context.Context) bool {
 }
 
 // awaitPromoted returns the last status that it has seen, also with an error.
-func (p *promotion) awaitPromoted(ctx context.Context, before *mirrorView, topics []string) (*report.Status, error) {
+func (p *promotion) awaitPromoted(ctx context.Context, topics []string) (*report.Status, error) {
 	status := &report.Status{}
 	if len(topics) == 0 {
 		return status, nil
@@ -165,11 +165,6 @@ func (p *promotion) awaitPromoted(ctx context.Context, before *mirrorView, topic
 		case err != nil:
 			obstacles = []string{err.Error()}
 		default:
-			// Every partition of a topic that was following has to report its promotion.
-			for name, layout := range view.layouts {
-				layout.Following = before.layouts[name].Following
-				view.layouts[name] = layout
-			}
 			status = view.status()
 			if obstacles = unpromoted(status); len(obstacles) == 0 {
 				return status, nil
