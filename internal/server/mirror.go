@@ -39,6 +39,7 @@ func (s *Server) startMirror(context.Context) error {
 		s.mirrorCluster.ServePeers()
 	}
 	s.mirror.Start()
+	mirrorMetrics(s.registry, s.mirrorReport, s.mirror.CopiedBytes)
 	s.onStop("mirroring", bounded(limits.StopStepTimeout, func() error {
 		s.mirror.Stop()
 		return nil
