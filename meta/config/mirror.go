@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 
 	"kaas/internal/base/boundedregex"
@@ -40,12 +41,15 @@ var wholeNamePattern = check{
 	allowed: "a regular expression in RE2 syntax",
 }
 
-// lossOfUnknownMirrorKey judges keys such as mirror.source.bootstrap.servers and mirror.topic.
-func lossOfUnknownMirrorKey(name string) (loss, advice string) {
-	if !strings.HasPrefix(normalKey(name), "mirror.") {
+// lossOfUnknownMirrorKey judges keys such as mirror.topic and mirror.topics.exclude, in a broker
+// that mirrors.
+func (b *Broker) lossOfUnknownMirrorKey(name string) (loss, advice string) {
+	begins := func(prefix string) bool { return strings.HasPrefix(normalKey(name), prefix) }
+	prefixes := []string{"mirror.topic", "mirror.group", "mirror.max", "mirror.source"}
+	if b.MirrorSourceConfig == "" || !slices.ContainsFunc(prefixes, begins) {
 		return "", ""
 	}
-	return "other topics would be mirrored than it asks for, or none",
-		"the key is unknown; use mirror.topics and mirror.groups, and put the source's address and " +
-			"login into the file that " + mirrorSourceKey + " names"
+	return "more would be mirrored than it asks for, or faster",
+		"the key is unknown; use mirror.topics, mirror.groups and mirror.max.bytes.per.second, and " +
+			"put the source's address and login into the file that " + mirrorSourceKey + " names"
 }

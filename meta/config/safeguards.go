@@ -179,7 +179,7 @@ func (b *Broker) lossOfIgnoring(name, value string) (loss, advice string) {
 	if loss, advice := lossOfUnknownBucketKey(name); loss != "" {
 		return loss, advice
 	}
-	if loss, advice := lossOfUnknownMirrorKey(name); loss != "" {
+	if loss, advice := b.lossOfUnknownMirrorKey(name); loss != "" {
 		return loss, advice
 	}
 	return b.lossOfUnknownSwitch(name, value)
