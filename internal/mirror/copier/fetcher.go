@@ -2,7 +2,6 @@ package copier
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -180,7 +179,8 @@ func (f *fetcher) failAll(ctx context.Context, positions []*position, t trouble)
 }
 
 // findLogStarts asks for the source's log starts of the partitions that got OFFSET_OUT_OF_RANGE,
-// since that response does not say at which end.
+// since that response does not say at which end. Either case has lasting effects, and ListOffsets
+// names topics without their ids. So it then checks that the source is still the same.
 func (f *fetcher) findLogStarts(ctx context.Context, positions []*position) {
 	outside := slices.DeleteFunc(slices.Clone(positions), func(at *position) bool {
 		return at.got == nil || at.got.ErrorCode != kerr.OffsetOutOfRange.Code
@@ -188,16 +188,27 @@ func (f *fetcher) findLogStarts(ctx context.Context, positions []*position) {
 	if len(outside) == 0 {
 		return
 	}
-	routes := make([]route, len(outside))
-	for i, at := range outside {
-		routes[i] = at.route
+	var routes []route
+	var topics []string
+	for _, at := range outside {
+		routes, topics = append(routes, at.route), append(topics, at.log.Topic())
 	}
+	slices.Sort(topics)
+	var described sourceMetadata
 	starts, err := f.source.listOffsets(ctx, f.node, routes, timestampEarliest)
+	if err == nil {
+		described, err = f.source.metadata(ctx, slices.Compact(topics))
+	}
 	for _, at := range outside {
 		start, listed := starts[at.key()]
 		at.got.LogStartOffset = start
-		if !listed {
-			at.startErr = errors.Join(errors.New("the source does not tell its log start"), err)
+		switch {
+		case err != nil:
+			at.noStart = f.source.explainBroker(f.node, err)
+		case !listed:
+			at.noStart = waiting("the source does not tell its log start")
+		default:
+			_, at.noStart = f.locate(at.partition, described)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"kaas/internal/base/parallel"
 	"kaas/internal/mirror/report"
+	"kaas/logstore/checkpoint"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -37,8 +38,11 @@ type group struct {
 
 // copyGroups returns an error unless every group's offsets are copied, or the group has moved.
 func (s *syncer) copyGroups(ctx context.Context, r *round) error {
-	if s.o.Config.MirrorGroups == "" || !r.anyFollows() {
+	if s.o.Config.MirrorGroups == "" {
 		return nil
+	}
+	if !r.anyFollows() {
+		return r.reportErr
 	}
 	// A broker that fails to list its groups does not hold up those of the others.
 	all, listErr := s.listSourceGroups(ctx)
@@ -73,7 +77,7 @@ func (s *syncer) copyGroups(ctx context.Context, r *round) error {
 		}
 	}
 	s.remember(all, listErr == nil)
-	return cmp.Or(listErr, firstFailure(all))
+	return cmp.Or(listErr, r.reportErr, firstFailure(all))
 }
 
 func (r *round) anyFollows() bool {
@@ -111,19 +115,18 @@ func firstFailure(groups []*group) error {
 	return fmt.Errorf("group %q and %d more: %w", failed[0].name, len(failed)-1, failed[0].err)
 }
 
-// keepFollowing drops the offsets that mean nothing here, or no longer.
+// keepFollowing drops the offsets that mean nothing here, or no longer. It also drops those of a
+// partition that waits, because the source may have been set back meanwhile, and notes that.
 func (s *syncer) keepFollowing(r *round, g *group) {
 	image := s.o.Images.Load()
 	maps.DeleteFunc(g.theirs, func(key topicPartition, _ committed) bool {
-		p := r.partitions[key]
-		if p != nil && p.State != report.Following && p.State != report.Waiting {
-			return true
+		p, t := r.partitions[key], image.Topic(key.topic)
+		if p != nil && p.State == report.Following {
+			return p.SourceTopicID != checkpoint.UUIDString(r.source.partitions[key].topicID)
 		}
-		if p != nil && p.SourceEnd >= 0 { // the copy has been compared with the source
-			return false
-		}
-		if t := image.Topic(key.topic); p != nil || t != nil && t.Config[config.MirrorStateKey] == config.MirrorFollowing {
-			g.err = fmt.Errorf("%s-%d does not follow the source yet", key.topic, key.index)
+		unreported := p == nil && t != nil && t.Config[config.MirrorStateKey] == config.MirrorFollowing
+		if unreported || p != nil && p.State == report.Waiting {
+			g.err = fmt.Errorf("%s-%d is not following the source at the moment", key.topic, key.index)
 		}
 		return true
 	})

@@ -32,8 +32,8 @@ type position struct {
 	// unchecked says that there is nothing to compare, on whatever connection.
 	unchecked bool
 
-	got      *kmsg.FetchResponseTopicPartition // nil: the response lacks the partition
-	startErr error                             // of fetcher.findLogStarts
+	got     *kmsg.FetchResponseTopicPartition // nil: the response lacks the partition
+	noStart trouble                           // of fetcher.findLogStarts
 }
 
 func newPosition(r route, index int, sent time.Time, on connection) *position {
@@ -116,8 +116,8 @@ func (at *position) diverged(format string, values ...any) trouble {
 func (at *position) outOfRange() trouble {
 	start := at.got.LogStartOffset
 	switch {
-	case at.startErr != nil:
-		return waiting("%v", at.startErr)
+	case at.noStart != trouble{}:
+		return at.noStart
 	case start <= at.offset:
 		return at.diverged("it does not have the copy's end, offset %d in leader epoch %d", at.end, at.lastEpoch)
 	case start > at.end:

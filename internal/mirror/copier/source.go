@@ -130,7 +130,7 @@ func (s *source) explainBroker(node int32, err error) trouble {
 }
 
 // metadata describes the named topics, or all for nil.
-func (s *source) metadata(ctx context.Context, topics []string) (*kmsg.MetadataResponse, error) {
+func (s *source) metadata(ctx context.Context, topics []string) (sourceMetadata, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.AllowAutoTopicCreation = false
 	if topics != nil {
@@ -141,7 +141,44 @@ func (s *source) metadata(ctx context.Context, topics []string) (*kmsg.MetadataR
 	}
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
-	return request.RequestWith(ctx, s.client)
+	response, err := request.RequestWith(ctx, s.client)
+	if err != nil {
+		return sourceMetadata{}, err
+	}
+	return indexMetadata(response), nil
+}
+
+// sourceMetadata is a Metadata response by topic and partition.
+type sourceMetadata struct {
+	cluster    string
+	topics     map[string]*kmsg.MetadataResponseTopic
+	partitions map[topicPartition]sourcePartition
+}
+
+type sourcePartition struct {
+	kmsg.MetadataResponseTopicPartition
+	topicID [16]byte // zero before Kafka 2.8
+}
+
+func indexMetadata(response *kmsg.MetadataResponse) sourceMetadata {
+	m := sourceMetadata{
+		topics:     map[string]*kmsg.MetadataResponseTopic{},
+		partitions: map[topicPartition]sourcePartition{},
+	}
+	if response.ClusterID != nil {
+		m.cluster = *response.ClusterID
+	}
+	for i := range response.Topics {
+		t := &response.Topics[i]
+		if t.Topic == nil {
+			continue
+		}
+		m.topics[*t.Topic] = t
+		for _, p := range t.Partitions {
+			m.partitions[topicPartition{*t.Topic, p.Partition}] = sourcePartition{p, t.TopicID}
+		}
+	}
+	return m
 }
 
 type topicPartition struct {

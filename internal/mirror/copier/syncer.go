@@ -38,7 +38,8 @@ type round struct {
 	// partitions has the mirrored ones of all brokers, and topics the same by topic.
 	partitions map[topicPartition]*report.Partition
 	topics     map[string][]*report.Partition
-	refused    bool // a broker must not begin to mirror
+	refused    bool  // a broker must not begin to mirror
+	reportErr  error // a broker's partitions are not known
 	result     report.Sync
 }
 
@@ -65,7 +66,7 @@ func (s *syncer) sync(ctx context.Context) {
 		s.o.Logger.Debug("cannot list the source's topics", "error", err)
 		return
 	}
-	r := &round{source: indexMetadata(metadata)}
+	r := &round{source: metadata}
 	s.collectReports(ctx, r)
 	s.copyTopics(ctx, r)
 	if err := s.copyGroups(ctx, r); err != nil {
@@ -135,7 +136,7 @@ func (s *syncer) collectReports(ctx context.Context, r *round) {
 	for _, broker := range s.o.Images.Load().Brokers {
 		found, err := s.reportOf(ctx, broker.ID)
 		if err != nil {
-			r.problem("cannot ask about mirrored partitions: %v", err)
+			r.reportErr = fmt.Errorf("cannot ask about mirrored partitions: %w", err)
 			continue
 		}
 		r.refused = r.refused || found.Refusal != ""

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/base/pace"
 	"kaas/internal/base/parallel"
@@ -131,11 +130,10 @@ func (w *watcher) round(ctx context.Context) (problem string) {
 			names = append(names, p.log.Topic())
 		}
 	}
-	metadata, err := w.source.metadata(ctx, slices.Compact(names))
+	described, err := w.source.metadata(ctx, slices.Compact(names))
 	if err != nil {
 		return fmt.Sprintf("cannot use the source %s: %s", w.source.address, w.source.explain(err))
 	}
-	described := indexMetadata(metadata)
 
 	following, promoted := map[int32][]route{}, map[int32][]route{}
 	group := parallel.NewGroup(workers)
@@ -151,7 +149,7 @@ func (w *watcher) round(ctx context.Context) (problem string) {
 		if t == (trouble{}) && p.log.Mirror() == nil && refusal != "" {
 			t = waiting("this broker does not begin to mirror")
 		}
-		if t != (trouble{}) {
+		if m := p.log.Mirror(); t != (trouble{}) || m != nil && m.Stopped != "" {
 			p.setRouting(t)
 			continue
 		}
@@ -162,39 +160,6 @@ func (w *watcher) round(ctx context.Context) (problem string) {
 	w.assign(ctx, following)
 	w.watchPromoted(ctx, promoted)
 	return ""
-}
-
-// sourceMetadata is a Metadata response by topic and partition.
-type sourceMetadata struct {
-	cluster    string
-	topics     map[string]*kmsg.MetadataResponseTopic
-	partitions map[topicPartition]sourcePartition
-}
-
-type sourcePartition struct {
-	kmsg.MetadataResponseTopicPartition
-	topicID [16]byte // zero before Kafka 2.8
-}
-
-func indexMetadata(response *kmsg.MetadataResponse) sourceMetadata {
-	m := sourceMetadata{
-		topics:     map[string]*kmsg.MetadataResponseTopic{},
-		partitions: map[topicPartition]sourcePartition{},
-	}
-	if response.ClusterID != nil {
-		m.cluster = *response.ClusterID
-	}
-	for i := range response.Topics {
-		t := &response.Topics[i]
-		if t.Topic == nil {
-			continue
-		}
-		m.topics[*t.Topic] = t
-		for _, p := range t.Partitions {
-			m.partitions[topicPartition{*t.Topic, p.Partition}] = sourcePartition{p, t.TopicID}
-		}
-	}
-	return m
 }
 
 // locate finds a partition at the source, and checks that it is the one that was copied so far.

@@ -57,7 +57,7 @@ var rules = []rule{
 		why:  "the data path keeps serving when the control plane, Kubernetes or a bucket is down",
 		from: union(components, dirs("broker")),
 		to: union(
-			dirs("admin", "kube", "internal/k8s", "internal/service/console"),
+			dirs("admin", "kube", "internal/k8s", "internal/service/console", "internal/mirror"),
 			dirs("internal/archive").without(dirs("internal/archive/objstore")),
 		),
 		indirect: true,
