@@ -143,14 +143,13 @@ func (s *syncer) copyGroup(ctx context.Context, r *round, g *group, listed *kmsg
 		return len(changes) > 0, nil
 	}
 	coordinator := s.o.Cluster.broker(g.coordinator)
-	if isConsumerType(g.kind) && (listed == nil || !isConsumerType(listed.GroupType)) {
-		if err := createConsumerGroup(ctx, coordinator, g.name); err != nil {
-			return false, err
-		}
-	}
 	err = commit(ctx, coordinator, g.name, changes)
 	if errors.Is(err, kerr.UnknownMemberID) { // a member has joined meanwhile
 		return true, nil
+	}
+	// This comes second, because the group has a member for a while if it is interrupted.
+	if err == nil && isConsumerType(g.kind) && (listed == nil || !isConsumerType(listed.GroupType)) {
+		err = createConsumerGroup(ctx, coordinator, g.name)
 	}
 	return false, err
 }

@@ -2,6 +2,7 @@ package copier
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"kaas/internal/base/pace"
@@ -17,7 +18,7 @@ const (
 	minNoteInterval = 10 * time.Second
 )
 
-// maintain does the work that takes syncs and no source. Without mirrored partitions it sleeps.
+// maintain does the work that takes syncs and no source. It sleeps while no partition is read-only.
 func (c *Copier) maintain(ctx context.Context) {
 	var rest pace.Rest
 	var interval time.Duration
@@ -34,7 +35,7 @@ func (c *Copier) maintain(ctx context.Context) {
 		group.Wait()
 		rest.Begin(len(partitions))
 		interval = 0
-		if len(partitions) > 0 {
+		if slices.ContainsFunc(partitions, func(p *partition) bool { return p.log.ReadOnly() }) {
 			interval = maintainInterval
 		}
 	}
