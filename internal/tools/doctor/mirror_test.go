@@ -1,0 +1,154 @@
+package doctor
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"kaas/codec/batch"
+	"kaas/internal/testkit/testutil"
+	"kaas/logstore/checkpoint"
+)
+
+// sourceBatches have gaps at the start, between segments and in the last one, three leader epochs,
+// an aborted transaction, and an open one whose sequence numbers jump.
+func sourceBatches(t *testing.T) (all []byte) {
+	add := func(b []byte, offset int64) {
+		batch.View(b).SetBaseOffset(offset)
+		batch.View(b).SetPartitionLeaderEpoch(int32(offset / 30))
+		all = append(all, b...)
+	}
+	records := func(offset, producerID int64) {
+		b := batch.Builder{
+			Transactional: producerID > 0, HasProducer: producerID > 0,
+			ProducerID: producerID, BaseSequence: int32(offset),
+		}
+		b.Append(1000, nil, make([]byte, 100))
+		b.AppendAt(2, 1001, nil, nil)
+		built, err := b.Build(nil)
+		testutil.Must(t, err)
+		add(built, offset)
+	}
+	records(5, 0)
+	records(10, 1)
+	add(batch.EndTxnMarker(nil, 1, 0, false, 0, 1000), 20)
+	for offset := int64(30); offset < 70; offset += 10 {
+		records(offset, 2)
+	}
+	records(70, 0)
+	return all
+}
+
+// mirroredDirs returns a copy's directory as a kill and as a stop leave it.
+func mirroredDirs(t *testing.T, promote bool) map[string]string {
+	dir := testutil.MemoryDir(t)
+	s, p := openStore(t, dir, -1)
+	config := p.Config()
+	config.MirrorFollowing = true
+	p.SetConfig(config)
+	testutil.Must(t, p.Follow("source", [16]byte{9}, 0))
+	testutil.Must(t, p.AppendCopied(0, sourceBatches(t)))
+	testutil.Must(t, p.NoteCaughtUp(1)) // it syncs the log
+	if promote {
+		testutil.Must(t, p.Promote())
+	}
+	var killed string
+	testutil.Eventually(t, func() error { // a file of a sealed segment may be renamed meanwhile
+		killed = testutil.MemoryDir(t)
+		return os.CopyFS(killed, os.DirFS(dir))
+	})
+	testutil.Must(t, s.Close(t.Context()))
+	return map[string]string{"killed": killed, "stopped": dir}
+}
+
+func partitionFiles(t *testing.T, dir string) map[string]string {
+	contents := map[string]string{}
+	for _, name := range files(t, dir, "t-0/*") {
+		content, err := os.ReadFile(name)
+		testutil.Must(t, err)
+		contents[filepath.Base(name)] = string(content)
+	}
+	return contents
+}
+
+func expectUnchanged(t *testing.T, before map[string]string, dir string) {
+	t.Helper()
+	after := partitionFiles(t, dir)
+	for name, content := range before {
+		if after[name] != content {
+			t.Errorf("the repair has changed %s", name)
+		}
+	}
+	if len(after) != len(before) {
+		t.Errorf("the repair has made %d files out of %d", len(after), len(before))
+	}
+}
+
+func TestMirroredPartitionIsSound(t *testing.T) {
+	t.Parallel()
+	for phase, want := range testutil.Sorted(map[string][2]int64{"following": {30, 73}, "promoted": {74, 74}}) {
+		for how, dir := range testutil.Sorted(mirroredDirs(t, phase == "promoted")) {
+			t.Run(phase+" and "+how, func(t *testing.T) {
+				expectSound(t, check(t, dir))
+				before := partitionFiles(t, dir)
+				repair(t, dir)
+				expectUnchanged(t, before, dir)
+
+				s, p := openStore(t, dir, -1)
+				defer func() { testutil.Must(t, s.Close(t.Context())) }()
+				got := [2]int64{p.LastStableOffset(), p.LogEndOffset()}
+				if got != want || string(p.Mirror().Phase) != phase {
+					t.Errorf("the last stable offset and the end are %v, want %v; %+v", got, want, p.Mirror())
+				}
+			})
+		}
+	}
+}
+
+func TestDamagedMirrorFileIsReportedAndKept(t *testing.T) {
+	t.Parallel()
+	dir := mirroredDirs(t, false)["stopped"]
+	name := filepath.Join(dir, "t-0", checkpoint.MirrorName)
+	edit(t, name, flip(20))
+	report := check(t, dir)
+	if !slices.ContainsFunc(report.Findings, func(f Finding) bool {
+		return f.File == name && f.Severity != Note && strings.Contains(f.Message, "checksum")
+	}) {
+		t.Fatalf("the findings are %+v", report.Findings)
+	}
+
+	// Without the file, the copy could become writable.
+	before := partitionFiles(t, dir)
+	_, err := Repair(t.Context(), Options{Dirs: []string{dir}})
+	if !errors.Is(err, checkpoint.ErrDamaged) || !strings.Contains(err.Error(), name) {
+		t.Errorf("the repair returns %v", err)
+	}
+	expectUnchanged(t, before, dir)
+}
+
+// A marker of the repair would take an offset of the source, and abort what the source may commit.
+func TestRepairOfACopyAddsNoOffset(t *testing.T) {
+	t.Parallel()
+	original := mirroredDirs(t, false)["stopped"]
+	for _, name := range files(t, original, "t-0/*.log") {
+		content, err := os.ReadFile(name)
+		testutil.Must(t, err)
+		for rest := content; len(rest) > 0; {
+			var v batch.View
+			v, rest, err = batch.Next(rest)
+			testutil.Must(t, err)
+			dir := copyOf(t, original)
+			edit(t, filepath.Join(dir, "t-0", filepath.Base(name)), flip(len(content)-len(rest)-len(v)+18))
+			repair(t, dir)
+			s, p := openStore(t, dir, -1)
+			if p.LogEndOffset() > 73 || !p.Mirror().Following() || p.RecordEpoch() > 2 {
+				t.Errorf("after damage at offset %d the log ends at %d in epoch %d; %+v",
+					v.BaseOffset(), p.LogEndOffset(), p.RecordEpoch(), p.Mirror())
+			}
+			testutil.Must(t, s.Close(t.Context()))
+		}
+	}
+}
