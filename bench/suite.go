@@ -85,7 +85,7 @@ func knownScenarios() []scenario {
 		scenario{"kubernetes-operator", "the operator's memory, idle and with 10,000 topics", 150, 0, onKubernetes(operatorMemory)},
 		scenario{"kubernetes-produce", "CPU of produce in cluster mode, against standalone", 120, 0, onKubernetes(clusterProduce)},
 	)
-	return slices.Concat(known, clusterScenarios(), bucketScenarios(), shareScenarios(), sustainedScenarios())
+	return slices.Concat(known, clusterScenarios(), bucketScenarios(), shareScenarios(), mirrorScenarios(), sustainedScenarios())
 }
 
 // selected returns the scenarios that the words name, each once. No words name the headline.
@@ -125,6 +125,8 @@ func scenariosNamed(word string) (named []scenario, err error) {
 		return readmeScenarios(), nil
 	case shareScenario:
 		return shareScenarios(), nil
+	case mirrorGroup:
+		return mirrorScenarios(), nil
 	}
 	expression, err := regexp.Compile("^(?:" + word + ")$")
 	if err != nil {
@@ -137,7 +139,7 @@ func scenariosNamed(word string) (named []scenario, err error) {
 		}
 	}
 	if len(named) == 0 {
-		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all, cluster, bucket, share, volumes and readme", word, strings.Join(known, " "))
+		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all, cluster, bucket, share, mirror, volumes and readme", word, strings.Join(known, " "))
 	}
 	return named, nil
 }

@@ -23,6 +23,9 @@ func (r *run) openConsumers(ctx context.Context) error {
 	for number := range r.plan.Consumers {
 		c := &consumer{}
 		options := append(r.clientOptions(), kgo.FetchMaxWait(500*time.Millisecond))
+		if len(r.plan.ConsumeFrom) > 0 {
+			options = append(options, kgo.SeedBrokers(r.plan.ConsumeFrom...))
+		}
 		if r.plan.Group != "" { // it begins where prepare has put it
 			given := func(sign int64) func(context.Context, *kgo.Client, map[string][]int32) {
 				return func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {

@@ -34,6 +34,10 @@ type Plan struct {
 	Linger      time.Duration `json:"lingerNs"`
 	BatchBytes  int32         `json:"batchBytes"`
 
+	// ConsumeFrom are the brokers of a mirror of the topic, which the consumers read. It must have
+	// caught up when the run begins. Empty means Bootstrap.
+	ConsumeFrom []string `json:"consumeFrom,omitempty"`
+
 	Consumers int           `json:"consumers"`      // clients
 	Group     string        `json:"group"`          // empty: partitions are dealt out
 	Reading   float64       `json:"consumedPerSec"` // records a second that consumers read at most, all together; 0: as they come

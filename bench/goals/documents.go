@@ -70,7 +70,7 @@ func withResults(path string, lines []Line) (string, error) {
 		return "", err
 	}
 	text, found := string(content), false
-	for name, block := range map[string]func([]Line) (string, error){"verdicts": verdictsBlock, "headline": headlineBlock, "summary": summaryBlock, "share": shareBlock, "volumes": volumesBlock} {
+	for name, block := range map[string]func([]Line) (string, error){"verdicts": verdictsBlock, "headline": headlineBlock, "summary": summaryBlock, "share": shareBlock, "mirror": mirrorBlock, "volumes": volumesBlock} {
 		begin, end := "<!-- "+name+": ", "<!-- "+name+" end -->"
 		before, rest, ok := strings.Cut(text, begin)
 		if !ok {
@@ -91,7 +91,7 @@ func withResults(path string, lines []Line) (string, error) {
 		text, found = before+begin+command+"\n"+table+end+after, true
 	}
 	if !found {
-		return "", errors.New(`it has no lines "<!-- verdicts: make bench-docs -->" and "<!-- verdicts end -->", nor such lines for headline, summary, share or volumes`)
+		return "", errors.New(`it has no lines "<!-- verdicts: make bench-docs -->" and "<!-- verdicts end -->", nor such lines for headline, summary, share, mirror or volumes`)
 	}
 	return text, nil
 }

@@ -40,6 +40,14 @@ var targets = []target{
 	ratioTarget(FirstUse, FirstCommitTime, "kafka", 0.05),
 	ratioTarget(FirstUse, FirstReadMemory, "kafka", 0.15),
 	ratioTarget(FirstUse, FirstCommitMemory, "kafka", 0.15),
+	ratioTarget(MirrorCatchUp, Throughput, ProduceSide, 0.8),
+	ratioTarget(MirrorCPU, CPUPerGB, MirrorMakerSide, 0.25),
+	{
+		words:    "lag p99 ≤ 1,000 ms in " + MirrorLag,
+		scenario: regexp.MustCompile("^" + MirrorLag + "$"),
+		name:     LagP99,
+		bound:    1000,
+	},
 }
 
 func (t target) covers(f Figure) bool {
