@@ -29,8 +29,8 @@ func TestTieringKeysOfTheBroker(t *testing.T) {
 	t.Parallel()
 	for overrides, want := range map[string]string{
 		"remote.log.storage.system.enable=true":                                  "set object.storage.url",
-		withTiering + tierPluginKey + "=io.example.Storage":                      "MirrorMaker 2",
-		tieringKey + "=true " + tierPluginKey + "=io.example.Storage":            "MirrorMaker 2",
+		withTiering + tierPluginKey + "=io.example.Storage":                      "docs/mirroring.md",
+		tieringKey + "=true " + tierPluginKey + "=io.example.Storage":            "docs/mirroring.md",
 		withTiering + "log.local.retention.ms=-1":                                "Value must not be -1 as log.retention.ms value is set as 604800000.",
 		withTiering + "log.retention.bytes=10 log.local.retention.bytes=11":      "must not be more than log.retention.bytes property value: 10",
 		"log.local.retention.ms=-1 " + tierPluginKey + "=io.example.Storage":     "",

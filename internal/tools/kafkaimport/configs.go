@@ -184,7 +184,7 @@ func (p *plan) compactedTopics() (map[string]bool, error) {
 func (p *plan) topicValues(name string, wasCompacted bool) (map[string]string, error) {
 	values := p.image.Configs[kraft.ConfigResource{Type: kraft.TopicConfig, Name: name}]
 	if strings.EqualFold(strings.TrimSpace(values["remote.storage.enable"]), "true") {
-		return nil, fmt.Errorf("topic %s uses tiered storage, so some of its records are not in the directory; copy it with MirrorMaker 2 (docs/import.md)", name)
+		return nil, fmt.Errorf("topic %s uses tiered storage, so some of its records are not in the directory; mirror it from the running Kafka (docs/mirroring.md)", name)
 	}
 	values, err := p.accepted("topic "+name, values, config.CheckTopicValue)
 	if err != nil {

@@ -113,7 +113,7 @@ func (p *plan) warn(format string, arguments ...any) {
 	p.Warnings = append(p.Warnings, fmt.Sprintf(format, arguments...))
 }
 
-const useMirrorMaker = "only a single node that is both broker and controller can be imported; copy a larger cluster with MirrorMaker 2 (docs/import.md)"
+const useMirroring = "only a single node that is both broker and controller can be imported; mirror a larger cluster (docs/mirroring.md)"
 
 func (p *plan) checkSingleNode() error {
 	if p.image.Migrating {
@@ -121,21 +121,21 @@ func (p *plan) checkSingleNode() error {
 	}
 	for id := range p.image.Brokers {
 		if id != p.NodeID {
-			return fmt.Errorf("the cluster also has broker %d: %s", id, useMirrorMaker)
+			return fmt.Errorf("the cluster also has broker %d: %s", id, useMirroring)
 		}
 	}
 	for id := range p.image.Controllers {
 		if id != p.NodeID {
-			return fmt.Errorf("the cluster also has controller %d: %s", id, useMirrorMaker)
+			return fmt.Errorf("the cluster also has controller %d: %s", id, useMirroring)
 		}
 	}
 	if !p.image.Brokers[p.NodeID] {
-		return fmt.Errorf("the metadata log does not show that node %d ever ran as a broker: %s", p.NodeID, useMirrorMaker)
+		return fmt.Errorf("the metadata log does not show that node %d ever ran as a broker: %s", p.NodeID, useMirroring)
 	}
 	for _, topic := range p.image.Topics {
 		for partition, replicas := range topic.Replicas {
 			if len(replicas) != 1 || replicas[0] != p.NodeID {
-				return fmt.Errorf("partition %d of topic %q has the replicas %v: %s", partition, topic.Name, replicas, useMirrorMaker)
+				return fmt.Errorf("partition %d of topic %q has the replicas %v: %s", partition, topic.Name, replicas, useMirroring)
 			}
 		}
 	}

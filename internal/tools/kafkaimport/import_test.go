@@ -66,7 +66,7 @@ func TestRecords(t *testing.T) {
 		"new unused version":  {records{record(20, 9)}, "", []string{"accepted"}},
 		"new type":            {records{record(99, 0)}, "", []string{"refused", "type 99"}},
 		"truncated record":    {records{record(2, 0, "x")}, "", []string{"refused", "truncated"}},
-		"second broker":       {records{record(0, 4, 8)}, "", []string{"refused", "broker 8", "MirrorMaker"}},
+		"second broker":       {records{record(0, 4, 8)}, "", []string{"refused", "broker 8", "docs/mirroring.md"}},
 		"former broker":       {records{record(0, 4, 8), record(1, 0, 8)}, "", []string{"accepted"}},
 		"other controller":    {records{record(27, 0, 9)}, "", []string{"refused", "controller 9"}},
 		"reassigned":          {records{record(5, 2, 0, ordersID, []byte{1, 2, 5}, []int32{8})}, "", []string{"refused", "replicas [8]"}},

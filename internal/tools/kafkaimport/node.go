@@ -75,7 +75,7 @@ func (n *node) add(d *directory) error {
 			return fmt.Errorf("%s and %s are the same directory, or copies of one", other.path, d.path)
 		}
 		if d.meta.NodeID != other.meta.NodeID || d.meta.ClusterID != other.meta.ClusterID {
-			return fmt.Errorf("%s and %s belong to different nodes or clusters: %s", other.path, d.path, useMirrorMaker)
+			return fmt.Errorf("%s and %s belong to different nodes or clusters: %s", other.path, d.path, useMirroring)
 		}
 	}
 	n.id, n.dirs = d.meta.NodeID, append(n.dirs, d)
@@ -127,7 +127,7 @@ func openDirectory(path string, checkLock bool) (d *directory, err error) {
 		return nil, err
 	}
 	if slices.Contains(strings.Fields(string(text)), "version=0") {
-		return nil, fmt.Errorf("%s belongs to a Kafka in ZooKeeper mode; migrate it to KRaft first, or copy it with MirrorMaker 2 (docs/import.md)", d.path)
+		return nil, fmt.Errorf("%s belongs to a Kafka in ZooKeeper mode; migrate it to KRaft first, or mirror it (docs/mirroring.md)", d.path)
 	}
 	d.meta, _, err = checkpoint.ReadMeta(vfs.OS, d.path)
 	return d, err
@@ -234,7 +234,7 @@ func checkMessageFormat(path string) error {
 		return err
 	}
 	if preallocated := binary.BigEndian.Uint32(head[8:]) == 0; !preallocated && head[16] < 2 {
-		return fmt.Errorf("%s has message format v%d, which kaas does not read; copy the topic with MirrorMaker 2 (docs/import.md), or delete it", path, head[16])
+		return fmt.Errorf("%s has message format v%d, which kaas does not read; copy the topic with MirrorMaker 2, which rewrites the records, or delete it", path, head[16])
 	}
 	return nil
 }
