@@ -1,0 +1,180 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/e2e/process"
+)
+
+// kafkaCluster is three Kafka nodes, each a broker and a controller. A node's id is its index.
+type kafkaCluster struct {
+	addresses []string
+	nodes     []*process.Process
+	// broker is node 0, for clients. It stays up.
+	*broker
+}
+
+func startKafkaCluster(t *testing.T) *kafkaCluster {
+	t.Helper()
+	const size = 3
+	c := &kafkaCluster{}
+	var controllers, voters []string
+	for node := range size {
+		c.addresses = append(c.addresses, freeAddress(t))
+		controllers = append(controllers, freeAddress(t))
+		voters = append(voters, fmt.Sprintf("%d@%s", node, controllers[node]))
+	}
+	for node := range size {
+		directory := t.TempDir()
+		settings := []string{
+			fmt.Sprint("node.id=", node), "controller.quorum.voters=" + strings.Join(voters, ","),
+			"listeners=PLAINTEXT://" + c.addresses[node] + ",CONTROLLER://" + controllers[node],
+			"log.dirs=" + filepath.Join(directory, "data"),
+			"offsets.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0", "auto.leader.rebalance.enable=false",
+			"broker.heartbeat.interval.ms=500", "broker.session.timeout.ms=6000",
+		}
+		properties := filepath.Join(directory, "server.properties")
+		must(t, os.WriteFile(properties, []byte(strings.Join(settings, "\n")+"\n"), 0o644))
+		p, err := process.Start("", "env", "KAFKA_OPTS=-XX:TieredStopAtLevel=1", fromRoot(t, "e2e/kafka/broker"), properties)
+		must(t, err)
+		t.Cleanup(func() {
+			p.Kill()
+			if t.Failed() {
+				t.Logf("last words of Kafka's node %d:\n%s", node, lastLines(p.Said.String()))
+			}
+		})
+		c.nodes = append(c.nodes, p)
+	}
+	c.broker = &broker{t: t, address: c.addresses[0]}
+	for _, address := range c.addresses {
+		eventually(t, 2*readyTimeout, func() error { return ping(address) })
+	}
+	return c
+}
+
+// awaitPartitions waits until check accepts each partition of orders, and returns them.
+func (c *kafkaCluster) awaitPartitions(t *testing.T, check func(kadm.PartitionDetail) bool) kadm.PartitionDetails {
+	t.Helper()
+	ctx, admin := testContext(t), kadm.NewClient(c.client(t, kgo.MetadataMinAge(10*time.Millisecond)))
+	defer admin.Close()
+	var partitions kadm.PartitionDetails
+	eventually(t, time.Minute, func() error {
+		topics, err := admin.ListTopics(ctx, "orders")
+		if err = errors.Join(err, topics.Error()); err != nil {
+			return err
+		}
+		partitions = topics["orders"].Partitions
+		for _, p := range partitions {
+			if !check(p) {
+				return fmt.Errorf("the source has %+v", p)
+			}
+		}
+		return nil
+	})
+	return partitions
+}
+
+func hasTwoReplicasInSync(p kadm.PartitionDetail) bool {
+	return len(p.Replicas) == 2 && len(p.ISR) == 2 && p.Leader >= 0
+}
+
+// moveOffLeaders reassigns each partition to the two nodes that do not lead it.
+func (c *kafkaCluster) moveOffLeaders(t *testing.T) {
+	t.Helper()
+	before := c.awaitPartitions(t, hasTwoReplicasInSync)
+	var request kadm.AlterPartitionAssignmentsReq
+	for _, p := range before {
+		request.Assign("orders", p.Partition, []int32{(p.Leader + 1) % 3, (p.Leader + 2) % 3})
+	}
+	moved, err := c.admin(t).AlterPartitionAssignments(testContext(t), request)
+	must(t, errors.Join(err, moved.Error()))
+	c.awaitPartitions(t, func(p kadm.PartitionDetail) bool {
+		return hasTwoReplicasInSync(p) && !slices.Contains(p.Replicas, before[p.Partition].Leader)
+	})
+}
+
+// killLeader kills a node that leads a partition, and waits for the new leaders.
+func (c *kafkaCluster) killLeader(t *testing.T) {
+	t.Helper()
+	for _, p := range c.awaitPartitions(t, hasTwoReplicasInSync).Sorted() {
+		if victim := p.Leader; victim != 0 {
+			c.nodes[victim].Kill()
+			c.awaitPartitions(t, func(p kadm.PartitionDetail) bool { return p.Leader >= 0 && p.Leader != victim })
+			return
+		}
+	}
+	t.Fatal("node 0 leads all partitions")
+}
+
+// TestMirrorFollowsMovingLeaders mirrors three Kafka brokers under load, while partitions are
+// reassigned and a leader is killed. The groups' offsets carry leader epochs of the source.
+func TestMirrorFollowsMovingLeaders(t *testing.T) {
+	t.Parallel()
+	if targetIsKafka() || clusterMode() {
+		t.Skip("the copy is a standalone kaas")
+	}
+	needJava(t)
+	ctx, source := testContext(t), startKafkaCluster(t)
+	eventually(t, time.Minute, func() error {
+		metadata, err := source.admin(t).BrokerMetadata(ctx)
+		if err == nil && len(metadata.Brokers) < len(source.nodes) {
+			return fmt.Errorf("the source has only the brokers %v", metadata.Brokers.NodeIDs())
+		}
+		return err
+	})
+	_, err := source.admin(t).CreateTopic(ctx, orderPartitions, 2, nil, "orders")
+	must(t, err)
+	stopLoad := startLoad(t,
+		plainLoad(t, source.broker, "orders", orderPartitions, kgo.NoCompression()),
+		plainLoad(t, source.broker, "orders", orderPartitions, kgo.ZstdCompression()))
+	clientFile := secretFile(t, []byte("bootstrap.servers="+strings.Join(source.addresses, ",")+"\n"))
+	mirror := startBroker(t, "mirror.source.config="+clientFile, "mirror.sync.interval.ms=500")
+	// keepUp returns when the copy has what the load has written to each current leader.
+	keepUp := func() {
+		t.Helper()
+		awaitGrowth(t, source.broker, "orders", 100)
+		awaitCopyOf(t, source.broker, mirror, "orders")
+	}
+	keepUp()
+	source.moveOffLeaders(t)
+	keepUp()
+
+	writeOrders(t, source.broker)
+	groups := []*movingGroup{
+		{name: "classic", client: "franz-go", protocol: "classic"},
+		{name: "consumer", client: "java", protocol: "consumer"},
+	}
+	startReading(t, source.broker, groups, lastAtSource)()
+
+	// kaas misses this move, and must find its last epoch at a leader that did not write it.
+	mirror.kill9()
+	source.moveOffLeaders(t)
+	mirror.start()
+	keepUp()
+
+	// The members at the copy read on while the source's leader epochs rise.
+	awaitOffsets(t, mirror, groups)
+	awaitLastRecords := startReading(t, mirror, groups, lastAtCopy)
+	awaitMembers(t, mirror, groups)
+	source.killLeader(t)
+	keepUp()
+	stopLoad()
+
+	runKaas(t, mirror, "kaas", "mirror", "promote", "--all", "--timeout", "1m")
+	mustEqualSource(t, source.broker, mirror, nil)
+	must(t, sendBatch(ctx, sourceProducer(t, mirror), inEachOrderPartition(lastAtCopy)...))
+	awaitLastRecords()
+	mustHaveReadEachOnce(t, mirror, groups)
+}
