@@ -242,7 +242,7 @@ func TestOffsetsAtACoordinatorWhoseResourcesLag(t *testing.T) {
 
 func TestPeerMessages(t *testing.T) {
 	t.Parallel()
-	m, targets := marker{1 << 40, 2, 3, true, false}, []markerTarget{{meta.UUID{4}, 5, 6}, {meta.UUID{7}, 8, 9}}
+	m, targets := marker{1 << 40, 2, 3, true, false, false}, []markerTarget{{meta.UUID{4}, 5, 6}, {meta.UUID{7}, 8, 9}}
 	request := txn.AddRequest{TransactionalID: "not UTF-8: \xff", ProducerID: 1, ProducerEpoch: 2, ClientVersion: txn.Version2, Partitions: []TopicPartition{{Topic: "t", Partition: 3}}}
 	for _, c := range []struct {
 		body   []byte
