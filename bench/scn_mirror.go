@@ -31,6 +31,10 @@ func mirrorScenarios() []scenario {
 			goals.MirrorLag, "lag of a mirror at 5,000 records/s over 100 partitions, against reading the source",
 			120, 0, fromKafka(wide, mirrorLag),
 		},
+		{
+			goals.MirrorMemory, "peak memory of mirroring a backlog, against a tenth of it",
+			60, 0, fromKafka(backlog, mirrorMemory),
+		},
 	}
 }
 

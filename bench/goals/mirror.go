@@ -11,19 +11,22 @@ const (
 	MirrorCatchUp = "mirror-catch-up"
 	MirrorCPU     = "mirror-cpu"
 	MirrorLag     = "mirror-lag"
+	MirrorMemory  = "mirror-memory"
 )
 
 // Their references.
 const (
-	ProduceSide     = "kaas-produce"
-	MirrorMakerSide = "mirrormaker"
-	SourceSide      = "source"
+	ProduceSide      = "kaas-produce"
+	MirrorMakerSide  = "mirrormaker"
+	SourceSide       = "source"
+	SmallBacklogSide = "small-backlog"
 )
 
 // Their figures, beside those of the headline.
 const (
-	LagP50 = "lag p50"
-	LagP99 = "lag p99"
+	LagP50           = "lag p50"
+	LagP99           = "lag p99"
+	MirrorPeakMemory = "peak resident memory"
 )
 
 // mirrorRows are the lines of the published table.
@@ -31,6 +34,7 @@ var mirrorRows = []struct{ scenario, name, side, label, against string }{
 	{MirrorCatchUp, Throughput, ProduceSide, "catching up a backlog", "producing the same batches"},
 	{MirrorCPU, CPUPerGB, MirrorMakerSide, "CPU for zstd batches", "MirrorMaker 2"},
 	{MirrorLag, LagP99, SourceSide, "lag p99, 5,000 records/s, 100 partitions", "reading the source"},
+	{MirrorMemory, MirrorPeakMemory, SmallBacklogSide, "peak memory, 10 × the backlog", "1 × the backlog"},
 }
 
 // mirrorBlock has each target of mirroring with both of its figures. It refuses an incomplete set.

@@ -25,11 +25,13 @@ func TestMirrorBlock(t *testing.T) {
 	}
 
 	pair(MirrorLag, SourceSide, LagP99, "ms", 200, 100)
+	pair(MirrorMemory, SmallBacklogSide, MirrorPeakMemory, "MB", 240, 200)
 	got, err := mirrorBlock(lines)
 	for _, want := range []string{
 		"| 300 | 400 | 0.750 | ≥ 0.8 ×, missed |",
 		"| 100 | 500 | 0.200 | ≤ 0.25 ×, met |",
 		"| 200 | 100 | 2.00 | ≤ 1000 ms, met |",
+		"| 240 | 200 | 1.20 | ≤ 1.1 ×, missed |",
 	} {
 		if err != nil || !strings.Contains(got, want) {
 			t.Errorf("%v: got\n%swant the cells %s", err, got, want)

@@ -42,6 +42,7 @@ var targets = []target{
 	ratioTarget(FirstUse, FirstCommitMemory, "kafka", 0.15),
 	ratioTarget(MirrorCatchUp, Throughput, ProduceSide, 0.8),
 	ratioTarget(MirrorCPU, CPUPerGB, MirrorMakerSide, 0.25),
+	ratioTarget(MirrorMemory, MirrorPeakMemory, SmallBacklogSide, 1.1),
 	{
 		words:    "lag p99 ≤ 1,000 ms in " + MirrorLag,
 		scenario: regexp.MustCompile("^" + MirrorLag + "$"),
