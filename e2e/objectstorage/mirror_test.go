@@ -1,0 +1,89 @@
+//go:build objectstorage
+
+package objectstorage
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"kaas/e2e/logcopy"
+	"kaas/internal/testkit/testutil"
+)
+
+// awaitCopy waits until the topic has the start, the end and the batches that it has at the source.
+func (b *broker) awaitCopy(source *broker, topic string) {
+	b.t.Helper()
+	here := b.client()
+	original, err := logcopy.Read(b.t.Context(), source.client(), topic, 0)
+	must(b.t, err)
+	eventually(b.t, "the copy equals the source", func() bool {
+		copied, err := logcopy.Read(b.t.Context(), here, topic, 0)
+		if err != nil {
+			return false
+		}
+		must(b.t, copied.PrefixOf(original))
+		return copied.Start == original.Start && copied.End == original.End
+	})
+}
+
+func TestTieredMirroredTopic(t *testing.T) {
+	t.Parallel()
+	source := newBucket(t).broker().start()
+	source.create("orders")
+	source.write("orders", 4)
+	clientFile := filepath.Join(testutil.MemoryDir(t), "source.properties")
+	must(t, os.WriteFile(clientFile, []byte("bootstrap.servers="+source.address+"\n"), 0o644))
+	mirroring := []string{tiering, "mirror.source.config=" + clientFile, "mirror.sync.interval.ms=100"}
+	k := newBucket(t)
+	b := k.broker(mirroring...).start()
+	b.awaitCopy(source, "orders")
+
+	// Tiering is a setting of the copy, which the source's configuration leaves alone.
+	altered, err := b.admin().AlterTopicConfigs(t.Context(), []kadm.AlterConfig{
+		{Name: "remote.storage.enable", Value: new("true")}, {Name: "local.retention.bytes", Value: new("1")},
+	}, "orders")
+	must(t, err)
+	must(t, altered[0].Err)
+	source.write("orders", 2)
+	b.awaitLocalStart("orders", 5)
+	b.awaitCopy(source, "orders")
+
+	// The log start moves to a segment that only the bucket has.
+	var start kadm.Offsets
+	start.AddOffset("orders", 0, 2, -1)
+	deleted, err := source.admin().DeleteRecords(t.Context(), start)
+	must(t, err)
+	must(t, deleted.Error())
+	b.awaitCopy(source, "orders")
+
+	b.awaitCut()
+	b.destroy()
+	source.write("orders", 1)
+	b = k.broker(mirroring...)
+	k.run("restore", k.url, "--config", b.config())
+	b.start().awaitCopy(source, "orders")
+
+	// A deleted copy would be mirrored again at once, so its restore runs without the source.
+	before := b.awaitCut().Format(time.RFC3339Nano)
+	b.stop()
+	following := b.settings
+	b.settings = append(following[:len(following):len(following)], "mirror.source.config=")
+	_, err = b.start().admin().DeleteTopic(t.Context(), "orders")
+	must(t, err)
+	k.run("restore", k.url, "--config", b.config(), "--topic", "orders", "--at", before)
+	k.run("trash", "restore", "orders", "--config", b.config())
+	b.awaitCopy(source, "orders")
+	b.stop()
+	b.settings = following
+	source.write("orders", 1)
+	b.start().awaitCopy(source, "orders")
+
+	k.run("mirror", "promote", "orders", "--force", "--bootstrap", b.address)
+	b.write("orders", 2)
+	b.awaitLocalStart("orders", 9)
+	b.read("orders", 2, 10)
+}
