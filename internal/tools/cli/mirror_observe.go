@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/mirror/report"
@@ -27,6 +28,8 @@ const (
 type mirrorView struct {
 	reports []*report.Report
 	layouts map[string]report.Layout
+	// responsive is a broker that has given its report.
+	responsive kmsg.Requestor
 	// gaps say why the view is incomplete.
 	gaps []string
 	// The brokers made their reports between asked and answered, by this machine's clock.
@@ -34,16 +37,22 @@ type mirrorView struct {
 }
 
 // observeMirror looks at the named topics, or at all.
+//
+// It is needed most when brokers have failed. So no request is left to franz-go's choice of a
+// broker, which may be one that hangs.
 func (s *Session) observeMirror(ctx context.Context, topics []string) (*mirrorView, error) {
-	v := &mirrorView{}
-	brokers, err := s.readLayouts(ctx, topics, v)
+	brokers, err := s.brokersFromAny(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.readMirrorStates(ctx, v); err != nil {
+	v := &mirrorView{}
+	if err := s.readReports(ctx, brokers, v); err != nil {
 		return nil, err
 	}
-	if err := s.readReports(ctx, brokers, v); err != nil {
+	if err := v.readLayouts(ctx, topics); err != nil {
+		return nil, err
+	}
+	if err := v.readMirrorStates(ctx); err != nil {
 		return nil, err
 	}
 	if len(topics) == 0 && v.hasUnlistedTopic() {
@@ -52,21 +61,61 @@ func (s *Session) observeMirror(ctx context.Context, topics []string) (*mirrorVi
 	return v, nil
 }
 
-// readLayouts returns the brokers. It does not use kadm, whose metadata comes from a cache.
-func (s *Session) readLayouts(ctx context.Context, topics []string, v *mirrorView) ([]int32, error) {
+// brokersFromAny asks all known brokers for the list of brokers, and takes the first response.
+func (s *Session) brokersFromAny(ctx context.Context) ([]int32, error) {
+	known := append(s.client.SeedBrokers(), s.client.DiscoveredBrokers()...)
+	responses, errs := make(chan *kmsg.MetadataResponse, len(known)), make(chan error, len(known))
+	for _, broker := range known {
+		go func() {
+			request := kmsg.NewPtrMetadataRequest()
+			request.Topics = []kmsg.MetadataRequestTopic{} // nil would mean all
+			if response, err := request.RequestWith(ctx, broker); err != nil {
+				errs <- err
+			} else {
+				responses <- response
+			}
+		}()
+	}
+	var err error
+	for range known {
+		select {
+		case response := <-responses:
+			var brokers []int32
+			for _, b := range response.Brokers {
+				brokers = append(brokers, b.NodeID)
+			}
+			slices.Sort(brokers)
+			return brokers, nil
+		case err = <-errs:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return nil, err
+}
+
+// retrying repeats a request to one broker after a lost connection.
+type retrying struct{ broker *kgo.Broker }
+
+func (r retrying) Request(ctx context.Context, request kmsg.Request) (kmsg.Response, error) {
+	return r.broker.RetriableRequest(ctx, request)
+}
+
+// readLayouts does not use kadm, whose metadata comes from a cache.
+func (v *mirrorView) readLayouts(ctx context.Context, topics []string) error {
 	request := kmsg.NewPtrMetadataRequest()
 	for _, name := range topics {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	response, err := request.RequestWith(ctx, s.client)
+	response, err := request.RequestWith(ctx, v.responsive)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	v.layouts = map[string]report.Layout{}
 	for _, t := range response.Topics {
 		name := *cmp.Or(t.Topic, new(""))
 		if err := codeFailure("topic", name, t.ErrorCode, nil); err != nil && len(topics) > 0 {
-			return nil, err
+			return err
 		}
 		leaders := slices.Repeat([]int32{-1}, len(t.Partitions))
 		for _, p := range t.Partitions {
@@ -76,16 +125,11 @@ func (s *Session) readLayouts(ctx context.Context, topics []string, v *mirrorVie
 		}
 		v.layouts[name] = report.Layout{Leaders: leaders}
 	}
-	var brokers []int32
-	for _, b := range response.Brokers {
-		brokers = append(brokers, b.NodeID)
-	}
-	slices.Sort(brokers)
-	return brokers, nil
+	return nil
 }
 
 // readMirrorStates finds the mirrored topics of which no broker may report a partition.
-func (s *Session) readMirrorStates(ctx context.Context, v *mirrorView) error {
+func (v *mirrorView) readMirrorStates(ctx context.Context) error {
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(v.layouts)), mirrorTopicsPerRequest) {
 		request := kmsg.NewPtrDescribeConfigsRequest()
 		for _, name := range names {
@@ -93,7 +137,7 @@ func (s *Session) readMirrorStates(ctx context.Context, v *mirrorView) error {
 				ResourceType: TopicConfigs, ResourceName: name, ConfigNames: []string{config.MirrorStateKey},
 			})
 		}
-		response, err := request.RequestWith(ctx, s.client)
+		response, err := request.RequestWith(ctx, v.responsive)
 		if err != nil {
 			return err
 		}
@@ -147,6 +191,7 @@ func (s *Session) readReports(ctx context.Context, brokers []int32, v *mirrorVie
 		}
 		if a.err == nil {
 			v.reports = append(v.reports, a.report)
+			v.responsive = retrying{s.client.Broker(int(broker))}
 			continue
 		}
 		err := failure("mirror status of broker", fmt.Sprint(broker), a.err, "")

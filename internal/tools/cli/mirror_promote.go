@@ -22,7 +22,7 @@ const mirrorPollInterval = 250 * time.Millisecond
 type mirrorCluster interface {
 	observeMirror(ctx context.Context, topics []string) (*mirrorView, error)
 	// setPromoted returns the errors by topic.
-	setPromoted(ctx context.Context, topics []string, validateOnly bool) map[string]error
+	setPromoted(ctx context.Context, broker kmsg.Requestor, topics []string, validateOnly bool) map[string]error
 }
 
 // promotion is one run of kaas mirror promote.
@@ -50,7 +50,7 @@ func (p *promotion) run(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
-	refused := p.cluster.setPromoted(ctx, undecidedTopics(before), false)
+	refused := p.cluster.setPromoted(ctx, before.responsive, undecidedTopics(before), false)
 	status := before.status()
 	var accepted []string
 	for _, t := range status.Topics {
@@ -79,7 +79,7 @@ func (p *promotion) prepare(ctx context.Context) (*mirrorView, error) {
 	}
 	// A missing ACL or a policy must not promote some of the topics and leave the others.
 	undecided := undecidedTopics(view)
-	refused := p.cluster.setPromoted(ctx, undecided, true)
+	refused := p.cluster.setPromoted(ctx, view.responsive, undecided, true)
 	var failed failures
 	for _, name := range undecided {
 		failed.add(refused[name])
@@ -198,7 +198,7 @@ func joinFirst(texts []string) string {
 	return all.err().Error()
 }
 
-func (s *Session) setPromoted(ctx context.Context, topics []string, validateOnly bool) map[string]error {
+func (*Session) setPromoted(ctx context.Context, broker kmsg.Requestor, topics []string, validateOnly bool) map[string]error {
 	results := map[string]error{}
 	change := []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config.MirrorStateKey, Value: new(config.MirrorPromoted)}}
 	for names := range slices.Chunk(topics, mirrorTopicsPerRequest) {
@@ -207,7 +207,7 @@ func (s *Session) setPromoted(ctx context.Context, topics []string, validateOnly
 			request.Resources = append(request.Resources,
 				kmsg.IncrementalAlterConfigsRequestResource{ResourceType: TopicConfigs, ResourceName: name, Configs: change})
 		}
-		response, err := request.RequestWith(ctx, s.client)
+		response, err := request.RequestWith(ctx, broker)
 		for _, name := range names {
 			results[name] = failure("topic", name, cmp.Or(err, answered(false)), "")
 		}
