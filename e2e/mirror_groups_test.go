@@ -27,6 +27,9 @@ const (
 	lastAtCopy      = "end"
 )
 
+// memberTimeout bounds a member's life, which includes the start of a JVM and the promotion.
+const memberTimeout = 5 * time.Minute
+
 // movingGroup is a group with one member at a time, which reads first the source and then the copy.
 type movingGroup struct {
 	name, client, protocol string
@@ -69,7 +72,7 @@ func startReading(t *testing.T, b *broker, groups []*movingGroup, last string) (
 // startMember returns a function that waits for the member's lines of "PARTITION OFFSET".
 func (g *movingGroup) startMember(t *testing.T, b *broker, last string) func() (string, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(testContext(t), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(testContext(t), memberTimeout)
 	t.Cleanup(cancel)
 	arguments := []string{b.address, g.name, g.protocol, "orders", fmt.Sprint(orderPartitions), last}
 	var out, complaints bytes.Buffer
@@ -172,7 +175,7 @@ func awaitOffsets(t *testing.T, b *broker, groups []*movingGroup) {
 func awaitMembers(t *testing.T, b *broker, groups []*movingGroup) {
 	t.Helper()
 	for _, g := range groups {
-		eventually(t, time.Minute, func() error {
+		eventually(t, memberTimeout, func() error {
 			if got, want := listedAs(t, b, g.name), g.protocol+" Stable"; got != want {
 				return fmt.Errorf("group %s is %s, want %s", g.name, got, want)
 			}

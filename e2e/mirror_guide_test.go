@@ -234,12 +234,36 @@ func TestMoveInGuide(t *testing.T) {
 	// Step 7, and the applications that had to wait for the promotion.
 	source.kill9()
 	restartWithoutSource(t, mirror)
-	startStreams(mirror)
+	streams = startStreams(mirror)
 	must(t, transactionalLoad(t, mirror, "books-1")(ctx, 0))
 	writeLines(t, mirror.client(t), random, 100, written)
 	counts := newCounts(t, mirror)
 	counts.waitForAll(t, written)
 	counts.nothingMore(t)
+	streams.kill()
+
+	guide.failOver(t, mirror, topics)
+	if len(guide.commands) > 0 {
+		t.Errorf("the test has not run these commands of the guide: %q", guide.commands)
+	}
+}
+
+// failOver gives a broker a standby, kills the broker, and promotes the standby as the guide says.
+func (g *mirrorGuide) failOver(t *testing.T, first *broker, topics []string) {
+	t.Helper()
+	clientFile := secretFile(t, []byte("bootstrap.servers="+first.address+"\n"))
+	standby := startBroker(t, "mirror.source.config="+clientFile, "mirror.topics="+strings.Join(topics, "|"))
+	awaitCopyOf(t, first, standby, topics...)
+	want := offsetRanges(t, first, "orders")
+	first.kill9()
+	runKaas(t, standby, g.next(t, "kaas mirror promote --all --force")...)
+	records := numbered("orders", orderPartitions, 1)
+	must(t, sendBatch(testContext(t), sourceProducer(t, standby), records...))
+	for _, r := range records {
+		if end := want[topicPartition{"orders", r.Partition}].end; r.Offset != end {
+			t.Errorf("the standby goes on at offset %d of partition %d, want %d", r.Offset, r.Partition, end)
+		}
+	}
 }
 
 // mustRefuseWrites checks the errors that the guide names for a topic that is following.

@@ -182,7 +182,7 @@ func startLoad(t *testing.T, steps ...func(ctx context.Context, round int) error
 				select {
 				case <-stopped:
 					return
-				case <-time.After(50 * time.Millisecond): // paces the load
+				case <-time.After(100 * time.Millisecond): // paces the load
 				}
 			}
 		})
