@@ -159,7 +159,7 @@ var Families = []Family{
 	{"kaas_mirror_partitions", KindGauge, []string{"state"}, "Mirroring: mirrored partitions that this broker leads: following, waiting, stopped, promoting or promoted.", ""},
 	{"kaas_mirror_problems", KindGauge, nil, "Mirroring: problems with the source, a topic or a group that this broker reports. kaas mirror status names them.", ""},
 	{"kaas_mirror_lag_offsets", KindGauge, []string{"topic"}, "Mirroring: offsets that a topic's partitions on this broker lacked at the last contact with the source. It is absent until each has had one.", ""},
-	{"kaas_mirror_behind_seconds", KindGauge, []string{"topic"}, "Mirroring: the longest time since one of a topic's partitions had all that the source had.", ""},
+	{"kaas_mirror_behind_seconds", KindGauge, []string{"topic"}, "Mirroring: the longest time since one of a topic's partitions had all that the source had. It begins again when a partition gets a new leader or its broker restarts.", ""},
 	{"kaas_mirror_last_contact_seconds", KindGauge, []string{"topic"}, "Mirroring: the longest time since the source responded for one of a topic's partitions.", ""},
 	{"kaas_mirror_skipped_offsets", KindGauge, []string{"topic"}, "Mirroring: offsets that the source deleted before they were copied.", ""},
 	{"kaas_mirror_left_behind_offsets", KindGauge, []string{"topic"}, "Mirroring: offsets that the source has beyond a topic's promotion.", ""},

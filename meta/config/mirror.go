@@ -38,7 +38,7 @@ var wholeNamePattern = check{
 		_, err := boundedregex.Compile(parsed.(string))
 		return err == nil
 	},
-	allowed: "a regular expression in RE2 syntax",
+	allowed: "a regular expression in RE2 syntax, such as .* or orders|payments",
 }
 
 // lossOfUnknownMirrorKey judges keys such as mirror.topic and mirror.topics.exclude, in a broker

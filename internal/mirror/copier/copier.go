@@ -75,6 +75,7 @@ type Copier struct {
 	cancel      context.CancelFunc
 	running     sync.WaitGroup
 	copiedBytes atomic.Int64
+	woken       atomic.Bool // there has been a mirrored partition
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -108,7 +109,7 @@ func New(o Options) (*Copier, error) {
 	if c.first, err = loadSource(o.Config.MirrorSourceConfig); err != nil {
 		return nil, err
 	}
-	c.summarize(func(r *report.Report) { r.Source = c.first.address })
+	c.summarize(func(r *report.Report) { r.Source, r.Problem = c.first.address, notAsked })
 	return c, nil
 }
 
@@ -129,7 +130,10 @@ func (c *Copier) Stop() {
 }
 
 // Wake says that Options.Logs has changed. It does not block.
-func (c *Copier) Wake() { signal(c.wakeLocal) }
+func (c *Copier) Wake() {
+	c.woken.Store(true)
+	signal(c.wakeLocal)
+}
 
 // CopiedBytes counts the bytes of batches that were received from the source.
 func (c *Copier) CopiedBytes() int64 { return c.copiedBytes.Load() }
@@ -161,6 +165,9 @@ func (c *Copier) summarize(change func(*report.Report)) {
 
 // refresh brings the partitions up to date with Options.Logs, and returns them in order.
 func (c *Copier) refresh() []*partition {
+	if !c.woken.Load() {
+		return nil
+	}
 	c.mu.Lock()
 	next := make(map[*logstore.Partition]*partition, len(c.partitions))
 	for _, l := range c.o.Logs() {

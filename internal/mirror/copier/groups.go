@@ -158,15 +158,15 @@ func isConsumerType(kind string) bool { return strings.EqualFold(kind, "consumer
 
 // changes returns the offsets to commit here.
 //
-// An offset is lowered only when it is seen to fall at the source. Otherwise a group that has moved
-// would be set back to where it left the source whenever it has no member.
+// An offset is lowered only when it is seen to fall at the source, and has not got ahead of the
+// source here. Otherwise a group that has moved would be set back whenever it has no member.
 func (s *syncer) changes(r *round, g *group) map[topicPartition]committed {
 	image, changes := s.o.Images.Load(), map[topicPartition]committed{}
 	for key, theirs := range g.theirs {
 		wanted := fitted(theirs, r.partitions[key].End, image.Leadership(image.Topic(key.topic), key.index))
 		ours, exists := g.ours[key]
 		before, seen := s.offsets[g.name][key]
-		fell := seen && theirs.offset < before.offset
+		fell := seen && theirs.offset < before.offset && ours.offset <= before.offset
 		amended := seen && theirs != before && wanted.offset == ours.offset
 		if !exists || wanted.offset > ours.offset || fell || amended {
 			changes[key] = wanted

@@ -20,7 +20,7 @@ const groupsPerRequest = 200
 func (s *syncer) listSourceGroups(ctx context.Context) ([]*group, error) {
 	var groups []*group
 	var failure error
-	listed, responder := 0, int32(-1)
+	listed, others, responder := 0, 0, int32(-1)
 	for _, shard := range s.source.client.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 		if shard.Err != nil {
 			reason := s.source.explainBroker(shard.Meta.NodeID, shard.Err).reason
@@ -33,13 +33,22 @@ func (s *syncer) listSourceGroups(ctx context.Context) ([]*group, error) {
 		}
 		listed, responder = listed+len(response.Groups), shard.Meta.NodeID
 		for _, g := range response.Groups {
-			if !strings.EqualFold(g.GroupType, "share") && s.groups.MatchString(g.Group) {
+			switch {
+			case strings.EqualFold(g.GroupType, "share"):
+			case s.groups.MatchString(g.Group):
 				groups = append(groups, &group{name: g.Group, kind: g.GroupType})
+			default:
+				others++
 			}
 		}
 	}
-	if listed == 0 && failure == nil {
+	switch {
+	case failure != nil:
+	case listed == 0:
 		failure = s.checkGroupAccess(ctx, responder)
+	case len(groups) == 0 && others > 0:
+		failure = fmt.Errorf("mirror.groups matches none of the source's %d groups; correct that "+
+			"regular expression, or set it to nothing", others)
 	}
 	slices.SortFunc(groups, func(a, b *group) int { return cmp.Compare(a.name, b.name) })
 	return slices.CompactFunc(groups, func(a, b *group) bool { return a.name == b.name }), failure

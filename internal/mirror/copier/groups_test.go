@@ -56,8 +56,9 @@ func pairWithRecords(t *testing.T, settings ...string) *pair {
 
 func TestGroupOffsetsAreCopied(t *testing.T) {
 	p := pairWithRecords(t, "mirror.groups=g.*")
-	p.source.commit("g", "t", 3)
 	p.source.commit("other", "t", 3)
+	p.copy.awaitProblem("mirror.groups matches none of the source's 1 groups")
+	p.source.commit("g", "t", 3)
 	if r := p.expectCommitted("g", 3, 0); r.Sync.Groups != 1 || p.copy.committed("g", "t").Metadata != "at 3" {
 		t.Errorf("report: %+v; offset: %+v", r.Sync, p.copy.committed("g", "t"))
 	}
@@ -95,6 +96,8 @@ func TestGroupThatHasMovedIsNotSetBack(t *testing.T) {
 
 	must(t, moved.CommitRecords(t.Context(), poll(t, moved, 2)...))
 	moved.Close()
+	p.expectCommitted("g", 6, 0)
+	p.source.commit("g", "t", 1) // a reset of what it has left behind
 	p.expectCommitted("g", 6, 0)
 	must(t, p.copy.Restart(t.Context()))
 	p.expectCommitted("g", 6, 0)

@@ -26,6 +26,7 @@ func (c *Copier) maintain(ctx context.Context) {
 		partitions := c.refresh()
 		group := parallel.NewGroup(workers)
 		for _, p := range partitions {
+			p.countOpenTransactions()
 			if task := c.dueTask(p); task != nil && ctx.Err() == nil {
 				group.Go(func() { p.run(task) })
 			} else if p.progress().local != (trouble{}) {
@@ -39,6 +40,14 @@ func (c *Copier) maintain(ctx context.Context) {
 			interval = maintainInterval
 		}
 	}
+}
+
+func (p *partition) countOpenTransactions() {
+	count := 0
+	if p.log.ReadOnly() && p.log.LastStableOffset() < p.log.HighWatermark() {
+		count = len(p.log.OpenTransactions())
+	}
+	p.update(func(k *progress) { k.openTransactions = count })
 }
 
 // dueTask returns what has to be done with a partition's log, or nil.

@@ -63,6 +63,9 @@ type progress struct {
 	// checkedOn is the connection on which the copy's last batch was compared with the source's.
 	checkedOn connection
 
+	// openTransactions is from the last pass of Copier.maintain.
+	openTransactions int
+
 	sourceStart int64
 	sourceEnd   int64 // -1: not known
 	contact     time.Time
@@ -183,9 +186,9 @@ func (p *partition) status(now time.Time, hasSource bool) report.Partition {
 	for _, aborted := range m.Aborted {
 		s.Aborted = append(s.Aborted, report.Transaction(aborted))
 	}
-	// The count needs the log's lock and a walk over its producers, which few partitions are worth.
+	// The count needs the log's lock, which a blocked disk can hold, so it is one from before.
 	if t.state != report.Promoted && p.log.LastStableOffset() < s.End {
-		s.OpenTransactions = max(len(p.log.OpenTransactions()), 1)
+		s.OpenTransactions = max(k.openTransactions, 1)
 	}
 	return s
 }
@@ -214,7 +217,7 @@ func (p *partition) state(m *checkpoint.Mirror, k *progress, hasSource bool) tro
 		}
 	}
 	if k.contact.IsZero() {
-		return waiting("the source has not responded yet")
+		return waiting(notAsked)
 	}
 	return trouble{state: report.Following}
 }

@@ -56,7 +56,9 @@ type source struct {
 func loadSource(path string) (*source, error) {
 	s, err := readClientFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("mirror.source.config: %w", err)
+		// The messages about client files are worded for the commands.
+		text := strings.TrimPrefix(err.Error(), "--command-config: ")
+		return nil, errors.New("mirror.source.config: " + strings.ReplaceAll(text, "--command-config", "that file"))
 	}
 	return s, nil
 }

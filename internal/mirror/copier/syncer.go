@@ -122,8 +122,15 @@ func bounded(messages []string) []string {
 	return messages
 }
 
-func (r *round) problem(format string, values ...any) {
+// problem notes why topics are not copied as they should be.
+func (r *round) problem(topics []string, format string, values ...any) {
+	r.result.Incomplete = append(r.result.Incomplete, topics...)
 	r.result.Problems = append(r.result.Problems, fmt.Sprintf(format, values...))
+}
+
+// topicProblem is problem for one topic, whose name comes before the text.
+func (r *round) topicProblem(name, format string, values ...any) {
+	r.problem([]string{name}, "topic %s%s", name, fmt.Sprintf(format, values...))
 }
 
 func (r *round) warn(format string, values ...any) {

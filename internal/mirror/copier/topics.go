@@ -33,8 +33,11 @@ func (s *syncer) copyTopics(ctx context.Context, r *round) {
 			}
 		}
 	}
-	if matches == 0 {
-		r.problem("the source shows no topic that matches mirror.topics; check that key, and that the " +
+	if matches == 0 && r.source.cluster == image.ClusterID {
+		r.problem(nil, "the source has this cluster's id, and no topic that matches mirror.topics; "+
+			"check that bootstrap.servers in mirror.source.config names the other cluster")
+	} else if matches == 0 {
+		r.problem(nil, "the source shows no topic that matches mirror.topics; check that key, and that the "+
 			"login of mirror.source.config has the operation Describe on the topics")
 	}
 	settings := map[string]map[string]string{}
@@ -46,7 +49,7 @@ func (s *syncer) copyTopics(ctx context.Context, r *round) {
 			if local := image.Topic(name); local == nil {
 				missing = append(missing, newTopic(name, partitions, values))
 			} else if err := s.updateTopic(ctx, local, partitions, values); err != nil {
-				r.problem("topic %s cannot be updated: %v", name, err)
+				r.topicProblem(name, " cannot be updated: %v", err)
 				settings[name] = s.settings[name] // what is to be removed is not forgotten
 			}
 		}
@@ -61,9 +64,14 @@ func (r *round) needsSettings(theirs *kmsg.MetadataResponseTopic, local *meta.To
 		return !r.refused
 	}
 	state, partitions := local.Config[config.MirrorStateKey], r.topics[local.Name]
+	if theirs.TopicID == local.ID {
+		r.topicProblem(local.Name, " has the same id here as at the source, so the source is this cluster, "+
+			"or one was restored or imported from the other; check bootstrap.servers in mirror.source.config")
+		return false
+	}
 	if state == "" && len(partitions) == 0 {
-		r.problem("topic %s is not mirrored, because this cluster has a topic of that name; "+
-			"delete it here, or leave it out of mirror.topics", local.Name)
+		r.topicProblem(local.Name, " is not mirrored, because this cluster has a topic of its own with that "+
+			"name; leave it out of mirror.topics, or delete it here if its records are not needed")
 		return false
 	}
 	id, follows := checkpoint.UUIDString(theirs.TopicID), false
@@ -86,7 +94,7 @@ func (s *syncer) describeTopics(ctx context.Context, r *round, names []string) m
 	}
 	response, err := request.RequestWith(ctx, s.source.client)
 	if err != nil {
-		r.problem("cannot read the configuration of the source's topics: %s", s.source.explain(err))
+		r.problem(names, "cannot read the configuration of the source's topics: %s", s.source.explain(err))
 		return nil
 	}
 	settings := map[string]map[string]string{}
@@ -95,14 +103,14 @@ func (s *syncer) describeTopics(ctx context.Context, r *round, names []string) m
 		switch code := kerr.TypedErrorForCode(described.ErrorCode); {
 		case !slices.Contains(names, name):
 		case code == kerr.TopicAuthorizationFailed:
-			r.problem("topic %s: %s", name, missingACL(code, "DescribeConfigs", "topic"))
+			r.topicProblem(name, ": %s", missingACL(code, "DescribeConfigs", "topic"))
 		case code != nil:
-			r.problem("topic %s: the source does not tell its configuration: %s",
-				name, describeCode(described.ErrorCode, described.ErrorMessage))
+			r.topicProblem(name, ": the source does not tell its configuration: %s",
+				describeCode(described.ErrorCode, described.ErrorMessage))
 		default:
 			values, leftOut, err := config.FilterForeign(portableSettings(described.Configs), config.CheckTopicValue)
 			if err != nil {
-				r.problem("topic %s: %v; change or delete that setting at the source", name, err)
+				r.topicProblem(name, ": %v; change or delete that setting at the source", err)
 				continue
 			}
 			for _, why := range leftOut {
@@ -154,12 +162,12 @@ func (s *syncer) createTopics(ctx context.Context, r *round, topics []kmsg.Creat
 	request.Topics, request.TimeoutMillis = topics, int32(requestTimeout.Milliseconds()/2)
 	response, err := request.RequestWith(ctx, s.o.Cluster.self())
 	if err != nil {
-		r.problem("cannot create topics: %v", err)
+		r.problem(nil, "cannot create topics: %v", err)
 		return
 	}
 	for _, t := range response.Topics {
 		if t.ErrorCode != 0 {
-			r.problem("topic %s cannot be created: %s", t.Topic, describeCode(t.ErrorCode, t.ErrorMessage))
+			r.topicProblem(t.Topic, " cannot be created: %s", describeCode(t.ErrorCode, t.ErrorMessage))
 		}
 	}
 }

@@ -125,6 +125,18 @@ func TestLocalTopicsAreLeftAlone(t *testing.T) {
 	}
 }
 
+func TestBrokerThatMirrorsItself(t *testing.T) {
+	p := newPair(t)
+	p.startCopy()
+	p.link.leadTo(p.copy.address)
+	p.copy.awaitProblem("the source has this cluster's id")
+	p.copy.create("only", 1)
+	p.copy.awaitProblem("topic only has the same id here as at the source")
+	if r := p.copy.report(); !slices.Equal(r.Sync.Incomplete, []string{"only"}) {
+		t.Errorf("report: %+v", r.Sync)
+	}
+}
+
 func TestSourceTopicThatIsGoneOrAnother(t *testing.T) {
 	p := newPair(t)
 	p.source.create("t", 1)
@@ -203,6 +215,11 @@ func TestWrongAddressIsOneMessageAndNeedsNoRestart(t *testing.T) {
 	p.copy.awaitReport("the mistake", func(r *report.Report) bool { return strings.Contains(r.Problem, "security.protocol must be") })
 	p.writeClientFile("bootstrap.servers=" + p.source.address)
 	p.source.produce("t", 0, "a")
+	p.awaitEqual("t", 0)
+
+	must(t, os.Remove(p.clientFile))
+	p.copy.awaitReport("the missing file", func(r *report.Report) bool { return strings.Contains(r.Problem, "would not start") })
+	p.source.produce("t", 0, "b")
 	p.awaitEqual("t", 0)
 }
 

@@ -21,6 +21,9 @@ import (
 // minWatchInterval is the least time between two requests for the source's metadata.
 const minWatchInterval = 200 * time.Millisecond
 
+// notAsked is the problem of a broker until its first request to the source has ended.
+const notAsked = "the source has not responded yet"
+
 // route is a partition with what a request to its leader at the source needs.
 type route struct {
 	*partition
@@ -74,14 +77,14 @@ func (w *watcher) run(ctx context.Context) *source {
 		if ctx.Err() != nil {
 			return nil
 		}
-		next, err := w.reload(problem != "")
-		if next != nil {
+		switch next, err := w.reload(); {
+		case next != nil:
 			return next
+		case err != nil:
+			w.setProblem(fmt.Sprintf("%v; the broker keeps the previous content, but would not start with this", err))
+		default:
+			w.setProblem(problem)
 		}
-		if err != nil && problem != "" {
-			problem = err.Error()
-		}
-		w.setProblem(problem)
 		if round == 0 {
 			w.started.Go(func() { newSyncer(w.Copier, w.source).run(ctx) })
 		}
@@ -96,12 +99,10 @@ func (w *watcher) run(ctx context.Context) *source {
 	}
 }
 
-// reload reads the client file again if it has changed. A connection that works is kept while the
-// file is unreadable, and without a complaint, since it may be read in the middle of an update.
-func (w *watcher) reload(failing bool) (*source, error) {
+// reload reads the client file again if it has changed, and otherwise returns nil.
+func (w *watcher) reload() (*source, error) {
 	path := w.o.Config.MirrorSourceConfig
-	info, err := os.Stat(path)
-	if err == nil && info.ModTime().Equal(w.source.modified) || err != nil && !failing {
+	if info, err := os.Stat(path); err == nil && info.ModTime().Equal(w.source.modified) {
 		return nil, nil
 	}
 	return loadSource(path)
@@ -109,10 +110,11 @@ func (w *watcher) reload(failing bool) (*source, error) {
 
 func (c *Copier) setProblem(problem string) {
 	c.summarize(func(r *report.Report) {
-		if problem != "" && r.Problem == "" {
-			c.o.Logger.Error("mirroring has failed; retrying", "problem", problem)
-		} else if problem == "" && r.Problem != "" {
-			c.o.Logger.Info("the source of mirroring responds again")
+		had := r.Problem != "" && r.Problem != notAsked
+		if problem != "" && !had {
+			c.o.Logger.Error("mirroring has a problem; retrying", "problem", problem)
+		} else if problem == "" && had {
+			c.o.Logger.Info("mirroring works again")
 		}
 		r.Problem = problem
 	})

@@ -27,6 +27,8 @@ type Report struct {
 type Sync struct {
 	// Problems are about single topics and groups. Each is a sentence that names its subject.
 	Problems []string `json:"problems,omitempty"`
+	// Incomplete are the topics that Problems are about, including those left out of that list.
+	Incomplete []string `json:"incomplete,omitempty"`
 	// Warnings are settings of the source that are left out. They need no action.
 	Warnings []string `json:"warnings,omitempty"`
 	// Groups is the number of groups that have offsets in topics that are following.
@@ -72,7 +74,8 @@ type Partition struct {
 	SourceEnd int64 `json:"sourceEnd"`
 	// ContactAgeMs is the age of the source's last response for the partition, or -1.
 	ContactAgeMs int64 `json:"contactAgeMs"`
-	// BehindMs is how long ago the copy last had all that the source had. It is 0 after the promotion.
+	// BehindMs is how long ago the copy last had all that the source had, but at most how long
+	// this broker has led the partition. It is 0 after the promotion.
 	BehindMs int64 `json:"behindMs"`
 	// OpenTransactions counts the source's transactions that are open in the copy.
 	OpenTransactions int `json:"openTransactions,omitempty"`

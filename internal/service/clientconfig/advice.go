@@ -40,6 +40,8 @@ func (a Advice) Explain(err error) string {
 		return "the login was refused (SASL_AUTHENTICATION_FAILED); check sasl.mechanism and the credentials in " + a.File
 	case code == kerr.UnsupportedSaslMechanism:
 		return "the listener does not offer this sasl.mechanism (UNSUPPORTED_SASL_MECHANISM); choose another in " + a.File
+	case code == kerr.IllegalSaslState:
+		return "the listener takes no SASL login (ILLEGAL_SASL_STATE); " + mismatch
 	case code != nil:
 		return code.Message + "; " + mismatch
 	case wrongName:
