@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -76,6 +77,15 @@ func TestMirrorUsersOfAClusterWithoutAuthorizer(t *testing.T) {
 	if err != nil || strings.Contains(manifests, "kind:") || !strings.Contains(notices, "no authorizer") {
 		t.Errorf("got %v\n%s%s", err, manifests, notices)
 	}
+}
+
+func TestWritesToAMirroredTopicSayWhy(t *testing.T) {
+	t.Parallel()
+	at := " -b " + kaastest.Start(t, kaastest.WithTopic("copy", 1, "mirror.state=following")).Address()
+	awaitText(t, "is mirrored, and takes no records until kaas mirror promote", func() string {
+		_, _, err := runClient(t, "produce copy --timeout 1s"+at)
+		return fmt.Sprint(err)
+	})
 }
 
 // awaitText waits until the words of what get returns contain want.

@@ -68,6 +68,10 @@ func remedyFor(code *kerr.Error, message string) string {
 		return "kaas groups describe shows its type; read a share group with --share-group"
 	case kerr.MessageTooLarge, kerr.RecordListTooLarge:
 		return "raise max.message.bytes with kaas topics alter"
+	case kerr.PolicyViolation:
+		if message == "" { // DeleteRecords has none
+			return "a mirrored topic refuses this until kaas mirror promote"
+		}
 	case kerr.SecurityDisabled:
 		return "set authorizer.class.name on the broker"
 	}

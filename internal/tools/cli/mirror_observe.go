@@ -160,6 +160,21 @@ func (v *mirrorView) readMirrorStates(ctx context.Context) error {
 	return nil
 }
 
+// isFollowing is for explaining a failure, so it is false if the cluster does not tell at once.
+func (s *Session) isFollowing(ctx context.Context, topic string) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	v := &mirrorView{layouts: map[string]report.Layout{topic: {}}, responsive: s.client}
+	following := make(chan bool, 1) // franz-go does not watch the context during a handshake
+	go func() { following <- v.readMirrorStates(ctx) == nil && v.layouts[topic].Following }()
+	select {
+	case is := <-following:
+		return is
+	case <-ctx.Done():
+		return false
+	}
+}
+
 // readReports fails only if no broker gives one.
 func (s *Session) readReports(ctx context.Context, brokers []int32, v *mirrorView) error {
 	ctx, cancel := context.WithTimeout(ctx, min(mirrorReportTimeout, s.Timeout/2))

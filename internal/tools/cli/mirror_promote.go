@@ -123,6 +123,7 @@ func (p *promotion) awaitComplete(ctx context.Context, view *mirrorView) (*mirro
 			if len(p.topics) == 0 && view.hasUnlistedTopic() {
 				obstacles = append(obstacles, view.gaps...)
 			}
+			obstacles = append(obstacles, p.topicProblems(view.status())...)
 			if len(obstacles) == 0 {
 				return view, nil
 			}
@@ -143,6 +144,19 @@ func (p *promotion) awaitComplete(ctx context.Context, view *mirrorView) (*mirro
 			obstacles = []string{err.Error()}
 		}
 	}
+}
+
+// topicProblems returns the problems if a topic to promote is missing here, or lacks partitions or
+// settings. Its records would stay at the source.
+func (p *promotion) topicProblems(status *report.Status) []string {
+	if status.Sync == nil {
+		return nil
+	}
+	named := func(topic string) bool { return slices.Contains(p.topics, topic) }
+	if len(p.topics) == 0 || slices.ContainsFunc(status.Sync.Incomplete, named) {
+		return status.Sync.Problems
+	}
+	return nil
 }
 
 // hasEnded also looks at the clock, because a socket's deadline can pass before the context's timer fires.

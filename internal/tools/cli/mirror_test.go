@@ -127,6 +127,27 @@ func TestPromotionNamesItsObstacleAndChangesNothing(t *testing.T) {
 	}
 }
 
+func TestPromotionWaitsForTopicsThatAreNotCopied(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		incomplete string
+		named      []string
+		promotes   bool
+	}{{"other", nil, false}, {"orders", []string{"orders"}, false}, {"other", []string{"orders"}, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFakeMirror()
+			f.script = func(_ time.Duration, r *report.Report, _ *report.Partition) {
+				r.Sync.Problems, r.Sync.Incomplete = []string{"it is not copied"}, []string{c.incomplete}
+			}
+			_, err := f.promote(t, false, c.named...)
+			refused := err != nil && strings.Contains(err.Error(), "it is not copied")
+			if refused == c.promotes || f.setAfter >= 0 != c.promotes {
+				t.Errorf("%+v: got %v; set after %v", c, err, f.setAfter)
+			}
+		})
+	}
+}
+
 func TestPromotionRefusesBeforeItWaits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

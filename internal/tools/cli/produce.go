@@ -200,6 +200,9 @@ func (s *Session) awaitProducer(ctx context.Context, p *producer) error {
 			if n := p.settled.Load(); n != settled || n == p.sent.Load() {
 				settled, lastChange = n, now
 			} else if now.Sub(lastChange) > s.Timeout {
+				if s.isFollowing(ctx, p.Topic) {
+					return fmt.Errorf("topic %s is mirrored, and takes no records until kaas mirror promote", p.Topic)
+				}
 				return fmt.Errorf("%d records may or may not be in topic %s: %w", p.sent.Load()-n, p.Topic, context.DeadlineExceeded)
 			}
 		}
