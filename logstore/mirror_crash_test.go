@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -73,7 +74,13 @@ func TestCopySurvivesACrashAtEveryOperation(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		s, err := Open(context.Background(), Options{Dirs: []string{"/data"}, FS: clone, JournalBytes: smallJournal})
+		found, err := clone.List("/data/t-0")
+		if err != nil {
+			return err
+		}
+		logs := new(logBuffer)
+		logger := slog.New(slog.NewTextHandler(logs, nil))
+		s, err := Open(context.Background(), Options{Dirs: []string{"/data"}, FS: clone, JournalBytes: smallJournal, Logger: logger})
 		if err != nil {
 			return err
 		}
@@ -83,6 +90,9 @@ func TestCopySurvivesACrashAtEveryOperation(t *testing.T) {
 		}
 		if err == nil {
 			err = copyScript(p)
+		}
+		if err != nil {
+			err = fmt.Errorf("%w\nthe crash left %v\n%s", err, found, logs)
 		}
 		return errors.Join(err, s.Close(context.Background()), clone.Close())
 	}

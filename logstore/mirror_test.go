@@ -15,6 +15,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/layout"
 )
 
 func following(c *Config) { c.MirrorFollowing = true }
@@ -315,6 +316,64 @@ func TestStoppedCopyStaysAsItIs(t *testing.T) {
 		}
 	}
 	expect(t, p, "a")
+}
+
+// A power failure can lose a page or a whole segment, and keep what was written after it.
+func TestCopyNeverGoesOnBehindLostRecords(t *testing.T) {
+	t.Parallel()
+	source := func(from int64) (batches []byte) {
+		for offset := from; offset < 6; offset++ {
+			batches = append(batches, placed(offset, 0, records("x"))...)
+		}
+		return batches
+	}
+	batchBytes := len(records("x"))
+	for name, c := range map[string]struct {
+		segmentBytes int
+		synced       bool
+		lose         func(dir string) error
+	}{
+		"page": {1 << 20, false, func(dir string) error {
+			torn := source(0)
+			clear(torn[2*batchBytes : 3*batchBytes])
+			return os.WriteFile(layout.SegmentFile(dir, 0, layout.LogSuffix), torn, 0o644)
+		}},
+		"segment": {1 << 20, false, func(dir string) error {
+			return errors.Join(
+				os.Truncate(layout.SegmentFile(dir, 0, layout.LogSuffix), int64(2*batchBytes)),
+				os.WriteFile(layout.SegmentFile(dir, 4, layout.LogSuffix), source(4), 0o644),
+			)
+		}},
+		"synced segment": {2 * batchBytes, true, func(dir string) error {
+			return os.Remove(layout.SegmentFile(dir, 2, layout.LogSuffix))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := start(t)
+			p := h.newCopy(func(config *Config) { config.SegmentBytes = int32(c.segmentBytes) })
+			copyIn(t, p, source(0))
+			if c.synced {
+				h.stop()
+			} else {
+				h.kill()
+			}
+			testutil.Must(t, c.lose(p.path()))
+			h.open()
+			p = h.partition("t")
+			if c.synced {
+				if why := p.Mirror().Stopped; !strings.Contains(why, "lost the offsets 2 to 3") {
+					t.Errorf("stopped: %q", why)
+				}
+				expect(t, p, "x", "x", "x", "x")
+				return
+			}
+			copyIn(t, p, source(p.LogEndOffset()))
+			if !bytes.Equal(copiedBatches(t, p), source(0)) {
+				t.Errorf("the copy has %d records", len(values(t, p, 0, ReadUncommitted)))
+			}
+		})
+	}
 }
 
 func TestCleanerRunsOnACopy(t *testing.T) {

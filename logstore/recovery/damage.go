@@ -62,9 +62,10 @@ func (t *Task) cutTail(i int, reason error) error {
 	return f.Truncate(g.SizeBytes)
 }
 
-// knownUnacknowledged reports whether this process knows that no offset from this one on was acknowledged.
+// knownUnacknowledged reports whether this process knows that no offset from this one on was acknowledged,
+// or that it does not matter, because the same records come again.
 func (t *Task) knownUnacknowledged(offset int64) bool {
-	return t.Durable >= 0 && !t.Relaxed && offset >= t.Durable
+	return t.Durable >= 0 && !t.Relaxed && offset >= t.Durable || t.fetchesAgain(offset)
 }
 
 // dropAfter removes the segments after i, which hold only the records of a failed commit. The newest

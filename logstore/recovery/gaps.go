@@ -48,6 +48,9 @@ func (t *Task) fillGaps() (filled bool, err error) {
 	} else if err := t.checkLastSegment(); err != nil {
 		return false, err
 	}
+	if err := t.stopCopy(gaps); err != nil {
+		return false, err
+	}
 	for _, h := range gaps {
 		if h.from < t.plan.Acknowledged {
 			if err := t.noteLost(h.from, h.to); err != nil {
