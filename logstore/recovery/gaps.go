@@ -48,10 +48,10 @@ func (t *Task) fillGaps() (filled bool, err error) {
 	} else if err := t.checkLastSegment(); err != nil {
 		return false, err
 	}
-	if err := t.stopCopy(gaps); err != nil {
-		return false, err
-	}
 	for _, h := range gaps {
+		if err := t.StopCopy(h.from, h.to); err != nil {
+			return false, err
+		}
 		if h.from < t.plan.Acknowledged {
 			if err := t.noteLost(h.from, h.to); err != nil {
 				return false, err
@@ -81,6 +81,9 @@ func (t *Task) noteLost(from, to int64) error {
 func (t *Task) checkFirstSegment() error {
 	first := t.log.Segments[0].BaseOffset
 	if from := t.plan.MissingFrom(first); from < first {
+		if err := t.StopCopy(from, first); err != nil {
+			return err
+		}
 		if err := t.noteLost(from, first); err != nil {
 			return err
 		}

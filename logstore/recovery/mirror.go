@@ -1,6 +1,10 @@
 package recovery
 
-import "fmt"
+import (
+	"fmt"
+
+	"kaas/logstore/checkpoint"
+)
 
 // An ordinary log goes on behind offsets that it has lost, because they may have been acknowledged.
 // A copy of another cluster's partition must not: its log end is its position, so it would never
@@ -13,16 +17,20 @@ func (t *Task) fetchesAgain(offset int64) bool {
 	return m.Following() && m.Stopped == "" && offset >= max(t.plan.Acknowledged, t.CleanedTo)
 }
 
-// stopCopy stops a copy for good, before a placeholder hides that it has lost records.
-func (t *Task) stopCopy(gaps []gap) error {
-	m := t.plan.Mirror
-	if len(gaps) == 0 || !m.Following() || m.Stopped != "" {
-		return nil
+// StopCopy stops the log for good if it is a copy. It must succeed before the log goes on without
+// the offsets [from, to). It needs only FS, Dir and Logger.
+func (t *Task) StopCopy(from, to int64) error {
+	m, err := checkpoint.ReadMirror(t.FS, t.Dir)
+	if err != nil || from >= to || !m.Following() || m.Stopped != "" {
+		return err
 	}
-	stopped := *m
-	stopped.Stopped = fmt.Sprintf("the volume here has lost the offsets %d to %d of the copy; delete "+
+	m.Stopped = fmt.Sprintf("the volume here has lost the offsets %d to %d of the copy; delete "+
 		"the topic here to copy it again, or keep the rest with kaas mirror promote --force",
-		gaps[0].from, gaps[0].to-1)
-	t.plan.Mirror = &stopped
-	return stopped.Write(t.FS, t.Dir)
+		from, to-1)
+	if err := m.Write(t.FS, t.Dir); err != nil {
+		return err
+	}
+	t.plan.Mirror = m
+	t.Logger.Error("mirroring of a partition has stopped", "dir", t.Dir, "reason", m.Stopped)
+	return nil
 }

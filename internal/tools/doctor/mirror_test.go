@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,6 +10,8 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
+	"kaas/internal/archive/backup"
+	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 )
@@ -129,26 +132,106 @@ func TestDamagedMirrorFileIsReportedAndKept(t *testing.T) {
 	expectUnchanged(t, before, dir)
 }
 
-// A marker of the repair would take an offset of the source, and abort what the source may commit.
-func TestRepairOfACopyAddsNoOffset(t *testing.T) {
-	t.Parallel()
-	original := mirroredDirs(t, false)["stopped"]
+// copiedRecords returns the offsets of the batches in a directory that have records or are markers.
+func copiedRecords(t *testing.T, dir string) (offsets []int64) {
+	for _, name := range files(t, dir, "t-0/*.log") {
+		rest, err := os.ReadFile(name)
+		testutil.Must(t, err)
+		for len(rest) > 0 {
+			var v batch.View
+			v, rest, err = batch.Next(rest)
+			testutil.Must(t, err)
+			if v.RecordCount() > 0 && !isPlaceholder(v) {
+				offsets = append(offsets, v.BaseOffset())
+			}
+		}
+	}
+	return offsets
+}
+
+// repairCopy repairs a damaged copy of original. A marker of the repair must not take an offset of
+// the source, and a copy that lacks records must have stopped, since it would never fetch them.
+func repairCopy(t *testing.T, original, dir string) (stopped bool) {
+	t.Helper()
+	report := repair(t, dir)
+	s, p := openStore(t, dir, -1)
+	end, m := p.LogEndOffset(), p.Mirror()
+	if end > 73 || !m.Following() || p.RecordEpoch() > 2 {
+		t.Errorf("the log ends at %d in epoch %d; %+v", end, p.RecordEpoch(), m)
+	}
+	testutil.Must(t, s.Close(t.Context()))
+
+	want := slices.DeleteFunc(copiedRecords(t, original), func(o int64) bool { return o >= end })
+	if got := copiedRecords(t, dir); m.Stopped == "" && !slices.Equal(got, want) {
+		t.Errorf("the copy goes on with the batches %v, and the source has %v", got, want)
+	}
+	warned := slices.ContainsFunc(report.Warnings, func(w string) bool {
+		return strings.Contains(w, "mirroring of a partition has stopped")
+	})
+	if warned != (m.Stopped != "") {
+		t.Errorf("stopped: %q, with the warnings %q", m.Stopped, report.Warnings)
+	}
+	return m.Stopped != ""
+}
+
+// eachBatchDamaged gives check a directory for each batch of original, with a wrong checksum there.
+func eachBatchDamaged(t *testing.T, original string, check func(t *testing.T, dir string)) {
 	for _, name := range files(t, original, "t-0/*.log") {
 		content, err := os.ReadFile(name)
 		testutil.Must(t, err)
 		for rest := content; len(rest) > 0; {
+			checksumAt := len(content) - len(rest) + 18
 			var v batch.View
 			v, rest, err = batch.Next(rest)
 			testutil.Must(t, err)
-			dir := copyOf(t, original)
-			edit(t, filepath.Join(dir, "t-0", filepath.Base(name)), flip(len(content)-len(rest)-len(v)+18))
-			repair(t, dir)
-			s, p := openStore(t, dir, -1)
-			if p.LogEndOffset() > 73 || !p.Mirror().Following() || p.RecordEpoch() > 2 {
-				t.Errorf("after damage at offset %d the log ends at %d in epoch %d; %+v",
-					v.BaseOffset(), p.LogEndOffset(), p.RecordEpoch(), p.Mirror())
-			}
-			testutil.Must(t, s.Close(t.Context()))
+			t.Run(fmt.Sprint("offset ", v.BaseOffset()), func(t *testing.T) {
+				dir := copyOf(t, original)
+				edit(t, filepath.Join(dir, "t-0", filepath.Base(name)), flip(checksumAt))
+				check(t, dir)
+			})
 		}
 	}
+}
+
+func TestRepairOfACopyAddsNoOffset(t *testing.T) {
+	t.Parallel()
+	original := mirroredDirs(t, false)["stopped"]
+	eachBatchDamaged(t, original, func(t *testing.T, dir string) { repairCopy(t, original, dir) })
+}
+
+func TestCopyThatHasLostASegmentStops(t *testing.T) {
+	t.Parallel()
+	original := mirroredDirs(t, false)["stopped"]
+	segments := files(t, original, "t-0/*.log")
+	if len(segments) < 2 {
+		t.Fatalf("the copy has only the segments %v", segments)
+	}
+	for _, name := range segments {
+		t.Run(filepath.Base(name), func(t *testing.T) {
+			dir := copyOf(t, original)
+			testutil.Must(t, os.Remove(filepath.Join(dir, "t-0", filepath.Base(name))))
+			if !repairCopy(t, original, dir) {
+				t.Error("the copy goes on")
+			}
+		})
+	}
+}
+
+func TestCopyThatIsRepairedFromABackupGoesOn(t *testing.T) {
+	t.Parallel()
+	original := mirroredDirs(t, false)["stopped"]
+	from := testutil.MemoryDir(t)
+	testutil.Must(t, os.Mkdir(filepath.Join(original, "resources"), 0o755))
+	_, err := backup.Take(t.Context(), backup.Options{Dir: from, LogDirs: []string{original}})
+	testutil.Must(t, err)
+	eachBatchDamaged(t, original, func(t *testing.T, dir string) {
+		report, err := Repair(t.Context(), Options{Dirs: []string{dir}, From: from})
+		testutil.Must(t, err)
+		m, err := checkpoint.ReadMirror(vfs.OS, filepath.Join(dir, "t-0"))
+		testutil.Must(t, err)
+		got, want := copiedRecords(t, dir), copiedRecords(t, original)
+		if m.Stopped != "" || !slices.Equal(got, want) {
+			t.Errorf("the copy has the batches %v, want %v; %+v; %+v", got, want, m, report)
+		}
+	})
 }

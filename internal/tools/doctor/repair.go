@@ -275,8 +275,13 @@ func (r *run) checkAndFix(p *partition) (*partitionCheck, error) {
 }
 
 func (c *partitionCheck) repair(fsys vfs.FS, report *Report) error {
+	logger := slog.New(&lossHandler{slog.DiscardHandler, c.path, report})
+	t := recovery.Task{FS: fsys, Dir: c.path, Logger: logger}
 	for _, g := range c.segments {
 		for _, h := range g.holes {
+			if err := t.StopCopy(h.from, h.to); err != nil {
+				return err
+			}
 			if err := c.noteLost(h.from, h.to); err != nil {
 				return err
 			}
