@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -47,7 +48,11 @@ func segmentsOfThree(t *testing.T) string {
 
 func valueAt(offset int64) []byte { return append([]byte("value "), byte('0'+offset)) }
 
-func TestSkipDamagedKeepsEveryIntactBatch(t *testing.T) {
+func TestSkipDamagedKeepsEveryIntactBatch(t *testing.T) { restoreDamaged(t, false) }
+
+func TestSkipDamagedStopsACopy(t *testing.T) { restoreDamaged(t, true) }
+
+func restoreDamaged(t *testing.T, mirrored bool) {
 	run := func(t *testing.T, arguments ...string) string {
 		var out strings.Builder
 		root := rootCommand()
@@ -62,7 +67,12 @@ func TestSkipDamagedKeepsEveryIntactBatch(t *testing.T) {
 	for name, lost := range map[string][]int64{"a bit": {1}, "the first chunk": {0, 1, 2}, "a middle chunk": {3, 4, 5}, "the last chunk": {6, 7, 8}} {
 		t.Run(name, func(t *testing.T) {
 			target, into := testutil.MemoryDir(t), testutil.MemoryDir(t)
-			run(t, "backup", target, "--override", "log.dirs="+segmentsOfThree(t))
+			from := segmentsOfThree(t)
+			if mirrored {
+				m := checkpoint.Mirror{Phase: checkpoint.MirrorFollowing}
+				testutil.Must(t, m.Write(vfs.OS, filepath.Join(from, "t-0")))
+			}
+			run(t, "backup", target, "--override", "log.dirs="+from)
 			chunks, err := filepath.Glob(filepath.Join(target, "chunks/*"))
 			testutil.Must(t, err)
 			for _, path := range chunks {
@@ -94,6 +104,9 @@ func TestSkipDamagedKeepsEveryIntactBatch(t *testing.T) {
 			}
 			if p.LogEndOffset() != 9 || !strings.Contains(said, "lost") {
 				t.Errorf("the log ends at %d: %s", p.LogEndOffset(), said)
+			}
+			if mirrored && !strings.Contains(p.Mirror().Stopped, fmt.Sprint("lost the offsets ", lost[0])) {
+				t.Errorf("the copy has %+v", p.Mirror())
 			}
 		})
 	}

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"errors"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
@@ -24,7 +26,8 @@ const (
 // mirrored is a partition of a real log store, which an archiver and a directory back up.
 type mirrored struct {
 	*archived
-	log *logstore.Partition
+	store *logstore.Store
+	log   *logstore.Partition
 }
 
 // newMirrored returns a partition that is empty, and does not follow yet. Its segments do not roll.
@@ -36,7 +39,7 @@ func newMirrored(t *testing.T) *mirrored {
 	config.RetentionMs, config.MirrorFollowing = -1, true
 	log, err := store.Ensure("t", [16]byte{1}, 0, config)
 	testutil.Must(t, err)
-	return &mirrored{archive(t, nil, dir), log}
+	return &mirrored{archive(t, nil, dir), store, log}
 }
 
 func fromSource(b []byte, offset int64) []byte {
@@ -116,6 +119,44 @@ func TestRestoredCopyGoesOnFollowing(t *testing.T) {
 	m.eachRestore(goesOnFollowing)
 }
 
+// restoreCut opens the partition of the newest cut.
+func (m *mirrored) restoreCut() *logstore.Partition {
+	o := Options{Bucket: m.memory, RestoreOptions: RestoreOptions{Copy: true}}
+	o.LogDirs = []string{testutil.MemoryDir(m.t)}
+	_, err := Restore(m.t.Context(), o)
+	testutil.Must(m.t, err)
+	return openStoreAt(m.t, o.LogDirs...).Get("t", 0)
+}
+
+// A restore aborts the open transactions of a stale partition, but those of a copy are the source's.
+func TestStaleCopyGoesOnFollowing(t *testing.T) {
+	m := newMirrored(t)
+	m.follow()
+	m.settle()
+	testutil.Must(t, m.store.Close(t.Context()))
+	testutil.Must(t, os.RemoveAll(filepath.Join(m.dirs[0], "t-0")))
+	m.round()
+	m.isStale("t-0", "")
+	goesOnFollowing(t, m.restoreCut())
+}
+
+func TestCopyOnASharedVolumeGoesOnFollowing(t *testing.T) {
+	m := newMirrored(t)
+	m.follow()
+	m.stop()
+	testutil.Must(t, m.store.Close(t.Context()))
+	logger := slog.New(slog.DiscardHandler)
+	pool, err := sharedvolume.Open(t.Context(), sharedvolume.Options{Dirs: m.dirs, Logger: logger})
+	testutil.Must(t, err)
+	defer func() { testutil.Must(t, pool.Close()) }()
+	source := withoutResources{&cluster{scanner: newScanner(logger), pool: pool}}
+	m.term, err = beginTerm(t.Context(), m.archiver.options, source)
+	testutil.Must(t, err)
+	m.settle()
+	m.isStale("", "")
+	goesOnFollowing(t, m.restoreCut())
+}
+
 func TestPartitionBecomesACopyBetweenCuts(t *testing.T) {
 	m := newMirrored(t)
 	m.settle()
@@ -167,10 +208,7 @@ func TestPromotionDuringACutIsRepeated(t *testing.T) {
 	m.term.source = hooked{source: m.term.source, change: func(p *place) { p.volume.FS = promoting }}
 	m.round()
 
-	into := testutil.MemoryDir(t)
-	_, err := Restore(t.Context(), Options{Bucket: m.memory, LogDirs: []string{into}, RestoreOptions: RestoreOptions{Copy: true}})
-	testutil.Must(t, err)
-	p := openStoreAt(t, into).Get("t", 0)
+	p := m.restoreCut()
 	if p.Mirror().Following() || p.ReadOnly() != (p.LogEndOffset() == copiedEnd) {
 		t.Fatalf("the log ends at %d; %+v", p.LogEndOffset(), p.Mirror())
 	}
