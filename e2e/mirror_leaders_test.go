@@ -44,6 +44,7 @@ func startKafkaCluster(t *testing.T) *kafkaCluster {
 			"log.dirs=" + filepath.Join(directory, "data"),
 			"offsets.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0", "auto.leader.rebalance.enable=false",
 			"broker.heartbeat.interval.ms=500", "broker.session.timeout.ms=6000",
+			"transaction.state.log.num.partitions=3",
 		}
 		properties := filepath.Join(directory, "server.properties")
 		must(t, os.WriteFile(properties, []byte(strings.Join(settings, "\n")+"\n"), 0o644))
@@ -64,26 +65,25 @@ func startKafkaCluster(t *testing.T) *kafkaCluster {
 	return c
 }
 
-// awaitPartitions waits until check accepts each partition of orders, and returns them.
-func (c *kafkaCluster) awaitPartitions(t *testing.T, check func(kadm.PartitionDetail) bool) kadm.PartitionDetails {
+// awaitPartitions waits until check accepts each partition of orders and ledger, and returns them.
+func (c *kafkaCluster) awaitPartitions(t *testing.T, check func(kadm.PartitionDetail) bool) kadm.TopicDetails {
 	t.Helper()
 	ctx, admin := testContext(t), kadm.NewClient(c.client(t, kgo.MetadataMinAge(10*time.Millisecond)))
 	defer admin.Close()
-	var partitions kadm.PartitionDetails
-	eventually(t, time.Minute, func() error {
-		topics, err := admin.ListTopics(ctx, "orders")
+	var topics kadm.TopicDetails
+	eventually(t, time.Minute, func() (err error) {
+		topics, err = admin.ListTopics(ctx, "orders", "ledger")
 		if err = errors.Join(err, topics.Error()); err != nil {
 			return err
 		}
-		partitions = topics["orders"].Partitions
-		for _, p := range partitions {
+		topics.EachPartition(func(p kadm.PartitionDetail) {
 			if !check(p) {
-				return fmt.Errorf("the source has %+v", p)
+				err = fmt.Errorf("the source has %+v", p)
 			}
-		}
-		return nil
+		})
+		return err
 	})
-	return partitions
+	return topics
 }
 
 func hasTwoReplicasInSync(p kadm.PartitionDetail) bool {
@@ -95,20 +95,21 @@ func (c *kafkaCluster) moveOffLeaders(t *testing.T) {
 	t.Helper()
 	before := c.awaitPartitions(t, hasTwoReplicasInSync)
 	var request kadm.AlterPartitionAssignmentsReq
-	for _, p := range before {
-		request.Assign("orders", p.Partition, []int32{(p.Leader + 1) % 3, (p.Leader + 2) % 3})
-	}
+	before.EachPartition(func(p kadm.PartitionDetail) {
+		request.Assign(p.Topic, p.Partition, []int32{(p.Leader + 1) % 3, (p.Leader + 2) % 3})
+	})
 	moved, err := c.admin(t).AlterPartitionAssignments(testContext(t), request)
 	must(t, errors.Join(err, moved.Error()))
 	c.awaitPartitions(t, func(p kadm.PartitionDetail) bool {
-		return hasTwoReplicasInSync(p) && !slices.Contains(p.Replicas, before[p.Partition].Leader)
+		oldLeader := before[p.Topic].Partitions[p.Partition].Leader
+		return hasTwoReplicasInSync(p) && !slices.Contains(p.Replicas, oldLeader)
 	})
 }
 
 // killLeader kills a node that leads a partition, and waits for the new leaders.
 func (c *kafkaCluster) killLeader(t *testing.T) {
 	t.Helper()
-	for _, p := range c.awaitPartitions(t, hasTwoReplicasInSync).Sorted() {
+	for _, p := range c.awaitPartitions(t, hasTwoReplicasInSync)["orders"].Partitions.Sorted() {
 		if victim := p.Leader; victim != 0 {
 			c.nodes[victim].Kill()
 			c.awaitPartitions(t, func(p kadm.PartitionDetail) bool { return p.Leader >= 0 && p.Leader != victim })
@@ -118,8 +119,9 @@ func (c *kafkaCluster) killLeader(t *testing.T) {
 	t.Fatal("node 0 leads all partitions")
 }
 
-// TestMirrorFollowsMovingLeaders mirrors three Kafka brokers under load, while partitions are
-// reassigned and a leader is killed. The groups' offsets carry leader epochs of the source.
+// TestMirrorFollowsMovingLeaders mirrors three Kafka brokers under a load with transactions, while
+// partitions are reassigned and a leader is killed. The groups' offsets carry leader epochs of the
+// source.
 func TestMirrorFollowsMovingLeaders(t *testing.T) {
 	t.Parallel()
 	if targetIsKafka() || clusterMode() {
@@ -136,7 +138,10 @@ func TestMirrorFollowsMovingLeaders(t *testing.T) {
 	})
 	_, err := source.admin(t).CreateTopic(ctx, orderPartitions, 2, nil, "orders")
 	must(t, err)
+	_, err = source.admin(t).CreateTopic(ctx, 2, 2, nil, "ledger")
+	must(t, err)
 	stopLoad := startLoad(t,
+		transactionalLoad(t, source.broker, "bookkeeper"),
 		plainLoad(t, source.broker, "orders", orderPartitions, kgo.NoCompression()),
 		plainLoad(t, source.broker, "orders", orderPartitions, kgo.ZstdCompression()))
 	clientFile := secretFile(t, []byte("bootstrap.servers="+strings.Join(source.addresses, ",")+"\n"))
@@ -145,7 +150,8 @@ func TestMirrorFollowsMovingLeaders(t *testing.T) {
 	keepUp := func() {
 		t.Helper()
 		awaitGrowth(t, source.broker, "orders", 100)
-		awaitCopyOf(t, source.broker, mirror, "orders")
+		awaitGrowth(t, source.broker, "ledger", 12) // three transactions, so one is aborted
+		awaitCopyOf(t, source.broker, mirror, "orders", "ledger")
 	}
 	keepUp()
 	source.moveOffLeaders(t)
