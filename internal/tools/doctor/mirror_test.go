@@ -224,14 +224,20 @@ func TestCopyThatIsRepairedFromABackupGoesOn(t *testing.T) {
 	testutil.Must(t, os.Mkdir(filepath.Join(original, "resources"), 0o755))
 	_, err := backup.Take(t.Context(), backup.Options{Dir: from, LogDirs: []string{original}})
 	testutil.Must(t, err)
-	eachBatchDamaged(t, original, func(t *testing.T, dir string) {
+	repairFromBackup := func(t *testing.T, dir string, wantStopped bool) {
 		report, err := Repair(t.Context(), Options{Dirs: []string{dir}, From: from})
 		testutil.Must(t, err)
 		m, err := checkpoint.ReadMirror(vfs.OS, filepath.Join(dir, "t-0"))
 		testutil.Must(t, err)
 		got, want := copiedRecords(t, dir), copiedRecords(t, original)
-		if m.Stopped != "" || !slices.Equal(got, want) {
+		if (m.Stopped != "") != wantStopped || !slices.Equal(got, want) {
 			t.Errorf("the copy has the batches %v, want %v; %+v; %+v", got, want, m, report)
 		}
+	}
+	eachBatchDamaged(t, original, func(t *testing.T, dir string) {
+		late := copyOf(t, dir)
+		repairFromBackup(t, dir, false)
+		// A copy that has stopped gets its records back too, for a forced promotion.
+		repairFromBackup(t, late, repairCopy(t, original, late))
 	})
 }
