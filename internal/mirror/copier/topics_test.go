@@ -209,6 +209,7 @@ func TestWrongAddressIsOneMessageAndNeedsNoRestart(t *testing.T) {
 	p.link.leadTo("")
 	p.copy.awaitReport("one message", func(r *report.Report) bool {
 		return strings.Contains(r.Problem, "cannot use the source "+closed.address()) &&
+			strings.Contains(r.Problem, "check that the broker runs") &&
 			!slices.ContainsFunc(r.Partitions, func(p report.Partition) bool { return p.Reason != "" || p.State != report.Waiting })
 	})
 	p.writeClientFile("security.protocol=TLS")

@@ -26,6 +26,8 @@ type Advice struct {
 func (a Advice) Explain(err error) string {
 	mismatch := fmt.Sprintf("check that it is a Kafka listener with security.protocol=%s, or set another in %s",
 		a.Protocol, a.File)
+	// A proxy accepts connections for a broker that is down, and then closes them or stays silent.
+	downOrMismatch := mismatch + "; behind a proxy, also check that the broker runs"
 	code, _ := errors.AsType[*kerr.Error](err)
 	operation, _ := errors.AsType[*net.OpError](err)
 	_, wrongName := errors.AsType[x509.HostnameError](err)
@@ -53,7 +55,8 @@ func (a Advice) Explain(err error) string {
 	case operation != nil && operation.Op == "dial":
 		return operation.Err.Error() + "; " + a.Unreachable
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "no answer; " + mismatch
+		return "no answer; " + downOrMismatch
 	}
-	return "the broker closed the connection or sent an unexpected answer; " + mismatch + " (" + err.Error() + ")"
+	return "the broker closed the connection or sent an unexpected answer; " + downOrMismatch +
+		" (" + err.Error() + ")"
 }
