@@ -31,7 +31,8 @@ async function startBroker(...more) {
       readline.createInterface({ input }).on("line", (line) => (line.includes('"msg":"ready"') ? resolve(JSON.parse(line)) : said.push(line)));
     }
   });
-  const kafka = new Kafka({ clientId: "shop", brokers: [ready.listeners[0].split("://")[1]], logLevel: logLevel.NOTHING });
+  const address = ready.listeners[0].split("://")[1];
+  const kafka = new Kafka({ clientId: "shop", brokers: [address], logLevel: logLevel.NOTHING });
   const clients = [];
   const connect = async (client) => (clients.push(client), await client.connect(), client);
   const stop = async () => {
@@ -39,7 +40,7 @@ async function startBroker(...more) {
     child.kill("SIGKILL");
     await exited;
   };
-  return { kafka, connect, stop, dir, origin: `http://${ready.http}` };
+  return { kafka, connect, stop, dir, address, origin: `http://${ready.http}` };
 }
 
 // open records whatever a page must never do: a violation of the policy, a dialog, an error, a request to another host.
@@ -317,6 +318,27 @@ test("a local caller logs in, and then sees only what the user may", async (t) =
   await page.getByText("User:ann").waitFor();
   assert.deepEqual(await column(page, "topics"), []);
   await screenshot(page, "login");
+});
+
+test("a standby shows its copy, and that the source is gone, without a reload", async (t) => {
+  const source = await startBroker();
+  t.after(source.stop);
+  const admin = await source.connect(source.kafka.admin());
+  await admin.createTopics({ topics: [{ topic: "orders", numPartitions: 2 }] });
+  const clientFile = path.join(broker.dir, "source.properties");
+  fs.writeFileSync(clientFile, `bootstrap.servers=${source.address}\n`);
+  const standby = await startBroker(`mirror.source.config=${clientFile}`);
+  t.after(standby.stop);
+
+  const page = await open(`${standby.origin}/console/`);
+  await page.getByRole("link", { name: "Mirroring" }).click();
+  await page.locator("#mirror").getByText("following").waitFor();
+  assert.deepEqual(await column(page, "mirror"), ["orders"]);
+  await screenshot(page, "mirroring");
+  await source.stop();
+  await page.getByText(`cannot use the source ${source.address}`).waitFor();
+  await page.locator("#mirror").getByText("waiting").waitFor();
+  await screenshot(page, "mirroring-without-source");
 });
 
 // Creating 10,000 topics takes half a minute.
