@@ -8,6 +8,7 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/logscan"
+	"kaas/logstore/checkpoint"
 	"kaas/meta"
 )
 
@@ -20,6 +21,8 @@ type Log struct {
 	CleanedTo int64
 	// Segments are read without the checksums of their extents, so the caller must check each batch.
 	Segments []logscan.Segment
+	// Mirror is the content of its kaas-mirror, or nil.
+	Mirror []byte
 }
 
 // Open opens the finished backup in a directory.
@@ -63,6 +66,11 @@ func (r *Reader) Log(ctx context.Context, topicID meta.UUID, index int32) *Log {
 		return nil
 	}
 	l := &Log{CleanedTo: all[i].CleanedTo}
+	for _, f := range all[i].Files {
+		if f.Path == checkpoint.MirrorName {
+			l.Mirror = f.Content
+		}
+	}
 	for _, g := range all[i].Segments {
 		l.Segments = append(l.Segments, logscan.Segment{File: extentReader{ctx, r.from.records, g.Extents}, SizeBytes: g.SizeBytes, BaseOffset: g.Base, NextOffset: g.End})
 	}

@@ -230,7 +230,7 @@ func TestCopyThatIsRepairedFromABackupGoesOn(t *testing.T) {
 		m, err := checkpoint.ReadMirror(vfs.OS, filepath.Join(dir, "t-0"))
 		testutil.Must(t, err)
 		got, want := copiedRecords(t, dir), copiedRecords(t, original)
-		if (m.Stopped != "") != wantStopped || !slices.Equal(got, want) {
+		if !m.Following() || (m.Stopped != "") != wantStopped || !slices.Equal(got, want) {
 			t.Errorf("the copy has the batches %v, want %v; %+v; %+v", got, want, m, report)
 		}
 	}
@@ -239,5 +239,16 @@ func TestCopyThatIsRepairedFromABackupGoesOn(t *testing.T) {
 		repairFromBackup(t, dir, false)
 		// A copy that has stopped gets its records back too, for a forced promotion.
 		repairFromBackup(t, late, repairCopy(t, original, late))
+	})
+	t.Run("directory", func(t *testing.T) {
+		dir := copyOf(t, original)
+		testutil.Must(t, os.RemoveAll(filepath.Join(dir, "t-0")))
+		repairFromBackup(t, dir, false)
+		s, p := openStore(t, dir, -1)
+		defer func() { testutil.Must(t, s.Close(t.Context())) }()
+		if p.LastStableOffset() != 30 || p.LogEndOffset() != 73 || p.RecordEpoch() != 2 {
+			t.Errorf("the log is stable up to %d, and ends at %d in epoch %d",
+				p.LastStableOffset(), p.LogEndOffset(), p.RecordEpoch())
+		}
 	})
 }

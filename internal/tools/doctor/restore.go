@@ -69,6 +69,13 @@ func (r *run) planRestore(s *survey, report *Report) error {
 		if err := fsys.makeDir(p.path); err != nil {
 			return err
 		}
+		// If the copy was promoted since the backup, mirror.state makes the broker repeat that.
+		if mirror := r.backup.Log(r.ctx, p.topicID, p.key.Partition).Mirror; mirror != nil {
+			name := filepath.Join(p.path, checkpoint.MirrorName)
+			if err := vfs.WriteFileAtomic(fsys, name, p.path, mirror); err != nil {
+				return err
+			}
+		}
 		if err := checkpoint.WritePartitionMetadata(fsys, p.path, p.topicID); err != nil {
 			return err
 		}
