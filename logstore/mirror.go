@@ -155,6 +155,19 @@ func (p *Partition) StopFollowing(reason string) error {
 	return p.updateCopy(func(m *checkpoint.Mirror) { m.Stopped = reason })
 }
 
+// stopLostCopy writes kaas-mirror into the new directory of a copy whose log ended at this offset.
+// Without the file, the partition would pass for a local one.
+func (p *Partition) stopLostCopy(end int64) error {
+	if end == 0 || !p.config.Load().MirrorFollowing {
+		return nil
+	}
+	m := checkpoint.Mirror{
+		Phase:   checkpoint.MirrorFollowing,
+		Stopped: "the volume here has lost the copy's directory; " + checkpoint.StoppedCopyAdvice,
+	}
+	return m.Write(p.store.fs, p.path())
+}
+
 // updateCopy changes the state of a partition that is following.
 func (p *Partition) updateCopy(change func(*checkpoint.Mirror)) error {
 	current := p.mirror.Load()

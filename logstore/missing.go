@@ -208,6 +208,9 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 // its start, because a later one would delete its records from the bucket.
 func (p *Partition) startEmptyAt(was volume.Listed, topicID [16]byte, tiered bool) error {
 	fsys, t := p.store.fs, p.recoveryTask()
+	if err := p.stopLostCopy(was.EndOffset); err != nil {
+		return err
+	}
 	if tiered {
 		if err := remotelog.Guard(fsys, p.path()); err != nil {
 			return err

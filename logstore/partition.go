@@ -137,6 +137,8 @@ type Partition struct {
 
 	// This is guarded by the lock of another object, which checklocks cannot follow.
 	cleanState cleanState // guarded by compactor.mu
+
+	scrubFoundDamage atomic.Bool
 }
 
 // pendingSeal is a sealed segment whose index files have to be written, and the producer snapshot at its end.

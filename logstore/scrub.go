@@ -45,7 +45,7 @@ var errNotScrubbed = errors.New("the segment has left the log")
 
 // Scrub verifies every closed segment once per interval, reading at most bytesPerSecond, until ctx
 // ends. It returns at once if either is 0 or the store is in memory. Damage is logged and counted
-// in Counters, and nothing is changed.
+// in Counters, and nothing is changed. ScrubFoundDamage tells the partitions that have some.
 func (s *Store) Scrub(ctx context.Context, interval time.Duration, bytesPerSecond int64) {
 	if interval <= 0 || bytesPerSecond <= 0 || s.options.InMemory {
 		return
@@ -137,6 +137,7 @@ func (c *scrubber) scrubSegment(ctx context.Context, id scrubbed) {
 	case ctx.Err() != nil || id.find() == nil:
 	case first != nil:
 		c.damaged[id] = true
+		id.partition.scrubFoundDamage.Store(true)
 		c.store.counters.ScrubDamagedSegments.Store(int64(len(c.damaged)))
 		c.store.logger.Error("the scrub found a damaged segment: "+recovery.RepairAdvice,
 			"topic", id.partition.topic, "partition", id.partition.id, "file", name, "position", first.Position, "offset", first.FromOffset, "reason", first.Reason)
@@ -146,6 +147,9 @@ func (c *scrubber) scrubSegment(ctx context.Context, id scrubbed) {
 		delete(c.damaged, id)
 	}
 }
+
+// ScrubFoundDamage reports whether the scrub has found a damaged segment since the log was opened.
+func (p *Partition) ScrubFoundDamage() bool { return p.scrubFoundDamage.Load() }
 
 // scrubReader throttles reads. It ends them when the segment is deleted, so that its space is freed.
 type scrubReader struct {

@@ -19,6 +19,10 @@ const MirrorName = "kaas-mirror"
 
 const mirrorVersion = "1\n"
 
+// StoppedCopyAdvice is the remedy for a copy that cannot go on.
+const StoppedCopyAdvice = "delete the topic here to copy it again, or keep what it has with " +
+	"kaas mirror promote --force"
+
 // MirrorPhase says who may append to a mirrored partition.
 type MirrorPhase string
 
@@ -100,8 +104,9 @@ func ReadMirror(fsys vfs.FS, dir string) (*Mirror, error) {
 	}
 	m, err := DecodeMirror(content)
 	if errors.Is(err, ErrDamaged) {
-		return nil, fmt.Errorf("%s: %w; put it back from a backup, or remove it: the partition then "+
-			"copies nothing more, and is writable unless its topic has mirror.state=following", name, err)
+		return nil, fmt.Errorf("%s: %w; restore a backup into another directory and take the file "+
+			"from there, or remove it: the partition then copies nothing more, and is writable unless "+
+			"its topic has mirror.state=following", name, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)

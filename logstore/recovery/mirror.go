@@ -24,9 +24,8 @@ func (t *Task) StopCopy(from, to int64) error {
 	if err != nil || from >= to || !m.Following() || m.Stopped != "" {
 		return err
 	}
-	m.Stopped = fmt.Sprintf("the volume here has lost the offsets %d to %d of the copy; delete "+
-		"the topic here to copy it again, or keep the rest with kaas mirror promote --force",
-		from, to-1)
+	m.Stopped = fmt.Sprintf("the volume here has lost the offsets %d to %d of the copy; %s",
+		from, to-1, checkpoint.StoppedCopyAdvice)
 	if err := m.Write(t.FS, t.Dir); err != nil {
 		return err
 	}

@@ -58,6 +58,8 @@ func (c *Copier) dueTask(p *partition) func() error {
 		return nil
 	case p.promote.Load() || m.Phase == checkpoint.MirrorPromoting:
 		return func() error { return c.promote(p) }
+	case m.Stopped == "" && p.log.ScrubFoundDamage():
+		return p.stopDamaged
 	case p.startIsBehind():
 		return p.followStart
 	}
@@ -82,6 +84,13 @@ func (p *partition) run(task func() error) {
 		}
 		k.local = t
 	})
+}
+
+// stopDamaged keeps a copy with a corrupt batch from passing for complete, also after a restart.
+func (p *partition) stopDamaged() error {
+	t := p.stopForGood("the scrub has found a damaged segment in the copy; kaas doctor names it")
+	p.logChange(trouble{}, t)
+	return nil
 }
 
 func (p *partition) sourceStart() int64 {

@@ -16,10 +16,6 @@ import (
 // retryBackoff spaces the fetches of a partition that fails.
 var retryBackoff = pace.Backoff{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
-// startAgain is the remedy for a copy that cannot go on.
-const startAgain = "delete the topic here to copy it again, or keep what it has with " +
-	"kaas mirror promote --force"
-
 // trouble is why a partition copies nothing. The zero value is none.
 type trouble struct {
 	state  report.State
@@ -131,7 +127,7 @@ func (p *partition) logChange(before, now trouble) {
 
 // stopForGood is for what cannot be seen again later, or could then be overlooked. Caller: work.
 func (p *partition) stopForGood(format string, values ...any) trouble {
-	t := stopped("%s; %s", fmt.Sprintf(format, values...), startAgain)
+	t := stopped("%s; %s", fmt.Sprintf(format, values...), checkpoint.StoppedCopyAdvice)
 	if err := p.log.StopFollowing(t.reason); err != nil {
 		p.logger.Error("cannot record that mirroring has stopped; retrying", "error", err)
 	}
@@ -202,8 +198,9 @@ func (p *partition) state(m *checkpoint.Mirror, k *progress, hasSource bool) tro
 	case m != nil && m.Stopped != "":
 		return stopped("%s", m.Stopped)
 	case m == nil && p.log.LogEndOffset() > 0:
-		return stopped("it has records that were not copied from the source; remove mirror.state " +
-			"from the topic, or delete the topic")
+		return stopped("it has records that were not copied from the source, or has lost its file %s; "+
+			"if they are its own, remove mirror.state from the topic, and otherwise %s",
+			checkpoint.MirrorName, checkpoint.StoppedCopyAdvice)
 	case !hasSource:
 		return stopped("mirror.source.config is not set; set it, or make the topic writable with " +
 			"kaas mirror promote --force")

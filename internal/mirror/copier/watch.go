@@ -177,7 +177,8 @@ func (w *watcher) locate(p *partition, source sourceMetadata) (sourcePartition, 
 		t = stopped("the topic does not match mirror.topics; change that, delete the topic, or promote it")
 	case m != nil && m.SourceCluster != source.cluster:
 		t = stopped("it was copied from the cluster %q, but the source is now %q; "+
-			"correct bootstrap.servers in mirror.source.config, or %s", m.SourceCluster, source.cluster, startAgain)
+			"correct bootstrap.servers in mirror.source.config, or %s",
+			m.SourceCluster, source.cluster, checkpoint.StoppedCopyAdvice)
 	case topic == nil || topic.ErrorCode == kerr.UnknownTopicOrPartition.Code:
 		t = stopped("the source has no such topic; delete it here, or keep it with kaas mirror promote --force")
 	case topic.ErrorCode == kerr.TopicAuthorizationFailed.Code:
@@ -186,15 +187,16 @@ func (w *watcher) locate(p *partition, source sourceMetadata) (sourcePartition, 
 		t = waiting("the source cannot describe the topic: %s", describeCode(topic.ErrorCode, nil))
 	case m != nil && m.SourceTopicID != checkpoint.UUIDString(topic.TopicID):
 		t = stopped("the source's topic was created again: its id is %s, and was %s; %s",
-			checkpoint.UUIDString(topic.TopicID), m.SourceTopicID, startAgain)
+			checkpoint.UUIDString(topic.TopicID), m.SourceTopicID, checkpoint.StoppedCopyAdvice)
 	case !exists:
-		t = stopped("the source's topic has only %d partitions; add more there, or %s", len(topic.Partitions), startAgain)
+		t = stopped("the source's topic has only %d partitions; add more there, or %s",
+			len(topic.Partitions), checkpoint.StoppedCopyAdvice)
 	case found.Leader < 0:
 		t = waiting("the partition has no leader at the source")
 	case m.Following() && found.LeaderEpoch >= 0 && found.LeaderEpoch < p.log.RecordEpoch():
 		// A deposed leader would look like a truncated source, so it is not asked.
 		t = waiting("the source names a leader of epoch %d, but epoch %d was copied; if this lasts, "+
-			"the source was set back: %s", found.LeaderEpoch, p.log.RecordEpoch(), startAgain)
+			"the source was set back: %s", found.LeaderEpoch, p.log.RecordEpoch(), checkpoint.StoppedCopyAdvice)
 	}
 	return found, t
 }
