@@ -149,12 +149,13 @@ func (r *reader) reserve(n int) error {
 	return nil
 }
 
-// buffer returns n bytes for the next chunk.
+// buffer returns n bytes for the next chunk. It never returns nil: the bounds check of the LZ4
+// library's assembly code wraps around at address 0, and it then writes there.
 func (r *reader) buffer(n int) []byte {
-	if cap(r.buf) < n {
+	if r.buf == nil || cap(r.buf) < n {
 		size := n
 		if n <= limits.DecompressBufferBytes {
-			size = max(powerOfTwo(n), chunkBytes)
+			size = powerOfTwo(max(n, chunkBytes))
 		}
 		r.buf = make([]byte, size)
 	}

@@ -280,6 +280,21 @@ func TestBudgetOfAnEventLoop(t *testing.T) {
 	}
 }
 
+// A reader from the pool may or may not have a buffer, so this test makes its own.
+func TestUsedUpBudgetWithANewReader(t *testing.T) {
+	t.Parallel()
+	for codec := Gzip; codec <= Zstd; codec++ {
+		for _, leftBytes := range []int{-1, 0, 1} {
+			r := &reader{codec: codec, src: sample(t, codec, 50)[HeaderBytes:]}
+			r.bounds = Bounds{MaxBytes: 1 << 20, Budget: &Budget{leftBytes, true}}
+			if _, err := r.next(); !errors.Is(err, ErrOverBudget) {
+				t.Errorf("codec %d with %d bytes left: %v", codec, leftBytes, err)
+			}
+			r.close()
+		}
+	}
+}
+
 // Not parallel: it counts what the process allocates.
 func TestLargeRecordsTakeLittleMemory(t *testing.T) {
 	testutil.SkipIfShort(t)
