@@ -3,12 +3,14 @@
 package e2e
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,6 +24,7 @@ import (
 type kafkaCluster struct {
 	addresses []string
 	nodes     []*process.Process
+	killed    atomic.Bool // a node is down
 	// broker is node 0, for clients. It stays up.
 	*broker
 }
@@ -111,12 +114,28 @@ func (c *kafkaCluster) killLeader(t *testing.T) {
 	t.Helper()
 	for _, p := range c.awaitPartitions(t, hasTwoReplicasInSync)["orders"].Partitions.Sorted() {
 		if victim := p.Leader; victim != 0 {
+			c.killed.Store(true)
 			c.nodes[victim].Kill()
 			c.awaitPartitions(t, func(p kadm.PartitionDetail) bool { return p.Leader >= 0 && p.Leader != victim })
 			return
 		}
 	}
 	t.Fatal("node 0 leads all partitions")
+}
+
+// restartingTransactions is transactionalLoad with a new producer after each error that a killed node
+// may have caused. franz-go gives up while Kafka still names that node as the coordinator.
+func (c *kafkaCluster) restartingTransactions(t *testing.T) func(context.Context, int) error {
+	step := transactionalLoad(t, c.broker, "bookkeeper")
+	return func(ctx context.Context, round int) error {
+		err := step(ctx, round)
+		if err == nil || !c.killed.Load() {
+			return err
+		}
+		t.Logf("the transactional producer starts again after: %v", err)
+		step = transactionalLoad(t, c.broker, "bookkeeper")
+		return nil
+	}
 }
 
 // TestMirrorFollowsMovingLeaders mirrors three Kafka brokers under a load with transactions, while
@@ -141,7 +160,7 @@ func TestMirrorFollowsMovingLeaders(t *testing.T) {
 	_, err = source.admin(t).CreateTopic(ctx, 2, 2, nil, "ledger")
 	must(t, err)
 	stopLoad := startLoad(t,
-		transactionalLoad(t, source.broker, "bookkeeper"),
+		source.restartingTransactions(t),
 		plainLoad(t, source.broker, "orders", orderPartitions, kgo.NoCompression()),
 		plainLoad(t, source.broker, "orders", orderPartitions, kgo.ZstdCompression()))
 	clientFile := secretFile(t, []byte("bootstrap.servers="+strings.Join(source.addresses, ",")+"\n"))
