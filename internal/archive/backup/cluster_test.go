@@ -79,3 +79,34 @@ func TestArchiverFollowsATakeover(t *testing.T) {
 		t.Errorf("a deleted topic leaves %+v", a.cut().Partitions[0])
 	}
 }
+
+// A takeover splits the segment that has the recovery point, which can lag behind a roll. Eviction
+// needs the same boundaries in the bucket, although that has later segments already.
+func TestSegmentThatATakeoverSplitsIsReplaced(t *testing.T) {
+	f := newFixture(t)
+	f.append("orders-0", 5, batches(5, 7))
+	f.seal("orders-0", 0, 3)
+	a := archive(t, nil, f.data)
+	a.follows()
+	want := a.stored()
+
+	length := partdir.Length{SizeBytes: int64(len(batches(3, 4))), EndOffset: 4}
+	f.write(layout.SegmentFile("orders-0", 3, layout.LengthSuffix), length.Encode())
+	sums := layout.SegmentFile(filepath.Join(f.data, "orders-0"), 3, layout.SumsSuffix)
+	testutil.Must(t, os.Remove(sums))
+	f.append("orders-0", 4, batches(4, 5))
+	f.seal("orders-0", 4)
+	want["/orders-0/00000000000000000003.log"] = string(batches(3, 4))
+	want["/orders-0/00000000000000000004.log"] = string(batches(4, 5))
+	a.settle()
+	a.isStale("", "")
+	a.has(want)
+	for _, s := range a.cut().Partitions[0].Segments[:3] {
+		if _, whole := s.Locator(); !whole {
+			t.Errorf("segment %d is not one object, so it cannot be evicted", s.Base)
+		}
+	}
+	if n := a.recordBytes(a.settle); n != 0 {
+		t.Errorf("%d bytes are uploaded again", n)
+	}
+}

@@ -59,6 +59,21 @@ type tail struct {
 	floor  int64             // the lowest from: below it the volume has lost what the bucket has
 }
 
+// includeSplit begins the tail at the first stored segment that a takeover has split. A takeover
+// splits at the recovery point, which can lie several segments before the end. Eviction and the
+// upload of whole segments need the same boundaries in the bucket as on the volume.
+func (t *tail) includeSplit(plan *partdir.Plan) {
+	for _, planned := range plan.Segments {
+		if !planned.Limited || planned.Base < t.floor || planned.Base >= t.from || t.stored == nil {
+			continue
+		}
+		if s := t.stored.Segment(planned.Base); s != nil && s.End > planned.Length.EndOffset {
+			t.from = planned.Base
+			return
+		}
+	}
+}
+
 // descriptors counts open segments. Beyond its limit a segment is opened again for each use, which
 // fails if the broker has removed it meanwhile.
 type descriptors struct {
@@ -140,6 +155,9 @@ func (l *partitionLog) pin(ctx context.Context) error {
 	plan, entries, err := l.inspect()
 	if err != nil {
 		return err
+	}
+	if l.tail != nil {
+		l.tail.includeSplit(plan)
 	}
 	for _, planned := range plan.Segments {
 		if l.tail != nil && planned.Next >= 0 && planned.Next <= l.tail.from {
