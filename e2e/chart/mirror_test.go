@@ -20,6 +20,10 @@ func TestMirrorSourceReachesTheBrokers(t *testing.T) {
 			t.Errorf("the broker has %s, want %s", got, want)
 		}
 	}
+	b := loadBroker(t, `mirror: {sourceSecret: s, topicsExclude: 'tmp\..*', groupsExclude: a|b}`, "192.0.2.1")
+	if b.MirrorTopicsExclude != `tmp\..*` || b.MirrorGroupsExclude != "a|b" {
+		t.Errorf("the broker excludes %q and %q", b.MirrorTopicsExclude, b.MirrorGroupsExclude)
+	}
 	mounts := renderWorkload(t, mirroring, "broker.yaml").Spec.Template.Spec.Containers[0].VolumeMounts
 	if !strings.Contains(fmt.Sprint(mounts), "{/etc/kaas-mirror}") {
 		t.Errorf("the broker mounts %v", mounts)

@@ -116,7 +116,9 @@ type Broker struct {
 
 	MirrorSourceConfig      string `key:"mirror.source.config"` // "" is off
 	MirrorTopics            string `key:"mirror.topics"`
+	MirrorTopicsExclude     string `key:"mirror.topics.exclude"`
 	MirrorGroups            string `key:"mirror.groups"`
+	MirrorGroupsExclude     string `key:"mirror.groups.exclude"`
 	MirrorMaxBytesPerSecond int64  `key:"mirror.max.bytes.per.second"` // 0: no limit
 	MirrorSyncIntervalMs    int64  `key:"mirror.sync.interval.ms"`
 

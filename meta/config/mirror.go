@@ -23,9 +23,15 @@ var mirrorKeys = []Key{
 	{Name: "mirror.topics", Type: String, Default: ".*", OwnKey: true, check: wholeNamePattern,
 		Doc: "Regular expression for the source's topics that are mirrored. It must match the whole " +
 			"name. The brokers' internal topics never match."},
+	{Name: "mirror.topics.exclude", Type: String, Default: "", OwnKey: true, check: wholeNamePattern,
+		Doc: "Regular expression for the topics that are left out although they match mirror.topics. " +
+			"It must match the whole name. Empty leaves out none."},
 	{Name: "mirror.groups", Type: String, Default: ".*", OwnKey: true, check: wholeNamePattern,
 		Doc: "Regular expression for the source's groups whose committed offsets are copied. It must " +
 			"match the whole name. Empty copies none."},
+	{Name: "mirror.groups.exclude", Type: String, Default: "", OwnKey: true, check: wholeNamePattern,
+		Doc: "Regular expression for the groups that are left out although they match mirror.groups. " +
+			"It must match the whole name. Empty leaves out none."},
 	{Name: "mirror.max.bytes.per.second", Type: Long, Default: "0", OwnKey: true, check: atLeast(0),
 		Doc: "Rate at which each broker may read records from the source. 0 means no limit."},
 	{Name: "mirror.sync.interval.ms", Type: Long, Default: "5000", OwnKey: true, check: between(100, 600_000),
@@ -41,7 +47,7 @@ var wholeNamePattern = check{
 	allowed: "a regular expression in RE2 syntax, such as .* or orders|payments",
 }
 
-// lossOfUnknownMirrorKey judges keys such as mirror.topic and mirror.topics.exclude, in a broker
+// lossOfUnknownMirrorKey judges keys such as mirror.topic and mirror.topics.blacklist, in a broker
 // that mirrors.
 func (b *Broker) lossOfUnknownMirrorKey(name string) (loss, advice string) {
 	begins := func(prefix string) bool { return strings.HasPrefix(normalKey(name), prefix) }
@@ -50,6 +56,7 @@ func (b *Broker) lossOfUnknownMirrorKey(name string) (loss, advice string) {
 		return "", ""
 	}
 	return "more would be mirrored than it asks for, or faster",
-		"the key is unknown; use mirror.topics, mirror.groups and mirror.max.bytes.per.second, and " +
+		"the key is unknown; use mirror.topics, mirror.topics.exclude, mirror.groups, " +
+			"mirror.groups.exclude and mirror.max.bytes.per.second, and " +
 			"put the source's address and login into the file that " + mirrorSourceKey + " names"
 }

@@ -143,6 +143,9 @@ mirror:
   # Regular expressions that match whole names. Empty groups copies no offsets.
   topics: ".*"
   groups: ".*"
+  # The same for names that are left out although they match. Empty leaves out none.
+  topicsExclude: ""
+  groupsExclude: ""
   # How fast each broker may read from the source. 0: no limit.
   maxBytesPerSecond: 0
 

@@ -26,7 +26,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/boundedregex"
 	"kaas/internal/mirror/report"
 	"kaas/logstore"
 	"kaas/logstore/cleaner"
@@ -64,8 +63,8 @@ type Options struct {
 // Copier is one broker's part of mirroring.
 type Copier struct {
 	o            Options
-	topics       *boundedregex.Pattern
-	groups       *boundedregex.Pattern
+	topics       selector
+	groups       selector
 	throttle     *cleaner.Throttle
 	syncInterval time.Duration
 	first        *source // nil without mirror.source.config
@@ -100,10 +99,10 @@ func New(o Options) (*Copier, error) {
 		return c, nil
 	}
 	var err error
-	if c.topics, err = boundedregex.Compile(o.Config.MirrorTopics); err != nil {
+	if c.topics, err = newSelector(o.Config.MirrorTopics, o.Config.MirrorTopicsExclude); err != nil {
 		return nil, err
 	}
-	if c.groups, err = boundedregex.Compile(o.Config.MirrorGroups); err != nil {
+	if c.groups, err = newSelector(o.Config.MirrorGroups, o.Config.MirrorGroupsExclude); err != nil {
 		return nil, err
 	}
 	if c.first, err = loadSource(o.Config.MirrorSourceConfig); err != nil {

@@ -4,12 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"kaas/internal/base/pace"
 	"kaas/internal/mirror/report"
-	"kaas/meta"
 )
 
 // maxMessages bounds the problems, and the warnings, in a report.
@@ -164,10 +162,4 @@ func (s *syncer) reportOf(ctx context.Context, node int32) (*report.Report, erro
 		return nil, err
 	}
 	return report.Parse(response)
-}
-
-// selects reports whether a topic of this name is mirrored.
-func (c *Copier) selects(topic string) bool {
-	internal := meta.IsInternalTopicName(topic) || strings.HasPrefix(topic, "__remote_log_metadata")
-	return !internal && c.topics.MatchString(topic)
 }

@@ -7,5 +7,8 @@
   {{- range $value, $key := dict "topics" "mirror.topics" "groups" "mirror.groups" "maxBytesPerSecond" "mirror.max.bytes.per.second" -}}
     {{- if hasKey $mirror $value -}}{{- $_ := set $keys $key (get $mirror $value) -}}{{- end -}}
   {{- end -}}
+  {{- range $value, $key := dict "topicsExclude" "mirror.topics.exclude" "groupsExclude" "mirror.groups.exclude" -}}
+    {{- with get $mirror $value -}}{{- $_ := set $keys $key . -}}{{- end -}}
+  {{- end -}}
 {{- end -}}
 {{- end -}}
