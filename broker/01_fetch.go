@@ -484,7 +484,11 @@ func (p *fetchPartition) read(o *fetchOperation, maxBytes int, first, blocking b
 		return err
 	}
 	if p.lastFetchedEpoch >= 0 {
-		if diverged, err := p.diverges(log); diverged || err != nil {
+		diverged, err := p.diverges(log, blocking)
+		if err != nil && p.awaitDownload(o.broker, err) {
+			return nil
+		}
+		if diverged || err != nil {
 			return err
 		}
 	}
@@ -521,10 +525,17 @@ func (p *fetchPartition) read(o *fetchOperation, maxBytes int, first, blocking b
 
 // diverges compares the epoch that the client fetched last with the log's
 // history (KIP-595): the client has records that this log never had, or lost.
-func (p *fetchPartition) diverges(log *logstore.Partition) (bool, error) {
+func (p *fetchPartition) diverges(log *logstore.Partition, blocking bool) (bool, error) {
 	epoch, end := endOffsetForEpoch(log, p.lastFetchedEpoch)
 	if epoch < 0 || end < 0 || p.fetchOffset < p.logStartOffset {
 		return false, logstore.ErrOffsetOutOfRange
+	}
+	if end < p.fetchOffset {
+		var err error
+		end, err = log.EndOfCopiedGap(end, !blocking)
+		if err != nil || p.fetchOffset <= end { // the gap may hide whole epochs, too
+			return false, err
+		}
 	}
 	if epoch < p.lastFetchedEpoch || end < p.fetchOffset {
 		p.divergingEpoch, p.divergingEnd = epoch, end

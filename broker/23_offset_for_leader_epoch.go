@@ -1,11 +1,14 @@
 package broker
 
 import (
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/internal/base/remotelog"
 	"kaas/logstore"
 )
 
@@ -21,6 +24,9 @@ import (
 // believes to be current is fenced as in Fetch: 74, 75. Unlike Kafka a consumer
 // is told no end above the high watermark: what lies between is not committed,
 // and a crash may take it back.
+//
+// In a mirrored partition, an epoch ends behind the gap that follows it. Finding that
+// reads the log, so such a request leaves the event loop.
 
 const offsetForLeaderEpochKey = 23
 
@@ -36,15 +42,18 @@ func (b *Broker) handleOffsetForLeaderEpoch(request *codec.Request) {
 		return
 	}
 	if len(request.Body) <= offsetsInlineBytes {
-		request.Respond(b.offsetsForLeaderEpochs(request, message))
-		return
+		if response := b.offsetsForLeaderEpochs(request, message, false); response != nil {
+			request.Respond(response)
+			return
+		}
 	}
-	if !b.data.lookup(func() { request.Respond(b.offsetsForLeaderEpochs(request, message)) }) {
+	if !b.data.lookup(func() { request.Respond(b.offsetsForLeaderEpochs(request, message, true)) }) {
 		request.Fail(errTooManyLookups)
 	}
 }
 
-func (b *Broker) offsetsForLeaderEpochs(request *codec.Request, message *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
+// offsetsForLeaderEpochs returns nil if it would have to block and may not.
+func (b *Broker) offsetsForLeaderEpochs(request *codec.Request, message *kmsg.OffsetForLeaderEpochRequest, blocking bool) *kmsg.OffsetForLeaderEpochResponse {
 	session := request.Session
 	// A replica has ClusterAction, a consumer Describe on each topic; Kafka asks
 	// for the first and falls back to the second.
@@ -56,34 +65,52 @@ func (b *Broker) offsetsForLeaderEpochs(request *codec.Request, message *kmsg.Of
 		topic.Topic = asked.Topic
 		may := all || b.allowed(request, auth.OperationDescribe, auth.ResourceTopic, asked.Topic)
 		for j := range asked.Partitions {
-			topic.Partitions = append(topic.Partitions, b.offsetForLeaderEpoch(asked.Topic, &asked.Partitions[j], message.ReplicaID, may))
+			answer, ok := b.offsetForLeaderEpoch(asked.Topic, &asked.Partitions[j], message.ReplicaID, may, blocking)
+			if !ok {
+				return nil
+			}
+			topic.Partitions = append(topic.Partitions, answer)
 		}
 		response.Topics = append(response.Topics, topic)
 	}
 	return response
 }
 
-func (b *Broker) offsetForLeaderEpoch(topic string, asked *kmsg.OffsetForLeaderEpochRequestTopicPartition, replicaID int32, may bool) kmsg.OffsetForLeaderEpochResponseTopicPartition {
+func (b *Broker) offsetForLeaderEpoch(topic string, asked *kmsg.OffsetForLeaderEpochRequestTopicPartition,
+	replicaID int32, may, blocking bool) (kmsg.OffsetForLeaderEpochResponseTopicPartition, bool) {
 	answer := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 	answer.Partition, answer.LeaderEpoch, answer.EndOffset = asked.Partition, -1, -1
 	if !may {
 		answer.ErrorCode = kerr.TopicAuthorizationFailed.Code
-		return answer
+		return answer, true
 	}
 	state, unknown := b.partition(topic, asked.Partition)
 	if unknown != nil {
 		answer.ErrorCode = unknown.Code
-		return answer
+		return answer, true
 	}
 	if err := checkLeaderEpoch(state.log, asked.CurrentLeaderEpoch); err != nil {
 		answer.ErrorCode = errorCode(err)
-		return answer
+		return answer, true
 	}
-	answer.LeaderEpoch, answer.EndOffset = endOffsetForEpoch(state.log, asked.LeaderEpoch)
+	epoch, epochEnd := endOffsetForEpoch(state.log, asked.LeaderEpoch)
+	end, err := state.log.EndOfCopiedGap(epochEnd, !blocking)
+	switch {
+	case !blocking && errors.Is(err, logstore.ErrWouldBlock):
+		return answer, false
+	case remotelog.PendingOf(err) != nil, errors.Is(err, logstore.ErrOffsetOutOfRange):
+		// The download has begun, or the log start has just moved. Clients ask again.
+		answer.ErrorCode = kerr.OffsetNotAvailable.Code
+		return answer, true
+	case err != nil:
+		answer.ErrorCode = b.readError(state, epochEnd, err).Code
+		return answer, true
+	}
+	answer.LeaderEpoch, answer.EndOffset = epoch, end
 	if replicaID < 0 && answer.EndOffset > state.log.HighWatermark() {
 		answer.EndOffset = state.log.HighWatermark()
 	}
-	return answer
+	return answer, true
 }
 
 // endOffsetForEpoch is the largest epoch at or below the given one with its end,
