@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -97,6 +98,9 @@ func bindingOf(version int16, c *kmsg.CreateACLsRequestCreation) (auth.Binding, 
 		return b, fail(kerr.InvalidRequest, "Invalid empty resource name")
 	case b.Host == "":
 		return b, fail(kerr.InvalidRequest, "Host pattern cannot be null or empty")
+	}
+	if err := auth.CheckHost(b.Host); errors.Is(err, auth.ErrMalformedSubnet) {
+		return b, fail(kerr.InvalidRequest, "Invalid CIDR notation: %s", err)
 	}
 	if kind, name, ok := strings.Cut(b.Principal, ":"); !ok || kind == "" || name == "" {
 		return b, fail(kerr.InvalidRequest, "Could not parse principal from `%s` (no colon is present separating the principal type from the principal name)", b.Principal)

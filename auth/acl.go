@@ -66,7 +66,7 @@ type Resource struct {
 type ACL struct {
 	Resource   Resource
 	Permission Permission // PermissionAllow or PermissionDeny
-	Host       string     // an address, or Wildcard
+	Host       string     // an address, a subnet or Wildcard, as it was written
 	Operations []Operation
 }
 

@@ -74,6 +74,8 @@ type Directory struct {
 	// leaving are the uids of resources that are gone and that the next publication tells
 	// of; it belongs to the same goroutine.
 	leaving []string
+	// stored is nil until the first list is in; it belongs to the same goroutine.
+	stored *StoredHosts
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -176,6 +178,9 @@ func (d *Directory) Close() {
 
 // sync puts exactly the users of a complete list in force.
 func (d *Directory) sync(_ context.Context, objects []meta.Object) {
+	if d.stored == nil {
+		d.stored = NewStoredHosts(objects)
+	}
 	present := make(map[string]bool, len(objects))
 	for _, object := range objects {
 		d.note(meta.Event{Type: meta.Added, Object: object})
@@ -251,13 +256,16 @@ func (d *Directory) remove(resource string) {
 
 // parse is what of a spec is in force; old is the entry before, if there is one.
 func (d *Directory) parse(object *meta.KafkaUser, old *entry) *Account {
-	user, err := ParseUser(object)
+	user, err := d.stored.Parse(object)
 	if err != nil {
 		d.options.Logger.Warn("a KafkaUser is refused; its last accepted spec and its new deny rules apply", "resource", object.Metadata.Name, "user", user.Name, "error", err)
 		if old != nil && old.account.Name == user.Name {
 			dropAccepted(user, old.account.User)
 			user = old.account.withRestrictionsOf(user) // the denials of the refused edit count as well
 		}
+	} else if err := user.CheckHosts(); err != nil {
+		d.options.Logger.Warn("an ACL matches no client; the user's other ACLs apply",
+			"resource", object.Metadata.Name, "user", user.Name, "error", err)
 	}
 	return newAccount(user, object.Metadata.Name)
 }

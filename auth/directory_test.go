@@ -361,7 +361,7 @@ func FuzzParseUser(f *testing.F) {
 		user, err := ParseUser(object)
 		rules := newRules(user.ACLs)
 		var found masks
-		rules.collect("h", ResourceTopic, "t", &found)
+		rules.collect(&clientHost{text: "192.0.2.7"}, ResourceTopic, "t", &found)
 		if err != nil && (user.Credential != nil || found.allow != 0) {
 			t.Errorf("%s is refused and in force", spec)
 		}

@@ -25,7 +25,7 @@ func (a *StandardAuthorizer) Explain(principal, host string, op Operation, resou
 		}
 		for _, b := range account.Bindings() {
 			var found masks
-			newRules([]ACL{{b.Resource, b.Permission, b.Host, []Operation{b.Operation}}}).collect(host, resource, name, &found)
+			newRules([]ACL{{b.Resource, b.Permission, b.Host, []Operation{b.Operation}}}).collect(&clientHost{text: host}, resource, name, &found)
 			if (found.allow|found.deny)&(1<<uint8(op)) != 0 {
 				e.Bindings = append(e.Bindings, b)
 			}

@@ -14,9 +14,9 @@ func (m *masks) add(other masks) {
 	m.deny |= other.deny
 }
 
-// hostMasks are masks for one host.
+// hostMasks are masks for one address or subnet.
 type hostMasks struct {
-	host string
+	host hostPattern
 	masks
 }
 
@@ -26,10 +26,10 @@ type rule struct {
 	hosts []hostMasks // few; in the order of the ACLs
 }
 
-func (r *rule) collect(host string, into *masks) {
+func (r *rule) collect(host *clientHost, into *masks) {
 	into.add(r.any)
 	for i := range r.hosts {
-		if r.hosts[i].host == host {
+		if r.hosts[i].host.matches(host) {
 			into.add(r.hosts[i].masks)
 		}
 	}
@@ -56,7 +56,7 @@ type typeRules struct {
 // above name, if it is one, and its ancestors by parent: a prefix q of name is not
 // above name, and every string between q and name begins with q, the greatest
 // included.
-func (t *typeRules) collect(host, name string, into *masks) {
+func (t *typeRules) collect(host *clientHost, name string, into *masks) {
 	t.every.collect(host, into)
 	if r := t.literal[name]; r != nil {
 		r.collect(host, into)
@@ -80,7 +80,7 @@ func (t *typeRules) collect(host, name string, into *masks) {
 // rules are all rules of one principal, by resource type. Immutable once built.
 type rules [ResourceUser + 1]*typeRules
 
-func (r *rules) collect(host string, resource ResourceType, name string, into *masks) {
+func (r *rules) collect(host *clientHost, resource ResourceType, name string, into *masks) {
 	if r == nil || resource < 0 || int(resource) >= len(r) || r[resource] == nil {
 		return
 	}
@@ -136,10 +136,11 @@ func (r *rule) include(acl *ACL) {
 		r.any.add(m)
 		return
 	}
-	at := slices.IndexFunc(r.hosts, func(h hostMasks) bool { return h.host == acl.Host })
+	host := newHostPattern(acl.Host, acl.Permission)
+	at := slices.IndexFunc(r.hosts, func(h hostMasks) bool { return h.host == host })
 	if at < 0 {
 		at = len(r.hosts)
-		r.hosts = append(r.hosts, hostMasks{host: acl.Host})
+		r.hosts = append(r.hosts, hostMasks{host: host})
 	}
 	r.hosts[at].add(m)
 }

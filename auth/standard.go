@@ -31,11 +31,12 @@ func (a *StandardAuthorizer) Authorize(principal, host string, op Operation, res
 		return true
 	}
 	current := a.directory.current.Load()
+	client := clientHost{text: host}
 	var found masks
 	if account := current.accounts[principal]; account != nil {
-		account.rules.collect(host, resource, name, &found)
+		account.rules.collect(&client, resource, name, &found)
 	}
-	current.everyone.collect(host, resource, name, &found)
+	current.everyone.collect(&client, resource, name, &found)
 	bit := uint32(1) << uint8(op)
 	switch {
 	case found.deny&bit != 0:
@@ -46,7 +47,7 @@ func (a *StandardAuthorizer) Authorize(principal, host string, op Operation, res
 		return false
 	}
 	var about masks
-	current.named.collect(host, resource, name, &about)
+	current.named.collect(&client, resource, name, &about)
 	return about.allow == 0
 }
 
@@ -60,6 +61,7 @@ func (a *StandardAuthorizer) AuthorizeByResourceType(principal, host string, op 
 		return true
 	}
 	current := a.directory.current.Load()
+	client := clientHost{text: host}
 	covers := func(permission Permission, visit func(Resource) (done bool)) bool {
 		for _, account := range []*Account{current.accounts[principal], current.accounts[EveryonePrincipal]} {
 			if account == nil {
@@ -67,7 +69,7 @@ func (a *StandardAuthorizer) AuthorizeByResourceType(principal, host string, op 
 			}
 			for i := range account.ACLs {
 				acl := &account.ACLs[i]
-				if acl.Permission == permission && acl.Resource.Type == resource && (acl.Host == Wildcard || acl.Host == host) &&
+				if acl.Permission == permission && acl.Resource.Type == resource && acl.appliesTo(&client) &&
 					(slices.Contains(acl.Operations, op) || slices.Contains(acl.Operations, OperationAll)) && visit(acl.Resource) {
 					return true
 				}

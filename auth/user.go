@@ -96,7 +96,7 @@ type scramSpec struct {
 
 // ParseUser reads a resource's spec. With an error the user that is returned all the same
 // holds what may be in force without harm: its denials (see salvageACL), and
-// nothing that lets anybody in.
+// nothing that lets anybody in. It takes any host: see CheckHosts and StoredHosts.
 func ParseUser(resource *meta.KafkaUser) (*User, error) {
 	user := &User{Name: resource.KafkaName()}
 	problems := []error{
@@ -216,7 +216,7 @@ func (u *User) readAuthorization(part meta.Raw, strimzi bool) error {
 		acl, err := parseACL(entry, strimzi)
 		if err != nil {
 			if len(problems) < 5 { // enough to see what is wrong
-				problems = append(problems, fmt.Errorf("spec.authorization.acls[%d]: %w", i, err))
+				problems = append(problems, inACL(i, err))
 			}
 			u.ACLs = append(u.ACLs, salvageACL(entry)...)
 			continue
@@ -436,8 +436,11 @@ func aclsOf(resource *meta.KafkaUser) (entries []json.RawMessage, parsed []ACL, 
 		if err = json.Unmarshal(entries[i], &entry); err == nil {
 			parsed[i], err = parseACL(entry, meta.IsStrimziAPIVersion(resource.APIVersion))
 		}
+		if err == nil && wasRefused(resource) { // a change would not take effect
+			err = parsed[i].malformedDenial()
+		}
 		if err != nil {
-			return nil, nil, fmt.Errorf("spec.authorization.acls[%d]: %w", i, err)
+			return nil, nil, inACL(i, err)
 		}
 	}
 	return entries, parsed, nil

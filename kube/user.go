@@ -27,6 +27,11 @@ type UserOptions struct {
 	Check func(*meta.KafkaUser) error
 	// CheckOverride does the same for meta.QuotaOverrideAnnotation.
 	CheckOverride func(*meta.KafkaUser) error
+	// CheckHosts, if set, names the ACLs of an accepted spec that match no client. With malformed,
+	// the user is not Ready.
+	CheckHosts func(*meta.KafkaUser) (malformed bool, problem error)
+	// FirstList, if set, gets the resources that exist at the start, before any check.
+	FirstList func([]meta.Object)
 	// Derive makes keys of a password, as spec.authentication.scram has them, with a
 	// new salt.
 	Derive func(password string) (map[string]any, error)
@@ -119,6 +124,9 @@ func (r *UserReconciler) Close() {
 
 // sync rebuilds the state from a complete list of Secrets and users, and reconciles all users.
 func (r *UserReconciler) sync(ctx context.Context, objects []meta.Object) {
+	if r.users == nil && r.options.FirstList != nil {
+		r.options.FirstList(objects)
+	}
 	r.users, r.byName, r.secrets = map[string]*meta.KafkaUser{}, map[string][]string{}, map[string]*meta.Secret{}
 	r.bySecret = map[string][]string{}
 	r.settled, r.retry, r.unseen = map[string]settledUser{}, map[string]bool{}, map[string][]string{}
@@ -331,7 +339,31 @@ func (r *UserReconciler) reconcile(ctx context.Context, resource string) {
 	if err := r.options.CheckOverride(user); err != nil && status.Conditions[0].Status == "True" {
 		status.Conditions = ready("False", "InvalidQuotaOverride", err.Error())
 	}
+	r.reportHosts(user, &status)
 	r.write(ctx, user, status)
+}
+
+// reportHosts adds the ACLs that match no client to the condition. A malformed subnet also takes
+// the place of a missing Secret as the reason, because kaas validate only warns of that.
+func (r *UserReconciler) reportHosts(user *meta.KafkaUser, status *meta.KafkaUserStatus) {
+	if r.options.CheckHosts == nil {
+		return
+	}
+	malformed, problem := r.options.CheckHosts(user)
+	if problem == nil {
+		return
+	}
+	condition := &status.Conditions[0]
+	if condition.Message != "" {
+		condition.Message += "; "
+	}
+	condition.Message += strings.ReplaceAll(problem.Error(), "\n", "; ")
+	switch {
+	case malformed:
+		condition.Status, condition.Reason = "False", "InvalidACLHost"
+	case condition.Status == "True":
+		condition.Reason = "UnmatchedACLHost"
+	}
 }
 
 // failed: what the store refused for the moment is tried again. So is what was not found:

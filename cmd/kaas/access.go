@@ -72,7 +72,7 @@ func aclChangeCommand(f *clientFlags, verb, short string, change func(*cli.Sessi
 	cmd.Flags().StringSliceVar(&acls.Operations, "operation", nil, "`operations` such as read, write, describe or all, separated by commas")
 	cmd.Flags().BoolVar(&acls.Prefixed, "prefixed", false, "the resource names are prefixes")
 	cmd.Flags().BoolVar(&acls.Deny, "deny", false, "deny the operations instead of allowing them")
-	cmd.Flags().StringVar(&acls.Host, "host", "*", "the client's IP `address`")
+	cmd.Flags().StringVar(&acls.Host, "host", "*", "the client's IP `address`, or a subnet such as 192.0.2.0/24")
 	if verb == "delete" {
 		f.askFirst(cmd, func([]string) string { return acls.Summary() })
 	}

@@ -253,7 +253,7 @@ func authorization(s *Schema) {
 			Items: &Schema{Type: "string", Pattern: oneOf(operations...)}},
 		"operation": {Type: "string", Pattern: oneOf(operations...), Description: "A single operation, as an alternative to operations."},
 		"type":      {Type: "string", Pattern: oneOf("allow", "deny"), Description: "allow (the default) or deny."},
-		"host":      {Type: "string", MinLength: number(1), Description: "An address, or '*' (the default)."},
+		"host":      {Type: "string", MinLength: number(1), Description: "An address, a subnet, or '*' (the default)."},
 	}}
 	acl.AnyOf = []*Schema{{Required: []string{"operations"}}, {Required: []string{"operation"}}}
 	acl.Not = anyPair("operation", "operations")

@@ -4,6 +4,7 @@ package reconcilers
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 
@@ -150,13 +151,24 @@ func (r *Set) startNamedConfigs(ctx context.Context, kind meta.Kind, keys *confi
 
 // StartUsers does not wait for a first pass, because checking passwords is slow by design.
 func (r *Set) StartUsers() {
+	var stored *auth.StoredHosts
 	reconciler := kube.StartUsers(kube.UserOptions{
 		Store: r.Store, Logger: r.Logger, Derive: auth.NewScramKeys, Fits: auth.ScramKeysFit, Passwords: r.Passwords,
 		AddSHA256:     r.Config.EnablesMechanism("SCRAM-SHA-256"),
-		Check:         func(user *meta.KafkaUser) error { _, err := auth.ParseUser(user); return err },
+		Check:         func(user *meta.KafkaUser) error { _, err := stored.Parse(user); return err },
+		FirstList:     func(objects []meta.Object) { stored = auth.NewStoredHosts(objects) },
+		CheckHosts:    checkHosts,
 		CheckOverride: func(user *meta.KafkaUser) error { _, err := auth.ParseQuotaOverride(user); return err },
 	})
 	r.Started(meta.KindUser, reconciler.Close)
+}
+
+func checkHosts(resource *meta.KafkaUser) (malformed bool, problem error) {
+	user, err := auth.ParseUser(resource)
+	if err == nil {
+		err = user.CheckHosts()
+	}
+	return errors.Is(err, auth.ErrMalformedSubnet), err
 }
 
 // StartQuotas reconciles the KafkaQuota resources and passes what is in force to apply.

@@ -95,11 +95,13 @@ func (p *Plan) ownerOf(b auth.Binding) (string, error) {
 	case !b.Operation.Valid(), b.Permission != auth.PermissionAllow && b.Permission != auth.PermissionDeny,
 		b.Resource.Pattern != auth.PatternLiteral && b.Resource.Pattern != auth.PatternPrefixed:
 		return "", fmt.Errorf("ACL %s is not understood; delete it in Kafka first", DescribeACL(b))
-	case strings.Contains(b.Host, "/") && b.Permission == auth.PermissionDeny:
-		return "", fmt.Errorf("ACL %s denies a range of addresses, and kaas matches only single ones; replace it in Kafka first", DescribeACL(b))
 	case isUser && name != "":
-		if strings.Contains(b.Host, "/") {
-			p.Warn("ACL %s allows nothing: kaas matches only single addresses", DescribeACL(b))
+		err := auth.CheckHost(b.Host)
+		if errors.Is(err, auth.ErrMalformedSubnet) {
+			return "", fmt.Errorf("ACL %s must be replaced in Kafka first: %w", DescribeACL(b), err)
+		}
+		if err != nil {
+			p.Warn("ACL %s is kept, but its %v", DescribeACL(b), err)
 		}
 		return name, nil
 	}

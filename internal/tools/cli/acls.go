@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/auth"
 )
 
 // ACLs stands for every combination of its principals, resources and operations.
@@ -174,6 +176,13 @@ func (s *Session) CreateACLs(ctx context.Context, a ACLs) error {
 	bindings, err := a.bindings()
 	if err != nil {
 		return err
+	}
+	err = auth.CheckHost(a.Host)
+	if errors.Is(err, auth.ErrMalformedSubnet) { // an older broker would store it
+		return err
+	}
+	if err != nil {
+		s.notice("%v", err)
 	}
 	request := kmsg.NewPtrCreateACLsRequest()
 	for _, b := range bindings {

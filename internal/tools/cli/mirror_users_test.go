@@ -23,9 +23,14 @@ func TestWhatCannotBeExpressedNeverWidensAccess(t *testing.T) {
 	if err != nil || len(objects) != 1 || !strings.Contains(warnings, "Group:staff") || !strings.Contains(warnings, "tenant=t") {
 		t.Errorf("got %v, %v and the warnings %s", objects, err, warnings)
 	}
-	source.acls = append(source.acls, read("Group:interns", "*", kmsg.ACLPermissionTypeDeny), read("User:bob", "192.0.2.0/24", kmsg.ACLPermissionTypeDeny))
+	source.acls = append(source.acls, read("User:bob", "192.0.2.0/24", kmsg.ACLPermissionTypeDeny))
 	objects, err = source.resources(warn)
-	if len(objects) > 0 || err == nil || !strings.Contains(err.Error(), "Group:interns") || !strings.Contains(err.Error(), "192.0.2.0/24") {
+	if err != nil || len(objects) != 2 || strings.Contains(warnings, "192.0.2.0/24") {
+		t.Errorf("with a subnet: got %v, %v and the warnings %s", objects, err, warnings)
+	}
+	source.acls = append(source.acls, read("Group:interns", "*", kmsg.ACLPermissionTypeDeny), read("User:bob", "192.0.2.0/33", kmsg.ACLPermissionTypeDeny))
+	objects, err = source.resources(warn)
+	if len(objects) > 0 || err == nil || !strings.Contains(err.Error(), "Group:interns") || !strings.Contains(err.Error(), "192.0.2.0/33") {
 		t.Errorf("got %v, %v", objects, err)
 	}
 }

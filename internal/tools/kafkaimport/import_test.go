@@ -87,7 +87,9 @@ func TestRecords(t *testing.T) {
 		"ACL on a token":      {records{acl(6, "User:a", "*", 3)}, "", []string{"accepted", "left out"}},
 		"ACL of a group":      {records{acl(2, "Group:a", "*", 3)}, "node.id=7", []string{"accepted", `"Group:a"`, "left out"}},
 		"ACL that closes":     {records{acl(2, "Group:a", "*", 3)}, "allow.everyone.if.no.acl.found=true", []string{"refused", `"Group:a"`}},
-		"denied range":        {records{acl(2, "User:a", "127.0.0.0/8", 2)}, "", []string{"refused", "range"}},
+		"denied range":        {records{acl(2, "User:a", "127.0.0.0/8", 2)}, "", []string{"accepted", "acls=1", "!127.0.0.0/8"}},
+		"malformed subnet":    {records{acl(2, "User:a", "127.0.0.0/33", 3)}, "", []string{"refused", "not a valid subnet"}},
+		"host name":           {records{acl(2, "User:a", "app.example", 2)}, "", []string{"accepted", "acls=1", "matches no client"}},
 		"quota":               {records{quota(0)}, "", []string{`KafkaQuota "clients/<default>" consumer_byte_rate="10000000"`}},
 		"removed quota":       {records{quota(0), quota(1)}, "", []string{"accepted", "!KafkaQuota"}},
 	} {

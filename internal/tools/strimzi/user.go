@@ -3,6 +3,7 @@ package strimzi
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"strings"
 
 	"kaas/auth"
@@ -11,6 +12,9 @@ import (
 
 func (r *resource) convertUser(user *meta.KafkaUser) {
 	parsed, err := auth.ParseUser(user)
+	if err == nil {
+		err = r.checkHosts(parsed)
+	}
 	if err == nil {
 		user.APIVersion = meta.APIVersion
 		user.Spec.Authorization, err = withPlainClusterACLs(user.Spec.Authorization)
@@ -32,6 +36,16 @@ func (r *resource) convertUser(user *meta.KafkaUser) {
 	default:
 		r.reportf(Note, "spec.authentication.type", "the user logs in with a certificate for %s; the listener must trust its issuer", parsed.Name)
 	}
+}
+
+// checkHosts refuses a malformed subnet, and warns of other hosts that match no client.
+func (r *resource) checkHosts(user *auth.User) error {
+	err := user.CheckHosts()
+	if err == nil || errors.Is(err, auth.ErrMalformedSubnet) {
+		return err
+	}
+	r.reportf(Warning, "", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
+	return nil
 }
 
 // withPlainClusterACLs removes the name and pattern of ACLs on the cluster. Strimzi ignores both,

@@ -48,6 +48,8 @@ func (c *checker) reconcile(ctx context.Context, resources []resource) error {
 		switch {
 		case ready.Reason == "SecretNotFound": // Secrets are seldom kept beside the manifests
 			c.add(r.file, r.locate(ready.Message), severityWarning, message)
+		case ready.Reason == "UnmatchedACLHost":
+			c.add(r.file, r.locate(ready.Message), severityWarning, message)
 		case ready.Status != "True":
 			c.add(r.file, r.locate(ready.Message), severityError, message)
 			continue // the message covers the note's fields

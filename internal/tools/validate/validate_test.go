@@ -51,7 +51,17 @@ func TestFindingsHaveFileAndLine(t *testing.T) {
 func TestVerdicts(t *testing.T) {
 	t.Parallel()
 	topic := manifest("KafkaTopic", "orders", "  partitions: 3")
+	denied := func(host string) string {
+		return manifest("KafkaUser", "u", "  authorization: {type: simple, acls: "+
+			"[{resource: {type: cluster}, operation: All, type: deny, host: '"+host+"'}]}")
+	}
+	const missingSecret = "  authentication: {type: scram-sha-512, password: {name: s}}\n"
 	for text, want := range map[string][2]bool{ // passes, passes with --strict
+		denied("2001:db8::/32"):                {true, true},
+		denied("app.example"):                  {true, false},
+		denied("192.0.2.0/33"):                 {false, false},
+		denied("192.0.2.0/33") + missingSecret: {false, false},
+
 		topic: {true, true},
 		manifest("KafkaTopic", "t\n  namespace: a", "  partitions: 1") + manifest("KafkaTopic", "t\n  namespace: b", "  partitions: 1"): {true, true},
 		manifest("KafkaUser", "u", "  authentication: {type: scram-sha-512, password: {valueFrom: {secretKeyRef: {name: s, key: k}}}}"): {true, false},

@@ -197,7 +197,7 @@ spec:
                           - operations
                       properties:
                         host:
-                          description: An address, or '*' (the default).
+                          description: An address, a subnet, or '*' (the default).
                           minLength: 1
                           type: string
                         operation:

@@ -1,0 +1,97 @@
+package auth
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"kaas/meta"
+)
+
+// hostProblemsShown bounds a status message and a log line.
+const hostProblemsShown = 5
+
+// CheckHosts names the first ACLs of an accepted spec that match no client, malformed subnets first.
+func (u *User) CheckHosts() error {
+	var malformed, others []error
+	for i := range u.ACLs {
+		err := CheckHost(u.ACLs[i].Host)
+		if errors.Is(err, ErrMalformedSubnet) {
+			malformed = append(malformed, inACL(i, err))
+		} else if err != nil {
+			others = append(others, inACL(i, err))
+		}
+	}
+	all := slices.Concat(malformed, others)
+	return errors.Join(all[:min(len(all), hostProblemsShown)]...)
+}
+
+func inACL(index int, err error) error {
+	return fmt.Errorf("spec.authorization.acls[%d]: %w", index, err)
+}
+
+// StoredHosts tells a new denial of a malformed subnet from a stored one.
+//
+// A new one has the whole spec refused, like any misspelt denial, because the rest would allow more
+// than was meant. But releases up to v0.4.0 stored any host, and an upgrade must not lock their
+// users out. So the denials that a process finds at its start are tolerated, and match nobody as
+// before. A refusal outlasts a restart through the resource's status.
+type StoredHosts struct{ tolerated map[storedHost]bool }
+
+type storedHost struct{ resource, host string }
+
+// NewStoredHosts takes the resources that exist at the start.
+func NewStoredHosts(objects []meta.Object) *StoredHosts {
+	s := &StoredHosts{tolerated: map[storedHost]bool{}}
+	for _, object := range objects {
+		resource, ok := object.(*meta.KafkaUser)
+		if !ok || !strings.Contains(string(resource.Spec.Authorization), "/") || wasRefused(resource) {
+			continue
+		}
+		user, _ := ParseUser(resource) // it has the denials in any case, and Parse reports the error
+		for i := range user.ACLs {
+			if acl := &user.ACLs[i]; acl.malformedDenial() != nil {
+				s.tolerated[storedHost{resource.Metadata.Name, acl.Host}] = true
+			}
+		}
+	}
+	return s
+}
+
+// Parse is ParseUser, but refuses a new denial of a malformed subnet and widens it to every host.
+func (s *StoredHosts) Parse(resource *meta.KafkaUser) (*User, error) {
+	user, refusal := ParseUser(resource)
+	accepted := refusal == nil
+	for i := range user.ACLs {
+		acl := &user.ACLs[i]
+		err := acl.malformedDenial()
+		if err == nil || s.tolerated[storedHost{resource.Metadata.Name, acl.Host}] {
+			continue
+		}
+		acl.Host = Wildcard
+		if refusal == nil {
+			refusal = inACL(i, err)
+		}
+	}
+	if accepted && refusal != nil {
+		user = user.restrictions()
+	}
+	return user, refusal
+}
+
+func (acl *ACL) malformedDenial() error {
+	if acl.Permission != PermissionDeny {
+		return nil
+	}
+	if err := CheckHost(acl.Host); errors.Is(err, ErrMalformedSubnet) {
+		return err
+	}
+	return nil
+}
+
+func wasRefused(resource *meta.KafkaUser) bool {
+	return slices.ContainsFunc(resource.Status.Conditions, func(c meta.Condition) bool {
+		return c.Type == meta.ConditionReady && c.Reason == "InvalidSpec"
+	})
+}
