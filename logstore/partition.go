@@ -34,6 +34,8 @@ type Partition struct {
 	failure  atomic.Pointer[error]           // the partition is offline (until it is recovered) or closed
 
 	mirror atomic.Pointer[checkpoint.Mirror] // immutable values; nil unless it has followed a source
+	// sourceEndPlusOne is 0 until a copy has heard from its source.
+	sourceEndPlusOne atomic.Int64
 
 	// +checkatomic
 	// +checklocks:mu

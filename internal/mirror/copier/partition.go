@@ -136,6 +136,7 @@ func (p *partition) stopForGood(format string, values ...any) trouble {
 
 // fetched notes a good response to a request that was sent at the given time.
 func (p *partition) fetched(sent time.Time, sourceStart, sourceEnd int64) {
+	p.log.NoteSourceEnd(sourceEnd)
 	end := p.log.LogEndOffset()
 	p.update(func(k *progress) {
 		k.fetching, k.failures = trouble{}, 0
