@@ -77,6 +77,9 @@ func (s *Store) Purge(topic string, topicID [16]byte, partition int32) error {
 		err = errors.Join(err, stray.Dir.Sync())
 		s.janitor.Remove(deleted)
 	}
+	if s.Shared() { // the other brokers take a success to mean that the id is free
+		err = errors.Join(err, s.finishDeletions(func(p *Partition) bool { return p.topicID == topicID && p.id == partition }))
+	}
 	if err != nil {
 		return fmt.Errorf("%s-%d: %w: %w", topic, partition, ErrStorage, err)
 	}

@@ -70,6 +70,7 @@ type Store struct {
 	healer    *healer.Healer[*Partition]
 	mover     *mover
 	probes    probe.Set
+	deleting  sync.Map // *Partition → deletionStep
 	segments  *segment.Env
 	strays    volume.Strays
 	counters  Counters
@@ -491,11 +492,15 @@ func (s *Store) Delete(topic string, partition int32) error {
 
 // remove deletes an open partition. Caller: exclusive.
 func (s *Store) remove(p *Partition) error {
+	s.deleting.Store(p, renameDirectory)
 	aside, err := s.setAside(p, layout.DeleteDirSuffix)
 	if err != nil {
 		return err
 	}
 	s.janitor.Remove(aside)
+	if err := s.finishDeletion(p); err != nil { // FinishDeletions tries again before the id returns
+		s.logger.Warn("the commit journal still has records of a deleted partition", "error", err)
+	}
 	return nil
 }
 
