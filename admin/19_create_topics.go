@@ -105,7 +105,9 @@ func (a *Admin) writeTopics(r *codec.Request, timeoutMs int32, topics []*newTopi
 	var written []*newTopic
 	for _, topic := range topics {
 		if topic.failure == nil {
-			objects, written = append(objects, a.resourceOf(topic)), append(written, topic)
+			resource := a.resourceOf(topic)
+			a.askForTopicID(r.Session.Principal, resource)
+			objects, written = append(objects, resource), append(written, topic)
 		}
 	}
 	var pending []*pendingTopic

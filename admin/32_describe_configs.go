@@ -8,6 +8,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/internal/mirror/report"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -73,7 +74,10 @@ func (a *Admin) describeConfigs(r *codec.Request) {
 			result.Configs = a.describedLogger(resource, result.Configs)
 		}
 		if failure == nil && a.asksMirrorStatus(resource, request.Version) {
-			result.Configs = append(result.Configs, a.describedMirrorStatus())
+			result.Configs = append(result.Configs, describedMirrorEntry(report.Key, a.MirrorReport()))
+		}
+		if failure == nil && a.asksMirrorPath(resource) {
+			result.Configs = append(result.Configs, describedMirrorEntry(report.PathKey, a.MirrorPath(resource.ResourceName)))
 		}
 		if key != "" {
 			shared[key] = result.Configs

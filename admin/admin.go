@@ -56,6 +56,10 @@ type Options struct {
 	CheckCreation func(name string, automatic bool) error
 	// MirrorReport is what the broker key mirror.status shows; nil: not served.
 	MirrorReport func() *report.Report
+	// MirrorPath is what the topic key mirror.path shows; nil: not served.
+	MirrorPath func(topic string) report.Path
+	// MirrorTopicID returns the id of a topic that a principal creates, or zero for a new one. It may be nil.
+	MirrorTopicID func(principal, topic string) meta.UUID
 	// LogLevel is what BROKER_LOGGER shows and changes; nil: not served.
 	LogLevel *slog.LevelVar
 	// BrokerSecurity nil refuses changes of the TLS and SASL keys.

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,12 +14,4 @@ func (a *Admin) asksMirrorStatus(resource *kmsg.DescribeConfigsRequestResource, 
 	return a.MirrorReport != nil && version >= report.MinVersion &&
 		resource.ResourceType == kmsg.ConfigResourceTypeBroker && resource.ResourceName != "" &&
 		slices.Contains(resource.ConfigNames, report.Key)
-}
-
-func (a *Admin) describedMirrorStatus() kmsg.DescribeConfigsResponseResourceConfig {
-	value, _ := json.Marshal(a.MirrorReport()) // only strings and integers, so it cannot fail
-	described := kmsg.NewDescribeConfigsResponseResourceConfig()
-	described.Name, described.Value, described.ReadOnly = report.Key, new(string(value)), true
-	described.Source, described.ConfigType = kmsg.ConfigSourceDefaultConfig, kmsg.ConfigTypeString
-	return described
 }

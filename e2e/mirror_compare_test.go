@@ -128,6 +128,7 @@ func mustHaveSourceConfig(t *testing.T, source, mirror *broker, topics ...string
 	keys := []string{
 		"cleanup.policy", "compression.type", "delete.retention.ms", "max.message.bytes",
 		"message.timestamp.type", "min.compaction.lag.ms", "retention.bytes", "retention.ms",
+		"message.timestamp.after.max.ms", "message.timestamp.before.max.ms",
 	}
 	values := func(b *broker) map[string]string {
 		described, err := b.admin(t).DescribeTopicConfigs(testContext(t), topics...)

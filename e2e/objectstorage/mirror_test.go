@@ -87,3 +87,37 @@ func TestTieredMirroredTopic(t *testing.T) {
 	b.awaitLocalStart("orders", 9)
 	b.read("orders", 2, 10)
 }
+
+// The second copy has the id of the first, and fewer records.
+func TestBackupOfATopicThatIsCopiedAgain(t *testing.T) {
+	t.Parallel()
+	source := newBucket(t).broker().start()
+	source.create("orders")
+	source.write("orders", 2)
+	clientFile := filepath.Join(testutil.MemoryDir(t), "source.properties")
+	must(t, os.WriteFile(clientFile, []byte("bootstrap.servers="+source.address+"\n"), 0o644))
+	k := newBucket(t)
+	b := k.broker("mirror.source.config="+clientFile, "mirror.sync.interval.ms=100").start()
+	b.awaitCopy(source, "orders")
+	k.run("mirror", "promote", "orders", "--force", "--bootstrap", b.address)
+	b.write("orders", 3)
+	b.awaitCut()
+
+	_, err := b.admin().DeleteTopic(t.Context(), "orders")
+	must(t, err)
+	source.write("orders", 1)
+	b.awaitCopy(source, "orders")
+	b.awaitCut()
+	b.destroy()
+	b = k.broker()
+	k.run("restore", k.url, "--config", b.config())
+	b.start().awaitCopy(source, "orders")
+
+	ours, err := b.admin().ListTopics(t.Context())
+	must(t, err)
+	theirs, err := source.admin().ListTopics(t.Context())
+	must(t, err)
+	if ours["orders"].ID != theirs["orders"].ID {
+		t.Errorf("the copy has the id %s, want %s", ours["orders"].ID, theirs["orders"].ID)
+	}
+}

@@ -68,6 +68,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 		Resources: cmp.Or(s.adminResources, s.resources), ResourcesDir: s.resourcesDir, Images: s.images, Logs: s.store,
 		DropTopic: s.dropTopic, CheckCreation: s.checkCreation, RemoteStore: s.adminResources != nil,
 		BrokerSecurity: s.security, Cluster: s.adminCluster(), MirrorReport: s.mirrorReport,
+		MirrorPath: s.mirror.Path, MirrorTopicID: s.mirrorTopicID,
 	})
 	dataPool := admin.NewPool(dataPoolWorkers, dataPoolQueue, s.logger)
 	poolMetrics(s.registry, "admin", int(s.config.AdminWorkers), s.admin.Pool())
@@ -124,5 +125,8 @@ func (s *Server) checkCreation(name string, automatic bool) error {
 			return err
 		}
 	}
-	return s.broker.CheckCreation(name, automatic)
+	if err := s.broker.CheckCreation(name, automatic); err != nil || !automatic {
+		return err
+	}
+	return s.checkMirroredName(name)
 }

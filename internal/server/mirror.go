@@ -38,7 +38,11 @@ func (s *Server) startMirror(context.Context) error {
 		s.mirrorCluster.Peers, s.mirrorCluster.PeerAddress = i.peers, i.peerAddress
 		s.mirrorCluster.ServePeers()
 	}
-	s.mirror.Start()
+	storage, err := s.mirrorStorage()
+	if err != nil {
+		return err
+	}
+	s.mirror.Start(storage)
 	mirrorMetrics(s.registry, s.mirrorReport, s.mirror.CopiedBytes)
 	s.onStop("mirroring", bounded(limits.StopStepTimeout, func() error {
 		s.mirror.Stop()

@@ -17,7 +17,7 @@ func mirrorMetrics(registry *obs.Registry, current func() *report.Report, copied
 			return
 		}
 		add("kaas_mirror_copied_bytes_total", float64(copiedBytes()))
-		add("kaas_mirror_problems", float64(len(report.Merge([]*report.Report{r}, nil).Problems)))
+		add("kaas_mirror_problems", float64(countMirrorProblems(r)))
 		if r.Sync != nil && r.Sync.GroupsAgeMs >= 0 {
 			add("kaas_mirror_group_offsets_age_seconds", float64(r.Sync.GroupsAgeMs)/1000)
 		}
@@ -32,6 +32,22 @@ func mirrorMetrics(registry *obs.Registry, current func() *report.Report, copied
 			addMirrorTopic(add, t)
 		}
 	})
+}
+
+// countMirrorProblems includes those of following and promoted partitions, which no other series shows.
+func countMirrorProblems(r *report.Report) int {
+	problems := report.Merge([]*report.Report{r}, nil).Problems
+	following := 0 // their reasons differ in offsets, and count as one
+	for i := range r.Partitions {
+		p := &r.Partitions[i]
+		if p.State == report.Following && p.Reason != "" {
+			following = 1
+		}
+		if p.State == report.Promoted && p.Reason != "" && !slices.Contains(problems, p.Reason) {
+			problems = append(problems, p.Reason)
+		}
+	}
+	return len(problems) + following
 }
 
 // mirrorTopicsWithSeries keeps those that an alert is about, if there are too many.

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"kaas/internal/mirror/report"
+	"kaas/internal/mirror/topicid"
 	"kaas/logstore"
 	"kaas/logstore/cleaner"
 	"kaas/meta"
@@ -60,6 +61,12 @@ type Options struct {
 	Cluster *Cluster
 }
 
+// Storage is what a Copier with a source needs once the volume is open.
+type Storage struct {
+	Self report.Site
+	IDs  *topicid.Gate
+}
+
 // Copier is one broker's part of mirroring.
 type Copier struct {
 	o            Options
@@ -75,6 +82,15 @@ type Copier struct {
 	running     sync.WaitGroup
 	copiedBytes atomic.Int64
 	woken       atomic.Bool // there has been a mirrored partition
+
+	// Each of these has one writer, and is nil until that has something to say.
+	storage   atomic.Pointer[Storage]
+	upstream  atomic.Pointer[upstream]
+	unrelated atomic.Pointer[map[*partition]string] // see judgePromoted
+	listed    atomic.Pointer[[]string]              // the source's selected topics, while in charge
+	newIDs    atomic.Pointer[map[string]meta.UUID]  // of the last CreateTopics
+	// responsive is the source, if it has responded in the last round.
+	responsive atomic.Pointer[source]
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -113,7 +129,9 @@ func New(o Options) (*Copier, error) {
 }
 
 // Start begins the work in the background.
-func (c *Copier) Start() {
+func (c *Copier) Start(storage Storage) {
+	c.refresh()
+	c.storage.Store(&storage)
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
 	c.running.Go(func() { c.maintain(ctx) })
@@ -121,6 +139,9 @@ func (c *Copier) Start() {
 		c.running.Go(func() { c.followSource(ctx) })
 	}
 }
+
+// Started reports whether Start was called.
+func (c *Copier) Started() bool { return c.storage.Load() != nil }
 
 // Stop ends what Start has begun, and waits for it.
 func (c *Copier) Stop() {
@@ -149,6 +170,12 @@ func (c *Copier) Report() *report.Report {
 		status := p.status(now, c.first != nil)
 		if status.State == report.Waiting && r.Problem != "" {
 			status.Reason = "" // it is the same problem
+		}
+		if status.State == report.Promoted {
+			status.Reason = c.promotedReason(p)
+		}
+		if status.Reason == report.NotCompared && r.Problem != "" {
+			status.Reason = r.Problem
 		}
 		r.Partitions = append(r.Partitions, status)
 	}

@@ -118,6 +118,7 @@ func (c *Copier) promote(p *partition) error {
 	if err := p.log.Promote(); err != nil {
 		return err
 	}
+	signal(c.wakeWatcher) // it finds what the source has beyond the promotion
 	m := p.log.Mirror()
 	p.logger.Info("mirrored partition promoted", "offset", m.PromotedAt, "abortedTransactions", len(m.Aborted))
 	return nil

@@ -42,7 +42,14 @@ func (w *watcher) checkProducerIDs(ctx context.Context, partitions []*partition)
 
 func (w *watcher) hasMirrored(partitions []*partition) bool {
 	follows := func(p *partition) bool { return p.log.Mirror() != nil }
-	promoted := func(t *meta.Topic) bool { return t.Config[config.MirrorStateKey] == config.MirrorPromoted }
+	// The key alone may be from a manifest. It counts only where this broker has no log to look at.
+	led := map[string]bool{}
+	for _, p := range partitions {
+		led[p.log.Topic()] = led[p.log.Topic()] || p.log.ID() == 0
+	}
+	promoted := func(t *meta.Topic) bool {
+		return !led[t.Name] && t.Config[config.MirrorStateKey] == config.MirrorPromoted
+	}
 	return slices.ContainsFunc(partitions, follows) || slices.ContainsFunc(w.o.Images.Load().Topics(), promoted)
 }
 

@@ -44,12 +44,15 @@ type round struct {
 func newSyncer(c *Copier, s *source) *syncer { return &syncer{Copier: c, source: s} }
 
 func (s *syncer) run(ctx context.Context) {
+	s.upstream.Store(nil) // the client file may name another source now
 	for {
 		if s.o.InCharge() {
 			s.sync(ctx)
 		} else {
 			s.settings, s.offsets = nil, nil
 			s.publish(func(r *syncResult) { *r = syncResult{} })
+			s.listed.Store(nil)
+			s.traceLocalTopics(ctx)
 		}
 		if !pace.Sleep(ctx, s.syncInterval) {
 			return
@@ -59,7 +62,7 @@ func (s *syncer) run(ctx context.Context) {
 
 func (s *syncer) sync(ctx context.Context) {
 	began := time.Now()
-	metadata, err := s.source.metadata(ctx, nil)
+	metadata, err := s.askSource(ctx, nil)
 	if err != nil { // the watcher reports it, and the age of the group offsets grows
 		s.o.Logger.Debug("cannot list the source's topics", "error", err)
 		return
@@ -81,6 +84,17 @@ func (s *syncer) sync(ctx context.Context) {
 			last.groupsCopied = began
 		}
 	})
+}
+
+// askSource is source.metadata that notes whether the source responds.
+func (s *syncer) askSource(ctx context.Context, topics []string) (sourceMetadata, error) {
+	metadata, err := s.source.metadata(ctx, topics)
+	if err != nil {
+		s.responsive.Store(nil)
+	} else {
+		s.responsive.Store(s.source)
+	}
+	return metadata, err
 }
 
 func (c *Copier) publish(change func(*syncResult)) {

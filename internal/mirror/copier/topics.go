@@ -23,23 +23,8 @@ const topicsPerRequest = 100
 // copyTopics creates the source's topics here, and updates those that follow it. It deletes none.
 func (s *syncer) copyTopics(ctx context.Context, r *round) {
 	image := s.o.Images.Load()
-	var names []string
-	matches := 0
-	for _, name := range slices.Sorted(maps.Keys(r.source.topics)) {
-		if t := r.source.topics[name]; !t.IsInternal && s.selects(name) {
-			matches++
-			if t.ErrorCode == 0 && len(t.Partitions) > 0 && r.needsSettings(t, image.Topic(name)) {
-				names = append(names, name)
-			}
-		}
-	}
-	if matches == 0 && r.source.cluster == image.ClusterID {
-		r.problem(nil, "the source has this cluster's id, and no topic that matches mirror.topics; "+
-			"check that bootstrap.servers in mirror.source.config names the other cluster")
-	} else if matches == 0 {
-		r.problem(nil, "the source shows no topic that matches mirror.topics; check that key, and that the "+
-			"login of mirror.source.config has the operation Describe on the topics")
-	}
+	names := s.topicsToCopy(ctx, r, image)
+	r.warnOfOwnIDs(image, names)
 	settings := map[string]map[string]string{}
 	for some := range slices.Chunk(names, topicsPerRequest) {
 		var missing []kmsg.CreateTopicsRequestTopic
@@ -53,9 +38,48 @@ func (s *syncer) copyTopics(ctx context.Context, r *round) {
 				settings[name] = s.settings[name] // what is to be removed is not forgotten
 			}
 		}
-		s.createTopics(ctx, r, missing)
+		s.createTopics(ctx, r, s.claimIDs(ctx, r, missing))
 	}
 	s.settings = settings
+}
+
+// topicsToCopy returns the topics to create or update, and notes why others are left out.
+func (s *syncer) topicsToCopy(ctx context.Context, r *round, image *meta.Image) (names []string) {
+	selected := slices.DeleteFunc(slices.Sorted(maps.Keys(r.source.topics)), func(name string) bool {
+		return r.source.topics[name].IsInternal || !s.selects(name)
+	})
+	s.listed.Store(&selected)
+	if len(selected) == 0 && r.source.cluster == image.ClusterID {
+		r.problem(nil, "the source has this cluster's id, and no topic that matches mirror.topics; "+
+			"check that bootstrap.servers in mirror.source.config names the other cluster")
+	} else if len(selected) == 0 {
+		r.problem(nil, "the source shows no topic that matches mirror.topics; check that key, "+
+			"mirror.topics.exclude, and that the login of mirror.source.config has the operation "+
+			"Describe on the topics")
+	}
+	if err := s.trace(ctx, r.source.cluster, selected); err != nil {
+		r.problem(selected, "cannot read the configuration of the source's topics: %s", s.source.explain(err))
+		return nil
+	}
+	var looping []string
+	for _, name := range selected {
+		switch t, local := r.source.topics[name], image.Topic(name); {
+		case s.loops(name):
+			looping = append(looping, name)
+		case t.ErrorCode != 0 || len(t.Partitions) == 0:
+			if local == nil {
+				r.topicProblem(name, " is not created yet, because the source does not tell its partitions")
+			}
+		case r.needsSettings(t, local):
+			names = append(names, name)
+		case local != nil:
+			r.checkPromoted(t, local)
+		}
+	}
+	if len(looping) > 0 {
+		r.problem(looping, "%s", loopProblem)
+	}
+	return names
 }
 
 // needsSettings reports whether a topic is to be created, or is a copy of the source's present one.
@@ -64,14 +88,16 @@ func (r *round) needsSettings(theirs *kmsg.MetadataResponseTopic, local *meta.To
 		return !r.refused
 	}
 	state, partitions := local.Config[config.MirrorStateKey], r.topics[local.Name]
-	if theirs.TopicID == local.ID {
-		r.topicProblem(local.Name, " has the same id here as at the source, so the source is this cluster, "+
-			"or one was restored or imported from the other; check bootstrap.servers in mirror.source.config")
+	own := state == "" && len(partitions) == 0
+	if own && theirs.TopicID == local.ID {
+		r.topicProblem(local.Name, " has the same id here as at the source, but is no copy of it: "+
+			"one cluster was mirrored, restored or imported from the other; mirror into an empty cluster, "+
+			"or check bootstrap.servers in mirror.source.config")
 		return false
 	}
-	if state == "" && len(partitions) == 0 {
+	if own {
 		r.topicProblem(local.Name, " is not mirrored, because this cluster has a topic of its own with that "+
-			"name; leave it out of mirror.topics, or delete it here if its records are not needed")
+			"name; add it to mirror.topics.exclude, or delete it here if its records are not needed")
 		return false
 	}
 	id, follows := checkpoint.UUIDString(theirs.TopicID), false
@@ -84,15 +110,20 @@ func (r *round) needsSettings(theirs *kmsg.MetadataResponseTopic, local *meta.To
 	return follows && state != config.MirrorPromoted
 }
 
-// describeTopics returns the settings that the named topics get here.
-func (s *syncer) describeTopics(ctx context.Context, r *round, names []string) map[string]map[string]string {
+// topicConfigsRequest asks for some keys of topics, or for all.
+func topicConfigsRequest(names []string, keys ...string) *kmsg.DescribeConfigsRequest {
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
 		request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: keys,
 		})
 	}
-	response, err := request.RequestWith(ctx, s.source.client)
+	return request
+}
+
+// describeTopics returns the settings that the named topics get here.
+func (s *syncer) describeTopics(ctx context.Context, r *round, names []string) map[string]map[string]string {
+	response, err := topicConfigsRequest(names).RequestWith(ctx, s.source.client)
 	if err != nil {
 		r.problem(names, "cannot read the configuration of the source's topics: %s", s.source.explain(err))
 		return nil
@@ -133,6 +164,7 @@ func portableSettings(entries []kmsg.DescribeConfigsResponseResourceConfig) map[
 			values[e.Name] = *e.Value
 		}
 	}
+	setTimestampLimits(values, entries)
 	return values
 }
 

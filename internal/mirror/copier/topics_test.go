@@ -31,6 +31,7 @@ func TestSettingsAndPartitionsAreCopied(t *testing.T) {
 		"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "delete.retention.ms": "86400000",
 		"min.compaction.lag.ms": "0", "max.compaction.lag.ms": "9223372036854775807",
 		"max.message.bytes": "5000000", "message.timestamp.type": "LogAppendTime",
+		"message.timestamp.before.max.ms": "9223372036854775807", "message.timestamp.after.max.ms": "3600000",
 	}
 	expect := func() {
 		t.Helper()
@@ -131,7 +132,7 @@ func TestBrokerThatMirrorsItself(t *testing.T) {
 	p.link.leadTo(p.copy.address)
 	p.copy.awaitProblem("the source has this cluster's id")
 	p.copy.create("only", 1)
-	p.copy.awaitProblem("topic only has the same id here as at the source")
+	p.copy.awaitProblem("mirroring runs in a loop: the source is this cluster")
 	if r := p.copy.report(); !slices.Equal(r.Sync.Incomplete, []string{"only"}) {
 		t.Errorf("report: %+v", r.Sync)
 	}

@@ -137,6 +137,7 @@ func (w *watcher) round(ctx context.Context) (problem string) {
 		return fmt.Sprintf("cannot use the source %s: %s", w.source.address, w.source.explain(err))
 	}
 
+	w.judgePromoted(partitions, described)
 	following, promoted := map[int32][]route{}, map[int32][]route{}
 	group := parallel.NewGroup(workers)
 	for _, p := range partitions {

@@ -29,7 +29,7 @@ type Sync struct {
 	Problems []string `json:"problems,omitempty"`
 	// Incomplete are the topics that Problems are about, including those left out of that list.
 	Incomplete []string `json:"incomplete,omitempty"`
-	// Warnings are settings of the source that are left out. They need no action.
+	// Warnings are about settings and ids of the source that are left out. They stop nothing.
 	Warnings []string `json:"warnings,omitempty"`
 	// Groups is the number of groups that have offsets in topics that are following.
 	Groups int `json:"groups"`
@@ -45,7 +45,7 @@ type State string
 
 // The states. Only a promoted partition accepts writes.
 const (
-	// Following copies records.
+	// Following copies records. It has a Reason if it keeps records that the source has lost.
 	Following State = "following"
 	// Waiting cannot copy at the moment, and retries. It has a Reason, unless Report.Problem is set.
 	Waiting State = "waiting"
@@ -53,9 +53,13 @@ const (
 	Stopped State = "stopped"
 	// Promoting has been told to become writable, and has not finished.
 	Promoting State = "promoting"
-	// Promoted accepts writes, and never copies again.
+	// Promoted accepts writes, and never copies again. It has a Reason if it may lack records of the
+	// source that LeftBehind does not count.
 	Promoted State = "promoted"
 )
+
+// NotCompared is the Reason of a promoted partition until the source has been asked about it.
+const NotCompared = "it has not been compared with the source yet"
 
 // States lists all of them.
 var States = []State{Following, Waiting, Stopped, Promoting, Promoted}
@@ -95,9 +99,11 @@ type Transaction struct {
 }
 
 // Lag is the number of offsets that the copy lacked at the last contact, or -1 if that is not
-// known. It is 0 after the promotion.
+// known. It is 0 after a promotion, unless that has a Reason.
 func (p *Partition) Lag() int64 {
 	switch {
+	case p.State == Promoted && p.Reason != "":
+		return -1
 	case p.State == Promoted:
 		return 0
 	case p.SourceEnd < 0:

@@ -208,12 +208,27 @@ func (s *Status) PartitionProblems() []string {
 	return causes.Sentences()
 }
 
+// Shortfall says why a promoted partition may lack records of the source, or returns "".
+func (p *Partition) Shortfall() string {
+	switch {
+	case p.State != Promoted:
+		return ""
+	case p.Reason == "" && p.LeftBehind() > 0:
+		return "the source has records beyond the promotion: it was forced, or a producer still writes there"
+	}
+	return p.Reason
+}
+
 func (s *Status) problemOf(p *Partition) string {
 	switch {
-	case p.LeftBehind() > 0:
-		return "the source has records beyond the promotion: it was forced, or a producer still writes there"
-	case p.State == Following, p.State == Promoted:
+	case p.State == Promoted && !slices.Contains(s.Problems, p.Reason):
+		return p.Shortfall()
+	case p.State == Following:
+		return p.Reason
+	case p.State == Promoted:
 		return ""
+	case p.Reason == "" && p.State == Promoting && p.Lag() != 0:
+		return "it is being promoted, and is not known to have all records of the source"
 	case p.Reason == "" && (p.State == Promoting || p.State == Waiting && len(s.Problems) > 0):
 		return ""
 	case p.Reason == "":

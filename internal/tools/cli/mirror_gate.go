@@ -134,3 +134,21 @@ func (g *promotionGate) groupObstacles(view *mirrorView, sync *report.Sync) []st
 	cause := cmp.Or(sync.GroupsProblem, "the next copy follows within mirror.sync.interval.ms")
 	return []string{"the group offsets have not been copied since the last record: " + cause}
 }
+
+// shortfalls is obstacles for the partitions whose promotion is decided. A manifest can decide it,
+// without any check.
+func shortfalls(view *mirrorView) (obstacles []string, final bool) {
+	var causes report.Causes
+	for _, t := range view.status().Topics {
+		for _, p := range t.Partitions {
+			switch {
+			case p.State == report.Promoted:
+				causes.Add(&p, p.Shortfall())
+				final = final || p.Shortfall() != "" && p.Reason != report.NotCompared
+			case p.State == report.Promoting || view.layouts[t.Name].Promoted:
+				causes.Add(&p, "an earlier promotion has not finished: "+cmp.Or(p.Reason, string(p.State)))
+			}
+		}
+	}
+	return causes.Sentences(), final
+}

@@ -90,7 +90,7 @@ func (p *promotion) prepare(ctx context.Context) (*mirrorView, error) {
 	if len(undecided) > 0 && p.force {
 		p.notice("a forced promotion loses the lag, and can tear a transaction across partitions and group offsets")
 	}
-	if len(undecided) > 0 && !p.force {
+	if !p.force {
 		if view, err = p.awaitComplete(ctx, view); err != nil {
 			return nil, err
 		}
@@ -120,6 +120,8 @@ func (p *promotion) awaitComplete(ctx context.Context, view *mirrorView) (*mirro
 		if view != nil {
 			var final bool
 			obstacles, final = gate.obstacles(view, view.status())
+			lacking, lasting := shortfalls(view)
+			obstacles, final = append(lacking, obstacles...), final || lasting
 			if len(p.topics) == 0 && view.hasUnlistedTopic() {
 				obstacles = append(obstacles, view.gaps...)
 			}

@@ -1,0 +1,41 @@
+package admin
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/mirror/report"
+	"kaas/meta"
+)
+
+// askForTopicID gives the resource of a new copy the id of the source's topic.
+func (a *Admin) askForTopicID(principal string, topic *meta.KafkaTopic) {
+	if a.MirrorTopicID == nil {
+		return
+	}
+	id := a.MirrorTopicID(principal, topic.KafkaName())
+	switch {
+	case id.IsZero():
+	case a.RemoteStore: // only the operator writes the status there
+		topic.Metadata.Annotations = map[string]string{meta.TopicIDAnnotation: id.String()}
+	default:
+		topic.Status.TopicID, topic.Status.TopicName = id, topic.KafkaName()
+	}
+}
+
+// asksMirrorPath reports whether the description of a resource gets the entry mirror.path.
+func (a *Admin) asksMirrorPath(resource *kmsg.DescribeConfigsRequestResource) bool {
+	return a.MirrorPath != nil && resource.ResourceType == kmsg.ConfigResourceTypeTopic &&
+		slices.Contains(resource.ConfigNames, report.PathKey)
+}
+
+// describedMirrorEntry is a read-only entry whose value is JSON.
+func describedMirrorEntry(key string, content any) kmsg.DescribeConfigsResponseResourceConfig {
+	value, _ := json.Marshal(content) // only strings, integers and booleans, so it cannot fail
+	described := kmsg.NewDescribeConfigsResponseResourceConfig()
+	described.Name, described.Value, described.ReadOnly = key, new(string(value)), true
+	described.Source, described.ConfigType = kmsg.ConfigSourceDefaultConfig, kmsg.ConfigTypeString
+	return described
+}

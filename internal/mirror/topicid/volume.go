@@ -1,0 +1,71 @@
+package topicid
+
+import (
+	"fmt"
+	"time"
+
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/lifecycle"
+	"kaas/internal/service/trash"
+	"kaas/kube/filestore"
+	"kaas/logstore"
+	"kaas/meta"
+)
+
+// trashGrace covers the moment in which one broker has seen a resource go, and the broker that
+// deleted it has not yet recorded that.
+const trashGrace = 5 * time.Second
+
+var errInTrash = fmt.Errorf("%w: the trash has a topic with it", errTaken)
+
+// Standalone is the Volume of a standalone broker.
+type Standalone struct {
+	Resources *filestore.Store
+	Logs      *logstore.Store
+	Trash     *trash.Bin
+}
+
+func (s Standalone) check(c *Claim) (used bool, err error) {
+	deleted := s.Resources.TopicDeleted(c.ID)
+	used = deleted || s.Resources.TopicRemoved(c.ID)
+	if s.Trash.Get(c.ID) != nil {
+		return used, errInTrash
+	}
+	if used && !s.Logs.Known().Complete() {
+		return used, fmt.Errorf("%w: a missing log directory may have records with it", errTaken)
+	}
+	if id, open := s.Logs.TopicID(c.Topic); open && id == c.ID && deleted {
+		return used, errBeingDeleted
+	}
+	dirs, err := s.Logs.Locate(c.Topic, c.ID, c.Partitions)
+	if err != nil {
+		return used, err
+	}
+	if len(dirs) > 0 {
+		return used, fmt.Errorf("%w: %s has records with it", errTaken, dirs[0])
+	}
+	return used, s.Logs.FinishDeletions(c.ID)
+}
+
+func (s Standalone) release(ids []meta.UUID) error { return s.Resources.ReleaseTopicIDs(ids) }
+
+// Shared is the Volume of cluster mode.
+type Shared struct{ Log assignment.Log }
+
+func (s Shared) check(c *Claim) (used bool, err error) {
+	t := s.Log.Current().Topics[c.ID]
+	switch {
+	case t == nil:
+		return false, nil
+	case t.Name != c.Topic:
+		return true, fmt.Errorf("%w: it belongs to topic %s", errTaken, t.Name)
+	case t.Phase == assignment.Trashed && (t.Removal == nil || time.Since(t.Removal.At) > trashGrace):
+		return true, errInTrash
+	case !lifecycle.Destroyed(t):
+		return true, errBeingDeleted
+	}
+	return true, nil
+}
+
+// release has nothing to do: a resource with the id of a tombstone starts the topic again, empty.
+func (Shared) release([]meta.UUID) error { return nil }
