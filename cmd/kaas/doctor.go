@@ -140,6 +140,9 @@ func doctorVolumeCommand() *cobra.Command {
 reads, NFS version and NFS delegations of the volume that holds the directory PATH, and prints
 a verdict. The exit code is 1 if a check fails.
 
+One client cannot tell whether another sees its writes at once, which the fence needs. Mount
+the volume twice and pass --second-mount to run the proof that brokers run when they join.
+
 It then measures latency, bandwidth, operations a second and file syncs, and estimates the ack
 latency and the MB/s that producers can get. This load test saturates the volume. It is skipped
 if a broker may be running in PATH, above it or directly below it. If one runs elsewhere on the
@@ -167,6 +170,7 @@ directory below PATH and removes it. The checks take about 2 MiB, and the load t
 		},
 	}
 	cmd.Flags().DurationVar(&options.Duration, "duration", 10*time.Second, "length of the load test; 0 runs only the checks")
+	cmd.Flags().StringVar(&options.SecondMount, "second-mount", "", "the same `directory` on another mount of the volume, to prove the fence between the two")
 	cmd.Flags().BoolVar(&options.Force, "force", false, "run the load test also beside a broker, which slows its clients, or after a failed check")
 	return cmd
 }

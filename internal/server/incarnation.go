@@ -76,6 +76,7 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 		return err
 	}
 	s.onStop("the peer listener", func(context.Context) error { i.peers.Close(); return nil })
+	i.pool.Proofs().Serve(i.peers, cfg.NodeID)
 
 	// The endpoints follow when the listeners are open, so that no client is sent here during recovery.
 	i.Incarnation, err = i.pool.Start(ctx, assignment.Incarnation{NodeID: cfg.NodeID, Rack: cfg.BrokerRack, PeerAddress: i.peers.Address()})
@@ -102,6 +103,9 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 		i.run.Stop()
 		return i.Close()
 	}))
+	if err := i.pool.Joiner(i.Incarnation, i.peers, i.end).Join(ctx, watching); err != nil {
+		return fmt.Errorf("cannot join the cluster on %s: %w", i.pool.Home().Path, err)
+	}
 
 	m.incarnation, s.incarnation = i, i
 	options.Dirs, options.ClusterID = i.Dirs, i.pool.ClusterID()

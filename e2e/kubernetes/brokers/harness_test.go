@@ -45,6 +45,7 @@ const topic = "orders"
 type cluster struct {
 	t         *testing.T
 	dir       string
+	account   kubeenv.Account
 	proxy     *kubeenv.Proxy
 	addresses [3]string
 	http      [3]string
@@ -62,7 +63,7 @@ func newCluster(t *testing.T, nodes ...int32) *cluster {
 	must(t, err)
 	account, err := env.Admin(namespace)
 	must(t, err)
-	c := &cluster{t: t, dir: t.TempDir(), running: map[int32]*process.Process{}}
+	c := &cluster{t: t, dir: t.TempDir(), account: account, running: map[int32]*process.Process{}}
 	c.proxy, err = env.Proxy(account)
 	must(t, err)
 	t.Cleanup(c.proxy.Close)

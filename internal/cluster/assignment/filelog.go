@@ -87,6 +87,7 @@ func Open(o Options) (*FileLog, error) {
 		files: files{
 			volume: o.Volume, dir: o.Dir, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), link: o.link,
 			interval: cmp.Or(o.interval, assignmentSnapshotInterval), block: vfs.AlignedBytes(uncached.BlockBytes),
+			reopens: !uncached.Tested(o.Dir),
 		},
 		warnings: obs.Limited{Every: limits.AssignmentWarningInterval},
 		requests: make(chan *request), wake: make(chan struct{}, 1), close: cancel, closed: ctx.Done(), stopped: make(chan struct{}),

@@ -34,6 +34,8 @@ type files struct {
 	link   func(from, to string) error
 	// interval is the number of entries from one snapshot to the next.
 	interval int64
+	// reopens says that an open head may not show the writes of other mounts.
+	reopens bool
 
 	head  vfs.File // nil: not open
 	block []byte
@@ -224,6 +226,11 @@ func (f *files) readOpen(file vfs.File, withBody bool) (h header, body []byte, e
 
 // readHead returns the zero header if head is missing, torn or damaged.
 func (f *files) readHead() (h header, err error) {
+	if f.reopens {
+		if err := f.closeHead(); err != nil {
+			f.logger.Debug("the last write of the head of the assignment log may be lost", "error", err)
+		}
+	}
 	if f.head == nil {
 		if f.head, err = f.volume.Open(f.path(headName), 0); uncached.IsAbsent(err) {
 			return h, nil

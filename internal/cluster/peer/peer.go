@@ -16,6 +16,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -44,6 +45,8 @@ const (
 	DeadLetters Method = 7
 	// Mirror runs a Kafka request of the broker that copies topics and group offsets from a source.
 	Mirror Method = 8
+	// FenceProof runs a step of the proof that two mounts see each other's writes to a fence.
+	FenceProof Method = 9
 )
 
 // Handler serves one request, which it owns. It runs on the connection's goroutine and should not
@@ -57,6 +60,12 @@ var (
 	ErrTimeout    = errors.New("no response in time")
 	ErrTooLarge   = errors.New("the message is too large")
 )
+
+// notServed is how every release answers a method that it has no handler for.
+const notServed = "is not served; the broker is starting, or is of an older release"
+
+// IsNotServed reports whether an error of Send says that the peer has no handler for the method.
+func IsNotServed(err error) bool { return err != nil && strings.Contains(err.Error(), notServed) }
 
 // Options configure a Node.
 type Options struct {

@@ -133,7 +133,7 @@ func (n *Node) handleRequests(ctx context.Context, reader io.Reader, out *outbox
 		if handler, ok := n.handlers.Load(Method(request.kind)); ok {
 			handler.(Handler)(request.body, respond)
 		} else {
-			respond(nil, fmt.Errorf("method %d is not served; the broker is starting, or is of an older release", request.kind))
+			respond(nil, fmt.Errorf("method %d %s", request.kind, notServed))
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (p *Pool) listIncarnations() (ids []assignment.IncarnationID, err error) {
 
 // +checklocks:p.cleaning
 func (p *Pool) cleanUp(ctx context.Context, state *assignment.State, id assignment.IncarnationID) error {
-	if err := p.Seal(id); err != nil {
+	if err := p.sealAndSettle(ctx, id); err != nil {
 		return err
 	}
 	c := newCleaner(p, state, id)

@@ -2,6 +2,7 @@ package sharedvolume
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,9 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/base/pace"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/fenceproof"
 )
 
 // ErrSealed says that the incarnation has been declared dead.
@@ -23,19 +26,21 @@ const (
 	fenceSealed = "sealed"
 )
 
+// sealSettle is how long a seal waits on a volume whose clients may have caches of their own. These
+// commonly last 1 s. An owner that took part in no proof may acknowledge until its cache expires,
+// and the successor may then see old sizes and contents for as long again.
+const sealSettle = 2500 * time.Millisecond
+
 // fenceBlock is the content of a fence. Only the exact block of a live fence passes a check, so a
 // torn or damaged one counts as sealed.
 func fenceBlock(id assignment.IncarnationID, word string) []byte {
-	block := vfs.AlignedBytes(uncached.BlockBytes)
-	n := copy(block, fmt.Sprintf("kaas-fence 1 %d %s", id, word))
-	copy(block[n:], bytes.Repeat([]byte{'\n'}, len(block)-n))
-	return block
+	return uncached.TextBlock(fmt.Sprintf("kaas-fence 1 %d %s", id, word))
 }
 
 // Fence is an incarnation's view of its own fence file.
 type Fence struct {
 	name     string
-	local    bool
+	mount    *fenceproof.Mount
 	live     []byte
 	opened   time.Time
 	lastGood atomic.Int64 // nanoseconds since opened
@@ -43,42 +48,31 @@ type Fence struct {
 
 	mu sync.Mutex
 	// +checklocks:mu
-	file vfs.File // nil: closed
-	// +checklocks:mu
-	block []byte
+	reader *uncached.BlockReader
 }
 
 // openFence succeeds only if the fence is live.
 func openFence(home Volume, id assignment.IncarnationID) (*Fence, error) {
 	name := filepath.Join(home.dir(id), FenceName)
-	if home.Local {
-		// A seal goes through the same page cache. A direct read would only wait in the disk's queue.
-		return openFenceFile(home, id, name, vfs.ReadOnly)
-	}
-	home.files.Revalidate(name)
-	f, err := openFenceFile(home, id, name, vfs.ReadOnly|vfs.Direct)
+	reader, err := home.files.OpenBlock(name)
 	if vfs.Refused(err) {
 		return nil, fmt.Errorf("the volume at %s does not support O_DIRECT, which the fence needs: %w", home.Path, err)
 	}
-	return f, err
-}
-
-func openFenceFile(home Volume, id assignment.IncarnationID, name string, flag vfs.Flag) (*Fence, error) {
-	file, err := home.files.FS.OpenFile(name, flag)
 	if err != nil {
 		return nil, err
 	}
 	f := &Fence{
-		name: name, local: home.Local, live: fenceBlock(id, fenceLive), opened: time.Now(),
-		file: file, block: vfs.AlignedBytes(uncached.BlockBytes),
+		name: name, mount: home.proofs, live: fenceBlock(id, fenceLive), opened: time.Now(),
+		reader: reader,
 	}
 	if err := f.Check(); err != nil {
-		return nil, errors.Join(err, file.Close())
+		return nil, errors.Join(err, reader.Close())
 	}
 	return f, nil
 }
 
-// Check reads the fence past all caches that can be stale. After an error it always fails. It does not allocate.
+// Check reads the fence past all caches that can be stale. After an error it always fails. It
+// allocates only if it has to reopen the file.
 func (f *Fence) Check() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -86,14 +80,8 @@ func (f *Fence) Check() error {
 		return *failure
 	}
 	began := time.Since(f.opened)
-	f.block[0] = 0 // the content of the last read must not pass
-	n, err := uncached.ReadBlocks(f.file, f.block, 0)
-	live := bytes.Equal(f.block[:n], f.live)
-	if err == nil && live && f.local {
-		// A missing fence counts as sealed, but an open file outlives its name. NFS reports ESTALE instead.
-		live, err = f.file.Linked()
-	}
-	if err == nil && !live {
+	block, err := f.reader.Read(f.mount.Reopens())
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !bytes.Equal(block, f.live) {
 		err = ErrSealed
 	}
 	if err != nil {
@@ -115,27 +103,24 @@ func (f *Fence) LastGood() time.Time { return f.opened.Add(time.Duration(f.lastG
 // close makes further checks fail. It does not wait for one that hangs on the volume.
 func (f *Fence) close() error {
 	_ = f.fail(fs.ErrClosed)
-	closeFile := func() error {
-		file := f.file                 // +checklocksignore
-		if f.file = nil; file == nil { // +checklocksignore
-			return nil
-		}
-		return file.Close()
-	}
 	if f.mu.TryLock() {
-		defer f.mu.Unlock() // +checklocksignore
-		return closeFile()
+		defer f.mu.Unlock()     // +checklocksignore
+		return f.reader.Close() // +checklocksignore
 	}
 	go func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		_ = closeFile() // it was only read
+		_ = f.reader.Close() // it was only read
 	}()
 	return nil
 }
 
-// Seal durably seals the fence of a Dead incarnation.
+// Seal durably seals the fence of a Dead incarnation, which acknowledges nothing afterwards.
 func (p *Pool) Seal(id assignment.IncarnationID) error {
+	return p.sealAndSettle(context.Background(), id)
+}
+
+func (p *Pool) sealAndSettle(ctx context.Context, id assignment.IncarnationID) error {
 	if !p.log.Current().IsDead(id) {
 		return fmt.Errorf("incarnation %d is not dead, so its fence must not be sealed", id)
 	}
@@ -145,26 +130,32 @@ func (p *Pool) Seal(id assignment.IncarnationID) error {
 	if err := seal(p.Home(), id); err != nil {
 		return fmt.Errorf("cannot seal the fence of incarnation %d: %w", id, err)
 	}
+	if p.mayReadStale() && !pace.Sleep(ctx, sealSettle) {
+		return ctx.Err()
+	}
 	p.sealed.Store(id, true)
 	return nil
 }
 
+// mayReadStale looks at all volumes, because a takeover reads a journal on each.
+func (p *Pool) mayReadStale() bool {
+	for _, v := range p.volumes[1:] {
+		if !uncached.Tested(v.Path) {
+			return true
+		}
+	}
+	return p.Proofs().Reopens()
+}
+
+// Proofs returns this process's side of the proofs of the fence.
+func (p *Pool) Proofs() *fenceproof.Mount { return p.Home().proofs }
+
 // seal overwrites the file, because its owner reads it through an open descriptor.
 func seal(home Volume, id assignment.IncarnationID) error {
 	name := filepath.Join(home.dir(id), FenceName)
-	home.files.Revalidate(name)
-	file, err := home.files.Open(name, 0)
+	err := home.files.OverwriteBlock(name, fenceBlock(id, fenceSealed))
 	if uncached.IsAbsent(err) {
 		// Either it was sealed and cleaned up, or its owner has yet to create it and will then read the log.
-		return home.checkMounted()
-	}
-	if err != nil {
-		return err
-	}
-	if _, err = file.WriteAt(fenceBlock(id, fenceSealed), 0); err == nil {
-		err = file.Datasync()
-	}
-	if err = errors.Join(err, file.Close()); uncached.IsAbsent(err) { // cleaned up meanwhile
 		return home.checkMounted()
 	}
 	return err

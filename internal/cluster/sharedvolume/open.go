@@ -18,6 +18,7 @@ import (
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/fenceproof"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/obs"
@@ -181,6 +182,7 @@ func openHome(o Options, home Volume) (*Pool, error) {
 	if err != nil {
 		return nil, err
 	}
+	home.proofs = fenceproof.NewMount(home.files, home.Path, o.Logger)
 	pool := &Pool{logger: o.Logger, volumes: []Volume{home}, log: log, cleaned: map[assignment.IncarnationID]int{}}
 	name, key := home.join(clusterName, peerKeyName), make([]byte, peerKeyBytes)
 	_, _ = rand.Read(key) // it never fails

@@ -16,6 +16,7 @@ import (
 	"kaas/internal/base/absence"
 	"kaas/internal/base/uncached"
 	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/fenceproof"
 	"kaas/logstore/layout"
 )
 
@@ -43,15 +44,18 @@ type Volume struct {
 	// Local is true for a file system that only this machine can mount.
 	Local bool
 
-	files uncached.Volume
+	files  uncached.Volume
+	proofs *fenceproof.Mount // only of the home volume of a Pool
 }
 
 func (v Volume) join(names ...string) string {
 	return filepath.Join(v.Path, filepath.Join(names...))
 }
 
-func (v Volume) dir(id assignment.IncarnationID) string {
-	return v.join(incarnationsName, strconv.FormatInt(int64(id), 10))
+func (v Volume) dir(id assignment.IncarnationID) string { return v.join(relativeDir(id)) }
+
+func relativeDir(id assignment.IncarnationID) string {
+	return filepath.Join(incarnationsName, strconv.FormatInt(int64(id), 10))
 }
 
 // checkMounted must pass before the absence of a file is given any meaning.

@@ -17,6 +17,8 @@ import (
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/fenceproof"
+	"kaas/internal/cluster/peer"
 	"kaas/logstore/layout"
 )
 
@@ -31,7 +33,8 @@ type Incarnation struct {
 	CacheDir string
 	Fence    *Fence
 
-	lock *nodeLock
+	lock    *nodeLock
+	earlier []*assignment.Incarnation // see fenceproof.Joiner
 }
 
 // Close closes the fence and lets another process be this node. It does not change the log.
@@ -56,6 +59,18 @@ func (p *Pool) Start(ctx context.Context, self assignment.Incarnation) (*Incarna
 	}
 	i.Dirs, i.CacheDir, i.lock = p.Dirs(i.ID), p.cacheDir(i.ID), lock
 	return i, nil
+}
+
+// Joiner returns what proves the fence between an incarnation and those that started before it.
+func (p *Pool) Joiner(i *Incarnation, peers *peer.Node, failed func(error)) fenceproof.Joiner {
+	return fenceproof.Joiner{
+		Mount: p.Proofs(), Peers: peers, Log: p.log, Dir: relativeDir(i.ID), Earlier: i.earlier,
+		Logger: p.logger, Failed: failed,
+	}
+}
+
+func liveOthers(state *assignment.State, node int32) []*assignment.Incarnation {
+	return slices.DeleteFunc(state.Live(), func(i *assignment.Incarnation) bool { return i.NodeID == node })
 }
 
 func (p *Pool) cacheDir(id assignment.IncarnationID) string {
@@ -91,7 +106,9 @@ func (p *Pool) resume(ctx context.Context, self assignment.Incarnation) (*Incarn
 	if err != nil {
 		return nil, err
 	}
+	var earlier []*assignment.Incarnation
 	_, err = p.log.Update(ctx, func(c *assignment.Change) error {
+		earlier = liveOthers(c.State, self.NodeID)
 		if !hasEnded(c.Incarnations[self.ID], self.Local) {
 			return errCannotResume
 		}
@@ -109,7 +126,7 @@ func (p *Pool) resume(ctx context.Context, self assignment.Incarnation) (*Incarn
 	if err != nil {
 		return nil, errors.Join(err, fence.close())
 	}
-	return &Incarnation{ID: self.ID, Resumed: true, Fence: fence}, nil
+	return &Incarnation{ID: self.ID, Resumed: true, Fence: fence, earlier: earlier}, nil
 }
 
 func (p *Pool) startNew(ctx context.Context, self assignment.Incarnation) (*Incarnation, error) {
@@ -118,7 +135,9 @@ func (p *Pool) startNew(ctx context.Context, self assignment.Incarnation) (*Inca
 	}
 	// Once the predecessor is Dead, its cache may be cleaned up.
 	cache := p.readCache(self.NodeID)
+	var earlier []*assignment.Incarnation
 	_, err := p.log.Update(ctx, func(c *assignment.Change) error {
+		earlier = liveOthers(c.State, self.NodeID)
 		if old := c.OfNode(self.NodeID); old != nil {
 			c.EditIncarnation(old.ID).Phase = assignment.Dead
 		}
@@ -149,7 +168,7 @@ func (p *Pool) startNew(ctx context.Context, self assignment.Incarnation) (*Inca
 	if err != nil {
 		return nil, errors.Join(err, fence.close())
 	}
-	return &Incarnation{ID: self.ID, Fence: fence}, nil
+	return &Incarnation{ID: self.ID, Fence: fence, earlier: earlier}, nil
 }
 
 // checkLogIsNewest finds a log that was restored from an older backup than the data. It would give the

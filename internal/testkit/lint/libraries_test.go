@@ -43,7 +43,7 @@ var libraries = map[string]group{
 	"github.com/spf13/cobra":            dirs("cmd", "bench", "internal/tools"),
 	"golang.org/x/oauth2":               dirs("internal/service/clientconfig"),
 	"golang.org/x/term":                 dirs("internal/tools"),
-	"github.com/hanwen/go-fuse":         dirs("internal/testkit/clouddisk"),
+	"github.com/hanwen/go-fuse":         dirs("internal/testkit/clouddisk", "internal/testkit/stalefs"),
 	"github.com/HdrHistogram":           drivers,
 	"github.com/anishathalye/porcupine": drivers,
 }

@@ -5,11 +5,13 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 )
 
@@ -113,7 +115,7 @@ func (v *volume) fsync() (detail string, err error) {
 }
 
 // closed closes f. An error of the close replaces a warning, so that the check fails.
-func closed(f vfs.File, err error) error {
+func closed(f io.Closer, err error) error {
 	closeErr := f.Close()
 	if _, warns := errors.AsType[warning](err); closeErr != nil && (err == nil || warns) {
 		return closeErr
@@ -181,7 +183,7 @@ func (v *volume) hardLinks() (string, error) {
 // Both belong to one client, which may serve them from one cache. Two things narrow that gap. The writer uses a second name, for
 // which most FUSE file systems keep a separate cache. On NFS the client's counters must show that each read went to the server.
 func (v *volume) directReads() (detail string, err error) {
-	name, written, read := v.name("fence"), vfs.AlignedBytes(vfs.DirectAlignment), vfs.AlignedBytes(vfs.DirectAlignment)
+	name, written := v.name("fence"), vfs.AlignedBytes(vfs.DirectAlignment)
 	if err := v.put(name, written); err != nil {
 		return "", err
 	}
@@ -189,7 +191,7 @@ func (v *volume) directReads() (detail string, err error) {
 	if v.fs.Link(name, writerName) != nil { // the check of hard links reports it
 		writerName = name
 	}
-	reader, err := v.fs.OpenFile(name, vfs.ReadOnly|vfs.Direct)
+	reader, err := uncached.Volume{FS: v.fs}.OpenBlock(name)
 	if err != nil {
 		return "", fmt.Errorf("%w; the fence is read with O_DIRECT", err)
 	}
@@ -205,7 +207,8 @@ func (v *volume) directReads() (detail string, err error) {
 		if err := writer.WriteSync(written, 0); err != nil {
 			return "", err
 		}
-		if _, err := reader.ReadAt(read, 0); err != nil {
+		read, err := reader.Read(!v.tested)
+		if err != nil {
 			return "", err
 		}
 		if !bytes.Equal(read, written) {
@@ -218,5 +221,5 @@ func (v *volume) directReads() (detail string, err error) {
 	if counted {
 		return "each goes to the server and sees the newest write", nil
 	}
-	return "each sees the newest write", nil
+	return "each sees the newest write of this client", nil
 }

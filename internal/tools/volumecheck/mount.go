@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 )
 
@@ -21,16 +22,9 @@ type mount struct {
 	options []string // of the mount and of its superblock
 }
 
-// findMount looks for a mount id in the text of mountinfo (proc_pid_mountinfo(5)).
-func findMount(mountinfo string, id uint64) mount {
-	for line := range strings.Lines(mountinfo) {
-		before, after, _ := strings.Cut(line, " - ")
-		own, super := strings.Fields(before), strings.Fields(after)
-		if len(own) >= 6 && len(super) >= 2 && own[0] == strconv.FormatUint(id, 10) {
-			return mount{own[4], super[0], strings.Split(own[5]+","+super[len(super)-1], ",")}
-		}
-	}
-	return mount{}
+func findMount(mountinfo string, id uint64) (m mount) {
+	m.point, m.kind, m.options = vfs.FindMount(mountinfo, id)
+	return m
 }
 
 func (v *volume) identify() (string, error) {
@@ -42,12 +36,8 @@ func (v *volume) identify() (string, error) {
 		return "", fmt.Errorf("%q is not a directory", v.path)
 	}
 	v.network = vfs.NetworkType(v.path)
-	var x unix.Statx_t
-	if unix.Statx(unix.AT_FDCWD, v.path, 0, unix.STATX_MNT_ID, &x) == nil && x.Mask&unix.STATX_MNT_ID != 0 {
-		if text, err := os.ReadFile("/proc/self/mountinfo"); err == nil { // without it mountOptions warns
-			v.mount = findMount(string(text), x.Mnt_id)
-		}
-	}
+	v.mount = findMount(vfs.MountInfo(v.path)) // mountOptions warns of an unknown one
+	v.tested = uncached.Tested(v.path)
 	kind := cmp.Or(v.mount.kind, v.network, "unknown type")
 	switch {
 	case kind == "tmpfs" || kind == "ramfs":

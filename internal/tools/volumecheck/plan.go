@@ -26,6 +26,8 @@ type Options struct {
 	Duration time.Duration
 	// Force measures also beside a broker, and after a failed check.
 	Force bool
+	// SecondMount, if set, is the same directory on another mount. The fence is proved between them.
+	SecondMount string
 	// Saturating, if not nil, is called before the volume is saturated.
 	Saturating func()
 }

@@ -45,6 +45,7 @@ type Report struct {
 	speed       speed
 	shared      bool // speed may have been measured beside a broker
 	interrupted bool
+	tested      bool // uncached.Tested
 }
 
 // volume is the state that the checks share.
@@ -52,6 +53,8 @@ type volume struct {
 	fs      vfs.FS
 	path    string
 	network string // vfs.NetworkType
+	tested  bool   // uncached.Tested
+	second  string // Options.SecondMount
 	mount   mount
 	scratch atomic.Pointer[string] // the temporary directory, once it exists
 }
@@ -89,7 +92,7 @@ func Run(ctx context.Context, path string, o Options) *Report {
 }
 
 func run(ctx context.Context, fsys vfs.FS, path string, o Options, timeout time.Duration) *Report {
-	v, report := &volume{fs: fsys, path: path}, &Report{Path: path}
+	v, report := &volume{fs: fsys, path: path, second: o.SecondMount}, &Report{Path: path}
 	complete := v.checkAll(ctx, report, timeout)
 	if complete && o.Duration > 0 && (o.Force || report.Err() == nil) {
 		v.measure(ctx, o, report, timeout)
@@ -106,7 +109,12 @@ func run(ctx context.Context, fsys vfs.FS, path string, o Options, timeout time.
 
 // checkAll reports whether every check has run and returned.
 func (v *volume) checkAll(ctx context.Context, report *Report, timeout time.Duration) bool {
-	for _, c := range checks {
+	all := slices.Clone(checks)
+	if v.second != "" {
+		prove := func(v *volume) (string, error) { return v.proveFence(ctx) }
+		all = append(all, check{name: fenceCheckName, run: prove})
+	}
+	for _, c := range all {
 		if ctx.Err() != nil {
 			report.interrupt(c.name)
 			return false
@@ -117,6 +125,7 @@ func (v *volume) checkAll(ctx context.Context, report *Report, timeout time.Dura
 			return false
 		}
 		report.Network = v.network != ""
+		report.tested = v.tested
 	}
 	return true
 }
@@ -184,10 +193,7 @@ func (r *Report) Print(out io.Writer) error {
 	for _, result := range r.Results {
 		fmt.Fprintf(&b, "%-8s %-17s %s\n", result.Status, result.Name, strings.ReplaceAll(result.Detail, "\n", "; "))
 	}
-	verdict := "suitable for brokers on this machine; brokers on several machines need a network volume"
-	if r.Network {
-		verdict = "suitable for several brokers, as far as one client can tell"
-	}
+	verdict := r.suitability()
 	if r.interrupted {
 		verdict = "none, because the run was interrupted"
 	} else if r.Err() != nil {

@@ -1,0 +1,122 @@
+package fenceproof
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kaas/internal/base/uncached"
+)
+
+// probeLifetime is when a probe is removed whose proof was abandoned.
+const probeLifetime = time.Minute
+
+// Mount is this process's side of proofs, and knows how its fence must be read. Its methods may be
+// called concurrently.
+type Mount struct {
+	files   uncached.Volume
+	root    string
+	logger  *slog.Logger
+	reopens atomic.Bool
+	probes  sync.Map // path to *probe
+}
+
+type probe struct {
+	mu sync.Mutex
+	// +checklocks:mu
+	reader *uncached.BlockReader
+}
+
+// NewMount returns the side of the volume at root.
+func NewMount(files uncached.Volume, root string, logger *slog.Logger) *Mount {
+	m := &Mount{files: files, root: root, logger: logger}
+	m.reopens.Store(!uncached.Tested(root))
+	return m
+}
+
+// Reopens reports whether each check must open the fence again. No proof turns that off: the two
+// sides may have shared a cache, and the next broker may join while this one is frozen.
+func (m *Mount) Reopens() bool { return m.reopens.Load() }
+
+// Do implements Side.Do. It waits for the volume.
+func (m *Mount) Do(_ context.Context, step Step) (Outcome, error) {
+	if !filepath.IsLocal(step.File) || !strings.HasPrefix(filepath.Base(step.File), probePrefix) {
+		return Outcome{}, fmt.Errorf("%q is not the name of a probe", step.File)
+	}
+	name := filepath.Join(m.root, step.File)
+	block := uncached.TextBlock(fmt.Sprintf("kaas-fence-probe 1 %d", step.Round))
+	var err error
+	switch step.Action {
+	case actionCreate:
+		err = m.create(name, block)
+	case actionWrite:
+		err = m.files.OverwriteBlock(name, block)
+		if uncached.IsAbsent(err) {
+			// A seal takes a missing fence for sealed. The check shows whether that is true.
+			_, err = m.files.FS.Stat(filepath.Dir(name))
+		}
+	case actionCheck:
+		return m.check(name, block)
+	case actionReopen:
+		if !m.reopens.Swap(true) {
+			m.logger.Warn("an open file does not show the writes of another mount; "+
+				"the fence is now reopened for each check", "volume", m.root)
+		}
+	case actionRemove:
+		err = m.remove(name)
+	default:
+		err = fmt.Errorf("the proof of the fence has no step %q in this release", step.Action)
+	}
+	return Outcome{}, err
+}
+
+func (m *Mount) create(name string, block []byte) error {
+	if err := m.files.PutIfAbsent(name, block, 0o664); err != nil {
+		return err
+	}
+	reader, err := m.files.OpenBlock(name)
+	if err != nil {
+		return errors.Join(err, m.files.Remove(name))
+	}
+	m.probes.Store(name, &probe{reader: reader})
+	time.AfterFunc(probeLifetime, func() {
+		if err := m.remove(name); err != nil {
+			m.logger.Debug("a probe of the fence is left until its directory is removed", "error", err)
+		}
+	})
+	return nil
+}
+
+func (m *Mount) check(name string, want []byte) (Outcome, error) {
+	found, ok := m.probes.Load(name)
+	if !ok {
+		return Outcome{}, fmt.Errorf("the probe %s has expired", name)
+	}
+	p := found.(*probe)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	reopen := m.Reopens()
+	block, err := p.reader.Read(reopen)
+	if err != nil {
+		return Outcome{}, fmt.Errorf("read %s: %w", name, err)
+	}
+	return Outcome{Seen: bytes.Equal(block, want), Reopened: reopen}, nil
+}
+
+func (m *Mount) remove(name string) error {
+	found, ok := m.probes.LoadAndDelete(name)
+	if !ok {
+		return nil
+	}
+	p := found.(*probe)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return errors.Join(p.reader.Close(), m.files.Remove(name))
+}
