@@ -35,7 +35,7 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 		Counters:  &s.counters.Counters,
 		Confirm:   s.fence.Confirm,
 		HalfBytes: halfBytes,
-		Split:     vfs.SplitsSyncs(s.options.FS, d.Path),
+		Split:     !s.options.WholeSyncs && vfs.SplitsSyncs(s.options.FS, d.Path),
 		Waves:     s.options.waves,
 		Workers:   s.options.FlushWorkers,
 		Network:   network,

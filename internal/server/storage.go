@@ -9,6 +9,7 @@ import (
 
 	"kaas/internal/base/footprint"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/logstore"
 	"kaas/meta"
 )
@@ -19,6 +20,9 @@ const reservedFiles = 1_000
 
 func (s *Server) startStore(ctx context.Context) (err error) {
 	dirs, inMemory := s.mode.logDirs()
+	if err := vfs.CheckKernel(vfs.KernelRelease()); err != nil && !inMemory {
+		s.logger.Warn("this kernel is not supported", "reason", err)
+	}
 	s.listener = &storeListener{}
 	options := logstore.Options{
 		Dirs: dirs, Logger: s.logger, InMemory: inMemory, Listener: s.listener,
@@ -30,6 +34,7 @@ func (s *Server) startStore(ctx context.Context) (err error) {
 		RetentionCheckIntervalMs:     s.config.RetentionIntervalMs(),
 		InitialDelayMs:               s.config.FirstRetentionMs(),
 		CheckpointIntervalMs:         s.config.CheckpointIntervalMs(),
+		WholeSyncs:                   !s.config.LogFlushSplitEnable,
 		Cleaner:                      s.cleanerOptions(),
 		MoveMaxBytesPerSecond:        1, // moves that a stop interrupted wait for the rate of brokerConfigChanged
 	}

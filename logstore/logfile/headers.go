@@ -158,7 +158,7 @@ func pread(fd int, b []byte, at int64, noWait bool) (int, error) {
 		case unix.EINTR:
 		case unix.EAGAIN:
 			return 0, ErrWouldBlock
-		case unix.EOPNOTSUPP, unix.ENOSYS, unix.EINVAL:
+		case unix.EOPNOTSUPP, unix.ENOSYS, unix.EINVAL, unix.EPERM:
 			if !noWait {
 				return 0, errno
 			}

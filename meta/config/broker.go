@@ -106,6 +106,7 @@ type Broker struct {
 	LogInitialTaskDelayMs                   int64 `key:"log.initial.task.delay.ms"`
 	LogFlushOffsetCheckpointIntervalMs      int32 `key:"log.flush.offset.checkpoint.interval.ms"`
 	LogFlushStartOffsetCheckpointIntervalMs int32 `key:"log.flush.start.offset.checkpoint.interval.ms"`
+	LogFlushSplitEnable                     bool  `key:"log.flush.split.enable"`
 
 	// object storage
 	ObjectStorageURL             string `key:"object.storage.url"` // "" is off

@@ -136,6 +136,8 @@ var generalKeys = []Key{
 		Doc: "How often recovery points are written, in milliseconds. One checkpoint writes recovery points and log start offsets, at the shorter of the two intervals; 0 counts as the default."},
 	{Name: "log.flush.start.offset.checkpoint.interval.ms", Type: Int, Default: "60000", check: words(0),
 		Doc: "How often log start offsets are written, in milliseconds; see log.flush.offset.checkpoint.interval.ms. Retention and DeleteRecords write them at once."},
+	{Name: "log.flush.split.enable", Type: Boolean, Default: "true", OwnKey: true,
+		Doc: "Whether a sync on ext4 and XFS may be made in two steps, sync_file_range and msync, so that many files share the second. No manual promises that this is durable. With false, files are synced only by fdatasync, which is slower with many partitions on a slow disk. See docs/durability.md."},
 	{Name: "log.flush.scheduler.interval.ms", Type: Long, Default: "9223372036854775807",
 		Doc: "Flush interval in milliseconds, used if log.flush.interval.ms is not set."},
 	{Name: "producer.id.expiration.ms", Type: Int, Default: "86400000", check: words(1), Dynamic: true, AtStart: true,

@@ -31,7 +31,8 @@ func (f *osFile) WriteSync(p []byte, off int64) error {
 	for len(p) > 0 {
 		n, err := unix.Pwritev2(f.fd, [][]byte{p}, off, unix.RWF_DSYNC)
 		switch {
-		case errors.Is(err, unix.EOPNOTSUPP): // nothing was written
+		case errors.Is(err, unix.EOPNOTSUPP), errors.Is(err, unix.ENOSYS), errors.Is(err, unix.EPERM):
+			// Nothing was written. The kernel lacks the call or its flag, or a sandbox forbids it.
 			if _, err := f.WriteAt(p, off); err != nil {
 				return err
 			}

@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"errors"
-	"fmt"
 
 	"golang.org/x/sys/unix"
 )
@@ -38,8 +37,7 @@ func osSplitsSyncs(dir string) bool {
 	if err != nil || st.Type != unix.EXT4_SUPER_MAGIC && st.Type != unix.XFS_SUPER_MAGIC {
 		return false
 	}
-	var system unix.Utsname
-	if unix.Uname(&system) != nil || !writesEveryPage(unix.ByteSliceToString(system.Release[:])) {
+	if !writesEveryPage(KernelRelease()) {
 		return false
 	}
 	// A sandbox that refuses these calls gives other errors than the kernel does.
@@ -48,11 +46,7 @@ func osSplitsSyncs(dir string) bool {
 }
 
 // writesEveryPage: before Linux 5.2, sync_file_range could skip pages that were busy.
-func writesEveryPage(release string) bool {
-	var major, minor int
-	_, err := fmt.Sscanf(release, "%d.%d", &major, &minor)
-	return err == nil && (major > 5 || major == 5 && minor >= 2)
-}
+func writesEveryPage(release string) bool { return isAtLeast(release, 5, 2) }
 
 func (f *osFile) WriteOut(from, to int64) error {
 	errno := waitForDisk(unix.SYS_SYNC_FILE_RANGE, uintptr(f.fd), uintptr(from), uintptr(to-from),
