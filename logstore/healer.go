@@ -20,7 +20,7 @@ const (
 
 // newHealer brings partitions back that a failing disk took down: it recovers each from disk, again and again, until that
 // works. A failed sync is never repeated on the same pages: what was not synced is cut (nobody was told that it is durable)
-// or, under a relaxed flush policy, written again.
+// or, under a relaxed flush policy, written again. What it keeps is read back from the disk.
 func newHealer(pauseMs int64) *healer.Healer[*Partition] {
 	return healer.New(pauseMs, reopenMaxMs, (*Partition).heal, func(p *Partition) bool {
 		f := p.failure.Load()
@@ -104,9 +104,14 @@ func (p *Partition) applyJournal(lastBlock uint64) error {
 		return fmt.Errorf("the commit journal of %s is gone, and offsets from %d to %d were stored only there",
 			p.Dir(), synced, durable)
 	}
+	c.Logger = p.store.logger
 	file := func(base int64) string { return layout.SegmentFile(p.path(), base, layout.LogSuffix) }
 	_, err = c.Apply(p.topic, p.id, p.topicID, synced, file)
 	if err := errors.Join(err, c.Close()); err != nil {
+		return err
+	}
+	// An earlier attempt may have replaced a segment, and failed to sync its name.
+	if err := p.store.fs.SyncDir(p.path()); err != nil {
 		return err
 	}
 	p.synced.Store(durable)

@@ -62,6 +62,11 @@ func (s *Store) delist(key checkpoint.Key) {
 		if err == nil {
 			err = d.SyncInventory()
 		}
+		if err != nil { // later lines in the same blocks could be lost too
+			d.checkpointMu.Lock()
+			err = d.WriteInventory(d.Inventory())
+			d.checkpointMu.Unlock()
+		}
 		if err != nil {
 			s.logger.Warn("cannot remove a partition from the list of partitions; retrying at the next checkpoint", "dir", d.path, "topic", key.Topic, "partition", key.Partition, "error", err)
 		}

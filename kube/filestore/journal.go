@@ -20,6 +20,7 @@ import (
 
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
@@ -196,6 +197,11 @@ func openJournal(fsys vfs.FS, dir, home string, logger *slog.Logger, now time.Ti
 		}
 	}
 	if j.lines > 2*(len(j.entries)+len(j.retired))+resourceJournalSlack || missing {
+		return j, j.rewrite()
+	}
+	// If a write of the previous process failed, lines appended to the same blocks could be lost.
+	if err := readback.Check(fsys, j.path(), readback.Bytes(0, content[:whole])); err != nil {
+		logger.Warn("the resource journal is written again", "reason", err)
 		return j, j.rewrite()
 	}
 	return j, j.reopen(int64(whole))

@@ -1,13 +1,16 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"path/filepath"
 	"sync/atomic"
 
+	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
 )
 
@@ -23,6 +26,8 @@ type Contents struct {
 	Torn   bool
 	// Gap says that blocks between two others are missing: the disk lost what it had synced.
 	Gap bool
+	// Logger is told of the segments that Apply replaces. It may be nil.
+	Logger *slog.Logger
 	// stale counts entries that are older than the log they are of, see stands.
 	stale atomic.Int64
 }
@@ -154,8 +159,11 @@ func (c *Contents) Has(topic string, partition int32) bool {
 
 // Apply writes what belongs to records beyond the offset after into the segments of a partition's directory, and syncs them.
 // A segment that is gone, or the directory of another topic id, needs nothing. It may be done again.
+// It reads the bytes back from the disk, and replaces a file that lacks them with a copy.
 func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64, file func(baseOffset int64) string) (bytes int64, err error) {
 	var f vfs.File
+	var expected readback.Expected
+	logger := cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	base := int64(-1)
 	done := func() error {
 		if f == nil {
@@ -164,7 +172,10 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 		err := f.Datasync()
 		err = errors.Join(err, f.Close())
 		f = nil
-		return err
+		if err != nil {
+			return err
+		}
+		return readback.Ensure(c.fs, logger, file(base), expected)
 	}
 	for _, e := range c.entries[key{topic, partition}] {
 		if e.TopicID != id || e.EndOffset <= after {
@@ -175,6 +186,7 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 				return bytes, err
 			}
 			base = e.BaseOffset
+			expected = readback.Expected{}
 			if f, err = c.fs.OpenFile(file(base), 0); errors.Is(err, fs.ErrNotExist) {
 				f, err = nil, nil
 			}
@@ -185,7 +197,7 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 		if f == nil {
 			continue
 		}
-		written, err := c.copy(f, file(base), &e)
+		written, err := c.copy(f, file(base), &e, &expected)
 		if err != nil {
 			return bytes, errors.Join(err, f.Close())
 		}
@@ -198,8 +210,8 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 	return bytes, done()
 }
 
-// copy writes an entry to its place. False: it does not belong there.
-func (c *Contents) copy(f vfs.File, name string, e *stored) (written bool, err error) {
+// copy writes an entry to its place, and adds it to want. False: it does not belong there.
+func (c *Contents) copy(f vfs.File, name string, e *stored, want *readback.Expected) (written bool, err error) {
 	b := make([]byte, e.n)
 	if _, err := c.files[e.half].ReadAt(b, e.at); err != nil {
 		return false, err
@@ -207,6 +219,7 @@ func (c *Contents) copy(f vfs.File, name string, e *stored) (written bool, err e
 	if belongs, err := belongs(f, e.Position, b); !belongs || err != nil {
 		return false, err
 	}
+	want.Add(e.Position, b)
 	err = writeUnlessThere(c.fs, f, name, b, e.Position)
 	return err == nil, err
 }

@@ -1,10 +1,9 @@
 package journal
 
 import (
-	"bytes"
 	"errors"
-	"io"
 
+	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
 )
 
@@ -18,28 +17,8 @@ func writeUnlessThere(fsys vfs.FS, f vfs.File, name string, b []byte, at int64) 
 	if syncErr := f.Datasync(); syncErr != nil {
 		return errors.Join(err, syncErr)
 	}
-	there, readErr := readFromDisk(fsys, name, at, len(b))
-	if readErr != nil || !bytes.Equal(there, b) {
+	if readErr := readback.Check(fsys, name, readback.Bytes(at, b)); readErr != nil {
 		return errors.Join(err, readErr)
 	}
 	return nil
-}
-
-// readFromDisk reads past the page cache, which may show bytes that a failed sync never wrote.
-func readFromDisk(fsys vfs.FS, name string, at int64, length int) ([]byte, error) {
-	f, err := fsys.OpenFile(name, vfs.ReadOnly|vfs.Direct)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // only read from
-	skip := int(at % vfs.DirectAlignment)
-	b := vfs.AlignedBytes(skip + length)
-	n, err := f.ReadAt(b[:cap(b)], at-int64(skip))
-	if n >= skip+length { // the file may end inside the last block
-		return b[skip:], nil
-	}
-	if errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return nil, err
 }

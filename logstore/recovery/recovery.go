@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"kaas/internal/base/partdir"
+	"kaas/internal/base/readback"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -72,6 +73,7 @@ type Task struct {
 	scanned   bool              // some bytes after the recovery point were looked at
 	cut       bool
 	epochLost bool
+	onDisk    onDisk
 	opened    []*Segment // those whose file is open, and some that were closed since; by age
 	remove    []string   // files that describe what is gone
 	used      int64      // offset of the snapshot that the replay began with; -1: none
@@ -128,6 +130,8 @@ type Segment struct {
 	ahead      bool            // zeros behind its end were cut
 	file       vfs.File        // nil until first use
 	read       *index.Writable // what the files hold, once they were looked at
+
+	expected readback.Expected // the scanned batches that have to be read back
 }
 
 // UnknownTimestamp means that a largest timestamp was not looked up.
@@ -174,6 +178,7 @@ func (t *Task) run() error {
 	if err := t.begin(t.Known(checkpoint.Key{Topic: topic, Partition: partition}, id)); err != nil {
 		return err
 	}
+	t.findOnDisk()
 	if err := t.applyJournals(); err != nil {
 		return err
 	}
@@ -273,6 +278,7 @@ func (t *Task) applyJournals() (err error) {
 	if t.kept, err = journal.Load(t.FS, t.Dir, math.MaxUint64); t.kept == nil || err != nil {
 		return err
 	}
+	t.kept.Logger = t.Logger
 	n, err := apply(t.kept)
 	if err == nil {
 		t.Logger.Info("records recovered from the saved part of the commit journal", "dir", t.Dir, "bytes", n)
@@ -442,6 +448,9 @@ func (t *Task) settle() error {
 				return err
 			}
 			if err := f.Datasync(); err != nil {
+				return err
+			}
+			if err := t.readBack(g); err != nil {
 				return err
 			}
 		}

@@ -154,7 +154,7 @@ func (t *Task) replaySegment(g *Segment, from int64) error {
 	aborted = t.keepRemoteBegins(aborted, before)
 	g.Aborted = &aborted
 	// In place the file is written again: its last sync may have failed.
-	if !slices.Equal(aborted, before) || t.Durable >= 0 && len(aborted) > 0 {
+	if !slices.Equal(aborted, before) || t.Durable >= 0 && len(aborted) > 0 || t.diskLacksAborted(g) {
 		if err := t.rewriteAborted(g, before, aborted); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
@@ -139,6 +140,7 @@ func (t *Task) scanFrom(g *Segment, next, at int64, b *index.Builder) (end int64
 	sc := logfile.Scanner{File: f, At: at, Size: g.SizeBytes, HeadersOnly: t.Point > g.BaseOffset}
 	defer sc.Close()
 	end = max(next, g.BaseOffset)
+	g.expected = readback.Expected{}
 	for {
 		v, at, err := sc.Next()
 		if v == nil || err != nil {
@@ -182,6 +184,9 @@ func (t *Task) scanFrom(g *Segment, next, at int64, b *index.Builder) (end int64
 			break
 		}
 		b.Add(v, at)
+		if !sc.HeadersOnly {
+			t.noteScanned(g, v, at)
+		}
 		if v.BaseOffset() < t.Point && v.PartitionLeaderEpoch() > t.log.Epochs.Latest() && !t.epochLost {
 			t.loseEpochs(fmt.Errorf("%s is stale: its newest epoch is %d, offset %d has %d", checkpoint.EpochsName, t.log.Epochs.Latest(), v.BaseOffset(), v.PartitionLeaderEpoch()))
 		}
@@ -305,7 +310,7 @@ func (t *Task) resume(g *Segment, b *index.Builder) int64 {
 }
 
 // writeAgain makes the pages of what was not synced dirty once more, by writing the same bytes: the sync that follows is
-// then about them.
+// then about them. On some kernels that is not enough, which readBack finds out.
 func (t *Task) writeAgain() error {
 	b := make([]byte, limits.RecoveryChunkBytes)
 	for _, g := range t.log.Segments {

@@ -42,6 +42,10 @@ type Segment struct {
 	Unsynced   bool // appended to since the last successful fdatasync began. Owner: Partition.mu
 	madeNames  bool // an index file was made, see MadeNames. Owner: who writes the files of the index
 
+	// indexesSynced says that this process wrote the index files last, without an error. It has the
+	// owner of madeNames.
+	indexesSynced bool
+
 	file   atomic.Pointer[openFile]       // nil until first use; set under mu
 	mem    atomic.Pointer[index.Writable] // writable index; nil: see files
 	recent atomic.Pointer[index.Recent]   // nil until the first append

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/index"
@@ -45,7 +46,8 @@ func (g *Segment) MadeNames() (made bool) {
 }
 
 // WriteIndexes writes the entries from fromOffsets and fromTimes on and cuts what the files have beyond.
-func (g *Segment) WriteIndexes(m *index.Writable, fromOffsets, fromTimes int) error {
+func (g *Segment) WriteIndexes(m *index.Writable, fromOffsets, fromTimes int) (err error) {
+	defer func() { g.indexesSynced = err == nil }()
 	offsets, times := m.Offsets.View(), m.Times.View()
 	if (g.recovered || g.env.shared) && fromOffsets == 0 && fromTimes == 0 {
 		// A file that is cut below a reader's map raises SIGBUS: those who still have the segment as it was keep the old files.
@@ -64,6 +66,9 @@ func (g *Segment) WriteIndexes(m *index.Writable, fromOffsets, fromTimes int) er
 
 func (g *Segment) writeIndex(suffix string, b []byte, at int64) error {
 	f, err := g.choreFS().OpenFile(g.Path(suffix), 0)
+	// Only the two indexes are written again as a rule. Another file is left from a failed attempt.
+	grows := suffix == layout.IndexSuffix || suffix == layout.TimeIndexSuffix
+	mayHaveFailed := err == nil && !(grows && g.indexesSynced)
 	if errors.Is(err, fs.ErrNotExist) {
 		g.madeNames = true
 		f, err = g.choreFS().OpenFile(g.Path(suffix), vfs.Create)
@@ -80,6 +85,13 @@ func (g *Segment) writeIndex(suffix string, b []byte, at int64) error {
 	}
 	if closeErr := f.Close(); err == nil {
 		err = closeErr
+	}
+	if err != nil || !mayHaveFailed {
+		return err
+	}
+	err = readback.Ensure(g.choreFS(), g.env.logger, g.Path(suffix), readback.Bytes(at, b))
+	if err != nil {
+		g.madeNames = true // it may have failed after its rename
 	}
 	return err
 }

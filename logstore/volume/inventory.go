@@ -12,6 +12,7 @@ import (
 
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -37,6 +38,8 @@ type inventory struct {
 	entries map[checkpoint.Key]Listed // what the file says
 
 	syncs sharedSync
+	// trusted says that this process has read back the file, and no sync has failed since.
+	trusted atomic.Bool
 }
 
 // Losses count what recoveries found to be lost in a log directory.
@@ -129,15 +132,30 @@ func (d *Dir) Enlist(key checkpoint.Key, l Listed) error {
 // Delist appends the line that says that a partition has left the directory. The caller excludes other writers of the file.
 func (d *Dir) Delist(key checkpoint.Key) error { return d.Enlist(key, Listed{EndOffset: removed}) }
 
-// SyncInventory makes the appended lines durable. Calls at the same time share one sync.
+// SyncInventory makes the appended lines durable. Calls at the same time share one sync. After an
+// error it may fail until WriteInventory has replaced the file.
 func (d *Dir) SyncInventory() error {
 	return d.inventory.syncs.sync(func() error {
-		f, err := d.fs.OpenFile(filepath.Join(d.Path, layout.InventoryName), 0)
-		if err != nil {
-			return err
-		}
-		return errors.Join(f.Datasync(), f.Close())
+		err := d.syncInventory(d.inventory.trusted.Load())
+		d.inventory.trusted.Store(err == nil)
+		return err
 	})
+}
+
+func (d *Dir) syncInventory(trusted bool) error {
+	name := filepath.Join(d.Path, layout.InventoryName)
+	f, err := d.fs.OpenFile(name, 0)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(f.Datasync(), f.Close()); err != nil || trusted {
+		return err
+	}
+	text, err := vfs.ReadFile(d.fs, name, limits.StoreFileBytes)
+	if err != nil {
+		return err
+	}
+	return readback.Check(d.fs, name, readback.Bytes(0, text))
 }
 
 // WriteInventory replaces the file and keeps entries. The caller excludes other writers of the file.

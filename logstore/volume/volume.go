@@ -191,6 +191,9 @@ func (d *Dir) ReadState() (st State, err error) {
 	if err != nil {
 		return st, fmt.Errorf("the commit journal, which may hold acknowledged records, can't be read: %w", err)
 	}
+	if st.Journal != nil {
+		st.Journal.Logger = d.logger
+	}
 	return st, nil
 }
 

@@ -21,6 +21,9 @@ type durableState struct {
 	fileOps []fileOp            // since then
 	entries map[string]*memNode // of a directory at its last SyncDir
 	dirOps  []dirOp             // since then
+
+	lostPages                  bool  // the cache may differ from the disk
+	unwrittenFrom, unwrittenTo int64 // see LeaveUnwritten
 }
 
 type fileOp struct {
@@ -55,6 +58,7 @@ func NewRecording() *Mem { return newMem(true) }
 // pendFile and pendDir note a change that is not yet durable. Owner: Mem.mu held.
 func (m *Mem) pendFile(n *memNode, op fileOp) {
 	if m.record {
+		n.durable.maskUnwritten(op)
 		n.durable.fileOps = append(n.durable.fileOps, op)
 	}
 }
@@ -135,6 +139,7 @@ func (m *Mem) LosePages(name string) {
 	defer m.mu.Unlock()
 	if n := m.find(name); n != nil {
 		n.durable.fileOps = nil
+		n.durable.lostPages = true
 	}
 }
 

@@ -136,6 +136,9 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	if f.direct && !directly(p, off) {
 		return 0, f.fail("pread", unix.EINVAL)
 	}
+	if f.direct {
+		return f.readDirect(p, off)
+	}
 	return f.osFile.ReadAt(p, off)
 }
 

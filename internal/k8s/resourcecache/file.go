@@ -16,6 +16,7 @@ import (
 
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/crc32c"
+	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
 	"kaas/meta"
 )
@@ -112,6 +113,14 @@ func (f *cacheFile) load() error {
 		return fmt.Errorf("%s: %w", f.path(), err)
 	}
 	f.exists = true
+	// If a write of the previous process failed, lines appended to the same blocks could be lost.
+	err = readback.Check(f.fs, f.path(), readback.Bytes(0, content[:f.sizeBytes]))
+	if errors.Is(err, readback.ErrDiffers) {
+		return f.rewrite()
+	}
+	if err != nil {
+		return err
+	}
 	return f.open()
 }
 

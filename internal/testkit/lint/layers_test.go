@@ -41,7 +41,7 @@ var rules = []rule{
 		from: stateMachines,
 		to: union(
 			trees("os", "net", "syscall", "golang.org/x/sys"),
-			dirs("internal/base/vfs", "internal/base/uncached"),
+			dirs("internal/base/vfs", "internal/base/uncached", "internal/base/readback"),
 			module.without(stateMachines, bottom, dirs("meta", "logstore/index")),
 		),
 		refuses: [2]string{"kaas/group", "os"},
