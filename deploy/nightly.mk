@@ -2,7 +2,7 @@
 # includes this file. Each piece also runs alone; docs/dev/testing.md has their times.
 
 NIGHTLY = nightly-unit nightly-crash nightly-race nightly-e2e nightly-cluster nightly-faults \
-  nightly-packages nightly-guard
+  nightly-kernels nightly-packages nightly-guard
 .PHONY: nightly $(NIGHTLY)
 
 # A piece that fails does not stop the later ones.
@@ -44,6 +44,8 @@ nightly-cluster: kubernetes kubernetes-admin move-in pods
 	  -run '^TestStreams(WordCountOverKills|TopicsNeedTheClientsRights)$$/^streams$$'
 
 nightly-faults: bin/kaas-nofence faults
+
+nightly-kernels: kernels
 
 nightly-packages: packages
 

@@ -28,13 +28,21 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// newVolume is small, which keeps the journal's halves small, so that they are soon reused.
-func newVolume(t *testing.T, fileSystem string) *clouddisk.Volume {
-	t.Helper()
-	v, err := clouddisk.New(clouddisk.Config{
+// smallVolume keeps the journal's halves small, so that they are soon reused.
+func smallVolume(fileSystem string) clouddisk.Config {
+	return clouddisk.Config{
 		FileSystem: fileSystem, Megabytes: 800, VolatileCache: true,
 		MegabytesPerSecond: 250, OperationsPerSecond: 6000, Latency: 500 * time.Microsecond,
-	})
+	}
+}
+
+func newVolume(t *testing.T, fileSystem string) *clouddisk.Volume {
+	return createVolume(t, smallVolume(fileSystem))
+}
+
+func createVolume(t *testing.T, config clouddisk.Config) *clouddisk.Volume {
+	t.Helper()
+	v, err := clouddisk.New(config)
 	must(t, err)
 	t.Cleanup(func() { must(t, v.Close()) })
 	return v

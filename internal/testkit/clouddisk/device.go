@@ -35,6 +35,8 @@ type device struct {
 	// What the writes since the last flush have replaced, with a volatile cache.
 	// +checklocks:mu
 	replaced []extent
+	// +checklocks:mu
+	fault faultState
 }
 
 type extent struct {
@@ -120,7 +122,7 @@ func (d *device) Write(_ context.Context, _ fs.FileHandle, b []byte, at int64) (
 	d.wait(len(b))
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.off {
+	if d.off || d.fault.hits(b) {
 		return 0, syscall.EIO
 	}
 	if d.config.VolatileCache {

@@ -21,17 +21,23 @@ const serverVariable = "KAAS_CLOUDDISK_SERVER"
 type action string
 
 const (
-	create   action = "create"
-	cutPower action = "cut the power"
-	remount  action = "remount"
+	create      action = "create"
+	cutPower    action = "cut the power"
+	remount     action = "remount"
+	setFault    action = "set a fault"
+	countFailed action = "count the failed writes"
 )
 
 type request struct {
 	Action action
 	Config Config
+	Fault  Fault
 }
 
-type reply struct{ Dir, Error string }
+type reply struct {
+	Dir, Device, Error string
+	FailedWrites       int
+}
 
 // Lazy initialization would write in the background of a measurement.
 var mkfsOptions = map[string][]string{
@@ -61,6 +67,8 @@ type server struct {
 	dir     string
 	device  *device // nil unless FUSE is mounted
 	mounted bool    // the file system
+
+	devicePath string
 }
 
 func (s *server) fuseDir() string   { return filepath.Join(s.dir, "fuse") }
@@ -82,6 +90,10 @@ func (s *server) serve() error {
 			answer.Error = err.Error()
 		}
 		answer.Dir = s.volumeDir()
+		if s.device != nil {
+			answer.Device = s.devicePath
+			answer.FailedWrites = s.device.failedWrites()
+		}
 		if err := json.NewEncoder(os.Stdout).Encode(answer); err != nil {
 			return err
 		}
@@ -100,6 +112,11 @@ func (s *server) handle(r request) error {
 		return s.mount()
 	case s.device == nil:
 		return errors.New("the volume is not mounted")
+	case r.Action == setFault:
+		s.device.setFault(r.Fault)
+		return nil
+	case r.Action == countFailed: // each reply has the count
+		return nil
 	}
 	return s.device.cutPower()
 }
@@ -149,9 +166,13 @@ func (s *server) mount() error {
 		return fmt.Errorf("mount with /dev/fuse: %w", err)
 	}
 	s.device = d
+	s.devicePath = path
 	// A child that inherits /dev/fuse would wait for itself if this process is killed.
 	if err := unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC); err != nil {
 		return fmt.Errorf("close_range, which needs Linux 5.11: %w", err)
+	}
+	if s.config.ForGuest {
+		return nil
 	}
 	loop, err := run("losetup", "--find", "--show", "--direct-io=on", path)
 	if err != nil {

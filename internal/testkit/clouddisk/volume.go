@@ -22,6 +22,8 @@ type Config struct {
 	VolatileCache bool
 	// Preallocate takes all memory at the start, so that no measurement has its page faults.
 	Preallocate bool
+	// ForGuest leaves the file system unmounted, for a virtual machine that gets Volume.Device.
+	ForGuest bool
 }
 
 // Baseline has about the limits of an AWS gp3 volume. The latency is an assumption.
@@ -57,11 +59,13 @@ func (c Config) Validate() error {
 
 // Volume is a mounted file system. Its methods are for one goroutine.
 type Volume struct {
-	Dir string // the mount point
+	Dir    string // the mount point
+	Device string // the file that behaves as the disk
 
-	server   *exec.Cmd
-	requests io.WriteCloser
-	replies  *json.Decoder
+	failedWrites int
+	server       *exec.Cmd
+	requests     io.WriteCloser
+	replies      *json.Decoder
 }
 
 // New makes an empty volume and mounts it in the temporary directory.
@@ -126,5 +130,7 @@ func (v *Volume) call(r request) error {
 		return fmt.Errorf("simulated disk: %s: %w", r.Action, err)
 	}
 	v.Dir = answer.Dir
+	v.Device = answer.Device
+	v.failedWrites = answer.FailedWrites
 	return nil
 }
