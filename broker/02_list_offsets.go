@@ -64,6 +64,7 @@ type listOffsets struct {
 	message    *kmsg.ListOffsetsRequest
 	duplicates map[sessionName]int // how often a partition that is named twice is named
 	remote     map[sessionName]*remoteLookup
+	withLost   bool
 }
 
 func (b *Broker) handleListOffsets(request *codec.Request) {
@@ -73,13 +74,14 @@ func (b *Broker) handleListOffsets(request *codec.Request) {
 		return
 	}
 	l := &listOffsets{broker: b, request: request, message: message}
+	l.withLost = l.asksLost()
 	b.data.recoding.after(request.Session.ID, func() { l.whenVisible(l.run) })
 }
 
 // run answers; it does not block.
 func (l *listOffsets) run() {
 	request := l.request
-	if !l.byTime() && len(request.Body) <= offsetsInlineBytes {
+	if !l.byTime() && !l.withLost && len(request.Body) <= offsetsInlineBytes {
 		request.Respond(l.answer())
 		return
 	}
@@ -202,6 +204,9 @@ func (l *listOffsets) lookup(topic string, asked *kmsg.ListOffsetsRequestTopicPa
 		answer.Offset, answer.LeaderEpoch = visibleEnd(log, isolation), log.RecordEpoch()
 	case timestampEarliest:
 		answerOffset(log, log.LogStartOffset(), answer)
+		if l.withLost {
+			return answerLost(log, answer)
+		}
 	case timestampEarliestLocal:
 		answerOffset(log, log.Tiers().LocalStartOffset, answer)
 	case timestampLatestTiered:

@@ -165,6 +165,7 @@ func (p *Partition) adopt(q *Partition) error {
 	p.mirror.Store(q.mirror.Load())
 	p.leaderEpoch.Store(max(p.leaderEpoch.Load(), q.leaderEpoch.Load()))
 	p.logStart.Store(q.logStart.Load())
+	p.unnotedLoss.CompareAndSwap(nil, q.unnotedLoss.Load())
 	p.startNoted = q.startNoted
 	p.end.Store(q.end.Load())
 	p.high.Store(q.high.Load())

@@ -216,11 +216,16 @@ func (p *Partition) startEmptyAt(was volume.Listed, topicID [16]byte, tiered boo
 	if err := p.stopLostCopy(was.EndOffset); err != nil {
 		return err
 	}
+	start := was.EndOffset
 	if tiered {
 		if err := remotelog.Guard(fsys, p.path()); err != nil {
 			return err
 		}
-		t.LogStart = was.LogStart
+		t.LogStart, start = was.LogStart, was.LogStart
+	}
+	// From 0, because the notes of earlier losses have gone with the directory.
+	if err := checkpoint.NoteLost(fsys, p.path(), 0, start); err != nil {
+		return err
 	}
 	if err := vfs.WriteFileAtomic(fsys, layout.SegmentFile(p.path(), was.EndOffset, layout.LogSuffix), p.path(), nil); err != nil {
 		return err

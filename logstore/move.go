@@ -390,7 +390,7 @@ func (v *move) copySmall(m *mover) error {
 	if err := v.copier.Keep(keep); err != nil { // retention or eviction took the others meanwhile
 		return err
 	}
-	for _, name := range []string{layout.RemoteGuardName, layout.RemoteName, checkpoint.MirrorName} { // replaced under headMu
+	for _, name := range []string{layout.RemoteGuardName, layout.RemoteName, checkpoint.MirrorName, checkpoint.LostName} { // replaced under headMu
 		if err := v.copier.Whole(filepath.Join(p.path(), name)); err != nil {
 			return err
 		}

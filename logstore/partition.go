@@ -36,6 +36,8 @@ type Partition struct {
 	mirror atomic.Pointer[checkpoint.Mirror] // immutable values; nil unless it has followed a source
 	// sourceEndPlusOne is 0 until a copy has heard from its source.
 	sourceEndPlusOne atomic.Int64
+	// unnotedLoss waits for room in kaas-lost; nil: nothing does.
+	unnotedLoss atomic.Pointer[checkpoint.LostRange]
 
 	// +checkatomic
 	// +checklocks:mu

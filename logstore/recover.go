@@ -196,6 +196,9 @@ func (p *Partition) recoverFrom(t *recovery.Task) error {
 	p.setSegments(segments)
 	p.logStart.Store(found.LogStart)
 	p.startNoted = found.StartNoted
+	if t.Unnoted.To > 0 {
+		p.unnotedLoss.Store(new(t.Unnoted))
+	}
 	if t.CleanedTo <= found.EndOffset {
 		p.cleanedTo.Store(t.CleanedTo) // beyond the end it means another log
 	}

@@ -50,6 +50,7 @@ func (s *Store) applyRetention() {
 	}
 	for _, p := range s.All() {
 		p.evict(now, nil)
+		p.retryLostNote()
 	}
 }
 
@@ -287,7 +288,13 @@ func (p *Partition) DeleteRecords(before int64) (lowWatermark int64, err error) 
 	if p.ReadOnly() {
 		return 0, p.wrap(ErrMirrored)
 	}
-	return p.deleteRecords(before)
+	if before == -1 {
+		before = p.high.Offset()
+	}
+	if lowWatermark, err = p.deleteRecords(before); err != nil {
+		return 0, err
+	}
+	return lowWatermark, p.deleteLost(before)
 }
 
 func (p *Partition) deleteRecords(before int64) (lowWatermark int64, err error) {
@@ -295,9 +302,6 @@ func (p *Partition) deleteRecords(before int64) (lowWatermark int64, err error) 
 		return 0, err
 	}
 	high := p.high.Offset()
-	if before == -1 {
-		before = high
-	}
 	if before < 0 || before > high {
 		return 0, p.wrap(fmt.Errorf("%w: %d, the high watermark is %d", ErrOffsetOutOfRange, before, high))
 	}

@@ -42,6 +42,13 @@ type Mirror struct {
 	ServingEpoch int32 `json:"servingEpoch"`
 	// CaughtUpMs is a time at which the source had no record that the copy lacks now.
 	CaughtUpMs int64 `json:"caughtUpMs"`
+	// WasComplete says that the copy has reached the source's end at least once.
+	WasComplete bool `json:"wasComplete,omitempty"`
+	// DeleteRetentionMs is the shortest delete.retention.ms with which the source is known to have
+	// compacted the topic since CaughtUpMs. It is nil if the topic was not compacted.
+	DeleteRetentionMs *int64 `json:"deleteRetentionMs,omitempty"`
+	// KeptAt is a log start of the source that is not followed, because a loss has caused it.
+	KeptAt int64 `json:"keptAt,omitempty"`
 	// Stopped says why nothing more may be copied.
 	Stopped string `json:"stopped,omitempty"`
 	// SkippedTo is the source's log start when that was last found beyond the copy's end.
@@ -71,20 +78,28 @@ func sealMirror(text []byte) []byte {
 	return fmt.Appendf(text, "%08x\n", crc32c.Sum(text))
 }
 
-// DecodeMirror reads what Encode has returned.
-func DecodeMirror(content []byte) (*Mirror, error) {
+// unsealMirror reads one of the two files of mirroring, kaas-mirror and kaas-lost.
+func unsealMirror(content []byte, version string, into any) error {
 	const trailerBytes = len("\n00000000\n")
 	text := content[:max(len(content)-trailerBytes, 0)]
 	if !bytes.Equal(sealMirror(text), content) {
-		return nil, fmt.Errorf("%w: its checksum does not match", ErrDamaged)
+		return fmt.Errorf("%w: its checksum does not match", ErrDamaged)
 	}
-	body, known := bytes.CutPrefix(text, []byte(mirrorVersion))
+	body, known := bytes.CutPrefix(text, []byte(version))
 	if !known {
-		return nil, errors.New("it has the format of a later release")
+		return errors.New("it has the format of a later release")
 	}
+	if err := json.Unmarshal(body, into); err != nil {
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return nil
+}
+
+// DecodeMirror reads what Encode has returned.
+func DecodeMirror(content []byte) (*Mirror, error) {
 	var m Mirror
-	if err := json.Unmarshal(body, &m); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	if err := unsealMirror(content, mirrorVersion, &m); err != nil {
+		return nil, err
 	}
 	if m.Phase != MirrorFollowing && m.Phase != MirrorPromoting && m.Phase != MirrorPromoted {
 		return nil, fmt.Errorf("%w: unknown phase %q", ErrDamaged, m.Phase)

@@ -7,6 +7,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
@@ -52,6 +53,9 @@ func (t *Task) fillGaps() (filled bool, err error) {
 		if err := t.StopCopy(h.from, h.to); err != nil {
 			return false, err
 		}
+		if err := checkpoint.NoteLost(t.FS, t.Dir, h.from, h.to); err != nil {
+			return false, err
+		}
 		if h.from < t.plan.Acknowledged {
 			if err := t.noteLost(h.from, h.to); err != nil {
 				return false, err
@@ -80,6 +84,9 @@ func (t *Task) noteLost(from, to int64) error {
 // checkFirstSegment reports segments that are missing at the start of the log.
 func (t *Task) checkFirstSegment() error {
 	first := t.log.Segments[0].BaseOffset
+	if err := t.noteLostStart(first); err != nil {
+		return err
+	}
 	if from := t.plan.MissingFrom(first); from < first {
 		if err := t.StopCopy(from, first); err != nil {
 			return err

@@ -66,6 +66,8 @@ type Task struct {
 	ScannedBytes, CutBytes int64
 	// Gaps counts the ranges of offsets that are lost, SetAsideBytes what went into *.damaged files.
 	Gaps, SetAsideBytes int64
+	// Unnoted are lost offsets that a full disk has kept out of kaas-lost.
+	Unnoted checkpoint.LostRange
 
 	plan      partdir.Plan // of the last look at the directory
 	log       Log
@@ -295,6 +297,8 @@ func (t *Task) findSegments() error {
 		if err == nil && !changed && !checked {
 			checked = true
 			changed, err = t.fillGaps()
+		} else if err == nil && !changed && t.Arriving { // all brokers may have been down meanwhile
+			err = t.noteLostStart(t.log.Segments[0].BaseOffset)
 		}
 		if err == nil && !changed {
 			changed, err = t.removeOrphans()

@@ -280,7 +280,8 @@ func (l *partitionLog) readSmallFiles(plan *partdir.Plan, entries []vfs.Entry) e
 		return transient{fmt.Errorf("%s has changed its topic id", l.path)}
 	}
 	l.files = nil
-	for _, name := range []string{layout.SegmentFile("", plan.Segments[0].Base, layout.SnapshotSuffix), checkpoint.EpochsName} {
+	snapshot := layout.SegmentFile("", plan.Segments[0].Base, layout.SnapshotSuffix)
+	for _, name := range []string{snapshot, checkpoint.EpochsName, checkpoint.LostName} {
 		if slices.ContainsFunc(entries, func(e vfs.Entry) bool { return e.Name == name }) {
 			content, err := l.volume.ReadFile(filepath.Join(l.path, name), limits.BackupFileBytes)
 			if err != nil {

@@ -17,6 +17,7 @@ import (
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/logscan"
 	"kaas/internal/base/vfs"
+	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
@@ -244,7 +245,7 @@ func (r *run) repairPartition(p *partition, report *Report) error {
 			err = c.repair(fsys, report)
 		}
 		if err == nil && p.restorable {
-			err = c.forgetRestored(report)
+			err = errors.Join(c.forgetRestored(report), c.forgetLostInPartition(fsys, report))
 		}
 		if err != nil || round > 0 || !p.restorable || !slices.ContainsFunc(c.segments, func(g *segmentCheck) bool { return g.source != "" }) {
 			report.Warnings = append(report.Warnings, shortfalls...)
@@ -282,11 +283,17 @@ func (c *partitionCheck) repair(fsys vfs.FS, report *Report) error {
 			if err := t.StopCopy(h.from, h.to); err != nil {
 				return err
 			}
+			if err := checkpoint.NoteLost(fsys, c.path, h.from, h.to); err != nil {
+				return err
+			}
 			if err := c.noteLost(h.from, h.to); err != nil {
 				return err
 			}
 		}
 		if err := c.repairSegment(fsys, g, func(f vfs.File) error { return c.writeSegment(f, g) }); err != nil {
+			return err
+		}
+		if err := c.forgetPutBack(fsys, g); err != nil {
 			return err
 		}
 		for _, h := range g.holes {

@@ -126,6 +126,9 @@ func (c *partitionCheck) recover(fsys vfs.FS, report *Report) error {
 	t.IndexIntervalBytes, t.Acknowledged = int64(logconfig.Default().IndexIntervalBytes), c.plan.Acknowledged
 	t.Lost = func(_ [16]byte, from, to int64) error { return c.noteLost(from, to) }
 	log, err := t.Run()
+	if err == nil {
+		err = checkpoint.NoteLost(fsys, c.path, t.Unnoted.From, t.Unnoted.To)
+	}
 	if err != nil {
 		return err
 	}
