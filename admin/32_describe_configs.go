@@ -74,6 +74,7 @@ func (a *Admin) describeConfigs(r *codec.Request) {
 			result.Configs = a.describedLogger(resource, result.Configs)
 		}
 		if failure == nil && a.asksMirrorStatus(resource, request.Version) {
+			a.refreshMirror(resource)
 			result.Configs = append(result.Configs, describedMirrorEntry(report.Key, a.MirrorReport()))
 		}
 		if failure == nil && a.asksMirrorPath(resource) {

@@ -56,6 +56,8 @@ type Options struct {
 	CheckCreation func(name string, automatic bool) error
 	// MirrorReport is what the broker key mirror.status shows; nil: not served.
 	MirrorReport func() *report.Report
+	// MirrorFresh is called for a request that also names report.FreshKey. It may be nil.
+	MirrorFresh func()
 	// MirrorPath is what the topic key mirror.path shows; nil: not served.
 	MirrorPath func(topic string) report.Path
 	// MirrorTopicID returns the id of a topic that a principal creates, or zero for a new one. It may be nil.

@@ -15,3 +15,9 @@ func (a *Admin) asksMirrorStatus(resource *kmsg.DescribeConfigsRequestResource, 
 		resource.ResourceType == kmsg.ConfigResourceTypeBroker && resource.ResourceName != "" &&
 		slices.Contains(resource.ConfigNames, report.Key)
 }
+
+func (a *Admin) refreshMirror(resource *kmsg.DescribeConfigsRequestResource) {
+	if a.MirrorFresh != nil && slices.Contains(resource.ConfigNames, report.FreshKey) {
+		a.MirrorFresh()
+	}
+}

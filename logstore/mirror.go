@@ -78,6 +78,9 @@ func (p *Partition) Follow(sourceCluster string, sourceTopicID [16]byte, sourceE
 		SourceTopicID: checkpoint.UUIDString(sourceTopicID),
 		CaughtUpMs:    p.store.nowMs(),
 	}
+	if c := p.config.Load(); c.CleanupCompact {
+		m.DeleteRetentionMs = new(c.DeleteRetentionMs)
+	}
 	var err error
 	if m.ServingEpoch, err = p.epochAbove(sourceEpoch); err != nil {
 		return err
@@ -144,10 +147,35 @@ func (p *Partition) KeepEpochAbove(sourceEpoch int32) error {
 
 // NoteCaughtUp durably records a time at which the source had no record beyond the present log end.
 func (p *Partition) NoteCaughtUp(atMs int64) error {
+	return p.updateSyncedCopy(func(m *checkpoint.Mirror) { m.CaughtUpMs = atMs })
+}
+
+// NoteProgress is NoteCaughtUp with the two fields of checkpoint.Mirror that go with that time.
+func (p *Partition) NoteProgress(caughtUpMs int64, wasComplete bool, deleteRetentionMs *int64) error {
+	return p.updateSyncedCopy(func(m *checkpoint.Mirror) {
+		m.CaughtUpMs, m.WasComplete, m.DeleteRetentionMs = caughtUpMs, wasComplete, deleteRetentionMs
+	})
+}
+
+// updateSyncedCopy is updateCopy for a change that speaks of the present log end.
+func (p *Partition) updateSyncedCopy(change func(*checkpoint.Mirror)) error {
 	if err := p.syncAll(); err != nil {
 		return err
 	}
-	return p.updateCopy(func(m *checkpoint.Mirror) { m.CaughtUpMs = atMs })
+	return p.updateCopy(change)
+}
+
+// NoteKept durably records the source's log start if the copy does not follow it, or else 0.
+func (p *Partition) NoteKept(sourceStart int64) error {
+	if m := p.mirror.Load(); m != nil && m.KeptAt == sourceStart {
+		return nil
+	}
+	return p.updateCopy(func(m *checkpoint.Mirror) { m.KeptAt = sourceStart })
+}
+
+// AdoptSourceTopicID durably records the id that a source's topic without one has been given.
+func (p *Partition) AdoptSourceTopicID(id [16]byte) error {
+	return p.updateCopy(func(m *checkpoint.Mirror) { m.SourceTopicID = checkpoint.UUIDString(id) })
 }
 
 // StopFollowing durably refuses further copied batches. The partition stays read-only.

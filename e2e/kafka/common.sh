@@ -1,11 +1,13 @@
 # Sourced by fetch, tool and broker: where the jars are and which java runs them.
 #
 #   KAAS_CACHE_DIR  parent of the jar directory (default: $XDG_CACHE_HOME/kaas, else ~/.cache/kaas)
+#   KAAS_KAFKA_POM  names the jars of another version of Kafka (default: pom.xml)
 #   JAVA_HOME       a JDK of version 17 or newer (default: the java on PATH)
 
 script_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # The directory is named after the contents of pom.xml, so a new version never mixes with an old one.
-pom_digest=$(sha256sum "$script_dir/pom.xml" | cut -c1-12)
+pom=${KAAS_KAFKA_POM:-$script_dir/pom.xml}
+pom_digest=$(sha256sum "$pom" | cut -c1-12)
 jar_home=${KAAS_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/kaas}/kafka-$pom_digest
 jar_dir=$jar_home/jars
 

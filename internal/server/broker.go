@@ -68,7 +68,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 		Resources: cmp.Or(s.adminResources, s.resources), ResourcesDir: s.resourcesDir, Images: s.images, Logs: s.store,
 		DropTopic: s.dropTopic, CheckCreation: s.checkCreation, RemoteStore: s.adminResources != nil,
 		BrokerSecurity: s.security, Cluster: s.adminCluster(), MirrorReport: s.mirrorReport,
-		MirrorPath: s.mirror.Path, MirrorTopicID: s.mirrorTopicID,
+		MirrorPath: s.mirror.Path, MirrorTopicID: s.mirrorTopicID, MirrorFresh: s.mirror.AskFresh,
 	})
 	dataPool := admin.NewPool(dataPoolWorkers, dataPoolQueue, s.logger)
 	poolMetrics(s.registry, "admin", int(s.config.AdminWorkers), s.admin.Pool())

@@ -80,6 +80,7 @@ type Copier struct {
 	wakeWatcher chan struct{}
 	cancel      context.CancelFunc
 	running     sync.WaitGroup
+	freshAsked  atomic.Int64 // the time of AskFresh, in milliseconds
 	copiedBytes atomic.Int64
 	woken       atomic.Bool // there has been a mirrored partition
 

@@ -2,7 +2,6 @@ package copier
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,13 +18,11 @@ const (
 	// fetchWait is how long the source holds a request when it has no records.
 	fetchWait = 500 * time.Millisecond
 	// A fetcher that has caught up lets records gather for gatherTime, and gatherPerPartition for
-	// each partition, because each request and response lists them all.
+	// each partition, because both sides look at them all for each request.
 	gatherTime         = 20 * time.Millisecond
 	gatherPerPartition = 20 * time.Microsecond
 	// idleTime is the pause of a fetcher whose partitions all wait for a retry.
 	idleTime = 50 * time.Millisecond
-
-	fetchWithTopicIDs = 13
 )
 
 // fetcher copies the partitions that one broker of the source leads, with one request at a time.
@@ -37,6 +34,10 @@ type fetcher struct {
 	// turn is the index of the partition that comes first. The source fills a response in the order
 	// of the request, so the next one begins behind the last partition that got records.
 	turn int
+
+	session session
+	// throttledUntil is when the source allows the next fetch, and endsAsked the time of askEnds.
+	throttledUntil, endsAsked time.Time
 }
 
 func newFetcher(w *watcher, node int32) *fetcher {
@@ -50,7 +51,7 @@ func newFetcher(w *watcher, node int32) *fetcher {
 func (f *fetcher) run(ctx context.Context) {
 	for {
 		routes := f.routesOf(f.node)
-		if len(routes) == 0 || !pace.Sleep(ctx, f.fetch(ctx, routes)) {
+		if len(routes) == 0 || !pace.Sleep(ctx, f.fetch(ctx, routes)) || !f.awaitQuota(ctx) {
 			return
 		}
 	}
@@ -69,80 +70,60 @@ func (f *fetcher) fetch(ctx context.Context, routes []route) time.Duration {
 	if len(positions) == 0 {
 		return idleTime
 	}
-	response, err := f.request(positions).RequestWith(ctx, f.source.client.Broker(int(f.node)))
-	if err == nil {
-		err = kerr.ErrorForCode(response.ErrorCode)
-	}
+	request := newFetchRequest(positions, f.sizeBytes)
+	request.MinBytes, request.MaxWaitMillis = 1, int32(fetchWait.Milliseconds())
+	f.session.fill(request, positions, f.limitBytes)
+	response, err := f.send(ctx, request)
 	if err != nil {
-		f.sizeBytes = max(f.sizeBytes/2, minFetchBytes)
+		f.session.reset()
+		if request.SessionEpoch > newSessionEpoch && isSessionError(err) {
+			return gatherTime
+		}
 		f.failAll(ctx, positions, f.source.explainBroker(f.node, err))
 		return 0
 	}
-	f.sizeBytes = min(f.sizeBytes*2, f.limitBytes)
-
+	f.session.advance(response.SessionID)
+	if withheld(response) {
+		return 0
+	}
+	on := f.source.connectionTo(f.node)
 	receivedBytes := match(positions, response)
 	f.copiedBytes.Add(int64(receivedBytes))
-	more := f.apply(ctx, positions)
+	f.session.complete(positions)
+
+	f.findLogStarts(ctx, positions, on)
+	f.findCompactions(ctx, positions)
+	f.findWitnesses(ctx, positions, response.Version < fetchWithTopicIDs)
+	more := f.apply(positions, on)
 	if err := f.throttle.Wait(ctx, receivedBytes); err != nil || more {
 		return 0 // the error is that of ctx
 	}
 	return gatherTime + time.Duration(len(positions))*gatherPerPartition
 }
 
-func (f *fetcher) request(positions []*position) *kmsg.FetchRequest {
-	request := kmsg.NewPtrFetchRequest()
-	request.MaxWaitMillis = int32(fetchWait.Milliseconds())
-	request.MinBytes, request.MaxBytes = 1, f.sizeBytes
-	for _, at := range positions {
-		if n := len(request.Topics); n == 0 || request.Topics[n-1].Topic != at.log.Topic() {
-			request.Topics = append(request.Topics, kmsg.FetchRequestTopic{Topic: at.log.Topic(), TopicID: at.topicID})
+// send notes the response's throttle time, and adapts the size of the next one.
+func (f *fetcher) send(ctx context.Context, request *fetchRequest) (*kmsg.FetchResponse, error) {
+	received, err := f.source.client.Broker(int(f.node)).Request(ctx, request)
+	response, _ := received.(*kmsg.FetchResponse)
+	if err == nil {
+		if throttleMs, afterResponse := response.Throttle(); afterResponse {
+			f.throttledUntil = time.Now().Add(time.Duration(throttleMs) * time.Millisecond)
 		}
-		asked := kmsg.NewFetchRequestTopicPartition()
-		asked.Partition, asked.CurrentLeaderEpoch = at.log.ID(), at.leaderEpoch
-		asked.FetchOffset, asked.LastFetchedEpoch = at.offset, at.lastEpoch
-		asked.PartitionMaxBytes = f.sizeBytes
-		if at.last != nil {
-			asked.PartitionMaxBytes = int32(at.last.SizeBytes())
-		}
-		topic := &request.Topics[len(request.Topics)-1]
-		topic.Partitions = append(topic.Partitions, asked)
+		err = kerr.ErrorForCode(response.ErrorCode)
 	}
-	return request
-}
-
-// match gives each position its part of the response, and returns the size of all batches.
-func match(positions []*position, response *kmsg.FetchResponse) (sizeBytes int) {
-	type key struct {
-		topic string
-		id    [16]byte
-		index int32
+	if err != nil || withheld(response) {
+		f.sizeBytes = max(f.sizeBytes/2, minFetchBytes)
+	} else {
+		f.sizeBytes = min(f.sizeBytes*2, f.limitBytes)
 	}
-	keyOf := func(topic string, id [16]byte, index int32) key {
-		if response.Version >= fetchWithTopicIDs {
-			return key{id: id, index: index}
-		}
-		return key{topic: topic, index: index}
-	}
-	parts := make(map[key]*kmsg.FetchResponseTopicPartition, len(positions))
-	for _, t := range response.Topics {
-		for i := range t.Partitions {
-			parts[keyOf(t.Topic, t.TopicID, t.Partitions[i].Partition)] = &t.Partitions[i]
-			sizeBytes += len(t.Partitions[i].RecordBatches)
-		}
-	}
-	for _, at := range positions {
-		at.got = parts[keyOf(at.log.Topic(), at.topicID, at.log.ID())]
-	}
-	return sizeBytes
+	return response, err
 }
 
 // apply reports whether a partition has made progress and has more to copy.
-func (f *fetcher) apply(ctx context.Context, positions []*position) (more bool) {
-	f.findLogStarts(ctx, positions)
-	connection := f.source.connectionTo(f.node)
+func (f *fetcher) apply(positions []*position, on connection) (more bool) {
 	for _, at := range positions {
 		epoch := at.log.LeaderEpoch()
-		t := at.apply(connection)
+		t := at.apply(on)
 		if at.log.LeaderEpoch() != epoch {
 			f.o.EpochsRaised()
 		}
@@ -174,41 +155,7 @@ func (f *fetcher) failAll(ctx context.Context, positions []*position, t trouble)
 	}
 	for _, at := range positions {
 		at.fetchFailed(t)
+		at.update(func(k *progress) { k.unreachable, k.steady = true, false })
 	}
 	signal(f.wakeWatcher)
-}
-
-// findLogStarts asks for the source's log starts of the partitions that got OFFSET_OUT_OF_RANGE,
-// since that response does not say at which end. Either case has lasting effects, and ListOffsets
-// names topics without their ids. So it then checks that the source is still the same.
-func (f *fetcher) findLogStarts(ctx context.Context, positions []*position) {
-	outside := slices.DeleteFunc(slices.Clone(positions), func(at *position) bool {
-		return at.got == nil || at.got.ErrorCode != kerr.OffsetOutOfRange.Code
-	})
-	if len(outside) == 0 {
-		return
-	}
-	var routes []route
-	var topics []string
-	for _, at := range outside {
-		routes, topics = append(routes, at.route), append(topics, at.log.Topic())
-	}
-	slices.Sort(topics)
-	var described sourceMetadata
-	starts, err := f.source.listOffsets(ctx, f.node, routes, timestampEarliest)
-	if err == nil {
-		described, err = f.source.metadata(ctx, slices.Compact(topics))
-	}
-	for _, at := range outside {
-		start, listed := starts[at.key()]
-		at.got.LogStartOffset = start
-		switch {
-		case err != nil:
-			at.noStart = f.source.explainBroker(f.node, err)
-		case !listed:
-			at.noStart = waiting("the source does not tell its log start")
-		default:
-			_, at.noStart = f.locate(at.partition, described)
-		}
-	}
 }

@@ -23,6 +23,7 @@ type link struct {
 	open     []net.Conn
 	requests map[kmsg.Key]int
 	change   func(kmsg.Response)
+	watch    func(key kmsg.Key, requestBytes, responseBytes int)
 }
 
 func newLink(t *testing.T, target string) *link {
@@ -115,9 +116,30 @@ func (l *link) serve(client net.Conn) {
 			return
 		}
 		key, version := kmsg.Key(binary.BigEndian.Uint16(request)), int16(binary.BigEndian.Uint16(request[2:]))
-		if _, err := passFrame(client, broker, func(frame []byte) []byte { return l.edit(key, version, frame) }); err != nil {
+		response, err := passFrame(client, broker, func(frame []byte) []byte { return l.edit(key, version, frame) })
+		if err != nil {
 			return
 		}
+		l.mu.Lock()
+		if l.watch != nil {
+			l.watch(key, len(request), len(response))
+		}
+		l.mu.Unlock()
+	}
+}
+
+func (l *link) watchSizes(watch func(key kmsg.Key, requestBytes, responseBytes int)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.watch = watch
+}
+
+// awaitMore waits for so many further responses.
+func (l *link) awaitMore(t *testing.T, key kmsg.Key, count int) {
+	t.Helper()
+	for range count {
+		before := l.counts()[key]
+		testutil.Await(t, key.Name(), func() bool { return l.counts()[key] > before })
 	}
 }
 

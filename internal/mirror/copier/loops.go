@@ -97,7 +97,7 @@ func (s *syncer) traceLocalTopics(ctx context.Context) {
 			names = append(names, t.Name)
 		}
 	}
-	metadata, err := s.askSource(ctx, []string{})
+	metadata, err := s.noteResponse(s.source.metadata(ctx, []string{}))
 	if err == nil {
 		err = s.trace(ctx, metadata.cluster, names)
 	}

@@ -2,6 +2,7 @@ package copier
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -10,13 +11,8 @@ import (
 	"kaas/logstore/checkpoint"
 )
 
-const (
-	// maintainInterval is the time between two looks at the mirrored partitions.
-	maintainInterval = time.Second
-	// A compacted partition records its progress four times per delete.retention.ms, but not more
-	// often than this. Each record takes three syncs.
-	minNoteInterval = 10 * time.Second
-)
+// maintainInterval is the time between two looks at the mirrored partitions.
+const maintainInterval = time.Second
 
 // maintain does the work that takes syncs and no source. It sleeps while no partition is read-only.
 func (c *Copier) maintain(ctx context.Context) {
@@ -60,15 +56,15 @@ func (c *Copier) dueTask(p *partition) func() error {
 		return func() error { return c.promote(p) }
 	case m.Stopped == "" && p.log.ScrubFoundDamage():
 		return p.stopDamaged
-	case p.startIsBehind():
+	}
+	note := p.dueNote(m)
+	switch {
+	case !p.startIsBehind():
+		return note
+	case note == nil:
 		return p.followStart
 	}
-	config, caughtUp := p.log.Config(), p.caughtUp(m)
-	noteIntervalMs := max(config.DeleteRetentionMs/4, minNoteInterval.Milliseconds())
-	if config.CleanupCompact && caughtUp.UnixMilli()-m.CaughtUpMs > noteIntervalMs {
-		return func() error { return p.log.NoteCaughtUp(caughtUp.UnixMilli()) }
-	}
-	return nil
+	return func() error { return errors.Join(p.followStart(), note()) }
 }
 
 func (p *partition) run(task func() error) {
@@ -93,21 +89,22 @@ func (p *partition) stopDamaged() error {
 	return nil
 }
 
-func (p *partition) sourceStart() int64 {
-	return max(p.progress().sourceStart, p.log.Mirror().SkippedTo)
+// deletedTo is the offset below which the source has deleted its records on purpose.
+func (p *partition) deletedTo() int64 {
+	return max(p.progress().deletedTo, p.log.Mirror().SkippedTo)
 }
 
 func (p *partition) startIsBehind() bool {
 	m := p.log.Mirror()
 	return m.Following() && m.Stopped == "" &&
-		min(p.sourceStart(), p.log.HighWatermark()) > p.log.LogStartOffset()
+		min(p.deletedTo(), p.log.HighWatermark()) > p.log.LogStartOffset()
 }
 
 func (p *partition) followStart() error {
 	if !p.startIsBehind() {
 		return nil
 	}
-	return p.log.FollowLogStart(p.sourceStart())
+	return p.log.FollowLogStart(p.deletedTo())
 }
 
 func (c *Copier) promote(p *partition) error {

@@ -54,6 +54,15 @@ type progress struct {
 	// fetcher, and the local one.
 	routing, fetching, local trouble
 
+	// unreachable says that fetching is about the source's broker, not about the partition.
+	unreachable bool
+	// throttled says that the source has responded, although its quota may have let no fetch through.
+	throttled bool
+	// topicWasGone says that the source's metadata has lacked a topic that has no id.
+	topicWasGone bool
+	// steady says that the partition has had a reachable leader ever since its last good response.
+	steady bool
+
 	failures int
 	retryAt  time.Time
 	// checkedOn is the connection on which the copy's last batch was compared with the source's.
@@ -61,6 +70,12 @@ type progress struct {
 
 	// openTransactions is from the last pass of Copier.maintain.
 	openTransactions int
+
+	// The copy's log start follows deletedTo. That is below sourceStart if the source has lost the
+	// records between them. kept describes a loss whose records the copy has.
+	start     *knownStart
+	deletedTo int64
+	kept      string
 
 	sourceStart int64
 	sourceEnd   int64 // -1: not known
@@ -72,6 +87,9 @@ type progress struct {
 	caughtUp time.Time
 	goalEnd  int64
 	goalAt   time.Time
+	// wasComplete says that caughtUp has been set in one of these ways.
+	wasComplete bool
+	tombstones  tombstoneRetention
 }
 
 func newPartition(log *logstore.Partition, logger *slog.Logger) *partition {
@@ -79,7 +97,7 @@ func newPartition(log *logstore.Partition, logger *slog.Logger) *partition {
 		log:    log,
 		logger: logger.With("topic", log.Topic(), "partition", log.ID()),
 		since:  time.Now(),
-		known:  progress{sourceEnd: -1, checkedOn: -1},
+		known:  progress{sourceEnd: -1, checkedOn: -1, tombstones: newTombstoneRetention(log)},
 	}
 }
 
@@ -105,7 +123,10 @@ func (p *partition) copying() bool {
 func (p *partition) setRouting(t trouble) {
 	p.update(func(k *progress) {
 		p.logChange(k.routing, t)
-		k.routing = t
+		k.routing, k.steady = t, k.steady && t.state != report.Waiting
+		if t != (trouble{}) {
+			k.checkedOn = -1
+		}
 	})
 }
 
@@ -113,7 +134,8 @@ func (p *partition) setRouting(t trouble) {
 func (p *partition) fetchFailed(t trouble) {
 	p.update(func(k *progress) {
 		p.logChange(k.fetching, t)
-		k.fetching = t
+		k.fetching, k.unreachable = t, false
+		k.checkedOn = -1 // a source that is a mirror may have begun its own copy again, with the same id
 		k.retryAt = time.Now().Add(retryBackoff.Delay(k.failures))
 		k.failures++
 	})
@@ -135,28 +157,22 @@ func (p *partition) stopForGood(format string, values ...any) trouble {
 }
 
 // fetched notes a good response to a request that was sent at the given time.
-func (p *partition) fetched(sent time.Time, sourceStart, sourceEnd int64) {
+func (p *partition) fetched(sent time.Time, sourceEnd int64) {
 	p.log.NoteSourceEnd(sourceEnd)
 	end := p.log.LogEndOffset()
 	p.update(func(k *progress) {
-		k.fetching, k.failures = trouble{}, 0
+		k.fetching, k.failures, k.steady = trouble{}, 0, true
 		k.contact = time.Now()
-		k.sourceStart = max(k.sourceStart, sourceStart)
 		k.sourceEnd = sourceEnd
 		if !k.goalAt.IsZero() && end >= k.goalEnd {
-			k.caughtUp, k.goalAt = k.goalAt, time.Time{}
+			k.caughtUp, k.goalAt, k.wasComplete = k.goalAt, time.Time{}, true
 		}
 		if end >= sourceEnd {
-			k.caughtUp, k.goalAt = sent, time.Time{}
+			k.caughtUp, k.goalAt, k.wasComplete = sent, time.Time{}, true
 		} else if k.goalAt.IsZero() {
 			k.goalEnd, k.goalAt = sourceEnd, sent
 		}
 	})
-}
-
-// caughtUp is the later one of progress.caughtUp and what the log has recorded.
-func (p *partition) caughtUp(m *checkpoint.Mirror) time.Time {
-	return later(p.progress().caughtUp, time.UnixMilli(m.CaughtUpMs))
 }
 
 func later(a, b time.Time) time.Time {
@@ -214,10 +230,10 @@ func (p *partition) state(m *checkpoint.Mirror, k *progress, hasSource bool) tro
 			return t
 		}
 	}
-	if k.contact.IsZero() {
+	if k.contact.IsZero() && !k.throttled {
 		return waiting(notAsked)
 	}
-	return trouble{state: report.Following}
+	return trouble{report.Following, k.kept}
 }
 
 // ageMs is -1 for the zero time.

@@ -2,7 +2,6 @@ package copier
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,14 +31,36 @@ type position struct {
 	// unchecked says that there is nothing to compare, on whatever connection.
 	unchecked bool
 
-	got     *kmsg.FetchResponseTopicPartition // nil: the response lacks the partition
-	noStart trouble                           // of fetcher.findLogStarts
+	got *kmsg.FetchResponseTopicPartition // nil: the response lacks the partition
+
+	// What further requests have found out about the response. doubt is why one has failed.
+	start      *knownStart // nil: as before
+	compaction compaction
+	witness    *position
+	doubt      trouble
+}
+
+func routesAt(positions []*position) []route {
+	routes := make([]route, len(positions))
+	for i, at := range positions {
+		routes[i] = at.route
+	}
+	return routes
+}
+
+func (at *position) hasError(code *kerr.Error) bool {
+	return at.got != nil && at.got.ErrorCode == code.Code
+}
+
+// succeeded reports whether nothing speaks against the response so far.
+func (at *position) succeeded() bool {
+	return at.got != nil && at.got.ErrorCode == 0 && at.got.DivergingEpoch.EndOffset < 0 && at.doubt == trouble{}
 }
 
 func newPosition(r route, index int, sent time.Time, on connection) *position {
 	at := &position{route: r, index: index, sent: sent, end: r.log.LogEndOffset(), lastEpoch: -1}
 	at.offset = max(at.end, r.log.Mirror().SkippedTo)
-	if at.end <= max(r.log.LogStartOffset(), r.sourceStart()) {
+	if at.end <= max(r.log.LogStartOffset(), r.log.Mirror().SkippedTo, r.progress().sourceStart) {
 		at.unchecked = true
 		return at
 	}
@@ -60,18 +81,11 @@ func newPosition(r route, index int, sent time.Time, on connection) *position {
 }
 
 // lastHeader returns nil if the batch before end is gone or only fills a gap.
-func lastHeader(log *logstore.Partition, end int64) (last batch.View, err error) {
-	s, err := log.Read(end-1, batch.HeaderBytes, true, logstore.ReadLogEnd)
-	if err != nil || s.Len == 0 {
+func lastHeader(log *logstore.Partition, end int64) (batch.View, error) {
+	last, err := headerAt(log, end-1)
+	if last == nil || last.LastOffset() != end-1 || last.IsFiller() {
 		return nil, err
 	}
-	defer s.Release()
-	err = log.EachHeader(&s, false, func(header batch.View) bool {
-		if header.LastOffset() == end-1 && !header.IsFiller() {
-			last = slices.Clone(header[:batch.HeaderBytes])
-		}
-		return false
-	})
 	return last, err
 }
 
@@ -86,6 +100,8 @@ func (at *position) apply(on connection) trouble {
 		return trouble{} // promoted, recovered, or copied from another leader meanwhile
 	}
 	switch code := kerr.TypedErrorForCode(at.got.ErrorCode); {
+	case at.doubt != trouble{}:
+		return at.doubt
 	case code == kerr.OffsetOutOfRange:
 		return at.outOfRange()
 	case code == kerr.TopicAuthorizationFailed:
@@ -110,27 +126,10 @@ func (at *position) apply(on connection) trouble {
 }
 
 func (at *position) diverged(format string, values ...any) trouble {
-	return at.stopForGood("the source was truncated or restored: "+format, values...)
-}
-
-func (at *position) outOfRange() trouble {
-	start := at.got.LogStartOffset
-	switch {
-	case at.noStart != trouble{}:
-		return at.noStart
-	case start <= at.offset:
-		return at.diverged("it does not have the copy's end, offset %d in leader epoch %d", at.end, at.lastEpoch)
-	case start > at.end:
-		if err := at.log.SkipTo(start); err != nil {
-			return waiting("%v", err)
-		}
-		if at.end > 0 {
-			at.logger.Warn("the source has deleted records before they were copied; going on behind them",
-				"from", at.end, "to", start)
-		}
+	if at.lacksTopicID() {
+		return at.stopForGood("the source's topic was created again, truncated or restored: "+format, values...)
 	}
-	at.update(func(k *progress) { k.sourceStart = max(k.sourceStart, start) })
-	return trouble{}
+	return at.stopForGood("the source was truncated or restored: "+format, values...)
 }
 
 // compare checks the source's version of the copy's last batch.
@@ -167,10 +166,14 @@ func lacksRecords(v batch.View) bool { return v.RecordCount() <= v.LastOffsetDel
 
 func (at *position) appendBatches() trouble {
 	got := at.got
-	if behind, retention := at.behindTombstones(); behind {
-		return at.stopForGood("the copy was behind for longer than delete.retention.ms, which is %d, "+
-			"and the source has compacted what it lacks, so tombstones and transaction markers may be "+
-			"gone. Raise delete.retention.ms at the source if the copy needs more time", retention)
+	if t := at.checkIdentity(); t != (trouble{}) {
+		return t
+	}
+	if t := at.checkTombstones(); t != (trouble{}) {
+		return t
+	}
+	if err := at.acceptStart(); err != nil {
+		return waiting("%v", err)
 	}
 	err := at.log.AppendCopied(at.end, got.RecordBatches)
 	if err == nil && len(got.RecordBatches) == 0 && got.HighWatermark == at.offset {
@@ -180,40 +183,21 @@ func (at *position) appendBatches() trouble {
 	case errors.Is(err, logstore.ErrCopyOverlaps):
 		return at.diverged("%v", err)
 	case errors.Is(err, logstore.ErrUnsupportedMagic):
-		return stopped("%v; only format 2, of Kafka 0.11 and later, can be mirrored: delete the older "+
-			"records at the source", err)
+		return stopped("%v; only format 2, of Kafka 0.11 and later, can be mirrored: %s", err, at.oldFormatAdvice())
 	case errors.Is(err, logstore.ErrCorruptMessage), errors.Is(err, logstore.ErrInvalidRecord):
 		return stopped("the source has sent an invalid batch: %v; repair or delete it at the source", err)
 	case err != nil:
 		return waiting("%v", err)
 	}
-	at.fetched(at.sent, got.LogStartOffset, got.HighWatermark)
+	at.fetched(at.sent, got.HighWatermark)
 	return trouble{}
 }
 
-// behindTombstones reports whether the response may lack a tombstone or a marker that the copy
-// needs. The source keeps those for delete.retention.ms after they were written, which was after
-// the copy last had everything. Later, a response is still safe if nothing is missing from it, or
-// if the copy has no record that a tombstone could be about.
-func (at *position) behindTombstones() (behind bool, retentionMs int64) {
-	config := at.log.Config()
-	if at.end <= max(at.log.LogStartOffset(), at.log.Mirror().SkippedTo) {
-		at.update(func(k *progress) { k.caughtUp = at.sent })
-		return false, 0
+func (at *position) oldFormatAdvice() string {
+	const rewrite = "leave the topic out with mirror.topics.exclude and copy it with MirrorMaker 2, which changes its offsets"
+	if at.log.Config().CleanupCompact {
+		return "the topic is compacted, so old records can be the current values of their keys. Produce " +
+			"those keys again at the source and wait for its compaction, or " + rewrite
 	}
-	age := time.Since(at.caughtUp(at.log.Mirror()))
-	if !config.CleanupCompact || age.Milliseconds() <= config.DeleteRetentionMs {
-		return false, 0
-	}
-	next := at.end
-	for rest := at.got.RecordBatches; ; {
-		v, after, err := batch.Next(rest)
-		if err != nil { // the end, or something that AppendCopied reports
-			return false, 0
-		}
-		if v.BaseOffset() > next || lacksRecords(v) {
-			return true, config.DeleteRetentionMs
-		}
-		next, rest = v.LastOffset()+1, after
-	}
+	return "delete the older records at the source if nobody needs them, or " + rewrite
 }

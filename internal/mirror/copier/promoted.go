@@ -37,7 +37,6 @@ func (c *Copier) judgePromoted(partitions []*partition, source sourceMetadata) {
 func whyUnrelated(p *partition, source sourceMetadata) string {
 	m, topic := p.log.Mirror(), source.topics[p.log.Topic()]
 	theirs, exists := source.partitions[p.key()]
-	noID := checkpoint.UUIDString([16]byte{})
 	switch id := checkpoint.UUIDString(theirs.topicID); {
 	case topic == nil || topic.ErrorCode == kerr.UnknownTopicOrPartition.Code:
 		return ""
@@ -47,7 +46,7 @@ func whyUnrelated(p *partition, source sourceMetadata) string {
 		return ""
 	case m == nil:
 		return neverCopied
-	case m.SourceCluster != source.cluster, id != m.SourceTopicID && id != noID && m.SourceTopicID != noID:
+	case m.SourceCluster != source.cluster, id != m.SourceTopicID && id != noTopicID && m.SourceTopicID != noTopicID:
 		return promotedElsewhere
 	}
 	return report.NotCompared

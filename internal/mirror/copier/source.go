@@ -18,6 +18,7 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/service/clientconfig"
+	"kaas/logstore/checkpoint"
 )
 
 const (
@@ -27,6 +28,9 @@ const (
 	requestTimeout = 30 * time.Second
 	// metadataTimeout is how long a source may be silent before the status says so.
 	metadataTimeout = 10 * time.Second
+	// idleTimeout outlasts long throttle times, because each new connection costs a comparison of
+	// all last batches.
+	idleTimeout = 15 * time.Minute
 
 	// Earlier versions of Metadata create the topics that they name.
 	metadataWithoutCreation = 4
@@ -40,6 +44,9 @@ const (
 // connection identifies the newest connection to one broker of the source. No two are equal.
 type connection int64
 
+// unusedConnection is one on which nothing was compared.
+const unusedConnection connection = -2
+
 var connections atomic.Int64
 
 // source is the client of the other cluster.
@@ -51,6 +58,7 @@ type source struct {
 
 	client    *kgo.Client // set by connect
 	connected sync.Map    // node id → connection
+	throttles throttles
 }
 
 func loadSource(path string) (*source, error) {
@@ -90,10 +98,10 @@ func (s *source) options() []kgo.Opt {
 	least.SetMaxKeyVersion(int16(kmsg.Metadata), metadataWithoutCreation)
 	most.SetMaxKeyVersion(int16(kmsg.OffsetFetch), offsetFetchWithNames)
 	return append([]kgo.Opt{
-		kgo.SeedBrokers(s.seeds...), kgo.ClientID("kaas-mirror"), kgo.WithHooks(s),
+		kgo.SeedBrokers(s.seeds...), kgo.ClientID("kaas-mirror"), kgo.WithHooks(s, &s.throttles),
 		kgo.MinVersions(least), kgo.MaxVersions(most), kgo.DisableClientMetrics(),
 		kgo.BrokerMaxReadBytes(limits.MirrorResponseBytes), kgo.RequestTimeoutOverhead(requestTimeout),
-		kgo.RequestRetries(2), kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.RequestRetries(2), kgo.MetadataMinAge(100 * time.Millisecond), kgo.ConnIdleTimeout(idleTimeout),
 	}, s.file.Options(dialTimeout)...)
 }
 
@@ -141,9 +149,12 @@ func (s *source) metadata(ctx context.Context, topics []string) (sourceMetadata,
 	for i := range topics {
 		request.Topics[i].Topic = &topics[i]
 	}
-	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+	ctx, cancel := s.throttles.withTimeout(ctx, metadataTimeout)
 	defer cancel()
 	response, err := request.RequestWith(ctx, s.client)
+	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
 	if err != nil {
 		return sourceMetadata{}, err
 	}
@@ -153,6 +164,9 @@ func (s *source) metadata(ctx context.Context, topics []string) (sourceMetadata,
 // sourceMetadata is a Metadata response by topic and partition.
 type sourceMetadata struct {
 	cluster    string
+	hasBrokers bool
+	// hasTopics says that at least one of the topics exists.
+	hasTopics  bool
 	topics     map[string]*kmsg.MetadataResponseTopic
 	partitions map[topicPartition]sourcePartition
 }
@@ -164,6 +178,7 @@ type sourcePartition struct {
 
 func indexMetadata(response *kmsg.MetadataResponse) sourceMetadata {
 	m := sourceMetadata{
+		hasBrokers: len(response.Brokers) > 0,
 		topics:     map[string]*kmsg.MetadataResponseTopic{},
 		partitions: map[topicPartition]sourcePartition{},
 	}
@@ -171,16 +186,19 @@ func indexMetadata(response *kmsg.MetadataResponse) sourceMetadata {
 		m.cluster = *response.ClusterID
 	}
 	for i := range response.Topics {
-		t := &response.Topics[i]
-		if t.Topic == nil {
-			continue
-		}
-		m.topics[*t.Topic] = t
-		for _, p := range t.Partitions {
-			m.partitions[topicPartition{*t.Topic, p.Partition}] = sourcePartition{p, t.TopicID}
+		if t := response.Topics[i]; t.Topic != nil {
+			m.add(&t)
+			m.hasTopics = m.hasTopics || t.ErrorCode == 0
 		}
 	}
 	return m
+}
+
+func (m sourceMetadata) add(t *kmsg.MetadataResponseTopic) {
+	m.topics[*t.Topic] = t
+	for _, p := range t.Partitions {
+		m.partitions[topicPartition{*t.Topic, p.Partition}] = sourcePartition{p, t.TopicID}
+	}
 }
 
 type topicPartition struct {
@@ -190,11 +208,20 @@ type topicPartition struct {
 
 func (p *partition) key() topicPartition { return topicPartition{p.log.Topic(), p.log.ID()} }
 
+// listedOffset has lost only with the earliest offset of a source that is kaas.
+type listedOffset struct {
+	offset int64
+	lost   checkpoint.Lost
+}
+
 // listOffsets asks a leader for the earliest or the latest offsets. It leaves out the partitions
 // for which the leader has an error.
-func (s *source) listOffsets(ctx context.Context, node int32, routes []route, timestamp int64) (map[topicPartition]int64, error) {
+func (s *source) listOffsets(ctx context.Context, node int32, routes []route, timestamp int64) (map[topicPartition]listedOffset, error) {
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.TimeoutMillis = int32(requestTimeout.Milliseconds())
+	if timestamp == timestampEarliest {
+		request.UnknownTags.Set(checkpoint.LostTag, nil)
+	}
 	topics := map[string]int{}
 	for _, r := range routes {
 		i, listed := topics[r.log.Topic()]
@@ -211,11 +238,20 @@ func (s *source) listOffsets(ctx context.Context, node int32, routes []route, ti
 	if err != nil {
 		return nil, err
 	}
-	offsets := map[topicPartition]int64{}
+	offsets := map[topicPartition]listedOffset{}
 	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
+			listed := listedOffset{offset: p.Offset}
+			p.UnknownTags.Each(func(tag uint32, content []byte) {
+				if tag == checkpoint.LostTag {
+					listed.lost, err = checkpoint.DecodeLost(content)
+				}
+			})
+			if err != nil {
+				return nil, fmt.Errorf("the list of what %s-%d has lost: %w", t.Topic, p.Partition, err)
+			}
 			if p.ErrorCode == 0 && p.Offset >= 0 {
-				offsets[topicPartition{t.Topic, p.Partition}] = p.Offset
+				offsets[topicPartition{t.Topic, p.Partition}] = listed
 			}
 		}
 	}

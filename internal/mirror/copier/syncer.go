@@ -17,7 +17,8 @@ const maxMessages = 100
 // Each round compares the two clusters afresh, so another broker can take over at any time.
 type syncer struct {
 	*Copier
-	source *source
+	source  *source
+	catalog *catalog
 	// settings and offsets are what the last round saw at the source. Only a change between two
 	// rounds removes a setting or lowers an offset.
 	settings map[string]map[string]string
@@ -41,7 +42,9 @@ type round struct {
 	result     report.Sync
 }
 
-func newSyncer(c *Copier, s *source) *syncer { return &syncer{Copier: c, source: s} }
+func newSyncer(c *Copier, s *source) *syncer {
+	return &syncer{Copier: c, source: s, catalog: newCatalog(c, s)}
+}
 
 func (s *syncer) run(ctx context.Context) {
 	s.upstream.Store(nil) // the client file may name another source now
@@ -62,7 +65,7 @@ func (s *syncer) run(ctx context.Context) {
 
 func (s *syncer) sync(ctx context.Context) {
 	began := time.Now()
-	metadata, err := s.askSource(ctx, nil)
+	metadata, err := s.noteResponse(s.catalog.beginRound(ctx))
 	if err != nil { // the watcher reports it, and the age of the group offsets grows
 		s.o.Logger.Debug("cannot list the source's topics", "error", err)
 		return
@@ -86,9 +89,8 @@ func (s *syncer) sync(ctx context.Context) {
 	})
 }
 
-// askSource is source.metadata that notes whether the source responds.
-func (s *syncer) askSource(ctx context.Context, topics []string) (sourceMetadata, error) {
-	metadata, err := s.source.metadata(ctx, topics)
+// noteResponse passes the result of a request on, and notes whether the source responds.
+func (s *syncer) noteResponse(metadata sourceMetadata, err error) (sourceMetadata, error) {
 	if err != nil {
 		s.responsive.Store(nil)
 	} else {

@@ -123,7 +123,7 @@ func topicConfigsRequest(names []string, keys ...string) *kmsg.DescribeConfigsRe
 
 // describeTopics returns the settings that the named topics get here.
 func (s *syncer) describeTopics(ctx context.Context, r *round, names []string) map[string]map[string]string {
-	response, err := topicConfigsRequest(names).RequestWith(ctx, s.source.client)
+	response, err := topicConfigsRequest(names).RequestWith(ctx, s.catalog)
 	if err != nil {
 		r.problem(names, "cannot read the configuration of the source's topics: %s", s.source.explain(err))
 		return nil

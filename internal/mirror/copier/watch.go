@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -39,6 +38,9 @@ type watcher struct {
 	started sync.WaitGroup
 	// idsAreHigh is set once checkProducerIDs has passed.
 	idsAreHigh bool
+	// described is the result of describe, which counts its rounds.
+	described sourceMetadata
+	rounds    int
 
 	routesMu sync.Mutex
 	// routes has an entry for each running fetcher, by the source's node id.
@@ -126,13 +128,7 @@ func (w *watcher) round(ctx context.Context) (problem string) {
 	refusal := w.checkProducerIDs(ctx, partitions)
 	w.summarize(func(r *report.Report) { r.Refusal = refusal })
 
-	names := []string{}
-	for _, p := range partitions {
-		if w.selects(p.log.Topic()) {
-			names = append(names, p.log.Topic())
-		}
-	}
-	described, err := w.source.metadata(ctx, slices.Compact(names))
+	described, err := w.describe(ctx, partitions)
 	if err != nil {
 		return fmt.Sprintf("cannot use the source %s: %s", w.source.address, w.source.explain(err))
 	}
@@ -175,18 +171,23 @@ func (w *watcher) locate(p *partition, source sourceMetadata) (sourcePartition, 
 	switch {
 	case !w.selects(p.log.Topic()):
 		// Otherwise, whoever may create a topic here could read any of the source's.
-		t = stopped("the topic does not match mirror.topics; change that, delete the topic, or promote it")
+		t = stopped("the topic does not match mirror.topics, or matches mirror.topics.exclude; " +
+			"change that, delete the topic, or promote it")
 	case m != nil && m.SourceCluster != source.cluster:
 		t = stopped("it was copied from the cluster %q, but the source is now %q; "+
 			"correct bootstrap.servers in mirror.source.config, or %s",
 			m.SourceCluster, source.cluster, checkpoint.StoppedCopyAdvice)
 	case topic == nil || topic.ErrorCode == kerr.UnknownTopicOrPartition.Code:
+		p.noteGone(source)
 		t = stopped("the source has no such topic; delete it here, or keep it with kaas mirror promote --force")
 	case topic.ErrorCode == kerr.TopicAuthorizationFailed.Code:
 		t = stopped("%s", missingACL(kerr.TopicAuthorizationFailed, "Read", "topic"))
 	case topic.ErrorCode != 0:
 		t = waiting("the source cannot describe the topic: %s", describeCode(topic.ErrorCode, nil))
-	case m != nil && m.SourceTopicID != checkpoint.UUIDString(topic.TopicID):
+	case m != nil && !p.lacksTopicID() && topic.TopicID == [16]byte{}:
+		t = waiting("the source names no id for the topic, which had the id %s; if this lasts, %s",
+			m.SourceTopicID, checkpoint.StoppedCopyAdvice)
+	case m != nil && !p.lacksTopicID() && m.SourceTopicID != checkpoint.UUIDString(topic.TopicID):
 		t = stopped("the source's topic was created again: its id is %s, and was %s; %s",
 			checkpoint.UUIDString(topic.TopicID), m.SourceTopicID, checkpoint.StoppedCopyAdvice)
 	case !exists:
@@ -198,6 +199,10 @@ func (w *watcher) locate(p *partition, source sourceMetadata) (sourcePartition, 
 		// A deposed leader would look like a truncated source, so it is not asked.
 		t = waiting("the source names a leader of epoch %d, but epoch %d was copied; if this lasts, "+
 			"the source was set back: %s", found.LeaderEpoch, p.log.RecordEpoch(), checkpoint.StoppedCopyAdvice)
+		if p.lacksTopicID() {
+			t = stopped("the source's topic was created again or set back: its leader epoch is %d, and "+
+				"epoch %d was copied; %s", found.LeaderEpoch, p.log.RecordEpoch(), checkpoint.StoppedCopyAdvice)
+		}
 	}
 	return found, t
 }
@@ -264,7 +269,7 @@ func (w *watcher) watchPromoted(ctx context.Context, routes map[int32][]route) {
 			}
 			for _, r := range assigned {
 				if end, listed := ends[r.key()]; listed {
-					r.update(func(k *progress) { k.sourceEnd, k.contact = end, time.Now() })
+					r.update(func(k *progress) { k.sourceEnd, k.contact = end.offset, time.Now() })
 				}
 			}
 		})

@@ -10,6 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// FreshKey, named beside Key, has the broker read all topics and configuration of its source in the
+// next rounds, also if there are many. It has no value.
+const FreshKey = "mirror.status.fresh"
+
 // MinVersion is the first version of DescribeConfigs whose strings can hold a report.
 const MinVersion = 4
 
@@ -24,6 +28,13 @@ func Request(broker int32) *kmsg.DescribeConfigsRequest {
 	resource.ConfigNames = []string{Key}
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	request.Resources = append(request.Resources, resource)
+	return request
+}
+
+// FreshRequest is Request with FreshKey.
+func FreshRequest(broker int32) *kmsg.DescribeConfigsRequest {
+	request := Request(broker)
+	request.Resources[0].ConfigNames = []string{Key, FreshKey}
 	return request
 }
 

@@ -221,7 +221,11 @@ func (s *Session) readReports(ctx context.Context, brokers []int32, v *mirrorVie
 }
 
 func (s *Session) mirrorReport(ctx context.Context, broker int32) (*report.Report, error) {
-	response, err := report.Request(broker).RequestWith(ctx, s.client.Broker(int(broker)))
+	request := report.Request(broker)
+	if s.promoting {
+		request = report.FreshRequest(broker)
+	}
+	response, err := request.RequestWith(ctx, s.client.Broker(int(broker)))
 	if err != nil {
 		return nil, err
 	}

@@ -40,6 +40,7 @@ type promotion struct {
 // The waits before and after the change each get the whole timeout, so that the change does not
 // begin with no time left.
 func (s *Session) PromoteMirror(ctx context.Context, topics []string, force bool) error {
+	s.promoting = true
 	return (&promotion{Session: s, cluster: s, topics: distinct(topics), force: force}).run(ctx)
 }
 

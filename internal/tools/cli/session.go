@@ -53,6 +53,8 @@ type Session struct {
 	client        *kgo.Client
 	admin         *kadm.Client
 	connections   *connectionWatch
+	// promoting has the brokers look at all of their source while they are asked for reports.
+	promoting bool
 }
 
 // connectionWatch remembers why a broker cannot be reached. franz-go retries until the deadline and

@@ -1,0 +1,173 @@
+package copier
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/codec/batch"
+	"kaas/logstore"
+	"kaas/logstore/checkpoint"
+)
+
+// A fetch response does not say why the source's log start has moved. If the source has lost the
+// records, the copy may be the only one. So no start is followed before ListOffsets has been asked,
+// in which a source that is kaas lists its losses.
+
+// knownStart is what the source has said about one of its log starts.
+type knownStart struct {
+	offset  int64
+	lost    checkpoint.Lost
+	askedOn connection
+	askedAt time.Time
+}
+
+// findLogStarts fills position.start, or position.doubt. OFFSET_OUT_OF_RANGE does not say at which
+// end. Either case has lasting effects, and ListOffsets names topics without their ids. So it then
+// checks that the source is still the same.
+func (f *fetcher) findLogStarts(ctx context.Context, positions []*position, on connection) {
+	var asked []*position
+	var outside []string
+	for _, at := range positions {
+		if at.hasError(kerr.OffsetOutOfRange) {
+			asked, outside = append(asked, at), append(outside, at.log.Topic())
+		} else if at.succeeded() && at.last == nil && !f.knowsStart(at, on) {
+			asked = append(asked, at)
+		}
+	}
+	if len(asked) == 0 {
+		return
+	}
+	var described sourceMetadata
+	starts, err := f.source.listOffsets(ctx, f.node, routesAt(asked), timestampEarliest)
+	if err == nil && len(outside) > 0 {
+		slices.Sort(outside)
+		described, err = f.source.metadata(ctx, slices.Compact(outside))
+	}
+	for _, at := range asked {
+		start, listed := starts[at.key()]
+		switch {
+		case err != nil:
+			at.doubt = f.source.explainBroker(f.node, err)
+		case !listed:
+			at.doubt = waiting("the source does not tell its log start")
+		case at.hasError(kerr.OffsetOutOfRange):
+			at.got.LogStartOffset = start.offset
+			_, at.doubt = f.locate(at.partition, described)
+		}
+		at.start = &knownStart{min(start.offset, at.got.LogStartOffset), start.lost, on, time.Now()}
+	}
+}
+
+// knowsStart is false on a new connection, because the source finds its losses when it starts. While
+// records are kept it expires, because a DeleteRecords for them need not move the log start.
+func (f *fetcher) knowsStart(at *position, on connection) bool {
+	k := at.progress()
+	return k.start != nil && k.start.offset == at.got.LogStartOffset && k.start.askedOn == on &&
+		(k.kept == "" || time.Since(k.start.askedAt) < f.syncInterval)
+}
+
+// acceptStart decides how far the copy follows position.start. Caller: work.
+func (at *position) acceptStart() error {
+	if at.start == nil {
+		return nil
+	}
+	start, lost, keptAt := at.start.offset, at.start.lost, at.log.Mirror().KeptAt
+	if start == keptAt { // the source may have lost its note, or been downgraded
+		lost.Ranges = append(slices.Clone(lost.Ranges), checkpoint.LostRange{To: start})
+	}
+	deletedTo, kept := start, ""
+	for _, r := range lost.Wanted(start) {
+		from, to := max(r.From, at.log.LogStartOffset()), min(r.To, at.end)
+		has, err := hasRecords(at.log, from, to)
+		if err != nil {
+			return err
+		}
+		if has && (kept == "" || from < start && deletedTo == start) {
+			deletedTo = min(start, from)
+			kept = fmt.Sprintf("the source has lost the offsets %d to %d, and their records are kept "+
+				"here; read them here or promote the topic, or give them up by deleting the source's "+
+				"records before offset %d", from, to-1, r.To)
+		}
+	}
+	keptAt = 0
+	if deletedTo < start {
+		keptAt = start
+	}
+	if err := at.log.NoteKept(keptAt); err != nil {
+		return err
+	}
+	at.update(func(k *progress) {
+		if kept != "" && kept != k.kept {
+			at.logger.Error("the source has lost records", "problem", kept)
+		}
+		k.start, k.kept = at.start, kept
+		k.sourceStart, k.deletedTo = start, deletedTo
+	})
+	return nil
+}
+
+// hasRecords reports whether the offsets [from, to) may have more than fillers and markers.
+func hasRecords(log *logstore.Partition, from, to int64) (has bool, err error) {
+	if from < to && log.IsRemote(from) {
+		return true, nil
+	}
+	for from < to {
+		header, err := headerAt(log, from)
+		if header == nil || header.BaseOffset() >= to {
+			return false, err
+		}
+		if header.RecordCount() > 0 && !header.IsControl() {
+			return true, nil
+		}
+		from = header.LastOffset() + 1
+	}
+	return false, nil
+}
+
+// headerAt returns the header of the first batch that ends at or behind the offset, or nil.
+func headerAt(log *logstore.Partition, offset int64) (found batch.View, err error) {
+	s, err := log.Read(offset, batch.HeaderBytes, true, logstore.ReadLogEnd)
+	if err != nil || s.Len == 0 {
+		return nil, err
+	}
+	defer s.Release()
+	err = log.EachHeader(&s, false, func(header batch.View) bool {
+		if header.LastOffset() >= offset {
+			found = slices.Clone(header[:batch.HeaderBytes])
+		}
+		return found == nil
+	})
+	return found, err
+}
+
+func (at *position) outOfRange() trouble {
+	start := at.got.LogStartOffset
+	if start <= at.offset {
+		return at.diverged("it does not have the copy's end, offset %d in leader epoch %d", at.end, at.lastEpoch)
+	}
+	if at.progress().topicWasGone {
+		return at.recreated()
+	}
+	if err := at.acceptStart(); err != nil {
+		return waiting("%v", err)
+	}
+	if start <= at.end {
+		return trouble{}
+	}
+	if k := at.progress(); k.deletedTo < start {
+		return stopped("%s. Until then nothing more is copied, because the offsets %d to %d are in "+
+			"neither cluster", k.kept, at.end, start-1)
+	}
+	if err := at.log.SkipTo(start); err != nil {
+		return waiting("%v", err)
+	}
+	if at.end > 0 {
+		at.logger.Warn("the source has deleted records before they were copied; going on behind them",
+			"from", at.end, "to", start)
+	}
+	return trouble{}
+}
