@@ -11,6 +11,7 @@ import (
 
 	"kaas/internal/mirror/report"
 	"kaas/internal/testkit/testutil"
+	"kaas/meta"
 )
 
 func (b *broker) mustDelete(topic string) {
@@ -88,6 +89,22 @@ func TestDeclaredCopyKeepsItsOwnID(t *testing.T) {
 	p.copy.awaitOwnIDWarning("t")
 	if p.copy.describe("t").TopicID != id {
 		t.Error("the id has changed")
+	}
+}
+
+func TestManifestCanNameTheSourcesID(t *testing.T) {
+	p := newPair(t)
+	p.source.create("t", 1)
+	p.source.produce("t", 0, "a")
+	empty := startBroker(t)
+	must(t, empty.Close())
+	manifest := fmt.Sprintf("apiVersion: %s\nkind: KafkaTopic\nmetadata:\n  name: t\nspec:\n  config:\n"+
+		"    mirror.state: following\nstatus:\n  topicId: %q\n", meta.APIVersion, meta.UUID(p.source.describe("t").TopicID))
+	must(t, os.WriteFile(filepath.Join(empty.dir, "resources", "t.yaml"), []byte(manifest), 0o644))
+	p.copy = startBrokerIn(t, empty.dir, p.mirrorSettings()...)
+	p.awaitEqual("t", 0)
+	if r := p.copy.awaitSync(); !p.hasSourceID("t") || len(r.Sync.Problems)+len(r.Sync.Warnings) > 0 {
+		t.Errorf("report: %+v", r.Sync)
 	}
 }
 
