@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -110,7 +111,24 @@ func (b *Broker) offsetForLeaderEpoch(topic string, asked *kmsg.OffsetForLeaderE
 	if replicaID < 0 && answer.EndOffset > state.log.HighWatermark() {
 		answer.EndOffset = state.log.HighWatermark()
 	}
+	if end, beyond := endAtSource(state.log, asked.LeaderEpoch); beyond {
+		answer.LeaderEpoch, answer.EndOffset = asked.LeaderEpoch, end
+	}
 	return answer, true
+}
+
+// endAtSource reports whether the epoch may go on at the source of a copy, and how far. A consumer
+// that has read further must wait for the copy, and would take its end for a truncation. The
+// promotion begins a new epoch, so the consumer then asks again.
+func endAtSource(log *logstore.Partition, epoch int32) (end int64, beyond bool) {
+	if !log.ReadOnly() || epoch < 0 || epoch < log.RecordEpoch() {
+		return 0, false
+	}
+	end, known := log.SourceEnd()
+	if !known {
+		return math.MaxInt64, true
+	}
+	return end, end > log.HighWatermark()
 }
 
 // endOffsetForEpoch is the largest epoch at or below the given one with its end,

@@ -24,6 +24,7 @@ func TestOffsetInACopiedGapIsNoTruncation(t *testing.T) {
 		testutil.Must(t, log.AppendCopied(log.LogEndOffset(), v))
 	}
 	testutil.Await(t, "the copy is committed", func() bool { return log.HighWatermark() == 11 })
+	log.NoteSourceEnd(11)
 
 	check := func() {
 		t.Helper()

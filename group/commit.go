@@ -36,7 +36,7 @@ func (m *Machine) OffsetCommit(t *coord.Turn, req *kmsg.OffsetCommitRequest, don
 		}
 	}
 	if len(b.records) > 0 {
-		if err := t.Emit(b.records...); err != nil {
+		if err := t.Emit(b.withMarks()...); err != nil {
 			done(CommitResponse(req, codeInvalidCommitSize))
 			return
 		}
@@ -60,7 +60,7 @@ func (m *Machine) commitWithoutGroup(id string, generation int32, namesUnknownGr
 	case generation < 0:
 		return 0 // a consumer that assigns by hand; its first commit makes the group
 	case namesUnknownGroup:
-		return codeGroupIDNotFound
+		return m.unknownGroupCode(id)
 	}
 	return codeIllegalGeneration
 }
@@ -70,6 +70,26 @@ type commitBatch struct {
 	group   string
 	records []coord.Record
 	room    int
+	marked  []markedValue
+}
+
+// markedValue is the value of records[index] with its mark.
+type markedValue struct {
+	index int
+	value []byte
+}
+
+// withMarks returns the records with as many marks as fit, so that mirroring makes no commit too large.
+func (b *commitBatch) withMarks() []coord.Record {
+	for _, marked := range b.marked {
+		record := &b.records[marked.index]
+		b.room -= len(marked.value) - len(record.Value)
+		if b.room < 0 {
+			break
+		}
+		record.Value = marked.value
+	}
+	return b.records
 }
 
 // addOffset returns the error code for the partition.
@@ -81,6 +101,10 @@ func (m *Machine) addOffset(b *commitBatch, topic string, partition int32, o off
 		o.metadata = orEmpty(metadata)
 		b.records = append(b.records, offsetRecord(b.group, topic, partition, &o))
 		b.room -= b.records[len(b.records)-1].Bytes()
+		o.mark = m.clientMark(b.group, topic, partition, o.topicID)
+		if o.mark != nil {
+			b.marked = append(b.marked, markedValue{len(b.records) - 1, offsetRecord(b.group, topic, partition, &o).Value})
+		}
 	}
 	return 0
 }

@@ -45,6 +45,9 @@ type Config struct {
 
 	Streams StreamsConfig
 
+	// Mirrors says that the broker has a mirror.source.config.
+	Mirrors bool
+
 	// MaxGroups and MaxMembers bound all machines that share Counters together. 0: no bound.
 	MaxGroups, MaxMembers int64
 

@@ -138,7 +138,7 @@ func (m *Machine) groupForConsumer(t *coord.Turn, req *kmsg.ConsumerGroupHeartbe
 	id, joins := req.Group, req.MemberEpoch == epochJoin
 	g := m.groups[id]
 	if g == nil && !joins {
-		return nil, refuse(codeGroupIDNotFound, "group "+id+" does not exist")
+		return nil, refuse(m.unknownGroupCode(id), "group "+id+" does not exist")
 	}
 	if g == nil {
 		if err := m.admitMember(id); err != nil {
@@ -160,7 +160,7 @@ func (m *Machine) groupForConsumer(t *coord.Turn, req *kmsg.ConsumerGroupHeartbe
 			return m.leaveClassic(t, typed, req)
 		}
 	}
-	return nil, refuse(codeGroupIDNotFound, "group "+id+" is not a consumer group")
+	return nil, refuse(m.unknownGroupCode(id), "group "+id+" is not a consumer group")
 }
 
 var consumerGroupFull = refuse(codeGroupMaxSizeReached, "the group has as many members as group.consumer.max.size allows")
@@ -371,7 +371,7 @@ func (m *Machine) fence(t *coord.Turn, c *consumerGroup, out ...*consumerMember)
 func (m *Machine) consumerLeave(t *coord.Turn, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, *refusal) {
 	c, ok := lookup[*consumerGroup](m, req.Group)
 	if !ok {
-		return nil, refuse(codeGroupIDNotFound, "group "+req.Group+" is not a consumer group")
+		return nil, refuse(m.unknownGroupCode(req.Group), "group "+req.Group+" is not a consumer group")
 	}
 	mem, fenced := c.named(req.MemberID, req.InstanceID)
 	if fenced {

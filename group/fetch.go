@@ -25,17 +25,29 @@ func (m *Machine) OffsetFetch(t *coord.Turn, req *kmsg.OffsetFetchRequestGroup, 
 			topic := kmsg.OffsetFetchResponseGroupTopic{Topic: name}
 			for _, partition := range g.offsets.partitions(name) {
 				o, _ := g.offsets.get(name, partition)
+				if o.kept() {
+					continue
+				}
 				topic.TopicID = o.topicID
 				topic.Partitions = append(topic.Partitions, g.fetchOne(name, o.topicID, partition, requireStable))
 			}
-			r.Topics = append(r.Topics, topic)
+			if len(topic.Partitions) > 0 {
+				r.Topics = append(r.Topics, topic)
+			}
 		}
 	}
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: asked.Topic, TopicID: asked.TopicID}
 		for _, partition := range asked.Partitions {
-			topic.Partitions = append(topic.Partitions, g.fetchOne(asked.Topic, asked.TopicID, partition, requireStable))
+			p := g.fetchOne(asked.Topic, asked.TopicID, partition, requireStable)
+			if m.awaitsMirror(g, asked.Topic, asked.TopicID, partition) {
+				p.ErrorCode = codeUnstableOffset
+				if !requireStable { // such a client may not know that code
+					r.ErrorCode = ErrorCode(coord.ErrLoading)
+				}
+			}
+			topic.Partitions = append(topic.Partitions, p)
 		}
 		r.Topics = append(r.Topics, topic)
 	}
@@ -55,7 +67,7 @@ func (g *group) fetchOne(topic string, topicID [16]byte, partition int32, requir
 		p.ErrorCode = codeUnstableOffset
 		return p
 	}
-	if o, ok := g.offsets.get(topic, partition); ok && sameTopic(o.topicID, topicID) {
+	if o, ok := g.offsets.get(topic, partition); ok && sameTopic(o.topicID, topicID) && !o.kept() {
 		p.Offset, p.LeaderEpoch, p.Metadata = o.offset, o.leaderEpoch, kmsg.StringPtr(o.metadata)
 	}
 	return p

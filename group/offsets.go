@@ -3,6 +3,8 @@ package group
 import (
 	"maps"
 	"slices"
+
+	"kaas/internal/base/offsetmark"
 )
 
 const (
@@ -20,6 +22,8 @@ type offset struct {
 	expireMs    int64    // -1: by offsets.retention.minutes; else given by OffsetCommit v2–v4
 	topicID     [16]byte // zero: committed before topic ids were recorded
 	order       int64    // rises with each offset record, live and at load: of two, the later one wins
+	// mark is immutable, and nil unless the topic is or was a copy.
+	mark *offsetmark.Mark
 }
 
 // offsets are the committed offsets of one group. Changed by Replay only.

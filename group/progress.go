@@ -38,7 +38,7 @@ func (m *Machine) Progress() []Progress {
 		p.Offsets = make([]PartitionOffset, 0, count)
 		for topic, partitions := range g.offsets.topics {
 			for partition, o := range partitions {
-				if o.offset >= 0 {
+				if o.offset >= 0 && !o.kept() {
 					p.Offsets = append(p.Offsets, PartitionOffset{Topic: topic, TopicID: o.topicID, Partition: partition, Offset: o.offset})
 				}
 			}

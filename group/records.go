@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"kaas/coord"
+	"kaas/internal/base/offsetmark"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -40,7 +41,9 @@ func offsetRecord(group, topic string, partition int32, o *offset) coord.Record 
 		Version: offsetCommitValue, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
 		CommitTimestamp: o.commitMs, ExpireTimestamp: o.expireMs, TopicID: o.topicID,
 	}
-	if o.expireMs != noExpiry {
+	if o.mark != nil {
+		offsetmark.Field{Mark: *o.mark, ExpireMs: o.expireMs}.AddTo(&value.UnknownTags)
+	} else if o.expireMs != noExpiry {
 		value.Version = offsetCommitValueWithExpiry
 	}
 	return coord.Record{Key: offsetKey(group, topic, partition), Value: value.AppendTo(make([]byte, 0, 64+len(o.metadata)))}
@@ -92,6 +95,9 @@ func decodeOffset(value []byte) (offset, error) {
 	}
 	if v.Version == offsetCommitValueWithExpiry {
 		o.expireMs = v.ExpireTimestamp
+	}
+	if field, found := offsetmark.Read(&v.UnknownTags); found {
+		o.mark, o.expireMs = new(field.Mark), field.ExpireMs
 	}
 	return o, nil
 }

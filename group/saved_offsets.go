@@ -45,6 +45,9 @@ func (m *Machine) RestoreOffsets(t *coord.Turn, topic string, id meta.UUID, save
 			}
 		}
 		o := offset{offset: s.Offset, leaderEpoch: s.LeaderEpoch, metadata: s.Metadata, commitMs: t.WallMs, expireMs: noExpiry, topicID: id}
+		if before, _ := m.offsetOf(s.Group, topic, s.Partition); before.kept() && before.offset == s.Offset {
+			o.mark = before.mark // the trash does not store marks
+		}
 		if err := t.Emit(offsetRecord(s.Group, topic, s.Partition, &o)); err != nil {
 			done(fmt.Errorf("offset of group %q: %w", s.Group, err))
 			return

@@ -63,6 +63,9 @@ func (m *Machine) admitShare(req *kmsg.ShareGroupHeartbeatRequest) (*shareGroup,
 	epoch := req.MemberEpoch
 	s, err := m.findShare(req.GroupID, epoch == epochJoin)
 	if err != nil {
+		if epoch != epochJoin {
+			err = refuse(m.unknownGroupCode(req.GroupID), err.message)
+		}
 		return nil, nil, err
 	}
 	mem := s.members[req.MemberID]

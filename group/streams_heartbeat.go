@@ -122,7 +122,7 @@ func (m *Machine) groupForStreams(r *streamsRequest) (*streamsGroup, *refusal) {
 	case isClassic:
 		return nil, refuse(codeGroupIDNotFound, "group "+r.Group+" is a classic group with members; stop them all, and wait until their sessions have ended")
 	}
-	return nil, refuse(codeGroupIDNotFound, *m.notOfType(r.Group, typeStreams))
+	return nil, refuse(m.unknownGroupCode(r.Group), *m.notOfType(r.Group, typeStreams))
 }
 
 // sender returns the member that a heartbeat continues: itself, the static member that it replaces,

@@ -118,7 +118,7 @@ func (m *Machine) expired(t *coord.Turn, g *group, topic string, partition int32
 func (m *Machine) TopicsDeleted(t *coord.Turn, topics map[string][16]byte) {
 	m.begin(t, func(_ *coord.Turn, g *group) []coord.Record {
 		names := slices.DeleteFunc(g.offsets.topicNames(), func(name string) bool { _, deleted := topics[name]; return !deleted })
-		tombstones := g.offsetTombstones(names, func(topic string, _ int32, o offset) bool { return sameTopic(o.topicID, topics[topic]) })
+		tombstones := m.endOffsets(g, names, func(topic string, id [16]byte) bool { return sameTopic(id, topics[topic]) })
 		// What an open transaction has for such a topic must not count when it commits.
 		for _, p := range g.offsets.pendingOnly() {
 			if id, deleted := topics[p.topic]; deleted && sameTopic(g.offsets.pendingID(p), id) {
@@ -146,7 +146,7 @@ func (m *Machine) DropDeletedTopics(t *coord.Turn, deleted func(id [16]byte) boo
 
 func (m *Machine) dropOffsets(t *coord.Turn, drop func(topic string, id [16]byte) bool) {
 	m.begin(t, func(_ *coord.Turn, g *group) []coord.Record {
-		tombstones := g.offsetTombstones(g.offsets.topicNames(), func(topic string, _ int32, o offset) bool { return drop(topic, o.topicID) })
+		tombstones := m.endOffsets(g, g.offsets.topicNames(), drop)
 		return append(tombstones, g.dropShareTopics(drop)...)
 	})
 }

@@ -134,7 +134,7 @@ func (m *Machine) TxnOffsetCommit(t *coord.Turn, req *kmsg.TxnOffsetCommitReques
 		}
 	}
 	if len(b.records) > 0 {
-		switch err := t.EmitInTransaction(req.ProducerID, req.ProducerEpoch, b.records...); {
+		switch err := t.EmitInTransaction(req.ProducerID, req.ProducerEpoch, b.withMarks()...); {
 		case errors.Is(err, coord.ErrProducerFenced):
 			done(TxnCommitResponse(req, kerr.InvalidProducerEpoch.Code))
 			return

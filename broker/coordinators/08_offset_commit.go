@@ -10,6 +10,7 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/group"
+	"kaas/internal/base/offsetmark"
 	"kaas/meta"
 )
 
@@ -56,9 +57,13 @@ func (c *Coordinators) offsetCommit(r *codec.Request) {
 		r.Respond(response)
 		return
 	}
+	commit := (*group.Machine).OffsetCommit
+	if r.Session.Principal == offsetmark.Principal {
+		commit = (*group.Machine).CommitForMirror
+	}
 	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
-			m.OffsetCommit(t, valid, func(done *kmsg.OffsetCommitResponse) {
+			commit(m, t, valid, func(done *kmsg.OffsetCommitResponse) {
 				next := 0
 				for i := range done.Topics {
 					for j := range done.Topics[i].Partitions {

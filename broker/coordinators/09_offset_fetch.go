@@ -8,6 +8,7 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/group"
+	"kaas/internal/base/offsetmark"
 )
 
 // OffsetFetch (key 9), v1 to v10. Kafka: KafkaApis.handleOffsetFetchRequest,
@@ -97,6 +98,12 @@ func offsetFetchResponse(version int16, groups []kmsg.OffsetFetchResponseGroup) 
 func (c *Coordinators) fetchOffsets(r *codec.Request, asked *kmsg.OffsetFetchRequestGroup, version int16, requireStable bool, done func(*kmsg.OffsetFetchResponseGroup)) {
 	if !c.groupAllowed(r, auth.OperationDescribe, asked.Group) {
 		done(c.fetchFailed(asked, version, kerr.GroupAuthorizationFailed.Code))
+		return
+	}
+	if _, marks := offsetmark.Read(&asked.UnknownTags); marks && r.Session.Principal == offsetmark.Principal {
+		c.submitRead(r, asked.Group,
+			func(m *group.Machine, t *coord.Turn) { m.FetchForMirror(t, asked.Group, c.topicIDOf, done) },
+			func(code int16) { done(c.fetchFailed(asked, version, code)) })
 		return
 	}
 	if asked.Topics == nil {

@@ -42,6 +42,7 @@ func (c *Coordinators) groupMachines() func(shard int32) *group.Machine {
 		MaxGroups:                    int64(c.config.GroupCoordinatorMaxGroups), MaxMembers: int64(c.config.GroupCoordinatorMaxMembers),
 		NewMemberSuffix: newMemberSuffix, Counters: &c.counters.groups, Logger: c.logger.With("room", "group"),
 	}
+	machine.Mirrors = c.config.MirrorSourceConfig != ""
 	machine.Streams = c.streamsConfig()
 	return func(int32) *group.Machine { return group.NewMachine(machine) }
 }

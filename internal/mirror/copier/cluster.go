@@ -20,6 +20,7 @@ var versions = map[kmsg.Key]int16{
 	kmsg.FindCoordinator:         4,
 	kmsg.ListGroups:              5,
 	kmsg.OffsetFetch:             8,
+	kmsg.Fetch:                   12,
 	kmsg.OffsetCommit:            8,
 	kmsg.ConsumerGroupHeartbeat:  1,
 	kmsg.ListTransactions:        0,

@@ -112,6 +112,7 @@ func New(o Options) (*Copier, error) {
 		wakeWatcher:  make(chan struct{}, 1),
 		summary:      report.Report{Broker: o.Config.NodeID},
 	}
+	o.Cluster.Local = c.withBatchHeaders(o.Cluster.Local)
 	if o.Config.MirrorSourceConfig == "" {
 		return c, nil
 	}

@@ -3,19 +3,16 @@ package copier
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/parallel"
+	"kaas/internal/base/offsetmark"
 	"kaas/internal/mirror/report"
 	"kaas/logstore/checkpoint"
-	"kaas/meta"
 	"kaas/meta/config"
 )
 
@@ -26,58 +23,129 @@ type committed struct {
 	metadata string
 }
 
-// group is one of the source's groups in one round.
+// stored is an offset in this cluster, or a change of one.
+type stored struct {
+	committed
+	offsetmark.Field
+}
+
+// group is a group of either cluster in one round.
 type group struct {
 	name string
-	kind string // its type at the source, which is "" before Kafka 3.8
-	// theirs are its offsets at the source, in partitions that follow. ours are those here.
-	theirs, ours map[topicPartition]committed
-	coordinator  int32
-	err          error
+	err  error
+
+	kind     string // its type at the source, which is "" before Kafka 3.8
+	unlisted bool   // the source has not listed it
+	damaged  bool   // the source has lost records of its coordinator
+	// theirs are its offsets at the source, in partitions that follow. Nil: they are not known.
+	theirs map[topicPartition]committed
+
+	coordinator int32
+	here        *kmsg.ListGroupsResponseGroup // nil: this cluster does not have it
+	ours        map[topicPartition]stored     // nil: they are not known
+	marks       bool                          // its coordinator's release stores marks
+	hadMembers  bool
+
+	changes map[topicPartition]stored
+	moved   bool // its members here keep the source's offsets from being copied
+}
+
+func (g *group) hasMembers() bool {
+	return g.here != nil && !strings.EqualFold(g.here.GroupState, "Empty")
+}
+
+// change notes what is to be committed.
+func (g *group) change(key topicPartition, action offsetmark.Action, c committed, mark offsetmark.Mark) {
+	if g.changes == nil {
+		g.changes = map[topicPartition]stored{}
+	}
+	g.changes[key] = stored{c, offsetmark.Field{Mark: mark, Action: action, Revision: g.ours[key].Revision}}
 }
 
 // copyGroups returns an error unless every group's offsets are copied, or the group has moved.
 func (s *syncer) copyGroups(ctx context.Context, r *round) error {
-	if s.o.Config.MirrorGroups == "" {
+	copies := s.o.Config.MirrorGroups != ""
+	if len(r.partitions) == 0 && !copies {
 		return nil
 	}
-	if !r.anyFollows() {
+	if len(r.partitions) == 0 {
 		return r.reportErr
 	}
 	// A broker that fails to list its groups does not hold up those of the others.
-	all, listErr := s.listSourceGroups(ctx)
-	s.fetchSourceOffsets(ctx, all)
-	var groups []*group
-	for _, g := range all {
-		s.keepFollowing(r, g)
-		if len(g.theirs) > 0 {
-			groups = append(groups, g)
-		}
+	groups, ownErr := s.listOwnGroups(ctx)
+	s.settleKeptOffsets(ctx, r, groups)
+	var sourceErr error
+	if copies && r.anyFollows() {
+		groups, sourceErr = s.followSource(ctx, r, groups)
 	}
-	r.result.Groups = len(groups)
-
-	here, err := s.findOwnGroups(ctx, groups)
-	if err != nil {
-		return err
-	}
-	moved := make([]bool, len(groups))
-	committing := parallel.NewGroup(workers)
-	for i, g := range groups {
-		committing.Go(func() {
-			var err error
-			moved[i], err = s.copyGroup(ctx, r, g, here[g.name])
-			g.err = cmp.Or(err, g.err)
-		})
-	}
-	committing.Wait()
-	for i, g := range groups {
-		if moved[i] {
+	s.describeOffsets(ctx, r, groups)
+	s.commitChanges(ctx, groups)
+	for _, g := range groups {
+		if g.moved {
 			r.warn("group %q has members here, so its newer offsets at the source are not copied; "+
 				"stop its consumers there", g.name)
 		}
 	}
-	s.remember(all, listErr == nil)
-	return cmp.Or(listErr, r.reportErr, firstFailure(all))
+	s.remember(groups, sourceErr == nil)
+	return cmp.Or(sourceErr, r.reportErr, ownErr, firstFailure(groups))
+}
+
+// followSource adds the source's groups to this cluster's, and notes the changes that they need.
+func (s *syncer) followSource(ctx context.Context, r *round, groups []*group) ([]*group, error) {
+	asked, listErr := s.listSourceGroups(ctx)
+	onlyHere := map[string]*group{}
+	for _, g := range groups {
+		onlyHere[g.name] = g
+	}
+	for i, g := range asked {
+		if own := onlyHere[g.name]; own != nil {
+			own.kind, asked[i] = g.kind, own
+			delete(onlyHere, g.name)
+		} else {
+			groups = append(groups, g)
+		}
+	}
+	// A list also lacks what the login may not see, so only the group's coordinator can tell
+	// that it was deleted.
+	for _, g := range onlyHere {
+		if s.groups.MatchString(g.name) && len(g.ours) > 0 && g.onlyCopied() {
+			g.unlisted = true
+			asked = append(asked, g)
+		}
+	}
+	s.fetchSourceOffsets(ctx, r, asked)
+	if err := s.confirmDeletions(ctx, r, asked); err != nil {
+		return groups, err
+	}
+	var added []*group
+	for _, g := range asked {
+		s.keepFollowing(r, g)
+		if len(g.theirs) == 0 {
+			continue
+		}
+		r.result.Groups++
+		if g.here == nil {
+			added = append(added, g)
+		}
+	}
+	findErr := s.findOwnGroups(ctx, added)
+	for _, g := range asked {
+		if g.theirs != nil && g.ours != nil {
+			s.follow(r, g)
+		}
+	}
+	return groups, cmp.Or(listErr, findErr)
+}
+
+// sameTopic reports whether a partition here is a copy of the one that the source has now.
+func (r *round) sameTopic(key topicPartition) bool {
+	theirs, exists := r.source.partitions[key]
+	p := r.partitions[key]
+	return exists && p != nil && p.SourceTopicID == checkpoint.UUIDString(theirs.topicID)
+}
+
+func (r *round) follows(key topicPartition) bool {
+	return r.sameTopic(key) && r.partitions[key].State == report.Following
 }
 
 func (r *round) anyFollows() bool {
@@ -97,7 +165,7 @@ func (s *syncer) remember(groups []*group, complete bool) {
 	}
 	for _, g := range groups {
 		next[g.name] = g.theirs
-		if g.err != nil {
+		if g.err != nil || !complete {
 			next[g.name] = s.offsets[g.name]
 		}
 	}
@@ -122,7 +190,7 @@ func (s *syncer) keepFollowing(r *round, g *group) {
 	maps.DeleteFunc(g.theirs, func(key topicPartition, _ committed) bool {
 		p, t := r.partitions[key], image.Topic(key.topic)
 		if p != nil && p.State == report.Following {
-			return p.SourceTopicID != checkpoint.UUIDString(r.source.partitions[key].topicID)
+			return !r.sameTopic(key)
 		}
 		unreported := p == nil && t != nil && t.Config[config.MirrorStateKey] == config.MirrorFollowing
 		if unreported || p != nil && p.State == report.Waiting {
@@ -130,60 +198,4 @@ func (s *syncer) keepFollowing(r *round, g *group) {
 		}
 		return true
 	})
-}
-
-// copyGroup commits what has changed. moved says that members here kept it from that. listed is
-// the group here, or nil.
-func (s *syncer) copyGroup(ctx context.Context, r *round, g *group, listed *kmsg.ListGroupsResponseGroup) (moved bool, err error) {
-	if g.ours == nil {
-		return false, nil // its error is noted
-	}
-	changes := s.changes(r, g)
-	if listed != nil && !strings.EqualFold(listed.GroupState, "Empty") {
-		return len(changes) > 0, nil
-	}
-	coordinator := s.o.Cluster.broker(g.coordinator)
-	err = commit(ctx, coordinator, g.name, changes)
-	if errors.Is(err, kerr.UnknownMemberID) { // a member has joined meanwhile
-		return true, nil
-	}
-	// This comes second, because the group has a member for a while if it is interrupted.
-	if err == nil && isConsumerType(g.kind) && (listed == nil || !isConsumerType(listed.GroupType)) {
-		err = createConsumerGroup(ctx, coordinator, g.name)
-	}
-	return false, err
-}
-
-func isConsumerType(kind string) bool { return strings.EqualFold(kind, "consumer") }
-
-// changes returns the offsets to commit here.
-//
-// An offset is lowered only when it is seen to fall at the source, and has not got ahead of the
-// source here. Otherwise a group that has moved would be set back whenever it has no member.
-func (s *syncer) changes(r *round, g *group) map[topicPartition]committed {
-	image, changes := s.o.Images.Load(), map[topicPartition]committed{}
-	for key, theirs := range g.theirs {
-		wanted := fitted(theirs, r.partitions[key].End, image.Leadership(image.Topic(key.topic), key.index))
-		ours, exists := g.ours[key]
-		before, seen := s.offsets[g.name][key]
-		fell := seen && theirs.offset < before.offset && ours.offset <= before.offset
-		amended := seen && theirs != before && wanted.offset == ours.offset
-		if !exists || wanted.offset > ours.offset || fell || amended {
-			changes[key] = wanted
-		}
-	}
-	return changes
-}
-
-// fitted keeps an offset within the copy, where a consumer would otherwise be reset after the
-// promotion. An epoch that does not go with the offset, or that this cluster has not reached, would
-// keep the consumer from reading.
-func fitted(c committed, end int64, leader meta.Leadership) committed {
-	if c.offset > end {
-		c.offset, c.epoch = end, -1
-	}
-	if c.epoch > leader.Epoch {
-		c.epoch = -1
-	}
-	return c
 }

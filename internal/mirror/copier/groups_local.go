@@ -1,39 +1,54 @@
 package copier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/base/offsetmark"
+	"kaas/internal/base/parallel"
 )
 
-// findOwnGroups gives the groups their coordinators and offsets in this cluster, or an error. It
-// returns the groups that those coordinators have.
-func (s *syncer) findOwnGroups(ctx context.Context, groups []*group) (map[string]*kmsg.ListGroupsResponseGroup, error) {
-	coordinated, err := s.findCoordinators(ctx, groups)
-	if err != nil {
-		return nil, fmt.Errorf("cannot find the coordinators of groups: %w", err)
-	}
-	listed := map[string]*kmsg.ListGroupsResponseGroup{}
-	for node, all := range coordinated {
-		coordinator := s.o.Cluster.broker(node)
-		listErr := listGroups(ctx, coordinator, listed)
-		for some := range slices.Chunk(all, groupsPerRequest) {
-			err := listErr
-			if err == nil {
-				err = fetchOwnOffsets(ctx, coordinator, some)
-			}
-			if err != nil {
-				for _, g := range some {
-					g.err = err
-				}
+// listOwnGroups returns this cluster's groups with their offsets. With an error there may be more.
+func (s *syncer) listOwnGroups(ctx context.Context) (groups []*group, failure error) {
+	for _, broker := range s.o.Images.Load().Brokers {
+		coordinator := s.o.Cluster.broker(broker.ID)
+		response, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, coordinator)
+		if err == nil {
+			err = kerr.ErrorForCode(response.ErrorCode)
+		}
+		if err != nil {
+			failure = fmt.Errorf("cannot list the groups here: %w", err)
+			continue
+		}
+		first := len(groups)
+		for i := range response.Groups {
+			if listed := &response.Groups[i]; !strings.EqualFold(listed.GroupType, "share") {
+				groups = append(groups, &group{name: listed.Group, coordinator: broker.ID, here: listed})
 			}
 		}
+		fetchOwnOffsets(ctx, coordinator, groups[first:])
 	}
-	return listed, nil
+	slices.SortFunc(groups, func(a, b *group) int { return cmp.Compare(a.name, b.name) })
+	return groups, failure
+}
+
+// findOwnGroups gives groups that were not listed here their coordinators and offsets, or an error.
+func (s *syncer) findOwnGroups(ctx context.Context, groups []*group) error {
+	coordinated, err := s.findCoordinators(ctx, groups)
+	if err != nil {
+		return fmt.Errorf("cannot find the coordinators of groups: %w", err)
+	}
+	for node, some := range coordinated {
+		fetchOwnOffsets(ctx, s.o.Cluster.broker(node), some)
+	}
+	return nil
 }
 
 func (s *syncer) findCoordinators(ctx context.Context, groups []*group) (map[int32][]*group, error) {
@@ -62,39 +77,74 @@ func (s *syncer) findCoordinators(ctx context.Context, groups []*group) (map[int
 	return coordinated, nil
 }
 
-func listGroups(ctx context.Context, coordinator ownBroker, into map[string]*kmsg.ListGroupsResponseGroup) error {
-	response, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, coordinator)
-	if err != nil {
-		return err
+func fetchOwnOffsets(ctx context.Context, coordinator ownBroker, groups []*group) {
+	for some := range slices.Chunk(groups, groupsPerRequest) {
+		request := offsetFetch(some)
+		for i := range request.Groups {
+			offsetmark.Field{}.AddTo(&request.Groups[i].UnknownTags)
+		}
+		found := map[string]*kmsg.OffsetFetchResponseGroup{}
+		response, err := request.RequestWith(ctx, coordinator)
+		if err == nil {
+			indexGroups(found, response)
+			err = errors.New("its coordinator here does not tell its offsets")
+		}
+		for _, g := range some {
+			failure := err
+			if fetched := found[g.name]; fetched != nil {
+				failure = g.readOwnOffsets(fetched)
+			}
+			g.err = cmp.Or(failure, g.err)
+		}
 	}
-	for i := range response.Groups {
-		into[response.Groups[i].Group] = &response.Groups[i]
-	}
-	return kerr.ErrorForCode(response.ErrorCode)
 }
 
-func fetchOwnOffsets(ctx context.Context, coordinator ownBroker, groups []*group) error {
-	response, err := offsetFetch(groups).RequestWith(ctx, coordinator)
+func (g *group) readOwnOffsets(fetched *kmsg.OffsetFetchResponseGroup) error {
+	ours := map[topicPartition]stored{}
+	err := eachOffset(fetched, func(key topicPartition, c committed, tags *kmsg.Tags) {
+		field, _ := offsetmark.Read(tags)
+		ours[key] = stored{c, field}
+	})
 	if err != nil {
 		return err
 	}
-	found := map[string]*kmsg.OffsetFetchResponseGroup{}
-	indexGroups(found, response)
+	field, marks := offsetmark.Read(&fetched.UnknownTags)
+	g.ours, g.marks, g.hadMembers = ours, marks, field.HadMembers
+	return nil
+}
+
+// commitChanges notes failures in the groups.
+func (s *syncer) commitChanges(ctx context.Context, groups []*group) {
+	committing := parallel.NewGroup(workers)
 	for _, g := range groups {
-		err := errors.New("its coordinator here does not tell its offsets")
-		if fetched := found[g.name]; fetched != nil {
-			g.ours, err = offsetsOf(fetched)
-		}
-		if err != nil {
-			g.err = err
-		}
+		committing.Go(func() {
+			g.err = cmp.Or(g.commit(ctx, s.o.Cluster.broker(g.coordinator)), g.err)
+		})
+	}
+	committing.Wait()
+}
+
+func (g *group) commit(ctx context.Context, coordinator ownBroker) error {
+	err := commit(ctx, coordinator, g.name, g.changes)
+	g.changes = nil
+	if errors.Is(err, kerr.UnknownMemberID) { // a member has joined meanwhile
+		g.moved = true
+		return nil
+	}
+	if err != nil || g.ours == nil || len(g.theirs) == 0 || g.hasMembers() {
+		return err
+	}
+	// This comes second, because the group has a member for a while if it is interrupted.
+	if isConsumerType(g.kind) && (g.here == nil || !isConsumerType(g.here.GroupType)) {
+		return createConsumerGroup(ctx, coordinator, g.name)
 	}
 	return nil
 }
 
-// createConsumerGroup makes an empty group of the consumer protocol, by joining and leaving it. A
-// running member that comes over from the source then rejoins. In a group of the classic protocol,
-// which a commit alone would make, it gets GROUP_ID_NOT_FOUND and stops.
+func isConsumerType(kind string) bool { return strings.EqualFold(kind, "consumer") }
+
+// createConsumerGroup makes an empty group of the consumer protocol, by joining and leaving it, so
+// that it is listed with the source's type. A commit alone makes a classic group.
 func createConsumerGroup(ctx context.Context, coordinator ownBroker, name string) error {
 	const joinEpoch, leaveEpoch = 0, -1
 	for _, epoch := range []int32{joinEpoch, leaveEpoch} {
@@ -117,8 +167,8 @@ func createConsumerGroup(ctx context.Context, coordinator ownBroker, name string
 	return nil
 }
 
-// commit commits as an admin client does, which a group with members refuses.
-func commit(ctx context.Context, coordinator ownBroker, name string, offsets map[topicPartition]committed) error {
+// commit sends changes to the coordinator, which moves no offset of a group with members.
+func commit(ctx context.Context, coordinator ownBroker, name string, offsets map[topicPartition]stored) error {
 	if len(offsets) == 0 {
 		return nil
 	}
@@ -126,6 +176,7 @@ func commit(ctx context.Context, coordinator ownBroker, name string, offsets map
 	for key, c := range offsets {
 		p := kmsg.NewOffsetCommitRequestTopicPartition()
 		p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = key.index, c.offset, c.epoch, &c.metadata
+		c.AddTo(&p.UnknownTags)
 		byTopic[key.topic] = append(byTopic[key.topic], p)
 	}
 	request := kmsg.NewPtrOffsetCommitRequest()

@@ -34,7 +34,7 @@ func (s *syncer) listSourceGroups(ctx context.Context) ([]*group, error) {
 		listed, responder = listed+len(response.Groups), shard.Meta.NodeID
 		for _, g := range response.Groups {
 			switch {
-			case strings.EqualFold(g.GroupType, "share"):
+			case strings.EqualFold(g.GroupType, "share"), s.groups.excludes(g.Group):
 			case s.groups.MatchString(g.Group):
 				groups = append(groups, &group{name: g.Group, kind: g.GroupType})
 			default:
@@ -72,25 +72,45 @@ func (s *syncer) checkGroupAccess(ctx context.Context, node int32) error {
 	return nil
 }
 
-func (s *syncer) fetchSourceOffsets(ctx context.Context, groups []*group) {
+func (s *syncer) fetchSourceOffsets(ctx context.Context, r *round, groups []*group) {
 	for some := range slices.Chunk(groups, groupsPerRequest) {
 		found := map[string]*kmsg.OffsetFetchResponseGroup{}
-		failure := errors.New("the source does not tell its offsets")
+		failures := map[string]error{}
 		for _, shard := range s.source.client.RequestSharded(ctx, offsetFetch(some)) {
-			if shard.Err != nil {
-				failure = explainGroupError(shard.Err)
-				continue
+			if shard.Err == nil {
+				indexGroups(found, shard.Resp.(*kmsg.OffsetFetchResponse))
+			} else if request, ok := shard.Req.(*kmsg.OffsetFetchRequest); ok {
+				failures[request.Group] = shard.Err
+				for _, g := range request.Groups {
+					failures[g.Group] = shard.Err
+				}
 			}
-			indexGroups(found, shard.Resp.(*kmsg.OffsetFetchResponse))
 		}
 		for _, g := range some {
-			g.err = failure
+			err := cmp.Or(failures[g.name], errors.New("its response lacks the group"))
 			if fetched := found[g.name]; fetched != nil {
-				g.theirs, g.err = offsetsOf(fetched)
-				g.err = explainGroupError(g.err)
+				err = g.readSourceOffsets(fetched)
 			}
+			if g.unlisted && errors.Is(err, kerr.GroupAuthorizationFailed) {
+				r.warn("group %q keeps the offsets that were copied last: %v", g.name, explainGroupError(err))
+				continue
+			}
+			g.err = cmp.Or(explainGroupError(err), g.err)
 		}
 	}
+}
+
+func (g *group) readSourceOffsets(fetched *kmsg.OffsetFetchResponseGroup) error {
+	theirs := map[topicPartition]committed{}
+	err := eachOffset(fetched, func(key topicPartition, c committed, _ *kmsg.Tags) {
+		if c.offset >= 0 {
+			theirs[key] = c
+		}
+	})
+	if err == nil {
+		g.theirs = theirs
+	}
+	return err
 }
 
 func explainGroupError(err error) error {
@@ -120,26 +140,21 @@ func indexGroups(into map[string]*kmsg.OffsetFetchResponseGroup, response *kmsg.
 	}
 }
 
-// offsetsOf returns nil only with an error.
-func offsetsOf(g *kmsg.OffsetFetchResponseGroup) (map[topicPartition]committed, error) {
+func eachOffset(g *kmsg.OffsetFetchResponseGroup, visit func(topicPartition, committed, *kmsg.Tags)) error {
 	if err := kerr.ErrorForCode(g.ErrorCode); err != nil && err != kerr.GroupIDNotFound {
-		return nil, err
+		return err
 	}
-	offsets := map[topicPartition]committed{}
 	for _, t := range g.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				return nil, fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, err)
-			}
-			if p.Offset < 0 {
-				continue
+				return fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, err)
 			}
 			c := committed{offset: p.Offset, epoch: p.LeaderEpoch}
 			if p.Metadata != nil {
 				c.metadata = *p.Metadata
 			}
-			offsets[topicPartition{t.Topic, p.Partition}] = c
+			visit(topicPartition{t.Topic, p.Partition}, c, &p.UnknownTags)
 		}
 	}
-	return offsets, nil
+	return nil
 }

@@ -20,7 +20,7 @@ type syncer struct {
 	source  *source
 	catalog *catalog
 	// settings and offsets are what the last round saw at the source. Only a change between two
-	// rounds removes a setting or lowers an offset.
+	// rounds removes a setting or lowers an offset whose author is not known.
 	settings map[string]map[string]string
 	offsets  map[string]map[topicPartition]committed
 }
@@ -68,6 +68,7 @@ func (s *syncer) sync(ctx context.Context) {
 	metadata, err := s.noteResponse(s.catalog.beginRound(ctx))
 	if err != nil { // the watcher reports it, and the age of the group offsets grows
 		s.o.Logger.Debug("cannot list the source's topics", "error", err)
+		s.markOffsetsWithoutSource(ctx)
 		return
 	}
 	r := &round{source: metadata}
