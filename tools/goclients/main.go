@@ -4,8 +4,10 @@
 //
 //	goclients -client NAME -broker ADDRESS -topic NAME -codec NAME write   < "timestampMs key value" lines
 //	goclients -client NAME -broker ADDRESS -topic NAME -since MS -last OFFSET read
+//	goclients -client NAME -broker ADDRESS -topic NAME run ROLE GROUP
 //
 // read prints "offset timestampMs key value" lines, from the first record at or after -since to -last.
+// run does what e2e/conformance/RunningClient.java does, in the role produce or classic.
 package main
 
 import (
@@ -31,6 +33,8 @@ type record struct {
 type client interface {
 	write(ctx context.Context, codec string, batches [][]record) error
 	read(ctx context.Context, since time.Time, visit func(record) bool) error
+	keepProducing() error
+	keepConsuming(group string) error
 }
 
 func main() {
@@ -57,10 +61,15 @@ func run() error {
 	switch flag.Arg(0) {
 	case "write":
 		return write(ctx, c, *codec)
+	case "run":
+		if flag.Arg(1) == "produce" {
+			return c.keepProducing()
+		}
+		return c.keepConsuming(flag.Arg(2))
 	case "read":
 		return read(ctx, c, time.UnixMilli(*sinceMs), *last)
 	}
-	return fmt.Errorf("the command is write or read, not %q", flag.Arg(0))
+	return fmt.Errorf("the command is write, read or run, not %q", flag.Arg(0))
 }
 
 func write(ctx context.Context, c client, codec string) error {
