@@ -61,13 +61,15 @@ func startBroker(t *testing.T, binary, dir string, flags ...string) *broker {
 			t.Logf("the broker's log:\n%s", &b.log)
 		}
 	})
-	testutil.Eventually(t, func() error {
-		conn, err := net.Dial("tcp", b.plain)
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	})
+	for _, address := range []string{b.plain, b.sasl} {
+		testutil.Eventually(t, func() error {
+			conn, err := net.Dial("tcp", address)
+			if err != nil {
+				return err
+			}
+			return conn.Close()
+		})
+	}
 	b.requests = b.client()
 	b.admin = kadm.NewClient(b.requests)
 	return b

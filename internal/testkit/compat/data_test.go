@@ -50,6 +50,8 @@ func TestReleasedDataOpensWhole(t *testing.T) {
 const (
 	firstRelease  = "f4f0cdf"
 	secondRelease = "90e5285"
+	thirdRelease  = "e7d57c8c"
+	fourthRelease = "ca74473b"
 )
 
 // laterReleases are those with a trash, backups and cluster mode.

@@ -64,6 +64,16 @@ func TestWriteReleasedCluster(t *testing.T) {
 	}
 }
 
+// storeMalformedDenial adds an ACL that later releases refuse. Its user must keep working.
+func (m *move) storeMalformedDenial(b *broker) {
+	testutil.Must(m.t, value(b.admin.CreateACLs(b.ctx, denialFrom("127.0.0.0/33", "orders")))(m.t)[0].Err)
+	before := len(m.want)
+	testutil.Await(m.t, "the ACL is listed", func() bool {
+		m.want = b.contents()
+		return len(m.want) == before+1
+	})
+}
+
 // TestUpgrade replaces the operator and then one broker after the other, as helm upgrade does.
 func TestUpgrade(t *testing.T) {
 	newest := run(t, root, "git", append([]string{"rev-list", "-1", "--topo-order"}, releases(t)...)...)
@@ -76,6 +86,9 @@ func TestUpgrade(t *testing.T) {
 			m := newInstallation(t, released)
 			m.startOperator()
 			brokers := m.writeCluster(commit)
+			if commit == fourthRelease {
+				m.storeMalformedDenial(brokers[0])
+			}
 
 			m.binary = program(t, "KAAS_BIN")
 			m.stopOperator()
@@ -93,6 +106,10 @@ func TestUpgrade(t *testing.T) {
 			b.checkTransactions()
 			b.checkGroups(commit)
 			b.checkRemoved()
+			if commit == fourthRelease {
+				value(m.env.Kubectl(t.Context(), "wait", "-n", m.namespace, "kafkauser/billing",
+					"--for=jsonpath={.status.conditions[0].reason}=InvalidACLHost"))(t)
+			}
 		})
 	}
 }
