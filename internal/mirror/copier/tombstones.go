@@ -116,7 +116,8 @@ func (at *position) findCompaction() (c compaction) {
 		}
 		if v.BaseOffset() > next || lacksRecords(v) {
 			placeholder := v.IsFiller() && v.MaxTimestamp() == 0
-			c.missing, c.cleaned = true, c.cleaned || !placeholder
+			skipped := v.IsFiller() && at.got.LogStartOffset >= at.end // by a source that is a mirror
+			c.missing, c.cleaned = true, c.cleaned || !placeholder && !skipped
 		}
 		if horizonMs, has := v.DeleteHorizonMs(); has && lacksRecords(v) && horizonMs <= time.Now().UnixMilli() {
 			c.expiredMs = max(c.expiredMs, horizonMs)

@@ -1,10 +1,12 @@
 package copier_test
 
 import (
+	"encoding/binary"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -102,6 +104,27 @@ func TestRaisedRetentionCountsOnceTheCopyHasCaughtUp(t *testing.T) {
 	p.link.changeFetched(0, compactSecondBatch)
 	p.source.produce("t", 0, "b", "c")
 	p.awaitCopyEnd(3)
+}
+
+// The retention was lowered and raised again unseen, but a batch still has the horizon of that time.
+func TestDeleteHorizonThatHasPassedStopsTheCopy(t *testing.T) {
+	p := newPair(t)
+	p.source.create("t", 1, "cleanup.policy=compact")
+	p.source.produce("t", 0, "a")
+	p.startCopy()
+	p.awaitRecorded(func(m *checkpoint.Mirror) bool { return m.WasComplete })
+	p.cut()
+	p.source.produce("t", 0, "b")
+	const attributesAt, hasHorizon, lastOffsetDeltaAt, horizonAt = 22, 0x40, 23, 27
+	p.link.changeFetched(0, func(got *kmsg.FetchResponseTopicPartition) {
+		if v, _, err := batch.Next(got.RecordBatches); err == nil && v.BaseOffset() == 1 {
+			v[attributesAt] |= hasHorizon
+			binary.BigEndian.PutUint32(v[lastOffsetDeltaAt:], 1)
+			binary.BigEndian.PutUint64(v[horizonAt:], uint64(time.Now().UnixMilli()))
+		}
+	})
+	p.mend()
+	p.copy.awaitState("t", 0, report.Stopped, "that it no longer has")
 }
 
 func TestTopicThatWasOnceCompactedIsCopied(t *testing.T) {
