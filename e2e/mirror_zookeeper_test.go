@@ -89,7 +89,9 @@ func TestMirrorOfKafkaWithoutTopicIDs(t *testing.T) {
 			create("empty", 0)
 			writeCompacted(t, source.broker)
 			clientFile := secretFile(t, []byte("bootstrap.servers="+source.address+"\n"))
-			mirror := startBroker(t, "mirror.source.config="+clientFile, "mirror.sync.interval.ms=500")
+			// The cleaner of kaas would set a delete horizon, which Kafka 2.8 does not have.
+			mirror := startBroker(t, "mirror.source.config="+clientFile, "mirror.sync.interval.ms=500",
+				"log.cleaner.backoff.ms=3600000")
 			awaitNoProblem(t, mirror, "kaas", "mirror", "status", "orders", "again", "compacted")
 			awaitCopyOf(t, source.broker, mirror, "orders", "again")
 

@@ -66,7 +66,7 @@ func TestTrafficOfIdlePartitions(t *testing.T) {
 		// The headers of TCP and TLS, with acknowledgements, for a request and its response.
 		overheadBytes = 300
 	)
-	for _, topics := range testutil.Size([]int{300}, []int{3, 300, 3000}) {
+	for _, topics := range testutil.Size([]int{300}, []int{30, 300, 3000}) {
 		t.Run(fmt.Sprint(topics, " topics"), func(t *testing.T) {
 			p := newPair(t)
 			var names []string
@@ -82,14 +82,14 @@ func TestTrafficOfIdlePartitions(t *testing.T) {
 			p.awaitAllFollowing(partitions)
 			p.link.awaitMore(t, kmsg.Fetch, 2)
 
-			var fetchBytes, fetches, watcherBytes, syncerBytes, syncerRounds float64
+			var fetchBytes, fetches, watcherBytes, syncerBytes, syncerRounds, watcherRounds float64
 			p.link.watchSizes(func(key kmsg.Key, requestBytes, responseBytes int) {
 				sizeBytes := float64(requestBytes + responseBytes + overheadBytes)
 				switch {
 				case key == kmsg.Fetch:
 					fetchBytes, fetches = fetchBytes+sizeBytes, fetches+1
 				case key == kmsg.Metadata && requestBytes > 50: // it names topics
-					watcherBytes += sizeBytes
+					watcherBytes, watcherRounds = watcherBytes+sizeBytes, watcherRounds+1
 				default:
 					syncerBytes += sizeBytes
 				}
@@ -98,11 +98,10 @@ func TestTrafficOfIdlePartitions(t *testing.T) {
 				}
 			})
 			began := time.Now()
-			p.link.awaitMore(t, kmsg.ListGroups, testutil.Size(12, 60))
+			p.link.awaitMore(t, kmsg.ListGroups, testutil.Size(12, 36))
 			p.link.watchSizes(nil)
-			// The watcher rests three times as long as the syncer here, and as long by default.
-			allRounds := float64(day / defaultInterval)
-			perDay := fetchBytes/fetches*2*day.Seconds() + (syncerBytes+3*watcherBytes)/syncerRounds*allRounds
+			perRound := syncerBytes/syncerRounds + watcherBytes/watcherRounds
+			perDay := fetchBytes/fetches*2*day.Seconds() + perRound*float64(day/defaultInterval)
 			t.Logf("%.2f GB a day; a fetch has %.0f bytes", perDay/1e9, fetchBytes/fetches)
 			if !(perDay <= 3e9) || fetches > 2*time.Since(began).Seconds()+2 {
 				t.Errorf("%.0f fetches in %v, and %.2f GB a day", fetches, time.Since(began), perDay/1e9)
