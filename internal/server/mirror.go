@@ -8,6 +8,7 @@ import (
 
 	"kaas/codec"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/offsetmark"
 	"kaas/internal/mirror/copier"
 	"kaas/internal/mirror/report"
 	"kaas/logstore"
@@ -15,7 +16,7 @@ import (
 
 // mirrorPrincipal creates mirrored topics and commits their groups' offsets. It is a super user.
 // Every client's principal begins with "User:", so none can have this one.
-const mirrorPrincipal = "Kaas:mirror"
+const mirrorPrincipal = offsetmark.Principal
 
 // openMirror comes before anything is touched, because a failure is a mistake in the configuration.
 func (s *Server) openMirror(context.Context) (err error) {
