@@ -261,7 +261,7 @@ func TestBadClientFileStopsTheStart(t *testing.T) {
 		cfg := config.DefaultBroker().Clone()
 		cfg.MirrorSourceConfig = t.TempDir() + "/source.properties"
 		must(t, os.WriteFile(cfg.MirrorSourceConfig, []byte(content), 0o600))
-		_, err := copier.New(copier.Options{Config: cfg})
+		_, err := copier.New(copier.Options{Config: cfg, Cluster: new(copier.Cluster)})
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.HasPrefix(err.Error(), "mirror.source.config: ") {
 			t.Errorf("%q: got %v, want %q", content, err, want)
 		}
