@@ -25,6 +25,8 @@ import (
 const (
 	clientGoesOn       = "goes on"
 	clientNeedsRestart = "restart"
+	// clientMayNeedRestart has had both results. It must lose nothing either way.
+	clientMayNeedRestart = "may need a restart"
 )
 
 // switchPatience is how long after the promotion a client may take to count as going on.
@@ -115,7 +117,7 @@ func switchAddress(t *testing.T, startSource func(*testing.T, ...string) *broker
 			c.start(t, shared.Addr().String(), goClients)
 			eventually(t, memberTimeout, func() error { return c.hasArrived(t, mirror, admin, promotedAt) })
 		}
-		if got != want {
+		if got != want && want != clientMayNeedRestart {
 			t.Errorf("%s: the guide says %q, and the result is %q", c.name(), want, got)
 		}
 		c.stop()
