@@ -72,7 +72,7 @@ func failMetadata(r *trial, content string, skip int) {
 	must(t, r.volume.SetFault(fault))
 	// A file system whose own journal has failed takes no write until it is mounted again.
 	remountIfDown := func() {
-		if r.hasFailed() && !g.holds("{ touch /volume/probe && sync /volume/probe; }") {
+		if r.hasFailed() && !g.holds("{ mkdir /volume/probe && rmdir /volume/probe && sync /volume; }") {
 			t.Log("the file system has shut down")
 			g.stopBroker("KILL")
 			g.remount()
