@@ -110,6 +110,11 @@ func TestMalformedDenialIsToleratedOnlyIfStored(t *testing.T) {
 	}
 	store := newStore(t)
 	object, err := store.Create(t.Context(), userFrom(t, "stored", spec))
+	accepted := awaited(t, startDirectory(t, store), object, err)
+	expect(startDirectory(t, store), "stored") // no release has accepted it yet
+	accepted.Status.ObservedGeneration = accepted.Metadata.Generation
+	accepted.Status.Conditions = []meta.Condition{{Type: meta.ConditionReady, Status: "True", Reason: "Reconciled"}}
+	object, err = store.UpdateStatus(t.Context(), accepted)
 	d := startDirectory(t, store)
 	stored := awaited(t, d, object, err)
 	object, err = store.Create(t.Context(), userFrom(t, "new", spec))
@@ -130,4 +135,5 @@ func TestMalformedDenialIsToleratedOnlyIfStored(t *testing.T) {
 	object, err = store.Update(t.Context(), stored)
 	awaited(t, d, object, err)
 	expect(d, "stored", "other")
+	expect(startDirectory(t, store), "stored") // the status is about the earlier spec
 }

@@ -16,7 +16,7 @@ const hostProblemsShown = 5
 func (u *User) CheckHosts() error {
 	var malformed, others []error
 	for i := range u.ACLs {
-		err := CheckHost(u.ACLs[i].Host)
+		err := u.ACLs[i].checkHost()
 		if errors.Is(err, ErrMalformedSubnet) {
 			malformed = append(malformed, inACL(i, err))
 		} else if err != nil {
@@ -35,8 +35,8 @@ func inACL(index int, err error) error {
 //
 // A new one has the whole spec refused, like any misspelt denial, because the rest would allow more
 // than was meant. But releases up to v0.4.0 stored any host, and an upgrade must not lock their
-// users out. So the denials that a process finds at its start are tolerated, and match nobody as
-// before. A refusal outlasts a restart through the resource's status.
+// users out. So a denial is tolerated, and matches nobody as before, if at the start the resource's
+// status shows that it was in force.
 type StoredHosts struct{ tolerated map[storedHost]bool }
 
 type storedHost struct{ resource, host string }
@@ -46,12 +46,12 @@ func NewStoredHosts(objects []meta.Object) *StoredHosts {
 	s := &StoredHosts{tolerated: map[storedHost]bool{}}
 	for _, object := range objects {
 		resource, ok := object.(*meta.KafkaUser)
-		if !ok || !strings.Contains(string(resource.Spec.Authorization), "/") || wasRefused(resource) {
+		if !ok || !strings.Contains(string(resource.Spec.Authorization), "/") {
 			continue
 		}
 		user, _ := ParseUser(resource) // it has the denials in any case, and Parse reports the error
 		for i := range user.ACLs {
-			if acl := &user.ACLs[i]; acl.malformedDenial() != nil {
+			if acl := &user.ACLs[i]; wasTolerated(resource, acl) {
 				s.tolerated[storedHost{resource.Metadata.Name, acl.Host}] = true
 			}
 		}
@@ -80,11 +80,39 @@ func (s *StoredHosts) Parse(resource *meta.KafkaUser) (*User, error) {
 	return user, refusal
 }
 
+func (acl *ACL) checkHost() error {
+	err := CheckHost(acl.Host)
+	if err != nil && acl.Permission == PermissionDeny {
+		return fmt.Errorf("the denied %w", err)
+	}
+	return err
+}
+
+// wasTolerated reports whether the ACL is a malformed denial that has been in force: the status
+// accepts this very spec, or an earlier one and names the denial.
+func wasTolerated(resource *meta.KafkaUser, acl *ACL) bool {
+	problem := acl.malformedDenial()
+	if problem == nil {
+		return false
+	}
+	current := resource.Status.ObservedGeneration == resource.Metadata.Generation
+	return slices.ContainsFunc(resource.Status.Conditions, func(c meta.Condition) bool {
+		switch c.Reason {
+		case "InvalidACLHost":
+			return current || strings.Contains(c.Message, problem.Error())
+		case "Reconciled", "InvalidQuotaOverride", "SecretNotFound", "InvalidSecret",
+			"SecretConflict", "SecretUnavailable", "TooManyUsers":
+			return current
+		}
+		return false
+	})
+}
+
 func (acl *ACL) malformedDenial() error {
 	if acl.Permission != PermissionDeny {
 		return nil
 	}
-	if err := CheckHost(acl.Host); errors.Is(err, ErrMalformedSubnet) {
+	if err := acl.checkHost(); errors.Is(err, ErrMalformedSubnet) {
 		return err
 	}
 	return nil

@@ -35,8 +35,12 @@ func TestReleasedACLHostsApply(t *testing.T) {
 	for host, topic := range map[string]string{malformed: "orders", "localhost": "orders", "127.0.0.0/8": "ordinary"} {
 		testutil.Must(t, value(b.admin.CreateACLs(b.ctx, denialFrom(host, topic)))(t)[0].Err)
 	}
-	restart := func() {
+	team := filepath.Join(dir, "data/resources/team.yaml")
+	restart := func(meanwhile ...func()) {
 		b.stop(syscall.SIGTERM)
+		for _, step := range meanwhile {
+			step()
+		}
 		b = startBroker(t, binary, dir)
 	}
 	expect := func(topic string, want error) {
@@ -48,8 +52,26 @@ func TestReleasedACLHostsApply(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", topic, err, want)
 		}
 	}
-	for range 2 {
-		restart()
+	edit := func(old, replacement string) func() {
+		return func() {
+			text := strings.Replace(string(value(os.ReadFile(team))(t)), old, replacement, 1)
+			testutil.Must(t, os.WriteFile(team, []byte(text), 0o644))
+		}
+	}
+	restore := func() {
+		run(t, dir, released, "backup", "backup", "--override", "log.dirs=data")
+		testutil.Must(t, os.RemoveAll(filepath.Join(dir, "data")))
+		run(t, dir, binary, "restore", "backup", "--override", "log.dirs=data")
+	}
+	awaitStatus := func(text string) {
+		testutil.Await(t, "the status has "+text, func() bool {
+			return strings.Contains(string(value(os.ReadFile(team))(t)), text)
+		})
+	}
+	awaitStatus("observedGeneration: 6") // the manifest, two changes in writeUsers and three denials
+	for _, meanwhile := range []func(){restore, edit("10485760", "20971520")} {
+		restart(meanwhile)
+		awaitStatus("InvalidACLHost")
 		b.writeUsers() // the user can still be changed
 		expect("orders", nil)
 		expect("ordinary", kerr.TopicAuthorizationFailed)
@@ -80,4 +102,7 @@ spec:
 	})
 	restart()
 	expect("orders", kerr.TopicAuthorizationFailed)
+
+	restart(edit("127.0.0.0/8", "127.0.0.0/88"))
+	awaitStatus("InvalidSpec")
 }
