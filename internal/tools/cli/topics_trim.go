@@ -44,7 +44,7 @@ func (s *Session) TrimTopic(ctx context.Context, topic string, t Trim) error {
 	}
 	var failed failures
 	if t.Execute {
-		failed = s.deleteRecords(ctx, topic, planned)
+		failed = s.deleteRecords(ctx, topic, t, planned)
 	} else {
 		if t.Time != nil {
 			s.notice("the time is %s", t.Time.UTC().Format(time.RFC3339Nano))
@@ -111,16 +111,19 @@ func (s *Session) checkDeletes(ctx context.Context, topic string) error {
 }
 
 // deleteRecords corrects the plan by what has happened.
-func (s *Session) deleteRecords(ctx context.Context, topic string, planned []trimPartition) (failed failures) {
+func (s *Session) deleteRecords(ctx context.Context, topic string, t Trim, planned []trimPartition) (failed failures) {
 	wanted := kadm.Offsets{}
 	for _, p := range planned {
 		if p.NewStartOffset > p.StartOffset {
 			wanted.AddOffset(topic, p.Partition, p.NewStartOffset, -1)
+		} else if t.Offset != nil && *t.Offset > 0 {
+			// A mirror keeps the records that this cluster has lost until they are deleted here.
+			wanted.AddOffset(topic, p.Partition, *t.Offset, -1)
 		}
 	}
 	responses, requestErr := s.admin.DeleteRecords(ctx, wanted)
 	for i, p := range planned {
-		if p.NewStartOffset == p.StartOffset {
+		if _, asked := wanted.Lookup(topic, p.Partition); !asked {
 			continue
 		}
 		r, found := responses.Lookup(topic, p.Partition)
