@@ -173,6 +173,11 @@ func (p *Partition) NoteKept(sourceStart int64) error {
 	return p.updateCopy(func(m *checkpoint.Mirror) { m.KeptAt = sourceStart })
 }
 
+// NoteSkipped durably counts offsets that the source has lost before they were copied.
+func (p *Partition) NoteSkipped(count int64) error {
+	return p.updateCopy(func(m *checkpoint.Mirror) { m.SkippedOffsets += count })
+}
+
 // AdoptSourceTopicID durably records the id that a source's topic without one has been given.
 func (p *Partition) AdoptSourceTopicID(id [16]byte) error {
 	return p.updateCopy(func(m *checkpoint.Mirror) { m.SourceTopicID = checkpoint.UUIDString(id) })

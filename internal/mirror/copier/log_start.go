@@ -63,8 +63,12 @@ func (f *fetcher) findLogStarts(ctx context.Context, positions []*position, on c
 }
 
 // knowsStart is false on a new connection, because the source finds its losses when it starts. While
-// records are kept it expires, because a DeleteRecords for them need not move the log start.
+// records are kept it expires, because a DeleteRecords for them need not move the log start. Records
+// that a response lacks may have been lost since.
 func (f *fetcher) knowsStart(at *position, on connection) bool {
+	if !at.hasNoRecords() && at.findCompaction().missing {
+		return false
+	}
 	k := at.progress()
 	return k.start != nil && k.start.offset == at.got.LogStartOffset && k.start.askedOn == on &&
 		(k.kept == "" || time.Since(k.start.askedAt) < f.syncInterval)
@@ -108,6 +112,29 @@ func (at *position) acceptStart() error {
 		k.sourceStart, k.deletedTo = start, deletedTo
 	})
 	return nil
+}
+
+// lostAtSource counts the offsets in [from, to) that the source has listed as lost for this response.
+func (at *position) lostAtSource(from, to int64) (count int64) {
+	if at.start == nil {
+		return 0
+	}
+	for _, r := range at.start.lost.Ranges {
+		count += max(min(r.To, to)-max(r.From, from), 0)
+	}
+	return count
+}
+
+// noteLostBeforeCopied reports the lost offsets that the copy has just passed.
+func (at *position) noteLostBeforeCopied() error {
+	from, to := max(at.offset, at.got.LogStartOffset), at.log.LogEndOffset()
+	count := at.lostAtSource(from, to)
+	if count == 0 {
+		return nil
+	}
+	at.logger.Warn("the source has lost records before they were copied; going on behind them",
+		"offsets", count, "from", from, "to", to)
+	return at.log.NoteSkipped(count)
 }
 
 // hasRecords reports whether the offsets [from, to) may have more than fillers and markers.

@@ -182,3 +182,31 @@ func TestNewCopyIgnoresAnEarlierLoss(t *testing.T) {
 	p.awaitEqual("t", 0)
 	p.awaitNoLoss()
 }
+
+func TestLossAtTheEndOfACopyIsNoCompaction(t *testing.T) {
+	for name, c := range map[string]struct {
+		files, reason string
+		skipped       int64
+	}{
+		"next segment":         {"t-0/*03.log", "", 1},
+		"later segment":        {"t-0/*04.log", "", 1},
+		"last segment":         {"t-0/*05.log", "", 1},
+		"on both sides":        {"t-0/*0[234].log", "has lost the offsets 2 to 2", 2},
+		"first and next, both": {"t-0/*0[03].log", "has lost the offsets 0 to 0", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newSegmentedPair(t)
+			p.cut()
+			large := strings.Repeat("y", 300_000)
+			p.source.produce("t", 0, large, large, large)
+			p.loseAtSource(c.files)
+			p.resumeSource()
+			p.source.produce("t", 0, "the copy goes on")
+			p.copy.awaitReport("the end, and the loss", func(r *report.Report) bool {
+				got := r.Partitions[0]
+				return got.End == 7 && got.State == report.Following &&
+					got.SkippedOffsets == c.skipped && strings.Contains(got.Reason, c.reason)
+			})
+		})
+	}
+}

@@ -149,7 +149,8 @@ func (p *partition) logChange(before, now trouble) {
 
 // stopForGood is for what cannot be seen again later, or could then be overlooked. Caller: work.
 func (p *partition) stopForGood(format string, values ...any) trouble {
-	t := stopped("%s; %s", fmt.Sprintf(format, values...), checkpoint.StoppedCopyAdvice)
+	t := stopped("%s; %s. Deleting it destroys the records that the source no longer has",
+		fmt.Sprintf(format, values...), checkpoint.StoppedCopyAdvice)
 	if err := p.log.StopFollowing(t.reason); err != nil {
 		p.logger.Error("cannot record that mirroring has stopped; retrying", "error", err)
 	}

@@ -179,6 +179,9 @@ func (at *position) appendBatches() trouble {
 	if err == nil && len(got.RecordBatches) == 0 && got.HighWatermark == at.offset {
 		err = at.log.FillSkipped()
 	}
+	if err == nil {
+		err = at.noteLostBeforeCopied()
+	}
 	switch {
 	case errors.Is(err, logstore.ErrCopyOverlaps):
 		return at.diverged("%v", err)

@@ -114,10 +114,12 @@ func (at *position) findCompaction() (c compaction) {
 		if err != nil { // the end, or something that AppendCopied reports
 			return c
 		}
-		if v.BaseOffset() > next || lacksRecords(v) {
+		if gap := v.BaseOffset() - next; gap > 0 || lacksRecords(v) {
 			placeholder := v.IsFiller() && v.MaxTimestamp() == 0
+			// A fetch passes over a placeholder at its start, which then shows as a gap.
+			lost := !lacksRecords(v) && at.lostAtSource(next, v.BaseOffset()) == gap
 			skipped := v.IsFiller() && at.got.LogStartOffset >= at.end // by a source that is a mirror
-			c.missing, c.cleaned = true, c.cleaned || !placeholder && !skipped
+			c.missing, c.cleaned = true, c.cleaned || !placeholder && !lost && !skipped
 		}
 		if horizonMs, has := v.DeleteHorizonMs(); has && lacksRecords(v) && horizonMs <= time.Now().UnixMilli() {
 			c.expiredMs = max(c.expiredMs, horizonMs)
