@@ -23,15 +23,15 @@ var mirrorKeys = []Key{
 	{Name: "mirror.topics", Type: String, Default: ".*", OwnKey: true, check: wholeNamePattern,
 		Doc: "Regular expression for the source's topics that are mirrored. It must match the whole " +
 			"name. The brokers' internal topics never match."},
-	{Name: "mirror.topics.exclude", Type: String, Default: "", OwnKey: true, check: wholeNamePattern,
-		Doc: "Regular expression for the topics that are left out although they match mirror.topics. " +
-			"It must match the whole name. Empty leaves out none."},
+	{Name: "mirror.topics.exclude", Type: String, Default: "", OwnKey: true, check: wholeNamePatterns,
+		Doc: "Comma-separated regular expressions for the topics that are left out although they match " +
+			"mirror.topics. One must match the whole name. Empty leaves out none."},
 	{Name: "mirror.groups", Type: String, Default: ".*", OwnKey: true, check: wholeNamePattern,
 		Doc: "Regular expression for the source's groups whose committed offsets are copied. It must " +
 			"match the whole name. Empty copies none."},
-	{Name: "mirror.groups.exclude", Type: String, Default: "", OwnKey: true, check: wholeNamePattern,
-		Doc: "Regular expression for the groups that are left out although they match mirror.groups. " +
-			"It must match the whole name. Empty leaves out none."},
+	{Name: "mirror.groups.exclude", Type: String, Default: "", OwnKey: true, check: wholeNamePatterns,
+		Doc: "Comma-separated regular expressions for the groups that are left out although they match " +
+			"mirror.groups. One must match the whole name. Empty leaves out none."},
 	{Name: "mirror.max.bytes.per.second", Type: Long, Default: "0", OwnKey: true, check: atLeast(0),
 		Doc: "Rate at which each broker may read records from the source. 0 means no limit."},
 	{Name: "mirror.sync.interval.ms", Type: Long, Default: "5000", OwnKey: true, check: between(100, 600_000),
@@ -45,6 +45,14 @@ var wholeNamePattern = check{
 		return err == nil
 	},
 	allowed: "a regular expression in RE2 syntax, such as .* or orders|payments",
+}
+
+var wholeNamePatterns = check{
+	ok: func(parsed any) bool {
+		_, err := boundedregex.CompileList(parsed.(string))
+		return err == nil
+	},
+	allowed: "a regular expression in RE2 syntax or a list of them, such as test-.*,scratch",
 }
 
 // lossOfUnknownMirrorKey judges keys such as mirror.topic and mirror.topics.blacklist, in a broker

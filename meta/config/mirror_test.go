@@ -18,6 +18,7 @@ func TestMirrorKeys(t *testing.T) {
 		{[]string{source, "mirror.topics.blacklist=secret"}, "more would be mirrored"},
 		{[]string{source, "mirror.topics.exclude=secret", "mirror.groups.exclude=test-.*"}, ""},
 		{[]string{source, "mirror.topics.exclude=*"}, "a regular expression"},
+		{[]string{source, "mirror.topics.exclude=a,*"}, "a regular expression"},
 		{[]string{source, "mirror.groups.exclude=("}, "a regular expression"},
 		{[]string{source, "mirror.maker.service.host=10.0.0.1"}, ""},
 		{[]string{"mirror.topic=orders"}, ""}, // as in releases without mirroring

@@ -24,7 +24,7 @@ func TestExcludedTopicsAndGroups(t *testing.T) {
 	p.source.produce("tmp2", 0, "a")
 	p.source.commit("test", "tmp2", 1)
 	p.source.commit("tested", "tmp2", 1)
-	p.startCopy("mirror.topics.exclude=tmp|x", "mirror.groups.exclude=test")
+	p.startCopy("mirror.topics.exclude=tmp|x,y", "mirror.groups.exclude=x, test")
 	testutil.Await(t, "the offset is copied", func() bool { return p.copy.committed("tested", "tmp2").At == 1 })
 	r := p.copy.awaitSync()
 	if len(r.Partitions) != 1 || len(r.Sync.Problems) > 0 || p.copy.committed("test", "tmp2").At != -1 {

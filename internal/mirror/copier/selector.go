@@ -16,7 +16,7 @@ type selector struct {
 func newSelector(include, exclude string) (s selector, err error) {
 	s.include, err = boundedregex.Compile(include)
 	if err == nil && exclude != "" {
-		s.exclude, err = boundedregex.Compile(exclude)
+		s.exclude, err = boundedregex.CompileList(exclude)
 	}
 	return s, err
 }
