@@ -159,6 +159,9 @@ directory below PATH and removes it. The checks take about 2 MiB, and the load t
 			if d := options.Duration; d != 0 && (d < time.Second || d > 24*time.Hour) {
 				return fmt.Errorf("--duration must be between 1s and 24h, or 0 to measure nothing, got %v", d)
 			}
+			if cmd.Flags().Changed("second-mount") {
+				return checkSecondMount(options.SecondMount)
+			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -173,4 +176,16 @@ directory below PATH and removes it. The checks take about 2 MiB, and the load t
 	cmd.Flags().StringVar(&options.SecondMount, "second-mount", "", "the same `directory` on another mount of the volume, to prove the fence between the two")
 	cmd.Flags().BoolVar(&options.Force, "force", false, "run the load test also beside a broker, which slows its clients, or after a failed check")
 	return cmd
+}
+
+// checkSecondMount keeps a mistyped path from becoming a verdict on the volume.
+func checkSecondMount(path string) error {
+	info, err := os.Stat(path)
+	if err == nil && !info.IsDir() {
+		err = syscall.ENOTDIR
+	}
+	if err != nil {
+		return fmt.Errorf("--second-mount takes the same directory on another mount, got %q: %w", path, err)
+	}
+	return nil
 }

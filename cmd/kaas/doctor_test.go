@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"kaas/internal/archive/backup"
@@ -46,4 +47,16 @@ func TestDoctorExitCodes(t *testing.T) {
 	expect(exitFaultsFound, "-o", "json", data)
 	expect(0, "--repair", data)
 	expect(0, data)
+}
+
+func TestDoctorRefusesASecondMountThatIsNoDirectory(t *testing.T) {
+	dir := t.TempDir()
+	for _, second := range []string{"", dir + "/missing", os.DevNull} {
+		cmd := doctorVolumeCommand()
+		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		cmd.SetArgs([]string{dir, "--duration", "0", "--second-mount", second})
+		if err := cmd.Execute(); err == nil || !strings.Contains(err.Error(), "--second-mount takes") {
+			t.Errorf("%q: got %v", second, err)
+		}
+	}
 }
