@@ -22,8 +22,8 @@ const maxPathSites = 16
 const pathsPerRound = 40
 
 const loopProblem = "mirroring runs in a loop: the source is this cluster, or mirrors the same topics " +
-	"from it, so none of them is created here; remove mirror.source.config from the cluster that " +
-	"clients write to, and restart it"
+	"from it, so they are not created or reconfigured here while that lasts; remove " +
+	"mirror.source.config from the cluster that clients write to, and restart it"
 
 // upstream is what the source has said about its own sources. It is immutable.
 type upstream struct {

@@ -14,12 +14,14 @@ import (
 // may lack the source's all the same.
 const (
 	neverCopied = "mirror.state is promoted, but nothing was copied from the source; to copy the topic, " +
-		"set mirror.state to following in its manifest, or delete it here if it has been written to; " +
-		"to do without the source's records, add it to mirror.topics.exclude"
+		"set mirror.state to following in its manifest, or if it has been written to, " + deletePromoted +
+		"; to do without the source's records, add it to mirror.topics.exclude"
 	promotedElsewhere = "it was promoted from another cluster or an earlier topic, and copies nothing " +
-		"from this source; a standby must start empty, so delete the topic here if its records are not " +
-		"needed, or else add it to mirror.topics.exclude"
+		"from this source; a standby must start empty, so add it to mirror.topics.exclude, or if " +
+		"none of its records is needed, " + deletePromoted
 )
+
+const deletePromoted = "delete it here, which loses the records written since the promotion"
 
 // judgePromoted compares the promoted partitions with the source's topics of their names.
 func (c *Copier) judgePromoted(partitions []*partition, source sourceMetadata) {
@@ -87,7 +89,8 @@ func (c *Copier) promotedReason(p *partition) string {
 // checkPromoted notes the partitions of the source that a promoted topic lacks.
 func (r *round) checkPromoted(theirs *kmsg.MetadataResponseTopic, local *meta.Topic) {
 	if local.Config[config.MirrorStateKey] == config.MirrorPromoted && len(theirs.Partitions) > len(local.Partitions) {
-		r.topicProblem(local.Name, " is promoted with %d of the source's %d partitions; delete it here to copy "+
-			"it again, or add it to mirror.topics.exclude", len(local.Partitions), len(theirs.Partitions))
+		r.topicProblem(local.Name, " is promoted with %d of the source's %d partitions; to do without the "+
+			"others, add it to mirror.topics.exclude; to copy it again, %s",
+			len(local.Partitions), len(theirs.Partitions), deletePromoted)
 	}
 }

@@ -267,3 +267,11 @@ func TestBadClientFileStopsTheStart(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceToDeleteAPromotedTopicNamesTheLoss(t *testing.T) {
+	p := pairWithRecords(t)
+	p.copy.promote("t")
+	_, err := p.source.admin.CreatePartitions(t.Context(), 1, "t")
+	must(t, err)
+	p.copy.awaitProblem("delete it here, which loses the records written since the promotion")
+}
