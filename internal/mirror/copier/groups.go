@@ -48,6 +48,8 @@ type group struct {
 
 	changes map[topicPartition]stored
 	moved   bool // its members here keep the source's offsets from being copied
+	// ahead has the topics in which it may skip records, because it cannot follow the source back.
+	ahead []string
 }
 
 func (g *group) hasMembers() bool {
@@ -81,6 +83,7 @@ func (s *syncer) copyGroups(ctx context.Context, r *round) error {
 	s.describeOffsets(ctx, r, groups)
 	s.commitChanges(ctx, groups)
 	for _, g := range groups {
+		r.reportAhead(g)
 		if g.moved {
 			r.warn("group %q has members here, so its newer offsets at the source are not copied; "+
 				"stop its consumers there", g.name)
@@ -108,7 +111,7 @@ func (s *syncer) followSource(ctx context.Context, r *round, groups []*group) ([
 	// A list also lacks what the login may not see, so only the group's coordinator can tell
 	// that it was deleted.
 	for _, g := range onlyHere {
-		if s.groups.MatchString(g.name) && len(g.ours) > 0 && g.onlyCopied() {
+		if s.groups.MatchString(g.name) && len(g.unclaimed(r)) > 0 {
 			g.unlisted = true
 			asked = append(asked, g)
 		}

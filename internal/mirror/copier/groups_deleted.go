@@ -11,18 +11,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/coord"
+	"kaas/internal/base/offsetmark"
 	"kaas/logstore/checkpoint"
 	"kaas/meta"
 )
 
-// deletedAtSource lists the offsets that are to be deleted here too. A group that has moved keeps
-// all, also in partitions in which it has not committed, because the source will forget it.
-func (g *group) deletedAtSource(r *round) (keys []topicPartition) {
-	if g.theirs == nil || g.damaged || !g.onlyCopied() {
+// deletedAtSource lists the offsets of unclaimed that the source lacks.
+func (g *group) deletedAtSource(r *round) []topicPartition {
+	if g.theirs == nil || g.damaged {
 		return nil
 	}
-	for key := range g.ours {
-		if _, exists := g.theirs[key]; !exists && r.follows(key) {
+	return slices.DeleteFunc(g.unclaimed(r), func(key topicPartition) bool {
+		_, exists := g.theirs[key]
+		return exists
+	})
+}
+
+// unclaimed lists the offsets in following partitions, unless the group has committed here. Then it
+// keeps all, also in partitions in which it has not committed, because the source will forget it.
+func (g *group) unclaimed(r *round) (keys []topicPartition) {
+	for key, ours := range g.ours {
+		if ours.Author != offsetmark.Source && (r.partitions[key] == nil || !g.mayBeOldCopy(ours)) {
+			return nil
+		}
+		if r.follows(key) {
 			keys = append(keys, key)
 		}
 	}

@@ -41,8 +41,15 @@ func (s *syncer) follow(r *round, g *group) {
 		// The author is not known, so the offset is the source's only if the source has or had it.
 		case seen && theirs != before && ours.offset <= before.offset:
 		case wanted == ours.committed && g.marks:
+		case ours.offset > theirs.offset && g.mayBeOldCopy(ours):
+			g.ahead = append(g.ahead, key.topic)
+			continue
 		default:
 			undecided = undecided || ours.offset > theirs.offset
+			continue
+		}
+		if g.hasMembers() && ours.Author.Copied() && ours.offset > theirs.offset {
+			g.ahead = append(g.ahead, key.topic)
 			continue
 		}
 		if g.hasMembers() {
@@ -51,8 +58,13 @@ func (s *syncer) follow(r *round, g *group) {
 		}
 		g.change(key, offsetmark.Set, wanted, offsetmark.Mark{Author: g.copiedOver(key), SourceTopicID: p.SourceTopicID})
 	}
+	onlyCopied := g.onlyCopied()
 	for _, key := range g.deletedAtSource(r) {
-		g.change(key, offsetmark.Delete, g.ours[key].committed, offsetmark.Mark{})
+		if onlyCopied {
+			g.change(key, offsetmark.Delete, g.ours[key].committed, offsetmark.Mark{})
+		} else {
+			g.ahead = append(g.ahead, key.topic)
+		}
 	}
 	if setBack {
 		r.warn("group %q has committed here, so it is not set back as at the source; if it has not "+
@@ -67,10 +79,16 @@ func (s *syncer) follow(r *round, g *group) {
 // copiedOver is the author of a copied offset that replaces the present one.
 func (g *group) copiedOver(key topicPartition) offsetmark.Author {
 	ours, exists := g.ours[key]
-	if !exists || ours.Author == offsetmark.Source || ours.Author == offsetmark.Unknown && !g.hadMembers {
+	if !exists || ours.Author == offsetmark.Source || g.mayBeOldCopy(ours) {
 		return offsetmark.Source
 	}
 	return offsetmark.SourceAfterClient
+}
+
+// mayBeOldCopy reports whether an offset has no author, and no member here can have committed it.
+// An earlier release has copied it, or a client that assigns its partitions itself has committed it.
+func (g *group) mayBeOldCopy(ours stored) bool {
+	return ours.Author == offsetmark.Unknown && !g.hadMembers && !g.hasMembers()
 }
 
 // onlyCopied reports whether the group has no member here, and has never committed here.

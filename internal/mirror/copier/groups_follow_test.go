@@ -140,6 +140,7 @@ func TestOffsetsWithoutAnAuthor(t *testing.T) {
 		must(t, earlier.Close())
 	})
 	p.expectGroupWarning(`group "ahead" is ahead of the source`)
+	p.expectAhead("map[t:[ahead only here]]")
 	p.whileCopyIsDown(func() {
 		p.source.dropGroup("behind")
 		p.source.commit("equal", "t", 1)
@@ -150,6 +151,59 @@ func TestOffsetsWithoutAnAuthor(t *testing.T) {
 	}
 	p.copyAgain(func() {})
 	p.expectCommitted("ahead", 5, -1)
+	p.expectAhead("map[t:[ahead only here]]")
+
+	p.copy.dropGroup("ahead")
+	p.copy.commit("only here", "t", 4)
+	p.expectCommitted("ahead", 1, 0)
+	p.expectAhead("map[]")
+}
+
+func (p *pair) expectAhead(want string) {
+	p.t.Helper()
+	if got := fmt.Sprint(p.copy.awaitSync().Sync.GroupsAhead); got != want {
+		p.t.Errorf("the groups that hold up a promotion are %s, want %s", got, want)
+	}
+}
+
+func TestGroupWithMembersThatIsAheadHoldsUpItsTopic(t *testing.T) {
+	p := pairWithRecords(t)
+	p.addSecondTopic()
+	groups := []string{"deleted", "moved", "reset", "same"}
+	for _, group := range groups {
+		p.source.commit(group, "t", 5)
+		p.source.commit(group, "u", 1)
+	}
+	p.expectCommitted("moved", 5, 0)
+	p.copy.commit("moved", "u", 2)
+	heartbeats := func(epoch int32) {
+		for _, group := range groups {
+			must(t, kerr.ErrorForCode(p.copy.heartbeat(group, epoch).ErrorCode))
+		}
+	}
+	heartbeats(0)
+	p.source.dropGroup("deleted")
+	p.source.dropGroup("moved")
+	p.source.commit("reset", "t", 1)
+	p.expectAhead("map[t:[deleted reset] u:[deleted]]")
+
+	p.link.changeResponses(func(response kmsg.Response) {
+		if fetched, ok := response.(*kmsg.OffsetFetchResponse); ok {
+			for i := range fetched.Groups {
+				fetched.Groups[i].ErrorCode = kerr.GroupAuthorizationFailed.Code
+			}
+		}
+	})
+	p.copy.awaitReport("a failed round that forgets no group", func(r *report.Report) bool {
+		return r.Sync.GroupsProblem != "" && len(r.Sync.GroupsAhead) == 2
+	})
+	p.link.changeResponses(nil)
+
+	heartbeats(-1)
+	p.expectAhead("map[]")
+	for group, offset := range map[string]int64{"deleted": -1, "moved": 5, "reset": 1} {
+		p.expectCommitted(group, offset, 0)
+	}
 }
 
 func TestExcludedGroupsHoldUpNothing(t *testing.T) {

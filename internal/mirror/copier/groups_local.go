@@ -125,10 +125,12 @@ func (s *syncer) commitChanges(ctx context.Context, groups []*group) {
 }
 
 func (g *group) commit(ctx context.Context, coordinator ownBroker) error {
-	err := commit(ctx, coordinator, g.name, g.changes)
+	changes := g.changes
 	g.changes = nil
+	err := commit(ctx, coordinator, g.name, changes)
 	if errors.Is(err, kerr.UnknownMemberID) { // a member has joined meanwhile
 		g.moved = true
+		g.noteRefused(changes)
 		return nil
 	}
 	if err != nil || g.ours == nil || len(g.theirs) == 0 || g.hasMembers() {

@@ -83,10 +83,12 @@ func (s *syncer) sync(ctx context.Context) {
 	r.result.Problems, r.result.Warnings = bounded(r.result.Problems), bounded(r.result.Warnings)
 	s.publish(func(last *syncResult) {
 		s.logNew(&last.Sync, &r.result)
-		last.Sync = r.result
 		if r.result.GroupsProblem == "" {
 			last.groupsCopied = began
+		} else {
+			r.result.GroupsAhead = last.GroupsAhead // this round may have missed some
 		}
+		last.Sync = r.result
 	})
 }
 

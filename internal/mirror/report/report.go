@@ -29,7 +29,7 @@ type Sync struct {
 	Problems []string `json:"problems,omitempty"`
 	// Incomplete are the topics that Problems are about, including those left out of that list.
 	Incomplete []string `json:"incomplete,omitempty"`
-	// Warnings are about settings and ids of the source that are left out. They stop nothing.
+	// Warnings are about settings, ids and offsets of the source that are left out. They stop nothing.
 	Warnings []string `json:"warnings,omitempty"`
 	// Groups is the number of groups that have offsets in topics that are following.
 	Groups int `json:"groups"`
@@ -38,6 +38,9 @@ type Sync struct {
 	GroupsAgeMs int64 `json:"groupsAgeMs"`
 	// GroupsProblem says why the last copy of group offsets was incomplete.
 	GroupsProblem string `json:"groupsProblem,omitempty"`
+	// GroupsAhead names, by topic, some of the groups that may skip records after a promotion.
+	// It is from the same copy as GroupsAgeMs.
+	GroupsAhead map[string][]string `json:"groupsAhead,omitempty"`
 }
 
 // State is what a mirrored partition is doing.

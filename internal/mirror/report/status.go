@@ -261,15 +261,25 @@ func (c *Causes) Add(p *Partition, text string) {
 
 // Sentences has each text once, after the names of its first partitions.
 func (c *Causes) Sentences() []string {
-	const named = 3
 	var sentences []string
 	for _, text := range c.texts {
-		names := c.partitions[text]
-		subject := strings.Join(names[:min(len(names), named)], ", ")
-		if len(names) > named {
-			subject += fmt.Sprintf(" and %d more", len(names)-named)
-		}
-		sentences = append(sentences, subject+": "+text)
+		sentences = append(sentences, firstNames(c.partitions[text])+": "+text)
 	}
 	return sentences
+}
+
+func firstNames(names []string) string {
+	const named = 3
+	text := strings.Join(names[:min(len(names), named)], ", ")
+	if len(names) > named {
+		text += fmt.Sprintf(" and %d more", len(names)-named)
+	}
+	return text
+}
+
+// GroupAhead is the sentence about a group of Sync.GroupsAhead.
+func GroupAhead(group string, topics []string) string {
+	return fmt.Sprintf("group %q is ahead of the source in %s, or has no offsets there, so it may skip "+
+		"records; to follow the source, stop its members here, or if it has none, delete the group here; "+
+		"to keep its offsets, commit them here or add it to mirror.groups.exclude", group, firstNames(topics))
 }

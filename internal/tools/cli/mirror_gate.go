@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -129,10 +130,24 @@ func (g *promotionGate) groupObstacles(view *mirrorView, sync *report.Sync) []st
 	}
 	began := view.asked.Add(-time.Duration(sync.GroupsAgeMs) * time.Millisecond)
 	if sync.GroupsAgeMs >= 0 && began.After(g.quiet) {
-		return nil
+		return groupsAhead(view, sync)
 	}
 	cause := cmp.Or(sync.GroupsProblem, "the next copy follows within mirror.sync.interval.ms")
 	return []string{"the group offsets have not been copied since the last record: " + cause}
+}
+
+// groupsAhead names the groups that may skip records of the topics that are to be promoted.
+func groupsAhead(view *mirrorView, sync *report.Sync) (obstacles []string) {
+	topics := map[string][]string{}
+	for _, topic := range undecidedTopics(view) {
+		for _, group := range sync.GroupsAhead[topic] {
+			topics[group] = append(topics[group], topic)
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(topics)) {
+		obstacles = append(obstacles, report.GroupAhead(group, topics[group]))
+	}
+	return obstacles
 }
 
 // shortfalls is obstacles for the partitions whose promotion is decided. A manifest can decide it,

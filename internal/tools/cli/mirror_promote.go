@@ -97,7 +97,11 @@ func (p *promotion) prepare(ctx context.Context) (*mirrorView, error) {
 		}
 	}
 	// What is not mirrored for one of these reasons stays at the source.
-	p.warn(slices.Concat(view.gaps, view.status().Problems))
+	status = view.status()
+	p.warn(slices.Concat(view.gaps, status.Problems))
+	if status.Sync != nil {
+		p.warn(status.Sync.Warnings)
+	}
 	return view, nil
 }
 

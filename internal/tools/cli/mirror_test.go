@@ -148,6 +148,29 @@ func TestPromotionWaitsForTopicsThatAreNotCopied(t *testing.T) {
 	}
 }
 
+func TestPromotionWaitsForGroupsThatAreAhead(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		topic           string
+		force, promotes bool
+	}{{"orders", false, false}, {"orders", true, true}, {"other", false, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFakeMirror()
+			want := report.GroupAhead("g", []string{c.topic})
+			f.script = func(_ time.Duration, r *report.Report, _ *report.Partition) {
+				r.Sync.Warnings, r.Sync.GroupsAhead = []string{want}, map[string][]string{c.topic: {"g"}}
+			}
+			out, err := f.promote(t, c.force, "orders")
+			if err != nil {
+				out = err.Error()
+			}
+			if (err == nil) != c.promotes || (f.setAfter >= 0) != c.promotes || !strings.Contains(out, want) {
+				t.Errorf("%+v: got %q; set after %v", c, out, f.setAfter)
+			}
+		})
+	}
+}
+
 func TestPromotionRefusesBeforeItWaits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
