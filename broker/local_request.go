@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -68,7 +69,8 @@ type localSink struct {
 
 // Bytes implements codec.Sink. Only fetches send more than one buffer.
 func (s *localSink) Bytes(buf *bufpool.Buf) {
-	s.err = s.response.ReadFrom(buf.B[s.headerBytes:])
+	// Decoded bytes and tagged fields point into their input, and the buffer is reused.
+	s.err = s.response.ReadFrom(bytes.Clone(buf.B[s.headerBytes:]))
 	buf.Release()
 }
 

@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -107,7 +108,7 @@ func (b ownBroker) forward(ctx context.Context, request kmsg.Request) (kmsg.Resp
 	response, done := request.ResponseKind(), make(chan error, 1)
 	b.cluster.Peers.Send(address, peer.Mirror, request.AppendTo(message), func(body []byte, err error) {
 		if err == nil {
-			err = response.ReadFrom(body)
+			err = response.ReadFrom(bytes.Clone(body)) // tagged fields point into their input
 		}
 		done <- err
 	})
