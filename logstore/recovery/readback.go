@@ -55,10 +55,13 @@ func (t *Task) noteScanned(g *Segment, v batch.View, position int64) {
 
 // readBack makes sure that the disk has the batches of a segment that was just synced.
 func (t *Task) readBack(g *Segment) error {
+	if g.expected == nil {
+		return nil
+	}
 	if err := g.close(); err != nil { // the name may get another file
 		return err
 	}
-	return readback.Ensure(t.FS, t.Logger, g.path(layout.LogSuffix), g.expected)
+	return readback.Ensure(t.FS, t.Logger, g.path(layout.LogSuffix), *g.expected)
 }
 
 // diskLacksAborted reports whether a transaction index that reads right may still be wrong on the

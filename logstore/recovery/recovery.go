@@ -133,7 +133,7 @@ type Segment struct {
 	file       vfs.File        // nil until first use
 	read       *index.Writable // what the files hold, once they were looked at
 
-	expected readback.Expected // the scanned batches that have to be read back
+	expected *readback.Expected // the batches that have to be read back; nil: it was not scanned
 }
 
 // UnknownTimestamp means that a largest timestamp was not looked up.

@@ -140,7 +140,7 @@ func (t *Task) scanFrom(g *Segment, next, at int64, b *index.Builder) (end int64
 	sc := logfile.Scanner{File: f, At: at, Size: g.SizeBytes, HeadersOnly: t.Point > g.BaseOffset}
 	defer sc.Close()
 	end = max(next, g.BaseOffset)
-	g.expected = readback.Expected{}
+	g.expected = new(readback.Expected)
 	for {
 		v, at, err := sc.Next()
 		if v == nil || err != nil {
