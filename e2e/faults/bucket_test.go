@@ -103,7 +103,9 @@ func (l *load) destroy(p plan, proxy *s3env.Proxy) disaster {
 	l.mu.Unlock()
 	d := disaster{began: l.began, topicIDs: l.topicIDs, cut: l.awaitCut()}
 	pause(l.ctx, time.Duration(random.Int64N(int64(time.Second))))
-	proxy.Set(s3env.Faults{BlackHole: true}) // so that some acknowledged records are certainly lost
+	// Uploads stop, so that some acknowledged records are certainly lost. Downloads must go on: a
+	// record that a client has yet to read, or has released, may have left the volume by now.
+	proxy.Set(s3env.OnlyDownloads())
 	l.awaitClients()
 	d.end = l.now()
 	l.say("the volume is destroyed, %.1f s after the last reported cut", (d.end - d.cut).Seconds())

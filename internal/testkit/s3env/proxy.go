@@ -47,6 +47,11 @@ type Faults struct {
 	BlackHole      bool          // requests get no response; the next Set cuts their connections
 }
 
+// OnlyDownloads returns the faults of a bucket that serves its objects and answers nothing else.
+func OnlyDownloads() Faults {
+	return Faults{BlackHole: true, Only: func(r Request) bool { return r.Op != Get }}
+}
+
 // Counts is the traffic through a proxy.
 type Counts struct {
 	Requests           [ops]int64 // by Op, those that met a fault included
