@@ -130,7 +130,15 @@ func (g *guest) holds(condition string) bool {
 	return g.run("if "+condition+" 2>/dev/null; then echo yes; fi") == "yes"
 }
 
-func (g *guest) mount() { g.run("mount -t " + g.fileSystem + " /dev/vda /volume") }
+// mount uses the option that durability.md requires for ext4. Without it, Linux 6.1 goes on after
+// a failed write of a directory block, and the unmount discards that block's copy in the journal.
+func (g *guest) mount() {
+	options := "rw"
+	if g.fileSystem == "ext4" {
+		options += ",errors=remount-ro"
+	}
+	g.run("mount -t " + g.fileSystem + " -o " + options + " /dev/vda /volume")
+}
 
 // remount empties the page cache.
 func (g *guest) remount() {
