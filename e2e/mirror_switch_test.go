@@ -25,8 +25,6 @@ import (
 const (
 	clientGoesOn       = "goes on"
 	clientNeedsRestart = "restart"
-	// clientMayNeedRestart has had both results. It must lose nothing either way.
-	clientMayNeedRestart = "may need a restart"
 )
 
 // switchPatience is how long after the promotion a client may take to count as going on.
@@ -117,7 +115,7 @@ func switchAddress(t *testing.T, startSource func(*testing.T, ...string) *broker
 			c.start(t, shared.Addr().String(), goClients)
 			eventually(t, memberTimeout, func() error { return c.hasArrived(t, mirror, admin, promotedAt) })
 		}
-		if got != want && want != clientMayNeedRestart {
+		if got != want {
 			t.Errorf("%s: the guide says %q, and the result is %q", c.name(), want, got)
 		}
 		c.stop()

@@ -23,6 +23,8 @@ final class RunningClient {
     public static void main(String[] arguments) throws InterruptedException {
         Properties properties = new Properties();
         properties.put("bootstrap.servers", arguments[0]);
+        // As the mirroring guide advises: a classic consumer can hang after REBOOTSTRAP_REQUIRED.
+        properties.put("metadata.cluster.check.enable", false);
         if (arguments[2].equals("produce")) {
             produce(properties, arguments[1]);
         } else {
