@@ -16,12 +16,13 @@ func (s *syncer) follow(r *round, g *group) {
 			ownTopics[key.topic] = true
 		}
 	}
+	// The image is newer than the source's offsets, so none that changed after a promotion is copied.
 	image := s.o.Images.Load()
 	var setBack, undecided bool
 	for key, theirs := range g.theirs {
 		ours, exists := g.ours[key]
 		topic := image.Topic(key.topic)
-		if ours.Kept || topic == nil {
+		if ours.Kept || promotedOrDeleted(topic) {
 			continue
 		}
 		p := r.partitions[key]
@@ -60,6 +61,9 @@ func (s *syncer) follow(r *round, g *group) {
 	}
 	onlyCopied := g.onlyCopied()
 	for _, key := range g.deletedAtSource(r) {
+		if promotedOrDeleted(image.Topic(key.topic)) {
+			continue
+		}
 		if onlyCopied {
 			g.change(key, offsetmark.Delete, g.ours[key].committed, offsetmark.Mark{})
 		} else {

@@ -204,10 +204,14 @@ func (s *syncer) createTopics(ctx context.Context, r *round, topics []kmsg.Creat
 	}
 }
 
+func promotedOrDeleted(t *meta.Topic) bool {
+	return t == nil || t.Config[config.MirrorStateKey] == config.MirrorPromoted
+}
+
 // updateTopic changes the settings first, so that new partitions are read-only from their start.
 func (s *syncer) updateTopic(ctx context.Context, local *meta.Topic, partitions int32, values map[string]string) error {
 	// A promotion may have set the key since the round began, and must not be overwritten.
-	if now := s.o.Images.Load().TopicByID(local.ID); now == nil || now.Config[config.MirrorStateKey] == config.MirrorPromoted {
+	if promotedOrDeleted(s.o.Images.Load().TopicByID(local.ID)) {
 		return nil
 	}
 	var changes []kmsg.IncrementalAlterConfigsRequestResourceConfig
