@@ -44,6 +44,8 @@ type shareGroup struct {
 	names   subscriptions
 	targets map[string]assignor.Partitions
 	topics  sharelog.Topics
+	// hadTopics stays set when the last of them goes.
+	hadTopics bool
 
 	// These let a heartbeat skip the work that grows with the group. seen is the image that the hash was
 	// compared with. Records that can change the outcome reset the flags.

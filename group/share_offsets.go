@@ -144,6 +144,10 @@ func (m *Machine) DeleteShareOffsets(t *coord.Turn, req *kmsg.DeleteShareGroupOf
 		done(&kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: err.code, ErrorMessage: &err.message})
 		return
 	}
+	if !s.hadTopics { // Kafka lists no topic then
+		reply(t, done, &kmsg.DeleteShareGroupOffsetsResponse{}, failure)
+		return
+	}
 	r := &kmsg.DeleteShareGroupOffsetsResponse{Topics: make([]kmsg.DeleteShareGroupOffsetsResponseTopic, len(req.Topics))}
 	chosen, image := sharelog.Topics{}, m.image()
 	for i, asked := range req.Topics {

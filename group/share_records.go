@@ -84,7 +84,10 @@ func (m *Machine) decodeShare(key sharelog.Key, value []byte) (func(*shareGroup)
 		return func(s *shareGroup) { m.shareMember(s, key.Member).Current = v }, err
 	default:
 		v, err := sharelog.ReadTopics(value)
-		return func(s *shareGroup) { s.topics, s.targetsChecked, s.stateChecked = v, false, false }, err
+		return func(s *shareGroup) {
+			s.topics, s.hadTopics = v, true
+			s.targetsChecked, s.stateChecked = false, false
+		}, err
 	}
 }
 
