@@ -161,7 +161,7 @@ var Families = []Family{
 	{"kaas_mirror_lag_offsets", KindGauge, []string{"topic"}, "Mirroring: offsets that a topic's partitions on this broker lacked at the last contact with the source. It is absent until each has had one.", ""},
 	{"kaas_mirror_behind_seconds", KindGauge, []string{"topic"}, "Mirroring: the longest time since one of a topic's partitions had all that the source had. It begins again when a partition gets a new leader or its broker restarts.", ""},
 	{"kaas_mirror_last_contact_seconds", KindGauge, []string{"topic"}, "Mirroring: the longest time since the source responded for one of a topic's partitions.", ""},
-	{"kaas_mirror_skipped_offsets", KindGauge, []string{"topic"}, "Mirroring: offsets that the source deleted before they were copied.", ""},
+	{"kaas_mirror_skipped_offsets", KindGauge, []string{"topic"}, "Mirroring: offsets that the source deleted or lost before they were copied.", ""},
 	{"kaas_mirror_left_behind_offsets", KindGauge, []string{"topic"}, "Mirroring: offsets that the source has beyond a topic's promotion.", ""},
 	{"kaas_mirror_group_offsets_age_seconds", KindGauge, nil, "Mirroring: time since the last complete copy of the group offsets began. Only the broker that copies them has it.", ""},
 	{"kaas_mirror_copied_bytes_total", KindCounter, nil, "Mirroring: bytes of the batches that this broker has copied from the source.", ""},
