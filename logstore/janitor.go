@@ -316,7 +316,7 @@ func (s *Store) writeCheckpoints(d *logDir, starts map[*Partition]int64) error {
 		if point := p.recoveryPoint.Load(); point > 0 {
 			points.Add(p.topic, p.id, point)
 		}
-		if start := max(p.logStart.Load(), starts[p]); start > 0 {
+		if start := p.startToRecord(max(p.logStart.Load(), starts[p])); start > 0 {
 			logStarts.Add(p.topic, p.id, start)
 		}
 		if to := p.cleanedTo.Load(); to >= 0 {

@@ -28,6 +28,15 @@ func (p *Partition) readLost() (checkpoint.Lost, error) {
 	return lost, nil
 }
 
+// startToRecord returns what checkpoints and handovers say for a log start. While kaas-lost lacks the
+// loss that has led to it, they keep the earlier start, so that the next recovery finds the loss again.
+func (p *Partition) startToRecord(start int64) int64 {
+	if r := p.unnotedLoss.Load(); r != nil && start == r.To {
+		return r.From
+	}
+	return start
+}
+
 // retryLostNote writes what the disk had no room for when the log was opened.
 func (p *Partition) retryLostNote() {
 	r := p.unnotedLoss.Load()
@@ -40,7 +49,7 @@ func (p *Partition) retryLostNote() {
 		return
 	}
 	if err := checkpoint.NoteLost(p.store.fs, p.path(), r.From, r.To); err != nil {
-		p.store.logger.Warn("a loss is not recorded yet; free space before the next restart", "dir", p.path(), "error", err)
+		p.store.logger.Warn("a loss is not recorded yet; retrying", "dir", p.path(), "error", err)
 		return
 	}
 	p.unnotedLoss.Store(nil)

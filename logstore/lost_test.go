@@ -30,23 +30,10 @@ func TestLostStartIsNotedAcrossBrokers(t *testing.T) {
 	incoming := filepath.Join(b.dir(), layout.IncomingName)
 	arrived, err := m.List(incoming)
 	testutil.Must(t, err)
-	dir := filepath.Join(incoming, arrived[0].Name)
-	entries, err := m.List(dir)
-	testutil.Must(t, err)
-	for _, e := range entries {
-		if base, _, ofSegment := layout.ParseSegmentFile(e.Name); ofSegment && base == 0 {
-			testutil.Must(t, m.Remove(filepath.Join(dir, e.Name)))
-		}
-	}
-	expect := func(p *Partition) {
-		t.Helper()
-		if lost, err := p.Lost(); err != nil || !slices.Equal(lost.Ranges, want) {
-			t.Fatalf("got %v, %v, want %v", lost, err, want)
-		}
-	}
-	expect(b.adopt(1))
+	loseSegment(t, m, filepath.Join(incoming, arrived[0].Name), 0)
+	expectLostRanges(t, b.adopt(1), want...)
 	p, _ = c.takeOver(b.dir(), 2)
-	expect(p)
+	expectLostRanges(t, p, want...)
 }
 
 func TestLostStartIsNotedOnceThereIsRoom(t *testing.T) {
@@ -78,4 +65,92 @@ func TestLostStartIsNotedOnceThereIsRoom(t *testing.T) {
 		h.s.applyRetention()
 		h.restart()
 	}
+}
+
+// lostStartFixture has a log whose start retention has moved, so that no file in its directory
+// records it. The range is that of its first segment.
+func lostStartFixture(t *testing.T, p *Partition) checkpoint.LostRange {
+	t.Helper()
+	var h history
+	h.write(t, p, 42)
+	all := p.segments.Load().All
+	p.raiseLogStart(all[1].BaseOffset)
+	testutil.Must(t, p.applyRetention(p.store.nowMs(), true))
+	return checkpoint.LostRange{From: all[1].BaseOffset, To: all[2].BaseOffset}
+}
+
+// loseSegment leaves no index behind that would tell of the segment.
+func loseSegment(t *testing.T, fsys vfs.FS, dir string, baseOffset int64) {
+	t.Helper()
+	entries, err := fsys.List(dir)
+	testutil.Must(t, err)
+	for _, e := range entries {
+		if base, _, ofSegment := layout.ParseSegmentFile(e.Name); ofSegment && base == baseOffset {
+			testutil.Must(t, fsys.Remove(filepath.Join(dir, e.Name)))
+		}
+	}
+}
+
+func expectLostRanges(t *testing.T, p *Partition, want ...checkpoint.LostRange) {
+	t.Helper()
+	if lost, err := p.Lost(); err != nil || !slices.Equal(lost.Ranges, want) {
+		t.Fatalf("got the losses %v, %v, want %v", lost, err, want)
+	}
+}
+
+func TestLostStartOutlivesAFullDisk(t *testing.T) {
+	t.Parallel()
+	m := memoryVolume(t)
+	fsys := &vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
+		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, checkpoint.LostName) {
+			return unix.ENOSPC
+		}
+		return nil
+	}}
+	a, b, c := incarnation(t, fsys, "/v/a"), incarnation(t, fsys, "/v/b"), incarnation(t, fsys, "/v/c")
+	p := a.create()
+	want := lostStartFixture(t, p)
+	a.stop()
+	loseSegment(t, m, p.path(), want.From)
+	a.open()
+	for range 3 {
+		a.restart()
+		expectLostRanges(t, a.adopt(1), want)
+	}
+	a.release(b, 2)
+	expectLostRanges(t, b.adopt(2), want)
+	p, _ = c.takeOver(b.dir(), 3)
+	expectLostRanges(t, p, want)
+}
+
+func TestStartWithoutARecordCountsAsLost(t *testing.T) {
+	t.Parallel()
+	m := memoryVolume(t)
+	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
+	p := h.create()
+	lost := lostStartFixture(t, p)
+	h.restart()
+	expectLostRanges(t, h.create())
+
+	h.stop()
+	loseSegment(t, m, p.path(), lost.From)
+	for _, name := range []string{layout.InventoryName, layout.RecoveryPointName, layout.LogStartName} {
+		testutil.Must(t, m.Remove(filepath.Join("/data", name)))
+	}
+	h.open()
+	expectLostRanges(t, h.create(), checkpoint.LostRange{To: lost.To})
+}
+
+func TestStartThatIsLostWhileSetAside(t *testing.T) {
+	t.Parallel()
+	m := memoryVolume(t)
+	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
+	p := h.create()
+	want := lostStartFixture(t, p)
+	testutil.Must(t, h.s.SetAside(p.topic, p.topicID, p.id))
+	expectLostRanges(t, h.create())
+
+	testutil.Must(t, h.s.SetAside(p.topic, p.topicID, p.id))
+	loseSegment(t, m, filesOf(t, m, "/data", layout.StrayDirSuffix)[0], want.From)
+	expectLostRanges(t, h.create(), want)
 }

@@ -35,7 +35,8 @@ func (s *Store) Losses() (sum Losses) {
 }
 
 func (p *Partition) listed() volume.Listed {
-	return volume.Listed{TopicID: p.topicID, LogStart: p.logStart.Load(), EndOffset: p.durable.Load()}
+	start := p.startToRecord(p.logStart.Load())
+	return volume.Listed{TopicID: p.topicID, LogStart: start, EndOffset: p.durable.Load()}
 }
 
 // enlist records in the inventory that p lies in its log directory. A failure only costs evidence
@@ -114,7 +115,7 @@ func (s *Store) writeInventory(d *logDir, here []*Partition) error {
 func (s *Store) enlistLogStarts(d *logDir, here []*Partition) error {
 	for _, p := range here {
 		key := checkpoint.Key{Topic: p.topic, Partition: p.id}
-		if l, listed := d.Listed(key); listed && l.LogStart < p.logStart.Load() {
+		if l, listed := d.Listed(key); listed && l.LogStart < p.listed().LogStart {
 			if err := d.Enlist(key, p.listed()); err != nil {
 				return err
 			}

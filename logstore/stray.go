@@ -82,11 +82,12 @@ func (p *Partition) noteLogEnd() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, checkpoint.ErrDamaged) {
 		return err
 	}
-	end := p.durable.Load()
-	if end <= h.Acknowledged {
+	now := p.listed()
+	if now.EndOffset <= h.Acknowledged && now.LogStart <= h.LogStart {
 		return nil
 	}
-	h.Acknowledged = end
+	h.Acknowledged = max(h.Acknowledged, now.EndOffset)
+	h.LogStart = max(h.LogStart, now.LogStart) // it tells a lost first segment from a deleted one
 	return vfs.WriteFileAtomic(p.store.fs, filepath.Join(p.path(), layout.HandoverName), p.path(), h.Encode())
 }
 
