@@ -250,12 +250,27 @@ func (o *standalone) admit(name string, id meta.UUID, isNew bool) bool {
 	if !isNew {
 		return true
 	}
-	if o.bin.Get(id) != nil {
-		o.bin.SetRestoring(id, true)
+	if entry := o.bin.Get(id); entry != nil {
+		if was := o.bin.SetRestoring(id, true); !was {
+			o.reportAbsent(entry)
+		}
 	} else if path := o.broker.Store.AsidePath(name); path != "" && o.loaded {
 		o.log.Warn("an earlier topic of this name is set aside; kaas trash list shows whether it can be restored", "topic", name, "dir", path)
 	}
 	return true
+}
+
+// reportAbsent names the partitions that have lost their directories in the trash. The log store does
+// not list them there, so it would take them for new ones.
+func (o *standalone) reportAbsent(e *trash.Entry) {
+	absent, err := o.broker.Store.Absent(e.Name(), e.ID(), e.Partitions())
+	if err != nil {
+		o.log.Warn("cannot check that the trash has all partitions of a topic", "topic", e.Name(), "error", err)
+	} else if len(absent) > 0 {
+		o.log.Error("partitions are missing from the trash; unless a missing log directory has them, "+
+			"they begin again at offset 0, and only a backup or a standby has their records",
+			"topic", e.Name(), "partitions", absent)
+	}
 }
 
 // finishRestores gives restored topics their offsets back and removes their entries. topics are those that are

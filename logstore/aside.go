@@ -35,19 +35,39 @@ func (s *Store) AsidePath(topic string) string {
 // Locate returns the log directories that hold the first partitions of this topic id, open or set aside.
 func (s *Store) Locate(topic string, topicID [16]byte, partitions int32) (dirs []string, err error) {
 	for partition := range partitions {
-		if p := s.Get(topic, partition); p != nil && p.topicID == topicID {
-			dirs = append(dirs, p.Dir())
-		}
-		found, err := s.strays.Find(s.fs, checkpoint.Key{Topic: topic, Partition: partition}, topicID)
+		found, err := s.locate(checkpoint.Key{Topic: topic, Partition: partition}, topicID)
 		if err != nil {
 			return nil, err
 		}
-		for _, stray := range found {
-			dirs = append(dirs, stray.Dir.Path)
-		}
+		dirs = append(dirs, found...)
 	}
 	slices.Sort(dirs)
 	return slices.Compact(dirs), nil
+}
+
+// Absent returns those of the first partitions of this topic id that are neither open nor set aside.
+func (s *Store) Absent(topic string, topicID [16]byte, partitions int32) (absent []int32, err error) {
+	for partition := range partitions {
+		dirs, err := s.locate(checkpoint.Key{Topic: topic, Partition: partition}, topicID)
+		if err != nil {
+			return nil, err
+		}
+		if len(dirs) == 0 {
+			absent = append(absent, partition)
+		}
+	}
+	return absent, nil
+}
+
+func (s *Store) locate(key checkpoint.Key, topicID [16]byte) (dirs []string, err error) {
+	if p := s.Get(key.Topic, key.Partition); p != nil && p.topicID == topicID {
+		dirs = append(dirs, p.Dir())
+	}
+	found, err := s.strays.Find(s.fs, key, topicID)
+	for _, stray := range found {
+		dirs = append(dirs, stray.Dir.Path)
+	}
+	return dirs, err
 }
 
 // Purge deletes one partition of this topic id, open or set aside. A directory with another topic id is not

@@ -154,3 +154,23 @@ func TestStartThatIsLostWhileSetAside(t *testing.T) {
 	loseSegment(t, m, filesOf(t, m, "/data", layout.StrayDirSuffix)[0], want.From)
 	expectLostRanges(t, h.create(), want)
 }
+
+func TestDirectoryThatIsLostWhileSetAside(t *testing.T) {
+	t.Parallel()
+	m := memoryVolume(t)
+	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
+	p := h.create()
+	expectAbsent := func(want ...int32) {
+		t.Helper()
+		if got, err := h.s.Absent(p.topic, p.topicID, 1); err != nil || !slices.Equal(got, want) {
+			t.Fatalf("got %v, %v, want %v", got, err, want)
+		}
+	}
+	expectAbsent()
+	testutil.Must(t, h.s.SetAside(p.topic, p.topicID, p.id))
+	expectAbsent()
+	testutil.Must(t, m.RemoveAll(filesOf(t, m, "/data", layout.StrayDirSuffix)[0]))
+	expectAbsent(0)
+	h.restart()
+	expectAbsent(0)
+}
