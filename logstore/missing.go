@@ -222,8 +222,9 @@ func (p *Partition) startEmptyAt(was volume.Listed, topicID [16]byte, tiered boo
 		if err := remotelog.Guard(fsys, p.path()); err != nil {
 			return err
 		}
-		t.LogStart, start = was.LogStart, was.LogStart
+		start = was.LogStart
 	}
+	t.LogStart = start
 	// From 0, because the notes of earlier losses have gone with the directory.
 	if err := checkpoint.NoteLost(fsys, p.path(), 0, start); err != nil {
 		return err

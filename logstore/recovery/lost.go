@@ -6,13 +6,12 @@ import (
 )
 
 // noteLostStart tells mirrors of the offsets before the first segment that nobody is known to have
-// deleted. A needless note only makes a mirror keep records for longer. So, unlike the report of
-// missing segments, it needs no evidence of a loss: it is enough that no deletion is on record.
+// deleted.
 func (t *Task) noteLostStart(first int64) error {
-	p := &t.plan
-	from := p.MissingFrom(first)
-	if !p.Tiered && !t.deletedWithoutCheckpoint() {
-		from = min(from, p.LogStart)
+	from := t.plan.UndeletedFrom(first, t.Arriving)
+	if from < t.plan.MissingFrom(first) {
+		t.Logger.Warn("no deletion is on record for the offsets before the first segment; a standby keeps them",
+			"dir", t.Dir, "from", from, "logStartOffset", first)
 	}
 	err := checkpoint.NoteLost(t.FS, t.Dir, from, first)
 	if vfs.IsFull(err) { // the log must open, or retention could not make room
@@ -20,14 +19,4 @@ func (t *Task) noteLostStart(first int64) error {
 		return nil
 	}
 	return err
-}
-
-// deletedWithoutCheckpoint reports whether retention explains a first segment beyond the recorded
-// log start. Ours goes on when a full disk refuses the checkpoint, and Kafka's records no such start.
-func (t *Task) deletedWithoutCheckpoint() bool {
-	p := &t.plan
-	if p.StartKnown || t.Arriving {
-		return p.LastDeleted >= p.LogStart
-	}
-	return p.UsedByKafka && p.Point > 0
 }

@@ -133,7 +133,7 @@ func (l *partitionLog) inspect() (*partdir.Plan, []vfs.Entry, error) {
 		}
 	}
 	if err == nil && len(plan.Segments) == 0 {
-		err = fmt.Errorf("%s has no segment", l.path)
+		err = fmt.Errorf("%s has no segment; run kaas doctor", l.path)
 	}
 	if err == nil {
 		err = plan.Usable(slog.New(slog.DiscardHandler)) // as at a start, a damaged checkpoint counts as missing

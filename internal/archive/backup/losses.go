@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"kaas/internal/base/partdir"
+	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
@@ -48,7 +50,9 @@ func (t *taker) checkStarts() error {
 			return err
 		}
 		first := l.segments[0].Base
-		start := l.missingFrom(states)
+		plan := l.planWithPresentStart(states)
+		l.addLost(checkpoint.LostRange{From: plan.UndeletedFrom(first, false), To: first})
+		start := plan.MissingFrom(first)
 		if start >= first {
 			continue
 		}
@@ -61,12 +65,32 @@ func (t *taker) checkStarts() error {
 	return nil
 }
 
-// missingFrom returns the first offset that is missing before the first segment, or else its base.
+// addLost puts into the backup's kaas-lost what the next start would put into the volume's. A restore
+// records its log start, after which a standby would take the loss for a deletion.
+func (l *partitionLog) addLost(r checkpoint.LostRange) {
+	if r.From >= r.To {
+		return
+	}
+	var lost checkpoint.Lost
+	at := slices.IndexFunc(l.files, func(f file) bool { return f.Path == checkpoint.LostName })
+	if at >= 0 {
+		var err error
+		lost, err = checkpoint.DecodeLost(l.files[at].Content)
+		if err != nil { // it stays, since a damaged file counts as a loss of all below the log start
+			return
+		}
+		l.files = slices.Delete(l.files, at, at+1)
+	}
+	lost.Add(r)
+	l.files = append(l.files, file{checkpoint.LostName, 0o644, lost.Encode()})
+}
+
+// planWithPresentStart returns the plan by which to judge the offsets before the first segment.
 // A broker records the log start before it deletes, so the checkpoints are read again, once for each of states.
-func (l *partitionLog) missingFrom(states map[string]volume.State) int64 {
+func (l *partitionLog) planWithPresentStart(states map[string]volume.State) *partdir.Plan {
 	plan, first, dir := *l.plan, l.segments[0].Base, filepath.Dir(l.path)
 	if _, _, inPlace := layout.ParsePartitionDir(filepath.Base(l.path)); !inPlace || plan.LogStart >= first {
-		return plan.MissingFrom(first)
+		return &plan
 	}
 	state, ok := states[dir]
 	if !ok {
@@ -77,5 +101,5 @@ func (l *partitionLog) missingFrom(states map[string]volume.State) int64 {
 	state.Tell(plan.Key, &t)
 	now := t.Known(plan.Key, l.topicID)
 	plan.StartKnown, plan.ListedStart = now.StartKnown, max(plan.ListedStart, now.ListedStart, now.LogStart)
-	return plan.MissingFrom(first)
+	return &plan
 }

@@ -108,7 +108,8 @@ func (w partitionWriter) finish(p *restoredPartition, damage map[*bucket.Segment
 			return err
 		}
 	}
-	if len(p.Segments) > 0 && p.LogStart > p.Segments[0].Base {
+	// Without a record, a start at the first segment would tell a standby of a loss.
+	if len(p.Segments) > 0 && p.LogStart > 0 {
 		var start checkpoint.Offsets
 		stem, stray := layout.ParseStrayDir(p.Name)
 		if !stray {

@@ -94,6 +94,26 @@ func (p *Plan) MissingFrom(first int64) int64 {
 	return first
 }
 
+// UndeletedFrom is MissingFrom for mirrors. A mistake only makes one keep records for longer, so it
+// needs no evidence of a loss: it is enough that no deletion is on record. handedOver says that
+// LogStart comes from the previous holder.
+func (p *Plan) UndeletedFrom(first int64, handedOver bool) int64 {
+	from := p.MissingFrom(first)
+	if p.Tiered || p.deletedWithoutCheckpoint(handedOver) {
+		return from
+	}
+	return min(from, max(p.LogStart, p.ListedStart))
+}
+
+// deletedWithoutCheckpoint reports whether retention explains a first segment beyond the recorded
+// log start. Ours goes on when a full disk refuses the checkpoint, and Kafka's records no such start.
+func (p *Plan) deletedWithoutCheckpoint(handedOver bool) bool {
+	if p.StartKnown || handedOver {
+		return p.LastDeleted >= p.LogStart
+	}
+	return p.UsedByKafka && p.Point > 0
+}
+
 // MayEndEarly reports whether nothing is lost if the segment at base ends before the one at next begins.
 // Apache Kafka's cleaner leaves such gaps. Ours keeps the last batch of every segment that it writes.
 func (p *Plan) MayEndEarly(base, next int64) bool {

@@ -47,6 +47,17 @@ func (p *pair) resumeSource() {
 	p.mend()
 }
 
+// restoreSource replaces the stopped source by its restored backup.
+func (p *pair) restoreSource() {
+	o := backup.Options{LogDirs: []string{p.source.dir}, Dir: testutil.MemoryDir(p.t)}
+	_, err := backup.Take(p.t.Context(), o)
+	must(p.t, err)
+	p.source.dir = testutil.MemoryDir(p.t)
+	o.LogDirs = []string{p.source.dir}
+	_, err = backup.Restore(p.t.Context(), o)
+	must(p.t, err)
+}
+
 // expectKept ends with a promotion, which first follows the log start as far as it may.
 func (p *pair) expectKept(offsets string) {
 	p.t.Helper()
@@ -91,14 +102,9 @@ func TestLossAtTheSourceIsNotForgotten(t *testing.T) {
 		},
 		"restore": func(p *pair) {
 			must(p.t, startBrokerIn(p.t, p.source.dir).Close())
-			o := backup.Options{LogDirs: []string{p.source.dir}, Dir: testutil.MemoryDir(p.t)}
-			_, err := backup.Take(p.t.Context(), o)
-			must(p.t, err)
-			p.source.dir = testutil.MemoryDir(p.t)
-			o.LogDirs = []string{p.source.dir}
-			_, err = backup.Restore(p.t.Context(), o)
-			must(p.t, err)
+			p.restoreSource()
 		},
+		"restore before any start": (*pair).restoreSource,
 		"second loss": func(p *pair) {
 			p.source = startBrokerIn(p.t, p.source.dir)
 			p.loseAtSource("t-0")
@@ -149,6 +155,17 @@ func TestLossAtTheSourceEnds(t *testing.T) {
 		p.resumeSource()
 		p.awaitNoLoss()
 	})
+}
+
+func TestDeletionBeforeARestoreIsFollowed(t *testing.T) {
+	p := newSegmentedPair(t)
+	p.cut()
+	p.source.trim("t", 0, 1)
+	must(t, p.source.Close())
+	p.restoreSource()
+	p.resumeSource()
+	testutil.Await(t, "the copy's start", func() bool { return p.copy.listOffset("t", 0, -2).Offset == 1 })
+	p.awaitNoLoss()
 }
 
 func (p *pair) awaitNoLoss() {
