@@ -124,7 +124,21 @@ func TestRoundAllocatesNothing(t *testing.T) {
 	for range 150 { // until every index has its first piece of memory
 		round()
 	}
-	if n := testing.AllocsPerRun(100, round); n > partitions/10 { // an index takes memory now and then; one for each append would be 50
+	// A switch of the halves starts a write-back, which allocates the more the longer it takes.
+	turns := &h.s.dirs[0].commits.Counters.JournalTurns
+	var allocations, counted float64
+	for range 100 {
+		before := turns.Load()
+		n := testing.AllocsPerRun(1, round)
+		if turns.Load() == before {
+			allocations += n
+			counted++
+		}
+	}
+	if counted < 50 {
+		t.Fatalf("only %v of 100 rounds had no write-back", counted)
+	}
+	if n := allocations / counted; n >= 1 { // an index takes memory now and then; one for each append would be 50
 		t.Errorf("%v allocations a round of %d partitions", n, partitions)
 	}
 }
