@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -8,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/footprint"
 	"kaas/internal/base/limits"
 )
@@ -16,6 +18,13 @@ import (
 
 // memoryLimit is the limit of the process's cgroup in bytes, or 0 if there is none.
 var memoryLimit = sync.OnceValue(func() int64 { return footprint.MemoryLimit(os.DirFS("/")) })
+
+// usableMemory is what the budget divides: the cgroup's limit, or the machine's memory if that is less.
+func usableMemory() int64 {
+	return min(
+		cmp.Or(memoryLimit(), budget.Unlimited),
+		cmp.Or(footprint.MachineMemory(), budget.Unlimited))
+}
 
 // LimitHeap keeps the Go heap below the container's memory limit, unless GOMEMLIMIT is set.
 // It affects the whole process, so main calls it and Server does not.

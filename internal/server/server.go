@@ -13,6 +13,7 @@ import (
 	"kaas/codec"
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/budget"
 	"kaas/internal/cluster/controller"
 	"kaas/internal/cluster/member"
 	"kaas/internal/k8s/kubeclient"
@@ -55,6 +56,7 @@ type Server struct {
 	registry *obs.Registry
 	images   *meta.Images
 	quotas   *quota.Manager
+	memory   budget.Budget
 	console  consoleFeeds
 	embedded bool // the process belongs to a test, and is left as it is
 	// wrapResources lets a test intercept calls to the resource store.
@@ -107,6 +109,7 @@ func New(o Options) *Server {
 		health: &obs.Health{}, registry: obs.NewRegistry(), images: &meta.Images{}, ended: make(chan error, 1),
 	}
 	s.embedded = o.embedded
+	s.memory = budget.New(usableMemory())
 	s.quotas = quota.NewManager(s.quotasOf)
 	s.health.NotReady("start", "the broker is starting")
 	return s

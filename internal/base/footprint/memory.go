@@ -20,6 +20,15 @@ func OpenFiles() int {
 	return int(limit.Cur)
 }
 
+// MachineMemory returns the bytes of the machine's memory, or 0 if the kernel does not say.
+func MachineMemory() int64 {
+	var info unix.Sysinfo_t
+	if err := unix.Sysinfo(&info); err != nil {
+		return 0
+	}
+	return int64(info.Totalram) * int64(info.Unit)
+}
+
 // MemoryLimit returns the bytes that the process's control group may take, the
 // smallest of its group and those above; 0 when there is no limit, or none that can
 // be found. root is the root of the file system: os.DirFS("/").

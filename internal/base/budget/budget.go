@@ -1,0 +1,63 @@
+// Package budget divides a broker's memory limit into named shares. Everything that grows with
+// clients or data is counted in one of them. docs/dev/memory.md says what happens when each is full.
+//
+// The package only counts. It does no I/O and starts no goroutines, so state machines may use it.
+package budget
+
+import "math"
+
+// Budget is the shares of one broker. In the zero value they are nil, which means unlimited.
+type Budget struct {
+	// LimitBytes is the memory that was divided.
+	LimitBytes int64
+
+	Requests     *Share // from a request's first byte until it is answered
+	Responses    *Share // from building a response until the socket has taken it
+	Connections  *Share // the state and TLS buffers of open connections
+	Sockets      *Share // the kernel's socket buffers, which are outside the Go heap
+	Sessions     *Share // fetch sessions and share sessions
+	Producers    *Share // the state of idempotent producers in all partitions
+	Groups       *Share // members, committed offsets and the state of share groups
+	Transactions *Share // transactional ids
+	Resources    *Share // topics, partitions, users and ACLs
+	Cleaner      *Share // the offset maps and buffers of compaction
+	Archiver     *Share // uploads to the bucket and reads from it
+	Mirroring    *Share // responses of the source cluster
+	Console      *Share // HTTP requests and clients' metrics
+
+	all []*Share
+}
+
+// New divides limitBytes.
+//
+// The shares in the Go heap add up to less than limits.HeapPercent. The difference is for the
+// runtime and for garbage. What is left beside the heap and the sockets is for the page cache.
+func New(limitBytes int64) Budget {
+	b := Budget{LimitBytes: limitBytes}
+	b.Requests = b.add("requests", 12)
+	b.Responses = b.add("responses", 7)
+	b.Connections = b.add("connections", 5)
+	b.Sockets = b.add("sockets", 10)
+	b.Sessions = b.add("sessions", 3)
+	b.Producers = b.add("producers", 5)
+	b.Groups = b.add("groups", 6)
+	b.Transactions = b.add("transactions", 2)
+	b.Resources = b.add("resources", 14)
+	b.Cleaner = b.add("cleaner", 3)
+	b.Archiver = b.add("archiver", 4)
+	b.Mirroring = b.add("mirroring", 3)
+	b.Console = b.add("console", 2)
+	return b
+}
+
+func (b *Budget) add(name string, percent int64) *Share {
+	share := NewShare(name, b.LimitBytes/100*percent)
+	b.all = append(b.all, share)
+	return share
+}
+
+// Shares returns all shares, in a fixed order.
+func (b *Budget) Shares() []*Share { return b.all }
+
+// Unlimited is the limit of a nil share. It leaves room for arithmetic such as percentages.
+const Unlimited = math.MaxInt64 >> 10

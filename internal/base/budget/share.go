@@ -1,0 +1,139 @@
+package budget
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// Share counts the bytes of one kind of state against a limit. Any goroutine may use it. A nil
+// Share has no limit and counts nothing, which suits offline tools.
+//
+// While nobody waits, taking and releasing use no lock and do not allocate.
+type Share struct {
+	name       string
+	limitBytes atomic.Int64
+	usedBytes  atomic.Int64
+	// waiting is the length of the queue. It changes under mu.
+	waiting atomic.Int64
+
+	waits, refusals, evictions atomic.Int64
+
+	mu sync.Mutex
+	// +checklocks:mu
+	first *Waiter
+	// +checklocks:mu
+	last *Waiter
+}
+
+// NewShare returns a share that belongs to no budget.
+func NewShare(name string, limitBytes int64) *Share {
+	s := &Share{name: name}
+	s.limitBytes.Store(limitBytes)
+	return s
+}
+
+// Cap lowers the limit to a configured upper limit. Call it before the share is used.
+func (s *Share) Cap(limitBytes int64) {
+	if s != nil {
+		s.limitBytes.Store(min(limitBytes, s.LimitBytes()))
+	}
+}
+
+// LimitBytes returns the size of the share.
+func (s *Share) LimitBytes() int64 {
+	if s == nil {
+		return Unlimited
+	}
+	return s.limitBytes.Load()
+}
+
+// UsedBytes returns what is taken. It can exceed the limit, see Take and TakeOrQueue.
+func (s *Share) UsedBytes() int64 {
+	if s == nil {
+		return 0
+	}
+	return s.usedBytes.Load()
+}
+
+// FreeBytes returns what is left. It is negative while the share is above its limit.
+func (s *Share) FreeBytes() int64 { return s.LimitBytes() - s.UsedBytes() }
+
+// TryTake takes bytes if they fit and nobody waits.
+func (s *Share) TryTake(bytes int64) bool {
+	if s == nil {
+		return true
+	}
+	return s.waiting.Load() == 0 && s.takeWithin(bytes, s.LimitBytes())
+}
+
+func (s *Share) takeWithin(bytes, limitBytes int64) bool {
+	for {
+		used := s.usedBytes.Load()
+		if used+bytes > limitBytes {
+			return false
+		}
+		if s.usedBytes.CompareAndSwap(used, used+bytes) {
+			return true
+		}
+	}
+}
+
+// Take takes bytes even above the limit. It is for what cannot be refused, such as stored state.
+func (s *Share) Take(bytes int64) {
+	if s != nil {
+		s.usedBytes.Add(bytes)
+	}
+}
+
+// Release gives bytes back, and grants them to those who wait.
+func (s *Share) Release(bytes int64) {
+	if s == nil {
+		return
+	}
+	s.usedBytes.Add(-bytes)
+	if s.waiting.Load() > 0 {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.grant()
+	}
+}
+
+// CountRefusal records that something new was refused because the share was full.
+func (s *Share) CountRefusal() {
+	if s != nil {
+		s.refusals.Add(1)
+	}
+}
+
+// CountEvictions records that n entries were dropped to make room.
+func (s *Share) CountEvictions(n int) {
+	if s != nil {
+		s.evictions.Add(int64(n))
+	}
+}
+
+// Usage is what metrics and the console show of a share.
+type Usage struct {
+	Name                  string
+	LimitBytes, UsedBytes int64
+	// Waiting is the length of the queue.
+	Waiting int64
+	// Waits, Refusals and Evictions count from the start of the broker.
+	Waits, Refusals, Evictions int64
+}
+
+// Usage returns the current figures.
+func (s *Share) Usage() Usage {
+	if s == nil {
+		return Usage{LimitBytes: Unlimited}
+	}
+	return Usage{
+		Name:       s.name,
+		LimitBytes: s.LimitBytes(),
+		UsedBytes:  s.UsedBytes(),
+		Waiting:    s.waiting.Load(),
+		Waits:      s.waits.Load(),
+		Refusals:   s.refusals.Load(),
+		Evictions:  s.evictions.Load(),
+	}
+}
