@@ -12,6 +12,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/mirror/report"
 	"kaas/internal/service/errcode"
@@ -68,6 +69,8 @@ type Options struct {
 	BrokerSecurity BrokerSecurity
 	Policies       Policies
 	Clock          func() time.Time // nil: time.Now
+	// Memory has the shares of the memory limit. Without it they are unlimited.
+	Memory *budget.Budget
 }
 
 // Admin holds the handlers.
@@ -79,6 +82,9 @@ type Admin struct {
 
 // New makes the handlers and their pool.
 func New(o Options) *Admin {
+	if o.Memory == nil {
+		o.Memory = &budget.Budget{}
+	}
 	a := &Admin{Options: o}
 	if a.Authorizer == nil {
 		a.Authorizer = auth.AllowAll{}

@@ -14,6 +14,7 @@ import (
 	"kaas/broker/coordinators"
 	"kaas/broker/firstuse"
 	"kaas/codec"
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/service/lag"
 	"kaas/internal/service/trash"
@@ -76,6 +77,8 @@ type Options struct {
 	Metrics Metrics
 	// Clock nil: time.Now.
 	Clock func() time.Time
+	// Memory has the shares of the memory limit. Without it they are unlimited.
+	Memory *budget.Budget
 }
 
 // Metrics is told about every request. Its methods are called on event loops and
@@ -127,6 +130,8 @@ type Broker struct {
 	coordinators *coordinators.Coordinators
 	// backlogs asks the leaders of partitions for ConsumerLag; set by New.
 	backlogs func([]lag.Position) []lag.Backlog
+
+	memory budget.Budget
 }
 
 // hooks are how the parts of the room hear of what the observer does. They run
@@ -148,10 +153,14 @@ func New(o Options) (*Broker, error) {
 	if o.Store == nil || o.Images == nil || o.Config == nil || o.Logger == nil {
 		return nil, errors.New("broker: Store, Images, Config and Logger must be given")
 	}
+	if o.Memory == nil {
+		o.Memory = &budget.Budget{}
+	}
 	b := &Broker{
 		Store: o.Store, Images: o.Images, Config: o.Config, Authorizer: o.Authorizer, Sasl: o.Sasl, Quotas: o.Quotas, Throttled: o.Throttled, TopicCreator: o.TopicCreator,
 		Resources: o.Resources, Cluster: o.Cluster, Pool: o.Pool, DataPool: o.DataPool, Metrics: o.Metrics, Logger: o.Logger, Clock: o.Clock,
 	}
+	b.memory = *o.Memory
 	b.certificateUser = o.CertificateUser
 	b.authenticates = make(map[string]bool)
 	for _, l := range o.Config.Listeners {

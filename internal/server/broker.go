@@ -63,7 +63,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 	s.console.audit = auditLog
 	authorizer := s.console.watch(auditLog.Authorizer(s.authorizer()))
 	s.admin = admin.New(admin.Options{
-		Config: s.config, Logger: s.logger, LogLevel: s.level,
+		Config: s.config, Logger: s.logger, LogLevel: s.level, Memory: &s.memory,
 		Authorizer: authorizer, Users: s.users, Quotas: s.quotas, Policies: s.policies,
 		Resources: cmp.Or(s.adminResources, s.resources), ResourcesDir: s.resourcesDir, Images: s.images, Logs: s.store,
 		DropTopic: s.dropTopic, CheckCreation: s.checkCreation, RemoteStore: s.adminResources != nil,
@@ -76,7 +76,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 	metrics := newRequestMetrics(s.registry)
 	s.broker, err = broker.New(broker.Options{
 		Config: s.config, Logger: s.logger, Metrics: timedProduce{metrics, &s.console.produceLatency}, Cluster: s.brokerCluster(),
-		Store: s.store, Images: s.images, Pool: s.admin.Pool(), DataPool: dataPool,
+		Store: s.store, Images: s.images, Pool: s.admin.Pool(), DataPool: dataPool, Memory: &s.memory,
 		Resources: s.resources, TopicCreator: s.admin.TopicCreator(), Trash: s.trash, VetRemoval: s.vetRemoval,
 		MirroredChanged: s.mirror.Wake,
 		Authorizer:      authorizer, Sasl: s.saslMechanisms(), CertificateUser: s.tlsPrincipal, Quotas: s.quotas, Throttled: newThrottleMetrics(s.registry),
