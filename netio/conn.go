@@ -10,6 +10,7 @@ import (
 
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/monotonic"
 )
 
 const (
@@ -45,6 +46,7 @@ type Conn struct {
 	trusted        int          // size of the last frame: so much is taken at once for the next
 	ahead          int          // bytes to read at once behind what the engine read; 0: netReadAheadBytes
 	rest           *bufpool.Buf // read but not parsed while not reading; nil: none
+	resumed        func()       // of Hold; nil: not held
 	handedOver     bool         // a frame, since the last OnFramesEnd
 	reading        bool         // the engine reads; false while paused or muted
 	halfClosed     bool         // the peer sends nothing more, and gets the replies that it is owed
@@ -67,7 +69,7 @@ type Conn struct {
 
 	lastActiveMs int64                       // of the server's clock: a byte came or went
 	closing      atomic.Pointer[closeReason] // set once, by any goroutine
-	mutedUntil   atomic.Int64                // Unix nanoseconds, 0: not muted. Any goroutine
+	mutedUntil   atomic.Int64                // monotonic.Nanos, 0: not muted. Any goroutine
 	scheduled    atomic.Bool                 // in the loop's ready list, or inside its own event; see loop.go
 	writable     atomic.Bool                 // the write poller saw room
 	hasSent      bool                        // a byte
@@ -87,6 +89,7 @@ type Conn struct {
 	intoFrame     int         // bytes that the last receiveMore brought into frame
 	restFrom      int         // first byte of rest that is not parsed
 	memoryGranted atomic.Bool // by who gave back memory: the wait is over
+	resuming      atomic.Bool // by Resume
 	nextArrival   *Conn       // of arrivals' queue, under its lock
 
 	// Life.
@@ -147,7 +150,7 @@ func (c *Conn) Mute(d time.Duration) {
 		c.schedule()
 		return
 	}
-	until := time.Now().Add(d).UnixNano()
+	until := monotonic.Nanos(time.Now().Add(d))
 	for {
 		earlier := c.mutedUntil.Load()
 		if earlier >= until {
@@ -285,6 +288,7 @@ func (c *Conn) turn() {
 		c.awaitingMemory = false
 		c.enlargeFrame()
 	}
+	c.endHold()
 	c.flush()
 	c.adjustReading()
 	if c.halfClosed && c.head == nil && c.rest == nil && !c.isEnding() {
@@ -300,7 +304,7 @@ func (c *Conn) writableAgain() {
 
 // mayTakeFrame says whether another request may be read now: the bounds of memory, throttling and the graceful stop.
 func (c *Conn) mayTakeFrame() bool {
-	return !c.refused && !c.awaitingMemory &&
+	return !c.refused && !c.awaitingMemory && c.resumed == nil &&
 		c.inFlight < c.server.config.MaxInFlightPerConnection &&
 		c.mayOweMore() &&
 		c.backlog.Load() < netBacklogBytes &&
@@ -321,7 +325,7 @@ func (c *Conn) muted() bool {
 	if until == 0 {
 		return false
 	}
-	left := time.Until(time.Unix(0, until))
+	left := time.Duration(until - monotonic.Nanos(time.Now()))
 	if left <= 0 {
 		c.mutedUntil.CompareAndSwap(until, 0)
 		return false
@@ -344,7 +348,8 @@ func (c *Conn) adjustReading() {
 	if c.isEnding() {
 		return
 	}
-	on := c.rest == nil && !c.halfClosed && c.mayTakeFrame()
+	// A held connection is read until something comes, so that its peer's end is noticed.
+	on := c.rest == nil && !c.halfClosed && (c.mayTakeFrame() || c.resumed != nil)
 	if on == c.reading {
 		return
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/panjf2000/gnet/v2"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/monotonic"
 )
 
 // netArrivingBytes is the memory of frames above limits.BufLargestBytes that are arriving, over all connections; one frame
@@ -117,7 +118,7 @@ func Start(config Config) (*Server, error) {
 	if config.ConnectionLimits != nil {
 		s.quota.setLimits(*config.ConnectionLimits)
 	}
-	s.nowMs.Store(time.Now().UnixMilli())
+	s.nowMs.Store(monotonic.Millis(time.Now()))
 	if err := s.listenAll(); err != nil {
 		return nil, errors.Join(err, s.closeListeners())
 	}
@@ -328,7 +329,7 @@ func (s *Server) janitor() {
 		case <-s.stopJanitor:
 			return
 		case <-ticker.C:
-			s.nowMs.Store(time.Now().UnixMilli())
+			s.nowMs.Store(monotonic.Millis(time.Now()))
 			if s.config.alwaysRest || s.config.neverRest {
 				continue
 			}
