@@ -46,7 +46,8 @@ type Conn struct {
 	trusted        int          // size of the last frame: so much is taken at once for the next
 	ahead          int          // bytes to read at once behind what the engine read; 0: netReadAheadBytes
 	rest           *bufpool.Buf // read but not parsed while not reading; nil: none
-	resumed        func()       // of Hold; nil: not held
+	holds          atomic.Int32 // of Hold
+	hasPosted      atomic.Bool  // posted has calls
 	handedOver     bool         // a frame, since the last OnFramesEnd
 	reading        bool         // the engine reads; false while paused or muted
 	halfClosed     bool         // the peer sends nothing more, and gets the replies that it is owed
@@ -89,8 +90,8 @@ type Conn struct {
 	intoFrame     int         // bytes that the last receiveMore brought into frame
 	restFrom      int         // first byte of rest that is not parsed
 	memoryGranted atomic.Bool // by who gave back memory: the wait is over
-	resuming      atomic.Bool // by Resume
-	nextArrival   *Conn       // of arrivals' queue, under its lock
+	posted        postedCalls
+	nextArrival   *Conn // of arrivals' queue, under its lock
 
 	// Life.
 	previous, following *Conn       // the loop's connections
@@ -268,6 +269,7 @@ func (c *Conn) closed(reason error) {
 	c.socket.release()
 	c.server.quota.leave(c.listener, c.remote.Addr())
 	c.server.config.Handler.OnClose(c, reason)
+	c.runPosted()
 }
 
 // turn is the owner's work for a connection that was scheduled: whatever happened since, it is found in the state.
@@ -288,9 +290,11 @@ func (c *Conn) turn() {
 		c.awaitingMemory = false
 		c.enlargeFrame()
 	}
-	c.endHold()
 	c.flush()
 	c.adjustReading()
+	if c.hasPosted.Load() {
+		c.runPosted()
+	}
 	if c.halfClosed && c.head == nil && c.rest == nil && !c.isEnding() {
 		c.shut(io.EOF)
 	}
@@ -304,7 +308,7 @@ func (c *Conn) writableAgain() {
 
 // mayTakeFrame says whether another request may be read now: the bounds of memory, throttling and the graceful stop.
 func (c *Conn) mayTakeFrame() bool {
-	return !c.refused && !c.awaitingMemory && c.resumed == nil &&
+	return !c.refused && !c.awaitingMemory && c.holds.Load() == 0 &&
 		c.inFlight < c.server.config.MaxInFlightPerConnection &&
 		c.mayOweMore() &&
 		c.backlog.Load() < netBacklogBytes &&
@@ -349,7 +353,7 @@ func (c *Conn) adjustReading() {
 		return
 	}
 	// A held connection is read until something comes, so that its peer's end is noticed.
-	on := c.rest == nil && !c.halfClosed && (c.mayTakeFrame() || c.resumed != nil)
+	on := c.rest == nil && !c.halfClosed && (c.mayTakeFrame() || c.holds.Load() > 0)
 	if on == c.reading {
 		return
 	}

@@ -1,26 +1,94 @@
 package netio
 
-// Hold stops handing over the connection's frames, for a handler whose request waits for memory.
-// After Resume the hold ends, and the event loop calls resumed and then OnFramesEnd. It does not
-// call resumed after OnClose. Owner only: in OnFrame or in resumed.
-func (c *Conn) Hold(resumed func()) { c.resumed = resumed }
+import (
+	"slices"
+	"sync"
 
-// Resume ends a Hold. It does not block, and any goroutine may call it, even before the OnFrame
-// that calls Hold has done so.
-func (c *Conn) Resume() {
-	c.resuming.Store(true)
+	"golang.org/x/sys/unix"
+)
+
+// This file has what a handler needs to let a request wait for memory.
+
+// Hold stops handing over the connection's frames until Unhold has been called as often. Responses
+// go on leaving. Any goroutine may call it. From OnFrame it applies to the very next frame. From
+// elsewhere, a frame that has begun to arrive is still handed over.
+func (c *Conn) Hold() { c.holds.Add(1) }
+
+// Unhold ends one Hold. Any goroutine.
+func (c *Conn) Unhold() {
+	if c.holds.Add(-1) == 0 {
+		c.schedule()
+	}
+}
+
+// Post runs f exactly once on the connection's event loop, and never inside this call. If the
+// connection closes first, f runs after OnClose, on any goroutine. Any goroutine.
+func (c *Conn) Post(f func()) { c.post(postedCall{run: f}) }
+
+// IsFirst says whether all earlier responses have left. Only the holder of an open slot may ask.
+func (s *Slot) IsFirst() bool { return s.conn.headSequence.Load() == s.sequence }
+
+// WhenFirst is Conn.Post, delayed until all earlier responses have left or the connection closes.
+func (s *Slot) WhenFirst(f func()) { s.conn.post(postedCall{run: f, sequence: s.sequence}) }
+
+// SendProgress returns how many bytes the peer has acknowledged, and whether the socket is too full
+// for a response that is ready. It makes a system call. Owner only.
+func (c *Conn) SendProgress() (takenBytes int64, blocked bool) {
+	if c.isClosed {
+		return 0, false
+	}
+	info, err := unix.GetsockoptTCPInfo(c.gnet.fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil {
+		return 0, false // nothing is known against the peer
+	}
+	// A connection is also blocked while it waits for the disk. Then its socket runs empty.
+	return int64(info.Bytes_acked), c.blocked && c.socket.unsent()
+}
+
+type postedCall struct {
+	run      func()
+	sequence uint64 // it is due when the connection's head has reached this slot
+}
+
+// postedCalls are those of one connection that have not run yet.
+type postedCalls struct {
+	mu sync.Mutex
+	// +checklocks:mu
+	calls []postedCall
+	// +checklocks:mu
+	closed bool
+}
+
+func (c *Conn) post(call postedCall) {
+	c.posted.mu.Lock()
+	defer c.posted.mu.Unlock()
+	if c.posted.closed {
+		go call.run()
+		return
+	}
+	c.posted.calls = append(c.posted.calls, call)
+	c.hasPosted.Store(true)
 	c.schedule()
 }
 
-// endHold continues the held request if Resume was called.
-func (c *Conn) endHold() {
-	if c.resumed == nil || !c.resuming.Swap(false) {
-		return
+// runPosted runs the calls that are due, which are all once the connection is closed.
+func (c *Conn) runPosted() {
+	var due []func()
+	c.posted.mu.Lock()
+	c.posted.closed = c.isClosed
+	c.posted.calls = slices.DeleteFunc(c.posted.calls, func(call postedCall) bool {
+		if !c.isClosed && call.sequence > c.headSequence.Load() {
+			return false
+		}
+		due = append(due, call.run)
+		return true
+	})
+	if len(c.posted.calls) == 0 {
+		c.posted.calls = nil
+		c.hasPosted.Store(false)
 	}
-	resumed := c.resumed
-	c.resumed = nil
-	c.lastActiveMs = c.server.nowMs.Load()
-	c.handedOver = true
-	resumed()
-	c.endFrames()
+	c.posted.mu.Unlock()
+	for _, run := range due {
+		run()
+	}
 }
