@@ -11,17 +11,18 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
+
+	"kaas/e2e/process"
 )
 
 var (
 	coldBacklog = flag.Int64("cold.backlog", 0, "bytes of the backlog that TestTailWhileBacklogIsRead reads; 0: the test is skipped")
-	coldMemory  = flag.Int64("cold.memory", 512<<20, "memory of the broker in that test, page cache included (memory cgroup, version 1)")
+	coldMemory  = flag.Int64("cold.memory", 512<<20, "memory of the broker in that test, page cache included")
 	coldRate    = flag.Int64("cold.rate", 150e6, "bytes that the reader in that test takes in a second")
 	coldRounds  = flag.Int("cold.rounds", 3, "rounds of that test")
 	coldFor     = flag.Duration("cold.for", 10*time.Second, "how long each phase of that test is")
@@ -38,8 +39,9 @@ func TestTailWhileBacklogIsRead(t *testing.T) {
 	if *coldBacklog == 0 {
 		t.Skip("a measurement: -cold.backlog=3000000000, alone on the machine")
 	}
+	cgroup := process.MemoryCgroup(t, *coldMemory)
 	b := startBroker(t)
-	limitMemory(t, b.command.Process.Pid, *coldMemory)
+	cgroup.Add(b.command.Process.Pid)
 	relaxed := map[string]*string{"flush.messages": ptr("1000000000")}
 	for _, topic := range []string{"cold", "warm", "tail"} {
 		b.createTopic(t, topic, 1, relaxed)
@@ -160,22 +162,6 @@ func fillBacklog(t *testing.T, b *broker, topic string, bytes int64) {
 		})
 	}
 	must(t, client.Flush(ctx))
-}
-
-// limitMemory puts a process into a memory cgroup of its own.
-func limitMemory(t *testing.T, pid int, bytes int64) {
-	t.Helper()
-	dir := filepath.Join("/sys/fs/cgroup/memory", fmt.Sprint("kaas-e2e-", os.Getpid()))
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		t.Skipf("no memory cgroup of version 1 can be made: %v", err)
-	}
-	must(t, os.WriteFile(filepath.Join(dir, "memory.limit_in_bytes"), []byte(strconv.FormatInt(bytes, 10)), 0o644))
-	must(t, os.WriteFile(filepath.Join(dir, "cgroup.procs"), []byte(strconv.Itoa(pid)), 0o644))
-	root := filepath.Join("/sys/fs/cgroup/memory", "cgroup.procs")
-	t.Cleanup(func() {
-		_ = os.WriteFile(root, []byte(strconv.Itoa(pid)), 0o644) // the process may have ended
-		eventually(t, 10*time.Second, func() error { return os.Remove(dir) })
-	})
 }
 
 // readFromDisks is what the process has read from disks so far, in bytes, mapped pages included.

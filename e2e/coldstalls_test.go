@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"kaas/e2e/process"
 )
 
 // TestColdReadsStallNoLoop: while one client reads a backlog that is larger than the broker's memory, the kernel is asked for
@@ -27,6 +29,7 @@ func TestColdReadsStallNoLoop(t *testing.T) {
 	if *coldBacklog == 0 {
 		t.Skip("a trace of the kernel: -cold.backlog=1000000000, as root, with perf")
 	}
+	cgroup := process.MemoryCgroup(t, *coldMemory)
 	b := startBroker(t)
 	b.createTopic(t, "tail", 1, nil)
 	b.createTopic(t, "cold", 1, map[string]*string{"segment.bytes": ptr("67108864")})
@@ -34,7 +37,7 @@ func TestColdReadsStallNoLoop(t *testing.T) {
 	b.stop()
 	forget(t, filepath.Join(b.logDir, "cold-0"))
 	b.start()
-	limitMemory(t, b.command.Process.Pid, *coldMemory)
+	cgroup.Add(b.command.Process.Pid)
 	tail := &tailLatency{t: t, b: b}
 	tail.start()
 	for _, rate := range []int64{*coldRate, 1 << 40} {

@@ -164,6 +164,10 @@ func (b *broker) start() {
 func (b *broker) kill9() {
 	_ = b.command.Process.Kill() // the process may have ended already
 	<-b.exited
+	const exitOfPanic = 2
+	if !b.reference && b.command.ProcessState.ExitCode() == exitOfPanic {
+		b.t.Errorf("the broker has crashed:\n%s", b.stderr)
+	}
 }
 
 // stop asks the broker to end and returns its exit code.

@@ -138,7 +138,7 @@ func (s *service) spawn() (*bufio.Reader, error) {
 	if s.held {
 		return nil, nil
 	}
-	output, err := s.machine.start("echo $$; exec " + s.command)
+	output, err := s.machine.start("export KAAS_FATAL_PANICS=1; echo $$; exec " + s.command)
 	if err != nil {
 		return nil, err
 	}
