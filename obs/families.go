@@ -23,6 +23,15 @@ type Family struct {
 var Families = []Family{
 	{"kaas_build_info", KindGauge, []string{"version", "go"}, "Always 1.", ""},
 	{"kaas_ready", KindGauge, nil, "1 while /readyz reports ready, otherwise 0.", ""},
+	{"kaas_panics_contained_total", KindCounter, []string{"site"}, "Panics that failed one request, shard or background task instead of the broker. Each is a bug; the log has its stack.", ""},
+
+	{"kaas_memory_limit_bytes", KindGauge, nil, "Memory that is divided into shares: the limit of the cgroup, or the machine's memory.", ""},
+	{"kaas_memory_share_limit_bytes", KindGauge, []string{"share"}, "Size of a share of the memory limit.", ""},
+	{"kaas_memory_share_used_bytes", KindGauge, []string{"share"}, "Memory that is counted in a share. Stored state is loaded even if it exceeds the share.", ""},
+	{"kaas_memory_share_waiting", KindGauge, []string{"share"}, "Connections and tasks that wait for memory of a share.", ""},
+	{"kaas_memory_share_waits_total", KindCounter, []string{"share"}, "Times that a connection or task had to wait for memory of a share.", ""},
+	{"kaas_memory_share_refusals_total", KindCounter, []string{"share"}, "Times that new state or work was refused because its share was full.", ""},
+	{"kaas_memory_share_evictions_total", KindCounter, []string{"share"}, "Entries that were dropped to make room in a share. For producers, each is one producer that one partition has forgotten.", ""},
 
 	{"kaas_requests_total", KindCounter, []string{"api"}, "Requests that were answered.", "kafka.network:type=RequestMetrics,name=RequestsPerSec"},
 	{"kaas_request_bytes_total", KindCounter, []string{"api"}, "Bytes of requests that were answered.", "kafka.network:type=RequestMetrics,name=RequestBytes"},

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"kaas/internal/base/monotonic"
 )
 
 // Limited is a rate limit for log lines that a peer can cause: one line per
@@ -31,8 +33,8 @@ func (l *Limited) Allow(now time.Time) (ok bool, dropped int64) {
 	if every == 0 {
 		every = time.Second
 	}
-	next := l.nextNs.Load()
-	if now.UnixNano() < next || !l.nextNs.CompareAndSwap(next, now.Add(every).UnixNano()) {
+	next, nowNs := l.nextNs.Load(), monotonic.Nanos(now)
+	if nowNs < next || !l.nextNs.CompareAndSwap(next, nowNs+int64(every)) {
 		l.dropped.Add(1)
 		return false, 0
 	}

@@ -574,3 +574,68 @@ tests:
       - alertname: KaasMirrorLeftBehind
         eval_time: 30m
         exp_alerts: []
+  - interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="kaas",instance="a"}', values: '1x10 2x10 3x20'}
+      - {series: 'kaas_build_info{job="kaas",instance="a"}', values: '1x40'}
+    alert_rule_test:
+      - alertname: KaasRestarting
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kaas, instance: a}
+            exp_annotations: {summary: "a keeps restarting."}
+  - interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="kaas",instance="a"}', values: '1x10 2x30'}
+      - {series: 'kaas_build_info{job="kaas",instance="a"}', values: '1x40'}
+      - {series: 'process_start_time_seconds{job="kaas",instance="not-kaas"}', values: '1+1x40'}
+    alert_rule_test:
+      - alertname: KaasRestarting
+        eval_time: 30m
+        exp_alerts: []
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_panics_contained_total{job="kaas",instance="a",site="cleaner"}', values: '1x40'}
+    alert_rule_test:
+      - alertname: KaasPanicContained
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kaas, instance: a, site: cleaner}
+            exp_annotations: {summary: "a has contained a panic: cleaner."}
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_panics_contained_total{job="kaas",instance="a",site="cleaner"}', values: '0x40'}
+    alert_rule_test:
+      - alertname: KaasPanicContained
+        eval_time: 30m
+        exp_alerts: []
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_memory_share_used_bytes{job="kaas",instance="a",share="groups"}', values: '85x40'}
+      - {series: 'kaas_memory_share_limit_bytes{job="kaas",instance="a",share="groups"}', values: '100x40'}
+      - {series: 'kaas_memory_share_refusals_total{job="kaas",instance="a",share="sessions"}', values: '0+1x40'}
+      - {series: 'kaas_memory_share_evictions_total{job="kaas",instance="a",share="producers"}', values: '0+1x40'}
+      - {series: 'kaas_memory_share_waiting{job="kaas",instance="a",share="requests"}', values: '3x40'}
+    alert_rule_test:
+      - alertname: KaasMemoryShareFull
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kaas, instance: a, share: groups}
+            exp_annotations: {summary: "a is short of memory for groups."}
+          - exp_labels: {severity: warning, job: kaas, instance: a, share: sessions}
+            exp_annotations: {summary: "a is short of memory for sessions."}
+          - exp_labels: {severity: warning, job: kaas, instance: a, share: producers}
+            exp_annotations: {summary: "a is short of memory for producers."}
+          - exp_labels: {severity: warning, job: kaas, instance: a, share: requests}
+            exp_annotations: {summary: "a is short of memory for requests."}
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_memory_share_used_bytes{job="kaas",instance="a",share="groups"}', values: '70x40'}
+      - {series: 'kaas_memory_share_limit_bytes{job="kaas",instance="a",share="groups"}', values: '100x40'}
+      - {series: 'kaas_memory_share_used_bytes{job="kaas",instance="a",share="cleaner"}', values: '100x40'}
+      - {series: 'kaas_memory_share_limit_bytes{job="kaas",instance="a",share="cleaner"}', values: '100x40'}
+      - {series: 'kaas_memory_share_refusals_total{job="kaas",instance="a",share="sessions"}', values: '5x40'}
+    alert_rule_test:
+      - alertname: KaasMemoryShareFull
+        eval_time: 30m
+        exp_alerts: []

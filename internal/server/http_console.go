@@ -106,6 +106,7 @@ func (s *Server) startConsole(context.Context) error {
 	o := console.Options{
 		Config: s.config, Version: s.version, Logger: s.logger, Health: s.health, Images: s.images, Store: s.store,
 		Broker: consoleBroker{s.broker}, Resources: s.resources, Hosts: s.consoleHosts(), Volumes: s.volumeLoads,
+		Shares:     s.memory.Usage,
 		Authorizer: s.console.authorizer, Denials: &s.console.denials, ProduceLatency: &s.console.produceLatency,
 		Admin: s.admin, Audit: s.console.audit.Change, Users: s.users, Registry: s.console.registry,
 		Backup: func() *console.Backup { return (*console.Backup)(s.backupReport()) },

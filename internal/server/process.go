@@ -26,11 +26,11 @@ func usableMemory() int64 {
 		cmp.Or(footprint.MachineMemory(), budget.Unlimited))
 }
 
-// LimitHeap keeps the Go heap below the container's memory limit, unless GOMEMLIMIT is set.
+// LimitHeap keeps the Go heap below the memory limit, unless GOMEMLIMIT is set.
 // It affects the whole process, so main calls it and Server does not.
 func LimitHeap() {
-	if limit := memoryLimit(); limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(limit / 100 * limits.HeapPercent)
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(usableMemory() / 100 * limits.HeapPercent)
 	}
 }
 

@@ -122,8 +122,11 @@ func (s *Server) Health() *obs.Health { return s.health }
 // Start stops what it has started. It must be called at most once.
 func (s *Server) Start(ctx context.Context) error {
 	processMetrics(s.registry, s.health, s.version)
+	budgetMetrics(s.registry, &s.memory)
+	s.registry.Collect(addContainedPanics)
 	for _, step := range []func(context.Context) error{
 		s.compilePolicies,
+		s.startMemoryReturn,
 		s.openRegistry,
 		s.openMirror,
 		s.startHTTP,

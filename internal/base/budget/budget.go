@@ -56,8 +56,24 @@ func (b *Budget) add(name string, percent int64) *Share {
 	return share
 }
 
-// Shares returns all shares, in a fixed order.
-func (b *Budget) Shares() []*Share { return b.all }
+// Usage returns the figures of all shares, in a fixed order.
+func (b *Budget) Usage() []Usage {
+	usage := make([]Usage, len(b.all))
+	for i, share := range b.all {
+		usage[i] = share.Usage()
+	}
+	return usage
+}
+
+// HeapBytes returns what all shares in the Go heap use.
+func (b *Budget) HeapBytes() (bytes int64) {
+	for _, share := range b.all {
+		if share != b.Sockets {
+			bytes += share.UsedBytes()
+		}
+	}
+	return bytes
+}
 
 // Unlimited is the limit of a nil share. It leaves room for arithmetic such as percentages.
 const Unlimited = math.MaxInt64 >> 10

@@ -16,7 +16,7 @@ type Share struct {
 	// waiting is the length of the queue. It changes under mu.
 	waiting atomic.Int64
 
-	waits, refusals, evictions atomic.Int64
+	waitingElsewhere, waits, refusals, evictions atomic.Int64
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -98,6 +98,14 @@ func (s *Share) Release(bytes int64) {
 	}
 }
 
+// CountWaiting records that delta more, or fewer, wait in a queue of the share's owner.
+func (s *Share) CountWaiting(delta int) {
+	if s != nil {
+		s.waitingElsewhere.Add(int64(delta))
+		s.waits.Add(int64(max(delta, 0)))
+	}
+}
+
 // CountRefusal records that something new was refused because the share was full.
 func (s *Share) CountRefusal() {
 	if s != nil {
@@ -131,7 +139,7 @@ func (s *Share) Usage() Usage {
 		Name:       s.name,
 		LimitBytes: s.LimitBytes(),
 		UsedBytes:  s.UsedBytes(),
-		Waiting:    s.waiting.Load(),
+		Waiting:    s.waiting.Load() + s.waitingElsewhere.Load(),
 		Waits:      s.waits.Load(),
 		Refusals:   s.refusals.Load(),
 		Evictions:  s.evictions.Load(),

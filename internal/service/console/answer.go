@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
 	"kaas/internal/mirror/report"
@@ -77,6 +78,7 @@ type summary struct {
 	TopicPartitions map[string]int64
 	Backup          *Backup        `json:",omitempty"`
 	Volumes         []volumeLoad   `json:",omitempty"`
+	Shares          []budget.Usage `json:",omitempty"`
 	Mirror          *report.Report `json:",omitempty"`
 }
 
@@ -273,6 +275,9 @@ func (c *Console) summarize() *summary {
 		s.NotReady = reasons
 	}
 	s.Volumes = c.volumeLoads()
+	if c.Shares != nil {
+		s.Shares = c.Shares()
+	}
 	if c.Backup != nil {
 		s.Backup = c.Backup()
 	}

@@ -19,6 +19,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
@@ -114,6 +115,8 @@ type Options struct {
 	Mirror func() *report.Report
 	// Volumes may be nil. It must not wait for a disk.
 	Volumes func() []logstore.VolumeLoad
+	// Shares returns the use of the memory budget. It may be nil.
+	Shares func() []budget.Usage
 	// Hosts are the names that are accepted without a login, besides localhost and IP addresses.
 	Hosts []string
 }

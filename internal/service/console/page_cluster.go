@@ -118,6 +118,7 @@ func (c *Console) brokers(p *page) error {
 	}
 	p.Tables = []*table{pagedTable("brokers", "", p.Query, rows, columns...)}
 	p.showVolumes(s.volumes)
+	p.showShares(s.replies)
 	return nil
 }
 

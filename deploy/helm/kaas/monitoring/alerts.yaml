@@ -26,6 +26,31 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is not ready."
+      - alert: KaasRestarting
+        # A container that restarts keeps its pod's address. A rollout makes new instances.
+        expr: |-
+          changes(process_start_time_seconds{job!=""}[1h]) >= 2
+          and on (namespace, job, instance) last_over_time(kaas_build_info{job!=""}[1h])
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting."
+      - alert: KaasPanicContained
+        # Not a rate: a stored record can cause the only panic before the first scrape.
+        expr: kaas_panics_contained_total{job!=""} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has contained a panic: {{ $labels.site }}."
+      - alert: KaasMemoryShareFull
+        # Background work and socket buffers fill their shares by design.
+        expr: |-
+          kaas_memory_share_used_bytes{job!="", share!~"cleaner|archiver|mirroring|sockets"} / kaas_memory_share_limit_bytes{job!=""} > 0.8
+          or rate(kaas_memory_share_refusals_total{job!=""}[5m]) > 0
+          or rate(kaas_memory_share_evictions_total{job!="", share="producers"}[5m]) > 0
+          or kaas_memory_share_waiting{job!="", share=~"requests|responses|connections"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is short of memory for {{ $labels.share }}."
       - alert: KaasDataLost
         expr: kaas_recovery_gaps_total{job!=""} + kaas_recovery_missing_partitions_total{job!=""} > 0
         labels: {severity: critical}
