@@ -2,7 +2,7 @@
 # includes this file. Each piece also runs alone; docs/dev/testing.md has their times.
 
 NIGHTLY = nightly-unit nightly-crash nightly-race nightly-e2e nightly-cluster nightly-faults \
-  nightly-kernels nightly-packages nightly-guard
+  nightly-kernels nightly-packages nightly-guard nightly-fuzz
 .PHONY: nightly $(NIGHTLY)
 
 # A piece that fails does not stop the later ones.
@@ -51,3 +51,6 @@ nightly-packages: packages
 
 nightly-guard:
 	$(TEST) -tags guardtest -count=1 -v -timeout 30m -run TestGuardCatches ./bench
+
+nightly-fuzz: FUZZ_TIME = 20m
+nightly-fuzz: fuzz
