@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"encoding/binary"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +12,7 @@ import (
 	"kaas/codec"
 	"kaas/codec/batch"
 	"kaas/internal/base/bufpool"
+	"kaas/internal/testkit/testutil"
 )
 
 // Whatever a body says, its handler ends the request once, with a reply that
@@ -21,6 +25,10 @@ func FuzzDataHandlers(f *testing.F) {
 		for _, acks := range []int16{-1, 0, 1} {
 			f.Add(int16(produceKey), version, produceOne(f, b, version, acks, "t", 1, testBatch("x", "y")).AppendTo(nil))
 		}
+	}
+	for compression := batch.Gzip; compression <= batch.Zstd; compression++ {
+		records := buildBatch(batch.Builder{Compression: compression}, strings.Repeat("x", 200))
+		f.Add(int16(produceKey), int16(9), produceOne(f, b, 9, 1, "t", 1, records).AppendTo(nil))
 	}
 	for version := int16(4); version <= 18; version++ {
 		f.Add(int16(fetchKey), version, fetchOf(f, b, fetchSpec{version: version, topic: "t", partitions: map[int32]int64{0: 0, 1: 5, 7: 0}, minBytes: 1, maxWait: 1 << 30}).AppendTo(nil))
@@ -41,6 +49,9 @@ func FuzzDataHandlers(f *testing.F) {
 		}
 		frame := bufpool.Get(len(body))
 		copy(frame.B, body)
+		if key == produceKey {
+			repairProduced(version, frame.B)
+		}
 		sink := newReplySink()
 		header := codec.Header{Key: key, Version: version, CorrelationID: 77}
 		api.Handle(codec.NewRequest(api, header, frame.B, frame, &testConnection().Session, sink, time.Time{}, nil))
@@ -78,6 +89,38 @@ func FuzzOneBatch(f *testing.F) {
 		}
 		if next, _, err := batch.Next(records[len(one):]); err == nil {
 			t.Fatalf("a second batch of %d bytes was passed over", len(next))
+		}
+	})
+}
+
+// repairProduced repairs the batches for partition 1 in place. Those for partition 0 stay damaged.
+func repairProduced(version int16, body []byte) {
+	view, err := codec.ParseProduce(version, body)
+	if err != nil {
+		return
+	}
+	for it := view.Partitions(); it.Next(); {
+		if p := it.Partition; p.Index == 1 {
+			copy(p.Records, testutil.RepairBatches(p.Records))
+		}
+	}
+}
+
+// A peer's dead letters are acknowledged exactly if they were appended.
+func FuzzDeadLetters(f *testing.F) {
+	f.Add(int32(0), testBatch("x", "y"))
+	f.Add(int32(0), slices.Concat(testBatch("x"), testBatch("y")))
+	f.Add(int32(-1), []byte{})
+	f.Fuzz(func(t *testing.T, partition int32, records []byte) {
+		b := newDataBroker(t, testTopics{"t": 1})
+		id := b.topic("t").id
+		request := binary.BigEndian.AppendUint32(id[:], uint32(partition))
+		request = append(request, testutil.RepairBatches(records)...)
+		response, err := testutil.AskHandler(t, b.serveDeadLetters, request)
+		testutil.Must(t, err)
+		code := binary.BigEndian.Uint16(response)
+		if end := b.Store.Get("t", 0).LogEndOffset(); (code == 0) != (end > 0) {
+			t.Fatalf("error code %d, and the log ends at %d", code, end)
 		}
 	})
 }

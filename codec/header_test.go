@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
+	"reflect"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -170,14 +171,30 @@ func FuzzDecodeBody(f *testing.F) {
 	} {
 		f.Add(seed.key, seed.version, unhex(f, seed.body))
 	}
+	for key := range int16(kmsg.MaxKey + 1) {
+		if message := kmsg.RequestForKey(key); message != nil {
+			populate(reflect.ValueOf(message).Elem())
+			for _, version := range []int16{0, message.MaxVersion()} {
+				message.SetVersion(version)
+				f.Add(key, version, message.AppendTo(nil))
+			}
+		}
+	}
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
 		message := kmsg.RequestForKey(key)
 		if message == nil || version < 0 || version > message.MaxVersion() {
 			return
 		}
 		message.SetVersion(version)
-		if err := DecodeBody(message, body); err != nil && !errors.Is(err, ErrMalformed) {
+		err := DecodeBody(message, body)
+		if err != nil && !errors.Is(err, ErrMalformed) {
 			t.Fatal(err)
+		}
+		// DecodeBody recovers from a panic of the decoder, so that is called directly too.
+		if _, refused := scanBody(message, body); refused == nil {
+			if direct := message.ReadFrom(body); (direct == nil) != (err == nil) {
+				t.Fatalf("DecodeBody: %v; the decoder: %v", err, direct)
+			}
 		}
 	})
 }

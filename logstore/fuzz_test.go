@@ -3,10 +3,14 @@ package logstore
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
+	"errors"
 	"testing"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
@@ -25,6 +29,7 @@ func FuzzRecovery(f *testing.F) {
 	snapshot := producer.New()
 	snapshot.Apply(second, producer.Marker{}, producer.Position{Offset: 2}, 5)
 	f.Add(whole, index.EncodeOffsets([]index.OffsetEntry{{RelativeOffset: 2, Position: int32(len(good))}}), index.EncodeTimes([]index.TimeEntry{{TimestampMs: 1000, RelativeOffset: 1}}), index.EncodeAborted(AbortedTxn{ProducerID: 7, FirstOffset: 2, LastOffset: 3, LastStableOffset: 4}), snapshot.Encode(), uint8(4), uint8(1))
+	f.Add(whole, []byte{}, []byte{}, []byte{}, snapshot.Encode(), uint8(3), uint8(3))
 	f.Add(whole[:len(whole)-5], []byte{1}, []byte{2}, []byte{3}, []byte{4}, uint8(0), uint8(0))
 	f.Add(append(bytes.Clone(whole), make([]byte, 4096)...), []byte{}, []byte{}, []byte{}, []byte{}, uint8(2), uint8(2))
 	f.Add(append(bytes.Clone(whole), good...), index.EncodeOffsets([]index.OffsetEntry{{RelativeOffset: 2, Position: 5000}}), []byte{}, []byte{}, snapshot.Encode()[:30], uint8(3), uint8(3))
@@ -32,7 +37,7 @@ func FuzzRecovery(f *testing.F) {
 	flipped[len(good)+70] ^= 1
 	f.Add(flipped, index.EncodeOffsets([]index.OffsetEntry{{RelativeOffset: 2, Position: 1}}), make([]byte, 24), make([]byte, 34), []byte{}, uint8(2), uint8(1))
 	f.Add([]byte{}, []byte{}, []byte{}, []byte{}, []byte{}, uint8(200), uint8(1))
-	f.Fuzz(func(t *testing.T, log, index, timeIndex, txnIndex, snapshot []byte, point, snapshotAt uint8) {
+	check := func(t *testing.T, repaired bool, log, index, timeIndex, txnIndex, snapshot []byte, point, snapshotAt uint8) {
 		fsys := vfs.NewMem()
 		defer fsys.Close()
 		if err := fsys.MkdirAll("/data/t-0"); err != nil {
@@ -66,10 +71,16 @@ func FuzzRecovery(f *testing.F) {
 				t.Error(err)
 			}
 		}()
+		// No crash leaves a right CRC over records that cannot be read, so those are reported.
+		mayFail := func(err error) bool {
+			unreadable := errors.Is(err, batch.ErrCorrupt) || errors.Is(err, batch.ErrCompression) ||
+				errors.Is(err, batch.ErrTooLarge)
+			return point > 0 || repaired && unreadable
+		}
 		p, err := s.Ensure("t", topicID, 0, DefaultConfig())
 		if err != nil {
 			// Only damage below the recovery point, which was promised to be whole, may keep a partition closed.
-			if point == 0 {
+			if !mayFail(err) {
 				t.Fatal(err)
 			}
 			return
@@ -79,10 +90,18 @@ func FuzzRecovery(f *testing.F) {
 		if r, err := p.Append(stamped(s.nowMs(), "next"), AppendOptions{LeaderEpoch: p.LeaderEpoch()}); err != nil || r.BaseOffset != end {
 			t.Fatalf("append at %d: %+v %v", end, r, err)
 		}
-		if _, _, err := p.OffsetForTimestamp(context.Background(), 500, ReadLogEnd); err != nil && point == 0 {
+		if _, _, err := p.OffsetForTimestamp(context.Background(), 500, ReadLogEnd); err != nil && !mayFail(err) {
 			t.Fatal(err)
 		}
 		abortedOf(t, p, 0, end)
+	}
+	f.Fuzz(func(t *testing.T, log, index, timeIndex, txnIndex, snapshot []byte, point, snapshotAt uint8) {
+		check(t, false, log, index, timeIndex, txnIndex, snapshot, point, snapshotAt)
+		if len(snapshot) >= 6 {
+			snapshot = bytes.Clone(snapshot)
+			binary.BigEndian.PutUint32(snapshot[2:], crc32c.Sum(snapshot[6:]))
+		}
+		check(t, true, testutil.RepairBatches(log), index, timeIndex, txnIndex, snapshot, point, snapshotAt)
 	})
 }
 

@@ -241,12 +241,15 @@ func FuzzExchange(f *testing.F) {
 	} {
 		f.Add([]byte(seed[0]), []byte(seed[1]))
 	}
+	proof := base64.StdEncoding.EncodeToString(make([]byte, KeyBytes))
+	f.Add([]byte("n,,n=user,r=C"), []byte("c=biws,r=CS,p="+proof))
 	credential, err := Derive("pencil", []byte("salt"), 4096)
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, first, final []byte) {
 		e := NewExchange(users{"user": credential, "a,b": credential}, NewSecret())
+		e.nonce = func() string { return "S" } // no input could repeat a random one
 		if _, err := e.Step(first); err != nil && !errors.Is(err, ErrFailed) {
 			t.Error(err)
 		}

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/klauspost/compress/snappy"
+
+	"kaas/internal/testkit/testutil"
 )
 
 const testBound = 16 << 20
@@ -187,7 +189,7 @@ func FuzzView(f *testing.F) {
 		b[rng.IntN(len(b))] ^= byte(1 << rng.IntN(8))
 		f.Add(b[:1+rng.IntN(len(b))])
 	}
-	f.Fuzz(func(t *testing.T, data []byte) {
+	check := func(t *testing.T, data []byte) {
 		for rest := data; len(rest) > 0; {
 			v, after, err := Next(rest)
 			if err != nil {
@@ -216,5 +218,9 @@ func FuzzView(f *testing.F) {
 			}
 			it.Close()
 		}
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		check(t, data)
+		check(t, testutil.RepairBatches(data))
 	})
 }

@@ -221,6 +221,11 @@ func FuzzSummarize(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) >= HeaderBytes && View(data).RecordCount() >= 0 {
 			mustAgree(t, data)
+			// A mutation of compressed bytes seldom gets past the codec's own checks.
+			if v := View(data); v.Compression() == None {
+				codec := Gzip + Compression(v.CRC()%4)
+				mustAgree(t, withPayload(v, codec, packed(t, codec, data[HeaderBytes:])))
+			}
 		}
 	})
 }

@@ -2,12 +2,14 @@ package journal
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
 	"syscall"
 	"testing"
 
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/vfs"
 )
 
@@ -279,16 +281,23 @@ func FuzzLoad(f *testing.F) {
 	var b Block
 	b.Reset()
 	copy(b.Add(&Entry{Topic: "t", TopicID: [16]byte{1}, EndOffset: 1}, 4), "data")
-	f.Add(bytes.Clone(b.finish(77, 2)), uint16(0))
-	f.Add([]byte{}, uint16(9))
-	f.Fuzz(func(t *testing.T, tail []byte, flip uint16) {
+	length := len(b.b) // mutations of the padding would be wasted
+	block := b.finish(77, 2)[:length]
+	f.Add(block, true)
+	f.Add(block, false)
+	f.Add([]byte{}, false)
+	f.Fuzz(func(t *testing.T, tail []byte, repair bool) {
 		m := disk(t)
 		makeLog(t, m, 0)
 		j := made(t, m, 2*Alignment)
 		put(t, j, 0, "kept")
 		if len(tail) > 0 {
 			tail = bytes.Clone(tail[:min(len(tail), Alignment)])
-			tail[int(flip)%len(tail)] ^= byte(flip >> 8)
+			if repair && len(tail) >= headerBytes {
+				binary.BigEndian.PutUint32(tail[12:], uint32(len(tail)))
+				binary.BigEndian.PutUint32(tail[8:], crc32c.Sum(tail[12:]))
+			}
+			tail = append(tail, make([]byte, Alignment-len(tail))...) // the file takes whole blocks
 			if _, err := j.halves[0].file.WriteAt(tail, Alignment); err != nil {
 				t.Fatal(err)
 			}
@@ -298,7 +307,9 @@ func FuzzLoad(f *testing.F) {
 			return // a block that holds and makes no sense
 		}
 		defer func() { _ = c.Close() }()
-		if c.Blocks < 1 || !c.Has("t", 0) {
+		// A second block that is whole may tell the journal to forget the first.
+		mayForget := repair && c.Blocks == 2
+		if c.Blocks < 1 || !c.Has("t", 0) && !mayForget {
 			t.Fatalf("%d blocks", c.Blocks)
 		}
 	})

@@ -2,11 +2,13 @@ package producer
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"sync"
 	"testing"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/crc32c"
 )
 
 func data(t testing.TB, id int64, epoch int16, sequence int32, transactional bool, n int) batch.View {
@@ -148,9 +150,15 @@ func FuzzDecode(f *testing.F) {
 	s.Apply(data(f, 7, 1, 3, true, 2), Marker{}, Position{}, 9)
 	s.Apply(data(f, 8, 0, 0, false, 1), Marker{}, Position{Offset: 2}, 9)
 	f.Add(s.Encode())
+	s.Apply(data(f, 8, 0, 1, false, 1), Marker{}, Position{Offset: 3}, 9)
+	f.Add(s.Encode()) // with a window of older batches
 	f.Add(s.Encode()[:40])
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
+		if len(b) >= snapshotHeaderBytes {
+			b = bytes.Clone(b)
+			binary.BigEndian.PutUint32(b[2:], crc32c.Sum(b[6:]))
+		}
 		s, err := Decode(b)
 		if err != nil {
 			return

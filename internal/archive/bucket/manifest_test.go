@@ -292,12 +292,15 @@ func FuzzManifest(f *testing.F) {
 	name := commitSample(w).last.name
 	unpacker := must(zstd.NewReader(bytes.NewReader(must(unseal(w.content(name.key())))), zstd.WithDecoderConcurrency(1)))
 	plain := must(io.ReadAll(unpacker))
+	f.Add(plain)
 	for i := 0; i < len(plain); i += 3 {
 		f.Add(plain[:i])
 		f.Add(slices.Concat(plain[:i], []byte{0xfe, 0xff, 0xff, 0x7f}, plain[i+1:]))
 	}
+	packer := must(zstd.NewWriter(nil,
+		zstd.WithWindowSize(bucketWindowBytes), zstd.WithEncoderConcurrency(1)))
 	f.Fuzz(func(t *testing.T, plain []byte) {
-		m, err := new(decoder).decode(name, sealed(plain), nil)
+		m, err := new(decoder).decode(name, seal(packer.EncodeAll(plain, nil)), nil)
 		if err != nil {
 			return
 		}

@@ -262,7 +262,10 @@ func TestKeyAndCertificateFilesOfAClient(t *testing.T) {
 
 // FuzzStores: no file panics, as a key store or as a trust store.
 func FuzzStores(f *testing.F) {
-	for _, name := range []string{"openssl-open.p12", "trust-open.p12", "keytool.jks", "several.jceks", "key-traditional.pem"} {
+	for _, name := range []string{
+		"openssl-open.p12", "trust-open.p12", "keytool.jks", "several.jceks", "key-traditional.pem",
+		"openssl-empty.p12", "openssl-legacy.p12", "key-pbes2.pem", "key-md5.pem", "ca-trusted.pem",
+	} {
 		data, err := os.ReadFile(filepath.Join("testdata", name))
 		if err != nil {
 			f.Fatal(err)
@@ -271,7 +274,9 @@ func FuzzStores(f *testing.F) {
 		f.Add(data[:len(data)/2])
 	}
 	f.Add(bytes.Repeat([]byte{tagSequence, 0x80}, 1000))
-	o := readOptions("", "SSL", keys{}.with("keystore.location", "a", "truststore.location", "a"))
+	// Without a store password no integrity check stops a mutation. The key's lets it be decrypted.
+	o := readOptions("", "SSL",
+		keys{}.with("keystore.location", "a", "truststore.location", "a", "key.password", "key-secret"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, in := &loaded{config: &tls.Config{}}, files{file{data: data}, file{data: data}}
 		if (c.loadKeyStore(o, in) == nil) != (len(c.config.Certificates) > 0) || (c.loadTrustStore(o, in) == nil) != (c.trust.pool != nil) {

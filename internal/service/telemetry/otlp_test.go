@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	stdbytes "bytes"
 	"fmt"
 	"math"
 	"slices"
@@ -9,9 +10,12 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"kaas/codec/batch"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 
@@ -61,6 +65,14 @@ func FuzzPush(f *testing.F) {
 	f.Add(metricsData(gauge("app.\xff", 1), gauge("app.\xfe", 1), gauge("app.a", 1, "a", "1,b=2"), gauge("app.a", 1, "a", "1", "b", "2")), int8(0))
 	f.Add([]byte{0x0b, 0x0b, 0x0b}, int8(0))
 	f.Add([]byte{0x0a, 0xff, 0xff, 0xff, 0xff, 0x0f}, int8(2))
+	for codec := batch.Gzip; codec <= batch.Zstd; codec++ {
+		compressor, err := kgo.DefaultCompressor([]kgo.CompressionCodec{
+			kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+		}[codec-batch.Gzip])
+		testutil.Must(f, err)
+		packed, _ := compressor.Compress(new(stdbytes.Buffer), metricsData(gauge("app.a", 1)))
+		f.Add(packed, int8(codec))
+	}
 	base := newFixture(f, "metrics.client.max.series=3")
 	f.Fuzz(func(t *testing.T, data []byte, compression int8) {
 		s, c := New(base.Options), base.client

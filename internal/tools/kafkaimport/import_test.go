@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/logstore/layout"
 )
@@ -221,6 +222,9 @@ func FuzzMetadata(f *testing.F) {
 	}
 	dir := kafkaDir(f)
 	f.Fuzz(func(t *testing.T, value, tail []byte) {
+		if len(value)%2 == 0 { // the other half keeps a torn tail
+			tail = testutil.RepairBatches(tail)
+		}
 		write(t, append(batches(t, 0, append(basics(), value)...), tail...), dir, segment(0))
 		p, err := newPlan(Options{Dirs: []string{dir}}, true)
 		if err != nil {
