@@ -30,6 +30,7 @@ func (b *Broker) startCoordinators() {
 		Endpoint: describe.Endpoint,
 		Logger:   b.Logger, Clock: b.Clock,
 		Cluster: b.observer.mode.coordinatorsCluster(),
+		Memory:  &b.memory,
 	})
 	b.coordinators = c
 	b.backlogs = b.observer.mode.backlogs(lag.NewReader(b.servedLog, b.Clock, b.Logger))

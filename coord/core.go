@@ -1,14 +1,17 @@
 package coord
 
 import (
+	"cmp"
 	"fmt"
+	"log/slog"
 	"sync"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/contain"
 )
 
 // coordBufferKept is what a shard keeps of its batch buffer, and of its append buffer, from turn to turn. Two buffers
-// of 50 shards: 6.4 MiB when all were busy once.
+// of 50 shards: 6.4 MiB while all are busy.
 const coordBufferKept = 64 << 10
 
 // core is one incarnation of a shard: from a load to the failure or unload that
@@ -19,6 +22,7 @@ type core struct {
 	log     Log
 	timers  timerHeap
 	commits *commits
+	answers answers
 
 	// fenced is log if that is a FencedLog, or nil. unconfirmed is set while replies wait for batch
 	// filling although it is empty. endOffset is the end of the log.
@@ -71,8 +75,16 @@ func (c *commits) done(batchNumber uint64, err error) {
 	if err == nil {
 		c.committed = max(c.committed, batchNumber)
 	} else if c.err == nil {
-		c.err = err
+		c.err = fmt.Errorf("%w: commit: %w", ErrLogFailed, err)
 	}
+	c.mu.Unlock()
+	c.wake()
+}
+
+// fail ends the incarnation, because offloaded work has panicked.
+func (c *commits) fail(err error) {
+	c.mu.Lock()
+	c.err = cmp.Or(c.err, err)
 	c.mu.Unlock()
 	c.wake()
 }
@@ -185,7 +197,7 @@ func (c *core) turn(nowMs, wallMs int64) *Turn {
 func (c *core) release() error {
 	committed, err := c.commits.look()
 	if err != nil {
-		return fmt.Errorf("%w: commit: %w", ErrLogFailed, err)
+		return err
 	}
 	if committed <= c.committed {
 		return nil
@@ -224,6 +236,7 @@ func (c *core) fire(t *Turn) {
 
 // flush appends what the turn has emitted: one append, one wait for its commit.
 func (c *core) flush() error {
+	defer contain.Fatal()
 	if c.failure != nil {
 		return c.failure
 	}
@@ -270,17 +283,31 @@ func (c *core) confirm() {
 }
 
 // end gives err to everyone who waits. The core is dead afterwards.
-func (c *core) end(err error) {
+func (c *core) end(logger *slog.Logger, err error) {
 	for _, p := range c.parked[c.parkedHead:] {
-		p.reply(err)
+		notify(logger, p.reply, err)
 	}
 	c.parked, c.parkedHead = nil, 0
-	c.machine.Unloaded(err)
+	notify(logger, c.machine.Unloaded, err)
+	for _, refused := range c.answers.takeAll() {
+		notify(logger, refused, err)
+	}
+}
+
+// releaseBuffers frees what a busy shard reuses. It runs between turns, when the buffers are empty.
+func (c *core) releaseBuffers() {
+	c.builder = batch.Builder{}
+	c.sealed, c.producers = nil, nil
+	c.answers.open = Shrunk(c.answers.open)
+	if c.parkedCount() == 0 {
+		c.parked, c.parkedHead = nil, 0
+	}
 }
 
 // loaded makes replies wait until what was replayed is committed: the tail of the
 // log may have been appended and not yet be durable.
 func (c *core) loaded(endOffset int64) {
+	defer contain.Fatal()
 	number, commits := c.filling, c.commits
 	c.appended, c.endOffset = number, endOffset
 	c.filling++

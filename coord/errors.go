@@ -10,8 +10,8 @@ var (
 	ErrLoading = errors.New("coord: the shard is loading")
 	// ErrOverloaded: the shard's queue is full; come again.
 	ErrOverloaded = errors.New("coord: the shard's queue is full")
-	// ErrLogFailed: the log refused an append or a commit. Whether the event took
-	// effect is known after the shard has been loaded again (COORDINATOR_NOT_AVAILABLE).
+	// ErrLogFailed: the log refused an append or a commit, or the machine panicked. Whether the
+	// event took effect is known after the shard has been loaded again (COORDINATOR_NOT_AVAILABLE).
 	ErrLogFailed = errors.New("coord: the shard's log failed")
 	// ErrTooLarge: the records of one Emit do not fit into one batch. Nothing was
 	// applied.

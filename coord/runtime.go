@@ -9,12 +9,14 @@ import (
 )
 
 // Event is one request, or one message of the broker, for the machine of a shard.
-// Exactly one of the functions is called, once.
+// Exactly one of the functions is called, once, unless the machine panics: see Once.
 type Event[M Machine] struct {
 	// Run handles the event on the shard's goroutine.
 	Run func(m M, t *Turn)
 	// Refused is called when the event never reaches a machine, on any goroutine.
 	Refused func(err error)
+	// Key is the group or transactional id, if the event has one.
+	Key string
 }
 
 // Options configure a Runtime.

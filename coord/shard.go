@@ -5,9 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/pace"
 )
 
@@ -33,6 +35,8 @@ const (
 	// doubling in between.
 	coordReloadFirstMs = 100
 	coordReloadMaxMs   = 30_000
+	// coordIdle is how long a shard without work keeps its buffers.
+	coordIdle = time.Second
 )
 
 // shard is the owner goroutine of one partition's machines and its mailbox.
@@ -45,6 +49,13 @@ type shard[M Machine] struct {
 	ended   chan struct{} // closed when the goroutine has ended
 	cancel  context.CancelFunc
 	ctx     context.Context // ends a load and the waits between loads
+
+	// These belong to the goroutine. They are here so that they outlive a panic.
+	events    []Event[M] // of this turn; the first posted of them are messages of the broker
+	posted    int
+	next      int                   // events[next:] have not run
+	request   Event[M]              // the request that runs
+	suspended map[requestKind]int64 // until when
 }
 
 // mailbox is how other goroutines reach the owner.
@@ -168,8 +179,8 @@ func (s *shard[M]) own() {
 		core, machine, err := s.load()
 		if err == nil {
 			loadedMs := s.runtime.nowMs()
-			err = s.run(core, machine)
-			s.close(core, err)
+			err = contain.Coordinator.Run(s.logger, func() error { return s.run(core, machine) })
+			s.close(core, failure(err))
 			if s.runtime.nowMs()-loadedMs > coordReloadMaxMs {
 				// It has worked for a while. A log that can be read and not written fails at
 				// once again, and must not be read ten times a second.
@@ -180,7 +191,12 @@ func (s *shard[M]) own() {
 			return
 		}
 		wait := backoff.Next()
-		s.logger.Error("the coordinator's log failed; the shard is loaded again", "error", err, "retryMs", wait.Milliseconds())
+		message := "the coordinator's log failed; the shard is loaded again"
+		if errors.Is(err, contain.ErrPanic) {
+			message = "the coordinator panicked; the shard is loaded again"
+			wait = s.suspendCulprit(wait)
+		}
+		s.logger.Error(message, "error", err, "retryMs", wait.Milliseconds())
 		if !pace.Sleep(s.ctx, wait) {
 			return
 		}
@@ -194,19 +210,26 @@ func (s *shard[M]) load() (*core, M, error) {
 	case s.runtime.loaders <- struct{}{}:
 		defer func() { <-s.runtime.loaders }()
 	case <-s.ctx.Done():
+		notify(s.logger, machine.Unloaded, ErrNotCoordinator)
 		return nil, machine, s.ctx.Err()
 	}
 	began := time.Now()
 	l := loader{machine: machine, logger: s.logger}
-	endOffset, err := l.load(s.ctx, s.log)
-	if err != nil {
-		machine.Unloaded(err)
-		return nil, machine, err
-	}
 	core := newCore(machine, s.log, s.box.ring)
 	core.offload = func(work func(), done func(t *Turn)) { go s.offload(core.commits, work, done) }
-	core.loaded(endOffset)
-	machine.Loaded(core.turn(s.runtime.nowMs(), s.runtime.wallMs()))
+	err := contain.Coordinator.Run(s.logger, func() error {
+		endOffset, err := l.load(s.ctx, s.log)
+		if err != nil {
+			return err
+		}
+		core.loaded(endOffset)
+		machine.Loaded(core.turn(s.runtime.nowMs(), s.runtime.wallMs()))
+		return nil
+	})
+	if err != nil {
+		core.end(s.logger, failure(err))
+		return nil, machine, err
+	}
 	s.box.mu.Lock()
 	s.box.open = true
 	s.box.mu.Unlock()
@@ -215,7 +238,7 @@ func (s *shard[M]) load() (*core, M, error) {
 		s.runtime.options.Loaded(s.index, l.records, took)
 	}
 	if l.records > 0 {
-		s.logger.Info("coordinator loaded", "records", l.records, "endOffset", endOffset, "ms", took.Milliseconds())
+		s.logger.Info("coordinator loaded", "records", l.records, "endOffset", core.endOffset, "ms", took.Milliseconds())
 	}
 	return core, machine, nil
 }
@@ -227,8 +250,15 @@ func (s *shard[M]) offload(owner *commits, work func(), done func(t *Turn)) {
 	case <-s.ended:
 		return
 	}
-	work()
+	err := contain.Coordinator.Run(s.logger, func() error {
+		work()
+		return nil
+	})
 	<-s.runtime.offloaders
+	if err != nil {
+		owner.fail(err)
+		return
+	}
 	owner.finish(done)
 }
 
@@ -236,7 +266,6 @@ func (s *shard[M]) offload(owner *commits, work func(), done func(t *Turn)) {
 func (s *shard[M]) run(core *core, machine M) error {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
-	var events []Event[M]
 	for {
 		if err := core.flush(); err != nil { // of the turn before, or of Loaded
 			return err
@@ -251,10 +280,10 @@ func (s *shard[M]) run(core *core, machine M) error {
 		if s.waitIfHeld(timer) {
 			continue
 		}
-		events = s.take(core, events[:0])
+		s.events, s.next = s.take(core, s.events[:0]), 0
 		finished := core.commits.takeFinished()
 		due := core.due(s.runtime.nowMs())
-		if len(events) == 0 && len(finished) == 0 && !due {
+		if len(s.events) == 0 && len(finished) == 0 && !due {
 			if stopping == draining && core.parkedCount() == 0 && s.idle() {
 				return ErrNotCoordinator
 			}
@@ -266,13 +295,11 @@ func (s *shard[M]) run(core *core, machine M) error {
 			done(turn)
 		}
 		core.fire(turn)
-		for i := range events {
-			events[i].Run(machine, turn)
-			events[i] = Event[M]{}
+		for s.next < len(s.events) {
+			s.runNext(machine, turn)
 			if core.emittedBytes >= coordTurnBytes {
 				// A long turn is cut into several appends, so that memory stays small.
 				if err := core.flush(); err != nil {
-					refuse(events[i+1:], err)
 					return err
 				}
 			}
@@ -280,9 +307,28 @@ func (s *shard[M]) run(core *core, machine M) error {
 	}
 }
 
+func (s *shard[M]) runNext(machine M, turn *Turn) {
+	e := s.events[s.next]
+	s.events[s.next] = Event[M]{}
+	s.next++
+	if s.next > s.posted {
+		if s.isSuspended(&e, turn.NowMs) {
+			e.Refused(errSuspended)
+			return
+		}
+		s.request = e
+	}
+	turn.core.answers.running = e.Refused
+	contain.Point("coordinator request", e.Key)
+	e.Run(machine, turn)
+	turn.core.answers.running = nil
+	s.request = Event[M]{}
+}
+
 // take moves at most one turn's events out of the mailbox. Nothing is taken
 // while too many replies wait: the storage is slower than the clients.
 func (s *shard[M]) take(core *core, into []Event[M]) []Event[M] {
+	s.posted = 0
 	if core.parkedCount() >= coordParkedReplies {
 		return into
 	}
@@ -290,6 +336,7 @@ func (s *shard[M]) take(core *core, into []Event[M]) []Event[M] {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	into = append(into, b.posted...)
+	s.posted = len(b.posted)
 	b.posted = nil
 	n := min(len(b.queue), coordTurnEvents)
 	into = append(into, b.queue[:n]...)
@@ -313,6 +360,9 @@ func (s *shard[M]) idle() bool {
 // wait sleeps until the mailbox rings or the next timer is due.
 func (s *shard[M]) wait(core *core, timer *time.Timer) {
 	wait := time.Hour
+	if s.events != nil || core.sealed != nil {
+		wait = coordIdle
+	}
 	if atMs, ok := core.timers.next(); ok {
 		wait = min(wait, time.Duration(atMs-s.runtime.nowMs())*time.Millisecond)
 	}
@@ -320,6 +370,10 @@ func (s *shard[M]) wait(core *core, timer *time.Timer) {
 	select {
 	case <-s.box.wake:
 	case <-timer.C:
+		if wait == coordIdle {
+			s.events = nil
+			core.releaseBuffers()
+		}
 	}
 }
 
@@ -329,9 +383,14 @@ func (s *shard[M]) close(core *core, err error) {
 	s.box.open = false
 	queue := s.box.queue
 	s.box.queue = nil
+	// Messages of the broker that have not run wait for the next machine.
+	firstRequest := max(s.next, s.posted)
+	s.box.posted = slices.Concat(s.events[s.next:firstRequest], s.box.posted)
 	s.box.mu.Unlock()
-	refuse(queue, err)
-	core.end(err)
+	core.end(s.logger, err)
+	s.refuse(s.events[firstRequest:], err)
+	s.refuse(queue, err)
+	s.events, s.next, s.posted = nil, 0, 0
 }
 
 func (s *shard[M]) refusePosted() {
@@ -339,11 +398,11 @@ func (s *shard[M]) refusePosted() {
 	posted := s.box.posted
 	s.box.posted = nil
 	s.box.mu.Unlock()
-	refuse(posted, ErrNotCoordinator)
+	s.refuse(posted, ErrNotCoordinator)
 }
 
-func refuse[M Machine](events []Event[M], err error) {
+func (s *shard[M]) refuse(events []Event[M], err error) {
 	for _, e := range events {
-		e.Refused(err)
+		notify(s.logger, e.Refused, err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/contain"
 )
 
 // producerEpochs are the epochs of the producers in batches that are not appended
@@ -13,6 +14,7 @@ type producerEpochs map[int64]int16
 
 // checkProducer makes sure that the log takes a batch of the producer.
 func (c *core) checkProducer(producerID int64, producerEpoch int16, marker, raised bool, coordinatorEpoch int32) error {
+	defer contain.Fatal() // the log takes the lock of its appends
 	if epoch, emitted := c.producers[producerID]; emitted && producerEpoch < epoch {
 		return fmt.Errorf("%w: producer %d has epoch %d, the batch %d", ErrProducerFenced, producerID, epoch, producerEpoch)
 	}

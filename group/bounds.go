@@ -3,6 +3,8 @@ package group
 import (
 	"fmt"
 	"sync/atomic"
+
+	"kaas/coord"
 )
 
 // usage is a machine's part of the groups and members of the broker. Shards do not lock each other
@@ -10,6 +12,7 @@ import (
 type usage struct {
 	broker          *Counters
 	groups, members int64
+	memory          *coord.Account
 }
 
 func (u *usage) add(groups, members int64) {
@@ -19,11 +22,39 @@ func (u *usage) add(groups, members int64) {
 	u.broker.members.Add(members)
 }
 
-// recount must follow every change of membership.size.
+// recount must follow every change of the offsets, of membership.size or of the footprint.
 func (g *group) recount() {
-	if size := g.membership.size(); size != g.counted {
+	if g.usage == nil {
+		return // it was dropped, and a transaction still lists it
+	}
+	size, f := g.membership.size(), g.membership.measured()
+	emptied := size == 0 && g.counted > 0
+	if size != g.counted {
 		g.usage.add(0, int64(size-g.counted))
 		g.counted = size
+	}
+	transientBytes := f.membersBytes + max(f.targetBytes, f.currentBytes) + g.offsets.pendingBytes
+	if size > 0 {
+		transientBytes += memberMapsBytes
+	}
+	bytes := groupBytes + textBytes(g.id) + coord.TextBytes(len(g.loadedValue)) +
+		f.storedBytes + g.offsets.committedBytes + transientBytes
+	memory := g.usage.memory
+	memory.Add(bytes-g.countedBytes, transientBytes-g.transientBytes)
+	g.countedBytes, g.transientBytes = bytes, transientBytes
+	if memory.Loading() || bytes > g.entitledBytes && !memory.InReserve() {
+		g.entitledBytes = bytes
+	}
+
+	bytes -= g.offsets.pendingBytes
+	g.mostBytes = max(g.mostBytes, bytes)
+	halved := bytes < g.mostBytes/2
+	if halved {
+		g.mostBytes = bytes
+		g.offsets.shrink()
+	}
+	if halved || emptied {
+		g.membership.shrink()
 	}
 }
 
@@ -37,11 +68,14 @@ func (m *Machine) admitGroup(id string) *refusal {
 }
 
 // admitMember refuses a new member, or the group that it would make, beyond the broker's bounds.
-func (m *Machine) admitMember(groupID string) *refusal {
+func (m *Machine) admitMember(groupID string, bytes int64) *refusal {
 	if limit := m.config.MaxMembers; limit > 0 && m.counts.members.Load() >= limit {
 		return m.beyondBound(&m.counts.MembersRefused, groupID, fmt.Sprintf("the broker has its limit of %d group members; stop unused clients or raise group.coordinator.max.members", limit))
 	}
-	return m.admitGroup(groupID)
+	if err := m.admitGroup(groupID); err != nil {
+		return err
+	}
+	return m.admitBytes(groupID, coord.NewMember, bytes)
 }
 
 // beyondBound also logs, because JoinGroup and OffsetCommit have no field for the message. It does so

@@ -36,6 +36,7 @@ func (s state) String() string {
 // are volatile.
 type classicGroup struct {
 	*group
+	footprint
 
 	state        state
 	stateSinceMs int64  // wall clock of the last transition; -1 for a group of which only offsets are known
@@ -52,7 +53,8 @@ type classicGroup struct {
 	votes   map[string]int
 
 	// subscribed topics of a "consumer" group whose subscriptions could be read; nil else.
-	subscribed map[string]struct{}
+	subscribed      map[string]struct{}
+	subscribedBytes int64
 
 	// rebalance runs while PreparingRebalance: the initial delay or the rebalance timeout.
 	rebalance coord.Timer
@@ -99,6 +101,7 @@ func (g *classicGroup) stop(t *coord.Turn) {
 func (g *classicGroup) releasePending(t *coord.Turn, p *pendingMember) {
 	t.Cancel(&p.session)
 	delete(g.pending, p.id)
+	g.membersBytes -= p.bytes()
 	g.recount()
 }
 
@@ -106,6 +109,7 @@ func (g *classicGroup) releasePending(t *coord.Turn, p *pendingMember) {
 func (g *classicGroup) dropPending(t *coord.Turn) {
 	for _, p := range g.pending {
 		t.Cancel(&p.session)
+		g.membersBytes -= p.bytes()
 	}
 	clear(g.pending)
 	g.recount()
@@ -123,6 +127,7 @@ type member struct {
 	rebalanceTimeoutMs int32
 	protocols          []consumerlog.Protocol // by preference
 	assignment         []byte
+	countedBytes       int64 // see weigh
 
 	// isNew: it has never been answered a generation, so it cannot heartbeat.
 	isNew bool
@@ -193,7 +198,7 @@ func (g *classicGroup) add(mem *member) {
 	g.joined++
 	mem.number = g.joined
 	g.members[mem.id] = mem
-	g.recount()
+	g.weigh(mem)
 	if mem.isStatic {
 		g.static[mem.instanceID] = mem.id
 	}
@@ -210,11 +215,11 @@ func (g *classicGroup) add(mem *member) {
 // timers are the caller's business.
 func (g *classicGroup) remove(mem *member) {
 	delete(g.members, mem.id)
-	g.recount()
 	if mem.isStatic && g.static[mem.instanceID] == mem.id {
 		delete(g.static, mem.instanceID)
 	}
 	g.countVotes(mem, -1)
+	g.weigh(mem)
 	if mem.join != nil {
 		g.waiting--
 	}
@@ -336,7 +341,7 @@ func (g *classicGroup) validateIn(generation int32, memberID string, instanceID 
 
 // updateSubscribedTopics reads the subscriptions of a "consumer" group.
 func (g *classicGroup) updateSubscribedTopics() {
-	g.subscribed = nil
+	g.setSubscribed(nil, 0)
 	if g.protocolType != consumerProtocolType || len(g.members) == 0 {
 		return
 	}
@@ -350,7 +355,25 @@ func (g *classicGroup) updateSubscribedTopics() {
 			subscribed[topic] = struct{}{}
 		}
 	}
-	g.subscribed = subscribed
+	var bytes int64
+	for topic := range subscribed {
+		bytes += mapKeyBytes + textBytes(topic)
+	}
+	// Without the set all offsets count as in use, so the group can do without it.
+	if memory := g.usage.memory; memory.Loading() || memory.Fits(coord.NewMember, bytes, g.excessBytes()) {
+		g.setSubscribed(subscribed, bytes)
+	}
+}
+
+func (g *classicGroup) setSubscribed(topics map[string]struct{}, bytes int64) {
+	g.membersBytes += bytes - g.subscribedBytes
+	g.subscribed, g.subscribedBytes = topics, bytes
+	g.recount()
+}
+
+func (g *classicGroup) setProtocolType(name string) {
+	g.protocolType = name
+	g.storedBytes = textBytes(name)
 }
 
 // subscribesTo says whether an offset of the topic is in use. What cannot be read

@@ -35,6 +35,10 @@ func (m *Machine) OffsetCommit(t *coord.Turn, req *kmsg.OffsetCommitRequest, don
 			response.Topics[i].Partitions[j].ErrorCode = m.addOffset(&b, topic.Topic, p.Partition, o, p.Metadata)
 		}
 	}
+	if b.refused != 0 {
+		done(CommitResponse(req, b.refused))
+		return
+	}
 	if len(b.records) > 0 {
 		if err := t.Emit(b.withMarks()...); err != nil {
 			done(CommitResponse(req, codeInvalidCommitSize))
@@ -71,6 +75,12 @@ type commitBatch struct {
 	records []coord.Record
 	room    int
 	marked  []markedValue
+
+	// These are for admitOffset. refused is an error code for the whole request.
+	transactional             bool
+	storedBytes, pendingBytes int64
+	lastTopic                 string
+	refused                   int16
 }
 
 // markedValue is the value of records[index] with its mark.
@@ -97,8 +107,11 @@ func (m *Machine) addOffset(b *commitBatch, topic string, partition int32, o off
 	if m.metadataTooLarge(metadata) {
 		return codeOffsetMetadataTooLarge
 	}
-	if b.room >= 0 { // beyond it the emit fails anyway, and each record repeats the group id
+	if b.room >= 0 && b.refused == 0 { // beyond it the emit fails anyway, and each record repeats the group id
 		o.metadata = orEmpty(metadata)
+		if code := m.admitOffset(b, topic, partition, &o); code != 0 {
+			return code
+		}
 		b.records = append(b.records, offsetRecord(b.group, topic, partition, &o))
 		b.room -= b.records[len(b.records)-1].Bytes()
 		o.mark = m.clientMark(b.group, topic, partition, o.topicID)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kaas/coord"
 	"kaas/group/assignor"
 	"kaas/meta"
 )
@@ -50,6 +51,8 @@ type Config struct {
 
 	// MaxGroups and MaxMembers bound all machines that share Counters together. 0: no bound.
 	MaxGroups, MaxMembers int64
+	// Memory bounds all machines that share it. Nil: no bound.
+	Memory *coord.Ledger
 
 	// PlanInTurn is how many members and partitions a plan may have that is made in the
 	// shard's turn; 0: groupPlanInTurn, -1: none.

@@ -41,6 +41,7 @@ const (
 // Everything but the last fields is durable: changed by Replay only.
 type consumerGroup struct {
 	*group
+	footprint
 	epochs
 
 	members map[string]*consumerMember

@@ -45,9 +45,14 @@ func (m *Machine) classicBeat(t *coord.Turn, c *consumerGroup, client Client, re
 	switch {
 	case strings.EqualFold(m.config.ConsumerMigrationPolicy, migrateNever):
 		return nil, codeInconsistentProtocol
-	case full(c.members, c.static, m.config.ConsumerMaxSize, req.MemberID, req.InstanceID),
-		isNew(c.members, c.static, req.MemberID, req.InstanceID) && m.admitMember(c.id) != nil:
+	case full(c.members, c.static, m.config.ConsumerMaxSize, req.MemberID, req.InstanceID):
 		return nil, codeGroupMaxSizeReached
+	case isNew(c.members, c.static, req.MemberID, req.InstanceID):
+		if err := m.admitMember(c.id, joinBytes(r.MemberID, client, req)); err != nil {
+			return nil, err.code
+		}
+	}
+	switch {
 	case !c.supports(req):
 		return nil, codeInconsistentProtocol
 	case req.MemberID == unknownMemberID && req.InstanceID == nil && req.Version >= joinRequiresMemberID:

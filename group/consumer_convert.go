@@ -33,7 +33,7 @@ func (m *Machine) leaveClassic(t *coord.Turn, g *classicGroup, req *kmsg.Consume
 		return nil, consumerGroupFull
 	}
 	if isNew(g.members, g.static, req.MemberID, req.InstanceID) {
-		if err := m.admitMember(g.id); err != nil {
+		if err := m.admitConsumer(req); err != nil {
 			return nil, err
 		}
 	}
@@ -58,6 +58,7 @@ func (m *Machine) resetClassic(t *coord.Turn, g *classicGroup) *refusal {
 	}
 	g.stop(t) // ids that nobody has come back with are forgotten, as in Kafka
 	g.membership = m.newClassicGroup(g.group)
+	g.recount()
 	return nil
 }
 

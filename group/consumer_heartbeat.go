@@ -141,7 +141,7 @@ func (m *Machine) groupForConsumer(t *coord.Turn, req *kmsg.ConsumerGroupHeartbe
 		return nil, refuse(m.unknownGroupCode(id), "group "+id+" does not exist")
 	}
 	if g == nil {
-		if err := m.admitMember(id); err != nil {
+		if err := m.admitConsumer(req); err != nil {
 			return nil, err
 		}
 		return newConsumerGroup(m.groupOrNew(id)), m.checkRegex(nil, req)
@@ -152,7 +152,7 @@ func (m *Machine) groupForConsumer(t *coord.Turn, req *kmsg.ConsumerGroupHeartbe
 			return nil, consumerGroupFull
 		}
 		if joins && isNew(typed.members, typed.static, req.MemberID, req.InstanceID) {
-			return typed, m.admitMember(id)
+			return typed, m.admitConsumer(req)
 		}
 		return typed, nil
 	case *classicGroup:
@@ -161,6 +161,11 @@ func (m *Machine) groupForConsumer(t *coord.Turn, req *kmsg.ConsumerGroupHeartbe
 		}
 	}
 	return nil, refuse(m.unknownGroupCode(id), "group "+id+" is not a consumer group")
+}
+
+func (m *Machine) admitConsumer(req *kmsg.ConsumerGroupHeartbeatRequest) *refusal {
+	bytes := m.subscriptionBytes(req.Group, req.SubscribedTopicNames, ownedPartitionBytes)
+	return m.admitMember(req.Group, bytes+textBytes(req.MemberID, orEmpty(req.SubscribedTopicRegex)))
 }
 
 var consumerGroupFull = refuse(codeGroupMaxSizeReached, "the group has as many members as group.consumer.max.size allows")
@@ -287,8 +292,17 @@ func (m *Machine) recordSaid(t *coord.Turn, c *consumerGroup, mem *consumerMembe
 		return false, nil
 	}
 	before := consumerlog.Member{Regex: new(string)} // a new one that subscribes to nothing changes nothing
+	demand, growthBytes := coord.NewMember, consumerBytes(id, said)
 	if mem != nil {
 		before = mem.said
+		demand = coord.Progress
+		growthBytes -= consumerBytes(id, &before)
+	}
+	if err := m.admitBytes(c.id, demand, growthBytes+c.names.growthBytes(said.Topics)); err != nil {
+		if mem != nil {
+			m.touchConsumer(t, c, mem) // one that has just replaced a static member has no session yet
+		}
+		return false, err
 	}
 	changed = !slices.Equal(before.Topics, said.Topics) || orEmpty(before.Regex) != orEmpty(said.Regex)
 	if mem == nil {

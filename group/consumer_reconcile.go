@@ -34,7 +34,7 @@ const newConsumerEpoch = 1
 // raiseEpoch gives the group a new epoch when its subscriptions or its assignor have changed, or
 // when the topics behind them have since the last look.
 func (m *Machine) raiseEpoch(t *coord.Turn, c *consumerGroup, image *meta.Image, changed bool, allowed TopicFilter) *refusal {
-	if (changed || len(c.regexes) > 0) && m.refreshRegexes(t, c, image, changed, allowed) {
+	if (changed || len(c.regexes) > 0 || c.seen.refused) && m.refreshRegexes(t, c, image, changed, allowed) {
 		changed = true
 	}
 	if !changed && c.epoch > 0 && c.seen.image == image {
@@ -93,11 +93,19 @@ func (m *Machine) makePlan(t *coord.Turn, c *consumerGroup, image *meta.Image) *
 // who have left since it was made: the group's epoch is above the plan's then.
 func (m *Machine) adoptPlan(t *coord.Turn, c *consumerGroup, p *assignor.Plan) *refusal {
 	var records []coord.Record
+	var growthBytes int64
 	for i := range p.Members {
 		id := p.Members[i].ID
 		if c.members[id] != nil && !assignor.Equal(p.Targets[i], c.targets[id]) {
 			records = append(records, consumerTargetRecord(c.id, id, p.Targets[i]))
+			growthBytes += ownedBytes(p.Targets[i]) - ownedBytes(c.targets[id])
 		}
+	}
+	if err := m.admitTargets(c.group, growthBytes); err != nil {
+		if c.assignmentEpoch == 0 {
+			return err // there is no older one to follow
+		}
+		return nil
 	}
 	m.counts.Plans.Add(1)
 	m.logger.Info("consumer group has a new target assignment", "group", c.id, "epoch", p.Epoch, "members", len(p.Members), "changed", len(records), "assignor", p.Assignor)

@@ -128,8 +128,10 @@ func (m *Machine) replayConsumer(r *coord.Record) error {
 	}
 	if r.Value == nil {
 		if c, ok := lookup[*consumerGroup](m, key.Group); ok {
+			before := c.part(&key)
 			m.forgetConsumer(c, &key)
-			c.recount()
+			c.replace(before, c.part(&key))
+			m.replayedRemoval(c.group)
 		}
 		return nil
 	}
@@ -138,7 +140,9 @@ func (m *Machine) replayConsumer(r *coord.Record) error {
 		return fmt.Errorf("group: %w", err)
 	}
 	c := install(m, key.Group, newConsumerGroup)
+	before := c.part(&key)
 	apply(m, c)
+	c.replace(before, c.part(&key))
 	c.recount()
 	return nil
 }

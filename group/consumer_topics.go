@@ -23,6 +23,8 @@ type seenTopics struct {
 	// not yet.
 	matched   *meta.Image
 	matchedMs int64
+	// refused is set while the topics of an expression wait for memory.
+	refused bool
 	// searches that take more than a turn, the one that is under way first.
 	searches []*topicregex.Search
 	search   coord.Timer
@@ -53,7 +55,7 @@ func (m *Machine) image() *meta.Image {
 // because rights may have changed. True: something is different.
 func (m *Machine) refreshRegexes(t *coord.Turn, c *consumerGroup, image *meta.Image, subscriptionChanged bool, allowed TopicFilter) (changed bool) {
 	sinceMs := t.NowMs - c.seen.matchedMs
-	all := c.seen.matched == nil || sinceMs >= m.config.RegexRefreshIntervalMs || c.seen.matched != image && sinceMs >= groupRegexRefreshMs
+	all := c.seen.matched == nil || sinceMs >= m.config.RegexRefreshIntervalMs || (c.seen.matched != image || c.seen.refused) && sinceMs >= groupRegexRefreshMs
 	if !subscriptionChanged && !all {
 		return false
 	}
@@ -67,11 +69,14 @@ func (m *Machine) refreshRegexes(t *coord.Turn, c *consumerGroup, image *meta.Im
 		return false
 	}
 	var records []coord.Record
+	if all && allowed != nil {
+		c.seen.refused = false
+	}
 	stepsLeft := limits.GroupRegexTurnSteps
 	for _, regex := range slices.Sorted(maps.Keys(used)) {
 		if known := c.regexes[regex]; allowed != nil && (known == nil || all) {
 			topics, ok := m.find(t, c, regex, image, allowed, &stepsLeft)
-			if ok && (known == nil || !slices.Equal(known.topics, topics)) {
+			if ok && (known == nil || !slices.Equal(known.topics, topics)) && m.admitRegex(c, regex, topics) {
 				records = append(records, consumerRegexRecord(c.id, regex, topics, t.WallMs, t.WallMs))
 			}
 		}

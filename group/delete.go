@@ -46,7 +46,7 @@ func (m *Machine) removeGroup(t *coord.Turn, g *group, done func(code int16)) {
 func (g *group) offsetTombstones(topics []string, drop func(topic string, partition int32, o offset) bool) (tombstones []coord.Record) {
 	for _, topic := range topics {
 		for _, partition := range g.offsets.partitions(topic) {
-			if drop(topic, partition, g.offsets.topics[topic][partition]) {
+			if drop(topic, partition, *g.offsets.topics[topic][partition]) {
 				tombstones = append(tombstones, offsetTombstone(g.id, topic, partition))
 			}
 		}

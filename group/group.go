@@ -21,6 +21,12 @@ type group struct {
 	// counted is how many members the group has added to usage.
 	counted int
 	usage   *usage
+	// countedBytes is what it has added to the account, and transientBytes the transient part of that.
+	countedBytes, transientBytes int64
+	// entitledBytes is its largest size outside of the reserve, to which it may always try to return.
+	entitledBytes int64
+	// mostBytes is its largest size since its maps were made, without pending offsets.
+	mostBytes int64
 }
 
 // membership is the part of a group that depends on its protocol. A request that only one
@@ -29,6 +35,9 @@ type membership interface {
 	summary() summary
 	// size is the number of members, with ids that were handed out. It takes constant time.
 	size() int
+	measured() *footprint
+	// shrink copies the maps.
+	shrink()
 	// loaded rebuilds the volatile state after the log was replayed.
 	loaded(m *Machine, t *coord.Turn)
 	// occupied reports whether somebody is in the group or on the way, so that it cannot be deleted.

@@ -42,7 +42,7 @@ func (m *Machine) JoinGroup(t *coord.Turn, client Client, req *kmsg.JoinGroupReq
 			done(JoinError(codeUnknownMemberID, req.MemberID))
 			return
 		}
-		if err := m.admitGroup(req.Group); err != nil {
+		if err := m.admitMember(req.Group, joinBytes(client.ID, client, req)); err != nil {
 			done(JoinError(err.code, unknownMemberID))
 			return
 		}
@@ -139,16 +139,27 @@ func (j *joining) unknown(t *coord.Turn) {
 		prefix = *j.req.InstanceID
 	}
 	id := prefix + "-" + j.m.config.NewMemberSuffix()
-	switch {
-	case j.req.InstanceID != nil && j.g.static[*j.req.InstanceID] != "":
+	if j.req.InstanceID != nil && j.g.static[*j.req.InstanceID] != "" {
 		j.replaceStatic(t, j.g.members[j.g.static[*j.req.InstanceID]], id)
-	case j.m.admitMember(j.g.id) != nil:
-		j.done(JoinError(codeGroupMaxSizeReached, unknownMemberID))
+		return
+	}
+	switch err := j.m.admitMember(j.g.id, joinBytes(id, j.client, j.req)); {
+	case err != nil:
+		j.done(JoinError(err.code, unknownMemberID))
 	case j.req.InstanceID == nil && j.req.Version >= joinRequiresMemberID:
 		j.handOut(t, id)
 	default:
 		j.add(t, id)
 	}
+}
+
+// refusedGrowth answers the join if there is no memory for what it adds to a member of hasBytes.
+func (j *joining) refusedGrowth(demand coord.Demand, id string, hasBytes int64) bool {
+	err := j.m.admitBytes(j.g.id, demand, joinBytes(id, j.client, j.req)-hasBytes)
+	if err != nil {
+		j.done(JoinError(err.code, j.req.MemberID))
+	}
+	return err != nil
 }
 
 // handOut gives the client an id to join with, and remembers it for a session.
@@ -161,6 +172,7 @@ func (j *joining) handOut(t *coord.Turn, id string) {
 	p := &pendingMember{id: id}
 	p.session.Fire = func(t *coord.Turn) { m.removePending(t, g, p) }
 	g.pending[id] = p
+	g.membersBytes += p.bytes()
 	g.recount()
 	t.Schedule(&p.session, t.NowMs+int64(j.req.SessionTimeoutMillis))
 	j.done(JoinError(codeMemberIDRequired, id))
@@ -177,6 +189,10 @@ func (m *Machine) removePending(t *coord.Turn, g *classicGroup, p *pendingMember
 func (j *joining) known(t *coord.Turn) {
 	g := j.g
 	if p := g.pending[j.req.MemberID]; p != nil && j.req.InstanceID == nil {
+		if j.refusedGrowth(coord.NewMember, p.id, p.bytes()) {
+			j.m.removePending(t, g, p) // a rebalance must not wait for it
+			return
+		}
 		g.releasePending(t, p)
 		j.add(t, p.id)
 		return
@@ -213,7 +229,7 @@ func (j *joining) answerCurrent(t *coord.Turn, mem *member) {
 func (j *joining) add(t *coord.Turn, id string) {
 	g := j.g
 	if len(g.members) == 0 {
-		g.protocolType = j.req.ProtocolType
+		g.setProtocolType(j.req.ProtocolType)
 	}
 	mem := j.m.newMember(g, id, j.req.InstanceID, j.client)
 	mem.isNew = true
@@ -229,6 +245,9 @@ func (j *joining) add(t *coord.Turn, id string) {
 
 // update takes over what a member says in a new join and parks it.
 func (j *joining) update(t *coord.Turn, mem *member, why string) {
+	if j.refusedGrowth(coord.Progress, mem.id, mem.joinedBytes()) {
+		return
+	}
 	j.adoptCounted(mem)
 	j.g.park(mem, j.done)
 	j.m.rebalanceOrContinue(t, j.g, why+" ("+mem.id+"): "+j.reason())

@@ -11,9 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// groupMapKept: the table of a shard's groups is made smaller when it once held more than this and is three quarters empty.
-const groupMapKept = 1_024
-
 // Machine is the state machine of one shard: all groups that hash to it.
 // Owner: the shard's goroutine.
 type Machine struct {
@@ -25,6 +22,8 @@ type Machine struct {
 	mostGroups int
 
 	usage usage
+	// replaying is set until Loaded. No timer is armed before then.
+	replaying bool
 	// stateChanges are the changes of share state that are under way, by group.
 	stateChanges map[string]*stateChange
 
@@ -36,6 +35,7 @@ type Machine struct {
 
 	retention coord.Timer // next look for expired offsets
 	sweeps    sweeps
+	clock     retentionClock
 
 	// validRegex is the last expression that checkRegex accepted; one heartbeat asks several times.
 	validRegex string
@@ -52,6 +52,8 @@ func NewMachine(config *Config) *Machine {
 		m.counts = &Counters{}
 	}
 	m.usage.broker = m.counts
+	m.usage.memory = config.Memory.Open()
+	m.replaying = true
 	m.retention.Fire = m.checkRetention
 	m.sweeps.timer.Fire = m.sweep
 	return m
@@ -60,6 +62,7 @@ func NewMachine(config *Config) *Machine {
 // Loaded gives the groups that were replayed their volatile half: members from
 // the newest metadata record, each with a whole session timeout ahead.
 func (m *Machine) Loaded(t *coord.Turn) {
+	m.replaying = false
 	if m.unknownRecords > 0 {
 		m.logger.Warn("records of a newer Kafka were skipped in the offsets topic", "records", m.unknownRecords)
 	}
@@ -67,13 +70,19 @@ func (m *Machine) Loaded(t *coord.Turn) {
 		g := m.groups[id]
 		g.membership.loaded(m, t)
 		g.loadedValue = nil
+		g.recount()
 		m.dropIfVoid(t, g)
 	}
+	m.usage.memory.Loaded()
+	m.clock.skewMs = t.WallMs - t.NowMs
 	t.Schedule(&m.retention, t.NowMs+m.config.RetentionCheckIntervalMs)
 }
 
 // Unloaded answers every request that waits for a rebalance or for the share coordinator.
 func (m *Machine) Unloaded(err error) {
+	// These come first, because the rest may fail after a panic.
+	m.usage.memory.Close()
+	m.usage.add(-m.usage.groups, -m.usage.members)
 	code := ErrorCode(err)
 	for _, id := range m.sortedIDs() {
 		if g, ok := lookup[*classicGroup](m, id); ok {
@@ -85,7 +94,6 @@ func (m *Machine) Unloaded(err error) {
 	}
 	m.failStateChanges(code)
 	m.groups = nil
-	m.usage.add(-m.usage.groups, -m.usage.members)
 }
 
 // ErrorCode is what a client is told when coord could not handle its request.
@@ -111,28 +119,43 @@ func (m *Machine) groupOrNew(id string) *group {
 	g := m.groups[id]
 	if g == nil {
 		g = &group{id: id, usage: &m.usage}
+		g.offsets.keyBytes = longIDBytes(id)
 		m.usage.add(1, 0)
 		g.membership = m.newClassicGroup(g)
 		m.groups[id] = g
-		m.mostGroups = max(m.mostGroups, len(m.groups))
+		g.recount()
 	}
 	return g
 }
 
-// dropIfVoid forgets a group of which nothing is left. A group of a newer protocol always has records.
+// isVoid reports whether nothing is left of the group. A group of a newer protocol always has records.
+func (m *Machine) isVoid(g *group) bool {
+	return g.membership.size() == 0 && g.awaitsFirstMember() && m.groups[g.id] == g
+}
+
+// dropIfVoid forgets a group of which nothing is left.
 func (m *Machine) dropIfVoid(t *coord.Turn, g *group) {
-	classic, ok := g.membership.(*classicGroup)
-	if !ok || m.groups[g.id] != g || len(classic.members) > 0 || len(classic.pending) > 0 || g.recorded || !g.offsets.void() {
-		return
+	if m.isVoid(g) {
+		g.membership.(*classicGroup).stop(t)
+		m.drop(g)
 	}
-	classic.stop(t)
+}
+
+// replayedRemoval follows a tombstone or a marker. A load drops a void group at once, because a log
+// that is not compacted yet can have far more groups than ever existed together.
+func (m *Machine) replayedRemoval(g *group) {
+	g.recount()
+	if m.replaying && m.isVoid(g) {
+		m.drop(g)
+	}
+}
+
+func (m *Machine) drop(g *group) {
 	delete(m.groups, g.id)
+	coord.ShrinkSparse(&m.groups, &m.mostGroups)
 	m.usage.add(-1, 0)
-	if m.mostGroups > groupMapKept && len(m.groups) < m.mostGroups/4 {
-		smaller := make(map[string]*group, len(m.groups))
-		maps.Copy(smaller, m.groups)
-		m.groups, m.mostGroups = smaller, len(smaller)
-	}
+	m.usage.memory.Add(-g.countedBytes, -g.transientBytes)
+	g.usage = nil
 }
 
 // sortedIDs gives an order to walks over all groups, so that equal histories

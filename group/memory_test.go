@@ -2,7 +2,6 @@ package group
 
 import (
 	"fmt"
-	"runtime"
 	"testing"
 
 	"kaas/coord"
@@ -58,11 +57,11 @@ func TestAbandonedGroupsReturnTheirMemory(t *testing.T) {
 			turn()
 		}
 	}
-	before := heapBytes()
+	before := coordtest.HeapBytes()
 	for range 2 {
 		round()
 	}
-	if grown := heapBytes() - before; grown > 256<<10 {
+	if grown := coordtest.HeapBytes() - before; grown > 256<<10 {
 		t.Errorf("the heap has grown by %d bytes after 20,000 abandoned groups", grown)
 	}
 	if steps.Parked() != 0 {
@@ -109,12 +108,4 @@ func firstBeat(group string, topics ...string) *kmsg.ConsumerGroupHeartbeatReque
 	r.Version, r.Group, r.MemberID, r.RebalanceTimeoutMillis = 1, group, "m", 10_000
 	r.SubscribedTopicNames, r.SubscribedTopicRegex, r.Topics = topics, kmsg.StringPtr("v.*"), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	return r
-}
-
-func heapBytes() int64 {
-	runtime.GC()
-	runtime.GC()
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
 }

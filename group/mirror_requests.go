@@ -117,6 +117,9 @@ func (m *Machine) mirrorRecord(t *coord.Turn, groupID string, topic *kmsg.Offset
 	if marked {
 		o.mark = new(field.Mark)
 	}
+	if code := m.admitOffset(&commitBatch{group: groupID}, topic.Topic, p.Partition, &o); code != 0 {
+		return coord.Record{}, code
+	}
 	m.counts.Commits.Add(1)
 	return offsetRecord(groupID, topic.Topic, p.Partition, &o), 0
 }

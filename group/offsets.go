@@ -28,40 +28,40 @@ type offset struct {
 
 // offsets are the committed offsets of one group. Changed by Replay only.
 type offsets struct {
-	topics map[string]map[int32]offset
+	topics map[string]map[int32]*offset
 	// pending offsets of open transactions, by producer id. They do not count until
 	// the marker is replayed.
-	pending map[int64]map[string]map[int32]offset
+	pending map[int64]map[string]map[int32]*offset
+
+	committedBytes, pendingBytes int64
+	keyBytes                     int64 // see longIDBytes
 }
 
 func (o *offsets) void() bool { return len(o.topics) == 0 && len(o.pending) == 0 }
 
 func (o *offsets) get(topic string, partition int32) (offset, bool) {
-	value, ok := o.topics[topic][partition]
-	return value, ok
+	if value := o.topics[topic][partition]; value != nil {
+		return *value, true
+	}
+	return offset{}, false
 }
 
 func (o *offsets) set(topic string, partition int32, value offset) {
 	if o.topics == nil {
-		o.topics = map[string]map[int32]offset{}
+		o.topics = map[string]map[int32]*offset{}
+		o.committedBytes += offsetMapBytes
 	}
-	put(o.topics, topic, partition, value)
+	o.committedBytes += o.put(o.topics, topic, partition, value)
 }
 
 func (o *offsets) remove(topic string, partition int32) {
-	delete(o.topics[topic], partition)
-	if len(o.topics[topic]) == 0 {
-		delete(o.topics, topic)
-	}
+	o.committedBytes -= o.take(o.topics, topic, partition)
 	// A tombstone also takes back what transactions still hold for the partition:
 	// the topic was deleted, or the offset was deleted on purpose.
 	for producerID, topics := range o.pending {
-		delete(topics[topic], partition)
-		if len(topics[topic]) == 0 {
-			delete(topics, topic)
-		}
+		o.pendingBytes -= o.take(topics, topic, partition)
 		if len(topics) == 0 {
-			delete(o.pending, producerID)
+			o.endPending(producerID, false)
 		}
 	}
 }
@@ -69,13 +69,14 @@ func (o *offsets) remove(topic string, partition int32) {
 // setPending returns true when this is the producer's first pending offset here.
 func (o *offsets) setPending(producerID int64, topic string, partition int32, value offset) bool {
 	if o.pending == nil {
-		o.pending = map[int64]map[string]map[int32]offset{}
+		o.pending = map[int64]map[string]map[int32]*offset{}
 	}
 	first := o.pending[producerID] == nil
 	if first {
-		o.pending[producerID] = map[string]map[int32]offset{}
+		o.pending[producerID] = map[string]map[int32]*offset{}
+		o.pendingBytes += transactionBytes
 	}
-	put(o.pending[producerID], topic, partition, value)
+	o.pendingBytes += o.put(o.pending[producerID], topic, partition, value)
 	return first
 }
 
@@ -84,17 +85,21 @@ func (o *offsets) setPending(producerID int64, topic string, partition int32, va
 // OffsetMetadataManager.replayEndTransactionMarker.
 func (o *offsets) endPending(producerID int64, commit bool) {
 	topics := o.pending[producerID]
-	delete(o.pending, producerID)
-	if !commit {
+	if topics == nil {
 		return
 	}
+	delete(o.pending, producerID)
+	if len(o.pending) == 0 {
+		o.pending = nil
+	}
+	o.pendingBytes -= transactionBytes
 	for topic, partitions := range topics {
+		o.pendingBytes -= offsetTopicBytes + textBytes(topic)
 		for partition, value := range partitions {
-			old, ok := o.get(topic, partition)
-			if ok && old.order > value.order {
-				continue
+			o.pendingBytes -= value.bytes() + o.keyBytes
+			if old, _ := o.get(topic, partition); commit && old.order <= value.order {
+				o.set(topic, partition, *value)
 			}
-			o.set(topic, partition, value)
 		}
 	}
 }
@@ -129,7 +134,7 @@ func (o *offsets) pendingID(p topicPartition) [16]byte {
 	var newest offset
 	for _, topics := range o.pending {
 		if value, ok := topics[p.topic][p.partition]; ok && value.order > newest.order {
-			newest = value
+			newest = *value
 		}
 	}
 	return newest.topicID
@@ -145,11 +150,35 @@ func (o *offsets) topicNames() []string { return slices.Sorted(maps.Keys(o.topic
 
 func (o *offsets) partitions(topic string) []int32 { return slices.Sorted(maps.Keys(o.topics[topic])) }
 
-func put(topics map[string]map[int32]offset, topic string, partition int32, value offset) {
+// put returns by how many bytes topics has grown.
+func (o *offsets) put(topics map[string]map[int32]*offset, topic string, partition int32, value offset) int64 {
+	bytes := value.bytes()
 	partitions := topics[topic]
 	if partitions == nil {
-		partitions = map[int32]offset{}
+		partitions = map[int32]*offset{}
 		topics[topic] = partitions
+		bytes += offsetTopicBytes + textBytes(topic)
 	}
-	partitions[partition] = value
+	if old := partitions[partition]; old != nil {
+		bytes -= old.bytes()
+		*old = value
+		return bytes
+	}
+	partitions[partition] = new(value)
+	return bytes + o.keyBytes
+}
+
+// take deletes an offset, and returns by how many bytes topics has shrunk.
+func (o *offsets) take(topics map[string]map[int32]*offset, topic string, partition int32) int64 {
+	old := topics[topic][partition]
+	if old == nil {
+		return 0
+	}
+	bytes := old.bytes() + o.keyBytes
+	delete(topics[topic], partition)
+	if len(topics[topic]) == 0 {
+		delete(topics, topic)
+		bytes += offsetTopicBytes + textBytes(topic)
+	}
+	return bytes
 }

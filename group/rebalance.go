@@ -24,6 +24,7 @@ func (m *Machine) prepareRebalance(t *coord.Turn, g *classicGroup, reason string
 		// Nobody has an assignment of this generation, and those of the last one end with it.
 		for _, mem := range g.members {
 			mem.assignment = []byte{}
+			g.weigh(mem)
 		}
 		g.answerSyncs(SyncError(codeRebalanceInProgress))
 	}
@@ -124,7 +125,8 @@ func (g *classicGroup) electLeader() bool {
 // becomeEmpty records that nobody is left, from when on the retention of the
 // offsets counts.
 func (m *Machine) becomeEmpty(t *coord.Turn, g *classicGroup) {
-	g.protocol, g.leader, g.subscribed = "", "", nil
+	g.protocol, g.leader = "", ""
+	g.setSubscribed(nil, 0)
 	g.transition(t, stateEmpty)
 	m.logger.Info("group is empty", "group", g.id, "generation", g.generation)
 	if err := t.Emit(g.metadataRecord(nil)); err != nil {

@@ -15,10 +15,11 @@ func (m *Machine) goOn(t *coord.Turn, c *consumerGroup) {
 	}
 	s := c.seen.searches[0]
 	if s.Step() {
+		c.seen.searches[0] = nil // it holds an image and the compiled expression
 		c.seen.searches = c.seen.searches[1:]
 		used := slices.ContainsFunc(c.ordered(), func(mem *consumerMember) bool { return mem.regex() == s.Regex })
 		if known := c.regexes[s.Regex]; used && (known == nil || !slices.Equal(known.topics, s.Topics)) {
-			if m.emit(t, c.id, consumerRegexRecord(c.id, s.Regex, s.Topics, t.WallMs, t.WallMs)) == nil {
+			if m.admitRegex(c, s.Regex, s.Topics) && m.emit(t, c.id, consumerRegexRecord(c.id, s.Regex, s.Topics, t.WallMs, t.WallMs)) == nil {
 				c.seen.image = nil // the next heartbeat looks at the hash
 			}
 		}
@@ -26,6 +27,16 @@ func (m *Machine) goOn(t *coord.Turn, c *consumerGroup) {
 	if len(c.seen.searches) > 0 {
 		t.Schedule(&c.seen.search, t.NowMs)
 	}
+}
+
+// admitRegex reports whether there is memory for the topics. If not, a later heartbeat searches again.
+func (m *Machine) admitRegex(c *consumerGroup, regex string, topics []string) bool {
+	growthBytes := regexBytes(regex, topics) - c.regexes[regex].bytes(regex)
+	if m.admitBytes(c.id, coord.NewMember, growthBytes) != nil {
+		c.seen.refused = true
+		return false
+	}
+	return true
 }
 
 // find searches; false: it takes more than the steps left in this turn, and the answer comes later.

@@ -8,6 +8,7 @@ import (
 	"kaas/group/consumerlog"
 	"kaas/group/internal/sharelog"
 	"kaas/group/internal/streamslog"
+	"kaas/internal/base/contain"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -46,9 +47,11 @@ func (m *Machine) replayOffset(r *coord.Record) error {
 	if err := key.ReadFrom(r.Key); err != nil {
 		return fmt.Errorf("group: offset commit key: %w", err)
 	}
+	contain.Point("coordinator replay", key.Group)
 	if r.Value == nil {
 		if g := m.groups[key.Group]; g != nil {
 			g.offsets.remove(key.Topic, key.Partition)
+			m.replayedRemoval(g)
 		}
 		return nil
 	}
@@ -65,9 +68,10 @@ func (m *Machine) replayOffset(r *coord.Record) error {
 		} else {
 			m.transactions.add(r.ProducerID, r.ProducerEpoch, nil)
 		}
-		return nil
+	} else {
+		g.offsets.set(key.Topic, key.Partition, o)
 	}
-	g.offsets.set(key.Topic, key.Partition, o)
+	g.recount()
 	return nil
 }
 
@@ -76,6 +80,7 @@ func (m *Machine) replayOffset(r *coord.Record) error {
 func (m *Machine) ReplayMarker(producerID int64, _ int16, commit bool) error {
 	for _, g := range m.transactions.end(producerID) {
 		g.offsets.endPending(producerID, commit)
+		m.replayedRemoval(g)
 	}
 	return nil
 }
@@ -88,6 +93,7 @@ func (m *Machine) replayGroup(r *coord.Record) error {
 	if r.Value == nil {
 		if g := m.groups[key.Group]; g != nil {
 			g.recorded, g.loadedValue = false, nil
+			m.replayedRemoval(g)
 		}
 		return nil
 	}
@@ -102,6 +108,7 @@ func (m *Machine) replayGroup(r *coord.Record) error {
 	g.recorded = true
 	if !live {
 		g.loadedValue = bytes.Clone(r.Value)
+		g.recount()
 	}
 	return nil
 }
@@ -115,7 +122,8 @@ func (g *classicGroup) loaded(m *Machine, t *coord.Turn) {
 	if err != nil {
 		panic(fmt.Sprintf("group: a metadata record of %q was readable when it was replayed: %v", g.id, err))
 	}
-	g.protocolType, g.generation, g.stateSinceMs = v.ProtocolType, v.Generation, v.CurrentStateTimestamp
+	g.setProtocolType(v.ProtocolType)
+	g.generation, g.stateSinceMs = v.Generation, v.CurrentStateTimestamp
 	if v.Protocol != nil {
 		g.protocol = *v.Protocol
 	}

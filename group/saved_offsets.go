@@ -53,6 +53,7 @@ func (m *Machine) RestoreOffsets(t *coord.Turn, topic string, id meta.UUID, save
 			return
 		}
 	}
+	m.usage.memory.Loaded() // refusing would lose them
 	t.Reply(done)
 }
 

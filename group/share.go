@@ -36,6 +36,7 @@ type ShareConfig struct {
 // target at once. The group has no committed offsets: the share coordinator keeps its progress.
 type shareGroup struct {
 	*group
+	footprint
 	noClassicMembers
 
 	// Durable: changed by Replay only.

@@ -73,7 +73,11 @@ func (m *Machine) admitShare(req *kmsg.ShareGroupHeartbeatRequest) (*shareGroup,
 	case mem == nil && epoch != epochLeave && len(s.members) >= int(m.config.Share.MaxSize):
 		err = refuse(codeGroupMaxSizeReached, "the group has as many members as group.share.max.size allows")
 	case mem == nil && epoch == epochJoin:
-		err = m.admitMember(s.id)
+		var partitionBytes int64 = listedPartitionBytes
+		if len(s.topics) == 0 {
+			partitionBytes = stateCallBytes
+		}
+		err = m.admitMember(s.id, m.subscriptionBytes(s.id, req.SubscribedTopicNames, partitionBytes))
 	case mem == nil:
 		err = refuse(codeUnknownMemberID, "member "+req.MemberID+" is not in the group")
 	case epoch > epochJoin && epoch != mem.Epoch && epoch != mem.PreviousEpoch: // the previous one: a response was lost
@@ -99,6 +103,14 @@ func (m *Machine) shareBeat(t *coord.Turn, s *shareGroup, mem *shareMember, clie
 	image, epoch := m.image(), s.epoch
 	var records []coord.Record
 	if mem == nil || !said.Equal(&before.Member) {
+		demand, growthBytes := coord.NewMember, shareMemberBytes(req.MemberID, &said)
+		if mem != nil {
+			demand = coord.Progress
+			growthBytes -= shareMemberBytes(mem.id, &mem.Member)
+		}
+		if err := m.admitBytes(s.id, demand, growthBytes+s.names.growthBytes(said.Topics)); err != nil {
+			return err
+		}
 		records = append(records, s.record(sharelog.KindMember, req.MemberID, said.Encode()))
 	}
 	// A subscription and its epoch share a batch, so that no crash leaves a target assignment that looks current.
@@ -220,10 +232,15 @@ func (m *Machine) assignShare(t *coord.Turn, s *shareGroup, image *meta.Image) *
 	compute := func() { targets = shareassignor.Assign(members, assignable) }
 	adopt := func(t *coord.Turn) *refusal {
 		var records []coord.Record
+		var growthBytes int64
 		for i := range members {
 			if id := members[i].ID; s.members[id] != nil && !assignor.Equal(targets[i], s.targets[id]) {
 				records = append(records, s.record(sharelog.KindTargetMember, id, targetValue(targets[i])))
+				growthBytes += listedBytes(targets[i]) - listedBytes(s.targets[id])
 			}
+		}
+		if m.admitTargets(s.group, growthBytes) != nil {
+			return nil
 		}
 		m.counts.ShareAssignments.Add(1)
 		m.logger.Info("share group has a new target assignment", "group", s.id, "epoch", epoch, "members", len(members), "changed", len(records))

@@ -72,6 +72,10 @@ func (m *Machine) AlterShareOffsets(t *coord.Turn, req *kmsg.AlterShareGroupOffs
 		return
 	}
 	if len(calls) > 0 {
+		if err := m.admitCalls(s, calls); err != nil {
+			refused(err)
+			return
+		}
 		if err := m.recordInitializing(t, s, image, calls); err != nil {
 			refused(err)
 			return

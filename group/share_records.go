@@ -42,8 +42,10 @@ func (m *Machine) replayShare(r *coord.Record) error {
 	}
 	if r.Value == nil {
 		if s, ok := lookup[*shareGroup](m, key.Group); ok {
+			before := s.part(key)
 			m.forgetShare(s, key)
-			s.recount()
+			s.replace(before, s.part(key))
+			m.replayedRemoval(s.group)
 		}
 		return nil
 	}
@@ -52,7 +54,9 @@ func (m *Machine) replayShare(r *coord.Record) error {
 		return fmt.Errorf("group: %w", err)
 	}
 	s := install(m, key.Group, newShareGroup)
+	before := s.part(key)
 	apply(s)
+	s.replace(before, s.part(key))
 	s.recount()
 	return nil
 }

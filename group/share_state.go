@@ -80,9 +80,12 @@ func (m *Machine) changeState(t *coord.Turn, s *shareGroup, calls []stateCall, f
 	id, epoch, config := s.id, s.epoch, &m.config.Share
 	change := &stateChange{failed: failed}
 	m.stateChanges[id] = change
+	callsBytes := int64(len(calls)) * stateCallBytes
+	m.usage.memory.Add(callsBytes, callsBytes)
 	end := func(t *coord.Turn, finish func(*coord.Turn)) {
 		t.Cancel(&change.timeout)
 		delete(m.stateChanges, id)
+		m.usage.memory.Add(-callsBytes, -callsBytes)
 		finish(t)
 		for _, request := range change.waiting {
 			request.retry(t)
@@ -180,6 +183,9 @@ func (m *Machine) initializeShare(t *coord.Turn, s *shareGroup, image *meta.Imag
 	if m.resumeDeletion(t, s, calls, func(*coord.Turn) { s.initializeAtMs = 0 }, failed) {
 		return nil
 	}
+	if m.admitCalls(s, calls) != nil {
+		return nil // the members keep the partitions that they have
+	}
 	if err := m.recordInitializing(t, s, image, calls); err != nil {
 		return err
 	}
@@ -203,6 +209,17 @@ func (m *Machine) initializeShare(t *coord.Turn, s *shareGroup, image *meta.Imag
 		}
 	}, failed)
 	return nil
+}
+
+// admitCalls asks before share partitions are initialized. Their coordinators admit the state itself.
+func (m *Machine) admitCalls(s *shareGroup, calls []stateCall) *refusal {
+	demand := coord.NewMember
+	for _, call := range calls {
+		if !contains(s.topics[call.topic].Initialized, call.partition) {
+			demand = coord.MoreState
+		}
+	}
+	return m.admitBytes(s.id, demand, int64(len(calls))*stateCallBytes)
 }
 
 func firstCode(failures map[assignor.TopicID]*kerr.Error) int16 {

@@ -6,6 +6,9 @@ import "kaas/coord"
 // was restarted, or a second one was started with the same name. The old owner
 // is fenced by its member id.
 func (j *joining) replaceStatic(t *coord.Turn, old *member, id string) {
+	if j.refusedGrowth(coord.Progress, id, old.joinedBytes()) {
+		return
+	}
 	g, m := j.g, j.m
 	oldLeader, wasLeader := g.leader, g.leader == old.id
 	mem := g.takeOver(t, m, old, id)
@@ -37,6 +40,7 @@ func (g *classicGroup) takeOver(t *coord.Turn, m *Machine, old *member, id strin
 	old.answerSync(SyncError(codeFencedInstanceID))
 	delete(g.members, old.id)
 	g.members[id] = mem
+	mem.countedBytes = old.countedBytes
 	g.static[mem.instanceID] = id
 	if g.leader == old.id {
 		g.leader = id
@@ -48,6 +52,7 @@ func (j *joining) adoptCounted(mem *member) {
 	j.g.countVotes(mem, -1)
 	j.adopt(mem)
 	j.g.countVotes(mem, 1)
+	j.g.weigh(mem)
 }
 
 // keepAssignment answers a returning static member without a rebalance. The new

@@ -21,6 +21,7 @@ const newStreamsEpoch = 1
 // streamsGroup is a group of the streams protocol (KIP-1071).
 type streamsGroup struct {
 	*group
+	footprint
 	noClassicMembers
 
 	// Only Replay changes these fields.

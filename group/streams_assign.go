@@ -116,10 +116,15 @@ func assignorTasks(tasks streamslog.Tasks, role streamslog.Role) taskassignor.Ta
 // adopt records the targets that have changed, of the members that are still in the group.
 func (s *streamsGroup) adopt(m *Machine, t *coord.Turn, a *streamsAssignment) *refusal {
 	var records []coord.Record
+	var growthBytes int64
 	for i, target := range a.targets {
 		if id := a.members[i].id; s.members[id] != nil && !target.Same(s.targets[id]) {
 			records = append(records, s.record(streamslog.KindTargetMember, id, streamslog.EncodeTargetMember(target)))
+			growthBytes += tasksBytes(target) - tasksBytes(s.targets[id])
 		}
+	}
+	if m.admitTargets(s.group, growthBytes) != nil {
+		return nil
 	}
 	m.counts.StreamsAssignments.Add(1)
 	m.logger.Info("streams group has a new target assignment", "group", s.id, "epoch", a.epoch, "members", len(a.members), "changed", len(records))

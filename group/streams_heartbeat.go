@@ -72,7 +72,7 @@ func (m *Machine) streamsBeat(t *coord.Turn, r *streamsRequest, response *kmsg.S
 		return nil, err
 	}
 	mem := s.members[r.MemberID]
-	mem.noteVolatile(t, r, &config, m.counts.members.Load())
+	s.noteVolatile(t, mem, r, &config)
 	if r.ShutdownApplication {
 		s.requestShutdown(m, mem.id)
 	}
@@ -148,7 +148,7 @@ func (s *streamsGroup) sender(m *Machine, r *streamsRequest) (*streamsMember, *r
 	if len(s.members) >= int(m.config.Streams.MaxSize) {
 		return nil, refuse(codeGroupMaxSizeReached, "the group has as many members as group.streams.max.size allows")
 	}
-	return newStreamsMember(r.MemberID), m.admitMember(s.id)
+	return newStreamsMember(r.MemberID), m.admitMember(s.id, memberBytes)
 }
 
 func (s *streamsGroup) holderOf(instanceID *string) *streamsMember {
@@ -200,6 +200,9 @@ func (s *streamsGroup) recordChanges(m *Machine, t *coord.Turn, r *streamsReques
 	if len(records) == 0 {
 		return s, nil
 	}
+	if err := s.admitChanges(m, r, known, topology); err != nil {
+		return nil, err
+	}
 	classic, converts := s.membership.(*classicGroup)
 	if converts && s.recorded {
 		records = slices.Insert(records, 0, groupTombstone(s.id))
@@ -218,6 +221,22 @@ func (s *streamsGroup) recordChanges(m *Machine, t *coord.Turn, r *streamsReques
 		m.logger.Info("member joins a streams group", "group", s.id, "member", r.MemberID, "instance", orEmpty(r.InstanceID), "epoch", s.epoch)
 	}
 	return s, s.topology.configure(topology.image) // Replay may have made a new one
+}
+
+// admitChanges asks for the memory of what recordChanges writes.
+func (s *streamsGroup) admitChanges(m *Machine, r *streamsRequest, known *streamsMember, topology *streamsTopology) *refusal {
+	bytes := streamsMemberBytes(r.MemberID, new(r.metadataAfter(known.metadata)))
+	switch {
+	case s.topology == nil:
+		bytes += topologyBytes(topology.Topology)
+		for _, sub := range topology.configured.Subtopologies {
+			bytes += int64(sub.Tasks) * taskBytes
+		}
+		return m.admitBytes(s.id, coord.MoreState, bytes)
+	case s.members[known.id] == nil:
+		return m.admitBytes(s.id, coord.NewMember, bytes)
+	}
+	return m.admitBytes(s.id, coord.Progress, bytes-streamsMemberBytes(known.id, &known.metadata))
 }
 
 // memberRecords has the member's changes. reassign is true if they need a new target assignment.
@@ -246,13 +265,23 @@ func (s *streamsGroup) memberRecords(r *streamsRequest, known *streamsMember) (r
 }
 
 // noteVolatile keeps what a heartbeat says and no record holds.
-func (mem *streamsMember) noteVolatile(t *coord.Turn, r *streamsRequest, config *StreamsConfig, brokerMembers int64) {
+func (s *streamsGroup) noteVolatile(t *coord.Turn, mem *streamsMember, r *streamsRequest, config *StreamsConfig) {
 	mem.session.extend(t, int64(config.SessionTimeoutMs))
-	if r.offsets != nil {
-		mem.offsets = keptTaskOffsets(r.offsets, brokerMembers)
+	s.noteTaskOffsets(&mem.offsets, r.offsets)
+	s.noteTaskOffsets(&mem.endOffsets, r.endOffsets)
+}
+
+// noteTaskOffsets keeps the old list if memory is short. The offsets are only hints for the assignor.
+func (s *streamsGroup) noteTaskOffsets(kept *[]kmsg.TaskOffset, reported []kmsg.TaskOffset) {
+	if reported == nil {
+		return
 	}
-	if r.endOffsets != nil {
-		mem.endOffsets = keptTaskOffsets(r.endOffsets, brokerMembers)
+	next := keptTaskOffsets(reported)
+	growthBytes := taskOffsetsBytes(next) - taskOffsetsBytes(*kept)
+	if s.usage.memory.Fits(coord.NewKey, growthBytes, 0) {
+		*kept = next
+		s.membersBytes += growthBytes
+		s.recount()
 	}
 }
 

@@ -27,9 +27,6 @@ const (
 	// streamsTaskOffsetBytes of memory hold a member's task offsets, and as many its end offsets: about
 	// 25,000 tasks. The rest is dropped, because the offsets only help to choose among members.
 	streamsTaskOffsetBytes = 1 << 20
-	// streamsSharedOffsetBytes, divided by the broker's group members, lowers that: with 1,000 a member keeps
-	// 200 tasks. Earlier members keep their larger share, so a million hold 13 times this for each list.
-	streamsSharedOffsetBytes = 8 << 20
 )
 
 // streamsRequest is a valid heartbeat with its lists sorted. A nil list has not changed.
@@ -160,9 +157,9 @@ func sortedTaskOffsets(reported []kmsg.TaskOffset) ([]kmsg.TaskOffset, *refusal)
 }
 
 // keptTaskOffsets copies as many offsets as a member may keep in memory.
-func keptTaskOffsets(reported []kmsg.TaskOffset, brokerMembers int64) []kmsg.TaskOffset {
+func keptTaskOffsets(reported []kmsg.TaskOffset) []kmsg.TaskOffset {
 	const entryBytes = 40
-	kept, room := []kmsg.TaskOffset{}, int(min(streamsTaskOffsetBytes, streamsSharedOffsetBytes/max(brokerMembers, 1)))
+	kept, room := []kmsg.TaskOffset{}, streamsTaskOffsetBytes
 	for _, o := range reported {
 		if room -= entryBytes + len(o.SubtopologyID); room < 0 {
 			break

@@ -64,9 +64,16 @@ func TestTaskOffsetsTakeBoundedMemory(t *testing.T) {
 	for i := range reported {
 		reported[i].SubtopologyID = strings.Repeat("x", 200) + strconv.Itoa(i)
 	}
-	for members, room := range map[int64]int{1: streamsTaskOffsetBytes, 1000: streamsSharedOffsetBytes / 1000} {
-		if kept := keptTaskOffsets(reported, members); len(kept) == 0 || 200*len(kept) > room {
-			t.Errorf("with %d members, %d offsets are kept", members, len(kept))
-		}
+	if kept := keptTaskOffsets(reported); len(kept) == 0 || 200*len(kept) > streamsTaskOffsetBytes {
+		t.Errorf("%d offsets are kept", len(kept))
+	}
+	w := newBudgetWorld(t, 4<<20)
+	for i := range 10 {
+		join := streamsJoinRequest("g", strconv.Itoa(i), "process", testTopology("stateful", 0))
+		join.TaskOffsets = reported
+		w.want(w.streamsBeat(join), 0)
+	}
+	if used := w.share.UsedBytes(); used < streamsTaskOffsetBytes || used > w.share.LimitBytes() {
+		t.Errorf("ten members take %d bytes", used)
 	}
 }

@@ -107,10 +107,11 @@ func (m *Machine) expired(t *coord.Turn, g *group, topic string, partition int32
 	if !expires || g.offsets.hasPending(topic, partition) {
 		return false
 	}
+	wallMs := m.clock.wallMs(t, m.config.OffsetsRetentionMs)
 	if o.expireMs != noExpiry {
-		return t.WallMs >= o.expireMs
+		return wallMs >= o.expireMs
 	}
-	return t.WallMs-sinceMs >= m.config.OffsetsRetentionMs
+	return wallMs-sinceMs >= m.config.OffsetsRetentionMs
 }
 
 // TopicsDeleted removes the offsets of topics that are gone, ids by name. When a

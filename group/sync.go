@@ -5,6 +5,7 @@ import (
 
 	"kaas/coord"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -95,6 +96,16 @@ func (m *Machine) assign(t *coord.Turn, g *classicGroup, plan []kmsg.SyncGroupRe
 	if len(unknown) > 0 {
 		m.logger.Warn("assignment for an unknown member is ignored", "group", g.id, "generation", g.generation, "member", unknown[0], "count", len(unknown))
 	}
+	var growthBytes int64
+	for id, mem := range g.members {
+		growthBytes += coord.TextBytes(len(assignments[id])) - coord.TextBytes(len(mem.assignment))
+	}
+	if err := m.admitBytes(g.id, coord.Progress, growthBytes); err != nil {
+		// Clients do not expect COORDINATOR_LOAD_IN_PROGRESS here.
+		g.answerSyncs(SyncError(kerr.CoordinatorNotAvailable.Code))
+		m.prepareRebalance(t, g, err.message)
+		return
+	}
 	g.transition(t, stateStable)
 	if err := t.Emit(g.metadataRecord(assignments)); err != nil {
 		m.logger.Error("the assignment cannot be recorded; raise max.message.bytes of the offsets topic or use fewer members", "group", g.id, "error", err)
@@ -107,6 +118,7 @@ func (m *Machine) assign(t *coord.Turn, g *classicGroup, plan []kmsg.SyncGroupRe
 		if mem.assignment == nil {
 			mem.assignment = []byte{}
 		}
+		g.weigh(mem)
 		if done := mem.sync; done != nil {
 			mem.sync = nil
 			m.touch(t, mem)

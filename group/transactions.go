@@ -29,7 +29,8 @@ type transactions struct {
 	// open are the groups in which a producer has offsets pending. A group may be in a
 	// list without having them any more (they were tombstoned); the marker ends both.
 	// Changed by Replay only.
-	open map[int64]*openTransaction
+	open     map[int64]*openTransaction
+	mostOpen int
 	// verifying producers; volatile.
 	verifying map[int64][]*Verification
 }
@@ -58,6 +59,7 @@ func (x *transactions) end(producerID int64) (groups []*group) {
 		groups = o.groups
 	}
 	delete(x.open, producerID)
+	coord.ShrinkSparse(&x.open, &x.mostOpen)
 	for _, v := range x.verifying[producerID] {
 		v.ended = true
 	}
@@ -124,7 +126,7 @@ func (m *Machine) TxnOffsetCommit(t *coord.Turn, req *kmsg.TxnOffsetCommitReques
 		return
 	}
 	response := TxnCommitResponse(req, 0)
-	b := commitBatch{group: req.Group, room: t.Room()}
+	b := commitBatch{group: req.Group, room: t.Room(), transactional: true}
 	for i := range req.Topics {
 		topic := &req.Topics[i]
 		for j := range topic.Partitions {
@@ -132,6 +134,10 @@ func (m *Machine) TxnOffsetCommit(t *coord.Turn, req *kmsg.TxnOffsetCommitReques
 			o := offset{offset: p.Offset, leaderEpoch: p.LeaderEpoch, commitMs: t.WallMs, expireMs: noExpiry, topicID: topic.TopicID}
 			response.Topics[i].Partitions[j].ErrorCode = m.addOffset(&b, topic.Topic, p.Partition, o, p.Metadata)
 		}
+	}
+	if b.refused != 0 {
+		done(TxnCommitResponse(req, b.refused))
+		return
 	}
 	if len(b.records) > 0 {
 		switch err := t.EmitInTransaction(req.ProducerID, req.ProducerEpoch, b.withMarks()...); {

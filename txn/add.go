@@ -91,9 +91,14 @@ func (m *Machine) AddPartitions(t *coord.Turn, req AddRequest, done func(code in
 		}
 		return
 	case code == 0 && (x.state != Ongoing || !x.hasAll(req.Partitions)):
+		code = m.admitPartitions(x, req.Partitions)
+		if code != 0 {
+			break
+		}
 		d := x.next(Ongoing, t.WallMs)
 		if x.state != Ongoing {
 			d.startMs = t.WallMs
+			x.startedAtMs = t.NowMs
 		}
 		d.clientVersion = req.ClientVersion
 		d.partitions = maps.Clone(x.partitions)

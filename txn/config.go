@@ -21,6 +21,8 @@ type Config struct {
 	MarkerRetryMaxMs int64
 	Counters         *Counters // nil: nobody looks
 	Logger           *slog.Logger
+	// Memory bounds all machines that share it. Nil: no bound.
+	Memory *coord.Ledger
 }
 
 // DefaultConfig returns Kafka's defaults; the ports are left to the caller.

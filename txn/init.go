@@ -46,6 +46,10 @@ func (m *Machine) InitProducerID(t *coord.Turn, req InitRequest, done func(InitR
 	x := m.transactions[req.TransactionalID]
 	switch {
 	case x == nil:
+		if code := m.admitID(req.TransactionalID); code != 0 {
+			done(initFailed(code))
+			return
+		}
 		if req.FreshProducerID < 0 {
 			done(InitResult{NeedsProducerID: true})
 			return

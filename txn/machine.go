@@ -8,13 +8,11 @@ import (
 	"slices"
 
 	"kaas/coord"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
-
-// txnMapKept: the table of a shard's ids is made smaller when it once held more than this and is three quarters empty.
-const txnMapKept = 1_024
 
 // Machine is the state machine of one shard: all transactional ids that hash to it.
 // Owner: the shard's goroutine.
@@ -22,14 +20,15 @@ type Machine struct {
 	config *Config
 	logger *slog.Logger
 	counts *Counters
+	memory *coord.Account
 	// coordinatorEpoch goes into the markers: the leader epoch of the shard's partition.
 	coordinatorEpoch int32
 	// unloaded is why the machine has ended, or nil.
 	unloaded error
 
 	transactions map[string]*transaction
-	// mostTransactions since the map was made; a map never gives memory back by itself.
-	mostTransactions int
+	// The largest sizes since the maps were made; a map never gives memory back by itself.
+	mostTransactions, mostOngoing int
 	// ongoing are the ids in state Ongoing: what the look for timeouts goes through.
 	ongoing map[string]*transaction
 
@@ -47,6 +46,7 @@ func NewMachine(config *Config, coordinatorEpoch int32) *Machine {
 	if m.counts == nil {
 		m.counts = &Counters{}
 	}
+	m.memory = config.Memory.Open()
 	m.timeouts.Fire = m.abortTimedOut
 	m.expiry.Fire = m.removeExpired
 	return m
@@ -58,6 +58,7 @@ func (m *Machine) Replay(r *coord.Record) error {
 	if err != nil {
 		return err
 	}
+	contain.Point("coordinator replay", id)
 	if r.Value == nil {
 		m.forget(id)
 		return nil
@@ -72,25 +73,33 @@ func (m *Machine) Replay(r *coord.Record) error {
 		x.retry.Fire = func(t *coord.Turn) { m.writeMarkers(t, x) }
 		x.patience.Fire = func(t *coord.Turn) { m.wake(t, x, true) }
 		m.transactions[id] = x
-		m.mostTransactions = max(m.mostTransactions, len(m.transactions))
+		m.memory.Add(storedBytes(id), 0)
 	}
-	x.metadata = d
-	if d.state == Ongoing {
-		m.ongoing[id] = x
-	} else {
-		delete(m.ongoing, id)
-	}
+	m.setMetadata(x, d)
 	return nil
 }
 
-func (m *Machine) forget(id string) {
-	delete(m.ongoing, id)
-	delete(m.transactions, id)
-	if m.mostTransactions > txnMapKept && len(m.transactions) < m.mostTransactions/4 {
-		smaller := make(map[string]*transaction, len(m.transactions))
-		maps.Copy(smaller, m.transactions)
-		m.transactions, m.mostTransactions = smaller, len(smaller)
+func (m *Machine) setMetadata(x *transaction, d metadata) {
+	growthBytes := d.transactionBytes() - x.transactionBytes()
+	m.memory.Add(growthBytes, growthBytes)
+	x.metadata = d
+	if d.state == Ongoing {
+		m.ongoing[x.id] = x
+		return
 	}
+	delete(m.ongoing, x.id)
+	coord.ShrinkSparse(&m.ongoing, &m.mostOngoing)
+}
+
+func (m *Machine) forget(id string) {
+	x := m.transactions[id]
+	if x == nil {
+		return
+	}
+	m.setMetadata(x, metadata{})
+	m.memory.Add(-storedBytes(id), 0)
+	delete(m.transactions, id)
+	coord.ShrinkSparse(&m.transactions, &m.mostTransactions)
 }
 
 // ReplayMarker implements coord.Machine: nobody writes transactions into the
@@ -100,16 +109,22 @@ func (m *Machine) ReplayMarker(int64, int16, bool) error { return nil }
 // Loaded writes the markers of transactions whose end was decided before the load.
 func (m *Machine) Loaded(t *coord.Turn) {
 	for _, id := range m.sortedIDs() {
-		if x := m.transactions[id]; x.state.prepared() {
+		x := m.transactions[id]
+		// Only the wall clock knows how much time has passed. A time in the future counts as now.
+		x.startedAtMs = t.NowMs - max(t.WallMs-x.startMs, 0)
+		x.updatedAtMs = t.NowMs - max(t.WallMs-x.updateMs, 0)
+		if x.state.prepared() {
 			m.beginMarkers(t, x)
 		}
 	}
+	m.memory.Loaded()
 	t.Schedule(&m.timeouts, t.NowMs+m.config.AbortTimedOutIntervalMs)
 	t.Schedule(&m.expiry, t.NowMs+m.config.RemoveExpiredIntervalMs)
 }
 
 // Unloaded implements coord.Machine.
 func (m *Machine) Unloaded(err error) {
+	m.memory.Close()
 	m.unloaded = err
 	for _, id := range m.sortedIDs() {
 		for _, wait := range m.transactions[id].waiting {
@@ -130,6 +145,7 @@ func (m *Machine) put(t *coord.Turn, id string, d *metadata) bool {
 		m.logger.Error("a transaction's record does not fit into max.message.bytes of the transaction log", "transactionalId", id, "error", err)
 		return false
 	}
+	m.transactions[id].updatedAtMs = t.NowMs
 	return true
 }
 
@@ -154,7 +170,7 @@ func ErrorCode(err error) int16 {
 		return kerr.NotCoordinator.Code
 	case errors.Is(err, coord.ErrLoading), errors.Is(err, coord.ErrOverloaded):
 		return kerr.CoordinatorLoadInProgress.Code
-	case errors.Is(err, coord.ErrLogFailed):
+	case errors.Is(err, coord.ErrLogFailed), errors.Is(err, coord.ErrMemoryFull):
 		return kerr.CoordinatorNotAvailable.Code
 	default:
 		return kerr.UnknownServerError.Code

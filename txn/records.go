@@ -78,6 +78,7 @@ func decodeValue(value []byte) (metadata, error) {
 	}
 	for i := range v.Topics {
 		topic := &v.Topics[i]
+		d.topicNameBytes += coord.TextBytes(len(topic.Topic))
 		for _, p := range slices.Sorted(slices.Values(topic.Partitions)) {
 			if d.partitions == nil {
 				d.partitions = map[TopicPartition]struct{}{}

@@ -60,6 +60,7 @@ type metadata struct {
 	timeoutMs                          int32
 	state                              State
 	partitions                         map[TopicPartition]struct{}
+	topicNameBytes                     int64 // of partitions in the heap
 	startMs, updateMs                  int64 // wall clock; startMs -1: no transaction was begun
 	clientVersion                      int16
 }
@@ -81,6 +82,9 @@ func (d *metadata) sortedPartitions() []TopicPartition {
 type transaction struct {
 	id string
 	metadata
+
+	// startedAtMs and updatedAtMs are startMs and updateMs on the monotonic clock.
+	startedAtMs, updatedAtMs int64
 
 	// lastEpoch is the epoch before the last bump, when the producer that has the id
 	// now knew it (KIP-360); -1 else, and after a load.

@@ -16,7 +16,7 @@ func (m *Machine) abortTimedOut(t *coord.Turn) {
 	t.Schedule(&m.timeouts, t.NowMs+m.config.AbortTimedOutIntervalMs)
 	for _, id := range slices.Sorted(maps.Keys(m.ongoing)) {
 		x := m.ongoing[id]
-		if x.startMs+int64(x.timeoutMs) >= t.WallMs {
+		if x.startedAtMs+int64(x.timeoutMs) >= t.NowMs {
 			continue
 		}
 		m.logger.Info("a transaction is aborted because it timed out", "transactionalId", id, "producerId", x.producerID, "epoch", x.epoch,
@@ -55,5 +55,5 @@ func (m *Machine) removeExpired(t *coord.Turn) {
 }
 
 func (m *Machine) expired(t *coord.Turn, x *transaction) bool {
-	return x.state != Ongoing && !x.state.prepared() && x.updateMs <= t.WallMs-m.config.ExpirationMs
+	return x.state != Ongoing && !x.state.prepared() && x.updatedAtMs <= t.NowMs-m.config.ExpirationMs
 }

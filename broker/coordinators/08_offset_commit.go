@@ -63,7 +63,7 @@ func (c *Coordinators) offsetCommit(r *codec.Request) {
 	}
 	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
-			commit(m, t, valid, func(done *kmsg.OffsetCommitResponse) {
+			commit(m, t, valid, coord.Once(t, func(done *kmsg.OffsetCommitResponse) {
 				next := 0
 				for i := range done.Topics {
 					for j := range done.Topics[i].Partitions {
@@ -72,7 +72,7 @@ func (c *Coordinators) offsetCommit(r *codec.Request) {
 					}
 				}
 				r.Respond(response)
-			})
+			}))
 		},
 		func(code int16) {
 			for _, place := range places {

@@ -102,7 +102,9 @@ func (c *Coordinators) fetchOffsets(r *codec.Request, asked *kmsg.OffsetFetchReq
 	}
 	if _, marks := offsetmark.Read(&asked.UnknownTags); marks && r.Session.Principal == offsetmark.Principal {
 		c.submitRead(r, asked.Group,
-			func(m *group.Machine, t *coord.Turn) { m.FetchForMirror(t, asked.Group, c.topicIDOf, done) },
+			func(m *group.Machine, t *coord.Turn) {
+				m.FetchForMirror(t, asked.Group, c.topicIDOf, coord.Once(t, done))
+			},
 			func(code int16) { done(c.fetchFailed(asked, version, code)) })
 		return
 	}
@@ -110,10 +112,10 @@ func (c *Coordinators) fetchOffsets(r *codec.Request, asked *kmsg.OffsetFetchReq
 		session := *r.Session // read here, on the loop that owns it
 		c.submitRead(r, asked.Group,
 			func(m *group.Machine, t *coord.Turn) {
-				m.OffsetFetch(t, asked, requireStable, func(answer *kmsg.OffsetFetchResponseGroup) {
+				m.OffsetFetch(t, asked, requireStable, coord.Once(t, func(answer *kmsg.OffsetFetchResponseGroup) {
 					c.hideTopics(&session, version, answer)
 					done(answer)
-				})
+				}))
 			},
 			func(code int16) { done(c.fetchFailed(asked, version, code)) })
 		return
@@ -139,7 +141,7 @@ func (c *Coordinators) fetchOffsets(r *codec.Request, asked *kmsg.OffsetFetchReq
 	}
 	c.submitRead(r, asked.Group,
 		func(m *group.Machine, t *coord.Turn) {
-			m.OffsetFetch(t, &valid, requireStable, func(answer *kmsg.OffsetFetchResponseGroup) {
+			m.OffsetFetch(t, &valid, requireStable, coord.Once(t, func(answer *kmsg.OffsetFetchResponseGroup) {
 				for i := range answer.Topics {
 					answers[places[i]] = answer.Topics[i]
 				}
@@ -149,7 +151,7 @@ func (c *Coordinators) fetchOffsets(r *codec.Request, asked *kmsg.OffsetFetchReq
 					answer.Topics = answers
 				}
 				done(answer)
-			})
+			}))
 		},
 		func(code int16) { done(c.fetchFailed(asked, version, code)) })
 }

@@ -27,8 +27,7 @@ func (c *Coordinators) joinGroupAPI() codec.API {
 	}
 }
 
-// estimateJoin is closer than the default: a parked join lives for minutes, so
-// thousands of them must not use up what is meant for requests that come and go. The
+// estimateJoin is closer than the default. The
 // body is a frame, a copy of it in the member, and an array whose elements are 40
 // bytes in memory and at least 3 on the wire.
 func estimateJoin(_ codec.Header, bodyBytes int) int { return 1024 + 16*bodyBytes }
@@ -45,7 +44,10 @@ func (c *Coordinators) joinGroup(r *codec.Request) {
 	client := groupClient(r)
 	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
-			m.JoinGroup(t, client, request, func(response *kmsg.JoinGroupResponse) { r.Respond(response) })
+			mayPark(r, t, func(done func(*kmsg.JoinGroupResponse)) {
+				m.JoinGroup(t, client, request, done)
+				request.Protocols, request.Reason = nil, nil
+			})
 		},
 		func(code int16) { r.Respond(group.JoinError(code, request.MemberID)) })
 }

@@ -38,12 +38,12 @@ func (c *Coordinators) leaveGroup(r *codec.Request) {
 	}
 	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
-			m.LeaveGroup(t, request.Group, members, func(response *kmsg.LeaveGroupResponse) {
+			m.LeaveGroup(t, request.Group, members, coord.Once(t, func(response *kmsg.LeaveGroupResponse) {
 				if single && response.ErrorCode == 0 {
 					response.ErrorCode = response.Members[0].ErrorCode
 				}
 				r.Respond(response)
-			})
+			}))
 		},
 		func(code int16) { r.Respond(leaveGroupError(code)) })
 }

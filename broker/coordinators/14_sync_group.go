@@ -34,7 +34,10 @@ func (c *Coordinators) syncGroup(r *codec.Request) {
 	}
 	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
-			m.SyncGroup(t, request, func(response *kmsg.SyncGroupResponse) { r.Respond(response) })
+			mayPark(r, t, func(done func(*kmsg.SyncGroupResponse)) {
+				m.SyncGroup(t, request, done)
+				request.GroupAssignment = nil
+			})
 		},
 		func(code int16) { r.Respond(group.SyncError(syncGroupCode(code))) })
 }

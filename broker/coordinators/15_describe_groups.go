@@ -58,7 +58,7 @@ func (c *Coordinators) describeGroups(r *codec.Request) {
 			continue
 		}
 		c.submitRead(r, id,
-			func(m *group.Machine, t *coord.Turn) { m.DescribeGroup(t, id, version, done) },
+			func(m *group.Machine, t *coord.Turn) { m.DescribeGroup(t, id, version, coord.Once(t, done)) },
 			func(code int16) { done(describeGroupError(id, code)) })
 	}
 }

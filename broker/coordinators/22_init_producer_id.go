@@ -76,7 +76,7 @@ func (c *Coordinators) initProducerID(r *codec.Request) {
 func (c *Coordinators) initTransactional(r *codec.Request, request *kmsg.InitProducerIDRequest, init txn.InitRequest) {
 	failed := func(code int16) { r.Respond(initProducerIDRefused(fencedFor(request.Version >= 4, code))) }
 	c.transactions.submit(init.TransactionalID, func(m *txn.Machine, t *coord.Turn) {
-		m.InitProducerID(t, init, func(result txn.InitResult) {
+		m.InitProducerID(t, init, coord.Once(t, func(result txn.InitResult) {
 			switch {
 			case result.NeedsProducerID:
 				c.freshProducerID(func(id int64) {
@@ -90,7 +90,7 @@ func (c *Coordinators) initTransactional(r *codec.Request, request *kmsg.InitPro
 				response.ProducerID, response.ProducerEpoch = result.ProducerID, result.ProducerEpoch
 				r.Respond(response)
 			}
-		})
+		}))
 	}, failed)
 }
 

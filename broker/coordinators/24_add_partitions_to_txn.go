@@ -151,10 +151,10 @@ func (c *Coordinators) addPartitionsToTxn(r *codec.Request) {
 		}
 		c.transactions.submit(x.id, func(m *txn.Machine, t *coord.Turn) {
 			if x.verifyOnly {
-				m.Verify(t, add, func(codes []int16) { all.part(func() { copy(x.codes, codes) }) })
+				m.Verify(t, add, coord.Once(t, func(codes []int16) { all.part(func() { copy(x.codes, codes) }) }))
 				return
 			}
-			m.AddPartitions(t, add, done)
+			m.AddPartitions(t, add, coord.Once(t, done))
 		}, done)
 	}
 }

@@ -55,5 +55,5 @@ func (c *Coordinators) addOffsetsToTxn(r *codec.Request) {
 		TransactionalID: request.TransactionalID, ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch,
 		Partitions: []TopicPartition{offsets},
 	}
-	c.transactions.submit(request.TransactionalID, func(m *txn.Machine, t *coord.Turn) { m.AddPartitions(t, add, done) }, done)
+	c.transactions.submit(request.TransactionalID, func(m *txn.Machine, t *coord.Turn) { m.AddPartitions(t, add, coord.Once(t, done)) }, done)
 }

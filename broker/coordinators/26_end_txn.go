@@ -59,7 +59,7 @@ func (c *Coordinators) endTxn(r *codec.Request) {
 // end asks the machine, a second time with a fresh producer id when it needs one.
 func (c *Coordinators) end(r *codec.Request, end txn.EndRequest, failed func(code int16)) {
 	c.transactions.submit(end.TransactionalID, func(m *txn.Machine, t *coord.Turn) {
-		m.EndTransaction(t, end, func(result txn.EndResult) {
+		m.EndTransaction(t, end, coord.Once(t, func(result txn.EndResult) {
 			switch {
 			case result.NeedsProducerID:
 				c.freshProducerID(func(id int64) {
@@ -73,7 +73,7 @@ func (c *Coordinators) end(r *codec.Request, end txn.EndRequest, failed func(cod
 				response.ProducerID, response.ProducerEpoch = result.ProducerID, result.ProducerEpoch
 				r.Respond(response)
 			}
-		})
+		}))
 	}, failed)
 }
 

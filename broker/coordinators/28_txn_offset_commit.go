@@ -104,7 +104,7 @@ func (c *Coordinators) txnOffsetCommit(r *codec.Request) {
 			}
 		}
 		if needed == nil {
-			m.TxnOffsetCommit(t, valid, nil, done)
+			m.TxnOffsetCommit(t, valid, nil, coord.Once(t, done))
 			return
 		}
 		c.verifyCommit(valid, needed, done, failed)
@@ -128,7 +128,7 @@ func (c *Coordinators) verifyCommit(request *kmsg.TxnOffsetCommitRequest, needed
 				failed(code)
 				return
 			}
-			m.TxnOffsetCommit(t, request, needed, done)
+			m.TxnOffsetCommit(t, request, needed, coord.Once(t, done))
 		}, failed)
 	})
 }

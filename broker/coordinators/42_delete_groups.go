@@ -54,7 +54,7 @@ func (c *Coordinators) deleteGroups(r *codec.Request) {
 			done(kerr.GroupAuthorizationFailed.Code)
 			continue
 		}
-		c.groups.submit(id, func(m *group.Machine, t *coord.Turn) { m.DeleteGroup(t, id, done) }, done)
+		c.groups.submit(id, func(m *group.Machine, t *coord.Turn) { m.DeleteGroup(t, id, coord.Once(t, done)) }, done)
 	}
 }
 

@@ -70,7 +70,7 @@ func (c *Coordinators) offsetDelete(r *codec.Request) {
 	}
 	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
-			m.OffsetDelete(t, &valid, func(done *kmsg.OffsetDeleteResponse) {
+			m.OffsetDelete(t, &valid, coord.Once(t, func(done *kmsg.OffsetDeleteResponse) {
 				if done.ErrorCode != 0 {
 					r.Respond(offsetDeleteError(done.ErrorCode))
 					return
@@ -89,7 +89,7 @@ func (c *Coordinators) offsetDelete(r *codec.Request) {
 					c.logger.Info("a request deleted offsets of a group", "group", request.Group, "partitions", deleted, r.Caller())
 				}
 				r.Respond(response)
-			})
+			}))
 		},
 		func(code int16) { r.Respond(offsetDeleteError(code)) })
 }

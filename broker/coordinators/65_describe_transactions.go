@@ -66,7 +66,7 @@ func (c *Coordinators) describeTransactions(r *codec.Request) {
 			done(describedFailed(id, kerr.InvalidRequest.Code))
 		default:
 			failed := func(code int16) { done(describedFailed(id, code)) }
-			c.transactions.submit(id, reserving(r, func(m *txn.Machine, t *coord.Turn) { m.Describe(t, id, done) }, failed), failed)
+			c.transactions.submit(id, reserving(r, func(m *txn.Machine, t *coord.Turn) { m.Describe(t, id, coord.Once(t, done)) }, failed), failed)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func (c *Coordinators) consumerGroupHeartbeat(r *codec.Request) {
 	}
 	c.groups.submit(request.Group,
 		func(m *group.Machine, t *coord.Turn) {
-			m.ConsumerHeartbeat(t, client, request, visible, func(response *kmsg.ConsumerGroupHeartbeatResponse) { r.Respond(response) })
+			m.ConsumerHeartbeat(t, client, request, visible, coord.Once(t, func(response *kmsg.ConsumerGroupHeartbeatResponse) { r.Respond(response) }))
 		},
 		func(code int16) { r.Respond(group.ConsumerHeartbeatError(code, "")) })
 }

@@ -62,7 +62,7 @@ func (c *Coordinators) consumerGroupDescribe(r *codec.Request) {
 			continue
 		}
 		c.submitRead(r, id,
-			func(m *group.Machine, t *coord.Turn) { m.DescribeConsumerGroup(t, id, done) },
+			func(m *group.Machine, t *coord.Turn) { m.DescribeConsumerGroup(t, id, coord.Once(t, done)) },
 			func(code int16) { done(group.DescribeConsumerError(id, code)) })
 	}
 }

@@ -40,6 +40,6 @@ func (c *Coordinators) shareGroupHeartbeat(r *codec.Request) {
 	}
 	client := groupClient(r)
 	c.groups.submit(request.GroupID, func(m *group.Machine, t *coord.Turn) {
-		m.ShareHeartbeat(t, client, request, func(response *kmsg.ShareGroupHeartbeatResponse) { r.Respond(response) })
+		m.ShareHeartbeat(t, client, request, coord.Once(t, func(response *kmsg.ShareGroupHeartbeatResponse) { r.Respond(response) }))
 	}, failed)
 }

@@ -67,7 +67,7 @@ func (c *Coordinators) shareGroupDescribe(r *codec.Request) {
 		case id == "":
 			failed(kerr.InvalidGroupID.Code)
 		default:
-			c.submitRead(r, id, func(m *group.Machine, t *coord.Turn) { m.DescribeShareGroup(t, id, done) }, failed)
+			c.submitRead(r, id, func(m *group.Machine, t *coord.Turn) { m.DescribeShareGroup(t, id, coord.Once(t, done)) }, failed)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (c *Coordinators) streamsGroupHeartbeat(r *codec.Request) {
 	// The endpoints grow with the group, so the response's memory is reserved. A member whose response
 	// is refused asks again, as after a lost one.
 	c.submitRead(r, request.Group,
-		func(m *group.Machine, t *coord.Turn) { m.StreamsHeartbeat(t, client, request, done) },
+		func(m *group.Machine, t *coord.Turn) { m.StreamsHeartbeat(t, client, request, coord.Once2(t, done)) },
 		func(code int16) { r.Respond(group.StreamsHeartbeatError(code, "")) })
 }
 

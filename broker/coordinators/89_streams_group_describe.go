@@ -66,7 +66,7 @@ func (c *Coordinators) streamsGroupDescribe(r *codec.Request) {
 			continue
 		}
 		c.submitRead(r, id,
-			func(m *group.Machine, t *coord.Turn) { m.DescribeStreamsGroup(t, id, done) },
+			func(m *group.Machine, t *coord.Turn) { m.DescribeStreamsGroup(t, id, coord.Once(t, done)) },
 			func(code int16) { done(group.DescribeStreamsError(id, code)) })
 	}
 }

@@ -70,7 +70,7 @@ func (c *Coordinators) describeShareGroupOffsets(r *codec.Request) {
 			done(0, c.namedShareTopics(r, asked.Topics))
 		default:
 			c.submitRead(r, asked.GroupID, func(m *group.Machine, t *coord.Turn) {
-				m.ShareTopics(t, asked.GroupID, func(initialized []kmsg.AssignmentTopicPartition, err error) {
+				m.ShareTopics(t, asked.GroupID, coord.Once2(t, func(initialized []kmsg.AssignmentTopicPartition, err error) {
 					var topics []shareOffsetsTopic
 					visible := c.topicVisibility(&session)
 					for _, topic := range initialized {
@@ -79,7 +79,7 @@ func (c *Coordinators) describeShareGroupOffsets(r *codec.Request) {
 						}
 					}
 					done(group.ErrorCode(err), topics)
-				})
+				}))
 			}, func(code int16) { done(code, nil) })
 		}
 	}

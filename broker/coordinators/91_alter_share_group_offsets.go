@@ -50,12 +50,12 @@ func (c *Coordinators) alterShareGroupOffsets(r *codec.Request) {
 	request.Topics = allowed
 	caller := r.Caller()
 	c.groups.submit(request.GroupID, func(m *group.Machine, t *coord.Turn) {
-		m.AlterShareOffsets(t, request, func(response *kmsg.AlterShareGroupOffsetsResponse) {
+		m.AlterShareOffsets(t, request, coord.Once(t, func(response *kmsg.AlterShareGroupOffsetsResponse) {
 			if response.ErrorCode == 0 {
 				c.logger.Info("a request altered offsets of a share group", "group", request.GroupID, "topics", len(allowed), caller)
 				response.Topics = append(denied, response.Topics...)
 			}
 			r.Respond(response)
-		})
+		}))
 	}, failed)
 }

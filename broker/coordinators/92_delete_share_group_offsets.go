@@ -46,12 +46,12 @@ func (c *Coordinators) deleteShareGroupOffsets(r *codec.Request) {
 	request.Topics = allowed
 	caller := r.Caller()
 	c.groups.submit(request.GroupID, func(m *group.Machine, t *coord.Turn) {
-		m.DeleteShareOffsets(t, request, func(response *kmsg.DeleteShareGroupOffsetsResponse) {
+		m.DeleteShareOffsets(t, request, coord.Once(t, func(response *kmsg.DeleteShareGroupOffsetsResponse) {
 			if response.ErrorCode == 0 {
 				c.logger.Info("a request deleted offsets of a share group", "group", request.GroupID, "topics", len(allowed), caller)
 				response.Topics = append(denied, response.Topics...)
 			}
 			r.Respond(response)
-		})
+		}))
 	}, failed)
 }

@@ -1,6 +1,7 @@
 package coordinators
 
 import (
+	"cmp"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/group"
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/service/lag"
 	"kaas/logstore"
@@ -73,6 +75,8 @@ type Options struct {
 	Clock    func() time.Time
 	// Cluster is nil outside cluster mode.
 	Cluster *Cluster
+	// Memory has the shares for groups and transactions. Nil: no limit.
+	Memory *budget.Budget
 }
 
 // Coordinators are the group, transaction and share coordinators of one broker. The fields
@@ -93,6 +97,9 @@ type Coordinators struct {
 	clock          func() time.Time
 
 	mode mode
+
+	// groupMemory also has the state of the share coordinator.
+	groupMemory, transactionMemory *coord.Ledger
 
 	counters counters
 	// kinds is the table of coordinators; groups and transactions are its rows with their types.
@@ -118,6 +125,9 @@ func New(o Options) *Coordinators {
 		createTopicsAs: o.CreateTopicsAs,
 		backlogs:       o.Backlogs,
 	}
+	memory := cmp.Or(o.Memory, &budget.Budget{})
+	c.groupMemory = coord.NewLedger(memory.Groups, o.Logger, group.MemoryAdvice())
+	c.transactionMemory = coord.NewLedger(memory.Transactions, o.Logger, txn.MemoryAdvice())
 	c.mode = alone{c}
 	if o.Cluster != nil {
 		cluster := newCluster(c, *o.Cluster)

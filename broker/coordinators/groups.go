@@ -43,6 +43,7 @@ func (c *Coordinators) groupMachines() func(shard int32) *group.Machine {
 		NewMemberSuffix: newMemberSuffix, Counters: &c.counters.groups, Logger: c.logger.With("room", "group"),
 	}
 	machine.Mirrors = c.config.MirrorSourceConfig != ""
+	machine.Memory = c.groupMemory
 	machine.Streams = c.streamsConfig()
 	return func(int32) *group.Machine { return group.NewMachine(machine) }
 }
@@ -128,6 +129,20 @@ func (c *Coordinators) submitRead(r *codec.Request, groupID string, read func(*g
 	c.groups.submit(groupID, reserving(r, read, failed), failed)
 }
 
+// mayPark runs a request that may wait minutes for other clients. The machine copies and counts what
+// it keeps, so a request that waits gives back its frame and its reserved memory.
+func mayPark[R kmsg.Response](r *codec.Request, t *coord.Turn, handle func(done func(R))) {
+	answered := false
+	handle(coord.Once(t, func(response R) {
+		answered = true
+		r.Respond(response)
+	}))
+	if !answered {
+		r.ReleaseFrame()
+		r.ReleaseAnswer()
+	}
+}
+
 // groupAllowed asks the authorizer about a group.
 func (c *Coordinators) groupAllowed(r *codec.Request, operation auth.Operation, groupID string) bool {
 	return c.allowed(r, operation, auth.ResourceGroup, groupID)
@@ -164,14 +179,21 @@ func newGather(n int, done func()) *gather {
 	return &gather{left: n, done: done}
 }
 
-// part stores one part and counts it.
+// part stores one part and counts it. If store or done panics, the part does not count, because
+// the shard then refuses the event, which brings the part again.
 func (g *gather) part(store func()) {
-	g.mu.Lock()
-	store()
-	g.left--
-	last := g.left == 0
-	g.mu.Unlock()
-	if last {
+	if g.storeIsLast(store) {
 		g.done()
 	}
+}
+
+func (g *gather) storeIsLast(store func()) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	store()
+	if g.left == 1 {
+		return true
+	}
+	g.left--
+	return false
 }

@@ -60,7 +60,7 @@ type coordinator[M coord.Machine] struct {
 
 func addKind[M coord.Machine](c *Coordinators, newMachine func(shard int32) M, k *kind) coordinator[M] {
 	runtime := coord.NewRuntime(coord.Options[M]{
-		NewMachine: newMachine, Logger: c.logger.With("room", "coord"), Clock: c.clock,
+		NewMachine: newMachine, Logger: c.logger.With("room", "coord", "coordinator", k.name), Clock: c.clock,
 		Loaded: func(_ int32, records int64, took time.Duration) {
 			c.counters.loadedRecords.Add(records)
 			if h := k.loads.Load(); h != nil {
@@ -90,7 +90,7 @@ func (k coordinator[M]) submit(key string, run func(M, *coord.Turn), failed func
 		failed(kerr.NotCoordinator.Code)
 		return
 	}
-	k.Submit(shard.Partition, coord.Event[M]{Run: run, Refused: func(err error) { failed(k.errorCode(err)) }})
+	k.Submit(shard.Partition, coord.Event[M]{Key: key, Run: run, Refused: func(err error) { failed(k.errorCode(err)) }})
 }
 
 // listShards joins the lists of all shards that are here. If one fails, done gets its code and no list.
@@ -113,7 +113,7 @@ func listShards[M coord.Machine, T any](r *codec.Request, k coordinator[M], list
 			}
 		})
 	}
-	run := reserving(r, func(m M, t *coord.Turn) { list(m, t, part) }, func(int16) { part(nil, coord.ErrOverloaded) })
+	run := reserving(r, func(m M, t *coord.Turn) { list(m, t, coord.Once2(t, part)) }, func(int16) { part(nil, coord.ErrOverloaded) })
 	for _, shard := range shards {
 		k.Submit(shard, coord.Event[M]{Run: run, Refused: func(err error) { part(nil, err) }})
 	}

@@ -25,7 +25,7 @@ func (c *Coordinators) Members(ctx context.Context, groupID string) ([]Member, e
 	// Each type has its own description, and those of the other types have no members. They are converted
 	// on this goroutine, so that the shard does not wait for that.
 	const types = 4
-	answers := make(chan func() ([]Member, int16), types)
+	answers := make(chan func() ([]Member, int16), types+1) // a panic adds a refusal
 	c.groups.submit(groupID, func(m *group.Machine, t *coord.Turn) {
 		m.DescribeGroup(t, groupID, 0, converted(answers, classicMembers))
 		m.DescribeConsumerGroup(t, groupID, converted(answers, consumerMembers))

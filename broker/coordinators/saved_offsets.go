@@ -77,7 +77,7 @@ func (c *Coordinators) callShards(ctx context.Context, shards []int32, run func(
 	results := make(chan error, len(shards))
 	done := func(err error) { results <- err }
 	for i, shard := range shards {
-		c.groups.Post(shard, coord.Event[*group.Machine]{Run: func(m *group.Machine, t *coord.Turn) { run(i, m, t, done) }, Refused: done})
+		c.groups.Post(shard, coord.Event[*group.Machine]{Run: func(m *group.Machine, t *coord.Turn) { run(i, m, t, coord.Once(t, done)) }, Refused: done})
 	}
 	for range shards {
 		select {

@@ -15,6 +15,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
+	"kaas/internal/base/contain"
 	"kaas/internal/share/sharestate"
 	"kaas/logstore"
 	"kaas/meta"
@@ -76,6 +77,7 @@ func (s *shareState) newMachine(shard int32) *sharestate.Machine {
 		UpdatesPerSnapshot: s.c.config.ShareCoordinatorSnapshotUpdateRecordsPerSnapshot,
 		PruneIntervalMs:    int64(s.c.config.ShareCoordinatorStateTopicPruneIntervalMs),
 		Log:                prunedLog{s, log},
+		Memory:             s.c.groupMemory,
 		Deleted:            s.deleted, Damage: &s.damage, Logger: s.c.logger.With("room", "sharestate", "shard", shard),
 	})
 }
@@ -119,9 +121,14 @@ func (s *shareState) Send(r *sharestate.Request, done func(sharestate.State, *ke
 	done(sharestate.State{}, kerr.CoordinatorNotAvailable)
 }
 
-func (s *shareState) submit(shard int32, r *sharestate.Request, done func(sharestate.State, *kerr.Error)) {
+func (s *shareState) submit(shard int32, r *sharestate.Request, resume func(sharestate.State, *kerr.Error)) {
+	done := func(state sharestate.State, err *kerr.Error) {
+		defer contain.Fatal() // the caller goes on here with its own locks, which no reload releases
+		resume(state, err)
+	}
 	s.shards.Submit(shard, coord.Event[*sharestate.Machine]{
-		Run:     func(m *sharestate.Machine, t *coord.Turn) { m.Handle(t, r, done) },
+		Key:     r.Key.Group,
+		Run:     func(m *sharestate.Machine, t *coord.Turn) { m.Handle(t, r, coord.Once2(t, done)) },
 		Refused: func(error) { done(sharestate.State{}, kerr.CoordinatorNotAvailable) },
 	})
 }
@@ -185,6 +192,7 @@ type prunedLog struct {
 func (l prunedLog) EndOffset() int64 { return l.log.LogEndOffset() }
 
 func (l prunedLog) DeleteBefore(offset, needed int64) (bool, error) {
+	defer contain.Fatal()
 	l.shares.pruneMu.RLock()
 	defer l.shares.pruneMu.RUnlock()
 	if l.shares.closed || min(l.log.DurableOffset(), l.log.HighWatermark()) < needed {

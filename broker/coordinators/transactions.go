@@ -9,6 +9,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord"
 	"kaas/group"
+	"kaas/internal/base/contain"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/txn"
@@ -25,6 +26,7 @@ func (c *Coordinators) transactionMachines() func(shard int32) *txn.Machine {
 		RemoveExpiredIntervalMs: int64(c.config.TransactionRemoveExpiredTransactionCleanupIntervalMs),
 		Counters:                &c.counters.transactions,
 		Logger:                  c.logger.With("room", "txn"),
+		Memory:                  c.transactionMemory,
 		MarkerRetryMaxMs:        c.mode.markerRetryMaxMs(),
 	}
 	return func(shard int32) (loaded *txn.Machine) {
@@ -56,14 +58,18 @@ func (c *Coordinators) Enlist(id string, producerID int64, epoch int16, partitio
 }
 
 // enlistHere is Enlist for a transactional id whose coordinator should be this broker.
-func (c *Coordinators) enlistHere(request txn.AddRequest, add bool, done func(codes []int16)) {
+func (c *Coordinators) enlistHere(request txn.AddRequest, add bool, resume func(codes []int16)) {
+	done := func(codes []int16) {
+		defer contain.Fatal() // Produce goes on here, and reloading the shard would not repair it
+		resume(codes)
+	}
 	all := func(code int16) { done(slices.Repeat([]int16{code}, len(request.Partitions))) }
 	c.transactions.submit(request.TransactionalID, func(m *txn.Machine, t *coord.Turn) {
 		if add {
-			m.AddPartitions(t, request, all)
+			m.AddPartitions(t, request, coord.Once(t, all))
 			return
 		}
-		m.Verify(t, request, done)
+		m.Verify(t, request, coord.Once(t, done))
 	}, all)
 }
 
@@ -118,7 +124,7 @@ func (c *Coordinators) appendMarker(log *logstore.Partition, m marker, done func
 		// That log has one writer, the group shard; its offsets count from the marker on.
 		c.groups.Submit(log.ID(), coord.Event[*group.Machine]{
 			Run: func(machine *group.Machine, t *coord.Turn) {
-				machine.EndTransaction(t, m.producerID, m.epoch, m.coordinatorEpoch, m.commit, m.raised, done)
+				machine.EndTransaction(t, m.producerID, m.epoch, m.coordinatorEpoch, m.commit, m.raised, coord.Once(t, done))
 			},
 			Refused: done,
 		})
@@ -126,6 +132,7 @@ func (c *Coordinators) appendMarker(log *logstore.Partition, m marker, done func
 		done(kerr.InvalidTopicException) // one writer as well, and no transaction is ever open in it
 	default:
 		write := func() {
+			defer contain.Fatal()
 			control := batch.EndTxnMarker(nil, m.producerID, m.epoch, m.commit, m.coordinatorEpoch, c.clock().UnixMilli())
 			result, err := log.TryAppend(control, logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: log.LeaderEpoch(), RaisedEpoch: m.raised})
 			if errors.Is(err, logstore.ErrMirrored) && !m.requested {

@@ -2,6 +2,7 @@ package sharepartition
 
 import (
 	"math"
+	"reflect"
 	"slices"
 
 	"kaas/internal/share/sharestate"
@@ -97,6 +98,17 @@ func New(config Config, stored sharestate.State, logEnd int64) *Partition {
 	})
 	p.advance()
 	return p
+}
+
+var (
+	partitionBytes = int(reflect.TypeFor[Partition]().Size())
+	spanBytes      = int(reflect.TypeFor[span]().Size())
+	rangeBytes     = int(reflect.TypeFor[sharestate.Batch]().Size())
+)
+
+// MemoryBytes is the partition's size in the heap. It takes constant time.
+func (p *Partition) MemoryBytes() int64 {
+	return int64(partitionBytes + (cap(p.spans)+cap(p.spare))*spanBytes + cap(p.ranges)*rangeBytes)
 }
 
 // StartOffset is the first record that is not known to be finished.

@@ -1,6 +1,7 @@
 package sharestate
 
 import (
+	"errors"
 	"log/slog"
 	"math"
 	"sync/atomic"
@@ -21,12 +22,16 @@ type Config struct {
 	// Damage counts what a load could not read.
 	Damage *atomic.Int64
 	Logger *slog.Logger
+	// Memory bounds all machines that share it. Nil: no bound.
+	Memory *coord.Ledger
 }
 
 // Machine is the share coordinator of one partition of __share_group_state.
 type Machine struct {
-	config  Config
-	entries map[Key]*entry
+	config      Config
+	entries     map[Key]*entry
+	mostEntries int
+	memory      *coord.Account
 	pruning
 
 	unreadable      int64
@@ -41,7 +46,7 @@ type Machine struct {
 
 // NewMachine returns a machine without state. One that only replays needs no Config.
 func NewMachine(config Config) *Machine {
-	m := &Machine{config: config, entries: map[Key]*entry{}}
+	m := &Machine{config: config, entries: map[Key]*entry{}, memory: config.Memory.Open()}
 	m.timer.Fire = m.prune
 	return m
 }
@@ -49,12 +54,13 @@ func NewMachine(config Config) *Machine {
 // Loaded implements coord.Machine.
 func (m *Machine) Loaded(t *coord.Turn) {
 	m.DropTopics(t, m.config.Deleted)
+	m.memory.Loaded()
 	m.reportDamage()
 	m.planPruning(t)
 }
 
 // Unloaded implements coord.Machine. All replies wait in the runtime.
-func (*Machine) Unloaded(error) {}
+func (m *Machine) Unloaded(error) { m.memory.Close() }
 
 // ErrorCode is the code for an error of package coord.
 func ErrorCode(error) int16 { return kerr.CoordinatorNotAvailable.Code }
@@ -92,6 +98,9 @@ func (m *Machine) handle(t *coord.Turn, r *Request) (State, *kerr.Error) {
 	case OpSummary:
 		return stored.progress(), nil
 	case OpInitialize:
+		if err := m.admit(r.Key); err != nil {
+			return State{}, err
+		}
 		next, err := stored.initial(r.State.StateEpoch, r.State.StartOffset, t.WallMs)
 		if next != nil {
 			err = m.snapshot(t, r.Key, next)
@@ -111,6 +120,20 @@ func (m *Machine) handle(t *coord.Turn, r *Request) (State, *kerr.Error) {
 		return State{}, m.emit(t, snapshotRecord, r.Key, nil)
 	}
 	return State{}, kerr.UnsupportedVersion
+}
+
+// admit refuses a new share partition if the memory is full. Writes and restores are never refused.
+func (m *Machine) admit(key Key) *kerr.Error {
+	if m.entries[key] != nil {
+		return nil
+	}
+	switch err := m.memory.Admit(key.Group, coord.MoreState, new(entry).bytes(key), 0); {
+	case err == nil:
+		return nil
+	case errors.Is(err, coord.ErrMemoryFull):
+		return kerr.GroupMaxSizeReached
+	}
+	return kerr.CoordinatorNotAvailable
 }
 
 func (m *Machine) read(t *coord.Turn, r *Request, e *entry) (State, *kerr.Error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"kaas/coord"
+	"kaas/internal/base/contain"
 )
 
 // entry is one share partition.
@@ -17,6 +18,21 @@ type entry struct {
 	updates       int32 // since the snapshot
 	// damage is why the state may be older than what was acknowledged. A later snapshot clears it.
 	damage error
+}
+
+// Estimates of the heap. An entry includes its place in the map and in the list of a pruning.
+const (
+	entryHeapBytes = 220
+	batchHeapBytes = 24
+	// spareBatches is the unused capacity that an entry may always keep.
+	spareBatches = 16
+)
+
+func (e *entry) bytes(key Key) int64 {
+	if e == nil {
+		return 0
+	}
+	return entryHeapBytes + coord.TextBytes(len(key.Group)) + int64(cap(e.Batches))*batchHeapBytes
 }
 
 var errSnapshotMissing = errors.New("an update follows a snapshot that is not in the log")
@@ -33,13 +49,17 @@ func (m *Machine) Replay(r *coord.Record) error {
 		m.Unreadable(r.Offset, err)
 		return err
 	}
+	contain.Point("share state replay", key.Group)
+	e, known := m.entries[key]
+	beforeBytes := e.bytes(key)
 	if r.Value == nil {
 		if recordType == snapshotRecord {
 			delete(m.entries, key)
+			coord.ShrinkSparse(&m.entries, &m.mostEntries)
+			m.memory.Add(-beforeBytes, 0)
 		}
 		return nil
 	}
-	e, known := m.entries[key]
 	if !known {
 		key.Group = strings.Clone(key.Group)
 		e = &entry{State: State{StartOffset: NoOffset, CompleteCount: -1}}
@@ -54,6 +74,7 @@ func (m *Machine) Replay(r *coord.Record) error {
 			e.StartOffset, e.CompleteCount, e.Batches = 0, -1, nil
 		}
 		e.StartOffset = max(e.StartOffset, 0) // NoOffset would mean the log's end by default
+		m.memory.Add(e.bytes(key)-beforeBytes, 0)
 		return err
 	case recordType == snapshotRecord:
 		*e = entry{snapshotEpoch: snapshotEpoch, State: State{
@@ -67,6 +88,10 @@ func (m *Machine) Replay(r *coord.Record) error {
 		e.updates++
 	}
 	e.apply(value)
+	if cap(e.Batches) > 4*len(e.Batches)+spareBatches {
+		e.State = e.clone()
+	}
+	m.memory.Add(e.bytes(key)-beforeBytes, 0)
 	return nil
 }
 
