@@ -1,6 +1,9 @@
 package server
 
 import (
+	"fmt"
+	"math"
+	"runtime/debug"
 	"slices"
 	"testing"
 )
@@ -24,6 +27,19 @@ func TestMemoryIsReturnedOncePerPeak(t *testing.T) {
 		}
 		if !slices.Equal(ends, c.ends) {
 			t.Errorf("%s: peaks end at %v, want %v", name, ends, c.ends)
+		}
+	}
+}
+
+func TestGOMEMLIMITOnlyLowersTheBudget(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	t.Setenv("GOMEMLIMIT", "")
+	whole := usableMemory()
+	for target, want := range map[int64]int64{1: 128 << 20, 192 << 20: 256 << 20, math.MaxInt64: whole} {
+		t.Setenv("GOMEMLIMIT", fmt.Sprint(target))
+		debug.SetMemoryLimit(target)
+		if got := usableMemory(); got != want {
+			t.Errorf("GOMEMLIMIT=%d: %d bytes are divided, want %d", target, got, want)
 		}
 	}
 }

@@ -20,10 +20,18 @@ import (
 var memoryLimit = sync.OnceValue(func() int64 { return footprint.MemoryLimit(os.DirFS("/")) })
 
 // usableMemory is what the budget divides: the cgroup's limit, or the machine's memory if that is less.
+// A user's GOMEMLIMIT can lower it, because shares above the heap target would keep the garbage
+// collector running.
 func usableMemory() int64 {
-	return min(
+	const leastBytes = 128 << 20
+	usable := min(
 		cmp.Or(memoryLimit(), budget.Unlimited),
 		cmp.Or(footprint.MachineMemory(), budget.Unlimited))
+	if os.Getenv("GOMEMLIMIT") == "" {
+		return usable
+	}
+	heapTarget := min(debug.SetMemoryLimit(-1), usable)
+	return min(usable, max(heapTarget*100/limits.HeapPercent, leastBytes))
 }
 
 // LimitHeap keeps the Go heap below the memory limit, unless GOMEMLIMIT is set.

@@ -165,7 +165,6 @@ func (s *Server) Start(ctx context.Context) error {
 		s.startArchiver()
 	}
 	s.health.Ready("start")
-	s.checkOpenFileLimit()
 	return nil
 }
 
