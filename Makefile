@@ -13,7 +13,7 @@ TEST := env AWS_EC2_METADATA_DISABLED=true $(GO) test -vet=off
 # With the assertions of the invariants build, too. By default each package would sleep for a second at its end.
 TEST_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(TEST) -race -tags invariants
 
-.PHONY: build run check repository workflows stress bench-base test race without-race race-long lint generate e2e power kernels conformance compat compat-release kubernetes kubernetes-admin pyroscope bench profile bench-compare bench-table bench-docs bench-check bench-baseline fuzz-short clean FORCE
+.PHONY: build run check repository workflows stress bench-base test race without-race race-long lint generate e2e overload power kernels conformance compat compat-release kubernetes kubernetes-admin pyroscope bench profile bench-compare bench-table bench-docs bench-check bench-baseline fuzz-short clean FORCE
 
 build: kaas
 
@@ -67,7 +67,7 @@ bin/actionlint: tools/actionlint/go.mod tools/actionlint/go.sum
 	@touch $@
 
 # The tags that only add test files, so that one pass of a linter sees them all.
-TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,containers,faults,pyroscope,objectstorage,power,kernels
+TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,containers,faults,pyroscope,objectstorage,power,kernels,overload
 
 # Not every system call of amd64 exists on arm64. Packages that link client-go are left to make dist, which make nightly runs.
 SYSCALL_PACKAGES = $$($(GO) list -f '{{.Name}} {{.ImportPath}} {{.Imports}}|{{.Deps}}' ./... | \
@@ -105,6 +105,10 @@ generate:
 # The built binary, driven by kcat, Apache Kafka's tools, clients and Streams (Java and Maven) and franz-go.
 e2e: build
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -v -timeout 20m ./e2e/...
+
+# All loads at once against the built binary in a memory cgroup. Needs root and amd64.
+overload: build
+	KAAS_BIN=$(abspath kaas) $(TEST) -tags overload -count=1 -v -timeout 30m $(TESTFLAGS) ./e2e/overload
 
 # Power failures below the built binary, on ext4 and XFS. Needs root, /dev/fuse, loop devices and xfsprogs.
 power: build

@@ -2,7 +2,7 @@
 # includes this file. Each piece also runs alone; docs/dev/testing.md has their times.
 
 NIGHTLY = nightly-unit nightly-crash nightly-race nightly-e2e nightly-cluster nightly-faults \
-  nightly-kernels nightly-packages nightly-guard nightly-fuzz
+  nightly-kernels nightly-packages nightly-guard nightly-overload nightly-fuzz
 .PHONY: nightly $(NIGHTLY)
 
 # A piece that fails does not stop the later ones.
@@ -46,6 +46,8 @@ nightly-cluster: kubernetes kubernetes-admin move-in pods
 nightly-faults: bin/kaas-nofence faults
 
 nightly-kernels: kernels
+
+nightly-overload: overload
 
 nightly-packages: packages
 

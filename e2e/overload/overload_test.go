@@ -1,0 +1,242 @@
+//go:build overload
+
+package overload
+
+import (
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
+)
+
+type size struct {
+	limitMiB int64
+	// factor is how many times its share each load asks for.
+	factor     int64
+	wideTopics int64
+	openFiles  int
+}
+
+func TestAllLoadsAtOnce(t *testing.T) {
+	short := []size{{128, 2, 2, 4096}}
+	full := []size{{256, 10, 8, 8192}, {1024, 10, 10, 16384}}
+	for _, s := range testutil.Size(short, full) {
+		t.Run(fmt.Sprint(s.limitMiB, "MiB"), func(t *testing.T) {
+			r := &run{size: s, begin: make(chan struct{}), end: make(chan struct{})}
+			r.container = startContainer(t, s.limitMiB<<20, s.openFiles)
+			r.prepare()
+			b := r.newBystander()
+			idleBytes := r.cgroup.AnonymousBytes()
+			r.overload(b)
+			r.checkPressure()
+			r.checkMemoryReturns(idleBytes)
+			r.Kill()
+			r.start()
+			r.checkStored(b)
+		})
+	}
+}
+
+// run is one broker and its loads.
+type run struct {
+	*container
+	size
+	begin, end        chan struct{}
+	finite, repeating sync.WaitGroup
+	connections       []io.Closer
+	failedLoads       sync.Map
+
+	// What the broker has acknowledged.
+	slowBatches atomic.Int64
+	producers   int64
+	committed   sync.Map
+}
+
+// units returns how many of a thing take the share factor times.
+func (r *run) units(share string, unitBytes int64) int64 {
+	count := r.factor*r.share(share, "limit_bytes")/unitBytes + 1
+	r.t.Logf("%s: %d units of %d bytes", share, count, unitBytes)
+	return count
+}
+
+// failed reports the first error of each load.
+func (r *run) failed(load string, err error) bool {
+	if err == nil {
+		return false
+	}
+	if _, reported := r.failedLoads.LoadOrStore(load, true); !reported {
+		r.t.Errorf("%s: %v", load, err)
+	}
+	return true
+}
+
+// once adds work that starts with all other loads. The run lasts until it is done.
+func (r *run) once(load string, work func() error) {
+	r.finite.Go(func() {
+		<-r.begin
+		r.failed(load, work())
+	})
+}
+
+// repeat adds work that starts with all other loads, and is repeated as long as the run lasts.
+func (r *run) repeat(load string, pause time.Duration, work func() error) {
+	r.repeating.Go(func() {
+		<-r.begin
+		for !r.failed(load, work()) {
+			select {
+			case <-r.end:
+				return
+			case <-time.After(max(pause, time.Millisecond)):
+			}
+		}
+	})
+}
+
+func (r *run) admin() *kadm.Client {
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(r.address))
+	process.Must(r.t, err)
+	r.t.Cleanup(admin.Close)
+	admin.SetTimeoutMillis(60_000)
+	return admin
+}
+
+func (r *run) prepare() {
+	admin := r.admin()
+	create := func(topic string, partitions int32, configs map[string]*string) {
+		_, err := admin.CreateTopic(r.t.Context(), partitions, 1, configs, topic)
+		process.Must(r.t, err)
+	}
+	// The bystander's segments roll, which needs descriptors.
+	create(bystanderName, 1, map[string]*string{"segment.bytes": new("1048576")})
+	create("slow", 1, nil)
+	create("jobs", jobPartitions, nil)
+	create("compacted", 1, map[string]*string{
+		"cleanup.policy":            new("compact"),
+		"min.cleanable.dirty.ratio": new("0"),
+		"segment.ms":                new(fmt.Sprint(r.factor * 3000)),
+	})
+	for i := range r.wideTopics {
+		create(fmt.Sprint("wide-", i), widePartitions, nil)
+	}
+	process.Must(r.t, admin.FindGroupCoordinators(r.t.Context(), bystanderName).Error())
+	process.Must(r.t, admin.FindTxnCoordinators(r.t.Context(), bystanderName).Error())
+	r.awaitCoordinators(admin)
+}
+
+func (r *run) awaitCoordinators(admin *kadm.Client) {
+	process.Eventually(r.t, "the load of all shards", func() bool {
+		_, groupsErr := admin.ListGroups(r.t.Context())
+		_, err := admin.ListTransactions(r.t.Context(), nil, []string{"Ongoing"})
+		return groupsErr == nil && err == nil
+	})
+}
+
+func (r *run) overload(b *bystander) {
+	r.slowProducers()
+	r.metadataClients()
+	r.idleConsumers()
+	r.producerForEachJob()
+	r.groupForEachJob()
+	r.transactionalIDForEachJob()
+	r.compaction()
+	r.browsers()
+	r.repeat("bystander", 20*time.Millisecond, b.round)
+	r.repeat("probe", 200*time.Millisecond, r.probe)
+	var peakBytes int64
+	r.repeat("memory", 100*time.Millisecond, func() error {
+		peakBytes = max(peakBytes, r.cgroup.AnonymousBytes())
+		return nil
+	})
+	r.leak()
+
+	started := time.Now()
+	close(r.begin)
+	for _, offset := range []time.Duration{15 * time.Minute, -15 * time.Minute, 0} {
+		time.Sleep(3 * time.Second)
+		r.setClock(offset)
+	}
+	r.finite.Wait()
+	close(r.end)
+	r.repeating.Wait()
+	r.t.Logf("%.0f s with %d connections: at most %d MiB; the bystander's slowest of %d rounds took %v",
+		time.Since(started).Seconds(), len(r.connections), peakBytes>>20, b.acked, b.slowest)
+	for _, conn := range r.connections {
+		process.Must(r.t, conn.Close())
+	}
+	r.mustRun()
+}
+
+// checkPressure fails if a load was too small to fill its share.
+func (r *run) checkPressure() {
+	for share, figure := range map[string]string{
+		"requests":     "waits_total",
+		"sessions":     "refusals_total",
+		"producers":    "evictions_total",
+		"groups":       "refusals_total",
+		"transactions": "refusals_total",
+	} {
+		if r.share(share, figure) == 0 {
+			r.t.Errorf("the share %s was never full", share)
+		}
+	}
+	if r.metric("kaas_connections_delayed_total") == 0 {
+		r.t.Error("the leak never reached the limit of connections")
+	}
+}
+
+// checkMemoryReturns allows for the state that the broker must keep.
+func (r *run) checkMemoryReturns(idleBytes int64) {
+	for _, share := range []string{"requests", "responses", "cleaner"} {
+		process.Eventually(r.t, "an empty share "+share, func() bool {
+			return r.share(share, "used_bytes") == 0
+		})
+	}
+	var keptBytes int64
+	for _, share := range []string{"sessions", "producers", "groups", "transactions"} {
+		used := r.share(share, "used_bytes")
+		if limit := r.share(share, "limit_bytes"); used > limit {
+			r.t.Errorf("the share %s has %d of %d bytes", share, used, limit)
+		}
+		keptBytes += used
+	}
+	defer func() {
+		r.t.Logf("%d MiB before and %d MiB afterwards, with %d MiB of new state",
+			idleBytes>>20, r.cgroup.AnonymousBytes()>>20, keptBytes>>20)
+	}()
+	fragmentationBytes := r.limitMiB << 20 / 10
+	process.Eventually(r.t, "the return of memory", func() bool {
+		return r.cgroup.AnonymousBytes() <= idleBytes+keptBytes+fragmentationBytes
+	})
+}
+
+// checkStored compares what the broker has with what it acknowledged.
+func (r *run) checkStored(b *bystander) {
+	admin := r.admin()
+	r.awaitCoordinators(admin)
+	for topic, want := range map[string]int64{
+		bystanderName: b.acked, "slow": r.slowBatches.Load(), "jobs": r.producers,
+	} {
+		ends, err := admin.ListEndOffsets(r.t.Context(), topic)
+		process.Must(r.t, err)
+		if got := ends[topic][0]; got.Err != nil || got.Offset != want {
+			r.t.Errorf("%s ends at %d, want %d: %v", topic, got.Offset, want, got.Err)
+		}
+	}
+	r.committed.Store(bystanderName, b.acked)
+	for group, want := range r.committed.Range {
+		offsets, err := admin.FetchOffsets(r.t.Context(), group.(string))
+		process.Must(r.t, err)
+		if got := offsets[bystanderName][0].At; got != want {
+			r.t.Fatalf("the group %s has offset %d, want %d", group, got, want)
+		}
+	}
+	r.mustRun()
+}
