@@ -98,13 +98,15 @@ func StartUsers(o UserOptions) *UserReconciler {
 	}
 	r := &UserReconciler{options: o, taken: map[string]takenPassword{}, doomed: map[string]*meta.Secret{}}
 	kinds := []meta.Kind{meta.KindSecret, meta.KindUser}
+	maxBatch := 1 // a run of slow password checks must not hold up the other kind, or Close
 	if o.Passwords != nil {
 		kinds = []meta.Kind{meta.KindUser}
+		maxBatch = passwordBatch
 	}
 	r.loop = listwatch.New(listwatch.Options{
 		Store: o.Store, Kinds: kinds, Logger: o.Logger,
 		Sync: r.sync, Apply: r.apply, BeforeWait: r.scheduleRetry, MinBackoff: limits.ReconcileRetry,
-		MaxBatch: 1, // a run of slow password checks must not hold up the other kind, or Close
+		MaxBatch: maxBatch,
 	})
 	r.retryTask = r.loop.NewTask(r.tryAgain)
 	if o.Passwords != nil {
@@ -141,20 +143,22 @@ func (r *UserReconciler) sync(ctx context.Context, objects []meta.Object) {
 		r.options.Passwords.Retain(uids[meta.KindUser])
 		r.flushTask.Trigger()
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.users)) {
-		r.reconcile(ctx, name)
-	}
+	r.reconcileAll(ctx, slices.Sorted(maps.Keys(r.users)))
 	r.sweepOrphans(ctx)
 }
 
 func (r *UserReconciler) apply(ctx context.Context, events iter.Seq[meta.Event]) {
-	for event := range events {
+	batch := slices.Collect(events)
+	var names []string
+	for _, event := range batch {
 		if user, ok := event.Object.(*meta.KafkaUser); ok && event.Type == meta.Deleted {
 			r.options.Logger.Info("the resource of a user was deleted", "user", user.KafkaName(), "resource", user.Metadata.Name)
 		}
-		for _, name := range r.note(event) {
-			r.reconcile(ctx, name)
-		}
+		names = append(names, r.note(event)...)
+	}
+	slices.Sort(names)
+	r.reconcileAll(ctx, slices.Compact(names))
+	for _, event := range batch {
 		r.sweep(ctx, event)
 	}
 }
@@ -172,9 +176,7 @@ func (r *UserReconciler) tryAgain(ctx context.Context) {
 	for _, secret := range r.doomed {
 		r.deleteDoomed(ctx, secret)
 	}
-	for _, name := range names {
-		r.reconcile(ctx, name)
-	}
+	r.reconcileAll(ctx, names)
 }
 
 // note takes an event in and returns the users that it touches.
@@ -305,27 +307,13 @@ func (r *UserReconciler) reconcile(ctx context.Context, resource string) {
 	if r.options.Passwords != nil {
 		status.PasswordCheck = nil // a status copied from standalone may have one
 	}
-	for _, claim := range r.byName[user.KafkaName()] {
-		if other := r.users[claim]; meta.CompareAge(other, user) < 0 {
-			status.Conditions = ready("False", "UserNameConflict",
-				fmt.Sprintf("user %s belongs to the older KafkaUser %s; give this one another spec.userName or remove it", user.KafkaName(), other.Metadata.Name))
-			r.write(ctx, user, status)
-			return
-		}
-	}
-	if len(user.Spec.Unresolved) > 0 {
-		status.Conditions = ready("False", reasonUnresolved, unresolvedMessage(user.Spec.Unresolved, false)+", except its deny rules")
-		r.write(ctx, user, status)
-		return
-	}
-	if err := r.options.Check(user); err != nil {
-		status.Conditions = ready("False", "InvalidSpec", err.Error())
+	if because := r.checkSpec(user); because != nil {
+		status.Conditions = ready("False", because.reason, because.message)
 		r.write(ctx, user, status)
 		return
 	}
 	status.Conditions = ready("True", "Reconciled", "")
-	switch kind, _ := user.Spec.Authentication["type"].(string); kind {
-	case "scram-sha-512":
+	if hasPassword(user) {
 		var err error
 		if user, err = r.reconcilePassword(ctx, user, &status); err != nil {
 			var because *refusal
@@ -341,6 +329,29 @@ func (r *UserReconciler) reconcile(ctx context.Context, resource string) {
 	}
 	r.reportHosts(user, &status)
 	r.write(ctx, user, status)
+}
+
+// checkSpec returns why a user's spec is not accepted, or nil.
+func (r *UserReconciler) checkSpec(user *meta.KafkaUser) *refusal {
+	for _, claim := range r.byName[user.KafkaName()] {
+		if other := r.users[claim]; meta.CompareAge(other, user) < 0 {
+			return &refusal{"UserNameConflict", fmt.Sprintf(
+				"user %s belongs to the older KafkaUser %s; give this one another spec.userName or remove it",
+				user.KafkaName(), other.Metadata.Name)}
+		}
+	}
+	if len(user.Spec.Unresolved) > 0 {
+		message := unresolvedMessage(user.Spec.Unresolved, false)
+		return &refusal{reasonUnresolved, message + ", except its deny rules"}
+	}
+	if err := r.options.Check(user); err != nil {
+		return &refusal{"InvalidSpec", err.Error()}
+	}
+	return nil
+}
+
+func hasPassword(user *meta.KafkaUser) bool {
+	return user.Spec.Authentication["type"] == "scram-sha-512"
 }
 
 // reportHosts adds the ACLs that match no client to the condition. A malformed subnet also takes

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"slices"
 
 	"kaas/internal/base/limits"
 	"kaas/meta"
@@ -53,11 +54,43 @@ func (r *UserReconciler) flushPasswords(ctx context.Context) {
 		r.options.Logger.Warn("cannot update the SCRAM keys of users; retrying", "error", err)
 		r.flushTask.Schedule(limits.ReconcileRetry)
 	}
-	for _, name := range changed {
-		if ctx.Err() == nil {
-			r.reconcile(ctx, name)
+	r.reconcileAll(ctx, changed)
+}
+
+// passwordBatch is the most users whose keys are stored together. Their status waits for that.
+const passwordBatch = 256
+
+// passwordPreparer is a UserPasswords that needs fewer writes for several users at once.
+type passwordPreparer interface {
+	// Prepare does work of Reconcile in advance. Reconcile repeats and reports what has failed.
+	Prepare(ctx context.Context, users []*meta.KafkaUser)
+}
+
+func (r *UserReconciler) reconcileAll(ctx context.Context, resources []string) {
+	for batch := range slices.Chunk(resources, passwordBatch) {
+		r.preparePasswords(ctx, batch)
+		for _, resource := range batch {
+			if ctx.Err() != nil {
+				return
+			}
+			r.reconcile(ctx, resource)
 		}
 	}
+}
+
+func (r *UserReconciler) preparePasswords(ctx context.Context, resources []string) {
+	preparer, ok := r.options.Passwords.(passwordPreparer)
+	if !ok || len(resources) == 1 {
+		return
+	}
+	var users []*meta.KafkaUser
+	for _, resource := range resources {
+		user := r.users[resource]
+		if user != nil && hasPassword(user) && r.checkSpec(user) == nil {
+			users = append(users, user)
+		}
+	}
+	preparer.Prepare(ctx, users)
 }
 
 // delegatePassword is reconcilePassword for UserOptions.Passwords.

@@ -68,10 +68,15 @@ func rule(group, resources, verbs string, names ...string) kubeenv.Rule {
 // newCluster starts nothing. The cluster also takes users from the other namespaces.
 func newCluster(t *testing.T, name, namespace string, others ...string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, namespace: namespace, accounts: map[string]kubeenv.Account{}, running: map[string]*process.Process{}}
-	var err error
-	c.env, err = shared.Get()
+	env, err := shared.Get()
 	must(t, err)
+	return newClusterIn(t, env, name, namespace, others...)
+}
+
+func newClusterIn(t *testing.T, env *kubeenv.Env, name, namespace string, others ...string) *cluster {
+	t.Helper()
+	c := &cluster{t: t, env: env, namespace: namespace, accounts: map[string]kubeenv.Account{}, running: map[string]*process.Process{}}
+	var err error
 	var keySecrets []string
 	for i := range limits.KeySecrets {
 		keySecrets = append(keySecrets, fmt.Sprintf("%s-scram-keys-%d", name, i))

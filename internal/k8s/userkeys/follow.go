@@ -44,12 +44,41 @@ func (a apiServer) watchVersions(ctx context.Context, namespace string, sink ver
 	}
 	secrets := client.Resource(secretResource).Namespace(namespace)
 	source := &cache.ListWatch{
-		ListWithContextFunc: func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
-			return secrets.List(ctx, options)
+		ListWithContextFunc: func(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
+			return listVersions(ctx, secrets)
 		},
 		WatchFuncWithContext: secrets.Watch,
 	}
 	runReflector(ctx, "Secrets", source, &metav1.PartialObjectMetadata{}, sink)
+}
+
+// secretListPage is the number of Secrets in one response. kubectl copies a whole Secret into an
+// annotation, so the metadata of each can have 256 KiB.
+const secretListPage = 100
+
+// listVersions reads pages of the latest state. A reflector's own list would come in one piece
+// from the API server's cache.
+func listVersions(ctx context.Context, secrets metadata.ResourceInterface) (runtime.Object, error) {
+	all := &metav1.PartialObjectMetadataList{}
+	for {
+		page, err := secrets.List(ctx, metav1.ListOptions{Limit: secretListPage, Continue: all.Continue})
+		if err != nil {
+			return nil, err
+		}
+		for i := range page.Items {
+			all.Items = append(all.Items, *onlyVersion(&page.Items[i]))
+		}
+		all.ListMeta = page.ListMeta
+		if all.Continue == "" {
+			return all, nil
+		}
+	}
+}
+
+func onlyVersion(m *metav1.PartialObjectMetadata) *metav1.PartialObjectMetadata {
+	return &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
+		Namespace: m.Namespace, Name: m.Name, ResourceVersion: m.ResourceVersion,
+	}}
 }
 
 // runReflector retries sooner than client-go's default of up to a minute, during which a revoked
@@ -90,6 +119,15 @@ type versionSink struct {
 	listed func(versions map[objectName]string)
 	// changed gets the version "" for a deleted Secret.
 	changed func(name objectName, version string)
+}
+
+var _ cache.TransformingStore = versionSink{}
+
+// Transformer applies to a list that is streamed, which the reflector collects before Replace.
+func (versionSink) Transformer() cache.TransformFunc {
+	return func(object any) (any, error) {
+		return onlyVersion(object.(*metav1.PartialObjectMetadata)), nil
+	}
 }
 
 func nameAndVersion(object any) (objectName, string) {

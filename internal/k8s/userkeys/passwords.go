@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -101,7 +100,8 @@ func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState,
 		return kube.PasswordState{}, err
 	}
 	specWins := u.ofSpec != nil && !derived.winsOver(u.ofSpec)
-	if u.shard.records[u.Metadata.UID] == nil && len(u.shard.records) >= limits.UsersPerKeySecret && (u.explicit || !specWins) {
+	full := len(u.shard.records)+len(u.shard.staged) >= limits.UsersPerKeySecret
+	if u.shard.records[u.Metadata.UID] == nil && full && (u.explicit || !specWins) {
 		state := problem(reasonTooManyUsers, "Secret %s/%s holds the SCRAM keys of %d users and is full; delete users that have a password, or create this one again to give it another of the %d Secrets",
 			k.namespace, u.shard.name.name, limits.UsersPerKeySecret, limits.KeySecrets)
 		state.Retry = true
@@ -204,9 +204,7 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 		tagged.User, derived = u.object.tag(), &tagged
 	}
 	if derived != u.shard.records[u.Metadata.UID] || u.shard.incomplete {
-		next := maps.Clone(u.shard.records)
-		next[u.Metadata.UID] = derived
-		if err := k.store(ctx, u.shard, next); err != nil {
+		if err := k.put(ctx, u, derived); err != nil {
 			return kube.PasswordState{}, err
 		}
 	}

@@ -19,6 +19,8 @@ type shard struct {
 	// metadata is that of the stored Secret. It is empty if there is none.
 	metadata metav1.ObjectMeta
 	records  records
+	// staged are the records that Prepare has yet to store. It is nil outside Prepare.
+	staged records
 	// unusable says why the stored Secret must not be written.
 	unusable error
 	// incomplete says that the stored Secret lacks some of records.
