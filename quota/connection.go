@@ -44,6 +44,10 @@ func (c *Connection) Enter(m *Manager, user string, muter Muter, told func(Kind,
 // client id or the quotas have changed.
 func (c *Connection) Identify(clientID []byte) {
 	if b := c.binding(); b != nil && b.byClientID && b.clientID != string(clientID) {
+		if len(clientID) > longClientIDBytes {
+			c.identifyLong(b, clientID)
+			return
+		}
 		c.rebind(b.manager, new(string(clientID)))
 	}
 }

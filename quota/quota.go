@@ -9,7 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/monotonic"
 )
 
 // Keys as they travel on the wire (Kafka's QuotaConfig).
@@ -40,6 +42,8 @@ var keyOf = [kinds]string{Produce: ProducerByteRate, Consume: ConsumerByteRate, 
 // Client holds the buckets of a user's own quotas.
 type Client struct {
 	buckets [kinds]bucket
+	// held is set once Manager.Client has returned it. It must then outlast the user's quotas.
+	held bool
 }
 
 // bucket counts one thing.
@@ -114,7 +118,7 @@ func (c *Client) Counts(kind Kind) bool { return c != nil && c.buckets[kind].per
 // refill adds what has come since, up to the burst.
 // +checklocks:b.mu
 func (b *bucket) refill(rate float64, now time.Time) {
-	at := now.UnixNano()
+	at := monotonic.Nanos(now)
 	if at > b.lastNs {
 		b.balance = min(b.burst, b.balance+float64(at-b.lastNs)/float64(time.Second)*rate)
 		b.lastNs = at
@@ -139,7 +143,7 @@ func (b *bucket) set(kind Kind, rate float64, now time.Time) {
 	case before == rate:
 		return
 	case before == 0:
-		b.balance, b.lastNs = burst, now.UnixNano()
+		b.balance, b.lastNs = burst, monotonic.Nanos(now)
 	default:
 		b.refill(before, now)
 		b.balance = b.balance / before * rate
@@ -175,6 +179,8 @@ type Manager struct {
 	// unlimited is the binding of all connections without a quota, so that it stays in the CPU's cache.
 	// +checklocks:mu
 	unlimited *binding
+	// +checklocks:mu
+	memory *budget.Share
 }
 
 // NewManager makes a manager; fromResource may be called with its lock held.
@@ -198,7 +204,10 @@ func (m *Manager) Client(user string) *Client {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.client(user)
+	c := m.client(user)
+	c.held = true
+	m.clients[user] = c
+	return c
 }
 
 // +checklocks:m.mu
@@ -217,10 +226,11 @@ func (m *Manager) client(user string) *Client {
 func (m *Manager) Refresh() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.DeleteFunc(m.overrides, func(user string, _ map[string]float64) bool {
-		_, known := m.fromResource(user)
-		return known
-	})
+	for user := range m.overrides {
+		if _, known := m.fromResource(user); known {
+			m.removeOverride(user)
+		}
+	}
 	for user, c := range m.clients {
 		m.apply(user, c)
 	}
@@ -256,6 +266,7 @@ func (m *Manager) Overridden() []string {
 // Errors of Override.
 var (
 	ErrTooManyOverrides = errors.New("too many users without a resource have quotas")
+	ErrNoMemory         = errors.New("there is no memory for the quotas of another user")
 	ErrHasResource      = errors.New("the user has a resource")
 )
 
@@ -269,8 +280,8 @@ func (m *Manager) Override(user string, changes map[string]*float64) error {
 	if m.overrides[user] == nil && len(m.overrides) >= limits.QuotaOverrides {
 		return ErrTooManyOverrides
 	}
-	if m.overrides[user] = Merge(m.overrides[user], changes); len(m.overrides[user]) == 0 {
-		delete(m.overrides, user)
+	if err := m.setOverride(user, Merge(m.overrides[user], changes)); err != nil {
+		return err
 	}
 	if c := m.clients[user]; c != nil {
 		m.apply(user, c)
@@ -299,5 +310,8 @@ func (m *Manager) apply(user string, c *Client) {
 	now, values := m.clock(), m.effective(user)
 	for kind, key := range keyOf {
 		c.buckets[kind].set(Kind(kind), values[key], now)
+	}
+	if len(values) == 0 && !c.held {
+		delete(m.clients, user)
 	}
 }

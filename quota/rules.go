@@ -8,8 +8,6 @@ import (
 	"maps"
 	"net/netip"
 	"time"
-
-	"kaas/internal/base/limits"
 )
 
 // rules are the quotas of all entities but named users. They are immutable.
@@ -19,12 +17,15 @@ type rules struct {
 	ipRates map[netip.Addr]float64
 	// byClientID is set if any entity has a client id part.
 	byClientID bool
+	// longClientIDs maps those above longClientIDBytes to themselves.
+	longClientIDs map[string]string
 }
 
 // SetEntities replaces the quotas of all entities but named users. configs has the configuration
 // of each KafkaQuota by its name. Those that ParseConfig refuses are left out and reported.
 func (m *Manager) SetEntities(configs map[string]map[string]string) error {
 	next := &rules{values: make(map[Entity]map[string]float64, len(configs)), ipRates: map[netip.Addr]float64{}}
+	next.longClientIDs = map[string]string{}
 	var refused []error
 	for path, config := range configs {
 		entity, values, err := ParseConfig(path, config)
@@ -34,6 +35,9 @@ func (m *Manager) SetEntities(configs map[string]map[string]string) error {
 		}
 		next.values[entity] = values
 		next.byClientID = next.byClientID || entity.ClientID.Present
+		if id := entity.ClientID.Value; len(id) > longClientIDBytes {
+			next.longClientIDs[id] = id
+		}
 		if rate, ok := values[ConnectionCreationRate]; ok {
 			var ip netip.Addr
 			if entity.IP.Value != "" {
@@ -153,10 +157,10 @@ func (m *Manager) sharedBucket(kind Kind, rule Entity, user, clientID string, va
 // new bucket is equal to them. It scans at most once a second, since it runs on event loops.
 // +checklocks:m.mu
 func (m *Manager) makeRoom(now time.Time) bool {
-	if len(m.shared) >= limits.QuotaBuckets && now.Sub(m.evictedAt) >= time.Second {
+	if len(m.shared) >= m.maxBuckets() && now.Sub(m.evictedAt) >= time.Second {
 		m.evictedAt = now
 		maps.DeleteFunc(m.shared, func(_ uint64, b *bucket) bool { return b.full(now) })
 		m.invalidate()
 	}
-	return len(m.shared) < limits.QuotaBuckets
+	return len(m.shared) < m.maxBuckets()
 }

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"kaas/auth/scram"
+	"kaas/internal/base/budget"
 )
 
 // API keys that a connection may send before it is authenticated.
@@ -35,6 +37,9 @@ type Mechanisms struct {
 	PlainUsers *PlainUsers
 	// Bearer must be set for OAUTHBEARER.
 	Bearer *Bearer
+	// Memory counts the logins in progress, and Logger gets their panics. Both may be nil.
+	Memory *budget.Share
+	Logger *slog.Logger
 
 	// OfListener, if set, returns the current mechanisms of a listener, and Listener is the one
 	// that these are of. Without it all listeners have the same.
@@ -76,7 +81,9 @@ type Session struct {
 	// deadline ends a connection that does not log in, and cancel its verification.
 	deadline *time.Timer
 	cancel   *context.CancelFunc
-	// verdict is the result of a Step that Settle has not applied. Only this field is shared.
+	// heldBytes is what the login in progress has taken of Mechanisms.Memory.
+	heldBytes atomic.Int64
+	// verdict is the result of a Step that Settle has not applied. Only the atomic fields are shared.
 	verdict atomic.Pointer[verdict]
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"kaas/auth"
 	"kaas/auth/scram"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 )
 
@@ -43,19 +44,36 @@ func (s *Session) Step(message []byte, now time.Time, respond func(Result)) {
 	}
 	if o.verify == nil {
 		v := judge(o, now)
+		if v.Done || v.Err != nil {
+			s.release(s.mechanisms)
+		}
 		s.verdict.Store(v)
 		respond(v.Result)
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limits.LoginTimeout)
 	s.phase, s.cancel = verifying, &cancel
+	mechanisms := s.mechanisms
 	go func() {
 		defer cancel()
-		v := judge(o.verify(ctx, now), now)
+		v := judge(mechanisms.verify(ctx, o, now), now)
+		s.release(mechanisms)
 		o.queue.pending.Add(-1)
 		s.verdict.Store(v)
 		respond(v.Result)
 	}()
+}
+
+// verify fails only this login if checking its password or token panics.
+func (m *Mechanisms) verify(ctx context.Context, pending outcome, now time.Time) (result outcome) {
+	err := contain.Request.Run(m.Logger, func() error {
+		result = pending.verify(ctx, now)
+		return nil
+	}, "listener", m.Listener)
+	if err != nil {
+		return outcome{err: err}
+	}
+	return result
 }
 
 // Settle applies the result of the last Step if it is there, and reports whether that
@@ -97,6 +115,9 @@ func (s *Session) step(message []byte) outcome {
 	if len(message) > limit {
 		return outcome{err: fmt.Errorf("%s: the message has %d bytes; at most %d are allowed", s.mechanism, len(message), limit)}
 	}
+	if !s.hold(len(message)) {
+		return outcome{err: ErrBusy}
+	}
 	return s.exchange.step(message)
 }
 
@@ -133,6 +154,8 @@ func (s *Session) judge() func(outcome, time.Time) *verdict {
 			v.expires = now.Add(maxReauth)
 		}
 		if !v.expires.IsZero() {
+			// A token names a time of the wall clock, but the client is told a duration.
+			v.expires = now.Add(v.expires.Sub(now))
 			v.LifetimeMs = max(1, v.expires.Sub(now).Milliseconds())
 		}
 		return v
@@ -161,6 +184,7 @@ func (s *Session) Close() {
 	if s == nil {
 		return
 	}
+	s.release(s.mechanisms)
 	if s.deadline != nil {
 		s.deadline.Stop()
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/monotonic"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"
@@ -29,7 +30,7 @@ type Topics struct {
 	Logger *slog.Logger
 
 	// stalledUntilMs: a reply waited in vain; until then the others hardly wait
-	// (wait). Unix time, 0 at first. A single word: whichever of several writers
+	// (wait). monotonic.Millis, 0 at first. A single word: whichever of several writers
 	// comes last is as good as the others.
 	stalledUntilMs atomic.Int64
 	failures       obs.Limited // clients ask again and again
@@ -44,7 +45,7 @@ func (t *Topics) Create(creator meta.TopicCreator, names []string) {
 		partitions, overrides := t.shape(name)
 		err := creator.EnsureTopic(ctx, name, partitions, overrides)
 		if errors.Is(err, context.DeadlineExceeded) {
-			t.stalledUntilMs.Store(t.Clock().Add(autoCreateStalledMs * time.Millisecond).UnixMilli())
+			t.stalledUntilMs.Store(monotonic.Millis(t.Clock()) + autoCreateStalledMs)
 		}
 		if err != nil {
 			t.failures.Warn(t.Logger, "a topic could not be created on first use", "topic", name, "error", err)
@@ -57,7 +58,7 @@ func (t *Topics) Create(creator meta.TopicCreator, names []string) {
 // come to be (a full disk), one reply in autoCreateStalledMs waits long, and
 // the others answer nearly at once, as Kafka's always do.
 func (t *Topics) wait() time.Duration {
-	if t.Clock().UnixMilli() < t.stalledUntilMs.Load() {
+	if monotonic.Millis(t.Clock()) < t.stalledUntilMs.Load() {
 		return autoCreateStalledWaitMs * time.Millisecond
 	}
 	return limits.AutoCreateWaitMs * time.Millisecond

@@ -73,6 +73,7 @@ func (s *Server) mechanismsOf(l *logins, listener string) (m *sasl.Mechanisms, e
 	settings := s.config.ForListener(listener)
 	m = &sasl.Mechanisms{Enabled: settings.List("sasl.enabled.mechanisms"), Directory: s.users, Secret: l.secret,
 		MaxReauthOf: map[string]time.Duration{}, OfListener: l.ofListener, Listener: listener}
+	m.Memory, m.Logger = s.memory.Connections, s.logger
 	for _, mechanism := range m.Enabled {
 		own := settings.ForMechanism(mechanism)
 		m.MaxReauthOf[mechanism] = milliseconds(own, "connections.max.reauth.ms")

@@ -9,22 +9,35 @@ import (
 )
 
 // Running returns a broker of the cluster that still renews its Lease. If one has done so recently,
-// it waits for the next renewal or the Lease's expiry.
+// it waits for the next renewal or the Lease's expiry. A Lease that looks expired is watched for
+// two heartbeats, because its broker's clock may be wrong.
 func Running(ctx context.Context, client *kubeclient.Client, cfg *config.Broker) (_ Broker, found bool, _ error) {
 	_, heartbeat := timing(cfg)
-	var first Record
+	first := map[int32]time.Time{} // the stated renewals, by broker id
+	var until time.Time
 	for {
-		record, err := newestRecord(ctx, client, cfg, func(Broker) bool { return true })
-		switch {
-		case err != nil:
+		now := time.Now()
+		records, err := listRecords(ctx, client, cfg, func(Broker) bool { return true })
+		if err != nil {
 			return Broker{}, false, err
-		case !first.Renewed.IsZero() && record.Renewed.After(first.Renewed) && record.Duration > 0:
-			return record.Broker, true, nil
-		case first.Renewed.IsZero():
-			first = record
 		}
-		// The newest record may be a release by one broker while others go on.
-		if time.Since(record.Renewed).Abs() >= max(record.Duration, 2*heartbeat) {
+		held := false
+		for _, record := range records {
+			if record.Duration == 0 {
+				continue // released
+			}
+			held = true
+			stated, known := first[record.Broker.ID]
+			if known && !stated.Equal(record.Renewed) {
+				return record.Broker, true, nil
+			}
+			if !known {
+				first[record.Broker.ID] = record.Renewed
+				left := max(record.Duration-now.Sub(record.Renewed).Abs(), 2*heartbeat)
+				until = time.Now().Add(max(left, time.Until(until)))
+			}
+		}
+		if !held || now.After(until) {
 			return Broker{}, false, nil
 		}
 		select {

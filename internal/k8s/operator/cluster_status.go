@@ -47,7 +47,8 @@ func (l *liveness) judge(records map[string]brokerlease.Record, now time.Time) [
 		switch {
 		case !known && record.Renewed.Before(now):
 			// Otherwise a dead broker would count as live after each start of the operator.
-			last = renewal{record.Renewed, record.Renewed}
+			// Adding to now keeps its monotonic reading.
+			last = renewal{record.Renewed, now.Add(record.Renewed.Sub(now))}
 		case !known || !last.stated.Equal(record.Renewed):
 			last = renewal{record.Renewed, now}
 		}

@@ -22,6 +22,8 @@ type Log struct {
 	allowance atomic.Int64
 	overflow  atomic.Int64 // refusals that found the queue full
 
+	queuedBytes atomic.Int64
+
 	stop, stopped chan struct{}
 }
 
@@ -50,6 +52,7 @@ func (l *Log) run() {
 		select {
 		case line := <-l.refusals:
 			l.write(line)
+			l.queuedBytes.Add(-lineBytes(line))
 		case <-ticker.C:
 			l.renewAllowance()
 		case <-l.stop:
@@ -71,12 +74,47 @@ func (l *Log) renewAllowance() {
 // admit takes one line from the allowance. It comes first, so that a flood builds no lines.
 func (l *Log) admit() bool { return l.allowance.Add(-1) >= 0 }
 
+// queueBytes bounds the refusals that wait for a slow log. It holds a second of usual lines, but a
+// client without rights can cause lines of a megabyte.
+const queueBytes = 2 << 20
+
 func (l *Log) enqueue(line slog.Record) {
-	select {
-	case l.refusals <- line:
-	default:
-		l.overflow.Add(1)
+	bytes := lineBytes(line)
+	if before := l.queuedBytes.Add(bytes) - bytes; before < queueBytes {
+		select {
+		case l.refusals <- line:
+			return
+		default:
+		}
 	}
+	l.queuedBytes.Add(-bytes)
+	l.overflow.Add(1)
+}
+
+func lineBytes(line slog.Record) (bytes int64) {
+	for attribute := range line.Attrs {
+		bytes += valueBytes(attribute.Value.Any())
+	}
+	return bytes
+}
+
+func valueBytes(value any) int64 {
+	const headerBytes, mapBytes = 32, 336
+	bytes := int64(headerBytes)
+	switch v := value.(type) {
+	case string:
+		bytes += int64(len(v))
+	case []any:
+		for _, element := range v {
+			bytes += valueBytes(element)
+		}
+	case map[string]any:
+		bytes += mapBytes
+		for _, field := range v {
+			bytes += valueBytes(field)
+		}
+	}
+	return bytes
 }
 
 func (l *Log) write(line slog.Record) {
