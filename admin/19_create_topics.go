@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -74,7 +75,17 @@ func (a *Admin) createTopics(r *codec.Request) {
 	}
 	ctx, cancel := a.deadline(r, request.TimeoutMillis)
 	defer cancel()
+	r.Respond(a.createRequested(ctx, r, request))
+}
+
+// createRequested has ended its claims when it returns, so the client's next request finds them free.
+func (a *Admin) createRequested(
+	ctx context.Context, r *codec.Request, request *kmsg.CreateTopicsRequest,
+) *kmsg.CreateTopicsResponse {
 	topics := a.checkNewTopics(r, request)
+	if a.DropTopic == nil {
+		defer a.claimTopics(topics)()
+	}
 	mutations := newMutationQuota(r, createTopicsStrictVersion)
 	if a.DropTopic != nil {
 		a.createInDevMode(ctx, r, topics)
@@ -94,7 +105,7 @@ func (a *Admin) createTopics(r *codec.Request) {
 		response.Topics = append(response.Topics, a.createdTopic(r, topic))
 	}
 	response.ThrottleMillis = mutations.throttleMs()
-	r.Respond(response)
+	return response
 }
 
 // writeTopics makes the resources of all topics without a failure, in one batch. The

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,6 +10,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/base/limits"
+	"kaas/internal/service/capacity"
 	"kaas/meta"
 )
 
@@ -86,21 +88,45 @@ func (a *Admin) createACLs(r *codec.Request) {
 	if a.DropTopic == nil {
 		var changed []*meta.KafkaUser
 		for _, user := range users {
-			var of []auth.Binding
-			for _, i := range byUser[user] {
-				of = append(of, bindings[i])
-			}
-			stored, err := a.changeUser(r, user, func(resource *meta.KafkaUser) (bool, error) { return addBindings(resource, of) })
-			if err == nil {
+			if stored := a.addACLs(r, user, byUser[user], bindings, problems); stored != nil {
 				changed = append(changed, stored)
-			}
-			for _, i := range byUser[user] {
-				problems[i] = a.userFailure(user, err, kerr.InvalidRequest)
 			}
 		}
 		a.awaitUsers(changed)
 	}
 	respondCreateACLs(r, request, 0, func(i int) *failure { return problems[i] })
+}
+
+// addACLs stores the bindings at these indexes and sets their problems. If there is no memory for
+// all of them, those that deny are tried alone.
+func (a *Admin) addACLs(
+	r *codec.Request, user string, indexes []int, bindings []auth.Binding, problems []*failure,
+) *meta.KafkaUser {
+	var of []auth.Binding
+	for _, i := range indexes {
+		of = append(of, bindings[i])
+	}
+	denials := slices.DeleteFunc(slices.Clone(indexes), func(i int) bool {
+		return bindings[i].Permission != auth.PermissionDeny
+	})
+	priority := ordinary
+	if len(denials) == len(indexes) {
+		priority = urgent
+	}
+	stored, err := a.growUser(r, user, priority, func(resource *meta.KafkaUser) (bool, error) {
+		return addBindings(resource, of)
+	})
+	problem := a.userFailure(user, err, kerr.InvalidRequest)
+	for _, i := range indexes {
+		problems[i] = problem
+	}
+	switch {
+	case err == nil:
+		return stored
+	case errors.Is(err, capacity.ErrFull) && len(denials) > 0 && len(denials) < len(indexes):
+		return a.addACLs(r, user, denials, bindings, problems)
+	}
+	return nil
 }
 
 // excessOfBindings refuses a request with more new bindings than Kafka takes in one.

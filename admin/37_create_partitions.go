@@ -51,6 +51,13 @@ func (a *Admin) createPartitions(r *codec.Request) {
 		r.Fail(err)
 		return
 	}
+	r.Respond(a.growRequested(r, request))
+}
+
+// growRequested has ended its claims when it returns.
+func (a *Admin) growRequested(
+	r *codec.Request, request *kmsg.CreatePartitionsRequest,
+) *kmsg.CreatePartitionsResponse {
 	ctx, cancel := a.deadline(r, request.TimeoutMillis)
 	defer cancel()
 	writing, stop := a.storeContext(r, request.TimeoutMillis)
@@ -75,6 +82,11 @@ func (a *Admin) createPartitions(r *codec.Request) {
 		if failure == nil && a.DropTopic != nil {
 			failure = a.asFailure(meta.ErrDevMode)
 		}
+		if failure == nil && request.ValidateOnly {
+			claim, err := a.tryGrowth(topic.Topic, topic.Count)
+			defer claim.End(false)
+			failure = a.asFailure(err)
+		}
 		if failure == nil && !request.ValidateOnly {
 			failure = mutations.charge(int(added - before))
 		}
@@ -98,7 +110,7 @@ func (a *Admin) createPartitions(r *codec.Request) {
 		}
 	}
 	response.ThrottleMillis = mutations.throttleMs()
-	r.Respond(response)
+	return response
 }
 
 // manualGrowth returns the manual assignments of the partitions that were added.

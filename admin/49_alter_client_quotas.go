@@ -12,6 +12,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/internal/service/capacity"
 	"kaas/meta"
 	"kaas/quota"
 )
@@ -141,7 +142,9 @@ func (a *Admin) quotaChanges(entity quota.Entity, ops []kmsg.AlterClientQuotasRe
 // that was written, if there is one.
 func (a *Admin) alterQuotas(r *codec.Request, user string, changes map[string]*float64) (*meta.KafkaUser, *failure) {
 	if a.Config.KafkaCompatibleAdmin() {
-		stored, err := a.changeUser(r, user, func(resource *meta.KafkaUser) (bool, error) { return a.changeQuotas(resource, changes), nil })
+		stored, err := a.growUser(r, user, urgentIfStored, func(resource *meta.KafkaUser) (bool, error) {
+			return a.changeQuotas(resource, changes), nil
+		})
 		return stored, a.userFailure(user, err, kerr.UnknownServerError)
 	}
 	stored, err := a.rewriteUser(r, user, func(ctx context.Context, resource *meta.KafkaUser) (meta.Object, error) {
@@ -205,6 +208,8 @@ func (a *Admin) quotaPatch(resource *meta.KafkaUser, changes map[string]*float64
 func (a *Admin) alterQuotasInMemory(user string, changes map[string]*float64) *failure {
 	err := a.Quotas.Override(user, changes)
 	switch {
+	case errors.Is(err, quota.ErrNoMemory):
+		return a.asFailure(capacity.Refusal(a.Memory.Resources))
 	case errors.Is(err, quota.ErrTooManyOverrides):
 		return fail(kerr.ThrottlingQuotaExceeded, "Too many users without a KafkaUser have quotas; create KafkaUsers, or set admin.compatibility=kafka.")
 	case err != nil:

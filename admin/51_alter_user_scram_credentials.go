@@ -7,6 +7,7 @@ import (
 	"kaas/auth"
 	"kaas/auth/scram"
 	"kaas/codec"
+	"kaas/internal/service/capacity"
 	"kaas/meta"
 )
 
@@ -179,6 +180,22 @@ func (c credentialChanges) deletes(mechanism int8) bool {
 	return changed && credential == nil
 }
 
+// usualSaltBytes is more than any client's salt has.
+const usualSaltBytes = 256
+
+// priority lets a password be replaced however full the broker is, because that revokes the old one.
+func (c credentialChanges) priority(user *meta.KafkaUser) capacity.Priority {
+	if len(user.Spec.Authentication) == 0 {
+		return capacity.Ordinary
+	}
+	for _, credential := range c {
+		if credential != nil && len(credential.Salt) > usualSaltBytes {
+			return capacity.Ordinary
+		}
+	}
+	return capacity.Required
+}
+
 func scramChanges(request *kmsg.AlterUserSCRAMCredentialsRequest) map[string]credentialChanges {
 	changes := map[string]credentialChanges{}
 	for _, user := range scramUsers(request) {
@@ -201,7 +218,7 @@ func (a *Admin) changeCredentials(r *codec.Request, user string, changes credent
 	if a.DropTopic != nil {
 		return nil, a.asFailure(meta.ErrDevMode)
 	}
-	return a.changeUser(r, user, func(resource *meta.KafkaUser) (bool, error) {
+	return a.growUser(r, user, changes.priority, func(resource *meta.KafkaUser) (bool, error) {
 		if problem := a.checkChanges(user, resource, changes); problem != nil {
 			return false, problem
 		}

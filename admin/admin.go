@@ -15,6 +15,7 @@ import (
 	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/mirror/report"
+	"kaas/internal/service/capacity"
 	"kaas/internal/service/errcode"
 	"kaas/logstore"
 	"kaas/meta"
@@ -71,13 +72,16 @@ type Options struct {
 	Clock          func() time.Time // nil: time.Now
 	// Memory has the shares of the memory limit. Without it they are unlimited.
 	Memory *budget.Budget
+	// Capacity refuses the resources for which there is no memory. nil refuses none.
+	Capacity *capacity.Ledger
 }
 
 // Admin holds the handlers.
 type Admin struct {
 	Options
-	pool        *Pool
-	devRefusals obs.Limited
+	pool           *Pool
+	devRefusals    obs.Limited
+	memoryRefusals obs.Limited
 }
 
 // New makes the handlers and their pool.
@@ -157,6 +161,10 @@ func (a *Admin) asFailure(err error) *failure {
 	}
 	if errors.Is(err, meta.ErrDevMode) { // the text that clients get does not say why
 		a.devRefusals.Info(a.Logger, "an admin write request was refused because the broker runs with --dev, which stores no resources; topics are auto-created")
+	}
+	if errors.Is(err, capacity.ErrFull) {
+		a.memoryRefusals.Warn(a.Logger, "an admin request was refused", "error", err)
+		return &failure{kerr.PolicyViolation, err.Error()}
 	}
 	var denied *meta.DeniedError
 	if errors.As(err, &denied) {

@@ -54,7 +54,10 @@ func (a *Admin) alterResourceOnce(ctx context.Context, name string, decide func(
 	if err != nil {
 		return nil, err
 	}
-	return asResource[*meta.KafkaTopic](a.Resources.Patch(ctx, meta.KindTopic, topic.Metadata.Name, patch))
+	demand, priority := demandAfter(topic, spec)
+	return withMemory[*meta.KafkaTopic](a, demand, priority, func() (meta.Object, error) {
+		return a.Resources.Patch(ctx, meta.KindTopic, topic.Metadata.Name, patch)
+	})
 }
 
 // specPatch turns a change into a patch of spec.config. A key may stand in the

@@ -13,6 +13,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/internal/service/capacity"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -152,15 +153,20 @@ func (a *Admin) createNamed(ctx context.Context, k *namedKind, name string, valu
 	for key, value := range values {
 		resource.Spec.Config[key] = typedValue(k.keys.Key(key), value)
 	}
-	return asResource[*meta.KafkaConfig](a.Resources.Create(ctx, resource))
+	return a.createConfig(ctx, resource)
 }
 
 func (a *Admin) patchNamed(ctx context.Context, k *namedKind, resource *meta.KafkaConfig, values map[string]string) (*meta.KafkaConfig, error) {
-	raw, err := configPatch(resource.Metadata.ResourceVersion, valuesPatch(resource.Spec.Config, values, k.keys.Key))
+	patch := valuesPatch(resource.Spec.Config, values, k.keys.Key)
+	raw, err := configPatch(resource.Metadata.ResourceVersion, patch)
 	if err != nil {
 		return nil, err
 	}
-	return asResource[*meta.KafkaConfig](a.Resources.Patch(ctx, k.kind, resource.Metadata.Name, raw))
+	next := *resource
+	next.Spec.Config = patchedConfig(resource.Spec.Config, patch)
+	return withMemory[*meta.KafkaConfig](a, capacity.Of(&next), capacity.Urgent, func() (meta.Object, error) {
+		return a.Resources.Patch(ctx, k.kind, resource.Metadata.Name, raw)
+	})
 }
 
 // asResource is what a call of the store has made, as its own type.

@@ -137,7 +137,7 @@ func (w *quotaWriter) alterOnce(ctx context.Context, entity quota.Entity, change
 		for key, value := range want {
 			resource.Spec.Config[key] = quotaNumber(value)
 		}
-		if _, err = w.Resources.Create(ctx, resource); err == nil {
+		if _, err = w.createConfig(ctx, resource); err == nil {
 			w.count++
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/internal/base/pace"
+	"kaas/internal/service/capacity"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -129,7 +130,10 @@ func resourceValue(key, text string) any { return typedValue(config.TopicKey(key
 
 // createTopic makes the resource. A topic that exists is meta.ErrAlreadyExists.
 func (a *Admin) createTopic(ctx context.Context, topic *meta.KafkaTopic) (*meta.KafkaTopic, error) {
-	return asResource[*meta.KafkaTopic](a.Resources.Create(ctx, topic))
+	demand := capacity.OfTopic(topic, *topic.Spec.Partitions)
+	return withMemory[*meta.KafkaTopic](a, demand, capacity.Ordinary, func() (meta.Object, error) {
+		return a.Resources.Create(ctx, topic)
+	})
 }
 
 // refusalOf tells whether the reconciler has refused the resource as it was

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/service/capacity"
 	"kaas/internal/service/listwatch"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -285,6 +286,10 @@ func (o *observer) applyCommand(command topicCommand) {
 		return
 	case command.topic == nil && served == nil:
 		command.reply <- fmt.Errorf("topic %s: %w", command.name, meta.ErrNotFound)
+		return
+	case command.topic != nil && !capacity.Fits(o.broker.memory.Resources, capacity.Of(command.topic)):
+		o.broker.memory.Resources.CountRefusal()
+		command.reply <- capacity.Refusal(o.broker.memory.Resources)
 		return
 	}
 	change := o.begin()

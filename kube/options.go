@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"kaas/internal/service/capacity"
 	"kaas/meta"
 )
 
@@ -16,6 +17,8 @@ type ReconcilerOptions struct {
 	DefaultPartitions func() int32
 	// MaxPartitions bounds the sum over all topics; 0: no bound.
 	MaxPartitions func() int32
+	// Capacity bounds them by the broker's memory. It is nil in the operator, which does not know that.
+	Capacity *capacity.Ledger
 	// ValidateConfig refuses overrides (dotted names) that the broker can't
 	// honour; the error names key, value and what is allowed.
 	ValidateConfig func(overrides map[string]string) error

@@ -70,6 +70,7 @@ func StartReconciler(ctx context.Context, o ReconcilerOptions) (*Reconciler, err
 		MinBackoff: limits.ReconcileRetry,
 	})
 	r.retryTask = r.loop.NewTask(r.tryAgain)
+	o.Capacity.OnRelease(r.loop.NewTask(r.retryCrowded).Trigger)
 	if err := r.loop.Start(ctx); err != nil {
 		return nil, fmt.Errorf("reconciler: %w", err)
 	}
@@ -138,6 +139,10 @@ func (r *Reconciler) tryAgain(ctx context.Context) {
 	names := slices.Sorted(maps.Keys(r.retry))
 	r.retry = make(map[string]bool) // refilled by what fails again
 	r.reconcileNames(ctx, names)
+}
+
+func (r *Reconciler) retryCrowded(ctx context.Context) {
+	r.reconcileNames(ctx, slices.Sorted(maps.Keys(r.crowded)))
 }
 
 // note takes an event into the state and returns the Kafka names that it touches.
@@ -216,6 +221,9 @@ func (r *Reconciler) namesOf(resources []string) []string {
 // all that claim it up to date.
 func (r *Reconciler) reconcileName(name string) {
 	claims := slices.Clone(r.byName[name])
+	if len(claims) == 0 {
+		delete(r.crowded, name)
+	}
 	topics := make([]*meta.KafkaTopic, len(claims))
 	for i, resource := range claims {
 		topics[i] = r.topics[resource]

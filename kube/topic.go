@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"kaas/internal/service/capacity"
 	"kaas/meta"
 )
 
@@ -224,7 +225,42 @@ func (r *Reconciler) partitionCount(topic *meta.KafkaTopic, have int32, mayShrin
 			return 0, &refusal{reasonTooManyPartitions, fmt.Sprintf("spec.partitions is %d; all topics would have %d partitions, the limit is %d", want, sum, bound)}
 		}
 	}
+	if want > have {
+		return want, r.claimMemory(topic, want)
+	}
 	return want, nil
+}
+
+// claimMemory refuses partitions for which the broker has no memory, unless they have data already.
+func (r *Reconciler) claimMemory(topic *meta.KafkaTopic, partitions int32) error {
+	priority := capacity.Ordinary
+	if r.crowded[topic.ClaimedName()] {
+		priority = capacity.Repeated
+	}
+	demand := capacity.OfTopic(topic, partitions)
+	claim, err := r.options.Capacity.Claim(demand, priority)
+	if err != nil && r.hasData(topic) {
+		claim, err = r.options.Capacity.Claim(demand, capacity.Required)
+	}
+	if err == nil {
+		claim.End(true)
+		return nil
+	}
+	return &refusal{reasonTooManyPartitions, fmt.Sprintf("spec.partitions is %d, but %v", partitions, err)}
+}
+
+// hasData reports whether a refusal would leave partitions on disk unserved.
+func (r *Reconciler) hasData(topic *meta.KafkaTopic) bool {
+	if r.options.ExistingTopicID == nil {
+		return false
+	}
+	name := topic.KafkaName()
+	id, exists := r.options.ExistingTopicID(name)
+	if !exists || !r.holdsTopic(topic) || topic.Status.PartitionCount == 0 {
+		return exists
+	}
+	onDisk := r.options.ExistingPartitions
+	return onDisk != nil && onDisk(name, id) > topic.Status.PartitionCount
 }
 
 func sameStatus(a, b *meta.KafkaTopicStatus) bool {

@@ -5,6 +5,7 @@ import (
 
 	"kaas/auth"
 	"kaas/internal/cluster/controller"
+	"kaas/internal/service/capacity"
 	"kaas/internal/service/trash"
 	"kaas/logstore"
 	"kaas/meta"
@@ -30,6 +31,9 @@ type mode interface {
 // resourceSetup is a mode's resource store and the rules for creating and removing topics.
 // Only resources is required.
 type resourceSetup struct {
+	// capacity is set by countResources, in every mode.
+	capacity *capacity.Ledger
+
 	resources meta.ResourceStore
 	// adminResources is the remote store for admin requests, if resources is a cache of it.
 	adminResources meta.ResourceStore

@@ -1,8 +1,10 @@
 package server
 
 import (
+	"cmp"
 	"context"
 
+	"kaas/internal/service/capacity"
 	"kaas/meta"
 )
 
@@ -14,6 +16,18 @@ func (s *Server) startResources(ctx context.Context) (err error) {
 		s.resources = s.wrapResources(s.resources)
 	}
 	s.security = newDynamicSecurity(s)
+	return s.countResources(ctx)
+}
+
+// countResources keeps the memory share for resources up to date.
+func (s *Server) countResources(ctx context.Context) error {
+	s.quotas.UseMemory(s.memory.Resources)
+	s.capacity = capacity.NewLedger(s.memory.Resources, s.images)
+	stop, err := s.capacity.Follow(ctx, cmp.Or(s.adminResources, s.resources), s.adminResources != nil)
+	if err != nil {
+		return err
+	}
+	s.onStop("the count of resources", func(context.Context) error { stop(); return nil })
 	return nil
 }
 
@@ -25,6 +39,7 @@ func (s *Server) startReconcilers(ctx context.Context) error {
 		return s.security.start(ctx)
 	}
 	s.reconcilers = NewReconcilers(s.resources, s.config, s.logger, ReconcilerHooks{
+		Capacity:            s.capacity,
 		ExistingTopicID:     s.existingTopicID,
 		ExistingPartitions:  s.existingPartitions,
 		PartitionsAccepted:  func(id meta.UUID, from int32) { s.store.Known().Accepted(id, from) },

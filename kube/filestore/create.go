@@ -38,8 +38,23 @@ func (s *Store) newResource(object meta.Object) meta.Object {
 	created := object.Clone()
 	metadata := created.Meta()
 	metadata.UID, metadata.Generation = uuid.NewString(), 1
-	metadata.CreationTimestamp = s.options.Clock().UTC().Truncate(time.Millisecond)
+	metadata.CreationTimestamp = s.creationTime()
 	return created
+}
+
+// creationTime goes on when the clock is set back. The older of two resources has a name, so a
+// new one would otherwise take it from its holder.
+func (s *Store) creationTime() time.Time {
+	for {
+		lastMs := s.lastCreatedMs.Load()
+		nowMs := s.options.Clock().UnixMilli()
+		if nowMs < lastMs {
+			nowMs = lastMs + 1
+		}
+		if s.lastCreatedMs.CompareAndSwap(lastMs, nowMs) {
+			return time.UnixMilli(nowMs).UTC()
+		}
+	}
 }
 
 // SetTopicAdmitter implements meta.AdmittingStore.

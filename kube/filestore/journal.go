@@ -29,6 +29,10 @@ import (
 // more than twice the live lines and this many more.
 const resourceJournalSlack = 256
 
+// resourceJournalSlackBytes is how much superseded text the journal may have beside as much as is
+// live. A start reads the whole file into memory.
+const resourceJournalSlackBytes = 4 << 20
+
 // journalDir holds what is ours below the resources' directory. Its name begins
 // with a dot and the file's ends in no suffix that kubectl reads.
 const (
@@ -93,7 +97,9 @@ type journal struct {
 	entries map[resourceKey]*journalEntry
 	// retired are the lines of deleted topics, at most limits.RetiredTopicIDs of the
 	// latest.
-	retired []*journalEntry
+	retired []retiredTopic
+	// supersededBytes is about what a rewrite would save.
+	supersededBytes int64
 
 	pending  []byte // lines that flush writes
 	unsynced bool   // some of them, or of those before, must be synced
@@ -143,9 +149,44 @@ func (j *journal) byPath() map[string][]*journalEntry {
 // many.
 func (j *journal) retire(entry *journalEntry) {
 	if len(j.retired) >= limits.RetiredTopicIDs {
-		j.retired = append([]*journalEntry(nil), j.retired[len(j.retired)/2:]...)
+		j.retired = slices.Clone(j.retired[len(j.retired)/2:])
 	}
-	j.retired = append(j.retired, entry)
+	id, how := entry.departure()
+	j.retired = append(j.retired, retiredTopic{entry.Name, id, how})
+}
+
+// retiredTopic is the line of a topic that has gone, in a sixth of a journalEntry's memory.
+type retiredTopic struct {
+	resource string
+	id       meta.UUID
+	how      departure
+}
+
+func (r retiredTopic) departure() (meta.UUID, departure) { return r.id, r.how }
+
+func (r retiredTopic) entry() *journalEntry {
+	entry := &journalEntry{Kind: meta.KindTopic, Name: r.resource, Deleted: true}
+	if r.how == deletedByRequest {
+		entry.TopicID = r.id
+	} else {
+		entry.RemovedTopicID = r.id
+	}
+	return entry
+}
+
+// take makes an entry the last line of its resource.
+func (j *journal) take(entry *journalEntry) {
+	if old := j.entries[entry.key()]; old != nil {
+		j.supersededBytes += int64(len(old.Spec) + len(old.Status))
+	}
+	if !entry.Deleted {
+		j.entries[entry.key()] = entry
+		return
+	}
+	delete(j.entries, entry.key())
+	if id, _ := entry.departure(); !id.IsZero() {
+		j.retire(entry)
+	}
 }
 
 func (j *journal) path() string { return journalPath(j.home) }
@@ -178,15 +219,10 @@ func openJournal(fsys vfs.FS, dir, home string, logger *slog.Logger, now time.Ti
 		entry := new(journalEntry)
 		if err := json.Unmarshal(line, entry); err != nil || entry.Kind == "" || entry.Name == "" {
 			logger.Warn("a line of the resource journal can't be read and is skipped", "file", j.path(), "line", j.lines+1, "error", err)
-		} else if entry.Deleted {
-			delete(j.entries, entry.key())
-			if id, _ := entry.departure(); !id.IsZero() {
-				j.retire(entry)
-			}
 		} else {
 			entry.loaded = entry.File == ""
 			j.upgrade(entry)
-			j.entries[entry.key()] = entry
+			j.take(entry)
 		}
 		j.lines++
 	}
@@ -209,23 +245,24 @@ func openJournal(fsys vfs.FS, dir, home string, logger *slog.Logger, now time.Ti
 
 // rewrite replaces the file by one line per resource, durably.
 func (j *journal) rewrite() error {
-	var content []byte
 	keys := make([]resourceKey, 0, len(j.entries))
 	for key := range j.entries {
 		keys = append(keys, key)
 	}
 	slices.SortFunc(keys, compareKeys)
-	lines := slices.Clone(j.retired) // first: a namesake that lives comes behind
-	for _, key := range keys {
-		lines = append(lines, j.entries[key])
-	}
-	for _, entry := range lines {
-		line, err := json.Marshal(entry)
-		if err != nil {
+	var lines bytes.Buffer
+	encoder := json.NewEncoder(&lines)
+	for _, topic := range j.retired { // first: a namesake that lives comes behind
+		if err := encoder.Encode(topic.entry()); err != nil {
 			return err
 		}
-		content = append(append(content, line...), '\n')
 	}
+	for _, key := range keys {
+		if err := encoder.Encode(j.entries[key]); err != nil {
+			return err
+		}
+	}
+	content := lines.Bytes()
 	if err := j.fs.MkdirAll(filepath.Join(j.home, journalDir)); err != nil {
 		return err
 	}
@@ -235,8 +272,8 @@ func (j *journal) rewrite() error {
 	if err := replaceFile(j.fs, j.path(), content, nil); err != nil {
 		return err
 	}
-	j.lines = len(lines)
-	j.pending, j.unsynced, j.stale = j.pending[:0], false, false
+	j.lines, j.supersededBytes = len(j.retired)+len(keys), 0
+	j.pending, j.unsynced, j.stale = nil, false, false
 	return j.reopen(int64(len(content)))
 }
 
@@ -265,14 +302,7 @@ func (j *journal) put(entry *journalEntry, kept bool) error {
 		}
 	}
 	entry.loaded = false
-	if entry.Deleted {
-		delete(j.entries, entry.key())
-		if id, _ := entry.departure(); !id.IsZero() {
-			j.retire(entry)
-		}
-	} else {
-		j.entries[entry.key()] = entry
-	}
+	j.take(entry)
 	line, err := json.Marshal(entry)
 	if err != nil {
 		return err
@@ -299,13 +329,15 @@ func (j *journal) flush() error {
 		}
 		return j.rewrite()
 	}
-	if j.lines > 4*(len(j.entries)+len(j.retired)+resourceJournalSlack) && j.present() {
+	manyLines := j.lines > 4*(len(j.entries)+len(j.retired)+resourceJournalSlack)
+	manyBytes := j.supersededBytes > max(j.size/2, resourceJournalSlackBytes)
+	if (manyLines || manyBytes) && j.present() {
 		// Else the next start would take as long as the broker's history is.
 		j.stale = true
 		return j.rewrite()
 	}
 	pending := j.pending
-	j.pending = j.pending[:0]
+	j.pending = nil // a start or a large batch makes it megabytes long
 	_, err := j.file.WriteAt(pending, j.size)
 	if err == nil && j.unsynced {
 		err = j.file.Datasync()

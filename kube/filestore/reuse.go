@@ -18,7 +18,7 @@ func (s *Store) ReleaseTopicIDs(ids []meta.UUID) error {
 		return err
 	}
 	before := s.journal.retired
-	s.journal.retired = slices.DeleteFunc(slices.Clone(before), func(line *journalEntry) bool {
+	s.journal.retired = slices.DeleteFunc(slices.Clone(before), func(line retiredTopic) bool {
 		id, _ := line.departure()
 		return slices.Contains(ids, id)
 	})

@@ -608,7 +608,7 @@ func (s *Store) adopt(object meta.Object) {
 		}
 	}
 	if metadata.CreationTimestamp.IsZero() {
-		metadata.CreationTimestamp = s.options.Clock().UTC().Truncate(time.Millisecond)
+		metadata.CreationTimestamp = s.creationTime()
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
+	"kaas/internal/service/capacity"
 	"kaas/meta"
 )
 
@@ -97,6 +98,9 @@ type Store struct {
 	// unreadable is the number of files that are broken, as of the last settling.
 	unreadable atomic.Int64
 
+	// lastCreatedMs is the latest creationTimestamp that this store has given.
+	lastCreatedMs atomic.Int64
+
 	// admitter decides the status of topics that are created; nil: nobody does.
 	admitter atomic.Pointer[meta.TopicAdmitter]
 
@@ -110,9 +114,9 @@ type Store struct {
 	mu sync.Mutex
 	// +checklocks:mu
 	objects map[resourceKey]meta.Object
-	// history holds the latest changes; history[i] has revision first+i.
+	// history holds the latest changes; event i has revision first+i.
 	// +checklocks:mu
-	history []meta.Event
+	history capacity.History
 	// +checklocks:mu
 	first uint64
 	// revision is that of the last change.

@@ -16,16 +16,10 @@ func formatRevision(revision uint64) string { return strconv.FormatUint(revision
 // record appends a change to the history and wakes the watchers.
 // +checklocks:s.mu
 func (s *Store) record(event meta.Event) {
-	if len(s.history) == 0 {
+	if len(s.history.Events) == 0 {
 		s.first = s.revision
 	}
-	s.history = append(s.history, event)
-	if len(s.history) > limits.ResourceWatchHistory {
-		// Half at once, so that the cost of moving is shared by many changes.
-		keep := s.history[len(s.history)/2:]
-		s.first += uint64(len(s.history) - len(keep))
-		s.history = append(make([]meta.Event, 0, limits.ResourceWatchHistory+1), keep...)
-	}
+	s.first += uint64(s.history.Add(event))
 	if s.changed != nil {
 		close(s.changed)
 		s.changed = nil
@@ -112,7 +106,9 @@ func (s *Store) changesAfter(after uint64, batch []meta.Event) (_ []meta.Event, 
 	if after+1 < s.first {
 		return nil, nil, s.first - after - 1
 	}
-	batch = append(batch[:0], s.history[min(after+1-s.first, uint64(len(s.history))):]...)
+	events := s.history.Events
+	clear(batch) // it would keep old versions alive
+	batch = append(batch[:0], events[min(after+1-s.first, uint64(len(events))):]...)
 	if len(batch) > 0 {
 		return batch, nil, 0
 	}

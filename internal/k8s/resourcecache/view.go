@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/service/capacity"
 	"kaas/meta"
 )
 
@@ -15,7 +16,7 @@ import (
 type view struct {
 	objects map[string]meta.Object // by key.Name
 	// history has the latest events. The last one led to revision.
-	history  []meta.Event
+	history  capacity.History
 	revision uint64
 	changed  chan struct{} // closed and replaced by each event
 
@@ -42,10 +43,7 @@ func (v *view) set(name string, object meta.Object) {
 	}
 	v.revision++
 	event.Revision = strconv.FormatUint(v.revision, 10)
-	if len(v.history) == limits.ResourceWatchHistory {
-		v.history = slices.Clone(v.history[len(v.history)/2:])
-	}
-	v.history = append(v.history, event)
+	v.history.Add(event)
 	close(v.changed)
 	v.changed = make(chan struct{})
 }
@@ -115,11 +113,11 @@ func (c *Cache) eventsAfter(kind meta.Kind, after uint64) (events []meta.Event, 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v := c.views[kind]
-	if after > v.revision || v.revision-after > uint64(len(v.history)) {
+	if after > v.revision || v.revision-after > uint64(len(v.history.Events)) {
 		return nil, nil, false
 	}
 	// Elements of the history are never overwritten, so the slice can be read without the lock.
-	return v.history[len(v.history)-int(v.revision-after):], v.changed, true
+	return v.history.Events[len(v.history.Events)-int(v.revision-after):], v.changed, true
 }
 
 func send(ctx context.Context, out chan<- meta.Event, events []meta.Event) bool {

@@ -10,6 +10,7 @@ import (
 
 	"kaas/auth"
 	"kaas/internal/base/limits"
+	"kaas/internal/service/capacity"
 	"kaas/kube"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -18,6 +19,8 @@ import (
 
 // Hooks connect the reconcilers to a broker in the same process. Each may be nil.
 type Hooks struct {
+	// Capacity refuses the partitions for which the broker has no memory.
+	Capacity *capacity.Ledger
 	// ExistingTopicID returns the id of the data on disk for a topic whose status has lost its id.
 	ExistingTopicID func(topic string) (meta.UUID, bool)
 	// ExistingPartitions returns how many partitions of that data are on disk, or 0 if that is not known.
@@ -83,6 +86,7 @@ func (r *Set) startTopics(ctx context.Context) error {
 		Store: r.Store, Logger: r.Logger,
 		DefaultPartitions: func() int32 { return r.Config.NumPartitions },
 		MaxPartitions:     func() int32 { return limits.MaxPartitionsPerBroker },
+		Capacity:          r.Hooks.Capacity,
 		ValidateChange: func(topic string, inForce, next map[string]string) error {
 			if r.UnknownBroker && strings.EqualFold(next["remote.storage.enable"], "true") {
 				return config.CheckTopic(nil, topic, inForce, next)

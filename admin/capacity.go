@@ -1,0 +1,106 @@
+package admin
+
+import (
+	"context"
+	"maps"
+
+	"kaas/codec"
+	"kaas/internal/service/capacity"
+	"kaas/meta"
+)
+
+// This file has the writes that claim memory first. Deletions never do.
+
+// withMemory calls write if there is memory for the resource that it leaves.
+func withMemory[T meta.Object](
+	a *Admin, demand capacity.Demand, priority capacity.Priority, write func() (meta.Object, error),
+) (stored T, err error) {
+	claim, err := a.Capacity.Claim(demand, priority)
+	if err != nil {
+		return stored, err
+	}
+	defer func() { claim.End(err == nil) }()
+	return asResource[T](write())
+}
+
+func (a *Admin) createConfig(ctx context.Context, resource *meta.KafkaConfig) (*meta.KafkaConfig, error) {
+	demand := capacity.Of(resource)
+	return withMemory[*meta.KafkaConfig](a, demand, capacity.Ordinary, func() (meta.Object, error) {
+		return a.Resources.Create(ctx, resource)
+	})
+}
+
+// growUser is changeUser for a change that may need memory.
+func (a *Admin) growUser(
+	r *codec.Request, user string, priorityOf func(*meta.KafkaUser) capacity.Priority, change userChange,
+) (stored *meta.KafkaUser, err error) {
+	var claim *capacity.Claim
+	defer func() { claim.End(stored != nil && err == nil) }()
+	return a.changeUser(r, user, func(resource *meta.KafkaUser) (bool, error) {
+		claim.End(false) // of an attempt that met a conflict
+		before, priority := capacity.Of(resource), priorityOf(resource)
+		changed, err := change(resource)
+		if after := capacity.Of(resource); changed && err == nil && after.Exceeds(before) {
+			claim, err = a.Capacity.Claim(after, priority)
+		}
+		return changed, err
+	})
+}
+
+func ordinary(*meta.KafkaUser) capacity.Priority { return capacity.Ordinary }
+func urgent(*meta.KafkaUser) capacity.Priority   { return capacity.Urgent }
+
+func urgentIfStored(user *meta.KafkaUser) capacity.Priority {
+	if user.Metadata.UID == "" {
+		return capacity.Ordinary
+	}
+	return capacity.Urgent
+}
+
+// demandAfter returns what a topic needs after a merge patch of its spec.
+func demandAfter(topic *meta.KafkaTopic, spec map[string]any) (capacity.Demand, capacity.Priority) {
+	if partitions, grows := spec["partitions"].(int32); grows {
+		return capacity.OfTopic(topic, partitions), capacity.Ordinary
+	}
+	patch, _ := spec["config"].(map[string]any)
+	next := *topic
+	next.Spec.Config = patchedConfig(topic.Spec.Config, patch)
+	return capacity.Of(&next), capacity.Urgent
+}
+
+func patchedConfig(config, patch map[string]any) map[string]any {
+	next := make(map[string]any, len(config)+len(patch))
+	maps.Copy(next, config)
+	maps.Copy(next, patch)
+	maps.DeleteFunc(next, func(_ string, value any) bool { return value == nil })
+	return next
+}
+
+// tryGrowth claims the memory of more partitions for a request that only validates, which must
+// not depend on the store.
+func (a *Admin) tryGrowth(name string, count int32) (*capacity.Claim, error) {
+	var overrides map[string]string
+	if topic := a.Images.Load().Topic(name); topic != nil {
+		overrides = topic.Config
+	}
+	demand := capacity.OfTopic(a.newTopicResource(name, count, overrides), count)
+	return a.Capacity.Claim(demand, capacity.Ordinary)
+}
+
+// claimTopics refuses the new topics that do not fit. Call end when the request is done.
+func (a *Admin) claimTopics(topics []*newTopic) (end func()) {
+	claims := make([]*capacity.Claim, len(topics))
+	for i, topic := range topics {
+		if topic.failure == nil {
+			var err error
+			demand := capacity.OfTopic(a.resourceOf(topic), topic.partitions)
+			claims[i], err = a.Capacity.Claim(demand, capacity.Ordinary)
+			topic.failure = a.asFailure(err)
+		}
+	}
+	return func() {
+		for i, topic := range topics {
+			claims[i].End(topic.pending != nil && topic.pending.failure == nil)
+		}
+	}
+}

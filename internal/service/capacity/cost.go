@@ -1,0 +1,140 @@
+package capacity
+
+import (
+	"strings"
+
+	"kaas/meta"
+)
+
+// What a broker's heap holds for a resource, with the copies in the store, the reconcilers and the
+// observer. TestResourceEstimatesCoverTheHeap compares these with a running broker.
+const (
+	// partitionBytes is for a partition that has been written to.
+	partitionBytes = 2700
+	// topicBytes is for the resource, and servedTopicBytes is added once it is accepted.
+	topicBytes       = 3300
+	servedTopicBytes = 2500
+	userBytes        = 4800
+	aclBytes         = 100
+	// otherBytes is for a quota, a Secret, or the configuration of a group.
+	otherBytes = 3500
+
+	// mapBytes is for a map of up to smallMap entries, and entryBytes for each further one.
+	mapBytes   = 1000
+	smallMap   = 8
+	entryBytes = 250
+	// textCopies is how often names and values are held.
+	textCopies = 3
+	// topicNameCopies are the further ones of a topic's name, in paths and indexes.
+	topicNameCopies = 8
+)
+
+// Demand is the memory that one topic, user or other resource needs.
+type Demand struct {
+	subject
+	bytes int64
+}
+
+// subject has the name that Kafka's clients use. That of the resource is known only after its creation.
+type subject struct {
+	kind meta.Kind
+	name string
+}
+
+// Exceeds reports whether d needs more memory than another state of the resource.
+func (d Demand) Exceeds(other Demand) bool { return d.bytes > other.bytes }
+
+// OfTopic returns what a topic needs with this many partitions.
+func OfTopic(topic *meta.KafkaTopic, partitions int32) Demand {
+	d := ofServed(topic.ClaimedName(), partitions)
+	d.bytes += contentOf(topic).bytes()
+	return d
+}
+
+func ofServed(name string, partitions int32) Demand {
+	bytes := int64(topicBytes + topicNameCopies*len(name))
+	if partitions > 0 {
+		// A partition holds the paths of its directory and its segment.
+		bytes += servedTopicBytes + int64(partitions)*int64(partitionBytes+2*len(name))
+	}
+	return Demand{subject{meta.KindTopic, name}, bytes}
+}
+
+// Of returns what a resource needs. For a topic it counts the partitions in force.
+func Of(object meta.Object) Demand {
+	d := Demand{subject{object.ResourceKind(), object.Meta().Name}, otherBytes}
+	switch o := object.(type) {
+	case *meta.KafkaTopic:
+		return OfTopic(o, o.Status.PartitionCount)
+	case *meta.KafkaUser:
+		acls := strings.Count(string(o.Spec.Authorization), `"resource":`)
+		d.name = o.KafkaName()
+		d.bytes = userBytes + int64(acls)*aclBytes
+	case *meta.KafkaConfig:
+		d.name = o.KafkaName()
+	}
+	d.bytes += contentOf(object).bytes()
+	return d
+}
+
+// content is the part of a resource whose size its author chooses.
+type content struct{ textBytes, structureBytes int }
+
+func (c content) bytes() int64 { return int64(textCopies*c.textBytes + c.structureBytes) }
+
+func contentOf(object meta.Object) content {
+	metadata := object.Meta()
+	c := content{textBytes: len(metadata.Name)}
+	addMap(&c, metadata.Labels)
+	addMap(&c, metadata.Annotations)
+	switch o := object.(type) {
+	case *meta.KafkaTopic:
+		c.textBytes += len(o.Spec.TopicName)
+		c.addConfig(o.Spec.Config)
+	case *meta.KafkaConfig:
+		c.textBytes += len(o.Spec.Name)
+		c.addConfig(o.Spec.Config)
+	case *meta.KafkaBrokerConfig:
+		c.addConfig(o.Spec.Config)
+	case *meta.KafkaUser:
+		c.textBytes += len(o.Spec.UserName) + len(o.Spec.Authorization)
+		addMap(&c, o.Spec.Authentication)
+		addMap(&c, o.Spec.Quotas)
+		addMap(&c, o.Spec.Template)
+		addMap(&c, o.Status.PasswordCheck)
+	case *meta.Secret:
+		addMap(&c, o.Data)
+		addMap(&c, o.StringData)
+	}
+	return c
+}
+
+// addConfig counts a spec.config, and the copy that the status has or will get.
+func (c *content) addConfig(config map[string]any) {
+	addMap(c, config)
+	addMap(c, config)
+}
+
+func addMap[V any](c *content, values map[string]V) {
+	if len(values) > 0 {
+		c.structureBytes += mapBytes + max(len(values)-smallMap, 0)*entryBytes
+	}
+	for key, value := range values {
+		c.textBytes += len(key)
+		c.addValue(value)
+	}
+}
+
+func (c *content) addValue(value any) {
+	switch v := value.(type) {
+	case string:
+		c.textBytes += len(v)
+	case map[string]any:
+		addMap(c, v)
+	case []any:
+		for _, element := range v {
+			c.textBytes += 32 // its interface and string headers
+			c.addValue(element)
+		}
+	}
+}
