@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/cleaner"
@@ -51,6 +52,8 @@ type Options struct {
 	ProducerIDs ProducerIDSource
 	// Remote reads segments that are only in the bucket. nil: none is evicted, and a read of one is ErrStorage.
 	Remote remotelog.Reader
+	// Memory bounds producers, the cleaner, the journal, recoveries and indexes. nil: no limit.
+	Memory *budget.Budget
 }
 
 // CleanerOptions configure compaction.

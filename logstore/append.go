@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
@@ -28,7 +29,7 @@ func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error
 	}
 	info, err := validate.Info{}, o.Refused
 	if err == nil {
-		info, err = validate.Records(records, &rules, nowMs)
+		info, err = p.validateRecords(records, &rules, nowMs)
 	}
 	if err != nil && o.Verify && p.unverified(records, o.Guard) {
 		// As in Kafka the coordinator hears of the batch, and may add the partition, before anybody looks at it.
@@ -45,6 +46,8 @@ func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error
 
 // appendValid is Append after the checks that need no state.
 func (p *Partition) appendValid(records []byte, info *validate.Info, o AppendOptions, config *Config, nowMs int64) (AppendResult, error) {
+	defer contain.Fatal()
+	contain.Point("append", p.topic)
 	if err := p.warm(); err != nil {
 		return AppendResult{}, p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 	}
@@ -141,6 +144,7 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 			return result, err
 		}
 		if repeated != nil {
+			p.producers.Seen(batch.View(records).ProducerID(), p.store.upMs())
 			result.BaseOffset, result.LastOffset = repeated.FirstOffset(), repeated.LastOffset
 			result.LogAppendTimeMs, result.Duplicate = repeated.TimestampMs, true
 			return result, nil
@@ -215,6 +219,11 @@ func (p *Partition) checkProducers(records []byte, o AppendOptions) (*producer.B
 				return nil, err
 			}
 		}
+		if v.IsTransactional() && o.Origin == OriginClient {
+			if err := p.producers.CheckMemory(v); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return nil, nil
 }
@@ -265,7 +274,7 @@ func (p *Partition) appended(g *segment.Segment, records []byte, info *validate.
 		if isUntimed(v) {
 			g.Age.AllTimed, g.Age.SomeUntimed = false, true
 		}
-		if g.BytesSinceIndex > int64(c.IndexIntervalBytes) {
+		if g.BytesSinceIndex > int64(c.IndexIntervalBytes) && p.indexEntryDue(c, at, g.BytesSinceIndex) {
 			entries.Offsets.Append(index.OffsetEntry{RelativeOffset: int32(v.LastOffset() - g.BaseOffset), Position: int32(at)})
 			index.AppendTime(entries, g.MaxTimestampMs, g.MaxTimestampAt, g.BaseOffset)
 			g.BytesSinceIndex = 0
@@ -277,7 +286,7 @@ func (p *Partition) appended(g *segment.Segment, records []byte, info *validate.
 				m = p.markers[nextMarker]
 				nextMarker++
 			}
-			p.producers.Apply(v, m, producer.Position{Offset: v.BaseOffset(), Base: g.BaseOffset, At: at}, nowMs)
+			p.producers.Apply(v, m, producer.Position{Offset: v.BaseOffset(), Base: g.BaseOffset, At: at}, p.store.upMs())
 		}
 		g.AddRecent(v.BaseOffset(), at)
 		at += int64(len(v))

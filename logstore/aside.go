@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -14,6 +15,7 @@ import (
 // SetAside closes one partition of this topic id and renames its directory to *-stray. Ensure brings it back.
 // A directory with another topic id is not touched.
 func (s *Store) SetAside(topic string, topicID [16]byte, partition int32) error {
+	defer contain.Fatal()
 	key := checkpoint.Key{Topic: topic, Partition: partition}
 	done, err := s.exclusive(key)
 	if err != nil {
@@ -73,6 +75,7 @@ func (s *Store) locate(key checkpoint.Key, topicID [16]byte) (dirs []string, err
 // Purge deletes one partition of this topic id, open or set aside. A directory with another topic id is not
 // touched. The space is freed in the background, as after Delete.
 func (s *Store) Purge(topic string, topicID [16]byte, partition int32) error {
+	defer contain.Fatal()
 	key := checkpoint.Key{Topic: topic, Partition: partition}
 	done, err := s.exclusive(key)
 	if err != nil {

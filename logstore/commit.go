@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/internal/commit"
@@ -15,7 +16,10 @@ import (
 
 // syncFiles syncs the files up to the log end. It is a commit of the partition, and what lets the journal forget it. Calls
 // take turns: one that found nothing to sync because another one is at it must not return before that one. Caller: no lock.
-func (p *Partition) syncFiles() { p.endCommit(p.syncInTurn(nil)) }
+func (p *Partition) syncFiles() {
+	defer contain.Fatal()
+	p.endCommit(p.syncInTurn(nil))
+}
 
 // endCommit announces the result of a commit. Caller: no lock.
 func (p *Partition) endCommit(result commit.Result) {
@@ -144,6 +148,7 @@ func (p *Partition) syncEnd(g *segment.Segment) error {
 
 // committed takes over that everything below end is durable; inFiles: in the partition's own files. announce what it returns.
 func (p *Partition) committed(end mark.Position, generation int64, inFiles bool) commit.Result {
+	contain.Point("commit", p.topic)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.generation != generation {
@@ -204,6 +209,7 @@ func (p *Partition) sync(syncDir, writtenOut bool, partial *segment.Segment) (er
 // WhenCommitted calls w.Done once, when every offset below w.Offset is committed by the flush policy or the partition
 // failed; possibly before it returns. Set w.OpenCount before acknowledging records; see OpenCount.
 func (p *Partition) WhenCommitted(w *Waiter) {
+	defer contain.Fatal()
 	if p.mu.TryLock() {
 		p.markLocked()
 	} else {

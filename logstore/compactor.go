@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/contain"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
 	"kaas/logstore/segment"
@@ -41,10 +42,12 @@ type cleanState struct {
 	cancel      context.CancelFunc // of the running round; nil: none
 	held        bool               // being moved: no round may begin
 	toldRemote  bool               // the log says why a partition with remote segments is not compacted
+	goal        atomic.Int64       // where the rounds end that a full map has made of one
 	uncleanable atomic.Bool        // a round found a log that it can't read; until the next start
 }
 
-// Uncleanable says that the log is compacted no more until the next start: its files can't be read.
+// Uncleanable says that the log is compacted no more until the next start: its files can't be read, or
+// the cleaner panicked on it.
 func (p *Partition) Uncleanable() bool { return p.cleanState.uncleanable.Load() }
 
 func newCompactor(s *Store) *compactor {
@@ -155,13 +158,15 @@ func (c *compactor) cleanFilthiest() bool {
 		return true // another thread was faster
 	}
 	limit := best.config.Load().MaxDecompressedBytes
-	err := best.clean(ctx, c, bestPlan)
+	err := best.containCleaner(func() error { return best.clean(ctx, c, bestPlan) })
 	cancelled := ctx.Err() != nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	best.cleanState.cancel()
 	best.cleanState.cancel = nil
-	best.cleanState.uncleanable.Store(cleaner.Unreadable(err))
+	if cleaner.Unreadable(err) {
+		best.cleanState.uncleanable.Store(true)
+	}
 	c.left.Broadcast()
 	switch {
 	case err == nil || cancelled || errors.Is(err, ErrClosed):
@@ -176,10 +181,19 @@ func (c *compactor) cleanFilthiest() bool {
 	return err == nil
 }
 
+// containCleaner turns a panic of work into an error, and stops the cleaning of the partition.
+func (p *Partition) containCleaner(work func() error) error {
+	err := contain.Cleaner.Run(p.store.logger, work, "topic", p.topic, "partition", p.id)
+	if errors.Is(err, contain.ErrPanic) {
+		p.cleanState.uncleanable.Store(true)
+	}
+	return err
+}
+
 func (c *compactor) take(p *Partition) (context.Context, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p.cleanState.cancel != nil || p.cleanState.held {
+	if p.cleanState.cancel != nil || p.cleanState.held || p.Uncleanable() {
 		return nil, false
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
@@ -208,11 +222,17 @@ func (c *compactor) planOf(p *Partition) (cleaner.Plan, bool) {
 	if !idle || remote {
 		return cleaner.Plan{}, false
 	}
-	plan, err := p.plan(config, list)
+	var plan cleaner.Plan
+	err := p.containCleaner(func() (err error) {
+		plan, err = p.plan(config, list)
+		return err
+	})
 	if err != nil {
 		c.store.logger.Warn("cannot check whether a log needs compaction", "topic", p.topic, "partition", p.id, "error", err)
 		return plan, false
 	}
+	// A small map must not leave more of a log dirty than a large one would.
+	plan.Due = plan.Due || plan.CleanableBytes > 0 && plan.FirstDirtyOffset < p.cleanState.goal.Load()
 	return plan, true
 }
 
@@ -261,12 +281,20 @@ func (p *Partition) timesOf(g *segment.Segment, s *cleaner.Segment, lagEndMs int
 
 // clean is one round (Cleaner.doClean).
 func (p *Partition) clean(ctx context.Context, c *compactor, plan cleaner.Plan) (err error) {
+	o := p.store.CleanerConfig()
+	r := cleaner.Round{LoadFactor: o.LoadFactor, Throttle: c.throttle}
+	share := p.store.memory.Cleaner
+	roundBytes := r.Size(o, share.LimitBytes())
+	if err := share.Wait(ctx, roundBytes); err != nil {
+		return err
+	}
+	defer share.Release(roundBytes)
 	started := time.Now()
 	if err := p.writeOut(); err != nil {
 		return err
 	}
 	config := p.config.Load()
-	producers := p.states().LastBatches(&p.mu)
+	r.Producers = p.states().LastBatches(&p.mu)
 	held, sources, err := p.holdBelow(plan)
 	defer func() {
 		for _, g := range held {
@@ -276,14 +304,9 @@ func (p *Partition) clean(ctx context.Context, c *compactor, plan cleaner.Plan) 
 	if err != nil {
 		return err
 	}
-	c.mu.Lock()
-	o := c.options
-	c.mu.Unlock()
-	r := cleaner.Round{
-		NowMs: p.store.nowMs(), DeleteRetentionMs: config.DeleteRetentionMs, LoadFactor: o.LoadFactor, Throttle: c.throttle,
-		DedupeBytes: o.DedupeBufferBytes / int64(o.Threads), BufferBytes: max(o.IOBufferBytes/o.Threads/2, 4096),
-		Producers: producers, MaxRecordBytes: config.MaxDecompressedBytes,
-	}
+	r.NowMs = p.store.nowMs()
+	r.DeleteRetentionMs = config.DeleteRetentionMs
+	r.MaxRecordBytes = config.MaxDecompressedBytes
 	defer func() { p.store.counters.Totals.Add(&r.Stats, err != nil) }()
 	dirty := sources
 	for len(dirty) > 0 && dirty[0].EndOffset <= plan.FirstDirtyOffset {
@@ -293,6 +316,7 @@ func (p *Partition) clean(ctx context.Context, c *compactor, plan cleaner.Plan) 
 	if err != nil {
 		return err
 	}
+	contain.Point("offset map", p.topic)
 	end, err := r.BuildMap(ctx, dirty, plan.FirstDirtyOffset, aborted)
 	if err != nil {
 		return err
@@ -309,6 +333,9 @@ func (p *Partition) clean(ctx context.Context, c *compactor, plan cleaner.Plan) 
 			return err
 		}
 		at += n
+	}
+	if p.cleanState.goal.Load() <= plan.FirstDirtyOffset {
+		p.cleanState.goal.Store(plan.UncleanableOffset)
 	}
 	p.cleanedTo.Store(end)
 	if err := p.store.writeCheckpoints(p.logDir(), nil); err != nil {

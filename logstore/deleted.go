@@ -1,6 +1,10 @@
 package logstore
 
-import "errors"
+import (
+	"errors"
+
+	"kaas/internal/base/contain"
+)
 
 // A mirrored topic that is deleted and copied again has the same name and id as before. The commit
 // journal knows a partition by just those, so a start would write the old records into the new log.
@@ -18,6 +22,7 @@ var errDirectoryRemains = errors.New("its directory has not been removed")
 
 // FinishDeletions returns nil if nothing can come back of the deleted partitions of a topic id.
 func (s *Store) FinishDeletions(topicID [16]byte) error {
+	defer contain.Fatal()
 	return s.finishDeletions(func(p *Partition) bool { return p.topicID == topicID })
 }
 

@@ -32,6 +32,7 @@
 //	Partition.mu → segment.Segment.mu → segment.Segment.aheadMu
 //	Partition.mu → groupcommit.Committer.mu
 //	Partition.mu → janitor.Janitor.mu
+//	Partition.mu → producer.Pool.mu → Partition.mu of another partition (TryLock only)
 //
 // No lock is taken under compactor.mu, Committer.mu or Janitor.mu. A partition or segment that is not
 // shared yet may be locked at any point, because nobody else can hold its locks.

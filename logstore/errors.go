@@ -25,6 +25,7 @@ var (
 	ErrInvalidTxnState        = producer.ErrInvalidTxnState
 	ErrUnverified             = producer.ErrUnverified
 	ErrCoordinatorFenced      = producer.ErrCoordinatorFenced
+	ErrNoProducerMemory       = producer.ErrNoMemory
 	ErrOffsetOutOfRange       = errors.New("offset out of range")
 	ErrStorage                = segment.ErrStorage
 	ErrStalled                = errors.New("storage stalled")

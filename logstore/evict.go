@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
@@ -46,6 +47,7 @@ func (e *evictions) unlessStopped(do func()) {
 // evict applies local.retention.ms and local.retention.bytes. It removes the due segments among seen, and
 // has the objects of the others looked for, which calls it again. The caller holds no lock.
 func (p *Partition) evict(nowMs int64, seen []remotelog.Segment) {
+	defer contain.Fatal()
 	s := p.store
 	var unseen []remotelog.Segment
 	s.evictions.unlessStopped(func() {

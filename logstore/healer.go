@@ -126,6 +126,7 @@ func (p *Partition) takeOver(q *Partition) error {
 	if err := p.adopt(q); err != nil {
 		return err
 	}
+	p.store.trimProducers()
 	p.store.counters.Reopened.Add(1)
 	p.store.logger.Info("partition is back online", "topic", p.topic, "partition", p.id, "startOffset", p.LogStartOffset(), "endOffset", p.LogEndOffset())
 	if l := p.store.options.Listener; l != nil {
@@ -147,6 +148,7 @@ func (p *Partition) adopt(q *Partition) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	found := q.segments.Load()
+	q.countActive(0)
 	p.mu.Lock()
 	if f := p.failure.Load(); f != nil && errors.Is(*f, ErrClosed) || p.store.fence.Err() != nil {
 		p.mu.Unlock()
@@ -160,7 +162,8 @@ func (p *Partition) adopt(q *Partition) error {
 	p.remote.Store(q.remote.Load())
 	p.setSegments(found.All)
 	p.epochNoted = 0
-	p.producers, p.epochs, p.pending, p.dirUnsynced, p.txnMissing = q.producers, q.epochs, q.pending, q.dirUnsynced, q.txnMissing
+	p.setProducers(q.producers)
+	p.epochs, p.pending, p.dirUnsynced, p.txnMissing = q.epochs, q.pending, q.dirUnsynced, q.txnMissing
 	p.publishEpochs()
 	p.mirror.Store(q.mirror.Load())
 	p.leaderEpoch.Store(max(p.leaderEpoch.Load(), q.leaderEpoch.Load()))

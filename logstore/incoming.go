@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/uncached"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/internal/takeover"
@@ -92,6 +93,7 @@ func (s *Store) EnsureIn(logDir string, l Lead, c Config) (*Partition, error) {
 // An epoch that is not above LeaderEpoch changes nothing. The log forgets an epoch without records in a
 // crash, so its holder raises it again after each start.
 func (p *Partition) RaiseLeaderEpoch(epoch int32) {
+	defer contain.Fatal()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -107,6 +109,7 @@ func (p *Partition) RaiseLeaderEpoch(epoch int32) {
 // after Release or Stage. It raises the leader epoch. It never creates a partition, but returns ErrNoCopy.
 // It may be repeated, also after a crash. Concurrent calls share their syncs.
 func (s *Store) Adopt(logDir string, l Lead, c Config) (*Partition, error) {
+	defer contain.Fatal()
 	d, err := s.logDirFor(logDir, l)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/parallel"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -75,6 +76,7 @@ func (s *Store) giveBackAhead(full bool) {
 // Segments that are sealed meanwhile are left to the next call, which their roll asks for. Otherwise a partition that rolls as fast as
 // the disk syncs would keep the janitor from retention and checkpoints.
 func (p *Partition) writeOut() error {
+	defer contain.Fatal()
 	p.writeOutMu.Lock()
 	defer p.writeOutMu.Unlock()
 	return p.writeOutLocked()
@@ -133,6 +135,7 @@ func (p *Partition) writeOutLocked() error {
 		}
 		p.mu.Lock()
 		if len(p.pending) > 0 && p.pending[0].segment == seal.segment {
+			p.pending[0] = pendingSeal{} // the array would keep the snapshot in memory
 			p.pending, left = p.pending[1:], left-1
 		}
 		p.mu.Unlock()
@@ -289,6 +292,7 @@ func (p *Partition) syncNames() error {
 // writeCheckpoints replaces a directory's recovery point and log start files. starts overrides log start offsets that are
 // to become durable before they become visible; a partition in it that lies elsewhere is about to be moved here.
 func (s *Store) writeCheckpoints(d *logDir, starts map[*Partition]int64) error {
+	defer contain.Fatal()
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	s.mu.Lock()

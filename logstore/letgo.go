@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 	"kaas/logstore/segment"
 )
@@ -11,6 +12,7 @@ const letGoSegments = 256
 // letGo closes the files of sealed segments that were not read since the last call, and if that leaves less than a fourth of the
 // limit free, of others that nobody is reading. The janitor does it, or a reader that it does not keep up with, who holds no lock.
 func (s *Store) letGo() {
+	defer contain.Fatal()
 	s.lettingGo.Lock()
 	defer s.lettingGo.Unlock()
 	all := s.All()
@@ -30,6 +32,7 @@ func (s *Store) letGo() {
 // closeSealed syncs and closes the partition's sealed segments. It slows down a producer that rolls segments faster than they are
 // closed in the background. The caller holds no lock.
 func (p *Partition) closeSealed() {
+	defer contain.Fatal()
 	p.syncFiles()
 	p.letGo(true)
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"kaas/internal/base/contain"
 	"kaas/logstore/checkpoint"
 )
 
@@ -72,6 +73,7 @@ func (p *Partition) endOfEpoch(epochs *checkpoint.Epochs, epoch int32) (int32, i
 // Follow makes an empty partition with Config.MirrorFollowing the copy of a source's partition,
 // whose leader has sourceEpoch. It raises LeaderEpoch.
 func (p *Partition) Follow(sourceCluster string, sourceTopicID [16]byte, sourceEpoch int32) error {
+	defer contain.Fatal()
 	m := &checkpoint.Mirror{
 		Phase:         checkpoint.MirrorFollowing,
 		SourceCluster: sourceCluster,
@@ -135,6 +137,7 @@ func (p *Partition) epochAbove(sourceEpoch int32) (int32, error) {
 
 // KeepEpochAbove durably raises the serving epoch of a copy if an epoch of the source has reached it.
 func (p *Partition) KeepEpochAbove(sourceEpoch int32) error {
+	defer contain.Fatal()
 	if m := p.mirror.Load(); m.Following() && sourceEpoch < m.ServingEpoch {
 		return nil
 	}
@@ -203,6 +206,7 @@ func (p *Partition) stopLostCopy(end int64) error {
 
 // updateCopy changes the state of a partition that is following.
 func (p *Partition) updateCopy(change func(*checkpoint.Mirror)) error {
+	defer contain.Fatal()
 	current := p.mirror.Load()
 	if !current.Following() {
 		return p.wrap(ErrNotFollowing)

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -185,6 +186,7 @@ func (p *Partition) FollowLogStart(sourceStart int64) error {
 // The log end stays, since the source's start can lie inside a batch. AppendCopied or FillSkipped
 // moves it.
 func (p *Partition) SkipTo(sourceStart int64) error {
+	defer contain.Fatal()
 	if err := p.syncAll(); err != nil {
 		return err
 	}
@@ -233,7 +235,7 @@ func (p *Partition) forgetProducers(end int64) error {
 	none.SnapshotTaken(end)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.producers = none
+	p.setProducers(none)
 	p.stable.Store(p.high.Load())
 	return nil
 }

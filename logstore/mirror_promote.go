@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/contain"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/producer"
 )
@@ -19,6 +20,7 @@ import (
 //     stop read_committed consumers for ever.
 //  4. Once the markers are durable, the file gets the phase promoted.
 func (p *Partition) Promote() error {
+	defer contain.Fatal()
 	current := p.mirror.Load()
 	if current == nil || current.Phase == checkpoint.MirrorPromoted {
 		return nil

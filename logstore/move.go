@@ -9,12 +9,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/index"
 	"kaas/logstore/internal/commit"
 	"kaas/logstore/layout"
+	"kaas/logstore/producer"
 	"kaas/logstore/segment"
 	"kaas/logstore/volume"
 )
@@ -73,6 +75,7 @@ func (m *mover) stop() {
 // MoveTo begins to move a partition to another log directory, an element of Options.Dirs, and returns. A move that runs to
 // another one is given up; to where the partition lies ends any move. Future tells how far it is.
 func (s *Store) MoveTo(topic string, partition int32, dir string) error {
+	defer contain.Fatal()
 	p := s.Get(topic, partition)
 	if p == nil {
 		return fmt.Errorf("%s-%d: %w", topic, partition, ErrUnknownPartition)
@@ -330,6 +333,11 @@ func (v *move) replace(m *mover) error {
 	}
 	if err == nil {
 		err = p.adopt(q)
+	} else if q != nil {
+		q.mu.Lock()
+		q.producers = producer.New() // the old ones stay with p
+		q.mu.Unlock()
+		q.close()
 	}
 	if err != nil {
 		return errors.Join(err, v.takeBack(s, old, path))

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/groupcommit"
@@ -77,6 +78,8 @@ type Partition struct {
 	// commits belongs to the commit pipeline. It stands among the fields of mu because every append uses
 	// it, and most appends use none of those below.
 	commits commit.Member
+	// +checklocks:mu
+	activeBytes int64 // about the size of the active segment, whose index is in memory
 	// +checklocks:mu
 	generation int64 // recoveries from disk in this process
 	// +checklocks:mu
@@ -269,6 +272,7 @@ func (p *Partition) wrap(err error) error { return fmt.Errorf("%s-%d: %w", p.top
 
 // fail takes the partition offline. What the disk has is known only after a recovery; the healer tries one until it works.
 func (p *Partition) fail(cause error) {
+	defer contain.Fatal()
 	if fenced := p.store.fence.Err(); fenced != nil {
 		p.failFenced(fenced)
 		return
@@ -297,6 +301,9 @@ func (p *Partition) setSegments(all []*segment.Segment) {
 	var active *segment.Segment
 	if len(all) > 0 {
 		active = all[len(all)-1]
+		p.countActive(active.SizeBytes.Load())
+	} else {
+		p.countActive(0)
 	}
 	p.active.Store(active)
 }

@@ -22,10 +22,11 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 	}
 	halfBytes := max(s.options.JournalBytes, 0)
 	if s.options.JournalBytes == 0 && (vfs.Local(d.Path) || network && s.Shared()) {
-		halfBytes = commit.DefaultHalfBytes
+		halfBytes = s.journalHalfBytes()
 	}
 	dir := &logDir{Dir: d, path: d.Path, stale: map[checkpoint.Key]bool{}}
 	dir.gate.slots = make(chan struct{}, volumeAppends)
+	dir.recoveries = s.newRecoveryGate()
 	dir.commits = commit.New(commit.Options{
 		FS:        s.fs,
 		Dir:       d.Path,

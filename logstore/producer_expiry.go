@@ -4,7 +4,7 @@ package logstore
 // have no open transaction. Every run of retention does this too. It must return before Close
 // is called.
 func (s *Store) ExpireProducers() {
-	now := s.nowMs()
+	now := s.upMs()
 	for _, p := range s.All() {
 		p.states().Expire(&p.mu, now, s.options.ProducerIDExpirationMs)
 	}

@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"kaas/codec/batch"
+	"kaas/internal/base/contain"
 	"kaas/logstore/validate"
 )
 
@@ -15,9 +16,25 @@ func (p *Partition) rules(c *Config, o AppendOptions) validate.Rules {
 	}
 }
 
+// containValidation, when deferred, turns a panic into the batch's error. Validation holds no lock
+// and changes nothing but the batch.
+func (p *Partition) containValidation(err *error) {
+	if cause := recover(); cause != nil {
+		*err = contain.Request.Recovered(p.store.logger, cause, "topic", p.topic, "partition", p.id)
+	}
+}
+
+func (p *Partition) validateRecords(records []byte, rules *validate.Rules, nowMs int64) (_ validate.Info, err error) {
+	defer p.containValidation(&err)
+	contain.Point("validation", p.topic)
+	return validate.Records(records, rules, nowMs)
+}
+
 // Validate checks a client's batch as Append does, for an Append with Validated, and corrects its largest timestamp. An error is
 // one for Refused of that Append, except batch.ErrOverBudget. On an event loop, pass a budget with NoWait.
-func (p *Partition) Validate(one []byte, budget *batch.Budget) error {
+func (p *Partition) Validate(one []byte, budget *batch.Budget) (err error) {
+	defer p.containValidation(&err)
+	contain.Point("validation", p.topic)
 	rules := p.rules(p.config.Load(), AppendOptions{Origin: OriginClient})
 	rules.Budget = budget
 	info, err := validate.Check(one, &rules, p.store.nowMs())
@@ -38,7 +55,9 @@ func (p *Partition) WantsRecode(one []byte) bool {
 func (p *Partition) Recode(dst, one []byte) ([]byte, error) { return p.RecodeWithin(dst, one, nil) }
 
 // RecodeWithin is Recode that counts what it decompresses against a budget.
-func (p *Partition) RecodeWithin(dst, one []byte, budget *batch.Budget) ([]byte, error) {
+func (p *Partition) RecodeWithin(dst, one []byte, budget *batch.Budget) (_ []byte, err error) {
+	defer p.containValidation(&err)
+	contain.Point("recode", p.topic)
 	c := p.config.Load()
 	rules := p.rules(c, AppendOptions{Origin: OriginClient})
 	rules.Budget = budget

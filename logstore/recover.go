@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/parallel"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/mark"
@@ -126,12 +127,16 @@ func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *vo
 	if err == nil && t.Gaps > 0 {
 		p.enlist() // so that missing first segments are reported once
 	}
+	if err == nil {
+		p.writeRecoveredSnapshots(t)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	was := s.broken[key]
 	delete(s.broken, key)
 	if other := s.Get(key.Topic, key.Partition); err == nil && other != nil {
 		err = fmt.Errorf("the partition is in %s, too, and is served from neither: move one of them away", other.path())
+		p.close()
 		recovered := *st
 		recovered.Journal = nil // what it had is in the files
 		st = &recovered
@@ -150,13 +155,17 @@ func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *vo
 func (p *Partition) recoveryTask() *recovery.Task {
 	return &recovery.Task{
 		FS: p.store.fs, Logger: p.store.logger, Dir: p.path(), NowMs: p.store.nowMs(),
-		IndexIntervalBytes: int64(p.config.Load().IndexIntervalBytes), Durable: -1, CleanedTo: -1,
+		IndexIntervalBytes: p.store.indexIntervalBytes(p.config.Load(), p.store.activeBytes.Load()),
+		Durable:            -1, CleanedTo: -1,
 		UsedByKafka: p.logDir().UsedByKafka, Lost: p.noteLost,
 	}
 }
 
 // recoverFrom recovers the directory into p, which nobody else has yet.
 func (p *Partition) recoverFrom(t *recovery.Task) error {
+	defer contain.Fatal()
+	done := p.admitRecovery(t)
+	defer done()
 	found, err := t.Run()
 	p.store.counters.RecoveredBytes.Add(t.ScannedBytes)
 	p.store.counters.CutBytes.Add(t.CutBytes)
@@ -189,7 +198,12 @@ func (p *Partition) recoverFrom(t *recovery.Task) error {
 		}
 		p.pending = append(p.pending, pendingSeal{made[s.Segment], snapshot, s.SnapshotOffset})
 	}
-	p.producers, p.epochs, p.dirUnsynced = found.Producers, found.Epochs, found.DirUnsynced
+	if t.Durable < 0 {
+		p.setProducers(found.Producers)
+	} else {
+		p.producers = found.Producers // they join the pool when adopt replaces the old ones
+	}
+	p.epochs, p.dirUnsynced = found.Epochs, found.DirUnsynced
 	p.publishEpochs()
 	p.totalBytes.Store(total)
 	p.remote.Store(newRemotePart(found.Remote, found.RemoteLost))

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/internal/commit"
@@ -24,6 +25,7 @@ const releaseJournalWait = 2 * time.Second
 // After ErrNotReleased the partition is as it was. After any other error it is closed and may be in either
 // place. Release of a partition that is there already succeeds.
 func (s *Store) Release(l Lead, toLogDir string) error {
+	defer contain.Fatal()
 	notReleased := func(err error) error { return l.wrap(fmt.Errorf("%w: %w", ErrNotReleased, err)) }
 	if err := l.validate(); err != nil {
 		return notReleased(err)

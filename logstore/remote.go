@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore/segment"
 )
@@ -136,6 +137,7 @@ func (p *Partition) RemoteLost() error {
 // RebuildRemote replaces a lost list of remote segments by one from a committed manifest. f must cover
 // the log from its own start, or the partition's if that is higher, to the first local segment.
 func (p *Partition) RebuildRemote(f *remotelog.File) error {
+	defer contain.Fatal()
 	p.headMu.Lock()
 	defer p.headMu.Unlock()
 	all := p.segments.Load().All
@@ -162,6 +164,7 @@ func (p *Partition) RebuildRemote(f *remotelog.File) error {
 // have been uploaded again while it was evicted, and its earlier object is deleted in time. Call SetArchived
 // with the same manifest first, so that no later eviction records an earlier object.
 func (p *Partition) Relocate(archived []remotelog.Segment) error {
+	defer contain.Fatal()
 	p.headMu.Lock()
 	defer p.headMu.Unlock()
 	r := p.remote.Load()

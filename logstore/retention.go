@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
@@ -33,7 +34,7 @@ func (s *Store) applyRetention() {
 		if p.config.Load() == unconfigured {
 			continue
 		}
-		p.states().Expire(&p.mu, now, s.options.ProducerIDExpirationMs)
+		p.states().Expire(&p.mu, s.upMs(), s.options.ProducerIDExpirationMs)
 		if err := p.findUntimedForRetention(now); err != nil {
 			s.logger.Warn("batch headers not read; the segment counts from its last append", "topic", p.topic, "partition", p.id, "error", err)
 		}
@@ -298,6 +299,7 @@ func (p *Partition) DeleteRecords(before int64) (lowWatermark int64, err error) 
 }
 
 func (p *Partition) deleteRecords(before int64) (lowWatermark int64, err error) {
+	defer contain.Fatal()
 	if err := p.Err(); err != nil {
 		return 0, err
 	}

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/base/budget"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -79,6 +81,9 @@ type Store struct {
 	shared    sharedState
 	evictions evictions
 
+	memory       budget.Budget
+	producerPool *producer.Pool
+
 	lastConfig atomic.Pointer[Config] // of the last SetConfig: partitions of a topic share theirs
 
 	turns      registry.Turns[checkpoint.Key] // Ensure and Delete of one partition at a time
@@ -86,6 +91,8 @@ type Store struct {
 	partitions *registry.Map[*Partition]      // writer: mu
 	started    time.Time
 	transfers  transfers
+
+	activeBytes atomic.Int64 // the sum of Partition.activeBytes
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -105,6 +112,7 @@ type logDir struct {
 	partitions   int  // served or being made; owner: Store.mu
 	commits      *commit.Pipeline
 	gate         appendGate
+	recoveries   recoveryGate
 	stale        map[checkpoint.Key]bool // deleted partitions that the checkpoint files may still name; owner: Store.mu
 }
 
@@ -162,6 +170,7 @@ func newStore(o Options) (*Store, error) {
 	setDefaults(&o)
 	s := &Store{options: o, fs: o.FS, logger: o.Logger, partitions: registry.New[*Partition](), started: o.Clock(), broken: map[checkpoint.Key]*broken{}}
 	s.segments = segment.NewEnv(s.fs, s.logger, func() time.Time { return s.started.Add(o.Uptime()) }, &s.counters.LookupCounters, nil)
+	s.initMemory()
 	s.initShared()
 	s.segments.LimitFiles(min(o.OpenFiles, limits.OpenFiles))
 	s.committer = groupcommit.New(o.FlushWorkers, s.upMs, &s.counters.Counters)
@@ -211,6 +220,10 @@ func setDefaults(o *Options) {
 	if o.FlushWorkers <= 0 {
 		o.FlushWorkers = flushWorkers
 	}
+	if o.Clock == nil && o.Uptime == nil {
+		started := time.Now()
+		o.Uptime = func() time.Duration { return time.Since(started) } // reads one clock, not two
+	}
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
@@ -224,6 +237,15 @@ func (s *Store) nowMs() int64 { return s.options.Clock().UnixMilli() }
 
 // upMs goes on from the time of the start and does not jump: for intervals.
 func (s *Store) upMs() int64 { return s.started.UnixMilli() + s.options.Uptime().Milliseconds() }
+
+// clockStepMs is how far the wall clock was set forward since the start. Less than a second is
+// taken for the time between reading the two clocks.
+func (s *Store) clockStepMs() int64 {
+	if stepMs := s.nowMs() - s.upMs(); max(stepMs, -stepMs) >= 1000 {
+		return stepMs
+	}
+	return 0
+}
 
 // openDirs locks every directory and agrees on the cluster id.
 func (s *Store) openDirs() error {
@@ -333,6 +355,7 @@ func (s *Store) Ensure(topic string, topicID [16]byte, partition int32, c Config
 
 // ensure creates a new partition in the log directory in, or, if that is nil, in the emptiest one.
 func (s *Store) ensure(key checkpoint.Key, topicID [16]byte, c Config, in *logDir) (*Partition, error) {
+	defer contain.Fatal()
 	done, err := s.exclusive(key)
 	if err != nil {
 		return nil, err
@@ -435,6 +458,7 @@ func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config, in *logDi
 	}
 	p.mu.Lock()
 	p.setSegments([]*segment.Segment{g})
+	p.setProducers(producer.New())
 	p.mu.Unlock()
 	s.mu.Lock()
 	s.publish(key, p) // counts it too
@@ -474,6 +498,7 @@ func (s *Store) newPartition(d *logDir, key checkpoint.Key, path string) *Partit
 
 // Delete closes the partition, renames its directory to <topic>-<partition>.<hex>-delete in one step and removes it later.
 func (s *Store) Delete(topic string, partition int32) error {
+	defer contain.Fatal()
 	key := checkpoint.Key{Topic: topic, Partition: partition}
 	done, err := s.exclusive(key)
 	if err != nil {
@@ -542,6 +567,7 @@ func (p *Partition) close() {
 	list := p.segments.Load()
 	p.setSegments(nil)
 	p.pending = nil
+	p.producers.Leave()
 	spare := p.spare
 	p.spare = nil
 	p.mu.Unlock()
@@ -558,6 +584,7 @@ func (p *Partition) close() {
 // Stray renames directories that keep does not claim to *-stray; they are kept, not served until Ensure asks for their topic
 // id, and logged.
 func (s *Store) Stray(keep func(topic string, partition int32, id [16]byte) bool) error {
+	defer contain.Fatal()
 	var errs []error
 	for _, p := range s.All() {
 		if keep(p.topic, p.id, p.topicID) {
@@ -598,6 +625,7 @@ func (s *Store) settleProducerIDs(known bool) {
 
 // NextProducerID returns an id that was never returned before, over all restarts.
 func (s *Store) NextProducerID() (int64, error) {
+	defer contain.Fatal()
 	id, err := s.nextProducerID()
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrStorage, err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
@@ -17,25 +18,21 @@ import (
 // cleanGroup writes what is left of group as one segment and puts it into the group's place. Steps and what a crash between
 // them leaves: docs/dev/formats/operations.md, compaction.
 func (p *Partition) cleanGroup(ctx context.Context, r *cleaner.Round, group []*segment.Segment, sources []cleaner.Source) error {
-	first, last := group[0], group[len(group)-1]
-	g := segment.New(p.store.segments, p.path(), first.BaseOffset)
+	g := segment.New(p.store.segments, p.path(), group[0].BaseOffset)
 	f, err := p.store.fs.OpenFile(g.Path(layout.LogSuffix)+layout.CleanedSuffix, vfs.Create|vfs.Truncate)
 	if err != nil {
 		return err
 	}
 	g.SetFile(f)
-	o := cleaner.Output{File: f, BaseOffset: g.BaseOffset, IndexInterval: int64(p.config.Load().IndexIntervalBytes)}
-	aborted, err := p.AbortedTransactions(g.BaseOffset, last.EndOffset.Load(), nil)
-	if err == nil {
-		err = r.Clean(ctx, sources, aborted, &o)
-	}
-	if err == nil && (len(group) > 1 || o.Changed) {
-		if err = g.WriteCleaned(&o); err == nil {
-			g.TakeOver(&o, last)
-			swapped := false
-			if swapped, err = p.swap(group, g); swapped {
-				return err
-			}
+	changed := false
+	err = p.containCleaner(func() (err error) {
+		changed, err = p.writeCleaned(ctx, r, group, sources, g, f)
+		return err
+	})
+	if changed {
+		swapped := false
+		if swapped, err = p.swap(group, g); swapped {
+			return err
 		}
 	}
 	// Nothing was swapped: the log is as it was, and what was written goes.
@@ -43,9 +40,35 @@ func (p *Partition) cleanGroup(ctx context.Context, r *cleaner.Round, group []*s
 	return errors.Join(err, recovery.RemoveSegment(p.store.fs, p.path(), g.BaseOffset, layout.CleanedSuffix))
 }
 
+// writeCleaned fills g, whose log file is f. changed says that it is complete and differs from group.
+func (p *Partition) writeCleaned(ctx context.Context, r *cleaner.Round, group []*segment.Segment,
+	sources []cleaner.Source, g *segment.Segment, f vfs.File) (changed bool, err error) {
+	last := group[len(group)-1]
+	aborted, err := p.AbortedTransactions(g.BaseOffset, last.EndOffset.Load(), nil)
+	if err != nil {
+		return false, err
+	}
+	groupBytes := int64(0)
+	for _, source := range sources {
+		groupBytes += source.SizeBytes
+	}
+	o := cleaner.Output{File: f, BaseOffset: g.BaseOffset}
+	o.IndexInterval = p.store.indexIntervalBytes(p.config.Load(), groupBytes)
+	if err := r.Clean(ctx, sources, aborted, &o); err != nil || len(group) == 1 && !o.Changed {
+		return false, err
+	}
+	if err := g.WriteCleaned(&o); err != nil {
+		return false, err
+	}
+	contain.Point("cleaned segment", p.topic)
+	g.TakeOver(&o, last)
+	return true, nil
+}
+
 // swap puts g into the place of group. swapped false: nothing has happened. From the moment when <base>.log.swap may be
 // durable there is no way back: a failure takes the partition down, and its recovery finishes the swap.
 func (p *Partition) swap(group []*segment.Segment, g *segment.Segment) (swapped bool, err error) {
+	defer contain.Fatal()
 	p.headMu.Lock()
 	defer p.headMu.Unlock()
 	if err := p.swappable(group); err != nil {
@@ -65,6 +88,7 @@ func (p *Partition) swap(group []*segment.Segment, g *segment.Segment) (swapped 
 	if err := fsys.SyncDir(p.path()); err != nil {
 		return p.swapFailed(g, "naming the new files", err)
 	}
+	contain.Point("swap", p.topic)
 	if !p.replace(group, g) {
 		g.Release()
 		return true, p.wrap(ErrClosed) // closed meanwhile; whoever opens it again finishes the swap

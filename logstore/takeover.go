@@ -43,7 +43,13 @@ func (s *Store) Stage(ctx context.Context, logDir string, l Lead, holder *Sealed
 	}
 	into := IncomingPath(d.path, l)
 	defer s.transfers.incoming.Take(into)()
+	select {
+	case d.recoveries.running <- struct{}{}:
+	case <-ctx.Done():
+		return Staged{}, l.storageError(ctx.Err())
+	}
 	result, err := holder.source.Stage(ctx, takeover.Request{Key: l.key(), TopicID: l.TopicID, LeaderEpoch: l.LeaderEpoch, MoveTo: moveToLogDir, Into: into})
+	<-d.recoveries.running
 	if err == nil {
 		err = s.syncDirTogether(filepath.Dir(into))
 	}

@@ -1,13 +1,17 @@
 package logstore
 
-import "kaas/logstore/producer"
+import (
+	"kaas/internal/base/contain"
+	"kaas/logstore/producer"
+)
 
 // BeginVerification begins to verify a producer's first batch of a transaction in this partition (KIP-890): the guard goes
 // with its append, after the coordinator has said yes. 0: the transaction is open already.
 // raisesEpoch: the producer raises its epoch with each transaction, so where the partition does not know it, it begins with
 // sequence 0: else ErrOutOfOrderSequence.
 func (p *Partition) BeginVerification(producerID int64, epoch int16, sequence int32, raisesEpoch bool) (guard uint64) {
-	nowMs := p.store.nowMs()
+	defer contain.Fatal()
+	nowMs := p.store.upMs()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.producers.BeginVerification(producerID, epoch, sequence, raisesEpoch, nowMs)

@@ -40,7 +40,7 @@ func (m *offsetMap) find(high, low uint64) *slot {
 	}
 }
 
-// put notes where a key stands; false: there is no room for another key.
+// put notes where a key stands; false: there is no room for another key. Keys come in the order of the log.
 func (m *offsetMap) put(x slot) bool {
 	s := m.find(x.high, x.low)
 	if s.next == 0 {
@@ -51,6 +51,7 @@ func (m *offsetMap) put(x slot) bool {
 		s.high, s.low = x.high, x.low
 	}
 	s.next = max(s.next, x.next)
+	m.latest = max(m.latest, x.next-1)
 	return true
 }
 

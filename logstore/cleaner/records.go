@@ -51,7 +51,7 @@ func (r *Round) bounds() batch.Bounds { return batch.Bounds{MaxRecordBytes: r.Ma
 // what consumers get of it, so no other record goes because of one in it.
 func (r *Round) mapBatch(v batch.View, from int64) (full bool, err error) {
 	r.batchKeys = r.batchKeys[:0]
-	direct := v.RecordCount() > limits.CleanerBatchKeys
+	direct := int64(v.RecordCount()) > min(limits.CleanerBatchKeys, r.DedupeBytes/batchKeysPart/SlotBytes)
 	if direct {
 		_, err = v.Summarize(r.bounds())
 	}

@@ -17,7 +17,7 @@ import (
 // A disk takes what one sync writes as one request, and the block of a commit behind it: 4 MiB took 2.5 to 2.8 ms.
 const cleanerSyncBytes = 512 << 10
 
-// ErrTooLarge: a batch has more keys than the map, or a segment would outgrow its positions.
+// ErrTooLarge: a round makes no progress, or a segment would outgrow its positions.
 var ErrTooLarge = errors.New("too large to be cleaned")
 
 // Source is one segment to read, up to SizeBytes. It is open only while it is read: a log may have more of them than a process
@@ -72,7 +72,7 @@ type Stats struct {
 }
 
 // BuildMap reads the records from offset from on and notes the newest offset of each key. end is where the round ends: the
-// end of the sources, or earlier when the map is full (then at least one batch was taken, or the map is too small for it).
+// end of the sources, or earlier when the map is full (then at least one key was taken, and end may lie inside a batch).
 func (r *Round) BuildMap(ctx context.Context, sources []Source, from int64, aborted []index.AbortedTxn) (end int64, err error) {
 	slots, err := r.slotsFor(ctx, sources)
 	if err != nil {
@@ -100,7 +100,7 @@ func (r *Round) BuildMap(ctx context.Context, sources []Source, from int64, abor
 	r.end = r.keys.latest + 1
 	r.txns = newTransactions()
 	if r.end <= from {
-		return 0, fmt.Errorf("%w: the map of %d keys has no room for one batch; raise log.cleaner.dedupe.buffer.size", ErrTooLarge, r.keys.limit)
+		return 0, fmt.Errorf("%w: the map of %d keys took no record; raise log.cleaner.dedupe.buffer.size", ErrTooLarge, r.keys.limit)
 	}
 	return r.end, nil
 }
@@ -130,18 +130,19 @@ func (r *Round) slotsFor(ctx context.Context, sources []Source) (int, error) {
 }
 
 // scan has do read the source with sc; the error that do returns is of a position.
-func (s *Source) scan(sc logfile.Scanner, do func(sc *logfile.Scanner) (at int64, err error)) error {
+func (s *Source) scan(sc logfile.Scanner, do func(sc *logfile.Scanner) (at int64, err error)) (err error) {
 	f, err := s.Open()
 	if err != nil {
 		return err
 	}
+	defer func() { err = errors.Join(err, f.Close()) }()
 	sc.File, sc.Size = f, s.SizeBytes
 	at, err := do(&sc)
 	sc.Close()
 	if err != nil {
 		err = fmt.Errorf("%s at %d: %w", s.Name, at, err)
 	}
-	return errors.Join(err, f.Close())
+	return err
 }
 
 // mapSource is Cleaner.buildOffsetMapForSegment.
@@ -293,6 +294,11 @@ func (r *Round) filter(v batch.View, lastOfGroup bool) (same bool, err error) {
 		r.countDropped(v)
 		r.empty(v, keepEmpty)
 		return false, nil
+	}
+	if v.BaseOffset() >= r.end && !v.IsControl() && v.RecordCount() > 0 {
+		// A segment can take many rounds. Its tombstones get their horizon in the one that maps them.
+		r.out = append(r.out, v...)
+		return true, nil
 	}
 	kept, tombstones, err := r.selectRecords(v)
 	if err != nil {

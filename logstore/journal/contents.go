@@ -8,7 +8,9 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
+	"unique"
 
 	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
@@ -37,12 +39,15 @@ type key struct {
 	partition int32
 }
 
-// stored is an entry with its bytes at [at, at+n) of a half.
+// stored is an Entry of a known partition, with its bytes at [at, at+n) of a half. A journal can
+// have a million of them.
 type stored struct {
-	Entry
-	half int
-	at   int64
-	n    int
+	topicID                         unique.Handle[[16]byte]
+	BaseOffset, Position, EndOffset int64
+	at                              int64
+	n                               int
+	half                            uint8
+	forget                          bool
 }
 
 // chain is the blocks of one half that belong together: numbered without a gap from its beginning.
@@ -50,7 +55,7 @@ type chain struct {
 	first, last uint64 // 0: none
 	id          uint64
 	torn        bool
-	entries     []stored
+	entries     map[key][]stored
 }
 
 // Load reads a journal up to the block with the number last, which may be one that is being written. Nil: there is none.
@@ -84,24 +89,25 @@ func Load(fsys vfs.FS, dir string, last uint64) (*Contents, error) {
 			c.Blocks += int(h.last - h.first + 1)
 			c.Torn = h.torn
 		}
-		for _, e := range h.entries {
-			c.add(e)
+		for k, entries := range h.entries {
+			c.add(k, entries)
+			delete(h.entries, k)
 		}
 	}
 	return c, nil
 }
 
-func (c *Contents) add(e stored) {
-	k := key{e.Topic, e.Partition}
-	if !e.Forget {
-		c.entries[k] = append(c.entries[k], e)
-		return
-	}
-	kept := c.entries[k][:0]
-	for _, old := range c.entries[k] {
-		if old.TopicID != e.TopicID || old.BaseOffset >= e.BaseOffset {
-			kept = append(kept, old)
+// add takes over the entries of a partition in the next half.
+func (c *Contents) add(k key, entries []stored) {
+	kept := slices.Grow(c.entries[k], len(entries))
+	for _, e := range entries {
+		if !e.forget {
+			kept = append(kept, e)
+			continue
 		}
+		kept = slices.DeleteFunc(kept, func(old stored) bool {
+			return old.topicID == e.topicID && old.BaseOffset < e.BaseOffset
+		})
 	}
 	c.entries[k] = kept
 }
@@ -112,6 +118,7 @@ func readHalf(f vfs.File, half int, last uint64) (c chain, err error) {
 	if err != nil {
 		return c, err
 	}
+	c.entries = map[key][]stored{}
 	var b []byte
 	for at := int64(0); size-at >= headerBytes; {
 		var head [headerBytes]byte
@@ -134,7 +141,12 @@ func readHalf(f vfs.File, half int, last uint64) (c chain, err error) {
 			return c, err
 		}
 		err = decode(b, h, func(e *Entry, in, n int) {
-			c.entries = append(c.entries, stored{*e, half, at + int64(in), n})
+			k := key{e.Topic, e.Partition}
+			c.entries[k] = append(c.entries[k], stored{
+				topicID: unique.Make(e.TopicID), forget: e.Forget,
+				BaseOffset: e.BaseOffset, Position: e.Position, EndOffset: e.EndOffset,
+				half: uint8(half), at: at + int64(in), n: n,
+			})
 		})
 		if errors.Is(err, errNoBlock) {
 			c.torn = true
@@ -178,7 +190,7 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 		return readback.Ensure(c.fs, logger, file(base), expected)
 	}
 	for _, e := range c.entries[key{topic, partition}] {
-		if e.TopicID != id || e.EndOffset <= after {
+		if e.topicID.Value() != id || e.EndOffset <= after {
 			continue
 		}
 		if e.BaseOffset != base {
@@ -239,7 +251,11 @@ func (c *Contents) Extract(topic string, partition int32, dir string, id uint64)
 	}
 	for _, e := range entries {
 		b.Reset()
-		if _, err = c.files[e.half].ReadAt(b.Add(&e.Entry, e.n), e.at); err == nil {
+		entry := Entry{
+			Topic: topic, TopicID: e.topicID.Value(), Partition: partition,
+			BaseOffset: e.BaseOffset, Position: e.Position, EndOffset: e.EndOffset,
+		}
+		if _, err = c.files[e.half].ReadAt(b.Add(&entry, e.n), e.at); err == nil {
 			err = j.Write(&b)
 		}
 		if err != nil {

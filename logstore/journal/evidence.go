@@ -10,7 +10,7 @@ type Partition struct {
 func (c *Contents) Of(topic string, partition int32, id [16]byte) Partition {
 	p := Partition{contents: c}
 	for _, e := range c.entries[key{topic, partition}] {
-		if e.TopicID == id {
+		if e.topicID.Value() == id {
 			p.entries = append(p.entries, e)
 		}
 	}

@@ -140,8 +140,8 @@ func (f *Follower) readOn(file vfs.File, half *followedHalf) error {
 	}
 }
 
-func entriesOf(block []byte, h header) (entries []stored, err error) {
-	err = decode(block, h, func(e *Entry, at, n int) { entries = append(entries, stored{Entry: *e, at: int64(at), n: n}) })
+func entriesOf(block []byte, h header) (entries []blockEntry, err error) {
+	err = decode(block, h, func(e *Entry, at, n int) { entries = append(entries, blockEntry{Entry: *e, at: int64(at), n: n}) })
 	return entries, err
 }
 
@@ -233,4 +233,11 @@ func (o *overlay) ReadAt(p []byte, at int64) (int, error) {
 		return n, io.EOF
 	}
 	return n, nil
+}
+
+// blockEntry is an entry with its bytes at [at, at+n) of its block.
+type blockEntry struct {
+	Entry
+	at int64
+	n  int
 }

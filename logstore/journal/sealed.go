@@ -131,6 +131,32 @@ func (p Partition) Runs(above int64) ([]Run, error) {
 	return runs, nil
 }
 
+// EachRun is Runs for one segment, in pieces of about maxBytes.
+func (p Partition) EachRun(baseOffset, above int64, maxBytes int, visit func(Run) error) error {
+	piece := Partition{contents: p.contents}
+	pieceBytes := 0
+	for i, e := range p.entries {
+		if e.BaseOffset == baseOffset {
+			piece.entries = append(piece.entries, e)
+			pieceBytes += e.n
+		}
+		if pieceBytes < maxBytes && i < len(p.entries)-1 {
+			continue
+		}
+		runs, err := piece.Runs(above)
+		if err != nil {
+			return err
+		}
+		for _, r := range runs {
+			if err := visit(r); err != nil {
+				return err
+			}
+		}
+		piece.entries, pieceBytes = piece.entries[:0], 0
+	}
+	return nil
+}
+
 // Synced returns an offset below which the partition's own files are synced, and false if the journal
 // has no entries of it. It is where the last unbroken sequence of entries begins: what precedes an
 // entry was committed, and if the journal lacks it, that was by a sync. It is 0 if blocks are missing.

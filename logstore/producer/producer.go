@@ -11,12 +11,8 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
 	"kaas/logstore/index"
 )
-
-// producersSampled is how many producers are looked at to find one that may be forgotten above that bound.
-const producersSampled = 64
 
 // Errors of Check and CheckMarker.
 var (
@@ -49,10 +45,12 @@ func (b *Batch) firstSequence() int32 {
 
 // entry is what a partition knows of one producer id.
 type entry struct {
+	link
 	epoch            int16
 	coordinatorEpoch int32
-	count            int8 // batches in use, oldest first
-	marked           bool // a marker is the newest, as far as it is known
+	count            int8   // batches in use, oldest first
+	marked           bool   // a marker is the newest, as far as it is known
+	born             uint32 // States.snapshotCount when it was made
 	lastTimestampMs  int64
 	txnFirstOffset   int64 // -1: no open transaction
 	batches          [Window]Batch
@@ -105,6 +103,16 @@ type States struct {
 	verifying      map[int64]*verification // by producer id; nil when there were none yet
 	lastGuard      uint64
 	snapshots      []*Snapshot // not encoded yet, oldest first
+	idle           idleList
+
+	idleLimit     int    // 0: snapshotProducers
+	evicted       int    // producers, since the share was last told
+	evictedGuard  uint64 // the highest of an evicted verification
+	peak          int    // the most that the two maps have held
+	iterations    int    // of inParts, in progress
+	snapshotCount uint32
+	savedCount    int // entries in all snapshots
+	membership
 }
 
 // Check decides over a data batch without changing anything. It returns the batch of the window that v repeats.
@@ -206,12 +214,27 @@ func (s *States) Apply(v batch.View, m Marker, at Position, nowMs int64) {
 	}
 	s.Changed = true
 	e := s.byID[v.ProducerID()]
-	s.touch(v.ProducerID(), e)
-	if e == nil {
+	savedBefore := s.savedCount
+	isNew := e == nil
+	if isNew {
 		e = &entry{epoch: v.ProducerEpoch(), coordinatorEpoch: -1, txnFirstOffset: -1}
-		s.makeRoom()
-		s.byID[v.ProducerID()] = e
+		e.id, e.born = v.ProducerID(), s.snapshotCount
+		s.byID[e.id] = e
 	}
+	if len(s.snapshots) > 0 {
+		s.touch(e.id, e)
+	}
+	txnBefore := e.txnFirstOffset
+	s.applyTo(e, v, m, at, nowMs)
+	if e.txnFirstOffset < 0 {
+		s.idle.use(&e.link, nowMs)
+	}
+	if isNew || e.marked || e.txnFirstOffset != txnBefore || s.savedCount != savedBefore {
+		s.makeRoom()
+	}
+}
+
+func (s *States) applyTo(e *entry, v batch.View, m Marker, at Position, nowMs int64) {
 	if e.epoch != v.ProducerEpoch() {
 		e.epoch, e.count = v.ProducerEpoch(), 0
 	}
@@ -220,7 +243,7 @@ func (s *States) Apply(v batch.View, m Marker, at Position, nowMs int64) {
 	if v.IsControl() {
 		// In transaction version 2 a marker has the epoch of the next transaction, which may be waiting for it.
 		if next := s.verifying[v.ProducerID()]; next != nil && !(next.raisesEpoch && next.epoch == v.ProducerEpoch()) {
-			delete(s.verifying, v.ProducerID())
+			s.endVerification(e.id)
 		}
 		if m.valid {
 			e.coordinatorEpoch = m.coordinatorEpoch
@@ -232,7 +255,8 @@ func (s *States) Apply(v batch.View, m Marker, at Position, nowMs int64) {
 		e.add(Batch{v.LastSequence(), v.LastOffsetDelta(), v.LastOffset(), v.MaxTimestamp()})
 	}
 	if v.IsTransactional() && e.txnFirstOffset < 0 {
-		delete(s.verifying, v.ProducerID())
+		s.endVerification(e.id)
+		s.idle.remove(&e.link)
 		e.txnFirstOffset = at.Offset
 		s.transactions = append(s.transactions, transaction{producerID: v.ProducerID(), first: at, lastOffset: -1})
 	}
@@ -299,32 +323,10 @@ func (s *States) Expire(lock sync.Locker, nowMs, expirationMs int64) {
 	defer lock.Unlock()
 	for id, v := range s.verifying {
 		if nowMs-v.atMs >= expirationMs {
-			delete(s.verifying, id)
+			s.endVerification(id)
 		}
 	}
-}
-
-// makeRoom keeps the map at its bound: of some producers, as the map gives them (it begins anywhere, and ids are hashed), the one
-// goes that was silent for longest. Appends wait for this, so it looks at few: the chance that one goes that is not among the
-// tenth that was silent for longest is 0.9^producersSampled, 0.1 %.
-func (s *States) makeRoom() {
-	for len(s.byID) >= limits.ProducersPerPartition {
-		var oldestID int64
-		var oldest *entry
-		seen := 0
-		for id, e := range s.byID {
-			if e.txnFirstOffset < 0 && (oldest == nil || e.lastTimestampMs < oldest.lastTimestampMs) {
-				oldestID, oldest = id, e
-			}
-			if seen++; seen == producersSampled {
-				break
-			}
-		}
-		if oldest == nil {
-			return // all in open transactions: the transaction coordinator's timeouts bound them
-		}
-		s.forget(oldestID, oldest)
-	}
+	s.account()
 }
 
 // Snapshot format (ProducerStateManager.java, message ProducerSnapshot v1), big-endian; docs/dev/formats/snapshot.md:
@@ -338,15 +340,27 @@ const (
 	snapshotVersion     = 1
 	snapshotHeaderBytes = 10
 	snapshotEntryBytes  = 46
+	snapshotTimestampAt = 26
 )
 
 // Encode makes the bytes of a snapshot of now.
 func (s *States) Encode() []byte {
-	b := make([]byte, 0, len(s.byID)*wideEntryBytes)
+	all := make([]wideEntry, 0, len(s.byID))
 	for id, e := range s.byID {
-		b = e.encode(b, id)
+		all = e.appendWide(all, id)
 	}
-	return finishSnapshot(b)
+	return finishSnapshot(all, s.clockStepMs())
+}
+
+// EncodeOpen is Encode for only the producers with an open transaction.
+func (s *States) EncodeOpen() []byte {
+	var all []wideEntry
+	for id, e := range s.byID {
+		if e.txnFirstOffset >= 0 {
+			all = e.appendWide(all, id)
+		}
+	}
+	return finishSnapshot(all, s.clockStepMs())
 }
 
 // Decode reads a snapshot.
@@ -368,11 +382,12 @@ func Decode(b []byte) (*States, error) {
 	entries := make([]*entry, 0, be32(b[6:]))
 	for at := snapshotHeaderBytes; at < end; at += snapshotEntryBytes {
 		r := b[at:]
-		e := &entry{epoch: be16(r[8:]), lastTimestampMs: be64(r[26:]), coordinatorEpoch: be32(r[34:]), txnFirstOffset: be64(r[38:])}
+		e := &entry{epoch: be16(r[8:]), lastTimestampMs: be64(r[snapshotTimestampAt:]), coordinatorEpoch: be32(r[34:]), txnFirstOffset: be64(r[38:])}
 		if seq := be32(r[10:]); seq >= 0 {
 			e.add(Batch{seq, be32(r[22:]), be64(r[14:]), e.lastTimestampMs})
 		}
 		id := be64(r)
+		e.id = id
 		s.byID[id], entries = e, append(entries, e)
 		if e.txnFirstOffset >= 0 {
 			s.transactions = append(s.transactions, transaction{producerID: id, first: Position{Offset: e.txnFirstOffset, Base: -1}, lastOffset: -1})
@@ -383,6 +398,7 @@ func Decode(b []byte) (*States, error) {
 			return nil, err
 		}
 	}
+	s.rankDecoded(entries)
 	sort.Slice(s.transactions, func(i, j int) bool { return s.transactions[i].first.Offset < s.transactions[j].first.Offset })
 	return s, nil
 }

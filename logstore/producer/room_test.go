@@ -1,16 +1,12 @@
 package producer
 
-import (
-	"testing"
-
-	"kaas/internal/base/limits"
-)
+import "testing"
 
 // full has as many producers as a partition remembers; the one with id i was last heard of at i.
 func full(t testing.TB) *States {
 	t.Helper()
 	s := New()
-	for id := range int64(limits.ProducersPerPartition) {
+	for id := range int64(snapshotProducers) {
 		s.Apply(data(t, id, 0, 0, id%1000 == 7, 1), Marker{}, Position{Offset: id}, id)
 	}
 	return s
@@ -19,17 +15,18 @@ func full(t testing.TB) *States {
 // TestProducersAreBounded: above the bound those go that were silent for long, never one with an open transaction.
 func TestProducersAreBounded(t *testing.T) {
 	t.Parallel()
-	const most, more = int64(limits.ProducersPerPartition), 10_000
+	const most, more = int64(snapshotProducers), 10_000
+	const open = most/1000 + 1
 	s := full(t)
 	for id := most; id < most+more; id++ {
 		s.Apply(data(t, id, 0, 0, false, 1), Marker{}, Position{Offset: id}, id)
-		if s.Len() != limits.ProducersPerPartition {
+		if int64(s.Len()) != min(id+1, most+open) {
 			t.Fatalf("%d producers", s.Len())
 		}
 	}
 	for id := range most + more {
 		e := s.byID[id]
-		if (id >= most/2 || id%1000 == 7) && e == nil { // that one of the newer half goes has a chance of 2^-64
+		if (id >= more || id%1000 == 7) && e == nil {
 			t.Fatalf("producer %d was forgotten", id)
 		}
 	}
@@ -39,7 +36,7 @@ func TestProducersAreBounded(t *testing.T) {
 func BenchmarkAppendAtTheBound(b *testing.B) {
 	s := full(b)
 	v := data(b, 1<<40, 0, 0, false, 1)
-	at := int64(limits.ProducersPerPartition)
+	at := int64(snapshotProducers)
 	for b.Loop() {
 		at++
 		v[43], v[44], v[45], v[46], v[47], v[48], v[49], v[50] = 0, byte(at>>48), byte(at>>40), byte(at>>32), byte(at>>24), byte(at>>16), byte(at>>8), byte(at)

@@ -21,17 +21,14 @@ const snapshotProducersAtOnce = 256
 // how an entry was before its first change since the newest snapshot. So what an entry was at the moment of a snapshot is
 // what that one has saved of it; else what the next one has; …; else it has not changed since. Encode sees each entry that
 // is in the map all the time at least once (Go's iteration promises it), and those that were taken out are listed.
+//
+// An entry that was born after a snapshot is left out of it. So may one that is evicted meanwhile.
 type Snapshot struct {
-	states  *States              // nil: encoded
-	saved   map[int64]savedEntry // owner: the lock of states
-	gone    []int64              // taken out of the map since; owner: the lock of states
-	encoded []byte               // owner: who encodes
-}
-
-// savedEntry is how an entry was.
-type savedEntry struct {
-	known bool // false: the producer was not known
-	bytes wideEntry
+	states  *States          // nil: encoded
+	number  uint32           // States.snapshotCount, including this one
+	saved   map[int64]*entry // owner: the lock of states
+	gone    map[int64]bool   // saved ones that were taken out of the map; owner: the lock of states
+	encoded []byte           // owner: who encodes
 }
 
 // Encoded is a snapshot that is encoded already.
@@ -42,35 +39,52 @@ func (s *States) Snapshot() *Snapshot {
 	if len(s.byID) <= snapshotProducersAtOnce {
 		return Encoded(s.Encode())
 	}
-	n := &Snapshot{states: s, saved: map[int64]savedEntry{}}
+	s.snapshotCount++
+	n := &Snapshot{states: s, number: s.snapshotCount, saved: map[int64]*entry{}, gone: map[int64]bool{}}
 	s.snapshots = append(s.snapshots, n)
 	return n
 }
 
-// touch is called before an entry changes or goes (e is how it is), or comes (nil).
+// touch is called before an entry changes or goes.
 func (s *States) touch(id int64, e *entry) {
 	if len(s.snapshots) == 0 {
 		return
 	}
 	newest := s.snapshots[len(s.snapshots)-1]
-	if _, is := newest.saved[id]; is {
+	if e.born >= newest.number || newest.saved[id] != nil {
 		return
 	}
-	x := savedEntry{known: e != nil}
-	if e != nil {
-		e.encode(x.bytes[:0], id)
-	}
-	newest.saved[id] = x
+	saved := *e
+	saved.link = link{}
+	newest.saved[id] = &saved
+	s.savedCount++
 }
 
 // forget takes an entry out.
 func (s *States) forget(id int64, e *entry) {
 	s.touch(id, e)
-	if len(s.snapshots) > 0 {
-		newest := s.snapshots[len(s.snapshots)-1]
-		newest.gone = append(newest.gone, id)
+	if n := len(s.snapshots); n > 0 && s.snapshots[n-1].saved[id] != nil {
+		s.snapshots[n-1].gone[id] = true
 	}
+	s.idle.remove(&e.link)
 	delete(s.byID, id)
+}
+
+// dropSaved takes an evicted producer out of the waiting snapshots too, or its eviction would free
+// nothing. It stays if one of them has its open transaction, which a replay from there needs.
+func (s *States) dropSaved(id int64) {
+	for _, n := range s.snapshots {
+		if e := n.saved[id]; e != nil && e.txnFirstOffset >= 0 {
+			return
+		}
+	}
+	for _, n := range s.snapshots {
+		if n.saved[id] != nil {
+			delete(n.saved, id)
+			delete(n.gone, id)
+			s.savedCount--
+		}
+	}
 }
 
 // Encode makes the bytes of the snapshot. lock is the one that guards the states; it is taken again and again for a moment.
@@ -80,15 +94,15 @@ func (n *Snapshot) Encode(lock sync.Locker) []byte {
 	if s == nil {
 		return n.encoded
 	}
-	b := make([]byte, 0, s.lenLocked(lock)*wideEntryBytes)
-	s.inParts(lock, func(id int64, e *entry) { b = s.appendSaved(b, id, e) })
-	b = n.endLocked(lock, b)
-	n.encoded, n.states, n.saved, n.gone = finishSnapshot(b), nil, nil, nil
+	all := make([]wideEntry, 0, s.lenLocked(lock))
+	s.inParts(lock, func(id int64, e *entry) { all = s.appendSaved(all, id, e) })
+	n.encoded = finishSnapshot(n.endLocked(lock, all))
+	n.states, n.saved, n.gone = nil, nil, nil
 	return n.encoded
 }
 
 // endLocked adds what was forgotten since the snapshot was taken, which ends with this.
-func (n *Snapshot) endLocked(lock sync.Locker, b []byte) []byte {
+func (n *Snapshot) endLocked(lock sync.Locker, all []wideEntry) (_ []wideEntry, clockStepMs int64) {
 	s := n.states
 	lock.Lock()
 	defer lock.Unlock()
@@ -96,28 +110,28 @@ func (n *Snapshot) endLocked(lock sync.Locker, b []byte) []byte {
 		panic("producer: snapshots are encoded in the order in which they were taken")
 	}
 	for _, later := range s.snapshots {
-		for _, id := range later.gone {
-			b = s.appendSaved(b, id, s.byID[id])
+		for id := range later.gone {
+			all = s.appendSaved(all, id, nil)
 		}
 	}
 	s.snapshots = slices.Delete(s.snapshots, 0, 1)
-	return b
+	s.savedCount -= len(n.saved)
+	s.account()
+	return all, s.clockStepMs()
 }
 
 // appendSaved appends the entry as the oldest snapshot has it. The lock of the states is held.
-func (s *States) appendSaved(b []byte, id int64, e *entry) []byte {
+func (s *States) appendSaved(all []wideEntry, id int64, e *entry) []wideEntry {
 	for _, later := range s.snapshots {
-		if x, is := later.saved[id]; is {
-			if x.known {
-				b = append(b, x.bytes[:]...)
-			}
-			return b
+		if saved := later.saved[id]; saved != nil {
+			e = saved
+			break
 		}
 	}
-	if e != nil {
-		b = e.encode(b, id)
+	if e == nil || e.born >= s.snapshots[0].number {
+		return all
 	}
-	return b
+	return e.appendWide(all, id)
 }
 
 func (s *States) lenLocked(lock sync.Locker) int {
@@ -130,6 +144,8 @@ func (s *States) lenLocked(lock sync.Locker) int {
 func (s *States) inParts(lock sync.Locker, f func(id int64, e *entry)) {
 	lock.Lock()
 	defer lock.Unlock()
+	s.iterations++
+	defer func() { s.iterations-- }()
 	n := 0
 	for id, e := range s.byID {
 		f(id, e)
@@ -150,6 +166,12 @@ const (
 
 // windowsMagic begins what follows Kafka's part of a snapshot: the older batches. Kafka reads up to it and sums up all.
 const windowsMagic = "kaaswin1"
+
+func (e *entry) appendWide(all []wideEntry, id int64) []wideEntry {
+	all = append(all, wideEntry{})
+	e.encode(all[len(all)-1][:0], id)
+	return all
+}
 
 // encode appends the entry's wideEntry.
 func (e *entry) encode(b []byte, id int64) []byte {
@@ -177,20 +199,21 @@ func (e *entry) encode(b []byte, id int64) []byte {
 }
 
 // finishSnapshot makes the file of wide entries: sorted by producer id, each once, and behind them the windows, if there are any.
-func finishSnapshot(wide []byte) []byte {
-	all := make([]wideEntry, 0, len(wide)/wideEntryBytes)
-	windows := false
-	for at := 0; at < len(wide); at += wideEntryBytes {
-		all = append(all, wideEntry(wide[at:]))
-		windows = windows || wide[at+snapshotEntryBytes] > 0
+// Adding clockStepMs makes their times wall times.
+func finishSnapshot(all []wideEntry, clockStepMs int64) []byte {
+	olderBytes := 0
+	for i := range all {
+		olderBytes += int(all[i][snapshotEntryBytes]) * olderBatchBytes
+		timestamp := all[i][snapshotTimestampAt:]
+		binary.BigEndian.PutUint64(timestamp, uint64(be64(timestamp)+clockStepMs))
 	}
 	slices.SortFunc(all, func(x, y wideEntry) int { return bytes.Compare(x[:8], y[:8]) }) // ids are not negative
 	all = slices.CompactFunc(all, func(x, y wideEntry) bool { return [8]byte(x[:8]) == [8]byte(y[:8]) })
-	b := make([]byte, snapshotHeaderBytes, snapshotHeaderBytes+len(wide)+len(windowsMagic))
+	b := make([]byte, snapshotHeaderBytes, snapshotHeaderBytes+len(all)*(snapshotEntryBytes+1)+len(windowsMagic)+olderBytes)
 	for i := range all {
 		b = append(b, all[i][:snapshotEntryBytes]...)
 	}
-	if windows {
+	if olderBytes > 0 {
 		b = append(b, windowsMagic...)
 		for i := range all {
 			older := int(all[i][snapshotEntryBytes])

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 )
 
 // ErrUnverified: the batch would begin a transaction that the coordinator was not asked about (KIP-890). Begin a
@@ -16,6 +15,7 @@ var ErrUnverified = errors.New("the transaction is not verified")
 // (VerificationStateEntry). It ends with the first batch, or with a marker: what the coordinator said before it is out of
 // date then.
 type verification struct {
+	link
 	guard uint64
 	epoch int16
 	// lowestSequence that asked: of several first batches only the first may begin, since a producer that the partition
@@ -34,21 +34,33 @@ func (s *States) BeginVerification(producerID int64, epoch int16, sequence int32
 	if s.Open(producerID, epoch) {
 		return 0
 	}
+	if s.verifying == nil {
+		s.verifying = map[int64]*verification{}
+	}
+	v := s.verifying[producerID]
+	switch {
+	case v == nil:
+		s.lastGuard++
+		v = &verification{guard: s.lastGuard, epoch: epoch, lowestSequence: sequence, raisesEpoch: raisesEpoch, atMs: nowMs}
+		v.id = producerID
+		s.verifying[producerID] = v
+	case epoch == v.epoch:
+		v.lowestSequence = min(v.lowestSequence, sequence)
+	case epoch > v.epoch:
+		v.epoch, v.lowestSequence = epoch, sequence
+	}
+	// The entry must outlive the verification: its epoch fences an older one with the same guard.
+	s.idle.use(&v.link, nowMs)
+	s.Seen(producerID, nowMs)
+	s.makeRoom()
+	return v.guard
+}
+
+func (s *States) endVerification(producerID int64) {
 	if v := s.verifying[producerID]; v != nil {
-		switch {
-		case epoch == v.epoch:
-			v.lowestSequence = min(v.lowestSequence, sequence)
-		case epoch > v.epoch:
-			v.epoch, v.lowestSequence = epoch, sequence
-		}
-		return v.guard
+		s.idle.remove(&v.link)
+		delete(s.verifying, producerID)
 	}
-	if s.verifying == nil || len(s.verifying) >= limits.ProducersPerPartition {
-		s.verifying = map[int64]*verification{} // those that are forgotten here are refused, and begin again
-	}
-	s.lastGuard++
-	s.verifying[producerID] = &verification{guard: s.lastGuard, epoch: epoch, lowestSequence: sequence, raisesEpoch: raisesEpoch, atMs: nowMs}
-	return s.lastGuard
 }
 
 // CheckVerified decides over a transactional batch before Check looks at it: the coordinator is asked first, also about
@@ -71,6 +83,9 @@ func (s *States) CheckGuard(v batch.View, guard uint64) error {
 	}
 	known := s.verifying[v.ProducerID()]
 	if known == nil || known.guard != guard {
+		if guard != 0 && guard <= s.evictedGuard {
+			return fmt.Errorf("%w: the verification of producer %d was dropped; try again", ErrNoMemory, v.ProducerID())
+		}
 		return fmt.Errorf("%w: the transaction of producer %d ended while its first batch here was being verified", ErrInvalidTxnState, v.ProducerID())
 	}
 	if known.raisesEpoch && v.BaseSequence() != 0 && s.byID[v.ProducerID()] == nil { // of one that is known Check has decided
@@ -129,8 +144,9 @@ type Producer struct {
 // Producers lists those that are known, in no order.
 func (s *States) Producers() []Producer {
 	all := make([]Producer, 0, len(s.byID))
+	stepMs := s.clockStepMs()
 	for id, e := range s.byID {
-		p := Producer{ID: id, Epoch: e.epoch, LastSequence: -1, LastTimestampMs: e.lastTimestampMs, CoordinatorEpoch: e.coordinatorEpoch, TxnFirstOffset: e.txnFirstOffset}
+		p := Producer{ID: id, Epoch: e.epoch, LastSequence: -1, LastTimestampMs: e.lastTimestampMs + stepMs, CoordinatorEpoch: e.coordinatorEpoch, TxnFirstOffset: e.txnFirstOffset}
 		if e.count > 0 {
 			last := &e.batches[e.count-1]
 			p.LastSequence = last.lastSequence

@@ -35,6 +35,7 @@ func TestSnapshotsKeepWindows(t *testing.T) {
 		if !maps.EqualFunc(s.byID, got.byID, func(x, y *entry) bool {
 			clear(x.batches[x.count:])
 			clear(y.batches[y.count:])
+			y.link = x.link // it is not stored
 			return *x == *y
 		}) {
 			t.Errorf("seed %d: the states differ", seed)

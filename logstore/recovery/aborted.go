@@ -22,7 +22,7 @@ func AbortedBefore(fsys vfs.FS, dir string, base, sizeBytes, end int64) ([]index
 	return aborted, err
 }
 
-// statesAt is AbortedBefore that also returns the producer state that it has reached.
+// statesAt is AbortedBefore that also returns the state of the transactions that are open there.
 func statesAt(fsys vfs.FS, dir string, base, sizeBytes, end int64) (*producer.States, []index.AbortedTxn, error) {
 	plan, err := partdir.Read(fsys, dir, partdir.Known{})
 	if err != nil {
@@ -50,6 +50,7 @@ func statesAt(fsys vfs.FS, dir string, base, sizeBytes, end int64) (*producer.St
 			states = producer.New()
 		}
 	}
+	states.LimitIdle(1)
 	var aborted []index.AbortedTxn
 	for _, g := range logs {
 		switch {

@@ -62,10 +62,18 @@ type Task struct {
 	// ends the recovery. It may be nil.
 	Lost func(topicID [16]byte, from, to int64) error
 
+	// MaxProducers is how many producers without an open transaction are kept; 0: all that a
+	// snapshot can hold.
+	MaxProducers int
+	// AwaitMemory is called at most once, before many producers are loaded. It may be nil.
+	AwaitMemory func()
+
 	// ScannedBytes and CutBytes are counted also when Run fails.
 	ScannedBytes, CutBytes int64
 	// Gaps counts the ranges of offsets that are lost, SetAsideBytes what went into *.damaged files.
 	Gaps, SetAsideBytes int64
+	// SnapshotBytes counts the complete snapshots in Log.Seals.
+	SnapshotBytes int
 	// Unnoted are lost offsets that a full disk has kept out of kaas-lost.
 	Unnoted checkpoint.LostRange
 
@@ -79,6 +87,8 @@ type Task struct {
 	opened    []*Segment // those whose file is open, and some that were closed since; by age
 	remove    []string   // files that describe what is gone
 	used      int64      // offset of the snapshot that the replay began with; -1: none
+
+	hasMemory bool // AwaitMemory has returned
 }
 
 // StopMark is what a clean stop wrote down of a partition (kaas-log-end-checkpoint).

@@ -49,7 +49,7 @@ func (t *Task) continueRemote() error {
 	}
 	states, _, err := t.plan.RemoteState()
 	if states != nil {
-		t.log.Producers = states
+		t.useProducers(states)
 	}
 	return err
 }

@@ -27,7 +27,8 @@ func (t *Task) replay() error {
 		return nil
 	}
 	states, from := t.readSnapshot(l.EndOffset)
-	l.Producers, t.used = states, from
+	t.useProducers(states)
+	t.used = from
 	if err := t.continueRemote(); err != nil {
 		return err
 	}
@@ -53,6 +54,7 @@ func (t *Task) replay() error {
 	if t.epochLost {
 		l.Epochs.TruncateStart(l.LogStart)
 	}
+	l.Producers.RankReplayed(t.NowMs, l.Active().CreatedMs)
 	return t.locateTransactions()
 }
 
@@ -70,7 +72,7 @@ func (t *Task) readSnapshot(offset int64) (*producer.States, int64) {
 			t.remove = append(t.remove, name)
 			continue
 		}
-		s, err := decodeSnapshot(t.FS, t.Dir, at)
+		s, err := t.loadSnapshot(at)
 		if err == nil {
 			return s, at
 		}
@@ -102,11 +104,11 @@ func (t *Task) snapshotAt(g *Segment, offset int64) {
 	l.Producers.SnapshotOffset = offset
 	for i := range l.Seals {
 		if l.Seals[i].Segment == g {
-			l.Seals[i].Snapshot, l.Seals[i].SnapshotOffset = l.Producers.Encode(), offset
+			l.Seals[i].Snapshot, l.Seals[i].SnapshotOffset = t.sealSnapshot(offset), offset
 			return
 		}
 	}
-	l.Seals = append(l.Seals, Seal{g, l.Producers.Encode(), offset})
+	l.Seals = append(l.Seals, Seal{g, t.sealSnapshot(offset), offset})
 }
 
 // needEpochs says that leader epochs have to be read from a log that has records.
@@ -164,6 +166,9 @@ func (t *Task) replaySegment(g *Segment, from int64) error {
 
 // replayBatch applies one batch of a producer. v is only its header.
 func (t *Task) replayBatch(g *Segment, f vfs.File, v batch.View, at int64, aborted []index.AbortedTxn) ([]index.AbortedTxn, error) {
+	if t.log.Producers.Len() > manyProducers {
+		t.awaitMemory()
+	}
 	// The clock of the append is not in the log, and timestamps are the producer's: counting from now expires nobody early.
 	return applyBatch(t.log.Producers, f, v, producer.Position{Offset: v.BaseOffset(), Base: g.BaseOffset, At: at}, t.NowMs, aborted)
 }
@@ -181,12 +186,21 @@ func applyBatch(states *producer.States, f vfs.File, v batch.View, at producer.P
 		if m, err = producer.ParseMarker(b); err != nil {
 			return nil, fmt.Errorf("at %d: %w", at.At, err)
 		}
-		if a, ok := states.AbortedBy(v, m); ok && !slices.Contains(aborted, a) {
+		if a, ok := states.AbortedBy(v, m); ok && !hasAborted(aborted, a) {
 			aborted = append(aborted, a)
 		}
 	}
 	states.Apply(v, m, at, nowMs)
+	if v.IsControl() {
+		states.Committed(v.LastOffset() + 1) // or every transaction of the log would stay in memory
+	}
 	return aborted, nil
+}
+
+// hasAborted looks for a in a list that is in the order of the markers.
+func hasAborted(aborted []index.AbortedTxn, a index.AbortedTxn) bool {
+	n := len(aborted)
+	return n > 0 && aborted[n-1].LastOffset >= a.LastOffset && slices.Contains(aborted, a)
 }
 
 // keptAborted is the part of the transaction index that the replay does not make anew; before is what the file has now. Of a

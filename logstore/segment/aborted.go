@@ -3,6 +3,7 @@ package segment
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
@@ -20,12 +21,12 @@ func (g *Segment) NoneAborted() bool {
 // AbortedTxns returns the aborted transactions whose markers stand in the segment. The caller holds a reference.
 func (g *Segment) AbortedTxns() ([]index.AbortedTxn, error) {
 	if a := g.aborted.Load(); a != nil {
-		return *a, nil
+		return slices.Clip(*a), nil
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if a := g.aborted.Load(); a != nil {
-		return *a, nil
+		return slices.Clip(*a), nil
 	}
 	name := g.name(layout.TxnIndexSuffix)
 	files := index.ReadAborted(g.env.fs, name, g.name(layout.TxnCopySuffix), g.BaseOffset)
@@ -47,7 +48,7 @@ func (g *Segment) AbortedTxns() ([]index.AbortedTxn, error) {
 		}
 	}
 	g.aborted.Store(&a)
-	return a, nil
+	return slices.Clip(a), nil
 }
 
 // WriteAbortedCopy writes what the transaction index holds once more, with a checksum, durably: how a start, or a reader, knows
@@ -63,12 +64,11 @@ func (g *Segment) WriteAbortedCopy() error {
 // AppendAborted writes entries to the file and publishes them. Caller: Partition.mu. On error nothing has changed, except
 // that the file may be longer; the next write goes to the same place.
 func (g *Segment) AppendAborted(newest []index.AbortedTxn) error {
-	old, err := g.AbortedTxns()
-	if err != nil {
+	if _, err := g.AbortedTxns(); err != nil {
 		return err
 	}
-	// A new array each time: readers may hold the old one.
-	grown := append(old[:len(old):len(old)], newest...)
+	// Readers may hold the array, but never look beyond the length that they were given.
+	grown := append(*g.aborted.Load(), newest...)
 	if err := g.WriteAborted(grown, g.TxnMissing+len(newest)); err != nil {
 		return err
 	}

@@ -15,11 +15,6 @@ const (
 	// vm.max_map_count is 65,530 for the whole process, and the Go heap, thread stacks and libraries
 	// need a few thousand.
 	FileMaps = 48_000
-	// ProducersPerPartition is the maximum number of idempotent producers that a partition tracks.
-	// Above it, long-idle producers without an open transaction are evicted.
-	//
-	// Each takes about 250 bytes.
-	ProducersPerPartition = 100_000
 	// DecompressedBatchBytes is the largest size of one batch after decompression.
 	DecompressedBatchBytes = 256 << 20
 	// AllocateBytes is how much space a segment that grows fast gets behind its end at most, and AllocateLeastBytes at least;

@@ -48,6 +48,7 @@ var table = []struct {
 	{logstore.ErrOffsetOutOfRange, kerr.OffsetOutOfRange, Data | Admin},
 	{logstore.ErrLogDirNotFound, kerr.LogDirNotFound, Admin},
 	{logstore.ErrUnknownPartition, kerr.UnknownTopicOrPartition, Admin},
+	{logstore.ErrNoProducerMemory, kerr.NotEnoughReplicas, Data},
 	// Producers retry this code, so they wait for the promotion within their delivery timeout.
 	{logstore.ErrMirrored, kerr.NotEnoughReplicas, Data},
 	{logstore.ErrMirrored, kerr.PolicyViolation, Admin | Markers},

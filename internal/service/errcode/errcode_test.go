@@ -39,6 +39,7 @@ func TestWireCodes(t *testing.T) {
 		{logstore.ErrOffsetOutOfRange, 1, 1, -1},
 		{logstore.ErrLogDirNotFound, -1, 57, -1},
 		{logstore.ErrUnknownPartition, -1, 3, -1},
+		{logstore.ErrNoProducerMemory, 19, -1, -1},
 		{logstore.ErrMirrored, 19, 44, 44},
 		{logstore.ErrFenced, 6, 6, 6},
 		{logstore.ErrStalled, 6, 6, 6},

@@ -13,7 +13,7 @@ var limitSections = []struct{ title, names string }{
 	{"Records and compression", `DecompressedBatchBytes DecompressLargeBytes SnappyBlockRatio DecompressBufferBytes
 		RecodedWaitingBytes RecordErrors`},
 	{"Topics and partitions", `MaxPartitionsPerBroker PartitionsPerRequest AutoCreateTopicsPerRequest AutoCreateWaitMs
-		AdminMaxWaitMs AdminConfigWaitMs ProducersPerPartition CommitStalledMs`},
+		AdminMaxWaitMs AdminConfigWaitMs CommitStalledMs`},
 	{"Groups and transactions", `GroupPendingMembers GroupMemberProtocols GroupMemberIDPrefixBytes GroupNewMemberJoinMs
 		TxnRecordBytes`},
 	{"Regular expressions of clients", `GroupRegexBytes GroupRegexSize RegexDepth RegexUnicodeClasses RegexFoldedRunes

@@ -17,18 +17,10 @@ import (
 // copyTail rewrites what follows the linked part into segments of our own, and syncs them. A sync of
 // the linked file would not do: on NFS it commits nothing that another client has written.
 func (st *staging) copyTail(tail []piece) error {
-	var runs []journal.Run
-	for _, j := range st.plan.Journals {
-		more, err := j.Runs(st.handover.Point)
-		if err != nil {
-			return err
-		}
-		runs = append(runs, more...)
-	}
 	end := st.handover.Point
 	for i, p := range tail {
 		c := &tailCopy{staging: st, piece: p, end: p.base, temporary: filepath.Join(st.path, layout.SpareName+layout.TemporarySuffix)}
-		err := st.withLog(p.source, func(sc *logfile.Scanner) error { return c.copy(sc, runs) })
+		err := st.withLog(p.source, c.copy)
 		if err = errors.Join(err, c.finish()); err != nil {
 			return err
 		}
@@ -89,7 +81,7 @@ func (c *tailCopy) finish() error {
 //
 // What follows the valid batches is for recovery to judge: it drops a torn batch, and sets aside batches
 // behind damage. If the owner was only in the middle of an append, the batch is valid on a second look.
-func (c *tailCopy) copy(sc *logfile.Scanner, runs []journal.Run) error {
+func (c *tailCopy) copy(sc *logfile.Scanner) error {
 	for at, first := c.position, true; ; first = false {
 		valid, err := c.copyBatches(sc.File, at, sc.Size)
 		if err != nil {
@@ -109,17 +101,23 @@ func (c *tailCopy) copy(sc *logfile.Scanner, runs []journal.Run) error {
 			break
 		}
 	}
-	for _, r := range runs {
-		skip := max(c.position-r.Position, 0)
-		if r.BaseOffset != c.source.Base || skip >= int64(len(r.Bytes)) {
-			continue
-		}
-		if _, err := c.WriteAt(r.Bytes[skip:], r.Position+skip); err != nil {
+	for _, j := range c.plan.Journals {
+		err := j.EachRun(c.source.Base, c.handover.Point, limits.RecoveryChunkBytes, c.copyRun)
+		if err != nil {
 			return err
 		}
-		c.end = max(c.end, r.EndOffset)
 	}
 	return nil
+}
+
+func (c *tailCopy) copyRun(r journal.Run) error {
+	skip := max(c.position-r.Position, 0)
+	if skip >= int64(len(r.Bytes)) {
+		return nil
+	}
+	c.end = max(c.end, r.EndOffset)
+	_, err := c.WriteAt(r.Bytes[skip:], r.Position+skip)
+	return err
 }
 
 // copyBatches copies the valid batches from a position on and returns where they end.

@@ -1,0 +1,132 @@
+package logstore
+
+import (
+	"time"
+
+	"kaas/internal/base/budget"
+	"kaas/logstore/internal/commit"
+	"kaas/logstore/producer"
+	"kaas/logstore/recovery"
+)
+
+// What the store needs outside its two shares is sized by the memory limit.
+const (
+	// journalMemoryRatio is the limit divided by the journal halves of all log directories, one of
+	// each. A replay has an index of both halves in memory, and a takeover their bytes.
+	journalMemoryRatio    = 16
+	leastJournalHalfBytes = 1 << 20
+	// memoryPerRecoveryBytes of the limit allow one more concurrent recovery or takeover in a log
+	// directory. Each has about 2 MiB of buffers.
+	memoryPerRecoveryBytes = 32 << 20
+	// memoryPerIndexEntryBytes of the limit allow one entry in the indexes of active segments, which
+	// takes about 30 bytes.
+	memoryPerIndexEntryBytes = 2048
+	// recoveredSnapshotBytes is how much of a partition's snapshots may wait for the janitor to start.
+	recoveredSnapshotBytes = 8 << 10
+	// trimTries is how often a recovery waits for a busy partition to give up producers, a
+	// millisecond each. Appends do the rest.
+	trimTries = 100
+)
+
+func (s *Store) initMemory() {
+	if s.options.Memory != nil {
+		s.memory = *s.options.Memory
+	}
+	if s.memory.LimitBytes == 0 {
+		s.memory.LimitBytes = budget.Unlimited
+	}
+	s.producerPool = producer.NewPool(s.memory.Producers, s.clockStepMs)
+}
+
+func (s *Store) journalHalfBytes() int64 {
+	fitting := s.memory.LimitBytes / journalMemoryRatio / int64(len(s.options.Dirs))
+	return min(max(fitting/leastJournalHalfBytes, 1)*leastJournalHalfBytes, commit.DefaultHalfBytes)
+}
+
+// recoveryGate bounds the memory of the recoveries in one log directory. Each directory has its
+// own, because a recovery on a frozen volume never leaves.
+type recoveryGate struct {
+	running chan struct{}
+	// large is held by the one recovery with many producers, which are not yet in the pool.
+	large chan struct{}
+}
+
+func (s *Store) newRecoveryGate() recoveryGate {
+	return recoveryGate{
+		running: make(chan struct{}, max(s.memory.LimitBytes/memoryPerRecoveryBytes, 2)),
+		large:   make(chan struct{}, 1),
+	}
+}
+
+// admitRecovery waits until t may run. Call done without the partition's lock.
+func (p *Partition) admitRecovery(t *recovery.Task) (done func()) {
+	gate := p.logDir().recoveries
+	gate.running <- struct{}{}
+	large := false
+	t.MaxProducers = p.store.producerPool.Capacity()
+	t.AwaitMemory = func() {
+		gate.large <- struct{}{}
+		large = true
+	}
+	return func() {
+		p.store.trimProducers()
+		if large {
+			<-gate.large
+		}
+		<-gate.running
+	}
+}
+
+func (s *Store) trimProducers() {
+	for try := 0; try < trimTries && !s.producerPool.Trim(); try++ {
+		<-time.After(time.Millisecond)
+	}
+}
+
+// setProducers replaces the partition's producers, in the pool too.
+//
+// +checklocks:p.mu
+func (p *Partition) setProducers(states *producer.States) {
+	if states == p.producers {
+		return
+	}
+	p.producers.Leave()
+	p.producers = states
+	states.Join(p.store.producerPool, &p.mu, p.store.upMs())
+}
+
+// writeRecoveredSnapshots writes large snapshots that a start has made. Those of all partitions
+// together can exceed the memory.
+func (p *Partition) writeRecoveredSnapshots(t *recovery.Task) {
+	if t.SnapshotBytes <= recoveredSnapshotBytes {
+		return
+	}
+	if err := p.writeOut(); err != nil {
+		p.store.logger.Warn("producer snapshot not written; retrying later",
+			"topic", p.topic, "partition", p.id, "error", err)
+	}
+}
+
+// indexIntervalBytes is index.interval.bytes, or more if the indexes of logBytes would not fit the
+// memory otherwise. A lookup in a sparser index reads more batch headers.
+func (s *Store) indexIntervalBytes(c *Config, logBytes int64) int64 {
+	entries := max(s.memory.LimitBytes/memoryPerIndexEntryBytes, 1)
+	return max(int64(c.IndexIntervalBytes), logBytes/entries)
+}
+
+// indexEntryDue decides on an index entry at a position of the active segment.
+//
+// +checklocks:p.mu
+func (p *Partition) indexEntryDue(c *Config, position, sinceBytes int64) bool {
+	const countedEveryBytes = 64 << 10 // keeps most appends from writing the shared counter
+	if position-p.activeBytes >= countedEveryBytes {
+		p.countActive(position)
+	}
+	return sinceBytes > p.store.indexIntervalBytes(c, p.store.activeBytes.Load())
+}
+
+// +checklocks:p.mu
+func (p *Partition) countActive(sizeBytes int64) {
+	p.store.activeBytes.Add(sizeBytes - p.activeBytes)
+	p.activeBytes = sizeBytes
+}
