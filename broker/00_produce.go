@@ -155,7 +155,7 @@ type producePartition struct {
 	stamped bool   // batch, by an append that it could not be taken by yet, or when it was encoded anew
 	// validated: the records of batch were checked, and its append need not decompress them.
 	validated bool
-	// recoded is the room of batch, when that was encoded anew; grownBytes is how much larger it became.
+	// recoded is the room of batch, when that was encoded anew; grownBytes is its size if it waits for a coordinator.
 	recoded    *bufpool.Buf
 	grownBytes int
 	// refused is why batch could not be validated or encoded anew.
@@ -366,7 +366,7 @@ func (o *produceOperation) refusal(view *codec.ProduceView) *kerr.Error {
 	}
 	if hasTransactionalRecords(view) {
 		o.transactionalID = transactionalID(o.request, view.TransactionalID)
-		o.verify = o.version >= produceAddsPartitions || o.broker.Config.CurrentTransactionPartitionVerification()
+		o.verify = o.version >= produceAddsPartitions || o.broker.verifiesTransactions()
 		if view.TransactionalID == nil || !o.broker.allowed(o.request, auth.OperationWrite, auth.ResourceTransactionalID, o.transactionalID) {
 			return kerr.TransactionalIDAuthorizationFailed
 		}
@@ -515,6 +515,10 @@ func (p *producePartition) appendFailed(b *Broker, err error) {
 	}
 	if errors.Is(err, logstore.ErrMirrored) {
 		p.message = err.Error()
+	}
+	if errors.Is(err, logstore.ErrNoProducerMemory) {
+		p.message = err.Error()
+		b.data.faults.Warn(b.Logger, "a transaction was refused", "error", err)
 	}
 	if errors.Is(err, logstore.ErrWrongCRC) {
 		end := p.state.log.LogEndOffset()

@@ -23,6 +23,9 @@ const (
 	// validateTurnBytes is how much a worker decompresses for one request before the requests of
 	// other connections get their turn. It finishes the batch that it has begun.
 	validateTurnBytes = 16 << 20
+	// recodedWaitingPart of the share of requests may be recoded batches that wait for a
+	// transaction coordinator. Above it, Produce gets REQUEST_TIMED_OUT, which clients retry.
+	recodedWaitingPart = 4
 )
 
 // A compressed batch is decompressed to validate it, and one in another codec than its topic's compression.type is encoded again. Both
@@ -156,7 +159,7 @@ func (o *produceOperation) decode(p *producePartition) (appendNow bool) {
 		return false
 	}
 	grown, waits := &o.broker.data.recoding.grownBytes, o.transactionalID != ""
-	if waits && grown.Load() > limits.RecodedWaitingBytes {
+	if waits && grown.Load() > o.broker.memory.Requests.LimitBytes()/recodedWaitingPart {
 		p.refused = &logstore.RejectedError{Cause: kerr.RequestTimedOut, Message: "too many recoded batches wait for their transaction coordinator; try again"}
 		return false
 	}
@@ -169,8 +172,9 @@ func (o *produceOperation) decode(p *producePartition) (appendNow bool) {
 		return false
 	}
 	if waits {
-		p.grownBytes = max(len(one)-len(p.batch), 0)
+		p.grownBytes = cap(one)
 		grown.Add(int64(p.grownBytes))
+		o.broker.memory.Requests.Take(int64(p.grownBytes))
 	}
 	p.batch, p.recoded, p.stamped, p.validated = one, room, true, true
 	return !waits
@@ -181,6 +185,7 @@ func (o *produceOperation) doneWithBatch(p *producePartition) {
 	if p.recoded != nil {
 		p.recoded.Release()
 		o.broker.data.recoding.grownBytes.Add(-int64(p.grownBytes))
+		o.broker.memory.Requests.Release(int64(p.grownBytes))
 		p.recoded, p.grownBytes = nil, 0
 	}
 	p.batch, p.refused = nil, nil

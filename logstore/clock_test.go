@@ -60,7 +60,7 @@ func TestClockJumps(t *testing.T) {
 				add()
 			}
 			j.clockMs.Add(jumpMs)
-			h.s.applyRetention() // forgets the producer when the clock went forward, as Kafka does
+			h.s.applyRetention()
 			for range 6 {
 				add()
 			}

@@ -21,6 +21,9 @@ const (
 	// memoryPerIndexEntryBytes of the limit allow one entry in the indexes of active segments, which
 	// takes about 30 bytes.
 	memoryPerIndexEntryBytes = 2048
+	// sealedIndexMemoryRatio is the limit divided by the sealed indexes that are read into the heap
+	// between two sweeps.
+	sealedIndexMemoryRatio = 64
 	// recoveredSnapshotBytes is how much of a partition's snapshots may wait for the janitor to start.
 	recoveredSnapshotBytes = 8 << 10
 	// trimTries is how often a recovery waits for a busy partition to give up producers, a
@@ -35,6 +38,7 @@ func (s *Store) initMemory() {
 	if s.memory.LimitBytes == 0 {
 		s.memory.LimitBytes = budget.Unlimited
 	}
+	s.segments.LimitHeapIndexes(s.memory.LimitBytes / sealedIndexMemoryRatio)
 	s.producerPool = producer.NewPool(s.memory.Producers, s.clockStepMs)
 }
 

@@ -42,8 +42,8 @@ type Budget struct {
 // chunkBytes is how much is taken from the gzip and zstd decoders at a time.
 const chunkBytes = 64 << 10
 
-// largeTurn is held by the one reader that has more than limits.DecompressBufferBytes in memory.
-var largeTurn = make(chan struct{}, 1)
+// blockBuffers has those above smallBytes.
+var blockBuffers sizedPool[[]byte]
 
 // reader decompresses the records of one batch chunk by chunk. It accepts the frames that Kafka's
 // Java consumer can read.
@@ -53,8 +53,11 @@ type reader struct {
 	bounds  Bounds
 	made    int
 	started bool // the header of the stream was read
-	large   bool // holds largeTurn
 	buf     []byte
+
+	reserved     reservation
+	allowedBytes int     // of a window or block; 0: nothing is reserved
+	block        *[]byte // in place of buf, above smallBytes
 
 	gzip        *gzip.Reader
 	gzipIn      bytes.Reader
@@ -67,7 +70,7 @@ type reader struct {
 var readers = sync.Pool{New: func() any { return new(reader) }}
 
 // openReader starts to read src. Close the reader before the goroutine opens another one: both may
-// need largeTurn.
+// wait for the same memory.
 func openReader(src []byte, codec Compression, b Bounds) *reader {
 	r := readers.Get().(*reader)
 	if b.MaxBytes == 0 {
@@ -78,14 +81,8 @@ func openReader(src []byte, codec Compression, b Bounds) *reader {
 }
 
 func (r *reader) close() {
-	r.closeZstd()
-	if cap(r.buf) > limits.DecompressBufferBytes {
-		r.buf = nil
-	}
-	if r.large {
-		r.large = false
-		<-largeTurn
-	}
+	r.unreserve()
+	r.zstd = zstdFrame{}
 	r.src, r.bounds = nil, Bounds{}
 	r.gzipIn.Reset(nil)
 	readers.Put(r)
@@ -133,31 +130,68 @@ func (r *reader) admit(n int) error {
 
 func (r *reader) noWait() bool { return r.bounds.Budget != nil && r.bounds.Budget.NoWait }
 
-// reserve waits until the reader may hold n bytes.
-func (r *reader) reserve(n int) error {
-	if n <= limits.DecompressBufferBytes || r.large {
+// reserve waits until the reader may hold a window or block of n bytes. It may drop the decoder
+// and the last chunk.
+func (r *reader) reserve(n int) (err error) {
+	if n <= max(smallBytes, r.allowedBytes) {
 		return nil
 	}
-	if r.noWait() {
-		return ErrOverBudget
-	}
-	if b := r.bounds.Budget; b != nil {
+	if b := r.bounds.Budget; b != nil && n > pooledBytes {
+		if b.NoWait {
+			return ErrOverBudget
+		}
 		b.LeftBytes -= n // allocating it takes time, too
 	}
-	largeTurn <- struct{}{}
-	r.large = true
-	return nil
+	r.unreserve()
+	if n <= limits.DecompressLargeBytes {
+		n = powerOfTwo(n)
+	}
+	bytes := n
+	if r.codec == Zstd {
+		bytes += zstdDecoderBytes
+	}
+	m := memory()
+	if r.reserved, err = m.reserve(m.reading, bytes, r.noWait()); err == nil {
+		r.allowedBytes = n
+	}
+	return err
 }
 
-// buffer returns n bytes for the next chunk. It never returns nil: the bounds check of the LZ4
+func (r *reader) unreserve() {
+	r.closeZstd()
+	if r.allowedBytes == 0 {
+		return
+	}
+	if r.block != nil {
+		blockBuffers.put(r.allowedBytes, r.block)
+	}
+	r.block, r.allowedBytes = nil, 0
+	r.reserved.release()
+}
+
+// largest lowers a bound on windows or blocks to the broker's memory. That is only for a producer's
+// batch, which has a Budget: a stored one stays readable under a lower limit.
+func (r *reader) largest(bytes int) int {
+	if r.bounds.Budget == nil {
+		return bytes
+	}
+	return min(bytes, powerOfTwo(memory().largestBytes+1)/2)
+}
+
+// buffer returns n reserved bytes for the next chunk. It never returns nil: the bounds check of the LZ4
 // library's assembly code wraps around at address 0, and it then writes there.
 func (r *reader) buffer(n int) []byte {
-	if r.buf == nil || cap(r.buf) < n {
-		size := n
-		if n <= limits.DecompressBufferBytes {
-			size = powerOfTwo(max(n, chunkBytes))
+	if n > smallBytes {
+		if r.block == nil {
+			r.block = blockBuffers.get(r.allowedBytes)
 		}
-		r.buf = make([]byte, size)
+		if r.block == nil || len(*r.block) < n {
+			r.block = new(make([]byte, r.allowedBytes))
+		}
+		return (*r.block)[:n]
+	}
+	if r.buf == nil || cap(r.buf) < n {
+		r.buf = make([]byte, powerOfTwo(max(n, chunkBytes)))
 	}
 	return r.buf[:n]
 }

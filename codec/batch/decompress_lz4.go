@@ -98,6 +98,9 @@ func (r *reader) nextLZ4() ([]byte, error) {
 	if r.noWait() {
 		allowed = min(needed, max(r.bounds.Budget.LeftBytes, 0))
 	}
+	if err := r.reserve(allowed); err != nil {
+		return nil, err
+	}
 	buf := r.buffer(allowed)
 	n, err := lz4.UncompressBlock(block, buf)
 	switch {

@@ -61,7 +61,7 @@ func (r *reader) snappyBlock(block []byte) ([]byte, error) {
 	if n > 64+22*len(block) {
 		return nil, fmt.Errorf("%w: snappy block of %d bytes claims %d", ErrCorrupt, len(block), n)
 	}
-	if most := max(limits.DecompressLargeBytes, limits.SnappyBlockRatio*len(block)); n > most {
+	if most := r.largest(max(limits.DecompressLargeBytes, limits.SnappyBlockRatio*len(block))); n > most {
 		return nil, fmt.Errorf("%w of %d bytes for one snappy block, which has %d", ErrTooLarge, most, n)
 	}
 	if err := r.admit(n); err != nil {

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"io"
 	"math/bits"
-	"sync"
-	"weak"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -23,13 +21,9 @@ const (
 )
 
 var (
-	zstdReaders  sync.Pool // *zstd.Decoder, with a window of at most limits.DecompressBufferBytes
+	zstdReaders  sizedPool[zstd.Decoder] // by their window
 	errZstdShort = fmt.Errorf("%w: the zstd frame ends early", ErrCorrupt)
 )
-
-// largeZstdReader is the last decoder with a large window, until the garbage collector takes it. A pool
-// would keep one for each processor. Owner: the holder of largeTurn.
-var largeZstdReader weak.Pointer[zstd.Decoder]
 
 // zstdFrame is the frame that is being decoded, and the decoder's input: head, then body.
 type zstdFrame struct {
@@ -100,7 +94,7 @@ func (r *reader) openZstdFrame() error {
 	if declared > zstdMaxWindow {
 		return fmt.Errorf("%w: zstd window of %d bytes; consumers accept at most %d", ErrCorrupt, declared, zstdMaxWindow)
 	}
-	needed, allowed := min(int(declared), powerOfTwo(max(contentBytes, zstdMaxBlock))), limits.DecompressLargeBytes
+	needed, allowed := min(int(declared), powerOfTwo(max(contentBytes, zstdMaxBlock))), r.largest(limits.DecompressLargeBytes)
 	if r.noWait() {
 		allowed = min(allowed, powerOfTwo(max(r.bounds.Budget.LeftBytes, 0)+2*zstdMaxBlock))
 	}
@@ -114,11 +108,8 @@ func (r *reader) openZstdFrame() error {
 	if err := r.reserve(f.window); err != nil {
 		return err
 	}
-	if r.zstdDecoder == nil && r.large {
-		r.zstdDecoder = largeZstdReader.Value()
-	}
 	if r.zstdDecoder == nil {
-		r.zstdDecoder, _ = zstdReaders.Get().(*zstd.Decoder)
+		r.zstdDecoder = zstdReaders.get(r.allowedBytes)
 	}
 	if r.zstdDecoder == nil {
 		var err error
@@ -131,14 +122,10 @@ func (r *reader) openZstdFrame() error {
 
 // closeZstd gives the decoder back.
 func (r *reader) closeZstd() {
-	switch {
-	case r.zstdDecoder == nil || r.zstdDecoder.Reset(nil) != nil:
-	case r.large:
-		largeZstdReader = weak.Make(r.zstdDecoder)
-	default:
-		zstdReaders.Put(r.zstdDecoder)
+	if r.zstdDecoder != nil && r.zstdDecoder.Reset(nil) == nil {
+		zstdReaders.put(r.allowedBytes, r.zstdDecoder)
 	}
-	r.zstdDecoder, r.zstd = nil, zstdFrame{}
+	r.zstdDecoder = nil
 }
 
 // measureZstdFrame walks over the block headers of the frame at the start of b. It returns the size

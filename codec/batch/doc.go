@@ -6,5 +6,5 @@
 // batch again. These three stream compressed records through pooled buffers and never hold a whole record. Iterator returns
 // whole records, for coordinator logs and control batches.
 //
-// It owns no goroutines. Its one lock, largeTurn, lets a single reader at a time hold an unusually large window or block.
+// It owns no goroutines. Large windows, blocks and encoders wait for memory that the process shares; see LimitMemory.
 package batch

@@ -41,6 +41,11 @@ func (v View) Rewrite(dst []byte, o Rewrite) ([]byte, error) {
 	if o.SetHorizon {
 		shift, horizonMs = v.BaseTimestamp()-o.HorizonMs, o.HorizonMs
 	}
+	reserved, err := reserveWriter(v, &o)
+	if err != nil {
+		return nil, err
+	}
+	defer reserved.release()
 	w := openWriter(append(dst, v[:HeaderBytes]...), o.Encoding)
 	defer w.close()
 	if o.MaxBytes > 0 {
@@ -65,7 +70,7 @@ func (v View) Rewrite(dst []byte, o Rewrite) ([]byte, error) {
 		s.pass(rest, w)
 		kept, maxMs = kept+1, max(maxMs, v.timestampOf(delta))
 	}
-	err := s.Err()
+	err = s.Err()
 	if err == nil {
 		dst, err = w.finish()
 	}

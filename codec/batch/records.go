@@ -95,8 +95,8 @@ func (i *Iterator) gather() {
 		i.err = s.err
 		return
 	}
-	if s.SizeBytes > streamedRecordBytes {
-		i.err = fmt.Errorf("%w of %d bytes for one record, which has %d", ErrTooLarge, streamedRecordBytes, s.SizeBytes)
+	if most := min(streamedRecordBytes, memory().largestBytes); s.SizeBytes > most {
+		i.err = fmt.Errorf("%w of %d bytes for one record, which has %d", ErrTooLarge, most, s.SizeBytes)
 		return
 	}
 	out := sliceWriter{binary.AppendVarint(slices.Grow(i.plain[:0], binary.MaxVarintLen32+s.SizeBytes), int64(s.SizeBytes))}

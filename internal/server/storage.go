@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"kaas/codec/batch"
 	"kaas/internal/base/footprint"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
@@ -23,9 +24,14 @@ func (s *Server) startStore(ctx context.Context) (err error) {
 	if err := vfs.CheckKernel(vfs.KernelRelease()); err != nil && !inMemory {
 		s.logger.Warn("this kernel is not supported", "reason", err)
 	}
+	stopLimit := batch.LimitMemory(&s.memory)
+	s.onStop("the memory of compression", func(context.Context) error {
+		stopLimit()
+		return nil
+	})
 	s.listener = &storeListener{}
 	options := logstore.Options{
-		Dirs: dirs, Logger: s.logger, InMemory: inMemory, Listener: s.listener,
+		Dirs: dirs, Logger: s.logger, InMemory: inMemory, Listener: s.listener, Memory: &s.memory,
 		OpenFiles:                    int64(footprint.OpenFiles() / limits.OpenFilesShare),
 		NumRecoveryThreadsPerDataDir: int(s.config.NumRecoveryThreadsPerDataDir),
 		BrokerID:                     s.config.NodeID,

@@ -32,6 +32,8 @@ var ErrStorage = errors.New("storage error")
 
 // Env is what the segments of a store share.
 type Env struct {
+	indexSweepBytes int64 // see LimitHeapIndexes
+
 	Reclaim *reclaim.Queue // removes the files of deleted segments when they are buried
 
 	fs      vfs.FS
@@ -124,9 +126,12 @@ func (e *Env) takeMap() bool {
 	return true
 }
 
+// LimitHeapIndexes lowers heapIndexSweepBytes. Call it before the first segment is made.
+func (e *Env) LimitHeapIndexes(bytes int64) { e.indexSweepBytes = min(bytes, heapIndexSweepBytes) }
+
 // indexRead counts an index that is held in the heap instead of a map, and now and then has idle segments closed.
 func (e *Env) indexRead(bytes int) {
-	if e.indexes.Add(int64(bytes)) > heapIndexSweepBytes {
+	if e.indexes.Add(int64(bytes)) > cmp.Or(e.indexSweepBytes, heapIndexSweepBytes) {
 		e.indexes.Store(0)
 		e.askForLess()
 	}

@@ -3,11 +3,9 @@ package limits
 // Bounds of decompression and record validation (codec/batch, logstore/validate, broker).
 // docs/reference/limits.md lists them for operators; DecompressedBatchBytes bounds the time for one batch.
 const (
-	// DecompressBufferBytes is the largest zstd window or snappy block that is decompressed
-	// concurrently. Larger ones are decompressed one at a time.
-	//
-	// It is the window of zstd level 19.
-	DecompressBufferBytes = 8 << 20
+	// DecompressMemoryRatio is the memory limit divided by the largest zstd window or snappy block
+	// that a producer may use. A larger one gets MESSAGE_TOO_LARGE.
+	DecompressMemoryRatio = 8
 	// DecompressLargeBytes is the largest zstd window or snappy block. A batch may declare a larger
 	// zstd window, as long as no match reaches further back.
 	DecompressLargeBytes = 32 << 20
@@ -18,9 +16,6 @@ const (
 	// DecompressLargeBytes.
 	SnappyBlockRatio = 4
 
-	// RecodedWaitingBytes is the total by which recompressed batches may have grown while they wait
-	// for a transaction coordinator. Above it, Produce gets REQUEST_TIMED_OUT, which clients retry.
-	RecodedWaitingBytes = 32 << 20
 	// RecordErrors is the maximum number of record errors in one Produce response. Above it, a
 	// rejected batch reports only its first invalid record.
 	//

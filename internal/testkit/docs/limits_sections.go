@@ -10,8 +10,8 @@ var limitSections = []struct{ title, names string }{
 		QuotaThrottleMaxMs`},
 	{"TLS and logins", `NetHandshakes NetHandshakeTimeout TLSFileBytes TLSKeyIterations LoginTimeout
 		PasswordMessageBytes BearerMessageBytes PendingPasswords PendingTokens JWKSBytes JWKSTimeout JWKSWait`},
-	{"Records and compression", `DecompressedBatchBytes DecompressLargeBytes SnappyBlockRatio DecompressBufferBytes
-		RecodedWaitingBytes RecordErrors`},
+	{"Records and compression", `DecompressedBatchBytes DecompressLargeBytes SnappyBlockRatio DecompressMemoryRatio
+		RecordErrors`},
 	{"Topics and partitions", `MaxPartitionsPerBroker PartitionsPerRequest AutoCreateTopicsPerRequest AutoCreateWaitMs
 		AdminMaxWaitMs AdminConfigWaitMs CommitStalledMs`},
 	{"Groups and transactions", `GroupPendingMembers GroupMemberProtocols GroupMemberIDPrefixBytes GroupNewMemberJoinMs
