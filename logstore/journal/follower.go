@@ -21,6 +21,10 @@ const followerReadBytes = 256 << 10
 // in that machine's page cache until their half is written back, so only the journal shows them here.
 // It holds at most the bytes of both halves. Its methods may be called concurrently.
 type Follower struct {
+	// Keep, if set, stores a block outside the heap and returns that copy, or nil if it cannot. It may
+	// overwrite an earlier block at the same place, so overlays must then not be read during Poll.
+	Keep func(half int, at int64, block []byte) []byte
+
 	mu sync.RWMutex
 	// +checklocks:mu
 	halves [2]followedHalf
@@ -67,7 +71,7 @@ func (f *Follower) Poll(open func(name string) (vfs.File, error)) error {
 	}
 	for _, i := range order {
 		if heads[i].sequence != 0 {
-			if err := f.readOn(files[i], &f.halves[i]); err != nil {
+			if err := f.readOn(files[i], i); err != nil {
 				return fmt.Errorf("%s: %w", Names[i], err)
 			}
 		}
@@ -103,7 +107,8 @@ func unlessEnd(err error) error {
 }
 
 // +checklocks:f.mu
-func (f *Follower) readOn(file vfs.File, half *followedHalf) error {
+func (f *Follower) readOn(file vfs.File, index int) error {
+	half := &f.halves[index]
 	size, err := file.Size()
 	if err != nil {
 		return err
@@ -128,10 +133,16 @@ func (f *Follower) readOn(file vfs.File, half *followedHalf) error {
 		if err != nil {
 			return unlessEnd(err)
 		}
+		var kept []byte
+		if f.Keep != nil {
+			kept = f.Keep(index, half.at, block)
+		}
 		for _, e := range entries {
 			log := followedLog{e.TopicID, e.Partition}
 			if e.Forget {
 				f.drop(log, e.BaseOffset, 0)
+			} else if kept != nil {
+				half.runs[log] = append(half.runs[log], Run{e.BaseOffset, e.Position, kept[e.at:][:e.n], e.EndOffset})
 			} else {
 				half.runs[log] = append(half.runs[log], Run{e.BaseOffset, e.Position, bytes.Clone(block[e.at:][:e.n]), e.EndOffset})
 			}
