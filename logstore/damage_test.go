@@ -581,8 +581,9 @@ func TestSegmentsOfTermsAreForeign(t *testing.T) {
 // TestSilentProducersAreForgotten: after producer.id.expiration.ms a producer is unknown, unless its transaction is open.
 func TestSilentProducersAreForgotten(t *testing.T) {
 	t.Parallel()
-	clock, _, advance := movable()
-	h := start(t, inMemory, clock, func(o *Options) { o.ProducerIDExpirationMs = 10_000 })
+	var j jumping
+	advance := j.upMs.Add
+	h := start(t, inMemory, j.options, func(o *Options) { o.ProducerIDExpirationMs = 10_000 })
 	p := h.partition("t", func(c *Config) { c.RetentionMs = -1 })
 	put(t, p, produced(1, 0, 0, false, "silent"))
 	put(t, p, produced(2, 0, 0, true, "open"))

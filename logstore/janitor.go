@@ -127,6 +127,9 @@ func (p *Partition) writeOutLocked() error {
 			if err == nil {
 				err = seal.segment.WriteSealed()
 			}
+			if err == nil {
+				seal.segment.AbortedWritten()
+			}
 			p.namesMade(seal.segment)
 			seal.segment.Release()
 		}

@@ -22,8 +22,10 @@ const (
 	// takes about 30 bytes.
 	memoryPerIndexEntryBytes = 2048
 	// sealedIndexMemoryRatio is the limit divided by the sealed indexes that are read into the heap
-	// between two sweeps.
+	// between two sweeps. Their aborted transactions get as much.
 	sealedIndexMemoryRatio = 64
+	// memoryPerAbortedBytes of the limit allow one more aborted transaction in each active segment.
+	memoryPerAbortedBytes = 128 << 10
 	// recoveredSnapshotBytes is how much of a partition's snapshots may wait for the janitor to start.
 	recoveredSnapshotBytes = 8 << 10
 	// trimTries is how often a recovery waits for a busy partition to give up producers, a
@@ -39,6 +41,7 @@ func (s *Store) initMemory() {
 		s.memory.LimitBytes = budget.Unlimited
 	}
 	s.segments.LimitHeapIndexes(s.memory.LimitBytes / sealedIndexMemoryRatio)
+	s.segments.LimitAborted(s.memory.LimitBytes / sealedIndexMemoryRatio)
 	s.producerPool = producer.NewPool(s.memory.Producers, s.clockStepMs)
 }
 

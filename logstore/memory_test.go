@@ -4,12 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"kaas/codec/batch"
 	"kaas/internal/base/budget"
+	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/layout"
 )
 
 // seventyProducers is a budget for 70 producers, of which 60 may have an open transaction.
@@ -212,5 +215,81 @@ func TestIndexesFollowTheMemoryLimit(t *testing.T) {
 	h.stop()
 	if left := s.activeBytes.Load(); left != 0 {
 		t.Errorf("%d bytes stay counted", left)
+	}
+}
+
+func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
+	t.Parallel()
+	h := start(t, inMemory, func(o *Options) {
+		o.Memory = &budget.Budget{LimitBytes: 4 * memoryPerAbortedBytes}
+	})
+	p := h.partition("t")
+	for n := range int32(200) {
+		put(t, p, produced(1, 0, n, true, "v"))
+		marker := batch.EndTxnMarker(nil, 1, 0, false, 0, 1000)
+		if _, err := p.Append(marker, AppendOptions{Origin: OriginCoordinator}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	await(t, p, 400)
+	removeFiles := func() {
+		for _, suffix := range []string{layout.TxnIndexSuffix, layout.TxnCopySuffix, layout.SumsSuffix} {
+			if err := h.s.fs.Remove(layout.SegmentFile(p.path(), 0, suffix)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for step, change := range []func(){func() {}, h.s.letGo, h.restart, removeFiles} {
+		change()
+		p = h.partition("t")
+		if err := p.writeOut(); err != nil {
+			t.Fatal(err)
+		}
+		aborted, err := p.AbortedTransactions(0, 400, nil)
+		inMemory := 0
+		for _, g := range p.segments.Load().All {
+			inMemory += g.AbortedCount()
+		}
+		if err != nil || len(aborted) != 200 || inMemory > 50 {
+			t.Errorf("step %d: %d found, %d in memory: %v", step, len(aborted), inMemory, err)
+		}
+	}
+}
+
+func TestRecoveriesFollowTheMemoryLimit(t *testing.T) {
+	t.Parallel()
+	var opening atomic.Bool
+	var most atomic.Int64
+	memory := budget.New(64 << 20)
+	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(vfs.Op) error {
+		if used := memory.Producers.UsedBytes(); opening.Load() && used > most.Load() {
+			most.Store(used)
+		}
+		return nil
+	}}
+	h := start(t, inMemory, func(o *Options) { o.FS, o.NumRecoveryThreadsPerDataDir = fsys, 8 })
+	for n := range 4 {
+		p := h.partition(fmt.Sprint("t", n))
+		for id := range int64(10_000) {
+			if _, err := p.Append(produced(id, 0, 0, false, "v"), AppendOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		await(t, p, 10_000)
+	}
+	h.kill()
+	h.o.Memory = &memory
+	opening.Store(true)
+	h.open()
+	if most.Load() > 2*memory.Producers.LimitBytes() || memory.Producers.FreeBytes() < 0 {
+		t.Errorf("%d bytes during the start, then %+v", most.Load(), memory.Producers.Usage())
+	}
+	for _, p := range h.s.All() {
+		if !isDuplicate(t, p, 9999, 0) {
+			t.Errorf("%s has forgotten its last producer", p.topic)
+		}
+	}
+	if half := h.s.journalHalfBytes(); half != 4<<20 {
+		t.Errorf("a half of the journal may have %d bytes", half)
 	}
 }

@@ -36,6 +36,9 @@ func (p *Partition) segmentFor(bytes int, info *validate.Info, c *Config, nowMs 
 	if !full {
 		full = p.end.Offset()+info.Records-1-g.BaseOffset > 1<<31-1
 	}
+	if !full && info.Controls {
+		full = int64(g.AbortedCount()) > p.store.memory.LimitBytes/memoryPerAbortedBytes
+	}
 	if !full {
 		waited, err := g.WaitedMs(info.MaxTimestamp, nowMs)
 		if err != nil {

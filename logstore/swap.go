@@ -111,6 +111,7 @@ func (p *Partition) swap(group []*segment.Segment, g *segment.Segment) (swapped 
 		return p.swapFailed(nil, "giving the new files their names", err)
 	}
 	g.DropWritable() // lookups map the files from here on
+	g.AbortedWritten()
 	return true, nil
 }
 

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"strings"
 	"sync/atomic"
 
@@ -14,10 +13,6 @@ import (
 	"kaas/logstore"
 	"kaas/meta"
 )
-
-// reservedFiles are the open files that the data needs none of: connections,
-// listeners, event loops. Each partition that has been written holds one more.
-const reservedFiles = 1_000
 
 func (s *Server) startStore(ctx context.Context) (err error) {
 	dirs, inMemory := s.mode.logDirs()
@@ -128,12 +123,5 @@ func (l *storeListener) Advanced(p *logstore.Partition) {
 func (l *storeListener) Failed(p *logstore.Partition, err error) {
 	if target := l.target.Load(); target != nil {
 		(*target).Failed(p, err)
-	}
-}
-
-func (s *Server) checkOpenFileLimit() {
-	if files, partitions := footprint.OpenFiles(), len(s.store.All()); files > 0 && partitions+reservedFiles > files {
-		s.logger.Warn("the open file limit is too low for this broker's partitions and connections; raise it (ulimit -Hn, LimitNOFILE=)",
-			slog.Int("limit", files), slog.Int("partitions", partitions))
 	}
 }

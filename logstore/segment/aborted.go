@@ -34,7 +34,13 @@ func (g *Segment) AbortedTxns() ([]index.AbortedTxn, error) {
 		files.Expect(index.ReadSums(g.env.fs, g.name(layout.SumsSuffix)))
 	}
 	a := files.All
-	if doubt := files.Doubt(); doubt != nil {
+	doubt := files.Doubt()
+	stored := int(g.storedAborted.Load())
+	if doubt == nil && len(a) < stored {
+		files.Damage = fmt.Errorf("it has %d entries, and had %d", len(a), stored)
+		doubt = files.Damage
+	}
+	if doubt != nil {
 		// Nothing is written here: the segment's directory may be another one's by now. The next start does it.
 		g.env.logger.Warn("transaction index rebuilt from the log", "file", name, "reason", doubt)
 		told, err := recovery.AbortedBefore(g.env.fs, g.dir, g.BaseOffset, g.SizeBytes.Load(), math.MaxInt64)
@@ -48,6 +54,9 @@ func (g *Segment) AbortedTxns() ([]index.AbortedTxn, error) {
 		}
 	}
 	g.aborted.Store(&a)
+	if doubt == nil && g.Sealed.Load() {
+		g.env.abortedCache.add(g)
+	}
 	return slices.Clip(a), nil
 }
 

@@ -120,7 +120,10 @@ func (g *Segment) fresh(anyway bool) *Segment {
 	n.MaxTimestampMs, n.MaxTimestampAt, n.FirstTimestampMs = g.MaxTimestampMs, g.MaxTimestampAt, g.FirstTimestampMs
 	n.Age, n.Linked = g.Age, g.Linked
 	n.WrittenOffsets, n.WrittenTimes = g.WrittenOffsets, g.WrittenTimes
-	n.aborted.Store(g.aborted.Load())
+	n.storedAborted.Store(g.storedAborted.Load())
+	if n.storedAborted.Load() == 0 { // the cache knows only g
+		n.aborted.Store(g.aborted.Load())
+	}
 	n.missedMs.Store(g.missedMs.Load())
 	g.mu.Lock() // nobody makes the index anew meanwhile
 	defer g.mu.Unlock()

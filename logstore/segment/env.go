@@ -33,6 +33,7 @@ var ErrStorage = errors.New("storage error")
 // Env is what the segments of a store share.
 type Env struct {
 	indexSweepBytes int64 // see LimitHeapIndexes
+	abortedCache    abortedCache
 
 	Reclaim *reclaim.Queue // removes the files of deleted segments when they are buried
 

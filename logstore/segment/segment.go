@@ -78,6 +78,8 @@ type Segment struct {
 	// lookedUpMs is when the index was looked into last by who may wait for it, to half of limits.ColdReaderMs.
 	lookedUpMs atomic.Int64
 	misfits    misfits
+	// storedAborted is the length of aborted once the abortedCache may drop that, and 0 before.
+	storedAborted atomic.Int64
 	// aborted is the transaction index; nil until first use. The slice is immutable, a longer one replaces it.
 	aborted atomic.Pointer[[]index.AbortedTxn]
 	sums    *index.Sums // of the index files of an active segment after a clean stop, until it is appended to. Immutable once in a list

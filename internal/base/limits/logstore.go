@@ -32,7 +32,7 @@ const (
 	StoreFileBytes = 64 << 20
 	// OpenFilesShare is the fraction of the open file limit (ulimit -n) that replaces OpenFiles if it
 	// is lower.
-	OpenFilesShare = 2
+	OpenFilesShare = 4
 	// OpenFiles is the maximum number of open log files. Above it, unused files of sealed segments are
 	// closed. Each partition that was written keeps its active segment open.
 	OpenFiles = 65_536
