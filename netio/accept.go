@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/pace"
 )
 
@@ -19,11 +22,24 @@ import (
 // may be small and reached all the time, and distant clients must still get in.
 const netHandshakeGraceAtLimit = 2 * time.Second
 
+// netEnrollments sockets may be enrolled at once. Each has a second descriptor meanwhile.
+const netEnrollments = 8
+
 // listener is a socket that listens.
 type listener struct {
 	*net.TCPListener
 	lostControl string      // see unpace
 	tls         *tls.Config // nil: plaintext
+
+	// See sizeFirstWindows.
+	wasNarrow atomic.Bool
+	mu        sync.Mutex
+	// +checklocks:mu
+	narrow bool
+	// +checklocks:mu
+	usualBytes int // SO_RCVBUF before it was narrowed
+	// +checklocks:mu
+	bufferLocks int // SO_BUF_LOCK before that
 }
 
 // listen opens a listener's socket. What accepted sockets inherit on Linux (buffers, keep-alive) is set here once.
@@ -55,16 +71,20 @@ func listen(l Listener, config *Config) (*listener, error) {
 			return nil, errors.Join(fmt.Errorf("listener %s: socket.listen.backlog.size=%d: %w", l.Name, config.ListenBacklog, err), tcp.Close())
 		}
 	}
-	return &listener{tcp, lost, l.TLS}, nil
+	return &listener{TCPListener: tcp, lostControl: lost, tls: l.TLS}, nil
 }
 
 // setBacklog calls listen(2) again, which on Linux only changes the length of the accept queue. Package net has no option for it.
 func setBacklog(l *net.TCPListener, backlog int) error {
-	raw, err := l.SyscallConn()
+	return withDescriptor(l, func(fd int) error { return unix.Listen(fd, backlog) })
+}
+
+func withDescriptor(socket syscall.Conn, use func(fd int) error) error {
+	raw, err := socket.SyscallConn()
 	if err != nil {
 		return err
 	}
-	controlErr := raw.Control(func(fd uintptr) { err = unix.Listen(int(fd), backlog) })
+	controlErr := raw.Control(func(fd uintptr) { err = use(int(fd)) })
 	return errors.Join(controlErr, err)
 }
 
@@ -130,6 +150,8 @@ func (s *Server) admit(name string, socket *net.TCPConn, listener *listener) {
 		return
 	}
 	c := &Conn{id: s.lastID.Add(1), server: s, listener: name, local: local, remote: remote}
+	c.kernel.narrow = listener.isNarrow(socket)
+	s.sizeFirstWindows(listener)
 	if err := c.choosePacing(socket, listener.lostControl); err != nil {
 		s.acceptFaults.warn("cannot set the congestion control algorithm of a connection; it keeps its current one", "listener", name, "peer", remote.String(), "error", err)
 	}
@@ -144,11 +166,17 @@ func (s *Server) admit(name string, socket *net.TCPConn, listener *listener) {
 // enter counts a connection. At max.connections it takes the place of a stalled handshake, or waits.
 func (s *Server) enter(name string, ip netip.Addr) admission {
 	told := false
+	var waitsIn *budget.Share
+	defer func() { waitsIn.CountWaiting(-1) }()
 	return s.quota.enter(name, ip, func(verdict admission) bool {
 		if !told {
 			told = true
 			s.awaitedRoom.Add(1)
-			s.quotaFaults.warn("max.connections is reached; new connections wait until one closes", "listener", name)
+			s.quotaFaults.warn(waitMessage(verdict), "listener", name)
+		}
+		if verdict == memoryFull && waitsIn == nil {
+			waitsIn = s.config.Memory.Connections
+			waitsIn.CountWaiting(1)
 		}
 		if verdict == listenerFull {
 			return s.handshakes.makeRoom(netHandshakeGraceAtLimit, name)
@@ -157,9 +185,23 @@ func (s *Server) enter(name string, ip netip.Addr) admission {
 	})
 }
 
+func waitMessage(verdict admission) string {
+	const wait = "; new connections wait until one closes"
+	switch verdict {
+	case memoryFull:
+		return "the memory for connections is full" + wait + "; look for a leak, or raise the memory limit"
+	case descriptorsFull:
+		return "connections have used their part of the open file limit" + wait +
+			"; look for a leak, or raise the limit (ulimit -Hn, LimitNOFILE=)"
+	}
+	return "max.connections is reached" + wait
+}
+
 // enroll gives a counted connection to an event loop.
 func (s *Server) enroll(c *Conn, socket *net.TCPConn) {
+	s.enrolling <- struct{}{}
 	err := s.engine.enroll(socket, c)
+	<-s.enrolling
 	if c.opened.Load() {
 		s.accepted.Add(1)
 		return // its end is Conn.closed

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/bufpool"
 )
 
@@ -59,8 +60,19 @@ type Config struct {
 	SharedProcess bool
 	// CloseLinger is how long Close waits for peers to close their side, after their last replies; default 1 s.
 	CloseLinger time.Duration
+	// Memory has the shares Requests, Connections and Sockets; default unlimited.
+	Memory *budget.Budget
+	// QueuedMaxRequestBytes lowers the Requests share, to no less than 1 MiB. A larger frame is still
+	// read, one at a time. 0 and -1: no limit.
+	QueuedMaxRequestBytes int64
+	// MaxDescriptors is how many connections the open file limit leaves room for; default unlimited.
+	MaxDescriptors int
+	// MayPark says whether the handler may keep a frame that begins with head for long. Such frames
+	// wait for memory apart from the others. head may be empty. Default: none does.
+	MayPark func(head []byte) bool
 
 	maxHandshakes    int           // of tests; default limits.NetHandshakes
+	reviewInterval   time.Duration // of tests; default netReviewInterval
 	handshakeTimeout time.Duration // of tests; default limits.NetHandshakeTimeout
 
 	alwaysRest, neverRest bool // of tests: loops wait as quiet ones of many connections do, or never so; the janitor wakes nobody

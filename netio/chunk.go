@@ -8,17 +8,17 @@ import (
 
 const (
 	// netReadBufferBytes is what the event engine reads before it calls netio: neither a batch of 16 KiB (the default of the Java
-	// producer) nor several small requests need a second read. While paused connections of the loop hold netRestBytesPerLoop it
+	// producer) nor several small requests need a second read. While paused connections of the loop hold its restLimit it
 	// is netReadBufferLeastBytes.
 	netReadBufferBytes      = 20 << 10
-	netReadBufferLeastBytes = 4 << 10
+	netReadBufferLeastBytes = 1 << 10
 	// netChunkBytes is the memory that one event loop reads into, and so the most that one read takes. Frames are handed
 	// on where they lie in it. It fits into the second-level cache of a core, where checksum and append find the bytes.
 	netChunkBytes = 512 << 10
 	// netChunkLeastBytes must be free in a chunk that is read into; one with less is left to the frames in it.
 	netChunkLeastBytes = 128 << 10
 	// netChunksPinned chunks of an event loop may be kept by frames that wait (and the one that is read into): 16 MiB, whatever
-	// the size of those frames, which is all that is counted of them elsewhere. Beyond it frames are copied.
+	// the size of those frames. Beyond it, and while the Requests share is short, frames are copied.
 	netChunksPinned = 32
 	// netInPlaceBytes: a smaller frame is copied out of the chunk. One that is held (until its commit, in a long poll)
 	// would keep the whole chunk, and a copy this small costs less than a microsecond.
@@ -36,6 +36,7 @@ type chunk struct {
 	buf  *bufpool.Buf // one reference is the loop's
 	used int          // bytes from the start that may belong to parts which are held
 
+	memory *frameMemory // counts the pinned chunks
 	pinned atomic.Int32 // chunks before this one of which parts are held; by the loop and who releases the last part
 }
 
@@ -47,14 +48,23 @@ func (h *chunk) settle() {
 	case h.buf.Unshared():
 		h.used = 0
 	case len(h.buf.B)-h.used < netChunkLeastBytes:
-		h.buf.ReleasePinned(&h.pinned)
+		h.pinned.Add(1)
+		h.memory.lanes[laneChunks].take(netChunkBytes)
+		h.buf.Charge(h, netChunkBytes)
+		h.buf.Release()
 		h.begin()
 	}
 }
 
+// Release implements bufpool.Account for pinned chunks.
+func (h *chunk) Release(bytes int64) {
+	h.pinned.Add(-1)
+	h.memory.lanes[laneChunks].Release(bytes)
+}
+
 // mayBeHeld says whether a frame may be handed on where it lies.
 func (h *chunk) mayBeHeld(bytes int) bool {
-	return bytes >= netInPlaceBytes && h.pinned.Load() < netChunksPinned
+	return bytes >= netInPlaceBytes && h.pinned.Load() < netChunksPinned && h.memory.mayPin()
 }
 
 // engineBuffer is where the engine's next read goes. The chunk is settled.
@@ -71,7 +81,7 @@ func (c *Conn) frameInPlace(from, to int) bool {
 	h := &c.loop.chunk
 	frame := h.buf.Part(from, to)
 	frame.Retain() // to see afterwards whether somebody holds it
-	c.trusted = to - from
+	c.prompt = c.prompt || to-from > smallFrameBytes
 	c.handedOver = true
 	err := c.server.config.Handler.OnFrame(c, frame)
 	if !frame.Unshared() {

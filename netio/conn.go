@@ -43,7 +43,9 @@ type Conn struct {
 	frame          *bufpool.Buf // that is arriving, nil between frames
 	frameBytes     int          // announced length of frame
 	arrived        int          // bytes of it in frame
-	trusted        int          // size of the last frame: so much is taken at once for the next
+	claim          frameClaim
+	pace           framePace
+	kernel         kernelBuffers
 	ahead          int          // bytes to read at once behind what the engine read; 0: netReadAheadBytes
 	rest           *bufpool.Buf // read but not parsed while not reading; nil: none
 	holds          atomic.Int32 // of Hold
@@ -52,7 +54,7 @@ type Conn struct {
 	reading        bool         // the engine reads; false while paused or muted
 	halfClosed     bool         // the peer sends nothing more, and gets the replies that it is owed
 	refused        bool         // a malformed request came: nothing more is parsed
-	arrivalCounted bool         // frame has reserved memory, or waits for it: see arrivals.go
+	prompt         bool         // see lanePrompt
 	awaitingMemory bool         // frame waits for memory
 	lingering      bool         // our side is shut down, what comes is thrown away until the peer closes
 	isClosed       bool
@@ -87,11 +89,10 @@ type Conn struct {
 	local, remote netip.AddrPort
 	tlsState      *tls.ConnectionState // nil: plaintext
 
-	intoFrame     int         // bytes that the last receiveMore brought into frame
-	restFrom      int         // first byte of rest that is not parsed
-	memoryGranted atomic.Bool // by who gave back memory: the wait is over
-	posted        postedCalls
-	nextArrival   *Conn // of arrivals' queue, under its lock
+	intoFrame int       // bytes that the last receiveMore brought into frame
+	restFrom  int       // first byte of rest that is not parsed
+	claimedAt time.Time // when the last frame above smallFrameBytes got its memory
+	posted    postedCalls
 
 	// Life.
 	previous, following *Conn       // the loop's connections
@@ -267,6 +268,7 @@ func (c *Conn) closed(reason error) {
 	c.releaseInbound()
 	c.releaseOutbound()
 	c.socket.release()
+	c.countSocket(0)
 	c.server.quota.leave(c.listener, c.remote.Addr())
 	c.server.config.Handler.OnClose(c, reason)
 	c.runPosted()
@@ -286,12 +288,14 @@ func (c *Conn) turn() {
 	if c.writable.Swap(false) {
 		c.blocked = false
 	}
-	if c.awaitingMemory && c.memoryGranted.Swap(false) {
-		c.awaitingMemory = false
-		c.enlargeFrame()
+	if c.awaitingMemory && c.claim.granted.Swap(false) {
+		c.useClaim()
 	}
 	c.flush()
 	c.adjustReading()
+	if c.kernel.narrow && !c.isClosed {
+		c.widenIfBusy()
+	}
 	if c.hasPosted.Load() {
 		c.runPosted()
 	}
@@ -314,6 +318,11 @@ func (c *Conn) mayTakeFrame() bool {
 		c.backlog.Load() < netBacklogBytes &&
 		!c.muted() &&
 		!c.server.draining.Load()
+}
+
+// mayRead also lets a frame finish that has reserved memory, which others may be waiting for.
+func (c *Conn) mayRead() bool {
+	return c.mayTakeFrame() || c.hasFrameMemory() && !c.server.draining.Load()
 }
 
 // mayOweMore bounds replies that wait, of this connection and of its loop: a loop over its bound reads only from
@@ -344,7 +353,7 @@ func (c *Conn) muted() bool {
 
 // adjustReading makes the engine read or not as mayTakeFrame says, after parsing what was read before. Owner only.
 func (c *Conn) adjustReading() {
-	for !c.isEnding() && c.rest != nil && c.mayTakeFrame() {
+	for !c.isEnding() && c.rest != nil && c.mayRead() {
 		c.parseRest()
 		c.endFrames()
 		c.flush()
@@ -353,7 +362,7 @@ func (c *Conn) adjustReading() {
 		return
 	}
 	// A held connection is read until something comes, so that its peer's end is noticed.
-	on := c.rest == nil && !c.halfClosed && (c.mayTakeFrame() || c.holds.Load() > 0)
+	on := c.rest == nil && !c.halfClosed && (c.mayRead() || c.holds.Load() > 0 && !c.awaitingMemory)
 	if on == c.reading {
 		return
 	}
@@ -367,6 +376,8 @@ func (c *Conn) adjustReading() {
 func (c *Conn) expire(nowMs, maxIdleMs, stallMs int64) {
 	quiet := nowMs - c.lastActiveMs
 	switch {
+	case c.head == nil && (c.awaitingMemory || c.holds.Load() > 0):
+		c.lastActiveMs = nowMs // the broker keeps it waiting
 	case c.head == nil:
 		if maxIdleMs > 0 && quiet > maxIdleMs {
 			c.shut(errIdle)

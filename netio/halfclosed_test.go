@@ -237,7 +237,7 @@ func TestWritePollerAndAReusedDescriptor(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.stop()
-	l, err := newLoop(&Server{})
+	l, err := newLoop(&Server{frames: newFrameMemory(nil)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kaas/internal/base/budget"
 )
 
 const (
@@ -29,6 +31,8 @@ const (
 // has kept it waiting, so stalled clients cannot keep others out. Time spent waiting for a CPU does
 // not count against a client: in a burst of good clients the acceptor waits instead.
 type handshakes struct {
+	memory  *budget.Share // immutable
+	grace   time.Duration // at the limit, for a client that has sent something; immutable
 	limit   int           // immutable
 	timeout time.Duration // immutable
 	cpu     chan struct{} // one element per handshake that is computing, so event loops keep their Ps
@@ -70,6 +74,17 @@ var (
 // handshakePoll is how often an acceptor that waits for room looks for a slow handshake.
 const handshakePoll = 5 * time.Millisecond
 
+// useMemory gives handshakes at most half of the share. A burst of good clients reaches a lower
+// limit sooner, so they get more time.
+func (a *handshakes) useMemory(share *budget.Share, most int) {
+	a.memory = share
+	a.limit = int(min(max(share.LimitBytes()/2/handshakeBytes, 1), int64(most)))
+	a.grace = netHandshakeGrace
+	if a.limit < most {
+		a.grace = netHandshakeGraceAtLimit
+	}
+}
+
 // begin registers a handshake, and waits for room if necessary. It returns nil if the server stops.
 func (a *handshakes) begin(socket *net.TCPConn, listener string) *handshake {
 	h := &handshake{all: a, socket: socket, listener: listener, aborted: make(chan struct{}), done: make(chan struct{}), began: time.Now()}
@@ -84,6 +99,7 @@ func (a *handshakes) begin(socket *net.TCPConn, listener string) *handshake {
 		return nil
 	}
 	h.element = a.pending.PushBack(h)
+	a.memory.Take(handshakeBytes)
 	return h
 }
 
@@ -114,7 +130,11 @@ func (a *handshakes) abortSlow(grace time.Duration, listener string) (oldest *ha
 		if listener != "" && h.listener != listener {
 			continue
 		}
-		if since := h.waitingSince.Load(); since != 0 && now.Sub(h.began)+time.Duration(h.waited.Load()-since) >= grace {
+		allowed := grace
+		if h.waited.Load() > 0 {
+			allowed = max(grace, a.grace)
+		}
+		if since := h.waitingSince.Load(); since != 0 && now.Sub(h.began)+time.Duration(h.waited.Load()-since) >= allowed {
 			a.abort(h, errHandshakeReplaced)
 			return h, true
 		}
@@ -141,6 +161,7 @@ func (a *handshakes) abort(h *handshake, reason error) {
 func (a *handshakes) finish(h *handshake) error {
 	h.releaseCPU()
 	a.sharedBytes.Add(-sharedPart(h.receivedBytes))
+	a.memory.Release(handshakeBytes + sharedPart(h.receivedBytes))
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if h.element != nil {
@@ -172,7 +193,9 @@ func (h *handshake) read(p []byte) (int, error) {
 	}
 	more := sharedPart(h.receivedBytes+n) - sharedPart(h.receivedBytes)
 	h.receivedBytes += n
-	if more > 0 && (h.all.sharedBytes.Add(more) > netHandshakeSharedBytes || h.receivedBytes > netHandshakeBytes) {
+	h.all.memory.Take(more)
+	sharedLimit := min(netHandshakeSharedBytes, h.all.memory.LimitBytes()/8)
+	if more > 0 && (h.all.sharedBytes.Add(more) > sharedLimit || h.receivedBytes > netHandshakeBytes) {
 		return 0, errHandshakeTooLarge
 	}
 	select {
@@ -237,6 +260,10 @@ func (s *Server) startHandshake(c *Conn, socket *net.TCPConn, config *tls.Config
 		}
 		state := secure.tls.ConnectionState()
 		secure.stream.handshake = nil
+		secure.input = findTLSInput(secure.tls)
+		secure.input.shrink()
+		secure.certificateBytes = certificateBytes(&state)
+		s.quota.recheck()
 		c.socket, c.tlsState = secure, &state
 		s.enroll(c, socket)
 	})

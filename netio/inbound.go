@@ -2,9 +2,9 @@ package netio
 
 import (
 	"encoding/binary"
+	"fmt"
 
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
 )
 
 const (
@@ -13,11 +13,6 @@ const (
 	netReadAheadBytes = 64 << 10
 	// netReadBytesPerEvent bounds what one connection may read before the other connections of its loop have their turn.
 	netReadBytesPerEvent = 1 << 20
-	// netFrameFirstBytes is the most memory that is taken for the announced length of a frame of an unknown peer (one that
-	// has sent a larger frame gets as much at once, up to limits.BufLargestBytes): beyond it, a frame's
-	// buffer doubles when it is full, so memory follows the bytes that have arrived (at most twice, three times while
-	// the bytes move).
-	netFrameFirstBytes = 64 << 10
 	// netShortReplyBytes is the most that is sent out of turn: before the handler's work at the end of an event, or by another
 	// goroutine for a loop that sleeps. More waits for the connection's turn.
 	netShortReplyBytes = 16 << 10
@@ -44,6 +39,7 @@ func (c *Conn) endFrames() {
 func (c *Conn) receive(n int, full bool) {
 	c.lastActiveMs = c.server.nowMs.Load()
 	c.loop.receivedBytes.Add(int64(n))
+	c.noteTraffic(n)
 	if c.refused || c.lingering {
 		return
 	}
@@ -125,6 +121,7 @@ func (c *Conn) receiveMore(at int) (n int, full, ok bool) {
 		return 0, false, true // nothing now; an end or an error comes back as the engine's own event
 	}
 	c.loop.receivedBytes.Add(int64(n))
+	c.noteTraffic(n)
 	full = n == len(direct)+len(b)
 	c.intoFrame = min(n, len(direct))
 	if full && len(b) > 0 {
@@ -181,7 +178,7 @@ func (c *Conn) parse(data []byte, at int, whole bool) (left []byte, ok bool) {
 		n := copy(c.header[c.headerBytes:], data)
 		c.headerBytes += n
 		data = data[n:]
-		if c.headerBytes == len(c.header) && !c.beginFrame() {
+		if c.headerBytes == len(c.header) && !c.beginFrame(data) {
 			return nil, false
 		}
 	}
@@ -205,9 +202,8 @@ func (c *Conn) maxRequestBytes() int32 {
 	return maxBytes
 }
 
-// beginFrame checks the announced length and takes memory for a first part of it: no more than the peer has shown to
-// send. Memory grows with the bytes that arrive, never with the length that is announced.
-func (c *Conn) beginFrame() bool {
+// beginFrame checks the announced length and finds memory. data is what has been read behind it.
+func (c *Conn) beginFrame(data []byte) bool {
 	size := int32(binary.BigEndian.Uint32(c.header[:]))
 	maxBytes := c.maxRequestBytes()
 	// A TLS hello reads as a length of about 370 MB, which socket.request.max.bytes may allow.
@@ -215,17 +211,23 @@ func (c *Conn) beginFrame() bool {
 		c.fail(notAFrame(c.header, maxBytes))
 		return false
 	}
+	if largest := c.server.frames.largestFrameBytes; int64(size) > largest {
+		c.server.frames.share.CountRefusal()
+		c.fail(fmt.Errorf("a request of %d bytes was announced, and the broker's memory limit allows "+
+			"%d: send smaller requests, or give the broker ten times the request's size", size, largest))
+		return false
+	}
 	c.headerBytes = 0
 	c.frameBytes = int(size)
 	c.arrived = 0
-	c.frame = bufpool.Get(min(c.frameBytes, max(netFrameFirstBytes, min(c.trusted, limits.BufLargestBytes))))
+	c.allocateFrame(data)
 	if size == 0 {
 		return c.frameArrived(0)
 	}
 	return true
 }
 
-// frameArrived counts n more bytes in the frame's buffer. A full buffer is handed over, or doubled when the frame is
+// frameArrived counts n more bytes in the frame's buffer. A full buffer is handed over, or enlarged when the frame is
 // not whole yet. False: the connection is closing.
 func (c *Conn) frameArrived(n int) bool {
 	c.arrived += n
@@ -236,24 +238,13 @@ func (c *Conn) frameArrived(n int) bool {
 		c.growFrame()
 		return true
 	}
-	c.endArrival()
-	frame := c.frame
-	c.frame = nil
-	c.trusted = c.frameBytes
+	frame := c.takeFrame()
 	c.handedOver = true
 	if err := c.server.config.Handler.OnFrame(c, frame); err != nil {
 		c.fail(err)
 		return false
 	}
 	return !c.isEnding()
-}
-
-// enlargeFrame doubles the full buffer of the frame that is arriving.
-func (c *Conn) enlargeFrame() {
-	larger := bufpool.Get(min(c.frameBytes, 2*len(c.frame.B)))
-	copy(larger.B, c.frame.B)
-	c.frame.Release()
-	c.frame = larger
 }
 
 // isEnding says whether the connection was closed, or asked to close, during this event.
@@ -263,8 +254,15 @@ func (c *Conn) isEnding() bool { return c.isClosed || c.closing.Load() != nil }
 // it closes when the replies to the requests before have left, at once when there are none.
 func (c *Conn) fail(err error) {
 	c.server.malformed.warn("closed a connection that sent no valid request", "listener", c.listener, "peer", c.remote.String(), "error", err)
+	c.refuse(err)
+}
+
+// refuse parses nothing more, and closes the connection after the replies that it is owed.
+func (c *Conn) refuse(err error) {
 	c.refused = true
+	c.dropFrame()
 	c.Reserve().CloseConn(err)
+	c.schedule() // to stop reading
 }
 
 // keepRest keeps bytes that were read and may not be parsed now.
@@ -279,7 +277,7 @@ func (c *Conn) keepRest(data []byte) {
 
 // setRest makes head and tail the rest, in a buffer of their size.
 func (c *Conn) setRest(head, tail []byte) {
-	rest := bufpool.Get(len(head) + len(tail))
+	rest := c.server.countedBuffer(len(head) + len(tail))
 	copy(rest.B[copy(rest.B, head):], tail)
 	c.loop.restBytes += bufpool.Capacity(len(rest.B))
 	c.dropRest()
@@ -312,10 +310,6 @@ func (c *Conn) parseRest() {
 }
 
 func (c *Conn) releaseInbound() {
-	c.endArrival()
-	if c.frame != nil {
-		c.frame.Release()
-		c.frame = nil
-	}
+	c.dropFrame()
 	c.dropRest()
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/testkit/testutil"
 )
@@ -137,24 +138,17 @@ func TestLargeFramesShareMemory(t *testing.T) {
 	started := make(chan struct{})
 	h := &testHandler{frame: func(c *Conn, frame *bufpool.Buf) error {
 		<-started
-		server.arrivals.mu.Lock()
-		if server.arrivals.reserved > 2*size {
-			t.Errorf("%d bytes are reserved, %d may be", server.arrivals.reserved, 2*size)
+		if held := server.frames.lanes[laneHuge].heldBytes.Load(); held > 2*size {
+			t.Errorf("%d bytes are reserved, %d may be", held, 2*size)
 		}
-		server.arrivals.mu.Unlock()
 		return echo(c, frame)
 	}}
-	server, addr := startServer(t, h, nil)
-	server.arrivals.mu.Lock()
-	server.arrivals.limit = 2 * size
-	server.arrivals.mu.Unlock()
+	server, addr := startServer(t, h, func(c *Config) {
+		c.Memory = &budget.Budget{Requests: budget.NewShare("requests", 7*size/2)}
+	})
 	close(started)
 	payload := randomBytes(testutil.Rand(t), size)
-	reserved := func() int64 {
-		server.arrivals.mu.Lock()
-		defer server.arrivals.mu.Unlock()
-		return server.arrivals.reserved
-	}
+	reserved := server.frames.lanes[laneHuge].heldBytes.Load
 	stalled := dial(t, addr)
 	send(t, stalled, frameOf(payload)[:2<<20])
 	testutil.Await(t, "the stalled frame has its memory", func() bool { return reserved() == size })
@@ -177,15 +171,7 @@ func TestLargeFramesShareMemory(t *testing.T) {
 	send(t, other, frameOf(payload)[:2<<20])
 	testutil.Await(t, "two frames hold all memory", func() bool { return reserved() == 2*size })
 	waits := func(n int) func() bool {
-		return func() bool {
-			server.arrivals.mu.Lock()
-			defer server.arrivals.mu.Unlock()
-			found := 0
-			for c := server.arrivals.first; c != nil; c = c.nextArrival {
-				found++
-			}
-			return found == n
-		}
+		return func() bool { return server.frames.waiting.Load() == int64(n) }
 	}
 	go third.Write(frameOf(payload))
 	testutil.Await(t, "the third waits", waits(1))
@@ -436,13 +422,14 @@ func (m *memorySocket) close() {
 }
 
 func memoryConn(h Handler, maxRequestBytes int32) (*Conn, *memorySocket) {
-	s := &Server{quota: newQuota(0, 0), arrivals: arrivals{limit: netArrivingBytes}}
+	s := &Server{quota: newQuota(0, 0), frames: newFrameMemory(nil)}
 	s.config = Config{Listeners: []Listener{{}}, Handler: h, MaxRequestBytes: maxRequestBytes}
 	if err := s.config.complete(); err != nil {
 		panic(err)
 	}
 	s.malformed.logger = s.config.Logger
 	l := &loop{server: s, vectors: make([][]byte, 0, netIovecs), restLimit: netRestBytesPerLoop}
+	l.chunk.memory = s.frames
 	l.chunk.begin()
 	l.woken.Store(true) // there is no loop to wake
 	c := &Conn{id: 1, server: s, loop: l}

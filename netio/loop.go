@@ -12,7 +12,7 @@ import (
 // netRestBytesPerLoop bounds the bytes that the paused connections of an event loop have read and not
 // yet parsed. Above it connections are read no further than netReadBufferLeastBytes and the end of
 // the frame that is arriving, so each further one that is paused keeps as much.
-// 5,000 of them hold 85 MB in two loops, where they could hold 5 GB.
+// All loops together get at most a 16th of the Requests share.
 const netRestBytesPerLoop = 32 << 20
 
 // loop is what the connections of one event loop share. Fields without another word are touched on the loop only.
@@ -35,6 +35,8 @@ type loop struct {
 	ready atomic.Pointer[Conn] // stack of scheduled connections
 	woken atomic.Bool          // an eventfd write is on its way, or the loop will look before its event ends
 	tick  atomic.Bool          // the server asks to look at all connections: for idle ones, or to end them
+
+	reviewDue atomic.Bool // see pressure.go
 
 	// wakeMu keeps a late Slot.Done from writing to a descriptor that has been closed, and may be another file's.
 	wakeMu sync.RWMutex
@@ -62,7 +64,14 @@ type loop struct {
 	tls     *tlsBuffers // nil until the loop has a TLS connection
 
 	restBytes int // of the buffers in which connections keep what they may not parse
-	restLimit int // netRestBytesPerLoop; immutable
+	restLimit int // see netRestBytesPerLoop; immutable
+
+	// See socket_memory.go.
+	trafficBytes   int64 // since the sockets were measured
+	trafficLimit   int64 // that causes a measurement; immutable
+	socketsLimited bool  // some socket has a portion
+
+	lastTickMs int64 // of the server's clock
 
 	outboundBytes atomic.Int64 // of replies that were ended and have not left, all connections; by who ends them and the loop
 
@@ -83,12 +92,15 @@ func newLoop(s *Server) (*loop, error) {
 	if err != nil {
 		return nil, err
 	}
+	loops := int64(max(s.config.NumNetworkThreads, 1))
 	l := &loop{
 		server:  s,
 		wakeFD:  fd,
 		vectors: make([][]byte, 0, netIovecs),
 
-		restLimit: netRestBytesPerLoop,
+		restLimit:    int(min(netRestBytesPerLoop, s.frames.share.LimitBytes()/16/loops)),
+		trafficLimit: max(s.sockets.share.LimitBytes()/4/loops, socketTrafficBytes),
+		chunk:        chunk{memory: s.frames},
 	}
 	l.chunk.begin()
 	l.lending.reclaim()
@@ -163,9 +175,13 @@ func (l *loop) serve() {
 		l.woken.Store(false)
 		if l.tick.Load() && l.tick.Swap(false) {
 			l.expireIdle()
+			l.measureSockets()
 			if l.server.ending.Load() {
 				l.endAll()
 			}
+		}
+		if l.reviewDue.Load() && l.reviewDue.Swap(false) {
+			l.review()
 		}
 		list := l.take()
 		if list == nil {
@@ -186,7 +202,7 @@ func (l *loop) serve() {
 	l.woken.Store(false)
 	if l.later != nil {
 		l.servePostponed()
-	} else if l.ready.Load() != nil {
+	} else if l.ready.Load() != nil || l.reviewDue.Load() {
 		l.wake()
 	}
 }
@@ -269,9 +285,11 @@ func (l *loop) expireIdle() {
 	}
 	for c := l.first; c != nil; {
 		following := c.following // expire may remove c
+		c.shrinkIfIdle(l.lastTickMs)
 		c.expire(now, maxIdleMs, stallMs)
 		c = following
 	}
+	l.lastTickMs = now
 }
 
 // closeDetached closes what the engine has not, because it does not know it. The loop has ended.

@@ -21,6 +21,7 @@ func (c *Conn) flush() {
 	if c.blocked || c.isEnding() {
 		return
 	}
+	c.checkSocketMemory()
 	c.sendShare()
 	if c.corked && !c.isClosed {
 		c.corked = false
@@ -68,6 +69,7 @@ func (c *Conn) dropEmpty() bool {
 func (c *Conn) sendSome() (sent int, more bool) {
 	vectors, total, fileFollows := c.gather()
 	var err error
+	limit := c.sendLimitBytes()
 	if total == 0 {
 		e := &c.head.entries[c.entryIndex]
 		file := &e.file
@@ -76,14 +78,18 @@ func (c *Conn) sendSome() (sent int, more bool) {
 			// sendfile has no MSG_MORE: each range would end with a short segment. A refusal costs no more than that.
 			c.corked = c.socket.cork(true) == nil
 		}
-		sent, err = c.socket.sendFile(file.FD, file.Offset+int64(c.entryOffset), total)
+		sent, err = c.socket.sendFile(file.FD, file.Offset+int64(c.entryOffset), min(total, limit))
 		if err == nil && sent == 0 {
 			c.readFailed()
 			c.shut(fmt.Errorf("%w: descriptor %d, offset %d, %d bytes missing", errShortFile, file.FD, file.Offset+int64(c.entryOffset), total))
 			return 0, false
 		}
 	} else {
-		sent, err = c.socket.send(vectors, fileFollows)
+		if total > limit {
+			sent, err = c.socket.send(firstBytes(vectors, limit), false)
+		} else {
+			sent, err = c.socket.send(vectors, fileFollows)
+		}
 		clear(vectors)
 	}
 	if sent > 0 {
@@ -99,7 +105,7 @@ func (c *Conn) sendSome() (sent int, more bool) {
 	if sent == total {
 		return sent, true
 	}
-	if sent > 0 && fileSent(vectors) {
+	if sent > 0 && sent < limit && fileSent(vectors) {
 		return sent, true // sendfile stops at page or pipe bounds; only EAGAIN means that the socket is full
 	}
 	c.blocked = true
@@ -127,6 +133,7 @@ func (c *Conn) readFailed() {
 // sent counts n bytes that have left.
 func (c *Conn) sent(n int) {
 	c.hasSent = true
+	c.noteTraffic(n)
 	c.lastActiveMs = c.server.nowMs.Load()
 	c.loop.sentBytes.Add(int64(n))
 	c.outboundBytes.Add(-int64(n))

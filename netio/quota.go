@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"kaas/internal/base/budget"
 )
 
 // Unlimited is the value of a field of ConnectionLimits that sets no limit. It is Kafka's default.
@@ -29,6 +31,10 @@ type ListenerLimits struct {
 // quota counts open connections (Kafka's ConnectionQuotas). A connection enters when it is accepted and leaves exactly
 // once, in Conn.closed, or in accept when it never opened.
 type quota struct {
+	// Immutable after useMemory.
+	memory    *budget.Share
+	costBytes map[string]int64 // of a connection, by listener
+
 	mu sync.Mutex
 	// +checklocks:mu
 	limits ConnectionLimits
@@ -37,6 +43,8 @@ type quota struct {
 	room sync.Cond
 	// +checklocks:mu
 	total int
+	// +checklocks:mu
+	descriptors int
 	// perIP has no entry of 0.
 	// +checklocks:mu
 	perIP map[netip.Addr]int
@@ -57,6 +65,7 @@ func newQuota(maxTotal, maxPerIP int) *quota {
 	q := &quota{perIP: map[netip.Addr]int{}, perListener: map[string]int{}, listenerRates: map[string]bucket{}}
 	q.room.L = &q.mu
 	q.limits.CreationRate = Unlimited
+	q.descriptors = Unlimited
 	q.limit(maxTotal, maxPerIP)
 	return q
 }
@@ -66,6 +75,40 @@ func (q *quota) limit(maxTotal, maxPerIP int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.limits.Max, q.limits.MaxPerIP = orUnlimited(maxTotal), orUnlimited(maxPerIP)
+	q.room.Broadcast()
+}
+
+func (q *quota) useMemory(share *budget.Share, listeners []Listener) {
+	q.memory = share
+	q.costBytes = map[string]int64{}
+	for _, l := range listeners {
+		q.costBytes[l.Name] = connectionBytes
+		if l.TLS != nil {
+			q.costBytes[l.Name] = tlsConnectionBytes
+		}
+	}
+}
+
+func (q *quota) limitDescriptors(connections int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.descriptors = orUnlimited(connections)
+	q.room.Broadcast()
+}
+
+func (q *quota) descriptorLimit() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.descriptors
+}
+
+// excess returns the number of connections above the limit of descriptors.
+func (q *quota) excess() int { return max(q.count()-q.descriptorLimit(), 0) }
+
+// recheck lets acceptors find memory that was freed although no connection has left.
+func (q *quota) recheck() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	q.room.Broadcast()
 }
 
@@ -103,11 +146,13 @@ func (q *quota) creationDelay(now time.Time, listener string) (delay time.Durati
 type admission int
 
 const (
-	admitted       admission = iota
-	tooManyFromIP            // close it
-	notServingMore           // the server stops
-	serverFull               // max.connections
-	listenerFull             // the listener's max.connections
+	admitted        admission = iota
+	tooManyFromIP             // close it
+	notServingMore            // the server stops
+	serverFull                // max.connections
+	listenerFull              // the listener's max.connections
+	memoryFull                // the Connections share
+	descriptorsFull           // the open file limit
 )
 
 // enter counts a connection. At max.connections it waits for one to close, as Kafka's acceptor does: the system's
@@ -122,6 +167,7 @@ func (q *quota) enter(listener string, ip netip.Addr, full func(admission) bool)
 		switch verdict {
 		case admitted:
 			q.total++
+			q.memory.Take(q.costBytes[listener])
 			q.perIP[ip]++
 			q.perListener[listener]++
 			return verdict
@@ -153,6 +199,10 @@ func (q *quota) judge(listener string, ip netip.Addr) admission {
 		return listenerFull
 	case q.total >= q.limits.Max:
 		return serverFull
+	case q.total >= q.descriptors:
+		return descriptorsFull
+	case q.memory.FreeBytes() < q.costBytes[listener]:
+		return memoryFull
 	}
 	return admitted
 }
@@ -164,6 +214,7 @@ func (q *quota) leave(listener string, ip netip.Addr) {
 		panic("netio: a connection from " + ip.String() + " left twice")
 	}
 	q.total--
+	q.memory.Release(q.costBytes[listener])
 	q.perListener[listener]--
 	if q.perIP[ip]--; q.perIP[ip] == 0 {
 		delete(q.perIP, ip)

@@ -86,7 +86,7 @@ func (s *Server) refuseForRate(name string, socket *net.TCPConn, remote netip.Ad
 	}
 	s.refusedByRate.Add(1)
 	s.quotaFaults.warn("closing a new connection: its address exceeds its connection_creation_rate quota", "listener", name, "peer", remote.String())
-	if s.heldSockets.Add(1) > netRateHeldSockets {
+	if s.heldSockets.Add(1) > int64(min(netRateHeldSockets, s.quota.descriptorLimit()/64)) {
 		delay = 0
 	}
 	s.acceptors.Go(func() {

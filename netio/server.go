@@ -15,17 +15,10 @@ import (
 
 	"github.com/panjf2000/gnet/v2"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/monotonic"
 )
-
-// netArrivingBytes is the memory of frames above limits.BufLargestBytes that are arriving, over all connections; one frame
-// may always arrive, and while a buffer doubles half of it more is held. Five of the largest default size.
-//
-// Besides such a frame, a peer can make its connection hold limits.BufLargestBytes of a smaller one,
-// netChunkBytes + netReadBufferBytes that were read beyond the frame at which reading paused,
-// and limits.OutboundBytes of responses, which the last response may exceed by its own size.
-const netArrivingBytes = 512 << 20
 
 // Server serves all listeners.
 type Server struct {
@@ -38,7 +31,10 @@ type Server struct {
 	quota     *quota
 	ipRate    atomic.Pointer[IPConnectionRate]
 	ipRates   ipRates
-	arrivals  arrivals
+	frames    *frameMemory
+	sockets   socketMemory
+	pressure  chan struct{} // see watchPressure
+	enrolling chan struct{} // one element for each socket that is being enrolled
 
 	handshakes handshakes
 
@@ -61,6 +57,7 @@ type Server struct {
 	quotaFaults    logLimiter
 	tlsFaults      logLimiter
 	slowHandshakes logLimiter
+	memoryFaults   logLimiter
 
 	acceptors  sync.WaitGroup // also handshakes and delayed closes
 	stopAccept sync.Once
@@ -103,16 +100,24 @@ func Start(config Config) (*Server, error) {
 		listeners:   map[string]*listener{},
 		addrs:       map[string]net.Addr{},
 		quota:       newQuota(config.MaxConnections, config.MaxConnectionsPerIP),
-		arrivals:    arrivals{limit: netArrivingBytes},
+		frames:      newFrameMemory(config.Memory.Requests),
+		sockets:     socketMemory{share: config.Memory.Sockets},
+		pressure:    make(chan struct{}, 1),
+		enrolling:   make(chan struct{}, netEnrollments),
 		stopping:    make(chan struct{}),
 		closed:      make(chan struct{}),
 		stopJanitor: make(chan struct{}),
 		janitorDone: make(chan struct{}),
 	}
-	for _, limiter := range []*logLimiter{&s.malformed, &s.acceptFaults, &s.quotaFaults, &s.tlsFaults, &s.slowHandshakes} {
+	for _, limiter := range []*logLimiter{&s.malformed, &s.acceptFaults, &s.quotaFaults, &s.tlsFaults, &s.slowHandshakes, &s.memoryFaults} {
 		limiter.logger = config.Logger
 	}
-	s.handshakes.limit = cmp.Or(config.maxHandshakes, limits.NetHandshakes)
+	if config.QueuedMaxRequestBytes > 0 {
+		s.frames.share.Cap(max(config.QueuedMaxRequestBytes, limits.BufLargestBytes))
+	}
+	s.quota.useMemory(config.Memory.Connections, config.Listeners)
+	s.quota.limitDescriptors(config.MaxDescriptors)
+	s.handshakes.useMemory(config.Memory.Connections, cmp.Or(config.maxHandshakes, limits.NetHandshakes))
 	s.handshakes.timeout = cmp.Or(config.handshakeTimeout, limits.NetHandshakeTimeout)
 	s.handshakes.cpu = make(chan struct{}, config.NumNetworkThreads)
 	if config.ConnectionLimits != nil {
@@ -161,6 +166,9 @@ func (c *Config) complete() error {
 	}
 	if c.CloseLinger <= 0 {
 		c.CloseLinger = netLingerMs * time.Millisecond
+	}
+	if c.Memory == nil {
+		c.Memory = &budget.Budget{}
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -324,12 +332,26 @@ func (s *Server) janitor() {
 	}
 	ticker := time.NewTicker(time.Duration(every) * time.Millisecond)
 	defer ticker.Stop()
+	reviewInterval := cmp.Or(s.config.reviewInterval, netReviewInterval)
+	var reviewDue <-chan time.Time
+	pressure := s.pressure // nil while a review is due
 	for {
 		select {
 		case <-s.stopJanitor:
 			return
+		case <-pressure:
+			pressure, reviewDue = nil, time.After(reviewInterval)
+		case <-reviewDue:
+			pressure = s.pressure
+			if s.review() {
+				s.watchPressure()
+			}
 		case <-ticker.C:
 			s.nowMs.Store(monotonic.Millis(time.Now()))
+			s.quota.recheck()
+			for _, l := range s.listeners {
+				s.sizeFirstWindows(l)
+			}
 			if s.config.alwaysRest || s.config.neverRest {
 				continue
 			}

@@ -42,6 +42,11 @@ type tlsSocket struct {
 	tls    *tls.Conn
 	stream recordStream
 
+	// See tls_memory.go.
+	input            tlsInput
+	certificateBytes int
+	countedBytes     int64
+
 	readErr    error        // why nothing more is decrypted; io.EOF after close_notify
 	unwritten  *bufpool.Buf // ciphertext that the socket did not take; nil: none
 	writtenTo  int          // bytes of unwritten that have left
@@ -99,6 +104,10 @@ func (s *tlsSocket) received(n int, full bool) {
 		l.chunk.settle()
 	}
 	s.stream.input = nil
+	if c.awaitingMemory || s.memoryIsShort() {
+		s.input.shrink()
+	}
+	s.countBuffers()
 	c.endFrames()
 	if s.readErr != nil && !c.isEnding() {
 		s.endInput()
@@ -178,7 +187,10 @@ func (s *tlsSocket) encrypt(vectors [][]byte, more bool) (taken int, err error) 
 			b.out = b.out[:0]
 		}
 	}()
-	const recordBytes = netTLSRecordBytes
+	recordBytes, batchBytes := netTLSRecordBytes, netTLSBatchBytes
+	if s.memoryIsShort() {
+		recordBytes, batchBytes = tlsShortRecordBytes, tlsShortRecordBytes
+	}
 	taken = s.unreported
 	skip := s.unreported
 	for _, piece := range vectors {
@@ -197,7 +209,7 @@ func (s *tlsSocket) encrypt(vectors [][]byte, more bool) (taken int, err error) 
 				return 0, err
 			}
 			taken += recordBytes
-			if len(b.out)+recordBytes+recordOverheadBytes > netTLSBatchBytes {
+			if len(b.out)+recordBytes+recordOverheadBytes > batchBytes {
 				if err := s.write(false); err != nil || taken >= netSendBytesPerEvent {
 					return taken, err
 				}
@@ -275,6 +287,7 @@ func (s *tlsSocket) keep(p []byte, err error) error {
 	copy(kept.B[copy(kept.B, earlier):], p)
 	s.release()
 	s.unwritten = kept
+	s.countBuffers()
 	s.conn.loop.outboundBytes.Add(int64(len(kept.B)))
 	return err
 }
@@ -285,6 +298,7 @@ func (s *tlsSocket) release() {
 		s.unwritten.Release()
 		s.unwritten, s.writtenTo = nil, 0
 	}
+	s.countBuffers()
 }
 
 // notifyClose sends close_notify once, if the socket takes it.

@@ -22,14 +22,17 @@ const (
 	// of http.address costs.
 	httpHeaderTimeout = 5 * time.Second
 	httpHeaderBytes   = 16 << 10
+	// httpIdleTimeout is longer than the usual intervals of scrapes.
+	httpIdleTimeout = 5 * time.Minute
 )
 
 // httpServer serves /healthz, /readyz, /metrics and the console.
 type httpServer struct {
-	server *http.Server
-	addr   net.Addr
-	done   chan struct{}
-	logins *httpLogins
+	server      *http.Server
+	addr        net.Addr
+	done        chan struct{}
+	logins      *httpLogins
+	connections *httpConnections
 	// console is nil in a process that has none.
 	console atomic.Pointer[http.HandlerFunc]
 	// stopWatching is nil without TLS.
@@ -62,10 +65,13 @@ func startHTTP(cfg *config.Broker, health *obs.Health, registry *obs.Registry, l
 		return nil, fmt.Errorf("http.address %s: %w", cfg.HTTPAddress, err)
 	}
 	h := &httpServer{addr: listener.Addr(), done: make(chan struct{}), logins: newHTTPLogins(cfg, certificates)}
+	h.connections = newHTTPConnections(logger)
 	h.server = &http.Server{
 		Handler:           h.logins.requireCertificate(h.withConsole(h.logins.requireUser(httpHandler(health, registry, cfg.ProfilingPprofEnable)))),
 		ReadHeaderTimeout: httpHeaderTimeout,
 		MaxHeaderBytes:    httpHeaderBytes,
+		IdleTimeout:       httpIdleTimeout,
+		ConnState:         h.connections.changed,
 		ErrorLog:          slog.NewLogLogger(logger.Handler(), slog.LevelWarn),
 	}
 	if certificates != nil {
@@ -133,6 +139,9 @@ func (h *httpServer) stop(ctx context.Context) error {
 
 func (s *Server) startHTTP(context.Context) (err error) {
 	s.http, err = startHTTP(s.config, s.health, s.registry, s.logger)
+	if s.http != nil {
+		s.http.connections.countIn(s.memory.Connections)
+	}
 	if err == nil {
 		s.onStop("http.address", s.http.stop)
 		s.serveConsole(consoleUnavailable)

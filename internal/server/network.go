@@ -2,12 +2,16 @@ package server
 
 import (
 	"context"
+	"encoding/binary"
 	"log/slog"
 	"net"
 	"os"
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/base/bufpool"
 	"kaas/internal/base/limits"
 	"kaas/netio"
 )
@@ -28,9 +32,16 @@ func (s *Server) startNetwork(context.Context) (err error) {
 		}
 		listeners = append(listeners, listener)
 	}
+	bufpool.LimitIdle(usableMemory())
+	eventLoops := s.eventLoops(int(s.config.NumNetworkThreads))
+	descriptors := s.newDescriptorPlan(eventLoops)
 	s.network, err = netio.Start(netio.Config{
 		Listeners: listeners, Logger: s.logger, Handler: faulty(s.broker), Storage: s.broker,
-		NumNetworkThreads:        s.eventLoops(int(s.config.NumNetworkThreads)),
+		NumNetworkThreads:        eventLoops,
+		Memory:                   &s.memory,
+		QueuedMaxRequestBytes:    s.config.QueuedMaxRequestBytes,
+		MaxDescriptors:           descriptors.connections(s.images.Load()),
+		MayPark:                  isFetchFrame,
 		MaxRequestBytes:          s.config.SocketRequestMaxBytes,
 		ConnectionLimits:         s.connectionLimits(),
 		ConnectionsMaxIdleMs:     s.config.ConnectionsMaxIdleMs,
@@ -45,11 +56,21 @@ func (s *Server) startNetwork(context.Context) (err error) {
 		return err
 	}
 	s.onStop("the network", s.network.Close)
+	s.followPartitions(descriptors)
 	s.networkUp.Store(true)
 	s.applyServingConfig() // it may have changed during the start
 	s.onStop("requests in flight", s.drain)
 	networkMetrics(s.registry, s.network)
 	return nil
+}
+
+// isFetchFrame looks at the API key, with which a request begins.
+func isFetchFrame(head []byte) bool {
+	if len(head) < 2 {
+		return false
+	}
+	key := kmsg.Key(binary.BigEndian.Uint16(head))
+	return key == kmsg.Fetch || key == kmsg.ShareFetch
 }
 
 // closeLinger is short for an ephemeral broker. Idle clients do not notice its end, so each test

@@ -25,10 +25,12 @@ const (
 	bufPartsKept = 4_096
 	// bufIdleMs without use, then a buffer goes to the collector.
 	bufIdleMs = 2_000
-	// bufQuietMs after the last buffer has gone, what was collected is given back to the system, when it is at least
+	// bufQuietMs after the last burst has gone, what was collected is given back to the system, when it is at least
 	// bufReturnBytes: an idle broker is small again after half a minute, and a pause in the traffic costs nothing.
 	bufQuietMs     = 30_000
 	bufReturnBytes = 16 << 20
+	// bufBurstBytes that go in one interval are a burst. Light traffic drops less.
+	bufBurstBytes = 4 << 20
 )
 
 // Buf is a buffer with a reference count. B may be re-sliced by its owner; the memory behind it returns to the pool
@@ -42,9 +44,11 @@ type Buf struct {
 	refs   atomic.Int32 // 1 after Get; the release that takes it to 0 owns the buffer
 	next   *Buf         // free list link; guarded by the class's mutex, of a part by parts.mu
 
-	pinned *atomic.Int32 // of ReleasePinned; written by who holds a reference, read and cleared by who drops the last
+	// Of Charge; written by who holds a reference, read and cleared by who drops the last.
+	account      Account
+	chargedBytes int64
 
-	released func() // of OnRelease; written and cleared like pinned
+	released func() // of OnRelease; written and cleared like account
 }
 
 const (
@@ -82,7 +86,41 @@ var parts struct {
 var (
 	classes  [classCount]class
 	trimming atomic.Bool // a trimmer is running
+
+	memoryLimitBytes atomic.Int64 // of LimitIdle; 0: none
+	largeIdleBytes   atomic.Int64 // in the classes from firstLargeClass on
+	discardedBytes   atomic.Int64 // left to the collector since the last trim
 )
+
+// firstLargeClass is that of 64 KiB. Smaller buffers are too frequent for a shared counter.
+const firstLargeClass = 16 - smallestShift
+
+// LimitIdle fits what the pool keeps for reuse to the memory of the process: a 32nd for the large
+// classes together, and a 512th for each small one.
+func LimitIdle(limitBytes int64) { memoryLimitBytes.Store(limitBytes) }
+
+// mayKeep says whether a class that has count idle buffers may keep another.
+func mayKeep(class, count int) bool {
+	size := int64(1) << (smallestShift + class)
+	classBytes := int64(count+1) * size
+	limit := memoryLimitBytes.Load()
+	switch {
+	case classBytes > bufIdleBytesPerClass:
+		return false
+	case limit == 0:
+		return true
+	case class < firstLargeClass:
+		return classBytes <= limit/512
+	}
+	return largeIdleBytes.Load()+size <= limit/32
+}
+
+// countIdle records that a class has n more idle buffers.
+func countIdle(class, n int) {
+	if class >= firstLargeClass {
+		largeIdleBytes.Add(int64(n) << (smallestShift + class))
+	}
+}
 
 // Get returns a buffer with len(B) == n and one reference. Its contents are undefined.
 func Get(n int) *Buf {
@@ -98,6 +136,7 @@ func Get(n int) *Buf {
 	if b != nil {
 		c.free = b.next
 		c.count--
+		countIdle(i, -1)
 		c.low = min(c.low, c.count)
 		c.mu.Unlock()
 		b.next = nil
@@ -167,9 +206,9 @@ func (b *Buf) Release() {
 		// Cheap enough for every build: handing one buffer to two owners corrupts data.
 		panic("bufpool: buffer released twice")
 	}
-	if b.pinned != nil {
-		b.pinned.Add(-1)
-		b.pinned = nil
+	if account := b.account; account != nil {
+		b.account = nil
+		account.Release(b.chargedBytes)
 	}
 	if released := b.released; released != nil {
 		b.released = nil
@@ -183,6 +222,8 @@ func (b *Buf) Release() {
 		return
 	}
 	if b.class < 0 {
+		discardedBytes.Add(int64(cap(b.B)))
+		ensureTrimmer()
 		b.B = nil
 		return
 	}
@@ -192,13 +233,12 @@ func (b *Buf) Release() {
 // OnRelease sets a function that the last Release calls. The caller holds the only reference.
 func (b *Buf) OnRelease(released func()) { b.released = released }
 
-// ReleasePinned drops the caller's reference of a buffer of which others may hold parts, and counts it in pinned for as
-// long as they do.
-func (b *Buf) ReleasePinned(pinned *atomic.Int32) {
-	pinned.Add(1)
-	b.pinned = pinned
-	b.Release()
-}
+// Account counts the memory of buffers.
+type Account interface{ Release(bytes int64) }
+
+// Charge makes the last Release give bytes back to the account, from which the caller has taken
+// them. A buffer has one account at most.
+func (b *Buf) Charge(account Account, bytes int64) { b.account, b.chargedBytes = account, bytes }
 
 func (b *Buf) releasePart() {
 	whole := b.whole
@@ -228,14 +268,20 @@ func put(b *Buf) {
 	c := &classes[b.class]
 	b.B = nil
 	c.mu.Lock()
-	if (c.count+1)<<(smallestShift+int(b.class)) > bufIdleBytesPerClass {
+	if !mayKeep(int(b.class), c.count) {
 		c.mu.Unlock()
+		discardedBytes.Add(int64(len(b.memory)))
 		return // the collector takes it
 	}
 	b.next = c.free
 	c.free = b
 	c.count++
+	countIdle(int(b.class), 1)
 	c.mu.Unlock()
+	ensureTrimmer()
+}
+
+func ensureTrimmer() {
 	if !trimming.Load() && trimming.CompareAndSwap(false, true) {
 		startTrimmer()
 	}
@@ -264,8 +310,9 @@ func (t *trimmer) tick() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	kept, dropped := trim()
-	t.returnedBytes += dropped
-	if kept > 0 || dropped > 0 {
+	dropped += discardedBytes.Swap(0)
+	if dropped >= bufBurstBytes {
+		t.returnedBytes += dropped
 		t.quietTicks = 0
 	}
 	t.quietTicks++
@@ -275,6 +322,11 @@ func (t *trimmer) tick() {
 	}
 	if t.returnedBytes >= bufReturnBytes {
 		debug.FreeOSMemory() // one collection on an idle broker, instead of up to two minutes at the size of the last burst
+		t.returnedBytes = 0
+	}
+	if kept > 0 {
+		t.timer.Reset(bufIdleMs * time.Millisecond)
+		return
 	}
 	trimming.Store(false) // a buffer put since the last trim is found by the next put: it starts another trimmer
 }
@@ -286,6 +338,7 @@ func trim() (kept, dropped int64) {
 		size := int64(1) << (smallestShift + i)
 		c.mu.Lock()
 		dropped += int64(c.low) * size
+		countIdle(i, -c.low)
 		for drop := c.low; drop > 0; drop-- {
 			b := c.free
 			c.free, b.next = b.next, nil

@@ -1,0 +1,158 @@
+package netio
+
+import (
+	"time"
+
+	"kaas/internal/base/bufpool"
+)
+
+// This file gives an arriving frame its buffer. Only the connection's owner runs it.
+
+const (
+	// netFrameHeadBytes of a frame must have come before it reserves memory, so that a length alone
+	// takes nothing from other clients.
+	netFrameHeadBytes = 512
+	// netTinyFrameBytes is the largest frame that never waits if it is its connection's only request.
+	netTinyFrameBytes = 1 << 10
+	// netPromptFrame is the time in which a frame must arrive for the next one to use lanePrompt.
+	netPromptFrame = 500 * time.Millisecond
+)
+
+// allocateFrame gives a new frame its first buffer, or lets it wait. data is what has been read
+// behind its length.
+func (c *Conn) allocateFrame(data []byte) {
+	tiny := c.frameBytes <= netTinyFrameBytes
+	switch {
+	case c.frameBytes == 0 || tiny && c.inFlight == 0:
+		c.frame = c.server.countedBuffer(c.frameBytes)
+	case !tiny && len(data) < netFrameHeadBytes:
+		c.frame = c.server.countedBuffer(netFrameHeadBytes)
+	default:
+		c.claimMemory(data)
+	}
+}
+
+// countedBuffer returns a buffer that counts in the Requests share, even if that is full.
+func (s *Server) countedBuffer(bytes int) *bufpool.Buf {
+	b := bufpool.Get(bytes)
+	capacity := int64(bufpool.Capacity(bytes))
+	s.frames.share.Take(capacity)
+	b.Charge(s.frames.share, capacity)
+	return b
+}
+
+// growFrame replaces the full buffer of an incomplete frame, or lets the frame wait.
+func (c *Conn) growFrame() {
+	if c.claim.lane == nil {
+		c.claimMemory(c.frame.B)
+	} else {
+		c.enlargeFrame()
+	}
+}
+
+// claimMemory reserves the whole frame, which begins with head.
+func (c *Conn) claimMemory(head []byte) {
+	m := c.server.frames
+	c.claim.bytes = int64(bufpool.Capacity(c.frameBytes))
+	kind := c.chooseLane(head)
+	if m.lanes[kind].tryTake(c.claim.bytes) {
+		c.claim.lane = &m.lanes[kind]
+		c.useClaim()
+		return
+	}
+	if kind != laneHuge && kind != laneParked && kind != laneArrived &&
+		len(head)+c.unreadBytes() >= c.frameBytes {
+		kind = laneArrived
+	}
+	m.enqueue(c, kind)
+	if c.claim.granted.Swap(false) {
+		c.useClaim()
+		return
+	}
+	c.awaitingMemory = true
+	c.pace = framePace{}
+	c.noteTraffic(defaultReceiveBufferBytes)
+	c.server.watchPressure()
+}
+
+func (c *Conn) chooseLane(head []byte) int {
+	mayPark := c.server.config.MayPark
+	switch {
+	case c.frameBytes > largeFrameBytes:
+		return laneHuge
+	case mayPark != nil && mayPark(head):
+		return laneParked
+	case len(head) >= c.frameBytes:
+		return laneArrived
+	case c.prompt:
+		return lanePrompt
+	}
+	return laneOfSize(c.frameBytes)
+}
+
+func laneOfSize(frameBytes int) int {
+	switch {
+	case frameBytes <= smallFrameBytes:
+		return laneSmall
+	case frameBytes <= mediumFrameBytes:
+		return laneMedium
+	}
+	return laneLarge
+}
+
+// useClaim continues a frame that has got its memory.
+func (c *Conn) useClaim() {
+	c.awaitingMemory = false
+	c.lastActiveMs = c.server.nowMs.Load()
+	c.pace = framePace{}
+	if c.frameBytes > smallFrameBytes {
+		c.claimedAt = time.Now()
+	}
+	c.enlargeFrame()
+}
+
+// enlargeFrame moves the frame into a buffer of its whole length. A huge frame gets that only after
+// a 32nd of it has come, because clearing so much memory holds up the event loop.
+func (c *Conn) enlargeFrame() {
+	bytes := c.frameBytes
+	if first := bytes / 32; bytes > largeFrameBytes && c.arrived < first {
+		bytes = min(max(4*c.arrived, smallFrameBytes), first)
+	}
+	larger := bufpool.Get(bytes)
+	if c.frame != nil {
+		copy(larger.B, c.frame.B)
+		c.frame.Release()
+	}
+	c.frame = larger
+}
+
+// takeFrame returns the complete frame. Its last Release gives its memory back.
+func (c *Conn) takeFrame() *bufpool.Buf {
+	frame := c.frame
+	c.frame = nil
+	if c.claim.lane != nil {
+		frame.Charge(c.claim.lane, c.claim.bytes)
+		c.claim.lane = nil
+	}
+	if c.frameBytes > smallFrameBytes {
+		c.prompt = time.Since(c.claimedAt) < netPromptFrame
+	}
+	return frame
+}
+
+// dropFrame gives up a frame that will never be complete.
+func (c *Conn) dropFrame() {
+	if c.frame != nil {
+		c.frame.Release()
+		c.frame = nil
+	}
+	if c.claim.lane != nil && !c.server.frames.cancel(c) {
+		c.claim.lane.Release(c.claim.bytes)
+	}
+	c.claim.lane = nil
+	c.claim.granted.Store(false)
+	c.awaitingMemory = false
+}
+
+// hasFrameMemory says whether a frame is arriving into memory that it has reserved.
+func (c *Conn) hasFrameMemory() bool { return c.claim.lane != nil && !c.awaitingMemory }

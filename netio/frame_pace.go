@@ -1,0 +1,96 @@
+package netio
+
+import (
+	"errors"
+	"io"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// While frames wait for memory, each event loop reviews its connections every netReviewInterval.
+// Time is counted in reviews, so a broker that was itself held up blames no client.
+const (
+	netReviewInterval = 500 * time.Millisecond
+	// A frame that has memory must arrive at a pace that completes it in netFrameTime, which is the
+	// default of delivery.timeout.ms, and at least at netLeastBytesPerSecond.
+	netFrameTime           = 120 * time.Second
+	netLeastBytesPerSecond = 2 << 10
+	// netFrameLag is how far it may fall behind that pace. It outlasts five retransmissions in a row.
+	netFrameLag = 10 * time.Second
+	// netSilentBytes is less than a peer that has more to send leaves in a socket that is not read.
+	netSilentBytes = 16 << 10
+)
+
+var errSlowFrame = errors.New("the client stopped sending in the middle of a request, or sent it " +
+	"too slowly, while other requests waited for memory")
+
+// framePace is what the reviews know of an arriving frame.
+type framePace struct {
+	arrivedBytes int
+	lag          time.Duration
+}
+
+// keepsUp records one review.
+func (p *framePace) keepsUp(arrivedBytes, frameBytes int) bool {
+	perByte := min(netFrameTime/time.Duration(frameBytes), time.Second/netLeastBytesPerSecond)
+	p.lag = max(p.lag+netReviewInterval-time.Duration(arrivedBytes-p.arrivedBytes)*perByte, 0)
+	p.arrivedBytes = arrivedBytes
+	return p.lag <= netFrameLag
+}
+
+func (c *Conn) reviewFrame() {
+	s := c.server
+	switch {
+	case c.claim.lane == nil || c.isEnding():
+	case c.awaitingMemory:
+		c.reviewWaitingFrame()
+	case s.frames.waiting.Load() == 0 || !c.reading:
+	case !c.pace.keepsUp(c.arrived, c.frameBytes) && c.unreadBytes() < netLeastBytesPerSecond:
+		s.frames.share.CountEvictions(1)
+		s.memoryFaults.warn("closed a slow connection", "listener", c.listener,
+			"peer", c.remote.String(), "requestBytes", c.frameBytes, "error", errSlowFrame)
+		c.refuse(errSlowFrame)
+	}
+}
+
+// reviewWaitingFrame looks at what has happened in a socket that is not read.
+func (c *Conn) reviewWaitingFrame() {
+	m := c.server.frames
+	ended := c.peerEnded() // first, so that no byte can come after the count
+	unread := c.unreadBytes()
+	present := c.arrived + unread
+	if c.rest != nil {
+		present += len(c.rest.B) - c.restFrom
+	}
+	switch l := c.claim.lane; {
+	case ended && present < c.frameBytes:
+		c.refuse(io.EOF)
+	case l == &m.lanes[laneHuge] || l == &m.lanes[laneParked]:
+	case present >= c.frameBytes:
+		m.move(c, laneArrived)
+	case unread < netSilentBytes && (!c.kernel.narrow || unread < narrowReceiveBufferBytes/8):
+		m.move(c, laneSilent)
+	case l == &m.lanes[laneSilent]:
+		m.move(c, laneOfSize(c.frameBytes))
+	}
+}
+
+// unreadBytes returns what waits below Conn. With TLS that is ciphertext, so it is a little too much.
+func (c *Conn) unreadBytes() int {
+	bytes, err := unix.IoctlGetInt(c.gnet.fd, unix.SIOCINQ)
+	if err != nil {
+		return 0 // the engine closes a broken socket
+	}
+	if secure, ok := c.socket.(*tlsSocket); ok {
+		bytes += len(secure.stream.input) + secure.input.unreadBytes()
+	}
+	return bytes
+}
+
+// peerEnded says whether the peer's FIN has arrived, even behind unread bytes.
+func (c *Conn) peerEnded() bool {
+	asked := [1]unix.PollFd{{Fd: int32(c.gnet.fd), Events: unix.POLLRDHUP}}
+	n, err := unix.Poll(asked[:], 0)
+	return err == nil && n > 0
+}

@@ -1,0 +1,288 @@
+package netio
+
+import (
+	"errors"
+	"math"
+	"math/bits"
+	"net"
+	"sync/atomic"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"kaas/internal/base/budget"
+)
+
+// socketMemory keeps the kernel's socket buffers near the Sockets share.
+//
+// Buffers are empty unless one side does not read, so a fixed part for each connection would slow
+// all of them for nothing. Instead an event loop measures its sockets after so much traffic that
+// they could have filled a part of the share. From half of the share on, each socket is limited to
+// an even portion.
+//
+// The limits are TCP_NOTSENT_LOWAT and TCP_WINDOW_CLAMP. A lower SO_RCVBUF would drop bytes that
+// the peer was invited to send, and its retransmission timer would then stall it for minutes. As a
+// window cannot be taken back, connections beyond those whose first windows fit start with a
+// narrow one.
+type socketMemory struct {
+	share *budget.Share
+	// portionBytes is the limit of each socket in each direction, or 0 while there is room.
+	portionBytes atomic.Int64
+	// calmReviews counts the reviews since the share was last a quarter full. Owner: the janitor.
+	calmReviews int
+}
+
+const (
+	// defaultReceiveBufferBytes is what Linux gives a new socket.
+	defaultReceiveBufferBytes = 128 << 10
+	narrowReceiveBufferBytes  = 16 << 10
+	// socketTrafficBytes is the most that one connection's traffic counts toward the next
+	// measurement, so a few busy connections never cause one.
+	socketTrafficBytes = 2 << 20
+	leastPortionBytes  = 4 << 10
+	leastWindowBytes   = 32 << 10
+	// calmReviewsToLift keeps the limits from being lifted just because they work.
+	calmReviewsToLift = 10
+)
+
+// kernelBuffers is what a connection's owner knows of its socket.
+type kernelBuffers struct {
+	trafficBytes int32 // since the last measurement, up to socketTrafficBytes
+	narrow       bool  // it has narrowReceiveBufferBytes
+	portionBytes int32 // that was applied
+	windowBytes  int32 // TCP_WINDOW_CLAMP before it was lowered; 0: it was not
+	countedBytes int64
+}
+
+// tighten sets the portion if the share is half full.
+func (s *Server) tighten() {
+	m := &s.sockets
+	half := m.share.LimitBytes() / 2
+	if m.share.UsedBytes() <= half {
+		return
+	}
+	// The sockets that are full already stay so, and the others can exceed a portion by a segment.
+	even := min(max(half/8/int64(s.quota.count()+1), leastPortionBytes), 1<<30)
+	// A power of two changes rarely, and each change costs system calls for all connections.
+	m.portionBytes.Store(1 << (bits.Len64(uint64(even)) - 1))
+	s.watchPressure()
+}
+
+// review lifts the limits after a calm time.
+func (m *socketMemory) review() {
+	m.calmReviews++
+	if m.portionBytes.Load() == 0 || m.share.UsedBytes() > m.share.LimitBytes()/4 {
+		m.calmReviews = 0
+	}
+	if m.calmReviews >= calmReviewsToLift {
+		m.portionBytes.Store(0)
+	}
+}
+
+// noteTraffic records bytes by which the socket's buffers may have grown.
+func (c *Conn) noteTraffic(bytes int) {
+	k := &c.kernel
+	bytes = min(bytes, socketTrafficBytes-int(k.trafficBytes))
+	k.trafficBytes += int32(bytes)
+	c.loop.trafficBytes += int64(bytes)
+}
+
+// checkSocketMemory is called before a connection sends.
+func (c *Conn) checkSocketMemory() {
+	if l := c.loop; l.trafficLimit > 0 && l.trafficBytes > l.trafficLimit {
+		l.measureSockets()
+	}
+	if portion := int32(c.server.sockets.portionBytes.Load()); portion != c.kernel.portionBytes {
+		c.limitSocket(portion)
+	}
+}
+
+// measureSockets updates the share, and applies its limits.
+func (l *loop) measureSockets() {
+	m := &l.server.sockets
+	if m.share == nil {
+		return
+	}
+	l.trafficBytes = 0
+	for c := l.first; c != nil; c = c.following {
+		k := &c.kernel
+		// Heartbeats and empty polls are not worth a system call until they add up.
+		if k.trafficBytes >= leastPortionBytes || k.countedBytes > 0 || !c.reading {
+			k.trafficBytes = 0
+			c.countSocket(bufferedBytes(c.gnet.fd))
+		}
+	}
+	l.server.tighten()
+	if portion := m.portionBytes.Load(); portion != 0 || l.socketsLimited {
+		l.socketsLimited = false
+		for c := l.first; c != nil; c = c.following {
+			c.limitSocket(int32(portion))
+		}
+	}
+}
+
+func (c *Conn) countSocket(bytes int64) {
+	recount(c.server.sockets.share, &c.kernel.countedBytes, bytes)
+}
+
+// recount replaces what is counted in a share by bytes.
+func recount(share *budget.Share, counted *int64, bytes int64) {
+	if bytes > *counted {
+		share.Take(bytes - *counted)
+	} else if bytes < *counted {
+		share.Release(*counted - bytes)
+	}
+	*counted = bytes
+}
+
+// bufferedBytes returns the memory of a socket's queues, or 0 in a sandbox that does not tell.
+func bufferedBytes(fd int) int64 {
+	var info [unix.SK_MEMINFO_VARS]uint32
+	size := uint32(unsafe.Sizeof(info))
+	_, _, errno := unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, unix.SO_MEMINFO,
+		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+	if errno != 0 {
+		return 0
+	}
+	return int64(info[unix.SK_MEMINFO_RMEM_ALLOC]) + int64(info[unix.SK_MEMINFO_WMEM_QUEUED])
+}
+
+// limitSocket applies a portion, or with 0 lifts it.
+func (c *Conn) limitSocket(portion int32) {
+	k := &c.kernel
+	c.loop.socketsLimited = c.loop.socketsLimited || portion != 0
+	changed := portion != k.portionBytes
+	k.portionBytes = portion
+	if changed {
+		c.setOption(unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, int(portion))
+	}
+	switch {
+	case portion == 0 && k.windowBytes != 0:
+		c.setOption(unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, int(k.windowBytes))
+		k.windowBytes = 0
+	case portion != 0 && !k.narrow && (changed || k.countedBytes > 2*defaultReceiveBufferBytes):
+		c.clampWindow() // again for a full socket, because the kernel's tuning may raise the clamp
+	}
+}
+
+func (c *Conn) clampWindow() {
+	info, infoErr := unix.GetsockoptTCPInfo(c.gnet.fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	window, err := unix.GetsockoptInt(c.gnet.fd, unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP)
+	if err := errors.Join(infoErr, err); err != nil {
+		c.server.memoryFaults.warn("cannot read the receive window of a socket", "error", err)
+		return
+	}
+	// With less than two segments, the sender would wait for its probe timer.
+	wanted := max(int(c.kernel.portionBytes), leastWindowBytes, 2*int(info.Advmss))
+	if window > wanted {
+		c.kernel.windowBytes = max(c.kernel.windowBytes, int32(window))
+		c.setOption(unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, wanted)
+	}
+}
+
+func (c *Conn) setOption(level, option, value int) {
+	if err := unix.SetsockoptInt(c.gnet.fd, level, option, value); err != nil {
+		c.server.memoryFaults.warn("cannot size the buffers of a socket", "option", option, "error", err)
+	}
+}
+
+// sendLimitBytes returns the most that one system call may send. The kernel
+// applies TCP_NOTSENT_LOWAT only between segments of 64 KiB, which is too much for thousands.
+func (c *Conn) sendLimitBytes() int {
+	portion := int(c.kernel.portionBytes)
+	if portion == 0 || c.server.sockets.share.FreeBytes() > c.server.sockets.share.LimitBytes()/4 {
+		return math.MaxInt
+	}
+	return portion
+}
+
+// firstBytes cuts vectors down to n bytes.
+func firstBytes(vectors [][]byte, n int) [][]byte {
+	for i, v := range vectors {
+		if len(v) >= n {
+			vectors[i] = v[:n]
+			return vectors[:i+1]
+		}
+		n -= len(v)
+	}
+	return vectors
+}
+
+// widenIfBusy gives a narrow socket the usual buffer once it is in use, if there is room.
+func (c *Conn) widenIfBusy() {
+	k := &c.kernel
+	if k.trafficBytes < narrowReceiveBufferBytes || k.portionBytes != 0 || !c.reading {
+		return
+	}
+	k.narrow = false
+	c.noteTraffic(defaultReceiveBufferBytes)
+	c.setOption(unix.SOL_SOCKET, unix.SO_RCVBUF, defaultReceiveBufferBytes/2) // the kernel doubles it
+	c.setOption(unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, defaultReceiveBufferBytes/2)
+}
+
+// sizeFirstWindows sets the receive buffer that the listener's next connections inherit.
+func (s *Server) sizeFirstWindows(l *listener) {
+	usual := int64(defaultReceiveBufferBytes)
+	configured := s.config.SocketReceiveBufferBytes
+	if configured > 0 {
+		usual = 2 * int64(configured)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	narrow := usual > narrowReceiveBufferBytes &&
+		int64(s.quota.count())*defaultReceiveBufferBytes > s.sockets.share.LimitBytes()
+	if narrow == l.narrow {
+		return
+	}
+	l.narrow = narrow
+	err := withDescriptor(l, func(fd int) error {
+		if narrow {
+			return l.narrowBuffer(fd, configured > 0)
+		}
+		return l.restoreBuffer(fd, configured > 0)
+	})
+	if err != nil && !errors.Is(err, net.ErrClosed) {
+		s.memoryFaults.warn("cannot size the receive buffers of new connections; "+
+			"before Linux 5.14, set socket.receive.buffer.bytes", "error", err)
+	}
+}
+
+// +checklocksignore: sizeFirstWindows holds l.mu.
+func (l *listener) narrowBuffer(fd int, configured bool) (err error) {
+	if !configured {
+		// Without this option, the kernel's tuning could never be switched on again.
+		if l.bufferLocks, err = unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK); err != nil {
+			return err
+		}
+	}
+	if l.usualBytes, err = unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF); err != nil {
+		return err
+	}
+	l.wasNarrow.Store(true)
+	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, narrowReceiveBufferBytes/2)
+}
+
+// +checklocksignore: sizeFirstWindows holds l.mu.
+func (l *listener) restoreBuffer(fd int, configured bool) error {
+	if !l.wasNarrow.Load() {
+		return nil
+	}
+	err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, l.usualBytes/2)
+	if err != nil || configured {
+		return err
+	}
+	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK, l.bufferLocks)
+}
+
+// isNarrow says whether an accepted socket has inherited the narrow buffer.
+func (l *listener) isNarrow(socket *net.TCPConn) bool {
+	if !l.wasNarrow.Load() {
+		return false
+	}
+	var bytes int
+	err := withDescriptor(socket, func(fd int) (err error) {
+		bytes, err = unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF)
+		return err
+	})
+	return err == nil && bytes == narrowReceiveBufferBytes
+}
