@@ -150,7 +150,7 @@ func (r *run) groupForEachJob() {
 		if err == nil {
 			r.committed.Store(group, n)
 		}
-		return unlessRefusal(err)
+		return unlessRefusal(err, kerr.GroupMaxSizeReached)
 	})
 }
 
@@ -158,12 +158,12 @@ func (r *run) transactionalIDForEachJob() {
 	count := r.units("transactions", transactionalIDBytes)
 	r.jobs("new transactional id", count, func(c client, n int64) error {
 		_, err := c.initProducer(new(fmt.Sprintf("%0*d", transactionalIDBytes, n)))
-		return unlessRefusal(err)
+		return unlessRefusal(err, kerr.PolicyViolation)
 	})
 }
 
-func unlessRefusal(err error) error {
-	if errors.Is(err, kerr.CoordinatorNotAvailable) {
+func unlessRefusal(err, refusal error) error {
+	if errors.Is(err, refusal) {
 		return nil
 	}
 	return err
