@@ -34,24 +34,28 @@ type Budget struct {
 // runtime and for garbage. What is left beside the heap and the sockets is for the page cache.
 func New(limitBytes int64) Budget {
 	b := Budget{LimitBytes: limitBytes}
-	b.Requests = b.add("requests", 12)
-	b.Responses = b.add("responses", 7)
-	b.Connections = b.add("connections", 5)
-	b.Sockets = b.add("sockets", 10)
-	b.Sessions = b.add("sessions", 3)
-	b.Producers = b.add("producers", 5)
-	b.Groups = b.add("groups", 6)
-	b.Transactions = b.add("transactions", 2)
-	b.Resources = b.add("resources", 14)
-	b.Cleaner = b.add("cleaner", 3)
-	b.Archiver = b.add("archiver", 4)
-	b.Mirroring = b.add("mirroring", 3)
-	b.Console = b.add("console", 2)
+	b.Requests = b.add("requests", 12, 12)
+	b.Responses = b.add("responses", 7, 7)
+	b.Connections = b.add("connections", 5, 5)
+	b.Sockets = b.add("sockets", 10, 10)
+	b.Sessions = b.add("sessions", 3, 3)
+	b.Producers = b.add("producers", 5, 4)
+	b.Groups = b.add("groups", 6, 6)
+	b.Transactions = b.add("transactions", 2, 1)
+	b.Resources = b.add("resources", 12, 23)
+	b.Cleaner = b.add("cleaner", 3, 2)
+	b.Archiver = b.add("archiver", 4, 3)
+	b.Mirroring = b.add("mirroring", 3, 3)
+	b.Console = b.add("console", 3, 1)
 	return b
 }
 
-func (b *Budget) add(name string, percent int64) *Share {
-	share := NewShare(name, b.LimitBytes/100*percent)
+// add gives a share one percentage of the first 256 MiB and another of the rest. Background work
+// needs a minimum to make progress, whereas a larger broker is mostly wanted for more topics.
+func (b *Budget) add(name string, firstPercent, restPercent int64) *Share {
+	firstBytes := min(b.LimitBytes, 256<<20)
+	restBytes := b.LimitBytes - firstBytes
+	share := NewShare(name, firstBytes/100*firstPercent+restBytes/100*restPercent)
 	b.all = append(b.all, share)
 	return share
 }

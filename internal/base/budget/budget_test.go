@@ -11,15 +11,17 @@ import (
 )
 
 func TestSharesAddUp(t *testing.T) {
-	b := New(100 << 20)
-	for _, share := range b.all {
-		share.Take(share.LimitBytes())
-	}
-	if percent := b.HeapBytes() >> 20; percent > limits.HeapPercent-5 {
-		t.Errorf("the shares take %d %% of the limit, which leaves no room for garbage", percent)
-	}
-	if percent := b.Sockets.LimitBytes()>>20 + limits.HeapPercent; percent > 90 {
-		t.Errorf("heap and sockets take %d %%, which leaves too little page cache", percent)
+	for _, limitBytes := range []int64{128 << 20, 1 << 30, 1 << 40} {
+		b := New(limitBytes)
+		for _, share := range b.all {
+			share.Take(share.LimitBytes())
+		}
+		if percent := b.HeapBytes() * 100 / limitBytes; percent > limits.HeapPercent-5 {
+			t.Errorf("the shares take %d %% of the limit, which leaves no room for garbage", percent)
+		}
+		if percent := b.Sockets.LimitBytes()*100/limitBytes + limits.HeapPercent; percent > 90 {
+			t.Errorf("heap and sockets take %d %%, which leaves too little page cache", percent)
+		}
 	}
 }
 
