@@ -69,7 +69,7 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 	}
 
 	i.peers, err = peer.Listen(peer.Options{
-		Key: i.pool.PeerKey(), NodeID: cfg.NodeID, Address: cfg.PeerAddress, Logger: s.logger,
+		Key: i.pool.PeerKey(), NodeID: cfg.NodeID, Address: cfg.PeerAddress, Logger: s.logger, Memory: s.memory.Responses,
 		ListenerHost: cfg.Listeners[0].Host, AdvertisedHost: cfg.Listeners[0].AdvertisedHost, PodIP: os.Getenv("MY_POD_IP"),
 	})
 	if err != nil {

@@ -24,15 +24,13 @@ type request struct {
 // itself into the assignment, so that only an older release lacks the method.
 func (m *Mount) Serve(peers *peer.Node, node int32) {
 	running := make(chan struct{}, servedSteps)
-	peers.Handle(peer.FenceProof, func(body []byte, respond func([]byte, error)) {
+	peers.HandleBlocking(peer.FenceProof, func(body []byte) ([]byte, error) {
 		select {
 		case running <- struct{}{}:
-			go func() {
-				respond(m.answer(body, node))
-				<-running
-			}()
+			defer func() { <-running }()
+			return m.answer(body, node)
 		default:
-			respond(nil, peer.ErrOverloaded)
+			return nil, peer.ErrOverloaded
 		}
 	})
 }

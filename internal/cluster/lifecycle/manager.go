@@ -70,6 +70,7 @@ type Options struct {
 
 // Manager is one broker's part in the removal and restore of topics.
 type Manager struct {
+	ages     removalAges
 	options  Options
 	log      assignment.Log
 	logger   *slog.Logger

@@ -29,6 +29,7 @@ const (
 func (m *Manager) changePhases(ctx context.Context, state *assignment.State) urgency {
 	// A list that arrives during this pass may show a loss that markLost has not seen.
 	topics, confirmed := removed(state), m.cache.Confirmed()
+	m.ages.observe(topics, m.readClocks())
 	if len(topics) > 0 || m.upkeep.hadRemovals {
 		m.cache.VolumeChanged()
 	}
@@ -228,7 +229,7 @@ func (m *Manager) finishRestores(ctx context.Context, state *assignment.State, t
 		for holder := range seen.Removal.SizeBytes {
 			waits = waits || state.Incarnations[holder].Live()
 		}
-		if waits && m.options.Clock().Sub(seen.Removal.RestoringSince) < removalShardWait {
+		if waits && m.age(seen.Removal.RestoringSince) < removalShardWait {
 			continue
 		}
 		e := editRemoval(seen, func(c *assignment.Change, t *assignment.Topic) bool {

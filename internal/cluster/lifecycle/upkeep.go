@@ -69,7 +69,7 @@ func (m *Manager) tend(ctx context.Context, state *assignment.State, topics []*a
 // forget removes old tombstones. A note takes the place of each, for a continuous backup that has yet to see it.
 func (m *Manager) forget(topics []*assignment.Topic) (edits []edit, err error) {
 	for _, t := range topics {
-		if destroyed(t) && m.options.Clock().Sub(t.Removal.At) >= removalTombstoneAge && m.cachedResource(t) == nil {
+		if destroyed(t) && m.age(t.Removal.At) >= removalTombstoneAge && m.cachedResource(t) == nil {
 			if err := absence.At(m.options.Trash.FS, filepath.Dir(m.options.Trash.Path)).NotePurged(t.ID); err != nil {
 				return edits, err
 			}

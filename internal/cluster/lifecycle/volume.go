@@ -68,7 +68,7 @@ func (m *Manager) Removed(name string, id meta.UUID) bool {
 // NamesInUse returns the ids that keep another topic from taking these names. A removed topic does
 // so until the coordinators have dropped its offsets, because groups commit offsets by name.
 func (m *Manager) NamesInUse(sorted []string) map[string]meta.UUID {
-	state, now := m.log.Current(), m.options.Clock()
+	state := m.log.Current()
 	names := map[string]meta.UUID{}
 	for _, t := range state.Topics {
 		if _, asked := slices.BinarySearch(sorted, t.Name); !asked {
@@ -76,7 +76,7 @@ func (m *Manager) NamesInUse(sorted []string) map[string]meta.UUID {
 		}
 		if t.Phase == assignment.Active || restoring(t) {
 			names[t.Name] = t.ID
-		} else if r := t.Removal; r != nil && len(r.Undropped) > 0 && now.Sub(r.At) < removalShardWait && names[t.Name].IsZero() {
+		} else if r := t.Removal; r != nil && len(r.Undropped) > 0 && m.age(r.At) < removalShardWait && names[t.Name].IsZero() {
 			names[t.Name] = t.ID
 		}
 	}

@@ -53,7 +53,7 @@ func (n *Node) enqueue(address string, method Method, request []byte, done func(
 	l := n.links[address]
 	if l == nil {
 		ctx, fail := context.WithCancelCause(n.ctx)
-		l = &link{out: newOutbox(), fail: fail, calls: map[uint64]call{}}
+		l = &link{out: newOutbox().within(n.memory), fail: fail, calls: map[uint64]call{}}
 		n.links[address] = l
 		n.running.Go(func() { n.runLink(ctx, address, l) })
 	}
@@ -91,6 +91,7 @@ func (n *Node) runLink(ctx context.Context, address string, l *link) {
 	n.mu.Lock()
 	delete(n.links, address)
 	n.mu.Unlock()
+	l.out.close()
 	l.mu.Lock()
 	calls := l.calls
 	l.calls = nil

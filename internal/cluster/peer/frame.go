@@ -9,11 +9,17 @@ import (
 	"sync"
 	"time"
 
+	"kaas/internal/base/allowance"
 	"kaas/internal/base/limits"
 )
 
-// peerQueuedBytes bounds what waits to be written to one connection.
-const peerQueuedBytes = 2 * limits.PeerMessageBytes
+// peerAssuredBytes may wait for each connection whatever the others have queued. So a peer that
+// hangs holds up no transaction markers for the rest.
+const peerAssuredBytes = 64 << 10
+
+// peerSmallBytes is the size up to which a frame is always queued, as the refusal of a larger
+// response must be. peerCalls bounds their number.
+const peerSmallBytes = 64
 
 // frame is a request or a response.
 type frame struct {
@@ -53,9 +59,31 @@ type outbox struct {
 	mu sync.Mutex
 	// +checklocks:mu
 	queued []byte
+	// held covers queued and what is being written.
+	// +checklocks:mu
+	held allowance.Holding
+	// +checklocks:mu
+	closed bool
 }
 
 func newOutbox() *outbox { return &outbox{wake: make(chan struct{}, 1)} }
+
+// within bounds a new outbox, and returns it.
+func (o *outbox) within(memory *allowance.Allowance) *outbox {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.held = memory.Hold()
+	return o
+}
+
+// close drops the frames that are queued, and refuses further ones.
+func (o *outbox) close() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.closed = true
+	o.queued = nil
+	o.held.Release()
+}
 
 // put copies the frame. It never blocks.
 func (o *outbox) put(f frame) error {
@@ -64,7 +92,13 @@ func (o *outbox) put(f frame) error {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.queued)+len(f.body) > peerQueuedBytes {
+	sizeBytes := int64(headerBytes + len(f.body))
+	switch {
+	case o.closed:
+		return ErrClosed
+	case len(o.queued) < peerAssuredBytes || len(f.body) <= peerSmallBytes:
+		o.held.Add(sizeBytes)
+	case !o.held.TryAdd(sizeBytes):
 		return ErrOverloaded
 	}
 	o.queued = binary.BigEndian.AppendUint32(o.queued, uint32(len(f.body)))
@@ -95,5 +129,8 @@ func (o *outbox) writeTo(ctx context.Context, conn net.Conn) error {
 		if _, err := conn.Write(frames); err != nil {
 			return err
 		}
+		o.mu.Lock()
+		o.held.Set(int64(len(o.queued)))
+		o.mu.Unlock()
 	}
 }

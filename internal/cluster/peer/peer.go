@@ -20,6 +20,8 @@ import (
 	"sync"
 	"time"
 
+	"kaas/internal/base/allowance"
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/obs"
 )
@@ -50,7 +52,7 @@ const (
 )
 
 // Handler serves one request, which it owns. It runs on the connection's goroutine and should not
-// block. It calls respond once, on any goroutine. The caller gets the text of an error.
+// block. It calls respond once, on any goroutine. The caller gets the text of an error or a panic.
 type Handler func(request []byte, respond func(response []byte, err error))
 
 // Errors of Send.
@@ -79,6 +81,8 @@ type Options struct {
 	// PodIP is the value of MY_POD_IP, or empty.
 	PodIP  string
 	Logger *slog.Logger
+	// Memory is the share in which queued messages count, or nil.
+	Memory *budget.Share
 }
 
 // Node is one broker's listener and its connections to other brokers.
@@ -88,6 +92,7 @@ type Node struct {
 	tls      *tls.Config
 	listener net.Listener
 	logger   *slog.Logger
+	memory   *allowance.Allowance
 	// timeout bounds a request. Tests shorten it.
 	timeout time.Duration
 	// refusals and failures limit the log lines about incoming and outgoing connections.
@@ -123,6 +128,7 @@ func Listen(o Options) (*Node, error) {
 	n := &Node{
 		id: o.NodeID, address: address, tls: config, listener: listener, logger: o.Logger, timeout: limits.PeerTimeout,
 		links: map[string]*link{}, callers: map[int32]*caller{},
+		memory: allowance.Of(o.Memory, allowance.PeerQueues),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.running.Go(n.accept)

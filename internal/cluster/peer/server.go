@@ -8,9 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
+	"sync/atomic"
 	"time"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 )
 
@@ -65,7 +68,8 @@ func (n *Node) serve(raw net.Conn, handshakeEnded func()) {
 	if _, err := conn.Write([]byte{statusOK}); err != nil {
 		return
 	}
-	out := newOutbox()
+	out := newOutbox().within(n.memory)
+	defer out.close()
 	n.running.Go(func() {
 		defer cancel()
 		n.logger.Debug("a connection from another broker has ended", "node", node, "cause", out.writeTo(ctx, conn))
@@ -121,7 +125,11 @@ func (n *Node) handleRequests(ctx context.Context, reader io.Reader, out *outbox
 			return
 		}
 		id := request.id
+		var responded atomic.Bool
 		respond := func(response []byte, err error) {
+			if responded.Swap(true) { // the handler has panicked before or after its response
+				return
+			}
 			<-unanswered
 			if err == nil {
 				err = out.put(frame{id: id, kind: statusOK, body: response})
@@ -131,9 +139,36 @@ func (n *Node) handleRequests(ctx context.Context, reader io.Reader, out *outbox
 			}
 		}
 		if handler, ok := n.handlers.Load(Method(request.kind)); ok {
-			handler.(Handler)(request.body, respond)
+			n.call(handler.(Handler), request, respond)
 		} else {
 			respond(nil, fmt.Errorf("method %d %s", request.kind, notServed))
 		}
 	}
+}
+
+func (n *Node) call(handler Handler, request frame, respond func([]byte, error)) {
+	defer failOnPanic(n.logger, respond)
+	handler(request.body, respond)
+}
+
+// failOnPanic must be deferred.
+func failOnPanic(logger *slog.Logger, respond func([]byte, error)) {
+	if cause := recover(); cause != nil {
+		respond(nil, contain.Request.Recovered(logger, cause))
+	}
+}
+
+// RespondLater lets a Handler go on in a new goroutine, where a panic also fails only the request.
+func RespondLater(logger *slog.Logger, respond func([]byte, error), answer func() ([]byte, error)) {
+	go func() {
+		defer failOnPanic(logger, respond)
+		respond(answer())
+	}()
+}
+
+// HandleBlocking is Handle for work that may block.
+func (n *Node) HandleBlocking(method Method, answer func(request []byte) ([]byte, error)) {
+	n.Handle(method, func(request []byte, respond func([]byte, error)) {
+		RespondLater(n.logger, respond, func() ([]byte, error) { return answer(request) })
+	})
 }
