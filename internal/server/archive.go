@@ -45,6 +45,7 @@ func (s *Server) prepareArchiver(context.Context) error {
 		Store: s.bucket, LogDirs: s.config.LogDirs, Logger: s.logger, Interval: s.backupInterval(), Hold: s.broker.HoldTransactions,
 		RestoreWindow: max(time.Duration(s.config.ObjectStorageRestoreWindowMs)*time.Millisecond, time.Millisecond), // 0 would be the default
 		Tiering:       s.config.RemoteLogStorageSystemEnable,
+		Memory:        s.memory,
 	}
 	if cluster, ok := s.mode.(*clusterMode); ok {
 		options.Pool = s.incarnation.pool

@@ -9,6 +9,7 @@ import (
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/contain"
 	"kaas/obs"
 )
 
@@ -59,6 +60,8 @@ func judgeBackup(status backup.Status, age, interval time.Duration) (reason, mes
 	case status.Refused:
 		return "Refused", fmt.Sprint(status.Err)
 	case status.Err != nil && (behind || status.LastCut.IsZero() || errors.Is(status.Err, bucket.ErrDamaged)):
+		return "Failing", status.Err.Error()
+	case errors.Is(status.Err, contain.ErrPanic):
 		return "Failing", status.Err.Error()
 	case status.Damage != nil:
 		return "Failing", status.Damage.Error()

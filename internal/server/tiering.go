@@ -35,7 +35,7 @@ func (s *Server) prepareTiering(options *logstore.Options) error {
 	}
 	o := tiering.CacheOptions{
 		Store: s.bucket, Dir: s.config.ObjectStorageCacheDir, SizeBytes: s.config.ObjectStorageCacheBytes, Logger: s.logger,
-		MaxFiles: cacheBlocks,
+		MaxFiles: cacheBlocks, Memory: s.memory.Archiver,
 	}
 	if files := footprint.OpenFiles(); files > 0 {
 		o.MaxFiles = min(o.MaxFiles, max(files/cacheOpenFilesShare, 1))

@@ -12,6 +12,8 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/budget"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/sharedvolume"
@@ -47,6 +49,8 @@ type ArchiverOptions struct {
 	// limits.BackupHoldTime. A cut checks itself, so Hold may fail silently, or be nil.
 	Hold   func(context.Context) (release func())
 	Logger *slog.Logger
+	// Memory is unlimited if it is zero.
+	Memory budget.Budget
 	// Tiering says that brokers evict what the cuts have. The archiver then refuses a prefix that lacks
 	// the volume's last cut, or the only copies of records would end up in two places.
 	Tiering bool
@@ -201,8 +205,11 @@ func (a *Archiver) Run(ctx context.Context) {
 
 // round claims the bucket if t is nil, and returns the term for the next round.
 func (a *Archiver) round(ctx context.Context, t *term) (_ *term, err error) {
-	if t == nil {
-		if t, err = a.claim(ctx); err == nil {
+	err = contain.Archiver.Run(a.options.Logger, func() (err error) {
+		if t == nil {
+			if t, err = a.claim(ctx); err != nil {
+				return err
+			}
 			a.reserved = false
 			a.update(func(s *Status) {
 				t.report(s)
@@ -210,11 +217,10 @@ func (a *Archiver) round(ctx context.Context, t *term) (_ *term, err error) {
 				s.Replaced = nil
 			})
 		}
-	}
-	if err == nil {
 		err = t.round(ctx)
 		_ = t.place.WriteLastCut(a.store, t.lastCut) // without it, a start knows an older cut or none
-	}
+		return err
+	})
 	var committed *bucket.Cut
 	if err == nil {
 		committed = t.writer.Cut()
@@ -223,7 +229,9 @@ func (a *Archiver) round(ctx context.Context, t *term) (_ *term, err error) {
 	if ctx.Err() == nil {
 		a.record(t, err)
 	}
-	if errors.Is(err, bucket.ErrDeposed) || errors.Is(err, bucket.ErrDropped) { // the next claim decides whether that is for good
+	// The next claim decides whether that is for good. It starts from what the bucket has, so it also
+	// discards whatever a panic has damaged.
+	if errors.Is(err, bucket.ErrDeposed) || errors.Is(err, bucket.ErrDropped) || errors.Is(err, contain.ErrPanic) {
 		t.close()
 		t = nil
 	}
@@ -307,7 +315,7 @@ func (a *Archiver) record(t *term, err error) {
 
 // kindOf tells errors apart by what has to be done. Their texts name another object in each round.
 func kindOf(err error) error {
-	for _, kind := range []error{bucket.ErrRefused, bucket.ErrDamaged, bucket.ErrDeposed, objstore.ErrSetup} {
+	for _, kind := range []error{bucket.ErrRefused, bucket.ErrDamaged, bucket.ErrDeposed, objstore.ErrSetup, contain.ErrPanic} {
 		if errors.Is(err, kind) {
 			return kind
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/contain"
 )
 
 // An old object can be part of every later cut, and a lifecycle rule or a person can delete it. An
@@ -68,8 +69,12 @@ func (t *term) audit(ctx context.Context) error {
 		done := make(chan auditResult, 1)
 		a.running = done
 		t.spawn(func(ctx context.Context) {
-			missing, requests, err := bucket.FindMissing(ctx, t.Store, c)
-			done <- auditResult{missing, requests, err}
+			var r auditResult
+			r.err = contain.Archiver.Run(t.Logger, func() (err error) {
+				r.missing, r.requests, err = bucket.FindMissing(ctx, t.Store, c)
+				return err
+			})
+			done <- r
 		})
 	}
 	if a.running == nil || t.rounds > 1 && len(a.running) == 0 {

@@ -28,8 +28,10 @@ func TestArchiverFollowsATakeover(t *testing.T) {
 	v.create("abcde")
 	a := archive(t, nil, v.dirs...)
 	a.settle()
-	a.stop()
 	testutil.Must(t, v.store.Close(t.Context()))
+	a.stop()
+	a.settle() // the last roll may have become durable only now
+	a.stop()
 	logger := slog.New(slog.DiscardHandler)
 	pool, err := sharedvolume.Open(t.Context(), sharedvolume.Options{Dirs: v.dirs, Logger: logger})
 	testutil.Must(t, err)

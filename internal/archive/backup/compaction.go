@@ -8,7 +8,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
 	"kaas/logstore/layout"
 )
 
@@ -64,7 +63,7 @@ func (s *segment) storedExtents() []bucket.Extent {
 // matchingExtents returns how many of the extents a file has from a position on, and the checksum
 // of their bytes. An extent that cannot be read does not match.
 func matchingExtents(ctx context.Context, f io.ReaderAt, at int64, extents []bucket.Extent) (n int, sum uint32) {
-	buffer := make([]byte, min(extentBytes(extents), limits.BackupReadBytes))
+	buffer := make([]byte, min(extentBytes(extents), streamBytes))
 	for i, e := range extents {
 		own, all := uint32(0), sum
 		for end := at + e.SizeBytes; at < end; {

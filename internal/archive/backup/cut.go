@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -36,6 +37,7 @@ const (
 //   - A transaction's Prepare record depends on its records, and its Complete record on its markers.
 //   - Those records and markers depend on the transaction log, which is therefore read last.
 type cut struct {
+	logger       *slog.Logger
 	readers      int
 	transactions []*partitionLog
 	offsets      []*partitionLog
@@ -140,7 +142,7 @@ func (c *cut) read(ctx context.Context, logs []*partitionLog, see func(*batch.Re
 	}
 	return each(logs, c.readers, func(l *partitionLog) error {
 		if l.failure == nil {
-			l.failure = c.readLog(ctx, l, see)
+			l.failure = l.guard(c.logger, "archive.read", func() error { return c.readLog(ctx, l, see) })
 		}
 		if c.tolerant {
 			return context.Cause(ctx)

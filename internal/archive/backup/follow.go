@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -31,9 +32,11 @@ type follower struct {
 	// An archiver sets these. With followed, a partition that cannot be read does not end the cut.
 	followed func()
 	// awaited reports whether the cut waits for a partition that has failed.
-	awaited  func(*partitionLog) bool
-	hold     func(context.Context) (release func())
-	nextHold time.Time
+	awaited     func(*partitionLog) bool
+	hold        func(context.Context) (release func())
+	nextHold    time.Time
+	readMemory  readMemory
+	panicLogger *slog.Logger
 }
 
 func newFollower(s source, descriptorLimit int) *follower {
@@ -63,6 +66,7 @@ func (f *follower) follow(places map[string]place) {
 	for name, p := range places {
 		if f.logs[name] == nil {
 			f.logs[name] = &partitionLog{place: p, descriptors: &f.descriptors, known: map[int64]segment{}, failure: p.err, local: f.followed == nil}
+			f.logs[name].memory = f.readMemory
 			maps.Copy(f.logs[name].known, f.known[p.key()])
 		}
 	}
@@ -106,6 +110,7 @@ func (f *follower) locate(ctx context.Context) error {
 // read again, but only while the cut depends on one. So topics that come and go all the time do not starve it.
 func (f *follower) findCut(ctx context.Context) error {
 	c := newCut(f.logs)
+	c.logger = f.panicLogger
 	c.tolerant, c.beforeRead, c.hold, c.nextHold = f.followed != nil, f.source.pollJournals, f.hold, f.nextHold
 	defer func() { f.nextHold = c.nextHold }()
 	if err := c.find(ctx); err != nil {

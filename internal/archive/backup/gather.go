@@ -32,6 +32,7 @@ func (p *tracked) cancelJob() {
 
 // startGathering gives a job to each partition that may have work.
 func (t *term) startGathering() {
+	crowdedFrom := t.weighCut()
 	for _, p := range t.tracked {
 		if p.failure != nil || p.job != nil {
 			continue
@@ -50,15 +51,17 @@ func (t *term) startGathering() {
 			last := segments[len(segments)-1]
 			p.gatherAt = t.rounds + max(t.gatherRounds-int64(len(last.Extents)-firstPack(last)), 1)
 		}
-		chunks := p.gatherAt != 0 && t.rounds >= p.gatherAt
+		crowded := crowdedFrom > 0 && extentsInPacks(p.entry) >= crowdedFrom
+		chunks := crowded || p.gatherAt != 0 && t.rounds >= p.gatherAt
 		if t.rounds >= p.restUntil && (chunks || p.due && len(segments) > 1) {
-			t.startJob(p, &job{chunks: chunks})
+			t.startJob(p, &job{chunks: chunks, crowded: crowded})
 		}
 	}
 }
 
 func (t *term) startJob(p *tracked, j *job) {
 	j.writer, j.uploads, j.log, j.entry, j.deep = t.writer, t.uploads, partitionLog{place: p.log.place}, p.entry, p.deep
+	j.logger, j.log.memory = t.Logger, t.jobMemory
 	j.lost, j.missing = t.lostOf(p), t.audits.missing
 	_, j.shared = t.source.(*cluster)
 	if j.entry == nil {
@@ -79,7 +82,7 @@ func (t *term) startJob(p *tracked, j *job) {
 		defer context.AfterFunc(canceled, stop)()
 		err := acquire(ctx, t.gatherers)
 		if err == nil {
-			err = j.run(ctx)
+			err = j.guard("archive.job", func() error { return j.run(ctx) })
 			<-t.gatherers
 		}
 		if j.finish(err); awaited && t.firstUploads.Add(-1) == 0 {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"math"
 	"slices"
 	"sync"
@@ -15,8 +16,8 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/absence"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
@@ -27,6 +28,7 @@ import (
 // chunks. It works on its own view of the directory and of the entry, and a round enters its results.
 type job struct {
 	writer  *bucket.Writer
+	logger  *slog.Logger
 	uploads chan struct{}
 	cancel  context.CancelFunc
 	log     partitionLog
@@ -44,6 +46,7 @@ type job struct {
 	err error
 
 	direct, deep, chunks, repair bool // see tracked
+	crowded                      bool // see weighCut
 	pendingBytes                 atomic.Int64
 }
 
@@ -63,7 +66,7 @@ type uploadError struct{ error }
 func (e uploadError) Unwrap() error { return e.error }
 
 func ofUpload(err error) error {
-	if _, ofFile := errors.AsType[*fs.PathError](err); err == nil || ofFile || errors.Is(err, bucket.ErrInvalidLog) {
+	if _, ofFile := errors.AsType[*fs.PathError](err); err == nil || ofFile || errors.Is(err, bucket.ErrInvalidLog) || errors.Is(err, errBatchTooLarge) {
 		return err
 	}
 	return uploadError{err}
@@ -140,6 +143,8 @@ func (j *job) chunkStart(s *bucket.Segment) int {
 	switch {
 	case j.repair:
 		return j.missing.firstIn(s)
+	case j.crowded:
+		return mergeStart(s)
 	case j.chunks:
 		return firstPack(s)
 	}
@@ -243,7 +248,11 @@ func (j *job) putSegments(ctx context.Context, plan *partdir.Plan, candidates []
 			}
 			done := make(chan outcome, 1)
 			go func() {
-				s, err := j.putSegment(ctx, plan, c)
+				var s *bucket.Segment
+				err := j.guard("archive.segment", func() (err error) {
+					s, err = j.putSegment(ctx, plan, c)
+					return err
+				})
 				<-j.uploads
 				done <- outcome{c, s, err}
 			}()
@@ -258,6 +267,10 @@ func (j *job) putSegments(ctx context.Context, plan *partdir.Plan, candidates []
 			j.deliver(result{segment: o.segment, next: o.Next})
 			j.pendingBytes.Add(-min(o.segment.SizeBytes, j.pendingBytes.Load()))
 			continue
+		}
+		if errors.Is(o.err, contain.ErrPanic) {
+			failure = o.err
+			cancel()
 		}
 		failure, blocked = cmp.Or(failure, o.err), blocked || o.rewrites
 		if _, ofStore := errors.AsType[uploadError](o.err); ofStore || blocked && j.direct {
@@ -295,7 +308,7 @@ func (j *job) putSegment(ctx context.Context, plan *partdir.Plan, c candidate) (
 		aborted.Expect(index.ReadSums(l.fs(), name(layout.SumsSuffix)))
 	}
 	source.Aborted = aborted.All
-	source.Snapshot, err = vfs.ReadFile(l.fs(), layout.SegmentFile(l.path, c.Next, layout.SnapshotSuffix), limits.BackupFileBytes)
+	source.Snapshot, err = vfs.ReadFile(l.fs(), layout.SegmentFile(l.path, c.Next, layout.SnapshotSuffix), int64(l.memory.fileBytes()))
 	if errors.Is(err, fs.ErrNotExist) && j.snapshotFollows(c) {
 		return nil, transient{err}
 	}
@@ -307,6 +320,9 @@ func (j *job) putSegment(ctx context.Context, plan *partdir.Plan, c candidate) (
 	if err := cmp.Or(aborted.Doubt(), ignoreAbsent(err)); err != nil {
 		return nil, fmt.Errorf("%s: %w", c.File, err)
 	}
+	held := l.memory.from.Hold()
+	source.Reserve = func(sizeBytes int64) error { return l.memory.reserve(ctx, &held, sizeBytes) }
+	source.Release = held.Release
 	s, err := j.writer.PutSegment(ctx, source)
 	if err != nil {
 		return nil, ofUpload(fmt.Errorf("%s: %w", c.File, err))

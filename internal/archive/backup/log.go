@@ -15,7 +15,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
@@ -27,6 +26,7 @@ import (
 type partitionLog struct {
 	place
 	descriptors *descriptors
+	memory      readMemory
 	known       map[int64]segment // by base offset: what was read of a file before
 	tail        *tail             // nil: all segments are read
 	local       bool              // the backup has only what the volume has
@@ -38,6 +38,7 @@ type partitionLog struct {
 	pinned   bool  // segments are the files that were at place.path at one moment
 	rewound  bool  // a file no longer has bytes that were read of it
 	failure  error // of the last read for this cut
+	halted   error // see guard
 
 	mirror *checkpoint.Mirror // what files has of kaas-mirror; nil: nothing
 }
@@ -224,6 +225,7 @@ func (l *partitionLog) open(g *openSegment) error {
 	if g.file = f; l.journal != nil && g.active() {
 		g.file = l.journal.Overlay(f, l.topicID, l.index, g.Base)
 	}
+	g.memory = l.memory
 	l.descriptors.open.Add(1)
 	var st unix.Stat_t
 	if err = unix.Fstat(f.FD(), &st); err == nil && g.Inode != 0 && g.Inode != st.Ino {
@@ -283,7 +285,7 @@ func (l *partitionLog) readSmallFiles(plan *partdir.Plan, entries []vfs.Entry) e
 	snapshot := layout.SegmentFile("", plan.Segments[0].Base, layout.SnapshotSuffix)
 	for _, name := range []string{snapshot, checkpoint.EpochsName, checkpoint.LostName} {
 		if slices.ContainsFunc(entries, func(e vfs.Entry) bool { return e.Name == name }) {
-			content, err := l.volume.ReadFile(filepath.Join(l.path, name), limits.BackupFileBytes)
+			content, err := l.volume.ReadFile(filepath.Join(l.path, name), l.memory.fileBytes())
 			if err != nil {
 				return err
 			}

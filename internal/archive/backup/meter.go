@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/pace"
 	"kaas/internal/base/sizetext"
 )
@@ -69,13 +70,13 @@ func pause(ctx context.Context, d time.Duration) error {
 	return context.Cause(ctx)
 }
 
-// each calls do for the items on up to n goroutines, and stops at the first error.
+// each calls do for the items on up to n goroutines, and stops at the first error or panic.
 func each[T any](items []T, n int, do func(T) error) error {
 	var next atomic.Int64
 	var first atomic.Pointer[error]
 	work := func() {
 		for i := next.Add(1) - 1; i < int64(len(items)) && first.Load() == nil; i = next.Add(1) - 1 {
-			if err := do(items[i]); err != nil {
+			if err := contain.Archiver.Run(nil, func() error { return do(items[i]) }); err != nil {
 				first.CompareAndSwap(nil, &err)
 			}
 		}

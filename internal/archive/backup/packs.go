@@ -1,42 +1,40 @@
 package backup
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"slices"
+	"log/slog"
 	"sync"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/allowance"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
 )
 
 const (
 	// archivePackBytes is the size of a pack, unless one batch is larger. At 10 MB/s a day has 60,000 packs.
-	// archivePackUploads are sent at once while one more is filled, which bounds a round's memory.
+	// archivePackUploads are sent at once while one more is filled.
 	archivePackBytes   = 16 << 20
 	archivePackUploads = 3
 )
 
 // packer puts the new batches of many segments into few objects.
 type packer struct {
-	writer  *bucket.Writer
-	fail    context.CancelCauseFunc
-	buffers chan []byte // those that are not being filled or sent
-	uploads sync.WaitGroup
+	writer   *bucket.Writer
+	fail     context.CancelCauseFunc
+	logger   *slog.Logger
+	memory   *allowance.Allowance
+	maxFiles int           // that one pack keeps open
+	slots    chan struct{} // one for each pack that is being filled or sent
+	uploads  sync.WaitGroup
 
 	mu sync.Mutex
 	// +checklocks:mu
 	current *pack
 	// +checklocks:mu
-	remainingBytes int64
-	// +checklocks:mu
 	pieces map[*openSegment][]piece
-}
-
-type pack struct {
-	content []byte
-	id      bucket.ObjectID // zero until it is uploaded
 }
 
 type piece struct {
@@ -49,7 +47,6 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var small, large []*partitionLog
-	var totalBytes int64
 	for _, l := range logs {
 		var unsaved int64
 		for _, g := range l.segments {
@@ -58,25 +55,25 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 			}
 			unsaved += g.unsaved()
 		}
-		if totalBytes += unsaved; unsaved > limits.BackupReadBytes {
+		if unsaved > limits.BackupReadBytes {
 			large = append(large, l)
 		} else if unsaved > 0 {
 			small = append(small, l)
 		}
 	}
-	p := &packer{writer: t.writer, fail: cancel, buffers: make(chan []byte, archivePackUploads+1), remainingBytes: totalBytes, pieces: map[*openSegment][]piece{}}
-	for range cap(p.buffers) {
-		p.buffers <- nil
+	const packs = archivePackUploads + 1
+	p := &packer{
+		writer: t.writer, fail: cancel, logger: t.Logger, pieces: map[*openSegment][]piece{},
+		memory:   allowance.Of(t.Memory.Archiver, allowance.ArchivePacks),
+		maxFiles: max(int(t.descriptors.limit)/packs, 1), slots: make(chan struct{}, packs),
 	}
 	copyLog := func(l *partitionLog) error {
-		err := l.copyUnsaved(func(g *openSegment) error {
-			err := g.readUnsaved(ctx, func(batches []byte) error { return p.add(ctx, g, batches) })
-			if err != nil && ctx.Err() == nil { // these may not be the bytes of the cut
-				p.forget(g)
-				g.segment = segment{Base: g.Base, End: g.Base}
-			}
-			return err
+		err := l.guard(t.Logger, "archive.pack", func() error {
+			return l.copyUnsaved(func(g *openSegment) error { return p.addSegment(ctx, l, g) })
 		})
+		if l.halted != nil { // the pack that is being filled may be damaged
+			cancel(transient{err})
+		}
 		l.pinned = l.pinned && err == nil // the next cut reads it again, and leaves it out if the fault lasts
 		return err
 	}
@@ -91,24 +88,48 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 	return err
 }
 
-func (p *packer) add(ctx context.Context, g *openSegment, batches []byte) error {
+// addSegment takes over the segment's open file.
+func (p *packer) addSegment(ctx context.Context, l *partitionLog, g *openSegment) error {
+	f := &packedFile{File: g.file, path: g.path, descriptors: l.descriptors}
+	f.references.Store(1)
+	defer func() {
+		g.file = nil
+		f.release()
+	}()
+	fileAt := g.storedBytes()
+	err := g.readUnsaved(ctx, func(batches []byte) error {
+		p.add(ctx, g, batches, f, fileAt)
+		fileAt += int64(len(batches))
+		return context.Cause(ctx)
+	})
+	if err != nil && ctx.Err() == nil { // these may not be the bytes of the cut
+		p.forget(g)
+		g.segment = segment{Base: g.Base, End: g.Base}
+	}
+	return err
+}
+
+func (p *packer) add(ctx context.Context, g *openSegment, batches []byte, f *packedFile, fileAt int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.current != nil && len(p.current.content)+len(batches) > archivePackBytes {
-		p.send(ctx)
+	if p.current != nil {
+		sizeBytes, files := p.current.size()
+		if sizeBytes+int64(len(batches)) > archivePackBytes || files > p.maxFiles {
+			p.send(ctx)
+		}
 	}
 	if p.current == nil {
-		p.current = &pack{content: slices.Grow(<-p.buffers, int(min(max(p.remainingBytes, 0), archivePackBytes)))}
+		p.slots <- struct{}{}
+		p.current = &pack{held: p.memory.Hold()}
 	}
-	pieces, at := p.pieces[g], int64(len(p.current.content))
+	pieces := p.pieces[g]
+	at := p.current.add(batches, f, fileAt)
 	if n := len(pieces); n == 0 || pieces[n-1].pack != p.current || pieces[n-1].At+pieces[n-1].SizeBytes != at {
 		pieces = append(pieces, piece{bucket.Extent{At: at}, p.current})
 	}
 	last := &pieces[len(pieces)-1]
 	last.SizeBytes, last.CRC = last.SizeBytes+int64(len(batches)), crc32c.Update(last.CRC, batches)
-	p.pieces[g], p.current.content = pieces, append(p.current.content, batches...)
-	p.remainingBytes -= int64(len(batches))
-	return context.Cause(ctx)
+	p.pieces[g] = pieces
 }
 
 func (p *packer) forget(g *openSegment) {
@@ -122,13 +143,16 @@ func (p *packer) send(ctx context.Context) {
 	full := p.current
 	p.current = nil
 	p.uploads.Go(func() {
-		var err error
-		if full.id, err = p.writer.Put(ctx, bucket.KindPack, bytes.NewReader(full.content), int64(len(full.content))); err != nil {
-			p.fail(err)
-			full.content = nil // the HTTP client may still read it
+		defer func() { <-p.slots }()
+		err := contain.Archiver.Run(p.logger, func() (err error) {
+			sizeBytes, _ := full.size()
+			full.id, err = p.writer.Put(ctx, bucket.KindPack, full, sizeBytes)
+			return err
+		})
+		readErr := full.release()
+		if err != nil {
+			p.fail(cmp.Or(readErr, err))
 		}
-		p.buffers <- full.content[:0]
-		full.content = nil
 	})
 }
 
@@ -138,6 +162,8 @@ func (p *packer) finish(ctx context.Context) {
 	defer p.mu.Unlock()
 	if p.current != nil && ctx.Err() == nil {
 		p.send(ctx)
+	} else if p.current != nil {
+		_ = p.current.release() // it was never read
 	}
 	p.uploads.Wait()
 	for g, pieces := range p.pieces {

@@ -120,13 +120,16 @@ func (d *scannedDir) read(logger *slog.Logger, entries []vfs.Entry) error {
 		}
 		all = append(all, f)
 	}
-	_ = each(all, backupCopiers, func(f *found) error { // the error stays with its partition
+	panicked := each(all, backupCopiers, func(f *found) error { // an error stays with its partition
 		if f.topicID == (meta.UUID{}) {
 			f.readTopicID(f.task.TopicID)
 		}
 		f.checkpoints = f.task.Known(f.key, f.topicID)
 		return nil
 	})
+	if panicked != nil {
+		return panicked
+	}
 	places := make([]place, len(all))
 	for i, f := range all {
 		places[i] = f.place

@@ -11,7 +11,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/bufpool"
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
@@ -28,6 +27,8 @@ type openSegment struct {
 	path string
 	next int64    // base offset of the next segment; math.MaxInt64 for the active one
 	file vfs.File // nil while it is closed
+
+	memory readMemory
 }
 
 func (g *openSegment) active() bool { return g.next == math.MaxInt64 }
@@ -83,10 +84,13 @@ func (g *openSegment) advance(ctx context.Context, limitBytes int64, use func(ba
 	if stopBytes != toEnd {
 		want = limits.BackupReadBytes
 	}
-	buffer := bufpool.Get(int(max(min(want, stopBytes-g.SizeBytes), 0)))
-	defer func() { buffer.Release() }()
+	buffer := g.memory.buffer()
+	defer buffer.release()
+	if err := buffer.resize(ctx, max(min(want, stopBytes-g.SizeBytes), 0)); err != nil {
+		return err
+	}
 	for g.End < g.next && g.SizeBytes < limitBytes {
-		read := buffer.B[:min(int64(len(buffer.B)), stopBytes-g.SizeBytes)]
+		read := buffer.bytes[:min(int64(len(buffer.bytes)), stopBytes-g.SizeBytes)]
 		n, err := g.file.ReadAt(read, g.SizeBytes)
 		if err != nil && err != io.EOF {
 			return whileReading(err)
@@ -111,26 +115,33 @@ func (g *openSegment) advance(ctx context.Context, limitBytes int64, use func(ba
 			}
 		}
 		if valid == 0 && (claimed <= int64(n) || short || claimed > limitBytes-g.SizeBytes) {
-			return g.checkEnd(read, claimed)
+			return g.checkEnd(ctx, &buffer, read, claimed)
 		}
 		rest := limitBytes - g.SizeBytes
-		if want := min(max(claimed, min(16*int64(len(buffer.B)), limits.BackupReadBytes)), rest); want > int64(len(buffer.B)) {
-			buffer.Release()
-			buffer = bufpool.Get(int(want))
+		if claimed > rest || g.End >= g.next { // no such batch will be read
+			claimed = 0
+		}
+		if want := min(max(claimed, min(16*int64(len(buffer.bytes)), limits.BackupReadBytes)), rest); want > int64(len(buffer.bytes)) {
+			if err := buffer.resize(ctx, want); err != nil {
+				return fmt.Errorf("%s at offset %d: %w", g.path, g.End, err)
+			}
 		}
 	}
 	return nil
 }
 
 // checkEnd tells a batch that is being written, or was torn by a crash, from damage.
-func (g *openSegment) checkEnd(rest []byte, claimed int64) error {
+func (g *openSegment) checkEnd(ctx context.Context, buffer *readBuffer, rest []byte, claimed int64) error {
 	if g.active() {
 		following := make([]byte, batch.HeaderBytes)
 		n, _ := g.file.ReadAt(following, g.SizeBytes+claimed) // short at the end of the file
 		if n < len(following) || batch.View(following).Magic() != 2 {
 			return nil
 		}
-		again := make([]byte, min(claimed, limits.BackupFileBytes))
+		if err := buffer.resize(ctx, min(claimed, int64(g.memory.fileBytes()))); err != nil {
+			return err
+		}
+		again := buffer.bytes
 		n, _ = g.file.ReadAt(again, g.SizeBytes)
 		if valid, _, _ := logfile.ValidPrefix(again[:n], g.End, g.next); valid > 0 { // the broker was faster than this reader
 			return nil
@@ -143,7 +154,7 @@ func (g *openSegment) checkEnd(rest []byte, claimed int64) error {
 
 // readUnsaved passes the bytes that were read and not stored to use, and no later ones.
 func (g *openSegment) readUnsaved(ctx context.Context, use func(batches []byte) error) error {
-	again := &openSegment{segment: segment{End: g.Base, SizeBytes: g.storedBytes()}, path: g.path, next: g.End, file: g.file}
+	again := &openSegment{segment: segment{End: g.Base, SizeBytes: g.storedBytes()}, path: g.path, next: g.End, file: g.file, memory: g.memory}
 	if err := again.advance(ctx, g.SizeBytes, use); err != nil {
 		return err
 	}

@@ -14,6 +14,8 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/absence"
+	"kaas/internal/base/allowance"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/footprint"
 	"kaas/internal/base/pace"
 	"kaas/internal/base/vfs"
@@ -61,6 +63,8 @@ type term struct {
 	recordedMs   int64
 	warned       bool // of uploads that still fail
 	audits       audits
+	cutMemory    allowance.Holding
+	jobMemory    readMemory
 
 	// background has the uploads beside the rounds and the deletion of objects.
 	background         sync.WaitGroup
@@ -70,6 +74,8 @@ type term struct {
 	firstUploads       atomic.Int64
 	uploaded           chan struct{} // signals the end of the first uploads and repairs
 	collecting         atomic.Bool
+	// panicked is the panic of background work that belongs to no partition. It ends the term.
+	panicked atomic.Pointer[error]
 }
 
 // beginTerm claims the bucket. The term owns the source, also after an error.
@@ -100,7 +106,11 @@ func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) 
 	}
 	t.followed, t.awaited, t.hold = t.match, func(l *partitionLog) bool { return t.awaits(t.tracked[l.name], l.failure) }, o.Hold
 	ctx, t.stop = context.WithCancel(ctx)
-	t.spawn = func(work func(context.Context)) { t.background.Go(func() { work(ctx) }) }
+	t.spawn = func(work func(context.Context)) { t.background.Go(func() { t.runBeside(ctx, work) }) }
+	t.panicLogger = o.Logger
+	t.readMemory = newReadMemory(&o.Memory, allowance.ArchiveRounds)
+	t.jobMemory = newReadMemory(&o.Memory, allowance.ArchiveJobs)
+	t.cutMemory = allowance.Of(o.Memory.Archiver, allowance.ArchiveCut).Hold()
 	if c := w.Cut(); c != nil {
 		t.resources, t.lastCut = bucket.Cut{Time: c.Time, NodeID: c.NodeID, NextProducerID: c.NextProducerID, Files: c.Files}, c.Time
 		if c.FilesStaleSinceMs != 0 {
@@ -119,6 +129,15 @@ func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) 
 	return t, nil
 }
 
+func (t *term) runBeside(ctx context.Context, work func(context.Context)) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			t.panicked.Store(new(contain.Archiver.Recovered(t.Logger, cause)))
+		}
+	}()
+	work(ctx)
+}
+
 // close may be called on nil.
 func (t *term) close() {
 	if t == nil {
@@ -126,6 +145,7 @@ func (t *term) close() {
 	}
 	t.stop()
 	t.background.Wait()
+	t.cutMemory.Release()
 	t.follow(nil)
 	if err := t.source.close(); err != nil {
 		t.Logger.Warn("cannot close the log directories", "error", err)
@@ -134,6 +154,9 @@ func (t *term) close() {
 
 // round commits one cut.
 func (t *term) round(ctx context.Context) error {
+	if err := t.panicked.Load(); err != nil {
+		return *err
+	}
 	t.rounds++
 	defer t.closeFiles()
 	if err := t.audit(ctx); err != nil {
@@ -232,10 +255,13 @@ func (t *term) cut(ctx context.Context) (err error) {
 	if err := t.locate(ctx); err != nil {
 		return err
 	}
-	_ = each(slices.Collect(maps.Values(t.tracked)), backupCopiers, func(p *tracked) error { // it has no error
+	err = each(slices.Collect(maps.Values(t.tracked)), backupCopiers, func(p *tracked) error {
 		t.prepare(p)
 		return nil
 	})
+	if err != nil {
+		return err
+	}
 	if err := t.findCut(ctx); err != nil {
 		return err
 	}
@@ -257,7 +283,7 @@ func (t *term) cut(ctx context.Context) (err error) {
 		if p.log != nil {
 			if p.failure = p.log.failure; p.failure == nil {
 				p.failingSince = time.Time{}
-				if p.failure, err = t.judge(ctx, p); err != nil {
+				if p.failure, err = t.judgeGuarded(ctx, p); err != nil {
 					return err
 				}
 			}
@@ -273,9 +299,18 @@ func (t *term) cut(ctx context.Context) (err error) {
 	return awaited
 }
 
+// judgeGuarded makes a panic the verdict.
+func (t *term) judgeGuarded(ctx context.Context, p *tracked) (verdict, err error) {
+	halted := p.log.guard(t.Logger, "archive.judge", func() error {
+		verdict, err = t.judge(ctx, p)
+		return nil
+	})
+	return cmp.Or(halted, verdict), err
+}
+
 // awaits reports whether the cut should wait for a partition, whose failure may be a move.
 func (t *term) awaits(p *tracked, failure error) bool {
-	if failure == errFirstUpload {
+	if failure == errFirstUpload || errors.Is(failure, contain.ErrPanic) || errors.Is(failure, errBatchTooLarge) {
 		return false
 	}
 	if p.failingSince.IsZero() {
@@ -325,8 +360,12 @@ func (t *term) assemble(began time.Time) (_ *bucket.Cut, complete bool) {
 	c.Time, complete = began, true
 	for name, p := range t.tracked {
 		if p.failure == nil {
-			t.advanceEntry(p, began)
-		} else {
+			p.failure = p.log.guard(t.Logger, "archive.enter", func() error {
+				t.advanceEntry(p, began)
+				return nil
+			})
+		}
+		if p.failure != nil {
 			t.markStale(name, p, began)
 		}
 		complete = complete && p.failure != errFirstUpload

@@ -11,6 +11,7 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/absence"
+	"kaas/internal/base/contain"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/meta"
@@ -198,9 +199,20 @@ func (t *term) prepare(p *tracked) {
 	if l == nil || l.failure != nil {
 		return
 	}
+	l.failure = l.guard(t.Logger, "archive.prepare", func() error { return t.prepareLog(p) })
+	if l.halted != nil {
+		p.cancelJob()
+	}
+}
+
+// prepareLog returns why the cut cannot read the log.
+func (t *term) prepareLog(p *tracked) error {
+	l := p.log
+	if p.job != nil && errors.Is(p.job.failure(), contain.ErrPanic) {
+		return p.job.failure()
+	}
 	if p.direct && t.uploadDirectly(p) {
-		l.failure = errFirstUpload
-		return
+		return errFirstUpload
 	}
 	t.aim(p)
 	now := stampOf(l.volume, l.path)
@@ -209,6 +221,7 @@ func (t *term) prepare(p *tracked) {
 	} else if !p.unsureSince.IsZero() && time.Since(p.unsureSince) > archiveStampTime {
 		p.unsureSince, p.due, l.pinned = time.Time{}, true, false
 	}
+	return nil
 }
 
 // purged reports whether a partition that is not on the volume leaves the cut.

@@ -16,6 +16,10 @@ func (e Extent) errChecksum(s objstore.Store) error {
 
 // ReadExtent copies an extent to w. The bytes are verified only once it has returned nil.
 func ReadExtent(ctx context.Context, s objstore.Store, e Extent, w io.Writer) error {
+	return copyExtent(ctx, s, e, w, 256<<10)
+}
+
+func copyExtent(ctx context.Context, s objstore.Store, e Extent, w io.Writer, bufferBytes int64) error {
 	if e.SizeBytes == 0 {
 		return nil
 	}
@@ -24,7 +28,7 @@ func ReadExtent(ctx context.Context, s objstore.Store, e Extent, w io.Writer) er
 		return missing(err)
 	}
 	sum := crc32c.New()
-	n, err := io.CopyBuffer(io.MultiWriter(sum, w), io.LimitReader(body, e.SizeBytes), make([]byte, min(e.SizeBytes, 256<<10)))
+	n, err := io.CopyBuffer(io.MultiWriter(sum, w), io.LimitReader(body, e.SizeBytes), make([]byte, min(e.SizeBytes, bufferBytes)))
 	if err = errors.Join(err, body.Close()); err != nil {
 		return missing(err)
 	} else if n != e.SizeBytes || sum.Sum32() != e.CRC {

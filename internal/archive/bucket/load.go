@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/contain"
 )
 
 // bucketManifestReaders is how many manifests are downloaded at once.
@@ -80,7 +81,12 @@ func (d *decoder) readAll(ctx context.Context, s objstore.Store, m *manifest, li
 		var readers sync.WaitGroup
 		for i, l := range group {
 			mostBytes := max(budgetBytes, 0)
-			readers.Go(func() { contents[i], errs[i] = get(ctx, s, l.key(), 0, l.sizeBytes, mostBytes) })
+			readers.Go(func() {
+				errs[i] = contain.Archiver.Run(nil, func() (err error) {
+					contents[i], err = get(ctx, s, l.key(), 0, l.sizeBytes, mostBytes)
+					return err
+				})
+			})
 			budgetBytes -= l.sizeBytes
 		}
 		readers.Wait()

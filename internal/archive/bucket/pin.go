@@ -12,6 +12,7 @@ import (
 
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/absence"
+	"kaas/internal/base/monotonic"
 	"kaas/meta"
 )
 
@@ -129,6 +130,9 @@ func (w *Writer) awaitsPin(c *Cut) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	// A clock that was set forward must not take the pin from a command that still runs.
+	now := time.Now()
+	stepped := time.Duration(max(now.UnixNano()-monotonic.Nanos(now), 0))
 	for _, pin := range pins {
 		lacking := pin.Partitions
 		for _, p := range c.Partitions {
@@ -140,7 +144,7 @@ func (w *Writer) awaitsPin(c *Cut) (bool, error) {
 			}
 			lacking--
 		}
-		if c.Time.Sub(time.UnixMilli(pin.TimeMs)) > 2*PinTime {
+		if c.Time.Sub(time.UnixMilli(pin.TimeMs)) > 2*PinTime+stepped {
 			if err := w.place.Unpin(pin); err != nil {
 				return false, err
 			}

@@ -100,6 +100,10 @@ type SegmentSource struct {
 	Log             io.ReaderAt
 	Aborted         []index.AbortedTxn
 	Snapshot        []byte // the producer snapshot at the segment's end
+	// Reserve is called before a read buffer of this size replaces the last one, and Release when
+	// none is needed any more. Both may be nil.
+	Reserve func(sizeBytes int64) error
+	Release func()
 }
 
 // PutSegment validates a segment's batches and uploads them with their trailer. The caller adds Inode
@@ -155,9 +159,13 @@ func scanSegment(ctx context.Context, src SegmentSource, blockBytes int64) (*Seg
 	s := &Segment{Base: src.Base, End: src.Base, SizeBytes: src.SizeBytes, MaxTimestampMs: batch.NoTimestamp, MaxTimestampOffset: src.Base}
 	whole := Extent{SizeBytes: src.SizeBytes}
 	var blocks []Block
-	scanner := logfile.Scanner{From: readable{src.Log}, Size: src.SizeBytes}
+	scanner := reservingScanner{reserve: src.Reserve}
+	scanner.Scanner = logfile.Scanner{From: readable{src.Log}, Size: src.SizeBytes}
+	if src.Release != nil {
+		defer src.Release()
+	}
 	for {
-		v, at, err := scanner.Next()
+		v, at, err := scanner.next()
 		if err != nil && !errors.Is(err, logfile.ErrTorn) {
 			return nil, nil, err
 		} else if err == nil && v == nil {
@@ -186,6 +194,35 @@ func scanSegment(ctx context.Context, src SegmentSource, blockBytes int64) (*Seg
 		}
 		s.End, s.LastAt, s.LastHeader = v.LastOffset()+1, at, [batch.HeaderBytes]byte(v)
 	}
+}
+
+// scanBytes is the smallest read buffer of a scan, and the step in which it grows.
+const scanBytes = 256 << 10
+
+// reservingScanner looks at the size of each batch before it reads it.
+type reservingScanner struct {
+	logfile.Scanner
+	reserve func(sizeBytes int64) error
+}
+
+func (s *reservingScanner) next() (batch.View, int64, error) {
+	if s.reserve == nil {
+		return s.Next()
+	}
+	s.HeadersOnly = true
+	header, at, err := s.Next()
+	if header == nil {
+		return nil, at, err
+	}
+	if sizeBytes := header.SizeBytes(); sizeBytes > s.ChunkBytes {
+		s.Close()
+		s.ChunkBytes = (sizeBytes + scanBytes - 1) / scanBytes * scanBytes
+		if err := s.reserve(int64(s.ChunkBytes)); err != nil {
+			return nil, at, err
+		}
+	}
+	s.HeadersOnly, s.At = false, at
+	return s.Next()
 }
 
 // readable gives a logfile.Scanner its source, of which the scanner calls only ReadAt.
@@ -225,9 +262,12 @@ func (t *Table) covers(sizeBytes int64) bool {
 	return at == sizeBytes
 }
 
+// BlockBufferBytes is the memory that one ReadBlock takes beside its connection.
+const BlockBufferBytes = 64 << 10
+
 // ReadBlock copies a block to w. The bytes are verified only once it has returned nil.
 func ReadBlock(ctx context.Context, s objstore.Store, l Locator, b Block, w io.Writer) error {
-	return ReadExtent(ctx, s, Extent{l.Object, b.At, b.SizeBytes, b.CRC}, w)
+	return copyExtent(ctx, s, Extent{l.Object, b.At, b.SizeBytes, b.CRC}, w, BlockBufferBytes)
 }
 
 // ReadTrailer returns the aborted transactions of a segment object, and the producer snapshot at its end.

@@ -13,18 +13,15 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/allowance"
+	"kaas/internal/base/budget"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/obs"
 )
 
 // Reads of remote segments. docs/dev/tiering.md explains how they work together.
 const (
-	// cacheTableRows bounds the block tables in memory, at 40 bytes a row. A table counts as
-	// cacheTableOverheadRows more. It is enough for 2,000 readers of 1 GiB segments.
-	cacheTableRows         = 300_000
-	cacheTableOverheadRows = 16
-	// cacheWaiting bounds the downloads that are queued, and the failed ones that are remembered.
-	cacheWaiting = 20_000
 	// cacheCPUShare: one in this many CPUs writes and indexes blocks. More downloads would only
 	// lengthen the run queues in which event loops wait.
 	cacheCPUShare = 4
@@ -65,12 +62,15 @@ type CacheOptions struct {
 	KeepFreeBytes int64
 	MaxFiles      int
 	Logger        *slog.Logger
+	// Memory is the archiver's share, or nil.
+	Memory *budget.Share
 }
 
 // Cache implements remotelog.Reader.
 type Cache struct {
 	options CacheOptions
 	timing  timing
+	bounds  bounds
 	dir     directory
 
 	ctx      context.Context
@@ -100,6 +100,8 @@ type Cache struct {
 	overflow signal
 	// +checklocks:mu
 	usage usage
+	// +checklocks:mu
+	held allowance.Holding
 
 	// outages and faults limit the lines about failures that pass and that last.
 	outages, faults obs.Limited
@@ -111,7 +113,7 @@ type Cache struct {
 type usage struct {
 	bytes, storedBytes, prefetchedBytes int64
 	files, prefetchedFiles              int
-	tableRows                           int
+	tableBytes                          int64
 }
 
 // timing has the durations that tests replace.
@@ -203,7 +205,9 @@ var errClosed = fmt.Errorf("%w: the broker is stopping", remotelog.ErrUnreadable
 func NewCache(o CacheOptions) *Cache { return newCache(o).start() }
 
 func newCache(o CacheOptions) *Cache {
+	memory := allowance.Of(o.Memory, allowance.TieredReads)
 	c := &Cache{
+		bounds: boundsOf(memory), held: memory.Hold(),
 		options: o, dir: localDirectory(o.Dir), kicked: make(chan struct{}, 1),
 		cpu:      make(semaphore, max(runtime.GOMAXPROCS(0)/cacheCPUShare, 1)),
 		confirms: make(semaphore, tierConfirmPartitions),
@@ -237,6 +241,7 @@ func (c *Cache) Close() {
 		c.drop(e, &p)
 	}
 	c.overflow.wake()
+	c.held.Release()
 	c.mu.Unlock()
 	p.closeEvicted()
 }
@@ -275,7 +280,9 @@ func (c *Cache) Read(log remotelog.Log, segments []remotelog.Segment, offset, li
 			b.file.Release()
 			return remotelog.Range{More: true}, nil
 		}
-		r, err := b.file.read(offset, limit, maxBytes, minOneBatch, b.resident)
+		r, err := c.readBlock(log, func() (remotelog.Range, error) {
+			return b.file.read(offset, limit, maxBytes, minOneBatch, b.resident)
+		})
 		if r, err = c.unpin(b, r, err, segments); err != nil || r.Len > 0 || r.More {
 			return r, err
 		}
@@ -298,7 +305,9 @@ func (c *Cache) ReadSince(log remotelog.Log, s *remotelog.Segment, timestampMs, 
 		if err != nil {
 			return remotelog.Range{}, err
 		}
-		r, err := b.file.readSince(timestampMs, from, b.resident)
+		r, err := c.readBlock(log, func() (remotelog.Range, error) {
+			return b.file.readSince(timestampMs, from, b.resident)
+		})
 		if r, err = c.unpin(b, r, err, nil); err != nil || r.Len > 0 {
 			return r, err
 		}
@@ -306,12 +315,24 @@ func (c *Cache) ReadSince(log remotelog.Log, s *remotelog.Segment, timestampMs, 
 	return remotelog.Range{}, nil
 }
 
+// readBlock fails one read after a panic. A block never changes, so nothing has to be discarded.
+func (c *Cache) readBlock(log remotelog.Log, read func() (remotelog.Range, error)) (_ remotelog.Range, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = contain.Archiver.Recovered(c.options.Logger, cause, "topic", log.Topic, "partition", log.Partition)
+			err = fmt.Errorf("%w: %w", remotelog.ErrUnreadable, err)
+		}
+	}()
+	contain.Point("tiering.read", log.Topic)
+	return read()
+}
+
 func (c *Cache) table(log remotelog.Log, s *remotelog.Segment, now time.Time) (*bucket.Table, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.entries[key{s.Locator, tableOnly}]
 	if e == nil {
-		if err := c.admitsMore(); err != nil {
+		if err := c.admitsMore(queuedTable); err != nil {
 			return nil, err
 		}
 		e = c.addTable(log, s)
@@ -334,7 +355,7 @@ func (c *Cache) pin(log remotelog.Log, s *remotelog.Segment, table *bucket.Table
 	defer c.mu.Unlock()
 	e := c.entries[key{s.Locator, i}]
 	if e == nil {
-		if err := c.admitsMore(); err != nil {
+		if err := c.admitsMore(queuedBlock); err != nil {
 			return pinned{}, err
 		}
 		e = c.addBlock(log, s, table, i)
@@ -358,9 +379,11 @@ func (c *Cache) pin(log remotelog.Log, s *remotelog.Segment, table *bucket.Table
 
 // unpin takes note of a read's result, and passes the pin on to a range that has bytes.
 func (c *Cache) unpin(b pinned, r remotelog.Range, err error, segments []remotelog.Segment) (remotelog.Range, error) {
+	defer contain.Fatal() // all readers share the lists, and the lock would stay held
 	e := b.entry
 	c.mu.Lock()
 	switch {
+	case errors.Is(err, contain.ErrPanic):
 	case c.entries[e.key] != e:
 		if err != nil { // the cache is closed, or a reload has failed; the next read finds out which
 			woken := make(pending)
@@ -417,12 +440,13 @@ func (e *entry) queue() state {
 // +checklocks:c.mu
 func (c *Cache) queued() int { return c.lists[queuedTable].Len() + c.lists[queuedBlock].Len() }
 
+// admitsMore bounds each queue by itself, because tables may wait for the readers of blocks.
 // +checklocks:c.mu
-func (c *Cache) admitsMore() error {
+func (c *Cache) admitsMore(queue state) error {
 	if c.ctx.Err() != nil {
 		return errClosed
 	}
-	if c.queued() >= cacheWaiting {
+	if c.lists[queue].Len() >= c.bounds.waiting {
 		return c.overflow.wait()
 	}
 	return nil
@@ -473,7 +497,7 @@ func (c *Cache) drop(e *entry, p *pass) {
 		delete(c.byEnd, end)
 	}
 	if e.table != nil {
-		c.usage.tableRows -= rowsOf(e.table)
+		c.usage.tableBytes -= tableHeapBytes(e.table)
 	}
 	if e.file != nil {
 		c.usage.bytes -= e.spec.SizeBytes
@@ -483,8 +507,6 @@ func (c *Cache) drop(e *entry, p *pass) {
 	}
 	e.done.wake()
 }
-
-func rowsOf(t *bucket.Table) int { return len(t.Blocks) + cacheTableOverheadRows }
 
 // kick makes the scheduler run a pass.
 func (c *Cache) kick() {
@@ -505,7 +527,8 @@ func (s semaphore) do(f func() error) error {
 // lasts reports whether a download would fail again until somebody acts. Readers are told of such an
 // error, and wait through any other.
 func lasts(err error) bool {
-	return isObjectFault(err) || errors.Is(err, objstore.ErrSetup) || errors.Is(err, errDirectory)
+	return isObjectFault(err) || errors.Is(err, objstore.ErrSetup) || errors.Is(err, errDirectory) ||
+		errors.Is(err, contain.ErrPanic)
 }
 
 func isObjectFault(err error) bool {

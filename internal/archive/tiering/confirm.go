@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/parallel"
 	"kaas/internal/base/remotelog"
 )
@@ -56,14 +57,16 @@ func (c *Cache) Confirm(log remotelog.Log, segments []remotelog.Segment, done fu
 func (c *Cache) lookFor(segments []remotelog.Segment) (n int, _ error) {
 	ctx, cancel := context.WithTimeout(c.ctx, tierConfirmTime)
 	defer cancel()
-	for width := 1; n < len(segments); width = tierConfirmRequests {
+	for width := 1; n < len(segments); width = min(tierConfirmRequests, c.bounds.prefetches) {
 		errs := parallel.Map(min(width, len(segments)-n), width, func(i int) error {
 			locator, err := bucket.ParseLocator([]byte(segments[n+i].Locator))
 			if err != nil {
 				return err
 			}
-			_, err = bucket.ReadTable(ctx, c.options.Store, locator)
-			return err
+			return contain.Archiver.Run(c.options.Logger, func() error {
+				_, err := bucket.ReadTable(ctx, c.options.Store, locator)
+				return err
+			})
 		})
 		if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
 			return n + i, errs[i]

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/pace"
 	"kaas/internal/base/remotelog"
 )
@@ -20,15 +21,18 @@ func (c *Cache) download(e *entry) {
 	var table *bucket.Table
 	var file *blockFile
 	c.requests.Add(1)
-	locator, err := bucket.ParseLocator([]byte(e.locator))
-	switch {
-	case err != nil:
-		err = fmt.Errorf("%w: its entry in kaas-remote names no object: %w", bucket.ErrDamaged, err)
-	case e.block == tableOnly:
-		table, err = c.downloadTable(e, locator)
-	default:
-		file, err = c.downloadBlock(e, locator)
-	}
+	err := contain.Archiver.Run(c.options.Logger, func() error {
+		locator, err := bucket.ParseLocator([]byte(e.locator))
+		switch {
+		case err != nil:
+			err = fmt.Errorf("%w: its entry in kaas-remote names no object: %w", bucket.ErrDamaged, err)
+		case e.block == tableOnly:
+			table, err = c.downloadTable(e, locator)
+		default:
+			file, err = c.downloadBlock(e, locator)
+		}
+		return err
+	}, "topic", e.log.Topic, "partition", e.log.Partition)
 	defer c.kick()
 	if err != nil {
 		c.fail(e, err)
@@ -40,7 +44,7 @@ func (c *Cache) download(e *entry) {
 	e.table, e.file, e.err = table, file, nil
 	e.used, e.stored, e.loaded = now, now, now
 	if table != nil {
-		c.usage.tableRows += rowsOf(table)
+		c.usage.tableBytes += tableHeapBytes(table)
 		c.move(e, tableReady)
 	} else {
 		c.usage.storedBytes += e.spec.SizeBytes
@@ -60,13 +64,13 @@ func (c *Cache) downloadTable(e *entry, l bucket.Locator) (*bucket.Table, error)
 	return t, nil
 }
 
-func (c *Cache) downloadBlock(e *entry, l bucket.Locator) (_ *blockFile, err error) {
+func (c *Cache) downloadBlock(e *entry, l bucket.Locator) (complete *blockFile, err error) {
 	f, err := newBlockFile(c.dir)
 	if err != nil {
 		return nil, c.directoryError(err)
 	}
 	defer func() {
-		if err != nil {
+		if complete == nil {
 			f.Release()
 		}
 	}()
@@ -170,7 +174,9 @@ func (c *Cache) reload(e *entry) error {
 
 func (c *Cache) runReload(e *entry, f *blockFile) {
 	defer f.Release()
-	err := c.reloads.do(func() error { return f.load(e.spec.CRC) })
+	err := c.reloads.do(func() error {
+		return contain.Archiver.Run(c.options.Logger, func() error { return f.load(e.spec.CRC) })
+	})
 	if err != nil {
 		c.faults.Warn(c.options.Logger, "a cached block cannot be read back and is downloaded again", "directory", c.options.Dir, "error", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore/layout"
 	"kaas/logstore/logconfig"
@@ -101,7 +102,7 @@ func (p *Poller) step(ctx context.Context, now time.Time) {
 			// A directory that was set aside has the same id under another name.
 			log := logs[partitionID{archived.TopicID, archived.Index}]
 			if log != nil && archived.Name == layout.PartitionDir(log.Topic(), log.ID()) {
-				offers[log] = p.offer(log, archived, cut.ID.Term)
+				p.offerGuarded(offers, log, archived, cut.ID.Term)
 			}
 		}
 	}
@@ -125,8 +126,13 @@ func (p *Poller) cut(ctx context.Context, needed bool, now time.Time) *bucket.Cu
 	if p.source == nil {
 		p.source = p.Follow()
 	}
-	var err error
-	p.polled, err = p.source(ctx)
+	err := contain.Archiver.Run(p.Logger, func() (err error) {
+		p.polled, err = p.source(ctx)
+		return err
+	})
+	if errors.Is(err, contain.ErrPanic) {
+		p.source = nil
+	}
 	p.nextPoll = now.Add(tierPollIntervals * p.Interval)
 	switch {
 	case err == nil && p.lastErr != "":
@@ -149,6 +155,17 @@ func classOf(err error) string {
 		return "lasting"
 	}
 	return "outage"
+}
+
+// offerGuarded lets a partition evict nothing after a panic.
+func (p *Poller) offerGuarded(offers map[Partition]offer, log Partition, archived *bucket.Partition, term bucket.Term) {
+	err := contain.Archiver.Run(p.Logger, func() error {
+		offers[log] = p.offer(log, archived, term)
+		return nil
+	}, "partition", archived.Name)
+	if err != nil {
+		log.SetArchived(nil)
+	}
 }
 
 func (p *Poller) offer(log Partition, archived *bucket.Partition, term bucket.Term) offer {

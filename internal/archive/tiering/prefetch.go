@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// cacheDownloads is the number of requests at once. Prefetching uses at most cachePrefetches of
+	// cacheDownloads is the most requests at once. Prefetching uses at most cachePrefetches of
 	// them, so a reader that waits always finds one.
 	cacheDownloads  = 24
 	cachePrefetches = 16
@@ -143,7 +143,7 @@ func (c *Cache) prefetchBehind(e *entry, p *pass) (complete, exhausted bool) {
 		s := &e.segments[i]
 		t := c.entries[key{s.Locator, tableOnly}]
 		if t == nil {
-			if !c.hasPrefetchWorker() {
+			if !c.hasPrefetchWorker() || !c.makeTableRoom(p) {
 				return false, true
 			}
 			t = c.beginPrefetch(c.addTable(e.log, s), p)
@@ -171,7 +171,7 @@ func (c *Cache) prefetchBehind(e *entry, p *pass) (complete, exhausted bool) {
 
 // +checklocks:c.mu
 func (c *Cache) hasPrefetchWorker() bool {
-	return c.lists[prefetching].Len() < cachePrefetches && c.running() < cacheDownloads
+	return c.lists[prefetching].Len() < c.bounds.prefetches && c.running() < c.bounds.downloads
 }
 
 // makePrefetchRoom leaves half of the cache to the blocks that are being read.

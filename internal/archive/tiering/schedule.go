@@ -83,21 +83,22 @@ func (c *Cache) plan(s *schedule, p *pass) {
 	if c.queued() == 0 {
 		c.prefetch(p)
 	}
-	for c.usage.tableRows > cacheTableRows && c.lists[tableReady].Len() > 1 {
-		c.drop(c.oldest(tableReady), p)
-	}
-	for c.lists[failed].Len() > cacheWaiting {
+	for c.lists[failed].Len() > c.bounds.waiting {
 		c.drop(c.oldest(failed), p)
 	}
+	if c.queued() == 0 {
+		c.overflow.wake()
+	}
+	c.countMemory()
 }
 
 // startQueued returns false if a block has to wait for room.
 // +checklocks:c.mu
 func (c *Cache) startQueued(p *pass) bool {
-	for c.lists[queuedTable].Len() > 0 && c.running() < cacheDownloads {
+	for c.lists[queuedTable].Len() > 0 && c.running() < c.bounds.downloads && c.makeTableRoom(p) {
 		c.begin(c.oldest(queuedTable), downloading, p)
 	}
-	for c.lists[queuedBlock].Len() > 0 && c.running() < cacheDownloads {
+	for c.lists[queuedBlock].Len() > 0 && c.running() < c.bounds.downloads {
 		e := c.oldest(queuedBlock)
 		for !c.makeRoom(p, e.spec.SizeBytes, 1) {
 			if !c.evictPrefetched(p) {
@@ -128,7 +129,8 @@ func (c *Cache) begin(e *entry, as state, p *pass) {
 // +checklocks:c.mu
 func (c *Cache) makeRoom(p *pass, bytes int64, files int) bool {
 	for next := c.lists[spare].Front(); ; {
-		if c.usage.files == 0 || c.usage.bytes+bytes <= p.roomBytes && c.usage.files+files <= c.options.MaxFiles {
+		indexed := indexHeapBytes(c.usage.bytes+bytes, c.usage.files+files) <= c.bounds.indexBytes
+		if c.usage.files == 0 || indexed && c.usage.bytes+bytes <= p.roomBytes && c.usage.files+files <= c.options.MaxFiles {
 			return true
 		}
 		if next == nil {

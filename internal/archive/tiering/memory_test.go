@@ -1,0 +1,86 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"kaas/internal/archive/bucket"
+	"kaas/internal/base/allowance"
+	"kaas/internal/base/budget"
+	"kaas/internal/base/contain"
+	"kaas/internal/base/remotelog"
+	"kaas/internal/testkit/testutil"
+)
+
+func TestManyReadersTakeTurnsWithLittleMemory(t *testing.T) {
+	f := newFixture(t)
+	share := budget.NewShare("", 100_000) // for 15 tables and 11 blocks
+	memory := allowance.Of(share, allowance.TieredReads)
+	c := f.cache(1<<30, func(c *Cache) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.bounds, c.held, c.options.Memory = boundsOf(memory), memory.Hold(), share
+		c.timing.idle, c.timing.finished, c.timing.sweep = 20*time.Millisecond, time.Millisecond, 10*time.Millisecond
+	})
+	f.hook(func(context.Context, string) error {
+		if used := share.UsedBytes(); used > memory.LimitBytes()+2*downloadHeapBytes {
+			t.Errorf("%d bytes are in use", used)
+		}
+		return nil
+	})
+	var readers sync.WaitGroup
+	for partition := range int32(60) {
+		l := f.upload(partition, 3, 4, sized(100))
+		readers.Go(func() {
+			if err := l.consume(c, 0, l.end(), 1); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	readers.Wait()
+	c.Close()
+	if u := share.Usage(); u.UsedBytes != 0 || u.Evictions == 0 {
+		t.Errorf("afterwards: %+v", u)
+	}
+}
+
+func TestOneGiBKeepsAllDownloads(t *testing.T) {
+	b := boundsOf(allowance.Of(budget.New(1<<30).Archiver, allowance.TieredReads))
+	if b.downloads != cacheDownloads || b.prefetches != cachePrefetches {
+		t.Errorf("%+v", b)
+	}
+}
+
+func TestPanicFailsOneRead(t *testing.T) {
+	f := newFixture(t)
+	l, c := f.upload(0, 1, 3, sized(10)), f.cache(1<<20)
+	l.Topic = t.Name()
+	fails := func() {
+		t.Helper()
+		if _, err := l.read(c, 0, 1); !errors.Is(err, contain.ErrPanic) || !errors.Is(err, remotelog.ErrUnreadable) {
+			t.Errorf("the read returns %v", err)
+		}
+	}
+	f.hook(func(context.Context, string) error { panic(contain.Injected("download")) })
+	fails()
+	if n, err := c.lookFor(l.segments); n != 0 || !errors.Is(err, contain.ErrPanic) {
+		t.Errorf("%d segments may be evicted: %v", n, err)
+	}
+	f.onGet.Store(nil)
+	testutil.Eventually(t, func() error { return l.consume(c, 0, l.end(), 1) })
+	stop := contain.Inject("tiering.read", l.Topic)
+	fails()
+	stop()
+	testutil.Must(t, l.consume(c, 0, l.end(), 1))
+}
+
+func TestPanicOfThePollerStopsEviction(t *testing.T) {
+	p := newPolled(t)
+	p.want(tierPollIntervals, 1, 1)
+	p.source = func(context.Context) (*bucket.Cut, error) { panic(contain.Injected("poll")) }
+	p.want(tierPollIntervals, 1, 0)
+	p.want(1, 2, 1)
+}
