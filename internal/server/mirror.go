@@ -26,7 +26,7 @@ func (s *Server) openMirror(context.Context) (err error) {
 	}
 	s.mirrorCluster = &copier.Cluster{NodeID: s.config.NodeID, Local: s.requestAsMirror}
 	s.mirror, err = copier.New(copier.Options{
-		Config: s.config, Logger: s.logger, Images: s.images, Cluster: s.mirrorCluster,
+		Config: s.config, Logger: s.logger, Images: s.images, Cluster: s.mirrorCluster, Memory: s.memory,
 		Logs: s.mirroredLogs, AllLogs: s.allLogs, EpochsRaised: s.leaderEpochsRaised, InCharge: s.inCharge,
 	})
 	return err

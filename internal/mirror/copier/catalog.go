@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/base/monotonic"
 )
 
 // Kafka cannot be asked what has changed, and one topic's configuration is about 1.5 KB. Read in
@@ -44,10 +46,10 @@ func (m sourceMetadata) sizeBytes() (sum int) {
 }
 
 // AskFresh lifts the budgets for a moment, because a promotion must not miss a late change.
-func (c *Copier) AskFresh() { c.freshAsked.Store(time.Now().UnixMilli()) }
+func (c *Copier) AskFresh() { c.freshAsked.Store(monotonic.Millis(time.Now())) }
 
 func (c *Copier) wantsFresh() bool {
-	return time.Since(time.UnixMilli(c.freshAsked.Load())).Abs() < freshTime
+	return monotonic.Millis(time.Now())-c.freshAsked.Load() < freshTime.Milliseconds()
 }
 
 // catalog is the syncer's view of the source's topics and their configuration.

@@ -41,9 +41,7 @@ type Cluster struct {
 
 // ServePeers lets the other brokers send requests to this one.
 func (c *Cluster) ServePeers() {
-	c.Peers.Handle(peer.Mirror, func(message []byte, respond func([]byte, error)) {
-		go func() { respond(c.servePeer(message)) }()
-	})
+	c.Peers.HandleBlocking(peer.Mirror, c.servePeer)
 }
 
 // A message to a peer is the key and the version of a request, and its body.

@@ -26,6 +26,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/mirror/report"
 	"kaas/internal/mirror/topicid"
 	"kaas/logstore"
@@ -49,6 +50,7 @@ type Options struct {
 	Config *config.Broker
 	Logger *slog.Logger
 	Images *meta.Images
+	Memory budget.Budget
 	// Logs lists the mirrored partitions. After a change of its result, call Wake.
 	Logs func() []Log
 	// AllLogs lists all partitions of this broker.
@@ -80,7 +82,7 @@ type Copier struct {
 	wakeWatcher chan struct{}
 	cancel      context.CancelFunc
 	running     sync.WaitGroup
-	freshAsked  atomic.Int64 // the time of AskFresh, in milliseconds
+	freshAsked  atomic.Int64 // the time of AskFresh, in monotonic milliseconds
 	copiedBytes atomic.Int64
 	woken       atomic.Bool // there has been a mirrored partition
 
@@ -136,7 +138,9 @@ func (c *Copier) Start(storage Storage) {
 	c.storage.Store(&storage)
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
-	c.running.Go(func() { c.maintain(ctx) })
+	c.running.Go(func() {
+		c.supervise(ctx, func() { c.maintain(ctx) }, func(trouble) { signal(c.wakeLocal) })
+	})
 	if c.first != nil {
 		c.running.Go(func() { c.followSource(ctx) })
 	}
@@ -196,7 +200,14 @@ func (c *Copier) refresh() []*partition {
 	if !c.woken.Load() {
 		return nil
 	}
+	return slices.SortedFunc(maps.Values(c.matchLogs()), func(a, b *partition) int {
+		return cmp.Or(cmp.Compare(a.log.Topic(), b.log.Topic()), cmp.Compare(a.log.ID(), b.log.ID()))
+	})
+}
+
+func (c *Copier) matchLogs() map[*logstore.Partition]*partition {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	next := make(map[*logstore.Partition]*partition, len(c.partitions))
 	for _, l := range c.o.Logs() {
 		p := c.partitions[l.Log]
@@ -213,10 +224,7 @@ func (c *Copier) refresh() []*partition {
 		}
 	}
 	c.partitions = next
-	c.mu.Unlock()
-	return slices.SortedFunc(maps.Values(next), func(a, b *partition) int {
-		return cmp.Or(cmp.Compare(a.log.Topic(), b.log.Topic()), cmp.Compare(a.log.ID(), b.log.ID()))
-	})
+	return next
 }
 
 func signal(wake chan struct{}) {

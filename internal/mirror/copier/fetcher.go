@@ -2,11 +2,13 @@ package copier
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/pace"
 )
 
@@ -70,6 +72,9 @@ func (f *fetcher) fetch(ctx context.Context, routes []route) time.Duration {
 	if len(positions) == 0 {
 		return idleTime
 	}
+	contain.Point("mirror.fetch", f.source.address)
+	defer f.source.intake.release(f.node)
+	f.sizeBytes = min(f.sizeBytes, f.fairBytes())
 	request := newFetchRequest(positions, f.sizeBytes)
 	request.MinBytes, request.MaxWaitMillis = 1, int32(fetchWait.Milliseconds())
 	f.session.fill(request, positions, f.limitBytes)
@@ -78,6 +83,9 @@ func (f *fetcher) fetch(ctx context.Context, routes []route) time.Duration {
 		f.session.reset()
 		if request.SessionEpoch > newSessionEpoch && isSessionError(err) {
 			return gatherTime
+		}
+		if errors.Is(err, errResponseTooLarge) && f.haltOversized(ctx, positions) {
+			return 0
 		}
 		f.failAll(ctx, positions, f.source.explainBroker(f.node, err))
 		return 0
@@ -99,6 +107,14 @@ func (f *fetcher) fetch(ctx context.Context, routes []route) time.Duration {
 		return 0 // the error is that of ctx
 	}
 	return gatherTime + time.Duration(len(positions))*gatherPerPartition
+}
+
+// fairBytes is the size of a response with which no fetcher has to wait for memory.
+func (f *fetcher) fairBytes() int32 {
+	f.routesMu.Lock()
+	defer f.routesMu.Unlock()
+	eachBytes := f.source.intake.from.LimitBytes() / int64(max(len(f.routes), 1))
+	return int32(min(max(eachBytes-minFetchBytes, minFetchBytes), maxFetchBytes))
 }
 
 // send notes the response's throttle time, and adapts the size of the next one.

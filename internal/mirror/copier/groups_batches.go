@@ -117,6 +117,7 @@ func (s *source) batchHeader(ctx context.Context, r *round, at recordPosition) (
 	request := batchFetch(at)
 	request.Topics[0].TopicID = theirs.topicID
 	versioned := &fetchRequest{FetchRequest: request, byName: theirs.topicID == [16]byte{}}
+	defer s.intake.release(theirs.Leader)
 	answer, err := s.client.Broker(int(theirs.Leader)).Request(ctx, versioned)
 	if err != nil {
 		return nil, errors.New(s.explainBroker(theirs.Leader, err).reason)

@@ -90,7 +90,7 @@ func (o *stored) namesLastBatch() bool {
 // wait for that, so it comes first in a round.
 func (s *syncer) settleKeptOffsets(ctx context.Context, r *round, groups []*group) {
 	// The fetchers' connections are busy with long polls, behind which each comparison would wait.
-	reader := &source{file: s.source.file, seeds: s.source.seeds}
+	reader := &source{memory: s.source.memory, file: s.source.file, seeds: s.source.seeds}
 	defer func() {
 		if reader.client != nil {
 			reader.client.Close()
@@ -159,7 +159,7 @@ func (s *source) hasSameRecords(ctx context.Context, r *round, key topicPartitio
 		return hadID, nil
 	}
 	if s.client == nil {
-		if err := s.connect(); err != nil {
+		if err := s.connect(ctx); err != nil {
 			return false, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/offsetmark"
 	"kaas/internal/base/parallel"
 )
@@ -118,7 +119,10 @@ func (s *syncer) commitChanges(ctx context.Context, groups []*group) {
 	committing := parallel.NewGroup(workers)
 	for _, g := range groups {
 		committing.Go(func() {
-			g.err = cmp.Or(g.commit(ctx, s.o.Cluster.broker(g.coordinator)), g.err)
+			err := contain.Mirroring.Run(s.o.Logger, func() error {
+				return g.commit(ctx, s.o.Cluster.broker(g.coordinator))
+			}, "group", g.name)
+			g.err = cmp.Or(err, g.err)
 		})
 	}
 	committing.Wait()

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/base/allowance"
 )
 
 // groupsPerRequest bounds the groups of one OffsetFetch or FindCoordinator.
@@ -91,6 +93,11 @@ func (s *syncer) fetchSourceOffsets(ctx context.Context, r *round, groups []*gro
 			if fetched := found[g.name]; fetched != nil {
 				err = g.readSourceOffsets(fetched)
 			}
+			if err == nil && !s.admitOffsets(r, g) {
+				g.theirs = nil
+				g.err = errTooManyOffsets
+				continue
+			}
 			if g.unlisted && errors.Is(err, kerr.GroupAuthorizationFailed) {
 				r.warn("group %q keeps the offsets that were copied last: %v", g.name, explainGroupError(err))
 				continue
@@ -98,6 +105,36 @@ func (s *syncer) fetchSourceOffsets(ctx context.Context, r *round, groups []*gro
 			g.err = cmp.Or(explainGroupError(err), g.err)
 		}
 	}
+}
+
+// What a round keeps in memory for a group and an offset of the source. The offset of a mirrored
+// partition is also kept as it is here, as a change, and from the round before.
+const (
+	groupHeapBytes       = 700
+	offsetHeapBytes      = 110
+	mirroredOffsetCopies = 4
+)
+
+var errTooManyOffsets = errors.New("the source's groups have more offsets than this broker has " +
+	"memory for; raise its memory limit, or select fewer groups with mirror.groups")
+
+// admitOffsets counts a group's offsets at the source. A round compares all groups at once, so
+// together they are one item that may exceed the share.
+func (s *syncer) admitOffsets(r *round, g *group) bool {
+	sizeBytes := int64(groupHeapBytes + len(g.name))
+	for key, c := range g.theirs {
+		copies := 1
+		if r.partitions[key] != nil {
+			copies = mirroredOffsetCopies
+		}
+		sizeBytes += int64(copies * (offsetHeapBytes + len(c.metadata)))
+	}
+	if r.held.Bytes()+sizeBytes > allowance.LargestItemBytes(&s.o.Memory) {
+		s.o.Memory.Mirroring.CountRefusal()
+		return false
+	}
+	r.held.Add(sizeBytes)
+	return true
 }
 
 func (g *group) readSourceOffsets(fetched *kmsg.OffsetFetchResponseGroup) error {

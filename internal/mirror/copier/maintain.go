@@ -54,6 +54,8 @@ func (c *Copier) dueTask(p *partition) func() error {
 		return nil
 	case p.promote.Load() || m.Phase == checkpoint.MirrorPromoting:
 		return func() error { return c.promote(p) }
+	case p.halted.Load() != nil:
+		return nil
 	case m.Stopped == "" && p.log.ScrubFoundDamage():
 		return p.stopDamaged
 	}
@@ -68,6 +70,7 @@ func (c *Copier) dueTask(p *partition) func() error {
 }
 
 func (p *partition) run(task func() error) {
+	defer p.haltOnPanic()
 	p.work.Lock()
 	defer p.work.Unlock()
 	var t trouble

@@ -37,8 +37,9 @@ type partition struct {
 	logger *slog.Logger
 	since  time.Time
 
-	promote atomic.Bool // the topic has mirror.state=promoted
-	gone    atomic.Bool // this broker no longer leads it
+	promote atomic.Bool             // the topic has mirror.state=promoted
+	gone    atomic.Bool             // this broker no longer leads it
+	halted  atomic.Pointer[trouble] // see halt
 
 	// work is held while the log is changed.
 	work sync.Mutex
@@ -116,7 +117,7 @@ func (p *partition) update(change func(*progress)) {
 // copying reports whether batches may be appended.
 func (p *partition) copying() bool {
 	m := p.log.Mirror()
-	return m.Following() && m.Stopped == "" && !p.promote.Load() && !p.gone.Load()
+	return m.Following() && m.Stopped == "" && !p.promote.Load() && !p.gone.Load() && p.halted.Load() == nil
 }
 
 // setRouting notes what the source's metadata says against a copy.
@@ -215,6 +216,8 @@ func (p *partition) state(m *checkpoint.Mirror, k *progress, hasSource bool) tro
 		return trouble{report.Promoting, k.local.reason}
 	case m != nil && m.Stopped != "":
 		return stopped("%s", m.Stopped)
+	case p.halted.Load() != nil:
+		return *p.halted.Load()
 	case m == nil && p.log.LogEndOffset() > 0:
 		return stopped("it has records that were not copied from the source, or has lost its file %s; "+
 			"if they are its own, remove mirror.state from the topic, and otherwise %s",

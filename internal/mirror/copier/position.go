@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/contain"
 	"kaas/logstore"
 )
 
@@ -94,6 +95,7 @@ func (at *position) apply(on connection) trouble {
 	if at.got == nil {
 		return waiting("the source's response lacks the partition")
 	}
+	defer at.haltOnPanic()
 	at.work.Lock()
 	defer at.work.Unlock()
 	if !at.copying() || at.log.LogEndOffset() != at.end {
@@ -165,6 +167,7 @@ func wasCompacted(v batch.View) bool {
 func lacksRecords(v batch.View) bool { return v.RecordCount() <= v.LastOffsetDelta() }
 
 func (at *position) appendBatches() trouble {
+	contain.Point("mirror.copy", at.log.Topic())
 	got := at.got
 	if t := at.checkIdentity(); t != (trouble{}) {
 		return t

@@ -86,6 +86,13 @@ func (t *throttles) end() time.Time {
 	return t.until
 }
 
+// outlasted reports whether the clock was set back to before the end of a throttle time. The client
+// keeps that end by the wall clock, and would send nothing until it comes again.
+func (t *throttles) outlasted() bool {
+	end := t.end()
+	return time.Until(end.Round(0)) > max(time.Until(end), 0)+time.Second
+}
+
 // withTimeout is context.WithTimeout for a time that counts from the end of the last throttle. The
 // context's cause is context.DeadlineExceeded then.
 func (t *throttles) withTimeout(parent context.Context, timeout time.Duration) (context.Context, func()) {

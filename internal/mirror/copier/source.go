@@ -55,8 +55,10 @@ type source struct {
 	file     clientconfig.Config
 	seeds    []string
 	modified time.Time // of the client file
+	memory   responseMemory
 
 	client    *kgo.Client // set by connect
+	intake    *intake     // set by connect
 	connected sync.Map    // node id → connection
 	throttles throttles
 }
@@ -105,13 +107,26 @@ func (s *source) options() []kgo.Opt {
 	}, s.file.Options(dialTimeout)...)
 }
 
-func (s *source) connect() (err error) {
-	s.client, err = kgo.NewClient(s.options()...)
+// connect makes the client. Responses stop waiting for memory when ctx ends.
+func (s *source) connect(ctx context.Context) (err error) {
+	s.intake = &intake{ctx: ctx, responseMemory: s.memory, byNode: map[int32]*received{}}
+	s.client, err = kgo.NewClient(append(s.options(), kgo.Dialer(s.dial))...)
 	return err
 }
 
+func (s *source) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	conn, err := s.file.Dial(ctx, address, dialTimeout)
+	if err != nil {
+		return nil, err
+	}
+	return &meteredConn{Conn: conn, intake: s.intake}, nil
+}
+
 // OnBrokerConnect implements kgo.HookBrokerConnect.
-func (s *source) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, _ error) {
+func (s *source) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, conn net.Conn, _ error) {
+	if metered, ok := conn.(*meteredConn); ok {
+		metered.node.Store(broker.NodeID)
+	}
 	s.connected.Store(broker.NodeID, connection(connections.Add(1)))
 }
 
@@ -123,6 +138,9 @@ func (s *source) connectionTo(node int32) connection {
 
 // explain says why a request has got no response, and what to do.
 func (s *source) explain(err error) string {
+	if errors.Is(err, errResponseTooLarge) {
+		return err.Error()
+	}
 	advice := clientconfig.Advice{
 		File:        "mirror.source.config",
 		Protocol:    s.file.Protocol,

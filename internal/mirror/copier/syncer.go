@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"kaas/internal/base/allowance"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/pace"
 	"kaas/internal/mirror/report"
 )
@@ -40,6 +42,7 @@ type round struct {
 	refused    bool  // a broker must not begin to mirror
 	reportErr  error // a broker's partitions are not known
 	result     report.Sync
+	held       allowance.Holding // for the source's offsets
 }
 
 func newSyncer(c *Copier, s *source) *syncer {
@@ -71,7 +74,9 @@ func (s *syncer) sync(ctx context.Context) {
 		s.markOffsetsWithoutSource(ctx)
 		return
 	}
-	r := &round{source: metadata}
+	contain.Point("mirror.sync", s.source.address)
+	r := &round{source: metadata, held: allowance.Of(s.o.Memory.Mirroring, allowance.MirrorGroups).Hold()}
+	defer r.held.Release()
 	s.collectReports(ctx, r)
 	s.copyTopics(ctx, r)
 	if err := s.copyGroups(ctx, r); err != nil {

@@ -76,17 +76,26 @@ func (p *partition) seeRetention(retentionMs int64) (now progress) {
 	return now
 }
 
+// lastCaughtUp prefers this process's own time, which is monotonic. The recorded one lies in the
+// future after the clock was set back.
+func (k *progress) lastCaughtUp(m *checkpoint.Mirror) time.Time {
+	if k.caughtUp.IsZero() {
+		return time.UnixMilli(m.CaughtUpMs)
+	}
+	return k.caughtUp
+}
+
 // dueNote returns the task that records what checkTombstones needs after a restart, or nil.
 func (p *partition) dueNote(m *checkpoint.Mirror) func() error {
 	k := p.seeRetention(configuredRetentionMs(p.log))
-	caughtUpMs := max(k.caughtUp.UnixMilli(), m.CaughtUpMs)
+	caughtUpMs := k.lastCaughtUp(m).UnixMilli()
 	complete := m.WasComplete || k.wasComplete && p.log.LogEndOffset() > 0
 	intervalMs := max(p.log.Config().DeleteRetentionMs/4, minUncompactedNoteInterval.Milliseconds())
 	var retentionMs *int64
 	if shortestMs := k.tombstones.shortestMs; shortestMs != neverCompacted {
 		retentionMs, intervalMs = &shortestMs, max(shortestMs/4, minNoteInterval.Milliseconds())
 	}
-	if caughtUpMs-m.CaughtUpMs <= intervalMs && complete == m.WasComplete &&
+	if max(caughtUpMs-m.CaughtUpMs, m.CaughtUpMs-caughtUpMs) <= intervalMs && complete == m.WasComplete &&
 		k.tombstones.shortestMs == recordedRetentionMs(m) {
 		return nil
 	}
@@ -108,6 +117,7 @@ func (at *position) hasNoRecords() bool {
 }
 
 func (at *position) findCompaction() (c compaction) {
+	defer at.haltOnPanic()
 	next := at.end
 	for rest := at.got.RecordBatches; ; {
 		v, after, err := batch.Next(rest)
@@ -189,7 +199,7 @@ func (at *position) checkTombstones() trouble {
 		return trouble{}
 	}
 	k := at.seeRetention(min(c.retentionMs, configuredRetentionMs(at.log)))
-	caughtUp, retentionMs := later(k.caughtUp, time.UnixMilli(m.CaughtUpMs)), k.tombstones.shortestMs
+	caughtUp, retentionMs := k.lastCaughtUp(m), k.tombstones.shortestMs
 	if time.Since(caughtUp).Milliseconds() > retentionMs {
 		return at.stopForGood("the copy was behind for longer than delete.retention.ms, which is or was %d, "+
 			"and the source has compacted what it lacks, so tombstones and transaction markers may be "+

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/internal/base/allowance"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/pace"
 	"kaas/internal/base/parallel"
 	"kaas/internal/mirror/report"
@@ -51,16 +53,17 @@ type watcher struct {
 // followSource runs a watcher for each version of the client file, so that a corrected address or
 // a new password needs no restart.
 func (c *Copier) followSource(ctx context.Context) {
+	memory := responseMemory{
+		from:         allowance.Of(c.o.Memory.Mirroring, allowance.MirrorFetches),
+		largestBytes: allowance.LargestItemBytes(&c.o.Memory),
+	}
 	for s := c.first; s != nil; {
+		s.memory = memory
 		c.o.Logger.Info("mirroring", "source", s.address, "topics", c.o.Config.MirrorTopics)
 		for _, warning := range s.file.Warnings {
 			c.o.Logger.Warn("mirror.source.config has a problem", "problem", warning)
 		}
 		c.summarize(func(r *report.Report) { r.Source = s.address })
-		if err := s.connect(); err != nil {
-			c.setProblem(fmt.Sprintf("mirror.source.config: %v; correct it and restart", err))
-			return
-		}
 		w := &watcher{Copier: c, source: s, routes: map[int32][]route{}}
 		s = w.run(ctx)
 	}
@@ -69,13 +72,22 @@ func (c *Copier) followSource(ctx context.Context) {
 // run returns the source of a changed client file, or nil when ctx ends.
 func (w *watcher) run(ctx context.Context) *source {
 	ctx, cancel := context.WithCancel(ctx)
+	if err := w.source.connect(ctx); err != nil {
+		cancel()
+		w.setProblem(fmt.Sprintf("mirror.source.config: %v; correct it and restart", err))
+		return nil
+	}
 	defer func() {
 		cancel()
 		w.source.client.Close()
 		w.started.Wait()
 	}()
 	for round := 0; ; round++ {
-		problem := w.round(ctx)
+		var problem string
+		w.supervise(ctx, func() { problem = w.round(ctx) }, func(t trouble) {
+			w.described = sourceMetadata{}
+			w.setProblem(t.reason)
+		})
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -88,7 +100,7 @@ func (w *watcher) run(ctx context.Context) *source {
 			w.setProblem(problem)
 		}
 		if round == 0 {
-			w.started.Go(func() { newSyncer(w.Copier, w.source).run(ctx) })
+			w.started.Go(func() { w.runSyncer(ctx) })
 		}
 		if !pace.Sleep(ctx, minWatchInterval) {
 			return nil
@@ -101,10 +113,27 @@ func (w *watcher) run(ctx context.Context) *source {
 	}
 }
 
-// reload reads the client file again if it has changed, and otherwise returns nil.
+func (w *watcher) runSyncer(ctx context.Context) {
+	w.supervise(ctx, func() { newSyncer(w.Copier, w.source).run(ctx) }, func(t trouble) {
+		w.publish(func(r *syncResult) { r.GroupsProblem = t.reason })
+	})
+}
+
+func (w *watcher) runFetcher(ctx context.Context, node int32) {
+	w.supervise(ctx, func() { newFetcher(w, node).run(ctx) }, func(t trouble) {
+		w.routesMu.Lock()
+		routes := w.routes[node]
+		w.routesMu.Unlock()
+		for _, r := range routes {
+			r.fetchFailed(t)
+		}
+	})
+}
+
+// reload reads the client file again if it has changed or the client is stuck, and otherwise returns nil.
 func (w *watcher) reload() (*source, error) {
 	path := w.o.Config.MirrorSourceConfig
-	if info, err := os.Stat(path); err == nil && info.ModTime().Equal(w.source.modified) {
+	if info, err := os.Stat(path); err == nil && info.ModTime().Equal(w.source.modified) && !w.source.throttles.outlasted() {
 		return nil, nil
 	}
 	return loadSource(path)
@@ -124,6 +153,7 @@ func (c *Copier) setProblem(problem string) {
 
 // round returns what keeps this broker from copying anything, or "". The routes stay then.
 func (w *watcher) round(ctx context.Context) (problem string) {
+	contain.Point("mirror.watch", w.source.address)
 	partitions := w.refresh()
 	refusal := w.checkProducerIDs(ctx, partitions)
 	w.summarize(func(r *report.Report) { r.Refusal = refusal })
@@ -209,6 +239,7 @@ func (w *watcher) locate(p *partition, source sourceMetadata) (sourcePartition, 
 
 // prepare lets a new partition follow the source, and keeps the serving epoch above the source's.
 func (w *watcher) prepare(r route, cluster string) trouble {
+	defer r.haltOnPanic()
 	if m := r.log.Mirror(); m != nil && r.leaderEpoch < m.ServingEpoch || r.promote.Load() {
 		return trouble{}
 	}
@@ -238,7 +269,7 @@ func (w *watcher) assign(ctx context.Context, routes map[int32][]route) {
 	}
 	for node, assigned := range routes {
 		if _, running := w.routes[node]; !running {
-			w.started.Go(func() { newFetcher(w, node).run(ctx) })
+			w.started.Go(func() { w.runFetcher(ctx, node) })
 		}
 		w.routes[node] = assigned
 	}
@@ -263,7 +294,11 @@ func (w *watcher) watchPromoted(ctx context.Context, routes map[int32][]route) {
 	var asking sync.WaitGroup
 	for node, assigned := range routes {
 		asking.Go(func() {
-			ends, err := w.source.listOffsets(ctx, node, assigned, timestampLatest)
+			var ends map[topicPartition]listedOffset
+			err := contain.Mirroring.Run(w.o.Logger, func() (err error) {
+				ends, err = w.source.listOffsets(ctx, node, assigned, timestampLatest)
+				return err
+			})
 			if err != nil {
 				w.o.Logger.Debug("cannot ask the source about promoted partitions", "broker", node, "error", err)
 			}
