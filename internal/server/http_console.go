@@ -95,6 +95,9 @@ func (s *Server) openRegistry(context.Context) (err error) {
 	}
 	var warnings []string
 	s.console.registry, warnings, err = schema.Open(s.config.SchemaRegistry())
+	if s.console.registry != nil {
+		s.console.registry.RunInBroker(&s.memory, s.logger)
+	}
 	for _, warning := range warnings {
 		s.logger.Warn("the schema registry's TLS settings have a problem", "problem", warning)
 	}
@@ -110,7 +113,7 @@ func (s *Server) startConsole(context.Context) error {
 		Authorizer: s.console.authorizer, Denials: &s.console.denials, ProduceLatency: &s.console.produceLatency,
 		Admin: s.admin, Audit: s.console.audit.Change, Users: s.users, Registry: s.console.registry,
 		Backup: func() *console.Backup { return (*console.Backup)(s.backupReport()) },
-		Mirror: s.mirrorReport,
+		Mirror: s.mirrorReport, Memory: s.memory,
 	}
 	if i := s.incarnation; i != nil {
 		o.Peers, o.Assignment, o.Trash = i.peers, i.log, new(lifecycle.TrashOf(i.pool))

@@ -22,7 +22,7 @@ func (s *Server) startTelemetry() []codec.API {
 	poolMetrics(s.registry, "telemetry", telemetryWorkers, pool)
 	s.onStop("the telemetry worker pool", pool.Close)
 	service := telemetry.New(telemetry.Options{
-		Config: s.config, Logger: s.logger, Clock: time.Now, Submit: pool.Submit,
+		Config: s.config, Logger: s.logger, Clock: time.Now, Submit: pool.Submit, Memory: s.memory.Console,
 		Subscriptions: func() meta.NamedConfigs { return s.images.Load().ClientMetrics() },
 	})
 	s.registry.Collect(service.Collect)

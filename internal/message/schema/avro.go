@@ -15,6 +15,7 @@ import (
 // The library is only the tests' second opinion. Its decoder cannot be given a budget, and its JSON
 // reader drops unknown fields and takes a decimal in quotes for bytes.
 type avroCodec struct {
+	ceilings
 	layout    *avroType
 	textBytes int
 }
@@ -109,7 +110,7 @@ func compileAvro(b *bundle) (codec, error) {
 		}
 	}
 	layout, err := names.parseText(b.root.Schema)
-	return avroCodec{layout, b.sizeBytes}, err
+	return avroCodec{b.ceilings, layout, b.sizeBytes}, err
 }
 
 func (n avroNames) parseText(text string) (*avroType, error) {
@@ -245,12 +246,12 @@ func (c avroCodec) decode(payload []byte) (Decoded, error) {
 	if c.isBytes() {
 		payload = appendSized(nil, payload)
 	}
-	r := newAvroReader(payload)
+	r := newAvroReader(payload, c.budgetFor(payload))
 	if r.value(c.layout, 0); r.err == nil && len(r.rest) > 0 {
 		r.err = fmt.Errorf("%d bytes follow the Avro value", len(r.rest))
 	}
 	tree := func() any {
-		again := newAvroReader(payload)
+		again := newAvroReader(payload, c.budgetFor(payload))
 		again.buildsTree = true
 		return again.value(c.layout, 0)
 	}

@@ -31,9 +31,9 @@ type avroReader struct {
 	hidden error
 }
 
-func newAvroReader(payload []byte) *avroReader {
+func newAvroReader(payload []byte, memory budget) *avroReader {
 	return &avroReader{rest: payload, json: make([]byte, 0, 2*len(payload)),
-		budget: budgetFor(payload), chooser: avroWriter{budget: budgetFor(payload)}}
+		budget: memory, chooser: avroWriter{budget: memory}}
 }
 
 func (r *avroReader) fail(err error) {

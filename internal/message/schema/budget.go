@@ -45,7 +45,8 @@ func (b *budget) spend(bytes int) error {
 }
 
 // recoverTo turns a panic into an error. The libraries trust schemas: for example, protojson panics
-// if a schema declares its own google.protobuf.Timestamp with other fields.
+// if a schema declares its own google.protobuf.Timestamp with other fields. That is bad input and
+// no bug of kaas, so it is not counted as a contained panic.
 func recoverTo(err *error) {
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("the schema cannot be used: %.200v", fmt.Sprint(cause))

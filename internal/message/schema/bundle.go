@@ -19,6 +19,7 @@ type bundle struct {
 	references []reference
 	seen       map[string]bool
 	sizeBytes  int
+	ceilings   ceilings
 }
 
 type reference struct{ name, text string }
@@ -44,6 +45,9 @@ func (b *bundle) follow(ctx context.Context, client *sr.Client, from sr.SubjectS
 	}
 	if b.sizeBytes > limits.RegistrySchemaBytes || len(b.seen) > limits.RegistryReferences {
 		return errTooLarge
+	}
+	if most := b.ceilings.textBytes; most > 0 && b.sizeBytes > most {
+		return fmt.Errorf("with its references it has more than %d bytes; raise the broker's memory limit", most)
 	}
 	for _, to := range from.References {
 		if b.seen[to.Name] {

@@ -16,6 +16,7 @@ import (
 
 // protobufCodec has payloads that begin with the path of their message type in the file.
 type protobufCodec struct {
+	ceilings
 	file  protoreflect.FileDescriptor
 	types protobufTypes
 	// declaredEntries are the entry types of maps that the schema's text spells out.
@@ -35,7 +36,7 @@ func (c *protobufCodec) decode(payload []byte) (Decoded, error) {
 		return Decoded{}, err
 	}
 	t := message.Descriptor()
-	text, err := c.toJSON(message, budgetFor(payload))
+	text, err := c.toJSON(message, c.budgetFor(payload))
 	return Decoded{Format: "protobuf", MessageType: string(t.FullName()), JSON: text,
 		Tree:   func() any { return c.treeOf(t, text) },
 		Hidden: func() error { return c.findUnknown(message) }}, err
@@ -59,7 +60,7 @@ func (c *protobufCodec) unmarshal(path []int64, payload []byte) (first protorefl
 		return nil, fmt.Errorf("it has no message type with the index %v", path)
 	}
 	for i, t := range types {
-		message, err := (&protobufReader{types: c.types, budget: budgetFor(payload)}).unmarshal(t, payload, 0)
+		message, err := (&protobufReader{types: c.types, budget: c.budgetFor(payload)}).unmarshal(t, payload, 0)
 		if err == nil && len(message.GetUnknown()) == 0 {
 			return message, nil
 		}

@@ -1,6 +1,8 @@
 package schema
 
 import (
+	"errors"
+
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -45,10 +47,17 @@ func (r *protobufReader) chargeMessage(messageType protoreflect.MessageDescripto
 		}
 	}
 	err := r.budget.spend(cost)
+	keyType := protowire.Type(-1)
 	for err == nil && len(data) > 0 {
 		number, wireType, size := protowire.ConsumeTag(data)
 		if size < 0 {
 			return protowire.ParseError(size)
+		}
+		if messageType.IsMapEntry() && number == 1 {
+			if keyType >= 0 && keyType != wireType { // the library would panic
+				return errors.New("an entry of a map has keys of two types")
+			}
+			keyType = wireType
 		}
 		data = data[size:]
 		if size = protowire.ConsumeFieldValue(number, wireType, data); size < 0 {

@@ -84,6 +84,7 @@ func compileProtobuf(b *bundle) (codec, error) {
 	const perNode = 192
 	files := new(protoregistry.Files)
 	c := &protobufCodec{types: protobufTypes{dynamicpb.NewTypes(files)}, declaredEntries: s.declaredEntries,
+		ceilings:  b.ceilings,
 		sizeBytes: b.sizeBytes + perNode*s.nodes + s.nameBytes}
 	c.file, err = s.register(files, linked[0])
 	return c, err

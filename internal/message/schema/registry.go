@@ -8,12 +8,16 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"kaas/internal/base/allowance"
+	shares "kaas/internal/base/budget"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 )
 
@@ -65,13 +69,17 @@ type Registry struct {
 	// compiling lets one schema compile at a time, which takes far more memory than its text.
 	compiling sync.Mutex
 	misses    misses
+	// RunInBroker sets these.
+	ceilings ceilings
+	share    *shares.Share
+	logger   *slog.Logger
 
 	mu sync.Mutex
 	// byID has the running downloads and the usable schemas.
 	// +checklocks:mu
 	byID map[address]*download
 	// +checklocks:mu
-	cachedBytes int
+	held allowance.Holding
 	// failed is separate, so that unknown ids do not evict schemas.
 	// +checklocks:mu
 	failed map[address]*download
@@ -186,8 +194,9 @@ func (r *Registry) complete(d *download, at address) {
 	defer close(d.done)
 	ctx, cancel := context.WithTimeout(context.Background(), limits.RegistryTimeout)
 	defer cancel()
-	var all bundle
-	if d.err = all.fetch(ctx, r.client, at); d.err == nil {
+	all := bundle{ceilings: r.ceilings}
+	d.err = contain.Console.Run(r.logger, func() error { return all.fetch(ctx, r.client, at) })
+	if d.err == nil {
 		d.id = all.id
 		r.compiling.Lock()
 		d.codec, d.err = all.compile()
@@ -210,16 +219,17 @@ func (r *Registry) keep(d *download) {
 	defer r.mu.Unlock()
 	sizeBytes := limits.RegistryEntryBytes + d.codec.memoryBytes()
 	for at, other := range r.byID {
-		if r.cachedBytes+sizeBytes <= limits.RegistryCacheBytes {
+		if r.hasRoomFor(sizeBytes) {
 			break
 		}
 		if other.sizeBytes > 0 {
-			r.cachedBytes -= other.sizeBytes
+			r.held.Add(-int64(other.sizeBytes))
+			r.share.CountEvictions(1)
 			delete(r.byID, at)
 		}
 	}
 	d.sizeBytes = sizeBytes
-	r.cachedBytes += sizeBytes
+	r.held.Add(int64(sizeBytes))
 }
 
 func (r *Registry) keepFailure(d *download, at address) {

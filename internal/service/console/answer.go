@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/internal/base/budget"
+	"kaas/internal/base/contain"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
 	"kaas/internal/mirror/report"
@@ -147,11 +148,14 @@ func (c *Console) ask(node *assignment.Incarnation, q question) reply {
 	done := make(chan reply, 1)
 	go func() {
 		r := reply{node: node.NodeID}
-		if r.node == c.Config.NodeID {
-			r.answer, r.err = c.answer(q)
-		} else {
-			r.answer, r.err = c.askPeer(node.PeerAddress, q)
-		}
+		r.err = contain.Console.Run(c.Logger, func() (err error) {
+			if r.node == c.Config.NodeID {
+				r.answer, err = c.answer(q)
+			} else {
+				r.answer, err = c.askPeer(node.PeerAddress, q)
+			}
+			return err
+		}, "question", q.Kind, "name", q.Name)
 		done <- r
 	}()
 	select {
@@ -182,17 +186,16 @@ func (c *Console) askPeer(address string, q question) (a answer, err error) {
 	return a, err
 }
 
-func (c *Console) servePeer(request []byte, respond func([]byte, error)) {
-	go func() {
-		var q question
-		if err := json.Unmarshal(request, &q); err != nil {
-			respond(nil, err)
-		} else if r := c.ask(&assignment.Incarnation{NodeID: c.Config.NodeID}, q); r.err != nil {
-			respond(nil, r.err)
-		} else {
-			respond(json.Marshal(r.answer))
-		}
-	}()
+func (c *Console) servePeer(request []byte) ([]byte, error) {
+	var q question
+	if err := json.Unmarshal(request, &q); err != nil {
+		return nil, err
+	}
+	r := c.ask(&assignment.Incarnation{NodeID: c.Config.NodeID}, q)
+	if r.err != nil {
+		return nil, r.err
+	}
+	return json.Marshal(r.answer)
 }
 
 // answer gives this broker's part.

@@ -19,7 +19,9 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/internal/base/allowance"
 	"kaas/internal/base/budget"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
@@ -39,7 +41,7 @@ const (
 	consoleAnswers = 32
 	// consoleRequests is the number of pages that are built at once. Others wait.
 	consoleRequests = 4
-	// consoleRequestTimeout bounds the wait for a turn, and the sending of a page.
+	// consoleRequestTimeout bounds the reading of a form, and the sending of a page.
 	consoleRequestTimeout = 10 * time.Second
 	// consoleReads is the number of pages of messages that a broker reads at once.
 	consoleReads = 2
@@ -119,6 +121,8 @@ type Options struct {
 	Shares func() []budget.Usage
 	// Hosts are the names that are accepted without a login, besides localhost and IP addresses.
 	Hosts []string
+	// Memory is unlimited if it is zero.
+	Memory budget.Budget
 }
 
 // LoginPath leads to the first page. The server demands a password for it, because a browser asks
@@ -128,6 +132,7 @@ const LoginPath = "/login"
 // Console serves the paths below /console, without that prefix.
 type Console struct {
 	Options
+	memory  memory
 	started time.Time
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -147,11 +152,13 @@ func New(o Options) *Console {
 		Options: o, started: time.Now(), requests: make(chan struct{}, consoleRequests),
 		answers: make(chan struct{}, consoleAnswers), reads: make(chan struct{}, consoleReads), searches: make(chan struct{}, consoleSearches),
 	}
+	c.memory = newMemory(&o.Memory)
+	c.lags.logger, c.problems.logger = o.Logger, o.Logger
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.latencyTimer = time.AfterFunc(limits.ConsoleHistory, func() { o.ProduceLatency.wanted.Store(false) })
 	c.latencyTimer.Stop()
 	if o.Peers != nil {
-		o.Peers.Handle(peer.Console, c.servePeer)
+		o.Peers.HandleBlocking(peer.Console, c.servePeer)
 	}
 	return c
 }
@@ -164,36 +171,57 @@ func (c *Console) Close() {
 
 // Serve answers a request of a caller that the server has identified.
 func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
-	if !c.admit(w, r, caller) || r.Method != http.MethodGet && r.Method != http.MethodHead && !admitChange(w, r) {
-		return
+	err := contain.Console.Run(c.Logger, func() error { return c.serve(w, r, caller) }, "path", r.URL.Path)
+	switch {
+	case err == nil:
+	case errors.Is(err, contain.ErrPanic):
+		http.Error(w, "internal error; report this bug with the broker's log", http.StatusInternalServerError)
+	case errors.Is(err, errBusy):
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	default:
+		c.failures.Warn(c.Logger, "cannot build a page of the console", "path", r.URL.Path, "error", err)
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	}
+}
+
+// serve has written no response if it returns an error.
+func (c *Console) serve(w http.ResponseWriter, r *http.Request, caller Caller) error {
+	if !c.admit(w, r, caller) {
+		return nil
+	}
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		form := c.memory.forms.Hold()
+		defer form.Release()
+		if err := c.awaitForm(r, &form); err != nil || !admitChange(w, r) {
+			return err
+		}
 	}
 	switch path := r.URL.Path; path {
 	case "/assets/console.css", "/assets/console.js", "/assets/messages.js", "/assets/icon.svg":
 		http.ServeFileFS(w, r, files, path)
-		return
+		return nil
 	case LoginPath:
 		w.Header().Set("Location", "./")
 		w.WriteHeader(http.StatusFound)
-		return
+		return nil
 	}
 	build := c.route(r.URL.Path)
 	if build == nil {
 		http.NotFound(w, r)
-		return
+		return nil
 	}
 	p := c.newPage(r, caller)
-	body, err := c.render(r.Context(), p, build)
+	held := c.memory.pages.Hold()
+	defer held.Release()
+	body, err := c.render(r.Context(), p, build, &held)
 	if err != nil {
-		if !errors.Is(err, errBusy) {
-			c.failures.Warn(c.Logger, "cannot build a page of the console", "path", r.URL.Path, "error", err)
-		}
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		return
+		return err
 	}
 	if p.redirect != "" {
 		w.Header().Set("Location", p.redirect) // relative, for a proxy that adds a prefix
 		w.WriteHeader(http.StatusSeeOther)
-		return
+		return nil
 	}
 	// These fail only if the client has gone, or for a test's writer, which has no deadline.
 	sender := http.NewResponseController(w)
@@ -202,10 +230,22 @@ func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
 	w.WriteHeader(p.status)
 	_, _ = w.Write(body)                     // the view has escaped it
 	_ = sender.SetWriteDeadline(time.Time{}) // the connection may be used for other paths
+	return nil
 }
 
-func (c *Console) render(ctx context.Context, p *page, build func(*page) error) (body []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, consoleRequestTimeout)
+func (c *Console) awaitForm(r *http.Request, held *allowance.Holding) error {
+	ctx, cancel := context.WithTimeout(r.Context(), consoleTurnWait)
+	defer cancel()
+	sizeBytes := int64(consoleFormBytes)
+	if r.ContentLength >= 0 {
+		sizeBytes = min(sizeBytes, r.ContentLength)
+	}
+	return c.memory.await(ctx, held, formHeapPerByte*sizeBytes)
+}
+
+// render leaves the body's memory in held, because a slow browser keeps it beyond the page's turn.
+func (c *Console) render(ctx context.Context, p *page, build func(*page) error, held *allowance.Holding) (body []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, consoleTurnWait)
 	defer cancel()
 	select {
 	case c.requests <- struct{}{}:
@@ -213,16 +253,23 @@ func (c *Console) render(ctx context.Context, p *page, build func(*page) error) 
 	case <-ctx.Done():
 		return nil, errBusy
 	}
+	if err := c.memory.await(ctx, held, c.pageBytes()); err != nil {
+		return nil, err
+	}
+	contain.Point("console.page", p.Query.Get("name"))
 	if err := build(p); err != nil {
 		return nil, err
 	}
 	var html bytes.Buffer
 	err = p.view().Render(&html)
+	held.Set(int64(html.Cap()))
 	return html.Bytes(), err
 }
 
 // cached shares one slow computation between its callers.
 type cached[T any] struct {
+	logger *slog.Logger
+
 	mu sync.Mutex
 	// +checklocks:mu
 	latest *computation[T]
@@ -232,6 +279,7 @@ type computation[T any] struct {
 	began time.Time
 	done  chan struct{}
 	value T
+	err   error // of a panic
 }
 
 // get starts compute if the last result is older than maxAge. One that hangs is never started twice.
@@ -243,13 +291,16 @@ func (c *cached[T]) get(ctx context.Context, maxAge time.Duration, compute func(
 		c.latest = run
 		go func() {
 			defer close(run.done)
-			run.value = compute()
+			run.err = contain.Console.Run(c.logger, func() error {
+				run.value = compute()
+				return nil
+			})
 		}()
 	}
 	c.mu.Unlock()
 	select {
 	case <-run.done:
-		return run.value, nil
+		return run.value, run.err
 	case <-ctx.Done():
 		return value, errTimeout
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 )
 
@@ -86,10 +87,19 @@ func (c *Console) snapshot() *snapshot {
 
 func (c *Console) sample(sampled chan struct{}) {
 	s := &c.sampler
+	held := c.memory.history.Hold()
+	defer held.Release()
 	var latest *snapshot
 	for wait := consoleFirstInterval; ; wait = consoleSampleInterval {
 		began := time.Now()
-		latest = nextSnapshot(latest, began, c.askAll(question{Kind: "summary"}))
+		err := contain.Console.Run(c.Logger, func() error {
+			latest = nextSnapshot(latest, began, c.askAll(question{Kind: "summary"}))
+			latest.fitHistory(&held)
+			return nil
+		})
+		if err != nil {
+			latest = &snapshot{time: began, replies: []reply{{node: c.Config.NodeID, err: err}}}
+		}
 		s.mu.Lock()
 		if began.Sub(s.lastUse) > limits.ConsoleHistory {
 			s.sampled, s.latest = nil, nil

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"kaas/auth"
 	"kaas/internal/message/merge"
@@ -67,7 +66,6 @@ func (c *Console) gatherMessages(topic *meta.Topic, q messageQuery) *messagePage
 	for i := range all.Spans {
 		spans[all.Spans[i].Partition] = &all.Spans[i]
 	}
-	var mu sync.Mutex
 	pages := map[int32][]message{}
 	c.askLeaders(topic, slices.Sorted(maps.Keys(spans)), func(partitions []int32) question {
 		own := q
@@ -77,8 +75,6 @@ func (c *Console) gatherMessages(topic *meta.Topic, q messageQuery) *messagePage
 		}
 		return question{Kind: "scan", Name: topic.Name, Scan: &own}
 	}, func(partitions []int32, r reply) {
-		mu.Lock()
-		defer mu.Unlock()
 		if r.err != nil || r.Scan == nil || len(r.Scan.Spans) != len(partitions) {
 			for _, id := range partitions {
 				spans[id].Problem = cmp.Or(r.err, errNotServed).Error()
@@ -112,7 +108,7 @@ func (c *Console) gatherMessages(topic *meta.Topic, q messageQuery) *messagePage
 
 var errNoLeader = errors.New("there is no leader")
 
-// askLeaders asks the leaders of some partitions at once. got may be called on several goroutines.
+// askLeaders asks the leaders of some partitions at once. It calls ask and got on the caller's goroutine.
 func (c *Console) askLeaders(topic *meta.Topic, partitions []int32, ask func([]int32) question, got func([]int32, reply)) {
 	image, byLeader := c.Images.Load(), map[int32][]int32{}
 	for _, id := range partitions {
@@ -122,15 +118,19 @@ func (c *Console) askLeaders(topic *meta.Topic, partitions []int32, ask func([]i
 		}
 		byLeader[leadership.Leader] = append(byLeader[leadership.Leader], id)
 	}
-	var asking sync.WaitGroup
+	replies := make(chan reply, len(byLeader))
 	for leader, led := range byLeader {
 		if node := c.node(leader); node == nil {
-			got(led, reply{node: leader, err: errNoLeader})
+			replies <- reply{node: leader, err: errNoLeader}
 		} else {
-			asking.Go(func() { got(led, c.ask(node, ask(led))) })
+			q := ask(led)
+			go func() { replies <- c.ask(node, q) }()
 		}
 	}
-	asking.Wait()
+	for range byLeader {
+		r := <-replies
+		got(byLeader[r.node], r)
+	}
 }
 
 // noticeSpans says what the page lacks, and returns the number of partitions that have failed.

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -111,12 +110,9 @@ func (c *Console) previewReset(p *page, group *lag.Group, topic *meta.Topic) (er
 			rows[o.Partition].current = o.Committed
 		}
 	}
-	var mu sync.Mutex
 	c.askLeaders(topic, partitions, func(led []int32) question {
 		return question{Kind: "offsets", Name: topic.Name, Offsets: &offsetQuery{led, q.Offset, q.TimeMs}}
 	}, func(led []int32, r reply) {
-		mu.Lock()
-		defer mu.Unlock()
 		if r.err != nil || len(r.Offsets) != len(led) {
 			err = cmp.Or(r.err, errNotServed)
 			return

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"kaas/internal/base/allowance"
+	"kaas/internal/base/contain"
 	"kaas/internal/message/merge"
 	"kaas/internal/message/record"
 	"kaas/internal/message/search"
@@ -51,26 +53,38 @@ type scan struct {
 	overslept           time.Duration // timers are coarser than the slices
 	records, spentBytes int
 	buffer              []byte
+
+	// batchBytes is that of memory. keptBytes is the size of the messages that were found.
+	batchBytes, keptBytes int
+	held                  allowance.Holding
 }
 
 func (c *Console) readMessages(ctx context.Context, topic string, q messageQuery) (_ *messagePage, err error) {
 	if !c.Config.HTTPConsoleMessagesEnable {
 		return nil, errMessagesOff
 	}
-	s := &scan{ctx: ctx, topic: topic, messageQuery: q, decoder: record.Decoder{Registry: c.Registry, MaxBytes: consoleDecodeBytes}}
+	s := &scan{ctx: ctx, topic: topic, messageQuery: q, decoder: record.Decoder{Registry: c.Registry, MaxBytes: c.memory.decodeBytes}}
+	s.batchBytes, s.held = c.memory.batchBytes, c.memory.scans.Hold()
 	turns, duration := c.reads, consoleScanTime
 	if !q.Search.IsEmpty() {
-		if s.matcher, err = search.Compile(q.Search, consoleDecodeBytes); err != nil {
+		if s.matcher, err = search.Compile(q.Search, c.memory.decodeBytes); err != nil {
 			return nil, err
 		}
 		turns, duration = c.searches, consoleSearchTime
 	}
+	waiting, stopWaiting := context.WithTimeout(ctx, consoleScanWait)
+	defer stopWaiting()
 	select {
 	case turns <- struct{}{}:
 		defer func() { <-turns }()
-	case <-time.After(consoleScanWait):
+	case <-waiting.Done():
 		return nil, errBusy
 	}
+	if err := c.memory.await(waiting, &s.held, scanHeapBytes); err != nil {
+		return nil, err
+	}
+	defer s.held.Release()
+	contain.Point("console.scan", topic)
 	s.rested = time.Now()
 	s.deadline = s.rested.Add(duration)
 	var cancel context.CancelFunc
@@ -110,6 +124,7 @@ func (s *scan) merge(readers []*partitionReader) {
 		r := readers[source.ID]
 		found := r.read()
 		for i := range found {
+			s.keptBytes += found[i].sizeBytes()
 			merger.Push(source, s.order(found[i].TimestampMs), found[i])
 		}
 		if r.done() {
@@ -126,8 +141,11 @@ func (s *scan) merge(readers []*partitionReader) {
 	}
 }
 
+// countMemory follows each change of the buffer.
+func (s *scan) countMemory() { s.held.Set(int64(max(cap(s.buffer)+s.keptBytes, scanHeapBytes))) }
+
 func (s *scan) spent() bool {
-	return s.spentBytes >= consoleScanBytes || time.Now().After(s.deadline)
+	return s.spentBytes >= consoleScanBytes || s.keptBytes >= s.batchBytes || time.Now().After(s.deadline)
 }
 
 // rest keeps a search to a part of one processor, in slices so short that a Produce request hardly waits for one.

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/message/record"
 	"kaas/logstore"
@@ -188,12 +187,13 @@ func (r *partitionReader) fetch(offset, atLeast int64) (c chunk, err error) {
 	if c.next = slice.UpperOffset(); c.next > offset && c.next < atLeast {
 		return c, nil
 	}
-	oversized := slice.Len > limits.ConsoleBatchBytes
+	oversized := slice.Len > r.scan.batchBytes
 	if oversized {
 		slice.Len = batch.HeaderBytes
 	}
 	r.scan.spentBytes += slice.Len
 	r.scan.buffer = slices.Grow(r.scan.buffer[:0], slice.Len)[:slice.Len]
+	r.scan.countMemory()
 	data := r.scan.buffer
 	if c.next = r.High; len(data) == 0 { // the rest was compacted away
 		return c, nil
@@ -218,7 +218,7 @@ func (r *partitionReader) addChunk(c chunk) error {
 		switch {
 		case view.BaseOffset() >= r.High:
 		case len(view) < view.SizeBytes():
-			r.skip(view, true, fmt.Errorf("the batch has %s, and the console opens at most %s", formatBytes(float64(view.SizeBytes())), formatBytes(limits.ConsoleBatchBytes)))
+			r.skip(view, true, fmt.Errorf("the batch has %s, and the console opens at most %s", formatBytes(float64(view.SizeBytes())), formatBytes(float64(r.scan.batchBytes))))
 		case !view.VerifyCRC():
 			r.skip(view, true, errors.New("the batch's CRC is wrong; check the data directory with kaas doctor"))
 		case view.IsControl() || isAborted(view, c.aborted):
@@ -258,7 +258,7 @@ func (r *partitionReader) skip(view batch.View, whole bool, why error) {
 
 func (r *partitionReader) addBatch(view batch.View) error {
 	s := r.scan
-	records := view.Stream(batch.Bounds{MaxBytes: consoleScanBytes, MaxRecordBytes: limits.ConsoleBatchBytes})
+	records := view.Stream(batch.Bounds{MaxBytes: consoleScanBytes, MaxRecordBytes: int32(s.batchBytes)})
 	defer records.Close()
 	var decoded record.Record
 	for !r.stopped && r.next < r.High && records.Next() {

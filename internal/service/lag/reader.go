@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/allowance"
+	"kaas/internal/base/budget"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore"
 	"kaas/meta"
@@ -21,8 +24,10 @@ const (
 	// Those that take longer are in a later snapshot.
 	lagReadWait = 250 * time.Millisecond
 	// lagReads is the number of batch headers that one snapshot may ask to be read. It bounds the I/O
-	// that a scrape causes, and is half of the headers that are remembered.
+	// that a scrape causes, and is half of the most headers that are remembered.
 	lagReads = 50_000
+	// searchHeapBytes is what a remembered header takes.
+	searchHeapBytes = 130
 	// lagBatchesSkipped is the number of transaction markers and aborted batches that one snapshot passes
 	// over for each position, in search of the first unread record. Longer runs share another lagReads
 	// headers, and the next snapshot goes on where this one stopped.
@@ -53,6 +58,8 @@ type Reader struct {
 	searches map[Position]search
 	// +checklocks:mu
 	older map[Position]search
+	// +checklocks:mu
+	held allowance.Holding
 
 	// reading and readingRemote hold a token while their goroutine runs.
 	reading, readingRemote chan struct{}
@@ -93,11 +100,35 @@ func NewReader(find func(topic meta.UUID, partition int32) *logstore.Partition, 
 		reading: make(chan struct{}, 1), readingRemote: make(chan struct{}, 1)}
 }
 
+// Within makes the remembered headers count in a share, and returns r. Call it before r is used.
+func (r *Reader) Within(share *budget.Share) *Reader {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.held = allowance.Of(share, allowance.LagHeaders).Hold()
+	return r
+}
+
+// generation is how many searches may be added before the older ones are dropped.
+// +checklocks:r.mu
+func (r *Reader) generation() int {
+	return int(min(max(r.held.RoomBytes()/(2*searchHeapBytes), 1), lagReads))
+}
+
+// containPanic must be deferred. What the work would have found stays unknown.
+func (r *Reader) containPanic() {
+	if cause := recover(); cause != nil {
+		r.failures.Warn(r.logger, "consumer lag is not known", "error", contain.Console.Recovered(r.logger, cause))
+	}
+}
+
 // Backlogs returns one Backlog for each position. It waits at most lagReadWait.
 func (r *Reader) Backlogs(positions []Position) []Backlog {
 	backlogs := Unanswered(len(positions))
 	var missing []int
 	var toRead []Position
+	r.mu.Lock()
+	mostReads := r.generation()
+	r.mu.Unlock()
 	nowMs := r.clock().UnixMilli()
 	for i, p := range positions {
 		log := r.find(p.TopicID, p.Partition)
@@ -106,7 +137,7 @@ func (r *Reader) Backlogs(positions []Position) []Backlog {
 		}
 		b, cached := &backlogs[i], false
 		b.HighWatermark = log.HighWatermark()
-		if b.AgeMs, cached = r.age(log, p, b.HighWatermark, nowMs); !cached && len(missing) < lagReads {
+		if b.AgeMs, cached = r.age(log, p, b.HighWatermark, nowMs); !cached && len(missing) < mostReads {
 			missing, toRead = append(missing, i), append(toRead, p)
 		}
 	}
@@ -189,6 +220,7 @@ func (r *Reader) readAll(timeout context.Context, token chan struct{}, positions
 
 // advance continues the search of a position, and returns how many headers it has read.
 func (r *Reader) advance(log *logstore.Partition, p Position, maxReads int, remoteWait time.Duration) (reads int) {
+	defer r.containPanic()
 	ctx, cancel := context.WithTimeout(context.Background(), remoteWait)
 	defer cancel()
 	p.Offset = max(p.Offset, log.LogStartOffset())
@@ -235,10 +267,11 @@ func (r *Reader) cached(p Position) search {
 
 // +checklocks:r.mu
 func (r *Reader) remember(p Position, s search) {
-	if r.searches == nil || len(r.searches) >= lagReads {
+	if r.searches == nil || len(r.searches) >= r.generation() {
 		r.older, r.searches = r.searches, map[Position]search{}
 	}
 	r.searches[p] = s
+	r.held.Set(searchHeapBytes * int64(len(r.searches)+len(r.older)))
 }
 
 // readHeader may wait for the disk.

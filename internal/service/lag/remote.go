@@ -88,7 +88,10 @@ func (c *Cluster) ask(holder *assignment.Incarnation, positions []Position, done
 	case holder == nil || !holder.Live():
 		done(nil)
 	case holder.ID == c.self:
-		go func() { done(c.local.Backlogs(positions)) }()
+		go func() {
+			defer c.local.containPanic()
+			done(c.local.Backlogs(positions))
+		}()
 	default:
 		c.peers.Send(holder.PeerAddress, peer.Backlogs, encodePositions(positions), func(response []byte, err error) {
 			var backlogs []Backlog
@@ -105,14 +108,13 @@ func (c *Cluster) ask(holder *assignment.Incarnation, positions []Position, done
 
 // serve is a peer.Handler. It leaves the connection's goroutine, which also carries transaction markers.
 func (r *Reader) serve(request []byte, respond func([]byte, error)) {
-	go func() {
+	peer.RespondLater(r.logger, respond, func() ([]byte, error) {
 		positions, err := decodePositions(request)
 		if err != nil {
-			respond(nil, err)
-			return
+			return nil, err
 		}
-		respond(encodeBacklogs(r.Backlogs(positions)), nil)
-	}()
+		return encodeBacklogs(r.Backlogs(positions)), nil
+	})
 }
 
 func encodePositions(positions []Position) []byte {

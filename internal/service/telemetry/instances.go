@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"kaas/internal/base/allowance"
+	"kaas/internal/base/budget"
 	"kaas/meta"
 )
 
@@ -49,6 +51,8 @@ type pace struct {
 // instances holds the instances within their bounds.
 type instances struct {
 	maxInstances, maxSeries int
+	share                   *budget.Share
+	held                    allowance.Holding
 
 	byID map[meta.UUID]*instance
 	// idle has the instances without values, the least recently seen first. They give way to new
@@ -76,7 +80,8 @@ func (all *instances) get(id meta.UUID, c *client, now time.Time) *instance {
 	if oldest := all.idle.Front(); oldest != nil && len(all.byID) >= all.maxInstances {
 		all.remove(oldest.Value.(*instance))
 	}
-	if len(all.byID) < all.maxInstances {
+	if len(all.byID) < all.maxInstances && all.makeRoom(in.heapBytes(), in) {
+		all.held.Add(in.heapBytes())
 		all.byID[id], in.idle = in, all.idle.PushBack(in)
 	}
 	return in
@@ -95,11 +100,13 @@ func (all *instances) remove(in *instance) {
 	all.setSamples(in, nil)
 	all.idle.Remove(in.idle)
 	delete(all.byID, in.id)
+	all.held.Add(-in.heapBytes())
 }
 
 // setSamples takes an instance that is in byID.
 func (all *instances) setSamples(in *instance, samples []sample) {
 	all.series += len(samples) - len(in.samples)
+	all.held.Add(samplesHeapBytes(samples...) - samplesHeapBytes(in.samples...))
 	in.samples = samples
 	switch {
 	case len(samples) == 0 && in.idle == nil:
@@ -148,17 +155,21 @@ func (all *instances) store(in *instance, p *payload) {
 			next = append(next, old)
 		}
 	}
+	grownBytes := samplesHeapBytes(next...) - samplesHeapBytes(in.samples...)
 	room := min(telemetryInstanceSeries, all.maxSeries-all.series+len(in.samples))
 	for i := range p.samples { // in the client's order, so that the same ones are dropped each time
 		key := p.samples[i].seriesKey
-		if s, ok := fresh[key]; ok && len(next) < room {
+		if s, ok := fresh[key]; ok && len(next) < room && all.makeRoom(grownBytes+samplesHeapBytes(s), in) {
+			grownBytes += samplesHeapBytes(s)
 			next = append(next, s)
 		} else if ok {
 			all.dropped[dropSeries]++
 		}
 		delete(fresh, key)
 	}
+	beforeBytes := in.heapBytes()
 	in.resource = p.resource
+	all.held.Add(in.heapBytes() - beforeBytes)
 	// The copy gives back the capacity of what was dropped.
 	all.setSamples(in, append([]sample(nil), next...))
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
+	"kaas/internal/base/allowance"
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -27,6 +29,8 @@ type Options struct {
 	Submit func(work func()) bool
 	Clock  func() time.Time
 	Logger *slog.Logger
+	// Memory is the console's share. Nil is unlimited.
+	Memory *budget.Share
 }
 
 // Service answers the two requests and holds what clients have pushed.
@@ -44,6 +48,7 @@ type Service struct {
 func New(o Options) *Service {
 	return &Service{Options: o, instances: instances{
 		byID: map[meta.UUID]*instance{}, maxInstances: int(o.Config.MetricsClientMaxInstances), maxSeries: int(o.Config.MetricsClientMaxSeries),
+		share: o.Memory, held: allowance.Of(o.Memory, allowance.ClientMetrics).Hold(),
 	}}
 }
 
