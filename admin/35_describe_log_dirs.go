@@ -29,10 +29,12 @@ func (a *Admin) describeLogDirsAPI() codec.API {
 	return codec.API{
 		Key: 35, Name: "DescribeLogDirs", MinVersion: 1, MaxVersion: 5, Class: codec.Pool,
 		Handle: a.describeLogDirs, Refuse: refuseDescribeLogDirs,
-		EstimateBytes: func(_ codec.Header, bodyBytes int) int { return 1<<20 + 40*bodyBytes },
-		Note:          "data directories, partition sizes, free space",
+		Note: "data directories, partition sizes, free space",
 	}
 }
+
+// logDirPartitionBytes is what a partition takes on its way into a response.
+const logDirPartitionBytes = 192
 
 // volumes is what a log store can tell about its directories.
 type volumes interface {
@@ -58,9 +60,13 @@ func (a *Admin) describeLogDirs(r *codec.Request) {
 		r.Respond(response)
 		return
 	}
+	all := a.Logs.All()
+	if !r.Need(int64(len(all)) * logDirPartitionBytes) {
+		return
+	}
 	byDir, arriving := make(map[string][]*logstore.Partition), make(map[string][]*logstore.Partition)
 	wanted := wantedPartitions(request.Topics)
-	for _, partition := range a.Logs.All() {
+	for _, partition := range all {
 		if request.Topics == nil || wanted[topicPartition{partition.Topic(), partition.ID()}] {
 			byDir[partition.Dir()] = append(byDir[partition.Dir()], partition)
 			if dir, _, _ := partition.Future(); dir != "" {

@@ -1,16 +1,18 @@
 package admin
 
 import (
+	"container/list"
 	"context"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"sync"
 	"time"
+
+	"kaas/internal/base/contain"
 )
 
 // Pool runs admin requests: at most workers at a time, at most queue more
-// accepted. It never blocks who submits.
+// accepted. Submit never blocks.
 //
 // A request that only waits (for the image to show its topic) parks: it keeps
 // its place among the accepted ones and gives its turn to another.
@@ -30,6 +32,14 @@ type Pool struct {
 	accepted int
 	// +checklocks:mu
 	closed bool
+	// waiters has a *poolWaiter for each call of SubmitWait that found the pool full, oldest first.
+	// +checklocks:mu
+	waiters list.List
+}
+
+type poolWaiter struct {
+	work     func()
+	accepted chan struct{}
 }
 
 // NewPool makes a pool without goroutines.
@@ -43,35 +53,68 @@ func NewPool(workers, queue int, logger *slog.Logger) *Pool {
 // or closed.
 func (p *Pool) Submit(work func()) bool {
 	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.accept(work)
+}
+
+// +checklocks:p.mu
+func (p *Pool) accept(work func()) bool {
 	if p.closed || p.accepted == p.limit {
-		p.mu.Unlock()
 		return false
 	}
 	p.accepted++
-	p.mu.Unlock()
 	go p.run(work)
 	return true
 }
 
+// SubmitWait is Submit that waits its turn while the pool is full, until ctx ends or the pool closes.
+func (p *Pool) SubmitWait(ctx context.Context, work func()) bool {
+	p.mu.Lock()
+	if p.accept(work) {
+		p.mu.Unlock()
+		return true
+	}
+	waiter := &poolWaiter{work, make(chan struct{})}
+	place := p.waiters.PushBack(waiter)
+	p.mu.Unlock()
+	select {
+	case <-waiter.accepted:
+	case <-ctx.Done():
+	case <-p.ctx.Done():
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	select {
+	case <-waiter.accepted:
+		return true
+	default:
+		p.waiters.Remove(place)
+		return false
+	}
+}
+
 func (p *Pool) run(work func()) {
 	p.turns <- struct{}{}
-	defer func() {
-		<-p.turns
-		p.mu.Lock()
-		p.accepted--
-		if p.closed && p.accepted == 0 {
-			close(p.idle)
-		}
-		p.mu.Unlock()
-	}()
-	defer func() {
-		// A bug in what is no request (those come guarded, see codec.Guarded) must not
-		// take the data plane with it.
-		if fault := recover(); fault != nil {
-			p.logger.Error("BUG: an admin request panicked", "panic", fmt.Sprint(fault), "stack", string(debug.Stack()))
-		}
-	}()
-	work()
+	defer p.leave()
+	// Requests come with their own guard. Other work has nobody to tell, and Run logs the panic.
+	_ = contain.Request.Run(p.logger, func() error {
+		work()
+		return nil
+	})
+}
+
+// leave passes the place of finished work to the oldest waiter.
+func (p *Pool) leave() {
+	<-p.turns
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.accepted--
+	if first := p.waiters.Front(); first != nil && p.accept(first.Value.(*poolWaiter).work) {
+		close(p.waiters.Remove(first).(*poolWaiter).accepted)
+	}
+	if p.closed && p.accepted == 0 {
+		close(p.idle)
+	}
 }
 
 // Park runs wait without the turn. Only inside a function that Submit runs.
@@ -98,11 +141,11 @@ func (p *Pool) parkIfSlow(patience time.Duration, work func()) {
 	work()
 }
 
-// Waiting returns how many accepted requests there are, for a gauge.
+// Waiting returns how many requests are accepted or wait for a place, for a gauge.
 func (p *Pool) Waiting() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.accepted
+	return p.accepted + p.waiters.Len()
 }
 
 // Close refuses new work, lets the waiting give up and waits for all, at most

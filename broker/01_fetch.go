@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,7 +23,8 @@ const (
 	// goes to the cold workers.
 	fetchInlinePartitions = 1_000
 	// fetchPartitionsKept is the most partitions for which a finished fetch keeps its memory.
-	fetchPartitionsKept = 2_048
+	fetchPartitionsKept = 1 << fetchPoolShift
+	fetchPoolShift      = 11
 )
 
 // Fetch (key 1), v4 to v18.
@@ -69,7 +69,7 @@ const (
 func (b *Broker) fetchAPI() codec.API {
 	return codec.API{Key: fetchKey, Name: "Fetch", MinVersion: 4, MaxVersion: 18, Class: codec.TwoPhase,
 		Note:          "long-poll, incremental sessions, read_committed, topic ids; no followers",
-		EstimateBytes: func(_ codec.Header, bodyBytes int) int { return 1024 + 16*bodyBytes },
+		EstimateBytes: func(codec.Header, int) int { return 0 }, // the handler knows better
 		Handle:        b.handleFetch,
 	}
 }
@@ -100,8 +100,10 @@ type fetchOperation struct {
 
 	partitions []fetchPartition
 	named      namedPartitions
+	names      []byte // of the topics, once the frame is released
 	aborted    []logstore.AbortedTxn
 	copied     *bufpool.Buf // holds the records from a network volume, see copyRecords
+	reply      fetchReply
 	// What the last collect found.
 	readable  int  // bytes of records in the answer
 	available int  // the sum of the partitions', which min_bytes is compared with
@@ -111,6 +113,7 @@ type fetchOperation struct {
 
 	// Parking; see purgatory.go.
 	parked                   parkState
+	parkedBytes              int64 // taken from dataPart.parking
 	deadline                 delay.Deadline
 	linked                   bool // in the partitions' lists, the heap and the connection's chain
 	chain                    *parkedFetches
@@ -155,19 +158,6 @@ type fetchPartition struct {
 	download <-chan struct{}
 }
 
-var fetchPool sync.Pool // of *fetchOperation
-
-func newFetchOperation() *fetchOperation {
-	if o, pooled := fetchPool.Get().(*fetchOperation); pooled {
-		return o
-	}
-	o := new(fetchOperation)
-	o.deadline.Owner = o
-	o.woken.Run = o.run
-	o.cold.Run = o.runCold
-	return o
-}
-
 func (b *Broker) handleFetch(request *codec.Request) {
 	view, err := codec.ParseFetch(request.Version, request.Body)
 	if err != nil {
@@ -178,16 +168,24 @@ func (b *Broker) handleFetch(request *codec.Request) {
 		request.Fail(fmt.Errorf("fetch of %d partitions: at most %d are allowed", max(view.PartitionCount, view.ForgottenCount), limits.FetchPartitions))
 		return
 	}
-	o := newFetchOperation()
+	session, remembered := b.data.sessions.continuedBy(&view)
+	capacity := fetchCapacity(max(view.PartitionCount, remembered))
+	copyBytes, reserved := b.reserveFetch(request, int64(capacity)*fetchPartitionBytes)
+	if !reserved {
+		return
+	}
+	o := newFetchOperation(capacity)
 	o.broker, o.request, o.version = b, request, request.Version
+	defer o.recoverPanic(request.Guard(), b)
 	o.committed = view.IsolationLevel == 1
 	o.follower = view.ReplicaID >= 0
 	quotaBytes := connectionOf(request).quota.MaxFetchBytes()
 	o.maxBytes = int(min(view.MaxBytes, b.Config.FetchMaxBytes, quotaBytes))
+	o.maxBytes = min(o.maxBytes, copyBytes)
 	o.minBytes = min(int(view.MinBytes), o.maxBytes)
 	o.maxWait = milliseconds(view.MaxWaitMs)
 	o.parked.own()
-	if code := o.openSession(&view); code != nil {
+	if code := o.openSession(&view, session); code != nil {
 		o.respondError(code)
 		return
 	}
@@ -310,6 +308,7 @@ func (o *fetchOperation) start() {
 // runCold is start on a cold worker, or the completion of a woken fetch that
 // found its records not in memory.
 func (o *fetchOperation) runCold() {
+	defer o.recoverPanic(o.request.Guard(), o.broker)
 	if o.broker.data.copiesRecords {
 		o.collectCopies()
 	} else {
@@ -325,6 +324,17 @@ func (o *fetchOperation) decide() {
 	}
 	if o.satisfied() {
 		if !o.holdForMove() {
+			o.respond()
+		}
+		return
+	}
+	if !o.linked && !o.reserveParking() {
+		o.broker.data.parking.pause(connectionOf(o.request), len(o.partitions), o.maxWait)
+		o.maxWait = 0
+		if o.broker.data.copiesRecords && o.readable > 0 {
+			o.releaseSlices()
+			o.start() // records are only copied for a fetch that is due
+		} else {
 			o.respond()
 		}
 		return
@@ -608,7 +618,29 @@ func (o *fetchOperation) unlink() {
 }
 
 // run goes on with an operation that was parked; the caller owns it.
-func (o *fetchOperation) run() { o.settle() }
+func (o *fetchOperation) run() {
+	defer o.recoverPanic(o.request.Guard(), o.broker)
+	o.settle()
+}
+
+// recoverPanic is deferred by whoever continues the operation. Passing it on is always the owner's
+// last step, so after a panic the caller still owns it, unless it has ended. It is not recycled.
+func (o *fetchOperation) recoverPanic(guard codec.Guard, b *Broker) {
+	cause := recover()
+	if cause == nil {
+		return
+	}
+	err := guard.Recovered(b.Logger, cause)
+	if guard.Ended() {
+		return
+	}
+	o.unlink()
+	o.releaseSlices()
+	o.releaseCopies()
+	o.reply.discard()
+	b.data.parking.release(o.parkedBytes)
+	o.request.Fail(err)
+}
 
 // settle acts on the signals until the operation is answered or parked.
 func (o *fetchOperation) settle() {
@@ -685,6 +717,8 @@ func (o *fetchOperation) drop() {
 // finish gives request and operation back. The sink has been told.
 func (o *fetchOperation) finish() {
 	o.request.Finish()
+	o.broker.data.parking.release(o.parkedBytes)
+	o.parkedBytes, o.names = 0, o.names[:0]
 	o.releaseCopies()
 	for i := range o.partitions {
 		p := &o.partitions[i]
@@ -693,13 +727,12 @@ func (o *fetchOperation) finish() {
 		p.waiter.dirty.Store(false)
 	}
 	o.partitions, o.aborted, o.readable = o.partitions[:0], o.aborted[:0], 0
-	if cap(o.partitions) > fetchPartitionsKept {
-		o.partitions = nil
-	}
 	o.named.end()
 	if cap(o.aborted) > fetchPartitionsKept {
 		o.aborted = nil
 	}
 	o.request, o.broker, o.session, o.makesSession, o.wasHeld = nil, nil, nil, false, false
-	fetchPool.Put(o)
+	if cap(o.partitions) <= fetchPartitionsKept {
+		fetchPoolOf(cap(o.partitions)).Put(o)
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/codec"
 	"kaas/internal/base/delay"
 	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
@@ -564,7 +565,7 @@ func BenchmarkIdleSession(b *testing.B) {
 	c := testConnection()
 	full := fetchOf(b, broker, fetchSpec{version: 12, topic: "t", partitions: offsets})
 	id := receive[*kmsg.FetchResponse](b, full, send(b, broker, c, full)).SessionID
-	s := broker.data.sessions.use(id)
+	s, _ := broker.data.sessions.continuedBy(&codec.FetchView{SessionID: id, SessionEpoch: 1})
 	once := repeated(b, broker, fetchOf(b, broker, fetchSpec{version: 12, session: id, epoch: 1}))
 	b.ReportAllocs()
 	for b.Loop() {

@@ -75,7 +75,7 @@ func (b *Broker) handleListOffsets(request *codec.Request) {
 	}
 	l := &listOffsets{broker: b, request: request, message: message}
 	l.withLost = l.asksLost()
-	b.data.recoding.after(request.Session.ID, func() { l.whenVisible(l.run) })
+	b.data.recoding.after(request.Session.ID, func() { l.whenVisible(b.guarded(request, l.run)) })
 }
 
 // run answers; it does not block.
@@ -85,9 +85,7 @@ func (l *listOffsets) run() {
 		request.Respond(l.answer())
 		return
 	}
-	if !l.broker.data.lookup(func() { l.respondAfterDownloads(l.answer()) }) {
-		request.Respond(l.refuse(kerr.RequestTimedOut))
-	}
+	l.broker.onColdWorker(request, func() { l.respondAfterDownloads(l.answer()) })
 }
 
 // byTime says whether a lookup must look into segments.
@@ -100,12 +98,6 @@ func (l *listOffsets) byTime() bool {
 		}
 	}
 	return false
-}
-
-func (l *listOffsets) refuse(code *kerr.Error) *kmsg.ListOffsetsResponse {
-	return l.build(func(string, *kmsg.ListOffsetsRequestTopicPartition, *kmsg.ListOffsetsResponseTopicPartition) error {
-		return code
-	})
 }
 
 func (l *listOffsets) answer() *kmsg.ListOffsetsResponse {

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"errors"
 	"runtime"
 	"testing"
 	"time"
@@ -10,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/testkit/testutil"
+	"kaas/internal/base/delay"
 )
 
 type offsetQuery struct {
@@ -149,8 +148,7 @@ func TestOffsetForLeaderEpochInEveryVersion(t *testing.T) {
 	}
 }
 
-// Requests that are too large for the event loop are answered by the workers, up
-// to a bound.
+// Requests that are too large for the event loop are answered by the workers.
 func TestLargeOffsetRequestsLeaveTheLoop(t *testing.T) {
 	t.Parallel()
 	b := newDataBroker(t, testTopics{"t": 1})
@@ -171,16 +169,23 @@ func TestLargeOffsetRequestsLeaveTheLoop(t *testing.T) {
 	if got := receive[*kmsg.OffsetForLeaderEpochResponse](t, epochs, send(t, b, testConnection(), epochs)); len(got.Topics[0].Partitions) != 8000 {
 		t.Fatalf("%d answers", len(got.Topics[0].Partitions))
 	}
-	testutil.Await(t, "the lookups are over", func() bool { return b.data.lookups.Load() == 0 }) // they answer before they are
-	b.data.lookups.Store(listOffsetsLookups)
-	if got := listOffsetsNow(t, b, list); got[0].ErrorCode != kerr.RequestTimedOut.Code {
-		t.Fatalf("error %d", got[0].ErrorCode)
+	resume := occupyColdWorkers(b)
+	listed, asked := send(t, b, testConnection(), list), send(t, b, testConnection(), epochs)
+	if isEnded(listed) || isEnded(asked) {
+		t.Error("a large request did not wait for a cold worker")
 	}
-	sink := send(t, b, testConnection(), epochs)
-	waitFor(t, sink)
-	if !errors.Is(sink.closed, errTooManyLookups) {
-		t.Fatalf("closed with %v", sink.closed)
+	close(resume)
+	receive[*kmsg.ListOffsetsResponse](t, list, listed)
+	receive[*kmsg.OffsetForLeaderEpochResponse](t, epochs, asked)
+}
+
+// occupyColdWorkers keeps them busy until the channel is closed.
+func occupyColdWorkers(b *Broker) chan struct{} {
+	resume := make(chan struct{})
+	for range fetchColdWorkers {
+		b.data.cold.Push(&delay.Job{Run: func() { <-resume }})
 	}
+	return resume
 }
 
 // A client that has appended without waiting for the commit finds its records

@@ -48,9 +48,7 @@ func (b *Broker) handleOffsetForLeaderEpoch(request *codec.Request) {
 			return
 		}
 	}
-	if !b.data.lookup(func() { request.Respond(b.offsetsForLeaderEpochs(request, message, true)) }) {
-		request.Fail(errTooManyLookups)
-	}
+	b.onColdWorker(request, func() { request.Respond(b.offsetsForLeaderEpochs(request, message, true)) })
 }
 
 // offsetsForLeaderEpochs returns nil if it would have to block and may not.

@@ -55,9 +55,15 @@ func (b *Broker) handleShareFetch(request *codec.Request) {
 	if b.data.copiesRecords {
 		o.maxBytes = min(o.maxBytes, limits.NetworkFetchBytes)
 	}
-	o.minBytes = min(int(m.MinBytes), o.maxBytes)
 	o.deadline.Owner, o.woken.Run, o.cold.Run = o, o.run, o.runCold
 	change := o.readPartitions(&m)
+	partitions := max(b.data.shares.sessions.Size(o.key), len(change.Add))
+	copyBytes, reserved := b.reserveFetch(request, int64(partitions)*shareFetchPartitionBytes)
+	if !reserved {
+		return
+	}
+	o.maxBytes = min(o.maxBytes, copyBytes)
+	o.minBytes = min(int(m.MinBytes), o.maxBytes)
 	switch {
 	case o.renews && m.MaxBytes|m.MinBytes|m.MaxRecords|m.MaxWaitMillis != 0:
 		refuseShare(request, kerr.InvalidRequest, "A request that renews locks must set MaxBytes, MinBytes, MaxRecords and MaxWaitMs to 0.")
@@ -66,8 +72,6 @@ func (b *Broker) handleShareFetch(request *codec.Request) {
 	case !o.applySession(&change):
 	case o.renews || o.epoch == sharesession.CloseEpoch:
 		o.acknowledge(o.closeOrRespond)
-	case !request.ReserveAnswerBytes(int64(len(o.entries)) * shareFetchPartitionBytes):
-		request.Respond(&kmsg.ShareFetchResponse{}) // sends the refusal
 	default:
 		o.acknowledge(func() { o.offLoopIf(o.isWide(), o.beginFetch) })
 	}
@@ -102,6 +106,7 @@ func (o *shareOperation) isWide() bool { return len(o.entries) > fetchInlinePart
 
 // beginFetch starts with another partition at each epoch, so that each gets its turn.
 func (o *shareOperation) beginFetch() {
+	defer o.recoverPanic(o.request, o.request.Guard())
 	o.fetches = make([]shareItem, len(o.entries))
 	for i := range o.fetches {
 		o.fetches[i].Entry = o.entries[(i+int(o.epoch))%len(o.entries)]
@@ -126,6 +131,7 @@ func (o *shareOperation) runCold() { o.settle(true) }
 
 // settle tries to acquire records until the fetch is answered, parked or handed to a cold worker.
 func (o *shareOperation) settle(blocking bool) {
+	defer o.recoverPanic(o.request, o.request.Guard())
 	data := &o.broker.data
 	for {
 		due := o.parked.take()&parkForced != 0 || o.linked && data.stopping.Load()
@@ -140,6 +146,9 @@ func (o *shareOperation) settle(blocking bool) {
 				o.confirm()
 			}
 			return
+		case !o.linked && !o.reserveParking():
+			data.parking.pause(o.conn, len(o.fetches), o.maxWait)
+			o.urgent = true
 		case !o.linked:
 			o.link() // and look again: nobody has signalled what happened before
 		case o.readsAgain:
@@ -161,9 +170,46 @@ func (o *shareOperation) abandoned() bool {
 	return o.session.Ended() || o.conn.closed.Load() || o.broker.data.stopping.Load()
 }
 
+// reserveParking moves the fetch from the memory for responses to that for parked fetches.
+func (o *shareOperation) reserveParking() bool {
+	if o.parkedBytes > 0 { // it was parked before a move
+		return true
+	}
+	bytes := parkedFetchBytes + int64(len(o.fetches)+cap(o.acks))*shareFetchPartitionBytes
+	if !o.broker.data.parking.take(bytes) {
+		return false
+	}
+	o.parkedBytes = bytes
+	for i := range o.acks {
+		o.acks[i].acks = nil // only their results are still needed
+	}
+	o.request.ReleaseFrame()
+	o.request.ReleaseAnswer()
+	return true
+}
+
+// recoverPanic is like that of fetchOperation. The locks end with the connection's session.
+func (o *shareOperation) recoverPanic(request *codec.Request, guard codec.Guard) {
+	cause := recover()
+	if cause == nil {
+		return
+	}
+	err := guard.Recovered(o.broker.Logger, cause)
+	if guard.Ended() {
+		return
+	}
+	o.unlink()
+	o.unreserveAll()
+	for i := range o.fetches {
+		o.fetches[i].releaseRecords()
+	}
+	o.reply.discard()
+	o.broker.data.parking.release(o.parkedBytes)
+	request.Fail(err)
+}
+
 func (o *shareOperation) link() {
 	o.linked = true
-	o.request.ReleaseAnswer() // it may wait for days; the sessions bound the partitions of waiting fetches
 	for i := range o.fetches {
 		if p := &o.fetches[i]; p.share != nil {
 			p.waiter = p.share.addWaiter(o)
@@ -228,6 +274,7 @@ func (o *shareOperation) confirm() {
 		return
 	}
 	o.broker.Store.ConfirmFence(func(err error) {
+		defer o.recoverPanic(o.request, o.request.Guard())
 		for i := range o.fetches {
 			p := &o.fetches[i]
 			if len(p.acquired) == 0 {

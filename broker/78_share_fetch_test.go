@@ -16,6 +16,7 @@ import (
 
 	"kaas/codec"
 	"kaas/codec/batch"
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/share/sharepartition"
@@ -334,10 +335,7 @@ func TestColdShareRecordsLeaveTheLoop(t *testing.T) {
 	f.produce(0, 1, 1)
 	f.produce(1, 1, 100_000)
 	f.data.resident = func(s *logstore.Slice) bool { return s.Len < 1000 }
-	resume := make(chan struct{})
-	for range fetchColdWorkers {
-		f.data.lookup(func() { <-resume })
-	}
+	resume := occupyColdWorkers(f.Broker)
 	call := f.consumer("a").fetch(10)
 	early := isEnded(call.sink)
 	close(resume)
@@ -374,7 +372,8 @@ func TestShareFetchFromTheBucket(t *testing.T) {
 
 func TestSharePartitionsLeaveTheMemory(t *testing.T) {
 	f := newShareFixture(t, 2)
-	f.data.shares.maxPartitions = 1
+	memory := budget.NewShare("groups", 2*sharePartitionCost("g")-1)
+	f.data.shares.memory = memory
 	a := f.consumer("a")
 	a.poll(1).is("p0 p1 REPLICA_NOT_AVAILABLE")
 	loaded := f.data.shares.all()[0]
@@ -383,6 +382,7 @@ func TestSharePartitionsLeaveTheMemory(t *testing.T) {
 	loaded.timer.Reset(0)
 	loaded.mu.Unlock()
 	f.awaitLoaded(0)
+	awaitEmptyShares(t, memory)
 
 	f = newShareFixture(t, 1)
 	f.produce(0, 1, 1)

@@ -15,7 +15,6 @@ import (
 	"kaas/broker/firstuse"
 	"kaas/codec"
 	"kaas/internal/base/budget"
-	"kaas/internal/base/limits"
 	"kaas/internal/service/lag"
 	"kaas/internal/service/trash"
 	"kaas/logstore"
@@ -66,8 +65,7 @@ type Options struct {
 	Quotas *quota.Manager
 	// Throttled, when given, is told about every throttled reply, on any goroutine.
 	Throttled func(kind quota.Kind, throttle time.Duration)
-	// RequestMemoryBytes bounds the memory of all requests under way; 0, and at most:
-	// limits.RequestMemoryBytes.
+	// RequestMemoryBytes, if positive, is an upper limit for the share for responses.
 	RequestMemoryBytes int64
 	// Pool nil: every request of class pool is refused as if it were full.
 	Pool Pool
@@ -175,11 +173,10 @@ func New(o Options) (*Broker, error) {
 	if b.Clock == nil {
 		b.Clock = time.Now
 	}
-	b.dispatch.memoryBytes = limits.RequestMemoryBytes
-	if o.RequestMemoryBytes > 0 {
-		b.dispatch.memoryBytes = min(o.RequestMemoryBytes, limits.RequestMemoryBytes)
-	}
 	b.dispatch.answers = b.newAnswerBudget()
+	if o.RequestMemoryBytes > 0 {
+		b.dispatch.answers.LimitBytes = min(b.dispatch.answers.LimitBytes, o.RequestMemoryBytes)
+	}
 	b.firstUse.Config, b.firstUse.Clock, b.firstUse.Logger = b.Config, b.Clock, b.Logger
 	b.view.Store(emptyView)
 	b.observer.init(b, o)

@@ -27,8 +27,6 @@ const (
 	fetchColdWorkers = 4
 	// recodeWorkers encode batches anew (compression.type). Each has at most one batch as it was sent, decompressed and encoded in memory.
 	recodeWorkers = 2
-	// listOffsetsLookups bounds the offset lookups that wait for or hold a cold worker.
-	listOffsetsLookups = 10_000
 	// validateMaxWorkers bounds the workers that validate and recode the rest. There is one for each
 	// processor, and at least recodeWorkers.
 	validateMaxWorkers = 8
@@ -40,6 +38,7 @@ const (
 // workers and those that encode. All end with stop.
 type dataPart struct {
 	sessions         fetchSessions
+	parking          parking
 	shares           shareTable
 	transactions     coordinators.Order[*produceOperation] // transactional requests that wait
 	recoding         recoding                              // produce requests with batches to encode anew
@@ -57,8 +56,6 @@ type dataPart struct {
 	cold delay.Queue
 	// turns is the last partitionState.turn.
 	turns atomic.Uint64
-	// lookups counts offset lookups in cold.
-	lookups atomic.Int32
 	// resident says whether records are in memory; tests replace it.
 	resident func(*logstore.Slice) bool
 	// faults limits the lines about storage that fails: at the rate of the requests
@@ -75,11 +72,12 @@ func (b *Broker) dataAPIs() []codec.API {
 
 // start runs at the end of New; stop runs in Close.
 func (d *dataPart) start(b *Broker) error {
-	d.sessions.init(int(b.Config.MaxIncrementalFetchSessionCacheSlots), b.Clock)
+	d.sessions.init(int(b.Config.MaxIncrementalFetchSessionCacheSlots), b.memory.Sessions, b.Clock)
+	d.parking.share = b.memory.Requests
 	d.resident = (*logstore.Slice).Resident
 	d.offLoop.enabled = b.Store != nil && b.Store.SeveralVolumes()
 	d.copiesRecords = b.Store != nil && b.Store.OnNetwork()
-	d.remoteLookups.start()
+	d.remoteLookups.start(b.Logger)
 	d.fetchDeadlines.Start()
 	d.produceDeadlines.Start()
 	d.woken.Start(fetchWorkers)
@@ -97,21 +95,20 @@ func (d *dataPart) stop() {
 	d.woken.Stop()
 	d.cold.Stop()
 	d.recoding.workers.Stop()
+	d.sessions.expire(0)
 }
 
-var errTooManyLookups = errors.New("too many offset lookups are in progress")
+// onColdWorker continues a request on a cold worker. The memory for responses bounds their queue.
+func (b *Broker) onColdWorker(r *codec.Request, step func()) {
+	b.data.cold.Push(&delay.Job{Run: b.guarded(r, step)})
+}
 
-// lookup runs f on a cold worker. False: too many wait already, f is not run.
-func (d *dataPart) lookup(f func()) bool {
-	if d.lookups.Add(1) > listOffsetsLookups {
-		d.lookups.Add(-1)
-		return false
+// guarded wraps a step of a request that runs later, so that a panic fails only that request.
+func (b *Broker) guarded(r *codec.Request, step func()) func() {
+	return func() {
+		defer r.Guard().Recover(b.Logger)
+		step()
 	}
-	d.cold.Push(&delay.Job{Run: func() {
-		defer d.lookups.Add(-1)
-		f()
-	}})
-	return true
 }
 
 // answerParked answers every parked fetch with what there is.

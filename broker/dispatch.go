@@ -13,15 +13,12 @@ import (
 	"kaas/auth/sasl"
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 	"kaas/netio"
 	"kaas/obs"
 	"kaas/quota"
 )
-
-// requestMemoryPauseMs: above half of limits.RequestMemoryBytes, connections that send
-// more are paused for so long with each request.
-const requestMemoryPauseMs = 20
 
 // errNotServed is wrapped by the errors of keys and versions that are not
 // served: the connection closes, as Kafka's does (SocketServer.processException).
@@ -37,10 +34,11 @@ type connection struct {
 	// receivedAt is when the frames came that OnFrame is called with now; zero: not asked yet.
 	receivedAt time.Time
 	// wakes may be deferred from OnFrame to OnFramesEnd.
-	wakes      deferredWakes
-	inFrame    bool
-	pipelining pipelining
-	quota      quota.Connection // of its user, from the login on
+	wakes        deferredWakes
+	inFrame      bool
+	deepProduces uint8 // see producesCounted
+	pipelining   pipelining
+	quota        quota.Connection // of its user, from the login on
 	codec.Session
 
 	conn *netio.Conn
@@ -53,6 +51,9 @@ type connection struct {
 	// shareGroup is the group of the last share session that it opened.
 	shareGroup atomic.Pointer[string]
 	closed     atomic.Bool
+	// copyBytes is the memory that its last fetch lacked for copying records; see fetch_copy.go.
+	copyBytes atomic.Int64
+	reading   readingState
 }
 
 // connectionOf is the connection that a request came by.
@@ -60,17 +61,10 @@ func connectionOf(r *codec.Request) *connection { return r.Session.Context.(*con
 
 // dispatcher holds what dispatch reserves for requests under way.
 type dispatcher struct {
-	// reservedBytes is the sum of Request.ReservedBytes of all requests that have
-	// not ended: frames plus estimates. At most memoryBytes plus the one request that
-	// is being refused on each event loop.
-	reservedBytes atomic.Int64
-	inFlight      atomic.Int64
-	// memoryBytes: above it a request is refused, above half of it connections that
-	// send more are paused. Set by New.
-	memoryBytes int64
-
-	// answers bounds the memory of answers, in addition to memoryBytes.
+	inFlight atomic.Int64
+	// answers bounds the memory of decoded requests and their responses. netio counts the frames.
 	answers *codec.AnswerBudget
+	readers stalledReaders
 	// refusedAnswers limits the lines about requests that it refuses.
 	refusedAnswers obs.Limited
 
@@ -108,6 +102,7 @@ func (b *Broker) OnClose(c *netio.Conn, err error) {
 	}
 	state.fetches.close()
 	state.closed.Store(true)
+	b.dispatch.readers.forget(state)
 	b.data.shares.disconnect(state)
 	state.sasl.Close()
 	var failed *codec.FailedError
@@ -127,7 +122,12 @@ func (b *Broker) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 	}
 	receivedAt := state.receivedAt
 	state.inFrame = true
-	defer func() { state.inFrame = false }()
+	defer func() {
+		state.inFrame = false
+		if cause := recover(); cause != nil { // before there was a request, as in a login
+			c.Close(&codec.FailedError{Cause: contain.Request.Recovered(b.Logger, cause)})
+		}
+	}()
 	if state.sasl.Settle() {
 		b.authenticated(state)
 	}
@@ -163,31 +163,33 @@ func (b *Broker) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 	}
 	request := codec.NewRequest(api, header, body, frame, &state.Session, c.Reserve(), receivedAt, b)
 	request.Answers = b.dispatch.answers
-	switch total := b.dispatch.reserve(request, len(frame.B)+api.Estimate(header, len(body))); {
-	case total > b.dispatch.memoryBytes:
-		b.refuse(request, "memory of requests under way")
-		return nil
-	case total > b.dispatch.memoryBytes/2:
-		c.Mute(requestMemoryPauseMs * time.Millisecond)
-	}
+	b.dispatch.inFlight.Add(1)
 	state.quota.Identify(header.ClientID)
-	if state.quota.Measured() {
-		request.Throttler, request.StartedAt = &state.quota, time.Now()
-	}
-	if api.Class != codec.Pool {
-		if api.Class == codec.TwoPhase && state.quota.Measured() {
-			startedAt := request.StartedAt
-			api.Handle(request)
-			state.quota.Charge(quota.Request, float64(time.Since(startedAt)))
-		} else {
-			api.Handle(request)
-		}
-		return nil
-	}
-	if !b.submit(request, handlePooled) {
-		b.refuse(request, "worker pool")
+	if b.admit(state, request) {
+		b.handle(state, request)
 	}
 	return nil
+}
+
+// handle starts a request, for the first time or after a wait, on the connection's event loop.
+func (b *Broker) handle(state *connection, request *codec.Request) {
+	defer request.Guard().Recover(b.Logger)
+	api, measured := request.API, state.quota.Measured()
+	if measured {
+		request.Throttler, request.StartedAt = &state.quota, time.Now()
+	}
+	switch {
+	case api.Class == codec.Pool:
+		if !b.submit(request, handlePooled) {
+			b.awaitPool(state, request)
+		}
+	case api.Class == codec.TwoPhase && measured:
+		startedAt := request.StartedAt
+		api.Handle(request)
+		state.quota.Charge(quota.Request, float64(time.Since(startedAt)))
+	default:
+		api.Handle(request)
+	}
 }
 
 // OnFramesEnd is called on the connection's event loop.
@@ -219,7 +221,7 @@ func (b *Broker) enterQuotas(c *connection) {
 // offLoopWhenLarge runs a handler of requests that only read on the worker pool
 // when the request is so large that it would hold up the other connections of the
 // loop. When the pool is full it runs here all the same: what it costs is bounded
-// by limits.RequestMemoryBytes.
+// by the memory for responses.
 func (b *Broker) offLoopWhenLarge(handle func(*codec.Request)) func(*codec.Request) {
 	return func(r *codec.Request) {
 		if len(r.Body) > limits.InlineBodyBytes && b.submit(r, handle) {
@@ -231,11 +233,15 @@ func (b *Broker) offLoopWhenLarge(handle func(*codec.Request)) func(*codec.Reque
 
 // submit hands a request to the worker pool; false: it is full, the request stays.
 func (b *Broker) submit(r *codec.Request, handle func(*codec.Request)) bool {
-	pool := b.Pool
-	if r.API.DataPlane && b.DataPool != nil {
-		pool = b.DataPool
-	}
+	pool := b.poolOf(r)
 	return pool != nil && pool.Submit(codec.Guarded(r, b.Logger, handle))
+}
+
+func (b *Broker) poolOf(r *codec.Request) Pool {
+	if r.API.DataPlane && b.DataPool != nil {
+		return b.DataPool
+	}
+	return b.Pool
 }
 
 func notServed(api *codec.API, header codec.Header) error {
@@ -261,30 +267,9 @@ func (b *Broker) refuse(request *codec.Request, bound string) {
 	request.Fail(fmt.Errorf("%s: the broker is at its limit: %s", request.API.Name, bound))
 }
 
-// newAnswerBudget takes its size from the memory for requests, which follows the
-// container's limit.
-func (b *Broker) newAnswerBudget() *codec.AnswerBudget {
-	return &codec.AnswerBudget{
-		LimitBytes: min(limits.AnswerMemoryBytes, b.dispatch.memoryBytes/2),
-		Refused: func(r *codec.Request, err *codec.AnswerError) {
-			b.refused("memory of answers")
-			b.dispatch.refusedAnswers.Warn(b.Logger, "request refused", "api", r.API.Name, "remote", r.Session.RemoteHost, "error", err)
-		},
-		Evict: func(s *codec.Session, err error) { s.Context.(*connection).conn.Close(err) },
-	}
-}
-
-// reserve returns what is reserved by all requests under way, this one included.
-func (d *dispatcher) reserve(request *codec.Request, bytes int) int64 {
-	request.ReservedBytes = int64(bytes)
-	d.inFlight.Add(1)
-	return d.reservedBytes.Add(int64(bytes))
-}
-
 // RequestEnded implements codec.Observer: it runs on whatever goroutine ended
 // the request.
 func (b *Broker) RequestEnded(request *codec.Request, replyBytes int) {
-	b.dispatch.reservedBytes.Add(-request.ReservedBytes)
 	b.dispatch.inFlight.Add(-1)
 	if b.Metrics != nil {
 		b.Metrics.RequestEnded(request.API, request.Version, request.FrameBytes(), replyBytes, time.Since(request.ReceivedAt))

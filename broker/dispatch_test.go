@@ -44,6 +44,11 @@ func listen(t testing.TB, b *Broker, logger *slog.Logger) *netio.Server {
 func serve(t testing.TB, b *Broker, logger *slog.Logger) string {
 	t.Helper()
 	server := listen(t, b, logger)
+	closeAtEnd(t, server)
+	return server.Addrs()["PLAINTEXT"].String()
+}
+
+func closeAtEnd(t testing.TB, server *netio.Server) {
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
@@ -51,7 +56,6 @@ func serve(t testing.TB, b *Broker, logger *slog.Logger) string {
 			t.Errorf("close: %v", err)
 		}
 	})
-	return server.Addrs()["PLAINTEXT"].String()
 }
 
 // rawConn is a client that speaks frames.
@@ -175,7 +179,7 @@ func TestMalformedClosesOnlyItsConnection(t *testing.T) {
 			if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, c.log) {
 				t.Errorf("log: %s", got)
 			}
-			testutil.Await(t, "all reservations to be given back", func() bool { return b.dispatch.reservedBytes.Load() == 0 && b.dispatch.inFlight.Load() == 0 })
+			testutil.Await(t, "all reservations to be given back", func() bool { return b.dispatch.answers.UsedBytes() == 0 && b.dispatch.inFlight.Load() == 0 })
 		})
 	}
 }
@@ -270,10 +274,11 @@ func TestEveryVersionOverTheNetwork(t *testing.T) {
 	if id < 60 {
 		t.Errorf("only %d versions are served", id)
 	}
-	testutil.Await(t, "all reservations to be given back", func() bool { return tb.dispatch.reservedBytes.Load() == 0 && tb.dispatch.inFlight.Load() == 0 })
+	testutil.Await(t, "all reservations to be given back", func() bool { return tb.dispatch.answers.UsedBytes() == 0 && tb.dispatch.inFlight.Load() == 0 })
 }
 
-// TestPoolIsFull: with Refuse the client hears a retriable error and how long to
+// TestPoolIsFull is about a pool in which requests cannot wait.
+// With Refuse the client hears a retriable error and how long to
 // wait; without it the connection is closed.
 func TestPoolIsFull(t *testing.T) {
 	t.Parallel()
@@ -294,27 +299,6 @@ func TestPoolIsFull(t *testing.T) {
 	b.refuse(codec.NewRequest(api, codec.Header{Key: 3}, nil, bufpool.Get(1), testSession(), sink, time.Time{}, nil), "worker pool")
 	if sink.closed == nil || !strings.Contains(sink.closed.Error(), "worker pool") {
 		t.Errorf("closed with %v", sink.closed)
-	}
-}
-
-// TestMemoryOfRequestsIsBounded: what would go above the bound is refused before
-// it is decoded, and gives back what it reserved.
-func TestMemoryOfRequestsIsBounded(t *testing.T) {
-	t.Parallel()
-	b := newImageBroker(t, topicOf("t", 1, 1))
-	c := dialRaw(t, serve(t, b, nil))
-	b.dispatch.reservedBytes.Store(limits.RequestMemoryBytes - 10)
-	c.send(metadataRequest(9, "t"), 1)
-	if _, err := c.frame(); !errors.Is(err, io.EOF) {
-		t.Fatalf("not refused: %v", err)
-	}
-	testutil.Await(t, "the reservation to be given back", func() bool { return b.dispatch.reservedBytes.Load() == limits.RequestMemoryBytes-10 })
-	// Above half of it connections are paused, and go on afterwards.
-	b.dispatch.reservedBytes.Store(limits.RequestMemoryBytes / 2)
-	c = dialRaw(t, c.RemoteAddr().String())
-	for id := range int32(5) {
-		c.send(metadataRequest(9, "t"), id)
-		c.receive(metadataRequest(9), id)
 	}
 }
 

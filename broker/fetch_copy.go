@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"math"
+
+	"kaas/codec"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/limits"
 	"kaas/logstore"
@@ -10,6 +13,23 @@ import (
 // records of a Fetch into one buffer, and the event loop sends from that. They check each batch, because NFS reads a page that
 // the server has refused as zeros, and many clients check no CRC. Records from the bucket are in a local cache, and
 // leave as file ranges also in such a response.
+
+// reserveFetch is Request.Need for a Fetch or ShareFetch. One that has begun has changed its session
+// and cannot wait for memory. So if the connection's last one could not copy its records, this one
+// waits for that memory too, and must not read more than maxBytes.
+func (b *Broker) reserveFetch(r *codec.Request, bytes int64) (maxBytes int, reserved bool) {
+	c := connectionOf(r)
+	if !b.data.copiesRecords || c.copyBytes.Load() == 0 {
+		return math.MaxInt32, r.Need(bytes)
+	}
+	maxBytes = bufpool.Capacity(max(int(c.copyBytes.Load()), shareReadBytes))
+	// A ShareFetch may copy a part of its records twice.
+	if !r.Need(bytes + 2*int64(maxBytes)) {
+		return 0, false
+	}
+	c.copyBytes.Store(0)
+	return maxBytes, true
+}
 
 // collectCopies is collect for a network volume. It runs on a cold worker.
 func (o *fetchOperation) collectCopies() {
@@ -23,7 +43,7 @@ func (o *fetchOperation) collectCopies() {
 }
 
 // copyRecords replaces each slice on the network by one whose Mem and Offset refer to o.copied. While the memory for responses is in
-// use it drops the records instead, and the fetch waits as if there were none.
+// use the response leaves without records, and the next fetch waits for that memory: see reserveFetch.
 func (o *fetchOperation) copyRecords() {
 	size := 0
 	for i := range o.partitions {
@@ -36,7 +56,8 @@ func (o *fetchOperation) copyRecords() {
 	}
 	if o.copied = o.request.CountedBuffer(size); o.copied == nil {
 		o.releaseSlices()
-		o.readable, o.available = 0, 0
+		connectionOf(o.request).copyBytes.Store(int64(size))
+		o.readable, o.available, o.urgent = 0, 0, true
 		for i := range o.partitions {
 			p := &o.partitions[i]
 			p.available, p.abortedFrom, p.abortedTo = 0, 0, 0

@@ -18,19 +18,11 @@ import (
 // file range (pin, entry, iovec) costs more than the copy.
 const fetchCopyBytes = 2_048
 
-// The answer to a Fetch is encoded by hand: pooled buffers for what lies between
+// The answer to a Fetch is encoded by hand: one pooled buffer for what lies between
 // the records, file ranges for the records.
 
 // fileSink is what a Fetch needs beyond codec.Sink. netio's *Slot is one.
 type fileSink interface{ File(netio.FileRange) }
-
-// fileSinkOf looks through the guard of a request that runs on the pool.
-func fileSinkOf(sink codec.Sink) fileSink {
-	if guard, ok := sink.(interface{ Unwrap() codec.Sink }); ok {
-		sink = guard.Unwrap()
-	}
-	return sink.(fileSink)
-}
 
 // Bytes of the parts of an answer, rounded up: what a buffer is sized by.
 const (
@@ -38,25 +30,52 @@ const (
 	fetchReplyTopicBytes     = 32
 	fetchReplyPartitionBytes = 80
 	abortedTxnBytes          = 17
+	// fetchRangeBytes is the memory of a file range and of the part before it, until they are sent.
+	fetchRangeBytes = 384
 )
 
 // fetchReply writes one answer.
 type fetchReply struct {
-	sink     codec.Sink
-	buf      *bufpool.Buf
-	b        []byte
-	flexible bool
-	bytes    int // sent before buf
-	left     int // of the bytes that are not file ranges, by measure
+	sink        codec.Sink
+	buf         *bufpool.Buf
+	b           []byte // the part of buf that the sink does not have yet
+	flexible    bool
+	copiesSmall bool // see fetchCopyBytes
+	bytes       int  // sent before b
 }
 
-func (o *fetchOperation) newReply(size int) fetchReply {
-	return newFetchReply(o.request, size, o.version >= fetchFlexible)
+// replySize bounds the memory of an answer.
+type replySize struct {
+	// headerBytes are without records, and smallBytes are the records that are worth copying.
+	headerBytes, smallBytes  int
+	smallRanges, largeRanges int
 }
 
-func newFetchReply(request *codec.Request, size int, flexible bool) fetchReply {
-	buf := request.NewReply(size)
-	return fetchReply{sink: request.Sink, buf: buf, b: buf.B, flexible: flexible, left: size}
+func (s *replySize) addPartition(recordBytes int) {
+	s.headerBytes += fetchReplyPartitionBytes
+	if recordBytes > fetchCopyBytes {
+		s.largeRanges++
+	} else if recordBytes > 0 {
+		s.smallRanges++
+		s.smallBytes += recordBytes
+	}
+}
+
+func (o *fetchOperation) newReply(size replySize) *fetchReply {
+	o.reply.begin(o.request, size, o.version >= fetchFlexible)
+	return &o.reply
+}
+
+// begin never waits. Without copies an answer is about as large as the fetch that it replaces.
+func (r *fetchReply) begin(request *codec.Request, size replySize, flexible bool) {
+	bytes, ranges := size.headerBytes+size.smallBytes, size.largeRanges
+	r.copiesSmall = size.smallBytes <= size.smallRanges*fetchRangeBytes ||
+		request.TryReserve(int64(bufpool.Capacity(bytes)))
+	if !r.copiesSmall {
+		bytes, ranges = size.headerBytes, ranges+size.smallRanges
+	}
+	r.buf = request.NewReplyWith(bytes, ranges*fetchRangeBytes)
+	r.sink, r.b, r.flexible, r.bytes = request.Sink, r.buf.B, flexible, 0
 }
 
 func (r *fetchReply) int16(v int16) { r.b = binary.BigEndian.AppendUint16(r.b, uint16(v)) }
@@ -78,7 +97,7 @@ func (r *fetchReply) records(slice *logstore.Slice, copies *bufpool.Buf) {
 	if slice.Len == 0 {
 		return
 	}
-	if slice.Len <= fetchCopyBytes {
+	if slice.Len <= fetchCopyBytes && r.copiesSmall {
 		var copied bool
 		if r.b, copied = slice.AppendMapped(r.b); copied {
 			slice.Release()
@@ -86,35 +105,46 @@ func (r *fetchReply) records(slice *logstore.Slice, copies *bufpool.Buf) {
 			return
 		}
 	}
-	r.left -= len(r.b)
 	r.flush()
 	r.bytes += slice.Len
 	if copies != nil && slice.FD < 0 {
 		r.sink.Bytes(copies.Part(int(slice.Offset), int(slice.Offset)+slice.Len))
 	} else {
-		fileSinkOf(r.sink).File(netio.FileRange{FD: slice.FD, Offset: slice.Offset, Len: slice.Len, Mem: slice.Mem, Cold: slice.Populated, Pin: slice.Pin()})
+		r.sink.(fileSink).File(netio.FileRange{FD: slice.FD, Offset: slice.Offset, Len: slice.Len, Mem: slice.Mem, Cold: slice.Populated, Pin: slice.Pin()})
 	}
 	*slice = logstore.Slice{}
-	r.buf = bufpool.Get(max(r.left, fetchReplyBytes))
-	r.b = r.buf.B[:0]
 }
 
-// flush hands the bytes so far to the sink.
+// flush hands the bytes so far to the sink, as a part that keeps the buffer alive.
 func (r *fetchReply) flush() {
-	if len(r.b) == 0 {
-		r.buf.Release()
-		return
-	}
-	r.bytes += len(r.b)
-	r.buf.B = r.b
-	r.sink.Bytes(r.buf)
+	n := len(r.b)
+	part := r.buf.Part(0, 0)
+	part.B, r.b = r.b[:n:n], r.b[n:]
+	r.bytes += n
+	r.sink.Bytes(part)
 }
 
 // done answers how many bytes the reply has.
 func (r *fetchReply) done() int {
-	r.flush()
-	r.sink.Done()
-	return r.bytes
+	sink, last := r.sink, r.buf
+	last.B = r.b
+	bytes := r.bytes + len(r.b)
+	r.sink, r.buf, r.b = nil, nil, nil
+	if len(last.B) > 0 {
+		sink.Bytes(last)
+	} else {
+		last.Release()
+	}
+	sink.Done()
+	return bytes
+}
+
+// discard releases a reply that was begun and not finished.
+func (r *fetchReply) discard() {
+	if r.buf != nil {
+		r.buf.Release()
+		r.buf = nil
+	}
 }
 
 // respondError answers the whole request with one error: no topics, no session.
@@ -124,7 +154,7 @@ func (o *fetchOperation) respondTop(sessionID int32, code *kerr.Error) {
 	o.unlink()
 	o.releaseSlices()
 	o.request.API.CountError(code.Code)
-	r := o.newReply(fetchReplyBytes)
+	r := o.newReply(replySize{headerBytes: fetchReplyBytes})
 	r.int32(0)
 	if o.version >= fetchWithSessions {
 		r.int16(code.Code)
@@ -165,7 +195,7 @@ func (o *fetchOperation) respond() {
 func (o *fetchOperation) encode(sessionID int32, topCode int16) {
 	topics, size := o.measure()
 	r := o.newReply(size)
-	r.int32(connectionOf(o.request).quota.ChargeBytes(quota.Consume, size+o.readable))
+	r.int32(connectionOf(o.request).quota.ChargeBytes(quota.Consume, size.headerBytes+size.smallBytes+o.readable))
 	if o.version >= fetchWithSessions {
 		r.int16(topCode)
 		r.int32(sessionID)
@@ -173,7 +203,7 @@ func (o *fetchOperation) encode(sessionID int32, topCode int16) {
 	r.length(topics)
 	redirected := false
 	for i := 0; i < len(o.partitions); {
-		i = o.encodeTopic(&r, i, &redirected)
+		i = o.encodeTopic(r, i, &redirected)
 	}
 	if redirected && o.version >= fetchWithCurrentLeader {
 		r.b = o.broker.appendNodeEndpoints(r.b, o.request.Session)
@@ -186,8 +216,8 @@ func (o *fetchOperation) encode(sessionID int32, topCode int16) {
 
 // measure counts the runs of partitions of the same topic, which become the
 // topics of the answer, and bounds its size without records.
-func (o *fetchOperation) measure() (topics, size int) {
-	size = fetchReplyBytes + abortedTxnBytes*len(o.aborted) + o.request.ReplyHeaderBytes()
+func (o *fetchOperation) measure() (topics int, size replySize) {
+	size.headerBytes = fetchReplyBytes + abortedTxnBytes*len(o.aborted) + o.request.ReplyHeaderBytes()
 	var last *fetchPartition
 	for i := range o.partitions {
 		p := &o.partitions[i]
@@ -196,12 +226,9 @@ func (o *fetchOperation) measure() (topics, size int) {
 		}
 		if last == nil || !last.sameTopic(p) {
 			topics++
-			size += fetchReplyTopicBytes + len(p.topicName)
+			size.headerBytes += fetchReplyTopicBytes + len(p.topicName)
 		}
-		size += fetchReplyPartitionBytes
-		if p.slice.Len <= fetchCopyBytes {
-			size += p.slice.Len
-		}
+		size.addPartition(p.slice.Len)
 		last = p
 	}
 	return topics, size

@@ -5,10 +5,12 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/codec"
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/meta"
 )
@@ -16,6 +18,18 @@ import (
 // fetchSessionEvictAfter is how long a session is safe from being replaced by another one. Kafka:
 // MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS.
 const fetchSessionEvictAfter = 2 * time.Minute
+
+const (
+	// fetchSessionExpiry is when the memory of an unused session is freed. Clients that crash leave
+	// theirs behind. One that comes back later makes a new one.
+	fetchSessionExpiry = 10 * time.Minute
+	// The memory of a session, and of each partition with its place in the map but without its name.
+	fetchSessionBytes     = 512
+	sessionPartitionBytes = int64(unsafe.Sizeof(sessionPartition{})) + 80
+)
+
+// sessionNameBytes is the memory of an entry's two copies of a topic name.
+func sessionNameBytes(name []byte) int64 { return 2 * int64((len(name)+15)&^15) }
 
 // Incremental fetch sessions (KIP-227; Kafka: FetchSession.scala). A client
 // sends its partitions once; later requests carry what changed, and answers only
@@ -30,14 +44,18 @@ const (
 // fetchSessions is the cache: at most slots sessions.
 type fetchSessions struct {
 	slots int
+	share *budget.Share
 	now   func() time.Time
 
 	mu sync.Mutex
 	// +checklocks:mu
 	byID map[int32]*fetchSession
-	// partitions of all sessions together.
+	// bytes of all sessions together.
 	// +checklocks:mu
-	partitions int
+	bytes int64
+	// expiry is set while there are sessions.
+	// +checklocks:mu
+	expiry *time.Timer
 }
 
 // fetchSession is one session. Lock order: fetchSessions.mu is never taken under
@@ -49,6 +67,7 @@ type fetchSession struct {
 
 	lastUsed time.Time // guarded by fetchSessions.mu
 	size     int       // guarded by fetchSessions.mu: partitions, as last counted there
+	bytes    int64     // guarded by fetchSessions.mu: taken from the share
 
 	mu sync.Mutex
 	// epoch of the request that comes next.
@@ -67,6 +86,8 @@ type fetchSession struct {
 	tail int32
 	// +checklocks:mu
 	count int
+	// +checklocks:mu
+	nameBytes int64
 	// +checklocks:mu
 	byName map[sessionName]int32
 	// +checklocks:mu
@@ -106,21 +127,62 @@ const noEntry = int32(-1)
 
 // init runs before anybody else knows the cache.
 // +checklocksignore
-func (c *fetchSessions) init(slots int, now func() time.Time) {
-	c.slots, c.now = slots, now
+func (c *fetchSessions) init(slots int, share *budget.Share, now func() time.Time) {
+	c.slots, c.share, c.now = slots, share, now
 	c.byID = make(map[int32]*fetchSession)
 }
 
-// use finds the session for an incremental request and marks it as used.
-func (c *fetchSessions) use(id int32) *fetchSession {
+func isFullFetch(view *codec.FetchView) bool {
+	return view.SessionEpoch == fetchSessionInitial || view.SessionEpoch == fetchSessionFinal
+}
+
+// continuedBy finds the session of an incremental request and marks it as used.
+func (c *fetchSessions) continuedBy(view *codec.FetchView) (s *fetchSession, partitions int) {
+	if isFullFetch(view) {
+		return nil, 0
+	}
 	now := c.now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := c.byID[id]
-	if s != nil {
-		s.lastUsed = now
+	s = c.byID[view.SessionID]
+	if s == nil {
+		return nil, 0
 	}
-	return s
+	s.lastUsed = now
+	return s, s.size
+}
+
+// limitBytes leaves a quarter of the share to share consumers, which cannot do without sessions.
+func (c *fetchSessions) limitBytes() int64 { return c.share.LimitBytes() / 4 * 3 }
+
+// take adds to the memory of the sessions. bytes may be negative.
+// +checklocks:c.mu
+func (c *fetchSessions) take(bytes int64) bool {
+	if bytes <= 0 {
+		c.share.Release(-bytes)
+	} else if c.bytes+bytes > c.limitBytes() || !c.share.TryTake(bytes) {
+		return false
+	}
+	c.bytes += bytes
+	return true
+}
+
+// expire drops the sessions that have not been used for so long.
+func (c *fetchSessions) expire(unused time.Duration) {
+	now := c.now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, s := range c.byID {
+		if now.Sub(s.lastUsed) >= unused {
+			c.drop(id)
+		}
+	}
+	if len(c.byID) > 0 {
+		c.expiry.Reset(time.Minute)
+	} else if c.expiry != nil {
+		c.expiry.Stop()
+		c.expiry = nil
+	}
 }
 
 func (c *fetchSessions) remove(id int32) {
@@ -136,25 +198,25 @@ func (c *fetchSessions) remove(id int32) {
 // +checklocks:c.mu
 func (c *fetchSessions) drop(id int32) {
 	if s := c.byID[id]; s != nil {
-		c.partitions -= s.size
+		c.take(-s.bytes)
 		delete(c.byID, id)
 	}
 }
 
 // resize accounts for partitions that a request added or removed; false: over
 // the bound, and the session is gone.
-func (c *fetchSessions) resize(s *fetchSession, size int) bool {
+func (c *fetchSessions) resize(s *fetchSession, size int, bytes int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.byID[s.id] != s || size == s.size {
+	if c.byID[s.id] != s || size == s.size && bytes == s.bytes {
 		return true
 	}
-	if size > s.size && c.partitions+size-s.size > limits.FetchSessionPartitions {
+	if !c.take(bytes - s.bytes) {
+		c.share.CountEvictions(1)
 		c.drop(s.id)
 		return false
 	}
-	c.partitions += size - s.size
-	s.size = size
+	s.size, s.bytes = size, bytes
 	return true
 }
 
@@ -162,22 +224,47 @@ func (c *fetchSessions) resize(s *fetchSession, size int) bool {
 // when the cache is full of sessions that are worth more.
 func (c *fetchSessions) create(o *fetchOperation) *fetchSession {
 	now := c.now()
+	bytes := fetchSessionBytes + int64(len(o.partitions))*sessionPartitionBytes
+	for i := range o.partitions {
+		bytes += sessionNameBytes(o.partitions[i].topicName)
+	}
+	// A client without a session asks for one with each fetch, so a refusal must be cheap.
+	if !c.makeRoom(len(o.partitions), bytes, now) {
+		return nil
+	}
 	s, size := newFetchSession(o, now)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.partitions+size > limits.FetchSessionPartitions {
+	if len(c.byID) >= c.slots { // another fetch was faster
+		c.take(-bytes)
 		return nil
 	}
-	if len(c.byID) >= c.slots && !c.evictFor(size, now) {
-		return nil
+	if c.expiry == nil {
+		c.expiry = time.AfterFunc(time.Minute, func() { c.expire(fetchSessionExpiry) })
 	}
 	for s.id == 0 || c.byID[s.id] != nil {
 		s.id = rand.Int32N(math.MaxInt32) + 1 // #nosec G404: an id, not a secret; Kafka has no authorisation on it either
 	}
-	s.size = size
-	c.partitions += s.size
+	s.size, s.bytes = size, bytes
 	c.byID[s.id] = s
 	return s
+}
+
+// makeRoom frees a slot and takes the memory for a new session.
+func (c *fetchSessions) makeRoom(size int, bytes int64, now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.byID) >= c.slots && !c.evictFor(size, now) {
+		return false
+	}
+	for !c.take(bytes) {
+		if bytes > c.limitBytes() || !c.evictFor(size, now) {
+			c.share.CountRefusal()
+			return false
+		}
+		c.share.CountEvictions(1)
+	}
+	return true
 }
 
 // evictFor makes room as Kafka's FetchSessionCache.tryEvict does: for a session
@@ -284,6 +371,7 @@ func (s *fetchSession) entry(name []byte, id meta.UUID, index int32) *sessionPar
 	}
 	s.link(at)
 	s.count++
+	s.nameBytes += sessionNameBytes(name)
 	return e
 }
 
@@ -330,6 +418,7 @@ func (s *fetchSession) forget(name []byte, id meta.UUID, index int32) {
 	s.entries[at] = sessionPartition{next: s.free}
 	s.free = at
 	s.count--
+	s.nameBytes -= sessionNameBytes(name)
 }
 
 // update takes over what an incremental request says. Needs mu.
@@ -348,19 +437,18 @@ func (s *fetchSession) update(view *codec.FetchView) {
 
 // openSession decides what the request means for its session and fills the
 // operation's partitions. The error goes to the top of the answer.
-func (o *fetchOperation) openSession(view *codec.FetchView) *kerr.Error {
+func (o *fetchOperation) openSession(view *codec.FetchView, s *fetchSession) *kerr.Error {
 	sessions := &o.broker.data.sessions
-	if view.SessionEpoch == fetchSessionInitial || view.SessionEpoch == fetchSessionFinal {
+	if isFullFetch(view) {
 		sessions.remove(view.SessionID)
 		o.makesSession = view.SessionEpoch == fetchSessionInitial
 		o.addAllRequested(view)
 		return nil
 	}
-	s := sessions.use(view.SessionID)
 	if s == nil {
 		return kerr.FetchSessionIDNotFound
 	}
-	size, code := o.continueSession(s, view)
+	size, bytes, code := o.continueSession(s, view)
 	if code != nil {
 		return code
 	}
@@ -371,23 +459,23 @@ func (o *fetchOperation) openSession(view *codec.FetchView) *kerr.Error {
 		o.addAllRequested(view)
 		return nil
 	}
-	if !sessions.resize(s, size) {
+	if !sessions.resize(s, size, bytes) {
 		return kerr.FetchSessionIDNotFound
 	}
 	return nil
 }
 
-// continueSession answers how many partitions the session has now.
-func (o *fetchOperation) continueSession(s *fetchSession, view *codec.FetchView) (int, *kerr.Error) {
+// continueSession answers how many partitions the session has now, and its memory.
+func (o *fetchOperation) continueSession(s *fetchSession, view *codec.FetchView) (int, int64, *kerr.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.epoch != view.SessionEpoch:
-		return 0, kerr.InvalidFetchSessionEpoch
+		return 0, 0, kerr.InvalidFetchSessionEpoch
 	case s.usesTopicIDs != o.usesTopicIDs():
-		return 0, kerr.FetchSessionTopicIDError
+		return 0, 0, kerr.FetchSessionTopicIDError
 	case s.count+view.PartitionCount > 2*limits.FetchPartitions:
-		return 0, kerr.FetchSessionIDNotFound
+		return 0, 0, kerr.FetchSessionIDNotFound
 	}
 	s.update(view)
 	s.epoch = nextSessionEpoch(s.epoch)
@@ -395,7 +483,8 @@ func (o *fetchOperation) continueSession(s *fetchSession, view *codec.FetchView)
 	for at := s.head; at != noEntry; at = s.entries[at].next {
 		o.addRemembered(s, at)
 	}
-	return s.count, nil
+	// Neither the slab nor the map shrinks.
+	return s.count, fetchSessionBytes + int64(cap(s.entries))*sessionPartitionBytes + s.nameBytes, nil
 }
 
 // closeSession runs when the results stand, before the answer is encoded: it

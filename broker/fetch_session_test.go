@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/codec"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 )
@@ -40,7 +41,10 @@ func cached(b *Broker) (sessions, partitions int) {
 	c := &b.data.sessions
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.byID), c.partitions
+	for _, s := range c.byID {
+		partitions += s.size
+	}
+	return len(c.byID), partitions
 }
 
 func partitionsOf(r *kmsg.FetchResponse) map[int32]kmsg.FetchResponseTopicPartition {
@@ -237,8 +241,11 @@ func TestEmptyingASessionEndsIt(t *testing.T) {
 func TestSessionCacheEviction(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1_000_000, 0)
-	cache := &fetchSessions{}
-	cache.init(2, func() time.Time { return now })
+	b := &Broker{}
+	cache := &b.data.sessions
+	use := func(id int32) { cache.continuedBy(&codec.FetchView{SessionID: id, SessionEpoch: 1}) }
+	defer cache.expire(0)
+	cache.init(2, nil, func() time.Time { return now })
 	create := func(partitions int) *fetchSession {
 		o := &fetchOperation{version: 12}
 		for i := range partitions {
@@ -251,8 +258,8 @@ func TestSessionCacheEviction(t *testing.T) {
 		t.Fatal("a full cache of young sessions must refuse")
 	}
 	now = now.Add(fetchSessionEvictAfter + time.Second)
-	cache.use(small.id)
-	cache.use(large.id)
+	use(small.id)
+	use(large.id)
 	// Both are old and in use: only one that is not smaller than the smallest replaces it.
 	if got := create(1); got == nil || cache.byID[small.id] != nil || cache.byID[large.id] == nil {
 		t.Fatal("the smallest session should have been replaced")
@@ -264,14 +271,14 @@ func TestSessionCacheEviction(t *testing.T) {
 	now = now.Add(fetchSessionEvictAfter + time.Second)
 	for id := range cache.byID {
 		if id != large.id {
-			cache.use(id)
+			use(id)
 		}
 	}
 	if create(1) == nil || cache.byID[large.id] != nil {
 		t.Fatal("the stale session should have been replaced")
 	}
-	if len(cache.byID) != 2 || cache.partitions != 2 {
-		t.Fatalf("%d sessions with %d partitions", len(cache.byID), cache.partitions)
+	if sessions, partitions := cached(b); sessions != 2 || partitions != 2 {
+		t.Fatalf("%d sessions with %d partitions", sessions, partitions)
 	}
 }
 
@@ -300,7 +307,7 @@ func TestSessionFetchDoesNotAllocate(t *testing.T) {
 		put(t, b, "t", 0, "a")
 		c := &sessionClient{t: t, b: b, version: version}
 		c.fetch(map[int32]int64{0: 0, 1: 0, 2: 0})
-		s := b.data.sessions.use(c.id)
+		s, _ := b.data.sessions.continuedBy(&codec.FetchView{SessionID: c.id, SessionEpoch: 1})
 		once := repeated(t, b, fetchOf(t, b, fetchSpec{version: version, topic: "t", partitions: map[int32]int64{0: 0, 2: 0}, session: c.id, epoch: 1}))
 		rewound := func() {
 			s.mu.Lock()

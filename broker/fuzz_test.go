@@ -48,7 +48,6 @@ func FuzzFrame(f *testing.F) {
 		}
 		sink := newReplySink()
 		request := codec.NewRequest(api, header, body, frame, testSession(), sink, time.Time{}, b)
-		b.dispatch.reserve(request, api.Estimate(header, len(body)))
 		api.Handle(request)
 		select {
 		case <-sink.ended:

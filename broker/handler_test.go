@@ -14,7 +14,6 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -67,7 +66,7 @@ func newImageBroker(t testing.TB, topics ...*meta.Topic) *Broker {
 	cfg.NodeID = 1
 	self := meta.BrokerInfo{ID: 1, Endpoints: map[string]meta.Endpoint{"PLAINTEXT": {}, "OUTSIDE": {Host: "broker.example", Port: 30092}}}
 	b := &Broker{Images: &meta.Images{}, Config: &cfg, Authorizer: auth.AllowAll{}, Pool: goPool{}, Logger: slog.New(slog.DiscardHandler), Clock: time.Now}
-	b.dispatch.memoryBytes = limits.RequestMemoryBytes
+	b.dispatch.answers = b.newAnswerBudget()
 	b.firstUse.Config, b.firstUse.Clock, b.firstUse.Logger = b.Config, b.Clock, b.Logger
 	b.view.Store(emptyView)
 	b.observer.mode = &standalone{observer: &b.observer}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore"
 )
@@ -28,12 +30,14 @@ const (
 type remoteLookups struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
+	logger  *slog.Logger
 	waiting atomic.Int32
 	// workers holds a token for each lookup that is running, and not waiting for its first block.
 	workers chan struct{}
 }
 
-func (r *remoteLookups) start() {
+func (r *remoteLookups) start(logger *slog.Logger) {
+	r.logger = logger
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.workers = make(chan struct{}, remoteLookupWorkers)
 }
@@ -71,6 +75,7 @@ func (l *listOffsets) respondAfterDownloads(response *kmsg.ListOffsetsResponse) 
 		return
 	}
 	go func() {
+		defer l.request.Guard().Recover(l.broker.Logger)
 		ctx, cancel := context.WithTimeout(l.broker.data.remoteLookups.ctx, l.remoteTimeout())
 		defer cancel()
 		var lookups sync.WaitGroup
@@ -109,7 +114,9 @@ func (r *remoteLookups) run(ctx context.Context, lookup *remoteLookup, isolation
 		select {
 		case r.workers <- struct{}{}:
 			defer func() { <-r.workers }()
-			return lookupByTime(ctx, lookup.log, lookup.timestampMs, isolation, answer)
+			return contain.Request.Run(r.logger, func() error {
+				return lookupByTime(ctx, lookup.log, lookup.timestampMs, isolation, answer)
+			})
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -22,7 +22,8 @@ import (
 // of the last commit or of the timer; it must not block.
 func (l *listOffsets) whenVisible(then func()) {
 	data, session := &l.broker.data, l.request.Session.ID
-	data.held.after(session, func() { data.offLoop.after(session, func() { l.whenCommitted(then) }) })
+	appended := l.broker.guarded(l.request, func() { l.whenCommitted(then) })
+	data.held.after(session, func() { data.offLoop.after(session, appended) })
 }
 
 func (l *listOffsets) whenCommitted(then func()) {

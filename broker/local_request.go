@@ -53,7 +53,7 @@ func (b *Broker) dispatchLocal(session *codec.Session, clientID []byte, request 
 	r := codec.NewRequest(api, codec.Header{Key: api.Key, Version: request.GetVersion(), ClientID: clientID}, frame.B, frame, session, sink, time.Now(), nil)
 	sink.headerBytes = r.ReplyHeaderBytes()
 	if api.Class != codec.Pool {
-		api.Handle(r)
+		codec.Guarded(r, b.Logger, api.Handle)()
 	} else if !b.submit(r, handlePooled) {
 		r.Fail(errors.New("the admin workers are busy"))
 	}

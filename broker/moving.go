@@ -72,9 +72,10 @@ func (h *heldProduces) hold(o *produceOperation) bool {
 	}
 	conn, bytes, session := connectionOf(o.request), int32(o.request.FrameBytes()), o.request.Session.ID
 	job := func() {
+		defer conn.addBacklog(-bytes)
+		defer o.request.Guard().Recover(o.broker.Logger)
 		o.holdExpired = !o.broker.awaitMove(o.namesMovingPartition)
 		o.begin(false) // o may be recycled now
-		conn.addBacklog(-bytes)
 	}
 	conn.addBacklog(bytes)
 	if h.order.Queue(session, job) {
@@ -124,6 +125,7 @@ func (o *produceOperation) holdRefusal() bool {
 		return false
 	}
 	go func() {
+		defer o.request.Guard().Recover(o.broker.Logger)
 		o.broker.awaitMove(o.refusesWithoutLeader)
 		o.reply(true)
 		o.recycle()
@@ -157,6 +159,7 @@ func (o *fetchOperation) holdForMove() bool {
 	o.releaseSlices()
 	o.unlink()
 	go func() {
+		defer o.recoverPanic(o.request.Guard(), o.broker)
 		o.broker.awaitMove(o.refusesMovingPartition)
 		o.resolve()
 		o.start()

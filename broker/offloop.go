@@ -19,11 +19,12 @@ func (a *offLoopAppends) submit(o *produceOperation, prepare func(*produceOperat
 	conn, bytes, session := connectionOf(o.request), int32(o.request.FrameBytes()), o.request.Session.ID
 	conn.addBacklog(bytes)
 	job := func() {
+		defer conn.addBacklog(-bytes)
+		defer o.request.Guard().Recover(o.broker.Logger)
 		prepare(o)
 		if !o.queuedTransaction() {
 			o.append() // o may be recycled now
 		}
-		conn.addBacklog(-bytes)
 	}
 	if a.order.Queue(session, job) {
 		return

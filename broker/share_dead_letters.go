@@ -44,7 +44,7 @@ func (s *sharePartition) writeDeadLetters() {
 		finished, rest := s.writeSomeDeadLetters(letters)
 		s.mu.Lock()
 		for _, letter := range finished {
-			s.machine.DeadLettered(letter.First, letter.Last)
+			s.apply(func(m *sharepartition.Partition) { m.DeadLettered(letter.First, letter.Last) })
 		}
 		s.letters = append(rest, s.letters[taken:]...)
 		more = len(s.letters) > 0 && !s.dropped.Load() && s.table.ctx.Err() == nil

@@ -112,11 +112,19 @@ func (s *sharePartition) loaded(stored sharestate.State) {
 		s.mu.Unlock()
 		return
 	}
-	s.machine = sharepartition.New(machineConfig(&settings), stored, s.state.log.LogEndOffset())
+	var id sharepartition.WriteID
+	var repair sharestate.State
+	s.machine = new(sharepartition.Partition)
+	if !s.apply(func(m *sharepartition.Partition) {
+		*m = *sharepartition.New(machineConfig(&settings), stored, s.state.log.LogEndOffset())
+		id, repair = m.TakeWrite()
+	}) {
+		s.mu.Unlock()
+		return
+	}
 	s.committed, s.usedMs = settings.ReadCommitted, t.nowMs()
 	t.attach(s)
 	t.counters.loads.Add(1)
-	id, repair := s.machine.TakeWrite()
 	if id != 0 {
 		s.writes++
 	}

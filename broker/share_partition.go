@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/share/sharepartition"
 	"kaas/internal/share/sharestate"
 	"kaas/meta/config"
@@ -30,6 +31,9 @@ type sharePartition struct {
 	// machine is nil until the state is loaded.
 	// +checklocks:mu
 	machine *sharepartition.Partition
+	// machineBytes is what the machine is charged in the share for groups.
+	// +checklocks:mu
+	machineBytes int64
 	// failure is the error for the fetches that wait when it is dropped. With nil they load it again.
 	// +checklocks:mu
 	failure *kerr.Error
@@ -81,6 +85,50 @@ func (s *sharePartition) use(c *config.ShareDelivery) bool {
 	return true
 }
 
+// apply changes the machine and counts its memory. After a panic it drops the share partition, which
+// the next fetch loads again from the store. It is false if the share partition is dropped.
+//
+// +checklocks:s.mu
+func (s *sharePartition) apply(change func(*sharepartition.Partition)) bool {
+	if s.dropped.Load() {
+		return false
+	}
+	if s.contained(s.machine, change) != nil {
+		s.markDropped(kerr.OffsetNotAvailable)
+		go s.wake() // fetches must not run under mu
+		return false
+	}
+	if bytes := s.machine.MemoryBytes(); bytes != s.machineBytes {
+		s.table.memory.Release(s.machineBytes - bytes)
+		s.machineBytes = bytes
+	}
+	return true
+}
+
+func (s *sharePartition) contained(m *sharepartition.Partition, change func(*sharepartition.Partition)) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = contain.Request.Recovered(s.table.broker.Logger, cause,
+				"group", s.key.Group, "topic", s.state.topicName, "partition", s.key.Partition)
+		}
+	}()
+	contain.Point("share partition", s.key.Group)
+	change(m)
+	return nil
+}
+
+// lacksMemory holds further records back while the share for groups is overdrawn, until the present
+// locks have ended. Acknowledgements cannot be refused, and each may split a range of records.
+//
+// +checklocks:s.mu
+func (s *sharePartition) lacksMemory() bool {
+	if s.table.memory.FreeBytes() >= 0 || s.machineBytes <= sharePartitionBytes {
+		return false
+	}
+	_, locked := s.machine.Deadline()
+	return locked && s.machine.InFlight() > 0
+}
+
 // acknowledge calls done once the acknowledgements are committed or refused.
 func (s *sharePartition) acknowledge(o *shareOperation, acks []sharepartition.Ack, done func(*sharepartition.Error)) {
 	s.mu.Lock()
@@ -89,7 +137,9 @@ func (s *sharePartition) acknowledge(o *shareOperation, acks []sharepartition.Ac
 		done(errNoLocks)
 		return
 	}
-	id, err := s.machine.Acknowledge(o.key.Member, acks, s.usedMs)
+	var id sharepartition.WriteID
+	err, nowMs := errNoLocks, s.usedMs
+	s.apply(func(m *sharepartition.Partition) { id, err = m.Acknowledge(o.key.Member, acks, nowMs) })
 	if id == 0 {
 		s.changedAndUnlock()
 		done(err)
@@ -102,7 +152,11 @@ func (s *sharePartition) acknowledge(o *shareOperation, acks []sharepartition.Ac
 // After a failure the locks expire.
 func (s *sharePartition) release(member string, done func()) {
 	s.mu.Lock()
-	if s.machine == nil || s.dropped.Load() || s.machine.ReleaseMember(member) == 0 {
+	var id sharepartition.WriteID
+	if s.machine != nil {
+		s.apply(func(m *sharepartition.Partition) { id = m.ReleaseMember(member) })
+	}
+	if id == 0 {
 		s.mu.Unlock()
 		done()
 		return
@@ -119,15 +173,23 @@ func (s *sharePartition) changedAndUnlock() { s.writeAndUnlock(nil) }
 //
 // +checklocksrelease:s.mu
 func (s *sharePartition) writeAndUnlock(done func(*sharepartition.Error)) {
-	if s.dropped.Load() {
+	var id sharepartition.WriteID
+	var change sharestate.State
+	var letters []sharepartition.DeadLetter
+	if !s.apply(func(m *sharepartition.Partition) {
+		id, change = m.TakeWrite()
+		letters = m.TakeDeadLetters()
+	}) {
 		s.mu.Unlock()
+		if done != nil {
+			done(errNoLocks)
+		}
 		return
 	}
-	id, change := s.machine.TakeWrite()
 	if id != 0 {
 		s.writes++
 	}
-	if letters := s.machine.TakeDeadLetters(); len(letters) > 0 {
+	if len(letters) > 0 {
 		if s.letters = append(s.letters, letters...); len(s.letters) == len(letters) {
 			go s.writeDeadLetters()
 		}
@@ -153,7 +215,7 @@ func (s *sharePartition) written(id sharepartition.WriteID, err *kerr.Error, don
 	}
 	s.mu.Lock()
 	s.writes--
-	s.machine.Written(id, err == nil)
+	s.apply(func(m *sharepartition.Partition) { m.Written(id, err == nil) })
 	if stale {
 		s.dropAndUnlock(nil)
 	} else {
@@ -198,9 +260,7 @@ func (s *sharePartition) tick() {
 	s.mu.Lock()
 	nowMs := t.nowMs()
 	s.timerMs, s.machine.Config = 0, machineConfig(&settings)
-	if !s.dropped.Load() {
-		t.counters.expired.Add(s.machine.Expire(nowMs))
-	}
+	s.apply(func(m *sharepartition.Partition) { t.counters.expired.Add(m.Expire(nowMs)) })
 	if _, locked := s.machine.Deadline(); !locked && nowMs-s.usedMs >= t.idle.Milliseconds() {
 		s.retiring = true
 	}
@@ -226,16 +286,23 @@ func (s *sharePartition) drop(failure *kerr.Error) {
 
 // +checklocksrelease:s.mu
 func (s *sharePartition) dropAndUnlock(failure *kerr.Error) {
-	if !s.dropped.Load() {
-		s.failure = failure
-		s.table.remove(s)
-		s.dropped.Store(true)
-		if s.timer != nil {
-			s.timer.Stop()
-		}
-	}
+	s.markDropped(failure)
 	s.mu.Unlock()
 	s.wake()
+}
+
+// +checklocks:s.mu
+func (s *sharePartition) markDropped(failure *kerr.Error) {
+	if s.dropped.Load() {
+		return
+	}
+	s.failure = failure
+	s.table.remove(s)
+	s.table.memory.Release(sharePartitionCost(s.key.Group) + s.machineBytes)
+	s.dropped.Store(true)
+	if s.timer != nil {
+		s.timer.Stop()
+	}
 }
 
 // wake runs parked fetches in turn while there is something for them, so one new batch wakes one consumer

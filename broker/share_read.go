@@ -160,7 +160,7 @@ type shareRead struct {
 func (s *sharePartition) next(o *shareOperation, reserve bool) (r shareRead, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.use(&o.config) || s.reader != nil && s.reader != o {
+	if !s.use(&o.config) || s.reader != nil && s.reader != o || s.lacksMemory() {
 		return r, false
 	}
 	if r.offset, ok = s.machine.NextOffset(); !ok {
@@ -280,6 +280,8 @@ func (o *shareOperation) load(p *shareItem, blocking bool) error {
 	switch s := &p.slice; {
 	case s.OnNetwork():
 		if p.copied = o.request.CountedBuffer(s.Len); p.copied == nil {
+			o.conn.copyBytes.Store(int64(s.Len))
+			o.urgent = true
 			p.releaseRecords()
 			return nil
 		}
@@ -333,7 +335,8 @@ func (s *sharePartition) lock(o *shareOperation, p *shareItem, offset int64, fou
 	s.mu.Lock()
 	// A session ends before its locks are released, so either this sees the end or the release sees the locks.
 	if s.use(&o.config) && !o.session.Ended() {
-		p.acquired = s.machine.Acquire(nil, &wants, s.usedMs)
+		nowMs := s.usedMs
+		s.apply(func(m *sharepartition.Partition) { p.acquired = m.Acquire(nil, &wants, nowMs) })
 		s.recordBytes, s.batchBytes = int64(ends[len(ends)-1])/(batches[len(batches)-1].Last-batches[0].First+1)+1, int64(ends[0])
 		s.setTimer()
 	}
@@ -362,7 +365,7 @@ func (s *sharePartition) lock(o *shareOperation, p *shareItem, offset int64, fou
 // moveLogStart gives up the records that retention or DeleteRecords has removed.
 func (s *sharePartition) moveLogStart() {
 	s.mu.Lock()
-	s.machine.MoveLogStart(s.state.log.LogStartOffset())
+	s.apply(func(m *sharepartition.Partition) { m.MoveLogStart(s.state.log.LogStartOffset()) })
 	s.changedAndUnlock()
 }
 

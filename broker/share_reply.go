@@ -17,22 +17,23 @@ const acquiredRangeBytes = 19
 // respond encodes the response to a ShareFetch or a ShareAcknowledge, and ends the request.
 func (o *shareOperation) respond() {
 	request, isFetch := o.request, o.request.Key == shareFetchKey
+	defer o.recoverPanic(request, request.Guard())
 	rows := o.rows()
-	topics, size := 0, fetchReplyBytes+o.ranges*acquiredRangeBytes
+	topics, size := 0, replySize{headerBytes: fetchReplyBytes + o.ranges*acquiredRangeBytes}
 	for i, p := range rows {
 		if i == 0 || p.TopicID != rows[i-1].TopicID {
-			topics, size = topics+1, size+fetchReplyTopicBytes
+			topics++
+			size.headerBytes += fetchReplyTopicBytes
 		}
-		if size += fetchReplyPartitionBytes; p.slice.Len <= fetchCopyBytes {
-			size += p.slice.Len
-		}
+		size.addPartition(p.slice.Len)
 		if p.ackErr != nil {
-			size += len(p.ackErr.Message)
+			size.headerBytes += len(p.ackErr.Message)
 		}
 	}
-	r := newFetchReply(request, size, true)
+	r := &o.reply
+	r.begin(request, size, true)
 	if isFetch {
-		r.int32(o.conn.quota.ChargeBytes(quota.Consume, size+o.recordBytes))
+		r.int32(o.conn.quota.ChargeBytes(quota.Consume, size.headerBytes+size.smallBytes+o.recordBytes))
 	} else {
 		r.int32(o.conn.quota.ThrottleMs(0))
 	}
@@ -51,7 +52,7 @@ func (o *shareOperation) respond() {
 		r.b = append(r.b, rows[0].TopicID[:]...)
 		r.length(n)
 		for _, p := range rows[:n] {
-			redirected = o.encodePartition(&r, p, isFetch) || redirected
+			redirected = o.encodePartition(r, p, isFetch) || redirected
 		}
 		r.noTags()
 		rows = rows[n:]
@@ -65,6 +66,7 @@ func (o *shareOperation) respond() {
 	o.request, o.acks, o.fetches, o.entries = nil, nil, nil, nil // the session keeps o until its next request
 	request.Replied(r.done())
 	request.Finish()
+	o.broker.data.parking.release(o.parkedBytes)
 }
 
 // rows are the partitions of the response, sorted. The first response of a session has all that were

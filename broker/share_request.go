@@ -59,6 +59,8 @@ type shareOperation struct {
 	urgent, readsAgain  bool
 	linked, wasHeld     bool
 	parked              parkState
+	parkedBytes         int64 // taken from dataPart.parking
+	reply               fetchReply
 	deadline            delay.Deadline
 	woken, cold         delay.Job
 }
@@ -140,8 +142,10 @@ func (o *shareOperation) applySession(r *sharesession.Request) bool {
 	switch {
 	case code == kerr.ShareSessionLimitReached:
 		shares.counters.refusedSessions.Add(1)
+		request.ReleaseFrame()
+		request.ReleaseAnswer()
 		time.AfterFunc(min(o.maxWait, shareSessionLimitWait), func() {
-			refuseShare(request, code, "The broker has too many share sessions, or too many partitions in them. See group.share.max.share.sessions.")
+			refuseShare(request, code, "The broker has too many share sessions, or no memory for their partitions. See group.share.max.share.sessions and the memory limit.")
 		})
 	case code != nil:
 		refuseShare(request, code, "")
@@ -244,7 +248,7 @@ func (o *shareOperation) closeOrRespond() {
 
 func (o *shareOperation) offLoopIf(large bool, step func()) {
 	if large {
-		o.broker.data.cold.Push(&delay.Job{Run: step})
+		o.broker.onColdWorker(o.request, step)
 	} else {
 		step()
 	}

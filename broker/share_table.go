@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/peer"
 	"kaas/internal/share/sharesession"
@@ -17,14 +18,16 @@ import (
 )
 
 const (
-	// sharePartitions bounds the share partitions that a broker has in memory, at about 1 KiB each without
-	// records in flight. A fetch of one more gets REPLICA_NOT_AVAILABLE, which clients retry.
-	sharePartitions = 200_000
+	// sharePartitionBytes is the memory of a share partition without its machine. If the share for
+	// groups has none left, a fetch gets REPLICA_NOT_AVAILABLE, which clients retry.
+	sharePartitionBytes = 1 << 10
 	// sharePartitionIdle is how long a share partition without fetches and locks stays in memory.
 	sharePartitionIdle = 5 * time.Minute
 	// deadLetterWriters is the number of share partitions that read and write dead letters at once.
 	deadLetterWriters = 4
 )
+
+func sharePartitionCost(group string) int64 { return sharePartitionBytes + int64(len(group)) }
 
 // shareTable has the share sessions and the share partitions of this broker.
 type shareTable struct {
@@ -33,9 +36,9 @@ type shareTable struct {
 	sessions sharesession.Cache
 	counters shareCounters
 	started  time.Time
-	// maxPartitions and idle are limits that tests replace.
-	maxPartitions int
-	idle          time.Duration
+	// memory and idle are limits that tests replace.
+	memory *budget.Share
+	idle   time.Duration
 	// ctx ends when the broker stops.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -46,15 +49,13 @@ type shareTable struct {
 	mu sync.Mutex
 	// +checklocks:mu
 	groups map[string]map[sharesession.Partition]*sharePartition
-	// +checklocks:mu
-	count int
 }
 
 func (t *shareTable) start(b *Broker, store sharestate.Store) {
 	t.broker, t.started = b, time.Now()
-	t.maxPartitions, t.idle = sharePartitions, sharePartitionIdle
+	t.memory, t.idle = b.memory.Groups, sharePartitionIdle
 	t.sessions.MaxSessions = int(b.Config.GroupShareMaxShareSessions)
-	t.sessions.MaxPartitions, t.sessions.MaxSessionPartitions = limits.FetchSessionPartitions, limits.FetchPartitions
+	t.sessions.Memory, t.sessions.MaxSessionPartitions = b.memory.Sessions, limits.FetchPartitions
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.deadLetterSlots = make(chan struct{}, deadLetterWriters)
 	t.use(store)
@@ -133,10 +134,11 @@ func (t *shareTable) open(group string, state *partitionState) (*sharePartition,
 	case t.ctx.Err() != nil:
 		t.mu.Unlock()
 		return nil, kerr.NotLeaderForPartition
-	case t.count >= t.maxPartitions:
+	case !t.memory.TryTake(sharePartitionCost(group)):
 		t.mu.Unlock()
-		t.broker.data.faults.Warn(t.broker.Logger, "a share fetch is refused because the broker has too many share partitions in use; add brokers or use fewer share groups",
-			"group", group, "topic", state.topicName, "partition", state.index, "limit", t.maxPartitions)
+		t.memory.CountRefusal()
+		t.broker.data.faults.Warn(t.broker.Logger, "a share fetch is refused because the memory for groups is full; raise the memory limit, add brokers or use fewer share groups",
+			"group", group, "topic", state.topicName, "partition", state.index, "limit_bytes", t.memory.LimitBytes())
 		return nil, kerr.ReplicaNotAvailable
 	}
 	s = &sharePartition{table: t, state: state, leaderEpoch: state.log.LeaderEpoch(), key: sharestate.Key{Group: group, TopicID: p.TopicID, Partition: p.Index}}
@@ -147,7 +149,6 @@ func (t *shareTable) open(group string, state *partitionState) (*sharePartition,
 		t.groups[group] = map[sharesession.Partition]*sharePartition{}
 	}
 	t.groups[group][p] = s
-	t.count++
 	t.mu.Unlock()
 	s.load()
 	return s, nil
@@ -172,7 +173,6 @@ func (t *shareTable) remove(s *sharePartition) {
 	if delete(partitions, sharesession.Partition{TopicID: s.key.TopicID, Index: s.key.Partition}); len(partitions) == 0 {
 		delete(t.groups, s.key.Group)
 	}
-	t.count--
 	if old := s.state.shares.Load(); old != nil {
 		if at := slices.Index(*old, s); at >= 0 {
 			shares := slices.Concat((*old)[:at], (*old)[at+1:])

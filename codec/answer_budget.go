@@ -4,27 +4,11 @@ import (
 	"container/list"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
-)
-
-const (
-	// answerLargeBytes: larger answers may fill only answerLargePercent of limits.AnswerMemoryBytes, which
-	// leaves the rest to ordinary clients.
-	answerLargeBytes   = 1 << 20
-	answerLargePercent = 75
-	// answerUncountedBytes: an answer up to this size is never refused. The limits of a connection
-	// bound the memory of such answers.
-	answerUncountedBytes = 16 << 10
-	// refusalMessages is how many entries of a refusal carry the message that names the limit.
-	refusalMessages = 1_000
-)
-
-// Error codes for API.Refuse.
-const (
-	codeInvalidRequest          = 42
-	codeThrottlingQuotaExceeded = 89
 )
 
 // AnswerError says why there is no memory for an answer.
@@ -42,206 +26,232 @@ func (e *AnswerError) Error() string {
 	return fmt.Sprintf("the %d bytes of memory for responses are in use; try again", e.LimitBytes)
 }
 
-// AnswerBudget bounds the memory of all answers, from when they are built until they have been
-// sent. Set the exported fields before the first use.
+// AnswerBudget bounds the memory of requests from when they are decoded until their responses have
+// been sent. Set the exported fields before the first use.
+//
+// A request that finds no memory waits for it. Three rules keep the queues moving:
+//
+//   - A waiting request holds nothing. It gives back what it has, and starts again later.
+//   - Responses leave in order, so one behind a long poll may keep its memory for long. Such
+//     requests have a lane of their own, with a quarter of the limit. Only a connection's first
+//     request joins a queue, and the other lanes are therefore freed by peers that read.
+//   - The other lanes are by size, each with its own queue. A lane that is nearly empty admits a
+//     request even above the limit, so no size can starve another.
+//
+// While nobody waits, it takes no lock.
 type AnswerBudget struct {
 	// LimitBytes is the memory of all answers together.
 	LimitBytes int64
+	// Share, if set, shows the use and the queues.
+	Share *budget.Share
+	// Postpone, if set, takes over a request that must wait. It calls AwaitMemory, and then the
+	// handler again. Without it such a request is refused.
+	Postpone func(*Request)
 	// Refused, if set, is told of each request that is refused, on any goroutine.
 	Refused func(*Request, *AnswerError)
-	// Evict, if set, closes a connection that does not read its answer while memory is short.
+	// Evict, if set, closes a connection at once.
 	Evict func(*Session, error)
+	// Unsent, if set, is told by how much the unsent responses of a connection grow or shrink.
+	Unsent func(session *Session, bytes int64)
+
+	usedBytes [lanes]atomic.Int64
+	// waiting has the lengths of the queues. They change under mu.
+	waiting [laneBehind]atomic.Int32
+	bodies  sharedBodies
 
 	mu sync.Mutex
+	// queues hold *answerWaiter.
 	// +checklocks:mu
-	usedBytes int64
-	// unsent has an *unsentAnswer for each counted answer that waits for its socket, oldest first.
+	queues [laneBehind]list.List
 	// +checklocks:mu
-	unsent list.List
+	evictions int
 }
 
-type unsentAnswer struct {
-	session *Session
-	bytes   int64
+type lane uint8
+
+const (
+	laneSmall lane = iota
+	laneMedium
+	laneLarge
+	laneBehind
+	lanes
+)
+
+func laneOf(bytes int64) lane {
+	switch {
+	case bytes <= 128<<10:
+		return laneSmall
+	case bytes <= 1<<20:
+		return laneMedium
+	}
+	return laneLarge
+}
+
+// claim is memory in one lane.
+type claim struct {
+	bytes int64
+	lane  lane
+}
+
+type answerWaiter struct {
+	held    *claim
+	wanted  claim
 	since   time.Time
+	granted func()
 }
 
 // UsedBytes returns the memory that answers hold.
 func (b *AnswerBudget) UsedBytes() int64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.usedBytes
+	var used int64
+	for i := range b.usedBytes {
+		used += b.usedBytes[i].Load()
+	}
+	return used
 }
 
-// resize changes what one answer holds. A nil budget applies only the limit for one answer.
-func (b *AnswerBudget) resize(from, to int64) *AnswerError {
-	largest := int64(limits.AnswerBytes)
-	if b != nil {
-		largest = min(largest, b.largeBytes())
+// largestBytes is the limit for one answer, which a nil budget has too.
+func (b *AnswerBudget) largestBytes() int64 {
+	if b == nil {
+		return limits.AnswerBytes
 	}
-	if to > largest {
-		return &AnswerError{TooLarge: true, LimitBytes: largest}
-	}
-	if b == nil || from == to {
-		return nil
-	}
-	available := b.LimitBytes
-	if to > answerLargeBytes {
-		available = b.largeBytes()
-	}
-	b.mu.Lock()
-	missing := b.usedBytes + to - from - available
-	fits := to < from || missing <= 0
-	if fits {
-		b.usedBytes += to - from
-	}
-	b.mu.Unlock()
-	if fits {
-		return nil
-	}
-	b.evict(missing, time.Now())
-	return &AnswerError{LimitBytes: b.LimitBytes}
+	return min(limits.AnswerBytes, b.LimitBytes)
 }
 
-func (b *AnswerBudget) largeBytes() int64 { return b.LimitBytes * answerLargePercent / 100 }
-
-// evict closes connections with old unsent answers until these add up to the missing bytes, so that
-// the retry of a refused request finds memory.
-func (b *AnswerBudget) evict(missing int64, now time.Time) {
-	if b.Evict == nil {
-		return
+// fits decides on a claim, given what others hold in its lane and in all lanes.
+func (b *AnswerBudget) fits(wanted claim, inLane, inAll int64) bool {
+	limit := b.LimitBytes
+	switch wanted.lane {
+	case laneBehind:
+		return inLane+wanted.bytes <= limit/4 && inAll+wanted.bytes <= limit
+	case laneMedium:
+		limit -= limit / 8
+	case laneLarge:
+		limit -= limit / 4
 	}
-	var sessions []*Session
-	b.mu.Lock()
-	for missing > 0 && b.unsent.Len() > 0 {
-		oldest := b.unsent.Front().Value.(*unsentAnswer)
-		if now.Sub(oldest.since) < limits.AnswerUnreadMs*time.Millisecond {
+	return inAll+wanted.bytes <= limit || inLane == 0 || inLane+wanted.bytes <= b.LimitBytes/8
+}
+
+// take replaces a claim by a larger one if that fits.
+func (b *AnswerBudget) take(held *claim, wanted claim) bool {
+	counter := &b.usedBytes[wanted.lane]
+	var ownInLane int64
+	if held.lane == wanted.lane {
+		ownInLane = held.bytes
+	}
+	for {
+		used := counter.Load()
+		if !b.fits(wanted, used-ownInLane, b.UsedBytes()-held.bytes) {
+			return false
+		}
+		if counter.CompareAndSwap(used, used-ownInLane+wanted.bytes) {
 			break
 		}
-		b.unsent.Remove(b.unsent.Front())
-		sessions, missing = append(sessions, oldest.session), missing-oldest.bytes
 	}
-	b.mu.Unlock()
-	for _, session := range sessions {
-		b.Evict(session, &FailedError{fmt.Errorf("a response was not read within %d ms while memory for responses was short", limits.AnswerUnreadMs)})
+	if held.bytes > ownInLane {
+		b.usedBytes[held.lane].Add(-held.bytes)
+	}
+	b.Share.Take(wanted.bytes - held.bytes)
+	*held = wanted
+	return true
+}
+
+// grow is take that lets those who wait go first, unless the caller has had its turn.
+func (b *AnswerBudget) grow(held *claim, wanted claim, hadTurn bool) bool {
+	if !hadTurn && b.waiting[laneOf(wanted.bytes)].Load() > 0 {
+		return false
+	}
+	leavesLane := held.bytes > 0 && held.lane != wanted.lane
+	if !b.take(held, wanted) {
+		return false
+	}
+	if leavesLane {
+		b.serve()
+	}
+	return true
+}
+
+// set replaces a claim without asking whether the new one fits.
+func (b *AnswerBudget) set(held *claim, to claim) {
+	if to.bytes > 0 {
+		b.usedBytes[to.lane].Add(to.bytes)
+	}
+	b.usedBytes[held.lane].Add(-held.bytes)
+	b.Share.Release(held.bytes - to.bytes)
+	*held = to
+	b.serve()
+}
+
+// serve grants memory to the heads of the queues. No release is missed: a waiter is counted before
+// its own call of serve, and a release lowers the use before it reads the counts.
+func (b *AnswerBudget) serve() {
+	for l := range laneBehind {
+		for b.waiting[l].Load() > 0 {
+			granted := b.grantFirst(l)
+			if granted == nil {
+				break
+			}
+			granted()
+		}
 	}
 }
 
-// awaitSend takes over bytes that a request holds. The returned function gives them back.
-func (b *AnswerBudget) awaitSend(session *Session, bytes int64) (sent func()) {
+func (b *AnswerBudget) grantFirst(l lane) (granted func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	element := b.unsent.PushBack(&unsentAnswer{session, bytes, time.Now()})
-	return func() {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.unsent.Remove(element) // does nothing after evict
-		b.usedBytes -= bytes
+	first := b.queues[l].Front()
+	if first == nil {
+		return nil
 	}
-}
-
-// answerAccount is what one request holds of the AnswerBudget. Several coordinator shards may add
-// to it at a time.
-type answerAccount struct {
-	mu sync.Mutex
-	// heldBytes is the larger of the estimate from the request's entries and partBytes, or 0 while
-	// both are small.
-	// +checklocks:mu
-	heldBytes int64
-	// +checklocks:mu
-	partBytes int64
-	// err is the first failure to reserve.
-	// +checklocks:mu
-	err *AnswerError
-
-	// refusal is set while API.Refuse answers the request. Owner: the handler.
-	refusal *AnswerError
-}
-
-// ReserveAnswer reserves memory for a part of the answer: a kmsg struct, a pointer to one or a slice
-// of them. A handler calls it for each part whose size depends on the broker's state, before it keeps
-// the part and before it changes anything. After false the handler should stop building the answer
-// and call Respond, which sends API.Refuse's answer in its place. Any goroutine may call it.
-func (r *Request) ReserveAnswer(part any) bool {
-	var size answerSize
-	size.measure(part)
-	return r.ReserveAnswerBytes(size.encoded + size.memory)
-}
-
-// ReserveAnswerBytes is ReserveAnswer for a size that the handler knows.
-func (r *Request) ReserveAnswerBytes(bytes int64) bool { return r.reserve(0, bytes) == nil }
-
-// AnswerRefused reports whether a reservation has failed.
-func (r *Request) AnswerRefused() bool { return r.reserve(0, 0) != nil }
-
-// reserve adds to the parts of the answer and holds at least leastBytes.
-func (r *Request) reserve(leastBytes, partBytes int64) *AnswerError {
-	a := &r.answer
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.partBytes += partBytes
-	needed := max(leastBytes, a.partBytes)
-	if a.err == nil && needed > max(a.heldBytes, answerUncountedBytes) {
-		if a.err = r.Answers.resize(a.heldBytes, needed); a.err == nil {
-			a.heldBytes = needed
-		}
+	w := first.Value.(*answerWaiter)
+	if !b.take(w.held, w.wanted) {
+		return nil
 	}
-	return a.err
+	b.queues[l].Remove(first)
+	b.waiting[l].Add(-1)
+	b.Share.CountWaiting(-1)
+	return w.granted
 }
 
-// takeAnswerBytes empties the account. The caller gives back what it held.
-func (r *Request) takeAnswerBytes() int64 {
-	a := &r.answer
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	held := a.heldBytes
-	a.heldBytes, a.partBytes, a.err = 0, 0, nil
-	return held
-}
-
-// ReleaseAnswer gives back what the request has reserved, as before a long wait.
-func (r *Request) ReleaseAnswer() {
-	if held := r.takeAnswerBytes(); held > 0 {
-		_ = r.Answers.resize(held, 0) // shrinking always succeeds
-	}
-}
-
-// refuseAnswer ends a request that has changed nothing and whose answer has no memory.
-func (r *Request) refuseAnswer(err *AnswerError) {
-	if r.API == nil || r.API.Refuse == nil {
-		r.failAnswer(err)
+// AwaitMemory queues a postponed request, which must be the first of its connection. granted is
+// called on any goroutine when the request holds what it lacked, and must only wake its owner.
+func (r *Request) AwaitMemory(granted func()) {
+	a, b := &r.answer, r.Answers
+	if a.wantedBytes <= answerUncountedBytes {
+		granted()
 		return
 	}
-	r.noteRefusal(err)
-	r.ReleaseAnswer()
-	if err.TooLarge {
-		r.API.Refuse(r, codeInvalidRequest, 0)
-	} else {
-		r.API.Refuse(r, codeThrottlingQuotaExceeded, limits.RefusedThrottleMs)
-	}
+	a.waited = true
+	l := laneOf(a.wantedBytes)
+	b.mu.Lock()
+	b.queues[l].PushBack(&answerWaiter{&a.held, claim{a.wantedBytes, l}, time.Now(), granted})
+	b.waiting[l].Add(1)
+	b.Share.CountWaiting(1)
+	b.mu.Unlock()
+	b.serve()
 }
 
-// failAnswer closes the connection. An error code would be wrong for a request that has taken effect.
-func (r *Request) failAnswer(err *AnswerError) {
-	r.noteRefusal(err)
-	r.closeConn(err)
-}
-
-func (r *Request) noteRefusal(err *AnswerError) {
-	if r.answer.refusal == nil && r.Answers != nil && r.Answers.Refused != nil {
-		r.Answers.Refused(r, err)
-	}
-	r.answer.refusal = err
-}
-
-// explain returns an editMessage that puts the reason of a refusal into its first error messages.
-func explain(refusal *AnswerError) func(*string) *string {
-	reason, left := refusal.Error(), refusalMessages
-	return func(message *string) *string {
-		if left == 0 {
-			return cutMessage(message)
+// LongestWait returns for how long the requests at the heads of the queues have waited.
+func (b *AnswerBudget) LongestWait() (longest time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for l := range laneBehind {
+		if first := b.queues[l].Front(); first != nil {
+			longest = max(longest, time.Since(first.Value.(*answerWaiter).since))
 		}
-		left--
-		return &reason
+	}
+	return longest
+}
+
+// PreferNewest is called when a peer is closed because it does not read. The queues may be full of
+// such peers, and each takes seconds to detect. So every second place that becomes free in this way
+// goes to the request that came last.
+func (b *AnswerBudget) PreferNewest() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.evictions++
+	for l := range laneBehind {
+		if last := b.queues[l].Back(); last != nil && b.evictions%2 == 1 {
+			b.queues[l].MoveToFront(last)
+		}
 	}
 }

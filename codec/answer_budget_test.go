@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -57,17 +56,19 @@ func (s *unreadSink) group(t *testing.T) kmsg.DescribeGroupsResponseGroup {
 func TestAnswersShareOneBudgetUntilTheyAreSent(t *testing.T) {
 	t.Parallel()
 	budget := &AnswerBudget{LimitBytes: 8 << 20}
-	if refused := describe(t, budget, 6, groupOfBytes(7<<20), true).group(t); refused.ErrorCode != codeInvalidRequest || !strings.Contains(*refused.ErrorMessage, "6291456 bytes") {
+	if refused := describe(t, budget, 6, groupOfBytes(9<<20), true).group(t); refused.ErrorCode != codeInvalidRequest || !strings.Contains(*refused.ErrorMessage, "8388608 bytes") {
 		t.Errorf("too large: %d", refused.ErrorCode)
 	}
 	unread := describe(t, budget, 6, groupOfBytes(5<<20), true)
 	if code := describe(t, budget, 6, groupOfBytes(2<<20), true).group(t).ErrorCode; code != codeThrottlingQuotaExceeded {
 		t.Errorf("beside an unread answer: %d", code)
 	}
-	// Nothing says that this request has changed nothing, so it gets no error code.
-	if _, ok := errors.AsType[*AnswerError](describe(t, budget, 6, groupOfBytes(2<<20), false).closed); !ok {
+	// Nothing says that these requests have changed nothing, so they get no error code.
+	overdrawn := describe(t, budget, 6, groupOfBytes(8_000_000), false)
+	if _, ok := errors.AsType[*AnswerError](describe(t, budget, 6, groupOfBytes(8_000_000), false).closed); !ok {
 		t.Error("an answer without a reservation is not counted")
 	}
+	overdrawn.reply.Release()
 	ordinary := describe(t, budget, 6, groupOfBytes(1_000_000), true)
 	if code := ordinary.group(t).ErrorCode; code != 0 {
 		t.Errorf("large answers left no memory for an ordinary one: %d", code)
@@ -79,19 +80,36 @@ func TestAnswersShareOneBudgetUntilTheyAreSent(t *testing.T) {
 	}
 }
 
-func TestOldUnreadAnswersAreEvicted(t *testing.T) {
+func TestRequestsGetMemoryInTurn(t *testing.T) {
 	t.Parallel()
-	evicted := 0
-	budget := &AnswerBudget{LimitBytes: 8 << 20, Evict: func(*Session, error) { evicted++ }}
-	first, second := describe(t, budget, 6, groupOfBytes(2<<20), true), describe(t, budget, 6, groupOfBytes(2<<20), true)
-	if budget.evict(1, time.Now().Add(-time.Minute)); evicted != 0 {
-		t.Error("a new answer was evicted")
+	var granted []*Request
+	budget := &AnswerBudget{LimitBytes: 8 << 20}
+	budget.Postpone = func(r *Request) { r.AwaitMemory(func() { granted = append(granted, r) }) }
+	ask := func(bytes int64, want bool) *Request {
+		t.Helper()
+		r := newTestRequest(t, &kmsg.DescribeGroupsRequest{}, &unreadSink{}, nil)
+		r.Answers = budget
+		if got := r.Need(bytes); got != want {
+			t.Fatalf("%d bytes beside %d: %v", bytes, budget.UsedBytes(), got)
+		}
+		return r
 	}
-	if budget.evict(1, time.Now().Add(limits.AnswerUnreadMs*time.Millisecond)); evicted != 1 {
-		t.Errorf("%d were evicted where one is enough", evicted)
+	holder := ask(3<<20, true)
+	oversized := ask(1<<30, false)
+	fitting := ask(2<<20, false)
+	newest := ask(5<<20, false)
+	small := ask(100<<10, true)
+	budget.PreferNewest()
+	for i, next := range []*Request{newest, oversized, fitting} {
+		holder.Finish()
+		if len(granted) != i+1 || granted[i] != next {
+			t.Fatalf("turn %d went to another request; %d were granted", i, len(granted))
+		}
+		holder = next
+		ask(100<<10, true).Finish()
 	}
-	first.reply.Release()
-	second.reply.Release()
+	holder.Finish()
+	small.Finish()
 	if used := budget.UsedBytes(); used != 0 {
 		t.Errorf("%d bytes are held", used)
 	}

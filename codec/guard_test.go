@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/base/bufpool"
+	"kaas/internal/base/contain"
 )
 
 // A handler that panics costs its connection only; one that had answered, nothing.
@@ -21,8 +22,8 @@ func TestGuarded(t *testing.T) {
 		handle          func(*Request)
 		replies, closed int
 	}{
-		{func(*Request) { panic("before") }, 0, 1},
-		{func(r *Request) { r.Respond(kmsg.NewPtrDescribeClusterResponse()); panic("after") }, 1, 0},
+		{func(*Request) { panic(contain.Injected("before")) }, 0, 1},
+		{func(r *Request) { r.Respond(kmsg.NewPtrDescribeClusterResponse()); panic(contain.Injected("after")) }, 1, 0},
 		{func(r *Request) { r.Respond(kmsg.NewPtrDescribeClusterResponse()) }, 1, 0},
 	} {
 		sink := &recordingSink{}
@@ -31,7 +32,7 @@ func TestGuarded(t *testing.T) {
 		Guarded(r, logger, test.handle)()
 		closed := 0
 		if sink.closed != nil {
-			if closed = 1; !strings.Contains(sink.closed.Error(), "panicked: before") {
+			if closed = 1; !strings.Contains(sink.closed.Error(), "internal error: before") {
 				t.Error(sink.closed)
 			}
 		}

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/base/bufpool"
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 )
 
@@ -62,12 +64,14 @@ type Request struct {
 	// Throttler nil: nothing is throttled.
 	Throttler Throttler
 
-	// ReservedBytes is what dispatch reserved for this request. Owned by it.
+	// ReservedBytes is the least that a counted response is charged. Owned by dispatch.
 	ReservedBytes int64
 	// Answers is set by dispatch. Nil: only the limit for one answer applies.
 	Answers *AnswerBudget
 
 	answer     answerAccount
+	slot       Sink           // Sink before a handler wrapped it
+	life       *atomic.Uint64 // see Guard; it stays when the request is recycled
 	observer   Observer
 	frame      *bufpool.Buf // nil after ReleaseFrame
 	frameBytes int
@@ -75,14 +79,17 @@ type Request struct {
 	replyBytes int
 }
 
-var requestPool = sync.Pool{New: func() any { return new(Request) }}
+var requestPool = sync.Pool{New: func() any { return &Request{life: new(atomic.Uint64)} }}
 
 // NewRequest takes a request from the pool. It takes over the caller's
 // reference of frame; header and body are views into it.
 func NewRequest(api *API, header Header, body []byte, frame *bufpool.Buf, session *Session, sink Sink, receivedAt time.Time, observer Observer) *Request {
 	r := requestPool.Get().(*Request)
-	*r = Request{Header: header, Session: session, API: api, Body: body, ReceivedAt: receivedAt, Sink: sink, observer: observer,
-		frame: frame, frameBytes: len(frame.B), open: true, replyBytes: -1}
+	r.Header, r.Session, r.API, r.Body = header, session, api, body
+	r.ReceivedAt, r.observer = receivedAt, observer
+	r.Sink, r.slot = sink, sink
+	r.frame, r.frameBytes = frame, len(frame.B)
+	r.open, r.replyBytes = true, -1
 	return r
 }
 
@@ -107,7 +114,7 @@ func (r *Request) ReleaseFrame() {
 // in it are copies. A body that is cut off or that the decoder fails on is an
 // ErrMalformed, which the handler passes to Fail. Bytes after the body are
 // ignored, as Kafka 4.4 does. It reserves memory for the answer by the number of
-// the request's entries; Fail refuses the request when there is none.
+// the request's entries; Fail lets the request wait when there is none.
 func (r *Request) Decode(into kmsg.Request) error {
 	if into.Key() != r.Key {
 		panic(fmt.Sprintf("BUG: request of API key %d is decoded as %d", r.Key, into.Key()))
@@ -156,7 +163,7 @@ func readBody(into kmsg.Request, body []byte) (err error) {
 		// The bytes are the peer's. Whatever a decoder does with them is the fault of
 		// this request, and must not take the process with it.
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: %s v%d: the decoder failed: %v", ErrMalformed, kmsg.NameForKey(into.Key()), into.GetVersion(), p)
+			err = malformed(into, contain.Request.Recovered(nil, p))
 		}
 	}()
 	if err := into.ReadFrom(body); err != nil {
@@ -192,16 +199,28 @@ func (r *Request) appendReplyHeader(b []byte) []byte {
 
 // NewReply returns a buffer of one reference for a reply that is encoded by
 // hand: length placeholder and response header are written, B ends after them,
-// and size more bytes fit without growing.
-func (r *Request) NewReply(size int) *bufpool.Buf {
+// and size more bytes fit without growing. It takes the place of the request's
+// reservation until it is released.
+func (r *Request) NewReply(size int) *bufpool.Buf { return r.NewReplyWith(size, 0) }
+
+// NewReplyWith is NewReply for a reply that keeps otherBytes alive beside its buffer.
+func (r *Request) NewReplyWith(size, otherBytes int) *bufpool.Buf {
+	b := r.newHeader(size)
+	if bytes := int64(cap(b.B) + otherBytes); !r.uncounted(bytes) {
+		r.countReply(b, bytes)
+	}
+	return b
+}
+
+func (r *Request) newHeader(size int) *bufpool.Buf {
 	b := bufpool.Get(maxReplyHeader + size)
 	b.B = r.appendReplyHeader(b.B[:0])
 	return b
 }
 
 // Respond encodes the response in the request's version, sends it and ends the
-// request. After a failed ReserveAnswer it sends the API's refusal instead. If there
-// is no memory for the encoded response, it closes the connection.
+// request. After a failed ReserveAnswer the response is discarded, see there. So is
+// that of a request that only reads, if there is no memory to encode it.
 func (r *Request) Respond(response kmsg.Response) {
 	if response.Key() != r.Key {
 		panic(fmt.Sprintf("BUG: request of API key %d is answered with %d", r.Key, response.Key()))
@@ -228,8 +247,7 @@ func (r *Request) RespondVersion(response kmsg.Response, version int16) {
 	}
 	replyBytes := maxReplyHeader + int(size.encoded)
 	bufferBytes := int64(bufpool.Capacity(replyBytes))
-	if err := r.reserve(bufferBytes, 0); err != nil {
-		r.failAnswer(err)
+	if !r.reserveEncoded(bufferBytes) {
 		return
 	}
 	if r.Throttler != nil {
@@ -239,16 +257,11 @@ func (r *Request) RespondVersion(response kmsg.Response, version int16) {
 	// When tagged fields outgrow the pooled memory, B becomes a heap slice; the pool
 	// takes back its own memory all the same (bufpool.Buf).
 	buf.B = response.AppendTo(r.appendReplyHeader(buf.B[:0]))
-	if r.Answers != nil && bufferBytes > answerUncountedBytes {
-		_ = r.Answers.resize(r.takeAnswerBytes(), bufferBytes) // shrinking always succeeds
-		buf.OnRelease(r.Answers.awaitSend(r.Session, bufferBytes))
-	}
 	r.replyBytes = len(buf.B)
 	if recorder, ok := r.Sink.(Recorder); ok {
 		recorder.Responding(response)
 	}
-	r.Sink.Bytes(buf)
-	r.Sink.Done()
+	r.send(buf, bufferBytes)
 	r.Finish()
 }
 
@@ -277,13 +290,19 @@ func (r *Request) Finish() {
 	if !r.open {
 		panic("BUG: request is finished twice")
 	}
+	r.open = false
+	life := r.life
+	abandoned := life.Add(lifeStep)&lifeAbandoned != 0
 	if r.observer != nil {
 		r.observer.RequestEnded(r, r.replyBytes)
 	}
 	r.ReleaseAnswer()
 	r.ReleaseFrame()
 	*r = Request{}
-	requestPool.Put(r)
+	r.life = life
+	if !abandoned {
+		requestPool.Put(r)
+	}
 }
 
 // FailedError is the reason that a connection closes with when one of its
@@ -297,7 +316,7 @@ func (e *FailedError) Unwrap() error { return e.Cause }
 
 // Fail ends a request that cannot be answered: the connection is closed, after
 // the replies before this one, with err in one log line. For an *AnswerError
-// from Decode it sends the API's refusal instead, if there is one.
+// from Decode the request waits or is refused instead, see ReserveAnswer.
 func (r *Request) Fail(err error) {
 	if noMemory, ok := errors.AsType[*AnswerError](err); ok {
 		r.refuseAnswer(noMemory)

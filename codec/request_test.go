@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/base/bufpool"
+	"kaas/internal/base/contain"
 )
 
 // recordingSink keeps what a request ended with.
@@ -76,7 +77,7 @@ func TestDecodeRefuses(t *testing.T) {
 
 type panickingRequest struct{ *kmsg.MetadataRequest }
 
-func (panickingRequest) ReadFrom([]byte) error { panic("index out of range") }
+func (panickingRequest) ReadFrom([]byte) error { panic(contain.Injected("index out of range")) }
 
 func TestDecoderPanicIsThePeersFault(t *testing.T) {
 	t.Parallel()

@@ -39,9 +39,6 @@ const metadataInlinePartitions = 2_000
 func (h *Handlers) metadataAPI() codec.API {
 	return codec.API{
 		Key: 3, Name: "Metadata", MinVersion: 0, MaxVersion: 13, Class: codec.TwoPhase,
-		EstimateBytes: func(_ codec.Header, bodyBytes int) int {
-			return codec.DefaultEstimate(bodyBytes) + metadataBytesPerPartition*h.Partitions()
-		},
 		Handle: h.OffLoopWhenLarge(h.metadata),
 		Note:   "auto-creation, topic ids, authorised operations",
 	}
@@ -60,6 +57,9 @@ func (h *Handlers) metadata(r *codec.Request) {
 		r.Respond(metadataRefused(request, refused))
 		return
 	}
+	if !r.Need(metadataBytes(request, h.Images.Load())) {
+		return
+	}
 	missing := h.topicsToCreate(r, request)
 	large := wantsAllTopics(request) && h.Partitions() > metadataInlinePartitions
 	if (len(missing) > 0 || large) && h.Submit(r, func(r *codec.Request) {
@@ -76,6 +76,32 @@ func (h *Handlers) metadata(r *codec.Request) {
 // metadataBytesPerPartition is what a partition takes in a reply: the kmsg struct,
 // its replica lists and its encoding.
 const metadataBytesPerPartition = 192
+
+// metadataBytesPerTopic is the same for a topic, without its name.
+const metadataBytesPerTopic = 192
+
+// metadataBytes estimates the memory for building the response.
+func metadataBytes(request *kmsg.MetadataRequest, image *meta.Image) (bytes int64) {
+	count := func(topic *meta.Topic) {
+		if topic != nil {
+			bytes += int64(metadataBytesPerTopic + len(topic.Name))
+			bytes += int64(metadataBytesPerPartition * len(topic.Partitions))
+		}
+	}
+	if wantsAllTopics(request) {
+		for _, topic := range image.Topics() {
+			count(topic)
+		}
+	}
+	for i := range request.Topics {
+		if asked := &request.Topics[i]; asked.TopicID != meta.ZeroUUID {
+			count(image.TopicByID(asked.TopicID))
+		} else {
+			count(image.Topic(*asked.Topic))
+		}
+	}
+	return bytes
+}
 
 func checkMetadataTopics(request *kmsg.MetadataRequest) *kerr.Error {
 	for i := range request.Topics {

@@ -65,14 +65,15 @@ func TestUnreadAnswersOfManyConnections(t *testing.T) {
 	b := startLoadedBroker(t)
 	request := &kmsg.DescribeGroupsRequest{Version: 5, Groups: slices.Repeat([]string{b.state.classicGroup}, 200)}
 	var crowd []net.Conn
-	for range 40 {
+	for i := range 40 {
+		request.Groups[199] = fmt.Sprint("unknown-", i) // equal responses would share their memory
 		c := dial(t, b.address)
 		if _, err := c.Write(slices.Repeat(frameOf(request, "crowd"), 5)); err != nil {
 			t.Fatal(err)
 		}
 		crowd = append(crowd, c)
 	}
-	testutil.Await(t, "a request is refused", func() bool { return strings.Contains(b.process.text(), "memory for responses are in use") })
+	testutil.Await(t, "requests wait", func() bool { return strings.Contains(b.process.text(), "requests wait for memory") })
 	b.retry(&kmsg.DescribeGroupsRequest{Version: 5, Groups: request.Groups[:1]})
 	b.checkWrites()
 	for _, c := range crowd {

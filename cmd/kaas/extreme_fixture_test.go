@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -20,6 +21,7 @@ import (
 
 	"kaas/codec"
 	"kaas/codec/batch"
+	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -81,7 +83,10 @@ func (b *loadedBroker) start() {
 		"group.streams.initial.rebalance.delay.ms=0"} {
 		arguments = append(arguments, "--override", setting)
 	}
-	b.process = startProcess(b.t, onFreePorts(arguments...)...)
+	command := exec.Command(os.Args[0], onFreePorts(arguments...)...)
+	// The shares follow this limit, as they do that of a container.
+	command.Env = append(os.Environ(), fmt.Sprint("GOMEMLIMIT=", memoryCapBytes/100*limits.HeapPercent))
+	b.process = startCommand(b.t, command)
 	b.address = kafkaAddress(b.process.awaitReady())
 	if !testutil.RaceEnabled { // the race detector maps several times the heap
 		if err := unix.Prlimit(b.process.cmd.Process.Pid, unix.RLIMIT_DATA, &unix.Rlimit{Cur: memoryCapBytes, Max: memoryCapBytes}, nil); err != nil {

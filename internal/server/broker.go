@@ -8,7 +8,6 @@ import (
 	"kaas/admin"
 	"kaas/broker"
 	"kaas/codec"
-	"kaas/internal/base/limits"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/policy"
@@ -80,7 +79,6 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 		Resources: s.resources, TopicCreator: s.admin.TopicCreator(), Trash: s.trash, VetRemoval: s.vetRemoval,
 		MirroredChanged: s.mirror.Wake,
 		Authorizer:      authorizer, Sasl: s.saslMechanisms(), CertificateUser: s.tlsPrincipal, Quotas: s.quotas, Throttled: newThrottleMetrics(s.registry),
-		RequestMemoryBytes: s.config.RequestMemoryBytes(memoryLimit() / 100 * limits.RequestPercent),
 	})
 	if err != nil {
 		return err

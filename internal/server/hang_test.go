@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -242,7 +241,7 @@ func compareWithControl(t *testing.T, address string) {
 }
 
 // A resource store that hangs leaves produce and fetch untouched; what is asked of
-// it waits in order, what is too much is refused at once, and all goes on when it
+// it waits in order, also beyond the queue of the pool, and all goes on when it
 // answers again.
 func TestStoreThatHangs(t *testing.T) {
 	t.Parallel()
@@ -268,13 +267,9 @@ func TestStoreThatHangs(t *testing.T) {
 		}
 	}
 	awaitPool(t, s, 4)
-	refused := dialWire(t, address)
-	refused.send(creationOf("too-much"), 4, 7)
-	correlation, body := refused.receive()
-	response := createdIn(t, body)
-	if correlation != 7 || response.Topics[0].ErrorCode != 89 || response.ThrottleMillis != limits.RefusedThrottleMs {
-		t.Errorf("%d: %+v", correlation, response)
-	}
+	late := dialWire(t, address)
+	late.send(creationOf("too-much"), 4, 7)
+	awaitPool(t, s, 5)
 	during := roundTrips(t, client, n)
 	t.Logf("a record there and back: median %v before, %v while the store hangs; p99 %v and %v", before[n/2], during[n/2], before[n*99/100], during[n*99/100])
 	// The machine may be busy; a round trip that waited for the store would not end.
@@ -287,7 +282,7 @@ func TestStoreThatHangs(t *testing.T) {
 	}
 	if *hangFor > 0 {
 		compareWithControl(t, address)
-	} else if got := s.admin.Pool().Waiting(); got != 4 {
+	} else if got := s.admin.Pool().Waiting(); got != 5 {
 		t.Errorf("%d admin requests wait", got)
 	}
 
@@ -300,9 +295,10 @@ func TestStoreThatHangs(t *testing.T) {
 			t.Error(correlation)
 		}
 	}
-	refused.send(creationOf("too-much"), 4, 8)
-	if _, body := refused.receive(); createdIn(t, body).Topics[0].ErrorCode != 0 {
-		t.Error("the refused one can't be made afterwards")
+	_, body := late.receive()
+	// During a long hang it is refused with THROTTLING_QUOTA_EXCEEDED.
+	if code := createdIn(t, body).Topics[0].ErrorCode; code != 0 && (*hangFor == 0 || code != 89) {
+		t.Errorf("the request that found the pool full: error %d", code)
 	}
 }
 

@@ -8,12 +8,20 @@ import (
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/internal/base/budget"
 )
 
 // The epochs that open and close a session.
 const (
 	OpenEpoch  = 0
 	CloseEpoch = -1
+)
+
+// The memory of a session with the last request that it keeps, and of each of its partitions.
+const (
+	sessionBytes   = 2 << 10
+	partitionBytes = 128
 )
 
 // Key names a session.
@@ -47,6 +55,8 @@ type Session struct {
 	ranks    map[Partition]uint64
 	order    []uint64
 	nextRank uint64
+	// room is the most partitions since ranks was made. Maps and slices keep their capacity.
+	room int
 	// interrupt ends the wait of the session's last ShareFetch.
 	interrupt func()
 }
@@ -56,9 +66,9 @@ func (s *Session) Ended() bool { return s.ended.Load() }
 
 // Cache has the sessions. Set the bounds before the first call.
 type Cache struct {
-	// MaxPartitions bounds the sum over all sessions, and MaxSessionPartitions each one.
+	// Memory bounds all sessions together.
+	Memory               *budget.Share
 	MaxSessions          int
-	MaxPartitions        int
 	MaxSessionPartitions int
 
 	mu sync.Mutex
@@ -86,11 +96,17 @@ type Request struct {
 // Apply opens, continues or closes a session. It returns the session's partitions, which the caller must
 // not change.
 func (c *Cache) Apply(r *Request) (*Session, []Entry, *kerr.Error) {
+	s, entries, interrupt, code := c.apply(r)
+	if interrupt != nil {
+		interrupt()
+	}
+	return s, entries, code
+}
+
+func (c *Cache) apply(r *Request) (s *Session, entries []Entry, interrupt func(), code *kerr.Error) {
 	c.mu.Lock()
-	s := c.sessions[r.Key]
-	var code *kerr.Error
-	var interrupt func()
-	var entries []Entry
+	defer c.mu.Unlock()
+	s = c.sessions[r.Key]
 	switch {
 	case r.Epoch == OpenEpoch:
 		if s != nil {
@@ -112,20 +128,38 @@ func (c *Cache) Apply(r *Request) (*Session, []Entry, *kerr.Error) {
 	if code == nil {
 		entries = s.entries
 	}
-	c.mu.Unlock()
-	if interrupt != nil {
-		interrupt()
+	return s, entries, interrupt, code
+}
+
+// Size returns the number of partitions in a session, or 0 if there is none.
+func (c *Cache) Size(key Key) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.sessions[key]; s != nil {
+		return len(s.entries)
 	}
-	return s, entries, code
+	return 0
+}
+
+// bytes counts the group's name twice, because the last request has its own copy.
+func (k Key) bytes() int64 { return sessionBytes + 2*int64(len(k.Group)) }
+
+func (c *Cache) take(bytes int64) bool {
+	if bytes > 0 && !c.Memory.TryTake(bytes) {
+		c.Memory.CountRefusal()
+		return false
+	}
+	return true
 }
 
 // +checklocks:c.mu
 func (c *Cache) open(r *Request) (*Session, *kerr.Error) {
-	if len(c.sessions) >= c.MaxSessions {
+	if len(c.sessions) >= c.MaxSessions || !c.take(r.bytes()) {
 		return nil, kerr.ShareSessionLimitReached
 	}
 	s := &Session{Key: r.Key, connection: r.Connection, epoch: 1, ranks: map[Partition]uint64{}, interrupt: r.Interrupt}
 	if code := c.update(s, &Request{Add: r.Add}); code != nil {
+		c.Memory.Release(r.bytes())
 		return nil, code
 	}
 	for i := range s.entries {
@@ -162,12 +196,19 @@ func (c *Cache) update(s *Session, r *Request) *kerr.Error {
 		}
 	}
 	growth := len(added) - len(gone)
-	if len(s.entries)+growth > c.MaxSessionPartitions || c.partitions+growth > c.MaxPartitions {
+	size := len(s.entries) + growth
+	if size > c.MaxSessionPartitions || !c.take(int64(size-s.room)*partitionBytes) {
 		return kerr.ShareSessionLimitReached
 	}
 	if len(added)+len(gone) > 0 {
 		s.replace(gone, added)
 		c.partitions += growth
+	}
+	s.room = max(s.room, size)
+	if s.room > 4*size {
+		s.order, s.ranks = slices.Clone(s.order), maps.Collect(maps.All(s.ranks))
+		c.Memory.Release(int64(s.room-size) * partitionBytes)
+		s.room = size
 	}
 	return nil
 }
@@ -190,9 +231,6 @@ func (s *Session) replace(gone []int, added []Entry) {
 		delete(s.ranks, s.entries[at].Partition)
 	}
 	s.entries, s.order = append(append(entries, s.entries[from:]...), added...), append(order, s.order[from:]...)
-	if cap(s.order) > 4*len(s.entries) { // maps and slices keep their capacity
-		s.order, s.ranks = slices.Clone(s.order), maps.Collect(maps.All(s.ranks))
-	}
 	for _, e := range added {
 		s.nextRank++
 		s.order, s.ranks[e.Partition] = append(s.order, s.nextRank), s.nextRank
@@ -204,6 +242,7 @@ func (c *Cache) remove(s *Session) (interrupt func()) {
 	s.ended.Store(true)
 	delete(c.sessions, s.Key)
 	c.partitions -= len(s.entries)
+	c.Memory.Release(s.bytes() + int64(s.room)*partitionBytes)
 	if delete(c.byConnection[s.connection], s); len(c.byConnection[s.connection]) == 0 {
 		delete(c.byConnection, s.connection)
 	}

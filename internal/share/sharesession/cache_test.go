@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/internal/base/budget"
 )
 
 func partitions(indexes ...int32) (all []Partition) {
@@ -15,7 +17,8 @@ func partitions(indexes ...int32) (all []Partition) {
 }
 
 func TestEpochsAndBounds(t *testing.T) {
-	c := Cache{MaxSessions: 2, MaxPartitions: 4, MaxSessionPartitions: 3}
+	memory := budget.NewShare("sessions", 2*Key{Group: "g"}.bytes()+4*partitionBytes)
+	c := Cache{MaxSessions: 2, Memory: memory, MaxSessionPartitions: 3}
 	for i, step := range []struct {
 		member      string
 		epoch       int32
@@ -40,6 +43,10 @@ func TestEpochsAndBounds(t *testing.T) {
 		if _, total := c.Count(); code != step.want || total != step.total {
 			t.Fatalf("step %d: %v, %d partitions", i, code, total)
 		}
+	}
+	c.Disconnect(0, func(Key, []Entry) {})
+	if used := memory.UsedBytes(); used != 0 {
+		t.Errorf("%d bytes are counted without a session", used)
 	}
 }
 
@@ -74,7 +81,7 @@ func TestDisconnectEndsOnlyTheSessionsOfItsConnection(t *testing.T) {
 
 func TestSmallChangeOfAWideSessionOnlyCopiesItsEntries(t *testing.T) {
 	const width = 10_000
-	c, r := Cache{MaxSessions: 1, MaxPartitions: width, MaxSessionPartitions: width}, Request{}
+	c, r := Cache{MaxSessions: 1, MaxSessionPartitions: width}, Request{}
 	for i := range int32(width) {
 		r.Add = append(r.Add, Partition{Index: i})
 	}

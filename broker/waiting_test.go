@@ -1,0 +1,180 @@
+package broker
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/base/budget"
+	"kaas/internal/testkit/testutil"
+	"kaas/netio"
+)
+
+func awaitEmptyShares(t *testing.T, shares ...*budget.Share) {
+	t.Helper()
+	testutil.Eventually(t, func() error {
+		for _, share := range shares {
+			if usage := share.Usage(); usage.UsedBytes != 0 || usage.Waiting != 0 {
+				return fmt.Errorf("not empty: %+v", usage)
+			}
+		}
+		return nil
+	})
+}
+
+// crowdedBroker has memory to build one Metadata response for its topic "wide" at a time, and socket
+// buffers that are much smaller than that response.
+type crowdedBroker struct {
+	*Broker
+	t       *testing.T
+	address string
+	share   *budget.Share
+}
+
+const crowdedPartitions = 10_000
+
+func newCrowdedBroker(t *testing.T, shareBytes int64, patience time.Duration) *crowdedBroker {
+	b := newImageBroker(t, topicOf("wide", 1, crowdedPartitions), topicOf("narrow", 2, 1))
+	b.memory.Responses = budget.NewShare("responses", shareBytes)
+	b.dispatch.answers = b.newAnswerBudget()
+	b.dispatch.readers.patience = patience
+	server, err := netio.Start(netio.Config{
+		Listeners: []netio.Listener{{Name: "PLAINTEXT", Network: "tcp", Address: "127.0.0.1:0"}},
+		Handler:   b, NumNetworkThreads: 2, SocketSendBufferBytes: 8 << 10,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	closeAtEnd(t, server)
+	t.Cleanup(func() { awaitEmptyShares(t, b.memory.Responses) })
+	return &crowdedBroker{b, t, server.Addrs()["PLAINTEXT"].String(), b.memory.Responses}
+}
+
+// ask sends requests for the wide topic. The other name makes responses differ.
+func (b *crowdedBroker) ask(other string, count int32) *rawConn {
+	c := dialRaw(b.t, b.address)
+	for id := range count {
+		c.send(metadataRequest(9, "wide", other), id)
+	}
+	return c
+}
+
+func receiveWideMetadata(c *rawConn, id int32) {
+	response := c.receive(metadataRequest(9), id).(*kmsg.MetadataResponse)
+	if got := len(response.Topics[0].Partitions); got != crowdedPartitions {
+		c.t.Errorf("%d partitions", got)
+	}
+}
+
+func (b *crowdedBroker) awaitQueue() {
+	testutil.Await(b.t, "requests wait", func() bool { return b.share.Usage().Waiting > 0 })
+}
+
+func TestLargeRequestsWaitAndSmallOnesGoOn(t *testing.T) {
+	t.Parallel()
+	b := newCrowdedBroker(t, 2<<20, time.Hour)
+	var crowd []*rawConn
+	for i := range 12 {
+		crowd = append(crowd, b.ask(fmt.Sprint(i), 3))
+	}
+	b.awaitQueue()
+	small := dialRaw(t, b.address)
+	for id := range int32(20) {
+		small.send(metadataRequest(9, "narrow"), id)
+	}
+	for id := range int32(20) {
+		small.receive(metadataRequest(9), id)
+	}
+	if used := b.share.UsedBytes(); used > 2*b.share.LimitBytes() {
+		t.Errorf("%d bytes are in use", used)
+	}
+	var readers sync.WaitGroup
+	for _, c := range crowd {
+		readers.Go(func() {
+			for id := range int32(3) {
+				receiveWideMetadata(c, id)
+			}
+		})
+	}
+	readers.Wait()
+}
+
+func TestEqualUnreadResponsesShareTheirMemory(t *testing.T) {
+	t.Parallel()
+	b := newCrowdedBroker(t, 4<<20, time.Hour)
+	var crowd []*rawConn
+	for range 20 {
+		crowd = append(crowd, b.ask("same", 1))
+	}
+	for i := range crowd {
+		receiveWideMetadata(crowd[len(crowd)-1-i], 0)
+	}
+}
+
+func TestPeersThatDoNotReadAreClosedForThoseThatWait(t *testing.T) {
+	t.Parallel()
+	b := newCrowdedBroker(t, 1<<20, 500*time.Millisecond)
+	for i := range 100 {
+		b.ask(fmt.Sprint(i), 1)
+	}
+	testutil.Await(t, "the crowd waits", func() bool { return b.share.Usage().Waits >= 90 })
+	receiveWideMetadata(b.ask("reads", 1), 0)
+	if closed := b.share.Usage().Evictions; closed == 0 || closed > 30 {
+		t.Errorf("a client that reads was served after %d of 100 others were closed", closed)
+	}
+}
+
+func TestSlowReaderIsNotClosed(t *testing.T) {
+	t.Parallel()
+	const patience = time.Second
+	b := newCrowdedBroker(t, 600<<10, patience)
+	slow := dialRaw(t, b.address)
+	if err := slow.Conn.(*net.TCPConn).SetReadBuffer(32 << 10); err != nil {
+		t.Fatal(err)
+	}
+	slow.send(metadataRequest(9, "wide"), 0)
+	var left int32
+	if err := binary.Read(slow, binary.BigEndian, &left); err != nil {
+		t.Fatal(err)
+	}
+	next := b.ask("next", 1)
+	b.awaitQueue()
+	for step := left/25 + 1; left > 0; left -= step {
+		time.Sleep(patience / 10)
+		if _, err := io.CopyN(io.Discard, slow, int64(min(step, left))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	receiveWideMetadata(next, 0)
+}
+
+func TestResponsesBehindALongRequestLeaveMemoryToOthers(t *testing.T) {
+	t.Parallel()
+	b := newCrowdedBroker(t, 8<<20, time.Hour)
+	creator := &blockingCreator{begun: make(chan string), proceed: make(chan struct{})}
+	b.TopicCreator = creator
+	long := metadataRequest(9, "new")
+	long.AllowAutoTopicCreation = true
+	c := dialRaw(t, b.address)
+	c.send(long, 100)
+	<-creator.begun
+	for id := range int32(20) {
+		c.send(metadataRequest(9, "wide"), id)
+	}
+	testutil.Await(t, "the connection is held", func() bool { return b.dispatch.readers.waiting.Load() == 1 })
+	if used := b.share.UsedBytes(); used > b.share.LimitBytes()/4 {
+		t.Errorf("%d bytes wait behind one request", used)
+	}
+	receiveWideMetadata(b.ask("other", 1), 0)
+	close(creator.proceed)
+	c.receive(long, 100)
+	for id := range int32(20) {
+		receiveWideMetadata(c, id)
+	}
+}
