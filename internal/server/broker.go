@@ -62,7 +62,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 	s.console.audit = auditLog
 	authorizer := s.console.watch(auditLog.Authorizer(s.authorizer()))
 	s.admin = admin.New(admin.Options{
-		Config: s.config, Logger: s.logger, LogLevel: s.level, Memory: &s.memory,
+		Config: s.config, Logger: s.logger, LogLevel: s.level, Memory: &s.memory, Capacity: s.capacity,
 		Authorizer: authorizer, Users: s.users, Quotas: s.quotas, Policies: s.policies,
 		Resources: cmp.Or(s.adminResources, s.resources), ResourcesDir: s.resourcesDir, Images: s.images, Logs: s.store,
 		DropTopic: s.dropTopic, CheckCreation: s.checkCreation, RemoteStore: s.adminResources != nil,
