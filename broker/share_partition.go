@@ -99,7 +99,7 @@ func (s *sharePartition) apply(change func(*sharepartition.Partition)) bool {
 		return false
 	}
 	if bytes := s.machine.MemoryBytes(); bytes != s.machineBytes {
-		s.table.memory.Release(s.machineBytes - bytes)
+		s.table.charge(bytes - s.machineBytes)
 		s.machineBytes = bytes
 	}
 	return true
@@ -117,12 +117,12 @@ func (s *sharePartition) contained(m *sharepartition.Partition, change func(*sha
 	return nil
 }
 
-// lacksMemory holds further records back while the share for groups is overdrawn, until the present
+// lacksMemory holds further records back while the share for groups is full, until the present
 // locks have ended. Acknowledgements cannot be refused, and each may split a range of records.
 //
 // +checklocks:s.mu
 func (s *sharePartition) lacksMemory() bool {
-	if s.table.memory.FreeBytes() >= 0 || s.machineBytes <= sharePartitionBytes {
+	if s.machineBytes <= sharePartitionBytes || s.table.hasMemory(0) {
 		return false
 	}
 	_, locked := s.machine.Deadline()
@@ -298,7 +298,7 @@ func (s *sharePartition) markDropped(failure *kerr.Error) {
 	}
 	s.failure = failure
 	s.table.remove(s)
-	s.table.memory.Release(sharePartitionCost(s.key.Group) + s.machineBytes)
+	s.table.charge(-sharePartitionCost(s.key.Group) - s.machineBytes)
 	s.dropped.Store(true)
 	if s.timer != nil {
 		s.timer.Stop()

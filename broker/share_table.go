@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,6 +40,8 @@ type shareTable struct {
 	// memory and idle are limits that tests replace.
 	memory *budget.Share
 	idle   time.Duration
+	// usedBytes is what the share partitions have taken of memory.
+	usedBytes atomic.Int64
 	// ctx ends when the broker stops.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -85,6 +88,19 @@ func (t *shareTable) stop() {
 	for _, s := range t.all() {
 		s.drop(kerr.NotLeaderForPartition)
 	}
+}
+
+// hasMemory leaves the last tenth of the share for groups to their members. Share partitions can
+// always have a tenth, so that a flood of new groups does not stop the existing share groups.
+func (t *shareTable) hasMemory(bytes int64) bool {
+	tenth := t.memory.LimitBytes() / 10
+	return t.usedBytes.Load()+bytes <= tenth || t.memory.FreeBytes()-bytes >= tenth
+}
+
+// charge counts memory of share partitions. bytes may be negative.
+func (t *shareTable) charge(bytes int64) {
+	t.usedBytes.Add(bytes)
+	t.memory.Release(-bytes)
 }
 
 // nowMs is the clock of the locks.
@@ -134,7 +150,7 @@ func (t *shareTable) open(group string, state *partitionState) (*sharePartition,
 	case t.ctx.Err() != nil:
 		t.mu.Unlock()
 		return nil, kerr.NotLeaderForPartition
-	case !t.memory.TryTake(sharePartitionCost(group)):
+	case !t.hasMemory(sharePartitionCost(group)):
 		t.mu.Unlock()
 		t.memory.CountRefusal()
 		t.broker.data.faults.Warn(t.broker.Logger, "a share fetch is refused because the memory for groups is full; raise the memory limit, add brokers or use fewer share groups",
@@ -149,6 +165,7 @@ func (t *shareTable) open(group string, state *partitionState) (*sharePartition,
 		t.groups[group] = map[sharesession.Partition]*sharePartition{}
 	}
 	t.groups[group][p] = s
+	t.charge(sharePartitionCost(group))
 	t.mu.Unlock()
 	s.load()
 	return s, nil
