@@ -39,11 +39,17 @@ func (a *Admin) growUser(
 	return a.changeUser(r, user, func(resource *meta.KafkaUser) (bool, error) {
 		claim.End(false) // of an attempt that met a conflict
 		before, priority := capacity.Of(resource), priorityOf(resource)
+		rewriteBytes := capacity.RewriteBytes(resource)
 		changed, err := change(resource)
-		if after := capacity.Of(resource); changed && err == nil && after.Exceeds(before) {
-			claim, err = a.Capacity.Claim(after, priority)
+		after := capacity.Of(resource)
+		if err != nil || !changed || !after.Exceeds(before) {
+			return changed, err
 		}
-		return changed, err
+		if err := a.Capacity.CheckRewrite(rewriteBytes, capacity.RewriteBytes(resource), priority); err != nil {
+			return false, err
+		}
+		claim, err = a.Capacity.Claim(after, priority)
+		return true, err
 	})
 }
 

@@ -194,6 +194,24 @@ func checkAboveShare(t *testing.T, start func(shareBytes int64) crowdedBroker) {
 	testutil.Eventually(t, func() error { return b.newTopic("new", 1) })
 }
 
+func TestUserStaysSmallEnoughToBeRewritten(t *testing.T) {
+	t.Parallel()
+	b := startCrowdedIn(t, testutil.MemoryDir(t), 256<<10)
+	accepted := map[string]int{}
+	for _, prefix := range []string{"open", "secret"} {
+		for i := range 30 {
+			if err := b.addACLs("alice", fmt.Sprint(prefix, i))[0]; !errors.Is(err, kerr.PolicyViolation) {
+				testutil.Must(t, err)
+				accepted[prefix]++
+			}
+		}
+	}
+	if accepted["open"] < 15 || accepted["secret"] == 0 || accepted["open"]+accepted["secret"] > 25 {
+		t.Errorf("accepted ACLs: %v", accepted)
+	}
+	testutil.Must(t, b.addACLs("bob", "open")[0])
+}
+
 func TestManifestWaitsForMemoryUnlessItHasData(t *testing.T) {
 	t.Parallel()
 	dir := testutil.MemoryDir(t)

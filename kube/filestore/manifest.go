@@ -301,6 +301,7 @@ func encodeManifest(object meta.Object) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	defer takeTurn(len(raw))()
 	node, err := nodeFromJSON(raw)
 	if err != nil {
 		return "", err

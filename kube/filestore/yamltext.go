@@ -65,6 +65,7 @@ func patchDocument(text string, changes []blockChange) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	defer takeTurn(max(len(text), len(want["spec"])))()
 	means := func(patched string) bool {
 		raw, err := manifestJSON(patched)
 		if err != nil {

@@ -174,6 +174,7 @@ operator:
   replicas: 1
   resources:
     requests: {cpu: 50m, memory: 64Mi}
+    # Enough for 10,000 topics and 10,000 users.
     limits: {memory: 256Mi}
   terminationGracePeriodSeconds: 30
   startupProbe: {periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 120}

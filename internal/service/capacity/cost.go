@@ -67,14 +67,18 @@ func Of(object meta.Object) Demand {
 	case *meta.KafkaTopic:
 		return OfTopic(o, o.Status.PartitionCount)
 	case *meta.KafkaUser:
-		acls := strings.Count(string(o.Spec.Authorization), `"resource":`)
 		d.name = o.KafkaName()
-		d.bytes = userBytes + int64(acls)*aclBytes
+		d.bytes = userBytes + countACLs(o)*aclBytes
 	case *meta.KafkaConfig:
 		d.name = o.KafkaName()
 	}
 	d.bytes += contentOf(object).bytes()
 	return d
+}
+
+// countACLs need not parse, because the text is canonical JSON.
+func countACLs(user *meta.KafkaUser) int64 {
+	return int64(strings.Count(string(user.Spec.Authorization), `"resource":`))
 }
 
 // content is the part of a resource whose size its author chooses.
