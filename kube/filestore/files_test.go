@@ -83,7 +83,7 @@ func TestSlowWatcherIsCutOff(t *testing.T) {
 	eventually(t, "the channel is full", func() bool { return len(events) == cap(events) })
 	publish(limits.ResourceWatchHistory + 10)
 	s.mu.Lock()
-	kept := len(s.history)
+	kept := len(s.history.Events)
 	s.mu.Unlock()
 	if kept > limits.ResourceWatchHistory {
 		t.Errorf("%d events are kept", kept)
