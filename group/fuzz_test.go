@@ -6,13 +6,16 @@ import (
 	"os"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"kaas/codec/batch"
 	"kaas/coord"
 	"kaas/coord/coordtest"
 	"kaas/group/consumerlog"
+	"kaas/group/internal/sharelog"
+	"kaas/internal/share/sharestate"
 	"kaas/meta"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // FuzzReplay: whatever stands in the log, a load ends, and what it makes can be
@@ -41,7 +44,8 @@ func FuzzReplay(f *testing.F) {
 	f.Add([]byte{0, 3, 0, 1, 'g'}, []byte{0, 0}, false)
 	f.Add([]byte{}, []byte{}, false)
 	f.Fuzz(func(t *testing.T, key, value []byte, transactional bool) {
-		if len(key) > 1 && consumerlog.Kind(key[1]).Known() {
+		// One record of the newer protocols is only a part of a group, so checkMachine does not hold.
+		if len(key) > 1 && key[1] > keyGroupMetadata {
 			return // FuzzConsumerReplay
 		}
 		config := DefaultConfig()
@@ -102,19 +106,30 @@ type fuzzCourse struct {
 	steps           *coord.Steps[*Machine]
 	nowMs           int64
 	ids             int
+	named           map[int]bool
 	asked, answered int
 }
 
 func newFuzzCourse(t *testing.T) *fuzzCourse {
-	c := &fuzzCourse{t: t, log: coordtest.NewLog(), config: DefaultConfig()}
+	c := &fuzzCourse{t: t, log: coordtest.NewLog(), config: DefaultConfig(), named: map[int]bool{}}
 	c.config.InitialRebalanceDelayMs, c.config.MaxSize = 100, 3
 	c.config.OffsetsRetentionMs, c.config.RetentionCheckIntervalMs = 20_000, 5_000
 	c.config.ConsumerAssignmentIntervalMs, c.config.ConsumerMaxSize = 50, 3
 	image := testImage(map[string]string{"t": "3", "u": "1", "v": "2"})
 	c.config.Image = func() *meta.Image { return image }
-	c.config.NewMemberSuffix = func() string { c.ids++; return fmt.Sprint(c.ids) }
+	c.config.NewMemberSuffix = c.newSuffix
+	c.config.Share.State = func() sharestate.Store { return silentShareStore{} }
 	c.load()
 	return c
+}
+
+// newSuffix is easy to guess. Like a UUID, it never repeats an id that a client has chosen.
+func (c *fuzzCourse) newSuffix() string {
+	c.ids++
+	for c.named[c.ids] {
+		c.ids++
+	}
+	return fmt.Sprint(c.ids)
 }
 
 func (c *fuzzCourse) load() {
@@ -139,6 +154,7 @@ func (c *fuzzCourse) answer() { c.answered++ }
 func (c *fuzzCourse) step(what, who, member, flags byte) {
 	group := fmt.Sprint("g", who%2)
 	memberID := fmt.Sprint("c-", member)
+	c.named[int(member)] = true
 	if member == 0 {
 		memberID = ""
 	}
@@ -246,6 +262,14 @@ func FuzzConsumerReplay(f *testing.F) {
 			data = rest
 		}
 	}
+	shareKey := func(kind sharelog.Kind) []byte {
+		return sharelog.Key{Kind: kind, Group: "g", Member: "a"}.Encode()
+	}
+	member := (&sharelog.Member{Topics: []string{"t"}}).Encode()
+	for kind := sharelog.KindMember; kind.Known(); kind++ {
+		f.Add(shareKey(sharelog.KindMember), member, shareKey(kind), make([]byte, 16),
+			shareKey(sharelog.KindTargetMember), make([]byte, 4))
+	}
 	f.Fuzz(func(t *testing.T, k1, v1, k2, v2, k3, v3 []byte) {
 		c := newFuzzCourse(t)
 		config := c.config
@@ -260,6 +284,9 @@ func FuzzConsumerReplay(f *testing.F) {
 		}
 		c.steps = steps
 		for _, id := range m.sortedIDs() {
+			if _, isShare := lookup[*shareGroup](m, id); isShare {
+				c.useShareGroup(id)
+			}
 			g := m.groups[id]
 			if g == nil || g.consumer() == nil {
 				continue
@@ -276,6 +303,26 @@ func FuzzConsumerReplay(f *testing.F) {
 			t.Fatalf("%d requests, %d answers", c.asked, c.answered)
 		}
 	})
+}
+
+// silentShareStore is a share coordinator that never responds.
+type silentShareStore struct{ sharestate.Store }
+
+func (silentShareStore) Initialize(sharestate.Key, int32, int64, func(*kerr.Error)) {}
+func (silentShareStore) Delete(sharestate.Key, func(*kerr.Error))                   {}
+
+func (c *fuzzCourse) useShareGroup(group string) {
+	for _, epoch := range []int32{1, epochJoin, epochLeave} {
+		req := &kmsg.ShareGroupHeartbeatRequest{
+			GroupID: group, MemberID: "a", MemberEpoch: epoch, SubscribedTopicNames: []string{"t"},
+		}
+		c.turn(func(m *Machine, t *coord.Turn) {
+			m.ShareHeartbeat(t, Client{ID: "c"}, req, func(*kmsg.ShareGroupHeartbeatResponse) { c.answer() })
+		})
+		c.turn(func(m *Machine, t *coord.Turn) {
+			m.DescribeShareGroup(t, group, func(*kmsg.ShareGroupDescribeResponseGroup) { c.answer() })
+		})
+	}
 }
 
 // useMember asks what a member of either protocol asks.
