@@ -125,6 +125,13 @@ func (t *Task) scanSegment(g *Segment, next int64) (end int64, reason, err error
 // errBelowPoint: bytes that were synced, and everything behind them was, are no batches any more. Recovery never cuts there.
 var errBelowPoint = errors.New("damaged below the recovery point")
 
+// mayBeSynced reports whether a damaged batch may lie below the recovery point. Its own offset counts
+// too, because damage to an earlier one may have raised end. But no later batch of a log has an offset
+// below 1. A power failure leaves 0 if it loses the sector in which only that field lies.
+func (t *Task) mayBeSynced(v batch.View, end int64) bool {
+	return end < t.Point || 0 < v.BaseOffset() && v.BaseOffset() < t.Point
+}
+
 func (t *Task) belowPoint(g *Segment, at, offset int64, reason error) error {
 	name := g.path(layout.LogSuffix)
 	return fmt.Errorf("%w: %s from byte %d, offset %d, on: %w; synced data is never truncated automatically: %s",
@@ -161,7 +168,7 @@ func (t *Task) scanFrom(g *Segment, next, at int64, b *index.Builder) (end int64
 			t.scanned = true
 			t.ScannedBytes += int64(len(v))
 			if reason = v.Validate(); reason != nil {
-				if min(end, v.BaseOffset()) < t.Point {
+				if t.mayBeSynced(v, end) {
 					return 0, nil, t.belowPoint(g, at, end, reason)
 				}
 				sc.At = at
@@ -170,7 +177,7 @@ func (t *Task) scanFrom(g *Segment, next, at int64, b *index.Builder) (end int64
 		}
 		if v.BaseOffset() < end || v.LastOffset()-g.BaseOffset > 1<<31-1 || v.LastOffset() < v.BaseOffset() || g.Sealed && v.LastOffset() >= g.EndOffset {
 			reason = fmt.Errorf("batch of offsets %d to %d after offset %d", v.BaseOffset(), v.LastOffset(), end)
-			if min(end, v.BaseOffset()) < t.Point {
+			if t.mayBeSynced(v, end) {
 				return 0, nil, t.belowPoint(g, at, end, reason)
 			}
 			sc.At = at
