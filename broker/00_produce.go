@@ -366,7 +366,8 @@ func (o *produceOperation) refusal(view *codec.ProduceView) *kerr.Error {
 	}
 	if hasTransactionalRecords(view) {
 		o.transactionalID = transactionalID(o.request, view.TransactionalID)
-		o.verify = o.version >= produceAddsPartitions || o.broker.verifiesTransactions()
+		o.verify = o.version >= produceAddsPartitions || o.broker.Config.CurrentTransactionPartitionVerification() ||
+			o.broker.Store.MayHaveEvictedProducers()
 		if view.TransactionalID == nil || !o.broker.allowed(o.request, auth.OperationWrite, auth.ResourceTransactionalID, o.transactionalID) {
 			return kerr.TransactionalIDAuthorizationFailed
 		}

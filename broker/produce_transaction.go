@@ -30,17 +30,6 @@ func transactionalID(r *codec.Request, id []byte) string {
 	return c.transactionalID
 }
 
-// verifiesTransactions is transaction.partition.verification.enable, unless producers may have been
-// evicted: then only the coordinator can fence an old epoch. A restart resets the count of
-// evictions, but leaves the share full.
-func (b *Broker) verifiesTransactions() bool {
-	if b.Config.CurrentTransactionPartitionVerification() {
-		return true
-	}
-	producers := b.memory.Producers.Usage()
-	return producers.Evictions > 0 || producers.UsedBytes > producers.LimitBytes/2
-}
-
 // askCoordinator asks about the partitions that have kept their batch. The answer
 // goes on with the request on whatever goroutine brings it.
 func (o *produceOperation) askCoordinator() {

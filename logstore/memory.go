@@ -90,6 +90,14 @@ func (s *Store) trimProducers() {
 	}
 }
 
+// MayHaveEvictedProducers says that transactions must be verified whatever the configuration is,
+// because only the coordinator can fence an evicted producer. A restart resets the count of
+// evictions, but leaves the share full.
+func (s *Store) MayHaveEvictedProducers() bool {
+	usage := s.memory.Producers.Usage()
+	return usage.Evictions > 0 || usage.UsedBytes > usage.LimitBytes/2
+}
+
 // setProducers replaces the partition's producers, in the pool too.
 //
 // +checklocks:p.mu

@@ -8,7 +8,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/footprint"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore"
 	"kaas/meta"
@@ -27,7 +26,7 @@ func (s *Server) startStore(ctx context.Context) (err error) {
 	s.listener = &storeListener{}
 	options := logstore.Options{
 		Dirs: dirs, Logger: s.logger, InMemory: inMemory, Listener: s.listener, Memory: &s.memory,
-		OpenFiles:                    int64(footprint.OpenFiles() / limits.OpenFilesShare),
+		OpenFiles:                    int64(footprint.ProcessDescriptors().LogFiles()),
 		NumRecoveryThreadsPerDataDir: int(s.config.NumRecoveryThreadsPerDataDir),
 		BrokerID:                     s.config.NodeID,
 		ClusterID:                    s.config.ClusterID,
