@@ -19,7 +19,8 @@ import (
 // lanes by how long they are likely to hold their memory:
 //
 //   - Free memory goes to the waiting lane that holds the least.
-//   - Each lane but laneHuge may always hold one frame, or a 64th of the share.
+//   - Each lane of ordinary frames may always hold one frame, or a 64th of the share. Together they
+//     may always hold the sixth that the largest huge frame leaves.
 //   - A lane serves its oldest and its newest frame in turn. Nobody starves, and a client that
 //     comes after a crowd does not wait for all of it.
 //
@@ -45,8 +46,9 @@ const (
 	laneSmall
 	laneMedium
 	laneLarge
-	laneHuge
 	laneChunks // chunks that are kept by frames in them; nothing waits here
+	laneHuge
+	laneHugeSilent // served only while no other lane waits
 	laneCount
 )
 
@@ -202,37 +204,52 @@ func (m *frameMemory) grant() {
 // +checklocks:m.mu
 func (m *frameMemory) next() *Conn {
 	var poorest *Conn
-	var leastBytes, mostBytes, allBytes int64
-	for kind := range m.lanes {
+	var leastBytes, mostBytes, ordinaryBytes int64
+	for kind := range laneHuge {
 		l := &m.lanes[kind]
 		held := l.heldBytes.Load()
-		allBytes += held
+		ordinaryBytes += held
 		mostBytes = max(mostBytes, held)
 		c := l.candidate()
 		if c == nil {
 			continue
 		}
-		if kind != laneHuge && (held == 0 || held+c.claim.bytes <= m.guaranteeBytes()) {
+		if held == 0 || held+c.claim.bytes <= m.guaranteeBytes() {
 			return c
 		}
 		if poorest == nil || held < leastBytes {
 			poorest, leastBytes = c, held
 		}
 	}
+	limit := m.share.LimitBytes()
+	if poorest != nil && ordinaryBytes+poorest.claim.bytes <= limit/6 {
+		return poorest
+	}
+	hugeBytes := m.lanes[laneHuge].heldBytes.Load() + m.lanes[laneHugeSilent].heldBytes.Load()
+	huge := m.lanes[laneHuge].candidate()
+	if huge == nil && poorest == nil {
+		huge = m.lanes[laneHugeSilent].candidate()
+	}
+	if huge != nil && (poorest == nil || hugeBytes < leastBytes) {
+		poorest = huge
+	}
 	if poorest == nil {
 		return nil
 	}
-	wanted, limit := allBytes+poorest.claim.bytes, m.share.LimitBytes()
-	// Frames get a third of the share whatever else is counted in it, because unparsed bytes and
-	// parked requests may be waiting for them.
-	if m.hasRoom(poorest.claim.bytes) || wanted <= limit/3 {
-		return poorest
+	wanted := ordinaryBytes + hugeBytes + poorest.claim.bytes
+	onlyGuaranteed := ordinaryBytes <= limit/6 || mostBytes <= max(m.guaranteeBytes(), largeFrameBytes)
+	switch {
+	case m.hasRoom(poorest.claim.bytes):
+	case wanted <= limit/3:
+		// Whatever else is counted in the share, such as unparsed bytes, may be waiting for frames.
+	case poorest == huge && huge.claim.lane.heldBytes.Load() == 0 && wanted <= limit:
+		// The only frame of its lane may fill the share.
+	case poorest == huge && hugeBytes == 0 && onlyGuaranteed:
+		// Nothing more is certain to become free.
+	default:
+		return nil
 	}
-	// The only huge frame may use the whole share, and does not wait for guaranteed memory.
-	if leastBytes == 0 && (wanted <= limit || mostBytes <= max(m.guaranteeBytes(), largeFrameBytes)) {
-		return poorest
-	}
-	return nil
+	return poorest
 }
 
 func (l *lane) candidate() *Conn {

@@ -164,6 +164,53 @@ func TestStalledFramesLoseTheirMemory(t *testing.T) {
 	}
 }
 
+func TestOrderOfGrants(t *testing.T) {
+	t.Parallel()
+	m := newFrameMemory(budget.NewShare("requests", 120<<20))
+	ask := func(kind, count int, mib int64) (conns []*Conn) {
+		for range count {
+			c := &Conn{claim: frameClaim{bytes: mib << 20}}
+			c.scheduled.Store(true)                              // there is no loop
+			m.lanes[kind].lastJoined = time.Now().Add(time.Hour) // nobody is late
+			m.enqueue(c, kind)
+			conns = append(conns, c)
+		}
+		return conns
+	}
+	expect := func(what string, want int, conns ...*Conn) {
+		t.Helper()
+		got := 0
+		for _, c := range conns {
+			if c.claim.granted.Load() {
+				got++
+			}
+		}
+		if got != want {
+			t.Fatalf("%s: %d have memory, want %d", what, got, want)
+		}
+	}
+	large := &m.lanes[laneLarge]
+	crowd := ask(laneLarge, 300, 1)
+	expect("the crowd", 90, crowd...)
+	silent := ask(laneHugeSilent, 1, 100)
+	large.Release(2 << 20)
+	expect("the oldest and the newest", 2, crowd[90], crowd[299])
+	huge := ask(laneHuge, 2, 100)
+	large.Release(69 << 20)
+	expect("the crowd, while a huge frame waits", 92, crowd...)
+	large.Release(1 << 20)
+	expect("huge frames", 1, huge...)
+	large.Release(20 << 20)
+	expect("the crowd, beside a huge frame", 112, crowd...)
+	expect("a prompt client", 1, ask(lanePrompt, 1, 1)...)
+	expect("a silent client", 0, silent...)
+	late := &Conn{claim: frameClaim{bytes: 1 << 20}}
+	late.scheduled.Store(true)
+	large.lastJoined = time.Time{}
+	m.enqueue(late, laneLarge)
+	expect("a client that comes after the crowd", 1, late)
+}
+
 func TestFramePace(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

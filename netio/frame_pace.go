@@ -63,17 +63,33 @@ func (c *Conn) reviewWaitingFrame() {
 	if c.rest != nil {
 		present += len(c.rest.B) - c.restFrom
 	}
+	silent := unread < c.silentBytes()
 	switch l := c.claim.lane; {
 	case ended && present < c.frameBytes:
 		c.refuse(io.EOF)
-	case l == &m.lanes[laneHuge] || l == &m.lanes[laneParked]:
+	case c.frameBytes > largeFrameBytes && silent:
+		m.move(c, laneHugeSilent)
+	case c.frameBytes > largeFrameBytes:
+		m.move(c, laneHuge)
+	case l == &m.lanes[laneParked] && (!silent || present >= c.frameBytes):
 	case present >= c.frameBytes:
 		m.move(c, laneArrived)
-	case unread < netSilentBytes && (!c.kernel.narrow || unread < narrowReceiveBufferBytes/8):
+	case silent:
 		m.move(c, laneSilent)
 	case l == &m.lanes[laneSilent]:
 		m.move(c, laneOfSize(c.frameBytes))
 	}
+}
+
+// silentBytes is netSilentBytes, or less for a small receive buffer.
+func (c *Conn) silentBytes() int {
+	if c.kernel.narrow {
+		return narrowReceiveBufferBytes / 8
+	}
+	if configured := c.server.config.SocketReceiveBufferBytes; configured > 0 {
+		return min(netSilentBytes, configured/4)
+	}
+	return netSilentBytes
 }
 
 // unreadBytes returns what waits below Conn. With TLS that is ciphertext, so it is a little too much.

@@ -57,6 +57,7 @@ type loop struct {
 
 	freeSlots     *Slot // at most netSlotsKept
 	freeSlotCount int
+	entriesRoom   int64 // how many more entries they may keep
 
 	chunk   chunk    // that sockets are read into
 	vectors [][]byte // netIovecs, for gather
@@ -99,6 +100,7 @@ func newLoop(s *Server) (*loop, error) {
 		vectors: make([][]byte, 0, netIovecs),
 
 		restLimit:    int(min(netRestBytesPerLoop, s.frames.share.LimitBytes()/16/loops)),
+		entriesRoom:  s.frames.share.LimitBytes() / 16 / loops / entryBytes,
 		trafficLimit: max(s.sockets.share.LimitBytes()/4/loops, socketTrafficBytes),
 		chunk:        chunk{memory: s.frames},
 	}

@@ -14,6 +14,10 @@ const (
 	netSlotsKept = 4_096
 	// netSlotEntriesKept is the largest entry array that a reused slot keeps (a fetch reply of 128 partitions has 256).
 	netSlotEntriesKept = 256
+	// entryBytes is the size of an entry, rounded up.
+	entryBytes = 128
+	// netSlotEntriesFew may be kept by every slot, however many the others keep.
+	netSlotEntriesFew = 4
 )
 
 // Slot is the place of one reply in the order of its connection's requests.
@@ -157,6 +161,7 @@ func (l *loop) newSlot() *Slot {
 	}
 	l.freeSlots, s.next = s.next, nil
 	l.freeSlotCount--
+	l.entriesRoom += int64(cap(s.entries))
 	return s
 }
 
@@ -167,9 +172,10 @@ func (l *loop) freeSlot(s *Slot) {
 	if invariants.Enabled || l.freeSlotCount >= netSlotsKept {
 		return
 	}
-	if cap(s.entries) > netSlotEntriesKept {
+	if int64(cap(s.entries)) > min(max(l.entriesRoom, netSlotEntriesFew), netSlotEntriesKept) {
 		s.entries = nil
 	}
+	l.entriesRoom -= int64(cap(s.entries))
 	s.conn, s.err, s.closes, s.bytes = nil, nil, false, 0
 	s.next = l.freeSlots
 	l.freeSlots = s
