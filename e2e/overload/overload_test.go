@@ -27,7 +27,7 @@ type size struct {
 
 func TestAllLoadsAtOnce(t *testing.T) {
 	short := []size{{128, 2, 2, 4096}}
-	full := []size{{256, 10, 8, 8192}, {1024, 10, 10, 16384}}
+	full := []size{{256, 10, 8, 16_000}, {1024, 10, 10, 20_000}}
 	for _, s := range testutil.Size(short, full) {
 		t.Run(fmt.Sprint(s.limitMiB, "MiB"), func(t *testing.T) {
 			r := &run{size: s, begin: make(chan struct{}), end: make(chan struct{})}

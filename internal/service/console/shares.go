@@ -7,7 +7,7 @@ import (
 )
 
 // shareFullPercent is the use above which a share is highlighted, as in the alert KaasMemoryShareFull.
-const shareFullPercent = 80
+const shareFullPercent = 70
 
 type shareRow struct {
 	budget.Usage
