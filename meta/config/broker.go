@@ -61,7 +61,7 @@ type Broker struct {
 	SocketRequestMaxBytes     int32 `key:"socket.request.max.bytes"`
 	SocketListenBacklogSize   int32 `key:"socket.listen.backlog.size"` // 0: the system's
 	SocketLocalRenoEnable     bool  `key:"socket.local.reno.enable"`
-	QueuedMaxRequestBytes     int64 `key:"queued.max.request.bytes"` // see RequestMemoryBytes
+	QueuedMaxRequestBytes     int64 `key:"queued.max.request.bytes"`
 	MaxConnections            int32 `key:"max.connections"`
 	MaxConnectionsPerIP       int32 `key:"max.connections.per.ip"`
 	ConnectionsMaxIdleMs      int64 `key:"connections.max.idle.ms"`

@@ -30,7 +30,8 @@ func (b *Broker) CheckpointIntervalMs() int64 {
 
 // RequestMemoryBytes lowers limit, the memory for requests in progress, to what
 // queued.max.request.bytes asks for; 0 means no limit, in the argument and in the result.
-// The broker pauses connections at half of the result, which is where Kafka stops reading.
+//
+// Deprecated: the broker caps its share for requests by QueuedMaxRequestBytes.
 func (b *Broker) RequestMemoryBytes(limit int64) int64 {
 	if b.QueuedMaxRequestBytes <= 0 {
 		return limit

@@ -11,9 +11,9 @@ const whyNoWarmups = "the sticky assignor gives out no warm-up tasks, as in Kafk
 var groupTypeKeys = []Key{
 	// groups of all types
 	{Name: "group.coordinator.max.groups", Type: Int, Default: "1000000", check: words(1), OwnKey: true,
-		Doc: "Maximum number of groups of all types that this broker coordinates. Stored groups are always loaded."},
+		Doc: "Maximum number of groups of all types that this broker coordinates. The memory limit may allow fewer. Stored groups are always loaded."},
 	{Name: "group.coordinator.max.members", Type: Int, Default: "1000000", check: words(1), OwnKey: true,
-		Doc: "Maximum number of members in all groups that this broker coordinates."},
+		Doc: "Maximum number of members in all groups that this broker coordinates. The memory limit may allow fewer."},
 
 	// share groups
 	{Name: "group.share.session.timeout.ms", Type: Int, Default: "45000", check: words(1),

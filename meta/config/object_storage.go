@@ -22,7 +22,7 @@ var objectStorageKeys = []Key{
 	{Name: "object.storage.cache.dir", Type: String, Default: "", OwnKey: true,
 		Doc: "Directory on a local disk that caches records which consumers read from the bucket. If empty, it is the first log directory of a standalone broker if that is on a local disk, and otherwise the system's temporary directory."},
 	{Name: "object.storage.cache.bytes", Type: Long, Default: "1073741824", OwnKey: true, check: atLeast(16 << 20),
-		Doc: "Size limit of that cache on each broker, in bytes."},
+		Doc: "Size limit of that cache on each broker, in bytes. The memory limit may allow less."},
 }
 
 // checkObjectStorage is no check of the key's row, because the error of a row repeats the value,
