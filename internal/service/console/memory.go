@@ -22,7 +22,7 @@ const (
 	formHeapPerByte = 4
 	// scanHeapBytes is what a scan waits for. It takes more when it meets large batches, and other
 	// scans then wait for it.
-	scanHeapBytes = 1 << 20
+	scanHeapBytes = 3 * consoleReadBytes
 
 	// What a point of the history takes for a topic, a group, and a group's lag in a topic.
 	pointTopicBytes = 100

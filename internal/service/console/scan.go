@@ -53,6 +53,7 @@ type scan struct {
 	overslept           time.Duration // timers are coarser than the slices
 	records, spentBytes int
 	buffer              []byte
+	streaming           bool // see addBatch
 
 	// batchBytes is that of memory. keptBytes is the size of the messages that were found.
 	batchBytes, keptBytes int
@@ -180,7 +181,7 @@ func (s *scan) check(r *record.Record) (found bool, _ error) {
 			s.page.UndecidedWhy = fmt.Sprintf("offset %d of partition %d: %v", r.Offset, r.Partition, err)
 		}
 	}
-	if s.records%consoleSearchRecords == 0 {
+	if s.records%consoleSearchRecords == 0 && !s.streaming {
 		s.rest()
 	}
 	return found, nil

@@ -258,7 +258,13 @@ func (r *partitionReader) skip(view batch.View, whole bool, why error) {
 
 func (r *partitionReader) addBatch(view batch.View) error {
 	s := r.scan
-	records := view.Stream(batch.Bounds{MaxBytes: consoleScanBytes, MaxRecordBytes: int32(s.batchBytes)})
+	// A stream keeps a decompressor that producers may wait for, so it is only for batches that do
+	// not fit, and a search does not rest within it.
+	records, err := view.Records(s.batchBytes)
+	s.streaming = err != nil
+	if s.streaming {
+		records = view.Stream(batch.Bounds{MaxBytes: consoleScanBytes, MaxRecordBytes: int32(s.batchBytes)})
+	}
 	defer records.Close()
 	var decoded record.Record
 	for !r.stopped && r.next < r.High && records.Next() {
