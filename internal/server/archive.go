@@ -1,8 +1,10 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"os"
 	"sync"
 	"time"
 
@@ -46,6 +48,7 @@ func (s *Server) prepareArchiver(context.Context) error {
 		RestoreWindow: max(time.Duration(s.config.ObjectStorageRestoreWindowMs)*time.Millisecond, time.Millisecond), // 0 would be the default
 		Tiering:       s.config.RemoteLogStorageSystemEnable,
 		Memory:        s.memory,
+		CacheDir:      cmp.Or(s.config.ObjectStorageCacheDir, os.TempDir()),
 	}
 	if cluster, ok := s.mode.(*clusterMode); ok {
 		options.Pool = s.incarnation.pool

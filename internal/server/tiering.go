@@ -18,9 +18,8 @@ import (
 
 const (
 	// cacheBlocks is the most blocks in the cache. Each holds a descriptor, a map and an index of
-	// about 8 KiB. The cache also takes at most one in cacheOpenFilesShare of the open file limit.
-	cacheBlocks         = 8_192
-	cacheOpenFilesShare = 8
+	// about 8 KiB. The limit of open files may allow fewer.
+	cacheBlocks = 8_192
 	// cacheKeepFreeBytes stay free for producers when the cache is in a log directory.
 	cacheKeepFreeBytes = 1 << 30
 )
@@ -37,8 +36,8 @@ func (s *Server) prepareTiering(options *logstore.Options) error {
 		Store: s.bucket, Dir: s.config.ObjectStorageCacheDir, SizeBytes: s.config.ObjectStorageCacheBytes, Logger: s.logger,
 		MaxFiles: cacheBlocks, Memory: s.memory.Archiver,
 	}
-	if files := footprint.OpenFiles(); files > 0 {
-		o.MaxFiles = min(o.MaxFiles, max(files/cacheOpenFilesShare, 1))
+	if files := footprint.ProcessDescriptors().CacheFiles(); files > 0 {
+		o.MaxFiles = min(o.MaxFiles, files)
 	}
 	if o.Dir == "" && s.incarnation == nil && !willBeOnNetwork(s.config.LogDirs[0]) {
 		// The log store makes and checks this directory. Creating it here would hide a lost mount.

@@ -51,6 +51,8 @@ type ArchiverOptions struct {
 	Logger *slog.Logger
 	// Memory is unlimited if it is zero.
 	Memory budget.Budget
+	// CacheDir takes copies of the commit journals on network volumes. Without it they are in the heap.
+	CacheDir string
 	// Tiering says that brokers evict what the cuts have. The archiver then refuses a prefix that lacks
 	// the volume's last cut, or the only copies of records would end up in two places.
 	Tiering bool

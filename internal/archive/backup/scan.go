@@ -41,6 +41,9 @@ func stampOf(v uncached.Volume, path string) stamp {
 type scanner struct {
 	logger *slog.Logger
 	dirs   map[string]*scannedDir
+	// journalDir and journalLogger are for newJournalFollower.
+	journalDir    string
+	journalLogger *slog.Logger
 }
 
 type scannedDir struct {
@@ -59,6 +62,10 @@ func newScanner(logger *slog.Logger) *scanner {
 	return &scanner{logger: logger, dirs: map[string]*scannedDir{}}
 }
 
+func (s *scanner) keepJournalsIn(dir string, logger *slog.Logger) {
+	s.journalDir, s.journalLogger = dir, logger
+}
+
 // scan returns the partitions of a log directory, with those that are set aside, and those that its
 // inventory has and the directory lacks.
 func (s *scanner) scan(dir string, number int) (places, missing []place, err error) {
@@ -66,7 +73,7 @@ func (s *scanner) scan(dir string, number int) (places, missing []place, err err
 	if d == nil {
 		d = &scannedDir{path: dir, blank: place{volume: uncached.At(vfs.OS, dir), logDir: number}}
 		if s.dirs[dir] = d; !d.blank.volume.Local {
-			d.blank.journal = new(journal.Follower)
+			d.blank.journal = newJournalFollower(s.journalDir, s.journalLogger)
 		}
 	}
 	d.used = true

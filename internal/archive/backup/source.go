@@ -35,6 +35,8 @@ type source interface {
 	readResources(context.Context, *manifest) error
 	// pollJournals makes visible what brokers on other machines have acknowledged.
 	pollJournals() error
+	// keepJournalsIn names a local directory for what pollJournals reads.
+	keepJournalsIn(dir string, logger *slog.Logger)
 	// deleted reports whether the source's own records say that a topic was purged.
 	deleted(topicID meta.UUID) bool
 	// home returns the directory that has resources/ and trash/.

@@ -30,9 +30,6 @@ const (
 	archiveGatherers = 8
 	// archiveQuietRounds is how many rounds a first upload may take before incomplete cuts record its progress.
 	archiveQuietRounds = 3
-	// archiveDescriptorShare is the part of the process's descriptors that keep segments open between a
-	// cut and its upload. The log store may use five eighths.
-	archiveDescriptorShare = 16
 	// archiveNoteTime is how long the volume remembers a purged topic, for a
 	// bucket that gets only an occasional backup.
 	archiveNoteTime = 400 * 24 * time.Hour
@@ -100,13 +97,14 @@ func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) 
 		return nil, errors.Join(err, s.close())
 	}
 	t := &term{
-		ArchiverOptions: o, follower: newFollower(s, footprint.OpenFiles()/archiveDescriptorShare),
+		ArchiverOptions: o, follower: newFollower(s, footprint.ProcessDescriptors().ArchiverFiles()),
 		writer: w, place: place, notes: notes, tracked: map[string]*tracked{},
 		gatherers: make(chan struct{}, archiveGatherers), uploads: make(chan struct{}, archiveUploads), uploaded: make(chan struct{}, 1),
 	}
 	t.followed, t.awaited, t.hold = t.match, func(l *partitionLog) bool { return t.awaits(t.tracked[l.name], l.failure) }, o.Hold
 	ctx, t.stop = context.WithCancel(ctx)
 	t.spawn = func(work func(context.Context)) { t.background.Go(func() { t.runBeside(ctx, work) }) }
+	s.keepJournalsIn(o.CacheDir, o.Logger)
 	t.panicLogger = o.Logger
 	t.readMemory = newReadMemory(&o.Memory, allowance.ArchiveRounds)
 	t.jobMemory = newReadMemory(&o.Memory, allowance.ArchiveJobs)

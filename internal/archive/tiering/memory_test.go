@@ -17,7 +17,7 @@ import (
 
 func TestManyReadersTakeTurnsWithLittleMemory(t *testing.T) {
 	f := newFixture(t)
-	share := budget.NewShare("", 100_000) // for 15 tables and 11 blocks
+	share := budget.NewShare("", 100_000) // for 14 tables and 10 blocks
 	memory := allowance.Of(share, allowance.TieredReads)
 	c := f.cache(1<<30, func(c *Cache) {
 		c.mu.Lock()
