@@ -60,14 +60,16 @@ func (m *Machine) admitTargets(g *group, growthBytes int64) *refusal {
 
 // subscriptionBytes estimates a new member with these topics. The first member of a group also
 // brings their partitions.
-func (m *Machine) subscriptionBytes(id string, topics []string, partitionBytes int64) int64 {
+func (m *Machine) subscriptionBytes(id string, topics []string, topicBytes, partitionBytes int64) int64 {
 	bytes := memberBytes + namesBytes(topics)
 	if g := m.groups[id]; g != nil && g.membership.occupied() {
 		return bytes
 	}
 	image := m.image()
 	for _, name := range topics {
-		bytes += mapKeyBytes + int64(partitionsOf(image, name))*partitionBytes
+		if partitions := int64(partitionsOf(image, name)); partitions > 0 {
+			bytes += topicBytes + partitions*partitionBytes
+		}
 	}
 	return bytes
 }

@@ -33,8 +33,8 @@ func newBudgetWorld(t *testing.T, limitBytes int64) *budgetWorld {
 	w := &budgetWorld{t: t, config: DefaultConfig(), log: coordtest.NewLog()}
 	topics := map[string]string{"t": "50", "c": "50", "wide": "1000"}
 	for i := range 100 {
-		w.manyTopics = append(w.manyTopics, fmt.Sprint("orders-of-region-", i))
-		topics[w.manyTopics[i]] = "1"
+		w.manyTopics = append(w.manyTopics, fmt.Sprint(i, "-orders-of-region"))
+		topics[fmt.Sprint(w.manyTopics[i], "#", 128+i)] = "1"
 	}
 	image, members := testImage(topics), 0
 	w.config.Image = func() *meta.Image { return image }
@@ -212,7 +212,7 @@ var budgetLoads = map[string]func(w *budgetWorld, i int) int16{
 	"members of 20 KB":       func(w *budgetWorld, _ int) int16 { return w.join("g", 3, 20_000) },
 	"consumer groups":        func(w *budgetWorld, i int) int16 { return w.consume(jobID(i), "m", "", "t") },
 	"wide consumer groups":   func(w *budgetWorld, i int) int16 { return w.consume(jobID(i), "m", "", "wide") },
-	"regular expressions":    func(w *budgetWorld, i int) int16 { return w.consume(jobID(i), "m", "orders.*") },
+	"regular expressions":    func(w *budgetWorld, i int) int16 { return w.consume(jobID(i), "m", ".*orders.*") },
 	"consumers of 100 names": func(w *budgetWorld, i int) int16 { return w.consume("g", jobID(i), "", w.manyTopics...) },
 	"share groups":           func(w *budgetWorld, i int) int16 { return w.joinShare(jobID(i), "m", "t") },
 	"wide share groups":      func(w *budgetWorld, i int) int16 { return w.joinShare(jobID(i), "m", w.manyTopics...) },

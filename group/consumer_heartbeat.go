@@ -164,7 +164,7 @@ func (m *Machine) groupForConsumer(t *coord.Turn, req *kmsg.ConsumerGroupHeartbe
 }
 
 func (m *Machine) admitConsumer(req *kmsg.ConsumerGroupHeartbeatRequest) *refusal {
-	bytes := m.subscriptionBytes(req.Group, req.SubscribedTopicNames, ownedPartitionBytes)
+	bytes := m.subscriptionBytes(req.Group, req.SubscribedTopicNames, ownedTopicBytes, ownedPartitionBytes)
 	return m.admitMember(req.Group, bytes+textBytes(req.MemberID, orEmpty(req.SubscribedTopicRegex)))
 }
 

@@ -14,9 +14,11 @@ import (
 // Estimates of the heap, with map entries and timers and without strings.
 // TestEstimatesMatchTheHeap compares them with the real one.
 const (
-	groupBytes = 800
+	groupBytes = 880
+	// epochsBytes is what a group with server-side assignment has more than a classic one.
+	epochsBytes = 500
 	// memberMapsBytes is for the first entries of a group's maps, which have room for eight.
-	memberMapsBytes = 800
+	memberMapsBytes = 600
 	memberBytes     = 520
 	pendingBytes    = 160
 	protocolBytes   = 80
@@ -34,7 +36,7 @@ const (
 	// These cover the target, the current assignment and the index of owners.
 	assignmentBytes        = 640
 	ownedTopicBytes        = 500
-	ownedPartitionBytes    = 68
+	ownedPartitionBytes    = 76
 	taskBytes              = 190
 	listedTopicBytes       = 180
 	listedPartitionBytes   = 10

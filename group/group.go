@@ -111,6 +111,7 @@ func install[T membership](m *Machine, id string, newType func(*group) T) T {
 	if !ok {
 		g := m.groupOrNew(id)
 		typed = newType(g)
+		typed.measured().storedBytes = epochsBytes
 		g.membership = typed
 	}
 	return typed

@@ -77,7 +77,8 @@ func (m *Machine) admitShare(req *kmsg.ShareGroupHeartbeatRequest) (*shareGroup,
 		if len(s.topics) == 0 {
 			partitionBytes = stateCallBytes
 		}
-		err = m.admitMember(s.id, m.subscriptionBytes(s.id, req.SubscribedTopicNames, partitionBytes))
+		bytes := m.subscriptionBytes(s.id, req.SubscribedTopicNames, listedTopicBytes, partitionBytes)
+		err = m.admitMember(s.id, bytes)
 	case mem == nil:
 		err = refuse(codeUnknownMemberID, "member "+req.MemberID+" is not in the group")
 	case epoch > epochJoin && epoch != mem.Epoch && epoch != mem.PreviousEpoch: // the previous one: a response was lost

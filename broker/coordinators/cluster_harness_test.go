@@ -87,7 +87,9 @@ func (k *testCluster) addBroker(node int32) *testBroker {
 
 // addTopic makes a topic that all brokers know and holder serves.
 func (k *testCluster) addTopic(name string, holder *testBroker) *logstore.Partition {
-	store, err := logstore.Open(k.t.Context(), logstore.Options{Dirs: []string{"/data"}, FS: vfs.NewMem(), Logger: slog.New(slog.DiscardHandler)})
+	files := vfs.NewMem()
+	k.t.Cleanup(func() { testutil.Must(k.t, files.Close()) })
+	store, err := logstore.Open(k.t.Context(), logstore.Options{Dirs: []string{"/data"}, FS: files, Logger: slog.New(slog.DiscardHandler)})
 	testutil.Must(k.t, err)
 	k.t.Cleanup(func() { testutil.Must(k.t, store.Close(context.Background())) })
 	log, err := store.Ensure(name, meta.NewUUID(), 0, logstore.DefaultConfig())
