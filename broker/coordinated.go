@@ -33,7 +33,7 @@ func (b *Broker) startCoordinators() {
 		Memory:  &b.memory,
 	})
 	b.coordinators = c
-	b.backlogs = b.observer.mode.backlogs(lag.NewReader(b.servedLog, b.Clock, b.Logger))
+	b.backlogs = b.observer.mode.backlogs(lag.NewReader(b.servedLog, b.Clock, b.Logger).Within(b.memory.Console))
 	b.hooks.partitionAdded = append(b.hooks.partitionAdded, func(p *partitionState) { c.PartitionAdded(p.topicName, p.index, p.log) })
 	b.hooks.partitionRemoved = append(b.hooks.partitionRemoved, func(p *partitionState) { c.PartitionRemoved(p.topicName, p.index) })
 	b.hooks.topicRemoved = append(b.hooks.topicRemoved, c.TopicRemoved)

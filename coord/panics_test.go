@@ -150,7 +150,7 @@ func TestPanicInAnAppendStaysFatal(t *testing.T) {
 			t.Errorf("the panic was contained: %v", err)
 		}
 	}()
-	err = contain.Coordinator.Run(nil, func() error { return steps.Turn(0, 0, writeWord("a", "1")) })
+	err = contain.Coordinator.Run(slog.New(slog.DiscardHandler), func() error { return steps.Turn(0, 0, writeWord("a", "1")) })
 }
 
 func TestShardsThatLoadKeepTheirRoom(t *testing.T) {

@@ -215,19 +215,20 @@ func (s *shard[M]) load() (*core, M, error) {
 	}
 	began := time.Now()
 	l := loader{machine: machine, logger: s.logger}
-	core := newCore(machine, s.log, s.box.ring)
-	core.offload = func(work func(), done func(t *Turn)) { go s.offload(core.commits, work, done) }
+	var core *core
 	err := contain.Coordinator.Run(s.logger, func() error {
 		endOffset, err := l.load(s.ctx, s.log)
 		if err != nil {
 			return err
 		}
+		core = newCore(machine, s.log, s.box.ring)
+		core.offload = func(work func(), done func(t *Turn)) { go s.offload(core.commits, work, done) }
 		core.loaded(endOffset)
 		machine.Loaded(core.turn(s.runtime.nowMs(), s.runtime.wallMs()))
 		return nil
 	})
 	if err != nil {
-		core.end(s.logger, failure(err))
+		notify(s.logger, machine.Unloaded, failure(err))
 		return nil, machine, err
 	}
 	s.box.mu.Lock()

@@ -65,4 +65,4 @@ func (s *Steps[M]) NextTimer() (atMs int64, ok bool) { return s.core.timers.next
 func (s *Steps[M]) Parked() int { return s.core.parkedCount() }
 
 // End throws the machine away; everyone who waits gets err.
-func (s *Steps[M]) End(err error) { s.core.end(nil, err) }
+func (s *Steps[M]) End(err error) { s.core.end(slog.New(slog.DiscardHandler), err) }

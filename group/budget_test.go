@@ -10,6 +10,7 @@ import (
 	"kaas/coord/coordtest"
 	"kaas/internal/base/budget"
 	"kaas/internal/share/sharestate"
+	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 
@@ -228,12 +229,12 @@ func TestEstimatesMatchTheHeap(t *testing.T) {
 			w := newBudgetWorld(t, 1<<30)
 			w.log = &forgetfulLog{Log: coordtest.NewLog()}
 			w.load(1 << 30)
-			before, n := coordtest.HeapBytes(), int64(0)
+			before, n := liveheap.Bytes(), int64(0)
 			for ; w.share.UsedBytes() < 1<<20; n++ {
 				w.want(add(w, int(n)), 0)
 			}
 			for _, state := range []string{"in use", "idle"} {
-				heap, counted := coordtest.HeapBytes()-before, w.share.UsedBytes()
+				heap, counted := liveheap.Bytes()-before, w.share.UsedBytes()
 				t.Logf("%s: each takes %d bytes and counts as %d", state, heap/n, counted/n)
 				if heap > counted*11/10+slackBytes || counted > heap*3/2+slackBytes {
 					t.Errorf("%s: %d bytes are counted, and the heap has %d", state, counted, heap)

@@ -6,6 +6,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
+	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 
@@ -57,11 +58,11 @@ func TestAbandonedGroupsReturnTheirMemory(t *testing.T) {
 			turn()
 		}
 	}
-	before := coordtest.HeapBytes()
+	before := liveheap.Bytes()
 	for range 2 {
 		round()
 	}
-	if grown := coordtest.HeapBytes() - before; grown > 256<<10 {
+	if grown := liveheap.Bytes() - before; grown > 256<<10 {
 		t.Errorf("the heap has grown by %d bytes after 20,000 abandoned groups", grown)
 	}
 	if steps.Parked() != 0 {

@@ -9,6 +9,7 @@ import (
 	"kaas/coord"
 	"kaas/coord/coordtest"
 	"kaas/internal/base/budget"
+	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -89,10 +90,10 @@ func TestEstimatesMatchTheHeap(t *testing.T) {
 				s.commit(n)
 			}
 		}
-		counted, heap := s.share.UsedBytes(), coordtest.HeapBytes()
+		counted, heap := s.share.UsedBytes(), liveheap.Bytes()
 		s.End(coord.ErrNotCoordinator)
 		s.Steps, s.markers = nil, nil
-		heap -= coordtest.HeapBytes()
+		heap -= liveheap.Bytes()
 		runtime.KeepAlive(log)
 		t.Logf("an id with %d partitions takes %d bytes and counts as %d", partitions, heap/n, counted/n)
 		if heap > counted*11/10 || counted > heap*3/2 || s.share.UsedBytes() != 0 {

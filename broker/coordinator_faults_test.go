@@ -46,7 +46,7 @@ func startCoordinatingBroker(t *testing.T, memory *budget.Budget) *testBroker {
 	}
 	return startBroker(t, func(c *config.Broker, o *Options) {
 		c.ShareCoordinatorWriteTimeoutMs = 200
-		o.Resources, o.Memory = resources, memory
+		o.Resources, o.TopicCreator, o.Memory = resources, noCreator{}, memory
 	})
 }
 
