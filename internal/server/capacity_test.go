@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"kaas/internal/base/budget"
 	"kaas/internal/base/parallel"
 	"kaas/internal/service/capacity"
+	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
@@ -308,12 +308,7 @@ func TestResourceEstimatesCoverTheHeap(t *testing.T) {
 					testutil.Must(t, create(b, fmt.Sprintf("payments-service-%d%03d", half, i)))
 				}
 				b.writeToAll()
-				var stats runtime.MemStats
-				for range 3 { // pools and finalizers hold memory for two cycles
-					runtime.GC()
-				}
-				runtime.ReadMemStats(&stats)
-				heapBytes[half], countedBytes[half] = int64(stats.HeapAlloc), b.memory.Resources.UsedBytes()
+				heapBytes[half], countedBytes[half] = liveheap.Bytes(), b.memory.Resources.UsedBytes()
 			}
 			heap := (heapBytes[1] - heapBytes[0]) / (count / 2)
 			counted := (countedBytes[1] - countedBytes[0]) / (count / 2)

@@ -10,12 +10,12 @@ import (
 // observer. TestResourceEstimatesCoverTheHeap compares these with a running broker.
 const (
 	// partitionBytes is for a partition that has been written to.
-	partitionBytes = 2700
+	partitionBytes = 2800
 	// topicBytes is for the resource, and servedTopicBytes is added once it is accepted.
 	topicBytes       = 3300
 	servedTopicBytes = 2500
 	userBytes        = 4800
-	aclBytes         = 100
+	aclBytes         = 400
 	// otherBytes is for a quota, a Secret, or the configuration of a group.
 	otherBytes = 3500
 
