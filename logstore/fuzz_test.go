@@ -109,6 +109,9 @@ func readAll(t *testing.T, p *Partition, checked bool) {
 	next := p.LogStartOffset()
 	for next < p.LogEndOffset() {
 		s, err := p.Read(next, 1<<20, true, ReadUncommitted)
+		if !checked && errors.Is(err, ErrCorruptMessage) {
+			return // recovery does not read all that is below the recovery point
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
