@@ -23,6 +23,8 @@ import (
 const (
 	// producePartitionsKept is the most partitions for which a finished produce keeps its memory.
 	producePartitionsKept = 2_048
+	// producePartitionBytes is the memory for a producePartition and its part of the response.
+	producePartitionBytes = 400
 	// produceNameBytesKept is the room for names of topics that a pooled produce keeps: 16 of the longest.
 	produceNameBytesKept = 4 << 10
 )
@@ -194,6 +196,9 @@ func (b *Broker) handleProduce(request *codec.Request) {
 	if view.PartitionCount > limits.ProducePartitions {
 		request.Fail(fmt.Errorf("produce to %d partitions: at most %d are allowed in one request", view.PartitionCount, limits.ProducePartitions))
 		return
+	}
+	if !request.Need(int64(view.PartitionCount) * producePartitionBytes) {
+		return // it waits for memory and is handled again
 	}
 	o := newProduceOperation()
 	o.broker, o.request, o.version, o.acks, o.timeoutMs = b, request, request.Version, view.Acks, view.TimeoutMs

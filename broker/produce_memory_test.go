@@ -2,6 +2,7 @@ package broker
 
 import (
 	"crypto/rand"
+	"reflect"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -67,5 +68,13 @@ func TestProduceAnswersAPanicInValidation(t *testing.T) {
 		if failed != kerr.UnknownServerError.Code || next != 0 {
 			t.Errorf("%s: the codes are %d and %d", place, failed, next)
 		}
+	}
+}
+
+func TestProducePartitionBytesCoverTheStruct(t *testing.T) {
+	t.Parallel()
+	needed := reflect.TypeFor[producePartition]().Size() + produceReplyPartitionBytes
+	if needed > producePartitionBytes {
+		t.Errorf("a partition takes %d bytes", needed)
 	}
 }
