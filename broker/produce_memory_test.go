@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"crypto/rand"
 	"reflect"
 	"testing"
 
@@ -54,8 +53,7 @@ func TestProduceAnswersAPanicInValidation(t *testing.T) {
 	t.Parallel()
 	topic := t.Name()
 	b, c := newDataBroker(t, testTopics{topic: 1}), testConnection()
-	large := make([]byte, 2*validateInlineBytes)
-	_, _ = rand.Read(large) // it never fails
+	large := make([]byte, 2*validateInlinePlainBytes)
 	for place, one := range map[string][]byte{
 		"append":     buildBatch(batch.Builder{}, "v"),
 		"event loop": buildBatch(batch.Builder{Compression: batch.LZ4}, "v"),

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math/bits"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"weak"
@@ -130,13 +129,7 @@ func (p *sizedPool[T]) get(bytes int) *T {
 		return x
 	}
 	if last := class.large.Swap(nil); last != nil {
-		if x := last.Value(); x != nil {
-			return x
-		}
-	}
-	// Garbage may fill the heap up to its limit, and so large an allocation would come on top.
-	if bytes >= memory().largestBytes {
-		runtime.GC()
+		return last.Value()
 	}
 	return nil
 }
