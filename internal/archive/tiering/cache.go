@@ -111,6 +111,7 @@ type Cache struct {
 
 // usage counts what the limits apply to. A block counts from the start of its download.
 type usage struct {
+	unindexedBytes                      int64
 	bytes, storedBytes, prefetchedBytes int64
 	files, prefetchedFiles              int
 	tableBytes                          int64
@@ -173,6 +174,7 @@ type entry struct {
 	file           *blockFile
 	stored, loaded time.Time // when it was downloaded, and last known to be in the page cache
 	reloading      bool
+	unindexed      bool // see dropIndexes
 	readAhead
 }
 
@@ -370,6 +372,9 @@ func (c *Cache) pin(log remotelog.Log, s *remotelog.Segment, table *bucket.Table
 	if err != nil {
 		return pinned{}, err
 	}
+	if e.unindexed {
+		return pinned{}, c.reload(e)
+	}
 	if e.reloading {
 		return pinned{}, e.done.wait()
 	}
@@ -500,6 +505,7 @@ func (c *Cache) drop(e *entry, p *pass) {
 		c.usage.tableBytes -= tableHeapBytes(e.table)
 	}
 	if e.file != nil {
+		c.countAsIndexed(e)
 		c.usage.bytes -= e.spec.SizeBytes
 		c.usage.storedBytes -= e.spec.SizeBytes
 		c.usage.files--

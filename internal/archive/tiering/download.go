@@ -175,7 +175,12 @@ func (c *Cache) reload(e *entry) error {
 func (c *Cache) runReload(e *entry, f *blockFile) {
 	defer f.Release()
 	err := c.reloads.do(func() error {
-		return contain.Archiver.Run(c.options.Logger, func() error { return f.load(e.spec.CRC) })
+		return contain.Archiver.Run(c.options.Logger, func() error {
+			if err := f.load(e.spec.CRC); err != nil || f.marks != nil {
+				return err
+			}
+			return f.index(e.base, e.end)
+		})
 	})
 	if err != nil {
 		c.faults.Warn(c.options.Logger, "a cached block cannot be read back and is downloaded again", "directory", c.options.Dir, "error", err)
@@ -185,6 +190,7 @@ func (c *Cache) runReload(e *entry, f *blockFile) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e.reloading, e.loaded = false, time.Now()
+	c.countAsIndexed(e)
 	if err != nil {
 		c.drop(e, &p)
 	}

@@ -21,6 +21,7 @@ type bounds struct {
 	// waiting bounds the queued tables, the queued blocks, and the failures that are remembered.
 	waiting                int
 	tableBytes, indexBytes int64
+	totalBytes             int64
 }
 
 func boundsOf(memory *allowance.Allowance) bounds {
@@ -32,6 +33,7 @@ func boundsOf(memory *allowance.Allowance) bounds {
 		waiting:    int(max(5*percent/entryHeapBytes, 1)),
 		tableBytes: 32 * percent,
 		indexBytes: 22 * percent,
+		totalBytes: memory.LimitBytes(),
 	}
 }
 
@@ -41,11 +43,44 @@ func indexHeapBytes(blockBytes int64, blocks int) int64 {
 	return blockBytes/indexedPerHeapByte + entryHeapBytes*int64(blocks)
 }
 
+func (u usage) indexedBytes() int64 { return u.bytes - u.unindexedBytes }
+
+// hasHeapFor reports whether more blocks fit into the heap. They may use what the share lends.
+// +checklocks:c.mu
+func (c *Cache) hasHeapFor(bytes int64, files int) bool {
+	lentBytes := c.held.RoomBytes() - c.bounds.totalBytes
+	return indexHeapBytes(c.usage.indexedBytes()+bytes, c.usage.files+files) <= c.bounds.indexBytes+lentBytes
+}
+
+// dropIndexes keeps the least recently used blocks without their indexes, which are most of their
+// heap. So a large cache fits a small memory limit. A reload makes the index again.
+// +checklocks:c.mu
+func (c *Cache) dropIndexes() {
+	for e, next := entryAt(c.lists[spare].Front()); e != nil; e, next = entryAt(next) {
+		if indexHeapBytes(c.usage.indexedBytes(), 0) <= c.bounds.indexBytes/2 {
+			return
+		}
+		if !e.unindexed && !e.file.isPinned() {
+			e.file.marks = nil
+			e.unindexed = true
+			c.usage.unindexedBytes += e.spec.SizeBytes
+		}
+	}
+}
+
+// +checklocks:c.mu
+func (c *Cache) countAsIndexed(e *entry) {
+	if e.unindexed {
+		e.unindexed = false
+		c.usage.unindexedBytes -= e.spec.SizeBytes
+	}
+}
+
 // countMemory brings the share up to date.
 // +checklocks:c.mu
 func (c *Cache) countMemory() {
 	waiting := c.queued() + c.lists[failed].Len()
-	c.held.Set(c.usage.tableBytes + indexHeapBytes(c.usage.bytes, c.usage.files) +
+	c.held.Set(c.usage.tableBytes + indexHeapBytes(c.usage.indexedBytes(), c.usage.files) +
 		int64(waiting*entryHeapBytes+c.running()*downloadHeapBytes))
 }
 

@@ -17,7 +17,7 @@ import (
 
 func TestManyReadersTakeTurnsWithLittleMemory(t *testing.T) {
 	f := newFixture(t)
-	share := budget.NewShare("", 100_000) // for 14 tables and 10 blocks
+	share := budget.NewShare("", 100_000) // for 14 tables
 	memory := allowance.Of(share, allowance.TieredReads)
 	c := f.cache(1<<30, func(c *Cache) {
 		c.mu.Lock()
@@ -26,7 +26,7 @@ func TestManyReadersTakeTurnsWithLittleMemory(t *testing.T) {
 		c.timing.idle, c.timing.finished, c.timing.sweep = 20*time.Millisecond, time.Millisecond, 10*time.Millisecond
 	})
 	f.hook(func(context.Context, string) error {
-		if used := share.UsedBytes(); used > memory.LimitBytes()+2*downloadHeapBytes {
+		if used := share.UsedBytes(); used > share.LimitBytes()+2*downloadHeapBytes {
 			t.Errorf("%d bytes are in use", used)
 		}
 		return nil
@@ -44,6 +44,26 @@ func TestManyReadersTakeTurnsWithLittleMemory(t *testing.T) {
 	c.Close()
 	if u := share.Usage(); u.UsedBytes != 0 || u.Evictions == 0 {
 		t.Errorf("afterwards: %+v", u)
+	}
+}
+
+func TestBlocksOutliveTheirIndexes(t *testing.T) {
+	f := newFixture(t)
+	l := f.upload(0, 5, 40, sized(1000))
+	c := f.cache(1<<30, func(c *Cache) {
+		c.bounds.indexBytes, c.bounds.totalBytes = 0, 0
+		c.timing.finished, c.timing.sweep = time.Millisecond, time.Millisecond
+	})
+	for range 3 {
+		testutil.Must(t, l.consume(c, 0, l.end(), 5000))
+		testutil.Await(t, "no block has an index", func() bool {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return c.usage.files == 5 && c.usage.indexedBytes() == 0
+		})
+	}
+	if gets := f.gets.Load(); gets != 10 {
+		t.Errorf("%d requests for 5 tables and 5 blocks", gets)
 	}
 }
 

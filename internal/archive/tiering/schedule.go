@@ -76,6 +76,7 @@ func (c *Cache) plan(s *schedule, p *pass) {
 	short := !c.startQueued(p) || !c.makeRoom(p, 0, 0)
 	if p.now.Sub(s.expired) >= c.timing.tick {
 		s.expired = p.now
+		c.dropIndexes()
 		if c.expire(p.now, short); short {
 			c.startQueued(p)
 		}
@@ -129,8 +130,7 @@ func (c *Cache) begin(e *entry, as state, p *pass) {
 // +checklocks:c.mu
 func (c *Cache) makeRoom(p *pass, bytes int64, files int) bool {
 	for next := c.lists[spare].Front(); ; {
-		indexed := indexHeapBytes(c.usage.bytes+bytes, c.usage.files+files) <= c.bounds.indexBytes
-		if c.usage.files == 0 || indexed && c.usage.bytes+bytes <= p.roomBytes && c.usage.files+files <= c.options.MaxFiles {
+		if c.usage.files == 0 || c.hasHeapFor(bytes, files) && c.usage.bytes+bytes <= p.roomBytes && c.usage.files+files <= c.options.MaxFiles {
 			return true
 		}
 		if next == nil {
