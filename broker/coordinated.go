@@ -29,8 +29,9 @@ func (b *Broker) startCoordinators() {
 		},
 		Endpoint: describe.Endpoint,
 		Logger:   b.Logger, Clock: b.Clock,
-		Cluster: b.observer.mode.coordinatorsCluster(),
-		Memory:  &b.memory,
+		Cluster:    b.observer.mode.coordinatorsCluster(),
+		Memory:     &b.memory,
+		MustVerify: b.Store.MayHaveEvictedProducers,
 	})
 	b.coordinators = c
 	b.backlogs = b.observer.mode.backlogs(lag.NewReader(b.servedLog, b.Clock, b.Logger).Within(b.memory.Console))

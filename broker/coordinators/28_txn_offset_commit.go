@@ -96,7 +96,8 @@ func (c *Coordinators) txnOffsetCommit(r *codec.Request) {
 	}
 	c.groups.submit(request.Group, func(m *group.Machine, t *coord.Turn) {
 		var needed *group.Verification
-		if request.Version >= txnCommitAdds || c.config.CurrentTransactionPartitionVerification() {
+		if request.Version >= txnCommitAdds || c.config.CurrentTransactionPartitionVerification() ||
+			c.mustVerify != nil && c.mustVerify() {
 			var err error
 			if needed, err = m.NeedsVerification(t, request.ProducerID, request.ProducerEpoch); err != nil {
 				failed(kerr.InvalidProducerEpoch.Code)

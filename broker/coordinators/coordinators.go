@@ -77,6 +77,8 @@ type Options struct {
 	Cluster *Cluster
 	// Memory has the shares for groups and transactions. Nil: no limit.
 	Memory *budget.Budget
+	// MustVerify overrides transaction.partition.verification.enable=false. It may be nil.
+	MustVerify func() bool
 }
 
 // Coordinators are the group, transaction and share coordinators of one broker. The fields
@@ -95,6 +97,7 @@ type Coordinators struct {
 	endpoint       func(*codec.Session, *meta.Image, *meta.BrokerInfo) (meta.Endpoint, bool)
 	logger         *slog.Logger
 	clock          func() time.Time
+	mustVerify     func() bool
 
 	mode mode
 
@@ -124,6 +127,7 @@ func New(o Options) *Coordinators {
 		nextProducerID: o.NextProducerID, submitWork: o.Submit, createTopic: o.CreateTopic, endpoint: o.Endpoint, logger: o.Logger, clock: o.Clock,
 		createTopicsAs: o.CreateTopicsAs,
 		backlogs:       o.Backlogs,
+		mustVerify:     o.MustVerify,
 	}
 	memory := cmp.Or(o.Memory, &budget.Budget{})
 	c.groupMemory = coord.NewLedger(memory.Groups, o.Logger, group.MemoryAdvice())
@@ -211,7 +215,7 @@ func (c *Coordinators) visible(r *codec.Request, operation auth.Operation, resou
 
 // offLoopWhenLarge runs a handler that only reads on the worker pool when the request
 // is so large that it would hold up the other connections of the loop, or here when
-// the pool is full: what it costs is bounded by limits.RequestMemoryBytes.
+// the pool is full: what it costs is bounded by the memory for responses.
 func (c *Coordinators) offLoopWhenLarge(handle func(*codec.Request)) func(*codec.Request) {
 	return func(r *codec.Request) {
 		if len(r.Body) > limits.InlineBodyBytes && c.submitWork(codec.Guarded(r, c.logger, handle)) {
