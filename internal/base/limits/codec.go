@@ -2,13 +2,6 @@ package limits
 
 // Bounds of request dispatch (codec, broker).
 const (
-	// RequestMemoryBytes is the memory for all requests in progress, including the estimated cost of
-	// decoding and answering them. Above it, a request fails with a retriable error or its connection
-	// is closed. In a small container it is lower; see RequestPercent.
-	//
-	// It holds ten frames of the default socket.request.max.bytes (100 MiB).
-	RequestMemoryBytes = 1 << 30
-
 	// InlineBodyBytes is the largest body of a reading request (Metadata,
 	// FindCoordinator, DescribeTopicPartitions) that is handled on the event loop:
 	// some thousand names, about a millisecond.

@@ -9,11 +9,6 @@ const (
 	// Kafka's largest clusters have about 10,000 partitions per broker, and a replica fetches all of
 	// them in one request.
 	FetchPartitions = 100_000
-	// FetchSessionPartitions is the maximum number of partitions in all fetch sessions together. Above
-	// it, clients fetch without a session.
-	//
-	// Each takes about 200 bytes.
-	FetchSessionPartitions = 1_000_000
 	// FetchAnswerBytes is the usual maximum of record bytes in one Fetch response. A response is
 	// larger if a single partition, min_bytes or a fetch of many partitions needs more, or if the
 	// socket's send buffer takes more at once.

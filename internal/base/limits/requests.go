@@ -48,11 +48,8 @@ const (
 	// synonyms take about half of it or less.
 	AnswerBytes = 64 << 20
 
-	// AnswerMemoryBytes is the memory for all such responses together. In a container it is at most
-	// half of the memory for requests. Above it, requests get a retriable error.
-	AnswerMemoryBytes = 128 << 20
-
-	// AnswerUnreadMs is how long a response may wait to be sent while memory for responses is short.
-	// After that, its connection is closed.
+	// AnswerUnreadMs is how long a client may read nothing of a large response while other requests
+	// wait for memory for responses. After that, its connection is closed. A client that has been
+	// seen reading gets six times as long.
 	AnswerUnreadMs = 5_000
 )

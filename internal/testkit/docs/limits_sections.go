@@ -3,9 +3,9 @@ package docs
 // limitSections lists the limits that a user can run into, in the order of the page. Each is
 // described by the first paragraph of its comment. The page leaves out all other constants.
 var limitSections = []struct{ title, names string }{
-	{"Requests and responses", `RequestMemoryBytes RequestEntries StringBytes DataNameBytes ProducePartitions
-		ProduceTimeoutFloor FetchPartitions FetchSessionPartitions FetchAnswerBytes NetworkFetchBytes
-		MarkersPerRequest AnswerBytes AnswerMemoryBytes AnswerUnreadMs`},
+	{"Requests and responses", `RequestEntries StringBytes DataNameBytes ProducePartitions
+		ProduceTimeoutFloor FetchPartitions FetchAnswerBytes NetworkFetchBytes
+		MarkersPerRequest AnswerBytes AnswerUnreadMs`},
 	{"Connections", `NetInFlightPerConnection OutboundBytes NetOutboundStallMs NetHalfClosedMs
 		QuotaThrottleMaxMs`},
 	{"TLS and logins", `NetHandshakes NetHandshakeTimeout TLSFileBytes TLSKeyIterations LoginTimeout
