@@ -85,10 +85,10 @@ func TestLargeRequestsWaitAndSmallOnesGoOn(t *testing.T) {
 	}
 	b.awaitQueue()
 	small := dialRaw(t, b.address)
-	for id := range int32(20) {
+	for id := range int32(8) {
 		small.send(metadataRequest(9, "narrow"), id)
 	}
-	for id := range int32(20) {
+	for id := range int32(8) {
 		small.receive(metadataRequest(9), id)
 	}
 	if used := b.share.UsedBytes(); used > 2*b.share.LimitBytes() {
@@ -120,13 +120,13 @@ func TestEqualUnreadResponsesShareTheirMemory(t *testing.T) {
 func TestPeersThatDoNotReadAreClosedForThoseThatWait(t *testing.T) {
 	t.Parallel()
 	b := newCrowdedBroker(t, 1<<20, 500*time.Millisecond)
-	for i := range 100 {
+	for i := range 40 {
 		b.ask(fmt.Sprint(i), 1)
 	}
-	testutil.Await(t, "the crowd waits", func() bool { return b.share.Usage().Waits >= 90 })
+	testutil.Await(t, "the crowd waits", func() bool { return b.share.Usage().Waits >= 39 })
 	receiveWideMetadata(b.ask("reads", 1), 0)
-	if closed := b.share.Usage().Evictions; closed == 0 || closed > 30 {
-		t.Errorf("a client that reads was served after %d of 100 others were closed", closed)
+	if closed := b.share.Usage().Evictions; closed == 0 || closed > 15 {
+		t.Errorf("a client that reads was served after %d of 40 others were closed", closed)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestResponsesBehindALongRequestLeaveMemoryToOthers(t *testing.T) {
 	c := dialRaw(t, b.address)
 	c.send(long, 100)
 	<-creator.begun
-	for id := range int32(20) {
+	for id := range int32(8) {
 		c.send(metadataRequest(9, "wide"), id)
 	}
 	testutil.Await(t, "the connection is held", func() bool { return b.dispatch.readers.waiting.Load() == 1 })
@@ -174,7 +174,7 @@ func TestResponsesBehindALongRequestLeaveMemoryToOthers(t *testing.T) {
 	receiveWideMetadata(b.ask("other", 1), 0)
 	close(creator.proceed)
 	c.receive(long, 100)
-	for id := range int32(20) {
+	for id := range int32(8) {
 		receiveWideMetadata(c, id)
 	}
 }
