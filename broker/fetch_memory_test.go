@@ -107,11 +107,16 @@ func TestFetchEstimatesMatchTheHeap(t *testing.T) {
 	b := newDataBroker(t, testTopics{"t": 300})
 	countFetchMemory(b, 4<<30)
 	heap := func() int64 {
-		runtime.GC()
-		runtime.GC() // empties the pools
-		var stats runtime.MemStats
-		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc) - bufpool.Idle()
+		for {
+			idle := bufpool.Idle()
+			runtime.GC()
+			runtime.GC() // empties the pools
+			var stats runtime.MemStats
+			runtime.ReadMemStats(&stats)
+			if idle == bufpool.Idle() { // buffers that were trimmed meanwhile may still be in the heap
+				return int64(stats.HeapAlloc) - idle
+			}
+		}
 	}
 	compare := func(share *budget.Share, spec fetchSpec, use func(kmsg.Request)) {
 		const count = 40
