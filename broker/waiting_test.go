@@ -145,8 +145,10 @@ func TestSlowReaderIsNotClosed(t *testing.T) {
 	}
 	next := b.ask("next", 1)
 	b.awaitQueue()
+	pace := time.NewTicker(patience / 10)
+	defer pace.Stop()
 	for step := left/25 + 1; left > 0; left -= step {
-		time.Sleep(patience / 10)
+		<-pace.C
 		if _, err := io.CopyN(io.Discard, slow, int64(min(step, left))); err != nil {
 			t.Fatal(err)
 		}

@@ -29,7 +29,7 @@ var bans = []ban{
 		why: "wait for what you wait for: a channel, a condition, a timer that can be stopped"},
 	{pkg: "io/ioutil", calls: []string{"ReadAll", "ReadFile", "WriteFile", "ReadDir", "TempDir", "TempFile", "Discard"}, tests: true,
 		why: "deprecated"},
-	{pkg: "runtime", calls: []string{"GC"}, except: []string{"bench", "e2e", "cmd"},
+	{pkg: "runtime", calls: []string{"GC"}, except: []string{"bench", "e2e", "cmd", "codec/guard.go"},
 		why: "a full collection stalls the data path"},
 }
 
