@@ -48,7 +48,7 @@ func TestProbesPassLeakedHTTPConnections(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			response.Body.Close()
+			defer response.Body.Close() // not before the count: it may close the connection
 			if open := share.UsedBytes() / httpConnectionBytes; open != limit || response.StatusCode != http.StatusOK {
 				t.Errorf("%s with %d open connections", response.Status, open)
 			}
