@@ -145,7 +145,6 @@ func (s *States) inParts(lock sync.Locker, f func(id int64, e *entry)) {
 	lock.Lock()
 	defer lock.Unlock()
 	s.iterations++
-	defer func() { s.iterations-- }()
 	n := 0
 	for id, e := range s.byID {
 		f(id, e)
@@ -154,6 +153,7 @@ func (s *States) inParts(lock sync.Locker, f func(id int64, e *entry)) {
 			lock.Lock() //nolint:staticcheck // the iteration bears changes between its steps
 		}
 	}
+	s.iterations--
 }
 
 // wideEntry is an entry as it stands in a snapshot, with the older batches of its window, padded.
