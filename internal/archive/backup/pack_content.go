@@ -88,7 +88,8 @@ func (p *pack) add(batches []byte, f *packedFile, fileAt int64) (at int64) {
 		f.references.Add(1)
 		p.files = append(p.files, f)
 	}
-	for some := range slices.Chunk(batches, streamBytes) {
+	for from := 0; from < len(batches); from += streamBytes {
+		some := batches[from:min(from+streamBytes, len(batches))]
 		p.parts = append(p.parts, packPart{
 			at: p.sizeBytes, sizeBytes: int64(len(some)),
 			file: f, fileAt: fileAt + p.sizeBytes - at, crc: crc32c.Sum(some),
