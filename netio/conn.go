@@ -269,6 +269,7 @@ func (c *Conn) closed(reason error) {
 	c.releaseOutbound()
 	c.socket.release()
 	c.countSocket(0)
+	c.endTuning()
 	c.server.quota.leave(c.listener, c.remote.Addr())
 	c.server.config.Handler.OnClose(c, reason)
 	c.runPosted()

@@ -60,9 +60,9 @@ func (c *Conn) claimMemory(head []byte) {
 		c.useClaim()
 		return
 	}
-	if kind != laneHuge && kind != laneParked && kind != laneArrived &&
+	if kind != laneHuge && kind != laneParked && kind > laneArrivedLarge &&
 		len(head)+c.unreadBytes() >= c.frameBytes {
-		kind = laneArrived
+		kind = arrivedLane(c.frameBytes)
 	}
 	m.enqueue(c, kind)
 	if c.claim.granted.Swap(false) {
@@ -83,8 +83,8 @@ func (c *Conn) chooseLane(head []byte) int {
 	case mayPark != nil && mayPark(head):
 		return laneParked
 	case len(head) >= c.frameBytes:
-		return laneArrived
-	case c.prompt:
+		return arrivedLane(c.frameBytes)
+	case c.prompt && c.frameBytes > smallFrameBytes:
 		return lanePrompt
 	}
 	return laneOfSize(c.frameBytes)
@@ -100,6 +100,8 @@ func laneOfSize(frameBytes int) int {
 	return laneLarge
 }
 
+func arrivedLane(frameBytes int) int { return laneArrivedSmall + laneOfSize(frameBytes) - laneSmall }
+
 // useClaim continues a frame that has got its memory.
 func (c *Conn) useClaim() {
 	c.awaitingMemory = false
@@ -107,6 +109,7 @@ func (c *Conn) useClaim() {
 	c.pace = framePace{}
 	if c.frameBytes > smallFrameBytes {
 		c.claimedAt = time.Now()
+		c.limitTuning()
 	}
 	c.enlargeFrame()
 }

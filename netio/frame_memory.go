@@ -38,11 +38,13 @@ type frameMemory struct {
 }
 
 const (
-	laneArrived = iota // all bytes are in this machine already
-	lanePrompt         // the connection's last frame above smallFrameBytes came quickly
-	laneLate           // it came alone, after a crowd had filled the queue of its size
-	laneSilent         // its peer sends little although there is room in the socket
-	laneParked         // see Config.MayPark
+	laneArrivedSmall = iota // all bytes are in this machine already
+	laneArrivedMedium
+	laneArrivedLarge
+	lanePrompt // the connection's last frame above smallFrameBytes came quickly
+	laneLate   // it came alone, after a crowd had filled the queue of its size
+	laneSilent // its peer sends little although there is room in the socket
+	laneParked // see Config.MayPark
 	laneSmall
 	laneMedium
 	laneLarge
@@ -135,7 +137,7 @@ func (m *frameMemory) enqueue(c *Conn, kind int) {
 	now := time.Now()
 	late := l.queue.Len() > 0 && now.Sub(l.lastJoined) > lateAfter
 	l.lastJoined = now
-	if late && kind != laneHuge && kind != laneParked && kind != laneArrived {
+	if late && kind != laneHuge && kind != laneParked && kind > laneArrivedLarge {
 		l = &m.lanes[laneLate]
 	}
 	c.claim.lane = l

@@ -312,3 +312,29 @@ func TestHoldAndPostedCalls(t *testing.T) {
 	c.Post(func() { close(late) })
 	<-late
 }
+
+func TestSmallFramesPassLargerOnesThatHaveArrived(t *testing.T) {
+	t.Parallel()
+	const crowd = 20
+	kept := make(chan *bufpool.Buf, crowd)
+	h := &testHandler{frame: func(c *Conn, frame *bufpool.Buf) error {
+		if len(frame.B) <= smallFrameBytes {
+			return echo(c, frame)
+		}
+		kept <- frame
+		return nil
+	}}
+	m := requestMemory(1 << 20)
+	s, addr := startWithMemory(t, h, m, quickReviews)
+	for range crowd {
+		send(t, dial(t, addr), frameOf(make([]byte, smallFrameBytes+100)))
+	}
+	testutil.Await(t, "the crowd to wait", func() bool {
+		return len(kept)+int(s.frames.waiting.Load()) == crowd &&
+			s.frames.lanes[arrivedLane(smallFrameBytes+100)].heldBytes.Load() > 0
+	})
+	expectEchoOf(t, dial(t, addr), make([]byte, 16_000))
+	for range crowd {
+		(<-kept).Release()
+	}
+}

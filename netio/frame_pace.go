@@ -73,7 +73,7 @@ func (c *Conn) reviewWaitingFrame() {
 		m.move(c, laneHuge)
 	case l == &m.lanes[laneParked] && (!silent || present >= c.frameBytes):
 	case present >= c.frameBytes:
-		m.move(c, laneArrived)
+		m.move(c, arrivedLane(c.frameBytes))
 	case silent:
 		m.move(c, laneSilent)
 	case l == &m.lanes[laneSilent]:

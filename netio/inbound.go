@@ -40,6 +40,9 @@ func (c *Conn) receive(n int, full bool) {
 	c.lastActiveMs = c.server.nowMs.Load()
 	c.loop.receivedBytes.Add(int64(n))
 	c.noteTraffic(n)
+	if n >= bulkReadBytes {
+		c.limitTuning()
+	}
 	if c.refused || c.lingering {
 		return
 	}

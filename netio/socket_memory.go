@@ -30,6 +30,8 @@ type socketMemory struct {
 	portionBytes atomic.Int64
 	// calmReviews counts the reviews since the share was last a quarter full. Owner: the janitor.
 	calmReviews int
+	// tuned counts the sockets whose receive buffers the kernel may enlarge.
+	tuned atomic.Int64
 }
 
 const (
@@ -49,6 +51,8 @@ const (
 type kernelBuffers struct {
 	trafficBytes int32 // since the last measurement, up to socketTrafficBytes
 	narrow       bool  // it has narrowReceiveBufferBytes
+	tuning       tuningState
+	bufferLocks  uint8 // SO_BUF_LOCK before tuning was paused
 	portionBytes int32 // that was applied
 	windowBytes  int32 // TCP_WINDOW_CLAMP before it was lowered; 0: it was not
 	countedBytes int64

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/bench/rig"
 	"kaas/e2e/process"
 	"kaas/internal/testkit/testutil"
 )
@@ -155,6 +156,12 @@ func (r *run) overload(b *bystander) {
 		peakBytes = max(peakBytes, r.cgroup.AnonymousBytes())
 		return nil
 	})
+	var socketBytes int64
+	r.repeat("sockets", 2*time.Second, func() error {
+		used, err := rig.Metric(r.http, `kaas_memory_share_used_bytes{share="sockets"}`)
+		socketBytes = max(socketBytes, used)
+		return err
+	})
 	r.leak()
 
 	started := time.Now()
@@ -168,6 +175,11 @@ func (r *run) overload(b *bystander) {
 	r.repeating.Wait()
 	r.t.Logf("%.0f s with %d connections: at most %d MiB; the bystander's slowest of %d rounds took %v",
 		time.Since(started).Seconds(), len(r.connections), peakBytes>>20, b.acked, b.slowest)
+	// Version 1 of cgroups does not count sockets, but version 2 would.
+	r.t.Logf("sockets held at most %d MiB", socketBytes>>20)
+	if peakBytes+socketBytes > r.limitMiB<<20 {
+		r.t.Error("heap and sockets together exceed the limit")
+	}
 	for _, conn := range r.connections {
 		process.Must(r.t, conn.Close())
 	}
