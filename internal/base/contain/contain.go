@@ -6,7 +6,6 @@
 package contain
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -69,6 +68,7 @@ func (s Site) Run(logger *slog.Logger, work func() error, attributes ...any) (er
 
 // Recovered counts a panic, logs its stack the first time, and returns it as an error. Call it from
 // the deferred function that recovered cause. It panics again if the panic must stay fatal.
+// Without a logger, the stack goes to standard error.
 func (s Site) Recovered(logger *slog.Logger, cause any, attributes ...any) error {
 	_, isFatal := cause.(fatal)
 	_, isInjected := cause.(Injected)
@@ -79,7 +79,10 @@ func (s Site) Recovered(logger *slog.Logger, cause any, attributes ...any) error
 	var place [12]uintptr
 	runtime.Callers(2, place[:])
 	if _, seen := logged.LoadOrStore(place, true); !seen {
-		cmp.Or(logger, slog.Default()).With(attributes...).Error(
+		if logger == nil {
+			logger = slog.New(slog.NewJSONHandler(os.Stderr, nil))
+		}
+		logger.With(attributes...).Error(
 			"a panic was contained; this is a bug in kaas, please report it",
 			slog.String("site", s.String()),
 			slog.String("panic", fmt.Sprint(cause)),

@@ -27,9 +27,6 @@ const (
 	// The rest is for what the kernel also counts: sockets, and the pages of files that are written or
 	// sent.
 	HeapPercent = 75
-	// RequestPercent is the part of a container's memory limit that requests in progress may use. It
-	// is included in HeapPercent.
-	RequestPercent = 25
 
 	// MaxPartitionsPerBroker is the maximum number of partitions of all topics together.
 	//

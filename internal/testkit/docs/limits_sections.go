@@ -31,7 +31,7 @@ var limitSections = []struct{ title, names string }{
 	{"Commands", `ClientConnectTimeout ClientSecretBytes ClientDecodeBytes ClientMergeBytes SearchExpressionBytes
 		SearchFilterCost RegistryTimeout RegistrySchemaBytes RegistryReferences RegistryCacheBytes SchemaNameBytes
 		ProtobufNodes ProtobufNesting DecodedNesting ValidateTimeout BackupCutTime ImportFileBytes`},
-	{"Process", `HeapPercent RequestPercent OpenFiles OpenFilesShare FileMaps MetricsTopics DrainTimeout
+	{"Process", `HeapPercent OpenFiles OpenFilesShare FileMaps MetricsTopics DrainTimeout
 		StopTimeout ForcedExitTimeout`},
 }
 

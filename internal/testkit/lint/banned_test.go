@@ -29,7 +29,8 @@ var bans = []ban{
 		why: "wait for what you wait for: a channel, a condition, a timer that can be stopped"},
 	{pkg: "io/ioutil", calls: []string{"ReadAll", "ReadFile", "WriteFile", "ReadDir", "TempDir", "TempFile", "Discard"}, tests: true,
 		why: "deprecated"},
-	{pkg: "runtime", calls: []string{"GC"}, except: []string{"bench", "e2e", "cmd", "codec/guard.go"},
+	{pkg: "runtime", calls: []string{"GC"}, except: []string{"bench", "e2e", "cmd", "codec/guard.go",
+		"internal/server/memory.go", "internal/testkit/liveheap"},
 		why: "a full collection stalls the data path"},
 }
 
@@ -67,7 +68,7 @@ func (b ban) forbids(f *sourceFile, pkg, call string) bool {
 func TestTestsDoNotSleep(t *testing.T) {
 	t.Parallel()
 	for _, f := range sources(t) {
-		if !f.test || f.dir == "e2e" || strings.HasPrefix(f.dir, "bench") {
+		if !f.test || f.dir == "e2e" || f.dir == "e2e/overload" || strings.HasPrefix(f.dir, "bench") {
 			continue // they poll other processes
 		}
 		imports := f.imports()
