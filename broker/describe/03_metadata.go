@@ -299,20 +299,6 @@ func (h *Handlers) metadataOf(r *codec.Request, request *kmsg.MetadataRequest, t
 	if request.IncludeTopicAuthorizedOperations {
 		described.AuthorizedOperations = h.authorizedOperations(r, auth.ResourceTopic, topic.Name)
 	}
-	described.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(topic.Partitions))
-	// One array for the replica lists of all partitions: each partition has one
-	// replica, the leader.
-	replicas := make([]int32, len(topic.Partitions))
-	for i := range topic.Partitions {
-		replicas[i] = topic.Partitions[i].Leader
-		p := &described.Partitions[i]
-		p.Default()
-		p.Partition, p.Leader, p.LeaderEpoch = int32(i), topic.Partitions[i].Leader, topic.Partitions[i].LeaderEpoch
-		if p.Leader < 0 {
-			p.ErrorCode = kerr.LeaderNotAvailable.Code
-			continue
-		}
-		p.Replicas, p.ISR = replicas[i:i+1:i+1], replicas[i:i+1:i+1]
-	}
+	described.Partitions = h.lists.of(h.Images.Load(), topic)
 	return described
 }

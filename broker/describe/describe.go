@@ -26,10 +26,13 @@ type Options struct {
 }
 
 // Handlers are the APIs of this package. Immutable.
-type Handlers struct{ Options }
+type Handlers struct {
+	Options
+	lists partitionLists
+}
 
 // New makes the handlers.
-func New(o Options) *Handlers { return &Handlers{o} }
+func New(o Options) *Handlers { return &Handlers{Options: o} }
 
 // APIs are the API keys of this package.
 func (h *Handlers) APIs() []codec.API {
