@@ -53,11 +53,16 @@ func (c *Conn) receive(n int, full bool) {
 		return
 	}
 	from, to := h.used, h.used+n
+	first := c.sequence
 	for budget := netReadBytesPerEvent - n; ; budget -= n {
 		more := full && budget > 0
 		ahead := more && c.mayReadAhead()
 		var ok bool
 		if from, ok = c.parseChunk(from, to, ahead); !ok {
+			return
+		}
+		if more && c.sequence-first >= netFramesPerEvent && c.loop.connections > netCrowdedLoop {
+			c.endTurn(from, to)
 			return
 		}
 		if from < to && !(ahead && c.frame == nil && c.mayTakeFrame()) {
@@ -76,6 +81,22 @@ func (c *Conn) receive(n int, full bool) {
 		}
 		to += n
 		n += c.intoFrame
+	}
+}
+
+// A megabyte of tiny requests takes tens of milliseconds. On a loop with more than netCrowdedLoop
+// connections, an event therefore reads no more once it has handled netFramesPerEvent.
+const (
+	netFramesPerEvent = 64
+	netCrowdedLoop    = 16
+)
+
+// endTurn stops reading for this event. chunk[from:to] has not been parsed.
+func (c *Conn) endTurn(from, to int) {
+	c.ahead = 0
+	c.limitTuning()
+	if from, ok := c.parseChunk(from, to, false); ok && from < to {
+		c.keepRest(c.loop.chunk.buf.B[from:to])
 	}
 }
 

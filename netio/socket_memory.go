@@ -170,6 +170,7 @@ func (c *Conn) limitSocket(portion int32) {
 }
 
 func (c *Conn) clampWindow() {
+	c.pauseTuning()
 	info, infoErr := unix.GetsockoptTCPInfo(c.gnet.fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 	window, err := unix.GetsockoptInt(c.gnet.fd, unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP)
 	if err := errors.Join(infoErr, err); err != nil {

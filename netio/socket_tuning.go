@@ -29,25 +29,32 @@ func (c *Conn) limitTuning() {
 		return
 	}
 	tuned := m.tuned.Load()
-	if tuned < m.share.LimitBytes()/tunedSocketBytes && m.tuned.CompareAndSwap(tuned, tuned+1) {
+	hasRoom := tuned < m.share.LimitBytes()/tunedSocketBytes && m.portionBytes.Load() == 0
+	if hasRoom && m.tuned.CompareAndSwap(tuned, tuned+1) {
 		if k.tuning == tuningPaused {
 			c.setOption(unix.SOL_SOCKET, unix.SO_BUF_LOCK, int(k.bufferLocks))
 		}
 		k.tuning = tuningAllowed
-	} else if k.tuning == tuningUndecided {
+	} else {
 		c.pauseTuning()
 	}
 }
 
 func (c *Conn) pauseTuning() {
 	k := &c.kernel
-	k.tuning = tuningOff
+	if k.tuning == tuningPaused || k.tuning == tuningOff {
+		return
+	}
+	mayHaveGrown := k.tuning == tuningAllowed
+	c.endTuning()
 	if k.narrow || c.server.config.SocketReceiveBufferBytes > 0 {
 		return
 	}
 	locks, err := unix.GetsockoptInt(c.gnet.fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK)
 	if err != nil { // before Linux 5.14
-		c.setOption(unix.SOL_SOCKET, unix.SO_RCVBUF, defaultReceiveBufferBytes)
+		if !mayHaveGrown { // a smaller buffer would drop packets
+			c.setOption(unix.SOL_SOCKET, unix.SO_RCVBUF, defaultReceiveBufferBytes)
+		}
 		return
 	}
 	k.tuning = tuningPaused
@@ -55,7 +62,7 @@ func (c *Conn) pauseTuning() {
 	c.setOption(unix.SOL_SOCKET, unix.SO_BUF_LOCK, locks|unix.SOCK_RCVBUF_LOCK)
 }
 
-// endTuning frees the place of a connection that closes.
+// endTuning frees the connection's place, if it has one.
 func (c *Conn) endTuning() {
 	if c.kernel.tuning == tuningAllowed {
 		c.server.sockets.tuned.Add(-1)
