@@ -34,7 +34,8 @@ const (
 	widePartitions = 1000
 	jobPartitions  = 100
 	keysPerBatch   = 5000
-	jobWorkers     = 16
+	// jobWorkers times the factor is the number of connections of each kind of job.
+	jobWorkers = 12
 )
 
 // dial opens a connection for a load that reads and writes by itself.
@@ -45,10 +46,10 @@ func (r *run) dial() *net.TCPConn {
 	return conn.(*net.TCPConn)
 }
 
-// jobs runs count jobs on a few connections.
+// jobs runs count jobs on a fixed number of connections.
 func (r *run) jobs(name string, count int64, job func(c client, n int64) error) {
 	var next atomic.Int64
-	for range jobWorkers {
+	for range jobWorkers * r.factor {
 		c := r.client()
 		r.once(name, func() error {
 			for n := next.Add(1); n <= count; n = next.Add(1) {

@@ -45,7 +45,7 @@ groups:
         expr: |-
           kaas_memory_share_used_bytes{job!="", share!~"cleaner|archiver|mirroring|sockets"} / kaas_memory_share_limit_bytes{job!=""} > 0.7
           or rate(kaas_memory_share_refusals_total{job!=""}[5m]) > 0
-          or rate(kaas_memory_share_evictions_total{job!="", share="producers"}[5m]) > 0
+          or rate(kaas_memory_share_evictions_total{job!="", share=~"producers|requests"}[5m]) > 0
           or kaas_memory_share_waiting{job!="", share=~"requests|responses|connections"} > 0
         for: 10m
         labels: {severity: warning}
