@@ -40,12 +40,11 @@ func FuzzRaw(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var got Raw
-		var tree any
 		if json.Unmarshal(text, &got) != nil || got == "" {
 			return
 		}
-		if err := json.Unmarshal([]byte(got), &tree); err != nil {
-			t.Fatal(err)
+		if !json.Valid([]byte(got)) { // numbers keep their text, also beyond a float64
+			t.Fatalf("%q is not JSON", got)
 		}
 		var again Raw
 		if err := again.UnmarshalJSON([]byte(got)); err != nil || again != got {
