@@ -259,10 +259,6 @@ func TestHostileCutsAreNeitherWrittenNorRead(t *testing.T) {
 	}
 }
 
-func sealed(plain []byte) []byte {
-	return seal(must(zstd.NewWriter(nil, zstd.WithWindowSize(bucketWindowBytes), zstd.WithEncoderConcurrency(1))).EncodeAll(plain, nil))
-}
-
 func TestManifestsOfOtherShapes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
