@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -14,12 +15,16 @@ func FuzzBounds(f *testing.F) {
 	for codec := Gzip; codec <= Zstd; codec++ {
 		f.Add([]byte(sample(f, codec, 50)), int8(64), uint8(200), uint8(200), uint8(10), true)
 	}
+	// This window is large enough to be reserved.
+	f.Add([]byte(zeros(f, 22, 600<<10)), int8(64), uint8(200), uint8(200), uint8(12), false)
 	f.Fuzz(func(t *testing.T, data []byte, left int8, total, record, scale uint8, noWait bool) {
 		v := View(testutil.RepairBatches(data))
 		if v.Validate() != nil {
 			return
 		}
-		scale %= 12
+		shares := budget.New(128 << 20 << (scale >> 6))
+		defer LimitMemory(&shares)()
+		scale %= 13
 		bounds := Bounds{
 			MaxBytes:       1 + int(total)<<scale,
 			MaxRecordBytes: int32(record) << scale,
@@ -28,7 +33,10 @@ func FuzzBounds(f *testing.F) {
 		// The first pass gets a new reader, and the second one that has been used.
 		readers = sync.Pool{New: readers.New}
 		got, err := v.Summarize(bounds)
-		want, wantErr := v.Summarize(Bounds{MaxBytes: 1 << 20})
+		want, wantErr := v.Summarize(Bounds{MaxBytes: 1 << 20, Budget: &Budget{}})
+		if used := shares.Requests.UsedBytes(); used != 0 {
+			t.Fatalf("%d bytes stay reserved after %v and %v", used, err, wantErr)
+		}
 		switch {
 		case errors.Is(err, ErrTooLarge), errors.Is(err, ErrRecordTooLarge):
 		case errors.Is(err, ErrOverBudget) && noWait:
