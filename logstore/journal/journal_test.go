@@ -297,8 +297,12 @@ func FuzzLoad(f *testing.F) {
 				binary.BigEndian.PutUint32(tail[12:], uint32(len(tail)))
 				binary.BigEndian.PutUint32(tail[8:], crc32c.Sum(tail[12:]))
 			}
-			tail = append(tail, make([]byte, Alignment-len(tail))...) // the file takes whole blocks
-			if _, err := j.halves[0].file.WriteAt(tail, Alignment); err != nil {
+			var empty Block // a direct write needs its aligned memory
+			empty.Reset()
+			padded := empty.finish(0, 0)
+			clear(padded)
+			copy(padded, tail)
+			if _, err := j.halves[0].file.WriteAt(padded, Alignment); err != nil {
 				t.Fatal(err)
 			}
 		}
