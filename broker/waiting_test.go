@@ -39,11 +39,15 @@ type crowdedBroker struct {
 
 const crowdedPartitions = 10_000
 
-func newCrowdedBroker(t *testing.T, shareBytes int64, patience time.Duration) *crowdedBroker {
+func newCrowdedBroker(t *testing.T, shareBytes int64, patience time.Duration,
+	changes ...func(*Broker)) *crowdedBroker {
 	b := newImageBroker(t, topicOf("wide", 1, crowdedPartitions), topicOf("narrow", 2, 1))
 	b.memory.Responses = budget.NewShare("responses", shareBytes)
 	b.dispatch.answers = b.newAnswerBudget()
 	b.dispatch.readers.patience = patience
+	for _, change := range changes {
+		change(b)
+	}
 	server, err := netio.Start(netio.Config{
 		Listeners: []netio.Listener{{Name: "PLAINTEXT", Network: "tcp", Address: "127.0.0.1:0"}},
 		Handler:   b, NumNetworkThreads: 2, SocketSendBufferBytes: 8 << 10,
@@ -158,9 +162,8 @@ func TestSlowReaderIsNotClosed(t *testing.T) {
 
 func TestResponsesBehindALongRequestLeaveMemoryToOthers(t *testing.T) {
 	t.Parallel()
-	b := newCrowdedBroker(t, 8<<20, time.Hour)
 	creator := &blockingCreator{begun: make(chan string), proceed: make(chan struct{})}
-	b.TopicCreator = creator
+	b := newCrowdedBroker(t, 8<<20, time.Hour, func(b *Broker) { b.TopicCreator = creator })
 	long := metadataRequest(9, "new")
 	long.AllowAutoTopicCreation = true
 	c := dialRaw(t, b.address)
