@@ -202,8 +202,8 @@ func (b *Broker) handleProduce(request *codec.Request) {
 	}
 	o := newProduceOperation()
 	o.broker, o.request, o.version, o.acks, o.timeoutMs = b, request, request.Version, view.Acks, view.TimeoutMs
-	o.fill(&view)
-	if refused := o.refusal(&view); refused != nil {
+	transactional := o.fill(&view)
+	if refused := o.refusal(&view, transactional); refused != nil {
 		o.refuse(refused, "")
 		o.refused = true
 	}
@@ -299,7 +299,7 @@ func (o *produceOperation) appended() {
 // fill makes the partitions before anything is appended: a waiter must not move. One
 // that is named again is taken as it is named last, and answered once (Kafka: the
 // map in KafkaApis.handleProduceRequest).
-func (o *produceOperation) fill(view *codec.ProduceView) {
+func (o *produceOperation) fill(view *codec.ProduceView) (transactional bool) {
 	if cap(o.partitions) < view.PartitionCount {
 		o.partitions = make([]producePartition, view.PartitionCount)
 		for i := range o.partitions {
@@ -311,6 +311,7 @@ func (o *produceOperation) fill(view *codec.ProduceView) {
 	o.named.begin(view.PartitionCount)
 	var head *producePartition // of the topic
 	for it := view.Partitions(); it.Next(); {
+		transactional = transactional || isTransactional(it.Partition.Records)
 		if it.Partition.First {
 			head = nil
 		}
@@ -335,6 +336,7 @@ func (o *produceOperation) fill(view *codec.ProduceView) {
 		p.commit.Store(commitSettled)
 		p.commitError = nil
 	}
+	return transactional
 }
 
 // refuse answers all partitions alike.
@@ -365,11 +367,11 @@ func (o *produceOperation) severalProducers() bool {
 
 // refusal is the error that the whole request gets, before any partition is
 // looked at.
-func (o *produceOperation) refusal(view *codec.ProduceView) *kerr.Error {
+func (o *produceOperation) refusal(view *codec.ProduceView, transactional bool) *kerr.Error {
 	if o.version < produceLowestServed {
 		return kerr.UnsupportedVersion
 	}
-	if hasTransactionalRecords(view) {
+	if transactional {
 		o.transactionalID = transactionalID(o.request, view.TransactionalID)
 		o.verify = o.version >= produceAddsPartitions || o.broker.Config.CurrentTransactionPartitionVerification() ||
 			o.broker.Store.MayHaveEvictedProducers()
@@ -380,17 +382,14 @@ func (o *produceOperation) refusal(view *codec.ProduceView) *kerr.Error {
 	return nil
 }
 
-// hasTransactionalRecords looks at the first batch of each partition, as Kafka's
-// RequestUtils.
-func hasTransactionalRecords(view *codec.ProduceView) bool {
-	for it := view.Partitions(); it.Next(); {
-		if b := it.Partition.Records; len(b) >= batch.HeaderBytes && batch.View(b).Magic() == 2 && batch.View(b).IsTransactional() {
-			if whole, _, _, _ := nextBatch(b); whole != nil {
-				return true
-			}
-		}
+// isTransactional looks at the first batch of a partition, as Kafka's RequestUtils.
+func isTransactional(records []byte) bool {
+	first := batch.View(records)
+	if len(first) < batch.HeaderBytes || first.Magic() != 2 || !first.IsTransactional() {
+		return false
 	}
-	return false
+	whole, _, _, _ := nextBatch(records)
+	return whole != nil
 }
 
 // prepare looks at the records that came for one partition, on the event loop:

@@ -37,6 +37,8 @@ type FetchView struct {
 	body, forgotten []byte
 	topics          int
 	forgottenTopics int
+	// first saves decoding it again if it is the only partition.
+	first FetchPartition
 }
 
 // FetchPartition is one partition's part of the request.
@@ -83,6 +85,9 @@ func ParseFetch(version int16, body []byte) (FetchView, error) {
 	previousTopics := -1
 	for it.Next() {
 		v.PartitionCount++
+		if v.PartitionCount == 1 {
+			v.first = it.Partition
+		}
 		if it.topicsLeft != previousTopics {
 			previousTopics = it.topicsLeft
 			v.TopicCount++
@@ -133,7 +138,11 @@ func (v *FetchView) parseTags(r *viewReader) {
 }
 
 // Partitions iterates over the partitions in the order of the request.
-func (v *FetchView) Partitions() FetchIterator {
+func (v *FetchView) Partitions() (it FetchIterator) {
+	if v.PartitionCount == 1 {
+		it.Partition, it.decoded = v.first, true
+		return it
+	}
 	return v.iterator(viewReader{body: v.body})
 }
 
@@ -158,12 +167,17 @@ type FetchIterator struct {
 	reader         viewReader
 	version        int16
 	inTopic        bool
+	decoded        bool // Partition already has what the next call of Next finds
 	topicsLeft     int
 	partitionsLeft int
 }
 
 // Next moves to the next partition; false at the end.
 func (it *FetchIterator) Next() bool {
+	if it.decoded {
+		it.decoded = false
+		return true
+	}
 	flexible := it.version >= firstFlexibleFetch
 	p := &it.Partition
 	for it.partitionsLeft == 0 {

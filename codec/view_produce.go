@@ -24,6 +24,8 @@ type ProduceView struct {
 	// body starts at the array of topics.
 	body   []byte
 	topics int
+	// first saves decoding it again if it is the only partition.
+	first ProducePartition
 }
 
 // ProducePartition is one partition's part of the request.
@@ -56,6 +58,9 @@ func ParseProduce(version int16, body []byte) (ProduceView, error) {
 	it := v.iterator(r)
 	for it.Next() {
 		v.PartitionCount++
+		if v.PartitionCount == 1 {
+			v.first = it.Partition
+		}
 		if it.Partition.First {
 			v.TopicCount++
 		}
@@ -68,7 +73,11 @@ func ParseProduce(version int16, body []byte) (ProduceView, error) {
 }
 
 // Partitions iterates over the partitions in the order of the request.
-func (v *ProduceView) Partitions() ProduceIterator {
+func (v *ProduceView) Partitions() (it ProduceIterator) {
+	if v.PartitionCount == 1 {
+		it.Partition, it.decoded = v.first, true
+		return it
+	}
 	return v.iterator(viewReader{body: v.body})
 }
 
@@ -90,12 +99,17 @@ type ProduceIterator struct {
 	flexible       bool
 	topicIDs       bool
 	inTopic        bool
+	decoded        bool // Partition already has what the next call of Next finds
 	topicsLeft     int
 	partitionsLeft int
 }
 
 // Next moves to the next partition; false at the end.
 func (it *ProduceIterator) Next() bool {
+	if it.decoded {
+		it.decoded = false
+		return true
+	}
 	p := &it.Partition
 	p.First = false
 	for it.partitionsLeft == 0 {

@@ -39,27 +39,33 @@ func (r *viewReader) int8() int8 {
 }
 
 func (r *viewReader) int16() int16 {
-	b := r.take(2)
-	if b == nil {
+	at := r.offset
+	if r.bad || at > len(r.body)-2 {
+		r.bad = true
 		return 0
 	}
-	return int16(binary.BigEndian.Uint16(b))
+	r.offset = at + 2
+	return int16(binary.BigEndian.Uint16(r.body[at : at+2]))
 }
 
 func (r *viewReader) int32() int32 {
-	b := r.take(4)
-	if b == nil {
+	at := r.offset
+	if r.bad || at > len(r.body)-4 {
+		r.bad = true
 		return 0
 	}
-	return int32(binary.BigEndian.Uint32(b))
+	r.offset = at + 4
+	return int32(binary.BigEndian.Uint32(r.body[at : at+4]))
 }
 
 func (r *viewReader) int64() int64 {
-	b := r.take(8)
-	if b == nil {
+	at := r.offset
+	if r.bad || at > len(r.body)-8 {
+		r.bad = true
 		return 0
 	}
-	return int64(binary.BigEndian.Uint64(b))
+	r.offset = at + 8
+	return int64(binary.BigEndian.Uint64(r.body[at : at+8]))
 }
 
 func (r *viewReader) uuid() (id [16]byte) {
@@ -171,9 +177,12 @@ func (r *viewReader) tag() (number uint32, value []byte) {
 
 // skipTags passes over one tag section.
 func (r *viewReader) skipTags(flexible bool) {
-	if !flexible {
-		return
+	if flexible {
+		r.skipTagSection()
 	}
+}
+
+func (r *viewReader) skipTagSection() {
 	for n := r.uvarint(); n > 0 && !r.bad; n-- {
 		r.tag()
 	}
