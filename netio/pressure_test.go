@@ -82,14 +82,12 @@ func TestUnreadResponsesFitTheSocketsShare(t *testing.T) {
 	t.Parallel()
 	const limit, count = 24 << 20, 60
 	payload := randomBytes(testutil.Rand(t), 1<<20)
-	shared := reply(payload)
 	sockets := make(chan int, count)
 	h := &testHandler{
 		frame: func(c *Conn, frame *bufpool.Buf) error {
 			frame.Release()
 			s := c.Reserve()
-			s.Bytes(reply(nil))
-			s.Bytes(shared.Part(4, len(shared.B)))
+			s.Bytes(reply(payload))
 			s.Done()
 			c.Post(func() { sockets <- c.gnet.fd })
 			return nil
