@@ -16,7 +16,10 @@ type Share struct {
 	// waiting is the length of the queue. It changes under mu.
 	waiting atomic.Int64
 
-	waitingElsewhere, waits, refusals, evictions atomic.Int64
+	waitingElsewhere atomic.Int64
+	waits            atomic.Int64
+	refusals         atomic.Int64
+	evictions        atomic.Int64
 
 	mu sync.Mutex
 	// +checklocks:mu
