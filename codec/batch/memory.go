@@ -77,6 +77,10 @@ type reservation struct {
 func (m *workMemory) reserve(share *budget.Share, bytes int, noWait bool) (reservation, error) {
 	// One that runs alone counts as the whole share. More would stop the reading of all requests.
 	r := reservation{share, m.requests, min(int64(bytes), share.LimitBytes())}
+	if share == m.reading && bytes > pooledBytes+zstdDecoderBytes {
+		// Only one such buffer is kept for reuse, so they take turns however much memory there is.
+		r.bytes = max(r.bytes, share.LimitBytes()/2+1)
+	}
 	if noWait {
 		if !share.TryTake(r.bytes) {
 			return reservation{}, ErrOverBudget
