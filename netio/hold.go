@@ -1,7 +1,7 @@
 package netio
 
 import (
-	"slices"
+	"container/list"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -53,8 +53,9 @@ type postedCall struct {
 // postedCalls are those of one connection that have not run yet.
 type postedCalls struct {
 	mu sync.Mutex
+	// calls is a list of postedCall. A slice would make the exported Conn incomparable.
 	// +checklocks:mu
-	calls []postedCall
+	calls list.List
 	// +checklocks:mu
 	closed bool
 }
@@ -66,7 +67,7 @@ func (c *Conn) post(call postedCall) {
 		go call.run()
 		return
 	}
-	c.posted.calls = append(c.posted.calls, call)
+	c.posted.calls.PushBack(call)
 	c.hasPosted.Store(true)
 	c.schedule()
 }
@@ -76,15 +77,15 @@ func (c *Conn) runPosted() {
 	var due []func()
 	c.posted.mu.Lock()
 	c.posted.closed = c.isClosed
-	c.posted.calls = slices.DeleteFunc(c.posted.calls, func(call postedCall) bool {
-		if !c.isClosed && call.sequence > c.headSequence.Load() {
-			return false
+	for element := c.posted.calls.Front(); element != nil; {
+		next := element.Next()
+		if call := element.Value.(postedCall); c.isClosed || call.sequence <= c.headSequence.Load() {
+			due = append(due, call.run)
+			c.posted.calls.Remove(element)
 		}
-		due = append(due, call.run)
-		return true
-	})
-	if len(c.posted.calls) == 0 {
-		c.posted.calls = nil
+		element = next
+	}
+	if c.posted.calls.Len() == 0 {
 		c.hasPosted.Store(false)
 	}
 	c.posted.mu.Unlock()
