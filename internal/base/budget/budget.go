@@ -20,6 +20,7 @@ type Budget struct {
 	Groups       *Share // members, committed offsets and the state of share groups
 	Transactions *Share // transactional ids
 	Resources    *Share // topics, partitions, users and ACLs
+	Segments     *Share // the closed and tiered segments of all partitions
 	Cleaner      *Share // the offset maps and buffers of compaction
 	Archiver     *Share // uploads to the bucket and reads from it
 	Mirroring    *Share // responses of the source cluster
@@ -40,12 +41,13 @@ func New(limitBytes int64) Budget {
 	b.Sockets = b.add("sockets", 10, 10)
 	b.Sessions = b.add("sessions", 3, 3)
 	b.Producers = b.add("producers", 5, 4)
-	b.Groups = b.add("groups", 6, 6)
+	b.Groups = b.add("groups", 6, 5)
 	b.Transactions = b.add("transactions", 2, 1)
 	b.Resources = b.add("resources", 12, 23)
+	b.Segments = b.add("segments", 3, 3)
 	b.Cleaner = b.add("cleaner", 3, 2)
-	b.Archiver = b.add("archiver", 4, 3)
-	b.Mirroring = b.add("mirroring", 3, 3)
+	b.Archiver = b.add("archiver", 4, 2)
+	b.Mirroring = b.add("mirroring", 3, 2)
 	b.Console = b.add("console", 3, 1)
 	return b
 }
