@@ -77,6 +77,7 @@ type Conn struct {
 	writable     atomic.Bool                 // the write poller saw room
 	hasSent      bool                        // a byte
 	blocked      bool                        // the socket takes no bytes; writableAgain ends it
+	wasPostponed bool                        // it has waited in loop.later for its next turn
 	corked       bool                        // inside flush only
 	paced        bool                        // by its congestion control, see pacing.go; immutable
 	backlog      atomic.Int32                // see AddBacklog

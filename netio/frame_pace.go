@@ -46,7 +46,9 @@ func (c *Conn) reviewFrame() {
 	case c.awaitingMemory:
 		c.reviewWaitingFrame()
 	case s.frames.waiting.Load() == 0 || !c.reading:
-	case !c.pace.keepsUp(c.arrived, c.frameBytes) && c.unreadBytes() < netLeastBytesPerSecond:
+	case c.unreadBytes() >= netLeastBytesPerSecond:
+		c.pace = framePace{arrivedBytes: c.arrived} // the client waits for a busy event loop
+	case !c.pace.keepsUp(c.arrived, c.frameBytes):
 		s.frames.share.CountEvictions(1)
 		s.memoryFaults.warn("closed a slow connection", "listener", c.listener,
 			"peer", c.remote.String(), "requestBytes", c.frameBytes, "error", errSlowFrame)

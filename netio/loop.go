@@ -46,7 +46,8 @@ type loop struct {
 
 	engine engineLoop // gnet's side, see engine.go
 
-	later   *Conn // postponed connections, linked by nextReady
+	later postponed
+
 	current *Conn // whose event runs, nil: none
 	outer   *Conn // whose event of gnet's runs, inside which this loop serves others (onward.go); nil: none
 	first   *Conn // connections, linked by previous and following
@@ -173,6 +174,7 @@ func (l *loop) endEvent(c *Conn, own bool) {
 // fetch); those are served in further rounds, a few: what is still new then waits behind the sockets.
 func (l *loop) serve() {
 	const rounds = 8
+	resumed := 0
 	for range rounds {
 		l.woken.Store(false)
 		if l.tick.Load() && l.tick.Swap(false) {
@@ -187,7 +189,7 @@ func (l *loop) serve() {
 		}
 		list := l.take()
 		if list == nil {
-			if l.later != nil {
+			if l.later.first != nil {
 				l.servePostponed()
 			}
 			return
@@ -197,36 +199,24 @@ func (l *loop) serve() {
 			c := list
 			list = c.nextReady
 			c.nextReady = nil
+			if c.blocked {
+				if !l.mayResume(c, resumed) {
+					l.later.add(c)
+					continue
+				}
+				resumed++
+			}
+			c.wasPostponed = false
 			c.scheduled.Store(false)
 			c.turn()
 		}
 	}
 	l.woken.Store(false)
-	if l.later != nil {
+	if l.later.first != nil {
 		l.servePostponed()
 	} else if l.ready.Load() != nil || l.reviewDue.Load() {
 		l.wake()
 	}
-}
-
-// postpone gives the connection its next turn after the sockets of this loop had theirs. Owner only.
-func (l *loop) postpone(c *Conn) {
-	if c.scheduled.Swap(true) {
-		return
-	}
-	c.nextReady = l.later
-	l.later = c
-}
-
-// servePostponed makes postponed connections ready, by a wake that comes back through the poller. At the end of serve.
-func (l *loop) servePostponed() {
-	for c := l.later; c != nil; {
-		next := c.nextReady
-		l.push(c)
-		c = next
-	}
-	l.later = nil
-	l.wake()
 }
 
 // push puts a connection whose scheduled the caller has set on the ready list.
