@@ -44,8 +44,8 @@ func startContainer(t *testing.T, limitBytes int64, openFiles int) *container {
 		"socket.listen.backlog.size=2000",
 		"profiling.pprof.enable=true",
 	}, "\n")), 0o600))
-	files := fmt.Sprintf("--nofile=%d:%[1]d", openFiles)
-	c.command = c.cgroup.Command("prlimit", files, c.clock.binary, "broker", properties)
+	files := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, openFiles)
+	c.command = c.cgroup.Command("sh", "-c", files, c.clock.binary, "broker", properties)
 	t.Cleanup(func() {
 		c.Kill()
 		if t.Failed() {
@@ -53,6 +53,9 @@ func startContainer(t *testing.T, limitBytes int64, openFiles int) *container {
 		}
 	})
 	c.start()
+	if found := c.metric("kaas_memory_limit_bytes"); found != limitBytes {
+		t.Fatalf("the broker found a limit of %d bytes, want %d", found, limitBytes)
+	}
 	return c
 }
 

@@ -31,11 +31,10 @@ func TestAllLoadsAtOnce(t *testing.T) {
 	full := []size{{256, 10, 8, 16_000}, {1024, 10, 10, 20_000}}
 	for _, s := range testutil.Size(short, full) {
 		t.Run(fmt.Sprint(s.limitMiB, "MiB"), func(t *testing.T) {
-			r := &run{size: s, begin: make(chan struct{}), end: make(chan struct{})}
-			r.container = startContainer(t, s.limitMiB<<20, s.openFiles)
-			r.prepare()
+			r := newRun(t, s)
 			b := r.newBystander()
 			idleBytes := r.cgroup.AnonymousBytes()
+			r.addAllLoads()
 			r.overload(b)
 			r.checkPressure()
 			r.checkMemoryReturns(idleBytes)
@@ -59,6 +58,13 @@ type run struct {
 	slowBatches atomic.Int64
 	producers   int64
 	committed   sync.Map
+}
+
+func newRun(t *testing.T, s size) *run {
+	r := &run{size: s, begin: make(chan struct{}), end: make(chan struct{})}
+	r.container = startContainer(t, s.limitMiB<<20, s.openFiles)
+	r.prepare()
+	return r
 }
 
 // units returns how many of a thing take the share factor times.
@@ -140,7 +146,7 @@ func (r *run) awaitCoordinators(admin *kadm.Client) {
 	})
 }
 
-func (r *run) overload(b *bystander) {
+func (r *run) addAllLoads() {
 	r.slowProducers()
 	r.metadataClients()
 	r.idleConsumers()
@@ -149,6 +155,11 @@ func (r *run) overload(b *bystander) {
 	r.transactionalIDForEachJob()
 	r.compaction()
 	r.browsers()
+	r.leak()
+}
+
+// overload runs the loads that were added, beside the bystander.
+func (r *run) overload(b *bystander) {
 	r.repeat("bystander", 20*time.Millisecond, b.round)
 	r.repeat("probe", 200*time.Millisecond, r.probe)
 	var peakBytes int64
@@ -162,7 +173,6 @@ func (r *run) overload(b *bystander) {
 		socketBytes = max(socketBytes, used)
 		return err
 	})
-	r.leak()
 
 	started := time.Now()
 	close(r.begin)

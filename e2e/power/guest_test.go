@@ -33,11 +33,13 @@ type guest struct {
 	address, httpAddress string
 }
 
-func newGuest(t *testing.T, series, fileSystem string) *guest {
+// newGuest puts the broker and the static programs on the guest's PATH.
+func newGuest(t *testing.T, series, fileSystem string, programs ...string) *guest {
 	config := smallVolume(fileSystem)
 	config.ForGuest = true
 	g := &guest{t: t, volume: createVolume(t, config), fileSystem: fileSystem, dir: t.TempDir()}
 	script := exec.Command("./make-initrd", series, fileSystem, brokerBinary(t), g.dir)
+	script.Args = append(script.Args, programs...)
 	if output, err := script.CombinedOutput(); err != nil {
 		t.Fatalf("make-initrd: %v: %s", err, output)
 	}
