@@ -2,16 +2,17 @@ package journal
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"unique"
 
+	"kaas/internal/base/crc32c"
 	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
 )
@@ -20,9 +21,9 @@ import (
 type Contents struct {
 	fs      vfs.FS
 	dir     string
-	files   [2]vfs.File // nil: missing
-	older   int         // the half that was written first
-	entries map[key][]stored
+	files   [2]vfs.File        // nil: missing
+	older   int                // the half that was written first
+	entries [2]map[key]*packed // by half
 	// Blocks is how many there are, Torn whether one follows that does not hold, as a crash leaves it.
 	Blocks int
 	Torn   bool
@@ -39,13 +40,14 @@ type key struct {
 	partition int32
 }
 
-// stored is an Entry of a known partition, with its bytes at [at, at+n) of a half. A journal can
-// have a million of them.
+// stored is an Entry of a known partition, with its bytes at [at, at+n) of a half.
 type stored struct {
 	topicID                         unique.Handle[[16]byte]
 	BaseOffset, Position, EndOffset int64
+	firstOffset                     int64 // EndOffset if it has no batch
 	at                              int64
 	n                               int
+	sum                             uint32 // of its bytes
 	half                            uint8
 	forget                          bool
 }
@@ -55,13 +57,13 @@ type chain struct {
 	first, last uint64 // 0: none
 	id          uint64
 	torn        bool
-	entries     map[key][]stored
+	entries     map[key]*packed
 }
 
 // Load reads a journal up to the block with the number last, which may be one that is being written. Nil: there is none.
 // Close it.
 func Load(fsys vfs.FS, dir string, last uint64) (*Contents, error) {
-	c := &Contents{fs: fsys, dir: dir, entries: map[key][]stored{}}
+	c := &Contents{fs: fsys, dir: dir}
 	var chains [2]chain
 	for i, name := range Names {
 		f, err := fsys.OpenFile(filepath.Join(dir, name), vfs.ReadOnly)
@@ -89,27 +91,16 @@ func Load(fsys vfs.FS, dir string, last uint64) (*Contents, error) {
 			c.Blocks += int(h.last - h.first + 1)
 			c.Torn = h.torn
 		}
-		for k, entries := range h.entries {
-			c.add(k, entries)
-			delete(h.entries, k)
-		}
 	}
+	c.entries = [2]map[key]*packed{chains[0].entries, chains[1].entries}
 	return c, nil
 }
 
-// add takes over the entries of a partition in the next half.
-func (c *Contents) add(k key, entries []stored) {
-	kept := slices.Grow(c.entries[k], len(entries))
-	for _, e := range entries {
-		if !e.forget {
-			kept = append(kept, e)
-			continue
-		}
-		kept = slices.DeleteFunc(kept, func(old stored) bool {
-			return old.topicID == e.topicID && old.BaseOffset < e.BaseOffset
-		})
-	}
-	c.entries[k] = kept
+// entriesOf returns the entries of a partition that are not forgotten, oldest first.
+func (c *Contents) entriesOf(topic string, partition int32) []stored {
+	k := key{topic, partition}
+	older := c.entries[c.older][k].appendTo(nil)
+	return c.entries[1-c.older][k].appendTo(older)
 }
 
 // readHalf follows the chain of one file.
@@ -118,7 +109,7 @@ func readHalf(f vfs.File, half int, last uint64) (c chain, err error) {
 	if err != nil {
 		return c, err
 	}
-	c.entries = map[key][]stored{}
+	c.entries = map[key]*packed{}
 	var b []byte
 	for at := int64(0); size-at >= headerBytes; {
 		var head [headerBytes]byte
@@ -142,10 +133,18 @@ func readHalf(f vfs.File, half int, last uint64) (c chain, err error) {
 		}
 		err = decode(b, h, func(e *Entry, in, n int) {
 			k := key{e.Topic, e.Partition}
-			c.entries[k] = append(c.entries[k], stored{
+			if c.entries[k] == nil {
+				c.entries[k] = new(packed)
+			}
+			firstOffset := e.EndOffset
+			if n >= batchPrefix {
+				firstOffset = int64(binary.BigEndian.Uint64(b[in:]))
+			}
+			c.entries[k].add(stored{
 				topicID: unique.Make(e.TopicID), forget: e.Forget,
 				BaseOffset: e.BaseOffset, Position: e.Position, EndOffset: e.EndOffset,
 				half: uint8(half), at: at + int64(in), n: n,
+				firstOffset: firstOffset, sum: crc32c.Sum(b[in : in+n]),
 			})
 		})
 		if errors.Is(err, errNoBlock) {
@@ -166,7 +165,7 @@ func readHalf(f vfs.File, half int, last uint64) (c chain, err error) {
 
 // Has says that there are bytes of a partition.
 func (c *Contents) Has(topic string, partition int32) bool {
-	return len(c.entries[key{topic, partition}]) > 0
+	return len(c.entriesOf(topic, partition)) > 0
 }
 
 // Apply writes what belongs to records beyond the offset after into the segments of a partition's directory, and syncs them.
@@ -189,7 +188,7 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 		}
 		return readback.Ensure(c.fs, logger, file(base), expected)
 	}
-	for _, e := range c.entries[key{topic, partition}] {
+	for _, e := range c.entriesOf(topic, partition) {
 		if e.topicID.Value() != id || e.EndOffset <= after {
 			continue
 		}
@@ -239,7 +238,7 @@ func (c *Contents) copy(f vfs.File, name string, e *stored, want *readback.Expec
 // Extract writes what there is of a partition as a journal of its own into another directory, durably. id is random.
 func (c *Contents) Extract(topic string, partition int32, dir string, id uint64) error {
 	var b Block
-	entries := c.entries[key{topic, partition}]
+	entries := c.entriesOf(topic, partition)
 	size := int64(0)
 	for _, e := range entries {
 		b.Reset()

@@ -1,5 +1,7 @@
 package journal
 
+import "slices"
+
 // Partition is the part of a journal that belongs to one partition of one topic id.
 type Partition struct {
 	contents *Contents
@@ -8,13 +10,8 @@ type Partition struct {
 
 // Of selects the entries of a partition.
 func (c *Contents) Of(topic string, partition int32, id [16]byte) Partition {
-	p := Partition{contents: c}
-	for _, e := range c.entries[key{topic, partition}] {
-		if e.topicID.Value() == id {
-			p.entries = append(p.entries, e)
-		}
-	}
-	return p
+	foreign := func(e stored) bool { return e.topicID.Value() != id }
+	return Partition{contents: c, entries: slices.DeleteFunc(c.entriesOf(topic, partition), foreign)}
 }
 
 // EndOffset is the offset after the last committed record, or 0.
@@ -27,13 +24,15 @@ func (p Partition) EndOffset() (end int64) {
 
 // Records returns the batches of the entries that end within the offsets (from, to].
 func (p Partition) Records(from, to int64) ([]byte, error) {
+	reader := p.contents.newReader()
+	defer reader.close()
 	var records []byte
 	for _, e := range p.entries {
 		if e.EndOffset <= from || e.EndOffset > to {
 			continue
 		}
 		b := make([]byte, e.n)
-		if _, err := p.contents.files[e.half].ReadAt(b, e.at); err != nil {
+		if err := reader.read(&e, b); err != nil {
 			return nil, err
 		}
 		records = append(records, b...)

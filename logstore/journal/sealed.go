@@ -2,19 +2,21 @@ package journal
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"math"
 	"path/filepath"
+	"runtime"
 	"slices"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/vfs"
 )
 
-// ErrChanged says that a file of the journal was listed and could not be opened.
+// ErrChanged says that a file of the journal was listed and could not be opened, or that it
+// no longer has an entry.
 var ErrChanged = errors.New("the commit journal changed while it was read")
 
 // ReadSealed reads the journal of a directory whose owner may still write, reuse or remove it. listed
@@ -24,7 +26,20 @@ var ErrChanged = errors.New("the commit journal changed while it was read")
 // A half is overwritten only after its records were synced in their logs. So logs that are read after
 // this call hold every acknowledged record that the result lacks.
 func ReadSealed(fsys vfs.FS, dir string, listed []vfs.Entry) (*Contents, error) {
-	r := &retainingFS{FS: fsys, listed: listed}
+	return ReadSealedWithin(fsys, nil, dir, listed, nil)
+}
+
+// IndexSealed is ReadSealedWithin that keeps no records in memory.
+func IndexSealed(fsys vfs.FS, dir string, listed []vfs.Entry) (*Contents, error) {
+	return ReadSealedWithin(fsys, nil, dir, listed, budget.NewShare("", 0))
+}
+
+// ReadSealedWithin is ReadSealed that keeps only the bytes that fit memory. They return to it when
+// the result is garbage collected. The methods of Partition read the others again, and fail with
+// ErrChanged if those are gone. They try cached first, a view of fsys that may be stale or nil.
+func ReadSealedWithin(fsys, cached vfs.FS, dir string, listed []vfs.Entry,
+	memory *budget.Share) (*Contents, error) {
+	r := &retainingFS{FS: fsys, cached: cached, listed: listed, memory: memory}
 	c, err := Load(r, dir, math.MaxUint64)
 	if err == nil && len(r.files) > 0 {
 		// If the owner began the first half again meanwhile, blocks may be missing that are not synced.
@@ -34,6 +49,7 @@ func ReadSealed(fsys vfs.FS, dir string, listed []vfs.Entry) (*Contents, error) 
 	}
 	for _, f := range r.files {
 		err = errors.Join(err, f.File.Close())
+		f.newest = nil
 	}
 	if err != nil {
 		return nil, err
@@ -44,6 +60,8 @@ func ReadSealed(fsys vfs.FS, dir string, listed []vfs.Entry) (*Contents, error) 
 // retainingFS opens files that keep what was read from them.
 type retainingFS struct {
 	vfs.FS
+	cached vfs.FS
+	memory *budget.Share
 	listed []vfs.Entry
 	files  []*retainedFile
 }
@@ -59,7 +77,7 @@ func (r *retainingFS) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	retained := &retainedFile{File: f}
+	retained := &retainedFile{File: f, memory: r.memory}
 	r.files = append(r.files, retained)
 	return retained, nil
 }
@@ -70,20 +88,50 @@ const retainedChunkBytes = 1 << 20
 // retainedFile reads each byte once. Reading bytes again changes nothing and may be concurrent.
 type retainedFile struct {
 	vfs.File
-	chunks [][]byte
+	memory *budget.Share
+	chunks [][]byte          // nil: it did not fit the memory
+	newest []byte            // the last of chunks in any case, while Load goes through the file
+	header [headerBytes]byte // of the first block
+}
+
+var errNotRetained = errors.New("this part of the commit journal is not in memory")
+
+func (f *retainedFile) readChunk() error {
+	chunk := make([]byte, retainedChunkBytes) // zeros behind the end of the file are no block
+	_, err := f.File.ReadAt(chunk, int64(len(f.chunks))*retainedChunkBytes)
+	if err != nil && err != io.EOF {
+		return err
+	}
+	if len(f.chunks) == 0 {
+		f.header = [headerBytes]byte(chunk)
+	}
+	f.newest = chunk
+	if f.memory.TryTake(retainedChunkBytes) {
+		runtime.AddCleanup(&chunk[0], f.memory.Release, retainedChunkBytes)
+	} else {
+		chunk = nil
+	}
+	f.chunks = append(f.chunks, chunk)
+	return nil
 }
 
 func (f *retainedFile) ReadAt(p []byte, off int64) (int, error) {
 	for done := 0; done < len(p); {
 		at := off + int64(done)
-		for int64(len(f.chunks)) <= at/retainedChunkBytes {
-			chunk := make([]byte, retainedChunkBytes) // zeros behind the end of the file are no block
-			if _, err := f.File.ReadAt(chunk, int64(len(f.chunks))*retainedChunkBytes); err != nil && err != io.EOF {
+		i := int(at / retainedChunkBytes)
+		for len(f.chunks) <= i {
+			if err := f.readChunk(); err != nil {
 				return done, err
 			}
-			f.chunks = append(f.chunks, chunk)
 		}
-		done += copy(p[done:], f.chunks[at/retainedChunkBytes][at%retainedChunkBytes:])
+		chunk := f.chunks[i]
+		if chunk == nil && i == len(f.chunks)-1 {
+			chunk = f.newest
+		}
+		if chunk == nil {
+			return done, errNotRetained
+		}
+		done += copy(p[done:], chunk[at%retainedChunkBytes:])
 	}
 	return len(p), nil
 }
@@ -100,7 +148,7 @@ func (f *retainedFile) reused() (bool, error) {
 	if _, err := f.File.ReadAt(now, 0); err != nil && err != io.EOF {
 		return false, err
 	}
-	return !bytes.Equal(now, f.chunks[0][:headerBytes]), nil
+	return !bytes.Equal(now, f.header[:]), nil
 }
 
 // Run is consecutive batches of one segment.
@@ -113,6 +161,8 @@ type Run struct {
 
 // Runs returns the batches of the entries that end above an offset, in the order in which they were committed.
 func (p Partition) Runs(above int64) ([]Run, error) {
+	reader := p.contents.newReader()
+	defer reader.close()
 	var runs []Run
 	for _, e := range p.entries {
 		if e.EndOffset <= above || e.n == 0 {
@@ -124,7 +174,7 @@ func (p Partition) Runs(above int64) ([]Run, error) {
 		r := &runs[len(runs)-1]
 		at := len(r.Bytes)
 		r.Bytes, r.EndOffset = append(r.Bytes, make([]byte, e.n)...), e.EndOffset
-		if _, err := p.contents.files[e.half].ReadAt(r.Bytes[at:], e.at); err != nil {
+		if err := reader.read(&e, r.Bytes[at:]); err != nil {
 			return nil, err
 		}
 	}
@@ -166,16 +216,8 @@ func (p Partition) Synced() (offset int64, found bool, err error) {
 	}
 	end := int64(-1)
 	for _, e := range p.entries {
-		first := e.EndOffset
-		if e.n >= batchPrefix {
-			var b [8]byte
-			if _, err := p.contents.files[e.half].ReadAt(b[:], e.at); err != nil {
-				return 0, false, err
-			}
-			first = int64(binary.BigEndian.Uint64(b[:]))
-		}
-		if first != end {
-			offset = first
+		if e.firstOffset != end {
+			offset = e.firstOffset
 		}
 		end = e.EndOffset
 	}

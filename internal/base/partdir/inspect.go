@@ -163,7 +163,7 @@ func Inspect(fsys vfs.FS, dir string, entries []vfs.Entry, known Known) (*Plan, 
 		}
 	}
 	if hasKept {
-		p.Kept, p.KeptErr = journal.ReadSealed(fsys, dir, entries)
+		p.Kept, p.KeptErr = journal.IndexSealed(fsys, dir, entries)
 	}
 	for _, c := range []*journal.Contents{p.Kept, p.Journal} {
 		if c != nil {
