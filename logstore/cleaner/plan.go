@@ -1,5 +1,7 @@
 package cleaner
 
+import "math"
+
 // Segment is what planning knows of one segment.
 type Segment struct {
 	BaseOffset       int64
@@ -8,6 +10,7 @@ type Segment struct {
 	IndexBytes       int64 // the larger of the two indexes
 	MaxTimestampMs   int64 // -1: none
 	FirstTimestampMs int64 // largest timestamp of the first batch; -1: none
+	Aborted          int64 // entries of the transaction index
 }
 
 // Log is what planning knows of one log. Segments has the active one last.
@@ -77,15 +80,25 @@ func (l *Log) Plan() Plan {
 // Group cuts segments, the ones below endOffset, into runs that become one segment each
 // (Cleaner.groupSegmentsBySize). It returns the number of segments of each run.
 func Group(segments []Segment, maxBytes, maxIndexBytes int64) []int {
+	return GroupWithin(segments, maxBytes, maxIndexBytes, math.MaxInt64)
+}
+
+// GroupWithin is Group that also bounds the aborted transactions of a run, which are in memory together.
+func GroupWithin(segments []Segment, maxBytes, maxIndexBytes, maxAborted int64) []int {
 	var groups []int
 	for i := 0; i < len(segments); {
 		first := segments[i]
 		bytes, indexBytes := first.SizeBytes, first.IndexBytes
+		aborted := first.Aborted
 		n := 1
 		for ; i+n < len(segments); n++ {
 			s := segments[i+n]
 			bytes += s.SizeBytes
 			indexBytes += s.IndexBytes
+			aborted += s.Aborted
+			if aborted > maxAborted {
+				break
+			}
 			if bytes > maxBytes || indexBytes > maxIndexBytes || s.EndOffset-1-first.BaseOffset > 1<<31-1 {
 				break
 			}

@@ -44,6 +44,8 @@ type Round struct {
 	Producers map[int64]producer.LastBatch
 	// MaxRecordBytes is max.decompressed.message.bytes: a larger record fails the round, as in Kafka. 0: no limit.
 	MaxRecordBytes int32
+	// Aborted, if set, is asked as the round goes on. BuildMap and Clean then need no lists.
+	Aborted AbortedLog
 
 	keys      *offsetMap
 	end       int64 // end of the round: batches up to it are cleaned against the map
@@ -80,7 +82,7 @@ func (r *Round) BuildMap(ctx context.Context, sources []Source, from int64, abor
 	}
 	r.keys = newOffsetMap(slots, r.LoadFactor)
 	r.keys.latest = from - 1
-	txns := newTransactions()
+	txns := newTransactions(r.Aborted)
 	txns.add(aborted)
 	for _, s := range sources {
 		full := false
@@ -98,7 +100,7 @@ func (r *Round) BuildMap(ctx context.Context, sources []Source, from int64, abor
 	}
 	r.Stats.Keys = r.keys.count
 	r.end = r.keys.latest + 1
-	r.txns = newTransactions()
+	r.txns = newTransactions(r.Aborted)
 	if r.end <= from {
 		return 0, fmt.Errorf("%w: the map of %d keys took no record; raise log.cleaner.dedupe.buffer.size", ErrTooLarge, r.keys.limit)
 	}
@@ -160,6 +162,9 @@ func (r *Round) mapSource(ctx context.Context, sc *logfile.Scanner, from int64, 
 		}
 		r.Stats.BytesRead += int64(len(v))
 		r.turn.worked(len(v))
+		if err := txns.load(v); err != nil {
+			return false, at, err
+		}
 		if v.IsControl() {
 			_, err = txns.control(v)
 		} else if !txns.data(v) && v.LastOffset() >= from {
@@ -340,6 +345,9 @@ func (r *Round) empty(v batch.View, keep bool) {
 
 // useless: records of an aborted transaction, or a marker of a transaction of which nothing is left.
 func (r *Round) useless(v batch.View) (bool, error) {
+	if err := r.txns.load(v); err != nil {
+		return false, err
+	}
 	if v.IsControl() {
 		return r.txns.control(v)
 	}

@@ -16,20 +16,48 @@ type transactions struct {
 	aborted   map[int64]*ongoing // by producer id
 	committed map[int64]bool     // producers with a transaction that is not aborted, of which a batch was seen
 	kept      []index.AbortedTxn // entries of the new transaction index
+
+	log      AbortedLog // nil: add is told of all
+	loadedTo int64      // pending is complete below this offset
 }
+
+// AbortedLog finds the aborted transactions that overlap the offsets [from, to).
+type AbortedLog interface {
+	AbortedTransactions(from, to int64, into []index.AbortedTxn) ([]index.AbortedTxn, error)
+}
+
+// abortedWindowOffsets bounds the aborted transactions in memory, beside those that were open at once.
+const abortedWindowOffsets = 4096
 
 type ongoing struct {
 	entry index.AbortedTxn
 	seen  bool
 }
 
-func newTransactions() *transactions {
-	return &transactions{aborted: map[int64]*ongoing{}, committed: map[int64]bool{}}
+func newTransactions(log AbortedLog) *transactions {
+	return &transactions{log: log, aborted: map[int64]*ongoing{}, committed: map[int64]bool{}}
 }
 
 func (t *transactions) add(entries []index.AbortedTxn) {
 	t.pending = append(t.pending, entries...)
 	sort.Slice(t.pending, func(i, j int) bool { return t.pending[i].FirstOffset < t.pending[j].FirstOffset })
+}
+
+// load must precede data and control. A transaction that spans two windows is loaded twice, and
+// reach ignores it the second time.
+func (t *transactions) load(v batch.View) error {
+	offset := v.LastOffset()
+	if t.log == nil || offset < t.loadedTo || !v.IsTransactional() && !v.IsControl() {
+		return nil
+	}
+	entries, err := t.log.AbortedTransactions(offset, offset+abortedWindowOffsets, nil)
+	if err != nil {
+		return err
+	}
+	t.pending = nil
+	t.add(entries)
+	t.loadedTo = offset + abortedWindowOffsets
+	return nil
 }
 
 func (t *transactions) reach(offset int64) {
