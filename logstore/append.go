@@ -251,7 +251,9 @@ func (p *Partition) writeAborted(g *segment.Segment, records []byte) error {
 		return nil
 	}
 	p.dirUnsynced = p.dirUnsynced || !g.HasTxnIndex
-	return g.AppendAborted(aborted)
+	err := g.AppendAborted(aborted)
+	p.store.segmentMemory.countAborted(&p.tally, g.AbortedCount())
+	return err
 }
 
 // appended takes over what stands in the file: indexes, producer state, epochs, marks. It can't fail.

@@ -282,7 +282,7 @@ func (p *Partition) timesOf(g *segment.Segment, s *cleaner.Segment, lagEndMs int
 // clean is one round (Cleaner.doClean).
 func (p *Partition) clean(ctx context.Context, c *compactor, plan cleaner.Plan) (err error) {
 	o := p.store.CleanerConfig()
-	r := cleaner.Round{LoadFactor: o.LoadFactor, Throttle: c.throttle}
+	r := cleaner.Round{LoadFactor: o.LoadFactor, Throttle: c.throttle, Aborted: p}
 	share := p.store.memory.Cleaner
 	roundBytes := r.Size(o, share.LimitBytes())
 	if err := share.Wait(ctx, roundBytes); err != nil {
@@ -312,23 +312,17 @@ func (p *Partition) clean(ctx context.Context, c *compactor, plan cleaner.Plan) 
 	for len(dirty) > 0 && dirty[0].EndOffset <= plan.FirstDirtyOffset {
 		dirty = dirty[1:]
 	}
-	aborted, err := p.AbortedTransactions(plan.FirstDirtyOffset, plan.UncleanableOffset, nil)
-	if err != nil {
-		return err
-	}
 	contain.Point("offset map", p.topic)
-	end, err := r.BuildMap(ctx, dirty, plan.FirstDirtyOffset, aborted)
+	end, err := r.BuildMap(ctx, dirty, plan.FirstDirtyOffset, nil)
 	if err != nil {
 		return err
 	}
-	var planned []cleaner.Segment
-	for _, g := range held {
-		if g.BaseOffset < end {
-			planned = append(planned, cleaner.Segment{BaseOffset: g.BaseOffset, EndOffset: g.EndOffset.Load(), SizeBytes: g.SizeBytes.Load(), IndexBytes: g.IndexBytes()})
-		}
+	groups, err := groupBelow(held, end, config, p.store.segmentMemory.maxAborted)
+	if err != nil {
+		return err
 	}
 	at := 0
-	for _, n := range cleaner.Group(planned, int64(config.SegmentBytes), int64(max(config.SegmentIndexBytes, 16))) {
+	for _, n := range groups {
 		if err := p.cleanGroup(ctx, &r, held[at:at+n], sources[at:at+n]); err != nil {
 			return err
 		}
@@ -345,6 +339,26 @@ func (p *Partition) clean(ctx context.Context, c *compactor, plan cleaner.Plan) 
 		"recordsRead", r.Stats.RecordsRead, "recordsKept", r.Stats.RecordsKept, "recordsWithoutKey", r.Stats.RecordsWithoutKey,
 		"bytesRead", r.Stats.BytesRead, "bytesWritten", r.Stats.BytesWritten, "took", time.Since(started))
 	return nil
+}
+
+// groupBelow returns the lengths of the runs that become one segment each, in a round up to end.
+func groupBelow(held []*segment.Segment, end int64, c *Config, maxAborted int64) ([]int, error) {
+	var planned []cleaner.Segment
+	for _, g := range held {
+		if g.BaseOffset >= end {
+			break
+		}
+		aborted, err := g.AbortedTxns()
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrStorage, err)
+		}
+		planned = append(planned, cleaner.Segment{
+			BaseOffset: g.BaseOffset, EndOffset: g.EndOffset.Load(), SizeBytes: g.SizeBytes.Load(),
+			IndexBytes: g.IndexBytes(), Aborted: int64(len(aborted)),
+		})
+	}
+	maxIndexBytes := int64(max(c.SegmentIndexBytes, 16))
+	return cleaner.GroupWithin(planned, int64(c.SegmentBytes), maxIndexBytes, maxAborted), nil
 }
 
 // holdBelow takes references of the segments that a round may touch, oldest first.

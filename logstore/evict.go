@@ -133,6 +133,9 @@ func (p *Partition) rollExpired(active *segment.Segment, nowMs int64) error {
 	if all := p.segments.Load().All; p.failure.Load() != nil || p.frozen || len(all) != 1 || all[0] != active {
 		return nil
 	}
+	if !p.store.segmentMemory.admitRoll(p, 0) {
+		return nil
+	}
 	_, err := p.roll(nowMs)
 	if err == nil {
 		p.store.committer.Enqueue(&p.commits.Task) // makes the new file durable

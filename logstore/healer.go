@@ -149,6 +149,7 @@ func (p *Partition) adopt(q *Partition) error {
 	defer q.mu.Unlock()
 	found := q.segments.Load()
 	q.countActive(0)
+	q.store.segmentMemory.release(&q.tally)
 	p.mu.Lock()
 	if f := p.failure.Load(); f != nil && errors.Is(*f, ErrClosed) || p.store.fence.Err() != nil {
 		p.mu.Unlock()
@@ -160,10 +161,11 @@ func (p *Partition) adopt(q *Partition) error {
 	old := p.segments.Load()
 	p.place.Store(q.place.Load())
 	p.remote.Store(q.remote.Load())
+	p.pending = q.pending
 	p.setSegments(found.All)
 	p.epochNoted = 0
 	p.setProducers(q.producers)
-	p.epochs, p.pending, p.dirUnsynced, p.txnMissing = q.epochs, q.pending, q.dirUnsynced, q.txnMissing
+	p.epochs, p.dirUnsynced, p.txnMissing = q.epochs, q.dirUnsynced, q.txnMissing
 	p.publishEpochs()
 	p.mirror.Store(q.mirror.Load())
 	p.leaderEpoch.Store(max(p.leaderEpoch.Load(), q.leaderEpoch.Load()))

@@ -97,6 +97,7 @@ func (p *Partition) writeOutLocked() error {
 	for {
 		p.mu.Lock()
 		if left == 0 || len(p.pending) == 0 || p.failure.Load() != nil {
+			p.store.segmentMemory.count(p)
 			p.mu.Unlock()
 			return p.removeReplacedSnapshots()
 		}

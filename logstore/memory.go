@@ -9,10 +9,10 @@ import (
 	"kaas/logstore/recovery"
 )
 
-// What the store needs outside its two shares is sized by the memory limit.
+// What the store needs outside its shares is sized by the memory limit.
 const (
 	// journalMemoryRatio is the limit divided by the journal halves of all log directories, one of
-	// each. A replay has an index of both halves in memory, and a takeover their bytes.
+	// each. All takeovers together keep as much of other brokers' journals in memory.
 	journalMemoryRatio    = 16
 	leastJournalHalfBytes = 1 << 20
 	// memoryPerRecoveryBytes of the limit allow one more concurrent recovery or takeover in a log
@@ -27,7 +27,9 @@ const (
 	// memoryPerAbortedBytes of the limit allow one more aborted transaction in each active segment.
 	memoryPerAbortedBytes = 128 << 10
 	// recoveredSnapshotBytes is how much of a partition's snapshots may wait for the janitor to start.
+	// Each segment allows smallSnapshotBytes more, because writing it out takes several syncs.
 	recoveredSnapshotBytes = 8 << 10
+	smallSnapshotBytes     = 256
 	// trimTries is how often a recovery waits for a busy partition to give up producers, a
 	// millisecond each. Appends do the rest.
 	trimTries = 100
@@ -43,6 +45,14 @@ func (s *Store) initMemory() {
 	s.segments.LimitHeapIndexes(s.memory.LimitBytes / sealedIndexMemoryRatio)
 	s.segments.LimitAborted(s.memory.LimitBytes / sealedIndexMemoryRatio)
 	s.producerPool = producer.NewPool(s.memory.Producers, s.clockStepMs)
+	s.sealedJournals = budget.NewShare("", s.memory.LimitBytes/journalMemoryRatio)
+	s.segments.CountDeletedIn(s.memory.Segments)
+	s.segmentMemory = segmentMemory{
+		share:            s.memory.Segments,
+		logger:           s.logger,
+		maxAborted:       s.memory.LimitBytes / memoryPerAbortedBytes,
+		maxActiveAborted: s.memory.Segments.LimitBytes() / 4 / abortedTxnBytes,
+	}
 }
 
 func (s *Store) journalHalfBytes() int64 {
@@ -113,7 +123,7 @@ func (p *Partition) setProducers(states *producer.States) {
 // writeRecoveredSnapshots writes large snapshots that a start has made. Those of all partitions
 // together can exceed the memory.
 func (p *Partition) writeRecoveredSnapshots(t *recovery.Task) {
-	if t.SnapshotBytes <= recoveredSnapshotBytes {
+	if t.SnapshotBytes <= recoveredSnapshotBytes+smallSnapshotBytes*len(p.segments.Load().All) {
 		return
 	}
 	if err := p.writeOut(); err != nil {

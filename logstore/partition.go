@@ -81,6 +81,8 @@ type Partition struct {
 	// +checklocks:mu
 	activeBytes int64 // about the size of the active segment, whose index is in memory
 	// +checklocks:mu
+	tally segmentTally
+	// +checklocks:mu
 	generation int64 // recoveries from disk in this process
 	// +checklocks:mu
 	epochs checkpoint.Epochs
@@ -306,4 +308,5 @@ func (p *Partition) setSegments(all []*segment.Segment) {
 		p.countActive(0)
 	}
 	p.active.Store(active)
+	p.store.segmentMemory.count(p)
 }

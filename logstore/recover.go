@@ -48,12 +48,17 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 	if err := s.noteMissing(d, &st, present); err != nil {
 		return 0, errors.Join(err, st.Journal.Close())
 	}
+	progress := logStartProgress(s.logger, d.path, len(tasks))
+	defer progress.stop()
 	workers := parallel.NewGroup(s.options.NumRecoveryThreadsPerDataDir)
 	for _, t := range tasks {
 		if ctx.Err() != nil {
 			break
 		}
-		workers.Go(func() { s.openPartition(d, t.Key, t.Path, &st) })
+		workers.Go(func() {
+			s.openPartition(d, t.Key, t.Path, &st)
+			progress.opened.Add(1)
+		})
 	}
 	workers.Wait()
 	if err := ctx.Err(); err != nil {

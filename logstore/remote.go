@@ -155,7 +155,7 @@ func (p *Partition) RebuildRemote(f *remotelog.File) error {
 		return p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 	}
 	p.raiseLogStart(start)
-	p.remote.Store(newRemotePart(f, nil))
+	p.store.segmentMemory.setRemote(p, newRemotePart(f, nil))
 	p.store.logger.Info("list of remote segments rebuilt from the bucket", "topic", p.topic, "partition", p.id, "segments", n, "logStartOffset", start)
 	return nil
 }
@@ -191,7 +191,7 @@ func (p *Partition) Relocate(archived []remotelog.Segment) error {
 	if err := remotelog.Write(p.store.fs, p.path(), &f); err != nil {
 		return p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 	}
-	p.remote.Store(newRemotePart(&f, nil))
+	p.store.segmentMemory.setRemote(p, newRemotePart(&f, nil))
 	p.store.logger.Info("remote segments are read from their newer objects", "topic", p.topic, "partition", p.id, "segments", moved)
 	return nil
 }

@@ -202,7 +202,7 @@ func (p *Partition) dropRemoteBelowStart() error {
 	if err := remotelog.Write(p.store.fs, p.path(), f); err != nil {
 		return err
 	}
-	p.remote.Store(newRemotePart(f, nil))
+	p.store.segmentMemory.setRemote(p, newRemotePart(f, nil))
 	return nil
 }
 

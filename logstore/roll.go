@@ -13,6 +13,7 @@ import (
 )
 
 // segmentFor returns the active segment, after a roll where Kafka rolls (LogSegment.shouldRoll).
+// A lack of memory can delay that.
 //
 // +checklocks:p.mu
 func (p *Partition) segmentFor(bytes int, info *validate.Info, c *Config, nowMs int64) (*segment.Segment, error) {
@@ -33,27 +34,25 @@ func (p *Partition) segmentFor(bytes int, info *validate.Info, c *Config, nowMs 
 		// Only now may there be so many: an entry stands for a batch, and the index is not in the caches.
 		full = int64(writable.Offsets.Len()) >= entries/index.OffsetEntryBytes || int64(writable.Times.Len()) >= entries/index.TimeEntryBytes
 	}
-	if !full {
-		full = p.end.Offset()+info.Records-1-g.BaseOffset > 1<<31-1
+	memory := &p.store.segmentMemory
+	outOfOffsets := p.end.Offset()+info.Records-1-g.BaseOffset > 1<<31-1
+	if outOfOffsets || info.Controls && memory.tooManyAborted(g) || full && memory.admitRoll(p, bytes) {
+		return p.roll(nowMs)
 	}
-	if !full && info.Controls {
-		full = int64(g.AbortedCount()) > p.store.memory.LimitBytes/memoryPerAbortedBytes
+	waited, err := g.WaitedMs(info.MaxTimestamp, nowMs)
+	if err != nil {
+		return nil, err
 	}
-	if !full {
-		waited, err := g.WaitedMs(info.MaxTimestamp, nowMs)
-		if err != nil {
-			return nil, err
-		}
-		limit := c.SegmentMs
-		if c.CleanupCompact {
-			limit = min(limit, max(c.MaxCompactionLagMs, 1)) // only what is not active can be compacted
-		}
-		full = waited > limit-p.rollJitterMs
-	}
-	if !full {
+	// Only what is not active can be compacted.
+	lagging := c.CleanupCompact && waited > max(c.MaxCompactionLagMs, 1)-p.rollJitterMs
+	if !lagging && waited <= c.SegmentMs-p.rollJitterMs {
 		return g, nil
 	}
-	return p.roll(nowMs)
+	// The cleaner merges segments, so its deadline costs little memory while it keeps up.
+	if lagging && p.cleanedTo.Load() >= g.BaseOffset || memory.admitRoll(p, bytes) {
+		return p.roll(nowMs)
+	}
+	return g, nil
 }
 
 // wantSpare has the janitor make the next file when the active one is nearly full.
@@ -120,6 +119,7 @@ func (p *Partition) roll(nowMs int64) (*segment.Segment, error) {
 	p.producers.SnapshotTaken(end)
 	p.pending = append(p.pending, seal)
 	p.dirUnsynced = true
+	p.tally.delayed = false
 	grown := make([]*segment.Segment, len(list.All)+1)
 	copy(grown, list.All)
 	grown[len(list.All)] = g

@@ -81,8 +81,10 @@ type Store struct {
 	shared    sharedState
 	evictions evictions
 
-	memory       budget.Budget
-	producerPool *producer.Pool
+	memory         budget.Budget
+	producerPool   *producer.Pool
+	segmentMemory  segmentMemory
+	sealedJournals *budget.Share // the records that all takeovers have in memory
 
 	lastConfig atomic.Pointer[Config] // of the last SetConfig: partitions of a topic share theirs
 

@@ -44,17 +44,13 @@ func (p *Partition) cleanGroup(ctx context.Context, r *cleaner.Round, group []*s
 func (p *Partition) writeCleaned(ctx context.Context, r *cleaner.Round, group []*segment.Segment,
 	sources []cleaner.Source, g *segment.Segment, f vfs.File) (changed bool, err error) {
 	last := group[len(group)-1]
-	aborted, err := p.AbortedTransactions(g.BaseOffset, last.EndOffset.Load(), nil)
-	if err != nil {
-		return false, err
-	}
 	groupBytes := int64(0)
 	for _, source := range sources {
 		groupBytes += source.SizeBytes
 	}
 	o := cleaner.Output{File: f, BaseOffset: g.BaseOffset}
 	o.IndexInterval = p.store.indexIntervalBytes(p.config.Load(), groupBytes)
-	if err := r.Clean(ctx, sources, aborted, &o); err != nil || len(group) == 1 && !o.Changed {
+	if err := r.Clean(ctx, sources, nil, &o); err != nil || len(group) == 1 && !o.Changed {
 		return false, err
 	}
 	if err := g.WriteCleaned(&o); err != nil {

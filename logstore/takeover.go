@@ -9,7 +9,7 @@ import (
 	"kaas/logstore/internal/takeover"
 )
 
-// SealedDir is a log directory of an incarnation whose fence is sealed. It keeps that directory's commit
+// SealedDir is a log directory of an incarnation whose fence is sealed. It keeps part of its commit
 // journal in memory, so drop it when its partitions are staged. It may be used concurrently.
 type SealedDir struct {
 	path   string
@@ -19,7 +19,7 @@ type SealedDir struct {
 // OpenSealed reads the commit journal and the checkpoints of another incarnation's log directory. The fence
 // must be sealed before the call. The process that owns the directory may still be running.
 func (s *Store) OpenSealed(logDir string) (*SealedDir, error) {
-	source, err := takeover.Open(s.fs, s.logger, logDir)
+	source, err := takeover.Open(s.fs, s.logger, logDir, s.sealedJournals)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s cannot be read for a takeover: %w", ErrStorage, logDir, err)
 	}

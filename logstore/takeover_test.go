@@ -230,14 +230,16 @@ func TestZombieAtEveryStep(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			sampled := testutil.Sample(t, 11)
-			for step := 1; !sampled() || takeOverWhile(t, step, act); step++ {
+			for _, journalBytes := range []int64{1 << 30, 0} {
+				for step := 1; !sampled() || takeOverWhile(t, step, journalBytes, act); step++ {
+				}
 			}
 		})
 	}
 }
 
-// takeOverWhile reports whether the takeover had as many steps.
-func takeOverWhile(t *testing.T, step int, act func(*testing.T, *harness, *Partition)) (acted bool) {
+// takeOverWhile reports whether the takeover had as many steps. It may keep journalBytes in memory.
+func takeOverWhile(t *testing.T, step int, journalBytes int64, act func(*testing.T, *harness, *Partition)) (acted bool) {
 	m := vfs.NewMem()
 	var left atomic.Int64
 	var a *harness
@@ -251,6 +253,7 @@ func takeOverWhile(t *testing.T, step int, act func(*testing.T, *harness, *Parti
 		return nil
 	}
 	a, b := incarnation(t, m, "/v/a"), incarnation(t, fsys, "/v/b")
+	b.s.sealedJournals.Cap(journalBytes)
 	if err := m.MkdirAll("/v/c/incoming"); err != nil {
 		t.Fatal(err)
 	}

@@ -29,10 +29,21 @@ type Snapshot struct {
 	saved   map[int64]*entry // owner: the lock of states
 	gone    map[int64]bool   // saved ones that were taken out of the map; owner: the lock of states
 	encoded []byte           // owner: who encodes
+
+	encodedBytes int64 // immutable
 }
 
 // Encoded is a snapshot that is encoded already.
-func Encoded(b []byte) *Snapshot { return &Snapshot{encoded: b} }
+func Encoded(b []byte) *Snapshot { return &Snapshot{encoded: b, encodedBytes: int64(cap(b))} }
+
+// EncodedBytes is the memory of a snapshot that was encoded at once. The pool counts the others.
+// n may be nil.
+func (n *Snapshot) EncodedBytes() int64 {
+	if n == nil {
+		return 0
+	}
+	return n.encodedBytes
+}
 
 // Snapshot takes one of now. Of few producers it is encoded at once.
 func (s *States) Snapshot() *Snapshot {

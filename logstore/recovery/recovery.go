@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -487,7 +488,10 @@ func (t *Task) settle() error {
 // stay, and of the others the newest when it is the newest of all.
 func (t *Task) prune() error {
 	stray := func(at int64) bool {
-		return at != t.used && !slices.ContainsFunc(t.log.Segments, func(g *Segment) bool { return g.BaseOffset == at })
+		_, ofSegment := slices.BinarySearchFunc(t.log.Segments, at, func(g *Segment, at int64) int {
+			return cmp.Compare(g.BaseOffset, at)
+		})
+		return at != t.used && !ofSegment
 	}
 	for i, at := range t.plan.Snapshots {
 		name := layout.SegmentFile(t.Dir, at, layout.SnapshotSuffix)

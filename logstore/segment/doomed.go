@@ -1,6 +1,14 @@
 package segment
 
-import "sync"
+import (
+	"sync"
+
+	"kaas/internal/base/budget"
+)
+
+// CountDeletedIn names the share for segments that wait in a Doomed. Call it before the first
+// segment is made.
+func (e *Env) CountDeletedIn(share *budget.Share) { e.deletedMemory = share }
 
 // Doomed are the list's references of segments that were taken out of it, which are dropped after file.delete.delay.ms.
 type Doomed struct {
@@ -25,6 +33,7 @@ type doomed struct {
 func (d *Doomed) Add(dueMs int64, segments []*Segment) {
 	held := make([]*Segment, len(segments))
 	for i, g := range segments {
+		g.env.deletedMemory.Take(HeapBytes)
 		held[i] = g.handOverFiles()
 	}
 	d.mu.Lock()
@@ -59,6 +68,7 @@ func (d *Doomed) Release(nowMs int64) (nextMs int64) {
 	for _, x := range d.all {
 		if x.dueMs <= nowMs {
 			for _, g := range x.segments {
+				g.env.deletedMemory.Release(HeapBytes)
 				g.Release()
 			}
 			continue

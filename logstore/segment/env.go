@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
@@ -34,6 +35,7 @@ var ErrStorage = errors.New("storage error")
 type Env struct {
 	indexSweepBytes int64 // see LimitHeapIndexes
 	abortedCache    abortedCache
+	deletedMemory   *budget.Share // see CountDeletedIn
 
 	Reclaim *reclaim.Queue // removes the files of deleted segments when they are buried
 

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -112,6 +113,10 @@ type Segment struct {
 	unreadable atomic.Bool // a try to make it anew found that the log is damaged
 
 }
+
+// HeapBytes is the memory of a sealed or deleted segment. A closed one takes about 530 bytes, and
+// the few open ones twice that.
+const HeapBytes = 768
 
 type openFile struct {
 	vfs.File
@@ -264,7 +269,10 @@ func (g *Segment) mmap(end, reservedBytes int64) []byte {
 	if f == nil || !g.env.takeMap() {
 		return nil
 	}
-	length := max(end, reservedBytes)
+	length := reservedBytes
+	if end > length { // its roll is delayed, and each read of the tail would need another map
+		length = max(end, min(2*end, math.MaxInt32))
+	}
 	if g.Sealed.Load() {
 		length = g.SizeBytes.Load()
 	}

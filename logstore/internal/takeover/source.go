@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
@@ -64,7 +65,12 @@ type Source struct {
 	fs     vfs.FS // reads past the caches of a network volume
 	logger *slog.Logger
 	dir    string
-	state  volume.State
+	cached vfs.FS
+	memory *budget.Share // for the journal's records
+
+	stateMu sync.Mutex
+	// +checklocks:stateMu
+	lastState *volume.State // immutable; nil: not read yet
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -72,25 +78,40 @@ type Source struct {
 }
 
 // Open reads the checkpoints and the journal of a log directory. Its fence must be sealed already.
-func Open(fsys vfs.FS, logger *slog.Logger, dir string) (*Source, error) {
-	s := &Source{fs: bypassCaches(fsys, filepath.Dir(dir)), logger: logger, dir: dir}
+func Open(fsys vfs.FS, logger *slog.Logger, dir string, memory *budget.Share) (*Source, error) {
+	s := &Source{fs: bypassCaches(fsys, filepath.Dir(dir)), cached: fsys, logger: logger, dir: dir, memory: memory}
+	if _, err := s.readState(nil); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// readState returns the journal and the checkpoints. It reads them again if they are the outdated ones.
+func (s *Source) readState(outdated *volume.State) (*volume.State, error) {
+	s.stateMu.Lock()
+	defer s.stateMu.Unlock()
+	if s.lastState != outdated {
+		return s.lastState, nil
+	}
+	var contents *journal.Contents
 	var err error
 	for range takeoverAttempts {
 		var entries []vfs.Entry
-		if entries, err = listOptional(s.fs, dir); err != nil || len(entries) == 0 {
+		if entries, err = listOptional(s.fs, s.dir); err != nil || len(entries) == 0 {
 			break
 		}
-		if s.state.Journal, err = journal.ReadSealed(s.fs, dir, entries); !errors.Is(err, journal.ErrChanged) && !uncached.IsAbsent(err) {
+		contents, err = journal.ReadSealedWithin(s.fs, s.cached, s.dir, entries, s.memory)
+		if !errors.Is(err, journal.ErrChanged) && !uncached.IsAbsent(err) {
 			break
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	contents := s.state.Journal
-	s.state = volume.ReadCheckpoints(s.fs, logger, dir)
-	s.state.Journal = contents
-	return s, nil
+	state := volume.ReadCheckpoints(s.fs, s.logger, s.dir)
+	state.Journal = contents
+	s.lastState = &state
+	return s.lastState, nil
 }
 
 // listOptional lists a directory that need not exist. Only a listing of a directory above it proves
@@ -162,13 +183,13 @@ type original struct {
 
 // find returns the copy that has come furthest. An earlier place can hold an outdated one, because the
 // holder before this one may have finished its rename after it was deposed.
-func (s *Source) find(v *view, successor []vfs.Entry, r *Request) (original, error) {
+func (s *Source) find(state *volume.State, v *view, successor []vfs.Entry, r *Request) (original, error) {
 	if name := layout.IncomingDir(r.TopicID, r.Key.Partition, r.LeaderEpoch); has(successor, name) {
 		return s.list(filepath.Join(r.MoveTo, layout.IncomingName, name))
 	}
 	if name := layout.PartitionDir(r.Key.Topic, r.Key.Partition); has(v.logDir, name) {
 		o, id, err := s.identify(name)
-		if o.inPlace = true; err != nil || partdir.Identify(id, s.state.Listed[r.Key].TopicID) == r.TopicID {
+		if o.inPlace = true; err != nil || partdir.Identify(id, state.Listed[r.Key].TopicID) == r.TopicID {
 			return o, err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
+	"kaas/logstore/volume"
 )
 
 // takeoverAttempts is how often a takeover starts over because the previous owner has changed its
@@ -38,10 +39,15 @@ type Result struct{ LinkedBytes, CopiedBytes int64 }
 // A copy that is there already is kept. Calls for the same Into must not overlap.
 func (s *Source) Stage(ctx context.Context, r Request) (Result, error) {
 	var outdated *view
+	var overwritten *volume.State
 	var err error
 	for attempt := range takeoverAttempts {
 		if err := ctx.Err(); err != nil {
 			return Result{}, err
+		}
+		state, stateErr := s.readState(overwritten) // the journal must be read before the logs
+		if stateErr != nil {
+			return Result{}, stateErr
 		}
 		v, successor, lookErr := s.look(outdated, r.MoveTo)
 		if lookErr != nil {
@@ -49,8 +55,12 @@ func (s *Source) Stage(ctx context.Context, r Request) (Result, error) {
 		}
 		var result Result
 		var o original
-		if o, err = s.find(v, successor, &r); err == nil && o.path != r.Into {
-			result, err = s.stageFrom(ctx, o, &r)
+		if o, err = s.find(state, v, successor, &r); err == nil && o.path != r.Into {
+			result, err = s.stageFrom(ctx, state, o, &r)
+		}
+		if errors.Is(err, journal.ErrChanged) {
+			overwritten, outdated = state, v
+			continue
 		}
 		// The first view may be older than this call, so it does not prove that there is no copy.
 		if !uncached.IsAbsent(err) && !errors.Is(err, errChanged) && (attempt > 0 || !errors.Is(err, ErrNoCopy)) {
@@ -67,6 +77,7 @@ type staging struct {
 	*Source
 	*Request
 	ctx      context.Context
+	state    *volume.State
 	path     string
 	names    map[string]bool // the files in path that are still links
 	plan     *partdir.Plan   // of the links
@@ -76,8 +87,8 @@ type staging struct {
 	result   Result
 }
 
-func (s *Source) stageFrom(ctx context.Context, o original, r *Request) (Result, error) {
-	st := &staging{Source: s, Request: r, ctx: ctx, path: r.Into + layout.TemporarySuffix}
+func (s *Source) stageFrom(ctx context.Context, state *volume.State, o original, r *Request) (Result, error) {
+	st := &staging{Source: s, Request: r, ctx: ctx, state: state, path: r.Into + layout.TemporarySuffix}
 	err := s.fs.Mkdir(st.path)
 	if errors.Is(err, fs.ErrExist) { // left by a crash
 		if err = s.fs.RemoveAll(st.path); err == nil {
@@ -205,8 +216,7 @@ func (st *staging) inspect(o original) (err error) {
 	for _, g := range st.plan.Segments {
 		st.segments = append(st.segments, &segment{g})
 	}
-	// The plan has the kept journal in memory.
-	return errors.Join(st.plan.Usable(st.logger), st.unlink(journal.Names[0]), st.unlink(journal.Names[1]))
+	return st.plan.Usable(st.logger)
 }
 
 // build turns the links into a log whose linked part is final.
@@ -226,6 +236,10 @@ func (st *staging) build(o original) error {
 		return fmt.Errorf("%s: %w", o.path, err)
 	}
 	if err := st.copyTail(tail); err != nil {
+		return err
+	}
+	// The tail now has the records of a kept journal.
+	if err := errors.Join(st.unlink(journal.Names[0]), st.unlink(journal.Names[1])); err != nil {
 		return err
 	}
 	if err := st.writeMetadata(); err != nil {
