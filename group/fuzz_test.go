@@ -14,7 +14,9 @@ import (
 	"kaas/coord/coordtest"
 	"kaas/group/consumerlog"
 	"kaas/group/internal/sharelog"
+	"kaas/group/internal/streamslog"
 	"kaas/internal/share/sharestate"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 
@@ -44,9 +46,15 @@ func FuzzReplay(f *testing.F) {
 	f.Add([]byte{0, 3, 0, 1, 'g'}, []byte{0, 0}, false)
 	f.Add([]byte{}, []byte{}, false)
 	f.Fuzz(func(t *testing.T, key, value []byte, transactional bool) {
-		// One record of the newer protocols is only a part of a group, so checkMachine does not hold.
-		if len(key) > 1 && key[1] > keyGroupMetadata {
+		if len(key) > 1 && consumerlog.Kind(key[1]).Known() {
 			return // FuzzConsumerReplay
+		}
+		// One record of these protocols is only a part of a group, so checkMachine does not hold.
+		partial := len(key) > 1 && (sharelog.Kind(key[1]).Known() || streamslog.Kind(key[1]).Known())
+		check := func(m *Machine) {
+			if !partial {
+				testutil.Must(t, checkMachine(m))
+			}
 		}
 		config := DefaultConfig()
 		m := NewMachine(&config)
@@ -57,18 +65,14 @@ func FuzzReplay(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := checkMachine(m); err != nil {
-			t.Fatal(err)
-		}
+		check(m)
 		for nowMs := int64(2); nowMs < 1<<40; nowMs *= 8 {
 			if err := s.Turn(nowMs, nowMs, func(m *Machine, turn *coord.Turn) {
 				m.ListGroups(turn, nil, nil, func([]kmsg.ListGroupsResponseGroup, error) {})
 			}); err != nil {
 				t.Fatal(err)
 			}
-			if err := checkMachine(m); err != nil {
-				t.Fatal(err)
-			}
+			check(m)
 		}
 		s.End(coord.ErrNotCoordinator)
 	})

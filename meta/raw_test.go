@@ -46,6 +46,9 @@ func FuzzRaw(f *testing.F) {
 		if !json.Valid([]byte(got)) { // numbers keep their text, also beyond a float64
 			t.Fatalf("%q is not JSON", got)
 		}
+		if err := json.Unmarshal([]byte(got), new(any)); err != nil && json.Unmarshal(text, new(any)) == nil {
+			t.Fatal(err)
+		}
 		var again Raw
 		if err := again.UnmarshalJSON([]byte(got)); err != nil || again != got {
 			t.Errorf("%q becomes %q, then %q: %v", text, got, again, err)

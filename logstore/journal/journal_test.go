@@ -291,6 +291,7 @@ func FuzzLoad(f *testing.F) {
 		makeLog(t, m, 0)
 		j := made(t, m, 2*Alignment)
 		put(t, j, 0, "kept")
+		mayForget := false // a second block that is whole may tell the journal to forget the first
 		if len(tail) > 0 {
 			tail = bytes.Clone(tail[:min(len(tail), Alignment)])
 			if repair && len(tail) >= headerBytes {
@@ -302,6 +303,7 @@ func FuzzLoad(f *testing.F) {
 			padded := empty.finish(0, 0)
 			clear(padded)
 			copy(padded, tail)
+			mayForget = forgetsPartition(padded, "t", 0)
 			if _, err := j.halves[0].file.WriteAt(padded, Alignment); err != nil {
 				t.Fatal(err)
 			}
@@ -311,9 +313,7 @@ func FuzzLoad(f *testing.F) {
 			return // a block that holds and makes no sense
 		}
 		defer func() { _ = c.Close() }()
-		// A second block that is whole may tell the journal to forget the first.
-		mayForget := repair && c.Blocks == 2
-		if c.Blocks < 1 || !c.Has("t", 0) && !mayForget {
+		if c.Blocks < 1 || !c.Has("t", 0) && !(mayForget && c.Blocks == 2) {
 			t.Fatalf("%d blocks", c.Blocks)
 		}
 	})
@@ -422,4 +422,15 @@ func TestGrowSyncsPieceByPiece(t *testing.T) {
 			t.Errorf("hurry %t: %d bytes in one sync, want %d; %d unsynced; %v", hurry, f.most, want, f.pending, err)
 		}
 	}
+}
+
+func forgetsPartition(block []byte, topic string, partition int32) (forgets bool) {
+	h, err := decodeHeader(block[:headerBytes])
+	if err != nil || int(h.length) > len(block) {
+		return false
+	}
+	err = decode(block[:h.length], h, func(e *Entry, _, _ int) {
+		forgets = forgets || e.Forget && e.Topic == topic && e.Partition == partition
+	})
+	return err == nil && forgets
 }

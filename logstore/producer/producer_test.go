@@ -154,11 +154,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(s.Encode()) // with a window of older batches
 	f.Add(s.Encode()[:40])
 	f.Add([]byte{})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if len(b) >= snapshotHeaderBytes {
-			b = bytes.Clone(b)
-			binary.BigEndian.PutUint32(b[2:], crc32c.Sum(b[6:]))
-		}
+	check := func(t *testing.T, b []byte) {
 		s, err := Decode(b)
 		if err != nil {
 			return
@@ -166,6 +162,14 @@ func FuzzDecode(f *testing.F) {
 		again, err := Decode(s.Encode())
 		if err != nil || !bytes.Equal(again.Encode(), s.Encode()) {
 			t.Fatalf("%x: %v", b, err)
+		}
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		check(t, b)
+		if len(b) >= snapshotHeaderBytes {
+			b = bytes.Clone(b)
+			binary.BigEndian.PutUint32(b[2:], crc32c.Sum(b[6:]))
+			check(t, b)
 		}
 	})
 }

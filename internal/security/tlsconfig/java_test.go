@@ -275,12 +275,17 @@ func FuzzStores(f *testing.F) {
 	}
 	f.Add(bytes.Repeat([]byte{tagSequence, 0x80}, 1000))
 	// Without a store password no integrity check stops a mutation. The key's lets it be decrypted.
-	o := readOptions("", "SSL",
-		keys{}.with("keystore.location", "a", "truststore.location", "a", "key.password", "key-secret"))
+	stores := func() keys { return keys{}.with("keystore.location", "a", "truststore.location", "a") }
+	variants := []options{
+		readOptions("", "SSL", stores()),
+		readOptions("", "SSL", stores().with("key.password", "key-secret")),
+	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		c, in := &loaded{config: &tls.Config{}}, files{file{data: data}, file{data: data}}
-		if (c.loadKeyStore(o, in) == nil) != (len(c.config.Certificates) > 0) || (c.loadTrustStore(o, in) == nil) != (c.trust.pool != nil) {
-			t.Fatal("a store is neither loaded nor refused")
+		for _, o := range variants {
+			c, in := &loaded{config: &tls.Config{}}, files{file{data: data}, file{data: data}}
+			if (c.loadKeyStore(o, in) == nil) != (len(c.config.Certificates) > 0) || (c.loadTrustStore(o, in) == nil) != (c.trust.pool != nil) {
+				t.Fatal("a store is neither loaded nor refused")
+			}
 		}
 	})
 }

@@ -206,15 +206,18 @@ func FuzzReplay(f *testing.F) {
 	f.Add((&Request{Op: OpWrite, State: state}).Marshal(), state.Marshal()[:50])
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		_ = new(Request).Unmarshal(key) // it must not panic
-		m := NewMachine(Config{})
-		// An update means something only after a snapshot.
-		testutil.Must(t, m.Replay(&coord.Record{
-			Key: appendKey(nil, snapshotRecord, Key{Group: "g"}), Value: state.Marshal(),
-		}))
-		_ = m.Replay(&coord.Record{Key: key, Value: value})
-		for _, state := range m.All {
-			if err := new(State).Unmarshal(state.Marshal()); err != nil {
-				t.Errorf("%+v cannot be written: %v", state, err)
+		for _, afterSnapshot := range []bool{false, true} {
+			m := NewMachine(Config{})
+			if afterSnapshot { // only then does an update mean something
+				testutil.Must(t, m.Replay(&coord.Record{
+					Key: appendKey(nil, snapshotRecord, Key{Group: "g"}), Value: state.Marshal(),
+				}))
+			}
+			_ = m.Replay(&coord.Record{Key: key, Value: value})
+			for _, state := range m.All {
+				if err := new(State).Unmarshal(state.Marshal()); err != nil {
+					t.Errorf("%+v cannot be written: %v", state, err)
+				}
 			}
 		}
 	})
