@@ -102,6 +102,11 @@ type Cache struct {
 	usage usage
 	// +checklocks:mu
 	held allowance.Holding
+	// panicked is the error of all reads until resumeAt.
+	// +checklocks:mu
+	panicked error
+	// +checklocks:mu
+	resumeAt time.Time
 
 	// outages and faults limit the lines about failures that pass and that last.
 	outages, faults obs.Limited
@@ -384,12 +389,24 @@ func (c *Cache) pin(log remotelog.Log, s *remotelog.Segment, table *bucket.Table
 
 // unpin takes note of a read's result, and passes the pin on to a range that has bytes.
 func (c *Cache) unpin(b pinned, r remotelog.Range, err error, segments []remotelog.Segment) (remotelog.Range, error) {
-	defer contain.Fatal() // all readers share the lists, and the lock would stay held
-	e := b.entry
+	err = c.noteRead(b.entry, &r, err, segments)
+	if err != nil || r.Len == 0 {
+		b.file.Release()
+		return remotelog.Range{More: r.More}, err
+	}
+	c.readBytes.Add(int64(r.Len))
+	r.Pin = b.file
+	return r, nil
+}
+
+func (c *Cache) noteRead(e *entry, r *remotelog.Range, err error, segments []remotelog.Segment) (result error) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer c.discardOnPanic(&result)
+	contain.Point("tiering.unpin", c.options.Dir)
 	switch {
 	case errors.Is(err, contain.ErrPanic):
-	case c.entries[e.key] != e:
+	case !c.has(e):
 		if err != nil { // the cache is closed, or a reload has failed; the next read finds out which
 			woken := make(pending)
 			close(woken)
@@ -398,18 +415,11 @@ func (c *Cache) unpin(b pinned, r remotelog.Range, err error, segments []remotel
 	case err != nil:
 		err = c.reload(e)
 	case segments != nil:
-		c.advance(e, &r, segments)
+		c.advance(e, r, segments)
 	case !e.consumed:
 		e.finished = true
 	}
-	c.mu.Unlock()
-	if err != nil || r.Len == 0 {
-		b.file.Release()
-		return remotelog.Range{More: r.More}, err
-	}
-	c.readBytes.Add(int64(r.Len))
-	r.Pin = b.file
-	return r, nil
+	return err
 }
 
 // demand notes that a reader wants e now. It returns nil if e is ready.
@@ -450,6 +460,9 @@ func (c *Cache) queued() int { return c.lists[queuedTable].Len() + c.lists[queue
 func (c *Cache) admitsMore(queue state) error {
 	if c.ctx.Err() != nil {
 		return errClosed
+	}
+	if time.Now().Before(c.resumeAt) {
+		return c.panicked
 	}
 	if c.lists[queue].Len() >= c.bounds.waiting {
 		return c.overflow.wait()

@@ -41,6 +41,12 @@ func (c *Cache) download(e *entry) {
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if !c.has(e) {
+		if file != nil {
+			file.Release()
+		}
+		return
+	}
 	e.table, e.file, e.err = table, file, nil
 	e.used, e.stored, e.loaded = now, now, now
 	if table != nil {
@@ -131,6 +137,9 @@ func (c *Cache) fail(e *entry, cause error) {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if !c.has(e) {
+		return
+	}
 	if e.block != tableOnly {
 		c.usage.bytes -= e.spec.SizeBytes
 		c.usage.files--
@@ -189,6 +198,9 @@ func (c *Cache) runReload(e *entry, f *blockFile) {
 	defer p.closeEvicted()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if !c.has(e) {
+		return
+	}
 	e.reloading, e.loaded = false, time.Now()
 	c.countAsIndexed(e)
 	if err != nil {

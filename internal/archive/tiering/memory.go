@@ -26,13 +26,13 @@ type bounds struct {
 
 func boundsOf(memory *allowance.Allowance) bounds {
 	percent := memory.LimitBytes() / 100
-	downloads := int(min(max(31*percent/downloadHeapBytes, 2), cacheDownloads))
+	downloads := int(min(max(40*percent/downloadHeapBytes, 2), cacheDownloads))
 	return bounds{
 		downloads:  downloads,
 		prefetches: downloads * cachePrefetches / cacheDownloads,
 		waiting:    int(max(5*percent/entryHeapBytes, 1)),
 		tableBytes: 32 * percent,
-		indexBytes: 22 * percent,
+		indexBytes: 13 * percent,
 		totalBytes: memory.LimitBytes(),
 	}
 }

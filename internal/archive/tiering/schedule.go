@@ -3,6 +3,8 @@ package tiering
 import (
 	"container/list"
 	"time"
+
+	"kaas/internal/base/contain"
 )
 
 // One goroutine decides which downloads start and which blocks make room for them. Readers that wait
@@ -38,7 +40,9 @@ func (c *Cache) run() {
 		}
 		p := pass{roomBytes: c.room(), now: time.Now()}
 		c.mu.Lock()
-		c.plan(&s, &p)
+		if c.plan(&s, &p) != nil {
+			p.started = nil
+		}
 		inUse, empty := c.queued()+c.lists[reserved].Len() > 0, len(c.entries) == 0
 		c.mu.Unlock()
 		p.closeEvicted() // first, so that the files never exceed the size
@@ -67,8 +71,10 @@ func (c *Cache) room() int64 {
 	return min(c.options.SizeBytes, storedBytes+usableBytes-c.options.KeepFreeBytes)
 }
 
+// plan fails only with a panic, which has been logged.
 // +checklocks:c.mu
-func (c *Cache) plan(s *schedule, p *pass) {
+func (c *Cache) plan(s *schedule, p *pass) (err error) {
+	defer c.discardOnPanic(&err)
 	if p.now.Sub(s.swept) >= c.timing.sweep {
 		s.swept = p.now
 		c.sweep(p)
@@ -90,7 +96,9 @@ func (c *Cache) plan(s *schedule, p *pass) {
 	if c.queued() == 0 {
 		c.overflow.wake()
 	}
+	contain.Point("tiering.plan", c.options.Dir)
 	c.countMemory()
+	return nil
 }
 
 // startQueued returns false if a block has to wait for room.
