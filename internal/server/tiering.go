@@ -77,6 +77,7 @@ func (s *Server) startTiering(context.Context) error {
 	}
 	store := s.store
 	poller := &tiering.Poller{Own: s.ownCut, Interval: s.backupInterval(), Logger: s.logger}
+	poller.Memory = s.memory.Archiver
 	poller.Partitions = func(yield func(tiering.Partition) bool) {
 		for _, p := range store.All() {
 			if !yield(p) {

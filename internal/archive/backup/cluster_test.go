@@ -5,9 +5,12 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"kaas/internal/base/partdir"
+	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/testkit/testutil"
@@ -22,16 +25,56 @@ func (withoutResources) readResources(_ context.Context, m *manifest) error {
 	return nil
 }
 
+// awaitSealed waits for the checksums of segments, which the store writes some time after a roll.
+func (v *victim) awaitSealed(bases ...int64) {
+	for _, base := range bases {
+		testutil.Await(v.t, "the segment is sealed", func() bool {
+			return slices.ContainsFunc(v.dirs, func(dir string) bool {
+				_, err := os.Stat(layout.SegmentFile(filepath.Join(dir, "t-0"), base, layout.SumsSuffix))
+				return err == nil
+			})
+		})
+	}
+}
+
+// Until a roll is durable, the records are only in a pack. The next term uploads the segment, once.
+func TestRollThatEndsAfterATermIsUploadedByTheNext(t *testing.T) {
+	v := startVictim(t)
+	slowDisk, resume := context.WithCancel(t.Context())
+	defer resume()
+	v.delay.Store(new(func(op vfs.Op) {
+		if strings.Contains(op.Name, layout.SegmentFile("t-0", 2, layout.SumsSuffix)) {
+			<-slowDisk.Done()
+		}
+	}))
+	v.create("abcde")
+	v.awaitSealed(0)
+	a := archive(t, nil, v.dirs...)
+	a.settle()
+	if isObject(a.cut().Partitions[0].Segment(2)) || len(a.restoredKeys()) != 5 {
+		t.Fatalf("during the roll, the bucket has %v with %v", a.objects(""), a.restoredKeys())
+	}
+	a.stop()
+	resume()
+	testutil.Must(t, v.store.Close(t.Context()))
+	for _, uploads := range []bool{true, false} {
+		n := a.recordBytes(a.settle)
+		if (n > 0) != uploads || !isObject(a.cut().Partitions[0].Segment(2)) {
+			t.Errorf("a term has uploaded %d bytes, and left %v", n, a.objects(""))
+		}
+		a.stop()
+	}
+}
+
 // A standalone volume becomes a cluster's, whose broker then fails.
 func TestArchiverFollowsATakeover(t *testing.T) {
 	v := startVictim(t)
 	v.create("abcde")
+	v.awaitSealed(0, 2)
 	a := archive(t, nil, v.dirs...)
 	a.settle()
+	a.stop()
 	testutil.Must(t, v.store.Close(t.Context()))
-	a.stop()
-	a.settle() // the last roll may have become durable only now
-	a.stop()
 	logger := slog.New(slog.DiscardHandler)
 	pool, err := sharedvolume.Open(t.Context(), sharedvolume.Options{Dirs: v.dirs, Logger: logger})
 	testutil.Must(t, err)

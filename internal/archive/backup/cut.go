@@ -103,7 +103,7 @@ func (c *cut) find(ctx context.Context) error {
 
 // settle reads the marked logs and those that they depend on, until a pass has seen no transaction end.
 func (c *cut) settle(ctx context.Context) error {
-	h := holder{hold: c.hold, next: c.nextHold}
+	h := holder{hold: c.hold, next: c.nextHold, logger: c.logger}
 	defer func() { h.release(); c.nextHold = h.next }()
 	for pass := 0; ; pass++ {
 		if pass >= backupPassesBeforeHold {

@@ -2,8 +2,10 @@ package backup
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
 )
@@ -18,6 +20,7 @@ type holder struct {
 	pauses int                                    // so far
 	next   time.Time
 	end    func()
+	logger *slog.Logger
 }
 
 // beforePass begins a pause if one is due. Transactions get at least as much time as the pauses take.
@@ -35,9 +38,13 @@ func (h *holder) beforePass(ctx context.Context) {
 	release, done := h.hold(ctx), make(chan struct{})
 	go func() {
 		defer close(done)
-		for pause(renewing, limits.BackupHoldTime/4) == nil {
-			release = h.hold(ctx)
-		}
+		// A panic is logged, and only ends the pause early. No cut relies on it to be consistent.
+		_ = contain.Archiver.Run(h.logger, func() error {
+			for pause(renewing, limits.BackupHoldTime/4) == nil {
+				release = h.hold(ctx)
+			}
+			return nil
+		})
 	}()
 	h.end = func() {
 		stop()

@@ -2,11 +2,13 @@ package backup
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 )
 
@@ -42,4 +44,23 @@ func TestHoldGrowsUntilTwoPassesFit(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPanicOfARenewalEndsThePause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holds, releases := 0, 0
+		h := holder{pauses: 3, logger: slog.New(slog.DiscardHandler), hold: func(context.Context) func() {
+			holds++
+			if holds > 1 {
+				panic(contain.Injected("renewal"))
+			}
+			return func() { releases++ }
+		}}
+		h.beforePass(t.Context())
+		time.Sleep(time.Minute)
+		h.release()
+		if holds != 2 || releases != 1 {
+			t.Errorf("%d holds and %d releases", holds, releases)
+		}
+	})
 }

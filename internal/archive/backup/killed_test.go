@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,6 +24,8 @@ import (
 // victim is a log store whose directories are backed up and restored before each change of a name in
 // them, as if its process were killed there.
 type victim struct {
+	delay atomic.Pointer[func(vfs.Op)] // may block an operation
+
 	t       *testing.T
 	dirs    []string
 	store   *logstore.Store
@@ -48,6 +51,9 @@ func startVictim(t *testing.T) *victim {
 }
 
 func (v *victim) before(op vfs.Op) error {
+	if delay := v.delay.Load(); delay != nil {
+		(*delay)(op)
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.target == "" || !slices.Contains([]vfs.OpKind{vfs.OpCreate, vfs.OpMkdir, vfs.OpRename, vfs.OpRemove, vfs.OpSyncDir}, op.Kind) {

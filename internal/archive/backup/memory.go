@@ -20,9 +20,6 @@ const (
 	// streamBytes is the size of a read that needs no whole batch.
 	streamBytes = 64 << 10
 
-	// These are what a cut keeps in memory for a segment and for an extent.
-	segmentHeapBytes = 224
-	extentHeapBytes  = 60
 	// crowdedExtents is how many extents in packs a segment may have even in a cut that is too
 	// large. It bounds the requests that gathering them early costs.
 	crowdedExtents = 30
@@ -96,12 +93,7 @@ func (t *term) weighCut() (crowdedFrom int) {
 	var sizeBytes int64
 	most := 0
 	for _, p := range t.tracked {
-		for _, s := range p.entry.Segments {
-			sizeBytes += segmentHeapBytes + extentHeapBytes*int64(len(s.Extents))
-		}
-		for _, f := range p.entry.Files {
-			sizeBytes += int64(len(f.Content))
-		}
+		sizeBytes += p.entry.HeapBytes()
 		if p.failure == nil {
 			most = max(most, extentsInPacks(p.entry))
 		}

@@ -16,6 +16,7 @@ import (
 	"kaas/internal/base/budget"
 	"kaas/internal/base/contain"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/index"
 )
 
 // archiveWithin also checks that the term leaves no memory and no file behind.
@@ -103,7 +104,13 @@ func TestBatchAboveTheMemoryLimitStopsItsPartition(t *testing.T) {
 }
 
 func TestCutStaysSmallInLittleMemory(t *testing.T) {
-	if unsafe.Sizeof(bucket.Extent{}) > extentHeapBytes || unsafe.Sizeof(bucket.Segment{}) > segmentHeapBytes {
+	heapOf := func(s *bucket.Segment) uintptr {
+		return uintptr((&bucket.Partition{Segments: []*bucket.Segment{s}}).HeapBytes())
+	}
+	empty := heapOf(new(bucket.Segment))
+	if unsafe.Sizeof(bucket.Segment{}) > empty ||
+		unsafe.Sizeof(bucket.Extent{}) > heapOf(&bucket.Segment{Extents: make([]bucket.Extent, 1)})-empty ||
+		unsafe.Sizeof(index.AbortedTxn{}) > heapOf(&bucket.Segment{Aborted: make([]index.AbortedTxn, 1)})-empty {
 		t.Error("the estimates are too low:", unsafe.Sizeof(bucket.Extent{}), unsafe.Sizeof(bucket.Segment{}))
 	}
 	f := newFixture(t)

@@ -13,8 +13,11 @@ import (
 	"kaas/internal/base/contain"
 )
 
-// bucketManifestReaders is how many manifests are downloaded at once.
-const bucketManifestReaders = 16
+// At most this many manifests, and bytes of them, are downloaded at once. A larger one goes alone.
+const (
+	bucketManifestReaders   = 16
+	bucketManifestReadBytes = 2 << 20
+)
 
 // listed is a manifest in a listing.
 type listed struct {
@@ -26,6 +29,7 @@ type listed struct {
 // listManifests returns the manifests after a key, oldest first.
 func listManifests(ctx context.Context, s objstore.Store, after string) (found []listed, err error) {
 	objects, err := s.List(ctx, manifestsPrefix, after)
+	found = slices.Grow(found, len(objects))
 	for _, o := range objects {
 		if name, ok := parseManifestKey(o.Key); ok {
 			found = append(found, listed{name, o.SizeBytes, o.Modified})
@@ -76,7 +80,9 @@ func (d *decoder) read(ctx context.Context, s objstore.Store, l listed) (*manife
 // readAll applies manifests to m in their order.
 func (d *decoder) readAll(ctx context.Context, s objstore.Store, m *manifest, list []listed) (*manifest, error) {
 	budgetBytes := int64(bucketChainBytes)
-	for group := range slices.Chunk(list, bucketManifestReaders) {
+	for len(list) > 0 {
+		group := nextDownloads(list)
+		list = list[len(group):]
 		contents, errs := make([][]byte, len(group)), make([]error, len(group))
 		var readers sync.WaitGroup
 		for i, l := range group {
@@ -101,6 +107,18 @@ func (d *decoder) readAll(ctx context.Context, s objstore.Store, m *manifest, li
 		}
 	}
 	return m, nil
+}
+
+// nextDownloads returns the first manifests of a list that are downloaded together.
+func nextDownloads(list []listed) []listed {
+	var sizeBytes int64
+	for i, l := range list {
+		sizeBytes += l.sizeBytes
+		if i == bucketManifestReaders || i > 0 && sizeBytes > bucketManifestReadBytes {
+			return list[:i]
+		}
+	}
+	return list
 }
 
 func errGap(s objstore.Store, id CutID) error {

@@ -47,6 +47,8 @@ type store struct {
 	url       objstore.URL
 	stallTime time.Duration
 	attempts  int
+	// memoryBytes is the broker's memory limit, or 0.
+	memoryBytes int64
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -59,8 +61,11 @@ type store struct {
 
 // Open returns the store at a URL without any I/O. The first request reads the SDK's standard
 // environment variables and files, and so does the first after a change of the files.
-func Open(u objstore.URL) objstore.Store {
-	return &store{url: u, stallTime: s3StallTime, attempts: s3Attempts}
+func Open(u objstore.URL) objstore.Store { return OpenWithin(u, 0) }
+
+// OpenWithin is Open for a broker with a memory limit. A listing that could get it killed fails.
+func OpenWithin(u objstore.URL, memoryBytes int64) objstore.Store {
+	return &store{url: u, stallTime: s3StallTime, attempts: s3Attempts, memoryBytes: memoryBytes}
 }
 
 func (s *store) String() string { return s.url.String() }

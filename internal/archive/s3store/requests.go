@@ -72,6 +72,10 @@ func (s *store) List(ctx context.Context, prefix, after string) (found []objstor
 				found = append(found, objstore.Object{Key: key, SizeBytes: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)})
 			}
 		}
+		if most := MostListed(s.memoryBytes); s.memoryBytes > 0 && int64(len(found)) > most {
+			return nil, fmt.Errorf("%s: %q has more than the %d objects that the broker's memory limit "+
+				"lets it list; raise that limit", s.url, prefix, most)
+		}
 		if !*page.IsTruncated {
 			break
 		}
@@ -82,6 +86,12 @@ func (s *store) List(ctx context.Context, prefix, after string) (found []objstor
 	}
 	slices.SortFunc(found, func(a, b objstore.Object) int { return cmp.Compare(a.Key, b.Key) }) // SeaweedFS sorts by directory
 	return found, nil
+}
+
+// MostListed is how many objects fit into a third of a memory limit, with the caller's parsed copy.
+func MostListed(memoryBytes int64) int64 {
+	const objectHeapBytes = 256
+	return memoryBytes / 3 / objectHeapBytes
 }
 
 // startAfter returns a key up to after from which a listing may begin, or none. SeaweedFS omits objects if that

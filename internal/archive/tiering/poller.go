@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/allowance"
+	"kaas/internal/base/budget"
 	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore/layout"
@@ -53,6 +55,8 @@ type Poller struct {
 	// Interval is object.storage.interval.ms.
 	Interval time.Duration
 	Logger   *slog.Logger
+	// Memory is the archiver's share, in which the cut of a Source counts. It may be nil.
+	Memory *budget.Share
 
 	source   Source
 	polled   *bucket.Cut
@@ -79,8 +83,15 @@ func (p *Poller) Run(ctx context.Context) {
 	p.rebuilds.Every = cacheLogInterval
 	ticker := time.NewTicker(min(p.Interval, tierOfferInterval))
 	defer ticker.Stop()
+	held := allowance.Of(p.Memory, allowance.ArchiveCut).Hold()
+	defer held.Release()
+	var counted *bucket.Cut
 	for {
 		p.step(ctx, time.Now())
+		if p.polled != counted {
+			counted = p.polled
+			held.Set(counted.HeapBytes())
+		}
 		select {
 		case <-ctx.Done():
 			return
