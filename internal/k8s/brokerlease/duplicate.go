@@ -77,8 +77,7 @@ func AwaitNodeID(ctx context.Context, client *kubeclient.Client, cfg *config.Bro
 			return nil
 		default:
 			if expires.IsZero() {
-				// Only here are clocks compared. If that errs, the other process is replaced once and then waits itself.
-				expires = now.Add(record.Duration - max(now.Sub(record.Renewed), 0))
+				expires = now.Add(record.watchTime(now, heartbeat))
 			} else if !record.Renewed.Equal(last.Renewed) {
 				expires, seenRunning = now.Add(record.Duration), true
 			}

@@ -58,6 +58,13 @@ func Expected(ctx context.Context, client *kubeclient.Client, cfg *config.Broker
 		Unused: newest.Broker.Unused && !newest.isRecent(),
 		Marks:  map[string][]lineage.Mark{},
 	}
+	if cluster.Unused && newest.Duration > 0 { // after a step of a clock, a live Lease looks old too
+		_, running, err := Running(ctx, client, cfg)
+		if err != nil {
+			return lineage.Cluster{}, err
+		}
+		cluster.Unused = !running
+	}
 	for _, record := range records {
 		if record.Broker.ClusterID != cluster.ID {
 			continue

@@ -33,7 +33,7 @@ func Running(ctx context.Context, client *kubeclient.Client, cfg *config.Broker)
 			}
 			if !known {
 				first[record.Broker.ID] = record.Renewed
-				left := max(record.Duration-now.Sub(record.Renewed).Abs(), 2*heartbeat)
+				left := record.watchTime(now, heartbeat)
 				until = time.Now().Add(max(left, time.Until(until)))
 			}
 		}
@@ -46,4 +46,13 @@ func Running(ctx context.Context, client *kubeclient.Client, cfg *config.Broker)
 			return Broker{}, false, context.Cause(ctx)
 		}
 	}
+}
+
+// watchTime is how long a Lease that is seen for the first time must stay unchanged to count as
+// expired. Whatever the clocks say, a running broker renews it within that time.
+func (r Record) watchTime(now time.Time, heartbeat time.Duration) time.Duration {
+	if r.Duration == 0 {
+		return 0 // released
+	}
+	return max(r.Duration-max(now.Sub(r.Renewed), 0), 2*heartbeat)
 }

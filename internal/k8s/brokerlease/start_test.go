@@ -57,7 +57,7 @@ func TestRestartAfterACrash(t *testing.T) {
 	}{
 		"on the same machine":        {process: ended},
 		"on another":                 {process: "other", age: time.Second, wait: 2 * time.Second},
-		"on another, later":          {process: "other", age: time.Minute},
+		"on another, later":          {process: "other", age: time.Minute, wait: time.Second},
 		"while the API server is up": {process: "other", wait: 3 * time.Second},
 		"while it is down":           {process: "other", down: true},
 	} {
