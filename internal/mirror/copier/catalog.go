@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/base/allowance"
 	"kaas/internal/base/monotonic"
 )
 
@@ -60,6 +61,9 @@ type catalog struct {
 	round int
 	began time.Time
 	list  sourceMetadata
+	// listedBytes is the size of the response from which list was selected.
+	listedBytes int
+	held        allowance.Holding // for list
 
 	configs      map[string]*cachedConfig
 	configRounds int
@@ -75,19 +79,23 @@ type cachedConfig struct {
 }
 
 func newCatalog(c *Copier, s *source) *catalog {
-	return &catalog{copier: c, source: s, configs: map[string]*cachedConfig{}}
+	return &catalog{
+		copier: c, source: s, configs: map[string]*cachedConfig{},
+		held: allowance.Of(c.o.Memory.Mirroring, allowance.MirrorGroups).Hold(),
+	}
 }
 
-// beginRound returns all topics of the source. It fails whenever the source does not respond.
+// beginRound returns the source's topics that are selected or exist here. It fails whenever the
+// source does not respond.
 func (c *catalog) beginRound(ctx context.Context) (sourceMetadata, error) {
 	resumed := time.Since(c.began) > 2*c.copier.syncInterval+time.Minute // another broker was in charge
 	if resumed || c.copier.wantsFresh() {
-		c.list = sourceMetadata{}
+		c.dropList()
 	}
 	c.round++
 	c.began = time.Now()
 	if err := c.updateList(ctx); err != nil {
-		c.list = sourceMetadata{}
+		c.dropList()
 		return c.list, err
 	}
 	image := c.copier.o.Images.Load()
@@ -95,7 +103,7 @@ func (c *catalog) beginRound(ctx context.Context) (sourceMetadata, error) {
 		t := c.list.topics[name]
 		return t == nil || t.TopicID != cached.topicID || cached.usedIn != c.round-1 || image.Topic(name) == nil
 	})
-	configBytes, listed := 0, c.list.sizeBytes()
+	configBytes, listed := 0, c.listedBytes
 	for _, cached := range c.configs {
 		configBytes += cached.sizeBytes
 	}
@@ -104,17 +112,24 @@ func (c *catalog) beginRound(ctx context.Context) (sourceMetadata, error) {
 }
 
 func (c *catalog) updateList(ctx context.Context) error {
-	if c.round%roundsFor(c.list.sizeBytes(), listBytes) != 0 {
+	if c.round%roundsFor(c.listedBytes, listBytes) != 0 {
 		brief, err := c.source.metadata(ctx, []string{})
 		if err != nil || brief.cluster == c.list.cluster {
 			return err
 		}
 	}
-	list, err := c.source.metadata(ctx, nil)
-	if c.list.topics == nil || list.cluster != c.list.cluster {
+	known, cluster := c.list.topics != nil, c.list.cluster
+	c.dropList() // or there would be two
+	response, err := c.source.askMetadata(ctx, nil)
+	if err == nil {
+		image := c.copier.o.Images.Load()
+		err = c.setList(response, func(name string) bool {
+			return c.copier.selects(name) || image.Topic(name) != nil
+		})
+	}
+	if !known || cluster != c.list.cluster {
 		clear(c.configs)
 	}
-	c.list = list
 	return err
 }
 
@@ -160,4 +175,5 @@ func (c *catalog) remember(described kmsg.DescribeConfigsResponseResource) {
 	}
 	alone := kmsg.DescribeConfigsResponse{Version: 1, Resources: []kmsg.DescribeConfigsResponseResource{described}}
 	cached.described, cached.usedIn, cached.sizeBytes = described, c.round, len(alone.AppendTo(nil))
+	cached.described.Configs = neededEntries(described.Configs)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -190,6 +191,9 @@ func checkSourceMetadata(t *testing.T, m sourceMetadata) {
 
 func checkSourceSettings(t *testing.T, entries []kmsg.DescribeConfigsResponseResourceConfig) {
 	describedRetentionMs(entries)
+	if !maps.Equal(portableSettings(entries), portableSettings(neededEntries(entries))) {
+		t.Error("the cached entries give other settings")
+	}
 	if _, copied := portableSettings(entries)["mirror.state"]; copied {
 		t.Error("the source sets mirror.state")
 	}

@@ -159,6 +159,14 @@ func (s *source) explainBroker(node int32, err error) trouble {
 
 // metadata describes the named topics, or all for nil.
 func (s *source) metadata(ctx context.Context, topics []string) (sourceMetadata, error) {
+	response, err := s.askMetadata(ctx, topics)
+	if err != nil {
+		return sourceMetadata{}, err
+	}
+	return indexMetadata(response), nil
+}
+
+func (s *source) askMetadata(ctx context.Context, topics []string) (*kmsg.MetadataResponse, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.AllowAutoTopicCreation = false
 	if topics != nil {
@@ -169,14 +177,17 @@ func (s *source) metadata(ctx context.Context, topics []string) (sourceMetadata,
 	}
 	ctx, cancel := s.throttles.withTimeout(ctx, metadataTimeout)
 	defer cancel()
-	response, err := request.RequestWith(ctx, s.client)
+	var sent kmsg.Request = request
+	if topics == nil {
+		// If the client knew the type, it would cache a copy of all the source's topics.
+		sent = struct{ kmsg.Request }{request}
+	}
+	received, err := s.client.Request(ctx, sent)
+	response, _ := received.(*kmsg.MetadataResponse) // nil after an error
 	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
-	if err != nil {
-		return sourceMetadata{}, err
-	}
-	return indexMetadata(response), nil
+	return response, err
 }
 
 // sourceMetadata is a Metadata response by topic and partition.

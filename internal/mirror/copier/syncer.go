@@ -2,6 +2,7 @@ package copier
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -50,6 +51,7 @@ func newSyncer(c *Copier, s *source) *syncer {
 }
 
 func (s *syncer) run(ctx context.Context) {
+	defer s.catalog.dropList()
 	s.upstream.Store(nil) // the client file may name another source now
 	for {
 		if s.o.InCharge() {
@@ -58,6 +60,7 @@ func (s *syncer) run(ctx context.Context) {
 			s.settings, s.offsets = nil, nil
 			s.publish(func(r *syncResult) { *r = syncResult{} })
 			s.listed.Store(nil)
+			s.catalog.dropList()
 			s.traceLocalTopics(ctx)
 		}
 		if !pace.Sleep(ctx, s.syncInterval) {
@@ -69,6 +72,14 @@ func (s *syncer) run(ctx context.Context) {
 func (s *syncer) sync(ctx context.Context) {
 	began := time.Now()
 	metadata, err := s.noteResponse(s.catalog.beginRound(ctx))
+	if errors.Is(err, errResponseTooLarge) { // the watcher asks for fewer topics, and does not notice
+		s.publish(func(last *syncResult) {
+			now := last.Sync
+			now.GroupsProblem = "cannot list the source's topics: " + err.Error()
+			s.logNew(&last.Sync, &now)
+			last.Sync = now
+		})
+	}
 	if err != nil { // the watcher reports it, and the age of the group offsets grows
 		s.o.Logger.Debug("cannot list the source's topics", "error", err)
 		s.markOffsetsWithoutSource(ctx)
