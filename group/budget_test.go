@@ -349,3 +349,23 @@ func TestClockStepsEndNoSessionAndNoOffset(t *testing.T) {
 		want(0, 0)
 	}
 }
+
+// As in Kafka, the stored times are all that a load has.
+func TestLoadAfterAForwardStepOnlyShortensRetention(t *testing.T) {
+	t.Parallel()
+	w := newBudgetWorld(t, 1<<20)
+	w.want(w.commit("manual", 0, 1, 0), 0)
+	w.want(w.consume("consumer", "m", "", "t"), 0)
+	w.stepMs = 24 * 3_600_000
+	w.load(1 << 20)
+	for _, step := range []struct{ ms, members, offsets int64 }{
+		{9_000, 1, 1},
+		{w.config.OffsetsRetentionMs - w.stepMs - 10_000, 0, 1},
+		{w.config.RetentionCheckIntervalMs, 0, 0},
+	} {
+		w.pass(step.ms)
+		if m := w.steps.Machine; m.usage.members != step.members || m.Count().Offsets != step.offsets {
+			t.Fatalf("after %d ms: %+v", w.nowMs, m.Count())
+		}
+	}
+}

@@ -57,13 +57,9 @@ func (m *Machine) raiseEpoch(t *coord.Turn, c *consumerGroup, image *meta.Image,
 // group's epoch. A large plan is made outside the shard, whose other groups would wait
 // for it, and adopted in a later turn; the members go on by the old one until then.
 func (m *Machine) makePlan(t *coord.Turn, c *consumerGroup, image *meta.Image) *refusal {
-	ordered := c.ordered()
-	members := make([]assignor.Member, 0, len(ordered))
-	for _, mem := range ordered {
-		members = append(members, assignor.Member{ID: mem.id, InstanceID: mem.instanceID(), Topics: c.topicsOf(mem, image), Current: c.targets[mem.id]})
-	}
+	members, extraBytes, fits := m.assignorMembers(c, image)
 	p := &assignor.Plan{Epoch: c.epoch, Assignor: m.assignorName(c), Members: members}
-	if partitions := partitionCount(image); p.Size(partitions) <= m.config.planInTurn() {
+	if partitions := partitionCount(image); fits && p.Size(partitions) <= m.config.planInTurn() {
 		p.Make(partitions)
 		return m.adoptPlan(t, c, p)
 	}
@@ -73,8 +69,11 @@ func (m *Machine) makePlan(t *coord.Turn, c *consumerGroup, image *meta.Image) *
 			return err
 		}
 	}
+	if !fits {
+		return nil // a later heartbeat tries again
+	}
 	c.planning = true
-	t.Offload(func() { p.Make(partitionCount(image)) }, func(t *coord.Turn) {
+	m.offloadCounted(t, extraBytes, func() { p.Make(partitionCount(image)) }, func(t *coord.Turn) {
 		if !c.installed() {
 			return // it is another group now
 		}

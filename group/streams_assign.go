@@ -54,18 +54,24 @@ func (s *streamsGroup) assignIfDue(m *Machine, t *coord.Turn, config *StreamsCon
 		a.members = append(a.members, assignee{mem.id, mem.metadata.ProcessID, mem.Assigned, mem.offsets})
 		size += len(mem.offsets)
 	}
+	growthBytes := -s.targetBytes
 	if s.topology.ready() {
 		for _, sub := range s.topology.configured.Subtopologies {
 			a.subtopologies = append(a.subtopologies, taskassignor.Subtopology{ID: sub.ID, Tasks: sub.Tasks, Stateful: len(sub.Changelogs) > 0})
 			size += int(sub.Tasks) * (1 + a.standbys)
+			growthBytes += int64(sub.Tasks) * taskBytes
 		}
 	}
 	if size <= m.config.planInTurn() {
 		a.compute()
 		return s.adopt(m, t, a)
 	}
+	// The computation takes about as much as its result, which a small request can make huge.
+	if m.admitTargets(s.group, growthBytes) != nil {
+		return nil
+	}
 	s.planning = true
-	t.Offload(a.compute, func(t *coord.Turn) {
+	m.offloadCounted(t, max(growthBytes, 0), a.compute, func(t *coord.Turn) {
 		s.planning = false
 		// The replacement of a static member raises no epoch, so an assignment without its successor
 		// would stay. The next heartbeat computes another.

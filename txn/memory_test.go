@@ -158,3 +158,20 @@ func TestTimeoutsIgnoreClockSteps(t *testing.T) {
 		}
 	}
 }
+
+// As in Kafka, the stored times are all that a load has.
+func TestLoadAfterAForwardStepOnlyAbortsEarly(t *testing.T) {
+	t.Parallel()
+	log := coordtest.NewLog()
+	before := loadBudgetShard(t, log, 1<<20, 0)
+	testutil.Must(t, before.start(0))
+	testutil.Must(t, before.start(1))
+	testutil.Must(t, before.add(1, 1))
+	s := loadBudgetShard(t, log.Clone(), 1<<20, 24*3_600_000)
+	for _, ms := range []int64{15_000, 3_600_000} {
+		s.after(ms)
+		if states := s.Machine.Count(); states["PrepareAbort"]+states["CompleteAbort"] != 1 || states["Empty"] != 1 {
+			t.Fatalf("after %d ms: %v", s.nowMs, states)
+		}
+	}
+}

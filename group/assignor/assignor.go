@@ -25,7 +25,8 @@ type Member struct {
 	// InstanceID is group.instance.id; "" for a dynamic member. Range puts static
 	// members first, so that their ranges outlive their member ids.
 	InstanceID string
-	// Topics that the member subscribes to and that exist, sorted by id.
+	// Topics that the member subscribes to and that exist, sorted by id. Members that share
+	// one slice take less memory.
 	Topics []TopicID
 	// Current is what the last plan gave the member.
 	Current Partitions
@@ -121,16 +122,19 @@ func Range(members []Member, partitionCount func(TopicID) int32) []Partitions {
 		}
 		return cmp.Compare(a.ID, b.ID)
 	})
-	subscribers := map[TopicID][]int{}
-	for _, i := range order {
-		for _, topic := range members[i].Topics {
-			subscribers[topic] = append(subscribers[topic], i)
-		}
+	ordered := make([]Member, len(members))
+	for rank, i := range order {
+		ordered[rank] = members[i]
 	}
+	all, byTopic := cohortsOf(ordered)
 	plan := empty(len(members))
-	for topic, owners := range subscribers {
+	var owners []int
+	for topic, some := range byTopic {
+		owners = all.appendMembers(owners[:0], some)
+		slices.Sort(owners)
 		count, next := int(partitionCount(topic)), int32(0)
-		for place, i := range owners {
+		for place, rank := range owners {
+			i := order[rank]
 			n := count / len(owners)
 			if place < count%len(owners) {
 				n++

@@ -29,6 +29,7 @@ const noOwner = -1
 // uniform is one plan in the making.
 type uniform struct {
 	members []Member
+	cohorts cohorts
 	topics  []topic         // by id
 	place   map[TopicID]int // in topics
 	count   []int           // partitions of each member in the plan
@@ -38,20 +39,18 @@ type uniform struct {
 type topic struct {
 	id          TopicID
 	owners      []int // member of each partition
-	subscribers []int // members, rising
+	cohorts     []int32
+	subscribers int
 }
 
 // newUniform begins with what the members have and may keep. A partition that two
 // members claim stays with the first.
 func newUniform(members []Member, partitionCount func(TopicID) int32) *uniform {
 	u := &uniform{members: members, place: map[TopicID]int{}, count: make([]int, len(members))}
-	for i := range members {
-		for _, id := range members[i].Topics {
-			if _, known := u.place[id]; !known {
-				u.place[id] = 0
-				u.topics = append(u.topics, topic{id: id})
-			}
-		}
+	var byTopic map[TopicID][]int32
+	u.cohorts, byTopic = cohortsOf(members)
+	for id, some := range byTopic {
+		u.topics = append(u.topics, topic{id: id, cohorts: some})
 	}
 	slices.SortFunc(u.topics, func(a, b topic) int { return CompareTopics(a.id, b.id) })
 	for i := range u.topics {
@@ -66,7 +65,7 @@ func newUniform(members []Member, partitionCount func(TopicID) int32) *uniform {
 	for i := range members {
 		for _, id := range members[i].Topics {
 			t := &u.topics[u.place[id]]
-			t.subscribers = append(t.subscribers, i)
+			t.subscribers++
 			for _, p := range members[i].Current[id] {
 				if p >= 0 && int(p) < len(t.owners) && t.owners[p] == noOwner {
 					t.owners[p] = i
@@ -81,7 +80,7 @@ func newUniform(members []Member, partitionCount func(TopicID) int32) *uniform {
 // homogeneous: every member subscribes to every topic.
 func (u *uniform) homogeneous() bool {
 	for i := range u.topics {
-		if len(u.topics[i].subscribers) != len(u.members) {
+		if u.topics[i].subscribers != len(u.members) {
 			return false
 		}
 	}
@@ -166,14 +165,14 @@ func (u *uniform) placeUnowned() {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int {
-		return cmp.Compare(len(u.topics[a].subscribers), len(u.topics[b].subscribers))
+		return cmp.Compare(u.topics[a].subscribers, u.topics[b].subscribers)
 	})
 	var heap leastLoaded
 	for n, i := range order {
 		t := &u.topics[i]
 		// Topics with the same subscribers share the heap: its counts stay right.
-		if n == 0 || !slices.Equal(t.subscribers, heap.members) {
-			heap.reset(t.subscribers, u.count)
+		if n == 0 || !slices.Equal(t.cohorts, u.topics[order[n-1]].cohorts) {
+			heap.reset(u.cohorts.appendMembers(heap.heap[:0], t.cohorts), u.count)
 		}
 		for p, owner := range t.owners {
 			if owner == noOwner {
@@ -200,9 +199,11 @@ func (u *uniform) balance() {
 // moveOne moves one partition of the topic when that makes the plan more even.
 func (u *uniform) moveOne(t *topic) bool {
 	least := noOwner
-	for _, i := range t.subscribers {
-		if least == noOwner || u.count[i] < u.count[least] {
-			least = i
+	for _, at := range t.cohorts {
+		for _, i := range u.cohorts[at] {
+			if least == noOwner || u.count[i] < u.count[least] || u.count[i] == u.count[least] && i < least {
+				least = i
+			}
 		}
 	}
 	most, partition := noOwner, 0
@@ -235,14 +236,12 @@ func (u *uniform) plan() []Partitions {
 
 // leastLoaded is a min-heap of members by count, then by place.
 type leastLoaded struct {
-	members []int // as they were given
-	heap    []int
-	count   []int
+	heap  []int
+	count []int
 }
 
 func (h *leastLoaded) reset(members, count []int) {
-	h.members, h.count = members, count
-	h.heap = append(h.heap[:0], members...)
+	h.heap, h.count = members, count
 	for i := len(h.heap)/2 - 1; i >= 0; i-- {
 		h.down(i)
 	}
