@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -126,6 +127,8 @@ type Broker struct {
 	data dataPart
 	// coordinators of groups and transactions; set by New.
 	coordinators *coordinators.Coordinators
+	// reportingLag makes scrapes take turns, because each copies all committed offsets.
+	reportingLag sync.Mutex
 	// backlogs asks the leaders of partitions for ConsumerLag; set by New.
 	backlogs func([]lag.Position) []lag.Backlog
 

@@ -40,6 +40,8 @@ func (b *Broker) ConsumerLag() []lag.Group {
 
 func (b *Broker) collectLag(add obs.Add) {
 	if maxSeries := int(b.Config.MetricsLagMaxSeries); maxSeries > 0 {
+		b.reportingLag.Lock()
+		defer b.reportingLag.Unlock()
 		lag.Report(b.ConsumerLag(), maxSeries, add)
 	}
 }

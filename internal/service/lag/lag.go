@@ -64,12 +64,15 @@ func Unanswered(n int) []Backlog { return slices.Repeat([]Backlog{{Unknown, Unkn
 // position.
 func Resolve(groups []Group, ask func([]Position) []Backlog) {
 	slices.SortFunc(groups, func(a, b Group) int { return strings.Compare(a.ID, b.ID) })
-	var positions []Position
+	count := 0
+	for _, g := range groups {
+		count += len(g.Partitions)
+	}
+	positions := make([]Position, 0, count)
 	for _, g := range groups {
 		slices.SortFunc(g.Partitions, func(a, b Partition) int {
 			return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 		})
-		positions = slices.Grow(positions, len(g.Partitions))
 		for _, p := range g.Partitions {
 			positions = append(positions, Position{p.TopicID, p.Partition, p.Committed})
 		}

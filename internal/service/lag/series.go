@@ -19,63 +19,93 @@ type series struct {
 // Report adds the samples of a snapshot: at most maxSeries in each family, those with the largest lag.
 // A topic's values cover all of its partitions whose lag is known, also those that are left out.
 func Report(groups []Group, maxSeries int, add obs.Add) {
-	var topics, partitions []series
+	topics, partitions := newRankings(maxSeries), newRankings(maxSeries)
 	unknown := 0
+	var sums []series
 	for _, g := range groups {
-		id, first := g.ID, len(topics)
+		sums = sums[:0]
 		for _, p := range g.Partitions {
 			if p.Offsets == Unknown {
 				unknown++
 				continue
 			}
-			partitions = append(partitions, series{id, p.Topic, p.Partition, p.Offsets, p.Seconds})
-			if len(topics) == first || topics[len(topics)-1].topic != p.Topic {
-				topics = append(topics, series{group: id, topic: p.Topic, seconds: Unknown})
+			partitions.add(series{g.ID, p.Topic, p.Partition, p.Offsets, p.Seconds})
+			if len(sums) == 0 || sums[len(sums)-1].topic != p.Topic {
+				sums = append(sums, series{group: g.ID, topic: p.Topic, seconds: Unknown})
 			}
-			t := &topics[len(topics)-1]
+			t := &sums[len(sums)-1]
 			t.offsets, t.seconds = t.offsets+p.Offsets, max(t.seconds, p.Seconds)
+		}
+		for _, sum := range sums {
+			topics.add(sum)
 		}
 	}
 	add("kaas_group_lag_unknown_partitions", float64(unknown))
-	add("kaas_group_lag_omitted", float64(max(len(topics)-maxSeries, 0)), "topic")
-	add("kaas_group_lag_omitted", float64(max(len(partitions)-maxSeries, 0)), "partition")
-	// The two units are ranked separately: a stuck consumer of a quiet topic is behind by few offsets.
-	byOffsets := func(s series) float64 { return float64(s.offsets) }
-	bySeconds := func(s series) float64 { return s.seconds }
-	for _, s := range worst(topics, maxSeries, byOffsets) {
+	add("kaas_group_lag_omitted", float64(max(topics.count-maxSeries, 0)), "topic")
+	add("kaas_group_lag_omitted", float64(max(partitions.count-maxSeries, 0)), "partition")
+	for _, s := range topics.byOffsets.worst() {
 		add("kaas_group_lag_offsets", float64(s.offsets), s.group, s.topic)
 	}
-	for _, s := range worst(topics, maxSeries, bySeconds) {
+	for _, s := range topics.bySeconds.worst() {
 		add("kaas_group_lag_seconds", s.seconds, s.group, s.topic)
 	}
-	for _, s := range worst(partitions, maxSeries, byOffsets) {
+	for _, s := range partitions.byOffsets.worst() {
 		add("kaas_group_partition_lag_offsets", float64(s.offsets), s.group, s.topic, strconv.Itoa(int(s.partition)))
 	}
-	for _, s := range worst(partitions, maxSeries, bySeconds) {
+	for _, s := range partitions.bySeconds.worst() {
 		add("kaas_group_partition_lag_seconds", s.seconds, s.group, s.topic, strconv.Itoa(int(s.partition)))
 	}
 }
 
-// worst returns the n series with the largest known values. Among equal ones the earlier wins, so that
-// scrapes of an idle broker have the same series.
-func worst(all []series, n int, value func(series) float64) []series {
-	type ranked struct {
-		value float64
-		at    int
+// rankings has one for each unit: a stuck consumer of a quiet topic is behind by few offsets.
+type rankings struct {
+	byOffsets, bySeconds ranking
+	count                int
+}
+
+func newRankings(most int) rankings {
+	return rankings{byOffsets: ranking{most: most}, bySeconds: ranking{most: most}}
+}
+
+func (r *rankings) add(s series) {
+	r.byOffsets.add(ranked{s, float64(s.offsets), r.count})
+	r.bySeconds.add(ranked{s, s.seconds, r.count})
+	r.count++
+}
+
+// ranking finds the series with the largest known values, without keeping all. Among equal ones the
+// earlier wins, so that scrapes of an idle broker have the same series.
+type ranking struct {
+	most int
+	kept []ranked
+	// full says that kept begins with the last result of worst, in order.
+	full bool
+}
+
+type ranked struct {
+	series
+	value float64
+	at    int
+}
+
+func (r *ranking) add(s ranked) {
+	if s.value == Unknown || r.most == 0 || r.full && s.value <= r.kept[r.most-1].value {
+		return
 	}
-	ranks := make([]ranked, 0, len(all))
-	for i, s := range all {
-		if v := value(s); v != Unknown {
-			ranks = append(ranks, ranked{v, i})
-		}
+	r.kept = append(r.kept, s)
+	if len(r.kept) > r.most+r.most/2 {
+		r.worst()
 	}
-	if len(ranks) > n {
-		slices.SortFunc(ranks, func(a, b ranked) int { return cmp.Or(cmp.Compare(b.value, a.value), cmp.Compare(a.at, b.at)) })
-		ranks = ranks[:n]
+}
+
+// worst drops all others.
+func (r *ranking) worst() []ranked {
+	if len(r.kept) > r.most {
+		slices.SortFunc(r.kept, func(a, b ranked) int {
+			return cmp.Or(cmp.Compare(b.value, a.value), cmp.Compare(a.at, b.at))
+		})
+		r.kept = r.kept[:r.most]
+		r.full = true
 	}
-	kept := make([]series, len(ranks))
-	for i, r := range ranks {
-		kept[i] = all[r.at]
-	}
-	return kept
+	return r.kept
 }
