@@ -8,6 +8,7 @@ import (
 	"kaas/broker/coordinators"
 	"kaas/codec"
 	"kaas/codec/batch"
+	"kaas/internal/base/contain"
 )
 
 // A batch that begins a transaction in a partition waits for the coordinator of its
@@ -61,6 +62,16 @@ func (o *produceOperation) askCoordinator() {
 // verified appends what the coordinator has agreed to, and goes on with the requests
 // behind this one.
 func (o *produceOperation) verified(asked []*producePartition, codes []int16) {
+	queues, session := &o.broker.data.transactions, o.request.Session.ID
+	o.appendAgreed(asked, codes) // o may be gone now
+	if next, ok := queues.Next(session); ok {
+		next.appendQueued()
+	}
+}
+
+func (o *produceOperation) appendAgreed(asked []*producePartition, codes []int16) {
+	defer o.request.Guard().Recover(o.broker.Logger)
+	contain.Point("enlisted produce", o.transactionalID)
 	for i, p := range asked {
 		if code := coordinators.ProduceCode(codes[i], o.version >= produceKnowsAbortable, o.version >= produceAddsPartitions); code != 0 {
 			p.batch, p.code = nil, code
@@ -73,11 +84,7 @@ func (o *produceOperation) verified(asked []*producePartition, codes []int16) {
 			p.fail(kerr.InvalidTxnState)
 		}
 	}
-	queues, session := &o.broker.data.transactions, o.request.Session.ID
-	o.appended() // o may be gone now
-	if next, ok := queues.Next(session); ok {
-		next.appendQueued()
-	}
+	o.appended()
 }
 
 // appendQueued appends requests that were queued, in their order, up to the first
@@ -85,10 +92,19 @@ func (o *produceOperation) verified(asked []*producePartition, codes []int16) {
 func (o *produceOperation) appendQueued() {
 	queues, session := &o.broker.data.transactions, o.request.Session.ID
 	for more := true; more; o, more = queues.Next(session) {
-		if !o.appendVerified() {
+		if o.appendInTurn() {
 			o.askCoordinator()
 			return
 		}
-		o.appended()
 	}
+}
+
+func (o *produceOperation) appendInTurn() (needsCoordinator bool) {
+	defer o.request.Guard().Recover(o.broker.Logger)
+	contain.Point("enlisted produce", o.transactionalID)
+	if !o.appendVerified() {
+		return true
+	}
+	o.appended()
+	return false
 }

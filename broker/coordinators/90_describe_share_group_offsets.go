@@ -11,6 +11,7 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/group"
+	"kaas/internal/base/contain"
 	"kaas/internal/service/lag"
 	"kaas/internal/share/sharestate"
 )
@@ -153,10 +154,12 @@ func (c *Coordinators) readShareOffsets(r *codec.Request, response *kmsg.Describ
 }
 
 func (c *Coordinators) answerShareOffsets(r *codec.Request, response *kmsg.DescribeShareGroupOffsetsResponse, offsets map[sharestate.Key]*shareOffset) {
+	defer r.Guard().Recover(c.logger)
 	var started []*shareOffset
 	var positions []lag.Position
 	failures := map[string]int16{}
 	for key, o := range offsets {
+		contain.Point("share offsets", key.Group)
 		switch {
 		case o.err == kerr.UnknownTopicOrPartition: // it was deleted meanwhile
 		case o.err != nil:

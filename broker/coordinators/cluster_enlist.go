@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/coord"
+	"kaas/internal/base/contain"
 	"kaas/internal/cluster/peer"
 	"kaas/meta"
 	"kaas/txn"
@@ -26,7 +27,9 @@ func (c *cluster) enlist(request txn.AddRequest, add bool, done func(codes []int
 		return
 	}
 	c.send(state.Incarnations[shard.Holder], peer.Enlist, encodeEnlist(request, add), func(response []byte, err error) {
-		if codes, ok := c.codesOf(response, err, len(request.Partitions)); ok {
+		codes, ok := c.codesOf(response, err, len(request.Partitions))
+		defer contain.Fatal() // done cannot run twice
+		if ok {
 			done(codes)
 		} else {
 			unavailable()

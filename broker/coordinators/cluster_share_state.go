@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
@@ -33,6 +34,7 @@ func (c *cluster) sendShareState(topic Topic, shard int32, r *sharestate.Request
 			c.coordinators.logger.Debug("a request to a share coordinator failed", "error", err)
 			state, code = sharestate.State{}, kerr.CoordinatorNotAvailable.Code
 		}
+		defer contain.Fatal() // done cannot run twice
 		done(state, kerr.TypedErrorForCode(code))
 	})
 }
@@ -66,7 +68,10 @@ func (c *cluster) tellShareLeader(key sharestate.Key, done func()) {
 	assigned := c.Log.Current()
 	if p, ok := assigned.Partition(key.TopicID, key.Partition); ok && p.Holder != c.Self {
 		r := sharestate.Request{Op: sharestate.OpReplaced, Key: key}
-		c.send(assigned.Incarnations[p.Holder], peer.ShareState, r.Marshal(), func([]byte, error) { done() })
+		c.send(assigned.Incarnations[p.Holder], peer.ShareState, r.Marshal(), func([]byte, error) {
+			defer contain.Fatal() // done cannot run twice
+			done()
+		})
 		return
 	}
 	done()

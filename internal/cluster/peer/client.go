@@ -38,6 +38,9 @@ type call struct {
 
 // Send calls a method of the broker at address. It never blocks. done is called once, possibly before
 // Send returns, and should not block. After an error the request may or may not have been handled.
+//
+// If done panics over a response, it is called again with that error. A part of it that cannot run
+// twice must defer contain.Fatal.
 func (n *Node) Send(address string, method Method, request []byte, done func(response []byte, err error)) {
 	if err := n.enqueue(address, method, request, done); err != nil {
 		done(nil, fmt.Errorf("broker at %s: %w", address, err))
@@ -136,9 +139,14 @@ func (n *Node) converse(ctx context.Context, address string, l *link) error {
 		}
 		c.timeout.Stop()
 		if f.kind == statusOK {
-			c.done(f.body, nil)
+			n.deliver(c, f.body)
 		} else {
 			c.done(nil, fmt.Errorf("broker at %s: %s", address, f.body))
 		}
 	}
+}
+
+func (n *Node) deliver(c call, response []byte) {
+	defer failOnPanic(n.logger, c.done)
+	c.done(response, nil)
 }

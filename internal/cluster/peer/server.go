@@ -114,6 +114,7 @@ func (n *Node) replaceCaller(node int32, closeConn context.CancelFunc) (leave fu
 // handleRequests returns when the connection ends. The caller reports why.
 func (n *Node) handleRequests(ctx context.Context, reader io.Reader, out *outbox, closeConn func()) {
 	unanswered := make(chan struct{}, peerCalls)
+	memory := inbox{memory: n.memory}
 	for ctx.Err() == nil {
 		request, err := readFrame(reader)
 		if err != nil {
@@ -125,12 +126,14 @@ func (n *Node) handleRequests(ctx context.Context, reader io.Reader, out *outbox
 			return
 		}
 		id := request.id
+		release, admitted := memory.admit(len(request.body))
 		var responded atomic.Bool
 		respond := func(response []byte, err error) {
 			if responded.Swap(true) { // the handler has panicked before or after its response
 				return
 			}
 			<-unanswered
+			release()
 			if err == nil {
 				err = out.put(frame{id: id, kind: statusOK, body: response})
 			}
@@ -138,7 +141,9 @@ func (n *Node) handleRequests(ctx context.Context, reader io.Reader, out *outbox
 				closeConn()
 			}
 		}
-		if handler, ok := n.handlers.Load(Method(request.kind)); ok {
+		if !admitted {
+			respond(nil, ErrOverloaded)
+		} else if handler, ok := n.handlers.Load(Method(request.kind)); ok {
 			n.call(handler.(Handler), request, respond)
 		} else {
 			respond(nil, fmt.Errorf("method %d %s", request.kind, notServed))
