@@ -168,7 +168,7 @@ func (p *place) readTopicID(listed [16]byte) {
 // power failure, which is before the first scan.
 func (d *scannedDir) addJournal(entries []vfs.Entry, places []place) error {
 	if d.journaled == nil && d.blank.volume.Local {
-		committed, err := journal.ReadSealed(d.blank.fs(), d.path, entries)
+		committed, err := journal.IndexSealed(d.blank.fs(), d.path, entries)
 		if errors.Is(err, journal.ErrChanged) {
 			return transient{err}
 		} else if err != nil {
