@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"kaas/auth/scram"
+	"kaas/internal/base/aclgap"
 	"kaas/internal/base/limits"
 	"kaas/internal/service/listwatch"
 	"kaas/meta"
@@ -56,6 +57,7 @@ type set struct {
 	// named holds a rule that allows everything for each resource pattern of any
 	// ACL; nil unless somebody needs to know what no ACL is about.
 	named *rules
+	gap   aclgap.Gap
 }
 
 // Directory knows all users: credentials, ACLs, quotas. It follows the KafkaUser
@@ -76,6 +78,9 @@ type Directory struct {
 	leaving []string
 	// stored is nil until the first list is in; it belongs to the same goroutine.
 	stored *StoredHosts
+	// gap is what the next publication says; it belongs to the same goroutine.
+	gap     aclgap.Gap
+	gapTask *listwatch.Task
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -98,6 +103,8 @@ type DirectoryOptions struct {
 	Changed func()
 	// Keys, when given, supplies the keys of passwords that are not in the resources.
 	Keys DerivedKeys
+	// Gap, when given, says that the store lacks ACLs. What they might forbid is then denied.
+	Gap *aclgap.Signal
 }
 
 // observation is a version of a resource. Its generation counts edits of spec only, so
@@ -155,6 +162,11 @@ func StartDirectory(ctx context.Context, o DirectoryOptions) (*Directory, error)
 		Store: o.Store, Kinds: []meta.Kind{meta.KindUser}, Logger: o.Logger,
 		Sync: d.sync, Apply: d.apply, MinBackoff: limits.ReconcileRetry,
 	})
+	if o.Gap != nil {
+		d.gapTask = d.loop.NewTask(d.followGap)
+		o.Gap.OnChange(d.gapTask.Trigger)
+		d.gap = o.Gap.Load()
+	}
 	if o.Keys != nil {
 		o.Keys.Load(ctx)
 		d.stopKeys = watchKeys(o.Keys, d.loop.NewTask(func(context.Context) { d.publish() }).Trigger)
@@ -298,7 +310,7 @@ func sameSpec(a, b *meta.KafkaUser) bool {
 
 // publish makes and stores the next set.
 func (d *Directory) publish() {
-	next := &set{accounts: make(map[string]*Account, len(d.state))}
+	next := &set{accounts: make(map[string]*Account, len(d.state)), gap: d.gap}
 	winners := make(map[string]*meta.KafkaUser, len(d.state))
 	observed := make(map[string]observation, len(d.state))
 	for name, e := range d.state {

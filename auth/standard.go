@@ -1,6 +1,10 @@
 package auth
 
-import "slices"
+import (
+	"slices"
+
+	"kaas/internal/base/aclgap"
+)
 
 // StandardAuthorizer decides as Kafka's class of that name
 // (StandardAuthorizerData): super users may do everything; a denial that matches
@@ -39,11 +43,11 @@ func (a *StandardAuthorizer) Authorize(principal, host string, op Operation, res
 	current.everyone.collect(&client, resource, name, &found)
 	bit := uint32(1) << uint8(op)
 	switch {
-	case found.deny&bit != 0:
+	case found.deny&bit != 0, current.mayLackDenial(principal):
 		return false
 	case found.allow&bit != 0:
 		return true
-	case !a.allowEveryone:
+	case !a.allowEveryone, current.gap != aclgap.None:
 		return false
 	}
 	var about masks
@@ -79,7 +83,7 @@ func (a *StandardAuthorizer) AuthorizeByResourceType(principal, host string, op 
 	}
 	denied := map[Resource]bool{}
 	covers(PermissionDeny, func(r Resource) bool { denied[r] = true; return false })
-	if denied[Resource{resource, Wildcard, PatternLiteral}] {
+	if denied[Resource{resource, Wildcard, PatternLiteral}] || current.mayLackDenial(principal) {
 		return false
 	}
 	return covers(PermissionAllow, func(r Resource) bool { return !dominated(r, denied) })

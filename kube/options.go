@@ -17,8 +17,10 @@ type ReconcilerOptions struct {
 	DefaultPartitions func() int32
 	// MaxPartitions bounds the sum over all topics; 0: no bound.
 	MaxPartitions func() int32
-	// Capacity bounds them by the broker's memory. It is nil in the operator, which does not know that.
+	// Capacity bounds them by the broker's memory. It is nil in the operator.
 	Capacity *capacity.Ledger
+	// BrokerShareBytes is set in the operator instead. It returns a broker's memory for resources.
+	BrokerShareBytes func() int64
 	// ValidateConfig refuses overrides (dotted names) that the broker can't
 	// honour; the error names key, value and what is allowed.
 	ValidateConfig func(overrides map[string]string) error

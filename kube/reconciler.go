@@ -25,12 +25,16 @@ type Reconciler struct {
 	logger    *slog.Logger
 	loop      *listwatch.Loop
 	retryTask *listwatch.Task
+	shareTask *listwatch.Task
 
-	topics     map[string]*meta.KafkaTopic // by resource name
-	byName     map[string][]string         // Kafka name → resource names that claim it
-	byFolded   map[string][]string         // foldName of the Kafka name → the same
-	byID       map[meta.UUID][]string      // topic id → resource names that hold it
-	partitions int64                       // sum of PartitionCount over topics
+	topics      map[string]*meta.KafkaTopic // by resource name
+	byName      map[string][]string         // Kafka name → resource names that claim it
+	byFolded    map[string][]string         // foldName of the Kafka name → the same
+	byID        map[meta.UUID][]string      // topic id → resource names that hold it
+	partitions  int64                       // sum of PartitionCount over topics
+	servedBytes int64                       // sum of servedBytes over topics
+	// refusedAtBytes is the least BrokerShareBytes at which a crowded topic was refused, or 0.
+	refusedAtBytes int64
 	// crowded holds Kafka names that were refused because there are too many
 	// partitions: a deletion makes room for them.
 	crowded map[string]bool
@@ -70,6 +74,7 @@ func StartReconciler(ctx context.Context, o ReconcilerOptions) (*Reconciler, err
 		MinBackoff: limits.ReconcileRetry,
 	})
 	r.retryTask = r.loop.NewTask(r.tryAgain)
+	r.shareTask = r.loop.NewTask(r.pollBrokerShare)
 	o.Capacity.OnRelease(r.loop.NewTask(r.retryCrowded).Trigger)
 	if err := r.loop.Start(ctx); err != nil {
 		return nil, fmt.Errorf("reconciler: %w", err)
@@ -93,7 +98,7 @@ func (r *Reconciler) sync(ctx context.Context, objects []meta.Object) {
 	r.topics = make(map[string]*meta.KafkaTopic)
 	r.byName = make(map[string][]string)
 	r.byFolded = make(map[string][]string)
-	r.partitions = 0
+	r.partitions, r.servedBytes = 0, 0
 	r.crowded = make(map[string]bool)
 	r.admitted = make(map[string]bool)
 	r.byID = make(map[meta.UUID][]string)
@@ -118,11 +123,16 @@ func (r *Reconciler) reconcileNames(ctx context.Context, names []string) {
 // apply reconciles each name that a batch of events touches once.
 func (r *Reconciler) apply(ctx context.Context, events iter.Seq[meta.Event]) {
 	var names []string
+	deleted := false
 	for event := range events {
 		if topic, ok := event.Object.(*meta.KafkaTopic); ok && event.Type == meta.Deleted {
+			deleted = true
 			r.logger.Info("the resource of a topic was deleted", "topic", topic.ClaimedName(), "topicId", topic.Status.TopicID.String(), "resource", topic.Metadata.Name)
 		}
 		names = append(names, r.note(event)...)
+	}
+	if deleted {
+		names = slices.AppendSeq(names, maps.Keys(r.crowded))
 	}
 	slices.Sort(names)
 	r.reconcileNames(ctx, slices.Compact(names))
@@ -132,6 +142,9 @@ func (r *Reconciler) apply(ctx context.Context, events iter.Seq[meta.Event]) {
 func (r *Reconciler) scheduleRetry(context.Context) {
 	if len(r.retry) > 0 {
 		r.retryTask.Schedule(limits.ReconcileRetry)
+	}
+	if r.refusedAtBytes > 0 {
+		r.shareTask.Schedule(brokerSharePoll)
 	}
 }
 
@@ -161,8 +174,6 @@ func (r *Reconciler) note(event meta.Event) []string {
 	}
 	if event.Type != meta.Deleted {
 		touched = append(touched, r.insert(topic)...)
-	} else {
-		touched = slices.AppendSeq(touched, maps.Keys(r.crowded))
 	}
 	slices.Sort(touched)
 	return slices.Compact(touched)
@@ -171,6 +182,7 @@ func (r *Reconciler) note(event meta.Event) []string {
 func (r *Reconciler) insert(topic *meta.KafkaTopic) []string {
 	resource, name, id := topic.Metadata.Name, topic.ClaimedName(), topic.Status.TopicID
 	r.topics[resource] = topic
+	r.servedBytes += servedBytes(topic)
 	r.partitions += int64(topic.Status.PartitionCount)
 	r.byName[name] = append(r.byName[name], resource)
 	r.byFolded[foldName(name)] = append(r.byFolded[foldName(name)], resource)
@@ -186,6 +198,7 @@ func (r *Reconciler) insert(topic *meta.KafkaTopic) []string {
 func (r *Reconciler) remove(topic *meta.KafkaTopic) []string {
 	resource, name, id := topic.Metadata.Name, topic.ClaimedName(), topic.Status.TopicID
 	delete(r.topics, resource)
+	r.servedBytes -= servedBytes(topic)
 	r.partitions -= int64(topic.Status.PartitionCount)
 	touched := []string{name}
 	dropFrom(r.byName, name, resource)

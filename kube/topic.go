@@ -205,7 +205,7 @@ func (r *Reconciler) collision(name string) string {
 // foldName maps names that collide (meta.TopicNamesCollide) to one.
 func foldName(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
-func (r *Reconciler) partitionCount(topic *meta.KafkaTopic, have int32, mayShrink bool) (int32, error) {
+func (r *Reconciler) partitionCount(topic *meta.KafkaTopic, have int32, getsID bool) (int32, error) {
 	want := have
 	if want == 0 {
 		want = r.options.DefaultPartitions()
@@ -216,13 +216,19 @@ func (r *Reconciler) partitionCount(topic *meta.KafkaTopic, have int32, mayShrin
 	switch {
 	case want < 1:
 		return 0, &refusal{"InvalidPartitionCount", fmt.Sprintf("spec.partitions is %d; a topic has at least 1", want)}
-	case want < have && !mayShrink:
+	case want < have && !getsID:
 		return 0, &refusal{"InvalidPartitionCount", fmt.Sprintf("spec.partitions is %d, but the topic has %d and partitions cannot be removed", want, have)}
 	}
 	if r.options.MaxPartitions != nil && want > have {
 		bound := int64(r.options.MaxPartitions())
 		if sum := r.partitions - int64(have) + int64(want); bound > 0 && sum > bound {
 			return 0, &refusal{reasonTooManyPartitions, fmt.Sprintf("spec.partitions is %d; all topics would have %d partitions, the limit is %d", want, sum, bound)}
+		}
+	}
+	// A topic that is given an id has its data on the brokers' volume already.
+	if want > have && !getsID {
+		if err := r.checkBrokerShare(topic, want); err != nil {
+			return 0, err
 		}
 	}
 	if want > have {

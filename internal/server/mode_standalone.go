@@ -10,6 +10,7 @@ import (
 
 	"kaas/admin"
 	"kaas/auth"
+	"kaas/internal/base/aclgap"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/sharedvolume"
@@ -27,6 +28,7 @@ type standaloneMode struct {
 	config *config.Broker
 	forced bool             // see Options.ForceStandalone
 	files  *filestore.Store // set by openResources
+	gap    aclgap.Signal
 }
 
 func (m *standaloneMode) logDirs() (dirs []string, inMemory bool) { return m.config.LogDirs, false }
@@ -71,7 +73,7 @@ func (m *standaloneMode) openResources(_ context.Context, s *Server) (_ resource
 	bin := trash.Open(s.store, s.logger)
 	vetRemoval := func(topic *meta.KafkaTopic) error { return admin.VetRemoval(m.config, s.policies, topic) }
 	m.files, err = filestore.Open(filestore.Options{
-		Dir: dir, FS: m.fileSystem(), Logger: s.logger, VetRemoval: vetRemoval,
+		Dir: dir, FS: m.fileSystem(), Logger: s.logger, VetRemoval: vetRemoval, Memory: s.manifestMemory(&m.gap),
 		// A user has only 128 inotify instances by default, and tests run many brokers at once.
 		NoNotify:   m.config.Ephemeral,
 		Restorable: func(topic string, id meta.UUID) bool { return bin.Restorable(topic, id, time.Now()) },
@@ -102,6 +104,7 @@ func (m *standaloneMode) openUsers(ctx context.Context, options auth.DirectoryOp
 			return nil, fmt.Errorf("%s cannot be read and may hold ACLs; with allow.everyone.if.no.acl.found=true their resources would be open to everybody. Correct or remove the file", file)
 		}
 	}
+	options.Gap = &m.gap
 	users, err := auth.StartDirectory(ctx, options)
 	if err != nil {
 		return nil, fmt.Errorf("users: %w", err)

@@ -269,8 +269,8 @@ func (s *Store) writeFiles(changes []*fileChange) {
 // waits for the disk, and a file system shares what it does for them.
 // +checklocks:s.writeMu
 func (s *Store) stage(changes []*fileChange) {
-	stage := func(change *fileChange, before *resourceFile) {
-		if change.documents, change.err = before.reparse(change.text); change.err != nil {
+	stage := func(change *fileChange, before *resourceFile, waiting *waitingFile) {
+		if change.documents, change.err = before.reparse(change.text, waiting.unchanged(before)); change.err != nil {
 			change.err = fmt.Errorf("the new content of %s cannot be parsed: %w", change.path, change.err)
 			return
 		}
@@ -283,12 +283,12 @@ func (s *Store) stage(changes []*fileChange) {
 		if change.path == "" || change.remove {
 			continue
 		}
-		before := s.files[change.path]
+		before, waiting := s.files[change.path], s.waiting[change.path]
 		if len(changes) == 1 {
-			stage(change, before)
+			stage(change, before, waiting)
 			continue
 		}
-		group.Go(func() { stage(change, before) })
+		group.Go(func() { stage(change, before, waiting) })
 	}
 	group.Wait()
 }

@@ -121,6 +121,9 @@ func (s *Store) prepareCreation(w *fileWrite) (*fileChange, meta.Object, error) 
 	if s.current(w.key) != nil {
 		return nil, nil, fmt.Errorf("%s: %w", w.key, meta.ErrAlreadyExists)
 	}
+	if err := s.checkNotWaiting(w.object); err != nil {
+		return nil, nil, err
+	}
 	object, text := w.object, w.text
 	if topic, ok := object.(*meta.KafkaTopic); ok && !topic.Status.TopicID.IsZero() && s.contested(topic) {
 		bare := topic.Copy()

@@ -41,10 +41,10 @@ func (s *Store) draftOf(key resourceKey) (*draft, int, error) {
 		s.drafts[path] = d
 	}
 	at := file.index(key)
-	if at < 0 || at >= len(d.segments) {
+	if at < 0 || file.documents[at].at >= len(d.segments) {
 		return nil, 0, unavailable(key, fmt.Errorf("%s no longer holds it", path))
 	}
-	return d, at, nil
+	return d, file.documents[at].at, nil
 }
 
 // patchDraft changes blocks of a resource's document. After an error the draft is as it was.

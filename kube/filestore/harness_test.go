@@ -32,3 +32,5 @@ func openStore(t *testing.T, dir string) *Store {
 
 // look scans as the notifier would, at a moment after the given time has passed.
 func look(s *Store, later time.Duration) { s.Rescan(time.Now().Add(later)) }
+
+func parseFile(text string) ([]parsedDocument, error) { return new(resourceFile).reparse(text, nil) }

@@ -5,6 +5,7 @@ package filestore
 import (
 	"fmt"
 	"hash/maphash"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -113,13 +114,13 @@ func judgeEnd(old *resourceFile, content []byte) error {
 
 // judgeLoss says whether the new content of a file lacks resources that it held, in
 // a way that may not be meant. Then it is made next's candidate.
-func judgeLoss(old, next *resourceFile) bool {
+func judgeLoss(old, next *resourceFile, waited, waiting *waitingFile) bool {
 	if old == nil {
 		return false
 	}
 	lost := lostKeys(old.documents, next.documents)
 	cut := cutOff(old, next)
-	if len(lost) == 0 || !cut && cleanCut(old, next) {
+	if len(lost) == 0 || !cut && cleanCut(old, next, waited, waiting) {
 		return false
 	}
 	next.candidate, next.candidateBytes, next.candidateLines = next.documents, next.goodBytes, next.lines
@@ -137,10 +138,17 @@ func lostKeys(before, after []parsedDocument) []resourceKey {
 
 // cleanCut says that documents were taken out of a file of several which is in order
 // otherwise: it is whole, still holds others, and no document changed its name.
-func cleanCut(old, next *resourceFile) bool {
-	before, after := old.keys(), resourcesOf(next.documents)
-	kept := slices.ContainsFunc(after, func(key resourceKey) bool { return old.index(key) >= 0 })
-	if len(before) < 2 || next.goodBytes == 0 || !kept {
+func cleanCut(old, next *resourceFile, waited, waiting *waitingFile) bool {
+	before := make(map[uint64]bool)
+	for _, key := range keySums(old, waited) {
+		before[key] = true
+	}
+	kept, isNew := false, make(map[int]bool)
+	for at, key := range keySums(next, waiting) {
+		kept = kept || before[key]
+		isNew[at] = !before[key]
+	}
+	if next.goodBytes == 0 || !kept {
 		return false
 	}
 	if old.unordered {
@@ -149,15 +157,29 @@ func cleanCut(old, next *resourceFile) bool {
 	if becameForeign(old.documents, next.documents) {
 		return false // a typo in apiVersion or kind is no deletion
 	}
-	for i, document := range old.documents {
-		if document.object == nil || next.index(document.key) >= 0 || i >= len(next.documents) {
-			continue
+	if waited != nil && waited.unlisted() { // all that waited look new, so only their number tells
+		lost := len(lostKeys(old.documents, next.documents))
+		return len(isNew)+lost <= len(before)+int(waited.count)
+	}
+	return !slices.ContainsFunc(old.documents, func(document parsedDocument) bool {
+		return document.object != nil && next.index(document.key) < 0 && isNew[document.at]
+	})
+}
+
+// keySums yields the position and the keySum of each resource of a file, loaded or not.
+func keySums(file *resourceFile, waiting *waitingFile) iter.Seq2[int, uint64] {
+	return func(yield func(int, uint64) bool) {
+		for _, document := range file.documents {
+			if document.object != nil && !yield(document.at, keySum(document.key)) {
+				return
+			}
 		}
-		if other := next.documents[i]; other.object != nil && old.index(other.key) < 0 {
-			return false
+		for _, document := range waiting.listed() {
+			if !yield(int(document.at), document.key) {
+				return
+			}
 		}
 	}
-	return true
 }
 
 func lossError(lost, added []resourceKey, cut bool) error {
@@ -312,7 +334,7 @@ func (s *Store) putBackLostInternals(now time.Time) {
 func (s *Store) Unreadable() int {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	count := 0
+	count := len(s.waiting)
 	for _, file := range s.files {
 		if file.broken != nil && !file.irregular {
 			count++

@@ -511,6 +511,7 @@ type parsedDocument struct {
 	object meta.Object
 	note   string // what of it has no effect, most likely by mistake
 	sum    uint64 // of the segment's text; 0: only the journal knows the document
+	at     int    // the position of the segment in its file
 }
 
 // EncodeDocument returns a resource as the store would write it to a new file.

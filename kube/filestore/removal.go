@@ -47,6 +47,7 @@ func (s *Store) noteDeparture(key resourceKey, object meta.Object, how departure
 	if topic, ok := object.(*meta.KafkaTopic); ok && s.ids[topic.Status.TopicID] == key {
 		id := topic.Status.TopicID
 		delete(s.ids, id)
+		s.trimRetired()
 		s.retire(id, how)
 		if how == deletedByRequest {
 			line.TopicID = id
@@ -57,6 +58,26 @@ func (s *Store) noteDeparture(key resourceKey, object meta.Object, how departure
 		return nil
 	}
 	return s.journal.put(line, false)
+}
+
+// shareBytesPerRetiredID lets the store remember twice as many deleted topics as fit into the share.
+// One takes 100 bytes and its name.
+const shareBytesPerRetiredID = 4 << 10
+
+// trimRetired forgets the older half of the retired ids when there are too many for the memory limit.
+// +checklocks:s.writeMu
+func (s *Store) trimRetired() {
+	memory, lines := s.options.Memory, s.journal.retired
+	if memory == nil || int64(len(lines)) < memory.Share.LimitBytes()/shareBytesPerRetiredID {
+		return
+	}
+	for _, line := range lines[:len(lines)/2] {
+		delete(s.retired, line.id)
+	}
+	s.journal.retired = slices.Clone(lines[len(lines)/2:])
+	for _, line := range s.journal.retired { // an id can have a line in each half
+		s.retired[line.id] = line.how
+	}
 }
 
 // noteNewID frees the id that a resource had before `kaas trash restore --replace` gave it another.

@@ -133,6 +133,7 @@ func (s *Store) firstScan(now time.Time) error {
 		}
 	}
 	remembered := s.journal.byPath()
+	s.withoutJournal = len(s.journal.entries) == 0
 	for _, path := range sortedPaths(found) {
 		before := s.lastGood(remembered[s.journal.relative(path)])
 		s.files[path] = before
@@ -141,8 +142,10 @@ func (s *Store) firstScan(now time.Time) error {
 			delete(s.files, path) // it vanished
 		}
 	}
+	s.withoutJournal = false
 	s.holdEmptied(found, remembered)
 	s.settle(now)
+	s.loadWantedSecrets(found, now)
 	s.keepProtected(now)
 	s.putBackLostInternals(now)
 	for key, entry := range s.journal.entries {
@@ -156,6 +159,20 @@ func (s *Store) firstScan(now time.Time) error {
 		}
 	}
 	return nil
+}
+
+// loadWantedSecrets reads the Secrets that were passed over before their users were known.
+// +checklocks:s.writeMu
+func (s *Store) loadWantedSecrets(found map[string]vfs.Entry, now time.Time) {
+	changed := false
+	for _, path := range sortedPaths(s.waiting) {
+		if s.waiting[path].secrets && s.isDue(path) {
+			changed = s.readChanged(path, found[path]) || changed
+		}
+	}
+	if changed {
+		s.settle(now)
+	}
 }
 
 // lastGood makes up what a file held before the start from what the journal knows.
@@ -183,6 +200,9 @@ func (s *Store) Rescan(now time.Time) {
 	for _, file := range s.files {
 		file.modifiedMs = 0 // the kernel's file times are too coarse to tell two edits apart
 	}
+	for _, file := range s.waiting {
+		file.modifiedMs = 0
+	}
 	s.scan(now)
 }
 
@@ -200,11 +220,12 @@ func (s *Store) scan(now time.Time) time.Duration {
 	var again time.Duration
 	changed := s.unsettled
 	s.unsettled = false
+	s.room, s.missing = nil, s.anyMissing()
 	for _, path := range sortedPaths(found) {
 		stat := found[path]
 		file := s.files[path]
 		age := now.UnixMilli() - stat.ModifiedMs
-		if file != nil && !file.readFailed && file.sizeBytes == stat.SizeBytes && file.modifiedMs == stat.ModifiedMs && (age > modifiedGranularityMs || age < 0) {
+		if s.looksAsRead(path, stat) && (age > modifiedGranularityMs || age < 0) && !s.isDue(path) {
 			continue
 		}
 		if age >= 0 && age < s.options.Debounce.Milliseconds() && (file == nil || file.modifiedMs != stat.ModifiedMs) {
@@ -310,6 +331,7 @@ func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 	old := s.files[path]
 	next := &resourceFile{sizeBytes: stat.SizeBytes, modifiedMs: stat.ModifiedMs, irregular: stat.Irregular, identity: fileIdentity(s.fs, path), readOnly: whyReadOnly(s.fs, path)}
 	var content []byte
+	var waiting *waitingFile
 	var err error
 	switch {
 	case stat.Dir:
@@ -327,18 +349,19 @@ func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 	}
 	if err == nil {
 		next.sum = sha256.Sum256(content)
-		if old != nil && old.sum == next.sum {
+		if old != nil && old.sum == next.sum && !s.isDue(path) {
 			old.sizeBytes, old.modifiedMs, old.identity, old.readOnly = stat.SizeBytes, stat.ModifiedMs, next.identity, next.readOnly
 			return false
 		}
-		if next.documents, err = old.reparse(string(content)); err == nil {
-			next.setGood(string(content))
+		text := string(content)
+		if next.documents, waiting, err = s.parseWithinRoom(path, text); err == nil {
+			next.setGood(text)
 			if err = judgeEnd(old, content); err == nil {
 				err = judgeCut(old, next)
 			}
 		}
-		if err == nil && judgeLoss(old, next) {
-			s.files[path] = next // settle decides, and logs
+		if err == nil && judgeLoss(old, next, s.waiting[path], waiting) {
+			s.keepFile(path, next, waiting) // settle decides, and logs
 			return true
 		}
 	}
@@ -348,6 +371,9 @@ func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 			next.keepGood(old)
 		}
 		next.hints = guessContent(path, content, len(next.keys()) == 0)
+		if errors.Is(err, errTooLarge) {
+			next.hints.acls = false // the gap keeps their resources closed, so the broker may start
+		}
 		if old == nil || old.broken == nil || old.broken.Error() != err.Error() {
 			s.logger.Error("a resource file can't be read; its last valid content, if any, stays in effect", "file", path, "error", err)
 		}
@@ -355,20 +381,20 @@ func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 		s.logger.Info("a resource file is readable again", "file", path)
 	}
 	if err == nil {
-		for i, document := range next.documents {
+		for _, document := range next.documents {
 			if document.note != "" {
-				s.logger.Warn("a part of a resource file has no effect", "file", path, "document", i+1, "part", document.note)
+				s.logger.Warn("a part of a resource file has no effect", "file", path, "document", document.at+1, "part", document.note)
 			}
 		}
 	}
-	s.files[path] = next
+	s.keepFile(path, next, waiting)
 	return true
 }
 
 // refresh takes in the files that a batch writes to, each once.
 // +checklocks:s.writeMu
 func (s *Store) refresh(writes []*fileWrite) {
-	s.refreshed = make(map[string]error)
+	s.refreshed, s.room = make(map[string]error), nil
 	for changed := s.writable() == nil; changed; { // again when a resource may have moved to another file
 		changed = false
 		for _, write := range writes {
@@ -419,6 +445,8 @@ func (s *Store) settle(now time.Time) time.Duration {
 	s.countUnreadable()
 	owners := s.assignOwners()
 	s.applyChanged(owners)
+	s.room = nil
+	s.reportWaiting()
 	var wait time.Duration
 	for _, key := range s.withoutFile(owners) {
 		place := s.places[key]

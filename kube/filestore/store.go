@@ -95,6 +95,24 @@ type Store struct {
 	// +checklocks:writeMu
 	batchNames []meta.Object
 
+	// waiting has the files with manifests that are not loaded, by path.
+	// +checklocks:writeMu
+	waiting map[string]*waitingFile
+	// listed counts their waitingDocuments.
+	// +checklocks:writeMu
+	listed int
+	// +checklocks:writeMu
+	reportedWaiting int
+	// room is that of the look under way, or nil until it is needed.
+	// +checklocks:writeMu
+	room *room
+	// missing is anyMissing as of the beginning of the last scan.
+	// +checklocks:writeMu
+	missing bool
+	// withoutJournal is set during a first scan that has only the files to go by.
+	// +checklocks:writeMu
+	withoutJournal bool
+
 	// unreadable is the number of files that are broken, as of the last settling.
 	unreadable atomic.Int64
 
@@ -206,7 +224,7 @@ func Open(o Options) (*Store, error) {
 		ids:     make(map[meta.UUID]resourceKey),
 		retired: make(map[meta.UUID]departure),
 		objects: make(map[resourceKey]meta.Object), claimed: make(map[string]bool), linksLogged: make(map[string]bool),
-		claims: make(map[string]int), drafts: make(map[string]*draft),
+		claims: make(map[string]int), drafts: make(map[string]*draft), waiting: make(map[string]*waitingFile),
 	}
 	// Revisions begin where no earlier process can have been, so that a
 	// resourceVersion kept over a restart conflicts instead of matching.

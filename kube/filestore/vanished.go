@@ -69,6 +69,18 @@ func (s *Store) nearestDir(path string) string {
 // changed anything. mounts are those of the walk before.
 // +checklocks:s.writeMu
 func (s *Store) forgetVanished(found map[string]vfs.Entry, mounts map[string]string) (changed bool) {
+	for path, w := range s.waiting {
+		if _, ok := found[path]; ok {
+			w.unmounted = false
+			continue
+		}
+		before := mounts[filepath.Dir(path)]
+		w.unmounted = w.unmounted || before != "" && before != mountOf(s.fs, s.nearestDir(path))
+		if !w.unmounted {
+			s.forgetWaiting(path)
+			changed = true
+		}
+	}
 	var manifests map[string]bool
 	guarded := s.journal.present() // else allGone decides
 	for path, file := range s.files {

@@ -19,7 +19,7 @@ func (s *Store) record(event meta.Event) {
 	if len(s.history.Events) == 0 {
 		s.first = s.revision
 	}
-	s.first += uint64(s.history.Add(event))
+	s.first += uint64(s.history.Add(event, len(s.objects)))
 	if s.changed != nil {
 		close(s.changed)
 		s.changed = nil

@@ -17,32 +17,65 @@ func hasManifestExtension(name string) bool {
 	return strings.EqualFold(extension, ".yaml") || strings.EqualFold(extension, ".yml")
 }
 
-// parseDocuments reads all documents of a file, one for each of splitDocuments. One that
-// can't be read makes the whole file unreadable.
-func parseDocuments(text string) ([]parsedDocument, error) {
+// documentFilter leaves documents out while a file is parsed, so that they are never all in memory.
+type documentFilter struct {
+	// skip is asked before a segment is parsed, and keep after that if it is a resource.
+	skip func(segment string, sum uint64, at int) (bool, error)
+	keep func(parsedDocument) bool
+}
+
+// reparse reads new content of a file. The file and the filter may be nil. One document that can't
+// be read makes the whole file unreadable. Segments whose text is unchanged are not parsed again,
+// so an edit of a large file costs little more than reading it.
+func (f *resourceFile) reparse(text string, filter *documentFilter) ([]parsedDocument, error) {
 	segments := splitDocuments(text)
 	if len(segments) > limits.ResourceFileDocuments {
 		return nil, fmt.Errorf("the file has more than %d documents; split it", limits.ResourceFileDocuments)
 	}
-	documents := make([]parsedDocument, len(segments))
+	known := make(map[uint64]*parsedDocument)
+	if f != nil {
+		for i := range f.documents {
+			known[f.documents[i].sum] = &f.documents[i]
+		}
+	}
+	documents := make([]parsedDocument, 0, min(len(known), len(segments)))
 	seen := make(map[resourceKey]int, len(segments))
 	var reader yamlReader
 	for i, segment := range segments {
+		var document parsedDocument
+		var skipped bool
 		var err error
-		if documents[i], err = reader.manifest(segment); err != nil {
+		sum := segmentSum(segment)
+		same := known[sum]
+		if same == nil && filter != nil {
+			skipped, err = filter.skip(segment, sum, i)
+		}
+		// Segments that may have aliases are always parsed: they share one limit.
+		switch {
+		case skipped:
+			continue
+		case same != nil && !(strings.Contains(segment, "&") && strings.Contains(segment, "*")):
+			document = *same
+		case err == nil:
+			document, err = reader.manifest(segment)
+		}
+		if err != nil {
 			if len(segments) > 1 {
 				return nil, fmt.Errorf("document %d: %w; until that is fixed, changes to the file's other documents are not applied either", i+1, err)
 			}
 			return nil, fmt.Errorf("document %d: %w", i+1, err)
 		}
-		if documents[i].object == nil {
-			continue
+		document.sum, document.at = sum, i
+		if document.object != nil {
+			if first, twice := seen[document.key]; twice {
+				return nil, fmt.Errorf("documents %d and %d are both %s", first+1, i+1, document.key)
+			}
+			seen[document.key] = i
+			if same == nil && filter != nil && !filter.keep(document) {
+				continue
+			}
 		}
-		key := documents[i].key
-		if first, twice := seen[key]; twice {
-			return nil, fmt.Errorf("documents %d and %d are both %s", first+1, i+1, key)
-		}
-		seen[key] = i
+		documents = append(documents, document)
 	}
 	return documents, nil
 }

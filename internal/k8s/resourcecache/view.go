@@ -43,7 +43,7 @@ func (v *view) set(name string, object meta.Object) {
 	}
 	v.revision++
 	event.Revision = strconv.FormatUint(v.revision, 10)
-	v.history.Add(event)
+	v.history.Add(event, len(v.objects))
 	close(v.changed)
 	v.changed = make(chan struct{})
 }

@@ -18,6 +18,9 @@ const (
 	aclBytes         = 400
 	// otherBytes is for a quota, a Secret, or the configuration of a group.
 	otherBytes = 3500
+	// SecretBytes is for a Secret with a generated password, and keysBytes for what its user gains.
+	SecretBytes = 6500
+	keysBytes   = 3500
 
 	// mapBytes is for a map of up to smallMap entries, and entryBytes for each further one.
 	mapBytes   = 1000
@@ -43,6 +46,26 @@ type subject struct {
 
 // Exceeds reports whether d needs more memory than another state of the resource.
 func (d Demand) Exceeds(other Demand) bool { return d.bytes > other.bytes }
+
+// Bytes returns the size of the demand.
+func (d Demand) Bytes() int64 { return d.bytes }
+
+// GrowthBytes returns what a resource will need beyond Of once it is accepted.
+func GrowthBytes(object meta.Object, defaultPartitions int32) int64 {
+	switch o := object.(type) {
+	case *meta.KafkaTopic:
+		partitions := defaultPartitions
+		if o.Spec.Partitions != nil {
+			partitions = *o.Spec.Partitions
+		}
+		return max(OfTopic(o, partitions).bytes-Of(o).bytes, 0)
+	case *meta.KafkaUser:
+		if o.Spec.Authentication["type"] == "scram-sha-512" && o.Spec.Authentication["scram"] == nil {
+			return SecretBytes + keysBytes
+		}
+	}
+	return 0
+}
 
 // OfTopic returns what a topic needs with this many partitions.
 func OfTopic(topic *meta.KafkaTopic, partitions int32) Demand {

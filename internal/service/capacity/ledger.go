@@ -26,10 +26,16 @@ const (
 var ErrFull = errors.New("the broker's memory for topics, partitions, users, ACLs and quotas is full")
 
 // Refusal returns the error for a full share. It goes into statuses, so it has no figure that varies.
-func Refusal(share *budget.Share) error {
+func Refusal(share *budget.Share) error { return RefusalAt(share.LimitBytes()) }
+
+// RefusalAt is Refusal for the share of another process.
+func RefusalAt(shareBytes int64) error {
 	return fmt.Errorf("%w (%d MiB); delete some that are unused, or raise the broker's memory limit",
-		ErrFull, share.LimitBytes()>>20)
+		ErrFull, shareBytes>>20)
 }
+
+// OverdraftBytes returns by how much urgent changes may exceed a share.
+func OverdraftBytes(share *budget.Share) int64 { return share.LimitBytes() / overdraftDivisor }
 
 // Priority says what becomes of a demand that does not fit.
 type Priority int
@@ -114,7 +120,7 @@ func (l *Ledger) Claim(demand Demand, priority Priority) (*Claim, error) {
 	defer l.mu.Unlock()
 	l.countImage(l.images.Load())
 	moreBytes := demand.bytes - l.accounts[demand.subject].bytes()
-	overdraftLimit := l.share.LimitBytes() / overdraftDivisor
+	overdraftLimit := OverdraftBytes(l.share)
 	// Deletions pay the overdraft back.
 	l.overdraftBytes = min(l.overdraftBytes, max(-l.share.FreeBytes(), 0))
 	switch {

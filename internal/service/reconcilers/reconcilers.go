@@ -21,6 +21,8 @@ import (
 type Hooks struct {
 	// Capacity refuses the partitions for which the broker has no memory.
 	Capacity *capacity.Ledger
+	// BrokerShareBytes does that in the operator. It returns a broker's memory for resources.
+	BrokerShareBytes func() int64
 	// ExistingTopicID returns the id of the data on disk for a topic whose status has lost its id.
 	ExistingTopicID func(topic string) (meta.UUID, bool)
 	// ExistingPartitions returns how many partitions of that data are on disk, or 0 if that is not known.
@@ -87,6 +89,7 @@ func (r *Set) startTopics(ctx context.Context) error {
 		DefaultPartitions: func() int32 { return r.Config.NumPartitions },
 		MaxPartitions:     func() int32 { return limits.MaxPartitionsPerBroker },
 		Capacity:          r.Hooks.Capacity,
+		BrokerShareBytes:  r.Hooks.BrokerShareBytes,
 		ValidateChange: func(topic string, inForce, next map[string]string) error {
 			if r.UnknownBroker && strings.EqualFold(next["remote.storage.enable"], "true") {
 				return config.CheckTopic(nil, topic, inForce, next)

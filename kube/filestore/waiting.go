@@ -1,0 +1,244 @@
+//go:build linux
+
+package filestore
+
+import (
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"math"
+	"slices"
+	"strings"
+
+	"kaas/internal/base/aclgap"
+	"kaas/internal/base/vfs"
+	"kaas/internal/service/capacity"
+	"kaas/meta"
+)
+
+// A new manifest for which there is no room waits in its file. It is not among the file's
+// documents, and only a few hashes of it are kept. A resource that the store or its journal knows
+// never waits, so waiting cannot look like a deletion. Writes keep the text of waiting manifests
+// like that of any other document.
+
+// listedDocuments bounds the waitingDocuments of all files, at 40 bytes each.
+const listedDocuments = 50_000
+
+type waitingDocument struct {
+	sum, key, claim uint64 // hashes of its text, its key and its claimOf
+	// neededBytes is the room from which it is loaded. It is negative if an overdraft covers it.
+	neededBytes       int64
+	at                int32
+	restricts, secret bool
+}
+
+// waitingFile is what waits in one file. If that is all, the file has no resourceFile.
+type waitingFile struct {
+	sizeBytes, modifiedMs int64
+	// documents is nil beyond listedDocuments. The file may then hold any name.
+	documents   []waitingDocument
+	neededBytes int64 // the least of any document
+	count       int32
+	gap         aclgap.Gap
+	secrets     bool
+	// outdated is set if the file's content was not accepted. It is read again once it is.
+	outdated bool
+	// unmounted is set while the file is away with its volume, which lifts no restriction.
+	unmounted bool
+}
+
+func keySum(key resourceKey) uint64 { return maphash.Comparable(lineSeed, key) }
+
+func (w *waitingFile) add(document waitingDocument) {
+	w.documents = append(w.documents, document)
+	w.count++
+	w.neededBytes = min(w.neededBytes, document.neededBytes)
+	w.secrets = w.secrets || document.secret
+	if document.restricts {
+		w.gap = aclgap.NewUsers
+	}
+}
+
+func (w *waitingFile) listed() []waitingDocument {
+	if w == nil {
+		return nil
+	}
+	return w.documents
+}
+
+func (w *waitingFile) unlisted() bool { return int(w.count) > len(w.documents) }
+
+func (w *waitingFile) bySum() map[uint64]waitingDocument {
+	documents := make(map[uint64]waitingDocument, len(w.listed()))
+	for _, document := range w.listed() {
+		documents[document.sum] = document
+	}
+	return documents
+}
+
+// unchanged returns the filter for the store's own write to a file, which loads nothing new.
+func (w *waitingFile) unchanged(file *resourceFile) *documentFilter {
+	if w == nil || file == nil {
+		return nil
+	}
+	waiting := w.bySum()
+	return &documentFilter{
+		skip: func(_ string, sum uint64, _ int) (bool, error) { return waiting[sum].sum != 0, nil },
+		keep: func(document parsedDocument) bool { return file.index(document.key) >= 0 },
+	}
+}
+
+// parseWithinRoom parses new content of a file, and leaves out what has to wait.
+// +checklocks:s.writeMu
+func (s *Store) parseWithinRoom(path, text string) ([]parsedDocument, *waitingFile, error) {
+	waiting := &waitingFile{neededBytes: math.MaxInt64}
+	if s.options.Memory == nil {
+		documents, err := s.files[path].reparse(text, nil)
+		return documents, waiting, err
+	}
+	before := s.waiting[path].bySum()
+	documents, err := s.files[path].reparse(text, &documentFilter{
+		skip: func(segment string, sum uint64, at int) (bool, error) {
+			document, waited := before[sum]
+			if !waited || s.hasRoomFor(document) { // +checklocksignore: reparse calls it at once
+				return false, s.checkSize(segment) // +checklocksignore
+			}
+			document.at = int32(at)
+			waiting.add(document)
+			return true, nil
+		},
+		keep: func(parsed parsedDocument) bool {
+			document, loaded := s.load(parsed) // +checklocksignore
+			if !loaded {
+				waiting.add(document)
+			}
+			return loaded
+		},
+	})
+	if errors.Is(err, errTooLarge) {
+		waiting.gap = gapOfUnparsed(decodedText(text), s.files[path])
+	}
+	return documents, waiting, err
+}
+
+func gapOfUnparsed(text string, inForce *resourceFile) aclgap.Gap {
+	givesAccess := func(key resourceKey) bool { return key.Kind == meta.KindUser || key.Kind == meta.KindSecret }
+	switch {
+	case inForce != nil && slices.ContainsFunc(inForce.keys(), givesAccess):
+		return aclgap.Unknown
+	case !strings.Contains(text, string(meta.KindUser)):
+		return aclgap.None
+	case strings.Contains(strings.ToLower(text), "deny"):
+		return aclgap.Unknown
+	}
+	return aclgap.NewUsers
+}
+
+// keepFile records what was read of a file. waiting is nil if there was no content.
+// +checklocks:s.writeMu
+func (s *Store) keepFile(path string, file *resourceFile, waiting *waitingFile) {
+	s.files[path] = file
+	if waiting == nil {
+		return
+	}
+	if before := s.waiting[path]; before != nil && file.broken != nil {
+		before.gap, before.outdated = max(before.gap, waiting.gap), true
+		return
+	}
+	s.forgetWaiting(path)
+	if waiting.count == 0 && waiting.gap == aclgap.None {
+		return
+	}
+	waiting.sizeBytes, waiting.modifiedMs, waiting.outdated = file.sizeBytes, file.modifiedMs, file.broken != nil
+	if s.listed+len(waiting.documents) > listedDocuments {
+		waiting.documents = nil
+	}
+	s.listed += len(waiting.documents)
+	s.waiting[path] = waiting
+	if file.broken == nil && len(file.keys()) == 0 {
+		delete(s.files, path)
+	}
+}
+
+// +checklocks:s.writeMu
+func (s *Store) forgetWaiting(path string) {
+	s.listed -= len(s.waiting[path].listed())
+	delete(s.waiting, path)
+}
+
+// isDue reports whether a file should be read for what waits in it, even if it has not changed.
+// +checklocks:s.writeMu
+func (s *Store) isDue(path string) bool {
+	w, file := s.waiting[path], s.files[path]
+	if w == nil || file != nil && file.broken != nil {
+		return false
+	}
+	for _, document := range w.documents {
+		if s.hasRoomFor(document) {
+			return true
+		}
+	}
+	// An unlisted manifest may be a second one of a resource that is about to be deleted.
+	return w.outdated || w.unlisted() && (w.neededBytes <= s.currentRoom().freeBytes || s.missing)
+}
+
+// looksAsRead compares a file's size and time with those of the last read.
+// +checklocks:s.writeMu
+func (s *Store) looksAsRead(path string, stat vfs.Entry) bool {
+	if file := s.files[path]; file != nil {
+		return !file.readFailed && file.sizeBytes == stat.SizeBytes && file.modifiedMs == stat.ModifiedMs
+	}
+	w := s.waiting[path]
+	return w != nil && w.sizeBytes == stat.SizeBytes && w.modifiedMs == stat.ModifiedMs
+}
+
+// checkNotWaiting refuses to create a resource that would win over a waiting manifest.
+// +checklocks:s.writeMu
+func (s *Store) checkNotWaiting(object meta.Object) error {
+	key := keyOf(object)
+	if len(s.waiting) == 0 || isInternal(key, object) {
+		return nil
+	}
+	sum, claim, secret := keySum(key), segmentSum(claimOf(object)), key.Kind == meta.KindSecret
+	same := func(d waitingDocument) bool { return d.key == sum || !secret && d.claim == claim }
+	for path, w := range s.waiting {
+		if w.unlisted() && (!secret || w.secrets) || slices.ContainsFunc(w.documents, same) {
+			return fmt.Errorf("%s may be among the manifests that wait in %s: %w",
+				key, path, capacity.Refusal(s.options.Memory.Share))
+		}
+	}
+	return nil
+}
+
+// reportWaiting runs after the loaded resources were published. It logs when waiting begins and ends.
+// +checklocks:s.writeMu
+func (s *Store) reportWaiting() {
+	memory := s.options.Memory
+	if memory == nil {
+		return
+	}
+	count, gap, first, gapFile := 0, aclgap.None, "", ""
+	for path, w := range s.waiting {
+		count += int(w.count)
+		if w.count > 0 && (first == "" || path < first) {
+			first = path
+		}
+		if w.gap > gap {
+			gap, gapFile = w.gap, path
+		}
+	}
+	if count > 0 && s.reportedWaiting == 0 {
+		memory.Share.CountRefusal()
+		s.logger.Warn("new manifests are not loaded until there is memory for them", "manifests", count,
+			"files", len(s.waiting), "firstFile", first, "reason", capacity.Refusal(memory.Share))
+	} else if count == 0 && s.reportedWaiting > 0 {
+		s.logger.Info("no manifest waits for memory any more")
+	}
+	memory.Share.CountWaiting(count - s.reportedWaiting)
+	s.reportedWaiting = count
+	if gap > memory.Gap.Load() {
+		s.logger.Error("ACLs do not fit into memory, so an authorizer denies all that they might forbid; "+
+			"remove manifests, or raise the broker's memory limit", "file", gapFile)
+	}
+	memory.Gap.Store(gap)
+}
