@@ -89,6 +89,8 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 		Client: m.client, Config: cfg, ClusterID: i.pool.ClusterID(), Version: s.version, Addr: s.Addr, Logger: s.logger,
 		Incarnation: i.ID, FenceRead: i.fenceRead, Unused: i.unused, Marks: i.run.Marks,
 		Backup: func() *brokerlease.Backup { return (*brokerlease.Backup)(s.backupReport()) },
+
+		ResourceBytes: s.memory.Resources.LimitBytes(),
 	}
 	if unverified {
 		lease.Verify, lease.WrongVolume = i.pool.Verify, i.end

@@ -66,6 +66,8 @@ type Broker struct {
 	Backup     *Backup    `json:"backup,omitempty"`
 	// Marks say how far this process has got on each volume.
 	Marks map[string]lineage.Mark `json:"marks,omitempty"`
+	// ResourceBytes is the broker's memory for resources. The operator refuses partitions beyond it.
+	ResourceBytes int64 `json:"resourceBytes,omitempty"`
 }
 
 // Backup is a broker's view of the continuous backup. Only the broker that is Active knows more than the URL.
@@ -109,6 +111,8 @@ type Options struct {
 	// WrongVolume is called.
 	Verify      func(lineage.Cluster) error
 	WrongVolume func(error)
+	// ResourceBytes is Broker.ResourceBytes.
+	ResourceBytes int64
 }
 
 // Lease renews this broker's Lease and watches the others until Stop.
@@ -167,6 +171,7 @@ func (l *Lease) Stop() {
 func describe(o Options, host string, started bool) Broker {
 	b := Broker{ID: o.Config.NodeID, ClusterID: o.ClusterID, Host: cmp.Or(os.Getenv("MY_POD_NAME"), host), Version: o.Version}
 	b.Incarnation, b.Starting = o.Incarnation, !started
+	b.ResourceBytes = o.ResourceBytes
 	if !started {
 		return b
 	}

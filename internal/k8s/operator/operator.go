@@ -16,6 +16,7 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
+	"kaas/internal/k8s/brokerlease"
 	"kaas/internal/k8s/election"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/k8s/kubestore"
@@ -147,7 +148,13 @@ func (o *Operator) reconcile(ctx context.Context, client *kubeclient.Client, top
 	o.events.Store(events)
 	defer o.events.Store(nil)
 
-	reconcilers := server.NewReconcilers(store, o.config, o.logger, server.ReconcilerHooks{})
+	memory := &brokerMemory{
+		leases:  client.Dynamic.Resource(brokerlease.Resource).Namespace(client.Namespace),
+		cluster: o.config.KubernetesCluster(), logger: o.logger,
+	}
+	reconcilers := server.NewReconcilers(store, o.config, o.logger, server.ReconcilerHooks{
+		BrokerShareBytes: func() int64 { return memory.shareBytes(ctx) },
+	})
 	reconcilers.AllBrokers = true
 	reconcilers.Passwords = userkeys.NewKeeper(userkeys.Options{
 		Client: client, ClusterName: o.config.KubernetesClusterName, Namespaces: o.config.KubernetesWatchNamespaces, Logger: o.logger,
