@@ -61,23 +61,10 @@ func (s *Store) currentRoom() *room {
 	}
 	memory := s.options.Memory
 	r := &room{claimants: map[string]int{}, wanted: map[uint64]bool{}}
-	var storedBytes, comingBytes int64
-	count := func(object meta.Object) {
-		storedBytes += capacity.Of(object).Bytes()
-		if observedGeneration(object) == 0 {
-			comingBytes += capacity.GrowthBytes(object, memory.DefaultPartitions)
-		}
-		r.wanted[keySum(keyOf(object))] = true
-		for _, name := range secretsOf(object) {
-			r.wanted[keySum(resourceKey{meta.KindSecret, name})] = true
-		}
-		if topic, ok := object.(*meta.KafkaTopic); ok && topic.Status.PartitionCount == 0 {
-			r.refused++
-		}
-	}
+	var storedBytes int64
 	for key := range s.places {
 		if object := s.current(key); object != nil {
-			count(object)
+			storedBytes += r.count(object, memory)
 		}
 	}
 	for key, entry := range s.journal.entries {
@@ -86,15 +73,30 @@ func (s *Store) currentRoom() *room {
 		}
 		// The first scan is about to load it. lastGood reports an entry that cannot be read.
 		if object, err := entry.object(); err == nil {
-			count(object)
+			storedBytes += r.count(object, memory)
 			if user, ok := object.(*meta.KafkaUser); ok && user.Status.Secret != "" {
 				storedBytes += capacity.SecretBytes
 			}
 		}
 	}
-	r.freeBytes = memory.Share.LimitBytes() - max(memory.Share.UsedBytes(), storedBytes) - comingBytes
+	r.freeBytes += memory.Share.LimitBytes() - max(memory.Share.UsedBytes(), storedBytes)
 	s.room = r
 	return r
+}
+
+// count sets aside what a known resource has yet to take, and returns what it takes now.
+func (r *room) count(object meta.Object, memory *Memory) (storedBytes int64) {
+	if observedGeneration(object) == 0 {
+		r.freeBytes -= capacity.GrowthBytes(object, memory.DefaultPartitions)
+	}
+	r.wanted[keySum(keyOf(object))] = true
+	for _, name := range secretsOf(object) {
+		r.wanted[keySum(resourceKey{meta.KindSecret, name})] = true
+	}
+	if topic, ok := object.(*meta.KafkaTopic); ok && topic.Status.PartitionCount == 0 {
+		r.refused++
+	}
+	return capacity.Of(object).Bytes()
 }
 
 // secretsOf returns the names of the Secrets in which a user's password may be.

@@ -96,29 +96,39 @@ func (s *Store) parseWithinRoom(path, text string) ([]parsedDocument, *waitingFi
 		documents, err := s.files[path].reparse(text, nil)
 		return documents, waiting, err
 	}
-	before := s.waiting[path].bySum()
-	documents, err := s.files[path].reparse(text, &documentFilter{
-		skip: func(segment string, sum uint64, at int) (bool, error) {
-			document, waited := before[sum]
-			if !waited || s.hasRoomFor(document) { // +checklocksignore: reparse calls it at once
-				return false, s.checkSize(segment) // +checklocksignore
-			}
-			document.at = int32(at)
-			waiting.add(document)
-			return true, nil
-		},
-		keep: func(parsed parsedDocument) bool {
-			document, loaded := s.load(parsed) // +checklocksignore
-			if !loaded {
-				waiting.add(document)
-			}
-			return loaded
-		},
-	})
+	filter := roomFilter{store: s, before: s.waiting[path].bySum(), waiting: waiting}
+	documents, err := s.files[path].reparse(text, &documentFilter{skip: filter.skip, keep: filter.keep})
 	if errors.Is(err, errTooLarge) {
 		waiting.gap = gapOfUnparsed(decodedText(text), s.files[path])
 	}
 	return documents, waiting, err
+}
+
+// roomFilter is called only within parseWithinRoom, which holds the store's writeMu.
+type roomFilter struct {
+	store   *Store
+	before  map[uint64]waitingDocument
+	waiting *waitingFile
+}
+
+// +checklocksignore
+func (f roomFilter) skip(segment string, sum uint64, at int) (bool, error) {
+	document, waited := f.before[sum]
+	if !waited || f.store.hasRoomFor(document) {
+		return false, f.store.checkSize(segment)
+	}
+	document.at = int32(at)
+	f.waiting.add(document)
+	return true, nil
+}
+
+// +checklocksignore
+func (f roomFilter) keep(parsed parsedDocument) bool {
+	document, loaded := f.store.load(parsed)
+	if !loaded {
+		f.waiting.add(document)
+	}
+	return loaded
 }
 
 func gapOfUnparsed(text string, inForce *resourceFile) aclgap.Gap {
