@@ -306,6 +306,11 @@ func relativeTo(offset, base int64) int32 { return int32(offset - base) }
 // which offset the batch there ends with.
 func (b *Builder) Resume(offsets, times []byte, point int64) (position, lastOffset int64) {
 	at, last := int64(0), int32(-1)
+	if len(times) == 0 {
+		// A power failure can leave zeros of a file that was being written again. Skipping batches
+		// would then hide their timestamps from retention and lookups.
+		offsets = nil
+	}
 	for ; len(offsets) > 0; offsets = offsets[OffsetEntryBytes:] {
 		e := OffsetEntry{RelativeOffset: be32(offsets), Position: be32(offsets[4:])}
 		if b.Base+int64(e.RelativeOffset) >= point {
