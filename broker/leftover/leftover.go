@@ -46,7 +46,7 @@ func SetAside(store *logstore.Store, resources meta.ResourceStore, objects []met
 func SetAsideExcept(store *logstore.Store, resources meta.ResourceStore, objects []meta.Object, logger *slog.Logger, stays func(*logstore.Partition) bool) (unclaimed int) {
 	if history, ok := resources.(meta.TopicHistory); ok {
 		if n := history.Unreadable(); n > 0 {
-			logger.Warn("directories without a topic are not set aside, because unreadable resource files may hold their topics", "files", n)
+			logger.Warn("directories without a topic are not set aside, because resource files that are unreadable or wait for memory may hold their topics", "files", n)
 			return 0
 		}
 	}

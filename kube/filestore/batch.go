@@ -192,7 +192,7 @@ func (s *Store) commit(writes []*fileWrite) {
 	keys := make(map[resourceKey]bool, len(writes))
 	s.refresh(writes)
 	for _, write := range writes {
-		if keys[write.key] {
+		if keys[write.key] || s.draftsAreFull(write.key) {
 			s.finish(pending, changes)
 			pending, changes = nil, nil
 			clear(keys)

@@ -39,6 +39,7 @@ func (s *Store) draftOf(key resourceKey) (*draft, int, error) {
 		}
 		d = &draft{segments: splitDocuments(string(content)), sizeBytes: len(content), change: fileChange{path: path}}
 		s.drafts[path] = d
+		s.draftBytes += len(content)
 	}
 	at := file.index(key)
 	if at < 0 || file.documents[at].at >= len(d.segments) {
@@ -106,4 +107,5 @@ func (s *Store) writeChanges(changes []*fileChange) {
 		}
 	}
 	clear(s.drafts)
+	s.draftBytes = 0
 }

@@ -335,8 +335,8 @@ func (s *Store) Unreadable() int {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 	count := len(s.waiting)
-	for _, file := range s.files {
-		if file.broken != nil && !file.irregular {
+	for path, file := range s.files {
+		if file.broken != nil && !file.irregular && s.waiting[path] == nil {
 			count++
 		}
 	}

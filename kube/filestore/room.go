@@ -79,6 +79,9 @@ func (s *Store) currentRoom() *room {
 			}
 		}
 	}
+	for _, file := range s.files {
+		r.freeBytes -= file.extraBytes()
+	}
 	r.freeBytes += memory.Share.LimitBytes() - max(memory.Share.UsedBytes(), storedBytes)
 	s.room = r
 	return r
@@ -154,7 +157,7 @@ func (s *Store) load(document parsedDocument) (_ waitingDocument, loaded bool) {
 func hasPartitions(topic meta.Object) bool { return topic.(*meta.KafkaTopic).Status.PartitionCount > 0 }
 
 // checkSize refuses a document whose parsing alone could get the broker killed, unless it may be
-// that of a large resource in force.
+// that of a large resource in force and has hardly grown.
 // +checklocks:s.writeMu
 func (s *Store) checkSize(segment string) error {
 	if len(segment) < smallDocumentBytes {
@@ -165,7 +168,8 @@ func (s *Store) checkSize(segment string) error {
 		return nil
 	}
 	for key, entry := range s.journal.entries {
-		if entry.Spec == nil && strings.Contains(segment, key.Name) {
+		grown := entry.FileBytes > 0 && int64(len(segment)) > entry.FileBytes+entry.FileBytes/8
+		if entry.Spec == nil && !grown && strings.Contains(segment, key.Name) {
 			return nil
 		}
 	}

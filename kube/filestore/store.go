@@ -84,6 +84,8 @@ type Store struct {
 	// drafts are the existing files that the batch under way changes, by path.
 	// +checklocks:writeMu
 	drafts map[string]*draft
+	// +checklocks:writeMu
+	draftBytes int
 	// claims counts the resources that claim a name (claimOf), those of the batch under
 	// way included.
 	// +checklocks:writeMu

@@ -20,6 +20,7 @@ type hints struct {
 	// brokerConfig and acls are set only for a file of which nothing is in force.
 	brokerConfig, acls bool
 	names              []string // values of name and topicName
+	anyName            bool     // there were too many names to keep
 }
 
 var nameField = sync.OnceValue(func() *regexp.Regexp {
@@ -42,7 +43,7 @@ func guessContent(path string, content []byte, neverRead bool) (h hints) {
 
 // UnreadableFileNaming returns a file that cannot be parsed and seems to hold a resource of this name, or "".
 func (s *Store) UnreadableFileNaming(name string) string {
-	return s.firstUnreadable(func(h hints) bool { return slices.Contains(h.names, name) })
+	return s.firstUnreadable(func(h hints) bool { return h.anyName || slices.Contains(h.names, name) })
 }
 
 // UnreadableFileWithACLs returns a file that has never been in force and seems to hold ACLs, or "".

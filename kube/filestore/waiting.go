@@ -98,6 +98,9 @@ func (s *Store) parseWithinRoom(path, text string) ([]parsedDocument, *waitingFi
 	}
 	filter := roomFilter{store: s, before: s.waiting[path].bySum(), waiting: waiting}
 	documents, err := s.files[path].reparse(text, &documentFilter{skip: filter.skip, keep: filter.keep})
+	if err != nil { // its manifests wait for a repair, not for memory
+		waiting.documents, waiting.count = nil, 0
+	}
 	if errors.Is(err, errTooLarge) {
 		waiting.gap = gapOfUnparsed(decodedText(text), s.files[path])
 	}
@@ -147,6 +150,7 @@ func gapOfUnparsed(text string, inForce *resourceFile) aclgap.Gap {
 // keepFile records what was read of a file. waiting is nil if there was no content.
 // +checklocks:s.writeMu
 func (s *Store) keepFile(path string, file *resourceFile, waiting *waitingFile) {
+	s.boundFile(path, file)
 	s.files[path] = file
 	if waiting == nil {
 		return
@@ -247,8 +251,12 @@ func (s *Store) reportWaiting() {
 	memory.Share.CountWaiting(count - s.reportedWaiting)
 	s.reportedWaiting = count
 	if gap > memory.Gap.Load() {
-		s.logger.Error("ACLs do not fit into memory, so an authorizer denies all that they might forbid; "+
-			"remove manifests, or raise the broker's memory limit", "file", gapFile)
+		denied := "principals without a KafkaUser"
+		if gap == aclgap.Unknown {
+			denied = "all but super users"
+		}
+		s.logger.Error("ACLs do not fit into memory; remove manifests, or raise the broker's memory limit",
+			"file", gapFile, "deniedIfACLsAreEnforced", denied)
 	}
 	memory.Gap.Store(gap)
 }
