@@ -188,7 +188,7 @@ func CheckOffsets(b []byte, sizeBytes int64) error {
 	last := OffsetEntry{-1, -1}
 	for at := 0; at < len(b); at += OffsetEntryBytes {
 		e := OffsetEntry{RelativeOffset: be32(b[at:]), Position: be32(b[at+4:])}
-		if e.RelativeOffset <= last.RelativeOffset || e.Position <= last.Position && at > 0 || int64(e.Position) >= sizeBytes {
+		if e.RelativeOffset <= last.RelativeOffset || e.Position <= last.Position || int64(e.Position) >= sizeBytes {
 			return fmt.Errorf("entry %d (offset +%d at %d) after +%d at %d, segment of %d bytes",
 				at/OffsetEntryBytes, e.RelativeOffset, e.Position, last.RelativeOffset, last.Position, sizeBytes)
 		}
