@@ -369,3 +369,37 @@ func TestLoadAfterAForwardStepOnlyShortensRetention(t *testing.T) {
 		}
 	}
 }
+
+// fullStore is a share coordinator without memory for new share partitions.
+type fullStore struct{ sharestate.Memory }
+
+func (*fullStore) Initialize(_ sharestate.Key, _ int32, _ int64, done func(*kerr.Error)) {
+	done(kerr.GroupMaxSizeReached)
+}
+
+func TestShareCoordinatorWithoutMemoryIsExplained(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	w := newBudgetWorld(t, 1<<20)
+	w.config.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	w.config.Share.State = func() sharestate.Store { return &fullStore{} }
+	w.load(1 << 20)
+	w.want(w.joinShare("workers", "m", "t"), 0)
+	if !strings.Contains(log.String(), MemoryAdvice()) {
+		t.Errorf("the log does not name the memory:\n%s", &log)
+	}
+
+	request := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "idle"}
+	request.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{
+		{Topic: "t", Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1)},
+	}
+	var response *kmsg.AlterShareGroupOffsetsResponse
+	w.run(func(m *Machine, turn *coord.Turn) {
+		m.AlterShareOffsets(turn, request, func(r *kmsg.AlterShareGroupOffsetsResponse) { response = r })
+	})
+	partition := response.Topics[0].Partitions[0]
+	w.want(partition.ErrorCode, codeGroupMaxSizeReached)
+	if *partition.ErrorMessage != MemoryAdvice() {
+		t.Errorf("the client is told: %s", *partition.ErrorMessage)
+	}
+}

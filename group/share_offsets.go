@@ -44,7 +44,7 @@ func wireError(err *kerr.Error) (int16, *string) {
 	if err == nil {
 		return 0, nil
 	}
-	return err.Code, &err.Description
+	return err.Code, &explained(err).Description
 }
 
 // AlterShareOffsets sets start offsets of a share group without members, and makes the group if there is

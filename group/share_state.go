@@ -147,6 +147,15 @@ func (m *Machine) failStateChanges(code int16) {
 	m.stateChanges = nil
 }
 
+// explained describes an error of the share coordinator. That reports a lack of memory with a code
+// whose usual description is about the members of a consumer group.
+func explained(err *kerr.Error) *kerr.Error {
+	if err != kerr.GroupMaxSizeReached {
+		return err
+	}
+	return &kerr.Error{Message: err.Message, Code: err.Code, Description: MemoryAdvice()}
+}
+
 // topicErrors is the first error of each topic that has one.
 func topicErrors(calls []stateCall) map[assignor.TopicID]*kerr.Error {
 	failures := map[assignor.TopicID]*kerr.Error{}
@@ -178,7 +187,8 @@ func (m *Machine) initializeShare(t *coord.Turn, s *shareGroup, image *meta.Imag
 	}
 	s.initializeAtMs = t.NowMs + shareInitializeBackoffMs
 	failed := func(code int16) {
-		m.logger.Warn("share partitions were not initialized; a later heartbeat tries again", "group", s.id, "error", kerr.ErrorForCode(code))
+		m.logger.Warn("share partitions were not initialized; a later heartbeat tries again",
+			"group", s.id, "error", explained(kerr.TypedErrorForCode(code)))
 	}
 	if m.resumeDeletion(t, s, calls, func(*coord.Turn) { s.initializeAtMs = 0 }, failed) {
 		return nil
