@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/google/pprof/profile"
 	"github.com/spf13/cobra"
 
 	"kaas/bench/rig"
@@ -53,8 +55,12 @@ func takeProfile(o options, path string, length time.Duration, out io.Writer) (e
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 				return err
 			}
-			fmt.Fprintf(out, "%d bytes of profile over %v and %d runs were written to %s\n", len(a.profile), length, turn, path)
-			return os.WriteFile(path, a.profile, 0o644)
+			portable, err := withoutDirectories(a.profile)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(out, "%d bytes of profile over %v and %d runs were written to %s\n", len(portable), length, turn, path)
+			return os.WriteFile(path, portable, 0o644)
 		default:
 		}
 		at := turn % len(all)
@@ -69,6 +75,20 @@ func takeProfile(o options, path string, length time.Duration, out io.Writer) (e
 			return fmt.Errorf("%s: %w", all[at].name, err)
 		}
 	}
+}
+
+// withoutDirectories removes the local path of the binary, because the profile is committed.
+func withoutDirectories(encoded []byte) ([]byte, error) {
+	recorded, err := profile.ParseData(encoded)
+	if err != nil {
+		return nil, fmt.Errorf("the broker's profile: %w", err)
+	}
+	for _, mapping := range recorded.Mapping {
+		_, mapping.File = filepath.Split(mapping.File)
+	}
+	var out bytes.Buffer
+	err = recorded.Write(&out)
+	return out.Bytes(), err
 }
 
 type answer struct {

@@ -44,6 +44,7 @@ var libraries = map[string]group{
 	"golang.org/x/oauth2":               dirs("internal/service/clientconfig"),
 	"golang.org/x/term":                 dirs("internal/tools"),
 	"github.com/hanwen/go-fuse":         dirs("internal/testkit/clouddisk", "internal/testkit/stalefs"),
+	"github.com/google/pprof":           dirs("bench"),
 	"github.com/HdrHistogram":           drivers,
 	"github.com/anishathalye/porcupine": drivers,
 }
