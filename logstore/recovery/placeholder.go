@@ -19,6 +19,10 @@ import (
 	"kaas/logstore/producer"
 )
 
+// maxPlaceholderSegments keeps a wrong offset in a file's name from filling the disk. A longer gap
+// stays, and each start reports it.
+const maxPlaceholderSegments = 1024
+
 // writePlaceholder writes the segment that stands for the lost offsets of a gap: a batch without
 // records, as compaction leaves them, and a marker for each transaction that began before the gap and
 // ended in it. Consumers read through it to the next record or to the high watermark, and the next
@@ -62,13 +66,42 @@ func (t *Task) writePlaceholder(h gap) error {
 			err = errors.Join(err, t.removeFiles(at, layout.SnapshotSuffix))
 		}
 	}
-	if err := errors.Join(err, t.removeFiles(h.from, layout.IndexSuffix, layout.TimeIndexSuffix)); err != nil {
+	if err != nil {
 		return err
 	}
-	if err := vfs.WriteFileAtomic(t.FS, layout.SegmentFile(t.Dir, h.from, layout.LogSuffix), t.Dir, log); err != nil {
+	if err := t.writePlaceholderLog(h.from, log); err != nil {
 		return err
 	}
-	return t.trimAborted(h)
+	if err := t.trimAborted(h); err != nil {
+		return err
+	}
+	return t.extendPlaceholder(end, h.to, epoch)
+}
+
+// extendPlaceholder fills the part of a gap that its first segment cannot span.
+func (t *Task) extendPlaceholder(from, to int64, leaderEpoch int32) error {
+	if to-from > maxPlaceholderSegments*math.MaxInt32 {
+		return nil
+	}
+	for from < to {
+		end := from + min(to-from, math.MaxInt32)
+		// A lost segment may have had the same base offset.
+		if err := t.replaceAborted(from, nil); err != nil {
+			return err
+		}
+		if err := t.writePlaceholderLog(from, emptyBatch(from, end, leaderEpoch)); err != nil {
+			return err
+		}
+		from = end
+	}
+	return nil
+}
+
+func (t *Task) writePlaceholderLog(base int64, log []byte) error {
+	if err := t.removeFiles(base, layout.IndexSuffix, layout.TimeIndexSuffix); err != nil {
+		return err
+	}
+	return vfs.WriteFileAtomic(t.FS, layout.SegmentFile(t.Dir, base, layout.LogSuffix), t.Dir, log)
 }
 
 // emptyBatch is a record batch that spans the offsets [from, to) and has no records and no producer.
