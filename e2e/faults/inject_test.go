@@ -186,7 +186,8 @@ func (in *injection) pauseVolume() {
 func (in *injection) startDuplicate() {
 	defer in.expectNoRestart()()
 	second := in.startService(in.machine, "duplicate", in.victim.command+
-		" --override listeners=PLAINTEXT://127.0.0.1:9199 --override http.address= --override peer.address=127.0.0.1:7199")
+		" --override listeners=PLAINTEXT://127.0.0.1:9199 --override http.address= --override peer.address=127.0.0.1:7199"+
+		" --override advertised.listeners=PLAINTEXT://"+in.victim.address) // without that of a standby
 	in.await("the second process names the duplicate node.id", func() error {
 		if second.duplicates.Load() == 0 {
 			return errors.New("it has not")
