@@ -192,8 +192,11 @@ func TestCleanerMeetsBitFlips(t *testing.T) {
 	g := p.segments.Load().All[1]
 	file := layout.SegmentFile(p.path(), g.BaseOffset, layout.LogSuffix)
 	size := int(g.SizeBytes.Load())
-	for range 25 {
+	for round := range 26 {
 		bit := rng.IntN(size * 8)
+		if round == 0 { // the sign of the record count, by which the cleaner sizes its map
+			bit = (batch.HeaderBytes-4)*8 + 7
+		}
 		if in := bit / 8 % size; in < 16 { // base offset and leader epoch of the first batch: no checksum is about them
 			continue
 		}

@@ -119,7 +119,7 @@ func (r *Round) slotsFor(ctx context.Context, sources []Source) (int, error) {
 				if err != nil || v == nil {
 					return at, err
 				}
-				records += int64(v.RecordCount())
+				records += max(int64(v.RecordCount()), 0) // its CRC is checked later
 				r.turn.worked(len(v))
 			}
 			return sc.At, ctx.Err()
