@@ -239,7 +239,19 @@ func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 			}
 		}
 	}
-	for step, change := range []func(){func() {}, h.s.letGo, h.restart, removeFiles} {
+	// Without these files, a start replays every segment or rebuilds its transaction index.
+	restartWithout := func(pattern string) func() {
+		return func() {
+			h.stop()
+			filesGone(0, 0, pattern).do(t, h.o.FS, p.path())
+			h.open()
+		}
+	}
+	changes := []func(){
+		func() {}, h.s.letGo, h.restart, restartWithout("leader-epoch-checkpoint"),
+		restartWithout("*.txnindex"), restartWithout("*.snapshot"), removeFiles,
+	}
+	for step, change := range changes {
 		change()
 		p = h.partition("t")
 		if err := p.writeOut(); err != nil {

@@ -113,7 +113,7 @@ func (t *Task) readAborted(g *Segment) index.AbortedFiles {
 // Kafka reads all of them at a start as well (LogSegment.sanityCheck).
 func (t *Task) mendAborted() error {
 	for _, g := range t.log.Segments {
-		if g.Aborted != nil || !g.HasTxnIndex && !g.hasTxnCopy {
+		if g.Aborted != nil || g.StoredAborted > 0 || !g.HasTxnIndex && !g.hasTxnCopy {
 			continue // of a segment without either file the sums are asked when a reader does
 		}
 		files := t.readAborted(g)
@@ -143,6 +143,7 @@ func (t *Task) mendAborted() error {
 			return err
 		}
 		t.Logger.Warn("transaction index rebuilt from the log", "file", name, "reason", doubt)
+		t.unloadAborted(g)
 	}
 	return nil
 }

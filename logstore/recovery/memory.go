@@ -1,6 +1,8 @@
 package recovery
 
 import (
+	"slices"
+
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"
 )
@@ -51,4 +53,15 @@ func (t *Task) sealSnapshot(offset int64) []byte {
 	snapshot := t.log.Producers.Encode()
 	t.SnapshotBytes += len(snapshot)
 	return snapshot
+}
+
+// unloadAborted drops the aborted transactions of a sealed segment if its files have them. Without
+// snapshots or leader epochs the whole log is replayed, and those of all segments may not fit.
+func (t *Task) unloadAborted(g *Segment) {
+	if !g.Sealed || g.Linked || g.TxnMissing > 0 || len(*g.Aborted) == 0 {
+		return
+	}
+	if files := t.readAborted(g); files.Doubt() == nil && slices.Equal(files.All, *g.Aborted) {
+		g.Aborted, g.StoredAborted = nil, len(files.All)
+	}
 }

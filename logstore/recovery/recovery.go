@@ -137,6 +137,9 @@ type Segment struct {
 	SinceIndexBytes                  int64
 	MaxTimestampMs, MaxTimestampAt   int64 // UnknownTimestamp: in the time index
 
+	// StoredAborted is the length of an Aborted that was looked at and then left to the files.
+	StoredAborted int
+
 	dir        string
 	hasTxnCopy bool
 	walked     bool            // the scan has set EndOffset

@@ -161,7 +161,11 @@ func (t *Task) replaySegment(g *Segment, from int64) error {
 			return err
 		}
 	}
-	return t.renewCopy(g, aborted)
+	if err := t.renewCopy(g, aborted); err != nil {
+		return err
+	}
+	t.unloadAborted(g)
+	return nil
 }
 
 // replayBatch applies one batch of a producer. v is only its header.

@@ -154,6 +154,7 @@ func Recovered(e *Env, dir string, f *recovery.Segment, inPlace bool) *Segment {
 	g.Sealed.Store(f.Sealed)
 	g.mem.Store(f.Index)
 	g.aborted.Store(f.Aborted)
+	g.storedAborted.Store(int64(f.StoredAborted))
 	g.sums, g.Linked = f.Sums, f.Linked
 	g.Age = Age{AppendedMs: f.CreatedMs, AllTimed: f.SizeBytes == 0}
 	g.CreatedMs, g.HasTxnIndex, g.TxnMissing = f.CreatedMs, f.HasTxnIndex, f.TxnMissing
