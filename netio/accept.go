@@ -58,6 +58,8 @@ func listen(l Listener, config *Config) (*listener, error) {
 			return errors.Join(controlErr, err)
 		},
 	}
+	// Go's default, Multipath TCP, refuses the SO_BUF_LOCK of restoreBuffer.
+	listenConfig.SetMultipathTCP(false)
 	socket, err := listenConfig.Listen(context.Background(), l.Network, l.Address)
 	if err != nil {
 		return nil, fmt.Errorf("listener %s: %w", l.Name, err)
