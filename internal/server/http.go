@@ -100,10 +100,7 @@ func httpHandler(health *obs.Health, registry *obs.Registry, withPprof bool) htt
 		}
 		_, _ = fmt.Fprintln(w, "ready")
 	})
-	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-		registry.Write(w)
-	})
+	mux.Handle("GET /metrics", newMetricsPages(registry.Write, usableMemory()/metricsMemoryRatio))
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprint(w, rootPage(withPprof))
 	})
