@@ -49,6 +49,10 @@ func (s *scanner) value(f *wireField, nameBytes int) (stringBytes int) {
 		s.take(s.length(4))
 	case wireArray:
 		count := s.length(4)
+		if element := &f.fields[0]; element.kind == wireFixed && element.size == 1 {
+			s.take(count) // types of acknowledgements are bytes, and have no entry in the response
+			break
+		}
 		s.count(f.name, count, nameBytes)
 		for ; count > 0 && len(s.rest) > 0; count-- {
 			s.value(&f.fields[0], nameBytes)
