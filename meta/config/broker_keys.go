@@ -62,7 +62,7 @@ var generalKeys = []Key{
 	{Name: "max.connections", Type: Int, Default: "2147483647", check: words(0), Dynamic: true,
 		Doc: "Maximum number of open connections. With a listener's prefix, it is an additional limit for that listener. The limits of memory and open files may allow fewer."},
 	{Name: "max.connections.per.ip", Type: Int, Default: "2147483647", check: words(0), Dynamic: true,
-		Doc: "Maximum number of open connections from one client address."},
+		Doc: "Maximum number of open connections from one client address. 0 sets no limit unless there are overrides."},
 	{Name: "connections.max.idle.ms", Type: Long, Default: "600000",
 		Doc: "Time without a request after which a connection is closed, in milliseconds."},
 	{Name: "unstable.api.versions.enable", Type: Boolean, Default: "false", Internal: true,
