@@ -24,6 +24,8 @@ func (s *sharePartition) load() {
 			s.reset(stored)
 		case sharepartition.Rewound(stored, end):
 			s.rewind(stored, end)
+		case !t.mayLoad(len(stored.Batches)):
+			s.drop(t.refuse(s.key.Group, s.state))
 		default:
 			s.loaded(stored)
 		}

@@ -34,6 +34,9 @@ type sharePartition struct {
 	// machineBytes is what the machine is charged in the share for groups.
 	// +checklocks:mu
 	machineBytes int64
+	// offsets is its part of shareTable.offsets.
+	// +checklocks:mu
+	offsets int64
 	// failure is the error for the fetches that wait when it is dropped. With nil they load it again.
 	// +checklocks:mu
 	failure *kerr.Error
@@ -81,6 +84,7 @@ func (s *sharePartition) use(c *config.ShareDelivery) bool {
 		return false
 	}
 	s.machine.Config, s.committed = machineConfig(c), c.ReadCommitted
+	s.machine.Config.MaxOffsets = s.maxOffsets()
 	s.usedMs, s.retiring = s.table.nowMs(), false
 	return true
 }
@@ -98,10 +102,7 @@ func (s *sharePartition) apply(change func(*sharepartition.Partition)) bool {
 		go s.wake() // fetches must not run under mu
 		return false
 	}
-	if bytes := s.machine.MemoryBytes(); bytes != s.machineBytes {
-		s.table.charge(bytes - s.machineBytes)
-		s.machineBytes = bytes
-	}
+	s.countMemory()
 	return true
 }
 
@@ -115,18 +116,6 @@ func (s *sharePartition) contained(m *sharepartition.Partition, change func(*sha
 	contain.Point("share partition", s.key.Group)
 	change(m)
 	return nil
-}
-
-// lacksMemory holds further records back while the share for groups is full, until the present
-// locks have ended. Acknowledgements cannot be refused, and each may split a range of records.
-//
-// +checklocks:s.mu
-func (s *sharePartition) lacksMemory() bool {
-	if s.machineBytes <= sharePartitionBytes || s.table.hasMemory(0) {
-		return false
-	}
-	_, locked := s.machine.Deadline()
-	return locked && s.machine.InFlight() > 0
 }
 
 // acknowledge calls done once the acknowledgements are committed or refused.
@@ -299,6 +288,8 @@ func (s *sharePartition) markDropped(failure *kerr.Error) {
 	s.failure = failure
 	s.table.remove(s)
 	s.table.charge(-sharePartitionCost(s.key.Group) - s.machineBytes)
+	s.table.offsets.Add(-s.offsets)
+	s.table.partitions.Add(-1)
 	s.dropped.Store(true)
 	if s.timer != nil {
 		s.timer.Stop()

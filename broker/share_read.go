@@ -160,7 +160,7 @@ type shareRead struct {
 func (s *sharePartition) next(o *shareOperation, reserve bool) (r shareRead, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.use(&o.config) || s.reader != nil && s.reader != o || s.lacksMemory() {
+	if !s.use(&o.config) || s.reader != nil && s.reader != o {
 		return r, false
 	}
 	if r.offset, ok = s.machine.NextOffset(); !ok {

@@ -19,16 +19,11 @@ import (
 )
 
 const (
-	// sharePartitionBytes is the memory of a share partition without its machine. If the share for
-	// groups has none left, a fetch gets REPLICA_NOT_AVAILABLE, which clients retry.
-	sharePartitionBytes = 1 << 10
 	// sharePartitionIdle is how long a share partition without fetches and locks stays in memory.
 	sharePartitionIdle = 5 * time.Minute
 	// deadLetterWriters is the number of share partitions that read and write dead letters at once.
 	deadLetterWriters = 4
 )
-
-func sharePartitionCost(group string) int64 { return sharePartitionBytes + int64(len(group)) }
 
 // shareTable has the share sessions and the share partitions of this broker.
 type shareTable struct {
@@ -42,6 +37,8 @@ type shareTable struct {
 	idle   time.Duration
 	// usedBytes is what the share partitions have taken of memory.
 	usedBytes atomic.Int64
+	// partitions counts them, and offsets their offsets in flight.
+	partitions, offsets atomic.Int64
 	// ctx ends when the broker stops.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -88,19 +85,6 @@ func (t *shareTable) stop() {
 	for _, s := range t.all() {
 		s.drop(kerr.NotLeaderForPartition)
 	}
-}
-
-// hasMemory leaves the last tenth of the share for groups to their members. Share partitions can
-// always have a tenth, so that a flood of new groups does not stop the existing share groups.
-func (t *shareTable) hasMemory(bytes int64) bool {
-	tenth := t.memory.LimitBytes() / 10
-	return t.usedBytes.Load()+bytes <= tenth || t.memory.FreeBytes()-bytes >= tenth
-}
-
-// charge counts memory of share partitions. bytes may be negative.
-func (t *shareTable) charge(bytes int64) {
-	t.usedBytes.Add(bytes)
-	t.memory.Release(-bytes)
 }
 
 // nowMs is the clock of the locks.
@@ -152,10 +136,7 @@ func (t *shareTable) open(group string, state *partitionState) (*sharePartition,
 		return nil, kerr.NotLeaderForPartition
 	case !t.hasMemory(sharePartitionCost(group)):
 		t.mu.Unlock()
-		t.memory.CountRefusal()
-		t.broker.data.faults.Warn(t.broker.Logger, "a share fetch is refused because the memory for groups is full; raise the memory limit, add brokers or use fewer share groups",
-			"group", group, "topic", state.topicName, "partition", state.index, "limit_bytes", t.memory.LimitBytes())
-		return nil, kerr.ReplicaNotAvailable
+		return nil, t.refuse(group, state)
 	}
 	s = &sharePartition{table: t, state: state, leaderEpoch: state.log.LeaderEpoch(), key: sharestate.Key{Group: group, TopicID: p.TopicID, Partition: p.Index}}
 	if t.groups == nil {
@@ -166,6 +147,7 @@ func (t *shareTable) open(group string, state *partitionState) (*sharePartition,
 	}
 	t.groups[group][p] = s
 	t.charge(sharePartitionCost(group))
+	t.partitions.Add(1)
 	t.mu.Unlock()
 	s.load()
 	return s, nil

@@ -61,7 +61,11 @@ func (p *Partition) Horizon(from int64, maxRecords int32) int64 {
 		}
 		left -= s.last - first + 1
 	}
-	return min(lastOf(max(from, p.end), left), p.reach())
+	from = max(from, p.end)
+	if len(p.spans) == 0 { // Acquire moves the start offset past compacted records
+		return lastOf(from, min(left, p.allowedOffsets()))
+	}
+	return min(lastOf(from, left), p.reach())
 }
 
 // Acquire locks records for a member. It appends their ranges, with the delivery counts, to dst. The
@@ -80,6 +84,9 @@ func (p *Partition) Acquire(dst []sharestate.Batch, f *Fetch, nowMs int64) []sha
 	}
 	p.skipCompacted(f.Offset, a.first)
 	a.last = min(a.last, p.reach())
+	if a.first > a.last {
+		return dst
+	}
 	a.choose()
 	if p.ranges = a.ranges; len(a.ranges) == 0 {
 		return dst

@@ -1,6 +1,7 @@
 package sharepartition
 
 import (
+	"cmp"
 	"math"
 	"reflect"
 	"slices"
@@ -26,6 +27,9 @@ type Config struct {
 	RenewEnabled       bool
 	// DeadLetters is set if rejected records, and those at the delivery limit, go to a dead-letter topic.
 	DeadLetters bool
+	// MaxOffsets keeps records back that are this far from the start offset, even within a batch.
+	// The owner sets it by its memory. 0: no limit.
+	MaxOffsets int64
 }
 
 // Partition is the state of a share partition on its leader.
@@ -111,6 +115,17 @@ func (p *Partition) MemoryBytes() int64 {
 	return int64(partitionBytes + (cap(p.spans)+cap(p.spare))*spanBytes + cap(p.ranges)*rangeBytes)
 }
 
+// Offsets is the number of spans that acknowledgements can make without a further fetch.
+func (p *Partition) Offsets() int64 { return min(p.end-p.start, p.mostOffsets()) }
+
+// Trim frees the buffers that calls reuse.
+func (p *Partition) Trim() {
+	p.spare, p.ranges = nil, nil
+	if cap(p.spans) > len(p.spans)*3/2 {
+		p.spans = append([]span(nil), p.spans...)
+	}
+}
+
 // StartOffset is the first record that is not known to be finished.
 func (p *Partition) StartOffset() int64 { return p.start }
 
@@ -157,7 +172,15 @@ func (p *Partition) advance() {
 
 // reach is the last offset that may be acquired before the start offset moves. It bounds the spans.
 func (p *Partition) reach() int64 {
-	return lastOf(p.start, int64(p.Config.MaxRecordLocks)+shareLockOvershoot)
+	return lastOf(p.start, p.allowedOffsets())
+}
+
+func (p *Partition) allowedOffsets() int64 {
+	return min(p.mostOffsets(), cmp.Or(p.Config.MaxOffsets, math.MaxInt64))
+}
+
+func (p *Partition) mostOffsets() int64 {
+	return int64(p.Config.MaxRecordLocks) + shareLockOvershoot
 }
 
 // lastOf is the last of n offsets that begin at first. One more offset always fits into an int64.

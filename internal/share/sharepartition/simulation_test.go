@@ -42,12 +42,15 @@ type simulation struct {
 // it is acknowledged or at the delivery limit. It also checks that no two members hold a record.
 func TestSimulation(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(300) {
+	for seed := range uint64(500) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			config := Config{LockDurationMs: 1000, DeliveryCountLimit: int16(2 + random.IntN(9)), MaxRecordLocks: 5 + random.IntN(100), RenewEnabled: true, DeadLetters: seed%2 == 0}
 			s := &simulation{owner: newOwner(t, config, ""), random: random}
 			for range 400 {
+				if seed >= 300 { // the owner's memory comes and goes
+					s.p.Config.MaxOffsets = random.Int64N(40)
+				}
 				s.step()
 				s.checkSpans()
 			}
