@@ -121,10 +121,24 @@ func readAll(t *testing.T, p *Partition, checked bool) {
 		for rest := s.Mem; len(rest) > 0; {
 			v, after, err := batch.Next(rest)
 			if err != nil || checked && v.Validate() != nil || v.LastOffset() < next {
+				if !checked && isReportedAsDamaged(t, p, &s, s.Len-len(rest)) {
+					s.Release()
+					return
+				}
 				t.Fatalf("at %d: %v", next, err)
 			}
 			next, rest = v.LastOffset()+1, after
 		}
 		s.Release()
 	}
+}
+
+// isReportedAsDamaged reports whether a verifying read of s stops at position at or before it.
+// A zero-copy read returns synced batches as they are stored, damaged headers included.
+func isReportedAsDamaged(t *testing.T, p *Partition, s *Slice, at int) bool {
+	intact, err := p.CopyIntact(s, make([]byte, s.Len))
+	if err != nil && !errors.Is(err, ErrCorruptMessage) {
+		t.Fatal(err)
+	}
+	return intact <= at
 }
