@@ -46,6 +46,15 @@ func (w *HeaderWalk) Header(at int64) (baseOffset, lastOffset, size int64, err e
 	return header(w.window[at-w.start:][:lookBytes])
 }
 
+// headerBefore is Header for batches that end at position end. A position too close to it comes
+// from a wrong index entry or length, so the error is ErrTorn and not that of a short file.
+func (w *HeaderWalk) headerBefore(at, end int64) (baseOffset, lastOffset, size int64, err error) {
+	if end-at < batch.HeaderBytes {
+		return 0, 0, 0, fmt.Errorf("%w: %d bytes are left for a batch", ErrTorn, end-at)
+	}
+	return w.Header(at)
+}
+
 // Find looks for the first batch that ends at or after offset, from the batch at position at on; it answers end when there
 // is none. ErrTorn: there is no batch at some position, offsets do not grow (no checksum covers them), or an index named a batch
 // that begins behind the offset. The file's batches lie in [first, limit).
@@ -63,7 +72,7 @@ func (w *HeaderWalk) find(at, offset, end, first, limit int64) (position, size i
 		before = first - 1
 	}
 	for from := at; at < end; at += size {
-		base, last, n, err := w.Header(at)
+		base, last, n, err := w.headerBefore(at, end)
 		if err != nil {
 			return at, 0, err
 		}
@@ -77,7 +86,7 @@ func (w *HeaderWalk) find(at, offset, end, first, limit int64) (position, size i
 		}
 		gap := base > offset || before > -2 && base != before+1
 		if gap && at+size < end { // compaction leaves gaps; a flipped bit one that what follows does not bear out
-			if next, _, _, err := w.Header(at + size); err != nil || next <= last {
+			if next, _, _, err := w.headerBefore(at+size, end); err != nil || next <= last {
 				return at, 0, gapError(err, at, base, next)
 			}
 		}

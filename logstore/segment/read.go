@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"kaas/codec/batch"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
@@ -300,7 +301,7 @@ func (g *Segment) wholeBatches(walk *logfile.HeaderWalk, at, size, stop int64) (
 	end := at + size
 	if indexed, err := g.boundaryBefore(stop, walk.NoWait); err == logfile.ErrWouldBlock {
 		return 0, err
-	} else if err == nil && indexed > end {
+	} else if err == nil && indexed > end && indexed+batch.HeaderBytes <= g.SizeBytes.Load() {
 		if whole, err := walk.WholeBefore(indexed, stop); !errors.Is(err, logfile.ErrTorn) {
 			return whole - at, err
 		}
