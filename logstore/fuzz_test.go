@@ -107,6 +107,7 @@ func FuzzRecovery(f *testing.F) {
 
 func readAll(t *testing.T, p *Partition, checked bool) {
 	next := p.LogStartOffset()
+	lastIsWhole := true
 	for next < p.LogEndOffset() {
 		s, err := p.Read(next, 1<<20, true, ReadUncommitted)
 		if !checked && errors.Is(err, ErrCorruptMessage) {
@@ -114,6 +115,9 @@ func readAll(t *testing.T, p *Partition, checked bool) {
 		}
 		if err != nil {
 			t.Fatal(err)
+		}
+		if s.Len == 0 && !checked && !lastIsWhole {
+			return // a damaged length spans the later batches, and consumers fail on that one
 		}
 		if s.Len == 0 {
 			t.Fatalf("nothing at %d, the end is %d", next, p.LogEndOffset())
@@ -128,6 +132,7 @@ func readAll(t *testing.T, p *Partition, checked bool) {
 				t.Fatalf("at %d: %v", next, err)
 			}
 			next, rest = v.LastOffset()+1, after
+			_, lastIsWhole = v.CountPlain()
 		}
 		s.Release()
 	}
