@@ -37,8 +37,10 @@ type shareTable struct {
 	idle   time.Duration
 	// usedBytes is what the share partitions have taken of memory.
 	usedBytes atomic.Int64
-	// partitions counts them, and offsets their offsets in flight.
-	partitions, offsets atomic.Int64
+	// partitions counts them.
+	partitions atomic.Int64
+	// offsets counts their offsets in flight.
+	offsets atomic.Int64
 	// ctx ends when the broker stops.
 	ctx    context.Context
 	cancel context.CancelFunc

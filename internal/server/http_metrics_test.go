@@ -67,6 +67,8 @@ func TestWaitingScrapesShareAFreshPage(t *testing.T) {
 		for _, s := range later {
 			s.expect(t, "second")
 		}
+		pages.mu.Lock()
+		defer pages.mu.Unlock()
 		if len(pages.held) != 0 {
 			t.Errorf("%d pages stay in memory", len(pages.held))
 		}
