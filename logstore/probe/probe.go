@@ -123,8 +123,7 @@ func (p *Probe) ask() error {
 	return err
 }
 
-// question is answered by the disk, not by the page cache. The directory comes first: nothing is made in an empty mount point.
-func (p *Probe) question() error {
+func (p *Probe) checkIdentity() error {
 	switch m, found, err := checkpoint.ReadMeta(p.fs, p.dir); {
 	case err != nil:
 		return err
@@ -133,9 +132,27 @@ func (p *Probe) question() error {
 	case m.DirectoryID != p.id:
 		return fmt.Errorf("another volume is mounted in its place: its directory.id is %s, it was %s", m.DirectoryID, p.id)
 	}
-	f, err := p.fs.OpenFile(filepath.Join(p.dir, layout.ProbeName), vfs.Create)
+	return nil
+}
+
+// question is answered by the disk, not by the page cache. The directory comes first: nothing is made in an empty mount point.
+func (p *Probe) question() error {
+	if err := p.checkIdentity(); err != nil {
+		return err
+	}
+	name := filepath.Join(p.dir, layout.ProbeName)
+	f, err := p.fs.OpenFile(name, vfs.Create)
 	if err != nil {
 		return err
+	}
+	size, err := f.Size()
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	if size == 0 { // the file is new, perhaps because the volume was unmounted after the check
+		if err := p.checkIdentity(); err != nil {
+			return errors.Join(err, f.Close(), p.fs.Remove(name))
+		}
 	}
 	// The same byte at the same place: but for the first time the file system has nothing to note but this block.
 	_, err = f.WriteAt([]byte{'\n'}, 0)

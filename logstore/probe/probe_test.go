@@ -219,3 +219,24 @@ func TestSilence(t *testing.T) {
 		}
 	})
 }
+
+func TestUnmountDuringAProbeLeavesNoFile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a := ask(t)
+		defer a.stop()
+		a.fail(func(op vfs.Op) error {
+			if op.Kind != vfs.OpCreate {
+				return nil
+			}
+			return errors.Join(a.m.RemoveAll("/data"), a.m.MkdirAll("/data"))
+		})
+		awaitMs(2 * enoughMs)
+		if a.p.Fault() == nil {
+			t.Error("no fault is reported")
+		}
+		if _, err := a.m.Stat("/data/" + layout.ProbeName); err == nil {
+			t.Error("a file stays in the empty mount point")
+		}
+	})
+}
