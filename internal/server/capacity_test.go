@@ -277,6 +277,18 @@ func (b crowdedBroker) writeToAll() {
 	testutil.Must(b.t, client.ProduceSync(b.t.Context(), records...).FirstErr())
 }
 
+// restingHeapBytes is the least of several samples. A reconciler still works after a request's
+// response, and the periodic scan of the manifests may run at any time.
+func restingHeapBytes() int64 {
+	least := liveheap.Bytes()
+	ticks := time.Tick(100 * time.Millisecond)
+	for range 8 {
+		<-ticks
+		least = min(least, liveheap.Bytes())
+	}
+	return least
+}
+
 // This test is not parallel, because it measures the heap of the whole process.
 func TestResourceEstimatesCoverTheHeap(t *testing.T) {
 	testutil.Nightly(t, "creates thousands of resources")
@@ -308,7 +320,7 @@ func TestResourceEstimatesCoverTheHeap(t *testing.T) {
 					testutil.Must(t, create(b, fmt.Sprintf("payments-service-%d%03d", half, i)))
 				}
 				b.writeToAll()
-				heapBytes[half], countedBytes[half] = liveheap.Bytes(), b.memory.Resources.UsedBytes()
+				heapBytes[half], countedBytes[half] = restingHeapBytes(), b.memory.Resources.UsedBytes()
 			}
 			heap := (heapBytes[1] - heapBytes[0]) / (count / 2)
 			counted := (countedBytes[1] - countedBytes[0]) / (count / 2)
