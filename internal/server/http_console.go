@@ -113,7 +113,7 @@ func (s *Server) startConsole(context.Context) error {
 		Authorizer: s.console.authorizer, Denials: &s.console.denials, ProduceLatency: &s.console.produceLatency,
 		Admin: s.admin, Audit: s.console.audit.Change, Users: s.users, Registry: s.console.registry,
 		Backup: func() *console.Backup { return (*console.Backup)(s.backupReport()) },
-		Mirror: s.mirrorReport, Memory: s.memory,
+		Mirror: s.mirrorReport, Memory: s.memory, ScanTime: s.testScanTime,
 	}
 	if i := s.incarnation; i != nil {
 		o.Peers, o.Assignment, o.Trash = i.peers, i.log, new(lifecycle.TrashOf(i.pool))

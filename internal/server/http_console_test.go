@@ -132,11 +132,13 @@ func TestConsoleAsksTheAuthorizer(t *testing.T) {
 	pageHas(t, withoutLogin.page(403, "/console/messages?name=orders", "User", "ann"), "User:ANONYMOUS has no Read")
 }
 
-// This test is not parallel. A page has one second to inflate 16 MiB, and all brokers of the process
-// share their decompressors.
+// This test is not parallel, because all brokers of the process share their decompressors.
 func TestConsoleShowsCommittedMessagesWithinBounds(t *testing.T) {
 	testutil.SkipIfShort(t)
-	c := startIn(t, t.TempDir(), "http.address=127.0.0.1:0", "http.console.messages.enable=true")
+	s := newServer(loadConfig(t, "transaction.state.log.num.partitions=1",
+		"http.address=127.0.0.1:0", "http.console.messages.enable=true"))
+	s.testScanTime = time.Minute // with the race detector, inflating 16 MiB would end the page
+	c := (&fakeCluster{t: t}).start(s)
 	c.fill("orders", 0, map[string]*string{"retention.ms": new("-1"), "max.message.bytes": new("40000000")})
 	produce := func(client *kgo.Client, records ...*kgo.Record) {
 		testutil.Must(t, client.ProduceSync(t.Context(), records...).FirstErr())

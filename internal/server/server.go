@@ -64,6 +64,8 @@ type Server struct {
 
 	// testLeases takes the place of the Leases that the controller sees.
 	testLeases controller.Leases
+	// testScanTime is the console's Options.ScanTime.
+	testScanTime time.Duration
 	// ended is written at most once, see Ended.
 	ended chan error
 

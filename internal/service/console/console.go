@@ -123,6 +123,8 @@ type Options struct {
 	Hosts []string
 	// Memory is unlimited if it is zero.
 	Memory budget.Budget
+	// ScanTime is how long a page of messages may read. Zero means consoleScanTime.
+	ScanTime time.Duration
 }
 
 // LoginPath leads to the first page. The server demands a password for it, because a browser asks

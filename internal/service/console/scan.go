@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,7 +67,7 @@ func (c *Console) readMessages(ctx context.Context, topic string, q messageQuery
 	}
 	s := &scan{ctx: ctx, topic: topic, messageQuery: q, decoder: record.Decoder{Registry: c.Registry, MaxBytes: c.memory.decodeBytes}}
 	s.batchBytes, s.held = c.memory.batchBytes, c.memory.scans.Hold()
-	turns, duration := c.reads, consoleScanTime
+	turns, duration := c.reads, cmp.Or(c.ScanTime, consoleScanTime)
 	if !q.Search.IsEmpty() {
 		if s.matcher, err = search.Compile(q.Search, c.memory.decodeBytes); err != nil {
 			return nil, err
