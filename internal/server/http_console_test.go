@@ -135,7 +135,7 @@ func TestConsoleAsksTheAuthorizer(t *testing.T) {
 // This test is not parallel, because all brokers of the process share their decompressors.
 func TestConsoleShowsCommittedMessagesWithinBounds(t *testing.T) {
 	testutil.SkipIfShort(t)
-	s := newServer(loadConfig(t, "transaction.state.log.num.partitions=1",
+	s := newServer(loadConfig(t, "log.dirs="+t.TempDir(), "transaction.state.log.num.partitions=1",
 		"http.address=127.0.0.1:0", "http.console.messages.enable=true"))
 	s.testScanTime = time.Minute // with the race detector, inflating 16 MiB would end the page
 	c := (&fakeCluster{t: t}).start(s)
