@@ -46,5 +46,6 @@ func TestIndexEntryInsideTheLastBatchIsNotBelieved(t *testing.T) {
 			t.Errorf("entry at byte %d: the last batch reads as %x", position, got)
 		}
 		h.stop()
+		h.o.FS.(*vfs.Mem).Close()
 	}
 }
