@@ -30,6 +30,8 @@ const (
 	memoryCapBytes = 1 << 30
 	// peakBoundKiB is the resident memory that it may reach.
 	peakBoundKiB = 384 << 10
+	// keptFixtures keep their members, of 230 KB in each. With 180, new groups would be refused.
+	keptFixtures = 100
 
 	shareMemberID = "AAAAAAAAAAAAAAAAAAAAQg"
 )
@@ -176,6 +178,9 @@ func commitOf(group, topic string, offset int64, metadata string) *kmsg.OffsetCo
 // refresh makes a topic with producers, a large group of each protocol with offsets, an open
 // transaction and ACLs.
 func (b *loadedBroker) refresh() {
+	if b.state.number > keptFixtures {
+		b.leaveGroups()
+	}
 	n := b.state.number + 1
 	name := func(kind string) string { return fmt.Sprint(kind, "-", n) }
 	b.state = fixture{number: n, topic: name("topic"), transactionalID: name("txn"), classicGroup: name("classic"), consumerGroup: name("consumer"), consumerID: "member",
@@ -205,6 +210,21 @@ func (b *loadedBroker) refresh() {
 			ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Principal: "User:alice", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow})
 	}
 	b.retry(acls)
+}
+
+// leaveGroups ignores error codes, because an extreme request may have removed a member already.
+func (b *loadedBroker) leaveGroups() {
+	f := &b.state
+	b.call(&kmsg.LeaveGroupRequest{Version: 2, Group: f.classicGroup, MemberID: f.classicID})
+	b.call(&kmsg.ConsumerGroupHeartbeatRequest{
+		Version: 1, Group: f.consumerGroup, MemberID: f.consumerID, MemberEpoch: -1,
+	})
+	b.call(&kmsg.ShareGroupHeartbeatRequest{
+		Version: 1, GroupID: f.shareGroup, MemberID: shareMemberID, MemberEpoch: -1,
+	})
+	b.call(&kmsg.StreamsGroupHeartbeatRequest{
+		Group: f.streamsGroup, MemberID: f.consumerID, MemberEpoch: -1,
+	})
 }
 
 func (b *loadedBroker) makeGroups() {
