@@ -110,6 +110,9 @@ type AppendOptions struct {
 	// Pipelined: the producer sends on without waiting for this commit, which may therefore wait a
 	// moment for more appends.
 	Pipelined bool
+	// AwaitsCommit: nobody is told of these records before WhenCommitted has answered, as with
+	// acks=all. They need not outlive the process until then, so they may be buffered in memory.
+	AwaitsCommit bool
 }
 
 // AppendResult tells where the records stand.
