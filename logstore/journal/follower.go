@@ -17,17 +17,22 @@ import (
 // followerReadBytes makes a read cover many blocks, since each read is a request to a server.
 const followerReadBytes = 256 << 10
 
-// Follower reads the journal of a broker on another machine while it grows. Acknowledged records can stay
-// in that machine's page cache until their half is written back, so only the journal shows them here.
+// Follower reads the journal of a broker while it grows. Acknowledged records can stay in that broker's
+// memory, or in another machine's page cache, so that only the journal shows them here.
 // It holds at most the bytes of both halves. Its methods may be called concurrently.
 type Follower struct {
 	// Keep, if set, stores a block outside the heap and returns that copy, or nil if it cannot. It may
 	// overwrite an earlier block at the same place, so overlays must then not be read during Poll.
 	Keep func(half int, at int64, block []byte) []byte
+	// Written, if set, returns the size of a segment's file. Entries below it are not kept.
+	// A network volume can show a size before the bytes, so it suits only local ones.
+	Written func(topic string, partition int32, baseOffset int64) (sizeBytes int64)
 
 	mu sync.RWMutex
 	// +checklocks:mu
 	halves [2]followedHalf
+	// +checklocks:mu
+	reader *bufio.Reader // reused, so that a poll that finds nothing is short
 }
 
 type followedHalf struct {
@@ -39,6 +44,11 @@ type followedHalf struct {
 type followedLog struct {
 	topicID   [16]byte
 	partition int32
+}
+
+type followedSegment struct {
+	log        followedLog
+	baseOffset int64
 }
 
 // Poll reads the blocks that are new. open returns a file of the journal, given its name.
@@ -113,7 +123,12 @@ func (f *Follower) readOn(file vfs.File, index int) error {
 	if err != nil {
 		return err
 	}
-	r := bufio.NewReaderSize(&growingReader{io.NewSectionReader(file, half.at, size-half.at), Alignment}, followerReadBytes)
+	if f.reader == nil {
+		f.reader = bufio.NewReaderSize(nil, followerReadBytes)
+	}
+	r := f.reader
+	r.Reset(&growingReader{io.NewSectionReader(file, half.at, size-half.at), Alignment})
+	sizes := map[followedSegment]int64{}
 	var block []byte
 	for {
 		head, err := r.Peek(headerBytes)
@@ -141,7 +156,13 @@ func (f *Follower) readOn(file vfs.File, index int) error {
 			log := followedLog{e.TopicID, e.Partition}
 			if e.Forget {
 				f.drop(log, e.BaseOffset, 0)
-			} else if kept != nil {
+				clear(sizes) // another file may get the name
+				continue
+			}
+			if f.isWritten(&e, sizes) {
+				continue
+			}
+			if kept != nil {
 				half.runs[log] = append(half.runs[log], Run{e.BaseOffset, e.Position, kept[e.at:][:e.n], e.EndOffset})
 			} else {
 				half.runs[log] = append(half.runs[log], Run{e.BaseOffset, e.Position, bytes.Clone(block[e.at:][:e.n]), e.EndOffset})
@@ -149,6 +170,23 @@ func (f *Follower) readOn(file vfs.File, index int) error {
 		}
 		half.at, half.next = half.at+length, half.next+1
 	}
+}
+
+// isWritten reports whether an entry is in its file, and drops the earlier ones that have arrived there.
+// sizes caches the results of Written.
+//
+// +checklocks:f.mu
+func (f *Follower) isWritten(e *blockEntry, sizes map[followedSegment]int64) bool {
+	if f.Written == nil {
+		return false
+	}
+	segment := followedSegment{followedLog{e.TopicID, e.Partition}, e.BaseOffset}
+	end := e.Position + int64(e.n)
+	if end > sizes[segment] {
+		sizes[segment] = f.Written(e.Topic, e.Partition, e.BaseOffset)
+		f.drop(segment.log, e.BaseOffset, sizes[segment])
+	}
+	return end <= sizes[segment]
 }
 
 func entriesOf(block []byte, h header) (entries []blockEntry, err error) {
@@ -177,8 +215,9 @@ func (f *Follower) Drop(topicID [16]byte, partition int32, baseOffset, position 
 // +checklocks:f.mu
 func (f *Follower) drop(log followedLog, baseOffset, position int64) {
 	for _, half := range f.halves {
-		if runs := half.runs[log]; runs != nil {
-			half.runs[log] = slices.Clone(runs[firstAfter(runs, baseOffset, position):])
+		runs := half.runs[log]
+		if first := firstAfter(runs, baseOffset, position); first > 0 {
+			half.runs[log] = slices.Clone(runs[first:])
 		}
 	}
 }
@@ -215,8 +254,9 @@ func (o *overlay) runs(position int64) (halves [2][]Run) {
 }
 
 func (o *overlay) Size() (int64, error) {
+	halves := o.runs(0) // first, as in ReadAt
 	size, err := o.File.Size()
-	for _, runs := range o.runs(0) {
+	for _, runs := range halves {
 		if n := len(runs); n > 0 {
 			size = max(size, runs[n-1].Position+int64(len(runs[n-1].Bytes)))
 		}

@@ -49,6 +49,8 @@ type ArchiverOptions struct {
 	// limits.BackupHoldTime. A cut checks itself, so Hold may fail silently, or be nil.
 	Hold   func(context.Context) (release func())
 	Logger *slog.Logger
+	// Flush saves reading the commit journals of this process on local volumes. It may be nil.
+	Flush FlushFunc
 	// Memory is unlimited if it is zero.
 	Memory budget.Budget
 	// CacheDir takes copies of the commit journals on network volumes. Without it they are in the heap.
@@ -243,9 +245,16 @@ func (a *Archiver) round(ctx context.Context, t *term) (_ *term, err error) {
 func (a *Archiver) openSource() (source, error) {
 	quiet := slog.New(slog.DiscardHandler) // the broker reports its own files
 	if a.options.Pool != nil {
-		return &cluster{scanner: newScanner(quiet), pool: a.options.Pool}, nil
+		c := &cluster{scanner: newScanner(quiet), pool: a.options.Pool}
+		c.flush = a.options.Flush
+		return c, nil
 	}
-	return openStandalone(a.options.LogDirs, quiet, true)
+	s, err := openStandalone(a.options.LogDirs, quiet, true)
+	if err != nil {
+		return nil, err
+	}
+	s.flush = a.options.Flush
+	return s, nil
 }
 
 func (a *Archiver) claim(ctx context.Context) (*term, error) {

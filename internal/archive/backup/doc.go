@@ -9,5 +9,6 @@
 //
 // Partitions are read and written by a bounded number of goroutines, each partition by one at a
 // time. An archiver's rounds run on one goroutine. Its jobs run beside them, share only immutable values,
-// and hand their results to a round. All locks are leaves.
+// and hand their results to a round. All locks are leaves, except that
+// localJournal.mu is held while its journal.Follower polls.
 package backup

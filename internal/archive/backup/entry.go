@@ -261,4 +261,5 @@ func (t *term) trim(p *tracked) {
 	if l.journal != nil {
 		l.journal.Drop(l.topicID, l.index, active.Base, active.LastAt)
 	}
+	l.unwritten.dropWritten(&l.place, active)
 }

@@ -372,6 +372,7 @@ func (j *job) putChunk(ctx context.Context, s *bucket.Segment, first int) error 
 		return ignoreAbsent(err) // its packs stay until the segment leaves the cut
 	}
 	defer func() { _ = f.Close() }() // only read from
+	f = j.log.unwritten.overlay(f, &j.log.place, s.Base)
 	r, from := result{base: s.Base}, extentBytes(s.Extents[:first])
 	n, sum := matchingExtents(ctx, f, from, s.Extents[first:])
 	if n == 0 {

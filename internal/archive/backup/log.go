@@ -222,8 +222,13 @@ func (l *partitionLog) open(g *openSegment) error {
 	if err != nil {
 		return whileReading(err)
 	}
-	if g.file = f; l.journal != nil && g.active() {
+	switch {
+	case !g.active():
+		g.file = f
+	case l.journal != nil:
 		g.file = l.journal.Overlay(f, l.topicID, l.index, g.Base)
+	default:
+		g.file = l.unwritten.overlay(f, &l.place, g.Base)
 	}
 	g.memory = l.memory
 	l.descriptors.open.Add(1)
@@ -308,6 +313,9 @@ func (l *partitionLog) catchUp(ctx context.Context, see func(batch.View)) (err e
 		return nil
 	}
 	defer func() { l.pinned = l.pinned && err == nil }()
+	if err := l.unwritten.update(&l.place); err != nil {
+		return err
+	}
 	if l.pinned {
 		before := l.end()
 		done, err := l.readActive(ctx, use)
@@ -384,6 +392,10 @@ func (l *partitionLog) readActive(ctx context.Context, use func([]byte) error) (
 // copyAhead stores what the log has at present, so that little is left for the cut.
 func (l *partitionLog) copyAhead(ctx context.Context, s *store, m *meter) error {
 	defer l.unpin()
+	// The last backup may end beyond the file, and the segment would be copied again from its start.
+	if err := l.unwritten.update(&l.place); err != nil {
+		return err
+	}
 	if err := l.pin(ctx); err != nil {
 		return err
 	}

@@ -44,6 +44,7 @@ type scanner struct {
 	// journalDir and journalLogger are for newJournalFollower.
 	journalDir    string
 	journalLogger *slog.Logger
+	flush         FlushFunc // may be nil
 }
 
 type scannedDir struct {
@@ -72,7 +73,10 @@ func (s *scanner) scan(dir string, number int) (places, missing []place, err err
 	d := s.dirs[dir]
 	if d == nil {
 		d = &scannedDir{path: dir, blank: place{volume: uncached.At(vfs.OS, dir), logDir: number}}
-		if s.dirs[dir] = d; !d.blank.volume.Local {
+		s.dirs[dir] = d
+		if d.blank.volume.Local {
+			d.blank.unwritten = newLocalJournal(d.blank.fs(), dir, s.flush)
+		} else {
 			d.blank.journal = newJournalFollower(s.journalDir, s.journalLogger)
 		}
 	}
@@ -164,8 +168,8 @@ func (p *place) readTopicID(listed [16]byte) {
 	}
 }
 
-// addJournal notes what the logs must have. On a local volume they lack records of the journal only after a
-// power failure, which is before the first scan.
+// addJournal notes what the logs must have. A power failure, which is before the first scan, can leave
+// holes in a file on a local volume. localJournal adds only what follows the file's end.
 func (d *scannedDir) addJournal(entries []vfs.Entry, places []place) error {
 	if d.journaled == nil && d.blank.volume.Local {
 		committed, err := journal.IndexSealed(d.blank.fs(), d.path, entries)
@@ -203,13 +207,11 @@ func (s *scanner) pollJournals() error {
 	for _, d := range s.dirs {
 		if d.blank.journal != nil {
 			remote = append(remote, d)
+		} else {
+			d.blank.unwritten.expire()
 		}
 	}
 	return each(remote, backupNetworkReaders, func(d *scannedDir) error {
-		err := d.blank.journal.Poll(func(name string) (vfs.File, error) { return d.blank.openFile(filepath.Join(d.path, name)) })
-		if err != nil {
-			return fmt.Errorf("the commit journal of %s: %w", d.path, whileReading(err))
-		}
-		return nil
+		return pollJournal(d.blank.journal, d.path, d.blank.openFile)
 	})
 }

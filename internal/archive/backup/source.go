@@ -33,7 +33,7 @@ type source interface {
 	locate(context.Context) (map[string]place, error)
 	// readResources fills in everything but the partitions.
 	readResources(context.Context, *manifest) error
-	// pollJournals makes visible what brokers on other machines have acknowledged.
+	// pollJournals makes the next reads of the logs see what the brokers have acknowledged.
 	pollJournals() error
 	// keepJournalsIn names a local directory for what pollJournals reads.
 	keepJournalsIn(dir string, logger *slog.Logger)
@@ -61,6 +61,7 @@ type place struct {
 	checkpoints partdir.Known
 	markers     []assignment.Marker
 	journal     *journal.Follower // nil on a local volume
+	unwritten   *localJournal     // nil on a network volume
 	err         error             // why it cannot be read; the path may be unknown then
 }
 
