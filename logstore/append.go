@@ -9,6 +9,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
+	"kaas/logstore/internal/logend"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
@@ -59,7 +60,7 @@ func (p *Partition) appendValid(records []byte, info *validate.Info, o AppendOpt
 			if vfs.IsFull(err) {
 				p.store.janitor.Full()
 			}
-			if segment.IsShortened(err) || errors.Is(err, errWriteBack) {
+			if segment.IsShortened(err) || errors.Is(err, logend.ErrWriteBack) {
 				p.fail(err)
 			}
 			err = p.wrap(err)
@@ -71,13 +72,12 @@ func (p *Partition) appendValid(records []byte, info *validate.Info, o AppendOpt
 		p.mu.Unlock()
 		return result, nil
 	}
-	waiters, moved := p.advance(p.end.Load())
-	p.unflushed += info.Records
-	if p.unflushed >= config.FlushMessages {
+	waiters, moved := p.end.Advance(p.end.Position(), p.producers)
+	switch dueMs, when := p.end.FlushDue(info.Records, config.FlushMessages, config.FlushMs, p.store.upMs); when {
+	case logend.FlushNow:
 		p.store.committer.Enqueue(&p.commits.Task)
-	} else if config.FlushMs < 1<<62 && p.flushDueMs == 0 {
-		p.flushDueMs = p.store.upMs() + config.FlushMs
-		p.store.committer.Delay(&p.commits.Task, p.flushDueMs)
+	case logend.FlushAtDeadline:
+		p.store.committer.Delay(&p.commits.Task, dueMs)
 	}
 	p.mu.Unlock()
 	p.announce(waiters, moved)
@@ -137,7 +137,7 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 	case o.LeaderEpoch < p.leaderEpoch.Load():
 		return result, fmt.Errorf("%w: epoch %d, the log has %d", ErrFencedLeaderEpoch, o.LeaderEpoch, p.leaderEpoch.Load())
 	}
-	end := p.end.Load()
+	end := p.end.Position()
 	if info.Producers && o.Origin != originCopy {
 		repeated, err := p.checkProducers(records, o)
 		if err != nil {
@@ -172,7 +172,7 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 		err = p.writeAborted(g, records)
 	}
 	if err != nil {
-		return result, fmt.Errorf("%w: %w", ErrStorage, p.noteFailedWrite(g.TakeBack(f, size, err)))
+		return result, fmt.Errorf("%w: %w", ErrStorage, p.end.WriteFailed(g.TakeBack(f, size, err)))
 	}
 	p.appended(g, records, info, o, c, nowMs)
 	p.wantSpare(g, c)
@@ -250,7 +250,9 @@ func (p *Partition) writeAborted(g *segment.Segment, records []byte) error {
 	if len(aborted) == 0 {
 		return nil
 	}
-	p.dirUnsynced = p.dirUnsynced || !g.HasTxnIndex
+	if !g.HasTxnIndex {
+		p.end.FileCreated()
+	}
 	err := g.AppendAborted(aborted)
 	p.store.segmentMemory.countAborted(&p.tally, g.AbortedCount())
 	return err
@@ -301,7 +303,7 @@ func (p *Partition) appended(g *segment.Segment, records []byte, info *validate.
 	p.totalBytes.Add(int64(len(records)))
 	g.EndOffset.Store(offset)
 	g.SizeBytes.Store(at)
-	p.end.Store(mark.Position{Offset: offset, Base: g.BaseOffset, At: at})
+	p.end.Appended(mark.Position{Offset: offset, Base: g.BaseOffset, At: at})
 	if at >= g.AheadAt {
 		g.AskAhead(at, p.store.upMs())
 	}
@@ -317,27 +319,4 @@ func (p *Partition) noteEpoch(epoch int32) {
 		p.publishEpochs()
 	}
 	p.epochNoted = epoch + 1
-}
-
-// advance moves the high watermark (never back) and the last stable offset, and takes the waiters that are served. Complete the waiters and tell the listener without it.
-//
-// +checklocks:p.mu
-func (p *Partition) advance(to mark.Position) (waiters *Waiter, moved bool) {
-	if to.Offset > p.high.Offset() {
-		p.high.Store(to)
-		moved = true
-	}
-	high := p.high.Load()
-	stable := high
-	if first, any := p.producers.Committed(high.Offset); any && first.Offset < high.Offset {
-		stable = mark.Position(first)
-	}
-	if stable.Offset > p.stable.Offset() {
-		p.stable.Store(stable)
-		moved = true
-	}
-	if moved {
-		waiters = p.waiters.Take(high.Offset)
-	}
-	return waiters, moved
 }

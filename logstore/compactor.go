@@ -238,11 +238,11 @@ func (c *compactor) planOf(p *Partition) (cleaner.Plan, bool) {
 
 // plan describes the log. A segment's times are looked up only where a lag is configured.
 func (p *Partition) plan(config *Config, list *segment.List) (cleaner.Plan, error) {
-	if p.synced.Load() < list.Active().BaseOffset {
+	if p.end.Synced() < list.Active().BaseOffset {
 		p.syncFiles() // a relaxed flush policy, or the journal, may leave it undone for long
 	}
 	l := cleaner.Log{
-		LogStartOffset: p.logStart.Load(), StableOffset: min(p.LastStableOffset(), p.synced.Load()), CleanedTo: p.cleanedTo.Load(),
+		LogStartOffset: p.logStart.Load(), StableOffset: min(p.LastStableOffset(), p.end.Synced()), CleanedTo: p.cleanedTo.Load(),
 		NowMs: p.store.nowMs(), MinCompactionLagMs: config.MinCompactionLagMs, MaxCompactionLagMs: config.MaxCompactionLagMs,
 		MinCleanableDirtyRatio: config.MinCleanableDirtyRatio,
 	}

@@ -51,7 +51,7 @@ func TestDeletedBeforeItWasSynced(t *testing.T) {
 	}
 	one()
 	p.syncFiles() // the directory: from now on the journal is enough
-	for one(); p.synced.Load() == int64(acked); one() {
+	for one(); p.end.Synced() == int64(acked); one() {
 		if acked == 1000 {
 			t.Fatal("the journal is not used")
 		}

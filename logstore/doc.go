@@ -25,7 +25,7 @@
 //
 // In each chain, a lock is taken before those to its right:
 //
-//	Partition.headMu → Partition.writeOutMu → commit.Pipeline.turn → Partition.syncMu → Partition.mu
+//	Partition.headMu → Partition.writeOutMu → commit.Pipeline.turn → logend.End.syncMu → Partition.mu
 //	Partition.headMu → Partition.writeOutMu → logDir.checkpointMu → Store.mu → Partition.mu
 //	Partition.headMu → the locks of volume.Dir
 //	Store.lettingGo → Partition.headMu (TryLock only) → Partition.mu
@@ -33,6 +33,8 @@
 //	Partition.mu → groupcommit.Committer.mu
 //	Partition.mu → janitor.Janitor.mu
 //	Partition.mu → producer.Pool.mu → Partition.mu of another partition (TryLock only)
+//
+// Partition.mu also guards the partition's logend.End, so that an append takes one lock.
 //
 // No lock is taken under compactor.mu, Committer.mu or Janitor.mu. A partition or segment that is not
 // shared yet may be locked at any point, because nobody else can hold its locks.

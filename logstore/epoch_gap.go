@@ -18,7 +18,7 @@ const gapReadBytes = 64 * batch.HeaderBytes
 //
 // The errors are those of Read, and with noWait those of ReadNoWait.
 func (p *Partition) EndOfCopiedGap(epochEnd int64, noWait bool) (int64, error) {
-	limit := p.high.Offset() // loaded first, so that it has no record from after a promotion
+	limit := p.end.High() // loaded first, so that it has no record from after a promotion
 	m := p.mirror.Load()
 	if m == nil || epochEnd < 0 {
 		return epochEnd, nil

@@ -83,7 +83,7 @@ func (p *Partition) evictSeen(nowMs int64, seen []remotelog.Segment) (unseen []r
 		p.mu.Unlock()
 		return nil, nil
 	}
-	all, stable, high := p.segments.Load().All, p.LastStableOffset(), p.high.Offset()
+	all, stable, high := p.segments.Load().All, p.LastStableOffset(), p.end.High()
 	rules := retention.Rules{
 		Delete: true, RetentionBytes: c.LocalRetentionBytes, RetentionMs: c.LocalRetentionMs, NowMs: nowMs,
 		LogStart: p.logStart.Load(), HighWatermark: high, TotalBytes: p.totalBytes.Load(), Local: true,
@@ -171,7 +171,7 @@ func (p *Partition) evictArchived(segments []*segment.Segment, archived []remote
 	f.Segments = slices.Concat(f.Segments, entries)
 	f = f.From(p.logStart.Load())
 	// A crash must not reopen a transaction of these segments, nor lose the name of the segment after them.
-	if p.syncFiles(); p.Err() != nil || p.synced.Load() < high {
+	if p.syncFiles(); p.Err() != nil || p.end.Synced() < high {
 		return p.Err()
 	}
 	if err := p.recordEviction(segments, f); err != nil {

@@ -67,9 +67,9 @@ func (p *Partition) recoverInPlace() error {
 	q := s.newPartition(p.logDir(), key, p.path())
 	q.config.Store(p.config.Load())
 	t := q.recoveryTask()
-	t.Point, t.LogStart, t.CleanedTo = min(p.recoveryPoint.Load(), p.synced.Load()), p.logStart.Load(), p.cleanedTo.Load()
-	t.Durable, t.Relaxed = p.durable.Load(), p.config.Load().FlushMessages > 1
-	t.TopicID, t.Acknowledged, t.StartKnown = p.topicID, p.high.Offset(), true
+	t.Point, t.LogStart, t.CleanedTo = min(p.recoveryPoint.Load(), p.end.Synced()), p.logStart.Load(), p.cleanedTo.Load()
+	t.Durable, t.Relaxed = p.end.Durable(), p.config.Load().FlushMessages > 1
+	t.TopicID, t.Acknowledged, t.StartKnown = p.topicID, p.end.High(), true
 	if err := q.recoverFrom(t); err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (p *Partition) restoreFromJournal() (err error) {
 }
 
 func (p *Partition) applyJournal(lastBlock uint64) error {
-	synced, durable := p.synced.Load(), p.durable.Load()
+	synced, durable := p.end.Synced(), p.end.Durable()
 	if synced >= durable {
 		return nil
 	}
@@ -114,7 +114,7 @@ func (p *Partition) applyJournal(lastBlock uint64) error {
 	if err := p.store.fs.SyncDir(p.path()); err != nil {
 		return err
 	}
-	p.synced.Store(durable)
+	p.end.Restored(durable)
 	return nil
 }
 
@@ -165,26 +165,19 @@ func (p *Partition) adopt(q *Partition) error {
 	p.setSegments(found.All)
 	p.epochNoted = 0
 	p.setProducers(q.producers)
-	p.epochs, p.dirUnsynced, p.txnMissing = q.epochs, q.dirUnsynced, q.txnMissing
+	p.epochs, p.txnMissing = q.epochs, q.txnMissing
 	p.publishEpochs()
 	p.mirror.Store(q.mirror.Load())
 	p.leaderEpoch.Store(max(p.leaderEpoch.Load(), q.leaderEpoch.Load()))
 	p.logStart.Store(q.logStart.Load())
 	p.unnotedLoss.CompareAndSwap(nil, q.unnotedLoss.Load())
 	p.startNoted = q.startNoted
-	p.end.Store(q.end.Load())
-	p.high.Store(q.high.Load())
-	p.stable.Store(q.stable.Load())
-	p.durable.Store(q.durable.Load())
-	p.synced.Store(q.synced.Load())
-	p.committedTo = q.committedTo
+	p.end.Adopt(&q.end)
 	p.commits.Join(q.logDir().commits)
 	p.recoveryPoint.Store(q.recoveryPoint.Load())
 	p.cleanedTo.Store(q.cleanedTo.Load())
 	p.totalBytes.Store(q.totalBytes.Load())
-	p.unflushed, p.flushDueMs, p.markers = 0, 0, nil
-	p.dirSyncing = false
-	p.generation, p.syncErr = p.generation+1, nil
+	p.markers = nil
 	spare := p.spare
 	p.spare, p.spareWanted = nil, false
 	if p.failure.Load() != nil {

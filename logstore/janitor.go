@@ -102,7 +102,7 @@ func (p *Partition) writeOutLocked() error {
 			return p.removeReplacedSnapshots()
 		}
 		seal := p.pending[0]
-		if seal.snapshotOffset > p.durable.Load() && p.config.Load().FlushMessages <= 1 || p.store.Shared() && seal.snapshotOffset > p.synced.Load() {
+		if seal.snapshotOffset > p.end.Durable() && p.config.Load().FlushMessages <= 1 || p.store.Shared() && seal.snapshotOffset > p.end.Synced() {
 			// Recovery takes a snapshot as proof that the records before it were committed, a takeover that they are in the files.
 			p.mu.Unlock()
 			p.syncFiles()
@@ -112,7 +112,7 @@ func (p *Partition) writeOutLocked() error {
 		p.mu.Unlock()
 		var err error
 		if alive { // once the snapshot stands, no recovery makes these entries again
-			if err = p.syncEnd(seal.segment); err != nil {
+			if err = p.end.SyncSealed(seal.segment); err != nil {
 				p.fail(err) // a second sync would succeed without having written them
 			} else {
 				err = seal.segment.WriteAbortedCopy() // nor would they be missed
@@ -175,7 +175,7 @@ func (s *Store) checkpoint() {
 
 // prepareCheckpoint makes the files durable that recovery trusts below the recovery point, and sets the point.
 func (p *Partition) prepareCheckpoint() (point int64, changed bool, err error) {
-	if p.synced.Load() < p.durable.Load() {
+	if p.end.Synced() < p.end.Durable() {
 		p.syncFiles() // the journal lets the point stand where it was
 	}
 	return p.checkpointSynced()
@@ -184,7 +184,7 @@ func (p *Partition) prepareCheckpoint() (point int64, changed bool, err error) {
 // checkpointSynced is prepareCheckpoint for what is synced in the partition's own files already.
 func (p *Partition) checkpointSynced() (point int64, changed bool, err error) {
 	p.mu.Lock()
-	same := p.synced.Load() == p.recoveryPoint.Load() && !p.epochs.Dirty && len(p.pending) == 0 && !p.txnMissing
+	same := p.end.Synced() == p.recoveryPoint.Load() && !p.epochs.Dirty && len(p.pending) == 0 && !p.txnMissing
 	p.mu.Unlock()
 	if same || p.failure.Load() != nil {
 		return 0, false, nil
@@ -210,7 +210,7 @@ func (p *Partition) writeIndexesAndEpochs() (point int64, written bool, err erro
 		p.mu.Unlock()
 		return 0, false, nil
 	}
-	point = p.synced.Load()
+	point = p.end.Synced()
 	g := p.segments.Load().Active()
 	if g.Rewrite() {
 		g.WrittenOffsets, g.WrittenTimes = 0, 0
@@ -395,7 +395,7 @@ func (s *Store) Close(ctx context.Context) error {
 		s.giveBackAhead(true) // before the last sync of each file
 		for _, p := range all {
 			p.mu.Lock()
-			if p.end.Offset() > p.durable.Load() {
+			if p.end.Offset() > p.end.Durable() {
 				s.committer.Enqueue(&p.commits.Task)
 			}
 			p.mu.Unlock()
@@ -446,10 +446,10 @@ func (s *Store) endJournals(ctx context.Context, all []*Partition) error {
 		whole[d] = true
 	}
 	for _, p := range all {
-		if p.synced.Load() < p.durable.Load() {
+		if p.end.Synced() < p.end.Durable() {
 			p.syncFiles()
 		}
-		if p.synced.Load() < p.durable.Load() {
+		if p.end.Synced() < p.end.Durable() {
 			whole[p.logDir()] = false // it failed, and its records stand in the journal only
 		}
 	}
@@ -509,7 +509,7 @@ func (p *Partition) finish(add func(numbers ...int64)) error {
 	}
 	p.mu.Lock()
 	g := p.segments.Load().Active()
-	end := p.end.Load()
+	end := p.end.Position()
 	snapshot := []byte(nil)
 	if p.producers.Changed {
 		snapshot = p.producers.Encode()
@@ -518,8 +518,8 @@ func (p *Partition) finish(add func(numbers ...int64)) error {
 		index.AppendTime(m, g.MaxTimestampMs, g.MaxTimestampAt, g.BaseOffset)
 	}
 	p.mu.Unlock()
-	if p.durable.Load() < end.Offset {
-		return fmt.Errorf("%w: offsets from %d on are not durable", ErrStorage, p.durable.Load())
+	if p.end.Durable() < end.Offset {
+		return fmt.Errorf("%w: offsets from %d on are not durable", ErrStorage, p.end.Durable())
 	}
 	if snapshot != nil {
 		if g.HasTxnIndex { // the next recovery begins behind the snapshot

@@ -217,12 +217,12 @@ func TestStopLeavesNoJournal(t *testing.T) {
 	for i := range 10 {
 		put(t, p, records(fmt.Sprint(i)))
 	}
-	if j, l := journalSyncs.Load(), logSyncs.Load(); j != 10 || l != 0 || p.DurableOffset() != 10 || p.synced.Load() != 0 {
-		t.Errorf("%d syncs of the journal, %d of the log; durable %d, in its own file %d", j, l, p.DurableOffset(), p.synced.Load())
+	if j, l := journalSyncs.Load(), logSyncs.Load(); j != 10 || l != 0 || p.DurableOffset() != 10 || p.end.Synced() != 0 {
+		t.Errorf("%d syncs of the journal, %d of the log; durable %d, in its own file %d", j, l, p.DurableOffset(), p.end.Synced())
 	}
 	h.s.checkpoint()
-	if p.synced.Load() != 10 || p.recoveryPoint.Load() != 10 {
-		t.Errorf("after a checkpoint: synced %d, recovery point %d", p.synced.Load(), p.recoveryPoint.Load())
+	if p.end.Synced() != 10 || p.recoveryPoint.Load() != 10 {
+		t.Errorf("after a checkpoint: synced %d, recovery point %d", p.end.Synced(), p.recoveryPoint.Load())
 	}
 	if !exists() {
 		t.Error("no journal while it runs")
@@ -343,13 +343,13 @@ func TestJournalIsRemoved(t *testing.T) {
 			for n := 1; ; n++ {
 				want = append(want, fmt.Sprint(n))
 				put(t, p, records(want[n]))
-				if n == 1 && half == 0 && p.synced.Load() < 2 {
+				if n == 1 && half == 0 && p.end.Synced() < 2 {
 					t.Error("acknowledged by a block in a file without a name, and the log is not synced")
 				}
 				expectOfSynced(t, m, "t", want...)
 				awaitWriteBack(t, j)
 				if now := j.Status(); now.State == commit.Ready && now.ID != id {
-					if idle.synced.Load() != 1 {
+					if idle.end.Synced() != 1 {
 						t.Error("the old journal is given up and has the only durable copy of a record")
 					}
 					break
@@ -465,8 +465,8 @@ func TestStreamsStayOutOfTheJournal(t *testing.T) {
 	for range 5 {
 		put(t, p, records(strings.Repeat("v", 3*policy.MaxEntryBytes)))
 	}
-	if put(t, p, records("small")); p.synced.Load() != p.LogEndOffset() {
-		t.Errorf("its files have %d of %d records", p.synced.Load(), p.LogEndOffset())
+	if put(t, p, records("small")); p.end.Synced() != p.LogEndOffset() {
+		t.Errorf("its files have %d of %d records", p.end.Synced(), p.LogEndOffset())
 	}
 }
 
@@ -486,15 +486,15 @@ func TestNoSyncSucceedsAfterOneThatFailed(t *testing.T) {
 	put(t, p, records("in the journal"))
 	failing.Store(true)
 	for turn := range 2 {
-		if err := p.syncInTurn(nil).Err; !errors.Is(err, syscall.EIO) || p.synced.Load() != 1 {
-			t.Fatalf("sync %d: %v, and %d records count as synced, want 1", turn, err, p.synced.Load())
+		if err := p.end.Sync().Err; !errors.Is(err, syscall.EIO) || p.end.Synced() != 1 {
+			t.Fatalf("sync %d: %v, and %d records count as synced, want 1", turn, err, p.end.Synced())
 		}
 	}
 	p.syncFiles()
 	testutil.Eventually(t, p.Err)
 	put(t, p, records("after"))
-	if p.syncFiles(); p.synced.Load() != 3 {
-		t.Errorf("%d of 3 records are synced after the recovery: %v", p.synced.Load(), p.Err())
+	if p.syncFiles(); p.end.Synced() != 3 {
+		t.Errorf("%d of 3 records are synced after the recovery: %v", p.end.Synced(), p.Err())
 	}
 	expect(t, p, "in the file", "in the journal", "after")
 }

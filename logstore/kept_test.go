@@ -39,8 +39,8 @@ func TestJournalOfABrokenPartition(t *testing.T) {
 			put(t, h.partition(topic), records("0"))
 			h.partition(topic).syncFiles()
 			put(t, h.partition(topic), records("1"))
-			if p := h.partition(topic); p.synced.Load() != 1 {
-				t.Fatalf("%s is synced up to %d: the test proves nothing", topic, p.synced.Load())
+			if p := h.partition(topic); p.end.Synced() != 1 {
+				t.Fatalf("%s is synced up to %d: the test proves nothing", topic, p.end.Synced())
 			}
 		}
 		clone, err := m.Clone(nil) // nothing survives that was not synced
@@ -122,8 +122,8 @@ func TestHalfIsNotReusedWhileItIsNeeded(t *testing.T) {
 	for _, value := range want[1:] {
 		put(t, bad, records(value))
 	}
-	if bad.synced.Load() != 1 || bad.durable.Load() != 3 {
-		t.Fatalf("synced up to %d, durable up to %d: the test proves nothing", bad.synced.Load(), bad.durable.Load())
+	if bad.end.Synced() != 1 || bad.end.Durable() != 3 {
+		t.Fatalf("synced up to %d, durable up to %d: the test proves nothing", bad.end.Synced(), bad.end.Durable())
 	}
 	j := h.s.dirs[0].commits
 	for i := range 5 * smallJournal / journal.Alignment { // more than both halves hold

@@ -156,7 +156,7 @@ func withFewDescriptors(t *testing.T) {
 	look("compaction")
 	if n := len(p.segments.Load().All); n != 2 {
 		plan, ok := h.s.compactor.planOf(p)
-		t.Errorf("%d segments after compaction, %+v %v, synced %d of %d: %s", n, plan, ok, p.synced.Load(), p.LogEndOffset(), h.logs)
+		t.Errorf("%d segments after compaction, %+v %v, synced %d of %d: %s", n, plan, ok, p.end.Synced(), p.LogEndOffset(), h.logs)
 	}
 	var want []string
 	for i := segments - keys - 1; i < segments; i++ { // the active segment is not compacted

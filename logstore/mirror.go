@@ -253,7 +253,7 @@ func (p *Partition) syncAll() error {
 	if err := p.Err(); err != nil {
 		return err
 	}
-	if p.synced.Load() < end {
+	if p.end.Synced() < end {
 		return p.wrap(errReopened)
 	}
 	return nil

@@ -174,7 +174,7 @@ func (p *Partition) FollowLogStart(sourceStart int64) error {
 	if m := p.mirror.Load(); !m.Following() || m.Stopped != "" {
 		return p.wrap(ErrNotFollowing)
 	}
-	_, err := p.deleteRecords(min(max(sourceStart, 0), p.high.Offset()))
+	_, err := p.deleteRecords(min(max(sourceStart, 0), p.end.High()))
 	return err
 }
 
@@ -236,7 +236,7 @@ func (p *Partition) forgetProducers(end int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.setProducers(none)
-	p.stable.Store(p.high.Load())
+	p.end.ForgetTransactions()
 	return nil
 }
 

@@ -36,7 +36,7 @@ func (s *Store) Losses() (sum Losses) {
 
 func (p *Partition) listed() volume.Listed {
 	start := p.startToRecord(p.logStart.Load())
-	return volume.Listed{TopicID: p.topicID, LogStart: start, EndOffset: p.durable.Load()}
+	return volume.Listed{TopicID: p.topicID, LogStart: start, EndOffset: p.end.Durable()}
 }
 
 // enlist records in the inventory that p lies in its log directory. A failure only costs evidence
@@ -77,7 +77,7 @@ func (s *Store) delist(key checkpoint.Key) {
 // failIfDirectoryIsGone takes a partition offline whose directory was removed while it was written to. Its open
 // files would go on taking records that no start finds again.
 func (p *Partition) failIfDirectoryIsGone() bool {
-	if p.durable.Load() == p.recoveryPoint.Load() || p.failure.Load() != nil {
+	if p.end.Durable() == p.recoveryPoint.Load() || p.failure.Load() != nil {
 		return false
 	}
 	p.headMu.Lock() // a move or a deletion renames the directory under it

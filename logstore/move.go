@@ -175,7 +175,7 @@ func (m *mover) run(v *move) {
 // run copies until little is left, then finishes.
 func (v *move) run(m *mover) error {
 	v.p.mu.Lock()
-	v.generation = v.p.generation
+	v.generation = v.p.end.Generation()
 	v.p.mu.Unlock()
 	if err := m.store.fs.Mkdir(v.path); err != nil {
 		return err
@@ -355,13 +355,13 @@ func (v *move) replace(m *mover) error {
 // here on the old directory's files must say everything, whatever becomes of the move. Caller: appends frozen.
 func (v *move) leaveJournal(dir *logDir) error {
 	p := v.p
-	if p.synced.Load() < p.end.Offset() {
+	if p.end.Synced() < p.end.Offset() {
 		p.syncFiles()
 	}
 	if err := p.Err(); err != nil {
 		return err
 	}
-	if synced, end := p.synced.Load(), p.end.Offset(); synced < end {
+	if synced, end := p.end.Synced(), p.end.Offset(); synced < end {
 		return fmt.Errorf("%w: offsets from %d to %d are not synced", ErrStorage, synced, end)
 	}
 	return dir.commits.Forget(commit.AllSegments, &p.commits)
@@ -406,7 +406,7 @@ func (v *move) copySmall(m *mover) error {
 	p.mu.Lock()
 	f := p.failure.Load()
 	end, snapshot, epochs := p.end.Offset(), p.producers.Encode(), p.epochs.Encode()
-	whole := p.durable.Load() >= end && p.generation == v.generation
+	whole := p.end.Durable() >= end && p.end.Generation() == v.generation
 	p.mu.Unlock()
 	if f != nil || !whole {
 		return fmt.Errorf("the partition failed while it was moved: %w", errors.Join(ErrStorage, p.Err()))

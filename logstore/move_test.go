@@ -221,7 +221,7 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 	write(3)
 	from := p.logDir()
 	to := map[string]string{"/a": "/b", "/b": "/a"}[from.path]
-	if p.synced.Load() == 3 {
+	if p.end.Synced() == 3 {
 		t.Fatal("the journal took no part")
 	}
 	failing.Store(true)
@@ -262,14 +262,14 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 	write(1)
 	for !errors.Is(from.commits.Forget(0, &p.commits), commit.ErrBusy) { // until neither half has room
 	}
-	if p.synced.Load() == p.end.Offset() {
+	if p.end.Synced() == p.end.Offset() {
 		t.Fatal("nothing stands in the journal alone")
 	}
 	moving.Store(true)
 	if err := h.s.MoveTo("t", 0, to); err != nil {
 		t.Fatal(err)
 	}
-	for p.synced.Load() < p.end.Offset() { // it has come to the journal
+	for p.end.Synced() < p.end.Offset() { // it has come to the journal
 		runtime.Gosched()
 	}
 	if dir, _, _ := p.Future(); dir != to {

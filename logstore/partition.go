@@ -12,7 +12,7 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/internal/commit"
-	"kaas/logstore/mark"
+	"kaas/logstore/internal/logend"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
 )
@@ -20,7 +20,9 @@ import (
 // Partition is one log. Its methods are safe for concurrent use. The lock order is in the package comment.
 //
 // With ten thousand partitions, every cache line that an append touches is a miss. The fields that every
-// append uses therefore come first, up to commits.
+// append uses therefore come first, up to end.
+//
+// +checklocksalias:end.mu=mu
 type Partition struct {
 	// Context belongs to the broker: set once right after Ensure or Open, before the partition is published.
 	Context any
@@ -44,9 +46,6 @@ type Partition struct {
 	// +checklocks:mu
 	leaderEpoch  atomic.Int32
 	tooManyFiles atomic.Bool // at the last roll; TryAppend clears it without the lock
-	end          mark.Mark   // log end
-	high         mark.Mark   // high watermark
-	stable       mark.Mark   // last stable offset
 	// +checkatomic
 	// +checklocks:mu
 	logStart atomic.Int64
@@ -55,7 +54,7 @@ type Partition struct {
 	totalBytes atomic.Int64 // of the local segments
 	// +checkatomic
 	// +checklocks:mu
-	reopens atomic.Int32 // recoveries after a failure; unlike generation, it leaves out moves
+	reopens atomic.Int32 // recoveries after a failure; unlike end.Generation, it leaves out moves
 
 	// mu serializes appends. It is never held across a sync or a rename.
 	mu sync.Mutex
@@ -68,44 +67,27 @@ type Partition struct {
 	// +checklocks:mu
 	producers *producer.States
 	// +checklocks:mu
-	unflushed int64 // records since the last commit began
-	// +checklocks:mu
-	flushDueMs int64 // flush.ms deadline, 0: none
-	// +checklocks:mu
 	rollJitterMs int64
-	// +checklocks:mu
-	waiters groupcommit.Waiters
-	// commits belongs to the commit pipeline. It stands among the fields of mu because every append uses
-	// it, and most appends use none of those below.
-	commits commit.Member
+	// These two stand among the fields of mu because every append uses them, and most appends use none
+	// of those below.
+	commits commit.Member // belongs to the commit pipeline
+	end     logend.End    // shares mu
 	// +checklocks:mu
 	activeBytes int64 // about the size of the active segment, whose index is in memory
 	// +checklocks:mu
 	tally segmentTally
 	// +checklocks:mu
-	generation int64 // recoveries from disk in this process
-	// +checklocks:mu
 	epochs checkpoint.Epochs
-	// +checklocks:mu
-	committedTo mark.Position // where durable stands in the files
 	// +checklocks:mu
 	spare *segment.Spare // nil: none
 	// +checklocks:mu
 	spares int64 // how many were made
-	// +checklocks:mu
-	dirUnsynced bool // a segment was created since the directory was synced
-	// +checklocks:mu
-	dirSyncing bool // that sync runs; until it has ended, a crash may lose the name of a segment
 	// +checklocks:mu
 	txnMissing bool // some segment has TxnMissing
 	// +checklocks:mu
 	pending []pendingSeal // sealed segments whose files are not written
 	// +checklocks:mu
 	markers []producer.Marker // scratch of Append
-	// syncErr is set before syncMu is released and stays until the recovery, because the next sync would
-	// succeed without having written anything.
-	// +checklocks:mu
-	syncErr error
 
 	// These are read without a lock.
 	place      atomic.Pointer[place]        // written with headMu and mu held
@@ -115,23 +97,14 @@ type Partition struct {
 
 	evictionStall atomic.Pointer[evictionStall]
 	epochsCopy    atomic.Pointer[checkpoint.Epochs] // for readers that cannot wait for mu; see publishEpochs
-	// +checkatomic
-	// +checklocks:mu
-	durable       atomic.Int64 // every offset below is on stable storage
-	synced        atomic.Int64 // every offset below is, in the partition's own files; written under mu or by a recovery
-	recoveryPoint atomic.Int64 // recovery may trust everything below; written by the janitor, a recovery and Close
-	cleanedTo     atomic.Int64 // everything below was cleaned, -1: nothing; written by a recovery and the cleaner
+	recoveryPoint atomic.Int64                      // recovery may trust everything below; written by the janitor, a recovery and Close
+	cleanedTo     atomic.Int64                      // everything below was cleaned, -1: nothing; written by a recovery and the cleaner
 
 	// headMu serializes changes of the segment list other than a roll, with their renames: retention,
 	// evictions, swaps, moves and the deletion of the partition.
 	headMu sync.Mutex
 	// +checklocks:headMu
 	startNoted int64 // the log start in the partition's own directory
-
-	// syncMu serializes syncs of the files. Appends, reads and watermarks do not wait for it.
-	syncMu sync.Mutex
-	// +checklocks:syncMu
-	syncing []*segment.Segment
 
 	// writeOutMu serializes the writing of index and snapshot files.
 	writeOutMu sync.Mutex
@@ -229,17 +202,17 @@ func (p *Partition) Config() Config { return *p.config.Load() }
 func (p *Partition) LogStartOffset() int64 { return p.logStart.Load() }
 
 // HighWatermark is the end of what the flush policy holds for.
-func (p *Partition) HighWatermark() int64 { return p.high.Offset() }
+func (p *Partition) HighWatermark() int64 { return p.end.High() }
 
 // LastStableOffset is the first offset of the oldest open transaction, or the high watermark. It is not below the log start,
 // also when DeleteRecords took the beginning of an open transaction.
-func (p *Partition) LastStableOffset() int64 { return max(p.stable.Offset(), p.logStart.Load()) }
+func (p *Partition) LastStableOffset() int64 { return max(p.end.Stable(), p.logStart.Load()) }
 
 // LogEndOffset is the offset that the next record gets.
 func (p *Partition) LogEndOffset() int64 { return p.end.Offset() }
 
 // DurableOffset is the end of what is on stable storage.
-func (p *Partition) DurableOffset() int64 { return p.durable.Load() }
+func (p *Partition) DurableOffset() int64 { return p.end.Durable() }
 
 // SizeBytes is the sum of the sizes of the local segments. Tiers has the others.
 func (p *Partition) SizeBytes() int64 { return p.totalBytes.Load() }
@@ -256,7 +229,7 @@ func (p *Partition) Err() error {
 // if all of that is durable: the recovery cuts nothing below it.
 func (p *Partition) readErr(iso Isolation) error {
 	f := p.failure.Load()
-	if f == nil || iso != ReadLogEnd && errors.Is(*f, errSyncFull) && p.high.Offset() <= p.durable.Load() {
+	if f == nil || iso != ReadLogEnd && errors.Is(*f, logend.ErrSyncFull) && p.end.High() <= p.end.Durable() {
 		return nil
 	}
 	return *f
@@ -285,7 +258,7 @@ func (p *Partition) fail(cause error) {
 		p.mu.Unlock()
 		return
 	}
-	waiters := p.waiters.Take(1<<63 - 1)
+	waiters := p.end.TakeWaiters()
 	p.mu.Unlock()
 	p.store.logger.Error("partition offline", "topic", p.topic, "partition", p.id, "error", cause)
 	if l := p.store.options.Listener; l != nil {

@@ -76,8 +76,8 @@ func TestBusyLogIsWrittenOutInSlicesWithoutASync(t *testing.T) {
 	if order != "w" || ops[0].Offset != 0 || int64(ops[0].Len) != (policy.Estimate{}).SliceBytes() {
 		t.Errorf("after 400 KB: %+v", ops)
 	}
-	if p.synced.Load() != 0 {
-		t.Errorf("%d records count as synced", p.synced.Load())
+	if p.end.Synced() != 0 {
+		t.Errorf("%d records count as synced", p.end.Synced())
 	}
 }
 
@@ -99,7 +99,7 @@ func TestWriteBackSyncsOnlyAfterAllLogsAreWritten(t *testing.T) {
 		if _, order := seen.take(); order != want {
 			t.Errorf("the order is %s, want %s", order, want)
 		}
-		if slices.ContainsFunc(load.parts, func(p *Partition) bool { return p.synced.Load() != 1 }) {
+		if slices.ContainsFunc(load.parts, func(p *Partition) bool { return p.end.Synced() != 1 }) {
 			t.Error("a log is not synced")
 		}
 	}

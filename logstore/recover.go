@@ -208,7 +208,7 @@ func (p *Partition) recoverFrom(t *recovery.Task) error {
 	} else {
 		p.producers = found.Producers // they join the pool when adopt replaces the old ones
 	}
-	p.epochs, p.dirUnsynced = found.Epochs, found.DirUnsynced
+	p.epochs = found.Epochs
 	p.publishEpochs()
 	p.totalBytes.Store(total)
 	p.remote.Store(newRemotePart(found.Remote, found.RemoteLost))
@@ -222,16 +222,11 @@ func (p *Partition) recoverFrom(t *recovery.Task) error {
 		p.cleanedTo.Store(t.CleanedTo) // beyond the end it means another log
 	}
 	p.leaderEpoch.Store(max(p.epochs.Latest(), 0))
-	// The high watermark is the recovered end, so it never goes back behind what a client has seen.
 	active := found.Active()
 	end := mark.Position{Offset: found.EndOffset, Base: active.BaseOffset, At: active.SizeBytes}
-	p.end.Store(end)
+	p.end.Recovered(end, found.DirUnsynced)
 	p.setMirror(found.Mirror.ForLogEnd(end.Offset))
-	p.durable.Store(end.Offset)
-	p.synced.Store(end.Offset)
-	p.committedTo = end
 	p.recoveryPoint.Store(found.Point)
-	p.advance(end)
 	if len(p.pending) > 0 && t.Durable < 0 {
 		p.store.janitor.Sealed(p)
 	}

@@ -96,7 +96,7 @@ func (p *Partition) prepareRelease() error {
 	}
 	p.headMu.Lock()
 	defer p.headMu.Unlock()
-	h.Point, h.CleanedTo, h.Acknowledged = p.recoveryPoint.Load(), p.cleanedTo.Load(), p.durable.Load()
+	h.Point, h.CleanedTo, h.Acknowledged = p.recoveryPoint.Load(), p.cleanedTo.Load(), p.end.Durable()
 	h.LogStart = p.startToRecord(p.logStart.Load())
 	for _, g := range p.segments.Load().All {
 		if g.Linked {

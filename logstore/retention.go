@@ -90,7 +90,7 @@ func (p *Partition) retentionRules(nowMs int64, startOnly bool) retention.Rules 
 	expires := c.CleanupDelete && !p.readOnly(c) // a copy follows the log start of its source
 	return retention.Rules{
 		Delete: expires, RetentionBytes: c.RetentionBytes, RetentionMs: c.RetentionMs, StartOnly: startOnly, NowMs: nowMs,
-		LogStart: p.logStart.Load(), HighWatermark: p.high.Offset(), TotalBytes: p.totalBytes.Load(),
+		LogStart: p.logStart.Load(), HighWatermark: p.end.High(), TotalBytes: p.totalBytes.Load(),
 	}
 }
 
@@ -159,13 +159,13 @@ func (p *Partition) expireLocal(nowMs int64, startOnly bool) (found bool, err er
 		p.mu.Unlock()
 		return false, err
 	}
-	if end := list.All[n-1].EndOffset.Load(); end > p.synced.Load() {
+	if end := list.All[n-1].EndOffset.Load(); end > p.end.Synced() {
 		// Once it is out of the list no commit syncs it, and a commit of what lies behind it would let the journal forget it. A crash that
 		// brings its name back must not find a hole before acknowledged records.
 		p.mu.Unlock()
 		p.syncFiles()
 		p.mu.Lock()
-		if p.failure.Load() != nil || end > p.synced.Load() {
+		if p.failure.Load() != nil || end > p.end.Synced() {
 			p.mu.Unlock()
 			return false, p.Err() // stalled: at the next check
 		}
@@ -215,7 +215,7 @@ func (p *Partition) deleteBelowStart() error {
 	}
 	p.mu.Lock()
 	all, n := p.segments.Load().All, 0
-	for p.failure.Load() == nil && n+1 < len(all) && all[n+1].BaseOffset <= p.logStart.Load() && all[n].EndOffset.Load() <= p.synced.Load() {
+	for p.failure.Load() == nil && n+1 < len(all) && all[n+1].BaseOffset <= p.logStart.Load() && all[n].EndOffset.Load() <= p.end.Synced() {
 		n++
 	}
 	if n == 0 {
@@ -290,7 +290,7 @@ func (p *Partition) DeleteRecords(before int64) (lowWatermark int64, err error) 
 		return 0, p.wrap(ErrMirrored)
 	}
 	if before == -1 {
-		before = p.high.Offset()
+		before = p.end.High()
 	}
 	if lowWatermark, err = p.deleteRecords(before); err != nil {
 		return 0, err
@@ -303,7 +303,7 @@ func (p *Partition) deleteRecords(before int64) (lowWatermark int64, err error) 
 	if err := p.Err(); err != nil {
 		return 0, err
 	}
-	high := p.high.Offset()
+	high := p.end.High()
 	if before < 0 || before > high {
 		return 0, p.wrap(fmt.Errorf("%w: %d, the high watermark is %d", ErrOffsetOutOfRange, before, high))
 	}

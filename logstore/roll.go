@@ -7,7 +7,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
-	"kaas/logstore/mark"
 	"kaas/logstore/segment"
 	"kaas/logstore/validate"
 )
@@ -68,7 +67,7 @@ func (p *Partition) wantSpare(g *segment.Segment, c *Config) {
 // makeSpare runs on the janitor.
 func (p *Partition) makeSpare() {
 	p.mu.Lock()
-	generation, wanted := p.generation, p.failure.Load() == nil && p.spare == nil
+	generation, wanted := p.end.Generation(), p.failure.Load() == nil && p.spare == nil
 	p.spares++
 	name := filepath.Join(p.path(), fmt.Sprintf("%s%d%s", layout.SpareName, p.spares, layout.TemporarySuffix))
 	p.mu.Unlock()
@@ -77,7 +76,7 @@ func (p *Partition) makeSpare() {
 	}
 	s := p.store.segments.MakeSpare(name)
 	p.mu.Lock()
-	if p.generation == generation && p.failure.Load() == nil {
+	if p.end.Generation() == generation && p.failure.Load() == nil {
 		p.spare, s = s, nil
 	}
 	p.mu.Unlock()
@@ -118,13 +117,12 @@ func (p *Partition) roll(nowMs int64) (*segment.Segment, error) {
 	p.noteReplacedSnapshot()
 	p.producers.SnapshotTaken(end)
 	p.pending = append(p.pending, seal)
-	p.dirUnsynced = true
 	p.tally.delayed = false
 	grown := make([]*segment.Segment, len(list.All)+1)
 	copy(grown, list.All)
 	grown[len(list.All)] = g
 	p.setSegments(grown)
-	p.end.Store(mark.Position{Offset: end, Base: g.BaseOffset, At: 0})
+	p.end.Rolled()
 	p.store.janitor.Sealed(p)
 	p.tooManyFiles.Store(p.store.segments.OverLimit())
 	return g, nil

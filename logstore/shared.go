@@ -131,7 +131,7 @@ func (p *Partition) markFenced(cause error) error {
 func (p *Partition) failFenced(cause error) {
 	p.mu.Lock()
 	err := p.markFenced(cause)
-	waiters := p.waiters.Take(math.MaxInt64)
+	waiters := p.end.TakeWaiters()
 	p.mu.Unlock()
 	groupcommit.Complete(waiters, err)
 	if l := p.store.options.Listener; l != nil {

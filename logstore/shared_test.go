@@ -434,8 +434,8 @@ func TestSnapshotFollowsWhatItVouchesFor(t *testing.T) {
 				return nil
 			}
 			var offset int64
-			if _, err := fmt.Sscanf(filepath.Base(op.Name), "%d", &offset); err != nil || p.synced.Load() < offset {
-				t.Errorf("%s is named while the log is synced up to %d: %v", op.Name, p.synced.Load(), err)
+			if _, err := fmt.Sscanf(filepath.Base(op.Name), "%d", &offset); err != nil || p.end.Synced() < offset {
+				t.Errorf("%s is named while the log is synced up to %d: %v", op.Name, p.end.Synced(), err)
 			}
 			epochs, err := vfs.ReadFile(h.o.FS, filepath.Join(p.path(), checkpoint.EpochsName), 1<<20)
 			if want := fmt.Sprintf("\n%d ", p.LeaderEpoch()); err != nil || !strings.Contains(string(epochs), want) {

@@ -490,6 +490,7 @@ func (s *Store) newPartition(d *logDir, key checkpoint.Key, path string) *Partit
 	if s.Shared() {
 		p.tail = new(tailState)
 	}
+	p.end.Init(endLog{p}, &p.mu)
 	p.commits.Init(commitLog{p})
 	p.commits.Join(d.commits)
 	p.ClearConfig()
@@ -565,7 +566,7 @@ func (p *Partition) close() {
 	err := p.wrap(ErrClosed)
 	p.mu.Lock()
 	p.failure.Store(&err)
-	waiters := p.waiters.Take(1<<63 - 1)
+	waiters := p.end.TakeWaiters()
 	list := p.segments.Load()
 	p.setSegments(nil)
 	p.pending = nil

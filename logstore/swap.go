@@ -10,7 +10,6 @@ import (
 	"kaas/internal/base/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
-	"kaas/logstore/mark"
 	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 )
@@ -166,10 +165,6 @@ func (p *Partition) replace(group []*segment.Segment, g *segment.Segment) bool {
 		bytes -= old.SizeBytes.Load()
 	}
 	p.totalBytes.Add(bytes)
-	for _, m := range []*mark.Mark{&p.high, &p.stable} {
-		if pos := m.Load(); pos.Base >= g.BaseOffset && pos.Base < next.BaseOffset {
-			m.Store(mark.Position{Offset: pos.Offset, Base: next.BaseOffset, At: 0})
-		}
-	}
+	p.end.Replaced(g.BaseOffset, next.BaseOffset)
 	return true
 }

@@ -88,7 +88,7 @@ func (s *Store) snapshotTailsAbove(bytes int64) {
 
 // tailBytes is how much the active segment has grown since its last snapshot. Each roll has a snapshot of its own.
 func (p *Partition) tailBytes() int64 {
-	from, end := p.tail.from.Load(), p.end.Load()
+	from, end := p.tail.from.Load(), p.end.Position()
 	if from.Base != end.Base {
 		return end.At
 	}
@@ -103,7 +103,7 @@ func (p *Partition) writeTailSnapshot() error {
 		return err
 	}
 	p.mu.Lock()
-	end, g := p.end.Load(), p.active.Load()
+	end, g := p.end.Position(), p.active.Load()
 	if p.failure.Load() != nil || len(p.pending) > 0 { // a roll came in between, and the janitor writes its snapshot
 		p.mu.Unlock()
 		return nil
@@ -122,10 +122,10 @@ func (p *Partition) writeTailSnapshot() error {
 	p.mu.Unlock()
 	encoded := snapshot.Encode(&p.mu) // before any return: snapshots must be encoded in the order in which they were taken
 
-	if p.synced.Load() < end.Offset {
+	if p.end.Synced() < end.Offset {
 		p.syncFiles()
 	}
-	if _, written, err := p.writeIndexesAndEpochs(); !written || p.synced.Load() < end.Offset || p.active.Load() != g {
+	if _, written, err := p.writeIndexesAndEpochs(); !written || p.end.Synced() < end.Offset || p.active.Load() != g {
 		return err // without one the partition has failed or rolled
 	}
 	if len(aborted) > 0 {

@@ -403,7 +403,7 @@ func TestReleasesShareJournalBlocks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for p.synced.Load() == p.DurableOffset() {
+		for p.end.Synced() == p.DurableOffset() {
 			new(history).write(t, p, 1)
 		}
 	}

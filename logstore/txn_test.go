@@ -321,7 +321,7 @@ func TestFailedSyncOfAnEndIsKept(t *testing.T) {
 	put(t, p, produced(7, 0, 0, true, "x"))
 	endTxn(t, p, 7, 0, false)
 	failing.Store(true)
-	if err := p.syncEnd(p.segments.Load().Active()); !errors.Is(err, unix.EIO) {
+	if err := p.end.SyncSealed(p.segments.Load().Active()); !errors.Is(err, unix.EIO) {
 		t.Fatalf("the sync itself: %v", err)
 	}
 	if p.commits.Commit(); !errors.Is(p.Err(), unix.EIO) {

@@ -1,0 +1,89 @@
+package logend
+
+import (
+	"kaas/internal/base/contain"
+	"kaas/logstore/internal/commit"
+)
+
+// FlushDue counts appended records against flush.messages and flush.ms. It says whether to commit
+// now, or else returns a deadline if these records are the first to have one. upMs is the clock.
+//
+// +checklocks:e.mu
+func (e *End) FlushDue(records, flushMessages, flushMs int64, upMs func() int64) (dueMs int64, when Flush) {
+	e.unflushed += records
+	if e.unflushed >= flushMessages {
+		return 0, FlushNow
+	}
+	if flushMs >= 1<<62 || e.flushDueMs != 0 {
+		return 0, FlushUnchanged
+	}
+	e.flushDueMs = upMs() + flushMs
+	return e.flushDueMs, FlushAtDeadline
+}
+
+// Flush is the commit that an append has to schedule.
+type Flush uint8
+
+// The results of FlushDue.
+const (
+	FlushUnchanged Flush = iota
+	FlushNow
+	FlushAtDeadline
+)
+
+// Point is the log end in the current generation.
+//
+// +checklocks:e.mu
+func (e *End) Point() commit.Point {
+	return commit.Point{Position: e.end.Load(), Generation: e.generation}
+}
+
+// Pending begins a commit, and describes in c what was appended since the last one. onVolume says
+// that the log is still on the volume of the journal that asks.
+//
+// +checklocks:e.mu
+func (e *End) Pending(c *commit.Commit, onVolume bool) commit.Pending {
+	e.unflushed, e.flushDueMs = 0, 0
+	unnamed := e.dirUnsynced || e.dirSyncing
+	if e.log.Err() != nil || e.Offset() == e.Durable() && !unnamed {
+		return commit.Nothing
+	}
+	segments, from := e.log.Segments().From(e.committedTo)
+	if unnamed || !onVolume || len(segments) == 0 || len(segments) > len(c.Pieces) {
+		return commit.Files
+	}
+	c.End = e.Point()
+	for i, g := range segments {
+		if !g.Acquire() {
+			panic("logstore: a segment of the list has no reference") // the list holds one, and mu is held
+		}
+		c.Pieces[i] = commit.Piece{Segment: g, To: g.SizeBytes.Load(), EndOffset: g.EndOffset.Load()}
+	}
+	c.Pieces[0].From = from
+	return commit.Batches
+}
+
+// Journaled ends a commit that the journal has made durable.
+func (e *End) Journaled(end commit.Point) commit.Result { return e.committed(end, false) }
+
+// committed records that everything below end is durable; inFiles: in the log's own files.
+func (e *End) committed(end commit.Point, inFiles bool) commit.Result {
+	contain.Point("commit", e.log.Topic())
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.generation != end.Generation {
+		return commit.Result{}
+	}
+	if end.Offset >= e.Durable() {
+		e.durable.Store(end.Offset)
+		e.committedTo = end.Position
+	}
+	if inFiles {
+		e.synced.Store(max(e.Synced(), end.Offset))
+	}
+	if e.log.Err() != nil {
+		return commit.Result{} // its waiters know; the recovery keeps what is durable
+	}
+	waiters, moved := e.Advance(end.Position, e.log.Producers())
+	return commit.Result{Waiters: waiters, Moved: moved}
+}

@@ -1,0 +1,142 @@
+package logend
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"kaas/logstore/groupcommit"
+	"kaas/logstore/mark"
+	"kaas/logstore/producer"
+	"kaas/logstore/segment"
+)
+
+// Log is what commits and syncs need of the rest of a partition. Appends and reads do not use it.
+type Log interface {
+	Topic() string
+	// Err is not nil while the log is offline or closed.
+	Err() error
+	// Segments does not change while the append lock is held, and is empty only if Err is not nil.
+	Segments() *segment.List
+	// Producers is called with the append lock held.
+	Producers() *producer.States
+	// SplitsSyncs reports whether the volume can sync just what was written out.
+	SplitsSyncs() bool
+	// OnNetwork reports whether the volume may report lost pages to a write instead of a sync.
+	OnNetwork() bool
+	// SyncDir makes the names of the log's files durable.
+	SyncDir() error
+	// Confirm fails if another broker may have taken the log over.
+	Confirm() error
+}
+
+// End is the end of one log. It is meant to be a field of the log. The fields that appends use come
+// first, up to waiters, so that they can share cache lines with those of the log.
+type End struct {
+	// These are read without a lock and written with mu held.
+	end    mark.Mark // log end
+	high   mark.Mark // high watermark
+	stable mark.Mark // last stable offset
+
+	// +checklocks:mu
+	unflushed int64 // records since the last commit began
+	// +checklocks:mu
+	flushDueMs int64 // flush.ms deadline, 0: none
+	// +checklocks:mu
+	waiters groupcommit.Waiters
+
+	log Log         // immutable
+	mu  *sync.Mutex // the log's append lock
+	// +checklocks:mu
+	generation int64
+	// +checklocks:mu
+	committedTo mark.Position // where durable stands in the files
+	// +checklocks:mu
+	dirUnsynced bool // a file was created since the directory was synced
+	// +checklocks:mu
+	dirSyncing bool // that sync runs; until it has ended, a crash may lose the name of a segment
+	// +checkatomic
+	// +checklocks:mu
+	durable atomic.Int64
+	synced  atomic.Int64 // written with mu held, or by Restored
+	// +checklocks:mu
+	syncErr error // a failed sync sets it before it releases syncMu
+
+	// syncMu serializes syncs of the files. Appends, reads and watermarks do not wait for it.
+	syncMu sync.Mutex
+	// +checklocks:syncMu
+	syncing []*segment.Segment
+}
+
+// Init ties e to its log and that log's append lock, before any other call.
+func (e *End) Init(log Log, mu *sync.Mutex) {
+	e.log, e.mu = log, mu
+}
+
+// Offset is the offset that the next record gets.
+func (e *End) Offset() int64 { return e.end.Offset() }
+
+// Position is Offset with its place in the files.
+func (e *End) Position() mark.Position { return e.end.Load() }
+
+// Durable is the end of what is on stable storage, in the log's files or in the journal.
+func (e *End) Durable() int64 { return e.durable.Load() }
+
+// Synced is the end of what is on stable storage in the log's own files.
+func (e *End) Synced() int64 { return e.synced.Load() }
+
+// Generation counts the calls of Adopt.
+//
+// +checklocks:e.mu
+func (e *End) Generation() int64 { return e.generation }
+
+// Appended publishes the end of an append.
+//
+// +checklocks:e.mu
+func (e *End) Appended(end mark.Position) { e.end.Store(end) }
+
+// Rolled moves the end to the start of a new segment, whose name is not durable yet.
+//
+// +checklocks:e.mu
+func (e *End) Rolled() {
+	e.FileCreated()
+	offset := e.Offset()
+	e.end.Store(mark.Position{Offset: offset, Base: offset})
+}
+
+// FileCreated makes the next commit sync the log's directory.
+//
+// +checklocks:e.mu
+func (e *End) FileCreated() { e.dirUnsynced = true }
+
+// Recovered starts a new End at what a recovery has found and synced. All of it is visible, so that
+// the high watermark never goes back behind what a client has seen.
+//
+// +checklocks:e.mu
+func (e *End) Recovered(end mark.Position, dirUnsynced bool) {
+	e.end.Store(end)
+	e.durable.Store(end.Offset)
+	e.synced.Store(end.Offset)
+	e.committedTo = end
+	e.dirUnsynced = dirUnsynced
+	e.Advance(end, e.log.Producers())
+}
+
+// Restored says that the files of an offline log were rewritten from the journal up to an offset.
+func (e *End) Restored(offset int64) { e.synced.Store(offset) }
+
+// Adopt begins a new generation with the state of an End that was just recovered. The waiters stay.
+//
+// +checklocks:e.mu
+// +checklocks:found.mu
+func (e *End) Adopt(found *End) {
+	e.end.Store(found.end.Load())
+	e.high.Store(found.high.Load())
+	e.stable.Store(found.stable.Load())
+	e.durable.Store(found.Durable())
+	e.synced.Store(found.Synced())
+	e.committedTo = found.committedTo
+	e.unflushed, e.flushDueMs = 0, 0
+	e.dirUnsynced, e.dirSyncing = found.dirUnsynced, false
+	e.syncErr = nil
+	e.generation++
+}
