@@ -25,8 +25,8 @@ import (
 
 var exploreLimit = flag.Int("explore.limit", 4, "outcomes that the crash explorer looks at for each crash point; beyond it half are enumerated, half drawn")
 
-// explorer stops before every file system operation and looks at what a power failure there may leave: all legal outcomes,
-// in order, up to a bound.
+// explorer stops before every file system operation and looks at what a killed process leaves there, and at what a
+// power failure may leave: all legal outcomes, in order, up to a bound.
 type explorer struct {
 	t     *testing.T
 	m     *vfs.Mem
@@ -43,6 +43,8 @@ type explorer struct {
 	mu      sync.Mutex // one crash point at a time; guards what follows
 	// points are crash points, whole those of them whose outcomes were all looked at, states the outcomes.
 	points, whole, states int
+	// killed tells check that its clone has kept the page cache.
+	killed bool
 }
 
 func newExplorer(t *testing.T, seed uint64) *explorer {
@@ -72,7 +74,7 @@ type choice struct{ of, picked int }
 
 func (x *explorer) before(op vfs.Op) error {
 	if x.armed.Load() {
-		x.crash(op)
+		x.crash(op, false)
 	}
 	if fault := x.fault.Load(); fault != nil {
 		return (*fault)(op)
@@ -87,17 +89,46 @@ func (x *explorer) disarm() {
 	x.armed.Store(false)
 }
 
-// crash walks the tree of choices depth first; the first outcome is that nothing survives.
-func (x *explorer) crash(op vfs.Op) {
+// step is a crash point between two steps of a scenario. An append to memory makes no operation
+// that could be one.
+func (x *explorer) step(next string) { x.crash(next, true) }
+
+func (x *explorer) crash(op any, alwaysKill bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !x.armed.Load() || !x.sampled() {
+	if !x.armed.Load() {
+		return
+	}
+	sampled := x.sampled()
+	if !sampled && !alwaysKill {
 		return
 	}
 	x.points++
 	if x.mark != nil {
 		x.mark()
 	}
+	x.kill(op)
+	if sampled {
+		x.cutPower(op)
+	}
+}
+
+func (x *explorer) kill(op any) {
+	clone, err := x.m.CloneCached()
+	if err != nil {
+		x.t.Error(err)
+		return
+	}
+	x.states++
+	x.killed = true
+	defer func() { x.killed = false }()
+	if err := errors.Join(x.check(clone), clone.Close()); err != nil {
+		x.t.Errorf("killed before %+v: %v", op, err)
+	}
+}
+
+// cutPower walks the tree of choices depth first; the first outcome is that nothing survives.
+func (x *explorer) cutPower(op any) {
 	var path []choice
 	for n := range x.limit {
 		at := 0
@@ -176,6 +207,20 @@ func TestCrashExplorer(t *testing.T) {
 		{"damaged batch, no snapshots", exploreLoss(damageWithoutProof), false}, {"missing segment", exploreLoss(middleSegmentGone), false},
 		{"missing last segment", exploreLoss(lastSegmentGone), false}, {"missing directory, journal", exploreLoss(directoryGone), true},
 		{"producer ids", exploreProducerIDs, false}, {"names of index files", exploreNames, false}, {"names of index files, journal", exploreNames, true},
+		{"tail, mixed acks without a journal", exploreMixedAcks, false},
+		{"tail, mixed acks", exploreMixedAcks, true},
+		{"tail, retry with other acks", exploreRetry, true},
+		{"tail, large batches", exploreLargeBatches, true},
+		{"tail, markers", exploreMarkers, true},
+		{"tail, rolls", exploreBufferedRolls, true},
+		{"tail, relaxed topic", exploreRelaxed, true},
+		{"tail, checkpoints", exploreBufferedCheckpoints, true},
+		{"tail, append during a sync", exploreAppendDuringSync, true},
+		{"tail, deletion", exploreBufferedDeletion, true},
+		{"tail, compaction", exploreBufferedCompaction, true},
+		{"tail, move", exploreBufferedMove, true},
+		{"tail, write finds no space", exploreRefusedWrite(unix.ENOSPC), true},
+		{"tail, write fails", exploreRefusedWrite(unix.EIO), true},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
@@ -230,7 +275,8 @@ func (n *numbers) produce(count int) {
 	n.t.Helper()
 	for range count {
 		i := n.model.tried.Add(1) - 1
-		if r := put(n.t, n.p, produced(7, 0, int32(i), false, fmt.Sprint(i))); r.BaseOffset != i {
+		o := AppendOptions{AwaitsCommit: i%4 != 0} // buffered and written records in turn
+		if r := putWith(n.t, n.p, produced(7, 0, int32(i), false, fmt.Sprint(i)), o); r.BaseOffset != i {
 			n.t.Fatalf("record %d got offset %d", i, r.BaseOffset)
 		}
 		n.model.acked.Store(i + 1)

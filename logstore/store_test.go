@@ -182,7 +182,12 @@ func build(b *batch.Builder) []byte {
 
 func put(t testing.TB, p *Partition, b []byte) AppendResult {
 	t.Helper()
-	r, err := p.Append(b, AppendOptions{})
+	return putWith(t, p, b, AppendOptions{})
+}
+
+func putWith(t testing.TB, p *Partition, b []byte, o AppendOptions) AppendResult {
+	t.Helper()
+	r, err := p.Append(b, o)
 	if err != nil {
 		t.Fatal(err)
 	}
