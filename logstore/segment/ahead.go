@@ -115,7 +115,7 @@ func (g *Segment) allocate(to int64) error {
 		if err != nil || usable < min(total/limits.AllocateFreeShare, limits.AllocateFreeBytes) {
 			return err
 		}
-		switch err := f.Allocate(max(size, g.allocatedTo), to); {
+		switch err := f.Allocate(max(g.Buffer().InFile(size), g.allocatedTo), to); {
 		case errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINVAL):
 			a.off.Store(true)
 			return err
@@ -168,6 +168,9 @@ func (g *Segment) freeAhead(size int64) error {
 			return err
 		}
 	} else if g.allocatedTo > size {
+		if err := g.Flush(); err != nil {
+			return err
+		}
 		if err := g.checkLength(f, size); err != nil {
 			g.tail.unsure = true // so that the next append reports it
 			return err

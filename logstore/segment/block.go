@@ -20,7 +20,9 @@ func BlockSlice(r remotelog.Range, visibleEnd int64) Slice {
 func (s *Slice) Remote() bool { return s.block != nil }
 
 // OnNetwork reports whether the slice's descriptor may wait for a server, so that event loops must not use it.
-func (s *Slice) OnNetwork() bool { return s.segment != nil && s.segment.env.network }
+func (s *Slice) OnNetwork() bool {
+	return s.segment != nil && s.segment.env.network && !s.inMemory()
+}
 
 func (s *Slice) copyBlock(b []byte) error {
 	for at := 0; at < len(b); {

@@ -241,6 +241,7 @@ func (g *Segment) bury(unlink bool) error {
 		}
 	}
 	if f := g.file.Load(); f != nil {
+		g.Buffer().Close()
 		errs = append(errs, f.Close())
 		g.env.files.open.Add(-1)
 	}

@@ -10,7 +10,7 @@ import (
 // With noWait the slice must be Resident, and the error may be logfile.ErrWouldBlock.
 func (s *Slice) EachHeader(noWait bool, visit func(header batch.View) bool) error {
 	var err error
-	fault := vfs.ReadMapped(func() { err = logfile.EachHeader(s.FD, s.Offset, s.Len, s.Mem, s.VisibleEnd, noWait, visit) })
+	fault := vfs.ReadMapped(func() { err = s.eachHeader(noWait, visit) })
 	if fault != nil {
 		err = fault
 	}
@@ -25,11 +25,26 @@ func (s *Slice) EachHeader(noWait bool, visit func(header batch.View) bool) erro
 	return headerError(s.segment, s.Offset, err)
 }
 
+func (s *Slice) eachHeader(noWait bool, visit func(header batch.View) bool) error {
+	goOn := true
+	inFile := func(header batch.View) bool {
+		goOn = visit(header)
+		return goOn
+	}
+	err := logfile.EachHeader(s.FD, s.Offset, s.fileBytes(), s.Mem, s.VisibleEnd, noWait, inFile)
+	if err != nil || !goOn {
+		return err
+	}
+	buffered := s.Buffered()
+	return logfile.EachHeader(-1, 0, len(buffered), buffered, s.VisibleEnd, noWait, visit)
+}
+
 // Cut leaves the bytes between two batch boundaries, which are counted from the start of the slice.
 func (s *Slice) Cut(from, to int) {
 	s.more = s.more || to < s.Len
 	s.Offset, s.Len = s.Offset+int64(from), to-from
 	if s.Mem != nil {
+		from, to = min(from, len(s.Mem)), min(to, len(s.Mem)) // it lacks the buffered bytes
 		s.Mem = s.Mem[from:to:to]
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
+	memtail "kaas/logstore/internal/tail"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 )
@@ -23,7 +24,8 @@ const (
 )
 
 // Slice is a range of a segment file that holds whole batches. It pins the segment until Release: the descriptor stays
-// open, the map mapped and the bytes as they are, whatever rolls, retention or compaction do meanwhile.
+// open, the map mapped and the bytes as they are, whatever rolls, retention or compaction do meanwhile. Its last bytes may be
+// Buffered.
 type Slice struct {
 	FD     int
 	Offset int64
@@ -37,13 +39,16 @@ type Slice struct {
 
 	segment  *Segment
 	block    *remotelog.Range // pinned in place of a segment
-	resident bool             // the bytes were in memory when they were read
-	more     bool             // another batch that may be seen stands behind them in the segment
-	older    bool             // what may be seen ends in a later segment
+	chunk    *memtail.Chunk   // has the bytes from the position chunkAt on; nil: the file has all
+	chunkAt  uint32
+	resident bool // the bytes were in memory when they were read
+	more     bool // another batch that may be seen stands behind them in the segment
+	older    bool // what may be seen ends in a later segment
 }
 
 // Release unpins the segment. It is idempotent for one owner of the value; do not copy a Slice and release both.
 func (s *Slice) Release() {
+	s.releaseChunk()
 	if s.segment != nil {
 		s.segment.Release()
 		s.segment = nil
@@ -76,6 +81,8 @@ func (s *Slice) UpperOffset() int64 {
 	case s.block != nil:
 		return s.block.NextOffset
 	case g == nil:
+	case s.more && s.chunk != nil && at >= s.chunk.Base():
+		return be64(s.chunk.Bytes(at, at+8))
 	case s.more:
 		if m := g.log.Load(); m != nil && s.Mem != nil && int64(len(*m)) >= at+8 {
 			var next int64
@@ -90,7 +97,7 @@ func (s *Slice) UpperOffset() int64 {
 }
 
 // Pin takes the pin out of the slice, so that it can be handed on without an allocation; Release on the slice does
-// nothing after it. It returns nil for an empty slice.
+// nothing after it. It returns nil for an empty slice. Call TakeBuffered first.
 func (s *Slice) Pin() interface{ Release() } {
 	g, block := s.segment, s.block
 	s.segment, s.block = nil, nil
@@ -112,6 +119,9 @@ func (s *Slice) Resident() bool {
 	if g == nil {
 		return s.resident || logfile.Resident(s.FD, s.Offset, s.Len, s.Mem)
 	}
+	if s.inMemory() {
+		return true
+	}
 	missed := g.missedMs.Load()
 	if missed == 0 && s.resident || g.isYoung(s.Offset) {
 		return s.readable()
@@ -119,7 +129,7 @@ func (s *Slice) Resident() bool {
 	if g.isCold(missed) {
 		return false
 	}
-	if s.resident || logfile.Resident(s.FD, s.Offset, s.Len, s.Mem) {
+	if s.resident || logfile.Resident(s.FD, s.Offset, s.fileBytes(), s.Mem) {
 		return true
 	}
 	g.missedAt(s.Offset)
@@ -129,7 +139,11 @@ func (s *Slice) Resident() bool {
 // Warm says that Populate would gain nothing: all bytes are in memory, and hardly by a disk's readahead, since no reader of this
 // process has missed any of their segment.
 func (s *Slice) Warm() bool {
-	return s.Len == 0 || s.block != nil || s.Mem != nil && s.segment != nil && s.segment.missedMs.Load() == 0 && logfile.Resident(s.FD, s.Offset, s.Len, s.Mem)
+	if s.fileBytes() == 0 || s.block != nil {
+		return true
+	}
+	return s.Mem != nil && s.segment != nil && s.segment.missedMs.Load() == 0 &&
+		logfile.Resident(s.FD, s.Offset, s.fileBytes(), s.Mem)
 }
 
 // isCold says whether missed, when a reader last had to wait for a disk, is not long ago.
@@ -162,7 +176,6 @@ func (s *Slice) Populate() {
 // bytes: FD 0, a batch is there but too large; FD -1, nothing in this segment. The caller holds a reference, which a slice with
 // bytes takes over.
 func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBatch, noWait bool, mapBytes int64) (Slice, error) {
-	none := Slice{FD: -1}
 	end := g.SizeBytes.Load()
 	if g.BaseOffset == limitBase {
 		// A limit that was loaded before a swap tells of positions in the file that was replaced.
@@ -170,7 +183,31 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 			end = limitAt
 		}
 	} else if g.BaseOffset > limitBase && limitBase >= 0 {
-		return none, nil
+		return Slice{FD: -1}, nil
+	}
+	r := readRequest{offset, end, maxBytes, minOneBatch, noWait, mapBytes}
+	var s Slice
+	var err error
+	c := g.Buffer().Acquire() // after end was loaded, so the two together have all before it
+	if c != nil && c.Base() < end {
+		s, err = g.readWithChunk(r, c)
+	} else {
+		s, err = g.readFile(r)
+	}
+	if c != nil && s.chunk == nil {
+		c.Release()
+	}
+	s.older = s.Len > 0 && g.BaseOffset < limitBase
+	return s, err
+}
+
+// readFile is Read for bytes that the file has.
+func (g *Segment) readFile(r readRequest) (Slice, error) {
+	none := Slice{FD: -1}
+	offset, end, maxBytes, mapBytes := r.offset, r.end, r.maxBytes, r.mapBytes
+	minOneBatch, noWait := r.minOneBatch, r.noWait
+	if noWait && g.env.network {
+		return none, logfile.ErrWouldBlock // even a cached page may have to be revalidated with the server
 	}
 	if !minOneBatch && g.misfits.exceeds(offset-g.BaseOffset, maxBytes) {
 		return Slice{}, nil
@@ -227,9 +264,7 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 		g.misfits.add(offset-g.BaseOffset, size)
 		return Slice{}, nil
 	}
-	s, err := g.slice(&walk, at, size, end, maxBytes, mapBytes)
-	s.older = s.Len > 0 && g.BaseOffset < limitBase
-	return s, err
+	return g.slice(&walk, at, size, end, maxBytes, mapBytes)
 }
 
 // find is walk.Find from where the index says. An index that names no batch there, although its file is well formed, is made anew.

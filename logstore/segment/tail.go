@@ -38,7 +38,7 @@ var errShortened = errors.New("the file was truncated externally")
 func IsShortened(err error) bool { return errors.Is(err, errShortened) }
 
 // Append writes batches at the end of the log, which stays where it is. After an error, call
-// TakeBack. Caller: Partition.mu.
+// TakeBack. The Buffer must be drained. Caller: Partition.mu.
 func (g *Segment) Append(f vfs.File, b []byte, at int64) error {
 	if g.tail.unsure {
 		if err := g.checkLength(f, at); err != nil {
@@ -68,6 +68,9 @@ func (g *Segment) TakeBack(f vfs.File, size int64, cause error) error {
 func (g *Segment) endFile() error {
 	f, err := g.Open()
 	if err != nil {
+		return err
+	}
+	if err := g.Buffer().Drain(); err != nil {
 		return err
 	}
 	if g.tail.unsure {

@@ -29,6 +29,11 @@ func (g *Segment) WriteOut(needed, maxBytes int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+	if g.Buffer().InFile(to) < to {
+		if err := g.Flush(); err != nil {
+			return 0, err
+		}
+	}
 	if err := f.WriteOut(from, to); err != nil {
 		return 0, err
 	}

@@ -25,4 +25,21 @@
 //  6. A byte is buffered for at most about MaxAge while the volume takes writes.
 //  7. The bytes of a chunk never change while somebody can read them. Readers take no lock.
 //  8. Every chunk is counted in the memory budget. An idle log has none.
+//
+// # Steps
+//
+//  1. An append copies its batches to the end of the log's one chunk, and queues the Buffer with
+//     the Writer of its log directory.
+//  2. If they do not fit, a new chunk takes over what is still needed: the bytes that are buffered,
+//     not committed, or about to be read. The tail is thus contiguous, so one write or one slice
+//     covers it. Readers keep the old chunk for as long as they copy from it.
+//  3. The Writer writes a buffer when it has flushBytes, and in any case once in MaxAge. It takes
+//     the chunk from a log that was idle for that long, and from any log while memory is short.
+//  4. An append that gets no memory writes to the file, on a goroutine that may wait for it.
+//
+// # Locks
+//
+//	the log's locks → Buffer.writeMu → Buffer.mu → Writer.mu
+//
+// Only writeMu is held while the file is written. Append does not take it.
 package tail

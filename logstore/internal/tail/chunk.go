@@ -1,0 +1,82 @@
+package tail
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"kaas/internal/base/budget"
+	"kaas/internal/base/bufpool"
+)
+
+// Chunk holds the whole batches from a position of a log's file on. It only grows.
+//
+// Chunks are reused, so a reader may load a pointer to one that then dies and serves another log.
+// It therefore raises refs only from a count above zero, and then checks that its buffer still has
+// this chunk. The other fields are set before refs is, and read only after that check.
+type Chunk struct {
+	refs   atomic.Int32
+	base   int64
+	end    atomic.Int64
+	bytes  []byte // memory.B
+	memory *bufpool.Buf
+}
+
+var chunks = sync.Pool{New: func() any { return new(Chunk) }}
+
+// newChunk returns an empty chunk. The caller has taken sizeBytes from the share.
+func newChunk(base int64, sizeBytes int, share *budget.Share) *Chunk {
+	c := chunks.Get().(*Chunk)
+	c.memory = bufpool.Get(sizeBytes)
+	c.memory.Charge(share, int64(sizeBytes))
+	c.bytes = c.memory.B
+	c.base = base
+	c.end.Store(base)
+	c.refs.Store(1)
+	return c
+}
+
+func (c *Chunk) retain() bool {
+	for {
+		n := c.refs.Load()
+		if n == 0 {
+			return false
+		}
+		if c.refs.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+}
+
+// Release drops a reference.
+func (c *Chunk) Release() {
+	switch n := c.refs.Add(-1); {
+	case n == 0:
+		c.memory.Release()
+		c.memory, c.bytes = nil, nil
+		chunks.Put(c)
+	case n < 0:
+		panic("tail: chunk released twice")
+	}
+}
+
+// Base is the position of the first byte. All before it is in the file.
+func (c *Chunk) Base() int64 { return c.base }
+
+// End is the position after the last byte.
+func (c *Chunk) End() int64 { return c.end.Load() }
+
+// Bytes returns what lies between two positions. It is valid until Release.
+func (c *Chunk) Bytes(from, to int64) []byte { return c.bytes[from-c.base : to-c.base : to-c.base] }
+
+// Part is Bytes as a buffer, which keeps the chunk's memory until it is released itself.
+func (c *Chunk) Part(from, to int64) *bufpool.Buf {
+	return c.memory.Part(int(from-c.base), int(to-c.base))
+}
+
+func (c *Chunk) fits(bytes int) bool { return int(c.End()-c.base)+bytes <= len(c.bytes) }
+
+func (c *Chunk) add(batches []byte) {
+	end := c.End()
+	copy(c.bytes[end-c.base:], batches)
+	c.end.Store(end + int64(len(batches)))
+}

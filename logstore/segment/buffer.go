@@ -1,0 +1,46 @@
+package segment
+
+import (
+	"kaas/internal/base/vfs"
+	memtail "kaas/logstore/internal/tail"
+)
+
+// The newest bytes of an active segment may be in memory and not yet in its file; package
+// logstore/internal/tail has the rules. ReadAt of the files that Open and OpenAgain return covers
+// those bytes. The descriptor, a map and Size do not.
+
+// ReadAt reads the log, including what is buffered.
+func (f *openFile) ReadAt(p []byte, at int64) (int, error) {
+	return f.buffer.Load().ReadAt(f.File, p, at)
+}
+
+// secondFile is another descriptor of an active segment.
+type secondFile struct {
+	vfs.File
+	segment *Segment
+}
+
+func (f secondFile) ReadAt(p []byte, at int64) (int, error) {
+	return f.segment.Buffer().ReadAt(f.File, p, at)
+}
+
+// Buffer returns the end of the log in memory. It is nil, and so empty, before OpenBuffer.
+func (g *Segment) Buffer() *memtail.Buffer { return g.opened.buffer.Load() }
+
+// OpenBuffer returns the buffer for an append at a position, or nil while a failed write has left
+// the end of the file in doubt. The file is open. Caller: Partition.mu.
+func (g *Segment) OpenBuffer(w *memtail.Writer, owner memtail.Owner, at int64) *memtail.Buffer {
+	if g.tail.unsure {
+		return nil
+	}
+	b := g.Buffer()
+	if b == nil {
+		b = w.NewBuffer(g.opened.File, owner)
+		g.opened.buffer.Store(b)
+		g.tail.witness.CompareAndSwap(0, at+magicAt)
+	}
+	return b
+}
+
+// Flush writes the buffered bytes to the file, without a sync. The caller holds a reference.
+func (g *Segment) Flush() error { return g.Buffer().Flush() }
