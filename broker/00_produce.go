@@ -52,8 +52,8 @@ const (
 //
 // The first batch of a transaction in a partition waits for the transaction's
 // coordinator, see produce_transaction.go. Large compressed batches are validated
-// by a worker, see produce_recode.go. With log.dirs on several file systems the
-// appends leave the event loop, see offloop.go.
+// by a worker, see produce_recode.go. Appends that may have to wait for the volume
+// leave the event loop, see offloop.go.
 //
 // Exactly one batch a partition: none or two are 87, as are magic 0 and 1; bytes
 // behind the batch that are too few for another one are ignored, all as Kafka
@@ -129,6 +129,8 @@ type produceOperation struct {
 	inFrameOf *netio.Conn
 	// pipelined is valid while inFrameOf is set; see pipelining.
 	pipelined bool
+	// noWait is set while an event loop appends, and wouldBlock when a log has refused that.
+	noWait, wouldBlock bool
 }
 
 // commitState of a partition.
@@ -227,7 +229,7 @@ func (o *produceOperation) begin(onLoop bool) {
 	if o.compressedBytes > 0 {
 		o.validateInline()
 	}
-	if b.data.offLoop.enabled {
+	if b.data.offLoop.enabled && (o.needsWorker || o.transactionalID != "") || b.data.offLoop.has(o.request.Session.ID) {
 		b.data.offLoop.submit(o, (*produceOperation).decodeOffLoop)
 		return
 	}
@@ -246,6 +248,7 @@ func (o *produceOperation) begin(onLoop bool) {
 		o.inFrameOf = connection.conn
 		o.pipelined = connection.conn != nil && connection.pipelining.next(connection.conn.InFlight())
 	}
+	o.noWait = true
 	o.append()
 }
 
@@ -266,7 +269,12 @@ func (o *produceOperation) deferWakes(wakes *deferredWakes) {
 // append does all partitions and waits for the commits that they need.
 func (o *produceOperation) append() {
 	verified := o.appendVerified()
-	o.inFrameOf = nil
+	o.inFrameOf, o.noWait = nil, false
+	if o.wouldBlock {
+		o.wouldBlock = false
+		o.broker.data.offLoop.submit(o, (*produceOperation).decodeOffLoop)
+		return
+	}
 	if !verified {
 		o.askCoordinator()
 		return
@@ -278,7 +286,7 @@ func (o *produceOperation) append() {
 // asked about; false: there are some.
 func (o *produceOperation) appendVerified() bool {
 	all := true
-	for i := range o.partitions {
+	for i := 0; i < len(o.partitions) && !o.wouldBlock; i++ {
 		if p := &o.partitions[i]; p.batch != nil && !o.appendOne(p) {
 			all = false
 		}
@@ -441,7 +449,7 @@ func (o *produceOperation) nameOf(p *producePartition) partitionName {
 }
 
 // appendOne appends the batch of one partition; what goes wrong stands in it. False:
-// the transaction's coordinator has to be asked first, and then it is done again.
+// the transaction's coordinator has to be asked first, or wouldBlock is set; it is done again.
 func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
 	// The leader may have changed while the batch waited for its verification or for a worker.
 	if code := o.broker.leadershipOf(p.state).err(); code != nil {
@@ -452,7 +460,13 @@ func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
 	result, err := p.state.log.TryAppend(p.batch, logstore.AppendOptions{
 		Origin: logstore.OriginClient, LeaderEpoch: p.state.log.LeaderEpoch(), Verify: o.verify, Guard: p.guard, Stamped: p.stamped,
 		Validated: p.validated, Refused: p.refused, Pipelined: o.inFrameOf != nil && o.pipelined,
+		AwaitsCommit: o.acks == -1, NoWait: o.noWait,
 	})
+	if err != nil && errors.Is(err, logstore.ErrWouldBlock) {
+		p.stamped = p.stamped || result.LogAppendTimeMs >= 0
+		o.wouldBlock = true
+		return false
+	}
 	if err != nil && errors.Is(err, logstore.ErrUnverified) {
 		if !errors.Is(err, logstore.ErrInvalidProducerEpoch) {
 			p.stamped = result.LogAppendTimeMs >= 0

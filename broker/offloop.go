@@ -1,17 +1,28 @@
 package broker
 
 import (
+	"sync/atomic"
+
 	"kaas/broker/coordinators"
 	"kaas/internal/base/delay"
 )
 
-// offLoopAppends keeps appends off the event loops when log.dirs spans several file systems or a network volume. A write to a
-// frozen volume blocks until the thaw, one to a network volume until its server answers, and nothing tells beforehand that it
-// will. So each connection's Produce requests run, in order, on a goroutine
-// that lives while the connection has any. Only that connection waits for a frozen volume; logstore bounds how many do.
+// offLoopAppends takes the appends that the log store will not make on an event loop. A write to a
+// frozen volume blocks until the thaw, one to a network volume until its server answers, and nothing
+// tells beforehand that it will. So such a request and those behind it run, in order, on a goroutine
+// that lives while the connection has any. Only that connection waits; logstore bounds how many do.
 type offLoopAppends struct {
-	enabled bool // immutable
-	order   coordinators.Order[func()]
+	// enabled says that log.dirs spans several file systems or a network volume. Then the workers
+	// and coordinators must not append either. Immutable.
+	enabled bool
+	// sessions counts those that have a goroutine.
+	sessions atomic.Int32
+	order    coordinators.Order[func()]
+}
+
+// has reports whether earlier requests of a session are here. The caller has the connection's turn.
+func (a *offLoopAppends) has(session uint64) bool {
+	return a.sessions.Load() > 0 && a.order.Waits(session)
 }
 
 // submit takes over a Produce request, and calls prepare before it appends. It is called on the connection's event loop.
@@ -29,8 +40,10 @@ func (a *offLoopAppends) submit(o *produceOperation, prepare func(*produceOperat
 	if a.order.Queue(session, job) {
 		return
 	}
+	a.sessions.Add(1)
 	a.order.Begin(session)
 	go func() {
+		defer a.sessions.Add(-1)
 		for next, more := job, true; more; next, more = a.order.Next(session) {
 			next()
 		}
@@ -39,7 +52,7 @@ func (a *offLoopAppends) submit(o *produceOperation, prepare func(*produceOperat
 
 // after runs job once the connection's earlier Produce requests are appended. It is called on the connection's event loop.
 func (a *offLoopAppends) after(session uint64, job func()) {
-	if !a.enabled || !a.order.Queue(session, job) {
+	if a.sessions.Load() == 0 || !a.order.Queue(session, job) {
 		job()
 	}
 }

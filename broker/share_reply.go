@@ -25,7 +25,7 @@ func (o *shareOperation) respond() {
 			topics++
 			size.headerBytes += fetchReplyTopicBytes
 		}
-		size.addPartition(p.slice.Len)
+		size.addPartition(&p.slice)
 		if p.ackErr != nil {
 			size.headerBytes += len(p.ackErr.Message)
 		}

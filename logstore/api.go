@@ -113,6 +113,9 @@ type AppendOptions struct {
 	// AwaitsCommit: nobody is told of these records before WhenCommitted has answered, as with
 	// acks=all. They need not outlive the process until then, so they may be buffered in memory.
 	AwaitsCommit bool
+	// NoWait is for event loops: ErrWouldBlock instead of a likely wait for the volume. Append the
+	// records again without it, and with Stamped if LogAppendTimeMs of the result is not -1.
+	NoWait bool
 }
 
 // AppendResult tells where the records stand.

@@ -6,10 +6,10 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/contain"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/internal/logend"
+	"kaas/logstore/internal/tail"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
@@ -23,6 +23,10 @@ import (
 // records are not yet durable: see WhenCommitted.
 func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error) {
 	config := p.config.Load()
+	route := routeOf(p, len(records), &o, config)
+	if !route.toMemory && !route.toFile {
+		return AppendResult{LogAppendTimeMs: -1}, ErrWouldBlock
+	}
 	nowMs := p.store.nowMs()
 	rules := p.rules(config, o)
 	if rules.Compacted && rules.FromClient {
@@ -42,27 +46,37 @@ func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error
 	if info.Decoded {
 		p.store.counters.CountCheckBatches.Add(1)
 	}
-	return p.appendValid(records, &info, o, config, nowMs)
+	return p.appendValid(records, &info, o, route, config, nowMs)
 }
 
 // appendValid is Append after the checks that need no state.
-func (p *Partition) appendValid(records []byte, info *validate.Info, o AppendOptions, config *Config, nowMs int64) (AppendResult, error) {
+func (p *Partition) appendValid(records []byte, info *validate.Info, o AppendOptions, route appendRoute, config *Config, nowMs int64) (AppendResult, error) {
 	defer contain.Fatal()
 	contain.Point("append", p.topic)
-	if err := p.warm(); err != nil {
-		return AppendResult{}, p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
+	if info.Controls { // the transaction index must not get ahead of the log's file
+		route.toMemory, route.priority = false, false
 	}
-	p.mu.Lock()
-	result, err := p.appendLocked(records, info, o, config, nowMs)
+	if route.toFile {
+		if err := p.warm(); err != nil {
+			return AppendResult{}, p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
+		}
+	}
+	if !o.NoWait {
+		p.volumeMu.Lock()
+		p.mu.Lock()
+	} else if p.lockNoWait() {
+		p.markLocked()
+	} else {
+		return AppendResult{LogAppendTimeMs: info.AppendTimeMs}, ErrWouldBlock
+	}
+	result, err := p.appendLocked(records, info, o, route, config, nowMs)
+	if !o.NoWait {
+		p.volumeMu.Unlock()
+	}
 	if err != nil || result.Duplicate {
 		p.mu.Unlock()
-		if err != nil {
-			if vfs.IsFull(err) {
-				p.store.janitor.Full()
-			}
-			if segment.IsShortened(err) || errors.Is(err, logend.ErrWriteBack) {
-				p.fail(err)
-			}
+		if err != nil && err != ErrWouldBlock {
+			p.writeFailed(err)
 			err = p.wrap(err)
 		}
 		return result, err
@@ -82,6 +96,16 @@ func (p *Partition) appendValid(records []byte, info *validate.Info, o AppendOpt
 	p.mu.Unlock()
 	p.announce(waiters, moved)
 	return result, nil
+}
+
+// writeFailed frees space, or takes the partition offline if its file is in doubt. Caller: no lock.
+func (p *Partition) writeFailed(err error) {
+	if vfs.IsFull(err) {
+		p.store.janitor.Full()
+	}
+	if segment.IsShortened(err) || errors.Is(err, logend.ErrWriteBack) || errors.Is(err, tail.ErrFailed) {
+		p.fail(logend.MarkFull(err))
+	}
 }
 
 // unverified says whether records are a batch that the transaction's coordinator has to be asked about first.
@@ -112,10 +136,15 @@ func (p *Partition) warm() error {
 
 var errFrozen = fmt.Errorf("%w: the partition is being moved to another log directory, try again", ErrStalled)
 
+func stalledError(p *Partition) error {
+	return fmt.Errorf("%w: a commit has not returned for %d ms; check the volume of %s",
+		ErrStalled, p.store.upMs()-p.commits.SinceMs.Load(), p.logDir().path)
+}
+
 // appendLocked decides by the partition's state, writes, and only then changes the state.
 //
 // +checklocks:p.mu
-func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOptions, c *Config, nowMs int64) (AppendResult, error) {
+func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOptions, route appendRoute, c *Config, nowMs int64) (AppendResult, error) {
 	result := AppendResult{LogStartOffset: p.logStart.Load(), LogAppendTimeMs: info.AppendTimeMs}
 	result.OpenCount = p.OpenCount()
 	if f := p.failure.Load(); f != nil {
@@ -124,8 +153,9 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 	if p.frozen {
 		return result, errFrozen
 	}
-	if since := p.commits.SinceMs.Load(); since != 0 && p.store.upMs()-since >= limits.CommitStalledMs {
-		return result, fmt.Errorf("%w: a commit has not returned for %d ms; check the volume of %s", ErrStalled, p.store.upMs()-since, p.logDir().path)
+	stalled := p.Stalled()
+	if stalled && !route.priority {
+		return result, stalledError(p)
 	}
 	switch {
 	case o.Origin == originCopy:
@@ -143,6 +173,11 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 		if err != nil {
 			return result, err
 		}
+		if repeated != nil && !o.AwaitsCommit { // this answer promises that the first outlives the process
+			if err := p.active.Load().Flush(); err != nil {
+				return result, fmt.Errorf("%w: %w", ErrStorage, err)
+			}
+		}
 		if repeated != nil {
 			p.producers.Seen(batch.View(records).ProducerID(), p.store.upMs())
 			result.BaseOffset, result.LastOffset = repeated.FirstOffset(), repeated.LastOffset
@@ -150,29 +185,27 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 			return result, nil
 		}
 	}
-	g, err := p.segmentFor(len(records), info, c, nowMs)
+	g, err := p.segmentFor(len(records), info, route, c, nowMs)
+	if err == ErrWouldBlock {
+		return result, err
+	}
 	if err != nil {
 		return result, fmt.Errorf("%w: %w", ErrStorage, err)
 	}
 	result.BaseOffset, result.LastOffset = end.Offset, end.Offset+info.Records-1
-	f, err := g.Open()
-	if err != nil {
-		return result, fmt.Errorf("%w: %w", ErrStorage, err)
-	}
-	offset := end.Offset
-	for rest := records; len(rest) > 0; {
-		v, after, _ := batch.Next(rest) // validated
-		v.SetBaseOffset(offset)
-		v.SetPartitionLeaderEpoch(o.LeaderEpoch)
-		offset, rest = v.LastOffset()+1, after
-	}
-	size := g.SizeBytes.Load()
-	err = g.Append(f, records, size)
-	if err == nil && info.Controls {
-		err = p.writeAborted(g, records)
-	}
-	if err != nil {
-		return result, fmt.Errorf("%w: %w", ErrStorage, p.end.WriteFailed(g.TakeBack(f, size, err)))
+	sentOffset := batch.View(records).BaseOffset()
+	assignOffsets(records, end.Offset, o.LeaderEpoch)
+	switch {
+	case route.buffer(p, g, records):
+	case stalled:
+		return result, stalledError(p)
+	case !route.toFile:
+		assignOffsets(records, sentOffset, o.LeaderEpoch) // they will be validated again
+		return result, ErrWouldBlock
+	default:
+		if err := route.write(p, g, records, info.Controls); err != nil {
+			return result, fmt.Errorf("%w: %w", ErrStorage, err)
+		}
 	}
 	p.appended(g, records, info, o, c, nowMs)
 	p.wantSpare(g, c)

@@ -7,10 +7,23 @@ import (
 )
 
 // syncFiles syncs the files up to the log end. It is a commit of the partition, and what lets the journal forget it.
-// Caller: no lock.
+// On a full volume it may leave out the active segment. Caller: no lock.
 func (p *Partition) syncFiles() {
 	defer contain.Fatal()
 	p.endCommit(p.end.Sync())
+}
+
+// syncAll is syncFiles that fails unless the files then have all that was appended before.
+func (p *Partition) syncAll() error {
+	end, openCount := p.end.Offset(), p.OpenCount()
+	p.syncFiles()
+	if err := p.Err(); err != nil || p.end.Synced() >= end {
+		return err
+	}
+	if p.OpenCount() != openCount {
+		return p.wrap(errReopened)
+	}
+	return p.wrap(errNotInFiles)
 }
 
 // endCommit announces the result of a commit. Caller: no lock.
@@ -19,7 +32,6 @@ func (p *Partition) endCommit(result commit.Result) {
 		// The kernel may have dropped the dirty pages and reports the error once: a second fdatasync would succeed
 		// without having written them. Only a recovery from disk tells what is left.
 		p.fail(result.Err)
-		return
 	}
 	p.announce(result.Waiters, result.Moved)
 }
@@ -36,15 +48,11 @@ func (p *Partition) announce(waiters *Waiter, moved bool) {
 // failed; possibly before it returns. Set w.OpenCount before acknowledging records; see OpenCount.
 func (p *Partition) WhenCommitted(w *Waiter) {
 	defer contain.Fatal()
-	if p.mu.TryLock() {
-		p.markLocked()
-	} else {
-		if p.store.segments.SeveralVolumes() {
-			p.addWaiterLater(w)
-			return
-		}
-		p.mu.Lock()
+	if !p.lockNoWait() {
+		p.addWaiterLater(w)
+		return
 	}
+	p.markLocked()
 	p.addWaiterAndUnlock(w)
 }
 

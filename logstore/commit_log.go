@@ -42,10 +42,12 @@ func (l commitLog) Unwritten() int64 {
 	return 0
 }
 
-// Written is true for a point in a sealed segment, because the commit after a roll syncs that.
+// Written is true for a point in a sealed segment, because the commit after a roll syncs that. It is
+// also true while the volume is too full for buffered bytes, which the sync then leaves out.
 func (l commitLog) Written(point commit.Point) bool {
 	g := l.p.active.Load()
-	return g == nil || l.p.Err() != nil || g.BaseOffset != point.Base || g.WrittenTo(point.At)
+	return g == nil || l.p.Err() != nil || g.BaseOffset != point.Base || g.WrittenTo(point.At) ||
+		g.Buffer().Failing()
 }
 
 func (l commitLog) WriteOut(needed commit.Point, maxBytes int64) int64 {

@@ -128,6 +128,8 @@ func errDiffers(g *segment.Segment) error {
 // rollExpired seals an active segment that local retention would remove, so that the archiver uploads
 // it. As in Kafka, that waits until all segments before it have gone.
 func (p *Partition) rollExpired(active *segment.Segment, nowMs int64) error {
+	p.volumeMu.Lock()
+	defer p.volumeMu.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if all := p.segments.Load().All; p.failure.Load() != nil || p.frozen || len(all) != 1 || all[0] != active {

@@ -6,13 +6,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/base/limits"
 	"kaas/logstore/producer"
 )
 
 // Bounds on what a blocked volume or a long log may take from the rest of the broker (docs/dev/storage.md).
 const (
-	// volumeAppends is how many appends may be in progress in one log directory when log.dirs spans several file systems. Each
-	// may hold a thread. Others wait, and are refused once none has returned for volumeStalled.
+	// volumeAppends is how many appends may be in progress in one log directory outside the event loops. Each
+	// may hold a thread. Others wait, and are refused once none has returned for volumePatience.
 	volumeAppends = 32
 	volumeStalled = time.Second
 	// Background work that all volumes share tries a partition's lock partitionLockTries times, partitionLockPause apart, and then
@@ -35,8 +36,8 @@ type appendGate struct {
 	late map[*Partition][]*Waiter
 }
 
-// enter waits for a slot. It is false if all slots have been held for volumeStalled without any progress.
-func (g *appendGate) enter(upMs func() int64) bool {
+// enter waits for a slot. It is false if all slots have been held for the patience without any progress.
+func (g *appendGate) enter(upMs func() int64, patience time.Duration) bool {
 	for {
 		select {
 		case g.slots <- struct{}{}:
@@ -44,7 +45,7 @@ func (g *appendGate) enter(upMs func() int64) bool {
 			return true
 		default:
 		}
-		left := volumeStalled - time.Duration(upMs()-g.progressMs.Load())*time.Millisecond
+		left := patience - time.Duration(upMs()-g.progressMs.Load())*time.Millisecond
 		if left <= 0 {
 			return false
 		}
@@ -63,8 +64,16 @@ func (g *appendGate) leave(nowMs int64) {
 }
 
 // SeveralVolumes says that the store's log directories are on more than one file system, or that one is on a network volume. Then
-// a goroutine that also has other work, such as an event loop, must not append.
+// a goroutine that also has other work, such as an event loop, must append with NoWait.
 func (s *Store) SeveralVolumes() bool { return s.segments.SeveralVolumes() }
+
+// volumePatience is how long requests wait for a blocked volume. It is short if there are others.
+func (s *Store) volumePatience() time.Duration {
+	if s.SeveralVolumes() {
+		return volumeStalled
+	}
+	return limits.CommitStalledMs * time.Millisecond
+}
 
 // SeveralVolumes is that of the partition's store.
 func (p *Partition) SeveralVolumes() bool { return p.store.SeveralVolumes() }
@@ -72,29 +81,45 @@ func (p *Partition) SeveralVolumes() bool { return p.store.SeveralVolumes() }
 // TryAppend is Append for requests, of which there may be any number. It returns ErrStalled instead of joining
 // volumeAppends others that are blocked in the log directory, and closes sealed segments first if too many files are open.
 func (p *Partition) TryAppend(records []byte, o AppendOptions) (AppendResult, error) {
-	if p.SeveralVolumes() {
+	if o.NoWait && p.tooManyFiles.Load() {
+		return AppendResult{LogAppendTimeMs: -1}, ErrWouldBlock
+	}
+	if !o.NoWait {
 		d := p.logDir()
-		if !d.gate.enter(p.store.upMs) {
+		if !d.gate.enter(p.store.upMs, p.store.volumePatience()) {
 			return AppendResult{LogAppendTimeMs: -1}, p.wrap(fmt.Errorf("%w: %d writes to %s do not return; is its volume frozen?", ErrStalled, volumeAppends, d.path))
 		}
 		defer func() { d.gate.leave(p.store.upMs()) }()
 	}
-	if p.tooManyFiles.Load() && p.tooManyFiles.Swap(false) {
+	if !o.NoWait && p.tooManyFiles.Load() && p.tooManyFiles.Swap(false) {
 		p.closeSealed()
 	}
 	return p.Append(records, o)
 }
 
-// lockUnlessBlocked locks mu. With several volumes it gives up after a moment, because the holder may be waiting for a thaw.
+// lockNoWait locks mu unless its holder may be waiting for the volume.
+//
+// Most holders are done within a microsecond, and waiting for them is much cheaper than leaving the
+// work to another goroutine. The others hold volumeMu, so a caller with its read lock cannot get
+// behind one. With several volumes, any holder may wait for a read.
 //
 // +checklocksignore: whether it returns with the lock depends on its result.
-func (p *Partition) lockUnlessBlocked() bool {
-	if !p.SeveralVolumes() {
-		p.mu.Lock()
+func (p *Partition) lockNoWait() bool {
+	if p.mu.TryLock() {
 		return true
 	}
+	if p.SeveralVolumes() || !p.volumeMu.TryRLock() {
+		return false
+	}
+	p.mu.Lock()
+	p.volumeMu.RUnlock()
+	return true
+}
+
+// lockUnlessBlocked locks mu. It gives up after a moment if the holder may be waiting for a thaw.
+func (p *Partition) lockUnlessBlocked() bool {
 	for range partitionLockTries {
-		if p.mu.TryLock() {
+		if p.lockNoWait() {
 			return true
 		}
 		<-time.After(partitionLockPause)
@@ -102,15 +127,15 @@ func (p *Partition) lockUnlessBlocked() bool {
 	return false
 }
 
-// lockOrStalled locks mu for a request that runs on a shared worker. With several volumes it returns ErrStalled instead when the
-// lock stays taken for volumeStalled, or at once if the appends of the log directory have not moved for that long.
+// lockOrStalled locks mu for a request that runs on a shared worker. It returns ErrStalled instead when the
+// lock stays taken for volumePatience, or at once if the appends of the log directory have not moved for that long.
 func (p *Partition) lockOrStalled() error {
 	d := p.logDir()
 	for beganMs := p.store.upMs(); !p.lockUnlessBlocked(); {
 		if gate := &d.gate; len(gate.slots) > 0 {
 			beganMs = min(beganMs, gate.progressMs.Load())
 		}
-		if p.store.upMs()-beganMs >= volumeStalled.Milliseconds() {
+		if p.store.upMs()-beganMs >= p.store.volumePatience().Milliseconds() {
 			return fmt.Errorf("%w: a write to %s does not return; is its volume frozen?", ErrStalled, d.path)
 		}
 	}
@@ -165,7 +190,5 @@ func (p *Partition) addLateWaiters(g *appendGate) {
 //
 // +checklocks:p.mu
 func (p *Partition) publishEpochs() {
-	if p.SeveralVolumes() {
-		p.epochsCopy.Store(p.epochs.Clone())
-	}
+	p.epochsCopy.Store(p.epochs.Clone())
 }

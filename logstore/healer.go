@@ -60,6 +60,9 @@ func (p *Partition) recoverInPlace() error {
 	if f := p.failure.Load(); f == nil || errors.Is(*f, ErrClosed) {
 		return ErrClosed
 	}
+	if g := p.active.Load(); g != nil {
+		g.Buffer().Stop() // a late write would bring back what the recovery cuts
+	}
 	if err := p.restoreFromJournal(); err != nil {
 		return err
 	}

@@ -61,6 +61,7 @@ func (s *Store) giveBackAhead(full bool) {
 		return
 	}
 	for _, p := range s.All() {
+		p.volumeMu.Lock()
 		p.mu.Lock()
 		if p.failure.Load() == nil {
 			if err := p.segments.Load().Active().GiveBackAhead(full); err != nil {
@@ -68,6 +69,7 @@ func (s *Store) giveBackAhead(full bool) {
 			}
 		}
 		p.mu.Unlock()
+		p.volumeMu.Unlock()
 	}
 }
 
@@ -520,6 +522,9 @@ func (p *Partition) finish(add func(numbers ...int64)) error {
 	p.mu.Unlock()
 	if p.end.Durable() < end.Offset {
 		return fmt.Errorf("%w: offsets from %d on are not durable", ErrStorage, p.end.Durable())
+	}
+	if p.end.Synced() < end.Offset {
+		return errNotInFiles
 	}
 	if snapshot != nil {
 		if g.HasTxnIndex { // the next recovery begins behind the snapshot

@@ -245,16 +245,3 @@ func (p *Partition) storeMirror(m *checkpoint.Mirror) error {
 	p.leaderEpoch.Store(max(p.leaderEpoch.Load(), m.ServingEpoch))
 	return nil
 }
-
-// syncAll makes all that was appended durable and visible.
-func (p *Partition) syncAll() error {
-	end := p.end.Offset()
-	p.syncFiles()
-	if err := p.Err(); err != nil {
-		return err
-	}
-	if p.end.Synced() < end {
-		return p.wrap(errReopened)
-	}
-	return nil
-}

@@ -119,7 +119,7 @@ func (p *Partition) measureRun(first batch.View, rest []byte) (size int, info va
 
 func (p *Partition) appendRun(run []byte, info *validate.Info) error {
 	o := AppendOptions{Origin: originCopy, LeaderEpoch: batch.View(run).PartitionLeaderEpoch()}
-	_, err := p.appendValid(run, info, o, p.config.Load(), p.store.nowMs())
+	_, err := p.appendValid(run, info, o, appendRoute{toFile: true}, p.config.Load(), p.store.nowMs())
 	return err
 }
 

@@ -100,6 +100,9 @@ type Partition struct {
 	recoveryPoint atomic.Int64                      // recovery may trust everything below; written by the janitor, a recovery and Close
 	cleanedTo     atomic.Int64                      // everything below was cleaned, -1: nothing; written by a recovery and the cleaner
 
+	// volumeMu is locked before mu by who may wait for the volume under mu; see lockNoWait.
+	volumeMu sync.RWMutex
+
 	// headMu serializes changes of the segment list other than a roll, with their renames: retention,
 	// evictions, swaps, moves and the deletion of the partition.
 	headMu sync.Mutex
@@ -140,19 +143,16 @@ func (p *Partition) markLocked() {}
 // EndOffsetForEpoch answers OffsetForLeaderEpoch: the largest epoch <= epoch and the end of it, or the epoch itself and the start of the first
 // one; -1, -1 for -1 and for an epoch of the future.
 func (p *Partition) EndOffsetForEpoch(epoch int32) (epochFound int32, endOffset int64) {
-	if p.mu.TryLock() {
-		p.markLocked()
-	} else {
+	if !p.lockNoWait() {
 		if epochs := p.epochsCopy.Load(); epochs != nil {
 			current := epochs.Clone()
 			current.TruncateStart(p.logStart.Load())
 			return p.endOfEpoch(current, epoch)
 		}
-		if p.SeveralVolumes() { // a new log, whose first append may be waiting for the volume
-			return new(checkpoint.Epochs).EndOffset(epoch, p.end.Offset())
-		}
-		p.mu.Lock()
+		// A new log, whose first append may be waiting for the volume.
+		return new(checkpoint.Epochs).EndOffset(epoch, p.end.Offset())
 	}
+	p.markLocked()
 	defer p.mu.Unlock()
 	return p.endOfEpoch(&p.epochs, epoch)
 }

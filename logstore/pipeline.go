@@ -8,6 +8,7 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/internal/commit"
 	"kaas/logstore/internal/policy"
+	"kaas/logstore/internal/tail"
 	"kaas/logstore/volume"
 )
 
@@ -40,6 +41,7 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 		Waves:     s.options.waves,
 		Workers:   s.options.FlushWorkers,
 		Network:   network,
+		Tails:     tail.NewWriter(tail.Options{Memory: s.memory.Tails, Network: network}),
 	})
 	s.segments.SetPacer(d.Path, dir.commits)
 	return dir

@@ -83,8 +83,7 @@ func (p *Partition) checkDestination(incoming string) error {
 // prepareRelease makes the directory complete by itself. Nothing that it writes is wrong if the partition
 // stays. Caller: appends frozen.
 func (p *Partition) prepareRelease() error {
-	p.syncFiles()
-	if err := p.Err(); err != nil {
+	if err := p.syncAll(); err != nil {
 		return err
 	}
 	if err := p.leaveJournal(); err != nil {

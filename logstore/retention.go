@@ -137,9 +137,11 @@ func (p *Partition) raiseLogStart(to int64) int64 {
 //
 // +checklocks:p.headMu
 func (p *Partition) expireLocal(nowMs int64, startOnly bool) (found bool, err error) {
+	p.volumeMu.Lock()
 	p.mu.Lock()
 	if p.failure.Load() != nil {
 		p.mu.Unlock()
+		p.volumeMu.Unlock()
 		return false, nil
 	}
 	list := p.segments.Load()
@@ -155,6 +157,7 @@ func (p *Partition) expireLocal(nowMs int64, startOnly bool) (found bool, err er
 			err = rollErr
 		}
 	}
+	p.volumeMu.Unlock()
 	if err != nil || n == 0 {
 		p.mu.Unlock()
 		return false, err

@@ -11,22 +11,55 @@ import (
 	"kaas/logstore/validate"
 )
 
-// segmentFor returns the active segment, after a roll where Kafka rolls (LogSegment.shouldRoll).
-// A lack of memory can delay that.
+// segmentFor returns the active segment, after a roll if one is due. The error is ErrWouldBlock if
+// that needs the volume and the route does not allow it.
 //
 // +checklocks:p.mu
-func (p *Partition) segmentFor(bytes int, info *validate.Info, c *Config, nowMs int64) (*segment.Segment, error) {
+func (p *Partition) segmentFor(bytes int, info *validate.Info, route appendRoute, c *Config, nowMs int64) (*segment.Segment, error) {
 	g := p.active.Load()
-	writable, err := g.MemIndex()
+	if !route.toFile && !isLoaded(g) {
+		return nil, ErrWouldBlock
+	}
+	due, err := p.rollDue(g, bytes, info, c, nowMs)
 	if err != nil {
 		return nil, err
 	}
+	if due && route.priority && g.SizeBytes.Load() < maxDelayedBytes && commitIsSlow(p) {
+		due = false
+	}
+	outOfOffsets := g.SizeBytes.Load() > 0 && p.end.Offset()+info.Records-1-g.BaseOffset > 1<<31-1
+	switch {
+	case !due && !outOfOffsets:
+		return g, nil
+	case !route.toFile:
+		return nil, ErrWouldBlock
+	}
+	return p.roll(nowMs)
+}
+
+// maxDelayedBytes keeps the positions of a segment whose roll waits for a slow volume within 31 bits.
+const maxDelayedBytes = 3 << 29
+
+// isLoaded reports whether rollDue and a buffered append need nothing from the files of g.
+func isLoaded(g *segment.Segment) bool {
+	return g.IsOpen() && g.MaxTimestampMs != segment.UnknownTimestamp &&
+		(g.FirstTimestampMs != segment.UnknownTimestamp || g.SizeBytes.Load() == 0)
+}
+
+// rollDue is true where Kafka rolls (LogSegment.shouldRoll). A lack of memory can delay that.
+//
+// +checklocks:p.mu
+func (p *Partition) rollDue(g *segment.Segment, bytes int, info *validate.Info, c *Config, nowMs int64) (bool, error) {
+	writable, err := g.MemIndex()
+	if err != nil {
+		return false, err
+	}
 	if err := g.LoadMaxTimestamp(); err != nil {
-		return nil, err
+		return false, err
 	}
 	size := g.SizeBytes.Load()
 	if size == 0 {
-		return g, nil
+		return false, nil
 	}
 	full := size+int64(bytes) > int64(c.SegmentBytes)
 	if entries := int64(max(16, c.SegmentIndexBytes)); !full && size/batch.HeaderBytes >= entries/index.TimeEntryBytes {
@@ -34,24 +67,20 @@ func (p *Partition) segmentFor(bytes int, info *validate.Info, c *Config, nowMs 
 		full = int64(writable.Offsets.Len()) >= entries/index.OffsetEntryBytes || int64(writable.Times.Len()) >= entries/index.TimeEntryBytes
 	}
 	memory := &p.store.segmentMemory
-	outOfOffsets := p.end.Offset()+info.Records-1-g.BaseOffset > 1<<31-1
-	if outOfOffsets || info.Controls && memory.tooManyAborted(g) || full && memory.admitRoll(p, bytes) {
-		return p.roll(nowMs)
+	if info.Controls && memory.tooManyAborted(g) || full && memory.admitRoll(p, bytes) {
+		return true, nil
 	}
 	waited, err := g.WaitedMs(info.MaxTimestamp, nowMs)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	// Only what is not active can be compacted.
 	lagging := c.CleanupCompact && waited > max(c.MaxCompactionLagMs, 1)-p.rollJitterMs
 	if !lagging && waited <= c.SegmentMs-p.rollJitterMs {
-		return g, nil
+		return false, nil
 	}
 	// The cleaner merges segments, so its deadline costs little memory while it keeps up.
-	if lagging && p.cleanedTo.Load() >= g.BaseOffset || memory.admitRoll(p, bytes) {
-		return p.roll(nowMs)
-	}
-	return g, nil
+	return lagging && p.cleanedTo.Load() >= g.BaseOffset || memory.admitRoll(p, bytes), nil
 }
 
 // wantSpare has the janitor make the next file when the active one is nearly full.

@@ -29,6 +29,7 @@ import (
 	"kaas/logstore/registry"
 	"kaas/logstore/segment"
 	"kaas/logstore/volume"
+	"kaas/obs"
 )
 
 const (
@@ -85,6 +86,8 @@ type Store struct {
 	producerPool   *producer.Pool
 	segmentMemory  segmentMemory
 	sealedJournals *budget.Share // the records that all takeovers have in memory
+
+	tailWarnings obs.Limited
 
 	lastConfig atomic.Pointer[Config] // of the last SetConfig: partitions of a topic share theirs
 

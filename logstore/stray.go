@@ -21,8 +21,7 @@ import (
 func (s *Store) setStray(p *Partition) (aside string, err error) {
 	s.mover.leave(p)
 	p.freeze(true)
-	p.syncFiles()
-	if err = p.Err(); err == nil {
+	if err = p.syncAll(); err == nil {
 		err = p.logDir().commits.Forget(commit.AllSegments, &p.commits)
 	}
 	if err == nil {

@@ -21,7 +21,9 @@ type shardLog struct {
 }
 
 func (l *shardLog) Append(batches []byte) (endOffset int64, err error) {
-	result, err := l.log.Append(batches, logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: l.log.LeaderEpoch()})
+	result, err := l.log.Append(batches, logstore.AppendOptions{
+		Origin: logstore.OriginCoordinator, LeaderEpoch: l.log.LeaderEpoch(), AwaitsCommit: true,
+	})
 	if err != nil {
 		return 0, err
 	}

@@ -24,6 +24,14 @@ func (q *Order[T]) Queue(session uint64, request T) bool {
 	return behind
 }
 
+// Waits reports whether a request of the session waits.
+func (q *Order[T]) Waits(session uint64) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	_, waits := q.waiting[session]
+	return waits
+}
+
 // Begin notes that a request of the session waits.
 func (q *Order[T]) Begin(session uint64) {
 	q.mu.Lock()

@@ -27,10 +27,10 @@ func (f secondFile) ReadAt(p []byte, at int64) (int, error) {
 // Buffer returns the end of the log in memory. It is nil, and so empty, before OpenBuffer.
 func (g *Segment) Buffer() *memtail.Buffer { return g.opened.buffer.Load() }
 
-// OpenBuffer returns the buffer for an append at a position, or nil while a failed write has left
-// the end of the file in doubt. The file is open. Caller: Partition.mu.
+// OpenBuffer returns the buffer for an append at a position, or nil if the file is not open or a
+// failed write has left its end in doubt. Caller: Partition.mu.
 func (g *Segment) OpenBuffer(w *memtail.Writer, owner memtail.Owner, at int64) *memtail.Buffer {
-	if g.tail.unsure {
+	if g.tail.unsure || g.file.Load() == nil {
 		return nil
 	}
 	b := g.Buffer()

@@ -21,6 +21,7 @@ type Budget struct {
 	Transactions *Share // transactional ids
 	Resources    *Share // topics, partitions, users and ACLs
 	Segments     *Share // the closed and tiered segments of all partitions
+	Tails        *Share // the newest bytes of logs, until they are written and read
 	Cleaner      *Share // the offset maps and buffers of compaction
 	Archiver     *Share // uploads to the bucket and reads from it
 	Mirroring    *Share // responses of the source cluster
@@ -36,7 +37,7 @@ type Budget struct {
 func New(limitBytes int64) Budget {
 	b := Budget{LimitBytes: limitBytes}
 	b.Requests = b.add("requests", 12, 12)
-	b.Responses = b.add("responses", 7, 7)
+	b.Responses = b.add("responses", 7, 6)
 	b.Connections = b.add("connections", 5, 5)
 	b.Sockets = b.add("sockets", 10, 10)
 	b.Sessions = b.add("sessions", 3, 3)
@@ -45,7 +46,8 @@ func New(limitBytes int64) Budget {
 	b.Transactions = b.add("transactions", 2, 1)
 	b.Resources = b.add("resources", 12, 23)
 	b.Segments = b.add("segments", 3, 3)
-	b.Cleaner = b.add("cleaner", 3, 2)
+	b.Tails = b.add("tails", 2, 2)
+	b.Cleaner = b.add("cleaner", 3, 1)
 	b.Archiver = b.add("archiver", 4, 2)
 	b.Mirroring = b.add("mirroring", 3, 2)
 	b.Console = b.add("console", 3, 1)

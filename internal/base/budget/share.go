@@ -109,6 +109,13 @@ func (s *Share) CountWaiting(delta int) {
 	}
 }
 
+// CountWait records that somebody took a slower way, without a queue, because the share was full.
+func (s *Share) CountWait() {
+	if s != nil {
+		s.waits.Add(1)
+	}
+}
+
 // CountRefusal records that something new was refused because the share was full.
 func (s *Share) CountRefusal() {
 	if s != nil {

@@ -26,7 +26,8 @@
 //
 // # Steps
 //
-//  1. An append goes to the page cache and queues its log (Member.Appended).
+//  1. An append goes to the log's tail in memory (package tail, space.go) or to the page cache, and
+//     queues its log (Member.Appended).
 //  2. A round takes all queued logs. It first waits for the producers that were just answered, if
 //     they come back faster than a write takes. While all producers send on without waiting for
 //     answers, rounds are spaced (spacing.go).

@@ -55,11 +55,15 @@ func (v *Pipeline) ready() bool {
 	case v.state == Failed:
 		v.startWorker(v.retireInBackground)
 	}
+	v.space.state.Store(noJournal)
 	return false
 }
 
 func (v *Pipeline) create() {
 	j, err := v.createFiles()
+	if err == nil {
+		v.checkSpace(0)
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if err != nil {
@@ -147,6 +151,8 @@ func (v *Pipeline) Hurry() { v.stopping.Store(true) }
 func (v *Pipeline) Stop(remove bool) error {
 	v.Hurry()
 	v.workers.Wait()
+	v.space.stop()
+	v.Tails.Stop()
 	if v.kept != nil {
 		return v.kept.Close()
 	}

@@ -24,7 +24,7 @@ type Log interface {
 
 	// End returns the end of what was appended.
 	End() Point
-	// Unwritten is how many bytes of the active segment are in the page cache only.
+	// Unwritten is how many bytes of the active segment are in memory or the page cache only.
 	Unwritten() int64
 	// Written reports whether WriteOut has nothing left to do before a point.
 	Written(Point) bool
@@ -72,6 +72,8 @@ type Result struct {
 	Waiters *groupcommit.Waiter
 	Moved   bool // a watermark has advanced
 	Err     error
+	// Postponed is why a sync has left records uncommitted: they are buffered, and the volume is full.
+	Postponed error
 }
 
 // Piece is whole batches of a segment, with a reference to it that the pipeline releases.
@@ -103,6 +105,7 @@ type Member struct {
 
 	log       Log
 	route     policy.Route // belongs to whoever runs Task
+	postponed bool         // likewise; the last commit in its own files was, so the journal takes the next
 	journalID uint64       // the journal that has entries of the log, or 0; guarded by Pipeline.turn
 }
 
@@ -117,6 +120,21 @@ func (m *Member) Init(log Log) {
 func (m *Member) Join(v *Pipeline) {
 	m.pipeline.Store(v)
 	v.Committer.SetGroup(&m.Task, v.group)
+}
+
+// Pipeline returns the one that the log has joined.
+func (m *Member) Pipeline() *Pipeline { return m.pipeline.Load() }
+
+// Journaled reports whether the log's kind of volume gets a journal.
+func (m *Member) Journaled() bool { return m.Pipeline().HalfBytes > 0 }
+
+// WaitingSinceMs is since when the log or the running round has waited for the volume, or 0.
+func (m *Member) WaitingSinceMs() int64 {
+	own, round := m.SinceMs.Load(), m.Pipeline().roundSinceMs.Load()
+	if own == 0 || round == 0 {
+		return max(own, round)
+	}
+	return min(own, round)
 }
 
 // Appended asks for a commit after an append of so many bytes. pipelined says that the producer

@@ -10,6 +10,7 @@ import (
 
 	"kaas/internal/base/vfs"
 	"kaas/logstore/groupcommit"
+	"kaas/logstore/internal/tail"
 	"kaas/logstore/journal"
 )
 
@@ -32,6 +33,8 @@ type Options struct {
 	Workers int
 	// Network says that the volume may drop dirty pages, which then read as zeros.
 	Network bool
+	// Tails writes the buffered bytes of the logs. Stop stops it.
+	Tails *tail.Writer
 }
 
 // Pipeline commits the logs of one log directory. The package comment explains it.
@@ -40,6 +43,7 @@ type Pipeline struct {
 	group       *groupcommit.Group
 	meter       meter
 	spacing     spacing
+	space       space
 	waves       waves
 	rolls       waves
 	rollsDue    time.Duration // belongs to the goroutine of rolls
@@ -51,6 +55,8 @@ type Pipeline struct {
 	stopping    atomic.Bool
 	// committedAt is when the last round began, or 0.
 	committedAt atomic.Int64
+	// roundSinceMs is Task.SinceMs of the first log in the running round, or 0.
+	roundSinceMs atomic.Int64
 	// kept is a journal that a start could not apply whole; see Keep.
 	kept *journal.Contents
 

@@ -14,7 +14,10 @@ const maxBlockBytes = 2 << 20
 
 // round commits the logs of tasks, or hands them to the workers.
 func (v *Pipeline) round(tasks []*groupcommit.Task) {
-	v.committedAt.Store(int64(v.Clock()))
+	now := v.Clock()
+	v.committedAt.Store(int64(now))
+	v.roundSinceMs.Store(tasks[0].SinceMs.Load())
+	defer v.roundSinceMs.Store(0)
 	estimate := v.meter.estimate()
 	for next := 0; next < len(tasks); {
 		v.turn.Lock()
@@ -25,6 +28,7 @@ func (v *Pipeline) round(tasks []*groupcommit.Task) {
 			}
 			return
 		}
+		v.watchSpace(now)
 		next = v.gather(tasks, next, estimate)
 		err := v.commitBlock()
 		if len(v.commits) > 0 {
@@ -101,7 +105,7 @@ func (v *Pipeline) add(c *Commit, roomBytes, breakEvenBytes int64) addResult {
 	}
 	defer c.release()
 	bytes := c.bytes()
-	if bytes <= 0 || m.route.OwnFiles(bytes, m.meanBatchBytes.Load(), breakEvenBytes) {
+	if bytes <= 0 || m.route.OwnFiles(bytes, m.meanBatchBytes.Load(), breakEvenBytes) && !m.postponed {
 		return tooLarge
 	}
 	entry := m.log.Entry()
@@ -116,6 +120,7 @@ func (v *Pipeline) add(c *Commit, roomBytes, breakEvenBytes int64) addResult {
 		}
 	}
 	m.route.Committed(bytes)
+	m.postponed = false
 	return added
 }
 

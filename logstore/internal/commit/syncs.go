@@ -1,6 +1,7 @@
 package commit
 
 import (
+	"cmp"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -66,6 +67,14 @@ func (v *Pipeline) syncAlone(m *Member) { m.synced(v.syncWhole(m.log)) }
 
 // synced ends a commit in the log's own files.
 func (m *Member) synced(result Result, bytes int64) {
+	if result.Postponed != nil && !m.postponed { // the journal has its space already
+		m.postponed = true
+		m.Pipeline().Committer.Enqueue(&m.Task)
+		m.log.Announce(result)
+		return
+	}
+	m.postponed = false
+	result.Err = cmp.Or(result.Err, result.Postponed)
 	m.route.Committed(bytes)
 	m.SinceMs.Store(0) // first, or a producer that has its answer could still find the log stalled
 	m.log.Announce(result)

@@ -84,6 +84,16 @@ func (e *End) Durable() int64 { return e.durable.Load() }
 // Synced is the end of what is on stable storage in the log's own files.
 func (e *End) Synced() int64 { return e.synced.Load() }
 
+// CommittedIn is the position in the active segment at which the next commit begins.
+//
+// +checklocks:e.mu
+func (e *End) CommittedIn(active *segment.Segment) int64 {
+	if e.committedTo.Base != active.BaseOffset {
+		return 0
+	}
+	return e.committedTo.At
+}
+
 // Generation counts the calls of Adopt.
 //
 // +checklocks:e.mu

@@ -16,8 +16,9 @@ var (
 	ErrWriteBack = errors.New("earlier writes may not have reached the network volume")
 )
 
-func markFull(err error) error {
-	if vfs.IsFull(err) {
+// MarkFull adds ErrSyncFull to an error that is a lack of space.
+func MarkFull(err error) error {
+	if vfs.IsFull(err) && !errors.Is(err, ErrSyncFull) {
 		return fmt.Errorf("%w: %w", ErrSyncFull, err)
 	}
 	return err
@@ -33,7 +34,7 @@ func (e *End) syncFailed(generation, endOffset int64, cause error) error {
 	if e.generation != generation {
 		return nil
 	}
-	e.syncErr = fmt.Errorf("commit up to offset %d: %w", endOffset, markFull(cause))
+	e.syncErr = fmt.Errorf("commit up to offset %d: %w", endOffset, MarkFull(cause))
 	return e.syncErr
 }
 
@@ -49,7 +50,7 @@ func (e *End) WriteFailed(err error) error {
 	if !e.log.OnNetwork() {
 		return err
 	}
-	err = fmt.Errorf("%w: %w", ErrWriteBack, markFull(err))
+	err = fmt.Errorf("%w: %w", ErrWriteBack, MarkFull(err))
 	e.syncErr = cmp.Or(e.syncErr, err)
 	return err
 }

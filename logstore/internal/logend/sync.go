@@ -2,14 +2,20 @@ package logend
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"kaas/logstore/internal/commit"
+	"kaas/logstore/internal/tail"
+	"kaas/logstore/mark"
 	"kaas/logstore/segment"
 )
 
 // Sync commits all that was appended in the log's own files. Calls take turns: one that finds
 // nothing to sync because another is at it must not return before that one.
+//
+// If the volume has no space for buffered bytes, only the sealed segments count as synced. That is
+// no failure, so that retention can still delete them.
 func (e *End) Sync() commit.Result { return e.syncInTurn(nil) }
 
 // SyncTo is Sync at least up to a point. It stops there if the log is written out that far.
@@ -50,7 +56,7 @@ func (e *End) syncInTurn(written *commit.Point) commit.Result {
 	e.takeUnsynced(partial)
 	e.mu.Unlock()
 
-	err := e.syncTaken(syncDir, writtenOut, partial)
+	postponed, err := e.syncTaken(syncDir, writtenOut, partial)
 	if err == nil && e.log.OnNetwork() { // an append may have got the error in its place
 		e.mu.Lock()
 		err = e.syncErr
@@ -64,12 +70,20 @@ func (e *End) syncInTurn(written *commit.Point) commit.Result {
 		e.dirSyncing = false
 		e.mu.Unlock()
 	}
+	wanted := end.Offset
+	if postponed != nil {
+		end.Position = mark.Position{Offset: end.Base, Base: end.Base}
+	}
 	if end.Offset > e.Durable() { // a write-back of what the journal has committed acknowledges nothing
 		if err := e.log.Confirm(); err != nil {
 			return commit.Result{Err: err}
 		}
 	}
-	return e.committed(end, true)
+	result := e.committed(end, true)
+	if wanted > e.Durable() {
+		result.Postponed = MarkFull(postponed)
+	}
+	return result
 }
 
 // isWrittenOut reports whether a point is in the active segment, and all before it is on the volume.
@@ -109,7 +123,7 @@ func (e *End) takeUnsynced(partial *segment.Segment) {
 // are written out already, it comes first, so that this commit serves the files too.
 //
 // +checklocks:e.syncMu
-func (e *End) syncTaken(syncDir, writtenOut bool, partial *segment.Segment) (err error) {
+func (e *End) syncTaken(syncDir, writtenOut bool, partial *segment.Segment) (postponed, err error) {
 	if syncDir && writtenOut {
 		err = e.log.SyncDir()
 	}
@@ -122,6 +136,12 @@ func (e *End) syncTaken(syncDir, writtenOut bool, partial *segment.Segment) (err
 		default:
 			err = g.Sync()
 		}
+		if errors.Is(err, tail.ErrPostponed) {
+			postponed, err = err, nil
+			e.mu.Lock()
+			g.Unsynced = true
+			e.mu.Unlock()
+		}
 		g.Release()
 		syncing[i] = nil
 	}
@@ -129,7 +149,7 @@ func (e *End) syncTaken(syncDir, writtenOut bool, partial *segment.Segment) (err
 	if err == nil && syncDir && !writtenOut {
 		err = e.log.SyncDir()
 	}
-	return err
+	return postponed, err
 }
 
 // SyncSealed makes the size of a sealed segment durable. It takes its turn, because a sync that
@@ -140,6 +160,6 @@ func (e *End) SyncSealed(g *segment.Segment) error {
 	err := g.SyncEnd(e.Synced() >= g.EndOffset.Load())
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.syncErr = cmp.Or(e.syncErr, markFull(err))
+	e.syncErr = cmp.Or(e.syncErr, MarkFull(err))
 	return e.syncErr
 }

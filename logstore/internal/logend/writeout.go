@@ -1,7 +1,10 @@
 package logend
 
 import (
+	"errors"
+
 	"kaas/logstore/internal/commit"
+	"kaas/logstore/internal/tail"
 	"kaas/logstore/segment"
 )
 
@@ -48,7 +51,7 @@ func (e *End) onActiveFile(work func(g *segment.Segment) error) error {
 	}
 	g := list.Active()
 	defer g.Release()
-	if err := work(g); err != nil {
+	if err := work(g); err != nil && !errors.Is(err, tail.ErrPostponed) {
 		return e.syncFailed(generation, e.Durable(), err)
 	}
 	return nil

@@ -99,6 +99,7 @@ func (w *Writer) takeMemory(neededBytes, wantedBytes int, priority bool) int {
 		w.signal()
 	}
 	if used > limit/8*7 && !priority || !w.Memory.TryTake(int64(sizeBytes)) {
+		w.Memory.CountWait() // for the volume, to which the append now has to write
 		return 0
 	}
 	return sizeBytes
