@@ -219,15 +219,15 @@ func awaitAppend(p *Partition, r AppendResult) error {
 func content(t testing.TB, s *Slice) []byte {
 	t.Helper()
 	if s.Mem != nil {
-		return bytes.Clone(s.Mem)
+		return append(bytes.Clone(s.Mem), s.Buffered()...)
 	}
-	b := make([]byte, s.Len)
-	if s.Len > 0 {
+	b := make([]byte, s.Len-len(s.Buffered()))
+	if len(b) > 0 {
 		if _, err := (&osRead{s.FD}).ReadAt(b, s.Offset); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return b
+	return append(b, s.Buffered()...)
 }
 
 // values reads everything from offset on.
