@@ -18,8 +18,8 @@
 // one that allocates space behind segments that grow fast (segment.Env.StartAhead), one background janitor
 // (retention, eviction, index write-out, checkpoints, deletion of files), one for each directory whose large files are being removed (package reclaim), one for each log directory that asks it now and then whether it takes
 // writes (package probe) and, during Open only, the recovery workers. Append,
-// Read and WhenCommitted run on the caller's goroutine; with several volumes, a WhenCommitted that finds its partition locked starts one.
-// One more closes idle segments.
+// Read and WhenCommitted run on the caller's goroutine; a WhenCommitted that finds its partition waiting for the volume starts one.
+// One more closes idle segments, and one for each log directory writes buffered appends (logstore/internal/tail).
 //
 // # Lock order
 //
@@ -29,7 +29,8 @@
 //	Partition.headMu → Partition.writeOutMu → logDir.checkpointMu → Store.mu → Partition.mu
 //	Partition.headMu → the locks of volume.Dir
 //	Store.lettingGo → Partition.headMu (TryLock only) → Partition.mu
-//	Partition.mu → segment.Segment.mu → segment.Segment.aheadMu
+//	Partition.headMu → Partition.volumeMu → Partition.mu
+//	Partition.mu → segment.Segment.mu → segment.Segment.aheadMu → the locks of package tail
 //	Partition.mu → groupcommit.Committer.mu
 //	Partition.mu → janitor.Janitor.mu
 //	Partition.mu → producer.Pool.mu → Partition.mu of another partition (TryLock only)

@@ -41,9 +41,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has contained a panic: {{ $labels.site }}."
       - alert: KaasMemoryShareFull
-        # Background work and socket buffers fill their shares by design.
+        # Background work, log tails and socket buffers fill their shares by design.
         expr: |-
-          kaas_memory_share_used_bytes{job!="", share!~"cleaner|archiver|mirroring|sockets"} / kaas_memory_share_limit_bytes{job!=""} > 0.7
+          kaas_memory_share_used_bytes{job!="", share!~"cleaner|archiver|mirroring|sockets|tails"} / kaas_memory_share_limit_bytes{job!=""} > 0.7
           or rate(kaas_memory_share_refusals_total{job!=""}[5m]) > 0
           or rate(kaas_memory_share_evictions_total{job!="", share=~"producers|requests"}[5m]) > 0
           or kaas_memory_share_waiting{job!="", share=~"requests|responses|connections"} > 0
