@@ -213,7 +213,7 @@ func (c *compactor) planOf(p *Partition) (cleaner.Plan, bool) {
 	if limit, exceeded := c.exceeded[p]; exceeded && limit == config.MaxDecompressedBytes {
 		idle = false
 	}
-	remote, told := p.remote.Load() != nil, p.cleanState.toldRemote
+	remote, told := p.remote.List() != nil, p.cleanState.toldRemote
 	p.cleanState.toldRemote = remote
 	c.mu.Unlock()
 	if remote && !told {

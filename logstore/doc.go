@@ -4,7 +4,7 @@
 // offset and leader epoch (and, for LogAppendTime, the time stamps) in place and never re-encodes. The formats, the
 // crash procedure of each operation and what is assumed of disks stand in docs/dev/formats.
 //
-// The oldest segments of a tiered log may be only in a bucket (remote.go, evict.go). The store knows no bucket: it is told which
+// The oldest segments of a tiered log may be only in a bucket (internal/tier, evict.go). The store knows no bucket: it is told which
 // segments are archived, and reads them through Options.Remote.
 //
 // It is not a protocol layer: it knows no API key, no request, no client quota, and it does not decide who leads a

@@ -9,6 +9,7 @@ import (
 	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
+	"kaas/logstore/internal/tier"
 	"kaas/logstore/layout"
 	"kaas/logstore/retention"
 	"kaas/logstore/segment"
@@ -56,11 +57,11 @@ func (p *Partition) evict(nowMs int64, seen []remotelog.Segment) {
 			s.logger.Warn("eviction failed; retrying at the next check", "topic", p.topic, "partition", p.id, "error", err)
 		}
 	})
-	if len(unseen) == 0 || !p.confirming.CompareAndSwap(false, true) {
+	if len(unseen) == 0 {
 		return
 	}
-	s.options.Remote.Confirm(p.remoteLog(), unseen, func(seen []remotelog.Segment) {
-		if p.confirming.Store(false); len(seen) > 0 && s.fence.Confirm() == nil {
+	p.remote.Confirm(p.bucket(), unseen, func(seen []remotelog.Segment) {
+		if s.fence.Confirm() == nil {
 			p.evict(s.nowMs(), seen)
 		}
 	})
@@ -70,7 +71,7 @@ func (p *Partition) evict(nowMs int64, seen []remotelog.Segment) {
 func (p *Partition) evictSeen(nowMs int64, seen []remotelog.Segment) (unseen []remotelog.Segment, _ error) {
 	c := p.config.Load()
 	if !p.tiered(c) || c.RemoteCopyDisable || p.store.options.Remote == nil {
-		p.noteDue(nil, nowMs)
+		p.remote.NoteDue(nil, nowMs)
 		return nil, nil
 	}
 	if err := p.findUntimed(nowMs, c.LocalRetentionMs); err != nil {
@@ -93,16 +94,12 @@ func (p *Partition) evictSeen(nowMs int64, seen []remotelog.Segment) (unseen []r
 	if err != nil {
 		return nil, err
 	}
-	p.noteDue(all[:due], nowMs)
+	p.remote.NoteDue(all[:due], nowMs)
 	if p.RemoteLost() != nil {
 		return nil, nil
 	}
-	if l := p.archived.Load(); l != nil && !l.withdrawn {
-		archived, differs := l.prefix(all[:min(due, len(all)-1)], stable)
-		n := 0
-		for n < min(len(archived), len(seen)) && archived[n].Locator == seen[n].Locator {
-			n++
-		}
+	if e, permitted := p.remote.Evictable(all[:min(due, len(all)-1)], stable, seen); permitted {
+		archived, n := e.Archived, e.Seen
 		if err := p.evictArchived(all[:n], archived, high); err != nil || len(seen) > 0 && p.Tiers().LocalStartOffset < seen[len(seen)-1].EndOffset {
 			return nil, err
 		}
@@ -111,7 +108,7 @@ func (p *Partition) evictSeen(nowMs int64, seen []remotelog.Segment) (unseen []r
 				return nil, err
 			}
 			return archived[n:], nil
-		} else if differs {
+		} else if e.Differs {
 			return nil, errDiffers(all[n])
 		}
 	}
@@ -153,10 +150,7 @@ func (p *Partition) evictArchived(segments []*segment.Segment, archived []remote
 	if len(segments) == 0 {
 		return nil
 	}
-	f := &remotelog.File{TopicID: p.topicID}
-	if r := p.remote.Load(); r != nil {
-		f.Segments, f.Aborted = r.Segments, slices.Clip(r.abortedBefore(segments[0].BaseOffset))
-	}
+	var allAborted []AbortedTxn
 	entries := make([]remotelog.Segment, 0, len(segments))
 	var refused error
 	for i, g := range segments {
@@ -164,14 +158,13 @@ func (p *Partition) evictArchived(segments []*segment.Segment, archived []remote
 		if refused = err; err != nil {
 			break
 		}
-		entries, f.Aborted = append(entries, entry), append(f.Aborted, aborted...)
+		entries, allAborted = append(entries, entry), append(allAborted, aborted...)
 	}
 	if len(entries) == 0 {
 		return refused
 	}
 	segments = segments[:len(entries)]
-	f.Segments = slices.Concat(f.Segments, entries)
-	f = f.From(p.logStart.Load())
+	f := p.remote.List().Extended(p.topicID, entries, allAborted).From(p.logStart.Load())
 	// A crash must not reopen a transaction of these segments, nor lose the name of the segment after them.
 	if p.syncFiles(); p.Err() != nil || p.end.Synced() < high {
 		return p.Err()
@@ -185,7 +178,7 @@ func (p *Partition) evictArchived(segments []*segment.Segment, archived []remote
 		return nil
 	}
 	bytes := sizeOf(segments)
-	p.remote.Store(newRemotePart(f, nil))
+	p.remote.Publish(tier.NewList(f, nil))
 	p.setSegments(slices.Clone(p.segments.Load().All[len(segments):]))
 	p.totalBytes.Add(-bytes)
 	p.mu.Unlock()

@@ -163,7 +163,7 @@ func (p *Partition) adopt(q *Partition) error {
 	}
 	old := p.segments.Load()
 	p.place.Store(q.place.Load())
-	p.remote.Store(q.remote.Load())
+	p.remote.Publish(q.remote.List())
 	p.pending = q.pending
 	p.setSegments(found.All)
 	p.epochNoted = 0

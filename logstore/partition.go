@@ -13,6 +13,7 @@ import (
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/internal/commit"
 	"kaas/logstore/internal/logend"
+	"kaas/logstore/internal/tier"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
 )
@@ -90,12 +91,8 @@ type Partition struct {
 	markers []producer.Marker // scratch of Append
 
 	// These are read without a lock.
-	place      atomic.Pointer[place]        // written with headMu and mu held
-	remote     atomic.Pointer[remotePart]   // nil: the log is all local; written with headMu held
-	archived   atomic.Pointer[archivedList] // see SetArchived
-	confirming atomic.Bool                  // Options.Remote is looking for the objects of due segments
-
-	evictionStall atomic.Pointer[evictionStall]
+	place         atomic.Pointer[place]             // written with headMu and mu held
+	remote        tier.Remote                       // its list is published with headMu held
 	epochsCopy    atomic.Pointer[checkpoint.Epochs] // for readers that cannot wait for mu; see publishEpochs
 	recoveryPoint atomic.Int64                      // recovery may trust everything below; written by the janitor, a recovery and Close
 	cleanedTo     atomic.Int64                      // everything below was cleaned, -1: nothing; written by a recovery and the cleaner

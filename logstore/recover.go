@@ -11,6 +11,7 @@ import (
 	"kaas/internal/base/contain"
 	"kaas/internal/base/parallel"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/internal/tier"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
@@ -211,7 +212,7 @@ func (p *Partition) recoverFrom(t *recovery.Task) error {
 	p.epochs = found.Epochs
 	p.publishEpochs()
 	p.totalBytes.Store(total)
-	p.remote.Store(newRemotePart(found.Remote, found.RemoteLost))
+	p.remote.Publish(tier.NewList(found.Remote, found.RemoteLost))
 	p.setSegments(segments)
 	p.logStart.Store(found.LogStart)
 	p.startNoted = found.StartNoted

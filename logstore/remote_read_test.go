@@ -13,6 +13,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
+	"kaas/logstore/internal/tier"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 )
@@ -142,7 +143,7 @@ func TestUnreadableRemoteSegmentIsAnError(t *testing.T) {
 	}{
 		"download":       {func(l *tieredLog) { l.b.failWith(pending) }, pending},
 		"missing object": {func(l *tieredLog) { l.b.objects.Clear() }, errNoObject},
-		"no bucket":      {func(l *tieredLog) { l.o.Remote = nil; l.restart() }, errNoRemoteReader},
+		"no bucket":      {func(l *tieredLog) { l.o.Remote = nil; l.restart() }, tier.ErrNoReader},
 		"lost list":      {func(l *tieredLog) { removeMatching(l.t, l.s.fs, l.p.path(), layout.RemoteName); l.restart() }, ErrStorage},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -170,7 +171,8 @@ func TestLostListIsRebuiltOrDeleted(t *testing.T) {
 	t.Parallel()
 	l := newTieredLog(t, 9)
 	l.b.evict(t, l.p)
-	whole := l.p.remote.Load().File
+	file, _ := l.p.remote.List().Trimmed(0, 0)
+	whole := *file
 	lose := func() {
 		removeMatching(t, l.s.fs, l.p.path(), layout.RemoteName)
 		l.restart()

@@ -10,6 +10,7 @@ import (
 	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
+	"kaas/logstore/internal/tier"
 	"kaas/logstore/layout"
 	"kaas/logstore/retention"
 	"kaas/logstore/segment"
@@ -99,27 +100,25 @@ func (p *Partition) retentionRules(nowMs int64, startOnly bool) retention.Rules 
 //
 // +checklocks:p.headMu
 func (p *Partition) expireRemote(nowMs int64, startOnly bool) (found, left bool) {
-	r, all := p.remote.Load(), p.segments.Load().All
+	r, all := p.remote.List(), p.segments.Load().All
 	if r == nil || p.failure.Load() != nil {
 		return false, false
 	}
 	rules := p.retentionRules(nowMs, startOnly)
-	rules.TotalBytes += r.sizeBytes
-	n, reason := rules.DeletableRemote(r.Segments)
-	start := all[0].BaseOffset
+	localStart := all[0].BaseOffset
+	total, _ := r.Counts()
+	n, start, reason := r.Expired(rules, localStart)
 	switch c := p.config.Load(); {
 	case c.DeleteRemote && !c.RemoteStorage && !startOnly:
-		n, reason = len(r.Segments), "remote.log.delete.on.disable"
-	case r.lost != nil:
-		return rules.LogStart >= start, false
+		n, start, reason = total, localStart, "remote.log.delete.on.disable"
+	case r.Lost() != nil:
+		return rules.LogStart >= localStart, false
 	case n == 0:
 		return false, true
-	case n < len(r.Segments):
-		start = r.Segments[n].BaseOffset
 	}
 	start = p.raiseLogStart(start)
 	p.store.logger.Info("remote segments deleted", "topic", p.topic, "partition", p.id, "segments", n, "logStartOffset", start, "reason", reason)
-	return true, n < len(r.Segments)
+	return true, n < total
 }
 
 // raiseLogStart moves the log start unless it is there already, and returns it.
@@ -193,19 +192,18 @@ func sizeOf(segments []*segment.Segment) (bytes int64) {
 //
 // +checklocks:p.headMu
 func (p *Partition) dropRemoteBelowStart() error {
-	r, all := p.remote.Load(), p.segments.Load().All
+	r, all := p.remote.List(), p.segments.Load().All
 	if r == nil || p.failure.Load() != nil {
 		return nil
 	}
-	start := p.logStart.Load()
-	f := r.From(start)
-	if len(f.Segments) == len(r.Segments) && start < all[0].BaseOffset {
+	f, changed := r.Trimmed(p.logStart.Load(), all[0].BaseOffset)
+	if !changed {
 		return nil
 	}
 	if err := remotelog.Write(p.store.fs, p.path(), f); err != nil {
 		return err
 	}
-	p.store.segmentMemory.setRemote(p, newRemotePart(f, nil))
+	p.store.segmentMemory.setRemote(p, tier.NewList(f, nil))
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"kaas/internal/base/budget"
+	"kaas/logstore/internal/tier"
 	"kaas/logstore/segment"
 )
 
@@ -58,8 +59,9 @@ func (m *segmentMemory) count(p *Partition) {
 		bytes += pendingSealBytes + seal.snapshot.EncodedBytes()
 		bytes += int64(seal.segment.AbortedCount()) * abortedTxnBytes
 	}
-	if r := p.remote.Load(); r != nil {
-		bytes += int64(len(r.Segments))*remoteSegmentBytes + int64(len(r.Aborted))*abortedTxnBytes
+	if r := p.remote.List(); r != nil {
+		segments, aborted := r.Counts()
+		bytes += segments*remoteSegmentBytes + aborted*abortedTxnBytes
 	}
 	m.share.Take(bytes - p.tally.listBytes) // nobody waits for this share, so it may be negative
 	p.tally.listBytes = bytes
@@ -67,10 +69,10 @@ func (m *segmentMemory) count(p *Partition) {
 }
 
 // setRemote publishes a partition's remote segments and counts them.
-func (m *segmentMemory) setRemote(p *Partition, r *remotePart) {
+func (m *segmentMemory) setRemote(p *Partition, r *tier.List) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.remote.Store(r)
+	p.remote.Publish(r)
 	m.count(p)
 }
 
@@ -106,14 +108,14 @@ func (m *segmentMemory) admitRoll(p *Partition, nextBytes int) bool {
 	if m.share.FreeBytes() >= segment.HeapBytes {
 		return true
 	}
-	list, remote := p.segments.Load(), p.remote.Load()
+	list, remote := p.segments.Load(), p.remote.List()
 	if len(list.All) == 1 && remote == nil {
 		return true
 	}
 	sizeBytes := list.Active().SizeBytes.Load()
 	wantedBytes := max(p.totalBytes.Load()-sizeBytes, leastGrownBytes)
 	if remote != nil {
-		wantedBytes = max(wantedBytes, remote.sizeBytes/remoteGrowthRatio)
+		wantedBytes = max(wantedBytes, remote.SizeBytes()/remoteGrowthRatio)
 	}
 	if sizeBytes+int64(nextBytes) > min(wantedBytes, mostGrownBytes) {
 		return true

@@ -129,7 +129,7 @@ func (p *Partition) swappable(group []*segment.Segment) error {
 	if f := p.failure.Load(); f != nil {
 		return *f
 	}
-	if p.remote.Load() != nil { // the configuration has changed during the round
+	if p.remote.List() != nil { // the configuration has changed during the round
 		return errRemoteSegments
 	}
 	all := p.segments.Load().All

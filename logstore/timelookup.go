@@ -17,10 +17,10 @@ func (p *Partition) OffsetForTimestamp(ctx context.Context, timestampMs int64, i
 	}
 	limit := p.limit(iso)
 	start := p.logStart.Load()
-	remote, next := remoteLookup{p: p, start: start, limit: limit.Offset}, start
+	remote, next := p.remoteLookup(start, limit.Offset), start
 	for g := range p.held(start) {
 		// Segments may be evicted during the lookup, so remote ones can precede any local one.
-		if found, ok, err := remote.firstSince(ctx, timestampMs, next, g.BaseOffset); err != nil {
+		if found, ok, err := remote.FirstSince(ctx, p.remote.List(), timestampMs, next, g.BaseOffset); err != nil {
 			return TimestampOffset{}, false, p.wrap(err)
 		} else if ok {
 			return found, true, nil
@@ -103,7 +103,7 @@ func (p *Partition) MaxTimestamp(ctx context.Context, iso Isolation) (TimestampO
 	for g := range p.held(start) {
 		if next < g.BaseOffset { // at the first one, and again if segments were evicted during the lookup
 			var err error
-			if remote, err = p.remoteBetween(start, g.BaseOffset); err != nil {
+			if remote, err = p.remote.List().Between(start, g.BaseOffset); err != nil {
 				return TimestampOffset{}, false, p.wrap(err)
 			}
 		}
@@ -126,7 +126,8 @@ func (p *Partition) MaxTimestamp(ctx context.Context, iso Isolation) (TimestampO
 			best = t
 		}
 	}
-	best, err := (&remoteLookup{p: p, start: start, limit: limit.Offset}).newest(ctx, remote, best)
+	lookup := p.remoteLookup(start, limit.Offset)
+	best, err := lookup.Newest(ctx, remote, best)
 	if err != nil {
 		return TimestampOffset{}, false, p.wrap(err)
 	}

@@ -101,13 +101,13 @@ func (p *Partition) AbortedWithin(s *Slice, from, to int64, into []AbortedTxn) (
 
 func (p *Partition) abortedIn(list *segment.List, s *Slice, from, to int64, into []AbortedTxn) (found []AbortedTxn, complete bool, err error) {
 	if localStart := list.All[0].BaseOffset; from < localStart {
-		if r := p.remote.Load(); r != nil && r.lost != nil {
-			return into, false, r.lost
+		if r := p.remote.List(); r.Lost() != nil {
+			return into, false, r.Lost()
 		} else if r != nil {
 			if s != nil {
 				to, s = min(to, s.UpperOffset()), nil
 			}
-			if into, complete = appendOverlapping(into, abortedFrom(r.abortedBefore(localStart), from), to); complete {
+			if into, complete = appendOverlapping(into, abortedFrom(r.AbortedBefore(localStart), from), to); complete {
 				return into, true, nil
 			}
 		}
