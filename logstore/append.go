@@ -162,7 +162,7 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 		if err := p.admitCopied(records); err != nil {
 			return result, err
 		}
-	case p.readOnly(c) && o.Origin != originPromotion:
+	case p.mirror.ReadOnly(c.MirrorFollowing) && o.Origin != originPromotion:
 		return result, ErrMirrored
 	case o.LeaderEpoch < p.leaderEpoch.Load():
 		return result, fmt.Errorf("%w: epoch %d, the log has %d", ErrFencedLeaderEpoch, o.LeaderEpoch, p.leaderEpoch.Load())

@@ -18,15 +18,9 @@ const gapReadBytes = 64 * batch.HeaderBytes
 //
 // The errors are those of Read, and with noWait those of ReadNoWait.
 func (p *Partition) EndOfCopiedGap(epochEnd int64, noWait bool) (int64, error) {
-	limit := p.end.High() // loaded first, so that it has no record from after a promotion
-	m := p.mirror.Load()
-	if m == nil || epochEnd < 0 {
-		return epochEnd, nil
-	}
-	if !m.Following() {
-		limit = min(limit, m.PromotedAt)
-	}
-	if epochEnd >= limit {
+	high := p.end.High() // loaded first, so that it has no record from after a promotion
+	limit := p.mirror.CopiedEnd(high)
+	if epochEnd < 0 || epochEnd >= limit {
 		return epochEnd, nil
 	}
 	if noWait {

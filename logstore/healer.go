@@ -170,7 +170,7 @@ func (p *Partition) adopt(q *Partition) error {
 	p.setProducers(q.producers)
 	p.epochs, p.txnMissing = q.epochs, q.txnMissing
 	p.publishEpochs()
-	p.mirror.Store(q.mirror.Load())
+	p.mirror.Publish(q.mirror.File())
 	p.leaderEpoch.Store(max(p.leaderEpoch.Load(), q.leaderEpoch.Load()))
 	p.logStart.Store(q.logStart.Load())
 	p.unnotedLoss.CompareAndSwap(nil, q.unnotedLoss.Load())

@@ -98,7 +98,7 @@ func (p *Partition) RaiseLeaderEpoch(epoch int32) {
 	defer p.mu.Unlock()
 	switch {
 	case epoch <= p.leaderEpoch.Load():
-	case p.mirror.Load().Following(): // its table has only copied epochs
+	case p.mirror.Following(): // its table has only copied epochs
 		p.leaderEpoch.Store(epoch)
 	default:
 		p.noteEpoch(epoch)

@@ -3,21 +3,15 @@ package logstore
 import (
 	"errors"
 	"fmt"
-	"math"
-	"time"
 
+	"kaas/codec/batch"
 	"kaas/internal/base/contain"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/internal/mirrored"
+	"kaas/logstore/validate"
 )
 
-// A mirrored partition is a copy of a partition in another cluster, with the same batches at the
-// same offsets. Its file kaas-mirror says so, and wins over the configuration.
-//
-// Such a partition has two leader epochs. Batches keep the source's, and the table of epochs has
-// only those, so that the epochs in consumers' positions keep their meaning. LeaderEpoch is the
-// serving epoch, which clients see in Metadata. They ignore a leader whose epoch is below one that
-// they know, so the serving epoch stays above all of the source's. It enters the table only with
-// the promotion.
+// Package mirrored describes a mirrored partition, its file kaas-mirror and its two leader epochs.
 //
 // The file is replaced under headMu, and the fence is confirmed before anything depends on the new
 // content. A broker that takes the partition over thus never finds records that are newer than the
@@ -29,45 +23,29 @@ var (
 	ErrMirrored = errors.New("the topic is mirrored from another cluster, and is read-only until " +
 		"kaas mirror promote")
 	// ErrNotFollowing refuses a step of the copy in a partition that is no copy, or no longer one.
-	ErrNotFollowing = errors.New("the partition does not follow a source")
+	ErrNotFollowing = mirrored.ErrNotFollowing
 	// ErrHasRecords refuses to make a copy of a partition that has been written to.
 	ErrHasRecords = errors.New("the partition has records of its own")
 )
 
 // Mirror returns the content of kaas-mirror, which must not be changed. It is nil for a partition
 // that has never followed a source.
-func (p *Partition) Mirror() *checkpoint.Mirror { return p.mirror.Load() }
+func (p *Partition) Mirror() *checkpoint.Mirror { return p.mirror.File() }
 
 // ReadOnly reports whether the partition is mirrored and not promoted.
-func (p *Partition) ReadOnly() bool { return p.readOnly(p.config.Load()) }
-
-func (p *Partition) readOnly(c *Config) bool {
-	if m := p.mirror.Load(); m != nil {
-		return m.Phase != checkpoint.MirrorPromoted
-	}
-	return c.MirrorFollowing
-}
+func (p *Partition) ReadOnly() bool { return p.mirror.ReadOnly(p.config.Load().MirrorFollowing) }
 
 // RecordEpoch is the leader epoch that goes with the log end: LeaderEpoch, or in a copy the last
 // copied epoch. That is -1 before the first batch.
 func (p *Partition) RecordEpoch() int32 {
 	serving := p.LeaderEpoch()
-	if !p.mirror.Load().Following() {
+	if !p.mirror.Following() {
 		return serving
 	}
 	if copied, _ := p.EndOffsetForEpoch(serving); copied < serving {
 		return copied
 	}
 	return -1
-}
-
-// endOfEpoch is Epochs.EndOffset. In a mirrored partition, an epoch between the table's last and
-// the serving epoch is one that the source may have had without a record.
-func (p *Partition) endOfEpoch(epochs *checkpoint.Epochs, epoch int32) (int32, int64) {
-	if last := epochs.Latest(); last >= 0 && p.mirror.Load() != nil && epoch <= p.LeaderEpoch() {
-		epoch = min(epoch, last)
-	}
-	return epochs.EndOffset(epoch, p.end.Offset())
 }
 
 // Follow makes an empty partition with Config.MirrorFollowing the copy of a source's partition,
@@ -84,7 +62,7 @@ func (p *Partition) Follow(sourceCluster string, sourceTopicID [16]byte, sourceE
 		m.DeleteRetentionMs = new(c.DeleteRetentionMs)
 	}
 	var err error
-	if m.ServingEpoch, err = p.epochAbove(sourceEpoch); err != nil {
+	if m.ServingEpoch, err = p.asCopy().EpochAbove(sourceEpoch); err != nil {
 		return err
 	}
 	if err := p.becomeCopy(m); err != nil {
@@ -99,7 +77,7 @@ func (p *Partition) becomeCopy(m *checkpoint.Mirror) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case p.mirror.Load() != nil || !p.config.Load().MirrorFollowing:
+	case p.mirror.File() != nil || !p.config.Load().MirrorFollowing:
 		return ErrNotFollowing
 	case p.end.Offset() > 0:
 		return ErrHasRecords
@@ -114,7 +92,7 @@ func (p *Partition) becomeCopy(m *checkpoint.Mirror) error {
 //
 // +checklocks:p.mu
 func (p *Partition) setMirror(m *checkpoint.Mirror) {
-	p.mirror.Store(m)
+	p.mirror.Publish(m)
 	if m == nil {
 		return
 	}
@@ -126,27 +104,16 @@ func (p *Partition) setMirror(m *checkpoint.Mirror) {
 	}
 }
 
-// epochAbove returns a serving epoch above the present one and one of the source.
-func (p *Partition) epochAbove(sourceEpoch int32) (int32, error) {
-	known := max(sourceEpoch, p.LeaderEpoch())
-	if known == math.MaxInt32 {
-		return 0, p.wrap(fmt.Errorf("%w: no leader epoch is above %d", ErrInvalidRecord, known))
-	}
-	return max(checkpoint.SkippedEpoch(known, time.UnixMilli(p.store.nowMs())), known+1), nil
-}
-
 // KeepEpochAbove durably raises the serving epoch of a copy if an epoch of the source has reached it.
 func (p *Partition) KeepEpochAbove(sourceEpoch int32) error {
-	defer contain.Fatal()
-	if m := p.mirror.Load(); m.Following() && sourceEpoch < m.ServingEpoch {
-		return nil
-	}
-	epoch, err := p.epochAbove(sourceEpoch)
-	if err != nil {
-		return err
-	}
-	return p.updateCopy(func(m *checkpoint.Mirror) { m.ServingEpoch = epoch })
+	return p.asCopy().KeepEpochAbove(sourceEpoch)
 }
+
+// NoteSourceEnd records the high watermark of a copy's source, in memory.
+func (p *Partition) NoteSourceEnd(end int64) { p.mirror.NoteSourceEnd(end) }
+
+// SourceEnd is what NoteSourceEnd was told last since the log was opened.
+func (p *Partition) SourceEnd() (end int64, known bool) { return p.mirror.SourceEnd() }
 
 // NoteCaughtUp durably records a time at which the source had no record beyond the present log end.
 func (p *Partition) NoteCaughtUp(atMs int64) error {
@@ -160,35 +127,35 @@ func (p *Partition) NoteProgress(caughtUpMs int64, wasComplete bool, deleteReten
 	})
 }
 
-// updateSyncedCopy is updateCopy for a change that speaks of the present log end.
+// updateSyncedCopy is Copy.Update for a change that speaks of the present log end.
 func (p *Partition) updateSyncedCopy(change func(*checkpoint.Mirror)) error {
 	if err := p.syncAll(); err != nil {
 		return err
 	}
-	return p.updateCopy(change)
+	return p.asCopy().Update(change)
 }
 
 // NoteKept durably records the source's log start if the copy does not follow it, or else 0.
 func (p *Partition) NoteKept(sourceStart int64) error {
-	if m := p.mirror.Load(); m != nil && m.KeptAt == sourceStart {
+	if m := p.mirror.File(); m != nil && m.KeptAt == sourceStart {
 		return nil
 	}
-	return p.updateCopy(func(m *checkpoint.Mirror) { m.KeptAt = sourceStart })
+	return p.asCopy().Update(func(m *checkpoint.Mirror) { m.KeptAt = sourceStart })
 }
 
 // NoteSkipped durably counts offsets that the source has lost before they were copied.
 func (p *Partition) NoteSkipped(count int64) error {
-	return p.updateCopy(func(m *checkpoint.Mirror) { m.SkippedOffsets += count })
+	return p.asCopy().Update(func(m *checkpoint.Mirror) { m.SkippedOffsets += count })
 }
 
 // AdoptSourceTopicID durably records the id that a source's topic without one has been given.
 func (p *Partition) AdoptSourceTopicID(id [16]byte) error {
-	return p.updateCopy(func(m *checkpoint.Mirror) { m.SourceTopicID = checkpoint.UUIDString(id) })
+	return p.asCopy().Update(func(m *checkpoint.Mirror) { m.SourceTopicID = checkpoint.UUIDString(id) })
 }
 
 // StopFollowing durably refuses further copied batches. The partition stays read-only.
 func (p *Partition) StopFollowing(reason string) error {
-	return p.updateCopy(func(m *checkpoint.Mirror) { m.Stopped = reason })
+	return p.asCopy().Update(func(m *checkpoint.Mirror) { m.Stopped = reason })
 }
 
 // stopLostCopy writes kaas-mirror into the new directory of a copy whose log ended at this offset.
@@ -202,18 +169,6 @@ func (p *Partition) stopLostCopy(end int64) error {
 		Stopped: "the volume here has lost the copy's directory; " + checkpoint.StoppedCopyAdvice,
 	}
 	return m.Write(p.store.fs, p.path())
-}
-
-// updateCopy changes the state of a partition that is following.
-func (p *Partition) updateCopy(change func(*checkpoint.Mirror)) error {
-	defer contain.Fatal()
-	current := p.mirror.Load()
-	if !current.Following() {
-		return p.wrap(ErrNotFollowing)
-	}
-	next := *current
-	change(&next)
-	return p.storeMirror(&next)
 }
 
 // storePhase is storeMirror for a new phase. After an error only a recovery can tell which phase
@@ -241,7 +196,24 @@ func (p *Partition) storeMirror(m *checkpoint.Mirror) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mirror.Store(m)
+	p.mirror.Publish(m)
 	p.leaderEpoch.Store(max(p.leaderEpoch.Load(), m.ServingEpoch))
 	return nil
+}
+
+func (p *Partition) asCopy() mirrored.Copy { return p.mirror.Copy(copyLog{p}) }
+
+// copyLog is a partition as a mirrored.Copy sees it; mirrored.Log has the contract.
+type copyLog struct{ p *Partition }
+
+func (l copyLog) LeaderEpoch() int32               { return l.p.LeaderEpoch() }
+func (l copyLog) SegmentBytes() int                { return int(l.p.config.Load().SegmentBytes) }
+func (l copyLog) NowMs() int64                     { return l.p.store.nowMs() }
+func (l copyLog) Store(m *checkpoint.Mirror) error { return l.p.storeMirror(m) }
+func (l copyLog) Wrap(err error) error             { return l.p.wrap(err) }
+
+func (l copyLog) Append(run []byte, info validate.Info) error {
+	o := AppendOptions{Origin: originCopy, LeaderEpoch: batch.View(run).PartitionLeaderEpoch()}
+	_, err := l.p.appendValid(run, &info, o, appendRoute{toFile: true}, l.p.config.Load(), l.NowMs())
+	return err
 }

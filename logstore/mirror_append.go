@@ -3,25 +3,18 @@ package logstore
 import (
 	"errors"
 	"fmt"
-	"math"
 
 	"kaas/codec/batch"
 	"kaas/internal/base/contain"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
-	"kaas/logstore/checkpoint"
+	"kaas/logstore/internal/mirrored"
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"
-	"kaas/logstore/recovery"
-	"kaas/logstore/validate"
 )
-
-// copiedRunBytes bounds the batches of one write, and so how long the partition stays locked.
-const copiedRunBytes = 1 << 20
 
 var (
 	// ErrCopyOverlaps says that a batch of the source has offsets that the copy has used already.
-	ErrCopyOverlaps = errors.New("a batch overlaps the end of the copy")
+	ErrCopyOverlaps = mirrored.ErrOverlaps
 	// ErrEndMoved says that the log does not end where the caller saw it end, as after a recovery.
 	ErrEndMoved = errors.New("the log end has moved")
 )
@@ -35,124 +28,14 @@ var (
 //
 // After an error, the batches before the one that caused it stay. It may raise LeaderEpoch.
 func (p *Partition) AppendCopied(end int64, records []byte) error {
-	for {
-		first, rest, err := nextCopied(records)
-		if first == nil {
-			return p.wrapCopied(end, err)
-		}
-		if first.BaseOffset() < end {
-			if !first.IsFiller() {
-				return p.wrapCopied(end, fmt.Errorf("%w: it has the offsets %d to %d",
-					ErrCopyOverlaps, first.BaseOffset(), first.LastOffset()))
-			}
-			// A source that is kaas may have made a longer gap out of one that the copy ends in.
-			if err := p.fillGap(end, first.LastOffset()+1, first); err != nil {
-				return err
-			}
-			end, records = max(end, first.LastOffset()+1), rest
-			continue
-		}
-		if err := p.KeepEpochAbove(first.PartitionLeaderEpoch()); err != nil {
-			return err
-		}
-		if err := p.fillGap(end, first.BaseOffset(), first); err != nil {
-			return err
-		}
-		size, info := p.measureRun(first, rest)
-		if err := p.appendRun(records[:size], &info); err != nil {
-			return err
-		}
-		end, records = first.BaseOffset()+info.Records, records[size:]
-	}
-}
-
-func (p *Partition) wrapCopied(offset int64, err error) error {
-	if err == nil {
-		return nil
-	}
-	return p.wrap(fmt.Errorf("at offset %d: %w", offset, err))
-}
-
-// nextCopied returns the first batch if it is whole and intact.
-func nextCopied(records []byte) (v batch.View, rest []byte, err error) {
-	v, rest, err = batch.Next(records)
-	switch {
-	case errors.Is(err, batch.ErrShort):
-		return nil, nil, nil
-	case errors.Is(err, batch.ErrMagic):
-		return nil, nil, ErrUnsupportedMagic
-	case err == nil:
-		err = v.Validate()
-	}
-	if err == nil && (v.BaseOffset() < 0 || v.BaseOffset() > math.MaxInt64-math.MaxUint32) {
-		err = fmt.Errorf("base offset %d", v.BaseOffset())
-	}
-	if err != nil {
-		return nil, nil, fmt.Errorf("%w: %w", ErrCorruptMessage, err)
-	}
-	return v, rest, nil
-}
-
-// measureRun finds the batches that can be appended together with first: those that follow it
-// without a gap and in the same epoch. A marker goes alone, because its entry in the transaction
-// index is made from the producer state before the append.
-func (p *Partition) measureRun(first batch.View, rest []byte) (size int, info validate.Info) {
-	limit := min(copiedRunBytes, int(p.config.Load().SegmentBytes)/4)
-	info = validate.Info{MaxTimestamp: -1, AppendTimeMs: -1, Controls: first.IsControl()}
-	for v := first; ; {
-		size += len(v)
-		info.Records = v.LastOffset() + 1 - first.BaseOffset()
-		info.MaxTimestamp = max(info.MaxTimestamp, v.MaxTimestamp())
-		info.Producers = info.Producers || v.HasProducerID()
-
-		next, after, err := batch.Next(rest)
-		joins := err == nil && !first.IsControl() && !next.IsControl() && size+len(next) <= limit &&
-			next.BaseOffset() == v.LastOffset()+1 &&
-			next.LastOffset()-first.BaseOffset() < math.MaxInt32 &&
-			next.PartitionLeaderEpoch() == first.PartitionLeaderEpoch()
-		if !joins || next.Validate() != nil { // AppendCopied reports what is wrong with it
-			return size, info
-		}
-		v, rest = next, after
-	}
-}
-
-func (p *Partition) appendRun(run []byte, info *validate.Info) error {
-	o := AppendOptions{Origin: originCopy, LeaderEpoch: batch.View(run).PartitionLeaderEpoch()}
-	_, err := p.appendValid(run, info, o, appendRoute{toFile: true}, p.config.Load(), p.store.nowMs())
-	return err
-}
-
-// fillGap appends batches without records for the offsets [from, to). They get the epoch of the
-// batch behind them, and a timestamp just below its own: segments then roll and expire as they
-// would without them, and no search for the largest timestamp ends at one.
-func (p *Partition) fillGap(from, to int64, next batch.View) error {
-	return p.fill(from, to, next.PartitionLeaderEpoch(), max(next.MaxTimestamp()-1, 0))
-}
-
-func (p *Partition) fill(from, to int64, epoch int32, timestampMs int64) error {
-	if to-from > limits.MirrorGapOffsets {
-		return p.wrap(fmt.Errorf("%w: the source goes on at offset %d, more than %d after %d",
-			ErrInvalidRecord, to, int64(limits.MirrorGapOffsets), from))
-	}
-	for from < to {
-		count := min(to-from, math.MaxInt32) // all that one segment can span
-		filler := batch.View(recovery.EmptyBatch(from, from+count, epoch))
-		filler.SetMaxTimestamp(timestampMs)
-		info := validate.Info{Records: count, MaxTimestamp: timestampMs, AppendTimeMs: -1}
-		if err := p.appendRun(filler, &info); err != nil {
-			return err
-		}
-		from += count
-	}
-	return nil
+	return p.asCopy().Append(end, records)
 }
 
 // admitCopied decides over an append of originCopy, and reads its marker if it is one.
 //
 // +checklocks:p.mu
 func (p *Partition) admitCopied(v batch.View) error {
-	if m := p.mirror.Load(); !m.Following() || m.Stopped != "" {
+	if !p.mirror.Copying() {
 		return ErrNotFollowing
 	}
 	if v.BaseOffset() != p.end.Offset() {
@@ -171,7 +54,7 @@ func (p *Partition) admitCopied(v batch.View) error {
 
 // FollowLogStart moves the log start of a copy to the source's, as far as the high watermark allows.
 func (p *Partition) FollowLogStart(sourceStart int64) error {
-	if m := p.mirror.Load(); !m.Following() || m.Stopped != "" {
+	if !p.mirror.Copying() {
 		return p.wrap(ErrNotFollowing)
 	}
 	_, err := p.deleteRecords(min(max(sourceStart, 0), p.end.High()))
@@ -200,13 +83,7 @@ func (p *Partition) SkipTo(sourceStart int64) error {
 	if err := p.forgetProducers(end); err != nil {
 		return p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 	}
-	return p.updateCopy(func(m *checkpoint.Mirror) {
-		if end > 0 {
-			m.SkippedOffsets += max(sourceStart-max(end, m.SkippedTo), 0)
-		}
-		m.SkippedTo = max(m.SkippedTo, sourceStart)
-		m.CaughtUpMs = p.store.nowMs()
-	})
+	return p.asCopy().Skipped(end, sourceStart)
 }
 
 // forgetProducers durably empties the producer state of a log without records.
@@ -242,9 +119,5 @@ func (p *Partition) forgetProducers(end int64) error {
 
 // FillSkipped moves the log end to the offset of SkipTo, for a source that has no record there yet.
 func (p *Partition) FillSkipped() error {
-	m := p.mirror.Load()
-	if !m.Following() {
-		return p.wrap(ErrNotFollowing)
-	}
-	return p.fill(p.end.Offset(), m.SkippedTo, max(p.RecordEpoch(), 0), 0)
+	return p.asCopy().FillSkipped(p.end.Offset(), max(p.RecordEpoch(), 0))
 }

@@ -21,7 +21,7 @@ import (
 //  4. Once the markers are durable, the file gets the phase promoted.
 func (p *Partition) Promote() error {
 	defer contain.Fatal()
-	current := p.mirror.Load()
+	current := p.mirror.File()
 	if current == nil || current.Phase == checkpoint.MirrorPromoted {
 		return nil
 	}
@@ -29,19 +29,12 @@ func (p *Partition) Promote() error {
 		return err
 	}
 	opened := p.OpenCount()
-	promoting := *current
-	if current.Following() {
-		epoch, err := p.epochAbove(current.ServingEpoch)
-		if err != nil {
-			return err
-		}
-		promoting.Phase = checkpoint.MirrorPromoting
-		promoting.PromotedAt = p.end.Offset()
-		promoting.ServingEpoch = epoch
-	}
 	open := p.OpenTransactions()
-	promoting.Aborted = withTransactions(promoting.Aborted, open)
-	if err := p.storePhase(&promoting); err != nil {
+	promoting, err := p.asCopy().Promoting(current, p.end.Offset(), open)
+	if err != nil {
+		return err
+	}
+	if err := p.storePhase(promoting); err != nil {
 		return err
 	}
 
@@ -57,7 +50,7 @@ func (p *Partition) Promote() error {
 		}
 	}
 
-	promoted := promoting
+	promoted := *promoting
 	promoted.Phase = checkpoint.MirrorPromoted
 	promoted.WritableAt = p.end.Offset()
 	if err := p.syncAll(); err != nil {
@@ -78,16 +71,4 @@ func (p *Partition) OpenTransactions() []producer.Producer {
 		return cmp.Compare(a.TxnFirstOffset, b.TxnFirstOffset)
 	})
 	return open
-}
-
-// withTransactions adds those that an earlier attempt has not listed.
-func withTransactions(listed []checkpoint.OpenTransaction, open []producer.Producer) []checkpoint.OpenTransaction {
-	all := slices.Clone(listed)
-	for _, state := range open {
-		t := checkpoint.OpenTransaction{ProducerID: state.ID, FirstOffset: state.TxnFirstOffset}
-		if !slices.Contains(listed, t) {
-			all = append(all, t)
-		}
-	}
-	return all
 }

@@ -13,6 +13,7 @@ import (
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/internal/commit"
 	"kaas/logstore/internal/logend"
+	"kaas/logstore/internal/mirrored"
 	"kaas/logstore/internal/tier"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
@@ -37,9 +38,7 @@ type Partition struct {
 	segments atomic.Pointer[segment.List]    // immutable lists
 	failure  atomic.Pointer[error]           // the partition is offline (until it is recovered) or closed
 
-	mirror atomic.Pointer[checkpoint.Mirror] // immutable values; nil unless it has followed a source
-	// sourceEndPlusOne is 0 until a copy has heard from its source.
-	sourceEndPlusOne atomic.Int64
+	mirror mirrored.State
 	// unnotedLoss waits for room in kaas-lost; nil: nothing does.
 	unnotedLoss atomic.Pointer[checkpoint.LostRange]
 
@@ -144,14 +143,14 @@ func (p *Partition) EndOffsetForEpoch(epoch int32) (epochFound int32, endOffset 
 		if epochs := p.epochsCopy.Load(); epochs != nil {
 			current := epochs.Clone()
 			current.TruncateStart(p.logStart.Load())
-			return p.endOfEpoch(current, epoch)
+			return p.mirror.EndOfEpoch(current, epoch, p.LeaderEpoch(), p.end.Offset())
 		}
 		// A new log, whose first append may be waiting for the volume.
 		return new(checkpoint.Epochs).EndOffset(epoch, p.end.Offset())
 	}
 	p.markLocked()
 	defer p.mu.Unlock()
-	return p.endOfEpoch(&p.epochs, epoch)
+	return p.mirror.EndOfEpoch(&p.epochs, epoch, p.LeaderEpoch(), p.end.Offset())
 }
 
 // LeaderEpoch is the newest epoch that the log knows; 0 for a new log. In a mirrored

@@ -88,7 +88,7 @@ func (p *Partition) expireSegments(nowMs int64, startOnly bool) (found bool, err
 
 func (p *Partition) retentionRules(nowMs int64, startOnly bool) retention.Rules {
 	c := p.config.Load()
-	expires := c.CleanupDelete && !p.readOnly(c) // a copy follows the log start of its source
+	expires := c.CleanupDelete && !p.mirror.ReadOnly(c.MirrorFollowing) // a copy follows the log start of its source
 	return retention.Rules{
 		Delete: expires, RetentionBytes: c.RetentionBytes, RetentionMs: c.RetentionMs, StartOnly: startOnly, NowMs: nowMs,
 		LogStart: p.logStart.Load(), HighWatermark: p.end.High(), TotalBytes: p.totalBytes.Load(),

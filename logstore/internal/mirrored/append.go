@@ -1,0 +1,134 @@
+package mirrored
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"kaas/codec/batch"
+	"kaas/internal/base/limits"
+	"kaas/logstore/recovery"
+	"kaas/logstore/validate"
+)
+
+// copiedRunBytes bounds the batches of one write, and so how long the partition stays locked.
+const copiedRunBytes = 1 << 20
+
+// Append checks batches that were fetched for the log end end, and appends them in runs at their
+// own offsets. It fills gaps, and drops a last batch that is cut short.
+func (c Copy) Append(end int64, records []byte) error {
+	for {
+		first, rest, err := nextCopied(records)
+		if first == nil {
+			return c.wrapCopied(end, err)
+		}
+		if first.BaseOffset() < end {
+			if !first.IsFiller() {
+				return c.wrapCopied(end, fmt.Errorf("%w: it has the offsets %d to %d",
+					ErrOverlaps, first.BaseOffset(), first.LastOffset()))
+			}
+			// A source that is kaas may have made a longer gap out of one that the copy ends in.
+			if err := c.fillGap(end, first.LastOffset()+1, first); err != nil {
+				return err
+			}
+			end, records = max(end, first.LastOffset()+1), rest
+			continue
+		}
+		if err := c.KeepEpochAbove(first.PartitionLeaderEpoch()); err != nil {
+			return err
+		}
+		if err := c.fillGap(end, first.BaseOffset(), first); err != nil {
+			return err
+		}
+		size, info := c.measureRun(first, rest)
+		if err := c.log.Append(records[:size], info); err != nil {
+			return err
+		}
+		end, records = first.BaseOffset()+info.Records, records[size:]
+	}
+}
+
+func (c Copy) wrapCopied(offset int64, err error) error {
+	if err == nil {
+		return nil
+	}
+	return c.log.Wrap(fmt.Errorf("at offset %d: %w", offset, err))
+}
+
+// nextCopied returns the first batch if it is whole and intact.
+func nextCopied(records []byte) (v batch.View, rest []byte, err error) {
+	v, rest, err = batch.Next(records)
+	switch {
+	case errors.Is(err, batch.ErrShort):
+		return nil, nil, nil
+	case errors.Is(err, batch.ErrMagic):
+		return nil, nil, validate.ErrUnsupportedMagic
+	case err == nil:
+		err = v.Validate()
+	}
+	if err == nil && (v.BaseOffset() < 0 || v.BaseOffset() > math.MaxInt64-math.MaxUint32) {
+		err = fmt.Errorf("base offset %d", v.BaseOffset())
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", validate.ErrCorruptMessage, err)
+	}
+	return v, rest, nil
+}
+
+// measureRun finds the batches that can be appended together with first: those that follow it
+// without a gap and in the same epoch. A marker goes alone, because its entry in the transaction
+// index is made from the producer state before the append.
+func (c Copy) measureRun(first batch.View, rest []byte) (size int, info validate.Info) {
+	limit := min(copiedRunBytes, c.log.SegmentBytes()/4)
+	info = validate.Info{MaxTimestamp: -1, AppendTimeMs: -1, Controls: first.IsControl()}
+	for v := first; ; {
+		size += len(v)
+		info.Records = v.LastOffset() + 1 - first.BaseOffset()
+		info.MaxTimestamp = max(info.MaxTimestamp, v.MaxTimestamp())
+		info.Producers = info.Producers || v.HasProducerID()
+
+		next, after, err := batch.Next(rest)
+		joins := err == nil && !first.IsControl() && !next.IsControl() && size+len(next) <= limit &&
+			next.BaseOffset() == v.LastOffset()+1 &&
+			next.LastOffset()-first.BaseOffset() < math.MaxInt32 &&
+			next.PartitionLeaderEpoch() == first.PartitionLeaderEpoch()
+		if !joins || next.Validate() != nil { // Append reports what is wrong with it
+			return size, info
+		}
+		v, rest = next, after
+	}
+}
+
+// fillGap appends batches without records for the offsets [from, to). They get the epoch of the
+// batch behind them, and a timestamp just below its own: segments then roll and expire as they
+// would without them, and no search for the largest timestamp ends at one.
+func (c Copy) fillGap(from, to int64, next batch.View) error {
+	return c.fill(from, to, next.PartitionLeaderEpoch(), max(next.MaxTimestamp()-1, 0))
+}
+
+func (c Copy) fill(from, to int64, epoch int32, timestampMs int64) error {
+	if to-from > limits.MirrorGapOffsets {
+		return c.log.Wrap(fmt.Errorf("%w: the source goes on at offset %d, more than %d after %d",
+			validate.ErrInvalidRecord, to, int64(limits.MirrorGapOffsets), from))
+	}
+	for from < to {
+		count := min(to-from, math.MaxInt32) // all that one segment can span
+		filler := batch.View(recovery.EmptyBatch(from, from+count, epoch))
+		filler.SetMaxTimestamp(timestampMs)
+		info := validate.Info{Records: count, MaxTimestamp: timestampMs, AppendTimeMs: -1}
+		if err := c.log.Append(filler, info); err != nil {
+			return err
+		}
+		from += count
+	}
+	return nil
+}
+
+// FillSkipped moves the log end from end to the offset of Skipped.
+func (c Copy) FillSkipped(end int64, epoch int32) error {
+	m := c.state.File()
+	if !m.Following() {
+		return c.log.Wrap(ErrNotFollowing)
+	}
+	return c.fill(end, m.SkippedTo, epoch, 0)
+}

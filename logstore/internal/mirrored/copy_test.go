@@ -1,0 +1,134 @@
+package mirrored
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"testing"
+
+	"kaas/codec/batch"
+	"kaas/internal/base/limits"
+	"kaas/logstore/checkpoint"
+	"kaas/logstore/producer"
+	"kaas/logstore/recovery"
+	"kaas/logstore/validate"
+)
+
+// testLog notes the offsets of each append.
+type testLog struct {
+	State
+	runs     [][2]int64
+	storeErr error
+}
+
+func (l *testLog) LeaderEpoch() int32   { return l.File().ServingEpoch }
+func (l *testLog) SegmentBytes() int    { return 4 * 2 * batch.HeaderBytes } // two batches a run
+func (l *testLog) NowMs() int64         { return 0 }
+func (l *testLog) Wrap(err error) error { return err }
+
+func (l *testLog) Store(m *checkpoint.Mirror) error {
+	if l.storeErr == nil {
+		l.Publish(m)
+	}
+	return l.storeErr
+}
+
+func (l *testLog) Append(run []byte, info validate.Info) error {
+	v := batch.View(run)
+	if v.PartitionLeaderEpoch() >= l.LeaderEpoch() {
+		return errors.New("the serving epoch is not above the batch's")
+	}
+	l.runs = append(l.runs, [2]int64{v.BaseOffset(), v.BaseOffset() + info.Records})
+	return nil
+}
+
+func following() (*testLog, Copy) {
+	l := new(testLog)
+	l.Publish(&checkpoint.Mirror{Phase: checkpoint.MirrorFollowing, ServingEpoch: 5})
+	return l, l.Copy(l)
+}
+
+func TestPhaseDecidesWhoMayWrite(t *testing.T) {
+	type answers struct {
+		readOnly, copying bool
+		copiedEnd         int64
+	}
+	var s State
+	if !s.ReadOnly(true) || s.ReadOnly(false) || s.Copying() || s.CopiedEnd(9) != 0 {
+		t.Error("without a file, only the configuration must count")
+	}
+	for m, want := range map[*checkpoint.Mirror]answers{
+		{Phase: checkpoint.MirrorFollowing}:                  {true, true, 9},
+		{Phase: checkpoint.MirrorFollowing, Stopped: "lost"}: {true, false, 9},
+		{Phase: checkpoint.MirrorPromoting, PromotedAt: 7}:   {true, false, 7},
+		{Phase: checkpoint.MirrorPromoted, PromotedAt: 7}:    {false, false, 7},
+	} {
+		s.Publish(m)
+		if got := (answers{s.ReadOnly(!want.readOnly), s.Copying(), s.CopiedEnd(9)}); got != want {
+			t.Errorf("%+v: got %+v, want %+v", m, got, want)
+		}
+	}
+}
+
+func TestAppendCutsRunsAndFillsGaps(t *testing.T) {
+	at := func(offset int64) []byte { return recovery.EmptyBatch(offset, offset+1, 0) }
+	marker := batch.EndTxnMarker(nil, 1, 0, true, 0, 0)
+	damaged := at(1)
+	damaged[batch.HeaderBytes-5] ^= 1
+	for name, c := range map[string]struct {
+		records []byte
+		runs    [][2]int64
+		err     error
+	}{
+		"size":          {slices.Concat(at(0), at(1), at(2)), [][2]int64{{0, 2}, {2, 3}}, nil},
+		"gap":           {slices.Concat(at(0), at(5)), [][2]int64{{0, 1}, {1, 5}, {5, 6}}, nil},
+		"epoch":         {slices.Concat(at(0), recovery.EmptyBatch(1, 2, 5)), [][2]int64{{0, 1}, {1, 2}}, nil},
+		"longer filler": {slices.Concat(at(0), recovery.EmptyBatch(0, 4, 0)), [][2]int64{{0, 1}, {1, 4}}, nil},
+		"cut short":     {slices.Concat(at(0), at(1)[:30]), [][2]int64{{0, 1}}, nil},
+		"damage":        {slices.Concat(at(0), damaged), [][2]int64{{0, 1}}, validate.ErrCorruptMessage},
+		"overlap":       {slices.Concat(at(0), marker), [][2]int64{{0, 1}}, ErrOverlaps},
+		"huge gap":      {at(limits.MirrorGapOffsets + 1), nil, validate.ErrInvalidRecord},
+	} {
+		l, mirror := following()
+		if err := mirror.Append(0, c.records); !errors.Is(err, c.err) || !slices.Equal(l.runs, c.runs) {
+			t.Errorf("%s: got %v, %v; want %v, %v", name, l.runs, err, c.runs, c.err)
+		}
+	}
+}
+
+func TestEpochStaysUnlessItIsStored(t *testing.T) {
+	l, c := following()
+	l.storeErr = errors.New("full")
+	for source, want := range map[int32]error{4: nil, 5: l.storeErr, math.MaxInt32: validate.ErrInvalidRecord} {
+		if err := c.KeepEpochAbove(source); !errors.Is(err, want) || l.LeaderEpoch() != 5 {
+			t.Errorf("source epoch %d: serving %d, %v", source, l.LeaderEpoch(), err)
+		}
+	}
+}
+
+func TestSkippedOffsetsCountOnce(t *testing.T) {
+	l, c := following()
+	if err := errors.Join(c.Skipped(10, 30), c.Skipped(10, 30), c.Skipped(10, 35), c.FillSkipped(10, 0)); err != nil {
+		t.Fatal(err)
+	}
+	if n := l.File().SkippedOffsets; n != 25 || !slices.Equal(l.runs, [][2]int64{{10, 35}}) {
+		t.Errorf("%d offsets skipped, %v filled", n, l.runs)
+	}
+}
+
+func TestRepeatedPromotionKeepsItsOffsetAndEpoch(t *testing.T) {
+	l, c := following()
+	open := []producer.Producer{{ID: 1, TxnFirstOffset: 3}, {ID: 2, TxnFirstOffset: 4}}
+	first, err := c.Promoting(l.File(), 7, open[:1])
+	if err != nil || first.ServingEpoch <= 5 {
+		t.Fatalf("%+v, %v", first, err)
+	}
+	l.Publish(first)
+	again, err := c.Promoting(first, 8, open)
+	if err != nil || again.PromotedAt != 7 || again.ServingEpoch != first.ServingEpoch || len(again.Aborted) != 2 {
+		t.Errorf("%+v, %v", again, err)
+	}
+	if err := c.Skipped(8, 9); !errors.Is(err, ErrNotFollowing) {
+		t.Errorf("a change during the promotion: %v", err)
+	}
+}
