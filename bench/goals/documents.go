@@ -42,7 +42,7 @@ func publish(documents []string, plotPath string, lines []Line) error {
 // plotsOf returns the plots by path: that of the headline, and the README's if it was measured.
 func plotsOf(headlinePath string, lines []Line) (plots map[string]string, err error) {
 	plots = map[string]string{}
-	plots[headlinePath], err = plotOf(figuresOf(lines))
+	plots[headlinePath], err = plotOf(figuresOf(withoutReadmeFigures(lines)))
 	if sustained := readmeLines(lines); err == nil && len(sustained) > 0 {
 		plots[filepath.Join(filepath.Dir(headlinePath), readmePlotName)], err = readmePlot(sustained)
 	}
@@ -135,34 +135,75 @@ func figuresOf(lines []Line) (figures []Figure) {
 }
 
 func headlineBlock(lines []Line) (string, error) {
-	lines = headlineLines(lines)
+	lines = headlineLines(withoutReadmeFigures(lines))
 	results := headlineResults(figuresOf(lines))
 	if len(results) == 0 {
 		return "", noResults("headline")
 	}
-	cells := headlineCells(results)
-	var commits, cold []string
+	cells := headlineCells(results, rangeCell)
+	var cold []string
 	for _, l := range lines {
-		if !slices.Contains(commits, l.revision()) {
-			commits = append(commits, l.revision())
-		}
 		if l.Name == WarmUp && l.Note != "" {
 			cold = append(cold, "`"+l.Scenario+"`")
 		}
 	}
-	text := markdown(cells, firstHeadlineNumber, lastHeadlineNumber) + "\nCommit " + strings.Join(commits, " and ") + ", " + strings.TrimSpace(hostsOf(lines)) + ".\n"
-	text += kafkaThroughputNote(lines)
+	text := markdown(cells, firstHeadlineNumber, lastHeadlineNumber) + "\nCommit " + commitsOf(lines) + ", " + strings.TrimSpace(hostsOf(lines)) + ".\n"
+	text += fewRunsNote(lines) + kafkaThroughputNote(lines)
 	if len(cold) > 0 {
 		text += "Kafka's JIT compiler had not settled in " + strings.Join(cold, ", ") + ", so those ratios may flatter kaas.\n"
 	}
 	return text, nil
 }
 
+// scenariosWith lists the scenarios that have a matching line.
+func scenariosWith(lines []Line, matches func(Line) bool) string {
+	var names []string
+	for _, l := range lines {
+		name := "`" + l.Scenario + "`"
+		if matches(l) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// commitsOf names the commit of the first line, and each other one with its scenarios.
+func commitsOf(lines []Line) string {
+	text := lines[0].revision()
+	seen := []string{text}
+	for _, l := range lines {
+		commit := l.revision()
+		if !slices.Contains(seen, commit) {
+			seen = append(seen, commit)
+			text += " and " + commit + " for " + scenariosWith(lines, func(l Line) bool { return l.revision() == commit })
+		}
+	}
+	return text
+}
+
+// fewRunsNote names the scenarios whose ranges say little. A ratio has a value for each run.
+func fewRunsNote(lines []Line) string {
+	names := scenariosWith(lines, func(l Line) bool {
+		return strings.Contains(l.Name, ratioTo) && len(l.Values) < 3
+	})
+	if names == "" {
+		return ""
+	}
+	return "The figures of " + names + " are from fewer than three runs.\n"
+}
+
 func kafkaThroughputNote(lines []Line) string {
-	if slices.ContainsFunc(lines, func(l Line) bool { return l.Settings[OnDiskSetting] == "" }) {
+	if !slices.ContainsFunc(lines, func(l Line) bool { return l.Settings[OnDiskSetting] != "" }) {
 		return "Kafka's throughput in this run is that of writes to the page cache.\n"
 	}
-	return "Throughput counts until the bytes are on the disk. In such short runs, the kernel writes most of Kafka's only after the load.\n"
+	note := "Throughput counts until the bytes are on the disk. In such short runs, the kernel writes most of Kafka's only after the load.\n"
+	cached := scenariosWith(lines, func(l Line) bool {
+		return l.Name == Throughput+ToKafka && l.Settings[OnDiskSetting] == ""
+	})
+	if cached != "" {
+		note += "In " + cached + ", however, Kafka's throughput is that of writes to the page cache.\n"
+	}
+	return note
 }
 
 func (r headlineResult) withinSpread() bool { return r.toKafka.Low <= 1 && r.toKafka.High >= 1 }

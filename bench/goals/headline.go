@@ -172,7 +172,7 @@ func medianCell(f Figure) string {
 }
 
 func rangeCell(f Figure) string {
-	if len(f.Values) < 2 {
+	if len(f.Values) < 2 || f.overloaded() {
 		return medianCell(f)
 	}
 	return fmt.Sprintf("%s (%s–%s)", rounded(f.Median), rounded(f.Low), rounded(f.High))
@@ -181,14 +181,14 @@ func rangeCell(f Figure) string {
 // The columns of headlineCells that hold numbers.
 const firstHeadlineNumber, lastHeadlineNumber = 2, 6
 
-func headlineCells(results []headlineResult) [][]string {
+func headlineCells(results []headlineResult, cell func(Figure) string) [][]string {
 	cells := [][]string{{"load", "figure", "kaas", "Kafka", "floor", "kaas ÷ Kafka", "kaas ÷ floor"}}
 	for _, r := range results {
-		kaas := medianCell(r.kaas)
+		kaas := cell(r.kaas)
 		if r.failed {
 			kaas = Failed
 		}
-		cells = append(cells, []string{r.load, r.label(), kaas, medianCell(r.kafka), medianCell(r.floor), rangeCell(r.toKafka), rangeCell(r.toFloor)})
+		cells = append(cells, []string{r.load, r.label(), kaas, cell(r.kafka), cell(r.floor), rangeCell(r.toKafka), rangeCell(r.toFloor)})
 	}
 	return cells
 }
@@ -199,7 +199,7 @@ func HeadlineOf(figures []Figure) string {
 	if len(results) == 0 {
 		return ""
 	}
-	return Aligned(headlineCells(results), firstHeadlineNumber, lastHeadlineNumber)
+	return Aligned(headlineCells(results, medianCell), firstHeadlineNumber, lastHeadlineNumber)
 }
 
 // InHeadline reports whether the headline table shows a scenario.

@@ -53,8 +53,8 @@ func TestHeadlineInDocuments(t *testing.T) {
 		t.Errorf("first:\n%s\nsecond:\n%s", texts[0], texts[1])
 	}
 	for _, want := range []string{
-		"| throughput, MB/s | 300 | 1,200 | 500 | 0.250 (0.125–0.500) | 0.600 (0.300–1.20) |\n",
-		"| 0.200 | not measured |  |  |  |\n",
+		"| throughput, MB/s | 300 (150–600) | 1,200 (600–2,400) | 500 (250–1,000) | 0.250 (0.125–0.500) | 0.600 (0.300–1.20) |\n",
+		"| 0.200 (0.100–0.400) | not measured |  |  |  |\n",
 		"| lz4 batches, 4 partitions | CPU per GB | failed |",
 		"Commit c0ffee, measured on a CPU",
 		"<!-- headline end -->\nb\n",

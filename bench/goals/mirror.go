@@ -37,7 +37,7 @@ var mirrorRows = []struct{ scenario, name, side, label, against string }{
 	{MirrorMemory, MirrorPeakMemory, SmallBacklogSide, "peak memory, 10 × the backlog", "1 × the backlog"},
 }
 
-// mirrorBlock has each target of mirroring with both of its figures. It refuses an incomplete set.
+// mirrorBlock has each figure of mirroring with its reference. It refuses an incomplete set.
 func mirrorBlock(lines []Line) (string, error) {
 	lines = slices.DeleteFunc(slices.Clone(lines), func(l Line) bool {
 		return !strings.HasPrefix(l.Scenario, "mirror-")
@@ -45,34 +45,26 @@ func mirrorBlock(lines []Line) (string, error) {
 	if len(lines) == 0 {
 		return "No run is published.\n", nil
 	}
-	cells := [][]string{{"figure", "against", "mirror", "reference", "ratio", "target"}}
+	cells := [][]string{{"figure", "against", "mirror", "reference", "ratio"}}
 	for _, row := range mirrorRows {
-		ours := findFigure(lines, row.scenario, "kaas", row.name).Judged()
+		ours := findFigure(lines, row.scenario, "kaas", row.name)
 		if len(ours.Values) == 0 {
 			return "", fmt.Errorf("the newest run of %s failed or is missing; run make bench ROWS=mirror",
 				row.scenario)
 		}
 		reference := findFigure(lines, row.scenario, row.side, row.name)
-		ratio := findFigure(lines, row.scenario, "kaas", RatioTo(row.name, row.side)).Judged()
-		target := ratio.Target + " ×, " + ratio.Verdict
-		if ours.Target != "" {
-			target = ours.Target + " " + ours.Unit + ", " + ours.Verdict
-		}
+		ratio := findFigure(lines, row.scenario, "kaas", RatioTo(row.name, row.side))
 		cells = append(cells, []string{
 			row.label + ", " + ours.Unit, row.against,
-			rangeCell(ours), rangeCell(reference), rangeCell(ratio), target,
+			rangeCell(ours), rangeCell(reference), rangeCell(ratio),
 		})
 	}
-	var commits []string
 	notes := ""
 	for _, l := range lines {
-		if !slices.Contains(commits, l.revision()) {
-			commits = append(commits, l.revision())
-		}
 		if l.Name == WarmUp && l.Side == MirrorMakerSide && l.Note != "" {
 			notes = "MirrorMaker's JIT compiler had not settled, so that ratio may flatter kaas.\n"
 		}
 	}
-	origin := "Commit " + strings.Join(commits, " and ") + ", " + strings.TrimSpace(hostsOf(lines))
-	return markdown(cells, 2, 4) + "\n" + origin + ".\n" + notes, nil
+	origin := "Commit " + commitsOf(lines) + ", " + strings.TrimSpace(hostsOf(lines))
+	return markdown(cells, 2, 4) + "\n" + origin + ".\n" + fewRunsNote(lines) + notes, nil
 }

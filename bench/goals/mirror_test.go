@@ -28,13 +28,24 @@ func TestMirrorBlock(t *testing.T) {
 	pair(MirrorMemory, SmallBacklogSide, MirrorPeakMemory, "MB", 240, 200)
 	got, err := mirrorBlock(lines)
 	for _, want := range []string{
-		"| 300 | 400 | 0.750 | ≥ 0.8 ×, missed |",
-		"| 100 | 500 | 0.200 | ≤ 0.25 ×, met |",
-		"| 200 | 100 | 2.00 | ≤ 1000 ms, met |",
-		"| 240 | 200 | 1.20 | ≤ 1.1 ×, missed |",
+		"| 300 | 400 | 0.750 |\n",
+		"| 100 | 500 | 0.200 |\n",
+		"| 200 | 100 | 2.00 |\n",
+		"| 240 | 200 | 1.20 |\n",
+		"`mirror-memory` are from fewer than three runs",
 	} {
 		if err != nil || !strings.Contains(got, want) {
 			t.Errorf("%v: got\n%swant the cells %s", err, got, want)
 		}
+	}
+	var verdicts []string
+	for _, l := range lines {
+		if f := l.Judged(); f.Target != "" {
+			verdicts = append(verdicts, f.Target+" "+f.Verdict)
+		}
+	}
+	const want = "≥ 0.8 missed, ≤ 0.25 met, ≤ 1000 met, ≤ 1.1 missed"
+	if got := strings.Join(verdicts, ", "); got != want {
+		t.Errorf("got the verdicts %s, want %s", got, want)
 	}
 }

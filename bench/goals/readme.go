@@ -23,6 +23,36 @@ const readmePlotName = "sustained.svg"
 // OfLoad names a figure of one of the README's loads.
 func OfLoad(load, name string) string { return load + ": " + name }
 
+// part names the rows that a newer run replaces together: a scenario, or a load of the README.
+func (f Figure) part() string {
+	load, _, hasLoad := strings.Cut(f.Name, ": ")
+	if hasLoad && (f.Scenario == ReadmeCloud || f.Scenario == ReadmeOwn) {
+		return f.Scenario + "/" + load
+	}
+	return f.Scenario
+}
+
+// readmeFigures are those of other scenarios that the README has for the same load and disk.
+var readmeFigures = map[string][]string{
+	"cloud-steady":  {AckP99, CPUShare},
+	"cloud-wide":    {AckP50},
+	"cloud-batches": {Throughput},
+	"own-steady":    {AckP99, CPUShare},
+	"produce-4":     {Throughput},
+}
+
+// withoutReadmeFigures leaves out what the README shows, so that each figure is published once.
+func withoutReadmeFigures(lines []Line) []Line {
+	if len(readmeLines(lines)) == 0 {
+		return lines
+	}
+	return slices.DeleteFunc(slices.Clone(lines), func(l Line) bool {
+		name, _, _ := strings.Cut(l.Name, ratioTo)
+		// The README has all figures of steady, so its warm-up and its commit say nothing either.
+		return l.Scenario == "steady" || slices.Contains(readmeFigures[l.Scenario], name)
+	})
+}
+
 // readmeRow compares kaas with Kafka that syncs, and with Kafka as shipped.
 type readmeRow struct {
 	disk, shortLabel string
@@ -39,8 +69,8 @@ func readmeRows(lines []Line) (rows []readmeRow, err error) {
 		if err := checkSustained(l); err != nil {
 			return nil, err
 		}
-		if l.revision() != lines[0].revision() || l.Host.CPU != lines[0].Host.CPU {
-			return nil, errors.New("the README's results are from several commits or machines; run make bench ROWS=readme")
+		if l.Host.CPU != lines[0].Host.CPU {
+			return nil, errors.New("the README's results are from several machines; run make bench ROWS=readme")
 		}
 		if strings.HasSuffix(l.Name, RunLength) && l.Low < SustainedTime.Seconds() {
 			return nil, fmt.Errorf("%s filled the volume of %s in %.0f s; use a larger one", l.Side, l.Scenario, l.Low)
@@ -109,36 +139,65 @@ func readmeBlock(lines []Line) (string, error) {
 		return "", err
 	}
 	cells := [][]string{{"Disk", "Load", "Figure", "kaas", "Kafka, synced", "Kafka, as shipped", "Better, same guarantee", "Better, as shipped"}}
-	runs := len(rows[0].synced.kaas.Values)
+	var origins []string
 	for _, r := range rows {
-		runs = min(runs, len(r.synced.kaas.Values))
 		cells = append(cells, []string{
-			r.disk, r.synced.load, r.synced.label(), medianCell(r.synced.kaas), medianCell(r.synced.kafka),
-			medianCell(r.shipped.kafka), r.synced.better(), r.shipped.better(),
+			r.disk, r.synced.load, r.synced.label(), rangeCell(r.synced.kaas), rangeCell(r.synced.kafka),
+			rangeCell(r.shipped.kafka), r.synced.better(), r.shipped.better(),
 		})
+		origins = append(origins, originOf(lines, r.synced.kaas))
 	}
 	first := func(scenario string) Line {
 		return lines[slices.IndexFunc(lines, func(l Line) bool { return l.Scenario == scenario })]
 	}
-	host, basis := first(ReadmeOwn).Host, "from one run"
-	if runs > 1 {
-		basis = fmt.Sprintf("the median of %d runs", runs)
-	}
+	host := first(ReadmeOwn).Host
 	text := "With `flush.messages=1`, Kafka syncs too and gives the same guarantee.\n\n" +
 		"![kaas against Kafka, with the same guarantee and as shipped](docs/images/" + readmePlotName + ")\n\n" +
 		markdown(cells, 3, 5) + fmt.Sprintf(`
 **The cloud disk is simulated** (%s). The local one is the machine's own, with %s.
 One broker, the load and the simulation share %d cores (%s). Records have 1 KB.
-Each figure is %s of %.0f s or more, at commit %s. Throughput counts until the bytes are on the disk.
+%sA run takes %.0f s or more. Throughput counts until the bytes are on the disk.
 That understates Kafka as shipped, for which the kernel begins to write late in the run.
-`, first(ReadmeCloud).Settings[DiskSetting], host.FileSystem, host.Cores, host.CPU, basis, SustainedTime.Seconds(), lines[0].revision())
+`, first(ReadmeCloud).Settings[DiskSetting], host.FileSystem, host.Cores, host.CPU, originsText(origins), SustainedTime.Seconds())
 	if strings.Contains(text, Overloaded) {
 		text += "An overloaded broker acknowledged less than 90 % of the offered rate, or let records time out.\n"
 	}
 	if slices.ContainsFunc(lines, func(l Line) bool { return strings.HasSuffix(l.Name, Compiling) }) {
 		text += "Kafka's JIT compiler had not settled in some runs, which may flatter kaas.\n"
 	}
-	return text + "\nAs root, with Java 17 and Maven, `make bench ROWS=readme` repeats this in about 20 minutes.\n", nil
+	return text + "\nAs root, with Java 17 and Maven, " +
+		"`make bench ROWS=readme BENCHFLAGS='--load-runs 3'` measures this in about 45 minutes.\n", nil
+}
+
+// originOf says how often and at which commit a figure of the lines was measured.
+func originOf(lines []Line, f Figure) string {
+	at := slices.IndexFunc(lines, func(l Line) bool { return l.part() == f.part() })
+	basis := "from one run"
+	if len(f.Values) > 1 {
+		basis = fmt.Sprintf("the median and range of %d runs", len(f.Values))
+	}
+	return basis + " at commit " + lines[at].revision()
+}
+
+// originsText has a sentence for each sequence of rows with the same origin.
+func originsText(origins []string) string {
+	var text strings.Builder
+	for first := 0; first < len(origins); {
+		end := first + 1
+		for end < len(origins) && origins[end] == origins[first] {
+			end++
+		}
+		subject := fmt.Sprintf("Rows %d to %d are", first+1, end)
+		switch end - first {
+		case len(origins):
+			subject = "Each figure is"
+		case 1:
+			subject = fmt.Sprintf("Row %d is", end)
+		}
+		fmt.Fprintf(&text, "%s %s.\n", subject, origins[first])
+		first = end
+	}
+	return text.String()
 }
 
 func readmePlot(lines []Line) (string, error) {

@@ -1,9 +1,13 @@
 package goals
 
 import (
+	"encoding/json"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func sustainedLine(scenario, side, name string, value float64) Line {
@@ -57,11 +61,11 @@ func TestReadmeHasEightRowsWithItsLosses(t *testing.T) {
 func TestReadmeRefusesTrialsAndParts(t *testing.T) {
 	t.Parallel()
 	for want, spoil := range map[string]func(*Line){
-		"30s or more":     func(l *Line) { l.Settings[LoadTimeSetting] = "29s" },
-		"failed":          func(l *Line) { l.Verdict = Failed },
-		"several commits": func(l *Line) { l.Commit = "other" },
-		"no comparison":   func(l *Line) { l.Name = "other" },
-		"filled":          func(l *Line) { l.Name = RunLength },
+		"30s or more":      func(l *Line) { l.Settings[LoadTimeSetting] = "29s" },
+		"failed":           func(l *Line) { l.Verdict = Failed },
+		"several machines": func(l *Line) { l.Host.CPU = "other" },
+		"no comparison":    func(l *Line) { l.Name = "other" },
+		"filled":           func(l *Line) { l.Name = RunLength },
 	} {
 		lines := sampleReadme()
 		slices.Reverse(lines)
@@ -72,14 +76,63 @@ func TestReadmeRefusesTrialsAndParts(t *testing.T) {
 	}
 }
 
-func TestVolumesBlockShowsAMissWithBothFigures(t *testing.T) {
+func TestVolumesBlockShowsBothFiguresAndNoTarget(t *testing.T) {
 	t.Parallel()
 	const scenario = "cloud-batches, xfs"
 	text, err := volumesBlock([]Line{
 		sustainedLine(scenario, "kaas", Throughput, 40), sustainedLine(scenario, LoopSide, Throughput, 80),
 		sustainedLine(scenario, "kaas", RatioTo(Throughput, LoopSide), 0.5),
 	})
-	if err != nil || !strings.Contains(text, "| bare-loop | 40.0 | 80.0 | 0.500 | ≥ 0.9, missed |") {
+	if err != nil || !strings.Contains(text, "| bare-loop | 40.0 | 80.0 | 1 | c0ffee |\n") {
 		t.Errorf("%v\n%s", err, text)
+	}
+}
+
+func TestFigureOfTheReadmeIsPublishedOnce(t *testing.T) {
+	t.Parallel()
+	lines := append(sampleReadme(),
+		sustainedLine("cloud-steady", "kaas", AckP99, 111), sustainedLine("cloud-steady, xfs", "kaas", AckP99, 222))
+	text, err := volumesBlock(lines)
+	if err != nil || strings.Contains(text, "111") || !strings.Contains(text, "222") {
+		t.Errorf("%v\n%s", err, text)
+	}
+}
+
+func TestNewerRunOfOneLoadReplacesOnlyItsRows(t *testing.T) {
+	t.Parallel()
+	var file []byte
+	add := func(l Line) {
+		encoded, err := json.Marshal(l)
+		if err != nil {
+			t.Fatal(err)
+		}
+		file = append(append(file, encoded...), '\n')
+	}
+	for _, l := range sampleReadme() {
+		l.Time = "2027-01-01T00:00:00Z"
+		add(l)
+		if l.Scenario == ReadmeCloud && strings.HasPrefix(l.Name, SteadyLoad) {
+			l.Time, l.Commit = "2027-01-02T00:00:00Z", "decade"
+			l.Values, l.Low, l.Median, l.High = []float64{3, 4, 9}, 3, 4, 9
+			add(l)
+		}
+	}
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "readme.ndjson"), file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	lines, err := readResults(dir, "", time.Time{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := summaryBlock(lines)
+	for _, want := range []string{
+		"| ack p99 | 4.00 (3.00–9.00) |",
+		"Rows 1 to 2 are the median and range of 3 runs at commit decade.",
+		"Rows 3 to 8 are from one run at commit c0ffee.",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%v: no %q in\n%s", err, want, text)
+		}
 	}
 }

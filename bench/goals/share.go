@@ -28,12 +28,8 @@ func shareBlock(lines []Line) (string, error) {
 		return Figure{}
 	}
 	cells := [][]string{{"figure", "kaas", "Kafka", "ratio"}}
-	var commits []string
 	notes := ""
 	for _, l := range lines {
-		if !slices.Contains(commits, l.revision()) {
-			commits = append(commits, l.revision())
-		}
 		switch {
 		case l.Verdict == Failed:
 			cells = append(cells, []string{l.Scenario + ": " + FirstLine(l.Note), Failed, "", ""})
@@ -45,10 +41,10 @@ func shareBlock(lines []Line) (string, error) {
 				ratio = ToATenth
 			}
 			cells = append(cells, []string{
-				l.Name + ", " + l.Unit, medianCell(l.Figure), medianCell(find("kafka", l.Name)),
-				medianCell(find("kaas", l.Name+ratio)),
+				l.Name + ", " + l.Unit, rangeCell(l.Figure), rangeCell(find("kafka", l.Name)),
+				rangeCell(find("kaas", l.Name+ratio)),
 			})
 		}
 	}
-	return markdown(cells, 1, 3) + "\nCommit " + strings.Join(commits, " and ") + ", " + strings.TrimSpace(hostsOf(lines)) + ".\n" + notes, nil
+	return markdown(cells, 1, 3) + "\nCommit " + commitsOf(lines) + ", " + strings.TrimSpace(hostsOf(lines)) + ".\n" + fewRunsNote(lines) + notes, nil
 }

@@ -101,20 +101,21 @@ func readResults(dir, commit string, since time.Time) (lines []Line, err error) 
 			if !strings.HasPrefix(l.Commit, commit) || began.Before(since) {
 				continue
 			}
-			known := newest[l.Scenario]
+			part := l.part()
+			known := newest[part]
 			switch {
 			case known == nil:
-				order = append(order, l.Scenario)
+				order = append(order, part)
 			case l.Time < known[0].Time: // rows of a run are written when a scenario ends, so a longer run may come later
 				continue
 			case l.Time > known[0].Time:
 				known = nil
-			case source[l.Scenario] != path: // a published run is also in the file of its day
+			case source[part] != path: // a published run is also in the file of its day
 				continue
 			}
-			source[l.Scenario] = path
+			source[part] = path
 			l.Figure = l.Judged()
-			newest[l.Scenario] = append(known, l)
+			newest[part] = append(known, l)
 		}
 	}
 	for _, scenario := range order {

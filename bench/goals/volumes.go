@@ -1,10 +1,8 @@
 package goals
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 )
@@ -82,32 +80,63 @@ func checkSustained(l Line) error {
 	return nil
 }
 
-// volumesBlock has each target of the sustained scenarios with both of its figures, and the drifts.
-func volumesBlock(lines []Line) (string, error) {
-	lines = slices.DeleteFunc(slices.Clone(lines), func(l Line) bool {
-		return !strings.HasPrefix(l.Scenario, "cloud-") && !strings.HasPrefix(l.Scenario, "own-")
-	})
-	if len(lines) == 0 {
-		return "No run is published.\n", nil
+// volumeRows are the published figures of the sustained scenarios, on any disk, each with the side
+// that it is compared with. No row is compared with the base, which differs from run to run.
+var volumeRows = []struct{ scenario, name, side string }{
+	{"cloud-steady", AckP99, LoopSide},
+	{"cloud-wide", AckP50, UnsyncedSide},
+	{"cloud-wide", AckP99, UnsyncedSide},
+	{"cloud-wide", CPUShare, UnsyncedSide},
+	{"cloud-wide", DeviceBytes, LoopSide},
+	{"cloud-saturated", Throughput, LoopSide},
+	{"cloud-batches", Throughput, LoopSide},
+	{"cloud-perf-tool", Throughput, HalfDiskSide},
+	{"cloud-backlog", AckP99, ""}, // its reference is cloud-steady
+	{"cloud-backlog", ReaderRate, HalfDiskSide},
+	{"own-producers", AckP99, ""},
+	{"own-producers", CPUShare, ""},
+	{"cloud-recovery", RecoveryTime, ""},
+	{"own-takeover", TakeoverTime, ""},
+}
+
+// volumeReference reports whether a line is published, and the side of its reference.
+func volumeReference(l Line) (side string, published bool) {
+	scenario, _, _ := strings.Cut(l.Scenario, ", ")
+	for _, row := range volumeRows {
+		if row.scenario == scenario && row.name == l.Name && l.Side == "kaas" {
+			return row.side, true
+		}
 	}
-	cells := [][]string{{"scenario", "figure", "against", "kaas", "reference", "ratio", "target", "commit"}}
-	for _, l := range lines {
+	return "", strings.HasSuffix(l.Name, Drift)
+}
+
+// volumesBlock has the figures of the sustained scenarios that the README lacks, and the drifts.
+func volumesBlock(lines []Line) (string, error) {
+	cells := [][]string{{"scenario", "figure", "against", "kaas", "reference", "runs", "commit"}}
+	var shown []Line
+	for _, l := range withoutReadmeFigures(lines) {
+		if !strings.HasPrefix(l.Scenario, "cloud-") && !strings.HasPrefix(l.Scenario, "own-") {
+			continue
+		}
 		if err := checkSustained(l); err != nil {
 			return "", err
 		}
-		if strings.HasSuffix(l.Name, Drift) {
-			cells = append(cells, []string{l.Scenario, l.Name, "", "", "", medianCell(l.Figure), "", l.revision()})
-		}
-		if l.Target == "" {
+		side, published := volumeReference(l)
+		if !published {
 			continue
 		}
-		name, side, _ := strings.Cut(l.Name, ratioTo)
-		ours := findFigure(lines, l.Scenario, "kaas", name)
-		label := headlineResult{headlineRow: headlineRow{name: name}, unit: ours.Unit}.label()
+		reference := rangeCell(findFigure(lines, l.Scenario, side, l.Name))
+		if reference == "" { // --load-sides can leave it out
+			side = ""
+		}
+		label := headlineResult{headlineRow: headlineRow{name: l.Name}, unit: l.Unit}.label()
 		cells = append(cells, []string{
-			l.Scenario, label, side, medianCell(ours), medianCell(findFigure(lines, l.Scenario, side, name)),
-			cmp.Or(rangeCell(l.Figure), NotMeasured), l.Target + ", " + l.Verdict, l.revision(),
+			l.Scenario, label, side, rangeCell(l.Figure), reference, fmt.Sprint(len(l.Values)), l.revision(),
 		})
+		shown = append(shown, l)
 	}
-	return markdown(cells, 3, 5) + "\nAll were " + strings.TrimSpace(hostsOf(lines)) + ".\n", nil
+	if len(shown) == 0 {
+		return "No run is published.\n", nil
+	}
+	return markdown(cells, 3, 5) + "\nAll were " + strings.TrimSpace(hostsOf(shown)) + ".\n", nil
 }
