@@ -185,7 +185,7 @@ bench-table: build
 bench-docs: build
 	./kaas bench table --into README.md,docs/benchmarks.md --plot docs/images/headline.svg $(BENCHFLAGS)
 
-# A new profile for the build, from the loads of the headline and two unsynced ones, against kaas alone.
+# A new profile for the build, from the loads of the headline and four others, against kaas alone.
 profile: build
 	./kaas bench profile --out profiles/default.pgo
 

@@ -26,7 +26,7 @@ type guardOptions struct {
 	options
 	Instrumented string // the broker built with -tags valgrind and symbols
 	Baseline     string
-	Only         string // a regular expression over the names of gates
+	Only         string // a regular expression over the names of gates, or time/ and a part of a load's name
 	Reason       string // of a new baseline
 	Rounds       int    // of A B B A, for the ratio of times
 
@@ -62,7 +62,11 @@ func (o guardOptions) chosenGates() (chosen []gate, err error) {
 	if o.Rounds < 1 {
 		return nil, fmt.Errorf("--rounds is %d; it must be at least 1", o.Rounds)
 	}
-	only, err := regexp.Compile(o.Only)
+	pattern, loads, _ := strings.Cut(o.Only, "/")
+	if loads != "" && (pattern != timeGateName || o.Base == "") {
+		return nil, fmt.Errorf("--only %q: only time has loads to select, and only with --base", o.Only)
+	}
+	only, err := regexp.Compile(pattern)
 	if err != nil {
 		return nil, fmt.Errorf("--only: %w", err)
 	}

@@ -70,6 +70,7 @@ func measureAgainstBase(ctx context.Context, o guardOptions, accepted acceptedRo
 	}
 	ctx, stop := generator.UntilSignal(ctx)
 	defer stop()
+	o.ctx = ctx
 	o.Children = new(children)
 	context.AfterFunc(ctx, o.Children.killAll)
 	if o.DataParent, err = os.MkdirTemp(o.DataParent, "kaas-bench-guard-"); err != nil {
@@ -137,11 +138,21 @@ func (r *guardResult) measureCounts(base, now guardOptions, accepted acceptedRow
 	return errors.Join(failures...)
 }
 
-func (r *guardResult) measureTimed(base, now guardOptions, accepted acceptedRows, deadline time.Time) error {
-	var loads []paired.Load
+func (r *guardResult) measureTimed(base, now guardOptions, accepted acceptedRows, deadline time.Time) (err error) {
+	_, text, _ := strings.Cut(now.Only, "/")
+	var disk cloudVolume
+	defer func() { err = errors.Join(err, disk.close()) }()
+	loads := cloudGuardLoads(text, &disk, base, now)
+	deadline = deadline.Add(time.Duration(len(loads)) * cloudGuardTime)
 	for _, l := range guardLoads {
-		load := l.against(base, now)
-		loads = append(loads, load)
+		if strings.Contains(l.name, text) {
+			loads = append(loads, l.against(base, now))
+		}
+	}
+	if len(loads) == 0 {
+		return fmt.Errorf("--only: no load has %q in its name; try paced, saturated or cloud", text)
+	}
+	for _, load := range loads {
 		r.timed = append(r.timed, load.Rows...)
 	}
 	for _, row := range r.timed {

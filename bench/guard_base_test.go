@@ -42,6 +42,8 @@ func TestGuardRefusesBadOptions(t *testing.T) {
 	t.Parallel()
 	for words, change := range map[string]func(*guardOptions){
 		"matches none of size": func(o *guardOptions) { o.Only = "latency" },
+		"only time has loads":  func(o *guardOptions) { o.Only = "size/cloud" },
+		"no load has":          func(o *guardOptions) { o.Only = "time/clouds" },
 		"--rounds":             func(o *guardOptions) { o.Rounds = 0 },
 		"--base: ":             func(o *guardOptions) { o.Base += "-missing" },
 		"--data: ":             func(o *guardOptions) { o.DataParent += "-missing" },
@@ -80,6 +82,15 @@ func TestAcceptedRegressionHoldsAgainstItsBaseOnly(t *testing.T) {
 		o.BaseName = c.commit
 		if worse := measure(c.base, c.now).print(io.Discard); len(worse) != c.failures {
 			t.Errorf("%+v: %q", c, worse)
+		}
+	}
+}
+
+func TestCloudLoadsOfTheGuardRunOnlyByName(t *testing.T) {
+	t.Parallel()
+	for prefix, want := range map[string]int{"": 0, "paced": 0, "cloud": 2, "cloud-wide": 1} {
+		if got := len(cloudGuardLoads(prefix, nil, guardOptions{}, guardOptions{})); got != want {
+			t.Errorf("%q selects %d loads, want %d", prefix, got, want)
 		}
 	}
 }

@@ -15,6 +15,7 @@ type guardLoad struct {
 	name       string
 	partitions int
 	batchBytes int
+	small      bool     // the load of small-requests, which has its own partitions and batches
 	tail       bool     // a consumer reads at the tail; a paced load must then have one partition
 	unsynced   bool     // acks=1 without syncs, which shows the CPU cost of a byte best
 	rate       float64  // requests per second
@@ -26,6 +27,8 @@ var guardLoads = []guardLoad{
 	{name: "paced 1 KB, 1 partition, tail", partitions: 1, batchBytes: 1100, tail: true, rate: 1000},
 	{name: "paced 1 KB, 100 partitions", partitions: 100, batchBytes: 1100, rate: 2000},
 	{name: "paced 64 KB, 4 partitions", partitions: 4, batchBytes: 64 << 10, rate: 300},
+	{name: "saturated 100 B, 100 partitions", small: true, bytes: 10e6,
+		noisy: []string{"throughput", "device bytes", "device writes"}},
 	{name: "saturated 1 KB, 4 partitions", partitions: 4, batchBytes: 1100, bytes: 10e6,
 		noisy: []string{"throughput", "device bytes"}},
 	{name: "saturated 64 KB, 4 partitions", partitions: 4, batchBytes: 64 << 10, bytes: 80e6},
@@ -45,7 +48,7 @@ const (
 // guardRun is what one run of a load measured. The device's counts are 0 if the volume has none.
 type guardRun struct {
 	acks, deliveries          rig.Latencies
-	bytes, seconds            float64
+	requests, bytes, seconds  float64
 	cpuSeconds                float64
 	deviceBytes, deviceWrites float64
 }
@@ -77,8 +80,13 @@ func (l guardLoad) quantities() (all []guardQuantity) {
 	if l.rate > 0 && l.tail {
 		all = append(all, latencyQuantities("delivery", func(r guardRun) rig.Latencies { return r.deliveries })...)
 	}
-	all = append(all, guardQuantity{name: "CPU", unit: "s/GB", limit: 1.1,
-		of: func(r guardRun) float64 { return r.cpuSeconds / r.bytes * 1e9 }})
+	cpu := guardQuantity{name: "CPU", unit: "s/GB", limit: 1.1,
+		of: func(r guardRun) float64 { return r.cpuSeconds / r.bytes * 1e9 }}
+	if l.small {
+		cpu = guardQuantity{name: "requests per CPU second", unit: "1000/s", limit: 1.1, higherIsBetter: true,
+			of: func(r guardRun) float64 { return r.requests / r.cpuSeconds / 1000 }}
+	}
+	all = append(all, cpu)
 	if l.unsynced {
 		return all
 	}
@@ -97,20 +105,36 @@ func (l guardLoad) against(base, now guardOptions) paired.Load {
 		rows = append(rows, &paired.Row{Name: q.name + ", " + l.name, Unit: q.unit, Limit: q.limit,
 			HigherIsBetter: q.higherIsBetter, Gated: !now.SteadyOnly || !slices.Contains(l.noisy, q.name)})
 	}
+	return pairedLoad(l.name, rows, base, now, func(o options) (values []float64, err error) {
+		run, err := l.run(o)
+		if err != nil {
+			return nil, err
+		}
+		for _, q := range quantities {
+			values = append(values, q.of(run))
+		}
+		return values, nil
+	})
+}
+
+// pairedLoad calls measure for both builds in turn. It must return a value for each row.
+func pairedLoad(name string, rows []*paired.Row, base, now guardOptions,
+	measure func(options) ([]float64, error),
+) paired.Load {
 	sides := []guardOptions{base, now}
 	round := func() error {
-		var runs [2][]guardRun
+		var runs [2][][]float64
 		err := turns(1, len(sides), func(side int) error {
-			run, err := l.run(sides[side].options)
+			run, err := measure(sides[side].options)
 			runs[side] = append(runs[side], run)
 			return naming(guardSideNames[side], err)
 		})
 		if err != nil {
-			return fmt.Errorf("%s: %w", l.name, err)
+			return fmt.Errorf("%s: %w", name, err)
 		}
 		for pair := range runs[0] {
-			for i, q := range quantities {
-				rows[i].Add(q.of(runs[0][pair]), q.of(runs[1][pair]))
+			for i, row := range rows {
+				row.Add(runs[0][pair][i], runs[1][pair][i])
 			}
 		}
 		return nil
@@ -123,6 +147,9 @@ func (l guardLoad) against(base, now guardOptions) paired.Load {
 func (l guardLoad) run(o options) (run guardRun, err error) {
 	load := rig.CostOfAByte(-1)
 	load.Partitions, load.BatchBytes, load.ValueBytes = l.partitions, l.batchBytes, 1000
+	if l.small {
+		load = smallRequests()
+	}
 	if !l.tail {
 		load.Consumers = 0
 	}
@@ -171,7 +198,8 @@ func (l guardLoad) sender(s *subject) func(share float64) (guardRun, error) {
 	if l.rate == 0 {
 		return func(share float64) (guardRun, error) {
 			moved, err := d.Run(int64(share * float64(l.bytes)))
-			return guardRun{bytes: float64(moved.Bytes), seconds: moved.Took.Seconds()}, err
+			return guardRun{requests: float64(moved.Produces), bytes: float64(moved.Bytes),
+				seconds: moved.Took.Seconds()}, err
 		}
 	}
 	p := &rig.Paced{Address: s.address, Frames: d.Frames(), Check: rig.ProduceAnswer(d.Topic),

@@ -16,9 +16,16 @@ import (
 	"kaas/bench/rig"
 )
 
-// profileLoads are those of the headline, and two that do not wait for a sync.
+// profileLoads are those of the headline, two that do not wait for a sync, and two of small
+// durable batches with readers at the tail, which the headline's prepared requests lack.
 func profileLoads() []contest {
+	small := rig.CostOfAByte(-1)
+	small.BatchBytes, small.ValueBytes = 1100, 1000
+	keyed := small
+	keyed.Partitions, keyed.Wide = 100, true
 	loads := []contest{
+		{name: "small-tail", defaults: true, bytes: 0.1, load: small},
+		{name: "keyed-tail", defaults: true, bytes: 0.2, load: keyed},
 		{name: "storm", storm: true, bytes: 0.15, load: stormLoad()},
 		{name: "unsynced", bytes: 1, load: rig.CostOfAByte(1)},
 	}

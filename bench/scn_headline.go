@@ -23,6 +23,14 @@ func fourPartitions() rig.Load {
 	return l
 }
 
+// smallRequests produces one 100-byte record per request, on a connection for each partition.
+func smallRequests() rig.Load {
+	l := rig.CostOfAByte(-1)
+	l.Partitions, l.Producers, l.Consumers = 100, 100, 0
+	l.BatchBytes, l.ValueBytes = 200, 100
+	return l
+}
+
 // headlineContests use acks=all and leave flush.messages unset, so kaas syncs and Kafka does not.
 func headlineContests() []headlineContest {
 	sixteen := rig.CostOfAByte(-1)
@@ -32,8 +40,6 @@ func headlineContests() []headlineContest {
 	lz4.Codec, zstd.Codec = "lz4", "zstd"
 	hundred := sixteen
 	hundred.Partitions, hundred.Producers, hundred.BatchBytes = 100, 100, 16<<10
-	small := hundred
-	small.BatchBytes, small.ValueBytes = 200, 100
 	readers, backlog := rig.CostOfAByte(-1), rig.CostOfAByte(-1)
 	readers.FanOut, readers.Consumers = 8, 1
 	backlog.Consumers, backlog.MaxBytes = 2, 1<<20
@@ -46,7 +52,7 @@ func headlineContests() []headlineContest {
 	secure := of("tls-tail", 0.5, 30, rig.CostOfAByte(-1))
 	secure.tls = true
 	return []headlineContest{
-		{of("small-requests", 0.05, 80, small), "one 100-byte record per request, 100 partitions and connections", rawFloor},
+		{of("small-requests", 0.05, 80, smallRequests()), "one 100-byte record per request, 100 partitions and connections", rawFloor},
 		{of("produce-4", 1, 40, four), "64 KB batches to 4 partitions, 10 in flight", durableFloor},
 		{of("produce-16", 1, 40, sixteen), "64 KB batches to 16 partitions, 20 in flight", durableFloor},
 		{of("produce-100", 1, 45, hundred), "16 KB batches to 100 partitions, 500 in flight", durableFloor},

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"kaas/bench/goals"
@@ -12,16 +14,34 @@ import (
 
 const readmeGroup = "readme"
 
-func readmeScenarios() []scenario {
+var readmeLoads = []string{goals.SteadyLoad, goals.BatchesLoad, goals.WideLoad}
+
+func readmeScenarios() []scenario { return readmeScenariosOf(readmeLoads) }
+
+// readmePart resolves a name such as readme-cloud/steady, so that the README's table can be
+// measured in parts.
+func readmePart(name, load string) ([]scenario, error) {
+	for _, s := range readmeScenariosOf([]string{load}) {
+		if s.name == name && slices.Contains(readmeLoads, load) {
+			s.name += "/" + load
+			return []scenario{s}, nil
+		}
+	}
+	return nil, fmt.Errorf("--rows %s/%s: only %s and %s have parts, which are %s",
+		name, load, goals.ReadmeCloud, goals.ReadmeOwn, strings.Join(readmeLoads, ", "))
+}
+
+func readmeScenariosOf(loads []string) []scenario {
+	run := func(o options, out io.Writer) ([]figure, error) { return againstKafka(o, out, loads) }
 	const about = "the README's loads on kaas, and on Kafka with and without syncs: "
 	return []scenario{
-		{goals.ReadmeCloud, about + "the simulated disk", 600, 0, onCloud(againstKafka)},
-		{goals.ReadmeOwn, about + "the disk of --data", 500, 0, againstKafka},
+		{goals.ReadmeCloud, about + "the simulated disk", 200 * len(loads), 0, onCloud(run)},
+		{goals.ReadmeOwn, about + "the disk of --data", 170 * len(loads), 0, run},
 	}
 }
 
 // againstKafka keeps one Kafka process for all loads, so that its compiled code stays.
-func againstKafka(o options, out io.Writer) (figures []figure, err error) {
+func againstKafka(o options, out io.Writer, loads []string) (figures []figure, err error) {
 	if o.Headline.Rival == noRival {
 		return nil, errors.New("this scenario compares with Kafka: leave out --rival none")
 	}
@@ -52,6 +72,9 @@ func againstKafka(o options, out io.Writer) (figures []figure, err error) {
 		{goals.BatchesLoad, largeBatches, largeBatches},
 		{goals.WideLoad, wideLoad.latency, narrow.latency},
 	} {
+		if !slices.Contains(loads, l.name) {
+			continue
+		}
 		fmt.Fprintf(out, "%s: Kafka warms up for %v\n", l.name, warm.Volume.LoadTime)
 		if warm.Volume.LoadTime > 0 {
 			if _, err := onKafka(kafka, kafkaRival, l.warmUp).run(warm); err != nil {

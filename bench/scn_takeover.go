@@ -10,12 +10,9 @@ import (
 
 const takeoverScenario = "own-takeover"
 
-// takeOverFrom measures one takeover in a new cluster of the side's binary.
-func takeOverFrom(side string) entrant {
-	return entrant{side, func(o options) (readings []reading, err error) {
-		if side == goals.BaseSide {
-			o.Broker = o.Volume.Base
-		}
+// oneTakeover measures a takeover in a new cluster.
+func oneTakeover() entrant {
+	return entrant{"kaas", func(o options) (readings []reading, err error) {
 		run := onKubernetes(func(o options, k *controlPlane, _ io.Writer) ([]figure, error) {
 			return nil, withBrokers(o, k, func(s *brokerSet) (err error) {
 				readings, err = takeOverAfterLoad(o, s)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,9 @@ const (
 	cloudRecoveryScenario = "cloud-recovery"
 )
 
+// latencyFigures are compared in a load with a fixed rate.
+var latencyFigures = []string{goals.AckP50, goals.AckP99, goals.CPUShare, goals.DeviceBytes}
+
 // comparing is a scenario that runs its entrants in turn.
 func comparing(figures []string, entrants ...entrant) func(options, io.Writer) ([]figure, error) {
 	return func(o options, out io.Writer) ([]figure, error) {
@@ -40,11 +44,11 @@ func volumeScenarios() []scenario {
 		// This comes first, because freeing the simulated disk's memory can stall the machine's own disk.
 		{ownSteadyScenario, "5,000 records/s on the disk of --data, against --base and no syncs", 105, 0,
 			comparing([]string{goals.AckP99, goals.CPUShare},
-				onKaas(goals.BaseSide, steadyLoad.latency), steady, onKaas(goals.UnsyncedSide, steadyLoad.latency, unsynced))},
+				onBase(steady), steady, onKaas(goals.UnsyncedSide, steadyLoad.latency, unsynced))},
 		{"cloud-steady", "5,000 records/s on the simulated disk, against a bare journal loop", 70, 0,
-			onCloud(comparing([]string{goals.AckP99}, steady, steadyLoad.floor()))},
+			onCloud(comparing(latencyFigures, steady, steadyLoad.floor()))},
 		{"cloud-wide", "20,000 keyed records/s to 1,000 partitions, against no syncs and that loop", 130, 0,
-			onCloud(comparing([]string{goals.AckP50, goals.DeviceBytes},
+			onCloud(comparing(latencyFigures,
 				onKaas(goals.UnsyncedSide, wideLoad.latency, unsynced), onKaas("kaas", wideLoad.latency), wideLoad.floor()))},
 		{"cloud-saturated", "keyed records to 100 partitions with retention, unthrottled, against the disk loop", 75, 0,
 			onCloud(comparing(rate, onKaas("kaas", saturatedLoad.throughput, retaining(8<<20)...), appendLoop(100, 160_000)))},
@@ -60,12 +64,34 @@ func volumeScenarios() []scenario {
 
 // sustainedScenarios are all that volumeOptions apply to.
 func sustainedScenarios() []scenario {
+	restart := onKaas("kaas", recoverFromCut)
 	return append(slices.Concat(volumeScenarios(), readmeScenarios()),
 		scenario{cloudRecoveryScenario, "a start after a power failure under the load of cloud-wide, against --base", 150, 0,
-			onCloud(comparing([]string{goals.RecoveryTime}, onKaas(goals.BaseSide, recoverFromCut), onKaas("kaas", recoverFromCut)))},
+			onCloud(comparing([]string{goals.RecoveryTime}, onBase(restart), restart))},
 		scenario{takeoverScenario, "three brokers: SIGKILL of one after the load of cloud-wide, against --base", 130, 0,
-			comparing([]string{goals.TakeoverTime}, takeOverFrom(goals.BaseSide), takeOverFrom("kaas"))},
+			comparing([]string{goals.TakeoverTime}, onBase(oneTakeover()), oneTakeover())},
+		scenario{"own-producers", "50 producers, 10,000 keyed records/s to 100 partitions on the disk of --data", 35, 0,
+			comparing(latencyFigures, onKaas("kaas", producersLoad.latency))},
+		scenario{"own-cluster", "cluster mode, 5,000 keyed records/s to 100 partitions on the volume of --data", 50, 0,
+			keyedInClusterMode},
 		scenario{soakScenario, "the load of cloud-wide with retention: drift of latency, memory and descriptors", 1800, 0, onCloud(soak)})
+}
+
+// keyedInClusterMode starts a cluster of one broker for each run. The API server keeps its data in
+// the temporary directory, so that etcd's syncs are no load on the measured volume.
+func keyedInClusterMode(o options, out io.Writer) ([]figure, error) {
+	local := o
+	local.DataParent = os.TempDir()
+	return onKubernetes(func(_ options, k *controlPlane, _ io.Writer) ([]figure, error) {
+		run := func(o options) (readings []reading, err error) {
+			err = withBrokerCount(o, k, 1, func(s *brokerSet) (err error) {
+				readings, err = clusterModeLoad.latency(o, s.brokers[0], nil)
+				return err
+			})
+			return readings, err
+		}
+		return runInTurn(o, out, latencyFigures, entrant{"kaas", run})
+	})(local, out)
 }
 
 // writeColdBacklog writes more than the disk can read during the load. It cannot be read twice,

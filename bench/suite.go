@@ -110,6 +110,9 @@ func selected(words string) (chosen []scenario, err error) {
 
 // scenariosNamed resolves the name of a group, or a regular expression for whole names.
 func scenariosNamed(word string) (named []scenario, err error) {
+	if name, load, isPart := strings.Cut(word, "/"); isPart {
+		return readmePart(name, load)
+	}
 	switch word {
 	case "headline":
 		return headlineScenarios(), nil

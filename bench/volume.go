@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,6 +25,7 @@ type volumeOptions struct {
 	SoakTime time.Duration
 	Runs     int // of each side
 	Base     string
+	Sides    []string // empty: the usual ones of each scenario
 }
 
 func (v *volumeOptions) addFlags(command *cobra.Command) {
@@ -34,10 +36,12 @@ func (v *volumeOptions) addFlags(command *cobra.Command) {
 	flags.Float64Var(&d.OperationsPerSecond, "disk-iops", d.OperationsPerSecond, "operations per second of the simulated disk")
 	flags.DurationVar(&d.Latency, "disk-latency", d.Latency, "latency of each operation of the simulated disk")
 	flags.Int64Var(&d.Megabytes, "disk-megabytes", d.Megabytes, "size of the simulated disk, which is held in memory")
-	flags.DurationVar(&v.LoadTime, "load-time", goals.SustainedTime, "length of one run in the groups volumes and readme, and in cloud-recovery and own-takeover")
-	flags.IntVar(&v.Runs, "load-runs", 1, "runs of each side in the groups volumes and readme, and in cloud-recovery and own-takeover")
+	flags.DurationVar(&v.LoadTime, "load-time", goals.SustainedTime, "length of one run in the cloud-*, own-* and readme-* scenarios")
+	flags.IntVar(&v.Runs, "load-runs", 1, "runs of each side in the cloud-*, own-* and readme-* scenarios")
 	flags.DurationVar(&v.SoakTime, "soak-time", 30*time.Minute, "length of cloud-soak")
-	flags.StringVar(&v.Base, "base", filepath.Join("bin", "base", "kaas"), "kaas binary that own-steady, own-takeover and cloud-recovery compare with")
+	flags.StringVar(&v.Base, "base", filepath.Join("bin", "base", "kaas"), "kaas binary that the cloud-*, own-* and readme-* scenarios run as the side base")
+	flags.StringSliceVar(&v.Sides, "load-sides", nil,
+		"sides of the cloud-*, own-* and readme-* scenarios, such as base,kaas; empty runs the usual ones")
 }
 
 func (v volumeOptions) check() error {
@@ -55,17 +59,49 @@ func (v volumeOptions) check() error {
 	return nil
 }
 
+func (v volumeOptions) needsBase(scenario string) bool {
+	if len(v.Sides) > 0 {
+		return slices.Contains(v.Sides, goals.BaseSide)
+	}
+	return slices.Contains([]string{ownSteadyScenario, cloudRecoveryScenario, takeoverScenario}, scenario)
+}
+
+// choose returns the entrants that --load-sides names, in that order. A scenario without a base of
+// its own gets one by running kaas's load on the other binary.
+func (v volumeOptions) choose(usual []entrant) (chosen []entrant, err error) {
+	if len(v.Sides) == 0 {
+		return usual, nil
+	}
+	known := map[string]entrant{}
+	for _, e := range usual {
+		known[e.side] = e
+	}
+	if _, ok := known[goals.BaseSide]; !ok {
+		known[goals.BaseSide] = onBase(known["kaas"])
+	}
+	for i, side := range v.Sides {
+		e, ok := known[side]
+		if !ok || slices.Contains(v.Sides[:i], side) {
+			return nil, fmt.Errorf("--load-sides %s: allowed in this scenario are %s, each once",
+				side, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
+		}
+		chosen = append(chosen, e)
+	}
+	return chosen, nil
+}
+
 // apply fits the time of the sustained scenarios to the flags. On another disk than the baseline
 // their rows get its name, so that the results of several disks stand side by side.
 func (v volumeOptions) apply(chosen []scenario, settings map[string]string) error {
 	for i, s := range chosen {
+		s.name, _, _ = strings.Cut(s.name, "/") // the rows of a part are those of its scenario
 		if !slices.ContainsFunc(sustainedScenarios(), func(other scenario) bool { return other.name == s.name }) {
 			continue
 		}
 		if err := v.check(); err != nil {
 			return err
 		}
-		if slices.Contains([]string{ownSteadyScenario, cloudRecoveryScenario, takeoverScenario}, s.name) {
+		if v.needsBase(s.name) {
 			if _, err := os.Stat(v.Base); err != nil {
 				return fmt.Errorf("%s needs --base, which make bench-base builds: %w", s.name, err)
 			}
@@ -129,6 +165,14 @@ type entrant struct {
 	run  func(o options) ([]reading, error)
 }
 
+// onBase runs an entrant with the binary of --base.
+func onBase(e entrant) entrant {
+	return entrant{goals.BaseSide, func(o options) ([]reading, error) {
+		o.Broker = o.Volume.Base
+		return e.run(o)
+	}}
+}
+
 // withReadings adds a run to the figures of its side.
 func withReadings(figures []figure, scenario, side string, readings []reading) []figure {
 	for _, r := range readings {
@@ -146,6 +190,10 @@ func withReadings(figures []figure, scenario, side string, readings []reading) [
 // runInTurn runs the entrants in the order A B, B A, and so on. It keeps every run, and adds the
 // ratios of kaas to each other side for the compared figures that both have.
 func runInTurn(o options, out io.Writer, compared []string, entrants ...entrant) (figures []figure, err error) {
+	entrants, err = o.Volume.choose(entrants)
+	if err != nil {
+		return nil, err
+	}
 	for range o.Volume.Runs {
 		for _, e := range entrants {
 			if err := errors.Join(o.ctx.Err(), rig.SyncVolume(o.DataParent)); err != nil {

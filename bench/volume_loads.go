@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -24,9 +25,6 @@ type sustainedLoad func(o options, s *subject, topicConfig [][2]string) ([]readi
 // onKaas runs a load on a new broker with an empty directory.
 func onKaas(side string, load sustainedLoad, topicConfig ...[2]string) entrant {
 	return entrant{side, func(o options) (readings []reading, err error) {
-		if side == goals.BaseSide {
-			o.Broker = o.Volume.Base
-		}
 		var settings []string
 		if slices.ContainsFunc(topicConfig, func(c [2]string) bool { return c[0] == "retention.bytes" }) {
 			settings = []string{deleteAtOnce, "log.initial.task.delay.ms=0", "log.retention.check.interval.ms=1000"}
@@ -63,13 +61,16 @@ type clientLoad struct {
 	partitions int
 	rate       float64 // records per second; 0 is the closed loop
 	keyed      bool
+	producers  int // of a keyed load; 0 means 4
 	progress   func(generator.Point)
 }
 
 var (
-	steadyLoad    = clientLoad{partitions: steadyPartitions, rate: steadyRate}
-	wideLoad      = clientLoad{partitions: 1000, rate: 20_000, keyed: true}
-	saturatedLoad = clientLoad{partitions: 100, keyed: true}
+	steadyLoad      = clientLoad{partitions: steadyPartitions, rate: steadyRate}
+	wideLoad        = clientLoad{partitions: 1000, rate: 20_000, keyed: true}
+	saturatedLoad   = clientLoad{partitions: 100, keyed: true}
+	producersLoad   = clientLoad{partitions: 100, rate: 10_000, keyed: true, producers: 50}
+	clusterModeLoad = clientLoad{partitions: 100, rate: 5000, keyed: true}
 )
 
 func (l clientLoad) plan(o options, s *subject) generator.Plan {
@@ -77,7 +78,7 @@ func (l clientLoad) plan(o options, s *subject) generator.Plan {
 	plan.Bootstrap, plan.Topic, plan.Rate = []string{s.address}, s.driver.Topic, l.rate
 	plan.Duration, plan.Interval = o.Volume.LoadTime, 500*time.Millisecond
 	if l.keyed {
-		plan.Keys, plan.Linger, plan.Producers = 100_000, 5*time.Millisecond, 4
+		plan.Keys, plan.Linger, plan.Producers = 100_000, 5*time.Millisecond, cmp.Or(l.producers, 4)
 	}
 	if l.rate == 0 { // the final sync also writes what a warm-up has left
 		plan.InFlight, plan.WarmUp = 4000, 0

@@ -103,3 +103,38 @@ func TestVolumeFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestLoadSidesRunTwoBinariesInTurn(t *testing.T) {
+	t.Parallel()
+	var binaries []string
+	run := func(o options) ([]reading, error) {
+		binaries = append(binaries, o.Broker)
+		return nil, nil
+	}
+	measure := comparing(nil, entrant{"kaas", run}, entrant{goals.LoopSide, run})
+	o := options{ctx: t.Context(), Broker: "new", DataParent: "/proc"}
+	o.Volume = volumeOptions{Runs: 2, Base: "old", Sides: []string{"base", "kaas"}}
+	_, err := measure(o, io.Discard)
+	if err != nil || !slices.Equal(binaries, []string{"old", "new", "new", "old"}) {
+		t.Errorf("ran %v: %v", binaries, err)
+	}
+	for _, o.Volume.Sides = range [][]string{{"kafka"}, {"kaas", "kaas"}} {
+		_, err := measure(o, io.Discard)
+		wantGuardError(t, err, "bare-loop, base, kaas")
+	}
+}
+
+func TestPartsOfTheReadmeKeepTheirScenario(t *testing.T) {
+	t.Parallel()
+	var v volumeOptions
+	v.addFlags(&cobra.Command{})
+	chosen, err := selected("readme-cloud/steady,readme-cloud/wide")
+	err = errors.Join(err, v.apply(chosen, map[string]string{}))
+	if err != nil || len(chosen) != 2 || chosen[1].name != goals.ReadmeCloud {
+		t.Errorf("%+v: %v", chosen, err)
+	}
+	for _, rows := range []string{"readme-cloud/narrow", "cloud-wide/wide"} {
+		_, err := selected(rows)
+		wantGuardError(t, err, "steady, batches, wide")
+	}
+}

@@ -53,6 +53,7 @@ nightly-packages: packages
 
 nightly-guard:
 	$(TEST) -tags guardtest -count=1 -v -timeout 30m -run TestGuardCatches ./bench
+	$(MAKE) --no-print-directory bench-check ONLY=time/cloud
 
 nightly-fuzz: FUZZ_TIME = 20m
 nightly-fuzz: fuzz
