@@ -23,6 +23,7 @@ type core struct {
 	timers  timerHeap
 	commits *commits
 	answers answers
+	leader  leaderCheck
 
 	// fenced is log if that is a FencedLog, or nil. unconfirmed is set while replies wait for batch
 	// filling although it is empty. endOffset is the end of the log.
@@ -113,7 +114,7 @@ func (c *commits) look() (committed uint64, err error) {
 
 func newCore(machine Machine, log Log, wake func()) *core {
 	fenced, _ := log.(FencedLog)
-	return &core{machine: machine, log: log, fenced: fenced, filling: 1, maxBatch: log.MaxBatchBytes(), commits: &commits{wake: wake}}
+	return &core{machine: machine, log: log, fenced: fenced, filling: loadedBatch, maxBatch: log.MaxBatchBytes(), commits: &commits{wake: wake}}
 }
 
 // recordOverheadBytes bounds what a record costs in a batch besides key and
@@ -135,6 +136,7 @@ func (c *core) emit(t *Turn, records []Record) error {
 	for i := range records {
 		r := &records[i]
 		r.Offset = -1
+		r.Batch = c.filling
 		c.builder.Append(t.WallMs, r.Key, r.Value)
 		if err := c.machine.Replay(r); err != nil {
 			panic(fmt.Sprintf("coord: the machine cannot replay its own record %x: %v", r.Key, err))
@@ -177,15 +179,11 @@ func (c *core) park(reply func(err error)) {
 	} else if c.fenced != nil && len(c.sealed) == 0 {
 		last, c.unconfirmed = c.filling, true
 	}
-	if last <= c.committed {
-		reply(nil)
-		return
-	}
-	c.parked = append(c.parked, parkedReply{batch: last, reply: reply})
+	c.awaitCommit(parkedReply{batch: last, reply: reply})
 }
 
 // parkedCount is how many replies wait.
-func (c *core) parkedCount() int { return len(c.parked) - c.parkedHead }
+func (c *core) parkedCount() int { return len(c.parked) - c.parkedHead + len(c.leader.waiting) }
 
 // turn is the Turn at this time; there is one at a time.
 func (c *core) turn(nowMs, wallMs int64) *Turn {
@@ -193,12 +191,13 @@ func (c *core) turn(nowMs, wallMs int64) *Turn {
 	return &c.now
 }
 
-// release lets go the replies of committed batches.
+// release lets go the replies that have nothing left to wait for.
 func (c *core) release() error {
 	committed, err := c.commits.look()
 	if err != nil {
 		return err
 	}
+	c.releaseConfirmed()
 	if committed <= c.committed {
 		return nil
 	}
@@ -288,6 +287,12 @@ func (c *core) end(logger *slog.Logger, err error) {
 		notify(logger, p.reply, err)
 	}
 	c.parked, c.parkedHead = nil, 0
+	for _, p := range c.leader.waiting {
+		if p.reply != nil {
+			notify(logger, p.reply, err)
+		}
+	}
+	c.leader.waiting = nil
 	notify(logger, c.machine.Unloaded, err)
 	for _, refused := range c.answers.takeAll() {
 		notify(logger, refused, err)
@@ -301,6 +306,7 @@ func (c *core) releaseBuffers() {
 	c.answers.open = Shrunk(c.answers.open)
 	if c.parkedCount() == 0 {
 		c.parked, c.parkedHead = nil, 0
+		c.leader.waiting = nil
 	}
 }
 

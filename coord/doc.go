@@ -16,6 +16,11 @@
 //   - A reply given to Turn.Reply leaves after everything that the machine knew
 //     when it was given is committed, so no client ever sees a state that a crash
 //     could take back.
+//   - A reply given to [Turn.ReplyAfter] names the newest record that it depends on, and
+//     waits for no later one. Heartbeats use it, so that a stalled commit of other
+//     state does not hold them.
+//   - On a [FencedLog], both also wait for a commit or a confirmation that began after
+//     they were given.
 //   - When the log fails, the machine is thrown away whole, parked replies get the
 //     error, and a new machine replays the log. Nothing is undone in place.
 //

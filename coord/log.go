@@ -45,6 +45,8 @@ type Record struct {
 	Value []byte // nil: a tombstone
 	// Offset is known at load only; -1 for a record that was just emitted.
 	Offset int64
+	// Batch is what Turn.ReplyAfter takes to wait for this record. Emit sets it; it is 0 at load.
+	Batch uint64
 	// InTransaction: the record counts when the producer's transaction commits, see
 	// Machine.ReplayMarker. The other two fields are set only then.
 	InTransaction bool

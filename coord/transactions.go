@@ -56,6 +56,7 @@ func (c *core) emitInTransaction(t *Turn, producerID int64, producerEpoch int16,
 	for i := range records {
 		r := &records[i]
 		r.Offset, r.InTransaction, r.ProducerID, r.ProducerEpoch = -1, true, producerID, producerEpoch
+		r.Batch = c.filling
 		b.Append(t.WallMs, r.Key, r.Value)
 		if err := c.machine.Replay(r); err != nil {
 			panic(fmt.Sprintf("coord: the machine cannot replay its own record %x: %v", r.Key, err))

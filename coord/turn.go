@@ -59,6 +59,11 @@ func (t *Turn) EmitMarker(producerID int64, producerEpoch int16, coordinatorEpoc
 // have seen may not be committed yet.
 func (t *Turn) Reply(reply func(err error)) { t.core.park(reply) }
 
+// ReplyAfter is Reply for a response that shows nothing newer than the record with this
+// Record.Batch. It waits for the commit of that record, of all before it and of what was loaded,
+// and for the confirmation of a FencedLog. It may overtake replies that were given earlier.
+func (t *Turn) ReplyAfter(batch uint64, reply func(err error)) { t.core.parkAfter(batch, reply) }
+
 // Schedule arms the timer; one that is armed is moved.
 func (t *Turn) Schedule(timer *Timer, atMs int64) { t.core.timers.schedule(timer, atMs) }
 
