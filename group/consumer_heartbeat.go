@@ -34,7 +34,7 @@ func (m *Machine) ConsumerHeartbeat(t *coord.Turn, client Client, req *kmsg.Cons
 		done(ConsumerHeartbeatError(err.code, err.message))
 		return
 	}
-	reply(t, done, response, func(code int16) *kmsg.ConsumerGroupHeartbeatResponse { return ConsumerHeartbeatError(code, "") })
+	replyAbout(t, m.groups[req.Group], done, response, func(code int16) *kmsg.ConsumerGroupHeartbeatResponse { return ConsumerHeartbeatError(code, "") })
 }
 
 // checkConsumerHeartbeat looks at the request alone.

@@ -131,6 +131,7 @@ func (m *Machine) replayConsumer(r *coord.Record) error {
 			before := c.part(&key)
 			m.forgetConsumer(c, &key)
 			c.replace(before, c.part(&key))
+			c.changedIn = r.Batch
 			m.replayedRemoval(c.group)
 		}
 		return nil
@@ -140,6 +141,7 @@ func (m *Machine) replayConsumer(r *coord.Record) error {
 		return fmt.Errorf("group: %w", err)
 	}
 	c := install(m, key.Group, newConsumerGroup)
+	c.changedIn = r.Batch
 	before := c.part(&key)
 	apply(m, c)
 	c.replace(before, c.part(&key))

@@ -26,9 +26,12 @@
 //
 // What a client may act upon after a crash (offsets committed or read, an
 // assignment, a listing) is sent after the commit of everything that it was
-// made from. Heartbeats, join answers and errors hold nothing durable and are
+// made from. Classic heartbeats, join answers and errors hold nothing durable and are
 // sent at once. Requests that wait for a rebalance stand in the member that they
 // belong to, at most one of each kind; a second one answers the first.
+//
+// A consumer, share or streams heartbeat waits for the records of its own group,
+// other than offsets.
 //
 // # Goroutines
 //

@@ -13,6 +13,8 @@ type group struct {
 	// membership is never nil. The first record of a newer protocol installs that protocol's type, and
 	// the tombstone of its group record puts an empty classicGroup back.
 	membership membership
+	// changedIn is the Record.Batch of the group's newest record, other than those of offsets.
+	changedIn uint64
 	// recorded: the newest classic metadata record is no tombstone. It is kept here because the record
 	// stays in the log until it is deleted, whatever records of other protocols follow it.
 	recorded bool

@@ -93,6 +93,7 @@ func (m *Machine) replayGroup(r *coord.Record) error {
 	if r.Value == nil {
 		if g := m.groups[key.Group]; g != nil {
 			g.recorded, g.loadedValue = false, nil
+			g.changedIn = r.Batch
 			m.replayedRemoval(g)
 		}
 		return nil
@@ -106,6 +107,7 @@ func (m *Machine) replayGroup(r *coord.Record) error {
 	}
 	g := m.groupOrNew(key.Group)
 	g.recorded = true
+	g.changedIn = r.Batch
 	if !live {
 		g.loadedValue = bytes.Clone(r.Value)
 		g.recount()

@@ -36,7 +36,7 @@ func (m *Machine) ShareHeartbeat(t *coord.Turn, client Client, req *kmsg.ShareGr
 		done(&kmsg.ShareGroupHeartbeatResponse{ErrorCode: err.code, ErrorMessage: &err.message})
 		return
 	}
-	reply(t, done, r, failed)
+	replyAbout(t, m.groups[req.GroupID], done, r, failed)
 }
 
 func checkShareHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) *refusal {

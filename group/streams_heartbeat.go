@@ -39,7 +39,7 @@ func (m *Machine) StreamsHeartbeat(t *coord.Turn, client Client, req *kmsg.Strea
 		done(StreamsHeartbeatError(err.code, err.message), nil)
 		return
 	}
-	reply(t, func(response *kmsg.StreamsGroupHeartbeatResponse) { done(response, missing) }, response,
+	replyAbout(t, m.groups[req.Group], func(response *kmsg.StreamsGroupHeartbeatResponse) { done(response, missing) }, response,
 		func(code int16) *kmsg.StreamsGroupHeartbeatResponse {
 			missing = nil
 			return StreamsHeartbeatError(code, "")

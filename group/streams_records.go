@@ -45,6 +45,7 @@ func (m *Machine) replayStreams(r *coord.Record) error {
 			before := s.part(key)
 			s.forget(m, key)
 			s.replace(before, s.part(key))
+			s.changedIn = r.Batch
 			m.replayedRemoval(s.group)
 		}
 		return nil
@@ -54,6 +55,7 @@ func (m *Machine) replayStreams(r *coord.Record) error {
 		return fmt.Errorf("group: %w", err)
 	}
 	s := install(m, key.Group, newStreamsGroup)
+	s.changedIn = r.Batch
 	before := s.part(key)
 	apply(s)
 	s.replace(before, s.part(key))

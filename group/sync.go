@@ -137,14 +137,26 @@ func (g *classicGroup) syncResponse(mem *member) *kmsg.SyncGroupResponse {
 // reply sends a response after the commit of what it was made from, or the error
 // that came instead.
 func reply[R any](t *coord.Turn, done func(*R), response *R, failed func(code int16) *R) {
+	replyAbout(t, nil, done, response, failed)
+}
+
+// replyAbout is reply for a response that shows only the members, epochs and assignment of g.
+// It waits neither for offsets nor for other groups. If g is nil it waits for the whole shard,
+// because the removal of a group may not be committed yet.
+func replyAbout[R any](t *coord.Turn, g *group, done func(*R), response *R, failed func(code int16) *R) {
 	if !t.Admit(response) {
 		done(failed(ErrorCode(coord.ErrOverloaded)))
 		return
 	}
-	t.Reply(func(err error) {
+	send := func(err error) {
 		if err != nil {
 			response = failed(ErrorCode(err))
 		}
 		done(response)
-	})
+	}
+	if g == nil {
+		t.Reply(send)
+		return
+	}
+	t.ReplyAfter(g.changedIn, send)
 }
