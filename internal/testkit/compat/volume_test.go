@@ -49,18 +49,24 @@ func storedPassword(t *testing.T, dir string) string {
 	return string(value(os.ReadFile(filepath.Join(dir, "password")))(t))
 }
 
-// TestReleasedVolumeOpensWhole has no API server, so the brokers know only what the volume says.
-func TestReleasedVolumeOpensWhole(t *testing.T) {
-	binary := program(t, "KAAS_BIN")
+// withoutAPIServer returns the flags of a cluster whose API server does not answer.
+func withoutAPIServer(t *testing.T) []string {
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
 	testutil.Must(t, os.WriteFile(kubeconfig, []byte(`{current-context: c, contexts: [{name: c, context: {cluster: c}}],
   clusters: [{name: c, cluster: {server: "https://`+value(process.FreeAddress())(t)+`"}}]}`), 0o600))
+	return []string{"--kubeconfig", kubeconfig, "--namespace", storedNamespace}
+}
+
+// TestReleasedVolumeOpensWhole has no API server, so the brokers know only what the volume says.
+func TestReleasedVolumeOpensWhole(t *testing.T) {
+	binary := program(t, "KAAS_BIN")
+	flags := withoutAPIServer(t)
 	for _, commit := range laterReleases(t) {
 		for _, archive := range []string{"cluster-stopped", "cluster-killed"} {
 			t.Run(commit+"/"+archive, func(t *testing.T) {
 				dir, want := unpack(t, commit, archive), storedContents(t, commit, archive)
 				for range 2 { // what the first start has written must open, too
-					brokers := startBrokers(t, binary, dir, "--kubeconfig", kubeconfig, "--namespace", storedNamespace)
+					brokers := startBrokers(t, binary, dir, flags...)
 					b := brokers[0]
 					b.awaitLines(want)
 					b.mustHold(want)
