@@ -54,6 +54,7 @@ func (s *Server) prepareArchiver(context.Context) error {
 		RestoreWindow: max(time.Duration(s.config.ObjectStorageRestoreWindowMs)*time.Millisecond, time.Millisecond), // 0 would be the default
 		Tiering:       s.config.RemoteLogStorageSystemEnable,
 		Memory:        s.memory,
+		Flush:         s.store.WriteBuffered,
 		CacheDir:      cmp.Or(s.config.ObjectStorageCacheDir, os.TempDir()),
 	}
 	if cluster, ok := s.mode.(*clusterMode); ok {
