@@ -61,17 +61,19 @@ func (p *Partition) appendValid(records []byte, info *validate.Info, o AppendOpt
 			return AppendResult{}, p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 		}
 	}
-	if !o.NoWait {
+	var result AppendResult
+	var err error
+	switch {
+	case !o.NoWait:
 		p.volumeMu.Lock()
 		p.mu.Lock()
-	} else if p.lockNoWait() {
-		p.markLocked()
-	} else {
-		return AppendResult{LogAppendTimeMs: info.AppendTimeMs}, ErrWouldBlock
-	}
-	result, err := p.appendLocked(records, info, o, route, config, nowMs)
-	if !o.NoWait {
+		result, err = p.appendLocked(records, info, o, route, config, nowMs)
 		p.volumeMu.Unlock()
+	case p.lockNoWait():
+		p.markLocked()
+		result, err = p.appendLocked(records, info, o, route, config, nowMs)
+	default:
+		return AppendResult{LogAppendTimeMs: info.AppendTimeMs}, ErrWouldBlock
 	}
 	if err != nil || result.Duplicate {
 		p.mu.Unlock()

@@ -221,18 +221,19 @@ func TestShortMemoryIsTakenFromTheOldestLogs(t *testing.T) {
 func TestReadersSeeTheLogWhileChunksChange(t *testing.T) {
 	w := newWriter(t, 256<<10, false)
 	var all sync.WaitGroup
-	for range 4 {
+	for seed := range uint64(4) {
+		reads, writes := rand.New(rand.NewPCG(seed, 0)), rand.New(rand.NewPCG(seed, 1))
 		l := newLog(t, w)
 		var done atomic.Bool
 		all.Go(func() {
 			for !done.Load() {
-				l.checkLast(1 + rand.Int64N(3000))
+				l.checkLast(1 + reads.Int64N(3000))
 			}
 		})
 		all.Go(func() {
 			defer done.Store(true)
 			for range 3000 {
-				if l.add(1+rand.IntN(1000), false) && rand.IntN(100) > 0 {
+				if l.add(1+writes.IntN(1000), false) && writes.IntN(100) > 0 {
 					continue
 				}
 				if err := l.buffer.Drain(); err != nil {
