@@ -26,7 +26,7 @@ type appendRoute struct {
 // An event loop never writes what could be buffered. It writes the rest itself, which saves handing
 // each large batch to another goroutine, unless the volume is likely to make it wait.
 func routeOf(p *Partition, bytes int, o *AppendOptions, c *Config) (r appendRoute) {
-	r.toMemory = o.AwaitsCommit && bytes <= tail.MaxAppendBytes && c.FlushMessages <= 1 && p.commits.Journaled()
+	r.toMemory = o.AwaitsCommit && c.FlushMessages <= 1 && bytes <= p.commits.MaxBufferedBytes()
 	r.toFile = !o.NoWait || !r.toMemory && !p.SeveralVolumes() && !commitIsSlow(p)
 	r.priority = r.toMemory && o.Origin == OriginCoordinator
 	return r

@@ -264,3 +264,31 @@ func TestSyncOnAFullVolumeLeavesBufferedRecordsInTheJournal(t *testing.T) {
 		t.Errorf("the log has %q", got)
 	}
 }
+
+func TestNetworkJournalGrowsWithoutZerosOrSyncsOfLogs(t *testing.T) {
+	t.Parallel()
+	var logSyncs atomic.Int64
+	h := holdingTails(t, func(op vfs.Op) error {
+		if op.Kind == vfs.OpDatasync && strings.Contains(op.Name, "/t") && strings.HasSuffix(op.Name, layout.LogSuffix) {
+			logSyncs.Add(1)
+		}
+		return nil
+	}, func(o *Options) {
+		o.FS, o.JournalBytes = networkFS{o.FS}, 16<<20
+		o.Uptime = func() time.Duration { return time.Second }
+	})
+	const logs, batches = 10, 15
+	before := h.s.VolumeLoads()[0].Bytes
+	for i := range logs * batches {
+		putAwaited(t, h.partition(fmt.Sprint("t", i%logs)), records(strings.Repeat("v", 40_000)))
+	}
+	if written := h.s.VolumeLoads()[0].Bytes - before; logSyncs.Load() != 0 || written > logs*batches*41_000 {
+		t.Errorf("%d syncs of logs, %d bytes written", logSyncs.Load(), written)
+	}
+	h.crash()
+	for i := range logs {
+		if got := len(values(t, h.partition(fmt.Sprint("t", i)), 0, ReadUncommitted)); got != batches {
+			t.Errorf("log %d has %d of %d records", i, got, batches)
+		}
+	}
+}

@@ -118,6 +118,13 @@ func (j *Journal) grow(half int, moreBytes int64) error {
 	return j.SyncZeros(half)
 }
 
+// GrowSparse durably adds a hole to a half, and writes only its last block. That suits a network
+// volume, where the zeros would cost as much as records and make no later write cheaper.
+func (j *Journal) GrowSparse(half int, moreBytes int64) error {
+	j.halves[half].zeros += max(pad(moreBytes)-Alignment, 0)
+	return j.grow(half, Alignment)
+}
+
 // HasDiskFor says that a half may take so many bytes: on a small volume the logs need them.
 func (j *Journal) HasDiskFor(bytes int64) bool {
 	_, usable, err := j.fs.Usage(j.dir)

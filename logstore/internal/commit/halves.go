@@ -34,6 +34,9 @@ type activeHalf struct {
 // makeRoom returns how long the next block may be. If the active half is full, it switches to the
 // other one, or extends the active one while the other is still being written back.
 //
+// On a network volume a switch costs several requests for each log, and growth next to nothing. So
+// there a half is extended until it suits the load.
+//
 // +checklocks:v.turn
 func (v *Pipeline) makeRoom() int64 {
 	j := v.journal
@@ -41,14 +44,22 @@ func (v *Pipeline) makeRoom() int64 {
 	if j.Room()-ForgetBytes < min(j.Size(j.Active())/2, 2*policy.MaxEntryBytes) {
 		v.mu.Lock()
 		busy, cannotGrow := v.busy, v.active.cannotGrow
+		tooSmall := v.Network && j.Size(j.Active()) < v.wantedBytes()
 		v.mu.Unlock()
-		if !busy {
+		extended := (busy || tooSmall) && !cannotGrow && v.extendActive()
+		if !extended && !busy {
 			v.switchHalves()
-		} else if !cannotGrow {
-			v.extendActive()
 		}
 	}
 	return j.Room() - ForgetBytes
+}
+
+// wantedBytes is the size that the load of the active half asks for.
+//
+// +checklocks:v.mu
+func (v *Pipeline) wantedBytes() int64 {
+	logs := len(v.held[v.journal.Active()])
+	return min(policy.HalfBytes(logs, v.active.usedBytes, v.Clock()-v.active.since), v.HalfBytes)
 }
 
 // switchHalves goes on with the other half if nobody needs it. The worker is not busy.
@@ -66,12 +77,14 @@ func (v *Pipeline) switchHalves() {
 		v.startWorker(func() { v.prepareHalf(other, 0) }) // a sync has failed; try again
 		return
 	}
-	now := v.Clock()
-	wantedBytes := policy.HalfBytes(len(v.held[full]), v.active.usedBytes, now-v.active.since)
-	wantedBytes = min(wantedBytes, v.HalfBytes)
+	now, wantedBytes := v.Clock(), v.wantedBytes()
 	v.journal.Turn()
 	v.Counters.JournalTurns.Add(1)
 	v.active = activeHalf{since: now, dueBytes: v.journal.Size(other), wantedBytes: wantedBytes}
+	if v.Network { // each half grows while it is active
+		v.active.dueBytes = max(v.active.dueBytes, wantedBytes)
+		wantedBytes = 0
+	}
 	v.startWorker(func() { v.prepareHalf(full, wantedBytes) })
 }
 
@@ -79,13 +92,17 @@ func (v *Pipeline) switchHalves() {
 // sync, which would take the volume from the write-back that is late already.
 //
 // +checklocks:v.turn
-func (v *Pipeline) extendActive() {
+func (v *Pipeline) extendActive() bool {
 	half := v.journal.Active()
 	size := v.journal.Size(half)
 	more := min(max(size/4, firstHalfBytes), maxExtendBytes, v.HalfBytes-size)
+	grow := v.growAtOnce
+	if v.Network {
+		more, grow = min(size, v.HalfBytes-size), (*journal.Journal).GrowSparse
+	}
 	grown := more > 0 && v.journal.HasDiskFor(size+more)
 	if grown {
-		err := v.growAtOnce(v.journal, half, more)
+		err := grow(v.journal, half, more)
 		v.reportGrowth(err)
 		grown = err == nil
 	}
@@ -96,6 +113,7 @@ func (v *Pipeline) extendActive() {
 	if grown {
 		v.active.dueBytes = max(size+more, v.active.wantedBytes)
 	}
+	return grown
 }
 
 // free reports whether no log needs a half, and then forgets what it holds.

@@ -77,7 +77,11 @@ func (v *Pipeline) create() {
 
 func (v *Pipeline) createFiles() (*journal.Journal, error) {
 	size := min(firstHalfBytes, v.HalfBytes)
-	j, err := journal.Create(v.FS, v.Dir, min(size, createdBytes), rand.Uint64()|1)
+	fsys := v.FS
+	if vfs.NetworkType(v.Dir) == "FUSE" {
+		fsys = cachedFS{fsys}
+	}
+	j, err := journal.Create(fsys, v.Dir, min(size, createdBytes), rand.Uint64()|1)
 	if err != nil || size <= createdBytes {
 		return j, err
 	}
@@ -87,6 +91,14 @@ func (v *Pipeline) createFiles() (*journal.Journal, error) {
 		}
 	}
 	return j, nil
+}
+
+// cachedFS opens files without O_DIRECT. FUSE cuts a write into pieces of 128 KiB, and a direct one
+// waits for the server after each. From the client's cache, the sync sends a block as a whole.
+type cachedFS struct{ vfs.FS }
+
+func (c cachedFS) OpenFile(name string, flags vfs.Flag) (vfs.File, error) {
+	return c.FS.OpenFile(name, flags&^vfs.Direct)
 }
 
 // Retire removes a journal that has failed, and does nothing otherwise. No log of its last block

@@ -5,6 +5,7 @@ import (
 
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/internal/policy"
+	"kaas/logstore/internal/tail"
 	"kaas/logstore/journal"
 	"kaas/logstore/mark"
 	"kaas/logstore/segment"
@@ -125,8 +126,17 @@ func (m *Member) Join(v *Pipeline) {
 // Pipeline returns the one that the log has joined.
 func (m *Member) Pipeline() *Pipeline { return m.pipeline.Load() }
 
-// Journaled reports whether the log's kind of volume gets a journal.
-func (m *Member) Journaled() bool { return m.Pipeline().HalfBytes > 0 }
+// MaxBufferedBytes is the largest append that may be buffered. It is 0 on a kind of volume that gets
+// no journal, where each commit writes the log's file anyway.
+func (m *Member) MaxBufferedBytes() int {
+	switch v := m.Pipeline(); {
+	case v.HalfBytes == 0:
+		return 0
+	case v.Network:
+		return tail.MaxNetworkAppendBytes
+	}
+	return tail.MaxAppendBytes
+}
 
 // WaitingSinceMs is since when the log or the running round has waited for the volume, or 0.
 func (m *Member) WaitingSinceMs() int64 {

@@ -56,6 +56,9 @@ func (v *Pipeline) round(tasks []*groupcommit.Task) {
 // +checklocks:v.turn
 func (v *Pipeline) gather(tasks []*groupcommit.Task, from int, estimate policy.Estimate) (next int) {
 	breakEvenBytes := estimate.BreakEvenBytes(len(tasks) + estimate.Syncs)
+	if v.Network {
+		breakEvenBytes = policy.MaxBreakEvenBytes
+	}
 	v.block.Reset()
 	v.commits = v.commits[:0]
 	roomBytes := min(v.makeRoom(), maxBlockBytes)

@@ -6,6 +6,10 @@ const (
 	// MaxEntryBytes is the largest commit that uses the journal. Above it, the copy into the block
 	// delays the other logs of the round for too long on any volume.
 	MaxEntryBytes = 256 << 10
+	// MaxBreakEvenBytes always holds on a network volume, where a sync takes several requests and the
+	// model mistakes round trips for a lack of bandwidth. Logs that left the journal after a stall
+	// would commit so slowly that their commits stayed too large to return.
+	MaxBreakEvenBytes = MaxEntryBytes * 3 / 4
 	// Batches above largeBatchBytes are written once on any volume, so that users can plan with it.
 	largeBatchBytes = 48 << 10
 	// minSyncBytes is about twice what a sync writes besides the batches.
@@ -38,12 +42,11 @@ func (e Estimate) syncCost() time.Duration {
 // volume as long as a sync of the log's file does. A sync costs operations, and round trips that
 // are shared by the logs that commit at the same time.
 func (e Estimate) BreakEvenBytes(logs int) int64 {
-	const most = MaxEntryBytes * 3 / 4
 	if e.BytesPerSecond == 0 {
-		return most
+		return MaxBreakEvenBytes
 	}
 	roundTrips := (syncRoundTrips - 1) * e.Latency / time.Duration(max(logs, 1))
-	return min(max(e.bytesIn(max(e.syncCost(), roundTrips)), minSyncBytes), most)
+	return min(max(e.bytesIn(max(e.syncCost(), roundTrips)), minSyncBytes), MaxBreakEvenBytes)
 }
 
 // PrefersWaves reports whether logs that commit in their own files should do so together.

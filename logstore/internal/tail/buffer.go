@@ -17,6 +17,8 @@ const (
 	// MaxAppendBytes is the largest append that is buffered. Beyond it, the copy costs as much as
 	// the system calls that it saves.
 	MaxAppendBytes = 32 << 10
+	// MaxNetworkAppendBytes replaces it where a write may wait for a server.
+	MaxNetworkAppendBytes = 128 << 10
 	// From flushBytes on, a larger write is no cheaper per byte.
 	flushBytes = 128 << 10
 	// maxBufferedBytes leaves a new chunk of the largest size a quarter for appends.
