@@ -102,21 +102,27 @@ func (f *memFile) WriteOut(from, to int64) error {
 	return nil
 }
 
-// SyncWritten covers the operations up to the last write that was sent whole. Of earlier writes,
-// what was not sent is lost.
+// SyncWritten covers the operations up to the last byte that was sent. Of earlier writes, what was
+// not sent is lost. The page cache does not know where a write ended, so that byte may be inside one.
 func (f *memFile) SyncWritten() error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 	d := &f.node.durable
 	count := 0
 	for i, op := range d.fileOps {
-		if !op.truncate && op.sent == int64(len(op.data)) {
+		if !op.truncate && op.sent > 0 {
 			count = i + 1
 		}
 	}
 	for _, op := range d.fileOps[:count] {
 		op.data = op.data[:op.sent]
 		d.content = op.apply(d.content, whole)
+	}
+	if count > 0 {
+		if last := &d.fileOps[count-1]; last.sent < int64(len(last.data)) {
+			last.at, last.data, last.sent = last.at+last.sent, last.data[last.sent:], 0
+			count--
+		}
 	}
 	d.fileOps = d.fileOps[count:]
 	return nil

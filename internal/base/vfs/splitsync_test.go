@@ -24,6 +24,23 @@ func TestSyncWrittenCoversOnlyWhatWasSent(t *testing.T) {
 	}
 }
 
+func TestSyncWrittenCoversTheSentPartOfAWrite(t *testing.T) {
+	t.Parallel()
+	m := NewRecording()
+	f, err := m.OpenFile("/a", Create)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = f.WriteAt([]byte("sent later"), 0)
+	if err := errors.Join(err, f.WriteOut(0, 4), f.SyncWritten(), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	d := &m.find("/a").durable
+	if string(d.content) != "sent" || string(d.afterWriteBack()) != "sent later" {
+		t.Errorf("%q of %q is durable", d.content, d.afterWriteBack())
+	}
+}
+
 func TestSplitSyncTellsItsErrors(t *testing.T) {
 	t.Parallel()
 	f, err := OS.OpenFile(os.DevNull, 0)
