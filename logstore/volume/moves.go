@@ -106,6 +106,9 @@ func settleMove(name string, dirs []*Dir) error {
 				d.logger.Error("the copy of an interrupted move has fewer records than its source: the source is served", "dir", source, "setAside", filepath.Join(d.Path, kept))
 				return d.rename(name, kept)
 			}
+			if err := d.fs.SyncDir(d.Path); err != nil { // a killed process may have renamed the copy and no more
+				return err
+			}
 			aside := layout.AsideDir(topic, partition, checkpoint.RandomUUID(), layout.DeleteDirSuffix)
 			if err := older.rename(name, aside); err != nil {
 				return err
