@@ -90,7 +90,7 @@ func (r *faultyRun) sendWindow(p *Partition, producer int) error {
 	var sent []AppendResult
 	var failure error
 	for s := first; s < min(first+3, faultRecords); s++ {
-		result, err := p.Append(r.record(producer, s), AppendOptions{})
+		result, err := p.Append(r.record(producer, s), AppendOptions{AwaitsCommit: s%4 != 0})
 		if err != nil {
 			if errors.Is(err, ErrOutOfOrderSequence) && len(sent) == 0 {
 				return fmt.Errorf("producer %d, batch %d: what was acknowledged before it is not known: %w", producer, s, err)

@@ -242,7 +242,8 @@ func (x *metamorph) append() {
 }
 
 func (x *metamorph) put(b []byte, origin Origin, first int64) {
-	r, err := x.p.Append(b, AppendOptions{Origin: origin})
+	// The model takes no record for acknowledged before its commit.
+	r, err := x.p.Append(b, AppendOptions{Origin: origin, AwaitsCommit: x.rng.IntN(4) > 0})
 	if err != nil || r.BaseOffset != first || r.LastOffset != x.m.end()-1 || r.Duplicate {
 		x.t.Errorf("append at %d: %+v %v", first, r, err)
 		return
@@ -412,7 +413,11 @@ func (x *metamorph) crash() {
 	if x.rng.IntN(3) > 0 {
 		choose = x.rng.IntN
 	}
-	clone, err := x.fs.Clone(choose)
+	leave := func() (*vfs.Mem, error) { return x.fs.Clone(choose) }
+	if x.rng.IntN(4) == 0 {
+		leave = x.fs.CloneCached // only the process dies
+	}
+	clone, err := leave()
 	if err != nil {
 		x.t.Fatal(err)
 	}

@@ -119,7 +119,7 @@ func (c *client) send(p *Partition, rng *rand.Rand) error {
 	var window []one
 	for range 1 + rng.IntN(3) {
 		i := len(c.acked) + len(window)
-		r, err := p.Append(c.record(i), AppendOptions{})
+		r, err := p.Append(c.record(i), AppendOptions{AwaitsCommit: rng.IntN(4) > 0})
 		switch {
 		case errors.Is(err, ErrOutOfOrderSequence):
 			return fmt.Errorf("record %d of %d, %d acknowledged: %w", i, c.id, len(c.acked), err)

@@ -110,7 +110,7 @@ const (
 func scriptAborts(offset int64) bool { return offset/scriptPeriod%2 == 0 }
 
 func appendScripted(p *Partition, offset int64) (AppendResult, error) {
-	o := AppendOptions{LeaderEpoch: p.LeaderEpoch()}
+	o := AppendOptions{LeaderEpoch: p.LeaderEpoch(), AwaitsCommit: offset%7 != 0} // some are written at once
 	b, key := batch.Builder{HasProducer: true, ProducerID: idempotentID, BaseSequence: int32(offset / scriptPeriod)}, fmt.Sprint(offset)
 	switch offset % scriptPeriod {
 	case 1:
@@ -213,7 +213,7 @@ func (h *history) readAll(p *Partition) (map[int64]bool, error) {
 			return nil, fmt.Errorf("nothing at offset %d: %v", next, err)
 		}
 		rest := make([]byte, s.Len)
-		_, err = (&osRead{s.FD}).ReadAt(rest, s.Offset)
+		err = s.CopyTo(rest)
 		s.Release()
 		for err == nil && len(rest) > 0 {
 			var v batch.View
