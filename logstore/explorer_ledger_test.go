@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -71,6 +72,9 @@ func newLedger(t *testing.T, x *explorer, moreDirs ...string) (a, b *ledgerLog) 
 		x.disarm()
 		x.fault.Store(nil)
 		t.Logf("%d times acknowledged records were only in the journal", l.onlyInJournal.Load())
+		if met := l.onlyInJournal.Load() > 0; met != x.journal {
+			t.Errorf("records only in the journal: %v, with a journal: %v", met, x.journal)
+		}
 	})
 	return l.logs[0], l.logs[1]
 }
@@ -165,22 +169,33 @@ func (l *ledger) check(clone *vfs.Mem) error {
 	if !l.x.killed {
 		return l.recover(clone, false, l.goesOn)
 	}
+	lagging := false
 	for _, g := range l.logs {
 		end, err := g.endOfFiles(clone)
 		if err != nil {
 			return err
 		}
-		if end < g.toldAtCrash {
-			l.onlyInJournal.Add(1)
-		}
+		lagging = lagging || end < g.toldAtCrash
 	}
-	return l.recover(clone, true, func(*Store) error {
+	// Every other start that has to extend a file finds the volume full.
+	var full atomic.Bool
+	full.Store(lagging && l.onlyInJournal.Add(1)%2 == 0)
+	return l.recover(&vfs.Faulty{FS: clone, Before: refuseGrowth(clone, full.Load)}, true, func(s *Store) error {
+		defer full.Store(false)
 		// What a start serves is durable, although it came from the page cache.
 		cut, err := clone.Clone(nil)
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(l.recover(cut, true, l.goesOn), cut.Close()); err != nil {
+		err = l.recover(cut, true, func(next *Store) error {
+			for _, g := range l.logs {
+				if err := g.verify(next.Get(g.topic, 0), s.Get(g.topic, 0).HighWatermark()); err != nil {
+					return err
+				}
+			}
+			return l.goesOn(next)
+		})
+		if err := errors.Join(err, cut.Close()); err != nil {
 			return fmt.Errorf("after a start and a power failure: %w", err)
 		}
 		return nil
@@ -189,7 +204,10 @@ func (l *ledger) check(clone *vfs.Mem) error {
 
 // recover starts a store, verifies its logs, and calls then before it stops the store.
 func (l *ledger) recover(fsys vfs.FS, killed bool, then func(*Store) error) (err error) {
-	s, err := Open(context.Background(), Options{Dirs: l.dirs, FS: fsys, Cleaner: byHand, ProbeIntervalMs: -1})
+	said := new(logBuffer)
+	s, err := Open(context.Background(), Options{
+		Dirs: l.dirs, FS: fsys, Cleaner: byHand, ProbeIntervalMs: -1, Logger: slog.New(slog.NewTextHandler(said, nil)),
+	})
 	if err != nil {
 		return err
 	}
@@ -205,7 +223,7 @@ func (l *ledger) recover(fsys vfs.FS, killed bool, then func(*Store) error) (err
 			promised = g.toldAtCrash
 		}
 		if err := g.verify(p, promised); err != nil {
-			return fmt.Errorf("%s: %w", g.topic, err)
+			return fmt.Errorf("%s: %w\n%s", g.topic, err, said)
 		}
 	}
 	return then(s)

@@ -78,6 +78,13 @@ func exploreMixedAcks(t *testing.T, x *explorer) {
 	if !bytes.Equal(content(t, &pinned), before) {
 		t.Error("the bytes of a slice changed before its release")
 	}
+	pinned.Release()
+	testutil.Eventually(t, func() error {
+		if used := a.h.s.memory.Tails.UsedBytes(); used != 0 {
+			return fmt.Errorf("idle logs hold %d bytes", used)
+		}
+		return nil
+	})
 }
 
 // exploreRetry: a batch of acks=all is sent again with acks=1, which is answered before the commit.

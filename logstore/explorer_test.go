@@ -221,6 +221,14 @@ func TestCrashExplorer(t *testing.T) {
 		{"tail, move", exploreBufferedMove, true},
 		{"tail, write finds no space", exploreRefusedWrite(unix.ENOSPC), true},
 		{"tail, write fails", exploreRefusedWrite(unix.EIO), true},
+		{"tail, full start, space returns", exploreFullStart(afterKill, growVolume), true},
+		{"tail, full start after a stop, DeleteRecords", exploreFullStart(afterStop, deleteSealed), true},
+		{"tail, full start, only segment expires", exploreFullStart(afterKill, expireOnlySegment), true},
+		{"tail, full start, only segment is deleted", exploreFullStart(afterKill, deleteOnlySegment), true},
+		{"tail, full start, topic is deleted", exploreFullStart(afterKill, deleteOtherTopic), true},
+		{"tail, full start and recovery in place", exploreFullStart(afterKillAndFailure, deleteSealed), true},
+		{"tail, full, recovery in place", exploreFullStart(afterFailure, expireOnlySegment), true},
+		{"tail, full, only segment expires", exploreFullStart(func(*fullVolume) {}, expireOnlySegment), true},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

@@ -6,6 +6,7 @@ import (
 
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/healer"
+	"kaas/logstore/internal/unwritten"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/volume"
@@ -63,7 +64,8 @@ func (p *Partition) recoverInPlace() error {
 	if g := p.active.Load(); g != nil {
 		g.Buffer().Stop() // a late write would bring back what the recovery cuts
 	}
-	if err := p.restoreFromJournal(); err != nil {
+	rest, err := p.restoreFromJournal()
+	if err != nil {
 		return err
 	}
 	key := checkpoint.Key{Topic: p.topic, Partition: p.id}
@@ -73,6 +75,7 @@ func (p *Partition) recoverInPlace() error {
 	t.Point, t.LogStart, t.CleanedTo = min(p.recoveryPoint.Load(), p.end.Synced()), p.logStart.Load(), p.cleanedTo.Load()
 	t.Durable, t.Relaxed = p.end.Durable(), p.config.Load().FlushMessages > 1
 	t.TopicID, t.Acknowledged, t.StartKnown = p.topicID, p.end.High(), true
+	t.Unwritten = rest
 	if err := q.recoverFrom(t); err != nil {
 		return err
 	}
@@ -85,40 +88,45 @@ func (p *Partition) recoverInPlace() error {
 
 // restoreFromJournal writes again what the journal holds of a failed partition, since a failed sync
 // may have dropped it from the files. It waits for a round that p may be part of.
-func (p *Partition) restoreFromJournal() (err error) {
+// rest is what found no space, or nil.
+func (p *Partition) restoreFromJournal() (rest *unwritten.Error, err error) {
 	commits := p.logDir().commits
-	commits.BetweenRounds(func() { err = p.applyJournal(commits.Status().LastBlock) })
+	commits.BetweenRounds(func() { rest, err = p.applyJournal(commits.Status().LastBlock) })
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return commits.Retire()
+	return rest, commits.Retire()
 }
 
-func (p *Partition) applyJournal(lastBlock uint64) error {
+func (p *Partition) applyJournal(lastBlock uint64) (rest *unwritten.Error, err error) {
 	synced, durable := p.end.Synced(), p.end.Durable()
 	if synced >= durable {
-		return nil
+		return nil, nil
 	}
 	c, err := journal.Load(p.store.fs, p.Dir(), lastBlock)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if c == nil {
-		return fmt.Errorf("the commit journal of %s is gone, and offsets from %d to %d were stored only there",
+		return nil, fmt.Errorf("the commit journal of %s is gone, and offsets from %d to %d were stored only there",
 			p.Dir(), synced, durable)
 	}
 	c.Logger = p.store.logger
 	file := func(base int64) string { return layout.SegmentFile(p.path(), base, layout.LogSuffix) }
 	_, err = c.Apply(p.topic, p.id, p.topicID, synced, file)
+	restored := durable
+	if errors.As(err, &rest) {
+		restored, err = rest.FirstOffset(), nil
+	}
 	if err := errors.Join(err, c.Close()); err != nil {
-		return err
+		return nil, err
 	}
 	// An earlier attempt may have replaced a segment, and failed to sync its name.
 	if err := p.store.fs.SyncDir(p.path()); err != nil {
-		return err
+		return nil, err
 	}
-	p.end.Restored(durable)
-	return nil
+	p.end.Restored(restored)
+	return rest, nil
 }
 
 // takeOver lets p serve again with the state of q.

@@ -131,6 +131,8 @@ func (s *Store) noteMissing(d *logDir, st *volume.State, present map[checkpoint.
 		if !present[key] && l.TopicID == [16]byte{} {
 			s.known.RememberAccepted()
 		}
+	}
+	for key, l := range st.Listed {
 		if present[key] || st.Journal == nil {
 			continue
 		}

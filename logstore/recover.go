@@ -10,6 +10,7 @@ import (
 
 	"kaas/internal/base/contain"
 	"kaas/internal/base/parallel"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/internal/tier"
 	"kaas/logstore/mark"
@@ -46,8 +47,10 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 			}
 		}
 	}
-	if err := s.noteMissing(d, &st, present); err != nil {
-		return 0, errors.Join(err, st.Journal.Close())
+	// A full volume may also have kept a deletion out of the list. It must open, to free that space.
+	missingErr := s.noteMissing(d, &st, present)
+	if missingErr != nil && !vfs.IsFull(missingErr) {
+		return 0, errors.Join(missingErr, st.Journal.Close())
 	}
 	progress := logStartProgress(s.logger, d.path, len(tasks))
 	defer progress.stop()
@@ -67,6 +70,12 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 			err = errors.Join(err, st.Journal.Close())
 		}
 		return len(tasks), err
+	}
+	if missingErr != nil {
+		s.logger.Error("the commit journal is kept for a missing partition, and not used meanwhile; "+
+			"free some space and restart", "dir", d.path, "error", missingErr)
+		d.commits.Keep(st.Journal)
+		return len(tasks), nil
 	}
 	return len(tasks), s.settleJournal(d, &st)
 }
@@ -90,7 +99,7 @@ func (s *Store) abandon(d *logDir, reason error) error {
 }
 
 // settleJournal lets go of a journal of which everything was applied and synced. What belongs to a partition that could not be
-// recovered is kept for its next try.
+// recovered is kept for its next try. If logs had no space for their entries, the journal stays until they do.
 func (s *Store) settleJournal(d *logDir, st *volume.State) error {
 	c := st.Journal
 	if c == nil {
@@ -118,6 +127,12 @@ func (s *Store) settleJournal(d *logDir, st *volume.State) error {
 		kept.Journal = nil
 		b.st = &kept
 	}
+	if logs := s.waitingForSpace(d); len(logs) > 0 {
+		log.Warn("the volume is full: some records stay in memory and in the commit journal until it has space",
+			"partitions", len(logs))
+		d.commits.KeepUntilSynced(c, logs)
+		return nil
+	}
 	if c.Blocks > 0 {
 		log.Info("commit journal applied")
 	}
@@ -143,9 +158,11 @@ func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *vo
 	if other := s.Get(key.Topic, key.Partition); err == nil && other != nil {
 		err = fmt.Errorf("the partition is in %s, too, and is served from neither: move one of them away", other.path())
 		p.close()
-		recovered := *st
-		recovered.Journal = nil // what it had is in the files
-		st = &recovered
+		if t.Unwritten == nil {
+			recovered := *st
+			recovered.Journal = nil // what it had is in the files
+			st = &recovered
+		}
 	}
 	if err != nil {
 		s.broken[key] = &broken{fmt.Errorf("%s: %w", path, err), d, path, st}
@@ -197,6 +214,11 @@ func (p *Partition) recoverFrom(t *recovery.Task) error {
 		segments, total = append(segments, g), total+f.SizeBytes
 		made[f] = g
 	}
+	if t.Unwritten != nil {
+		if err := bufferUnwritten(p, made[found.Active()], t); err != nil {
+			return err
+		}
+	}
 	for _, s := range found.Seals {
 		var snapshot *producer.Snapshot
 		if s.Snapshot != nil {
@@ -226,6 +248,9 @@ func (p *Partition) recoverFrom(t *recovery.Task) error {
 	active := found.Active()
 	end := mark.Position{Offset: found.EndOffset, Base: active.BaseOffset, At: active.SizeBytes}
 	p.end.Recovered(end, found.DirUnsynced)
+	if t.Unwritten != nil {
+		p.end.Restored(t.Unwritten.FirstOffset())
+	}
 	p.setMirror(found.Mirror.ForLogEnd(end.Offset))
 	p.recoveryPoint.Store(found.Point)
 	if len(p.pending) > 0 && t.Durable < 0 {

@@ -10,6 +10,7 @@ import (
 	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
+	"kaas/logstore/internal/tail"
 	"kaas/logstore/internal/tier"
 	"kaas/logstore/layout"
 	"kaas/logstore/retention"
@@ -156,10 +157,18 @@ func (p *Partition) expireLocal(nowMs int64, startOnly bool) (found bool, err er
 			err = rollErr
 		}
 	}
+	// Remote segments go first, or a crash could leave a hole behind them.
+	if errors.Is(err, tail.ErrPostponed) && p.remote.List() == nil {
+		err = discardActive(p, nowMs)
+		found = err == nil
+	}
 	p.volumeMu.Unlock()
 	if err != nil || n == 0 {
 		p.mu.Unlock()
-		return false, err
+		if found {
+			logDeleted(p, list.All, reason)
+		}
+		return found, err
 	}
 	if end := list.All[n-1].EndOffset.Load(); end > p.end.Synced() {
 		// Once it is out of the list no commit syncs it, and a commit of what lies behind it would let the journal forget it. A crash that
@@ -177,8 +186,13 @@ func (p *Partition) expireLocal(nowMs int64, startOnly bool) (found bool, err er
 	p.logStart.Store(start)
 	p.epochs.TruncateStart(start)
 	p.mu.Unlock()
-	p.store.logger.Info("segments deleted", "topic", p.topic, "partition", p.id, "segments", n, "bytes", sizeOf(list.All[:n]), "logStartOffset", start, "reason", reason)
+	logDeleted(p, list.All[:n], reason)
 	return true, nil
+}
+
+func logDeleted(p *Partition, segments []*segment.Segment, reason string) {
+	p.store.logger.Info("segments deleted", "topic", p.topic, "partition", p.id, "segments", len(segments),
+		"bytes", sizeOf(segments), "logStartOffset", p.logStart.Load(), "reason", reason)
 }
 
 func sizeOf(segments []*segment.Segment) (bytes int64) {
@@ -238,7 +252,13 @@ func (p *Partition) deleteBelowStart() error {
 // doom renames the files to .deleted and lets the janitor drop the references after the delay; the files go when the last
 // reader has let go. A crash in between leaves .deleted files, which the next start removes.
 func (p *Partition) doom(doomed []*segment.Segment, delayMs int64) error {
-	errs := []error{p.store.fence.Confirm()} // after a failure the renames are refused
+	err := p.store.fence.Confirm() // after a failure the renames are refused
+	return errors.Join(err, p.moveAside(doomed, delayMs))
+}
+
+// moveAside is doom for a caller that has confirmed the fence.
+func (p *Partition) moveAside(doomed []*segment.Segment, delayMs int64) error {
+	var errs []error
 	for _, g := range doomed {
 		errs = append(errs, g.MoveAside(), p.removeSnapshot(g.BaseOffset))
 	}
@@ -270,11 +290,16 @@ func (p *Partition) startAt(before int64) error {
 	p.mu.Lock()
 	list := p.segments.Load()
 	at := list.Find(before)
-	if at <= 0 || p.failure.Load() != nil {
+	whole := at == 0 && before == p.end.Offset() // the only segment goes, and its successor has the name
+	if at <= 0 && !whole || p.failure.Load() != nil {
 		p.mu.Unlock()
 		return err
 	}
-	p.logStart.Store(max(p.logStart.Load(), list.All[at].BaseOffset))
+	start := list.All[at].BaseOffset
+	if whole {
+		start = before
+	}
+	p.logStart.Store(max(p.logStart.Load(), start))
 	p.mu.Unlock()
 	if retentionErr := p.applyRetention(p.store.nowMs(), true); retentionErr != nil {
 		return errors.Join(err, retentionErr)

@@ -118,6 +118,14 @@ func (p *Partition) makeSpare() {
 //
 // +checklocks:p.mu
 func (p *Partition) roll(nowMs int64) (*segment.Segment, error) {
+	return p.rollAfter(p.active.Load(), nowMs)
+}
+
+// rollAfter is roll. It first completes the file of kept, which is the active segment, or nil if the
+// caller deletes that.
+//
+// +checklocks:p.mu
+func (p *Partition) rollAfter(kept *segment.Segment, nowMs int64) (*segment.Segment, error) {
 	list := p.segments.Load()
 	old := list.Active()
 	if old.SizeBytes.Load() == 0 {
@@ -134,7 +142,7 @@ func (p *Partition) roll(nowMs int64) (*segment.Segment, error) {
 	}
 	spare := p.spare
 	p.spare, p.spareWanted = nil, false
-	f, err := p.store.segments.NextFile(spare, g, old)
+	f, err := p.store.segments.NextFile(spare, g, kept)
 	if err != nil {
 		return nil, err
 	}

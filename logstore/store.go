@@ -23,6 +23,7 @@ import (
 	"kaas/logstore/internal/commit"
 	"kaas/logstore/internal/fence"
 	"kaas/logstore/janitor"
+	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/probe"
 	"kaas/logstore/producer"
@@ -130,15 +131,15 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	}
 	started := time.Now()
 	if err := s.openDirs(); err != nil {
-		return nil, errors.Join(err, s.unlock())
+		return nil, s.failOpen(err)
 	}
 	knownIDs, err := s.ids.Open(s.fs, s.known.Home())
 	if err != nil {
-		return nil, errors.Join(err, s.unlock())
+		return nil, s.failOpen(err)
 	}
 	unfinished, err := s.settleMoves()
 	if err != nil {
-		return nil, errors.Join(err, s.unlock())
+		return nil, s.failOpen(err)
 	}
 	count := 0
 	for _, d := range slices.Clone(s.dirs) {
@@ -147,7 +148,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 			err = s.abandon(d, err)
 		}
 		if err != nil {
-			return nil, errors.Join(err, s.unlock())
+			return nil, s.failOpen(err)
 		}
 		count += n
 	}
@@ -155,10 +156,11 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		s.settleProducerIDs(knownIDs)
 	}
 	if err := s.startShared(); err != nil {
-		return nil, errors.Join(err, s.unlock())
+		return nil, s.failOpen(err)
 	}
 	s.janitor.Start()
 	for _, d := range s.dirs {
+		d.commits.Start()
 		s.probes.Begin(s.fs, s.logger, d.path, d.ID, s.upMs, s.options.ProbeIntervalMs)
 	}
 	s.segments.StartAhead()
@@ -166,6 +168,14 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	s.compactor.start()
 	s.logger.Debug("log directories opened", "dirs", len(s.dirs), "partitions", count, "took", time.Since(started))
 	return s, nil
+}
+
+// failOpen unlocks the directories, once nothing retries the writes of a recovery any more.
+func (s *Store) failOpen(cause error) error {
+	for _, d := range s.dirs {
+		cause = errors.Join(cause, d.commits.Stop(false))
+	}
+	return errors.Join(cause, s.unlock())
 }
 
 func newStore(o Options) (*Store, error) {
@@ -417,6 +427,12 @@ func (s *Store) claim(p *Partition, topicID [16]byte, c Config) (*Partition, err
 func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config, in *logDir) (*Partition, error) {
 	if err := s.known.MayCreate(key, topicID); err != nil {
 		return nil, fmt.Errorf("%s-%d: %w: %w", key.Topic, key.Partition, ErrStorage, err)
+	}
+	for _, d := range s.dirs { // a missing partition or a mirrored topic returns with its id
+		entry := journal.Entry{Topic: key.Topic, Partition: key.Partition, TopicID: topicID}
+		if err := d.commits.CheckKept(entry); err != nil {
+			return nil, fmt.Errorf("%s-%d: %w: %w", key.Topic, key.Partition, ErrStorage, err)
+		}
 	}
 	if p, err := s.recreateMissing(key, topicID, c); p != nil || err != nil {
 		return p, err

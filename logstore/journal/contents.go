@@ -9,12 +9,14 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"unique"
 
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
+	"kaas/logstore/internal/unwritten"
 )
 
 // Contents is what the files of a journal hold.
@@ -171,6 +173,7 @@ func (c *Contents) Has(topic string, partition int32) bool {
 // Apply writes what belongs to records beyond the offset after into the segments of a partition's directory, and syncs them.
 // A segment that is gone, or the directory of another topic id, needs nothing. It may be done again.
 // It reads the bytes back from the disk, and replaces a file that lacks them with a copy.
+// If the volume has no space for the log's last batches, the error carries them for the recovery.
 func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64, file func(baseOffset int64) string) (bytes int64, err error) {
 	var f vfs.File
 	var expected readback.Expected
@@ -188,10 +191,9 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 		}
 		return readback.Ensure(c.fs, logger, file(base), expected)
 	}
-	for _, e := range c.entriesOf(topic, partition) {
-		if e.topicID.Value() != id || e.EndOffset <= after {
-			continue
-		}
+	synced := func(e stored) bool { return e.EndOffset <= after }
+	entries := slices.DeleteFunc(c.Of(topic, partition, id).entries, synced)
+	for i, e := range entries {
 		if e.BaseOffset != base {
 			if err := done(); err != nil {
 				return bytes, err
@@ -209,6 +211,12 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 			continue
 		}
 		written, err := c.copy(f, file(base), &e, &expected)
+		if rest, ok := errors.AsType[*unwritten.Error](err); ok {
+			if err := errors.Join(c.addLater(rest, f, entries[i:]), done(), c.sync()); err != nil {
+				return bytes, err
+			}
+			return bytes, rest
+		}
 		if err != nil {
 			return bytes, errors.Join(err, f.Close())
 		}
@@ -230,9 +238,23 @@ func (c *Contents) copy(f vfs.File, name string, e *stored, want *readback.Expec
 	if belongs, err := belongs(f, e.Position, b); !belongs || err != nil {
 		return false, err
 	}
+	if err := writeUnlessThere(c.fs, f, name, b, e.Position); err != nil {
+		return false, err
+	}
 	want.Add(e.Position, b)
-	err = writeUnlessThere(c.fs, f, name, b, e.Position)
-	return err == nil, err
+	return true, nil
+}
+
+// sync makes the last block durable before its records are served from it. A process that was
+// killed may have written it and no more.
+func (c *Contents) sync() error {
+	var errs []error
+	for _, f := range c.files {
+		if f != nil {
+			errs = append(errs, f.Datasync())
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // Extract writes what there is of a partition as a journal of its own into another directory, durably. id is random.

@@ -3,12 +3,15 @@ package journal
 import (
 	"errors"
 
+	"kaas/codec/batch"
 	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
+	"kaas/logstore/internal/unwritten"
 )
 
-// writeUnlessThere writes b to the file f, which is called name. A full copy-on-write file system such as btrfs refuses to overwrite
-// even equal bytes. That is no error if the disk has them already, as it does when only the process was killed.
+// writeUnlessThere writes the batches b to the file f, which is called name. A full copy-on-write
+// file system such as btrfs refuses to overwrite even equal bytes. That is no error if the disk has
+// them already. Otherwise a full volume gives an *unwritten.Error, from the first batch that it lacks.
 func writeUnlessThere(fsys vfs.FS, f vfs.File, name string, b []byte, at int64) error {
 	_, err := f.WriteAt(b, at)
 	if !vfs.IsFull(err) {
@@ -17,8 +20,39 @@ func writeUnlessThere(fsys vfs.FS, f vfs.File, name string, b []byte, at int64) 
 	if syncErr := f.Datasync(); syncErr != nil {
 		return errors.Join(err, syncErr)
 	}
-	if readErr := readback.Check(fsys, name, readback.Bytes(at, b)); readErr != nil {
-		return errors.Join(err, readErr)
+	if readback.Check(fsys, name, readback.Bytes(at, b)) == nil {
+		return nil
+	}
+	// The recovery point may lie between two batches of an entry.
+	for len(b) > 0 {
+		v, rest, batchErr := batch.Next(b)
+		if batchErr != nil {
+			return errors.Join(err, batchErr)
+		}
+		if readback.Check(fsys, name, readback.Bytes(at, v)) != nil {
+			return &unwritten.Error{File: name, Position: at, Batches: b, Cause: err}
+		}
+		b, at = rest, at+int64(len(v))
 	}
 	return nil
+}
+
+// addLater completes rest, which is part of the first of entries, with the others. It fails unless
+// they follow each other without a gap up to the end of the file f.
+func (c *Contents) addLater(rest *unwritten.Error, f vfs.File, entries []stored) error {
+	for _, e := range entries[1:] {
+		if e.BaseOffset != entries[0].BaseOffset || e.Position != rest.End() {
+			return rest.Cause
+		}
+		before := len(rest.Batches)
+		rest.Batches = append(rest.Batches, make([]byte, e.n)...)
+		if _, err := c.files[e.half].ReadAt(rest.Batches[before:], e.at); err != nil {
+			return err
+		}
+	}
+	size, err := f.Size()
+	if err == nil && size > rest.End() {
+		return rest.Cause
+	}
+	return err
 }

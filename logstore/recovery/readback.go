@@ -48,6 +48,9 @@ func (t *Task) findOnDisk() {
 
 // noteScanned is told of each whole batch that the scan keeps.
 func (t *Task) noteScanned(g *Segment, v batch.View, position int64) {
+	if t.Unwritten != nil && v.BaseOffset() >= t.Unwritten.FirstOffset() {
+		return
+	}
 	if v.LastOffset() >= t.onDisk.belowOffset && !t.onDisk.uncached[g.BaseOffset] {
 		g.expected.Add(position, v)
 	}

@@ -16,6 +16,7 @@ import (
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
+	"kaas/logstore/internal/unwritten"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
@@ -45,6 +46,9 @@ type Task struct {
 	// Journal is the commit journal of the log directory; what it holds of the partition is written into
 	// the segments first. Nil: there is none.
 	Journal *journal.Contents
+	// Unwritten is the end of the log if the volume had no space for it. Run sets it when it applies
+	// Journal, and so does a caller that has applied one itself. The Log includes those batches.
+	Unwritten *unwritten.Error
 	// TopicID is the topic that the log directory or the running store has for this directory; zero: not known.
 	TopicID [16]byte
 	// Acknowledged is an offset that the log of TopicID is known to have reached.
@@ -201,6 +205,9 @@ func (t *Task) run() error {
 	if err := t.findSegments(); err != nil {
 		return err
 	}
+	if err := t.checkUnwritten(); err != nil {
+		return err
+	}
 	t.log.Mirror = t.plan.Mirror
 	first := t.log.Segments[0].BaseOffset
 	if t.log.LogStart = t.plan.Start(first, t.log.EndOffset); t.log.LogStart < t.LogStart {
@@ -282,11 +289,19 @@ func (t *Task) applyJournals() (err error) {
 		return c.Apply(k.Key.Topic, k.Key.Partition, k.TopicID, t.Point, func(base int64) string { return layout.SegmentFile(t.Dir, base, layout.LogSuffix) })
 	}
 	if t.Journal != nil {
-		if n, err := apply(t.Journal); err != nil {
+		n, err := apply(t.Journal)
+		if err != nil && !errors.As(err, &t.Unwritten) {
 			return err
-		} else if n > 0 {
+		}
+		if n > 0 {
 			t.Logger.Debug("records recovered from the commit journal", "dir", t.Dir, "bytes", n)
 		}
+	}
+	if t.Unwritten != nil {
+		if t.plan.Kept != nil { // the recovery would remove it
+			return t.Unwritten
+		}
+		return t.overlayUnwritten()
 	}
 	if t.plan.Kept == nil {
 		return nil
@@ -478,7 +493,9 @@ func (t *Task) settle() error {
 			return err
 		}
 	}
-	if t.scanned || l.DirUnsynced || len(t.remove) > 0 {
+	// A killed process may have rolled without syncing the name, which is all that holds the log end.
+	justRolled := l.Active().SizeBytes == 0 && l.EndOffset > 0
+	if t.scanned || justRolled || l.DirUnsynced || len(t.remove) > 0 {
 		if err := t.FS.SyncDir(t.Dir); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package segment
 import (
 	"kaas/internal/base/vfs"
 	memtail "kaas/logstore/internal/tail"
+	"kaas/logstore/internal/unwritten"
 )
 
 // The newest bytes of an active segment may be in memory and not yet in its file; package
@@ -40,6 +41,17 @@ func (g *Segment) OpenBuffer(w *memtail.Writer, owner memtail.Owner, at int64) *
 		g.tail.witness.CompareAndSwap(0, at+magicAt)
 	}
 	return b
+}
+
+// RestoreBuffer buffers the end of a recovered segment, which its file lacks. Nobody else has g yet.
+func (g *Segment) RestoreBuffer(w *memtail.Writer, owner memtail.Owner, rest *unwritten.Error) error {
+	if _, err := g.Open(); err != nil {
+		return err
+	}
+	g.Unsynced = true
+	g.writtenTo.Store(rest.Position)
+	g.OpenBuffer(w, owner, rest.Position).Restore(rest.Position, rest.Batches)
+	return nil
 }
 
 // Flush writes the buffered bytes to the file, without a sync. The caller holds a reference.

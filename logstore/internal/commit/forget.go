@@ -55,13 +55,14 @@ func (v *Pipeline) Forget(baseOffset int64, members ...*Member) error {
 //
 // +checklocks:v.turn
 func (v *Pipeline) inJournal(members []*Member) (found []*Member, err error) {
+	for _, m := range members {
+		if err := v.CheckKept(m.log.Entry()); err != nil {
+			return nil, err
+		}
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, m := range members {
-		if entry := m.log.Entry(); v.kept != nil && v.kept.Has(entry.Topic, entry.Partition) {
-			return nil, fmt.Errorf("the commit journal of %s has records of it, "+
-				"and of a partition that could not be recovered", v.Dir)
-		}
 		if v.journal != nil && m.journalID == v.journal.ID() {
 			found = append(found, m)
 		}

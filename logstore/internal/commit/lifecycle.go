@@ -146,15 +146,6 @@ func (v *Pipeline) retireInBackground() {
 	v.retryAt = v.Clock() + removeRetry
 }
 
-// Keep leaves a journal in place, unused, that has entries of a log which the start could not
-// recover. Call it before the first commit.
-func (v *Pipeline) Keep(c *journal.Contents) {
-	v.kept = c
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.state = Off
-}
-
 // Hurry ends the pauses of background work for good, because the store stops.
 func (v *Pipeline) Hurry() { v.stopping.Store(true) }
 
@@ -165,8 +156,11 @@ func (v *Pipeline) Stop(remove bool) error {
 	v.workers.Wait()
 	v.space.stop()
 	v.Tails.Stop()
-	if v.kept != nil {
-		return v.kept.Close()
+	if kept := v.keptJournal(); kept != nil {
+		if remove && len(v.keptFor) > 0 {
+			return kept.Remove()
+		}
+		return kept.Close()
 	}
 	v.mu.Lock()
 	j, failure := v.journal, v.failure

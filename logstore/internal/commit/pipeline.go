@@ -57,8 +57,8 @@ type Pipeline struct {
 	committedAt atomic.Int64
 	// roundSinceMs is Task.SinceMs of the first log in the running round, or 0.
 	roundSinceMs atomic.Int64
-	// kept is a journal that a start could not apply whole; see Keep.
-	kept *journal.Contents
+	// keptFor is what KeepUntilSynced waits for. It belongs to the goroutine that Start starts.
+	keptFor []debt
 
 	// turn is held from the look at a log until it knows that its records are durable. Appends,
 	// reads and watermarks never wait for it.
@@ -73,6 +73,8 @@ type Pipeline struct {
 	mu sync.Mutex
 	// +checklocks:mu
 	state State
+	// +checklocks:mu
+	kept *journal.Contents // a journal that the start could not apply whole; see Keep
 	// journal is set while the state is Ready or Failed. The pointer is written under mu, the active
 	// half under turn, and the other half by the worker.
 	journal *journal.Journal

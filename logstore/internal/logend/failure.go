@@ -51,6 +51,11 @@ func (e *End) WriteFailed(err error) error {
 		return err
 	}
 	err = fmt.Errorf("%w: %w", ErrWriteBack, MarkFull(err))
-	e.syncErr = cmp.Or(e.syncErr, err)
+	e.FailSyncs(err)
 	return err
 }
+
+// FailSyncs makes every sync fail until the log is recovered.
+//
+// +checklocks:e.mu
+func (e *End) FailSyncs(cause error) { e.syncErr = cmp.Or(e.syncErr, MarkFull(cause)) }

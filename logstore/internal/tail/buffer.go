@@ -231,12 +231,13 @@ func (b *Buffer) Flush() error {
 	}
 	// A failed write may leave a part behind. The file is still a prefix of the log then.
 	_, err := b.file.WriteAt(c.Bytes(from, to), from)
-	b.failing.Store(err != nil)
+	wasFailing := b.failing.Swap(err != nil)
 	switch {
 	case err == nil:
 		b.written.Store(to)
 		return nil
-	case vfs.IsFull(err) && !b.writer.Network:
+	case vfs.IsFull(err) && (!b.writer.Network || wasFailing):
+		// On a network volume only Restore leads here, and then all earlier writes are synced.
 		return fmt.Errorf("%w: %w", ErrPostponed, err)
 	}
 	b.failure = fmt.Errorf("%w: %w", ErrFailed, err)

@@ -1,0 +1,104 @@
+package commit
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"kaas/logstore/journal"
+)
+
+// keptRetry is the pause between two attempts to sync the logs that a kept journal waits for.
+const keptRetry = 100 * time.Millisecond
+
+// Keep leaves a journal in place, unused, that has entries of a log which the start could not
+// recover. Call it before the first commit.
+func (v *Pipeline) Keep(c *journal.Contents) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.kept = c
+	v.state = Off
+	v.lastBlock = math.MaxUint64 // the start has applied all of them
+}
+
+// KeepUntilSynced is Keep for logs that are served, but whose last entries found no space in their
+// files. Once they are synced or deleted, the journal is removed, and the next commit makes a new one.
+func (v *Pipeline) KeepUntilSynced(c *journal.Contents, logs []Log) {
+	v.Keep(c)
+	for _, log := range logs {
+		v.keptFor = append(v.keptFor, debt{log, log.End()})
+	}
+}
+
+// Start begins the background work of KeepUntilSynced, when the store has opened.
+func (v *Pipeline) Start() {
+	if len(v.keptFor) > 0 {
+		v.workers.Go(v.outliveKept)
+	}
+}
+
+func (v *Pipeline) outliveKept() {
+	for !v.stopping.Load() {
+		if !v.syncKept() {
+			v.rest(keptRetry)
+			continue
+		}
+		err := v.removeKept()
+		if err == nil {
+			return
+		}
+		v.Logger.Warn("commit journal not yet replaced", "dir", v.Dir, "error", err)
+		v.rest(removeRetry)
+	}
+}
+
+// syncKept reports whether no log needs the kept journal any more. It gives up at the first one
+// that does, since the others would find the volume full too.
+func (v *Pipeline) syncKept() bool {
+	for _, d := range v.keptFor {
+		if d.log.Needs(v, d.end.Offset) {
+			d.log.Announce(d.log.Sync())
+		}
+		if d.log.Needs(v, d.end.Offset) {
+			return false
+		}
+	}
+	return true
+}
+
+func (v *Pipeline) removeKept() error {
+	v.turn.Lock() // a recovery may be reading it
+	defer v.turn.Unlock()
+	if err := v.Confirm(); err != nil { // so may a successor
+		return err
+	}
+	if err := v.keptJournal().Remove(); err != nil {
+		return err
+	}
+	v.Logger.Info("commit journal applied", "dir", v.Dir)
+	v.keptFor = nil
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.kept, v.lastBlock = nil, 0
+	if v.HalfBytes > 0 {
+		v.state = Missing
+	}
+	return nil
+}
+
+func (v *Pipeline) keptJournal() *journal.Contents {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.kept
+}
+
+// CheckKept fails if a kept journal has entries of the log that entry names. They cannot be
+// cancelled, so no other bytes may take their place.
+func (v *Pipeline) CheckKept(entry journal.Entry) error {
+	c := v.keptJournal()
+	if c == nil || c.Of(entry.Topic, entry.Partition, entry.TopicID).EndOffset() == 0 {
+		return nil
+	}
+	return fmt.Errorf("the commit journal of %s has records of it, "+
+		"and of a partition that could not be recovered or waits for space", v.Dir)
+}

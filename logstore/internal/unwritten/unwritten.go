@@ -1,0 +1,103 @@
+package unwritten
+
+import (
+	"fmt"
+	"io"
+
+	"kaas/codec/batch"
+	"kaas/internal/base/vfs"
+)
+
+// Error is the result of a replay that has written and synced all but the last batches of a log.
+type Error struct {
+	File     string
+	Position int64 // the file may have any part of Batches from here on, and nothing after them
+	Batches  []byte
+	Cause    error
+}
+
+func (e *Error) Error() string {
+	return fmt.Sprintf("offsets from %d on are only in the commit journal: %v", e.FirstOffset(), e.Cause)
+}
+
+func (e *Error) Unwrap() error { return e.Cause }
+
+// FirstOffset is the offset up to which the log's own files are synced.
+func (e *Error) FirstOffset() int64 { return batch.View(e.Batches).BaseOffset() }
+
+// End is the position after the batches.
+func (e *Error) End() int64 { return e.Position + int64(len(e.Batches)) }
+
+// Overlay returns a file system in which the file seems to have the batches.
+func (e *Error) Overlay(fsys vfs.FS) vfs.FS { return overlayFS{fsys, e} }
+
+type overlayFS struct {
+	vfs.FS
+	rest *Error
+}
+
+func (o overlayFS) Stat(name string) (vfs.Entry, error) {
+	entry, err := o.FS.Stat(name)
+	if err == nil && name == o.rest.File {
+		entry.SizeBytes = o.rest.End()
+	}
+	return entry, err
+}
+
+// OpenFile leaves a direct read alone, since that asks what the disk has.
+func (o overlayFS) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := o.FS.OpenFile(name, flag)
+	if err != nil || name != o.rest.File || flag&vfs.Direct != 0 {
+		return f, err
+	}
+	return overlayFile{f, o.rest}, nil
+}
+
+// Rename refuses to set the file aside or to replace it, which would leave the batches behind.
+func (o overlayFS) Rename(from, to string) error {
+	if from == o.rest.File || to == o.rest.File {
+		return o.rest
+	}
+	return o.FS.Rename(from, to)
+}
+
+type overlayFile struct {
+	vfs.File
+	rest *Error
+}
+
+func (f overlayFile) Size() (int64, error) { return f.rest.End(), nil }
+
+// inFile returns the part of p that lies before the batches.
+func (f overlayFile) inFile(p []byte, at int64) []byte {
+	return p[:min(max(f.rest.Position-at, 0), int64(len(p)))]
+}
+
+func (f overlayFile) ReadAt(p []byte, at int64) (int, error) {
+	n, err := f.File.ReadAt(f.inFile(p, at), at)
+	if err != nil || n == len(p) {
+		return n, err
+	}
+	from := min(at+int64(n), f.rest.End()) - f.rest.Position
+	n += copy(p[n:], f.rest.Batches[from:])
+	if n < len(p) {
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+// WriteAt skips the batches. A recovery writes only bytes that it has read at the same position.
+func (f overlayFile) WriteAt(p []byte, at int64) (int, error) {
+	if n, err := f.File.WriteAt(f.inFile(p, at), at); err != nil {
+		return n, err
+	}
+	return len(p), nil
+}
+
+// Truncate refuses to cut the log. The repair of such damage waits for space.
+func (f overlayFile) Truncate(size int64) error {
+	if size != f.rest.End() {
+		return f.rest
+	}
+	return nil
+}
