@@ -83,12 +83,12 @@ func exploreFullStart(interrupt, makeSpace func(*fullVolume)) func(*testing.T, *
 
 func newFullVolume(t *testing.T, x *explorer) *fullVolume {
 	a, b := newLedger(t, x)
+	a.produce(2)
 	x.disarm()
 	v := &fullVolume{ledger: a.ledger, single: a, rolled: b}
 	v.h.partition("other")
 	b.configure(smallSegments)
 	b.produce(6)
-	a.produce(2)
 	v.h.restart() // the new journal has room for all that follows
 	v.h.makeJournals()
 	v.openLogs()

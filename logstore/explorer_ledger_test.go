@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -36,6 +37,9 @@ type ledger struct {
 	logs []*ledgerLog
 	// onlyInJournal counts the killed states in which a file lacked acknowledged records.
 	onlyInJournal atomic.Int64
+	// arm begins the crash points after the first commit. Deep ones take so long that later records
+	// may all be written before they are acknowledged.
+	arm sync.Once
 }
 
 type ledgerLog struct {
@@ -53,7 +57,7 @@ type ledgerLog struct {
 	toldAtCrash, safeAtCrash int64 // guarded by explorer.mu
 }
 
-// newLedger returns two empty logs with large segments. Crash points begin with its return.
+// newLedger returns two empty logs with large segments.
 func newLedger(t *testing.T, x *explorer, moreDirs ...string) (a, b *ledgerLog) {
 	t.Helper()
 	l := &ledger{t: t, x: x, dirs: append([]string{"/data"}, moreDirs...)}
@@ -67,7 +71,6 @@ func newLedger(t *testing.T, x *explorer, moreDirs ...string) (a, b *ledgerLog) 
 	c.SegmentBytes, c.IndexIntervalBytes, c.FileDeleteDelayMs, c.RetentionMs = 1<<20, 100, 0, -1
 	l.logs = []*ledgerLog{{ledger: l, topic: "a", config: c}, {ledger: l, topic: "b", config: c}}
 	l.openLogs()
-	x.armed.Store(true)
 	t.Cleanup(func() {
 		x.disarm()
 		x.fault.Store(nil)
@@ -133,6 +136,7 @@ func (g *ledgerLog) commit() {
 		g.safe.Store(end)
 		g.relaxed.Store(false)
 	}
+	g.arm.Do(func() { g.x.armed.Store(true) })
 	g.x.step("a read of " + g.topic)
 	g.read()
 }
