@@ -19,6 +19,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )
 
@@ -289,6 +290,32 @@ func TestNetworkJournalGrowsWithoutZerosOrSyncsOfLogs(t *testing.T) {
 	for i := range logs {
 		if got := len(values(t, h.partition(fmt.Sprint("t", i)), 0, ReadUncommitted)); got != batches {
 			t.Errorf("log %d has %d of %d records", i, got, batches)
+		}
+	}
+}
+
+func TestStartTellsADamagedJournalFromATornOne(t *testing.T) {
+	t.Parallel()
+	for value, damaged := range map[string]bool{"middle": true, "last": false} {
+		h := holdingTails(t, nil)
+		for _, each := range []string{"first", "middle", "last"} {
+			putAwaited(t, h.partition("a"), records(each))
+		}
+		h.kill()
+		name := "/data/" + journal.Names[0]
+		half, err := vfs.ReadFile(h.o.FS, name, 1<<30)
+		if err != nil {
+			t.Fatal(err)
+		}
+		half[bytes.Index(half, []byte(value))]++
+		if err := vfs.WriteFileAtomic(h.o.FS, name, "/data", half); err != nil {
+			t.Fatal(err)
+		}
+		h.open()
+		entries, err := h.o.FS.List("/data")
+		kept := slices.ContainsFunc(entries, func(e vfs.Entry) bool { return strings.HasSuffix(e.Name, layout.DamagedSuffix) })
+		if err != nil || kept != damaged || strings.Contains(h.logs.String(), "level=ERROR") != damaged {
+			t.Errorf("the %s block: set aside %v, %v\n%s", value, kept, err, h.logs)
 		}
 	}
 }

@@ -109,6 +109,9 @@ func (s *Store) settleJournal(d *logDir, st *volume.State) error {
 	if c.Gap {
 		log.Error("blocks of the commit journal are missing: the disk lost what it had synced")
 	}
+	if c.Torn {
+		s.reportJournalDamage(d)
+	}
 	if n := c.Stale(); n > 0 {
 		log.Error("the commit journal is damaged or stale: entries that do not match their logs were skipped", "entries", n)
 	}
