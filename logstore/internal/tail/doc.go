@@ -21,7 +21,8 @@
 //  4. A sync counts only for the bytes that were in the file when it began. So the journal keeps
 //     every committed byte that is buffered, and no recovery point passes one.
 //  5. A buffered byte stays in memory and readable until it is in the file, also if the volume is
-//     full. It is dropped only with its segment, when the log is closed or recovered.
+//     full. It is dropped only with its segment, when that is deleted or the log is closed or
+//     recovered.
 //  6. A byte is buffered for at most about MaxAge while the volume takes writes.
 //  7. The bytes of a chunk never change while somebody can read them. Readers take no lock.
 //  8. Every chunk is counted in the memory budget. An idle log has none.
