@@ -117,7 +117,7 @@ func TestCommandLineNamesADamagedBatch(t *testing.T) {
 	if targetIsKafka() || clusterMode() {
 		t.Skip("it edits the files of a standalone broker")
 	}
-	b := startBrokerWithoutDisk(t)
+	b := startBrokerWithoutDisk(t, "log.flush.interval.messages=2") // nothing is served from memory
 	c := commandLine{t, []string{"--bootstrap", b.address}}
 	c.ok("", "topics create orders -p 2")
 	c.ok("a\nb\n", "produce orders -p 1")

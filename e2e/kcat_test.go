@@ -118,6 +118,20 @@ func checkCodecOnDisk(t *testing.T, b *broker, topic string, codec int) {
 	if len(logs) == 0 {
 		t.Fatalf("no log file below %s belongs to %s", b.logDir, topic)
 	}
+	eventually(t, time.Minute, func() error { // small batches reach the files a second later
+		stored := 0
+		for _, path := range logs {
+			log, err := os.ReadFile(path)
+			must(t, err)
+			for _, header := range headersOf(log) {
+				stored += int(header.count)
+			}
+		}
+		if stored < realFileLines {
+			return fmt.Errorf("the files have %d of %d records", stored, realFileLines)
+		}
+		return nil
+	})
 	for _, path := range logs {
 		log, err := os.ReadFile(path)
 		must(t, err)

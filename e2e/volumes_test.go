@@ -255,7 +255,7 @@ func TestTruncatedLog(t *testing.T) {
 		t.Skip("asks more than Apache Kafka promises")
 	}
 	b, ctx := startBroker(t), testContext(t)
-	b.createTopic(t, "t", 4, nil)
+	b.createTopic(t, "t", 4, map[string]*string{"flush.messages": ptr("2")}) // nothing is served from memory
 	c := newVolumeClient(t, b, "t", topicIDOf(t, b, "t"))
 	must(t, c.produce(ctx, 3, 100, uncompressed))
 	for i, bytes := range []int{100, 20_000, 500_000} { // copied, sent from the map, sent by sendfile

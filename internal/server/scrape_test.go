@@ -192,12 +192,14 @@ func TestTrafficAndErrorsAreCounted(t *testing.T) {
 }
 
 // mutexesOf returns every mutex of a partition, so that one that is added later is tested too.
-func mutexesOf(p *logstore.Partition) (all []*sync.Mutex) {
-	partition := reflect.ValueOf(p).Elem()
-	for i := range partition.NumField() {
-		if field := partition.Field(i); field.Type() == reflect.TypeFor[sync.Mutex]() {
-			all = append(all, (*sync.Mutex)(field.Addr().UnsafePointer()))
-		}
+func mutexesOf(p *logstore.Partition) []*sync.Mutex { return mutexesIn(reflect.ValueOf(p).Elem()) }
+
+func mutexesIn(v reflect.Value) (all []*sync.Mutex) {
+	if v.Type() == reflect.TypeFor[sync.Mutex]() {
+		return []*sync.Mutex{(*sync.Mutex)(v.Addr().UnsafePointer())}
+	}
+	for i := 0; v.Kind() == reflect.Struct && i < v.NumField(); i++ {
+		all = append(all, mutexesIn(v.Field(i))...)
 	}
 	return all
 }
