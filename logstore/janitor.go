@@ -33,6 +33,7 @@ func newJanitor(s *Store) *janitor.Janitor[*Partition] {
 		DiskFull:  s.diskFull,
 		Reindexed: s.rewriteIndexes,
 		LetGo:     s.letGo,
+		ManyOpen:  s.manySealedOpen,
 		Checkpoint: func() {
 			if s.fence.Err() != nil {
 				return

@@ -26,7 +26,28 @@ func (s *Store) letGo() {
 		p.letGo(true)
 	}
 	s.segments.Settled()
-	s.segments.SweepAfter(limits.IdleSegmentOpens + int64(len(all)))
+	s.segments.SweepAfter(sweepAllowance(len(all)))
+}
+
+// sweepAllowance is how many segments may be opened, or be left open, without another sweep.
+func sweepAllowance(partitions int) int64 { return limits.IdleSegmentOpens + int64(partitions) }
+
+// manySealedOpen reports whether more sealed segments are open than the allowance. It takes no
+// partition's lock, so it also counts those that a sweep has skipped.
+func (s *Store) manySealedOpen() bool {
+	all := s.All()
+	left := sweepAllowance(len(all))
+	for _, p := range all {
+		for _, g := range p.segments.Load().All {
+			if g.Sealed.Load() && g.HoldsFiles() {
+				left--
+			}
+			if left < 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // closeSealed syncs and closes the partition's sealed segments. It slows down a producer that rolls segments faster than they are

@@ -21,6 +21,7 @@ type Chores[P comparable] struct {
 	Remove     func(dir string) // after Remove
 	DiskFull   func()           // after Full
 	LetGo      func()           // too many files are open
+	ManyOpen   func() bool      // whether LetGo has left too many sealed segments open; may be nil
 	Reindexed  func()           // an index was rebuilt in memory; may be nil
 	Checkpoint func()
 	Retention  func()
@@ -84,6 +85,10 @@ func (j *Janitor[P]) checkpoints(due <-chan time.Time) {
 
 // closeFiles calls LetGo when it is asked to, and again after a pause for as long as that closes files: segments that were still
 // being written or synced would otherwise stay open once nobody opens more.
+//
+// A sweep that closes nothing does not prove that nothing is left to close. It skips a partition
+// that is locked, for example by the roll that asked for the sweep, and it keeps segments that are
+// unsynced, held or recently used. So the sweeps also go on while ManyOpen is true.
 func (j *Janitor[P]) closeFiles() {
 	var again <-chan time.Time
 	for {
@@ -97,7 +102,9 @@ func (j *Janitor[P]) closeFiles() {
 		}
 		before := j.segments.OpenFiles()
 		j.chores.LetGo()
-		if again = nil; asked || j.segments.OpenFiles() < before {
+		again = nil
+		closedSome := j.segments.OpenFiles() < before
+		if asked || closedSome || j.chores.ManyOpen != nil && j.chores.ManyOpen() {
 			again = time.After(idleSegmentPause)
 		}
 	}

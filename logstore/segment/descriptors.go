@@ -72,6 +72,9 @@ func (e *Env) OverLimit() bool { return e.files.open.Load() > e.files.limit.Load
 // NeedsSync says that a sealed segment cannot be closed before its partition's files are synced. The caller holds Partition.mu.
 func (g *Segment) NeedsSync() bool { return g.Unsynced && g.Sealed.Load() }
 
+// HoldsFiles reports whether the segment has its .log file open or its index files loaded.
+func (g *Segment) HoldsFiles() bool { return g.file.Load() != nil || g.files.Load() != nil }
+
 // LetGo returns the list to be published in which each segment of all[from:to] that nobody reads has given way to one of the same files
 // that has none of them open; nil: there is none. Those that were used since the last call stay, unless anyway. gone are those that gave
 // way: once the new list is published, and not before, the caller drops their references. It holds Partition.mu, and what keeps the list
@@ -99,7 +102,7 @@ func (g *Segment) fresh(anyway bool) *Segment {
 	if f != nil && f.used.Swap(false) && !anyway {
 		return nil
 	}
-	if !g.Sealed.Load() || g.refs.Load() != 1 || f == nil && g.files.Load() == nil || g.Unsynced || g.TxnMissing > 0 || g.txnUnsynced.Load() {
+	if !g.Sealed.Load() || g.refs.Load() != 1 || !g.HoldsFiles() || g.Unsynced || g.TxnMissing > 0 || g.txnUnsynced.Load() {
 		return nil
 	}
 	if !g.aheadMu.TryLock() {
