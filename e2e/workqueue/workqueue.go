@@ -59,12 +59,35 @@ func (q *Queue) Start(ctx context.Context, client *kgo.Client, partitions int32)
 	if err := kerr.ErrorForCode(configured.Resources[0].ErrorCode); err != nil {
 		return err
 	}
-	var offsets kadm.Offsets
-	for partition := range partitions {
-		offsets.AddOffset(q.Topic, partition, 0, -1)
+	return q.rewind(ctx, client, partitions)
+}
+
+// rewind sets the group's start offsets to 0. It looks the coordinator up each time: franz-go keeps
+// its cached one when AlterShareGroupOffsets gets NOT_COORDINATOR, so after a move of the group
+// every retry would go to the old broker.
+func (q *Queue) rewind(ctx context.Context, client *kgo.Client, partitions int32) error {
+	found := kadm.NewClient(client).FindGroupCoordinators(ctx, q.Group)
+	if err := found.Error(); err != nil {
+		return err
 	}
-	altered, err := kadm.NewClient(client).AlterShareGroupOffsets(ctx, q.Group, offsets)
-	return errors.Join(err, altered.Error())
+	topic := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: q.Topic}
+	for partition := range partitions {
+		topic.Partitions = append(topic.Partitions,
+			kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: partition, StartOffset: 0})
+	}
+	request := kmsg.AlterShareGroupOffsetsRequest{GroupID: q.Group}
+	request.Topics = append(request.Topics, topic)
+	altered, err := request.RequestWith(ctx, client.Broker(int(found[q.Group].NodeID)))
+	if err != nil {
+		return err
+	}
+	errs := []error{kerr.ErrorForCode(altered.ErrorCode)}
+	for _, topic := range altered.Topics {
+		for _, partition := range topic.Partitions {
+			errs = append(errs, kerr.ErrorForCode(partition.ErrorCode))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // Drained returns nil if the group has no lag in any partition of the topic.
