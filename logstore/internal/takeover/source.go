@@ -93,14 +93,17 @@ func (s *Source) readState(outdated *volume.State) (*volume.State, error) {
 	if s.lastState != outdated {
 		return s.lastState, nil
 	}
-	var contents *journal.Contents
+	var state volume.State
 	var err error
 	for range takeoverAttempts {
 		var entries []vfs.Entry
 		if entries, err = listOptional(s.fs, s.dir); err != nil || len(entries) == 0 {
+			state = volume.State{}
 			break
 		}
-		contents, err = journal.ReadSealedWithin(s.fs, s.cached, s.dir, entries, s.memory)
+		// The inventory counts records that only the journal has, so it must not be the newer of the two.
+		state = volume.ReadCheckpoints(s.fs, s.logger, s.dir)
+		state.Journal, err = journal.ReadSealedWithin(s.fs, s.cached, s.dir, entries, s.memory)
 		if !errors.Is(err, journal.ErrChanged) && !uncached.IsAbsent(err) {
 			break
 		}
@@ -108,8 +111,6 @@ func (s *Source) readState(outdated *volume.State) (*volume.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	state := volume.ReadCheckpoints(s.fs, s.logger, s.dir)
-	state.Journal = contents
 	s.lastState = &state
 	return s.lastState, nil
 }
