@@ -73,21 +73,29 @@ func TestReadsDoNotDependOnWhereTheBytesAre(t *testing.T) {
 		p, twin := h.partition("buffered", rolls), h.partition("written", rolls)
 		random := rand.New(rand.NewPCG(1, 2))
 		inMemory, inBoth := 0, 0
-		for i := range 1500 {
-			b := stamped(int64(1000+i), fmt.Sprint(i), strings.Repeat("v", random.IntN(1000)))
-			put(t, twin, bytes.Clone(b))
-			if random.IntN(200) == 0 {
-				put(t, p, b)
-			} else {
-				putAwaited(t, p, b)
-			}
-			offset := max(p.HighWatermark()-1-random.Int64N(1<<random.IntN(10)), 0)
-			buffered, all := compareReads(t, p, twin, offset, random.IntN(1<<random.IntN(20)), i%2 == 0)
+		count := func(buffered, all int) {
 			if buffered > 0 && buffered == all {
 				inMemory++
 			} else if buffered > 0 {
 				inBoth++
 			}
+		}
+		lastWritten := int64(0)
+		for i := range 1500 {
+			b := stamped(int64(1000+i), fmt.Sprint(i), strings.Repeat("v", random.IntN(1000)))
+			put(t, twin, bytes.Clone(b))
+			if random.IntN(200) == 0 {
+				put(t, p, b)
+				lastWritten = p.HighWatermark() - 1
+			} else {
+				putAwaited(t, p, b)
+			}
+			// Random reads cross from the file into memory only as often as write-back lets them.
+			if p.HighWatermark()-lastWritten < 20 {
+				count(compareReads(t, p, twin, lastWritten, 1<<20, true))
+			}
+			offset := max(p.HighWatermark()-1-random.Int64N(1<<random.IntN(10)), 0)
+			count(compareReads(t, p, twin, offset, random.IntN(1<<random.IntN(20)), i%2 == 0))
 			found, ok, err := p.OffsetForTimestamp(t.Context(), 1000+offset/2, ReadUncommitted)
 			if err != nil || !ok || found.Offset != offset/2*2 {
 				t.Fatalf("the time of offset %d is at %+v: %v", offset, found, err)
