@@ -24,6 +24,7 @@ type core struct {
 	commits *commits
 	answers answers
 	leader  leaderCheck
+	stall   stall
 
 	// fenced is log if that is a FencedLog, or nil. unconfirmed is set while replies wait for batch
 	// filling although it is empty. endOffset is the end of the log.
@@ -53,8 +54,9 @@ type core struct {
 
 // parkedReply leaves when the batch is committed.
 type parkedReply struct {
-	batch uint64
-	reply func(err error)
+	batch      uint64
+	reply      func(err error)
+	deadlineMs int64 // 0: none
 }
 
 // commits is where the log's callbacks and offloaded work, on any goroutine, leave
@@ -114,7 +116,9 @@ func (c *commits) look() (committed uint64, err error) {
 
 func newCore(machine Machine, log Log, wake func()) *core {
 	fenced, _ := log.(FencedLog)
-	return &core{machine: machine, log: log, fenced: fenced, filling: loadedBatch, maxBatch: log.MaxBatchBytes(), commits: &commits{wake: wake}}
+	c := &core{machine: machine, log: log, fenced: fenced, filling: loadedBatch, maxBatch: log.MaxBatchBytes(), commits: &commits{wake: wake}}
+	c.stall.timer.Fire = c.expireReplies
+	return c
 }
 
 // recordOverheadBytes bounds what a record costs in a batch besides key and
@@ -173,13 +177,19 @@ func (c *core) seal() {
 
 // park keeps the reply until everything emitted so far is committed.
 func (c *core) park(reply func(err error)) {
+	c.awaitCommit(parkedReply{batch: c.batchToAwait(), reply: reply})
+}
+
+// batchToAwait returns the batch that a reply given now waits for. On a fenced log it may ask for
+// a confirmation.
+func (c *core) batchToAwait() uint64 {
 	last := c.filling - 1
 	if c.builder.Count() > 0 {
 		last = c.filling
 	} else if c.fenced != nil && len(c.sealed) == 0 {
 		last, c.unconfirmed = c.filling, true
 	}
-	c.awaitCommit(parkedReply{batch: last, reply: reply})
+	return last
 }
 
 // parkedCount is how many replies wait.

@@ -19,7 +19,9 @@
 //   - A reply given to [Turn.ReplyAfter] names the newest record that it depends on, and
 //     waits for no later one. Heartbeats use it, so that a stalled commit of other
 //     state does not hold them.
-//   - On a [FencedLog], both also wait for a commit or a confirmation that began after
+//   - A reply given to [Turn.ReplyWithin] gets an error if the log stalls. Offset commits
+//     use it, because the heartbeats on their connection wait behind them.
+//   - On a [FencedLog], all three also wait for a commit or a confirmation that began after
 //     they were given.
 //   - When the log fails, the machine is thrown away whole, parked replies get the
 //     error, and a new machine replays the log. Nothing is undone in place.
