@@ -43,6 +43,7 @@ func freezeOnlyVolume(t *testing.T, consumerProtocol bool) {
 	r := &frozenRun{t: t, http: freeAddress(t), acknowledged: map[frozenPosition]string{}}
 	r.broker = startOne(t, t.TempDir(), false, []string{"--override", "http.address=" + r.http},
 		"log.dirs="+filepath.Join(mountPoint, "data"), "offsets.topic.num.partitions=1",
+		"offsets.commit.timeout.ms=300",
 		"log.flush.offset.checkpoint.interval.ms=10000")
 	t.Cleanup(r.stop) // after the thaw
 	r.broker.createTopic(t, "busy", frozenPartitions, nil)
@@ -78,6 +79,7 @@ func freezeOnlyVolume(t *testing.T, consumerProtocol bool) {
 	r.keepProducing("unwritten", 1)
 	r.keepProducing("rolling", 1)
 	pastStall := limits.CommitStalledMs*time.Millisecond + 10*time.Second
+	probes = append([]kmsg.Request{commitOf(member, 0)}, probes...)
 	r.probeFor(probes, "with full tails", testutil.Size(3*time.Second, pastStall))
 	t.Logf("frozen for %v: the slowest answer took %v, and the tails had %d of %d bytes",
 		time.Since(frozenAt), r.slowest, r.tails("used_bytes"), r.tails("limit_bytes"))
@@ -252,15 +254,19 @@ func (r *frozenRun) joinConsumerGroup() *kmsg.ConsumerGroupHeartbeatRequest {
 	return beat
 }
 
+func commitOf(member *kmsg.HeartbeatRequest, offset int64) *kmsg.OffsetCommitRequest {
+	return &kmsg.OffsetCommitRequest{
+		Version: 8, Group: member.Group, Generation: member.Generation, MemberID: member.MemberID,
+		Topics: []kmsg.OffsetCommitRequestTopic{{
+			Topic: "busy", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset}},
+		}},
+	}
+}
+
 func (r *frozenRun) keepCommitting(member *kmsg.HeartbeatRequest) {
 	r.keepWriting(func(c *rig.Caller) error {
 		offset := r.sequence.Add(1)
-		response, err := c.Ask(&kmsg.OffsetCommitRequest{
-			Version: 8, Group: member.Group, Generation: member.Generation, MemberID: member.MemberID,
-			Topics: []kmsg.OffsetCommitRequestTopic{{
-				Topic: "busy", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset}},
-			}},
-		}, 3*time.Minute)
+		response, err := c.Ask(commitOf(member, offset), 3*time.Minute)
 		if err != nil {
 			return err
 		}
@@ -295,6 +301,11 @@ func askFrozen(c *rig.Caller, request kmsg.Request) error {
 	switch response := response.(type) {
 	case *kmsg.MetadataResponse:
 		return kerr.ErrorForCode(response.Topics[0].ErrorCode)
+	case *kmsg.OffsetCommitResponse: // it must not hold up the heartbeats on its connection
+		if code := response.Topics[0].Partitions[0].ErrorCode; code != kerr.CoordinatorNotAvailable.Code {
+			return fmt.Errorf("got the error code %d", code)
+		}
+		return nil
 	case *kmsg.HeartbeatResponse:
 		return kerr.ErrorForCode(response.ErrorCode)
 	case *kmsg.ConsumerGroupHeartbeatResponse:

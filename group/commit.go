@@ -21,6 +21,10 @@ func (m *Machine) OffsetCommit(t *coord.Turn, req *kmsg.OffsetCommitRequest, don
 		done(CommitResponse(req, code))
 		return
 	}
+	if t.Stalled() { // only now, because a classic member's commit renews its session
+		done(CommitResponse(req, ErrorCode(coord.ErrStalled)))
+		return
+	}
 	response := CommitResponse(req, 0)
 	expireMs := noExpiry
 	if req.Version >= commitRetentionFrom && req.Version <= commitRetentionTo && req.RetentionTimeMillis >= 0 {
@@ -46,7 +50,7 @@ func (m *Machine) OffsetCommit(t *coord.Turn, req *kmsg.OffsetCommitRequest, don
 		}
 		m.counts.Commits.Add(int64(len(b.records)))
 	}
-	reply(t, done, response, func(code int16) *kmsg.OffsetCommitResponse { return CommitResponse(req, code) })
+	replyToCommit(m, t, done, response, func(code int16) *kmsg.OffsetCommitResponse { return CommitResponse(req, code) })
 }
 
 // admitCommit says whether this member may commit now.

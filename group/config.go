@@ -22,6 +22,7 @@ type Config struct {
 	InitialRebalanceDelayMs  int32 // group.initial.rebalance.delay.ms
 	MaxSize                  int32 // group.max.size
 	OffsetMetadataMaxChars   int32 // offset.metadata.max.bytes; Kafka counts UTF-16 units, and so does this
+	OffsetCommitTimeoutMs    int32 // offsets.commit.timeout.ms; 0: none
 	OffsetsRetentionMs       int64 // offsets.retention.minutes
 	RetentionCheckIntervalMs int64 // offsets.retention.check.interval.ms
 
@@ -108,7 +109,7 @@ func (c *Config) assignmentIntervalMs(groupID string) int64 {
 func DefaultConfig() Config {
 	return Config{
 		MinSessionTimeoutMs: 6_000, MaxSessionTimeoutMs: 1_800_000, InitialRebalanceDelayMs: 3_000,
-		MaxSize: 1<<31 - 1, OffsetMetadataMaxChars: 4_096,
+		MaxSize: 1<<31 - 1, OffsetMetadataMaxChars: 4_096, OffsetCommitTimeoutMs: 5_000,
 		OffsetsRetentionMs: 10_080 * 60_000, RetentionCheckIntervalMs: 600_000,
 		ConsumerSessionTimeoutMs: 45_000, ConsumerHeartbeatIntervalMs: 5_000, ConsumerMaxSize: 1<<31 - 1, ConsumerAssignmentIntervalMs: 1_000,
 		ConsumerSessionTimeout: Bounds{45_000, 60_000}, ConsumerHeartbeatInterval: Bounds{5_000, 15_000}, ConsumerAssignmentInterval: Bounds{0, 15_000},

@@ -106,7 +106,7 @@ func ErrorCode(err error) int16 {
 	case errors.Is(err, coord.ErrLoading), errors.Is(err, coord.ErrOverloaded):
 		// Both mean: come again, to the same broker.
 		return kerr.CoordinatorLoadInProgress.Code
-	case errors.Is(err, coord.ErrLogFailed):
+	case errors.Is(err, coord.ErrLogFailed), errors.Is(err, coord.ErrStalled):
 		return kerr.CoordinatorNotAvailable.Code
 	default:
 		return kerr.UnknownServerError.Code

@@ -144,19 +144,36 @@ func reply[R any](t *coord.Turn, done func(*R), response *R, failed func(code in
 // It waits neither for offsets nor for other groups. If g is nil it waits for the whole shard,
 // because the removal of a group may not be committed yet.
 func replyAbout[R any](t *coord.Turn, g *group, done func(*R), response *R, failed func(code int16) *R) {
+	switch send := sender(t, done, response, failed); {
+	case send == nil:
+	case g == nil:
+		t.Reply(send)
+	default:
+		t.ReplyAfter(g.changedIn, send)
+	}
+}
+
+// replyToCommit is reply with offsets.commit.timeout.ms.
+func replyToCommit[R any](m *Machine, t *coord.Turn, done func(*R), response *R, failed func(code int16) *R) {
+	switch send := sender(t, done, response, failed); {
+	case send == nil:
+	case m.config.OffsetCommitTimeoutMs == 0:
+		t.Reply(send)
+	default:
+		t.ReplyWithin(int64(m.config.OffsetCommitTimeoutMs), send)
+	}
+}
+
+// sender returns what sends a held response. Without memory for it, it answers and returns nil.
+func sender[R any](t *coord.Turn, done func(*R), response *R, failed func(code int16) *R) func(error) {
 	if !t.Admit(response) {
 		done(failed(ErrorCode(coord.ErrOverloaded)))
-		return
+		return nil
 	}
-	send := func(err error) {
+	return func(err error) {
 		if err != nil {
 			response = failed(ErrorCode(err))
 		}
 		done(response)
 	}
-	if g == nil {
-		t.Reply(send)
-		return
-	}
-	t.ReplyAfter(g.changedIn, send)
 }

@@ -125,6 +125,10 @@ func (m *Machine) TxnOffsetCommit(t *coord.Turn, req *kmsg.TxnOffsetCommitReques
 		done(TxnCommitResponse(req, code))
 		return
 	}
+	if t.Stalled() {
+		done(TxnCommitResponse(req, ErrorCode(coord.ErrStalled)))
+		return
+	}
 	response := TxnCommitResponse(req, 0)
 	b := commitBatch{group: req.Group, room: t.Room(), transactional: true}
 	for i := range req.Topics {
@@ -150,7 +154,7 @@ func (m *Machine) TxnOffsetCommit(t *coord.Turn, req *kmsg.TxnOffsetCommitReques
 		}
 		m.counts.Commits.Add(int64(len(b.records)))
 	}
-	reply(t, done, response, func(code int16) *kmsg.TxnOffsetCommitResponse { return TxnCommitResponse(req, code) })
+	replyToCommit(m, t, done, response, func(code int16) *kmsg.TxnOffsetCommitResponse { return TxnCommitResponse(req, code) })
 }
 
 // txnCommitNamesEpochs: from v6 on TxnOffsetCommit answers GROUP_ID_NOT_FOUND and

@@ -26,6 +26,7 @@ func (c *Coordinators) groupMachines() func(shard int32) *group.Machine {
 		MinSessionTimeoutMs: c.config.GroupMinSessionTimeoutMs, MaxSessionTimeoutMs: c.config.GroupMaxSessionTimeoutMs,
 		InitialRebalanceDelayMs: c.config.GroupInitialRebalanceDelayMs, MaxSize: c.config.GroupMaxSize,
 		OffsetMetadataMaxChars:   c.config.OffsetMetadataMaxBytes,
+		OffsetCommitTimeoutMs:    c.config.OffsetsCommitTimeoutMs,
 		OffsetsRetentionMs:       int64(c.config.OffsetsRetentionMinutes) * 60_000,
 		RetentionCheckIntervalMs: c.config.OffsetsRetentionCheckIntervalMs,
 		ConsumerSessionTimeoutMs: c.config.GroupConsumerSessionTimeoutMs, ConsumerHeartbeatIntervalMs: c.config.GroupConsumerHeartbeatIntervalMs,

@@ -47,7 +47,7 @@ var harmlessKeys = map[string]string{
 		transaction.two.phase.commit.enable log.message.downconversion.enable log.message.format.version`,
 	"it tunes threads, buffers, timing or placement": `add.partitions.to.txn. background.threads num.io.threads queued.max.requests
 		group.coordinator. group.consumer.assignor.offload.enable delete.records.purgatory. fetch.purgatory. producer.purgatory.
-		offsets.commit.timeout.ms offsets.load.buffer.size transaction.state.log.load.buffer.size quota.window. log.preallocate
+		offsets.load.buffer.size transaction.state.log.load.buffer.size quota.window. log.preallocate
 		cordoned.log.dirs group.share.assignor.offload.enable group.streams.assignor.offload.enable share.coordinator. share.fetch.purgatory.
 		group.streams.num.warmup.replicas`,
 	"it is about metrics": `auto.include.jmx.reporter kafka.metrics. metric.reporters metrics.`,
