@@ -27,6 +27,19 @@ type crashModel struct {
 	// bucket has the evicted segments; nil: there are none. With it, the log start must not pass mayStart.
 	bucket   *fakeBucket
 	mayStart atomic.Int64
+	// journalRemoved says that the scenario has deleted a half of the journal.
+	journalRemoved atomic.Bool
+}
+
+// unexplained is a start's log without the report of a half that the scenario has deleted.
+func (m *crashModel) unexplained(said string) (rest string) {
+	for line := range strings.Lines(said) {
+		reported := strings.Contains(line, journalLossText) && !strings.Contains(line, "is cut short")
+		if !reported || !m.journalRemoved.Load() {
+			rest += line
+		}
+	}
+	return rest
 }
 
 // TestCrashAtEveryOperation takes clones before every operation of a scenario (appends, rolls, checkpoints, DeleteRecords,
@@ -174,7 +187,7 @@ func verifyClone(clone *vfs.Mem, acked, logStart int64, model *crashModel, dirs 
 		}
 		slice.Release()
 	}
-	if said := logs.String(); lost == end && strings.Contains(said, "level=ERROR") {
+	if said := model.unexplained(logs.String()); lost == end && strings.Contains(said, "level=ERROR") {
 		return fmt.Errorf("nothing is lost, and the start reports an error:\n%s", said)
 	}
 	settled(p) // a move that the crash interrupted goes on

@@ -365,6 +365,7 @@ func exploreRemoved(t *testing.T, x *explorer) {
 	n.open()
 	n.produce(3)
 	n.p.syncFiles()
+	n.model.journalRemoved.Store(true)
 	for half, name := range journal.Names {
 		if err := x.m.Remove("/data/" + name); err != nil {
 			t.Fatal(err)

@@ -33,6 +33,9 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 	if err != nil {
 		return 0, err
 	}
+	if len(tasks) > 0 { // "rm -r *" empties a directory and leaves the lock file
+		s.checkJournalFiles(d, st.Journal)
+	}
 	for _, path := range deleted {
 		s.janitor.Remove(path)
 	}
@@ -103,7 +106,7 @@ func (s *Store) abandon(d *logDir, reason error) error {
 func (s *Store) settleJournal(d *logDir, st *volume.State) error {
 	c := st.Journal
 	if c == nil {
-		return nil
+		return d.UnmarkJournal()
 	}
 	log := s.logger.With("dir", d.path, "blocks", c.Blocks, "torn", c.Torn)
 	if c.Gap {

@@ -59,5 +59,6 @@ func (s *Store) Stage(ctx context.Context, logDir string, l Lead, holder *Sealed
 	case err != nil:
 		return Staged{}, l.storageError(fmt.Errorf("takeover from %s: %w", holder.path, err))
 	}
+	s.reportJournalLoss(d, holder.source.TakeJournalLoss())
 	return Staged(result), nil
 }

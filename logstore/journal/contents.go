@@ -26,6 +26,7 @@ type Contents struct {
 	files   [2]vfs.File        // nil: missing
 	older   int                // the half that was written first
 	entries [2]map[key]*packed // by half
+	extents [2]extent
 	// Blocks is how many there are, Torn whether one follows that does not hold, as a crash leaves it.
 	Blocks int
 	Torn   bool
@@ -60,6 +61,16 @@ type chain struct {
 	id          uint64
 	torn        bool
 	entries     map[key]*packed
+	extent      extent
+}
+
+// extent is what a read has seen of the length of a half.
+type extent struct {
+	found     bool
+	sizeBytes int64
+	// cut says that the file ends inside its chain. In a log directory a half is never empty, a block
+	// is written only where the file has synced room for it, and only forgets use the last page.
+	cut bool
 }
 
 // Load reads a journal up to the block with the number last, which may be one that is being written. Nil: there is none.
@@ -94,6 +105,7 @@ func Load(fsys vfs.FS, dir string, last uint64) (*Contents, error) {
 			c.Torn = h.torn
 		}
 	}
+	c.extents = [2]extent{chains[0].extent, chains[1].extent}
 	c.entries = [2]map[key]*packed{chains[0].entries, chains[1].entries}
 	return c, nil
 }
@@ -112,8 +124,10 @@ func readHalf(f vfs.File, half int, last uint64) (c chain, err error) {
 		return c, err
 	}
 	c.entries = map[key]*packed{}
+	c.extent = extent{found: true, sizeBytes: size}
 	var b []byte
-	for at := int64(0); size-at >= headerBytes; {
+	at, forgot := int64(0), false
+	for size-at >= headerBytes {
 		var head [headerBytes]byte
 		if _, err := f.ReadAt(head[:], at); err != nil {
 			return c, err
@@ -123,7 +137,7 @@ func readHalf(f vfs.File, half int, last uint64) (c chain, err error) {
 			return c, nil // the end: zeroes, or a block of an earlier use of the half
 		}
 		if int64(h.length) > size-at {
-			c.torn = true
+			c.torn, c.extent.cut = true, true
 			return c, nil
 		}
 		if cap(b) < int(h.length) {
@@ -134,6 +148,7 @@ func readHalf(f vfs.File, half int, last uint64) (c chain, err error) {
 			return c, err
 		}
 		err = decode(b, h, func(e *Entry, in, n int) {
+			forgot = e.Forget
 			k := key{e.Topic, e.Partition}
 			if c.entries[k] == nil {
 				c.entries[k] = new(packed)
@@ -162,6 +177,7 @@ func readHalf(f vfs.File, half int, last uint64) (c chain, err error) {
 		c.last = h.sequence
 		at += pad(int64(h.length))
 	}
+	c.extent.cut = at != size || !forgot
 	return c, nil
 }
 

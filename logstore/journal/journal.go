@@ -198,6 +198,9 @@ func (j *Journal) Remove() error {
 }
 
 func remove(fsys vfs.FS, dir string, older int) error {
+	if err := Unmark(fsys, dir); err != nil {
+		return err
+	}
 	for _, half := range []int{older, 1 - older} {
 		if err := fsys.Remove(filepath.Join(dir, Names[half])); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 )
@@ -28,7 +29,7 @@ const (
 	FutureDirSuffix   = "-future"
 	KeptDirSuffix     = "-kept"    // ours: records that a start could not place; never removed
 	DamagedSuffix     = ".damaged" // ours: bytes that a recovery took out of a log; never removed
-	LockName          = ".lock"
+	LockName          = vfs.LockName
 	CleanShutdownName = ".kafka_cleanshutdown"
 	RecoveryPointName = "recovery-point-offset-checkpoint"
 	LogStartName      = "log-start-offset-checkpoint"

@@ -180,6 +180,9 @@ func (d *Dir) ReadState() (st State, err error) {
 	d.UsedByKafka = err == nil
 	if st.Clean {
 		st.Ends = read(layout.EndStateName, 4, EndNumbers)
+		if err := d.UnmarkJournal(); err != nil { // see FindJournalLoss
+			return st, err
+		}
 		if err := d.fs.Remove(mark); err != nil {
 			return st, err
 		}

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,14 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+)
+
+const (
+	// LockName is the lock file of a log directory.
+	LockName = ".lock"
+	// MarkedLockBytes is a size to which the owner pads the lock file with empty lines, to leave a mark
+	// for the next one. Lock keeps that size.
+	MarkedLockBytes = 32
 )
 
 // LockedError says who holds a lock.
@@ -71,7 +80,7 @@ func lockFile(name string) (*os.File, error) {
 	}
 	switch {
 	case err == nil:
-		err = writePID(f, os.Getpid())
+		err = writeOwner(f)
 	case errors.Is(err, unix.EWOULDBLOCK) || errors.Is(err, unix.EACCES):
 		err = &LockedError{Name: name, PID: holder(f)}
 	default:
@@ -95,17 +104,41 @@ func holder(f *os.File) int {
 
 // readPID returns 0 when the file holds no pid: it only improves a message.
 func readPID(name string) int {
-	text, _ := ReadFile(OS, name, 32)
+	text, _ := ReadFile(OS, name, MarkedLockBytes)
 	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 	return pid
 }
 
-// writePID writes who has the lock, over what stands there: a start on a full disk has the block of an earlier one. It goes on without
-// where there is none, as the name is only for a message.
-func writePID(f interface {
+func writeOwner(f *os.File) error {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if info.Size() == MarkedLockBytes {
+		return writeMarkedPID(f, os.Getpid())
+	}
+	return writePID(f, os.Getpid())
+}
+
+type pidFile interface {
 	io.WriterAt
 	Truncate(size int64) error
-}, pid int) error {
+}
+
+// writeMarkedPID is writePID for a file that must keep its size.
+func writeMarkedPID(f pidFile, pid int) error {
+	text := bytes.Repeat([]byte("\n"), MarkedLockBytes)
+	copy(text, strconv.Itoa(pid))
+	_, err := f.WriteAt(text, 0)
+	if IsFull(err) { // a hole takes no space, and does not name the previous owner
+		return errors.Join(f.Truncate(0), f.Truncate(MarkedLockBytes))
+	}
+	return err
+}
+
+// writePID writes who has the lock, over what stands there: a start on a full disk has the block of an earlier one. It goes on without
+// where there is none, as the name is only for a message.
+func writePID(f pidFile, pid int) error {
 	text := fmt.Appendf(nil, "%d\n", pid)
 	_, err := f.WriteAt(text, 0)
 	switch {

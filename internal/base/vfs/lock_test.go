@@ -80,3 +80,21 @@ func TestLockSurvivesRemovalOfItsFile(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestLockKeepsTheMarkOfItsFile(t *testing.T) {
+	t.Parallel()
+	name := filepath.Join(t.TempDir(), LockName)
+	if err := os.WriteFile(name, make([]byte, MarkedLockBytes), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	lock, err := OS.Lock(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if st, err := os.Stat(name); err != nil || st.Size() != MarkedLockBytes || readPID(name) != os.Getpid() {
+		t.Errorf("%+v names pid %d: %v", st, readPID(name), err)
+	}
+	if err := lock.Unlock(); err != nil {
+		t.Error(err)
+	}
+}

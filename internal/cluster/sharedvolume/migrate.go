@@ -17,6 +17,7 @@ import (
 	"kaas/internal/cluster/assignment"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/logconfig"
 	"kaas/logstore/volume"
@@ -46,7 +47,7 @@ func (m *migration) toCluster(ctx context.Context, seen []mount) error {
 			volumes = append(volumes, mounts[i].Volume)
 		}
 		for _, v := range volumes {
-			if err := moveEntries(ctx, v, v.Path, v.dir(migrated), movesIn); err != nil {
+			if err := moveIn(ctx, v); err != nil {
 				return err
 			}
 		}
@@ -167,6 +168,22 @@ func mark(mounts []mount, i int) error {
 		m.properties.migration, m.properties.nodeID, m.properties.incarnation = toCluster, old.nodeID, migrated
 	}
 	return m.properties.replace(m.Volume)
+}
+
+// moveIn moves a plain directory into its incarnation. The lock file stays behind, so the mark of a
+// commit journal is moved by itself. Neither directory has it while the journal's files are apart.
+func moveIn(ctx context.Context, v Volume) error {
+	marked, err := journal.Marked(v.files.FS, v.Path)
+	if err == nil && marked {
+		err = journal.Unmark(v.files.FS, v.Path)
+	}
+	if err != nil {
+		return err
+	}
+	if err := moveEntries(ctx, v, v.Path, v.dir(migrated), movesIn); err != nil || !marked {
+		return err
+	}
+	return journal.SetMark(v.files.FS, v.dir(migrated))
 }
 
 // movesIn reports whether an entry of a plain directory belongs to its incarnation. What kaas does not know stays.

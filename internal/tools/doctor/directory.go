@@ -160,6 +160,7 @@ func (r *run) readLogDir(s *survey, d *logDir) []vfs.Entry {
 	}
 	d.state.Journal, err = journal.ReadSealed(r.fs, d.path, entries)
 	r.checkJournal(&s.findings, d.path, d.state.Journal, err, d.inUse)
+	journalRead := err == nil
 	for _, e := range entries {
 		p := &partition{dir: d, path: filepath.Join(d.path, e.Name)}
 		d.usedByKafka = d.usedByKafka || e.Name == layout.HighWatermarkName
@@ -177,6 +178,9 @@ func (r *run) readLogDir(s *survey, d *logDir) []vfs.Entry {
 			p.topicID = partdir.Identify(p.topicID, d.state.Listed[p.key].TopicID)
 		}
 		d.partitions = append(d.partitions, p)
+	}
+	if journalRead && !d.inUse && len(d.partitions) > 0 {
+		r.checkJournalFiles(s, d)
 	}
 	incoming, err := r.fs.List(filepath.Join(d.path, layout.IncomingName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -249,6 +253,17 @@ func (r *run) checkLines(s *survey, d *logDir, kind, name string, valid func(lin
 	if damaged > 0 {
 		f := s.add(Fault, kind, name, "The broker skips them. Stop it and run kaas doctor --repair to remove them.", "%s", counted(damaged, "damaged line"))
 		f.Position, f.fix = int64(first), func() error { return replaceKeepingMode(r.keepers[d.root], name, kept) }
+	}
+}
+
+// checkJournalFiles reports a journal that was deleted or cut short since a crash.
+func (r *run) checkJournalFiles(s *survey, d *logDir) {
+	loss, err := volume.FindJournalLoss(r.fs, d.path, d.state.Journal)
+	if err != nil {
+		s.failed(kindRead, d.path, "", err, nil)
+	}
+	if loss != nil {
+		s.add(Fault, kindJournal, loss.Files()[0], remedyJournalLoss, "the commit journal is incomplete: %v", loss)
 	}
 }
 

@@ -155,7 +155,8 @@ func (k *keepingFS) copyFile(from, to string) error {
 }
 
 func (k *keepingFS) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
-	if flag&vfs.ReadOnly != 0 || k.own[name] {
+	// A copy of the lock file would not be locked.
+	if flag&vfs.ReadOnly != 0 || k.own[name] || filepath.Base(name) == layout.LockName {
 		return k.FS.OpenFile(name, flag)
 	}
 	if flag&vfs.Truncate != 0 {

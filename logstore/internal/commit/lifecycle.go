@@ -82,8 +82,14 @@ func (v *Pipeline) createFiles() (*journal.Journal, error) {
 		fsys = cachedFS{fsys}
 	}
 	j, err := journal.Create(fsys, v.Dir, min(size, createdBytes), rand.Uint64()|1)
-	if err != nil || size <= createdBytes {
-		return j, err
+	if err != nil {
+		return nil, err
+	}
+	if err := journal.SetMark(v.FS, v.Dir); err != nil {
+		return nil, errors.Join(err, j.Remove())
+	}
+	if size <= createdBytes {
+		return j, nil
 	}
 	for half := range journal.Names {
 		if err := v.growAtOnce(j, half, size-createdBytes); err != nil {

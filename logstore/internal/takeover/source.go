@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"kaas/internal/base/budget"
 	"kaas/internal/base/partdir"
@@ -71,6 +72,13 @@ type Source struct {
 	stateMu sync.Mutex
 	// +checklocks:stateMu
 	lastState *volume.State // immutable; nil: not read yet
+	// +checklocks:stateMu
+	loss *journal.Loss // found with lastState
+
+	// foundInPlace says that a partition may have had records in the journal. Without one, the cleanup
+	// of the volume may be removing the directory's files.
+	foundInPlace atomic.Bool
+	lossTaken    atomic.Bool
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -111,8 +119,22 @@ func (s *Source) readState(outdated *volume.State) (*volume.State, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.loss, err = volume.FindJournalLoss(s.fs, s.dir, state.Journal); err != nil {
+		s.logger.Warn("cannot check whether the commit journal is complete", "dir", s.dir, "error", err)
+	}
 	s.lastState = &state
 	return s.lastState, nil
+}
+
+// TakeJournalLoss returns what the directory lacks of its journal, or nil. Only the first call after
+// a partition was staged from there gets it.
+func (s *Source) TakeJournalLoss() *journal.Loss {
+	s.stateMu.Lock()
+	defer s.stateMu.Unlock()
+	if s.loss == nil || !s.foundInPlace.Load() || s.lossTaken.Swap(true) {
+		return nil
+	}
+	return s.loss
 }
 
 // listOptional lists a directory that need not exist. Only a listing of a directory above it proves
@@ -191,6 +213,9 @@ func (s *Source) find(state *volume.State, v *view, successor []vfs.Entry, r *Re
 	if name := layout.PartitionDir(r.Key.Topic, r.Key.Partition); has(v.logDir, name) {
 		o, id, err := s.identify(name)
 		if o.inPlace = true; err != nil || partdir.Identify(id, state.Listed[r.Key].TopicID) == r.TopicID {
+			if err == nil {
+				s.foundInPlace.Store(true)
+			}
 			return o, err
 		}
 	}

@@ -1,0 +1,149 @@
+package journal
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kaas/internal/base/vfs"
+)
+
+// The problem: the halves cannot show that they were deleted. None at all is also what a crash before
+// the first commit leaves, and one is what a crash during their creation or removal leaves.
+//
+// So a log directory is marked while it must have both: from before the first block is written
+// until nobody needs the blocks. The mark is the size of the lock file. A file of its own would outlive
+// a replay by an earlier release, and then report a loss. All of those truncate the lock file first.
+
+// SetMark durably notes that a log directory has a journal. Both halves must be durable.
+func SetMark(fsys vfs.FS, dir string) error {
+	f, err := fsys.OpenFile(filepath.Join(dir, vfs.LockName), vfs.Create)
+	if err != nil {
+		return err
+	}
+	size, err := f.Size()
+	if err == nil && size < vfs.MarkedLockBytes {
+		_, err = f.WriteAt(bytes.Repeat([]byte("\n"), int(vfs.MarkedLockBytes-size)), size)
+	}
+	if err == nil {
+		err = f.Datasync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}
+
+// Marked reports whether a directory has the mark. It does not read the file, which SMB would refuse
+// while that is locked.
+func Marked(fsys vfs.FS, dir string) (bool, error) {
+	size, err := currentSize(fsys, filepath.Join(dir, vfs.LockName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return size == vfs.MarkedLockBytes, err
+}
+
+// currentSize opens the file, because a network volume may answer Stat from its cache.
+func currentSize(fsys vfs.FS, name string) (int64, error) {
+	f, err := fsys.OpenFile(name, vfs.ReadOnly)
+	if err != nil {
+		return 0, err
+	}
+	size, err := f.Size()
+	return size, errors.Join(err, f.Close())
+}
+
+// Unmark durably removes the mark. It needs no free space.
+func Unmark(fsys vfs.FS, dir string) error {
+	f, err := fsys.OpenFile(filepath.Join(dir, vfs.LockName), 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	err = dropPadding(f)
+	if vfs.IsFull(err) { // a copy-on-write file system would have to write the pid again
+		err = errors.Join(f.Truncate(0), f.Datasync())
+	}
+	return errors.Join(err, f.Close())
+}
+
+// dropPadding also syncs a file that has none, since an earlier call may have ended before its sync.
+func dropPadding(f vfs.File) error {
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	if size == vfs.MarkedLockBytes {
+		text := make([]byte, size)
+		if _, err := f.ReadAt(text, 0); err != nil {
+			return err
+		}
+		pidBytes := bytes.IndexByte(text[:size-1], '\n') + 1
+		if err := f.Truncate(int64(pidBytes)); err != nil {
+			return err
+		}
+	}
+	return f.Datasync()
+}
+
+// Loss says which files of a journal were deleted or cut short.
+type Loss struct {
+	Missing, Cut []string
+}
+
+// Files returns the paths of both kinds.
+func (l *Loss) Files() []string { return slices.Concat(l.Missing, l.Cut) }
+
+func (l *Loss) String() string {
+	var parts []string
+	for _, name := range l.Missing {
+		parts = append(parts, filepath.Base(name)+" is missing")
+	}
+	for _, name := range l.Cut {
+		parts = append(parts, filepath.Base(name)+" is cut short")
+	}
+	return strings.Join(parts, " and ")
+}
+
+// FindLoss returns what a marked directory lacks of its journal, or nil. c is what was read of that
+// before, and may be nil. A sealed owner may still be creating, growing or removing the files, so each
+// finding is checked again between two looks at the mark.
+func FindLoss(fsys vfs.FS, dir string, c *Contents) (*Loss, error) {
+	if marked, err := Marked(fsys, dir); !marked || err != nil {
+		return nil, err
+	}
+	var loss Loss
+	for half, name := range Names {
+		var read extent
+		if c != nil {
+			read = c.extents[half]
+		}
+		if read.found && !read.cut {
+			continue
+		}
+		name = filepath.Join(dir, name)
+		size, err := currentSize(fsys, name)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			loss.Missing = append(loss.Missing, name)
+		case err != nil:
+			return nil, fmt.Errorf("cannot check the commit journal: %w", err)
+		case read.found && size == read.sizeBytes:
+			loss.Cut = append(loss.Cut, name)
+		}
+	}
+	if len(loss.Files()) == 0 {
+		return nil, nil
+	}
+	if marked, err := Marked(fsys, dir); !marked || err != nil {
+		return nil, err
+	}
+	return &loss, nil
+}
