@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 
+	"kaas/internal/base/vfs"
 	"kaas/logstore/internal/commit"
+	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 )
@@ -35,6 +37,33 @@ func (s *Store) waitingForSpace(d *logDir) (logs []commit.Log) {
 		}
 	}
 	return logs
+}
+
+// startByNames is given the result of writing a log start. If that found no space, it succeeds all
+// the same when the segments below start are gone and the first one begins there.
+func startByNames(p *Partition, start int64, writeErr error) error {
+	if !vfs.IsFull(writeErr) {
+		return writeErr
+	}
+	p.headMu.Lock()
+	defer p.headMu.Unlock()
+	if p.Err() != nil || !p.startIsImplied(start) {
+		return writeErr
+	}
+	entries, err := p.store.fs.List(p.path())
+	if err != nil {
+		return errors.Join(writeErr, err)
+	}
+	for _, e := range entries { // a segment leaves the list although its rename fails
+		base, suffix, ok := layout.ParseSegmentFile(e.Name)
+		if ok && suffix == layout.LogSuffix && base < start {
+			return writeErr
+		}
+	}
+	if err := p.store.fs.SyncDir(p.path()); err != nil {
+		return errors.Join(writeErr, err)
+	}
+	return nil
 }
 
 // discardActive deletes a log's only segment, which has expired, without writing what it has

@@ -49,6 +49,9 @@ type Partition struct {
 	// +checkatomic
 	// +checklocks:mu
 	logStart atomic.Int64
+	// durableStart is a log start that outlives a crash. Retention and a DeleteRecords on a full
+	// volume move logStart first.
+	durableStart atomic.Int64
 	// +checkatomic
 	// +checklocks:mu
 	totalBytes atomic.Int64 // of the local segments

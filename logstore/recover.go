@@ -243,6 +243,7 @@ func (p *Partition) recoverFrom(t *recovery.Task) error {
 	p.remote.Publish(tier.NewList(found.Remote, found.RemoteLost))
 	p.setSegments(segments)
 	p.logStart.Store(found.LogStart)
+	p.durableStart.Store(found.LogStart)
 	p.startNoted = found.StartNoted
 	if t.Unnoted.To > 0 {
 		p.unnotedLoss.Store(new(t.Unnoted))

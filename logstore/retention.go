@@ -293,7 +293,7 @@ func (p *Partition) startAt(before int64) error {
 	whole := at == 0 && before == p.end.Offset() // the only segment goes, and its successor has the name
 	if at <= 0 && !whole || p.failure.Load() != nil {
 		p.mu.Unlock()
-		return err
+		return startByNames(p, before, err)
 	}
 	start := list.All[at].BaseOffset
 	if whole {
@@ -306,7 +306,7 @@ func (p *Partition) startAt(before int64) error {
 	}
 	p.store.janitor.Doomed.Release(math.MaxInt64)
 	p.store.segments.FreeDead(p.logDir().path)
-	return write()
+	return startByNames(p, before, write())
 }
 
 // DeleteRecords moves the log start offset to before (-1: the high watermark), durably before it returns (KIP-107), and
@@ -333,9 +333,11 @@ func (p *Partition) deleteRecords(before int64) (lowWatermark int64, err error) 
 	if before < 0 || before > high {
 		return 0, p.wrap(fmt.Errorf("%w: %d, the high watermark is %d", ErrOffsetOutOfRange, before, high))
 	}
-	if start := p.logStart.Load(); before <= start {
+	start := p.logStart.Load()
+	if before <= min(start, p.durableStart.Load()) {
 		return start, nil
 	}
+	before = max(before, start) // the answer names this offset
 	if err := p.store.fence.Confirm(); err != nil {
 		return 0, p.wrap(err)
 	}
@@ -345,7 +347,8 @@ func (p *Partition) deleteRecords(before int64) (lowWatermark int64, err error) 
 	if err := p.store.fence.Confirm(); err != nil { // only now is it certain that a successor finds the new start
 		return 0, p.wrap(err)
 	}
-	start := p.raiseLogStart(before)
+	p.durableStart.Store(before)
+	start = p.raiseLogStart(before)
 	if err := p.applyRetention(p.store.nowMs(), true); err != nil {
 		p.store.logger.Warn("records deleted, but their segments are not removed yet", "topic", p.topic, "partition", p.id, "error", err)
 	}
