@@ -1,3 +1,5 @@
+//go:build !nofence
+
 package logstore
 
 import (
@@ -10,6 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
+	"kaas/logstore/internal/commit"
 	"kaas/logstore/layout"
 )
 
@@ -120,5 +124,39 @@ func TestDeleteRecordsOnAFullVolumeSucceedsOnlyIfDurable(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// On a network volume a write that finds no space takes its log offline, because it may stand for
+// earlier writes. That must not hit the records that a replay could not write.
+func TestReplayOnAFullNetworkVolume(t *testing.T) {
+	t.Parallel()
+	var refused atomic.Int64
+	l := newFilledLog(t, false, func(op vfs.Op) error {
+		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, layout.LogSuffix) {
+			refused.Add(1)
+		}
+		return nil
+	}, func(o *Options) { o.FS = networkFS{o.FS} })
+	l.h.crash()
+	p, commits := l.h.partition("t"), l.h.s.dirs[0].commits
+	byStart := refused.Load()
+	testutil.Await(t, "the write is retried", func() bool { return refused.Load() >= byStart+2 })
+	expect(t, p, filledValues...)
+	if _, err := p.Append(records("refused"), acksAll); !errors.Is(err, unix.ENOSPC) {
+		t.Errorf("an append got %v", err)
+	}
+	if !commits.Network || p.end.Synced() != 2 || p.Err() != nil {
+		t.Fatalf("network %v, synced to %d, offline: %v", commits.Network, p.end.Synced(), p.Err())
+	}
+	l.startAfterPowerFailure(t, 0)
+
+	l.full.Store(false)
+	testutil.Await(t, "the journal is removed", func() bool { return commits.Status().State != commit.Off })
+	l.startAfterPowerFailure(t, 0)
+	putWith(t, p, records("4"), acksAll)
+	expectOfSynced(t, l.m, "t", "0", "1", "2", "3", "4")
+	if p.OpenCount() != 1 {
+		t.Errorf("the log went offline:\n%s", l.h.logs)
 	}
 }
