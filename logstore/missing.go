@@ -4,11 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"path/filepath"
 
-	"kaas/codec/batch"
-	"kaas/internal/base/crc32c"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -136,31 +133,16 @@ func (s *Store) noteMissing(d *logDir, st *volume.State, present map[checkpoint.
 		if present[key] || st.Journal == nil {
 			continue
 		}
-		journaled := st.Journal.Of(key.Topic, key.Partition, l.TopicID)
-		records, err := journaled.Records(l.EndOffset, math.MaxInt64)
+		missing := volume.MissingPartition{FS: s.fs, Logger: s.logger, LogDir: d.path, Key: key, Listed: l}
+		bytes, err := missing.KeepJournaled(st.Journal, func(reached volume.Listed) error {
+			entries := d.Inventory()
+			entries[key] = reached
+			return d.WriteInventory(entries)
+		})
 		if err != nil {
 			return err
 		}
-		if len(records) == 0 {
-			continue
-		}
-		l.EndOffset = journaled.EndOffset()
-		dir := filepath.Join(d.path, layout.AsideDir(key.Topic, key.Partition, l.TopicID, layout.KeptDirSuffix))
-		name := layout.DamagedFile(dir, batch.View(records).BaseOffset(), l.EndOffset, crc32c.Sum(records))
-		if err = vfs.MakeDir(s.fs, dir); err == nil {
-			err = vfs.WriteFileAtomic(s.fs, name, dir, records)
-		}
-		if err == nil {
-			entries := d.Inventory()
-			entries[key] = l
-			err = d.WriteInventory(entries)
-		}
-		if err != nil {
-			return fmt.Errorf("the directory of %s-%d is missing, and its records in the commit journal cannot be set aside: %w", key.Topic, key.Partition, err)
-		}
-		d.Losses.SetAsideBytes.Add(int64(len(records)))
-		s.logger.Error("records of the commit journal have no partition directory to go into: set aside and not served",
-			"topic", key.Topic, "partition", key.Partition, "bytes", len(records), "setAside", name)
+		d.Losses.SetAsideBytes.Add(bytes)
 	}
 	return nil
 }

@@ -158,13 +158,18 @@ func (d *Dir) syncInventory(trusted bool) error {
 	return readback.Check(d.fs, name, readback.Bytes(0, text))
 }
 
-// WriteInventory replaces the file and keeps entries. The caller excludes other writers of the file.
-func (d *Dir) WriteInventory(entries map[checkpoint.Key]Listed) error {
+// WriteListed replaces the inventory of a log directory. The caller has its lock.
+func WriteListed(fsys vfs.FS, path string, entries map[checkpoint.Key]Listed) error {
 	var text []byte
 	for key, l := range entries {
 		text = appendListed(text, key, l)
 	}
-	if err := vfs.WriteFileAtomic(d.fs, filepath.Join(d.Path, layout.InventoryName), d.Path, text); err != nil {
+	return vfs.WriteFileAtomic(fsys, filepath.Join(path, layout.InventoryName), path, text)
+}
+
+// WriteInventory replaces the file and keeps entries. The caller excludes other writers of the file.
+func (d *Dir) WriteInventory(entries map[checkpoint.Key]Listed) error {
+	if err := WriteListed(d.fs, d.Path, entries); err != nil {
 		return err
 	}
 	d.inventory.mu.Lock()

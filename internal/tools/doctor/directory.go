@@ -47,6 +47,8 @@ type partition struct {
 	journaledEnd int64
 	// missing is what a check has found neither in the segments nor in the journal's entries for them.
 	missing []hole
+	// unchecked says that a check has ended early, so missing may be incomplete.
+	unchecked bool
 	// restorable says that it lacks offsets, and that the backup of the repair has its log.
 	restorable bool
 }

@@ -1,15 +1,22 @@
 package doctor
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"kaas/codec/batch"
+	"kaas/internal/base/remotelog"
+	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
+	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )
@@ -62,4 +69,90 @@ func TestLostJournalIsAFault(t *testing.T) {
 			t.Errorf("the repair has replaced the file that it had locked: %v", err)
 		}
 	}
+}
+
+// A repair removes the journal. What that has of a deleted segment or partition must be kept and
+// reported as by a start, also if the repair is about another partition.
+func TestRepairKeepsJournaledRecordsWithoutASegment(t *testing.T) {
+	t.Parallel()
+	crashed := crashedDir(t, "u")
+	for name, deleted := range map[string]func(logs []string) []string{
+		"first segment": func(logs []string) []string { return logs[:1] },
+		"inner segment": func(logs []string) []string { return logs[1:2] },
+		"last segment":  func(logs []string) []string { return logs[len(logs)-1:] },
+		"all segments":  func(logs []string) []string { return logs },
+		"directory":     func([]string) []string { return nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := copyOf(t, crashed)
+			edit(t, files(t, dir, "u-0/*.log")[0], flip(70))
+			testutil.Must(t, os.WriteFile(filepath.Join(dir, "u-0", checkpoint.EpochsName), []byte("x"), 0o644))
+			logs := deleted(files(t, dir, "t-0/*.log"))
+			for _, log := range logs {
+				removeSegment(t, log)
+			}
+			if logs == nil {
+				testutil.Must(t, os.RemoveAll(filepath.Join(dir, "t-0")))
+			}
+			journaled := journaledBatches(t, dir)
+			report, err := Repair(t.Context(), Options{Dirs: []string{dir}})
+			testutil.Must(t, err)
+			end := expectKept(t, dir, journaled, report)
+			s, p := openStore(t, dir, -1)
+			if p.LogEndOffset() != end {
+				t.Errorf("the next offset is %d, and the journal had reached %d", p.LogEndOffset(), end)
+			}
+			testutil.Must(t, s.Close(t.Context()))
+		})
+	}
+}
+
+// expectKept looks for each batch in the log of t-0, or in a file that a warning names. It returns
+// the offset after the last one.
+func expectKept(t *testing.T, dir string, batches []byte, report *Report) (end int64) {
+	t.Helper()
+	var stored []byte
+	for _, pattern := range []string{"t-0/*.log", "t-0*/*.damaged"} {
+		names, err := filepath.Glob(filepath.Join(dir, pattern))
+		testutil.Must(t, err)
+		for _, name := range names {
+			content, err := os.ReadFile(name)
+			testutil.Must(t, err)
+			stored = append(stored, content...)
+			if filepath.Ext(name) != ".log" && !strings.Contains(fmt.Sprint(report.Warnings), name) {
+				t.Errorf("no warning names %s: %q", name, report.Warnings)
+			}
+		}
+	}
+	for v, rest, err := batch.Next(batches); err == nil; v, rest, err = batch.Next(rest) {
+		end = v.LastOffset() + 1
+		if !bytes.Contains(stored, v) {
+			t.Errorf("the batch at offset %d is in no file", v.BaseOffset())
+		}
+	}
+	return end
+}
+
+func journaledBatches(t *testing.T, dir string) []byte {
+	c, err := journal.Load(vfs.OS, dir, math.MaxUint64)
+	testutil.Must(t, err)
+	batches, err := c.Of("t", 0, topicID).Records(0, math.MaxInt64)
+	testutil.Must(t, errors.Join(err, c.Close()))
+	return batches
+}
+
+func TestRepairKeepsJournaledRecordsOfAnUncheckedPartition(t *testing.T) {
+	t.Parallel()
+	dir := crashedDir(t, "u")
+	testutil.Must(t, os.WriteFile(filepath.Join(dir, "u-0", checkpoint.EpochsName), []byte("x"), 0o644))
+	logs := files(t, dir, "t-0/*.log")
+	journaled := journaledBatches(t, dir)
+	removeSegment(t, logs[len(logs)-1])
+	unreadable := remotelog.Path(filepath.Join(dir, "t-0"))
+	testutil.Must(t, os.Symlink(unreadable, unreadable))
+	report, err := Repair(t.Context(), Options{Dirs: []string{dir}})
+	testutil.Must(t, err)
+	files(t, dir, "t-0/*.damaged")
+	expectKept(t, dir, journaled, report)
 }

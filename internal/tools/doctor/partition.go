@@ -44,6 +44,7 @@ func (r *run) checkPartition(p *partition, walker *logscan.Walker) *partitionChe
 	c := &partitionCheck{run: r, partition: p, walker: walker}
 	if err := c.check(); err != nil && !(errors.Is(err, fs.ErrNotExist) && p.dir.inUse) {
 		c.failed(kindPartition, p.path, "", err, nil)
+		p.unchecked = true
 	}
 	for i := range c.findings {
 		c.findings[i].partition = p.path

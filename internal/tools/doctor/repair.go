@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"kaas/codec/batch"
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/atomicfile"
@@ -21,6 +22,7 @@ import (
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
+	"kaas/logstore/volume"
 )
 
 // Repair repairs what it can, and checks again. No broker may be running. It may be interrupted at
@@ -171,6 +173,9 @@ func (r *run) repairDir(d *logDir, s *survey, report *Report) error {
 	if len(todo) == 0 {
 		return nil
 	}
+	if err := r.keepJournaledOfMissing(d, s, report); err != nil {
+		return err
+	}
 	if err := r.applyJournal(d, d.path, d.partitions, report); err != nil {
 		return err
 	}
@@ -181,6 +186,31 @@ func (r *run) repairDir(d *logDir, s *survey, report *Report) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// keepJournaledOfMissing does what a start does for the partitions that have no directory and get
+// none from a backup, because the journal is about to be removed.
+func (r *run) keepJournaledOfMissing(d *logDir, s *survey, report *Report) error {
+	for _, p := range s.missing {
+		if p.dir != d || d.state.Journal == nil || slices.Contains(d.partitions, p) {
+			continue
+		}
+		missing := volume.MissingPartition{
+			FS: r.keepers[d.root], Logger: slog.New(&lossHandler{slog.DiscardHandler, p.path, report}),
+			LogDir: d.path, Key: p.key, Listed: d.state.Listed[p.key],
+		}
+		if missing.Listed.TopicID != p.topicID { // only a cluster's assignment names it
+			missing.Listed = volume.Listed{TopicID: p.topicID}
+		}
+		_, err := missing.KeepJournaled(d.state.Journal, func(reached volume.Listed) error {
+			d.state.Listed[p.key] = reached
+			return volume.WriteListed(missing.FS, d.path, d.state.Listed)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // applyJournal writes a commit journal into the logs and removes it, as a start does. Its entries
@@ -200,7 +230,11 @@ func (r *run) applyJournal(d *logDir, dir string, partitions []*partition, repor
 		}
 		own := c.Of(p.key.Topic, p.key.Partition, p.topicID)
 		t := recovery.Task{FS: fsys, Dir: p.path, Logger: slog.New(&lossHandler{slog.DiscardHandler, p.path, report})}
-		for _, h := range p.missing { // the journal may have the only copy
+		missing := p.missing
+		if err == nil && p.unchecked {
+			missing, err = p.withoutSegment(fsys, own)
+		}
+		for _, h := range missing { // the journal may have the only copy
 			if err == nil {
 				err = t.SetJournaledAside(own, h.from, min(h.to, own.EndOffset()))
 			}
@@ -212,6 +246,25 @@ func (r *run) applyJournal(d *logDir, dir string, partitions []*partition, repor
 	}
 	d.state.Journal = nil
 	return c.Remove()
+}
+
+// withoutSegment returns the offsets of the journal's entries whose segment has no file, although
+// it was not deleted.
+func (p *partition) withoutSegment(fsys vfs.FS, own journal.Partition) (holes []hole, err error) {
+	t := p.task()
+	runs, err := own.Runs(max(t.LogStart, t.ListedStart))
+	if err != nil {
+		return nil, err
+	}
+	for _, run := range runs {
+		_, err := fsys.Stat(layout.SegmentFile(p.path, run.BaseOffset, layout.LogSuffix))
+		if isMissing(err) {
+			holes = append(holes, hole{from: batch.View(run.Bytes).BaseOffset(), to: run.EndOffset})
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return holes, nil
 }
 
 func (r *run) repairPartition(p *partition, report *Report) error {
