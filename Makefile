@@ -125,7 +125,7 @@ conformance: build
 
 # The two promises: the interface of the released commits stays, and their data opens. Needs the git history.
 compat: build bin/apidiff
-	KAAS_BIN=$(abspath kaas) APIDIFF_BIN=$(abspath bin/apidiff) $(TEST) -tags compat -count=1 -v ./internal/testkit/compat
+	KAAS_BIN=$(abspath kaas) APIDIFF_BIN=$(abspath bin/apidiff) $(TEST) -tags compat -count=1 -v -timeout 20m ./internal/testkit/compat
 
 # Adds a released commit to those that make compat checks: make compat-release COMMIT=f4f0cdf
 compat-release:
