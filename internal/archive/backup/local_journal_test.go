@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -84,6 +85,25 @@ func TestBackupRefusesALogThatEndsBeforeItsJournalBegins(t *testing.T) {
 	b.commit("t-0", batches(2, 3), 3)
 	testutil.Must(t, os.Truncate(b.path("t-0", 0), int64(len(batches(0, 1)))))
 	fails(t, "records up to 3 were acknowledged")(Take(t.Context(), b.Options))
+}
+
+func TestBackupWarnsOfADeletedJournal(t *testing.T) {
+	b := newBuffering(t, 64<<10, "t-0")
+	testutil.Must(t, journal.SetMark(vfs.OS, b.data))
+	var logged lockedText
+	b.Progress = &logged
+	b.take(len(batches(0, 5)))
+	b.commit("t-0", batches(0, 2), 2)
+	b.take(len(batches(0, 2)))
+	if strings.Contains(logged.String(), "WARN") {
+		t.Fatalf("with a whole journal:\n%s", &logged)
+	}
+	b.flush("t-0")
+	testutil.Must(t, os.Remove(filepath.Join(b.data, journal.Names[1])))
+	b.take(0)
+	if !strings.Contains(logged.String(), journal.Names[1]+" is missing") {
+		t.Errorf("the loss is not reported:\n%s", &logged)
+	}
 }
 
 func TestArchiverReadsTheJournalOnlyIfAFlushFails(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"kaas/internal/base/partdir"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
@@ -63,6 +64,18 @@ func (t *taker) checkStarts() error {
 		t.logger.Warn("the first segments are missing and are not in the backup; run kaas doctor", "dir", l.path, "firstOffset", start, "lastOffset", first-1)
 	}
 	return nil
+}
+
+// warnOfJournalLoss only warns, because the logs are whole up to their ends and worth a backup.
+func (d *scannedDir) warnOfJournalLoss(logger *slog.Logger, c *journal.Contents) {
+	loss, err := volume.FindJournalLoss(d.blank.fs(), d.path, c)
+	if err != nil {
+		logger.Warn("cannot check whether the commit journal is complete", "dir", d.path, "error", err)
+	}
+	if loss != nil {
+		logger.Warn("the commit journal was deleted or cut short, so the newest records may not be in the backup; "+
+			"run kaas doctor", "dir", d.path, "reason", loss.String())
+	}
 }
 
 // addLost puts into the backup's kaas-lost what the next start would put into the volume's. A restore
