@@ -302,7 +302,7 @@ func askFrozen(c *rig.Caller, request kmsg.Request) error {
 	case *kmsg.MetadataResponse:
 		return kerr.ErrorForCode(response.Topics[0].ErrorCode)
 	case *kmsg.OffsetCommitResponse: // it must not hold up the heartbeats on its connection
-		if code := response.Topics[0].Partitions[0].ErrorCode; code != kerr.CoordinatorNotAvailable.Code {
+		if code := response.Topics[0].Partitions[0].ErrorCode; code != kerr.CoordinatorLoadInProgress.Code {
 			return fmt.Errorf("got the error code %d", code)
 		}
 		return nil

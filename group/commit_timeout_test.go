@@ -52,7 +52,7 @@ func (c *commitSender) wantAfter(passedMs int64, codes ...int16) {
 
 func TestOffsetCommitsTimeOut(t *testing.T) {
 	t.Parallel()
-	timedOut := kerr.CoordinatorNotAvailable.Code
+	timedOut := kerr.CoordinatorLoadInProgress.Code
 	for _, transactional := range []bool{false, true} {
 		c := &commitSender{script: newScript(t), transactional: transactional}
 		c.log.Hold()

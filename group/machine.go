@@ -106,7 +106,11 @@ func ErrorCode(err error) int16 {
 	case errors.Is(err, coord.ErrLoading), errors.Is(err, coord.ErrOverloaded):
 		// Both mean: come again, to the same broker.
 		return kerr.CoordinatorLoadInProgress.Code
-	case errors.Is(err, coord.ErrLogFailed), errors.Is(err, coord.ErrStalled):
+	case errors.Is(err, coord.ErrStalled):
+		// Kafka answers COORDINATOR_NOT_AVAILABLE. Clients then close the connection, and librdkafka
+		// sends no heartbeat between its retries.
+		return kerr.CoordinatorLoadInProgress.Code
+	case errors.Is(err, coord.ErrLogFailed):
 		return kerr.CoordinatorNotAvailable.Code
 	default:
 		return kerr.UnknownServerError.Code

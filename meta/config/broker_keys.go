@@ -177,7 +177,7 @@ var generalKeys = []Key{
 	{Name: "offsets.topic.compression.codec", Type: Int, Default: "0", Standing: Fixed, Only: []string{"0"}, Why: "offset commits are written uncompressed",
 		Doc: "Codec of the batches in __consumer_offsets; 0 is none."},
 	{Name: "offsets.commit.timeout.ms", Type: Int, Default: "5000", check: words(1),
-		Doc: "How long an offset commit waits until it is stored, in milliseconds. It then gets COORDINATOR_NOT_AVAILABLE, which clients retry."},
+		Doc: "How long an offset commit waits until it is stored, in milliseconds. It then gets COORDINATOR_LOAD_IN_PROGRESS, which clients retry."},
 	{Name: "offset.metadata.max.bytes", Type: Int, Default: "4096",
 		Doc: "Largest metadata string of a committed offset, in bytes."},
 	{Name: "offsets.retention.minutes", Type: Int, Default: "10080", check: words(1),
