@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
-	"strconv"
 	"sync/atomic"
 	"syscall"
 )
@@ -35,21 +33,12 @@ func FreeAddress(host string) (string, error) {
 		if low <= port && port <= high {
 			continue
 		}
-		address := net.JoinHostPort(host, strconv.Itoa(port))
-		listener, err := net.Listen("tcp", address)
-		if errors.Is(err, syscall.EADDRINUSE) {
-			continue
-		} else if err != nil {
-			return "", err
+		if address, err := probe(host, port); !errors.Is(err, syscall.EADDRINUSE) {
+			return address, err
 		}
-		return address, listener.Close()
 	}
 	// The ephemeral range covers all ports, so the kernel's choice is as good as any.
-	listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-	if err != nil {
-		return "", err
-	}
-	return listener.Addr().String(), listener.Close()
+	return probe(host, 0)
 }
 
 func ephemeralPorts() (low, high int, err error) {

@@ -3,6 +3,7 @@ package loopback
 import (
 	"net"
 	"net/netip"
+	"os/exec"
 	"testing"
 
 	"kaas/internal/testkit/testutil"
@@ -32,4 +33,25 @@ func TestFreeAddressAvoidsEphemeralAndUsedPorts(t *testing.T) {
 		}
 		seen[address] = true
 	}
+}
+
+func TestFreeAddressIsFreeWhileProgramsStart(t *testing.T) {
+	program, err := exec.LookPath("true")
+	testutil.Must(t, err)
+	started := make(chan error, 1)
+	go func() {
+		var err error
+		for i := 0; i < 100 && err == nil; i++ {
+			err = exec.CommandContext(t.Context(), program).Run()
+		}
+		started <- err
+	}()
+	for len(started) == 0 {
+		address, err := FreeAddress(RandomHost())
+		testutil.Must(t, err)
+		listener, err := net.Listen("tcp", address)
+		testutil.Must(t, err)
+		testutil.Must(t, listener.Close())
+	}
+	testutil.Must(t, <-started)
 }
