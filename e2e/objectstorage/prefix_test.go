@@ -4,7 +4,9 @@ package objectstorage
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"kaas/internal/testkit/s3env"
 )
@@ -102,6 +104,11 @@ func TestMoveToAnotherBucket(t *testing.T) {
 		t.Errorf("the wrong prefix has %q", keys)
 	}
 	syncAllBut(from.objectWith("orders", 0))
+	var delayed atomic.Bool // longer than a start on the same prefix waits
+	to.Set(s3env.Faults{
+		Only:  func(s3env.Request) bool { return !delayed.Swap(true) },
+		Delay: 3 * time.Second,
+	})
 	moved.refusesToStart("lacks 1 objects")
 	syncAllBut("")
 	b.start().write("orders", 1)

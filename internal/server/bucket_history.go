@@ -14,6 +14,10 @@ import (
 // answer the broker serves, and the archiver makes the same comparison before it writes anything.
 const bucketCheckTimeout = 2 * time.Second
 
+// bucketMoveTimeout replaces bucketCheckTimeout when tiering has a new prefix. That check looks for
+// every object, and a broker that serves without it may lack tiered records.
+const bucketMoveTimeout = 30 * time.Second
+
 // bucketPlace is the volume's record of its claims. The log store is open.
 func (s *Server) bucketPlace() bucket.Place {
 	var home string
@@ -50,7 +54,11 @@ func (s *Server) compareWithBucket(ctx context.Context, place bucket.Place, conf
 	if confirmed && !moved {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, bucketCheckTimeout)
+	timeout := bucketCheckTimeout
+	if moved {
+		timeout = bucketMoveTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err = bucket.Check(ctx, s.bucket, place, required)
 	switch {
