@@ -204,8 +204,10 @@ bench-base: export GUARD_BASE := $(value BASE)
 bench-base:
 	GO='$(GO)' tools/build-base "$$GUARD_BASE"
 
+# The code of kaas, linked with its symbols. Go's valgrind tag serves Memcheck, not Cachegrind, and
+# would compile every package again.
 bin/kaas-valgrind: FORCE
-	$(COMPILE) -trimpath -pgo=$(PGO) -tags valgrind -o $@ ./cmd/kaas
+	$(BUILD) -ldflags=-w -o $@ ./cmd/kaas
 
 # Each fuzz target for a few seconds; FUZZTIME=10m for a night.
 FUZZTIME ?= 5s

@@ -24,7 +24,7 @@ type guardRow = baseline.Row
 // guardOptions are what a run of the guard can be told.
 type guardOptions struct {
 	options
-	Instrumented string // the broker built with -tags valgrind and symbols
+	Instrumented string // the broker linked with its symbols
 	Baseline     string
 	Only         string // a regular expression over the names of gates, or time/ and a part of a load's name
 	Reason       string // of a new baseline

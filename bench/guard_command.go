@@ -10,7 +10,7 @@ import (
 func (o *guardOptions) flags(command *cobra.Command, self string) {
 	flags := command.Flags()
 	flags.StringVar(&o.Broker, "broker", self, "kaas binary to check")
-	flags.StringVar(&o.Instrumented, "instrumented", filepath.Join("bin", "kaas-valgrind"), "the same program, built with -tags valgrind and with symbols")
+	flags.StringVar(&o.Instrumented, "instrumented", filepath.Join("bin", "kaas-valgrind"), "the same program, linked with its symbols")
 	flags.StringVar(&o.DataParent, "data", os.TempDir(), "directory for temporary data directories")
 	flags.StringVar(&o.Baseline, "baseline", filepath.Join("bench", "baselines", "guard.ndjson"), "without --base: file with a baseline from this machine")
 	flags.StringVar(&o.Base, "base", "", "kaas binary to compare with")

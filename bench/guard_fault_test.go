@@ -29,8 +29,8 @@ func TestGuardCatches(t *testing.T) {
 	}
 	o := guardOptions{Rounds: 1, SteadyOnly: true, BaseName: "the build without faults",
 		Base:             build("base", "", "-s -w"),
-		BaseInstrumented: build("base-instrumented", "valgrind", ""),
-		Instrumented:     build("instrumented", "guardtest,valgrind", ""),
+		BaseInstrumented: build("base-instrumented", "", "-w"),
+		Instrumented:     build("instrumented", "guardtest", "-w"),
 		options:          options{Broker: build("kaas", "guardtest", "-s -w"), DataParent: dir}}
 	for _, c := range []struct{ fault, gates, words string }{
 		{"", "", ""},
