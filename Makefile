@@ -69,9 +69,17 @@ bin/actionlint: tools/actionlint/go.mod tools/actionlint/go.sum
 # The tags that only add test files, so that one pass of a linter sees them all.
 TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,containers,faults,pyroscope,objectstorage,power,kernels,overload
 
-# Not every system call of amd64 exists on arm64. Packages that link client-go are left to make dist, which make nightly runs.
-SYSCALL_PACKAGES = $$($(GO) list -f '{{.Name}} {{.ImportPath}} {{.Imports}}|{{.Deps}}' ./... | \
-  awk -F '|' '!/^main / && $$1 ~ /syscall|x\/sys\/unix/ && $$2 !~ /k8s.io\/client-go/' | cut -d ' ' -f 2)
+# The other systems of make dist, which lack some system calls of Linux on amd64.
+.PHONY: typecheck
+typecheck: export CGO_ENABLED = 0
+typecheck: bin/typecheck
+	GOOS=linux GOARCH=arm64 bin/typecheck ./...
+	GOOS=darwin GOARCH=arm64 bin/typecheck ./cmd/kaas
+	GOOS=windows GOARCH=amd64 bin/typecheck ./cmd/kaas
+
+bin/typecheck: tools/go.mod tools/go.sum $(wildcard tools/internal/typecheck/*.go)
+	$(GO) -C tools build -o $(abspath $@) ./internal/typecheck
+	@touch $@
 
 # The analyzers spend much of their time in the garbage collector.
 lint gosec: export GOGC = 400
@@ -82,15 +90,16 @@ lint gosec: export GOMEMLIMIT = 4GiB
 STATICCHECK = $(abspath bin/staticcheck) -checks inherit,-ST1005
 
 # gofmt, a tidy go.mod, vet, staticcheck, checklocks; versions are pinned in tools/go.mod.
-lint: bin/staticcheck bin/checklocks
+lint: typecheck bin/staticcheck bin/checklocks
 	@unformatted="$$(gofmt -l . )"; test -z "$$unformatted" || { echo "not gofmt'd:"; echo "$$unformatted"; exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) vet -tags $(TEST_TAGS),guardtest ./...
 	$(GO) -C tools/dist mod tidy -diff
 	$(GO) -C tools/dist vet ./...
-	GOOS=linux GOARCH=arm64 $(BUILD) $(SYSCALL_PACKAGES)
+	$(GO) -C tools vet ./...
 	$(STATICCHECK) -tags $(TEST_TAGS),guardtest ./...
 	cd tools/dist && $(STATICCHECK) ./...
+	cd tools && $(STATICCHECK) ./...
 	# Annotated locks only: checklocks also guesses, from how often a lock is held.
 	$(GO) vet -vettool=$(abspath bin/checklocks) -inferred=false ./...
 

@@ -3,6 +3,7 @@
 //
 //	staticcheck  honnef.co/go/tools
 //	checklocks   gvisor.dev/gvisor, for the lock annotations in comments
+//	typecheck    internal/typecheck, for the other systems of make dist
 //
 // Goroutines and locks: none; there is no code here.
 package tools

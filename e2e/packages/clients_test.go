@@ -10,10 +10,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
-// clients are cross-compiled, and cannot be run here.
-var clients = []string{"darwin-arm64", "windows-amd64"}
+// clients are cross-compiled, and cannot be run here. Each compiles all its dependencies again.
+var clients = testutil.Size([]string{"darwin-arm64"}, []string{"darwin-arm64", "windows-amd64"})
 
 // checkClientArchive returns the path of the archive, which must hold a program for its system.
 func checkClientArchive(t *testing.T, client string) string {
