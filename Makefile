@@ -4,14 +4,23 @@
 GO      ?= go
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 PGO     := $(if $(wildcard profiles/default.pgo),$(abspath profiles/default.pgo),off)
-# With fewer collections the compiler needs a quarter less CPU, and at most about 1 GiB for a package.
-COMPILE := CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=1GiB $(GO) build
+COMPILE := CGO_ENABLED=0 $(GO) build
 BUILD   := $(COMPILE) -trimpath -pgo=$(PGO) -ldflags '-s -w -X main.version=$(VERSION)'
+
+# The flags of every go command below make, also of those that tests and linters start:
+#   -trimpath   lets all checkouts share the build cache.
+#   -gcflags    omits the debugger's tables, which the linker drops from kaas and from tests.
+#   -toolexec   makes the compiler collect garbage less often. GOGC itself would reach the tests.
+# The user's flags come last and win.
+CACHE_FLAGS := -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400 GOMEMLIMIT=1GiB'
+USER_FLAGS  := $(subst $(CACHE_FLAGS),,$(shell $(GO) env GOFLAGS 2>/dev/null))
+export GOFLAGS := $(strip $(CACHE_FLAGS) $(USER_FLAGS))
 
 # Only make lint runs vet. No test may ask a cloud's metadata address for credentials.
 TEST := env AWS_EC2_METADATA_DISABLED=true $(GO) test -vet=off
 # With the assertions of the invariants build, too. By default each package would sleep for a second at its end.
-TEST_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(TEST) -race -tags invariants
+RACE_FLAGS := -race -tags invariants
+TEST_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(TEST) $(RACE_FLAGS)
 
 .PHONY: build run check repository workflows stress bench-base test race without-race race-long lint generate e2e overload power kernels conformance compat compat-release kubernetes kubernetes-admin pyroscope bench profile bench-compare bench-table bench-docs bench-check bench-baseline fuzz-short clean FORCE
 
@@ -25,6 +34,17 @@ FORCE:
 # A durable broker on :9092 with its data in ./kaas-data.
 run: build
 	./kaas broker
+
+# Lets a plain go command use what make has compiled: export GOFLAGS="$(make -s goflags)"
+.PHONY: goflags
+goflags:
+	@echo "$$GOFLAGS"
+
+# Fills the build cache for make race, bench-check and packages, whose flags compile every
+# dependency again. .ci/run does this while other tests wait.
+.PHONY: precompile
+precompile: bench-base bin/kaas-client-darwin-arm64
+	CGO_ENABLED=1 $(GO) list -export -test $(RACE_FLAGS) ./... >/dev/null
 
 # Tests also wait, so more packages run at once than there are cores.
 PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))

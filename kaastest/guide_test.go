@@ -24,7 +24,6 @@ func TestExampleOfTheGuideInAnotherModule(t *testing.T) {
 		return string(text)
 	}
 	const guide = "../docs/in-tests.md"
-	// With the checkout at its real path, the build cache has all of its packages.
 	replace := strings.Replace(testutil.CodeBlock(t, guide, "go.mod"), "../kaas", `"`+root+`"`, 1)
 	shop := t.TempDir()
 	for name, text := range map[string]string{
@@ -34,9 +33,22 @@ func TestExampleOfTheGuideInAnotherModule(t *testing.T) {
 	} {
 		testutil.Must(t, os.WriteFile(filepath.Join(shop, name), []byte(text), 0o600))
 	}
-	cmd := exec.CommandContext(t.Context(), "go", "-C", shop, "test", "-vet=off", "-v", ".")
-	cmd.Env = append(os.Environ(), "GOPROXY=off", "GOWORK=off")
-	if output, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(output), "--- PASS: Test_shop") {
-		t.Errorf("%v\n%s", err, output)
+	runGo := func(workspace string, args ...string) string {
+		cmd := exec.CommandContext(t.Context(), "go", append([]string{"-C", shop}, args...)...)
+		cmd.Env = append(os.Environ(), "GOPROXY=off", "GOWORK="+workspace)
+		output, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("go %v: %v\n%s", args, err, output)
+		}
+		return string(output)
+	}
+	// The guide's go.mod alone must provide every import. The example then runs in a workspace,
+	// because under -trimpath a replaced module shares no compiled package with its checkout.
+	runGo("off", "list", "-deps", "-test", ".")
+	workspace := filepath.Join(shop, "go.work")
+	runGo(workspace, "work", "init", ".", root)
+	output := runGo(workspace, "test", "-vet=off", "-v", ".")
+	if !strings.Contains(output, "--- PASS: Test_shop") {
+		t.Errorf("the example did not run:\n%s", output)
 	}
 }

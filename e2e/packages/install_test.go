@@ -33,7 +33,8 @@ func TestInstallFromGit(t *testing.T) {
 	run(t, clone, "git", "-c", "user.name=test", "-c", "user.email=test@example.test", "-c", "commit.gpgsign=false",
 		"commit", "--quiet", "--allow-empty", "--message=a commit without a tag")
 	goInstall := func() string {
-		run(t, clone, "env", "GOBIN="+goBin, "GOFLAGS=-buildvcs=auto -trimpath", "CGO_ENABLED=0", "go", "install", "-pgo=profiles/default.pgo", "./cmd/kaas")
+		run(t, clone, "env", "GOBIN="+goBin, "CGO_ENABLED=0", "go", "install",
+			"-buildvcs=auto", "-trimpath", "-pgo=profiles/default.pgo", "./cmd/kaas")
 		return run(t, "", filepath.Join(goBin, "kaas"), "version")
 	}
 	expectVersion(t, goInstall(), run(t, clone, "git", "rev-parse", "HEAD")[:12])

@@ -46,7 +46,7 @@ func run(t *testing.T, dir, name string, args ...string) string {
 	var stderr bytes.Buffer
 	command := exec.Command(name, args...)
 	command.Dir, command.Stderr = dir, &stderr
-	command.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false")
+	command.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -buildvcs=false")
 	out, err := command.Output()
 	if err != nil {
 		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, &stderr)
@@ -60,7 +60,7 @@ func checkout(t *testing.T, commit string) (dir, binary string) {
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		t.Fatalf("the released commit %s is not in this clone (%v): run git fetch --unshallow", commit, err)
 	}
-	// A fixed path lets the build cache serve later runs. -trimpath would compile all dependencies again.
+	// A fixed path lets the build cache serve later runs, also without -trimpath.
 	dir = filepath.Join(value(os.UserCacheDir())(t), "kaas", "releases", commit)
 	if _, err := os.Stat(dir); err != nil {
 		testutil.Must(t, os.MkdirAll(filepath.Dir(dir), 0o755))
