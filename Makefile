@@ -153,6 +153,7 @@ conformance: build
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags conformance -count=1 -v -timeout 20m ./e2e/...
 
 # The two promises: the interface of the released commits stays, and their data opens. Needs the git history.
+# It builds only the newest release, and make nightly-compat all.
 compat: build bin/apidiff
 	KAAS_BIN=$(abspath kaas) APIDIFF_BIN=$(abspath bin/apidiff) $(TEST) -tags compat -count=1 -v -timeout 20m ./internal/testkit/compat
 

@@ -2,7 +2,8 @@
 # includes this file. Each piece also runs alone; docs/dev/testing.md has their times.
 
 NIGHTLY = nightly-unit nightly-crash nightly-race nightly-e2e nightly-cluster nightly-faults \
-  nightly-kernels nightly-packages nightly-guard nightly-overload nightly-fuzz
+  nightly-kernels nightly-packages nightly-compat nightly-pyroscope nightly-guard nightly-overload \
+  nightly-fuzz
 .PHONY: nightly $(NIGHTLY)
 
 # A piece that fails does not stop the later ones.
@@ -50,6 +51,10 @@ nightly-kernels: kernels
 nightly-overload: overload
 
 nightly-packages: packages
+
+nightly-compat: compat
+
+nightly-pyroscope: pyroscope
 
 nightly-guard:
 	$(TEST) -tags guardtest -count=1 -v -timeout 30m -run TestGuardCatches ./bench

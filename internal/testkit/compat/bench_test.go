@@ -14,7 +14,7 @@ import (
 // make bench-compare.
 func TestBenchmarkNamesStay(t *testing.T) {
 	binary := program(t, "KAAS_BIN")
-	for _, commit := range releases(t) {
+	for _, commit := range releasesToBuild(t) {
 		_, released := checkout(t, commit)
 		t.Run(commit+"/bench", func(t *testing.T) {
 			names := scenarioNames(t, released)

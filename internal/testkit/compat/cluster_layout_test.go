@@ -21,7 +21,7 @@ import (
 // TestClusterLayout migrates the directories of released brokers. The release must refuse the result
 // without changing it, and serve everything again after the way back.
 func TestClusterLayout(t *testing.T) {
-	for _, commit := range releases(t) {
+	for _, commit := range releasesToBuild(t) {
 		_, released := checkout(t, commit)
 		for _, archive := range []string{"stopped", "killed"} {
 			t.Run(commit+"/"+archive, func(t *testing.T) {

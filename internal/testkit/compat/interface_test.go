@@ -40,6 +40,27 @@ func releases(t *testing.T) (commits []string) {
 	return commits
 }
 
+func newestRelease(t *testing.T) string {
+	t.Helper()
+	all := releases(t)
+	hash := run(t, root, "git", append([]string{"rev-list", "-1", "--topo-order"}, all...)...)
+	for _, commit := range all {
+		if strings.HasPrefix(hash, commit) {
+			return commit
+		}
+	}
+	t.Fatalf("%s is none of the releases %v", hash, all)
+	return ""
+}
+
+// releasesToBuild returns the newest release, or all in make nightly. Each takes minutes to build,
+// and the newest has passed the same tests against those before it. Tests of stored data need no
+// build, and always take all releases.
+func releasesToBuild(t *testing.T) []string {
+	t.Helper()
+	return testutil.Size([]string{newestRelease(t)}, releases(t))
+}
+
 // run returns the standard output of a command that must succeed.
 func run(t *testing.T, dir, name string, args ...string) string {
 	t.Helper()
@@ -126,7 +147,7 @@ func TestOnlyMovesAreCompatible(t *testing.T) {
 func TestInterfaceOnlyGrows(t *testing.T) {
 	t.Parallel()
 	current, exported := surface(t, root, program(t, "KAAS_BIN")), exportData(t, root)
-	for _, commit := range releases(t) {
+	for _, commit := range releasesToBuild(t) {
 		dir, binary := checkout(t, commit)
 		t.Run(commit+"/lists", func(t *testing.T) {
 			counts := map[string]int{}

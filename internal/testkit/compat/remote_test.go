@@ -22,6 +22,7 @@ import (
 // A release without tiering would move the log start to the first local segment, and the archiver of the next
 // upgrade would then delete the records before it.
 func TestReleasesLeaveRemoteSegmentsAlone(t *testing.T) {
+	testutil.Nightly(t, "it builds two old releases")
 	for _, commit := range []string{firstRelease, secondRelease} {
 		_, released := checkout(t, commit)
 		t.Run(commit, func(t *testing.T) {

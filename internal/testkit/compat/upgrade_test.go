@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -76,10 +75,10 @@ func (m *move) storeMalformedDenial(b *broker) {
 
 // TestUpgrade replaces the operator and then one broker after the other, as helm upgrade does.
 func TestUpgrade(t *testing.T) {
-	newest := run(t, root, "git", append([]string{"rev-list", "-1", "--topo-order"}, releases(t)...)...)
+	newest := newestRelease(t)
 	for _, commit := range laterReleases(t) {
 		t.Run(commit, func(t *testing.T) {
-			if !strings.HasPrefix(newest, commit) {
+			if commit != newest {
 				testutil.Nightly(t, "an upgrade that skips a release")
 			}
 			_, released := checkout(t, commit)
