@@ -25,15 +25,16 @@ type core struct {
 	answers answers
 	leader  leaderCheck
 	stall   stall
+	queue   *logQueue // nil: the owner calls the log itself
 
 	// fenced is log if that is a FencedLog, or nil. unconfirmed is set while replies wait for batch
-	// filling although it is empty. endOffset is the end of the log.
+	// filling although it is empty. endOffset is the end of the log; it belongs to the queue, if any.
 	fenced      FencedLog
 	unconfirmed bool
 	endOffset   int64
 
 	// Batches are numbered from 1. filling is the number of the batch that Emit
-	// adds to; appended and committed are the last ones that were appended and
+	// adds to; appended and committed are the last ones that were appended or queued, and
 	// committed. committed ≤ appended < filling always.
 	filling, appended, committed uint64
 
@@ -84,7 +85,7 @@ func (c *commits) done(batchNumber uint64, err error) {
 	c.wake()
 }
 
-// fail ends the incarnation, because offloaded work has panicked.
+// fail ends the incarnation, because offloaded work has panicked or a queued append has failed.
 func (c *commits) fail(err error) {
 	c.mu.Lock()
 	c.err = cmp.Or(c.err, err)
@@ -112,6 +113,11 @@ func (c *commits) look() (committed uint64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.committed, c.err
+}
+
+func (c *commits) failed() bool {
+	_, err := c.look()
+	return err != nil
 }
 
 func newCore(machine Machine, log Log, wake func()) *core {
@@ -262,16 +268,28 @@ func (c *core) flush() error {
 		}
 		return nil
 	}
-	endOffset, err := c.log.Append(c.sealed)
+	c.appended = c.filling - 1
+	if c.queue != nil {
+		c.queueAppend(c.sealed, c.appended)
+		c.sealed = nil
+		return nil
+	}
+	err := c.append(c.sealed, c.appended)
 	if cap(c.sealed) > coordBufferKept {
 		c.sealed = nil // one huge turn is not remembered for ever
 	}
 	c.sealed = c.sealed[:0]
+	return err
+}
+
+// append gives the log the batches up to this number, and asks for their commit.
+func (c *core) append(batches []byte, number uint64) error {
+	endOffset, err := c.log.Append(batches)
 	if err != nil {
 		return fmt.Errorf("%w: append: %w", ErrLogFailed, err)
 	}
-	c.appended, c.endOffset = c.filling-1, endOffset
-	number, commits := c.appended, c.commits
+	c.endOffset = endOffset
+	commits := c.commits
 	c.log.WhenCommitted(endOffset, func(err error) { commits.done(number, err) })
 	return nil
 }
@@ -279,9 +297,18 @@ func (c *core) flush() error {
 // confirm ends a turn that has replies and no records. Its empty batch counts as committed when all
 // earlier ones are, and the log is known to be still this broker's.
 func (c *core) confirm() {
-	number, commits, log := c.filling, c.commits, c.fenced
+	number := c.filling
 	c.appended = number
 	c.filling++
+	if c.queue != nil {
+		c.queue.add(func() { c.confirmAtEnd(number) })
+		return
+	}
+	c.confirmAtEnd(number)
+}
+
+func (c *core) confirmAtEnd(number uint64) {
+	commits, log := c.commits, c.fenced
 	log.WhenCommitted(c.endOffset, func(err error) {
 		if err != nil {
 			commits.done(number, err)

@@ -33,6 +33,7 @@
 // work, which waits for a token and reaches the mailbox alone. Submit and the commit callbacks of the log run on
 // any goroutine and only reach the shard's mailbox. Reply functions run on the
 // shard's goroutine, or on the submitter's when the event was refused.
+// With Options.QueueAppends, a second goroutine calls the log while there is something to append.
 //
 // # Lock order
 //

@@ -13,7 +13,7 @@ var (
 	// ErrLogFailed: the log refused an append or a commit, or the machine panicked. Whether the
 	// event took effect is known after the shard has been loaded again (COORDINATOR_NOT_AVAILABLE).
 	ErrLogFailed = errors.New("coord: the shard's log failed")
-	// ErrStalled: the log has not committed in time. The event may still take effect.
+	// ErrStalled: the log has not answered or committed in time. The event may still take effect.
 	ErrStalled = errors.New("coord: the shard's log has stalled")
 	// ErrTooLarge: the records of one Emit do not fit into one batch. Nothing was
 	// applied.

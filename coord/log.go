@@ -11,7 +11,8 @@ import (
 type Log interface {
 	// Append writes whole record batches, in order, and returns the offset after
 	// the last record. The bytes are borrowed and may be patched. It does not wait
-	// for a commit. Called by the shard's goroutine only.
+	// for a commit. One call runs at a time. After ErrStalled nothing was written, and
+	// the call may be repeated.
 	Append(batches []byte) (endOffset int64, err error)
 	// WhenCommitted calls done once: with nil when every record below endOffset is
 	// committed, with an error when the log has failed or is closed. On any

@@ -20,9 +20,13 @@ func (t *Turn) ReplyWithin(timeoutMs int64, reply func(err error)) {
 	c.awaitCommit(p)
 }
 
-// Stalled reports whether the log has yet to commit a batch for which ReplyWithin gave up. A machine
-// then refuses what clients would repeat, because each attempt would add records that stay in memory.
-func (t *Turn) Stalled() bool { return t.core.stall.batch > t.core.committed }
+// Stalled reports whether the log has yet to commit a batch for which ReplyWithin gave up, or does
+// not take the queued ones. A machine then refuses what clients would repeat, because each attempt
+// would add records that stay in memory.
+func (t *Turn) Stalled() bool {
+	c := t.core
+	return c.stall.batch > c.committed || c.queue != nil && c.queue.congested(c.emittedBytes)
+}
 
 func hasDeadline(p parkedReply) bool { return p.deadlineMs != 0 }
 

@@ -28,6 +28,9 @@ type Options[M Machine] struct {
 	Loaded func(shard int32, records int64, took time.Duration)
 	// Clock is the time of day; nil: time.Now. Deadlines use its monotonic part.
 	Clock func() time.Time
+	// QueueAppends lets a shard go on with its turns while an append blocks. Hold does not
+	// delay the appends that are queued already.
+	QueueAppends bool
 }
 
 // Runtime runs the shards that this broker leads.

@@ -178,6 +178,9 @@ func (s *shard[M]) own() {
 	for s.stopState() == running {
 		core, machine, err := s.load()
 		if err == nil {
+			if s.runtime.options.QueueAppends {
+				core.queue = &logQueue{ctx: s.ctx}
+			}
 			loadedMs := s.runtime.nowMs()
 			err = contain.Coordinator.Run(s.logger, func() error { return s.run(core, machine) })
 			s.close(core, failure(err))
@@ -392,6 +395,9 @@ func (s *shard[M]) close(core *core, err error) {
 	s.refuse(s.events[firstRequest:], err)
 	s.refuse(queue, err)
 	s.events, s.next, s.posted = nil, 0, 0
+	if core.queue != nil {
+		core.queue.drain() // the next load must be the log's only user
+	}
 }
 
 func (s *shard[M]) refusePosted() {

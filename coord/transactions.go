@@ -18,10 +18,16 @@ func (c *core) checkProducer(producerID int64, producerEpoch int16, marker, rais
 	if epoch, emitted := c.producers[producerID]; emitted && producerEpoch < epoch {
 		return fmt.Errorf("%w: producer %d has epoch %d, the batch %d", ErrProducerFenced, producerID, epoch, producerEpoch)
 	}
-	if err := c.log.CheckProducer(producerID, producerEpoch, marker, raised, coordinatorEpoch); err != nil {
-		return fmt.Errorf("%w: %w", ErrProducerFenced, err)
+	check := func() error {
+		if err := c.log.CheckProducer(producerID, producerEpoch, marker, raised, coordinatorEpoch); err != nil {
+			return fmt.Errorf("%w: %w", ErrProducerFenced, err)
+		}
+		return nil
 	}
-	return nil
+	if c.queue != nil {
+		return c.queue.try(check) // the log must have seen the queued batches
+	}
+	return check()
 }
 
 // begin notes a producer, whose batch comes next, and ends the plain batch before

@@ -36,7 +36,8 @@ func (t *Turn) Emit(records ...Record) error { return t.core.emit(t, records) }
 
 // EmitInTransaction is Emit for records that count when the producer's transaction
 // commits: they stand in a transactional batch of their own. ErrProducerFenced: the
-// log knows a newer epoch; as for ErrTooLarge, nothing has happened.
+// log knows a newer epoch; as for ErrTooLarge, nothing has happened. Nor has it after ErrStalled,
+// which the two methods below can return too.
 func (t *Turn) EmitInTransaction(producerID int64, producerEpoch int16, records ...Record) error {
 	return t.core.emitInTransaction(t, producerID, producerEpoch, records)
 }

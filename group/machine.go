@@ -110,6 +110,8 @@ func ErrorCode(err error) int16 {
 		// Kafka answers COORDINATOR_NOT_AVAILABLE. Clients then close the connection, and librdkafka
 		// sends no heartbeat between its retries.
 		return kerr.CoordinatorLoadInProgress.Code
+	case errors.Is(err, coord.ErrProducerFenced):
+		return kerr.InvalidProducerEpoch.Code
 	case errors.Is(err, coord.ErrLogFailed):
 		return kerr.CoordinatorNotAvailable.Code
 	default:

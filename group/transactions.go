@@ -145,11 +145,11 @@ func (m *Machine) TxnOffsetCommit(t *coord.Turn, req *kmsg.TxnOffsetCommitReques
 	}
 	if len(b.records) > 0 {
 		switch err := t.EmitInTransaction(req.ProducerID, req.ProducerEpoch, b.withMarks()...); {
-		case errors.Is(err, coord.ErrProducerFenced):
-			done(TxnCommitResponse(req, kerr.InvalidProducerEpoch.Code))
+		case errors.Is(err, coord.ErrTooLarge):
+			done(TxnCommitResponse(req, codeInvalidCommitSize))
 			return
 		case err != nil:
-			done(TxnCommitResponse(req, codeInvalidCommitSize))
+			done(TxnCommitResponse(req, ErrorCode(err)))
 			return
 		}
 		m.counts.Commits.Add(int64(len(b.records)))

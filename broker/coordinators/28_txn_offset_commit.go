@@ -100,7 +100,7 @@ func (c *Coordinators) txnOffsetCommit(r *codec.Request) {
 			c.mustVerify != nil && c.mustVerify() {
 			var err error
 			if needed, err = m.NeedsVerification(t, request.ProducerID, request.ProducerEpoch); err != nil {
-				failed(kerr.InvalidProducerEpoch.Code)
+				failed(group.ErrorCode(err))
 				return
 			}
 		}

@@ -38,7 +38,7 @@ func offsetsPartition(t testing.TB, files vfs.FS) (*logstore.Store, *shardLog) {
 
 func newGroupRuntime(log coord.Log) *coord.Runtime[*group.Machine] {
 	machine := group.DefaultConfig()
-	r := coord.NewRuntime(coord.Options[*group.Machine]{NewMachine: func(int32) *group.Machine { return group.NewMachine(&machine) }})
+	r := coord.NewRuntime(coord.Options[*group.Machine]{QueueAppends: true, NewMachine: func(int32) *group.Machine { return group.NewMachine(&machine) }})
 	r.Load(0, log)
 	return r
 }

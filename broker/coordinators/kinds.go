@@ -25,7 +25,7 @@ func (c *Coordinators) addKinds() {
 	c.addShareKind()
 	c.groups = addKind(c, c.groupMachines(), &kind{
 		name: "group", topic: meta.ConsumerOffsetsTopic, keyType: coordinatorGroup, errorCode: group.ErrorCode,
-		checkKey: c.needsDescribe(auth.ResourceGroup, kerr.GroupAuthorizationFailed),
+		checkKey: c.needsDescribe(auth.ResourceGroup, kerr.GroupAuthorizationFailed), heartbeats: true,
 	})
 	c.transactions = addKind(c, c.transactionMachines(), &kind{
 		name: "transaction", topic: meta.TransactionStateTopic, keyType: coordinatorTransaction, errorCode: txn.ErrorCode,
@@ -50,6 +50,8 @@ type kind struct {
 	}
 	logs  sync.Map                      // of the shards: int32 to *logstore.Partition
 	loads atomic.Pointer[obs.Histogram] // nil until Metrics is called
+
+	heartbeats bool // its shards answer them, so they must not wait for the volume
 }
 
 // coordinator is a kind together with the type of its machines.
@@ -61,6 +63,7 @@ type coordinator[M coord.Machine] struct {
 func addKind[M coord.Machine](c *Coordinators, newMachine func(shard int32) M, k *kind) coordinator[M] {
 	runtime := coord.NewRuntime(coord.Options[M]{
 		NewMachine: newMachine, Logger: c.logger.With("room", "coord", "coordinator", k.name), Clock: c.clock,
+		QueueAppends: k.heartbeats,
 		Loaded: func(_ int32, records int64, took time.Duration) {
 			c.counters.loadedRecords.Add(records)
 			if h := k.loads.Load(); h != nil {

@@ -2,10 +2,12 @@ package coordinators
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 
 	"kaas/codec/batch"
+	"kaas/coord"
 	"kaas/logstore"
 )
 
@@ -24,6 +26,9 @@ func (l *shardLog) Append(batches []byte) (endOffset int64, err error) {
 	result, err := l.log.Append(batches, logstore.AppendOptions{
 		Origin: logstore.OriginCoordinator, LeaderEpoch: l.log.LeaderEpoch(), AwaitsCommit: true,
 	})
+	if errors.Is(err, logstore.ErrStalled) {
+		return 0, fmt.Errorf("%w: %w", coord.ErrStalled, err)
+	}
 	if err != nil {
 		return 0, err
 	}

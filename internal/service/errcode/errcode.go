@@ -58,6 +58,7 @@ var table = []struct {
 	{coord.ErrNotCoordinator, kerr.NotLeaderForPartition, Markers},
 	{coord.ErrLoading, kerr.NotLeaderForPartition, Markers},
 	{coord.ErrOverloaded, kerr.NotLeaderForPartition, Markers},
+	{coord.ErrStalled, kerr.NotLeaderForPartition, Markers},
 	{coord.ErrLogFailed, kerr.NotLeaderForPartition, Markers},
 
 	// Another broker has taken the partition over, or will.

@@ -49,6 +49,7 @@ func TestWireCodes(t *testing.T) {
 		{coord.ErrNotCoordinator, -1, -1, 6},
 		{coord.ErrLoading, -1, -1, 6},
 		{coord.ErrOverloaded, -1, -1, 6},
+		{coord.ErrStalled, -1, -1, 6},
 		{coord.ErrLogFailed, -1, -1, 6},
 		{meta.ErrForbidden, 31, 31, -1},
 		{meta.ErrDevMode, 31, 31, -1},
