@@ -135,7 +135,7 @@ func (r *frozenRun) tails(figure string) int64 {
 	return value
 }
 
-// tailsAreFull leaves a margin, because the end of the share is kept for the coordinators.
+// tailsAreFull leaves a margin, because a tail grows in steps.
 func (r *frozenRun) tailsAreFull() bool {
 	return r.tails("waits_total") > 0 && r.tails("used_bytes") >= r.tails("limit_bytes")*3/4
 }

@@ -54,7 +54,7 @@ func (p *Partition) appendValid(records []byte, info *validate.Info, o AppendOpt
 	defer contain.Fatal()
 	contain.Point("append", p.topic)
 	if info.Controls { // the transaction index must not get ahead of the log's file
-		route.toMemory, route.priority = false, false
+		route.toMemory = false
 	}
 	if route.toFile {
 		if err := p.warm(); err != nil {
@@ -155,8 +155,7 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 	if p.frozen {
 		return result, errFrozen
 	}
-	stalled := p.Stalled()
-	if stalled && !route.priority {
+	if p.Stalled() {
 		return result, stalledError(p)
 	}
 	switch {
@@ -199,8 +198,6 @@ func (p *Partition) appendLocked(records []byte, info *validate.Info, o AppendOp
 	assignOffsets(records, end.Offset, o.LeaderEpoch)
 	switch {
 	case route.buffer(p, g, records):
-	case stalled:
-		return result, stalledError(p)
 	case !route.toFile:
 		assignOffsets(records, sentOffset, o.LeaderEpoch) // they will be validated again
 		return result, ErrWouldBlock

@@ -16,9 +16,6 @@ const slowCommitMs = 500
 type appendRoute struct {
 	toMemory bool // the log's tail, if that takes them now
 	toFile   bool // it may also open, roll and write
-	// priority is for coordinators. One goroutine appends for many groups and answers their
-	// heartbeats, so it waits for a volume only as a last resort.
-	priority bool
 }
 
 // routeOf chooses the route of so many bytes.
@@ -28,7 +25,6 @@ type appendRoute struct {
 func routeOf(p *Partition, bytes int, o *AppendOptions, c *Config) (r appendRoute) {
 	r.toMemory = o.AwaitsCommit && c.FlushMessages <= 1 && bytes <= p.commits.MaxBufferedBytes()
 	r.toFile = !o.NoWait || !r.toMemory && !p.SeveralVolumes() && !commitIsSlow(p)
-	r.priority = r.toMemory && o.Origin == OriginCoordinator
 	return r
 }
 
@@ -45,12 +41,12 @@ func (r appendRoute) buffer(p *Partition, g *segment.Segment, batches []byte) bo
 		return false
 	}
 	v := p.commits.Pipeline()
-	if !v.Buffers(r.priority) {
+	if !v.Buffers() {
 		return false
 	}
 	size := g.SizeBytes.Load()
 	b := g.OpenBuffer(v.Tails, tailOwner{p}, size)
-	return b != nil && b.Append(batches, size, p.end.CommittedIn(g), r.priority)
+	return b != nil && b.Append(batches, size, p.end.CommittedIn(g))
 }
 
 // write appends batches to the file of g, after what is buffered.

@@ -24,9 +24,6 @@ func (p *Partition) segmentFor(bytes int, info *validate.Info, route appendRoute
 	if err != nil {
 		return nil, err
 	}
-	if due && route.priority && g.SizeBytes.Load() < maxDelayedBytes && commitIsSlow(p) {
-		due = false
-	}
 	outOfOffsets := g.SizeBytes.Load() > 0 && p.end.Offset()+info.Records-1-g.BaseOffset > 1<<31-1
 	switch {
 	case !due && !outOfOffsets:
@@ -36,9 +33,6 @@ func (p *Partition) segmentFor(bytes int, info *validate.Info, route appendRoute
 	}
 	return p.roll(nowMs)
 }
-
-// maxDelayedBytes keeps the positions of a segment whose roll waits for a slow volume within 31 bits.
-const maxDelayedBytes = 3 << 29
 
 // isLoaded reports whether rollDue and a buffered append need nothing from the files of g.
 func isLoaded(g *segment.Segment) bool {

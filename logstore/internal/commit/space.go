@@ -47,12 +47,8 @@ type space struct {
 	expiry *time.Timer
 }
 
-// Buffers reports whether appends may be buffered now. With priority an old check of the free space
-// is enough, because the caller has other work and should not wait for the volume.
-func (v *Pipeline) Buffers(priority bool) bool {
-	state := v.space.state.Load()
-	return state == spaceAmple || state == spaceStale && priority
-}
+// Buffers reports whether appends may be buffered now.
+func (v *Pipeline) Buffers() bool { return v.space.state.Load() == spaceAmple }
 
 // watchSpace is called by each round that has a journal.
 func (v *Pipeline) watchSpace(now time.Duration) {

@@ -73,8 +73,7 @@ type Buffer struct {
 
 // Append buffers batches, which belong at the log's end, at position. The commit will read from
 // committed on. It never waits, and returns false if there is no memory or the file takes no writes.
-// With priority it may use the last part of the share.
-func (b *Buffer) Append(batches []byte, position, committed int64, priority bool) bool {
+func (b *Buffer) Append(batches []byte, position, committed int64) bool {
 	if b.failing.Load() {
 		return false
 	}
@@ -82,7 +81,7 @@ func (b *Buffer) Append(batches []byte, position, committed int64, priority bool
 	defer b.mu.Unlock()
 	c := b.chunk.Load()
 	if c == nil || !c.fits(len(batches)) {
-		if c = b.replaceChunk(len(batches), position, committed, priority); c == nil {
+		if c = b.replaceChunk(len(batches), position, committed); c == nil {
 			return false
 		}
 	}
@@ -120,7 +119,7 @@ func (b *Buffer) add(c *Chunk, batches []byte) {
 // replaceChunk publishes a chunk that has room for so many more bytes, or returns nil.
 //
 // +checklocks:b.mu
-func (b *Buffer) replaceChunk(bytes int, end, committed int64, priority bool) *Chunk {
+func (b *Buffer) replaceChunk(bytes int, end, committed int64) *Chunk {
 	old := b.chunk.Load()
 	from, oldBytes := end, 0
 	if old != nil {
@@ -136,7 +135,7 @@ func (b *Buffer) replaceChunk(bytes int, end, committed int64, priority bool) *C
 		return nil
 	}
 	wantedBytes := min(max(2*neededBytes, oldBytes), limits.BufLargestBytes)
-	sizeBytes := b.writer.takeMemory(neededBytes, wantedBytes, priority)
+	sizeBytes := b.writer.takeMemory(neededBytes, wantedBytes)
 	if sizeBytes == 0 {
 		return nil
 	}

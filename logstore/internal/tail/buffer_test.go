@@ -90,9 +90,9 @@ func (l *testLog) ReadAt(p []byte, at int64) (int, error) {
 	return bytes.NewReader(l.file).ReadAt(p, at)
 }
 
-func (l *testLog) add(length int, priority bool) bool {
+func (l *testLog) add(length int) bool {
 	end := l.end.Load()
-	if !l.buffer.Append(pattern(end, length), end, end, priority) {
+	if !l.buffer.Append(pattern(end, length), end, end) {
 		return false
 	}
 	l.end.Add(int64(length))
@@ -123,7 +123,7 @@ func TestBytesAreWrittenInTimeAndIdleLogsHoldNothing(t *testing.T) {
 			for i := range logs {
 				logs[i] = newLog(t, w)
 				for range 50 {
-					logs[i].add(100, false)
+					logs[i].add(100)
 				}
 			}
 			pass(MaxAge + MaxAge/steps)
@@ -144,7 +144,7 @@ func TestManyBytesAreWrittenAtOnce(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		l := newLog(t, newWriter(t, 64<<20, false))
 		for range 10 * flushBytes / 1024 {
-			l.add(1024, false)
+			l.add(1024)
 			synctest.Wait()
 		}
 		if !l.complete() || l.writes.Load() != 10 {
@@ -157,15 +157,15 @@ func TestFullVolumeKeepsBytesUntilTheyAreWritten(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		l := newLog(t, newWriter(t, 64<<20, false))
 		l.errno.Store(uintptr(syscall.ENOSPC))
-		l.add(1000, false)
+		l.add(1000)
 		pass(time.Minute)
 		l.checkLast(1000)
-		if err := l.buffer.Drain(); !errors.Is(err, ErrPostponed) || l.add(1, true) || l.failures.Load() == 0 {
+		if err := l.buffer.Drain(); !errors.Is(err, ErrPostponed) || l.add(1) || l.failures.Load() == 0 {
 			t.Fatalf("%v; the log has %d bytes, and heard of %d failures", err, l.end.Load(), l.failures.Load())
 		}
 		l.errno.Store(0)
 		pass(MaxAge)
-		if !l.complete() || !l.add(1, false) {
+		if !l.complete() || !l.add(1) {
 			t.Error("the log did not go on when there was space")
 		}
 	})
@@ -176,7 +176,7 @@ func TestOtherFailuresAreFinal(t *testing.T) {
 		inFakeTime(t, func(t *testing.T) {
 			l := newLog(t, newWriter(t, 64<<20, network))
 			l.errno.Store(uintptr(errno))
-			l.add(1000, false)
+			l.add(1000)
 			pass(MaxAge)
 			l.errno.Store(0)
 			pass(time.Minute)
@@ -189,19 +189,14 @@ func TestOtherFailuresAreFinal(t *testing.T) {
 	}
 }
 
-func TestFullShareKeepsAPartForPriority(t *testing.T) {
+func TestFullShareRefusesAppends(t *testing.T) {
 	w := newWriter(t, 64<<10, false)
 	w.Stop() // as on a frozen volume
-	for _, c := range []struct {
-		priority bool
-		want     int
-	}{{false, 56 << 10}, {true, 64 << 10}} {
-		for range 100 {
-			newLog(t, w).add(1000, c.priority)
-		}
-		if usage := w.Memory.Usage(); usage.UsedBytes != int64(c.want) || usage.Waits == 0 {
-			t.Errorf("priority %v: %+v, want %d bytes", c.priority, usage, c.want)
-		}
+	for range 100 {
+		newLog(t, w).add(1000)
+	}
+	if usage := w.Memory.Usage(); usage.UsedBytes != 64<<10 || usage.Waits == 0 {
+		t.Errorf("%+v, want the whole share and some waits", usage)
 	}
 }
 
@@ -209,7 +204,7 @@ func TestShortMemoryIsTakenFromTheOldestLogs(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		w := newWriter(t, 64<<10, false)
 		for i := range 1000 {
-			if !newLog(t, w).add(1000, false) {
+			if !newLog(t, w).add(1000) {
 				t.Fatalf("log %d got no memory", i)
 			}
 			synctest.Wait()
@@ -233,7 +228,7 @@ func TestReadersSeeTheLogWhileChunksChange(t *testing.T) {
 		all.Go(func() {
 			defer done.Store(true)
 			for range 3000 {
-				if l.add(1+writes.IntN(1000), false) && writes.IntN(100) > 0 {
+				if l.add(1+writes.IntN(1000)) && writes.IntN(100) > 0 {
 					continue
 				}
 				if err := l.buffer.Drain(); err != nil {

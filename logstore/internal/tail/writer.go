@@ -87,8 +87,8 @@ func (w *Writer) Stop() {
 // takeMemory returns the size of a chunk that it has taken from the share, or 0.
 //
 // Above half of the share, chunks get no room to spare. Above three quarters, the oldest are written
-// and freed until half is left. The last eighth is for appends with priority.
-func (w *Writer) takeMemory(neededBytes, wantedBytes int, priority bool) int {
+// and freed until half is left.
+func (w *Writer) takeMemory(neededBytes, wantedBytes int) int {
 	limit, used := w.Memory.LimitBytes(), w.Memory.UsedBytes()
 	if used+int64(wantedBytes) > limit/2 {
 		wantedBytes = neededBytes
@@ -98,7 +98,7 @@ func (w *Writer) takeMemory(neededBytes, wantedBytes int, priority bool) int {
 	if used > limit/4*3 && !w.short.Swap(true) {
 		w.signal()
 	}
-	if used > limit/8*7 && !priority || !w.Memory.TryTake(int64(sizeBytes)) {
+	if !w.Memory.TryTake(int64(sizeBytes)) {
 		w.Memory.CountWait() // for the volume, to which the append now has to write
 		return 0
 	}
