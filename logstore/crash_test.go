@@ -16,6 +16,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )
 
@@ -29,17 +30,6 @@ type crashModel struct {
 	mayStart atomic.Int64
 	// journalRemoved says that the scenario has deleted a half of the journal.
 	journalRemoved atomic.Bool
-}
-
-// unexplained is a start's log without the report of a half that the scenario has deleted.
-func (m *crashModel) unexplained(said string) (rest string) {
-	for line := range strings.Lines(said) {
-		reported := strings.Contains(line, journalLossText) && !strings.Contains(line, "is cut short")
-		if !reported || !m.journalRemoved.Load() {
-			rest += line
-		}
-	}
-	return rest
 }
 
 // TestCrashAtEveryOperation takes clones before every operation of a scenario (appends, rolls, checkpoints, DeleteRecords,
@@ -126,6 +116,11 @@ func verifyClone(clone *vfs.Mem, acked, logStart int64, model *crashModel, dirs 
 		o.Remote = model.bucket
 	}
 	s, err := Open(context.Background(), o)
+	if errors.Is(err, journal.ErrLost) && model.journalRemoved.Load() && !strings.Contains(err.Error(), "is cut short") {
+		if err = journal.Unmark(clone, "/data"); err == nil { // as kaas doctor --repair does
+			s, err = Open(context.Background(), o)
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -187,7 +182,7 @@ func verifyClone(clone *vfs.Mem, acked, logStart int64, model *crashModel, dirs 
 		}
 		slice.Release()
 	}
-	if said := model.unexplained(logs.String()); lost == end && strings.Contains(said, "level=ERROR") {
+	if said := logs.String(); lost == end && strings.Contains(said, "level=ERROR") {
 		return fmt.Errorf("nothing is lost, and the start reports an error:\n%s", said)
 	}
 	settled(p) // a move that the crash interrupted goes on

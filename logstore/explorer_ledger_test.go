@@ -216,9 +216,6 @@ func (l *ledger) recover(fsys vfs.FS, killed bool, then func(*Store) error) (err
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close(context.Background())) }()
-	if strings.Contains(said.String(), journalLossText) {
-		return fmt.Errorf("nobody has touched the journal:\n%s", said)
-	}
 	for _, g := range l.logs {
 		p := s.Get(g.topic, 0)
 		if p == nil {

@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"errors"
 	"fmt"
 
 	"kaas/logstore/journal"
@@ -8,26 +9,16 @@ import (
 	"kaas/logstore/volume"
 )
 
-// checkJournalFiles reports a journal that was deleted or cut short since the crash.
-func (s *Store) checkJournalFiles(d *logDir, c *journal.Contents) {
+// checkJournalFiles refuses a journal that was deleted or cut short since the crash.
+func (s *Store) checkJournalFiles(d *logDir, c *journal.Contents) error {
 	loss, err := volume.FindJournalLoss(s.fs, d.path, c)
-	if err != nil {
-		s.logger.Error("cannot check whether the commit journal is complete", "dir", d.path, "error", err)
+	if err == nil {
+		err = loss.Err()
 	}
-	s.reportJournalLoss(d, loss)
-}
-
-// reportJournalLoss counts a loss, if there is one, for the log directory that goes on with the logs.
-// Nothing tells which partitions had records in the files, so no offsets can be reserved.
-func (s *Store) reportJournalLoss(d *logDir, loss *journal.Loss) {
-	if loss == nil {
-		return
+	if err != nil && c != nil {
+		return errors.Join(err, c.Close())
 	}
-	d.Losses.Gaps.Add(1)
-	s.logger.Error("the commit journal was deleted or cut short: the newest records may be lost, "+
-		"and their offsets used again", "files", loss.Files(), "reason", loss.String(),
-		"remedy", "produce the last records before the crash again, and check the offsets of their "+
-			"consumer groups; always keep the journal's files with their log directory")
+	return err
 }
 
 // reportJournalDamage tells a damaged block from one that a crash has torn, which is always the last.

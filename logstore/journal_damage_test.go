@@ -13,8 +13,6 @@ import (
 	"kaas/logstore/layout"
 )
 
-const journalLossText = "the commit journal was deleted or cut short"
-
 // killedWithJournal leaves a directory on the real file system, whose lock file has a pid. Its
 // journal has three blocks of one page in the first half, and the log's file has none of them.
 func killedWithJournal(t *testing.T, change ...func(*Options)) *harness {
@@ -42,15 +40,25 @@ func cutFirstHalf(sizeBytes int64) func(dir string) error {
 	return func(dir string) error { return os.Truncate(filepath.Join(dir, journal.Names[0]), sizeBytes) }
 }
 
-func expectJournalLoss(t *testing.T, h *harness, reason string) {
+func expectJournalLoss(t *testing.T, err error, reason string) {
 	t.Helper()
-	said, want := h.logs.String(), 0
-	if reason != "" {
-		want = 1
+	if !errors.Is(err, journal.ErrLost) || !strings.Contains(err.Error(), reason) {
+		t.Fatalf("want a refusal because %s, got %v", reason, err)
 	}
-	if strings.Count(said, journalLossText) != want || !strings.Contains(said, reason) ||
-		h.s.Losses().Gaps != int64(want) {
-		t.Errorf("want %d reports of %q, got %+v\n%s", want, reason, h.s.Losses(), said)
+}
+
+// saveJournal returns a function that puts both halves back.
+func saveJournal(t *testing.T, dir string) (putBack func()) {
+	saved := map[string][]byte{}
+	for _, name := range journal.Names {
+		content, err := os.ReadFile(filepath.Join(dir, name))
+		succeed(t, err)
+		saved[name] = content
+	}
+	return func() {
+		for name, content := range saved {
+			succeed(t, os.WriteFile(filepath.Join(dir, name), content, 0o644))
+		}
 	}
 }
 
@@ -70,27 +78,28 @@ var journalLosses = map[string]struct {
 	"inside of padding": {cutFirstHalf(journal.Alignment + 2000), "kaas-commit-0.journal is cut short"},
 }
 
-func TestStartReportsALostJournalOnce(t *testing.T) {
+func TestStartWaitsForALostJournal(t *testing.T) {
 	t.Parallel()
 	for name, c := range journalLosses {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := killedWithJournal(t)
+			putBack := saveJournal(t, h.o.Dirs[0])
 			succeed(t, c.damage(h.o.Dirs[0]))
+			if c.reason != "" {
+				for range 2 {
+					_, err := Open(t.Context(), h.o)
+					expectJournalLoss(t, err, c.reason)
+				}
+				putBack()
+			}
 			h.open()
-			expectJournalLoss(t, h, c.reason)
-			if c.reason == "" {
-				expect(t, h.partition("t"), "0", "1", "2")
-			}
-			h.crash()
-			if losses := h.s.Losses(); losses != (Losses{}) {
-				t.Errorf("reported again: %+v", losses)
-			}
+			expect(t, h.partition("t"), "0", "1", "2")
 		})
 	}
 }
 
-func TestTakeoverReportsALostJournalOnce(t *testing.T) {
+func TestTakeoverWaitsForALostJournal(t *testing.T) {
 	t.Parallel()
 	for name, c := range journalLosses {
 		t.Run(name, func(t *testing.T) {
@@ -98,16 +107,22 @@ func TestTakeoverReportsALostJournalOnce(t *testing.T) {
 			volume := t.TempDir()
 			dir := filepath.Join(volume, "a")
 			killedWithJournal(t, incarnationOptions(vfs.OS, dir))
+			putBack := saveJournal(t, dir)
 			succeed(t, c.damage(dir))
 			successor := incarnation(t, vfs.OS, filepath.Join(volume, "b"))
-			sealed, err := successor.s.OpenSealed(dir)
-			succeed(t, err)
-			expectJournalLoss(t, successor, "") // the cleanup may be at work in a directory without partitions
-			for range 2 {
-				_, err = successor.s.Stage(t.Context(), successor.dir(), leadAt(1), sealed, "")
-				succeed(t, err)
+			stage := func() (Staged, error) {
+				sealed, err := successor.s.OpenSealed(dir)
+				succeed(t, err) // the cleanup may be at work in a directory without partitions
+				return successor.s.Stage(t.Context(), successor.dir(), leadAt(1), sealed, "")
 			}
-			expectJournalLoss(t, successor, c.reason)
+			if c.reason != "" {
+				_, err := stage()
+				expectJournalLoss(t, err, c.reason)
+				putBack()
+			}
+			if staged, err := stage(); err != nil || staged.CopiedBytes != int64(3*len(records("0"))) {
+				t.Errorf("want the three batches, got %+v: %v", staged, err)
+			}
 		})
 	}
 }
@@ -137,7 +152,9 @@ func TestAbsentJournalIsNoLoss(t *testing.T) {
 			h.open()
 			h.partition("new")
 			h.crash()
-			expectJournalLoss(t, h, "")
+			if losses := h.s.Losses(); losses.Gaps != 0 {
+				t.Errorf("%+v\n%s", losses, h.logs.String())
+			}
 		})
 	}
 }

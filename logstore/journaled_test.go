@@ -346,12 +346,16 @@ func TestJournalIsRemoved(t *testing.T) {
 				if n == 1 && half == 0 && p.end.Synced() < 2 {
 					t.Error("acknowledged by a block in a file without a name, and the log is not synced")
 				}
-				expectOfSynced(t, m, "t", want...)
+				clone, err := m.Clone(nil)
+				succeed(t, err)
+				succeed(t, journal.Unmark(clone, "/data")) // accepts that "idle" may have lost its record
+				expectOfClone(t, clone, "t", want...)
 				awaitWriteBack(t, j)
 				if now := j.Status(); now.State == commit.Ready && now.ID != id {
 					if idle.end.Synced() != 1 {
 						t.Error("the old journal is given up and has the only durable copy of a record")
 					}
+					expectOfSynced(t, m, "idle", "kept")
 					break
 				}
 				if n == 4*smallJournal/journal.Alignment {
@@ -448,6 +452,11 @@ func expectOfSynced(t *testing.T, m *vfs.Mem, topic string, want ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	expectOfClone(t, clone, topic, want...)
+}
+
+func expectOfClone(t *testing.T, clone *vfs.Mem, topic string, want ...string) {
+	t.Helper()
 	s, err := Open(t.Context(), Options{Dirs: []string{"/data"}, FS: clone, Cleaner: byHand})
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/internal/tier"
+	"kaas/logstore/journal"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
@@ -34,7 +35,9 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 		return 0, err
 	}
 	if len(tasks) > 0 { // "rm -r *" empties a directory and leaves the lock file
-		s.checkJournalFiles(d, st.Journal)
+		if err := s.checkJournalFiles(d, st.Journal); err != nil {
+			return 0, err
+		}
 	}
 	for _, path := range deleted {
 		s.janitor.Remove(path)
@@ -85,6 +88,9 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 
 // abandon goes on without a log directory that failed in the middle of its recovery, if that is possible. Called during Open.
 func (s *Store) abandon(d *logDir, reason error) error {
+	if errors.Is(reason, journal.ErrLost) { // the advice for a failed disk would give up the whole directory
+		return reason
+	}
 	if err := s.known.Fail(d.Dir, reason); err != nil {
 		return err
 	}

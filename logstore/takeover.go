@@ -36,6 +36,7 @@ type Staged struct{ LinkedBytes, CopiedBytes int64 }
 //
 // The error is ErrNoCopy if the partition is in neither directory. Stage changes no file of the holder, and
 // may be repeated. Most of its time is spent in syncs, so stage many partitions concurrently.
+// After journal.ErrLost, only a new SealedDir sees that the files are back.
 func (s *Store) Stage(ctx context.Context, logDir string, l Lead, holder *SealedDir, moveToLogDir string) (Staged, error) {
 	d, err := s.logDirFor(logDir, l)
 	if err != nil {
@@ -59,6 +60,5 @@ func (s *Store) Stage(ctx context.Context, logDir string, l Lead, holder *Sealed
 	case err != nil:
 		return Staged{}, l.storageError(fmt.Errorf("takeover from %s: %w", holder.path, err))
 	}
-	s.reportJournalLoss(d, holder.source.TakeJournalLoss())
 	return Staged(result), nil
 }

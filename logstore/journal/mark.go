@@ -112,6 +112,20 @@ func (l *Loss) String() string {
 	return strings.Join(parts, " and ")
 }
 
+// ErrLost is the cause of Loss.Err.
+var ErrLost = errors.New("the commit journal was deleted or cut short")
+
+// Err is why the directory's logs are not served; it is nil if l is. Nothing tells which of them lack
+// records, so their offsets would be used again, and the files could no longer be put back.
+func (l *Loss) Err() error {
+	if l == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: in %s, %v. It may have the only copy of the newest records. "+
+		"Put both files back as the crash left them, or stop all brokers and give those records up "+
+		"with kaas doctor --repair", ErrLost, filepath.Dir(l.Files()[0]), l)
+}
+
 // FindLoss returns what a marked directory lacks of its journal, or nil. c is what was read of that
 // before, and may be nil. A sealed owner may still be creating, growing or removing the files, so each
 // finding is checked again between two looks at the mark.

@@ -11,10 +11,12 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
+	"kaas/logstore/journal"
 	"kaas/meta"
 	"kaas/obs"
 )
@@ -254,6 +256,27 @@ func TestLostPartitionIsNeverCreatedEmpty(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTakeoverGoesOnWhenTheJournalIsBack(t *testing.T) {
+	c := newCluster(t)
+	first, second := c.add(1).start(), c.add(2).start()
+	c.createTopic(first, 2)
+	records := int64(0)
+	testutil.Await(t, "the holder has a journal", func() bool {
+		first.write(0, records)
+		records++
+		marked, err := journal.Marked(vfs.OS, c.dir(first.id))
+		testutil.Must(t, err)
+		return marked
+	})
+	first.die()
+	half, aside := filepath.Join(c.dir(first.id), journal.Names[0]), filepath.Join(c.root, "aside")
+	testutil.Must(t, os.Rename(half, aside))
+	c.target(second)
+	testutil.Await(t, "both takeovers fail", func() bool { return second.takeovers.failing.Load() == 2 })
+	testutil.Must(t, os.Rename(aside, half))
+	second.awaitLeads(1, records)
 }
 
 // interruptedMove returns a stopped holder whose move is announced, and its successor.

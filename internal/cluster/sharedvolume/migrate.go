@@ -47,7 +47,7 @@ func (m *migration) toCluster(ctx context.Context, seen []mount) error {
 			volumes = append(volumes, mounts[i].Volume)
 		}
 		for _, v := range volumes {
-			if err := moveIn(ctx, v); err != nil {
+			if err := moveLogDir(ctx, v, v.Path, v.dir(migrated), movesIn); err != nil {
 				return err
 			}
 		}
@@ -170,20 +170,20 @@ func mark(mounts []mount, i int) error {
 	return m.properties.replace(m.Volume)
 }
 
-// moveIn moves a plain directory into its incarnation. The lock file stays behind, so the mark of a
-// commit journal is moved by itself. Neither directory has it while the journal's files are apart.
-func moveIn(ctx context.Context, v Volume) error {
-	marked, err := journal.Marked(v.files.FS, v.Path)
+// moveLogDir moves a plain directory into its incarnation, or back. The lock file stays behind, so the mark
+// of a commit journal is moved by itself. Neither directory has it while the journal's files are apart.
+func moveLogDir(ctx context.Context, v Volume, from, to string, moves func(vfs.Entry) bool) error {
+	marked, err := journal.Marked(v.files.FS, from)
 	if err == nil && marked {
-		err = journal.Unmark(v.files.FS, v.Path)
+		err = journal.Unmark(v.files.FS, from)
 	}
 	if err != nil {
 		return err
 	}
-	if err := moveEntries(ctx, v, v.Path, v.dir(migrated), movesIn); err != nil || !marked {
+	if err := moveEntries(ctx, v, from, to, moves); err != nil || !marked {
 		return err
 	}
-	return journal.SetMark(v.files.FS, v.dir(migrated))
+	return journal.SetMark(v.files.FS, to)
 }
 
 // movesIn reports whether an entry of a plain directory belongs to its incarnation. What kaas does not know stays.

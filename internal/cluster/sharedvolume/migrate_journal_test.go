@@ -1,9 +1,8 @@
 package sharedvolume
 
 import (
-	"bytes"
+	"errors"
 	"log/slog"
-	"strings"
 	"testing"
 
 	"kaas/internal/base/vfs"
@@ -18,14 +17,17 @@ func TestMigrationTakesTheMarkOfTheJournalAlong(t *testing.T) {
 	writePlain(t, dirs)
 	testutil.Must(t, vfs.OS.Remove(dirs[0]+"/"+layout.CleanShutdownName))
 	testutil.Must(t, journal.SetMark(vfs.OS, dirs[0]))
-	var said bytes.Buffer
-	p, err := Open(t.Context(), Options{Dirs: dirs, Logger: slog.New(slog.NewTextHandler(&said, nil))})
-	testutil.Must(t, err)
-	testutil.Must(t, p.Close())
-	if !strings.Contains(said.String(), journal.Names[0]+" is missing") {
-		t.Errorf("the loss is not reported:\n%s", &said)
+	logger := slog.New(slog.DiscardHandler)
+	for range 2 {
+		if _, err := Open(t.Context(), Options{Dirs: dirs, Logger: logger}); !errors.Is(err, journal.ErrLost) {
+			t.Fatalf("a migration without the journal: %v", err)
+		}
 	}
 	if marked, err := journal.Marked(vfs.OS, dirs[0]); marked || err != nil {
-		t.Errorf("a standalone start would report it again: %v, %v", marked, err)
+		t.Errorf("the mark has stayed behind: %v, %v", marked, err)
+	}
+	testutil.Must(t, ToStandalone(t.Context(), dirs, 1, logger))
+	if marked, err := journal.Marked(vfs.OS, dirs[0]); !marked || err != nil {
+		t.Errorf("a standalone start would not notice the loss: %v, %v", marked, err)
 	}
 }

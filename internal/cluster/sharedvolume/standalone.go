@@ -64,7 +64,7 @@ func (m *migration) toStandalone(ctx context.Context, mounts []mount, nodeID int
 		return err
 	}
 	for _, v := range slices.Backward(mounts) { // the home volume says that the migration is over
-		if err := moveEntries(ctx, v.Volume, v.dir(id), v.Path, movesOut); err != nil {
+		if err := moveLogDir(ctx, v.Volume, v.dir(id), v.Path, movesOut); err != nil {
 			return err
 		}
 		if err := v.supersedeRuns(); err != nil {

@@ -265,7 +265,8 @@ func (r *run) checkJournalFiles(s *survey, d *logDir) {
 		s.failed(kindRead, d.path, "", err, nil)
 	}
 	if loss != nil {
-		s.add(Fault, kindJournal, loss.Files()[0], remedyJournalLoss, "the commit journal is incomplete: %v", loss)
+		f := s.add(Fault, kindJournal, loss.Files()[0], remedyJournalLoss, "the commit journal is incomplete: %v", loss)
+		f.fix = func() error { return journal.Unmark(r.writable, d.path) } // a start replays what is left
 	}
 }
 

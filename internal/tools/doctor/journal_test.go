@@ -57,6 +57,13 @@ func TestLostJournalIsAFault(t *testing.T) {
 			t.Errorf("no fault says that %s %s: %+v", half, want, found)
 		}
 
+		accepted := copyOf(t, dir)
+		if warnings := repair(t, accepted).Warnings; !strings.Contains(fmt.Sprint(warnings), want) {
+			t.Errorf("no warning says that the journal %s: %q", want, warnings)
+		}
+		s, _ := openStore(t, accepted, 1<<20)
+		testutil.Must(t, s.Close(t.Context()))
+
 		// A repair of a partition removes the journal, so it is the last to know.
 		edit(t, files(t, dir, "t-0/*.log")[0], flip(70))
 		lock, err := os.Stat(filepath.Join(dir, layout.LockName))

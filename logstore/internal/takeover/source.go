@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"kaas/internal/base/budget"
 	"kaas/internal/base/partdir"
@@ -75,11 +74,6 @@ type Source struct {
 	// +checklocks:stateMu
 	loss *journal.Loss // found with lastState
 
-	// foundInPlace says that a partition may have had records in the journal. Without one, the cleanup
-	// of the volume may be removing the directory's files.
-	foundInPlace atomic.Bool
-	lossTaken    atomic.Bool
-
 	mu sync.Mutex
 	// +checklocks:mu
 	view *view // nil: not listed yet
@@ -126,15 +120,12 @@ func (s *Source) readState(outdated *volume.State) (*volume.State, error) {
 	return s.lastState, nil
 }
 
-// TakeJournalLoss returns what the directory lacks of its journal, or nil. Only the first call after
-// a partition was staged from there gets it.
-func (s *Source) TakeJournalLoss() *journal.Loss {
+// checkJournal refuses a journal that was deleted or cut short. That matters only for a partition in
+// place. Without one, the cleanup of the volume may be removing the directory's files.
+func (s *Source) checkJournal() error {
 	s.stateMu.Lock()
 	defer s.stateMu.Unlock()
-	if s.loss == nil || !s.foundInPlace.Load() || s.lossTaken.Swap(true) {
-		return nil
-	}
-	return s.loss
+	return s.loss.Err()
 }
 
 // listOptional lists a directory that need not exist. Only a listing of a directory above it proves
@@ -214,7 +205,7 @@ func (s *Source) find(state *volume.State, v *view, successor []vfs.Entry, r *Re
 		o, id, err := s.identify(name)
 		if o.inPlace = true; err != nil || partdir.Identify(id, state.Listed[r.Key].TopicID) == r.TopicID {
 			if err == nil {
-				s.foundInPlace.Store(true)
+				err = s.checkJournal()
 			}
 			return o, err
 		}
