@@ -127,6 +127,26 @@ func TestTakeoverWaitsForALostJournal(t *testing.T) {
 	}
 }
 
+func TestStartRefusesAnotherJournal(t *testing.T) {
+	t.Parallel()
+	h := killedWithJournal(t)
+	putBackEarlier := saveJournal(t, h.o.Dirs[0])
+	h.open()
+	h.makeJournals()
+	h.s.dirs[0].commits.Tails.Stop()
+	putWith(t, h.partition("t"), records("3"), acksAll)
+	h.kill()
+	putBack := saveJournal(t, h.o.Dirs[0])
+	putBackEarlier()
+	for range 2 {
+		_, err := Open(t.Context(), h.o)
+		expectJournalLoss(t, err, "kaas-commit-0.journal is from another directory or an earlier run")
+	}
+	putBack()
+	h.open()
+	expect(t, h.partition("t"), "0", "1", "2", "3")
+}
+
 func TestAbsentJournalIsNoLoss(t *testing.T) {
 	t.Parallel()
 	for name, leave := range map[string]func(dir string) error{

@@ -68,6 +68,7 @@ type chain struct {
 type extent struct {
 	found     bool
 	sizeBytes int64
+	id        uint64 // of its blocks; 0: it has none
 	// cut says that the file ends inside its chain. In a log directory a half is never empty, a block
 	// is written only where the file has synced room for it, and only forgets use the last page.
 	cut bool
@@ -174,7 +175,7 @@ func readHalf(f vfs.File, half int, last uint64) (c chain, err error) {
 		if c.id = h.id; c.first == 0 {
 			c.first = h.sequence
 		}
-		c.last = h.sequence
+		c.last, c.extent.id = h.sequence, h.id
 		at += pad(int64(h.length))
 	}
 	c.extent.cut = at != size || !forgot

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"kaas/internal/base/vfs"
@@ -18,16 +19,20 @@ import (
 // So a log directory is marked while it must have both: from before the first block is written
 // until nobody needs the blocks. The mark is the size of the lock file. A file of its own would outlive
 // a replay by an earlier release, and then report a loss. All of those truncate the lock file first.
+// The mark also has the journal's id, because the files of all journals have the same names.
 
-// SetMark durably notes that a log directory has a journal. Both halves must be durable.
-func SetMark(fsys vfs.FS, dir string) error {
+// SetMark durably notes that a log directory has the journal with this id, or any if that is 0.
+// Both halves must be durable.
+func SetMark(fsys vfs.FS, dir string, id uint64) error {
 	f, err := fsys.OpenFile(filepath.Join(dir, vfs.LockName), vfs.Create)
 	if err != nil {
 		return err
 	}
 	size, err := f.Size()
-	if err == nil && size < vfs.MarkedLockBytes {
-		_, err = f.WriteAt(bytes.Repeat([]byte("\n"), int(vfs.MarkedLockBytes-size)), size)
+	if err == nil {
+		from := min(size, vfs.LockPIDBytes)
+		padding := bytes.Repeat([]byte("\n"), int(vfs.LockPIDBytes-from))
+		_, err = f.WriteAt(fmt.Appendf(padding, "%016x\n", id), from)
 	}
 	if err == nil {
 		err = f.Datasync()
@@ -46,6 +51,18 @@ func Marked(fsys vfs.FS, dir string) (bool, error) {
 		return false, nil
 	}
 	return size == vfs.MarkedLockBytes, err
+}
+
+// MarkedID returns the id in a directory's mark, or 0. A mark can lose its id on a full volume.
+func MarkedID(fsys vfs.FS, dir string) (uint64, error) {
+	text, err := vfs.ReadFile(fsys, filepath.Join(dir, vfs.LockName), vfs.MarkedLockBytes)
+	if err != nil || len(text) != vfs.MarkedLockBytes {
+		return 0, err
+	}
+	if id, err := strconv.ParseUint(string(text[vfs.LockPIDBytes:len(text)-1]), 16, 64); err == nil {
+		return id, nil
+	}
+	return 0, nil
 }
 
 // currentSize opens the file, because a network volume may answer Stat from its cache.
@@ -93,13 +110,13 @@ func dropPadding(f vfs.File) error {
 	return f.Datasync()
 }
 
-// Loss says which files of a journal were deleted or cut short.
+// Loss says which files of a journal were deleted, cut short or replaced by another's.
 type Loss struct {
-	Missing, Cut []string
+	Missing, Cut, Replaced []string
 }
 
-// Files returns the paths of both kinds.
-func (l *Loss) Files() []string { return slices.Concat(l.Missing, l.Cut) }
+// Files returns the paths of all kinds.
+func (l *Loss) Files() []string { return slices.Concat(l.Missing, l.Cut, l.Replaced) }
 
 func (l *Loss) String() string {
 	var parts []string
@@ -109,11 +126,14 @@ func (l *Loss) String() string {
 	for _, name := range l.Cut {
 		parts = append(parts, filepath.Base(name)+" is cut short")
 	}
+	for _, name := range l.Replaced {
+		parts = append(parts, filepath.Base(name)+" is from another directory or an earlier run")
+	}
 	return strings.Join(parts, " and ")
 }
 
 // ErrLost is the cause of Loss.Err.
-var ErrLost = errors.New("the commit journal was deleted or cut short")
+var ErrLost = errors.New("the commit journal is incomplete")
 
 // Err is why the directory's logs are not served; it is nil if l is. Nothing tells which of them lack
 // records, so their offsets would be used again, and the files could no longer be put back.
@@ -123,12 +143,13 @@ func (l *Loss) Err() error {
 	}
 	return fmt.Errorf("%w: in %s, %v. It may have the only copy of the newest records. "+
 		"Put both files back as the crash left them, or stop all brokers and give those records up "+
-		"with kaas doctor --repair", ErrLost, filepath.Dir(l.Files()[0]), l)
+		"with kaas doctor --repair and the directories of log.dirs", ErrLost, filepath.Dir(l.Files()[0]), l)
 }
 
 // FindLoss returns what a marked directory lacks of its journal, or nil. c is what was read of that
 // before, and may be nil. A sealed owner may still be creating, growing or removing the files, so each
-// finding is checked again between two looks at the mark.
+// finding is checked again between two looks at the mark. If it has made a new journal since the
+// read, that looks like a replacement until the caller reads again.
 func FindLoss(fsys vfs.FS, dir string, c *Contents) (*Loss, error) {
 	if marked, err := Marked(fsys, dir); !marked || err != nil {
 		return nil, err
@@ -151,6 +172,17 @@ func FindLoss(fsys vfs.FS, dir string, c *Contents) (*Loss, error) {
 			return nil, fmt.Errorf("cannot check the commit journal: %w", err)
 		case read.found && size == read.sizeBytes:
 			loss.Cut = append(loss.Cut, name)
+		}
+	}
+	if len(loss.Files()) == 0 && c != nil {
+		id, err := MarkedID(fsys, dir)
+		if err != nil {
+			return nil, fmt.Errorf("cannot check the commit journal: %w", err)
+		}
+		for half, read := range c.extents {
+			if id != 0 && read.id != 0 && read.id != id {
+				loss.Replaced = append(loss.Replaced, filepath.Join(dir, Names[half]))
+			}
 		}
 	}
 	if len(loss.Files()) == 0 {

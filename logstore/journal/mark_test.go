@@ -16,7 +16,7 @@ func markedJournal(t *testing.T, entry Entry) (vfs.FS, *Journal, *Contents) {
 	testutil.Must(t, fsys.MkdirAll("/d"))
 	j, err := Create(fsys, "/d", Alignment, 1)
 	testutil.Must(t, err)
-	testutil.Must(t, SetMark(fsys, "/d"))
+	testutil.Must(t, SetMark(fsys, "/d", 0))
 	var b Block
 	b.Reset()
 	b.Add(&entry, 0)

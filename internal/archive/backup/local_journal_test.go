@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -87,9 +88,9 @@ func TestBackupRefusesALogThatEndsBeforeItsJournalBegins(t *testing.T) {
 	fails(t, "records up to 3 were acknowledged")(Take(t.Context(), b.Options))
 }
 
-func TestBackupWarnsOfADeletedJournal(t *testing.T) {
+func TestBackupRefusesADeletedJournal(t *testing.T) {
 	b := newBuffering(t, 64<<10, "t-0")
-	testutil.Must(t, journal.SetMark(vfs.OS, b.data))
+	testutil.Must(t, journal.SetMark(vfs.OS, b.data, 0))
 	var logged lockedText
 	b.Progress = &logged
 	b.take(len(batches(0, 5)))
@@ -100,9 +101,8 @@ func TestBackupWarnsOfADeletedJournal(t *testing.T) {
 	}
 	b.flush("t-0")
 	testutil.Must(t, os.Remove(filepath.Join(b.data, journal.Names[1])))
-	b.take(0)
-	if !strings.Contains(logged.String(), journal.Names[1]+" is missing") {
-		t.Errorf("the loss is not reported:\n%s", &logged)
+	if _, err := Take(t.Context(), b.Options); !errors.Is(err, journal.ErrLost) {
+		t.Errorf("a backup without the journal: %v", err)
 	}
 }
 

@@ -66,16 +66,16 @@ func (t *taker) checkStarts() error {
 	return nil
 }
 
-// warnOfJournalLoss only warns, because the logs are whole up to their ends and worth a backup.
-func (d *scannedDir) warnOfJournalLoss(logger *slog.Logger, c *journal.Contents) {
+// checkJournalFiles refuses logs that may lack acknowledged records, as a start does.
+func (d *scannedDir) checkJournalFiles(c *journal.Contents) error {
 	loss, err := volume.FindJournalLoss(d.blank.fs(), d.path, c)
 	if err != nil {
-		logger.Warn("cannot check whether the commit journal is complete", "dir", d.path, "error", err)
+		return whileReading(err)
 	}
 	if loss != nil {
-		logger.Warn("the commit journal was deleted or cut short, so the newest records may not be in the backup; "+
-			"run kaas doctor", "dir", d.path, "reason", loss.String())
+		return transient{loss.Err()} // a running broker may be replacing its journal
 	}
+	return nil
 }
 
 // addLost puts into the backup's kaas-lost what the next start would put into the volume's. A restore

@@ -145,7 +145,7 @@ func (d *scannedDir) read(logger *slog.Logger, entries []vfs.Entry) error {
 	for i, f := range all {
 		places[i] = f.place
 	}
-	if err := d.addJournal(logger, entries, places); err != nil {
+	if err := d.addJournal(entries, places); err != nil {
 		return err
 	}
 	d.places, d.missing = places, nil
@@ -170,7 +170,7 @@ func (p *place) readTopicID(listed [16]byte) {
 
 // addJournal notes what the logs must have. A power failure, which is before the first scan, can leave
 // holes in a file on a local volume. localJournal adds only what follows the file's end.
-func (d *scannedDir) addJournal(logger *slog.Logger, entries []vfs.Entry, places []place) error {
+func (d *scannedDir) addJournal(entries []vfs.Entry, places []place) error {
 	if d.journaled == nil && d.blank.volume.Local {
 		committed, err := journal.IndexSealed(d.blank.fs(), d.path, entries)
 		if errors.Is(err, journal.ErrChanged) {
@@ -179,7 +179,9 @@ func (d *scannedDir) addJournal(logger *slog.Logger, entries []vfs.Entry, places
 			return whileReading(err)
 		}
 		if len(places) > 0 {
-			d.warnOfJournalLoss(logger, committed)
+			if err := d.checkJournalFiles(committed); err != nil {
+				return err
+			}
 		}
 		d.journaled = map[logKey]int64{}
 		for _, p := range places {

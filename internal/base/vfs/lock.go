@@ -18,9 +18,10 @@ import (
 const (
 	// LockName is the lock file of a log directory.
 	LockName = ".lock"
-	// MarkedLockBytes is a size to which the owner pads the lock file with empty lines, to leave a mark
-	// for the next one. Lock keeps that size.
+	// MarkedLockBytes is a size to which the owner extends the lock file, to leave a mark for the next
+	// one. Lock keeps that size, and the bytes after the first LockPIDBytes.
 	MarkedLockBytes = 32
+	LockPIDBytes    = 15
 )
 
 // LockedError says who holds a lock.
@@ -105,7 +106,8 @@ func holder(f *os.File) int {
 // readPID returns 0 when the file holds no pid: it only improves a message.
 func readPID(name string) int {
 	text, _ := ReadFile(OS, name, MarkedLockBytes)
-	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+	line, _, _ := strings.Cut(string(text), "\n")
+	pid, _ := strconv.Atoi(strings.TrimSpace(line))
 	return pid
 }
 
@@ -127,7 +129,7 @@ type pidFile interface {
 
 // writeMarkedPID is writePID for a file that must keep its size.
 func writeMarkedPID(f pidFile, pid int) error {
-	text := bytes.Repeat([]byte("\n"), MarkedLockBytes)
+	text := bytes.Repeat([]byte("\n"), LockPIDBytes)
 	copy(text, strconv.Itoa(pid))
 	_, err := f.WriteAt(text, 0)
 	if IsFull(err) { // a hole takes no space, and does not name the previous owner

@@ -174,6 +174,10 @@ func mark(mounts []mount, i int) error {
 // of a commit journal is moved by itself. Neither directory has it while the journal's files are apart.
 func moveLogDir(ctx context.Context, v Volume, from, to string, moves func(vfs.Entry) bool) error {
 	marked, err := journal.Marked(v.files.FS, from)
+	var id uint64
+	if err == nil && marked {
+		id, err = journal.MarkedID(v.files.FS, from)
+	}
 	if err == nil && marked {
 		err = journal.Unmark(v.files.FS, from)
 	}
@@ -183,7 +187,7 @@ func moveLogDir(ctx context.Context, v Volume, from, to string, moves func(vfs.E
 	if err := moveEntries(ctx, v, from, to, moves); err != nil || !marked {
 		return err
 	}
-	return journal.SetMark(v.files.FS, to)
+	return journal.SetMark(v.files.FS, to, id)
 }
 
 // movesIn reports whether an entry of a plain directory belongs to its incarnation. What kaas does not know stays.

@@ -16,7 +16,7 @@ func TestMigrationTakesTheMarkOfTheJournalAlong(t *testing.T) {
 	dirs := twoDirs(t.TempDir())
 	writePlain(t, dirs)
 	testutil.Must(t, vfs.OS.Remove(dirs[0]+"/"+layout.CleanShutdownName))
-	testutil.Must(t, journal.SetMark(vfs.OS, dirs[0]))
+	testutil.Must(t, journal.SetMark(vfs.OS, dirs[0], 7))
 	logger := slog.New(slog.DiscardHandler)
 	for range 2 {
 		if _, err := Open(t.Context(), Options{Dirs: dirs, Logger: logger}); !errors.Is(err, journal.ErrLost) {
@@ -27,7 +27,7 @@ func TestMigrationTakesTheMarkOfTheJournalAlong(t *testing.T) {
 		t.Errorf("the mark has stayed behind: %v, %v", marked, err)
 	}
 	testutil.Must(t, ToStandalone(t.Context(), dirs, 1, logger))
-	if marked, err := journal.Marked(vfs.OS, dirs[0]); !marked || err != nil {
-		t.Errorf("a standalone start would not notice the loss: %v, %v", marked, err)
+	if id, err := journal.MarkedID(vfs.OS, dirs[0]); id != 7 || err != nil {
+		t.Errorf("a standalone start would not notice the loss: %v, %v", id, err)
 	}
 }

@@ -33,6 +33,7 @@ type logDir struct {
 	inUse       bool
 	usedByKafka bool
 	partitions  []*partition
+	journalLoss *journal.Loss
 }
 
 // partition is the directory of a partition.
@@ -160,9 +161,8 @@ func (r *run) readLogDir(s *survey, d *logDir) []vfs.Entry {
 	if err != nil {
 		s.failed(kindRead, d.path, "", err, nil)
 	}
-	d.state.Journal, err = journal.ReadSealed(r.fs, d.path, entries)
-	r.checkJournal(&s.findings, d.path, d.state.Journal, err, d.inUse)
-	journalRead := err == nil
+	var journalErr error
+	d.state.Journal, journalErr = journal.ReadSealed(r.fs, d.path, entries)
 	for _, e := range entries {
 		p := &partition{dir: d, path: filepath.Join(d.path, e.Name)}
 		d.usedByKafka = d.usedByKafka || e.Name == layout.HighWatermarkName
@@ -181,8 +181,11 @@ func (r *run) readLogDir(s *survey, d *logDir) []vfs.Entry {
 		}
 		d.partitions = append(d.partitions, p)
 	}
-	if journalRead && !d.inUse && len(d.partitions) > 0 {
+	if journalErr == nil && !d.inUse && len(d.partitions) > 0 {
 		r.checkJournalFiles(s, d)
+	}
+	if d.journalLoss == nil { // which explains any gap
+		r.checkJournal(&s.findings, d.path, d.state.Journal, journalErr, d.inUse)
 	}
 	incoming, err := r.fs.List(filepath.Join(d.path, layout.IncomingName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -265,8 +268,8 @@ func (r *run) checkJournalFiles(s *survey, d *logDir) {
 		s.failed(kindRead, d.path, "", err, nil)
 	}
 	if loss != nil {
-		f := s.add(Fault, kindJournal, loss.Files()[0], remedyJournalLoss, "the commit journal is incomplete: %v", loss)
-		f.fix = func() error { return journal.Unmark(r.writable, d.path) } // a start replays what is left
+		d.journalLoss = loss
+		s.add(Fault, kindJournal, loss.Files()[0], remedyJournalLoss, "%v: %v", journal.ErrLost, loss)
 	}
 }
 

@@ -46,6 +46,11 @@ func TestLostJournalIsAFault(t *testing.T) {
 	for want, damage := range map[string]func(string) error{
 		"is missing":   os.Remove,
 		"is cut short": func(name string) error { return os.Truncate(name, journal.Alignment) },
+		"is from another directory": func(name string) error {
+			content, err := os.ReadFile(filepath.Join(crashedDir(t), journal.Names[0]))
+			testutil.Must(t, err)
+			return os.WriteFile(name, content, 0o644)
+		},
 	} {
 		dir := copyOf(t, crashed)
 		half := filepath.Join(dir, journal.Names[0])
@@ -60,6 +65,10 @@ func TestLostJournalIsAFault(t *testing.T) {
 		accepted := copyOf(t, dir)
 		if warnings := repair(t, accepted).Warnings; !strings.Contains(fmt.Sprint(warnings), want) {
 			t.Errorf("no warning says that the journal %s: %q", want, warnings)
+		}
+		expectSound(t, check(t, accepted))
+		if left, err := filepath.Glob(filepath.Join(accepted, "*.journal")); len(left) > 0 || err != nil {
+			t.Errorf("a start would report the rest of the journal as damaged: %v, %v", left, err)
 		}
 		s, _ := openStore(t, accepted, 1<<20)
 		testutil.Must(t, s.Close(t.Context()))

@@ -100,7 +100,8 @@ func (r *run) repair(s *survey, report *Report) (err error) {
 		} else if f.Severity == Fault && !remaining[f.key()] && f.Kind != kindJournal {
 			report.Repaired = append(report.Repaired, f)
 		} else if f.Severity == Fault && !remaining[f.key()] {
-			report.Warnings = append(report.Warnings, f.place()+": "+f.Message+"; the newest acknowledged records may be lost")
+			report.Warnings = append(report.Warnings, f.place()+": "+f.Message+
+				"; the journal was given up, so the newest acknowledged records may be lost, and their offsets used again")
 		}
 	}
 	report.Findings = after.Findings
@@ -158,7 +159,7 @@ func (r *run) repairDir(d *logDir, s *survey, report *Report) error {
 	}
 	// What cannot be read is not known to be damaged, so its partition is left alone.
 	todo := slices.DeleteFunc(slices.Clone(s.partitions), func(p *partition) bool { return p.dir != d || !faulty[p.path] && !p.restorable || unread[p.path] })
-	if len(todo)+len(fixes) == 0 {
+	if len(todo)+len(fixes) == 0 && d.journalLoss == nil {
 		return nil
 	}
 	// Without this file the next start trusts nothing above the recovery points.
@@ -170,14 +171,22 @@ func (r *run) repairDir(d *logDir, s *survey, report *Report) error {
 			return err
 		}
 	}
-	if len(todo) == 0 {
+	if len(todo) == 0 && d.journalLoss == nil {
 		return nil
+	}
+	if err := r.removeForeignJournal(d); err != nil {
+		return err
 	}
 	if err := r.keepJournaledOfMissing(d, s, report); err != nil {
 		return err
 	}
 	if err := r.applyJournal(d, d.path, d.partitions, report); err != nil {
 		return err
+	}
+	if d.journalLoss != nil {
+		if err := journal.Unmark(r.writable, d.path); err != nil {
+			return err
+		}
 	}
 	var errs []error
 	for _, p := range todo {
@@ -186,6 +195,24 @@ func (r *run) repairDir(d *logDir, s *survey, report *Report) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// removeForeignJournal removes the halves that belong to another journal, so that none of their
+// entries reaches a log.
+func (r *run) removeForeignJournal(d *logDir) error {
+	if d.journalLoss == nil || len(d.journalLoss.Replaced) == 0 {
+		return nil
+	}
+	for _, name := range d.journalLoss.Replaced {
+		if err := r.remover(d, name)(); err != nil {
+			return err
+		}
+	}
+	entries, err := r.fs.List(d.path)
+	if err == nil {
+		d.state.Journal, err = journal.ReadSealed(r.fs, d.path, entries)
+	}
+	return err
 }
 
 // keepJournaledOfMissing does what a start does for the partitions that have no directory and get

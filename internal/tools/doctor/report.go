@@ -49,8 +49,8 @@ const (
 	remedyRebuild     = "Stop the broker and run kaas doctor --repair. No records are lost."
 	remedyMissing     = "If its directory is elsewhere, put it back. Otherwise run kaas doctor --repair --from BACKUP before a broker starts."
 	remedyJournal     = "The newest acknowledged records may be lost. Keep a copy of both journal files, then start the broker."
-	remedyJournalLoss = "Put both journal files back as the crash left them, or stop all brokers and run " +
-		"kaas doctor --repair to give up the newest acknowledged records."
+	remedyJournalLoss = "Put both journal files back as the crash left them, or restore a backup that was made " +
+		"since. Otherwise stop all brokers and run kaas doctor --repair to give up the newest acknowledged records."
 )
 
 // Finding is one thing that a check has seen.

@@ -81,11 +81,12 @@ func (v *Pipeline) createFiles() (*journal.Journal, error) {
 	if vfs.NetworkType(v.Dir) == "FUSE" {
 		fsys = cachedFS{fsys}
 	}
-	j, err := journal.Create(fsys, v.Dir, min(size, createdBytes), rand.Uint64()|1)
+	id := rand.Uint64() | 1
+	j, err := journal.Create(fsys, v.Dir, min(size, createdBytes), id)
 	if err != nil {
 		return nil, err
 	}
-	if err := journal.SetMark(v.FS, v.Dir); err != nil {
+	if err := journal.SetMark(v.FS, v.Dir, id); err != nil {
 		return nil, errors.Join(err, j.Remove())
 	}
 	if size <= createdBytes {
