@@ -74,6 +74,8 @@ func (g *guest) boot() {
 	defer serial.Close()
 	g.address, g.httpAddress = freeAddress(t), freeAddress(t)
 	qemu, err := process.Start("", "qemu-system-x86_64", "-accel", "tcg", "-m", "1024",
+		// QEMU 7.2's cmpxchg16b can corrupt the flags, and the guest's kernel then dies of a double fault.
+		"-cpu", "qemu64,-cx16",
 		"-nodefaults", "-display", "none", "-no-reboot",
 		"-kernel", filepath.Join(g.dir, "kernel"), "-initrd", filepath.Join(g.dir, "initrd"),
 		"-append", "console=ttyS0 no_timer_check loglevel=2 panic=-1 mitigations=off cryptomgr.notests",
