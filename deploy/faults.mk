@@ -1,16 +1,25 @@
 # The fault harness of several brokers on one volume, e2e/faults. The Makefile includes this file.
 # FAULTS_DURATION, FAULTS_SEED and FAULTS_KINDS change a run; docs/dev/testing.md describes them.
 
-.PHONY: faults faults-nfs
+.PHONY: faults cephfs faults-nfs
 
 FAULTS_TEST = bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath $(or $(BINARY),kaas)) FAULTS_LOGS=$(abspath bin/faults-logs) \
   KAAS_NOFENCE_BIN=$(abspath bin/kaas-nofence) $(TEST) -tags faults -count=1 -v -timeout $(if $(FAULTS_DURATION)$(KAAS_NIGHTLY),0,15m)
+
+CEPHFS_TESTS = ^Test(DeadNode|VolumeOperations|Ceph)
 
 # Needs root, micromamba, curl, sshfs and openssh-sftp-server. The sandbox has no network, so MinIO is installed first.
 faults: $(if $(BINARY),,build) $(if $(KAAS_NIGHTLY),bin/kaas-nofence)
 	e2e/s3/fetch minio
 	rm -rf bin/faults-logs
-	$(FAULTS_TEST) -exec $(abspath e2e/faults/sandbox) ./e2e/faults
+	$(FAULTS_TEST) -exec $(abspath e2e/faults/sandbox) -skip '$(CEPHFS_TESTS)' ./e2e/faults
+
+# Dead nodes and Ceph's own faults on a real CephFS. Needs root, micromamba, ceph-mon, ceph-mgr,
+# ceph-osd, ceph-mds and ceph-fuse.
+cephfs: export FAULTS_VOLUME = cephfs
+cephfs: $(if $(BINARY),,build)
+	rm -rf bin/faults-logs
+	$(FAULTS_TEST) -exec $(abspath e2e/faults/sandbox) -run '$(or $(value RUN),$(CEPHFS_TESTS))' ./e2e/faults
 
 # The same on Linux's NFS server and client in a QEMU guest. Needs root, micromamba and what e2e/faults/nfs-guest names.
 faults-nfs: export FAULTS_DURATION ?= 3m

@@ -63,7 +63,7 @@ type run struct {
 	namespace  string
 	machine    machine
 	dir        string // on the machine: the volume, its mounts and the brokers' files
-	script     string // on the machine: volume-sshfs or volume-nfs
+	script     string // on the machine: volume-sshfs, volume-cephfs or volume-nfs
 	volumeMiB  int
 	slowdown   time.Duration // a factor
 	brokers    []*broker
@@ -104,8 +104,14 @@ func prepareCluster(t *testing.T, binary string, volumeMiB int, more string) *ru
 
 	r.dir, err = os.MkdirTemp("", "run")
 	r.must(err)
-	r.script, err = filepath.Abs("volume-sshfs")
+	r.script, err = filepath.Abs("volume-" + volumeKind())
 	r.must(err)
+	if volumeKind() == "cephfs" {
+		t.Cleanup(func() {
+			_, err := r.askVolume("destroy", filepath.Join(r.logs, "ceph"))
+			r.must(err)
+		})
+	}
 	// The operator checks the share groups' configuration against its own bounds.
 	overrides := append(workqueue.Settings(recordLock), strings.Fields(more+"http.address=")...)
 	operator := r.startService(machine{}, "operator", fmt.Sprintf("'%s' operator --override %s --kubeconfig '%s'",
@@ -180,10 +186,22 @@ func (r *run) writeKubeconfig(b *broker) string {
 	return path
 }
 
+// volumeKind is sshfs, cephfs or nfs.
+func volumeKind() string { return cmp.Or(os.Getenv("FAULTS_VOLUME"), "sshfs") }
+
 // volume runs one verb of the volume's script.
-func (r *run) volume(verb string, n int) {
-	_, err := r.machine.run(fmt.Sprintf("'%s' '%s' %s %d", r.script, r.dir, verb, n))
+func (r *run) volume(verb string, arguments ...any) {
+	_, err := r.askVolume(verb, arguments...)
 	r.check(err)
+}
+
+// askVolume returns the output of a verb.
+func (r *run) askVolume(verb string, arguments ...any) (string, error) {
+	command := fmt.Sprintf("'%s' '%s' %s", r.script, r.dir, verb)
+	for _, argument := range arguments {
+		command += fmt.Sprintf(" '%v'", argument)
+	}
+	return r.machine.run(command)
 }
 
 // client returns a client that reaches the brokers over their links. The caller closes it.
@@ -231,17 +249,18 @@ func (r *run) await(what string, check func() error) {
 	}
 }
 
-// saveState lists the volume and makes the brokers write their goroutines to their logs.
+// saveState makes the brokers write their goroutines to their logs, and lists the volume.
+// The listing comes last because it can hang on CephFS.
 func (r *run) saveState() {
-	listing, err := r.machine.run(fmt.Sprintf("cd '%s/export'; df -k .; ls -lR . || true", r.dir))
-	r.check(err)
-	r.check(os.WriteFile(filepath.Join(r.logs, "volume.txt"), []byte(listing), 0o644))
 	for _, b := range r.brokers {
 		select {
 		case <-b.end("QUIT"):
 		case <-time.After(2 * time.Second): // it is stopped, or waits for the volume
 		}
 	}
+	listing, err := r.machine.run(fmt.Sprintf("cd '%s/export'; df -k .; ls -lR . || true", r.dir))
+	r.check(err)
+	r.check(os.WriteFile(filepath.Join(r.logs, "volume.txt"), []byte(listing), 0o644))
 }
 
 func (r *run) createLog(name string) *os.File {

@@ -92,11 +92,17 @@ func TestFaults(t *testing.T) {
 	}
 	l.say("injected %d faults: %v", total, counts)
 	l.awaitCleaning()
+	l.finish()
+}
+
+// finish ends the load, and fails the test if the history has violations.
+func (l *load) finish() {
 	l.drain()
 	report := l.verdict()
 	if kinds, examples := summarize(report); len(kinds) > 0 {
 		l.saveHistory(report)
-		t.Errorf("violations with FAULTS_SEED=%d: %v\n%sThe logs and the history are in %s.", p.seed, kinds, examples, l.logs)
+		l.t.Errorf("violations with FAULTS_SEED=%d: %v\n%sThe logs and the history are in %s.",
+			l.seed, kinds, examples, l.logs)
 	}
 	l.awaitCleanUp()
 	l.must(context.Cause(l.ctx))

@@ -300,22 +300,30 @@ func (in *injection) reassign() {
 	})
 }
 
+func (l *load) askController() (*broker, error) {
+	request := kmsg.NewPtrDescribeQuorumRequest()
+	request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
+	response, err := request.RequestWith(l.ctx, l.admin)
+	if err != nil {
+		return nil, err
+	}
+	if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
+		return nil, err
+	}
+	leader := response.Topics[0].Partitions[0].LeaderID
+	if leader < 0 || leader >= brokerCount {
+		return nil, fmt.Errorf("the controller is %d", leader)
+	}
+	return l.brokers[leader], nil
+}
+
 func (in *injection) killControllerInMove() {
 	in.await("DescribeQuorum names the controller, and a reassignment is accepted", func() error {
-		request := kmsg.NewPtrDescribeQuorumRequest()
-		request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
-		response, err := request.RequestWith(in.ctx, in.admin)
+		controller, err := in.askController()
 		if err != nil {
 			return err
 		}
-		if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
-			return err
-		}
-		leader := response.Topics[0].Partitions[0].LeaderID
-		if leader < 0 || leader >= brokerCount {
-			return fmt.Errorf("the controller is %d", leader)
-		}
-		in.victim = in.brokers[leader]
+		in.victim = controller
 		_, err = in.requestMoves()
 		return err
 	})

@@ -131,12 +131,16 @@ func (p *probe) append() error {
 		return nil
 	}
 	p.writes++
-	id := fmt.Sprint(p.name, "/", p.writes)
+	return p.appendTo(partition, fmt.Sprint(p.name, "/", p.writes))
+}
+
+// appendTo writes one record with acks=all. Its id is both the key and the value.
+func (p *probe) appendTo(partition history.Partition, id string) error {
 	request := kmsg.NewPtrProduceRequest()
 	request.TimeoutMillis = 30_000
-	request.Topics = []kmsg.ProduceRequestTopic{{Topic: direct, TopicID: p.topicIDs[direct],
+	request.Topics = []kmsg.ProduceRequestTopic{{Topic: partition.Topic, TopicID: p.topicIDs[partition.Topic],
 		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition.Index, Records: batchOf(id)}}}}
-	acked := p.beginWrite(partition, history.Write{ID: id}, "produce to "+partition.String(), appendActivity(partition, p.broker.id), fmt.Sprint("produce on broker ", p.broker.id))
+	acked := p.beginWrite(partition, history.Write{ID: id, Key: id}, "produce to "+partition.String(), appendActivity(partition, p.broker.id), fmt.Sprint("produce on broker ", p.broker.id))
 	response, err := request.RequestWith(p.ctx, p.to)
 	if err != nil {
 		return err
@@ -149,8 +153,8 @@ func (p *probe) append() error {
 }
 
 // batchOf encodes a batch with one record and no producer id.
-func batchOf(value string) []byte {
-	record := kmsg.Record{Value: []byte(value)}
+func batchOf(id string) []byte {
+	record := kmsg.Record{Key: []byte(id), Value: []byte(id)}
 	record.Length = int32(len(record.AppendTo(nil)) - 1) // a length of 0 takes one byte
 	now := time.Now().UnixMilli()
 	batch := kmsg.RecordBatch{
