@@ -68,6 +68,7 @@ func (b *Broker) describers() *describe.Handlers {
 		Submit:           b.submit,
 		OffLoopWhenLarge: b.offLoopWhenLarge,
 		CreateTopics:     b.createTopics,
+		TopicNamed:       b.noteTopicDemand,
 	})
 }
 

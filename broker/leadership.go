@@ -98,6 +98,9 @@ func (b *Broker) leadership(name partitionName) (leadership, *kerr.Error) {
 	}
 	if local != nil {
 		l := local.leadershipIn(image, name.index)
+		if l.clustered {
+			local.demand.notePartition(name.index)
+		}
 		return l, l.err()
 	}
 	if !name.byID {

@@ -304,6 +304,7 @@ func (c *change) place(cluster *inCluster, o openingTopic) {
 			t.moving = append(t.moving, index)
 		}
 	}
+	t.demand = t.demand.following(listed.Partitions)
 	c.image = append(c.image, listed)
 }
 

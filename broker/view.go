@@ -43,6 +43,7 @@ type topicState struct {
 	partitions []*partitionState
 	// moving are the partitions that are about to leave this broker or to be served by it, in order.
 	moving []int32
+	demand *demand
 	// images is the broker's, for Log.
 	images *meta.Images
 }

@@ -294,6 +294,9 @@ func (h *Handlers) missingTopicError(r *codec.Request, request *kmsg.MetadataReq
 
 // metadataOf describes a topic of the image.
 func (h *Handlers) metadataOf(r *codec.Request, request *kmsg.MetadataRequest, topic *meta.Topic) kmsg.MetadataResponseTopic {
+	if h.TopicNamed != nil && !wantsAllTopics(request) {
+		h.TopicNamed(topic.ID)
+	}
 	described := metadataTopic(topic.Name, topic.ID, nil)
 	described.IsInternal = topic.Internal
 	if request.IncludeTopicAuthorizedOperations {

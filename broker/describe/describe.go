@@ -7,7 +7,7 @@ import (
 	"kaas/meta/config"
 )
 
-// Options are what Handlers are made of; all must be given.
+// Options are what Handlers are made of; all but TopicNamed must be given.
 type Options struct {
 	Config     *config.Broker
 	Authorizer auth.Authorizer
@@ -23,6 +23,8 @@ type Options struct {
 	// CreateTopics has topics made and waits for them, for a bounded time; on the
 	// worker pool only.
 	CreateTopics func(names []string)
+	// TopicNamed is told of each topic that a Metadata request names. It must not block.
+	TopicNamed func(meta.UUID)
 }
 
 // Handlers are the APIs of this package. Immutable.
