@@ -25,7 +25,7 @@ import (
 )
 
 // memberWorkers is how many partitions are created, taken over, released or adopted at a time.
-// Their syncs overlap.
+// Their syncs overlap. The throttle may allow fewer.
 const memberWorkers = 32
 
 // Options configure a Member. All fields are required.
@@ -59,6 +59,7 @@ type Broker interface {
 	Serve(topic meta.UUID, index int32, log *logstore.Partition)
 	Withdraw(topic meta.UUID, index int32)
 	Settle(context.Context) error
+	Demand(topic meta.UUID, index int32) (forPartition, forTopic bool)
 }
 
 // Member follows the assignment for one incarnation.
@@ -72,8 +73,9 @@ type Member struct {
 	opens     *queue
 	takeovers *queue
 	moves     *queue
-	// sealed has the dead log directories that were read for the takeovers under way. Owner: takeovers.
-	sealed map[string]*logstore.SealedDir
+	throttle  throttle
+	// sources has the dead log directories for which takeovers wait. Owner: takeovers.
+	sources map[sourceKey]*source
 	// released has the partitions that were renamed away, until the assignment says so. Owner: moves.
 	released map[key]int32 // the epoch in which they were held
 
@@ -134,12 +136,25 @@ func edit(c *assignment.Change, p partition) *assignment.Partition {
 
 // New returns a Member that does nothing yet.
 func New(o Options) *Member {
-	m := &Member{Options: o, sealed: map[string]*logstore.SealedDir{}, released: map[key]int32{}, offered: map[key]*logstore.Partition{}}
+	m := &Member{Options: o, sources: map[sourceKey]*source{}, released: map[key]int32{}, offered: map[key]*logstore.Partition{}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.opens = newQueue(m, "a partition cannot be opened and is offline; retrying", m.needsOpening, m.open)
-	m.takeovers = newQueue(m, "a partition cannot be taken over and is offline; retrying", m.needsTakeover, m.takeOver)
-	m.takeovers.idle = func() { clear(m.sealed) }
-	m.moves = newQueue(m, "a partition cannot be moved; retrying", m.needsMove, m.move)
+	m.throttle.confirmFence = o.Store.ConfirmFence
+	m.opens = newQueue(m, steps{
+		message: "a partition cannot be opened and is offline; retrying",
+		needs:   m.needsOpening, prepare: m.open, record: m.recordOpened,
+		// Adoptions come at the pace of takeovers and moves, and requests are held for them.
+		throttled: func(p partition) bool { return !p.Created },
+	})
+	m.takeovers = newQueue(m, steps{
+		message: "a partition cannot be taken over and is offline; retrying",
+		needs:   m.needsTakeover, prepare: m.takeOver, record: m.recordTakeovers,
+		scanned: m.forgetSources, admit: m.admitTakeover,
+		throttled: func(partition) bool { return true },
+	})
+	m.moves = newQueue(m, steps{
+		message: "a partition cannot be moved; retrying",
+		needs:   m.needsMove, record: wholeBatch(m.move),
+	})
 	m.metrics.register(m)
 	return m
 }

@@ -31,6 +31,9 @@ type cluster struct {
 	sealed sync.Map
 	// full makes appends to the assignment fail.
 	full atomic.Bool
+	// fs and beforeSeal may be set before a broker is added.
+	fs         vfs.FS
+	beforeSeal func(assignment.IncarnationID)
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -52,6 +55,9 @@ func (c *cluster) dir(id assignment.IncarnationID) string {
 func (c *cluster) Dir(_ string, id assignment.IncarnationID) (string, bool) { return c.dir(id), true }
 
 func (c *cluster) Seal(id assignment.IncarnationID) error {
+	if c.beforeSeal != nil {
+		c.beforeSeal(id)
+	}
 	c.sealed.Store(id, true)
 	return nil
 }
@@ -91,11 +97,19 @@ type broker struct {
 	cluster *cluster
 	id      assignment.IncarnationID
 	offers  sync.Map
+	// demand has the keys and topic ids that clients have asked for.
+	demand sync.Map
 }
 
 func (b *broker) Serve(_ meta.UUID, index int32, log *logstore.Partition) { b.offers.Store(index, log) }
 func (b *broker) Withdraw(_ meta.UUID, index int32)                       { b.offers.Delete(index) }
 func (b *broker) Settle(context.Context) error                            { return nil }
+
+func (b *broker) Demand(topic meta.UUID, index int32) (forPartition, forTopic bool) {
+	_, forPartition = b.demand.Load(key{topic, index})
+	_, forTopic = b.demand.Load(topic)
+	return forPartition, forTopic
+}
 
 func (b *broker) Check() error {
 	if _, sealed := b.cluster.sealed.Load(b.id); sealed {
@@ -124,6 +138,7 @@ func (c *cluster) open(node int32, id assignment.IncarnationID) *broker {
 	b := &broker{cluster: c, id: id}
 	store, err := logstore.Open(c.t.Context(), logstore.Options{
 		Dirs: []string{c.dir(id)}, BrokerID: node, Fence: b, FenceFailed: func(error) {}, JournalBytes: 1 << 20,
+		FS:          c.fs,
 		ProducerIDs: func() (first, count int64, err error) { return 0, 1, nil },
 	})
 	testutil.Must(c.t, err)

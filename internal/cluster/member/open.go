@@ -23,22 +23,25 @@ func (m *Member) needsOpening(_ *assignment.State, p partition) bool {
 // not wait for that.
 func (m *Member) LeaderEpochsRaised() { m.opens.rescan() }
 
-// open creates or adopts partitions, offers them to the broker, and records that they exist.
-func (m *Member) open(ctx context.Context, batch []partition) []error {
-	errs := inParallel(batch, func(_ int, p partition) error {
-		if m.served(p) != nil {
-			return nil
-		}
-		// A move may have begun since the scan. It sets MoveTo before it withdraws the log.
-		if now, ok := unchanged(m.Log.Current(), p); !ok || now.MoveTo != 0 {
-			return nil
-		}
-		log, err := m.openLog(p)
-		m.offer(p.key, log)
-		return err
-	})
+// open creates or adopts a partition, and offers it to the broker.
+func (m *Member) open(_ context.Context, j *job) error {
+	if m.served(j.partition) != nil {
+		return nil
+	}
+	// A move may have begun since the scan. It sets MoveTo before it withdraws the log.
+	if now, ok := unchanged(m.Log.Current(), j.partition); !ok || now.MoveTo != 0 {
+		return nil
+	}
+	log, err := m.openLog(j.partition)
+	m.offer(j.key, log)
+	return err
+}
+
+// recordOpened records that partitions exist.
+func (m *Member) recordOpened(ctx context.Context, batch []*job) {
 	record, leaving := false, false
-	for _, p := range batch {
+	for _, j := range batch {
+		p := j.partition
 		log := m.served(p)
 		record = record || log != nil && (!p.Created || log.LeaderEpoch() > p.Epoch)
 		leaving = leaving || log != nil && p.Target != m.NodeID
@@ -47,10 +50,11 @@ func (m *Member) open(ctx context.Context, batch []partition) []error {
 		m.moves.rescan()
 	}
 	if !record {
-		return errs
+		return
 	}
 	_, err := m.update(ctx, func(c *assignment.Change) {
-		for _, p := range batch {
+		for _, j := range batch {
+			p := j.partition
 			now, ok := unchanged(c.State, p)
 			if log := m.served(p); ok && log != nil && m.needsOpening(c.State, now) {
 				// Records that were copied in from elsewhere can have a higher epoch, and epochs never fall.
@@ -59,7 +63,7 @@ func (m *Member) open(ctx context.Context, batch []partition) []error {
 			}
 		}
 	})
-	return failRest(errs, err)
+	failJobs(batch, err)
 }
 
 func (m *Member) openLog(p partition) (*logstore.Partition, error) {

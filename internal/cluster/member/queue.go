@@ -1,11 +1,8 @@
 package member
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -14,9 +11,6 @@ import (
 )
 
 const (
-	// memberBatch bounds the partitions of one append that creates or takes over, so that the first
-	// are served while the rest are still being prepared.
-	memberBatch = 256
 	// memberErrorsLogged bounds the lines about one batch, whose partitions often fail for one reason.
 	memberErrorsLogged = 8
 	// memberRetryMin and memberRetryMax bound the backoff after a step has failed.
@@ -24,22 +18,66 @@ const (
 	memberRetryMax = 5 * time.Second
 )
 
-// queue finds the partitions that need one kind of work, does it in batches, and retries what fails.
-// One goroutine owns it; others use only rescan and failing.
-type queue struct {
-	member *Member
+// steps describe one kind of work. Only message, needs and record are required.
+type steps struct {
 	// message is logged when a partition fails with a new error.
 	message string
 	needs   func(*assignment.State, partition) bool
-	// work returns an error or nil for each partition.
-	work func(context.Context, []partition) []error
-	// idle, if set, is called when no partition is due.
-	idle func()
+	// scanned is told which partitions are due. If admit refuses one, it waits for the next scan.
+	// Both run on the queue's goroutine and must not block.
+	scanned func(due []partition)
+	admit   func(*job) bool
+	// prepare runs for many partitions at a time. throttled selects those that the throttle limits.
+	prepare   func(context.Context, *job) error
+	throttled func(partition) bool
+	// record completes the jobs that are ready together, and sets their errors. Calls do not overlap.
+	record func(context.Context, []*job)
+}
+
+func (s *steps) isThrottled(p partition) bool { return s.throttled != nil && s.throttled(p) }
+
+// job is one attempt at one partition.
+type job struct {
+	partition
+	began    time.Time
+	err      error
+	takeover takeover
+}
+
+// failJobs gives err to the jobs that have no error yet.
+func failJobs(batch []*job, err error) {
+	for _, j := range batch {
+		if j.err == nil {
+			j.err = err
+		}
+	}
+}
+
+// wholeBatch makes a record step of a function that returns an error or nil for each partition.
+func wholeBatch(work func(context.Context, []partition) []error) func(context.Context, []*job) {
+	return func(ctx context.Context, batch []*job) {
+		partitions := make([]partition, len(batch))
+		for i, j := range batch {
+			partitions[i] = j.partition
+		}
+		for i, err := range work(ctx, partitions) {
+			batch[i].err = err
+		}
+	}
+}
+
+// queue finds the partitions that need one kind of work, and when to retry those that fail.
+// Its runner owns it; others use only rescan and failing.
+type queue struct {
+	steps
+	member *Member
 
 	// seen is the state of the last scan, or nil if all partitions must be looked at.
 	seen    *assignment.State
 	pending map[key]retry
-	wake    chan struct{}
+	// busy has the pending partitions with an attempt under way.
+	busy map[key]bool
+	wake chan struct{}
 	// failing counts the pending partitions whose last attempt has failed.
 	failing atomic.Int64
 }
@@ -50,8 +88,11 @@ type retry struct {
 	reason   string
 }
 
-func newQueue(m *Member, message string, needs func(*assignment.State, partition) bool, work func(context.Context, []partition) []error) *queue {
-	return &queue{member: m, message: message, needs: needs, work: work, pending: map[key]retry{}, wake: make(chan struct{}, 1)}
+func newQueue(m *Member, s steps) *queue {
+	return &queue{
+		steps: s, member: m,
+		pending: map[key]retry{}, busy: map[key]bool{}, wake: make(chan struct{}, 1),
+	}
 }
 
 // rescan makes the queue look at all partitions, after a change that the assignment does not show.
@@ -91,16 +132,19 @@ func (q *queue) scan() (due []partition, next time.Time) {
 	q.seen = state
 	now, failing := time.Now(), 0
 	for k, r := range q.pending {
-		p, ok := lookUp(state, k)
-		if !ok || state.IsDead(q.member.Self) || !q.needs(state, p) {
+		p, needed := q.stillNeeded(state, k)
+		if !needed {
 			// The backoff outlasts a pause in the need: a move that was cancelled is needed again at once.
-			if !r.at.After(now) {
+			if !r.at.After(now) && !q.busy[k] {
 				delete(q.pending, k)
 			}
 			continue
 		}
 		if r.reason != "" {
 			failing++
+		}
+		if q.busy[k] {
+			continue
 		}
 		if !r.at.After(now) {
 			due = append(due, p)
@@ -109,64 +153,30 @@ func (q *queue) scan() (due []partition, next time.Time) {
 		}
 	}
 	q.failing.Store(int64(failing))
-	// New work goes before retries. A topic's partitions stay together, so that an append touches few topics.
-	slices.SortFunc(due, func(a, b partition) int {
-		return cmp.Or(q.pending[a.key].at.Compare(q.pending[b.key].at), bytes.Compare(a.topic[:], b.topic[:]), cmp.Compare(a.index, b.index))
-	})
 	return due, next
 }
 
-// attempt works on one batch. A partition stays pending until a scan finds that it needs nothing more.
-func (q *queue) attempt(ctx context.Context, batch []partition) {
-	errs := q.work(ctx, batch)
+func (q *queue) stillNeeded(state *assignment.State, k key) (partition, bool) {
+	p, ok := lookUp(state, k)
+	return p, ok && !state.IsDead(q.member.Self) && q.needs(state, p)
+}
+
+// finish ends attempts. A partition stays pending until a scan finds that it needs nothing more.
+func (q *queue) finish(ctx context.Context, batch []*job) {
 	now, logged := time.Now(), 0
-	for i, p := range batch {
-		if errs[i] == nil || ctx.Err() != nil {
-			q.pending[p.key] = retry{}
+	for _, j := range batch {
+		delete(q.busy, j.key)
+		if j.err == nil || ctx.Err() != nil {
+			q.pending[j.key] = retry{}
 			continue
 		}
-		last := q.pending[p.key]
+		last := q.pending[j.key]
 		backoff := pace.Backoff{First: memberRetryMin, Max: memberRetryMax}
 		at := now.Add(backoff.Delay(last.failures))
-		q.pending[p.key] = retry{at: at, failures: last.failures + 1, reason: errs[i].Error()}
-		if last.reason != errs[i].Error() && logged < memberErrorsLogged {
+		q.pending[j.key] = retry{at: at, failures: last.failures + 1, reason: j.err.Error()}
+		if last.reason != j.err.Error() && logged < memberErrorsLogged {
 			logged++
-			q.member.Logger.Error(q.message, "topic", p.name, "partition", p.index, "error", errs[i])
-		}
-	}
-}
-
-// runOnce attempts each partition that is due.
-func (q *queue) runOnce(ctx context.Context) {
-	due, _ := q.scan()
-	for batch := range slices.Chunk(due, memberBatch) {
-		if ctx.Err() == nil {
-			q.attempt(ctx, batch)
-		}
-	}
-	q.seen = nil
-}
-
-func (q *queue) run(ctx context.Context) {
-	for ctx.Err() == nil {
-		due, next := q.scan()
-		if len(due) > 0 {
-			q.attempt(ctx, due[:min(len(due), memberBatch)])
-			continue
-		}
-		if q.idle != nil {
-			q.idle()
-		}
-		var retryDue <-chan time.Time
-		if !next.IsZero() {
-			retryDue = time.After(time.Until(next))
-		}
-		select {
-		case <-ctx.Done():
-		case <-q.member.Log.Changed(q.seen.Version):
-		case <-retryDue:
-		case <-q.wake:
-			q.seen = nil
+			q.member.Logger.Error(q.message, "topic", j.name, "partition", j.index, "error", j.err)
 		}
 	}
 }
