@@ -14,13 +14,24 @@ import (
 // errConflict says that another writer has appended first.
 var errConflict = errors.New("another writer was first")
 
-// append makes next the state after last, unless the error is errConflict. After any other error
-// that may or may not have happened.
-func (f *files) append(next *State) error {
-	d := diff(f.state, next)
-	if d == nil { // the changes of a batch have undone each other
-		d = &delta{Version: next.Version, scalars: scalarsOf(next)}
+// conflictError is errConflict with the id of the entry that was first.
+type conflictError struct{ id uint64 }
+
+func (conflictError) Error() string { return errConflict.Error() }
+func (conflictError) Unwrap() error { return errConflict }
+
+// deltaBetween is never nil, even if the changes of a batch have undone each other.
+func deltaBetween(base, next *State) *delta {
+	if d := diff(base, next); d != nil {
+		return d
 	}
+	return &delta{Version: next.Version, scalars: scalarsOf(next)}
+}
+
+// append makes next the state after last, unless the error is errConflict. After any other error
+// that may or may not have happened. No id may be used twice.
+func (f *files) append(next *State, id uint64) error {
+	d := deltaBetween(f.state, next)
 	body, err := json.Marshal(d)
 	if err != nil {
 		return err
@@ -32,7 +43,7 @@ func (f *files) append(next *State) error {
 	if next, err = advance(f.state, body); err != nil {
 		return err
 	}
-	h := header{number: f.last.number + 1, id: rand.Uint64(), parent: f.last.id, snapshot: f.last.snapshot}
+	h := header{number: f.last.number + 1, id: id, parent: f.last.id, snapshot: f.last.snapshot}
 	temporary := f.path(temporaryName(h.number, h.id))
 	if h.number-h.snapshot < f.interval || !f.writeSnapshot(temporary, &h, next) {
 		err = f.writeDelta(temporary, encodeEntry(&h, body), isUrgent(f.state, d))
@@ -80,7 +91,7 @@ func (f *files) commit(temporary string, h header) error {
 		if found, _, readErr := f.read(h.number, false); readErr == nil && found == h {
 			err = nil
 		} else if readErr == nil {
-			err = errConflict
+			err = conflictError{found.id}
 		}
 	}
 	if verifyErr := f.verify(f.last); verifyErr != nil {
@@ -128,7 +139,7 @@ func Create(volume uncached.Volume, dir string, state *State) error {
 	if err := volume.MakeDir(dir); err != nil {
 		return err
 	}
-	f := &files{volume: volume, dir: dir}
+	f := &files{volume: volume, dir: dir, block: vfs.AlignedBytes(uncached.BlockBytes)}
 	if end, err := f.findEnd(header{}); end > 0 || err != nil {
 		return err
 	}
@@ -139,6 +150,9 @@ func Create(volume uncached.Volume, dir string, state *State) error {
 	h := header{number: 1, id: rand.Uint64(), snapshot: 1}
 	if err := volume.PutIfAbsent(f.path(entryName(1)), encodeEntry(&h, body), 0o644); err != nil {
 		return err
+	}
+	if first, _, err := f.read(1, false); err != nil || first != h {
+		return err // the reserve is left to the process that was first
 	}
 	return f.refill()
 }

@@ -37,6 +37,15 @@ func (h header) encode() []byte {
 	return fmt.Appendf(line, " %08x\n", crc32c.Sum(line))
 }
 
+// MarshalText implements encoding.TextMarshaler.
+func (h header) MarshalText() ([]byte, error) { return h.encode(), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (h *header) UnmarshalText(text []byte) (err error) {
+	*h, _, err = parseHeader(text)
+	return err
+}
+
 func encodeEntry(h *header, body []byte) []byte {
 	h.bodyBytes, h.bodySum = len(body), crc32c.Sum(body)
 	return append(append(h.encode(), body...), '\n')

@@ -18,13 +18,6 @@ import (
 )
 
 const (
-	// assignmentPoll is how often a broker reads the head of the log. It bounds how long brokers
-	// disagree about leaders.
-	assignmentPoll = 50 * time.Millisecond
-	// assignmentHurriedPoll replaces it while a broker waits for a partition.
-	assignmentHurriedPoll = 3 * time.Millisecond
-	// assignmentListInterval is how often a broker lists the log for entries that its head lacks.
-	assignmentListInterval = time.Second
 	// assignmentSnapshotInterval is the number of entries between snapshots, which a start reads at
 	// most. The directory holds up to twice as many. Brokers of one cluster must agree on it.
 	assignmentSnapshotInterval = 128
@@ -56,6 +49,18 @@ type FileLog struct {
 	files    files
 	warnings obs.Limited
 	hurried  atomic.Int32
+
+	connection // zero before Connect
+	client     proxyClient
+	server     proxyServer
+	// polled and listed are the times of the last poll, and of the last one with a listing.
+	polled, listed time.Time
+	// pruneDue is since when old entries wait for their removal, or zero.
+	pruneDue time.Time
+
+	connections    chan connection
+	calls, retries chan *proxyCall
+	bypass         chan struct{}
 
 	requests chan *request
 	wake     chan struct{}
@@ -91,6 +96,13 @@ func Open(o Options) (*FileLog, error) {
 		},
 		warnings: obs.Limited{Every: limits.AssignmentWarningInterval},
 		requests: make(chan *request), wake: make(chan struct{}, 1), close: cancel, closed: ctx.Done(), stopped: make(chan struct{}),
+
+		polled:      time.Now(),
+		listed:      time.Now(),
+		connections: make(chan connection, 1),
+		calls:       make(chan *proxyCall),
+		retries:     make(chan *proxyCall),
+		bypass:      make(chan struct{}, 1),
 	}
 	if err := l.files.catchUp(true); err != nil {
 		cancel()
@@ -143,10 +155,7 @@ func (l *FileLog) Update(ctx context.Context, change func(*Change) error) (*Stat
 // Hurry implements Log.
 func (l *FileLog) Hurry() (stop func()) {
 	l.hurried.Add(1)
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	signal(l.wake)
 	return sync.OnceFunc(func() { l.hurried.Add(-1) })
 }
 
@@ -154,48 +163,41 @@ func (l *FileLog) run(poll bool) {
 	defer close(l.stopped)
 	timer := time.NewTimer(assignmentPoll)
 	defer timer.Stop()
-	if !poll {
-		timer.Stop()
-	}
-	listed := time.Now()
 	for {
+		var pollDue <-chan time.Time
+		if poll && !l.client.active {
+			timer.Reset(time.Until(l.polled.Add(l.pollInterval())))
+			pollDue = timer.C
+		}
 		select {
 		case <-l.closed:
 			return
 		case r := <-l.requests:
 			l.serve(l.gather(r))
-			continue
+		case call := <-l.calls:
+			l.serveCall(call)
+		case result := <-l.client.watch:
+			l.watched(result)
+		case l.connection = <-l.connections:
+			l.server = proxyServer{heard: map[IncarnationID]time.Time{}}
+			l.announce()
+		case <-l.bypass:
+			l.client.leave()
+			l.poll(false)
+		case <-pollDue:
+			l.poll(l.listingIsDue())
 		case <-l.wake:
-		case <-timer.C:
 		}
-		thorough := time.Since(listed) >= assignmentListInterval
-		if thorough {
-			listed = time.Now()
-		}
-		l.poll(thorough)
-		if l.hurried.Load() > 0 {
-			timer.Reset(assignmentHurriedPoll)
-		} else {
-			timer.Reset(assignmentPoll)
-		}
+		l.publishState()
+		l.watchProxy()
+		l.pruneIfDue()
 	}
 }
 
-func (l *FileLog) poll(thorough bool) {
-	f := &l.files
-	var err error
-	if thorough {
-		err = f.closeHead() // in case somebody has removed the file
-	}
-	err = errors.Join(err, f.catchUp(thorough))
-	l.publish(f.state)
-	if err != nil {
-		l.warnings.Warn(f.logger, "cannot read the assignment log; this broker's metadata may be out of date", "error", err)
-	} else if thorough {
-		if err := f.refill(); err != nil {
-			f.logger.Debug("cannot refill the reserve of the assignment log", "error", err)
-		}
-	}
+// publishState passes the state to this process's readers and to the brokers that watch it.
+func (l *FileLog) publishState() {
+	l.publish(l.files.state)
+	l.recordStep()
 }
 
 func (l *FileLog) gather(first *request) []*request {
@@ -213,8 +215,8 @@ func (l *FileLog) gather(first *request) []*request {
 
 func (l *FileLog) serve(batch []*request) {
 	f := &l.files
-	appended, err := l.apply(batch)
-	l.publish(f.state)
+	err := l.apply(batch)
+	l.publishState()
 	for _, r := range batch {
 		if err != nil {
 			r.err = fmt.Errorf("assignment log: %w", err)
@@ -223,46 +225,65 @@ func (l *FileLog) serve(batch []*request) {
 		}
 		close(r.done)
 	}
-	if appended && f.last.snapshot == f.last.number {
-		if err := f.prune(); err != nil {
-			l.warnings.Warn(f.logger, "cannot remove old entries of the assignment log", "error", err)
-		}
-	}
 }
 
 // apply leaves the error of each change in its request.
-func (l *FileLog) apply(batch []*request) (appended bool, err error) {
+func (l *FileLog) apply(batch []*request) (err error) {
 	f := &l.files
-	if err := f.catchUp(false); err != nil {
-		return false, err
+	if !l.client.active {
+		if err := f.catchUp(false); err != nil {
+			return err
+		}
 	}
 	// listed says that the state has been the newest at some time since the requests were made.
 	// A link shows that by itself, but an outcome without one needs a listing.
 	for listed := false; ; {
 		base := f.state
-		l.publish(base)
+		l.publishState()
 		next := base
 		for _, r := range batch {
 			next = r.edit(next)
 		}
+		if next == base && f.last.number < l.client.unsettled {
+			// The callers would conclude that a failed append has not happened. An empty entry
+			// makes sure that it never will.
+			next = NewChange(base).State
+		}
 		switch {
 		case next != base:
-			if err := f.append(next); !errors.Is(err, errConflict) {
-				return err == nil, err
+			if err := l.appendNext(next); !errors.Is(err, errConflict) {
+				return err
 			}
-			err = f.catchUpTo(f.last.number+1, false)
 		case listed:
-			return false, nil
+			return nil
 		default:
 			listed = true
-			if err = f.catchUp(true); f.state == base {
-				return false, err
+			if err = l.readToEnd(); err != nil || f.state == base {
+				return err
 			}
 		}
-		if err != nil {
-			return false, err
-		}
 	}
+}
+
+// appendOnVolume links an entry with an id. After errConflict the state has the one that was first.
+func (l *FileLog) appendOnVolume(next *State, id uint64) error {
+	f := &l.files
+	l.client.leave()
+	asProxy := l.isProxy(f.state)
+	err := f.append(next, id)
+	if errors.Is(err, errConflict) {
+		return cmp.Or(f.catchUpTo(f.last.number+1, false), err)
+	}
+	if err != nil {
+		return err
+	}
+	if !asProxy {
+		l.announce()
+	}
+	if f.last.snapshot == f.last.number && l.pruneDue.IsZero() {
+		l.pruneDue = time.Now()
+	}
+	return nil
 }
 
 func (r *request) edit(base *State) *State {

@@ -36,6 +36,8 @@ type files struct {
 	interval int64
 	// reopens says that an open head may not show the writes of other mounts.
 	reopens bool
+	// reserveIsShort says that this process has used the reserve, or has failed to refill it.
+	reserveIsShort bool
 
 	head  vfs.File // nil: not open
 	block []byte

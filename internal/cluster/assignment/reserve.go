@@ -45,6 +45,7 @@ func (f *files) writeDelta(temporary string, content []byte, urgent bool) error 
 		}
 		err = fmt.Errorf("%w: %w", unix.ENOSPC, err)
 	}
+	f.reserveIsShort = true
 	reserve, listErr := f.listReserve()
 	if !urgent {
 		reserve = reserve[min(len(reserve), limits.AssignmentReserveFiles/2):]
@@ -102,5 +103,6 @@ func (f *files) refill() error {
 			err = errors.Join(err, f.volume.Remove(temporary))
 		}
 	}
+	f.reserveIsShort = err != nil
 	return err
 }

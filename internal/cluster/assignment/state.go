@@ -125,6 +125,6 @@ type Log interface {
 	// error the append may have happened. change must not call Refresh or Update, and is not called
 	// after Update has returned.
 	Update(ctx context.Context, change func(*Change) error) (*State, error)
-	// Hurry polls the volume more often until stop is called.
+	// Hurry polls the volume more often until stop is called, unless changes are announced.
 	Hurry() (stop func())
 }

@@ -49,6 +49,8 @@ const (
 	Mirror Method = 8
 	// FenceProof runs a step of the proof that two mounts see each other's writes to a fence.
 	FenceProof Method = 9
+	// Assignment reads, watches or appends to the assignment log through the controller.
+	Assignment Method = 10
 )
 
 // Handler serves one request, which it owns. It runs on the connection's goroutine and should not

@@ -84,7 +84,7 @@ type Pool struct {
 func (p *Pool) Close() error { return p.log.Close() }
 
 // Log returns the assignment log.
-func (p *Pool) Log() assignment.Log { return p.log }
+func (p *Pool) Log() *assignment.FileLog { return p.log }
 
 // ClusterID returns the cluster's id.
 func (p *Pool) ClusterID() string { return p.log.Current().ClusterID }

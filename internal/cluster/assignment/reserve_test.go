@@ -1,0 +1,42 @@
+package assignment
+
+import (
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/base/uncached"
+	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/testutil"
+)
+
+func TestOneOfThreeFirstStartsMakesTheReserve(t *testing.T) {
+	root := t.TempDir()
+	var renames atomic.Int64
+	var starts, found sync.WaitGroup
+	found.Add(3)
+	for range 3 {
+		// Each has found the log empty before any of them writes.
+		meet := sync.OnceFunc(func() {
+			found.Done()
+			found.Wait()
+		})
+		fsys := &vfs.Faulty{FS: vfs.OS, Before: func(op vfs.Op) error {
+			switch op.Kind {
+			case vfs.OpCreate:
+				meet()
+			case vfs.OpRename:
+				renames.Add(1)
+			}
+			return nil
+		}}
+		dir := filepath.Join(root, "cluster")
+		starts.Go(func() { testutil.Must(t, Create(uncached.At(fsys, root), dir, NewState("c"))) })
+	}
+	starts.Wait()
+	if got := renames.Load(); got != limits.AssignmentReserveFiles {
+		t.Errorf("%d renames for %d files", got, limits.AssignmentReserveFiles)
+	}
+}
