@@ -16,6 +16,7 @@ import (
 	"kaas/internal/base/budget"
 	"kaas/internal/cluster/controller"
 	"kaas/internal/cluster/member"
+	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/mirror/copier"
 	"kaas/logstore"
@@ -157,7 +158,7 @@ func (s *Server) Start(ctx context.Context) error {
 		if err := step(ctx); err != nil {
 			s.health.NotReady("start", "the broker is stopping")
 			s.abortStart(ctx, s.logger)
-			return err
+			return sharedvolume.ExplainBlocklisting(err)
 		}
 	}
 	if s.networkStarted != nil {
