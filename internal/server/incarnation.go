@@ -84,10 +84,12 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 		return err
 	}
 	s.logger.Info("joining the cluster", slog.Int64("incarnation", int64(i.ID)), slog.Bool("resumed", i.Resumed))
+	i.pool.Log().Connect(i.peers, i.ID)
 	i.run = i.pool.StartRun(cfg.NodeID)
 	lease := brokerlease.Options{
 		Client: m.client, Config: cfg, ClusterID: i.pool.ClusterID(), Version: s.version, Addr: s.Addr, Logger: s.logger,
 		Incarnation: i.ID, FenceRead: i.fenceRead, Unused: i.unused, Marks: i.run.Marks,
+		VolumeWritten: i.run.Written, Assignment: i.log.Current,
 		Backup: func() *brokerlease.Backup { return (*brokerlease.Backup)(s.backupReport()) },
 
 		ResourceBytes: s.memory.Resources.LimitBytes(),
@@ -255,8 +257,8 @@ func (i *incarnation) watch(ctx context.Context) {
 			case pendingTicks == 1:
 				asked = time.Now()
 				go func() { checked <- i.Fence.Check() }()
-			case pendingTicks > hangTicks && i.lease.OthersWorkedSince(asked):
-				reason = fmt.Errorf("the volume %s has not answered for %v, while other brokers can use it", i.pool.Home().Path, time.Since(asked).Round(time.Second))
+			case pendingTicks > hangTicks && i.lease.DeclaredDead():
+				reason = fmt.Errorf("the volume %s has not answered for %v, and other brokers have taken over", i.pool.Home().Path, time.Since(asked).Round(time.Second))
 			case pendingTicks == hangTicks+1:
 				i.logger.Warn("the volume does not answer; waiting for it as long as no other broker can take over", "volume", i.pool.Home().Path)
 			}

@@ -66,6 +66,7 @@ func (s *Server) startMember(context.Context) error {
 	c := controller.Start(controller.Options{
 		Log: i.log, NodeID: s.config.NodeID, Leases: cmp.Or[controller.Leases](s.testLeases, i.lease), Pool: i.pool, Topics: s.wantedTopics, Logger: s.logger, Metrics: s.registry,
 		DisableBalancing: !s.config.AutoLeaderRebalanceEnable,
+		Elected:          i.pool.Log().BypassProxy,
 		FailedOver:       func(node int32) { i.lease.Note(brokerlease.Failover, []int32{node}, 0) },
 	})
 	s.controller.Store(c)

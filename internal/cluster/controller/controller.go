@@ -12,7 +12,7 @@ import (
 	"kaas/obs"
 )
 
-// Options configure Start. Metrics and FailedOver may be nil.
+// Options configure Start. Metrics, FailedOver and Elected may be nil.
 type Options struct {
 	Log     assignment.Log
 	NodeID  int32
@@ -25,6 +25,8 @@ type Options struct {
 	DisableBalancing bool
 	// FailedOver is told of each broker that is declared dead for its Lease. It must not block.
 	FailedOver func(node int32)
+	// Elected is called when this broker has acquired the Lease. It must not block.
+	Elected func()
 }
 
 // Leases is this broker's *brokerlease.Lease.
@@ -64,9 +66,10 @@ type WantedTopic struct {
 type Controller struct {
 	Options
 	topicsChanged chan struct{}
-	active        atomic.Bool
-	cancel        context.CancelFunc
-	done          chan struct{}
+	// elected is set while this broker holds the Lease, and active from its first append on.
+	elected, active atomic.Bool
+	cancel          context.CancelFunc
+	done            chan struct{}
 
 	failovers, failoverMoves, balanceMoves *obs.Counter
 	detection                              *obs.Histogram

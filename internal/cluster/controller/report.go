@@ -88,6 +88,8 @@ func summarize(state *assignment.State, wanted []WantedTopic, home string) broke
 		placement.Partitions++
 		if leader := state.Leader(p); leader != nil {
 			placement.Led[leader.NodeID]++
+		} else if p.Created {
+			placement.Leaderless++
 		}
 		if p.Holder != 0 {
 			add(cmp.Or(p.Volume, home), 1, 0)
@@ -146,21 +148,27 @@ func activePartitions(state *assignment.State) iter.Seq[assignment.Partition] {
 }
 
 func (c *Controller) collect(add obs.Add) {
-	if !c.active.Load() {
+	if c.active.Load() {
+		add("kaas_controller_active", 1)
+	} else {
 		add("kaas_controller_active", 0)
+	}
+	if !c.elected.Load() {
 		return
 	}
-	add("kaas_controller_active", 1)
 	state, phases := c.Log.Current(), map[assignment.Phase]float64{}
-	for _, incarnation := range state.Incarnations {
-		phases[incarnation.Phase]++
+	expired := c.expired(state)
+	for id, incarnation := range state.Incarnations {
+		if !expired[id] {
+			phases[incarnation.Phase]++
+		}
 	}
 	for _, phase := range []assignment.Phase{assignment.Starting, assignment.Running, assignment.Stopping, assignment.Stopped} {
 		add("kaas_controller_brokers", phases[phase], string(phase))
 	}
 	var offline, moving float64
 	for p := range activePartitions(state) {
-		if leader := state.Leader(p); leader == nil {
+		if leader := state.Leader(p); leader == nil || expired[leader.ID] {
 			offline++
 		} else if leader.NodeID != p.Target {
 			moving++

@@ -51,13 +51,19 @@ func (c *Controller) lead(ctx context.Context) {
 	t := &term{Controller: c, phases: phaseClock{}, replan: make(chan struct{}, 1)}
 	t.sizes.Store(new(sharedvolume.Sizes))
 	ctx, cancel := context.WithCancel(ctx)
+	c.elected.Store(true)
+	if c.Elected != nil {
+		c.Elected()
+	}
 	// These may wait for the volume or the API server, which must not delay a failover.
 	var background sync.WaitGroup
 	background.Go(func() { t.cleanUp(ctx) })
 	background.Go(func() { t.readSizes(ctx) })
 	background.Go(func() { t.report(ctx) })
+	background.Go(func() { t.logOutages(ctx) })
 	t.run(ctx)
 	cancel()
+	c.elected.Store(false)
 	if c.active.Swap(false) {
 		c.Logger.Info("this broker is not the controller any more", "controllerEpoch", t.epoch)
 	}
@@ -108,6 +114,7 @@ type outcome struct {
 // step appends one plan.
 func (t *term) step(ctx context.Context) error {
 	balance := !t.DisableBalancing && !time.Now().Before(t.nextBalance)
+	defer t.warnIfSlow()()
 	var out outcome
 	state, err := t.Log.Update(ctx, func(c *assignment.Change) error {
 		if t.epoch == 0 {

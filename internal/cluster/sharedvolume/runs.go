@@ -46,6 +46,16 @@ type Run struct {
 	mu sync.Mutex
 	// +checklocks:mu
 	marks map[string]lineage.Mark
+	// +checklocks:mu
+	written time.Time
+}
+
+// runWriter records a run on one volume. Its file stays open, because on CephFS each lookup of the
+// path would give this node a capability on the directory of the assignment log.
+type runWriter struct {
+	*Run
+	volume Volume
+	file   vfs.File // nil: not open
 }
 
 // StartRun returns when the volumes have the run. A volume that cannot be written stops nothing,
@@ -61,18 +71,23 @@ func (p *Pool) StartRun(node int32) *Run {
 	}
 	for _, v := range p.volumes {
 		warnings := &obs.Limited{Every: limits.AssignmentWarningInterval}
+		w := &runWriter{Run: r, volume: v}
 		report := func(err error) {
+			if v.ID == p.Home().ID {
+				r.setWritten()
+			}
 			if err != nil {
 				warnings.Warn(p.logger, "cannot record this broker's run, so a later start "+
 					"may not notice an older copy of the volume", "volume", v.Path, "error", err)
 			}
 		}
-		report(errors.Join(v.forgetRuns(prefix), r.begin(v)))
+		report(errors.Join(v.forgetRuns(prefix), w.begin()))
 		r.running.Go(func() {
 			for more := true; more; {
 				more = pace.Sleep(ctx, runInterval)
-				report(r.advance(v))
+				report(w.advance())
 			}
+			report(w.closeFile())
 		})
 	}
 	return r
@@ -91,7 +106,21 @@ func (r *Run) Marks() map[string]lineage.Mark {
 	return maps.Clone(r.marks)
 }
 
-func (r *Run) begin(v Volume) error {
+// Written returns when the last attempt to write to the home volume has ended.
+func (r *Run) Written() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.written
+}
+
+func (r *Run) setWritten() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.written = time.Now()
+}
+
+func (r *runWriter) begin() error {
+	v := r.volume
 	for _, dir := range []string{v.join(clusterName), v.join(clusterName, runsName)} {
 		if err := v.files.MakeDir(dir); err != nil {
 			return err
@@ -102,24 +131,48 @@ func (r *Run) begin(v Volume) error {
 		return err
 	}
 	r.setMark(v, 0)
-	return r.advance(v)
+	return r.advance()
 }
 
 // advance creates no file, so it writes nothing into the directory below a lost mount.
-func (r *Run) advance(v Volume) error {
+func (r *runWriter) advance() error {
+	v := r.volume
 	last, begun := r.Marks()[r.pool.markKey(v)]
 	if !begun {
 		if err := v.checkMounted(); err != nil {
 			return err
 		}
-		return r.begin(v)
+		return r.begin()
 	}
 	ms := max(time.Now().UnixMilli(), last.TimeMs+1)
-	if err := v.files.WriteSynced(v.runFile(r.name), 0, lineage.EncodeTime(ms)); err != nil {
-		return err
+	if err := r.write(lineage.EncodeTime(ms)); err != nil {
+		return errors.Join(err, r.closeFile())
 	}
 	r.setMark(v, ms)
 	return nil
+}
+
+func (r *runWriter) write(line []byte) error {
+	if r.file == nil {
+		file, err := r.volume.files.FS.OpenFile(r.volume.runFile(r.name), 0)
+		if err != nil {
+			return err
+		}
+		r.file = file
+	}
+	if _, err := r.file.WriteAt(line, 0); err != nil {
+		return err
+	}
+	return r.file.Datasync()
+}
+
+func (r *runWriter) closeFile() error {
+	file := r.file
+	if file == nil {
+		return nil
+	}
+	r.file = nil
+	return file.Close()
 }
 
 func (r *Run) setMark(v Volume, ms int64) {

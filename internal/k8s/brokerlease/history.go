@@ -3,11 +3,17 @@ package brokerlease
 import (
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 )
+
+// commonStall is how long this broker must have completed no write for another broker's silence to
+// be blamed on the volume. It is more than the interval of the writes, and less than the time for
+// which a broker still renews after its reads have begun to hang.
+const commonStall = brokerFenceAge / 2
 
 // Status is what a broker knows of an incarnation's Lease.
 type Status struct {
@@ -18,6 +24,9 @@ type Status struct {
 	// Expired is set if the Lease was certainly not renewed for its duration while the API server
 	// worked. During an outage a Lease is neither Live nor Expired.
 	Expired bool
+	// Excused is set if the renewals ended while this broker could not write to the volume either.
+	// Nobody could take over then. It ends the Lease's duration after the next write.
+	Excused bool
 	// Renewed is when this process saw the last renewal. It is zero if it saw none.
 	Renewed time.Time
 }
@@ -31,6 +40,9 @@ type Status struct {
 type history struct {
 	self    assignment.IncarnationID
 	session time.Duration
+	// written is Options.VolumeWritten.
+	written      func() time.Time
+	declaredDead atomic.Bool
 
 	mu sync.Mutex
 	// sent has the send times of own renewals that have not come back, by their renewTime in microseconds.
@@ -41,11 +53,6 @@ type history struct {
 	unbrokenSince time.Time
 	// +checklocks:mu
 	confirmed time.Time
-	// Other brokers have renewed without a gap from othersSince until othersLast.
-	// +checklocks:mu
-	othersSince time.Time
-	// +checklocks:mu
-	othersLast time.Time
 	// +checklocks:mu
 	brokers map[assignment.IncarnationID]*observedLease
 	// +checklocks:mu
@@ -58,6 +65,9 @@ type observedLease struct {
 	Record
 	// seen is when the Lease last changed or was first seen, and renewed is when it last changed.
 	seen, renewed time.Time
+	// stalled says that this broker's writes have hung since before seen. They went on at resumed.
+	stalled bool
+	resumed time.Time
 }
 
 type observedController struct {
@@ -95,17 +105,15 @@ func (h *history) observeBroker(record Record, now time.Time) {
 	sent, own := h.sent[record.Renewed.UnixMicro()]
 	own = own && id == h.self
 	lease := &observedLease{Record: record, seen: now}
+	lease.stalled = h.writeAge(now) > commonStall
 	if old != nil || own {
 		lease.renewed = now
 	}
 	h.brokers[id] = lease
 	if own {
 		h.confirm(sent, now)
-	} else if id != h.self && lease.live(now) {
-		if now.Sub(h.othersLast) > h.maxGap() {
-			h.othersSince = now
-		}
-		h.othersLast = now
+	} else if lease.live(now) && record.Broker.Roster.isDead(h.self) {
+		h.declaredDead.Store(true)
 	}
 	if own || lease.live(now) && (!old.live(now) || old.Broker.Starting != record.Broker.Starting) {
 		h.notify()
@@ -123,7 +131,19 @@ func (h *history) confirm(sent, now time.Time) {
 		if h.silentFor(lease.seen, now) > lease.Duration+limits.ControllerForgetStopped {
 			delete(h.brokers, id)
 		}
+		if lease.stalled && h.written().After(lease.seen) {
+			lease.stalled = false
+			lease.resumed = h.written()
+		}
 	}
+}
+
+// writeAge returns the time since this broker's last write to the volume.
+func (h *history) writeAge(now time.Time) time.Duration {
+	if h.written == nil {
+		return 0
+	}
+	return now.Sub(h.written())
 }
 
 func (h *history) observeController(observed observedController) {
@@ -175,19 +195,8 @@ func (h *history) status(id assignment.IncarnationID, now time.Time) Status {
 	return Status{
 		Live: lease.live(now), Started: lease.live(now) && !lease.Broker.Starting,
 		Expired: id != h.self && h.silentFor(lease.seen, now) >= timeout, Renewed: lease.renewed,
+		Excused: lease.stalled || !lease.resumed.IsZero() && h.confirmed.Sub(lease.resumed) < timeout,
 	}
-}
-
-// othersWorkedSince implements Lease.OthersWorkedSince. It needs no own renewals, since there are none
-// while the volume hangs. A gap restarts the count, or the first broker to wake from a common pause would
-// seem to have worked throughout.
-func (h *history) othersWorkedSince(since time.Time) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if since.Before(h.othersSince) {
-		since = h.othersSince
-	}
-	return h.othersLast.Sub(since) >= max(limits.VolumeHangTimeout, brokerFenceAge+h.session)
 }
 
 // watching reports whether an own renewal has come back within the session.
@@ -214,10 +223,6 @@ func (h *history) controllerVacant(identity string, now time.Time) (vacant bool,
 
 // Status returns what this broker knows of an incarnation's Lease.
 func (l *Lease) Status(id assignment.IncarnationID) Status { return l.history.status(id, time.Now()) }
-
-// OthersWorkedSince reports whether other brokers have gone on renewing their Leases, and so reading the volume,
-// for long enough to take over from a broker that lost it at that time.
-func (l *Lease) OthersWorkedSince(since time.Time) bool { return l.history.othersWorkedSince(since) }
 
 // Changed returns a channel that is closed when a Status may have changed for the better or expired.
 // That happens at least at each heartbeat while the API server works.

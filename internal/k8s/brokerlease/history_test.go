@@ -93,27 +93,52 @@ func TestLeaseNeverSeenRenewedGetsTheGracePeriod(t *testing.T) {
 	l.expiresAfter(t, limits.ControllerGrace)
 }
 
-func TestOnlyAHangOfTheOwnMountEndsABroker(t *testing.T) {
+func TestOnlyTheRosterSaysThatABrokerIsDead(t *testing.T) {
 	t.Parallel()
-	for _, pause := range []time.Duration{5 * time.Second, 2 * time.Minute, time.Hour} {
-		l := newTimeline()
-		l.run(time.Minute, 1, 2)
-		hung := l.now
-		l.run(brokerFenceAge, 1, 2)
-		l.run(pause)
-		l.run(limits.VolumeHangTimeout, 2) // its mount is back first
-		if l.othersWorkedSince(hung) {
-			t.Errorf("a common pause of %v ends the broker", pause)
-		}
-		if l.run(testHeartbeat, 2); !l.othersWorkedSince(hung) {
-			t.Errorf("after a common pause of %v, a broker that stays behind is not ended", pause)
-		}
-	}
 	l := newTimeline()
 	l.run(time.Minute, 1, 2)
-	hung := l.now
-	if l.run(limits.VolumeHangTimeout, 2); !l.othersWorkedSince(hung) {
-		t.Error("a broker whose own mount hangs is not ended")
+	l.run(time.Hour, 2) // the own mount hangs, and the other can still read
+	c := assignment.NewChange(assignment.NewState("c"))
+	c.Controller = 2
+	expect := func(when string, want bool) {
+		l.run(testHeartbeat)
+		broker := Broker{Incarnation: 2, Roster: rosterOf(c.State, 2)}
+		l.observeBroker(Record{Broker: broker, Renewed: l.now, Duration: testSession}, l.now)
+		if got := l.declaredDead.Swap(false); got != want {
+			t.Errorf("%s: declared dead is %v", when, got)
+		}
+	}
+	expect("not known yet", false)
+	self := c.AddIncarnation(assignment.Incarnation{Phase: assignment.Running})
+	expect("running", false)
+	self.Phase = assignment.Dead
+	expect("dead", true)
+	c.RemoveIncarnation(self.ID)
+	expect("cleaned up", true)
+}
+
+func TestSilenceIsExcusedWhileNobodyCanWrite(t *testing.T) {
+	t.Parallel()
+	l := newTimeline()
+	working := func() time.Time { return l.now.Truncate(time.Second) }
+	l.written = working
+	l.run(time.Minute, 1, 2, 3)
+	hung := l.now // 3 dies, and the reads of 2 begin to hang
+	l.written = func() time.Time { return hung }
+	l.run(brokerFenceAge-2*testHeartbeat, 1, 2)
+	l.run(time.Minute, 1)
+	if got := l.status(3, l.now); !got.Expired || got.Excused {
+		t.Errorf("the broker that died before the stall: %+v", got)
+	}
+	l.written = working
+	for range testSession / testHeartbeat {
+		if got := l.status(2, l.now); !got.Expired || !got.Excused {
+			t.Fatalf("before it has had time to renew: %+v", got)
+		}
+		l.run(testHeartbeat, 1)
+	}
+	if got := l.status(2, l.now); !got.Expired || got.Excused {
+		t.Errorf("a session after the stall: %+v", got)
 	}
 }
 

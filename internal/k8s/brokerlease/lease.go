@@ -37,6 +37,9 @@ import (
 // A broker that is cut from the volume then loses its partitions like one that has crashed.
 const brokerFenceAge = 3 * time.Second
 
+// brokerStallAge is how long after its last write to the volume a broker sets Broker.Stalled.
+const brokerStallAge = 6 * time.Second
+
 const (
 	// ClusterLabel marks the Leases of the brokers and of the controller. Its value is the name of the KafkaCluster.
 	ClusterLabel = "kaas.io/broker-of"
@@ -68,6 +71,9 @@ type Broker struct {
 	Marks map[string]lineage.Mark `json:"marks,omitempty"`
 	// ResourceBytes is the broker's memory for resources. The operator refuses partitions beyond it.
 	ResourceBytes int64 `json:"resourceBytes,omitempty"`
+	// Stalled is set while the broker's writes to the volume hang.
+	Stalled bool    `json:"stalled,omitempty"`
+	Roster  *Roster `json:"roster,omitempty"`
 }
 
 // Backup is a broker's view of the continuous backup. Only the broker that is Active knows more than the URL.
@@ -100,6 +106,11 @@ type Options struct {
 	Incarnation assignment.IncarnationID
 	// FenceRead returns the time of the last good read of the incarnation's fence. It must not block.
 	FenceRead func() time.Time
+	// VolumeWritten returns when the last of the broker's periodic writes to the volume has ended,
+	// even with an error. It must not block.
+	VolumeWritten func() time.Time
+	// Assignment returns the current assignment. It must not block.
+	Assignment func() *assignment.State
 	// Unused returns Broker.Unused. It must not block.
 	Unused func() bool
 	// Backup returns Broker.Backup, which is nil without a bucket. It must not block.
@@ -146,6 +157,7 @@ func Start(o Options) *Lease {
 	}
 	l.otherVolumeWarnings.Every = time.Minute
 	l.history = newHistory(o.Incarnation, l.session)
+	l.history.written = o.VolumeWritten
 	l.running.Go(func() { l.renew(ctx) })
 	l.running.Go(func() { l.watch(ctx) })
 	return l
@@ -203,6 +215,10 @@ func (l *Lease) renew(ctx context.Context) {
 	apply := func(ctx context.Context, timeout time.Duration, holder string) error {
 		broker.Process, broker.Activities = process, l.activities.recent(time.Now(), holder == "")
 		broker.Unused = l.options.Unused != nil && l.options.Unused()
+		broker.Stalled = l.history.writeAge(time.Now()) > brokerStallAge
+		if l.options.Assignment != nil {
+			broker.Roster = rosterOf(l.options.Assignment(), broker.ID)
+		}
 		if l.options.Marks != nil {
 			broker.Marks = l.options.Marks()
 		}

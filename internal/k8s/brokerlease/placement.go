@@ -21,6 +21,8 @@ func PlacementLeaseName(cfg *config.Broker) string { return cfg.KubernetesCluste
 type Placement struct {
 	Controller int32 `json:"controller"`
 	Partitions int32 `json:"partitions"`
+	// Leaderless counts the partitions that have lost their leader, unlike those that are new.
+	Leaderless int32 `json:"leaderless,omitempty"`
 	// Led counts the partitions by the node that leads them.
 	Led     map[int32]int32      `json:"led,omitempty"`
 	Volumes map[string]VolumeUse `json:"volumes,omitempty"`

@@ -67,7 +67,7 @@ type ListenerStatus struct {
 var clusterKind = resourceKind{
 	object: KafkaCluster{}, kind: KindCluster, plural: "kafkaclusters", short: "kcl",
 	doc:      "The brokers of one kaas cluster and their addresses. The operator creates it and writes its status.",
-	readyDoc: "Whether a broker is live.",
+	readyDoc: "Whether a broker is live and all partitions are served.",
 	rules: fieldRules{
 		"status.clusterId":                  {doc: "The Kafka cluster id."},
 		"status.liveBrokers":                {doc: "The number of brokers that have started and renew their Lease."},
@@ -94,7 +94,7 @@ var clusterKind = resourceKind{
 		"status.listeners.bootstrapServers": {doc: "A value for a client's bootstrap.servers."},
 		"status.lastConfirmedTime":          {doc: "When the operator last found this status to be true. It does so every 30 s, so an older time means that the status may be out of date."},
 		"status.observedGeneration":         {doc: "The metadata.generation that this status describes."},
-		"status.conditions":                 {doc: "Conditions of the cluster. Ready reports whether a broker is live, and BackedUp whether the bucket has a recent cut of all partitions."},
+		"status.conditions":                 {doc: "Conditions of the cluster. Ready reports whether a broker is live and all partitions are served, and BackedUp whether the bucket has a recent cut of all partitions."},
 	},
 	columns: []column{
 		{Name: "Brokers", Type: "integer", JSONPath: ".status.liveBrokers", Description: "The number of live brokers."},

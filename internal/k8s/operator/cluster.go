@@ -150,6 +150,7 @@ func (c *clusterController) reconcile(ctx context.Context, name string) error {
 	}
 	status := clusterStatus(members, &current.Status, cluster.GetGeneration(), now)
 	addPlacement(&status, c.placement)
+	addOutage(&status, &current.Status, members, c.placement, now)
 	addBackup(&status, &current.Status, members, now)
 	return c.writeStatus(ctx, name, current.Status, status, now)
 }

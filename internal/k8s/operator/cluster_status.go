@@ -89,7 +89,7 @@ func clusterStatus(members []member, before *crd.ClusterStatus, generation int64
 	}
 	status.LiveBrokers = int32(len(live))
 
-	ready := meta.Condition{Type: meta.ConditionReady, Status: "False", ObservedGeneration: generation, LastTransitionTime: now.UTC().Truncate(time.Second)}
+	ready := meta.Condition{Type: meta.ConditionReady, Status: "False", ObservedGeneration: generation}
 	switch {
 	case len(members) == 0:
 		ready.Reason, ready.Message = "NoBrokers", "no broker has a Lease; check the broker's pod and its log"
@@ -114,9 +114,7 @@ func clusterStatus(members []member, before *crd.ClusterStatus, generation int64
 		ready.Status, ready.Reason, ready.Message = "True", "BrokersLive", fmt.Sprintf("%d of %d brokers are live", len(live), len(members))
 		status.ClusterID, status.Listeners = live[0].ClusterID, bootstrapServers(live)
 	}
-	if old := meta.FindCondition(before.Conditions, meta.ConditionReady); old != nil && old.Status == ready.Status {
-		ready.LastTransitionTime = old.LastTransitionTime
-	}
+	dateReady(&ready, before, now)
 	others := slices.DeleteFunc(slices.Clone(before.Conditions), func(c meta.Condition) bool { return c.Type == meta.ConditionReady })
 	status.Conditions = append([]meta.Condition{ready}, others...)
 	return status
@@ -141,6 +139,50 @@ func addPlacement(status *crd.ClusterStatus, placement *brokerlease.Placement) {
 	for _, name := range slices.Sorted(maps.Keys(placement.Volumes)) {
 		use := placement.Volumes[name]
 		status.Volumes = append(status.Volumes, crd.VolumeStatus{Name: name, Partitions: use.Partitions, Brokers: min(use.Brokers, status.LiveBrokers)})
+	}
+}
+
+// addOutage takes Ready away from a cluster that has live brokers but cannot serve all partitions.
+// New partitions do not count, so that creating a topic leaves the condition as it is.
+func addOutage(
+	status, before *crd.ClusterStatus, members []member, placement *brokerlease.Placement, now time.Time,
+) {
+	ready := &status.Conditions[0]
+	if ready.Status != "True" {
+		return
+	}
+	placement = cmp.Or(placement, &brokerlease.Placement{})
+	offline := placement.Leaderless
+	var stalled []int32
+	for _, m := range members {
+		switch {
+		case m.liveFor > 0 && m.Stalled:
+			stalled = append(stalled, m.ID)
+		case m.liveFor <= 0 && !m.stopped: // the report may be older than a hand-over
+			offline += placement.Led[m.ID]
+		}
+	}
+	switch {
+	case len(stalled) > 0:
+		ready.Reason = "VolumeStalled"
+		ready.Message += fmt.Sprintf(", but the writes of brokers %v hang; check the volume", stalled)
+	case offline > 0:
+		ready.Reason = "PartitionsOffline"
+		ready.Message += fmt.Sprintf(", and %d partitions have lost their leader; "+
+			"if this lasts, see the brokers' logs", offline)
+	default:
+		return
+	}
+	ready.Status = "False"
+	dateReady(ready, before, now)
+}
+
+// dateReady sets the time of the last transition.
+func dateReady(ready *meta.Condition, before *crd.ClusterStatus, now time.Time) {
+	ready.LastTransitionTime = now.UTC().Truncate(time.Second)
+	old := meta.FindCondition(before.Conditions, meta.ConditionReady)
+	if old != nil && old.Status == ready.Status {
+		ready.LastTransitionTime = old.LastTransitionTime
 	}
 }
 
