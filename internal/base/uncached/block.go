@@ -15,7 +15,7 @@ func Tested(dir string) bool {
 		return true
 	}
 	_, kind, _ := vfs.FindMount(vfs.MountInfo(dir))
-	return kind == "fuse.sshfs"
+	return kind == "fuse.sshfs" || kind == "fuse.ceph-fuse"
 }
 
 // BlockReader reads a file of one block that other machines overwrite. The fence and its proof
