@@ -85,6 +85,9 @@ type Manager struct {
 	cacheChanged chan struct{} // capacity 1
 	upkeep       upkeepState
 
+	// These belong to the goroutine that changes phases.
+	notices []notice // oldest first
+
 	mu sync.Mutex
 	// +checklocks:mu
 	reservations map[meta.UUID]reservation
@@ -119,6 +122,7 @@ func (m *Manager) Start(cache Cache, broker Broker) {
 func (m *Manager) Stop() {
 	m.cancel()
 	m.running.Wait()
+	m.logNotices(func(notice) bool { return true })
 }
 
 // TopicsChanged is told of each change of the cache's topics. It does not block.

@@ -34,6 +34,7 @@ func (m *Manager) changePhases(ctx context.Context, state *assignment.State) urg
 		m.cache.VolumeChanged()
 	}
 	pending := m.failed(ctx, "the removal of topics cannot be recorded", m.removeDeparted(ctx, state))
+	m.logDueNotices()
 	unmarked := m.failed(ctx, "the loss of topics' resources cannot be recorded", m.markLost(ctx, m.log.Current()))
 	m.failed(ctx, "topics cannot be restored", errors.Join(m.beginRestores(ctx, topics), m.finishRestores(ctx, state, topics)))
 	m.failed(ctx, "requests of kaas trash cannot be answered", m.answerRequests(ctx, state))
@@ -58,9 +59,9 @@ func (m *Manager) removeDeparted(ctx context.Context, state *assignment.State) (
 		switch {
 		case seen == nil || seen.Phase == assignment.Deleted:
 		case d.Deleted && now.Sub(d.At) < removalTombstoneAge && isResourceOf(d.Topic, seen):
-			edits = append(edits, edit{id: seen.ID, apply: func(c *assignment.Change, t *assignment.Topic) bool {
-				return isResourceOf(d.Topic, t) && m.markDeleted(c, t, shards)
-			}})
+			edits = append(edits, m.deletion(seen.ID, shards, func(t *assignment.Topic) bool {
+				return isResourceOf(d.Topic, t)
+			}))
 		case seen.Phase != assignment.Active:
 		case seen.Restored == nil && now.Sub(d.At) < limits.ResourceCacheDepartureAge:
 			edits = append(edits, m.moveToTrash(seen, d, shards))
@@ -118,6 +119,7 @@ func (m *Manager) moveToTrash(seen *assignment.Topic, d resourcecache.Departure,
 	if err != nil {
 		m.logger.Error("the manifest of a topic cannot be saved; it stays in the trash until it is restored or purged", "topic", seen.Name, "error", err)
 	}
+	var version int64
 	apply := func(c *assignment.Change, t *assignment.Topic) bool {
 		if t.Phase != assignment.Active || t.Restored != nil && (seen.Restored == nil || *t.Restored != *seen.Restored) {
 			return false
@@ -131,15 +133,11 @@ func (m *Manager) moveToTrash(seen *assignment.Topic, d resourcecache.Departure,
 			removal.Offsets, removal.Markers = t.Removal.Offsets, t.Removal.Markers
 		}
 		t.Phase, t.Removal = assignment.Trashed, removal
+		version = c.Version
 		return true
 	}
 	return edit{id: seen.ID, apply: apply, done: func() {
-		retentionMs := m.options.RetentionMs
-		if d.Missing || d.EmptyList {
-			retentionMs = -1
-		}
-		m.logger.Warn("a topic has moved to the trash; kaas trash restore brings it back",
-			"topic", seen.Name, "topicId", seen.ID.String(), "resource", d.Topic.Metadata.Name, "retentionMs", retentionMs)
+		m.notices = append(m.notices, notice{seen.ID, d.Topic.Metadata.Name, version, m.options.Clock()})
 	}}
 }
 

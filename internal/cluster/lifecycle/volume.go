@@ -89,7 +89,7 @@ func (m *Manager) Deleted(ctx context.Context, ids []meta.UUID) {
 	shards := shardsOf(m.log.Current())
 	edits := make([]edit, len(ids))
 	for i, id := range ids {
-		edits[i] = edit{id: id, apply: func(c *assignment.Change, t *assignment.Topic) bool { return m.markDeleted(c, t, shards) }}
+		edits[i] = m.deletion(id, shards, func(*assignment.Topic) bool { return true })
 	}
 	m.failed(ctx, "the deletion of topics cannot be recorded", m.commit(ctx, edits))
 }
