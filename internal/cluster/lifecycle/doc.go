@@ -11,5 +11,6 @@
 // # Goroutines and locks
 //
 // One goroutine changes phases and may wait for the API server. Another one handles partitions and
-// committed offsets and may wait for a coordinator. Manager.mu is a leaf.
+// committed offsets and may wait for a coordinator. A third does the controller's upkeep and may wait
+// for a directory that a dead node has used. Manager.mu is a leaf.
 package lifecycle

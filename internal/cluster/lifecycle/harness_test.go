@@ -67,7 +67,7 @@ func newCluster(t *testing.T) *cluster {
 			Log: c.log, Self: assignment.IncarnationID(id + 1), NodeID: id, Store: store, Pool: n, Trash: c.dir,
 			RetentionMs: time.Hour.Milliseconds(), Logger: obs.Discard(), Clock: func() time.Time { return c.now },
 		})
-		n.cache, n.broker, n.upkeep.keeper.Usage = n, n, func(string) (int64, int64, error) { return 100, 100, nil }
+		n.cache, n.broker, n.upkeep.space.read = n, n, func(string) (int64, int64, error) { return 100, 100, nil }
 		c.brokers = append(c.brokers, n)
 		c.update(func(change *assignment.Change) {
 			change.Controller = 0
@@ -148,6 +148,7 @@ func (c *cluster) settle() {
 		for _, n := range c.brokers {
 			if !n.down {
 				n.changePhases(c.t.Context(), c.log.Current())
+				n.doUpkeep(c.t.Context(), c.log.Current())
 				n.doOwnShare(c.t.Context(), c.log.Current())
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kaas/internal/base/limits"
@@ -84,9 +85,12 @@ type Manager struct {
 
 	cacheChanged chan struct{} // capacity 1
 	upkeep       upkeepState
+	inTrashCall  atomic.Bool // see callTrash
 
 	// These belong to the goroutine that changes phases.
-	notices []notice // oldest first
+	notices     []notice // oldest first
+	requests    trash.Keeper
+	hadRemovals bool // the last pass saw a topic with a Removal
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -105,7 +109,12 @@ func New(o Options) *Manager {
 		options: o, log: o.Log, logger: o.Logger,
 		cacheChanged: make(chan struct{}, 1), reservations: map[meta.UUID]reservation{},
 	}
-	m.upkeep.keeper = trash.Keeper{Dir: o.Trash, RetentionMs: o.RetentionMs, LogDirs: o.Store.Dirs(), Usage: o.Store.Usage, Logger: o.Logger, Clock: o.Clock}
+	m.upkeep.space = freeSpace{read: o.Store.Usage, clock: o.Clock, last: map[string]spaceReading{}}
+	m.upkeep.keeper = trash.Keeper{
+		Dir: o.Trash, RetentionMs: o.RetentionMs, LogDirs: o.Store.Dirs(),
+		Usage: m.upkeep.space.usage, Logger: o.Logger, Clock: o.Clock,
+	}
+	m.requests = m.upkeep.keeper
 	m.warnings.Every = limits.ResourceCacheWarningInterval
 	return m
 }
@@ -116,6 +125,7 @@ func (m *Manager) Start(cache Cache, broker Broker) {
 	m.cache, m.broker, m.cancel = cache, broker, cancel
 	m.running.Go(func() { m.run(ctx, m.cacheChanged, m.changePhases) })
 	m.running.Go(func() { m.run(ctx, nil, m.doOwnShare) })
+	m.running.Go(func() { m.run(ctx, nil, m.doUpkeep) })
 }
 
 // Stop waits for the steps that are under way.

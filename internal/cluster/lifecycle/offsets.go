@@ -105,7 +105,10 @@ func (m *Manager) saveOffsets(ctx context.Context, own []int32, count int32, top
 			safe = append(safe, t)
 			continue
 		}
-		name, writeErr := m.options.Trash.WriteOffsets(trash.NewEntry(entryOf(t).Topic, t.Removal.At, 0, offsets), t.Removal.Version)
+		name, writeErr := callTrash(ctx, m, func() (string, error) {
+			entry := trash.NewEntry(entryOf(t).Topic, t.Removal.At, 0, offsets)
+			return m.options.Trash.WriteOffsets(entry, t.Removal.Version)
+		})
 		if err = errors.Join(err, writeErr); writeErr != nil {
 			continue
 		}
@@ -159,7 +162,9 @@ func (m *Manager) restoreOffsets(ctx context.Context, state *assignment.State, t
 }
 
 func (m *Manager) restoreFile(ctx context.Context, t *assignment.Topic, file assignment.OffsetsFile, own []int32, count int32) error {
-	offsets, err := m.options.Trash.ReadOffsets(t.ID, file.Name)
+	offsets, err := callTrash(ctx, m, func() ([]meta.CommittedOffset, error) {
+		return m.options.Trash.ReadOffsets(t.ID, file.Name)
+	})
 	if errors.Is(err, trash.ErrLost) { // a damaged file must not keep the records from coming back
 		m.logger.Error("the committed offsets in a trash entry cannot be read", "topicId", t.ID.String(), "error", err)
 	} else if err != nil {

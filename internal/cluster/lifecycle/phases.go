@@ -27,19 +27,17 @@ const (
 // API server is asked first. The change then applies only if the log has not moved on since.
 
 func (m *Manager) changePhases(ctx context.Context, state *assignment.State) urgency {
-	// A list that arrives during this pass may show a loss that markLost has not seen.
-	topics, confirmed := removed(state), m.cache.Confirmed()
+	topics := removed(state)
 	m.ages.observe(topics, m.readClocks())
-	if len(topics) > 0 || m.upkeep.hadRemovals {
+	if len(topics) > 0 || m.hadRemovals {
 		m.cache.VolumeChanged()
 	}
 	pending := m.failed(ctx, "the removal of topics cannot be recorded", m.removeDeparted(ctx, state))
 	m.logDueNotices()
-	unmarked := m.failed(ctx, "the loss of topics' resources cannot be recorded", m.markLost(ctx, m.log.Current()))
+	m.failed(ctx, "the loss of topics' resources cannot be recorded", m.markLost(ctx, m.log.Current()))
 	m.failed(ctx, "topics cannot be restored", errors.Join(m.beginRestores(ctx, topics), m.finishRestores(ctx, state, topics)))
 	m.failed(ctx, "requests of kaas trash cannot be answered", m.answerRequests(ctx, state))
-	pending = m.failed(ctx, "the trash cannot be cleaned", m.tend(ctx, state, topics, confirmed && !unmarked)) || pending
-	m.upkeep.hadRemovals = len(topics) > 0
+	m.hadRemovals = len(topics) > 0
 	if pending || len(topics) > 0 {
 		return poll
 	}

@@ -15,15 +15,21 @@ import (
 	"kaas/meta"
 )
 
-// upkeepState belongs to the goroutine that changes phases.
+// idleVolumePoll is how often the controller lists the trash directory and reads the free space while
+// nothing changes. Managed volumes bill each operation.
+const idleVolumePoll = 30 * time.Second
+
+// upkeepState belongs to the goroutine of doUpkeep.
 type upkeepState struct {
-	// hadRemovals is set if the last pass saw a topic with a Removal.
-	hadRemovals bool
 	// tendAfter spaces the passes of tend.
 	tendAfter time.Time
 	// filesSwept is set when the trash directory has been swept after the last removal ended.
 	filesSwept bool
-	keeper     trash.Keeper
+	// sweptAt and sweptVersion are the time and the log's version of the last sweep.
+	sweptAt      time.Time
+	sweptVersion int64
+	space        freeSpace
+	keeper       trash.Keeper
 }
 
 func (m *Manager) isController(state *assignment.State) bool {
@@ -32,8 +38,22 @@ func (m *Manager) isController(state *assignment.State) bool {
 
 func (m *Manager) answerRequests(ctx context.Context, state *assignment.State) error {
 	s := &store{Manager: m, state: state}
-	err := m.upkeep.keeper.AnswerRequests(ctx, s)
+	err := m.requests.AnswerRequests(ctx, s)
 	return errors.Join(err, m.commit(ctx, s.edits))
+}
+
+// doUpkeep has its own goroutine, because it uses the trash directory and those of dead brokers. After
+// the death of a node such calls may hang for a minute, and changes of phase must go on.
+func (m *Manager) doUpkeep(ctx context.Context, state *assignment.State) urgency {
+	topics := removed(state)
+	// Lost topics must be marked before any expire. Confirmed comes first, because a list that arrives
+	// during this pass may show a loss that markLost has not seen. changePhases logs its errors.
+	mayExpire := m.isController(state) && m.cache.Confirmed() && m.markLost(ctx, state) == nil
+	pending := m.failed(ctx, "the trash cannot be cleaned", m.tend(ctx, state, topics, mayExpire))
+	if pending || len(topics) > 0 {
+		return poll
+	}
+	return idle
 }
 
 // tend is the controller's care of the trash and of tombstones.
@@ -61,7 +81,7 @@ func (m *Manager) tend(ctx context.Context, state *assignment.State, topics []*a
 	if len(entries) > 0 {
 		err = errors.Join(err, u.keeper.PublishRetention())
 	}
-	err = errors.Join(err, m.commit(ctx, edits), m.sweepFiles(state))
+	err = errors.Join(err, m.commit(ctx, edits), m.sweepIfDue(state, now))
 	u.filesSwept = err == nil && len(topics) == 0
 	return err
 }
@@ -118,6 +138,19 @@ func recordSize(seen *assignment.Topic, holder assignment.IncarnationID, sizeByt
 		t.Removal.SizeBytes = sizes
 		return true
 	})
+}
+
+// sweepIfDue also sweeps when the log has not changed, because a listing may have been out of date.
+func (m *Manager) sweepIfDue(state *assignment.State, now time.Time) error {
+	u := &m.upkeep
+	if state.Version == u.sweptVersion && now.Sub(u.sweptAt) < idleVolumePoll {
+		return nil
+	}
+	if err := m.sweepFiles(state); err != nil {
+		return err
+	}
+	u.sweptAt, u.sweptVersion = now, state.Version
+	return nil
 }
 
 // sweepFiles removes the files of the trash directory that the log does not name and never will.

@@ -1,0 +1,113 @@
+package lifecycle
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/internal/cluster/assignment"
+	"kaas/internal/k8s/resourcecache"
+	"kaas/internal/testkit/testutil"
+)
+
+// watchedFS calls before ahead of each listing and each open.
+type watchedFS struct {
+	vfs.FS
+	before func()
+}
+
+func (f watchedFS) List(dir string) ([]vfs.Entry, error) {
+	f.before()
+	return f.FS.List(dir)
+}
+
+func (f watchedFS) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
+	f.before()
+	return f.FS.OpenFile(name, flag)
+}
+
+func TestIdleTrashRarelyUsesTheVolume(t *testing.T) {
+	c := newCluster(t)
+	calls, readings, usableBytes := 0, 0, int64(1<<40)
+	for _, n := range c.brokers {
+		n.options.Trash.FS = watchedFS{vfs.OS, func() { calls++ }}
+		n.upkeep.space.read = func(string) (int64, int64, error) {
+			readings++
+			return 1 << 40, usableBytes, nil
+		}
+	}
+	orders := c.create("orders")
+	c.remove(orders, c.brokers...)
+	c.expect(orders, inBin)
+
+	const passes = int(idleVolumePoll / limits.TrashPoll)
+	measure := func(writtenBytes int64) {
+		for range 2 { // the first period adapts to the load
+			calls, readings = 0, 0
+			for range passes {
+				usableBytes -= writtenBytes
+				c.settle()
+			}
+		}
+	}
+	measure(0)
+	if calls != 1 || readings != 1 {
+		t.Errorf("idle: %d calls of the trash and %d readings of the free space", calls, readings)
+	}
+	measure(spaceNoiseBytes)
+	if readings != passes {
+		t.Errorf("%d readings in %d passes while the volume fills", readings, passes)
+	}
+}
+
+// laterDeparture is a cache that sees one more resource go when seen is set.
+type laterDeparture struct {
+	*node
+	departure resourcecache.Departure
+	seen      atomic.Bool
+}
+
+func (l *laterDeparture) Departures() []resourcecache.Departure {
+	if l.seen.Load() {
+		return []resourcecache.Departure{l.departure}
+	}
+	return nil
+}
+
+func TestNameIsFreedWhileTheTrashHangs(t *testing.T) {
+	c := newCluster(t)
+	trashed, deleted, n := c.create("trashed"), c.create("deleted"), c.brokers[0]
+	c.takeOverShard(1, n)
+	c.takeOverShard(2, n)
+	c.remove(trashed, n)
+	n.changePhases(t.Context(), c.log.Current())
+	c.remove(deleted, n)
+
+	var hanging atomic.Int32
+	thaw := make(chan struct{})
+	n.options.Trash.FS = watchedFS{vfs.OS, func() {
+		hanging.Add(1)
+		<-thaw
+	}}
+	cache := &laterDeparture{node: n, departure: resourcecache.Departure{Topic: deleted, At: c.now, Deleted: true}}
+	n.Start(cache, n)
+	func() {
+		defer n.Stop()
+		defer close(thaw)
+		testutil.Await(t, "the sweep and the write of offsets hang", func() bool { return hanging.Load() == 2 })
+		cache.seen.Store(true)
+		n.TopicsChanged()
+		testutil.Await(t, "the name is free", func() bool { return len(n.NamesInUse([]string{"deleted"})) == 0 })
+		if phase := c.log.Current().Topics[deleted.Status.TopicID].Phase; phase != assignment.Deleted {
+			t.Errorf("the topic is %s", phase)
+		}
+	}()
+
+	c.expect(trashed, inBin)
+	c.apply(recreated(trashed), c.brokers...)
+	c.expect(trashed, restored)
+	if c.files() != 0 {
+		t.Errorf("%d files are left", c.files())
+	}
+}
