@@ -26,7 +26,6 @@ func TestConsoleShowsTheWholeCluster(t *testing.T) {
 		c.http[node] = "ann:secret@" + c.http[node]
 	}
 	c.createTopic(partitions)
-	c.awaitBalance() // the first broker got all coordinators, and a reset fails while its own moves
 	c.settled()
 	client, offsets := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner())), kadm.Offsets{}
 	for p := range int32(partitions) {

@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"kaas/internal/base/budget"
 	"kaas/internal/base/contain"
 	"kaas/internal/cluster/assignment"
@@ -63,6 +61,8 @@ type answer struct {
 	Transactions []transaction `json:",omitempty"`
 	Outcome      *outcome      `json:",omitempty"`
 	trash        []trash.Row
+	// NotCoordinator says that this broker cannot tell whether the group exists. Older brokers do not send it.
+	NotCoordinator bool `json:",omitempty"`
 	// Incomplete says which part is missing, and why.
 	Incomplete string `json:",omitempty"`
 }
@@ -222,13 +222,7 @@ func (c *Console) answer(q question) (a answer, err error) {
 			}
 		}
 	case "group":
-		if a.Members, err = c.Broker.Members(ctx, q.Name); errors.Is(err, kerr.NotCoordinator) {
-			return answer{}, nil
-		}
-		groups := c.groups(ctx, &a)
-		if at := slices.IndexFunc(groups, func(g lag.Group) bool { return g.ID == q.Name }); at >= 0 {
-			a.Group = &groups[at]
-		}
+		return c.describeGroup(ctx, q.Name)
 	case "denials":
 		a.Denials = c.Denials.list()
 	case "settings":

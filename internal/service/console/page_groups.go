@@ -3,7 +3,6 @@ package console
 import (
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -41,25 +40,13 @@ func (c *Console) groupList(p *page) error {
 	return nil
 }
 
-// findGroup returns the reply of the group's coordinator, or nil if it has refused the page.
-func (c *Console) findGroup(p *page, id string) *reply {
-	for _, r := range p.noticeFailures(c.askAll(question{Kind: "group", Name: id})) {
-		if r.Group != nil {
-			return &r
-		}
-	}
-	p.status = http.StatusNotFound
-	p.notice("No group of this name with members or offsets was found.")
-	return nil
-}
-
 func (c *Console) group(p *page) error {
 	id := p.Query.Get("name")
 	p.Title, p.Section = id, "Groups"
 	if p.denies(auth.OperationDescribe, auth.ResourceGroup, id) {
 		return nil
 	}
-	found := c.findGroup(p, id)
+	found := c.findGroup(p, id, groupPageWait)
 	if found == nil {
 		return nil
 	}

@@ -45,7 +45,8 @@ func (c *Console) resetGroup(p *page) error {
 	if c.refusesChange(p) || p.denies(auth.OperationRead, auth.ResourceGroup, id) {
 		return nil
 	}
-	found := c.findGroup(p, id)
+	deadline := time.Now().Add(resetWait)
+	found := c.findGroup(p, id, resetWait)
 	if found == nil {
 		return nil
 	}
@@ -75,11 +76,11 @@ func (c *Console) resetGroup(p *page) error {
 		return c.previewReset(p, found.Group, topic)
 	}
 	offsets, err := parseCursor(p.Posted.Get("offsets"), len(topic.Partitions), unset)
-	node := c.node(found.node)
-	if err != nil || node == nil || slices.Contains(offsets, unset) || p.Posted.Get("id") != topic.ID.String() {
-		return p.refuse(http.StatusConflict, "Nothing was changed, because the topic or the cluster has changed since the preview. Preview again.")
+	if err != nil || slices.Contains(offsets, unset) || p.Posted.Get("id") != topic.ID.String() {
+		return p.refuse(http.StatusConflict, "Nothing was changed, because the topic has changed since the preview. Preview again.")
 	}
-	r := c.ask(node, question{Kind: "reset", Name: id, Caller: p.Caller, Reset: &reset{topic.Name, found.Group.Protocol == "share", offsets}})
+	q := question{Kind: "reset", Name: id, Caller: p.Caller, Reset: &reset{topic.Name, found.Group.Protocol == "share", offsets}}
+	r := c.askCoordinator(found.node, q, time.Until(deadline))
 	if c.conclude(p, "ResetOffsets", map[string]any{"group": id, "topic": topic.Name, "offsets": offsets}, r) {
 		p.redirect = link("group", "name", id)
 	}

@@ -12,19 +12,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/base/streamstask"
+	"kaas/internal/service/coordretry"
 )
 
 // Each type of group has its own describe request, which answers GROUP_ID_NOT_FOUND for the other types.
+//
+// Requests go through coordretry, because franz-go gives up on most of them when FindCoordinator fails,
+// as it does during a failover and while a new cluster creates its offsets topic.
 
 const shareType = "share"
 
 // group describes a group of any type.
 func (s *Session) group(ctx context.Context, name string) (groupDescription, error) {
+	return coordretry.Do(ctx, s.Timeout, func() (groupDescription, error) { return s.groupOnce(ctx, name) })
+}
+
+func (s *Session) groupOnce(ctx context.Context, name string) (groupDescription, error) {
 	g, err := s.classicGroup(ctx, name)
-	// A new Kafka cluster creates its offsets topic at the first request, and franz-go does not wait for that.
-	for (errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.CoordinatorLoadInProgress)) && pause(ctx) {
-		g, err = s.classicGroup(ctx, name)
-	}
 	if !errors.Is(err, kerr.GroupIDNotFound) {
 		return g, err
 	}
@@ -134,7 +138,9 @@ func (s *Session) positions(ctx context.Context, g groupSummary) (at, lag map[st
 		at, err = s.committed(ctx, g.Name)
 		return at, nil, err
 	}
-	described, err := s.admin.DescribeShareGroupOffsets(ctx, g.Name)
+	described, err := coordretry.Do(ctx, s.Timeout, func() (kadm.DescribedShareGroupsOffsets, error) {
+		return s.admin.DescribeShareGroupOffsets(ctx, g.Name)
+	})
 	share, found := described[g.Name]
 	if err = cmp.Or(share.Err, err, answered(found)); errors.Is(err, kerr.GroupIDNotFound) {
 		err = nil
@@ -156,6 +162,18 @@ func (s *Session) positions(ctx context.Context, g groupSummary) (at, lag map[st
 
 // setPositions is the counterpart of positions.
 func (s *Session) setPositions(ctx context.Context, g groupSummary, to kadm.Offsets) error {
+	_, err := coordretry.Do(ctx, s.Timeout, func() (struct{}, error) {
+		err := s.setPositionsOnce(ctx, g, to)
+		if g.Type == shareType && coordretry.Retriable(err) {
+			// franz-go keeps the old coordinator after AlterShareGroupOffsets, and forgets it after this request.
+			_, _ = s.shareGroup(ctx, g.Name)
+		}
+		return struct{}{}, err
+	})
+	return err
+}
+
+func (s *Session) setPositionsOnce(ctx context.Context, g groupSummary, to kadm.Offsets) error {
 	var failed failures
 	if g.Type != shareType {
 		responses, err := s.admin.CommitOffsets(ctx, g.Name, to)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/internal/service/coordretry"
 )
 
 // clientDetailsTimeout is how long a list waits for the sizes of its topics or the lag of its groups.
@@ -78,8 +80,10 @@ func (s *Session) ListGroups(ctx context.Context) error {
 
 // committed returns a group's offsets by topic.
 func (s *Session) committed(ctx context.Context, group string) (map[string]offsets, error) {
-	fetched, err := s.admin.FetchOffsets(ctx, group)
-	return committedIn(group, fetched, err)
+	return coordretry.Do(ctx, s.Timeout, func() (map[string]offsets, error) {
+		fetched, err := s.admin.FetchOffsets(ctx, group)
+		return committedIn(group, fetched, err)
+	})
 }
 
 func committedIn(group string, fetched kadm.OffsetResponses, err error) (map[string]offsets, error) {
@@ -187,7 +191,20 @@ func (s *Session) DescribeGroups(ctx context.Context, names []string, timeLag bo
 
 // DeleteGroups deletes groups without members, with their offsets.
 func (s *Session) DeleteGroups(ctx context.Context, names []string) error {
-	responses, err := s.admin.DeleteGroups(ctx, distinct(names)...)
+	responses, pending := kadm.DeleteGroupResponses{}, slices.Clone(distinct(names))
+	_, err := coordretry.Do(ctx, s.Timeout, func() (struct{}, error) {
+		deleted, err := s.admin.DeleteGroups(ctx, pending...)
+		maps.Copy(responses, deleted)
+		// A second deletion would report GROUP_ID_NOT_FOUND.
+		pending = slices.DeleteFunc(pending, func(name string) bool {
+			r, found := deleted[name]
+			return found && !coordretry.Retriable(r.Err)
+		})
+		for _, name := range pending {
+			err = cmp.Or(err, deleted[name].Err)
+		}
+		return struct{}{}, err
+	})
 	return s.changeEach("group", names, func(name string) (string, error) {
 		r, found := responses[name]
 		if !found {

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/service/coordretry"
 )
 
 // TransactionStates are the states that a coordinator reports.
@@ -67,7 +69,9 @@ func (s *Session) listTransactions(ctx context.Context, producers []int64, state
 }
 
 func (s *Session) transaction(ctx context.Context, id string) (transactionDescription, error) {
-	described, err := s.admin.DescribeTransactions(ctx, id)
+	described, err := coordretry.Do(ctx, s.Timeout, func() (kadm.DescribedTransactions, error) {
+		return s.admin.DescribeTransactions(ctx, id)
+	})
 	x, found := described[id]
 	d := transactionDescription{transactionSummary{id, x.State, x.ProducerID, x.Coordinator}, x.ProducerEpoch, x.TimeoutMillis, nil, sortedPartitions(x.Topics)}
 	if x.StartTimestamp >= 0 && (x.State == "Ongoing" || strings.HasPrefix(x.State, "Prepare")) {
