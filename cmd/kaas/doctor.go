@@ -138,7 +138,8 @@ func doctorVolumeCommand() *cobra.Command {
 		Short: "Check whether several brokers can share a volume, and estimate what it can carry",
 		Long: `Checks the mount options, free space, fsync, exclusive create, rename, hard links, direct
 reads, NFS version and NFS delegations of the volume that holds the directory PATH, and prints
-a verdict. The exit code is 1 if a check fails.
+a verdict. The exit code is 1 if a check fails. On CephFS it also names the settings that a
+failover depends on; those that a client cannot see are notes.
 
 One client cannot tell whether another sees its writes at once, which the fence needs. Mount
 the volume twice and pass --second-mount to run the proof that brokers run when they join.

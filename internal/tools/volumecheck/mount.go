@@ -42,7 +42,7 @@ func (v *volume) identify() (string, error) {
 	switch {
 	case kind == "tmpfs" || kind == "ramfs":
 		return "", warning{fmt.Errorf("%s keeps its files in memory, so they are lost with the machine", kind)}
-	case v.network == "FUSE":
+	case v.network == "FUSE" && kind != cephFUSE:
 		return "", warning{fmt.Errorf("%s is a FUSE file system; its documentation must promise that fsync and O_DIRECT reach the server", kind)}
 	case v.network != "":
 		return kind + ", a network volume", nil

@@ -64,6 +64,6 @@ func (r *Report) suitability() string {
 	if r.tested {
 		return "suitable for several brokers, as far as one client can tell"
 	}
-	return "suitable for one broker; kaas is not tested on this type of volume, and one client " +
+	return "suitable for one broker; on this type of volume one client " +
 		"cannot tell whether brokers can share it: run again with --second-mount"
 }

@@ -24,6 +24,7 @@ type Status string
 // The outcomes. Only Failed makes a volume unsuitable.
 const (
 	Passed  Status = "ok"
+	Note    Status = "note" // a setting that matters and that a client cannot see
 	Warning Status = "warning"
 	Skipped Status = "skipped"
 	Failed  Status = "FAILED"
@@ -94,6 +95,9 @@ func Run(ctx context.Context, path string, o Options) *Report {
 func run(ctx context.Context, fsys vfs.FS, path string, o Options, timeout time.Duration) *Report {
 	v, report := &volume{fs: fsys, path: path, second: o.SecondMount}, &Report{Path: path}
 	complete := v.checkAll(ctx, report, timeout)
+	if complete {
+		report.Results = append(report.Results, v.mount.cephSettings(v.network)...)
+	}
 	if complete && o.Duration > 0 && (o.Force || report.Err() == nil) {
 		v.measure(ctx, o, report, timeout)
 	}
