@@ -2,8 +2,8 @@
 # includes this file. Each piece also runs alone; docs/dev/testing.md has their times.
 
 NIGHTLY = nightly-unit nightly-crash nightly-race nightly-e2e nightly-cluster nightly-faults \
-  nightly-kernels nightly-packages nightly-compat nightly-pyroscope nightly-guard nightly-overload \
-  nightly-fuzz
+  nightly-cephfs nightly-nfs nightly-kernels nightly-packages nightly-compat nightly-pyroscope \
+  nightly-guard nightly-overload nightly-fuzz
 .PHONY: nightly $(NIGHTLY)
 
 # A piece that fails does not stop the later ones.
@@ -44,7 +44,13 @@ nightly-cluster: kubernetes kubernetes-admin move-in pods
 	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_E2E_TARGET=cluster $(E2E_TEST) \
 	  -run '^TestStreams(WordCountOverKills|TopicsNeedTheClientsRights)$$/^streams$$'
 
-nightly-faults: bin/kaas-nofence faults
+nightly-faults: bin/kaas-nofence bench-base faults
+
+nightly-cephfs: cephfs
+
+nightly-nfs:
+	$(MAKE) --no-print-directory faults-nfs RUN=TestDeadNode
+	$(MAKE) --no-print-directory faults-nfs RUN=TestVolumeOperations
 
 nightly-kernels: kernels
 

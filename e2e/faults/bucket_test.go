@@ -6,13 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"net/http"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -109,14 +105,12 @@ func (l *load) destroy(p plan, proxy *s3env.Proxy) disaster {
 	l.awaitClients()
 	d.end = l.now()
 	l.say("the volume is destroyed, %.1f s after the last reported cut", (d.end - d.cut).Seconds())
-	in := &injection{load: l}
 	var exits []<-chan struct{}
 	for _, b := range l.brokers {
 		exits = append(exits, b.end("KILL"))
 	}
 	for i, exited := range exits {
-		in.victim = l.brokers[i]
-		in.awaitExit(exited)
+		l.brokers[i].awaitExit(exited)
 	}
 	_, err := l.machine.run(fmt.Sprintf("rm -r '%s/export/data'", l.dir))
 	l.must(errors.Join(err, context.Cause(l.ctx)))
@@ -197,20 +191,8 @@ func (l *load) awaitCut() (cut time.Duration) {
 }
 
 func lastCut(ctx context.Context, b *broker) (time.Time, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/metrics", 8100+b.id), nil)
-	if err != nil {
-		return time.Time{}, err
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return time.Time{}, err
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	_, value, _ := strings.Cut(string(text), "\nkaas_backup_last_cut_timestamp_seconds ")
-	value, _, _ = strings.Cut(value, "\n")
-	seconds, parseErr := strconv.ParseFloat(value, 64)
-	return time.UnixMilli(int64(seconds * 1000)), errors.Join(err, parseErr)
+	seconds, err := b.metric(ctx, "kaas_backup_last_cut_timestamp_seconds")
+	return time.UnixMilli(int64(seconds * 1000)), err
 }
 
 // restore runs the command of the chart's Job and starts the brokers. New clients then go on where the cut has ended.

@@ -31,6 +31,8 @@ const (
 	guestsHost = "10.0.2.2"
 	// guestSlowdown stretches the pace and the timeouts of the load for an emulated CPU.
 	guestSlowdown = 8
+	// cephPace thins the load, because Ceph's daemons share the cores with the brokers.
+	cephPace = 5
 )
 
 // settings make segments roll, and compaction, retention and timeouts act, within seconds.
@@ -65,7 +67,9 @@ type run struct {
 	dir        string // on the machine: the volume, its mounts and the brokers' files
 	script     string // on the machine: volume-sshfs, volume-cephfs or volume-nfs
 	volumeMiB  int
-	slowdown   time.Duration // a factor
+	slowdown   time.Duration // a factor for timeouts and retries
+	pace       time.Duration // a factor for the time between writes, and the age of segments
+	operator   *service
 	brokers    []*broker
 	services   sync.WaitGroup
 }
@@ -89,7 +93,7 @@ func prepareCluster(t *testing.T, binary string, volumeMiB int, more string) *ru
 	if os.Getenv("FAULTS_SANDBOX") == "" || binary == "" {
 		t.Fatal("run these tests with `make faults`, which builds the brokers and uses e2e/faults/sandbox")
 	}
-	r := &run{t: t, began: time.Now(), volumeMiB: volumeMiB, slowdown: 1, logs: filepath.Join(cmp.Or(os.Getenv("FAULTS_LOGS"), os.TempDir()), t.Name())}
+	r := &run{t: t, began: time.Now(), volumeMiB: volumeMiB, slowdown: 1, pace: 1, logs: filepath.Join(cmp.Or(os.Getenv("FAULTS_LOGS"), os.TempDir()), t.Name())}
 	r.ctx, r.abort = context.WithCancelCause(context.Background())
 	r.must(os.MkdirAll(r.logs, 0o755))
 	r.log = r.createLog("harness.log")
@@ -107,6 +111,7 @@ func prepareCluster(t *testing.T, binary string, volumeMiB int, more string) *ru
 	r.script, err = filepath.Abs("volume-" + volumeKind())
 	r.must(err)
 	if volumeKind() == "cephfs" {
+		r.pace = cephPace
 		t.Cleanup(func() {
 			_, err := r.askVolume("destroy", filepath.Join(r.logs, "ceph"))
 			r.must(err)
@@ -114,11 +119,11 @@ func prepareCluster(t *testing.T, binary string, volumeMiB int, more string) *ru
 	}
 	// The operator checks the share groups' configuration against its own bounds.
 	overrides := append(workqueue.Settings(recordLock), strings.Fields(more+"http.address=")...)
-	operator := r.startService(machine{}, "operator", fmt.Sprintf("'%s' operator --override %s --kubeconfig '%s'",
+	r.operator = r.startService(machine{}, "operator", fmt.Sprintf("'%s' operator --override %s --kubeconfig '%s'",
 		binary, strings.Join(overrides, " --override "), release.Operator.Kubeconfig))
 	t.Cleanup(func() {
 		r.abort(errors.New("the test has ended"))
-		operator.end("KILL")
+		r.operator.end("KILL")
 		for _, b := range r.brokers {
 			b.end("KILL")
 		}
@@ -126,7 +131,7 @@ func prepareCluster(t *testing.T, binary string, volumeMiB int, more string) *ru
 	})
 	if guest := os.Getenv("FAULTS_GUEST"); guest != "" {
 		r.machine, r.dir, r.script, binary = machine{guest}, "/run", "/bin/volume-nfs", "/bin/kaas"
-		r.slowdown = guestSlowdown
+		r.slowdown, r.pace = guestSlowdown, guestSlowdown
 	}
 	r.volume("create", volumeMiB)
 	for id := range int32(brokerCount) {
@@ -152,16 +157,28 @@ func (r *run) startBrokers() *run {
 
 func (r *run) writeProperties(b *broker, more string) string {
 	path := fmt.Sprintf("%s/broker-%d.properties", r.dir, b.id)
-	own := fmt.Sprintf("node.id=%d\nlog.dirs=%s/mount-%[1]d/data\nlisteners=PLAINTEXT://0.0.0.0:%[3]d\nadvertised.listeners=PLAINTEXT://%s\nhttp.address=127.0.0.1:%d\npeer.address=127.0.0.1:%d\n",
-		b.id, r.dir, 9100+b.id, b.address, 8100+b.id, 7100+b.id)
-	own += strings.Join(workqueue.Settings(r.slowdown*recordLock), "\n") + "\n"
+	own := r.identity(b) + strings.Join(workqueue.Settings(r.slowdown*recordLock), "\n") + "\n"
 	r.must(r.machine.writeFile(path, settings+own+"log.roll.ms="+*r.milliseconds(5 * time.Second)+"\n"+more))
 	return path
 }
 
-// milliseconds returns a configuration value for a duration that the slowdown stretches.
+// identity returns the settings that tell a broker from the others.
+func (r *run) identity(b *broker) string {
+	return fmt.Sprintf("node.id=%d\nlog.dirs=%s/mount-%[1]d/data\nlisteners=PLAINTEXT://0.0.0.0:%[3]d\nadvertised.listeners=PLAINTEXT://%s\nhttp.address=127.0.0.1:%d\npeer.address=127.0.0.1:%d\n",
+		b.id, r.dir, 9100+b.id, b.address, 8100+b.id, 7100+b.id)
+}
+
+// withDefaults gives the brokers of a prepared cluster kaas's default settings.
+func (r *run) withDefaults() *run {
+	for _, b := range r.brokers {
+		r.must(r.machine.writeFile(b.properties, r.identity(b)))
+	}
+	return r
+}
+
+// milliseconds returns a configuration value for a duration that the pace stretches.
 func (r *run) milliseconds(d time.Duration) *string {
-	return new(fmt.Sprint((r.slowdown * d).Milliseconds()))
+	return new(fmt.Sprint((r.pace * d).Milliseconds()))
 }
 
 var kubeconfigServer = regexp.MustCompile(`server: "https://(([^:]+):\d+)", certificate-authority: "([^"]+)"`)

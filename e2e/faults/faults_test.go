@@ -183,7 +183,7 @@ func TestWithoutFenceAWriteIsLost(t *testing.T) {
 	in.victim.api.Cut()
 	in.awaitFailover()
 	l.awaitActivities("the deposed broker acknowledges a write", []string{fmt.Sprint("produce on broker ", in.victim.id)})
-	in.awaitExit(in.victim.end("KILL"))
+	in.victim.awaitExit(in.victim.end("KILL"))
 	l.stopWriting()
 	l.writers.Wait()
 	l.must(context.Cause(l.ctx))

@@ -89,20 +89,9 @@ func (in *injection) awaitFailover() {
 	in.hold(200*time.Millisecond, time.Second)
 }
 
-func (in *injection) awaitExit(exited <-chan struct{}) {
-	in.await(in.victim.name+" has exited", func() error {
-		select {
-		case <-exited:
-			return nil
-		default:
-			return errors.New("it still runs")
-		}
-	})
-}
-
 // kill is the loss of a machine: the broker comes back late, with empty caches.
 func (in *injection) kill() {
-	in.awaitExit(in.victim.end("KILL"))
+	in.victim.awaitExit(in.victim.end("KILL"))
 	in.awaitFailover()
 	in.volume("mount", int(in.victim.id))
 	in.victim.resume()
@@ -112,7 +101,7 @@ func (in *injection) kill() {
 // again while it takes over its own partitions.
 func (in *injection) killAndRestart() {
 	for range 1 + in.random.IntN(3) {
-		in.awaitExit(in.victim.end("KILL"))
+		in.victim.awaitExit(in.victim.end("KILL"))
 		in.victim.resume()
 		in.hold(300*time.Millisecond, 1500*time.Millisecond)
 	}
@@ -125,14 +114,14 @@ func (in *injection) killAll() {
 	}
 	for _, i := range in.random.Perm(brokerCount) {
 		in.victim = in.brokers[i]
-		in.awaitExit(exits[i])
+		in.victim.awaitExit(exits[i])
 		in.victim.resume()
 		in.hold(0, 2*time.Second)
 	}
 }
 
 func (in *injection) terminate() {
-	in.awaitExit(in.victim.end("TERM"))
+	in.victim.awaitExit(in.victim.end("TERM"))
 	in.awaitFailover()
 	in.victim.resume()
 }

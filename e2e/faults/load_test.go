@@ -95,7 +95,7 @@ func (r *run) newLoad(seed uint64) *load {
 	l.createTopic(direct, history.Log{}, nil)
 	l.createTopic(copies, history.Log{Transactional: true}, nil)
 	l.createTopic(table, history.Log{Compacted: true}, map[string]*string{"cleanup.policy": new("compact"), "segment.ms": r.milliseconds(2 * time.Second)})
-	l.createTopic(window, history.Log{Retention: r.slowdown * retention}, map[string]*string{"retention.ms": r.milliseconds(retention), "segment.ms": r.milliseconds(2 * time.Second)})
+	l.createTopic(window, history.Log{Retention: r.pace * retention}, map[string]*string{"retention.ms": r.milliseconds(retention), "segment.ms": r.milliseconds(2 * time.Second)})
 	r.must(context.Cause(r.ctx))
 	for _, b := range r.brokers {
 		l.startProbes(b)
@@ -183,7 +183,7 @@ func (l *load) produce(name string, random *rand.Rand) {
 	client := l.client(name, kgo.StopProducerOnDataLossDetected())
 	defer client.Close()
 	partitions := partitionsOf(ledger, table, window)
-	for n := 0; pause(l.writing, l.slowdown*25*time.Millisecond); n++ {
+	for n := 0; pause(l.writing, l.pace*25*time.Millisecond); n++ {
 		partition := partitions[n%len(partitions)]
 		write := history.Write{ID: fmt.Sprint(name, "/", n), Key: fmt.Sprint("key-", random.IntN(20)), Producer: name}
 		size := random.IntN(2000)
@@ -251,7 +251,7 @@ func (l *load) copyRecords(name string, random *rand.Rand) {
 		}
 		// This aborts what the last session has left open, which would block the fetch of offsets.
 		_, _, err = session.Client().ProducerID(l.reading)
-		for err == nil && pause(l.reading, l.slowdown*100*time.Millisecond) {
+		for err == nil && pause(l.reading, l.pace*100*time.Millisecond) {
 			err = l.transact(session, random.IntN(10) > 0)
 		}
 		l.trace("%s ends its session: %v", name, err)

@@ -75,6 +75,8 @@ type service struct {
 
 	// joins counts a broker's starts, also those within one process. duplicates counts its warnings of one node.id.
 	joins, duplicates atomic.Int32
+	// output has all lines, and exits the last one of each process that has exited by itself.
+	output, exits transcript
 
 	mu     sync.Mutex
 	pid    string        // empty while no process runs
@@ -110,6 +112,7 @@ func (s *service) runOnce(log io.Writer) error {
 			return err
 		}
 		last = strings.TrimSpace(line)
+		s.output.add(s.run.now(), last)
 		if strings.Contains(line, `"msg":"joining the cluster"`) {
 			s.joins.Add(1)
 		}
@@ -125,6 +128,7 @@ func (s *service) runOnce(log io.Writer) error {
 	s.pid = ""
 	close(s.exited)
 	if !s.held && s.run.ctx.Err() == nil {
+		s.exits.add(s.run.now(), last)
 		s.run.trace("%s has exited by itself: %s", s.name, last)
 		pause(s.run.ctx, time.Second)
 	}
@@ -171,6 +175,17 @@ func (s *service) end(signal string) <-chan struct{} {
 	s.mu.Unlock()
 	s.signal(signal)
 	return exited
+}
+
+func (s *service) awaitExit(exited <-chan struct{}) {
+	s.run.await(s.name+" has exited", func() error {
+		select {
+		case <-exited:
+			return nil
+		default:
+			return errors.New("it still runs")
+		}
+	})
 }
 
 func (s *service) resume() {

@@ -131,8 +131,7 @@ func (s *standby) beginTransaction(client *kgo.Client, partitions []history.Part
 
 func (s *standby) destroySource() {
 	for _, b := range s.brokers {
-		in := &injection{load: s.load, victim: b}
-		in.awaitExit(b.end("KILL"))
+		b.awaitExit(b.end("KILL"))
 	}
 	_, err := s.machine.run(fmt.Sprintf("rm -r '%s/export/data'", s.dir))
 	s.must(err)

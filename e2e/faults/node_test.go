@@ -122,8 +122,7 @@ func (d *death) write(partition history.Partition) error {
 
 // remount stops a broker in order, and starts it on a new mount.
 func (l *load) remount(b *broker) {
-	in := &injection{load: l, victim: b}
-	in.awaitExit(b.end("TERM"))
+	b.awaitExit(b.end("TERM"))
 	l.volume("mount", b.id)
 	b.resume()
 	l.awaitRecovery()

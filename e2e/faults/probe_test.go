@@ -54,18 +54,18 @@ func (l *load) startProbes(b *broker) {
 		pace time.Duration
 		step func(*probe) error
 	}{
-		{200 * time.Millisecond, (*probe).refreshView},
-		{30 * time.Millisecond, (*probe).append},
-		{80 * time.Millisecond, (*probe).readEndOffset},
-		{80 * time.Millisecond, (*probe).commitOffset},
-		{50 * time.Millisecond, (*probe).fetchOffsets},
+		{200 * time.Millisecond, (*probe).refreshView}, // failovers are timed by it
+		{l.pace * 30 * time.Millisecond, (*probe).append},
+		{l.pace * 80 * time.Millisecond, (*probe).readEndOffset},
+		{l.pace * 80 * time.Millisecond, (*probe).commitOffset},
+		{l.pace * 50 * time.Millisecond, (*probe).fetchOffsets},
 	} {
 		name := fmt.Sprintf("probe-%d-%d", b.id, i)
 		client := l.client(name, kgo.SeedBrokers(b.address), kgo.RequestTimeoutOverhead(time.Minute), kgo.WithLogger(nil))
 		p := &probe{load: l, broker: b, name: name, to: client.SeedBrokers()[0], random: l.random(100 + 10*uint64(b.id) + uint64(i))}
 		l.writers.Go(func() {
 			defer client.Close()
-			for last := ""; pause(l.writing, l.slowdown*kind.pace); {
+			for last := ""; pause(l.writing, kind.pace); {
 				if err := kind.step(p); err != nil && err.Error() != last {
 					last = err.Error()
 					l.trace("%s: %v", name, err)

@@ -1,0 +1,193 @@
+//go:build faults
+
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"kaas/internal/k8s/crd"
+	"kaas/internal/testkit/testutil"
+)
+
+// reportLimit is the time within which an operator must be able to see that a node is dead.
+const reportLimit = 10 * time.Second
+
+// pauseLimit tells a busy volume from one that waits for the dead node.
+const pauseLimit = 10 * time.Second
+
+// TestCephDefaults freezes nodes on a CephFS that keeps a dead client's files for a minute or more.
+// The cluster must report that, and serve what does not depend on those files.
+func TestCephDefaults(t *testing.T) {
+	testutil.Nightly(t, "a variant of TestDeadNode")
+	t.Setenv("FAULTS_CEPH_DEFAULTS", "all")
+	l := startCluster(t, os.Getenv("KAAS_BIN"), 0).startLoad(readPlan(t).seed)
+	for _, controller := range []bool{false, true} {
+		d := l.freeze(l.pickNode(controller))
+		d.expectReports()
+		if !controller {
+			d.expectService()
+		}
+		took := d.awaitWrites()
+		l.say("    every partition accepts writes after %.1f s (controller: %t)", took.Seconds(), controller)
+		paused := d.longestPause()
+		l.say("    the survivors' own partitions paused for at most %.1f s", paused.Seconds())
+		if !controller && paused > pauseLimit {
+			t.Errorf("that is more than %v", pauseLimit)
+		}
+		d.thaw()
+		l.remount(d.victim)
+	}
+	l.finish()
+}
+
+func (d *death) expectReports() {
+	ctx, cancel := context.WithTimeout(d.ctx, reportLimit-d.elapsed())
+	defer cancel()
+	var checks sync.WaitGroup
+	for name, check := range map[string]func(context.Context) error{
+		"the KafkaCluster": d.checkStatus,
+		"the metrics":      d.checkMetrics,
+		"the log":          d.checkLog,
+	} {
+		checks.Go(func() {
+			for err := check(ctx); err != nil; err = check(ctx) {
+				if !pause(ctx, 250*time.Millisecond) {
+					d.t.Errorf("the death is not in %s after %v: %v", name, reportLimit, err)
+					return
+				}
+			}
+			d.say("    the death is in %s after %.1f s", name, d.elapsed().Seconds())
+		})
+	}
+	checks.Wait()
+}
+
+// checkCounts compares a report with the partitions that no survivor leads.
+func (d *death) checkCounts(brokers, offline int) error {
+	orphans := 0
+	for partition := range d.leaders {
+		if d.successor(partition) == nil {
+			orphans++
+		}
+	}
+	if brokers != brokerCount-1 || offline != orphans {
+		return fmt.Errorf("%d brokers and %d offline partitions, instead of %d and %d",
+			brokers, offline, brokerCount-1, orphans)
+	}
+	return nil
+}
+
+func (d *death) checkStatus(ctx context.Context) error {
+	var cluster struct{ Status crd.ClusterStatus }
+	path := fmt.Sprintf("/apis/kaas.io/v1alpha1/namespaces/%s/kafkaclusters/kaas", d.namespace)
+	if err := d.kubernetes.Do(ctx, http.MethodGet, path, nil, &cluster); err != nil {
+		return err
+	}
+	status := cluster.Status
+	for _, condition := range status.Conditions {
+		if condition.Type == "Ready" && condition.Status == "True" && status.OfflinePartitions > 0 {
+			return errors.New("it is Ready with offline partitions")
+		}
+	}
+	return d.checkCounts(int(status.LiveBrokers), int(status.OfflinePartitions))
+}
+
+// checkMetrics needs one survivor, because only the controller has these metrics.
+func (d *death) checkMetrics(ctx context.Context) error {
+	return d.onASurvivor(func(b *broker) error {
+		brokers, err := b.metric(ctx, `kaas_controller_brokers{phase="running"}`)
+		if err != nil {
+			return err
+		}
+		offline, err := b.metric(ctx, "kaas_controller_offline_partitions")
+		if err != nil {
+			return err
+		}
+		return d.checkCounts(int(brokers), int(offline))
+	})
+}
+
+func (d *death) checkLog(context.Context) error {
+	return d.onASurvivor(func(b *broker) error { return b.output.expect(d.at, "Lease has expired") })
+}
+
+func (d *death) onASurvivor(check func(*broker) error) (all error) {
+	for _, b := range d.survivors() {
+		err := check(b)
+		if err == nil {
+			return nil
+		}
+		all = errors.Join(all, err)
+	}
+	return all
+}
+
+// expectService creates and uses a topic through each survivor.
+func (d *death) expectService() {
+	var uses sync.WaitGroup
+	for _, b := range d.survivors() {
+		uses.Go(func() {
+			began := d.now()
+			if err := d.useNewTopic(b, "new-on-"+b.name); err != nil {
+				d.t.Error(err)
+				return
+			}
+			d.say("    a new topic of %s takes writes after %.1f s", b.name, (d.now() - began).Seconds())
+		})
+	}
+	uses.Wait()
+}
+
+// longestPause returns the longest time since the death in which a survivor's probe had no
+// acknowledgement for the partitions that the survivor led before.
+func (d *death) longestPause() (longest time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, partition := range partitionsOf(direct) {
+		if d.leaders[partition] == d.victim.id {
+			continue
+		}
+		last := d.at
+		for _, write := range d.history.Logs[partition].Writes {
+			if write.Acked && write.Return > last {
+				longest = max(longest, write.Return-last)
+				last = write.Return
+			}
+		}
+	}
+	return longest
+}
+
+// TestCephBlocklistedNode thaws a node whose mount does not recover from its eviction.
+func TestCephBlocklistedNode(t *testing.T) {
+	testutil.Nightly(t, "a variant of TestDeadNode")
+	t.Setenv("FAULTS_CEPH_DEFAULTS", "mount")
+	l := startCluster(t, os.Getenv("KAAS_BIN"), 0).startProbesOnly()
+	d := l.freeze(l.pickNode(false))
+	d.awaitWrites()
+	d.thaw()
+	// The second exit is that of a new process, which is what kubectl logs shows.
+	var exits []timedLine
+	l.await(d.victim.name+" has exited twice", func() error {
+		exits = d.victim.exits.find(d.at, "")
+		if len(exits) < 2 {
+			return fmt.Errorf("its exits are %v", exits)
+		}
+		return nil
+	})
+	l.must(context.Cause(l.ctx))
+	for _, exit := range exits {
+		l.say("%s exits with: %s", d.victim.name, exit.text)
+		if !strings.Contains(exit.text, "recover_session=clean") {
+			t.Error("that message does not name recover_session=clean")
+		}
+	}
+}
