@@ -257,8 +257,13 @@ func (r *run) clientOptions(name string, options ...kgo.Opt) []kgo.Opt {
 
 // await polls until check returns nil, and aborts the run if that takes longer than patience.
 func (r *run) await(what string, check func() error) {
-	deadline := time.Now().Add(patience)
+	const traceEvery = 5 * time.Second
+	deadline, traced := time.Now().Add(patience), time.Now()
 	for err := check(); err != nil && pause(r.ctx, 100*time.Millisecond); err = check() {
+		if time.Since(traced) > traceEvery {
+			traced = time.Now()
+			r.trace("still waiting until %s: %v", what, err)
+		}
 		if time.Now().After(deadline) {
 			r.saveState()
 			r.abort(fmt.Errorf("no progress: waited %v until %s: %w", patience, what, err))
