@@ -23,6 +23,7 @@ import (
 
 // CleanUp seals all Dead incarnations, and removes what the log no longer needs of them. It clears
 // Holder of the Deleted partitions that it has removed. After an error, the next call does the rest.
+// It leaves the removals to a later call while takeovers run.
 func (p *Pool) CleanUp(ctx context.Context) error {
 	p.cleaning.Lock()
 	defer p.cleaning.Unlock()
@@ -31,7 +32,7 @@ func (p *Pool) CleanUp(ctx context.Context) error {
 	dead, err := p.findDead(state)
 	errs := []error{err}
 	for _, id := range dead {
-		if err := p.cleanUp(ctx, state, id); err != nil {
+		if err := p.cleanUp(ctx, state, id); err != nil && !errors.Is(err, errTakeoversRun) {
 			errs = append(errs, fmt.Errorf("clean-up of incarnation %d: %w", id, err))
 		}
 	}
@@ -66,6 +67,7 @@ func (p *Pool) cleanUp(ctx context.Context, state *assignment.State, id assignme
 		return err
 	}
 	c := newCleaner(p, state, id)
+	c.takeovers = &p.takeovers
 	if left, cleaned := p.cleaned[id]; !cleaned || left != len(c.needed) {
 		for _, v := range slices.Backward(p.volumes) { // the fence goes last
 			if err := c.clean(ctx, v); err != nil {
@@ -104,9 +106,10 @@ type partitionKey struct {
 
 // cleaner decides over the directories of one Dead incarnation.
 type cleaner struct {
-	pool  *Pool
-	state *assignment.State
-	id    assignment.IncarnationID
+	pool      *Pool
+	state     *assignment.State
+	id        assignment.IncarnationID
+	takeovers *takeoverWatch
 
 	needed      map[partitionKey]bool // somebody may still take these over
 	neededNames map[string]bool       // the same, by layout.StrayStem
@@ -138,7 +141,18 @@ func (c *cleaner) mayForget(state *assignment.State) bool {
 		!slices.ContainsFunc(incarnation.Volumes, func(name string) bool { _, mounted := c.pool.volume(name); return !mounted })
 }
 
+// interrupted returns the reason to stop, if any. The deletion of a topic waits for no takeover.
+func (c *cleaner) interrupted(ctx context.Context) error {
+	if len(c.deleted) == 0 && c.takeovers.running(c.pool.log.Current()) {
+		return errTakeoversRun
+	}
+	return ctx.Err()
+}
+
 func (c *cleaner) clean(ctx context.Context, v Volume) error {
+	if err := c.interrupted(ctx); err != nil {
+		return err
+	}
 	dir := v.dir(c.id)
 	entries, err := v.files.List(dir)
 	if err != nil {
@@ -147,7 +161,7 @@ func (c *cleaner) clean(ctx context.Context, v Volume) error {
 	found, copies := map[string]partitionDir{}, map[partitionKey]int{}
 	for _, e := range entries {
 		d, ok, err := readPartitionDir(v, dir, e)
-		if err = errors.Join(err, ctx.Err()); err != nil {
+		if err = errors.Join(err, c.interrupted(ctx)); err != nil {
 			return err
 		}
 		if ok {
@@ -156,7 +170,7 @@ func (c *cleaner) clean(ctx context.Context, v Volume) error {
 		}
 	}
 	for _, e := range entries {
-		if err := ctx.Err(); err != nil {
+		if err := c.interrupted(ctx); err != nil {
 			return err
 		}
 		if d, ok := found[e.Name]; ok {

@@ -78,6 +78,8 @@ type Pool struct {
 	cleaning sync.Mutex // one CleanUp at a time
 	// +checklocks:cleaning
 	cleaned map[assignment.IncarnationID]int // how many partitions the last clean-up of each has left
+	// +checklocks:cleaning
+	takeovers takeoverWatch
 }
 
 // Close stops polling the log.
