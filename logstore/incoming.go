@@ -134,7 +134,8 @@ func (s *Store) Adopt(logDir string, l Lead, c Config) (*Partition, error) {
 func (s *Store) admit(d *logDir, l Lead, c Config) (*Partition, error) {
 	key, from := l.key(), IncomingPath(d.path, l)
 	defer s.transfers.incoming.Take(from)()
-	if there, err := uncached.At(s.fs, d.path).Exists(from); err != nil {
+	names := uncached.Volume{FS: s.fs, Local: !d.staleNames}
+	if there, err := names.Exists(from); err != nil {
 		return nil, l.storageError(err)
 	} else if !there {
 		return nil, l.wrap(fmt.Errorf("%w: it is neither in %s nor at %s", ErrNoCopy, d.path, from))

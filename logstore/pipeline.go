@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/internal/commit"
@@ -26,6 +27,7 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 		halfBytes = s.journalHalfBytes()
 	}
 	dir := &logDir{Dir: d, path: d.Path, stale: map[checkpoint.Key]bool{}}
+	dir.staleNames = !uncached.At(s.fs, d.Path).Local && !vfs.CoherentNames(d.Path)
 	dir.gate.slots = make(chan struct{}, volumeAppends)
 	dir.recoveries = s.newRecoveryGate()
 	dir.commits = commit.New(commit.Options{

@@ -111,6 +111,8 @@ type Store struct {
 type logDir struct {
 	*volume.Dir
 	path string // Dir.Path
+	// staleNames says that a lookup may miss what another machine has renamed into the directory.
+	staleNames bool
 
 	checkpointMu sync.Mutex // serialises rewrites of the checkpoint files; before Partition.mu
 	// +checklocks:checkpointMu

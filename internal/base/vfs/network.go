@@ -29,3 +29,13 @@ func OnNetwork(fsys FS, dir string) bool {
 	}
 	return Network(dir)
 }
+
+// CoherentNames reports whether dir is on a network volume whose lookups and listings are never
+// stale. A client of CephFS caches them only while no other may change the directory.
+func CoherentNames(dir string) bool {
+	if !Network(dir) {
+		return false
+	}
+	_, kind, _ := FindMount(MountInfo(dir))
+	return kind == "ceph" || kind == "fuse.ceph-fuse"
+}

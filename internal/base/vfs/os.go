@@ -73,7 +73,24 @@ func refuseIrregular(fd int, name string) error {
 	return nil
 }
 
-func (osFS) Rename(from, to string) error    { return os.Rename(from, to) }
+// Rename may replace an empty directory, as in Mem. os.Rename prevents that with an lstat, which
+// costs a network volume a lookup of the name and of each directory above it that is changing.
+func (osFS) Rename(from, to string) error {
+	err := unix.Rename(from, to)
+	for err == unix.EINTR {
+		err = unix.Rename(from, to)
+	}
+	if err == nil {
+		return nil
+	}
+	if err == unix.EPERM || err == unix.EISDIR { // sshfs reports a directory in the way as EPERM
+		if info, statErr := os.Lstat(to); statErr == nil && info.IsDir() {
+			err = unix.EEXIST
+		}
+	}
+	return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
+}
+
 func (osFS) Remove(name string) error        { return os.Remove(name) }
 func (osFS) RemoveAll(name string) error     { return os.RemoveAll(name) }
 func (osFS) MkdirAll(name string) error      { return os.MkdirAll(name, 0o755) }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"path/filepath"
 	"slices"
@@ -33,12 +32,27 @@ func (st *staging) file(g *segment, suffix string) string {
 
 // withLog calls use with a scanner over the headers of a segment, up to its length if it has one.
 func (st *staging) withLog(g *segment, use func(sc *logfile.Scanner) error) error {
-	sc, err := partdir.OpenScanner(st.fs, g.File)
-	if err != nil {
-		return err
+	if st.logPath != g.File {
+		if err := st.closeLog(); err != nil {
+			return err
+		}
+		sc, err := partdir.OpenScanner(st.fs, g.File)
+		if err != nil {
+			return err
+		}
+		st.log, st.logPath = sc, g.File
 	}
+	sc := st.log
 	sc.Size = g.Limit(sc.Size)
-	return errors.Join(use(&sc), sc.File.Close())
+	return use(&sc)
+}
+
+func (st *staging) closeLog() error {
+	if st.logPath == "" {
+		return nil
+	}
+	st.logPath = ""
+	return st.log.File.Close()
 }
 
 // piece is the part of a segment from a position on, where the offset base begins.
@@ -143,10 +157,11 @@ func (st *staging) seal(g *segment, limit int64) (length partdir.Length, err err
 // Indexes that cannot be used cost a walk from the start of the segment.
 func (st *staging) resumeIndex(g *segment, sc *logfile.Scanner, limit int64) index.Builder {
 	b := index.NewBuilder(g.Base, indexIntervalBytes)
-	if !st.names[g.name(layout.IndexSuffix)] || !st.names[g.name(layout.TimeIndexSuffix)] {
+	files := st.ownersIndexes(g)
+	if files == nil {
 		return b
 	}
-	offsets, times, err := index.ReadFiles(st.fs, st.file(g, layout.IndexSuffix), st.file(g, layout.TimeIndexSuffix), math.MaxInt64, nil)
+	offsets, times, err := files.offsets, files.times, files.err
 	if err == nil {
 		// The time index is written second and may lag, but it is complete up to its own last entry.
 		complete := st.indexed
@@ -190,12 +205,9 @@ func (st *staging) sealAborted(g *segment, length partdir.Length) (err error) {
 // completeEpochs adds the leader epochs that began in the linked part after the owner wrote its file.
 // Recovery finds those of the tail.
 func (st *staging) completeEpochs(linked []*segment) error {
-	var epochs checkpoint.Epochs
-	err := fs.ErrNotExist
-	if st.names[checkpoint.EpochsName] {
-		err = epochs.Load(st.fs, st.path)
-	}
-	if err != nil { // they are all in the batches
+	epochs := st.epochs
+	if !st.hasEpochs { // they are all in the batches
+		var err error
 		if _, epochs, err = st.plan.RemoteState(); err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ func bypassCaches(fsys vfs.FS, dir string) vfs.FS {
 	if v.Local {
 		return fsys
 	}
-	return relookupFS{vfs.Uncached(fsys), v}
+	return relookupFS{vfs.UncachedAt(fsys, dir), v}
 }
 
 func (r relookupFS) OpenFile(name string, flag vfs.Flag) (f vfs.File, err error) {
@@ -192,7 +192,8 @@ func (s *Source) look(outdated *view, successor string) (*view, []vfs.Entry, err
 type original struct {
 	path    string
 	entries []vfs.Entry
-	inPlace bool // the checkpoints and the journal of the Source describe it
+	inPlace bool     // the checkpoints and the journal of the Source describe it
+	topicID [16]byte // of partition.metadata; zero: not read, missing or damaged
 }
 
 // find returns the copy that has come furthest. An earlier place can hold an outdated one, because the
@@ -243,6 +244,7 @@ func (s *Source) identify(name string) (o original, id [16]byte, err error) {
 		return o, id, err
 	}
 	id, err = checkpoint.ReadPartitionMetadata(s.fs, o.path)
+	o.topicID = id
 	switch {
 	case errors.Is(err, checkpoint.ErrDamaged):
 		s.logger.Warn("topic id is unreadable", "dir", o.path, "reason", err)

@@ -15,6 +15,7 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/logfile"
 	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 )
@@ -71,8 +72,8 @@ func (s *Source) Stage(ctx context.Context, r Request) (Result, error) {
 	return Result{}, fmt.Errorf("gave up after %d attempts: %w", takeoverAttempts, err)
 }
 
-// staging is one attempt. Its directory first gets links to all files, so that the previous owner
-// cannot take any away, and everything is read through those links.
+// staging is one attempt. Its directory first gets links to the files, so that the previous owner
+// cannot take any away. Whatever is read after that is read through those links.
 type staging struct {
 	*Source
 	*Request
@@ -85,6 +86,13 @@ type staging struct {
 	handover partdir.Handover
 	indexed  int64 // the index files have all entries below this offset
 	result   Result
+
+	active    *indexFiles // of the active segment; nil: they are missing or linked
+	epochs    checkpoint.Epochs
+	hasEpochs bool
+	// log is the file that withLog has opened last, at logPath. Most steps read the same one.
+	log     logfile.Scanner
+	logPath string
 }
 
 func (s *Source) stageFrom(ctx context.Context, state *volume.State, o original, r *Request) (Result, error) {
@@ -99,7 +107,7 @@ func (s *Source) stageFrom(ctx context.Context, state *volume.State, o original,
 		return Result{}, err
 	}
 	if err = st.link(o); err == nil {
-		err = st.build(o)
+		err = errors.Join(st.build(o), st.closeLog())
 	}
 	if err == nil {
 		if err = s.fs.Rename(st.path, r.Into); err == nil {
@@ -161,15 +169,24 @@ func (st *staging) link(o original) error {
 		}
 		sums[name] = string(b)
 	}
+	active, indexes := activeIndexes(o.entries)
+	// After a link, each read costs a request on CephFS. Epochs that begin later are in the batches.
+	st.hasEpochs = has(o.entries, checkpoint.EpochsName) && st.epochs.Load(st.fs, o.path) == nil
 	st.names = map[string]bool{}
 	for _, name := range namesOf(o.entries, wholeLogFile, segmentFile, sumsFile, remoteFile) {
 		if err := st.ctx.Err(); err != nil {
 			return err
 		}
+		if slices.Contains(indexes, name) {
+			continue
+		}
 		if err := st.fs.Link(filepath.Join(o.path, name), filepath.Join(st.path, name)); err != nil {
 			return err
 		}
 		st.names[name] = true
+	}
+	if indexes != nil { // after the links, which say how far the indexes are complete
+		st.active = st.readIndexes(o.path, active)
 	}
 	after, err := st.fs.List(o.path)
 	if err != nil {
@@ -242,7 +259,7 @@ func (st *staging) build(o original) error {
 	if err := errors.Join(st.unlink(journal.Names[0]), st.unlink(journal.Names[1])); err != nil {
 		return err
 	}
-	if err := st.writeMetadata(); err != nil {
+	if err := st.writeMetadata(o); err != nil {
 		return err
 	}
 	if err := st.write(layout.HandoverName, st.handover.Encode()); err != nil {
@@ -282,7 +299,10 @@ func (st *staging) gatherEvidence() (synced int64, err error) {
 	return synced, nil
 }
 
-func (st *staging) writeMetadata() error {
+func (st *staging) writeMetadata(o original) error {
+	if o.topicID == st.TopicID {
+		return nil
+	}
 	id, err := checkpoint.ReadPartitionMetadata(st.fs, st.path)
 	if err == nil && id == st.TopicID || err != nil && !errors.Is(err, checkpoint.ErrDamaged) {
 		return err

@@ -19,21 +19,30 @@ import (
 func (st *staging) copyTail(tail []piece) error {
 	end := st.handover.Point
 	for i, p := range tail {
-		c := &tailCopy{staging: st, piece: p, end: p.base, temporary: filepath.Join(st.path, layout.SpareName+layout.TemporarySuffix)}
+		name := layout.SegmentFile("", p.base, layout.LogSuffix)
+		final := filepath.Join(st.path, name)
+		c := &tailCopy{staging: st, piece: p, end: p.base, target: final}
+		if st.names[name] || i > 0 && tail[i-1].base == p.base { // the name is taken
+			c.target = filepath.Join(st.path, layout.SpareName+layout.TemporarySuffix)
+		}
 		err := st.withLog(p.source, c.copy)
-		if err = errors.Join(err, c.finish()); err != nil {
+		// NFS and FUSE keep a file under a hidden name if it is unlinked while it is open.
+		if err = errors.Join(err, c.finish(), st.closeLog()); err != nil {
 			return err
 		}
 		if p.position == 0 {
 			for _, suffix := range append([]string{layout.LengthSuffix}, layout.SegmentSuffixes...) {
+				if suffix == layout.LogSuffix && c.out != nil {
+					delete(st.names, name) // the rename replaces it
+				}
 				err = errors.Join(err, st.unlink(p.source.name(suffix)))
 			}
 		}
-		name := layout.SegmentFile("", p.base, layout.LogSuffix)
 		switch {
 		case err != nil:
+		case c.out != nil && c.target == final:
 		case c.out != nil:
-			err = st.fs.Rename(c.temporary, filepath.Join(st.path, name))
+			err = st.fs.Rename(c.target, final)
 		case i > 0 && p.base > max(end, st.handover.Acknowledged):
 			// The owner rolled, and the records before the roll never reached the volume.
 		default:
@@ -52,16 +61,16 @@ func (st *staging) copyTail(tail []piece) error {
 type tailCopy struct {
 	*staging
 	piece
-	temporary string
-	out       vfs.File // nil until there is something to write
-	size      int64
-	end       int64 // offset behind the batches that were written
+	target string
+	out    vfs.File // nil until there is something to write
+	size   int64
+	end    int64 // offset behind the batches that were written
 }
 
 // WriteAt takes a position in the source.
 func (c *tailCopy) WriteAt(p []byte, position int64) (n int, err error) {
 	if c.out == nil {
-		if c.out, err = c.fs.OpenFile(c.temporary, vfs.Create|vfs.Exclusive); err != nil {
+		if c.out, err = c.fs.OpenFile(c.target, vfs.Create|vfs.Exclusive); err != nil {
 			return 0, err
 		}
 	}
