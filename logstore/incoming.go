@@ -9,6 +9,7 @@ import (
 
 	"kaas/internal/base/contain"
 	"kaas/internal/base/uncached"
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/internal/takeover"
 	"kaas/logstore/layout"
@@ -60,6 +61,14 @@ type transfers struct {
 
 func (s *Store) syncDirTogether(dir string) error {
 	return s.transfers.dirSyncs.do(dir, struct{}{}, func([]struct{}) error { return s.fs.SyncDir(dir) })
+}
+
+// pin is vfs.Pin on CephFS. Other network volumes revalidate their caches as they walk a path.
+func (d *logDir) pin(dir string) (unpin func()) {
+	if !d.coherentNames {
+		return func() {}
+	}
+	return vfs.Pin(dir)
 }
 
 // logDirFor checks a request and finds its log directory.
@@ -153,7 +162,9 @@ func (s *Store) admit(d *logDir, l Lead, c Config) (*Partition, error) {
 	if err == nil {
 		t := p.recoveryTask()
 		t.Arriving = true
+		unpin := d.pin(path)
 		err = p.recoverFrom(t)
+		unpin()
 	}
 	s.mu.Lock()
 	if err != nil { // tried again by mend

@@ -112,7 +112,8 @@ type logDir struct {
 	*volume.Dir
 	path string // Dir.Path
 	// staleNames says that a lookup may miss what another machine has renamed into the directory.
-	staleNames bool
+	staleNames    bool
+	coherentNames bool // vfs.CoherentNames
 
 	checkpointMu sync.Mutex // serialises rewrites of the checkpoint files; before Partition.mu
 	// +checklocks:checkpointMu
@@ -462,13 +463,7 @@ func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config, in *logDi
 	g := segment.NewActive(s.segments, p.path(), 0, s.nowMs())
 	err := s.fs.Mkdir(p.path())
 	if err == nil {
-		var f vfs.File
-		if f, err = s.fs.OpenFile(g.Path(layout.LogSuffix), vfs.Create); err == nil {
-			err = f.Close() // opened again at first use: an idle partition holds no descriptor
-		}
-	}
-	if err == nil {
-		err = checkpoint.WritePartitionMetadata(s.fs, p.path(), topicID)
+		err = p.createFiles(g)
 	}
 	if err == nil {
 		err = d.Sync()
@@ -490,6 +485,20 @@ func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config, in *logDi
 	s.mu.Unlock()
 	p.enlist()
 	return p, nil
+}
+
+// createFiles durably fills the directory of a new partition.
+func (p *Partition) createFiles(first *segment.Segment) error {
+	defer p.logDir().pin(p.path())()
+	f, err := p.store.fs.OpenFile(first.Path(layout.LogSuffix), vfs.Create)
+	if err != nil {
+		return err
+	}
+	// It is opened again at first use: an idle partition holds no descriptor.
+	if err := f.Close(); err != nil {
+		return err
+	}
+	return checkpoint.WritePartitionMetadata(p.store.fs, p.path(), p.topicID)
 }
 
 // placement picks the directory with the fewest partitions, unless one is wanted.

@@ -49,7 +49,11 @@ func (s *Store) Stage(ctx context.Context, logDir string, l Lead, holder *Sealed
 	case <-ctx.Done():
 		return Staged{}, l.storageError(ctx.Err())
 	}
-	result, err := holder.source.Stage(ctx, takeover.Request{Key: l.key(), TopicID: l.TopicID, LeaderEpoch: l.LeaderEpoch, MoveTo: moveToLogDir, Into: into})
+	defer d.pin(filepath.Dir(into))()
+	result, err := holder.source.Stage(ctx, takeover.Request{
+		Key: l.key(), TopicID: l.TopicID, LeaderEpoch: l.LeaderEpoch,
+		MoveTo: moveToLogDir, Into: into, Pin: d.pin,
+	})
 	<-d.recoveries.running
 	if err == nil {
 		err = s.syncDirTogether(filepath.Dir(into))

@@ -8,7 +8,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func (osFS) Link(from, to string) error { return os.Link(from, to) }
+func (osFS) Link(from, to string) error {
+	err := atBoth(from, to, func(fromDir int, from string, toDir int, to string) error {
+		return unix.Linkat(fromDir, from, toDir, to, 0)
+	})
+	if err != nil {
+		return &os.LinkError{Op: "link", Old: from, New: to, Err: err}
+	}
+	return nil
+}
 
 // Revalidate sets the directory's times. A client of a network volume drops what it has cached of a
 // directory that it changes itself.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"sort"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -37,14 +38,11 @@ func (osFS) OpenFile(name string, flag Flag) (File, error) {
 	}
 	// Else the first read after each write changes the inode, also a sendfile on an event loop.
 	mode |= unix.O_NOATIME
-	// unix.Open, not os.OpenFile: no finalizer, no poller registration and no extra object for ten thousand idle files.
+	// Not os.OpenFile: no finalizer, no poller registration and no extra object for ten thousand idle files.
 	for {
-		fd, err := unix.Open(name, mode, openMode)
+		fd, err := openAt(name, mode)
 		if err == unix.EPERM && mode&unix.O_NOATIME != 0 { // only the file's owner may ask for that
 			mode &^= unix.O_NOATIME
-			continue
-		}
-		if err == unix.EINTR {
 			continue
 		}
 		if err != nil {
@@ -76,10 +74,7 @@ func refuseIrregular(fd int, name string) error {
 // Rename may replace an empty directory, as in Mem. os.Rename prevents that with an lstat, which
 // costs a network volume a lookup of the name and of each directory above it that is changing.
 func (osFS) Rename(from, to string) error {
-	err := unix.Rename(from, to)
-	for err == unix.EINTR {
-		err = unix.Rename(from, to)
-	}
+	err := atBoth(from, to, unix.Renameat)
 	if err == nil {
 		return nil
 	}
@@ -91,22 +86,33 @@ func (osFS) Rename(from, to string) error {
 	return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
 }
 
-func (osFS) Remove(name string) error        { return os.Remove(name) }
-func (osFS) RemoveAll(name string) error     { return os.RemoveAll(name) }
-func (osFS) MkdirAll(name string) error      { return os.MkdirAll(name, 0o755) }
-func (osFS) Mkdir(name string) error         { return os.Mkdir(name, 0o755) }
-func (osFS) Stat(name string) (Entry, error) { return osStat(name) }
+func (osFS) Remove(name string) error    { return os.Remove(name) }
+func (osFS) RemoveAll(name string) error { return os.RemoveAll(name) }
+func (osFS) MkdirAll(name string) error  { return os.MkdirAll(name, 0o755) }
 
-func osStat(name string) (Entry, error) {
-	info, err := os.Stat(name)
+func (osFS) Mkdir(name string) error {
+	err := at(name, func(dir int, rest string) error { return unix.Mkdirat(dir, rest, 0o755) })
 	if err != nil {
-		return Entry{}, err
+		return pathError("mkdir", name, err)
 	}
-	return Entry{Name: info.Name(), Dir: info.IsDir(), Irregular: !info.IsDir() && !info.Mode().IsRegular(), SizeBytes: info.Size(), ModifiedMs: info.ModTime().UnixMilli()}, nil
+	return nil
+}
+
+func (osFS) Stat(name string) (Entry, error) {
+	var st unix.Stat_t
+	err := at(name, func(dir int, rest string) error { return unix.Fstatat(dir, rest, &st, 0) })
+	if err != nil {
+		return Entry{}, pathError("stat", name, err)
+	}
+	kind := st.Mode & unix.S_IFMT
+	return Entry{
+		Name: filepath.Base(name), SizeBytes: st.Size, ModifiedMs: time.Unix(st.Mtim.Unix()).UnixMilli(),
+		Dir: kind == unix.S_IFDIR, Irregular: kind != unix.S_IFDIR && kind != unix.S_IFREG,
+	}, nil
 }
 
 func (osFS) List(dir string) ([]Entry, error) {
-	d, err := os.Open(dir)
+	d, err := openDir(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +138,7 @@ func (osFS) List(dir string) ([]Entry, error) {
 }
 
 func (osFS) SyncDir(dir string) error {
-	d, err := os.Open(dir)
+	d, err := openDir(dir)
 	if err != nil {
 		return err
 	}

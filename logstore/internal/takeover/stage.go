@@ -31,6 +31,8 @@ type Request struct {
 	LeaderEpoch int32  // of the new holder
 	MoveTo      string // the log directory to which the holder was handing it over, or ""
 	Into        string // the copy's path in the new holder's incoming directory
+	// Pin is vfs.Pin, or does nothing.
+	Pin func(dir string) (unpin func())
 }
 
 // Result counts the bytes of the log.
@@ -106,9 +108,11 @@ func (s *Source) stageFrom(ctx context.Context, state *volume.State, o original,
 	if err != nil {
 		return Result{}, err
 	}
+	unpin := r.Pin(st.path)
 	if err = st.link(o); err == nil {
 		err = errors.Join(st.build(o), st.closeLog())
 	}
+	unpin()
 	if err == nil {
 		if err = s.fs.Rename(st.path, r.Into); err == nil {
 			return st.result, nil
