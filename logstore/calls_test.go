@@ -51,6 +51,11 @@ func (c *callCounter) List(dir string) ([]vfs.Entry, error) {
 	return c.FS.List(dir)
 }
 
+func (c *callCounter) Revalidate(dir string) error {
+	c.note("revalidate", dir)
+	return c.FS.Revalidate(dir)
+}
+
 func (c *callCounter) Stat(name string) (vfs.Entry, error) {
 	c.note("stat", name)
 	return c.FS.Stat(name)
@@ -78,11 +83,11 @@ func TestCallsPerPartition(t *testing.T) {
 	}{
 		"takeover of an empty partition": {false, calls{
 			"list": 3, "mkdir": 1, "link": 2, "create": 3, "remove": 1, "rename": 2,
-			"open": 7, "stat": 2, "sync": 3,
+			"revalidate": 2, "open": 7, "stat": 2, "sync": 3,
 		}},
 		"takeover behind a snapshot": {true, calls{
 			"list": 3, "mkdir": 1, "link": 4, "create": 5, "rename": 2,
-			"open": 17, "stat": 4, "sync": 8,
+			"revalidate": 2, "open": 17, "stat": 4, "sync": 8,
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

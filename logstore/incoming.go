@@ -65,7 +65,7 @@ func (s *Store) syncDirTogether(dir string) error {
 
 // pin is vfs.Pin on CephFS. Other network volumes revalidate their caches as they walk a path.
 func (d *logDir) pin(dir string) (unpin func()) {
-	if !d.coherentNames {
+	if !d.onCephFS {
 		return func() {}
 	}
 	return vfs.Pin(dir)

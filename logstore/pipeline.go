@@ -27,8 +27,8 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 		halfBytes = s.journalHalfBytes()
 	}
 	dir := &logDir{Dir: d, path: d.Path, stale: map[checkpoint.Key]bool{}}
-	dir.coherentNames = vfs.CoherentNames(d.Path)
-	dir.staleNames = !uncached.At(s.fs, d.Path).Local && !dir.coherentNames
+	dir.onCephFS = vfs.OnCephFS(d.Path)
+	dir.staleNames = !uncached.At(s.fs, d.Path).Local && !dir.onCephFS
 	dir.gate.slots = make(chan struct{}, volumeAppends)
 	dir.recoveries = s.newRecoveryGate()
 	dir.commits = commit.New(commit.Options{

@@ -112,8 +112,8 @@ type logDir struct {
 	*volume.Dir
 	path string // Dir.Path
 	// staleNames says that a lookup may miss what another machine has renamed into the directory.
-	staleNames    bool
-	coherentNames bool // vfs.CoherentNames
+	staleNames bool
+	onCephFS   bool
 
 	checkpointMu sync.Mutex // serialises rewrites of the checkpoint files; before Partition.mu
 	// +checklocks:checkpointMu

@@ -30,9 +30,8 @@ func OnNetwork(fsys FS, dir string) bool {
 	return Network(dir)
 }
 
-// CoherentNames reports whether dir is on a network volume whose lookups and listings are never
-// stale. A client of CephFS caches them only while no other may change the directory.
-func CoherentNames(dir string) bool {
+// OnCephFS reports whether dir is mounted by the kernel's CephFS client or by ceph-fuse.
+func OnCephFS(dir string) bool {
 	if !Network(dir) {
 		return false
 	}

@@ -12,20 +12,9 @@ import (
 // alignment. The size of an open file is the one that it had when it was opened.
 //
 // It cannot make the client forget that a name was absent; package uncached does that.
-func Uncached(fsys FS) FS { return uncachedFS{uncachedFiles{fsys}} }
+func Uncached(fsys FS) FS { return uncachedFS{fsys} }
 
-// UncachedAt is Uncached for the volume that holds dir. It does not revalidate coherent listings.
-// On CephFS that is a journaled change, and the next lookup can wait 5 s for the journal's flush.
-func UncachedAt(fsys FS, dir string) FS {
-	if CoherentNames(dir) {
-		return uncachedFiles{fsys}
-	}
-	return Uncached(fsys)
-}
-
-type uncachedFS struct{ uncachedFiles }
-
-type uncachedFiles struct{ FS }
+type uncachedFS struct{ FS }
 
 func (u uncachedFS) List(dir string) ([]Entry, error) {
 	if err := u.Revalidate(dir); err != nil {
@@ -34,7 +23,7 @@ func (u uncachedFS) List(dir string) ([]Entry, error) {
 	return u.FS.List(dir)
 }
 
-func (u uncachedFiles) OpenFile(name string, flag Flag) (File, error) {
+func (u uncachedFS) OpenFile(name string, flag Flag) (File, error) {
 	if flag&ReadOnly == 0 {
 		return u.FS.OpenFile(name, flag)
 	}

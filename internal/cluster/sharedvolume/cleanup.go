@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
@@ -213,7 +214,11 @@ func (c *cleaner) cleanPartition(v Volume, d partitionDir, copies int) error {
 	} else if err != nil {
 		return err
 	}
-	return v.files.FS.RemoveAll(aside)
+	if err := v.files.FS.RemoveAll(aside); !errors.Is(err, syscall.ENOTEMPTY) {
+		return err
+	}
+	// The listing that ceph-fuse 16 has cached since the takeover can lack a file that was linked.
+	return errors.Join(v.files.FS.Revalidate(aside), v.files.FS.RemoveAll(aside))
 }
 
 func (c *cleaner) cleanOther(v Volume, e vfs.Entry) error {

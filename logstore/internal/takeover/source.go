@@ -32,12 +32,13 @@ type relookupFS struct {
 }
 
 // bypassCaches returns a view of fsys that shows what other machines have written below dir.
+// CephFS needs it too: a listing from the cache of ceph-fuse 16 can lack a file that was linked.
 func bypassCaches(fsys vfs.FS, dir string) vfs.FS {
 	v := uncached.At(fsys, dir)
 	if v.Local {
 		return fsys
 	}
-	return relookupFS{vfs.UncachedAt(fsys, dir), v}
+	return relookupFS{vfs.Uncached(fsys), v}
 }
 
 func (r relookupFS) OpenFile(name string, flag vfs.Flag) (f vfs.File, err error) {
