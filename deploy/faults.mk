@@ -3,7 +3,9 @@
 
 .PHONY: faults cephfs faults-nfs
 
-FAULTS_TEST = bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath $(or $(BINARY),kaas)) FAULTS_LOGS=$(abspath bin/faults-logs) \
+# The pieces of make nightly set it, so that none removes the logs of another.
+FAULTS_NAME = faults
+FAULTS_TEST = bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath $(or $(BINARY),kaas)) FAULTS_LOGS=$(abspath bin/$(FAULTS_NAME)-logs) \
   KAAS_NOFENCE_BIN=$(abspath bin/kaas-nofence) KAAS_RELEASED_BIN=$(abspath bin/base/kaas) \
   $(TEST) -tags faults -count=1 -v -timeout $(if $(FAULTS_DURATION)$(KAAS_NIGHTLY),0,15m)
 
@@ -12,21 +14,21 @@ CEPHFS_TESTS = ^Test(DeadNode|VolumeOperations|Ceph)
 # Needs root, micromamba, curl, sshfs and openssh-sftp-server. The sandbox has no network, so MinIO is installed first.
 faults: $(if $(BINARY),,build) $(if $(KAAS_NIGHTLY),bin/kaas-nofence bench-base)
 	e2e/s3/fetch minio
-	rm -rf bin/faults-logs
+	rm -rf bin/$(FAULTS_NAME)-logs
 	$(FAULTS_TEST) -exec $(abspath e2e/faults/sandbox) -run '$(value RUN)' -skip '$(CEPHFS_TESTS)' ./e2e/faults
 
 # Dead nodes and Ceph's own faults on a real CephFS. Needs root, micromamba, ceph-mon, ceph-mgr,
 # ceph-osd, ceph-mds and ceph-fuse.
 cephfs: export FAULTS_VOLUME = cephfs
 cephfs: $(if $(BINARY),,build)
-	rm -rf bin/faults-logs
+	rm -rf bin/$(FAULTS_NAME)-logs
 	$(FAULTS_TEST) -exec $(abspath e2e/faults/sandbox) -run '$(or $(value RUN),$(CEPHFS_TESTS))' ./e2e/faults
 
 # One test on Linux's NFS server and client in a QEMU guest, which has one volume in its life.
 # Needs root, micromamba and what e2e/faults/nfs-guest names.
 faults-nfs: export FAULTS_DURATION ?= 3m
 faults-nfs: $(if $(BINARY),,build)
-	rm -rf bin/faults-logs
+	rm -rf bin/$(FAULTS_NAME)-logs
 	FAULTS_KERNEL="$${FAULTS_KERNEL:-$$(e2e/power/fetch-kernel 6.12)}" && export FAULTS_KERNEL && \
 	  $(FAULTS_TEST) -exec '$(abspath e2e/faults/sandbox) $(abspath e2e/faults/nfs-guest)' \
 	  -run '$(or $(value RUN),^TestFaults$$)' ./e2e/faults

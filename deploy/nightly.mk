@@ -46,11 +46,12 @@ nightly-cluster: kubernetes kubernetes-admin move-in pods
 
 nightly-faults: bin/kaas-nofence bench-base faults
 
+nightly-cephfs: FAULTS_NAME = cephfs
 nightly-cephfs: cephfs
 
 nightly-nfs:
-	$(MAKE) --no-print-directory faults-nfs RUN=TestDeadNode
-	$(MAKE) --no-print-directory faults-nfs RUN=TestVolumeOperations
+	$(MAKE) --no-print-directory faults-nfs RUN=TestDeadNode FAULTS_NAME=nfs
+	$(MAKE) --no-print-directory faults-nfs RUN=TestVolumeOperations FAULTS_NAME=nfs
 
 nightly-kernels: kernels
 
