@@ -30,11 +30,9 @@ func (st *staging) copyTail(tail []piece) error {
 		if err = errors.Join(err, c.finish(), st.closeLog()); err != nil {
 			return err
 		}
+		// A rename over a link makes ceph-fuse 16 drop the file's other name from its cached listing.
 		if p.position == 0 {
 			for _, suffix := range append([]string{layout.LengthSuffix}, layout.SegmentSuffixes...) {
-				if suffix == layout.LogSuffix && c.out != nil {
-					delete(st.names, name) // the rename replaces it
-				}
 				err = errors.Join(err, st.unlink(p.source.name(suffix)))
 			}
 		}
