@@ -15,8 +15,8 @@ import (
 	"kaas/obs"
 )
 
-// fenceIdleInterval is how often a store without commits reads its fence. It bounds how long a deposed broker goes on
-// serving reads, and answering writes that wait for no commit.
+// fenceIdleInterval is half of the longest time between two reads of the fence. That time bounds
+// how long a deposed broker goes on serving reads, and answering writes that wait for no commit.
 const fenceIdleInterval = 250 * time.Millisecond
 
 // Fence tells a store on a shared volume whether it still owns its log directories.

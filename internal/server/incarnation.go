@@ -24,8 +24,13 @@ import (
 	"kaas/obs"
 )
 
-// fenceCheckInterval is how often the fence is read apart from commit rounds.
-const fenceCheckInterval = 500 * time.Millisecond
+const (
+	// fenceCheckInterval is how often the broker makes sure that the fence is being read.
+	fenceCheckInterval = 500 * time.Millisecond
+	// fenceCheckAge is the age of the last read at which the broker makes one itself. An open log
+	// store reads more often than that.
+	fenceCheckAge = 750 * time.Millisecond
+)
 
 // incarnation is this process's run as a broker of a cluster, from its entry in the assignment to its end.
 type incarnation struct {
@@ -254,6 +259,8 @@ func (i *incarnation) watch(ctx context.Context) {
 			pendingTicks = 0
 		case <-ticker.C:
 			switch pendingTicks++; {
+			case pendingTicks == 1 && time.Since(i.Fence.LastGood()) < fenceCheckAge:
+				pendingTicks = 0
 			case pendingTicks == 1:
 				asked = time.Now()
 				go func() { checked <- i.Fence.Check() }()

@@ -127,11 +127,12 @@ func (g *Guard) serveCallbacks() {
 	}
 }
 
-// Watch reads the fence after each interval in which nobody else has, until the guard fails or stop is closed.
+// Watch reads the fence after each interval without a read, until the guard fails or stop is
+// closed. Its own reads count too, so an idle store reads in every second interval.
 func (g *Guard) Watch(interval time.Duration, stop <-chan struct{}) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
-	for seen := g.reads.Load(); ; seen = g.reads.Load() {
+	for seen := g.reads.Load(); ; {
 		select {
 		case <-stop:
 			return
@@ -139,8 +140,10 @@ func (g *Guard) Watch(interval time.Duration, stop <-chan struct{}) {
 			return
 		case <-ticker.C:
 		}
-		if g.reads.Load() == seen && g.Confirm() != nil {
+		reads := g.reads.Load()
+		if reads == seen && g.Confirm() != nil {
 			return
 		}
+		seen = reads
 	}
 }
