@@ -139,7 +139,7 @@ func (v Volume) MakeDir(dir string) error {
 	if exists, err := v.Exists(dir); exists || err != nil {
 		return err
 	}
-	if err := v.FS.Mkdir(dir); err != nil {
+	if err := v.Change(dir, func() error { return v.FS.Mkdir(dir) }); err != nil {
 		// Not every file system reports the loss of the race as EEXIST.
 		if exists, _ := v.Exists(dir); !exists {
 			return err
@@ -175,7 +175,11 @@ func (v Volume) PutIfAbsent(name string, content []byte, mode fs.FileMode) error
 		return err
 	}
 	temporary := name + "." + rand.Text() + ".tmp"
-	f, err := v.FS.OpenFile(temporary, vfs.Create|vfs.Exclusive)
+	var f vfs.File
+	err := v.Change(temporary, func() (err error) {
+		f, err = v.FS.OpenFile(temporary, vfs.Create|vfs.Exclusive)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -185,11 +189,12 @@ func (v Volume) PutIfAbsent(name string, content []byte, mode fs.FileMode) error
 		err = f.Datasync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		if err = os.Link(temporary, name); err != nil {
+		if err = v.Change(name, func() error { return os.Link(temporary, name) }); err != nil {
 			if exists, _ := v.Exists(name); exists {
 				err = nil
 			}
 		}
 	}
-	return errors.Join(err, v.Remove(temporary), v.FS.SyncDir(filepath.Dir(name)))
+	removeErr := v.Change(temporary, func() error { return v.Remove(temporary) })
+	return errors.Join(err, removeErr, v.FS.SyncDir(filepath.Dir(name)))
 }

@@ -46,7 +46,9 @@ func (f *files) append(next *State, id uint64) error {
 	h := header{number: f.last.number + 1, id: id, parent: f.last.id, snapshot: f.last.snapshot}
 	temporary := f.path(temporaryName(h.number, h.id))
 	if h.number-h.snapshot < f.interval || !f.writeSnapshot(temporary, &h, next) {
-		err = f.writeDelta(temporary, encodeEntry(&h, body), isUrgent(f.state, d))
+		err = f.change(func() error {
+			return f.writeDelta(temporary, encodeEntry(&h, body), isUrgent(f.state, d))
+		})
 	}
 	if err == nil {
 		err = f.commit(temporary, h)
@@ -55,7 +57,7 @@ func (f *files) append(next *State, id uint64) error {
 		f.state, f.last = next, h
 		f.writeHead()
 	}
-	if removeErr := f.volume.Remove(temporary); removeErr != nil {
+	if removeErr := f.change(func() error { return f.volume.Remove(temporary) }); removeErr != nil {
 		f.logger.Debug("a temporary file is left until old entries are removed", "error", removeErr)
 	}
 	return err
@@ -83,7 +85,7 @@ func (f *files) writeSnapshot(temporary string, h *header, state *State) bool {
 // commit links a synced file as the next entry.
 func (f *files) commit(temporary string, h header) error {
 	name := f.path(entryName(h.number))
-	err := f.link(temporary, name)
+	err := f.change(func() error { return f.link(temporary, name) })
 	if err != nil {
 		// The error does not tell: NFS reports EEXIST for a link that it has sent twice, and sshfs
 		// reports EPERM for a name that exists.
@@ -150,6 +152,9 @@ func Create(volume uncached.Volume, dir string, state *State) error {
 	h := header{number: 1, id: rand.Uint64(), snapshot: 1}
 	if err := volume.PutIfAbsent(f.path(entryName(1)), encodeEntry(&h, body), 0o644); err != nil {
 		return err
+	}
+	if !volume.Local {
+		return nil // the controller makes the reserve, which would slow the other starts now
 	}
 	if first, _, err := f.read(1, false); err != nil || first != h {
 		return err // the reserve is left to the process that was first

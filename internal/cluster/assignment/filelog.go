@@ -99,7 +99,7 @@ func Open(o Options) (*FileLog, error) {
 
 		polled:      time.Now(),
 		listed:      time.Now(),
-		connections: make(chan connection, 1),
+		connections: make(chan connection),
 		calls:       make(chan *proxyCall),
 		retries:     make(chan *proxyCall),
 		bypass:      make(chan struct{}, 1),
@@ -270,6 +270,7 @@ func (l *FileLog) appendOnVolume(next *State, id uint64) error {
 	f := &l.files
 	l.client.leave()
 	asProxy := l.isProxy(f.state)
+	f.unshared = l.hearsFromAll()
 	err := f.append(next, id)
 	if errors.Is(err, errConflict) {
 		return cmp.Or(f.catchUpTo(f.last.number+1, false), err)
@@ -279,6 +280,7 @@ func (l *FileLog) appendOnVolume(next *State, id uint64) error {
 	}
 	if !asProxy {
 		l.announce()
+		f.reserveIsShort = f.reserveIsShort || l.isProxy(f.state)
 	}
 	if f.last.snapshot == f.last.number && l.pruneDue.IsZero() {
 		l.pruneDue = time.Now()

@@ -295,6 +295,7 @@ func TestDamageIsReported(t *testing.T) {
 
 func TestDeletionFitsOnAFullVolume(t *testing.T) {
 	a, _ := newLog(t)
+	testutil.Must(t, openLog(t, a, paused).files.refill()) // as the controller does
 	var full atomic.Bool
 	l := openLog(t, a, withFaults(func(op vfs.Op) error {
 		if op.Kind == vfs.OpCreate && full.Load() {

@@ -36,7 +36,10 @@ type files struct {
 	interval int64
 	// reopens says that an open head may not show the writes of other mounts.
 	reopens bool
-	// reserveIsShort says that this process has used the reserve, or has failed to refill it.
+	// unshared says that no other broker is expected to use the directory.
+	unshared bool
+	// reserveIsShort says that this process has used the reserve, has failed to refill it, or has
+	// become the controller since it last looked.
 	reserveIsShort bool
 
 	head  vfs.File // nil: not open
@@ -47,6 +50,14 @@ type files struct {
 }
 
 func (f *files) path(name string) string { return filepath.Join(f.dir, name) }
+
+// change runs a call that changes the directory. See uncached.Volume.Change.
+func (f *files) change(call func() error) error {
+	if f.unshared {
+		return call()
+	}
+	return f.volume.Change(f.path(headName), call)
+}
 
 // catchUp reads the entries up to head. With thorough it also finds those that head lacks, because
 // their writer has died or a slow writer has put an older header there.
@@ -254,7 +265,10 @@ func (f *files) readHead() (h header, err error) {
 func (f *files) writeHead() {
 	var err error
 	if f.head == nil {
-		f.head, err = f.volume.Open(f.path(headName), vfs.Create)
+		err = f.change(func() (err error) {
+			f.head, err = f.volume.Open(f.path(headName), vfs.Create)
+			return err
+		})
 	}
 	if err == nil {
 		n := copy(f.block, f.last.encode())

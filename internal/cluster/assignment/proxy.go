@@ -80,7 +80,10 @@ type connection struct {
 // is the controller. Call it once, after the start of self has been appended.
 func (l *FileLog) Connect(peers Peers, self IncarnationID) {
 	peers.Handle(peer.Assignment, l.handle)
-	l.connections <- connection{peers, self}
+	select {
+	case l.connections <- connection{peers, self}:
+	case <-l.closed:
+	}
 }
 
 // BypassProxy makes the log read the volume now, and until the controller has answered again. It

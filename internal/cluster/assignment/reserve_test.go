@@ -40,3 +40,19 @@ func TestOneOfThreeFirstStartsMakesTheReserve(t *testing.T) {
 		t.Errorf("%d renames for %d files", got, limits.AssignmentReserveFiles)
 	}
 }
+
+func TestNewControllerMakesTheReserve(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "cluster")
+	testutil.Must(t, Create(uncached.Volume{FS: vfs.OS}, dir, NewState("c")))
+	b := enter(t, dir, 1)
+	b.Connect(b, 1)
+	update(t, b, 1, func(c *Change) error {
+		c.Controller = 1
+		return nil
+	})
+	testutil.Await(t, "the reserve is there", func() bool {
+		names, _ := filepath.Glob(filepath.Join(dir, reservePrefix+"*"))
+		return len(names) == limits.AssignmentReserveFiles
+	})
+}

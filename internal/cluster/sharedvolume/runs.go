@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/lineage"
@@ -163,7 +166,12 @@ func (r *runWriter) write(line []byte) error {
 	if _, err := r.file.WriteAt(line, 0); err != nil {
 		return err
 	}
-	return r.file.Datasync()
+	if r.volume.Local {
+		return r.file.Datasync()
+	}
+	// A full sync also makes the MDS of CephFS write its journal. That ends, within a second, the
+	// waits of any client that uncached.Volume.Change describes.
+	return os.NewSyscallError("fsync", unix.Fsync(r.file.FD()))
 }
 
 func (r *runWriter) closeFile() error {
