@@ -46,7 +46,7 @@ spec:
       name: Cluster ID
       priority: 1
       type: string
-    - description: Whether a broker is live.
+    - description: Whether a broker is live and all partitions are served.
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
@@ -127,8 +127,8 @@ spec:
                 type: string
               conditions:
                 description: Conditions of the cluster. Ready reports whether a broker
-                  is live, and BackedUp whether the bucket has a recent cut of all
-                  partitions.
+                  is live and all partitions are served, and BackedUp whether the
+                  bucket has a recent cut of all partitions.
                 items:
                   properties:
                     lastTransitionTime:
