@@ -12,7 +12,8 @@ import (
 // of the MDS, up to 5 s. A sync makes the MDS write its journal at once, but only a descriptor that
 // is open already can be synced without a lookup.
 //
-// This only saves time. Callers that need durability sync the directory themselves.
+// After an error the change may have happened. A local volume is not synced, so callers that need
+// durability sync the directory themselves.
 func (v Volume) Change(name string, call func() error) error {
 	if v.Local {
 		return call()
@@ -22,7 +23,8 @@ func (v Volume) Change(name string, call func() error) error {
 		return call() // it reports what is wrong
 	}
 	defer dir.Close()
-	err = call()
-	_ = dir.Sync()
-	return err
+	if err := call(); err != nil {
+		return err
+	}
+	return dir.Sync()
 }

@@ -181,6 +181,9 @@ func (v Volume) PutIfAbsent(name string, content []byte, mode fs.FileMode) error
 		return err
 	})
 	if err != nil {
+		if f != nil {
+			err = errors.Join(err, f.Close(), v.Remove(temporary))
+		}
 		return err
 	}
 	// Some volumes have fixed modes. There the mount's options decide who may read the file.
