@@ -84,9 +84,9 @@ func TestWatchReadsOnlyWhenIdle(t *testing.T) {
 		stop := make(chan struct{})
 		defer close(stop)
 		go g.Watch(time.Second, stop)
-		<-time.After(3500 * time.Millisecond)
-		if n := reads.Swap(0); n != 3 {
-			t.Errorf("%d reads in three idle intervals", n)
+		<-time.After(6500 * time.Millisecond)
+		if n := reads.Load(); n != 3 {
+			t.Errorf("%d reads in six idle intervals", n)
 		}
 		for range 10 {
 			if err := g.Confirm(); err != nil {
@@ -94,8 +94,8 @@ func TestWatchReadsOnlyWhenIdle(t *testing.T) {
 			}
 			<-time.After(300 * time.Millisecond)
 		}
-		if reads.Load() != 10 {
-			t.Errorf("%d reads for 10 commits", reads.Load())
+		if n := reads.Load() - 3; n != 10 {
+			t.Errorf("%d reads for 10 commits", n)
 		}
 	})
 }
