@@ -37,7 +37,9 @@ type inCluster struct {
 	controller int32
 	// reachable maps the incarnations that are in brokers to their node ids.
 	reachable map[assignment.IncarnationID]int32
-	rest      pace.Rest
+	// unlisted is the value of failed that brokers reflects.
+	unlisted map[assignment.IncarnationID]bool
+	rest     pace.Rest
 
 	mu sync.Mutex
 	// offered has the logs that may be served. A nil log is one that cannot be opened.
@@ -46,6 +48,10 @@ type inCluster struct {
 	// dirty are the topics whose offers have changed since the last applyAssignment.
 	// +checklocks:mu
 	dirty map[meta.UUID]bool
+	// failed is the last result of failedBrokers. Clients that were sent to these would wait for
+	// their own timeouts, long after the failover.
+	// +checklocks:mu
+	failed map[assignment.IncarnationID]bool
 }
 
 type partitionKey struct {
@@ -127,20 +133,39 @@ func (c *inCluster) start(alone *meta.Image) *meta.Image {
 	c.state = c.Log.Current()
 	c.listBrokers(alone.Brokers[0])
 	version := c.state.Version
-	c.watcher.Go(func() {
-		for {
-			select {
-			case <-c.Log.Changed(version):
-				version = c.Log.Current().Version
-				c.task.Trigger()
-			case <-c.stopped:
-				return
-			}
-		}
-	})
+	c.watcher.Go(func() { c.watch(version) })
 	image := c.withBrokers(alone)
 	image.Clustered = true
 	return image
+}
+
+// watch wakes the observer for each state after a version, and when a broker fails or recovers.
+func (c *inCluster) watch(version int64) {
+	for {
+		var liveness <-chan struct{}
+		if c.Liveness != nil {
+			liveness = c.Liveness.Changed()
+		}
+		state := c.Log.Current()
+		if c.setFailed(c.failedBrokers(state)) || state.Version != version {
+			version = state.Version
+			c.task.Trigger()
+		}
+		select {
+		case <-c.Log.Changed(version):
+		case <-liveness:
+		case <-c.stopped:
+			return
+		}
+	}
+}
+
+func (c *inCluster) setFailed(failed map[assignment.IncarnationID]bool) (changed bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	changed = !maps.Equal(failed, c.failed)
+	c.failed = failed
+	return changed
 }
 
 func (c *inCluster) stop() {
@@ -159,7 +184,7 @@ func (c *inCluster) listBrokers(configured meta.BrokerInfo) {
 	for _, i := range c.state.Live() {
 		switch {
 		case i.ID == c.Self:
-		case i.NodeID == configured.ID, len(i.Endpoints) == 0:
+		case i.NodeID == configured.ID, len(i.Endpoints) == 0, c.unlisted[i.ID]:
 		case i.Phase != assignment.Starting || c.state.Refers(i.ID):
 			c.brokers = append(c.brokers, meta.BrokerInfo{ID: i.NodeID, Rack: i.Rack, Endpoints: i.Endpoints})
 			c.reachable[i.ID] = i.NodeID
@@ -190,12 +215,14 @@ func (c *inCluster) applyAfterRest(ctx context.Context) {
 // applyAssignment brings view and image up to date with the assignment and the offered logs.
 func (c *inCluster) applyAssignment(context.Context) {
 	c.mu.Lock()
-	dirty := c.dirty
+	dirty, failed := c.dirty, c.failed
 	c.dirty = map[meta.UUID]bool{}
 	c.mu.Unlock()
 
 	brokersChanged := false
-	if next := c.Log.Current(); next != c.state && !next.IsDead(c.Self) {
+	next := c.Log.Current()
+	if (next != c.state || !maps.Equal(failed, c.unlisted)) && !next.IsDead(c.Self) {
+		c.unlisted = failed
 		brokersChanged = c.advance(next, dirty)
 	}
 	if len(dirty) > 0 {

@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,18 +21,31 @@ import (
 // Incarnation n belongs to node n.
 type assignedBroker struct {
 	*testBroker
-	log *assignment.Memory
+	log      *assignment.Memory
+	liveness *fakeLiveness
+}
+
+type fakeLiveness struct {
+	failedNode atomic.Int32
+	changed    chan struct{}
+}
+
+func (l *fakeLiveness) Changed() <-chan struct{} { return l.changed }
+
+func (l *fakeLiveness) HasFailed(i *assignment.Incarnation) bool {
+	return i.NodeID == l.failedNode.Load()
 }
 
 var assignedTopic = meta.UUID{1}
 
 func newAssignedBroker(t *testing.T, holder assignment.IncarnationID) assignedBroker {
 	b := assignedBroker{log: assignment.NewMemory("cluster")}
+	b.liveness = &fakeLiveness{changed: make(chan struct{})}
 	resources := newMemoryResources()
 	resources.put(readyTopic("t", 1, 1, nil))
 	b.testBroker = newStoppedBroker(t, func(c *config.Broker, o *Options) {
 		withResources(resources)(c, o)
-		o.Cluster = &Cluster{Log: b.log, Self: 1}
+		o.Cluster = &Cluster{Log: b.log, Self: 1, Liveness: b.liveness}
 	})
 	b.prepare = func(b *Broker) { b.data.held.limit = time.Minute }
 	_, err := b.log.Update(t.Context(), func(c *assignment.Change) error {
@@ -178,5 +192,25 @@ func TestImageListsBrokersThatClientsCanUse(t *testing.T) {
 		if !slices.Equal(brokers, c.brokers) || image.ControllerID != c.controller {
 			t.Errorf("%+v: brokers %v, controller %d", c, brokers, image.ControllerID)
 		}
+	}
+}
+
+func TestMetadataDropsAFailedBrokerWithoutAnAppend(t *testing.T) {
+	b := newAssignedBroker(t, 2)
+	b.change(func(c *assignment.Change, _ *assignment.Partition) { c.Controller = 2 })
+	for _, step := range []struct {
+		failedNode int32
+		want       string
+	}{
+		{2, "1 brokers, controller 1, leader -1"},
+		{0, "2 brokers, controller 2, leader 2"},
+	} {
+		b.liveness.failedNode.Store(step.failedNode)
+		b.liveness.changed <- struct{}{}
+		testutil.Await(t, step.want, func() bool {
+			m := b.request(metadataRequest(12, "t")).(*kmsg.MetadataResponse)
+			return step.want == fmt.Sprintf("%d brokers, controller %d, leader %d",
+				len(m.Brokers), m.ControllerID, m.Topics[0].Partitions[0].Leader)
+		})
 	}
 }

@@ -56,6 +56,7 @@ func (d *death) expectReports() {
 		"the KafkaCluster": d.checkStatus,
 		"the metrics":      d.checkMetrics,
 		"the log":          d.checkLog,
+		"Metadata":         d.checkMetadata,
 	} {
 		checks.Go(func() {
 			for err := check(ctx); err != nil; err = check(ctx) {
@@ -117,6 +118,15 @@ func (d *death) checkMetrics(ctx context.Context) error {
 
 func (d *death) checkLog(context.Context) error {
 	return d.onASurvivor(func(b *broker) error { return b.output.expect(d.at, "Lease has expired") })
+}
+
+func (d *death) checkMetadata(context.Context) error {
+	for _, b := range d.survivors() {
+		if v := d.view(b); v.brokers != brokerCount-1 {
+			return fmt.Errorf("%s lists %d brokers", b.name, v.brokers)
+		}
+	}
+	return nil
 }
 
 func (d *death) onASurvivor(check func(*broker) error) (all error) {

@@ -29,7 +29,7 @@ func (s *Server) brokerCluster() *broker.Cluster {
 	if i == nil {
 		return nil
 	}
-	return &broker.Cluster{Log: i.log, Self: i.ID, Peers: i.peers}
+	return &broker.Cluster{Log: i.log, Self: i.ID, Peers: i.peers, Liveness: i.lease}
 }
 
 func (s *Server) adminCluster() *admin.Cluster {

@@ -15,6 +15,9 @@ func NewState(clusterID string) *State {
 	}
 }
 
+// Serving reports whether the controller has accepted the broker, and it has not stopped since.
+func (i *Incarnation) Serving() bool { return i.Phase == Running || i.Phase == Stopping }
+
 // Live reports whether the incarnation's process may be serving. It is false for nil.
 func (i *Incarnation) Live() bool {
 	return i != nil && (i.Phase == Starting || i.Phase == Running || i.Phase == Stopping)

@@ -72,7 +72,7 @@ func (c phaseClock) verdicts(state *assignment.State, leases Leases, now time.Ti
 		// announces its own endpoints before its Lease says that it has started.
 		lease := leases.Status(id)
 		lease.Started = lease.Started && len(incarnation.Endpoints) > 0
-		lease.Expired = lease.Expired && !lease.Excused
+		lease.Expired = lease.Failed()
 		if v := judge(incarnation.Phase, lease, c[id].at, now); v != keep {
 			verdicts[id] = v
 		}

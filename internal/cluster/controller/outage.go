@@ -25,8 +25,7 @@ const (
 func (c *Controller) expired(state *assignment.State) map[assignment.IncarnationID]bool {
 	expired := map[assignment.IncarnationID]bool{}
 	for id, incarnation := range state.Incarnations {
-		serving := incarnation.Phase == assignment.Running || incarnation.Phase == assignment.Stopping
-		if serving && c.Leases.Status(id).Expired {
+		if incarnation.Serving() && c.Leases.Status(id).Expired {
 			expired[id] = true
 		}
 	}

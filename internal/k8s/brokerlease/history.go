@@ -31,6 +31,9 @@ type Status struct {
 	Renewed time.Time
 }
 
+// Failed reports whether the Lease has expired without an excuse.
+func (s Status) Failed() bool { return s.Expired && !s.Excused }
+
 // history is what the watch has shown. All its times are from this process's monotonic clock.
 //
 // Silence proves nothing by itself: the API server may be down, the watch may lag, or this process
@@ -223,6 +226,11 @@ func (h *history) controllerVacant(identity string, now time.Time) (vacant bool,
 
 // Status returns what this broker knows of an incarnation's Lease.
 func (l *Lease) Status(id assignment.IncarnationID) Status { return l.history.status(id, time.Now()) }
+
+// HasFailed reports whether a broker that serves is due to be declared dead.
+func (l *Lease) HasFailed(i *assignment.Incarnation) bool {
+	return i.Serving() && l.Status(i.ID).Failed()
+}
 
 // Changed returns a channel that is closed when a Status may have changed for the better or expired.
 // That happens at least at each heartbeat while the API server works.
