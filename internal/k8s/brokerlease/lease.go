@@ -19,14 +19,18 @@ import (
 	"sync"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/dynamic"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/lineage"
 	"kaas/internal/cluster/assignment"
+	"kaas/internal/k8s/election"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/meta/config"
 	"kaas/obs"
@@ -129,6 +133,7 @@ type Options struct {
 // Lease renews this broker's Lease and watches the others until Stop.
 type Lease struct {
 	options            Options
+	api                func() (*rest.RESTClient, error)
 	host               string
 	session, heartbeat time.Duration
 	history            *history
@@ -149,6 +154,7 @@ func Start(o Options) *Lease {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &Lease{options: o, host: cmp.Or(host, "localhost"), started: make(chan struct{}), cancel: cancel}
+	l.api = leaseAPI(o.Client)
 	l.markStarted = sync.OnceFunc(func() { close(l.started) })
 	l.session, l.heartbeat = timing(o.Config)
 	if l.session.Milliseconds() != int64(o.Config.BrokerSessionTimeoutMs) || l.heartbeat.Milliseconds() != int64(o.Config.BrokerHeartbeatIntervalMs) {
@@ -301,12 +307,26 @@ func (l *Lease) apply(ctx context.Context, lease *unstructured.Unstructured, ann
 	}
 	lease.SetGroupVersionKind(Resource.GroupVersion().WithKind("Lease"))
 	lease.SetAnnotations(map[string]string{annotation: string(text)})
-	_, err = l.leases().Apply(ctx, lease.GetName(), lease, metav1.ApplyOptions{FieldManager: "kaas-broker", Force: true})
-	return err
+	body, err := lease.MarshalJSON()
+	if err != nil {
+		return err
+	}
+	api, err := l.api()
+	if err != nil {
+		return err
+	}
+	request := api.Patch(types.ApplyPatchType).Name(lease.GetName()).Body(body)
+	request.Param("fieldManager", "kaas-broker").Param("force", "true")
+	return l.onLeases(request).Do(ctx).Error()
 }
 
-func (l *Lease) leases() dynamic.ResourceInterface {
-	return l.options.Client.Dynamic.Resource(Resource).Namespace(l.options.Client.Namespace)
+// leaseAPI leaves an error to the renewals and the watch, which log it.
+func leaseAPI(client *kubeclient.Client) func() (*rest.RESTClient, error) {
+	return sync.OnceValues(func() (*rest.RESTClient, error) { return election.NewLeaseAPI(client) })
+}
+
+func (l *Lease) onLeases(request *rest.Request) *rest.Request {
+	return request.Namespace(l.options.Client.Namespace).Resource(Resource.Resource)
 }
 
 // Record is the content of a broker's Lease.
@@ -319,20 +339,34 @@ type Record struct {
 }
 
 // Parse reads a broker's Lease.
-func Parse(lease *unstructured.Unstructured) (Record, error) {
+func Parse(object *unstructured.Unstructured) (Record, error) {
+	var lease coordinationv1.Lease
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &lease); err != nil {
+		return Record{}, err
+	}
+	return parse(&lease)
+}
+
+func parse(lease *coordinationv1.Lease) (Record, error) {
 	var r Record
-	if err := json.Unmarshal([]byte(lease.GetAnnotations()[brokerAnnotation]), &r.Broker); err != nil {
+	if err := json.Unmarshal([]byte(lease.Annotations[brokerAnnotation]), &r.Broker); err != nil {
 		return Record{}, fmt.Errorf("annotation %s: %w", brokerAnnotation, err)
 	}
-	spec, _ := lease.Object["spec"].(map[string]any)
-	renewed, _ := spec["renewTime"].(string)
-	var err error
-	if r.Renewed, err = time.Parse(time.RFC3339, renewed); err != nil {
-		return Record{}, fmt.Errorf("spec.renewTime: %w", err)
+	if lease.Spec.RenewTime == nil {
+		return Record{}, errors.New("spec.renewTime is missing")
 	}
-	if holder, _ := spec["holderIdentity"].(string); holder != "" {
-		seconds, _ := spec["leaseDurationSeconds"].(int64)
-		r.Duration = time.Duration(seconds) * time.Second
-	}
+	r.Renewed = lease.Spec.RenewTime.UTC()
+	_, r.Duration = holding(lease.Spec)
 	return r, nil
+}
+
+// holding returns the holder of a Lease and its duration, which is zero without a holder.
+func holding(spec coordinationv1.LeaseSpec) (holder string, duration time.Duration) {
+	if spec.HolderIdentity != nil {
+		holder = *spec.HolderIdentity
+	}
+	if holder != "" && spec.LeaseDurationSeconds != nil {
+		duration = time.Duration(*spec.LeaseDurationSeconds) * time.Second
+	}
+	return holder, duration
 }

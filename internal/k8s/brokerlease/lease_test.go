@@ -78,10 +78,14 @@ func options(t *testing.T, server *fakeServer) Options {
 		"listener.security.protocol.map=IN:PLAINTEXT,OUT:PLAINTEXT", "inter.broker.listener.name=OUT",
 	})
 	testutil.Must(t, err)
-	client, err := dynamic.NewForConfigAndClient(&rest.Config{Host: "http://127.0.0.1", QPS: -1}, &http.Client{Transport: server})
+	client := &kubeclient.Client{
+		Config: &rest.Config{Host: "http://127.0.0.1", QPS: -1}, HTTP: &http.Client{Transport: server},
+		Namespace: "n",
+	}
+	client.Dynamic, err = dynamic.NewForConfigAndClient(client.Config, client.HTTP)
 	testutil.Must(t, err)
 	return Options{
-		Client: &kubeclient.Client{Dynamic: client, Namespace: "n"}, Config: cfg, ClusterID: "id", Version: "v", Logger: obs.Discard(),
+		Client: client, Config: cfg, ClusterID: "id", Version: "v", Logger: obs.Discard(),
 		Addr: func(string) net.Addr { return &net.TCPAddr{IP: net.IPv6zero, Port: 4000} },
 	}
 }

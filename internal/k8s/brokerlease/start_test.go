@@ -65,6 +65,7 @@ func TestRestartAfterACrash(t *testing.T) {
 			server := &fakeServer{}
 			o := options(t, server)
 			crashed := &Lease{options: o, session: testSession, history: newHistory(1, testSession)}
+			crashed.api = leaseAPI(o.Client)
 			testutil.Must(t, crashed.applyBroker(t.Context(), time.Second, Broker{ID: 7, Incarnation: 1, Process: c.process}, "pod"))
 			time.Sleep(c.age)
 			server.with(func() { server.down = c.down })

@@ -5,9 +5,8 @@ import (
 	"errors"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/watch"
 
 	"kaas/obs"
@@ -36,14 +35,20 @@ func (l *Lease) watchOnce(ctx context.Context) error {
 	defer cancel(nil)
 	silence := time.AfterFunc(l.session, func() { cancel(errSilentWatch) })
 	defer silence.Stop()
-	events, err := l.leases().Watch(ctx, metav1.ListOptions{LabelSelector: ClusterLabel + "=" + l.options.Config.KubernetesCluster()})
+	api, err := l.api()
+	if err != nil {
+		return err
+	}
+	request := l.onLeases(api.Get()).Param("watch", "true")
+	request.Param("labelSelector", ClusterLabel+"="+l.options.Config.KubernetesCluster())
+	events, err := request.Watch(ctx)
 	if err != nil {
 		return err
 	}
 	defer events.Stop()
 	for event := range events.ResultChan() {
 		silence.Reset(l.session)
-		lease, ok := event.Object.(*unstructured.Unstructured)
+		lease, ok := event.Object.(*coordinationv1.Lease)
 		switch {
 		case ctx.Err() != nil:
 		case event.Type == watch.Error:
@@ -55,26 +60,19 @@ func (l *Lease) watchOnce(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-func (l *Lease) observe(lease *unstructured.Unstructured, deleted bool) {
+func (l *Lease) observe(lease *coordinationv1.Lease, deleted bool) {
 	if lease.GetName() == ControllerLeaseName(l.options.Config) {
 		observed := observedController{seen: time.Now()}
-		if !deleted {
-			spec, _ := lease.Object["spec"].(map[string]any)
-			seconds, _ := spec["leaseDurationSeconds"].(int64)
-			observed.holder, _ = spec["holderIdentity"].(string)
-			observed.duration = time.Duration(seconds) * time.Second
-			renewed, _ := spec["renewTime"].(string)
-			var err error
-			if observed.stated, err = time.Parse(time.RFC3339, renewed); err != nil {
-				observed.holder = "" // no broker wrote this
-			}
+		if !deleted && lease.Spec.RenewTime != nil { // brokers always write that
+			observed.holder, observed.duration = holding(lease.Spec)
+			observed.stated = lease.Spec.RenewTime.Time
 		}
 		l.history.observeController(observed)
 		return
 	}
 	// The operator warns of a Lease that does not describe a broker. A broker whose Lease is deleted
 	// creates it again with its next renewal.
-	if record, err := Parse(lease); err == nil && !deleted && !l.onOtherVolume(record) {
+	if record, err := parse(lease); err == nil && !deleted && !l.onOtherVolume(record) {
 		l.history.observeBroker(record, time.Now())
 	}
 }

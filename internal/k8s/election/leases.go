@@ -21,6 +21,13 @@ type Leases interface {
 
 // NewLeases returns the Leases in the client's namespace. It makes no request.
 func NewLeases(client *kubeclient.Client) (Leases, error) {
+	api, err := NewLeaseAPI(client)
+	return restLeases{api, client.Namespace}, err
+}
+
+// NewLeaseAPI returns a client of the API group of Leases. It asks for protobuf, because decoding
+// all renewals from JSON would be the largest part of an idle broker's work.
+func NewLeaseAPI(client *kubeclient.Client) (*rest.RESTClient, error) {
 	scheme := runtime.NewScheme()
 	metav1.AddToGroupVersion(scheme, metav1.Unversioned)
 	if err := coordinationv1.AddToScheme(scheme); err != nil {
@@ -29,8 +36,8 @@ func NewLeases(client *kubeclient.Client) (Leases, error) {
 	config := rest.CopyConfig(client.Config)
 	config.APIPath, config.GroupVersion = "/apis", &coordinationv1.SchemeGroupVersion
 	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
-	api, err := rest.RESTClientForConfigAndClient(config, client.HTTP)
-	return restLeases{api, client.Namespace}, err
+	config.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
+	return rest.RESTClientForConfigAndClient(config, client.HTTP)
 }
 
 type restLeases struct {
