@@ -165,6 +165,9 @@ func (s *Store) admit(d *logDir, l Lead, c Config) (*Partition, error) {
 		unpin := d.pin(path)
 		err = p.recoverFrom(t)
 		unpin()
+		if t.Stop != nil { // it was released; a takeover has made its own directory
+			planRecall(p)
+		}
 	}
 	s.mu.Lock()
 	if err != nil { // tried again by mend

@@ -528,12 +528,7 @@ func (p *Partition) finish(add func(numbers ...int64)) error {
 		return errNotInFiles
 	}
 	if snapshot != nil {
-		if g.HasTxnIndex { // the next recovery begins behind the snapshot
-			if err := g.WriteAbortedCopy(); err != nil {
-				return err
-			}
-		}
-		if err := vfs.WriteFileAtomic(p.store.fs, layout.SegmentFile(p.path(), end.Offset, layout.SnapshotSuffix), p.path(), snapshot); err != nil {
+		if err := writeLastSnapshot(p, g, end.Offset, snapshot); err != nil {
 			return err
 		}
 		p.mu.Lock()
@@ -559,6 +554,19 @@ func (p *Partition) finish(add func(numbers ...int64)) error {
 	p.mu.Unlock()
 	add(append(append([]int64{end.Offset, g.BaseOffset, g.SizeBytes.Load(), known}, g.Sums().Numbers()...), int64(epoch))...)
 	return nil
+}
+
+// writeLastSnapshot takes writeOutMu, because a release can meet a recall of the same files.
+func writeLastSnapshot(p *Partition, active *segment.Segment, offset int64, snapshot []byte) error {
+	p.writeOutMu.Lock()
+	defer p.writeOutMu.Unlock()
+	if active.HasTxnIndex { // the next recovery begins behind the snapshot
+		if err := active.WriteAbortedCopy(); err != nil {
+			return err
+		}
+	}
+	name := layout.SegmentFile(p.path(), offset, layout.SnapshotSuffix)
+	return vfs.WriteFileAtomic(p.store.fs, name, p.path(), snapshot)
 }
 
 // markStopped marks the log directories as clean unless something has failed. It then writes the checkpoints all the same: the

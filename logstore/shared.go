@@ -40,7 +40,7 @@ var errAbandoned = errors.New("the store was abandoned")
 // sharedState is what a store with a fence has besides its guard.
 type sharedState struct {
 	stop     chan struct{}  // closed by Close
-	workers  sync.WaitGroup // the timers of the fence and of the snapshots
+	workers  sync.WaitGroup // the timers of the fence, the snapshots and the recalls
 	ids      idBlock
 	warnings obs.Limited
 }
@@ -67,8 +67,38 @@ func (s *Store) startShared() error {
 		return err
 	}
 	s.shared.workers.Go(func() { s.fence.Watch(fenceIdleInterval, s.shared.stop) })
-	s.shared.workers.Go(s.snapshotTails)
+	s.repeatShared(takeoverTailInterval, func() { s.snapshotTailsAbove(s.tailLimit()) })
+	if slices.ContainsFunc(s.dirs, func(d *logDir) bool { return d.onCephFS }) {
+		s.repeatShared(recallInterval, func() { recallDue(s, s.upMs()) })
+	}
 	return nil
+}
+
+// repeatShared calls work after each interval, in a goroutine, until the store stops.
+func (s *Store) repeatShared(interval time.Duration, work func()) {
+	s.shared.workers.Go(func() {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-s.shared.stop:
+				return
+			case <-s.fence.Done():
+				return
+			case <-ticker.C:
+				work()
+			}
+		}
+	})
+}
+
+func (s *sharedState) stopping() bool {
+	select {
+	case <-s.stop:
+		return true
+	default:
+		return false
+	}
 }
 
 // stopShared ends the timers and waits for them.

@@ -3,6 +3,7 @@ package logstore
 import (
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"kaas/internal/base/vfs"
@@ -33,22 +34,8 @@ const (
 type tailState struct {
 	from     mark.Mark // the log end at the last writeTailSnapshot; written with Partition.writeOutMu held
 	replaced []int64   // offsets of snapshots to remove once a newer one is written; guarded by Partition.mu
-}
-
-// snapshotTails bounds the tails until the store stops.
-func (s *Store) snapshotTails() {
-	ticker := time.NewTicker(takeoverTailInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-s.shared.stop:
-			return
-		case <-s.fence.Done():
-			return
-		case <-ticker.C:
-			s.snapshotTailsAbove(s.tailLimit())
-		}
-	}
+	// recallAtMs is when recall is due, or 0.
+	recallAtMs atomic.Int64
 }
 
 // tailLimit is how long a tail may be. It is lower while the tails are long together, because a failover reads all of them.
@@ -69,10 +56,8 @@ func (s *Store) snapshotTailsAbove(bytes int64) {
 		return
 	}
 	for _, p := range s.All() {
-		select {
-		case <-s.shared.stop:
+		if s.shared.stopping() {
 			return
-		default:
 		}
 		if p.tailBytes() <= bytes || p.Err() != nil {
 			continue

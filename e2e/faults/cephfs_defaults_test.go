@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"kaas/internal/k8s/crd"
 	"kaas/internal/testkit/testutil"
 )
@@ -23,6 +26,10 @@ const reportLimit = 10 * time.Second
 // pauseLimit tells a busy volume from one that waits for the dead node.
 const pauseLimit = 10 * time.Second
 
+// recallLimit is the time after a move in which docs/brokers.md says that a partition still depends
+// on its previous leader's node.
+const recallLimit = 10 * time.Second
+
 // TestCephDefaults freezes nodes on a CephFS that keeps a dead client's files for a minute or more.
 // The cluster must report that, and serve what does not depend on those files.
 func TestCephDefaults(t *testing.T) {
@@ -30,10 +37,15 @@ func TestCephDefaults(t *testing.T) {
 	t.Setenv("FAULTS_CEPH_DEFAULTS", "all")
 	l := startCluster(t, os.Getenv("KAAS_BIN"), 0).startLoad(readPlan(t).seed)
 	for _, controller := range []bool{false, true} {
-		d := l.freeze(l.pickNode(controller))
+		victim := l.pickNode(controller)
+		if !controller {
+			l.handOverFrom(victim)
+		}
+		d := l.freeze(victim)
 		d.expectReports()
 		if !controller {
 			d.expectService()
+			d.rollSegments()
 		}
 		took := d.awaitWrites()
 		l.say("    every partition accepts writes after %.1f s (controller: %t)", took.Seconds(), controller)
@@ -46,6 +58,42 @@ func TestCephDefaults(t *testing.T) {
 		l.remount(d.victim)
 	}
 	l.finish()
+}
+
+// handOverFrom makes a broker exchange its partitions of the topic direct with another broker, as
+// a rolling restart may. Its node has then used files that a survivor writes.
+func (l *load) handOverFrom(b *broker) {
+	other := (b.id + 1) % brokerCount
+	exchange := map[int32]int32{b.id: other, other: b.id}
+	var moves kadm.AlterPartitionAssignmentsReq
+	var activities []string
+	leaders := l.view(b).leaders
+	for _, partition := range partitionsOf(direct) {
+		if to, ok := exchange[leaders[partition]]; ok {
+			moves.Assign(direct, partition.Index, []int32{to})
+			activities = append(activities, appendActivity(partition, to))
+		}
+	}
+	results, err := kadm.NewClient(l.admin).AlterPartitionAssignments(l.ctx, moves)
+	l.must(errors.Join(err, results.Error()))
+	l.awaitActivities("the new leaders take writes", activities)
+	pause(l.ctx, recallLimit)
+}
+
+// rollSegments makes each write to the topic direct create a file for a few seconds.
+func (d *death) rollSegments() {
+	through := d.client("roller", kgo.SeedBrokers(d.survivors()[0].address))
+	defer through.Close()
+	for _, change := range []kadm.AlterConfig{
+		{Name: "segment.ms", Value: new("1")},
+		{Name: "segment.ms", Op: kadm.DeleteConfig},
+	} {
+		changes := []kadm.AlterConfig{change}
+		results, err := kadm.NewClient(through).AlterTopicConfigs(d.ctx, changes, direct)
+		d.must(err)
+		d.must(results[0].Err)
+		pause(d.ctx, 3*time.Second)
+	}
 }
 
 func (d *death) expectReports() {
