@@ -11,18 +11,18 @@ import (
 	"kaas/internal/testkit/testutil"
 )
 
+// startLimit is the time of one broker of v0.4.0. A broker that is alone skips the proof of the
+// fence, which takes longer than all the rest, so its present time is no measure for three.
+const startLimit = 6 * time.Second
+
 // TestCephBrokersStartTogether starts three brokers at once on an empty volume, as the chart does.
 func TestCephBrokersStartTogether(t *testing.T) {
 	testutil.Nightly(t, "compares times")
-	var one, three time.Duration
-	t.Run("one", func(t *testing.T) { one = timeFirstStart(t, 1) })
-	t.Run("three", func(t *testing.T) { three = timeFirstStart(t, brokerCount) })
-	if one > 0 && three > 2*one {
-		t.Errorf("three brokers take %v, more than twice the %v of one", three, one)
-	}
+	t.Run("one", func(t *testing.T) { checkFirstStart(t, 1, startLimit) })
+	t.Run("three", func(t *testing.T) { checkFirstStart(t, brokerCount, 2*startLimit) })
 }
 
-func timeFirstStart(t *testing.T, count int) time.Duration {
+func checkFirstStart(t *testing.T, count int, limit time.Duration) {
 	r := prepareCluster(t, os.Getenv("KAAS_BIN"), 0, "").withDefaults()
 	r.brokers = r.brokers[:count]
 	began := r.now()
@@ -38,5 +38,7 @@ func timeFirstStart(t *testing.T, count int) time.Duration {
 			t.Errorf("%s has started again: %s", b.name, restart.text)
 		}
 	}
-	return took
+	if took > limit {
+		t.Errorf("the start took %v, more than %v", took, limit)
+	}
 }
