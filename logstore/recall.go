@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"errors"
+	"io/fs"
 	"path/filepath"
 	"time"
 
@@ -37,24 +38,55 @@ func planRecall(p *Partition) {
 
 // recallDue attempts each recall once, since a partition works without it.
 func recallDue(s *Store, upMs int64) {
+	began, done := time.Now(), 0
 	for _, p := range s.All() {
-		if s.shared.stopping() {
-			return
-		}
-		if at := p.tail.recallAtMs.Load(); at == 0 || upMs < at {
+		if at := p.tail.recallAtMs.Load(); at == 0 || upMs < at || s.shared.stopping() {
 			continue
 		}
 		p.tail.recallAtMs.Store(0)
-		if err := recall(p); err != nil && s.fence.Err() == nil {
-			s.shared.warnings.Warn(s.logger, "cannot rewrite the small files of a moved partition; "+
+		if err := recall(p); err == nil {
+			done++
+		} else if s.fence.Err() == nil {
+			s.shared.warnings.Warn(s.logger, "cannot recall a moved partition; "+
 				"it may pause if its previous leader's node dies",
 				"topic", p.topic, "partition", p.id, "error", err)
 		}
 	}
+	if done == 0 {
+		return
+	}
+	left := 0
+	for _, p := range s.All() {
+		if p.tail.recallAtMs.Load() != 0 {
+			left++
+		}
+	}
+	s.logger.Info("recalled moved partitions from their previous nodes",
+		"left", left, "partitions", done, "tookMs", time.Since(began).Milliseconds())
 }
 
-// recall changes no content. Its locks keep out all other writers of the files that it copies.
+// recall changes no content.
 func recall(p *Partition) error {
+	var entries []vfs.Entry
+	err := whileUnchanged(p, func(int64) (err error) {
+		entries, err = p.store.fs.List(p.path())
+		return err
+	})
+	// The locks are taken for each file, so that a further move need not wait for all.
+	for _, e := range entries {
+		stepErr := whileUnchanged(p, func(activeBase int64) error {
+			return recallFile(p.store.fs, filepath.Join(p.path(), e.Name), activeBase)
+		})
+		if !errors.Is(stepErr, fs.ErrNotExist) { // a newer snapshot may have replaced it
+			err = errors.Join(err, stepErr)
+		}
+	}
+	return err
+}
+
+// whileUnchanged keeps out all other writers of the files that recallFile copies. It does not call
+// work if the partition has failed or is closed.
+func whileUnchanged(p *Partition, work func(activeBase int64) error) error {
 	p.headMu.Lock()
 	defer p.headMu.Unlock()
 	p.writeOutMu.Lock()
@@ -63,20 +95,14 @@ func recall(p *Partition) error {
 	if active == nil || p.failure.Load() != nil {
 		return nil
 	}
-	entries, err := p.store.fs.List(p.path())
-	for _, e := range entries {
-		if step := recallStep(e.Name, active.BaseOffset); step != nil {
-			err = errors.Join(err, step(p.store.fs, filepath.Join(p.path(), e.Name)))
-		}
-	}
-	return err
+	return work(active.BaseOffset)
 }
 
-// recallStep returns what recall does with a file, or nil.
-func recallStep(name string, activeBase int64) func(vfs.FS, string) error {
+func recallFile(fsys vfs.FS, path string, activeBase int64) error {
+	name := filepath.Base(path)
 	switch name {
 	case layout.HandoverName, layout.LogStartName, checkpoint.EpochsName:
-		return replaceByCopy
+		return replaceByCopy(fsys, path)
 	}
 	base, suffix, ok := layout.ParseSegmentFile(name)
 	if !ok || base < activeBase {
@@ -84,9 +110,9 @@ func recallStep(name string, activeBase int64) func(vfs.FS, string) error {
 	}
 	switch suffix {
 	case layout.LogSuffix, layout.TxnIndexSuffix:
-		return openForWriting
+		return openForWriting(fsys, path)
 	case layout.IndexSuffix, layout.TimeIndexSuffix, layout.SnapshotSuffix, layout.TxnCopySuffix:
-		return replaceByCopy
+		return replaceByCopy(fsys, path)
 	}
 	return nil
 }

@@ -26,10 +26,6 @@ const reportLimit = 10 * time.Second
 // pauseLimit tells a busy volume from one that waits for the dead node.
 const pauseLimit = 10 * time.Second
 
-// recallLimit is the time after a move in which docs/brokers.md says that a partition still depends
-// on its previous leader's node.
-const recallLimit = 10 * time.Second
-
 // TestCephDefaults freezes nodes on a CephFS that keeps a dead client's files for a minute or more.
 // The cluster must report that, and serve what does not depend on those files.
 func TestCephDefaults(t *testing.T) {
@@ -77,7 +73,13 @@ func (l *load) handOverFrom(b *broker) {
 	results, err := kadm.NewClient(l.admin).AlterPartitionAssignments(l.ctx, moves)
 	l.must(errors.Join(err, results.Error()))
 	l.awaitActivities("the new leaders take writes", activities)
-	pause(l.ctx, recallLimit)
+	// Until this line, the partitions still depend on the node, as docs/brokers.md says.
+	const recalled = `recalled moved partitions from their previous nodes","left":0,`
+	moved := l.now()
+	l.await("the recall has ended", func() error {
+		return l.brokers[other].output.expect(moved, recalled)
+	})
+	l.must(context.Cause(l.ctx))
 }
 
 // rollSegments makes each write to the topic direct create a file for a few seconds.
