@@ -19,7 +19,7 @@ const (
 	// The targets are for three idle brokers together.
 	idleOperationsPerSecond = 15
 	idleCPUPercent          = 2
-	// idleCPULimit guards the figure in docs/brokers.md, which misses that target.
+	// idleCPULimit guards the figure in docs/benchmarks.md, which misses that target.
 	idleCPULimit = 3
 
 	// idleWindow is the period of the brokers' reports of their sizes.
