@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/e2e/faults/history"
+	"kaas/internal/service/coordretry"
 )
 
 // Settings returns the broker keys that a queue needs.
@@ -153,7 +154,7 @@ func (q *Queue) Consume(ctx context.Context, name string, options ...kgo.Opt) er
 			record.Ack(kgo.AckStatus(d.Ack))
 			deliveries = append(deliveries, d)
 		}
-		flushed := client.FlushAcks(ctx) == nil
+		flushed := coordretry.FlushAcks(ctx, client) == nil
 		for _, d := range deliveries {
 			if ok, _ := results.Load(d.Partition); flushed && ok == true {
 				d.Outcome, d.Answered = history.Confirmed, q.Now()

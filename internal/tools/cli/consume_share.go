@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/base/pace"
+	"kaas/internal/service/coordretry"
 )
 
 // clientShareRecords is how many records kaas consume acquires at once in a share group, as Java's consumer does.
@@ -180,7 +181,7 @@ func (c *shareConsumer) acknowledge(ctx context.Context, status kgo.AckStatus, r
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.session.Timeout)
 	defer cancel()
-	err = c.client.FlushAcks(ctx)
+	err = coordretry.FlushAcks(ctx, c.client)
 	if refused := c.ackErr.Swap(nil); refused != nil {
 		refusal = failure("acknowledgement of group", c.ShareGroup, *refused, "")
 	}
