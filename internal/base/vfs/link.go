@@ -21,7 +21,8 @@ func (osFS) Link(from, to string) error {
 // Revalidate sets the directory's times. A client of a network volume drops what it has cached of a
 // directory that it changes itself.
 func (osFS) Revalidate(dir string) error {
-	if err := unix.UtimesNanoAt(unix.AT_FDCWD, dir, nil, 0); err != nil {
+	err := retryStale(func() error { return unix.UtimesNanoAt(unix.AT_FDCWD, dir, nil, 0) })
+	if err != nil {
 		return &fs.PathError{Op: "utimensat", Path: dir, Err: err}
 	}
 	return nil

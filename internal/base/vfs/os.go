@@ -74,7 +74,7 @@ func refuseIrregular(fd int, name string) error {
 // Rename may replace an empty directory, as in Mem. os.Rename prevents that with an lstat, which
 // costs a network volume a lookup of the name and of each directory above it that is changing.
 func (osFS) Rename(from, to string) error {
-	err := atBoth(from, to, unix.Renameat)
+	err := renameAt(from, to)
 	if err == nil {
 		return nil
 	}

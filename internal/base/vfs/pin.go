@@ -104,8 +104,13 @@ func (d *pinnedDir) release() {
 	}
 }
 
-// at makes a system call of the openat family, again if it is interrupted.
+// at is atPinned with retryStale.
 func at(name string, call func(dir int, rest string) error) error {
+	return retryStale(func() error { return atPinned(name, call) })
+}
+
+// atPinned makes a system call of the openat family, again if it is interrupted.
+func atPinned(name string, call func(dir int, rest string) error) error {
 	d, rest := pins.find(name)
 	defer d.release()
 	for {
@@ -115,10 +120,10 @@ func at(name string, call func(dir int, rest string) error) error {
 	}
 }
 
-// atBoth is at for a call with two names.
+// atBoth is atPinned for a call with two names.
 func atBoth(from, to string, call func(fromDir int, from string, toDir int, to string) error) error {
-	return at(from, func(fromDir int, from string) error {
-		return at(to, func(toDir int, to string) error { return call(fromDir, from, toDir, to) })
+	return atPinned(from, func(fromDir int, from string) error {
+		return atPinned(to, func(toDir int, to string) error { return call(fromDir, from, toDir, to) })
 	})
 }
 
