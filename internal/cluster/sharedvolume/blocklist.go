@@ -35,6 +35,7 @@ func explainBlocklisting(err error, mountinfo string) error {
 		return err
 	}
 	return fmt.Errorf("%w. %s: mount the volume again (in Kubernetes, delete each pod that uses "+
-		"it on this node). To recover without that, use the mount option recover_session=clean",
+		"it on this node). To recover without that, use the mount option recover_session=clean "+
+		"(for ceph-fuse, client_reconnect_stale=true); with it, starting again is enough",
 		err, cause)
 }
