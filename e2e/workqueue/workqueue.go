@@ -18,7 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/e2e/faults/history"
-	"kaas/internal/service/coordretry"
 )
 
 // Settings returns the broker keys that a queue needs.
@@ -154,7 +153,7 @@ func (q *Queue) Consume(ctx context.Context, name string, options ...kgo.Opt) er
 			record.Ack(kgo.AckStatus(d.Ack))
 			deliveries = append(deliveries, d)
 		}
-		flushed := coordretry.FlushAcks(ctx, client) == nil
+		flushed := flush(ctx, client)
 		for _, d := range deliveries {
 			if ok, _ := results.Load(d.Partition); flushed && ok == true {
 				d.Outcome, d.Answered = history.Confirmed, q.Now()
@@ -163,6 +162,17 @@ func (q *Queue) Consume(ctx context.Context, name string, options ...kgo.Opt) er
 		}
 	}
 	return nil
+}
+
+// flush does what docs/troubleshooting.md tells users of franz-go: after a retriable error, only
+// another flush sends an acknowledgement again.
+func flush(ctx context.Context, client *kgo.Client) (flushed bool) {
+	for !flushed && ctx.Err() == nil {
+		attempt, cancel := context.WithTimeout(ctx, time.Second)
+		flushed = client.FlushAcks(attempt) == nil
+		cancel()
+	}
+	return flushed
 }
 
 func pause(ctx context.Context, d time.Duration) bool {
