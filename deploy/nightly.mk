@@ -51,7 +51,7 @@ nightly-cephfs: cephfs
 
 nightly-nfs:
 	$(MAKE) --no-print-directory faults-nfs RUN=TestDeadNode FAULTS_NAME=nfs
-	$(MAKE) --no-print-directory faults-nfs RUN=TestVolumeOperations FAULTS_NAME=nfs
+	$(MAKE) --no-print-directory faults-nfs RUN=TestVolumeOperations FAULTS_NAME=nfs-operations
 
 nightly-kernels: kernels
 

@@ -55,10 +55,11 @@ func TestVolumeOperations(t *testing.T) {
 			t.Errorf("%.1f %s operations a second, more than %d", total, kind, idleOperationsPerSecond)
 		}
 	}
-	// The CPU of a guest is emulated.
-	if percent > idleCPULimit && l.machine.guest == "" {
+	switch {
+	case l.machine.guest != "": // its CPU is emulated
+	case percent > idleCPULimit:
 		t.Errorf("%.1f %% of a core, more than %d %%", percent, idleCPULimit)
-	} else if percent > idleCPUPercent {
+	case percent > idleCPUPercent:
 		l.say("that misses the target of %d %% of a core", idleCPUPercent)
 	}
 
