@@ -62,11 +62,11 @@ func TestDashboardAndAlertsNameMetricsThatExist(t *testing.T) {
 
 func TestEveryAlertIsDocumentedAndTested(t *testing.T) {
 	t.Parallel()
-	page, tests := readText(t, "../docs/operations.md"), readText(t, "../e2e/testdata/alerts_test.yaml")
+	page, tests := readText(t, "../docs/alerts.md"), readText(t, "../e2e/testdata/alerts_test.yaml")
 	alerts := regexp.MustCompile(`(?s)- alert: (\w+).*?severity: (\w+)`).FindAllStringSubmatch(readText(t, monitoring+"alerts.yaml"), -1)
 	for _, alert := range alerts {
 		if !strings.Contains(page, "\n**"+alert[1]+"** ("+alert[2]+"). ") {
-			t.Errorf("docs/operations.md has no paragraph on %s as %s", alert[1], alert[2])
+			t.Errorf("docs/alerts.md has no paragraph on %s as %s", alert[1], alert[2])
 		}
 		if strings.Count(tests, "alertname: "+alert[1]+"\n") < 2 {
 			t.Errorf("%s needs a test in which it fires and one in which it does not", alert[1])
