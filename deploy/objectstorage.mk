@@ -3,5 +3,5 @@
 .PHONY: object-storage
 object-storage: $(if $(BINARY),,build)
 	e2e/s3/fetch minio && e2e/s3/fetch seaweedfs
-	KAAS_BIN=$(abspath $(or $(BINARY),kaas)) $(TEST) -tags objectstorage -count=1 -v -parallel 6 -timeout 30m ./internal/archive/s3store ./e2e/objectstorage
+	KAAS_BIN=$(abspath $(or $(BINARY),kaas)) $(TEST) -tags objectstorage -count=1 -v -parallel 6 -timeout 30m ./internal/archive/stores ./e2e/objectstorage
 	KAAS_BIN=$(abspath $(or $(BINARY),kaas)) $(TEST) -tags e2e,objectstorage -count=1 -v -parallel 8 -timeout 10m -run '^TestTieringAsKafka$$' ./e2e

@@ -18,7 +18,7 @@ import (
 
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/objstore"
-	"kaas/internal/archive/s3store"
+	"kaas/internal/archive/stores"
 	"kaas/internal/base/sizetext"
 	"kaas/meta/config"
 )
@@ -86,7 +86,7 @@ func backupPlace(argument string) (dir string, store objstore.Store, err error) 
 	if err != nil {
 		return "", nil, err
 	}
-	return "", s3store.Open(url), nil
+	return "", stores.Open(url), nil
 }
 
 // untilSignal returns a context that the first signal ends. A second one ends the process.

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/internal/archive/objstore"
-	"kaas/internal/archive/s3store"
+	"kaas/internal/archive/stores"
 	"kaas/internal/tools/doctor"
 	"kaas/internal/tools/volumecheck"
 )
@@ -88,7 +88,7 @@ func findBucket(o *doctor.Options, url, configFile string) error {
 	}
 	parsed, err := objstore.ParseURL(url)
 	if err == nil {
-		o.Bucket = s3store.Open(parsed)
+		o.Bucket = stores.Open(parsed)
 	}
 	return err
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/internal/archive/backup"
+	"kaas/internal/archive/httpstore"
 	"kaas/internal/archive/objstore"
-	"kaas/internal/archive/s3store"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/k8s/kuberestore"
 	"kaas/internal/tools/doctor"
@@ -124,7 +124,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, args []string) error {
 		o.BrokerURL = url.String()
 	}
 	if o.Bucket != nil {
-		o.Bucket = s3store.Retrying(o.Bucket, f.retryTime, o.Progress)
+		o.Bucket = httpstore.Retrying(o.Bucket, f.retryTime, o.Progress)
 	}
 	ctx, stop := untilSignal(cmd)
 	defer stop()

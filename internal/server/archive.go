@@ -10,7 +10,7 @@ import (
 
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/objstore"
-	"kaas/internal/archive/s3store"
+	"kaas/internal/archive/stores"
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 )
@@ -29,9 +29,9 @@ func (s *Server) openBucket(context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.bucket = s3store.OpenWithin(url, s.memory.LimitBytes)
+	s.bucket = stores.OpenWithin(url, s.memory.LimitBytes)
 	cuts := s.config.ObjectStorageRestoreWindowMs / s.config.ObjectStorageIntervalMs
-	if most := s3store.MostListed(s.memory.LimitBytes); cuts > most/2 {
+	if most := objstore.MostListed(s.memory.LimitBytes); cuts > most/2 {
 		s.logger.Warn("the backup stops if the restore window gets more cuts than the broker can list; "+
 			"raise the memory limit or object.storage.interval.ms, or lower object.storage.restore.window.ms",
 			"cuts", cuts, "most", most)

@@ -47,3 +47,9 @@ type Store interface {
 	// String returns the URL for messages.
 	String() string
 }
+
+// MostListed is how many objects fit into a third of a memory limit, with the caller's parsed copy.
+func MostListed(memoryBytes int64) int64 {
+	const objectHeapBytes = 256
+	return memoryBytes / 3 / objectHeapBytes
+}

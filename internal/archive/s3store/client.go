@@ -4,15 +4,11 @@ package s3store
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"net"
-	"net/http"
 	"net/url"
 	"os"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
@@ -23,32 +19,16 @@ import (
 	"github.com/aws/smithy-go/logging"
 	"github.com/aws/smithy-go/middleware"
 
+	"kaas/internal/archive/httpstore"
 	"kaas/internal/archive/objstore"
-)
-
-const (
-	// s3Attempts is how often a request is sent, and s3Backoff the longest pause between two attempts.
-	// Callers repeat their work, so these only have to cover a throttled request or a closed connection.
-	s3Attempts = 5
-	s3Backoff  = 2 * time.Second
-	// s3DialTime bounds the opening of a connection.
-	s3DialTime = 5 * time.Second
-	// s3StallTime ends an attempt in which no byte has moved. A limit on its whole duration would
-	// keep a large segment from ever crossing a slow link.
-	s3StallTime = 20 * time.Second
-	// s3IdleConnections covers all uploads and downloads that run at once.
-	s3IdleConnections = 64
 )
 
 // addressingVariable chooses between host/bucket and bucket.host. The SDK has no setting for that.
 const addressingVariable = "AWS_S3_ADDRESSING_STYLE"
 
 type store struct {
-	url       objstore.URL
-	stallTime time.Duration
-	attempts  int
-	// memoryBytes is the broker's memory limit, or 0.
-	memoryBytes int64
+	url    objstore.URL
+	limits httpstore.Limits
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -61,11 +41,8 @@ type store struct {
 
 // Open returns the store at a URL without any I/O. The first request reads the SDK's standard
 // environment variables and files, and so does the first after a change of the files.
-func Open(u objstore.URL) objstore.Store { return OpenWithin(u, 0) }
-
-// OpenWithin is Open for a broker with a memory limit. A listing that could get it killed fails.
-func OpenWithin(u objstore.URL, memoryBytes int64) objstore.Store {
-	return &store{url: u, stallTime: s3StallTime, attempts: s3Attempts, memoryBytes: memoryBytes}
+func Open(u objstore.URL, limits httpstore.Limits) objstore.Store {
+	return &store{url: u, limits: limits}
 }
 
 func (s *store) String() string { return s.url.String() }
@@ -78,10 +55,10 @@ func (s *store) connect(ctx context.Context) (*s3.Client, error) {
 	if s.client != nil && !files.rewrittenSince(s.files) {
 		return s.client, nil
 	}
-	transport := awshttp.NewBuildableClient().WithTransportOptions(s.configureTransport)
+	transport := awshttp.NewBuildableClient().WithTransportOptions(s.limits.ConfigureTransport)
 	c, err := config.LoadDefaultConfig(ctx, config.WithHTTPClient(transport), config.WithLogger(logging.Nop{}))
 	if err != nil {
-		return nil, retryable{s.setupError("the AWS configuration is invalid: %v", err), likelySetup}
+		return nil, httpstore.WithOutlook(s.setupError("the AWS configuration is invalid: %v", err), httpstore.LikelySetup)
 	}
 	style := os.Getenv(addressingVariable)
 	if style != "" && style != "path" && style != "virtual" {
@@ -106,7 +83,7 @@ func (s *store) configureClient(o *s3.Options) {
 	o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 	o.ContinueHeaderThresholdBytes = -1 // saves a round trip
 	o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) {
-		r.MaxAttempts, r.RateLimiter, r.Backoff = s.attempts, ratelimit.None, retry.BackoffDelayerFunc(backoff)
+		r.MaxAttempts, r.RateLimiter, r.Backoff = s.limits.Attempts, ratelimit.None, retry.BackoffDelayerFunc(httpstore.Backoff)
 		r.Retryables = append(r.Retryables, retry.IsErrorRetryableFunc(cutOff))
 	})
 	if o.Credentials != nil {
@@ -140,40 +117,6 @@ func checkOptions(o s3.Options) error {
 	return nil
 }
 
-func (s *store) configureTransport(t *http.Transport) {
-	t.DisableCompression = true
-	t.MaxIdleConnsPerHost, t.IdleConnTimeout = s3IdleConnections, s.stallTime*3/4
-	t.ForceAttemptHTTP2, t.Protocols = false, new(http.Protocols)
-	t.Protocols.SetHTTP1(true) // with one request on a connection, a silent connection is a stalled request
-	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := (&net.Dialer{Timeout: s3DialTime}).DialContext(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		return &stallConn{c, s.stallTime}, nil
-	}
-}
-
-// stallConn fails when neither direction has made progress for a while.
-type stallConn struct {
-	net.Conn
-	stallTime time.Duration
-}
-
-func (c *stallConn) Read(p []byte) (int, error) {
-	if err := c.SetDeadline(time.Now().Add(c.stallTime)); err != nil {
-		return 0, err
-	}
-	return c.Conn.Read(p)
-}
-
-func (c *stallConn) Write(p []byte) (int, error) {
-	if err := c.SetDeadline(time.Now().Add(c.stallTime)); err != nil {
-		return 0, err
-	}
-	return c.Conn.Write(p)
-}
-
 // markedCredentials lets describe tell a failure of the credential chain from one of the request.
 type markedCredentials struct{ aws.CredentialsProvider }
 
@@ -196,5 +139,5 @@ func (m markedCredentials) Retrieve(ctx context.Context) (aws.Credentials, error
 }
 
 func (s *store) setupError(format string, args ...any) error {
-	return fmt.Errorf("%w %s: %s", objstore.ErrSetup, s.url, fmt.Sprintf(format, args...))
+	return httpstore.SetupError(s.url, format, args...)
 }

@@ -16,7 +16,7 @@ func TestListingEndsAtItsMemory(t *testing.T) {
 			"<NextContinuationToken>%d</NextContinuationToken>%s</ListBucketResult>",
 			page < 10, page, strings.Repeat("<Contents><Key>p/packs/1</Key></Contents>", 1000))
 	})
-	s.memoryBytes = 1 << 20
+	s.limits.MemoryBytes = 1 << 20
 	found, err := s.List(t.Context(), "packs/", "")
 	if found != nil || err == nil || !strings.Contains(err.Error(), "memory limit") || pages.Load() != 2 {
 		t.Errorf("%d objects after %d pages: %v", len(found), pages.Load(), err)

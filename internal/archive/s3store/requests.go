@@ -1,9 +1,7 @@
 package s3store
 
 import (
-	"cmp"
 	"context"
-	"crypto/md5"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -20,8 +18,8 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"kaas/internal/archive/httpstore"
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/limits"
 )
 
 // s3DeleteKeys is S3's limit for one DeleteObjects request.
@@ -34,15 +32,13 @@ func (s *store) Put(ctx context.Context, key string, body io.ReaderAt, sizeBytes
 	if err != nil {
 		return err
 	}
-	sum := md5.New()
-	for content, left := io.NewSectionReader(body, 0, sizeBytes), sizeBytes; left > 0; left -= limits.BackupReadBytes {
-		if _, err := io.CopyN(sum, content, min(left, limits.BackupReadBytes)); err != nil || ctx.Err() != nil {
-			return fmt.Errorf("reading the content of %s/%s: %w", s.url, key, cmp.Or(err, context.Cause(ctx)))
-		}
+	sum, err := httpstore.ContentMD5(ctx, s.url, key, body, sizeBytes)
+	if err != nil {
+		return err
 	}
 	_, err = client.PutObject(ctx, &s3.PutObjectInput{
 		Bucket: &s.url.Bucket, Key: new(s.url.Prefix + key), Body: io.NewSectionReader(body, 0, sizeBytes),
-		ContentLength: &sizeBytes, ContentMD5: new(base64.StdEncoding.EncodeToString(sum.Sum(nil))),
+		ContentLength: &sizeBytes, ContentMD5: new(base64.StdEncoding.EncodeToString(sum)),
 	}, s3.WithAPIOptions(v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware))
 	if err != nil {
 		return s.describe(ctx, objstore.OpPut, key, err)
@@ -50,7 +46,7 @@ func (s *store) Put(ctx context.Context, key string, body io.ReaderAt, sizeBytes
 	return nil
 }
 
-func (s *store) List(ctx context.Context, prefix, after string) (found []objstore.Object, err error) {
+func (s *store) List(ctx context.Context, prefix, after string) ([]objstore.Object, error) {
 	client, err := s.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -59,39 +55,29 @@ func (s *store) List(ctx context.Context, prefix, after string) (found []objstor
 	if start := startAfter(prefix, after); start != "" {
 		request.StartAfter = new(s.url.Prefix + start)
 	}
+	found := httpstore.Listing{URL: s.url, Prefix: prefix, After: after, Limits: s.limits}
 	for {
 		page, err := client.ListObjectsV2(ctx, request)
 		if err != nil {
 			return nil, s.describe(ctx, objstore.OpList, prefix, err)
 		}
 		if page.IsTruncated == nil { // any web server answers 200, and that must not pass for an empty bucket
-			return nil, retryable{s.setupError("the server's answer is no S3 listing; check AWS_ENDPOINT_URL"), likelySetup}
+			return nil, httpstore.WithOutlook(s.setupError("the server's answer is no S3 listing; check AWS_ENDPOINT_URL"), httpstore.LikelySetup)
 		}
 		for _, o := range page.Contents {
-			if key, ok := strings.CutPrefix(aws.ToString(o.Key), s.url.Prefix); ok && strings.HasPrefix(key, prefix) && key > after {
-				found = append(found, objstore.Object{Key: key, SizeBytes: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)})
+			if err := found.Add(aws.ToString(o.Key), aws.ToInt64(o.Size), aws.ToTime(o.LastModified)); err != nil {
+				return nil, err
 			}
-		}
-		if most := MostListed(s.memoryBytes); s.memoryBytes > 0 && int64(len(found)) > most {
-			return nil, fmt.Errorf("%s: %q has more than the %d objects that the broker's memory limit "+
-				"lets it list; raise that limit", s.url, prefix, most)
 		}
 		if !*page.IsTruncated {
 			break
 		}
 		if next := aws.ToString(page.NextContinuationToken); next == "" || next == aws.ToString(request.ContinuationToken) {
-			return nil, fmt.Errorf("%s: the server's listing of %q is truncated and cannot be continued", s.url, prefix)
+			return nil, found.Truncated()
 		}
 		request.ContinuationToken = page.NextContinuationToken
 	}
-	slices.SortFunc(found, func(a, b objstore.Object) int { return cmp.Compare(a.Key, b.Key) }) // SeaweedFS sorts by directory
-	return found, nil
-}
-
-// MostListed is how many objects fit into a third of a memory limit, with the caller's parsed copy.
-func MostListed(memoryBytes int64) int64 {
-	const objectHeapBytes = 256
-	return memoryBytes / 3 / objectHeapBytes
+	return found.Sorted(), nil
 }
 
 // startAfter returns a key up to after from which a listing may begin, or none. SeaweedFS omits objects if that

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kaas/internal/archive/httpstore"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/testkit/testutil"
 )
@@ -27,7 +28,7 @@ func breakBody(w http.ResponseWriter, _ *http.Request) {
 // retriedFor returns for how long a request that always fails with an error is repeated.
 func retriedFor(t *testing.T, failure error, afterSuccess bool) (took time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
-		s := Retrying(objstore.Intercept(new(objstore.Memory), func(_ context.Context, op objstore.Op, _ string, call func() error) error {
+		s := httpstore.Retrying(objstore.Intercept(new(objstore.Memory), func(_ context.Context, op objstore.Op, _ string, call func() error) error {
 			if op == objstore.OpList {
 				return call()
 			}
@@ -72,7 +73,7 @@ func TestHowLongFailuresAreRetried(t *testing.T) {
 		"501":                {refuse(501, "NotImplemented"), 0, 0},
 	} {
 		s := serve(t, c.handler)
-		s.attempts = 1
+		s.limits.Attempts = 1
 		if c.handler == nil {
 			closed := httptest.NewServer(nil)
 			closed.Close()
@@ -106,7 +107,7 @@ func TestDownloadOutlastsBreaksAndRefusals(t *testing.T) {
 		}
 	})
 	var said strings.Builder
-	body, err := Retrying(s, time.Minute, &said).Get(t.Context(), "k", 2, 13)
+	body, err := httpstore.Retrying(s, time.Minute, &said).Get(t.Context(), "k", 2, 13)
 	testutil.Must(t, err)
 	defer body.Close()
 	if got, err := io.ReadAll(body); string(got) != "23456789abcde" || err != nil || !strings.Contains(said.String(), "OperationAborted") {

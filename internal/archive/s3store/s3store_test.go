@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/archive/httpstore"
 	"kaas/internal/archive/objstore"
 )
 
@@ -31,7 +32,7 @@ func serve(t *testing.T, handler http.HandlerFunc) *store {
 	} {
 		t.Setenv(name, value)
 	}
-	return Open(objstore.URL{Bucket: "kaas", Prefix: "p/"}).(*store)
+	return Open(objstore.URL{Bucket: "kaas", Prefix: "p/"}, httpstore.DefaultLimits()).(*store)
 }
 
 func refuse(status int, code string) http.HandlerFunc {
@@ -95,7 +96,7 @@ func TestDownloadContinuesAfterAStall(t *testing.T) {
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
 	})
-	s.stallTime = 500 * time.Millisecond
+	s.limits.StallTime = 500 * time.Millisecond
 	body, err := s.Get(t.Context(), "k", 0, objstore.Whole)
 	if err != nil {
 		t.Fatal(err)
@@ -112,7 +113,7 @@ func TestSilentServerIsAskedTwice(t *testing.T) {
 		requests.Add(1)
 		<-r.Context().Done()
 	})
-	s.stallTime = 200 * time.Millisecond
+	s.limits.StallTime = 200 * time.Millisecond
 	if _, err := s.List(t.Context(), "claims/", ""); err == nil || !strings.Contains(err.Error(), "no answer") || requests.Load() > 2 {
 		t.Errorf("got %v after %d requests", err, requests.Load())
 	}

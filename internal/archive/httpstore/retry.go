@@ -1,4 +1,4 @@
-package s3store
+package httpstore
 
 import (
 	"context"
@@ -23,30 +23,39 @@ const (
 	retryWarningInterval = 10 * time.Second
 )
 
-// outlook says whether a failure can pass by itself. All but lasting ones are retried once a request
+// Outlook says whether a failure can pass by itself. All but lasting ones are retried once a request
 // has succeeded. They differ before that, when the cause may be a mistake in the setup.
-type outlook int
+type Outlook int
 
 const (
-	// lasting is a failure such as a missing object or permission.
-	lasting outlook = iota
-	// likelySetup is a failure such as a refused connection or an unknown key. At first it is not retried.
-	likelySetup
-	// doubtful is a failure such as a closed connection or an expired token. At first it is retried briefly.
-	doubtful
-	// passing is a server's own request to try again.
-	passing
+	// Lasting is a failure such as a missing object or permission.
+	Lasting Outlook = iota
+	// LikelySetup is a failure such as a refused connection or an unknown key. At first it is not retried.
+	LikelySetup
+	// Doubtful is a failure such as a closed connection or an expired token. At first it is retried briefly.
+	Doubtful
+	// Passing is a server's own request to try again.
+	Passing
 )
 
 // retryable is an error with its outlook. Any other error is lasting.
 type retryable struct {
 	error
-	outlook outlook
+	outlook Outlook
 }
 
 func (r retryable) Unwrap() error { return r.error }
 
-// Retrying repeats each failed request of a store from Open for up to limit. It is for commands,
+// WithOutlook marks an error for Retrying.
+func WithOutlook(err error, outlook Outlook) error { return retryable{err, outlook} }
+
+// OutlookOf returns the mark of WithOutlook.
+func OutlookOf(err error) Outlook {
+	e, _ := errors.AsType[retryable](err)
+	return e.outlook
+}
+
+// Retrying repeats each failed request of a store for up to limit. It is for commands,
 // which have no next round.
 func Retrying(s objstore.Store, limit time.Duration, warnings io.Writer) objstore.Store {
 	r := &retryingStore{limit: limit, warnings: warnings}
@@ -69,11 +78,11 @@ type retryingStore struct {
 
 // limitFor returns for how long an error is retried.
 func (r *retryingStore) limitFor(err error) time.Duration {
-	e, _ := errors.AsType[retryable](err)
+	outlook := OutlookOf(err)
 	switch {
-	case e.outlook == passing, e.outlook != lasting && r.succeeded.Load():
+	case outlook == Passing, outlook != Lasting && r.succeeded.Load():
 		return r.limit
-	case e.outlook == doubtful:
+	case outlook == Doubtful:
 		return min(r.limit, retryFirstContact)
 	}
 	return 0

@@ -1,6 +1,6 @@
 //go:build objectstorage
 
-package s3store
+package stores
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/archive/httpstore"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/testkit/s3env"
 	"kaas/internal/testkit/testutil"
@@ -45,10 +46,12 @@ func TestContractOnRealServers(t *testing.T) {
 	}
 }
 
-func open(t *testing.T, prefix string) objstore.Store {
+func open(t *testing.T, prefix string) objstore.Store { return Open(urlOf(t, prefix)) }
+
+func urlOf(t *testing.T, prefix string) objstore.URL {
 	u, err := objstore.ParseURL("s3://" + s3env.Bucket + "/" + prefix)
 	must(t, err)
-	return Open(u)
+	return u
 }
 
 // testPrefixes requires that a prefix is taken literally, and that it hides its neighbours.
@@ -104,10 +107,11 @@ func testLastingFaults(t *testing.T, proxy *s3env.Proxy) {
 	put(t, open(t, "lasting"), "k", randomBytes(300_000))
 	for want, faults := range map[string]s3env.Faults{"SlowDown": {SlowDown: 1}, "507": {Full: true}, "timeout": {BlackHole: true}, "unexpected EOF": {CutBody: 1}} {
 		proxy.Set(faults)
-		s, before := open(t, "lasting"), proxy.Counts().Total()
+		limits := httpstore.DefaultLimits()
 		if faults.BlackHole {
-			s.(*store).stallTime = 100 * time.Millisecond
+			limits.StallTime = 100 * time.Millisecond
 		}
+		s, before := openLimited(urlOf(t, "lasting"), limits), proxy.Counts().Total()
 		var err error
 		if faults.CutBody > 0 {
 			_, err = get(t, s, "k", 0, objstore.Whole)
@@ -115,7 +119,7 @@ func testLastingFaults(t *testing.T, proxy *s3env.Proxy) {
 			err = s.Put(t.Context(), "other", strings.NewReader("x"), 1)
 		}
 		requests := proxy.Counts().Total() - before
-		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, objstore.ErrSetup) || errors.Is(err, objstore.ErrNotFound) || requests > s3Attempts {
+		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, objstore.ErrSetup) || errors.Is(err, objstore.ErrNotFound) || requests > int64(limits.Attempts) {
 			t.Errorf("got %v after %d requests, want %q", err, requests, want)
 		}
 	}

@@ -1,0 +1,23 @@
+// Package stores chooses the store for a URL. It links the SDKs of all clouds, so only programs
+// should import it.
+package stores
+
+import (
+	"kaas/internal/archive/httpstore"
+	"kaas/internal/archive/objstore"
+	"kaas/internal/archive/s3store"
+)
+
+// Open returns the store at a URL without any I/O. The first request looks for the credentials.
+func Open(u objstore.URL) objstore.Store { return OpenWithin(u, 0) }
+
+// OpenWithin is Open for a broker with a memory limit. A listing that could get it killed fails.
+func OpenWithin(u objstore.URL, memoryLimitBytes int64) objstore.Store {
+	limits := httpstore.DefaultLimits()
+	limits.MemoryBytes = memoryLimitBytes
+	return openLimited(u, limits)
+}
+
+func openLimited(u objstore.URL, limits httpstore.Limits) objstore.Store {
+	return s3store.Open(u, limits)
+}
