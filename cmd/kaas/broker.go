@@ -18,9 +18,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/k8s/brokerapi"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/server"
 	"kaas/internal/service/healthsocket"
+	"kaas/internal/service/profiler"
 	"kaas/meta/config"
 	"kaas/obs"
 )
@@ -100,8 +102,13 @@ or in log.dirs if that is set, which must then hold no data. See docs/in-tests.m
 			}
 			options := server.Options{Config: cfg, Logger: logger, LogLevel: level, Version: versionText(), ForceStandalone: mode.standalone}
 			options.Restarted = os.Getenv(restartedVariable) != ""
-			if options.Kubernetes, err = mode.connect(cmd, os.Getenv("MY_POD_NAME"), logger); err != nil {
+			options.Profiler = profiler.Start
+			client, err := mode.connect(cmd, os.Getenv("MY_POD_NAME"), logger)
+			if err != nil {
 				return err
+			}
+			if client != nil {
+				options.Kubernetes = brokerapi.API{Client: client, Config: cfg, Logger: logger}
 			}
 			notes, err := cfg.CheckContainer(options.Kubernetes != nil)
 			if err != nil {

@@ -59,7 +59,7 @@ func (s *Server) prepareArchiver(context.Context) error {
 	}
 	if cluster, ok := s.mode.(*clusterMode); ok {
 		options.Pool = s.incarnation.pool
-		options.Installation = cluster.client.Namespace + "/" + s.config.KubernetesCluster()
+		options.Installation = cluster.client.Namespace() + "/" + s.config.KubernetesCluster()
 	}
 	archiver := backup.NewArchiver(options)
 	s.backupMetrics(archiver)

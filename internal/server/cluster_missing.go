@@ -13,7 +13,7 @@ import (
 
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/vfs"
-	"kaas/internal/k8s/userkeys"
+	"kaas/internal/security/keyrecord"
 	"kaas/logstore/layout"
 	"kaas/meta"
 )
@@ -50,7 +50,7 @@ func (m *missingSaver) save(kind meta.Kind, missing []meta.Object) {
 		if kind != meta.KindUser || len(keys) == 0 {
 			continue
 		}
-		if err := userkeys.Embed(keys, objects); err != nil {
+		if err := keyrecord.Embed(keys, objects); err != nil {
 			m.logger.Warn("cannot use the saved SCRAM keys; manifests of lost users may lack them", "error", err)
 		}
 	}

@@ -19,7 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/cluster/assignment"
-	"kaas/internal/k8s/brokerlease"
+	"kaas/internal/cluster/membership"
+	"kaas/internal/k8s/brokerapi"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/service/trash"
 	"kaas/internal/testkit/testutil"
@@ -68,12 +69,12 @@ func (soleLeases) Lead(ctx context.Context, term func(context.Context)) error {
 	return nil
 }
 
-func (soleLeases) Status(assignment.IncarnationID) brokerlease.Status {
-	return brokerlease.Status{Live: true, Started: true, Renewed: time.Now()}
+func (soleLeases) Status(assignment.IncarnationID) membership.Status {
+	return membership.Status{Live: true, Started: true, Renewed: time.Now()}
 }
 
-func (soleLeases) Changed() <-chan struct{}                             { return nil }
-func (soleLeases) Publish(context.Context, brokerlease.Placement) error { return nil }
+func (soleLeases) Changed() <-chan struct{}                            { return nil }
+func (soleLeases) Publish(context.Context, membership.Placement) error { return nil }
 
 func newFakeCluster(t *testing.T) *fakeCluster {
 	t.Parallel()
@@ -105,7 +106,8 @@ func (f *fakeCluster) newBroker(overrides ...string) *Server {
 	cfg, _, err := config.LoadBroker(nil, nil, append([]string{"listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "log.dirs=" + f.dir,
 		"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=1"}, overrides...))
 	testutil.Must(f.t, err)
-	s := New(Options{Config: cfg, Logger: obs.Discard(), LogLevel: new(slog.LevelVar), Kubernetes: f.client})
+	api := brokerapi.API{Client: f.client, Config: cfg, Logger: obs.Discard()}
+	s := New(Options{Config: cfg, Logger: obs.Discard(), LogLevel: new(slog.LevelVar), Kubernetes: api})
 	s.mode.(*clusterMode).testStore, s.testLeases = brokerConnection{f.api, &f.away}, soleLeases{}
 	return s
 }

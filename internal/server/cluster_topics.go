@@ -21,7 +21,6 @@ import (
 	"kaas/internal/cluster/controller"
 	"kaas/internal/cluster/lifecycle"
 	"kaas/internal/cluster/sharedvolume"
-	"kaas/internal/k8s/kubestore"
 	"kaas/internal/k8s/resourcecache"
 	"kaas/kube/filestore"
 	"kaas/logstore/layout"
@@ -67,7 +66,7 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 	}
 	vetRemoval := func(topic *meta.KafkaTopic) error { return admin.VetRemoval(s.config, s.policies, topic) }
 	var predates func(meta.Object) bool
-	if store, ok := o.upstream.(*kubestore.Store); ok {
+	if store, ok := o.upstream.(resourcecache.RemoteStore); ok {
 		store.EndWatchesAtGaps()
 		predates = store.Predates
 	}

@@ -15,9 +15,9 @@ import (
 	"kaas/internal/base/lineage"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/membership"
 	"kaas/internal/cluster/peer"
 	"kaas/internal/cluster/sharedvolume"
-	"kaas/internal/k8s/brokerlease"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 	"kaas/meta"
@@ -38,7 +38,7 @@ type incarnation struct {
 	nodeID int32
 	pool   *sharedvolume.Pool
 	log    assignment.Log
-	lease  *brokerlease.Lease
+	lease  membership.Lease
 	run    *sharedvolume.Run
 	peers  *peer.Node
 	logger *slog.Logger
@@ -91,18 +91,18 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 	s.logger.Info("joining the cluster", slog.Int64("incarnation", int64(i.ID)), slog.Bool("resumed", i.Resumed))
 	i.pool.Log().Connect(i.peers, i.ID)
 	i.run = i.pool.StartRun(cfg.NodeID)
-	lease := brokerlease.Options{
-		Client: m.client, Config: cfg, ClusterID: i.pool.ClusterID(), Version: s.version, Addr: s.Addr, Logger: s.logger,
+	lease := membership.Options{
+		Config: cfg, ClusterID: i.pool.ClusterID(), Version: s.version, Addr: s.Addr, Logger: s.logger,
 		Incarnation: i.ID, FenceRead: i.fenceRead, Unused: i.unused, Marks: i.run.Marks,
 		VolumeWritten: i.run.Written, Assignment: i.log.Current,
-		Backup: func() *brokerlease.Backup { return (*brokerlease.Backup)(s.backupReport()) },
+		Backup: func() *membership.Backup { return (*membership.Backup)(s.backupReport()) },
 
 		ResourceBytes: s.memory.Resources.LimitBytes(),
 	}
 	if unverified {
 		lease.Verify, lease.WrongVolume = i.pool.Verify, i.end
 	}
-	i.lease = brokerlease.Start(lease)
+	i.lease = m.client.StartLease(lease)
 	s.onStop("the broker's Lease", func(context.Context) error { i.lease.Stop(); return nil })
 	watching, stopWatching := context.WithCancel(context.Background())
 	go i.watch(watching)
@@ -127,7 +127,7 @@ func (m *clusterMode) openPool(ctx context.Context, s *Server, i *incarnation) (
 	options := sharedvolume.Options{
 		Dirs: m.config.LogDirs, ClusterID: m.config.ClusterID, MustExist: m.restarted, Logger: s.logger,
 		Waiting:   func(reason string) { s.health.NotReady("volumes", reason) },
-		StartOver: "stop all brokers and run: " + brokerlease.ForgetCommand(m.client, m.config),
+		StartOver: "stop all brokers and run: " + m.client.ForgetCommand(),
 	}
 	var expected lineage.Cluster
 	options.Expected = func(ctx context.Context) (_ lineage.Cluster, err error) {
@@ -135,7 +135,7 @@ func (m *clusterMode) openPool(ctx context.Context, s *Server, i *incarnation) (
 			expected = m.testExpected
 			return expected, nil
 		}
-		expected, err = brokerlease.Expected(ctx, m.client, m.config)
+		expected, err = m.client.ExpectedCluster(ctx)
 		unverified = err != nil
 		return expected, err
 	}
@@ -160,13 +160,13 @@ func (m *clusterMode) openPool(ctx context.Context, s *Server, i *incarnation) (
 func (m *clusterMode) awaitNodeID(ctx context.Context, s *Server, log assignment.Log) error {
 	defer s.health.Ready("node.id")
 	warnings := obs.Limited{Every: limits.AssignmentWarningInterval}
-	return brokerlease.AwaitNodeID(ctx, m.client, m.config, log, func(reason string) {
+	return m.client.AwaitNodeID(ctx, log, func(reason string) {
 		s.health.NotReady("node.id", reason)
 		warnings.Warn(s.logger, "waiting for another process with the same node.id to end", "reason", reason)
 	})
 }
 
-// unused implements brokerlease.Options.Unused.
+// unused implements membership.Options.Unused.
 func (i *incarnation) unused() bool {
 	for _, topic := range i.log.Current().Topics {
 		if !meta.IsInternalTopicName(topic.Name) {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -11,18 +12,19 @@ import (
 	"kaas/auth"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/lineage"
-	"kaas/internal/k8s/kubeclient"
-	"kaas/internal/k8s/kubestore"
-	"kaas/internal/k8s/userkeys"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"
 )
 
+// errInitialUsers refuses KAFKA_CLIENT_USERS, which would put the keys of a password into a spec.
+var errInitialUsers = errors.New("KAFKA_CLIENT_USERS is not supported in cluster mode: " +
+	"unset it, and create a KafkaUser whose spec.authentication.password names a Secret")
+
 // clusterMode takes its resources from the Kubernetes API, where the operator writes their status.
 type clusterMode struct {
 	config *config.Broker
-	client *kubeclient.Client
+	client Kubernetes
 	// restarted is Options.Restarted.
 	restarted bool
 	// testStore replaces the store over client.
@@ -39,14 +41,14 @@ func (m *clusterMode) logDirs() (dirs []string, inMemory bool) { return m.config
 
 func (m *clusterMode) openResources(ctx context.Context, s *Server) (_ resourceSetup, err error) {
 	if len(m.config.InitialUsers) > 0 {
-		return resourceSetup{}, userkeys.ErrInitialUsers
+		return resourceSetup{}, errInitialUsers
 	}
 	store, err := m.openStore(s)
 	if err != nil {
 		return resourceSetup{}, err
 	}
 	setup, err := m.topics.open(ctx, s, topicsOptions{
-		pool: m.incarnation.pool, self: m.incarnation.Incarnation, upstream: store, namespace: m.client.Namespace, changed: s.wantedTopicsChanged,
+		pool: m.incarnation.pool, self: m.incarnation.Incarnation, upstream: store, namespace: m.client.Namespace(), changed: s.wantedTopicsChanged,
 	})
 	setup.wantedTopics, setup.networkStarted = &m.topics, func() { m.startBackground(s) }
 	return setup, err
@@ -56,12 +58,11 @@ func (m *clusterMode) openStore(s *Server) (meta.ResourceStore, error) {
 	if m.testStore != nil {
 		return m.testStore, nil
 	}
-	store, err := kubestore.Open(kubestore.Options{Client: m.client, Config: m.config, Logger: s.logger})
+	store, err := m.client.OpenResources(s.registry)
 	if err != nil {
 		return nil, err
 	}
 	s.onStop("the resource store", func(context.Context) error { store.Close(); return nil })
-	m.client.RegisterMetrics(s.registry)
 	return store, nil
 }
 
@@ -93,8 +94,7 @@ func createInternalTopics(ctx context.Context, s *Server) {
 func (*clusterMode) runsReconcilers() bool { return false }
 
 func (m *clusterMode) openUsers(ctx context.Context, options auth.DirectoryOptions) (*auth.Directory, error) {
-	keys := userkeys.Options{Client: m.client, ClusterName: m.config.KubernetesClusterName, Logger: options.Logger}
-	options.Keys = userkeys.NewReader(keys, filepath.Join(m.incarnation.CacheDir, scramKeysName))
+	options.Keys = m.client.UserKeys(filepath.Join(m.incarnation.CacheDir, scramKeysName))
 	users, err := auth.StartDirectory(ctx, options)
 	if err != nil {
 		return nil, fmt.Errorf("users: %w", err)
@@ -103,7 +103,7 @@ func (m *clusterMode) openUsers(ctx context.Context, options auth.DirectoryOptio
 }
 
 func (m *clusterMode) readyAttributes() []any {
-	return []any{slog.String("namespace", m.client.Namespace), slog.String("cluster", m.config.KubernetesCluster())}
+	return []any{slog.String("namespace", m.client.Namespace()), slog.String("cluster", m.config.KubernetesCluster())}
 }
 
 // applyConfigStatus puts in effect what the status of configuration resources says.

@@ -22,6 +22,7 @@ type MonitoringOptions struct {
 	Registry  *obs.Registry
 	Logger    *slog.Logger
 	Version   string
+	Profiler  Profiler
 }
 
 // StartMonitoring opens http.address and starts the profiler, as far as they are configured.
@@ -39,7 +40,7 @@ func StartMonitoring(ctx context.Context, o MonitoringOptions) (*Monitoring, err
 	labels := profileLabels(o.Config, o.Config.KubernetesCluster(), o.Version)
 	labels["component"] = o.Component
 	delete(labels, "node")
-	if err := startProfiling(o.Config, labels, o.Logger, &m.stopStack); err != nil {
+	if err := o.Profiler.start(o.Config, labels, o.Logger, &m.stopStack); err != nil {
 		m.abortStart(ctx, o.Logger)
 		return nil, err
 	}

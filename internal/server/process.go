@@ -7,7 +7,6 @@ import (
 	"runtime/debug"
 	"strconv"
 	"sync"
-	"sync/atomic"
 
 	"kaas/internal/base/budget"
 	"kaas/internal/base/footprint"
@@ -65,7 +64,3 @@ var reserveSpareProcs = sync.OnceValue(func() int {
 	}
 	return cpus
 })
-
-// profilerInUse is set while a broker pushes profiles. A process has only one CPU profiler, and
-// its profiles cover all brokers.
-var profilerInUse atomic.Bool

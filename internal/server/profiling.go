@@ -8,47 +8,32 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"time"
 
 	"kaas/codec"
+	"kaas/internal/base/apilabel"
 	"kaas/meta/config"
-	"kaas/obs/profiling"
 )
 
 // startProfiling begins to push profiles when a Pyroscope server is set. It
 // comes after the store, whose cluster id is a label.
 func (s *Server) startProfiling(context.Context) error {
-	return startProfiling(s.config, profileLabels(s.config, s.store.ClusterID(), s.version), s.logger, &s.stopStack)
+	labels := profileLabels(s.config, s.store.ClusterID(), s.version)
+	return s.profiler.start(s.config, labels, s.logger, &s.stopStack)
 }
 
-func startProfiling(c *config.Broker, labels map[string]string, logger *slog.Logger, stack *stopStack) error {
-	if c.ProfilingPprofEnable {
-		profiling.Contention(int(c.ProfilingMutexProfileFraction), int(c.ProfilingBlockProfileRateNs))
-	}
-	if c.ProfilingPyroscopeServerAddress == "" {
+func (p Profiler) start(c *config.Broker, labels map[string]string, logger *slog.Logger, stack *stopStack) error {
+	if !c.ProfilingPprofEnable && c.ProfilingPyroscopeServerAddress == "" {
 		return nil
 	}
-	if !profilerInUse.CompareAndSwap(false, true) {
-		logger.Warn("profiling.pyroscope.server.address has no effect: another broker already pushes the profiles of this process")
-		return nil
+	stop, err := p(c, labels, logger)
+	if err != nil {
+		return err
 	}
-	stack.onStop("profiling", func(context.Context) error { profilerInUse.Store(false); return nil })
-	stop, err := profiling.Start(profiling.Options{
-		ServerAddress: c.ProfilingPyroscopeServerAddress, ApplicationName: c.ProfilingPyroscopeApplicationName, TenantID: c.ProfilingPyroscopeTenantID,
-		User: c.ProfilingPyroscopeBasicAuthUser, Password: c.ProfilingPyroscopeBasicAuthPassword,
-		Labels: labels, Types: c.ProfilingPyroscopeProfileTypes,
-		UploadInterval:       time.Duration(c.ProfilingPyroscopeUploadIntervalMs) * time.Millisecond,
-		MutexProfileFraction: int(c.ProfilingMutexProfileFraction), BlockProfileRateNs: int(c.ProfilingBlockProfileRateNs), Logger: logger,
+	stack.onStop("profiling", func(context.Context) error {
+		stop()
+		return nil
 	})
-	if err == nil {
-		stack.onStop("profiling", func(context.Context) error {
-			if err := stop(); err != nil { // no reason to call the broker's end unclean
-				logger.Warn("the profiler did not stop cleanly", slog.Any("error", err))
-			}
-			return nil
-		})
-	}
-	return err
+	return nil
 }
 
 // profileLabels are those that are always there and the configured ones, which
@@ -72,11 +57,11 @@ func labelled(enabled bool, apis []codec.API) []codec.API {
 		return apis
 	}
 	for i := range apis {
-		labels, handle := profiling.APILabels(apis[i].Name), apis[i].Handle
+		labels, handle := apilabel.New(apis[i].Name), apis[i].Handle
 		apis[i].Handle = func(r *codec.Request) {
 			labels.Begin()
 			handle(r)
-			profiling.End()
+			apilabel.End()
 		}
 	}
 	return apis

@@ -17,7 +17,6 @@ import (
 	"kaas/internal/cluster/controller"
 	"kaas/internal/cluster/member"
 	"kaas/internal/cluster/sharedvolume"
-	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/mirror/copier"
 	"kaas/logstore"
 	"kaas/meta"
@@ -35,7 +34,9 @@ type Options struct {
 	Version  string         // shown in the "ready" line, kaas_build_info and profile labels
 
 	// Kubernetes selects cluster mode.
-	Kubernetes *kubeclient.Client
+	Kubernetes Kubernetes
+	// Profiler is required if Config turns profiling on.
+	Profiler Profiler
 	// ForceStandalone lets standalone mode use a directory that cluster mode has used.
 	ForceStandalone bool
 	// Restarted says that the process has replaced itself after Ended. An empty log directory is then a
@@ -59,6 +60,7 @@ type Server struct {
 	quotas   *quota.Manager
 	memory   budget.Budget
 	console  consoleFeeds
+	profiler Profiler
 	embedded bool // the process belongs to a test, and is left as it is
 	// wrapResources lets a test intercept calls to the resource store.
 	wrapResources func(meta.ResourceStore) meta.ResourceStore
@@ -112,6 +114,7 @@ func New(o Options) *Server {
 		health: &obs.Health{}, registry: obs.NewRegistry(), images: &meta.Images{}, ended: make(chan error, 1),
 	}
 	s.embedded = o.embedded
+	s.profiler = o.Profiler
 	s.memory = budget.New(usableMemory())
 	s.quotas = quota.NewManager(s.quotasOf)
 	s.health.NotReady("start", "the broker is starting")

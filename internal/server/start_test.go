@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"kaas/internal/service/profiler"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 	"kaas/obs"
@@ -17,7 +18,7 @@ func loadConfig(t *testing.T, settings ...string) *config.Broker {
 }
 
 func quietOptions(cfg *config.Broker) Options {
-	return Options{Config: cfg, Logger: obs.Discard(), LogLevel: new(slog.LevelVar)}
+	return Options{Config: cfg, Logger: obs.Discard(), LogLevel: new(slog.LevelVar), Profiler: profiler.Start}
 }
 
 // tryStart starts a broker as package kaastest does, which these tests cannot import.

@@ -1,7 +1,7 @@
 // Package profiling pushes profiles of the process to a Pyroscope server and
 // names the API of a request in CPU samples.
 //
-// It is a leaf that internal/server wires, and the only package that knows which
+// It is a leaf that the programs wire, and the only package that knows which
 // Pyroscope client is used. It is not a profiler: what it pushes are the Go
 // runtime's own profiles.
 //

@@ -1,17 +1,16 @@
 package profiling
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"runtime"
-	"runtime/pprof"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/grafana/pyroscope-go"
 
+	"kaas/internal/base/apilabel"
 	"kaas/internal/base/redact"
 	"kaas/obs"
 )
@@ -107,16 +106,16 @@ func (l *clientLog) Errorf(format string, args ...any) {
 }
 
 // Labels are the goroutine labels of one API, made once.
-type Labels struct{ set context.Context }
+type Labels struct{ label apilabel.Label }
 
 // APILabels returns the labels of an API's requests: api=NAME.
 func APILabels(api string) Labels {
-	return Labels{pprof.WithLabels(context.Background(), pprof.Labels("api", api))}
+	return Labels{apilabel.New(api)}
 }
 
 // Begin puts the labels on this goroutine; End takes them off. Neither
 // allocates. The goroutine must have no other labels.
-func (l Labels) Begin() { pprof.SetGoroutineLabels(l.set) }
+func (l Labels) Begin() { l.label.Begin() }
 
 // End takes the labels off this goroutine.
-func End() { pprof.SetGoroutineLabels(context.Background()) }
+func End() { apilabel.End() }

@@ -23,7 +23,7 @@ import (
 	"kaas/internal/cluster/lifecycle"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/k8s/resourcecache"
-	"kaas/internal/k8s/userkeys"
+	"kaas/internal/security/keyrecord"
 	"kaas/internal/service/trash"
 	"kaas/logstore/layout"
 	"kaas/meta"
@@ -260,7 +260,7 @@ func (c *cluster) cachedResources(state *assignment.State, home place, dirs []st
 	path := filepath.Join(dirs[0], scramKeysName)
 	keys, err := home.volume.ReadFile(path, limits.BackupFileBytes)
 	if err == nil {
-		err = userkeys.Embed(keys, objects)
+		err = keyrecord.Embed(keys, objects)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s: %w", path, err)

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 
 	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/membership"
 	"kaas/internal/cluster/sharedvolume"
-	"kaas/internal/k8s/brokerlease"
 	"kaas/meta"
 	"kaas/obs"
 )
@@ -29,15 +29,13 @@ type Options struct {
 	Elected func()
 }
 
-// Leases is this broker's *brokerlease.Lease.
+// Leases is the part of membership.Lease that the controller uses.
 type Leases interface {
 	Lead(ctx context.Context, term func(context.Context)) error
-	Status(assignment.IncarnationID) brokerlease.Status
+	Status(assignment.IncarnationID) membership.Status
 	Changed() <-chan struct{}
-	Publish(context.Context, brokerlease.Placement) error
+	Publish(context.Context, membership.Placement) error
 }
-
-var _ Leases = (*brokerlease.Lease)(nil)
 
 // Pool is this broker's *sharedvolume.Pool.
 type Pool interface {

@@ -15,6 +15,7 @@ import (
 
 	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/membership"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/internal/k8s/kubeclient"
@@ -74,7 +75,7 @@ func (s *simulation) startNodes(count int, overrides ...string) (nodes []*node) 
 			n.id = c.AddIncarnation(assignment.Incarnation{NodeID: i, Phase: assignment.Starting, Endpoints: announced, Volumes: []string{"home"}}).ID
 		})
 		logger := slog.New(slog.NewTextHandler(s.Output(), nil)).With("node", i)
-		lease := brokerlease.Start(brokerlease.Options{Client: n.client, Config: cfg, Incarnation: n.id, Logger: logger, Addr: func(string) net.Addr { return nil }})
+		lease := brokerlease.Start(n.client, membership.Options{Config: cfg, Incarnation: n.id, Logger: logger, Addr: func(string) net.Addr { return nil }})
 		s.Cleanup(lease.Stop)
 		lease.MarkStarted()
 		n.controller = Start(Options{Log: s.log, NodeID: i, Leases: lease, Pool: emptyPool{}, Topics: s, Logger: logger})

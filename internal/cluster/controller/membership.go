@@ -6,7 +6,7 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
-	"kaas/internal/k8s/brokerlease"
+	"kaas/internal/cluster/membership"
 )
 
 // verdict is what an incarnation's Lease asks of the controller.
@@ -22,7 +22,7 @@ const (
 )
 
 // judge needs to know for how long the controller has seen the incarnation in its phase.
-func judge(phase assignment.Phase, lease brokerlease.Status, since, now time.Time) verdict {
+func judge(phase assignment.Phase, lease membership.Status, since, now time.Time) verdict {
 	switch phase {
 	case assignment.Starting:
 		// Until its first renewal is seen, the Lease says nothing about this start.

@@ -13,7 +13,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
 	"kaas/internal/cluster/assignment"
-	"kaas/internal/k8s/brokerlease"
+	"kaas/internal/cluster/membership"
 	"kaas/meta"
 	"kaas/obs"
 )
@@ -30,7 +30,7 @@ const (
 // report tells the operator where the partitions are, whenever that has changed.
 func (t *term) report(ctx context.Context) {
 	warnings, volumeWarnings := obs.Limited{Every: time.Minute}, obs.Limited{Every: time.Minute}
-	var last brokerlease.Placement
+	var last membership.Placement
 	var lastAt time.Time
 	for pace.Sleep(ctx, placementInterval) {
 		state := t.Log.Current()
@@ -58,7 +58,7 @@ func (t *term) report(ctx context.Context) {
 }
 
 // firstWithoutVolume finds a topic with unplaced partitions, none of whose volumes is in the pool.
-func firstWithoutVolume(wanted []WantedTopic, placement brokerlease.Placement) *WantedTopic {
+func firstWithoutVolume(wanted []WantedTopic, placement membership.Placement) *WantedTopic {
 	inPool := func(name string) bool { _, ok := placement.Volumes[name]; return ok }
 	for i, topic := range wanted {
 		if len(topic.Volumes) > 0 && placement.Topics[topic.ID.String()][""] > 0 && !slices.ContainsFunc(topic.Volumes, inPool) {
@@ -68,11 +68,11 @@ func firstWithoutVolume(wanted []WantedTopic, placement brokerlease.Placement) *
 	return nil
 }
 
-func summarize(state *assignment.State, wanted []WantedTopic, home string) brokerlease.Placement {
-	placement := brokerlease.Placement{Controller: state.Controller, Led: map[int32]int32{}, Volumes: map[string]brokerlease.VolumeUse{}}
+func summarize(state *assignment.State, wanted []WantedTopic, home string) membership.Placement {
+	placement := membership.Placement{Controller: state.Controller, Led: map[int32]int32{}, Volumes: map[string]membership.VolumeUse{}}
 	add := func(volume string, partitions, brokers int32) {
 		use := placement.Volumes[volume]
-		placement.Volumes[volume] = brokerlease.VolumeUse{Partitions: use.Partitions + partitions, Brokers: use.Brokers + brokers}
+		placement.Volumes[volume] = membership.VolumeUse{Partitions: use.Partitions + partitions, Brokers: use.Brokers + brokers}
 	}
 	for name := range state.Volumes {
 		add(name, 0, 0)

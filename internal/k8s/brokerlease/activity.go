@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/cluster/membership"
 )
 
 const (
@@ -18,22 +19,9 @@ const (
 	activitiesPerKind = 3
 )
 
-// ActivityKind is also the reason of the Event that the operator makes of an Activity.
-type ActivityKind string
-
-// The kinds of Activity.
-const (
-	// Failover says that the broker, as the controller, has declared others dead.
-	Failover ActivityKind = "Failover"
-	// Takeover says that it has taken over partitions of dead brokers.
-	Takeover ActivityKind = "Takeover"
-	// Move says that it has moved partitions to other brokers.
-	Move ActivityKind = "Move"
-)
-
 // Activity is something that a broker has done lately. It does not change once it is in the Lease.
 type Activity struct {
-	Kind ActivityKind `json:"kind"`
+	Kind membership.ActivityKind `json:"kind"`
 	// AtMs is the Unix time at which it was entered. It tells a broker's activities of one kind apart.
 	AtMs int64 `json:"atMs"`
 	// Brokers are the node ids of the other brokers involved, ascending.
@@ -45,19 +33,19 @@ type Activity struct {
 type activities struct {
 	mu sync.Mutex
 	// +checklocks:mu
-	pending map[ActivityKind]Activity
+	pending map[membership.ActivityKind]Activity
 	// entered has the newest last.
 	// +checklocks:mu
-	entered map[ActivityKind][]Activity
+	entered map[membership.ActivityKind][]Activity
 }
 
 // Note reports an activity with one of the next renewals. It does not block.
-func (l *Lease) Note(kind ActivityKind, brokers []int32, partitions int) {
+func (l *Lease) Note(kind membership.ActivityKind, brokers []int32, partitions int) {
 	a := &l.activities
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.pending == nil {
-		a.pending, a.entered = map[ActivityKind]Activity{}, map[ActivityKind][]Activity{}
+		a.pending, a.entered = map[membership.ActivityKind]Activity{}, map[membership.ActivityKind][]Activity{}
 	}
 	sum := a.pending[kind]
 	brokers = slices.Concat(sum.Brokers, brokers)

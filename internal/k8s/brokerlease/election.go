@@ -25,7 +25,7 @@ func ControllerLeaseName(cfg *config.Broker) string { return cfg.KubernetesClust
 //
 // A standby does not poll. It tries to acquire the Lease only when the watch shows it to be vacant.
 func (l *Lease) Lead(ctx context.Context, term func(context.Context)) error {
-	leases, err := election.NewLeases(l.options.Client)
+	leases, err := election.NewLeases(l.client)
 	if err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (l *Lease) Lead(ctx context.Context, term func(context.Context)) error {
 	candidate := &election.Candidate{
 		Leases: leases, Identity: strconv.Itoa(int(cfg.NodeID)), Healthy: l.canFailOver,
 		Lease: metav1.ObjectMeta{
-			Namespace: l.options.Client.Namespace, Name: ControllerLeaseName(cfg),
+			Namespace: l.client.Namespace, Name: ControllerLeaseName(cfg),
 			Labels: map[string]string{ClusterLabel: cfg.KubernetesCluster()},
 		},
 		Duration: l.session, Window: l.heartbeat + l.session*2/3, Interval: l.heartbeat, Timeout: l.session / 2,

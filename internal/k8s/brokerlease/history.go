@@ -8,31 +8,13 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/membership"
 )
 
 // commonStall is how long this broker must have completed no write for another broker's silence to
 // be blamed on the volume. It is more than the interval of the writes, and less than the time for
 // which a broker still renews after its reads have begun to hang.
 const commonStall = brokerFenceAge / 2
-
-// Status is what a broker knows of an incarnation's Lease.
-type Status struct {
-	// Live is set if the Lease was renewed within its duration.
-	Live bool
-	// Started is set if the last renewal said that the listeners are open.
-	Started bool
-	// Expired is set if the Lease was certainly not renewed for its duration while the API server
-	// worked. During an outage a Lease is neither Live nor Expired.
-	Expired bool
-	// Excused is set if the renewals ended while this broker could not write to the volume either.
-	// Nobody could take over then. It ends the Lease's duration after the next write.
-	Excused bool
-	// Renewed is when this process saw the last renewal. It is zero if it saw none.
-	Renewed time.Time
-}
-
-// Failed reports whether the Lease has expired without an excuse.
-func (s Status) Failed() bool { return s.Expired && !s.Excused }
 
 // history is what the watch has shown. All its times are from this process's monotonic clock.
 //
@@ -184,7 +166,7 @@ func (h *history) silentFor(seen, now time.Time) time.Duration {
 	return h.confirmed.Sub(seen)
 }
 
-func (h *history) status(id assignment.IncarnationID, now time.Time) Status {
+func (h *history) status(id assignment.IncarnationID, now time.Time) membership.Status {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var lease observedLease
@@ -195,7 +177,7 @@ func (h *history) status(id assignment.IncarnationID, now time.Time) Status {
 	if lease.renewed.IsZero() || timeout == 0 {
 		timeout = max(timeout, h.session, limits.ControllerGrace)
 	}
-	return Status{
+	return membership.Status{
 		Live: lease.live(now), Started: lease.live(now) && !lease.Broker.Starting,
 		Expired: id != h.self && h.silentFor(lease.seen, now) >= timeout, Renewed: lease.renewed,
 		Excused: lease.stalled || !lease.resumed.IsZero() && h.confirmed.Sub(lease.resumed) < timeout,
@@ -225,7 +207,9 @@ func (h *history) controllerVacant(identity string, now time.Time) (vacant bool,
 }
 
 // Status returns what this broker knows of an incarnation's Lease.
-func (l *Lease) Status(id assignment.IncarnationID) Status { return l.history.status(id, time.Now()) }
+func (l *Lease) Status(id assignment.IncarnationID) membership.Status {
+	return l.history.status(id, time.Now())
+}
 
 // HasFailed reports whether a broker that serves is due to be declared dead.
 func (l *Lease) HasFailed(i *assignment.Incarnation) bool {

@@ -12,7 +12,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"os"
 	"strconv"
@@ -30,6 +29,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/lineage"
 	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/membership"
 	"kaas/internal/k8s/election"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/meta/config"
@@ -68,9 +68,9 @@ type Broker struct {
 	// Unused is set while the volume has no topics but internal ones.
 	Unused bool `json:"unused,omitempty"`
 	// Process lets a later process on the same machine see that this one has ended.
-	Process    string     `json:"process,omitempty"`
-	Activities []Activity `json:"activities,omitempty"`
-	Backup     *Backup    `json:"backup,omitempty"`
+	Process    string             `json:"process,omitempty"`
+	Activities []Activity         `json:"activities,omitempty"`
+	Backup     *membership.Backup `json:"backup,omitempty"`
 	// Marks say how far this process has got on each volume.
 	Marks map[string]lineage.Mark `json:"marks,omitempty"`
 	// ResourceBytes is the broker's memory for resources. The operator refuses partitions beyond it.
@@ -80,16 +80,6 @@ type Broker struct {
 	Roster  *Roster `json:"roster,omitempty"`
 }
 
-// Backup is a broker's view of the continuous backup. Only the broker that is Active knows more than the URL.
-type Backup struct {
-	URL     string    `json:"url"`
-	Active  bool      `json:"active,omitempty"`
-	LastCut time.Time `json:"lastCut,omitzero"`
-	Reason  string    `json:"reason,omitempty"`
-	// Message says what is wrong, and is empty if nothing is.
-	Message string `json:"message,omitempty"`
-}
-
 // Listener is the advertised address of one listener.
 type Listener struct {
 	Name     string `json:"name"`
@@ -97,42 +87,10 @@ type Listener struct {
 	Address  string `json:"address"`
 }
 
-// Options describe the broker. The fields before FenceRead are required.
-type Options struct {
-	Client    *kubeclient.Client
-	Config    *config.Broker
-	ClusterID string
-	Version   string
-	// Addr returns the address to which a listener is bound. It is called after MarkStarted.
-	Addr   func(listener string) net.Addr
-	Logger *slog.Logger
-	// Incarnation is this process's incarnation.
-	Incarnation assignment.IncarnationID
-	// FenceRead returns the time of the last good read of the incarnation's fence. It must not block.
-	FenceRead func() time.Time
-	// VolumeWritten returns when the last of the broker's periodic writes to the volume has ended,
-	// even with an error. It must not block.
-	VolumeWritten func() time.Time
-	// Assignment returns the current assignment. It must not block.
-	Assignment func() *assignment.State
-	// Unused returns Broker.Unused. It must not block.
-	Unused func() bool
-	// Backup returns Broker.Backup, which is nil without a bucket. It must not block.
-	Backup func() *Backup
-	// Marks returns Broker.Marks. It must not block.
-	Marks func() map[string]lineage.Mark
-	// Verify and WrongVolume are set if the volumes could not be compared with Expected. The Lease is
-	// then written only after Verify has passed. After lineage.ErrWrongVolume it is never written, and
-	// WrongVolume is called.
-	Verify      func(lineage.Cluster) error
-	WrongVolume func(error)
-	// ResourceBytes is Broker.ResourceBytes.
-	ResourceBytes int64
-}
-
 // Lease renews this broker's Lease and watches the others until Stop.
 type Lease struct {
-	options            Options
+	options            membership.Options
+	client             *kubeclient.Client
 	api                func() (*rest.RESTClient, error)
 	host               string
 	session, heartbeat time.Duration
@@ -147,14 +105,15 @@ type Lease struct {
 }
 
 // Start begins to renew the Lease and returns without waiting for the API server.
-func Start(o Options) *Lease {
+func Start(client *kubeclient.Client, o membership.Options) *Lease {
 	host, err := os.Hostname()
 	if err != nil {
 		o.Logger.Warn("cannot read the host name for the broker's Lease", "error", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &Lease{options: o, host: cmp.Or(host, "localhost"), started: make(chan struct{}), cancel: cancel}
-	l.api = leaseAPI(o.Client)
+	l.client = client
+	l.api = leaseAPI(client)
 	l.markStarted = sync.OnceFunc(func() { close(l.started) })
 	l.session, l.heartbeat = timing(o.Config)
 	if l.session.Milliseconds() != int64(o.Config.BrokerSessionTimeoutMs) || l.heartbeat.Milliseconds() != int64(o.Config.BrokerHeartbeatIntervalMs) {
@@ -186,7 +145,7 @@ func (l *Lease) Stop() {
 	l.running.Wait()
 }
 
-func describe(o Options, host string, started bool) Broker {
+func describe(o membership.Options, host string, started bool) Broker {
 	b := Broker{ID: o.Config.NodeID, ClusterID: o.ClusterID, Host: cmp.Or(os.Getenv("MY_POD_NAME"), host), Version: o.Version}
 	b.Incarnation, b.Starting = o.Incarnation, !started
 	b.ResourceBytes = o.ResourceBytes
@@ -326,7 +285,7 @@ func leaseAPI(client *kubeclient.Client) func() (*rest.RESTClient, error) {
 }
 
 func (l *Lease) onLeases(request *rest.Request) *rest.Request {
-	return request.Namespace(l.options.Client.Namespace).Resource(Resource.Resource)
+	return request.Namespace(l.client.Namespace).Resource(Resource.Resource)
 }
 
 // Record is the content of a broker's Lease.

@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
+	"kaas/internal/cluster/membership"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
@@ -72,7 +73,14 @@ func (s *fakeServer) record(t *testing.T) (r Record) {
 	return r
 }
 
-func options(t *testing.T, server *fakeServer) Options {
+type testBroker struct {
+	membership.Options
+	Client *kubeclient.Client
+}
+
+func (b testBroker) start() *Lease { return Start(b.Client, b.Options) }
+
+func options(t *testing.T, server *fakeServer) testBroker {
 	cfg, _, err := config.LoadBroker(nil, nil, []string{
 		"node.id=7", "listeners=IN://:0,OUT://:0", "advertised.listeners=OUT://kafka.example:31000",
 		"listener.security.protocol.map=IN:PLAINTEXT,OUT:PLAINTEXT", "inter.broker.listener.name=OUT",
@@ -84,15 +92,15 @@ func options(t *testing.T, server *fakeServer) Options {
 	}
 	client.Dynamic, err = dynamic.NewForConfigAndClient(client.Config, client.HTTP)
 	testutil.Must(t, err)
-	return Options{
-		Client: client, Config: cfg, ClusterID: "id", Version: "v", Logger: obs.Discard(),
+	return testBroker{Client: client, Options: membership.Options{
+		Config: cfg, ClusterID: "id", Version: "v", Logger: obs.Discard(),
 		Addr: func(string) net.Addr { return &net.TCPAddr{IP: net.IPv6zero, Port: 4000} },
-	}
+	}}
 }
 
 func TestAddresses(t *testing.T) {
 	t.Parallel()
-	got := fmt.Sprint(describe(options(t, nil), "pod", true).Listeners)
+	got := fmt.Sprint(describe(options(t, nil).Options, "pod", true).Listeners)
 	if want := "[{IN PLAINTEXT pod:4000} {OUT PLAINTEXT kafka.example:31000}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -102,7 +110,7 @@ func TestRenewalsOutliveAnOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		server := &fakeServer{down: true}
-		lease := Start(options(t, server))
+		lease := options(t, server).start()
 		time.Sleep(time.Minute + time.Second)
 		server.with(func() { server.down = false })
 		for range 2 {
@@ -121,7 +129,7 @@ func TestRenewalsOutliveAnOutage(t *testing.T) {
 func TestStopDoesNotWaitForAStalledServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		lease := Start(options(t, &fakeServer{hangs: true}))
+		lease := options(t, &fakeServer{hangs: true}).start()
 		synctest.Wait()
 		began := time.Now()
 		lease.Stop()
@@ -137,7 +145,7 @@ func TestNoRenewalWhileTheFenceIsNotRead(t *testing.T) {
 		server, lastRead := &fakeServer{}, time.Now()
 		o := options(t, server)
 		o.FenceRead = func() time.Time { return lastRead }
-		lease := Start(o)
+		lease := o.start()
 		defer lease.Stop()
 		time.Sleep(time.Minute)
 		if r := server.record(t); r.Renewed.Sub(lastRead) != brokerFenceAge || !r.Broker.Starting {

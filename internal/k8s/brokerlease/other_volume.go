@@ -83,7 +83,7 @@ func ForgetCommand(client *kubeclient.Client, cfg *config.Broker) string {
 
 // verifyVolumes makes up for the check that a start without the API server has left out.
 func (l *Lease) verifyVolumes(ctx context.Context) error {
-	expected, err := Expected(ctx, l.options.Client, l.options.Config)
+	expected, err := Expected(ctx, l.client, l.options.Config)
 	if err != nil {
 		return err
 	}

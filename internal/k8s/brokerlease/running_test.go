@@ -16,7 +16,7 @@ func TestRunningBrokerIsFoundWhateverItsClockSays(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			server := &fakeServer{}
 			o := options(t, server)
-			lease := Start(o)
+			lease := o.start()
 			synctest.Wait()
 			server.with(func() {
 				spec := server.lease.Object["spec"].(map[string]any)
@@ -24,7 +24,7 @@ func TestRunningBrokerIsFoundWhateverItsClockSays(t *testing.T) {
 			})
 			dead := &fakeServer{}
 			server.with(func() { dead.lease = *server.lease.DeepCopy() })
-			expect := func(o Options, what string, want bool) {
+			expect := func(o testBroker, what string, want bool) {
 				_, found, err := Running(t.Context(), o.Client, o.Config)
 				testutil.Must(t, err)
 				if found != want {
@@ -47,7 +47,7 @@ func TestStartSeesARunningBrokerAfterAClockStep(t *testing.T) {
 			o := options(t, server)
 			o.Incarnation = 1
 			o.Unused = func() bool { return true }
-			lease := Start(o)
+			lease := o.start()
 			stepClock := func() {
 				synctest.Wait()
 				server.with(func() {

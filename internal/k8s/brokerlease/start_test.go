@@ -12,6 +12,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/lineage"
 	"kaas/internal/cluster/assignment"
+	"kaas/internal/cluster/membership"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -32,7 +33,7 @@ func TestSecondProcessWaitsWhileTheLeaseIsLive(t *testing.T) {
 		server := &fakeServer{}
 		o := options(t, server)
 		o.Incarnation = 1
-		first := Start(o)
+		first := o.start()
 		// An outage of the API server does not end the wait.
 		time.AfterFunc(10*time.Second, func() { server.with(func() { server.down = true }) })
 		time.AfterFunc(20*time.Second, func() { server.with(func() { server.down = false }) })
@@ -64,7 +65,7 @@ func TestRestartAfterACrash(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			server := &fakeServer{}
 			o := options(t, server)
-			crashed := &Lease{options: o, session: testSession, history: newHistory(1, testSession)}
+			crashed := &Lease{options: o.Options, client: o.Client, session: testSession, history: newHistory(1, testSession)}
 			crashed.api = leaseAPI(o.Client)
 			testutil.Must(t, crashed.applyBroker(t.Context(), time.Second, Broker{ID: 7, Incarnation: 1, Process: c.process}, "pod"))
 			time.Sleep(c.age)
@@ -83,7 +84,7 @@ func TestUnverifiedBrokerKeepsTheExpectedClusterID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &fakeServer{}
 		o := options(t, server)
-		Start(o).Stop()
+		o.start().Stop()
 		server.with(func() { server.down = true })
 		ended, end := context.WithCancelCause(t.Context())
 		o.ClusterID, o.WrongVolume = "wrong", end
@@ -93,7 +94,7 @@ func TestUnverifiedBrokerKeepsTheExpectedClusterID(t *testing.T) {
 			}
 			return nil
 		}
-		lease := Start(o)
+		lease := o.start()
 		time.Sleep(time.Minute)
 		server.with(func() { server.down = false })
 		time.Sleep(time.Minute)
@@ -110,7 +111,7 @@ func TestActivitiesAreAddedUpAndBounded(t *testing.T) {
 	now, partitions := time.Unix(1e9, 0), map[int64]int{}
 	const notes = 1000
 	for i := range notes {
-		l.Note(Move, []int32{int32(i % 3)}, 2)
+		l.Note(membership.Move, []int32{int32(i % 3)}, 2)
 		now = now.Add(100 * time.Millisecond)
 		recent := l.activities.recent(now, i == notes-1)
 		for _, a := range recent {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"testing"
 
+	"kaas/internal/cluster/membership"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
@@ -16,8 +17,8 @@ import (
 func TestTopicsBeyondTheBrokersMemoryAreRefused(t *testing.T) {
 	s := newSite(t)
 	startBroker := func(shareBytes int64) *brokerlease.Lease {
-		lease := brokerlease.Start(brokerlease.Options{
-			Client: s.admin(), Config: s.config("node.id=5"), Logger: obs.Discard(), ResourceBytes: shareBytes,
+		lease := brokerlease.Start(s.admin(), membership.Options{
+			Config: s.config("node.id=5"), Logger: obs.Discard(), ResourceBytes: shareBytes,
 		})
 		t.Cleanup(lease.Stop)
 		path := s.leasePath(s.config().KubernetesCluster() + "-broker-5")

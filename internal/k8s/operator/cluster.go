@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/cluster/membership"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/internal/k8s/crd"
 	"kaas/internal/k8s/kubeclient"
@@ -51,7 +52,7 @@ type clusterController struct {
 	// topicReports holds the newest report on topics that showPlacement has not taken yet.
 	topicReports chan topicVolumes
 	// placement is the controller's report as of the resource version placementVersion, or nil.
-	placement        *brokerlease.Placement
+	placement        *membership.Placement
 	placementVersion string
 	liveness         liveness
 	failures         obs.Limited

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/cluster/membership"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/internal/k8s/crd"
 )
@@ -44,11 +45,11 @@ func activityNotice(broker int32, a brokerlease.Activity) (n notice, known bool)
 	}
 	n = notice{eventType: eventNormal, reason: string(a.Kind)}
 	switch a.Kind {
-	case brokerlease.Failover:
+	case membership.Failover:
 		n.eventType, n.message = eventWarning, fmt.Sprintf("The controller, broker %d, has declared %s dead: the Lease was not renewed.", broker, others)
-	case brokerlease.Takeover:
+	case membership.Takeover:
 		n.message = fmt.Sprintf("Broker %d has taken over %s from dead %s.", broker, partitions, others)
-	case brokerlease.Move:
+	case membership.Move:
 		n.message = fmt.Sprintf("Broker %d has moved %s to %s.", broker, partitions, others)
 	}
 	return n, n.message != ""

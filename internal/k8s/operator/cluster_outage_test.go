@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/cluster/membership"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/internal/k8s/crd"
 )
@@ -11,18 +12,18 @@ import (
 func TestOutageTakesReadyAway(t *testing.T) {
 	live := member{liveFor: time.Second}
 	stalled := member{Broker: brokerlease.Broker{Stalled: true}, liveFor: time.Second}
-	leading := &brokerlease.Placement{Partitions: 9, Led: map[int32]int32{0: 2, 1: 2}}
+	leading := &membership.Placement{Partitions: 9, Led: map[int32]int32{0: 2, 1: 2}}
 	for name, test := range map[string]struct {
 		second    member
-		placement *brokerlease.Placement
+		placement *membership.Placement
 		want      string
 	}{
 		"new partitions":    {live, leading, "True BrokersLive"},
 		"no report":         {member{}, nil, "True BrokersLive"},
 		"handed over":       {member{stopped: true}, leading, "True BrokersLive"},
 		"not declared dead": {member{}, leading, "False PartitionsOffline"},
-		"not taken over":    {member{}, &brokerlease.Placement{Leaderless: 2}, "False PartitionsOffline"},
-		"taken over":        {member{}, &brokerlease.Placement{}, "True BrokersLive"},
+		"not taken over":    {member{}, &membership.Placement{Leaderless: 2}, "False PartitionsOffline"},
+		"taken over":        {member{}, &membership.Placement{}, "True BrokersLive"},
 		"writes hang":       {stalled, leading, "False VolumeStalled"},
 	} {
 		test.second.ID = 1

@@ -22,6 +22,7 @@ import (
 	"kaas/internal/k8s/kubestore"
 	"kaas/internal/k8s/userkeys"
 	"kaas/internal/server"
+	"kaas/internal/service/profiler"
 	"kaas/meta/config"
 	"kaas/obs"
 )
@@ -77,6 +78,7 @@ func (o *Operator) Health() *obs.Health { return o.health }
 func (o *Operator) Run(ctx context.Context) error {
 	monitoring, err := server.StartMonitoring(ctx, server.MonitoringOptions{
 		Component: "operator", Config: o.config, Health: o.health, Registry: o.registry, Logger: o.logger, Version: o.version,
+		Profiler: profiler.Start,
 	})
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"kaas/internal/cluster/membership"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/internal/k8s/crd"
 	"kaas/internal/testkit/kubeenv"
@@ -94,8 +95,8 @@ func TestKafkaClusterFollowsTheLeases(t *testing.T) {
 	}
 	startBroker := func(cluster string) *brokerlease.Lease {
 		rule := kubeenv.Rule{APIGroups: []string{"coordination.k8s.io"}, Resources: []string{"leases"}, Verbs: []string{"create", "patch"}, ResourceNames: []string{cluster + "-broker-5"}}
-		lease := brokerlease.Start(brokerlease.Options{
-			Client: s.connect(s.env.ServiceAccount(t.Context(), s.namespace, cluster, rule)), ClusterID: "id", Version: "v", Logger: obs.Discard(),
+		lease := brokerlease.Start(s.connect(s.env.ServiceAccount(t.Context(), s.namespace, cluster, rule)), membership.Options{
+			ClusterID: "id", Version: "v", Logger: obs.Discard(),
 			Config: s.config("node.id=5", "kubernetes.cluster.name="+cluster, "advertised.listeners=PLAINTEXT://"+cluster+".example:9092"),
 			Addr:   func(string) net.Addr { return nil },
 		})

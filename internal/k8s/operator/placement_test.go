@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"kaas/internal/cluster/membership"
 	"kaas/internal/k8s/brokerlease"
 	"kaas/internal/k8s/crd"
 	"kaas/internal/testkit/testutil"
@@ -20,16 +21,16 @@ import (
 func TestActivitiesBecomeEventsOnce(t *testing.T) {
 	s := newSite(t)
 	first := s.start(s.admin())
-	lease := brokerlease.Start(brokerlease.Options{Client: s.admin(), Config: s.config("node.id=5"), Logger: obs.Discard()})
+	lease := brokerlease.Start(s.admin(), membership.Options{Config: s.config("node.id=5"), Logger: obs.Discard()})
 	t.Cleanup(lease.Stop)
-	lease.Note(brokerlease.Takeover, []int32{1}, 4)
+	lease.Note(membership.Takeover, []int32{1}, 4)
 	s.awaitEvents("kaas Normal Takeover 1")
 	first.stop()
 	// A repeated Event of the takeover would be ahead of that of the move in its queue.
-	lease.Note(brokerlease.Failover, []int32{2}, 0)
+	lease.Note(membership.Failover, []int32{2}, 0)
 	s.start(s.admin())
 	s.awaitEvents("kaas Normal Takeover 1", "kaas Warning Failover 1")
-	lease.Note(brokerlease.Move, []int32{3}, 1)
+	lease.Note(membership.Move, []int32{3}, 1)
 	s.awaitEvents("kaas Normal Takeover 1", "kaas Warning Failover 1", "kaas Normal Move 1")
 }
 
@@ -53,11 +54,11 @@ func TestStatusShowsThePlacement(t *testing.T) {
 		})
 	}
 	cfg := s.config("node.id=5")
-	lease := brokerlease.Start(brokerlease.Options{Client: s.admin(), Config: cfg, Logger: obs.Discard(), Addr: func(string) net.Addr { return nil }})
+	lease := brokerlease.Start(s.admin(), membership.Options{Config: cfg, Logger: obs.Discard(), Addr: func(string) net.Addr { return nil }})
 	t.Cleanup(lease.Stop)
 	lease.MarkStarted()
-	testutil.Must(t, lease.Publish(t.Context(), brokerlease.Placement{
-		Controller: 5, Partitions: 3, Led: map[int32]int32{5: 2}, Volumes: map[string]brokerlease.VolumeUse{"fast": {Partitions: 2, Brokers: 1}},
+	testutil.Must(t, lease.Publish(t.Context(), membership.Placement{
+		Controller: 5, Partitions: 3, Led: map[int32]int32{5: 2}, Volumes: map[string]membership.VolumeUse{"fast": {Partitions: 2, Brokers: 1}},
 		Topics: topicVolumes{id: {"fast": 2, "": 1}},
 	}))
 	const storage = `"storage":{"partitions":{"fast":2},"volumes":["fast"],"waiting":1}`

@@ -12,7 +12,7 @@ import (
 	"kaas/obs"
 )
 
-// topicVolumes is brokerlease.Placement.Topics.
+// topicVolumes is membership.Placement.Topics.
 type topicVolumes = map[string]map[string]int32
 
 // showPlacement keeps status.storage of the topics in line with the controller's reports until ctx ends.

@@ -18,6 +18,7 @@ import (
 
 	"kaas/auth"
 	"kaas/internal/base/limits"
+	"kaas/internal/security/keyrecord"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/kube/filestore"
@@ -245,9 +246,9 @@ func (c *cluster) keySecretOf(user *meta.KafkaUser) string {
 }
 
 // storedKeys returns the records in all key Secrets.
-func (c *cluster) storedKeys() records {
+func (c *cluster) storedKeys() keyrecord.ByUID {
 	c.t.Helper()
-	all := records{}
+	all := keyrecord.ByUID{}
 	for i := range limits.KeySecrets {
 		if s := c.secret(keySecretName(c.name, i)); s != nil {
 			found, err := recordsOf(s)

@@ -17,6 +17,7 @@ import (
 	"kaas/auth"
 	"kaas/auth/scram"
 	"kaas/internal/base/limits"
+	"kaas/internal/security/keyrecord"
 	"kaas/kube"
 	"kaas/meta"
 )
@@ -99,7 +100,7 @@ func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState,
 	if err != nil {
 		return kube.PasswordState{}, err
 	}
-	specWins := u.ofSpec != nil && !derived.winsOver(u.ofSpec)
+	specWins := u.ofSpec != nil && !derived.WinsOver(u.ofSpec)
 	full := len(u.shard.records)+len(u.shard.staged) >= limits.UsersPerKeySecret
 	if u.shard.records[u.Metadata.UID] == nil && full && (u.explicit || !specWins) {
 		state := problem(reasonTooManyUsers, "Secret %s/%s holds the SCRAM keys of %d users and is full; delete users that have a password, or create this one again to give it another of the %d Secrets",
@@ -169,12 +170,12 @@ func (k *Keeper) generate(ctx context.Context, u *subject) (*secret, error) {
 }
 
 // followPassword stores the keys of the Secret's password unless they are stored already.
-func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret, derived *record) (kube.PasswordState, error) {
+func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret, derived *keyrecord.Record) (kube.PasswordState, error) {
 	password := string(source.Data[u.key])
 	if password == "" {
 		return problem(reasonInvalidSecret, "Secret %s has no value under %.100q", source.Name, u.key), nil
 	}
-	if edited := derived != nil && !derived.credential().Matches(password); edited || derived == nil {
+	if edited := derived != nil && !derived.Credential().Matches(password); edited || derived == nil {
 		if edited {
 			// An edit supersedes the keys that the spec has by now, which the watch may not have shown.
 			if err := k.checkCurrent(ctx, u); err != nil {
@@ -187,15 +188,15 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 		if err != nil {
 			return problem(reasonInvalidSecret, "Secret %s: %v", source.Name, err), nil
 		}
-		derived = &record{Salt: keys.Salt, StoredKey: keys.StoredKey, ServerKey: keys.ServerKey, Iterations: keys.Iterations}
+		derived = &keyrecord.Record{Salt: keys.Salt, StoredKey: keys.StoredKey, ServerKey: keys.ServerKey, Iterations: keys.Iterations}
 		// A Secret is generated only for a spec without keys, so keys found beside it are newer.
 		if edited || u.explicit {
-			derived.Replaces, derived.ReplacesSHA256 = fingerprint(u.ofSpec), fingerprint(u.ofSpecSHA256)
+			derived.Replaces, derived.ReplacesSHA256 = keyrecord.Fingerprint(u.ofSpec), keyrecord.Fingerprint(u.ofSpecSHA256)
 		}
 	}
-	if derived.credentialSHA256() == nil {
+	if derived.CredentialSHA256() == nil {
 		var err error
-		if derived, err = derived.withSHA256(password); err != nil {
+		if derived, err = derived.WithSHA256(password); err != nil {
 			return problem(reasonInvalidSecret, "Secret %s: %v", source.Name, err), nil
 		}
 	}
@@ -214,7 +215,7 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 	state := kube.PasswordState{Secret: source.Name}
 	// The spec's keys are not compared with the password: the result would let a writer of
 	// KafkaUsers test guesses against any Secret.
-	if !derived.winsOver(u.ofSpec) {
+	if !derived.WinsOver(u.ofSpec) {
 		state.Message = fmt.Sprintf("the keys in spec.authentication.scram apply until the password in Secret %s is edited", source.Name)
 	}
 	return state, nil

@@ -16,6 +16,7 @@ import (
 	"kaas/auth/scram"
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/limits"
+	"kaas/internal/security/keyrecord"
 )
 
 const (
@@ -45,7 +46,7 @@ type Reader struct {
 
 type readShard struct {
 	version string // empty if the records come from the file
-	records records
+	records keyrecord.ByUID
 }
 
 var _ auth.DerivedKeys = (*Reader)(nil)
@@ -58,7 +59,7 @@ func NewReader(o Options, file string) *Reader {
 func newReader(api api, namespace string, o Options, file string) *Reader {
 	r := &Reader{api: api, namespace: namespace, clusterName: o.ClusterName, file: file, logger: o.Logger, unsaved: make(chan struct{}, 1)}
 	for i := range r.shards {
-		r.shards[i].Store(&readShard{records: records{}})
+		r.shards[i].Store(&readShard{records: keyrecord.ByUID{}})
 	}
 	return r
 }
@@ -69,8 +70,8 @@ func (r *Reader) secretName(shard int) objectName {
 
 // Credential implements auth.DerivedKeys.
 func (r *Reader) Credential(uid string, ofSpec *scram.Credential) *scram.Credential {
-	if derived := r.shards[shardOf(uid)].Load().records[uid]; derived.winsOver(ofSpec) {
-		return derived.credential()
+	if derived := r.shards[shardOf(uid)].Load().records[uid]; derived.WinsOver(ofSpec) {
+		return derived.Credential()
 	}
 	return ofSpec
 }
@@ -80,10 +81,10 @@ func (r *Reader) Credential(uid string, ofSpec *scram.Credential) *scram.Credent
 func (r *Reader) CredentialSHA256(uid string, sha512, sha256 *scram.Credential) *scram.Credential {
 	derived := r.shards[shardOf(uid)].Load().records[uid]
 	switch {
-	case derived == nil, sha256 != nil && derived.ReplacesSHA256 != fingerprint(sha256):
+	case derived == nil, sha256 != nil && derived.ReplacesSHA256 != keyrecord.Fingerprint(sha256):
 		return sha256
-	case derived.winsOver(sha512):
-		return derived.credentialSHA256()
+	case derived.WinsOver(sha512):
+		return derived.CredentialSHA256()
 	}
 	return nil
 }
@@ -118,7 +119,7 @@ func (r *Reader) loadFile() error {
 	if err != nil {
 		return err
 	}
-	saved, err := decodeRecords(text)
+	saved, err := keyrecord.Decode(text)
 	for uid, keys := range saved {
 		r.shards[shardOf(uid)].Load().records[uid] = keys
 	}
@@ -179,11 +180,11 @@ func (r *Reader) Watch(ctx context.Context, changed func()) {
 
 // save reports whether it failed. It logs only the first failure of a series.
 func (r *Reader) save(failedBefore bool) (failed bool) {
-	all := records{}
+	all := keyrecord.ByUID{}
 	for i := range r.shards {
 		maps.Copy(all, r.shards[i].Load().records)
 	}
-	err := writePrivateFile(r.file, all.encode())
+	err := writePrivateFile(r.file, all.Encode())
 	if err != nil {
 		r.markUnsaved()
 		if !failedBefore {

@@ -13,6 +13,7 @@ import (
 
 	"kaas/auth/scram"
 	"kaas/internal/base/limits"
+	"kaas/internal/security/keyrecord"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
@@ -302,18 +303,18 @@ func TestFullKeySecret(t *testing.T) {
 	c := newCluster(t)
 	user := c.create("alice", "")
 	key := make([]byte, scram.KeyBytes)
-	largest := &record{Salt: key[:24], StoredKey: key, ServerKey: key, Iterations: scram.MinIterations, Replaces: fingerprint(&scram.Credential{})}
+	largest := &keyrecord.Record{Salt: key[:24], StoredKey: key, ServerKey: key, Iterations: scram.MinIterations, Replaces: keyrecord.Fingerprint(&scram.Credential{})}
 	largest.SHA256, largest.ReplacesSHA256, largest.User = key, largest.Replaces, objectName{}.tag()
-	full := records{}
+	full := keyrecord.ByUID{}
 	for i := range limits.UsersPerKeySecret {
 		full[fmt.Sprintf("%036d", i)] = largest
 	}
-	content := full.encode()
+	content := full.Encode()
 	if len(content) > 521*limits.UsersPerKeySecret || len(content) > 1<<20 {
 		t.Errorf("a full Secret has %d bytes", len(content))
 	}
 	largest.User = "" // so that a list removes these records
-	c.setSecret(c.keySecretOf(user), &secret{Type: keySecretType, Data: map[string][]byte{keySecretKey: full.encode()}})
+	c.setSecret(c.keySecretOf(user), &secret{Type: keySecretType, Data: map[string][]byte{keySecretKey: full.Encode()}})
 	keeper := c.newKeeper()
 	if state, err := keeper.Reconcile(t.Context(), user); err != nil || state.Problem != reasonTooManyUsers || !state.Retry || c.secret("alice") != nil {
 		t.Fatalf("got %+v, %v", state, err)

@@ -1,4 +1,4 @@
-package userkeys
+package keyrecord
 
 import (
 	"testing"
@@ -16,7 +16,7 @@ func TestEmbedKeepsThePasswordThatCounts(t *testing.T) {
 		return c
 	}
 	ofSecret, ofRequest := derive("from a Secret"), derive("from an admin request")
-	saved, err := (&record{Salt: ofSecret.Salt, StoredKey: ofSecret.StoredKey, ServerKey: ofSecret.ServerKey, Iterations: ofSecret.Iterations}).withSHA256("from a Secret")
+	saved, err := (&Record{Salt: ofSecret.Salt, StoredKey: ofSecret.StoredKey, ServerKey: ofSecret.ServerKey, Iterations: ofSecret.Iterations}).WithSHA256("from a Secret")
 	testutil.Must(t, err)
 	for _, want := range []*scram.Credential{ofSecret, ofRequest} {
 		user := &meta.KafkaUser{Metadata: meta.ObjectMeta{Name: "alice", UID: "1"}}
@@ -24,10 +24,10 @@ func TestEmbedKeepsThePasswordThatCounts(t *testing.T) {
 		if want == ofRequest {
 			user.Spec.Authentication["scram"] = auth.SpecOfScram(ofRequest)
 		}
-		testutil.Must(t, Embed(records{"1": saved}.encode(), []meta.Object{user}))
+		testutil.Must(t, Embed(ByUID{"1": saved}.Encode(), []meta.Object{user}))
 		parsed, err := auth.ParseUser(user)
 		testutil.Must(t, err)
-		if fingerprint(parsed.Credential) != fingerprint(want) || (parsed.CredentialSHA256 != nil) != (want == ofSecret) || user.Spec.Authentication["password"] != nil {
+		if Fingerprint(parsed.Credential) != Fingerprint(want) || (parsed.CredentialSHA256 != nil) != (want == ofSecret) || user.Spec.Authentication["password"] != nil {
 			t.Errorf("the spec is %v", user.Spec.Authentication)
 		}
 	}

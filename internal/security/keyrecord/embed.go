@@ -1,4 +1,4 @@
-package userkeys
+package keyrecord
 
 import (
 	"kaas/auth"
@@ -8,7 +8,7 @@ import (
 // Embed puts the keys of a broker's saved copy into the specs of the users among objects, and drops
 // their references to Secrets. The users then log in as before, without the API server.
 func Embed(saved []byte, objects []meta.Object) error {
-	all, err := decodeRecords(saved)
+	all, err := Decode(saved)
 	if err != nil {
 		return err
 	}
@@ -21,11 +21,11 @@ func Embed(saved []byte, objects []meta.Object) error {
 		if err != nil || parsed.Type != auth.TypeScramSHA512 {
 			continue // an invalid spec grants nothing, here as there
 		}
-		if derived := all[user.Metadata.UID]; derived.winsOver(parsed.Credential) {
-			keys := auth.SpecOfScram(derived.credential())
-			if own := parsed.CredentialSHA256; own != nil && derived.ReplacesSHA256 != fingerprint(own) {
+		if derived := all[user.Metadata.UID]; derived.WinsOver(parsed.Credential) {
+			keys := auth.SpecOfScram(derived.Credential())
+			if own := parsed.CredentialSHA256; own != nil && derived.ReplacesSHA256 != Fingerprint(own) {
 				keys["sha256"] = auth.SpecOfScram(own)
-			} else if c := derived.credentialSHA256(); c != nil {
+			} else if c := derived.CredentialSHA256(); c != nil {
 				nested := auth.SpecOfScram(c)
 				keys["sha256"], nested["samePassword"] = nested, true
 			}
