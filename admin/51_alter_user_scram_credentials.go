@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -218,7 +220,7 @@ func (a *Admin) changeCredentials(r *codec.Request, user string, changes credent
 	if a.DropTopic != nil {
 		return nil, a.asFailure(meta.ErrDevMode)
 	}
-	return a.growUser(r, user, changes.priority, func(resource *meta.KafkaUser) (bool, error) {
+	stored, err := a.growUser(r, user, changes.priority, func(resource *meta.KafkaUser) (bool, error) {
 		if problem := a.checkChanges(user, resource, changes); problem != nil {
 			return false, problem
 		}
@@ -230,6 +232,13 @@ func (a *Admin) changeCredentials(r *codec.Request, user string, changes credent
 		}
 		return true, nil
 	})
+	// The principal of a tls user is CN=name, so a request for the plain name does not find it.
+	if other, ok := errors.AsType[*otherPrincipalError](err); ok {
+		if problem := checkTakesPassword(other.resource); problem != nil {
+			return nil, problem
+		}
+	}
+	return stored, err
 }
 
 // checkChanges compares the changes with what the user has.
@@ -249,6 +258,11 @@ func (a *Admin) checkChanges(user string, resource *meta.KafkaUser, changes cred
 			return fail(kerr.InvalidRequest, "Both credentials of %s are derived from one password; deleting that of %s deletes both", user, scram.Mechanism)
 		}
 	}
+	return checkTakesPassword(resource)
+}
+
+func checkTakesPassword(resource *meta.KafkaUser) *failure {
+	kind, _ := resource.Spec.Authentication["type"].(string)
 	if kind != "" && kind != auth.TypeScramSHA512 {
 		return fail(kerr.InvalidRequest, "KafkaUser %s has the authentication type %s; a password would change how it logs in", resource.Metadata.Name, kind)
 	}

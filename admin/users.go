@@ -22,13 +22,30 @@ func (a *Admin) findUser(ctx context.Context, user string) (*meta.KafkaUser, err
 		resource = account.Resource
 	}
 	found, err := asResource[*meta.KafkaUser](a.Resources.Get(ctx, meta.KindUser, resource))
-	if err == nil && found.KafkaName() != user {
-		found, err = asResource[*meta.KafkaUser](a.Resources.Get(ctx, meta.KindUser, fallbackUserResource(user)))
+	if err != nil || found.KafkaName() == user {
+		return found, err
 	}
-	if err == nil && found.KafkaName() != user {
-		return nil, fmt.Errorf("KafkaUser of %s: %w", user, meta.ErrNotFound)
+	taken := &otherPrincipalError{user: user, resource: found}
+	found, err = asResource[*meta.KafkaUser](a.Resources.Get(ctx, meta.KindUser, fallbackUserResource(user)))
+	if errors.Is(err, meta.ErrNotFound) || err == nil && found.KafkaName() != user {
+		return nil, taken
 	}
 	return found, err
+}
+
+// otherPrincipalError is meta.ErrNotFound for a user whose name is that of another principal's
+// resource. The usual advice to create that resource would replace the other user.
+type otherPrincipalError struct {
+	user     string
+	resource *meta.KafkaUser
+}
+
+func (e *otherPrincipalError) Unwrap() error { return meta.ErrNotFound }
+
+func (e *otherPrincipalError) Error() string {
+	return fmt.Sprintf("no KafkaUser for principal %s: KafkaUser %s is the principal %s. "+
+		"Name that one, or create a KafkaUser with another name and spec.userName: %q",
+		auth.UserPrefix+e.user, e.resource.Metadata.Name, auth.UserPrefix+e.resource.KafkaName(), e.user)
 }
 
 // changeUser changes a user's resource by one write with the resourceVersion that was read, and
@@ -136,11 +153,14 @@ func (a *Admin) withoutResource(user string) string {
 // that does not exist.
 func (a *Admin) userFailure(user string, err error, notFound *kerr.Error) *failure {
 	var known *failure
+	var other *otherPrincipalError
 	switch {
 	case err == nil:
 		return nil
 	case errors.As(err, &known):
 		return known
+	case errors.As(err, &other):
+		return fail(notFound, "%s", other)
 	case errors.Is(err, meta.ErrNotFound):
 		return fail(notFound, "%s", a.withoutResource(user))
 	case errors.Is(err, meta.ErrConflict) && !a.RemoteStore:
