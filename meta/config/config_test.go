@@ -314,16 +314,16 @@ func TestWhatIsNoNumberIsTold(t *testing.T) {
 		value string
 		want  string
 	}{
-		{BrokerKey("num.partitions"), "abc", "it is not a number"},
-		{BrokerKey("num.partitions"), "1.5", "it is not a whole number"},
+		{BrokerKey("num.partitions"), "abc", "write a number"},
+		{BrokerKey("num.partitions"), "1.5", "write a whole number"},
 		{BrokerKey("num.partitions"), "0", ""},
 		{BrokerKey("num.partitions"), "3000000000", ""},
-		{BrokerKey("log.retention.hours"), "7d", "it is not a number of hours"},
-		{BrokerKey("log.cleaner.min.cleanable.ratio"), "half", "it is not a number"},
+		{BrokerKey("log.retention.hours"), "7d", "write the number of hours without a unit, such as 168 for a week"},
+		{BrokerKey("log.cleaner.min.cleanable.ratio"), "half", "write a number"},
 		{BrokerKey("log.cleaner.min.cleanable.ratio"), "2", ""},
 		{BrokerKey("delete.topic.enable"), "maybe", ""},
-		{TopicKey("retention.ms"), "7d", "it is not a number of milliseconds"},
-		{TopicKey("retention.bytes"), "1GB", "it is not a number of bytes"},
+		{TopicKey("retention.ms"), "7d", "write the number of milliseconds without a unit, such as 60000 for a minute or 86400000 for a day"},
+		{TopicKey("retention.bytes"), "1GB", "write the number of bytes without a unit, such as 1048576 for 1 MiB"},
 	} {
 		err := c.key.Validate(c.value)
 		if err == nil {

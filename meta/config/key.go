@@ -163,10 +163,15 @@ func (k *Key) bad(value string) error {
 // units are the endings of names that say what a number counts, where a value with a
 // unit of its own (7d, 1GB) is a likely slip.
 var units = map[string]string{
-	"ms": "milliseconds", "secs": "seconds", "seconds": "seconds", "minutes": "minutes", "hours": "hours", "bytes": "bytes",
+	"ms":      "milliseconds without a unit, such as 60000 for a minute or 86400000 for a day",
+	"secs":    "seconds without a unit, such as 3600 for an hour",
+	"seconds": "seconds without a unit, such as 3600 for an hour",
+	"minutes": "minutes without a unit, such as 1440 for a day",
+	"hours":   "hours without a unit, such as 168 for a week",
+	"bytes":   "bytes without a unit, such as 1048576 for 1 MiB",
 }
 
-// noNumber says why a value is none that a key of numbers can take; "" when it is.
+// noNumber says how to write the value of a numeric key; "" if it is written that way.
 func (k *Key) noNumber(value string) string {
 	if integerBits[k.Type] == 0 && k.Type != Double {
 		return ""
@@ -175,12 +180,12 @@ func (k *Key) noNumber(value string) string {
 		if _, err := strconv.ParseInt(value, 10, 64); err == nil || errors.Is(err, strconv.ErrRange) || k.Type == Double {
 			return ""
 		}
-		return "it is not a whole number"
+		return "write a whole number"
 	}
 	if unit := units[k.Name[strings.LastIndexByte(k.Name, '.')+1:]]; unit != "" {
-		return "it is not a number of " + unit
+		return "write the number of " + unit
 	}
-	return "it is not a number"
+	return "write a number"
 }
 
 var integerBits = map[Type]int{Short: 16, Int: 32, Long: 64}
