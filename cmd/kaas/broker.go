@@ -60,9 +60,12 @@ func brokerCommand() *cobra.Command {
 		Short: "Run a broker",
 		Long: `Run a broker. Without a file it listens on :9092 and keeps its data in ./kaas-data.
 
-Configuration keys, defaults and units are Apache Kafka's. They are listed in
-docs/reference/configuration.md. KAFKA_ environment variables override the file
-(KAFKA_LOG_DIRS and KAFKA_CFG_LOG_DIRS set log.dirs), and --override overrides both.
+Configuration keys and units are Apache Kafka's, and so are most defaults. The main
+exception is flush.messages=1: kaas syncs records to disk before it answers acks=all.
+docs/reference/configuration.md lists the keys and marks each default that differs.
+
+KAFKA_ environment variables override the file (KAFKA_LOG_DIRS and KAFKA_CFG_LOG_DIRS
+set log.dirs), and --override overrides both.
 A setting that kaas cannot apply causes a warning. It is an error if ignoring it
 would weaken security or keep data for less time, or if it names other nodes of a
 Kafka cluster, as controller.quorum.voters can.

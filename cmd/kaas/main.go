@@ -54,5 +54,6 @@ func rootCommand() *cobra.Command {
 	})
 	root.AddCommand(append(clientCommands(), validateCommand())...)
 	root.AddCommand(append(serverCommands(), crdsCommand(), versionCommand())...)
+	groupCommands(root)
 	return root
 }
