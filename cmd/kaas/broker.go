@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kaas/internal/archive/stores"
 	"kaas/internal/base/limits"
 	"kaas/internal/k8s/brokerapi"
 	"kaas/internal/k8s/kubeclient"
@@ -105,6 +106,7 @@ or in log.dirs if that is set, which must then hold no data. See docs/in-tests.m
 			}
 			options := server.Options{Config: cfg, Logger: logger, LogLevel: level, Version: versionText(), ForceStandalone: mode.standalone}
 			options.Restarted = os.Getenv(restartedVariable) != ""
+			options.OpenBucket = stores.OpenWithin
 			options.Profiler = profiler.Start
 			client, err := mode.connect(cmd, os.Getenv("MY_POD_NAME"), logger)
 			if err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/objstore"
-	"kaas/internal/archive/stores"
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
 )
@@ -29,7 +28,7 @@ func (s *Server) openBucket(context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.bucket = stores.OpenWithin(url, s.memory.LimitBytes)
+	s.bucket = s.bucketOpener(url, s.memory.LimitBytes)
 	cuts := s.config.ObjectStorageRestoreWindowMs / s.config.ObjectStorageIntervalMs
 	if most := objstore.MostListed(s.memory.LimitBytes); cuts > most/2 {
 		s.logger.Warn("the backup stops if the restore window gets more cuts than the broker can list; "+

@@ -68,7 +68,9 @@ func startAudited(t *testing.T, settings ...string) (*configured, *lockedBuffer)
 	cfg, _, err := config.LoadBroker(nil, nil, append(settings, "audit.log.enable=true"))
 	testutil.Must(t, err)
 	log := new(lockedBuffer)
-	c := &configured{t: t, Server: New(Options{Config: cfg, Logger: slog.New(slog.NewJSONHandler(log, nil)), LogLevel: new(slog.LevelVar)})}
+	options := quietOptions(cfg)
+	options.Logger = slog.New(slog.NewJSONHandler(log, nil))
+	c := &configured{t: t, Server: New(options)}
 	testutil.Must(t, c.Start(t.Context()))
 	c.client = c.newClient()
 	t.Cleanup(c.end)

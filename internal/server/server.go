@@ -35,6 +35,8 @@ type Options struct {
 
 	// Kubernetes selects cluster mode.
 	Kubernetes Kubernetes
+	// OpenBucket is required if Config has object.storage.url.
+	OpenBucket BucketOpener
 	// Profiler is required if Config turns profiling on.
 	Profiler Profiler
 	// ForceStandalone lets standalone mode use a directory that cluster mode has used.
@@ -72,6 +74,7 @@ type Server struct {
 	// ended is written at most once, see Ended.
 	ended chan error
 
+	bucketOpener BucketOpener
 	// bucket is nil without object.storage.url.
 	bucket objstore.Store
 	// archiver is set while this broker runs it, which it has done since archivingSince.
@@ -114,6 +117,7 @@ func New(o Options) *Server {
 		health: &obs.Health{}, registry: obs.NewRegistry(), images: &meta.Images{}, ended: make(chan error, 1),
 	}
 	s.embedded = o.embedded
+	s.bucketOpener = o.OpenBucket
 	s.profiler = o.Profiler
 	s.memory = budget.New(usableMemory())
 	s.quotas = quota.NewManager(s.quotasOf)

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"kaas/internal/archive/stores"
 	"kaas/internal/service/profiler"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
@@ -18,7 +19,10 @@ func loadConfig(t *testing.T, settings ...string) *config.Broker {
 }
 
 func quietOptions(cfg *config.Broker) Options {
-	return Options{Config: cfg, Logger: obs.Discard(), LogLevel: new(slog.LevelVar), Profiler: profiler.Start}
+	return Options{
+		Config: cfg, Logger: obs.Discard(), LogLevel: new(slog.LevelVar),
+		OpenBucket: stores.OpenWithin, Profiler: profiler.Start,
+	}
 }
 
 // tryStart starts a broker as package kaastest does, which these tests cannot import.
