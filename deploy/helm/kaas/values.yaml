@@ -1,5 +1,8 @@
 # docs/kubernetes.md explains these values. values.schema.json refuses unknown ones.
 
+# For `condition: kaas.enabled` in a parent chart. It has no default, which would override the parent's tags.
+# enabled: true
+
 # Build the image with `make image IMAGE=NAME:TAG`, and load it into your nodes or push it to your registry.
 image:
   repository: kaas
@@ -9,6 +12,10 @@ image:
   digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
+
+# Replaces "kaas" in the label app.kubernetes.io/name and in the default prefix below. Each copy of this chart in one
+# parent needs its own. It cannot change after the installation.
+nameOverride: ""
 
 # The prefix of all object names. Empty: the release name, with "-kaas" unless it contains "kaas".
 fullnameOverride: ""

@@ -1,6 +1,12 @@
+{{/* Not .Chart.Name, which follows an alias: the selectors of an installed release cannot change. */}}
+{{- define "kaas.name" -}}
+{{- .Values.nameOverride | default "kaas" -}}
+{{- end -}}
+
 {{/* The prefix of object names. It leaves room for a listener's name within the 63 characters of a Service name. */}}
 {{- define "kaas.fullname" -}}
-{{- $name := .Values.fullnameOverride | default (ternary .Release.Name (printf "%s-kaas" .Release.Name) (contains "kaas" .Release.Name)) -}}
+{{- $app := include "kaas.name" . -}}
+{{- $name := .Values.fullnameOverride | default (ternary .Release.Name (printf "%s-%s" .Release.Name $app) (contains $app .Release.Name)) -}}
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,44}[a-z0-9])?$" $name) -}}
 {{- fail (printf "%q cannot be the prefix of Service names: set fullnameOverride to at most 46 lower-case letters, digits and \"-\", with a letter first" $name) -}}
 {{- end -}}
@@ -14,7 +20,7 @@
 
 {{/* The next four templates take (list $ COMPONENT). */}}
 {{- define "kaas.selector" -}}
-app.kubernetes.io/name: kaas
+app.kubernetes.io/name: {{ include "kaas.name" (first .) | toYaml }}
 app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end -}}

@@ -3,6 +3,9 @@
 {{- $secrets := (include "kaas.secretVolumes" $broker | fromJson).items -}}
 {{- $access := include "kaas.storageAccess" $broker | fromJson -}}
 {{- $listeners := (include "kaas.listeners" . | fromJson).items -}}
+{{- if eq (toString .Values.enabled) "false" -}}
+{{- fail (printf "enabled is false, which needs \"condition: %s.enabled\" on the dependency in a parent's Chart.yaml. To stop a cluster, set broker.replicas to 0" .Chart.Name) -}}
+{{- end -}}
 {{- if gt (int .Values.broker.replicas) 128 -}}
 {{- fail (printf "broker.replicas is %d, and the chart allows at most 128" (int .Values.broker.replicas)) -}}
 {{- end -}}

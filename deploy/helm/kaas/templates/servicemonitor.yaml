@@ -9,7 +9,7 @@ spec:
   # Only the two headless Services have the port http, so each pod is scraped once.
   selector:
     matchLabels:
-      app.kubernetes.io/name: kaas
+      app.kubernetes.io/name: {{ include "kaas.name" . | toYaml }}
       app.kubernetes.io/instance: {{ .Release.Name | quote }}
   endpoints:
     - port: http
