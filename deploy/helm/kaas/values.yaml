@@ -169,6 +169,9 @@ broker:
   readinessProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 5}
   livenessProbe: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
   env: []
+  # Further volumes and mounts, as in a pod's spec. The restore Job gets them too.
+  extraVolumes: []
+  extraVolumeMounts: []
   podAnnotations: {}
   podLabels: {}
   nodeSelector: {}
@@ -188,6 +191,9 @@ operator:
   readinessProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 5}
   livenessProbe: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
   env: []
+  # For the files that config refers to with ${provider:path:key}.
+  extraVolumes: []
+  extraVolumeMounts: []
   podAnnotations: {}
   podLabels: {}
   nodeSelector: {}

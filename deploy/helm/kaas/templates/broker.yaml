@@ -9,6 +9,10 @@
 {{- if gt (int .Values.broker.replicas) 128 -}}
 {{- fail (printf "broker.replicas is %d, and the chart allows at most 128" (int .Values.broker.replicas)) -}}
 {{- end -}}
+{{- $mounts := $access.mounts -}}
+{{- $mirror := dict "name" "mirror-source" "mountPath" "/etc/kaas-mirror" "readOnly" true -}}
+{{- if (.Values.mirror).sourceSecret -}}{{- $mounts = append $mounts $mirror -}}{{- end -}}
+{{- include "kaas.checkExtraVolumes" (list . "broker" $mounts) -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- $installed := dig "metadata" "annotations" "kaas.io/cluster-name" $.Values.clusterName . -}}
 {{- if ne $installed $.Values.clusterName -}}
@@ -80,13 +84,16 @@ spec:
             - {name: {{ .name }}, mountPath: {{ .path }}, readOnly: true}
             {{- end }}
             {{- if (.Values.mirror).sourceSecret }}
-            - {name: mirror-source, mountPath: /etc/kaas-mirror, readOnly: true}
+            - {name: {{ $mirror.name }}, mountPath: {{ $mirror.mountPath }}, readOnly: true}
+            {{- end }}
+            {{- with .Values.broker.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
         {{- with (.Values.mirror).sourceSecret }}
-        - {name: mirror-source, secret: {secretName: {{ toJson . }}}}
+        - {name: {{ $mirror.name }}, secret: {secretName: {{ toJson . }}}}
         {{- end }}
         {{- range $secrets }}
         - {name: {{ .name }}, secret: {{ toJson .secret }}}
         {{- end }}
-        {{- toYaml $access.volumes | nindent 8 }}
+        {{- concat $access.volumes (.Values.broker.extraVolumes | default list) | toYaml | nindent 8 }}

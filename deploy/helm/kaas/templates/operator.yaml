@@ -1,5 +1,8 @@
 {{- $operator := list . "operator" -}}
 {{- $secrets := (include "kaas.secretVolumes" $operator | fromJson).items -}}
+{{- $config := dict "name" "config" "mountPath" "/etc/kaas" "readOnly" true -}}
+{{- include "kaas.checkExtraVolumes" (list . "operator" (list $config)) -}}
+{{- include "kaas.checkOperatorFiles" . -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -26,13 +29,19 @@ spec:
           ports:
             - {name: http, containerPort: 8080}
           volumeMounts:
-            - {name: config, mountPath: /etc/kaas, readOnly: true}
+            - {name: {{ $config.name }}, mountPath: {{ $config.mountPath }}, readOnly: true}
             {{- range $secrets }}
             - {name: {{ .name }}, mountPath: {{ .path }}, readOnly: true}
+            {{- end }}
+            {{- with .Values.operator.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
         {{- range $secrets }}
         - {name: {{ .name }}, secret: {{ toJson .secret }}}
         {{- end }}
-        - name: config
+        - name: {{ $config.name }}
           configMap: {name: {{ include "kaas.cluster" . }}-cluster-config}
+        {{- with .Values.operator.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}

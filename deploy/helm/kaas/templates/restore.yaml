@@ -2,6 +2,7 @@
 {{- define "kaas.restorePod" -}}
 {{- $restore := .Values.restore -}}
 {{- $access := include "kaas.storageAccess" (list . "restore") | fromJson -}}
+{{- include "kaas.checkExtraVolumes" (list . "broker" $access.mounts) -}}
 {{- $url := required "restore.enabled needs objectStorage.url or restore.url" ($restore.url | default (.Values.objectStorage).url) -}}
 {{- $args := list "restore" $url "--kubernetes" "--config" "/etc/kaas/server.properties" -}}
 {{- with $restore.at -}}{{- $args = append $args (print "--at=" (include "kaas.text" (list "restore.at" .))) -}}{{- end -}}
@@ -25,8 +26,8 @@ spec:
       securityContext: {{- toYaml .Values.securityContext | nindent 8 }}
       resources: {{ toJson (.Values.broker.resources | default dict) }}
       env: {{ concat $access.env (.Values.broker.env | default list) | default list | toJson }}
-      volumeMounts: {{ toJson $access.mounts }}
-  volumes: {{ toJson $access.volumes }}
+      volumeMounts: {{ concat $access.mounts (.Values.broker.extraVolumeMounts | default list) | toJson }}
+  volumes: {{ concat $access.volumes (.Values.broker.extraVolumes | default list) | toJson }}
 {{- end -}}
 
 {{- if (.Values.restore).enabled -}}
