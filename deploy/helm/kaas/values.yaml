@@ -32,7 +32,7 @@ clusterDomain: cluster.local
 
 # name:               lower-case letters, digits and "-"; at most 15 characters
 # port:               1024 or above
-# type:               internal (default), nodePort or loadBalancer
+# type:               internal (default), nodePort, loadBalancer, or clusterIP for a gateway or proxy in front
 # authentication:     none (default), tls (client certificates), or one or a list of the SASL logins scram-sha-512,
 #                     scram-sha-256, plain, oauth and service-account
 # tls:                encrypts the listener. It needs secretName or issuerRef.
@@ -44,14 +44,20 @@ clusterDomain: cluster.local
 # oauth:              jwksUrl, issuer and audience of the tokens, and usernameClaim (default sub). For
 #                     service-account, the defaults are the API server and the audience "kaas".
 # advertisedHost:     the host that clients are told. Default for internal: the pod's DNS name; for nodePort: the IP
-#                     address of the pod's node; for loadBalancer: loadBalancerIP. {broker} stands for the broker's id,
-#                     here and in annotations.
+#                     address of the pod's node; for loadBalancer: loadBalancerIP; for clusterIP: the DNS name of the
+#                     broker's Service. {broker} stands for the broker's id, here and in annotations.
 # advertisedPort:     the port that clients are told. Default: nodePort for that type, otherwise port. For the type
 #                     nodePort, each broker adds its id to it, and to nodePort.
-# networkPolicyPeers: who may connect if networkPolicy is enabled. Default for internal: the pods of this namespace
-#                     and of watchNamespaces; otherwise everyone.
+# networkPolicyPeers: who may connect if networkPolicy is enabled. Default for internal, and for clusterIP without
+#                     advertisedHost: the pods of this namespace and of watchNamespaces; otherwise everyone.
 # For nodePort and loadBalancer: nodePort, annotations, externalTrafficPolicy.
 # For loadBalancer: loadBalancerIP, loadBalancerClass, loadBalancerSourceRanges.
+# For clusterIP: annotations, in which {broker} is "bootstrap" for the Service or route of all brokers, and:
+# bootstrapHost:      a host that leads to any ready broker. It joins the Certificate and gets a TLSRoute.
+# tlsRoute:           creates a TLSRoute of the Gateway API for each broker. It needs tls, advertisedHost and advertisedPort.
+#   parentRefs:         the Gateways, each {name, namespace, sectionName}
+#   apiVersion:         default: the newest that the API server has, and gateway.networking.k8s.io/v1 for `helm template`
+#   labels, annotations: of the routes
 listeners:
   - name: plain
     port: 9092

@@ -1,11 +1,12 @@
 {{/*
 The listeners as JSON {"items": [...]}, checked and with defaults. Each also has:
   kafkaName  its name in the broker's configuration
-  service    the Service that clients bootstrap from; for an external listener, the prefix of each broker's Service
+  service    the Service that clients bootstrap from; for other types than internal, the prefix of each broker's Service
+  inCluster  whether its clients are pods that connect to the chart's Services
   host       the advertised host, where {broker} stands for the broker's id
   address    the advertised host:port, where $(HOST_IP) stands for the address of the pod's node. For a node port,
              the broker adds its id to the port.
-and the fields that kaas.listenerSecurity adds.
+and the fields that kaas.listenerTargets and kaas.listenerSecurity add.
 */}}
 {{- define "kaas.listeners" -}}
 {{- $name := include "kaas.fullname" . -}}
@@ -30,6 +31,9 @@ and the fields that kaas.listenerSecurity adds.
     {{- $foreign = concat $foreign (list "nodePort" "annotations" "externalTrafficPolicy") -}}
     {{- $service = $name -}}
     {{- $host = $host | default (printf "%s-{broker}.%s-headless.%s.svc.%s" $name $name $.Release.Namespace $.Values.clusterDomain) -}}
+  {{- else if eq $l.type "clusterIP" -}}
+    {{- $foreign = concat $foreign (list "nodePort" "externalTrafficPolicy") -}}
+    {{- $host = $host | default (printf "%s-{broker}.%s.svc.%s" $service $.Release.Namespace $.Values.clusterDomain) -}}
   {{- else if eq $l.type "nodePort" -}}
     {{- $port = required (printf "%s: set nodePort (usually 30000 to 32767). The broker advertises it, so Kubernetes cannot choose it" $what) $l.nodePort -}}
     {{- $host = $host | default "$(HOST_IP)" -}}
@@ -48,16 +52,50 @@ and the fields that kaas.listenerSecurity adds.
   {{- if and (ne $l.type "internal") (gt (len (printf "%s-%d" $service (sub $replicas 1))) 63) -}}
     {{- fail (printf "%s: the names of its Services, %s-N, are longer than 63 characters; shorten the listener's name" $what $service) -}}
   {{- end -}}
+  {{- if ne $l.type "clusterIP" -}}{{- $foreign = concat $foreign (list "bootstrapHost" "tlsRoute") -}}{{- end -}}
   {{- range $foreign -}}
     {{- if hasKey $l . -}}{{- fail (printf "%s: %s does not apply to the type %s" $what . $l.type) -}}{{- end -}}
   {{- end -}}
-  {{- $_ := merge $l (dict "kafkaName" ($l.name | upper | replace "-" "_") "host" $host) -}}
+  {{- $_ := merge $l (dict "kafkaName" ($l.name | upper | replace "-" "_") "host" $host "service" $service) -}}
+  {{- $_ := set $l "inCluster" (or (eq $l.type "internal") (and (eq $l.type "clusterIP") (not $l.advertisedHost))) -}}
+  {{- include "kaas.listenerTargets" (list $l $replicas $taken) -}}
   {{- include "kaas.listenerSecurity" (list $ $l) -}}
   {{- /* Brackets are needed for IPv6 and allowed for IPv4; the node's address may be either. */ -}}
   {{- if or (contains ":" $host) (eq $host "$(HOST_IP)") -}}{{- $host = printf "[%s]" $host -}}{{- end -}}
-  {{- $items = append $items (merge (dict
-        "service" $service
-        "address" (printf "%s:%d" $host (int ($l.advertisedPort | default $port)))) $l) -}}
+  {{- $items = append $items (merge (dict "address" (printf "%s:%d" $host (int ($l.advertisedPort | default $port)))) $l) -}}
 {{- end -}}
 {{- dict "items" $items | toJson -}}
+{{- end -}}
+
+{{/*
+Adds targets to a listener: {id, service, host} for each of its own Services, where the id is a broker's or
+"bootstrap". Takes (list LISTENER REPLICAS TAKEN), and enters the Services and the routed addresses into TAKEN.
+*/}}
+{{- define "kaas.listenerTargets" -}}
+{{- $l := index . 0 -}}
+{{- $taken := index . 2 -}}
+{{- $what := printf "listener %q" $l.name -}}
+{{- $targets := list -}}
+{{- if ne $l.type "internal" -}}
+  {{- range until (index . 1) | toStrings -}}
+    {{- $targets = append $targets (dict "id" . "service" (print $l.service "-" .) "host" (replace "{broker}" . $l.host)) -}}
+  {{- end -}}
+{{- end -}}
+{{- if eq $l.type "clusterIP" -}}
+  {{- if and (or $l.bootstrapHost $l.tlsRoute) (not $l.advertisedHost) -}}
+    {{- fail (printf "%s: set advertisedHost to names that lead to the gateway, as in kafka-{broker}.example.com" $what) -}}
+  {{- end -}}
+  {{- $targets = append $targets (dict "id" "bootstrap" "service" $l.service "host" $l.bootstrapHost) -}}
+{{- end -}}
+{{- range $targets -}}
+  {{- $claims := list (print "Service name " .service) -}}
+  {{- if and (eq $l.type "clusterIP") .host -}}
+    {{- $claims = append $claims (printf "address %s:%d" .host (int ($l.advertisedPort | default $l.port))) -}}
+  {{- end -}}
+  {{- range $claims -}}
+    {{- if hasKey $taken . -}}{{- fail (printf "%s: the %s is taken by %s" $what . (get $taken .)) -}}{{- end -}}
+    {{- $_ := set $taken . $what -}}
+  {{- end -}}
+{{- end -}}
+{{- $_ := set $l "targets" $targets -}}
 {{- end -}}

@@ -4,8 +4,11 @@
 {{- $addresses := $l.tls.ipAddresses | default list }}
 {{- $service := printf "%s.%s" $l.service $.Release.Namespace }}
 {{- /* A public issuer refuses cluster-local names, so external listeners leave them out. */}}
-{{- if eq $l.type "internal" }}
+{{- if $l.inCluster }}
 {{- $names = concat $names (list $l.service $service (print $service ".svc") (print $service ".svc." $.Values.clusterDomain)) }}
+{{- end }}
+{{- with $l.bootstrapHost }}
+{{- $names = append $names . }}
 {{- end }}
 {{- if regexMatch ":|^[0-9.]+$" $l.host }}
 {{- $addresses = append $addresses $l.host }}

@@ -26,7 +26,7 @@ spec:
             matchLabels: {{- include "kaas.selector" (list $ "broker") | nindent 14 }}
     {{- range (include "kaas.listeners" $ | fromJson).items }}
     - ports: [{port: {{ int .port }}, protocol: TCP}]
-      {{- with .networkPolicyPeers | default (ternary $clients list (eq .type "internal")) }}
+      {{- with .networkPolicyPeers | default (ternary $clients list .inCluster) }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
     {{- end }}

@@ -52,34 +52,39 @@ spec:
 {{- end }}
 {{- /* A client must reach one particular broker, so each has a Service. Any of them serves to bootstrap. */}}
 {{- range $listener := $external }}
-{{- range $id := until (max 1 (int $.Values.broker.replicas) | int) }}
+{{- range $target := $listener.targets }}
+{{- $id := $target.id }}
 {{- with $listener }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .service }}-{{ $id }}
+  name: {{ $target.service }}
   namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "kaas.labels" $broker | nindent 4 }}
   {{- with .annotations }}
-  annotations: {{- toJson . | replace "{broker}" (toString $id) | fromJson | toYaml | nindent 4 }}
+  annotations: {{- toJson . | replace "{broker}" $id | fromJson | toYaml | nindent 4 }}
   {{- end }}
 spec:
-  type: {{ ternary "NodePort" "LoadBalancer" (eq .type "nodePort") }}
+  type: {{ title .type }}
   {{- with pick . "externalTrafficPolicy" "loadBalancerIP" "loadBalancerClass" "loadBalancerSourceRanges" }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+  {{- if eq $id "bootstrap" }}
+  selector: {{- include "kaas.selector" $broker | nindent 4 }}
+  {{- else }}
   # A broker leads partitions before it is ready, and while it hands them over.
   publishNotReadyAddresses: true
   selector: {{- include "kaas.selector" $broker | nindent 4 }}
     statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $id }}
+  {{- end }}
   ports:
     - name: {{ quote .name }}
-      {{- /* A load balancer listens on the port that clients are told. */}}
-      port: {{ ternary (.advertisedPort | default .port) .port (eq .type "loadBalancer") | int }}
+      {{- /* Where clients connect to the Service itself, it listens on the port that they are told. */}}
+      port: {{ ternary (.advertisedPort | default .port) .port (or (eq .type "loadBalancer") .inCluster) | int }}
       targetPort: {{ quote .name }}
       {{- with .nodePort }}
-      nodePort: {{ add . $id }}
+      nodePort: {{ add . (atoi $id) }}
       {{- end }}
 {{- end }}
 {{- end }}
