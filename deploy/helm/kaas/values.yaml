@@ -110,19 +110,32 @@ storage:
 # Continuous backup to a bucket, and tiering (docs/object-storage.md). In config, object.storage.interval.ms and
 # object.storage.restore.window.ms set how often a cut is made and how long it stays restorable.
 objectStorage:
-  # s3://bucket/prefix, with a prefix for this cluster alone. Empty: no bucket.
+  # s3://bucket/prefix or azblob://container/prefix, with a prefix for this cluster alone. Empty: no bucket.
   url: ""
-  # The address of a server other than AWS, such as https://minio.example.com:9000.
+  # The address of a server other than AWS or Azure's public cloud, such as https://minio.example.com:9000.
   endpoint: ""
   # path (host/bucket) or virtual (bucket.host). Empty: path with an endpoint, and virtual for AWS.
   addressingStyle: ""
   region: ""
-  # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Restart the brokers after you change it.
+  # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or with azure.credentialsKey.
+  # Restart the brokers after you change it.
   credentialsSecret: ""
   # For a role in place of the Secret: annotations of the brokers' service account, such as eks.amazonaws.com/role-arn.
   serviceAccountAnnotations: {}
   # A Secret whose ca.crt signs the endpoint's certificate. Empty: the public authorities.
+  # With azblob://, it joins the public authorities for all of the broker's outgoing connections.
   caSecret: ""
+  # For azblob://, which has no region or addressingStyle.
+  azure:
+    # The storage account. Leave it and endpoint empty with a connection string.
+    account: ""
+    # The key in credentialsSecret: AZURE_STORAGE_KEY (if empty), AZURE_STORAGE_SAS_TOKEN or AZURE_STORAGE_CONNECTION_STRING.
+    credentialsKey: ""
+    # In place of credentialsSecret: an identity with a federated credential for the brokers' service account.
+    workloadIdentity:
+      clientId: ""
+      # Empty: the tenant of the Kubernetes cluster.
+      tenantId: ""
   # Lets topics set remote.storage.enable.
   tiering: false
   # Each broker's cache of the records that consumers read from the bucket.
@@ -151,7 +164,7 @@ restore:
 # how often topics and group offsets are copied.
 mirror:
   # A Secret whose key client.properties has the source's bootstrap.servers and login (docs/client-files.md). Its other
-  # keys, such as key stores, are files in /etc/kaas-mirror. Restart the brokers after you change it. Empty: no mirroring.
+  # keys, such as key stores, are files in /etc/kaas-mirror. A change needs no restart. Empty: no mirroring.
   sourceSecret: ""
   # Regular expressions that match whole names. Empty groups copies no offsets.
   topics: ".*"

@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"testing"
+
+	"sigs.k8s.io/yaml"
 )
 
 // Release has the service accounts of one installation of the Helm chart.
@@ -22,7 +25,7 @@ var (
 // local processes can run with exactly the permissions of the chart's pods. clusterName is the
 // chart's value of that name. It needs helm in [Env.Bin] or on the PATH.
 func (e *Env) InstallRBAC(ctx context.Context, namespace, clusterName string) (release Release, err error) {
-	rendered, err := e.renderChart(ctx, namespace, clusterName)
+	rendered, err := e.RenderChart(ctx, namespace, clusterName, "{}")
 	if err != nil {
 		return release, err
 	}
@@ -49,7 +52,8 @@ func (e *Env) InstallRBAC(ctx context.Context, namespace, clusterName string) (r
 	return release, err
 }
 
-func (e *Env) renderChart(ctx context.Context, namespace, clusterName string) (string, error) {
+// RenderChart returns the manifests of the Helm chart with further values, given as YAML.
+func (e *Env) RenderChart(ctx context.Context, namespace, clusterName, values string) (string, error) {
 	root, err := ModuleRoot()
 	if err != nil {
 		return "", err
@@ -60,13 +64,31 @@ func (e *Env) renderChart(ctx context.Context, namespace, clusterName string) (s
 	}
 	var stderr strings.Builder
 	command := exec.CommandContext(ctx, helm, "template", cmp.Or(clusterName, "kaas"), filepath.Join(root, "deploy", "helm", "kaas"),
-		"--namespace", namespace, "--set-string", "clusterName="+clusterName)
+		"--namespace", namespace, "--set-string", "clusterName="+clusterName, "--values", "-")
+	command.Stdin = strings.NewReader(values)
 	command.Stderr = &stderr
 	out, err := command.Output()
 	if err != nil {
 		return "", fmt.Errorf("helm template: %w\n%s", err, stderr.String())
 	}
 	return string(out), nil
+}
+
+// Objects decodes those of the rendered manifests that have a kind.
+func Objects[T any](t testing.TB, manifests, kind string) []T {
+	t.Helper()
+	var objects []T
+	for document := range strings.SplitSeq(manifests, "\n---\n") {
+		if firstGroup(kindLine, document) != kind {
+			continue
+		}
+		var object T
+		if err := yaml.Unmarshal([]byte(document), &object); err != nil {
+			t.Fatalf("%v in\n%s", err, document)
+		}
+		objects = append(objects, object)
+	}
+	return objects
 }
 
 func firstGroup(pattern *regexp.Regexp, text string) string {

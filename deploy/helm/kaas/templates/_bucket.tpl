@@ -16,16 +16,21 @@ the component is broker or restore. The values may be missing after `helm upgrad
   {{- $volumes = append $volumes (dict "name" (print "pool-" .name) "persistentVolumeClaim" (dict "claimName" .existingClaim)) -}}
 {{- end -}}
 {{- if or $bucket.url (eq (last .) "restore") -}}
-  {{- with $bucket.endpoint -}}{{- $env = append $env (dict "name" "AWS_ENDPOINT_URL" "value" .) -}}{{- end -}}
-  {{- with $bucket.addressingStyle -}}{{- $env = append $env (dict "name" "AWS_S3_ADDRESSING_STYLE" "value" .) -}}{{- end -}}
-  {{- with $bucket.region -}}{{- $env = append $env (dict "name" "AWS_REGION" "value" .) -}}{{- end -}}
-  {{- with $secret := $bucket.credentialsSecret -}}
-    {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" -}}
-      {{- $env = append $env (dict "name" . "valueFrom" (dict "secretKeyRef" (dict "name" $secret "key" .))) -}}
+  {{- $azure := include "kaas.azure" $root | fromJson -}}
+  {{- if $azure.used -}}
+    {{- $env = $azure.env -}}
+  {{- else -}}
+    {{- with $bucket.endpoint -}}{{- $env = append $env (dict "name" "AWS_ENDPOINT_URL" "value" .) -}}{{- end -}}
+    {{- with $bucket.addressingStyle -}}{{- $env = append $env (dict "name" "AWS_S3_ADDRESSING_STYLE" "value" .) -}}{{- end -}}
+    {{- with $bucket.region -}}{{- $env = append $env (dict "name" "AWS_REGION" "value" .) -}}{{- end -}}
+    {{- with $secret := $bucket.credentialsSecret -}}
+      {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" -}}
+        {{- $env = append $env (dict "name" . "valueFrom" (dict "secretKeyRef" (dict "name" $secret "key" .))) -}}
+      {{- end -}}
     {{- end -}}
   {{- end -}}
   {{- with $bucket.caSecret -}}
-    {{- $env = append $env (dict "name" "AWS_CA_BUNDLE" "value" "/etc/kaas-bucket-ca/ca.crt") -}}
+    {{- $env = append $env (dict "name" (ternary "SSL_CERT_FILE" "AWS_CA_BUNDLE" $azure.used) "value" "/etc/kaas-bucket-ca/ca.crt") -}}
     {{- $mounts = append $mounts (dict "name" "bucket-ca" "mountPath" "/etc/kaas-bucket-ca" "readOnly" true) -}}
     {{- $volumes = append $volumes (dict "name" "bucket-ca" "secret" (dict "secretName" . "items" (list (dict "key" "ca.crt" "path" "ca.crt")))) -}}
   {{- end -}}

@@ -39,9 +39,16 @@ helm.sh/chart: {{ printf "%s-%s" $root.Chart.Name $root.Chart.Version | replace 
 {{- range $key, $_ := $values.podLabels -}}
 {{- if hasKey $selector $key -}}{{- fail (printf "podLabels cannot set %s: the chart selects its pods by that label" $key) -}}{{- end -}}
 {{- end -}}
-labels: {{- merge $selector $values.podLabels | toYaml | nindent 2 }}
-{{- /* The checksum replaces the pods when the configuration changes. */}}
-annotations: {{- merge (dict "checksum/config" (include "kaas.properties" $root | sha256sum)) $values.podAnnotations | toYaml | nindent 2 }}
+{{- $labels := merge $selector $values.podLabels -}}
+{{- /* The checksum replaces the pods when the configuration changes. */ -}}
+{{- $annotations := dict "checksum/config" (include "kaas.properties" $root | sha256sum) -}}
+{{- with and (eq (last .) "broker") (include "kaas.azure" $root | fromJson).identity -}}
+  {{- $_ := set $labels "azure.workload.identity/use" "true" -}}
+  {{- /* Azure's webhook reads the service account only when a pod is created. */ -}}
+  {{- $_ := set $annotations "checksum/identity" (toJson . | sha256sum) -}}
+{{- end -}}
+labels: {{- toYaml $labels | nindent 2 }}
+annotations: {{- merge $annotations $values.podAnnotations | toYaml | nindent 2 }}
 {{- end -}}
 
 {{- define "kaas.podSettings" -}}

@@ -1,7 +1,6 @@
 {{/*
 Checks extraVolumes and extraVolumeMounts against the chart's own mounts in that pod; takes
-(list $ COMPONENT MOUNTS). The API server accepts a StatefulSet with some of these mistakes, and then
-refuses its pods.
+(list $ COMPONENT MOUNTS). Some of these mistakes would otherwise show only after a pod was replaced.
 */}}
 {{- define "kaas.checkExtraVolumes" -}}
 {{- $root := index . 0 -}}

@@ -75,6 +75,7 @@
 
 {{- $name := include "kaas.fullname" . -}}
 {{- $home := .Release.Namespace -}}
+{{- $bucketAnnotations := merge (include "kaas.azure" . | fromJson).identity ((.Values.objectStorage).serviceAccountAnnotations | default dict) -}}
 {{- /* The empty namespace stands for a ClusterRole. */ -}}
 {{- $namespaces := prepend (ternary (list "") (without .Values.watchNamespaces $home) (has "*" .Values.watchNamespaces)) $home -}}
 {{- range $component := list "broker" "operator" }}
@@ -87,7 +88,7 @@ metadata:
   name: {{ $account }}
   namespace: {{ quote $home }}
   labels: {{- $labels | nindent 4 }}
-  {{- with and (eq $component "broker") ($.Values.objectStorage).serviceAccountAnnotations }}
+  {{- with and (eq $component "broker") $bucketAnnotations }}
   annotations: {{ toJson . }}
   {{- end }}
 {{- range $namespace := $namespaces }}
