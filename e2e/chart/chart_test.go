@@ -90,6 +90,8 @@ podDisruptionBudget: {enabled: false}
 	"restore":          restoring,
 	"drill":            drill,
 	"mirror":           mirroring,
+	"extra volumes":    extraVolumes,
+	"clusterIP":        clusterIP,
 	"no storage class": `{storage: {className: "-"}, podSecurityContext: {runAsUser: 1000680000, fsGroup: null}}`,
 }
 

@@ -94,6 +94,8 @@ func TestWithAPIServer(t *testing.T) {
 		return err
 	}
 	process.Must(t, release("install", "kaas", "watchNamespaces: [shop]"))
+	t.Run("Gateway API", func(t *testing.T) { checkGatewayAPI(t, env) })
+	t.Run("as a dependency", func(t *testing.T) { checkDependency(t, env) })
 	t.Run("rights", func(t *testing.T) { checkRights(t, env) })
 	t.Run("a second release needs its own clusterName", func(t *testing.T) {
 		if err := release("install", "second", "{}"); err == nil || !strings.Contains(err.Error(), "kaas-broker-passwords") {

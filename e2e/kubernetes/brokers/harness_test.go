@@ -52,6 +52,8 @@ type cluster struct {
 	running   map[int32]*process.Process
 	// settings override those of the brokers that start from now on.
 	settings []string
+	// clientOptions apply to the clients that are made from now on.
+	clientOptions []kgo.Opt
 }
 
 // newCluster starts the brokers together on an empty volume, and waits until they agree.
@@ -183,6 +185,7 @@ func (c *cluster) client(options ...kgo.Opt) *kgo.Client {
 	for node := range c.running {
 		seeds = append(seeds, c.addresses[node])
 	}
+	options = slices.Concat(c.clientOptions, options)
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(100 * time.Millisecond)}, options...)...)
 	must(c.t, err)
 	c.t.Cleanup(client.Close)
