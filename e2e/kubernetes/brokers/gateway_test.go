@@ -47,7 +47,13 @@ func TestFailoverThroughHAProxy(t *testing.T) {
 	g := newGateway(c)
 	g.startBrokers(0, 1, 2)
 	g.startHAProxy()
-	c.clientOptions = []kgo.Opt{kgo.SeedBrokers("kafka.example.test:443"), kgo.Dialer(g.dial)}
+	c.clientOptions = []kgo.Opt{
+		kgo.SeedBrokers("kafka.example.test:443"),
+		kgo.Dialer(g.dial),
+		// A proxy accepts a connection for a dead broker and then closes it. By default franz-go
+		// takes that for a wrong TLS setting, and fails the records that it has not sent yet.
+		kgo.AlwaysRetryEOF(),
+	}
 
 	c.createTopic(partitions)
 	before := c.settled()
@@ -197,8 +203,10 @@ func (g *gateway) startHAProxy() {
 		service := r.Spec.Rules[0].BackendRefs[0]
 		hosts := strings.Join(r.Spec.Hostnames, " ")
 		fmt.Fprintf(&frontend, "  use_backend %s if { req.ssl_sni -i %s }\n", service.Name, hosts)
-		fmt.Fprintf(&backends, "backend %s\n", service.Name)
-		for i, address := range g.endpoints(service.Name, service.Port) {
+		endpoints := g.endpoints(service.Name, service.Port)
+		// Each retry at the same dead broker would hold the client for a second.
+		fmt.Fprintf(&backends, "backend %s\n  retries %d\n", service.Name, len(endpoints)-1)
+		for i, address := range endpoints {
 			fmt.Fprintf(&backends, "  server pod%d %s\n", i, address)
 		}
 	}
