@@ -144,7 +144,7 @@ func commandLineRecords(c commandLine, _ *broker) {
 
 	c.fails("fits\n"+strings.Repeat("x", 4_000_001), "produce lines", "line 2")
 	c.fails(strings.Repeat("x", 4_100_000), "produce lines --max-message-bytes 5000000", "MESSAGE_TOO_LARGE")
-	c.fails("k:v\nnone\n", "produce lines -K :", "1 records were acknowledged")
+	c.fails("k:v\nnone\n", "produce lines -K :", "1 record was acknowledged")
 	c.fails("x\n", "produce lines -p 1", "no partition 1")
 	c.ok("\ufeffa:one\r\nb:two\r\n \r\n\r\n", "produce copy -K :")
 	c.ok("\xff\xfe{\x00\"\x00v\x00a\x00l\x00u\x00e\x00\"\x00:\x00\"\x00\xfc\x00\"\x00}\x00\r\x00\n\x00", "produce copy --input json")

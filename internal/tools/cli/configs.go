@@ -51,19 +51,29 @@ type configDescription struct {
 	Configs []configEntry `json:"configs"`
 }
 
+// Config is a setting as the broker describes it.
+type Config = kmsg.DescribeConfigsResponseResourceConfig
+
 func (s *Session) configsOf(ctx context.Context, r ConfigResource) ([]configEntry, error) {
-	request := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: r.Type, ResourceName: r.Name}}}
-	response, err := request.RequestWith(ctx, s.client)
+	configs, err := s.Configs(ctx, r)
 	entries := []configEntry{}
-	if err != nil || len(response.Resources) != 1 {
-		return entries, failure("configs of "+r.kind(), r.shownName(), cmp.Or(err, answered(false)), "")
-	}
-	described := response.Resources[0]
-	for _, c := range described.Configs {
+	for _, c := range configs {
 		entries = append(entries, configEntry{c.Name, c.Value, c.Source.String(), c.IsSensitive})
 	}
-	slices.SortFunc(entries, func(a, b configEntry) int { return strings.Compare(a.Name, b.Name) })
-	return entries, codeFailure("configs of "+r.kind(), r.shownName(), described.ErrorCode, described.ErrorMessage)
+	return entries, err
+}
+
+// Configs returns all settings of a resource with their synonyms, sorted by name.
+func (s *Session) Configs(ctx context.Context, r ConfigResource) ([]Config, error) {
+	request := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: r.Type, ResourceName: r.Name}}}
+	request.IncludeSynonyms = true
+	response, err := request.RequestWith(ctx, s.client)
+	if err != nil || len(response.Resources) != 1 {
+		return nil, failure("configs of "+r.kind(), r.shownName(), cmp.Or(err, answered(false)), "")
+	}
+	described := response.Resources[0]
+	slices.SortFunc(described.Configs, func(a, b Config) int { return strings.Compare(a.Name, b.Name) })
+	return described.Configs, codeFailure("configs of "+r.kind(), r.shownName(), described.ErrorCode, described.ErrorMessage)
 }
 
 // brokerResources returns the brokers, or checks the one that r names. franz-go would wait for an unknown one.

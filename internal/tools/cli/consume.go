@@ -18,6 +18,7 @@ import (
 
 	"kaas/internal/base/boundedregex"
 	"kaas/internal/base/limits"
+	"kaas/internal/message/record"
 	"kaas/internal/message/search"
 )
 
@@ -45,6 +46,11 @@ type Consume struct {
 	Raw       bool // no newline after a record
 	NoDecode  bool
 	Unordered bool // records are printed as they arrive
+
+	// Format, if set, appends the text of a record to line. It replaces Print and Separator.
+	Format func(line []byte, r *record.Record, logAppendTime bool) []byte
+	// IdleTimeout, if not 0, ends the command without an error when no record arrives for so long.
+	IdleTimeout time.Duration
 
 	Search     search.Query
 	MaxScanned int64 // the number of records after which it stops; 0: no limit
@@ -132,7 +138,7 @@ func (s *Session) Consume(ctx context.Context, options Consume) error {
 	case errors.Is(err, errClosedPipe):
 		err = nil
 	case ctx.Err() != nil && (c.Exit || c.Count > 0):
-		err = fmt.Errorf("interrupted after %d records", c.printed)
+		err = fmt.Errorf("interrupted after %s", counted(c.printed, "record", "records"))
 	case ctx.Err() != nil:
 		err = nil
 	}
@@ -248,6 +254,7 @@ func (c *consumer) advance(to places) {
 func (c *consumer) hasCount() bool { return c.Count > 0 && c.printed >= c.Count }
 
 func (c *consumer) run(ctx context.Context) error {
+	lastRecord := time.Now()
 	for lastCheck := time.Now(); ; c.client.AllowRebalance() {
 		behind, done := c.unfinished()
 		if done && c.Exit || c.hasCount() || c.scannedEnough() {
@@ -259,6 +266,12 @@ func (c *consumer) run(ctx context.Context) error {
 		cancel()
 		err := cmp.Or(c.write(ctx, fetches), ctx.Err(), c.fetchError(fetches))
 		idle := fetches.NumRecords() == 0
+		if !idle {
+			lastRecord = time.Now()
+		}
+		if err == nil && c.IdleTimeout > 0 && time.Since(lastRecord) > c.IdleTimeout {
+			return c.printOrdered(true)
+		}
 		if err == nil && idle && pipeClosed(c.session.Out) {
 			err = errClosedPipe
 		}

@@ -10,6 +10,10 @@ func (c *consumer) writeRecord(m *message) error {
 	if c.printed++; c.escape {
 		c.shown.clear()
 	}
+	if c.Format != nil {
+		_, err := c.out.Write(c.Format(c.out.AvailableBuffer(), &m.Record, m.logAppendTime))
+		return err
+	}
 	if c.session.JSON {
 		return c.json.Encode(encodeRecord(m))
 	}

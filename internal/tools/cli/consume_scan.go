@@ -16,6 +16,7 @@ import (
 type message struct {
 	record.Record
 	deliveryCount int32
+	logAppendTime bool
 }
 
 // read reuses the message's list of headers.
@@ -24,6 +25,7 @@ func (m *message) read(r *kgo.Record) {
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, TimestampMs: r.Timestamp.UnixMilli(),
 		Key: record.Field{Raw: r.Key}, Value: record.Field{Raw: r.Value}, Headers: m.Headers[:0],
 	}
+	m.logAppendTime = r.Attrs.TimestampType() == 1
 	for _, h := range r.Headers {
 		m.Headers = append(m.Headers, batch.Header{Key: []byte(h.Key), Value: h.Value})
 	}

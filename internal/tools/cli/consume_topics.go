@@ -2,8 +2,11 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // findTopics checks the topics and their partitions, and adds those of the pattern.
@@ -19,6 +22,24 @@ func (c *consumer) findTopics(ctx context.Context) error {
 		err = checkPartitions(c.Topics[i], c.Partitions, len(details[c.Topics[i]].Partitions))
 	}
 	return err
+}
+
+// AwaitTopic asks for a topic as Java's clients do: until the broker or somebody else has created
+// it, or ctx ends.
+func (s *Session) AwaitTopic(ctx context.Context, name string) error {
+	_, err := s.topic(ctx, name)
+	if !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return err
+	}
+	for first := true; !s.autoCreate(ctx, name); first = false {
+		if !pause(ctx) {
+			return err
+		}
+		if first {
+			s.notice("waiting for topic %s, which does not exist", name)
+		}
+	}
+	return nil
 }
 
 // followPattern adds the topics that match, and drops those that matched and are deleted.

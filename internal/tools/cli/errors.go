@@ -18,6 +18,8 @@ import (
 type refusal struct {
 	text string
 	code *kerr.Error
+	// reason is the part of text that comes from the broker.
+	reason string
 }
 
 func (r *refusal) Error() string { return r.text }
@@ -37,8 +39,27 @@ func failure(kind, name string, err error, message string) error {
 	if remedy := remedyFor(code, message); remedy != "" {
 		text += "; " + remedy
 	}
-	return &refusal{text, code}
+	return &refusal{text, code, cmp.Or(message, code.Description)}
 }
+
+// Reason returns the broker's own words for a refusal, and the text of any other error.
+func Reason(err error) string {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return r.reason
+	}
+	return err.Error()
+}
+
+// explainedError already has its cause and its remedy.
+type explainedError struct{ error }
+
+func (e explainedError) Unwrap() error { return e.error }
+
+// unknownOutcome is a timeout that says what may have happened all the same.
+type unknownOutcome string
+
+func (u unknownOutcome) Error() string { return string(u) }
+func (unknownOutcome) Unwrap() error   { return context.DeadlineExceeded }
 
 func partitionFailure(topic string, partition int32, err error) error {
 	return failure("partition", fmt.Sprintf("%s-%d", topic, partition), err, "")
@@ -83,7 +104,7 @@ func remedyFor(code *kerr.Error, message string) string {
 
 // explain adds the cause or the remedy to an error that has neither.
 func (s *Session) explain(err error) error {
-	if _, explained := errors.AsType[*refusal](err); err == nil || explained {
+	if err == nil || isA[*refusal](err) || isA[explainedError](err) {
 		return err
 	}
 	if _, ok := errors.AsType[*kerr.Error](err); ok {

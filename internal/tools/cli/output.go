@@ -220,3 +220,11 @@ func orEmpty[T any](list []T) []T {
 	}
 	return list
 }
+
+// counted returns a number with the words that agree with it.
+func counted(n int64, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}

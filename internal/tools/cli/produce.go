@@ -91,7 +91,8 @@ func (s *Session) Produce(ctx context.Context, options Produce) error {
 	defer p.client.Close()
 	err := s.awaitProducer(ctx, p)
 	if err != nil {
-		return fmt.Errorf("%w; %d records were acknowledged", s.explain(err), p.acknowledged.Load())
+		acknowledged := counted(p.acknowledged.Load(), "record was", "records were")
+		return explainedError{fmt.Errorf("%w; %s acknowledged", s.explain(err), acknowledged)}
 	}
 	if s.JSON {
 		return s.print(map[string]any{"topic": p.Topic, "records": p.acknowledged.Load()})
@@ -196,14 +197,15 @@ func (s *Session) awaitProducer(ctx context.Context, p *producer) error {
 			}
 			return cmp.Or(result, err)
 		case now := <-tick.C:
-			shown.update("%d records acknowledged", p.acknowledged.Load())
+			shown.update("%s acknowledged", counted(p.acknowledged.Load(), "record", "records"))
 			if n := p.settled.Load(); n != settled || n == p.sent.Load() {
 				settled, lastChange = n, now
 			} else if now.Sub(lastChange) > s.Timeout {
 				if s.isFollowing(ctx, p.Topic) {
 					return fmt.Errorf("topic %s is mirrored, and takes no records until kaas mirror promote", p.Topic)
 				}
-				return fmt.Errorf("%d records may or may not be in topic %s: %w", p.sent.Load()-n, p.Topic, context.DeadlineExceeded)
+				pending := counted(p.sent.Load()-n, "record", "records")
+				return unknownOutcome(pending + " may or may not be in topic " + p.Topic)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +20,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/internal/base/limits"
@@ -39,9 +41,11 @@ type Options struct {
 	Overrides []string
 	JSON      bool
 	// Timeout bounds an admin command, and how long produce and consume go without a broker.
-	Timeout  time.Duration
-	In       io.Reader
-	Out, Err io.Writer
+	Timeout time.Duration
+	// AwaitBroker keeps trying to connect until Timeout. Otherwise the first failure is final.
+	AwaitBroker bool
+	In          io.Reader
+	Out, Err    io.Writer
 }
 
 // Session is a connection to a cluster.
@@ -141,22 +145,46 @@ func connect(ctx context.Context, o Options) (*Session, error) {
 	s.admin = kadm.NewClient(s.client)
 	s.admin.SetTimeoutMillis(int32(min(o.Timeout, time.Hour).Milliseconds()))
 
-	// Ping does not retry. It does not watch its context during the handshake, hence the goroutine.
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	answered := make(chan error, 1)
-	go func() { answered <- s.client.Ping(ctx) }()
-	select {
-	case err = <-answered:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
+	err = s.awaitBroker(ctx, wait)
 	if err != nil {
 		s.client.Close()
 		return nil, fmt.Errorf("cannot connect to %s: %s", o.Bootstrap, s.connectionProblem(err))
 	}
 	return s, nil
 }
+
+// awaitBroker gives each attempt the time wait. A refused login or certificate is always final.
+func (s *Session) awaitBroker(ctx context.Context, wait time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	for first := true; ; first = false {
+		err := s.ping(ctx, wait)
+		final := isA[*kerr.Error](err) || isA[*tls.CertificateVerificationError](err)
+		if err == nil || final || !s.AwaitBroker || !pause(ctx) {
+			return err
+		}
+		if first {
+			s.notice("waiting for %s, for at most %v: %v", s.Bootstrap, s.Timeout, err)
+		}
+	}
+}
+
+func (s *Session) ping(ctx context.Context, wait time.Duration) error {
+	// Ping does not retry. It does not watch its context during the handshake, hence the goroutine.
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	answered := make(chan error, 1)
+	go func() { answered <- s.client.Ping(ctx) }()
+	select {
+	case err := <-answered:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Client is for commands that print the broker's answers in a form of their own.
+func (s *Session) Client() *kgo.Client { return s.client }
 
 func (s *Session) newClient(more ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(slices.Concat(s.clientOptions, more)...)

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -172,15 +173,37 @@ func (s *Session) CreateTopics(ctx context.Context, names []string, spec TopicSp
 			return "unchanged", nil
 		}
 		if err := failure("topic", name, cmp.Or(r.Err, err, answered(found)), r.ErrMessage); err != nil {
-			return "", err
+			return "", creationFailure(name, err)
 		}
 		// Kafka answers before its brokers know the topic, and the next command would miss it.
 		for {
-			if _, err := s.topic(ctx, name); !errors.Is(err, kerr.UnknownTopicOrPartition) || !pause(ctx) {
+			detail, err := s.topic(ctx, name)
+			if !errors.Is(err, kerr.UnknownTopicOrPartition) || !pause(ctx) {
+				s.warnOfNoCopies(detail, spec.Replicas)
 				return "created", nil
 			}
 		}
 	})
+}
+
+// creationFailure adds to a timeout that the broker may go on with the request.
+func creationFailure(name string, err error) error {
+	const outcome = "may still appear, so repeat the command with --if-not-exists"
+	switch {
+	case errors.Is(err, kerr.RequestTimedOut):
+		return fmt.Errorf("%w; it %s", err, outcome)
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return unknownOutcome("topic " + name + " " + outcome)
+	}
+	return err
+}
+
+// warnOfNoCopies goes by the replicas that the topic got, so it is silent on Apache Kafka.
+func (s *Session) warnOfNoCopies(topic kadm.TopicDetail, wanted int16) {
+	if wanted > 1 && topic.Partitions.NumReplicas() == 1 {
+		s.notice("--replication-factor %d makes no copies: topic %s is stored once, on the broker's "+
+			"volume; to survive the loss of that volume, see docs/backup.md", wanted, topic.Topic)
+	}
 }
 
 // AlterTopics adds partitions and changes configs.

@@ -143,11 +143,16 @@ func (s *Session) DeleteUsers(ctx context.Context, names []string) error {
 			return "", failure("user", name, err, d.ErrMessage)
 		}
 		for _, credential := range d.CredInfos { // Kafka takes one change of a user per request
-			deletions := []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: name, Mechanism: int8(credential.Mechanism)}}
-			if err := s.alterUser(ctx, name, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: deletions}); err != nil {
+			if err := s.DeleteCredential(ctx, name, credential.Mechanism); err != nil {
 				return "", err
 			}
 		}
 		return "deleted", nil
 	})
+}
+
+// DeleteCredential removes one SCRAM credential of a user.
+func (s *Session) DeleteCredential(ctx context.Context, user string, mechanism kadm.ScramMechanism) error {
+	deletions := []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: user, Mechanism: int8(mechanism)}}
+	return s.alterUser(ctx, user, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: deletions})
 }
