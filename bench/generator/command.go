@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
+
+	"kaas/internal/base/flagalias"
 )
 
 // Command is `kaas bench load`.
@@ -95,6 +97,7 @@ func (r *Result) report(out io.Writer, ndjson, html string) (err error) {
 func planFlags(command *cobra.Command, p *Plan) {
 	flags := command.Flags()
 	flags.StringSliceVar(&p.Bootstrap, "bootstrap", p.Bootstrap, "brokers, separated by commas")
+	flagalias.BootstrapServer(flags)
 	flags.StringVar(&p.CommandConfig, "command-config", "", "client properties file with the brokers, TLS and the login, as for Kafka's tools")
 	flags.StringVar(&p.Topic, "topic", "", "topic to use, created if it does not exist; empty creates a new one")
 	flags.BoolVar(&p.DeleteTopic, "delete-topic", false, "delete the topic at the end if this run created it")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kaas/internal/base/flagalias"
 	"kaas/internal/base/timetext"
 	"kaas/internal/tools/cli"
 )
@@ -26,7 +27,7 @@ const (
 // clientCommands talk to a running cluster.
 func clientCommands() []*cobra.Command {
 	return []*cobra.Command{topicsCommand(), produceCommand(), consumeCommand(), groupsCommand(), usersCommand(), aclsCommand(), clusterCommand(),
-		configsCommand(), quotasCommand(), transactionsCommand(), mirrorCommand(), profilesCommand()}
+		configsCommand(), quotasCommand(), transactionsCommand(), mirrorCommand(), profilesCommand(), kafkaToolCommand()}
 }
 
 // outputFlag is the value of -o.
@@ -65,6 +66,7 @@ type clientFlags struct {
 func addClientFlags(cmd *cobra.Command) *clientFlags {
 	f, flags := &clientFlags{}, cmd.PersistentFlags()
 	flags.StringVarP(&f.bootstrap, "bootstrap", "b", "", "brokers as `host:port`, separated by commas (default: $KAAS_BOOTSTRAP, bootstrap.servers, or "+cli.DefaultBootstrap+")")
+	flagalias.BootstrapServer(flags)
 	flags.StringVar(&f.commandConfig, "command-config", "", "a `file` of Kafka client properties for TLS and SASL (default: $KAAS_COMMAND_CONFIG)")
 	flags.StringArrayVarP(&f.overrides, "property", "X", nil, "a client property as `key=value`, which wins over the file and the profile; may be repeated")
 	flags.StringVar(&f.profile, "profile", "", "take the cluster from the profile of this `name` (default: $KAAS_PROFILE, or the current one)")

@@ -16,11 +16,16 @@ const timeForms = "RFC 3339, a local date and time, seconds or milliseconds sinc
 
 // stream runs produce or consume. The first signal asks it to finish, and a second ends the process.
 func (f *clientFlags) stream(cmd *cobra.Command, command func(context.Context, *cli.Session) error) error {
-	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := streamContext(cmd.Context())
 	defer stop()
+	return cli.Run(ctx, f.options(cmd), command)
+}
+
+func streamContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	signal.Ignore(syscall.SIGPIPE) // a consumer must still leave its group
-	return cli.Run(ctx, f.options(cmd), command)
+	return ctx, stop
 }
 
 func produceCommand() *cobra.Command {

@@ -10,6 +10,7 @@ import (
 
 	"kaas/bench/generator"
 	"kaas/bench/rig"
+	"kaas/internal/base/flagalias"
 )
 
 // framesOptions are a load of prepared frames on a broker that runs.
@@ -52,6 +53,7 @@ measured from the scheduled time.`,
 	}
 	flags := command.Flags()
 	flags.StringVar(&o.bootstrap, "bootstrap", "127.0.0.1:9092", "address of the broker")
+	flagalias.BootstrapServer(flags)
 	flags.Int64Var(&megabytes, "megabytes", 1000, "total megabytes to produce")
 	flags.IntVar(&o.Partitions, "partitions", o.Partitions, "partitions of the test topic, which is deleted at the end")
 	flags.IntVar(&o.Producers, "producers", o.Producers, "producer connections; the partitions are divided among them")

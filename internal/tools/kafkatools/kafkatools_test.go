@@ -1,0 +1,86 @@
+//go:build linux
+
+package kafkatools
+
+import (
+	"strings"
+	"testing"
+
+	"kaas/kaastest"
+)
+
+// run returns both outputs of a command line.
+func run(t *testing.T, line, address string) (string, error) {
+	var out strings.Builder
+	words := strings.Fields(line + " --bootstrap-server " + address)
+	err := Run(t.Context(), words[0], words[1:], Streams{In: strings.NewReader("one\n"), Out: &out, Err: &out})
+	return out.String(), err
+}
+
+func TestBadArgumentsAreNamedBeforeConnecting(t *testing.T) {
+	t.Parallel()
+	const alterUser = "kafka-configs --alter --user ann --add-config "
+	cases := map[string]string{
+		"kafka-topics --delete":                                "--topic is missing",
+		"kafka-topics --delete --topic":                        "--topic needs a value",
+		"kafka-topics --delete --topic=":                       "--topic needs a value",
+		"kafka-topics --delete=false --topic a":                "--delete takes no value",
+		"kafka-topics --de --topic a":                          "--de is not supported",
+		"kafka-topics --create --topic a --topic b":            "--topic may be given once",
+		"kafka-topics --create --topic a --partitions many":    "--partitions takes a whole number",
+		"kafka-configs --describe --entity-type ips":           "--entity-type ips",
+		alterUser + "SCRAM-SHA-256=[password=secret":           "--add-config takes",
+		alterUser + "SCRAM-SHA-256=[secret]":                   "SCRAM-SHA-256 takes",
+		alterUser + "producer_byte_rate=1":                     "kaas quotas",
+		"kafka-console-producer --topic a --property x=secret": "the property x",
+		"kafka-console-consumer --topic a --formatter x":       "--formatter is not supported",
+		"kafka-acls --add --topic a":                           "--allow-principal",
+		"cub kafka-ready one 20":                               "a number of brokers",
+	}
+	for name := range tools {
+		cases[name+" --unknown=secret"] = "the option --unknown is not supported"
+	}
+	for line, want := range cases {
+		output, err := run(t, line, "127.0.0.1:1")
+		if !isUsageError(err) || !strings.Contains(err.Error(), want) || strings.Contains(output+err.Error(), "secret") {
+			t.Errorf("%s: got %v, want %s", line, err, want)
+		}
+	}
+}
+
+// These uses are not among those that e2e/containers compares with Kafka's tools in every run.
+func TestToolsOnABroker(t *testing.T) {
+	t.Parallel()
+	broker := kaastest.Start(t, kaastest.WithConfig("super.users", "User:ANONYMOUS"),
+		kaastest.WithConfig("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"))
+	for _, step := range [][2]string{
+		{"kafka-topics --create --topic a --replication-factor 3", "--replication-factor 3 makes no copies"},
+		{"kafka-topics --create --topic ab", "Created topic ab."},
+		{"kafka-topics --alter --topic ab --partition 2", ""},
+		{"kafka-configs --alter --topic ab --add-config cleanup.policy=[compact,delete]", "for topic ab."},
+		{"kafka-topics --delete --topic a", ""},
+		{"kafka-topics --describe", "PartitionCount: 2 ReplicationFactor: 1 Configs: cleanup.policy=compact,delete"},
+		{"kafka-configs --describe --topic a", "doesn't exist"},
+		{"kafka-console-consumer --topic new --timeout-ms 300", "Processed a total of 0 messages"},
+		{"kafka-console-producer --topic new", ""},
+		{"kafka-console-consumer --topic new --from-beginning --max-messages 1 --group billing", "one Processed"},
+		{"kafka-consumer-groups --list", "billing"},
+		{"kafka-metadata-quorum describe --status", "LeaderId: 1"},
+		{"kafka-acls --add --allow-principal User:ann --consumer --topic a --group g", "ALLOW READ GROUP g LITERAL *"},
+		{"kafka-acls --add --allow-principal User:ann --producer --topic a", "ALLOW WRITE TOPIC a LITERAL *"},
+		{"kafka-acls --add --deny-principal User:bob --operation DescribeConfigs --topic a --resource-pattern-type prefixed", ""},
+		{"kafka-acls --list --principal User:bob", "HOST User:bob DENY DESCRIBE_CONFIGS TOPIC a PREFIXED *"},
+		{"cub kafka-ready 1 60", ""},
+	} {
+		output, err := run(t, step[0], broker.Address())
+		if err != nil || !strings.Contains(strings.Join(strings.Fields(output), " "), step[1]) {
+			t.Errorf("%s ends with %v, and should print %q:\n%s", step[0], err, step[1], output)
+		}
+	}
+	if _, err := run(t, "cub kafka-ready 2 1", broker.Address()); err == nil {
+		t.Error("cub has found two brokers")
+	}
+	if _, err := run(t, "cub kafka-ready 1 1", "127.0.0.1:1"); err == nil {
+		t.Error("cub has found a broker where none listens")
+	}
+}
