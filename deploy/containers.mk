@@ -4,7 +4,9 @@
 
 # Both images in Docker: under Compose, and under the Kafka modules of Testcontainers for Java, Go, Python and Node.
 # Needs root, micromamba, Java, Maven, Python, and Debian's docker.io, bash-static and busybox-static.
+# With KAAS_NIGHTLY=1 also those for Rust, which need cargo.
 containers: container-images
+	e2e/kafka/fetch >/dev/null
 	clients="$$(e2e/containers/fetch)" && CONTAINER_CLIENTS="$$clients" \
 	  NODE_IMAGES=$(abspath bin/container-images) NODE_LOGS=$(abspath bin/container-logs) \
 	  $(TEST) -tags containers -count=1 -v -timeout 15m -exec $(abspath e2e/containers/engine) $(TESTFLAGS) ./e2e/containers

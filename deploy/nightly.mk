@@ -3,7 +3,7 @@
 
 NIGHTLY = nightly-unit nightly-crash nightly-race nightly-e2e nightly-cluster nightly-faults \
   nightly-cephfs nightly-nfs nightly-kernels nightly-packages nightly-compat nightly-pyroscope \
-  nightly-guard nightly-overload nightly-fuzz
+  nightly-guard nightly-overload nightly-containers nightly-fuzz
 .PHONY: nightly $(NIGHTLY)
 
 # A piece that fails does not stop the later ones.
@@ -58,6 +58,8 @@ nightly-kernels: kernels
 nightly-overload: overload
 
 nightly-packages: packages
+
+nightly-containers: containers
 
 nightly-compat: compat
 

@@ -21,10 +21,17 @@ install: build kaas-bench
 uninstall:
 	rm -f '$(INSTALL_DIR)/kaas' '$(INSTALL_DIR)/kaas-bench'
 
+# The test image takes its shells from this machine, so make dist has it only for this architecture.
+TEST_SHELLS = $(and $(wildcard /usr/share/doc/bash-static),$(wildcard /usr/share/doc/busybox-static))
+DIST_TEST_FILES := $(and $(TEST_SHELLS),$(filter $(shell $(GO) env GOHOSTARCH),$(ARCHS)),bin/test-image)
+
 # For each of ARCHS a .tar.gz, a .deb and an image archive, for each of CLIENTS an archive, and SHA256SUMS.
 # They replace the packages of earlier builds.
-dist: bin/dist $(ARCHS:%=bin/kaas-linux-%) $(ARCHS:%=bin/kaas-linux-%-bench) $(CLIENTS:%=bin/kaas-client-%)
-	bin/dist all $(PACKAGER_FLAGS) -out '$(DIST)' $(CLIENTS:%=-client bin/kaas-client-%) $(ARCHS:%=bin/kaas-linux-%)
+dist: bin/dist $(ARCHS:%=bin/kaas-linux-%) $(ARCHS:%=bin/kaas-linux-%-bench) $(CLIENTS:%=bin/kaas-client-%) $(DIST_TEST_FILES)
+	bin/dist all $(PACKAGER_FLAGS) -out '$(DIST)' $(CLIENTS:%=-client bin/kaas-client-%) \
+	  $(DIST_TEST_FILES:%=-test %) $(ARCHS:%=bin/kaas-linux-%)
+	@test -n '$(DIST_TEST_FILES)' || echo "make dist: the test image is left out; it needs Debian's" \
+	  "bash-static and busybox-static, and this machine's architecture in ARCHS" >&2
 
 # Only an image archive: make image IMAGE=example/kaas:test [BINARY=path/to/kaas] [IMAGE_FILE=out.tar]
 # With BINARY, the image has no kaas-bench.
@@ -36,9 +43,11 @@ image: bin/dist $(if $(BINARY),,build kaas-bench)
 # The modules take the tag for a version of Confluent Platform.
 TEST_IMAGE      ?= kaas-test:8.0.0
 TEST_IMAGE_FILE ?= bin/kaas-test.oci.tar
-test-image: bin/dist $(if $(BINARY),,build)
-	rm -rf bin/test-image && deploy/test-image/assemble bin/test-image
+test-image: bin/dist bin/test-image $(if $(BINARY),,build)
 	bin/dist image $(PACKAGER_FLAGS) -name '$(TEST_IMAGE)' -out '$(TEST_IMAGE_FILE)' -test bin/test-image '$(or $(BINARY),kaas)'
+
+bin/test-image: FORCE
+	mkdir -p bin && rm -rf $@ && deploy/test-image/assemble $@
 
 bin/kaas-linux-%-bench: FORCE
 	GOOS=linux GOARCH=$* $(BUILD) -o $@ ./cmd/kaas-bench
@@ -55,6 +64,7 @@ bin/dist: FORCE
 
 # Installs from a git clone, the archive, the .deb and the image, and produces and consumes with each.
 # The last two need root, and the .deb needs dpkg, strace and systemd-analyze. The host is not changed.
+# The test image needs bash-static and busybox-static.
 # The packages of the other architecture and of Windows need KAAS_NIGHTLY=1.
 packages:
 	CGO_ENABLED=0 $(GO) -C tools/dist test -vet=off ./...

@@ -95,6 +95,20 @@ func (c container) awaitHealth(t *testing.T, want string) {
 	})
 }
 
+func (c container) awaitLog(t *testing.T, want string) {
+	t.Helper()
+	testutil.Await(t, "the log has "+want, func() bool { return strings.Contains(c.log(t), want) })
+}
+
+// stop expects a clean end.
+func (c container) stop(t *testing.T) {
+	t.Helper()
+	run(t, "docker", "stop", "--time=60", string(c))
+	if status := c.inspect(t, "{{.State.ExitCode}}"); status != "0" {
+		t.Errorf("%s ends with the status %s", c.inspect(t, "{{.Args}}"), status)
+	}
+}
+
 func mustContain(t *testing.T, text, want string) {
 	t.Helper()
 	if !strings.Contains(text, want) {

@@ -3,9 +3,11 @@
 package containers
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"kaas/internal/testkit/testutil"
@@ -30,7 +32,19 @@ var healthChecks = []string{
 func TestHealthChecksFollowTheBroker(t *testing.T) {
 	t.Parallel()
 	c := start(t, "--env=KAFKA_CREATE_TOPICS=orders:3:1", testImage, "sh", "-c", "sleep 3600")
-	for _, check := range healthChecks {
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	for i, check := range healthChecks {
+		if strings.Contains(check, "kafka-topics") { // it waits for the broker, as Kafka's does
+			log := fmt.Sprint("/tmp/check", i)
+			waiting.Go(func() {
+				if _, err := c.try("sh", "-c", check+" 2>"+log+" | grep -x orders"); err != nil {
+					t.Errorf("started before the broker, %s ends with %v", check, err)
+				}
+			})
+			c.run(t, "sh", "-c", "until grep -qs 'waiting for' "+log+"; do sleep 0.1; done")
+			continue
+		}
 		if output, err := c.try("sh", "-c", check); err == nil || !strings.Contains(err.Error(), "exit status 1") {
 			t.Errorf("without a broker, %s ends with %v: %s", check, err, output)
 		}
@@ -68,18 +82,16 @@ func TestOtherUsesNameTheCommandOfKaas(t *testing.T) {
 	t.Parallel()
 	c := start(t, testImage)
 	for command, want := range map[string]string{
-		"kafka-topics --bootstrap-server localhost:9092 --create --topic a": "kaas topics create",
-		"kafka-topics.sh --describe":                                        "kaas topics describe",
-		"kafka-topics --list --topic a":                                     "kaas topics --help",
-		"kafka-topics --list --bootstrap-server":                            "kaas topics --help",
-		"kafka-topics":                                                      "kaas topics --help",
-		"kafka-broker-api-versions.sh --version":                            "kaas cluster",
-		"kafka-console-consumer.sh --topic a":                               "kaas consume",
-		"cub kafka-ready -b localhost:9092 1 20":                            "kaas health",
-		"nc localhost 9092":                                                 "kaas health",
-		"nc -z localhost":                                                   "kaas health",
-		"nc -l -p 80":                                                       "kaas health",
-		"kafka-storage format --feature a=1":                                "--feature is not supported",
+		"kafka-topics --create --topic a --replica-assignment 1": "--replica-assignment is not supported",
+		"kafka-topics --list --bootstrap-server":                 "kaas topics --help",
+		"kafka-topics":                                           "kaas topics --help",
+		"kafka-broker-api-versions.sh --version":                 "kaas cluster",
+		"kafka-console-consumer.sh --formatter a":                "kaas consume",
+		"cub sr-ready localhost 8081 20":                         "kaas health",
+		"nc localhost 9092":                                      "kaas health",
+		"nc -z localhost":                                        "kaas health",
+		"nc -l -p 80":                                            "kaas health",
+		"kafka-storage format --feature a=1":                     "--feature is not supported",
 	} {
 		output, err := c.try("sh", "-c", command)
 		if err == nil {
@@ -95,14 +107,9 @@ func TestEntrypointOfTheTestImage(t *testing.T) {
 		nil, {"broker", "--ephemeral"}, {"/opt/bitnami/scripts/kafka/entrypoint.sh", "/opt/bitnami/scripts/kafka/run.sh"},
 	} {
 		c := start(t, slices.Concat([]string{testImage}, arguments)...)
-		testutil.Await(t, "the log has Kafka's phrase", func() bool {
-			return strings.Contains(c.log(t), "Transitioning from RECOVERY to RUNNING")
-		})
+		c.awaitLog(t, "Transitioning from RECOVERY to RUNNING")
 		c.run(t, "sh", "-c", "echo secret | kaas users set ann")
-		run(t, "docker", "stop", "--time=60", string(c))
-		if status := c.inspect(t, "{{.State.ExitCode}}"); status != "0" {
-			t.Errorf("%v: the container ends with the status %s", arguments, status)
-		}
+		c.stop(t)
 	}
 	mustContain(t, run(t, "docker", "run", "--rm", testImage, "groups", "--help"), "kaas groups")
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
 func TestKafkaModulesOfTestcontainers(t *testing.T) {
@@ -27,9 +29,13 @@ func TestKafkaModulesOfTestcontainers(t *testing.T) {
 			"Node", []string{client("env/bin/node"), "node/modules.js", testImage, olderImage, stores},
 			[]string{"kraft", "zookeeper", "sasl"},
 		},
+		{"Rust", []string{client("rust/debug/modules"), testImage}, []string{"apache", "confluent"}},
 	} {
 		t.Run(c.language, func(t *testing.T) {
 			t.Parallel()
+			if c.language == "Rust" {
+				testutil.Nightly(t, "the library takes minutes to build")
+			}
 			output := run(t, c.command...)
 			var passed []string
 			for line := range strings.SplitSeq(output, "\n") {
@@ -42,4 +48,27 @@ func TestKafkaModulesOfTestcontainers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// These are the steps of the modules for Rust, which only make nightly runs themselves.
+func TestStepsOfTheModulesForRust(t *testing.T) {
+	t.Parallel()
+	const script, listeners = "/opt/kafka/testcontainers_start.sh", "PLAINTEXT://127.0.0.2:9092"
+	apache := start(t, "--entrypoint=bash", testImage, "-c", "until [ -s $0 ]; do sleep 0.1; done; bash $0", script)
+	apache.run(t, "sh", "-c", "echo KAFKA_ADVERTISED_LISTENERS="+listeners+" /etc/kafka/docker/run >"+script)
+	apache.awaitLog(t, "Kafka Server started")
+
+	confluent := start(t, "--env=KAFKA_ZOOKEEPER_CONNECT=localhost:2181", testImage, "/etc/confluent/docker/launch")
+	confluent.awaitLog(t, "Creating new log file")
+	confluent.stop(t)
+	run(t, "docker", "start", string(confluent))
+	confluent.run(t, "kaas", "health", "--wait", "1m")
+	confluent.run(t, "kafka-configs", "--alter", "--bootstrap-server", "0.0.0.0:9092", "--entity-type", "brokers",
+		"--entity-name", "1", "--add-config", "advertised.listeners=["+listeners+"]")
+	confluent.awaitLog(t, "Checking need to trigger auto leader balancing")
+
+	for _, c := range []container{apache, confluent} {
+		mustContain(t, c.run(t, "kaas", "cluster"), "127.0.0.2")
+	}
+	confluent.stop(t)
 }

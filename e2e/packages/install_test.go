@@ -74,7 +74,7 @@ func expectBench(t *testing.T, program string) {
 
 func TestChecksumsAndArchitectures(t *testing.T) {
 	t.Parallel()
-	var files []string
+	files := []string{packageFile(t, runtime.GOARCH, ".test.oci.tar")}
 	for _, arch := range architectures {
 		machine := map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}[arch]
 		deb, debRoot := packageFile(t, arch, ".deb"), t.TempDir()

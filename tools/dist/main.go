@@ -1,11 +1,12 @@
 // Command dist packs built kaas binaries. Run it from the root of the repository, by `make dist`
 // or `make image`.
 //
-//	dist all   -version V -time SECONDS -out DIR [-client BINARY]... BINARY...
+//	dist all   -version V -time SECONDS -out DIR [-client BINARY]... [-test DIR] BINARY...
 //	dist image -version V -time SECONDS -out FILE [-name NAME:TAG] [-bench] [-test DIR] BINARY
 //
 // The file BINARY-bench is packed as kaas-bench: always by all, and by image with -bench.
-// With -test it is the test image, and DIR is what deploy/test-image/assemble has written.
+// With -test, image packs the test image and all adds it. DIR is what deploy/test-image/assemble
+// has written.
 // A -client is a binary for macOS or Windows. The architecture is read from each binary.
 // Equal inputs give equal bytes.
 package main
@@ -47,12 +48,21 @@ func (b build) benchPath() string { return b.path + "-bench" }
 
 func (b build) baseName() string { return "kaas_" + b.version + "_" + b.system + "_" + b.arch }
 
-// formats are the packages of each binary, by its system.
+// kind selects the build's formats.
+func (b build) kind() string {
+	if b.testFiles != nil {
+		return "test"
+	}
+	return b.system
+}
+
+// formats are the packages of each kind of build.
 var formats = map[string][]struct {
 	suffix string
 	pack   func(build) ([]byte, error)
 }{
 	"linux":   {{".tar.gz", packArchive}, {".deb", packDeb}, {".oci.tar", func(b build) ([]byte, error) { return packImage(b, "") }}},
+	"test":    {{".test.oci.tar", func(b build) ([]byte, error) { return packImage(b, testImageName) }}},
 	"darwin":  {{".tar.gz", packClientArchive}},
 	"windows": {{".zip", packClientZip}},
 }
@@ -77,7 +87,7 @@ func run(args []string) error {
 	out := flags.String("out", "", "directory (all) or file (image) to write")
 	name := flags.String("name", "", "NAME:TAG for the command image (default kaas:VERSION)")
 	bench := flags.Bool("bench", false, "the command image also packs BINARY-bench, as kaas-bench")
-	testDir := flags.String("test", "", "the command image packs the test image, with the files of this `directory`")
+	testDir := flags.String("test", "", "pack the test image, with the files of this `directory`")
 	var clients []build
 	flags.Func("client", "the command all also packs this `binary` for macOS or Windows; may be repeated", func(path string) error {
 		b, err := readClient(path)
@@ -87,7 +97,7 @@ func run(args []string) error {
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
-	if *out == "" || flags.NArg() == 0 || args[0] == "image" && flags.NArg() != 1 || args[0] == "all" && *name+*testDir != "" {
+	if *out == "" || flags.NArg() == 0 || args[0] == "image" && flags.NArg() != 1 || args[0] == "all" && *name != "" {
 		return usage
 	}
 	if !validVersion.MatchString(*version) {
@@ -112,6 +122,13 @@ func run(args []string) error {
 		builds = append(builds, b)
 	}
 	if args[0] == "all" {
+		if *testDir != "" {
+			b, err := testBuild(builds, *testDir)
+			if err != nil {
+				return err
+			}
+			builds = append(builds, b)
+		}
 		for _, b := range clients {
 			b.version, b.time = builds[0].version, builds[0].time
 			builds = append(builds, b)
@@ -171,7 +188,7 @@ func packAll(builds []build, dir string) error {
 	var sums []byte
 	written := map[string]bool{}
 	for _, b := range builds {
-		for _, format := range formats[b.system] {
+		for _, format := range formats[b.kind()] {
 			name := b.baseName() + format.suffix
 			if written[name] {
 				return fmt.Errorf("%s is the second binary for %s", b.path, b.arch)

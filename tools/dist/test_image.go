@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -11,6 +12,25 @@ import (
 )
 
 const testEntrypoint = "usr/bin/kaas-entrypoint"
+
+// testImageName has a tag that the modules of Testcontainers take for a version of Confluent Platform.
+const testImageName = "kaas-test:8.0.0"
+
+// testBuild returns the test image's build. Its binary is the one that the shells in dir can run beside.
+func testBuild(builds []build, dir string) (build, error) {
+	_, arch, err := readBinary(filepath.Join(dir, "usr/bin/bash"))
+	if err != nil {
+		return build{}, fmt.Errorf("-test %s: %w", dir, err)
+	}
+	i := slices.IndexFunc(builds, func(b build) bool { return b.arch == arch })
+	if i < 0 {
+		return build{}, fmt.Errorf("-test %s: its shells are for %s, and no binary is", dir, arch)
+	}
+	b := builds[i]
+	b.bench = nil
+	err = b.readTestFiles(dir)
+	return b, err
+}
 
 // readTestFiles takes the files that deploy/test-image/assemble has written to dir.
 func (b *build) readTestFiles(dir string) error {
@@ -77,6 +97,7 @@ func newTestImage(production v1.Image, b build) (v1.Image, error) {
 		return nil, err
 	}
 	config := file.Config
+	config.Env = append(config.Env, "KAFKA_HOME=/opt/kafka")
 	config.Entrypoint = []string{"/" + testEntrypoint}
 	config.Healthcheck = &v1.HealthConfig{Test: []string{"NONE"}}
 	return mutate.Config(image, config)
