@@ -41,7 +41,7 @@ func TestDrillOfTheGuide(t *testing.T) {
 		if !isKaas || !strings.Contains(line, drill.volume) && !strings.Contains(line, drill.address) {
 			t.Fatalf("this test cannot adapt the guide's line %q", line)
 		}
-		command := []string{"AWS_ENDPOINT_URL=" + reader.Endpoint, "bash", "-o", "pipefail", "-c", `exec "$KAAS_BIN" ` + arguments}
+		command := append(s3env.EndpointVariables(reader.Endpoint), "bash", "-o", "pipefail", "-c", `exec "$KAAS_BIN" `+arguments)
 		if strings.HasPrefix(arguments, "broker") {
 			p, err := process.Start(t.TempDir(), "env", command...)
 			must(t, err)

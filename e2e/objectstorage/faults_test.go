@@ -104,12 +104,22 @@ func TestDamagedObjectFailsTheRestore(t *testing.T) {
 
 func TestWrongSetupGivesOneMessage(t *testing.T) {
 	t.Parallel()
-	for want, c := range map[string]struct{ url, variable string }{
+	type mistake struct{ url, variable string }
+	mistakes := map[string]mistake{
 		"the bucket missing does not exist": {url: "s3://missing/prefix"},
 		"InvalidAccessKeyId":                {variable: "AWS_ACCESS_KEY_ID=nobody"},
 		"SignatureDoesNotMatch":             {variable: "AWS_SECRET_ACCESS_KEY=hunter2"},
 		"no usable AWS credentials":         {variable: "AWS_ACCESS_KEY_ID="},
-	} {
+	}
+	if server.Kind == s3env.Azurite {
+		mistakes = map[string]mistake{
+			"the container missing does not exist": {url: "azblob://missing/prefix"},
+			"AZURE_STORAGE_ACCOUNT":                {variable: "AZURE_STORAGE_ACCOUNT=nobody"},
+			"AZURE_STORAGE_KEY":                    {variable: "AZURE_STORAGE_KEY=hunter22"},
+			"no Azure credentials":                 {variable: "AZURE_STORAGE_KEY="},
+		}
+	}
+	for want, c := range mistakes {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
 			k := newBucket(t)

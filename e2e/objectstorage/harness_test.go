@@ -4,6 +4,7 @@ package objectstorage
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -30,6 +31,7 @@ var (
 	must       = process.Must
 	eventually = process.Eventually
 
+	kind     = flag.String("server", string(s3env.MinIO), "the object store: minio or azurite")
 	server   *s3env.Server
 	prefixes atomic.Int32
 )
@@ -44,6 +46,7 @@ var settings = []string{
 var cloud = s3env.Faults{Delay: 10 * time.Millisecond, SlowDown: 0.05, LoseResponse: 0.05, CutBody: 0.03}
 
 func TestMain(m *testing.M) {
+	flag.Parse()
 	if os.Getenv("KAAS_BIN") == "" {
 		panic("KAAS_BIN must name the built broker; run the tests with `make object-storage`")
 	}
@@ -52,7 +55,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer os.RemoveAll(dir)
-	if server, err = s3env.Start(s3env.MinIO, dir); err != nil {
+	if server, err = s3env.Start(s3env.Kind(*kind), dir); err != nil {
 		panic(err)
 	}
 	defer server.Stop()
@@ -76,7 +79,7 @@ func newBucket(t *testing.T) *bucket {
 	t.Cleanup(proxy.Close)
 	proxy.Seed(testutil.Rand(t).Uint64())
 	prefix := fmt.Sprintf("tests/%d/", prefixes.Add(1))
-	return &bucket{proxy, t, prefix, "s3://" + s3env.Bucket + "/" + strings.TrimSuffix(prefix, "/"), []string{"AWS_ENDPOINT_URL=" + proxy.Endpoint}}
+	return &bucket{proxy, t, prefix, server.URL(strings.TrimSuffix(prefix, "/")), s3env.EndpointVariables(proxy.Endpoint)}
 }
 
 // keys returns the whole keys of the objects below a directory such as "packs/", ascending.

@@ -46,3 +46,9 @@ func CannotConnect(err error) bool {
 	}
 	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.Is(err, http.ErrSchemeMismatch)
 }
+
+// AsksForRetry reports whether an HTTP status is a server's own request to try again.
+func AsksForRetry(status int) bool {
+	return status == http.StatusRequestTimeout || status == http.StatusTooManyRequests ||
+		status == http.StatusInternalServerError || status == http.StatusServiceUnavailable
+}

@@ -44,13 +44,11 @@ func outlookOf(err error) httpstore.Outlook {
 		return httpstore.Doubtful
 	}
 	status, code := response.HTTPStatusCode(), errorCode(err)
-	switch status {
-	case http.StatusRequestTimeout, http.StatusConflict, http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusServiceUnavailable:
-		return httpstore.Passing
-	case http.StatusNotImplemented:
-		return httpstore.Lasting
-	}
 	switch {
+	case httpstore.AsksForRetry(status), status == http.StatusConflict:
+		return httpstore.Passing
+	case status == http.StatusNotImplemented:
+		return httpstore.Lasting
 	case code == "RequestTimeout", code == "SlowDown", code == "IncompleteBody", code == "BadDigest", strings.Contains(code, "Throttl"):
 		return httpstore.Passing
 	case isExpired(code), status < 300, status >= 500: // below 300, the response is missing or broken

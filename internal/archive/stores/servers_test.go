@@ -19,7 +19,7 @@ import (
 
 func TestContractOnRealServers(t *testing.T) {
 	// The servers start together, since SeaweedFS takes long. The cases share the environment, so they run in turn.
-	kinds := []s3env.Kind{s3env.MinIO, s3env.SeaweedFS}
+	kinds := []s3env.Kind{s3env.MinIO, s3env.Azurite, s3env.SeaweedFS}
 	started := map[s3env.Kind]func() (*s3env.Server, error){}
 	for _, kind := range kinds {
 		dir := testutil.MemoryDir(t)
@@ -36,20 +36,25 @@ func TestContractOnRealServers(t *testing.T) {
 			t.Cleanup(proxy.Close)
 			must(t, s3env.Setenv(proxy.Endpoint))
 			for name, test := range contract {
-				t.Run(name, func(t *testing.T) { test(t, open(t, name)) })
+				t.Run(name, func(t *testing.T) { test(t, open(t, server, name)) })
 			}
 			t.Run("prefixes", func(t *testing.T) { testPrefixes(t, server) })
-			t.Run("retries", func(t *testing.T) { testRetries(t, proxy) })
-			t.Run("lasting faults", func(t *testing.T) { testLastingFaults(t, proxy) })
-			t.Run("wrong setup", func(t *testing.T) { testWrongSetup(t, proxy) })
+			t.Run("retries", func(t *testing.T) { testRetries(t, server, proxy) })
+			t.Run("lasting faults", func(t *testing.T) { testLastingFaults(t, server, proxy) })
+			t.Run("wrong setup", func(t *testing.T) { testWrongSetup(t, server, proxy) })
+			if kind == s3env.Azurite {
+				testAzure(t, server, proxy)
+			}
 		})
 	}
 }
 
-func open(t *testing.T, prefix string) objstore.Store { return Open(urlOf(t, prefix)) }
+func open(t *testing.T, server *s3env.Server, prefix string) objstore.Store {
+	return Open(urlOf(t, server, prefix))
+}
 
-func urlOf(t *testing.T, prefix string) objstore.URL {
-	u, err := objstore.ParseURL("s3://" + s3env.Bucket + "/" + prefix)
+func urlOf(t *testing.T, server *s3env.Server, prefix string) objstore.URL {
+	u, err := objstore.ParseURL(server.URL(prefix))
 	must(t, err)
 	return u
 }
@@ -58,14 +63,14 @@ func urlOf(t *testing.T, prefix string) objstore.URL {
 func testPrefixes(t *testing.T, server *s3env.Server) {
 	prefixes := []string{"p", "p2", "p-2", "a b/c+d", "a%20b", "é&<x>#", "k=v,@:~*'(x)"}
 	for _, prefix := range prefixes {
-		put(t, open(t, prefix), "claims/1", []byte(prefix))
+		put(t, open(t, server, prefix), "claims/1", []byte(prefix))
 	}
-	wantKeys(t, open(t, ""), "p/", "", "p/claims/1")
+	wantKeys(t, open(t, server, ""), "p/", "", "p/claims/1")
 	for _, prefix := range prefixes {
 		if got, err := server.Get(prefix + "/claims/1"); string(got) != prefix || err != nil {
 			t.Errorf("below %s the server has %q, %v", prefix, got, err)
 		}
-		s := open(t, prefix)
+		s := open(t, server, prefix)
 		wantKeys(t, s, "", "", "claims/1")
 		wantKeys(t, s, "claims/", "claims/0", "claims/1")
 		must(t, s.Delete(t.Context(), []string{"claims/1"}))
@@ -73,7 +78,7 @@ func testPrefixes(t *testing.T, server *s3env.Server) {
 	}
 }
 
-func testRetries(t *testing.T, proxy *s3env.Proxy) {
+func testRetries(t *testing.T, server *s3env.Server, proxy *s3env.Proxy) {
 	defer proxy.Set(s3env.Faults{})
 	content := randomBytes(300_000)
 	for name, faults := range map[string]s3env.Faults{"503": {SlowDown: 1}, "lost": {LoseResponse: 1}, "cut": {CutBody: 1}, "down": {Down: true}} {
@@ -81,7 +86,7 @@ func testRetries(t *testing.T, proxy *s3env.Proxy) {
 			var requests atomic.Int32
 			faults.Only = func(s3env.Request) bool { return requests.Add(1) == 1 }
 			proxy.Set(faults)
-			before, s := proxy.Counts().Faults, open(t, "retries/"+name)
+			before, s := proxy.Counts().Faults, open(t, server, "retries/"+name)
 			put(t, s, "k", content)
 			for _, sizeBytes := range []int64{objstore.Whole, int64(len(content) - 7)} {
 				requests.Store(0)
@@ -94,7 +99,11 @@ func testRetries(t *testing.T, proxy *s3env.Proxy) {
 			requests.Store(0)
 			must(t, s.Delete(t.Context(), []string{"k"}))
 			wantKeys(t, s, "", "")
-			if injected := proxy.Counts().Faults - before; injected < 4 { // the response to a Put has no body to cut
+			want := int64(4) // the response to a Put has no body to cut
+			if server.Kind == s3env.Azurite && faults.CutBody > 0 {
+				want = 3 // nor has Azure's to a Delete
+			}
+			if injected := proxy.Counts().Faults - before; injected < want {
 				t.Errorf("only %d requests met the fault", injected)
 			}
 		})
@@ -102,16 +111,16 @@ func testRetries(t *testing.T, proxy *s3env.Proxy) {
 }
 
 // testLastingFaults requires an error after a bounded number of requests, which is neither a missing object nor a wrong setup.
-func testLastingFaults(t *testing.T, proxy *s3env.Proxy) {
+func testLastingFaults(t *testing.T, server *s3env.Server, proxy *s3env.Proxy) {
 	defer proxy.Set(s3env.Faults{})
-	put(t, open(t, "lasting"), "k", randomBytes(300_000))
+	put(t, open(t, server, "lasting"), "k", randomBytes(300_000))
 	for want, faults := range map[string]s3env.Faults{"SlowDown": {SlowDown: 1}, "507": {Full: true}, "timeout": {BlackHole: true}, "unexpected EOF": {CutBody: 1}} {
 		proxy.Set(faults)
 		limits := httpstore.DefaultLimits()
 		if faults.BlackHole {
 			limits.StallTime = 100 * time.Millisecond
 		}
-		s, before := openLimited(urlOf(t, "lasting"), limits), proxy.Counts().Total()
+		s, before := openLimited(urlOf(t, server, "lasting"), limits), proxy.Counts().Total()
 		var err error
 		if faults.CutBody > 0 {
 			_, err = get(t, s, "k", 0, objstore.Whole)
@@ -125,19 +134,31 @@ func testLastingFaults(t *testing.T, proxy *s3env.Proxy) {
 	}
 }
 
-func testWrongSetup(t *testing.T, proxy *s3env.Proxy) {
-	for _, c := range []struct{ bucket, name, value, want string }{
+func testWrongSetup(t *testing.T, server *s3env.Server, proxy *s3env.Proxy) {
+	type mistake struct{ bucket, name, value, want string }
+	mistakes := []mistake{
 		{s3env.Bucket, "AWS_ACCESS_KEY_ID", "nobody", "AWS_ACCESS_KEY_ID"},
 		{s3env.Bucket, "AWS_SECRET_ACCESS_KEY", "hunter2", "AWS_SECRET_ACCESS_KEY"},
 		{"missing", "AWS_REGION", s3env.Region, "the bucket missing does not exist"},
-	} {
+	}
+	if server.Kind == s3env.Azurite {
+		mistakes = []mistake{
+			{s3env.Bucket, "AZURE_STORAGE_ACCOUNT", "nobody", "AZURE_STORAGE_ACCOUNT"},
+			{s3env.Bucket, "AZURE_STORAGE_SERVICE_ENDPOINT", proxy.Endpoint + "/nobody", "AZURE_STORAGE_ACCOUNT"},
+			{s3env.Bucket, "AZURE_STORAGE_KEY", "hunter22", "AZURE_STORAGE_KEY"},
+			{"missing", "AZURE_STORAGE_ACCOUNT", s3env.Account, "the container missing does not exist"},
+		}
+	}
+	for _, c := range mistakes {
 		t.Run(c.want, func(t *testing.T) {
 			t.Setenv(c.name, c.value)
-			s, before := Open(objstore.URL{Bucket: c.bucket}), proxy.Counts().Total()
+			u := urlOf(t, server, "")
+			u.Bucket = c.bucket
+			s, before := Open(u), proxy.Counts().Total()
 			_, listErr := s.List(t.Context(), "claims/", "")
 			_, getErr := get(t, s, "k", 0, 1)
 			failures := []error{listErr, getErr, s.Delete(t.Context(), []string{"k"})}
-			if c.bucket == s3env.Bucket { // SeaweedFS creates a missing bucket for a Put
+			if c.bucket == s3env.Bucket || server.Kind == s3env.Azurite { // SeaweedFS creates a missing bucket for a Put
 				failures = append(failures, s.Put(t.Context(), "k", bytes.NewReader(make([]byte, 4<<20)), 4<<20))
 			}
 			for i, err := range failures {

@@ -3,6 +3,7 @@
 package stores
 
 import (
+	"kaas/internal/archive/azurestore"
 	"kaas/internal/archive/httpstore"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/archive/s3store"
@@ -15,9 +16,15 @@ func Open(u objstore.URL) objstore.Store { return OpenWithin(u, 0) }
 func OpenWithin(u objstore.URL, memoryLimitBytes int64) objstore.Store {
 	limits := httpstore.DefaultLimits()
 	limits.MemoryBytes = memoryLimitBytes
+	if u.Service == objstore.Azure {
+		limits.StallTime = azurestore.StallTime
+	}
 	return openLimited(u, limits)
 }
 
 func openLimited(u objstore.URL, limits httpstore.Limits) objstore.Store {
+	if u.Service == objstore.Azure {
+		return azurestore.Open(u, limits)
+	}
 	return s3store.Open(u, limits)
 }

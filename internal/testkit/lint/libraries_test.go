@@ -30,6 +30,7 @@ var libraries = map[string]group{
 	"go.yaml.in/yaml":              dirs("kube/filestore"),
 	"github.com/fsnotify/fsnotify": dirs("kube/filestore"),
 	"github.com/aws":               dirs("internal/archive/s3store", "internal/service/clientconfig"),
+	"github.com/Azure":             dirs("internal/archive/azurestore"),
 	"github.com/go-jose/go-jose":   dirs("internal/security"),
 	"maragu.dev/gomponents":        dirs("internal/service/console"),
 

@@ -53,3 +53,24 @@ func TestTestsAskNoMetadataAddress(t *testing.T) {
 		}
 	}
 }
+
+// TestAzureCredentialsAreExplicit keeps out the credentials of Azure's SDK that ask a metadata
+// address. No variable switches that off, so tests are safe only if kaas has none of them.
+func TestAzureCredentialsAreExplicit(t *testing.T) {
+	t.Parallel()
+	var used []string
+	for _, f := range sources(t) {
+		for node := range ast.Preorder(f.ast) {
+			selector, ok := node.(*ast.SelectorExpr)
+			if !ok || !strings.HasPrefix(selector.Sel.Name, "New") {
+				continue
+			}
+			if name, ok := selector.X.(*ast.Ident); ok && strings.HasSuffix(f.imports()[name.Name], "/azidentity") {
+				used = append(used, selector.Sel.Name)
+			}
+		}
+	}
+	if want := []string{"NewWorkloadIdentityCredential"}; !slices.Equal(used, want) {
+		t.Errorf("kaas calls %v of azidentity, want %v", used, want)
+	}
+}

@@ -30,6 +30,9 @@ func (s *Server) Delete(key string) error {
 
 // List returns the sizes of the objects whose keys have a prefix.
 func (s *Server) List(prefix string) (map[string]int64, error) {
+	if s.Kind == Azurite {
+		return s.listBlobs(prefix)
+	}
 	sizes := map[string]int64{}
 	for query := (url.Values{"list-type": {"2"}, "prefix": {prefix}}); ; {
 		text, err := s.call(http.MethodGet, "", query, nil)
@@ -88,10 +91,18 @@ func signedRequest(method, endpoint, path string, query url.Values, body []byte)
 }
 
 func (s *Server) call(method, path string, query url.Values, body []byte) ([]byte, error) {
-	request, err := signedRequest(method, s.Endpoint, path, query, body)
+	newRequest := signedRequest
+	if s.Kind == Azurite {
+		newRequest = blobRequest
+	}
+	request, err := newRequest(method, s.Endpoint, path, query, body)
 	if err != nil {
 		return nil, err
 	}
+	return send(request)
+}
+
+func send(request *http.Request) ([]byte, error) {
 	response, err := (&http.Client{Timeout: time.Minute}).Do(request)
 	if err != nil {
 		return nil, err
@@ -99,7 +110,7 @@ func (s *Server) call(method, path string, query url.Values, body []byte) ([]byt
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode >= http.StatusMultipleChoices {
-		return nil, fmt.Errorf("%s %s: %s: %s", method, path, response.Status, text)
+		return nil, fmt.Errorf("%s %s: %s: %s", request.Method, request.URL.Path, response.Status, text)
 	}
 	return text, err
 }

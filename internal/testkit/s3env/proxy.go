@@ -140,7 +140,8 @@ func (p *Proxy) Counts() Counts {
 }
 
 func classify(r *http.Request) Request {
-	_, key, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	path := strings.TrimPrefix(r.URL.Path, "/"+Account)
+	_, key, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	switch query := r.URL.Query(); {
 	case r.Method == http.MethodDelete || query.Has("delete"):
 		return Request{Delete, key}

@@ -70,7 +70,7 @@ func TestProxyFaults(t *testing.T) {
 func TestEnvironHidesTheCallersCloud(t *testing.T) {
 	t.Setenv("AWS_PROFILE", "production")
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "false")
-	got := slices.DeleteFunc(Environ("http://127.0.0.1:1"), func(pair string) bool { return !isAWS(pair) })
+	got := slices.DeleteFunc(Environ("http://127.0.0.1:1"), func(pair string) bool { return !isCloudSetting(pair) })
 	if !slices.Equal(got, Variables("http://127.0.0.1:1")) || !slices.Contains(got, "AWS_EC2_METADATA_DISABLED=true") {
 		t.Errorf("the environment has %q", got)
 	}

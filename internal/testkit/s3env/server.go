@@ -1,5 +1,5 @@
-// Package s3env runs a real S3 server on a loopback address for tests and benchmarks, and a proxy that
-// injects faults. It imports no package of the broker and no S3 library.
+// Package s3env runs a real S3 server or Azure's emulator on a loopback address for tests and
+// benchmarks, and a proxy that injects faults. It imports no package of the broker and no SDK.
 package s3env
 
 import (
@@ -17,13 +17,14 @@ import (
 	"kaas/internal/base/loopback"
 )
 
-// Kind is an implementation of S3.
+// Kind is an implementation of S3 or of Azure Blob Storage.
 type Kind string
 
 // The servers that e2e/s3/server runs.
 const (
 	MinIO     Kind = "minio"
 	SeaweedFS Kind = "seaweedfs"
+	Azurite   Kind = "azurite"
 )
 
 // What e2e/s3/server sets up.
@@ -34,9 +35,10 @@ const (
 	Region    = "us-east-1"
 )
 
-// Server is a running S3 server with the bucket [Bucket].
+// Server is a running server with the bucket [Bucket].
 type Server struct {
 	Endpoint string // http://host:port
+	Kind     Kind
 
 	host    string
 	command *exec.Cmd
@@ -50,7 +52,7 @@ func Start(kind Kind, dir string) (*Server, error) {
 		return nil, err
 	}
 	// On an address of its own, the server finds all its ports free. They lie below the ephemeral ones.
-	s := &Server{host: loopback.RandomHost()}
+	s := &Server{Kind: kind, host: loopback.RandomHost()}
 	s.command = exec.Command(script, fmt.Sprintf("%s:%d", s.host, 10000+rand.IntN(10000)), dir, string(kind))
 	var complaint bytes.Buffer
 	s.command.Stderr = &complaint
@@ -74,6 +76,14 @@ func Start(kind Kind, dir string) (*Server, error) {
 func (s *Server) Stop() {
 	_ = s.command.Process.Kill() // it may have ended already
 	_ = s.command.Wait()         // it ends by SIGKILL
+}
+
+// URL returns what kaas calls a prefix of the bucket.
+func (s *Server) URL(prefix string) string {
+	if s.Kind == Azurite {
+		return "azblob://" + Bucket + "/" + prefix
+	}
+	return "s3://" + Bucket + "/" + prefix
 }
 
 // Pid is the server's process id.
