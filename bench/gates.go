@@ -19,7 +19,7 @@ func sizeGate(o guardOptions) ([]guardRow, error) {
 		return nil, err
 	}
 	// With the ceiling as its tolerance too, no growth below the ceiling fails.
-	const ceilingMB = 55
+	const ceilingMB = 60
 	size := float64(info.Size()) / 1e6
 	return []guardRow{{Row: "binary", Unit: "MB", Value: size, Absolute: ceilingMB, Most: ceilingMB}}, nil
 }

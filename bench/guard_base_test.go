@@ -32,9 +32,9 @@ func wantGuardError(t *testing.T, err error, words string) {
 
 func TestBinaryHasOnlyACeiling(t *testing.T) {
 	t.Parallel()
-	testutil.Must(t, checkAll(t.Context(), sizeCheck(t, 55_000_000), io.Discard))
-	tooLarge := sizeCheck(t, 55_100_000)
-	wantGuardError(t, checkAll(t.Context(), tooLarge, io.Discard), "binary: 55.1 MB")
+	testutil.Must(t, checkAll(t.Context(), sizeCheck(t, 60_000_000), io.Discard))
+	tooLarge := sizeCheck(t, 60_100_000)
+	wantGuardError(t, checkAll(t.Context(), tooLarge, io.Discard), "binary: 60.1 MB")
 	wantGuardError(t, saveBaseline(t.Context(), tooLarge, io.Discard), "ceiling")
 }
 
