@@ -1,7 +1,7 @@
 # The tests with real S3 servers and Azurite. Needs micromamba, curl, Java and Maven. The Makefile includes this file.
 # The tests mostly wait for rounds of the backup, so more of them run at once than there are cores.
 # With Azurite, only these tests of the binary run, and all of them at night.
-AZURITE_TESTS = TestTieredVolumeLostUnderLoad|TestWrongSetupGivesOneMessage
+AZURITE_TESTS = TestTieredVolumeLostUnderLoad|TestWrongSetupGivesOneMessage|TestArchivedBlobIsNotGivenUp
 .PHONY: object-storage
 object-storage: $(if $(BINARY),,build)
 	e2e/s3/fetch minio && e2e/s3/fetch seaweedfs && e2e/s3/fetch azurite

@@ -69,7 +69,11 @@ func TestProxyFaults(t *testing.T) {
 
 func TestEnvironHidesTheCallersCloud(t *testing.T) {
 	t.Setenv("AWS_PROFILE", "production")
+	t.Setenv("AZURE_STORAGE_CONNECTION_STRING", "production")
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "false")
+	if slices.Contains(Environ(""), "AZURE_STORAGE_CONNECTION_STRING=production") {
+		t.Error("the environment has the caller's storage account")
+	}
 	got := slices.DeleteFunc(Environ("http://127.0.0.1:1"), func(pair string) bool { return !isCloudSetting(pair) })
 	if !slices.Equal(got, Variables("http://127.0.0.1:1")) || !slices.Contains(got, "AWS_EC2_METADATA_DISABLED=true") {
 		t.Errorf("the environment has %q", got)
