@@ -188,7 +188,7 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 	d.Losses.MissingPartitions.Add(1)
 	what, remedy := "its records are lost, and it continues empty after their offsets", recovery.LostStartAdvice
 	if p.LogStartOffset() < was.EndOffset {
-		what, remedy = "it continues after its last offset, and its records stay in the bucket", "stop all brokers and run kaas doctor --repair --from s3://BUCKET/PREFIX"
+		what, remedy = "it continues after its last offset, and its records stay in the bucket", "stop all brokers and run kaas doctor --repair --from s3://BUCKET/PREFIX (or azblob://CONTAINER/PREFIX)"
 	}
 	s.logger.Error("the directory of a partition is missing: "+what, "dir", p.path(), "topic", key.Topic, "partition", key.Partition, "nextOffset", was.EndOffset, "remedy", remedy)
 	return p, nil

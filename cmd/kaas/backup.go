@@ -34,10 +34,7 @@ func (f *backupFlags) register(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringArrayVar(&f.overrides, "override", nil, "a broker setting as `key=value`, such as log.dirs=/var/lib/kaas; may be repeated")
 	cmd.Flags().Float64Var(&f.throttleMiB, "throttle", 0, "copy at most this many `MiB` per second; 0 means no limit")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) != 1 || args[0] == "" {
-			return fmt.Errorf("%s takes one backup directory or s3://bucket/prefix, got %q", cmd.CommandPath(), args)
-		}
-		return nil
+		return oneArgument(cmd, args, "the backup's directory, "+objstore.Forms)
 	}
 	return cmd
 }
@@ -108,11 +105,15 @@ func describeBackup(o backup.Options, s backup.Summary) string {
 	return text + ", " + sizetext.MiB(s.SizeBytes)
 }
 
+const bucketCredentialsHelp = `For s3://, credentials come from the AWS SDK's standard sources, and another server's address
+from AWS_ENDPOINT_URL. For azblob://, set AZURE_STORAGE_ACCOUNT with AZURE_STORAGE_KEY,
+AZURE_STORAGE_SAS_TOKEN or a workload identity, or set AZURE_STORAGE_CONNECTION_STRING.`
+
 func backupCommand() *cobra.Command {
 	var flags backupFlags
 	var full, force, release bool
 	cmd := flags.register(&cobra.Command{
-		Use:   "backup DIR|s3://BUCKET/PREFIX",
+		Use:   "backup DIR|s3://BUCKET/PREFIX|azblob://CONTAINER/PREFIX",
 		Short: "Take a consistent, incremental copy of a running broker or cluster",
 		Long: `Copies records, committed offsets, transactions, resources and the trash into a directory or
 a bucket, which is empty or holds an earlier backup of the same cluster. Only new bytes are
@@ -120,9 +121,9 @@ copied. The exit code is 0 once the backup is complete. It then replaces the ear
 a directory; a bucket keeps earlier ones for its restore window.
 
 Run it on the broker's machine or in a pod that mounts its volumes. It reads log.dirs from
---config, KAFKA_ environment variables and --override; the default is ./kaas-data. A bucket's
-credentials come from the AWS SDK's standard sources, and another server's address from
-AWS_ENDPOINT_URL.`,
+--config, KAFKA_ environment variables and --override; the default is ./kaas-data.
+
+` + bucketCredentialsHelp,
 		Example: "  kaas backup /mnt/backup/kaas --config server.properties --throttle 100\n  kaas backup s3://backups/kaas --config server.properties",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o, _, err := flags.options(cmd, args[0])
@@ -130,7 +131,7 @@ AWS_ENDPOINT_URL.`,
 				return err
 			}
 			if (force || release) && o.Bucket == nil {
-				return fmt.Errorf("--force and --release need s3://bucket/prefix, but %q is a directory", args[0])
+				return fmt.Errorf("--force and --release need %s, but %q is a directory", objstore.Forms, args[0])
 			}
 			if force && release {
 				return errors.New("run --force first, and --release once the other volume is no longer needed")

@@ -78,3 +78,18 @@ func TestRestoreRefusesFlagsWithoutEffect(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingOrSurplusArgument(t *testing.T) {
+	for arguments, want := range map[string]string{
+		"restore":                 "kaas restore needs the backup's directory, s3://bucket/prefix or azblob://",
+		"backup":                  "kaas backup needs the backup's directory",
+		"doctor volume":           "kaas doctor volume needs a directory",
+		"trash restore":           "kaas trash restore needs a topic's name or id",
+		"restore a b?sig=hunter2": "kaas restore takes one argument, not 2",
+	} {
+		got := refusalOf(t, strings.Fields(arguments)...)
+		if !strings.HasPrefix(got, want) || strings.Contains(got, "hunter2") {
+			t.Errorf("kaas %s: %s", arguments, got)
+		}
+	}
+}

@@ -32,7 +32,7 @@ With --repair, all brokers must be stopped. It saves every intact batch, says wh
 lost, and keeps the original of each file that it changes in DIR/kaas-repair. With --from, it
 first restores the damaged and missing offsets from a backup of the same cluster and topics.
 
-Remote segments are checked against the bucket if there is one: --bucket, an s3:// URL in --from,
+Remote segments are checked against the bucket if there is one: --bucket, a URL in --from,
 or object.storage.url in --config or the environment. A repair then rebuilds a lost list of them.
 
 The exit code is 0 if there are no faults or all were repaired, 3 if there are faults, and 1 if
@@ -47,7 +47,7 @@ the check or the repair could not be completed.`,
 				return fmt.Errorf("--output is text or json, not %q", output)
 			}
 			if cmd.Flags().Changed("from") && (from == "" || !repair) {
-				return errors.New("--from takes the directory or s3:// URL of a kaas backup, and needs --repair")
+				return errors.New("--from takes the directory or URL of a kaas backup, and needs --repair")
 			}
 			options := doctor.Options{Dirs: args, From: from, ReadObjects: readObjects, Progress: doctor.Terminal(os.Stderr)}
 			if err := findBucket(&options, bucket, configFile); err != nil {
@@ -57,8 +57,8 @@ the check or the repair could not be completed.`,
 		},
 	}
 	cmd.Flags().BoolVar(&repair, "repair", false, "repair the faults; all brokers must be stopped")
-	cmd.Flags().StringVar(&from, "from", "", "with --repair, restore the damaged offsets from this `backup`: a directory or s3://bucket/prefix")
-	cmd.Flags().StringVar(&bucket, "bucket", "", "check remote segments against this `URL`, s3://bucket/prefix")
+	cmd.Flags().StringVar(&from, "from", "", "with --repair, restore the damaged offsets from this `backup`: a directory, "+objstore.Forms)
+	cmd.Flags().StringVar(&bucket, "bucket", "", "check remote segments against this `URL`, "+objstore.Forms)
 	cmd.Flags().StringVar(&configFile, "config", "", "the broker's configuration `file`, for its object.storage.url")
 	cmd.Flags().BoolVar(&readObjects, "read-objects", false, "download all remote segments and verify their checksums")
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "format of the report: text or json")
@@ -82,7 +82,7 @@ func findBucket(o *doctor.Options, url, configFile string) error {
 		url = cfg.ObjectStorageURL
 	}
 	if url == "" && o.ReadObjects {
-		return errors.New("--read-objects needs a bucket; add --bucket s3://bucket/prefix")
+		return errors.New("--read-objects needs a bucket; add --bucket " + objstore.Forms)
 	} else if url == "" {
 		return nil
 	}
@@ -154,8 +154,8 @@ directory below PATH and removes it. The checks take about 2 MiB, and the load t
 256 MiB and less than half of the free space.`,
 		Example: "  kaas doctor volume /var/lib/kaas\n  kaas doctor volume /mnt/new --duration 30m",
 		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) != 1 || args[0] == "" {
-				return fmt.Errorf("%s takes one directory, got %q", cmd.CommandPath(), args)
+			if err := oneArgument(cmd, args, "a directory on the volume"); err != nil {
+				return err
 			}
 			if d := options.Duration; d != 0 && (d < time.Second || d > 24*time.Hour) {
 				return fmt.Errorf("--duration must be between 1s and 24h, or 0 to measure nothing, got %v", d)

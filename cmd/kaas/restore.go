@@ -31,7 +31,7 @@ type restoreFlags struct {
 func restoreCommand() *cobra.Command {
 	f := restoreFlags{connection: kubeclient.Options{Component: "restore"}}
 	cmd := f.register(&cobra.Command{
-		Use:   "restore DIR|s3://BUCKET/PREFIX",
+		Use:   "restore DIR|s3://BUCKET/PREFIX|azblob://CONTAINER/PREFIX",
 		Short: "Restore a backup into empty log directories",
 		Long: `Writes a backup into log.dirs and checks every checksum. The log directories must be empty.
 No broker starts on them until the restore has finished, and an interrupted restore resumes
@@ -47,8 +47,9 @@ run meanwhile. kaas trash restore then brings it back with its records, configur
 committed offsets. Run it as the broker's user, where log.dirs are mounted.
 
 log.dirs comes from --config, KAFKA_ environment variables and --override; the default is
-./kaas-data. A bucket's credentials come from the AWS SDK's standard sources, and another
-server's address from AWS_ENDPOINT_URL.`,
+./kaas-data.
+
+` + bucketCredentialsHelp,
 		Example: `  kaas restore /mnt/backup/kaas --config server.properties
   kaas restore /mnt/backup/kaas --verify-only
   kaas restore s3://backups/kaas --list
@@ -79,7 +80,7 @@ func (f *restoreFlags) check(cmd *cobra.Command, isBucket bool) error {
 	}
 	for _, name := range []string{"list", "at", "copy", "force", "retry-for"} {
 		if given(name) && !isBucket {
-			return fmt.Errorf("--%s needs s3://bucket/prefix; a directory holds one backup, and a restore never changes it", name)
+			return fmt.Errorf("--%s needs %s; a directory holds one backup, and a restore never changes it", name, objstore.Forms)
 		}
 	}
 	for _, excluded := range [][]string{

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"fmt"
 	"io"
 	"os"
 
@@ -76,10 +75,7 @@ broker does so at its next start. In cluster mode, a restore needs the operator.
 }
 
 func oneTrashEntry(cmd *cobra.Command, args []string) error {
-	if len(args) != 1 {
-		return fmt.Errorf("%s takes one topic name or id from kaas trash list, got %q", cmd.CommandPath(), args)
-	}
-	return nil
+	return oneArgument(cmd, args, "a topic's name or id from kaas trash list")
 }
 
 // config reads the broker's settings.

@@ -14,7 +14,7 @@ const (
 
 var objectStorageKeys = []Key{
 	{Name: bucketKey, Type: String, Default: "", OwnKey: true,
-		Doc: "Bucket that the cluster is backed up to continuously, as s3://bucket/prefix. Empty disables it. Credentials, region and endpoint come from the AWS_ variables and files. See docs/object-storage.md."},
+		Doc: "Bucket that the cluster is backed up to continuously, as s3://bucket/prefix or azblob://container/prefix. Empty disables it. Credentials, region and endpoint come from the AWS_ variables and files, or from the AZURE_ variables. See docs/object-storage.md and docs/azure.md."},
 	{Name: "object.storage.interval.ms", Type: Long, Default: "10000", OwnKey: true, check: between(100, 3_600_000),
 		Doc: "Time between two cuts that are uploaded to the bucket, in milliseconds. If the volume is lost, about this much of the newest records is lost with it."},
 	{Name: "object.storage.restore.window.ms", Type: Long, Default: "86400000", OwnKey: true, check: between(0, 3650*dayMs),
@@ -42,5 +42,6 @@ func lossOfUnknownBucketKey(name string) (loss, advice string) {
 	if name = normalKey(name); !strings.HasPrefix(name, "object.stor") && !strings.HasPrefix(name, "objectstor") {
 		return "", ""
 	}
-	return lossBackup, "the key is unknown; set " + bucketKey + "=s3://bucket/prefix, and the endpoint, region and credentials in AWS_ variables"
+	return lossBackup, "the key is unknown; set " + bucketKey + "=" + objstore.Forms +
+		", and the endpoint, region and credentials in AWS_ or AZURE_ variables"
 }

@@ -50,7 +50,7 @@ func (b *Broker) checkTiering(in *input) error {
 		return fmt.Errorf("configuration %s names a plug-in for %s=true, but Java plug-ins cannot run in kaas, and it cannot read the segments that one has stored. "+
 			"Mirror tiered topics from the running Kafka (docs/mirroring.md), remove the key, and set %s to an empty prefix", in.describe(tierPluginKey), tieringKey, bucketKey)
 	case b.ObjectStorageURL == "":
-		return fmt.Errorf("configuration %s=true needs a bucket; set %s=s3://bucket/prefix, or remove it", in.describe(tieringKey), bucketKey)
+		return fmt.Errorf("configuration %s=true needs a bucket; set %s=s3://bucket/prefix or azblob://container/prefix, or remove it", in.describe(tieringKey), bucketKey)
 	}
 	return b.checkLocalDefaults(&b.TopicDefaults)
 }

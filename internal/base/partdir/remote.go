@@ -16,7 +16,7 @@ import (
 // This file decides what kaas-remote means for the local segments.
 
 // RemoteAdvice is the remedy for ErrRemoteLost.
-const RemoteAdvice = "a broker with object.storage.url rebuilds the file from the bucket; otherwise stop all brokers and run kaas doctor --repair --bucket s3://BUCKET/PREFIX"
+const RemoteAdvice = "a broker with object.storage.url rebuilds the file from the bucket; otherwise stop all brokers and run kaas doctor --repair --bucket s3://BUCKET/PREFIX (or azblob://CONTAINER/PREFIX)"
 
 // ErrRemoteLost says that the log starts before its first local segment, and that kaas-remote does not tell
 // where all records in between are. They are not deleted, and cannot be read until the file is rebuilt.

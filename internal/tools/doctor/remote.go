@@ -19,8 +19,8 @@ const doctorFindingsPerFile = 100
 
 const (
 	remedyGiveUp  = "kafka-delete-records.sh gives these offsets up, with all before them."
-	remedyRemote  = "A broker with object.storage.url rebuilds the file if the bucket has these segments. Otherwise stop the broker and run kaas doctor --repair --from s3://BUCKET/PREFIX."
-	remedyRelist  = "Stop the broker and run kaas doctor --repair --bucket s3://BUCKET/PREFIX. No records are lost."
+	remedyRemote  = "A broker with object.storage.url rebuilds the file if the bucket has these segments. Otherwise stop the broker and run kaas doctor --repair --from s3://BUCKET/PREFIX (or azblob://CONTAINER/PREFIX)."
+	remedyRelist  = "Stop the broker and run kaas doctor --repair --bucket s3://BUCKET/PREFIX (or azblob://CONTAINER/PREFIX). No records are lost."
 	remedyObject  = "Consumers stop at this segment. Put the object back, such as from an earlier version in the bucket. " + remedyGiveUp
 	remedyUnnamed = "Check that this is the bucket of the brokers. A restore would lack these records, and their object may be deleted. " + remedyGiveUp
 )
