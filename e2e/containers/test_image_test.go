@@ -26,6 +26,7 @@ var healthChecks = []string{
 	"/opt/bitnami/kafka/bin/kafka-topics.sh --bootstrap-server localhost:9092 --list",
 	"kafka-broker-api-versions --bootstrap-server localhost:9092",
 	"/opt/kafka/bin/kafka-broker-api-versions.sh --bootstrap-server=localhost:9092",
+	"./opt/kafka/bin/kafka-broker-api-versions.sh --bootstrap-server localhost:9092",
 	"kaas health",
 }
 

@@ -110,7 +110,7 @@ func TestRebuildIsReproducibleAndRemovesOnlyItsOwnFiles(t *testing.T) {
 	}
 	left, err := os.ReadDir(dir)
 	must(t, err)
-	if _, err := os.Stat(foreign); err != nil || len(left) != len(formats)+2 {
+	if _, err := os.Stat(foreign); err != nil || len(left) != len(formats["linux"])+2 {
 		t.Errorf("want the last packages, SHA256SUMS and the foreign file; got %v", left)
 	}
 }

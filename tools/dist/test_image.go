@@ -98,6 +98,7 @@ func newTestImage(production v1.Image, b build) (v1.Image, error) {
 	}
 	config := file.Config
 	config.Env = append(config.Env, "KAFKA_HOME=/opt/kafka")
+	config.WorkingDir = "/home/appuser"
 	config.Entrypoint = []string{"/" + testEntrypoint}
 	config.Healthcheck = &v1.HealthConfig{Test: []string{"NONE"}}
 	return mutate.Config(image, config)

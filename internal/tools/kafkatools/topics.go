@@ -56,13 +56,15 @@ func runTopics(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.administer(ctx, func(ctx context.Context) error {
-		err := command(ctx)
-		if err != nil {
-			c.printf("Error while executing topic command : %s", cli.Escape(cli.Reason(err)))
-		}
-		return err
+	var cause error // administer keeps only its text
+	err = c.administer(ctx, func(ctx context.Context) error {
+		cause = command(ctx)
+		return cause
 	})
+	if err != nil && !isUsageError(err) {
+		c.printf("Error while executing topic command : %s", cli.Escape(cli.Reason(cmp.Or(cause, err))))
+	}
+	return err
 }
 
 // topicError is worded as by Kafka's tool, because scripts search the output for it.
