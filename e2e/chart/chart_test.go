@@ -92,6 +92,8 @@ podDisruptionBudget: {enabled: false}
 	"mirror":           mirroring,
 	"extra volumes":    extraVolumes,
 	"clusterIP":        clusterIP,
+	"Azure SAS":        azureSAS,
+	"Azure identity":   azureIdentity,
 	"no storage class": `{storage: {className: "-"}, podSecurityContext: {runAsUser: 1000680000, fsGroup: null}}`,
 }
 
