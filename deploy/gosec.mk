@@ -31,7 +31,7 @@ GOSEC_ALLOW += G118:coord/shard.go G118:logstore/healer/healer.go
 # A download outlives the caller that began it, because others wait for it too.
 GOSEC_ALLOW += G118:internal/message/schema/registry.go
 # Names of keys and messages that look like credentials.
-GOSEC_ALLOW += $(addprefix G101:,auth/sasl/oauthbearer.go internal/service/clientconfig/keys.go internal/k8s/userkeys/key_secrets.go meta/config/image_security.go meta/config/safeguards.go)
+GOSEC_ALLOW += $(addprefix G101:,auth/sasl/oauthbearer.go internal/service/clientconfig/keys.go internal/k8s/userkeys/key_secrets.go meta/config/image_security.go meta/config/safeguards.go internal/archive/objstore/url.go)
 # The TLS versions come from ssl.enabled.protocols.
 GOSEC_ALLOW += G402:internal/security/tlsconfig/options.go
 # A client verifies the chain and the host name itself, by the rules of Java.
