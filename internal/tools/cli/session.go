@@ -138,6 +138,9 @@ func connect(ctx context.Context, o Options) (*Session, error) {
 		kgo.SeedBrokers(seeds...), kgo.ClientID("kaas-cli"), kgo.WithHooks(s.connections), kgo.DisableClientMetrics(),
 		kgo.RequestTimeoutOverhead(min(max(o.Timeout, time.Second), 15*time.Minute)),
 		kgo.RetryTimeout(o.Timeout), kgo.MetadataMinAge(100 * time.Millisecond),
+		// A gateway accepts connections for a dead broker and closes them. A wrong protocol, which
+		// looks the same, has already failed the ping.
+		kgo.AlwaysRetryEOF(),
 	}, config.Options(wait/2)...)
 	if s.client, err = s.newClient(); err != nil {
 		return nil, fmt.Errorf("--bootstrap %s: %w", o.Bootstrap, err)
