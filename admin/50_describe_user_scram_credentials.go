@@ -91,7 +91,10 @@ func (a *Admin) credentialInfos(account *auth.Account) (infos []credentialInfo) 
 	if account == nil {
 		return nil
 	}
-	if c := account.CredentialSHA256; c != nil && a.Config.EnablesMechanism(scram.MechanismSHA256) {
+	// Keys that were derived from a password are hidden until a listener can use them.
+	showSHA256 := a.Config.EnablesMechanism(scram.MechanismSHA256) ||
+		account.OwnSHA256 && a.Config.KafkaCompatibleAdmin()
+	if c := account.CredentialSHA256; c != nil && showSHA256 {
 		infos = append(infos, credentialInfo{Mechanism: mechanismSHA256, Iterations: int32(c.Iterations)})
 	}
 	if c := account.Credential; c != nil {

@@ -24,7 +24,7 @@ func (a *Admin) alterUserScramCredentialsAPI() codec.API {
 	return codec.API{
 		Key: 51, Name: "AlterUserScramCredentials", MinVersion: 0, MaxVersion: 0, Class: codec.Pool,
 		Handle: a.alterUserScramCredentials, Refuse: refuseAlterUserScramCredentials,
-		Note: "SCRAM-SHA-256 only if a listener enables it; new users and deletions with admin.compatibility=kafka",
+		Note: "new users, deletions, and SCRAM-SHA-256 without a listener for it need admin.compatibility=kafka",
 	}
 }
 
@@ -157,7 +157,7 @@ func (a *Admin) checkUpsertion(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion
 	switch {
 	case u.Name == "":
 		return fail(kerr.UnacceptableCredential, "Username must not be empty")
-	case u.Mechanism == mechanismSHA256 && !a.Config.EnablesMechanism(mechanism):
+	case u.Mechanism == mechanismSHA256 && !a.Config.EnablesMechanism(mechanism) && !a.Config.KafkaCompatibleAdmin():
 		return fail(kerr.UnsupportedSaslMechanism, "SCRAM-SHA-256 is not supported unless a listener has it in sasl.enabled.mechanisms; use %s", scram.Mechanism)
 	case u.Mechanism != mechanismSHA256 && u.Mechanism != mechanismSHA512:
 		return fail(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")

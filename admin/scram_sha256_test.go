@@ -76,3 +76,19 @@ func TestCredentialsOfBothMechanisms(t *testing.T) {
 		t.Error("a user that a request created outlives its last credential")
 	}
 }
+
+// Init scripts set both mechanisms at once, whichever the listeners have.
+func TestKafkaModeStoresAMechanismWithoutAListener(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t, harnessOptions{overrides: []string{"admin.compatibility=kafka"}})
+	sha512 := upsertion("alice", scram.MinIterations)
+	sha256 := sha512
+	sha256.Mechanism = mechanismSHA256
+	sha256.SaltedPassword = sha256.SaltedPassword[:scram.KeyBytesSHA256]
+	if codes := h.alterScram(nil, sha256, sha512); codes["alice"] != 0 {
+		t.Fatal(codes)
+	}
+	if described := h.admin.credentialInfos(h.admin.Users.Account("alice")); len(described) != 2 {
+		t.Errorf("described %v", described)
+	}
+}

@@ -30,8 +30,10 @@ type User struct {
 	Credential *scram.Credential // nil: cannot log in by SCRAM-SHA-512
 	// CredentialSHA256 is Credential for SCRAM-SHA-256.
 	CredentialSHA256 *scram.Credential
-	ACLs             []ACL
-	Quotas           map[string]float64 // of spec; by wire key; per broker
+	// OwnSHA256 is HasOwnSHA256 of the resource.
+	OwnSHA256 bool
+	ACLs      []ACL
+	Quotas    map[string]float64 // of spec; by wire key; per broker
 	// QuotaOverride counts instead of Quotas; nil: there is none.
 	QuotaOverride map[string]float64
 
@@ -98,7 +100,7 @@ type scramSpec struct {
 // holds what may be in force without harm: its denials (see salvageACL), and
 // nothing that lets anybody in. It takes any host: see CheckHosts and StoredHosts.
 func ParseUser(resource *meta.KafkaUser) (*User, error) {
-	user := &User{Name: resource.KafkaName()}
+	user := &User{Name: resource.KafkaName(), OwnSHA256: HasOwnSHA256(resource)}
 	problems := []error{
 		unresolvedError(resource), user.readAuthentication(resource.Spec.Authentication),
 		user.readAuthorization(resource.Spec.Authorization, meta.IsStrimziAPIVersion(resource.APIVersion)), user.readQuotas(resource.Spec.Quotas),
