@@ -5,6 +5,8 @@ import (
 	"maps"
 	"os"
 	"slices"
+
+	"kaas/internal/security/jaas"
 )
 
 // unescapedKeys exist only in the files of librdkafka, where a backslash is an ordinary character.
@@ -41,17 +43,17 @@ func ReadClientKeys(path string, uses func(key string) bool) (map[string]string,
 // ClientJAAS returns the login module of the section KafkaClient in the JAAS file that KAFKA_OPTS
 // names. Kafka's tools use it when there is no sasl.jaas.config. It is "" without such a file.
 func ClientJAAS() (string, error) {
-	match := jaasFileOption.FindStringSubmatch(os.Getenv("KAFKA_OPTS"))
-	if match == nil {
+	file := jaas.FileInOptions(os.Getenv("KAFKA_OPTS"))
+	if file == "" {
 		return "", nil
 	}
-	sections, err := readJAASFile(match[1])
+	sections, err := readJAASFile(file)
 	if err != nil {
 		return "", fmt.Errorf("the JAAS file in KAFKA_OPTS: %w", err)
 	}
 	entries := sections["KafkaClient"]
 	if len(entries) != 1 {
-		return "", fmt.Errorf("the JAAS file %s, named in KAFKA_OPTS, must have a section KafkaClient with one login module", match[1])
+		return "", fmt.Errorf("the JAAS file %s, named in KAFKA_OPTS, must have a section KafkaClient with one login module", file)
 	}
 	return entries[0], nil
 }

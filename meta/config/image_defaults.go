@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"kaas/internal/base/container"
+	"kaas/internal/security/jaas"
 )
 
 // This file has what differs in the kaas image.
@@ -31,6 +32,8 @@ func imageInput(root container.Root, files, env, overrides []string) (*input, im
 		in.set("http.address", ":8080", imageOrigin)
 	}
 	state := imageState{active: true, root: root}
+	jvmOptions, _ := lookup(env, "KAFKA_OPTS")
+	state.namesJAASFile = jaas.FileInOptions(jvmOptions) != ""
 	dirs, hasDirs := in.origins["log.dirs"]
 	dir, hasDir := in.origins["log.dir"]
 	switch {
@@ -52,9 +55,10 @@ type imageState struct {
 	root   container.Root
 	// dirsWereOverridden says that earlier images used /data in spite of this configuration.
 	dirsWereOverridden bool
+	namesJAASFile      bool
 }
 
-// CheckContainer returns what a broker in a container must say about its log directories before it
+// CheckContainer returns what a broker in a container must say about its mounts before it
 // starts. A cluster's volume is not looked at, because it may hang.
 func (b *Broker) CheckContainer(clusterMode bool) (warnings []string, err error) {
 	if b.Dev || b.Ephemeral || !b.image.active && !container.IsMainProcess() {
@@ -64,6 +68,7 @@ func (b *Broker) CheckContainer(clusterMode bool) (warnings []string, err error)
 		if warnings, err = b.image.root.CheckImageDirs(b.LogDirs, b.image.dirsWereOverridden); err != nil {
 			return nil, err
 		}
+		warnings = append(warnings, b.image.root.BitnamiWarnings(b.image.namesJAASFile)...)
 	}
 	return append(warnings, b.image.root.VolumeWarnings(b.LogDirs)...), nil
 }

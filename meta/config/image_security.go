@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -146,17 +145,15 @@ func (in *input) certFile(name string) string {
 	return ""
 }
 
-var jaasFileOption = regexp.MustCompile(`-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)`)
-
 // deriveFromJAASFile gives each PLAIN listener without a sasl.jaas.config the users of the JAAS
 // file in KAFKA_OPTS. The file holds nothing that other mechanisms need.
 func (b *Broker) deriveFromJAASFile(in *input) {
 	options, _ := lookup(in.env, "KAFKA_OPTS")
-	match := jaasFileOption.FindStringSubmatch(options)
-	if match == nil || !b.Authenticates() {
+	file := jaas.FileInOptions(options)
+	if file == "" || !b.Authenticates() {
 		return
 	}
-	sections, err := readJAASFile(match[1])
+	sections, err := readJAASFile(file)
 	if err != nil {
 		in.warnings = append(in.warnings, Warning{[]string{"KAFKA_OPTS"}, fmt.Sprintf("the JAAS file in KAFKA_OPTS cannot be read to its end, so users may be unable to log in: %v", err)})
 	}
@@ -175,7 +172,7 @@ func (b *Broker) deriveFromJAASFile(in *input) {
 			i = slices.IndexFunc(entries, func(entry string) bool { return strings.HasPrefix(entry, securityPackage+"plain.PlainLoginModule") })
 		}
 		if l.Authenticates() && !configured && i >= 0 {
-			in.set(override{l.Name, "PLAIN", BrokerKey(jaasKey)}.name(), entries[i], match[1]+", named in KAFKA_OPTS")
+			in.set(override{l.Name, "PLAIN", BrokerKey(jaasKey)}.name(), entries[i], file+", named in KAFKA_OPTS")
 		}
 	}
 }

@@ -80,6 +80,9 @@ func (b *Broker) fillListeners() (dropped []string, err error) {
 			dropped = append(dropped, "listener "+e.name)
 			continue
 		}
+		if strings.HasPrefix(e.host, "0") && strings.Trim(e.host, "0.") == "" {
+			e.host = "0.0.0.0" // Java also reads 0 and 0.0 as that address
+		}
 		if err := b.addListener(e, protocolOf, value); err != nil {
 			return nil, err
 		}
