@@ -71,7 +71,12 @@ race-long:
 	KAAS_NIGHTLY=1 $(TEST_RACE) -timeout 2h $(TESTFLAGS) ./...
 
 # All that can be checked without running a broker, the quickest first.
-check: workflows repository lint gosec
+check: workflows scripts repository lint gosec
+
+# The shell scripts that users run in the test image.
+.PHONY: scripts
+scripts:
+	shellcheck --source-path=SCRIPTDIR deploy/test-image/assemble deploy/test-image/scripts/*
 
 # The rules of the repository, and whether the generated files are current.
 GENERATED = -count=1 -run TestGenerated ./internal/testkit/docs ./cmd/kaas

@@ -19,7 +19,7 @@ permissions:
 jobs:
   run:
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
+    timeout-minutes: ${{ inputs.step == 'nightly' && 300 || 150 }}
     container:
       image: golang:1.26-bookworm
       options: --privileged --init --volume /tmp
