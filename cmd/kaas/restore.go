@@ -39,8 +39,8 @@ when it is run again. A standalone broker or a cluster can start on the result. 
 add --kubernetes, which also creates the resources that Kubernetes lacks.
 
 From a bucket it restores the newest cut, or that of --at. The restored volume then owns
-the bucket, and the cluster that wrote it can never archive there again. Use --copy for a
-drill: it downloads everything and leaves the bucket as it is.
+the prefix, and the old volume's backup is refused until kaas backup --force takes it back.
+Use --copy for a drill: it downloads everything and leaves the bucket as it is.
 
 With --topic it puts one topic into the trash of an existing broker or cluster, which may
 run meanwhile. kaas trash restore then brings it back with its records, configuration and
@@ -63,7 +63,7 @@ log.dirs comes from --config, KAFKA_ environment variables and --override; the d
 	flags.BoolVar(&f.list, "list", false, "list the times to which a bucket can be restored")
 	flags.String("at", "", "use the bucket's newest cut at or before this `time`, such as 2026-01-31T12:00:00Z, or an age such as 90m")
 	flags.StringVar(&f.topic, "topic", "", "put only the topic with this `name` or id into the trash of an existing broker or cluster")
-	flags.BoolVar(&f.copy, "copy", false, "download everything and leave the bucket to its cluster; the copy never writes to it")
+	flags.BoolVar(&f.copy, "copy", false, "download everything and leave the bucket to its cluster; a broker on the copy cannot back up there")
 	flags.BoolVar(&f.force, "force", false, "take the bucket even from a cluster that still archives to it")
 	flags.BoolVar(&f.skipDamaged, "skip-damaged", false, "give up the records that are missing or corrupt in the backup, and restore all others")
 	flags.DurationVar(&f.retryTime, "retry-for", 10*time.Minute, "repeat a request for this `duration` while the bucket throttles, fails or is away")

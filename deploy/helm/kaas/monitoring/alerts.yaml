@@ -1,4 +1,4 @@
-# Prometheus alert rules for kaas. docs/operations.md says what to do about each alert.
+# Prometheus alert rules for kaas. docs/alerts.md says what to do about each alert.
 # Every selector has the same matcher on the label job, which the Helm chart narrows to its release.
 # Without the chart, scrape each cluster of brokers as a job of its own.
 groups:
