@@ -29,7 +29,7 @@ Kafka cannot use the directories again once kaas has started on them.`,
 		Example: `  kaas import kafka --config server.properties --dry-run /var/lib/kafka
   kaas import kafka --config server.properties /var/lib/kafka
   kaas broker server.properties`,
-		Args: cobra.MinimumNArgs(1),
+		Args: someNames("log directory"),
 		RunE: func(cmd *cobra.Command, dirs []string) error {
 			options.Dirs = dirs
 			result, err := kafkaimport.Run(options)
