@@ -92,14 +92,13 @@ func (c *call) printf(format string, args ...any) { fmt.Fprintf(&c.output, forma
 
 // connect waits for the broker and runs a command. What package cli prints as a result is dropped.
 func (c *call) connect(ctx context.Context, command func(context.Context) error) error {
-	overrides, err := withJAASLogin(c.value("command-config"), c.values["command-property"])
-	if err = cmp.Or(c.require("bootstrap-server"), err); err != nil {
+	if err := c.require("bootstrap-server"); err != nil {
 		return err
 	}
 	options := cli.Options{
 		Bootstrap:     c.value("bootstrap-server"),
 		CommandConfig: c.value("command-config"),
-		Overrides:     overrides,
+		Overrides:     c.values["command-property"],
 		Timeout:       c.timeout,
 		AwaitBroker:   true,
 		In:            c.In,
