@@ -3,12 +3,14 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"sync"
 	"time"
 
 	"kaas/internal/archive/backup"
+	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/assignment"
@@ -118,7 +120,12 @@ func (s *Server) uploadLastCut(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lastCutTimeout)
 	defer cancel()
-	if err := archiver.Flush(ctx); err != nil && s.archiver.Load() != nil {
+	err := archiver.Flush(ctx)
+	if errors.Is(err, bucket.ErrDeposed) && s.archiver.Load() != nil {
+		// kaas backup may have run since the last round. The next round claims the bucket again.
+		err = archiver.Flush(ctx)
+	}
+	if err != nil && s.archiver.Load() != nil {
 		s.logger.Warn("stopping without a last cut; the bucket lacks the newest records until a broker runs again",
 			slog.String("bucket", s.bucket.String()), slog.Any("error", err))
 	}

@@ -82,6 +82,21 @@ func TestBackupIsShownAndAStopUploadsTheRest(t *testing.T) {
 	}
 }
 
+// The upgrade steps are a backup and then a restart.
+func TestStopAfterABackupUploadsTheRest(t *testing.T) {
+	t.Parallel()
+	store, dir := &objstore.Memory{}, t.TempDir()
+	c := startArchiving(t, dir, store, "object.storage.interval.ms=3600000")
+	c.awaitBackup("Current")
+	_, err := backup.Take(t.Context(), backup.Options{Bucket: store, LogDirs: []string{dir}, Progress: t.Output()})
+	testutil.Must(t, err)
+	c.fill("orders", 3, map[string]*string{"retention.ms": new("-1")})
+	c.end()
+	if end := backedUpEnd(t, store, "orders-0"); end != 3 {
+		t.Errorf("after a clean stop the backup ends at %d, want 3", end)
+	}
+}
+
 func TestWithoutABucketNothingOfTheBackupShows(t *testing.T) {
 	t.Parallel()
 	c := startIn(t, t.TempDir(), "http.address=127.0.0.1:0")
