@@ -105,7 +105,7 @@ func describeBackup(o backup.Options, s backup.Summary) string {
 	return text + ", " + sizetext.MiB(s.SizeBytes)
 }
 
-const bucketCredentialsHelp = `For s3://, credentials come from the AWS SDK's standard sources, and another server's address
+const bucketAccessHelp = `For s3://, credentials come from the AWS SDK's standard sources, and another server's address
 from AWS_ENDPOINT_URL. For azblob://, set AZURE_STORAGE_ACCOUNT with AZURE_STORAGE_KEY,
 AZURE_STORAGE_SAS_TOKEN or a workload identity, or set AZURE_STORAGE_CONNECTION_STRING.`
 
@@ -123,7 +123,7 @@ a directory; a bucket keeps earlier ones for its restore window.
 Run it on the broker's machine or in a pod that mounts its volumes. It reads log.dirs from
 --config, KAFKA_ environment variables and --override; the default is ./kaas-data.
 
-` + bucketCredentialsHelp,
+` + bucketAccessHelp,
 		Example: "  kaas backup /mnt/backup/kaas --config server.properties --throttle 100\n  kaas backup s3://backups/kaas --config server.properties",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o, _, err := flags.options(cmd, args[0])

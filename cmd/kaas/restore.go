@@ -49,7 +49,7 @@ committed offsets. Run it as the broker's user, where log.dirs are mounted.
 log.dirs comes from --config, KAFKA_ environment variables and --override; the default is
 ./kaas-data.
 
-` + bucketCredentialsHelp,
+` + bucketAccessHelp,
 		Example: `  kaas restore /mnt/backup/kaas --config server.properties
   kaas restore /mnt/backup/kaas --verify-only
   kaas restore s3://backups/kaas --list

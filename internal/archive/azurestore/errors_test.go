@@ -76,7 +76,7 @@ func TestRefusals(t *testing.T) {
 		{refuse(502, ""), "502", nil, httpstore.Doubtful},
 		{cut, "no answer from 127.0.0.1", nil, httpstore.Doubtful},
 		{http.NotFound, "check the URL", setup, httpstore.LikelySetup},
-		{http.RedirectHandler("/other", 302).ServeHTTP, "302", setup, httpstore.Lasting},
+		{http.RedirectHandler("/other", http.StatusFound).ServeHTTP, "302", setup, httpstore.Lasting},
 		{answer("<html></html>"), "no listing", setup, httpstore.LikelySetup},
 		{answer(""), "no listing", setup, httpstore.LikelySetup},
 		{answer(bareBlob), "no listing", setup, httpstore.LikelySetup},

@@ -45,7 +45,8 @@ func (a *Archiver) begin(ctx context.Context, s source, place bucket.Place, last
 		*r = rechain{}
 		if noted := last.TimeIn(a.store); t.writer.Cut() == nil && !noted.IsZero() {
 			a.options.Logger.Error("the bucket has lost all cuts, and the volume is uploaded again; "+
-				"check the bucket's lifecycle rules, and what else deletes from it", "bucket", a.store.String(), "lastCut", noted)
+				"check the endpoint and the account, the bucket's lifecycle rules, and what else deletes from it",
+				"bucket", a.store.String(), "lastCut", noted)
 		}
 	}
 	if bucket.NeedsSalvage(err) {

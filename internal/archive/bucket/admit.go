@@ -191,7 +191,7 @@ func errOlderVolume(s objstore.Store, lacking lineage.Mark) error {
 }
 
 func errOlderBucket(s objstore.Store, required LastCut, fault string) error {
-	remedy := "Correct the endpoint, or bring the objects back"
+	remedy := "Correct the endpoint or the account, or bring the objects back"
 	if required.Elsewhere(s) {
 		remedy = "Correct object.storage.url, or stop the brokers and copy all objects of that prefix"
 	}

@@ -52,7 +52,7 @@ func (s Service) syntax() syntax {
 
 // meantService also knows how other tools write Azure's URLs, so that they get the right advice.
 func meantService(s string) Service {
-	if regexp.MustCompile(`(?i)^(az\w*:|abfss?:|wasbs?:|https?://[^/]*\.(blob|dfs)\.core\.)`).MatchString(s) {
+	if regexp.MustCompile(`(?i)^(az\w*:|abfss?:|wasbs?:|https?://[^/]*\.(blob|dfs)\.core\.)|^https?:.*[?&]sig=`).MatchString(s) {
 		return Azure
 	}
 	return S3

@@ -30,6 +30,7 @@ func TestParseURL(t *testing.T) {
 		"azblob://shop:hunter2/x@kaas":        "AZURE_STORAGE_KEY",
 		"azblob://kaas?sv=1&sig=hunter2":      "AZURE_STORAGE_SAS_TOKEN",
 		"azblob://kaas/sv=1&sig=hunter2":      "AZURE_STORAGE_SAS_TOKEN",
+		"http://host/a/kaas?sig=hunter2":      "AZURE_STORAGE_SAS_TOKEN",
 		"https://shop.blob.core.test/kaas":    "AZURE_STORAGE_ACCOUNT",
 		"AccountName=shop;AccountKey=hunter2": "AZURE_STORAGE_CONNECTION_STRING",
 		`azblob://kaas/a\b`:                   "backslash",

@@ -132,7 +132,8 @@ func (c *Cache) fail(e *entry, cause error) {
 		c.faults.Warn(c.options.Logger, "remote records cannot be read; their consumers get KAFKA_STORAGE_ERROR", where...)
 	case first:
 		c.options.Logger.Error("an object in the bucket is missing or damaged; consumers get KAFKA_STORAGE_ERROR at its offsets. "+
-			"If object.storage.url has changed, set it back. Otherwise put the object back, or move the consumers on if it is lost for good", where...)
+			"If object.storage.url, the endpoint or the account has changed, set it back. "+
+			"Otherwise put the object back, or move the consumers on if it is lost for good", where...)
 	}
 
 	c.mu.Lock()
