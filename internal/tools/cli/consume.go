@@ -276,10 +276,10 @@ func (c *consumer) run(ctx context.Context) error {
 			err = errClosedPipe
 		}
 		if err == nil && idle && (c.Exit || c.order.holdsRecords()) {
-			err = cmp.Or(c.skipGaps(ctx), c.printOrdered(false))
+			err = cmp.Or(c.session.despiteOutage(ctx, c.skipGaps), c.printOrdered(false))
 		}
 		if err == nil && time.Since(lastCheck) > min(clientCommitInterval, c.session.Timeout) {
-			err, lastCheck = c.check(ctx), time.Now()
+			err, lastCheck = c.session.despiteOutage(ctx, c.check), time.Now()
 		}
 		if err != nil {
 			return c.endWith(err)
@@ -303,8 +303,6 @@ func (c *consumer) endWith(err error) error {
 // check commits, follows new partitions and topics, and fails if a topic or its brokers are gone, which
 // franz-go would wait out in silence.
 func (c *consumer) check(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
-	defer cancel()
 	follows := c.Group == "" && len(c.Partitions) == 0 && !c.Exit
 	if follows {
 		if err := c.followPattern(ctx); err != nil {

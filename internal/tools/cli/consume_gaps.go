@@ -18,8 +18,6 @@ func (c *consumer) skipGaps(ctx context.Context) error {
 	if len(behind) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
-	defer cancel()
 	starts, err := c.session.listPlaces(ctx, c.session.admin.ListStartOffsets, c.Topics...)
 	if err != nil {
 		return err

@@ -93,7 +93,12 @@ func (c *shareConsumer) run(ctx context.Context) error {
 			clear(c.quiet)
 		}
 		if idle && c.Exit || time.Since(lastCheck) > min(clientCommitInterval, c.session.Timeout) {
-			if done, err := c.finished(ctx); err != nil || done && c.Exit {
+			var done bool
+			err := c.session.despiteOutage(ctx, func(ctx context.Context) (err error) {
+				done, err = c.finished(ctx)
+				return err
+			})
+			if err != nil || done && c.Exit {
 				return err
 			}
 			lastCheck = time.Now()

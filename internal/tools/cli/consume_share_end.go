@@ -63,8 +63,6 @@ type quietSince struct {
 // if a topic or its brokers are gone.
 func (c *shareConsumer) finished(ctx context.Context) (bool, error) {
 	s := c.session
-	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
-	defer cancel()
 	logStarts, err := s.listPlaces(ctx, s.admin.ListStartOffsets, c.Topics...)
 	if err != nil || !c.Exit {
 		return false, err
