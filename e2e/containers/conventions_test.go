@@ -72,7 +72,7 @@ func TestInitScriptsOfBitnami(t *testing.T) {
 	t.Parallel()
 	const topics = "kafka-topics.sh --bootstrap-server localhost:9092 --topic orders "
 	c := start(t,
-		mounted(t, initDir+"1.sh", "echo num.partitions=7 >>/opt/bitnami/kafka/config/server.properties"),
+		mounted(t, initDir+"1.sh", "echo num.partitions=7 >>/opt/bitnami/kafka/config/server.properties; return"),
 		mounted(t, initDir+"2.sh", "#!/bin/sh\n"+topics+"--create"),
 		mounted(t, initDir+"3.txt", "exit 1"), testImage)
 	c.awaitLog(t, "skipping "+initDir+"3.txt")
@@ -101,4 +101,35 @@ func TestToolsWithZooKeeperFindTheBroker(t *testing.T) {
 	mustContain(t, output, "--zookeeper cannot find kaas")
 	mustContain(t, c.run(t, "kafka-topics", "--list", "--zookeeper=zookeeper:2181"), "orders")
 	mustContain(t, c.run(t, "kaas", "cluster", "--bootstrap-server", "localhost:29092"), "127.0.0.2")
+}
+
+const addUserInZooKeeper = "kafka-configs --zookeeper zookeeper:2181 --alter --user ann " +
+	"--add-config SCRAM-SHA-512=[password=long]"
+
+func TestScriptsOfTheBrokersContainerAddUsers(t *testing.T) {
+	t.Parallel()
+	script := mounted(t, "/start", "#!/bin/sh\n"+addUserInZooKeeper+"\nexec /run.sh")
+	for _, arguments := range [][]string{
+		{saslListener, "--env=CUSTOM_INIT_SCRIPT=" + addUserInZooKeeper, testImage},
+		{saslListener, script, testImage, "/start"},
+	} {
+		start(t, arguments...).checkLogin(t, "SCRAM-SHA-512", "long")
+	}
+}
+
+func TestInitContainerWithTheVariablesOfTheBroker(t *testing.T) {
+	t.Parallel()
+	const advertised = "--env=KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://"
+	c := start(t, advertised+"127.0.0.2:9092", testImage)
+	addUser := func(address string) (string, error) {
+		arguments := []string{"docker", "run", "--rm", "--network=container:" + string(c), advertised + address}
+		return try(append(arguments, testImage, "sh", "-c", addUserInZooKeeper)...)
+	}
+	if output, err := addUser("localhost:9092"); err == nil || !strings.Contains(output, "KAAS_BOOTSTRAP") {
+		t.Errorf("without an address, the tool ends with %v: %s", err, output)
+	}
+	if output, err := addUser("127.0.0.2:9092"); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	mustContain(t, c.run(t, "kaas", "users", "list"), "ann")
 }

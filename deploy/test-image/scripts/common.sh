@@ -59,3 +59,12 @@ insert_command_outputs() {
     unset "$command"
   done
 }
+
+# wurstmeister's image evaluates this variable before the start, so it may also export settings.
+run_custom_init_script() {
+  local script=${CUSTOM_INIT_SCRIPT:-}
+  unset CUSTOM_INIT_SCRIPT
+  set +u
+  KAAS_IN_INIT_SCRIPT=true eval "$script"
+  set -u
+}

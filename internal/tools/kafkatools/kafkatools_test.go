@@ -31,6 +31,7 @@ func TestBadArgumentsAreNamedBeforeConnecting(t *testing.T) {
 		"kafka-configs --describe --entity-type ips":           "--entity-type ips",
 		alterUser + "SCRAM-SHA-256=[password=secret":           "--add-config takes",
 		alterUser + "SCRAM-SHA-256=[secret]":                   "SCRAM-SHA-256 takes",
+		alterUser + "SCRAM-SHA-256=password=a,rest=b":          "setting 2 is not",
 		alterUser + "producer_byte_rate=1":                     "kaas quotas",
 		"kafka-console-producer --topic a --property x=secret": "the property x",
 		"kafka-console-consumer --topic a --formatter x":       "--formatter is not supported",

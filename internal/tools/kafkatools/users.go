@@ -41,9 +41,12 @@ func parseCredential(setting string) (credential, error) {
 
 // alterUser takes both mechanisms at once, as Kafka did with ZooKeeper.
 func (c *call) alterUser(ctx context.Context, user string, settings, removed []string) error {
-	for _, setting := range slices.Concat(settings, removed) {
+	for i, setting := range slices.Concat(settings, removed) {
 		key, _, _ := strings.Cut(setting, "=")
 		if _, known := mechanisms[key]; !known {
+			if i > 0 { // without brackets, it can be the rest of a password
+				key = fmt.Sprintf("setting %d", i+1)
+			}
 			return usagef("%s is not supported for users, only SCRAM-SHA-256 and SCRAM-SHA-512; "+
 				"kaas quotas sets quotas", key)
 		}
