@@ -96,13 +96,21 @@ func loseVolume(t *testing.T, prepare func(*broker), more ...string) {
 }
 
 // TestEveryCutIsConsistent restores cuts from all over a run, and not only the last one.
+// The load leaves 15 segments a second, and each makes the server's listings and all later restores
+// slower. So the cuts come from several runs: on a busy machine, one long run would not end in time.
 func TestEveryCutIsConsistent(t *testing.T) {
 	t.Parallel()
+	for range testutil.Size(1, 5) {
+		t.Run("run", restoreEveryCut)
+	}
+}
+
+func restoreEveryCut(t *testing.T) {
 	k := newBucket(t)
 	b := k.broker().start()
 	load := pipeline.Start(t, b.client)
 	acknowledged := map[time.Time]pipeline.Progress{}
-	for range testutil.Size(3, 100) {
+	for range testutil.Size(3, 20) {
 		progress := load.Advance(10)
 		acknowledged[b.awaitCut()] = progress
 	}
