@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 // Names of the topics that brokers make for themselves.
@@ -129,9 +130,10 @@ func configOverrides(config map[string]any) (map[string]string, error) {
 	return out, nil
 }
 
-// DottedConfigKey turns retentionMs into retention.ms and leaves dotted keys.
+// DottedConfigKey turns retentionMs into retention.ms and leaves dotted keys. It also leaves a key
+// that starts with a capital: that is not camelCase, and its error should name it as it was written.
 func DottedConfigKey(key string) string {
-	if strings.ContainsRune(key, '.') {
+	if strings.ContainsRune(key, '.') || strings.IndexFunc(key, unicode.IsUpper) == 0 {
 		return key
 	}
 	var b strings.Builder
