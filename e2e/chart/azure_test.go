@@ -119,6 +119,11 @@ func TestRefusedValuesOfAzure(t *testing.T) {
 		"objectStorage: {url: 'azblob://acme.example.test/backups'}":   "/objectStorage/url",
 		"objectStorage: {url: 's3://backups', azure: {account: acme}}": "of the form azblob://",
 
+		// These come from the templates, because the schema's error would print the SAS.
+		"objectStorage: {url: 'azblob://backups?sig=x'}":             "objectStorage.url cannot have a query",
+		"objectStorage: {url: 'https://example.test/backups?sig=x'}": "objectStorage.url cannot have a query",
+		"restore: {url: 'azblob://backups/a?sig=x'}":                 "restore.url cannot have a query",
+
 		withBucket + "restore: {enabled: true, copy: true, url: 'azblob://backups'}": "both azblob://",
 	})
 }

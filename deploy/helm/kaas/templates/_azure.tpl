@@ -9,6 +9,11 @@ Checks the values for Azure Blob Storage, and returns as JSON:
 {{- $restore := .Values.restore | default dict -}}
 {{- $azure := $bucket.azure | default dict -}}
 {{- $ids := $azure.workloadIdentity | default dict -}}
+{{- range $name, $url := dict "objectStorage.url" $bucket.url "restore.url" $restore.url -}}
+  {{- if contains "?" ($url | default "") -}}
+    {{- fail (printf "%s cannot have a query; put a SAS or other credentials into objectStorage.credentialsSecret" $name) -}}
+  {{- end -}}
+{{- end -}}
 {{- $used := hasPrefix "azblob://" ($bucket.url | default $restore.url | default "") -}}
 {{- if and $restore.enabled $restore.url (ne $used (hasPrefix "azblob://" ($restore.url | default ""))) -}}
   {{- fail "restore.url and objectStorage.url share the endpoint and the credentials, so both must be s3:// or both azblob://; set objectStorage.url after the restore" -}}
