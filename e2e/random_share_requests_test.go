@@ -78,6 +78,7 @@ type shareAnswer struct {
 	text     string
 	code     int16
 	acquired [2][]int64 // the offsets, by partition
+	ackCode  int16      // of partition 0 of the pair's topic
 }
 
 // newSharePair sets the group's configuration: keys, each followed by its value.
@@ -166,6 +167,34 @@ func (s *sharePair) alter(offsets ...int64) {
 	}
 }
 
+func (s *sharePair) offsets(side int, partitions ...int32) kmsg.DescribeShareGroupOffsetsResponseGroup {
+	topics := []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: s.topic, Partitions: partitions}}
+	groups := []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: s.group, Topics: topics}}
+	r := exchange(s.t, s.conns[side], &kmsg.DescribeShareGroupOffsetsRequest{Version: 1, Groups: groups})
+	return r.(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0]
+}
+
+// startOffset is the group's stored start offset in partition 0.
+func (s *sharePair) startOffset(side int) int64 {
+	group := s.offsets(side, 0)
+	must(s.t, kerr.ErrorForCode(group.ErrorCode))
+	partition := group.Topics[0].Partitions[0]
+	must(s.t, kerr.ErrorForCode(partition.ErrorCode))
+	return partition.StartOffset
+}
+
+// deleteBefore moves the log start offset of partition 0.
+func (s *sharePair) deleteBefore(offset int64) {
+	s.deleted = true
+	s.note("records before %d are deleted", offset)
+	partitions := []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}
+	topics := []kmsg.DeleteRecordsRequestTopic{{Topic: s.topic, Partitions: partitions}}
+	for _, conn := range s.conns {
+		r := exchange(s.t, conn, &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 10_000, Topics: topics})
+		must(s.t, kerr.ErrorForCode(r.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0].ErrorCode))
+	}
+}
+
 // describe compares the stored start offsets and the lag.
 func (s *sharePair) describe(partitions ...int32) {
 	s.t.Helper()
@@ -173,11 +202,10 @@ func (s *sharePair) describe(partitions ...int32) {
 		return
 	}
 	var texts [2]string
-	for side, conn := range s.conns {
-		group := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: s.group, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: s.topic, Partitions: partitions}}}
-		r := exchange(s.t, conn, &kmsg.DescribeShareGroupOffsetsRequest{Version: 1, Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{group}}).(*kmsg.DescribeShareGroupOffsetsResponse)
+	for side := range sides {
+		group := s.offsets(side, partitions...)
 		var lines []string
-		for _, topic := range r.Groups[0].Topics {
+		for _, topic := range group.Topics {
 			for _, p := range topic.Partitions {
 				if s.aborted {
 					p.StartOffset = min(p.StartOffset, 0)
@@ -186,7 +214,7 @@ func (s *sharePair) describe(partitions ...int32) {
 			}
 		}
 		slices.Sort(lines)
-		texts[side] = fmt.Sprintf("error %d %q", r.Groups[0].ErrorCode, lines)
+		texts[side] = fmt.Sprintf("error %d %q", group.ErrorCode, lines)
 	}
 	s.note("DescribeShareGroupOffsets")
 	s.agree(texts)
@@ -301,14 +329,19 @@ func (s *sharePair) refusal(code int16) int16 {
 }
 
 func (s *sharePair) acknowledged(side int, r *kmsg.ShareAcknowledgeResponse) shareAnswer {
+	answer := shareAnswer{code: r.ErrorCode}
 	var lines []string
 	for _, topic := range r.Topics {
 		for _, p := range topic.Partitions {
+			if s.topicIndex(side, topic.TopicID) == 0 && p.Partition == 0 {
+				answer.ackCode = p.ErrorCode
+			}
 			lines = append(lines, fmt.Sprintf("%d/%d: error %d", s.topicIndex(side, topic.TopicID), p.Partition, s.refusal(p.ErrorCode)))
 		}
 	}
 	slices.Sort(lines)
-	return shareAnswer{code: r.ErrorCode, text: fmt.Sprintf("error %d, lock %d %q", r.ErrorCode, r.AcquisitionLockTimeoutMillis, lines)}
+	answer.text = fmt.Sprintf("error %d, lock %d %q", r.ErrorCode, r.AcquisitionLockTimeoutMillis, lines)
+	return answer
 }
 
 // fetched leaves out partitions with nothing to report, unless they were acknowledged: clients look for those.
@@ -318,6 +351,9 @@ func (s *sharePair) fetched(side int, q shareRequest, r *kmsg.ShareFetchResponse
 	for _, topic := range r.Topics {
 		index := s.topicIndex(side, topic.TopicID)
 		for _, p := range topic.Partitions {
+			if index == 0 && p.Partition == 0 {
+				answer.ackCode = p.AcknowledgeErrorCode
+			}
 			acknowledged := slices.ContainsFunc(q.parts, func(asked sharePart) bool {
 				return asked.topic == index && asked.partition == p.Partition && len(asked.acks) > 0
 			})

@@ -245,11 +245,51 @@ func (w *shareWalk) unknownPart() sharePart {
 	return pick(w.random, sharePart{topic: 1}, sharePart{partition: 7})
 }
 
-// askPast is ask with two deliberate differences. After a read that finds only aborted records, kaas reads on for a
+// ask is that of sharePair, but allows for endsAtHeldStart.
+func (w *shareWalk) ask(m *shareMember, q shareRequest) {
+	w.t.Helper()
+	w.note("%s %s", m.id, q)
+	answers := [2]shareAnswer{w.askOne(0, m, q), w.askOne(1, m, q)}
+	if !w.endsAtHeldStart(q, answers) {
+		w.compare(m, answers)
+	}
+}
+
+// endsAtHeldStart ends the walk at the difference that compareDeletedLocks shows: only Kafka refuses
+// an acknowledgement, and it names an offset that only kaas's start offset has passed.
+func (w *shareWalk) endsAtHeldStart(q shareRequest, answers [2]shareAnswer) bool {
+	if !w.deleted || answers[0].ackCode != 0 || answers[1].ackCode != kerr.InvalidRecordState.Code {
+		return false
+	}
+	theirs := w.startOffset(1)
+	if theirs > w.start {
+		return false
+	}
+	// kaas's stored start offset may be one write behind. The keeper holds no record, so its
+	// acknowledgement succeeds only before the current one.
+	passed := func(a shareAck) bool {
+		offset := max(a.first, theirs)
+		probe := w.askOne(0, w.keeper, acknowledgement(offset, offset, shareAccept))
+		return offset <= a.last && probe.code == 0 && probe.ackCode == 0
+	}
+	for _, p := range q.parts {
+		if p.topic == 0 && p.partition == 0 && slices.ContainsFunc(p.acks, passed) {
+			w.t.Logf("known: after a deletion Kafka's start offset stays at %d", theirs)
+			w.ended = true
+			return true
+		}
+	}
+	return false
+}
+
+// askPast is ask with two more deliberate differences. After a read that finds only aborted records, kaas reads on for a
 // while, and Kafka leaves that to the next request. And Kafka may deliver the deleted records of a batch that the log starts in.
 func (w *shareWalk) askPast(m *shareMember, q shareRequest) shareAnswer {
 	w.note("%s %s", m.id, q)
 	answers := [2]shareAnswer{w.askOne(0, m, q), w.askOne(1, m, q)}
+	if w.endsAtHeldStart(q, answers) {
+		return answers[0]
+	}
 	if ours, theirs := answers[0].acquired[0], answers[1].acquired[0]; len(ours) > 0 && len(theirs) > 0 && theirs[0] < w.start && ours[0] == w.start {
 		w.t.Log("known: Kafka delivers records before the log start offset")
 		w.ended = true
@@ -392,13 +432,7 @@ func (w *shareWalk) endTransaction() {
 
 func (w *shareWalk) deleteRecords() {
 	w.start = max(w.start, pick(w.random, pick(w.random, w.bounds...), w.random.Int64N(w.ends[0]+1)))
-	w.deleted = true
-	w.note("records before %d are deleted", w.start)
-	topic := kmsg.DeleteRecordsRequestTopic{Topic: w.topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: w.start}}}
-	for _, conn := range w.conns {
-		r := exchange(w.t, conn, &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 10_000, Topics: []kmsg.DeleteRecordsRequestTopic{topic}})
-		must(w.t, kerr.ErrorForCode(r.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0].ErrorCode))
-	}
+	w.deleteBefore(w.start)
 }
 
 func (w *shareWalk) deleteTopic() {

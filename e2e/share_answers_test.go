@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // shareAnswers compares ShareFetch and ShareAcknowledge. The brokers need shareSettings and a cleaner that runs.
 func shareAnswers(t *testing.T, brokers [2]*broker) {
 	t.Run("walks", func(t *testing.T) { walkShare(t, brokers, []uint64{0, 1, 2, 3}) })
 	t.Run("lock timeouts", func(t *testing.T) { compareLockTimeouts(t, brokers) })
+	t.Run("deleted locks", func(t *testing.T) { compareDeletedLocks(t, brokers) })
 	t.Run("compaction", func(t *testing.T) { compareShareCompaction(t, brokers) })
 }
 
@@ -38,6 +41,47 @@ func compareLockTimeouts(t *testing.T, brokers [2]*broker) {
 	mustContain(t, s.ask(first, waitingFetch(10)).text, "acquired 3-3x1,")
 	mustContain(t, s.ask(second, waitingFetch(10)).text, "acquired 3-3x2,")
 	mustContain(t, s.ask(first, acknowledgement(3, 3, shareAccept)).text, "error 121")
+}
+
+// compareDeletedLocks shows a deliberate difference. Locks on deleted records hold back Kafka's start
+// offset, while kaas forgets them. Both brokers ignore an acknowledgement before their start offset,
+// so only Kafka refuses the second one of a later record.
+func compareDeletedLocks(t *testing.T, brokers [2]*broker) {
+	p := newPair(t, brokers, "share-deleted-locks", 1)
+	s := newSharePair(t, brokers, p, longLocks...)
+	s.alter(0)
+	log := &cleaned{t: t, pair: p}
+	log.put(rawBatch(time.Now().UnixMilli(), nil, "a", "b", "c"))
+	m := s.member("holder")
+	mustContain(t, s.ask(m, waitingFetch(10)).text, "acquired 0-2x1,")
+	s.deleteBefore(3)
+	log.put(rawBatch(time.Now().UnixMilli(), nil, "d"))
+	// The brokers notice the deletion when they read the released record.
+	s.ask(m, acknowledgement(0, 0, shareRelease))
+	for side := range sides {
+		answer := s.askOne(side, m, waitingFetch(10))
+		if answer.empty() {
+			answer = s.askOne(side, m, waitingFetch(10))
+		}
+		mustContain(t, answer.text, "acquired 3-3x1,")
+	}
+	accept := acknowledgement(3, 3, shareAccept)
+	mustContain(t, s.ask(m, accept).text, "0/0: error 0")
+	// A write stores the start offset as it was before, so one more is needed.
+	log.put(rawBatch(time.Now().UnixMilli(), nil, "e"))
+	mustContain(t, s.ask(m, waitingFetch(10)).text, "acquired 4-4x1,")
+	s.ask(m, acknowledgement(4, 4, shareRelease))
+
+	wantStart := [2]int64{4, 3}
+	wantCode := [2]int16{0, kerr.InvalidRecordState.Code}
+	for side, name := range sides {
+		if got := s.startOffset(side); got != wantStart[side] {
+			t.Errorf("%s has start offset %d, want %d", name, got, wantStart[side])
+		}
+		if got := s.askOne(side, m, accept).ackCode; got != wantCode[side] {
+			t.Errorf("%s answers the second acknowledgement with %d, want %d", name, got, wantCode[side])
+		}
+	}
 }
 
 // compareShareCompaction lets the cleaner remove records that are released, held, and not yet delivered.
