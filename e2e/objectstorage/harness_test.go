@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"net/http"
 	"os"
 	"os/exec"
@@ -227,11 +228,13 @@ func (b *broker) awaitMetric(series string, atLeast float64) {
 	eventually(b.t, fmt.Sprintf("%s is at least %f", series, atLeast), func() bool { return b.metric(series) >= atLeast })
 }
 
-// awaitCut waits until the broker says that all it has acknowledged can be restored, and returns the present time.
+// awaitCut waits until the broker says that all it has acknowledged can be restored, and returns the
+// cut's time. The present time could select a cut that is under way and gets what the test does next.
 func (b *broker) awaitCut() time.Time {
 	b.t.Helper()
-	b.awaitMetric("kaas_backup_last_cut_timestamp_seconds", float64(time.Now().UnixMilli()+1)/1000)
-	return time.Now()
+	const lastCut = "kaas_backup_last_cut_timestamp_seconds"
+	b.awaitMetric(lastCut, float64(time.Now().UnixMilli()+1)/1000)
+	return time.UnixMilli(int64(math.Round(b.metric(lastCut) * 1000)))
 }
 
 // complaints returns the warnings and errors in the log that have a text.

@@ -23,7 +23,7 @@ func (c *configured) cutNow() time.Time {
 	c.t.Helper()
 	c.awaitBackup("Current")
 	testutil.Must(c.t, c.archiver.Load().Flush(c.t.Context()))
-	at := time.Now()
+	at := c.archiver.Load().Status().LastCut // the next cut may already have begun
 	testutil.Await(c.t, "later cuts have a later time", func() bool { return time.Now().UnixMilli() > at.UnixMilli() })
 	return at
 }
