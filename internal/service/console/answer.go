@@ -161,7 +161,7 @@ func (c *Console) ask(node *assignment.Incarnation, q question) reply {
 	select {
 	case r := <-done:
 		return r
-	case <-time.After(consoleAnswerTimeout):
+	case <-time.After(max(consoleAnswerTimeout, c.ScanTime)):
 		return reply{node: node.NodeID, err: errTimeout}
 	case <-c.ctx.Done():
 		return reply{node: node.NodeID, err: errors.New("the broker is stopping")}
@@ -206,7 +206,7 @@ func (c *Console) answer(q question) (a answer, err error) {
 	default:
 		return a, errBusy
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, consoleWorkTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, max(consoleWorkTimeout, c.ScanTime))
 	defer cancel()
 	switch q.Kind {
 	case "summary":

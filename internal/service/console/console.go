@@ -124,6 +124,7 @@ type Options struct {
 	// Memory is unlimited if it is zero.
 	Memory budget.Budget
 	// ScanTime is how long a page of messages may read. Zero means consoleScanTime.
+	// Tests set a longer one, which also extends the timeouts of an answer.
 	ScanTime time.Duration
 }
 
