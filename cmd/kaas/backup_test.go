@@ -79,6 +79,21 @@ func TestRestoreRefusesFlagsWithoutEffect(t *testing.T) {
 	}
 }
 
+func TestRepeatedNameIsRefused(t *testing.T) {
+	const set = "configs set --bootstrap 127.0.0.1:1 key=value "
+	for _, arguments := range []string{
+		"restore " + t.TempDir() + " --topic a --topic b",
+		set + "-t a --topic b",
+		set + "--group a --group b",
+		set + "--broker 1 --broker 2",
+		set + "--client-metrics a --client-metrics b",
+	} {
+		if got := refusalOf(t, strings.Fields(arguments)...); !strings.Contains(got, "may be given once") {
+			t.Errorf("kaas %s: %s", arguments, got)
+		}
+	}
+}
+
 func TestMissingOrSurplusArgument(t *testing.T) {
 	for arguments, want := range map[string]string{
 		"restore":                 "kaas restore needs the backup's directory, s3://bucket/prefix or azblob://",

@@ -17,11 +17,11 @@ func configsCommand() *cobra.Command {
 	cmd := commandGroup("configs", "Show and change the settings of brokers, groups, topics and client metrics",
 		"  kaas configs describe\n  kaas configs set --default-broker log.retention.ms=86400000")
 	f, flags := addClientFlags(cmd), cmd.PersistentFlags()
-	flags.String("broker", "", "the broker with this `id`")
+	flags.Var(onceName(new(string)), "broker", "the broker with this `id`")
 	flags.Bool("default-broker", false, "the defaults of all brokers")
-	flags.StringP("group", "g", "", "the `group`")
-	flags.StringP("topic", "t", "", "the `topic`")
-	flags.String("client-metrics", "", "the `subscription` to client metrics")
+	flags.VarP(onceName(new(string)), "group", "g", "the `group`")
+	flags.VarP(onceName(new(string)), "topic", "t", "the `topic`")
+	flags.Var(onceName(new(string)), "client-metrics", "the `subscription` to client metrics")
 	completeFlag(cmd, "group", f.complete((*cli.Session).GroupNames))
 	completeFlag(cmd, "topic", f.complete((*cli.Session).TopicNames))
 	var resource *cli.ConfigResource

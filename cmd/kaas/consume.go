@@ -97,30 +97,19 @@ func consumeCommand() *cobra.Command {
 	return cmd
 }
 
-// onceFlag refuses a second value, which would replace a condition instead of adding one.
-type onceFlag struct{ value *string }
-
-func (onceFlag) Type() string { return "string" }
-
-func (f onceFlag) String() string { return *f.value }
-
-func (f onceFlag) Set(value string) error {
-	if *f.value != "" && *f.value != value { // shell completion parses the flags twice
-		return errors.New("it may be given once; use | in an expression, or && in --filter")
-	}
-	*f.value = value
-	return nil
+func onceCondition(value *string) onceFlag {
+	return onceFlag{value, "use | in an expression, or && in --filter"}
 }
 
 func addSearchFlags(cmd *cobra.Command, c *cli.Consume) {
 	flags := cmd.Flags()
-	flags.Var(onceFlag{&c.TopicPattern}, "topic-pattern", "also read the topics whose whole name matches this regular `expression`, except internal ones")
-	flags.VarP(onceFlag{&c.Search.Regexp}, "grep", "", "find this regular `expression` in the key, the value or a header")
-	flags.VarP(onceFlag{&c.Search.Text}, "contains", "", "find this `text` in the key, the value or a header")
+	flags.Var(onceCondition(&c.TopicPattern), "topic-pattern", "also read the topics whose whole name matches this regular `expression`, except internal ones")
+	flags.VarP(onceCondition(&c.Search.Regexp), "grep", "", "find this regular `expression` in the key, the value or a header")
+	flags.VarP(onceCondition(&c.Search.Text), "contains", "", "find this `text` in the key, the value or a header")
 	flags.BoolVarP(&c.Search.IgnoreCase, "ignore-case", "i", false, "--grep and --contains ignore case")
-	flags.VarP(onceFlag{&c.Search.Key}, "key", "k", "find the records with exactly this `key`")
-	flags.VarP(onceFlag{&c.Search.Header}, "header", "H", "find the records with this header, as `name` or name=value")
-	flags.VarP(onceFlag{&c.Search.Filter}, "filter", "", "find the records for which this CEL `expression` is true")
+	flags.VarP(onceCondition(&c.Search.Key), "key", "k", "find the records with exactly this `key`")
+	flags.VarP(onceCondition(&c.Search.Header), "header", "H", "find the records with this header, as `name` or name=value")
+	flags.VarP(onceCondition(&c.Search.Filter), "filter", "", "find the records for which this CEL `expression` is true")
 	flags.Int64Var(&c.MaxScanned, "max-scanned", 0, "exit after reading this `number` of records, found or not")
 	flags.BoolVar(&c.NoDecode, "no-decode", false, "print and search the stored bytes")
 	flags.BoolVar(&c.Unordered, "unordered", false, "print records as they arrive, instead of merging partitions by time")

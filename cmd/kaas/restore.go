@@ -62,7 +62,7 @@ log.dirs comes from --config, KAFKA_ environment variables and --override; the d
 	flags.BoolVar(&f.verify, "verify-only", false, "check the backup's checksums and write nothing")
 	flags.BoolVar(&f.list, "list", false, "list the times to which a bucket can be restored")
 	flags.String("at", "", "use the bucket's newest cut at or before this `time`, such as 2026-01-31T12:00:00Z, or an age such as 90m")
-	flags.StringVar(&f.topic, "topic", "", "put only the topic with this `name` or id into the trash of an existing broker or cluster")
+	flags.Var(onceName(&f.topic), "topic", "put only the topic with this `name` or id into the trash of an existing broker or cluster")
 	flags.BoolVar(&f.copy, "copy", false, "download everything and leave the bucket to its cluster; a broker on the copy cannot back up there")
 	flags.BoolVar(&f.force, "force", false, "take the bucket even from a cluster that still archives to it")
 	flags.BoolVar(&f.skipDamaged, "skip-damaged", false, "give up the records that are missing or corrupt in the backup, and restore all others")
