@@ -77,6 +77,7 @@ console-consumer --topic new --max-messages 1 --group g --property print.key=tru
 console-consumer --include ne.* --from-beginning --max-messages 2 --property print.timestamp=true --property print.headers=true
 console-consumer --topic new --partition 0 --offset 1 --max-messages 1 --property print.offset=true --property print.partition=true
 console-consumer --topic empty --max-messages 1 --timeout-ms 3000
+console-consumer --topic empty --timeout-ms 0
 ! console-consumer --topic new --offset 1
 topics --list
 cluster cluster-id`

@@ -162,7 +162,8 @@ func (s *Session) awaitBroker(ctx context.Context, wait time.Duration) error {
 	defer cancel()
 	for first := true; ; first = false {
 		err := s.ping(ctx, wait)
-		final := isA[*kerr.Error](err) || isA[*tls.CertificateVerificationError](err)
+		final := isA[*kerr.Error](err) || isA[*tls.CertificateVerificationError](err) ||
+			isA[*net.AddrError](err)
 		if err == nil || final || !s.AwaitBroker || !pause(ctx) {
 			return err
 		}

@@ -167,19 +167,26 @@ func (a arguments) oneOf(names ...string) (string, error) {
 type properties map[string]string
 
 // properties returns the defaults, changed by an option's values. It refuses other keys.
-func (a arguments) properties(option string, defaults properties) (properties, error) {
+func (c *call) properties(option string, defaults properties) (properties, error) {
 	all := maps.Clone(defaults)
-	for _, setting := range a.values[option] {
+	for _, setting := range c.values[option] {
 		key, value, _ := strings.Cut(setting, "=")
 		if _, known := defaults[key]; !known {
 			return nil, usagef("the property %s is not supported, only %s",
 				key, strings.Join(slices.Sorted(maps.Keys(defaults)), ", "))
 		}
 		all[key] = value
+		if defaults.isBoolean(key) && !all.isBoolean(key) { // Kafka's tools go on too
+			fmt.Fprintf(c.Err, "the property %s is neither true nor false, and counts as false\n", key)
+		}
 	}
 	return all, nil
 }
 
 func (p properties) isTrue(key string) bool {
 	return strings.EqualFold(strings.TrimSpace(p[key]), "true")
+}
+
+func (p properties) isBoolean(key string) bool {
+	return p.isTrue(key) || strings.EqualFold(strings.TrimSpace(p[key]), "false")
 }

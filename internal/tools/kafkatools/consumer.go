@@ -85,9 +85,12 @@ func (c *call) consumeOptions() (cli.Consume, error) {
 		TopicPattern: topicPattern(c.value("include")),
 		Group:        c.value("group"),
 		Count:        int64(c.numbers["max-messages"]),
-		IdleTimeout:  time.Duration(max(c.numbers["timeout-ms"], 0)) * time.Millisecond,
 		NoDecode:     true,
 		Unordered:    true,
+	}
+	if timeoutMs := c.numbers["timeout-ms"]; c.has("timeout-ms") && timeoutMs >= 0 {
+		// Only a negative one means no limit to Kafka's consumer.
+		options.IdleTimeout = time.Duration(max(timeoutMs, 1)) * time.Millisecond
 	}
 	_, err := c.oneOf("topic", "include")
 	err = cmp.Or(err, c.exclude("partition", "group", "include"), c.exclude("offset", "from-beginning"))

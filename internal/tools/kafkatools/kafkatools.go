@@ -7,9 +7,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -88,6 +90,15 @@ func Run(ctx context.Context, name string, args []string, streams Streams) error
 	return fmt.Errorf("%s: %w", name, err)
 }
 
+// optionNames puts the tools' options in place of the flags that the errors of package cli name.
+var optionNames = strings.NewReplacer(
+	"--topic-pattern", "--include",
+	"--iterations ", "iterations ",
+	"with --bootstrap", "with --bootstrap-server",
+	"-X: ", "the client's properties: ",
+	"-X takes key=value, such as -X", "--command-property takes key=value, such as",
+)
+
 func (c *call) printf(format string, args ...any) { fmt.Fprintf(&c.output, format+"\n", args...) }
 
 // connect waits for the broker and runs a command. What package cli prints as a result is dropped.
@@ -105,11 +116,15 @@ func (c *call) connect(ctx context.Context, command func(context.Context) error)
 		Out:           io.Discard,
 		Err:           c.Err,
 	}
-	return cli.Run(ctx, options, func(ctx context.Context, s *cli.Session) error {
+	err := cli.Run(ctx, options, func(ctx context.Context, s *cli.Session) error {
 		c.session = s
 		c.admin = kadm.NewClient(s.Client())
 		return command(ctx)
 	})
+	if err != nil {
+		return errors.New(optionNames.Replace(err.Error()))
+	}
+	return nil
 }
 
 // administer is connect for a command that must end within the timeout.

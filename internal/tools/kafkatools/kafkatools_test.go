@@ -37,6 +37,9 @@ func TestBadArgumentsAreNamedBeforeConnecting(t *testing.T) {
 		"kafka-console-consumer --topic a --formatter x":       "--formatter is not supported",
 		"kafka-acls --add --topic a":                           "--allow-principal",
 		"cub kafka-ready one 20":                               "a number of brokers",
+		"cub kafka-ready 1 0":                                  "seconds from 1",
+
+		"kafka-console-producer --topic a --property parse.key=true --property key.separator=": "not empty",
 	}
 	for name := range tools {
 		cases[name+" --unknown=secret"] = "the option --unknown is not supported"
@@ -63,7 +66,8 @@ func TestToolsOnABroker(t *testing.T) {
 		{"kafka-topics --describe", "PartitionCount: 2 ReplicationFactor: 1 Configs: cleanup.policy=compact,delete"},
 		{"kafka-configs --describe --topic a", "doesn't exist"},
 		{"kafka-console-consumer --topic new --timeout-ms 300", "Processed a total of 0 messages"},
-		{"kafka-console-producer --topic new", ""},
+		{"kafka-console-consumer --topic new --timeout-ms 0", "Processed a total of 0 messages"},
+		{"kafka-console-producer --topic new --property parse.key=yes", "parse.key is neither true nor false"},
 		{"kafka-console-consumer --topic new --from-beginning --max-messages 1 --group billing", "one Processed"},
 		{"kafka-consumer-groups --list", "billing"},
 		{"kafka-metadata-quorum describe --status", "LeaderId: 1"},
@@ -83,5 +87,31 @@ func TestToolsOnABroker(t *testing.T) {
 	}
 	if _, err := run(t, "cub kafka-ready 1 1", "127.0.0.1:1"); err == nil {
 		t.Error("cub has found a broker where none listens")
+	}
+}
+
+func TestErrorsNameTheOptionsOfTheTool(t *testing.T) {
+	t.Parallel()
+	broker := kaastest.Start(t)
+	const alterUser = "kafka-configs --alter --user ann --add-config "
+	for line, want := range map[string]string{
+		"kafka-console-consumer --include [":                        "--include: ",
+		"kafka-console-consumer --include none":                     "matches --include none",
+		"kafka-console-consumer --topic a --isolation-level some":   "properties: isolation.level",
+		"kafka-console-producer --topic a --producer-property acks": "--command-property takes",
+		alterUser + "SCRAM-SHA-256=[iterations=1,password=secret]":  ": iterations must be",
+	} {
+		if _, err := run(t, line, broker.Address()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", line, err, want)
+		}
+	}
+}
+
+func TestNoToolWaitsForAnInvalidPort(t *testing.T) {
+	t.Parallel()
+	output, err := run(t, "kafka-topics --list", "127.0.0.1:99999")
+	const want = "invalid port; start the broker, or name another with --bootstrap-server"
+	if err == nil || !strings.HasSuffix(err.Error(), want) || strings.Contains(output, "waiting") {
+		t.Errorf("got %v after %q", err, output)
 	}
 }

@@ -32,6 +32,9 @@ func runProducer(ctx context.Context, c *call) error {
 	}
 	if reader.isTrue("parse.key") {
 		p.KeySeparator = reader["key.separator"]
+		if p.KeySeparator == "" {
+			return usagef("parse.key needs a key.separator that is not empty")
+		}
 	}
 	if acks := c.value("request-required-acks"); acks != "" {
 		c.values["command-property"] = append(c.values["command-property"], "acks="+acks)

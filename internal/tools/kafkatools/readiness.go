@@ -45,7 +45,7 @@ func runCub(ctx context.Context, c *call) error {
 	wanted, countErr := strconv.Atoi(c.operands[1])
 	seconds, secondsErr := strconv.ParseInt(c.operands[2], 10, 32)
 	if cmp.Or(countErr, secondsErr) != nil || seconds < 1 {
-		return usagef("kafka-ready takes a number of brokers and of seconds, got %q", c.operands[1:])
+		return usagef("kafka-ready takes a number of brokers, and of seconds from 1, got %q", c.operands[1:])
 	}
 	c.timeout = time.Duration(seconds) * time.Second
 	deadline := time.Now().Add(c.timeout)
