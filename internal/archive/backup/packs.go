@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/allowance"
@@ -67,6 +68,9 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 		memory:   allowance.Of(t.Memory.Archiver, allowance.ArchivePacks),
 		maxFiles: max(int(t.descriptors.limit)/packs, 1), slots: make(chan struct{}, packs),
 	}
+	// A log that has changed since the cut does not stop the others. They may hold the descriptors
+	// that would have kept its segments readable, and every further attempt would fail as this one.
+	var changed atomic.Pointer[error]
 	copyLog := func(l *partitionLog) error {
 		err := l.guard(t.Logger, "archive.pack", func() error {
 			return l.copyUnsaved(func(g *openSegment) error { return p.addSegment(ctx, l, g) })
@@ -75,6 +79,10 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 			cancel(transient{err})
 		}
 		l.pinned = l.pinned && err == nil // the next cut reads it again, and leaves it out if the fault lasts
+		if isTransient(err) && ctx.Err() == nil {
+			changed.CompareAndSwap(nil, &err)
+			return nil
+		}
 		return err
 	}
 	err := each(small, backupCopiers, copyLog)
@@ -84,6 +92,9 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 	p.finish(ctx)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
+	}
+	if first := changed.Load(); err == nil && first != nil {
+		return *first
 	}
 	return err
 }
