@@ -60,6 +60,7 @@ configs --describe --topic none
 ! configs --alter --topic b
 configs --alter --entity-type brokers --entity-default --add-config log.roll.ms=900000
 configs --describe --broker 1
+! configs --describe --broker abc
 configs --describe --entity-type users
 configs --alter --user ann --add-config SCRAM-SHA-512=[password=secret]
 configs --alter --user ann --delete-config SCRAM-SHA-256

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,13 +29,21 @@ func (e entity) resource() cli.ConfigResource {
 	return cli.ConfigResource{Type: cli.TopicConfigs, Name: e.name}
 }
 
+func (e entity) checkName() error {
+	if _, err := strconv.ParseInt(e.name, 10, 32); err != nil && e.kind == "broker" && e.name != "" {
+		return usagef("a broker is named by its id, which is a number, got %q", e.name)
+	}
+	return nil
+}
+
 func runConfigs(ctx context.Context, c *call) error {
 	action, err := c.oneOf("alter", "describe")
 	if err != nil {
 		return err
 	}
 	e, err := c.entity()
-	switch err = cmp.Or(err, c.exclude("describe", "add-config", "delete-config")); {
+	err = cmp.Or(err, e.checkName(), c.exclude("describe", "add-config", "delete-config"))
+	switch {
 	case err != nil:
 		return err
 	case action == "alter":
