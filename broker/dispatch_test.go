@@ -66,7 +66,12 @@ type rawConn struct {
 
 func dialRaw(t testing.TB, address string) *rawConn {
 	t.Helper()
-	c, err := net.Dial("tcp", address)
+	return dialRawWith(t, &net.Dialer{}, address)
+}
+
+func dialRawWith(t testing.TB, dialer *net.Dialer, address string) *rawConn {
+	t.Helper()
+	c, err := dialer.Dial("tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}

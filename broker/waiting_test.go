@@ -2,10 +2,12 @@ package broker
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -134,14 +136,21 @@ func TestPeersThatDoNotReadAreClosedForThoseThatWait(t *testing.T) {
 	}
 }
 
+// narrowReceiveWindow makes each read of a few KiB visible to the sender. It must precede the
+// handshake, which otherwise offers 64 KiB: TCP then shows nothing until those are read.
+func narrowReceiveWindow(_, _ string, socket syscall.RawConn) error {
+	var err error
+	controlErr := socket.Control(func(fd uintptr) {
+		err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4<<10)
+	})
+	return errors.Join(controlErr, err)
+}
+
 func TestSlowReaderIsNotClosed(t *testing.T) {
 	t.Parallel()
 	const patience = time.Second
 	b := newCrowdedBroker(t, 600<<10, patience)
-	slow := dialRaw(t, b.address)
-	if err := slow.Conn.(*net.TCPConn).SetReadBuffer(32 << 10); err != nil {
-		t.Fatal(err)
-	}
+	slow := dialRawWith(t, &net.Dialer{Control: narrowReceiveWindow}, b.address)
 	slow.send(metadataRequest(9, "wide"), 0)
 	var left int32
 	if err := binary.Read(slow, binary.BigEndian, &left); err != nil {
