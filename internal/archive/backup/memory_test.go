@@ -46,6 +46,9 @@ func TestPacksAreLargerThanTheShare(t *testing.T) {
 	f := newFixture(t)
 	a := archiveWithin(f, 16<<20)
 	a.follows()
+	// The second round starts an audit, which must end here. Its listings would otherwise see the
+	// buffer of a batch that is read alone, and that buffer may exceed the share.
+	a.settle()
 	for i := range 20 {
 		for offset := range int64(3) {
 			f.append(fmt.Sprint("t", i, "-0"), 0, noisyBatch(t, offset, i*i*1500))
