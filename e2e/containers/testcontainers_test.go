@@ -26,7 +26,7 @@ func TestKafkaModulesOfTestcontainers(t *testing.T) {
 		{"Go", []string{client("go/testcontainers"), testImage}, []string{"kraft"}},
 		{"Python", []string{client("venv/bin/python"), "python/modules.py", testImage}, []string{"zookeeper", "kraft"}},
 		{
-			"Node", []string{client("env/bin/node"), "node/modules.js", testImage, olderImage, stores},
+			"Node", []string{client("env/bin/node"), "--no-warnings", "node/modules.js", testImage, olderImage, stores},
 			[]string{"kraft", "zookeeper", "sasl"},
 		},
 		{"Rust", []string{client("rust/debug/modules"), testImage}, []string{"apache", "confluent"}},

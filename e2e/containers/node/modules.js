@@ -6,13 +6,22 @@
 const fs = require("node:fs");
 const { KafkaContainer } = require("@testcontainers/kafka");
 const { Kafka, logLevel } = require("kafkajs");
+const { Wait } = require("testcontainers");
 
 const [image, olderImage, stores] = process.argv.slice(2);
 
+// CI shows only the first lines of a failure, so the logs are printed after the error.
+const containerLog = [];
+const clientLog = [];
+const keepContainerLog = (stream) => stream.on("data", (line) => containerLog.push(line.trimEnd()));
+const logCreator = () => (entry) => clientLog.push(JSON.stringify(entry.log));
+
 async function roundTrip(variant, container, port, security = {}) {
-  const started = await container.start();
+  // As in docs/in-tests.md. Without a strategy, this release of the module does not wait for the broker.
+  container.withWaitStrategy(Wait.forListeningPorts());
+  const started = await container.withLogConsumer(keepContainerLog).start();
   const brokers = [`${started.getHost()}:${started.getMappedPort(port)}`];
-  const kafka = new Kafka({ brokers, logLevel: logLevel.WARN, ...security });
+  const kafka = new Kafka({ brokers, logLevel: logLevel.WARN, logCreator, ...security });
 
   const producer = kafka.producer();
   await producer.connect();
@@ -46,6 +55,8 @@ async function main() {
 }
 
 main().catch((error) => {
+  console.error(`${error}\nthe container's last line: ${containerLog.at(-1)}`);
+  console.error([...containerLog, ...clientLog].join("\n"));
   console.error(error);
   process.exit(1);
 });
