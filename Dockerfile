@@ -36,7 +36,7 @@ RUN /src/assemble /files
 
 FROM production AS test
 COPY --from=test-files /files/ /
-ENV KAFKA_HOME=/opt/kafka
+ENV PATH=/usr/local/bin:/usr/bin KAFKA_HOME=/opt/kafka
 WORKDIR /home/appuser
 # Testcontainers for Node would wait for the first check, and so for a whole interval.
 HEALTHCHECK NONE

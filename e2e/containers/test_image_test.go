@@ -135,4 +135,6 @@ func TestDockerfileHasTheSettingsOfTheImages(t *testing.T) {
 		lines := run(t, "docker", "image", "inspect", "--format", format, image)
 		mustContain(t, string(dockerfile), "\n"+strings.ReplaceAll(lines, `","`, `", "`)+"\n")
 	}
+	const settings = `echo "ENV PATH=$PATH KAFKA_HOME=$KAFKA_HOME"`
+	mustContain(t, string(dockerfile), run(t, "docker", "run", "--rm", testImage, "sh", "-c", settings)+"\n")
 }

@@ -72,3 +72,46 @@ func TestStepsOfTheModulesForRust(t *testing.T) {
 	}
 	confluent.stop(t)
 }
+
+// The modules' commands wait only until their start script exists. Here its text comes late.
+func TestStartScriptRunsOnlyWhenItIsWritten(t *testing.T) {
+	t.Parallel()
+	const (
+		loop     = "while [ ! -f SCRIPT ]; do sleep 0.1; done; "
+		inPieces = `echo '#!/bin/bash'; sleep 0.5; echo 'echo whole script'`
+		atOnce   = `echo 'echo whole script'`
+	)
+	for _, c := range []struct{ module, shell, script, command, writer string }{
+		{"Java and Node", "sh", "/tmp/testcontainers_start.sh", "echo waiting; " + loop + "SCRIPT", inPieces},
+		{"NET", "/bin/sh", "/testcontainers.sh", loop + "SCRIPT", inPieces},
+		{"Go", "sh", "/usr/sbin/testcontainers_start.sh", loop + "bash SCRIPT", atOnce},
+		{"Python", "sh", "/tc-start.sh", loop + "sh SCRIPT", atOnce},
+		{
+			"Rust", "bash", "/opt/kafka/testcontainers_start.sh",
+			"while [ ! -f SCRIPT  ]; do sleep 0.1; done; chmod 755 SCRIPT && SCRIPT", inPieces,
+		},
+	} {
+		t.Run(c.module, func(t *testing.T) {
+			t.Parallel()
+			command := strings.ReplaceAll(c.command, "SCRIPT", c.script)
+			waiting := start(t, "--user=0", "--entrypoint="+c.shell, testImage, "-c", command)
+			run(t, "docker", "exec", "--detach", string(waiting), "sh", "-c",
+				"exec >$0; chmod 755 $0; sleep 0.5; "+c.writer, c.script)
+			if status := run(t, "docker", "wait", string(waiting)); status != "0" {
+				t.Errorf("the container ends with the status %s", status)
+			}
+			mustContain(t, waiting.log(t), "whole script")
+		})
+	}
+}
+
+func TestOtherLoopsEndAtAnEmptyFile(t *testing.T) {
+	t.Parallel()
+	const command = `touch /tmp/ready; while [ ! -f /tmp/ready ]; do sleep 0.1; done; echo "$0 $1"`
+	for _, shell := range []string{"sh", "bash"} {
+		output := run(t, "docker", "run", "--rm", testImage, shell, "-c", command, "two  words", "more")
+		if output != "two  words more" {
+			t.Errorf("%s prints %q", shell, output)
+		}
+	}
+}

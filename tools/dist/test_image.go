@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
@@ -97,7 +98,8 @@ func newTestImage(production v1.Image, b build) (v1.Image, error) {
 		return nil, err
 	}
 	config := file.Config
-	config.Env = append(config.Env, "KAFKA_HOME=/opt/kafka")
+	config.Env = slices.DeleteFunc(config.Env, func(v string) bool { return strings.HasPrefix(v, "PATH=") })
+	config.Env = append(config.Env, "PATH=/usr/local/bin:/usr/bin", "KAFKA_HOME=/opt/kafka")
 	config.WorkingDir = "/home/appuser"
 	config.Entrypoint = []string{"/" + testEntrypoint}
 	config.Healthcheck = &v1.HealthConfig{Test: []string{"NONE"}}
