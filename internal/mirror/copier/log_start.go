@@ -85,16 +85,16 @@ func (at *position) acceptStart() error {
 	}
 	deletedTo, kept := start, ""
 	for _, r := range lost.Wanted(start) {
-		from, to := max(r.From, at.log.LogStartOffset()), min(r.To, at.end)
-		has, err := hasRecords(at.log, from, to)
+		from := max(r.From, at.log.LogStartOffset())
+		first, end, err := recordSpan(at.log, from, min(r.To, at.end))
 		if err != nil {
 			return err
 		}
-		if has && (kept == "" || from < start && deletedTo == start) {
+		if first < end && (kept == "" || from < start && deletedTo == start) {
 			deletedTo = min(start, from)
-			kept = fmt.Sprintf("the source has lost the offsets %d to %d, and their records are kept "+
-				"here; read them here or promote the topic, or give them up by deleting the source's "+
-				"records before offset %d", from, to-1, r.To)
+			kept = fmt.Sprintf("the source has lost the offsets %d to %d, and the records that were "+
+				"copied from them are kept here; read them here or promote the topic, or give them "+
+				"up by deleting the source's records before offset %d", first, end-1, r.To)
 		}
 	}
 	keptAt = 0
@@ -137,22 +137,47 @@ func (at *position) noteLostBeforeCopied() error {
 	return at.log.NoteSkipped(count)
 }
 
-// hasRecords reports whether the offsets [from, to) may have more than fillers and markers.
-func hasRecords(log *logstore.Partition, from, to int64) (has bool, err error) {
+// recordSpan narrows the offsets [from, to) by the fillers and markers at both ends. Offsets that
+// the source lost before they were copied are fillers here, and must not be reported as kept. The
+// span is empty if there is no record. A log is only read forwards, so the end is found by halving.
+func recordSpan(log *logstore.Partition, from, to int64) (first, end int64, err error) {
+	first, err = firstRecord(log, from, to)
+	if err != nil || first >= to {
+		return 0, 0, err
+	}
+	last, end := first, to // last has a record, and [end, to) has none
+	for last+1 < end {
+		middle := last + (end-last)/2
+		found, err := firstRecord(log, middle, end)
+		if err != nil {
+			return 0, 0, err
+		}
+		if found < end {
+			last = found
+		} else {
+			end = middle
+		}
+	}
+	return first, end, nil
+}
+
+// firstRecord returns the first offset in [from, to) that may have more than a filler or a marker,
+// or else to.
+func firstRecord(log *logstore.Partition, from, to int64) (int64, error) {
 	if from < to && log.IsRemote(from) {
-		return true, nil
+		return from, nil
 	}
 	for from < to {
 		header, err := headerAt(log, from)
 		if header == nil || header.BaseOffset() >= to {
-			return false, err
+			return to, err
 		}
 		if header.RecordCount() > 0 && !header.IsControl() {
-			return true, nil
+			return max(from, header.BaseOffset()), nil
 		}
 		from = header.LastOffset() + 1
 	}
-	return false, nil
+	return to, nil
 }
 
 // headerAt returns the header of the first batch that ends at or behind the offset, or nil.

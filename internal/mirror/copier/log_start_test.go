@@ -219,11 +219,37 @@ func TestLossAtTheEndOfACopyIsNoCompaction(t *testing.T) {
 			p.loseAtSource(c.files)
 			p.resumeSource()
 			p.source.produce("t", 0, "the copy goes on")
-			p.copy.awaitReport("the end, and the loss", func(r *report.Report) bool {
-				got := r.Partitions[0]
-				return got.End == 7 && got.State == report.Following &&
-					got.SkippedOffsets == c.skipped && strings.Contains(got.Reason, c.reason)
+			p.copy.awaitReport("the end", func(r *report.Report) bool {
+				return r.Partitions[0].End == 7 && r.Partitions[0].State == report.Following
 			})
+			p.expectSettledLoss(c.reason, c.skipped)
 		})
+	}
+}
+
+func TestSecondLossNamesNoSkippedOffsetAsKept(t *testing.T) {
+	p := newSegmentedPair(t)
+	p.cut()
+	large := strings.Repeat("y", 300_000)
+	p.source.produce("t", 0, large, large, large)
+	p.loseAtSource("t-0/*03.log")
+	p.resumeSource()
+	p.awaitEqual("t", 0)
+	p.loseAtSource("t-0/*04.log")
+	p.resumeSource()
+	p.copy.awaitState("t", 0, report.Following, "has lost")
+	p.expectSettledLoss("has lost the offsets 4 to 4", 1)
+}
+
+// expectSettledLoss checks the report once the copy has looked at the source's losses from its
+// present end. The third response follows a whole fetch that began after the call.
+func (p *pair) expectSettledLoss(reason string, skipped int64) {
+	p.t.Helper()
+	p.link.awaitMore(p.t, kmsg.Fetch, 3)
+	got := p.copy.report().Partitions[0]
+	if got.State != report.Following || got.SkippedOffsets != skipped ||
+		!strings.Contains(got.Reason, reason) || (got.Reason == "") != (reason == "") {
+		p.t.Errorf("the copy is %s with %d skipped offsets and the reason %q, want %d and %q",
+			got.State, got.SkippedOffsets, got.Reason, skipped, reason)
 	}
 }
