@@ -46,9 +46,15 @@ func MemoryLimit(root fs.FS) int64 {
 		}
 		switch {
 		case fields[0] == "0" && fields[1] == "":
-			limit = min(limit, smallest(root, "sys/fs/cgroup", fields[2], "memory.max"))
+			const mount = "sys/fs/cgroup"
+			limit = min(limit, smallest(root, mount, fields[2], "memory.max", ""))
+			// Above memory.high, the kernel throttles the process until it all but stands still.
+			limit = min(limit, smallest(root, mount, fields[2], "memory.high", ""))
 		case strings.Contains(","+fields[1]+",", ",memory,"):
-			limit = min(limit, smallest(root, "sys/fs/cgroup/memory", fields[2], "memory.limit_in_bytes"))
+			const mount = "sys/fs/cgroup/memory"
+			limit = min(limit, smallest(root, mount, fields[2], "memory.limit_in_bytes", ""))
+			// This includes the groups above the mount, such as the task of a container in ECS.
+			limit = min(limit, smallest(root, mount, fields[2], "memory.stat", "hierarchical_memory_limit "))
 		}
 	}
 	if limit >= unlimited {
@@ -63,15 +69,28 @@ const unlimited = 1 << 60
 
 // smallest reads the limit of a group and of those above. In a container the path
 // may be the host's, which is not mounted there; then its own group is the mount.
-func smallest(root fs.FS, mount, group, file string) int64 {
+// The limit stands in the line of the file that begins with prefix.
+func smallest(root fs.FS, mount, group, file, prefix string) int64 {
 	limit := int64(math.MaxInt64)
 	for dir := path.Clean("/" + group); ; dir = path.Dir(dir) {
-		text, err := fs.ReadFile(root, path.Join(mount, dir, file))
-		if n, parseErr := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && parseErr == nil {
-			limit = min(limit, n) // "max" is no number, and no limit
-		}
+		limit = min(limit, readLimit(root, path.Join(mount, dir, file), prefix))
 		if dir == "/" {
 			return limit
 		}
 	}
+}
+
+// readLimit returns math.MaxInt64 if the file is missing or has no number, as with "max".
+func readLimit(root fs.FS, name, prefix string) int64 {
+	text, err := fs.ReadFile(root, name)
+	if err != nil {
+		return math.MaxInt64
+	}
+	for line := range strings.Lines(string(text)) {
+		value, found := strings.CutPrefix(line, prefix)
+		if n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64); found && err == nil {
+			return n
+		}
+	}
+	return math.MaxInt64
 }
