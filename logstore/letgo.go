@@ -16,6 +16,7 @@ func (s *Store) letGo() {
 	s.lettingGo.Lock()
 	defer s.lettingGo.Unlock()
 	all := s.All()
+	s.segments.SweepMaps(len(all), func(i int) *segment.List { return all[i].segments.Load() })
 	for _, p := range all {
 		p.letGo(false)
 	}

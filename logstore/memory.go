@@ -24,6 +24,8 @@ const (
 	// sealedIndexMemoryRatio is the limit divided by the sealed indexes that are read into the heap
 	// between two sweeps. Their aborted transactions get as much.
 	sealedIndexMemoryRatio = 64
+	// pageTableMemoryRatio is the limit divided by the page tables of mapped segments.
+	pageTableMemoryRatio = 32
 	// memoryPerAbortedBytes of the limit allow one more aborted transaction in each active segment.
 	memoryPerAbortedBytes = 128 << 10
 	// recoveredSnapshotBytes is how much of a partition's snapshots may wait for the janitor to start.
@@ -43,6 +45,7 @@ func (s *Store) initMemory() {
 		s.memory.LimitBytes = budget.Unlimited
 	}
 	s.segments.LimitHeapIndexes(s.memory.LimitBytes / sealedIndexMemoryRatio)
+	s.segments.CountMapsIn(budget.NewShare("", s.memory.LimitBytes/pageTableMemoryRatio))
 	s.segments.LimitAborted(s.memory.LimitBytes / sealedIndexMemoryRatio)
 	s.producerPool = producer.NewPool(s.memory.Producers, s.clockStepMs)
 	s.sealedJournals = budget.NewShare("", s.memory.LimitBytes/journalMemoryRatio)

@@ -13,8 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
@@ -36,6 +34,8 @@ type Env struct {
 	indexSweepBytes int64 // see LimitHeapIndexes
 	abortedCache    abortedCache
 	deletedMemory   *budget.Share // see CountDeletedIn
+	mapMemory       *budget.Share // see CountMapsIn
+	unmapAtMs       atomic.Int64  // the earliest time of the next SweepMaps
 
 	Reclaim *reclaim.Queue // removes the files of deleted segments when they are buried
 
@@ -223,20 +223,14 @@ func (g *Segment) bury(unlink bool) error {
 	g.aheadMu.Lock()
 	g.forgetAhead()
 	g.aheadMu.Unlock()
-	var errs []error
-	maps := g.oldMaps
-	if m := g.log.Load(); m != nil {
-		maps = append(maps, *m)
+	errs := []error{g.env.unmapLog(g.log.Swap(nil))}
+	for _, m := range g.oldMaps {
+		errs = append(errs, g.env.unmap(m, wholeMapBytes(m)))
 	}
-	for _, m := range maps {
-		errs = append(errs, unix.Munmap(m))
-	}
-	g.env.returnMaps(len(maps))
 	if x := g.files.Load(); x != nil {
 		for _, m := range []index.Mapped{x.Offsets, x.Times} {
 			if m.Mapped {
-				errs = append(errs, unix.Munmap(m.B))
-				g.env.returnMaps(1)
+				errs = append(errs, g.env.unmap(m.B, wholeMapBytes(m.B)))
 			}
 		}
 	}

@@ -171,10 +171,9 @@ func (g *Segment) loadIndexLocked() (*sealedFiles, *index.Writable, error) {
 func (g *Segment) unmapIndex(x *index.Files) {
 	for _, m := range []*index.Mapped{&x.Offsets, &x.Times} {
 		if m.Mapped {
-			if err := unix.Munmap(m.B); err != nil {
+			if err := g.env.unmap(m.B, wholeMapBytes(m.B)); err != nil {
 				panic(fmt.Sprintf("logstore: munmap of an index: %v", err))
 			}
-			g.env.returnMaps(1)
 		}
 		*m = index.Mapped{}
 	}
@@ -196,6 +195,7 @@ func (g *Segment) mapIndex(suffix string, entryBytes int) (index.Mapped, error) 
 		if err == nil {
 			padded := true // also after a fault: reading the file tells why
 			if vfs.ReadMapped(func() { padded = index.AllZero(b[len(b)-entryBytes:]) }) == nil && !padded {
+				g.env.mapMemory.Take(wholeMapBytes(b)) // never refused: a copy would take more
 				return index.Mapped{B: b, Mapped: true}, nil
 			}
 			err = unix.Munmap(b) // preallocated and never trimmed: index.ReadFile cuts it

@@ -84,9 +84,9 @@ func (s *Slice) UpperOffset() int64 {
 	case s.more && s.chunk != nil && at >= s.chunk.Base():
 		return be64(s.chunk.Bytes(at, at+8))
 	case s.more:
-		if m := g.log.Load(); m != nil && s.Mem != nil && int64(len(*m)) >= at+8 {
+		if m := g.log.Load(); m != nil && s.Mem != nil && int64(len(m.mem)) >= at+8 {
 			var next int64
-			if vfs.ReadMapped(func() { next = be64((*m)[at:]) }) == nil && next > 0 { // zeros: behind the end of a truncated file
+			if vfs.ReadMapped(func() { next = be64(m.mem[at:]) }) == nil && next > 0 { // zeros: behind the end of a truncated file
 				return next
 			}
 		}
@@ -159,7 +159,7 @@ func (g *Segment) Missed() { g.missedMs.Store(g.env.clock().UnixMilli()) }
 func (g *Segment) missedAt(at int64) {
 	if m := g.log.Load(); m != nil && !g.isCold(g.missedMs.Load()) {
 		to := min(at+coldWindowBytes, g.SizeBytes.Load())
-		if from := max(min(at, to-coldWindowBytes), 0); from < to && to <= int64(len(*m)) && logfile.MostlyResident((*m)[from:to]) {
+		if from := max(min(at, to-coldWindowBytes), 0); from < to && to <= int64(len(m.mem)) && logfile.MostlyResident(m.mem[from:to]) {
 			return
 		}
 	}
@@ -172,7 +172,7 @@ func (s *Slice) Populate() {
 }
 
 // Read looks for the first batch that ends at or after offset. What may be seen ends at position limitAt of the segment with the
-// base offset limitBase. mapBytes is how long a map of the active segment is made; 0: the bytes may not be mapped. Answers without
+// base offset limitBase. mapBytes is the final length of a map of the active segment; 0: the bytes may not be mapped. Answers without
 // bytes: FD 0, a batch is there but too large; FD -1, nothing in this segment. The caller holds a reference, which a slice with
 // bytes takes over.
 func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBatch, noWait bool, mapBytes int64) (Slice, error) {
@@ -306,7 +306,7 @@ func (g *Segment) slice(walk *logfile.HeaderWalk, at, size, end int64, maxBytes 
 	if mapBytes == 0 {
 		return s, nil
 	}
-	if m := g.mmap(at+length, mapBytes); m != nil {
+	if m := g.mmap(at, at+length, mapBytes); m != nil {
 		s.Mem = m[at : at+length : at+length]
 		s.resident = at >= walk.MemAt && at+length <= walk.MemAt+int64(len(walk.Mem))
 	}
@@ -320,7 +320,7 @@ func (g *Segment) lookInto(walk *logfile.HeaderWalk, at, end int64, maxBytes int
 	if at >= to {
 		return
 	}
-	if m := g.mmap(to, mapBytes); m != nil && (g.isYoung(at) || logfile.Resident(walk.FD, at, int(to-at), m[at:to])) {
+	if m := g.mmap(at, to, mapBytes); m != nil && (g.isYoung(at) || logfile.Resident(walk.FD, at, int(to-at), m[at:to])) {
 		walk.Mem, walk.MemAt = m[at:to], at
 	}
 }

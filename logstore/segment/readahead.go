@@ -31,7 +31,7 @@ func (g *Segment) readPaced(f vfs.File, at, end, readBytes, mapBytes int64) {
 	if pieceBytes == 0 {
 		return
 	}
-	mem := g.mmap(end, mapBytes)
+	mem := g.mmap(end, end, mapBytes) // mincore needs no page tables
 	end = min(end, int64(len(mem)))
 	last := min(at+readBytes+min(aheadReads*readBytes, maxAheadBytes), end)
 	budget := readBytes + min(readBytes, maxAheadBytes)
