@@ -32,8 +32,8 @@ type AddRequest struct {
 func (m *Machine) check(req *AddRequest) (*transaction, int16) {
 	x := m.transactions[req.TransactionalID]
 	switch {
-	case x != nil && x.state.prepared() && x.nextProducerID >= 0 && x.nextProducerID == req.ProducerID && req.ProducerEpoch == 0:
-		return x, kerr.ConcurrentTransactions.Code // the producer was told already what it goes on with
+	case x != nil && x.movesOnTo(req.ProducerID, req.ProducerEpoch):
+		return x, kerr.ConcurrentTransactions.Code
 	case x == nil, x.producerID != req.ProducerID:
 		return nil, kerr.InvalidProducerIDMapping.Code
 	case x.epoch != req.ProducerEpoch, x.epoch == math.MaxInt16: // that one nobody gets

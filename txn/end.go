@@ -106,7 +106,10 @@ func (m *Machine) endV0(t *coord.Turn, x *transaction, req *EndRequest) EndResul
 // is known by the epoch before; the same epoch means the next transaction, of which
 // an abort is allowed even when nothing was written in it.
 func (m *Machine) endV2(t *coord.Turn, x *transaction, req *EndRequest) EndResult {
-	onOverflow := x.previousProducerID == req.ProducerID && req.ProducerEpoch == math.MaxInt16-1 && x.epoch == 0
+	if x.movesOnTo(req.ProducerID, req.ProducerEpoch) {
+		return endFailed(kerr.ConcurrentTransactions.Code)
+	}
+	onOverflow := x.previousProducerID == req.ProducerID && epochExhausted(req.ProducerEpoch) && x.epoch == 0
 	onBump := x.epoch == req.ProducerEpoch+1
 	if x.producerID != req.ProducerID && !onOverflow {
 		return endFailed(kerr.InvalidProducerIDMapping.Code)
@@ -120,12 +123,15 @@ func (m *Machine) endV2(t *coord.Turn, x *transaction, req *EndRequest) EndResul
 		valid = current || retry
 	}
 	switch {
-	case !valid, x.epoch == math.MaxInt16 && x.state != Ongoing: // fenced with the last epoch there is, which nobody gets
+	case !valid, current && x.epoch == math.MaxInt16 && x.state != Ongoing: // nobody gets that epoch
 		return endFailed(kerr.ProducerFenced.Code)
 	case x.state == Ongoing:
 	case x.state.prepared(), retry:
 		if code := repeated(x.state, req.Commit); code != 0 {
 			return endFailed(code)
+		}
+		if x.epoch == math.MaxInt16 {
+			return m.replaceProducerID(t, x, req.FreshProducerID)
 		}
 		return EndResult{ProducerID: x.producerID, ProducerEpoch: x.epoch}
 	case req.Commit:
@@ -146,6 +152,20 @@ func (m *Machine) endV2(t *coord.Turn, x *transaction, req *EndRequest) EndResul
 	return EndResult{ProducerID: x.producerID, ProducerEpoch: x.epoch}
 }
 
+// replaceProducerID lets a producer go on whose transaction the coordinator has aborted at the last
+// epoch. A timer has no fresh producer id at hand, so the id changes when the producer comes back.
+func (m *Machine) replaceProducerID(t *coord.Turn, x *transaction, fresh int64) EndResult {
+	if fresh < 0 {
+		return EndResult{NeedsProducerID: true}
+	}
+	d := x.next(x.state, t.WallMs)
+	d.producerID, d.epoch = fresh, 0
+	if !m.put(t, x.id, &d) {
+		return endFailed(kerr.UnknownServerError.Code)
+	}
+	return EndResult{ProducerID: fresh, ProducerEpoch: 0}
+}
+
 // prepareV2 decides the end with a bump of the epoch.
 func (m *Machine) prepareV2(t *coord.Turn, x *transaction, commit bool, fresh int64) int16 {
 	d := x.next(prepareState(commit), t.WallMs)
@@ -158,8 +178,8 @@ func (m *Machine) prepareV2(t *coord.Turn, x *transaction, commit bool, fresh in
 		d.epoch++
 	} else {
 		// Only a log of somebody else says that this epoch was handed out. It can't rise,
-		// so the end is one of version 0.
-		d.nextProducerID, d.clientVersion = noProducerID, Version0
+		// so the markers are those of version 0.
+		d.clientVersion = Version0
 	}
 	if !m.put(t, x.id, &d) {
 		return kerr.UnknownServerError.Code
@@ -172,8 +192,8 @@ func (m *Machine) prepareV2(t *coord.Turn, x *transaction, commit bool, fresh in
 
 // fence aborts an open transaction against its producer's will: another one has
 // come with the same id, or its time is over. The bump makes the partitions refuse
-// the old epoch as soon as the marker is there. An epoch of 32767 is possible here
-// and only here, see epochExhausted.
+// the old epoch as soon as the marker is there. This can leave the id at epoch 32767,
+// until the next EndTxn or InitProducerId replaces the producer id.
 func (m *Machine) fence(t *coord.Turn, x *transaction) int16 {
 	return m.prepareV2(t, x, false, noProducerID)
 }

@@ -57,6 +57,8 @@ func (m *Machine) InitProducerID(t *coord.Turn, req InitRequest, done func(InitR
 		d := metadata{producerID: req.FreshProducerID, previousProducerID: noProducerID, nextProducerID: noProducerID,
 			timeoutMs: req.TimeoutMs, state: Empty, startMs: noTimestamp, updateMs: t.WallMs}
 		answer(m.initialise(t, req.TransactionalID, &d, noProducerEpoch))
+	case x.movesOnTo(req.ProducerID, req.ProducerEpoch):
+		answer(initFailed(kerr.ConcurrentTransactions.Code))
 	case req.ProducerID >= 0 && req.ProducerID != x.producerID &&
 		!(req.ProducerID == x.previousProducerID && epochExhausted(req.ProducerEpoch)):
 		answer(initFailed(kerr.ProducerFenced.Code))
@@ -81,14 +83,15 @@ func (m *Machine) initKnown(t *coord.Turn, x *transaction, req InitRequest, done
 	d := x.next(Empty, t.WallMs)
 	d.timeoutMs, d.partitions, d.startMs = req.TimeoutMs, nil, noTimestamp
 	lastEpoch := noProducerEpoch
+	abortedAtLastEpoch := epochExhausted(x.lastEpoch) && req.ProducerEpoch == x.lastEpoch
 	switch {
-	case epochExhausted(x.epoch) && (!expected || req.ProducerEpoch == x.epoch):
+	case epochExhausted(x.epoch) && (!expected || req.ProducerEpoch == x.epoch || abortedAtLastEpoch):
 		if req.FreshProducerID < 0 {
 			done(InitResult{NeedsProducerID: true})
 			return
 		}
 		if expected {
-			lastEpoch = x.epoch
+			lastEpoch = req.ProducerEpoch
 		}
 		d.producerID, d.epoch = req.FreshProducerID, 0
 	case !expected:
@@ -97,7 +100,8 @@ func (m *Machine) initKnown(t *coord.Turn, x *transaction, req InitRequest, done
 		lastEpoch = x.epoch
 		d.epoch++
 	case req.ProducerEpoch == x.lastEpoch:
-		lastEpoch = x.lastEpoch // the repetition of a call whose answer was lost
+		lastEpoch = x.lastEpoch               // the repetition of a call whose answer was lost
+		d.previousProducerID = req.ProducerID // this answer can be lost too
 	default:
 		answer(initFailed(kerr.ProducerFenced.Code))
 		return

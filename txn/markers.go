@@ -80,7 +80,7 @@ func (m *Machine) complete(t *coord.Turn, x *transaction) {
 	}
 	d := x.next(state, t.WallMs)
 	d.partitions = nil
-	if x.clientVersion >= Version2 && x.nextProducerID >= 0 {
+	if epochExhausted(x.epoch) && x.nextProducerID >= 0 {
 		// The epochs of the producer id are used up: lastEpoch stays what the client saw last.
 		d.producerID, d.epoch = x.nextProducerID, 0
 	}

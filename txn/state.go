@@ -69,6 +69,12 @@ type metadata struct {
 // always be fenced.
 func epochExhausted(epoch int16) bool { return epoch >= math.MaxInt16-1 }
 
+// movesOnTo reports whether EndTxn has already told the producer to go on with this new id, which
+// takes effect when the markers are written.
+func (d *metadata) movesOnTo(producerID int64, epoch int16) bool {
+	return d.state.prepared() && d.nextProducerID >= 0 && d.nextProducerID == producerID && epoch == 0
+}
+
 func (d *metadata) sortedPartitions() []TopicPartition {
 	return slices.SortedFunc(maps.Keys(d.partitions), func(a, b TopicPartition) int {
 		if c := strings.Compare(a.Topic, b.Topic); c != 0 {
