@@ -180,7 +180,7 @@ kubernetes: build
 # The tests of Kafka's admin tools and admin client again, with broker and operator in cluster mode.
 kubernetes-admin: build
 	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) KAAS_E2E_TARGET=cluster $(TEST) -tags e2e,conformance -count=1 -v -timeout 20m \
-	  -run '^Test(AdminTools|AdminToolOptions|UserTools|AuditedLifeOfAUser|AdminClientAnswersAsKafka|Conformance|UserInterfaceTraffic)$$|^TestAnswersAsKafka$$/^(admin|configs_and_quotas)$$' ./e2e
+	  -run '^Test(AdminTools|AdminToolOptions|UserTools|AuditedLifeOfAUser|AdminClientAnswersAsKafka|Conformance|UserInterfaceTraffic|PipelinedAsOneByOne|SlowOperatorKeepsTheOrder)$$|^TestAnswersAsKafka$$/^(admin|configs_and_quotas)$$' ./e2e
 
 # The built binary pushes its profiles to a real Pyroscope server. The first time
 # on a machine that is built for about 3 minutes, see e2e/pyroscope/build.

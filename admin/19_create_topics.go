@@ -96,7 +96,7 @@ func (a *Admin) createRequested(
 			}
 		}
 		pending := a.writeTopics(r, request.TimeoutMillis, topics)
-		a.awaitTopics(ctx, pending)
+		a.awaitTopics(ctx, r, pending)
 		a.placement().placeManually(ctx, r, request.TimeoutMillis, manualTopics(topics))
 	}
 	response := request.ResponseKind().(*kmsg.CreateTopicsResponse)

@@ -97,14 +97,20 @@ func (a *Admin) deleteTopics(r *codec.Request) {
 			a.deleteAll(writing, r, deletions, find, gone)
 		}
 	})
-	a.await(ctx, func(image *meta.Image) bool {
+	allGone := func(image *meta.Image) bool {
 		for id, name := range gone {
 			if topic := image.Topic(name); topic != nil && topic.ID == id {
 				return false
 			}
 		}
 		return true
-	})
+	}
+	a.await(ctx, allGone)
+	if barrier, ok := r.Session.Context.(observerBarrier); ok && len(gone) > 0 {
+		retired := func(ctx context.Context) error { return a.placement().awaitRetired(ctx, gone) }
+		a.holdConnection(r, storedChange{await: a.shownBy(allGone)},
+			storedChange{await: retired, followUp: barrier.AwaitRemovals})
+	}
 	for _, deletion := range deletions {
 		if problem := deletion.failure; problem != nil {
 			deletion.result.ErrorCode, deletion.result.ErrorMessage = problem.code.Code, &problem.message

@@ -92,7 +92,7 @@ func (a *Admin) createACLs(r *codec.Request) {
 				changed = append(changed, stored)
 			}
 		}
-		a.awaitUsers(changed)
+		a.awaitUsers(r, changed)
 	}
 	respondCreateACLs(r, request, 0, func(i int) *failure { return problems[i] })
 }

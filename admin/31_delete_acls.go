@@ -164,7 +164,7 @@ func (a *Admin) removeMatching(r *codec.Request, matches func(*auth.Binding) boo
 			}
 		}
 	}
-	a.awaitUsers(changed)
+	a.awaitUsers(r, changed)
 	return out
 }
 

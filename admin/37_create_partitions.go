@@ -102,7 +102,7 @@ func (a *Admin) growRequested(
 		setPartitionsResult(&result, failure)
 		response.Topics = append(response.Topics, result)
 	}
-	a.awaitGrowth(ctx, growing)
+	a.awaitGrowth(ctx, r, growing)
 	a.placement().placeManually(ctx, r, request.TimeoutMillis, manualGrowth(request, growing))
 	for i := range response.Topics {
 		if growth := growing[response.Topics[i].Topic]; growth != nil && growth.failure != nil {
@@ -217,7 +217,7 @@ func (a *Admin) grow(ctx context.Context, name string, count int32) (*growth, er
 
 // awaitGrowth waits until the image shows the partitions. A growth that the
 // reconciler refuses is taken back.
-func (a *Admin) awaitGrowth(ctx context.Context, growing map[string]*growth) {
+func (a *Admin) awaitGrowth(ctx context.Context, r *codec.Request, growing map[string]*growth) {
 	arrived := func(image *meta.Image, name string, growth *growth) bool {
 		topic := image.Topic(name)
 		return growth.failure != nil || topic == nil || int32(len(topic.Partitions)) >= growth.count
@@ -227,15 +227,18 @@ func (a *Admin) awaitGrowth(ctx context.Context, growing map[string]*growth) {
 		slice, cancel := context.WithTimeout(ctx, poll.Next())
 		done := a.await(slice, func(image *meta.Image) bool {
 			for name, growth := range growing {
-				topic := image.Topic(name)
-				if !arrived(image, name, growth) || growth.failure == nil && topic != nil && !a.placement().hasLeaders(topic, growth.first) {
+				if growth.failure == nil && !a.hasGrown(image.Topic(name), growth) {
 					return false
 				}
 			}
 			return true
 		})
 		cancel()
-		if done || ctx.Err() != nil {
+		if done {
+			return
+		}
+		if ctx.Err() != nil {
+			a.holdForGrowth(r, growing)
 			return
 		}
 		a.callStore(func() {
@@ -251,6 +254,23 @@ func (a *Admin) awaitGrowth(ctx context.Context, growing map[string]*growth) {
 			}
 		})
 	}
+}
+
+// hasGrown reports whether the new partitions have leaders, or the topic is gone.
+func (a *Admin) hasGrown(topic *meta.Topic, growth *growth) bool {
+	return topic == nil ||
+		int32(len(topic.Partitions)) >= growth.count && a.placement().hasLeaders(topic, growth.first)
+}
+
+func (a *Admin) holdForGrowth(r *codec.Request, growing map[string]*growth) {
+	var changes []storedChange
+	for name, growth := range growing {
+		if growth.failure == nil {
+			grown := func(image *meta.Image) bool { return a.hasGrown(image.Topic(name), growth) }
+			changes = append(changes, a.topicChange(growth.resource, growth.generation, grown))
+		}
+	}
+	a.holdConnection(r, changes...)
 }
 
 func (a *Admin) takeBackGrowth(name string, growth *growth) {

@@ -106,8 +106,8 @@ func (a *Admin) alterClientQuotas(r *codec.Request) {
 			problems[i] = writer.alter(entity, changes)
 		}
 	}
-	a.awaitUsers(changed)
-	writer.awaitWritten()
+	a.awaitUsers(r, changed)
+	writer.awaitWritten(r)
 	respondAlterQuotas(r, request, 0, func(entry int) *failure { return problems[entry] })
 }
 

@@ -100,7 +100,7 @@ func (a *Admin) alterUserScramCredentials(r *codec.Request) {
 			}
 		}
 	}
-	a.awaitUsers(changed)
+	a.awaitUsers(r, changed)
 	respondAlterScram(r, request, 0, func(user string) *failure { return problems[user] })
 }
 

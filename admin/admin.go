@@ -82,6 +82,7 @@ type Admin struct {
 	pool           *Pool
 	devRefusals    obs.Limited
 	memoryRefusals obs.Limited
+	slowChanges    obs.Limited
 }
 
 // New makes the handlers and their pool.

@@ -48,7 +48,7 @@ func (a *Admin) alterBroker(r *codec.Request, name string, validateOnly bool, ne
 	ctx, cancel := a.storeContext(r, noTimeout)
 	defer cancel()
 	for attempts := 1; ; attempts++ {
-		err := a.alterBrokerOnce(ctx, layer, brokerID, validateOnly, next, vet)
+		err := a.alterBrokerOnce(ctx, r, layer, brokerID, validateOnly, next, vet)
 		changedMeanwhile := errors.Is(err, meta.ErrConflict) || errors.Is(err, meta.ErrAlreadyExists) || errors.Is(err, meta.ErrNotFound)
 		if !changedMeanwhile || !a.retryConflict(ctx, attempts) {
 			return a.asFailure(err)
@@ -56,7 +56,7 @@ func (a *Admin) alterBroker(r *codec.Request, name string, validateOnly bool, ne
 	}
 }
 
-func (a *Admin) alterBrokerOnce(ctx context.Context, layer config.Layer, brokerID *int32, validateOnly bool,
+func (a *Admin) alterBrokerOnce(ctx context.Context, r *codec.Request, layer config.Layer, brokerID *int32, validateOnly bool,
 	next func(map[string]string) (map[string]string, error), vet func(metadata *meta.ObjectMeta, have, want map[string]string) error) error {
 	objects, err := a.listConfigs(ctx, meta.KindBrokerConfig)
 	if err != nil {
@@ -98,7 +98,7 @@ func (a *Admin) alterBrokerOnce(ctx context.Context, layer config.Layer, brokerI
 		return nil
 	}
 	if len(have)+len(want) > 0 {
-		if err := a.storeBrokerConfig(ctx, layer, brokerID, resource, have, want, passwords); err != nil {
+		if err := a.storeBrokerConfig(ctx, r, layer, brokerID, resource, have, want, passwords); err != nil {
 			return err
 		}
 	}
@@ -109,7 +109,7 @@ func (a *Admin) alterBrokerOnce(ctx context.Context, layer config.Layer, brokerI
 }
 
 // storeBrokerConfig writes the passwords and the resource, and waits a moment until want is in force.
-func (a *Admin) storeBrokerConfig(ctx context.Context, layer config.Layer, brokerID *int32, resource *meta.KafkaBrokerConfig, have, want, passwords map[string]string) (err error) {
+func (a *Admin) storeBrokerConfig(ctx context.Context, r *codec.Request, layer config.Layer, brokerID *int32, resource *meta.KafkaBrokerConfig, have, want, passwords map[string]string) (err error) {
 	a.callStore(func() {
 		if maps.Equal(have, want) {
 			return // the wait remains, because the reconciler may have refused these values
@@ -132,15 +132,21 @@ func (a *Admin) storeBrokerConfig(ctx context.Context, layer config.Layer, broke
 	if err != nil {
 		return err
 	}
-	inForce := false
-	err = a.awaitInForce(meta.KindBrokerConfig, &resource.Metadata, kerr.InvalidRequest, func(ctx context.Context) bool {
-		a.pool.Park(func() { inForce = a.Config.AwaitDynamic(ctx, layer, want) == nil })
-		return inForce
-	})
+	change := storedChange{
+		await:   func(ctx context.Context) error { return a.Config.AwaitDynamic(ctx, layer, want) },
+		refusal: a.configRefusal(meta.KindBrokerConfig, &resource.Metadata, kerr.InvalidRequest),
+	}
+	if barrier, ok := r.Session.Context.(observerBarrier); ok {
+		change.followUp = barrier.AwaitTopicDefaults
+	}
+	inForce, refused := a.awaitChange(r, change)
+	if refused != nil {
+		return refused
+	}
 	if unused := a.unusedPasswords(have, want); inForce && len(unused) > 0 && layer == config.ForBroker {
 		a.callStore(func() { a.BrokerSecurity.RemovePasswords(ctx, unused) })
 	}
-	return err
+	return nil
 }
 
 func (a *Admin) createBrokerConfig(ctx context.Context, brokerID *int32, values map[string]string) (*meta.KafkaBrokerConfig, error) {

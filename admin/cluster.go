@@ -26,6 +26,8 @@ type placement interface {
 	// hasLeaders reports whether the partitions of a topic of the image, from this one on, have been
 	// created. topic may be nil.
 	hasLeaders(topic *meta.Topic, from int32) bool
+	// awaitRetired waits until the coordinators no longer know these deleted topics.
+	awaitRetired(ctx context.Context, topics map[meta.UUID]string) error
 	// placeManually gives new partitions the leaders that a request has named, and waits until wait ends.
 	placeManually(wait context.Context, r *codec.Request, timeoutMs int32, placements []manualPlacement)
 	// move passes each a function that starts a valid reassignment, or cancels one if replicas is nil.
@@ -58,6 +60,8 @@ func (alone) hasLeaders(topic *meta.Topic, _ int32) bool                        
 func (alone) placeManually(context.Context, *codec.Request, int32, []manualPlacement) {}
 func (alone) controller(image *meta.Image) (int32, int32, int64)                      { return image.NodeID, 1, 1 }
 func (alone) volumeOf(dir string) string                                              { return dir }
+
+func (alone) awaitRetired(context.Context, map[meta.UUID]string) error { return nil }
 
 func (alone) move(_ *codec.Request, _ int32, each func(mover)) *failure {
 	each(func(_ *meta.Topic, _ int32, replicas []int32) *failure {

@@ -7,14 +7,12 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -165,43 +163,13 @@ func (a *Admin) alterTopicConfig(r *codec.Request, name string, validateOnly boo
 	if err != nil || validateOnly {
 		return a.asFailure(err)
 	}
-	return a.awaitConfig(name, patched, after)
-}
-
-// awaitConfig waits until the image shows the overrides.
-func (a *Admin) awaitConfig(name string, patched *meta.KafkaTopic, overrides map[string]string) *failure {
-	return a.pollInForce(func(ctx context.Context) bool {
-		return a.await(ctx, func(image *meta.Image) bool {
-			topic := image.Topic(name)
-			return topic == nil || maps.Equal(topic.Config, overrides)
-		})
-	}, func(ctx context.Context) *failure {
-		if reason, message := a.refusalOf(ctx, patched.Metadata.Name, patched.Metadata.Generation); reason != "" {
-			return refusalFailure(reason, message)
-		}
-		return nil
-	})
-}
-
-// pollInForce waits until a change is in force; inForce waits for that as long as its
-// context. When the reconciler refuses it, that is the answer; when it is slow, the
-// change is accepted all the same.
-func (a *Admin) pollInForce(inForce func(context.Context) bool, refusal func(context.Context) *failure) *failure {
-	ctx, cancel := context.WithTimeout(a.pool.ctx, limits.AdminConfigWaitMs*time.Millisecond)
-	defer cancel()
-	poll := refusalPoll()
-	for {
-		slice, stop := context.WithTimeout(ctx, poll.Next())
-		done := inForce(slice)
-		stop()
-		if done || ctx.Err() != nil {
-			return nil
-		}
-		var refused *failure
-		if a.callStore(func() { refused = refusal(ctx) }); refused != nil {
-			return refused
-		}
+	shown := func(image *meta.Image) bool {
+		topic := image.Topic(name)
+		return topic == nil || maps.Equal(topic.Config, after)
 	}
+	change := a.topicChange(patched.Metadata.Name, patched.Metadata.Generation, shown)
+	_, refused := a.awaitChange(r, change)
+	return refused
 }
 
 // checkBrokerName says whether a request may name this broker resource.

@@ -142,9 +142,15 @@ func (a *Admin) alterNamedOnce(ctx context.Context, r *codec.Request, k *namedKi
 	if err != nil {
 		return err
 	}
-	return a.awaitInForce(k.kind, &resource.Metadata, kerr.InvalidConfig, func(ctx context.Context) bool {
-		return a.await(ctx, func(image *meta.Image) bool { return maps.Equal(k.inForce(image)[name], want) })
+	shown := func(image *meta.Image) bool { return maps.Equal(k.inForce(image)[name], want) }
+	_, refused := a.awaitChange(r, storedChange{
+		await:   a.shownBy(shown),
+		refusal: a.configRefusal(k.kind, &resource.Metadata, kerr.InvalidConfig),
 	})
+	if refused != nil {
+		return refused
+	}
+	return nil
 }
 
 func (a *Admin) createNamed(ctx context.Context, k *namedKind, name string, values map[string]string) (*meta.KafkaConfig, error) {
@@ -190,10 +196,11 @@ func configPatch(resourceVersion string, patch map[string]any) ([]byte, error) {
 	})
 }
 
-// awaitInForce waits until what was stored as written is in force; refused is the code
-// when the reconciler does not take it.
-func (a *Admin) awaitInForce(kind meta.Kind, written *meta.ObjectMeta, refused *kerr.Error, inForce func(context.Context) bool) error {
-	failure := a.pollInForce(inForce, func(ctx context.Context) *failure {
+// configRefusal returns the refusal of a storedChange that has written a configuration resource.
+func (a *Admin) configRefusal(
+	kind meta.Kind, written *meta.ObjectMeta, refused *kerr.Error,
+) func(context.Context) *failure {
+	return func(ctx context.Context) *failure {
 		object, err := a.Resources.Get(ctx, kind, written.Name)
 		if err != nil {
 			return nil
@@ -206,11 +213,7 @@ func (a *Admin) awaitInForce(kind meta.Kind, written *meta.ObjectMeta, refused *
 			return fail(refused, "%s", condition.Message)
 		}
 		return nil
-	})
-	if failure != nil {
-		return failure
 	}
-	return nil
 }
 
 // operateOnNamed applies the operations of an incremental change to the values.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"math"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -176,20 +175,16 @@ func quotaNumber(value float64) any {
 }
 
 // awaitWritten waits a moment for the changes to be in force. A stored change counts as accepted.
-func (w *quotaWriter) awaitWritten() {
+func (w *quotaWriter) awaitWritten(r *codec.Request) {
 	if len(w.written) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(w.pool.ctx, limits.AdminConfigWaitMs*time.Millisecond)
-	defer cancel()
 	// An image is published after each change of the quotas in force.
-	inForce := w.await(ctx, func(*meta.Image) bool {
+	await := w.shownBy(func(*meta.Image) bool {
 		maps.DeleteFunc(w.written, func(entity quota.Entity, want map[string]float64) bool {
 			return maps.Equal(w.Quotas.EntityQuotas(entity), want)
 		})
 		return len(w.written) == 0
 	})
-	if !inForce {
-		w.Logger.Warn("changes to KafkaQuota resources are stored but not in effect yet", "entities", len(w.written))
-	}
+	w.awaitChange(r, storedChange{await: await})
 }

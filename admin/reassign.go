@@ -188,3 +188,20 @@ func (a inCluster) placeManually(wait context.Context, r *codec.Request, timeout
 		return everyLeader(image, func(leader, want int32) bool { return leader == want })
 	})
 }
+
+func (a inCluster) awaitRetired(ctx context.Context, topics map[meta.UUID]string) error {
+	for id := range topics {
+		for {
+			state := a.Cluster.Log.Current()
+			if topic := state.Topics[id]; topic == nil || topic.Phase != assignment.Active {
+				break
+			}
+			select {
+			case <-a.Cluster.Log.Changed(state.Version):
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	}
+	return nil
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/codec"
 	"kaas/internal/base/pace"
 	"kaas/internal/service/capacity"
 	"kaas/meta"
@@ -194,8 +195,8 @@ func (p *pendingTopic) servedIn(image *meta.Image) *meta.Topic {
 
 // awaitTopics waits until the image shows all topics. One that the reconciler
 // refused gets its failure, and its resource is removed again: nothing is left
-// half-made. When the time is over the rest is simply not served yet.
-func (a *Admin) awaitTopics(ctx context.Context, pending []*pendingTopic) {
+// half-made. When the time is over the rest holds the connection.
+func (a *Admin) awaitTopics(ctx context.Context, r *codec.Request, pending []*pendingTopic) {
 	poll := refusalPoll()
 	for {
 		open := func(image *meta.Image) bool {
@@ -209,11 +210,23 @@ func (a *Admin) awaitTopics(ctx context.Context, pending []*pendingTopic) {
 		slice, cancel := context.WithTimeout(ctx, poll.Next())
 		done := a.await(slice, func(image *meta.Image) bool { return !open(image) })
 		cancel()
-		if done || ctx.Err() != nil {
+		if done {
 			return
+		}
+		if ctx.Err() != nil {
+			break
 		}
 		a.callStore(func() { a.removeRefused(ctx, pending) })
 	}
+	var changes []storedChange
+	for _, p := range pending {
+		if p.failure == nil {
+			written := &p.resource.Metadata
+			served := func(image *meta.Image) bool { return a.placement().hasLeaders(p.servedIn(image), 0) }
+			changes = append(changes, a.topicChange(written.Name, written.Generation, served))
+		}
+	}
+	a.holdConnection(r, changes...)
 }
 
 // refusalPoll spaces the checks whether the reconciler has refused a change.

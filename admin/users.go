@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/limits"
 	"kaas/meta"
 )
 
@@ -109,23 +107,21 @@ func (a *Admin) rewriteUser(r *codec.Request, user string, write func(context.Co
 
 // awaitUsers waits until the users are in force, at most a moment: a change that
 // is stored is accepted, however slow the rest is.
-func (a *Admin) awaitUsers(changed []*meta.KafkaUser) {
+func (a *Admin) awaitUsers(r *codec.Request, changed []*meta.KafkaUser) {
 	if len(changed) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(a.pool.ctx, limits.AdminConfigWaitMs*time.Millisecond)
-	defer cancel()
-	a.pool.Park(func() {
+	a.awaitChange(r, storedChange{await: func(ctx context.Context) error {
 		for _, user := range changed {
 			if user == nil {
 				continue
 			}
 			if err := a.Users.Await(ctx, user); err != nil {
-				a.Logger.Warn("a change to a user is stored but not in effect yet", "resource", user.Metadata.Name, "error", err)
-				return
+				return err
 			}
 		}
-	})
+		return nil
+	}})
 }
 
 // withoutResource says what to write for a user that admin requests can't make.

@@ -103,6 +103,8 @@ type produceOperation struct {
 	topics    int // with at least one partition
 	// transactionalID is "" unless there are transactional batches.
 	transactionalID string
+	// behindTransactions: this or an earlier request of the connection may wait for a coordinator.
+	behindTransactions bool
 	// verify: the first batches of transactions need the coordinator's word.
 	verify bool
 	// refused: all partitions have the same error already.
@@ -115,16 +117,14 @@ type produceOperation struct {
 	decoded         int // partitions that the workers are done with
 	recordErrors    int // of all partitions
 	budget          batch.Budget
-	// standsFor is set if this is no Produce, but holds the place of another request in its connection's order.
-	standsFor  func()
-	recoder    delay.Job
-	partitions []producePartition
-	named      namedPartitions
-	names      []byte // of the topics, after releaseFrame
-	pending    atomic.Int32
-	replied    atomic.Bool
-	deadline   delay.Deadline
-	timed      bool // deadline was added
+	recoder         delay.Job
+	partitions      []producePartition
+	named           namedPartitions
+	names           []byte // of the topics, after releaseFrame
+	pending         atomic.Int32
+	replied         atomic.Bool
+	deadline        delay.Deadline
+	timed           bool // deadline was added
 	// inFrameOf is the connection while the appends are made in its OnFrame, else nil.
 	inFrameOf *netio.Conn
 	// pipelined is valid while inFrameOf is set; see pipelining.
@@ -205,6 +205,12 @@ func (b *Broker) handleProduce(request *codec.Request) {
 	o := newProduceOperation()
 	o.broker, o.request, o.version, o.acks, o.timeoutMs = b, request, request.Version, view.Acks, view.TimeoutMs
 	transactional := o.fill(&view)
+	conn := connectionOf(request)
+	conn.transactional = conn.transactional || transactional
+	o.behindTransactions = conn.transactional
+	if o.acks != -1 {
+		conn.earlyAckAt = request.ReceivedAt
+	}
 	if refused := o.refusal(&view, transactional); refused != nil {
 		o.refuse(refused, "")
 		o.refused = true
@@ -229,7 +235,7 @@ func (o *produceOperation) begin(onLoop bool) {
 	if o.compressedBytes > 0 {
 		o.validateInline()
 	}
-	if b.data.offLoop.enabled && (o.needsWorker || o.transactionalID != "") || b.data.offLoop.has(o.request.Session.ID) {
+	if b.data.offLoop.enabled && (o.needsWorker || o.behindTransactions) || b.data.offLoop.has(o.request.Session.ID) {
 		b.data.offLoop.submit(o, (*produceOperation).decodeOffLoop)
 		return
 	}
@@ -252,9 +258,9 @@ func (o *produceOperation) begin(onLoop bool) {
 	o.append()
 }
 
-// queuedTransaction puts a transactional request behind those of its connection that wait for a coordinator; false: it can go on.
+// queuedTransaction puts a request behind those of its connection that wait for a coordinator; false: it can go on.
 func (o *produceOperation) queuedTransaction() bool {
-	return o.transactionalID != "" && o.broker.data.transactions.Queue(o.request.Session.ID, o)
+	return o.behindTransactions && o.broker.data.transactions.Queue(o.request.Session.ID, o)
 }
 
 // deferWakes leaves the wake of fetches to the end of what came at once.

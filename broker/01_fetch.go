@@ -201,6 +201,10 @@ func (b *Broker) handleFetch(request *codec.Request) {
 			}
 		}
 	}
+	if followsEarlyAck(request) {
+		o.startWhenVisible()
+		return
+	}
 	o.start()
 }
 
@@ -343,6 +347,7 @@ func (o *fetchOperation) decide() {
 	if !o.linked && !o.link() {
 		return
 	}
+	o.request.Order.End()
 	o.settle()
 }
 

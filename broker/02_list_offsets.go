@@ -75,7 +75,7 @@ func (b *Broker) handleListOffsets(request *codec.Request) {
 	}
 	l := &listOffsets{broker: b, request: request, message: message}
 	l.withLost = l.asksLost()
-	b.data.recoding.after(request.Session.ID, func() { l.whenVisible(b.guarded(request, l.run)) })
+	l.whenVisible(b.guarded(request, l.run))
 }
 
 // run answers; it does not block.

@@ -115,6 +115,10 @@ func (o *shareOperation) beginFetch() {
 	o.urgent = o.wants.MaxRecords <= 0 || o.maxBytes <= 0 ||
 		!slices.ContainsFunc(o.fetches, func(p shareItem) bool { return p.code == nil }) ||
 		slices.ContainsFunc(o.fetches, func(p shareItem) bool { return p.code == kerr.NotLeaderForPartition })
+	if !o.wasHeld && followsEarlyAck(o.request) {
+		o.runWhenVisible()
+		return
+	}
 	o.run()
 }
 
@@ -154,8 +158,11 @@ func (o *shareOperation) settle(blocking bool) {
 		case o.readsAgain:
 			data.cold.Push(&o.cold)
 			return
-		case o.parked.park():
-			return
+		default:
+			o.request.Order.End()
+			if o.parked.park() {
+				return
+			}
 		}
 	}
 }

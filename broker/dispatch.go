@@ -15,6 +15,7 @@ import (
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/order"
 	"kaas/netio"
 	"kaas/obs"
 	"kaas/quota"
@@ -38,10 +39,16 @@ type connection struct {
 	inFrame      bool
 	deepProduces uint8 // see producesCounted
 	pipelining   pipelining
-	quota        quota.Connection // of its user, from the login on
+	// transactional is set once it has produced in a transaction.
+	transactional bool
+	gate          order.Gate
+	// earlyAckAt is when its last Produce came that does not wait for the commit.
+	earlyAckAt time.Time
+	quota      quota.Connection // of its user, from the login on
 	codec.Session
 
-	conn *netio.Conn
+	conn     *netio.Conn
+	observer *observer
 	// fetches are those that are parked; they end with the connection.
 	fetches parkedFetches
 	// fetchTurn is that of the partition that led its last answer, if the broker's bound cut that; else 0. Writer: who owns a fetch.
@@ -78,7 +85,7 @@ type dispatcher struct {
 // OnOpen is called on the connection's event loop.
 func (b *Broker) OnOpen(c *netio.Conn) {
 	local, remote := c.LocalAddr(), c.RemoteAddr()
-	state := &connection{conn: c, Session: codec.Session{
+	state := &connection{conn: c, observer: &b.observer, Session: codec.Session{
 		ID: c.ID(), Listener: c.Listener(),
 		LocalHost: local.Addr().Unmap().String(), LocalPort: int32(local.Port()),
 		RemoteHost: remote.Addr().Unmap().String(), RemotePort: int32(remote.Port()), Principal: codec.AnonymousPrincipal,
@@ -164,10 +171,7 @@ func (b *Broker) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 	request := codec.NewRequest(api, header, body, frame, &state.Session, c.Reserve(), receivedAt, b)
 	request.Answers = b.dispatch.answers
 	b.dispatch.inFlight.Add(1)
-	state.quota.Identify(header.ClientID)
-	if b.admit(state, request) {
-		b.handle(state, request)
-	}
+	b.startInOrder(state, request)
 	return nil
 }
 
@@ -181,7 +185,7 @@ func (b *Broker) handle(state *connection, request *codec.Request) {
 	switch {
 	case api.Class == codec.Pool:
 		if !b.submit(request, handlePooled) {
-			b.awaitPool(state, request)
+			b.awaitPool(request)
 		}
 	case api.Class == codec.TwoPhase && measured:
 		startedAt := request.StartedAt

@@ -133,13 +133,6 @@ func (o *produceOperation) holdRefusal() bool {
 	return true
 }
 
-// after runs job once the connection's earlier Produce requests are no longer held.
-func (h *heldProduces) after(session uint64, job func()) {
-	if h.sessions.Load() == 0 || !h.order.Queue(session, job) {
-		job()
-	}
-}
-
 func (o *fetchOperation) refusesMovingPartition() bool {
 	v := o.broker.view.Load()
 	for i := 0; v.moving > 0 && i < len(o.partitions); i++ {

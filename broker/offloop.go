@@ -50,13 +50,6 @@ func (a *offLoopAppends) submit(o *produceOperation, prepare func(*produceOperat
 	}()
 }
 
-// after runs job once the connection's earlier Produce requests are appended. It is called on the connection's event loop.
-func (a *offLoopAppends) after(session uint64, job func()) {
-	if a.sessions.Load() == 0 || !a.order.Queue(session, job) {
-		job()
-	}
-}
-
 // onWorker runs decode on one of the bounded workers that decompress and encode, and waits for it. decode must not append.
 func (r *recoding) onWorker(decode func()) {
 	done := make(chan struct{})

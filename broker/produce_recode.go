@@ -49,13 +49,6 @@ func (r *recoding) queue(o *produceOperation) bool {
 	return r.sessions.Load() > 0 && r.order.Queue(o.request.Session.ID, o)
 }
 
-// after runs job, which must not block, once the connection's earlier Produce requests have left the workers and are appended.
-func (r *recoding) after(session uint64, job func()) {
-	if r.sessions.Load() == 0 || !r.order.Queue(session, &produceOperation{standsFor: job}) {
-		job()
-	}
-}
-
 // begin hands a request to the workers, before which none of its connection waits. On the connection's event loop.
 func (r *recoding) begin(o *produceOperation) {
 	r.sessions.Add(1)
@@ -117,9 +110,7 @@ func (o *produceOperation) runRecode() {
 		}
 	}
 	for {
-		if o.standsFor != nil {
-			o.standsFor()
-		} else if !o.queuedTransaction() {
+		if !o.queuedTransaction() {
 			o.append() // o may be gone now
 		}
 		next, more := r.order.Next(session)
@@ -158,7 +149,7 @@ func (o *produceOperation) decode(p *producePartition) (appendNow bool) {
 		o.validate(p)
 		return false
 	}
-	grown, waits := &o.broker.data.recoding.grownBytes, o.transactionalID != ""
+	grown, waits := &o.broker.data.recoding.grownBytes, o.behindTransactions
 	if waits && grown.Load() > o.broker.memory.Requests.LimitBytes()/recodedWaitingPart {
 		p.refused = &logstore.RejectedError{Cause: kerr.RequestTimedOut, Message: "too many recoded batches wait for their transaction coordinator; try again"}
 		return false

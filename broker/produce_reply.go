@@ -114,6 +114,7 @@ func (o *produceOperation) encode(redirected bool) {
 	buf.B = b
 	o.request.Replied(len(b))
 	o.request.Sink.Bytes(buf)
+	o.request.Order.End() // before the client can send its next request, which would have to wait
 	o.request.Sink.Done()
 }
 

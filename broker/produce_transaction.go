@@ -13,10 +13,7 @@ import (
 
 // A batch that begins a transaction in a partition waits for the coordinator of its
 // transactional id (KIP-890; docs/dev/coordinators.md). Everything else of the request
-// waits with it, and so do the transactional requests of its connection that come
-// after it: else a later batch could find the transaction open before an earlier one
-// was appended, and be out of order. Requests of idempotent and plain producers
-// overtake them.
+// waits with it, and so do the Produce requests of its connection that come after it.
 
 // transactionalID is the id as a string. A connection nearly always brings the same
 // one, which is made once.

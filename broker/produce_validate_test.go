@@ -35,23 +35,23 @@ func TestInflatingBatchLeavesTheLoop(t *testing.T) {
 	zstd := func(value string) *kmsg.ProduceRequest {
 		return produceOne(t, b, 9, 1, "t", 0, buildBatch(batch.Builder{Compression: batch.Zstd}, value))
 	}
-	c, other := testConnection(), testConnection()
-	c.ID, other.ID = 1, 2
+	c, other := dialRaw(t, serve(t, b, b.Logger)), testConnection()
 	large, small, end := zstd(strings.Repeat("a", validateInlinePlainBytes)), zstd("b"), listOffsetsOf(7, "t", offsetQuery{timestamp: timestampLatest, currentEpoch: -1})
-	sinks := []*replySink{send(t, b, c, large), send(t, b, c, small), send(t, b, c, end)}
+	c.sendAll(large, small, end)
+	awaitInFlight(t, b, 3)
 	if a := receive[*kmsg.ProduceResponse](t, small, send(t, b, other, small)).Topics[0].Partitions[0]; a.ErrorCode != 0 || a.BaseOffset != 0 {
 		t.Fatalf("another connection: %+v", a)
 	}
-	if slices.ContainsFunc(sinks, isEnded) {
+	if b.dispatch.inFlight.Load() != 3 {
 		t.Fatal("a request was answered before the workers were free")
 	}
 	release()
 	for i := range 2 {
-		if a := receive[*kmsg.ProduceResponse](t, small, sinks[i]).Topics[0].Partitions[0]; a.ErrorCode != 0 || a.BaseOffset != int64(i+1) {
+		if a := c.receive(small, int32(i)).(*kmsg.ProduceResponse).Topics[0].Partitions[0]; a.ErrorCode != 0 || a.BaseOffset != int64(i+1) {
 			t.Errorf("request %d: %+v", i, a)
 		}
 	}
-	if a := receive[*kmsg.ListOffsetsResponse](t, end, sinks[2]).Topics[0].Partitions[0]; a.ErrorCode != 0 || a.Offset != 3 {
+	if a := c.receive(end, 2).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]; a.ErrorCode != 0 || a.Offset != 3 {
 		t.Errorf("the end offset behind the batches: %+v", a)
 	}
 }

@@ -64,6 +64,7 @@ func (o *shareOperation) respond() {
 	}
 	r.noTags()
 	o.request, o.acks, o.fetches, o.entries = nil, nil, nil, nil // the session keeps o until its next request
+	request.Order.End()
 	request.Replied(r.done())
 	request.Finish()
 	o.broker.data.parking.release(o.parkedBytes)

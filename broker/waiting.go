@@ -68,18 +68,25 @@ func (b *Broker) postpone(r *codec.Request) {
 	resume := func() {
 		defer c.conn.Unhold()
 		b.dispatch.readers.waiting.Add(-1)
-		// A producer with acks=0 may close its connection without waiting.
-		if c.closed.Load() && r.Key != produceKey {
-			r.Sink.Drop()
-			r.Finish()
-			return
+		if !c.dropIfClosed(r) {
+			b.handle(c, r)
 		}
-		b.handle(c, r)
 	}
 	r.Sink.(*netio.Slot).WhenFirst(func() {
 		c.reading.behindBytes.Add(-frameBytes)
 		r.AwaitMemory(func() { c.conn.Post(resume) })
 	})
+}
+
+// dropIfClosed ends a request that has waited if its client is gone. A Produce stays, because a
+// producer with acks=0 may close its connection without waiting.
+func (c *connection) dropIfClosed(r *codec.Request) bool {
+	if !c.closed.Load() || r.Key == produceKey {
+		return false
+	}
+	r.Sink.Drop()
+	r.Finish()
+	return true
 }
 
 // waitingPool is a Pool in which a request can wait for a place.
@@ -88,16 +95,14 @@ type waitingPool interface {
 }
 
 // awaitPool takes over a request whose worker pool is full.
-func (b *Broker) awaitPool(c *connection, r *codec.Request) {
+func (b *Broker) awaitPool(r *codec.Request) {
 	pool, canWait := b.poolOf(r).(waitingPool)
 	if !canWait {
 		b.refuse(r, "worker pool")
 		return
 	}
-	c.conn.Hold()
 	r.ReleaseAnswer() // a resource store that hangs must not keep memory from fetches
 	go func() {
-		defer c.conn.Unhold()
 		defer r.Guard().Recover(b.Logger)
 		ctx, cancel := context.WithTimeout(context.Background(), poolWait)
 		defer cancel()

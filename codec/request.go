@@ -13,6 +13,7 @@ import (
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/order"
 )
 
 // Sink is the place of one reply in its connection's order. netio's *Slot is one.
@@ -68,6 +69,8 @@ type Request struct {
 	ReservedBytes int64
 	// Answers is set by dispatch. Nil: only the limit for one answer applies.
 	Answers *AnswerBudget
+	// Order holds back the connection's later requests. Dispatch sets it, and Finish ends it.
+	Order order.Ticket
 
 	answer     answerAccount
 	slot       Sink           // Sink before a handler wrapped it
@@ -298,6 +301,7 @@ func (r *Request) Finish() {
 	}
 	r.ReleaseAnswer()
 	r.ReleaseFrame()
+	r.Order.End()
 	*r = Request{}
 	r.life = life
 	if !abandoned {

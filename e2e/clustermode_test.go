@@ -31,6 +31,7 @@ func (b *broker) joinCluster() {
 	b.flags = append(b.flags, "--kubeconfig", release.Broker.Kubeconfig, "--namespace", namespace)
 	operator, err := process.Start("", os.Getenv("KAAS_BIN"), "operator", b.properties, "--kubeconfig", release.Operator.Kubeconfig, "--namespace", namespace)
 	must(t, err)
+	b.operator = operator
 	t.Cleanup(func() {
 		operator.Kill()
 		if t.Failed() {

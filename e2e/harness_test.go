@@ -36,9 +36,10 @@ type broker struct {
 	command    *exec.Cmd
 	exited     chan struct{} // closed when command has been waited for
 	stderr     *process.Tail
-	reference  bool     // Apache Kafka, whatever the target is
-	flags      []string // of kaas
-	namespace  string   // of the resources in cluster mode; empty in standalone mode
+	reference  bool             // Apache Kafka, whatever the target is
+	flags      []string         // of kaas
+	operator   *process.Process // nil in standalone mode
+	namespace  string           // of the resources in cluster mode; empty in standalone mode
 }
 
 // targetIsKafka tells whether the tests are being checked against Apache

@@ -130,7 +130,7 @@ func (c *Coordinators) fetchOffsets(r *codec.Request, asked *kmsg.OffsetFetchReq
 		if code == kerr.UnknownTopicOrPartition.Code {
 			code = 0 // by name, an unknown topic has no offsets; that is all
 		}
-		if code != 0 {
+		if code != 0 || state == nil && c.mode.deleting(topic.Topic) {
 			answers[i] = fetchTopicError(&topic, code)
 			continue
 		}

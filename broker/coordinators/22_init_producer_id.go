@@ -77,6 +77,7 @@ func (c *Coordinators) initTransactional(r *codec.Request, request *kmsg.InitPro
 	failed := func(code int16) { r.Respond(initProducerIDRefused(fencedFor(request.Version >= 4, code))) }
 	c.transactions.submit(init.TransactionalID, func(m *txn.Machine, t *coord.Turn) {
 		m.InitProducerID(t, init, coord.Once(t, func(result txn.InitResult) {
+			c.markersUnderWay.attach(r, init.TransactionalID)
 			switch {
 			case result.NeedsProducerID:
 				c.freshProducerID(func(id int64) {

@@ -60,6 +60,7 @@ func (c *Coordinators) endTxn(r *codec.Request) {
 func (c *Coordinators) end(r *codec.Request, end txn.EndRequest, failed func(code int16)) {
 	c.transactions.submit(end.TransactionalID, func(m *txn.Machine, t *coord.Turn) {
 		m.EndTransaction(t, end, coord.Once(t, func(result txn.EndResult) {
+			c.markersUnderWay.attach(r, end.TransactionalID)
 			switch {
 			case result.NeedsProducerID:
 				c.freshProducerID(func(id int64) {

@@ -130,6 +130,16 @@ func (c *cluster) removed(id meta.UUID) bool {
 	return topic != nil && topic.Phase != assignment.Active
 }
 
+func (c *cluster) deleting(name string) bool {
+	topics := c.named(c.Log.Current(), name)
+	for _, topic := range topics {
+		if topic.Phase != assignment.Deleted {
+			return false
+		}
+	}
+	return len(topics) > 0
+}
+
 // topicsLoaded does nothing: the image may lag, so only the assignment says which offsets to delete.
 func (*cluster) topicsLoaded() {}
 

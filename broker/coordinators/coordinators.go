@@ -118,6 +118,8 @@ type Coordinators struct {
 	// refusedPatterns limits the lines about patterns of ListTransactions.
 	refusedPatterns obs.Limited
 	topicAttempts   topicAttempts
+
+	markersUnderWay markersUnderWay
 }
 
 // New makes coordinators that lead no shard yet.

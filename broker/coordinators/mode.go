@@ -27,6 +27,8 @@ type mode interface {
 	holdPeers(held bool) (answers <-chan error, asked int)
 	// removed reports whether a topic is gone although its committed offsets may not be deleted yet.
 	removed(meta.UUID) bool
+	// deleting reports whether the topic of this name is deleted, and its offsets may still be stored.
+	deleting(name string) bool
 	// topicsLoaded is told once, after the first complete list of topics is served.
 	topicsLoaded()
 	// deleted reports whether the assignment has a topic as deleted for good.
@@ -45,6 +47,7 @@ func (alone) stop()                                         {}
 func (alone) newShardLog(log *logstore.Partition) coord.Log { return &shardLog{log: log} }
 func (alone) markerRetryMaxMs() int64                       { return limits.TxnMarkerRetryMaxMs }
 func (alone) removed(meta.UUID) bool                        { return false }
+func (alone) deleting(string) bool                          { return false }
 
 func (a alone) enlist(request txn.AddRequest, add bool, done func(codes []int16)) {
 	a.c.enlistHere(request, add, done)

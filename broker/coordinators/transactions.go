@@ -78,7 +78,9 @@ func (c *Coordinators) enlistHere(request txn.AddRequest, add bool, resume func(
 // its topic is in the broker's view.
 func (c *Coordinators) writeMarkers(shard int32, asking *txn.Machine, m txn.Markers) {
 	results := make([]txn.MarkerResult, len(m.Partitions))
+	endAttempt := c.markersUnderWay.begin(m.TransactionalID)
 	finished := func() {
+		defer endAttempt()
 		c.transactions.Post(shard, coord.Event[*txn.Machine]{
 			Run: func(machine *txn.Machine, t *coord.Turn) {
 				// A later load must wait for its own markers, or one of them could end the next transaction.

@@ -260,7 +260,7 @@ func TestStoreThatHangs(t *testing.T) {
 	for i := range 4 {
 		c := dialWire(t, address)
 		c.send(creationOf("hangs-"+string(rune('a'+i))), 4, 1)
-		c.send(kmsg.NewPtrApiVersionsRequest(), 0, 2) // behind it, and done long before
+		c.send(kmsg.NewPtrApiVersionsRequest(), 0, 2) // behind it
 		waiting = append(waiting, c)
 		if i < 2 {
 			<-store.arrivals

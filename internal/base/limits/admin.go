@@ -1,5 +1,7 @@
 package limits
 
+import "time"
+
 // Bounds of the control plane.
 const (
 	// AdminMaxWaitMs is the longest that an admin request waits for its change to take effect,
@@ -26,3 +28,7 @@ const (
 // AdminConfigWaitMs is how long a configuration change waits to take effect. These requests have
 // no timeout field.
 const AdminConfigWaitMs = 5_000
+
+// AdminOrderWait is how long after the start of an admin request the next request of its connection
+// waits for the change to take effect. Kafka's clients give up after 30 s.
+const AdminOrderWait = 20 * time.Second

@@ -29,4 +29,7 @@ const (
 	// ListOffsetsCommitWait is how long an offset lookup waits for the commit of what was appended before it. A commit
 	// takes milliseconds; on a disk that has stalled the lookup answers what is visible.
 	ListOffsetsCommitWait = time.Second
+	// TxnMarkerOrderWait is how long a request waits for the markers of a transaction that its
+	// connection has ended. They take one commit, unless a volume or another broker has stalled.
+	TxnMarkerOrderWait = 5 * time.Second
 )

@@ -13,7 +13,7 @@ var limitSections = []struct{ title, names string }{
 	{"Records and compression", `DecompressedBatchBytes DecompressLargeBytes SnappyBlockRatio DecompressMemoryRatio
 		RecordErrors`},
 	{"Topics and partitions", `MaxPartitionsPerBroker PartitionsPerRequest AutoCreateTopicsPerRequest AutoCreateWaitMs
-		AdminMaxWaitMs AdminConfigWaitMs CommitStalledMs`},
+		AdminMaxWaitMs AdminConfigWaitMs AdminOrderWait TxnMarkerOrderWait CommitStalledMs`},
 	{"Groups and transactions", `GroupPendingMembers GroupMemberProtocols GroupMemberIDPrefixBytes GroupNewMemberJoinMs
 		TxnRecordBytes`},
 	{"Regular expressions of clients", `GroupRegexBytes GroupRegexSize RegexDepth RegexUnicodeClasses RegexFoldedRunes
