@@ -14,6 +14,7 @@ import (
 	"kaas/codec"
 	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 	"kaas/internal/mirror/report"
 	"kaas/internal/service/capacity"
 	"kaas/internal/service/errcode"
@@ -195,7 +196,7 @@ func refuse[Q kmsg.Request, P kmsg.Response](r *codec.Request, request Q, fill f
 // deadline bounds a wait by the request's timeout, by limits.AdminMaxWaitMs and
 // by the life of the pool.
 func (a *Admin) deadline(r *codec.Request, timeoutMs int32) (context.Context, context.CancelFunc) {
-	wait := time.Duration(min(max(timeoutMs, 0), limits.AdminMaxWaitMs)) * time.Millisecond
+	wait := millis.Duration(min(max(timeoutMs, 0), limits.AdminMaxWaitMs))
 	return context.WithDeadline(a.pool.ctx, r.ReceivedAt.Add(wait))
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"kaas/codec"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 	"kaas/meta"
 )
 
@@ -47,7 +48,7 @@ func storeWait(timeoutMs int32) time.Duration {
 	if timeoutMs <= 0 {
 		return limits.AdminStoreWait
 	}
-	timeout := time.Duration(min(timeoutMs, limits.AdminMaxWaitMs)) * time.Millisecond
+	timeout := millis.Duration(min(timeoutMs, limits.AdminMaxWaitMs))
 	return max(timeout-timeout/10, adminStoreMinWait)
 }
 

@@ -15,6 +15,7 @@ import (
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/delay"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/netio"
@@ -303,7 +304,7 @@ func (o *produceOperation) appendVerified() bool {
 // appended goes on when every partition has its offsets or its error.
 func (o *produceOperation) appended() {
 	if o.acks == -1 {
-		o.awaitCommits(milliseconds(o.timeoutMs))
+		o.awaitCommits(millis.Duration(o.timeoutMs))
 		return
 	}
 	o.pending.Store(1)

@@ -14,6 +14,7 @@ import (
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/delay"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 	"kaas/logstore"
 	"kaas/meta"
 )
@@ -183,7 +184,7 @@ func (b *Broker) handleFetch(request *codec.Request) {
 	o.maxBytes = int(min(view.MaxBytes, b.Config.FetchMaxBytes, quotaBytes))
 	o.maxBytes = min(o.maxBytes, copyBytes)
 	o.minBytes = min(int(view.MinBytes), o.maxBytes)
-	o.maxWait = milliseconds(view.MaxWaitMs)
+	o.maxWait = millis.Duration(view.MaxWaitMs)
 	o.parked.own()
 	if code := o.openSession(&view, session); code != nil {
 		o.respondError(code)

@@ -8,6 +8,7 @@ import (
 
 	"kaas/codec"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 	"kaas/internal/share/sharepartition"
 	"kaas/internal/share/sharesession"
 )
@@ -49,7 +50,7 @@ func (b *Broker) handleShareFetch(request *codec.Request) {
 	if o == nil {
 		return
 	}
-	o.renews, o.maxWait = m.IsRenewAck, milliseconds(m.MaxWaitMillis)
+	o.renews, o.maxWait = m.IsRenewAck, millis.Duration(m.MaxWaitMillis)
 	o.wants = sharepartition.Fetch{Member: o.key.Member, MaxRecords: m.MaxRecords, BatchSize: m.BatchSize, RecordLimit: m.ShareAcquireMode == shareRecordLimit}
 	o.maxBytes = int(min(m.MaxBytes, b.Config.FetchMaxBytes, o.conn.quota.FetchBytesIn(quotaShareFetchMs)))
 	if b.data.copiesRecords {

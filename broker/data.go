@@ -4,7 +4,6 @@ import (
 	"errors"
 	"runtime"
 	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -212,4 +211,3 @@ func checkLeaderEpoch(log *logstore.Partition, current int32) error {
 }
 
 // milliseconds of a duration on the wire.
-func milliseconds(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }

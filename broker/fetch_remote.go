@@ -3,6 +3,7 @@ package broker
 import (
 	"sync"
 
+	"kaas/internal/base/millis"
 	"kaas/internal/base/remotelog"
 )
 
@@ -71,6 +72,6 @@ func (o *fetchOperation) allowForDownloads() {
 	if o.linked || o.readable > 0 {
 		return
 	}
-	o.maxWait = max(o.maxWait, milliseconds(o.broker.Config.CurrentRemoteFetchMaxWaitMs()))
+	o.maxWait = max(o.maxWait, millis.Duration(o.broker.Config.CurrentRemoteFetchMaxWaitMs()))
 	o.minBytes = max(o.minBytes, 1)
 }

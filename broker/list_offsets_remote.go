@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/base/contain"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore"
 )
@@ -99,13 +100,13 @@ func (l *listOffsets) respondAfterDownloads(response *kmsg.ListOffsetsResponse) 
 
 func (l *listOffsets) remoteTimeout() time.Duration {
 	if l.message.Version >= listOffsetsWithTimeout && l.message.TimeoutMillis > 0 {
-		return milliseconds(l.message.TimeoutMillis)
+		return millis.Duration(l.message.TimeoutMillis)
 	}
 	return l.broker.remoteLookupTimeout()
 }
 
 func (b *Broker) remoteLookupTimeout() time.Duration {
-	return time.Duration(min(b.Config.CurrentRemoteListOffsetsTimeoutMs(), 1<<31)) * time.Millisecond
+	return millis.Duration(b.Config.CurrentRemoteListOffsetsTimeoutMs())
 }
 
 func (r *remoteLookups) run(ctx context.Context, lookup *remoteLookup, isolation logstore.Isolation, answer *kmsg.ListOffsetsResponseTopicPartition) error {

@@ -7,6 +7,7 @@ import (
 	"kaas/auth"
 	"kaas/auth/sasl"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 	"kaas/netio"
 )
 
@@ -85,7 +86,7 @@ func (b *Broker) authenticationFailed(state *connection, software string, closin
 		respond()
 		closing.CloseConn(cause)
 	}
-	delay := time.Duration(b.Config.ConnectionFailedAuthenticationDelayMs) * time.Millisecond
+	delay := millis.Duration(b.Config.ConnectionFailedAuthenticationDelayMs)
 	if delay <= 0 {
 		end()
 		return

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/internal/base/contain"
+	"kaas/internal/base/millis"
 	"kaas/internal/share/sharepartition"
 	"kaas/internal/share/sharestate"
 	"kaas/meta/config"
@@ -235,7 +236,7 @@ func (s *sharePartition) setTimer() {
 		atMs = nowMs + s.table.idle.Milliseconds()
 	}
 	s.timerMs = atMs
-	if wait := time.Duration(atMs-nowMs) * time.Millisecond; s.timer == nil {
+	if wait := millis.Duration(atMs - nowMs); s.timer == nil {
 		s.timer = time.AfterFunc(wait, s.tick)
 	} else {
 		s.timer.Reset(wait)

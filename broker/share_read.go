@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/share/sharepartition"
 	"kaas/logstore"
@@ -111,7 +112,7 @@ func (o *shareOperation) readFailed(p *shareItem, err error) {
 	if pending := remotelog.PendingOf(err); pending != nil {
 		b.data.downloads.wakeAfter(b, awaitedDownload{p.state, pending.Done()})
 		if !o.linked { // as in allowForDownloads
-			o.maxWait, o.minBytes = max(o.maxWait, milliseconds(b.Config.CurrentRemoteFetchMaxWaitMs())), max(o.minBytes, 1)
+			o.maxWait, o.minBytes = max(o.maxWait, millis.Duration(b.Config.CurrentRemoteFetchMaxWaitMs())), max(o.minBytes, 1)
 		}
 		return
 	}

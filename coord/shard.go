@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kaas/internal/base/contain"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/pace"
 )
 
@@ -368,7 +369,7 @@ func (s *shard[M]) wait(core *core, timer *time.Timer) {
 		wait = coordIdle
 	}
 	if atMs, ok := core.timers.next(); ok {
-		wait = min(wait, time.Duration(atMs-s.runtime.nowMs())*time.Millisecond)
+		wait = min(wait, millis.Duration(atMs-s.runtime.nowMs()))
 	}
 	timer.Reset(wait)
 	select {

@@ -10,6 +10,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/contain"
+	"kaas/internal/base/millis"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
 	"kaas/logstore/segment"
@@ -111,7 +112,7 @@ func (c *compactor) run() {
 		if c.cleanFilthiest() {
 			continue
 		}
-		timer.Reset(time.Duration(backoffMs) * time.Millisecond)
+		timer.Reset(millis.Duration(backoffMs))
 		select {
 		case <-c.ctx.Done():
 		case <-changed:

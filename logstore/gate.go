@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 	"kaas/logstore/producer"
 )
 
@@ -45,7 +46,7 @@ func (g *appendGate) enter(upMs func() int64, patience time.Duration) bool {
 			return true
 		default:
 		}
-		left := patience - time.Duration(upMs()-g.progressMs.Load())*time.Millisecond
+		left := patience - millis.Duration(upMs()-g.progressMs.Load())
 		if left <= 0 {
 			return false
 		}

@@ -191,7 +191,9 @@ func (p *Partition) SetConfig(c Config) {
 		p.store.lastConfig.Store(shared)
 	}
 	p.config.Store(shared)
-	p.rollJitterMs = rand.Int64N(max(min(c.SegmentJitterMs, 1<<62), 0) + 1) // spreads rolls of partitions that were made together
+	// The jitter spreads the rolls of partitions that were made together. As in Kafka it stays below
+	// segment.ms, or each batch would roll.
+	p.rollJitterMs = rand.Int64N(max(min(c.SegmentJitterMs, c.SegmentMs), 1))
 }
 
 // Config is the configuration in force.

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"kaas/internal/base/millis"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -55,7 +56,7 @@ const sealWithin = time.Second
 
 // checkpointWithin is that time for a checkpoint. A recovery reads what was appended since its start.
 func (s *Store) checkpointWithin() time.Duration {
-	return min(time.Duration(s.options.CheckpointIntervalMs)*time.Millisecond, time.Minute) / 2
+	return min(millis.Duration(s.options.CheckpointIntervalMs), time.Minute) / 2
 }
 
 // chores runs work for each partition, at the pace of its volume.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"kaas/internal/base/contain"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/internal/tail"
@@ -262,7 +263,7 @@ func (p *Partition) moveAside(doomed []*segment.Segment, delayMs int64) error {
 	for _, g := range doomed {
 		errs = append(errs, g.MoveAside(), p.removeSnapshot(g.BaseOffset))
 	}
-	p.store.janitor.Doom(p.store.upMs()+delayMs, doomed)
+	p.store.janitor.Doom(millis.After(p.store.upMs(), delayMs), doomed)
 	return errors.Join(errs...)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/logscan"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
@@ -52,7 +53,7 @@ func (s *Store) Scrub(ctx context.Context, interval time.Duration, bytesPerSecon
 	}
 	c := &scrubber{store: s, throttle: cleaner.NewThrottle(float64(bytesPerSecond)), damaged: map[scrubbed]bool{}}
 	slotMs := max(interval.Milliseconds()/scrubSlots, 1)
-	slotLength := time.Duration(slotMs) * time.Millisecond
+	slotLength := millis.Duration(slotMs)
 	timer := time.NewTimer(min(slotLength, scrubStartDelay))
 	defer timer.Stop()
 	for slot, done := s.nowMs()/slotMs, 1; ; slot, done = slot+1, done+1 {
@@ -67,7 +68,7 @@ func (s *Store) Scrub(ctx context.Context, interval time.Duration, bytesPerSecon
 		}
 		// A scrub that is late, or whose clock was set, skips only whole intervals.
 		slot += (s.nowMs()/slotMs - slot) / scrubSlots * scrubSlots
-		timer.Reset(min(time.Duration((slot+1)*slotMs-s.nowMs())*time.Millisecond, slotLength))
+		timer.Reset(min(millis.Duration((slot+1)*slotMs-s.nowMs()), slotLength))
 	}
 }
 

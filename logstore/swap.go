@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"kaas/internal/base/contain"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
@@ -88,7 +89,7 @@ func (p *Partition) swap(group []*segment.Segment, g *segment.Segment) (swapped 
 		g.Release()
 		return true, p.wrap(ErrClosed) // closed meanwhile; whoever opens it again finishes the swap
 	}
-	defer p.store.janitor.Doom(p.store.upMs()+p.config.Load().FileDeleteDelayMs, group)
+	defer p.store.janitor.Doom(millis.After(p.store.upMs(), p.config.Load().FileDeleteDelayMs), group)
 	for _, old := range group {
 		if err := old.MoveAside(); err != nil {
 			return p.swapFailed(nil, "moving the old files aside", err)

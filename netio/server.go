@@ -17,6 +17,7 @@ import (
 
 	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/monotonic"
 )
 
@@ -330,7 +331,7 @@ func (s *Server) janitor() {
 	if idle := s.config.ConnectionsMaxIdleMs; idle > 0 {
 		every = min(max(idle/10, shortest), longest)
 	}
-	ticker := time.NewTicker(time.Duration(every) * time.Millisecond)
+	ticker := time.NewTicker(millis.Duration(every))
 	defer ticker.Stop()
 	reviewInterval := cmp.Or(s.config.reviewInterval, netReviewInterval)
 	var reviewDue <-chan time.Time

@@ -6,6 +6,7 @@ import (
 
 	"kaas/coord"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/pace"
 )
 
@@ -61,7 +62,7 @@ func (m *Machine) MarkersWritten(t *coord.Turn, markers Markers, results []Marke
 	}
 	backoff := pace.Backoff{
 		First: limits.TxnMarkerRetryFirstMs * time.Millisecond,
-		Max:   time.Duration(cmp.Or(m.config.MarkerRetryMaxMs, limits.TxnMarkerRetryMaxMs)) * time.Millisecond,
+		Max:   millis.Duration(cmp.Or(m.config.MarkerRetryMaxMs, limits.TxnMarkerRetryMaxMs)),
 	}
 	t.Schedule(&x.retry, t.NowMs+backoff.Delay(x.retries).Milliseconds())
 	x.retries++

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -16,6 +15,7 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/internal/base/contain"
+	"kaas/internal/base/millis"
 	"kaas/internal/share/sharestate"
 	"kaas/logstore"
 	"kaas/meta"
@@ -43,7 +43,7 @@ func (c *Coordinators) ShareState() sharestate.Store { return c.shares.client }
 
 func (c *Coordinators) addShareKind() {
 	s := &shareState{c: c}
-	s.client = sharestate.NewClient(s, time.Duration(c.config.ShareCoordinatorWriteTimeoutMs)*time.Millisecond)
+	s.client = sharestate.NewClient(s, millis.Duration(c.config.ShareCoordinatorWriteTimeoutMs))
 	s.shards = addKind(c, s.newMachine, &kind{
 		name: "share", topic: meta.ShareGroupStateTopic, keyType: coordinatorShare, errorCode: sharestate.ErrorCode, checkKey: c.checkShareKey,
 	})

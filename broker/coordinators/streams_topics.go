@@ -13,6 +13,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 	"kaas/meta"
 	"kaas/obs"
 )
@@ -99,7 +100,7 @@ func (c *Coordinators) createInternalTopics(r *codec.Request, groupID string, mi
 	}
 	key := attemptKey{groupID, r.Session.Principal}
 	if c.topicAttempts.begin(key, missing, c.clock()) {
-		c.attemptTopics(r, key, missing, 2*time.Duration(response.HeartbeatIntervalMillis)*time.Millisecond)
+		c.attemptTopics(r, key, missing, 2*millis.Duration(response.HeartbeatIntervalMillis))
 	}
 	if reason := c.topicAttempts.reason(key); reason != "" {
 		for i := range response.Status {

@@ -14,6 +14,7 @@ import (
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/httpstore"
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/millis"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/k8s/kuberestore"
 	"kaas/internal/tools/doctor"
@@ -147,7 +148,7 @@ func (f *restoreFlags) run(cmd *cobra.Command, args []string) error {
 func (f *restoreFlags) restore(ctx context.Context, cmd *cobra.Command, o backup.Options, cfg *config.Broker) error {
 	o.NodeID, o.ForceNodeID = cfg.NodeID, cfg.IsSet("node.id")
 	o.Copy, o.Force, o.SkipDamaged = f.copy, f.force, f.skipDamaged
-	o.Interval = time.Duration(cfg.ObjectStorageIntervalMs) * time.Millisecond
+	o.Interval = millis.Duration(cfg.ObjectStorageIntervalMs)
 	if f.kubernetes {
 		client, err := kubeclient.Connect(f.connection)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 	"kaas/internal/cluster/assignment"
 )
 
@@ -41,7 +42,7 @@ func (s *Server) openBucket(context.Context) error {
 }
 
 func (s *Server) backupInterval() time.Duration {
-	return time.Duration(s.config.ObjectStorageIntervalMs) * time.Millisecond
+	return millis.Duration(s.config.ObjectStorageIntervalMs)
 }
 
 // prepareArchiver comes before the network, so that the last cut of a stop has every acknowledged record.
@@ -52,7 +53,7 @@ func (s *Server) prepareArchiver(context.Context) error {
 	}
 	options := backup.ArchiverOptions{
 		Store: s.bucket, LogDirs: s.config.LogDirs, Logger: s.logger, Interval: s.backupInterval(), Hold: s.broker.HoldTransactions,
-		RestoreWindow: max(time.Duration(s.config.ObjectStorageRestoreWindowMs)*time.Millisecond, time.Millisecond), // 0 would be the default
+		RestoreWindow: max(millis.Duration(s.config.ObjectStorageRestoreWindowMs), time.Millisecond), // 0 would be the default
 		Tiering:       s.config.RemoteLogStorageSystemEnable,
 		Memory:        s.memory,
 		Flush:         s.store.WriteBuffered,

@@ -13,6 +13,7 @@ import (
 
 	"kaas/internal/base/budget"
 	"kaas/internal/base/footprint"
+	"kaas/internal/base/millis"
 	"kaas/obs"
 )
 
@@ -165,7 +166,7 @@ func (c *httpConnection) inspect() (silent time.Duration, unread bool) {
 	}
 	_ = raw.Control(func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			silent = time.Duration(info.Last_data_sent) * time.Millisecond
+			silent = millis.Duration(info.Last_data_sent)
 		}
 		bytes, err := unix.IoctlGetInt(int(fd), unix.SIOCINQ)
 		unread = err == nil && bytes > 0

@@ -9,6 +9,7 @@ import (
 
 	"kaas/auth/sasl"
 	"kaas/auth/scram"
+	"kaas/internal/base/millis"
 	"kaas/internal/security/jaas"
 	"kaas/internal/security/oauth"
 	"kaas/meta/config"
@@ -76,7 +77,7 @@ func (s *Server) mechanismsOf(l *logins, listener string) (m *sasl.Mechanisms, e
 	m.Memory, m.Logger = s.memory.Connections, s.logger
 	for _, mechanism := range m.Enabled {
 		own := settings.ForMechanism(mechanism)
-		m.MaxReauthOf[mechanism] = milliseconds(own, "connections.max.reauth.ms")
+		m.MaxReauthOf[mechanism] = millis.Duration(own.Int("connections.max.reauth.ms"))
 		if mechanism == sasl.MechanismPlain {
 			m.PlainUsers, err = sasl.ParsePlainUsers(own.Get(jaasKey))
 		} else {
@@ -108,17 +109,11 @@ func oauthOptions(c config.ListenerConfig) oauth.Options {
 	const prefix, jwks = "sasl.oauthbearer.", "sasl.oauthbearer.jwks.endpoint."
 	return oauth.Options{
 		URL: c.Get(jwks + "url"), CAFile: c.Get(jwks + "ca.location"), TokenFile: c.Get(jwks + "token.location"),
-		Refresh: milliseconds(c, jwks+"refresh.ms"),
-		Backoff: milliseconds(c, jwks+"retry.backoff.ms"), MaxBackoff: milliseconds(c, jwks+"retry.backoff.max.ms"),
+		Refresh: millis.Duration(c.Int(jwks + "refresh.ms")),
+		Backoff: millis.Duration(c.Int(jwks + "retry.backoff.ms")), MaxBackoff: millis.Duration(c.Int(jwks + "retry.backoff.max.ms")),
 		Issuer: c.Get(prefix + "expected.issuer"), AnyIssuer: c.Bool(prefix + "allow.unverified.issuer"),
 		Audiences: c.List(prefix + "expected.audience"), AnyAudience: c.Bool(prefix + "allow.unverified.audience"),
 		SubjectClaim: c.Get(prefix + "sub.claim.name"), ScopeClaim: c.Get(prefix + "scope.claim.name"),
 		ClockSkew: time.Duration(c.Int(prefix+"clock.skew.seconds")) * time.Second,
 	}
-}
-
-// milliseconds caps a value at a century, so that Long.MAX_VALUE does not overflow.
-func milliseconds(c config.ListenerConfig, key string) time.Duration {
-	const centuryMs = 100 * 365 * 24 * 3600 * 1000
-	return time.Duration(min(c.Int(key), centuryMs)) * time.Millisecond
 }

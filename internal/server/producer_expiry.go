@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 )
 
 // startProducerExpiry looks for idle producers every producer.id.expiration.check.interval.ms.
 func (s *Server) startProducerExpiry(context.Context) error {
-	ticker := time.NewTicker(time.Duration(s.config.ProducerIDExpirationCheckIntervalMs) * time.Millisecond)
+	ticker := time.NewTicker(millis.Duration(s.config.ProducerIDExpirationCheckIntervalMs))
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)

@@ -2,15 +2,15 @@ package server
 
 import (
 	"context"
-	"math"
-	"time"
+
+	"kaas/internal/base/millis"
 )
 
 // startScrub runs the log store's scrub until the stop.
 func (s *Server) startScrub() {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
-	interval := time.Duration(min(s.config.LogScrubIntervalMs, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+	interval := millis.Duration(s.config.LogScrubIntervalMs)
 	store, rate := s.store, s.config.LogScrubIOMaxBytesPerSecond
 	go func() {
 		defer close(done)

@@ -22,6 +22,7 @@ func (o *Options) SetDefaults() {
 	if o.Threads <= 0 {
 		o.Threads = 1
 	}
+	o.Threads = min(o.Threads, maxThreads)
 	if o.BackoffMs <= 0 {
 		o.BackoffMs = 15_000
 	}
@@ -40,3 +41,6 @@ func (o *Options) SetDefaults() {
 func Unreadable(err error) bool {
 	return opaque(err) || errors.Is(err, logfile.ErrTorn) || errors.Is(err, ErrTooLarge)
 }
+
+// maxThreads bounds log.cleaner.threads. Each thread takes a stack and a part of the map's memory.
+const maxThreads = 256

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/logfile"
@@ -128,7 +129,7 @@ func (r *Round) slotsFor(ctx context.Context, sources []Source) (int, error) {
 			return 0, err
 		}
 	}
-	return int(min(most, int64(math.Ceil(float64(records)/r.LoadFactor))+2)), nil
+	return int(min(float64(most), math.Ceil(float64(records)/r.LoadFactor)+2)), nil
 }
 
 // scan has do read the source with sc; the error that do returns is of a position.
@@ -315,7 +316,8 @@ func (r *Round) filter(v batch.View, lastOfGroup bool) (same bool, err error) {
 	}
 	r.Stats.RecordsKept += int64(kept)
 	newHorizon := int64(-1)
-	if !hasHorizon && (tombstones && !v.IsControl() || useless) {
+	// A horizon is for good, so "never" sets none: delete.retention.ms may be lowered later.
+	if !hasHorizon && (tombstones && !v.IsControl() || useless) && r.DeleteRetentionMs < millis.Never {
 		newHorizon = r.NowMs + r.DeleteRetentionMs
 	}
 	if kept == v.RecordCount() && newHorizon < 0 {

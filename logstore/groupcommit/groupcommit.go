@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kaas/internal/base/millis"
 )
 
 // state is where a task stands with the Committer.
@@ -415,11 +417,11 @@ func (c *Committer) Delay(p *Task, dueMs int64) {
 	defer c.mu.Unlock()
 	c.delayed[p] = dueMs
 	if c.timer == nil {
-		c.timer = time.AfterFunc(time.Duration(dueMs-c.now())*time.Millisecond, c.due)
+		c.timer = time.AfterFunc(millis.Duration(dueMs-c.now()), c.due)
 		c.timerMs = dueMs
 	} else if dueMs < c.timerMs || c.timerMs == 0 {
 		c.timerMs = dueMs
-		c.timer.Reset(time.Duration(dueMs-c.now()) * time.Millisecond)
+		c.timer.Reset(millis.Duration(dueMs - c.now()))
 	}
 }
 
@@ -438,7 +440,7 @@ func (c *Committer) due() {
 		}
 	}
 	if c.timerMs != 0 {
-		c.timer.Reset(time.Duration(c.timerMs-now) * time.Millisecond)
+		c.timer.Reset(millis.Duration(c.timerMs - now))
 	}
 	c.mu.Unlock()
 	for _, p := range ready {

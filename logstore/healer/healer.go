@@ -3,8 +3,8 @@ package healer
 import (
 	"context"
 	"sync"
-	"time"
 
+	"kaas/internal/base/millis"
 	"kaas/internal/base/pace"
 )
 
@@ -56,8 +56,8 @@ func (h *Healer[K]) Wait() { h.work.Wait() }
 func (h *Healer[K]) run(k K) {
 	defer h.forget(k)
 	backoff := pace.Backoff{
-		First: time.Duration(h.pauseMs) * time.Millisecond,
-		Max:   time.Duration(h.maxPauseMs) * time.Millisecond,
+		First: millis.Duration(h.pauseMs),
+		Max:   millis.Duration(h.maxPauseMs),
 	}
 	for pace.Sleep(h.ctx, backoff.Next()) {
 		if !h.try(k) {

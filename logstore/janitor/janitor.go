@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/base/millis"
 	"kaas/logstore/segment"
 )
 
@@ -162,14 +163,14 @@ func (j *Janitor[P]) Remove(dir string) {
 
 func (j *Janitor[P]) run() {
 	c := &j.chores
-	checkpoint := time.NewTicker(time.Duration(c.CheckpointMs) * time.Millisecond)
+	checkpoint := time.NewTicker(millis.Duration(c.CheckpointMs))
 	defer checkpoint.Stop()
 	checkpointDue := checkpoint.C
 	if c.Each != nil {
 		checkpointDue = nil
 		j.running.Go(func() { j.checkpoints(checkpoint.C) })
 	}
-	retention := time.NewTimer(time.Duration(c.FirstRetentionMs) * time.Millisecond)
+	retention := time.NewTimer(millis.Duration(c.FirstRetentionMs))
 	defer retention.Stop()
 	expiry := time.NewTimer(time.Hour)
 	defer expiry.Stop()
@@ -189,10 +190,10 @@ func (j *Janitor[P]) run() {
 			c.Checkpoint()
 		case <-retention.C:
 			c.Retention()
-			retention.Reset(time.Duration(c.RetentionMs) * time.Millisecond)
+			retention.Reset(millis.Duration(c.RetentionMs))
 		}
 		if nextMs := j.work(); nextMs > 0 {
-			expiry.Reset(time.Duration(max(nextMs-c.UpMs(), 1)) * time.Millisecond)
+			expiry.Reset(millis.Duration(max(nextMs-c.UpMs(), 1)))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -70,7 +71,7 @@ func (p *Probe) Fault() error {
 func (p *Probe) run(intervalMs int64, changed func(error)) {
 	defer close(p.done)
 	pauseMs := intervalMs
-	timer := time.NewTimer(time.Duration(pauseMs) * time.Millisecond)
+	timer := time.NewTimer(millis.Duration(pauseMs))
 	defer timer.Stop()
 	for {
 		select {
@@ -86,7 +87,7 @@ func (p *Probe) run(intervalMs int64, changed func(error)) {
 		if p.failed > 0 {
 			pauseMs = min(intervalMs, probeAgainMs)
 		}
-		timer.Reset(time.Duration(pauseMs) * time.Millisecond)
+		timer.Reset(millis.Duration(pauseMs))
 	}
 }
 

@@ -3,21 +3,18 @@ package config
 import (
 	"cmp"
 	"math"
-	"time"
-)
 
-// longestTimerMs is the longest time that a time.Duration holds. A longer one would overflow
-// and fire at once, and people write Long.MAX_VALUE to mean "never".
-const longestTimerMs = int64(math.MaxInt64 / time.Millisecond)
+	"kaas/internal/base/millis"
+)
 
 // FirstRetentionMs is log.initial.task.delay.ms as a time for a timer: at least 1.
 func (b *Broker) FirstRetentionMs() int64 {
-	return min(max(b.LogInitialTaskDelayMs, 1), longestTimerMs)
+	return min(max(b.LogInitialTaskDelayMs, 1), millis.Never)
 }
 
 // RetentionIntervalMs is log.retention.check.interval.ms as a time for a timer.
 func (b *Broker) RetentionIntervalMs() int64 {
-	return min(b.LogRetentionCheckIntervalMs, longestTimerMs)
+	return min(b.LogRetentionCheckIntervalMs, millis.Never)
 }
 
 // CheckpointIntervalMs is the time between two checkpoints. One checkpoint writes both of the

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/millis"
 )
 
 // timeline is the cuts that count, oldest first. It lacks what a deposed term wrote after its successor had
@@ -116,7 +117,7 @@ func (t *timeline) upTo(at time.Time) ([]listed, error) {
 	}
 	format := func(timeMs int64) string { return time.UnixMilli(timeMs).UTC().Format("2006-01-02T15:04:05.000Z") }
 	return nil, errorf(ErrTooOld, "%s has no cut at or before %s. Its restore window (object.storage.restore.window.ms) is %v, and has the cuts from %s to %s",
-		t.store, format(at.UnixMilli()), time.Duration(t.head.windowMs)*time.Millisecond, format(points[0].timeMs), format(t.newest().timeMs))
+		t.store, format(at.UnixMilli()), millis.Duration(t.head.windowMs), format(points[0].timeMs), format(t.newest().timeMs))
 }
 
 // CutInfo describes a restorable cut.

@@ -13,6 +13,7 @@ import (
 
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/millis"
 )
 
 const (
@@ -82,7 +83,7 @@ func (w *Writer) begin(ctx context.Context, base *manifest, newest listed) (*Wri
 	if w.window < 0 && base == nil {
 		w.window = limits.BucketRestoreWindow
 	} else if w.window < 0 {
-		w.window = time.Duration(base.windowMs) * time.Millisecond
+		w.window = millis.Duration(base.windowMs)
 	}
 	w.last, w.baseTime = base, w.clock()
 	if base != nil {

@@ -28,6 +28,7 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/lineage"
+	"kaas/internal/base/millis"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/membership"
 	"kaas/internal/k8s/election"
@@ -130,9 +131,9 @@ func Start(client *kubeclient.Client, o membership.Options) *Lease {
 
 // timing adjusts the keys instead of refusing them, since a standalone broker accepts any value.
 func timing(cfg *config.Broker) (session, heartbeat time.Duration) {
-	session = time.Duration(cfg.BrokerSessionTimeoutMs) * time.Millisecond
+	session = millis.Duration(cfg.BrokerSessionTimeoutMs)
 	session = max((session + time.Second - 1).Truncate(time.Second), limits.BrokerMinSession)
-	heartbeat = time.Duration(cfg.BrokerHeartbeatIntervalMs) * time.Millisecond
+	heartbeat = millis.Duration(cfg.BrokerHeartbeatIntervalMs)
 	return session, min(max(heartbeat, limits.BrokerMinHeartbeat), session/4)
 }
 

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"kaas/internal/base/budget"
+	"kaas/internal/base/millis"
 	"kaas/internal/mirror/report"
 	"kaas/internal/mirror/topicid"
 	"kaas/logstore"
@@ -109,7 +110,7 @@ func New(o Options) (*Copier, error) {
 	c := &Copier{
 		o:            o,
 		throttle:     cleaner.NewThrottle(float64(o.Config.MirrorMaxBytesPerSecond)),
-		syncInterval: time.Duration(o.Config.MirrorSyncIntervalMs) * time.Millisecond,
+		syncInterval: millis.Duration(o.Config.MirrorSyncIntervalMs),
 		wakeLocal:    make(chan struct{}, 1),
 		wakeWatcher:  make(chan struct{}, 1),
 		summary:      report.Report{Broker: o.Config.NodeID},

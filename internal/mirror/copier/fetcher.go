@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/base/contain"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/pace"
 )
 
@@ -123,7 +124,7 @@ func (f *fetcher) send(ctx context.Context, request *fetchRequest) (*kmsg.FetchR
 	response, _ := received.(*kmsg.FetchResponse)
 	if err == nil {
 		if throttleMs, afterResponse := response.Throttle(); afterResponse {
-			f.throttledUntil = time.Now().Add(time.Duration(throttleMs) * time.Millisecond)
+			f.throttledUntil = time.Now().Add(millis.Duration(throttleMs))
 		}
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}

@@ -4,8 +4,8 @@ package profiler
 import (
 	"log/slog"
 	"sync/atomic"
-	"time"
 
+	"kaas/internal/base/millis"
 	"kaas/meta/config"
 	"kaas/obs/profiling"
 )
@@ -37,7 +37,7 @@ func Start(c *config.Broker, labels map[string]string, logger *slog.Logger) (sto
 		Password:             c.ProfilingPyroscopeBasicAuthPassword,
 		Labels:               labels,
 		Types:                c.ProfilingPyroscopeProfileTypes,
-		UploadInterval:       time.Duration(c.ProfilingPyroscopeUploadIntervalMs) * time.Millisecond,
+		UploadInterval:       millis.Duration(c.ProfilingPyroscopeUploadIntervalMs),
 		MutexProfileFraction: mutexFraction,
 		BlockProfileRateNs:   blockRateNs,
 		Logger:               logger,

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kaas/internal/base/boundedregex"
+	"kaas/internal/base/millis"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -107,7 +108,7 @@ func (set *subscriptionSet) match(id meta.UUID, c *client) *subscription {
 }
 
 func (s *subscription) interval() time.Duration {
-	return time.Duration(s.intervalMs) * time.Millisecond
+	return millis.Duration(s.intervalMs)
 }
 
 func (s *subscription) wants(metric string) bool {

@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
-	"math"
 	"time"
 
+	"kaas/internal/base/millis"
 	"kaas/internal/cluster/assignment"
 	"kaas/meta"
 )
@@ -55,10 +55,10 @@ func Assigned(state *assignment.State) iter.Seq[Item] {
 
 // Expiry is when the topic is purged with this topic.trash.retention.ms; false means never.
 func (it Item) Expiry(retentionMs int64) (time.Time, bool) {
-	if it.Keep || retentionMs < 0 || retentionMs > math.MaxInt64/int64(time.Millisecond) {
+	if it.Keep || retentionMs < 0 || retentionMs >= millis.Never {
 		return time.Time{}, false
 	}
-	return it.RemovedAt.Add(time.Duration(retentionMs) * time.Millisecond), true
+	return it.RemovedAt.Add(millis.Duration(retentionMs)), true
 }
 
 func oldestFirst(a, b Item) int {

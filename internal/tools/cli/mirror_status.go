@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"kaas/internal/base/millis"
 	"kaas/internal/mirror/report"
 )
 
@@ -117,7 +118,7 @@ func shownCount(n int64) *int64 {
 
 // shownAge returns "" for an age that is not known.
 func shownAge(ageMs int64) string {
-	age := time.Duration(ageMs) * time.Millisecond
+	age := millis.Duration(ageMs)
 	switch {
 	case ageMs < 0:
 		return ""

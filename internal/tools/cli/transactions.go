@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/base/millis"
 	"kaas/internal/service/coordretry"
 )
 
@@ -98,7 +99,7 @@ func (s *Session) transactions(ctx context.Context, ids []string) (list []transa
 			age = ageOf(*x.StartMs)
 		}
 		list = append(list, x)
-		rows.add(id, x.State, x.ProducerID, x.ProducerEpoch, x.Coordinator, (time.Duration(x.TimeoutMs) * time.Millisecond).String(), age, partitions)
+		rows.add(id, x.State, x.ProducerID, x.ProducerEpoch, x.Coordinator, millis.Duration(x.TimeoutMs).String(), age, partitions)
 	}
 	return list, rows, failed
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"kaas/internal/base/millis"
 	"kaas/internal/message/record"
 	"kaas/internal/tools/cli"
 )
@@ -90,7 +91,7 @@ func (c *call) consumeOptions() (cli.Consume, error) {
 	}
 	if timeoutMs := c.numbers["timeout-ms"]; c.has("timeout-ms") && timeoutMs >= 0 {
 		// Only a negative one means no limit to Kafka's consumer.
-		options.IdleTimeout = time.Duration(max(timeoutMs, 1)) * time.Millisecond
+		options.IdleTimeout = millis.Duration(max(timeoutMs, 1))
 	}
 	_, err := c.oneOf("topic", "include")
 	err = cmp.Or(err, c.exclude("partition", "group", "include"), c.exclude("offset", "from-beginning"))

@@ -2,6 +2,7 @@ package logend
 
 import (
 	"kaas/internal/base/contain"
+	"kaas/internal/base/millis"
 	"kaas/logstore/internal/commit"
 )
 
@@ -14,7 +15,7 @@ func (e *End) FlushDue(records, flushMessages, flushMs int64, upMs func() int64)
 	if e.unflushed >= flushMessages {
 		return 0, FlushNow
 	}
-	if flushMs >= 1<<62 || e.flushDueMs != 0 {
+	if flushMs >= millis.Never || e.flushDueMs != 0 {
 		return 0, FlushUnchanged
 	}
 	e.flushDueMs = upMs() + flushMs

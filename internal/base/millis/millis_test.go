@@ -1,0 +1,26 @@
+package millis
+
+import (
+	"math"
+	"testing"
+	"time"
+)
+
+func TestSaturation(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	for ms, want := range map[int64]int64{
+		0: 0, -1: -1, math.MaxInt32: math.MaxInt32, Never: Never,
+		1e13: Never, math.MaxInt64: Never, math.MinInt64: -Never,
+	} {
+		if got := (2 * Duration(ms)).Milliseconds(); got != 2*want {
+			t.Errorf("twice %d ms is %d ms", ms, got)
+		}
+		if got := After(now.UnixMilli(), ms) - now.UnixMilli(); got != want {
+			t.Errorf("%d ms from now is in %d ms", ms, got)
+		}
+	}
+	if now.Add(Duration(math.MaxInt64)).UnixNano() < now.UnixNano() {
+		t.Error("never lies in the past")
+	}
+}
