@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"sync"
 
 	"kaas/internal/archive/bucket"
@@ -62,12 +61,7 @@ func (s *Server) prepareTiering(options *logstore.Options) error {
 
 // willBeOnNetwork also answers for a directory that the first start has yet to make.
 func willBeOnNetwork(dir string) bool {
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(dir); err == nil {
-			break
-		}
-	}
-	return vfs.OnNetwork(vfs.OS, dir)
+	return vfs.OnNetwork(vfs.OS, vfs.NearestExisting(dir))
 }
 
 // startTiering runs the poller, without which no partition evicts a segment.

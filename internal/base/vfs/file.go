@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -26,6 +27,10 @@ type osFile struct {
 func (f *osFile) FD() int { return f.fd }
 
 func (f *osFile) fail(op string, err error) error {
+	// A full GlusterFS reports some lost writes as ENOENT. Many callers take a missing file for harmless.
+	if err == unix.ENOENT && op != "pread" && op != "fstat" {
+		err = fmt.Errorf("%w (the volume says %q)", unix.EIO, err.Error())
+	}
 	return &fs.PathError{Op: op, Path: f.called(), Err: err}
 }
 

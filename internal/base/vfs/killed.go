@@ -39,6 +39,7 @@ func (c *memCopy) node(n *memNode) *memNode {
 		return c.nodes[n]
 	}
 	made := new(*n)
+	made.descriptors, made.unreported = 0, nil // the exit has closed them, and got the error
 	c.nodes[n] = made
 	made.children = c.entries(n.children)
 	d := &made.durable

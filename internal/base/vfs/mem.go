@@ -23,6 +23,7 @@ type Mem struct {
 	record bool            // immutable
 	made   []int           // every memfd of a recording Mem, which closes none before Close; owner: mu
 	moves  []*dirMove      // that are not durable yet; owner: mu
+	behind WriteBehind     // owner: mu
 }
 
 // memNode is a file or a directory. Owner: Mem.mu, except for the contents of the memfd.
@@ -32,6 +33,9 @@ type memNode struct {
 	modifiedMs int64
 	otherNames int          // hard links beyond the first
 	durable    durableState // only when recording
+
+	descriptors int
+	unreported  error // of a write that was dropped; see WriteBehind
 }
 
 // NewMem returns an empty file system in memory.
@@ -109,6 +113,7 @@ func (m *Mem) OpenFile(name string, flag Flag) (File, error) {
 			return nil, errors.Join(err, f.osFile.Close())
 		}
 	}
+	node.descriptors++
 	return f, nil
 }
 
@@ -129,6 +134,8 @@ type memFile struct {
 	m      *Mem
 	node   *memNode
 	direct bool
+
+	staleSize *int64 // see WriteBehind; owner: Mem.mu
 }
 
 // ReadAt and WriteAt are as strict as a disk about what is opened Direct.
@@ -151,6 +158,13 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	}
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+	dropped, err := f.beginWrite()
+	if err != nil {
+		return 0, err
+	}
+	if dropped {
+		return len(p), nil
+	}
 	n, err := f.osFile.WriteAt(p, off)
 	f.m.pendFile(f.node, fileOp{at: off, data: append([]byte(nil), p[:n]...), direct: f.direct})
 	return n, err
@@ -159,6 +173,10 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 func (f *memFile) Truncate(size int64) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+	if err := f.reportEarly("truncate"); err != nil {
+		return err
+	}
+	f.staleSize = nil
 	return f.truncateLocked(size)
 }
 
@@ -178,6 +196,10 @@ func (f *memFile) Datasync() error {
 	if f.m.record {
 		f.m.mu.Lock()
 		defer f.m.mu.Unlock()
+		if err := f.report("fdatasync"); err != nil {
+			return err
+		}
+		f.staleSize = nil
 		f.node.durable.syncFile()
 	}
 	return nil

@@ -1,6 +1,11 @@
 package vfs
 
-import "golang.org/x/sys/unix"
+import (
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
 
 // networkTypes are the file systems on which any call can wait for a server, by statfs f_type.
 var networkTypes = map[uint32]string{
@@ -37,4 +42,14 @@ func OnCephFS(dir string) bool {
 	}
 	_, kind, _ := FindMount(MountInfo(dir))
 	return kind == "ceph" || kind == "fuse.ceph-fuse"
+}
+
+// NearestExisting returns dir, or the directory above it whose volume it will be made on.
+func NearestExisting(dir string) string {
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(dir); err == nil {
+			break
+		}
+	}
+	return dir
 }

@@ -93,6 +93,9 @@ func (f *faultyFile) SyncWritten() error {
 func (f *memFile) WriteOut(from, to int64) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+	if err := f.report("sync_file_range"); err != nil {
+		return err
+	}
 	ops := f.node.durable.fileOps
 	for i, op := range ops {
 		if from <= op.at+op.sent {
@@ -107,6 +110,9 @@ func (f *memFile) WriteOut(from, to int64) error {
 func (f *memFile) SyncWritten() error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+	if err := f.report("msync"); err != nil {
+		return err
+	}
 	d := &f.node.durable
 	count := 0
 	for i, op := range d.fileOps {
