@@ -273,20 +273,19 @@ func (j *journal) rewrite() error {
 		return err
 	}
 	j.lines, j.supersededBytes = len(j.retired)+len(keys), 0
-	j.pending, j.unsynced, j.stale = nil, false, false
-	return j.reopen(int64(len(content)))
+	j.pending, j.unsynced = nil, false
+	err := j.reopen(int64(len(content)))
+	j.stale = err != nil
+	return err
 }
 
 func (j *journal) reopen(size int64) error {
-	if j.file != nil {
-		if err := j.file.Close(); err != nil {
-			return err
-		}
-		j.file = nil
-	}
 	file, err := j.fs.OpenFile(j.path(), vfs.Create)
 	if err != nil {
 		return err
+	}
+	if j.file != nil {
+		_ = j.file.Close() // it may repeat the error of a write to the file that was just replaced
 	}
 	j.file, j.size = file, size
 	return file.Truncate(size)

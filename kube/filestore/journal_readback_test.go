@@ -2,6 +2,7 @@ package filestore
 
 import (
 	"errors"
+	"syscall"
 	"testing"
 	"time"
 
@@ -35,6 +36,28 @@ func TestJournalInUnwrittenBlocksIsReplacedAtTheStart(t *testing.T) {
 	j = open(rebooted)
 	if len(j.entries) != 2 {
 		t.Errorf("%d of 2 entries are left", len(j.entries))
+	}
+	testutil.Must(t, j.close())
+}
+
+func TestJournalOutlivesAStickyError(t *testing.T) {
+	const dir = "/resources"
+	disk := vfs.NewRecording()
+	defer disk.Close()
+	testutil.Must(t, vfs.MakeDir(disk, dir))
+	j, err := openJournal(disk, dir, dir, testLogger(t), time.Now())
+	testutil.Must(t, err)
+	disk.SetWriteBehind(vfs.WriteBehind{Sticky: true, Refuse: func(string) error { return syscall.ENOSPC }})
+	testutil.Must(t, j.put(&journalEntry{Kind: meta.KindTopic, Name: "a"}, false))
+	if err := j.flush(); !vfs.IsFull(err) {
+		t.Fatalf("on a full volume: %v", err)
+	}
+	disk.SetWriteBehind(vfs.WriteBehind{Sticky: true})
+	testutil.Must(t, errors.Join(j.flush(), j.close()))
+	j, err = openJournal(disk, dir, dir, testLogger(t), time.Now())
+	testutil.Must(t, err)
+	if len(j.entries) != 1 {
+		t.Errorf("%d entries", len(j.entries))
 	}
 	testutil.Must(t, j.close())
 }

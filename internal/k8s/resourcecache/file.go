@@ -277,10 +277,9 @@ func (f *cacheFile) flush() error {
 		return err
 	}
 	if f.tornTail {
-		if err := f.file.Truncate(f.sizeBytes); err != nil {
+		if err := f.cutTornTail(); err != nil {
 			return err
 		}
-		f.reservedBytes = 0
 	}
 	err = f.file.WriteSync(line, f.sizeBytes)
 	if f.tornTail = err != nil; err != nil {
@@ -290,6 +289,16 @@ func (f *cacheFile) flush() error {
 	f.dirty = map[key]bool{}
 	f.reserve()
 	return nil
+}
+
+// cutTornTail takes a new descriptor, because some volumes repeat an error until the old one is closed.
+func (f *cacheFile) cutTornTail() error {
+	_ = f.close() // all before the tail is synced
+	if err := f.open(); err != nil {
+		return err
+	}
+	f.reservedBytes = 0
+	return f.file.Truncate(f.sizeBytes)
 }
 
 // reserve allocates space ahead, so that DeleteTopics can write its tombstone on a full volume.

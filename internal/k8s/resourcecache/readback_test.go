@@ -49,3 +49,25 @@ func TestFileInUnwrittenBlocksIsReplacedAtTheStart(t *testing.T) {
 	}
 	testutil.Must(t, f.close())
 }
+
+func TestFileOutlivesAStickyError(t *testing.T) {
+	const dir = "/cache"
+	disk := vfs.NewRecording()
+	defer disk.Close()
+	testutil.Must(t, vfs.MakeDir(disk, dir))
+	f := &cacheFile{fs: disk, dir: dir, header: header{Version: formatVersion}}
+	testutil.Must(t, errors.Join(f.load(), f.rewrite()))
+	disk.SetWriteBehind(vfs.WriteBehind{Sticky: true, Refuse: func(string) error { return syscall.ENOSPC }})
+	f.set(key{Kind: meta.KindTopic, Name: "a"}, entry{object: &meta.KafkaTopic{}})
+	if err := f.flush(); !vfs.IsFull(err) {
+		t.Fatalf("on a full volume: %v", err)
+	}
+	disk.SetWriteBehind(vfs.WriteBehind{Sticky: true})
+	testutil.Must(t, errors.Join(f.flush(), f.close()))
+	f = &cacheFile{fs: disk, dir: dir, header: f.header}
+	testutil.Must(t, f.load())
+	if len(f.entries) != 1 {
+		t.Errorf("%d entries", len(f.entries))
+	}
+	testutil.Must(t, f.close())
+}
