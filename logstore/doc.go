@@ -27,6 +27,7 @@
 //
 //	Partition.headMu → Partition.writeOutMu → commit.Pipeline.turn → logend.End.syncMu → Partition.mu
 //	Partition.headMu → Partition.writeOutMu → logDir.checkpointMu → Store.mu → Partition.mu
+//	Partition.writeOutMu → offlineFiles.closing → Store.lettingGo, Partition.mu
 //	Partition.headMu → the locks of volume.Dir
 //	Store.lettingGo → Partition.headMu (TryLock only) → Partition.mu
 //	Partition.headMu → Partition.volumeMu → Partition.mu

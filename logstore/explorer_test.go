@@ -37,6 +37,7 @@ type explorer struct {
 
 	mark    func()      // notes what was acknowledged before the clones are made; nil: nothing
 	journal bool        // commits go through a commit journal
+	network bool        // the store takes the volume for a network volume
 	limit   int         // outcomes a crash point
 	sampled func() bool // whether a crash point is looked at
 	armed   atomic.Bool
@@ -62,6 +63,9 @@ func (x *explorer) start(dirs ...string) *harness {
 		o.Dirs, o.FS, o.ReopenIntervalMs, o.Cleaner, o.JournalBytes = dirs, x.fs, 2, byHand, -1
 		if x.journal {
 			o.JournalBytes = smallJournal
+		}
+		if x.network {
+			o.FS = networkMem{x.fs}
 		}
 	})
 	if x.journal {
@@ -198,6 +202,13 @@ func TestCrashExplorer(t *testing.T) {
 		{"split syncs, journal", exploreSplitSyncs, true},
 		{"rolls in waves, journal", exploreRollsInWaves, true},
 		{"failed write-back", exploreWriteBack, true}, {"journal that is removed", exploreRemoved, true},
+		{"write-behind, close gets the error", exploreWriteBehind(reportsOnce), false},
+		{"write-behind, close gets the error, journal", exploreWriteBehind(reportsOnce), true},
+		{"write-behind, any call gets the error", exploreWriteBehind(reportsToAny), false},
+		{"write-behind, any call gets the error, journal", exploreWriteBehind(reportsToAny), true},
+		{"write-behind, sticky error", exploreWriteBehind(reportsAlways), false},
+		{"write-behind, sticky error, journal", exploreWriteBehind(reportsAlways), true},
+		{"thin pool", exploreThinPool, true},
 		{"compaction", exploreCompaction, false}, {"compaction, journal", exploreCompaction, true},
 		{"recovery of a compaction", exploreSwapRecovery, false}, {"first start", exploreFirstStart, false},
 		{"move", exploreMove, false}, {"move, journal", exploreMove, true},

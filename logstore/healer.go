@@ -9,6 +9,7 @@ import (
 	"kaas/logstore/internal/unwritten"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/segment"
 	"kaas/logstore/volume"
 )
 
@@ -61,8 +62,8 @@ func (p *Partition) recoverInPlace() error {
 	if f := p.failure.Load(); f == nil || errors.Is(*f, ErrClosed) {
 		return ErrClosed
 	}
-	if g := p.active.Load(); g != nil {
-		g.Buffer().Stop() // a late write would bring back what the recovery cuts
+	if err := p.offline.close(p); err != nil {
+		return err
 	}
 	rest, err := p.restoreFromJournal()
 	if err != nil {
@@ -72,10 +73,11 @@ func (p *Partition) recoverInPlace() error {
 	q := s.newPartition(p.logDir(), key, p.path())
 	q.config.Store(p.config.Load())
 	t := q.recoveryTask()
-	t.Point, t.LogStart, t.CleanedTo = min(p.recoveryPoint.Load(), p.end.Synced()), p.logStart.Load(), p.cleanedTo.Load()
+	t.Point, t.LogStart, t.CleanedTo = trustedEnd(p), p.logStart.Load(), p.cleanedTo.Load()
 	t.Durable, t.Relaxed = p.end.Durable(), p.config.Load().FlushMessages > 1
 	t.TopicID, t.Acknowledged, t.StartKnown = p.topicID, p.end.High(), true
 	t.Unwritten = rest
+	t.KeepDurable = !p.wasTruncated()
 	if err := q.recoverFrom(t); err != nil {
 		return err
 	}
@@ -91,6 +93,7 @@ func (p *Partition) recoverInPlace() error {
 // rest is what found no space, or nil.
 func (p *Partition) restoreFromJournal() (rest *unwritten.Error, err error) {
 	commits := p.logDir().commits
+	commits.CloseFailed()
 	commits.BetweenRounds(func() { rest, err = p.applyJournal(commits.Status().LastBlock) })
 	if err != nil {
 		return nil, err
@@ -118,6 +121,9 @@ func (p *Partition) applyJournal(lastBlock uint64) (rest *unwritten.Error, err e
 	if errors.As(err, &rest) {
 		restored, err = rest.FirstOffset(), nil
 	}
+	if err == nil {
+		err = p.checkReplay(c, synced, durable)
+	}
 	if err := errors.Join(err, c.Close()); err != nil {
 		return nil, err
 	}
@@ -129,12 +135,38 @@ func (p *Partition) applyJournal(lastBlock uint64) (rest *unwritten.Error, err e
 	return rest, nil
 }
 
+// checkReplay fails unless the replay of c has covered the offsets [synced, durable). The journal may
+// drop them afterwards.
+func (p *Partition) checkReplay(c *journal.Contents, synced, durable int64) error {
+	entries := c.Of(p.topic, p.id, p.topicID)
+	from, _, err := entries.Synced()
+	if err != nil {
+		return err
+	}
+	// The offsets of a mirrored log have the gaps of its source.
+	complete := !c.Gap && entries.EndOffset() >= durable && (from <= synced || p.mirror.File() != nil)
+	switch {
+	case complete && c.Stale() == 0:
+		return nil
+	case complete && p.wasTruncated(): // what preceded the entries is gone for good
+		return p.recoveryTask().SetJournaledAside(entries, synced, durable)
+	}
+	return fmt.Errorf("the commit journal of %s has not restored all acknowledged offsets from %d to %d; "+
+		"check the volume, or restart the broker to continue without them", p.Dir(), synced, durable-1)
+}
+
+// wasTruncated reports whether p is offline because another process has cut its file. On a network
+// volume a file is also too short after a lost write.
+func (p *Partition) wasTruncated() bool {
+	return segment.IsShortened(p.Err()) && !p.logDir().commits.Network
+}
+
 // takeOver lets p serve again with the state of q.
 //
 // +checklocks:p.headMu
 // +checklocks:p.writeOutMu
 func (p *Partition) takeOver(q *Partition) error {
-	if err := p.adopt(q); err != nil {
+	if err := p.offline.replace(p, q); err != nil {
 		return err
 	}
 	p.store.trimProducers()

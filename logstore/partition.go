@@ -123,6 +123,7 @@ type Partition struct {
 	cleanState cleanState // guarded by compactor.mu
 
 	scrubFoundDamage atomic.Bool
+	offline          offlineFiles
 }
 
 // pendingSeal is a sealed segment whose index files have to be written, and the producer snapshot at its end.
@@ -227,7 +228,7 @@ func (p *Partition) Err() error {
 }
 
 // readErr is Err for readers. A partition that is offline only because a sync found the disk full still serves what is visible,
-// if all of that is durable: the recovery cuts nothing below it.
+// if all of that is durable: the recovery cuts nothing below it. The files may lack some of it; see offlineFiles.read.
 func (p *Partition) readErr(iso Isolation) error {
 	f := p.failure.Load()
 	if f == nil || iso != ReadLogEnd && errors.Is(*f, logend.ErrSyncFull) && p.end.High() <= p.end.Durable() {

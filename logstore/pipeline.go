@@ -30,6 +30,7 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 	dir := &logDir{Dir: d, path: d.Path, stale: map[checkpoint.Key]bool{}}
 	dir.onCephFS = vfs.OnCephFS(d.Path)
 	dir.staleNames = !uncached.At(s.fs, d.Path).Local && !dir.onCephFS
+	dir.pollsWriteBack = !network && vfs.SplitsSyncs(s.options.FS, d.Path)
 	dir.gate.slots = make(chan struct{}, volumeAppends)
 	dir.recoveries = s.newRecoveryGate()
 	dir.commits = commit.New(commit.Options{

@@ -121,9 +121,6 @@ func (s *Store) settleJournal(d *logDir, st *volume.State) error {
 	if c.Torn {
 		s.reportJournalDamage(d)
 	}
-	if n := c.Stale(); n > 0 {
-		log.Error("the commit journal is damaged or stale: entries that do not match their logs were skipped", "entries", n)
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, b := range s.broken {

@@ -50,11 +50,11 @@ func (s *Store) initShared() {
 	if s.options.Fence == nil {
 		return
 	}
-	base := s.fs
+	base := s.options.FS
 	network := slices.ContainsFunc(s.options.Dirs, func(dir string) bool { return vfs.OnNetwork(base, dir) })
 	s.fence = fence.New(s.options.Fence.Check, s.fenced, &s.counters.FenceReads)
-	s.fs = s.fence.FS(base, network)
-	s.segments.Share(s.fence.AppendFS(base, network), s.fs)
+	s.fs = s.shareErrors(s.fence.FS(base, network))
+	s.segments.Share(s.shareErrors(s.fence.AppendFS(base, network)), s.fs)
 	s.shared.stop = make(chan struct{})
 }
 

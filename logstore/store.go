@@ -114,6 +114,8 @@ type logDir struct {
 	// staleNames says that a lookup may miss what another machine has renamed into the directory.
 	staleNames bool
 	onCephFS   bool
+	// pollsWriteBack says that File.WriteOut works, and so can report a failed write-back.
+	pollsWriteBack bool
 
 	checkpointMu sync.Mutex // serialises rewrites of the checkpoint files; before Partition.mu
 	// +checklocks:checkpointMu
@@ -186,8 +188,10 @@ func newStore(o Options) (*Store, error) {
 		return nil, errors.New("logstore: log.dirs is empty")
 	}
 	setDefaults(&o)
-	s := &Store{options: o, fs: o.FS, logger: o.Logger, partitions: registry.New[*Partition](), started: o.Clock(), broken: map[checkpoint.Key]*broken{}}
+	s := &Store{options: o, logger: o.Logger, partitions: registry.New[*Partition](), started: o.Clock(), broken: map[checkpoint.Key]*broken{}}
+	s.fs = s.shareErrors(o.FS)
 	s.segments = segment.NewEnv(s.fs, s.logger, func() time.Time { return s.started.Add(o.Uptime()) }, &s.counters.LookupCounters, nil)
+	s.segments.OnColdRead(s.checkWriteBack)
 	s.initMemory()
 	s.initShared()
 	s.segments.LimitFiles(min(o.OpenFiles, limits.OpenFiles))

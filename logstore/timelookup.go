@@ -12,7 +12,7 @@ import (
 // one batch that holds it is decoded, which Counters.TimeLookupBatches counts. It may block; keep it off event loops.
 // Like Read, it may return a remotelog.Pending.
 func (p *Partition) OffsetForTimestamp(ctx context.Context, timestampMs int64, iso Isolation) (TimestampOffset, bool, error) {
-	if err := p.readErr(iso); err != nil {
+	if err := p.lookupErr(iso); err != nil {
 		return TimestampOffset{}, false, err
 	}
 	limit := p.limit(iso)
@@ -60,11 +60,7 @@ func (p *Partition) held(offset int64) iter.Seq[*segment.Segment] {
 			g := list.All[i]
 			p.store.roomForFiles()
 			if !g.Acquire() {
-				now := p.segments.Load()
-				if now == list {
-					return // closed
-				}
-				list = now
+				list = p.segments.Load() // empty if the partition is closed
 				i = max(list.Find(offset), 0) - 1
 				continue
 			}
@@ -92,7 +88,7 @@ func (p *Partition) largestTimestamp(g *segment.Segment) (timestampMs, lastOffse
 
 // MaxTimestamp finds the first record that carries the largest timestamp (KIP-734). Like Read, it may return a remotelog.Pending.
 func (p *Partition) MaxTimestamp(ctx context.Context, iso Isolation) (TimestampOffset, bool, error) {
-	if err := p.readErr(iso); err != nil {
+	if err := p.lookupErr(iso); err != nil {
 		return TimestampOffset{}, false, err
 	}
 	limit := p.limit(iso)

@@ -32,7 +32,7 @@ type Contents struct {
 	Torn   bool
 	// Gap says that blocks between two others are missing: the disk lost what it had synced.
 	Gap bool
-	// Logger is told of the segments that Apply replaces. It may be nil.
+	// Logger is told of the segments that Apply replaces and the entries that it skips. It may be nil.
 	Logger *slog.Logger
 	// stale counts entries that are older than the log they are of, see stands.
 	stale atomic.Int64
@@ -195,7 +195,7 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 	var f vfs.File
 	var expected readback.Expected
 	logger := cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	base := int64(-1)
+	base, size := int64(-1), int64(0)
 	done := func() error {
 		if f == nil {
 			return nil
@@ -210,6 +210,8 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 	}
 	synced := func(e stored) bool { return e.EndOffset <= after }
 	entries := slices.DeleteFunc(c.Of(topic, partition, id).entries, synced)
+	var skipped []stored
+	defer func() { reportSkipped(logger, skipped, file) }()
 	for i, e := range entries {
 		if e.BaseOffset != base {
 			if err := done(); err != nil {
@@ -218,18 +220,22 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 			base = e.BaseOffset
 			expected = readback.Expected{}
 			if f, err = c.fs.OpenFile(file(base), 0); errors.Is(err, fs.ErrNotExist) {
-				f, err = nil, nil
+				f = nil
+				continue
 			}
 			if err != nil {
 				return bytes, err
+			}
+			if size, err = f.Size(); err != nil {
+				return bytes, errors.Join(err, f.Close())
 			}
 		}
 		if f == nil {
 			continue
 		}
-		written, err := c.copy(f, file(base), &e, &expected)
+		written, err := c.copy(f, file(base), size, &e, &expected)
 		if rest, ok := errors.AsType[*unwritten.Error](err); ok {
-			if err := errors.Join(c.addLater(rest, f, entries[i:]), done(), c.sync()); err != nil {
+			if err := errors.Join(c.addLater(rest, size, entries[i:]), done(), c.sync()); err != nil {
 				return bytes, err
 			}
 			return bytes, rest
@@ -239,20 +245,22 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 		}
 		if !written {
 			c.stale.Add(1)
+			skipped = append(skipped, e)
 			continue
 		}
 		bytes += int64(e.n)
+		size = max(size, e.Position+int64(e.n))
 	}
 	return bytes, done()
 }
 
 // copy writes an entry to its place, and adds it to want. False: it does not belong there.
-func (c *Contents) copy(f vfs.File, name string, e *stored, want *readback.Expected) (written bool, err error) {
+func (c *Contents) copy(f vfs.File, name string, size int64, e *stored, want *readback.Expected) (written bool, err error) {
 	b := make([]byte, e.n)
 	if _, err := c.files[e.half].ReadAt(b, e.at); err != nil {
 		return false, err
 	}
-	if belongs, err := belongs(f, e.Position, b); !belongs || err != nil {
+	if belongs, err := belongs(f, size, e.Position, b); !belongs || err != nil {
 		return false, err
 	}
 	if err := writeUnlessThere(c.fs, f, name, b, e.Position); err != nil {

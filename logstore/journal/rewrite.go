@@ -38,8 +38,8 @@ func writeUnlessThere(fsys vfs.FS, f vfs.File, name string, b []byte, at int64) 
 }
 
 // addLater completes rest, which is part of the first of entries, with the others. It fails unless
-// they follow each other without a gap up to the end of the file f.
-func (c *Contents) addLater(rest *unwritten.Error, f vfs.File, entries []stored) error {
+// they follow each other without a gap up to the end of a file of this size.
+func (c *Contents) addLater(rest *unwritten.Error, size int64, entries []stored) error {
 	for _, e := range entries[1:] {
 		if e.BaseOffset != entries[0].BaseOffset || e.Position != rest.End() {
 			return rest.Cause
@@ -50,9 +50,8 @@ func (c *Contents) addLater(rest *unwritten.Error, f vfs.File, entries []stored)
 			return err
 		}
 	}
-	size, err := f.Size()
-	if err == nil && size > rest.End() {
+	if size > rest.End() {
 		return rest.Cause
 	}
-	return err
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"log/slog"
 
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/vfs"
@@ -21,14 +22,26 @@ const (
 // Stale is how many entries Apply has left out because they do not belong where they say.
 func (c *Contents) Stale() int64 { return c.stale.Load() }
 
+func reportSkipped(logger *slog.Logger, skipped []stored, file func(baseOffset int64) string) {
+	if len(skipped) == 0 {
+		return
+	}
+	first, last := skipped[0], skipped[len(skipped)-1]
+	logger.Error("the commit journal is damaged or stale: entries that do not match their logs were skipped",
+		"entries", len(skipped), "file", file(first.BaseOffset),
+		"fromOffset", first.firstOffset, "endOffset", last.EndOffset)
+}
+
 // belongs says whether b, whole batches, may be written to f at position. A journal that lost its last blocks, or is of
 // another day, lacks the forgets that make entries of replaced segments dead; they must not be written over what compaction
 // has made. An entry that is wanted begins where the log ends, or where it has the same batch or bytes that never reached
 // the disk; then everything before it is whole, so that its position is the start of a batch.
-func belongs(f vfs.File, position int64, b []byte) (bool, error) {
-	size, err := f.Size()
-	if err != nil || position >= size {
-		return position == size, err
+//
+// The caller keeps track of the file's size. After a write, fstat on a network volume may still
+// return the size from before it.
+func belongs(f vfs.File, size, position int64, b []byte) (bool, error) {
+	if position >= size {
+		return position == size, nil
 	}
 	there := make([]byte, min(size-position, batchHeader, int64(len(b))))
 	if _, err := f.ReadAt(there, position); err != nil {

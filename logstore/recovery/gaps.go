@@ -33,6 +33,9 @@ func (t *Task) fillGaps() (filled bool, err error) {
 			continue
 		}
 		if end := t.sealedEnd(g, next); end < next {
+			if err := t.refuseLoss(end, next); err != nil {
+				return false, err
+			}
 			gaps = append(gaps, gap{end, next, g})
 		}
 	}
@@ -84,6 +87,9 @@ func (t *Task) noteLost(from, to int64) error {
 // checkFirstSegment reports segments that are missing at the start of the log.
 func (t *Task) checkFirstSegment() error {
 	first := t.log.Segments[0].BaseOffset
+	if err := t.refuseLoss(t.plan.MissingFrom(first), first); err != nil {
+		return err
+	}
 	if err := t.noteLostStart(first); err != nil {
 		return err
 	}

@@ -41,6 +41,8 @@ type Task struct {
 	// it, or written again when Relaxed. -1: not known, because the process is a new one.
 	Durable int64
 	Relaxed bool
+	// KeepDurable makes the recovery fail instead of giving up records between Point and Durable.
+	KeepDurable bool
 	// Restore, if set, is called with the topic id before the segments are looked at, and may write into them.
 	Restore func(topicID [16]byte) error
 	// Journal is the commit journal of the log directory; what it holds of the partition is written into

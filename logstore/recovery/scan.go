@@ -202,6 +202,9 @@ func (t *Task) scanFrom(g *Segment, next, at int64, b *index.Builder) (end int64
 		}
 		end = v.LastOffset() + 1
 	}
+	if err := t.checkScanned(g, end, reason); err != nil {
+		return 0, nil, err
+	}
 	if reason, err = t.freeBehind(f, g, sc.At, end, reason); err != nil {
 		return 0, nil, err
 	}

@@ -37,6 +37,8 @@ type Env struct {
 	mapMemory       *budget.Share // see CountMapsIn
 	unmapAtMs       atomic.Int64  // the earliest time of the next SweepMaps
 
+	checkColdRead func(*Segment) error // see OnColdRead
+
 	Reclaim *reclaim.Queue // removes the files of deleted segments when they are buried
 
 	fs      vfs.FS
@@ -234,8 +236,8 @@ func (g *Segment) bury(unlink bool) error {
 			}
 		}
 	}
+	g.Buffer().Close()
 	if f := g.file.Load(); f != nil {
-		g.Buffer().Close()
 		errs = append(errs, f.Close())
 		g.env.files.open.Add(-1)
 	}

@@ -249,6 +249,11 @@ func (g *Segment) readFile(r readRequest) (Slice, error) {
 	if !noWait && !g.env.network && (cold || !ok) && at < end && !logfile.Resident(fd, at, int(min(end-at, int64(maxBytes))), nil) {
 		g.missedAt(at)
 	}
+	if !noWait {
+		if err := g.checkColdRead(); err != nil {
+			return none, err
+		}
+	}
 	if noWait && mapBytes > 0 && (!ok || end-at > int64(maxBytes)) {
 		g.lookInto(&walk, at, end, maxBytes, mapBytes)
 	}
@@ -357,5 +362,6 @@ func headerError(g *Segment, at int64, err error) error {
 	if errors.Is(err, logfile.ErrTorn) { // the disk answers; what it has is no log
 		return fmt.Errorf("%s at %d: %w", g.Path(layout.LogSuffix), at, err)
 	}
+	g.shareError(err)
 	return fmt.Errorf("%w: %s at %d: %w", ErrStorage, g.Path(layout.LogSuffix), at, err)
 }

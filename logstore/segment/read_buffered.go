@@ -47,6 +47,14 @@ func (g *Segment) readWithChunk(r readRequest, c *memtail.Chunk) (Slice, error) 
 	if !r.minOneBatch && size > int64(r.maxBytes) {
 		return Slice{}, nil
 	}
+	if g.file.Load() == nil { // see CloseFailed
+		if r.noWait {
+			return Slice{FD: -1}, logfile.ErrWouldBlock
+		}
+		if _, err := g.Open(); err != nil {
+			return Slice{FD: -1}, headerError(g, at, err)
+		}
+	}
 	return g.extend(Slice{FD: g.opened.FD(), Offset: at, segment: g}, r, c, size)
 }
 

@@ -104,6 +104,7 @@ func (g *Segment) watched() bool { return g.tail.witness.Load() != 0 && !g.env.n
 func (g *Segment) checkLength(f vfs.File, size int64) error {
 	has, err := unix.Seek(f.FD(), 0, io.SeekEnd)
 	if err != nil {
+		g.shareError(err)
 		return &fs.PathError{Op: "lseek", Path: g.Path(layout.LogSuffix), Err: err}
 	}
 	if has < size {
@@ -145,6 +146,10 @@ func (g *Segment) checkTail(f vfs.File, size int64) error {
 }
 
 func (g *Segment) shortened(finding string) error {
+	if g.env.network {
+		return fmt.Errorf("the volume has lost writes, or %w: %s %s",
+			errShortened, g.Path(layout.LogSuffix), finding)
+	}
 	return fmt.Errorf("%w: %s %s; the rest is lost, and recovery continues with what is left. "+
 		"Find out what truncates files in the log directories", errShortened, g.Path(layout.LogSuffix), finding)
 }

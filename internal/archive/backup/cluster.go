@@ -136,7 +136,7 @@ func (c *cluster) find(held map[logKey]place, topic *assignment.Topic, index int
 
 func (c *cluster) findIncoming(id assignment.IncarnationID, name string) (p place, found bool, err error) {
 	for number, dir := range c.pool.Dirs(id) {
-		p = place{volume: uncached.At(vfs.OS, dir), logDir: number, checkpoints: partdir.Known{CleanedTo: -1}}
+		p = place{volume: logVolume(dir), logDir: number, checkpoints: partdir.Known{CleanedTo: -1}}
 		p.path = filepath.Join(dir, layout.IncomingName, name)
 		if found, err = p.volume.Exists(p.path); found || err != nil {
 			break

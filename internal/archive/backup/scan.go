@@ -72,7 +72,7 @@ func (s *scanner) keepJournalsIn(dir string, logger *slog.Logger) {
 func (s *scanner) scan(dir string, number int) (places, missing []place, err error) {
 	d := s.dirs[dir]
 	if d == nil {
-		d = &scannedDir{path: dir, blank: place{volume: uncached.At(vfs.OS, dir), logDir: number}}
+		d = &scannedDir{path: dir, blank: place{volume: logVolume(dir), logDir: number}}
 		s.dirs[dir] = d
 		if d.blank.volume.Local {
 			d.blank.unwritten = newLocalJournal(d.blank.fs(), dir, s.flush)

@@ -244,3 +244,13 @@ func readTree(root, dir string, depth int, into *[]file) error {
 	}
 	return nil
 }
+
+// logVolume is the volume of a log directory. On the network, a call of the backup may get the error
+// of a write that this broker has yet to sync.
+func logVolume(dir string) uncached.Volume {
+	v := uncached.At(vfs.OS, dir)
+	if !v.Local {
+		v.FS = vfs.ShareErrors(v.FS, vfs.Network(dir), nil)
+	}
+	return v
+}

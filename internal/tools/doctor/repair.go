@@ -252,11 +252,12 @@ func (r *run) applyJournal(d *logDir, dir string, partitions []*partition, repor
 		if !p.inPlace && dir != p.path || !c.Has(p.key.Topic, p.key.Partition) {
 			continue
 		}
+		c.Logger = slog.New(&lossHandler{slog.DiscardHandler, p.path, report})
 		if err = recovery.FinishSwaps(fsys, discard, p.path); err == nil {
 			_, err = c.Apply(p.key.Topic, p.key.Partition, p.topicID, p.task().Point, func(base int64) string { return layout.SegmentFile(p.path, base, layout.LogSuffix) })
 		}
 		own := c.Of(p.key.Topic, p.key.Partition, p.topicID)
-		t := recovery.Task{FS: fsys, Dir: p.path, Logger: slog.New(&lossHandler{slog.DiscardHandler, p.path, report})}
+		t := recovery.Task{FS: fsys, Dir: p.path, Logger: c.Logger}
 		missing := p.missing
 		if err == nil && p.unchecked {
 			missing, err = p.withoutSegment(fsys, own)

@@ -186,8 +186,16 @@ func (v *Pipeline) writeZeros(j *journal.Journal, half int, bytes int64) error {
 	return v.meter.measure(policy.Transfer, bytes, func() error { return j.WriteZeros(half, bytes) })
 }
 
+// reportGrowth has the journal replaced after an error on a network volume, whose client may keep
+// the failed write or its error with the descriptor.
 func (v *Pipeline) reportGrowth(err error) {
-	if err != nil {
-		v.Logger.Warn("cannot grow the commit journal", "dir", v.Dir, "error", err)
+	if err == nil {
+		return
+	}
+	v.Logger.Warn("cannot grow the commit journal", "dir", v.Dir, "error", err)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.Network && v.state == Ready {
+		v.state, v.failure = Failed, err
 	}
 }

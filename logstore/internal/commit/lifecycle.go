@@ -108,6 +108,22 @@ func (c cachedFS) OpenFile(name string, flags vfs.Flag) (vfs.File, error) {
 	return c.FS.OpenFile(name, flags&^vfs.Direct)
 }
 
+// CloseFailed closes the files of a journal that has failed, before a recovery reads them. Some
+// volumes repeat the error to every descriptor until then.
+func (v *Pipeline) CloseFailed() {
+	v.turn.Lock()
+	defer v.turn.Unlock()
+	v.mu.Lock()
+	unused := v.state == Failed && !v.busy
+	v.mu.Unlock()
+	if !unused {
+		return
+	}
+	if err := v.journal.Close(); err != nil { // each block that counts was synced
+		v.Logger.Debug("close of a failed commit journal", "dir", v.Dir, "error", err)
+	}
+}
+
 // Retire removes a journal that has failed, and does nothing otherwise. No log of its last block
 // may serve before that, because a start would write the block over what was appended since.
 func (v *Pipeline) Retire() error { return v.retire(false) }

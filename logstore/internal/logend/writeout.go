@@ -2,6 +2,7 @@ package logend
 
 import (
 	"errors"
+	"slices"
 
 	"kaas/logstore/internal/commit"
 	"kaas/logstore/internal/tail"
@@ -55,4 +56,33 @@ func (e *End) onActiveFile(work func(g *segment.Segment) error) error {
 		return e.syncFailed(generation, e.Durable(), err)
 	}
 	return nil
+}
+
+// beyondAnyEnd is a position at which no segment has pages.
+const beyondAnyEnd = 1 << 40
+
+// PollWriteBack asks whether a write-back of the active segment g has failed, and writes nothing.
+// The error is that of a failed sync. It does not wait for a running sync, which gets the error
+// itself. The caller holds a reference.
+//
+// +checklocksignore: it does not know TryLock.
+func (e *End) PollWriteBack(g *segment.Segment) error {
+	if e.Synced() >= e.High() || e.log.Err() != nil || !e.syncMu.TryLock() {
+		return nil
+	}
+	defer e.syncMu.Unlock()
+	f, err := g.Open()
+	if err == nil {
+		err = f.WriteOut(beyondAnyEnd, beyondAnyEnd+1)
+	}
+	if err == nil {
+		return nil
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !slices.Contains(e.log.Segments().All, g) { // recovered or moved meanwhile
+		return nil
+	}
+	e.FailSyncs(err)
+	return e.syncErr
 }

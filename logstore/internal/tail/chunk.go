@@ -1,6 +1,7 @@
 package tail
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -33,6 +34,25 @@ func newChunk(base int64, sizeBytes int, share *budget.Share) *Chunk {
 	c.end.Store(base)
 	c.refs.Store(1)
 	return c
+}
+
+var errNoMemory = errors.New("the memory for the tails of logs is in use")
+
+// ReadChunk returns a chunk that belongs to no buffer. read fills in up to maxBytes of the log from
+// a position on, and returns how many.
+func (w *Writer) ReadChunk(position int64, maxBytes int, read func([]byte) (int, error)) (*Chunk, error) {
+	sizeBytes := w.takeMemory(maxBytes, maxBytes)
+	if sizeBytes == 0 {
+		return nil, errNoMemory
+	}
+	c := newChunk(position, sizeBytes, w.Memory)
+	n, err := read(c.bytes[:maxBytes])
+	if err != nil {
+		c.Release()
+		return nil, err
+	}
+	c.end.Add(int64(n))
+	return c, nil
 }
 
 func (c *Chunk) retain() bool {

@@ -1,0 +1,56 @@
+package logstore
+
+import (
+	"path/filepath"
+
+	"kaas/internal/base/uncached"
+	"kaas/internal/base/vfs"
+	"kaas/logstore/layout"
+	"kaas/logstore/segment"
+)
+
+// The journal lets a log go without a sync for a minute. This file finds writes that are lost
+// meanwhile, before a consumer reads what is in their place.
+
+// shareErrors returns fsys with vfs.ShareErrors, unless the kernel does that for all log directories.
+func (s *Store) shareErrors(fsys vfs.FS) vfs.FS {
+	local, network := true, false
+	for _, dir := range s.options.Dirs {
+		if vfs.IsOS(s.options.FS) {
+			dir = vfs.NearestExisting(dir)
+		}
+		local = local && uncached.At(s.options.FS, dir).Local
+		network = network || vfs.OnNetwork(s.options.FS, dir)
+	}
+	if !network && (local || s.options.InMemory) {
+		return fsys
+	}
+	return vfs.ShareErrors(fsys, network, func(name string) {
+		if p := s.ownerOf(name); p != nil && p.Err() == nil {
+			go p.syncFiles() // it fails if records are at stake; the caller may hold any lock
+		}
+	})
+}
+
+// ownerOf returns the partition in whose directory a file is, or nil.
+func (s *Store) ownerOf(name string) *Partition {
+	topic, partition, ok := layout.ParsePartitionDir(filepath.Base(filepath.Dir(name)))
+	if !ok {
+		return nil
+	}
+	return s.Get(topic, partition)
+}
+
+// checkWriteBack takes the log of g offline if the kernel has failed to write its pages back. Such
+// pages leave the cache like any others, and then read as zeros.
+func (s *Store) checkWriteBack(g *segment.Segment) error {
+	p := s.ownerOf(g.Path(layout.LogSuffix))
+	if p == nil || !p.logDir().pollsWriteBack {
+		return nil
+	}
+	if err := p.end.PollWriteBack(g); err != nil {
+		p.fail(err)
+		return p.Err()
+	}
+	return nil
+}
