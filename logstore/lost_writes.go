@@ -14,16 +14,20 @@ import (
 
 // shareErrors returns fsys with vfs.ShareErrors, unless the kernel does that for all log directories.
 func (s *Store) shareErrors(fsys vfs.FS) vfs.FS {
-	local, network := true, false
+	local, network, halfCreates := true, false, false
 	for _, dir := range s.options.Dirs {
 		if vfs.IsOS(s.options.FS) {
 			dir = vfs.NearestExisting(dir)
 		}
 		local = local && uncached.At(s.options.FS, dir).Local
 		network = network || vfs.OnNetwork(s.options.FS, dir)
+		halfCreates = halfCreates || vfs.HalfCreates(s.options.FS, dir)
 	}
 	if !network && (local || s.options.InMemory) {
 		return fsys
+	}
+	if halfCreates {
+		fsys = vfs.ReplaceHalfCreated(fsys)
 	}
 	return vfs.ShareErrors(fsys, network, func(name string) {
 		if p := s.ownerOf(name); p != nil && p.Err() == nil {

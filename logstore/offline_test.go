@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/codec/batch"
 	"kaas/internal/base/pace"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
@@ -267,5 +268,50 @@ func TestReplayDoesNotAskForTheSizeAfterItsWrites(t *testing.T) {
 			succeed(t, l.p.recoverInPlace())
 		}
 		expect(t, l.partition("a"), losingRecords...)
+	}
+}
+
+func TestHalfCreatedFilesAreReplaced(t *testing.T) {
+	t.Parallel()
+	for _, suffix := range []string{layout.LogSuffix, layout.TxnIndexSuffix, layout.IndexSuffix, "checkpoint.tmp"} {
+		t.Run(suffix, func(t *testing.T) {
+			t.Parallel()
+			m := vfs.NewRecording()
+			makeDataDir(t, m)
+			var full atomic.Bool
+			volume := networkMem{&vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
+				if op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, suffix) && full.Swap(false) {
+					return errors.Join(unix.ENOSPC, m.HalfCreate(op.Name))
+				}
+				return nil
+			}}}
+			h := journaled(t, nil, func(o *Options) { o.FS, o.ReopenIntervalMs = volume, 1 })
+			p := h.partition("a", func(c *Config) { c.SegmentBytes = 1000 })
+			send := func(b []byte, origin Origin) error {
+				r, err := p.Append(b, AppendOptions{Origin: origin, AwaitsCommit: true})
+				if err != nil {
+					return err
+				}
+				return awaitAppend(p, r)
+			}
+			large := strings.Repeat("v", 500)
+			put(t, p, produced(7, 0, 0, true, large))
+			full.Store(true)
+			if err := send(records(large), OriginClient); (err != nil) != (suffix == layout.LogSuffix) {
+				t.Fatalf("the roll: %v", err)
+			}
+			testutil.Eventually(t, func() error { // it would fit into the first segment
+				return send(batch.EndTxnMarker(nil, 7, 0, false, 1, 1000), OriginCoordinator)
+			})
+			end := p.HighWatermark()
+			testutil.Eventually(t, func() error {
+				_, _, err := p.prepareCheckpoint()
+				return errors.Join(err, h.s.writeCheckpoints(p.logDir(), nil))
+			})
+			h.crash()
+			if full.Load() || h.partition("a").LogEndOffset() != end || h.s.dirs[0].Losses.Gaps.Load() > 0 {
+				t.Errorf("no creation has failed, or records are lost:\n%s", h.logs)
+			}
+		})
 	}
 }

@@ -2,7 +2,10 @@ package segment
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
+
+	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
@@ -47,6 +50,20 @@ func (e *Env) NextFile(s *Spare, g, old *Segment) (vfs.File, error) {
 			return nil, err
 		}
 	}
+	f, err := e.nameFile(s, g)
+	if errno, ok := errors.AsType[unix.Errno](err); ok && e.network && old != nil {
+		// The name may exist all the same. A recovery would then end the old segment here, so that
+		// must take no more appends.
+		if _, statErr := e.fs.Stat(g.Path(layout.LogSuffix)); !errors.Is(statErr, fs.ErrNotExist) {
+			old.shareError(fmt.Errorf("creation of the next segment: %w", errno))
+			old.tail.unsure = true // which keeps them out of the buffer
+			old.Unsynced = true    // so that the next sync takes the log offline
+		}
+	}
+	return f, err
+}
+
+func (e *Env) nameFile(s *Spare, g *Segment) (vfs.File, error) {
 	if s == nil {
 		return e.fs.OpenFile(g.Path(layout.LogSuffix), vfs.Create|vfs.Truncate)
 	}

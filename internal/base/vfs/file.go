@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -27,9 +26,8 @@ type osFile struct {
 func (f *osFile) FD() int { return f.fd }
 
 func (f *osFile) fail(op string, err error) error {
-	// A full GlusterFS reports some lost writes as ENOENT. Many callers take a missing file for harmless.
 	if err == unix.ENOENT && op != "pread" && op != "fstat" {
-		err = fmt.Errorf("%w (the volume says %q)", unix.EIO, err.Error())
+		err = errUnknownFile
 	}
 	return &fs.PathError{Op: op, Path: f.called(), Err: err}
 }

@@ -35,6 +35,7 @@ type memNode struct {
 	durable    durableState // only when recording
 
 	descriptors int
+	halfCreated bool  // see HalfCreate
 	unreported  error // of a write that was dropped; see WriteBehind
 }
 
@@ -94,6 +95,8 @@ func (m *Mem) OpenFile(name string, flag Flag) (File, error) {
 		return nil, pathError("open", name, fs.ErrExist)
 	case node != nil && node.children != nil:
 		return nil, pathError("open", name, unix.EISDIR)
+	case node != nil && node.halfCreated && flag&Truncate != 0:
+		return nil, pathError("open", name, unix.ESTALE)
 	case node == nil:
 		fd, err := unix.MemfdCreate(base, unix.MFD_CLOEXEC)
 		if err != nil {

@@ -3,6 +3,8 @@ package vfs
 import (
 	"errors"
 	"io/fs"
+
+	"golang.org/x/sys/unix"
 )
 
 // WriteBehind makes a recording Mem behave like a client that accepts a write before its server
@@ -59,6 +61,9 @@ func (m *Mem) FailWriteBack(name string, cause error) error {
 
 // report returns the error of an earlier write. Owner: mu held.
 func (f *memFile) report(op string) error {
+	if f.node.halfCreated {
+		return f.fail(op, unix.ENOENT)
+	}
 	err := f.node.unreported
 	if err == nil {
 		return nil

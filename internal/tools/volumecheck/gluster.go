@@ -8,8 +8,6 @@ import (
 	"strings"
 )
 
-const glusterFUSE = "fuse.glusterfs"
-
 // judgeGluster asks to turn off two caches of the client, which lists the active ones below .meta.
 // A mount of a subdirectory, as in a container, does not show that list.
 func (m mount) judgeGluster() (string, error) {

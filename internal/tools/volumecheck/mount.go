@@ -90,7 +90,7 @@ func (m mount) judge() (string, error) {
 		return "", warning{errors.New("the mount is not in /proc/self/mountinfo, so its options are not checked")}
 	case has("ro"):
 		return "", errors.New("the volume is mounted read-only; mount it read-write")
-	case m.kind == glusterFUSE:
+	case m.kind == vfs.GlusterFS:
 		return m.judgeGluster()
 	case has("nobarrier") || has("barrier=0"):
 		return "", warning{errors.New("write barriers are off, so synced data survives a power failure only in a protected disk cache")}
