@@ -30,7 +30,6 @@ func TestBadValuesNameKeyValueAndWhatIsAllowed(t *testing.T) {
 		"log.cleaner.min.cleanable.ratio=2": {"log.cleaner.min.cleanable.ratio", "0 to 1"},
 		"log.cleanup.policy=shred":          {"log.cleanup.policy", `"shred"`, "compact, delete"},
 		"log.dirs=a,,b":                     {"log.dirs", "a,,b"},
-		"log.dirs=a,a":                      {"log.dirs", "once"},
 		"log.dirs=":                         {"log.dirs", "at least one"},
 		"listeners=:9092":                   {"listeners", `":9092"`, "NAME://host:port"},
 		"listeners=PLAINTEXT://:65536":      {"listeners", "NAME://host:port"},

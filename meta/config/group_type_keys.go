@@ -1,8 +1,10 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 const whyNoWarmups = "the sticky assignor gives out no warm-up tasks, as in Kafka 4.4"
@@ -36,7 +38,7 @@ var groupTypeKeys = []Key{
 		Doc: "Highest value of the group key share.assignment.interval.ms."},
 	{Name: "group.share.max.size", Type: Int, Default: "200", check: between(1, 1000),
 		Doc: "Maximum number of members of a share group."},
-	{Name: "group.share.assignors", Type: List, Default: "simple", check: onlyAssignor("simple", "org.apache.kafka.coordinator.group.assignor.SimpleAssignor"),
+	{Name: "group.share.assignors", Type: List, Default: "simple", check: assignors("simple"),
 		Doc: "Assignor of share groups."},
 	{Name: "group.share.initialize.retry.interval.ms", Type: Int, Default: "30000", check: words(1), Internal: true,
 		Doc: "Time after which the initialization of a share partition's state is tried again, in milliseconds."},
@@ -101,7 +103,7 @@ var groupTypeKeys = []Key{
 		Doc: "Highest value of the group key streams.assignment.interval.ms."},
 	{Name: "group.streams.max.size", Type: Int, Default: "2147483647", check: words(1),
 		Doc: "Maximum number of members of a streams group."},
-	{Name: "group.streams.assignors", Type: List, Default: "sticky", check: onlyAssignor("sticky", "org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor"),
+	{Name: "group.streams.assignors", Type: List, Default: "sticky", check: assignors("sticky"),
 		Doc: "Task assignor of streams groups."},
 	{Name: "group.streams.initial.rebalance.delay.ms", Type: Int, Default: "3000", check: words(0),
 		Doc: "How long a new streams group waits for more members before its first assignment, in milliseconds."},
@@ -131,12 +133,27 @@ var groupTypeKeys = []Key{
 		Doc: "Maximum number of series of clients' metrics on /metrics. 0 turns client metrics off."},
 }
 
-// onlyAssignor accepts the one built-in assignor, by its name or by its class in Kafka.
-func onlyAssignor(name, class string) check {
+// assignorOfClass has the names of Kafka's own assignors.
+var assignorOfClass = map[string]string{
+	"org.apache.kafka.coordinator.group.assignor.UniformAssignor":            "uniform",
+	"org.apache.kafka.coordinator.group.assignor.RangeAssignor":              "range",
+	"org.apache.kafka.coordinator.group.assignor.SimpleAssignor":             "simple",
+	"org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor": "sticky",
+}
+
+func assignorNames(namesOrClasses []string) (names []string) {
+	for _, entry := range namesOrClasses {
+		names = append(names, cmp.Or(assignorOfClass[entry], entry))
+	}
+	return distinct(names)
+}
+
+// assignors accepts a list of these built-in assignors, by their names or their classes in Kafka.
+func assignors(builtIn ...string) check {
 	return check{func(p any) bool {
-		list := p.([]string)
-		return len(list) == 1 && (list[0] == name || list[0] == class)
-	}, name + "; Java plug-ins cannot run in kaas"}
+		names := assignorNames(p.([]string))
+		return len(names) > 0 && someOf(builtIn...).ok(names)
+	}, strings.Join(builtIn, " or ") + ", also by Kafka's class name; Java plug-ins cannot run in kaas"}
 }
 
 var distinctNames = check{func(p any) bool {

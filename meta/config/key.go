@@ -176,6 +176,9 @@ func (k *Key) noNumber(value string) string {
 	if integerBits[k.Type] == 0 && k.Type != Double {
 		return ""
 	}
+	if _, ok := parseDouble(value); ok && k.Type == Double {
+		return ""
+	}
 	if _, err := strconv.ParseFloat(value, 64); err == nil {
 		if _, err := strconv.ParseInt(value, 10, 64); err == nil || errors.Is(err, strconv.ErrRange) || k.Type == Double {
 			return ""
@@ -225,12 +228,50 @@ func (k *Key) parseType(value string) (any, bool) {
 		n, err := strconv.ParseInt(value, 10, integerBits[k.Type])
 		return n, err == nil
 	case Double:
-		f, err := strconv.ParseFloat(value, 64)
-		return f, err == nil && !math.IsNaN(f)
+		return parseDouble(value)
 	case List:
 		return splitList(value), true
 	}
 	return value, true
+}
+
+// parseDouble reads as Java's Double.parseDouble, which takes the suffix of a literal, as in 0.5d,
+// and rounds what is too large to infinity. No key has a use for NaN.
+func parseDouble(value string) (float64, bool) {
+	f, err := strconv.ParseFloat(value, 64)
+	if last := len(value) - 1; err != nil && last > 0 && strings.Contains("dDfF", value[last:]) {
+		f, err = strconv.ParseFloat(value[:last], 64)
+	}
+	return f, (err == nil || errors.Is(err, strconv.ErrRange)) && !math.IsNaN(f)
+}
+
+// splitMap returns the entries of a map. Kafka uses Java's String.split for those, which drops
+// empty entries at the end. In a list they are an error.
+func splitMap(value string) []string {
+	entries := splitList(value)
+	for len(entries) > 0 && entries[len(entries)-1] == "" {
+		entries = entries[:len(entries)-1]
+	}
+	return entries
+}
+
+// cutMapEntry splits at the last colon, so an IPv6 address needs no brackets.
+func cutMapEntry(entry string) (name, value string, ok bool) {
+	colon := strings.LastIndexByte(entry, ':')
+	if colon < 0 {
+		return "", "", false
+	}
+	return strings.TrimSpace(entry[:colon]), strings.TrimSpace(entry[colon+1:]), true
+}
+
+// distinct drops repeated elements in place, as Kafka does when it reads a list.
+func distinct(list []string) []string {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(list, func(element string) bool {
+		repeated := seen[element]
+		seen[element] = true
+		return repeated
+	})
 }
 
 // splitList splits at commas with blanks around them; "" is the empty list.
@@ -286,13 +327,8 @@ func (k *Key) described(value string) string {
 	if !ok {
 		return value
 	}
-	if list, isList := parsed.([]string); isList && len(list) > 1 { // Kafka drops repeated elements
-		seen := map[string]bool{}
-		parsed = slices.DeleteFunc(list, func(element string) bool {
-			repeated := seen[element]
-			seen[element] = true
-			return repeated
-		})
+	if list, isList := parsed.([]string); isList {
+		parsed = distinct(list)
 	}
 	return canonical(parsed)
 }
@@ -349,12 +385,6 @@ func oneOfFold(values ...string) check {
 		},
 		"one of " + strings.Join(values, ", "),
 	}
-}
-
-// listOf is someOf without the empty list.
-func listOf(values ...string) check {
-	some := someOf(values...)
-	return check{func(p any) bool { return len(p.([]string)) > 0 && some.ok(p) }, "one or more of " + strings.Join(values, ", ")}
 }
 
 func index(keys []Key) map[string]*Key {

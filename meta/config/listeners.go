@@ -35,6 +35,9 @@ func parseEndpoint(text string) (endpoint, bool) {
 	if !ok || name == "" {
 		return endpoint{}, false
 	}
+	if host, port, _ := cutMapEntry(address); strings.Contains(host, ":") && net.ParseIP(host) != nil {
+		address = net.JoinHostPort(host, port) // Kafka needs no brackets
+	}
 	host, portText, err := net.SplitHostPort(address)
 	if err != nil || !hostShape.MatchString(host) {
 		return endpoint{}, false
@@ -50,7 +53,7 @@ const endpointForm = "NAME://host:port, separated by commas, where host is a nam
 
 func parseEndpoints(key, value string) ([]endpoint, error) {
 	var out []endpoint
-	for _, text := range splitList(value) {
+	for _, text := range distinct(splitList(value)) {
 		e, ok := parseEndpoint(text)
 		if !ok {
 			return nil, &ValueError{Key: key, Value: value, Allowed: endpointForm}
@@ -130,10 +133,10 @@ func (b *Broker) protocolMap() (map[string]string, error) {
 	const key = "listener.security.protocol.map"
 	value, _ := b.value(BrokerKey(key))
 	out := make(map[string]string)
-	for _, pair := range splitList(value) {
-		name, protocol, ok := strings.Cut(pair, ":")
-		name, protocol = strings.ToUpper(strings.TrimSpace(name)), strings.ToUpper(strings.TrimSpace(protocol))
-		if !ok || name == "" || !slices.Contains(protocols, protocol) {
+	for _, pair := range splitMap(strings.ToUpper(value)) {
+		name, protocol, ok := cutMapEntry(pair)
+		// A colon in a name is a forgotten comma, which could leave a listener without its protocol.
+		if !ok || name == "" || strings.Contains(name, ":") || !slices.Contains(protocols, protocol) {
 			return nil, &ValueError{Key: key, Value: value,
 				Allowed: "NAME:PROTOCOL, separated by commas, with the protocols PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL"}
 		}

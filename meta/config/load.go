@@ -225,12 +225,11 @@ func (b *Broker) fill() error {
 		}
 		assign(structure.Field(i), parsed)
 	}
+	b.GroupConsumerAssignors = assignorNames(b.GroupConsumerAssignors)
 	dirs, _ := b.value(BrokerKey("log.dirs"))
-	b.LogDirs = splitList(dirs)
-	for i, dir := range b.LogDirs {
-		if dir == "" || slices.Contains(b.LogDirs[:i], dir) {
-			return &ValueError{Key: "log.dirs", Value: dirs, Allowed: "a list of directories, each named once"}
-		}
+	b.LogDirs = distinct(splitList(dirs))
+	if slices.Contains(b.LogDirs, "") {
+		return &ValueError{Key: "log.dirs", Value: dirs, Allowed: "a list of directories without an empty entry"}
 	}
 	if len(b.LogDirs) == 0 {
 		return &ValueError{Key: "log.dirs", Value: dirs, Allowed: "at least one directory"}
@@ -251,7 +250,7 @@ func (b *Broker) shareNodeID() error {
 	node, nodeSet := b.set["node.id"]
 	broker, brokerSet := b.set["broker.id"]
 	switch {
-	case nodeSet && brokerSet && node != broker:
+	case nodeSet && brokerSet && BrokerKey("node.id").described(node) != BrokerKey("broker.id").described(broker):
 		return &ValueError{Key: "broker.id", Value: broker, Allowed: "the value of node.id, " + node}
 	case nodeSet:
 		b.set["broker.id"] = node
@@ -313,6 +312,9 @@ func (b *Broker) get(name string) (string, bool) {
 func (b *Broker) topicDefault(k *Key) (value string, set, ok bool) {
 	for _, s := range k.Synonyms {
 		if value, set := b.get(s.Name); set {
+			if k.Name == "retention.ms" && strings.HasPrefix(k.described(value), "-") {
+				value = "-1" // at the broker, each negative retention means for ever
+			}
 			return convert(value, s.UnitMs), true, true
 		}
 	}

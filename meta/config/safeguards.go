@@ -393,7 +393,7 @@ func saferListeners(b *Broker, key, want string) bool {
 }
 
 func saferProtocols(b *Broker, _, want string) bool {
-	for _, pair := range splitList(strings.ToUpper(want)) {
+	for _, pair := range splitMap(strings.ToUpper(want)) {
 		name, protocol, _ := strings.Cut(strings.ReplaceAll(pair, " ", ""), ":")
 		if protocol != "PLAINTEXT" && slices.ContainsFunc(b.Listeners, func(l Listener) bool { return l.Name == name && l.Protocol != protocol }) {
 			return true
@@ -405,7 +405,7 @@ func saferProtocols(b *Broker, _, want string) bool {
 // stricterOverrides reads host:count, separated by commas. Overrides that only raise the limit are
 // harmless, unless they are an allowlist on top of a limit of 0.
 func stricterOverrides(b *Broker, _, want string) bool {
-	return b.MaxConnectionsPerIP == 0 || slices.ContainsFunc(splitList(want), func(entry string) bool {
+	return b.MaxConnectionsPerIP == 0 || slices.ContainsFunc(splitMap(want), func(entry string) bool {
 		return !(amount(strings.TrimSpace(entry[strings.LastIndexByte(entry, ':')+1:])) >= float64(b.MaxConnectionsPerIP))
 	})
 }

@@ -146,17 +146,14 @@ func ipOverridesWellFormed(parsed any) bool {
 	return ok
 }
 
-// parseIPOverrides reads host:count. The last colon separates, so IPv6 needs no brackets.
+// parseIPOverrides reads host:count.
 func parseIPOverrides(value string) (map[string]int32, bool) {
 	limits := map[string]int32{}
-	for _, entry := range splitList(value) {
-		colon := strings.LastIndexByte(entry, ':')
-		if colon < 0 {
-			return nil, false
-		}
-		host := strings.Trim(strings.TrimSpace(entry[:colon]), "[]")
-		count, err := strconv.ParseInt(strings.TrimSpace(entry[colon+1:]), 10, 32)
-		if err != nil || count < 0 || count > math.MaxInt32 || host == "" || !hostShape.MatchString(host) {
+	for _, entry := range splitMap(value) {
+		host, number, ok := cutMapEntry(entry)
+		host = strings.Trim(host, "[]")
+		count, err := strconv.ParseInt(number, 10, 32)
+		if !ok || err != nil || count < 0 || count > math.MaxInt32 || host == "" || !hostShape.MatchString(host) {
 			return nil, false
 		}
 		if _, err := netip.ParseAddr(host); err != nil && strings.Contains(host, ":") {
