@@ -98,6 +98,8 @@ type consumer struct {
 	checked  places // the positions at the last check
 	// unreadable has the time of the first KAFKA_STORAGE_ERROR at each place.
 	unreadable map[string]time.Time
+	downloads  downloadWaits
+	lastRecord time.Time // or the start
 	// These are set before the client starts.
 	starts places
 	ends   places
@@ -132,6 +134,8 @@ func (s *Session) Consume(ctx context.Context, options Consume) error {
 		return err
 	}
 	defer c.client.CloseAllowingRebalance()
+	c.downloads.pending = map[topicPartition]pendingDownload{}
+	c.lastRecord = time.Now()
 	err := run(ctx)
 	c.shown.clear()
 	switch {
@@ -254,7 +258,7 @@ func (c *consumer) advance(to places) {
 func (c *consumer) hasCount() bool { return c.Count > 0 && c.printed >= c.Count }
 
 func (c *consumer) run(ctx context.Context) error {
-	lastRecord := time.Now()
+	c.checked, _ = c.unfinished()
 	for lastCheck := time.Now(); ; c.client.AllowRebalance() {
 		behind, done := c.unfinished()
 		if done && c.Exit || c.hasCount() || c.scannedEnough() {
@@ -267,9 +271,9 @@ func (c *consumer) run(ctx context.Context) error {
 		err := cmp.Or(c.write(ctx, fetches), ctx.Err(), c.fetchError(fetches))
 		idle := fetches.NumRecords() == 0
 		if !idle {
-			lastRecord = time.Now()
+			c.lastRecord = time.Now()
 		}
-		if err == nil && c.IdleTimeout > 0 && time.Since(lastRecord) > c.IdleTimeout {
+		if err == nil && c.IdleTimeout > 0 && time.Since(c.lastRecord) > c.IdleTimeout {
 			return c.printOrdered(true)
 		}
 		if err == nil && idle && pipeClosed(c.session.Out) {

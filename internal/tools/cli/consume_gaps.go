@@ -53,6 +53,9 @@ func (c *consumer) nextVisible(ctx context.Context, topic kadm.TopicDetail, part
 // KAFKA_STORAGE_ERROR, which franz-go would retry for ever in silence.
 func (c *consumer) readFailure(at topicPartition, from int64, err error) error {
 	where := place(at.topic, at.partition, from)
+	if errors.Is(err, errDownloading) {
+		c.noteDownload(at, from)
+	}
 	if errors.Is(err, kerr.CorruptMessage) {
 		return failure("topic", where, err, "the broker cannot read the next batch")
 	}

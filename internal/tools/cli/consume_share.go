@@ -90,6 +90,7 @@ func (c *shareConsumer) run(ctx context.Context) error {
 		idle := fetches.NumRecords() == 0
 		if !idle {
 			c.lastActive = time.Now()
+			c.lastRecord = c.lastActive
 			clear(c.quiet)
 		}
 		if idle && c.Exit || time.Since(lastCheck) > min(clientCommitInterval, c.session.Timeout) {

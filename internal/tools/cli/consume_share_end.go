@@ -64,8 +64,12 @@ type quietSince struct {
 func (c *shareConsumer) finished(ctx context.Context) (bool, error) {
 	s := c.session
 	logStarts, err := s.listPlaces(ctx, s.admin.ListStartOffsets, c.Topics...)
-	if err != nil || !c.Exit {
+	if err != nil {
 		return false, err
+	}
+	if !c.Exit {
+		c.noteDownloads(ctx, logStarts)
+		return false, nil
 	}
 	starts, lag, err := s.positions(ctx, groupSummary{Name: c.ShareGroup, Type: shareType})
 	behind := places{}

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"slices"
 	"strings"
@@ -127,6 +128,37 @@ func TestSlowDownloadIsNoGap(t *testing.T) {
 	}
 	if _, err := (&tieredBroker{}).consume(t); err != nil {
 		t.Errorf("a gap in the local records: %v", err)
+	}
+}
+
+// cancelOnWrite ends a command with its first notice.
+type cancelOnWrite struct {
+	io.Writer
+	cancel func()
+}
+
+func (w cancelOnWrite) Write(text []byte) (int, error) {
+	defer w.cancel()
+	return w.Writer.Write(text)
+}
+
+func TestConsumerSaysThatItWaitsForTheBucket(t *testing.T) {
+	t.Parallel()
+	for name, exit := range map[string]bool{"to the end": true, "following": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := &tieredBroker{localStart: 5}
+			b.askedLocal.Store(math.MinInt32) // only the notice ends it
+			said, err := b.run(t, func(ctx context.Context, s *Session) error {
+				ctx, cancel := context.WithCancel(ctx)
+				defer cancel()
+				s.Err = cancelOnWrite{s.Err, cancel}
+				return s.Consume(ctx, Consume{Topics: []string{"t"}, Offset: new(int64(2)), Exit: exit})
+			})
+			if !strings.Contains(said, "partition 0, offset 2: waiting for tiered records") {
+				t.Errorf("it said %q, and ended with %v", said, err)
+			}
+		})
 	}
 }
 

@@ -13,6 +13,9 @@ import (
 // firstTieredFetch is the version of Fetch that came with tiered storage.
 const firstTieredFetch = 14
 
+// errDownloading says that the records are tiered, and the broker does not have them yet.
+var errDownloading = errors.New("the broker is waiting for its bucket")
+
 // isLocal reports whether an offset is known not to be in a remote segment.
 func (s *Session) isLocal(ctx context.Context, topic string, partition int32, offset int64) bool {
 	starts, _ := s.admin.ListLocalLogStartOffsets(ctx, topic) // a partition that failed is not listed
@@ -43,7 +46,7 @@ func (s *Session) peek(ctx context.Context, topic kadm.TopicDetail, partition in
 	}
 	if len(p.RecordBatches) == 0 && response.ThrottleMillis == 0 {
 		if response.Version >= firstTieredFetch && from < p.HighWatermark && !s.isLocal(ctx, topic.Topic, partition, from) {
-			return nil, from, nil // the broker is still downloading the records
+			return nil, from, errDownloading
 		}
 		if readCommitted {
 			return nil, max(from, p.LastStableOffset), nil

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -47,6 +48,9 @@ func (s *Session) addTimeLag(ctx context.Context, g *groupDescription) error {
 func (s *Session) firstUnread(ctx context.Context, topic kadm.TopicDetail, partition int32, from, end int64) (*kgo.Record, error) {
 	for readCommitted := true; from < end; {
 		first, next, err := s.peek(ctx, topic, partition, from, readCommitted)
+		if errors.Is(err, errDownloading) {
+			err = nil // as any other fetch without progress
+		}
 		if first != nil || err != nil {
 			return first, failure("topic", place(topic.Topic, partition, from), err, "")
 		}
