@@ -96,11 +96,8 @@ func valueAt(raw json.RawMessage, wrong *json.UnmarshalTypeError) string {
 
 func wanted(wrong *json.UnmarshalTypeError) string {
 	switch wrong.Type.Kind() {
-	case reflect.Int, reflect.Int32, reflect.Int64:
-		largest := int64(math.MaxInt64)
-		if wrong.Type.Kind() == reflect.Int32 {
-			largest = math.MaxInt32
-		}
+	case reflect.Int, reflect.Int16, reflect.Int32, reflect.Int64:
+		largest := int64(math.MaxInt64) >> (64 - wrong.Type.Bits())
 		if strings.HasPrefix(wrong.Value, "number") {
 			return fmt.Sprintf("a whole number of at most %d", largest)
 		}

@@ -14,6 +14,7 @@ import (
 	"kaas/bench"
 	"kaas/internal/testkit/clouddisk"
 	"kaas/internal/tools/benchcmd"
+	"kaas/internal/tools/flagerror"
 )
 
 func main() {
@@ -39,9 +40,7 @@ func run(args []string) error {
 		args = append([]string{"bench"}, args...)
 	}
 	root := &cobra.Command{Use: "kaas", SilenceUsage: true, SilenceErrors: true}
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
-	})
+	root.SetFlagErrorFunc(flagerror.Explain)
 	root.AddCommand(bench.Command())
 	root.SetArgs(args)
 	return root.Execute()

@@ -6,6 +6,8 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+
+	"kaas/internal/tools/flagerror"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -49,9 +51,7 @@ func rootCommand() *cobra.Command {
 		SilenceErrors: true,
 	}
 	addVersionFlag(root)
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
-	})
+	root.SetFlagErrorFunc(flagerror.Explain)
 	root.AddCommand(append(clientCommands(), validateCommand())...)
 	root.AddCommand(append(serverCommands(), crdsCommand(), versionCommand())...)
 	groupCommands(root)

@@ -73,7 +73,7 @@ func ReadOffsets(fsys vfs.FS, name string, numbers ...int) (map[Key][]int64, err
 		values := make([]int64, len(fields)-1)
 		for i := range values {
 			if values[i], err = strconv.ParseInt(fields[1+i], 10, 64); err != nil {
-				return nil, fmt.Errorf("%s: line %q: %w", name, line, err)
+				return nil, fmt.Errorf("%s: line %q: %q is not a whole number of 64 bits", name, line, fields[1+i])
 			}
 		}
 		out[Key{fields[0], int32(values[0])}] = values[1:]

@@ -1,6 +1,7 @@
 package trash
 
 import (
+	"fmt"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -29,9 +30,14 @@ func (k *Keeper) PublishRetention() error {
 
 // RetentionMs returns what the broker has published last.
 func (d Dir) RetentionMs() (int64, error) {
-	text, err := vfs.ReadFile(d.FS, filepath.Join(d.Path, retentionName), limits.StoreFileBytes)
+	path := filepath.Join(d.Path, retentionName)
+	text, err := vfs.ReadFile(d.FS, path, limits.StoreFileBytes)
 	if err != nil {
 		return 0, err
 	}
-	return strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	retentionMs, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("%s has %.40q, not a number of milliseconds; the broker's next start writes it again", path, text)
+	}
+	return retentionMs, nil
 }

@@ -41,6 +41,7 @@ var libraries = map[string]group{
 	"google.golang.org/genproto":       dirs("internal/message/schema"),
 	"google.golang.org/protobuf":       dirs("internal/message/schema", "internal/service/telemetry"),
 
+	"github.com/spf13/pflag":            dirs("cmd", "internal/tools/flagerror"),
 	"github.com/spf13/cobra":            dirs("cmd", "bench", "internal/tools"),
 	"golang.org/x/oauth2":               dirs("internal/service/clientconfig"),
 	"golang.org/x/term":                 dirs("internal/tools"),

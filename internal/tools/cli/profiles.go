@@ -16,6 +16,7 @@ import (
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/textenc"
 	"kaas/internal/service/clientconfig"
+	"kaas/meta"
 )
 
 // profiles is the content of profiles.json.
@@ -62,7 +63,7 @@ func readProfiles() (*profiles, error) {
 		err = errors.New("a profile is null")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; correct or remove the file", path, err)
+		return nil, fmt.Errorf("%s: %w; correct or remove the file", path, meta.ExplainType(nil, err))
 	}
 	return all, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/internal/message/record"
+	"kaas/meta"
 )
 
 // jsonRecord is a line of consume -o json and of produce --input json. Bytes that are not UTF-8 go
@@ -99,7 +100,7 @@ func decodeRecord(line []byte) (*kgo.Record, error) {
 	}
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf(`%w; expected an object such as {"key":"k","value":"v"}`, err)
+		return nil, fmt.Errorf(`%w; expected an object such as {"key":"k","value":"v"}`, meta.ExplainType(line, err))
 	case present.Value == nil && j.ValueBase64 == nil && j.DecodedValue == nil:
 		return nil, errors.New(`it has no "value"; write "value":null for a tombstone`)
 	case !utf8.Valid(line):

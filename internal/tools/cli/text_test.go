@@ -119,3 +119,15 @@ func TestAppendedUTF16IsRefused(t *testing.T) {
 		t.Errorf("got %q, %v", lines, err)
 	}
 }
+
+func TestNumberOfTheWrongTypeInARecord(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		`{"value":5}`:                  "value is 5, a string (in quotes) is needed",
+		`{"value":"","partition":1.5}`: "partition is 1.5, a whole number",
+	} {
+		if _, err := decodeRecord([]byte(line)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}
