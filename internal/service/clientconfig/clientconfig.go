@@ -14,6 +14,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -151,6 +152,11 @@ func (c Config) Seeds(list string) ([]string, error) {
 		}
 		if seeds[i] == "" || strings.ContainsAny(seeds[i], "/@") {
 			return nil, malformed
+		}
+		if _, port, err := net.SplitHostPort(seeds[i]); err == nil {
+			if _, err := strconv.ParseUint(strings.TrimPrefix(port, "+"), 10, 16); err != nil {
+				return nil, fmt.Errorf("the bootstrap address %s has an invalid port; write a number up to 65535", seeds[i])
+			}
 		}
 	}
 	if len(seeds) == 0 {

@@ -110,7 +110,7 @@ func TestErrorsNameTheOptionsOfTheTool(t *testing.T) {
 func TestNoToolWaitsForAnInvalidPort(t *testing.T) {
 	t.Parallel()
 	output, err := run(t, "kafka-topics --list", "127.0.0.1:99999")
-	const want = "invalid port; start the broker, or name another with --bootstrap-server"
+	const want = "127.0.0.1:99999 has an invalid port; write a number up to 65535"
 	if err == nil || !strings.HasSuffix(err.Error(), want) || strings.Contains(output, "waiting") {
 		t.Errorf("got %v after %q", err, output)
 	}
