@@ -237,6 +237,7 @@ func serve(options server.Options, started time.Time) (err error) {
 		os.Exit(status)
 	}()
 
+	server.LimitHeap() // before the start, whose recovery may fill the heap
 	s := server.New(options)
 	defer healthsocket.Serve(s.Health().State, logger)()
 	go restartWhenEnded(s.Ended(), ctx.Done(), started, logger)
@@ -246,7 +247,6 @@ func serve(options server.Options, started time.Time) (err error) {
 		}
 		return err
 	}
-	server.LimitHeap()
 	s.LogReady(started)
 	logger.Info("stopping", slog.String("signal", (<-stopping).String()))
 	stopCtx, cancelStop := context.WithTimeout(context.Background(), limits.StopTimeout)

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/bufpool"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
@@ -80,7 +81,8 @@ func (s *Scanner) read(at int64, n int) ([]byte, error) {
 	}
 	want = max(int(min(int64(want), s.Size-at)), n) // a start may scan thousands of small files
 	if cap(s.buf) < want {
-		s.buf = make([]byte, want)
+		s.buf = nil // it may have to be collected first
+		s.buf = bufpool.Make(want)
 	}
 	s.buf = s.buf[:cap(s.buf)]
 	from := s.From

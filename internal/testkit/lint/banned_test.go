@@ -25,12 +25,13 @@ var bans = []ban{
 		why: "there is one logger, log/slog"},
 	{pkg: "log/slog", calls: []string{"Info", "Warn", "Error", "Debug", "Log", "LogAttrs", "Default", "SetDefault"}, tests: true,
 		why: "loggers are passed in; there is no global one"},
-	{pkg: "time", calls: []string{"Sleep"}, except: []string{"bench", "e2e", "internal/testkit/testutil"},
+	{pkg: "time", calls: []string{"Sleep"}, except: []string{"bench", "e2e", "internal/testkit/testutil",
+		"internal/base/bufpool/huge.go"},
 		why: "wait for what you wait for: a channel, a condition, a timer that can be stopped"},
 	{pkg: "io/ioutil", calls: []string{"ReadAll", "ReadFile", "WriteFile", "ReadDir", "TempDir", "TempFile", "Discard"}, tests: true,
 		why: "deprecated"},
 	{pkg: "runtime", calls: []string{"GC"}, except: []string{"bench", "e2e", "cmd", "codec/guard.go",
-		"internal/server/memory.go", "internal/testkit/liveheap"},
+		"internal/server/memory.go", "internal/base/bufpool/huge.go", "internal/testkit/liveheap"},
 		why: "a full collection stalls the data path"},
 }
 
