@@ -209,7 +209,7 @@ func (a *Admin) alterQuotasInMemory(user string, changes map[string]*float64) *f
 	err := a.Quotas.Override(user, changes)
 	switch {
 	case errors.Is(err, quota.ErrNoMemory):
-		return a.asFailure(capacity.Refusal(a.Memory.Resources))
+		return a.asFailure(capacity.Refusal())
 	case errors.Is(err, quota.ErrTooManyOverrides):
 		return fail(kerr.ThrottlingQuotaExceeded, "Too many users without a KafkaUser have quotas; create KafkaUsers, or set admin.compatibility=kafka.")
 	case err != nil:

@@ -12,10 +12,12 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/codec/batch"
+	"kaas/internal/base/allowance"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/delay"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/millis"
+	"kaas/internal/base/skim"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/netio"
@@ -438,6 +440,11 @@ func (o *produceOperation) prepare(p *producePartition) {
 	case meta.IsInternalTopicName(p.state.topicName) && string(o.request.ClientID) != adminClientID:
 		p.fail(kerr.InvalidTopicException)
 		return
+	case len(one) > bufpool.HugeBytes && b.tooLargeToRewrite(p.state, one):
+		p.fail(kerr.RecordListTooLarge)
+		p.message = "The batch is too large to be compacted or recompressed within the broker's " +
+			"memory limit. Send smaller batches, or give the broker eight times the batch's size."
+		return
 	}
 	p.batch = one
 	if len(one) < batch.HeaderBytes {
@@ -449,6 +456,12 @@ func (o *produceOperation) prepare(p *producePartition) {
 	if p.state.log.WantsRecode(one) {
 		o.needsWorker = true
 	}
+}
+
+// tooLargeToRewrite reports whether the broker would have to hold more copies of a batch than fit.
+func (b *Broker) tooLargeToRewrite(state *partitionState, one []byte) bool {
+	return int64(len(one)) > allowance.LargestItemBytes(&b.memory) &&
+		(state.log.Config().CleanupCompact || state.log.WantsRecode(one))
 }
 
 func (o *produceOperation) nameOf(p *producePartition) partitionName {
@@ -558,6 +571,11 @@ func (p *producePartition) appendFailed(b *Broker, err error) {
 func oneBatch(records []byte, version int16) (one []byte, refused *kerr.Error, message string) {
 	one, rest, refused, message := nextBatch(records)
 	if refused != nil || one == nil {
+		if skim.Dropped(records) {
+			// Not MESSAGE_TOO_LARGE, after which the Java producer splits its batches and retries.
+			return nil, kerr.RecordListTooLarge, "The request is too large for the broker's memory " +
+				"limit. Send smaller requests, or give the broker five times the request's size."
+		}
 		return nil, orInvalidRecord(refused), message
 	}
 	view := batch.View(one)

@@ -17,7 +17,7 @@ const (
 	parkedFetchBytes = 1 << 10
 	// parkedFrameBytes is the largest frame that a parked fetch keeps.
 	parkedFrameBytes = 1 << 10
-	// narrowFetchBytes: only fetches up to this size may use the last quarter of the parking memory.
+	// narrowFetchBytes: only fetches up to this size may use the last of the parking memory.
 	narrowFetchBytes = 32 << 10
 
 	// Fetches that cannot be parked are paced to one per unparkedFetchTime, plus
@@ -28,8 +28,9 @@ const (
 	unparkedMaxPause      = 5 * time.Second
 )
 
-// parking bounds the memory of parked fetches and share fetches to a quarter of the share for
-// requests. They may wait for weeks, so nothing ever waits for that memory.
+// parking bounds the memory of parked fetches and share fetches to a quarter of the minimum for
+// requests, plus a loan. They may wait for weeks, so nothing ever waits for that memory, and they
+// borrow only what state could have taken.
 //
 // A fetch that does not fit is answered at once with what there is. Its connection is then not read
 // for a part of the time that it would have waited. So the client does not spin, and its next fetch
@@ -42,16 +43,21 @@ type parking struct {
 }
 
 func (p *parking) take(bytes int64) bool {
-	limit := p.share.LimitBytes() / 4
+	wanted := p.usedBytes.Add(bytes)
 	if bytes > narrowFetchBytes {
-		limit -= limit / 4
+		wanted += p.share.MinimumBytes() / 16
 	}
-	if p.usedBytes.Add(bytes) > limit {
+	if own := p.share.MinimumBytes() / 4; wanted > own && wanted > own+p.loanBytes() {
 		p.usedBytes.Add(-bytes)
 		return false
 	}
 	p.share.Take(bytes)
 	return true
+}
+
+// loanBytes leaves half of what the share can borrow to frames.
+func (p *parking) loanBytes() int64 {
+	return min(p.share.SpareStateBytes(), (p.share.LimitBytes()-p.share.MinimumBytes())/2)
 }
 
 func (p *parking) release(bytes int64) {
@@ -109,18 +115,27 @@ func (o *fetchOperation) copyNames() {
 }
 
 // fetchPools has finished operations by size, so that a narrow fetch does not park with the memory
-// of a wide one. Those in pool i have room for at least 1<<i partitions.
-var fetchPools [fetchPoolShift + 1]sync.Pool
+// of a wide one. Each doubling has 1<<fetchClassBits sizes, so at most a 16th of one is unused.
+var fetchPools [(fetchPoolShift-fetchClassBits+1)<<fetchClassBits + 1]sync.Pool
+
+const fetchClassBits = 4
+
+// fetchClassShift is the logarithm of the distance between the sizes around this one.
+func fetchClassShift(partitions int) int { return bits.Len(uint(partitions) >> (fetchClassBits + 1)) }
 
 // fetchCapacity is the room that an operation for so many partitions has.
 func fetchCapacity(partitions int) int {
 	if partitions > fetchPartitionsKept {
 		return partitions
 	}
-	return 1 << bits.Len(uint(max(partitions, 1)-1))
+	mask := 1<<fetchClassShift(partitions) - 1
+	return (max(partitions, 1) + mask) &^ mask
 }
 
-func fetchPoolOf(capacity int) *sync.Pool { return &fetchPools[bits.Len(uint(capacity))-1] }
+func fetchPoolOf(capacity int) *sync.Pool {
+	shift := fetchClassShift(capacity)
+	return &fetchPools[shift<<fetchClassBits+capacity>>shift]
+}
 
 func newFetchOperation(capacity int) *fetchOperation {
 	if capacity <= fetchPartitionsKept {

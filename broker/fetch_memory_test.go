@@ -21,6 +21,7 @@ import (
 // countFetchMemory gives a broker that has no clients yet its shares.
 func countFetchMemory(b *Broker, limitBytes int64) {
 	memory := budget.New(limitBytes)
+	memory.Groups.Take(limitBytes) // leaves nothing to borrow
 	b.memory.Requests, b.memory.Responses, b.memory.Sessions = memory.Requests, memory.Responses, memory.Sessions
 	b.dispatch.answers = b.newAnswerBudget()
 	b.data.parking.share, b.data.sessions.share = memory.Requests, memory.Sessions
@@ -73,6 +74,46 @@ func TestFetchesThatCannotParkAreAnsweredAndPaced(t *testing.T) {
 		}
 	}
 	awaitEmptyShares(t, b.memory.Requests, b.memory.Responses)
+}
+
+func TestFetchCapacityIsCloseToTheNeed(t *testing.T) {
+	t.Parallel()
+	for partitions := 1; partitions <= fetchPartitionsKept; partitions++ {
+		capacity := fetchCapacity(partitions)
+		if capacity < partitions || capacity > partitions+partitions/16 {
+			t.Fatalf("%d partitions get room for %d", partitions, capacity)
+		}
+		if fetchPoolOf(capacity-1) == fetchPoolOf(capacity) {
+			t.Fatalf("the pool for %d partitions takes smaller operations", capacity)
+		}
+	}
+}
+
+func TestFetchesBorrowUntilStateNeedsTheMemory(t *testing.T) {
+	t.Parallel()
+	const consumers = 6 // the minimums hold one
+	b := newDataBroker(t, testTopics{"t": 1})
+	memory := budget.New(16 << 20)
+	b.data.parking.share = memory.Requests
+	b.data.sessions.init(100, memory.Sessions, time.Now)
+	spec := idleFetchOf(1000)
+	spec.epoch = fetchSessionInitial
+	for range consumers {
+		send(t, b, testConnection(), fetchOf(t, b, spec))
+	}
+	awaitParkedFetches(t, b, consumers)
+	spec.maxWait = 0
+	for range consumers {
+		waitFor(t, send(t, b, testConnection(), fetchOf(t, b, spec)))
+	}
+	if u := memory.Sessions.Usage(); u.Refusals > 0 || u.UsedBytes < 2*memory.Sessions.MinimumBytes() {
+		t.Errorf("with a free pool: %+v", u)
+	}
+	memory.Groups.Take(memory.Groups.LimitBytes())
+	memory.Reclaim()
+	if u := memory.Sessions.Usage(); u.UsedBytes == 0 || u.UsedBytes > memory.Sessions.MinimumBytes() {
+		t.Errorf("with a full pool: %+v", u)
+	}
 }
 
 func TestFetchSessionsFitTheirShare(t *testing.T) {

@@ -130,6 +130,20 @@ const noEntry = int32(-1)
 func (c *fetchSessions) init(slots int, share *budget.Share, now func() time.Time) {
 	c.slots, c.share, c.now = slots, share, now
 	c.byID = make(map[int32]*fetchSession)
+	share.OnLimitChange(c.shrink)
+}
+
+// shrink gives borrowed memory back. The consumers of the dropped sessions send full fetches.
+func (c *fetchSessions) shrink() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id := range c.byID {
+		if c.bytes <= c.limitBytes() {
+			return
+		}
+		c.share.CountEvictions(1)
+		c.drop(id)
+	}
 }
 
 func isFullFetch(view *codec.FetchView) bool {

@@ -289,7 +289,7 @@ func (o *observer) applyCommand(command topicCommand) {
 		return
 	case command.topic != nil && !capacity.Fits(o.broker.memory.Resources, capacity.Of(command.topic)):
 		o.broker.memory.Resources.CountRefusal()
-		command.reply <- capacity.Refusal(o.broker.memory.Resources)
+		command.reply <- capacity.Refusal()
 		return
 	}
 	change := o.begin()

@@ -53,8 +53,11 @@ func (t *shareTable) halfFull() bool { return t.memory.UsedBytes() > t.memory.Li
 // +checklocks:s.mu
 func (s *sharePartition) maxOffsets() int64 {
 	t := s.table
-	fitting, total := t.memory.LimitBytes()/shareOffsetBytes, t.offsets.Load()
-	if total >= 2*fitting || t.memory.UsedBytes() > t.memory.LimitBytes() {
+	limit := t.memory.LimitBytes()
+	// Twice a loan would not fit the pool.
+	fitting := max(min(limit, t.memory.PlannedBytes()), limit/2) / shareOffsetBytes
+	total := t.offsets.Load()
+	if total >= 2*fitting || t.memory.UsedBytes() > limit {
 		return shareLeastOffsets
 	}
 	if s.machineBytes > shareFragmentedBytes && t.halfFull() { // the rest is for other groups

@@ -21,7 +21,7 @@ const (
 // newAnswerBudget connects the share for responses to the connections.
 func (b *Broker) newAnswerBudget() *codec.AnswerBudget {
 	return &codec.AnswerBudget{
-		LimitBytes: b.memory.Responses.LimitBytes(),
+		LimitBytes: b.memory.Responses.PlannedBytes(),
 		Share:      b.memory.Responses,
 		Postpone:   b.postpone,
 		Refused: func(r *codec.Request, err *codec.AnswerError) {

@@ -149,7 +149,8 @@ func (r *Request) reserveEncoded(bytes int64) bool {
 	case r.Answers.Postpone != nil && (onlyReads(r.Key) || r.answer.refusal != nil):
 		r.postpone()
 		return false
-	case bytes <= answerUncountedBytes || r.Answers.UsedBytes()+bytes <= r.Answers.LimitBytes/2*5:
+	case bytes <= answerUncountedBytes ||
+		r.Answers.UsedBytes()+bytes <= r.Answers.LimitBytes/2*5+r.Answers.loanBytes():
 		// The request has taken effect and cannot start again. Others wait the longer.
 		return true
 	}

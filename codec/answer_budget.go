@@ -40,9 +40,9 @@ func (e *AnswerError) Error() string {
 //
 // While nobody waits, it takes no lock.
 type AnswerBudget struct {
-	// LimitBytes is the memory of all answers together.
+	// LimitBytes is the memory of all answers together, apart from what Share borrows.
 	LimitBytes int64
-	// Share, if set, shows the use and the queues.
+	// Share, if set, shows the use and the queues. It borrows unless LimitBytes is below its size.
 	Share *budget.Share
 	// Postpone, if set, takes over a request that must wait. It calls AwaitMemory, and then the
 	// handler again. Without it such a request is refused.
@@ -114,12 +114,32 @@ func (b *AnswerBudget) largestBytes() int64 {
 	if b == nil {
 		return limits.AnswerBytes
 	}
-	return min(limits.AnswerBytes, b.LimitBytes)
+	if b.LimitBytes >= limits.AnswerBytes || !b.borrows() {
+		return min(limits.AnswerBytes, b.LimitBytes)
+	}
+	return min(limits.AnswerBytes, max(b.LimitBytes, b.Share.PoolBytes()/largestAnswersPerPool))
+}
+
+// largestAnswersPerPool lets the largest answer and its garbage fit beside all state.
+const largestAnswersPerPool = 6
+
+func (b *AnswerBudget) borrows() bool { return b.LimitBytes == b.Share.PlannedBytes() }
+
+// loanBytes is what answers may take beyond LimitBytes now.
+func (b *AnswerBudget) loanBytes() int64 {
+	if !b.borrows() {
+		return 0
+	}
+	return b.Share.LimitBytes() - b.LimitBytes
 }
 
 // fits decides on a claim, given what others hold in its lane and in all lanes.
 func (b *AnswerBudget) fits(wanted claim, inLane, inAll int64) bool {
-	limit := b.LimitBytes
+	return b.fitsIn(b.LimitBytes, wanted, inLane, inAll) ||
+		b.fitsIn(b.LimitBytes+b.loanBytes(), wanted, inLane, inAll)
+}
+
+func (b *AnswerBudget) fitsIn(limit int64, wanted claim, inLane, inAll int64) bool {
 	switch wanted.lane {
 	case laneBehind:
 		return inLane+wanted.bytes <= limit/4 && inAll+wanted.bytes <= limit

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/base/budget"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/limits"
 )
@@ -124,5 +125,20 @@ func TestLongStringsInAnswers(t *testing.T) {
 	}
 	if sink := describe(t, nil, 4, kmsg.DescribeGroupsResponseGroup{Protocol: long}, false); sink.closed == nil {
 		t.Error("a string was sent with a 16-bit length that overflows")
+	}
+}
+
+func TestAnswersBorrowFromThePool(t *testing.T) {
+	fitting := func(memory budget.Budget) (count int) {
+		answers := &AnswerBudget{LimitBytes: memory.Responses.PlannedBytes(), Share: memory.Responses}
+		for (&Request{Answers: answers}).TryReserve(1 << 20) {
+			count++
+		}
+		return count
+	}
+	full := budget.New(256 << 20)
+	full.Groups.Take(full.LimitBytes)
+	if alone, beside := fitting(budget.New(256<<20)), fitting(full); alone < 50 || beside != 15 {
+		t.Errorf("%d answers of 1 MiB fit a free pool, and %d a full one", alone, beside)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"strings"
 	"sync/atomic"
 
 	"kaas/internal/base/budget"
@@ -53,17 +54,55 @@ type Ledger struct {
 	advice string
 	warned obs.Limited
 
+	warnedTenths   atomic.Int64
 	transientBytes atomic.Int64
 	loadedBytes    atomic.Int64
 	loading        atomic.Int64 // accounts
 }
 
-// NewLedger returns a ledger that logs advice when it refuses.
+// NewLedger returns a ledger that logs advice when it refuses. The advice has the form
+// "problem; remedy", and earlier warnings repeat the remedy.
 func NewLedger(share *budget.Share, logger *slog.Logger, advice string) *Ledger {
 	return &Ledger{share: share, logger: logger, advice: advice}
 }
 
-func (l *Ledger) percent(n int64) int64 { return l.share.LimitBytes() * n / 100 }
+// scale turns the percentages into bytes, for the limit that the share has at one moment.
+type scale struct{ limitBytes, wholeBytes int64 }
+
+// scaleAt takes the percentages of only half of a share that has borrowed much, because the reserve
+// would otherwise leave much of the pool unused.
+func (l *Ledger) scaleAt(limitBytes int64) scale {
+	return scale{limitBytes, max(min(limitBytes, l.share.PlannedBytes()), limitBytes/2)}
+}
+
+func (l *Ledger) scale() scale { return l.scaleAt(l.share.LimitBytes()) }
+
+// part is an amount of memory.
+func (s scale) part(percent int64) int64 { return s.wholeBytes * percent / 100 }
+
+// mark is the use at which the share counts as so full.
+func (s scale) mark(percent int64) int64 { return s.limitBytes - s.wholeBytes + s.part(percent) }
+
+// keepReserve keeps other shares from borrowing what the existing keys need for their work.
+func (l *Ledger) keepReserve(usedBytes int64, now scale) {
+	reserveBytes := l.scaleAt(usedBytes).wholeBytes * (100 - newKeyPercent) / newKeyPercent
+	l.share.KeepReserve(min(usedBytes+reserveBytes, now.limitBytes))
+}
+
+// warnEarly logs when new keys have taken half of their memory, and again at each further tenth.
+func (l *Ledger) warnEarly() {
+	used, most := l.share.UsedBytes(), l.scale().mark(newKeyPercent)
+	tenths, warned := used*10/max(most, 1), l.warnedTenths.Load()
+	switch {
+	case tenths < warned-1:
+		l.warnedTenths.Store(tenths)
+	case tenths >= 5 && tenths > warned && l.warnedTenths.CompareAndSwap(warned, tenths):
+		_, remedy, _ := strings.Cut(l.advice, "; ")
+		l.logger.Warn("the broker's memory for "+l.share.Usage().Name+
+			" is filling up, and new ids are refused at 100 percent; "+remedy,
+			"percent", tenths*10, "usedBytes", used, "limitBytes", most)
+	}
+}
 
 // Account is one machine's part of a ledger. Owner: the shard's goroutine.
 type Account struct {
@@ -103,6 +142,7 @@ func (a *Account) Loading() bool { return a.loading }
 func (a *Account) Loaded() {
 	a.loadedBytes = a.bytes
 	a.ledger.loadedBytes.Store(a.ledger.share.UsedBytes())
+	a.ledger.keepReserve(a.ledger.share.UsedBytes(), a.ledger.scale())
 	a.endLoad()
 }
 
@@ -121,32 +161,34 @@ func (a *Account) Close() {
 
 // InReserve reports whether the share is so full that growth comes out of the reserve.
 func (a *Account) InReserve() bool {
-	return a.ledger.share.UsedBytes() > a.ledger.percent(reservePercent)
+	return a.ledger.share.UsedBytes() > a.ledger.scale().mark(reservePercent)
 }
 
 // Fits reports whether a key may grow by bytes. excessBytes is how much it has taken from the
 // reserve already. It is negative if the key is smaller than it was while there was room.
 func (a *Account) Fits(demand Demand, bytes, excessBytes int64) bool {
-	l := a.ledger
-	used := l.share.UsedBytes()
-	switch {
-	case bytes <= 0:
+	if bytes <= 0 {
 		return true
-	case used+bytes <= l.percent(newKeyPercent):
+	}
+	l := a.ledger
+	used, scale := l.share.UsedBytes(), l.scale()
+	switch {
+	case used+bytes <= scale.mark(newKeyPercent):
+		l.keepReserve(used+bytes, scale)
 		if l.loadedBytes.Load() > used {
 			l.loadedBytes.Store(0) // what was loaded has been deleted
 		}
 		return true
 	case demand == NewKey:
 		return false
-	case used+bytes <= l.percent(reservePercent):
+	case used+bytes <= scale.mark(reservePercent):
 		return true
 	}
 	ceiling := ceilings[demand]
 	free := max(
-		l.percent(ceiling.total)-used,
-		l.loadedBytes.Load()+l.percent(ceiling.overLoaded)-used,
-		l.percent(ceiling.transient)-l.transientBytes.Load())
+		scale.mark(ceiling.total)-used,
+		l.loadedBytes.Load()+scale.part(ceiling.overLoaded)-used,
+		scale.part(ceiling.transient)-l.transientBytes.Load())
 	if excessBytes+bytes <= 0 {
 		return bytes <= free
 	}
@@ -169,8 +211,11 @@ func (a *Account) Admit(key string, demand Demand, bytes, excessBytes int64) err
 	// What looks free may be needed by the shards that are still loading. Without this bound, the
 	// stored state could grow by a whole share at each start.
 	stores := demand <= MoreState && bytes > 0
-	if stores && l.loading.Load() > 0 && a.bytes-a.loadedBytes > l.percent(1)/4 {
+	if stores && l.loading.Load() > 0 && a.bytes-a.loadedBytes > l.share.PlannedBytes()/400 {
 		return ErrLoading
+	}
+	if stores {
+		l.warnEarly()
 	}
 	return nil
 }

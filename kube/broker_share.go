@@ -32,7 +32,7 @@ func (r *Reconciler) checkBrokerShare(topic *meta.KafkaTopic, partitions int32) 
 	if r.refusedAtBytes == 0 || shareBytes < r.refusedAtBytes {
 		r.refusedAtBytes = shareBytes
 	}
-	message := fmt.Sprintf("spec.partitions is %d, but %v", partitions, capacity.RefusalAt(shareBytes))
+	message := fmt.Sprintf("spec.partitions is %d, but %v", partitions, capacity.Refusal())
 	return &refusal{reasonTooManyPartitions, message}
 }
 

@@ -48,13 +48,14 @@ func (s *Store) initMemory() {
 	s.segments.CountMapsIn(budget.NewShare("", s.memory.LimitBytes/pageTableMemoryRatio))
 	s.segments.LimitAborted(s.memory.LimitBytes / sealedIndexMemoryRatio)
 	s.producerPool = producer.NewPool(s.memory.Producers, s.clockStepMs)
+	s.memory.Producers.OnLimitChange(s.trimProducers)
 	s.sealedJournals = budget.NewShare("", s.memory.LimitBytes/journalMemoryRatio)
 	s.segments.CountDeletedIn(s.memory.Segments)
 	s.segmentMemory = segmentMemory{
 		share:            s.memory.Segments,
 		logger:           s.logger,
 		maxAborted:       s.memory.LimitBytes / memoryPerAbortedBytes,
-		maxActiveAborted: s.memory.Segments.LimitBytes() / 4 / abortedTxnBytes,
+		maxActiveAborted: s.memory.Segments.PlannedBytes() / 4 / abortedTxnBytes,
 	}
 }
 
@@ -107,8 +108,8 @@ func (s *Store) trimProducers() {
 // because only the coordinator can fence an evicted producer. A restart resets the count of
 // evictions, but leaves the share full.
 func (s *Store) MayHaveEvictedProducers() bool {
-	usage := s.memory.Producers.Usage()
-	return usage.Evictions > 0 || usage.UsedBytes > usage.LimitBytes/2
+	share := s.memory.Producers
+	return share.Evictions() > 0 || share.UsedBytes() > share.MinimumBytes()/2
 }
 
 // setProducers replaces the partition's producers, in the pool too.

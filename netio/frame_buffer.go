@@ -43,9 +43,12 @@ func (s *Server) countedBuffer(bytes int) *bufpool.Buf {
 
 // growFrame replaces the full buffer of an incomplete frame, or lets the frame wait.
 func (c *Conn) growFrame() {
-	if c.claim.lane == nil {
+	switch {
+	case c.claim.lane == nil:
 		c.claimMemory(c.frame.B)
-	} else {
+	case c.claim.skimmer != nil:
+		c.skimWindow()
+	default:
 		c.enlargeFrame()
 	}
 }
@@ -54,6 +57,9 @@ func (c *Conn) growFrame() {
 func (c *Conn) claimMemory(head []byte) {
 	m := c.server.frames
 	c.claim.bytes = int64(bufpool.Capacity(c.frameBytes))
+	if int64(c.frameBytes) > m.largestFrameBytes && !c.admitOversized(head) {
+		return
+	}
 	kind := c.chooseLane(head)
 	if m.lanes[kind].tryTake(c.claim.bytes) {
 		c.claim.lane = &m.lanes[kind]
@@ -118,10 +124,20 @@ func (c *Conn) useClaim() {
 // a 32nd of it has come, because clearing so much memory holds up the event loop.
 func (c *Conn) enlargeFrame() {
 	bytes := c.frameBytes
-	if first := bytes / 32; bytes > largeFrameBytes && c.arrived < first {
+	switch first := bytes / 32; {
+	case c.claim.skimmer != nil:
+		bytes = min(bytes, skimWindowBytes)
+	case bytes <= largeFrameBytes:
+	case c.arrived < first:
 		bytes = min(max(4*c.arrived, smallFrameBytes), first)
+	case int64(bytes) > c.server.frames.largestFrameBytes/4:
+		c.allocateOffLoop()
+		return
 	}
-	larger := bufpool.Get(bytes)
+	c.moveFrame(bufpool.Get(bytes))
+}
+
+func (c *Conn) moveFrame(larger *bufpool.Buf) {
 	if c.frame != nil {
 		copy(larger.B, c.frame.B)
 		c.frame.Release()
@@ -153,6 +169,7 @@ func (c *Conn) dropFrame() {
 		c.claim.lane.Release(c.claim.bytes)
 	}
 	c.claim.lane = nil
+	c.claim.skimmer = nil
 	c.claim.granted.Store(false)
 	c.awaitingMemory = false
 }

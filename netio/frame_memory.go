@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kaas/internal/base/budget"
+	"kaas/internal/base/skim"
 )
 
 // frameMemory divides the Requests share among frames.
@@ -19,8 +20,8 @@ import (
 // lanes by how long they are likely to hold their memory:
 //
 //   - Free memory goes to the waiting lane that holds the least.
-//   - Each lane of ordinary frames may always hold one frame, or a 64th of the share. Together they
-//     may always hold the sixth that the largest huge frame leaves.
+//   - Each lane of ordinary frames may always hold one frame, or a 64th of the share's minimum.
+//     Together they may always hold the sixth that the largest huge frame leaves.
 //   - A lane serves its oldest and its newest frame in turn. Nobody starves, and a client that
 //     comes after a crowd does not wait for all of it.
 //
@@ -30,7 +31,7 @@ type frameMemory struct {
 	lanes   [laneCount]lane
 	waiting atomic.Int64 // frames in all queues; it changes under mu
 
-	// largestFrameBytes leaves room for other clients beside one such frame.
+	// largestFrameBytes leaves room for other clients beside one such frame, without a loan.
 	largestFrameBytes int64
 
 	// mu guards the queues of the lanes, and the frameClaim of each connection in them.
@@ -79,11 +80,12 @@ type frameClaim struct {
 	lane    *lane // nil: no claim
 	bytes   int64
 	queued  *list.Element
-	granted atomic.Bool // the wait is over
+	granted atomic.Bool   // the wait is over
+	skimmer *skim.Produce // set if the frame is too large to keep
 }
 
 func newFrameMemory(share *budget.Share) *frameMemory {
-	m := &frameMemory{share: share, largestFrameBytes: share.LimitBytes() / 6 * 5}
+	m := &frameMemory{share: share, largestFrameBytes: share.MinimumBytes() / 6 * 5}
 	for i := range m.lanes {
 		m.lanes[i].memory = m
 	}
@@ -92,15 +94,16 @@ func newFrameMemory(share *budget.Share) *frameMemory {
 
 // hasRoom leaves a quarter of the share for the lanes' guarantees and for decompression.
 func (m *frameMemory) hasRoom(bytes int64) bool {
-	return m.share.UsedBytes()+bytes <= m.share.LimitBytes()/4*3
+	wanted := m.share.UsedBytes() + bytes
+	return wanted <= m.share.MinimumBytes()/4*3 || wanted <= m.share.LimitBytes()/4*3
 }
 
-func (m *frameMemory) guaranteeBytes() int64 { return m.share.LimitBytes() / 64 }
+func (m *frameMemory) guaranteeBytes() int64 { return m.share.MinimumBytes() / 64 }
 
 // mayPin says whether frames may keep another chunk.
 func (m *frameMemory) mayPin() bool {
 	return m.waiting.Load() == 0 && m.hasRoom(netChunkBytes) &&
-		m.lanes[laneChunks].heldBytes.Load() < m.share.LimitBytes()/4
+		m.lanes[laneChunks].heldBytes.Load() < m.share.MinimumBytes()/4
 }
 
 func (l *lane) take(bytes int64) {
@@ -223,8 +226,8 @@ func (m *frameMemory) next() *Conn {
 			poorest, leastBytes = c, held
 		}
 	}
-	limit := m.share.LimitBytes()
-	if poorest != nil && ordinaryBytes+poorest.claim.bytes <= limit/6 {
+	limit, minimum := m.share.LimitBytes(), m.share.MinimumBytes()
+	if poorest != nil && ordinaryBytes+poorest.claim.bytes <= minimum/6 {
 		return poorest
 	}
 	hugeBytes := m.lanes[laneHuge].heldBytes.Load() + m.lanes[laneHugeSilent].heldBytes.Load()
@@ -239,7 +242,7 @@ func (m *frameMemory) next() *Conn {
 		return nil
 	}
 	wanted := ordinaryBytes + hugeBytes + poorest.claim.bytes
-	onlyGuaranteed := ordinaryBytes <= limit/6 || mostBytes <= max(m.guaranteeBytes(), largeFrameBytes)
+	onlyGuaranteed := ordinaryBytes <= minimum/6 || mostBytes <= max(m.guaranteeBytes(), largeFrameBytes)
 	switch {
 	case m.hasRoom(poorest.claim.bytes):
 	case wanted <= limit/3:

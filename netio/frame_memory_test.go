@@ -272,7 +272,8 @@ func TestFrameAboveTheShareIsRefused(t *testing.T) {
 	_, addr := startWithMemory(t, h, requestMemory(3_000_000), nil)
 	c := dial(t, addr)
 	expectEchoOf(t, c, make([]byte, 2_500_000))
-	send(t, c, frameOf(make([]byte, 2_500_001))[:4])
+	notProduce := bytes.Repeat([]byte{1}, 2_500_001)
+	send(t, c, frameOf(notProduce)[:4+netFrameHeadBytes])
 	expectClosed(t, c)
 	c.Close()
 	if err := <-closed; !strings.Contains(err.Error(), "memory limit allows 2500000") {

@@ -78,7 +78,7 @@ const handshakePoll = 5 * time.Millisecond
 // limit sooner, so they get more time.
 func (a *handshakes) useMemory(share *budget.Share, most int) {
 	a.memory = share
-	a.limit = int(min(max(share.LimitBytes()/2/handshakeBytes, 1), int64(most)))
+	a.limit = int(min(max(share.PlannedBytes()/2/handshakeBytes, 1), int64(most)))
 	a.grace = netHandshakeGrace
 	if a.limit < most {
 		a.grace = netHandshakeGraceAtLimit
@@ -194,7 +194,7 @@ func (h *handshake) read(p []byte) (int, error) {
 	more := sharedPart(h.receivedBytes+n) - sharedPart(h.receivedBytes)
 	h.receivedBytes += n
 	h.all.memory.Take(more)
-	sharedLimit := min(netHandshakeSharedBytes, h.all.memory.LimitBytes()/8)
+	sharedLimit := min(netHandshakeSharedBytes, h.all.memory.PlannedBytes()/8)
 	if more > 0 && (h.all.sharedBytes.Add(more) > sharedLimit || h.receivedBytes > netHandshakeBytes) {
 		return 0, errHandshakeTooLarge
 	}

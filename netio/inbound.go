@@ -2,7 +2,6 @@ package netio
 
 import (
 	"encoding/binary"
-	"fmt"
 
 	"kaas/internal/base/bufpool"
 )
@@ -235,12 +234,6 @@ func (c *Conn) beginFrame(data []byte) bool {
 		c.fail(notAFrame(c.header, maxBytes))
 		return false
 	}
-	if largest := c.server.frames.largestFrameBytes; int64(size) > largest {
-		c.server.frames.share.CountRefusal()
-		c.fail(fmt.Errorf("a request of %d bytes was announced, and the broker's memory limit allows "+
-			"%d: send smaller requests, or give the broker ten times the request's size", size, largest))
-		return false
-	}
 	c.headerBytes = 0
 	c.frameBytes = int(size)
 	c.arrived = 0
@@ -248,7 +241,7 @@ func (c *Conn) beginFrame(data []byte) bool {
 	if size == 0 {
 		return c.frameArrived(0)
 	}
-	return true
+	return !c.refused
 }
 
 // frameArrived counts n more bytes in the frame's buffer. A full buffer is handed over, or enlarged when the frame is
@@ -260,7 +253,10 @@ func (c *Conn) frameArrived(n int) bool {
 	}
 	if c.arrived < c.frameBytes {
 		c.growFrame()
-		return true
+		return !c.refused
+	}
+	if c.claim.skimmer != nil && !c.endSkimming() {
+		return false
 	}
 	frame := c.takeFrame()
 	c.handedOver = true

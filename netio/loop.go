@@ -100,9 +100,9 @@ func newLoop(s *Server) (*loop, error) {
 		wakeFD:  fd,
 		vectors: make([][]byte, 0, netIovecs),
 
-		restLimit:    int(min(netRestBytesPerLoop, s.frames.share.LimitBytes()/16/loops)),
-		entriesRoom:  s.frames.share.LimitBytes() / 16 / loops / entryBytes,
-		trafficLimit: max(s.sockets.share.LimitBytes()/4/loops, socketTrafficBytes),
+		restLimit:    int(min(netRestBytesPerLoop, s.frames.share.PlannedBytes()/16/loops)),
+		entriesRoom:  s.frames.share.PlannedBytes() / 16 / loops / entryBytes,
+		trafficLimit: max(s.sockets.share.PlannedBytes()/4/loops, socketTrafficBytes),
 		chunk:        chunk{memory: s.frames},
 	}
 	l.chunk.begin()

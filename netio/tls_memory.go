@@ -64,7 +64,8 @@ func (in tlsInput) shrink() {
 // memoryIsShort says whether TLS should trade CPU time for smaller buffers.
 func (s *tlsSocket) memoryIsShort() bool {
 	share := s.conn.server.config.Memory.Connections
-	return share.FreeBytes() < share.LimitBytes()/4
+	used := share.UsedBytes()
+	return used > share.MinimumBytes()/4*3 && used > share.LimitBytes()/2
 }
 
 // countBuffers updates the Connections share.

@@ -26,7 +26,7 @@ var Families = []Family{
 	{"kaas_panics_contained_total", KindCounter, []string{"site"}, "Panics that failed one request, shard or background task instead of the broker. Each is a bug; the log has its stack.", ""},
 
 	{"kaas_memory_limit_bytes", KindGauge, nil, "Memory that is divided into shares: the limit of the cgroup, or the machine's memory.", ""},
-	{"kaas_memory_share_limit_bytes", KindGauge, []string{"share"}, "Size of a share of the memory limit.", ""},
+	{"kaas_memory_share_limit_bytes", KindGauge, []string{"share"}, "Size that a share of the memory limit can reach now: its minimum, and what it can borrow.", ""},
 	{"kaas_memory_share_used_bytes", KindGauge, []string{"share"}, "Memory that is counted in a share. Stored state is loaded even if it exceeds the share.", ""},
 	{"kaas_memory_share_waiting", KindGauge, []string{"share"}, "Connections and tasks that wait for memory of a share.", ""},
 	{"kaas_memory_share_waits_total", KindCounter, []string{"share"}, "Times that a connection or task had to wait for memory of a share.", ""},

@@ -27,7 +27,7 @@ func (m *Manager) UseMemory(share *budget.Share) {
 
 // +checklocks:m.mu
 func (m *Manager) maxBuckets() int {
-	return int(min(limits.QuotaBuckets, m.memory.LimitBytes()/shareBytesPerBucket))
+	return int(min(limits.QuotaBuckets, m.memory.PlannedBytes()/shareBytesPerBucket))
 }
 
 // +checklocks:m.mu

@@ -60,7 +60,7 @@ func newWorkMemory(eachBytes, limitBytes int64) *workMemory {
 
 // LimitMemory makes all codecs of the process follow a broker's budget, until stop is called.
 func LimitMemory(b *budget.Budget) (stop func()) {
-	m := newWorkMemory(b.Requests.LimitBytes()/workPart, cmp.Or(b.LimitBytes, budget.Unlimited))
+	m := newWorkMemory(b.Requests.PlannedBytes()/workPart, cmp.Or(b.LimitBytes, budget.Unlimited))
 	m.requests = b.Requests
 	limitedMemory.Store(m)
 	return func() { limitedMemory.CompareAndSwap(m, nil) }

@@ -47,7 +47,7 @@ func TestBackgroundWorkInLittleMemory(t *testing.T) {
 			b.environment = environment
 			began := time.Now()
 			passed := func(what string) {
-				t.Logf("%s after %.1f s, with %d MiB of anonymous memory", what, time.Since(began).Seconds(), group.AnonymousBytes()>>20)
+				t.Logf("%s after %.1f s, with %d MiB beside the page cache", what, time.Since(began).Seconds(), group.ChargedBytes()>>20)
 			}
 
 			ctx, stop := context.WithCancel(t.Context())

@@ -26,7 +26,8 @@ type container struct {
 	command       []string
 }
 
-func startContainer(t *testing.T, limitBytes int64, openFiles int) *container {
+func startContainer(t *testing.T, limitBytes int64, openFiles int,
+	more ...func(*container) []string) *container {
 	dir := t.TempDir()
 	c := &container{t: t, cgroup: process.MemoryCgroup(t, limitBytes), clock: patchClock(t)}
 	var err error
@@ -35,7 +36,7 @@ func startContainer(t *testing.T, limitBytes int64, openFiles int) *container {
 	c.http, err = process.FreeAddress()
 	process.Must(t, err)
 	properties := filepath.Join(dir, "server.properties")
-	process.Must(t, os.WriteFile(properties, []byte(strings.Join([]string{
+	settings := []string{
 		"listeners=PLAINTEXT://" + c.address,
 		"http.address=" + c.http,
 		"log.dirs=" + filepath.Join(dir, "data"),
@@ -43,7 +44,11 @@ func startContainer(t *testing.T, limitBytes int64, openFiles int) *container {
 		"group.initial.rebalance.delay.ms=0",
 		"socket.listen.backlog.size=2000",
 		"profiling.pprof.enable=true",
-	}, "\n")), 0o600))
+	}
+	for _, lines := range more {
+		settings = append(settings, lines(c)...)
+	}
+	process.Must(t, os.WriteFile(properties, []byte(strings.Join(settings, "\n")), 0o600))
 	files := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, openFiles)
 	c.command = c.cgroup.Command("sh", "-c", files, c.clock.binary, "broker", properties)
 	t.Cleanup(func() {

@@ -66,7 +66,7 @@ func (r *run) jobs(name string, count int64, job func(c client, n int64) error) 
 func (r *run) slowProducers() {
 	batch := batchOf(-1, -1, kmsg.Record{Value: make([]byte, slowBatchBytes)})
 	frame := rig.Encode(produceRequest("slow", 1, batch))
-	for range r.units("requests", slowBatchBytes) {
+	for range r.units(r.plan.Requests, slowBatchBytes) {
 		conn := r.dial()
 		process.Must(r.t, conn.SetWriteBuffer(64<<10))
 		r.repeat("slow producer", 30*time.Second, func() error {
@@ -89,7 +89,7 @@ func (r *run) slowProducers() {
 func (r *run) metadataClients() {
 	frame := rig.Encode(&kmsg.MetadataRequest{Version: 9})
 	leastBytes := r.wideTopics * widePartitions * metadataPartitionBytes
-	for range r.units("responses", leastBytes) {
+	for range r.units(r.plan.Responses, leastBytes) {
 		conn := r.dial()
 		r.repeat("metadata", 30*time.Second, func() error {
 			if err := conn.SetDeadline(time.Now().Add(loadPatience)); err != nil {
@@ -111,7 +111,7 @@ func (r *run) idleConsumers() {
 	full := fetchRequest("wide-0", widePartitions, 0)
 	full.SessionEpoch = 0
 	full.MaxWaitMillis = 5000
-	for range r.units("sessions", widePartitions*sessionPartitionBytes) {
+	for range r.units(r.plan.Sessions, widePartitions*sessionPartitionBytes) {
 		c, request := r.client(), *full
 		r.connections = append(r.connections, c)
 		r.repeat("idle consumer", 0, func() error {
@@ -133,7 +133,7 @@ func (r *run) idleConsumers() {
 }
 
 func (r *run) producerForEachJob() {
-	r.producers = r.units("producers", jobPartitions*producerEntryBytes)
+	r.producers = r.units(r.plan.Producers, jobPartitions*producerEntryBytes)
 	r.jobs("new producer", r.producers, func(c client, _ int64) error {
 		id, err := c.initProducer(nil)
 		if err == nil {
@@ -145,7 +145,7 @@ func (r *run) producerForEachJob() {
 
 func (r *run) groupForEachJob() {
 	metadata := strings.Repeat("m", offsetMetadataBytes)
-	r.jobs("new group", r.units("groups", offsetMetadataBytes), func(c client, n int64) error {
+	r.jobs("new group", r.units(r.plan.Groups, offsetMetadataBytes), func(c client, n int64) error {
 		group := fmt.Sprint("job-", n)
 		err := c.commit(kmsg.OffsetCommitRequest{Group: group, Generation: -1}, n, metadata)
 		if err == nil {
@@ -156,7 +156,7 @@ func (r *run) groupForEachJob() {
 }
 
 func (r *run) transactionalIDForEachJob() {
-	count := r.units("transactions", transactionalIDBytes)
+	count := r.units(r.plan.Transactions, transactionalIDBytes)
 	r.jobs("new transactional id", count, func(c client, n int64) error {
 		_, err := c.initProducer(new(fmt.Sprintf("%0*d", transactionalIDBytes, n)))
 		return unlessRefusal(err, kerr.PolicyViolation)
@@ -173,7 +173,7 @@ func unlessRefusal(err, refusal error) error {
 // compaction writes distinct keys, and then those of the first batch again. That batch goes only
 // when the cleaner has worked through all keys.
 func (r *run) compaction() {
-	c, batches := r.client(), r.units("cleaner", keysPerBatch*cleanerKeyBytes)
+	c, batches := r.client(), r.units(r.plan.Cleaner, keysPerBatch*cleanerKeyBytes)
 	r.once("compaction", func() error {
 		records := make([]kmsg.Record, keysPerBatch)
 		for n := range batches + 1 {

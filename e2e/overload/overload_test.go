@@ -15,6 +15,7 @@ import (
 
 	"kaas/bench/rig"
 	"kaas/e2e/process"
+	"kaas/internal/base/budget"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -27,13 +28,13 @@ type size struct {
 }
 
 func TestAllLoadsAtOnce(t *testing.T) {
-	short := []size{{128, 2, 2, 4096}}
+	short := []size{{128, 4, 2, 4096}}
 	full := []size{{256, 10, 8, 16_000}, {1024, 10, 10, 20_000}}
 	for _, s := range testutil.Size(short, full) {
 		t.Run(fmt.Sprint(s.limitMiB, "MiB"), func(t *testing.T) {
 			r := newRun(t, s)
 			b := r.newBystander()
-			idleBytes := r.cgroup.AnonymousBytes()
+			idleBytes := r.cgroup.ChargedBytes()
 			r.addAllLoads()
 			r.overload(b)
 			r.checkPressure()
@@ -49,6 +50,7 @@ func TestAllLoadsAtOnce(t *testing.T) {
 type run struct {
 	*container
 	size
+	plan              budget.Budget
 	begin, end        chan struct{}
 	finite, repeating sync.WaitGroup
 	connections       []io.Closer
@@ -63,14 +65,16 @@ type run struct {
 func newRun(t *testing.T, s size) *run {
 	r := &run{size: s, begin: make(chan struct{}), end: make(chan struct{})}
 	r.container = startContainer(t, s.limitMiB<<20, s.openFiles)
+	r.plan = budget.New(s.limitMiB << 20)
 	r.prepare()
 	return r
 }
 
-// units returns how many of a thing take the share factor times.
-func (r *run) units(share string, unitBytes int64) int64 {
-	count := r.factor*r.share(share, "limit_bytes")/unitBytes + 1
-	r.t.Logf("%s: %d units of %d bytes", share, count, unitBytes)
+// units returns how many of a thing take the share's planned size factor times. The loads
+// together then ask for a multiple of the pool.
+func (r *run) units(share *budget.Share, unitBytes int64) int64 {
+	count := r.factor*share.PlannedBytes()/unitBytes + 1
+	r.t.Logf("%s: %d units of %d bytes", share.Usage().Name, count, unitBytes)
 	return count
 }
 
@@ -164,7 +168,7 @@ func (r *run) overload(b *bystander) {
 	r.repeat("probe", 200*time.Millisecond, r.probe)
 	var peakBytes int64
 	r.repeat("memory", 100*time.Millisecond, func() error {
-		peakBytes = max(peakBytes, r.cgroup.AnonymousBytes())
+		peakBytes = max(peakBytes, r.cgroup.ChargedBytes())
 		return nil
 	})
 	var socketBytes int64
@@ -187,8 +191,11 @@ func (r *run) overload(b *bystander) {
 		time.Since(started).Seconds(), len(r.connections), peakBytes>>20, b.acked, b.slowest)
 	// Version 1 of cgroups does not count sockets, but version 2 would.
 	r.t.Logf("sockets held at most %d MiB", socketBytes>>20)
-	if peakBytes+socketBytes > r.limitMiB<<20 {
-		r.t.Error("heap and sockets together exceed the limit")
+	if !r.cgroup.ChargesSockets() {
+		peakBytes += socketBytes
+	}
+	if peakBytes > r.limitMiB<<20 {
+		r.t.Error("heap, kernel and sockets together exceed the limit")
 	}
 	for _, conn := range r.connections {
 		process.Must(r.t, conn.Close())
@@ -231,11 +238,11 @@ func (r *run) checkMemoryReturns(idleBytes int64) {
 	}
 	defer func() {
 		r.t.Logf("%d MiB before and %d MiB afterwards, with %d MiB of new state",
-			idleBytes>>20, r.cgroup.AnonymousBytes()>>20, keptBytes>>20)
+			idleBytes>>20, r.cgroup.ChargedBytes()>>20, keptBytes>>20)
 	}()
 	fragmentationBytes := r.limitMiB << 20 / 10
 	process.Eventually(r.t, "the return of memory", func() bool {
-		return r.cgroup.AnonymousBytes() <= idleBytes+keptBytes+fragmentationBytes
+		return r.cgroup.ChargedBytes() <= idleBytes+keptBytes+fragmentationBytes
 	})
 }
 

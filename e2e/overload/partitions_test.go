@@ -30,13 +30,13 @@ func TestTenThousandActivePartitions(t *testing.T) {
 		c := r.client()
 		r.once(topic, func() error { return c.writeAndFollow(topic, rounds) })
 	}
-	t.Logf("idle: %d MiB; the share resources has %d of %d KiB", r.cgroup.AnonymousBytes()>>20,
+	t.Logf("idle: %d MiB; the share resources has %d of %d KiB", r.cgroup.ChargedBytes()>>20,
 		r.share("resources", "used_bytes")>>10, r.share("resources", "limit_bytes")>>10)
 
 	shareBytes := r.share("tails", "limit_bytes")
 	var peakBytes, tailBytes int64
 	r.repeat("memory", 20*time.Millisecond, func() error {
-		peakBytes = max(peakBytes, r.cgroup.AnonymousBytes())
+		peakBytes = max(peakBytes, r.cgroup.ChargedBytes())
 		return nil
 	})
 	r.repeat("tails", 300*time.Millisecond, func() error {
@@ -51,7 +51,7 @@ func TestTenThousandActivePartitions(t *testing.T) {
 	close(r.end)
 	r.repeating.Wait()
 	r.mustRun()
-	t.Logf("%d batches in %.1f s: at most %d MiB of anonymous memory, and %d of %d KiB of tails",
+	t.Logf("%d batches in %.1f s: at most %d MiB beside the page cache, and %d of %d KiB of tails",
 		topics*widePartitions*rounds, time.Since(started).Seconds(), peakBytes>>20, tailBytes>>10, shareBytes>>10)
 	if tailBytes == 0 || tailBytes > shareBytes {
 		t.Errorf("the tails took at most %d bytes, want 1 to %d", tailBytes, shareBytes)

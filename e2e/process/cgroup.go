@@ -63,18 +63,27 @@ func (g *Cgroup) Command(command ...string) []string {
 // Add moves a running process into the group. What it has allocated so far is not counted.
 func (g *Cgroup) Add(pid int) { Must(g.t, g.write("cgroup.procs", int64(pid))) }
 
-// AnonymousBytes returns the memory of the group's heaps and stacks, without the page cache.
-func (g *Cgroup) AnonymousBytes() int64 {
+// ChargedBytes returns all that counts against the limit except the page cache: heaps and stacks,
+// and the kernel's page tables, inodes and other objects.
+func (g *Cgroup) ChargedBytes() int64 {
 	g.t.Helper()
-	key := "anon"
 	if g.version1 {
-		key = "rss"
+		return g.read("memory.stat", "rss ") + g.read("memory.kmem.usage_in_bytes", "")
 	}
-	stat, err := os.ReadFile(filepath.Join(g.dir, "memory.stat"))
+	return g.read("memory.current", "") - g.read("memory.stat", "file ")
+}
+
+// ChargesSockets reports whether ChargedBytes includes the buffers of sockets.
+func (g *Cgroup) ChargesSockets() bool { return !g.version1 }
+
+// read returns the number on the line of a file that begins with prefix.
+func (g *Cgroup) read(name, prefix string) int64 {
+	g.t.Helper()
+	text, err := os.ReadFile(filepath.Join(g.dir, name))
 	Must(g.t, err)
-	line := regexp.MustCompile(`(?m)^` + key + ` (\d+)$`).FindSubmatch(stat)
+	line := regexp.MustCompile(`(?m)^` + prefix + `(\d+)$`).FindSubmatch(text)
 	if line == nil {
-		g.t.Fatalf("memory.stat has no %s:\n%s", key, stat)
+		g.t.Fatalf("%s has no number after %q:\n%s", name, prefix, text)
 	}
 	bytes, err := strconv.ParseInt(string(line[1]), 10, 64)
 	Must(g.t, err)

@@ -40,8 +40,9 @@ func addContainedPanics(add obs.Add) {
 	}
 }
 
-// startMemoryReturn gives the heap of a peak back to the kernel, which uses it for the page cache.
-// The data path makes no garbage, so Go would take several minutes to do that by itself.
+// startMemoryReturn regularly takes back the loans of caches. It also gives the heap of a peak back
+// to the kernel, which uses it for the page cache. The data path makes no garbage, so Go would take
+// several minutes to do that by itself.
 func (s *Server) startMemoryReturn(context.Context) error {
 	if s.embedded {
 		return nil
@@ -55,11 +56,21 @@ func (s *Server) startMemoryReturn(context.Context) error {
 		peaks := peakDetector{dropBytes: s.memory.LimitBytes / peakFraction}
 		ticker := time.NewTicker(memorySampleInterval)
 		defer ticker.Stop()
+		targetBytes := debug.SetMemoryLimit(-1)
+		var kernelBytes int64
 		for {
 			select {
 			case <-stop:
 				return
 			case <-ticker.C:
+			}
+			if image := s.images.Load(); image != nil {
+				s.memory.SetBrokers(len(image.Brokers))
+			}
+			s.memory.Reclaim()
+			if bytes := s.memory.KernelLoanBytes(); bytes != kernelBytes {
+				debug.SetMemoryLimit(max(targetBytes-bytes, targetBytes/2))
+				kernelBytes = bytes
 			}
 			if peaks.ended(s.memory.HeapBytes()) {
 				runtime.GC() // a sync.Pool keeps its buffers through one collection

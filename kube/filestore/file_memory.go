@@ -21,7 +21,7 @@ const (
 // +checklocks:s.writeMu
 func (s *Store) draftsAreFull(key resourceKey) bool {
 	memory := s.options.Memory
-	if memory == nil || int64(s.draftBytes) <= memory.Share.LimitBytes()/draftDivisor {
+	if memory == nil || int64(s.draftBytes) <= memory.Share.PlannedBytes()/draftDivisor {
 		return false
 	}
 	place := s.places[key]

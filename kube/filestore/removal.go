@@ -68,7 +68,7 @@ const shareBytesPerRetiredID = 4 << 10
 // +checklocks:s.writeMu
 func (s *Store) trimRetired() {
 	memory, lines := s.options.Memory, s.journal.retired
-	if memory == nil || int64(len(lines)) < memory.Share.LimitBytes()/shareBytesPerRetiredID {
+	if memory == nil || int64(len(lines)) < memory.Share.PlannedBytes()/shareBytesPerRetiredID {
 		return
 	}
 	for _, line := range lines[:len(lines)/2] {

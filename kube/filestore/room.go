@@ -164,7 +164,7 @@ func (s *Store) checkSize(segment string) error {
 		return nil
 	}
 	bytes := int64(estimateValues(segment))*parseValueBytes + int64(len(segment))*parseTextCopies
-	if bytes <= parseShares*s.options.Memory.Share.LimitBytes() {
+	if bytes <= parseShares*s.options.Memory.Share.PlannedBytes() {
 		return nil
 	}
 	for key, entry := range s.journal.entries {

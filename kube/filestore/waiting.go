@@ -218,7 +218,7 @@ func (s *Store) checkNotWaiting(object meta.Object) error {
 	for path, w := range s.waiting {
 		if w.unlisted() && (!secret || w.secrets) || slices.ContainsFunc(w.documents, same) {
 			return fmt.Errorf("%s may be among the manifests that wait in %s: %w",
-				key, path, capacity.Refusal(s.options.Memory.Share))
+				key, path, capacity.Refusal())
 		}
 	}
 	return nil
@@ -244,7 +244,7 @@ func (s *Store) reportWaiting() {
 	if count > 0 && s.reportedWaiting == 0 {
 		memory.Share.CountRefusal()
 		s.logger.Warn("new manifests are not loaded until there is memory for them", "manifests", count,
-			"files", len(s.waiting), "firstFile", first, "reason", capacity.Refusal(memory.Share))
+			"files", len(s.waiting), "firstFile", first, "reason", capacity.Refusal())
 	} else if count == 0 && s.reportedWaiting > 0 {
 		s.logger.Info("no manifest waits for memory any more")
 	}

@@ -74,7 +74,16 @@ func (p *Pool) Capacity() int { return int(7 * p.eighth()) }
 func (p *Pool) used() int64 { return p.share.UsedBytes() / stateBytes }
 
 // crowded leaves idle producers an eighth even if stored transactions exceed the share.
-func (p *Pool) crowded() bool { return p.used() > 7*p.eighth() && p.idle.Load() > p.eighth() }
+func (p *Pool) crowded() bool {
+	if p.mostlyEmpty() {
+		return false
+	}
+	eighth := p.eighth()
+	return p.used() > 7*eighth && p.idle.Load() > eighth
+}
+
+// mostlyEmpty saves an append the computation of the share's limit.
+func (p *Pool) mostlyEmpty() bool { return p.share.UsedBytes() < p.share.MinimumBytes()/2 }
 
 // Join counts the states in a pool, and converts their wall times to its clock, which shows nowMs.
 // The caller holds lock, which guards them from now on, and calls Trim after releasing it.
@@ -138,7 +147,10 @@ func (s *States) charge(all, idle int) {
 // CheckMemory decides whether a client's transactional batch may open a transaction here.
 func (s *States) CheckMemory(v batch.View) error {
 	p := s.pool
-	if p == nil || p.used()-p.idle.Load() < 6*p.eighth() || s.Open(v.ProducerID(), v.ProducerEpoch()) {
+	if p == nil || p.mostlyEmpty() || s.Open(v.ProducerID(), v.ProducerEpoch()) {
+		return nil
+	}
+	if p.used()-p.idle.Load() < 6*p.eighth() {
 		return nil
 	}
 	p.share.CountRefusal()

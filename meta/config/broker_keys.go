@@ -52,7 +52,7 @@ var generalKeys = []Key{
 	{Name: "socket.receive.buffer.bytes", Type: Int, Default: "-1", KafkaDefault: "102400", check: words(-1),
 		Doc: "SO_RCVBUF of a connection, in bytes. The kernel caps it at net.core.rmem_max. With -1 the kernel sizes it automatically within net.ipv4.tcp_rmem."},
 	{Name: "socket.request.max.bytes", Type: Int, Default: "104857600", check: words(1),
-		Doc: "Largest request, in bytes. A larger one closes its connection before memory is allocated for it. So does one above a tenth of the memory limit."},
+		Doc: "Largest request, in bytes. A larger one closes its connection before memory is allocated for it. So does one above a tenth of the memory limit, except a Produce, which gets RECORD_LIST_TOO_LARGE if it does not fit."},
 	{Name: "socket.listen.backlog.size", Type: Int, NullDefault: true, KafkaDefault: "50", check: words(1),
 		Doc: "Number of connections that may wait to be accepted on a listener. The kernel caps it at net.core.somaxconn, which also applies when the key is not set."},
 	{Name: "socket.local.reno.enable", Type: Boolean, Default: "true", OwnKey: true,

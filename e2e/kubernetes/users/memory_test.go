@@ -141,9 +141,9 @@ func (l *limited) await(what string, done func() bool) {
 	l.t.Helper()
 	began := time.Now()
 	timeout := time.After(10 * time.Minute)
-	peakBytes := l.group.AnonymousBytes()
+	peakBytes := l.group.ChargedBytes()
 	for !done() {
-		peakBytes = max(peakBytes, l.group.AnonymousBytes())
+		peakBytes = max(peakBytes, l.group.ChargedBytes())
 		select {
 		case <-l.Ended():
 			l.t.Fatalf("the %s did not survive %s:\n%s", l.command, what, l.Said)

@@ -19,7 +19,7 @@ func Of(share *budget.Share, percent int64) *Allowance {
 	if share == nil {
 		return nil
 	}
-	return &Allowance{whole: share, own: budget.NewShare("", share.LimitBytes()*percent/100)}
+	return &Allowance{whole: share, own: budget.NewShare("", share.PlannedBytes()*percent/100)}
 }
 
 // LimitBytes returns the size of the allowance.
@@ -101,7 +101,7 @@ func (h *Holding) RoomBytes() int64 {
 	if h.from == nil {
 		return budget.Unlimited
 	}
-	spareBytes := h.from.whole.LimitBytes()*lendingPercent/100 - h.from.whole.UsedBytes()
+	spareBytes := h.from.whole.PlannedBytes()*lendingPercent/100 - h.from.whole.UsedBytes()
 	return max(h.from.LimitBytes(), h.bytes+spareBytes)
 }
 

@@ -1,10 +1,14 @@
 // Package budget divides a broker's memory limit into named shares. Everything that grows with
-// clients or data is counted in one of them. docs/dev/memory.md says what happens when each is full.
+// clients or data is counted in one of them. A share has a guaranteed minimum, and borrows the rest
+// from a common pool. docs/dev/memory.md says what happens when the pool is short.
 //
 // The package only counts. It does no I/O and starts no goroutines, so state machines may use it.
 package budget
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Budget is the shares of one broker. In the zero value they are nil, which means unlimited.
 type Budget struct {
@@ -27,41 +31,65 @@ type Budget struct {
 	Mirroring    *Share // responses of the source cluster
 	Console      *Share // HTTP requests and clients' metrics
 
-	all []*Share
+	all  []*Share
+	pool *pool
 }
 
 // New divides limitBytes.
 //
-// The shares in the Go heap add up to less than limits.HeapPercent. The difference is for the
-// runtime and for garbage. What is left beside the heap and the sockets is for the page cache.
+// The planned sizes of the shares in the Go heap add up to the pool, which is less than
+// limits.HeapPercent. The difference is for the runtime and for garbage. What is left beside the
+// heap and the sockets is for the page cache.
 func New(limitBytes int64) Budget {
-	b := Budget{LimitBytes: limitBytes}
-	b.Requests = b.add("requests", 12, 12)
-	b.Responses = b.add("responses", 7, 6)
-	b.Connections = b.add("connections", 5, 5)
-	b.Sockets = b.add("sockets", 10, 10)
-	b.Sessions = b.add("sessions", 3, 3)
-	b.Producers = b.add("producers", 5, 4)
-	b.Groups = b.add("groups", 6, 5)
-	b.Transactions = b.add("transactions", 2, 1)
-	b.Resources = b.add("resources", 12, 23)
-	b.Segments = b.add("segments", 3, 3)
-	b.Tails = b.add("tails", 2, 2)
-	b.Cleaner = b.add("cleaner", 3, 1)
-	b.Archiver = b.add("archiver", 4, 2)
-	b.Mirroring = b.add("mirroring", 3, 2)
-	b.Console = b.add("console", 3, 1)
+	p := newPool(limitBytes)
+	b := Budget{LimitBytes: limitBytes, pool: p}
+	add := func(name string, class class, firstPercent, restPercent int64) *Share {
+		share := NewShare(name, portion(limitBytes, firstPercent, restPercent))
+		share.class = class
+		if class != background {
+			share.pool = p
+		}
+		b.all = append(b.all, share)
+		return share
+	}
+	b.Requests = add("requests", work, 12, 12)
+	b.Responses = add("responses", work, 7, 6)
+	b.Connections = add("connections", state, 5, 5)
+	b.Sockets = add("sockets", background, 10, 10)
+	b.Sessions = add("sessions", cache, 3, 3)
+	b.Producers = add("producers", cache, 5, 4)
+	b.Groups = add("groups", state, 6, 5)
+	b.Transactions = add("transactions", state, 2, 1)
+	b.Resources = add("resources", state, 12, 23)
+	b.Segments = add("segments", state, 3, 3)
+	b.Tails = add("tails", background, 2, 2)
+	b.Cleaner = add("cleaner", background, 3, 1)
+	b.Archiver = add("archiver", background, 4, 2)
+	b.Mirroring = add("mirroring", background, 3, 2)
+	b.Console = add("console", background, 3, 1)
+	p.shares = slices.DeleteFunc(slices.Clone(b.all), func(s *Share) bool { return s == b.Sockets })
+	p.resources, p.connections, p.sockets = b.Resources, b.Connections, b.Sockets
+
+	// Few brokers have much of each kind of stored state, so most of its memory is common.
+	for _, share := range []*Share{b.Groups, b.Transactions, b.Resources, b.Segments} {
+		share.minimumBytes.Store(share.PlannedBytes() / 3)
+	}
+	// Partitions and connections also take memory in the kernel.
+	b.Resources.weightPercent.Store(250)
+	b.Connections.weightPercent.Store(200)
+	// Responses leave as much garbage as they count. Segments can grow instead of multiplying, so
+	// they must not be the reason that topics or groups are refused.
+	b.Responses.borrowsHalf = true
+	b.Segments.borrowsHalf = true
 	return b
 }
 
-// add gives a share one percentage of the first 256 MiB and another of the rest. Background work
+// portion returns one percentage of the first 256 MiB and another of the rest. Background work
 // needs a minimum to make progress, whereas a larger broker is mostly wanted for more topics.
-func (b *Budget) add(name string, firstPercent, restPercent int64) *Share {
-	firstBytes := min(b.LimitBytes, 256<<20)
-	restBytes := b.LimitBytes - firstBytes
-	share := NewShare(name, firstBytes/100*firstPercent+restBytes/100*restPercent)
-	b.all = append(b.all, share)
-	return share
+func portion(limitBytes, firstPercent, restPercent int64) int64 {
+	firstBytes := min(limitBytes, 256<<20)
+	restBytes := limitBytes - firstBytes
+	return firstBytes/100*firstPercent + restBytes/100*restPercent
 }
 
 // Usage returns the figures of all shares, in a fixed order.

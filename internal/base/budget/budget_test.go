@@ -14,7 +14,10 @@ func TestSharesAddUp(t *testing.T) {
 	for _, limitBytes := range []int64{128 << 20, 1 << 30, 1 << 40} {
 		b := New(limitBytes)
 		for _, share := range b.all {
-			share.Take(share.LimitBytes())
+			if share.LimitBytes() < share.PlannedBytes() {
+				t.Errorf("%s does not get its planned size beside the others", share.name)
+			}
+			share.Take(share.PlannedBytes())
 		}
 		if percent := b.HeapBytes() * 100 / limitBytes; percent > limits.HeapPercent-5 {
 			t.Errorf("the shares take %d %% of the limit, which leaves no room for garbage", percent)

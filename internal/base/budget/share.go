@@ -10,11 +10,23 @@ import (
 //
 // While nobody waits, taking and releasing use no lock and do not allocate.
 type Share struct {
-	name       string
-	limitBytes atomic.Int64
-	usedBytes  atomic.Int64
+	name         string
+	minimumBytes atomic.Int64
+	plannedBytes atomic.Int64
+	usedBytes    atomic.Int64
 	// waiting is the length of the queue. It changes under mu.
 	waiting atomic.Int64
+
+	pool  *pool // nil: the share does not borrow
+	class class
+	// borrowsHalf leaves half of what the share could borrow beyond its planned size.
+	borrowsHalf bool
+	// weightPercent is what a byte beyond the planned size keeps from other state.
+	weightPercent atomic.Int64
+	capBytes      atomic.Int64
+	reservedBytes atomic.Int64 // of KeepReserve
+	limitChanged  atomic.Pointer[func()]
+	reportedBytes int64 // the limit at the last call of limitChanged. Owner: Budget.Reclaim
 
 	waitingElsewhere atomic.Int64
 	waits            atomic.Int64
@@ -31,23 +43,46 @@ type Share struct {
 // NewShare returns a share that belongs to no budget.
 func NewShare(name string, limitBytes int64) *Share {
 	s := &Share{name: name}
-	s.limitBytes.Store(limitBytes)
+	s.minimumBytes.Store(limitBytes)
+	s.plannedBytes.Store(limitBytes)
+	s.capBytes.Store(Unlimited)
+	s.weightPercent.Store(100)
 	return s
 }
 
 // Cap lowers the limit to a configured upper limit. Call it before the share is used.
 func (s *Share) Cap(limitBytes int64) {
 	if s != nil {
-		s.limitBytes.Store(min(limitBytes, s.LimitBytes()))
+		s.minimumBytes.Store(min(limitBytes, s.MinimumBytes()))
+		s.plannedBytes.Store(min(limitBytes, s.PlannedBytes()))
+		s.capBytes.Store(min(limitBytes, s.capBytes.Load()))
 	}
 }
 
-// LimitBytes returns the size of the share.
-func (s *Share) LimitBytes() int64 {
+// MinimumBytes returns what the share can have whatever the others use.
+func (s *Share) MinimumBytes() int64 {
 	if s == nil {
 		return Unlimited
 	}
-	return s.limitBytes.Load()
+	return s.minimumBytes.Load()
+}
+
+// PlannedBytes returns the size that all shares can have at once. It does not change, so buffers
+// and tables are sized by it.
+func (s *Share) PlannedBytes() int64 {
+	if s == nil {
+		return Unlimited
+	}
+	return s.plannedBytes.Load()
+}
+
+// LimitBytes returns how large the share may be now, with what it can borrow. It reads the counters
+// of all shares, so the data path compares with MinimumBytes first.
+func (s *Share) LimitBytes() int64 {
+	if s == nil || s.pool == nil {
+		return s.MinimumBytes()
+	}
+	return s.pool.limitOf(s)
 }
 
 // UsedBytes returns what is taken. It can exceed the limit, see Take and TakeOrQueue.
@@ -128,6 +163,14 @@ func (s *Share) CountEvictions(n int) {
 	if s != nil {
 		s.evictions.Add(int64(n))
 	}
+}
+
+// Evictions returns the sum of CountEvictions.
+func (s *Share) Evictions() int64 {
+	if s == nil {
+		return 0
+	}
+	return s.evictions.Load()
 }
 
 // Usage is what metrics and the console show of a share.

@@ -19,6 +19,7 @@ type Waiter struct {
 // share is empty; a caller that cannot afford that must refuse it first.
 //
 // A caller must not wait while it holds bytes of the same share: two of those block each other.
+// Only a release of this share serves the queue, so it does not suit a share that borrows.
 func (s *Share) TakeOrQueue(bytes int64, w *Waiter) bool {
 	if s.TryTake(bytes) {
 		return true

@@ -52,7 +52,7 @@ func (m *brokerMemory) shareBytes(ctx context.Context) int64 {
 		if apierrors.IsForbidden(err) { // the right is optional, so this may last
 			limitBytes = chartLimitBytes
 		}
-		m.bytes = cmp.Or(m.bytes, budget.New(limitBytes).Resources.LimitBytes())
+		m.bytes = cmp.Or(m.bytes, budget.New(limitBytes).Resources.PlannedBytes())
 		return m.bytes
 	}
 	var records []brokerlease.Record
@@ -62,7 +62,7 @@ func (m *brokerMemory) shareBytes(ctx context.Context) int64 {
 			records = append(records, record)
 		}
 	}
-	m.bytes = cmp.Or(smallestShare(records), budget.New(chartLimitBytes).Resources.LimitBytes())
+	m.bytes = cmp.Or(smallestShare(records), budget.New(chartLimitBytes).Resources.PlannedBytes())
 	return m.bytes
 }
 

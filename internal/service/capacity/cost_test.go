@@ -25,7 +25,7 @@ func TestDocumentedSizesFit(t *testing.T) {
 				{"resource": {"type": "group", "name": %[1]q}, "operations": ["Read"]}]}}}`, name), user))
 	check := func(what string, limitBytes, bytes int64) {
 		bytes += 3 * OfTopic(topic, 50).bytes // the internal topics
-		if shareBytes := budget.New(limitBytes).Resources.LimitBytes(); bytes > shareBytes {
+		if shareBytes := budget.New(limitBytes).Resources.PlannedBytes(); bytes > shareBytes {
 			t.Errorf("%s need %d bytes, and the share has %d", what, bytes, shareBytes)
 		}
 	}

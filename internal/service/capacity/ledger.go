@@ -26,16 +26,12 @@ const (
 var ErrFull = errors.New("the broker's memory for topics, partitions, users, ACLs and quotas is full")
 
 // Refusal returns the error for a full share. It goes into statuses, so it has no figure that varies.
-func Refusal(share *budget.Share) error { return RefusalAt(share.LimitBytes()) }
-
-// RefusalAt is Refusal for the share of another process.
-func RefusalAt(shareBytes int64) error {
-	return fmt.Errorf("%w (%d MiB); delete some that are unused, or raise the broker's memory limit",
-		ErrFull, shareBytes>>20)
+func Refusal() error {
+	return fmt.Errorf("%w; delete some that are unused, or raise the broker's memory limit", ErrFull)
 }
 
 // OverdraftBytes returns by how much urgent changes may exceed a share.
-func OverdraftBytes(share *budget.Share) int64 { return share.LimitBytes() / overdraftDivisor }
+func OverdraftBytes(share *budget.Share) int64 { return share.PlannedBytes() / overdraftDivisor }
 
 // Priority says what becomes of a demand that does not fit.
 type Priority int
@@ -101,6 +97,7 @@ func (l *Ledger) OnRelease(released func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.released = released
+	l.share.OnLimitChange(released)
 }
 
 // Claim holds memory for a write, so that concurrent requests cannot count on the same bytes.
@@ -131,7 +128,7 @@ func (l *Ledger) Claim(demand Demand, priority Priority) (*Claim, error) {
 		if priority != Repeated {
 			l.share.CountRefusal()
 		}
-		return nil, Refusal(l.share)
+		return nil, Refusal()
 	}
 	claim := &Claim{ledger: l, demand: demand}
 	l.change(demand.subject, func(a *account) { a.claims = append(a.claims, claim) })

@@ -24,7 +24,7 @@ func (l *Ledger) CheckRewrite(beforeBytes, afterBytes int64, priority Priority) 
 	if l == nil || priority == Required {
 		return nil
 	}
-	limitBytes := l.share.LimitBytes()
+	limitBytes := l.share.PlannedBytes()
 	if priority == Urgent {
 		limitBytes += limitBytes / overdraftDivisor
 	}

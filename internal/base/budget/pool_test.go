@@ -1,0 +1,108 @@
+package budget
+
+import (
+	"testing"
+
+	"kaas/internal/base/limits"
+)
+
+func fill(s *Share) { s.Take(s.FreeBytes()) }
+
+func lasting(b *Budget) []*Share {
+	return []*Share{
+		b.Groups, b.Transactions, b.Resources, b.Segments, b.Connections, b.Sessions, b.Producers,
+	}
+}
+
+func TestSharesBorrowFromAnEmptyPool(t *testing.T) {
+	b := New(256 << 20)
+	for _, s := range append(lasting(&b), b.Requests, b.Responses) {
+		bytes := s.PlannedBytes() + 12<<20
+		if !s.TryTake(bytes) {
+			t.Fatalf("%s has only %d bytes", s.name, s.LimitBytes())
+		}
+		s.Release(bytes)
+	}
+	b.Requests.Cap(50 << 20)
+	if got := b.Requests.LimitBytes(); got != 50<<20 {
+		t.Errorf("a share that is capped at 50 MiB has %d bytes", got)
+	}
+}
+
+func TestStateLeavesMinimumsAndRoomForRequests(t *testing.T) {
+	for limitBytes, requestBytes := range map[int64]int64{256 << 20: 65 << 20, 512 << 20: 100 << 20} {
+		for first := range lasting(&Budget{}) {
+			b := New(limitBytes)
+			fill(lasting(&b)[first])
+			for _, s := range lasting(&b) {
+				fill(s)
+			}
+			for _, s := range b.all {
+				if s.class == background {
+					fill(s)
+				}
+			}
+			fill(b.Responses)
+			fill(b.Requests)
+			for _, s := range b.all {
+				if s.UsedBytes() < s.MinimumBytes() {
+					t.Errorf("%s did not get its minimum", s.name)
+				}
+			}
+			if percent := b.HeapBytes() * 100 / limitBytes; percent > limits.HeapPercent {
+				t.Errorf("the shares take %d %% of the limit", percent)
+			}
+			if lasting(&b)[first] == b.Resources {
+				// The kernel cannot hold the most partitions and thousands of sockets beside it.
+				b.Sockets.Release(b.Sockets.UsedBytes())
+				b.Connections.Release(b.Connections.UsedBytes() / 10 * 9)
+			}
+			if got := b.Requests.LargestLoanBytes(0); got < requestBytes {
+				t.Errorf("%d MiB allow a request of only %d bytes", limitBytes>>20, got)
+			}
+		}
+	}
+}
+
+func TestStateDisplacesCachesAndWork(t *testing.T) {
+	for _, pick := range []func(*Budget) *Share{
+		func(b *Budget) *Share { return b.Producers },
+		func(b *Budget) *Share { return b.Requests },
+	} {
+		b := New(1 << 30)
+		s, aloneBytes := pick(&b), b.Groups.LimitBytes()
+		s.OnLimitChange(func() { fill(s) })
+		b.Reclaim()
+		if got := b.Groups.LimitBytes(); got != aloneBytes {
+			t.Errorf("%s lowered the limit of groups from %d to %d", s.name, aloneBytes, got)
+		}
+		borrowedBytes := s.UsedBytes()
+		fill(b.Groups)
+		b.Reclaim()
+		if s.UsedBytes() >= borrowedBytes {
+			t.Errorf("%s gave nothing back", s.name)
+		}
+	}
+}
+
+func TestKernelMemoryLowersLoansAndTheHeapTarget(t *testing.T) {
+	b := New(256 << 20)
+	b.Resources.Take(b.Resources.PlannedBytes())
+	if got := b.KernelLoanBytes(); got != 0 {
+		t.Errorf("the planned partitions alone take %d bytes from the heap", got)
+	}
+	fill(b.Connections)
+	if kernel, requests := b.KernelLoanBytes(), b.Requests.LimitBytes(); kernel < 40<<20 || requests > 60<<20 {
+		t.Errorf("with many connections too, the kernel gets %d bytes and requests %d", kernel, requests)
+	}
+}
+
+func TestLoansOfAClusterFitOneBroker(t *testing.T) {
+	b := New(1 << 30)
+	loan := func() int64 { return b.Groups.LimitBytes() - b.Groups.PlannedBytes() }
+	alone := loan()
+	b.SetBrokers(3)
+	if loan() != alone/3 {
+		t.Errorf("one of three brokers may borrow %d of %d bytes", loan(), alone)
+	}
+}
