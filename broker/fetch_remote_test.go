@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
@@ -179,7 +180,7 @@ func TestFetchWithoutAWaitWaitsForTheBucket(t *testing.T) {
 	spec.maxWait, spec.minBytes = 0, 0
 	request, began := fetchOf(t, b, spec), time.Now()
 	wantFetched(t, request, send(t, b, testConnection(), request), "0: 1:")
-	if took := time.Since(began); took < milliseconds(b.Config.CurrentRemoteFetchMaxWaitMs()) {
+	if took := time.Since(began); took < millis.Duration(b.Config.CurrentRemoteFetchMaxWaitMs()) {
 		t.Errorf("answered after %v", took)
 	}
 }
