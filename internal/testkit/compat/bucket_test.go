@@ -102,7 +102,7 @@ func TestWriteReleasedBucket(t *testing.T) {
 			dir := dirWithManifests(t)
 			b := startBroker(t, binary, dir, bucketFlags...)
 			b.writeEverything(*release)
-			earlier := b.awaitCut()
+			earlier := b.awaitCompactedCut()
 			testutil.Must(t, os.WriteFile(filepath.Join(dir, earlierCutFile), []byte(earlier), 0o644))
 			b.writeTiered()
 			b.checkTiered()
@@ -184,6 +184,25 @@ func (b *broker) awaitCut() (newest string) {
 			return fmt.Errorf("there is no cut after %v:\n%s", now, list)
 		}
 		return nil
+	})
+	return newest
+}
+
+// awaitCompactedCut is awaitCut for a cut that also has the compacted segments of the topic "state".
+// Those enter the bucket later than new records do.
+func (b *broker) awaitCompactedCut() (newest string) {
+	logOf := func(dir string) (content []byte) {
+		for _, segment := range value(filepath.Glob(filepath.Join(dir, "data/state-0/*.log")))(b.t) {
+			content = append(content, value(os.ReadFile(segment))(b.t)...)
+		}
+		return content
+	}
+	testutil.Await(b.t, "a cut has the compacted segments", func() bool {
+		newest = b.awaitCut()
+		dir := b.t.TempDir()
+		run(b.t, dir, b.command.Path, "restore", bucketURL, "--copy", "--at", newest,
+			"--override", "log.dirs=data")
+		return slices.Equal(logOf(dir), logOf(b.command.Dir))
 	})
 	return newest
 }
