@@ -40,10 +40,9 @@ run: build
 goflags:
 	@echo "$$GOFLAGS"
 
-# Fills the build cache for make race, bench-check and packages, whose flags compile every
-# dependency again. .ci/run does this while other tests wait.
+# Fills the build cache for make race and bench-check. .ci/run does this while other tests wait.
 .PHONY: precompile
-precompile: bench-base bin/kaas-client-darwin-arm64
+precompile: bench-base
 	CGO_ENABLED=1 $(GO) list -export -test $(RACE_FLAGS) ./... >/dev/null
 
 # Tests also wait, so more packages run at once than there are cores.

@@ -65,7 +65,7 @@ bin/dist: FORCE
 # Installs from a git clone, the archive, the .deb and the image, and produces and consumes with each.
 # The last two need root, and the .deb needs dpkg, strace and systemd-analyze. The host is not changed.
 # The test image needs bash-static and busybox-static.
-# The packages of the other architecture and of Windows need KAAS_NIGHTLY=1.
+# The packages of the other architecture, of macOS and of Windows need KAAS_NIGHTLY=1.
 packages:
 	CGO_ENABLED=0 $(GO) -C tools/dist test -vet=off ./...
 	$(TEST) -tags packages -count=1 -v -timeout 20m ./e2e/packages

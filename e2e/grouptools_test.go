@@ -16,12 +16,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // TestConsumerGroupTool uses every action and option of kafka-consumer-groups: of a
 // classic group with a static member, of a consumer group, and of one that exists
 // only as offsets. Steps build on one another.
 func TestConsumerGroupTool(t *testing.T) {
+	testutil.Nightly(t, "starts many JVMs")
 	t.Parallel()
 	needJava(t)
 	s := groupToolSession{}

@@ -63,6 +63,9 @@ func TestStreamsWordCountOverKills(t *testing.T) {
 	for _, protocol := range []string{"classic", "streams"} {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
+			if protocol == "classic" {
+				testutil.Nightly(t, "a variant of the streams protocol's test")
+			}
 			countWordsOverKills(t, protocol)
 		})
 	}
@@ -225,6 +228,7 @@ func (c *wordCounts) nothingMore(t *testing.T) {
 // TestJavaLoopOverKills is TestExactlyOnceOverKills with the plain clients of Java, in
 // a group of each protocol at once.
 func TestJavaLoopOverKills(t *testing.T) {
+	testutil.Nightly(t, "TestExactlyOnceOverKills with the Java client")
 	t.Parallel()
 	needJava(t)
 	seed := testutil.Seed(t)

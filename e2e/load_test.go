@@ -140,6 +140,7 @@ func TestPreparedFrames(t *testing.T) {
 // TestCompareWithAnAddress runs two rows of `kaas bench compare` against a broker that runs, and shows them with `kaas bench
 // table`.
 func TestCompareWithAnAddress(t *testing.T) {
+	testutil.Nightly(t, "runs a benchmark")
 	t.Parallel()
 	b := startBroker(t)
 	results := t.TempDir()

@@ -143,6 +143,7 @@ func awaitNoProblem(t *testing.T, b *broker, words ...string) (out string) {
 
 // TestMoveInGuide follows docs/mirroring.md from a Kafka under load to a kaas that stands alone.
 func TestMoveInGuide(t *testing.T) {
+	testutil.Nightly(t, "moves a Kafka under load")
 	t.Parallel()
 	if targetIsKafka() || clusterMode() {
 		t.Skip("the guide is followed with a standalone kaas")

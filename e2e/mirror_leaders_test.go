@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/testutil"
 )
 
 // kafkaCluster is three Kafka nodes, each a broker and a controller. A node's id is its index.
@@ -142,6 +143,7 @@ func (c *kafkaCluster) restartingTransactions(t *testing.T) func(context.Context
 // partitions are reassigned and a leader is killed. The groups' offsets carry leader epochs of the
 // source.
 func TestMirrorFollowsMovingLeaders(t *testing.T) {
+	testutil.Nightly(t, "starts three Kafka brokers")
 	t.Parallel()
 	if targetIsKafka() || clusterMode() {
 		t.Skip("the copy is a standalone kaas")

@@ -59,6 +59,7 @@ func (b *broker) streamsConn(t *testing.T) net.Conn {
 // instances with standby tasks, asks both for counts, and kills one. A count that is lost or repeated,
 // as it would be without the classic group's offsets, fails the test. At night it also migrates back.
 func TestStreamsMigrationAndStandbys(t *testing.T) {
+	testutil.Nightly(t, "starts many JVMs")
 	t.Parallel()
 	needJava(t)
 	b := startBroker(t, wordCountSettings...)

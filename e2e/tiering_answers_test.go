@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/testkit/s3env"
+	"kaas/internal/testkit/testutil"
 )
 
 // The special timestamps of ListOffsets.
@@ -41,6 +42,7 @@ func startTieringKafka(t *testing.T) *broker {
 
 // TestTieringAsKafka runs the same scripts against kaas with a bucket and against Kafka with LocalTieredStorage.
 func TestTieringAsKafka(t *testing.T) {
+	testutil.Nightly(t, "starts Kafka")
 	needJava(t)
 	server, err := s3env.Start(s3env.MinIO, t.TempDir())
 	must(t, err)

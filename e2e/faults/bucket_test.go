@@ -45,6 +45,7 @@ type disaster struct {
 
 // TestVolumeLost destroys the volume and Kubernetes under load and after faults, and restores the cluster from the bucket.
 func TestVolumeLost(t *testing.T) {
+	testutil.Nightly(t, "builds and loads two clusters")
 	p := readPlan(t)
 	t.Logf("FAULTS_SEED=%d FAULTS_DURATION=%v", p.seed, p.duration)
 	server, err := s3env.Start(s3env.MinIO, t.TempDir())

@@ -16,6 +16,7 @@ import (
 
 	"kaas/e2e/process"
 	"kaas/internal/testkit/kubeenv"
+	"kaas/internal/testkit/testutil"
 )
 
 // extraBroker is a further broker on the volume of a deployment, with its own way to the API server.
@@ -95,6 +96,7 @@ func (d *deployment) checkReaders(topic string, want int) {
 }
 
 func TestRemovalsOnThreeBrokers(t *testing.T) {
+	testutil.Nightly(t, "repeats the removals of one broker")
 	t.Parallel()
 	// Only the victim may fail over. A broker that is starved for a whole session cannot be told from a dead
 	// one: it rightly loses its partitions and restarts, which fails the requests below that are sent once.

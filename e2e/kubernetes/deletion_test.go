@@ -140,6 +140,7 @@ func (d *deployment) directories(topic string) []string {
 
 // Deleting a definition or a namespace deletes every resource, those of the internal topics too.
 func TestEverythingDeleted(t *testing.T) {
+	testutil.Nightly(t, "starts its own control plane")
 	t.Parallel()
 	// The accidents take turns on one control plane, since the first hits all namespaces.
 	env := newPrivateCluster(t, kubeenv.Options{ControllerManager: true}).Env

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/internal/testkit/kubeenv"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 
@@ -150,6 +151,7 @@ func (s *site) checkDeletionIsReal(l *load) {
 
 // TestRecoverACluster follows docs/recover.md. Three clusters share one loss of etcd.
 func TestRecoverACluster(t *testing.T) {
+	testutil.Nightly(t, "starts its own control plane")
 	t.Parallel()
 	c := newPrivateCluster(t, kubeenv.Options{})
 	git, velero, running := newSite(c), newSite(c), newSite(c)
@@ -220,6 +222,7 @@ func TestRecoverACluster(t *testing.T) {
 }
 
 func TestEtcdRestoredFromASnapshot(t *testing.T) {
+	testutil.Nightly(t, "starts its own control plane")
 	t.Parallel()
 	c := newPrivateCluster(t, kubeenv.Options{})
 	d := c.deploy(sessionSetting(patience))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kaas/internal/testkit/s3env"
+	"kaas/internal/testkit/testutil"
 )
 
 // refusesToStart requires exit code 1 and a text in the log.
@@ -82,6 +83,7 @@ func TestRunningClusterTakesItsPrefixBack(t *testing.T) {
 
 // TestMoveToAnotherBucket follows the guide, after the mistakes that it guards against.
 func TestMoveToAnotherBucket(t *testing.T) {
+	testutil.Nightly(t, "restarts a broker several times")
 	t.Parallel()
 	from, to := newBucket(t), newBucket(t)
 	syncAllBut := func(left string) {

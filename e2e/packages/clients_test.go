@@ -15,7 +15,7 @@ import (
 )
 
 // clients are cross-compiled, and cannot be run here. Each compiles all its dependencies again.
-var clients = testutil.Size([]string{"darwin-arm64"}, []string{"darwin-arm64", "windows-amd64"})
+var clients = testutil.Size(nil, []string{"darwin-arm64", "windows-amd64"})
 
 // checkClientArchive returns the path of the archive, which must hold a program for its system.
 func checkClientArchive(t *testing.T, client string) string {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // tool runs one of Kafka's tools against broker 0, and requires that it succeeds and prints want.
@@ -42,6 +44,7 @@ func (c *cluster) awaitLeaders(want ...int32) {
 }
 
 func TestKafkasToolsMoveLeaders(t *testing.T) {
+	testutil.Nightly(t, "starts many JVMs")
 	c := newCluster(t)
 	c.settings = []string{"auto.leader.rebalance.enable=false"}
 	c.start(0, 1, 2)

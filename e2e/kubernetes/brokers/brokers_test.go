@@ -124,6 +124,7 @@ func TestSuspendedBrokerStartsAgain(t *testing.T) {
 }
 
 func TestThreeBrokersRestartWithoutTheAPIServer(t *testing.T) {
+	testutil.Nightly(t, "restarts a whole cluster")
 	c := newCluster(t, 0, 1, 2)
 	c.createTopic(partitions)
 	c.settled()

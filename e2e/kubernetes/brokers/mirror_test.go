@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/e2e/logcopy"
+	"kaas/internal/testkit/testutil"
 )
 
 // mirror is a cluster together with its source.
@@ -27,6 +28,7 @@ type mirror struct {
 }
 
 func TestThreeBrokersMirrorASource(t *testing.T) {
+	testutil.Nightly(t, "waits for a move and two takeovers")
 	c := newCluster(t)
 	s := c.newSource()
 	stopLoad := s.startLoad()

@@ -25,6 +25,7 @@ func denialFrom(host, topic string) *kadm.ACLBuilder {
 
 // TestReleasedACLHostsApply begins with the last release that stored any text as a host.
 func TestReleasedACLHostsApply(t *testing.T) {
+	testutil.Nightly(t, "builds an older release")
 	const malformed = "127.0.0.0/33"
 	binary := program(t, "KAAS_BIN")
 	_, released := checkout(t, fourthRelease)

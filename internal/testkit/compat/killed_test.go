@@ -19,11 +19,12 @@ import (
 )
 
 // A killed broker leaves acknowledged records that only its commit journal has. The check, a backup
-// and v0.4.0, which wrote each record to its segment first, must all find them. In cluster mode each
-// start is a new incarnation, which takes the partitions over from the killed one.
+// and an earlier release must all find them. At night that is v0.4.0, which wrote each record to its
+// segment first. In cluster mode each start is a new incarnation, which takes the partitions over
+// from the killed one.
 func TestRecordsOfAKilledBrokerAreFound(t *testing.T) {
 	binary := program(t, "KAAS_BIN")
-	_, released := checkout(t, fourthRelease)
+	_, released := checkout(t, testutil.Size(newestRelease(t), fourthRelease))
 	for _, archive := range []string{"cluster-stopped", "stopped"} {
 		t.Run(archive, func(t *testing.T) {
 			standalone := archive == "stopped"

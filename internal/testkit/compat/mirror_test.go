@@ -40,7 +40,11 @@ func releasesWithMirrors(t *testing.T) []string {
 func TestReleasedMirrorGoesOn(t *testing.T) {
 	binary := program(t, "KAAS_BIN")
 	for _, commit := range releasesWithMirrors(t) {
-		_, released := checkout(t, commit)
+		sources := []string{binary}
+		if slices.Contains(releasesToBuild(t), commit) {
+			_, released := checkout(t, commit)
+			sources = []string{released, binary}
+		}
 		for _, archive := range []string{"mirror-stopped", "mirror-killed"} {
 			t.Run(commit+"/"+archive, func(t *testing.T) {
 				dir := unpack(t, commit, archive)
@@ -49,7 +53,7 @@ func TestReleasedMirrorGoesOn(t *testing.T) {
 				b.checkMirrorStates()
 				b.stop(syscall.SIGKILL)
 
-				for _, sourceBinary := range []string{released, binary} {
+				for _, sourceBinary := range sources {
 					source := startBroker(t, sourceBinary, filepath.Join(dir, "source"))
 					b = startStandby(source, binary, dir)
 					source.produce(source.client(), promotedTopic, 0, "too late", nil)
