@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/codec"
 	"kaas/internal/base/budget"
 	"kaas/internal/testkit/testutil"
 	"kaas/netio"
@@ -171,13 +172,16 @@ func TestSlowReaderIsNotClosed(t *testing.T) {
 
 func TestResponsesBehindALongRequestLeaveMemoryToOthers(t *testing.T) {
 	t.Parallel()
-	creator := &blockingCreator{begun: make(chan string), proceed: make(chan struct{})}
-	b := newCrowdedBroker(t, 8<<20, time.Hour, func(b *Broker) { b.TopicCreator = creator })
-	long := metadataRequest(9, "new")
-	long.AllowAutoTopicCreation = true
+	parked := make(chan *codec.Request, 1)
+	b := newCrowdedBroker(t, 8<<20, time.Hour, func(b *Broker) {
+		b.registry.Load().Lookup(fetchKey).Handle = func(r *codec.Request) { // this broker has no logs
+			r.Order.End()
+			parked <- r
+		}
+	})
+	long := &kmsg.FetchRequest{Version: 4}
 	c := dialRaw(t, b.address)
 	c.send(long, 100)
-	<-creator.begun
 	for id := range int32(8) {
 		c.send(metadataRequest(9, "wide"), id)
 	}
@@ -186,7 +190,7 @@ func TestResponsesBehindALongRequestLeaveMemoryToOthers(t *testing.T) {
 		t.Errorf("%d bytes wait behind one request", used)
 	}
 	receiveWideMetadata(b.ask("other", 1), 0)
-	close(creator.proceed)
+	(<-parked).Respond(long.ResponseKind())
 	c.receive(long, 100)
 	for id := range int32(8) {
 		receiveWideMetadata(c, id)

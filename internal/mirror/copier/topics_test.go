@@ -255,7 +255,7 @@ func TestBadClientFileStopsTheStart(t *testing.T) {
 	t.Parallel()
 	for content, want := range map[string]string{
 		"":                                 "has no bootstrap.servers",
-		"bootstrap.servers=host:port":      "unable to parse port",
+		"bootstrap.servers=host:port":      "has an invalid port",
 		"bootstrap.servers=SSL://host:1\n": "does not turn on TLS",
 	} {
 		cfg := config.DefaultBroker().Clone()
