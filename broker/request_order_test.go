@@ -86,6 +86,21 @@ func TestFetchSeesItsConnectionsUnacknowledgedRecords(t *testing.T) {
 	c.mustFetch(fetch, 1, "own")
 }
 
+func TestResponsesAroundAProduceWithoutOne(t *testing.T) {
+	t.Parallel()
+	b := newDataBroker(t, testTopics{"t": 1})
+	c := dialRaw(t, serve(t, b, b.Logger))
+	silent, metadata := produceOne(t, b, 9, 0, "t", 0, testBatch("a")), metadataRequest(9, "t")
+	fetch := fetchFromStart(t, b, 600_000) // it parks, so that the other responses leave in one write
+	c.sendAll(fetch, metadata, silent, silent, metadata, silent, metadata)
+	c.receive(fetch, 0)
+	for _, id := range []int32{1, 4, 6} {
+		c.receive(metadata, id)
+	}
+	c.sendAll(metadata)
+	c.receive(metadata, 0)
+}
+
 func TestPlainProduceStaysBehindATransaction(t *testing.T) {
 	t.Parallel()
 	b := newTxnBroker(t)

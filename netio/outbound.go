@@ -195,6 +195,10 @@ func (e *entry) inMemory(copies bool) ([]byte, bool) {
 func (c *Conn) advance(n int) {
 	for n > 0 {
 		s := c.head
+		if len(s.entries) == 0 { // a request without a response, between two that left together
+			c.pop()
+			continue
+		}
 		e := &s.entries[c.entryIndex]
 		left := e.size() - c.entryOffset
 		c.sentOfHead += min(n, left)
