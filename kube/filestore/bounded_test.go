@@ -13,6 +13,7 @@ import (
 )
 
 func TestOldVersionsOfALargeResourceAreDropped(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	s := openStore(t, testutil.MemoryDir(t))
 	user := &meta.KafkaUser{APIVersion: meta.APIVersion, Kind: meta.KindUser}

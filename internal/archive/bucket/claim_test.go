@@ -257,6 +257,7 @@ func TestPlaceForgetsOnlyOldTermsOfItsBucket(t *testing.T) {
 }
 
 func TestRequestsOfSixHours(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	w := newWorld(t)
 	p := w.place()

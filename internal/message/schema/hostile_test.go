@@ -178,6 +178,7 @@ func hostileProtobuf() []hostileCase {
 
 // The test is not parallel, because it counts the allocations of the process.
 func TestHostileInputHasABoundedCost(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const maxAllocatedBytes = 256 << 20 // in all, with the garbage and the test's registry
 	for format, cases := range map[string][]hostileCase{"avro": hostileAvro(), "protobuf": hostileProtobuf(),
 		"json": {{"a deep value", []fixture{{Type: "JSON", Text: "{}"}}, strings.Repeat("[", 1<<20), "depth"}}} {

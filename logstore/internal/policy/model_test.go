@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"kaas/internal/testkit/testutil"
 )
 
 func near(got, want float64) bool { return math.Abs(got/want-1) <= 0.15 }
@@ -46,6 +48,7 @@ func TestModelFollowsTheVolume(t *testing.T) {
 }
 
 func TestLimit(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for name, c := range map[string]struct {
 		writers int
 		kind    Kind
