@@ -211,9 +211,6 @@ func (b *Broker) handleProduce(request *codec.Request) {
 	conn := connectionOf(request)
 	conn.transactional = conn.transactional || transactional
 	o.behindTransactions = conn.transactional
-	if o.acks != -1 {
-		conn.earlyAckAt = request.ReceivedAt
-	}
 	if refused := o.refusal(&view, transactional); refused != nil {
 		o.refuse(refused, "")
 		o.refused = true
@@ -516,6 +513,8 @@ func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
 		p.waiter.Offset = result.LastOffset + 1
 		p.waiter.OpenCount = result.OpenCount
 		p.commit.Store(commitPending)
+	} else if p.state.log.HighWatermark() <= result.LastOffset {
+		connectionOf(o.request).earlyAckAt = o.request.ReceivedAt
 	}
 	return true
 }

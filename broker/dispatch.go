@@ -42,7 +42,8 @@ type connection struct {
 	// transactional is set once it has produced in a transaction.
 	transactional bool
 	gate          order.Gate
-	// earlyAckAt is when its last Produce came that does not wait for the commit.
+	// earlyAckAt is when its last Produce came that may end before its records are visible.
+	// Writer: the goroutine that appends for the connection.
 	earlyAckAt time.Time
 	quota      quota.Connection // of its user, from the login on
 	codec.Session
