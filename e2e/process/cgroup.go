@@ -63,12 +63,21 @@ func (g *Cgroup) Command(command ...string) []string {
 // Add moves a running process into the group. What it has allocated so far is not counted.
 func (g *Cgroup) Add(pid int) { Must(g.t, g.write("cgroup.procs", int64(pid))) }
 
+// AnonymousBytes returns the memory of the group's heaps and stacks, without the page cache.
+func (g *Cgroup) AnonymousBytes() int64 {
+	g.t.Helper()
+	if g.version1 {
+		return g.read("memory.stat", "rss ")
+	}
+	return g.read("memory.stat", "anon ")
+}
+
 // ChargedBytes returns all that counts against the limit except the page cache: heaps and stacks,
 // and the kernel's page tables, inodes and other objects.
 func (g *Cgroup) ChargedBytes() int64 {
 	g.t.Helper()
 	if g.version1 {
-		return g.read("memory.stat", "rss ") + g.read("memory.kmem.usage_in_bytes", "")
+		return g.AnonymousBytes() + g.read("memory.kmem.usage_in_bytes", "")
 	}
 	return g.read("memory.current", "") - g.read("memory.stat", "file ")
 }
