@@ -91,7 +91,7 @@ var generalKeys = []Key{
 	{Name: "log.cleaner.delete.retention.ms", Type: Long, Default: "86400000", check: atLeast(0), Dynamic: true, Doc: docFor("delete.retention.ms")},
 	{Name: "log.segment.delete.delay.ms", Type: Long, Default: "60000", check: atLeast(0), Dynamic: true, Doc: docFor("file.delete.delay.ms")},
 	{Name: "log.flush.interval.messages", Type: Long, Default: "1", KafkaDefault: "9223372036854775807", check: atLeast(1), Dynamic: true, Doc: docFor("flush.messages")},
-	{Name: "log.flush.interval.ms", Type: Long, NullDefault: true, Dynamic: true, Doc: docFor("flush.ms"), Synonyms: []Synonym{{Name: "log.flush.scheduler.interval.ms"}}},
+	{Name: "log.flush.interval.ms", Type: Long, NullDefault: true, check: atLeast(0), Dynamic: true, Doc: docFor("flush.ms"), Synonyms: []Synonym{{Name: "log.flush.scheduler.interval.ms"}}},
 	{Name: "log.index.interval.bytes", Type: Int, Default: "4096", check: words(0), Dynamic: true, Doc: docFor("index.interval.bytes")},
 	{Name: "log.index.size.max.bytes", Type: Int, Default: "10485760", check: words(4), Dynamic: true, Doc: docFor("segment.index.bytes")},
 	{Name: "log.cleaner.max.compaction.lag.ms", Type: Long, Default: "9223372036854775807", check: atLeast(1), Dynamic: true, Doc: docFor("max.compaction.lag.ms")},
@@ -108,9 +108,9 @@ var generalKeys = []Key{
 	{Name: "log.retention.minutes", Type: Int, NullDefault: true, Doc: "Retention time in minutes, used if log.retention.ms is not set."},
 	{Name: "log.retention.hours", Type: Int, Default: "168", Doc: "Retention time in hours, used if neither log.retention.ms nor log.retention.minutes is set."},
 	{Name: "log.segment.bytes", Type: Int, Default: "1073741824", check: words(1 << 20), Dynamic: true, Doc: docFor("segment.bytes")},
-	{Name: "log.roll.ms", Type: Long, NullDefault: true, Dynamic: true, Doc: docFor("segment.ms"), Synonyms: []Synonym{{Name: "log.roll.hours", UnitMs: 3_600_000}}},
+	{Name: "log.roll.ms", Type: Long, NullDefault: true, check: atLeast(1), Dynamic: true, Doc: docFor("segment.ms"), Synonyms: []Synonym{{Name: "log.roll.hours", UnitMs: 3_600_000}}},
 	{Name: "log.roll.hours", Type: Int, Default: "168", check: words(1), Doc: "Maximum segment age in hours, used if log.roll.ms is not set."},
-	{Name: "log.roll.jitter.ms", Type: Long, NullDefault: true, Dynamic: true, Doc: docFor("segment.jitter.ms"), Synonyms: []Synonym{{Name: "log.roll.jitter.hours", UnitMs: 3_600_000}}},
+	{Name: "log.roll.jitter.ms", Type: Long, NullDefault: true, check: atLeast(0), Dynamic: true, Doc: docFor("segment.jitter.ms"), Synonyms: []Synonym{{Name: "log.roll.jitter.hours", UnitMs: 3_600_000}}},
 	{Name: "log.roll.jitter.hours", Type: Int, Default: "0", check: words(0), Doc: "Maximum segment roll jitter in hours, used if log.roll.jitter.ms is not set."},
 
 	// Fetch.

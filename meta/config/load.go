@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -269,11 +270,22 @@ func (b *Broker) fillTopicDefaults() error {
 		}
 		parsed, err := k.parse(value)
 		if err != nil {
-			return err
+			return b.nameSynonym(k, err)
 		}
 		b.TopicDefaults.set(k.Name, parsed)
 	}
 	return b.TopicDefaults.check()
+}
+
+// nameSynonym makes the error of a topic key's default name the broker key that has set it.
+func (b *Broker) nameSynonym(k *Key, err error) error {
+	bad, isValueError := errors.AsType[*ValueError](err)
+	for _, s := range k.Synonyms {
+		if value, set := b.get(s.Name); set && isValueError {
+			return &ValueError{Key: s.Name, Value: value, Allowed: bad.Allowed, Why: bad.Why}
+		}
+	}
+	return err
 }
 
 // value is what is in force for a broker key: its own setting, that of a

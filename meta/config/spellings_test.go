@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"reflect"
 	"strings"
 	"testing"
@@ -34,6 +35,7 @@ func TestSpellingsThatKafkaTakes(t *testing.T) {
 			t.Errorf("%s=%s differs from %s", c.key, c.written, c.plain)
 		}
 	}
+	mustLoad(t, "log.flush.interval.ms=1000\nlog.flush.scheduler.interval.ms=-1") // it is not used
 	mustLoad(t, "group.share.assignors=simple,simple\nmax.connections.per.ip.overrides=,")
 	got, _ := parseIPOverrides("127.0.0.1:5, ::1 : 6,")
 	if !reflect.DeepEqual(got, map[string]int32{"127.0.0.1": 5, "::1": 6}) {
@@ -54,6 +56,26 @@ func TestSpellingsThatStayErrors(t *testing.T) {
 		key, _, _ := strings.Cut(setting, "=")
 		if _, _, err := LoadBroker(nil, nil, []string{setting}); err == nil || !strings.Contains(err.Error(), key) {
 			t.Errorf("%s: %v", setting, err)
+		}
+	}
+}
+
+func TestErrorOfATopicDefaultNamesTheBrokerKey(t *testing.T) {
+	t.Parallel()
+	for _, topicKey := range topicKeys {
+		for _, synonym := range topicKey.Synonyms {
+			for _, value := range []string{"-3", "-1", "0", "1", "2147483647", "9223372036854775807"} {
+				_, _, err := LoadBroker(nil, nil, []string{synonym.Name + "=" + value})
+				if bad, ok := errors.AsType[*ValueError](err); ok && bad.Key != synonym.Name {
+					t.Errorf("%s=%s: %v", synonym.Name, value, err)
+				}
+			}
+			const never = "9223372036854775807"
+			if key := BrokerKey(synonym.Name); key.Type == Long && topicKey.Validate(never) == nil {
+				if err := key.Validate(never); err != nil {
+					t.Error(err)
+				}
+			}
 		}
 	}
 }
