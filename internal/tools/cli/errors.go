@@ -87,8 +87,11 @@ func remedyFor(code *kerr.Error, message string) string {
 		return stopConsumers
 	case kerr.InconsistentGroupProtocol:
 		return "kaas groups describe shows its type; read a share group with --share-group"
-	case kerr.MessageTooLarge, kerr.RecordListTooLarge:
+	case kerr.MessageTooLarge:
 		return "raise max.message.bytes with kaas topics alter"
+	case kerr.RecordListTooLarge:
+		return "a record must fit both the topic's segment.bytes and the broker's memory limit; " +
+			"send smaller ones, or raise the limit that is too low"
 	case kerr.PolicyViolation:
 		if message == "" { // DeleteRecords has none
 			return "a mirrored topic refuses this until kaas mirror promote"
