@@ -25,7 +25,7 @@ var Families = []Family{
 	{"kaas_ready", KindGauge, nil, "1 while /readyz reports ready, otherwise 0.", ""},
 	{"kaas_panics_contained_total", KindCounter, []string{"site"}, "Panics that failed one request, shard or background task instead of the broker. Each is a bug; the log has its stack.", ""},
 
-	{"kaas_memory_limit_bytes", KindGauge, nil, "Memory that is divided into shares: the limit of the cgroup, or the machine's memory.", ""},
+	{"kaas_memory_limit_bytes", KindGauge, nil, "Memory that is divided into shares: the limit of the cgroup, a lower one from GOMEMLIMIT, or the machine's memory.", ""},
 	{"kaas_memory_share_limit_bytes", KindGauge, []string{"share"}, "Size that a share of the memory limit can reach now: its minimum, and what it can borrow.", ""},
 	{"kaas_memory_share_used_bytes", KindGauge, []string{"share"}, "Memory that is counted in a share. Stored state is loaded even if it exceeds the share.", ""},
 	{"kaas_memory_share_waiting", KindGauge, []string{"share"}, "Connections and tasks that wait for memory of a share.", ""},
