@@ -23,16 +23,26 @@ import (
 // loopMount makes a file system in a file and mounts it until the test ends. It skips the test where that is not possible.
 func loopMount(t *testing.T, kind string, bytes int64) (mountPoint string) {
 	t.Helper()
+	needMounts(t)
+	return loopMountIn(t, t.TempDir(), kind, bytes)
+}
+
+func needMounts(t *testing.T) {
+	t.Helper()
 	if targetIsKafka() {
 		t.Skip("asks more than Apache Kafka promises")
 	}
 	if os.Geteuid() != 0 {
 		t.Skip("a loop mount needs root")
 	}
+}
+
+// loopMountIn is loopMount with the sparse file "image" in a given directory.
+func loopMountIn(t *testing.T, directory, kind string, bytes int64) (mountPoint string) {
+	t.Helper()
 	if _, err := exec.LookPath("mkfs." + kind); err != nil {
-		t.Skipf("mkfs.%s is not installed (apt-get install btrfs-progs e2fsprogs)", kind)
+		t.Skipf("mkfs.%s is not installed (apt-get install btrfs-progs e2fsprogs xfsprogs)", kind)
 	}
-	directory := t.TempDir()
 	image, mountPoint := filepath.Join(directory, "image"), filepath.Join(directory, "mount")
 	must(t, errors.Join(os.Mkdir(mountPoint, 0o755), os.WriteFile(image, nil, 0o600), os.Truncate(image, bytes)))
 	run(t, nil, "mkfs."+kind, "-q", image)
@@ -108,22 +118,27 @@ func (c volumeClient) produce(ctx context.Context, partition int32, bytes int, c
 
 // fetch fails unless the partition returns the record at offset.
 func (c volumeClient) fetch(ctx context.Context, partition int32, offset int64) error {
+	_, err := c.fetchBatches(ctx, partition, offset)
+	return err
+}
+
+func (c volumeClient) fetchBatches(ctx context.Context, partition int32, offset int64) ([]byte, error) {
 	asked := kmsg.NewFetchRequestTopicPartition()
 	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes, asked.LastFetchedEpoch = partition, offset, 1<<20, 0
 	request := kmsg.NewPtrFetchRequest()
 	request.Topics = []kmsg.FetchRequestTopic{{Topic: c.topic, TopicID: c.id, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
 	response, err := request.RequestWith(ctx, c.broker)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	answer := response.Topics[0].Partitions[0]
 	if answer.ErrorCode != 0 {
-		return kerr.ErrorForCode(answer.ErrorCode)
+		return nil, kerr.ErrorForCode(answer.ErrorCode)
 	}
 	if headers := headersOf(answer.RecordBatches); len(headers) == 0 || headers[0].baseOffset != offset {
-		return fmt.Errorf("%d bytes do not begin with offset %d", len(answer.RecordBatches), offset)
+		return nil, fmt.Errorf("%d bytes do not begin with offset %d", len(answer.RecordBatches), offset)
 	}
-	return nil
+	return answer.RecordBatches, nil
 }
 
 // partitionOn finds the partition, of two, that is in a log directory.
