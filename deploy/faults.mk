@@ -1,7 +1,7 @@
 # The fault harness of several brokers on one volume, e2e/faults. The Makefile includes this file.
 # RUN, BINARY and the FAULTS_ variables change a run; docs/dev/testing.md describes them.
 
-.PHONY: faults cephfs faults-nfs
+.PHONY: faults cephfs gluster faults-nfs
 
 # The pieces of make nightly set it, so that none removes the logs of another.
 FAULTS_NAME = faults
@@ -23,6 +23,14 @@ cephfs: export FAULTS_VOLUME = cephfs
 cephfs: $(if $(BINARY),,build)
 	rm -rf bin/$(FAULTS_NAME)-logs
 	$(FAULTS_TEST) -exec $(abspath e2e/faults/sandbox) -run '$(or $(value RUN),$(CEPHFS_TESTS))' ./e2e/faults
+
+# A real GlusterFS that fills again and again. Needs root, micromamba, loop devices and glusterfs-server.
+gluster: export FAULTS_VOLUME = gluster
+gluster: export FAULTS_KINDS ?= full-volume
+gluster: export FAULTS_DURATION ?= 2m
+gluster: $(if $(BINARY),,build)
+	rm -rf bin/$(FAULTS_NAME)-logs
+	$(FAULTS_TEST) -exec $(abspath e2e/faults/sandbox) -run '^TestFaults$$' ./e2e/faults
 
 # One test on Linux's NFS server and client in a QEMU guest, which has one volume in its life.
 # Needs root, micromamba and what e2e/faults/nfs-guest names.

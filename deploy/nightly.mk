@@ -2,8 +2,8 @@
 # includes this file. Each piece also runs alone; docs/dev/testing.md has their times.
 
 NIGHTLY = nightly-unit nightly-crash nightly-race nightly-e2e nightly-cluster nightly-faults \
-  nightly-cephfs nightly-nfs nightly-kernels nightly-packages nightly-compat nightly-pyroscope \
-  nightly-guard nightly-overload nightly-containers nightly-fuzz
+  nightly-cephfs nightly-gluster nightly-nfs nightly-kernels nightly-packages nightly-compat \
+  nightly-pyroscope nightly-guard nightly-overload nightly-containers nightly-fuzz
 .PHONY: nightly $(NIGHTLY)
 
 # A piece that fails does not stop the later ones.
@@ -48,6 +48,10 @@ nightly-faults: bin/kaas-nofence bench-base faults
 
 nightly-cephfs: FAULTS_NAME = cephfs
 nightly-cephfs: cephfs
+
+nightly-gluster:
+	$(MAKE) --no-print-directory gluster FAULTS_WRITE_BEHIND=off FAULTS_NAME=gluster
+	$(MAKE) --no-print-directory gluster FAULTS_WRITE_BEHIND=on FAULTS_NAME=gluster-write-behind
 
 nightly-nfs:
 	$(MAKE) --no-print-directory faults-nfs RUN=TestDeadNode FAULTS_NAME=nfs

@@ -65,7 +65,7 @@ type run struct {
 	namespace  string
 	machine    machine
 	dir        string // on the machine: the volume, its mounts and the brokers' files
-	script     string // on the machine: volume-sshfs, volume-cephfs or volume-nfs
+	script     string // on the machine: volume-sshfs, or that of another volumeKind
 	volumeMiB  int
 	slowdown   time.Duration // a factor for timeouts and retries
 	pace       time.Duration // a factor for the time between writes, and the age of segments
@@ -112,10 +112,10 @@ func prepareCluster(t *testing.T, binary string, volumeMiB int, more string) *ru
 	r.must(err)
 	if volumeKind() == "cephfs" {
 		r.pace = cephPace
-		t.Cleanup(func() {
-			_, err := r.askVolume("destroy", filepath.Join(r.logs, "ceph"))
-			r.must(err)
-		})
+		r.destroyVolumeAtEnd("ceph")
+	}
+	if volumeKind() == "gluster" {
+		r.destroyVolumeAtEnd("gluster")
 	}
 	// The operator checks the share groups' configuration against its own bounds.
 	overrides := append(workqueue.Settings(recordLock), strings.Fields(more+"http.address=")...)
@@ -146,6 +146,14 @@ func prepareCluster(t *testing.T, binary string, volumeMiB int, more string) *ru
 	}
 	r.must(context.Cause(r.ctx))
 	return r
+}
+
+// destroyVolumeAtEnd stops the volume's daemons after the test, and keeps their logs under a name.
+func (r *run) destroyVolumeAtEnd(logsName string) {
+	r.t.Cleanup(func() {
+		_, err := r.askVolume("destroy", filepath.Join(r.logs, logsName))
+		r.must(err)
+	})
 }
 
 func (r *run) startBrokers() *run {
@@ -203,7 +211,7 @@ func (r *run) writeKubeconfig(b *broker) string {
 	return path
 }
 
-// volumeKind is sshfs, cephfs or nfs.
+// volumeKind is sshfs, cephfs, gluster or nfs.
 func volumeKind() string { return cmp.Or(os.Getenv("FAULTS_VOLUME"), "sshfs") }
 
 // volume runs one verb of the volume's script.

@@ -220,12 +220,20 @@ func (in *injection) fillVolume() {
 		_, err := in.machine.run(fmt.Sprintf("cd '%s/export'\n%s", in.dir, script))
 		in.check(err)
 	}
-	shell(`set -- $(df -Pk . | tail -n 1); mount -o remount,size=$(($3 + 32768))k "$PWD"`)
-	for range 10 + in.random.IntN(10) {
+	shrink := `mount -o remount,size=$(($3 + 32768))k "$PWD"`
+	restore := fmt.Sprintf(`mount -o remount,size=%dm "$PWD"`, in.volumeMiB)
+	rounds := 10 + in.random.IntN(10)
+	if volumeKind() == "gluster" {
+		// Its brick cannot shrink. It looks at the free space every 5 s, and then refuses more calls.
+		shrink, restore = `fallocate -l $(($4 - 32768))k filler`, ""
+		rounds *= 3
+	}
+	shell(`set -- $(df -Pk . | tail -n 1); ` + shrink)
+	for range rounds {
 		shell(`cat /dev/zero 2>&1 >>filler | grep -q 'No space left'`)
 		pause(in.ctx, 250*time.Millisecond)
 	}
-	shell(fmt.Sprintf(`rm filler; mount -o remount,size=%dm "$PWD"`, in.volumeMiB))
+	shell("rm filler; " + restore)
 }
 
 func (in *injection) killAPIServer() {
