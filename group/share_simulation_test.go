@@ -24,6 +24,7 @@ import (
 //   - the loaded group equals the live one;
 //   - once the faults end, all subscribed partitions are assigned.
 func TestShareSimulation(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	assigned, deleted := 0, 0
 	for seed := range uint64(testutil.Size(150, 10_000)) {

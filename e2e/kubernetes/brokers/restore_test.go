@@ -18,7 +18,6 @@ import (
 
 	"kaas/e2e/process"
 	"kaas/internal/testkit/s3env"
-	"kaas/internal/testkit/testutil"
 )
 
 const bucketURL = "s3://" + s3env.Bucket + "/cluster"
@@ -81,7 +80,6 @@ func (c *cluster) has(values map[string]string, last string) {
 }
 
 func TestClusterIsRestoredFromItsBucket(t *testing.T) {
-	testutil.Nightly(t, "make pods also restores a cluster")
 	server, err := s3env.Start(s3env.MinIO, t.TempDir())
 	must(t, err)
 	t.Cleanup(server.Stop)

@@ -91,6 +91,7 @@ func (b *brokenChain) isWhole() {
 }
 
 func TestFullBackupStartsANewChain(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for name, damage := range map[string]func(*brokenChain){
 		"a delta is missing":             func(b *brokenChain) { b.remove(b.second[1]) },
 		"a delta is damaged":             func(b *brokenChain) { b.overwrite(b.second[1]) },

@@ -19,7 +19,9 @@ import (
 
 func TestContractOnRealServers(t *testing.T) {
 	// The servers start together, since SeaweedFS takes long. The cases share the environment, so they run in turn.
-	kinds := []s3env.Kind{s3env.MinIO, s3env.Azurite, s3env.SeaweedFS}
+	kinds := testutil.Size(
+		[]s3env.Kind{s3env.MinIO, s3env.SeaweedFS},
+		[]s3env.Kind{s3env.MinIO, s3env.Azurite, s3env.SeaweedFS})
 	started := map[s3env.Kind]func() (*s3env.Server, error){}
 	for _, kind := range kinds {
 		dir := testutil.MemoryDir(t)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestQueries(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	r := &record.Record{Topic: "orders", Offset: 9, TimestampMs: 1000, Key: record.Field{Raw: []byte("42")},
 		Value:   record.Field{Raw: []byte(`{"id":9007199254740993,"amount":10.5,"city":"Zürich","tags":["a.b"]}`)},

@@ -13,6 +13,7 @@ import (
 	"kaas/auth"
 	"kaas/internal/base/limits"
 	"kaas/internal/service/lag"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 	"kaas/obs"
 )
@@ -116,6 +117,7 @@ func (manyGroups) ConsumerLag() (groups []lag.Group) {
 }
 
 func TestSamplingRunsOnlyWhileAConsoleIsOpen(t *testing.T) {
+	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		broker, latency := manyGroups{samples: make(chan struct{}, 10_000)}, &Latency{}
 		c := New(Options{Config: &config.Broker{}, Health: &obs.Health{}, Broker: broker, ProduceLatency: latency})

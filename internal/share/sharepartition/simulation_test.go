@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"kaas/internal/share/sharestate"
+	"kaas/internal/testkit/testutil"
 )
 
 // record is what consumers know of one offset.
@@ -41,6 +42,7 @@ type simulation struct {
 // merge and overtake each other: a record is not delivered after a confirmed accept, and is delivered until
 // it is acknowledged or at the delivery limit. It also checks that no two members hold a record.
 func TestSimulation(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for seed := range uint64(500) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -34,8 +34,8 @@ func TestMoveIn(t *testing.T) {
 			{"stopped", "operator installation manifests broker"},
 		} {
 			t.Run(commit+"/"+c.archive+"/"+c.order, func(t *testing.T) {
-				if (i+j)%len(commits) != 0 {
-					testutil.Nightly(t, "another release runs this order")
+				if (i+j)%len(commits) != 0 || j > 0 && commit != newestRelease(t) {
+					testutil.Nightly(t, "one of many combinations of a release and an order")
 				}
 				m := &move{t: t, env: env, binary: binary, dir: unpack(t, commit, c.archive), namespace: value(env.Namespace(t.Context()))(t)}
 				m.accounts = value(env.InstallRBAC(t.Context(), m.namespace, ""))(t)

@@ -378,6 +378,7 @@ func TestRunningAndCrashedBroker(t *testing.T) {
 }
 
 func TestReleasedDataIsSound(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for _, archive := range files(t, "../../testkit/compat/testdata", "*/*.tar.gz") {
 		dir := testutil.MemoryDir(t)
