@@ -39,6 +39,9 @@ func newThinPool(t *testing.T, kind string) thinPool {
 func (p thinPool) fill() (free func()) {
 	run(p.t, nil, "sync", "--file-system", p.mountPoint)
 	run(p.t, nil, "fstrim", p.mountPoint)
+	// XFS only starts its discards. The loop device finishes them before it takes this write.
+	run(p.t, nil, "dd", "if=/dev/zero", "of="+filepath.Join(p.mountPoint, "barrier"), "count=1",
+		"conv=fsync")
 	filler, err := os.Create(filepath.Join(p.directory, "filler"))
 	must(p.t, err)
 	block := make([]byte, 1<<20)
@@ -68,12 +71,12 @@ func TestFullThinPool(t *testing.T) {
 }
 
 func testFullThinPool(t *testing.T, pool thinPool) {
-	const synced, records, recordBytes = 2, 4, 10_000
+	const synced, records, recordBytes = 2, 3, 10_000
 	logDir := filepath.Join(pool.mountPoint, "data")
 	b := startOne(t, t.TempDir(), false, nil, "log.dirs="+logDir,
 		"log.flush.offset.checkpoint.interval.ms=2000")
 	ctx := testContext(t)
-	b.createTopic(t, "t", 1, nil)
+	b.createTopic(t, "t", 2, nil)
 	c := newVolumeClient(t, b, "t", topicIDOf(t, b, "t"))
 	readIntact := func(offset int64) error {
 		batches, err := c.fetchBatches(ctx, 0, offset)
@@ -90,12 +93,13 @@ func testFullThinPool(t *testing.T, pool thinPool) {
 	b.stop() // it syncs the log
 	b.start()
 	c = newVolumeClient(t, b, c.topic, c.id)
-	must(t, c.produce(ctx, 0, recordBytes, uncompressed)) // the journal gets its blocks
+	// The journal gets its blocks. XFS would allocate ahead for the log, so this is another one.
+	must(t, c.produce(ctx, 1, recordBytes, uncompressed))
 
 	free := pool.fill()
 	must(t, c.produce(ctx, 0, recordBytes, uncompressed))
 	eventually(t, time.Minute, func() error {
-		if !strings.Contains(b.stderr.String(), "partition still offline") {
+		if !strings.Contains(b.stderr.String(), `still offline","topic":"t","partition":0`) {
 			return errors.New("no recovery has failed")
 		}
 		return nil
