@@ -16,6 +16,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/crc32c"
+	"kaas/internal/base/millis"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/internal/commit"
 )
@@ -52,6 +53,8 @@ func start(t testing.TB, change ...func(*Options)) *harness {
 	t.Helper()
 	logs := new(logBuffer)
 	h := &harness{t: t, logs: logs, o: Options{JournalBytes: -1, ProbeIntervalMs: -1, Dirs: []string{t.TempDir()}, Logger: slog.New(slog.NewTextHandler(logs, nil))}}
+	// The tests' records are from 1970, so retention would delete them in a test that runs for long.
+	h.o.InitialDelayMs = millis.Never
 	for _, c := range change {
 		c(&h.o)
 	}
