@@ -227,8 +227,12 @@ func (s *rawServer) accept() error {
 }
 
 func (s *rawServer) drop(c *rawConn) {
+	if s.conns[c.fd] != c { // dropped already, and the number may be another file's
+		return
+	}
 	delete(s.conns, c.fd)
-	_ = unix.Close(c.fd) // the client is gone anyway
+	// A close alone leaves the socket in epoll while a forked child still has a copy of it.
+	_ = errors.Join(s.watch(unix.EPOLL_CTL_DEL, c.fd, 0), unix.Close(c.fd)) // the client is gone anyway
 	c.fetch = nil
 }
 
