@@ -110,8 +110,14 @@ func (b *broker) heartbeat(group string, epoch int32) *kmsg.ConsumerGroupHeartbe
 		request.RebalanceTimeoutMillis, request.SubscribedTopicNames = 60_000, []string{"t"}
 		request.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
-	response, err := request.RequestWith(b.t.Context(), b.client)
-	must(b.t, err)
+	var response *kmsg.ConsumerGroupHeartbeatResponse
+	// After a start, and at the first use of any group, a member retries until its coordinator is loaded.
+	testutil.Await(b.t, "a loaded coordinator", func() bool {
+		var err error
+		response, err = request.RequestWith(b.t.Context(), b.client)
+		must(b.t, err)
+		return response.ErrorCode != kerr.CoordinatorLoadInProgress.Code
+	})
 	return response
 }
 
