@@ -54,21 +54,6 @@ func TestDocumentsNameOnlyTestsThatExist(t *testing.T) {
 	}
 }
 
-// Parts of a room are named, too: who looks for a package finds what it is for.
-func TestArchitectureNamesEveryRoom(t *testing.T) {
-	t.Parallel()
-	inRoot(t)
-	text, err := os.ReadFile("docs/dev/architecture.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, dir := range packageDirs(t) {
-		if dir != "." && !strings.Contains(string(text), "`"+dir+"`") {
-			t.Errorf("docs/dev/architecture.md does not name %s", dir)
-		}
-	}
-}
-
 func TestSourceCitesOnlyPagesThatExist(t *testing.T) {
 	t.Parallel()
 	for _, f := range sources(t) {

@@ -46,7 +46,7 @@ var (
 		"internal/base/remotelog")
 	base    = dirs("internal/base").without(logReaders)
 	bottom  = union(base, dirs("obs", "codec/batch"))
-	storage = union(dirs("logstore"), logReaders)
+	storage = union(dirs("logstore", "internal/storage"), logReaders)
 
 	stateMachines = dirs("coord", "group", "txn", "internal/share", "logstore/producer")
 	// components are what request handlers are built from.
@@ -62,7 +62,7 @@ var (
 func TestPackagesAreGrouped(t *testing.T) {
 	t.Parallel()
 	groups := []string{"archive", "base", "cluster", "k8s", "message", "mirror", "security",
-		"server", "service", "share", "testkit", "tools"}
+		"server", "service", "share", "storage", "testkit", "tools"}
 	topLevel := union(components, drivers, dirs(".", "admin", "broker", "cmd", "kube", "kaastest"))
 	for _, dir := range packageDirs(t) {
 		path := strings.Split(dir, "/")
