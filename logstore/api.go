@@ -7,10 +7,10 @@ import (
 	"kaas/internal/base/budget"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/commit"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/index"
-	"kaas/logstore/internal/commit"
 	"kaas/logstore/logconfig"
 	"kaas/logstore/segment"
 )

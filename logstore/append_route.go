@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
-	"kaas/logstore/internal/tail"
+	"kaas/internal/storage/tail"
 	"kaas/logstore/segment"
 )
 

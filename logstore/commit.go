@@ -2,8 +2,8 @@ package logstore
 
 import (
 	"kaas/internal/base/contain"
+	"kaas/internal/storage/commit"
 	"kaas/logstore/groupcommit"
-	"kaas/logstore/internal/commit"
 )
 
 // syncFiles syncs the files up to the log end. It is a commit of the partition, and what lets the journal forget it.

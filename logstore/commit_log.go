@@ -3,7 +3,7 @@ package logstore
 import (
 	"errors"
 
-	"kaas/logstore/internal/commit"
+	"kaas/internal/storage/commit"
 	"kaas/logstore/journal"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"

@@ -14,12 +14,12 @@
 //
 // A Store owns them all: the cleaner threads (log.cleaner.threads), one for each partition that a failing disk took down, one
 // for each that is being moved to another directory, those of each log directory's
-// commit pipeline (logstore/internal/commit) with a bounded set of flush workers,
+// commit pipeline (internal/storage/commit) with a bounded set of flush workers,
 // one that allocates space behind segments that grow fast (segment.Env.StartAhead), one background janitor
 // (retention, eviction, index write-out, checkpoints, deletion of files), one for each directory whose large files are being removed (package reclaim), one for each log directory that asks it now and then whether it takes
 // writes (package probe) and, during Open only, the recovery workers. Append,
 // Read and WhenCommitted run on the caller's goroutine; a WhenCommitted that finds its partition waiting for the volume starts one.
-// One more closes idle segments, and one for each log directory writes buffered appends (logstore/internal/tail).
+// One more closes idle segments, and one for each log directory writes buffered appends (internal/storage/tail).
 //
 // # Lock order
 //

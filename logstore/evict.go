@@ -9,7 +9,7 @@ import (
 	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
-	"kaas/logstore/internal/tier"
+	"kaas/internal/storage/tier"
 	"kaas/logstore/layout"
 	"kaas/logstore/retention"
 	"kaas/logstore/segment"

@@ -11,8 +11,8 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
-	"kaas/logstore/internal/policy"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )

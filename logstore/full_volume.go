@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"kaas/internal/base/vfs"
-	"kaas/logstore/internal/commit"
+	"kaas/internal/storage/commit"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 	"kaas/logstore/segment"

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/commit"
 	"kaas/internal/testkit/testutil"
-	"kaas/logstore/internal/commit"
 	"kaas/logstore/layout"
 )
 

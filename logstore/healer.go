@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
+	"kaas/internal/storage/unwritten"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/healer"
-	"kaas/logstore/internal/unwritten"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/segment"

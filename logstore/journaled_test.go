@@ -14,9 +14,9 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/commit"
+	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
-	"kaas/logstore/internal/commit"
-	"kaas/logstore/internal/policy"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"kaas/internal/base/budget"
-	"kaas/logstore/internal/commit"
+	"kaas/internal/storage/commit"
 	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
 )

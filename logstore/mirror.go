@@ -6,8 +6,8 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/contain"
+	"kaas/internal/storage/mirrored"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/internal/mirrored"
 	"kaas/logstore/validate"
 )
 

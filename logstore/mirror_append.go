@@ -7,7 +7,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/contain"
 	"kaas/internal/base/vfs"
-	"kaas/logstore/internal/mirrored"
+	"kaas/internal/storage/mirrored"
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"
 )

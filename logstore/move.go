@@ -11,10 +11,10 @@ import (
 
 	"kaas/internal/base/contain"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/commit"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/index"
-	"kaas/logstore/internal/commit"
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"

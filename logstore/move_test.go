@@ -15,8 +15,8 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/commit"
 	"kaas/internal/testkit/testutil"
-	"kaas/logstore/internal/commit"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )

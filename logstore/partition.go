@@ -9,12 +9,12 @@ import (
 
 	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
+	"kaas/internal/storage/commit"
+	"kaas/internal/storage/logend"
+	"kaas/internal/storage/mirrored"
+	"kaas/internal/storage/tier"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/groupcommit"
-	"kaas/logstore/internal/commit"
-	"kaas/logstore/internal/logend"
-	"kaas/logstore/internal/mirrored"
-	"kaas/logstore/internal/tier"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
 )

@@ -7,10 +7,10 @@ import (
 	"kaas/internal/base/millis"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/commit"
+	"kaas/internal/storage/policy"
+	"kaas/internal/storage/tail"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/internal/commit"
-	"kaas/logstore/internal/policy"
-	"kaas/logstore/internal/tail"
 	"kaas/logstore/volume"
 )
 

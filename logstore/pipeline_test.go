@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/commit"
+	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
-	"kaas/logstore/internal/commit"
-	"kaas/logstore/internal/policy"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )

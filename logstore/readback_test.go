@@ -9,9 +9,9 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/internal/policy"
 	"kaas/logstore/layout"
 )
 

@@ -9,7 +9,7 @@ import (
 	"kaas/internal/base/contain"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
-	"kaas/logstore/internal/commit"
+	"kaas/internal/storage/commit"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 )

@@ -5,7 +5,7 @@ import (
 
 	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
-	"kaas/logstore/internal/tier"
+	"kaas/internal/storage/tier"
 )
 
 // IsRemote reports whether an offset lies before the first local segment of a log that has remote ones.

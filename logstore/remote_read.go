@@ -2,7 +2,7 @@ package logstore
 
 import (
 	"kaas/internal/base/remotelog"
-	"kaas/logstore/internal/tier"
+	"kaas/internal/storage/tier"
 )
 
 func (p *Partition) bucket() tier.Bucket {

@@ -13,7 +13,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
-	"kaas/logstore/internal/tier"
+	"kaas/internal/storage/tier"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 )

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"kaas/internal/base/budget"
-	"kaas/logstore/internal/tier"
+	"kaas/internal/storage/tier"
 	"kaas/logstore/segment"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/fence"
 	"kaas/logstore/groupcommit"
-	"kaas/logstore/internal/fence"
 	"kaas/obs"
 )
 

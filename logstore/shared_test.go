@@ -18,10 +18,10 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/commit"
+	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/internal/commit"
-	"kaas/logstore/internal/policy"
 	"kaas/logstore/layout"
 )
 

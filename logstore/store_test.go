@@ -18,7 +18,7 @@ import (
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/millis"
 	"kaas/internal/base/vfs"
-	"kaas/logstore/internal/commit"
+	"kaas/internal/storage/commit"
 )
 
 var topicID = [16]byte{1, 2, 3}

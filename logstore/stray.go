@@ -8,8 +8,8 @@ import (
 
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/commit"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/internal/commit"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 	"kaas/logstore/volume"

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/commit"
 	"kaas/internal/testkit/testutil"
-	"kaas/logstore/internal/commit"
 	"kaas/logstore/layout"
 )
 

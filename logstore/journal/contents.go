@@ -16,7 +16,7 @@ import (
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
-	"kaas/logstore/internal/unwritten"
+	"kaas/internal/storage/unwritten"
 )
 
 // Contents is what the files of a journal hold.

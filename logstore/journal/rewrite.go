@@ -6,7 +6,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/readback"
 	"kaas/internal/base/vfs"
-	"kaas/logstore/internal/unwritten"
+	"kaas/internal/storage/unwritten"
 )
 
 // writeUnlessThere writes the batches b to the file f, which is called name. A full copy-on-write

@@ -2,12 +2,12 @@ package segment
 
 import (
 	"kaas/internal/base/vfs"
-	memtail "kaas/logstore/internal/tail"
-	"kaas/logstore/internal/unwritten"
+	memtail "kaas/internal/storage/tail"
+	"kaas/internal/storage/unwritten"
 )
 
 // The newest bytes of an active segment may be in memory and not yet in its file; package
-// logstore/internal/tail has the rules. ReadAt of the files that Open and OpenAgain return covers
+// internal/storage/tail has the rules. ReadAt of the files that Open and OpenAgain return covers
 // those bytes. The descriptor, a map and Size do not.
 
 // ReadAt reads the log, including what is buffered.

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"kaas/internal/base/vfs"
-	memtail "kaas/logstore/internal/tail"
+	memtail "kaas/internal/storage/tail"
 	"kaas/logstore/layout"
 )
 

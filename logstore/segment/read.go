@@ -9,7 +9,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
-	memtail "kaas/logstore/internal/tail"
+	memtail "kaas/internal/storage/tail"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 )

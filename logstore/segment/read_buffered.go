@@ -4,7 +4,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/limits"
-	memtail "kaas/logstore/internal/tail"
+	memtail "kaas/internal/storage/tail"
 	"kaas/logstore/logfile"
 )
 

@@ -120,7 +120,7 @@ func exportData(t *testing.T, dir string) string {
 
 var (
 	changedType   = regexp.MustCompile(`: changed from (.+) to (.+)`)
-	internalGroup = regexp.MustCompile(`kaas/internal/\w+/`)
+	internalGroup = regexp.MustCompile(`kaas/(internal/\w+|logstore/internal)/`)
 )
 
 // onlyMoved says whether a line of apidiff reports no more than the folder of an internal package,
@@ -136,6 +136,8 @@ func TestOnlyMovesAreCompatible(t *testing.T) {
 		"- ./a.F: changed from func(kaas/internal/vfs.FS) to func(kaas/internal/base/vfs.FS)\n":       true,
 		"- ./a.F: changed from func(kaas/internal/vfs.FS) to func(kaas/internal/base/vfs.File)\n":     false,
 		"- ./a.F: changed from func(kaas/internal/vfs.FS) to func(kaas/internal/base/vfs.FS) error\n": false,
+		"- ./a.F: changed from kaas/logstore/internal/tail.T to kaas/internal/storage/tail.T\n":       true,
+		"- ./a.F: changed from kaas/logstore/segment.T to kaas/internal/storage/segment.T\n":          false,
 		"- ./a.F: removed\n": false,
 	} {
 		if onlyMoved(change) != want {

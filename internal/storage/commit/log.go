@@ -3,9 +3,9 @@ package commit
 import (
 	"sync/atomic"
 
+	"kaas/internal/storage/policy"
+	"kaas/internal/storage/tail"
 	"kaas/logstore/groupcommit"
-	"kaas/logstore/internal/policy"
-	"kaas/logstore/internal/tail"
 	"kaas/logstore/journal"
 	"kaas/logstore/mark"
 	"kaas/logstore/segment"

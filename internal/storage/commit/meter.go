@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"kaas/logstore/internal/policy"
+	"kaas/internal/storage/policy"
 )
 
 // meter feeds the model of the volume from any goroutine.

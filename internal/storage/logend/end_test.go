@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/commit"
 	"kaas/logstore/groupcommit"
-	"kaas/logstore/internal/commit"
 	"kaas/logstore/layout"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/storage/policy"
 	"kaas/logstore/groupcommit"
-	"kaas/logstore/internal/policy"
 	"kaas/logstore/journal"
 )
 

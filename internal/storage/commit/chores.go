@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"kaas/internal/base/vfs"
-	"kaas/logstore/internal/policy"
+	"kaas/internal/storage/policy"
 )
 
 // A chore writes the small files of one log: indexes, a snapshot, the leader epochs. No producer

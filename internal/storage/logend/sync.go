@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"kaas/logstore/internal/commit"
-	"kaas/logstore/internal/tail"
+	"kaas/internal/storage/commit"
+	"kaas/internal/storage/tail"
 	"kaas/logstore/mark"
 	"kaas/logstore/segment"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"kaas/logstore/internal/policy"
+	"kaas/internal/storage/policy"
 )
 
 const (

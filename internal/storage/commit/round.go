@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
+	"kaas/internal/storage/policy"
 	"kaas/logstore/groupcommit"
-	"kaas/logstore/internal/policy"
 	"kaas/logstore/journal"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/logstore/internal/policy"
+	"kaas/internal/storage/policy"
 )
 
 // The states of spacing.state.

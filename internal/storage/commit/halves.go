@@ -3,7 +3,7 @@ package commit
 import (
 	"time"
 
-	"kaas/logstore/internal/policy"
+	"kaas/internal/storage/policy"
 	"kaas/logstore/journal"
 )
 

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/tail"
 	"kaas/logstore/groupcommit"
-	"kaas/logstore/internal/tail"
 	"kaas/logstore/journal"
 )
 

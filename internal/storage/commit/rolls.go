@@ -1,8 +1,8 @@
 package commit
 
 import (
+	"kaas/internal/storage/policy"
 	"kaas/logstore/groupcommit"
-	"kaas/logstore/internal/policy"
 )
 
 // toWholeSync takes tasks[i] out of a round, for a log that has a new file. One with large commits

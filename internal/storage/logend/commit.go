@@ -3,7 +3,7 @@ package logend
 import (
 	"kaas/internal/base/contain"
 	"kaas/internal/base/millis"
-	"kaas/logstore/internal/commit"
+	"kaas/internal/storage/commit"
 )
 
 // FlushDue counts appended records against flush.messages and flush.ms. It says whether to commit
