@@ -22,7 +22,7 @@ func busyPipeline(logs int) *Pipeline {
 	v := &Pipeline{
 		Options: Options{Clock: clock},
 		meter:   meter{clock: clock},
-		queue:   semaphore.NewWeighted(queueShares),
+		queue:   semaphore.NewWeighted(queueSlots),
 		held:    [2]map[*Member]Point{held},
 	}
 	v.committedAt.Store(int64(time.Hour))

@@ -11,7 +11,7 @@ import (
 // AllSegments is the base offset with which Forget covers a whole log.
 const AllSegments = math.MaxInt64
 
-// ErrBusy says that Forget found no room in the journal.
+// ErrBusy says that Forget found no space in the journal.
 var ErrBusy = errors.New("the commit journal is full until the logs are written back, try again later")
 
 // Forget durably cancels the journal's entries for the segments of logs below a base offset, before
@@ -24,12 +24,12 @@ func (v *Pipeline) Forget(baseOffset int64, members ...*Member) error {
 		return err
 	}
 	for len(members) > 0 {
-		roomBytes := v.makeRoom() + ForgetBytes
+		spaceBytes := v.makeSpace() + ForgetBytes
 		var b journal.Block
 		b.Reset()
 		for _, m := range members {
 			entry := m.log.Entry()
-			if b.Room(entry.Topic, 0) > roomBytes {
+			if b.Room(entry.Topic, 0) > spaceBytes {
 				break
 			}
 			entry.BaseOffset, entry.Forget = baseOffset, true

@@ -31,16 +31,16 @@ type activeHalf struct {
 	cannotGrow bool
 }
 
-// makeRoom returns how long the next block may be. If the active half is full, it switches to the
+// makeSpace returns how long the next block may be. If the active half is full, it switches to the
 // other one, or extends the active one while the other is still being written back.
 //
 // On a network volume a switch costs several requests for each log, and growth next to nothing. So
 // there a half is extended until it suits the load.
 //
 // +checklocks:v.turn
-func (v *Pipeline) makeRoom() int64 {
+func (v *Pipeline) makeSpace() int64 {
 	j := v.journal
-	// A block has room for at least one entry, except in the small journals of tests.
+	// A block has space for at least one entry, except in the small journals of tests.
 	if j.Room()-ForgetBytes < min(j.Size(j.Active())/2, 2*policy.MaxEntryBytes) {
 		v.mu.Lock()
 		busy, cannotGrow := v.busy, v.active.cannotGrow
@@ -88,7 +88,7 @@ func (v *Pipeline) switchHalves() {
 	v.startWorker(func() { v.prepareHalf(full, wantedBytes) })
 }
 
-// extendActive makes the round wait for some zeros. Without room, each of its logs would need a
+// extendActive makes the round wait for some zeros. Without space, each of its logs would need a
 // sync, which would take the volume from the write-back that is late already.
 //
 // +checklocks:v.turn
@@ -129,7 +129,7 @@ func (v *Pipeline) free(half int) bool {
 	return true
 }
 
-// filled is the used share of the active half.
+// filled is the used fraction of the active half.
 func (v *Pipeline) filled() float64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()

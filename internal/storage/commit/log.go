@@ -123,6 +123,9 @@ func (m *Member) Join(v *Pipeline) {
 	v.Committer.SetGroup(&m.Task, v.group)
 }
 
+// Log returns the log that m belongs to.
+func (m *Member) Log() Log { return m.log }
+
 // Pipeline returns the one that the log has joined.
 func (m *Member) Pipeline() *Pipeline { return m.pipeline.Load() }
 

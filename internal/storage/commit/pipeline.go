@@ -103,7 +103,7 @@ func New(o Options) *Pipeline {
 	v := &Pipeline{
 		Options:     o,
 		meter:       meter{clock: o.Clock},
-		queue:       semaphore.NewWeighted(queueShares),
+		queue:       semaphore.NewWeighted(queueSlots),
 		fileWriters: make(chan struct{}, fileWriters),
 		state:       state,
 		held:        [2]map[*Member]Point{{}, {}},

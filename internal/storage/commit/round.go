@@ -61,11 +61,11 @@ func (v *Pipeline) gather(tasks []*groupcommit.Task, from int, estimate policy.E
 	}
 	v.block.Reset()
 	v.commits = v.commits[:0]
-	roomBytes := min(v.makeRoom(), maxBlockBytes)
+	spaceBytes := min(v.makeSpace(), maxBlockBytes)
 	for i := from; i < len(tasks); i++ {
 		count := len(v.commits)
 		v.commits = append(v.commits, Commit{member: tasks[i].Owner.(*Member), task: i})
-		result := v.add(&v.commits[count], roomBytes, breakEvenBytes)
+		result := v.add(&v.commits[count], spaceBytes, breakEvenBytes)
 		if result == added {
 			continue
 		}
@@ -97,7 +97,7 @@ const (
 // add copies all pending batches of a log into the block, or none.
 //
 // +checklocks:v.turn
-func (v *Pipeline) add(c *Commit, roomBytes, breakEvenBytes int64) addResult {
+func (v *Pipeline) add(c *Commit, spaceBytes, breakEvenBytes int64) addResult {
 	m := c.member
 	switch m.log.Pending(v, c) {
 	case Nothing:
@@ -112,7 +112,7 @@ func (v *Pipeline) add(c *Commit, roomBytes, breakEvenBytes int64) addResult {
 		return tooLarge
 	}
 	entry := m.log.Entry()
-	if v.block.Room(entry.Topic, int(bytes)) > roomBytes {
+	if v.block.Room(entry.Topic, int(bytes)) > spaceBytes {
 		return blockFull
 	}
 	before := v.block.Mark()

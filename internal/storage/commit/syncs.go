@@ -157,19 +157,19 @@ func each(n, limit int, work func(i int)) {
 		work(0)
 		return
 	}
-	var shared struct {
+	var common struct {
 		taken   atomic.Int64
 		workers sync.WaitGroup
 	}
 	worker := func() {
-		defer shared.workers.Done()
-		for i := int(shared.taken.Add(1)); i <= n; i = int(shared.taken.Add(1)) {
+		defer common.workers.Done()
+		for i := int(common.taken.Add(1)); i <= n; i = int(common.taken.Add(1)) {
 			work(i - 1)
 		}
 	}
 	for range min(n, limit) {
-		shared.workers.Add(1)
+		common.workers.Add(1)
 		go worker()
 	}
-	shared.workers.Wait()
+	common.workers.Wait()
 }

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// writeOutShare is the part of a write-back's work that is sending the bytes. The rest is syncs.
-	writeOutShare = 0.8
+	// writeOutFraction is the part of a write-back's work that is sending the bytes. The rest is syncs.
+	writeOutFraction = 0.8
 	// syncsPerSlice syncs run together once their bytes are on the volume.
 	syncsPerSlice = 4
 	// wholeSyncBytes is the slice on a file system that syncs only whole files, where each one
@@ -47,20 +47,20 @@ func (v *Pipeline) WriteBack() {
 
 // writeBack sends the bytes of all logs, and only then syncs them. filled tells how urgent that is.
 func (v *Pipeline) writeBack(debts []debt, filled func() float64) {
-	share := func(count int) float64 { return float64(count) / float64(len(debts)) }
+	fraction := func(count int) float64 { return float64(count) / float64(len(debts)) }
 	if !v.Split {
 		for done := 0; done < len(debts); {
-			step := v.stepOfHalf(share(done), filled())
+			step := v.stepOfHalf(fraction(done), filled())
 			done += v.runEach(step, debts[done:], step.Slices, func(d debt) { v.writeBackWhole(d.log) })
 		}
 		return
 	}
 	for done := 0; done < len(debts); {
-		step := v.stepOfHalf(writeOutShare*share(done), filled())
+		step := v.stepOfHalf(writeOutFraction*fraction(done), filled())
 		done += v.writeOutStep(step, debts[done:])
 	}
 	for done := 0; done < len(debts); {
-		step := v.stepOfHalf(writeOutShare+(1-writeOutShare)*share(done), filled())
+		step := v.stepOfHalf(writeOutFraction+(1-writeOutFraction)*fraction(done), filled())
 		count := min(step.Slices*syncsPerSlice, policy.MaxSlices)
 		done += v.runEach(step, debts[done:], count, func(d debt) { d.log.Announce(d.log.SyncTo(d.end)) })
 	}
@@ -121,12 +121,12 @@ func (v *Pipeline) runEach(step policy.Step, debts []debt, count int, work func(
 func (v *Pipeline) runStep(step policy.Step, work func()) {
 	v.stepMu.Lock()
 	// A late step would starve the readers if they had to wait for it.
-	queued := step.Slices == 1 && v.enterQueue(queueShares)
+	queued := step.Slices == 1 && v.enterQueue(queueSlots)
 	began := v.Clock()
 	work()
 	rest := step.Rest(v.Clock() - began)
 	if queued {
-		v.queue.Release(queueShares)
+		v.queue.Release(queueSlots)
 	}
 	v.stepMu.Unlock()
 	if rest > 0 && v.committing() {

@@ -2,5 +2,6 @@
 
 package fence
 
-// Enabled is false in this build, which loses acknowledged records. The fault harness uses it to show that it finds such losses.
+// Enabled is false in this build, which loses acknowledged records. The fault harness uses it to
+// show that it finds such losses.
 const Enabled = false

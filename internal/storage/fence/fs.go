@@ -7,13 +7,13 @@ import (
 	"kaas/internal/base/vfs"
 )
 
-// FS returns a file system that changes nothing after the guard has failed, and that reads the fence before each rename, removal
-// and truncation. It takes no locks on network volumes, where the lock of a dead node stays for minutes.
-// network says that some log directory is on one.
+// FS returns a file system that changes nothing after the guard has failed, and that reads the
+// fence before each rename, removal and truncation. It takes no locks on network volumes, where the
+// lock of a dead node stays for minutes. network says that some log directory is on one.
 func (g *Guard) FS(base vfs.FS, network bool) vfs.FS { return &guardedFS{base, g, g.Confirm, network} }
 
-// AppendFS is FS without the reads of the fence. It is for the append path, which may run on an event loop and destroys nothing
-// that was acknowledged.
+// AppendFS is FS without the reads of the fence. It is for the append path, which may run on an
+// event loop and destroys nothing that was acknowledged.
 func (g *Guard) AppendFS(base vfs.FS, network bool) vfs.FS {
 	return &guardedFS{base, g, g.Err, network}
 }
@@ -114,16 +114,16 @@ func (f *guardedFile) WriteSync(p []byte, off int64) error {
 	if !f.fs.network {
 		return f.File.WriteSync(p, off)
 	}
-	// A FUSE file system with direct_io gets RWF_DSYNC only as a flag of the write, which it may ignore. On NFS the sync that
-	// follows a direct write sends nothing.
+	// A FUSE file system with direct_io gets RWF_DSYNC only as a flag of the write, which it may
+	// ignore. On NFS the sync that follows a direct write sends nothing.
 	if _, err := f.File.WriteAt(p, off); err != nil {
 		return err
 	}
 	return f.File.Datasync()
 }
 
-// Linked does not ask a network volume. That would cost a request in each commit round, and a write to a file that another node
-// has removed fails there anyway.
+// Linked does not ask a network volume. That would cost a request in each commit round, and a write
+// to a file that another node has removed fails there anyway.
 func (f *guardedFile) Linked() (bool, error) {
 	if f.fs.network {
 		return true, nil

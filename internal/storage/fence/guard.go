@@ -11,7 +11,8 @@ import (
 // ErrFenced is wrapped by every error of a Guard.
 var ErrFenced = errors.New("this broker may no longer write to the shared volume")
 
-// Guard shares reads of one fence among goroutines and remembers the first failure. A nil Guard confirms everything.
+// Guard combines the reads of one fence by many goroutines, and remembers the first failure. A nil
+// Guard confirms everything.
 type Guard struct {
 	check   func() error
 	ended   func(error)
@@ -31,8 +32,9 @@ type Guard struct {
 	changed *sync.Cond // a read ended, or the guard failed; uses mu
 }
 
-// New returns a Guard that reads the fence by check, one call at a time, and counts the calls in reads. ended is called once, with
-// the first failure and before any Confirm returns it. Its caller may hold any lock, so it must not block.
+// New returns a Guard that reads the fence by check, one call at a time, and counts the calls in
+// reads. ended is called once, with the first failure and before any Confirm returns it. Its caller
+// may hold any lock, so it must not block.
 func New(check func() error, ended func(error), reads *atomic.Int64) *Guard {
 	g := &Guard{check: check, ended: ended, reads: reads, done: make(chan struct{})}
 	g.changed = sync.NewCond(&g.mu)
@@ -53,8 +55,8 @@ func (g *Guard) Err() error {
 // Done is closed after the first failure.
 func (g *Guard) Done() <-chan struct{} { return g.done }
 
-// Confirm returns nil after a read that began after the call has found the fence live. Callers that arrive during a read share
-// the next one. It blocks and does not allocate.
+// Confirm returns nil after a read that began after the call has found the fence live. Callers that
+// arrive during a read wait for the next one. It blocks and does not allocate.
 func (g *Guard) Confirm() error {
 	if g == nil || !Enabled {
 		return g.Err()

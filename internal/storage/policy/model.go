@@ -56,7 +56,7 @@ type Op struct {
 //
 // The duration of an operation says little, since it includes the wait behind others. So the time
 // that passes is divided among the operations in flight, by their bytes, which gives each one's
-// share. And each figure is taken only from operations that show it: the latency from small writes
+// portion. And each figure is taken only from operations that show it: the latency from small writes
 // to an idle volume, the bandwidth from large ones, and the cost of a sync from many parallel ones.
 type Model struct {
 	estimate Estimate
@@ -64,7 +64,7 @@ type Model struct {
 
 	ops     int     // in flight
 	bytes   int64   // in flight
-	perByte float64 // the share, in nanoseconds, of a byte that has always been in flight
+	perByte float64 // the portion, in nanoseconds, of a byte that has always been in flight
 
 	large, syncs    sample
 	rates           [5]float64 // the last samples of the bandwidth
@@ -79,15 +79,15 @@ type Model struct {
 
 // sample sums completed operations.
 type sample struct {
-	ops   int
-	bytes int64
-	share time.Duration
+	ops     int
+	bytes   int64
+	portion time.Duration
 }
 
-func (s *sample) add(bytes int64, share time.Duration) {
+func (s *sample) add(bytes int64, portion time.Duration) {
 	s.ops++
 	s.bytes += bytes
-	s.share += share
+	s.portion += portion
 }
 
 // Estimate returns the figures as of the last operation.
@@ -126,13 +126,13 @@ func (m *Model) End(now time.Duration, op Op, bytes int64) {
 	}
 	m.count(op.kind, bytes, took)
 	m.measureLatency(op, took)
-	share := time.Duration(float64(op.bytes) * (m.perByte - op.perByte))
+	portion := time.Duration(float64(op.bytes) * (m.perByte - op.perByte))
 	otherSyncs := max(op.syncs, m.estimate.Syncs)
 	if op.kind == FileSync && otherSyncs >= parallelSyncs {
-		m.measureSyncCost(bytes, share)
+		m.measureSyncCost(bytes, portion)
 	}
 	if bytes == op.bytes && m.showsBandwidth(op, otherSyncs) {
-		m.measureBandwidth(bytes, share)
+		m.measureBandwidth(bytes, portion)
 	}
 }
 
@@ -180,15 +180,15 @@ func (m *Model) measureLatency(op Op, took time.Duration) {
 }
 
 // measureBandwidth takes the median of the last samples, so that one stall does not move it.
-func (m *Model) measureBandwidth(bytes int64, share time.Duration) {
+func (m *Model) measureBandwidth(bytes int64, portion time.Duration) {
 	s := &m.large
-	s.add(bytes, share)
-	// The first operations of a queue get too small a share, and the last ones too large a one.
+	s.add(bytes, portion)
+	// The first operations of a queue get too small a portion, and the last ones too large a one.
 	enough := sampleSlices * max(m.estimate.SliceBytes(), m.bytes)
-	if s.bytes < enough && m.rateCount > 0 || s.share == 0 {
+	if s.bytes < enough && m.rateCount > 0 || s.portion == 0 {
 		return
 	}
-	m.addRate(float64(s.bytes) / s.share.Seconds())
+	m.addRate(float64(s.bytes) / s.portion.Seconds())
 	*s = sample{}
 }
 
@@ -201,13 +201,13 @@ func (m *Model) addRate(bytesPerSecond float64) {
 	m.estimate.BytesPerSecond = known[len(known)/2]
 }
 
-func (m *Model) measureSyncCost(bytes int64, share time.Duration) {
+func (m *Model) measureSyncCost(bytes int64, portion time.Duration) {
 	s := &m.syncs
-	s.add(bytes, share)
+	s.add(bytes, portion)
 	if s.ops < sampleSyncs {
 		return
 	}
-	cost := max(s.share-m.estimate.timeOf(s.bytes), 0) / sampleSyncs
+	cost := max(s.portion-m.estimate.timeOf(s.bytes), 0) / sampleSyncs
 	known := m.estimate.syncCost()
 	change := (min(cost, 3*known) - known) / 4
 	if change > 0 && m.syncSamples >= settledSamples {

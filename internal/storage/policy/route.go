@@ -40,7 +40,7 @@ func (e Estimate) syncCost() time.Duration {
 
 // BreakEvenBytes is the size of a commit whose second write, which the journal causes, takes the
 // volume as long as a sync of the log's file does. A sync costs operations, and round trips that
-// are shared by the logs that commit at the same time.
+// serve all logs that commit at the same time.
 func (e Estimate) BreakEvenBytes(logs int) int64 {
 	if e.BytesPerSecond == 0 {
 		return MaxBreakEvenBytes

@@ -79,8 +79,8 @@ func (s Step) Rest(took time.Duration) time.Duration {
 	return min(restFactor*took, maxRest)
 }
 
-// StepOfHalf paces the write-back of a half. done is the finished share of that work, and filled
-// the used share of the other half. A late write-back takes more and more of the volume, which
+// StepOfHalf paces the write-back of a half. done is the finished fraction of that work, and filled
+// the used fraction of the other half. A late write-back takes more and more of the volume, which
 // slows the commits down until both keep pace.
 func StepOfHalf(done, filled float64) Step {
 	late := filled/dueShare - done

@@ -116,7 +116,7 @@ func (b *Buffer) add(c *Chunk, batches []byte) {
 	}
 }
 
-// replaceChunk publishes a chunk that has room for so many more bytes, or returns nil.
+// replaceChunk publishes a chunk that has space for so many more bytes, or returns nil.
 //
 // +checklocks:b.mu
 func (b *Buffer) replaceChunk(bytes int, end, committed int64) *Chunk {

@@ -86,7 +86,7 @@ func (w *Writer) Stop() {
 
 // takeMemory returns the size of a chunk that it has taken from the share, or 0.
 //
-// Above half of the share, chunks get no room to spare. Above three quarters, the oldest are written
+// Above half of the share, chunks get no space to spare. Above three quarters, the oldest are written
 // and freed until half is left.
 func (w *Writer) takeMemory(neededBytes, wantedBytes int) int {
 	limit, used := w.Memory.LimitBytes(), w.Memory.UsedBytes()
