@@ -13,7 +13,7 @@
 //
 // # Locks
 //
-// An End shares the append lock of its log, so that an append takes only one. The caller holds it
+// An End uses the append lock of its log, so that an append takes only one. The caller holds it
 // for the methods annotated with it. The offsets are read without a lock. All other methods take
 // the lock themselves, and none holds it across I/O.
 //

@@ -30,7 +30,7 @@ type Log interface {
 }
 
 // End is the end of one log. It is meant to be a field of the log. The fields that appends use come
-// first, up to waiters, so that they can share cache lines with those of the log.
+// first, up to waiters, so that they can lie in the same cache lines as those of the log.
 type End struct {
 	// These are read without a lock and written with mu held.
 	end    mark.Mark // log end
@@ -94,7 +94,7 @@ func (e *End) CommittedIn(active *segment.Segment) int64 {
 	return e.committedTo.At
 }
 
-// Generation counts the calls of Adopt.
+// Generation counts the calls of Reset.
 //
 // +checklocks:e.mu
 func (e *End) Generation() int64 { return e.generation }
@@ -118,6 +118,27 @@ func (e *End) Rolled() {
 // +checklocks:e.mu
 func (e *End) FileCreated() { e.dirUnsynced = true }
 
+// Reset begins a new generation at the end that a recovery has found. All records are durable
+// and visible, so that the high watermark never goes back behind what a client has seen. Those from
+// synced on are only in the journal. The waiters stay.
+//
+// +checklocks:e.mu
+func (e *End) Reset(end mark.Position, synced int64, dirUnsynced bool) {
+	e.end.Store(end)
+	e.high.Store(end)
+	e.stable.Store(stableBelow(end, e.log.Producers()))
+	e.durable.Store(end.Offset)
+	e.synced.Store(synced)
+	e.committedTo = end
+	e.unflushed, e.flushDueMs = 0, 0
+	e.dirUnsynced, e.dirSyncing = dirUnsynced, false
+	e.syncErr = nil
+	e.generation++
+}
+
+// Restored says that the files of an offline log were rewritten from the journal up to an offset.
+func (e *End) Restored(offset int64) { e.synced.Store(offset) }
+
 // Recovered starts a new End at what a recovery has found and synced. All of it is visible, so that
 // the high watermark never goes back behind what a client has seen.
 //
@@ -130,9 +151,6 @@ func (e *End) Recovered(end mark.Position, dirUnsynced bool) {
 	e.dirUnsynced = dirUnsynced
 	e.Advance(end, e.log.Producers())
 }
-
-// Restored says that the files of an offline log were rewritten from the journal up to an offset.
-func (e *End) Restored(offset int64) { e.synced.Store(offset) }
 
 // Adopt begins a new generation with the state of an End that was just recovered. The waiters stay.
 //

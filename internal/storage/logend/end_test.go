@@ -82,12 +82,10 @@ func (l *testLog) pending(c *commit.Commit) commit.Pending {
 	return l.end.Pending(c, true)
 }
 
-func (l *testLog) adopt(found *testLog) {
-	found.mu.Lock()
-	defer found.mu.Unlock()
+func (l *testLog) recoverEmpty() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.end.Adopt(&found.end)
+	l.end.Reset(mark.Position{}, 0, false)
 }
 
 func (l *testLog) want(t *testing.T, synced, durable, high int64) {
@@ -159,7 +157,7 @@ func TestSyncFailureLastsForItsGeneration(t *testing.T) {
 		}
 	}
 	l.want(t, 0, 0, 0)
-	l.adopt(newLog(t))
+	l.recoverEmpty()
 	if err := l.end.Sync().Err; err != nil {
 		t.Errorf("after a recovery: %v", err)
 	}
@@ -170,7 +168,7 @@ func TestSyncOfAnEarlierGenerationChangesNothing(t *testing.T) {
 		l := newLog(t)
 		l.append()
 		l.onSync = func() error {
-			l.adopt(newLog(t))
+			l.recoverEmpty()
 			return outcome
 		}
 		if r := l.end.Sync(); r != (commit.Result{}) {
@@ -244,7 +242,7 @@ func TestWatermarksLeaveReplacedSegments(t *testing.T) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	end := mark.Position{Offset: 9, Base: 5, At: 4 * recordBytes}
-	l.end.Recovered(end, false)
+	l.end.Reset(end, end.Offset, false)
 	l.end.Rolled()
 	l.end.Replaced(0, 5)
 	if high := l.end.HighPosition(); high != end {

@@ -24,17 +24,14 @@ func (e *End) StablePosition() mark.Position { return e.stable.Load() }
 // are served. The caller completes them once it has released the lock.
 //
 // +checklocks:e.mu
-func (e *End) Advance(to mark.Position, producers *producer.States) (served *groupcommit.Waiter, moved bool) {
+func (e *End) Advance(to mark.Position,
+	producers *producer.States) (served *groupcommit.Waiter, moved bool) {
 	if to.Offset > e.high.Offset() {
 		e.high.Store(to)
 		moved = true
 	}
 	high := e.high.Load()
-	stable := high
-	if first, any := producers.Committed(high.Offset); any && first.Offset < high.Offset {
-		stable = mark.Position(first)
-	}
-	if stable.Offset > e.stable.Offset() {
+	if stable := stableBelow(high, producers); stable.Offset > e.stable.Offset() {
 		e.stable.Store(stable)
 		moved = true
 	}
@@ -42,6 +39,14 @@ func (e *End) Advance(to mark.Position, producers *producer.States) (served *gro
 		served = e.waiters.Take(high.Offset)
 	}
 	return served, moved
+}
+
+// stableBelow returns the last stable offset for a high watermark.
+func stableBelow(high mark.Position, producers *producer.States) mark.Position {
+	if first, any := producers.Committed(high.Offset); any && first.Offset < high.Offset {
+		return mark.Position(first)
+	}
+	return high
 }
 
 // ForgetTransactions moves the last stable offset to the high watermark.
