@@ -1,0 +1,45 @@
+package locallog
+
+import "kaas/internal/base/contain"
+
+// LeaderEpoch is the newest epoch that the log knows, and 0 for a new log. In a mirrored log it is
+// the serving epoch.
+func (l *Log) LeaderEpoch() int32 { return l.leaderEpoch.Load() }
+
+// EndOffsetForEpoch answers OffsetForLeaderEpoch. It never waits for the volume.
+func (l *Log) EndOffsetForEpoch(epoch int32) (epochFound int32, endOffset int64) {
+	if !l.lockNoWait() {
+		epochs := l.epochsCopy.Load().Clone()
+		epochs.TruncateStart(l.Start())
+		return l.Mirror().endOfEpoch(epochs, epoch, l.LeaderEpoch(), l.End())
+	}
+	l.markLocked()
+	defer l.mu.Unlock()
+	return l.Mirror().endOfEpoch(&l.epochs, epoch, l.LeaderEpoch(), l.End())
+}
+
+// RaiseLeaderEpoch lets an epoch above LeaderEpoch begin at the log end.
+func (l *Log) RaiseLeaderEpoch(epoch int32) {
+	defer contain.Fatal()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case epoch <= l.leaderEpoch.Load():
+	case l.Mirror().Following(): // its table has only copied epochs
+		l.leaderEpoch.Store(epoch)
+	default:
+		l.noteEpoch(epoch)
+	}
+}
+
+// noteEpoch lets a leader epoch begin at the log end, unless the table has it.
+//
+// +checklocks:l.mu
+func (l *Log) noteEpoch(epoch int32) {
+	if epoch > l.epochs.Latest() {
+		l.epochs.Assign(epoch, l.End())
+		l.leaderEpoch.Store(max(epoch, l.leaderEpoch.Load())) // a copied epoch is below the serving one
+		l.epochsCopy.Store(l.epochs.Clone())
+	}
+	l.epochNoted = epoch + 1
+}
