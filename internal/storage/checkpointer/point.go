@@ -1,0 +1,113 @@
+package checkpointer
+
+import (
+	"path/filepath"
+
+	"kaas/internal/base/vfs"
+	"kaas/internal/storage/locallog"
+	"kaas/logstore/checkpoint"
+	"kaas/logstore/index"
+	"kaas/logstore/layout"
+)
+
+// Advance moves the recovery point up to what is synced, and reports whether it has written
+// anything. The caller then records the point with Env.WriteOffsets.
+func Advance(l *locallog.Log) (changed bool, err error) {
+	if !l.NeedsCheckpoint() || l.Err() != nil {
+		return false, nil
+	}
+	c := l.BeginCheckpoint()
+	defer c.End()
+	return advance(c)
+}
+
+func advance(c locallog.Checkpoint) (changed bool, err error) {
+	point, written, err := writeIndexesAndEpochs(c)
+	if written {
+		c.Log().Progress.RecoveryPoint.Store(point)
+	}
+	return written, err
+}
+
+// writeIndexesAndEpochs returns the offset below which a recovery may trust the files. written is
+// false after an error, and if the log has failed.
+func writeIndexesAndEpochs(c locallog.Checkpoint) (point int64, written bool, err error) {
+	if err := WriteSealsIn(c); err != nil {
+		return 0, false, err
+	}
+	active, ok := c.ActiveIndex()
+	if !ok {
+		return 0, false, nil
+	}
+	defer active.Segment.Release()
+	if err := writeActiveIndex(c, active); err != nil {
+		return 0, false, err
+	}
+	if err := writeEpochs(c); err != nil {
+		return 0, false, err
+	}
+	if err := c.SyncNames(); err != nil {
+		return 0, false, err
+	}
+	return active.Point, true, nil
+}
+
+func writeActiveIndex(c locallog.Checkpoint, active locallog.ActiveIndex) error {
+	if active.Entries == nil {
+		return nil
+	}
+	offsets, times := int(active.Entries.Offsets.Len()), int(active.Entries.Times.Len())
+	if offsets <= active.FromOffsets && times <= active.FromTimes {
+		return nil
+	}
+	err := active.Segment.WriteIndexes(active.Entries, active.FromOffsets, active.FromTimes)
+	c.NoteNames(active.Segment)
+	if err == nil {
+		c.IndexWritten(active.Segment, offsets, times)
+	}
+	return err
+}
+
+func writeEpochs(c locallog.Checkpoint) error {
+	l := c.Log()
+	return c.WriteEpochs(func(file []byte) error {
+		name := filepath.Join(l.Path(), checkpoint.EpochsName)
+		return vfs.WriteFileAtomic(l.Dir().Commits.ChoreFS(), name, l.Path(), file)
+	})
+}
+
+// WriteInnerSnapshot writes a snapshot at the end of a log with a fence, unless there is one.
+// Appends may go on meanwhile.
+func WriteInnerSnapshot(l *locallog.Log) error {
+	c := l.BeginCheckpoint()
+	defer c.End()
+	if err := WriteSealsIn(c); err != nil {
+		return err
+	}
+	s, err := c.TakeInnerSnapshot()
+	if s == nil {
+		return err
+	}
+	encoded := c.Encode(s.Producers) // before any return, because later snapshots wait for that
+	end := s.End.Offset
+	if l.Synced() < end {
+		l.Sync()
+	}
+	if _, written, err := writeIndexesAndEpochs(c); !written {
+		return err
+	}
+	if all := l.Segments().All; l.Synced() < end || len(all) == 0 || all[len(all)-1] != s.Active {
+		return nil // the log has failed, or a roll has taken a newer snapshot
+	}
+	if len(s.Aborted) > 0 {
+		name, content := s.Active.Path(layout.TxnCopySuffix), index.EncodeAbortedCopy(s.Aborted)
+		if err := vfs.WriteFileAtomic(l.Env.FS, name, l.Path(), content); err != nil {
+			return err
+		}
+	}
+	if err := vfs.WriteFileAtomic(l.Env.FS, snapshotName(l, end), l.Path(), encoded); err != nil {
+		return err
+	}
+	c.InnerSnapshotWritten(s)
+	return c.RemoveReplacedSnapshots()
+}

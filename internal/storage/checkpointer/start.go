@@ -1,0 +1,47 @@
+package checkpointer
+
+import (
+	"errors"
+	"io/fs"
+
+	"kaas/internal/base/remotelog"
+	"kaas/internal/storage/locallog"
+	"kaas/logstore/checkpoint"
+	"kaas/logstore/layout"
+)
+
+// RecordStart durably keeps a log start in the partition's own directory, unless the segments imply
+// it. That file goes where the partition goes, and the one of the log directory may be lost.
+func RecordStart(l *locallog.Log, start int64) error {
+	edit := l.ForceEdit()
+	defer edit.End()
+	if start <= l.Progress.RecordedStart.Load() || StartIsImplied(edit, start) {
+		return nil
+	}
+	if err := WriteStart(l, l.Path(), start); err != nil {
+		return err
+	}
+	l.Progress.RecordedStart.Store(start)
+	return nil
+}
+
+// StartIsImplied reports whether the first segment, local or remote, gives a log start.
+func StartIsImplied(edit locallog.Edit, start int64) bool {
+	l := edit.Log()
+	all := l.Segments().All
+	if len(all) == 0 || all[0].BaseOffset < start {
+		return false
+	}
+	remote, err := remotelog.ReadSummary(l.Env.FS, l.Path())
+	if errors.Is(err, fs.ErrNotExist) {
+		return all[0].BaseOffset == start
+	}
+	return err == nil && remote.LogStart >= start
+}
+
+// WriteStart writes the file with a start of l into dir.
+func WriteStart(l *locallog.Log, dir string, start int64) error {
+	var offsets checkpoint.Offsets
+	offsets.Add(l.Topic, l.Partition, start)
+	return offsets.Write(l.Env.FS, dir, layout.LogStartName)
+}
