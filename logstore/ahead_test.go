@@ -59,7 +59,7 @@ func TestSpaceAheadOfALog(t *testing.T) {
 	for range few {
 		put(t, p, records(value))
 	}
-	first := filepath.Join(p.path(), "00000000000000000000.log")
+	first := filepath.Join(p.log.Path(), "00000000000000000000.log")
 	testutil.Eventually(t, func() error { // the last of several wishes; what came of the ones before is written over
 		if n := behind(t, first); n < 1<<20-slack {
 			return fmt.Errorf("%d bytes behind the end of a log that grows fast", n)
@@ -78,7 +78,7 @@ func TestSpaceAheadOfALog(t *testing.T) {
 		}
 		return nil
 	})
-	second := filepath.Join(p.path(), fmt.Sprintf("%020d.log", p.segments.Load().Active().BaseOffset))
+	second := filepath.Join(p.log.Path(), fmt.Sprintf("%020d.log", p.log.Segments().Active().BaseOffset))
 	h.stop()
 	if n := behind(t, second); n > slack {
 		t.Errorf("%d bytes behind the end after a stop", n)

@@ -8,6 +8,7 @@ import (
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/commit"
+	"kaas/internal/storage/locallog"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/index"
@@ -65,7 +66,8 @@ type Config = logconfig.Config
 // DefaultConfig returns Kafka's defaults for a topic, except FlushMessages: 1 (every acknowledged write is durable).
 func DefaultConfig() Config { return logconfig.Default() }
 
-// Listener hears of what became visible. Methods are called with no lock held, from the goroutine that moved it.
+// Listener hears of what became visible. Methods are called from the goroutine that moved it,
+// without a lock that appends or reads need.
 type Listener interface {
 	Advanced(p *Partition)          // the high watermark or the last stable offset moved
 	Failed(p *Partition, err error) // the partition went offline; Append returns ErrStorage until Recovered
@@ -81,11 +83,8 @@ type Origin uint8
 
 // Origins of an append.
 const (
-	OriginClient Origin = iota
-	OriginCoordinator
-
-	originCopy      // AppendCopied
-	originPromotion // the markers of Promote
+	OriginClient      = Origin(locallog.FromClient)
+	OriginCoordinator = Origin(locallog.FromCoordinator)
 )
 
 // AppendOptions go with one Append.
@@ -145,9 +144,9 @@ type Isolation uint8
 
 // Isolation levels.
 const (
-	ReadLogEnd      Isolation = iota // everything that was appended
-	ReadUncommitted                  // below the high watermark
-	ReadCommitted                    // below the last stable offset
+	ReadLogEnd      = Isolation(locallog.ReadLogEnd)      // everything that was appended
+	ReadUncommitted = Isolation(locallog.ReadUncommitted) // below the high watermark
+	ReadCommitted   = Isolation(locallog.ReadCommitted)   // below the last stable offset
 )
 
 // AbortedTxn is one entry of the aborted-transaction index.

@@ -23,7 +23,7 @@ func (s *Store) SetAside(topic string, topicID [16]byte, partition int32) error 
 	}
 	defer done()
 	s.known.Forget(key)
-	if p := s.Get(topic, partition); p != nil && p.topicID == topicID {
+	if p := s.Get(topic, partition); p != nil && p.log.TopicID == topicID {
 		_, err = s.setStray(p)
 	}
 	return err
@@ -62,7 +62,7 @@ func (s *Store) Absent(topic string, topicID [16]byte, partitions int32) (absent
 }
 
 func (s *Store) locate(key checkpoint.Key, topicID [16]byte) (dirs []string, err error) {
-	if p := s.Get(key.Topic, key.Partition); p != nil && p.topicID == topicID {
+	if p := s.Get(key.Topic, key.Partition); p != nil && p.log.TopicID == topicID {
 		dirs = append(dirs, p.Dir())
 	}
 	found, err := s.strays.Find(s.fs, key, topicID)
@@ -83,7 +83,7 @@ func (s *Store) Purge(topic string, topicID [16]byte, partition int32) error {
 	}
 	defer done()
 	s.notePurged(topicID)
-	if p := s.Get(topic, partition); p != nil && p.topicID == topicID {
+	if p := s.Get(topic, partition); p != nil && p.log.TopicID == topicID {
 		if err := s.remove(p); err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (s *Store) Purge(topic string, topicID [16]byte, partition int32) error {
 		s.janitor.Remove(deleted)
 	}
 	if s.Shared() { // the other brokers take a success to mean that the id is free
-		err = errors.Join(err, s.finishDeletions(func(p *Partition) bool { return p.topicID == topicID && p.id == partition }))
+		err = errors.Join(err, s.finishDeletions(func(p *Partition) bool { return p.log.TopicID == topicID && p.log.Partition == partition }))
 	}
 	if err != nil {
 		return fmt.Errorf("%s-%d: %w: %w", topic, partition, ErrStorage, err)

@@ -80,7 +80,7 @@ func benchmarkCommit(b *testing.B, partitions int) {
 	h := start(b, func(o *Options) { o.JournalBytes = 0 }) // as a broker
 	c := newCommitted(b, h, partitions, 4000)
 	c.round(b)
-	awaitWriteBack(b, h.s.dirs[0].commits)
+	awaitWriteBack(b, h.s.dirs[0].Commits)
 	compare(b, h, func() { c.round(b) })
 }
 
@@ -88,7 +88,7 @@ func benchmarkSpread(b *testing.B, partitions int) {
 	h := start(b, func(o *Options) { o.JournalBytes = 0 }) // as a broker
 	c := newCommitted(b, h, partitions, 4000)
 	c.round(b)
-	awaitWriteBack(b, h.s.dirs[0].commits)
+	awaitWriteBack(b, h.s.dirs[0].Commits)
 	one, next := newCommittedOf(c, 0), 0
 	compare(b, h, func() {
 		one.parts[0], one.batches[0] = c.parts[next], c.batches[next]
@@ -159,13 +159,13 @@ func BenchmarkAppendWhileRolling(b *testing.B) {
 	var took, rolled []time.Duration
 	for b.Loop() {
 		batch.View(plain).SetBaseOffset(0)
-		active := p.segments.Load().Active()
+		active := p.log.Segments().Active()
 		started := time.Now()
 		if _, err := p.Append(plain, AppendOptions{}); err != nil {
 			b.Fatal(err)
 		}
 		took = append(took, time.Since(started))
-		if p.segments.Load().Active() != active {
+		if p.log.Segments().Active() != active {
 			rolled = append(rolled, took[len(took)-1])
 		}
 	}

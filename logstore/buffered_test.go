@@ -18,6 +18,7 @@ import (
 	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/locallog"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
@@ -28,7 +29,7 @@ func holdingTails(t *testing.T, before func(vfs.Op) error, change ...func(*Optio
 	t.Helper()
 	h := journaled(t, before, change...)
 	for _, d := range h.s.dirs {
-		d.commits.Tails.Stop()
+		d.Commits.Tails.Stop()
 	}
 	return h
 }
@@ -46,7 +47,7 @@ func putAwaited(t *testing.T, p *Partition, b []byte) {
 
 func missingInFile(t *testing.T, p *Partition) int64 {
 	t.Helper()
-	g := p.active.Load()
+	g := p.log.Segments().Active()
 	file, err := vfs.ReadFile(p.store.fs, g.Path(layout.LogSuffix), 1<<30)
 	if err != nil {
 		t.Fatal(err)
@@ -151,7 +152,7 @@ func TestAppendsThatDoNotWaitReachTheFile(t *testing.T) {
 		"duplicate": func(p *Partition) { put(t, p, produced(1, 0, 0, false, "a")) },
 		"large":     func(p *Partition) { putAwaited(t, p, records(strings.Repeat("b", 40<<10))) },
 		"relaxed": func(p *Partition) {
-			h.partition(p.topic, func(c *Config) { c.FlushMessages = 100 })
+			h.partition(p.log.Topic, func(c *Config) { c.FlushMessages = 100 })
 			putAwaited(t, p, records("b"))
 		},
 	} {
@@ -204,7 +205,7 @@ func TestEventLoopsDoNotWaitForAFrozenVolume(t *testing.T) {
 	uptime.Add(int64(time.Second))
 	expect("acks=1", p, AppendOptions{NoWait: true}, ErrWouldBlock)
 	testutil.Eventually(t, func() error {
-		if !commitIsSlow(offsets) {
+		if !locallog.CommitIsSlow(&offsets.log) {
 			return errors.New("the round has not begun")
 		}
 		return nil
@@ -260,8 +261,8 @@ func TestSyncOnAFullVolumeLeavesBufferedRecordsInTheJournal(t *testing.T) {
 	putAwaited(t, p, records("a"))
 	full.Store(true)
 	h.s.checkpoint()
-	if err := p.syncAll(); !errors.Is(err, errNotInFiles) || p.Err() != nil || p.recoveryPoint.Load() != 0 {
-		t.Errorf("%v; offline: %v; recovery point %d", err, p.Err(), p.recoveryPoint.Load())
+	if err := p.log.SyncAll(); !errors.Is(err, locallog.ErrNotInFiles) || p.Err() != nil || p.log.Progress.RecoveryPoint.Load() != 0 {
+		t.Errorf("%v; offline: %v; recovery point %d", err, p.Err(), p.log.Progress.RecoveryPoint.Load())
 	}
 	if _, err := p.Append(records("refused"), AppendOptions{AwaitsCommit: true}); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("an append got %v", err)

@@ -81,7 +81,7 @@ func TestClockJumps(t *testing.T) {
 			}
 			j.clockMs.Add(jumpMs)
 			left := func() (n int) {
-				entries, err := m.List(p.path())
+				entries, err := m.List(p.log.Path())
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -14,6 +14,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
@@ -38,21 +39,16 @@ var errNothingToClean = errors.New("nothing to clean")
 func tryClean(t *testing.T, p *Partition) error {
 	t.Helper()
 	c := p.store.compactor
-	plan, ok := c.planOf(p)
+	plan, ok := c.Plan(&p.compaction)
 	if !ok || plan.CleanableBytes == 0 {
 		return errNothingToClean
 	}
-	ctx, taken := c.take(p)
+	ctx, taken := c.Begin(&p.compaction)
 	if !taken {
 		t.Fatal("a round runs already")
 	}
-	err := p.clean(ctx, c, plan)
-	c.mu.Lock()
-	p.cleanState.cancel()
-	p.cleanState.cancel = nil
-	c.left.Broadcast()
-	c.mu.Unlock()
-	return err
+	defer c.End(&p.compaction)
+	return c.Round(ctx, &p.compaction, plan)
 }
 
 // byHand: no thread cleans, only cleanNow does.
@@ -141,7 +137,7 @@ func TestCompactionOfEveryCodec(t *testing.T) {
 	}
 	end, before := p.LogEndOffset(), p.SizeBytes()
 	all := everything(t, p, ReadUncommitted)
-	active := p.segments.Load().Active().BaseOffset
+	active := p.log.Segments().Active().BaseOffset
 	if !cleanNow(t, p) {
 		t.Fatal("nothing to clean")
 	}
@@ -195,7 +191,7 @@ func TestUncleanable(t *testing.T) {
 	for n := range 30 {
 		put(t, p, keyed(0, h.s.nowMs(), fmt.Sprintf("k%d=%d %s", n%3, n, strings.Repeat("x", 300))))
 	}
-	name := p.segments.Load().All[1].Path(layout.LogSuffix)
+	name := p.log.Segments().All[1].Path(layout.LogSuffix)
 	f, err := h.s.fs.OpenFile(name, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -206,7 +202,7 @@ func TestUncleanable(t *testing.T) {
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if p.Uncleanable() || h.s.compactor.cleanFilthiest() || !p.Uncleanable() || h.s.compactor.cleanFilthiest() {
+	if p.Uncleanable() || h.s.compactor.CleanDirtiest() || !p.Uncleanable() || h.s.compactor.CleanDirtiest() {
 		t.Error("a damaged log was compacted, or is not said to be uncleanable")
 	}
 	if logs := h.logs.String(); !strings.Contains(logs, "level=ERROR") || !strings.Contains(logs, name) {
@@ -578,7 +574,7 @@ func TestCrashInCompaction(t *testing.T) {
 		put(t, p, keyed(0, now, fmt.Sprint("fill", round, "=", strings.Repeat("f", 450))))
 		want[fmt.Sprint("fill", round)] = strings.Repeat("f", 450)
 		end = p.LogEndOffset()
-		if err := p.writeOut(); err != nil {
+		if err := checkpointer.WriteSeals(&p.log); err != nil {
 			t.Fatal(err)
 		}
 		armed.Store(true)

@@ -56,7 +56,7 @@ func TestDamageBelowTheRecoveryPoint(t *testing.T) {
 		}
 		h.s.checkpoint()
 		put(t, p, records("behind the checkpoint"))
-		file := layout.SegmentFile(p.path(), 0, layout.LogSuffix)
+		file := layout.SegmentFile(p.log.Path(), 0, layout.LogSuffix)
 		h.kill()
 		const damaged = 3
 		whole := flipped(t, m, file, int(at[damaged])*8+tc.bit)
@@ -100,7 +100,7 @@ func TestBitFlipsInSealedSegments(t *testing.T) {
 		put(t, p, b)
 		want = append(want, batch.View(b).CRC(), batch.View(b).CRC())
 	}
-	file := layout.SegmentFile(p.path(), p.segments.Load().All[1].BaseOffset, layout.LogSuffix)
+	file := layout.SegmentFile(p.log.Path(), p.log.Segments().All[1].BaseOffset, layout.LogSuffix)
 	h.restart() // the index files are there
 	whole := flipped(t, m, file, -1)
 	size, batchBytes := len(whole), batch.View(whole).SizeBytes()
@@ -189,8 +189,8 @@ func TestCleanerMeetsBitFlips(t *testing.T) {
 	for i := range 20 {
 		put(t, p, keyed(batch.Compression(i%5), int64(1000+i), fmt.Sprintf("k%d=v%d", i%4, i), "same=x"))
 	}
-	g := p.segments.Load().All[1]
-	file := layout.SegmentFile(p.path(), g.BaseOffset, layout.LogSuffix)
+	g := p.log.Segments().All[1]
+	file := layout.SegmentFile(p.log.Path(), g.BaseOffset, layout.LogSuffix)
 	size := int(g.SizeBytes.Load())
 	for round := range 26 {
 		bit := rng.IntN(size * 8)
@@ -352,7 +352,7 @@ func TestUnreadableLogIsNoWrongIndex(t *testing.T) {
 	for i := range 30 {
 		put(t, p, records(fmt.Sprint(i)))
 	}
-	g := p.segments.Load().All[0]
+	g := p.log.Segments().All[0]
 	last := g.EndOffset.Load() - 1
 	want, err := g.Locate(last)
 	if err != nil || want == 0 {

@@ -18,6 +18,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -203,7 +204,7 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 		h := start(t)
 		put(t, h.partition("t"), records("x"))
 		put(t, h.partition("other"), records("y"))
-		dir := h.partition("t").path()
+		dir := h.partition("t").log.Path()
 		h.stop()
 		if err := vfs.WriteFileAtomic(h.s0(), filepath.Join(dir, checkpoint.MetadataName), dir, []byte(content)); err != nil {
 			t.Fatal(err)
@@ -254,7 +255,7 @@ func TestTxnIndexLostOnAFullDisk(t *testing.T) {
 			}
 		}
 		want := fmt.Sprint(abortedOf(t, p, 0, 100))
-		file := layout.SegmentFile(p.path(), 0, layout.TxnIndexSuffix)
+		file := layout.SegmentFile(p.log.Path(), 0, layout.TxnIndexSuffix)
 		h.kill()
 		if err := damage(file); err != nil {
 			t.Fatal(err)
@@ -356,10 +357,10 @@ func TestSnapshotsOfEarlierStopsGo(t *testing.T) {
 	h.restart()
 	p = h.partition("t", small)
 	bases := map[int64]bool{}
-	for _, g := range p.segments.Load().All {
+	for _, g := range p.log.Segments().All {
 		bases[g.BaseOffset] = true
 	}
-	entries, err := h.s0().List(p.path())
+	entries, err := h.s0().List(p.log.Path())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -387,7 +388,7 @@ func TestTimestampsOfCutRecordsAreForgotten(t *testing.T) {
 	h.s.checkpoint()
 	put(t, p, stamped(9000, "c"))
 	put(t, p, stamped(9500, "d"))
-	file := layout.SegmentFile(p.path(), 0, layout.LogSuffix)
+	file := layout.SegmentFile(p.log.Path(), 0, layout.LogSuffix)
 	h.kill()
 	st, err := h.s0().Stat(file)
 	if err != nil {
@@ -526,7 +527,11 @@ func TestCleanerConfigChangesWhileItRuns(t *testing.T) {
 	for n := range 60 {
 		put(t, p, keyed(batch.Zstd, h.s.nowMs(), fmt.Sprintf("k%d=%d %s", n%3, n, strings.Repeat("x", 300))))
 	}
-	for p.store.compactor.rounds(p) == 0 {
+	inRound := func() bool {
+		_, inRound := h.s.compactor.Status(&p.compaction)
+		return inRound
+	}
+	for !inRound() {
 		put(t, clock, records("tick")) // the thread takes the log meanwhile
 	}
 	h.s.SetCleanerConfig(CleanerOptions{Threads: 3, BackoffMs: 1})
@@ -534,9 +539,8 @@ func TestCleanerConfigChangesWhileItRuns(t *testing.T) {
 		put(t, clock, records("tick"))
 	}
 	threads := func() int {
-		h.s.compactor.mu.Lock()
-		defer h.s.compactor.mu.Unlock()
-		return h.s.compactor.running
+		threads, _ := h.s.compactor.Status(&p.compaction)
+		return threads
 	}
 	if n := threads(); n != 3 {
 		t.Errorf("%d threads run, 3 are configured", n)
@@ -550,25 +554,15 @@ func TestCleanerConfigChangesWhileItRuns(t *testing.T) {
 	}
 }
 
-// rounds is 1 while a round of p runs.
-func (c *compactor) rounds(p *Partition) int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if p.cleanState.cancel != nil {
-		return 1
-	}
-	return 0
-}
-
 // TestSegmentsOfTermsAreForeign: a file with a leader epoch in its name is no part of the log. It is left alone.
 func TestSegmentsOfTermsAreForeign(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	p := h.partition("t")
 	put(t, p, records("0", "1"))
-	name := filepath.Join(p.path(), "00000000000000000000.3.log")
+	name := filepath.Join(p.log.Path(), "00000000000000000000.3.log")
 	h.kill()
-	if err := vfs.WriteFileAtomic(h.s0(), name, p.path(), records("deposed")); err != nil {
+	if err := vfs.WriteFileAtomic(h.s0(), name, p.log.Path(), records("deposed")); err != nil {
 		t.Fatal(err)
 	}
 	h.open()
@@ -655,10 +649,10 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 		}
 	}
 	await(t, p, 2500)
-	if err := p.writeOut(); err != nil {
+	if err := checkpointer.WriteSeals(&p.log); err != nil {
 		t.Fatal(err)
 	}
-	g := p.segments.Load().All[0]
+	g := p.log.Segments().All[0]
 	if !g.Acquire() {
 		t.Fatal("the segment is gone")
 	}
@@ -668,7 +662,7 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 		t.Fatalf("not mapped: %v", err)
 	}
 	p.SetConfig(func() Config { c := p.Config(); c.IndexIntervalBytes = 100_000; return c }())
-	p.recoveryPoint.Store(0) // all of it is scanned, and indexed sparsely
+	p.log.Progress.RecoveryPoint.Store(0) // all of it is scanned, and indexed sparsely
 	failing.Store(true)
 	lost, err := p.Append(records("lost"), AppendOptions{})
 	if err != nil {
@@ -686,7 +680,7 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := p.writeOut(); err != nil {
+	if err := checkpointer.WriteSeals(&p.log); err != nil {
 		t.Fatal(err)
 	}
 	if st, err := fsys.Stat(g.Path(layout.IndexSuffix)); err != nil || st.SizeBytes > 100 {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/trim"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -45,13 +46,13 @@ func TestDeletedBeforeItWasSynced(t *testing.T) {
 	p := h.partition("t", config)
 	acked := 0
 	one := func() {
-		awaitWriteBack(t, h.s.dirs[0].commits)
+		awaitWriteBack(t, h.s.dirs[0].Commits)
 		put(t, p, produced(7, 0, int32(acked), false, fmt.Sprint(acked)))
 		acked++
 	}
 	one()
-	p.syncFiles() // the directory: from now on the journal is enough
-	for one(); p.end.Synced() == int64(acked); one() {
+	p.log.Sync() // the directory: from now on the journal is enough
+	for one(); p.log.Synced() == int64(acked); one() {
 		if acked == 1000 {
 			t.Fatal("the journal is not used")
 		}
@@ -59,7 +60,7 @@ func TestDeletedBeforeItWasSynced(t *testing.T) {
 	deleted := acked
 	h.partition("t", func(c *Config) { config(c); c.RetentionBytes = 0 })
 	retention := make(chan error, 1)
-	go func() { retention <- p.applyRetention(h.s.nowMs(), false) }()
+	go func() { retention <- trim.Apply(&p.log, h.s.nowMs(), false) }()
 	<-atRename
 	testutil.Eventually(t, func() error { // the janitor may rename the roll's snapshot before this
 		if p.LogStartOffset() != int64(deleted) {
@@ -123,8 +124,8 @@ func TestDamageBelowTheLogStart(t *testing.T) {
 				}
 			}
 			back := map[string][]byte{}
-			damaged := p.segments.Load().All[1].Path(layout.LogSuffix)
-			for _, g := range p.segments.Load().All[:2] {
+			damaged := p.log.Segments().All[1].Path(layout.LogSuffix)
+			for _, g := range p.log.Segments().All[:2] {
 				for _, suffix := range []string{layout.LogSuffix, layout.IndexSuffix, layout.TimeIndexSuffix} {
 					if b, err := os.ReadFile(g.Path(suffix)); err == nil && (x.indexes || suffix == layout.LogSuffix) {
 						back[g.Path(suffix)] = b
@@ -184,7 +185,7 @@ func TestDamageBelowAWrongLogStart(t *testing.T) {
 		put(t, p, records(fmt.Sprint(i)))
 	}
 	h.s.checkpoint()
-	damaged, dir := p.segments.Load().All[1].Path(layout.LogSuffix), p.path()
+	damaged, dir := p.log.Segments().All[1].Path(layout.LogSuffix), p.log.Path()
 	h.kill()
 	var wrong checkpoint.Offsets
 	wrong.Add("t", 0, 100)

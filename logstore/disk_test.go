@@ -53,9 +53,7 @@ func TestPartitionComesBackFromAFailedSync(t *testing.T) {
 		}
 		p := h.partition("bad", policy)
 		put(t, p, produced(7, 0, 0, false, "one"))
-		p.mu.Lock()
-		h.s.committer.Enqueue(&p.commits.Task)
-		p.mu.Unlock()
+		p.log.RequestCommit()
 		h.s.committer.Wait()
 		failing.Store(true)
 		for i, value := range []string{"two", "three"} { // "three" stands in a new segment
@@ -63,9 +61,7 @@ func TestPartitionComesBackFromAFailedSync(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		p.mu.Lock()
-		h.s.committer.Enqueue(&p.commits.Task)
-		p.mu.Unlock()
+		p.log.RequestCommit()
 		for range 3 {
 			<-tried
 		}
@@ -95,9 +91,7 @@ func TestPartitionComesBackFromAFailedSync(t *testing.T) {
 			}
 			want = append(want, value)
 		}
-		p.mu.Lock()
-		h.s.committer.Enqueue(&p.commits.Task)
-		p.mu.Unlock()
+		p.log.RequestCommit()
 		h.s.committer.Wait()
 		clone, err := m.Clone(nil)
 		if err != nil {
@@ -247,10 +241,10 @@ func TestStalledDiskStopsAllThatWaitForIt(t *testing.T) {
 	laterMs.Store(31_000)
 	for _, p := range []*Partition{first, queued} {
 		if _, err := p.Append(records("c"), AppendOptions{}); !errors.Is(err, ErrStalled) {
-			t.Fatalf("%s: %v", p.topic, err)
+			t.Fatalf("%s: %v", p.log.Topic, err)
 		}
 		if got := values(t, p, 0, ReadUncommitted); !slices.Equal(got, []string{"a"}) {
-			t.Fatalf("%s: %v", p.topic, got)
+			t.Fatalf("%s: %v", p.log.Topic, got)
 		}
 	}
 	if got := h.s.Stalled(); len(got) != 2 {
@@ -263,7 +257,7 @@ func TestStalledDiskStopsAllThatWaitForIt(t *testing.T) {
 		await(t, p, 2)
 		put(t, p, records("d"))
 		if got := values(t, p, 0, ReadUncommitted); !slices.Equal(got, []string{"a", "b", "d"}) {
-			t.Fatalf("%s: %v", p.topic, got)
+			t.Fatalf("%s: %v", p.log.Topic, got)
 		}
 	}
 	if len(h.s.Stalled()) != 0 {

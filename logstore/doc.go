@@ -1,49 +1,38 @@
-// Package logstore keeps partitions on disk in Apache Kafka's own layout: segments (.log), sparse offset and time
-// indexes (.index, .timeindex), aborted-transaction index (.txnindex), producer snapshots (.snapshot), checkpoints.
-// The bytes that a client sent are the bytes on disk and the bytes that a consumer receives; the store patches base
-// offset and leader epoch (and, for LogAppendTime, the time stamps) in place and never re-encodes. The formats, the
-// crash procedure of each operation and what is assumed of disks stand in docs/dev/formats.
+// Package logstore keeps partitions on disk in Apache Kafka's layout. The bytes that a client sends
+// are the bytes on disk and the bytes that a consumer receives. The store only patches the base
+// offset, the leader epoch and, for LogAppendTime, the timestamps. docs/dev/formats has the formats
+// and what a crash leaves.
 //
-// The oldest segments of a tiered log may be only in a bucket (internal/tier, evict.go). The store knows no bucket: it is told which
-// segments are archived, and reads them through Options.Remote.
+// It knows no request, quota, resource or bucket, and does not decide who leads a partition. It is
+// given its topics by Ensure and Delete, and reads remote segments through Options.Remote.
 //
-// It is not a protocol layer: it knows no API key, no request, no client quota, and it does not decide who leads a
-// partition. It is not a resource store: topics are given to it by Ensure and Delete.
+// This package has what concerns a whole store: the map of partitions, the log directories with
+// their checkpoint files, the start and the stop, and the schedule of the background work. A
+// Partition forwards to the packages below internal/storage:
+//
+//	locallog      owns one log, and appends, commits and reads; begin here
+//	checkpointer  writes indexes, producer snapshots and leader epochs
+//	trim          retention and DeleteRecords
+//	compaction    keeps the newest record of each key
+//	tier, remote  evict segments that the bucket has, and read them there
+//	mirrored      copies of another cluster's partitions
+//	reopen        recovery at a start and after a failed disk
+//	dirmove       moves between log directories
+//	handover      lets a directory leave for another broker or the trash
+//	scrub         verifies sealed segments
+//
+// Their tests are in this package where they need a whole store, as most do.
 //
 // # Goroutines
 //
-// A Store owns them all: the cleaner threads (log.cleaner.threads), one for each partition that a failing disk took down, one
-// for each that is being moved to another directory, those of each log directory's
-// commit pipeline (internal/storage/commit) with a bounded set of flush workers,
-// one that allocates space behind segments that grow fast (segment.Env.StartAhead), one background janitor
-// (retention, eviction, index write-out, checkpoints, deletion of files), one for each directory whose large files are being removed (package reclaim), one for each log directory that asks it now and then whether it takes
-// writes (package probe) and, during Open only, the recovery workers. Append,
-// Read and WhenCommitted run on the caller's goroutine; a WhenCommitted that finds its partition waiting for the volume starts one.
-// One more closes idle segments, and one for each log directory writes buffered appends (internal/storage/tail).
+// Append, Read and WhenCommitted run on the caller's goroutine. A Store owns all others:
 //
-// # Lock order
+//   - For each log directory: the commit pipeline with its flush workers, the writer of buffered
+//     appends, the probe that tries a write, and one that removes large files.
+//   - For the store: the janitor, which has one each for checkpoints and for closing idle segments,
+//     the cleaner threads, and one that preallocates space. With a fence, also its timers.
+//   - For a partition: one while it is offline or being moved, and one while its waiters wait for
+//     a blocked append.
 //
-// In each chain, a lock is taken before those to its right:
-//
-//	Partition.headMu → Partition.writeOutMu → commit.Pipeline.turn → logend.End.syncMu → Partition.mu
-//	Partition.headMu → Partition.writeOutMu → logDir.checkpointMu → Store.mu → Partition.mu
-//	Partition.writeOutMu → offlineFiles.closing → Store.lettingGo, Partition.mu
-//	Partition.headMu → the locks of volume.Dir
-//	Store.lettingGo → Partition.headMu (TryLock only) → Partition.mu
-//	Partition.headMu → Partition.volumeMu → Partition.mu
-//	Partition.mu → segment.Segment.mu → segment.Segment.aheadMu → the locks of package tail
-//	Partition.mu → groupcommit.Committer.mu
-//	Partition.mu → janitor.Janitor.mu
-//	Partition.mu → producer.Pool.mu → Partition.mu of another partition (TryLock only)
-//
-// Partition.mu also guards the partition's logend.End, so that an append takes one lock.
-//
-// No lock is taken under compactor.mu, Committer.mu or Janitor.mu. A partition or segment that is not
-// shared yet may be locked at any point, because nobody else can hold its locks.
-//
-// No lock that Append, Read or a watermark needs is held across fsync, fdatasync or a rename.
-// Listener and Waiter callbacks run with no lock held.
-//
-// checklocks verifies that annotated fields are used under their lock; it does not verify the order.
-// It counts the fields of a struct by lines, so declare one field per line above an annotated one.
+// docs/dev/architecture.md has the lock order.
 package logstore

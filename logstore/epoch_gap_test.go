@@ -37,7 +37,7 @@ func TestEpochEndsBehindACopiedGap(t *testing.T) {
 	fill(p)
 	loseTable := func() {
 		h.stop()
-		testutil.Must(t, os.Remove(filepath.Join(p.path(), checkpoint.EpochsName)))
+		testutil.Must(t, os.Remove(filepath.Join(p.log.Path(), checkpoint.EpochsName)))
 		h.open()
 	}
 	promote := func() { testutil.Must(t, p.Promote()) }

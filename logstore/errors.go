@@ -3,6 +3,7 @@ package logstore
 import (
 	"errors"
 
+	"kaas/internal/storage/locallog"
 	"kaas/logstore/logfile"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
@@ -26,13 +27,13 @@ var (
 	ErrUnverified             = producer.ErrUnverified
 	ErrCoordinatorFenced      = producer.ErrCoordinatorFenced
 	ErrNoProducerMemory       = producer.ErrNoMemory
-	ErrOffsetOutOfRange       = errors.New("offset out of range")
+	ErrOffsetOutOfRange       = locallog.ErrOffsetOutOfRange
 	ErrStorage                = segment.ErrStorage
-	ErrStalled                = errors.New("storage stalled")
-	ErrClosed                 = errors.New("partition closed")
+	ErrStalled                = locallog.ErrStalled
+	ErrClosed                 = locallog.ErrClosed
 	ErrLogDirNotFound         = errors.New("no such log directory")
 	ErrUnknownPartition       = errors.New("unknown partition")
-	ErrFencedLeaderEpoch      = errors.New("fenced leader epoch")
+	ErrFencedLeaderEpoch      = locallog.ErrFencedLeaderEpoch
 	// ErrWouldBlock is returned by ReadNoWait: the batch headers are not in memory; call Read off the event loop.
 	ErrWouldBlock = logfile.ErrWouldBlock
 )

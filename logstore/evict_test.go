@@ -15,6 +15,9 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
+	"kaas/internal/storage/compaction"
+	"kaas/internal/storage/locallog"
 	"kaas/logstore/layout"
 )
 
@@ -62,9 +65,9 @@ func (l *tieredLog) expect(start, localStart int64) {
 		l.t.Fatalf("the log starts at %d, locally at %d; want %d and %d\n%s", l.p.LogStartOffset(), got, start, localStart, l.logs)
 	}
 	expect(l.t, l.p, l.want[start:]...)
-	all := l.p.segments.Load().All
-	if files := filesMatching(l.t, l.s.fs, l.p.path(), "*.log"); len(files) != len(all) || l.p.SizeBytes() != sizeOf(all) {
-		l.t.Fatalf("%d segments of %d bytes; the size is %d, the files are %v", len(all), sizeOf(all), l.p.SizeBytes(), files)
+	all := l.p.log.Segments().All
+	if files := filesMatching(l.t, l.s.fs, l.p.log.Path(), "*.log"); len(files) != len(all) || l.p.SizeBytes() != locallog.SizeOf(all) {
+		l.t.Fatalf("%d segments of %d bytes; the size is %d, the files are %v", len(all), locallog.SizeOf(all), l.p.SizeBytes(), files)
 	}
 	if n := l.b.pins.Load(); n != 0 {
 		l.t.Fatalf("%d blocks stay pinned", n)
@@ -192,7 +195,7 @@ func TestLocalRetentionByTimeRollsTheActiveSegment(t *testing.T) {
 	l.expect(0, 2)
 	l.advance(60_000)
 	l.p.SetArchived(nil)
-	if l.s.applyRetention(); len(l.p.segments.Load().All) != 3 {
+	if l.s.applyRetention(); len(l.p.log.Segments().All) != 3 {
 		t.Fatal("rolled while the bucket lacks earlier segments")
 	}
 	l.b.evict(t, l.p)
@@ -249,9 +252,7 @@ func TestTiers(t *testing.T) {
 	l.configure(func(c *Config) { c.RemoteStorage = false })
 	check(4, -1, -1, 2, 2, 0)
 	l.configure()
-	l.p.mu.Lock()
-	l.p.logStart.Store(6) // as between retention's two steps
-	l.p.mu.Unlock()
+	advanceStart(l.p, 6) // as between retention's two steps
 	if got := l.p.Tiers().LastTieredOffset; got != -1 {
 		t.Errorf("the last tiered offset is %d, below the log start", got)
 	}
@@ -288,7 +289,7 @@ func TestRetentionCountsRemoteSegments(t *testing.T) {
 	}
 	apply(func(c *Config) { c.RetentionBytes = 3 * recordBytes }, 22, 22)
 	for _, name := range []string{layout.RemoteName, layout.RemoteGuardName} {
-		if left := filesMatching(t, l.s.fs, l.p.path(), name); len(left) > 0 {
+		if left := filesMatching(t, l.s.fs, l.p.log.Path(), name); len(left) > 0 {
 			t.Errorf("%v is left", left)
 		}
 	}
@@ -339,11 +340,11 @@ func TestRoundOfTheCleanerEndsAtAnEviction(t *testing.T) {
 	t.Parallel()
 	l := newTieredLog(t, 9)
 	l.configure(compacted, func(c *Config) { c.SegmentBytes = 150 })
-	plan, _ := l.s.compactor.planOf(l.p)
+	plan, _ := l.s.compactor.Plan(&l.p.compaction)
 	l.configure()
 	l.p.SetArchived(l.b.archive(t, l.p)[:1])
 	l.s.applyRetention()
-	if err := l.p.clean(context.Background(), l.s.compactor, plan); !errors.Is(err, errRemoteSegments) {
+	if err := l.s.compactor.Round(context.Background(), &l.p.compaction, plan); !errors.Is(err, compaction.ErrRemoteSegments) {
 		t.Fatalf("the round: %v", err)
 	}
 	l.expect(0, 2)
@@ -361,7 +362,7 @@ func faultyLog(t *testing.T, count int, change ...func(*Options)) (l *tieredLog,
 			return nil
 		}}
 	})...)
-	succeed(t, l.p.writeOut())
+	succeed(t, checkpointer.WriteSeals(&l.p.log))
 	return l, func(f func(vfs.Op) error) { fault.Store(&f) }
 }
 

@@ -62,7 +62,7 @@ func exploreFullStart(interrupt, makeSpace func(*fullVolume)) func(*testing.T, *
 		for _, g := range v.logs {
 			g.awaitFiles()
 		}
-		commits := v.h.s.dirs[0].commits
+		commits := v.h.s.dirs[0].Commits
 		testutil.Eventually(t, func() error {
 			if commits.Status().State == commit.Off {
 				return errors.New("the old journal is still kept")

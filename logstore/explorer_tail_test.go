@@ -24,7 +24,7 @@ import (
 func (g *ledgerLog) inOneRound(send func()) {
 	g.t.Helper()
 	func() {
-		defer holdRounds(g.h.s.dirs[0].commits)()
+		defer holdRounds(g.h.s.dirs[0].Commits)()
 		send()
 	}()
 	g.commit()
@@ -47,7 +47,7 @@ func (g *ledgerLog) wrapJournal() {
 	g.t.Helper()
 	for range 2*smallJournal/journal.Alignment + 1 {
 		g.produce(1)
-		awaitWriteBack(g.t, g.h.s.dirs[0].commits)
+		awaitWriteBack(g.t, g.h.s.dirs[0].Commits)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
@@ -326,7 +327,7 @@ func exploreWrap(t *testing.T, x *explorer) {
 	x.armed.Store(true)
 	for range 12 {
 		n.produce(2)
-		awaitWriteBack(n.t, n.h.s.dirs[0].commits) // the write-back: without it the files are synced
+		awaitWriteBack(n.t, n.h.s.dirs[0].Commits) // the write-back: without it the files are synced
 	}
 	x.disarm()
 }
@@ -349,7 +350,7 @@ func exploreWriteBack(t *testing.T, x *explorer) {
 	x.fault.Store(&fault)
 	x.armed.Store(true)
 	failing.Store(true)
-	n.p.syncFiles()
+	n.p.log.Sync()
 	if err := n.p.Err(); !errors.Is(err, ErrStorage) {
 		t.Fatalf("after a failed write-back: %v", err)
 	}
@@ -362,7 +363,7 @@ func exploreWriteBack(t *testing.T, x *explorer) {
 	x.disarm()
 	for range 16 { // until the journal has forgotten the first records
 		n.produce(1)
-		awaitWriteBack(n.t, n.h.s.dirs[0].commits)
+		awaitWriteBack(n.t, n.h.s.dirs[0].Commits)
 	}
 	x.armed.Store(true)
 	n.produce(1)
@@ -375,7 +376,7 @@ func exploreRemoved(t *testing.T, x *explorer) {
 	n.segmentBytes = 1 << 20 // a roll has the files synced
 	n.open()
 	n.produce(3)
-	n.p.syncFiles()
+	n.p.log.Sync()
 	n.model.journalRemoved.Store(true)
 	for half, name := range journal.Names {
 		if err := x.m.Remove("/data/" + name); err != nil {
@@ -384,10 +385,10 @@ func exploreRemoved(t *testing.T, x *explorer) {
 		x.armed.Store(true)
 		for range 4 + half*smallJournal/journal.Alignment { // it is found when that half is written; then the log is synced, a new journal made, and used
 			n.produce(1)
-			awaitWriteBack(n.t, n.h.s.dirs[0].commits)
+			awaitWriteBack(n.t, n.h.s.dirs[0].Commits)
 		}
 		x.disarm()
-		n.p.syncFiles()
+		n.p.log.Sync()
 	}
 }
 
@@ -601,7 +602,7 @@ func dirty(t *testing.T, x *explorer) (h *harness, p *Partition) {
 		await(t, p, r.LastOffset+2)
 	}
 	end = p.LogEndOffset()
-	if err := p.writeOut(); err != nil {
+	if err := checkpointer.WriteSeals(&p.log); err != nil {
 		t.Fatal(err)
 	}
 	return h, p

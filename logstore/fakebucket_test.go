@@ -11,6 +11,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/remotelog"
+	"kaas/internal/storage/locallog"
 	"kaas/logstore/layout"
 )
 
@@ -36,7 +37,7 @@ func (b *fakeBucket) failWith(err error) {
 // archive uploads the sealed, durable local segments and offers them.
 func (b *fakeBucket) archive(t testing.TB, p *Partition) (offered []remotelog.Segment) {
 	t.Helper()
-	all := p.segments.Load().All
+	all := p.log.Segments().All
 	for _, g := range all[:len(all)-1] {
 		if g.EndOffset.Load() > p.DurableOffset() {
 			break
@@ -50,7 +51,7 @@ func (b *fakeBucket) archive(t testing.TB, p *Partition) (offered []remotelog.Se
 		for len(log) > 0 {
 			v, rest, err := batch.Next(log)
 			succeed(t, err)
-			s.Untimed = s.Untimed || isUntimed(v)
+			s.Untimed = s.Untimed || locallog.IsUntimed(v)
 			if log, s.LastHeaderSum = rest, remotelog.HeaderSum(v); v.MaxTimestamp() > s.MaxTimestampMs {
 				s.MaxTimestampMs, s.MaxTimestampAt = v.MaxTimestamp(), v.LastOffset()
 			}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
+	"kaas/internal/storage/trim"
 	"kaas/logstore/layout"
 )
 
@@ -24,14 +26,14 @@ func TestNobodyWaitsForRetentionOrCompaction(t *testing.T) {
 		{"retention", func(op vfs.Op) bool {
 			return (op.Kind == vfs.OpRename || op.Kind == vfs.OpRemove || op.Kind == vfs.OpTruncate) && strings.Contains(op.Name, "/t-0/0") && !strings.HasSuffix(op.Name, layout.TemporarySuffix)
 		}, func(c *Config) { c.RetentionBytes, c.RetentionMs = 300, -1 }, func(p *Partition) {
-			if err := p.applyRetention(p.store.nowMs(), false); err != nil {
+			if err := trim.Apply(&p.log, p.store.nowMs(), false); err != nil {
 				t.Error(err)
 			}
 		}},
 		{"compaction", func(op vfs.Op) bool {
 			return strings.Contains(op.Name, layout.CleanedSuffix) || strings.Contains(op.Name, layout.SwapSuffix) || op.Kind == vfs.OpRename && strings.Contains(op.Name, "/t-0/0") && !strings.HasSuffix(op.Name, layout.TemporarySuffix)
 		}, func(c *Config) { c.CleanupCompact, c.CleanupDelete, c.MinCleanableDirtyRatio = true, false, 0 }, func(p *Partition) {
-			p.store.compactor.cleanFilthiest()
+			p.store.compactor.CleanDirtiest()
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -62,7 +64,7 @@ func TestNobodyWaitsForRetentionOrCompaction(t *testing.T) {
 			for i := range 20 {
 				put(t, p, keyed(0, h.s.nowMs(), fmt.Sprintf("k%d=%d", i%3, i)))
 			}
-			if err := p.writeOut(); err != nil {
+			if err := checkpointer.WriteSeals(&p.log); err != nil {
 				t.Fatal(err)
 			}
 			h.partition("t", func(c *Config) { config(c); c.SegmentBytes = 1 << 20; tc.config(c) })

@@ -40,7 +40,7 @@ func newFilledLog(t *testing.T, rolled bool, fault func(vfs.Op) error, change ..
 	}}, change...)...)
 	t.Cleanup(func() { l.full.Store(false) })
 	l.h.makeJournals()
-	l.h.s.dirs[0].commits.Tails.Stop()
+	l.h.s.dirs[0].Commits.Tails.Stop()
 	l.p = l.h.partition("t", func(c *Config) {
 		if c.RetentionMs = -1; rolled {
 			c.SegmentBytes = 2 * int32(len(records("0")))
@@ -139,15 +139,15 @@ func TestReplayOnAFullNetworkVolume(t *testing.T) {
 		return nil
 	}, func(o *Options) { o.FS = networkFS{o.FS} })
 	l.h.crash()
-	p, commits := l.h.partition("t"), l.h.s.dirs[0].commits
+	p, commits := l.h.partition("t"), l.h.s.dirs[0].Commits
 	byStart := refused.Load()
 	testutil.Await(t, "the write is retried", func() bool { return refused.Load() >= byStart+2 })
 	expect(t, p, filledValues...)
 	if _, err := p.Append(records("refused"), acksAll); !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("an append got %v", err)
 	}
-	if !commits.Network || p.end.Synced() != 2 || p.Err() != nil {
-		t.Fatalf("network %v, synced to %d, offline: %v", commits.Network, p.end.Synced(), p.Err())
+	if !commits.Network || p.log.Synced() != 2 || p.Err() != nil {
+		t.Fatalf("network %v, synced to %d, offline: %v", commits.Network, p.log.Synced(), p.Err())
 	}
 	l.startAfterPowerFailure(t, 0)
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/locallog"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -39,7 +40,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 	put(t, p, records("before"))
 	frozen.Store(true)
 	var writers sync.WaitGroup
-	for range volumeAppends {
+	for range locallog.MaxBlockingAppends {
 		writers.Go(func() {
 			if _, err := p.TryAppend(records("during"), AppendOptions{}); err != nil {
 				t.Error(err)
@@ -47,16 +48,16 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 		})
 	}
 	testutil.Eventually(t, func() error {
-		if n := len(p.logDir().gate.slots); n < volumeAppends {
+		if n := p.log.Dir().BlockingAppends(); n < locallog.MaxBlockingAppends {
 			return fmt.Errorf("%d appends have begun", n)
 		}
-		if p.mu.TryLock() {
-			p.mu.Unlock() // +checklocksforce: checklocks does not know TryLock
+		if locallog.ForTests(&p.log).Append.TryLock() {
+			locallog.ForTests(&p.log).Append.Unlock() // +checklocksforce: checklocks does not know TryLock
 			return errors.New("no append holds the lock")
 		}
 		return nil
 	})
-	skipped.Store(int64(volumeStalled))
+	skipped.Store(int64(locallog.OtherVolumesPatience))
 
 	if _, err := p.TryAppend(records("refused"), AppendOptions{}); !errors.Is(err, ErrStalled) {
 		t.Errorf("one append too many: %v", err)
@@ -71,7 +72,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 		t.Errorf("epoch %d ends at %d", epoch, end)
 	}
 	committed := make(chan error, 1)
-	p.WhenCommitted(&Waiter{Offset: 1 + volumeAppends, Done: func(_ *Waiter, err error) { committed <- err }})
+	p.WhenCommitted(&Waiter{Offset: 1 + locallog.MaxBlockingAppends, Done: func(_ *Waiter, err error) { committed <- err }})
 	mustHave(t, p, "before")
 	for range 3 {
 		r, err := healthy.TryAppend(records("beside"), AppendOptions{})
@@ -84,7 +85,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 
 	thaw()
 	writers.Wait()
-	if err := <-committed; err != nil || p.HighWatermark() != 1+volumeAppends {
+	if err := <-committed; err != nil || p.HighWatermark() != 1+locallog.MaxBlockingAppends {
 		t.Errorf("after the thaw the high watermark is %d, %v", p.HighWatermark(), err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 	"kaas/internal/base/contain"
 	"kaas/internal/base/uncached"
-	"kaas/internal/base/vfs"
+	"kaas/internal/storage/commit"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/internal/takeover"
 	"kaas/logstore/layout"
@@ -53,22 +53,14 @@ func (l Lead) validate() error {
 
 // transfers is what lets concurrent moves share their syncs.
 type transfers struct {
-	dirSyncs    batches[string, struct{}]    // by directory
-	checkpoints batches[*logDir, struct{}]   // rewrites of the checkpoint files
-	forgets     batches[*logDir, *Partition] // journal blocks
-	incoming    registry.Turns[string]       // one call at a time for a path in an incoming directory
+	dirSyncs    batches[string, struct{}]        // by directory
+	checkpoints batches[*logDir, struct{}]       // rewrites of the checkpoint files
+	forgets     batches[*logDir, *commit.Member] // journal blocks
+	incoming    registry.Turns[string]           // one call at a time for a path in an incoming directory
 }
 
 func (s *Store) syncDirTogether(dir string) error {
 	return s.transfers.dirSyncs.do(dir, struct{}{}, func([]struct{}) error { return s.fs.SyncDir(dir) })
-}
-
-// pin is vfs.Pin on CephFS. Other network volumes revalidate their caches as they walk a path.
-func (d *logDir) pin(dir string) (unpin func()) {
-	if !d.onCephFS {
-		return func() {}
-	}
-	return vfs.Pin(dir)
 }
 
 // logDirFor checks a request and finds its log directory.
@@ -96,22 +88,6 @@ func (s *Store) EnsureIn(logDir string, l Lead, c Config) (*Partition, error) {
 		p.RaiseLeaderEpoch(l.LeaderEpoch)
 	}
 	return p, err
-}
-
-// RaiseLeaderEpoch lets a leader epoch begin at the log end; appends in older ones are refused from then on.
-// An epoch that is not above LeaderEpoch changes nothing. The log forgets an epoch without records in a
-// crash, so its holder raises it again after each start.
-func (p *Partition) RaiseLeaderEpoch(epoch int32) {
-	defer contain.Fatal()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch {
-	case epoch <= p.leaderEpoch.Load():
-	case p.mirror.Following(): // its table has only copied epochs
-		p.leaderEpoch.Store(epoch)
-	default:
-		p.noteEpoch(epoch)
-	}
 }
 
 // Adopt serves a partition that exists: one that is open, set aside, or waits at IncomingPath(logDir, l)
@@ -160,13 +136,13 @@ func (s *Store) admit(d *logDir, l Lead, c Config) (*Partition, error) {
 	p.SetConfig(c)
 	err := d.Sync()
 	if err == nil {
-		t := p.recoveryTask()
+		t := d.opener.Task(&p.log, path)
 		t.Arriving = true
-		unpin := d.pin(path)
-		err = p.recoverFrom(t)
+		unpin := d.Pin(path)
+		err = d.opener.Open(&p.log, t)
 		unpin()
-		if t.Stop != nil { // it was released; a takeover has made its own directory
-			planRecall(p)
+		if t.Stop != nil && d.OnCephFS && s.Shared() { // it was released; a takeover makes a new directory
+			p.recallAtMs.Store(s.upMs() + recallDelayMs)
 		}
 	}
 	s.mu.Lock()
@@ -177,7 +153,7 @@ func (s *Store) admit(d *logDir, l Lead, c Config) (*Partition, error) {
 	}
 	s.publish(key, p)
 	s.mu.Unlock()
-	if p.topicID != l.TopicID { // its partition.metadata is damaged
+	if p.log.TopicID != l.TopicID { // its partition.metadata is damaged
 		if p, err = s.claim(p, l.TopicID, c); p == nil {
 			return nil, cmp.Or(err, l.storageError(fmt.Errorf("%s held another topic id and was set aside", from)))
 		}

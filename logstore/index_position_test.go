@@ -29,7 +29,7 @@ func TestIndexEntryInsideTheLastBatchIsNotBelieved(t *testing.T) {
 			return bytes.Clone(s.Mem)
 		}
 		want := read(0, 3*size)
-		dir := p.path()
+		dir := p.log.Path()
 		h.stop()
 
 		entry := index.OffsetEntry{RelativeOffset: 2, Position: int32(position)}

@@ -19,7 +19,7 @@ func killedWithJournal(t *testing.T, change ...func(*Options)) *harness {
 	t.Helper()
 	h := start(t, append(change, func(o *Options) { o.JournalBytes = smallJournal })...)
 	h.makeJournals()
-	h.s.dirs[0].commits.Tails.Stop()
+	h.s.dirs[0].Commits.Tails.Stop()
 	for _, value := range []string{"0", "1", "2"} {
 		putWith(t, h.partition("t"), records(value), acksAll)
 	}
@@ -133,7 +133,7 @@ func TestStartRefusesAnotherJournal(t *testing.T) {
 	putBackEarlier := saveJournal(t, h.o.Dirs[0])
 	h.open()
 	h.makeJournals()
-	h.s.dirs[0].commits.Tails.Stop()
+	h.s.dirs[0].Commits.Tails.Stop()
 	putWith(t, h.partition("t"), records("3"), acksAll)
 	h.kill()
 	putBack := saveJournal(t, h.o.Dirs[0])

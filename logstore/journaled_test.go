@@ -14,7 +14,9 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/commit"
+	"kaas/internal/storage/locallog"
 	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/journal"
@@ -117,7 +119,7 @@ func TestRoundAllocatesNothing(t *testing.T) {
 	round := func() {
 		b.round(t)
 		// A starved write-back would let the journal fill up, and the logs would start sync workers.
-		for h.s.dirs[0].commits.Status().Busy {
+		for h.s.dirs[0].Commits.Status().Busy {
 			runtime.Gosched() // awaitWriteBack allocates
 		}
 	}
@@ -125,7 +127,7 @@ func TestRoundAllocatesNothing(t *testing.T) {
 		round()
 	}
 	// A switch of the halves starts a write-back, which allocates the more the longer it takes.
-	turns := &h.s.dirs[0].commits.Counters.JournalTurns
+	turns := &h.s.dirs[0].Commits.Counters.JournalTurns
 	var allocations, counted float64
 	for range 100 {
 		before := turns.Load()
@@ -217,12 +219,12 @@ func TestStopLeavesNoJournal(t *testing.T) {
 	for i := range 10 {
 		put(t, p, records(fmt.Sprint(i)))
 	}
-	if j, l := journalSyncs.Load(), logSyncs.Load(); j != 10 || l != 0 || p.DurableOffset() != 10 || p.end.Synced() != 0 {
-		t.Errorf("%d syncs of the journal, %d of the log; durable %d, in its own file %d", j, l, p.DurableOffset(), p.end.Synced())
+	if j, l := journalSyncs.Load(), logSyncs.Load(); j != 10 || l != 0 || p.DurableOffset() != 10 || p.log.Synced() != 0 {
+		t.Errorf("%d syncs of the journal, %d of the log; durable %d, in its own file %d", j, l, p.DurableOffset(), p.log.Synced())
 	}
 	h.s.checkpoint()
-	if p.end.Synced() != 10 || p.recoveryPoint.Load() != 10 {
-		t.Errorf("after a checkpoint: synced %d, recovery point %d", p.end.Synced(), p.recoveryPoint.Load())
+	if p.log.Synced() != 10 || p.log.Progress.RecoveryPoint.Load() != 10 {
+		t.Errorf("after a checkpoint: synced %d, recovery point %d", p.log.Synced(), p.log.Progress.RecoveryPoint.Load())
 	}
 	if !exists() {
 		t.Error("no journal while it runs")
@@ -256,10 +258,10 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	j := h.s.dirs[0].commits
+	j := h.s.dirs[0].Commits
 	ask := func() commit.Pending {
 		var c commit.Commit
-		pending := commitLog{p}.Pending(j, &c)
+		pending := p.log.Commits().Log().Pending(j, &c)
 		if pending == commit.Batches {
 			c.Pieces[0].Segment.Release()
 		}
@@ -267,13 +269,11 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 	}
 	add()
 	h.s.checkpoint()
-	p.syncFiles()
-	p.mu.Lock()
-	if _, err := p.roll(h.s.nowMs()); err != nil {
+	p.log.Sync()
+	if err := roll(p, h.s.nowMs()); err != nil {
 		t.Error(err)
 	}
-	p.mu.Unlock()
-	if err := p.writeOut(); err != nil { // it syncs the directory, too
+	if err := checkpointer.WriteSeals(&p.log); err != nil { // it syncs the directory, too
 		t.Fatal(err)
 	}
 	if got := ask(); got != commit.Files {
@@ -281,7 +281,7 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 	}
 	holding.Store(true)
 	var work sync.WaitGroup
-	work.Go(p.syncFiles)
+	work.Go(p.log.Sync)
 	<-began
 	if got := ask(); got != commit.Files {
 		t.Errorf("while the directory is synced, nothing appended: %d", got)
@@ -303,9 +303,9 @@ func TestMarksAloneFillTheJournal(t *testing.T) {
 	h := journaled(t, nil, func(o *Options) { o.JournalBytes = smallJournal })
 	p := h.partition("t")
 	put(t, p, records("x"))
-	j := h.s.dirs[0].commits
+	j := h.s.dirs[0].Commits
 	for range 3 * smallJournal / journal.Alignment {
-		if err := j.Forget(0, &p.commits); err != nil {
+		if err := j.Forget(0, p.log.Commits()); err != nil {
 			t.Fatal(err)
 		}
 		awaitWriteBack(t, j)
@@ -334,7 +334,7 @@ func TestJournalIsRemoved(t *testing.T) {
 			p, idle := h.partition("t"), h.partition("idle")
 			put(t, p, records("0"))
 			put(t, idle, records("kept"))
-			j := h.s.dirs[0].commits
+			j := h.s.dirs[0].Commits
 			id := j.Status().ID
 			if err := errors.Join(m.Remove(filepath.Join("/data", name)), m.SyncDir("/data")); err != nil {
 				t.Fatal(err)
@@ -343,7 +343,7 @@ func TestJournalIsRemoved(t *testing.T) {
 			for n := 1; ; n++ {
 				want = append(want, fmt.Sprint(n))
 				put(t, p, records(want[n]))
-				if n == 1 && half == 0 && p.end.Synced() < 2 {
+				if n == 1 && half == 0 && p.log.Synced() < 2 {
 					t.Error("acknowledged by a block in a file without a name, and the log is not synced")
 				}
 				clone, err := m.Clone(nil)
@@ -352,7 +352,7 @@ func TestJournalIsRemoved(t *testing.T) {
 				expectOfClone(t, clone, "t", want...)
 				awaitWriteBack(t, j)
 				if now := j.Status(); now.State == commit.Ready && now.ID != id {
-					if idle.end.Synced() != 1 {
+					if idle.log.Synced() != 1 {
 						t.Error("the old journal is given up and has the only durable copy of a record")
 					}
 					expectOfSynced(t, m, "idle", "kept")
@@ -381,7 +381,7 @@ func TestStopOfADeadJournal(t *testing.T) {
 			t.Fatal(err)
 		}
 		put(t, p, records("1")) // finds out, and syncs the log
-		if state := h.s.dirs[0].commits.Status().State; state != commit.Failed {
+		if state := h.s.dirs[0].Commits.Status().State; state != commit.Failed {
 			t.Fatalf("state %d", state)
 		}
 		h.restart() // a stop without an error
@@ -407,9 +407,9 @@ func TestStopOfADeadJournal(t *testing.T) {
 		})
 		p := h.partition("t")
 		put(t, p, records("0"))
-		j := h.s.dirs[0].commits
+		j := h.s.dirs[0].Commits
 		broken.Store(true)
-		if err := j.Forget(0, &p.commits); !errors.Is(err, errBroken) {
+		if err := j.Forget(0, p.log.Commits()); !errors.Is(err, errBroken) {
 			t.Fatalf("a mark: %v", err)
 		}
 		if err := j.Stop(true); !errors.Is(err, errBroken) || !strings.Contains(err.Error(), "/data") { // before anything is written back
@@ -474,8 +474,8 @@ func TestStreamsStayOutOfTheJournal(t *testing.T) {
 	for range 5 {
 		put(t, p, records(strings.Repeat("v", 3*policy.MaxEntryBytes)))
 	}
-	if put(t, p, records("small")); p.end.Synced() != p.LogEndOffset() {
-		t.Errorf("its files have %d of %d records", p.end.Synced(), p.LogEndOffset())
+	if put(t, p, records("small")); p.log.Synced() != p.LogEndOffset() {
+		t.Errorf("its files have %d of %d records", p.log.Synced(), p.LogEndOffset())
 	}
 }
 
@@ -491,19 +491,19 @@ func TestNoSyncSucceedsAfterOneThatFailed(t *testing.T) {
 		return nil
 	}).partition("a")
 	put(t, p, records("in the file"))
-	p.syncFiles()
+	p.log.Sync()
 	put(t, p, records("in the journal"))
 	failing.Store(true)
 	for turn := range 2 {
-		if err := p.end.Sync().Err; !errors.Is(err, syscall.EIO) || p.end.Synced() != 1 {
-			t.Fatalf("sync %d: %v, and %d records count as synced, want 1", turn, err, p.end.Synced())
+		if err := locallog.ForTests(&p.log).End.Sync().Err; !errors.Is(err, syscall.EIO) || p.log.Synced() != 1 {
+			t.Fatalf("sync %d: %v, and %d records count as synced, want 1", turn, err, p.log.Synced())
 		}
 	}
-	p.syncFiles()
+	p.log.Sync()
 	testutil.Eventually(t, p.Err)
 	put(t, p, records("after"))
-	if p.syncFiles(); p.end.Synced() != 3 {
-		t.Errorf("%d of 3 records are synced after the recovery: %v", p.end.Synced(), p.Err())
+	if p.log.Sync(); p.log.Synced() != 3 {
+		t.Errorf("%d of 3 records are synced after the recovery: %v", p.log.Synced(), p.Err())
 	}
 	expect(t, p, "in the file", "in the journal", "after")
 }

@@ -37,10 +37,10 @@ func TestJournalOfABrokenPartition(t *testing.T) {
 		h.makeJournals()
 		for _, topic := range []string{"broken", "well"} {
 			put(t, h.partition(topic), records("0"))
-			h.partition(topic).syncFiles()
+			h.partition(topic).log.Sync()
 			put(t, h.partition(topic), records("1"))
-			if p := h.partition(topic); p.end.Synced() != 1 {
-				t.Fatalf("%s is synced up to %d: the test proves nothing", topic, p.end.Synced())
+			if p := h.partition(topic); p.log.Synced() != 1 {
+				t.Fatalf("%s is synced up to %d: the test proves nothing", topic, p.log.Synced())
 			}
 		}
 		clone, err := m.Clone(nil) // nothing survives that was not synced
@@ -63,12 +63,12 @@ func TestJournalOfABrokenPartition(t *testing.T) {
 		}
 		p := h.partition("well")
 		expect(t, p, "0", "1")
-		awaitWriteBack(t, h.s.dirs[0].commits)
+		awaitWriteBack(t, h.s.dirs[0].Commits)
 		for i := range 2 * smallJournal / journal.Alignment {
 			put(t, p, records(fmt.Sprint("more ", i)))
-			awaitWriteBack(t, h.s.dirs[0].commits)
+			awaitWriteBack(t, h.s.dirs[0].Commits)
 		}
-		if state := h.s.dirs[0].commits.Status().State; state != commit.Ready {
+		if state := h.s.dirs[0].Commits.Status().State; state != commit.Ready {
 			t.Errorf("no journal is used: %d", state)
 		}
 		if err := h.s.MoveTo("well", 0, "/more"); err != nil {
@@ -116,16 +116,16 @@ func TestHalfIsNotReusedWhileItIsNeeded(t *testing.T) {
 	h.makeJournals()
 	bad, well := h.partition("bad"), h.partition("well")
 	put(t, bad, records("0"))
-	bad.syncFiles()
+	bad.log.Sync()
 	failing.Store(true)
 	want := []string{"0", "1", "2"}
 	for _, value := range want[1:] {
 		put(t, bad, records(value))
 	}
-	if bad.end.Synced() != 1 || bad.end.Durable() != 3 {
-		t.Fatalf("synced up to %d, durable up to %d: the test proves nothing", bad.end.Synced(), bad.end.Durable())
+	if bad.log.Synced() != 1 || bad.log.Durable() != 3 {
+		t.Fatalf("synced up to %d, durable up to %d: the test proves nothing", bad.log.Synced(), bad.log.Durable())
 	}
-	j := h.s.dirs[0].commits
+	j := h.s.dirs[0].Commits
 	for i := range 5 * smallJournal / journal.Alignment { // more than both halves hold
 		put(t, well, records(fmt.Sprint(i)))
 		awaitWriteBack(t, j)

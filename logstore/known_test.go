@@ -334,7 +334,7 @@ func TestPartitionInTwoDirectories(t *testing.T) {
 	v := startVolumes(t)
 	p := v.partition("t")
 	put(t, p, records("x"))
-	from, to := p.path(), filepath.Join(map[string]string{v.a: v.b, v.b: v.a}[p.Dir()], "t-0")
+	from, to := p.log.Path(), filepath.Join(map[string]string{v.a: v.b, v.b: v.a}[p.Dir()], "t-0")
 	v.stop()
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
 		t.Fatal(err)

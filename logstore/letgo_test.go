@@ -16,6 +16,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -92,7 +93,7 @@ func withFewDescriptors(t *testing.T) {
 	}
 	for i := range segments {
 		put(t, p, keyed(batch.None, int64(1000+i), fmt.Sprintf("%d=%s", i%keys, value(i))))
-		p.store.roomForFiles() // the janitor's turn may be late
+		p.store.env.LimitOpenFiles() // the janitor's turn may be late
 		look("written")
 	}
 	readAll := func(when string, from int) {
@@ -145,18 +146,18 @@ func withFewDescriptors(t *testing.T) {
 	}
 	look("retention")
 	readAll("after retention", segments/3)
-	if n := len(p.segments.Load().All); n != segments-segments/3 {
+	if n := len(p.log.Segments().All); n != segments-segments/3 {
 		t.Errorf("%d segments after retention", n)
 	}
-	compacted := *p.config.Load()
+	compacted := *p.log.Config()
 	compacted.CleanupCompact, compacted.CleanupDelete, compacted.SegmentBytes = true, false, 1<<20
 	p.SetConfig(compacted)
-	for h.s.compactor.cleanFilthiest() {
+	for h.s.compactor.CleanDirtiest() {
 	}
 	look("compaction")
-	if n := len(p.segments.Load().All); n != 2 {
-		plan, ok := h.s.compactor.planOf(p)
-		t.Errorf("%d segments after compaction, %+v %v, synced %d of %d: %s", n, plan, ok, p.end.Synced(), p.LogEndOffset(), h.logs)
+	if n := len(p.log.Segments().All); n != 2 {
+		plan, ok := h.s.compactor.Plan(&p.compaction)
+		t.Errorf("%d segments after compaction, %+v %v, synced %d of %d: %s", n, plan, ok, p.log.Synced(), p.LogEndOffset(), h.logs)
 	}
 	var want []string
 	for i := segments - keys - 1; i < segments; i++ { // the active segment is not compacted
@@ -198,24 +199,24 @@ func TestLetGoBesideCompaction(t *testing.T) {
 	now := h.s.nowMs()
 	for i := range 20 {
 		ms := now
-		if p.segments.Load().Active().BaseOffset == 0 {
+		if p.log.Segments().Active().BaseOffset == 0 {
 			ms = now - 2*3600_000
 		}
 		put(t, p, keyed(batch.None, ms, fmt.Sprint("k=", i)))
 	}
-	if err := p.writeOut(); err != nil {
+	if err := checkpointer.WriteSeals(&p.log); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := p.DeleteRecords(1); err != nil { // within the first segment: a round looks up where it begins
 		t.Fatal(err)
 	}
-	second := p.segments.Load().All[1].BaseOffset
+	second := p.log.Segments().All[1].BaseOffset
 	if second < 2 {
 		t.Fatalf("the second segment begins at %d", second)
 	}
 	h.partition("t", config(3600_000))
 	armed.Store(true)
-	plan, ok := h.s.compactor.planOf(p)
+	plan, ok := h.s.compactor.Plan(&p.compaction)
 	if armed.Load() || !ok || plan.UncleanableOffset > second {
 		t.Errorf("armed %v, %+v %v: what lies behind offset %d may not be touched yet", armed.Load(), plan, ok, second)
 	}
@@ -225,7 +226,7 @@ func TestLetGoBesideCompaction(t *testing.T) {
 		t.Fatalf("read %v", got)
 	}
 	armed.Store(true)
-	if !h.s.compactor.cleanFilthiest() || armed.Load() || len(p.segments.Load().All) != 2 {
-		t.Errorf("armed %v, %d segments after a round: %s", armed.Load(), len(p.segments.Load().All), h.logs)
+	if !h.s.compactor.CleanDirtiest() || armed.Load() || len(p.log.Segments().All) != 2 {
+		t.Errorf("armed %v, %d segments after a round: %s", armed.Load(), len(p.log.Segments().All), h.logs)
 	}
 }

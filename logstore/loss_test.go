@@ -13,6 +13,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
 	"kaas/logstore/layout"
 )
 
@@ -21,7 +22,7 @@ func batchesOf(t testing.TB, p *Partition, offset int64) (all []batch.View) {
 	t.Helper()
 	for offset < p.LogEndOffset() {
 		// Segment by segment and without Read, which may pass over batches that have no records.
-		list := p.segments.Load()
+		list := p.log.Segments()
 		i := max(list.Find(offset), 0)
 		log := contentOf(t, p.store.fs, list.All[i].Path(layout.LogSuffix))[:list.All[i].SizeBytes.Load()]
 		for len(log) > 0 {
@@ -137,10 +138,10 @@ func (l loss) fill(t testing.TB, h *harness) (dir string) {
 	p := h.partition("t", fiveToASegment)
 	for i := range lossRecords {
 		put(t, p, produced(7, 0, int32(i), false, fmt.Sprint(i)))
-		awaitWriteBack(t, p.logDir().commits) // a full journal would be passed by
+		awaitWriteBack(t, p.logDir().Commits) // a full journal would be passed by
 	}
-	succeed(t, p.writeOut())
-	return p.path()
+	succeed(t, checkpointer.WriteSeals(&p.log))
+	return p.log.Path()
 }
 
 // check compares the log with what must be left of it.
@@ -161,7 +162,7 @@ func (l loss) check(t testing.TB, p *Partition, setAside []byte) error {
 			return fmt.Errorf("a consumer is stuck at offset %d: %v", offset, err)
 		}
 	}
-	if setAside != nil && !slices.ContainsFunc(filesMatching(t, p.store.fs, p.path(), "*.damaged"), func(name string) bool {
+	if setAside != nil && !slices.ContainsFunc(filesMatching(t, p.store.fs, p.log.Path(), "*.damaged"), func(name string) bool {
 		return bytes.Equal(contentOf(t, p.store.fs, name), setAside)
 	}) {
 		return errors.New("the bytes that were cut are in no file")
@@ -270,7 +271,7 @@ func exploreLoss(l loss) func(t *testing.T, x *explorer) {
 		}
 		x.armed.Store(true)
 		h.open()
-		succeed(t, h.partition("t").writeOut())
+		succeed(t, checkpointer.WriteSeals(&h.partition("t").log))
 		x.disarm()
 	}
 }
@@ -291,25 +292,20 @@ func TestTransactionsAcrossAGap(t *testing.T) {
 		m := vfs.NewMem()
 		h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
 		p := h.partition("t")
-		roll := func() {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			_, err := p.roll(h.s.nowMs())
-			succeed(t, err)
-		}
+		seal := func() { succeed(t, roll(p, h.s.nowMs())) }
 		for id, value := range []string{"aborted", "committed", "open"} {
 			put(t, p, produced(int64(id), 0, 0, true, value))
 		}
 		put(t, p, records("plain", "plain"))
-		roll()
+		seal()
 		endTxn(t, p, 0, 0, false)
 		endTxn(t, p, 1, 0, true)
 		put(t, p, records("lost", "lost"))
-		roll()
+		seal()
 		put(t, p, produced(0, 0, 1, true, "next"))
 		endTxn(t, p, 0, 0, true)
 		endTxn(t, p, 2, 0, true)
-		succeed(t, p.writeOut())
+		succeed(t, checkpointer.WriteSeals(&p.log))
 		h.kill()
 		tc.do(t, m, "/data/t-0")
 		withoutSnapshots := func() { h.kill(); removeMatching(t, m, "/data/t-0", "*.snapshot"); h.open() }
@@ -358,11 +354,11 @@ func TestGapsOfCompaction(t *testing.T) {
 		for i := range 40 {
 			put(t, p, keyed(batch.None, 1000, fmt.Sprint("k", i%25, "=", i)))
 		}
-		succeed(t, p.writeOut())
+		succeed(t, checkpointer.WriteSeals(&p.log))
 		if !cleanNow(t, p) {
 			t.Fatal("nothing was cleaned")
 		}
-		second := filepath.Base(p.segments.Load().All[1].Path(".*"))
+		second := filepath.Base(p.log.Segments().All[1].Path(".*"))
 		h.crash()
 		h.restart()
 		if h.stop(); strings.Contains(h.logs.String(), "level=ERROR") {
@@ -469,7 +465,7 @@ func TestSealedSegmentCutInsideABatchIsReported(t *testing.T) {
 	for range 7 {
 		put(t, p, records("a"))
 	}
-	file := layout.SegmentFile(p.path(), 3, layout.LogSuffix)
+	file := layout.SegmentFile(p.log.Path(), 3, layout.LogSuffix)
 	h.stop()
 	succeed(t, os.Truncate(file, size+10))
 	h.open()

@@ -31,7 +31,7 @@ func (s *Store) shareErrors(fsys vfs.FS) vfs.FS {
 	}
 	return vfs.ShareErrors(fsys, network, func(name string) {
 		if p := s.ownerOf(name); p != nil && p.Err() == nil {
-			go p.syncFiles() // it fails if records are at stake; the caller may hold any lock
+			go p.log.Sync() // it fails if records are at stake; the caller may hold any lock
 		}
 	})
 }
@@ -45,16 +45,10 @@ func (s *Store) ownerOf(name string) *Partition {
 	return s.Get(topic, partition)
 }
 
-// checkWriteBack takes the log of g offline if the kernel has failed to write its pages back. Such
-// pages leave the cache like any others, and then read as zeros.
+// checkWriteBack is Log.CheckWriteBack for the log of g.
 func (s *Store) checkWriteBack(g *segment.Segment) error {
-	p := s.ownerOf(g.Path(layout.LogSuffix))
-	if p == nil || !p.logDir().pollsWriteBack {
-		return nil
-	}
-	if err := p.end.PollWriteBack(g); err != nil {
-		p.fail(err)
-		return p.Err()
+	if p := s.ownerOf(g.Path(layout.LogSuffix)); p != nil {
+		return p.log.CheckWriteBack(g)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func manySegments(t *testing.T, h *harness, segments int, logf func(string, ...a
 		}
 	})
 	timed("write out", func() { h.s.checkpoint() })
-	if n := len(p.segments.Load().All); n != segments {
+	if n := len(p.log.Segments().All); n != segments {
 		t.Fatalf("%d segments", n)
 	}
 	descriptors := func() int {
@@ -106,7 +106,7 @@ func manySegments(t *testing.T, h *harness, segments int, logf func(string, ...a
 			t.Fatal(err)
 		}
 	})
-	if n := len(p.segments.Load().All); n != segments-segments/2 {
+	if n := len(p.log.Segments().All); n != segments-segments/2 {
 		t.Fatalf("%d segments", n)
 	}
 	expect0 := fmt.Sprintf("%06d", segments/2)

@@ -59,7 +59,7 @@ func TestTruncatedIndexIsRebuilt(t *testing.T) {
 			t.Run(suffix+" "+name, func(t *testing.T) {
 				t.Parallel()
 				h, p := withSealedIndexes(t, n)
-				file := layout.SegmentFile(p.path(), 0, suffix)
+				file := layout.SegmentFile(p.log.Path(), 0, suffix)
 				info, err := os.Stat(file)
 				if err == nil {
 					err = os.Truncate(file, size(info.Size()))
@@ -80,13 +80,13 @@ func TestTruncatedIndexIsRebuilt(t *testing.T) {
 					if at, ok, err := p.OffsetForTimestamp(t.Context(), 1000+n-2, ReadUncommitted); err != nil || !ok || at.Offset != n-2 {
 						t.Fatalf("lookup by time: %+v, %v, %v", at, ok, err)
 					}
-					if largest, _, err := p.largestTimestamp(p.segments.Load().All[0]); err != nil || largest != 1000+n-1 {
+					if largest, _, err := p.log.Reader().LargestTimestamp(p.log.Segments().All[0]); err != nil || largest != 1000+n-1 {
 						t.Fatalf("retention would see the timestamp %d, %v", largest, err)
 					}
 				}
 				check()
 				testutil.Eventually(t, func() error {
-					if p.segments.Load().All[0].StaleIndexFiles() {
+					if p.log.Segments().All[0].StaleIndexFiles() {
 						return errors.New("the rebuilt index is not written")
 					}
 					return nil
@@ -122,7 +122,7 @@ func TestTruncatedLogFailsOnlyItsReads(t *testing.T) {
 		t.Fatalf("%d bytes, %v", held.Len, err)
 	}
 	before, _ := held.AppendMapped(nil)
-	file := layout.SegmentFile(p.path(), 0, layout.LogSuffix)
+	file := layout.SegmentFile(p.log.Path(), 0, layout.LogSuffix)
 	whole, err := os.ReadFile(file)
 	if err == nil {
 		err = os.Truncate(file, 0)

@@ -11,6 +11,8 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/budget"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
+	"kaas/internal/storage/locallog"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
@@ -130,7 +132,7 @@ func TestProducersAreCountedOnce(t *testing.T) {
 	for id := range int64(50) {
 		put(t, p, produced(id, 0, 0, id == 0, "v"))
 	}
-	p.fail(errors.New("a fault"))
+	p.log.Fail(errors.New("a fault"))
 	testutil.Await(t, "the recovery", func() bool { return p.Err() == nil })
 	counted("a recovery", 50)
 	if err := h.s.MoveTo("t", 0, "/b"); err != nil {
@@ -185,7 +187,7 @@ func TestCleanerFollowsItsShare(t *testing.T) {
 	}
 	put(t, p, keyed(0, h.s.nowMs(), "last="+strings.Repeat("x", 9900)))
 	rounds := 0
-	for ; h.s.compactor.cleanFilthiest(); rounds++ {
+	for ; h.s.compactor.CleanDirtiest(); rounds++ {
 		if share.UsedBytes() != 0 {
 			t.Fatalf("%d bytes stay in use after a round", share.UsedBytes())
 		}
@@ -199,13 +201,13 @@ func TestCleanerFollowsItsShare(t *testing.T) {
 func TestIndexesFollowTheMemoryLimit(t *testing.T) {
 	t.Parallel()
 	h := start(t, inMemory, func(o *Options) {
-		o.Memory = &budget.Budget{LimitBytes: 16 * memoryPerIndexEntryBytes}
+		o.Memory = &budget.Budget{LimitBytes: 16 * locallog.MemoryPerIndexEntryBytes}
 	})
 	p := h.partition("t")
 	for n := range 500 {
 		put(t, p, records(fmt.Sprintf("%05000d", n)))
 	}
-	if entries := p.active.Load().Writable().Offsets.Len(); entries > 100 {
+	if entries := p.log.Segments().Active().Writable().Offsets.Len(); entries > 100 {
 		t.Errorf("the index has %d entries", entries)
 	}
 	if got := values(t, p, 333, ReadUncommitted); len(got) != 167 {
@@ -213,7 +215,7 @@ func TestIndexesFollowTheMemoryLimit(t *testing.T) {
 	}
 	s := h.s
 	h.stop()
-	if left := s.activeBytes.Load(); left != 0 {
+	if left := s.env.Memory.ActiveBytes(); left != 0 {
 		t.Errorf("%d bytes stay counted", left)
 	}
 }
@@ -221,7 +223,7 @@ func TestIndexesFollowTheMemoryLimit(t *testing.T) {
 func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 	t.Parallel()
 	h := start(t, inMemory, func(o *Options) {
-		o.Memory = &budget.Budget{LimitBytes: 4 * memoryPerAbortedBytes}
+		o.Memory = &budget.Budget{LimitBytes: 4 * locallog.MemoryPerAbortedBytes}
 	})
 	p := h.partition("t")
 	for n := range int32(200) {
@@ -234,7 +236,7 @@ func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 	await(t, p, 400)
 	removeFiles := func() {
 		for _, suffix := range []string{layout.TxnIndexSuffix, layout.TxnCopySuffix, layout.SumsSuffix} {
-			if err := h.s.fs.Remove(layout.SegmentFile(p.path(), 0, suffix)); err != nil {
+			if err := h.s.fs.Remove(layout.SegmentFile(p.log.Path(), 0, suffix)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -243,7 +245,7 @@ func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 	restartWithout := func(pattern string) func() {
 		return func() {
 			h.stop()
-			filesGone(0, 0, pattern).do(t, h.o.FS, p.path())
+			filesGone(0, 0, pattern).do(t, h.o.FS, p.log.Path())
 			h.open()
 		}
 	}
@@ -254,12 +256,12 @@ func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 	for step, change := range changes {
 		change()
 		p = h.partition("t")
-		if err := p.writeOut(); err != nil {
+		if err := checkpointer.WriteSeals(&p.log); err != nil {
 			t.Fatal(err)
 		}
 		aborted, err := p.AbortedTransactions(0, 400, nil)
 		inMemory := 0
-		for _, g := range p.segments.Load().All {
+		for _, g := range p.log.Segments().All {
 			inMemory += g.AbortedCount()
 		}
 		if err != nil || len(aborted) != 200 || inMemory > 50 {
@@ -298,7 +300,7 @@ func TestRecoveriesFollowTheMemoryLimit(t *testing.T) {
 	}
 	for _, p := range h.s.All() {
 		if !isDuplicate(t, p, 9999, 0) {
-			t.Errorf("%s has forgotten its last producer", p.topic)
+			t.Errorf("%s has forgotten its last producer", p.log.Topic)
 		}
 	}
 	if half := h.s.journalHalfBytes(); half != 4<<20 {

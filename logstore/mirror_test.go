@@ -358,7 +358,7 @@ func TestCopyNeverGoesOnBehindLostRecords(t *testing.T) {
 			} else {
 				h.kill()
 			}
-			testutil.Must(t, c.lose(p.path()))
+			testutil.Must(t, c.lose(p.log.Path()))
 			h.open()
 			p = h.partition("t")
 			if c.synced {
@@ -425,7 +425,7 @@ func TestCopyTravels(t *testing.T) {
 func TestDamagedMirrorFileKeepsThePartitionOffline(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	name := filepath.Join(h.newCopy().path(), checkpoint.MirrorName)
+	name := filepath.Join(h.newCopy().log.Path(), checkpoint.MirrorName)
 	h.stop()
 	intact, err := os.ReadFile(name)
 	testutil.Must(t, err)

@@ -6,8 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
+	"kaas/internal/storage/locallog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
@@ -32,8 +31,8 @@ func (s *Store) Losses() (sum Losses) {
 }
 
 func (p *Partition) listed() volume.Listed {
-	start := p.startToRecord(p.logStart.Load())
-	return volume.Listed{TopicID: p.topicID, LogStart: start, EndOffset: p.end.Durable()}
+	start := p.log.Progress.StartToRecord(p.log.Start())
+	return volume.Listed{TopicID: p.log.TopicID, LogStart: start, EndOffset: p.log.Durable()}
 }
 
 // enlist records in the inventory that p lies in its log directory. A failure only costs evidence
@@ -42,8 +41,8 @@ func (p *Partition) enlist() {
 	d := p.logDir()
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
-	if err := d.Enlist(checkpoint.Key{Topic: p.topic, Partition: p.id}, p.listed()); err != nil {
-		p.store.logger.Warn("cannot add a partition to the list of partitions; retrying at the next checkpoint", "dir", p.path(), "error", err)
+	if err := d.Enlist(p.log.Key(), p.listed()); err != nil {
+		p.store.logger.Warn("cannot add a partition to the list of partitions; retrying at the next checkpoint", "dir", p.log.Path(), "error", err)
 	}
 }
 
@@ -73,17 +72,17 @@ func (s *Store) delist(key checkpoint.Key) {
 
 // failIfDirectoryIsGone takes a partition offline whose directory was removed while it was written to. Its open
 // files would go on taking records that no start finds again.
-func (p *Partition) failIfDirectoryIsGone() bool {
-	if p.end.Durable() == p.recoveryPoint.Load() || p.failure.Load() != nil {
+func failIfDirectoryIsGone(l *locallog.Log) bool {
+	if l.Durable() == l.Progress.RecoveryPoint.Load() || l.Err() != nil {
 		return false
 	}
-	p.headMu.Lock() // a move or a deletion renames the directory under it
-	_, err := p.store.fs.Stat(p.path())
-	p.headMu.Unlock()
+	edit := l.ForceEdit() // a move or a deletion renames the directory under it
+	_, err := l.Env.FS.Stat(l.Path())
+	edit.End()
 	if !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
-	p.fail(fmt.Errorf("its directory is missing; put it back, or stop the broker and run kaas doctor --repair --from BACKUP; a restart continues without its records: %w", err))
+	l.Fail(fmt.Errorf("its directory is missing; put it back, or stop the broker and run kaas doctor --repair --from BACKUP; a restart continues without its records: %w", err))
 	return true
 }
 
@@ -99,7 +98,7 @@ func (s *Store) writeInventory(d *logDir, here []*Partition) error {
 		}
 	}
 	for _, p := range here {
-		entries[checkpoint.Key{Topic: p.topic, Partition: p.id}] = p.listed()
+		entries[p.log.Key()] = p.listed()
 	}
 	return d.WriteInventory(entries)
 }
@@ -111,7 +110,7 @@ func (s *Store) writeInventory(d *logDir, here []*Partition) error {
 // +checklocks:d.checkpointMu
 func (s *Store) enlistLogStarts(d *logDir, here []*Partition) error {
 	for _, p := range here {
-		key := checkpoint.Key{Topic: p.topic, Partition: p.id}
+		key := p.log.Key()
 		if l, listed := d.Listed(key); listed && l.LogStart < p.listed().LogStart {
 			if err := d.Enlist(key, p.listed()); err != nil {
 				return err
@@ -165,21 +164,10 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 		return nil, nil
 	}
 	p := s.newPartition(d, key, filepath.Join(d.path, layout.PartitionDir(key.Topic, key.Partition)))
-	if err := p.noteRecreated(d, topicID); err != nil {
-		return nil, fmt.Errorf("%s-%d: %w: %w", key.Topic, key.Partition, ErrStorage, err)
-	}
+	p.log.TopicID = topicID
 	p.SetConfig(c)
-	err := s.fs.Mkdir(p.path())
-	if errors.Is(err, fs.ErrExist) {
-		return nil, fmt.Errorf("%s-%d: %w: %s was not a directory at the start; restore it and restart, or remove it", key.Topic, key.Partition, ErrStorage, p.path())
-	}
-	if err == nil {
-		if err = p.startEmptyAt(was, topicID, c.RemoteStorage); err != nil {
-			err = errors.Join(err, s.fs.RemoveAll(p.path())) // made above, and nothing was served from it
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s-%d: %w: %w", key.Topic, key.Partition, ErrStorage, err)
+	if err := d.opener.Recreate(&p.log, was); err != nil {
+		return nil, p.log.Wrap(locallog.StorageError(err))
 	}
 	s.mu.Lock()
 	s.publish(key, p)
@@ -190,37 +178,6 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 	if p.LogStartOffset() < was.EndOffset {
 		what, remedy = "it continues after its last offset, and its records stay in the bucket", "stop all brokers and run kaas doctor --repair --from s3://BUCKET/PREFIX (or azblob://CONTAINER/PREFIX)"
 	}
-	s.logger.Error("the directory of a partition is missing: "+what, "dir", p.path(), "topic", key.Topic, "partition", key.Partition, "nextOffset", was.EndOffset, "remedy", remedy)
+	s.logger.Error("the directory of a partition is missing: "+what, "dir", p.log.Path(), "topic", key.Topic, "partition", key.Partition, "nextOffset", was.EndOffset, "remedy", remedy)
 	return p, nil
-}
-
-// startEmptyAt puts an empty segment at the listed end into p's new directory, and opens it. A tiered log keeps
-// its start, because a later one would delete its records from the bucket.
-func (p *Partition) startEmptyAt(was volume.Listed, topicID [16]byte, tiered bool) error {
-	fsys, t := p.store.fs, p.recoveryTask()
-	if err := p.stopLostCopy(was.EndOffset); err != nil {
-		return err
-	}
-	start := was.EndOffset
-	if tiered {
-		if err := remotelog.Guard(fsys, p.path()); err != nil {
-			return err
-		}
-		start = was.LogStart
-	}
-	t.LogStart = start
-	// From 0, because the notes of earlier losses have gone with the directory.
-	if err := checkpoint.NoteLost(fsys, p.path(), 0, start); err != nil {
-		return err
-	}
-	if err := vfs.WriteFileAtomic(fsys, layout.SegmentFile(p.path(), was.EndOffset, layout.LogSuffix), p.path(), nil); err != nil {
-		return err
-	}
-	if err := checkpoint.WritePartitionMetadata(fsys, p.path(), topicID); err != nil {
-		return err
-	}
-	if err := p.logDir().Sync(); err != nil {
-		return err
-	}
-	return p.recoverFrom(t)
 }

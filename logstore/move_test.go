@@ -27,7 +27,7 @@ func moveTo(t *testing.T, p *Partition, dir string) {
 	if p.Dir() == dir {
 		return
 	}
-	if err := p.store.MoveTo(p.topic, p.id, dir); err != nil {
+	if err := p.store.MoveTo(p.log.Topic, p.log.Partition, dir); err != nil {
 		t.Fatal(err)
 	}
 	settled(p)
@@ -37,15 +37,7 @@ func moveTo(t *testing.T, p *Partition, dir string) {
 }
 
 // settled waits for the end of a move of p, if one runs.
-func settled(p *Partition) {
-	m := p.store.mover
-	m.mu.Lock()
-	v := m.moves[p]
-	m.mu.Unlock()
-	if v != nil {
-		<-v.done
-	}
-}
+func settled(p *Partition) { p.store.mover.Await(&p.log) }
 
 // TestMoveBetweenDirectories: a producer and a reader go on while a partition is moved to and fro; nothing is lost, repeated
 // or read twice, and the old directory is gone.
@@ -221,7 +213,7 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 	write(3)
 	from := p.logDir()
 	to := map[string]string{"/a": "/b", "/b": "/a"}[from.path]
-	if p.end.Synced() == 3 {
+	if p.log.Synced() == 3 {
 		t.Fatal("the journal took no part")
 	}
 	failing.Store(true)
@@ -234,8 +226,8 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 		t.Fatal("moved away from a journal that could not be told")
 	}
 	expect(t, p, want...)
-	for from.commits.Status().State == commit.Ready { // until the journal is given up
-		if err := from.commits.Forget(0, &p.commits); err != nil {
+	for from.Commits.Status().State == commit.Ready { // until the journal is given up
+		if err := from.Commits.Forget(0, p.log.Commits()); err != nil {
 			break
 		}
 	}
@@ -256,20 +248,20 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 	holding.Store(true)
 	put(t, other, records("its write-back hangs"))
 	for turns := h.s.counters.JournalTurns.Load(); h.s.counters.JournalTurns.Load() == turns; {
-		awaitWriteBack(t, from.commits)
-		succeed(t, from.commits.Forget(0, &p.commits))
+		awaitWriteBack(t, from.Commits)
+		succeed(t, from.Commits.Forget(0, p.log.Commits()))
 	}
 	write(1)
-	for !errors.Is(from.commits.Forget(0, &p.commits), commit.ErrBusy) { // until neither half has room
+	for !errors.Is(from.Commits.Forget(0, p.log.Commits()), commit.ErrBusy) { // until neither half has room
 	}
-	if p.end.Synced() == p.end.Offset() {
+	if p.log.Synced() == p.LogEndOffset() {
 		t.Fatal("nothing stands in the journal alone")
 	}
 	moving.Store(true)
 	if err := h.s.MoveTo("t", 0, to); err != nil {
 		t.Fatal(err)
 	}
-	for p.end.Synced() < p.end.Offset() { // it has come to the journal
+	for p.log.Synced() < p.LogEndOffset() { // it has come to the journal
 		runtime.Gosched()
 	}
 	if dir, _, _ := p.Future(); dir != to {
@@ -315,7 +307,7 @@ func TestRecoveryEndsAMove(t *testing.T) {
 			break
 		}
 	}
-	p.fail(errors.New("a disk"))
+	p.log.Fail(errors.New("a disk"))
 	for p.Err() != nil {
 		runtime.Gosched()
 	}
@@ -345,7 +337,7 @@ func TestReadersOverAMove(t *testing.T) {
 	if n := h.s.segments.OpenFiles(); n != 0 {
 		t.Fatalf("%d files are open after a clean start", n)
 	}
-	was := p.segments.Load().All
+	was := p.log.Segments().All
 	if len(was) < 6 {
 		t.Fatalf("%d segments", len(was))
 	}

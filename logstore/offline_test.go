@@ -16,13 +16,14 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/pace"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 )
 
-func firstLog(p *Partition) string { return layout.SegmentFile(p.path(), 0, layout.LogSuffix) }
+func firstLog(p *Partition) string { return layout.SegmentFile(p.log.Path(), 0, layout.LogSuffix) }
 
 // losingLog has one record of each kind in losingRecords. It leaves recoveries to the test.
 type losingLog struct {
@@ -46,7 +47,7 @@ func newLosingLog(t *testing.T, network bool) *losingLog {
 	put(t, l.p, records(losingRecords[0]))
 	l.s.checkpoint()
 	put(t, l.p, records(losingRecords[1]))
-	l.p.syncFiles()
+	l.p.log.Sync()
 	put(t, l.p, records(losingRecords[2]))
 	put(t, l.p, records(losingRecords[3]))
 	return l
@@ -58,7 +59,7 @@ func (l *losingLog) loseWrites() {
 
 func (l *losingLog) failSync() {
 	l.loseWrites()
-	l.p.syncFiles()
+	l.p.log.Sync()
 	if l.p.Err() == nil {
 		l.t.Fatal("the sync succeeded")
 	}
@@ -121,7 +122,7 @@ func TestColdReadFindsAFailedWriteBack(t *testing.T) {
 		s, err := l.p.Read(0, 1<<20, true, ReadUncommitted)
 		succeed(t, err)
 		l.loseWrites()
-		l.p.active.Load().Missed()
+		l.p.log.Segments().Active().Missed()
 		if sliced {
 			err = s.Load()
 		} else {
@@ -140,7 +141,7 @@ func TestErrorOfAReadersCloseTakesAnIdleLogOffline(t *testing.T) {
 	for _, network := range []bool{false, true} { // a volume of unknown type may be on the network too
 		l := newLosingLog(t, network)
 		l.loseWrites()
-		f, err := l.p.active.Load().OpenAgain()
+		f, err := l.p.log.Segments().Active().OpenAgain()
 		succeed(t, err)
 		if f.Close() == nil {
 			t.Fatal("the close has not got the error")
@@ -305,7 +306,10 @@ func TestHalfCreatedFilesAreReplaced(t *testing.T) {
 			})
 			end := p.HighWatermark()
 			testutil.Eventually(t, func() error {
-				_, _, err := p.prepareCheckpoint()
+				if p.log.Synced() < p.log.Durable() {
+					p.log.Sync()
+				}
+				_, err := checkpointer.Advance(&p.log)
 				return errors.Join(err, h.s.writeCheckpoints(p.logDir(), nil))
 			})
 			h.crash()

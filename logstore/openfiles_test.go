@@ -53,7 +53,7 @@ func TestOpenFilesDoNotGrowWithSegments(t *testing.T) {
 			p = h.partition("t", config, func(c *Config) { c.RetentionMs = 1 })
 			h.s.applyRetention()
 			atMost("after retention", 1, 0)
-			if name := layout.SegmentFile(p.path(), segments-1, layout.LogSuffix); !hasDeletedFile(t, name) {
+			if name := layout.SegmentFile(p.log.Path(), segments-1, layout.LogSuffix); !hasDeletedFile(t, name) {
 				t.Errorf("%s was removed before file.delete.delay.ms", name)
 			}
 		})

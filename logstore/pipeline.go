@@ -8,7 +8,9 @@ import (
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/commit"
+	"kaas/internal/storage/locallog"
 	"kaas/internal/storage/policy"
+	"kaas/internal/storage/reopen"
 	"kaas/internal/storage/tail"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/volume"
@@ -27,13 +29,7 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 	if s.options.JournalBytes == 0 && (vfs.Local(d.Path) || network && s.Shared()) {
 		halfBytes = s.journalHalfBytes()
 	}
-	dir := &logDir{Dir: d, path: d.Path, stale: map[checkpoint.Key]bool{}}
-	dir.onCephFS = vfs.OnCephFS(d.Path)
-	dir.staleNames = !uncached.At(s.fs, d.Path).Local && !dir.onCephFS
-	dir.pollsWriteBack = !network && vfs.SplitsSyncs(s.options.FS, d.Path)
-	dir.gate.slots = make(chan struct{}, volumeAppends)
-	dir.recoveries = s.newRecoveryGate()
-	dir.commits = commit.New(commit.Options{
+	commits := commit.New(commit.Options{
 		FS:        s.fs,
 		Dir:       d.Path,
 		Logger:    s.logger,
@@ -48,7 +44,20 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 		Network:   network,
 		Tails:     tail.NewWriter(tail.Options{Memory: s.memory.Tails, Network: network}),
 	})
-	s.segments.SetPacer(d.Path, dir.commits)
+	s.segments.SetPacer(d.Path, commits)
+	dir := &logDir{LogDir: locallog.NewLogDir(s.env, d, commits), path: d.Path, stale: map[checkpoint.Key]bool{}}
+	dir.OnCephFS = vfs.OnCephFS(d.Path)
+	dir.PollsWriteBack = !network && vfs.SplitsSyncs(s.options.FS, d.Path)
+	dir.staleNames = !uncached.At(s.fs, d.Path).Local && !dir.OnCephFS
+	dir.opener = reopen.New(reopen.Options{
+		Env:              s.env,
+		Dir:              dir.LogDir,
+		MemoryLimitBytes: s.memory.LimitBytes,
+		Absences:         s.absences,
+		ScannedBytes:     &s.counters.RecoveredBytes,
+		CutBytes:         &s.counters.CutBytes,
+	})
+	s.logDirs[dir.LogDir] = dir
 	return dir
 }
 
@@ -60,21 +69,29 @@ func (s *Store) checkpointWithin() time.Duration {
 	return min(millis.Duration(s.options.CheckpointIntervalMs), time.Minute) / 2
 }
 
-// chores runs work for each partition, at the pace of its volume.
-func (s *Store) chores(all []*Partition, within time.Duration, work func(*Partition)) {
-	byDir := map[*logDir][]*Partition{}
-	for _, p := range all {
-		d := p.logDir()
-		byDir[d] = append(byDir[d], p)
+// paced runs work for each log, at the pace of its volume.
+func paced(all []*locallog.Log, within time.Duration, work func(*locallog.Log)) {
+	byDir := map[*locallog.LogDir][]*locallog.Log{}
+	for _, l := range all {
+		d := l.Dir()
+		byDir[d] = append(byDir[d], l)
 	}
 	var dirs sync.WaitGroup
 	for d, here := range byDir {
-		dirs.Go(func() { d.commits.Chores(len(here), within, func(i int) { work(here[i]) }) })
+		dirs.Go(func() { d.Commits.Chores(len(here), within, func(i int) { work(here[i]) }) })
 	}
 	dirs.Wait()
 }
 
-func (p *Partition) choreFS() vfs.FS { return p.logDir().commits.ChoreFS() }
+func pacedSeals(all []*locallog.Log, work func(*locallog.Log)) { paced(all, sealWithin, work) }
+
+// SeveralVolumes says that the store's log directories are on more than one file system, or that one is on a network volume. Then
+// a goroutine that also has other work, such as an event loop, must append with NoWait.
+func (s *Store) SeveralVolumes() bool { return s.segments.SeveralVolumes() }
+
+// OnNetwork reports whether a log directory is on a network volume. Then ReadNoWait returns only buffered records, slices have
+// no map, and their descriptors must not be used on an event loop, not even for sendfile. See Slice.OnNetwork.
+func (s *Store) OnNetwork() bool { return s.segments.Network() }
 
 // VolumeLimit says what holds a volume's load back: "none", "bytes" or "operations".
 type VolumeLimit = policy.Limit
@@ -105,7 +122,7 @@ type VolumeLoad struct {
 func (s *Store) VolumeLoads() []VolumeLoad {
 	loads := make([]VolumeLoad, len(s.dirs))
 	for i, d := range s.dirs {
-		estimate, usage := d.commits.Load()
+		estimate, usage := d.Commits.Load()
 		loads[i] = VolumeLoad{
 			Dir:                 d.path,
 			Latency:             estimate.Latency,

@@ -13,6 +13,7 @@ import (
 
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/commit"
+	"kaas/internal/storage/locallog"
 	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/journal"
@@ -71,13 +72,13 @@ func TestBusyLogIsWrittenOutInSlicesWithoutASync(t *testing.T) {
 		put(t, p, records(strings.Repeat("v", 40_000)))
 	}
 	h.s.committer.Wait()
-	awaitWriteBack(t, p.logDir().commits)
+	awaitWriteBack(t, p.logDir().Commits)
 	ops, order := seen.take()
 	if order != "w" || ops[0].Offset != 0 || int64(ops[0].Len) != (policy.Estimate{}).SliceBytes() {
 		t.Errorf("after 400 KB: %+v", ops)
 	}
-	if p.end.Synced() != 0 {
-		t.Errorf("%d records count as synced", p.end.Synced())
+	if p.log.Synced() != 0 {
+		t.Errorf("%d records count as synced", p.log.Synced())
 	}
 }
 
@@ -95,11 +96,11 @@ func TestWriteBackSyncsOnlyAfterAllLogsAreWritten(t *testing.T) {
 		load := newCommitted(t, h, 5, 100)
 		load.round(t)
 		seen.take()
-		h.s.dirs[0].commits.WriteBack()
+		h.s.dirs[0].Commits.WriteBack()
 		if _, order := seen.take(); order != want {
 			t.Errorf("the order is %s, want %s", order, want)
 		}
-		if slices.ContainsFunc(load.parts, func(p *Partition) bool { return p.end.Synced() != 1 }) {
+		if slices.ContainsFunc(load.parts, func(p *Partition) bool { return p.log.Synced() != 1 }) {
 			t.Error("a log is not synced")
 		}
 	}
@@ -135,7 +136,7 @@ func TestWaveTakesAllWaitingLogs(t *testing.T) {
 func TestFailedWriteOutIsAFailedSync(t *testing.T) {
 	t.Parallel()
 	for name, fail := range map[string]func(*testing.T, *Partition){
-		"write-back": func(_ *testing.T, p *Partition) { p.logDir().commits.WriteBack() },
+		"write-back": func(_ *testing.T, p *Partition) { p.logDir().Commits.WriteBack() },
 		"wave": func(t *testing.T, p *Partition) {
 			r, err := p.Append(records(strings.Repeat("v", policy.MaxEntryBytes)), AppendOptions{})
 			succeed(t, err)
@@ -210,7 +211,7 @@ func TestActiveHalfGrowsWhileTheWriteBackIsLate(t *testing.T) {
 				want = append(want, fmt.Sprint(len(want), strings.Repeat("v", 45_000)))
 				put(t, p, records(want[len(want)-1]))
 			}
-			if used := p.logDir().commits.Status().UsedBytes; used > c.want || used < c.want-64<<10 {
+			if used := p.logDir().Commits.Status().UsedBytes; used > c.want || used < c.want-64<<10 {
 				t.Errorf("%s took %d bytes, want about %d", journal.Names[1], used, c.want)
 			}
 			expectOfSynced(t, m, "a", want...)
@@ -238,7 +239,7 @@ func (n *numbers) appendDuringWriteOut() (wait func()) {
 	}
 	n.x.fault.Store(&fault)
 	return func() {
-		if len(n.p.segments.Load().All) > 1 { // after a roll the janitor may sync first, without a write-out
+		if len(n.p.log.Segments().All) > 1 { // after a roll the janitor may sync first, without a write-out
 			appendOnce()
 		}
 		end := <-appended
@@ -261,7 +262,7 @@ func exploreSplitSyncs(t *testing.T, x *explorer) {
 	wait := n.appendDuringWriteOut()
 	n.h.s.checkpoint()
 	wait()
-	if point := n.p.recoveryPoint.Load(); point != 2 {
+	if point := n.p.log.Progress.RecoveryPoint.Load(); point != 2 {
 		t.Errorf("the recovery point is %d, want 2", point)
 	}
 	for range 3 {
@@ -277,10 +278,11 @@ func exploreSplitSyncs(t *testing.T, x *explorer) {
 // asAfterLargeBatches sends the next commits to the log's own files. Real ones would make each
 // crash state slow to check.
 func (n *numbers) asAfterLargeBatches() {
-	n.p.mu.Lock()
-	defer n.p.mu.Unlock()
+	appends := locallog.ForTests(&n.p.log).Append
+	appends.Lock()
+	defer appends.Unlock()
 	for range 20 {
-		n.p.commits.Appended(1<<20, false)
+		n.p.log.Commits().Appended(1<<20, false)
 	}
 }
 
@@ -301,7 +303,7 @@ func exploreRollsInWaves(t *testing.T, x *explorer) {
 		wait()
 	}
 	x.disarm()
-	if count := len(n.p.segments.Load().All); count != 3 {
+	if count := len(n.p.log.Segments().All); count != 3 {
 		t.Errorf("%d segments, want 3", count)
 	}
 }
@@ -313,7 +315,7 @@ func TestSealedSegmentIsWrittenOutBeforeItsSuccessor(t *testing.T) {
 	p := h.partition("a", func(c *Config) { c.SegmentBytes, c.FlushMessages = 100, 100 })
 	put(t, p, records("first"))
 	put(t, p, records("second"))
-	log := commitLog{p}
+	log := p.log.Commits().Log()
 	log.WriteOut(log.End(), 1<<20)
 	ops, _ := seen.take()
 	ops = slices.DeleteFunc(ops, func(op vfs.Op) bool { return op.Kind != vfs.OpWriteOut })
@@ -346,14 +348,11 @@ func TestRollInAWaveSyncsItsDirectoryBetweenWritesAndSyncs(t *testing.T) {
 				put(t, p, records(value))
 			}
 			h.s.committer.Wait()
-			awaitWriteBack(t, p.logDir().commits)
+			awaitWriteBack(t, p.logDir().Commits)
 
 			// The janitor would sync the sealed segment too.
-			p.writeOutMu.Lock()
-			defer p.writeOutMu.Unlock()
-			p.mu.Lock()
-			_, err := p.roll(0)
-			p.mu.Unlock()
+			defer p.log.BeginCheckpoint().End()
+			err := roll(p, 0)
 			succeed(t, err)
 			seen.take()
 			armed.Store(true)
@@ -421,8 +420,8 @@ func TestRetentionDeletesInSeveralPartitionsAtOnce(t *testing.T) {
 	h.s.applyRetention()
 	armed.Store(false)
 	for _, p := range parts {
-		if count := len(p.segments.Load().All); count != 1 {
-			t.Errorf("%s has %d segments, want 1", p.topic, count)
+		if count := len(p.log.Segments().All); count != 1 {
+			t.Errorf("%s has %d segments, want 1", p.log.Topic, count)
 		}
 	}
 	if arrived.Load() != 2 {

@@ -41,7 +41,7 @@ func TestReadBounds(t *testing.T) {
 		sizes = append(sizes, len(b))
 		put(t, p, b)
 	}
-	if n := len(p.segments.Load().All); n < 2 {
+	if n := len(p.log.Segments().All); n < 2 {
 		t.Fatalf("%d segments", n)
 	}
 	for offset := int64(0); offset < 120; offset++ {
@@ -79,7 +79,7 @@ func TestReadBounds(t *testing.T) {
 				}
 				rest = after
 			}
-			if s.Len+sizes[min(first+n, 59)] <= maxBytes && first+n < 60 && p.segments.Load().Find(int64(2*(first+n))) == p.segments.Load().Find(offset) {
+			if s.Len+sizes[min(first+n, 59)] <= maxBytes && first+n < 60 && p.log.Segments().Find(int64(2*(first+n))) == p.log.Segments().Find(offset) {
 				t.Fatalf("offset %d: %d bytes for %d, and the next batch of %d would have fitted", offset, s.Len, maxBytes, sizes[first+n])
 			}
 			if !s.Resident() {
@@ -526,7 +526,7 @@ func TestAfterAMissReadersLeaveTheLoop(t *testing.T) {
 		t.Fatalf("an index that nobody has looked into for long: %v", err)
 	}
 	mayWait()
-	p.segments.Load().Active().Missed()
+	p.log.Segments().Active().Missed()
 	if err := read(0); !errors.Is(err, ErrWouldBlock) {
 		t.Fatalf("after a miss: %v", err)
 	}
@@ -572,7 +572,7 @@ func TestWarmSlices(t *testing.T) {
 	if err := unix.Munmap(absent.Mem); err != nil {
 		t.Error(err)
 	}
-	p.segments.Load().Active().Missed()
+	p.log.Segments().Active().Missed()
 	if laterMs.Add(2 * limits.ColdReaderMs); !s.Resident() || s.Warm() {
 		t.Errorf("what readahead may have brought: resident %v, warm %v", s.Resident(), s.Warm())
 	}
@@ -591,7 +591,7 @@ func TestMisfitIsLookedForOnce(t *testing.T) {
 	if s, err := p.Read(0, size-1, false, ReadUncommitted); err != nil || s.Len != 0 {
 		t.Fatalf("%d bytes, %v", s.Len, err)
 	}
-	p.segments.Load().Active().Missed()
+	p.log.Segments().Active().Missed()
 	for _, c := range []struct {
 		offset      int64
 		maxBytes    int

@@ -84,9 +84,9 @@ func TestRecordsInUnwrittenBlocksAreKept(t *testing.T) {
 				config := func(c *Config) { c.FlushMessages = messages }
 				p := d.partition("a", config)
 				put(t, p, records("before"))
-				p.syncFiles()
+				p.log.Sync()
 				put(t, p, records(severalBlocks))
-				d.failSync(layout.LogSuffix, p.syncFiles)
+				d.failSync(layout.LogSuffix, p.log.Sync)
 				restore(d, p)
 				put(t, d.partition("a", config), records("after"))
 				d.stop()
@@ -102,7 +102,7 @@ func TestBatchOfAFailedCommitIsDurableIfAStartKeepsIt(t *testing.T) {
 	d := newUnwrittenDisk(t)
 	p := d.partition("a")
 	put(t, p, records("in the journal"))
-	p.syncFiles()
+	p.log.Sync()
 	large := strings.Repeat("v", policy.MaxEntryBytes)
 	d.failSync(layout.LogSuffix, func() {
 		_, err := p.Append(produced(7, 0, 0, false, large), AppendOptions{})
@@ -123,7 +123,7 @@ func TestJournalIsKeptOverAFailureAtEachStepOfTheCopy(t *testing.T) {
 		d := newUnwrittenDisk(t)
 		p := d.partition("a")
 		put(t, p, records(severalBlocks))
-		d.failSync(layout.LogSuffix, p.syncFiles)
+		d.failSync(layout.LogSuffix, p.log.Sync)
 		var count atomic.Int64
 		fail := func(op vfs.Op) error {
 			if count.Add(1) != step {
@@ -142,7 +142,7 @@ func TestJournalIsKeptOverAFailureAtEachStepOfTheCopy(t *testing.T) {
 		if err != nil {
 			succeed(t, p.recoverInPlace())
 		}
-		d.expectOnDisk(layout.SegmentFile(p.path(), 0, layout.LogSuffix))
+		d.expectOnDisk(layout.SegmentFile(p.log.Path(), 0, layout.LogSuffix))
 		d.stop()
 	}
 }
@@ -160,7 +160,7 @@ func TestIndexesInUnwrittenBlocksAreReplaced(t *testing.T) {
 				d.crash()
 			}
 			d.stop()
-			d.expectOnDisk(layout.SegmentFile(p.path(), 0, suffix))
+			d.expectOnDisk(layout.SegmentFile(p.log.Path(), 0, suffix))
 		}
 	}
 }
@@ -174,10 +174,10 @@ func TestTransactionIndexInUnwrittenBlocksIsReplaced(t *testing.T) {
 		marker := batch.EndTxnMarker(nil, 7, 0, false, 1, 1000)
 		_, err := p.Append(marker, AppendOptions{Origin: OriginCoordinator})
 		succeed(t, err)
-		p.syncFiles()
+		p.log.Sync()
 	})
 	d.crash()
-	d.expectOnDisk(layout.SegmentFile(p.path(), 0, layout.TxnIndexSuffix))
+	d.expectOnDisk(layout.SegmentFile(p.log.Path(), 0, layout.TxnIndexSuffix))
 }
 
 func TestInventoryInUnwrittenBlocksIsReplaced(t *testing.T) {

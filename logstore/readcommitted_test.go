@@ -80,7 +80,7 @@ func TestReadWithAbortedNoticesRetention(t *testing.T) {
 					t.Error(err)
 				}
 			})
-			testutil.Await(t, "the first segment leaves the log", func() bool { return p.segments.Load().All[0].BaseOffset == 2 })
+			testutil.Await(t, "the first segment leaves the log", func() bool { return p.log.Segments().All[0].BaseOffset == 2 })
 		}
 		return nil
 	}}

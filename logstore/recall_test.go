@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/handover"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -66,7 +67,7 @@ func TestRecallReplacesSmallFilesOnceAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	v := newRecallVolume(t)
 	a, b := incarnation(t, v, "/v/a"), incarnation(t, v, "/v/b")
-	b.s.dirs[0].onCephFS = true
+	b.s.dirs[0].OnCephFS = true
 	var h history
 	p := a.create()
 	h.write(t, p, 6)
@@ -74,7 +75,7 @@ func TestRecallReplacesSmallFilesOnceAndChangesNothing(t *testing.T) {
 	a.release(b, 1)
 	released := b.s.upMs()
 	p = b.adopt(1)
-	before := v.contents(t, p.path())
+	before := v.contents(t, p.log.Path())
 
 	if got := v.recallAt(b.s, released+recallDelayMs-1); len(got) > 0 {
 		t.Errorf("replaced too early: %v", got)
@@ -90,13 +91,13 @@ func TestRecallReplacesSmallFilesOnceAndChangesNothing(t *testing.T) {
 	if got := v.recallAt(b.s, math.MaxInt64); len(got) > 0 {
 		t.Errorf("replaced again: %v", got)
 	}
-	if after := v.contents(t, p.path()); !maps.Equal(before, after) {
+	if after := v.contents(t, p.log.Path()); !maps.Equal(before, after) {
 		t.Errorf("the files were %q, and are %q", before, after)
 	}
 
 	h.write(t, p, 6)
 	b.release(a, 2)
-	testutil.Must(t, recall(p)) // it may come after the partition has left
+	testutil.Must(t, handover.Recall(&p.log)) // it may come after the partition has left
 	h.expect(t, a.adopt(2))
 	b.expectQuiet()
 }
@@ -105,10 +106,10 @@ func TestTakeoverNeedsNoRecall(t *testing.T) {
 	t.Parallel()
 	v := newRecallVolume(t)
 	a, b := incarnation(t, v, "/v/a"), incarnation(t, v, "/v/b")
-	b.s.dirs[0].onCephFS = true
+	b.s.dirs[0].OnCephFS = true
 	new(history).write(t, a.create(), 6)
 	p, _ := b.takeOver(a.dir(), 1)
-	if at := p.tail.recallAtMs.Load(); at != 0 {
+	if at := p.recallAtMs.Load(); at != 0 {
 		t.Errorf("a recall is planned at %d", at)
 	}
 }
@@ -124,7 +125,7 @@ func TestRecallBesideAppendsAndReleases(t *testing.T) {
 		go func() {
 			var err error
 			for err == nil && p.Err() == nil {
-				err = recall(p)
+				err = handover.Recall(&p.log)
 			}
 			failed <- err
 		}()

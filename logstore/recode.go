@@ -3,39 +3,34 @@ package logstore
 import (
 	"kaas/codec/batch"
 	"kaas/internal/base/contain"
+	"kaas/internal/storage/locallog"
 	"kaas/logstore/validate"
 )
-
-// rules are what records are judged by.
-func (p *Partition) rules(c *Config, o AppendOptions) validate.Rules {
-	return validate.Rules{
-		SegmentBytes: c.SegmentBytes, MaxMessageBytes: c.MaxMessageBytes, LogAppendTime: c.LogAppendTime,
-		TimestampBeforeMaxMs: c.TimestampBeforeMaxMs, TimestampAfterMaxMs: c.TimestampAfterMaxMs, FromClient: o.Origin == OriginClient,
-		Compacted: c.CleanupCompact, Topic: p.topic, Partition: p.id, Stamped: o.Stamped, Validated: o.Validated,
-		TrustCompressed: c.TrustCompressed, MaxRecordBytes: c.MaxDecompressedBytes,
-	}
-}
 
 // containValidation, when deferred, turns a panic into the batch's error. Validation holds no lock
 // and changes nothing but the batch.
 func (p *Partition) containValidation(err *error) {
 	if cause := recover(); cause != nil {
-		*err = contain.Request.Recovered(p.store.logger, cause, "topic", p.topic, "partition", p.id)
+		*err = contain.Request.Recovered(p.store.logger, cause, "topic", p.log.Topic, "partition", p.log.Partition)
 	}
 }
 
-func (p *Partition) validateRecords(records []byte, rules *validate.Rules, nowMs int64) (_ validate.Info, err error) {
+// validate sets a.Info. It leaves out what an earlier attempt has done.
+func (p *Partition) validate(a *locallog.Append, o *AppendOptions) (err error) {
 	defer p.containValidation(&err)
-	contain.Point("validation", p.topic)
-	return validate.Records(records, rules, nowMs)
+	contain.Point("validation", p.log.Topic)
+	rules := locallog.Rules(&p.log, a.Config, a.Origin)
+	rules.Stamped, rules.Validated = o.Stamped, o.Validated
+	a.Info, err = validate.Records(a.Records, &rules, a.NowMs)
+	return err
 }
 
 // Validate checks a client's batch as Append does, for an Append with Validated, and corrects its largest timestamp. An error is
 // one for Refused of that Append, except batch.ErrOverBudget. On an event loop, pass a budget with NoWait.
 func (p *Partition) Validate(one []byte, budget *batch.Budget) (err error) {
 	defer p.containValidation(&err)
-	contain.Point("validation", p.topic)
-	rules := p.rules(p.config.Load(), AppendOptions{Origin: OriginClient})
+	contain.Point("validation", p.log.Topic)
+	rules := locallog.Rules(&p.log, p.log.Config(), locallog.FromClient)
 	rules.Budget = budget
 	info, err := validate.Check(one, &rules, p.store.nowMs())
 	if err == nil && info.Decoded {
@@ -46,7 +41,7 @@ func (p *Partition) Validate(one []byte, budget *batch.Budget) (err error) {
 
 // WantsRecode says whether a client's batch is in another codec than the topic's compression.type.
 func (p *Partition) WantsRecode(one []byte) bool {
-	c := p.config.Load()
+	c := p.log.Config()
 	return c.Recode && batch.View(one).Compression() != c.Encoding.Codec
 }
 
@@ -57,9 +52,9 @@ func (p *Partition) Recode(dst, one []byte) ([]byte, error) { return p.RecodeWit
 // RecodeWithin is Recode that counts what it decompresses against a budget.
 func (p *Partition) RecodeWithin(dst, one []byte, budget *batch.Budget) (_ []byte, err error) {
 	defer p.containValidation(&err)
-	contain.Point("recode", p.topic)
-	c := p.config.Load()
-	rules := p.rules(c, AppendOptions{Origin: OriginClient})
+	contain.Point("recode", p.log.Topic)
+	c := p.log.Config()
+	rules := locallog.Rules(&p.log, c, locallog.FromClient)
 	rules.Budget = budget
 	out, err := validate.Recode(dst, one, &rules, c.Encoding, p.store.nowMs())
 	if err == nil {

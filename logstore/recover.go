@@ -8,16 +8,12 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"kaas/internal/base/contain"
 	"kaas/internal/base/parallel"
 	"kaas/internal/base/vfs"
-	"kaas/internal/storage/tier"
+	"kaas/internal/storage/commit"
+	"kaas/internal/storage/reopen"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
-	"kaas/logstore/mark"
-	"kaas/logstore/producer"
-	"kaas/logstore/recovery"
-	"kaas/logstore/segment"
 	"kaas/logstore/volume"
 )
 
@@ -80,7 +76,7 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 	if missingErr != nil {
 		s.logger.Error("the commit journal is kept for a missing partition, and not used meanwhile; "+
 			"free some space and restart", "dir", d.path, "error", missingErr)
-		d.commits.Keep(st.Journal)
+		d.Commits.Keep(st.Journal)
 		return len(tasks), nil
 	}
 	return len(tasks), s.settleJournal(d, &st)
@@ -99,8 +95,8 @@ func (s *Store) abandon(d *logDir, reason error) error {
 	defer s.mu.Unlock()
 	for _, p := range s.All() {
 		if p.logDir() == d {
-			s.publish(checkpoint.Key{Topic: p.topic, Partition: p.id}, nil)
-			p.close()
+			s.publish(p.log.Key(), nil)
+			p.log.Close()
 		}
 	}
 	maps.DeleteFunc(s.broken, func(_ checkpoint.Key, b *broken) bool { return b.dir == d })
@@ -129,7 +125,7 @@ func (s *Store) settleJournal(d *logDir, st *volume.State) error {
 		}
 		if err := c.Extract(key.Topic, key.Partition, b.path, rand.Uint64()|1); err != nil {
 			log.Error("the commit journal is kept for a partition that can't be recovered, and not used meanwhile", "topic", key.Topic, "partition", key.Partition, "error", err)
-			d.commits.Keep(c)
+			d.Commits.Keep(c)
 			return nil
 		}
 		kept := *b.st // its directory has what the journal had
@@ -139,7 +135,7 @@ func (s *Store) settleJournal(d *logDir, st *volume.State) error {
 	if logs := s.waitingForSpace(d); len(logs) > 0 {
 		log.Warn("the volume is full: some records stay in memory and in the commit journal until it has space",
 			"partitions", len(logs))
-		d.commits.KeepUntilSynced(c, logs)
+		d.Commits.KeepUntilSynced(c, logs)
 		return nil
 	}
 	if c.Blocks > 0 {
@@ -148,25 +144,35 @@ func (s *Store) settleJournal(d *logDir, st *volume.State) error {
 	return c.Remove()
 }
 
+// waitingForSpace returns the logs of d whose recovery has left records in the journal.
+func (s *Store) waitingForSpace(d *logDir) (logs []commit.Log) {
+	for _, p := range s.All() {
+		if p.logDir() == d && p.log.Synced() < p.log.Durable() {
+			logs = append(logs, p.log.Commits().Log())
+		}
+	}
+	return logs
+}
+
 // openPartition recovers one directory and puts it in the map; a failure takes only this partition down.
 func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *volume.State) {
 	p := s.newPartition(d, key, path)
-	t := p.recoveryTask()
+	t := d.opener.Task(&p.log, path)
 	st.Tell(key, t)
-	err := p.recoverFrom(t)
+	err := d.opener.Open(&p.log, t)
 	if err == nil && t.Gaps > 0 {
 		p.enlist() // so that missing first segments are reported once
 	}
 	if err == nil {
-		p.writeRecoveredSnapshots(t)
+		reopen.WriteLargeSnapshots(&p.log, t)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	was := s.broken[key]
 	delete(s.broken, key)
 	if other := s.Get(key.Topic, key.Partition); err == nil && other != nil {
-		err = fmt.Errorf("the partition is in %s, too, and is served from neither: move one of them away", other.path())
-		p.close()
+		err = fmt.Errorf("the partition is in %s, too, and is served from neither: move one of them away", other.log.Path())
+		p.log.Close()
 		if t.Unwritten == nil {
 			recovered := *st
 			recovered.Journal = nil // what it had is in the files
@@ -181,90 +187,4 @@ func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *vo
 		return
 	}
 	s.publish(key, p)
-}
-
-// recoveryTask is a recovery of p's directory of which nothing is known.
-func (p *Partition) recoveryTask() *recovery.Task {
-	return &recovery.Task{
-		FS: p.store.fs, Logger: p.store.logger, Dir: p.path(), NowMs: p.store.nowMs(),
-		IndexIntervalBytes: p.store.indexIntervalBytes(p.config.Load(), p.store.activeBytes.Load()),
-		Durable:            -1, CleanedTo: -1,
-		UsedByKafka: p.logDir().UsedByKafka, Lost: p.noteLost,
-	}
-}
-
-// recoverFrom recovers the directory into p, which nobody else has yet.
-func (p *Partition) recoverFrom(t *recovery.Task) error {
-	defer contain.Fatal()
-	done := p.admitRecovery(t)
-	defer done()
-	found, err := t.Run()
-	p.store.counters.RecoveredBytes.Add(t.ScannedBytes)
-	p.store.counters.CutBytes.Add(t.CutBytes)
-	p.logDir().Losses.Gaps.Add(t.Gaps)
-	p.logDir().Losses.SetAsideBytes.Add(t.SetAsideBytes)
-	if err == nil {
-		err = p.store.fence.Confirm() // what the recovery has kept becomes visible
-	}
-	if err != nil {
-		return err
-	}
-	p.headMu.Lock()
-	defer p.headMu.Unlock()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.topicID = found.TopicID
-	segments := make([]*segment.Segment, 0, len(found.Segments))
-	total := int64(0)
-	made := map[*recovery.Segment]*segment.Segment{}
-	for _, f := range found.Segments {
-		g := segment.Recovered(p.store.segments, p.path(), f, t.Durable >= 0)
-		p.txnMissing = p.txnMissing || f.TxnMissing > 0
-		segments, total = append(segments, g), total+f.SizeBytes
-		made[f] = g
-	}
-	if t.Unwritten != nil {
-		if err := bufferUnwritten(p, made[found.Active()], t); err != nil {
-			return err
-		}
-	}
-	for _, s := range found.Seals {
-		var snapshot *producer.Snapshot
-		if s.Snapshot != nil {
-			snapshot = producer.Encoded(s.Snapshot)
-		}
-		p.pending = append(p.pending, pendingSeal{made[s.Segment], snapshot, s.SnapshotOffset})
-	}
-	if t.Durable < 0 {
-		p.setProducers(found.Producers)
-	} else {
-		p.producers = found.Producers // they join the pool when adopt replaces the old ones
-	}
-	p.epochs = found.Epochs
-	p.publishEpochs()
-	p.totalBytes.Store(total)
-	p.remote.Publish(tier.NewList(found.Remote, found.RemoteLost))
-	p.setSegments(segments)
-	p.logStart.Store(found.LogStart)
-	p.durableStart.Store(found.LogStart)
-	p.startNoted = found.StartNoted
-	if t.Unnoted.To > 0 {
-		p.unnotedLoss.Store(new(t.Unnoted))
-	}
-	if t.CleanedTo <= found.EndOffset {
-		p.cleanedTo.Store(t.CleanedTo) // beyond the end it means another log
-	}
-	p.leaderEpoch.Store(max(p.epochs.Latest(), 0))
-	active := found.Active()
-	end := mark.Position{Offset: found.EndOffset, Base: active.BaseOffset, At: active.SizeBytes}
-	p.end.Recovered(end, found.DirUnsynced)
-	if t.Unwritten != nil {
-		p.end.Restored(t.Unwritten.FirstOffset())
-	}
-	p.setMirror(found.Mirror.ForLogEnd(end.Offset))
-	p.recoveryPoint.Store(found.Point)
-	if len(p.pending) > 0 && t.Durable < 0 {
-		p.store.janitor.Sealed(p)
-	}
-	return nil
 }

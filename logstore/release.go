@@ -10,13 +10,15 @@ import (
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/commit"
-	"kaas/logstore/layout"
-	"kaas/logstore/recovery"
+	"kaas/internal/storage/handover"
 )
 
 // releaseJournalWait is how long a release waits for room in the commit journal before it is given
-// up and the partition goes on serving.
-const releaseJournalWait = 2 * time.Second
+// up and the partition goes on serving. It tries again after each releaseJournalPause.
+const (
+	releaseJournalWait  = 2 * time.Second
+	releaseJournalPause = 20 * time.Millisecond
+)
 
 // Release hands a partition over to the store of another log directory on the same volume. It commits what
 // was appended, writes what lets Adopt read nothing of the log, closes the partition and durably renames its
@@ -37,7 +39,7 @@ func (s *Store) Release(l Lead, toLogDir string) error {
 	defer done()
 	to := IncomingPath(toLogDir, l)
 	p := s.Get(l.Topic, l.Partition)
-	if p == nil || p.topicID != l.TopicID {
+	if p == nil || p.log.TopicID != l.TopicID {
 		there, err := uncached.At(s.fs, filepath.Dir(toLogDir)).Exists(to)
 		if err == nil && !there {
 			return notReleased(ErrUnknownPartition)
@@ -53,12 +55,12 @@ func (s *Store) Release(l Lead, toLogDir string) error {
 	if err := p.checkDestination(filepath.Dir(to)); err != nil {
 		return notReleased(err)
 	}
-	s.mover.leave(p)
-	s.compactor.hold(p, true)
-	p.freeze(true)
+	s.mover.Cancel(&p.log)
+	resumeCompaction := s.compactor.Hold(&p.compaction)
+	p.log.Pause(true)
 	if err := p.prepareRelease(); err != nil {
-		p.freeze(false)
-		s.compactor.hold(p, false)
+		p.log.Pause(false)
+		resumeCompaction()
 		return notReleased(err)
 	}
 	if err := s.renameAway(p, to); err != nil {
@@ -81,63 +83,38 @@ func (p *Partition) checkDestination(incoming string) error {
 }
 
 // prepareRelease makes the directory complete by itself. Nothing that it writes is wrong if the partition
-// stays. Caller: appends frozen.
+// stays. Appends are paused.
 func (p *Partition) prepareRelease() error {
-	if err := p.syncAll(); err != nil {
+	if err := p.log.SyncAll(); err != nil {
 		return err
 	}
 	if err := p.leaveJournal(); err != nil {
 		return err
 	}
-	var h recovery.Handover
-	if err := p.finish(func(numbers ...int64) { h.Stop = numbers }); err != nil {
-		return err
-	}
-	p.headMu.Lock()
-	defer p.headMu.Unlock()
-	h.Point, h.CleanedTo, h.Acknowledged = p.recoveryPoint.Load(), p.cleanedTo.Load(), p.end.Durable()
-	h.LogStart = p.startToRecord(p.logStart.Load())
-	for _, g := range p.segments.Load().All {
-		if g.Linked {
-			h.LinkedBelow = g.EndOffset.Load()
-		}
-	}
-	if err := vfs.WriteFileAtomic(p.store.fs, filepath.Join(p.path(), layout.HandoverName), p.path(), h.Encode()); err != nil {
-		return err
-	}
-	return p.Err()
+	return handover.Write(&p.log)
 }
 
 // leaveJournal durably cancels the partition's entries in the commit journal. It may come back compacted, and
 // a start would write them over it. Its files are synced.
 func (p *Partition) leaveJournal() error {
 	d := p.logDir()
-	for deadline := time.Now().Add(releaseJournalWait); ; <-time.After(moveJournalWait) {
-		err := p.store.transfers.forgets.do(d, p, d.forgetAll)
+	for deadline := time.Now().Add(releaseJournalWait); ; <-time.After(releaseJournalPause) {
+		err := p.store.transfers.forgets.do(d, p.log.Commits(), func(members []*commit.Member) error {
+			return d.Commits.Forget(commit.AllSegments, members...)
+		})
 		if !errors.Is(err, commit.ErrBusy) || time.Now().After(deadline) {
 			return err
 		}
 	}
 }
 
-// forgetAll cancels the journal's entries of whole partitions.
-func (d *logDir) forgetAll(partitions []*Partition) error {
-	members := make([]*commit.Member, len(partitions))
-	for i, p := range partitions {
-		members[i] = &p.commits
-	}
-	return d.commits.Forget(commit.AllSegments, members...)
-}
-
 // renameAway closes p and renames its directory durably into another directory.
 func (s *Store) renameAway(p *Partition, to string) error {
 	s.withdraw(p)
-	p.headMu.Lock() // wait for whoever still writes files at this path
-	defer p.headMu.Unlock()
-	p.writeOutMu.Lock()
-	defer p.writeOutMu.Unlock()
+	x := p.log.BeginExclusive() // wait for whoever still writes files at this path
+	defer x.End()
 	s.segments.CloseReleased() // on NFS, an open file would keep a delegation from the successor
-	if err := s.fs.Rename(p.path(), to); err != nil {
+	if err := s.fs.Rename(p.log.Path(), to); err != nil {
 		return err
 	}
 	return errors.Join(s.syncDirTogether(filepath.Dir(to)), p.logDir().Sync())

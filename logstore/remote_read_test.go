@@ -13,7 +13,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
-	"kaas/internal/storage/tier"
+	"kaas/internal/storage/remote"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 )
@@ -84,7 +84,7 @@ func TestRemoteSegmentsAnswerAsLocalOnes(t *testing.T) {
 				return h.partition(topic, evictSealed)
 			}
 			local, remote := write("local"), write("remote")
-			if b.evict(t, remote); remote.Tiers().RemoteSegments < 4 || len(remote.segments.Load().All) != 1 {
+			if b.evict(t, remote); remote.Tiers().RemoteSegments < 4 || len(remote.log.Segments().All) != 1 {
 				t.Fatalf("%+v\n%s", remote.Tiers(), h.logs)
 			}
 			for range 4 {
@@ -143,8 +143,8 @@ func TestUnreadableRemoteSegmentIsAnError(t *testing.T) {
 	}{
 		"download":       {func(l *tieredLog) { l.b.failWith(pending) }, pending},
 		"missing object": {func(l *tieredLog) { l.b.objects.Clear() }, errNoObject},
-		"no bucket":      {func(l *tieredLog) { l.o.Remote = nil; l.restart() }, tier.ErrNoReader},
-		"lost list":      {func(l *tieredLog) { removeMatching(l.t, l.s.fs, l.p.path(), layout.RemoteName); l.restart() }, ErrStorage},
+		"no bucket":      {func(l *tieredLog) { l.o.Remote = nil; l.restart() }, remote.ErrNoReader},
+		"lost list":      {func(l *tieredLog) { removeMatching(l.t, l.s.fs, l.p.log.Path(), layout.RemoteName); l.restart() }, ErrStorage},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -171,10 +171,10 @@ func TestLostListIsRebuiltOrDeleted(t *testing.T) {
 	t.Parallel()
 	l := newTieredLog(t, 9)
 	l.b.evict(t, l.p)
-	file, _ := l.p.remote.List().Trimmed(0, 0)
+	file, _ := l.p.log.Remote().Trimmed(0, 0)
 	whole := *file
 	lose := func() {
-		removeMatching(t, l.s.fs, l.p.path(), layout.RemoteName)
+		removeMatching(t, l.s.fs, l.p.log.Path(), layout.RemoteName)
 		l.restart()
 		if l.configure(); l.p.RemoteLost() == nil {
 			t.Fatal("the loss is not noticed")
@@ -229,7 +229,7 @@ func TestBlockIsFitForSendfileOnANetworkVolume(t *testing.T) {
 func TestManyRemoteSegments(t *testing.T) {
 	const count = 100_000
 	l := newTieredLog(t, 0)
-	dir := l.p.path()
+	dir := l.p.log.Path()
 	l.kill()
 	f := &remotelog.File{TopicID: topicID}
 	for i := range int64(count) {

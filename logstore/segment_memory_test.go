@@ -14,6 +14,9 @@ import (
 
 	"kaas/internal/base/budget"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
+	"kaas/internal/storage/locallog"
+	"kaas/internal/storage/reopen"
 	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/journal"
@@ -38,7 +41,7 @@ func putSpaced(t *testing.T, p *Partition, count int, value string) {
 	}
 }
 
-func localSegments(p *Partition) int { return len(p.segments.Load().All) }
+func localSegments(p *Partition) int { return len(p.log.Segments().All) }
 
 func TestRollsWaitForMemory(t *testing.T) {
 	t.Parallel()
@@ -104,7 +107,7 @@ func TestTieringWithoutMemoryForSegments(t *testing.T) {
 	l.restart()
 	l.configure()
 	share := l.o.Memory.Segments
-	if tiers := l.p.Tiers(); tiers.LocalStartOffset != 9 || share.UsedBytes() != 3*remoteSegmentBytes {
+	if tiers := l.p.Tiers(); tiers.LocalStartOffset != 9 || share.UsedBytes() != 3*locallog.RemoteSegmentBytes {
 		t.Errorf("%+v take %d bytes", tiers, share.UsedBytes())
 	}
 	if _, err := l.p.DeleteRecords(9); err != nil || share.UsedBytes() != 0 {
@@ -129,11 +132,11 @@ func TestSegmentsAreCountedOnce(t *testing.T) {
 	p := h.partition("t", rollEachBatch)
 	putSpaced(t, p, 11, "v")
 	counted("rolls", 10)
-	p.fail(errors.New("a fault"))
+	p.log.Fail(errors.New("a fault"))
 	testutil.Await(t, "the recovery", func() bool { return p.Err() == nil })
 	counted("a recovery", 10)
 	succeed(t, h.s.MoveTo("t", 0, "/b"))
-	h.s.mover.work.Wait()
+	h.s.mover.Wait()
 	h.s.janitor.Doomed.Release(math.MaxInt64)
 	counted("a move", 10)
 	h.stop()
@@ -156,7 +159,7 @@ func TestSegmentEstimateCoversTheHeap(t *testing.T) {
 	p := h.partition("t", rollEachBatch)
 	grow := func() int64 {
 		putSpaced(t, p, count, "v")
-		succeed(t, p.writeOut())
+		succeed(t, checkpointer.WriteSeals(&p.log))
 		return liveheap.Bytes()
 	}
 	before := grow()
@@ -190,7 +193,7 @@ func TestActiveSegmentsShareTheMemoryForAborted(t *testing.T) {
 func TestCleanerHoldsFewAbortedTransactions(t *testing.T) {
 	t.Parallel()
 	h := start(t, inMemory, func(o *Options) {
-		o.Memory = &budget.Budget{LimitBytes: 4 * memoryPerAbortedBytes}
+		o.Memory = &budget.Budget{LimitBytes: 4 * locallog.MemoryPerAbortedBytes}
 	})
 	p := h.partition("t", compacted, func(c *Config) { c.SegmentBytes = 1 << 30 })
 	filler := strings.Fields(strings.Repeat("filler=kept ", 1500))
@@ -208,7 +211,7 @@ func TestCleanerHoldsFewAbortedTransactions(t *testing.T) {
 	if len(left) != 12 || slices.ContainsFunc(left, func(r kept) bool { return r.value != "kept" }) {
 		t.Errorf("%d records are left: %v", len(left), left[:min(len(left), 20)])
 	}
-	for _, g := range p.segments.Load().All {
+	for _, g := range p.log.Segments().All {
 		if aborted, err := g.AbortedTxns(); err != nil || len(aborted) > 5 {
 			t.Errorf("a segment has %d aborted transactions: %v", len(aborted), err)
 		}
@@ -262,13 +265,12 @@ func TestStartLeavesSmallSnapshotsToTheJanitor(t *testing.T) {
 	t.Parallel()
 	h := start(t, inMemory)
 	p := h.partition("t", rollEachBatch)
-	p.writeOutMu.Lock() // writing them would block
-	defer p.writeOutMu.Unlock()
+	defer p.log.BeginCheckpoint().End() // writing them would block
 	putSpaced(t, p, 100, "v")
 	returned := make(chan struct{})
 	go func() {
 		defer close(returned)
-		p.writeRecoveredSnapshots(&recovery.Task{SnapshotBytes: 100 * 150})
+		reopen.WriteLargeSnapshots(&p.log, &recovery.Task{SnapshotBytes: 100 * 150})
 	}()
 	select {
 	case <-returned:

@@ -11,7 +11,6 @@ import (
 
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/fence"
-	"kaas/logstore/groupcommit"
 	"kaas/obs"
 )
 
@@ -67,8 +66,8 @@ func (s *Store) startShared() error {
 		return err
 	}
 	s.shared.workers.Go(func() { s.fence.Watch(fenceIdleInterval, s.shared.stop) })
-	s.repeatShared(takeoverTailInterval, func() { s.snapshotTailsAbove(s.tailLimit()) })
-	if slices.ContainsFunc(s.dirs, func(d *logDir) bool { return d.onCephFS }) {
+	s.repeatShared(snapshotInterval, func() { s.writeInnerSnapshots(s.snapshotLimitBytes()) })
+	if slices.ContainsFunc(s.dirs, func(d *logDir) bool { return d.OnCephFS }) {
 		s.repeatShared(recallInterval, func() { recallDue(s, s.upMs()) })
 	}
 	return nil
@@ -134,10 +133,10 @@ func (s *Store) Abandon() {
 func (s *Store) fenced(cause error) {
 	all := s.All()
 	for _, p := range all {
-		p.markFenced(cause)
+		p.log.MarkFenced(cause)
 	}
 	for _, p := range all {
-		go p.failFenced(cause)
+		go p.log.FailFenced(cause)
 	}
 	if errors.Is(cause, errAbandoned) {
 		return
@@ -150,25 +149,6 @@ func (s *Store) fenced(cause error) {
 	}()
 }
 
-// markFenced makes reads and appends fail. The error wraps ErrClosed, so nothing tries to recover the partition.
-func (p *Partition) markFenced(cause error) error {
-	err := p.wrap(fmt.Errorf("%w: %w", ErrClosed, cause))
-	p.failure.Store(&err)
-	return err
-}
-
-// failFenced answers the producers and wakes the fetches that wait for the partition. Caller: no lock.
-func (p *Partition) failFenced(cause error) {
-	p.mu.Lock()
-	err := p.markFenced(cause)
-	waiters := p.end.TakeWaiters()
-	p.mu.Unlock()
-	groupcommit.Complete(waiters, err)
-	if l := p.store.options.Listener; l != nil {
-		l.Advanced(p)
-	}
-}
-
 // closeFenced is the rest of Close after the guard has failed. The guard's file system refuses every change.
 func (s *Store) closeFenced(ctx context.Context) error {
 	stopped := make(chan error, 1)
@@ -177,10 +157,10 @@ func (s *Store) closeFenced(ctx context.Context) error {
 		s.committer.Close()
 		var errs []error
 		for _, d := range s.dirs {
-			errs = append(errs, d.commits.Stop(false))
+			errs = append(errs, d.Commits.Stop(false))
 		}
 		for _, p := range s.All() {
-			p.close()
+			p.log.Close()
 		}
 		s.segments.StopAhead()
 		s.segments.CloseReleased()

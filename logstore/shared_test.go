@@ -18,6 +18,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/commit"
 	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
@@ -136,7 +137,7 @@ func mustBeFenced(t *testing.T, h *harness, v *watchedVolume, p *Partition) {
 	_, idErr := h.s.NextProducerID()
 	_, ensureErr := h.s.Ensure("new", topicID, 0, DefaultConfig())
 	for what, err := range map[string]error{"Append": appendErr, "Read": readErr, "NextProducerID": idErr, "Ensure": ensureErr,
-		"WhenCommitted": awaitErr(p, 0), "ConfirmFence": <-confirmed, "Delete": h.s.Delete(p.topic, 0)} {
+		"WhenCommitted": awaitErr(p, 0), "ConfirmFence": <-confirmed, "Delete": h.s.Delete(p.log.Topic, 0)} {
 		if !errors.Is(err, ErrFenced) {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -184,7 +185,7 @@ func TestDestructiveStepsReadTheFenceFirst(t *testing.T) {
 	for name, step := range map[string]func(*Store, *Partition) error{
 		"retention":     func(s *Store, _ *Partition) error { s.applyRetention(); return ErrFenced },
 		"DeleteRecords": func(_ *Store, p *Partition) error { _, err := p.DeleteRecords(-1); return err },
-		"Delete":        func(s *Store, p *Partition) error { return s.Delete(p.topic, 0) },
+		"Delete":        func(s *Store, p *Partition) error { return s.Delete(p.log.Topic, 0) },
 		"set aside": func(s *Store, _ *Partition) error {
 			return s.Stray(func(string, int32, [16]byte) bool { return false })
 		},
@@ -242,7 +243,7 @@ func TestCompactionReadsTheFenceBeforeItsSwap(t *testing.T) {
 func TestJournalHalfIsNotReusedBehindASealedFence(t *testing.T) {
 	t.Parallel()
 	h, v := behindFence(t, false, func(o *Options) { o.JournalBytes = smallJournal })
-	p, j := h.partition("a"), h.s.dirs[0].commits
+	p, j := h.partition("a"), h.s.dirs[0].Commits
 	for smallJournal-j.Status().UsedBytes-commit.ForgetBytes >= smallJournal/2 {
 		put(t, p, records("x"))
 	}
@@ -269,7 +270,7 @@ func TestRecoveryReadsTheFence(t *testing.T) {
 		put(t, p, records("x"))
 		h.s.committer.Wait()
 		v.sealed.Store(true)
-		p.fail(syscall.EIO)
+		p.log.Fail(syscall.EIO)
 		<-v.failed
 		if h.stop(); p.store.counters.Reopened.Load() != 0 {
 			t.Error("the partition served again")
@@ -281,7 +282,7 @@ func TestRecoveryReadsTheFence(t *testing.T) {
 			h, v := behindFence(t, false)
 			p := h.partition("a")
 			put(t, p, records("x"))
-			if f, err := p.active.Load().Open(); err != nil {
+			if f, err := p.log.Segments().Active().Open(); err != nil {
 				t.Fatal(err)
 			} else if torn {
 				if _, err := f.WriteAt([]byte("torn"), p.SizeBytes()); err != nil {
@@ -359,7 +360,7 @@ func TestLinkedFilesKeepTheirBytes(t *testing.T) {
 	links, held := t.TempDir(), map[string][]byte{}
 	for _, suffix := range []string{layout.IndexSuffix, layout.TimeIndexSuffix} {
 		name := filepath.Join(links, suffix)
-		err := os.Link(p.active.Load().Path(suffix), name)
+		err := os.Link(p.log.Segments().Active().Path(suffix), name)
 		if err == nil {
 			held[name], err = os.ReadFile(name)
 		}
@@ -367,14 +368,14 @@ func TestLinkedFilesKeepTheirBytes(t *testing.T) {
 			t.Fatalf("%s has %d bytes: %v", suffix, len(held[name]), err)
 		}
 	}
-	for len(p.segments.Load().All) < 2 {
+	for len(p.log.Segments().All) < 2 {
 		put(t, p, records(large))
 	}
 	if _, err := p.DeleteRecords(-1); err != nil {
 		t.Fatal(err)
 	}
 	testutil.Eventually(t, func() error {
-		if left, err := filepath.Glob(filepath.Join(p.path(), "*.deleted")); err != nil || len(left) > 0 {
+		if left, err := filepath.Glob(filepath.Join(p.log.Path(), "*.deleted")); err != nil || len(left) > 0 {
 			return fmt.Errorf("left: %q, %v", left, err)
 		}
 		return nil
@@ -391,7 +392,7 @@ func TestLinkedFilesKeepTheirBytes(t *testing.T) {
 
 func snapshotOffsets(t *testing.T, p *Partition) (offsets []int64) {
 	t.Helper()
-	entries, err := p.store.fs.List(p.path())
+	entries, err := p.store.fs.List(p.log.Path())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -409,7 +410,7 @@ func TestLongTailGetsASnapshot(t *testing.T) {
 	h, _ := behindFence(t, true)
 	p, short := h.partition("a"), h.partition("b")
 	put(t, short, records("x"))
-	for large := strings.Repeat("x", 900_000); p.SizeBytes() <= takeoverTailBytes; {
+	for large := strings.Repeat("x", 900_000); p.SizeBytes() <= snapshotEveryBytes; {
 		put(t, p, records(large))
 	}
 	testutil.Eventually(t, func() error {
@@ -430,18 +431,18 @@ func TestSnapshotFollowsWhatItVouchesFor(t *testing.T) {
 		configure := func(c *Config) { c.FlushMessages, c.IndexIntervalBytes = flushMessages, 1 }
 		p := h.partition("a", configure)
 		v.set(func(op vfs.Op) error {
-			if op.Kind != vfs.OpRename || !strings.HasPrefix(op.Name, p.path()+"/") || !strings.Contains(op.Name, layout.SnapshotSuffix) {
+			if op.Kind != vfs.OpRename || !strings.HasPrefix(op.Name, p.log.Path()+"/") || !strings.Contains(op.Name, layout.SnapshotSuffix) {
 				return nil
 			}
 			var offset int64
-			if _, err := fmt.Sscanf(filepath.Base(op.Name), "%d", &offset); err != nil || p.end.Synced() < offset {
-				t.Errorf("%s is named while the log is synced up to %d: %v", op.Name, p.end.Synced(), err)
+			if _, err := fmt.Sscanf(filepath.Base(op.Name), "%d", &offset); err != nil || p.log.Synced() < offset {
+				t.Errorf("%s is named while the log is synced up to %d: %v", op.Name, p.log.Synced(), err)
 			}
-			epochs, err := vfs.ReadFile(h.o.FS, filepath.Join(p.path(), checkpoint.EpochsName), 1<<20)
+			epochs, err := vfs.ReadFile(h.o.FS, filepath.Join(p.log.Path(), checkpoint.EpochsName), 1<<20)
 			if want := fmt.Sprintf("\n%d ", p.LeaderEpoch()); err != nil || !strings.Contains(string(epochs), want) {
 				t.Errorf("%s is named while the epochs are %q: %v", op.Name, epochs, err)
 			}
-			index, err := h.o.FS.Stat(layout.SegmentFile(p.path(), 0, layout.IndexSuffix))
+			index, err := h.o.FS.Stat(layout.SegmentFile(p.log.Path(), 0, layout.IndexSuffix))
 			if err != nil || index.SizeBytes < 8*(min(offset, 9)-1) {
 				t.Errorf("%s is named while the index has %d bytes: %v", op.Name, index.SizeBytes, err)
 			}
@@ -454,13 +455,11 @@ func TestSnapshotFollowsWhatItVouchesFor(t *testing.T) {
 				}
 			}
 			if epoch == 2 {
-				p.mu.Lock()
-				_, err := p.roll(0)
-				if p.mu.Unlock(); err != nil {
+				if err := roll(p, 0); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if err := p.writeTailSnapshot(); err != nil {
+			if err := checkpointer.WriteInnerSnapshot(&p.log); err != nil {
 				t.Fatal(err)
 			}
 			if got := snapshotOffsets(t, p); !slices.Equal(got, want) {
@@ -512,7 +511,7 @@ func TestSharedNetworkVolumeHasAJournalAndNoLocksOrMaps(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.options.JournalBytes = 0 // as with vfs.OS
-	if err := s.openDirs(); err != nil || s.dirs[0].commits.Status().State == commit.Off {
+	if err := s.openDirs(); err != nil || s.dirs[0].Commits.Status().State == commit.Off {
 		t.Errorf("no journal: %v", err)
 	}
 	h := start(t, func(options *Options) { *options = o }) // beside s, which would hold the lock

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -17,7 +16,12 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/commit"
+	"kaas/internal/storage/compaction"
+	"kaas/internal/storage/dirmove"
 	"kaas/internal/storage/fence"
+	"kaas/internal/storage/locallog"
+	"kaas/internal/storage/reopen"
+	"kaas/internal/storage/tier"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/groupcommit"
@@ -26,11 +30,9 @@ import (
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/probe"
-	"kaas/logstore/producer"
 	"kaas/logstore/registry"
 	"kaas/logstore/segment"
 	"kaas/logstore/volume"
-	"kaas/obs"
 )
 
 const (
@@ -66,13 +68,16 @@ type Store struct {
 	fs        vfs.FS
 	logger    *slog.Logger
 	clusterID string
+	clock     *locallog.Clock
+	env       *locallog.Env // the fields of this block, as the logs see them
 	dirs      []*logDir
+	logDirs   map[*locallog.LogDir]*logDir // immutable after openDirs
 	known     *volume.Known
 	committer *groupcommit.Committer
-	janitor   *janitor.Janitor[*Partition]
-	compactor *compactor
-	healer    *healer.Healer[*Partition]
-	mover     *mover
+	janitor   *janitor.Janitor[*locallog.Log]
+	compactor *compaction.Compactor
+	healer    *healer.Healer[*locallog.Log]
+	mover     *dirmove.Mover
 	probes    probe.Set
 	deleting  sync.Map // *Partition → deletionStep
 	segments  *segment.Env
@@ -81,24 +86,15 @@ type Store struct {
 	ids       checkpoint.ProducerIDs
 	fence     *fence.Guard // nil without Options.Fence
 	shared    sharedState
-	evictions evictions
+	evictions tier.Evictions
 
 	memory         budget.Budget
-	producerPool   *producer.Pool
-	segmentMemory  segmentMemory
 	sealedJournals *budget.Share // the records that all takeovers have in memory
 
-	tailWarnings obs.Limited
-
-	lastConfig atomic.Pointer[Config] // of the last SetConfig: partitions of a topic share theirs
-
 	turns      registry.Turns[checkpoint.Key] // Ensure and Delete of one partition at a time
-	lettingGo  sync.Mutex                     // one letGo at a time; before Partition.mu
+	lettingGo  sync.Mutex                     // one letGo at a time
 	partitions *registry.Map[*Partition]      // writer: mu
-	started    time.Time
 	transfers  transfers
-
-	activeBytes atomic.Int64 // the sum of Partition.activeBytes
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -109,21 +105,16 @@ type Store struct {
 
 // logDir is one element of log.dirs, and what the store keeps in it.
 type logDir struct {
-	*volume.Dir
-	path string // Dir.Path
+	*locallog.LogDir
+	path   string // Dir.Path
+	opener *reopen.Opener
 	// staleNames says that a lookup may miss what another machine has renamed into the directory.
 	staleNames bool
-	onCephFS   bool
-	// pollsWriteBack says that File.WriteOut works, and so can report a failed write-back.
-	pollsWriteBack bool
 
-	checkpointMu sync.Mutex // serialises rewrites of the checkpoint files; before Partition.mu
+	checkpointMu sync.Mutex // serialises rewrites of the checkpoint files
 	// +checklocks:checkpointMu
-	hasCleanedTo bool // there is a cleaner-offset-checkpoint
-	partitions   int  // served or being made; owner: Store.mu
-	commits      *commit.Pipeline
-	gate         appendGate
-	recoveries   recoveryGate
+	hasCleanedTo bool                    // there is a cleaner-offset-checkpoint
+	partitions   int                     // served or being made; owner: Store.mu
 	stale        map[checkpoint.Key]bool // deleted partitions that the checkpoint files may still name; owner: Store.mu
 }
 
@@ -165,12 +156,12 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	}
 	s.janitor.Start()
 	for _, d := range s.dirs {
-		d.commits.Start()
+		d.Commits.Start()
 		s.probes.Begin(s.fs, s.logger, d.path, d.ID, s.upMs, s.options.ProbeIntervalMs)
 	}
 	s.segments.StartAhead()
 	s.resumeMoves(unfinished) // before a round of compaction changes what is copied
-	s.compactor.start()
+	s.compactor.Start()
 	s.logger.Debug("log directories opened", "dirs", len(s.dirs), "partitions", count, "took", time.Since(started))
 	return s, nil
 }
@@ -178,7 +169,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 // failOpen unlocks the directories, once nothing retries the writes of a recovery any more.
 func (s *Store) failOpen(cause error) error {
 	for _, d := range s.dirs {
-		cause = errors.Join(cause, d.commits.Stop(false))
+		cause = errors.Join(cause, d.Commits.Stop(false))
 	}
 	return errors.Join(cause, s.unlock())
 }
@@ -188,9 +179,11 @@ func newStore(o Options) (*Store, error) {
 		return nil, errors.New("logstore: log.dirs is empty")
 	}
 	setDefaults(&o)
-	s := &Store{options: o, logger: o.Logger, partitions: registry.New[*Partition](), started: o.Clock(), broken: map[checkpoint.Key]*broken{}}
+	s := &Store{options: o, logger: o.Logger, partitions: registry.New[*Partition](), broken: map[checkpoint.Key]*broken{}}
+	s.clock = locallog.NewClock(o.Clock, o.Uptime)
+	s.logDirs = map[*locallog.LogDir]*logDir{}
 	s.fs = s.shareErrors(o.FS)
-	s.segments = segment.NewEnv(s.fs, s.logger, func() time.Time { return s.started.Add(o.Uptime()) }, &s.counters.LookupCounters, nil)
+	s.segments = segment.NewEnv(s.fs, s.logger, s.clock.Steady, &s.counters.LookupCounters, nil)
 	s.segments.OnColdRead(s.checkWriteBack)
 	s.initMemory()
 	s.initShared()
@@ -200,7 +193,13 @@ func newStore(o Options) (*Store, error) {
 	s.janitor = newJanitor(s)
 	s.compactor = newCompactor(s)
 	s.healer = newHealer(s.options.ReopenIntervalMs)
-	s.mover = newMover(s)
+	s.mover = dirmove.New(moveStore{s}, o.MoveMaxBytesPerSecond)
+	s.evictions = tier.Evictions{
+		Segments:  &s.counters.EvictedSegments,
+		Bytes:     &s.counters.EvictedBytes,
+		FreeSpace: s.diskFull,
+	}
+	s.env = s.newEnv()
 	return s, nil
 }
 
@@ -255,19 +254,9 @@ func setDefaults(o *Options) {
 	}
 }
 
-func (s *Store) nowMs() int64 { return s.options.Clock().UnixMilli() }
+func (s *Store) nowMs() int64 { return s.clock.NowMs() }
 
-// upMs goes on from the time of the start and does not jump: for intervals.
-func (s *Store) upMs() int64 { return s.started.UnixMilli() + s.options.Uptime().Milliseconds() }
-
-// clockStepMs is how far the wall clock was set forward since the start. Less than a second is
-// taken for the time between reading the two clocks.
-func (s *Store) clockStepMs() int64 {
-	if stepMs := s.nowMs() - s.upMs(); max(stepMs, -stepMs) >= 1000 {
-		return stepMs
-	}
-	return 0
-}
+func (s *Store) upMs() int64 { return s.clock.UpMs() }
 
 // openDirs locks every directory and agrees on the cluster id.
 func (s *Store) openDirs() error {
@@ -315,7 +304,7 @@ func (s *Store) Get(topic string, partition int32) *Partition {
 // TopicID is the id of the topic whose partitions lie here; false when there are none.
 func (s *Store) TopicID(topic string) ([16]byte, bool) {
 	if p, ok := s.partitions.First(topic); ok {
-		return p.topicID, true
+		return p.log.TopicID, true
 	}
 	return [16]byte{}, false
 }
@@ -410,34 +399,33 @@ func (s *Store) reopen(key checkpoint.Key, topicID [16]byte, c Config) (*Partiti
 // claim gives p to who asks for a topic id, or sets it aside and returns nil. Caller: exclusive.
 func (s *Store) claim(p *Partition, topicID [16]byte, c Config) (*Partition, error) {
 	switch {
-	case p.topicID == topicID:
+	case p.log.TopicID == topicID:
 		p.SetConfig(c)
 		return p, nil
-	case p.topicID == [16]byte{} || checkpoint.Misspelt(p.topicID, topicID): // created, or copied here, without its metadata; or it is damaged
+	case p.log.TopicID == [16]byte{} || checkpoint.Misspelt(p.log.TopicID, topicID): // created, or copied here, without its metadata; or it is damaged
 		if went, err := s.giveWay(p, topicID); went || err != nil {
 			return nil, err
 		}
-		if err := checkpoint.WritePartitionMetadata(s.fs, p.path(), topicID); err != nil {
-			return nil, p.wrap(err)
+		if err := checkpoint.WritePartitionMetadata(s.fs, p.log.Path(), topicID); err != nil {
+			return nil, p.log.Wrap(err)
 		}
-		p.topicID = topicID
+		p.log.TopicID = topicID
 		p.SetConfig(c)
 		return p, nil
 	}
-	s.logger.Warn("directory of another topic id set aside", "dir", p.path(), "found", checkpoint.UUIDString(p.topicID), "wanted", checkpoint.UUIDString(topicID))
+	s.logger.Warn("directory of another topic id set aside", "dir", p.log.Path(), "found", checkpoint.UUIDString(p.log.TopicID), "wanted", checkpoint.UUIDString(topicID))
 	_, err := s.setStray(p)
 	return nil, err
 }
 
-// create makes the directory durably: first what is in it, then its name in the log directory. A crash leaves no
-// directory, or one without metadata that the next Ensure adopts.
+// create makes a partition that is new, or whose directory is missing.
 func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config, in *logDir) (*Partition, error) {
 	if err := s.known.MayCreate(key, topicID); err != nil {
 		return nil, fmt.Errorf("%s-%d: %w: %w", key.Topic, key.Partition, ErrStorage, err)
 	}
 	for _, d := range s.dirs { // a missing partition or a mirrored topic returns with its id
 		entry := journal.Entry{Topic: key.Topic, Partition: key.Partition, TopicID: topicID}
-		if err := d.commits.CheckKept(entry); err != nil {
+		if err := d.Commits.CheckKept(entry); err != nil {
 			return nil, fmt.Errorf("%s-%d: %w: %w", key.Topic, key.Partition, ErrStorage, err)
 		}
 	}
@@ -462,26 +450,11 @@ func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config, in *logDi
 		}
 	}
 	p := s.newPartition(d, key, filepath.Join(d.path, layout.PartitionDir(key.Topic, key.Partition)))
-	p.topicID = topicID
+	p.log.TopicID = topicID
 	p.SetConfig(c)
-	g := segment.NewActive(s.segments, p.path(), 0, s.nowMs())
-	err := s.fs.Mkdir(p.path())
-	if err == nil {
-		err = p.createFiles(g)
+	if err := d.opener.Create(&p.log); err != nil {
+		return nil, p.log.Wrap(locallog.StorageError(err))
 	}
-	if err == nil {
-		err = d.Sync()
-	}
-	if err != nil {
-		if !errors.Is(err, fs.ErrExist) {
-			err = errors.Join(err, s.fs.RemoveAll(p.path())) // nothing was served from it
-		}
-		return nil, fmt.Errorf("%s-%d: %w: %w", key.Topic, key.Partition, ErrStorage, err)
-	}
-	p.mu.Lock()
-	p.setSegments([]*segment.Segment{g})
-	p.setProducers(producer.New())
-	p.mu.Unlock()
 	s.mu.Lock()
 	s.publish(key, p) // counts it too
 	d.partitions--
@@ -489,20 +462,6 @@ func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config, in *logDi
 	s.mu.Unlock()
 	p.enlist()
 	return p, nil
-}
-
-// createFiles durably fills the directory of a new partition.
-func (p *Partition) createFiles(first *segment.Segment) error {
-	defer p.logDir().pin(p.path())()
-	f, err := p.store.fs.OpenFile(first.Path(layout.LogSuffix), vfs.Create)
-	if err != nil {
-		return err
-	}
-	// It is opened again at first use: an idle partition holds no descriptor.
-	if err := f.Close(); err != nil {
-		return err
-	}
-	return checkpoint.WritePartitionMetadata(p.store.fs, p.path(), p.topicID)
 }
 
 // placement picks the directory with the fewest partitions, unless one is wanted.
@@ -516,21 +475,6 @@ func (s *Store) placement(key checkpoint.Key, wanted *logDir) (best *logDir, sta
 	}
 	best.partitions++ // several are made at the same time
 	return best, best.stale[key]
-}
-
-func (s *Store) newPartition(d *logDir, key checkpoint.Key, path string) *Partition {
-	p := &Partition{store: s, topic: key.Topic, id: key.Partition, producers: producer.New()}
-	p.place.Store(&place{d, path})
-	if s.Shared() {
-		p.tail = new(tailState)
-	}
-	p.end.Init(endLog{p}, &p.mu)
-	p.commits.Init(commitLog{p})
-	p.commits.Join(d.commits)
-	p.ClearConfig()
-	p.cleanedTo.Store(-1)
-	p.segments.Store(&segment.List{})
-	return p
 }
 
 // Delete closes the partition, renames its directory to <topic>-<partition>.<hex>-delete in one step and removes it later.
@@ -548,7 +492,7 @@ func (s *Store) Delete(topic string, partition int32) error {
 		s.delist(key)
 		return nil
 	}
-	s.notePurged(p.topicID)
+	s.notePurged(p.log.TopicID)
 	return s.remove(p)
 }
 
@@ -570,52 +514,29 @@ func (s *Store) remove(p *Partition) error {
 // directory is found again at the next start.
 func (s *Store) setAside(p *Partition, suffix string) (aside string, err error) {
 	s.withdraw(p)
-	p.headMu.Lock() // nothing may go on to rename files at this path: the next partition of the name gets it
-	defer p.headMu.Unlock()
-	aside = filepath.Join(p.logDir().path, layout.AsideDir(p.topic, p.id, checkpoint.RandomUUID(), suffix))
-	if err := s.fs.Rename(p.path(), aside); err != nil {
-		return "", p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
+	edit := p.log.ForceEdit() // nothing may go on to rename files at this path: the next partition of the name gets it
+	defer edit.End()
+	aside = filepath.Join(p.logDir().path, layout.AsideDir(p.log.Topic, p.log.Partition, checkpoint.RandomUUID(), suffix))
+	if err := s.fs.Rename(p.log.Path(), aside); err != nil {
+		return "", p.log.Wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 	}
 	if err := p.logDir().Sync(); err != nil {
-		return "", p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
+		return "", p.log.Wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 	}
 	return aside, nil
 }
 
 // withdraw takes p out of the store and closes it, before its directory is renamed.
 func (s *Store) withdraw(p *Partition) {
-	s.mover.leave(p)
+	s.mover.Cancel(&p.log)
 	s.mu.Lock()
-	s.publish(checkpoint.Key{Topic: p.topic, Partition: p.id}, nil)
-	p.logDir().stale[checkpoint.Key{Topic: p.topic, Partition: p.id}] = true
+	s.publish(p.log.Key(), nil)
+	p.logDir().stale[p.log.Key()] = true
 	s.mu.Unlock()
-	p.close()
-	s.delist(checkpoint.Key{Topic: p.topic, Partition: p.id})
-	s.mover.leave(p)
-	s.compactor.leave(p)
-}
-
-// close makes every further call fail with ErrClosed and drops the list's references.
-func (p *Partition) close() {
-	err := p.wrap(ErrClosed)
-	p.mu.Lock()
-	p.failure.Store(&err)
-	waiters := p.end.TakeWaiters()
-	list := p.segments.Load()
-	p.setSegments(nil)
-	p.pending = nil
-	p.producers.Leave()
-	spare := p.spare
-	p.spare = nil
-	p.mu.Unlock()
-	p.store.segments.DropSpare(spare)
-	groupcommit.Complete(waiters, err)
-	for _, g := range list.All {
-		if err := g.FreeAhead(); err != nil { // nothing is lost but space, until the next recovery or the end of the segment
-			p.store.logger.Debug("cannot free preallocated space", "file", g.Path(layout.LogSuffix), "error", err)
-		}
-		g.Release()
-	}
+	p.log.Close()
+	s.delist(p.log.Key())
+	s.mover.Cancel(&p.log)
+	s.compactor.Interrupt(&p.compaction)
 }
 
 // Stray renames directories that keep does not claim to *-stray; they are kept, not served until Ensure asks for their topic
@@ -624,10 +545,10 @@ func (s *Store) Stray(keep func(topic string, partition int32, id [16]byte) bool
 	defer contain.Fatal()
 	var errs []error
 	for _, p := range s.All() {
-		if keep(p.topic, p.id, p.topicID) {
+		if keep(p.log.Topic, p.log.Partition, p.log.TopicID) {
 			continue
 		}
-		done, err := s.exclusive(checkpoint.Key{Topic: p.topic, Partition: p.id})
+		done, err := s.exclusive(p.log.Key())
 		if err != nil {
 			return err
 		}
@@ -637,7 +558,7 @@ func (s *Store) Stray(keep func(topic string, partition int32, id [16]byte) bool
 			errs = append(errs, err)
 			continue
 		}
-		s.logger.Warn("directory without a topic set aside", "dir", p.path(), "now", aside)
+		s.logger.Warn("directory without a topic set aside", "dir", p.log.Path(), "now", aside)
 	}
 	return errors.Join(errs...)
 }
@@ -649,7 +570,7 @@ func (s *Store) settleProducerIDs(known bool) {
 	s.mu.Unlock()
 	seen := func(yield func(int64) bool) {
 		for _, p := range s.All() {
-			for id := range p.states().IDs() {
+			for id := range p.log.Producers().IDs() {
 				if !yield(id) {
 					return
 				}

@@ -19,6 +19,7 @@ import (
 	"kaas/internal/base/millis"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/commit"
+	"kaas/internal/storage/locallog"
 )
 
 var topicID = [16]byte{1, 2, 3}
@@ -94,24 +95,24 @@ func (h *harness) stop() {
 func (h *harness) kill() {
 	h.t.Helper()
 	s := h.s
-	s.compactor.cancel()
+	s.compactor.Stop()
 	s.healer.Stop()
-	s.compactor.wait()
+	s.compactor.Wait()
 	s.healer.Wait()
-	s.mover.stop()
-	s.mover.work.Wait()
+	s.mover.Stop()
+	s.mover.Wait()
 	s.probes.Stop()
 	s.probes.Wait()
 	s.stopShared()
 	s.janitor.Stop()
 	s.committer.Close()
 	for _, d := range s.dirs {
-		if err := d.commits.Stop(false); err != nil {
+		if err := d.Commits.Stop(false); err != nil {
 			h.t.Error(err)
 		}
 	}
 	for _, p := range s.All() {
-		p.close()
+		p.log.Close()
 	}
 	s.segments.StopAhead()
 	s.janitor.Doomed.Release(1 << 62)
@@ -121,6 +122,16 @@ func (h *harness) kill() {
 		h.t.Error(err)
 	}
 	h.s = nil
+}
+
+// roll seals the active segment, and unlike retention asks for no commit.
+func roll(p *Partition, nowMs int64) error { return locallog.ForTests(&p.log).Roll(nowMs) }
+
+// advanceStart is only the first step of a deletion.
+func advanceStart(p *Partition, offset int64) {
+	edit := p.log.ForceEdit()
+	defer edit.End()
+	edit.AdvanceStart(offset)
 }
 
 // smallJournal is the size of a half that wraps after a few blocks.
@@ -133,8 +144,8 @@ func (h *harness) makeJournals() {
 		put(h.t, h.partition(fmt.Sprint("warm", i)), records("x"))
 	}
 	for _, d := range h.s.dirs {
-		awaitWriteBack(h.t, d.commits)
-		if state := d.commits.Status().State; state != commit.Ready {
+		awaitWriteBack(h.t, d.Commits)
+		if state := d.Commits.Status().State; state != commit.Ready {
 			h.t.Fatalf("no journal in %s: %d", d.path, state)
 		}
 	}
@@ -274,7 +285,7 @@ func expect(t testing.TB, p *Partition, want ...string) {
 	t.Helper()
 	got := values(t, p, p.LogStartOffset(), ReadUncommitted)
 	if fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Fatalf("%s-%d holds %v, want %v", p.topic, p.id, got, want)
+		t.Fatalf("%s-%d holds %v, want %v", p.log.Topic, p.log.Partition, got, want)
 	}
 }
 

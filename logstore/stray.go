@@ -1,17 +1,14 @@
 package logstore
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/commit"
+	"kaas/internal/storage/handover"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
-	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 )
 
@@ -19,81 +16,25 @@ import (
 // of it means nothing any more, so that a later start does not write it over what was done to the files since; and its log
 // start and end go with it. An error before the rename leaves p as it is. Caller: exclusive.
 func (s *Store) setStray(p *Partition) (aside string, err error) {
-	s.mover.leave(p)
-	p.freeze(true)
-	if err = p.syncAll(); err == nil {
-		err = p.logDir().commits.Forget(commit.AllSegments, &p.commits)
+	s.mover.Cancel(&p.log)
+	p.log.Pause(true)
+	if err = p.log.SyncAll(); err == nil {
+		err = p.logDir().Commits.Forget(commit.AllSegments, p.log.Commits())
 	}
 	if err == nil {
-		err = p.noteLogStart(p.logStart.Load())
+		err = checkpointer.RecordStart(&p.log, p.log.Start())
 	}
 	if err != nil {
-		p.freeze(false)
-		return "", p.wrap(fmt.Errorf("%w: it can't be set aside: %w", ErrStorage, err))
+		p.log.Pause(false)
+		return "", p.log.Wrap(fmt.Errorf("%w: it can't be set aside: %w", ErrStorage, err))
 	}
-	if err := p.noteLogEnd(); err != nil { // a full disk must not keep a topic out of the trash
-		s.logger.Warn("cannot record the end of a partition that is set aside: damage to its last batch would pass for an unfinished write", "dir", p.path(), "error", err)
+	if err := handover.WriteBounds(&p.log); err != nil { // a full disk must not keep a topic out of the trash
+		s.logger.Warn("cannot record the end of a partition that is set aside: damage to its last batch would pass for an unfinished write", "dir", p.log.Path(), "error", err)
 	}
 	if aside, err = s.setAside(p, layout.StrayDirSuffix); err == nil {
 		s.strays.Add(p.logDir().Dir, filepath.Base(aside))
 	}
 	return aside, err
-}
-
-// freeze refuses appends, or takes them again.
-func (p *Partition) freeze(frozen bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.frozen = frozen
-}
-
-// noteLogStart keeps a log start in the partition's own directory where its segments don't say it: it goes where the partition
-// goes, and the file of the log directory may be lost.
-func (p *Partition) noteLogStart(start int64) error {
-	p.headMu.Lock()
-	defer p.headMu.Unlock()
-	if start <= p.startNoted || p.startIsImplied(start) {
-		return nil
-	}
-	err := p.writeLogStart(p.path(), start)
-	if err == nil {
-		p.startNoted = start
-	}
-	return err
-}
-
-// startIsImplied reports whether the first segment, local or remote, gives a log start. Caller: headMu.
-func (p *Partition) startIsImplied(start int64) bool {
-	all := p.segments.Load().All
-	if len(all) == 0 || all[0].BaseOffset < start {
-		return false
-	}
-	remote, err := remotelog.ReadSummary(p.store.fs, p.path())
-	return errors.Is(err, fs.ErrNotExist) && all[0].BaseOffset == start || err == nil && remote.LogStart >= start
-}
-
-// noteLogEnd keeps the acknowledged end in the partition's own directory, because the files of the log directory do not name a
-// partition that is set aside. What a previous holder has handed over stays. Caller: appends frozen, files synced.
-func (p *Partition) noteLogEnd() error {
-	p.headMu.Lock()
-	defer p.headMu.Unlock()
-	h, err := recovery.ReadHandover(p.store.fs, p.path())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, checkpoint.ErrDamaged) {
-		return err
-	}
-	now := p.listed()
-	if now.EndOffset <= h.Acknowledged && now.LogStart <= h.LogStart {
-		return nil
-	}
-	h.Acknowledged = max(h.Acknowledged, now.EndOffset)
-	h.LogStart = max(h.LogStart, now.LogStart) // it tells a lost first segment from a deleted one
-	return vfs.WriteFileAtomic(p.store.fs, filepath.Join(p.path(), layout.HandoverName), p.path(), h.Encode())
-}
-
-func (p *Partition) writeLogStart(dir string, start int64) error {
-	var o checkpoint.Offsets
-	o.Add(p.topic, p.id, start)
-	return o.Write(p.store.fs, dir, layout.LogStartName)
 }
 
 // unstray brings back the directory of this topic id that was set aside; nil: there is none. The rename is the one step that
@@ -129,7 +70,7 @@ func (s *Store) unstray(key checkpoint.Key, topicID [16]byte, c Config) (*Partit
 	p.SetConfig(c)
 	err = d.Sync()
 	if err == nil {
-		err = p.recoverFrom(p.recoveryTask())
+		err = d.opener.Open(&p.log, d.opener.Task(&p.log, path))
 	}
 	if err != nil { // tried again by mend
 		err = failed(err)
@@ -156,11 +97,11 @@ func (s *Store) settleDouble(key checkpoint.Key, topicID [16]byte) error {
 		return nil
 	}
 	id, err := checkpoint.ReadPartitionMetadata(s.fs, b.path)
-	if err != nil || (id == topicID) == (p.topicID == topicID) {
+	if err != nil || (id == topicID) == (p.log.TopicID == topicID) {
 		return nil // mend says what is wrong
 	}
 	other := p
-	if p.topicID == topicID {
+	if p.log.TopicID == topicID {
 		s.mu.Lock()
 		s.publish(key, nil)
 		s.mu.Unlock()
@@ -168,12 +109,12 @@ func (s *Store) settleDouble(key checkpoint.Key, topicID [16]byte) error {
 		other = s.Get(key.Topic, key.Partition)
 	}
 	if other != nil {
-		s.logger.Warn("a partition is in two log directories: that of another topic id is set aside", "dir", other.path(), "found", checkpoint.UUIDString(other.topicID), "wanted", checkpoint.UUIDString(topicID))
+		s.logger.Warn("a partition is in two log directories: that of another topic id is set aside", "dir", other.log.Path(), "found", checkpoint.UUIDString(other.log.TopicID), "wanted", checkpoint.UUIDString(topicID))
 		_, err = s.setStray(other)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p.topicID == topicID {
+	if p.log.TopicID == topicID {
 		s.publish(key, p)
 	}
 	if err != nil {
@@ -188,9 +129,9 @@ func (s *Store) giveWay(p *Partition, topicID [16]byte) (went bool, err error) {
 	if p.LogEndOffset() > 0 {
 		return false, nil
 	}
-	found, err := s.strays.Find(s.fs, checkpoint.Key{Topic: p.topic, Partition: p.id}, topicID)
+	found, err := s.strays.Find(s.fs, p.log.Key(), topicID)
 	if err != nil {
-		return false, p.wrap(fmt.Errorf("%w: %w", ErrStorage, err))
+		return false, p.log.Wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 	}
 	if len(found) == 0 {
 		return false, nil

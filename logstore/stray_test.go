@@ -204,7 +204,7 @@ func TestStrayKeepsItsEnd(t *testing.T) {
 	p := h.partition("t")
 	put(t, p, records("a", "b"))
 	want := recovery.Handover{Point: 1, CleanedTo: 1, Acknowledged: 1, LinkedBelow: 2}
-	succeed(t, vfs.WriteFileAtomic(files, filepath.Join(p.path(), layout.HandoverName), p.path(), want.Encode()))
+	succeed(t, vfs.WriteFileAtomic(files, filepath.Join(p.log.Path(), layout.HandoverName), p.log.Path(), want.Encode()))
 	want.Acknowledged = 2
 	setAside := func() {
 		t.Helper()

@@ -7,6 +7,7 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/locallog"
 )
 
 const sweptSegments = 3 * limits.IdleSegmentOpens
@@ -58,16 +59,16 @@ func TestSweepsResumeAfterAnObstacle(t *testing.T) {
 	// Each obstacle opens all sealed segments, and keeps them open for as long as wait runs.
 	for name, obstacle := range map[string]func(t *testing.T, p *Partition, wait func()){
 		"a write holds the partition": func(t *testing.T, p *Partition, wait func()) {
-			p.volumeMu.Lock()
-			defer p.volumeMu.Unlock()
-			p.mu.Lock()
-			defer p.mu.Unlock()
+			locks := locallog.ForTests(&p.log)
+			locks.Volume.Lock()
+			defer locks.Volume.Unlock()
+			locks.Append.Lock()
+			defer locks.Append.Unlock()
 			releaseSlices(readSealed(t, p))
 			wait()
 		},
 		"the segment list is being changed": func(t *testing.T, p *Partition, wait func()) {
-			p.headMu.Lock()
-			defer p.headMu.Unlock()
+			defer p.log.ForceEdit().End()
 			releaseSlices(readSealed(t, p))
 			wait()
 		},

@@ -43,7 +43,7 @@ func onDisk(t *testing.T, change ...func(*Options)) *harness {
 // relaxed lets commits not sync.
 func relaxed(c *Config) { c.FlushMessages = 1 << 62 }
 
-func activeLog(p *Partition) string { return p.segments.Load().Active().Path(".log") }
+func activeLog(p *Partition) string { return p.log.Segments().Active().Path(".log") }
 
 func fileSize(t testing.TB, name string) int64 {
 	t.Helper()
@@ -145,7 +145,7 @@ func TestPaddingOfAnEarlierRelease(t *testing.T) {
 		put(t, p, records(strings.Repeat("y", 1000)))
 	}
 	values := fill(t, p, 0, 50)
-	second, firstSize, secondSize, end := activeLog(p), p.segments.Load().All[0].SizeBytes.Load(), p.segments.Load().Active().SizeBytes.Load(), p.LogEndOffset()
+	second, firstSize, secondSize, end := activeLog(p), p.log.Segments().All[0].SizeBytes.Load(), p.log.Segments().Active().SizeBytes.Load(), p.LogEndOffset()
 	h.kill()
 	for name, size := range map[string]int64{first: firstSize, second: secondSize} {
 		if err := os.Truncate(name, size+oldPaddingBytes); err != nil {
@@ -209,10 +209,10 @@ func TestPartOfAFailedWriteIsRemoved(t *testing.T) {
 func TestExternalTruncation(t *testing.T) {
 	t.Parallel()
 	for name, notice := range map[string]func(t *testing.T, p *Partition){
-		"sync": func(_ *testing.T, p *Partition) { p.syncFiles() },
+		"sync": func(_ *testing.T, p *Partition) { p.log.Sync() },
 		"sync after an append has restored the length": func(t *testing.T, p *Partition) {
 			put(t, p, records("late"))
-			p.syncFiles()
+			p.log.Sync()
 		},
 		"roll": func(t *testing.T, p *Partition) {
 			c := p.Config()
@@ -235,7 +235,7 @@ func TestExternalTruncation(t *testing.T) {
 			kept := fill(t, p, 0, 20)
 			file, size := activeLog(p), p.SizeBytes()
 			put(t, p, records("synced and lost"))
-			p.syncFiles()
+			p.log.Sync()
 			put(t, p, records("lost"))
 			testutil.Must(t, os.Truncate(file, size))
 			skipped.Add(int64(time.Second))

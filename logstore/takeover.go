@@ -44,17 +44,16 @@ func (s *Store) Stage(ctx context.Context, logDir string, l Lead, holder *Sealed
 	}
 	into := IncomingPath(d.path, l)
 	defer s.transfers.incoming.Take(into)()
-	select {
-	case d.recoveries.running <- struct{}{}:
-	case <-ctx.Done():
-		return Staged{}, l.storageError(ctx.Err())
+	release, err := d.opener.Reserve(ctx)
+	if err != nil {
+		return Staged{}, l.storageError(err)
 	}
-	defer d.pin(filepath.Dir(into))()
+	defer d.Pin(filepath.Dir(into))()
 	result, err := holder.source.Stage(ctx, takeover.Request{
 		Key: l.key(), TopicID: l.TopicID, LeaderEpoch: l.LeaderEpoch,
-		MoveTo: moveToLogDir, Into: into, Pin: d.pin,
+		MoveTo: moveToLogDir, Into: into, Pin: d.Pin,
 	})
-	<-d.recoveries.running
+	release()
 	if err == nil {
 		err = s.syncDirTogether(filepath.Dir(into))
 	}

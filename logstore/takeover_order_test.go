@@ -18,7 +18,7 @@ func TestTakeoverKnowsNoEndBeyondTheJournal(t *testing.T) {
 	a := incarnation(t, m, "/v/a")
 	old := a.create()
 	dir := old.logDir()
-	dir.commits.Tails.Stop()
+	dir.Commits.Tails.Stop()
 	var h history
 	writeWithTail(t, &h, old)
 

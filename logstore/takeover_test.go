@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/commit"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
@@ -74,7 +75,7 @@ func (g *linkGuard) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
 func writeWithTail(t testing.TB, h *history, p *Partition) {
 	t.Helper()
 	h.write(t, p, 30)
-	if err := p.writeTailSnapshot(); err != nil {
+	if err := checkpointer.WriteInnerSnapshot(&p.log); err != nil {
 		t.Fatal(err)
 	}
 	h.write(t, p, 2) // a transaction is open
@@ -82,12 +83,12 @@ func writeWithTail(t testing.TB, h *history, p *Partition) {
 
 func compactNow(t *testing.T, p *Partition) {
 	t.Helper()
-	if err := p.writeOut(); err != nil {
+	if err := checkpointer.WriteSeals(&p.log); err != nil {
 		t.Fatal(err)
 	}
 	err := commit.ErrBusy
 	for errors.Is(err, commit.ErrBusy) {
-		awaitWriteBack(t, p.logDir().commits)
+		awaitWriteBack(t, p.logDir().Commits)
 		err = tryClean(t, p)
 	}
 	if err != nil {
@@ -158,7 +159,7 @@ func TestMoveOfALinkedSegment(t *testing.T) {
 	if err := b.s.MoveTo("t", 0, "/w"); err != nil {
 		t.Fatal(err)
 	}
-	b.s.mover.work.Wait()
+	b.s.mover.Wait()
 	h.write(t, p, 3)
 	b.crash()
 	if p = b.adopt(1); p.Dir() != "/w" {
@@ -194,9 +195,9 @@ func TestRepeatedTakeoversAddNoSegments(t *testing.T) {
 		p, staged := to.takeOver(from.dir(), epoch+1)
 		h.expect(t, p)
 		if epoch == 1 {
-			segments = len(p.segments.Load().All)
+			segments = len(p.log.Segments().All)
 		}
-		if n := len(p.segments.Load().All); epoch > 1 && (n != segments || staged.CopiedBytes != 0) {
+		if n := len(p.log.Segments().All); epoch > 1 && (n != segments || staged.CopiedBytes != 0) {
 			t.Fatalf("takeover %d: %d segments after %d, %+v", epoch+1, n, segments, staged)
 		}
 		to.s.checkpoint()
@@ -391,7 +392,7 @@ func TestTakeoverOfAPaddedLog(t *testing.T) {
 	var h history
 	old := a.create()
 	writeWithTail(t, &h, old)
-	g := old.active.Load()
+	g := old.log.Segments().Active()
 	a.kill()
 	f, err := m.OpenFile(g.Path(layout.LogSuffix), 0)
 	testutil.Must(t, err)
@@ -412,7 +413,7 @@ func TestTakeoverOfDamage(t *testing.T) {
 	var h history
 	old := a.create()
 	writeWithTail(t, &h, old)
-	g := old.active.Load()
+	g := old.log.Segments().Active()
 	a.kill()
 	overwrite := func(name string, at int64, with []byte) (was []byte) {
 		f, err := m.OpenFile(name, 0)

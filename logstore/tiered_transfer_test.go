@@ -52,7 +52,7 @@ func TestRemoteSegmentsTravelWithoutTheBucket(t *testing.T) {
 		func() *Partition { b.release(c, 2); return c.adopt(2) },
 		func() *Partition {
 			succeed(t, c.s.MoveTo("t", 0, "/w"))
-			if c.s.mover.work.Wait(); p.Dir() != "/w" {
+			if c.s.mover.Wait(); p.Dir() != "/w" {
 				t.Fatalf("it is in %s:\n%s", p.Dir(), c.logs)
 			}
 			return p
@@ -75,7 +75,7 @@ func TestRemoteSegmentsTravelWithoutTheBucket(t *testing.T) {
 		h.expect(t, p)
 		h.write(t, p, 15)
 		bucket.evictScripted(t, p)
-		if _, copies, err := remotelog.ReadAll(m, p.path()); err != nil || len(copies.Snapshot) == 0 || len(copies.Epochs) == 0 {
+		if _, copies, err := remotelog.ReadAll(m, p.log.Path()); err != nil || len(copies.Snapshot) == 0 || len(copies.Epochs) == 0 {
 			t.Fatalf("after step %d the copies are %+v: %v", i, copies, err)
 		}
 		h.write(t, p, 15)
@@ -93,8 +93,8 @@ func TestMoveKeepsTheSnapshotsOfSegments(t *testing.T) {
 	p := a.create()
 	new(history).write(t, p, 40)
 	succeed(t, a.s.MoveTo("t", 0, "/w"))
-	a.s.mover.work.Wait()
-	for _, g := range p.segments.Load().All[1:] {
+	a.s.mover.Wait()
+	for _, g := range p.log.Segments().All[1:] {
 		if _, err := m.Stat(layout.SegmentFile("/w/t-0", g.BaseOffset, layout.SnapshotSuffix)); err != nil {
 			t.Error(err)
 		}
@@ -234,7 +234,7 @@ func TestCrashInTieredTransfers(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				s.mover.work.Wait()
+				s.mover.Wait()
 				p, err := s.Adopt("/v/a", leadAt(0), scriptConfig())
 				if err == nil {
 					err = h.verify(p)
@@ -250,7 +250,7 @@ func TestCrashInTieredTransfers(t *testing.T) {
 				succeed(t, err)
 			case "move":
 				succeed(t, a.s.MoveTo("t", 0, "/w"))
-				a.s.mover.work.Wait()
+				a.s.mover.Wait()
 			}
 			if assigned.Store(true); kind != "move" {
 				p = b.adopt(1)
@@ -281,14 +281,12 @@ func TestStateOfRemoteSegmentsSurvivesLostFiles(t *testing.T) {
 					p.RaiseLeaderEpoch(int32(epoch))
 					h.write(t, p, count)
 				}
-				p.mu.Lock()
-				_, err := p.roll(a.s.nowMs()) // between the record at offset 11 and its abort marker
-				p.mu.Unlock()
+				err := roll(p, a.s.nowMs()) // between the record at offset 11 and its abort marker
 				succeed(t, err)
 				p.RaiseLeaderEpoch(3)
 				h.write(t, p, 4)
 				bucket.evictScripted(t, p)
-				list, err := remotelog.Read(m, p.path())
+				list, err := remotelog.Read(m, p.log.Path())
 				if err != nil || list.Summary().EndOffset != 12 {
 					t.Fatalf("%+v: %v", list, err)
 				}

@@ -1,7 +1,7 @@
 package logstore
 
 import (
-	"kaas/internal/base/contain"
+	"kaas/internal/storage/mirrored"
 	"kaas/logstore/producer"
 )
 
@@ -10,35 +10,31 @@ import (
 // raisesEpoch: the producer raises its epoch with each transaction, so where the partition does not know it, it begins with
 // sequence 0: else ErrOutOfOrderSequence.
 func (p *Partition) BeginVerification(producerID int64, epoch int16, sequence int32, raisesEpoch bool) (guard uint64) {
-	defer contain.Fatal()
-	nowMs := p.store.upMs()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.producers.BeginVerification(producerID, epoch, sequence, raisesEpoch, nowMs)
+	return p.log.Producers().BeginVerification(producerID, epoch, sequence, raisesEpoch)
 }
 
 // CheckProducer says whether Append would refuse a coordinator's batch for the producer's epoch or, of a marker, for the
 // coordinator's; raised as AppendOptions.RaisedEpoch. It changes nothing.
 func (p *Partition) CheckProducer(producerID int64, epoch int16, marker, raised bool, coordinatorEpoch int32) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err := p.producers.CheckEpochs(producerID, epoch, marker, raised, coordinatorEpoch); err != nil {
-		return p.wrap(err)
-	}
-	return nil
-}
-
-// states is what the partition knows of its producers. They stay guarded by mu, also when a recovery in place has put others
-// into their place.
-func (p *Partition) states() *producer.States {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.producers
+	return p.log.Producers().CheckEpochs(producerID, epoch, marker, raised, coordinatorEpoch)
 }
 
 // Producers lists the producers that the partition knows, in no order.
-func (p *Partition) Producers() []producer.Producer {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.producers.Producers()
+func (p *Partition) Producers() []producer.Producer { return p.log.Producers().List() }
+
+// TryProducers is Producers for requests: it returns ErrStalled instead of waiting for a frozen volume.
+func (p *Partition) TryProducers() ([]producer.Producer, error) { return p.log.Producers().TryList() }
+
+// OpenTransactions lists the producers that have an open transaction, oldest first.
+func (p *Partition) OpenTransactions() []producer.Producer {
+	return mirrored.Of(&p.log).OpenTransactions()
+}
+
+// ExpireProducers forgets the producers that have been idle for producer.id.expiration.ms and
+// have no open transaction. Every run of retention does this too. It must return before Close
+// is called.
+func (s *Store) ExpireProducers() {
+	for _, p := range s.All() {
+		p.log.Producers().Expire(s.options.ProducerIDExpirationMs)
+	}
 }

@@ -285,14 +285,14 @@ func TestReleaseThereAndBack(t *testing.T) {
 	h.expect(t, p)
 	h.write(t, p, 20)
 	compactNow(t, p)
-	cleanedTo := p.cleanedTo.Load()
+	cleanedTo := p.log.Progress.CleanedTo.Load()
 	b.release(a, 2)
 	a.s.checkpoint() // of the other partition
 	h.expect(t, a.adopt(2))
 	a.crash()
 	p = a.adopt(2)
-	if p.cleanedTo.Load() != cleanedTo || a.s.counters.RecoveredBytes.Load() != 0 {
-		t.Errorf("cleaned to %d, want %d; %d bytes scanned", p.cleanedTo.Load(), cleanedTo, a.s.counters.RecoveredBytes.Load())
+	if p.log.Progress.CleanedTo.Load() != cleanedTo || a.s.counters.RecoveredBytes.Load() != 0 {
+		t.Errorf("cleaned to %d, want %d; %d bytes scanned", p.log.Progress.CleanedTo.Load(), cleanedTo, a.s.counters.RecoveredBytes.Load())
 	}
 	h.write(t, p, 3)
 	h.expect(t, p)
@@ -403,11 +403,11 @@ func TestReleasesShareJournalBlocks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for p.end.Synced() == p.DurableOffset() {
+		for p.log.Synced() == p.DurableOffset() {
 			new(history).write(t, p, 1)
 		}
 	}
-	j, forgets := a.s.dirs[0].commits, &a.s.transfers.forgets
+	j, forgets := a.s.dirs[0].Commits, &a.s.transfers.forgets
 	resume := holdRounds(j)
 	before := j.Status().LastBlock
 	var wg sync.WaitGroup

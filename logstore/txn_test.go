@@ -15,6 +15,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/locallog"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
@@ -270,8 +271,8 @@ func TestAbortedWithinASlice(t *testing.T) {
 		endTxn(t, p, i, 0, false)                     // 3 i + 2
 	}
 	stable := p.LastStableOffset()
-	if stable != 3*transactions || len(p.segments.Load().All) < 2 {
-		t.Fatalf("stable %d, %d segments", stable, len(p.segments.Load().All))
+	if stable != 3*transactions || len(p.log.Segments().All) < 2 {
+		t.Fatalf("stable %d, %d segments", stable, len(p.log.Segments().All))
 	}
 	for _, from := range []int64{0, 1, 2, 3, 100, 101, 299, stable - 1} {
 		for _, maxBytes := range []int{1, 200, 500, 3000, 1 << 20} {
@@ -321,10 +322,10 @@ func TestFailedSyncOfAnEndIsKept(t *testing.T) {
 	put(t, p, produced(7, 0, 0, true, "x"))
 	endTxn(t, p, 7, 0, false)
 	failing.Store(true)
-	if err := p.end.SyncSealed(p.segments.Load().Active()); !errors.Is(err, unix.EIO) {
+	if err := locallog.ForTests(&p.log).End.SyncSealed(p.log.Segments().Active()); !errors.Is(err, unix.EIO) {
 		t.Fatalf("the sync itself: %v", err)
 	}
-	if p.commits.Commit(); !errors.Is(p.Err(), unix.EIO) {
+	if p.log.Commits().Commit(); !errors.Is(p.Err(), unix.EIO) {
 		t.Fatalf("after the next commit: %v", p.Err())
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -301,12 +302,12 @@ func TestTransactionIndexCopiedBeforeTheSnapshot(t *testing.T) {
 		put(t, p, produced(1, 0, i, true, "x"))
 		endTxn(t, p, 1, 0, false)
 	}
-	if err := p.writeOut(); err != nil {
+	if err := checkpointer.WriteSeals(&p.log); err != nil {
 		t.Fatal(err)
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	all := p.segments.Load().All
+	all := p.log.Segments().All
 	for i, g := range all[:len(all)-1] {
 		copied := slices.Index(order, fmt.Sprintf("%020d%s", g.BaseOffset, layout.TxnCopySuffix))
 		snapshot := slices.Index(order, fmt.Sprintf("%020d%s", all[i+1].BaseOffset, layout.SnapshotSuffix))
@@ -339,7 +340,7 @@ func TestBothTransactionIndexFilesLost(t *testing.T) {
 		a.damage(layout.TxnCopySuffix, missing)
 		a.h.open()
 		p := a.partition()
-		all := p.segments.Load().All
+		all := p.log.Segments().All
 		sealed := all[len(all)-1].BaseOffset
 		var want []AbortedTxn
 		for _, x := range a.all {

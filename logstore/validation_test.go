@@ -16,6 +16,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
+	"kaas/internal/storage/trim"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -135,7 +136,8 @@ func TestUntimedBatchesCountFromTheLastAppend(t *testing.T) {
 			clock.clockMs.Store(now + afterMs)
 			for topic, kept := range wantKept {
 				p := h.partition(topic, hour)
-				if err := errors.Join(p.findUntimedForRetention(now+afterMs), p.applyRetention(now+afterMs, false)); err != nil {
+				resolveErr := p.log.Reader().ResolveAges(now+afterMs, p.Config().RetentionMs)
+				if err := errors.Join(resolveErr, trim.Apply(&p.log, now+afterMs, false)); err != nil {
 					t.Fatal(err)
 				}
 				if got := p.LogStartOffset() == 0; got != (kept && afterMs < hourMs) {
@@ -214,12 +216,12 @@ func TestMaxDecompressedBytes(t *testing.T) {
 		t.Errorf("lookup: %v", err)
 	}
 	for range 2 {
-		if h.s.compactor.cleanFilthiest() || strings.Count(h.logs.String(), "until max.decompressed.message.bytes is raised") != 1 {
+		if h.s.compactor.CleanDirtiest() || strings.Count(h.logs.String(), "until max.decompressed.message.bytes is raised") != 1 {
 			t.Fatalf("compaction did not fail once: %s", h.logs)
 		}
 	}
 	p = h.partition("c", compacted, limit(3000))
-	if !h.s.compactor.cleanFilthiest() || len(everything(t, p, ReadUncommitted)) >= 20 {
+	if !h.s.compactor.CleanDirtiest() || len(everything(t, p, ReadUncommitted)) >= 20 {
 		t.Error("not compacted after the limit was raised")
 	}
 }

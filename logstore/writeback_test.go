@@ -32,7 +32,7 @@ func onDroppingVolume(t *testing.T) (*harness, *droppingVolume) {
 	})
 	d.p = h.partition("a")
 	put(t, d.p, records("synced"))
-	d.p.syncFiles()
+	d.p.log.Sync()
 	d.set(d.report, nil)
 	return h, d
 }
@@ -47,9 +47,9 @@ func (d *droppingVolume) report(op vfs.Op) error {
 // drop turns the last record, which has this value, into zeros.
 func (d *droppingVolume) drop(value string) {
 	size := int64(len(records(value)))
-	f, err := d.mem.OpenFile(layout.SegmentFile(d.p.path(), 0, layout.LogSuffix), 0)
+	f, err := d.mem.OpenFile(layout.SegmentFile(d.p.log.Path(), 0, layout.LogSuffix), 0)
 	if err == nil {
-		_, err = f.WriteAt(make([]byte, size), d.p.active.Load().SizeBytes.Load()-size)
+		_, err = f.WriteAt(make([]byte, size), d.p.log.Segments().Active().SizeBytes.Load()-size)
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
@@ -80,7 +80,7 @@ func TestFailedWriteRestoresDroppedPagesFromTheJournal(t *testing.T) {
 func TestDroppedPagesAreNotJournaled(t *testing.T) {
 	t.Parallel()
 	h, d := onDroppingVolume(t)
-	resume := holdRounds(d.p.logDir().commits)
+	resume := holdRounds(d.p.logDir().Commits)
 	_, err := d.p.Append(records("dropped"), AppendOptions{})
 	d.drop("dropped")
 	done := make(chan error, 1)
@@ -113,9 +113,9 @@ func TestSyncDoesNotCountIfAWriteHasTakenItsError(t *testing.T) {
 		}
 		return d.report(op)
 	}, nil)
-	d.p.headMu.Lock() // the recovery waits, so that the sync ends first
-	d.p.syncFiles()
-	d.p.headMu.Unlock()
+	edit := d.p.log.ForceEdit() // the recovery waits, so that the sync ends first
+	d.p.log.Sync()
+	edit.End()
 	d.awaitRecovery()
 	h.restart()
 	expect(t, h.partition("a"), "synced", "journaled")

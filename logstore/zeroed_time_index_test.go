@@ -20,7 +20,7 @@ func TestZeroedTimeIndexHidesNoTimestamp(t *testing.T) {
 	}
 	h.s.checkpoint()
 	h.kill()
-	name := layout.SegmentFile(p.path(), 0, layout.TimeIndexSuffix)
+	name := layout.SegmentFile(p.log.Path(), 0, layout.TimeIndexSuffix)
 	written, err := os.ReadFile(name)
 	testutil.Must(t, err)
 	testutil.Must(t, os.WriteFile(name, make([]byte, len(written)), 0o600))

@@ -20,7 +20,7 @@ type epochEntry struct {
 	startOffset int64
 }
 
-// Epochs is LeaderEpochFileCache: entries in growing order of both fields. Owner: Partition.mu.
+// Epochs is LeaderEpochFileCache: entries in growing order of both fields. Owner: Log.mu.
 type Epochs struct {
 	entries []epochEntry
 	Dirty   bool // the file is older than the entries

@@ -28,7 +28,7 @@ type TimeEntry struct {
 	RelativeOffset int32
 }
 
-// List is an append-only list with one writer (the holder of Partition.mu) and lock-free readers.
+// List is an append-only list with one writer (the holder of Log.mu) and lock-free readers.
 //
 // Proof: an element below n is never written again. The writer stores the element, then n, and when it moves to a larger
 // array it copies first and publishes the array before n grows. A reader loads n first and the array after it, so the

@@ -9,7 +9,7 @@ import (
 // consumers fetch.
 const recentBatches = 64
 
-// Recent remembers where the newest batches of an active segment begin. One writer (holder of Partition.mu), lock-free
+// Recent remembers where the newest batches of an active segment begin. One writer (holder of Log.mu), lock-free
 // readers.
 //
 // Proof: slot i % recentBatches holds batch number i, as one atomic word, so an entry is never torn. The writer stores the

@@ -5,5 +5,5 @@
 // It is a state machine without I/O and without a clock: check decides and changes nothing, apply changes and can't fail,
 // so an append that fails in between has left no trace.
 //
-// It owns no goroutines. logstore calls it under Partition.mu, and only the Pool has a lock of its own.
+// It owns no goroutines. locallog calls it under Log.mu, and only the Pool has a lock of its own.
 package producer

@@ -20,7 +20,7 @@ type Rules struct {
 }
 
 // Deletable counts the oldest segments that may go, and says why the last of them may (UnifiedLog.deleteOldSegments). Caller:
-// Partition.mu of the segments.
+// Log.mu of the segments.
 func (r *Rules) Deletable(all []*segment.Segment) (n int, reason string, err error) {
 	surplus := r.surplus()
 	for i, g := range all {

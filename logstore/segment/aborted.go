@@ -70,7 +70,7 @@ func (g *Segment) WriteAbortedCopy() error {
 	return vfs.WriteFileAtomic(g.env.fs, g.Path(layout.TxnCopySuffix), g.dir, index.EncodeAbortedCopy(all))
 }
 
-// AppendAborted writes entries to the file and publishes them. Caller: Partition.mu. On error nothing has changed, except
+// AppendAborted writes entries to the file and publishes them. Caller: Log.mu. On error nothing has changed, except
 // that the file may be longer; the next write goes to the same place.
 func (g *Segment) AppendAborted(newest []index.AbortedTxn) error {
 	if _, err := g.AbortedTxns(); err != nil {
@@ -85,7 +85,7 @@ func (g *Segment) AppendAborted(newest []index.AbortedTxn) error {
 	return nil
 }
 
-// WriteAborted writes the newest entries of all to the file. Caller: Partition.mu.
+// WriteAborted writes the newest entries of all to the file. Caller: Log.mu.
 func (g *Segment) WriteAborted(all []index.AbortedTxn, newest int) error {
 	f, err := g.env.fs.OpenFile(g.Path(layout.TxnIndexSuffix), vfs.Create)
 	if err != nil {

@@ -1,6 +1,6 @@
 package segment
 
-// Age tells how old the batches of a segment are whose header has no timestamp. Owner: Partition.mu.
+// Age tells how old the batches of a segment are whose header has no timestamp. Owner: Log.mu.
 type Age struct {
 	// AppendedMs is the time of the last append; after a start, the modification time of the file.
 	AppendedMs int64
@@ -11,7 +11,7 @@ type Age struct {
 
 // NewestMs is the time by which retention and the compaction lag judge the segment: its largest
 // timestamp, or the last append if that is later and a batch may lack a timestamp. Call
-// LoadMaxTimestamp first. Caller: Partition.mu.
+// LoadMaxTimestamp first. Caller: Log.mu.
 func (g *Segment) NewestMs() int64 { return g.Age.NewestMs(g.MaxTimestampMs) }
 
 // NewestMs is Segment.NewestMs for a segment of this age with this largest timestamp.

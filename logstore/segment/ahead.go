@@ -16,7 +16,7 @@ import (
 // which is a fifth of what an append costs. So a segment that grows fast gets space behind its end, without a change of its size
 // (FALLOC_FL_KEEP_SIZE): no reader and no recovery sees it.
 //
-// It is asked for under Partition.mu and made by one goroutine of the store, because it waits for the file system's journal. It
+// It is asked for under Log.mu and made by one goroutine of the store, because it waits for the file system's journal. It
 // is a fourth of the segment at most, so what is small holds little. Who does not grow any more, is sealed, or stops gives it back,
 // everybody on a full disk, and a recovery what a crash has left.
 
@@ -68,7 +68,7 @@ func (e *Env) AheadBytes() int64 { return e.ahead.held.Load() }
 func (e *Env) AllocatesAhead() bool { return e.ahead.wanted != nil && !e.ahead.off.Load() }
 
 // AskAhead asks for space behind a segment that has grown to AheadAt, if it grows fast, and sets when to look again. It never
-// waits. Caller: Partition.mu.
+// waits. Caller: Log.mu.
 func (g *Segment) AskAhead(sizeBytes, nowMs int64) {
 	grown, tookMs := sizeBytes-g.aheadFrom, nowMs-g.aheadMs
 	fast := g.aheadMs != 0 && grown*1000 >= tookMs*limits.AllocateBytesPerSecond
@@ -141,7 +141,7 @@ func (g *Segment) FreeAhead() error {
 }
 
 // GiveBackAhead does it for an active segment that has hardly grown since the last call, or in any case; it gets more when it
-// grows again. Caller: Partition.mu, without which an append could stand where the file is cut.
+// grows again. Caller: Log.mu, without which an append could stand where the file is cut.
 //
 // +checklocksignore: it does not know TryLock.
 func (g *Segment) GiveBackAhead(anyway bool) error {

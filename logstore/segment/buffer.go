@@ -29,7 +29,7 @@ func (f secondFile) ReadAt(p []byte, at int64) (int, error) {
 func (g *Segment) Buffer() *memtail.Buffer { return g.opened.buffer.Load() }
 
 // OpenBuffer returns the buffer for an append at a position, or nil if the file is not open or a
-// failed write has left its end in doubt. Caller: Partition.mu.
+// failed write has left its end in doubt. Caller: Log.mu.
 func (g *Segment) OpenBuffer(w *memtail.Writer, owner memtail.Owner, at int64) *memtail.Buffer {
 	if g.tail.unsure || g.file.Load() == nil {
 		return nil

@@ -69,7 +69,7 @@ func (e *Env) SweepAfter(opens int64) { e.files.sweepAt.Store(e.files.open.Load(
 // OverLimit says that so many files are open that a partition which rolls has to close its own.
 func (e *Env) OverLimit() bool { return e.files.open.Load() > e.files.limit.Load()*5/4 }
 
-// NeedsSync says that a sealed segment cannot be closed before its partition's files are synced. The caller holds Partition.mu.
+// NeedsSync says that a sealed segment cannot be closed before its partition's files are synced. The caller holds Log.mu.
 func (g *Segment) NeedsSync() bool { return g.Unsynced && g.Sealed.Load() }
 
 // HoldsFiles reports whether the segment has its .log file open or its index files loaded.
@@ -77,7 +77,7 @@ func (g *Segment) HoldsFiles() bool { return g.file.Load() != nil || g.files.Loa
 
 // LetGo returns the list to be published in which each segment of all[from:to] that nobody reads has given way to one of the same files
 // that has none of them open; nil: there is none. Those that were used since the last call stay, unless anyway. gone are those that gave
-// way: once the new list is published, and not before, the caller drops their references. It holds Partition.mu, and what keeps the list
+// way: once the new list is published, and not before, the caller drops their references. It holds Log.mu, and what keeps the list
 // from changing but for a roll.
 func LetGo(all []*Segment, from, to int, anyway bool) (changed, gone []*Segment) {
 	for i := from; i < to; i++ {

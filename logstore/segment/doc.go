@@ -8,7 +8,7 @@
 //
 // # Locks
 //
-// Partition.mu in the comments is the lock of the logstore.Partition that the segment belongs to: whoever calls a method that
+// Log.mu in the comments is the append lock of the locallog.Log that the segment belongs to: whoever calls a method that
 // names it holds it, and it comes before Segment.mu, which is held while files are opened, mapped and read. graveyard.mu and
 // Segment.aheadMu are leaves; the latter is held while the file system allocates, and nobody who appends or reads takes it. Read takes Segment.mu only for what is not open or mapped yet.
 package segment

@@ -11,7 +11,7 @@ import (
 // This file is for segments of which a write has failed, or may have.
 
 // CloseFailed closes the file of a segment whose log is offline, unless somebody is using it. A
-// later reader opens it again, read-only. The buffer is stopped. lock is Partition.mu.
+// later reader opens it again, read-only. The buffer is stopped. lock is Log.mu.
 func (g *Segment) CloseFailed(lock sync.Locker) (closed bool) {
 	lock.Lock()
 	// Without a reference nobody can acquire the segment, so nobody sees its file go.

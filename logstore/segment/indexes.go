@@ -20,7 +20,7 @@ func (g *Segment) Writable() *index.Writable { return g.mem.Load() }
 // DropWritable lets lookups map the files from here on. One that has loaded it before keeps its arrays.
 func (g *Segment) DropWritable() { g.mem.Store(nil) }
 
-// MemIndex returns the writable index, loading what the files hold. Caller: Partition.mu, or recovery.
+// MemIndex returns the writable index, loading what the files hold. Caller: Log.mu, or recovery.
 func (g *Segment) MemIndex() (*index.Writable, error) {
 	if m := g.mem.Load(); m != nil {
 		return m, nil
@@ -274,7 +274,7 @@ func (g *Segment) offsetBeforeTime(timestampMs int64) (int64, error) {
 	return g.BaseOffset + rel, err
 }
 
-// LoadMaxTimestamp makes MaxTimestampMs known. Caller: Partition.mu.
+// LoadMaxTimestamp makes MaxTimestampMs known. Caller: Log.mu.
 func (g *Segment) LoadMaxTimestamp() error {
 	if g.MaxTimestampMs != UnknownTimestamp {
 		return nil
@@ -303,7 +303,7 @@ func (g *Segment) LoadMaxTimestamp() error {
 	return nil
 }
 
-// AddRecent notes a batch at position at. Caller: Partition.mu.
+// AddRecent notes a batch at position at. Caller: Log.mu.
 func (g *Segment) AddRecent(baseOffset, at int64) {
 	r := g.recent.Load()
 	if r == nil {

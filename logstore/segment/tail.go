@@ -25,7 +25,7 @@ const (
 // If another process truncates the file, the next append restores its length and leaves zeros in
 // the gap. So the length proves little, and syncs also read back a byte that was not zero.
 type tail struct {
-	// unsure: the file may not end where the log does. Owner: Partition.mu, or whoever has the
+	// unsure: the file may not end where the log does. Owner: Log.mu, or whoever has the
 	// segment when nobody appends any more.
 	unsure  bool
 	witness atomic.Int64 // the position of a byte that is not zero; 0: nothing was appended
@@ -38,7 +38,7 @@ var errShortened = errors.New("the file was truncated externally")
 func IsShortened(err error) bool { return errors.Is(err, errShortened) }
 
 // Append writes batches at the end of the log, which stays where it is. After an error, call
-// TakeBack. The Buffer must be drained. Caller: Partition.mu.
+// TakeBack. The Buffer must be drained. Caller: Log.mu.
 func (g *Segment) Append(f vfs.File, b []byte, at int64) error {
 	if g.tail.unsure {
 		if err := g.checkLength(f, at); err != nil {
@@ -54,7 +54,7 @@ func (g *Segment) Append(f vfs.File, b []byte, at int64) error {
 
 // TakeBack removes what a failed write has left. If that fails too, the next write goes to the same
 // place, and the roll or a recovery cuts the rest. IsShortened of the result means that the log has
-// lost batches and needs a recovery. Caller: Partition.mu.
+// lost batches and needs a recovery. Caller: Log.mu.
 func (g *Segment) TakeBack(f vfs.File, size int64, cause error) error {
 	if IsShortened(cause) {
 		return cause
@@ -64,7 +64,7 @@ func (g *Segment) TakeBack(f vfs.File, size int64, cause error) error {
 }
 
 // endFile lets the file end where the log does before the segment is sealed: a recovery takes
-// anything more for damage. Caller: Partition.mu.
+// anything more for damage. Caller: Log.mu.
 func (g *Segment) endFile() error {
 	f, err := g.Open()
 	if err != nil {

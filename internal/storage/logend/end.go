@@ -138,33 +138,3 @@ func (e *End) Reset(end mark.Position, synced int64, dirUnsynced bool) {
 
 // Restored says that the files of an offline log were rewritten from the journal up to an offset.
 func (e *End) Restored(offset int64) { e.synced.Store(offset) }
-
-// Recovered starts a new End at what a recovery has found and synced. All of it is visible, so that
-// the high watermark never goes back behind what a client has seen.
-//
-// +checklocks:e.mu
-func (e *End) Recovered(end mark.Position, dirUnsynced bool) {
-	e.end.Store(end)
-	e.durable.Store(end.Offset)
-	e.synced.Store(end.Offset)
-	e.committedTo = end
-	e.dirUnsynced = dirUnsynced
-	e.Advance(end, e.log.Producers())
-}
-
-// Adopt begins a new generation with the state of an End that was just recovered. The waiters stay.
-//
-// +checklocks:e.mu
-// +checklocks:found.mu
-func (e *End) Adopt(found *End) {
-	e.end.Store(found.end.Load())
-	e.high.Store(found.high.Load())
-	e.stable.Store(found.stable.Load())
-	e.durable.Store(found.Durable())
-	e.synced.Store(found.Synced())
-	e.committedTo = found.committedTo
-	e.unflushed, e.flushDueMs = 0, 0
-	e.dirUnsynced, e.dirSyncing = found.dirUnsynced, false
-	e.syncErr = nil
-	e.generation++
-}

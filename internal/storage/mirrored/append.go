@@ -7,16 +7,20 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
+	"kaas/internal/storage/locallog"
 	"kaas/logstore/recovery"
 	"kaas/logstore/validate"
 )
+
+// ErrOverlaps says that a batch of the source has offsets that the copy has used already.
+var ErrOverlaps = errors.New("a batch overlaps the end of the copy")
 
 // copiedRunBytes bounds the batches of one write, and so how long the partition stays locked.
 const copiedRunBytes = 1 << 20
 
 // Append checks batches that were fetched for the log end end, and appends them in runs at their
 // own offsets. It fills gaps, and drops a last batch that is cut short.
-func (c Copy) Append(end int64, records []byte) error {
+func (c rules) Append(end int64, records []byte) error {
 	for {
 		first, rest, err := nextCopied(records)
 		if first == nil {
@@ -48,7 +52,7 @@ func (c Copy) Append(end int64, records []byte) error {
 	}
 }
 
-func (c Copy) wrapCopied(offset int64, err error) error {
+func (c rules) wrapCopied(offset int64, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -78,7 +82,7 @@ func nextCopied(records []byte) (v batch.View, rest []byte, err error) {
 // measureRun finds the batches that can be appended together with first: those that follow it
 // without a gap and in the same epoch. A marker goes alone, because its entry in the transaction
 // index is made from the producer state before the append.
-func (c Copy) measureRun(first batch.View, rest []byte) (size int, info validate.Info) {
+func (c rules) measureRun(first batch.View, rest []byte) (size int, info validate.Info) {
 	limit := min(copiedRunBytes, c.log.SegmentBytes()/4)
 	info = validate.Info{MaxTimestamp: -1, AppendTimeMs: -1, Controls: first.IsControl()}
 	for v := first; ; {
@@ -102,11 +106,11 @@ func (c Copy) measureRun(first batch.View, rest []byte) (size int, info validate
 // fillGap appends batches without records for the offsets [from, to). They get the epoch of the
 // batch behind them, and a timestamp just below its own: segments then roll and expire as they
 // would without them, and no search for the largest timestamp ends at one.
-func (c Copy) fillGap(from, to int64, next batch.View) error {
+func (c rules) fillGap(from, to int64, next batch.View) error {
 	return c.fill(from, to, next.PartitionLeaderEpoch(), max(next.MaxTimestamp()-1, 0))
 }
 
-func (c Copy) fill(from, to int64, epoch int32, timestampMs int64) error {
+func (c rules) fill(from, to int64, epoch int32, timestampMs int64) error {
 	if to-from > limits.MirrorGapOffsets {
 		return c.log.Wrap(fmt.Errorf("%w: the source goes on at offset %d, more than %d after %d",
 			validate.ErrInvalidRecord, to, int64(limits.MirrorGapOffsets), from))
@@ -124,11 +128,11 @@ func (c Copy) fill(from, to int64, epoch int32, timestampMs int64) error {
 	return nil
 }
 
-// FillSkipped moves the log end from end to the offset of Skipped.
-func (c Copy) FillSkipped(end int64, epoch int32) error {
-	m := c.state.File()
+// fillSkipped moves the log end from end to the offset of skipped.
+func (c rules) fillSkipped(end int64, epoch int32) error {
+	m := c.log.Mirror().File
 	if !m.Following() {
-		return c.log.Wrap(ErrNotFollowing)
+		return c.log.Wrap(locallog.ErrNotFollowing)
 	}
 	return c.fill(end, m.SkippedTo, epoch, 0)
 }

@@ -1,111 +1,171 @@
 package mirrored
 
 import (
-	"fmt"
-	"math"
-	"slices"
-	"time"
-
+	"kaas/codec/batch"
 	"kaas/internal/base/contain"
+	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
+	"kaas/internal/storage/locallog"
+	"kaas/internal/storage/trim"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/layout"
 	"kaas/logstore/producer"
 	"kaas/logstore/validate"
 )
 
-// Log is what a Copy needs of its partition.
-type Log interface {
-	// LeaderEpoch is the serving epoch.
-	LeaderEpoch() int32
-	SegmentBytes() int
-	NowMs() int64
-	// Store durably replaces kaas-mirror, publishes it and raises LeaderEpoch to its serving epoch.
-	Store(*checkpoint.Mirror) error
-	// Append writes checked batches of one epoch that begin at the log end and have no gap.
-	Append(run []byte, info validate.Info) error
-	// Wrap adds the partition's name to an error.
-	Wrap(error) error
-}
-
-// Copy changes a mirrored partition.
+// Copy changes a mirrored log. The methods of logstore.Partition that call it have the contracts.
 type Copy struct {
-	state *State
-	log   Log
+	rules
+	log *locallog.Log
 }
 
-// Copy joins s with the log that it belongs to.
-func (s *State) Copy(log Log) Copy { return Copy{s, log} }
+// Of returns l as a copy.
+func Of(l *locallog.Log) Copy { return Copy{rules{logTarget{l}}, l} }
 
-// Update changes the state of a partition that is following.
-func (c Copy) Update(change func(*checkpoint.Mirror)) error {
+// Follow makes an empty log the copy of a source's partition, whose leader has sourceEpoch.
+func (c Copy) Follow(sourceCluster string, sourceTopicID [16]byte, sourceEpoch int32) error {
 	defer contain.Fatal()
-	current := c.state.File()
-	if !current.Following() {
-		return c.log.Wrap(ErrNotFollowing)
-	}
-	next := *current
-	change(&next)
-	return c.log.Store(&next)
-}
-
-// EpochAbove returns a serving epoch above the present one and one of the source.
-func (c Copy) EpochAbove(sourceEpoch int32) (int32, error) {
-	known := max(sourceEpoch, c.log.LeaderEpoch())
-	if known == math.MaxInt32 {
-		return 0, c.log.Wrap(fmt.Errorf("%w: no leader epoch is above %d", validate.ErrInvalidRecord, known))
-	}
-	return max(checkpoint.SkippedEpoch(known, time.UnixMilli(c.log.NowMs())), known+1), nil
-}
-
-// KeepEpochAbove durably raises the serving epoch of a copy if an epoch of the source has reached it.
-func (c Copy) KeepEpochAbove(sourceEpoch int32) error {
-	defer contain.Fatal()
-	if m := c.state.File(); m.Following() && sourceEpoch < m.ServingEpoch {
-		return nil
-	}
-	epoch, err := c.EpochAbove(sourceEpoch)
+	l := c.log
+	servingEpoch, err := c.epochAbove(sourceEpoch)
 	if err != nil {
 		return err
 	}
-	return c.Update(func(m *checkpoint.Mirror) { m.ServingEpoch = epoch })
-}
-
-// Skipped durably records that a copy that ends at end goes on at the source's log start. A
-// repetition counts no offset twice.
-func (c Copy) Skipped(end, sourceStart int64) error {
-	return c.Update(func(m *checkpoint.Mirror) {
-		if end > 0 {
-			m.SkippedOffsets += max(sourceStart-max(end, m.SkippedTo), 0)
-		}
-		m.SkippedTo = max(m.SkippedTo, sourceStart)
-		m.CaughtUpMs = c.log.NowMs()
-	})
-}
-
-// Promoting returns the file that follows current when a promotion begins at the log end, and
-// aborts the open transactions. A repeated promotion keeps its offset and its epoch.
-func (c Copy) Promoting(current *checkpoint.Mirror, end int64, open []producer.Producer) (*checkpoint.Mirror, error) {
-	promoting := *current
-	if current.Following() {
-		epoch, err := c.EpochAbove(current.ServingEpoch)
-		if err != nil {
-			return nil, err
-		}
-		promoting.Phase = checkpoint.MirrorPromoting
-		promoting.PromotedAt = end
-		promoting.ServingEpoch = epoch
+	file := &checkpoint.Mirror{
+		Phase:         checkpoint.MirrorFollowing,
+		SourceCluster: sourceCluster,
+		SourceTopicID: checkpoint.UUIDString(sourceTopicID),
+		ServingEpoch:  servingEpoch,
+		CaughtUpMs:    l.Env.NowMs(),
 	}
-	promoting.Aborted = withTransactions(promoting.Aborted, open)
-	return &promoting, nil
+	if config := l.Config(); config.CleanupCompact {
+		file.DeleteRetentionMs = new(config.DeleteRetentionMs)
+	}
+	if err := l.BecomeCopy(file); err != nil {
+		return l.Wrap(err)
+	}
+	return c.storePhase(file)
 }
 
-// withTransactions adds those that an earlier attempt has not listed.
-func withTransactions(listed []checkpoint.OpenTransaction, open []producer.Producer) []checkpoint.OpenTransaction {
-	all := slices.Clone(listed)
-	for _, state := range open {
-		t := checkpoint.OpenTransaction{ProducerID: state.ID, FirstOffset: state.TxnFirstOffset}
-		if !slices.Contains(listed, t) {
-			all = append(all, t)
-		}
+// RecordEpoch is the leader epoch that goes with the log end. In a copy that is the last copied
+// epoch, or -1 before the first batch.
+func (c Copy) RecordEpoch() int32 {
+	serving := c.log.LeaderEpoch()
+	if !c.log.Mirror().Following() {
+		return serving
 	}
-	return all
+	if copied, _ := c.log.EndOffsetForEpoch(serving); copied < serving {
+		return copied
+	}
+	return -1
+}
+
+// UpdateSynced is Update for a change that speaks of the present log end.
+func (c Copy) UpdateSynced(change func(*checkpoint.Mirror)) error {
+	if err := c.log.SyncAll(); err != nil {
+		return err
+	}
+	return c.Update(change)
+}
+
+// FollowStart moves the log start to the source's, as far as the high watermark allows.
+func (c Copy) FollowStart(sourceStart int64) error {
+	l := c.log
+	if !l.Mirror().Copying() {
+		return l.Wrap(locallog.ErrNotFollowing)
+	}
+	_, err := trim.DeleteBefore(l, min(max(sourceStart, 0), l.HighWatermark()))
+	return err
+}
+
+// SkipTo prepares for going on at the source's log start, which lies beyond the copy's end. It
+// deletes all records, as the source has. It also forgets the producers, because the markers of
+// their open transactions may be among the skipped offsets. The records go first, or those of an
+// open transaction would become visible.
+func (c Copy) SkipTo(sourceStart int64) error {
+	defer contain.Fatal()
+	l := c.log
+	if err := l.SyncAll(); err != nil {
+		return err
+	}
+	end := l.End()
+	if sourceStart <= end {
+		return nil
+	}
+	if err := c.FollowStart(end); err != nil {
+		return err
+	}
+	if err := c.forgetProducers(end); err != nil {
+		return l.Wrap(locallog.StorageError(err))
+	}
+	return c.skipped(end, sourceStart)
+}
+
+// forgetProducers durably empties the producer state of a log without records.
+func (c Copy) forgetProducers(end int64) error {
+	if end == 0 {
+		return nil
+	}
+	l := c.log
+	x := l.BeginExclusive()
+	defer x.End()
+	if err := checkpointer.WriteSealsIn(x.Checkpoint); err != nil { // it may have a snapshot at end
+		return err
+	}
+	if err := l.Err(); err != nil {
+		return err
+	}
+	if l.Start() != end || l.End() != end {
+		return locallog.ErrEndMoved
+	}
+	name := layout.SegmentFile(l.Path(), end, layout.SnapshotSuffix)
+	if err := vfs.WriteFileAtomic(l.Env.FS, name, l.Path(), producer.New().Encode()); err != nil {
+		return err
+	}
+	x.ForgetProducers()
+	return nil
+}
+
+// FillSkipped moves the log end to the offset of SkipTo.
+func (c Copy) FillSkipped() error { return c.fillSkipped(c.log.End(), max(c.RecordEpoch(), 0)) }
+
+// storePhase stores a file with a new phase. After an error only a recovery can tell which phase
+// the file has, so the log goes offline.
+func (c Copy) storePhase(file *checkpoint.Mirror) error {
+	err := logTarget{c.log}.Store(file)
+	if err != nil {
+		c.log.Fail(err)
+	}
+	return err
+}
+
+// logTarget is a log as the rules see it.
+type logTarget struct{ *locallog.Log }
+
+func (l logTarget) SegmentBytes() int { return int(l.Config().SegmentBytes) }
+func (l logTarget) NowMs() int64      { return l.Env.NowMs() }
+
+func (l logTarget) Store(file *checkpoint.Mirror) error {
+	edit, err := l.BeginEdit() // a move, a release or a recovery sees the old state or the new one
+	if err != nil {
+		return err
+	}
+	defer edit.End()
+	if err := file.Write(l.Env.FS, l.Path()); err != nil {
+		return l.Wrap(locallog.StorageError(err))
+	}
+	if err := l.Env.Fence.Confirm(); err != nil {
+		return l.Wrap(err)
+	}
+	edit.UpdateMirror(file)
+	return nil
+}
+
+func (l logTarget) Append(run []byte, info validate.Info) error {
+	epoch := batch.View(run).PartitionLeaderEpoch()
+	a := locallog.Append{Records: run, Info: info, Origin: locallog.FromSource, LeaderEpoch: epoch}
+	if err := a.Begin(l.Log); err != nil {
+		return err
+	}
+	_, err := a.Run()
+	return err
 }

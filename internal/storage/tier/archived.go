@@ -4,41 +4,51 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"sync/atomic"
 
 	"kaas/internal/base/remotelog"
+	"kaas/internal/storage/remote"
 	"kaas/logstore/segment"
 )
 
-// archivedList is what SetArchived was told. It is immutable.
+// archive is what a log knows of the copies of its local segments in the bucket.
+type archive struct {
+	list       atomic.Pointer[archivedList]
+	confirming atomic.Bool // the bucket's reader is looking for the objects of due segments
+	stall      atomic.Pointer[evictionStall]
+}
+
+// archivedList is what permit was told. It is immutable.
 type archivedList struct {
 	segments  []remotelog.Segment
 	withdrawn bool // the segments still count as tiered, but none may be evicted
 }
 
-// SetArchived permits the eviction of segments that a committed manifest has, and keeps the slice.
-func (r *Remote) SetArchived(segments []remotelog.Segment) {
-	r.archived.Store(&archivedList{segments: segments})
+// permit allows the eviction of segments that a committed manifest has, and keeps the slice.
+func (a *archive) permit(segments []remotelog.Segment) {
+	a.list.Store(&archivedList{segments: segments})
 }
 
-// Withdraw ends the permission of SetArchived. The local segments that had it still count as tiered.
-func (r *Remote) Withdraw(local []*segment.Segment) {
-	if old := r.archived.Load(); old != nil && !old.withdrawn {
+// withdraw ends the permission of permit. The local segments that had it still count as tiered.
+func (a *archive) withdraw(local []*segment.Segment) {
+	if old := a.list.Load(); old != nil && !old.withdrawn {
 		kept, _ := old.prefix(local, math.MaxInt64)
-		r.archived.Store(&archivedList{segments: slices.Clone(kept), withdrawn: true})
+		a.list.Store(&archivedList{segments: slices.Clone(kept), withdrawn: true})
 	}
 }
 
-// Eviction says what may happen to the first local segments.
-type Eviction struct {
+// eviction says what may happen to the first local segments.
+type eviction struct {
 	Archived []remotelog.Segment // the entries of those that may be evicted
 	Seen     int                 // so many of them may go now, because their objects were just seen
 	Differs  bool                // the segment after them is unlike its copy in the bucket
 }
 
-// Evictable compares the first local segments, which are sealed and due, with the archived ones.
-// seen comes from Confirm. permitted is false before SetArchived and after Withdraw.
-func (r *Remote) Evictable(due []*segment.Segment, stable int64, seen []remotelog.Segment) (e Eviction, permitted bool) {
-	l := r.archived.Load()
+// evictable compares the first local segments, which are sealed and due, with the archived ones.
+// seen comes from confirm. permitted is false before permit and after withdraw.
+func (a *archive) evictable(due []*segment.Segment, stable int64,
+	seen []remotelog.Segment) (e eviction, permitted bool) {
+	l := a.list.Load()
 	if l == nil || l.withdrawn {
 		return e, false
 	}
@@ -49,14 +59,15 @@ func (r *Remote) Evictable(due []*segment.Segment, stable int64, seen []remotelo
 	return e, true
 }
 
-// Confirm has the objects of segments looked for, unless a search is running. If the first ones are
-// there, it passes them to found, which may call Confirm again.
-func (r *Remote) Confirm(b Bucket, segments []remotelog.Segment, found func(seen []remotelog.Segment)) {
-	if !r.confirming.CompareAndSwap(false, true) {
+// confirm has the objects of segments looked for, unless a search is running. If the first ones are
+// there, it passes them to found, which may call confirm again.
+func (a *archive) confirm(b remote.Bucket, segments []remotelog.Segment,
+	found func(seen []remotelog.Segment)) {
+	if !a.confirming.CompareAndSwap(false, true) {
 		return
 	}
 	b.Reader.Confirm(b.Log, segments, func(seen []remotelog.Segment) {
-		r.confirming.Store(false)
+		a.confirming.Store(false)
 		if len(seen) > 0 {
 			found(seen)
 		}
@@ -65,7 +76,8 @@ func (r *Remote) Confirm(b Bucket, segments []remotelog.Segment, found func(seen
 
 // prefix returns the entries of the first of the segments, for as long as offsets and sizes are the same
 // and the segments end at or below limit. differs says that the next segment has an entry that is not.
-func (l *archivedList) prefix(segments []*segment.Segment, limit int64) (entries []remotelog.Segment, differs bool) {
+func (l *archivedList) prefix(segments []*segment.Segment,
+	limit int64) (entries []remotelog.Segment, differs bool) {
 	if l == nil || len(segments) == 0 {
 		return nil, false
 	}
@@ -73,7 +85,9 @@ func (l *archivedList) prefix(segments []*segment.Segment, limit int64) (entries
 	all = all[sort.Search(len(all), func(i int) bool { return all[i].BaseOffset >= segments[0].BaseOffset }):]
 	n := 0
 	for ; n < min(len(all), len(segments)) && segments[n].EndOffset.Load() <= limit; n++ {
-		if a, g := &all[n], segments[n]; a.BaseOffset != g.BaseOffset || a.EndOffset != g.EndOffset.Load() || a.SizeBytes != g.SizeBytes.Load() {
+		a, g := &all[n], segments[n]
+		if a.BaseOffset != g.BaseOffset || a.EndOffset != g.EndOffset.Load() ||
+			a.SizeBytes != g.SizeBytes.Load() {
 			return all[:n], a.BaseOffset == g.BaseOffset
 		}
 	}

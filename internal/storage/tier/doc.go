@@ -1,8 +1,14 @@
-// Package tier keeps what a log knows of its segments in a bucket: which are only there, which local
-// ones may be evicted, and for how long one has been due. It writes no file and takes no lock.
+// Package tier evicts segments: it removes their local files once the bucket has them, by
+// local.retention.ms and local.retention.bytes. Package remote reads them afterwards.
 //
-// A tiered log is its remote segments, followed by its local ones. The two lists are published apart and
-// read without a lock. An eviction publishes the longer remote list first, so a reader that loads the
-// local list first misses no segment, and ignores the remote ones that it has locally. Retention moves
-// the log start before it shortens either list.
+// The store knows no bucket. The archiver uploads sealed segments, and tells each log which of them
+// a committed manifest has. A check of retention then takes these steps:
+//
+//  1. It finds the first local segments that are due, stable and archived.
+//  2. It has the bucket's reader look for their objects. The answer begins another check.
+//  3. For those that were just seen, it compares the last batch with the archived one.
+//  4. It makes durable what only these segments told a recovery, and adds them to kaas-remote.
+//  5. It takes them out of the local list, and deletes their files.
+//
+// docs/dev/formats/operations.md says what a crash between the steps leaves.
 package tier

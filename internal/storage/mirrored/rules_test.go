@@ -8,6 +8,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
+	"kaas/internal/storage/locallog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
@@ -16,19 +17,21 @@ import (
 
 // testLog notes the offsets of each append.
 type testLog struct {
-	State
+	file     *checkpoint.Mirror
 	runs     [][2]int64
 	storeErr error
 }
 
-func (l *testLog) LeaderEpoch() int32   { return l.File().ServingEpoch }
+func (l *testLog) LeaderEpoch() int32   { return l.file.ServingEpoch }
 func (l *testLog) SegmentBytes() int    { return 4 * 2 * batch.HeaderBytes } // two batches a run
 func (l *testLog) NowMs() int64         { return 0 }
 func (l *testLog) Wrap(err error) error { return err }
 
+func (l *testLog) Mirror() locallog.Mirror { return locallog.Mirror{File: l.file} }
+
 func (l *testLog) Store(m *checkpoint.Mirror) error {
 	if l.storeErr == nil {
-		l.Publish(m)
+		l.file = m
 	}
 	return l.storeErr
 }
@@ -42,32 +45,10 @@ func (l *testLog) Append(run []byte, info validate.Info) error {
 	return nil
 }
 
-func following() (*testLog, Copy) {
+func following() (*testLog, rules) {
 	l := new(testLog)
-	l.Publish(&checkpoint.Mirror{Phase: checkpoint.MirrorFollowing, ServingEpoch: 5})
-	return l, l.Copy(l)
-}
-
-func TestPhaseDecidesWhoMayWrite(t *testing.T) {
-	type answers struct {
-		readOnly, copying bool
-		copiedEnd         int64
-	}
-	var s State
-	if !s.ReadOnly(true) || s.ReadOnly(false) || s.Copying() || s.CopiedEnd(9) != 0 {
-		t.Error("without a file, only the configuration must count")
-	}
-	for m, want := range map[*checkpoint.Mirror]answers{
-		{Phase: checkpoint.MirrorFollowing}:                  {true, true, 9},
-		{Phase: checkpoint.MirrorFollowing, Stopped: "lost"}: {true, false, 9},
-		{Phase: checkpoint.MirrorPromoting, PromotedAt: 7}:   {true, false, 7},
-		{Phase: checkpoint.MirrorPromoted, PromotedAt: 7}:    {false, false, 7},
-	} {
-		s.Publish(m)
-		if got := (answers{s.ReadOnly(!want.readOnly), s.Copying(), s.CopiedEnd(9)}); got != want {
-			t.Errorf("%+v: got %+v, want %+v", m, got, want)
-		}
-	}
+	l.file = &checkpoint.Mirror{Phase: checkpoint.MirrorFollowing, ServingEpoch: 5}
+	return l, rules{l}
 }
 
 func TestAppendCutsRunsAndFillsGaps(t *testing.T) {
@@ -108,10 +89,10 @@ func TestEpochStaysUnlessItIsStored(t *testing.T) {
 
 func TestSkippedOffsetsCountOnce(t *testing.T) {
 	l, c := following()
-	if err := errors.Join(c.Skipped(10, 30), c.Skipped(10, 30), c.Skipped(10, 35), c.FillSkipped(10, 0)); err != nil {
+	if err := errors.Join(c.skipped(10, 30), c.skipped(10, 30), c.skipped(10, 35), c.fillSkipped(10, 0)); err != nil {
 		t.Fatal(err)
 	}
-	if n := l.File().SkippedOffsets; n != 25 || !slices.Equal(l.runs, [][2]int64{{10, 35}}) {
+	if n := l.file.SkippedOffsets; n != 25 || !slices.Equal(l.runs, [][2]int64{{10, 35}}) {
 		t.Errorf("%d offsets skipped, %v filled", n, l.runs)
 	}
 }
@@ -119,16 +100,16 @@ func TestSkippedOffsetsCountOnce(t *testing.T) {
 func TestRepeatedPromotionKeepsItsOffsetAndEpoch(t *testing.T) {
 	l, c := following()
 	open := []producer.Producer{{ID: 1, TxnFirstOffset: 3}, {ID: 2, TxnFirstOffset: 4}}
-	first, err := c.Promoting(l.File(), 7, open[:1])
+	first, err := c.promoting(l.file, 7, open[:1])
 	if err != nil || first.ServingEpoch <= 5 {
 		t.Fatalf("%+v, %v", first, err)
 	}
-	l.Publish(first)
-	again, err := c.Promoting(first, 8, open)
+	l.file = first
+	again, err := c.promoting(first, 8, open)
 	if err != nil || again.PromotedAt != 7 || again.ServingEpoch != first.ServingEpoch || len(again.Aborted) != 2 {
 		t.Errorf("%+v, %v", again, err)
 	}
-	if err := c.Skipped(8, 9); !errors.Is(err, ErrNotFollowing) {
+	if err := c.skipped(8, 9); !errors.Is(err, locallog.ErrNotFollowing) {
 		t.Errorf("a change during the promotion: %v", err)
 	}
 }

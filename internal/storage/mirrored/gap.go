@@ -1,12 +1,15 @@
-package logstore
+package mirrored
 
-import "kaas/codec/batch"
+import (
+	"kaas/codec/batch"
+	"kaas/internal/storage/locallog"
+)
 
 // gapReadBytes is how much of a gap is read at a time. A gap is seldom more than one filler.
 const gapReadBytes = 64 * batch.HeaderBytes
 
-// EndOfCopiedGap returns the first offset from epochEnd on that has a batch of the source. Outside
-// the copied part of a mirrored partition, that is epochEnd itself.
+// EndOfGap returns the first offset from epochEnd on that has a batch of the source. Outside the
+// copied part of a log, that is epochEnd itself.
 //
 // The source knows where an epoch began even after compaction has removed the batches around that
 // offset. A copy sees only the gap, and its table lets the epoch begin where the gap does. A
@@ -15,21 +18,19 @@ const gapReadBytes = 64 * batch.HeaderBytes
 //
 // The result never passes the promotion, behind which the two clusters do differ. It comes from the
 // batches alone, so it is the same after a recovery, a takeover or a restore.
-//
-// The errors are those of Read, and with noWait those of ReadNoWait.
-func (p *Partition) EndOfCopiedGap(epochEnd int64, noWait bool) (int64, error) {
-	high := p.end.High() // loaded first, so that it has no record from after a promotion
-	limit := p.mirror.CopiedEnd(high)
+func (c Copy) EndOfGap(epochEnd int64, noWait bool) (int64, error) {
+	high := c.log.HighWatermark() // loaded first, so that it has no record from after a promotion
+	limit := c.log.Mirror().CopiedEnd(high)
 	if epochEnd < 0 || epochEnd >= limit {
 		return epochEnd, nil
 	}
 	if noWait {
-		return epochEnd, ErrWouldBlock
+		return epochEnd, locallog.ErrWouldBlock
 	}
-	offset := max(epochEnd, p.logStart.Load())
+	offset := max(epochEnd, c.log.Start())
 	for found := false; !found && offset < limit; {
 		var err error
-		offset, found, err = p.passFillers(offset, limit)
+		offset, found, err = c.passFillers(offset, limit)
 		if err != nil {
 			return epochEnd, err
 		}
@@ -38,14 +39,20 @@ func (p *Partition) EndOfCopiedGap(epochEnd int64, noWait bool) (int64, error) {
 }
 
 // passFillers reads once, and returns the offset behind the fillers at the start of what it got.
-// found says that another batch begins there. The cleaner may have removed the fillers.
-func (p *Partition) passFillers(offset, limit int64) (next int64, found bool, err error) {
-	s, err := p.Read(offset, gapReadBytes, true, ReadUncommitted)
+// found says that another batch begins there. Compaction may have removed the fillers.
+func (c Copy) passFillers(offset, limit int64) (next int64, found bool, err error) {
+	reader := c.log.Reader()
+	s, err := reader.Read(locallog.Request{
+		Offset:      offset,
+		MaxBytes:    gapReadBytes,
+		MinOneBatch: true,
+		Isolation:   locallog.ReadUncommitted,
+	})
 	if err != nil || s.Len == 0 {
 		return limit, false, err
 	}
 	defer s.Release()
-	err = p.EachHeader(&s, false, func(header batch.View) bool {
+	err = reader.EachHeader(&s, false, func(header batch.View) bool {
 		found = !header.IsFiller()
 		if found {
 			next = max(offset, header.BaseOffset())

@@ -1,0 +1,90 @@
+package mirrored
+
+import (
+	"cmp"
+	"slices"
+
+	"kaas/codec/batch"
+	"kaas/internal/base/contain"
+	"kaas/internal/storage/locallog"
+	"kaas/logstore/checkpoint"
+	"kaas/logstore/producer"
+	"kaas/logstore/validate"
+)
+
+// Promote makes a copy writable, for good. It may be repeated after an error or a crash.
+//
+//  1. The copy ends: the file gets the phase promoting, the log end and a higher serving epoch.
+//  2. That epoch begins in the table. A consumer that has read further at the source finds that
+//     its epoch ended here, and goes back.
+//  3. Open transactions are aborted. No coordinator of this cluster knows them, so they would
+//     stop read_committed consumers for ever.
+//  4. Once the markers are durable, the file gets the phase promoted.
+func (c Copy) Promote() error {
+	defer contain.Fatal()
+	l := c.log
+	current := l.Mirror().File
+	if current == nil || current.Phase == checkpoint.MirrorPromoted {
+		return nil
+	}
+	if err := l.SyncAll(); err != nil {
+		return err
+	}
+	openCount := l.OpenCount()
+	open := c.OpenTransactions()
+	promoting, err := c.promoting(current, l.End(), open)
+	if err != nil {
+		return err
+	}
+	if err := c.storePhase(promoting); err != nil {
+		return err
+	}
+
+	l.BeginServingEpoch()
+
+	for _, t := range open {
+		if err := c.abort(t); err != nil {
+			return err
+		}
+	}
+
+	promoted := *promoting
+	promoted.Phase = checkpoint.MirrorPromoted
+	promoted.WritableAt = l.End()
+	if err := l.SyncAll(); err != nil {
+		return err
+	}
+	if l.OpenCount() != openCount { // a recovery may have cut the markers
+		return l.Wrap(locallog.ErrReopened)
+	}
+	return c.storePhase(&promoted)
+}
+
+func (c Copy) abort(t producer.Producer) (err error) {
+	l := c.log
+	a := locallog.Append{
+		Records:     batch.EndTxnMarker(nil, t.ID, t.Epoch, false, max(t.CoordinatorEpoch, 0), l.Env.NowMs()),
+		Origin:      locallog.FromPromotion,
+		LeaderEpoch: l.LeaderEpoch(),
+	}
+	if err := a.Begin(l); err != nil {
+		return err
+	}
+	checks := locallog.Rules(l, a.Config, a.Origin)
+	if a.Info, err = validate.Records(a.Records, &checks, a.NowMs); err != nil {
+		return l.Wrap(err)
+	}
+	_, err = a.Run()
+	return err
+}
+
+// OpenTransactions lists the producers that have an open transaction, oldest first.
+func (c Copy) OpenTransactions() []producer.Producer {
+	open := slices.DeleteFunc(c.log.Producers().List(), func(state producer.Producer) bool {
+		return state.TxnFirstOffset < 0
+	})
+	slices.SortFunc(open, func(a, b producer.Producer) int {
+		return cmp.Compare(a.TxnFirstOffset, b.TxnFirstOffset)
+	})
+	return open
+}

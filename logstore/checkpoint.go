@@ -1,0 +1,116 @@
+package logstore
+
+import (
+	"errors"
+	"sync"
+
+	"kaas/internal/base/contain"
+	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
+	"kaas/internal/storage/locallog"
+	"kaas/logstore/checkpoint"
+	"kaas/logstore/layout"
+)
+
+// checkpoint writes everything that lets the next recovery start late: index entries, epochs, then the recovery points.
+func (s *Store) checkpoint() {
+	for _, d := range s.dirs {
+		d.Commits.WriteBack()
+	}
+	s.writeInnerSnapshots(0)
+	var mu sync.Mutex // guards dirty
+	dirty := map[*logDir]bool{}
+	paced(s.logs(), s.checkpointWithin(), func(l *locallog.Log) {
+		gone := failIfDirectoryIsGone(l) // the inventory then needs its end offset
+		changed, err := checkpointer.Advance(l)
+		if err != nil {
+			l.Logger().Warn("partition left out of the checkpoint", "error", err)
+		}
+		if gone || changed {
+			mu.Lock()
+			defer mu.Unlock()
+			dirty[s.logDirs[l.Dir()]] = true
+		}
+	})
+	for d := range dirty {
+		if err := s.writeCheckpoints(d, nil); err != nil {
+			s.logger.Warn("checkpoint not written; the next recovery reads more", "dir", d.path, "error", err)
+		}
+	}
+}
+
+// writeCheckpoints replaces a directory's recovery point and log start files. starts overrides log start offsets that are
+// to become durable before they become visible; a partition in it that lies elsewhere is about to be moved here.
+func (s *Store) writeCheckpoints(d *logDir, starts map[*locallog.Log]int64) error {
+	defer contain.Fatal()
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
+	s.mu.Lock()
+	var stale []checkpoint.Key
+	for key := range d.stale {
+		stale = append(stale, key)
+	}
+	var points, logStarts, cleaned checkpoint.Offsets
+	for key, b := range s.broken { // without its recovery point the next start would cut what was synced
+		if b.dir != d {
+			continue
+		}
+		carryOver(&points, b.st.RecoveryPoints, key)
+		carryOver(&logStarts, b.st.LogStarts, key)
+		carryOver(&cleaned, b.st.CleanedTo, key)
+	}
+	all := s.All() // with mu, so that no partition is both broken and served
+	s.mu.Unlock()
+	var here []*Partition
+	for _, p := range all {
+		if _, arriving := starts[&p.log]; p.logDir() != d && !arriving {
+			continue
+		}
+		here = append(here, p)
+		if point := p.log.Progress.RecoveryPoint.Load(); point > 0 {
+			points.Add(p.log.Topic, p.log.Partition, point)
+		}
+		if start := p.log.Progress.StartToRecord(max(p.log.Start(), starts[&p.log])); start > 0 {
+			logStarts.Add(p.log.Topic, p.log.Partition, start)
+		}
+		if to := p.log.Progress.CleanedTo.Load(); to >= 0 {
+			cleaned.Add(p.log.Topic, p.log.Partition, to)
+		}
+	}
+	if err := s.writeCheckpointFiles(d, &points, &logStarts, &cleaned, here); vfs.IsFull(err) {
+		return errors.Join(err, s.enlistLogStarts(d, here))
+	} else if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	for _, key := range stale {
+		delete(d.stale, key)
+	}
+	s.mu.Unlock()
+	return nil
+}
+
+func carryOver(into *checkpoint.Offsets, from map[checkpoint.Key][]int64, key checkpoint.Key) {
+	if numbers := from[key]; numbers != nil {
+		into.Add(key.Topic, key.Partition, numbers...)
+	}
+}
+
+// writeCheckpointFiles does the I/O of writeCheckpoints. Caller: checkpointMu.
+//
+// +checklocks:d.checkpointMu
+func (s *Store) writeCheckpointFiles(d *logDir, points, logStarts, cleaned *checkpoint.Offsets, here []*Partition) error {
+	if cleaned.Len() > 0 || d.hasCleanedTo {
+		if err := cleaned.Write(s.fs, d.path, layout.CleanedToName); err != nil {
+			return err
+		}
+		d.hasCleanedTo = true
+	}
+	if err := points.Write(s.fs, d.path, layout.RecoveryPointName); err != nil {
+		return err
+	}
+	if err := logStarts.Write(s.fs, d.path, layout.LogStartName); err != nil {
+		return err
+	}
+	return s.writeInventory(d, here)
+}

@@ -1,0 +1,76 @@
+package logstore
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+	"testing"
+
+	"kaas/codec/batch"
+	"kaas/internal/base/millis"
+	"kaas/internal/storage/checkpointer"
+	"kaas/internal/storage/locallog"
+	"kaas/internal/testkit/testutil"
+)
+
+// The size of a log and the memory of its segments follow the list through each kind of edit.
+func TestEditsKeepTheSizeRight(t *testing.T) {
+	t.Parallel()
+	h := start(t, inMemory)
+	p := h.partition("c", compacted, rollEachBatch)
+	check := func(step string, segments int) {
+		t.Helper()
+		all := p.log.Segments().All
+		if got, want := p.SizeBytes(), locallog.SizeOf(all); got != want || len(all) != segments {
+			t.Fatalf("after %s: %d segments with %d bytes count as %d; want %d segments",
+				step, len(all), want, got, segments)
+		}
+	}
+	for n := range 4 {
+		put(t, p, keyed(batch.None, h.s.nowMs(), fmt.Sprint("k=", n)))
+		succeed(t, roll(p, h.s.nowMs()))
+	}
+	check("rolls", 5)
+	_, err := p.DeleteRecords(1)
+	succeed(t, err)
+	check("a deletion", 4)
+	p = h.partition("c", compacted)
+	succeed(t, tryClean(t, p))
+	check("a compaction", 2)
+	p.log.Fail(syscall.EIO)
+	testutil.Eventually(t, p.Err)
+	check("a recovery", 2)
+	succeed(t, h.s.Delete("c", 0))
+	check("the close", 0)
+}
+
+// A log may fail while it is being edited. Its recovery must then find the list that it had.
+func TestEditOfAFailedLogChangesNothing(t *testing.T) {
+	t.Parallel()
+	h := start(t, inMemory, func(o *Options) { o.ReopenIntervalMs = millis.Never })
+	p := h.partition("t")
+	put(t, p, records("a"))
+	succeed(t, roll(p, h.s.nowMs()))
+	succeed(t, checkpointer.WriteSeals(&p.log))
+	before := p.log.Segments()
+	edit, err := p.log.BeginEdit()
+	succeed(t, err)
+	succeed(t, edit.CanReplace(before.All[:1]))
+
+	p.log.Fail(syscall.EIO)
+	_, dropErr := edit.DropPrefix(1)
+	_, lockErr := edit.LockAppends()
+	replaceErr := edit.Replace(before.All[:1], before.All[0])
+	edit.End()
+	_, beginErr := p.log.BeginEdit()
+	for i, err := range []error{dropErr, lockErr, replaceErr, beginErr} {
+		if !errors.Is(err, syscall.EIO) {
+			t.Errorf("call %d: %v", i, err)
+		}
+	}
+	if p.log.Segments() != before {
+		t.Error("the list has changed")
+	}
+	succeed(t, p.recoverInPlace()) // a refusal has left no lock taken
+	put(t, p, records("b"))
+}
