@@ -28,6 +28,8 @@ var bans = []ban{
 	{pkg: "time", calls: []string{"Sleep"}, except: []string{"bench", "e2e", "internal/testkit/testutil",
 		"internal/base/bufpool/huge.go"},
 		why: "wait for what you wait for: a channel, a condition, a timer that can be stopped"},
+	{pkg: "kaas/internal/storage/locallog", calls: []string{"ForTests"},
+		why: "only locallog takes the locks of a log"},
 	{pkg: "io/ioutil", calls: []string{"ReadAll", "ReadFile", "WriteFile", "ReadDir", "TempDir", "TempFile", "Discard"}, tests: true,
 		why: "deprecated"},
 	{pkg: "runtime", calls: []string{"GC"}, except: []string{"bench", "e2e", "cmd", "codec/guard.go",

@@ -37,6 +37,12 @@ var rules = []rule{
 		refuses: [2]string{"kaas/logstore/segment", "kaas/meta"},
 	},
 	{
+		why:     "the parts of a partition get an Env, so that each can be read and used without a store",
+		from:    dirs("internal/storage"),
+		to:      func(path string) bool { return path == "kaas/logstore" },
+		refuses: [2]string{"kaas/internal/storage/trim", "kaas/logstore"},
+	},
+	{
 		why:  "state machines do no I/O, so that simulations can run them from a seed",
 		from: stateMachines,
 		to: union(
