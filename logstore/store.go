@@ -69,7 +69,7 @@ type Store struct {
 	logger    *slog.Logger
 	clusterID string
 	clock     *locallog.Clock
-	env       *locallog.Env // the fields of this block, as the logs see them
+	env       *locallog.Env // what the logs need of these fields
 	dirs      []*logDir
 	logDirs   map[*locallog.LogDir]*logDir // immutable after openDirs
 	known     *volume.Known
