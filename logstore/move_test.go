@@ -15,6 +15,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
+	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/commit"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/journal"
@@ -497,4 +498,22 @@ func (h *harness) restartOffline() {
 	h.t.Helper()
 	h.kill()
 	h.open()
+}
+
+// A move may come between DeleteRecords' write of the log start and its change in memory.
+func TestMoveKeepsAStartThatIsOnlyWritten(t *testing.T) {
+	t.Parallel()
+	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/a", "/b"}, vfs.NewMem() })
+	p := h.partition("t")
+	put(t, p, records("deleted"))
+	put(t, p, records("kept"))
+	succeed(t, checkpointer.RecordStart(&p.log, 1))
+	succeed(t, h.s.MoveTo("t", 0, "/b"))
+	settled(p)
+	advanceStart(p, 1)
+	h.kill()
+	h.open()
+	if p = h.partition("t"); p.Dir() != "/b" || p.LogStartOffset() != 1 {
+		t.Errorf("the log is in %s and starts at %d, want /b and 1", p.Dir(), p.LogStartOffset())
+	}
 }

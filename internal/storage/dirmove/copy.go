@@ -137,7 +137,8 @@ func (v *move) completeCopy(x locallog.Exclusive) error {
 	if err := write(filepath.Join(v.future, checkpoint.EpochsName), epochs); err != nil {
 		return err
 	}
-	if start := l.Start(); start > 0 && !checkpointer.StartIsImplied(x.Edit, start) {
+	start := max(l.Start(), l.Progress.RecordedStart.Load()) // a DeleteRecords may be under way
+	if start > 0 && !checkpointer.StartIsImplied(x.Edit, start) {
 		if err := checkpointer.WriteStart(l, v.future, start); err != nil {
 			return err
 		}
