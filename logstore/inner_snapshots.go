@@ -44,7 +44,7 @@ func (s *Store) writeInnerSnapshots(bytes int64) {
 		if p.log.BytesSinceSnapshot() <= bytes || p.Err() != nil {
 			continue
 		}
-		edit := p.log.ForceEdit() // the directory keeps its name meanwhile
+		edit := p.log.BeginEditAnyway() // the directory keeps its name meanwhile
 		err := checkpointer.WriteInnerSnapshot(&p.log)
 		edit.End()
 		if err != nil && s.fence.Err() == nil {

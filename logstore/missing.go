@@ -76,7 +76,7 @@ func failIfDirectoryIsGone(l *locallog.Log) bool {
 	if l.Durable() == l.Progress.RecoveryPoint.Load() || l.Err() != nil {
 		return false
 	}
-	edit := l.ForceEdit() // a move or a deletion renames the directory under it
+	edit := l.BeginEditAnyway() // a move or a deletion renames the directory under it
 	_, err := l.Env.FS.Stat(l.Path())
 	edit.End()
 	if !errors.Is(err, fs.ErrNotExist) {

@@ -514,7 +514,7 @@ func (s *Store) remove(p *Partition) error {
 // directory is found again at the next start.
 func (s *Store) setAside(p *Partition, suffix string) (aside string, err error) {
 	s.withdraw(p)
-	edit := p.log.ForceEdit() // nothing may go on to rename files at this path: the next partition of the name gets it
+	edit := p.log.BeginEditAnyway() // nothing may go on to rename files at this path: the next partition of the name gets it
 	defer edit.End()
 	aside = filepath.Join(p.logDir().path, layout.AsideDir(p.log.Topic, p.log.Partition, checkpoint.RandomUUID(), suffix))
 	if err := s.fs.Rename(p.log.Path(), aside); err != nil {

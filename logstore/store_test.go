@@ -129,7 +129,7 @@ func roll(p *Partition, nowMs int64) error { return locallog.ForTests(&p.log).Ro
 
 // advanceStart is only the first step of a deletion.
 func advanceStart(p *Partition, offset int64) {
-	edit := p.log.ForceEdit()
+	edit := p.log.BeginEditAnyway()
 	defer edit.End()
 	edit.AdvanceStart(offset)
 }

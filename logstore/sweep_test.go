@@ -68,7 +68,7 @@ func TestSweepsResumeAfterAnObstacle(t *testing.T) {
 			wait()
 		},
 		"the segment list is being changed": func(t *testing.T, p *Partition, wait func()) {
-			defer p.log.ForceEdit().End()
+			defer p.log.BeginEditAnyway().End()
 			releaseSlices(readSealed(t, p))
 			wait()
 		},

@@ -113,7 +113,7 @@ func TestSyncDoesNotCountIfAWriteHasTakenItsError(t *testing.T) {
 		}
 		return d.report(op)
 	}, nil)
-	edit := d.p.log.ForceEdit() // the recovery waits, so that the sync ends first
+	edit := d.p.log.BeginEditAnyway() // the recovery waits, so that the sync ends first
 	d.p.log.Sync()
 	edit.End()
 	d.awaitRecovery()

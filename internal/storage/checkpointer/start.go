@@ -13,7 +13,7 @@ import (
 // RecordStart durably keeps a log start in the partition's own directory, unless the segments imply
 // it. That file goes where the partition goes, and the one of the log directory may be lost.
 func RecordStart(l *locallog.Log, start int64) error {
-	edit := l.ForceEdit()
+	edit := l.BeginEditAnyway()
 	defer edit.End()
 	if start <= l.Progress.RecordedStart.Load() || StartIsImplied(edit, start) {
 		return nil

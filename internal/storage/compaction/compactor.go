@@ -85,7 +85,7 @@ func (c *Compactor) Start() {
 	}
 }
 
-// Stop tells the threads to end, and Wait waits for that.
+// Stop tells the threads to end.
 func (c *Compactor) Stop() { c.cancel() }
 
 // Wait returns when all threads have ended.
@@ -118,7 +118,8 @@ func (c *Compactor) Status(j *Job) (threads int, inRound bool) {
 	return c.running, j.cancel != nil
 }
 
-// Interrupt ends a running round of j, and waits for it.
+// Interrupt ends a running round of j and waits for it, so call it outside an edit. The log may
+// get other segments then, so a record that was too large no longer prevents rounds.
 func (c *Compactor) Interrupt(j *Job) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

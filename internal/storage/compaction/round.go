@@ -94,7 +94,7 @@ func (a abortedOf) AbortedTransactions(from, to int64,
 // releases held, also after an error.
 func holdCleanable(l *locallog.Log,
 	plan cleaner.Plan) (held []*segment.Segment, sources []cleaner.Source, err error) {
-	edit := l.ForceEdit() // an idle segment could otherwise be replaced before it is held
+	edit := l.BeginEditAnyway() // an idle segment could otherwise be replaced before it is held
 	defer edit.End()
 	for _, g := range l.Segments().All {
 		if g.BaseOffset >= plan.UncleanableOffset {

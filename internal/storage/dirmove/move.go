@@ -156,7 +156,7 @@ func (v *move) adopt(x locallog.Exclusive, path string) error {
 		state.Discard()
 		return err
 	}
-	state.Producers = nil // the copy has the same bytes at the same positions
+	state.ExactCopy = true
 	return x.Adopt(state)
 }
 

@@ -140,7 +140,7 @@ func (m *Mover) Await(l *locallog.Log) {
 	}
 }
 
-// Cancel is Await that gives the move up.
+// Cancel is Await that gives the move up. A move takes an edit, so call both outside one.
 func (m *Mover) Cancel(l *locallog.Log) {
 	if v := m.moveOf(l); v != nil {
 		v.cancel()

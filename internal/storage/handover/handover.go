@@ -23,7 +23,7 @@ func Write(l *locallog.Log) error {
 	if err != nil {
 		return err
 	}
-	edit := l.ForceEdit()
+	edit := l.BeginEditAnyway()
 	defer edit.End()
 	h := recovery.Handover{
 		Stop:         stop,
@@ -46,7 +46,7 @@ func Write(l *locallog.Log) error {
 // WriteBounds records only the start and the acknowledged end of a paused and synced log, which
 // tell a lost segment from a deleted or an unfinished one. What a previous holder has written stays.
 func WriteBounds(l *locallog.Log) error {
-	edit := l.ForceEdit()
+	edit := l.BeginEditAnyway()
 	defer edit.End()
 	h, err := recovery.ReadHandover(l.Env.FS, l.Path())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, checkpoint.ErrDamaged) {

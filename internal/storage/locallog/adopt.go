@@ -31,10 +31,12 @@ type State struct {
 	Seals    []Seal
 	Remote   *remote.List
 	Mirror   *checkpoint.Mirror
-	// Producers is nil for an exact copy of the log that adopts it. That log keeps its producers
-	// and its epochs, of which it knows more than the files say.
+
 	Producers *producer.States
 	Epochs    checkpoint.Epochs
+	// ExactCopy says that the files have the same bytes as those of the log that adopts them. It
+	// then keeps its own producers and epochs, of which it knows more than the files say.
+	ExactCopy bool
 
 	Start, End  int64
 	Synced      int64 // the records from here to End are only in the commit journal and in memory
@@ -49,7 +51,7 @@ type State struct {
 func (s *State) Discard() { closeSegments(s.Dir.env, s.Segments) }
 
 // Exclusive is an Edit together with a Checkpoint. While it lasts, only appends and commits change
-// the log's directory.
+// the files that a recovery reads. End it with its own End.
 type Exclusive struct {
 	Edit
 	Checkpoint Checkpoint
@@ -57,7 +59,7 @@ type Exclusive struct {
 
 // BeginExclusive waits for the running edit and checkpoint. The log may be offline or closed.
 func (l *Log) BeginExclusive() Exclusive {
-	edit := l.ForceEdit()
+	edit := l.BeginEditAnyway()
 	return Exclusive{edit, l.BeginCheckpoint()}
 }
 
@@ -67,9 +69,10 @@ func (x Exclusive) End() {
 	x.Edit.End()
 }
 
-// Adopt replaces all that the log knows by s, and puts it online. This is how a log gets its first
-// segments, comes back after a failure, and changes its log directory. Readers that hold slices of
-// the old segments keep them. After an error, s is discarded and the log is as it was.
+// Adopt makes s the state of the log, and puts it online. This is how a log gets its first segments,
+// comes back after a failure, and changes its log directory. The configuration, a pause and a higher
+// leader epoch stay, and readers keep their slices of the old segments. An error means that the log
+// is offline or closed, and that s is discarded.
 func (x Exclusive) Adopt(s *State) error {
 	l := x.log
 	if l.Err() != nil { // readers have opened files again during the recovery
@@ -116,7 +119,7 @@ func (l *Log) install(s *State) (old []*segment.Segment) {
 	old = l.segments.reset(s.Segments)
 	l.start.Store(s.Start)
 
-	if s.Producers != nil {
+	if !s.ExactCopy {
 		l.setProducers(s.Producers)
 		l.epochs = s.Epochs
 	}

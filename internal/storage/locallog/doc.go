@@ -1,17 +1,18 @@
 // Package locallog owns the log of one partition on a volume: its locks, its segments, its
 // producers and leader epochs, and whether it is online. It appends, commits and reads.
 //
-// Retention, compaction, tiering, mirroring and recovery are packages of their own. They can read
-// a Log at any time without a lock. To change it they take one of these handles:
+// Retention, compaction, tiering, mirroring and recovery are packages of their own. They read a
+// Log at any time, and take none of its locks themselves. To change its segments or its files, they
+// need one of these handles:
 //
 //   - An [Edit] changes the segment list or the log start, and renames or replaces files.
 //   - A [Checkpoint] writes the files that a recovery could derive from the segments: indexes,
 //     producer snapshots and leader epochs.
 //   - An [Exclusive] is both. It can replace the whole [State] of the log.
 //
-// There is one of each kind at a time, and appends and reads go on meanwhile. Their methods take
-// the append lock for as long as they need it, and keep the list, the sizes, the epochs and the
-// memory counts in agreement.
+// There is one edit and one checkpoint at a time. Their methods take the append lock for as long as
+// they need it, and keep the list, the sizes, the epochs and the memory counts in agreement. Reads
+// go on meanwhile. So do appends, unless [Edit.LockAppends] holds them up or [Log.Pause] refuses them.
 //
 // # Invariants
 //

@@ -13,7 +13,7 @@ import (
 // its directory. The directory keeps its name meanwhile.
 //
 // Appends go on, so the log may roll. It may also go offline or be closed at any time. The methods
-// that change the list then return that error, and change nothing.
+// that change the local segments then return that error, and change nothing.
 type Edit struct{ log *Log }
 
 // Log is the log that is being edited.
@@ -21,7 +21,7 @@ func (e Edit) Log() *Log { return e.log }
 
 // BeginEdit waits for the running edit. It fails if the log is offline or closed.
 func (l *Log) BeginEdit() (Edit, error) {
-	edit := l.ForceEdit()
+	edit := l.BeginEditAnyway()
 	if err := l.Err(); err != nil {
 		edit.End()
 		return Edit{}, err
@@ -29,10 +29,11 @@ func (l *Log) BeginEdit() (Edit, error) {
 	return edit, nil
 }
 
-// ForceEdit is BeginEdit that also accepts a log that is offline or closed.
+// BeginEditAnyway is BeginEdit that also accepts an offline or closed log. It serves callers that
+// only need the names of the files to stay, too.
 //
 // +checklocksignore: the result stands for the lock.
-func (l *Log) ForceEdit() Edit {
+func (l *Log) BeginEditAnyway() Edit {
 	l.editMu.Lock()
 	return Edit{l}
 }
@@ -43,7 +44,8 @@ func (l *Log) ForceEdit() Edit {
 func (e Edit) End() { e.log.editMu.Unlock() }
 
 // AdvanceStart moves the log start forward to an offset, in memory, and returns the log start.
-// The segments below it stay until DropPrefix.
+// The segments below it stay until DropPrefix. It also works on an offline log, whose recovery
+// begins at that start.
 func (e Edit) AdvanceStart(offset int64) int64 {
 	l := e.log
 	l.mu.Lock()
@@ -127,10 +129,10 @@ func (e Edit) Replace(group []*segment.Segment, g *segment.Segment) error {
 // file.delete.delay.ms, when the last reader has finished, or else by the next start.
 func (e Edit) Delete(dropped []*segment.Segment) error {
 	err := e.log.Env.Fence.Confirm() // after a failure, the file system refuses the renames
-	return errors.Join(err, e.deleteUnfenced(dropped))
+	return errors.Join(err, e.deleteFiles(dropped))
 }
 
-func (e Edit) deleteUnfenced(dropped []*segment.Segment) error {
+func (e Edit) deleteFiles(dropped []*segment.Segment) error {
 	var errs []error
 	for _, g := range dropped {
 		errs = append(errs, g.MoveAside(), RemoveSnapshot(e.log, g.BaseOffset))
@@ -209,12 +211,13 @@ func (k Locked) DiscardActive(nowMs int64) error {
 	if err != nil {
 		return err
 	}
-	// A segment without references gets no index files, only its producer snapshot.
+	// The placeholder cannot be acquired, so WriteSeals takes it for a deleted segment. It then writes
+	// the producer snapshot, and no index files.
 	seal := &l.seals[len(l.seals)-1]
 	seal.Segment = &segment.Segment{BaseOffset: seal.Segment.BaseOffset}
 	dropped := l.segments.dropPrefix(1)
 	l.advanceStart(g.BaseOffset)
-	err = errors.Join(k.edit.deleteUnfenced(dropped), l.Env.FS.SyncDir(l.Path()))
+	err = errors.Join(k.edit.deleteFiles(dropped), l.Env.FS.SyncDir(l.Path()))
 	if err != nil {
 		l.end.FailSyncs(err)
 	}

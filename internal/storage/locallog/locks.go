@@ -15,8 +15,9 @@ const (
 // lockNoWait takes the append lock unless its holder may be waiting for the volume.
 //
 // Most holders are done within a microsecond, and waiting for them is much cheaper than leaving the
-// work to another goroutine. The others hold volumeMu, so a caller with its read lock cannot get
-// behind one. With several volumes, any holder may wait for a read.
+// work to another goroutine. Blocking appends and edits hold volumeMu too, so a caller with its
+// read lock cannot get behind one. The remaining holders only seldom use the volume, such as for the
+// first read of an index. That is accepted with one volume, and with several it never waits.
 //
 // +checklocksignore: whether it returns with the lock depends on its result.
 func (l *Log) lockNoWait() bool {

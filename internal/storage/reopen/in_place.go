@@ -12,8 +12,8 @@ import (
 	"kaas/logstore/segment"
 )
 
-// InPlace brings an offline log back. It may be repeated after an error, and returns ErrClosed if
-// the log is closed or not offline. openerOf returns the opener of a log directory.
+// InPlace brings an offline log back. Repeat it after any error but ErrClosed, which says that the
+// log is closed or back already. openerOf returns the opener of a log directory.
 //
 // After a failed sync, the kernel may have dropped the dirty pages, and a second sync would succeed
 // without having written them. So nothing in the page cache is trusted:

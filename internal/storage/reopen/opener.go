@@ -176,9 +176,10 @@ func (o *Opener) run(l *locallog.Log,
 	if t.Unnoted.To > 0 {
 		state.UnrecordedLoss = new(t.Unnoted)
 	}
+	served := t.Durable >= 0 // this process has served the log, in place or before a move
 	segments := map[*recovery.Segment]*segment.Segment{}
 	for _, f := range found.Segments {
-		segments[f] = segment.Recovered(o.Env.Segments, t.Dir, f, t.Durable >= 0)
+		segments[f] = segment.Recovered(o.Env.Segments, t.Dir, f, served)
 		state.Segments = append(state.Segments, segments[f])
 	}
 	for _, s := range found.Seals {

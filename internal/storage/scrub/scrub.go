@@ -113,7 +113,7 @@ func (id segmentID) find() *segment.Segment {
 
 // open bypasses the page cache, which may hide what is on the disk and which consumers need.
 func (s *Scrubber) open(id segmentID) (f vfs.File, name string, err error) {
-	edit := id.log.ForceEdit() // the file keeps its name meanwhile
+	edit := id.log.BeginEditAnyway() // the file keeps its name meanwhile
 	defer edit.End()
 	g := id.find()
 	if g == nil {

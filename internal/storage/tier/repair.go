@@ -10,7 +10,7 @@ import (
 // Rebuild replaces a lost kaas-remote by a file that was made from a committed manifest.
 func Rebuild(l *locallog.Log, file *remotelog.File) error {
 	defer contain.Fatal()
-	edit := l.ForceEdit()
+	edit := l.BeginEditAnyway()
 	defer edit.End()
 	all := l.Segments().All // before Err, so that it is not empty
 	if err := l.Err(); err != nil || l.Remote().Lost() == nil {

@@ -61,7 +61,7 @@ func DeleteBefore(l *locallog.Log, before int64) (start int64, err error) {
 
 // advanceStart also moves the start of a log that has gone offline, whose recovery begins there.
 func advanceStart(l *locallog.Log, offset int64) (start int64) {
-	edit := l.ForceEdit()
+	edit := l.BeginEditAnyway()
 	defer edit.End()
 	return edit.AdvanceStart(offset)
 }

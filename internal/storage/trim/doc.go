@@ -11,5 +11,6 @@
 // and step 3 goes on all the same, since only that frees space.
 //
 // No crash may leave a hole in the log. So remote segments go before local ones, and a local segment
-// is synced before it leaves the list.
+// is synced before it leaves the list. The exception is a log's only segment on a volume that is too
+// full for its buffered records, which locallog.Locked.DiscardActive deletes in one step.
 package trim

@@ -132,7 +132,7 @@ func expireLocal(edit locallog.Edit, nowMs int64, startOnly bool) (found bool, e
 	return true, nil
 }
 
-// expiry is the first local segments of a log, which may go. They are sealed.
+// expiry is the first local segments of a log, which may go. They are sealed, so another follows.
 type expiry struct {
 	segments  []*segment.Segment
 	reason    string
@@ -154,7 +154,7 @@ func findExpired(edit locallog.Edit, nowMs int64, startOnly bool) (expiry, error
 	if err != nil || count < len(all) {
 		return e, err
 	}
-	err = locked.Roll(nowMs)
+	err = locked.Roll(nowMs) // Deletable counts the active segment only if it has records
 	switch {
 	case err == nil:
 		return e, nil
