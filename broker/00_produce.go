@@ -28,40 +28,35 @@ const (
 	producePartitionsKept = 2_048
 	// producePartitionBytes is the memory for a producePartition and its part of the response.
 	producePartitionBytes = 400
-	// produceNameBytesKept is the room for names of topics that a pooled produce keeps: 16 of the longest.
+	// produceNameBytesKept is the memory for topic names that a pooled produce keeps: 16 of the longest.
 	produceNameBytesKept = 4 << 10
 )
 
-// Produce (key 0), v3 to v13; v0 to v2 are advertised, since librdkafka chooses
-// its codecs by the range, and answered 35 for each partition (Kafka closes).
+// Produce (key 0), v3 to v13. v0 to v2 are advertised, because librdkafka chooses its codecs by the
+// range. They get UNSUPPORTED_VERSION for each partition, where Kafka closes the connection.
 //
-//	v5   log start offset in the answer
-//	v7   zstd; below it 76
+//	v5   log start offset in the response
+//	v7   zstd; earlier versions get UNSUPPORTED_COMPRESSION_TYPE
 //	v8   per-record errors and error message (KIP-467)
 //	v9   flexible
-//	v10  current leader and its endpoint with 6 (KIP-951)
+//	v10  current leader and its endpoint with NOT_LEADER_OR_FOLLOWER (KIP-951)
 //	v11  the producer knows TRANSACTION_ABORTABLE
 //	v12  writing to a partition adds it to the transaction (KIP-890)
-//	v13  topic ids: 100 for an unknown one
+//	v13  topic ids; an unknown one gets UNKNOWN_TOPIC_ID
 //
-// The handler runs on the event loop: it appends every partition, patching
-// offsets into the frame, and answers
+// The handler runs on the event loop. It appends every partition's batch, patching the offsets into
+// the frame. A request that has to wait first goes into its connection's queue (produce_queue.go).
+// The response depends on acks:
 //
-//	acks=0   never; any error closes the connection
-//	acks=1   after the append
-//	acks=-1  when the commit covers the last partition, or with 7 for those that it
-//	         does not cover at the timeout; they stay appended. The answer to a
-//	         duplicate waits for the commit of the original.
+//	acks=0   There is none. Any error closes the connection.
+//	acks=1   It leaves after the append.
+//	acks=-1  It leaves when all partitions are committed. Those not committed by the timeout get
+//	         REQUEST_TIMED_OUT, and their records stay in the log. The response to a duplicate waits
+//	         for the commit of the original.
 //
-// The first batch of a transaction in a partition waits for the transaction's
-// coordinator, see produce_transaction.go. Large compressed batches are validated
-// by a worker, see produce_recode.go. Appends that may have to wait for the volume
-// leave the event loop, see offloop.go.
-//
-// Exactly one batch a partition: none or two are 87, as are magic 0 and 1; bytes
-// behind the batch that are too few for another one are ignored, all as Kafka
-// (ProduceRequest.validateRecords). A null instead of records is 87 too, where
-// Kafka never answers.
+// As in Kafka (ProduceRequest.validateRecords), a partition must have exactly one batch. No batch,
+// two batches, and magic 0 or 1 get INVALID_RECORD. Bytes after the batch that are too few for
+// another one are ignored. Null records get INVALID_RECORD too, where Kafka never responds.
 
 const produceKey = 0
 
@@ -92,11 +87,12 @@ func (b *Broker) produceAPI() codec.API {
 	}
 }
 
-// produceOperation is one Produce on its way. Pooled.
+// produceOperation is one Produce request in progress. It is pooled.
 //
-// Life: pending counts who may still touch it: the handler, each waiter, and the
-// timer while it answers. Who takes it to 0 answers, if nobody did, and recycles.
-// replied says who answers: the one that sets it.
+// Until its batches are appended it has one owner: the event loop, then perhaps the connection's
+// queue. Afterwards pending counts the references to it: the owner's, one for each waiter, and the
+// timer's while that responds. The goroutine that drops the last one recycles it. The goroutine that
+// sets replied sends the response.
 type produceOperation struct {
 	broker    *Broker
 	request   *codec.Request
@@ -106,21 +102,20 @@ type produceOperation struct {
 	topics    int // with at least one partition
 	// transactionalID is "" unless there are transactional batches.
 	transactionalID string
-	// behindTransactions: this or an earlier request of the connection may wait for a coordinator.
-	behindTransactions bool
-	// verify: the first batches of transactions need the coordinator's word.
+	// verify is set if the first batch of a transaction in a partition needs the coordinator's consent.
 	verify bool
-	// refused: all partitions have the same error already.
+	// refused is set if all partitions have the same error already.
 	refused bool
-	// holdExpired: the request has waited for a move in vain, and does not wait again.
-	holdExpired bool
-	// needsWorker: some batch has to be encoded anew, or is too large to be decompressed on the event loop.
-	needsWorker     bool
+	// awaitsMove is set if the request named a moving partition when it arrived. moveTimedOut is set
+	// if it has waited for that in vain, and must not wait again.
+	awaitsMove, moveTimedOut bool
+	// needsDecoder is set if a batch must be recoded, or is too large to validate on the event loop.
+	needsDecoder bool
+	// backlogBytes is what the request counts in its connection's backlog.
+	backlogBytes    int32
 	compressedBytes int // of all batches
-	decoded         int // partitions that the workers are done with
 	recordErrors    int // of all partitions
 	budget          batch.Budget
-	recoder         delay.Job
 	partitions      []producePartition
 	named           namedPartitions
 	names           []byte // of the topics, after releaseFrame
@@ -132,8 +127,8 @@ type produceOperation struct {
 	inFrameOf *netio.Conn
 	// pipelined is valid while inFrameOf is set; see pipelining.
 	pipelined bool
-	// noWait is set while an event loop appends, and wouldBlock when a log has refused that.
-	noWait, wouldBlock bool
+	// onLoop is set while an event loop appends, which must not wait for the volume.
+	onLoop bool
 }
 
 // commitState of a partition.
@@ -141,7 +136,7 @@ const (
 	commitSettled  = iota // nothing to wait for: the result stands
 	commitPending         // the waiter is with the log
 	commitArrived         // commitError is set
-	commitTimedOut        // answered with 7 before the commit arrived
+	commitTimedOut        // REQUEST_TIMED_OUT was sent before the commit arrived
 )
 
 // producePartition is one partition of a produce with its result.
@@ -155,18 +150,14 @@ type producePartition struct {
 	first     bool // of its topic
 	siblings  int  // partitions of the topic, in the first one
 	state     *partitionState
-	// batch is a view into the frame while it is to be appended, then nil; before
-	// prepare what came as records.
-	batch   []byte
-	guard   uint64 // of its verification
-	stamped bool   // batch, by an append that it could not be taken by yet, or when it was encoded anew
-	// validated: the records of batch were checked, and its append need not decompress them.
-	validated bool
-	// recoded is the room of batch, when that was encoded anew; grownBytes is its size if it waits for a coordinator.
-	recoded    *bufpool.Buf
-	grownBytes int
-	// refused is why batch could not be validated or encoded anew.
-	refused error
+	// batch is what remains to be appended, and nil once the partition has its result. It is a view
+	// into the frame, unless it was recoded. Before prepare it has the records as they were sent.
+	batch  []byte
+	checks batchChecks
+	// recodeBuffer is the buffer of a recoded batch. waitingBytes is what that batch is charged while
+	// it may wait for a coordinator.
+	recodeBuffer *bufpool.Buf
+	waitingBytes int
 
 	code            int16
 	message         string // "": null
@@ -180,6 +171,21 @@ type producePartition struct {
 	commitError error
 }
 
+// batchChecks is what is known of a batch from the steps before its append, and from attempts that
+// the log could not take yet.
+type batchChecks struct {
+	// invalid is the error of its validation or recoding. Such a batch never reaches the log.
+	invalid error
+	// guard is that of its verification (logstore.Partition.BeginVerification).
+	guard uint64
+	// validated is set if its records have been checked, so the log need not decompress them.
+	validated bool
+	// stamped is set if the broker has written the log append time into it, or has recoded it.
+	stamped bool
+	// unverified is set if it must wait for the coordinator of its transaction.
+	unverified bool
+}
+
 var producePool sync.Pool // of *produceOperation
 
 func newProduceOperation() *produceOperation {
@@ -188,7 +194,6 @@ func newProduceOperation() *produceOperation {
 	}
 	o := new(produceOperation)
 	o.deadline.Owner = o
-	o.recoder.Run = o.runRecode
 	return o
 }
 
@@ -208,96 +213,52 @@ func (b *Broker) handleProduce(request *codec.Request) {
 	o := newProduceOperation()
 	o.broker, o.request, o.version, o.acks, o.timeoutMs = b, request, request.Version, view.Acks, view.TimeoutMs
 	transactional := o.fill(&view)
-	conn := connectionOf(request)
-	conn.transactional = conn.transactional || transactional
-	o.behindTransactions = conn.transactional
 	if refused := o.refusal(&view, transactional); refused != nil {
 		o.refuse(refused, "")
 		o.refused = true
 	}
-	if !b.data.held.hold(o) {
-		o.begin(true)
-	}
+	o.start(connectionOf(request))
 }
 
-// begin looks at the partitions and appends, or passes the request to the goroutine that will. The caller
-// is the connection's event loop, or has the connection's turn.
-func (o *produceOperation) begin(onLoop bool) {
-	b := o.broker
-	if !o.refused {
-		for i := range o.partitions {
-			o.prepare(&o.partitions[i])
-		}
-		if o.transactionalID != "" && o.severalProducers() {
-			o.refuse(kerr.InvalidProducerIDMapping, "Transactional records contained more than one producer ID")
-		}
-	}
-	if o.compressedBytes > 0 {
-		o.validateInline()
-	}
-	if b.data.offLoop.enabled && (o.needsWorker || o.behindTransactions) || b.data.offLoop.has(o.request.Session.ID) {
-		b.data.offLoop.submit(o, (*produceOperation).decodeOffLoop)
+// prepare looks up the partitions and checks their batches, as far as that needs no wait.
+func (o *produceOperation) prepare() {
+	if o.refused {
 		return
 	}
-	if b.data.recoding.queue(o) {
-		return // goes on when the requests of its connection before it have appended theirs
-	}
-	if o.needsWorker {
-		b.data.recoding.begin(o)
-		return
-	}
-	if o.queuedTransaction() {
-		return
-	}
-	if connection := connectionOf(o.request); onLoop && connection.inFrame {
-		o.deferWakes(&connection.wakes)
-		o.inFrameOf = connection.conn
-		o.pipelined = connection.conn != nil && connection.pipelining.next(connection.conn.InFlight())
-	}
-	o.noWait = true
-	o.append()
-}
-
-// queuedTransaction puts a request behind those of its connection that wait for a coordinator; false: it can go on.
-func (o *produceOperation) queuedTransaction() bool {
-	return o.behindTransactions && o.broker.data.transactions.Queue(o.request.Session.ID, o)
-}
-
-// deferWakes leaves the wake of fetches to the end of what came at once.
-func (o *produceOperation) deferWakes(wakes *deferredWakes) {
 	for i := range o.partitions {
-		if p := &o.partitions[i]; p.batch != nil && p.state.purgatory.waiting.Load() > 0 {
-			wakes.hold(p.state)
-		}
+		o.preparePartition(&o.partitions[i])
+	}
+	if o.transactionalID != "" && o.severalProducers() {
+		o.refuse(kerr.InvalidProducerIDMapping, "Transactional records contained more than one producer ID")
+	}
+	if o.compressedBytes > 0 && !o.needsDecoder {
+		o.needsDecoder = !o.validateInline()
 	}
 }
 
-// append does all partitions and waits for the commits that they need.
-func (o *produceOperation) append() {
-	verified := o.appendVerified()
-	o.inFrameOf, o.noWait = nil, false
-	if o.wouldBlock {
-		o.wouldBlock = false
-		o.broker.data.offLoop.submit(o, (*produceOperation).decodeOffLoop)
-		return
-	}
-	if !verified {
-		o.askCoordinator()
-		return
-	}
-	o.appended()
-}
-
-// appendVerified appends all partitions but those that the coordinator has to be
-// asked about; false: there are some.
-func (o *produceOperation) appendVerified() bool {
-	all := true
-	for i := 0; i < len(o.partitions) && !o.wouldBlock; i++ {
-		if p := &o.partitions[i]; p.batch != nil && !o.appendOne(p) {
-			all = false
+// appendBatches appends the batches that remain, and reports whether every partition has its result.
+// It leaves out those that wait for the coordinator. On an event loop it stops at the first one that
+// would wait for the volume.
+func (o *produceOperation) appendBatches() (complete bool) {
+	complete = true
+	for i := range o.partitions {
+		p := &o.partitions[i]
+		if p.batch == nil {
+			continue
+		}
+		if p.checks.unverified {
+			complete = false
+			continue
+		}
+		switch o.appendBatch(p) {
+		case needsVolume:
+			return false
+		case needsVerification:
+			p.checks.unverified = true
+			complete = false
 		}
 	}
-	return all
+	return complete
 }
 
 // appended goes on when every partition has its offsets or its error.
@@ -345,8 +306,8 @@ func (o *produceOperation) fill(view *codec.ProduceView) (transactional bool) {
 			o.topics++
 		}
 		head.siblings++
-		p.code, p.message, p.records, p.state, p.batch, p.guard, p.stamped = 0, "", nil, nil, it.Partition.Records, 0, false
-		p.baseOffset, p.logAppendTimeMs, p.logStartOffset, p.validated = -1, -1, -1, false
+		p.code, p.message, p.records, p.state, p.batch = 0, "", nil, nil, it.Partition.Records
+		p.baseOffset, p.logAppendTimeMs, p.logStartOffset = -1, -1, -1
 		p.commit.Store(commitSettled)
 		p.commitError = nil
 	}
@@ -369,7 +330,7 @@ func (o *produceOperation) severalProducers() bool {
 	for i := range o.partitions {
 		v := batch.View(o.partitions[i].batch)
 		switch {
-		case len(v) < batch.HeaderBytes || !v.IsTransactional() || !v.HasProducerID():
+		case !inTransaction(v):
 		case first == nil:
 			first = v
 		case first.ProducerID() != v.ProducerID() || first.ProducerEpoch() != v.ProducerEpoch():
@@ -406,9 +367,9 @@ func isTransactional(records []byte) bool {
 	return whole != nil
 }
 
-// prepare looks at the records that came for one partition, on the event loop:
-// afterwards it has its batch, or its error.
-func (o *produceOperation) prepare(p *producePartition) {
+// preparePartition checks the records that were sent for one partition. Afterwards the partition has
+// its batch or its error.
+func (o *produceOperation) preparePartition(p *producePartition) {
 	b, records := o.broker, p.batch
 	p.batch = nil
 	l, unknown := b.leadership(o.nameOf(p))
@@ -451,7 +412,7 @@ func (o *produceOperation) prepare(p *producePartition) {
 		o.compressedBytes += len(one)
 	}
 	if p.state.log.WantsRecode(one) {
-		o.needsWorker = true
+		o.needsDecoder = true
 	}
 }
 
@@ -465,46 +426,53 @@ func (o *produceOperation) nameOf(p *producePartition) partitionName {
 	return partitionName{byID: o.version >= produceWithTopicIDs, topic: p.topicName, id: p.topicID, index: p.index}
 }
 
-// appendOne appends the batch of one partition; what goes wrong stands in it. False:
-// the transaction's coordinator has to be asked first, or wouldBlock is set; it is done again.
-func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
-	// The leader may have changed while the batch waited for its verification or for a worker.
+// appendOutcome is how an attempt to append a batch has ended.
+type appendOutcome uint8
+
+const (
+	// hasResult means that the partition has its offsets or its error.
+	hasResult appendOutcome = iota
+	// needsVolume means that an event loop would have had to wait for the volume.
+	needsVolume
+	// needsVerification means that the coordinator of the transaction must be asked first.
+	needsVerification
+)
+
+// appendBatch tries to append the batch of one partition.
+func (o *produceOperation) appendBatch(p *producePartition) appendOutcome {
+	// The leader may have changed while the request was in the queue.
 	if code := o.broker.leadershipOf(p.state).err(); code != nil {
-		o.doneWithBatch(p)
+		o.releaseBatch(p)
 		p.fail(code)
-		return true
+		return hasResult
+	}
+	if p.checks.invalid != nil {
+		if o.verify && inTransaction(p.batch) && p.checks.guard == 0 {
+			// As in Kafka, the coordinator hears even of an invalid batch, and its error comes first.
+			return needsVerification
+		}
+		o.rejectInvalid(p)
+		return hasResult
 	}
 	result, err := p.state.log.TryAppend(p.batch, logstore.AppendOptions{
-		Origin: logstore.OriginClient, LeaderEpoch: p.state.log.LeaderEpoch(), Verify: o.verify, Guard: p.guard, Stamped: p.stamped,
-		Validated: p.validated, Refused: p.refused, Pipelined: o.inFrameOf != nil && o.pipelined,
-		AwaitsCommit: o.acks == -1, NoWait: o.noWait,
+		Origin:       logstore.OriginClient,
+		LeaderEpoch:  p.state.log.LeaderEpoch(),
+		Verify:       o.verify,
+		Guard:        p.checks.guard,
+		Stamped:      p.checks.stamped,
+		Validated:    p.checks.validated,
+		Pipelined:    o.pipelined,
+		AwaitsCommit: o.acks == -1,
+		NoWait:       o.onLoop,
 	})
-	if err != nil && errors.Is(err, logstore.ErrWouldBlock) {
-		p.stamped = p.stamped || result.LogAppendTimeMs >= 0
-		o.wouldBlock = true
-		return false
+	if err != nil {
+		return o.appendRefused(p, err, result.LogAppendTimeMs >= 0)
 	}
-	if err != nil && errors.Is(err, logstore.ErrUnverified) {
-		if !errors.Is(err, logstore.ErrInvalidProducerEpoch) {
-			p.stamped = result.LogAppendTimeMs >= 0
-			return false
-		}
-		o.doneWithBatch(p)
-		p.fail(kerr.InvalidProducerEpoch) // as the coordinator would: without a log start offset
-		return true
-	}
-	if err != nil && p.refused == nil {
-		err = o.limitRecordErrors(err)
-	}
-	if err == nil && !result.Duplicate {
+	if !result.Duplicate {
 		p.state.bytesIn.Add(int64(len(p.batch)))
 		p.state.recordsIn.Add(result.LastOffset - result.BaseOffset + 1)
 	}
-	o.doneWithBatch(p)
-	if err != nil {
-		p.appendFailed(o.broker, err)
-		return true
-	}
+	o.releaseBatch(p)
 	p.baseOffset, p.logAppendTimeMs, p.logStartOffset = result.BaseOffset, result.LogAppendTimeMs, result.LogStartOffset
 	if c := o.inFrameOf; c != nil && result.BeganCommit && o.acks == -1 {
 		c.YieldWhenIdle()
@@ -516,7 +484,33 @@ func (o *produceOperation) appendOne(p *producePartition) (verified bool) {
 	} else if p.state.log.HighWatermark() <= result.LastOffset {
 		connectionOf(o.request).earlyAckAt = o.request.ReceivedAt
 	}
-	return true
+	return hasResult
+}
+
+// appendRefused handles an error of the log. stamped says that the log has written its append time
+// into the batch.
+func (o *produceOperation) appendRefused(p *producePartition, err error, stamped bool) appendOutcome {
+	p.checks.stamped = p.checks.stamped || stamped
+	if errors.Is(err, logstore.ErrWouldBlock) {
+		return needsVolume
+	}
+	unverified := errors.Is(err, logstore.ErrUnverified)
+	if unverified && !errors.Is(err, logstore.ErrInvalidProducerEpoch) {
+		return needsVerification
+	}
+	o.releaseBatch(p)
+	if unverified {
+		p.fail(kerr.InvalidProducerEpoch) // as the coordinator would, without a log start offset
+	} else {
+		p.appendFailed(o.broker, o.limitRecordErrors(err))
+	}
+	return hasResult
+}
+
+// rejectInvalid gives a partition the error that the validation or recoding of its batch has found.
+func (o *produceOperation) rejectInvalid(p *producePartition) {
+	p.appendFailed(o.broker, p.checks.invalid)
+	o.releaseBatch(p)
 }
 
 func (o *produceOperation) mayWrite(p *producePartition) bool {
@@ -680,13 +674,13 @@ func produceCommitted(w *logstore.Waiter, err error) {
 	o.release()
 }
 
-// release gives up one share of the operation.
+// release drops one reference to the operation.
 func (o *produceOperation) release() {
 	if o.pending.Add(-1) > 0 {
 		return
 	}
 	if o.timed {
-		// After this the timer does not know the operation: Expire takes no share when
+		// After this the timer does not know the operation: Expire takes no reference when
 		// none is left, and runs under the lock that Cancel takes.
 		o.broker.data.produceDeadlines.Cancel(&o.deadline)
 	}
@@ -700,7 +694,7 @@ func (o *produceOperation) release() {
 	o.recycle()
 }
 
-// Expire implements delay.Expirer: it takes a share, unless the last one is gone.
+// Expire implements delay.Expirer: it takes a reference, unless the last one is gone.
 func (o *produceOperation) Expire() bool {
 	for {
 		n := o.pending.Load()
@@ -713,8 +707,8 @@ func (o *produceOperation) Expire() bool {
 	}
 }
 
-// Expired answers what has not been committed with 7. The waiters stay with their
-// logs; the last one recycles the operation.
+// Expired responds with REQUEST_TIMED_OUT for the partitions that are not committed. The waiters stay
+// with their logs, and the last one recycles the operation.
 func (o *produceOperation) Expired() {
 	if o.replied.CompareAndSwap(false, true) {
 		for i := range o.partitions {
@@ -732,7 +726,7 @@ func (o *produceOperation) recycle() {
 	for i := range o.partitions {
 		p := &o.partitions[i]
 		p.waiter.Offset = 0
-		o.doneWithBatch(p)
+		o.releaseBatch(p)
 		p.operation, p.topicName, p.state, p.batch, p.records, p.commitError = nil, nil, nil, nil, nil, nil
 	}
 	o.partitions = o.partitions[:0]
@@ -744,8 +738,8 @@ func (o *produceOperation) recycle() {
 		o.names = nil
 	}
 	o.named.end()
-	o.broker, o.transactionalID, o.verify, o.timed, o.needsWorker = nil, "", false, false, false
-	o.compressedBytes, o.decoded, o.recordErrors, o.refused = 0, 0, 0, false
+	o.broker, o.transactionalID, o.verify, o.timed, o.needsDecoder = nil, "", false, false, false
+	o.compressedBytes, o.recordErrors, o.refused, o.moveTimedOut = 0, 0, false, false
 	o.replied.Store(false)
 	producePool.Put(o)
 }

@@ -412,7 +412,6 @@ func (f *testFence) Check() error {
 func TestDeposedLeaderDeliversAndAcknowledgesNothing(t *testing.T) {
 	fence := &testFence{}
 	b := newDataBrokerWith(t, logstore.Options{Fence: fence, ProducerIDs: func() (int64, int64, error) { return 0, 1000, nil }}, testTopics{"t": 1})
-	b.data.offLoop.enabled = false // it needs a socket, which testConnection lacks
 	f := shareFixtureOn(t, b)
 	f.produce(0, 1, 1)
 	f.produce(0, 1, 1)

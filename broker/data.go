@@ -2,12 +2,11 @@ package broker
 
 import (
 	"errors"
-	"runtime"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/broker/coordinators"
 	"kaas/codec"
 	"kaas/internal/base/delay"
 	"kaas/internal/base/remotelog"
@@ -24,26 +23,23 @@ const (
 	// through the operations, so they are bounded by the requests under way.
 	fetchWorkers     = 2
 	fetchColdWorkers = 4
-	// recodeWorkers encode batches anew (compression.type). Each has at most one batch as it was sent, decompressed and encoded in memory.
-	recodeWorkers = 2
-	// validateMaxWorkers bounds the workers that validate and recode the rest. There is one for each
-	// processor, and at least recodeWorkers.
-	validateMaxWorkers = 8
 )
 
 // dataPart is the state of produce, fetch and the offset lookups.
 //
-// Its goroutines: those of two timers, the completion workers, the cold
-// workers and those that encode. All end with stop.
+// Its goroutines: those of two timers, the completion workers and the cold
+// workers. All end with stop.
 type dataPart struct {
-	sessions         fetchSessions
-	parking          parking
-	shares           shareTable
-	transactions     coordinators.Order[*produceOperation] // transactional requests that wait
-	recoding         recoding                              // produce requests with batches to encode anew
-	offLoop          offLoopAppends
-	copiesRecords    bool // the store is on a network volume; see fetch_copy.go
-	held             heldProduces
+	sessions fetchSessions
+	parking  parking
+	shares   shareTable
+	decoders decoders
+	// severalVolumes says that log.dirs spans several file systems or a network volume. One of them
+	// may then block while the others work.
+	severalVolumes bool
+	copiesRecords  bool // the store is on a network volume; see fetch_copy.go
+	// moveHold replaces the constant of that name in tests.
+	moveHold         time.Duration
 	downloads        awaitedDownloads
 	remoteLookups    remoteLookups
 	fetchDeadlines   delay.Timer
@@ -74,14 +70,14 @@ func (d *dataPart) start(b *Broker) error {
 	d.sessions.init(int(b.Config.MaxIncrementalFetchSessionCacheSlots), b.memory.Sessions, b.Clock)
 	d.parking.share = b.memory.Requests
 	d.resident = (*logstore.Slice).Resident
-	d.offLoop.enabled = b.Store != nil && b.Store.SeveralVolumes()
+	d.severalVolumes = b.Store != nil && b.Store.SeveralVolumes()
 	d.copiesRecords = b.Store != nil && b.Store.OnNetwork()
 	d.remoteLookups.start(b.Logger)
 	d.fetchDeadlines.Start()
 	d.produceDeadlines.Start()
 	d.woken.Start(fetchWorkers)
 	d.cold.Start(fetchColdWorkers)
-	d.recoding.workers.Start(min(max(runtime.GOMAXPROCS(0), recodeWorkers), validateMaxWorkers))
+	d.decoders.init()
 	b.hooks.partitionRemoved = append(b.hooks.partitionRemoved, func(p *partitionState) { b.wakeFetches(p) })
 	return nil
 }
@@ -93,7 +89,6 @@ func (d *dataPart) stop() {
 	d.produceDeadlines.Stop()
 	d.woken.Stop()
 	d.cold.Stop()
-	d.recoding.workers.Stop()
 	d.sessions.expire(0)
 }
 
@@ -209,5 +204,3 @@ func checkLeaderEpoch(log *logstore.Partition, current int32) error {
 	}
 	return nil
 }
-
-// milliseconds of a duration on the wire.

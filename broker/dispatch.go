@@ -39,9 +39,9 @@ type connection struct {
 	inFrame      bool
 	deepProduces uint8 // see producesCounted
 	pipelining   pipelining
-	// transactional is set once it has produced in a transaction.
-	transactional bool
-	gate          order.Gate
+	gate         order.Gate
+	// produces has the Produce requests that wait to be appended; see produce_queue.go.
+	produces order.Queue
 	// earlyAckAt is when its last Produce came that may end before its records are visible.
 	// Writer: the goroutine that appends for the connection.
 	earlyAckAt time.Time

@@ -28,7 +28,7 @@ import (
 )
 
 // listen puts a broker on a free port.
-func listen(t testing.TB, b *Broker, logger *slog.Logger) *netio.Server {
+func listen(t testing.TB, b netio.Handler, logger *slog.Logger) *netio.Server {
 	t.Helper()
 	server, err := netio.Start(netio.Config{
 		Listeners: []netio.Listener{{Name: "PLAINTEXT", Network: "tcp", Address: "127.0.0.1:0"}},

@@ -65,7 +65,6 @@ func onNetwork(t *testing.T) (b *Broker, volume *networkVolume, values []string,
 	})
 	volume = &networkVolume{FS: memory}
 	b = newDataBrokerOn(t, volume, testTopics{"t": 3})
-	b.data.offLoop.enabled = false // it needs a socket, which testConnection lacks
 	values = []string{strings.Repeat("a", 100_000), "b", strings.Repeat("c", 5000)}
 	for i, value := range values {
 		put(t, b, "t", int32(i), value)

@@ -72,7 +72,6 @@ func tieredBroker(t *testing.T, files vfs.FS, changes ...func(*config.Broker)) (
 	r := &remoteBatch{done: make(chan struct{})}
 	r.end = sync.OnceFunc(func() { close(r.done) })
 	b := newDataBrokerWith(t, logstore.Options{FS: files, Remote: r, RetentionCheckIntervalMs: 1, InitialDelayMs: 1}, testTopics{"t": 2}, changes...)
-	b.data.offLoop.enabled = false // it needs a socket, which testConnection lacks
 	put(t, b, "t", 0, remoteValue)
 	r.batch = fetchNow(t, b, fetchSpec{version: 12, epoch: -1, topic: "t", partitions: map[int32]int64{0: 0}}).Topics[0].Partitions[0].RecordBatches
 	path := filepath.Join(t.TempDir(), "block")

@@ -17,6 +17,7 @@ import (
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
+	"kaas/netio"
 )
 
 // testBroker is a whole broker in this process: a log store in a temporary
@@ -31,8 +32,30 @@ type testBroker struct {
 	options Options
 	// prepare, when set, changes the broker before it starts (hooks).
 	prepare func(*Broker)
+	handler *recordingHandler
 	stopped bool
 	stop    func()
+}
+
+// recordingHandler remembers the connections that the broker has had.
+type recordingHandler struct {
+	*Broker
+	connections sync.Map // the keys are *connection
+}
+
+func (h *recordingHandler) OnOpen(c *netio.Conn) {
+	h.Broker.OnOpen(c)
+	h.connections.Store(c.Context, true)
+}
+
+// busyQueues counts the connections that have a Produce request in their queue.
+func (h *recordingHandler) busyQueues() (n int) {
+	for c := range h.connections.Range {
+		if !c.(*connection).produces.Empty() {
+			n++
+		}
+	}
+	return n
 }
 
 // testListener hands the store's news to the broker, which is made after it.
@@ -104,7 +127,8 @@ func (tb *testBroker) start() {
 	if err := b.Start(ctx); err != nil {
 		tb.t.Fatal(err)
 	}
-	network := listen(tb.t, b, tb.options.Logger)
+	tb.handler = &recordingHandler{Broker: b}
+	network := listen(tb.t, tb.handler, tb.options.Logger)
 	tb.Broker, tb.address, tb.stopped = b, network.Addrs()["PLAINTEXT"].String(), false
 	tb.stop = func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)

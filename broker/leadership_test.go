@@ -209,7 +209,7 @@ func TestWaitingBatchFollowsLeadership(t *testing.T) {
 	o := &produceOperation{broker: b}
 	p := &producePartition{state: b.topic("t").partitions[0], batch: testBatch("x")}
 	setLeader(b, ledByOther)
-	if o.appendOne(p); p.code != kerr.NotLeaderForPartition.Code || p.state.log.LogEndOffset() != 0 {
+	if o.appendBatch(p); p.code != kerr.NotLeaderForPartition.Code || p.state.log.LogEndOffset() != 0 {
 		t.Errorf("code %d, log end %d", p.code, p.state.log.LogEndOffset())
 	}
 	if leader, epoch, ok := b.leaderHint(p.state, partitionName{}); !ok || leader != 2 || epoch != 7 {

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/broker/coordinators"
 	"kaas/internal/base/cowmap"
 	"kaas/meta"
 )
@@ -21,15 +19,6 @@ const moveHold = time.Second
 // Nobody serves a partition for some milliseconds of a planned move. A client that is refused then backs
 // off and asks for metadata, which takes far longer. So Produce and Fetch wait until the move is over: the
 // old leader then names the new one (KIP-951), and the new leader serves the request.
-
-// heldProduces keeps the Produce requests of a connection in order while one of them waits for a move.
-type heldProduces struct {
-	// sessions counts the connections in order, so that the others take no lock.
-	sessions atomic.Int32
-	order    coordinators.Order[func()]
-	// limit replaces moveHold in tests.
-	limit time.Duration
-}
 
 // isMoving reports whether a partition is about to leave this broker, or to be served by it.
 func (v *view) isMoving(name partitionName) bool {
@@ -46,7 +35,7 @@ func (v *view) isMoving(name partitionName) bool {
 
 // awaitMove returns true when moving is false, and false after moveHold.
 func (b *Broker) awaitMove(moving func() bool) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(b.data.held.limit, moveHold))
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(b.data.moveHold, moveHold))
 	defer cancel()
 	// After a timeout the request is refused without a leader.
 	return b.Images.Await(ctx, func(*meta.Image) bool { return !moving() }) == nil
@@ -60,40 +49,6 @@ func (o *produceOperation) namesMovingPartition() bool {
 		}
 	}
 	return false
-}
-
-// hold takes over a request that has to wait for a move, or behind one that does. It is called on the
-// connection's event loop.
-func (h *heldProduces) hold(o *produceOperation) bool {
-	moving := o.namesMovingPartition()
-	o.holdExpired = false
-	if !moving && h.sessions.Load() == 0 {
-		return false
-	}
-	conn, bytes, session := connectionOf(o.request), int32(o.request.FrameBytes()), o.request.Session.ID
-	job := func() {
-		defer conn.addBacklog(-bytes)
-		defer o.request.Guard().Recover(o.broker.Logger)
-		o.holdExpired = !o.broker.awaitMove(o.namesMovingPartition)
-		o.begin(false) // o may be recycled now
-	}
-	conn.addBacklog(bytes)
-	if h.order.Queue(session, job) {
-		return true
-	}
-	if !moving {
-		conn.addBacklog(-bytes)
-		return false
-	}
-	h.sessions.Add(1)
-	h.order.Begin(session)
-	go func() {
-		defer h.sessions.Add(-1)
-		for next, more := job, true; more; next, more = h.order.Next(session) {
-			next()
-		}
-	}()
-	return true
 }
 
 // refusesWithoutLeader reports whether a refused partition is no longer served, while the image still
@@ -119,9 +74,9 @@ func (o *produceOperation) refusesWithoutLeader() bool {
 	return false
 }
 
-// holdRefusal takes over the reply to a request that had passed hold when a move began.
+// holdRefusal takes over the reply to a request that was past its check for a move when one began.
 func (o *produceOperation) holdRefusal() bool {
-	if o.acks == 0 || o.holdExpired || !o.refusesWithoutLeader() {
+	if o.acks == 0 || o.moveTimedOut || !o.refusesWithoutLeader() {
 		return false
 	}
 	go func() {

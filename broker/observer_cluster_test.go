@@ -47,7 +47,7 @@ func newAssignedBroker(t *testing.T, holder assignment.IncarnationID) assignedBr
 		withResources(resources)(c, o)
 		o.Cluster = &Cluster{Log: b.log, Self: 1, Liveness: b.liveness}
 	})
-	b.prepare = func(b *Broker) { b.data.held.limit = time.Minute }
+	b.prepare = func(b *Broker) { b.data.moveHold = time.Minute }
 	_, err := b.log.Update(t.Context(), func(c *assignment.Change) error {
 		for node := range int32(2) {
 			endpoints := map[string]meta.Endpoint{"PLAINTEXT": {Host: fmt.Sprint("host-", node+1), Port: 9092}}
@@ -81,7 +81,7 @@ func (b assignedBroker) open() {
 }
 
 func (b assignedBroker) awaitHeldProduce() {
-	testutil.Await(b.t, "the produce is held", func() bool { return b.data.held.sessions.Load() == 1 })
+	testutil.Await(b.t, "the produce is held", func() bool { return b.handler.busyQueues() == 1 })
 }
 
 func TestRefusalsWaitForTheNewLeader(t *testing.T) {

@@ -131,7 +131,7 @@ func TestRequestsStayInOrderAroundARecode(t *testing.T) {
 			t.Fatalf("request %d: %+v", i, a)
 		}
 	}
-	testutil.Await(t, "no connection has an order", func() bool { return b.data.recoding.sessions.Load() == 0 }) // it ends after its last append
+	testutil.Await(t, "the queue is empty", c.produces.Empty) // its goroutine ends after the last append
 }
 
 func TestRecodeRefusals(t *testing.T) {

@@ -11,12 +11,12 @@ import (
 	"kaas/internal/base/contain"
 )
 
-// A batch that begins a transaction in a partition waits for the coordinator of its
-// transactional id (KIP-890; docs/dev/coordinators.md). Everything else of the request
-// waits with it, and so do the Produce requests of its connection that come after it.
+// A batch that begins a transaction in a partition waits for the coordinator of its transactional id
+// (KIP-890; docs/dev/coordinators.md). It does so in the connection's queue, so the response and all
+// later Produce requests of the connection wait too, as in Kafka.
 
-// transactionalID is the id as a string. A connection nearly always brings the same
-// one, which is made once.
+// transactionalID returns the id as a string. A connection nearly always sends the same one, so the
+// string is allocated once.
 func transactionalID(r *codec.Request, id []byte) string {
 	c, ok := r.Session.Context.(*connection)
 	if !ok {
@@ -28,80 +28,68 @@ func transactionalID(r *codec.Request, id []byte) string {
 	return c.transactionalID
 }
 
-// askCoordinator asks about the partitions that have kept their batch. The answer
-// goes on with the request on whatever goroutine brings it.
-func (o *produceOperation) askCoordinator() {
-	o.broker.data.transactions.Begin(o.request.Session.ID)
-	add := o.version >= produceAddsPartitions
-	var asked []*producePartition
-	var partitions []coordinators.TopicPartition
-	var first batch.View
+// inTransaction reports whether a batch, which may be invalid, claims to belong to a transaction.
+func inTransaction(v batch.View) bool {
+	return len(v) >= batch.HeaderBytes && v.IsTransactional() && v.HasProducerID()
+}
+
+// verifyAndAppend asks the coordinator about the unverified batches, and appends those that it
+// accepts. It blocks.
+func (o *produceOperation) verifyAndAppend() {
+	adds := o.version >= produceAddsPartitions
+	asked := o.beginVerification(adds)
+	if len(asked) == 0 {
+		return
+	}
+	codes := o.askCoordinator(asked, adds)
+	contain.Point("enlisted produce", o.transactionalID)
+	for i, p := range asked {
+		code := coordinators.ProduceCode(codes[i], o.version >= produceKnowsAbortable, adds)
+		if code != 0 {
+			o.releaseBatch(p)
+			p.code = code
+			if code == kerr.InvalidTxnState.Code {
+				p.message = "Partition was not added to the transaction" // Kafka's text
+			}
+			continue
+		}
+		if o.appendBatch(p) == needsVerification {
+			// The batch got no guard because its transaction was open, and that has ended since.
+			o.releaseBatch(p)
+			p.fail(kerr.InvalidTxnState)
+		}
+	}
+}
+
+// beginVerification takes a guard for each batch that is left, and returns the partitions that the
+// coordinator must be asked about.
+func (o *produceOperation) beginVerification(adds bool) (asked []*producePartition) {
 	for i := range o.partitions {
 		p := &o.partitions[i]
 		if p.batch == nil {
 			continue
 		}
 		v := batch.View(p.batch)
-		first = v // all are of one producer
-		p.guard = p.state.log.BeginVerification(v.ProducerID(), v.ProducerEpoch(), v.BaseSequence(), add)
+		p.checks.guard = p.state.log.BeginVerification(
+			v.ProducerID(), v.ProducerEpoch(), v.BaseSequence(), adds)
+		if p.checks.invalid != nil && p.checks.guard == 0 { // the transaction is open already
+			o.rejectInvalid(p)
+			continue
+		}
 		asked = append(asked, p)
-		partitions = append(partitions, coordinators.TopicPartition{Topic: p.state.topicName, Partition: p.index})
 	}
-	o.broker.coordinators.Enlist(o.transactionalID, first.ProducerID(), first.ProducerEpoch(), partitions, add, func(codes []int16) {
-		if o.broker.data.offLoop.enabled { // the coordinator's goroutine must not wait for this partition's volume
-			go o.verified(asked, slices.Clone(codes))
-			return
-		}
-		o.verified(asked, codes)
-	})
+	return asked
 }
 
-// verified appends what the coordinator has agreed to, and goes on with the requests
-// behind this one.
-func (o *produceOperation) verified(asked []*producePartition, codes []int16) {
-	queues, session := &o.broker.data.transactions, o.request.Session.ID
-	o.appendAgreed(asked, codes) // o may be gone now
-	if next, ok := queues.Next(session); ok {
-		next.appendQueued()
-	}
-}
-
-func (o *produceOperation) appendAgreed(asked []*producePartition, codes []int16) {
-	defer o.request.Guard().Recover(o.broker.Logger)
-	contain.Point("enlisted produce", o.transactionalID)
+// askCoordinator returns the coordinator's error code for each partition.
+func (o *produceOperation) askCoordinator(asked []*producePartition, adds bool) []int16 {
+	partitions := make([]coordinators.TopicPartition, len(asked))
 	for i, p := range asked {
-		if code := coordinators.ProduceCode(codes[i], o.version >= produceKnowsAbortable, o.version >= produceAddsPartitions); code != 0 {
-			p.batch, p.code = nil, code
-			if code == kerr.InvalidTxnState.Code {
-				p.message = "Partition was not added to the transaction" // as Kafka says it
-			}
-		} else if !o.appendOne(p) {
-			// The transaction that made a guard needless has ended in between.
-			p.batch = nil
-			p.fail(kerr.InvalidTxnState)
-		}
+		partitions[i] = coordinators.TopicPartition{Topic: p.state.topicName, Partition: p.index}
 	}
-	o.appended()
-}
-
-// appendQueued appends requests that were queued, in their order, up to the first
-// one that waits itself.
-func (o *produceOperation) appendQueued() {
-	queues, session := &o.broker.data.transactions, o.request.Session.ID
-	for more := true; more; o, more = queues.Next(session) {
-		if o.appendInTurn() {
-			o.askCoordinator()
-			return
-		}
-	}
-}
-
-func (o *produceOperation) appendInTurn() (needsCoordinator bool) {
-	defer o.request.Guard().Recover(o.broker.Logger)
-	contain.Point("enlisted produce", o.transactionalID)
-	if !o.appendVerified() {
-		return true
-	}
-	o.appended()
-	return false
+	first := batch.View(asked[0].batch) // all batches have the same producer
+	answer := make(chan []int16, 1)
+	o.broker.coordinators.Enlist(o.transactionalID, first.ProducerID(), first.ProducerEpoch(),
+		partitions, adds, func(codes []int16) { answer <- slices.Clone(codes) })
+	return <-answer
 }

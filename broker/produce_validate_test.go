@@ -11,18 +11,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/delay"
 	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
 
-// holdWorkers keeps all workers that decompress busy until release is called.
-func holdWorkers(t *testing.T, b *Broker) (release func()) {
-	held := make(chan struct{})
-	for range validateMaxWorkers {
-		b.data.recoding.workers.Push(&delay.Job{Run: func() { <-held }})
+// holdDecoders keeps all decoders busy until release is called.
+func holdDecoders(t *testing.T, b *Broker) (release func()) {
+	decoders := &b.data.decoders
+	for range cap(decoders.busy) {
+		decoders.acquire()
 	}
-	release = sync.OnceFunc(func() { close(held) })
+	release = sync.OnceFunc(func() {
+		for range cap(decoders.busy) {
+			decoders.release()
+		}
+	})
 	t.Cleanup(release)
 	return release
 }
@@ -31,7 +34,7 @@ func holdWorkers(t *testing.T, b *Broker) (release func()) {
 func TestInflatingBatchLeavesTheLoop(t *testing.T) {
 	t.Parallel()
 	b := newDataBroker(t, testTopics{"t": 1})
-	release := holdWorkers(t, b)
+	release := holdDecoders(t, b)
 	zstd := func(value string) *kmsg.ProduceRequest {
 		return produceOne(t, b, 9, 1, "t", 0, buildBatch(batch.Builder{Compression: batch.Zstd}, value))
 	}
@@ -43,7 +46,7 @@ func TestInflatingBatchLeavesTheLoop(t *testing.T) {
 		t.Fatalf("another connection: %+v", a)
 	}
 	if b.dispatch.inFlight.Load() != 3 {
-		t.Fatal("a request was answered before the workers were free")
+		t.Fatal("a request was answered before the decoders were free")
 	}
 	release()
 	for i := range 2 {

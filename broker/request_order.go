@@ -17,7 +17,8 @@ import (
 // may wait for a sync, so that rule would cost a sync for each Produce. Instead a request starts
 // when the earlier ones have taken effect. That is when they end, with these differences:
 //
-//   - Requests of one order.Class start without waiting for each other.
+//   - Requests of one order.Class start without waiting for each other. Produce requests keep
+//     their order in the connection's queue; see produce_queue.go.
 //   - A Fetch or ShareFetch has taken effect when it parks.
 //   - Some effects follow the response: a change of a resource that this broker has not observed
 //     yet, and the markers of a transaction. Their handlers say so on the request's ticket.

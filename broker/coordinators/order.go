@@ -4,6 +4,8 @@ import "sync"
 
 // Order keeps the requests of a connection in their order while one of them waits, for
 // a coordinator or a worker: those behind it queue. The zero value is empty.
+//
+// Deprecated: The broker keeps a queue in each connection instead.
 type Order[T any] struct {
 	mu sync.Mutex
 	// waiting has an entry, perhaps an empty one, while a request of the session waits.

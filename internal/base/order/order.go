@@ -3,6 +3,7 @@
 // A Gate counts the requests that have started and whose effects are not complete. The next request
 // starts when there is none, or when they all share its Class. The connection's event loop calls the
 // Gate and never blocks in it. A request carries a Ticket, which any goroutine may end.
+// Among Appends, which overlap, a Queue keeps the order.
 package order
 
 import (
@@ -16,7 +17,7 @@ type Class uint8
 const (
 	// Alone overlaps with nothing.
 	Alone Class = iota
-	// Appends are Produce requests. They are appended in order and share commits.
+	// Appends are Produce requests. They are appended in order (see Queue) and share commits.
 	Appends
 	// GroupEvents enter their coordinator's mailbox before the handler returns, and share commits.
 	GroupEvents

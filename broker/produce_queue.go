@@ -1,0 +1,95 @@
+package broker
+
+// Produce requests of one connection overlap (request_order.go), and must be appended in the order of
+// their arrival, whatever their topics. The connection's order.Queue sees to that.
+//
+// While the queue is empty, the event loop appends. A request goes into the queue if an earlier one
+// is there, or if it has to wait for one of these:
+//
+//   - the move of a partition to or from this broker (moving.go)
+//   - the decoding of a large compressed batch, or a change of codec (produce_decode.go)
+//   - the volume. A write to a frozen volume blocks until the thaw, and one to a network volume until
+//     its server answers. The log returns ErrWouldBlock to an event loop when a wait is likely.
+//   - the coordinator of its transaction (produce_transaction.go)
+//
+// Only that connection waits. A request leaves the queue when it is appended, so the requests behind
+// it can join its commit.
+//
+// The queued frames count as the connection's backlog, at whose limit netio stops reading it.
+// dataPart.decoders bounds how many queues decode at once, and logstore how many write.
+
+// start appends the request or queues it. It runs on the connection's event loop.
+func (o *produceOperation) start(c *connection) {
+	o.awaitsMove = o.namesMovingPartition()
+	if !o.awaitsMove {
+		// This also runs for a request that will wait, in parallel with the appends before it.
+		o.prepare()
+	}
+	if o.mustQueue() || !c.produces.Empty() || !o.appendOnLoop(c) {
+		o.backlogBytes = int32(o.request.FrameBytes())
+		c.addBacklog(o.backlogBytes)
+		c.produces.Push(o)
+		return
+	}
+	o.appended()
+}
+
+// mustQueue reports whether the request is known to wait before any append has been tried.
+func (o *produceOperation) mustQueue() bool {
+	// Verification takes a partition's lock, whose holder may be waiting for one of the volumes.
+	return o.awaitsMove || o.needsDecoder || o.verify && o.broker.data.severalVolumes
+}
+
+// appendOnLoop appends the batches that need no wait, and reports whether those were all.
+func (o *produceOperation) appendOnLoop(c *connection) bool {
+	if c.inFrame {
+		o.deferWakes(&c.wakes)
+		o.inFrameOf = c.conn
+		o.pipelined = c.conn != nil && c.pipelining.next(c.conn.InFlight())
+	}
+	o.onLoop = true
+	complete := o.appendBatches()
+	o.inFrameOf, o.pipelined, o.onLoop = nil, false, false
+	return complete
+}
+
+// deferWakes leaves the wake of parked fetches to the end of the frames that were read together.
+func (o *produceOperation) deferWakes(wakes *deferredWakes) {
+	for i := range o.partitions {
+		if p := &o.partitions[i]; p.batch != nil && p.state.purgatory.waiting.Load() > 0 {
+			wakes.hold(p.state)
+		}
+	}
+}
+
+// Run implements order.Entry. It runs on the goroutine of the connection's queue.
+func (o *produceOperation) Run() {
+	defer o.request.Guard().Recover(o.broker.Logger)
+	o.appendBlocking()
+	o.appended()
+}
+
+// appendBlocking gives every partition its offsets or its error, and waits where it has to.
+func (o *produceOperation) appendBlocking() {
+	defer o.leaveBacklog()
+	if o.awaitsMove {
+		o.moveTimedOut = !o.broker.awaitMove(o.namesMovingPartition)
+		o.prepare()
+	}
+	if o.needsDecoder {
+		if !o.broker.data.severalVolumes {
+			// Read the next request meanwhile, even if this one fills the backlog by itself.
+			o.leaveBacklog()
+		}
+		o.decodeBatches()
+	}
+	if !o.appendBatches() {
+		o.verifyAndAppend()
+	}
+}
+
+// leaveBacklog stops counting the request's frame in the backlog. It may be called again.
+func (o *produceOperation) leaveBacklog() {
+	connectionOf(o.request).addBacklog(-o.backlogBytes)
+	o.backlogBytes = 0
+}
