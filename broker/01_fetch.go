@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/auth"
+	"kaas/broker/internal/fetchreply"
+	"kaas/broker/internal/purgatory"
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/delay"
@@ -43,7 +45,7 @@ const (
 //
 // The handler runs on the event loop. It answers at once when there is enough to
 // read, when a partition answers with an error, or when max_wait_ms is 0; else
-// the request is parked (purgatory.go) and whoever moves a watermark completes
+// the request is parked (package purgatory) and whoever moves a watermark completes
 // it. Records leave as file ranges. What is not in memory is read by the cold
 // workers, never on the loop. From a network volume they copy all records
 // (fetch_copy.go). Records in the bucket are waited for like new ones
@@ -76,7 +78,7 @@ func (b *Broker) fetchAPI() codec.API {
 }
 
 // fetchOperation is one Fetch on its way. It has one owner at a time: the event
-// loop, then whoever parkState names. Pooled.
+// loop, then whoever its purgatory.State names. Pooled.
 type fetchOperation struct {
 	// wasHeld: it has waited for a move (moving.go).
 	wasHeld bool
@@ -104,7 +106,7 @@ type fetchOperation struct {
 	names      []byte // of the topics, once the frame is released
 	aborted    []logstore.AbortedTxn
 	copied     *bufpool.Buf // holds the records from a network volume, see copyRecords
-	reply      fetchReply
+	reply      fetchreply.Writer
 	// What the last collect found.
 	readable  int  // bytes of records in the answer
 	available int  // the sum of the partitions', which min_bytes is compared with
@@ -112,20 +114,17 @@ type fetchOperation struct {
 	urgent    bool // an error or a diverging epoch: answer at once
 	downloads bool // a partition waits for the bucket
 
-	// Parking; see purgatory.go.
-	parked                   parkState
-	parkedBytes              int64 // taken from dataPart.parking
-	deadline                 delay.Deadline
-	linked                   bool // in the partitions' lists, the heap and the connection's chain
-	chain                    *parkedFetches
-	chainPrevious, chainNext *fetchOperation // guarded by chain.mu
-	nextWoken                *fetchOperation // chain of whoever woke it
-	woken, cold              delay.Job
+	// Parking; see package purgatory.
+	parked      purgatory.Request
+	parkedBytes int64 // taken from the purgatory's memory
+	deadline    delay.Deadline
+	linked      bool // in the partitions' lists, the heap and the connection's list
+	cold        delay.Job
 }
 
 // fetchPartition is one partition of a fetch with its result.
 type fetchPartition struct {
-	waiter fetchWaiter
+	waiter purgatory.Waiter
 
 	// What was asked. topicName is a view into the frame, or the session's.
 	topicName          []byte
@@ -185,7 +184,7 @@ func (b *Broker) handleFetch(request *codec.Request) {
 	o.maxBytes = min(o.maxBytes, copyBytes)
 	o.minBytes = min(int(view.MinBytes), o.maxBytes)
 	o.maxWait = millis.Duration(view.MaxWaitMs)
-	o.parked.own()
+	o.parked.Own()
 	if code := o.openSession(&view, session); code != nil {
 		o.respondError(code)
 		return
@@ -334,7 +333,7 @@ func (o *fetchOperation) decide() {
 		return
 	}
 	if !o.linked && !o.reserveParking() {
-		o.broker.data.parking.pause(connectionOf(o.request), len(o.partitions), o.maxWait)
+		connectionOf(o.request).Mute(o.broker.data.purgatory.Memory.Pause(len(o.partitions), o.maxWait))
 		o.maxWait = 0
 		if o.broker.data.copiesRecords && o.readable > 0 {
 			o.releaseSlices()
@@ -572,7 +571,7 @@ func (o *fetchOperation) releaseSlices() {
 // link makes the operation reachable by whoever can wake it. False: the
 // connection has gone, and so has the operation.
 func (o *fetchOperation) link() bool {
-	if !connectionOf(o.request).fetches.add(o) {
+	if !connectionOf(o.request).fetches.Add(&o.parked) {
 		o.drop()
 		return false
 	}
@@ -580,20 +579,19 @@ func (o *fetchOperation) link() bool {
 	for i := range o.partitions {
 		p := &o.partitions[i]
 		if p.refused == nil {
-			p.waiter.operation = o
-			p.state.purgatory.add(&p.waiter)
+			p.state.purgatory.Add(&p.waiter, &o.parked)
 		}
 	}
-	o.broker.data.fetchDeadlines.Add(&o.deadline, o.maxWait)
+	o.broker.data.purgatory.Deadlines.Add(&o.deadline, o.maxWait)
 	for i := range o.partitions {
 		// What moved between the read and the link, nobody has signalled.
 		if p := &o.partitions[i]; p.refused == nil && p.moved(o) {
-			p.waiter.dirty.Store(true)
-			o.parked.signal(parkDirty)
+			p.waiter.Dirty.Store(true)
+			o.parked.Signal(purgatory.Dirty)
 		}
 	}
-	if o.broker.data.stopping.Load() {
-		o.parked.signal(parkForced)
+	if o.broker.data.purgatory.Stopping() {
+		o.parked.Signal(purgatory.Forced)
 	}
 	return true
 }
@@ -616,10 +614,10 @@ func (o *fetchOperation) unlink() {
 		return
 	}
 	for i := range o.partitions {
-		o.partitions[i].waiter.remove()
+		o.partitions[i].waiter.Remove()
 	}
-	o.broker.data.fetchDeadlines.Cancel(&o.deadline)
-	o.chain.remove(o)
+	o.broker.data.purgatory.Deadlines.Cancel(&o.deadline)
+	o.parked.LeaveConnection()
 	o.linked = false
 }
 
@@ -643,28 +641,28 @@ func (o *fetchOperation) recoverPanic(guard codec.Guard, b *Broker) {
 	o.unlink()
 	o.releaseSlices()
 	o.releaseCopies()
-	o.reply.discard()
-	b.data.parking.release(o.parkedBytes)
+	o.reply.Discard()
+	b.data.purgatory.Memory.Release(o.parkedBytes)
 	o.request.Fail(err)
 }
 
 // settle acts on the signals until the operation is answered or parked.
 func (o *fetchOperation) settle() {
 	for {
-		signals := o.parked.take()
+		signals := o.parked.Take()
 		switch {
-		case signals&parkCancelled != 0:
+		case signals&purgatory.Cancelled != 0:
 			o.drop()
 			return
-		case signals&parkForced != 0:
+		case signals&purgatory.Forced != 0:
 			o.maxWait = 0
 			o.complete()
 			return
-		case signals&parkDirty != 0 && o.enough():
+		case signals&purgatory.Dirty != 0 && o.enough():
 			o.complete()
 			return
 		}
-		if o.parked.park() {
+		if o.parked.Park() {
 			return
 		}
 	}
@@ -677,7 +675,7 @@ func (o *fetchOperation) enough() bool {
 	urgent := false
 	for i := range o.partitions {
 		p := &o.partitions[i]
-		if !p.waiter.dirty.Load() || !p.waiter.dirty.Swap(false) {
+		if !p.waiter.Dirty.Load() || !p.waiter.Dirty.Swap(false) {
 			continue
 		}
 		if o.minBytes <= 1 && p.state.removed.Load() {
@@ -707,7 +705,7 @@ func (o *fetchOperation) enough() bool {
 func (o *fetchOperation) complete() { o.start() }
 
 // Expire implements delay.Expirer.
-func (o *fetchOperation) Expire() bool { return o.parked.signal(parkForced) }
+func (o *fetchOperation) Expire() bool { return o.parked.Signal(purgatory.Forced) }
 
 // Expired implements delay.Expirer.
 func (o *fetchOperation) Expired() { o.run() }
@@ -723,14 +721,13 @@ func (o *fetchOperation) drop() {
 // finish gives request and operation back. The sink has been told.
 func (o *fetchOperation) finish() {
 	o.request.Finish()
-	o.broker.data.parking.release(o.parkedBytes)
+	o.broker.data.purgatory.Memory.Release(o.parkedBytes)
 	o.parkedBytes, o.names = 0, o.names[:0]
 	o.releaseCopies()
 	for i := range o.partitions {
 		p := &o.partitions[i]
 		p.topicName, p.state, p.refused, p.download = nil, nil, nil, nil
-		p.waiter.operation = nil
-		p.waiter.dirty.Store(false)
+		p.waiter.Dirty.Store(false)
 	}
 	o.partitions, o.aborted, o.readable = o.partitions[:0], o.aborted[:0], 0
 	o.named.end()

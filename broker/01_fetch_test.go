@@ -283,24 +283,23 @@ func TestLongPollEndsOnTimeWithEmptyRecords(t *testing.T) {
 	assertNothingParked(t, b)
 }
 
-// +checklocksignore: what is asserted is that nobody is left who could lock.
 func assertNothingParked(t testing.TB, b *Broker) {
 	t.Helper()
 	for _, topic := range slices.Collect(b.view.Load().topics.Values()) {
 		name := topic.name
 		for _, p := range topic.partitions {
-			if n := p.purgatory.waiting.Load(); n != 0 || p.purgatory.head != nil {
+			if n := p.purgatory.Len(); n != 0 {
 				t.Fatalf("%d fetches are still parked on %s-%d", n, name, p.index)
 			}
 		}
 	}
-	if n := b.data.fetchDeadlines.Len(); n != 0 {
+	if n := b.data.purgatory.Deadlines.Len(); n != 0 {
 		t.Fatalf("%d deadlines are left", n)
 	}
 }
 
 func parkedOn(b *Broker, topic string, index int32) int32 {
-	return b.topic(topic).partitions[index].purgatory.waiting.Load()
+	return b.topic(topic).partitions[index].purgatory.Len()
 }
 
 func TestAppendWakesWhenMinBytesAreThere(t *testing.T) {
@@ -370,7 +369,7 @@ func TestClosedConnectionDropsItsFetches(t *testing.T) {
 	other := testConnection()
 	request := fetchOf(t, b, spec)
 	stays := send(t, b, other, request)
-	c.fetches.close()
+	c.fetches.Close()
 	for _, sink := range []*replySink{first, second, send(t, b, c, fetchOf(t, b, spec))} {
 		waitFor(t, sink)
 		if sink.reply != nil {

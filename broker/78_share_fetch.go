@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/broker/internal/purgatory"
 	"kaas/codec"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/millis"
@@ -56,7 +57,7 @@ func (b *Broker) handleShareFetch(request *codec.Request) {
 	if b.data.copiesRecords {
 		o.maxBytes = min(o.maxBytes, limits.NetworkFetchBytes)
 	}
-	o.deadline.Owner, o.woken.Run, o.cold.Run = o, o.run, o.runCold
+	o.deadline.Owner, o.parked.Continue.Run, o.cold.Run = o, o.run, o.runCold
 	change := o.readPartitions(&m)
 	partitions := max(b.data.shares.sessions.Size(o.key), len(change.Add))
 	copyBytes, reserved := b.reserveFetch(request, int64(partitions)*shareFetchPartitionBytes)
@@ -139,7 +140,7 @@ func (o *shareOperation) settle(blocking bool) {
 	defer o.recoverPanic(o.request, o.request.Guard())
 	data := &o.broker.data
 	for {
-		due := o.parked.take()&parkForced != 0 || o.linked && data.stopping.Load()
+		due := o.parked.Take()&purgatory.Forced != 0 || o.linked && data.purgatory.Stopping()
 		if o.collect(blocking, due || o.urgent || o.maxWait <= 0) {
 			data.cold.Push(&o.cold)
 			return
@@ -152,7 +153,7 @@ func (o *shareOperation) settle(blocking bool) {
 			}
 			return
 		case !o.linked && !o.reserveParking():
-			data.parking.pause(o.conn, len(o.fetches), o.maxWait)
+			o.conn.Mute(data.purgatory.Memory.Pause(len(o.fetches), o.maxWait))
 			o.urgent = true
 		case !o.linked:
 			o.link() // and look again: nobody has signalled what happened before
@@ -161,7 +162,7 @@ func (o *shareOperation) settle(blocking bool) {
 			return
 		default:
 			o.request.Order.End()
-			if o.parked.park() {
+			if o.parked.Park() {
 				return
 			}
 		}
@@ -175,7 +176,7 @@ func (o *shareOperation) satisfied() bool {
 
 // abandoned reports whether nobody could acknowledge the records that the fetch acquires.
 func (o *shareOperation) abandoned() bool {
-	return o.session.Ended() || o.conn.closed.Load() || o.broker.data.stopping.Load()
+	return o.session.Ended() || o.conn.closed.Load() || o.broker.data.purgatory.Stopping()
 }
 
 // reserveParking moves the fetch from the memory for responses to that for parked fetches.
@@ -183,8 +184,8 @@ func (o *shareOperation) reserveParking() bool {
 	if o.parkedBytes > 0 { // it was parked before a move
 		return true
 	}
-	bytes := parkedFetchBytes + int64(len(o.fetches)+cap(o.acks))*shareFetchPartitionBytes
-	if !o.broker.data.parking.take(bytes) {
+	bytes := purgatory.RequestBytes + int64(len(o.fetches)+cap(o.acks))*shareFetchPartitionBytes
+	if !o.broker.data.purgatory.Memory.Take(bytes) {
 		return false
 	}
 	o.parkedBytes = bytes
@@ -211,8 +212,8 @@ func (o *shareOperation) recoverPanic(request *codec.Request, guard codec.Guard)
 	for i := range o.fetches {
 		o.fetches[i].releaseRecords()
 	}
-	o.reply.discard()
-	o.broker.data.parking.release(o.parkedBytes)
+	o.reply.Discard()
+	o.broker.data.purgatory.Memory.Release(o.parkedBytes)
 	request.Fail(err)
 }
 
@@ -223,7 +224,7 @@ func (o *shareOperation) link() {
 			p.waiter = p.share.addWaiter(o)
 		}
 	}
-	o.broker.data.fetchDeadlines.Add(&o.deadline, o.maxWait)
+	o.broker.data.purgatory.Deadlines.Add(&o.deadline, o.maxWait)
 }
 
 func (o *shareOperation) unlink() {
@@ -234,7 +235,7 @@ func (o *shareOperation) unlink() {
 	for i := range o.fetches {
 		o.fetches[i].unlink()
 	}
-	o.broker.data.fetchDeadlines.Cancel(&o.deadline)
+	o.broker.data.purgatory.Deadlines.Cancel(&o.deadline)
 }
 
 func (p *shareItem) unlink() {
@@ -252,7 +253,7 @@ func (o *shareOperation) interrupt() {
 }
 
 // Expire implements delay.Expirer.
-func (o *shareOperation) Expire() bool { return o.parked.signal(parkForced) }
+func (o *shareOperation) Expire() bool { return o.parked.Signal(purgatory.Forced) }
 
 // Expired implements delay.Expirer.
 func (o *shareOperation) Expired() { o.run() }

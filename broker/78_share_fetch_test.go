@@ -491,7 +491,7 @@ func TestConcurrentShareConsumersGetEachRecordOnce(t *testing.T) {
 		for i := range 8 {
 			c := f.consumer(fmt.Sprint(i))
 			consumers.Go(func() {
-				for acks := []shareAck(nil); !b.data.stopping.Load(); {
+				for acks := []shareAck(nil); !b.data.purgatory.Stopping(); {
 					r := c.fetchRequest(25, acks...)
 					r.Topics[0].Partitions, acks = r.Topics[0].Partitions[:1], nil
 					for _, topic := range receive[*kmsg.ShareFetchResponse](t, r, c.start(r).sink).Topics {

@@ -1,9 +1,6 @@
 package broker
 
 import (
-	"bytes"
-	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -11,7 +8,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/budget"
-	"kaas/internal/base/bufpool"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 )
@@ -61,82 +57,4 @@ func TestProduceKeepsItsOrderAcrossRoutes(t *testing.T) {
 	if tails.Usage().Waits == 0 {
 		t.Error("the share was never full")
 	}
-}
-
-// unreadSink keeps its buffers, as the connection of a client that does not read.
-type unreadSink struct {
-	*replySink
-	held []*bufpool.Buf
-}
-
-func (s *unreadSink) Bytes(b *bufpool.Buf) {
-	b.Retain()
-	s.held = append(s.held, b)
-	s.replySink.Bytes(b)
-}
-
-func TestResponsesCopyBufferedRecordsIfTheyHaveMemory(t *testing.T) {
-	t.Parallel()
-	for _, copies := range []bool{true, false} {
-		for _, fileBytes := range []int{0, 100, 2 * fetchCopyBytes} { // a large commit would write the tail
-			t.Run(fmt.Sprint(copies, fileBytes), func(t *testing.T) {
-				t.Parallel()
-				b, tails := newBufferingBroker(t, 1<<20)
-				slice := readBuffered(t, b, fileBytes)
-				want := make([]byte, slice.Len)
-				if err := slice.CopyTo(want); err != nil {
-					t.Fatal(err)
-				}
-				sink := &unreadSink{replySink: newReplySink()}
-				buf := bufpool.Get(64 << 10)
-				defer buf.Release()
-				r := fetchReply{sink: sink, buf: buf, b: buf.B[:0], copiesSmall: copies}
-				r.records(&slice, nil)
-				r.flush()
-				if !bytes.Equal(sink.reply[4:], want) || r.bytes != len(sink.reply) {
-					t.Errorf("the response has %d bytes and counts %d, want %d", len(sink.reply), r.bytes, 4+len(want))
-				}
-				for _, held := range sink.held {
-					if copies {
-						t.Cleanup(held.Release)
-					} else {
-						held.Release()
-					}
-				}
-				for _, topic := range []string{"t", "warm"} {
-					putWithoutCommit(t, b, topic, "this frees the tail")
-				}
-				testutil.Await(t, "no tail is pinned", func() bool { return tails.UsedBytes() == 0 })
-			})
-		}
-	}
-}
-
-func putWithoutCommit(t *testing.T, b *Broker, topic, value string) {
-	t.Helper()
-	log := b.Store.Get(topic, 0)
-	if _, err := log.Append(testBatch(value), logstore.AppendOptions{LeaderEpoch: log.LeaderEpoch()}); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// readBuffered returns a slice of about fileBytes in the file, and one batch in memory.
-func readBuffered(t *testing.T, b *Broker, fileBytes int) (slice logstore.Slice) {
-	log, value := b.Store.Get("t", 0), strings.Repeat("m", 10_000)
-	// The tail's timer may come between the append and the read.
-	testutil.Await(t, "a read ends in memory", func() bool {
-		slice.Release()
-		offset := log.LogEndOffset()
-		if fileBytes > 0 {
-			putWithoutCommit(t, b, "t", strings.Repeat("f", fileBytes))
-		}
-		put(t, b, "t", 0, value)
-		var err error
-		if slice, err = log.Read(offset, 1<<20, true, logstore.ReadUncommitted); err != nil {
-			t.Fatal(err)
-		}
-		got, _ := valuesOf(t, slice.Buffered())
-		return slices.Equal(got, []string{value})
-	})
-	return slice
 }

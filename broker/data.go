@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/broker/internal/purgatory"
 	"kaas/codec"
 	"kaas/internal/base/delay"
 	"kaas/internal/base/remotelog"
@@ -15,25 +16,19 @@ import (
 	"kaas/obs"
 )
 
-const (
-	// fetchInlineWakes is how many parked fetches are completed by the goroutine that moved the high watermark; the
-	// rest goes to the completion workers, so that a partition with many readers doesn't hold up the next commit.
-	fetchInlineWakes = 16
-	// fetchWorkers complete woken fetches; fetchColdWorkers read what is not in memory. Their queues are chains
-	// through the operations, so they are bounded by the requests under way.
-	fetchWorkers     = 2
-	fetchColdWorkers = 4
-)
+// fetchColdWorkers read what is not in memory. Their queue is a chain through the operations, so it is
+// bounded by the requests under way.
+const fetchColdWorkers = 4
 
 // dataPart is the state of produce, fetch and the offset lookups.
 //
-// Its goroutines: those of two timers, the completion workers and the cold
+// Its goroutines: those of the purgatory, the timer of Produce and the cold
 // workers. All end with stop.
 type dataPart struct {
-	sessions fetchSessions
-	parking  parking
-	shares   shareTable
-	decoders decoders
+	sessions  fetchSessions
+	purgatory purgatory.Purgatory
+	shares    shareTable
+	decoders  decoders
 	// severalVolumes says that log.dirs spans several file systems or a network volume. One of them
 	// may then block while the others work.
 	severalVolumes bool
@@ -42,10 +37,7 @@ type dataPart struct {
 	moveHold         time.Duration
 	downloads        awaitedDownloads
 	remoteLookups    remoteLookups
-	fetchDeadlines   delay.Timer
 	produceDeadlines delay.Timer
-	// woken completes fetches beyond those that whoever woke them completes itself.
-	woken delay.Queue
 	// cold runs what may wait for a disk or burn time: reads of what is not in
 	// memory, lookups by time.
 	cold delay.Queue
@@ -56,8 +48,6 @@ type dataPart struct {
 	// faults limits the lines about storage that fails: at the rate of the requests
 	// they would fill the disk that is left.
 	faults obs.Limited
-	// stopping: no fetch is parked any more.
-	stopping atomic.Bool
 }
 
 // dataAPIs is a list that APIs joins.
@@ -68,14 +58,13 @@ func (b *Broker) dataAPIs() []codec.API {
 // start runs at the end of New; stop runs in Close.
 func (d *dataPart) start(b *Broker) error {
 	d.sessions.init(int(b.Config.MaxIncrementalFetchSessionCacheSlots), b.memory.Sessions, b.Clock)
-	d.parking.share = b.memory.Requests
+	d.purgatory.Memory.Requests = b.memory.Requests
 	d.resident = (*logstore.Slice).Resident
 	d.severalVolumes = b.Store != nil && b.Store.SeveralVolumes()
 	d.copiesRecords = b.Store != nil && b.Store.OnNetwork()
 	d.remoteLookups.start(b.Logger)
-	d.fetchDeadlines.Start()
+	d.purgatory.Start()
 	d.produceDeadlines.Start()
-	d.woken.Start(fetchWorkers)
 	d.cold.Start(fetchColdWorkers)
 	d.decoders.init()
 	b.hooks.partitionRemoved = append(b.hooks.partitionRemoved, func(p *partitionState) { b.wakeFetches(p) })
@@ -85,9 +74,8 @@ func (d *dataPart) start(b *Broker) error {
 func (d *dataPart) stop() {
 	d.answerParked()
 	d.shares.stop()
-	d.fetchDeadlines.Stop()
+	d.purgatory.Stop()
 	d.produceDeadlines.Stop()
-	d.woken.Stop()
 	d.cold.Stop()
 	d.sessions.expire(0)
 }
@@ -107,10 +95,7 @@ func (b *Broker) guarded(r *codec.Request, step func()) func() {
 
 // answerParked answers every parked fetch with what there is.
 func (d *dataPart) answerParked() {
-	// A fetch that parks now looks at stopping after it has put its deadline into
-	// the heap: either it is forced here, or it forces itself.
-	d.stopping.Store(true)
-	d.fetchDeadlines.ForceAll()
+	d.purgatory.AnswerAll()
 	d.remoteLookups.cancel()
 }
 
@@ -132,7 +117,7 @@ var (
 // Advanced implements logstore.Listener: it wakes the fetches of the partition, unless
 // an event loop does in a moment.
 func (b *Broker) Advanced(p *logstore.Partition) {
-	if state := stateOf(p); state != nil && state.purgatory.held.Load() == 0 {
+	if state := stateOf(p); state != nil && !state.purgatory.WakesDeferred() {
 		b.wakeFetches(state)
 	}
 }
@@ -165,16 +150,7 @@ func sliceOf(r netio.FileRange) *logstore.Slice {
 // wakeFetches goes on with the fetches that wait for the partition: a few here,
 // the rest on the completion workers. No lock is held.
 func (b *Broker) wakeFetches(p *partitionState) {
-	woken := p.purgatory.wake()
-	for n := 0; woken != nil; n++ {
-		o := woken
-		woken, o.nextWoken = o.nextWoken, nil
-		if n < fetchInlineWakes {
-			o.run()
-		} else {
-			b.data.woken.Push(&o.woken)
-		}
-	}
+	b.data.purgatory.Wake(&p.purgatory)
 	if shares := p.shares.Load(); shares != nil {
 		for _, s := range *shares {
 			s.wake()

@@ -112,7 +112,7 @@ func testConnection() *connection {
 	return c
 }
 
-// File implements fileSink.
+// File takes the records of a fetch.
 func (s *replySink) File(r netio.FileRange) {
 	b := make([]byte, r.Len)
 	if r.Mem != nil {

@@ -11,6 +11,8 @@ import (
 
 	"kaas/auth"
 	"kaas/auth/sasl"
+	"kaas/broker/internal/fetchreply"
+	"kaas/broker/internal/purgatory"
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/contain"
@@ -51,7 +53,7 @@ type connection struct {
 	conn     *netio.Conn
 	observer *observer
 	// fetches are those that are parked; they end with the connection.
-	fetches parkedFetches
+	fetches purgatory.ConnectionList
 	// fetchTurn is that of the partition that led its last answer, if the broker's bound cut that; else 0. Writer: who owns a fetch.
 	fetchTurn atomic.Uint64
 	// transactionalID of its last transactional produce.
@@ -59,13 +61,20 @@ type connection struct {
 	// shareGroup is the group of the last share session that it opened.
 	shareGroup atomic.Pointer[string]
 	closed     atomic.Bool
-	// copyBytes is the memory that its last fetch lacked for copying records; see fetch_copy.go.
-	copyBytes atomic.Int64
-	reading   readingState
+	// copies is used on a network volume; see fetch_copy.go.
+	copies  fetchreply.CopyMemory
+	reading readingState
 }
 
 // connectionOf is the connection that a request came by.
 func connectionOf(r *codec.Request) *connection { return r.Session.Context.(*connection) }
+
+// Mute stops reading the connection for a while. It does nothing for a session without a socket.
+func (c *connection) Mute(pause time.Duration) {
+	if c.conn != nil {
+		c.conn.Mute(pause)
+	}
+}
 
 // dispatcher holds what dispatch reserves for requests under way.
 type dispatcher struct {
@@ -108,7 +117,7 @@ func (b *Broker) OnClose(c *netio.Conn, err error) {
 	if !opened {
 		return
 	}
-	state.fetches.close()
+	state.fetches.Close()
 	state.closed.Store(true)
 	b.dispatch.readers.forget(state)
 	b.data.shares.disconnect(state)

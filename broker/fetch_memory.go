@@ -3,82 +3,16 @@ package broker
 import (
 	"math/bits"
 	"sync"
-	"sync/atomic"
-	"time"
 	"unsafe"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/monotonic"
+	"kaas/broker/internal/purgatory"
 )
 
 const (
 	fetchPartitionBytes = int64(unsafe.Sizeof(fetchPartition{})) + 8 // with namedPartitions
-	// parkedFetchBytes is the operation, the request and the slot of a parked fetch.
-	parkedFetchBytes = 1 << 10
 	// parkedFrameBytes is the largest frame that a parked fetch keeps.
 	parkedFrameBytes = 1 << 10
-	// narrowFetchBytes: only fetches up to this size may use the last of the parking memory.
-	narrowFetchBytes = 32 << 10
-
-	// Fetches that cannot be parked are paced to one per unparkedFetchTime, plus
-	// unparkedPartitionTime for each partition. That is about ten times their CPU time.
-	unparkedFetchTime     = 100 * time.Microsecond
-	unparkedPartitionTime = 4 * time.Microsecond
-	unparkedMinPause      = 100 * time.Millisecond
-	unparkedMaxPause      = 5 * time.Second
 )
-
-// parking bounds the memory of parked fetches and share fetches to a quarter of the minimum for
-// requests, plus a loan. They may wait for weeks, so nothing ever waits for that memory, and they
-// borrow only what state could have taken.
-//
-// A fetch that does not fit is answered at once with what there is. Its connection is then not read
-// for a part of the time that it would have waited. So the client does not spin, and its next fetch
-// waits in the socket.
-type parking struct {
-	share     *budget.Share
-	usedBytes atomic.Int64
-	// pacedUntil is the monotonic time up to which pauses have been given out.
-	pacedUntil atomic.Int64
-}
-
-func (p *parking) take(bytes int64) bool {
-	wanted := p.usedBytes.Add(bytes)
-	if bytes > narrowFetchBytes {
-		wanted += p.share.MinimumBytes() / 16
-	}
-	if own := p.share.MinimumBytes() / 4; wanted > own && wanted > own+p.loanBytes() {
-		p.usedBytes.Add(-bytes)
-		return false
-	}
-	p.share.Take(bytes)
-	return true
-}
-
-// loanBytes leaves half of what the share can borrow to frames.
-func (p *parking) loanBytes() int64 {
-	return min(p.share.SpareStateBytes(), (p.share.LimitBytes()-p.share.MinimumBytes())/2)
-}
-
-func (p *parking) release(bytes int64) {
-	if bytes > 0 {
-		p.usedBytes.Add(-bytes)
-		p.share.Release(bytes)
-	}
-}
-
-// pause mutes the connection of a fetch that could not be parked.
-func (p *parking) pause(c *connection, partitions int, maxWait time.Duration) {
-	p.share.CountEvictions(1)
-	now := monotonic.Nanos(time.Now())
-	pause := time.Duration(max(p.pacedUntil.Load()-now, 0))
-	pause += unparkedFetchTime + time.Duration(partitions)*unparkedPartitionTime
-	pause = min(pause, unparkedMaxPause)
-	p.pacedUntil.Store(now + int64(pause)) // a lost update only shortens a pause
-	if c.conn != nil {
-		c.conn.Mute(min(max(pause, unparkedMinPause), maxWait))
-	}
-}
 
 // reserveParking moves the fetch from the memory for responses to that for parked fetches.
 func (o *fetchOperation) reserveParking() bool {
@@ -89,8 +23,8 @@ func (o *fetchOperation) reserveParking() bool {
 		o.copyNames()
 		o.request.ReleaseFrame()
 	}
-	bytes := parkedFetchBytes + int64(cap(o.partitions))*fetchPartitionBytes + int64(cap(o.names))
-	if !o.broker.data.parking.take(bytes) {
+	bytes := purgatory.RequestBytes + int64(cap(o.partitions))*fetchPartitionBytes + int64(cap(o.names))
+	if !o.broker.data.purgatory.Memory.Take(bytes) {
 		return false
 	}
 	o.parkedBytes = bytes
@@ -145,7 +79,7 @@ func newFetchOperation(capacity int) *fetchOperation {
 	}
 	o := &fetchOperation{partitions: make([]fetchPartition, 0, capacity)}
 	o.deadline.Owner = o
-	o.woken.Run = o.run
+	o.parked.Continue.Run = o.run
 	o.cold.Run = o.runCold
 	return o
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/broker/internal/fetchreply"
+	"kaas/broker/internal/purgatory"
 	"kaas/codec"
 	"kaas/internal/base/budget"
 	"kaas/internal/base/bufpool"
@@ -24,7 +26,7 @@ func countFetchMemory(b *Broker, limitBytes int64) {
 	memory.Groups.Take(limitBytes) // leaves nothing to borrow
 	b.memory.Requests, b.memory.Responses, b.memory.Sessions = memory.Requests, memory.Responses, memory.Sessions
 	b.dispatch.answers = b.newAnswerBudget()
-	b.data.parking.share, b.data.sessions.share = memory.Requests, memory.Sessions
+	b.data.purgatory.Memory.Requests, b.data.sessions.share = memory.Requests, memory.Sessions
 }
 
 func idleFetchOf(partitions int32) fetchSpec {
@@ -37,7 +39,7 @@ func idleFetchOf(partitions int32) fetchSpec {
 
 func awaitParkedFetches(t *testing.T, b *Broker, count int) {
 	t.Helper()
-	testutil.Await(t, "the fetches are parked", func() bool { return b.data.fetchDeadlines.Len() == count })
+	testutil.Await(t, "the fetches are parked", func() bool { return b.data.purgatory.Deadlines.Len() == count })
 }
 
 func TestFetchesThatCannotParkAreAnsweredAndPaced(t *testing.T) {
@@ -54,7 +56,7 @@ func TestFetchesThatCannotParkAreAnsweredAndPaced(t *testing.T) {
 		early.send(wide, id)
 		early.receive(wide, id)
 	}
-	if took := time.Since(began); took < 2*unparkedMinPause {
+	if took := time.Since(began); took < 2*purgatory.MinPause {
 		t.Errorf("three idle fetches took %v", took)
 	}
 	small.send(narrow, 1)
@@ -94,7 +96,7 @@ func TestFetchesBorrowUntilStateNeedsTheMemory(t *testing.T) {
 	const consumers = 6 // the minimums hold one
 	b := newDataBroker(t, testTopics{"t": 1})
 	memory := budget.New(16 << 20)
-	b.data.parking.share = memory.Requests
+	b.data.purgatory.Memory.Requests = memory.Requests
 	b.data.sessions.init(100, memory.Sessions, time.Now)
 	spec := idleFetchOf(1000)
 	spec.epoch = fetchSessionInitial
@@ -178,7 +180,7 @@ func TestFetchEstimatesMatchTheHeap(t *testing.T) {
 	var unread []*unreadFetchSink
 	spec = idleFetchOf(300)
 	for index := range spec.partitions {
-		put(t, b, "t", index, strings.Repeat("x", 2*fetchCopyBytes))
+		put(t, b, "t", index, strings.Repeat("x", 2*fetchreply.SmallRecordsBytes))
 	}
 	compare(b.memory.Responses, spec, func(request kmsg.Request) {
 		sink := &unreadFetchSink{replySink: newReplySink()}
@@ -254,7 +256,7 @@ func TestFetchThatCouldNotCopyWaitsForMemoryNextTime(t *testing.T) {
 func TestShareFetchThatCannotParkIsAnswered(t *testing.T) {
 	f := newShareFixture(t, 1)
 	share := budget.NewShare("requests", 8<<10) // parks one
-	f.data.parking.share = share
+	f.data.purgatory.Memory.Requests = share
 	parked := f.consumer("a").fetch(1).waits()
 	f.awaitParked(1)
 	other := f.consumer("b")

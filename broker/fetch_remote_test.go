@@ -161,7 +161,7 @@ func TestMissDoesNotCountTowardsMinBytes(t *testing.T) {
 	request := fetchOf(t, b, spec)
 	slices.Reverse(request.Topics[0].Partitions)
 	sink := send(t, b, testConnection(), request)
-	testutil.Await(t, "the fetch is parked", func() bool { return stateOf(b.Store.Get("t", 0)).purgatory.waiting.Load() == 1 })
+	testutil.Await(t, "the fetch is parked", func() bool { return stateOf(b.Store.Get("t", 0)).purgatory.Len() == 1 })
 	remote.end()
 	wantFetched(t, request, sink, "0:r 1:l")
 }

@@ -113,7 +113,7 @@ func TestRefusalsWaitForTheNewLeader(t *testing.T) {
 	if f.ErrorCode != kerr.NotLeaderForPartition.Code || f.CurrentLeader.LeaderID != 2 || f.CurrentLeader.LeaderEpoch != 1 || fetched.Brokers[1].Host != "host-2" {
 		t.Errorf("Fetch: %+v", fetched)
 	}
-	if left.purgatory.waiting.Load() != 0 {
+	if left.purgatory.Len() != 0 {
 		t.Error("the fetch is still parked")
 	}
 }

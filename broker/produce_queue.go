@@ -56,7 +56,7 @@ func (o *produceOperation) appendOnLoop(c *connection) bool {
 // deferWakes leaves the wake of parked fetches to the end of the frames that were read together.
 func (o *produceOperation) deferWakes(wakes *deferredWakes) {
 	for i := range o.partitions {
-		if p := &o.partitions[i]; p.batch != nil && p.state.purgatory.waiting.Load() > 0 {
+		if p := &o.partitions[i]; p.batch != nil && p.state.purgatory.Len() > 0 {
 			wakes.hold(p.state)
 		}
 	}

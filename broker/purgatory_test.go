@@ -5,58 +5,12 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/testkit/testutil"
 )
-
-// Whoever signals and whoever parks agree on one owner, and no signal is lost.
-func TestParkStateHasOneOwner(t *testing.T) {
-	t.Parallel()
-	var state parkState
-	state.own()
-	var owners atomic.Int32
-	owners.Store(1)
-	var seen, sent atomic.Int64
-	own := func() { // runs as owner until it parks
-		for {
-			if owners.Load() != 1 {
-				t.Error("two owners")
-			}
-			if state.take()&parkDirty != 0 {
-				seen.Add(1)
-			}
-			owners.Add(-1)
-			if state.park() {
-				return
-			}
-			owners.Add(1)
-		}
-	}
-	own()
-	var wait sync.WaitGroup
-	for range 4 {
-		wait.Go(func() {
-			for range 20_000 {
-				sent.Add(1)
-				if state.signal(parkDirty) {
-					owners.Add(1)
-					own()
-				}
-			}
-		})
-	}
-	wait.Wait()
-	if bits := state.bits.Load(); bits != 0 {
-		t.Fatalf("bits %b are left: a signal was lost", bits)
-	}
-	if seen.Load() == 0 || seen.Load() > sent.Load() {
-		t.Fatalf("%d of %d signals were seen", seen.Load(), sent.Load())
-	}
-}
 
 // Produces that came at once wake a fetch of several partitions once, at their end: it finds the news of all of them. An
 // append of another loop meanwhile relies on that, too.
@@ -77,7 +31,7 @@ func TestWakesAreDeferredToTheEndOfFrames(t *testing.T) {
 		c := producer
 		if producer.inFrame = partition < 2; partition == 2 {
 			c = testConnection() // of another loop
-			topic.partitions[2].purgatory.held.Add(1)
+			topic.partitions[2].purgatory.DeferWakes()
 		}
 		produce := produceOne(t, b, 9, 1, "t", partition, testBatch("x"))
 		receive[*kmsg.ProduceResponse](t, produce, send(t, b, c, produce))
@@ -85,7 +39,7 @@ func TestWakesAreDeferredToTheEndOfFrames(t *testing.T) {
 			t.Fatal("answered before the end of what came at once")
 		}
 	}
-	topic.partitions[2].purgatory.held.Add(-1)
+	topic.partitions[2].purgatory.EndDeferral()
 	producer.wakes.wake(b)
 	for _, p := range receive[*kmsg.FetchResponse](t, request, sink).Topics[0].Partitions {
 		if values, _ := valuesOf(t, p.RecordBatches); len(values) != 1 {
@@ -147,7 +101,7 @@ func followAll(t *testing.T, b *Broker, random *rand.Rand, partitions int32, cou
 		sink := send(t, b, c, request)
 		if random.IntN(10) == 0 {
 			// The connection goes while the fetch waits, or just after.
-			c.fetches.close()
+			c.fetches.Close()
 			c = testConnection()
 			waitFor(t, sink)
 			continue

@@ -133,7 +133,7 @@ func (f *shareFixture) awaitLoaded(n int) {
 
 func (f *shareFixture) awaitParked(n int) {
 	f.t.Helper()
-	testutil.Await(f.t, fmt.Sprint(n, " fetches are parked"), func() bool { return f.data.fetchDeadlines.Len() == n })
+	testutil.Await(f.t, fmt.Sprint(n, " fetches are parked"), func() bool { return f.data.purgatory.Deadlines.Len() == n })
 }
 
 // shareConsumer is a member of "g" with a connection and a session.

@@ -144,7 +144,7 @@ func (s *sharePartition) loaded(stored sharestate.State) {
 // would, and a later load would skip the records that have taken those offsets.
 func (s *sharePartition) writeRepair(id sharepartition.WriteID, repair sharestate.State) {
 	s.table.store.Write(s.key, repair, func(err *kerr.Error) {
-		if err != kerr.CoordinatorNotAvailable || s.dropped.Load() || s.table.broker.data.stopping.Load() {
+		if err != kerr.CoordinatorNotAvailable || s.dropped.Load() || s.table.broker.data.purgatory.Stopping() {
 			s.written(id, err, nil)
 			return
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/broker/internal/purgatory"
 	"kaas/internal/base/contain"
 	"kaas/internal/base/millis"
 	"kaas/internal/share/sharepartition"
@@ -320,12 +321,8 @@ func (s *sharePartition) wakeFor(reason shareWake) {
 		}
 		s.waiters.MoveToBack(first)
 		s.mu.Unlock()
-		switch o := first.Value.(*shareOperation); {
-		case !o.parked.signal(parkDirty):
-		case n < fetchInlineWakes:
-			o.run()
-		default:
-			s.table.broker.data.woken.Push(&o.woken)
+		if o := first.Value.(*shareOperation); o.parked.Signal(purgatory.Dirty) {
+			s.table.broker.data.purgatory.Resume(&o.parked, n)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"sort"
 	"sync"
 
+	"kaas/broker/internal/fetchreply"
+	"kaas/broker/internal/purgatory"
 	"kaas/codec/batch"
 	"kaas/internal/base/millis"
 	"kaas/internal/base/remotelog"
@@ -103,7 +105,7 @@ func (o *shareOperation) attach(p *shareItem) {
 		p.waiter = p.share.addWaiter(o)
 	}
 	if p.share.dropped.Load() {
-		o.parked.signal(parkDirty)
+		o.parked.Signal(purgatory.Dirty)
 	}
 }
 
@@ -280,13 +282,12 @@ func (o *shareOperation) read(p *shareItem, r shareRead, found *shareBatches, bl
 func (o *shareOperation) load(p *shareItem, blocking bool) error {
 	switch s := &p.slice; {
 	case s.OnNetwork():
-		if p.copied = o.request.CountedBuffer(s.Len); p.copied == nil {
-			o.conn.copyBytes.Store(int64(s.Len))
+		if p.copied = o.conn.copies.Buffer(o.request, s.Len); p.copied == nil {
 			o.urgent = true
 			p.releaseRecords()
 			return nil
 		}
-		return copySlice(p.state.log, s, p.copied, 0)
+		return fetchreply.CopySlice(p.state.log, s, p.copied, 0)
 	case !blocking && !o.broker.data.resident(s):
 		return logstore.ErrWouldBlock
 	case blocking && !s.Warm():

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/broker/internal/fetchreply"
 	"kaas/codec"
 	"kaas/internal/share/sharesession"
 	"kaas/quota"
@@ -19,55 +20,55 @@ func (o *shareOperation) respond() {
 	request, isFetch := o.request, o.request.Key == shareFetchKey
 	defer o.recoverPanic(request, request.Guard())
 	rows := o.rows()
-	topics, size := 0, replySize{headerBytes: fetchReplyBytes + o.ranges*acquiredRangeBytes}
+	topics, size := 0, fetchreply.Size{HeaderBytes: fetchreply.ResponseBytes + o.ranges*acquiredRangeBytes}
 	for i, p := range rows {
 		if i == 0 || p.TopicID != rows[i-1].TopicID {
 			topics++
-			size.headerBytes += fetchReplyTopicBytes
+			size.HeaderBytes += fetchreply.TopicBytes
 		}
-		size.addPartition(&p.slice)
+		size.AddPartition(&p.slice)
 		if p.ackErr != nil {
-			size.headerBytes += len(p.ackErr.Message)
+			size.HeaderBytes += len(p.ackErr.Message)
 		}
 	}
 	r := &o.reply
-	r.begin(request, size, true)
+	r.Begin(request, size, true)
 	if isFetch {
-		r.int32(o.conn.quota.ChargeBytes(quota.Consume, size.headerBytes+size.smallBytes+o.recordBytes))
+		r.Int32(o.conn.quota.ChargeBytes(quota.Consume, size.HeaderBytes+size.SmallBytes+o.recordBytes))
 	} else {
-		r.int32(o.conn.quota.ThrottleMs(0))
+		r.Int32(o.conn.quota.ThrottleMs(0))
 	}
-	r.int16(0)
-	r.length(-1)
+	r.Int16(0)
+	r.Length(-1)
 	if isFetch || request.Version >= shareAcknowledgeWithDuration {
-		r.int32(o.config.RecordLockDurationMs)
+		r.Int32(o.config.RecordLockDurationMs)
 	}
-	r.length(topics)
+	r.Length(topics)
 	redirected := false
 	for len(rows) > 0 {
 		n := 1
 		for n < len(rows) && rows[n].TopicID == rows[0].TopicID {
 			n++
 		}
-		r.b = append(r.b, rows[0].TopicID[:]...)
-		r.length(n)
+		r.B = append(r.B, rows[0].TopicID[:]...)
+		r.Length(n)
 		for _, p := range rows[:n] {
 			redirected = o.encodePartition(r, p, isFetch) || redirected
 		}
-		r.noTags()
+		r.NoTags()
 		rows = rows[n:]
 	}
 	if redirected {
-		r.b = append(r.b, o.broker.nodeEndpoints(request.Session)...)
+		r.B = append(r.B, o.broker.nodeEndpoints(request.Session)...)
 	} else {
-		r.length(0)
+		r.Length(0)
 	}
-	r.noTags()
+	r.NoTags()
 	o.request, o.acks, o.fetches, o.entries = nil, nil, nil, nil // the session keeps o until its next request
 	request.Order.End()
-	request.Replied(r.done())
+	request.Replied(r.Done())
 	request.Finish()
-	o.broker.data.parking.release(o.parkedBytes)
+	o.broker.data.purgatory.Memory.Release(o.parkedBytes)
 }
 
 // rows are the partitions of the response, sorted. The first response of a session has all that were
@@ -104,7 +105,7 @@ func (o *shareOperation) rows() []*shareItem {
 }
 
 // encodePartition reports whether it has named a leader.
-func (o *shareOperation) encodePartition(r *fetchReply, p *shareItem, isFetch bool) (redirected bool) {
+func (o *shareOperation) encodePartition(r *fetchreply.Writer, p *shareItem, isFetch bool) (redirected bool) {
 	var code, ackCode int16
 	message := ""
 	if p.code != nil {
@@ -113,7 +114,7 @@ func (o *shareOperation) encodePartition(r *fetchReply, p *shareItem, isFetch bo
 	if p.ackErr != nil {
 		ackCode, message = p.ackErr.Code, p.ackErr.Message
 	}
-	r.int32(p.Index)
+	r.Int32(p.Index)
 	if isFetch {
 		o.encodeError(r, code, "")
 	}
@@ -124,38 +125,38 @@ func (o *shareOperation) encodePartition(r *fetchReply, p *shareItem, isFetch bo
 			leader, epoch = -1, -1
 		}
 	}
-	r.int32(leader)
-	r.int32(epoch)
-	r.noTags()
+	r.Int32(leader)
+	r.Int32(epoch)
+	r.NoTags()
 	if isFetch {
 		o.encodeRecords(r, p)
 	}
-	r.noTags()
+	r.NoTags()
 	return redirected
 }
 
-func (o *shareOperation) encodeError(r *fetchReply, code int16, message string) {
+func (o *shareOperation) encodeError(r *fetchreply.Writer, code int16, message string) {
 	if code != 0 {
 		o.request.API.CountError(code)
 	}
-	if r.int16(code); message == "" {
-		r.length(-1)
+	if r.Int16(code); message == "" {
+		r.Length(-1)
 	} else {
-		r.b = codec.AppendText(r.b, message, true)
+		r.B = codec.AppendText(r.B, message, true)
 	}
 }
 
-func (o *shareOperation) encodeRecords(r *fetchReply, p *shareItem) {
+func (o *shareOperation) encodeRecords(r *fetchreply.Writer, p *shareItem) {
 	if p.slice.Len > 0 {
 		p.state.bytesOut.Add(int64(p.slice.Len))
 	}
-	r.records(&p.slice, p.copied)
-	r.length(len(p.acquired))
+	r.Records(&p.slice, p.copied)
+	r.Length(len(p.acquired))
 	for _, a := range p.acquired {
-		r.int64(a.First)
-		r.int64(a.Last)
-		r.int16(a.DeliveryCount)
-		r.noTags()
+		r.Int64(a.First)
+		r.Int64(a.Last)
+		r.Int16(a.DeliveryCount)
+		r.NoTags()
 		o.broker.data.shares.counters.acquired.Add(a.Last - a.First + 1)
 	}
 	p.releaseRecords()

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/broker/internal/fetchreply"
+	"kaas/broker/internal/purgatory"
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/delay"
@@ -58,11 +60,11 @@ type shareOperation struct {
 	recordBytes, ranges int // in the response
 	urgent, readsAgain  bool
 	linked, wasHeld     bool
-	parked              parkState
+	parked              purgatory.Request
 	parkedBytes         int64 // taken from dataPart.parking
-	reply               fetchReply
+	reply               fetchreply.Writer
 	deadline            delay.Deadline
-	woken, cold         delay.Job
+	cold                delay.Job
 }
 
 // shareItem is one partition of a request with its result.
@@ -107,7 +109,7 @@ func (b *Broker) beginShare(request *codec.Request, group, member *string, epoch
 	default:
 		o := &shareOperation{broker: b, request: request, conn: connectionOf(request), epoch: epoch,
 			key: sharesession.Key{Group: *group, Member: *member}, config: b.data.shares.config(*group)}
-		o.parked.own()
+		o.parked.Own()
 		return o
 	}
 	return nil

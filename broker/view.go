@@ -3,6 +3,7 @@ package broker
 import (
 	"sync/atomic"
 
+	"kaas/broker/internal/purgatory"
 	"kaas/internal/base/cowmap"
 	"kaas/logstore"
 	"kaas/meta"
@@ -63,8 +64,8 @@ type partitionState struct {
 	index   int32
 	// bytesIn and recordsIn count what producers have appended here (traffic.go).
 	bytesIn, recordsIn atomic.Int64
-	// purgatory holds the parked fetches (purgatory.go).
-	purgatory partitionPurgatory
+	// purgatory holds the parked fetches.
+	purgatory purgatory.PartitionList
 	// shares are the share partitions that are loaded. shareTable replaces the list.
 	shares atomic.Pointer[[]*sharePartition]
 
