@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/auth"
+	"kaas/broker/internal/served"
 	"kaas/codec"
 	"kaas/codec/batch"
 	"kaas/internal/base/allowance"
@@ -149,7 +150,7 @@ type producePartition struct {
 	index     int32
 	first     bool // of its topic
 	siblings  int  // partitions of the topic, in the first one
-	state     *partitionState
+	state     *served.Partition
 	// batch is what remains to be appended, and nil once the partition has its result. It is a view
 	// into the frame, unless it was recoded. Before prepare it has the records as they were sent.
 	batch  []byte
@@ -372,8 +373,8 @@ func isTransactional(records []byte) bool {
 func (o *produceOperation) preparePartition(p *producePartition) {
 	b, records := o.broker, p.batch
 	p.batch = nil
-	l, unknown := b.leadership(o.nameOf(p))
-	p.state = l.served
+	l, unknown := b.catalog.Find(o.nameOf(p))
+	p.state = l.Partition
 	if unknown == kerr.UnknownTopicID {
 		p.fail(unknown)
 		return
@@ -395,7 +396,7 @@ func (o *produceOperation) preparePartition(p *producePartition) {
 	case o.acks < -1 || o.acks > 1:
 		p.fail(kerr.InvalidRequiredAcks)
 		return
-	case meta.IsInternalTopicName(p.state.topicName) && string(o.request.ClientID) != adminClientID:
+	case meta.IsInternalTopicName(p.state.TopicName) && string(o.request.ClientID) != adminClientID:
 		p.fail(kerr.InvalidTopicException)
 		return
 	case len(one) > bufpool.HugeBytes && b.tooLargeToRewrite(p.state, one):
@@ -411,19 +412,19 @@ func (o *produceOperation) preparePartition(p *producePartition) {
 	if batch.View(one).Compression() != batch.None {
 		o.compressedBytes += len(one)
 	}
-	if p.state.log.WantsRecode(one) {
+	if p.state.Log.WantsRecode(one) {
 		o.needsDecoder = true
 	}
 }
 
 // tooLargeToRewrite reports whether the broker would have to hold more copies of a batch than fit.
-func (b *Broker) tooLargeToRewrite(state *partitionState, one []byte) bool {
+func (b *Broker) tooLargeToRewrite(state *served.Partition, one []byte) bool {
 	return int64(len(one)) > allowance.LargestItemBytes(&b.memory) &&
-		(state.log.Config().CleanupCompact || state.log.WantsRecode(one))
+		(state.Log.Config().CleanupCompact || state.Log.WantsRecode(one))
 }
 
-func (o *produceOperation) nameOf(p *producePartition) partitionName {
-	return partitionName{byID: o.version >= produceWithTopicIDs, topic: p.topicName, id: p.topicID, index: p.index}
+func (o *produceOperation) nameOf(p *producePartition) served.PartitionName {
+	return served.PartitionName{ByID: o.version >= produceWithTopicIDs, Topic: p.topicName, TopicID: p.topicID, Index: p.index}
 }
 
 // appendOutcome is how an attempt to append a batch has ended.
@@ -441,7 +442,7 @@ const (
 // appendBatch tries to append the batch of one partition.
 func (o *produceOperation) appendBatch(p *producePartition) appendOutcome {
 	// The leader may have changed while the request was in the queue.
-	if code := o.broker.leadershipOf(p.state).err(); code != nil {
+	if code := o.broker.catalog.Recheck(p.state).Err(); code != nil {
 		o.releaseBatch(p)
 		p.fail(code)
 		return hasResult
@@ -454,9 +455,9 @@ func (o *produceOperation) appendBatch(p *producePartition) appendOutcome {
 		o.rejectInvalid(p)
 		return hasResult
 	}
-	result, err := p.state.log.TryAppend(p.batch, logstore.AppendOptions{
+	result, err := p.state.Log.TryAppend(p.batch, logstore.AppendOptions{
 		Origin:       logstore.OriginClient,
-		LeaderEpoch:  p.state.log.LeaderEpoch(),
+		LeaderEpoch:  p.state.Log.LeaderEpoch(),
 		Verify:       o.verify,
 		Guard:        p.checks.guard,
 		Stamped:      p.checks.stamped,
@@ -469,8 +470,8 @@ func (o *produceOperation) appendBatch(p *producePartition) appendOutcome {
 		return o.appendRefused(p, err, result.LogAppendTimeMs >= 0)
 	}
 	if !result.Duplicate {
-		p.state.bytesIn.Add(int64(len(p.batch)))
-		p.state.recordsIn.Add(result.LastOffset - result.BaseOffset + 1)
+		p.state.BytesIn.Add(int64(len(p.batch)))
+		p.state.RecordsIn.Add(result.LastOffset - result.BaseOffset + 1)
 	}
 	o.releaseBatch(p)
 	p.baseOffset, p.logAppendTimeMs, p.logStartOffset = result.BaseOffset, result.LogAppendTimeMs, result.LogStartOffset
@@ -481,7 +482,7 @@ func (o *produceOperation) appendBatch(p *producePartition) appendOutcome {
 		p.waiter.Offset = result.LastOffset + 1
 		p.waiter.OpenCount = result.OpenCount
 		p.commit.Store(commitPending)
-	} else if p.state.log.HighWatermark() <= result.LastOffset {
+	} else if p.state.Log.HighWatermark() <= result.LastOffset {
 		connectionOf(o.request).earlyAckAt = o.request.ReceivedAt
 	}
 	return hasResult
@@ -517,9 +518,9 @@ func (o *produceOperation) mayWrite(p *producePartition) bool {
 	name := ""
 	switch {
 	case p.state != nil:
-		name = p.state.topicName
+		name = p.state.TopicName
 	case o.version >= produceWithTopicIDs:
-		name = o.broker.topicName(p.topicID)
+		name = o.broker.catalog.TopicName(p.topicID)
 	default:
 		name = string(p.topicName)
 	}
@@ -531,7 +532,7 @@ func (p *producePartition) fail(code *kerr.Error) { p.code = code.Code }
 // appendFailed takes over what the log says (Kafka: ReplicaManager.appendToLocalLog):
 // the log start offset goes with the errors that come from the records' content.
 func (p *producePartition) appendFailed(b *Broker, err error) {
-	if gone := b.noLongerServed(p.state); gone != nil {
+	if gone := b.catalog.NoLongerServed(p.state); gone != nil {
 		err = gone // that is why the log was closed
 	}
 	code := kafkaError(err)
@@ -539,7 +540,7 @@ func (p *producePartition) appendFailed(b *Broker, err error) {
 	switch code {
 	case kerr.UnknownTopicOrPartition, kerr.NotLeaderForPartition, kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.CorruptMessage, kerr.KafkaStorageError:
 	default:
-		p.logStartOffset = p.state.log.LogStartOffset()
+		p.logStartOffset = p.state.Log.LogStartOffset()
 	}
 	var rejected *logstore.RejectedError
 	if errors.As(err, &rejected) {
@@ -553,11 +554,11 @@ func (p *producePartition) appendFailed(b *Broker, err error) {
 		b.data.faults.Warn(b.Logger, "a transaction was refused", "error", err)
 	}
 	if errors.Is(err, logstore.ErrWrongCRC) {
-		end := p.state.log.LogEndOffset()
-		p.message = fmt.Sprintf("The batch for %s-%d does not match its CRC and was not appended at offset %d.", p.state.topicName, p.index, end)
-		b.data.faults.Warn(b.Logger, "a produced batch does not match its CRC and was refused", "topic", p.state.topicName, "partition", p.index, "offset", end)
+		end := p.state.Log.LogEndOffset()
+		p.message = fmt.Sprintf("The batch for %s-%d does not match its CRC and was not appended at offset %d.", p.state.TopicName, p.index, end)
+		b.data.faults.Warn(b.Logger, "a produced batch does not match its CRC and was refused", "topic", p.state.TopicName, "partition", p.index, "offset", end)
 	}
-	b.storageFault("append failed", p.state.topicName, p.index, code, err)
+	b.storageFault("append failed", p.state.TopicName, p.index, code, err)
 }
 
 // oneBatch cuts the one batch out of the records of a partition.
@@ -637,7 +638,7 @@ func (o *produceOperation) awaitCommits(timeout time.Duration) {
 		o.releaseFrame()
 		for i := range o.partitions {
 			if p := &o.partitions[i]; p.waiter.Offset > 0 {
-				p.state.log.WhenCommitted(&p.waiter)
+				p.state.Log.WhenCommitted(&p.waiter)
 			}
 		}
 		if o.pending.Load() > 1 {

@@ -144,7 +144,7 @@ func TestProduceErrors(t *testing.T) {
 					t.Fatalf("v%d: message %q", version, *answer.ErrorMessage)
 				}
 			}
-			if end := b.topic("t").partitions[0].log.LogEndOffset(); end != 0 {
+			if end := b.catalog.Topic("t").Partitions[0].Log.LogEndOffset(); end != 0 {
 				t.Fatalf("%d records were appended", end)
 			}
 		})
@@ -184,7 +184,7 @@ func TestProduceWithoutAcks(t *testing.T) {
 	if sink.reply != nil || sink.closed != nil {
 		t.Fatalf("reply %x, closed %v", sink.reply, sink.closed)
 	}
-	if end := b.topic("t").partitions[0].log.LogEndOffset(); end != 1 {
+	if end := b.catalog.Topic("t").Partitions[0].Log.LogEndOffset(); end != 1 {
 		t.Fatalf("end offset %d", end)
 	}
 	sink = send(t, b, testConnection(), produceOne(t, b, 9, 0, "nope", 0, testBatch("x")))
@@ -217,7 +217,7 @@ func TestProduceToManyPartitionsAnswersEach(t *testing.T) {
 			}
 		}
 	}
-	if end := b.topic("t").partitions[1].log.HighWatermark(); end != 11 {
+	if end := b.catalog.Topic("t").Partitions[1].Log.HighWatermark(); end != 11 {
 		t.Fatalf("end offset of t-1 is %d", end)
 	}
 }
@@ -254,7 +254,7 @@ func TestMalformedProduceClosesTheConnection(t *testing.T) {
 			t.Fatal("answered")
 		}
 	}
-	if end := b.topic("t").partitions[0].log.LogEndOffset(); end != 0 {
+	if end := b.catalog.Topic("t").Partitions[0].Log.LogEndOffset(); end != 0 {
 		t.Fatalf("%d records of a malformed request were appended", end)
 	}
 }
@@ -273,7 +273,7 @@ func TestProduceTimeoutAgainstCommit(t *testing.T) {
 		view := produceViewOf(t, request)
 		o.fill(&view)
 		p := &o.partitions[0]
-		p.state, p.baseOffset = b.topic("t").partitions[0], 7
+		p.state, p.baseOffset = b.catalog.Topic("t").Partitions[0], 7
 		p.commit.Store(commitPending)
 		o.pending.Store(2) // the handler's share and the waiter's
 		o.timed = true

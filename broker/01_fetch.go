@@ -12,6 +12,7 @@ import (
 	"kaas/auth"
 	"kaas/broker/internal/fetchreply"
 	"kaas/broker/internal/purgatory"
+	"kaas/broker/internal/served"
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/delay"
@@ -134,9 +135,9 @@ type fetchPartition struct {
 	maxBytes           int32
 	currentLeaderEpoch int32
 	lastFetchedEpoch   int32
-	state              *partitionState // nil: refused says why
-	refused            *kerr.Error     // decided before reading; only NOT_LEADER_OR_FOLLOWER makes the answer urgent
-	entry              int32           // in the session
+	state              *served.Partition // nil: refused says why
+	refused            *kerr.Error       // decided before reading; only NOT_LEADER_OR_FOLLOWER makes the answer urgent
+	entry              int32             // in the session
 
 	// What came out.
 	code             int16
@@ -263,9 +264,9 @@ func (o *fetchOperation) resolve() {
 	asked, may := "", true // of the topic before: partitions of one come together
 	for i := range o.partitions {
 		p := &o.partitions[i]
-		if p.state == nil || p.state.removed.Load() {
-			l, refused := b.leadership(o.nameOf(p))
-			p.state, p.refused = l.served, refused
+		if p.state == nil || p.state.Removed.Load() {
+			l, refused := b.catalog.Find(o.nameOf(p))
+			p.state, p.refused = l.Partition, refused
 		}
 		if o.follower {
 			if p.refused == nil {
@@ -276,12 +277,12 @@ func (o *fetchOperation) resolve() {
 		name := ""
 		switch {
 		case p.state != nil:
-			name = p.state.topicName
+			name = p.state.TopicName
 		case o.usesTopicIDs():
 			if p.refused == kerr.UnknownTopicID {
 				continue
 			}
-			name = b.topicName(p.topicID)
+			name = b.catalog.TopicName(p.topicID)
 		default:
 			name = string(p.topicName)
 		}
@@ -294,8 +295,8 @@ func (o *fetchOperation) resolve() {
 	}
 }
 
-func (o *fetchOperation) nameOf(p *fetchPartition) partitionName {
-	return partitionName{byID: o.usesTopicIDs(), topic: p.topicName, id: p.topicID, index: p.index}
+func (o *fetchOperation) nameOf(p *fetchPartition) served.PartitionName {
+	return served.PartitionName{ByID: o.usesTopicIDs(), Topic: p.topicName, TopicID: p.topicID, Index: p.index}
 }
 
 func (p *fetchPartition) refuse(code *kerr.Error) { p.state, p.refused = nil, code }
@@ -392,7 +393,7 @@ func (o *fetchOperation) collect(blocking bool) (cold bool) {
 		o.available += p.available
 		cut = cut || left < int(p.maxBytes) && p.code == 0 && p.hasMore(first)
 		if n := p.slice.Len; n > 0 {
-			first, turn = false, cmp.Or(turn, p.state.turn)
+			first, turn = false, cmp.Or(turn, p.state.Serial)
 			o.readable += n
 			if !o.shortened && p.slice.More() && left <= int(p.maxBytes) {
 				// The answer is full: Kafka fills what is left with a part of the next batch. The other
@@ -467,16 +468,16 @@ func (p *fetchPartition) fail(b *Broker, err error) {
 }
 
 // readError is the error code for a read that failed. It logs what only an operator can mend.
-func (b *Broker) readError(p *partitionState, offset int64, err error) *kerr.Error {
-	if gone := b.noLongerServed(p); gone != nil {
+func (b *Broker) readError(p *served.Partition, offset int64, err error) *kerr.Error {
+	if gone := b.catalog.NoLongerServed(p); gone != nil {
 		err = gone // that is why the log was closed
 	}
 	code := kafkaError(err)
 	if code == kerr.CorruptMessage {
 		b.data.faults.Warn(b.Logger, "a fetch met a damaged batch; check the data with kaas doctor",
-			"topic", p.topicName, "partition", p.index, "offset", offset, "error", err)
+			"topic", p.TopicName, "partition", p.Index, "offset", offset, "error", err)
 	}
-	b.storageFault("fetch failed", p.topicName, p.index, code, err)
+	b.storageFault("fetch failed", p.TopicName, p.Index, code, err)
 	return code
 }
 
@@ -484,10 +485,10 @@ func (b *Broker) readError(p *partitionState, offset int64, err error) *kerr.Err
 // and UnifiedLog.read). At most maxBytes, except that first lets the first batch
 // come whole.
 func (p *fetchPartition) read(o *fetchOperation, maxBytes int, first, blocking bool) error {
-	if gone := o.broker.noLongerServed(p.state); gone != nil {
+	if gone := o.broker.catalog.NoLongerServed(p.state); gone != nil {
 		return gone
 	}
-	log := p.state.log
+	log := p.state.Log
 	// Watermarks are loaded before the read: what moves later is seen by the check after parking.
 	// In this order the last stable offset is never above the high watermark.
 	p.lastStableOffset, p.highWatermark, p.logStartOffset = log.LastStableOffset(), log.HighWatermark(), log.LogStartOffset()
@@ -579,7 +580,7 @@ func (o *fetchOperation) link() bool {
 	for i := range o.partitions {
 		p := &o.partitions[i]
 		if p.refused == nil {
-			p.state.purgatory.Add(&p.waiter, &o.parked)
+			p.state.Fetches.Add(&p.waiter, &o.parked)
 		}
 	}
 	o.broker.data.purgatory.Deadlines.Add(&o.deadline, o.maxWait)
@@ -599,14 +600,14 @@ func (o *fetchOperation) link() bool {
 // moved says whether more is visible than the last read saw, its download has
 // ended, or the partition was removed.
 func (p *fetchPartition) moved(o *fetchOperation) bool {
-	return p.state.removed.Load() || p.visibleEnd(o) != p.bound || p.downloadEnded()
+	return p.state.Removed.Load() || p.visibleEnd(o) != p.bound || p.downloadEnded()
 }
 
 func (p *fetchPartition) visibleEnd(o *fetchOperation) int64 {
 	if o.committed {
-		return p.state.log.LastStableOffset()
+		return p.state.Log.LastStableOffset()
 	}
-	return p.state.log.HighWatermark()
+	return p.state.Log.HighWatermark()
 }
 
 func (o *fetchOperation) unlink() {
@@ -678,7 +679,7 @@ func (o *fetchOperation) enough() bool {
 		if !p.waiter.Dirty.Load() || !p.waiter.Dirty.Swap(false) {
 			continue
 		}
-		if o.minBytes <= 1 && p.state.removed.Load() {
+		if o.minBytes <= 1 && p.state.Removed.Load() {
 			return true
 		}
 		p.reset()

@@ -285,11 +285,11 @@ func TestLongPollEndsOnTimeWithEmptyRecords(t *testing.T) {
 
 func assertNothingParked(t testing.TB, b *Broker) {
 	t.Helper()
-	for _, topic := range slices.Collect(b.view.Load().topics.Values()) {
-		name := topic.name
-		for _, p := range topic.partitions {
-			if n := p.purgatory.Len(); n != 0 {
-				t.Fatalf("%d fetches are still parked on %s-%d", n, name, p.index)
+	for topic := range b.catalog.View().Topics() {
+		name := topic.Name
+		for _, p := range topic.Partitions {
+			if n := p.Fetches.Len(); n != 0 {
+				t.Fatalf("%d fetches are still parked on %s-%d", n, name, p.Index)
 			}
 		}
 	}
@@ -299,7 +299,7 @@ func assertNothingParked(t testing.TB, b *Broker) {
 }
 
 func parkedOn(b *Broker, topic string, index int32) int32 {
-	return b.topic(topic).partitions[index].purgatory.Len()
+	return b.catalog.Topic(topic).Partitions[index].Fetches.Len()
 }
 
 func TestAppendWakesWhenMinBytesAreThere(t *testing.T) {

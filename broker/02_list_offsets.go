@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/broker/internal/served"
 	"kaas/codec"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore"
@@ -177,11 +178,11 @@ func (l *listOffsets) lookup(topic string, asked *kmsg.ListOffsetsRequestTopicPa
 	if !knownTimestamp(asked.Timestamp, version) {
 		return kerr.UnsupportedVersion
 	}
-	state, unknown := l.broker.partition(topic, asked.Partition)
+	state, unknown := l.broker.catalog.Partition(topic, asked.Partition)
 	if unknown != nil {
 		return unknown
 	}
-	log := state.log
+	log := state.Log
 	if err := log.Err(); errors.Is(err, logstore.ErrFenced) {
 		return err // another broker may have moved the offsets on
 	}
@@ -193,7 +194,7 @@ func (l *listOffsets) lookup(topic string, asked *kmsg.ListOffsetsRequestTopicPa
 	isolation := l.isolation()
 	switch asked.Timestamp {
 	case timestampLatest:
-		answer.Offset, answer.LeaderEpoch = visibleEnd(log, isolation), log.RecordEpoch()
+		answer.Offset, answer.LeaderEpoch = served.VisibleEnd(log, isolation), log.RecordEpoch()
 	case timestampEarliest:
 		answerOffset(log, log.LogStartOffset(), answer)
 		if l.withLost {
@@ -259,7 +260,7 @@ func newestRecord(ctx context.Context, log *logstore.Partition, isolation logsto
 		at = logstore.TimestampOffset{Offset: log.LogStartOffset(), TimestampMs: -1}
 		at.LeaderEpoch, _ = epochOfOffset(log, at.Offset)
 	}
-	return at, err == nil && at.Offset < visibleEnd(log, isolation), err
+	return at, err == nil && at.Offset < served.VisibleEnd(log, isolation), err
 }
 
 // isolation of the request: a replica, and Kafka's debugging consumer (-2), see
@@ -272,16 +273,6 @@ func (l *listOffsets) isolation() logstore.Isolation {
 		return logstore.ReadCommitted
 	}
 	return logstore.ReadUncommitted
-}
-
-func visibleEnd(log *logstore.Partition, isolation logstore.Isolation) int64 {
-	switch isolation {
-	case logstore.ReadLogEnd:
-		return log.LogEndOffset()
-	case logstore.ReadCommitted:
-		return log.LastStableOffset()
-	}
-	return log.HighWatermark()
 }
 
 func knownTimestamp(timestamp int64, version int16) bool {

@@ -226,7 +226,7 @@ func TestLargestTimestampInAnOpenTransaction(t *testing.T) {
 			receive[*kmsg.ProduceResponse](t, produce, send(t, b, testConnection(), produce))
 		}
 	}
-	log := b.topic("t").partitions[0].log
+	log := b.catalog.Topic("t").Partitions[0].Log
 	put(t, b, "t", 0, "plain")
 	for put := time.Now().UnixMilli(); time.Now().UnixMilli() == put; { // the next one is of a later millisecond
 		runtime.Gosched()

@@ -83,17 +83,17 @@ func (b *Broker) offsetForLeaderEpoch(topic string, asked *kmsg.OffsetForLeaderE
 		answer.ErrorCode = kerr.TopicAuthorizationFailed.Code
 		return answer, true
 	}
-	state, unknown := b.partition(topic, asked.Partition)
+	state, unknown := b.catalog.Partition(topic, asked.Partition)
 	if unknown != nil {
 		answer.ErrorCode = unknown.Code
 		return answer, true
 	}
-	if err := checkLeaderEpoch(state.log, asked.CurrentLeaderEpoch); err != nil {
+	if err := checkLeaderEpoch(state.Log, asked.CurrentLeaderEpoch); err != nil {
 		answer.ErrorCode = errorCode(err)
 		return answer, true
 	}
-	epoch, epochEnd := endOffsetForEpoch(state.log, asked.LeaderEpoch)
-	end, err := state.log.EndOfCopiedGap(epochEnd, !blocking)
+	epoch, epochEnd := endOffsetForEpoch(state.Log, asked.LeaderEpoch)
+	end, err := state.Log.EndOfCopiedGap(epochEnd, !blocking)
 	switch {
 	case !blocking && errors.Is(err, logstore.ErrWouldBlock):
 		return answer, false
@@ -106,10 +106,10 @@ func (b *Broker) offsetForLeaderEpoch(topic string, asked *kmsg.OffsetForLeaderE
 		return answer, true
 	}
 	answer.LeaderEpoch, answer.EndOffset = epoch, end
-	if replicaID < 0 && answer.EndOffset > state.log.HighWatermark() {
-		answer.EndOffset = state.log.HighWatermark()
+	if replicaID < 0 && answer.EndOffset > state.Log.HighWatermark() {
+		answer.EndOffset = state.Log.HighWatermark()
 	}
-	if end, beyond := endAtSource(state.log, asked.LeaderEpoch); beyond {
+	if end, beyond := endAtSource(state.Log, asked.LeaderEpoch); beyond {
 		answer.LeaderEpoch, answer.EndOffset = asked.LeaderEpoch, end
 	}
 	return answer, true

@@ -261,15 +261,15 @@ func (o *shareOperation) Expired() { o.run() }
 // holdForMove starts a fetch without records again after the move of a partition that it would refuse, once.
 func (o *shareOperation) holdForMove() bool {
 	moving := func() bool {
-		v := o.broker.view.Load()
-		return v.moving > 0 && slices.ContainsFunc(o.fetches, func(p shareItem) bool { return p.code == kerr.NotLeaderForPartition && v.isMoving(p.name()) })
+		v := o.broker.catalog.View()
+		return v.HasMoves() && slices.ContainsFunc(o.fetches, func(p shareItem) bool { return p.code == kerr.NotLeaderForPartition && v.IsMoving(p.name()) })
 	}
 	if o.wasHeld || o.recordBytes > 0 || !moving() {
 		return false
 	}
 	o.wasHeld = true
 	go func() {
-		o.broker.awaitMove(moving)
+		o.broker.catalog.AwaitMove(moving)
 		o.beginFetch()
 	}()
 	return true
@@ -292,7 +292,7 @@ func (o *shareOperation) confirm() {
 			if err != nil {
 				p.code = kerr.NotLeaderForPartition
 			} else {
-				p.code = o.broker.noLongerServed(p.state)
+				p.code = o.broker.catalog.NoLongerServed(p.state)
 			}
 			if p.code != nil {
 				o.recordBytes -= p.slice.Len

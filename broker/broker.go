@@ -14,6 +14,8 @@ import (
 	"kaas/auth/sasl"
 	"kaas/broker/coordinators"
 	"kaas/broker/firstuse"
+	"kaas/broker/internal/observer"
+	"kaas/broker/internal/served"
 	"kaas/codec"
 	"kaas/internal/base/budget"
 	"kaas/internal/service/lag"
@@ -113,12 +115,9 @@ type Broker struct {
 	authenticates map[string]bool
 	// certificateUser is Options.CertificateUser.
 	certificateUser func(string, *tls.ConnectionState) (string, error)
-	// view is replaced by the observer only.
-	view atomic.Pointer[view]
-	// hooks are appended to by the parts' start, before the observer runs, and
-	// immutable afterwards.
-	hooks    hooks
-	observer observer
+	// catalog has the topics and partitions that are served. Only the observer changes it.
+	catalog  served.Catalog
+	observer *observer.Observer
 	dispatch dispatcher
 
 	// firstUse makes topics for clients that name them.
@@ -133,20 +132,6 @@ type Broker struct {
 	backlogs func([]lag.Position) []lag.Backlog
 
 	memory budget.Budget
-}
-
-// hooks are how the parts of the room hear of what the observer does. They run
-// on the observer's goroutine, with no lock held; they must not block for long.
-type hooks struct {
-	// partitionAdded: before the partition is in a published view.
-	partitionAdded []func(*partitionState)
-	// partitionRemoved: after a view without the partition was published and
-	// before its log is deleted: parked requests are answered here.
-	partitionRemoved []func(*partitionState)
-	// topicRemoved: after partitionRemoved of all partitions: committed offsets go.
-	topicRemoved []func(name string, id meta.UUID)
-	// topicsLoaded: once, after the first complete list of topics is served.
-	topicsLoaded []func()
 }
 
 // New makes a broker that serves nothing yet: Start begins to observe topics.
@@ -181,10 +166,13 @@ func New(o Options) (*Broker, error) {
 		b.dispatch.answers.LimitBytes = min(b.dispatch.answers.LimitBytes, o.RequestMemoryBytes)
 	}
 	b.firstUse.Config, b.firstUse.Clock, b.firstUse.Logger = b.Config, b.Clock, b.Logger
-	b.view.Store(emptyView)
-	b.observer.init(b, o)
-	if o.Config.Dev || o.Resources == nil {
-		b.Resources, b.TopicCreator = nil, &b.observer
+	if o.Config.Dev {
+		b.Resources = nil
+	}
+	b.catalog.Init(b.Images)
+	b.observer = b.newObserver(o)
+	if b.Resources == nil {
+		b.TopicCreator = b.observer
 	}
 	if b.TopicCreator == nil {
 		return nil, errors.New("broker: TopicCreator must be given with Resources")
@@ -199,12 +187,12 @@ func New(o Options) (*Broker, error) {
 
 // Start lists the topics, serves them and goes on observing until Close. It
 // returns when the first list is served, or with ctx's error.
-func (b *Broker) Start(ctx context.Context) error { return b.observer.start(ctx) }
+func (b *Broker) Start(ctx context.Context) error { return b.observer.Start(ctx) }
 
 // Close stops the observer and the parts. The network is closed before, the
 // store after it, by the caller.
 func (b *Broker) Close() {
-	b.observer.stop()
+	b.observer.Stop()
 	b.coordinators.Close()
 	b.data.stop()
 }

@@ -2,23 +2,33 @@ package broker
 
 import (
 	"context"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/auth"
 	"kaas/broker/coordinators"
 	"kaas/broker/describe"
+	"kaas/broker/internal/served"
 	"kaas/internal/service/lag"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/obs"
 )
 
-// startCoordinators makes the coordinators and has the observer tell them what this
-// broker serves.
+// startCoordinators makes the coordinators. topicEvents tells them what this broker serves.
 func (b *Broker) startCoordinators() {
-	c := coordinators.New(coordinators.Options{
+	local := lag.NewReader(b.servedLog, b.Clock, b.Logger).Within(b.memory.Console)
+	b.backlogs = local.Backlogs
+	var cluster *coordinators.Cluster
+	if c := b.Cluster; c != nil {
+		cluster = &coordinators.Cluster{Log: c.Log, Self: c.Self, Peers: c.Peers, ConfirmFence: b.Store.ConfirmFence}
+		if c.Peers != nil {
+			b.backlogs = lag.NewCluster(local, c.Log, c.Self, c.Peers).Backlogs
+		}
+	}
+	b.coordinators = coordinators.New(coordinators.Options{
 		Config: b.Config, Authorizer: brokersAuthorizer{b}, Images: b.Images, Topics: servedTopics{b},
-		TrashedLog:     b.observer.mode.trashedLog,
+		TrashedLog:     b.observer.TrashedLog,
 		NextProducerID: b.Store.NextProducerID,
 		Submit:         func(f func()) bool { return b.Pool != nil && b.Pool.Submit(f) },
 		CreateTopic:    func(name string) { b.createTopics([]string{name}) },
@@ -29,19 +39,9 @@ func (b *Broker) startCoordinators() {
 		},
 		Endpoint: describe.Endpoint,
 		Logger:   b.Logger, Clock: b.Clock,
-		Cluster:    b.observer.mode.coordinatorsCluster(),
+		Cluster:    cluster,
 		Memory:     &b.memory,
 		MustVerify: b.Store.MayHaveEvictedProducers,
-	})
-	b.coordinators = c
-	b.backlogs = b.observer.mode.backlogs(lag.NewReader(b.servedLog, b.Clock, b.Logger).Within(b.memory.Console))
-	b.hooks.partitionAdded = append(b.hooks.partitionAdded, func(p *partitionState) { c.PartitionAdded(p.topicName, p.index, p.log) })
-	b.hooks.partitionRemoved = append(b.hooks.partitionRemoved, func(p *partitionState) { c.PartitionRemoved(p.topicName, p.index) })
-	b.hooks.topicRemoved = append(b.hooks.topicRemoved, c.TopicRemoved)
-	b.hooks.topicsLoaded = append(b.hooks.topicsLoaded, c.TopicsLoaded, func() {
-		if history, ok := b.Resources.(meta.TopicHistory); ok {
-			c.DropDeletedTopics(history.TopicDeleted)
-		}
 	})
 }
 
@@ -53,7 +53,7 @@ func (b *Broker) HoldTransactions(ctx context.Context) (release func()) {
 // RegisterMetrics registers the series of the coordinators, topics, consumer lag and errors.
 func (b *Broker) RegisterMetrics(r *obs.Registry) {
 	b.coordinators.Metrics(r)
-	b.topicMetrics(r)
+	r.Collect(b.observer.Collect)
 	r.Collect((&trafficTotals{broker: b}).collect)
 	r.Collect(b.collectLag)
 	r.Collect(b.collectErrors)
@@ -64,11 +64,11 @@ func (b *Broker) RegisterMetrics(r *obs.Registry) {
 func (b *Broker) describers() *describe.Handlers {
 	return describe.New(describe.Options{
 		Config: b.Config, Authorizer: brokersAuthorizer{b}, Images: b.Images,
-		Partitions:       func() int { return b.view.Load().partitions },
+		Partitions:       func() int { return b.catalog.View().PartitionCount() },
 		Submit:           b.submit,
 		OffLoopWhenLarge: b.offLoopWhenLarge,
 		CreateTopics:     b.createTopics,
-		TopicNamed:       b.noteTopicDemand,
+		TopicNamed:       b.catalog.NoteTopicDemand,
 	})
 }
 
@@ -100,16 +100,16 @@ type servedTopics struct{ broker *Broker }
 
 func (s servedTopics) Topic(name string) coordinators.Topic {
 	image := s.broker.Images.Load()
-	if t := s.broker.topic(name); t != nil {
-		return t
+	if t := s.broker.catalog.Topic(name); t != nil {
+		return localTopic{t}
 	}
 	return newRemoteTopic(image, image.Topic(name))
 }
 
 func (s servedTopics) TopicByID(id meta.UUID) coordinators.Topic {
 	image := s.broker.Images.Load()
-	if t := s.broker.topicByID(id); t != nil {
-		return t
+	if t := s.broker.catalog.TopicByID(id); t != nil {
+		return localTopic{t}
 	}
 	return newRemoteTopic(image, image.TopicByID(id))
 }
@@ -132,18 +132,12 @@ func (t remoteTopic) ID() meta.UUID   { return t.topic.ID }
 func (t remoteTopic) Partitions() int { return len(t.topic.Partitions) }
 
 func (t remoteTopic) Log(partition int32) (*logstore.Partition, *kerr.Error) {
-	return nil, findLeadership(t.image, t.topic, nil, partition).err()
+	return nil, served.LeadershipIn(t.image, t.topic, nil, partition).Err()
 }
 
-// Name, ID, Partitions and Log implement coordinators.Topic.
-func (t *topicState) Name() string    { return t.name }
-func (t *topicState) ID() meta.UUID   { return t.id }
-func (t *topicState) Partitions() int { return len(t.partitions) }
+// localTopic is a topic of the view as a coordinators.Topic.
+type localTopic struct{ *served.Topic }
 
-func (t *topicState) Log(partition int32) (*logstore.Partition, *kerr.Error) {
-	l := t.leadershipIn(t.images.Load(), partition)
-	if l.served == nil {
-		return nil, l.err()
-	}
-	return l.served.log, nil
-}
+func (t localTopic) Name() string    { return t.Topic.Name }
+func (t localTopic) ID() meta.UUID   { return t.Topic.ID }
+func (t localTopic) Partitions() int { return len(t.Topic.Partitions) }

@@ -42,7 +42,7 @@ func startCoordinatingBroker(t *testing.T, memory *budget.Budget) *testBroker {
 	resources := newMemoryResources()
 	topics := []string{"t", meta.ConsumerOffsetsTopic, meta.TransactionStateTopic, meta.ShareGroupStateTopic}
 	for i, name := range topics {
-		resources.put(readyTopic(name, byte(i+1), 2, nil))
+		resources.put(name, byte(i+1), 2)
 	}
 	return startBroker(t, func(c *config.Broker, o *Options) {
 		c.ShareCoordinatorWriteTimeoutMs = 200

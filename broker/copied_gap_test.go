@@ -14,8 +14,8 @@ func TestOffsetInACopiedGapIsNoTruncation(t *testing.T) {
 	b := newDataBroker(t, nil)
 	following := map[string]string{"mirror.state": "following"}
 	testutil.Must(t, b.TopicCreator.EnsureTopic(t.Context(), "t", 1, following))
-	state, _ := b.partition("t", 0)
-	log := state.log
+	state, _ := b.catalog.Partition("t", 0)
+	log := state.Log
 	testutil.Must(t, log.Follow("source", [16]byte{1}, 3))
 	for i, epoch := range []int32{1, 3} {
 		v := batch.View(testBatch("copied"))

@@ -2,12 +2,11 @@ package broker
 
 import (
 	"errors"
-	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/broker/internal/purgatory"
+	"kaas/broker/internal/served"
 	"kaas/codec"
 	"kaas/internal/base/delay"
 	"kaas/internal/base/remotelog"
@@ -31,18 +30,14 @@ type dataPart struct {
 	decoders  decoders
 	// severalVolumes says that log.dirs spans several file systems or a network volume. One of them
 	// may then block while the others work.
-	severalVolumes bool
-	copiesRecords  bool // the store is on a network volume; see fetch_copy.go
-	// moveHold replaces the constant of that name in tests.
-	moveHold         time.Duration
+	severalVolumes   bool
+	copiesRecords    bool // the store is on a network volume; see fetch_copy.go
 	downloads        awaitedDownloads
 	remoteLookups    remoteLookups
 	produceDeadlines delay.Timer
 	// cold runs what may wait for a disk or burn time: reads of what is not in
 	// memory, lookups by time.
 	cold delay.Queue
-	// turns is the last partitionState.turn.
-	turns atomic.Uint64
 	// resident says whether records are in memory; tests replace it.
 	resident func(*logstore.Slice) bool
 	// faults limits the lines about storage that fails: at the rate of the requests
@@ -67,7 +62,6 @@ func (d *dataPart) start(b *Broker) error {
 	d.produceDeadlines.Start()
 	d.cold.Start(fetchColdWorkers)
 	d.decoders.init()
-	b.hooks.partitionRemoved = append(b.hooks.partitionRemoved, func(p *partitionState) { b.wakeFetches(p) })
 	return nil
 }
 
@@ -117,7 +111,7 @@ var (
 // Advanced implements logstore.Listener: it wakes the fetches of the partition, unless
 // an event loop does in a moment.
 func (b *Broker) Advanced(p *logstore.Partition) {
-	if state := stateOf(p); state != nil && !state.purgatory.WakesDeferred() {
+	if state := served.PartitionOf(p); state != nil && !state.Fetches.WakesDeferred() {
 		b.wakeFetches(state)
 	}
 }
@@ -126,7 +120,7 @@ func (b *Broker) Advanced(p *logstore.Partition) {
 // commit, waiting fetches are woken to find the error.
 func (b *Broker) Failed(p *logstore.Partition, err error) {
 	b.Logger.Error("partition is offline", "topic", p.Topic(), "partition", p.ID(), "error", err)
-	if state := stateOf(p); state != nil {
+	if state := served.PartitionOf(p); state != nil {
 		b.wakeFetches(state)
 	}
 }
@@ -147,14 +141,12 @@ func sliceOf(r netio.FileRange) *logstore.Slice {
 	return &logstore.Slice{FD: r.FD, Offset: r.Offset, Len: r.Len, Mem: r.Mem}
 }
 
-// wakeFetches goes on with the fetches that wait for the partition: a few here,
-// the rest on the completion workers. No lock is held.
-func (b *Broker) wakeFetches(p *partitionState) {
-	b.data.purgatory.Wake(&p.purgatory)
-	if shares := p.shares.Load(); shares != nil {
-		for _, s := range *shares {
-			s.wake()
-		}
+// wakeFetches continues the Fetch and ShareFetch requests that wait for the partition. The caller
+// holds no lock.
+func (b *Broker) wakeFetches(p *served.Partition) {
+	b.data.purgatory.Wake(&p.Fetches)
+	for _, w := range p.Watchers() {
+		w.LogChanged()
 	}
 }
 

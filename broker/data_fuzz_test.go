@@ -113,7 +113,7 @@ func FuzzDeadLetters(f *testing.F) {
 	f.Add(int32(-1), []byte{})
 	f.Fuzz(func(t *testing.T, partition int32, records []byte) {
 		b := newDataBroker(t, testTopics{"t": 1})
-		id := b.topic("t").id
+		id := b.catalog.Topic("t").ID
 		request := binary.BigEndian.AppendUint32(id[:], uint32(partition))
 		request = append(request, testutil.RepairBatches(records)...)
 		response, err := testutil.AskHandler(t, b.serveDeadLetters, request)

@@ -200,11 +200,11 @@ func buildBatch(builder batch.Builder, values ...string) []byte {
 
 func topicIDOf(t testing.TB, b *Broker, name string) [16]byte {
 	t.Helper()
-	topic := b.topic(name)
+	topic := b.catalog.Topic(name)
 	if topic == nil {
 		t.Fatalf("topic %s is not served", name)
 	}
-	return topic.id
+	return topic.ID
 }
 
 // produceOne is a Produce of records to one partition.
@@ -218,8 +218,8 @@ func produceOne(t testing.TB, b *Broker, version, acks int16, topic string, part
 	rt := kmsg.NewProduceRequestTopic()
 	rt.Topic = topic
 	if version >= produceWithTopicIDs {
-		if state := b.topic(topic); state != nil {
-			rt.TopicID = state.id
+		if state := b.catalog.Topic(topic); state != nil {
+			rt.TopicID = state.ID
 		} else {
 			rt.TopicID = [16]byte{0xee}
 		}
@@ -371,7 +371,7 @@ func repeated(t testing.TB, b *Broker, request kmsg.Request) func() {
 // parks; the reply comes to the sink. It allocates nothing.
 func newTailFetch(t testing.TB, b *Broker, c *connection, sink codec.Sink, topic string, partition int32) func() {
 	t.Helper()
-	log := b.topic(topic).partitions[partition].log
+	log := b.catalog.Topic(topic).Partitions[partition].Log
 	request := fetchOf(t, b, fetchSpec{version: 12, topic: topic, partitions: map[int32]int64{partition: 0x0102030405060708}, epoch: -1, minBytes: 1, maxWait: 600_000})
 	wire := kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, request, 1234)[4:]
 	at := bytes.Index(wire, []byte{1, 2, 3, 4, 5, 6, 7, 8})

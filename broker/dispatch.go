@@ -12,6 +12,7 @@ import (
 	"kaas/auth"
 	"kaas/auth/sasl"
 	"kaas/broker/internal/fetchreply"
+	"kaas/broker/internal/observer"
 	"kaas/broker/internal/purgatory"
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
@@ -51,7 +52,7 @@ type connection struct {
 	codec.Session
 
 	conn     *netio.Conn
-	observer *observer
+	observer *observer.Observer
 	// fetches are those that are parked; they end with the connection.
 	fetches purgatory.ConnectionList
 	// fetchTurn is that of the partition that led its last answer, if the broker's bound cut that; else 0. Writer: who owns a fetch.
@@ -95,7 +96,7 @@ type dispatcher struct {
 // OnOpen is called on the connection's event loop.
 func (b *Broker) OnOpen(c *netio.Conn) {
 	local, remote := c.LocalAddr(), c.RemoteAddr()
-	state := &connection{conn: c, observer: &b.observer, Session: codec.Session{
+	state := &connection{conn: c, observer: b.observer, Session: codec.Session{
 		ID: c.ID(), Listener: c.Listener(),
 		LocalHost: local.Addr().Unmap().String(), LocalPort: int32(local.Port()),
 		RemoteHost: remote.Addr().Unmap().String(), RemotePort: int32(remote.Port()), Principal: codec.AnonymousPrincipal,
@@ -167,8 +168,7 @@ func (b *Broker) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 		b.refused("not authenticated")
 		return err
 	}
-	served := b.registry.Load()
-	api := served.Lookup(header.Key)
+	api := b.registry.Load().Lookup(header.Key)
 	if api == nil || !api.Serves(header.Version) {
 		if header.Key != apiVersionsKey || api == nil {
 			frame.Release()

@@ -19,7 +19,7 @@
 //
 // What is shared. The view (topic name or id to partitions) is immutable and is
 // replaced as a whole through one atomic pointer, by the observer only. A
-// partitionState lives as long as its partition is served and is the same object
+// served.Partition lives as long as its partition is served and is the same object
 // in every view.
 //
 // Lock order: fetchSessions.mu, fetchSession.mu, partitionPurgatory.mu,

@@ -106,7 +106,7 @@ func TestDuplicateWaitsForTheOriginal(t *testing.T) {
 			t.Fatalf("%+v", got)
 		}
 	}
-	if end := b.topic("t").partitions[0].log.LogEndOffset(); end != 1 {
+	if end := b.catalog.Topic("t").Partitions[0].Log.LogEndOffset(); end != 1 {
 		t.Fatalf("end offset %d", end)
 	}
 }

@@ -48,8 +48,8 @@ func (o *fetchOperation) leader() (at int, turn uint64) {
 	for i := range o.partitions {
 		p := &o.partitions[i]
 		// The differences wrap around, so last itself is the farthest.
-		if p.refused == nil && (turn == 0 || p.state.turn-last-1 < turn-last-1) && p.fetchOffset < p.visibleEnd(o) {
-			at, turn = i, p.state.turn
+		if p.refused == nil && (turn == 0 || p.state.Serial-last-1 < turn-last-1) && p.fetchOffset < p.visibleEnd(o) {
+			at, turn = i, p.state.Serial
 		}
 	}
 	return at, turn

@@ -61,7 +61,7 @@ func (o *fetchOperation) copyRecords() {
 			continue
 		}
 		o.readable -= p.slice.Len
-		if err := fetchreply.CopySlice(p.state.log, &p.slice, o.copied, at); err != nil {
+		if err := fetchreply.CopySlice(p.state.Log, &p.slice, o.copied, at); err != nil {
 			o.urgent = true
 			p.fail(o.broker, err)
 		}

@@ -3,6 +3,7 @@ package broker
 import (
 	"sync"
 
+	"kaas/broker/internal/served"
 	"kaas/internal/base/millis"
 	"kaas/internal/base/remotelog"
 )
@@ -19,7 +20,7 @@ type awaitedDownloads struct {
 }
 
 type awaitedDownload struct {
-	partition *partitionState
+	partition *served.Partition
 	done      <-chan struct{}
 }
 

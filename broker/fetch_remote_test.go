@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/broker/internal/served"
 	"kaas/codec/batch"
 	"kaas/internal/base/millis"
 	"kaas/internal/base/remotelog"
@@ -161,7 +162,7 @@ func TestMissDoesNotCountTowardsMinBytes(t *testing.T) {
 	request := fetchOf(t, b, spec)
 	slices.Reverse(request.Topics[0].Partitions)
 	sink := send(t, b, testConnection(), request)
-	testutil.Await(t, "the fetch is parked", func() bool { return stateOf(b.Store.Get("t", 0)).purgatory.Len() == 1 })
+	testutil.Await(t, "the fetch is parked", func() bool { return served.PartitionOf(b.Store.Get("t", 0)).Fetches.Len() == 1 })
 	remote.end()
 	wantFetched(t, request, sink, "0:r 1:l")
 }

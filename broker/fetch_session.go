@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/broker/internal/served"
 	"kaas/codec"
 	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
@@ -112,7 +113,7 @@ type sessionPartition struct {
 	topicID meta.UUID
 	index   int32
 	// state was found by an earlier request; it is good until it is removed.
-	state *partitionState
+	state *served.Partition
 
 	fetchOffset        int64
 	maxBytes           int32

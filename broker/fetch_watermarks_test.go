@@ -3,6 +3,7 @@ package broker
 import (
 	"testing"
 
+	"kaas/broker/internal/served"
 	"kaas/codec/batch"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
@@ -14,11 +15,11 @@ func TestWatermarksCoverTheRecordsOfAResponse(t *testing.T) {
 	t.Parallel()
 	const records = 20_000
 	b := newDataBroker(t, testTopics{"t": 1})
-	l, refused := b.leadership(partitionName{topic: []byte("t")})
+	l, refused := b.catalog.Find(served.PartitionName{Topic: []byte("t")})
 	if refused != nil {
 		t.Fatal(refused)
 	}
-	log := l.served.log
+	log := l.Partition.Log
 	config := log.Config()
 	config.FlushMessages = records // each append moves the watermarks, so they move often
 	log.SetConfig(config)

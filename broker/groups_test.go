@@ -35,8 +35,8 @@ func awaitCoordinators(t testing.TB, b *Broker) {
 
 // servedID is the topic's id, or zero when it is not served.
 func servedID(b *Broker, name string) [16]byte {
-	if topic := b.topic(name); topic != nil {
-		return topic.id
+	if topic := b.catalog.Topic(name); topic != nil {
+		return topic.ID
 	}
 	return [16]byte{}
 }
@@ -374,9 +374,7 @@ func TestDeletedTopicTakesItsOffsets(t *testing.T) {
 			t.Fatal(code)
 		}
 	}
-	for _, hook := range b.hooks.topicRemoved {
-		hook("t", servedID(b, "t"))
-	}
+	topicEvents{b}.TopicRemoved("t", servedID(b, "t"))
 	testutil.Await(t, "the groups have gone with their only offsets", func() bool {
 		return len(call[*kmsg.ListGroupsResponse](t, b, testSession(), kmsg.NewPtrListGroupsRequest()).Groups) == 0
 	})
@@ -399,9 +397,7 @@ func TestStartDropsOffsetsOfAnInterruptedDeletion(t *testing.T) {
 	}
 	topicsWithOffsets := func(deleted meta.UUID) int {
 		b.Resources = oneDeletedTopic{id: deleted}
-		for _, hook := range b.hooks.topicsLoaded {
-			hook()
-		}
+		topicEvents{b}.TopicsLoaded()
 		saved, err := b.coordinators.SaveOffsets(t.Context(), map[meta.UUID]string{servedID(b, "t"): "t"})
 		testutil.Must(t, err)
 		return len(saved)

@@ -68,8 +68,7 @@ func newImageBroker(t testing.TB, topics ...*meta.Topic) *Broker {
 	b := &Broker{Images: &meta.Images{}, Config: &cfg, Authorizer: auth.AllowAll{}, Pool: goPool{}, Logger: slog.New(slog.DiscardHandler), Clock: time.Now}
 	b.dispatch.answers = b.newAnswerBudget()
 	b.firstUse.Config, b.firstUse.Clock, b.firstUse.Logger = b.Config, b.Clock, b.Logger
-	b.view.Store(emptyView)
-	b.observer.mode = &standalone{observer: &b.observer}
+	b.catalog.Init(b.Images)
 	b.startCoordinators()
 	t.Cleanup(b.coordinators.Close)
 	b.Images.Store(meta.NewImage("cluster-0", 1, 1, []meta.BrokerInfo{self}, topics))

@@ -2,10 +2,7 @@ package broker
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -30,7 +27,7 @@ type testBroker struct {
 	address string
 	config  *config.Broker
 	options Options
-	// prepare, when set, changes the broker before it starts (hooks).
+	// prepare, when set, changes the broker before it starts.
 	prepare func(*Broker)
 	handler *recordingHandler
 	stopped bool
@@ -181,135 +178,41 @@ func (tb *testBroker) request(request kmsg.Request) kmsg.Response {
 	return c.receive(request, 1)
 }
 
-// memoryResources is a meta.ResourceStore that tests write: only what the observer
-// uses is there.
+// memoryResources is a meta.ResourceStore whose topics a test puts before the broker starts.
 type memoryResources struct {
 	meta.ResourceStore
-
-	mu       sync.Mutex
-	topics   map[string]*meta.KafkaTopic // mu
-	revision int                         // mu
-	listErr  error                       // mu
-	lists    int                         // mu: how often List was called
-	watches  []chan meta.Event           // mu
-	deleted  sync.Map                    // ids of the topics that remove has deleted
+	topics []meta.Object
 }
 
-func newMemoryResources() *memoryResources {
-	return &memoryResources{topics: map[string]*meta.KafkaTopic{}}
+func newMemoryResources() *memoryResources { return &memoryResources{} }
+
+// put adds a reconciled topic.
+func (m *memoryResources) put(name string, id byte, partitions int32) {
+	topic := meta.NewKafkaTopic(name)
+	topic.Status = meta.KafkaTopicStatus{TopicID: meta.UUID{id}, TopicName: name, PartitionCount: partitions,
+		Conditions: []meta.Condition{{Type: meta.ConditionReady, Status: "True"}}}
+	m.topics = append(m.topics, topic)
 }
 
 func (m *memoryResources) List(context.Context, meta.Kind) ([]meta.Object, string, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.lists++
-	if m.listErr != nil {
-		return nil, "", m.listErr
-	}
-	var objects []meta.Object
-	for _, topic := range m.topics {
-		objects = append(objects, topic.Copy())
-	}
-	return objects, strconv.Itoa(m.revision), nil
+	return m.topics, "1", nil
 }
 
-// Watch sends what happens after the present; a change between List and Watch
-// cannot happen in these tests.
-func (m *memoryResources) Watch(ctx context.Context, _ meta.Kind, revision string) (<-chan meta.Event, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if revision != strconv.Itoa(m.revision) {
-		return nil, meta.ErrGone
-	}
-	events := make(chan meta.Event, 1000)
-	m.watches = append(m.watches, events)
-	context.AfterFunc(ctx, func() { m.endWatch(events) })
+func (m *memoryResources) Watch(ctx context.Context, _ meta.Kind, _ string) (<-chan meta.Event, error) {
+	events := make(chan meta.Event)
+	context.AfterFunc(ctx, func() { close(events) })
 	return events, nil
 }
 
-func (m *memoryResources) endWatch(events chan meta.Event) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if i := slices.Index(m.watches, events); i >= 0 {
-		m.watches = slices.Delete(m.watches, i, i+1)
-		close(events)
-	}
+func (m *memoryResources) Unreadable() int             { return 0 }
+func (m *memoryResources) TopicDeleted(meta.UUID) bool { return false }
+
+func withResources(m *memoryResources) func(*config.Broker, *Options) {
+	return func(_ *config.Broker, o *Options) { o.Resources, o.TopicCreator = m, noCreator{} }
 }
 
-// breakWatches ends all watches, as a store does whose watcher fell behind.
-func (m *memoryResources) breakWatches(listErr error) {
-	m.mu.Lock()
-	watches := slices.Clone(m.watches)
-	m.listErr = listErr
-	m.mu.Unlock()
-	for _, events := range watches {
-		m.endWatch(events)
-	}
-}
+type noCreator struct{}
 
-// put creates or changes topics, in one go.
-func (m *memoryResources) put(topics ...*meta.KafkaTopic) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, topic := range topics {
-		m.revision++
-		kind := meta.Modified
-		if m.topics[topic.Metadata.Name] == nil {
-			kind = meta.Added
-		}
-		m.topics[topic.Metadata.Name] = topic
-		m.send(meta.Event{Type: kind, Object: topic.Copy(), Revision: strconv.Itoa(m.revision)})
-	}
-}
-
-func (m *memoryResources) Unreadable() int { return 0 }
-
-func (m *memoryResources) TopicDeleted(id meta.UUID) bool {
-	_, ok := m.deleted.Load(id)
-	return ok
-}
-
-// remove deletes a topic as DeleteTopics does.
-func (m *memoryResources) remove(name string) {
-	m.mu.Lock()
-	m.deleted.Store(m.topics[name].Status.TopicID, true)
-	m.mu.Unlock()
-	m.vanish(name)
-}
-
-// vanish removes a resource as the loss of its file does.
-func (m *memoryResources) vanish(name string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.revision++
-	topic := m.topics[name]
-	delete(m.topics, name)
-	m.send(meta.Event{Type: meta.Deleted, Object: topic, Revision: strconv.Itoa(m.revision)})
-}
-
-// send is called with mu held.
-func (m *memoryResources) send(event meta.Event) {
-	for _, events := range m.watches {
-		events <- event
-	}
-}
-
-func (m *memoryResources) listed() int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.lists
-}
-
-// readyTopic is a reconciled resource.
-func readyTopic(name string, id byte, partitions int32, overrides map[string]any) *meta.KafkaTopic {
-	topic := meta.NewKafkaTopic(name)
-	topic.Metadata.UID = fmt.Sprintf("uid-%d", id)
-	topic.Spec.Config = overrides
-	topic.Status = meta.KafkaTopicStatus{TopicID: meta.UUID{id}, TopicName: name, PartitionCount: partitions,
-		Conditions: []meta.Condition{{Type: meta.ConditionReady, Status: "True"}}}
-	// The reconciler copies what it accepts.
-	if accepted, err := topic.ConfigOverrides(); err == nil {
-		topic.Status.Config = accepted
-	}
-	return topic
+func (noCreator) EnsureTopic(context.Context, string, int32, map[string]string) error {
+	return meta.ErrForbidden
 }

@@ -42,7 +42,7 @@ func awaitCommitted(t testing.TB, log *logstore.Partition) {
 func TestReadCommitted(t *testing.T) {
 	t.Parallel()
 	b := newDataBroker(t, testTopics{"t": 1})
-	log := b.topic("t").partitions[0].log
+	log := b.catalog.Topic("t").Partitions[0].Log
 	put(t, b, "t", 0, "plain")               // 0
 	transactional(t, log, 1, 0, "aborted")   // 1
 	transactional(t, log, 2, 0, "committed") // 2
@@ -93,7 +93,7 @@ func isolated(request *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsRequest {
 // A log with the epochs 0 (offsets 0, 1), 2 (offset 2) and 5 (offset 3).
 func epochLog(t *testing.T) *Broker {
 	b := newDataBroker(t, testTopics{"t": 1})
-	log := b.topic("t").partitions[0].log
+	log := b.catalog.Topic("t").Partitions[0].Log
 	for _, epoch := range []int32{0, 0, 2, 5} {
 		if _, err := log.Append(testBatch("x"), logstore.AppendOptions{LeaderEpoch: epoch}); err != nil {
 			t.Fatal(err)
@@ -175,7 +175,7 @@ func TestLeaderEpochsInOffsetLookups(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	// What is left of epoch 0 is gone: the earliest offset belongs to epoch 2.
-	log := b.topic("t").partitions[0].log
+	log := b.catalog.Topic("t").Partitions[0].Log
 	if _, err := log.DeleteRecords(2); err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 
 // servedLog returns nil unless this broker serves the partition.
 func (b *Broker) servedLog(topic meta.UUID, partition int32) *logstore.Partition {
-	t := b.topicByID(topic)
+	t := b.catalog.TopicByID(topic)
 	if t == nil {
 		return nil
 	}

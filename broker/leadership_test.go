@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/broker/internal/served"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
@@ -29,11 +30,9 @@ func setLeader(b *Broker, leader meta.PartitionInfo) {
 
 // hideTopic takes t out of the view, as on a broker that has none of its logs.
 func hideTopic(b *Broker) {
-	old := b.view.Load()
-	topics, byID := old.topics.Edit(), old.byID.Edit()
-	byID.Set(topics.Get("t").id, nil)
-	topics.Set("t", nil)
-	b.view.Store(&view{topics: topics.Snapshot(), byID: byID.Snapshot()})
+	draft := b.catalog.View().Edit()
+	draft.Drop(draft.Topic("t"))
+	b.catalog.Publish(draft.View(), b.Images.Load())
 }
 
 // leadershipCaller sends one kind of request for a partition of t.
@@ -140,7 +139,7 @@ func TestRequestsFollowLeadership(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			b := newTxnBroker(t)
-			c, log := leadershipCaller{t, b, b.topic("t").id, test.partition}, b.topic("t").partitions[0].log
+			c, log := leadershipCaller{t, b, b.catalog.Topic("t").ID, test.partition}, b.catalog.Topic("t").Partitions[0].Log
 			if setLeader(b, test.leader); test.hidden {
 				hideTopic(b)
 			}
@@ -174,7 +173,7 @@ func TestRequestsFollowLeadership(t *testing.T) {
 func TestLeaderIsNotToldWithoutAuthorization(t *testing.T) {
 	t.Parallel()
 	b := newDataBroker(t, testTopics{"t": 1})
-	c := leadershipCaller{t, b, b.topic("t").id, 0}
+	c := leadershipCaller{t, b, b.catalog.Topic("t").ID, 0}
 	setLeader(b, ledByOther)
 	hideTopic(b)
 	b.Authorizer = deny{"READ TOPIC t": true, "WRITE TOPIC t": true}
@@ -207,12 +206,12 @@ func TestWaitingBatchFollowsLeadership(t *testing.T) {
 	t.Parallel()
 	b := newDataBroker(t, testTopics{"t": 1})
 	o := &produceOperation{broker: b}
-	p := &producePartition{state: b.topic("t").partitions[0], batch: testBatch("x")}
+	p := &producePartition{state: b.catalog.Topic("t").Partitions[0], batch: testBatch("x")}
 	setLeader(b, ledByOther)
-	if o.appendBatch(p); p.code != kerr.NotLeaderForPartition.Code || p.state.log.LogEndOffset() != 0 {
-		t.Errorf("code %d, log end %d", p.code, p.state.log.LogEndOffset())
+	if o.appendBatch(p); p.code != kerr.NotLeaderForPartition.Code || p.state.Log.LogEndOffset() != 0 {
+		t.Errorf("code %d, log end %d", p.code, p.state.Log.LogEndOffset())
 	}
-	if leader, epoch, ok := b.leaderHint(p.state, partitionName{}); !ok || leader != 2 || epoch != 7 {
+	if leader, epoch, ok := b.catalog.LeaderHint(p.state, served.PartitionName{}); !ok || leader != 2 || epoch != 7 {
 		t.Errorf("hint: broker %d, epoch %d, %v", leader, epoch, ok)
 	}
 }
@@ -223,7 +222,7 @@ func TestMarkerIsRetriedUntilThePartitionIsServed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := newTxnBroker(t)
-			p, partitions := newTxnProducer(t, b, "x"), b.topic("t").partitions
+			p, partitions := newTxnProducer(t, b, "x"), b.catalog.Topic("t").Partitions
 			for partition := range int32(2) {
 				if r := p.produce(12, partition, 0, "v"); r.ErrorCode != 0 {
 					t.Fatalf("%+v", r)
@@ -239,13 +238,13 @@ func TestMarkerIsRetriedUntilThePartitionIsServed(t *testing.T) {
 				return call[*kmsg.DescribeTransactionsResponse](t, b, testSession(), describe).TransactionStates[0].State
 			}
 			// Markers are written in the order of the partitions, so that of partition 0 has been tried then.
-			testutil.Await(t, "the marker of partition 1", func() bool { return partitions[1].log.LastStableOffset() == 2 })
-			if state, end := state(), partitions[0].log.LogEndOffset(); state != "PrepareCommit" || end != 1 {
+			testutil.Await(t, "the marker of partition 1", func() bool { return partitions[1].Log.LastStableOffset() == 2 })
+			if state, end := state(), partitions[0].Log.LogEndOffset(); state != "PrepareCommit" || end != 1 {
 				t.Fatalf("state %s, log end %d", state, end)
 			}
 			setLeader(b, ledBySelf)
 			testutil.Await(t, "the transaction is complete", func() bool { return state() == "CompleteCommit" })
-			if end := partitions[0].log.LogEndOffset(); end != 2 {
+			if end := partitions[0].Log.LogEndOffset(); end != 2 {
 				t.Fatalf("log end %d: the transaction is complete without its marker", end)
 			}
 			if got := committedValues(t, b, 0); !slices.Equal(got, []string{"v"}) {
@@ -258,17 +257,17 @@ func TestMarkerIsRetriedUntilThePartitionIsServed(t *testing.T) {
 func TestLeadershipDoesNotAllocate(t *testing.T) {
 	testutil.SkipUnderRace(t)
 	b := newDataBroker(t, testTopics{"t": 2})
-	topic, name := b.topic("t"), []byte("t")
+	topic, name := b.catalog.Topic("t"), []byte("t")
 	for _, leader := range []meta.PartitionInfo{ledBySelf, ledByOther, ledByNone} {
 		setLeader(b, leader)
 		if n := testing.AllocsPerRun(100, func() {
 			for index := range int32(3) {
-				b.leadership(partitionName{topic: name, index: index})
-				b.leadership(partitionName{byID: true, id: topic.id, index: index})
-				b.partition("t", index)
+				b.catalog.Find(served.PartitionName{Topic: name, Index: index})
+				b.catalog.Find(served.PartitionName{ByID: true, TopicID: topic.ID, Index: index})
+				b.catalog.Partition("t", index)
 				topic.Log(index)
 			}
-			b.leaderHint(topic.partitions[0], partitionName{})
+			b.catalog.LeaderHint(topic.Partitions[0], served.PartitionName{})
 		}); n != 0 {
 			t.Errorf("leader %d: %v allocations", leader.Leader, n)
 		}

@@ -22,7 +22,7 @@ var localSessions atomic.Uint64
 // RequestAs runs a request as if this client had sent it, so that its ACLs, the policies and its quotas apply.
 // Fetches are not supported. If ctx ends first, the request may still take effect.
 func (b *Broker) RequestAs(ctx context.Context, client codec.Session, clientID string, request kmsg.Request) (kmsg.Response, error) {
-	c := &connection{Session: client, observer: &b.observer}
+	c := &connection{Session: client, observer: b.observer}
 	c.ID, c.Context = 1<<63|localSessions.Add(1), c
 	c.quota.Enter(b.Quotas, strings.TrimPrefix(c.Principal, auth.UserPrefix), &representedClient{}, b.Throttled)
 	c.quota.Identify([]byte(clientID))

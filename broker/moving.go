@@ -1,50 +1,18 @@
 package broker
 
 import (
-	"cmp"
-	"context"
-	"slices"
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/cowmap"
 	"kaas/meta"
 )
 
-// moveHold is how long a Produce or Fetch request waits for a partition that is changing its
-// leader. The client then gets the new leader with the refusal, and need not back off.
-const moveHold = time.Second
-
-// Nobody serves a partition for some milliseconds of a planned move. A client that is refused then backs
-// off and asks for metadata, which takes far longer. So Produce and Fetch wait until the move is over: the
-// old leader then names the new one (KIP-951), and the new leader serves the request.
-
-// isMoving reports whether a partition is about to leave this broker, or to be served by it.
-func (v *view) isMoving(name partitionName) bool {
-	t := v.byID.Get(name.id)
-	if !name.byID {
-		t = cowmap.GetBytes(&v.topics, name.topic)
-	}
-	if t == nil {
-		return false
-	}
-	_, found := slices.BinarySearch(t.moving, name.index)
-	return found
-}
-
-// awaitMove returns true when moving is false, and false after moveHold.
-func (b *Broker) awaitMove(moving func() bool) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(b.data.moveHold, moveHold))
-	defer cancel()
-	// After a timeout the request is refused without a leader.
-	return b.Images.Await(ctx, func(*meta.Image) bool { return !moving() }) == nil
-}
+// Produce and Fetch wait for a partition that is changing its leader, so that the client need not back
+// off. See served.Catalog.AwaitMove.
 
 func (o *produceOperation) namesMovingPartition() bool {
-	v := o.broker.view.Load()
-	for i := 0; v.moving > 0 && i < len(o.partitions); i++ {
-		if v.isMoving(o.nameOf(&o.partitions[i])) {
+	v := o.broker.catalog.View()
+	for i := 0; v.HasMoves() && i < len(o.partitions); i++ {
+		if v.IsMoving(o.nameOf(&o.partitions[i])) {
 			return true
 		}
 	}
@@ -60,14 +28,14 @@ func (o *produceOperation) refusesWithoutLeader() bool {
 			continue
 		}
 		image, name := o.broker.Images.Load(), o.nameOf(p)
-		listed := image.TopicByID(name.id)
-		if !name.byID {
-			listed = image.TopicBytes(name.topic)
+		listed := image.TopicByID(name.TopicID)
+		if !name.ByID {
+			listed = image.TopicBytes(name.Topic)
 		}
-		if image.Leadership(listed, name.index).State != meta.LedHere {
+		if image.Leadership(listed, name.Index).State != meta.LedHere {
 			continue
 		}
-		if l, _ := o.broker.leadership(name); l.clustered || l.served != nil && l.served.removed.Load() {
+		if l, _ := o.broker.catalog.Find(name); l.Clustered || l.Partition != nil && l.Partition.Removed.Load() {
 			return true
 		}
 	}
@@ -81,7 +49,7 @@ func (o *produceOperation) holdRefusal() bool {
 	}
 	go func() {
 		defer o.request.Guard().Recover(o.broker.Logger)
-		o.broker.awaitMove(o.refusesWithoutLeader)
+		o.broker.catalog.AwaitMove(o.refusesWithoutLeader)
 		o.reply(true)
 		o.recycle()
 	}()
@@ -89,9 +57,9 @@ func (o *produceOperation) holdRefusal() bool {
 }
 
 func (o *fetchOperation) refusesMovingPartition() bool {
-	v := o.broker.view.Load()
-	for i := 0; v.moving > 0 && i < len(o.partitions); i++ {
-		if p := &o.partitions[i]; p.code == kerr.NotLeaderForPartition.Code && v.isMoving(o.nameOf(p)) {
+	v := o.broker.catalog.View()
+	for i := 0; v.HasMoves() && i < len(o.partitions); i++ {
+		if p := &o.partitions[i]; p.code == kerr.NotLeaderForPartition.Code && v.IsMoving(o.nameOf(p)) {
 			return true
 		}
 	}
@@ -108,7 +76,7 @@ func (o *fetchOperation) holdForMove() bool {
 	o.unlink()
 	go func() {
 		defer o.recoverPanic(o.request.Guard(), o.broker)
-		o.broker.awaitMove(o.refusesMovingPartition)
+		o.broker.catalog.AwaitMove(o.refusesMovingPartition)
 		o.resolve()
 		o.start()
 	}()

@@ -15,7 +15,7 @@ func TestProduceOvertakenByAMoveGetsTheNewLeader(t *testing.T) {
 		b := newAssignedBroker(t, 1)
 		b.change(func(_ *assignment.Change, p *assignment.Partition) { p.MoveTo = 2 })
 		// This is what a request finds that was checked for a move just before the partition was withdrawn.
-		b.topic("t").partitions[0].removed.Store(true)
+		b.catalog.Topic("t").Partitions[0].Removed.Store(true)
 		produce := produceOne(t, b.Broker, version, -1, "t", 0, testBatch("x"))
 		sink := send(t, b.Broker, testConnection(), produce)
 

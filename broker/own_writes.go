@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/broker/internal/served"
 	"kaas/codec"
 	"kaas/internal/base/limits"
 	"kaas/logstore"
@@ -24,12 +25,12 @@ type logEnd struct {
 }
 
 // add notes the end of a partition if it is not visible. p may be nil.
-func (ends *uncommittedEnds) add(p *partitionState) {
+func (ends *uncommittedEnds) add(p *served.Partition) {
 	if p == nil {
 		return
 	}
-	if offset := p.log.LogEndOffset(); p.log.HighWatermark() < offset {
-		*ends = append(*ends, logEnd{p.log, offset})
+	if offset := p.Log.LogEndOffset(); p.Log.HighWatermark() < offset {
+		*ends = append(*ends, logEnd{p.Log, offset})
 	}
 }
 
@@ -59,7 +60,7 @@ func (l *listOffsets) whenVisible(then func()) {
 	var ends uncommittedEnds
 	for _, topic := range l.message.Topics {
 		for _, asked := range topic.Partitions {
-			state, unknown := l.broker.partition(topic.Topic, asked.Partition)
+			state, unknown := l.broker.catalog.Partition(topic.Topic, asked.Partition)
 			if unknown == nil && asked.Timestamp != timestampEarliest {
 				ends.add(state)
 			}

@@ -75,7 +75,7 @@ func (o *produceOperation) validate(p *producePartition) bool {
 	if len(p.batch) < batch.HeaderBytes || batch.View(p.batch).Compression() == batch.None {
 		return true
 	}
-	err := p.state.log.Validate(p.batch, &o.budget)
+	err := p.state.Log.Validate(p.batch, &o.budget)
 	if errors.Is(err, batch.ErrOverBudget) {
 		return false
 	}
@@ -135,7 +135,7 @@ func (o *produceOperation) decodeTurn(from int) (next int, recoded *produceParti
 // there is a new batch to append at once. One that may have to wait for a coordinator is charged to
 // the memory for requests instead.
 func (o *produceOperation) decode(p *producePartition) (appendNow bool) {
-	if p.checks.invalid != nil || len(p.batch) < batch.HeaderBytes || !p.state.log.WantsRecode(p.batch) {
+	if p.checks.invalid != nil || len(p.batch) < batch.HeaderBytes || !p.state.Log.WantsRecode(p.batch) {
 		o.validate(p)
 		return false
 	}
@@ -148,7 +148,7 @@ func (o *produceOperation) decode(p *producePartition) (appendNow bool) {
 		return false
 	}
 	buffer := bufpool.Get(len(p.batch))
-	recoded, err := p.state.log.RecodeWithin(buffer.B[:0], p.batch, &o.budget)
+	recoded, err := p.state.Log.RecodeWithin(buffer.B[:0], p.batch, &o.budget)
 	o.budget.LeftBytes -= len(p.batch)
 	if err != nil {
 		buffer.Release()

@@ -61,9 +61,9 @@ func TestProduceNamesAPartitionTwice(t *testing.T) {
 					t.Fatalf("v%d: %d partitions are answered, want %d", version, answered, len(want))
 				}
 				for _, topic := range []string{"t", "u"} {
-					for i, p := range b.topic(topic).partitions {
+					for i, p := range b.catalog.Topic(topic).Partitions {
 						got := ""
-						if p.log.LogEndOffset() > 0 {
+						if p.Log.LogEndOffset() > 0 {
 							values, _ := valuesOf(t, fetchNow(t, b, fetchSpec{version: 11, topic: topic, partitions: map[int32]int64{int32(i): 0}, epoch: -1, minBytes: 1}).Topics[0].Partitions[0].RecordBatches)
 							got = fmt.Sprint(values)
 						}
@@ -99,7 +99,7 @@ func TestProduceOfSeveralTransactionalProducers(t *testing.T) {
 				p.ErrorMessage == nil || *p.ErrorMessage != "Transactional records contained more than one producer ID" {
 				t.Fatalf("%+v", p)
 			}
-			if end := b.topic("t").partitions[p.Partition].log.LogEndOffset(); end != 0 {
+			if end := b.catalog.Topic("t").Partitions[p.Partition].Log.LogEndOffset(); end != 0 {
 				t.Fatalf("partition %d: %d records were appended", p.Partition, end)
 			}
 		}

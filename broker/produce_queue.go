@@ -56,7 +56,7 @@ func (o *produceOperation) appendOnLoop(c *connection) bool {
 // deferWakes leaves the wake of parked fetches to the end of the frames that were read together.
 func (o *produceOperation) deferWakes(wakes *deferredWakes) {
 	for i := range o.partitions {
-		if p := &o.partitions[i]; p.batch != nil && p.state.purgatory.Len() > 0 {
+		if p := &o.partitions[i]; p.batch != nil && p.state.Fetches.Len() > 0 {
 			wakes.hold(p.state)
 		}
 	}
@@ -73,7 +73,7 @@ func (o *produceOperation) Run() {
 func (o *produceOperation) appendBlocking() {
 	defer o.leaveBacklog()
 	if o.awaitsMove {
-		o.moveTimedOut = !o.broker.awaitMove(o.namesMovingPartition)
+		o.moveTimedOut = !o.broker.catalog.AwaitMove(o.namesMovingPartition)
 		o.prepare()
 	}
 	if o.needsDecoder {

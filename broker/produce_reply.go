@@ -72,7 +72,7 @@ func (o *produceOperation) throttle() (throttleMs int32) {
 
 func (o *produceOperation) topicOf(p *producePartition) string {
 	if p.state != nil {
-		return p.state.topicName
+		return p.state.TopicName
 	}
 	if o.version >= produceWithTopicIDs {
 		return p.topicID.String()
@@ -153,7 +153,7 @@ func (o *produceOperation) encodePartition(b []byte, p *producePartition, flexib
 		return b
 	}
 	if o.version >= produceWithLeader && p.code == kerr.NotLeaderForPartition.Code {
-		if leader, epoch, ok := o.broker.leaderHint(p.state, o.nameOf(p)); ok {
+		if leader, epoch, ok := o.broker.catalog.LeaderHint(p.state, o.nameOf(p)); ok {
 			return appendCurrentLeader(append(b, 1), 0, leader, epoch)
 		}
 	}

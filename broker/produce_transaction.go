@@ -70,7 +70,7 @@ func (o *produceOperation) beginVerification(adds bool) (asked []*producePartiti
 			continue
 		}
 		v := batch.View(p.batch)
-		p.checks.guard = p.state.log.BeginVerification(
+		p.checks.guard = p.state.Log.BeginVerification(
 			v.ProducerID(), v.ProducerEpoch(), v.BaseSequence(), adds)
 		if p.checks.invalid != nil && p.checks.guard == 0 { // the transaction is open already
 			o.rejectInvalid(p)
@@ -85,7 +85,7 @@ func (o *produceOperation) beginVerification(adds bool) (asked []*producePartiti
 func (o *produceOperation) askCoordinator(asked []*producePartition, adds bool) []int16 {
 	partitions := make([]coordinators.TopicPartition, len(asked))
 	for i, p := range asked {
-		partitions[i] = coordinators.TopicPartition{Topic: p.state.topicName, Partition: p.index}
+		partitions[i] = coordinators.TopicPartition{Topic: p.state.TopicName, Partition: p.index}
 	}
 	first := batch.View(asked[0].batch) // all batches have the same producer
 	answer := make(chan []int16, 1)

@@ -17,9 +17,9 @@ import (
 func TestWakesAreDeferredToTheEndOfFrames(t *testing.T) {
 	t.Parallel()
 	b := newDataBroker(t, testTopics{"t": 3})
-	topic := b.topic("t")
-	for i := range topic.partitions {
-		log := topic.partitions[i].log
+	topic := b.catalog.Topic("t")
+	for i := range topic.Partitions {
+		log := topic.Partitions[i].Log
 		config := log.Config()
 		config.FlushMessages = 1 << 40 // visible at once
 		log.SetConfig(config)
@@ -31,7 +31,7 @@ func TestWakesAreDeferredToTheEndOfFrames(t *testing.T) {
 		c := producer
 		if producer.inFrame = partition < 2; partition == 2 {
 			c = testConnection() // of another loop
-			topic.partitions[2].purgatory.DeferWakes()
+			topic.Partitions[2].Fetches.DeferWakes()
 		}
 		produce := produceOne(t, b, 9, 1, "t", partition, testBatch("x"))
 		receive[*kmsg.ProduceResponse](t, produce, send(t, b, c, produce))
@@ -39,7 +39,7 @@ func TestWakesAreDeferredToTheEndOfFrames(t *testing.T) {
 			t.Fatal("answered before the end of what came at once")
 		}
 	}
-	topic.partitions[2].purgatory.EndDeferral()
+	topic.Partitions[2].Fetches.EndDeferral()
 	producer.wakes.wake(b)
 	for _, p := range receive[*kmsg.FetchResponse](t, request, sink).Topics[0].Partitions {
 		if values, _ := valuesOf(t, p.RecordBatches); len(values) != 1 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/broker/internal/served"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
 	"kaas/internal/base/remotelog"
@@ -95,17 +96,17 @@ func (s *sharePartition) tryDeadLetters(letters []sharepartition.DeadLetter) (no
 	if err != nil {
 		return none, err
 	}
-	source := deadletter.Source{Group: s.key.Group, Topic: s.state.topicName, Partition: s.key.Partition}
+	source := deadletter.Source{Group: s.key.Group, Topic: s.state.TopicName, Partition: s.key.Partition}
 	var readErr error
 	if settings.DeadLetterCopyRecord {
 		source.Read = func(offset int64) (batches []byte) {
 			if readErr == nil {
-				batches, readErr = copyBatches(ctx, s.state.log, offset)
+				batches, readErr = copyBatches(ctx, s.state.Log, offset)
 			}
 			return batches
 		}
 	}
-	maxBytes := min(int(topic.config.MaxMessageBytes), limits.PeerMessageBytes-deadLettersHeaderBytes)
+	maxBytes := min(int(topic.Config.MaxMessageBytes), limits.PeerMessageBytes-deadLettersHeaderBytes)
 	encoded, err := source.Encode(letters, maxBytes, b.Clock().UnixMilli())
 	switch {
 	case err != nil:
@@ -113,8 +114,8 @@ func (s *sharePartition) tryDeadLetters(letters []sharepartition.DeadLetter) (no
 	case readErr != nil && !errors.Is(readErr, logstore.ErrCorruptMessage):
 		return none, fmt.Errorf("%w: reading the records: %w", kerr.KafkaStorageError, readErr)
 	}
-	if err := b.sendDeadLetters(ctx, topic.id, s.key.Partition%int32(len(topic.partitions)), encoded.Bytes); err != nil {
-		return none, fmt.Errorf("topic %q: %w", topic.name, err)
+	if err := b.sendDeadLetters(ctx, topic.ID, s.key.Partition%int32(len(topic.Partitions)), encoded.Bytes); err != nil {
+		return none, fmt.Errorf("topic %q: %w", topic.Name, err)
 	}
 	if encoded.Uncopied > 0 {
 		s.warn("dead letters lack their keys and values, which are deleted, damaged or too large for the dead-letter topic", "records", encoded.Uncopied)
@@ -142,12 +143,12 @@ func copyBatches(ctx context.Context, log *logstore.Partition, offset int64) (ba
 }
 
 // deadLetterTopic checks a group's topic, and creates it if the broker may.
-func (b *Broker) deadLetterTopic(ctx context.Context, name string) (*topicState, error) {
-	listed, topic := b.Images.Load().Topic(name) != nil, b.topic(name)
+func (b *Broker) deadLetterTopic(ctx context.Context, name string) (*served.Topic, error) {
+	listed, topic := b.Images.Load().Topic(name) != nil, b.catalog.Topic(name)
 	if listed && topic == nil {
 		return nil, fmt.Errorf("topic %q: %w", name, kerr.LeaderNotAvailable)
 	}
-	target := deadletter.Target{Name: name, Exists: topic != nil, Enabled: topic != nil && topic.config.DeadLetterQueueEnable}
+	target := deadletter.Target{Name: name, Exists: topic != nil, Enabled: topic != nil && topic.Config.DeadLetterQueueEnable}
 	target.Prefix, target.AutoCreate = b.Config.CurrentDeadLetterTopics()
 	if err := target.Check(); err != nil || topic != nil {
 		return topic, err
@@ -156,9 +157,9 @@ func (b *Broker) deadLetterTopic(ctx context.Context, name string) (*topicState,
 		return nil, err
 	}
 	err := b.TopicCreator.EnsureTopic(ctx, name, -1, deadletter.TopicConfig())
-	switch topic = b.topic(name); {
+	switch topic = b.catalog.Topic(name); {
 	case topic != nil: // somebody else may have created it, with another configuration
-		target.Exists, target.Enabled = true, topic.config.DeadLetterQueueEnable
+		target.Exists, target.Enabled = true, topic.Config.DeadLetterQueueEnable
 		return topic, target.Check()
 	case err != nil:
 		return nil, fmt.Errorf("%w: creating the topic %q: %w", kerr.LeaderNotAvailable, name, err)
@@ -223,18 +224,18 @@ func (b *Broker) serveDeadLetters(request []byte, respond func([]byte, error)) {
 }
 
 func (b *Broker) appendDeadLetters(topic meta.UUID, partition int32, records []byte, done func(code int16)) {
-	l, code := b.leadership(partitionName{byID: true, id: topic, index: partition})
+	l, code := b.catalog.Find(served.PartitionName{ByID: true, TopicID: topic, Index: partition})
 	if code != nil {
 		done(code.Code)
 		return
 	}
-	log := l.served.log
+	log := l.Partition.Log
 	result, err := log.Append(records, logstore.AppendOptions{Origin: logstore.OriginClient, LeaderEpoch: log.LeaderEpoch()})
 	if err != nil {
 		done(errorCode(err))
 		return
 	}
-	l.served.bytesIn.Add(int64(len(records)))
-	l.served.recordsIn.Add(result.LastOffset - result.BaseOffset + 1)
+	l.Partition.BytesIn.Add(int64(len(records)))
+	l.Partition.RecordsIn.Add(result.LastOffset - result.BaseOffset + 1)
 	log.WhenCommitted(result.Waiter(func(err error) { done(errorCode(err)) }))
 }

@@ -85,13 +85,13 @@ func TestDeadLettersResumeOnAnotherBroker(t *testing.T) {
 	testutil.Must(t, there.TopicCreator.EnsureTopic(t.Context(), "dlq.g", 1, deadletter.TopicConfig()))
 	holder, log := listen(2), assignment.NewMemory("cluster")
 	holder.Handle(peer.DeadLetters, func(request []byte, respond func([]byte, error)) {
-		copy(request, there.topic("dlq.g").id[:]) // the brokers of a real cluster agree on the id
+		copy(request, there.catalog.Topic("dlq.g").ID[:]) // the brokers of a real cluster agree on the id
 		there.serveDeadLetters(request, respond)
 	})
 	_, err := log.Update(t.Context(), func(c *assignment.Change) error {
 		c.AddIncarnation(assignment.Incarnation{NodeID: 1, Phase: assignment.Running})
 		c.AddIncarnation(assignment.Incarnation{NodeID: 2, Phase: assignment.Running, PeerAddress: holder.Address()})
-		c.PutTopic(&assignment.Topic{ID: here.topic("dlq.g").id, Name: "dlq.g", Phase: assignment.Active, Partitions: []assignment.Partition{{Holder: 2, Created: true}}})
+		c.PutTopic(&assignment.Topic{ID: here.catalog.Topic("dlq.g").ID, Name: "dlq.g", Phase: assignment.Active, Partitions: []assignment.Partition{{Holder: 2, Created: true}}})
 		return nil
 	})
 	testutil.Must(t, err)

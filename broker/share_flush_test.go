@@ -33,7 +33,7 @@ func TestFlushOutlastsAMoveOfTheShareCoordinator(t *testing.T) {
 	t.Parallel()
 	resources := newMemoryResources()
 	for i, name := range []string{"t", meta.ConsumerOffsetsTopic, meta.ShareGroupStateTopic} {
-		resources.put(readyTopic(name, byte(i+1), 1, nil))
+		resources.put(name, byte(i+1), 1)
 	}
 	b := newStoppedBroker(t, withResources(resources))
 	b.start()

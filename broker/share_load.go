@@ -15,7 +15,7 @@ import (
 
 // load reads the stored state. The read also fences the writes of earlier leaders.
 func (s *sharePartition) load() {
-	t, log := s.table, s.state.log
+	t, log := s.table, s.state.Log
 	t.store.Read(s.key, s.leaderEpoch, func(stored sharestate.State, err *kerr.Error) {
 		switch end := log.LogEndOffset(); {
 		case err != nil:
@@ -35,7 +35,7 @@ func (s *sharePartition) load() {
 // rewind moves a group back that has consumed records which the log has lost since.
 func (s *sharePartition) rewind(stored sharestate.State, end int64) {
 	s.table.broker.Store.ConfirmFence(func(err error) { // the log of a deposed leader is short, too
-		if err != nil || s.table.broker.noLongerServed(s.state) != nil {
+		if err != nil || s.table.broker.catalog.NoLongerServed(s.state) != nil {
 			s.drop(kerr.NotLeaderForPartition)
 			return
 		}
@@ -53,7 +53,7 @@ func (s *sharePartition) rewind(stored sharestate.State, end int64) {
 // reset applies share.auto.offset.reset. The offset is stored before any record is delivered, or a
 // restart would choose a later one and skip records that are not acknowledged.
 func (s *sharePartition) reset(stored sharestate.State) {
-	t, log := s.table, s.state.log
+	t, log := s.table, s.state.Log
 	begin := func(offset int64) {
 		stored.StartOffset, stored.CompleteCount, stored.Batches = offset, 0, nil
 		t.store.Write(s.key, stored, func(err *kerr.Error) {
@@ -86,7 +86,7 @@ func (s *sharePartition) reset(stored sharestate.State) {
 
 // offsetSince is the first record at or after a time, or the end of the log if there is none.
 func (s *sharePartition) offsetSince(since time.Time) (int64, error) {
-	b, log := s.table.broker, s.state.log
+	b, log := s.table.broker, s.state.Log
 	ctx, cancel := context.WithTimeout(b.data.remoteLookups.ctx, b.remoteLookupTimeout())
 	defer cancel()
 	found := kmsg.ListOffsetsResponseTopicPartition{Offset: log.HighWatermark()}
@@ -118,14 +118,14 @@ func (s *sharePartition) loaded(stored sharestate.State) {
 	var repair sharestate.State
 	s.machine = new(sharepartition.Partition)
 	if !s.apply(func(m *sharepartition.Partition) {
-		*m = *sharepartition.New(machineConfig(&settings), stored, s.state.log.LogEndOffset())
+		*m = *sharepartition.New(machineConfig(&settings), stored, s.state.Log.LogEndOffset())
 		id, repair = m.TakeWrite()
 	}) {
 		s.mu.Unlock()
 		return
 	}
 	s.committed, s.usedMs = settings.ReadCommitted, t.nowMs()
-	t.attach(s)
+	s.state.Watch(s)
 	t.counters.loads.Add(1)
 	if id != 0 {
 		s.writes++
@@ -135,7 +135,7 @@ func (s *sharePartition) loaded(stored sharestate.State) {
 		s.writeRepair(id, repair)
 	}
 	s.wakeFor(wakeLoaded)
-	if s.state.removed.Load() { // the observer's hook may have run before attach
+	if s.state.Removed.Load() { // the observer's hook may have run before attach
 		s.drop(nil)
 	}
 }

@@ -1,6 +1,10 @@
 package broker
 
-import "github.com/twmb/franz-go/pkg/kerr"
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/broker/internal/served"
+)
 
 const (
 	// sharePartitionBytes is the memory of a share partition without its machine. If the share for
@@ -31,12 +35,12 @@ func (t *shareTable) charge(bytes int64) {
 }
 
 // refuse reports that a share partition is not loaded for lack of memory.
-func (t *shareTable) refuse(group string, state *partitionState) *kerr.Error {
+func (t *shareTable) refuse(group string, state *served.Partition) *kerr.Error {
 	t.memory.CountRefusal()
 	t.broker.data.faults.Warn(t.broker.Logger,
 		"a share fetch is refused because the memory for groups is full; "+
 			"raise the memory limit, add brokers or use fewer share groups",
-		"group", group, "topic", state.topicName, "partition", state.index,
+		"group", group, "topic", state.TopicName, "partition", state.Index,
 		"limit_bytes", t.memory.LimitBytes())
 	return kerr.ReplicaNotAvailable
 }

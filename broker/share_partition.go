@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/broker/internal/purgatory"
+	"kaas/broker/internal/served"
 	"kaas/internal/base/contain"
 	"kaas/internal/base/millis"
 	"kaas/internal/share/sharepartition"
@@ -22,7 +23,7 @@ import (
 type sharePartition struct {
 	table       *shareTable
 	key         sharestate.Key
-	state       *partitionState
+	state       *served.Partition
 	leaderEpoch int32
 	// waiting is the length of waiters. No wake is lost, for the reason at partitionPurgatory.waiting.
 	waiting atomic.Int32
@@ -112,7 +113,7 @@ func (s *sharePartition) contained(m *sharepartition.Partition, change func(*sha
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = contain.Request.Recovered(s.table.broker.Logger, cause,
-				"group", s.key.Group, "topic", s.state.topicName, "partition", s.key.Partition)
+				"group", s.key.Group, "topic", s.state.TopicName, "partition", s.key.Partition)
 		}
 	}()
 	contain.Point("share partition", s.key.Group)
@@ -329,14 +330,14 @@ func (s *sharePartition) wakeFor(reason shareWake) {
 
 // +checklocks:s.mu
 func (s *sharePartition) hasNews() bool {
-	if s.dropped.Load() || s.state.log.Err() != nil {
+	if s.dropped.Load() || s.state.Log.Err() != nil {
 		return true
 	}
 	if s.machine == nil || s.reader != nil {
 		return false
 	}
 	offset, ok := s.machine.NextOffset()
-	return ok && offset < visibleEnd(s.state.log, shareIsolation(s.committed))
+	return ok && offset < served.VisibleEnd(s.state.Log, shareIsolation(s.committed))
 }
 
 func (s *sharePartition) addWaiter(o *shareOperation) *list.Element {
@@ -355,5 +356,8 @@ func (s *sharePartition) removeWaiter(e *list.Element) {
 
 func (s *sharePartition) warn(message string, args ...any) {
 	b := s.table.broker
-	b.data.faults.Warn(b.Logger, message, append([]any{"group", s.key.Group, "topic", s.state.topicName, "partition", s.key.Partition}, args...)...)
+	b.data.faults.Warn(b.Logger, message, append([]any{"group", s.key.Group, "topic", s.state.TopicName, "partition", s.key.Partition}, args...)...)
 }
+
+func (s *sharePartition) LogChanged()       { s.wake() }
+func (s *sharePartition) PartitionRemoved() { s.drop(nil) }

@@ -9,6 +9,7 @@ import (
 
 	"kaas/broker/internal/fetchreply"
 	"kaas/broker/internal/purgatory"
+	"kaas/broker/internal/served"
 	"kaas/codec/batch"
 	"kaas/internal/base/millis"
 	"kaas/internal/base/remotelog"
@@ -82,7 +83,7 @@ func (o *shareOperation) attach(p *shareItem) {
 	if p.code != nil || len(p.acquired) > 0 {
 		return
 	}
-	if p.code = o.broker.noLongerServed(p.state); p.code != nil {
+	if p.code = o.broker.catalog.NoLongerServed(p.state); p.code != nil {
 		o.urgent = true
 		return
 	}
@@ -133,13 +134,13 @@ func (o *shareOperation) hasMinBytes(blocking bool) (enough, cold bool) {
 		if !ok {
 			continue
 		}
-		slice, err := readLog(p.state.log, read.offset, o.minBytes, shareIsolation(o.config.ReadCommitted), blocking)
+		slice, err := readLog(p.state.Log, read.offset, o.minBytes, shareIsolation(o.config.ReadCommitted), blocking)
 		if errors.Is(err, logstore.ErrWouldBlock) {
 			return false, true
 		}
 		bytes += slice.Len
 		slice.Release()
-		if err != nil && read.offset <= p.state.log.LogEndOffset() || bytes >= o.minBytes || slice.More() || slice.Older() {
+		if err != nil && read.offset <= p.state.Log.LogEndOffset() || bytes >= o.minBytes || slice.More() || slice.Older() {
 			return true, false
 		}
 	}
@@ -210,7 +211,7 @@ var shareBatchesPool = sync.Pool{New: func() any { return new(shareBatches) }}
 
 // acquire reads and locks records of one partition.
 func (o *shareOperation) acquire(p *shareItem, blocking bool) error {
-	s, log := p.share, p.state.log
+	s, log := p.share, p.state.Log
 	found := shareBatchesPool.Get().(*shareBatches)
 	defer shareBatchesPool.Put(found)
 	previous := int64(-1)
@@ -220,7 +221,7 @@ func (o *shareOperation) acquire(p *shareItem, blocking bool) error {
 			return nil
 		}
 		p.looked, p.offset, previous = true, read.offset, read.offset
-		if read.offset >= visibleEnd(log, shareIsolation(o.config.ReadCommitted)) && read.offset >= log.LogStartOffset() {
+		if read.offset >= served.VisibleEnd(log, shareIsolation(o.config.ReadCommitted)) && read.offset >= log.LogStartOffset() {
 			return log.Err()
 		}
 		if blocking {
@@ -253,7 +254,7 @@ func (o *shareOperation) acquire(p *shareItem, blocking bool) error {
 
 // read fills p.slice and found with the batches up to the horizon, as far as they fit the response.
 func (o *shareOperation) read(p *shareItem, r shareRead, found *shareBatches, blocking bool) (err error) {
-	log := p.state.log
+	log := p.state.Log
 	for {
 		found.batches, found.ends, found.aborted = found.batches[:0], found.ends[:0], found.aborted[:0]
 		if o.config.ReadCommitted {
@@ -287,7 +288,7 @@ func (o *shareOperation) load(p *shareItem, blocking bool) error {
 			p.releaseRecords()
 			return nil
 		}
-		return fetchreply.CopySlice(p.state.log, s, p.copied, 0)
+		return fetchreply.CopySlice(p.state.Log, s, p.copied, 0)
 	case !blocking && !o.broker.data.resident(s):
 		return logstore.ErrWouldBlock
 	case blocking && !s.Warm():
@@ -367,7 +368,7 @@ func (s *sharePartition) lock(o *shareOperation, p *shareItem, offset int64, fou
 // moveLogStart gives up the records that retention or DeleteRecords has removed.
 func (s *sharePartition) moveLogStart() {
 	s.mu.Lock()
-	s.apply(func(m *sharepartition.Partition) { m.MoveLogStart(s.state.log.LogStartOffset()) })
+	s.apply(func(m *sharepartition.Partition) { m.MoveLogStart(s.state.Log.LogStartOffset()) })
 	s.changedAndUnlock()
 }
 

@@ -121,7 +121,7 @@ func (o *shareOperation) encodePartition(r *fetchreply.Writer, p *shareItem, isF
 	o.encodeError(r, ackCode, message)
 	var leader, epoch int32
 	if cmp.Or(code, ackCode) == kerr.NotLeaderForPartition.Code {
-		if leader, epoch, redirected = o.broker.leaderHint(p.state, p.name()); !redirected {
+		if leader, epoch, redirected = o.broker.catalog.LeaderHint(p.state, p.name()); !redirected {
 			leader, epoch = -1, -1
 		}
 	}
@@ -148,7 +148,7 @@ func (o *shareOperation) encodeError(r *fetchreply.Writer, code int16, message s
 
 func (o *shareOperation) encodeRecords(r *fetchreply.Writer, p *shareItem) {
 	if p.slice.Len > 0 {
-		p.state.bytesOut.Add(int64(p.slice.Len))
+		p.state.BytesOut.Add(int64(p.slice.Len))
 	}
 	r.Records(&p.slice, p.copied)
 	r.Length(len(p.acquired))

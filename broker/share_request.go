@@ -15,6 +15,7 @@ import (
 	"kaas/auth"
 	"kaas/broker/internal/fetchreply"
 	"kaas/broker/internal/purgatory"
+	"kaas/broker/internal/served"
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/delay"
@@ -70,7 +71,7 @@ type shareOperation struct {
 // shareItem is one partition of a request with its result.
 type shareItem struct {
 	sharesession.Entry
-	state *partitionState
+	state *served.Partition
 	code  *kerr.Error
 
 	acks   []sharepartition.Ack
@@ -86,8 +87,8 @@ type shareItem struct {
 	copied   *bufpool.Buf // holds the slice's bytes if they are from a network volume
 }
 
-func (p *shareItem) name() partitionName {
-	return partitionName{byID: true, id: p.TopicID, index: p.Index}
+func (p *shareItem) name() served.PartitionName {
+	return served.PartitionName{ByID: true, TopicID: p.TopicID, Index: p.Index}
 }
 
 func compareShareItems(a, b *shareItem) int {
@@ -166,11 +167,11 @@ func (o *shareOperation) resolve(items []shareItem) {
 	asked, may := "", true // of the topic before
 	for i := range items {
 		p := &items[i]
-		l, code := b.leadership(p.name())
-		if p.state, p.code = l.served, code; code == kerr.UnknownTopicID {
+		l, code := b.catalog.Find(p.name())
+		if p.state, p.code = l.Partition, code; code == kerr.UnknownTopicID {
 			continue
 		}
-		if name := b.topicName(p.TopicID); name != asked {
+		if name := b.catalog.TopicName(p.TopicID); name != asked {
 			asked, may = name, b.allowed(o.request, auth.OperationRead, auth.ResourceTopic, name)
 		}
 		if !may {

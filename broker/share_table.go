@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/broker/internal/served"
 	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/cluster/peer"
@@ -64,13 +65,6 @@ func (t *shareTable) start(b *Broker, store sharestate.Store) {
 	if b.Cluster != nil && b.Cluster.Peers != nil {
 		b.Cluster.Peers.Handle(peer.DeadLetters, b.serveDeadLetters)
 	}
-	b.hooks.partitionRemoved = append(b.hooks.partitionRemoved, func(p *partitionState) {
-		if shares := p.shares.Load(); shares != nil {
-			for _, s := range *shares {
-				s.drop(nil)
-			}
-		}
-	})
 }
 
 func (t *shareTable) use(store sharestate.Store) {
@@ -112,9 +106,9 @@ func (t *shareTable) all() (all []*sharePartition) {
 }
 
 // current returns the share partition if it is in memory and belongs to the present leadership.
-func (t *shareTable) current(group string, state *partitionState) *sharePartition {
-	s := t.find(group, sharesession.Partition{TopicID: state.topicID, Index: state.index})
-	if s != nil && (s.state != state || s.leaderEpoch != state.log.LeaderEpoch()) {
+func (t *shareTable) current(group string, state *served.Partition) *sharePartition {
+	s := t.find(group, sharesession.Partition{TopicID: state.TopicID, Index: state.Index})
+	if s != nil && (s.state != state || s.leaderEpoch != state.Log.LeaderEpoch()) {
 		s.drop(nil)
 		return nil
 	}
@@ -122,11 +116,11 @@ func (t *shareTable) current(group string, state *partitionState) *sharePartitio
 }
 
 // open is current, but begins to load a share partition that is not in memory.
-func (t *shareTable) open(group string, state *partitionState) (*sharePartition, *kerr.Error) {
+func (t *shareTable) open(group string, state *served.Partition) (*sharePartition, *kerr.Error) {
 	if s := t.current(group, state); s != nil {
 		return s, nil
 	}
-	p := sharesession.Partition{TopicID: state.topicID, Index: state.index}
+	p := sharesession.Partition{TopicID: state.TopicID, Index: state.Index}
 	t.mu.Lock()
 	s := t.groups[group][p]
 	switch {
@@ -140,7 +134,7 @@ func (t *shareTable) open(group string, state *partitionState) (*sharePartition,
 		t.mu.Unlock()
 		return nil, t.refuse(group, state)
 	}
-	s = &sharePartition{table: t, state: state, leaderEpoch: state.log.LeaderEpoch(), key: sharestate.Key{Group: group, TopicID: p.TopicID, Partition: p.Index}}
+	s = &sharePartition{table: t, state: state, leaderEpoch: state.Log.LeaderEpoch(), key: sharestate.Key{Group: group, TopicID: p.TopicID, Partition: p.Index}}
 	if t.groups == nil {
 		t.groups = map[string]map[sharesession.Partition]*sharePartition{}
 	}
@@ -155,18 +149,6 @@ func (t *shareTable) open(group string, state *partitionState) (*sharePartition,
 	return s, nil
 }
 
-// attach lets the commits and the removal of its partition reach s.
-func (t *shareTable) attach(s *sharePartition) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	var shares []*sharePartition
-	if old := s.state.shares.Load(); old != nil {
-		shares = *old
-	}
-	shares = append(shares, s) // readers of the old list do not look beyond its length
-	s.state.shares.Store(&shares)
-}
-
 func (t *shareTable) remove(s *sharePartition) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -174,12 +156,7 @@ func (t *shareTable) remove(s *sharePartition) {
 	if delete(partitions, sharesession.Partition{TopicID: s.key.TopicID, Index: s.key.Partition}); len(partitions) == 0 {
 		delete(t.groups, s.key.Group)
 	}
-	if old := s.state.shares.Load(); old != nil {
-		if at := slices.Index(*old, s); at >= 0 {
-			shares := slices.Concat((*old)[:at], (*old)[at+1:])
-			s.state.shares.Store(&shares)
-		}
-	}
+	s.state.Unwatch(s)
 }
 
 // release gives up the locks of a session that has ended. done is called once for each partition.

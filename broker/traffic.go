@@ -2,9 +2,9 @@ package broker
 
 import (
 	"slices"
-	"strings"
 	"sync"
 
+	"kaas/broker/internal/served"
 	"kaas/internal/base/limits"
 	"kaas/meta"
 	"kaas/obs"
@@ -24,24 +24,20 @@ type PartitionTraffic struct {
 
 // Traffic returns the partitions that this broker serves, sorted by topic and number. It takes no lock.
 func (b *Broker) Traffic() []PartitionTraffic {
-	v := b.view.Load()
-	all := make([]PartitionTraffic, 0, v.partitions)
-	for _, t := range v.sortedTopics() {
-		for _, p := range t.partitions {
+	v := b.catalog.View()
+	all := make([]PartitionTraffic, 0, v.PartitionCount())
+	for _, t := range v.SortedTopics() {
+		for _, p := range t.Partitions {
 			if p != nil {
 				all = append(all, PartitionTraffic{
-					Topic: t.name, TopicID: t.id, Partition: p.index,
-					BytesIn: p.bytesIn.Load(), RecordsIn: p.recordsIn.Load(), BytesOut: p.bytesOut.Load(),
-					LogStartOffset: p.log.LogStartOffset(), HighWatermark: p.log.HighWatermark(), SizeBytes: p.log.SizeBytes(),
+					Topic: t.Name, TopicID: t.ID, Partition: p.Index,
+					BytesIn: p.BytesIn.Load(), RecordsIn: p.RecordsIn.Load(), BytesOut: p.BytesOut.Load(),
+					LogStartOffset: p.Log.LogStartOffset(), HighWatermark: p.Log.HighWatermark(), SizeBytes: p.Log.SizeBytes(),
 				})
 			}
 		}
 	}
 	return all
-}
-
-func (v *view) sortedTopics() []*topicState {
-	return slices.SortedFunc(v.topics.Values(), func(a, b *topicState) int { return strings.Compare(a.name, b.name) })
 }
 
 // trafficTotals sums the partitions' counts by topic. A plain sum would fall when a partition moves to
@@ -61,7 +57,7 @@ type topicTraffic struct {
 }
 
 type trafficCounts struct {
-	// turn is that of the partitionState. A partition that leaves and comes back has another one.
+	// turn is the served.Partition.Serial. A partition that leaves and comes back has another one.
 	turn                         uint64
 	bytesIn, recordsIn, bytesOut int64
 }
@@ -70,27 +66,27 @@ func (t *trafficTotals) collect(add obs.Add) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	topics := map[meta.UUID]*topicTraffic{}
-	for _, topic := range t.broker.view.Load().sortedTopics() {
+	for _, topic := range t.broker.catalog.View().SortedTopics() {
 		if len(topics) == limits.MetricsTopics {
 			break
 		}
-		traffic := t.topics[topic.id]
+		traffic := t.topics[topic.ID]
 		if traffic == nil {
-			if !slices.ContainsFunc(topic.partitions, func(p *partitionState) bool { return p != nil }) {
+			if !slices.ContainsFunc(topic.Partitions, func(p *served.Partition) bool { return p != nil }) {
 				continue
 			}
 			traffic = &topicTraffic{}
 		}
-		topics[topic.id] = traffic
-		traffic.update(topic.partitions)
-		add("kaas_topic_received_records_total", float64(traffic.total.recordsIn), topic.name)
-		add("kaas_topic_received_bytes_total", float64(traffic.total.bytesIn), topic.name)
-		add("kaas_topic_sent_bytes_total", float64(traffic.total.bytesOut), topic.name)
+		topics[topic.ID] = traffic
+		traffic.update(topic.Partitions)
+		add("kaas_topic_received_records_total", float64(traffic.total.recordsIn), topic.Name)
+		add("kaas_topic_received_bytes_total", float64(traffic.total.bytesIn), topic.Name)
+		add("kaas_topic_sent_bytes_total", float64(traffic.total.bytesOut), topic.Name)
 	}
 	t.topics = topics
 }
 
-func (t *topicTraffic) update(partitions []*partitionState) {
+func (t *topicTraffic) update(partitions []*served.Partition) {
 	if more := len(partitions) - len(t.seen); more > 0 {
 		t.seen = append(t.seen, make([]trafficCounts, more)...)
 	}
@@ -98,7 +94,7 @@ func (t *topicTraffic) update(partitions []*partitionState) {
 		if p == nil {
 			continue
 		}
-		now, before := trafficCounts{p.turn, p.bytesIn.Load(), p.recordsIn.Load(), p.bytesOut.Load()}, t.seen[i]
+		now, before := trafficCounts{p.Serial, p.BytesIn.Load(), p.RecordsIn.Load(), p.BytesOut.Load()}, t.seen[i]
 		if before.turn != now.turn {
 			before = trafficCounts{}
 		}

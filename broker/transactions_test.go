@@ -141,7 +141,7 @@ func (p *txnProducer) offsetRequest(version int16, group string, offset int64) *
 // read_committed shows.
 func committedValues(t testing.TB, b *Broker, partition int32) []string {
 	t.Helper()
-	log := b.topic("t").partitions[partition].log
+	log := b.catalog.Topic("t").Partitions[partition].Log
 	testutil.Await(t, "every transaction has ended", func() bool { return log.LastStableOffset() == log.LogEndOffset() })
 	aborted, err := log.AbortedTransactions(0, log.LogEndOffset(), nil)
 	if err != nil {
@@ -477,7 +477,7 @@ func TestTimedOutAndHangingTransactions(t *testing.T) {
 	if r := hanging.produce(9, 1, 0, "never"); r.ErrorCode != 0 {
 		t.Fatalf("%+v", r)
 	}
-	log := b.topic("t").partitions[1].log
+	log := b.catalog.Topic("t").Partitions[1].Log
 	if log.LastStableOffset() != 0 {
 		t.Fatal("the transaction is not open")
 	}

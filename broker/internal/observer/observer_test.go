@@ -1,4 +1,4 @@
-package broker
+package observer
 
 import (
 	"context"
@@ -13,24 +13,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/broker/internal/served"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
-	"kaas/meta/config"
 )
 
-func withResources(m *memoryResources) func(*config.Broker, *Options) {
-	return func(_ *config.Broker, o *Options) { o.Resources, o.TopicCreator = m, noCreator{} }
-}
-
-type noCreator struct{}
-
-func (noCreator) EnsureTopic(context.Context, string, int32, map[string]string) error {
-	return meta.ErrForbidden
-}
-
 // served is "name/partitions id" of the image's topics; each is in the view, too.
-func (tb *testBroker) served() []string {
+func (tb *harness) served() []string {
 	tb.t.Helper()
 	var topics []string
 	for _, topic := range tb.Images.Load().Topics() {
@@ -39,7 +29,7 @@ func (tb *testBroker) served() []string {
 	return topics
 }
 
-func (tb *testBroker) awaitServed(want ...string) {
+func (tb *harness) awaitServed(want ...string) {
 	tb.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -47,13 +37,13 @@ func (tb *testBroker) awaitServed(want ...string) {
 		tb.t.Fatalf("served %q, want %q", tb.served(), want)
 	}
 	for _, topic := range tb.Images.Load().Topics() {
-		t := tb.topic(topic.Name)
-		if t == nil || t != tb.topicByID(topic.ID) {
+		t := tb.Catalog.Topic(topic.Name)
+		if t == nil || t != tb.Catalog.TopicByID(topic.ID) {
 			tb.t.Fatalf("%s is in the image and not in the view", topic.Name)
 		}
 		for i := range topic.Partitions {
-			p, err := tb.partition(topic.Name, int32(i))
-			if err != nil || p.log != tb.Store.Get(topic.Name, int32(i)) || stateOf(p.log) != p || p.removed.Load() {
+			p, err := tb.Catalog.Partition(topic.Name, int32(i))
+			if err != nil || p.Log != tb.Store.Get(topic.Name, int32(i)) || served.PartitionOf(p.Log) != p || p.Removed.Load() {
 				tb.t.Fatalf("%s-%d: %+v, %v", topic.Name, i, p, err)
 			}
 			if topic.Partitions[i].Leader != 1 {
@@ -67,24 +57,24 @@ func TestObserverServesWhatResourcesSay(t *testing.T) {
 	t.Parallel()
 	m := newMemoryResources()
 	m.put(readyTopic("a", 1, 2, nil))
-	tb := startBroker(t, withResources(m))
+	tb := startHarness(t, m)
 	tb.awaitServed("a/2 1") // Start returns after the first list
 
 	m.put(readyTopic("b", 2, 1, map[string]any{"retention.ms": 1000}), readyTopic("In.Capitals", 3, 1, nil))
 	tb.awaitServed("In.Capitals/1 3", "a/2 1", "b/1 2")
-	if got := tb.topic("b").config.RetentionMs; got != 1000 {
+	if got := tb.Catalog.Topic("b").Config.RetentionMs; got != 1000 {
 		t.Errorf("retention.ms %d", got)
 	}
 	if got := tb.Images.Load().Topic("b").Config; len(got) != 1 || got["retention.ms"] != "1000" {
 		t.Errorf("overrides %v", got)
 	}
 
-	before, _ := tb.partition("a", 1)
+	before, _ := tb.Catalog.Partition("a", 1)
 	m.put(readyTopic("a", 1, 3, map[string]any{"maxMessageBytes": 7}))
 	tb.awaitServed("In.Capitals/1 3", "a/3 1", "b/1 2")
-	after, _ := tb.partition("a", 1)
-	if before != after || after.config.Load().MaxMessageBytes != 7 {
-		t.Errorf("a growing topic gets other partitions, or not its configuration: %+v", after.config.Load())
+	after, _ := tb.Catalog.Partition("a", 1)
+	if before != after || after.Log.Config().MaxMessageBytes != 7 {
+		t.Errorf("a growing topic gets other partitions, or not its configuration: %+v", after.Log.Config())
 	}
 
 	m.remove(meta.TopicResourceName("b"))
@@ -98,7 +88,7 @@ func TestObserverIgnores(t *testing.T) {
 	t.Parallel()
 	m := newMemoryResources()
 	m.put(readyTopic("a", 1, 2, nil))
-	tb := startBroker(t, withResources(m))
+	tb := startHarness(t, m)
 
 	pending := readyTopic("pending", 0, 1, nil) // no id yet
 	lost := readyTopic("a", 1, 2, nil)          // its status was wiped by an edit
@@ -115,10 +105,10 @@ func TestObserverIgnores(t *testing.T) {
 	fewer := readyTopic("a", 1, 1, nil)
 	m.put(refused, wrong, fewer, readyTopic("mark2", 8, 1, nil))
 	tb.awaitServed("a/2 1", "mark1/1 9", "mark2/1 8")
-	if got := tb.topic("a").config.RetentionMs; got == 5 {
+	if got := tb.Catalog.Topic("a").Config.RetentionMs; got == 5 {
 		t.Error("a configuration that was refused is in force")
 	}
-	if got := tb.topic("mark1").config; got != tb.Config.TopicDefaults {
+	if got := tb.Catalog.Topic("mark1").Config; got != tb.Config.TopicDefaults {
 		t.Errorf("a wrong value changed the configuration: %+v", got)
 	}
 }
@@ -127,7 +117,7 @@ func TestObserverOutlivesTheResourceStore(t *testing.T) {
 	t.Parallel()
 	m := newMemoryResources()
 	m.put(readyTopic("a", 1, 1, nil), readyTopic("b", 2, 1, nil))
-	tb := startBroker(t, withResources(m))
+	tb := startHarness(t, m)
 	tb.awaitServed("a/1 1", "b/1 2")
 
 	lists := m.listed()
@@ -151,8 +141,8 @@ func TestObserverRecreatedTopic(t *testing.T) {
 	t.Parallel()
 	m := newMemoryResources()
 	m.put(readyTopic("a", 1, 1, nil))
-	tb := startBroker(t, withResources(m))
-	old, _ := tb.partition("a", 0)
+	tb := startHarness(t, m)
+	old, _ := tb.Catalog.Partition("a", 0)
 	m.mu.Lock()
 	m.revision += 2
 	gone := m.topics["a"]
@@ -161,35 +151,47 @@ func TestObserverRecreatedTopic(t *testing.T) {
 	m.send(meta.Event{Type: meta.Added, Object: m.topics["a"].Copy()})
 	m.mu.Unlock()
 	tb.awaitServed("a/2 2")
-	if !old.removed.Load() {
+	if !old.Removed.Load() {
 		t.Error("who parks on the old partition is not told")
 	}
-	if p, _ := tb.partition("a", 0); p == old || p.log == old.log || p.log.TopicID() != [16]byte{2} {
+	if p, _ := tb.Catalog.Partition("a", 0); p == old || p.Log == old.Log || p.Log.TopicID() != [16]byte{2} {
 		t.Errorf("%+v", p)
 	}
-	if tb.topicByID(meta.UUID{1}) != nil {
+	if tb.Catalog.TopicByID(meta.UUID{1}) != nil {
 		t.Error("the old id is still served")
 	}
 }
 
-// TestObserverHooks: in the promised order, each once.
+// recordingListener sends a line for each call, with what the observer serves at that moment.
+type recordingListener struct {
+	noCoordinators
+	harness *harness
+	calls   chan<- string
+}
+
+func (l recordingListener) PartitionAdded(p *served.Partition) {
+	l.calls <- fmt.Sprintf("added %s-%d served=%v", p.TopicName, p.Index, l.harness.Catalog.TopicByID(p.TopicID) != nil)
+}
+
+func (l recordingListener) PartitionRemoved(p *served.Partition) {
+	l.calls <- fmt.Sprintf("removed %s-%d flag=%v served=%v log=%v", p.TopicName, p.Index, p.Removed.Load(),
+		l.harness.Catalog.TopicByID(p.TopicID) != nil, l.harness.Store.Get(p.TopicName, p.Index) == p.Log)
+}
+
+func (l recordingListener) TopicRemoved(name string, id meta.UUID) {
+	l.calls <- fmt.Sprintf("topic %s %d", name, id[0])
+}
+
+func (l recordingListener) TopicsLoaded() { l.calls <- "loaded" }
+
+// The Listener is called in the promised order, once for each event.
 func TestObserverHooks(t *testing.T) {
 	t.Parallel()
 	m := newMemoryResources()
 	m.put(readyTopic("a", 1, 1, nil))
 	calls := make(chan string, 100)
-	tb := newStoppedBroker(t, withResources(m))
-	tb.prepare = func(b *Broker) {
-		b.hooks.partitionAdded = append(b.hooks.partitionAdded, func(p *partitionState) {
-			calls <- fmt.Sprintf("added %s-%d served=%v", p.topicName, p.index, b.topicByID(p.topicID) != nil)
-		})
-		b.hooks.partitionRemoved = append(b.hooks.partitionRemoved, func(p *partitionState) {
-			calls <- fmt.Sprintf("removed %s-%d flag=%v served=%v log=%v", p.topicName, p.index, p.removed.Load(),
-				b.topicByID(p.topicID) != nil, b.Store.Get(p.topicName, p.index) == p.log)
-		})
-		b.hooks.topicRemoved = append(b.hooks.topicRemoved, func(name string, id meta.UUID) { calls <- fmt.Sprintf("topic %s %d", name, id[0]) })
-		b.hooks.topicsLoaded = append(b.hooks.topicsLoaded, func() { calls <- "loaded" })
-	}
+	tb := newHarness(t, m)
+	tb.options.Listener = recordingListener{harness: tb, calls: calls}
 	tb.start()
 	m.put(readyTopic("a", 1, 2, nil))
 	tb.awaitServed("a/2 1")
@@ -215,7 +217,7 @@ func TestObserverSetsStrayDirectoriesAside(t *testing.T) {
 	t.Parallel()
 	m := newMemoryResources()
 	m.put(readyTopic("kept", 1, 1, nil), readyTopic("gone", 2, 1, nil), readyTopic("lost-status", 3, 1, nil))
-	tb := startBroker(t, withResources(m))
+	tb := startHarness(t, m)
 	tb.awaitServed("gone/1 2", "kept/1 1", "lost-status/1 3")
 	tb.shutdown()
 	m.mu.Lock()
@@ -246,9 +248,9 @@ func TestObserverBringsStraysBack(t *testing.T) {
 	t.Parallel()
 	m := newMemoryResources()
 	m.put(readyTopic("kept", 1, 1, nil), readyTopic("gone", 2, 2, nil))
-	tb := startBroker(t, withResources(m))
+	tb := startHarness(t, m)
 	tb.awaitServed("gone/2 2", "kept/1 1")
-	if _, err := tb.Store.Get("gone", 1).Append(testBatch("x"), logstore.AppendOptions{}); err != nil {
+	if _, err := tb.Store.Get("gone", 1).Append(testBatch(t, "x"), logstore.AppendOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	withoutGone := func() {
@@ -263,7 +265,7 @@ func TestObserverBringsStraysBack(t *testing.T) {
 			t.Fatalf("directories %q", got)
 		}
 	}
-	served := func(id byte, end int64, want ...string) {
+	isServed := func(id byte, end int64, want ...string) {
 		t.Helper()
 		tb.awaitServed(fmt.Sprintf("gone/2 %d", id), "kept/1 1")
 		if got := tb.Store.Get("gone", 1).LogEndOffset(); got != end {
@@ -276,20 +278,20 @@ func TestObserverBringsStraysBack(t *testing.T) {
 	back := []string{"gone-0", "gone-1", "kept-0"}
 	withoutGone()
 	m.put(readyTopic("gone", 2, 2, nil))
-	served(2, 1, back...)
+	isServed(2, 1, back...)
 
 	withoutGone()
 	tb.shutdown()
 	m.put(readyTopic("gone", 2, 2, nil))
 	tb.restart()
-	served(2, 1, back...)
+	isServed(2, 1, back...)
 
 	withoutGone()
 	both := []string{"gone-0", "gone-0 stray", "gone-1", "gone-1 stray", "kept-0"}
 	m.put(readyTopic("gone", 3, 2, nil))
-	served(3, 0, both...)
+	isServed(3, 0, both...)
 	m.put(readyTopic("gone", 2, 2, nil)) // and with the old one at last
-	served(2, 1, both...)
+	isServed(2, 1, both...)
 }
 
 // historyResources also tell what a list does not show.
@@ -308,7 +310,7 @@ func TestObserverAsksBeforeItSetsAside(t *testing.T) {
 	t.Parallel()
 	h := &historyResources{memoryResources: newMemoryResources(), unreadable: 1}
 	h.put(readyTopic("kept", 1, 1, nil), readyTopic("gone", 2, 1, nil), readyTopic("deleted", 3, 1, nil))
-	tb := startBroker(t, func(_ *config.Broker, o *Options) { o.Resources, o.TopicCreator = h, noCreator{} })
+	tb := startHarness(t, h)
 	tb.awaitServed("deleted/1 3", "gone/1 2", "kept/1 1")
 	restart := func(want ...string) {
 		t.Helper()
@@ -359,10 +361,10 @@ func directories(t testing.TB, dir string) []string {
 // TestDevModeTopics: they are made and dropped in memory.
 func TestDevModeTopics(t *testing.T) {
 	t.Parallel()
-	tb := startBroker(t, nil)
+	tb := startHarness(t, nil)
 	ctx := context.Background()
 	for name, overrides := range map[string]map[string]string{"in valid": nil, "fine": {"no.such.key": "1"}} {
-		if err := tb.TopicCreator.EnsureTopic(ctx, name, 1, overrides); !errors.Is(err, meta.ErrInvalid) {
+		if err := tb.EnsureTopic(ctx, name, 1, overrides); !errors.Is(err, meta.ErrInvalid) {
 			t.Errorf("%s %v: error %v", name, overrides, err)
 		}
 	}
@@ -370,20 +372,20 @@ func TestDevModeTopics(t *testing.T) {
 		t.Errorf("drop of a missing topic: %v", err)
 	}
 	topic := tb.createTopic("t", -1, map[string]string{"cleanup.policy": "compact"})
-	if len(topic.Partitions) != int(tb.Config.NumPartitions) || topic.ID.IsZero() || !tb.topic("t").config.CleanupCompact {
+	if len(topic.Partitions) != int(tb.Config.NumPartitions) || topic.ID.IsZero() || !tb.Catalog.Topic("t").Config.CleanupCompact {
 		t.Errorf("%+v", topic)
 	}
 	if again := tb.createTopic("t", 5, nil); again.ID != topic.ID {
 		t.Error("a topic that exists is made again")
 	}
-	if err := tb.DropTopic(ctx, "t"); err != nil || tb.Images.Load().Topic("t") != nil || tb.topic("t") != nil {
+	if err := tb.DropTopic(ctx, "t"); err != nil || tb.Images.Load().Topic("t") != nil || tb.Catalog.Topic("t") != nil {
 		t.Errorf("dropped: %v", err)
 	}
 	if second := tb.createTopic("t", 1, nil); second.ID == topic.ID {
 		t.Error("a recreated topic has the old id")
 	}
 	tb.shutdown()
-	if err := tb.TopicCreator.EnsureTopic(ctx, "late", 1, nil); !errors.Is(err, errObserverStopped) {
+	if err := tb.EnsureTopic(ctx, "late", 1, nil); !errors.Is(err, errStopped) {
 		t.Errorf("a topic after Close: %v", err)
 	}
 }
@@ -393,7 +395,7 @@ func TestDevModeTopics(t *testing.T) {
 func TestObserverPartitionThatCannotBeServed(t *testing.T) {
 	t.Parallel()
 	m := newMemoryResources()
-	tb := startBroker(t, withResources(m))
+	tb := startHarness(t, m)
 	obstacle := filepath.Join(tb.dir, "t-1")
 	if err := os.WriteFile(obstacle, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -412,7 +414,7 @@ func TestObserverPartitionThatCannotBeServed(t *testing.T) {
 		t.Errorf("leaders %v", leaders)
 	}
 	for i, want := range []*kerr.Error{nil, kerr.KafkaStorageError, nil, kerr.UnknownTopicOrPartition} {
-		if _, err := tb.partition("t", int32(i)); err != want {
+		if _, err := tb.Catalog.Partition("t", int32(i)); err != want {
 			t.Errorf("partition %d: %v, want %v", i, err, want)
 		}
 	}
@@ -432,20 +434,30 @@ func TestTopicDefaultsChange(t *testing.T) {
 	t.Parallel()
 	resources := newMemoryResources()
 	resources.put(readyTopic("plain", 1, 1, nil), readyTopic("own", 2, 1, map[string]any{"retention.ms": "5"}))
-	tb := startBroker(t, withResources(resources))
+	tb := startHarness(t, resources)
 	tb.awaitServed("own/1 2", "plain/1 1")
 	if err := tb.Config.SetDynamic(map[string]string{"log.retention.ms": "7", "message.max.bytes": "100"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	tb.TopicDefaultsChanged()
 	for name, want := range map[string][2]int64{"plain": {7, 100}, "own": {5, 100}} {
-		p, err := tb.partition(name, 0)
+		p, err := tb.Catalog.Partition(name, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		testutil.Await(t, "new defaults of "+name, func() bool {
-			now := p.config.Load()
+			now := p.Log.Config()
 			return now.RetentionMs == want[0] && int64(now.MaxMessageBytes) == want[1]
 		})
+	}
+}
+
+func TestShareStateIsNotCleanedWhateverIsConfigured(t *testing.T) {
+	t.Parallel()
+	resources := newMemoryResources()
+	resources.put(readyTopic(meta.ShareGroupStateTopic, 1, 1, map[string]any{"cleanup.policy": "compact,delete", "retention.bytes": "1"}))
+	tb := startHarness(t, resources)
+	if c := tb.Store.Get(meta.ShareGroupStateTopic, 0).Config(); c.CleanupCompact || c.RetentionMs != -1 || c.RetentionBytes != -1 {
+		t.Errorf("its log has the configuration %+v", c)
 	}
 }

@@ -1,10 +1,12 @@
-package broker
+package observer
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
 
+	"kaas/broker/internal/served"
 	"kaas/internal/base/limits"
 	"kaas/internal/service/trash"
 	"kaas/internal/testkit/testutil"
@@ -13,14 +15,14 @@ import (
 )
 
 // takeOverObserver stops the observer's goroutine, so that the test can take its place.
-func takeOverObserver(tb *testBroker) *standalone {
-	tb.Broker.observer.stop()
-	return tb.Broker.observer.mode.(*standalone)
+func takeOverObserver(tb *harness) *standalone {
+	tb.Stop()
+	return tb.mode.(*standalone)
 }
 
 func TestOldestTrashGoesWhenSpaceIsShort(t *testing.T) {
 	t.Parallel()
-	tb := startBroker(t, withResources(newMemoryResources()))
+	tb := startHarness(t, newMemoryResources())
 	o := takeOverObserver(tb)
 	for i, name := range []string{"newest", "oldest", "middle"} {
 		topic := readyTopic(name, byte(i+1), 1, nil)
@@ -39,7 +41,7 @@ func TestOldestTrashGoesWhenSpaceIsShort(t *testing.T) {
 		left   int
 	}{{limits.TrashFreeBytes, 3}, {limits.TrashFreeBytes - 1500, 1}, {0, 1}} { // the last falls into the pause
 		usable = step.usable
-		o.tendTrash(t.Context())
+		o.pollTrash(t.Context())
 		if entries := slices.Collect(o.bin.Items()); len(entries) != step.left || o.bin.Get(meta.UUID{1}) == nil || len(tb.Store.All()) != step.left {
 			t.Fatalf("%d bytes free: %d entries and %d partitions left, want %d", step.usable, len(entries), len(tb.Store.All()), step.left)
 		}
@@ -50,7 +52,7 @@ func TestInvalidConfigurationGetsNoCleanup(t *testing.T) {
 	t.Parallel()
 	resources := newMemoryResources()
 	resources.put(readyTopic("ledger", 1, 1, map[string]any{"retention.ms": "-1", "key.of.a.newer.release": "1"}))
-	tb := startBroker(t, withResources(resources))
+	tb := startHarness(t, resources)
 	if c := tb.Store.Get("ledger", 0).Config(); c.CleanupDelete || c.CleanupCompact {
 		t.Errorf("it is cleaned by the defaults: %+v", c)
 	}
@@ -61,7 +63,7 @@ func TestVanishedResourceKeepsItsLogs(t *testing.T) {
 	t.Parallel()
 	resources := newMemoryResources()
 	resources.put(readyTopic("ledger", 1, 1, nil))
-	tb := startBroker(t, withResources(resources))
+	tb := startHarness(t, resources)
 	resources.vanish("ledger")
 	resources.put(readyTopic("next", 2, 1, nil))
 	tb.awaitServed("next/1 2")
@@ -73,7 +75,7 @@ func TestVanishedResourceKeepsItsLogs(t *testing.T) {
 
 func TestSetAsideDataIsNotEvicted(t *testing.T) {
 	t.Parallel()
-	tb := startBroker(t, withResources(newMemoryResources()))
+	tb := startHarness(t, newMemoryResources())
 	o := takeOverObserver(tb)
 	id := meta.UUID{1}
 	if _, err := tb.Store.Ensure("ledger", id, 0, logstore.DefaultConfig()); err != nil {
@@ -83,7 +85,7 @@ func TestSetAsideDataIsNotEvicted(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.keeper.Usage = func(string) (int64, int64, error) { return 1 << 40, 0, nil }
-	if o.tendTrash(t.Context()); o.bin.Get(id) == nil || tb.Store.Get("ledger", 0) == nil {
+	if o.pollTrash(t.Context()); o.bin.Get(id) == nil || tb.Store.Get("ledger", 0) == nil {
 		t.Error("data that nobody removed was purged by age or for space")
 	}
 }
@@ -91,15 +93,16 @@ func TestSetAsideDataIsNotEvicted(t *testing.T) {
 // The directory of another topic id stays in a partition's place when it cannot be set aside.
 func TestDeletionSparesAnotherTopicID(t *testing.T) {
 	t.Parallel()
-	tb := startBroker(t, withResources(newMemoryResources()))
-	change := takeOverObserver(tb).begin()
+	tb := startHarness(t, newMemoryResources())
+	o := takeOverObserver(tb)
 	for partition, id := range []meta.UUID{{1}, {2}} {
 		if _, err := tb.Store.Ensure("ledger", id, int32(partition), logstore.DefaultConfig()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	change.removed = []removedTopic{{topicState: &topicState{name: "ledger", id: meta.UUID{2}, partitions: make([]*partitionState, 2)}, fate: deleteLogs}}
-	if change.deleteLogs(); tb.Store.Get("ledger", 0) == nil || tb.Store.Get("ledger", 1) != nil {
+	removed := []removedTopic{{Topic: &served.Topic{Name: "ledger", ID: meta.UUID{2}, Partitions: make([]*served.Partition, 2)}, fate: deleteLogs}}
+	o.deleteLogs(removed)
+	if tb.Store.Get("ledger", 0) == nil || tb.Store.Get("ledger", 1) != nil {
 		t.Errorf("directories %v, want ledger-0 alone", directories(t, tb.dir))
 	}
 }
@@ -108,21 +111,23 @@ func TestDeletionSparesAnotherTopicID(t *testing.T) {
 func TestDeletionEndsAnUnfinishedRestore(t *testing.T) {
 	t.Parallel()
 	resources := newMemoryResources()
-	o := takeOverObserver(startBroker(t, withResources(resources)))
+	o := takeOverObserver(startHarness(t, resources))
 	topic, id := readyTopic("ledger", 1, 1, nil), meta.UUID{1}
 	testutil.Must(t, o.bin.Put(trash.NewEntry(topic, time.Now().AddDate(-1, 0, 0), 0, []meta.CommittedOffset{{Group: "g"}})))
-	change := o.begin()
+	change := o.beginChange()
 	change.set(topic)
-	testutil.Must(t, change.finish())
-	if o.tendTrash(t.Context()); o.bin.Get(id) == nil || o.broker.Store.Get("ledger", 0) == nil {
+	change.publish()
+	testutil.Must(t, errors.Join(change.openErrs...))
+	if o.pollTrash(t.Context()); o.bin.Get(id) == nil || o.Store.Get("ledger", 0) == nil {
 		t.Fatal("a topic expired while it was being restored")
 	}
 	resources.deleted.Store(id, true)
-	change = o.begin()
+	change = o.beginChange()
 	change.remove(topic)
-	testutil.Must(t, change.finish())
+	change.publish()
+	testutil.Must(t, errors.Join(change.openErrs...))
 	for range 2 {
-		o.tendTrash(t.Context())
+		o.pollTrash(t.Context())
 	}
 	if o.bin.Len() != 0 {
 		t.Error("the entry of the deleted topic does not expire")

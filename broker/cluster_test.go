@@ -42,12 +42,12 @@ func newAssignedBroker(t *testing.T, holder assignment.IncarnationID) assignedBr
 	b := assignedBroker{log: assignment.NewMemory("cluster")}
 	b.liveness = &fakeLiveness{changed: make(chan struct{})}
 	resources := newMemoryResources()
-	resources.put(readyTopic("t", 1, 1, nil))
+	resources.put("t", 1, 1)
 	b.testBroker = newStoppedBroker(t, func(c *config.Broker, o *Options) {
 		withResources(resources)(c, o)
 		o.Cluster = &Cluster{Log: b.log, Self: 1, Liveness: b.liveness}
 	})
-	b.prepare = func(b *Broker) { b.data.moveHold = time.Minute }
+	b.prepare = func(b *Broker) { b.catalog.MoveWait = time.Minute }
 	_, err := b.log.Update(t.Context(), func(c *assignment.Change) error {
 		for node := range int32(2) {
 			endpoints := map[string]meta.Endpoint{"PLAINTEXT": {Host: fmt.Sprint("host-", node+1), Port: 9092}}
@@ -95,7 +95,7 @@ func TestRefusalsWaitForTheNewLeader(t *testing.T) {
 	testutil.Await(t, "the fetch is parked", func() bool { return parkedOn(b.Broker, "t", 0) == 1 })
 
 	b.change(func(_ *assignment.Change, p *assignment.Partition) { p.MoveTo = 2 })
-	left := b.topic("t").partitions[0]
+	left := b.catalog.Topic("t").Partitions[0]
 	b.Withdraw(assignedTopic, 0)
 	testutil.Must(t, b.Settle(t.Context()))
 	produce := produceOne(t, b.Broker, 11, -1, "t", 0, testBatch("x"))
@@ -113,7 +113,7 @@ func TestRefusalsWaitForTheNewLeader(t *testing.T) {
 	if f.ErrorCode != kerr.NotLeaderForPartition.Code || f.CurrentLeader.LeaderID != 2 || f.CurrentLeader.LeaderEpoch != 1 || fetched.Brokers[1].Host != "host-2" {
 		t.Errorf("Fetch: %+v", fetched)
 	}
-	if left.purgatory.Len() != 0 {
+	if left.Fetches.Len() != 0 {
 		t.Error("the fetch is still parked")
 	}
 }
@@ -136,7 +136,7 @@ func TestNewLeaderAppendsHeldRequestsInOrder(t *testing.T) {
 			t.Errorf("request %d: error %d, offset %d", i, p.ErrorCode, p.BaseOffset)
 		}
 	}
-	if !b.Images.Load().LeadsAll() || b.view.Load().moving != 0 {
+	if !b.Images.Load().LeadsAll() || b.catalog.View().HasMoves() {
 		t.Error("the broker is not back on the fast path")
 	}
 }
