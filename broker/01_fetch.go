@@ -202,7 +202,7 @@ func (b *Broker) handleFetch(request *codec.Request) {
 			}
 		}
 	}
-	if followsEarlyAck(request) {
+	if connectionOf(request).FollowsEarlyAck(request) {
 		o.startWhenVisible()
 		return
 	}

@@ -72,7 +72,7 @@ func TestShareFetchBounds(t *testing.T) {
 	f.produce(1, 2, 50_000)
 	a := f.consumer("a")
 	r := a.fetchRequest(1)
-	r.ShareAcquireMode = shareRecordLimit
+	r.ShareAcquireMode = 1 // record limit
 	a.start(r).is("p0 0-0#1 [0-1] p1")
 	r = a.fetchRequest(100)
 	r.MaxBytes = 1 // the first batch comes whole; this epoch begins with partition 1
@@ -125,7 +125,7 @@ func TestShareRequestsThatAreRefused(t *testing.T) {
 			change(r)
 			c.start(r).is(want)
 			c.disconnect()
-			testutil.Await(t, "the session has ended", func() bool { n, _ := f.data.shares.sessions.Count(); return n == 0 })
+			testutil.Await(t, "the session has ended", func() bool { return f.metric("kaas_share_sessions") == 0 })
 		}
 	}
 	a := f.consumer("a")
@@ -301,7 +301,7 @@ func TestWaitingShareFetchHoldsNoMemoryForResponses(t *testing.T) {
 	budget := &codec.AnswerBudget{LimitBytes: 1 << 20}
 	r := testRequest(t, f.Broker, f.consumer("a").fetchRequest(1), newReplySink())
 	r.Answers = budget
-	f.handleShareFetch(r)
+	r.API.Handle(r)
 	f.awaitParked(1)
 	if used := budget.UsedBytes(); used != 0 {
 		t.Errorf("%d bytes are reserved", used)
@@ -372,15 +372,11 @@ func TestShareFetchFromTheBucket(t *testing.T) {
 
 func TestSharePartitionsLeaveTheMemory(t *testing.T) {
 	f := newShareFixture(t, 2)
-	memory := budget.NewShare("groups", 2*sharePartitionCost("g")-1)
-	f.data.shares.memory = memory
+	memory := budget.NewShare("groups", 2<<10) // holds one share partition
+	f.shares.GroupMemory = memory
 	a := f.consumer("a")
 	a.poll(1).is("p0 p1 REPLICA_NOT_AVAILABLE")
-	loaded := f.data.shares.all()[0]
-	loaded.mu.Lock()
-	f.data.shares.idle = 5 * time.Millisecond // only now, or it could end during the poll
-	loaded.timer.Reset(0)
-	loaded.mu.Unlock()
+	a.disconnect()
 	f.awaitLoaded(0)
 	awaitEmptyShares(t, memory)
 
@@ -391,8 +387,7 @@ func TestSharePartitionsLeaveTheMemory(t *testing.T) {
 	f.store.hold()
 	call := a.ack(accept(0, 0))
 	a.disconnect()
-	testutil.Await(t, "the session has ended", func() bool { return !f.data.shares.sessions.HasGroup("g") })
-	f.data.shares.all()[0].retire()
+	testutil.Await(t, "the session has ended", func() bool { return f.metric("kaas_share_sessions") == 0 })
 	f.awaitLoaded(1) // a load now would miss the write
 	f.store.finish(nil)
 	call.is("p0")

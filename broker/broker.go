@@ -16,6 +16,7 @@ import (
 	"kaas/broker/firstuse"
 	"kaas/broker/internal/observer"
 	"kaas/broker/internal/served"
+	"kaas/broker/internal/sharefetch"
 	"kaas/codec"
 	"kaas/internal/base/budget"
 	"kaas/internal/service/lag"
@@ -126,6 +127,8 @@ type Broker struct {
 	data dataPart
 	// coordinators of groups and transactions; set by New.
 	coordinators *coordinators.Coordinators
+	// shares serves the consumers of share groups; set by New.
+	shares *sharefetch.Server
 	// reportingLag makes scrapes take turns, because each copies all committed offsets.
 	reportingLag sync.Mutex
 	// backlogs asks the leaders of partitions for ConsumerLag; set by New.
@@ -181,7 +184,7 @@ func New(o Options) (*Broker, error) {
 		return nil, fmt.Errorf("broker: produce and fetch: %w", err)
 	}
 	b.startCoordinators()
-	b.data.shares.start(b, b.coordinators.ShareState())
+	b.startShareConsumers()
 	return b, nil
 }
 
@@ -194,6 +197,8 @@ func (b *Broker) Start(ctx context.Context) error { return b.observer.Start(ctx)
 func (b *Broker) Close() {
 	b.observer.Stop()
 	b.coordinators.Close()
+	b.data.answerParked()
+	b.shares.Stop()
 	b.data.stop()
 }
 
@@ -206,6 +211,7 @@ func (b *Broker) APIs() []codec.API {
 		b.saslAuthenticateAPI(),
 	}
 	apis = append(apis, b.dataAPIs()...)
+	apis = append(apis, b.shareAPIs()...)
 	apis = append(apis, b.describers().APIs()...)
 	return append(apis, b.coordinators.APIs()...)
 }

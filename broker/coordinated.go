@@ -57,7 +57,7 @@ func (b *Broker) RegisterMetrics(r *obs.Registry) {
 	r.Collect((&trafficTotals{broker: b}).collect)
 	r.Collect(b.collectLag)
 	r.Collect(b.collectErrors)
-	r.Collect(b.data.shares.collect)
+	r.Collect(b.shares.Collect)
 }
 
 // describers are the handlers that answer from the image alone.

@@ -26,7 +26,6 @@ const fetchColdWorkers = 4
 type dataPart struct {
 	sessions  fetchSessions
 	purgatory purgatory.Purgatory
-	shares    shareTable
 	decoders  decoders
 	// severalVolumes says that log.dirs spans several file systems or a network volume. One of them
 	// may then block while the others work.
@@ -47,10 +46,10 @@ type dataPart struct {
 
 // dataAPIs is a list that APIs joins.
 func (b *Broker) dataAPIs() []codec.API {
-	return []codec.API{b.produceAPI(), b.fetchAPI(), b.listOffsetsAPI(), b.offsetForLeaderEpochAPI(), b.shareFetchAPI(), b.shareAcknowledgeAPI()}
+	return []codec.API{b.produceAPI(), b.fetchAPI(), b.listOffsetsAPI(), b.offsetForLeaderEpochAPI()}
 }
 
-// start runs at the end of New; stop runs in Close.
+// start runs in New.
 func (d *dataPart) start(b *Broker) error {
 	d.sessions.init(int(b.Config.MaxIncrementalFetchSessionCacheSlots), b.memory.Sessions, b.Clock)
 	d.purgatory.Memory.Requests = b.memory.Requests
@@ -65,9 +64,8 @@ func (d *dataPart) start(b *Broker) error {
 	return nil
 }
 
+// stop ends the goroutines. answerParked comes first.
 func (d *dataPart) stop() {
-	d.answerParked()
-	d.shares.stop()
 	d.purgatory.Stop()
 	d.produceDeadlines.Stop()
 	d.cold.Stop()

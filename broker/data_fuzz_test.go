@@ -116,7 +116,7 @@ func FuzzDeadLetters(f *testing.F) {
 		id := b.catalog.Topic("t").ID
 		request := binary.BigEndian.AppendUint32(id[:], uint32(partition))
 		request = append(request, testutil.RepairBatches(records)...)
-		response, err := testutil.AskHandler(t, b.serveDeadLetters, request)
+		response, err := testutil.AskHandler(t, b.shares.ServeDeadLetters, request)
 		testutil.Must(t, err)
 		code := binary.BigEndian.Uint16(response)
 		if end := b.Store.Get("t", 0).LogEndOffset(); (code == 0) != (end > 0) {

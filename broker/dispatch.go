@@ -14,6 +14,7 @@ import (
 	"kaas/broker/internal/fetchreply"
 	"kaas/broker/internal/observer"
 	"kaas/broker/internal/purgatory"
+	"kaas/broker/internal/sharefetch"
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
 	"kaas/internal/base/contain"
@@ -59,9 +60,8 @@ type connection struct {
 	fetchTurn atomic.Uint64
 	// transactionalID of its last transactional produce.
 	transactionalID string
-	// shareGroup is the group of the last share session that it opened.
-	shareGroup atomic.Pointer[string]
-	closed     atomic.Bool
+	shareState      sharefetch.ConnState
+	closed          atomic.Bool
 	// copies is used on a network volume; see fetch_copy.go.
 	copies  fetchreply.CopyMemory
 	reading readingState
@@ -121,7 +121,7 @@ func (b *Broker) OnClose(c *netio.Conn, err error) {
 	state.fetches.Close()
 	state.closed.Store(true)
 	b.dispatch.readers.forget(state)
-	b.data.shares.disconnect(state)
+	b.shares.Disconnect(state.ID, &state.shareState)
 	state.sasl.Close()
 	var failed *codec.FailedError
 	if errors.As(err, &failed) {

@@ -1,28 +1,33 @@
-// Package broker is the data plane: it dispatches requests to their handlers and
-// serves produce, fetch and offset lookups from the partitions of the log store. The
-// packages below it serve what needs none of that: describe the metadata,
-// coordinators the groups and transactions. One API key is one file, NN_name.go;
-// what is left out on purpose stands in docs/compatibility.md.
+// Package broker is the data plane. It dispatches the requests of all connections to their handlers, and
+// serves Produce, Fetch and the offset lookups from the partitions of the log store. Each API key has a
+// file, NN_name.go. docs/compatibility.md lists what is left out on purpose.
 //
-// It is not the control plane: topics, users and settings change through
-// resources (admin writes them, the reconcilers act on them). The observer
-// (observer.go) only watches topic resources and makes this broker serve what
-// they say. The data path never waits for a resource. What differs between a
-// standalone broker and a cluster is behind one interface (mode.go).
+// The packages below it do the rest:
 //
-// Goroutines. The event loops of netio call OnOpen, OnFrame and OnClose; an
-// inline or two-phase handler runs there and never blocks. Pool handlers run on
-// the worker pool that is handed in. The room starts: the observer, which owns all
-// changes of the view (observer.go); the timers and workers of produce and fetch
-// (dataPart); the shards of the group coordinators, by coord (package coordinators). All end
-// with Close.
+//   - coordinators serves groups and transactions, and describe the cluster's metadata.
+//   - internal/sharefetch serves the consumers of share groups.
+//   - internal/observer decides which topics this broker serves, and publishes them in the catalog of
+//     internal/served. Requests read the catalog without a lock.
+//   - internal/purgatory keeps the fetches that wait, and internal/fetchreply writes their responses.
 //
-// What is shared. The view (topic name or id to partitions) is immutable and is
-// replaced as a whole through one atomic pointer, by the observer only. A
-// served.Partition lives as long as its partition is served and is the same object
-// in every view.
+// Topics, users and settings change through resources, which package admin writes and the reconcilers
+// act on. Produce and Fetch never wait for the resource store.
 //
-// Lock order: fetchSessions.mu, fetchSession.mu, partitionPurgatory.mu,
-// parkedFetches.mu and gather.mu are leaves: none is taken under another, and none
-// is held while another room is called.
+// # Goroutines
+//
+// The event loops of netio call OnOpen, OnFrame, OnFramesEnd and OnClose. A handler of the class Inline
+// or TwoPhase starts there and must not block. One of the class Pool runs on Options.Pool or
+// Options.DataPool.
+//
+// A connection's requests take effect in the order of their arrival (request_order.go). A Produce that
+// has to wait continues on the goroutine of its connection's queue, which lives while the queue has
+// entries (produce_queue.go). A Fetch that has to wait for records is parked without a goroutine, and one
+// that has to wait for the disk continues on a cold worker (data.go).
+//
+// The broker also runs the observer, the coordinators' shards, and the timers and workers of dataPart.
+// They end with Close.
+//
+// # Locks
+//
+// The order of all locks is in docs/dev/architecture.md, under "Lock order".
 package broker

@@ -70,6 +70,7 @@ func newImageBroker(t testing.TB, topics ...*meta.Topic) *Broker {
 	b.firstUse.Config, b.firstUse.Clock, b.firstUse.Logger = b.Config, b.Clock, b.Logger
 	b.catalog.Init(b.Images)
 	b.startCoordinators()
+	b.startShareConsumers()
 	t.Cleanup(b.coordinators.Close)
 	b.Images.Store(meta.NewImage("cluster-0", 1, 1, []meta.BrokerInfo{self}, topics))
 	registry, err := codec.NewRegistry(b.APIs()...)

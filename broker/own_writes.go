@@ -69,10 +69,10 @@ func (l *listOffsets) whenVisible(then func()) {
 	ends.whenVisible(then)
 }
 
-// followsEarlyAck reports whether records of the request's connection may still be invisible.
-func followsEarlyAck(r *codec.Request) bool {
-	at := connectionOf(r).earlyAckAt
-	return !at.IsZero() && r.ReceivedAt.Sub(at) < limits.ListOffsetsCommitWait
+// FollowsEarlyAck reports whether records that the connection has produced before a request may still
+// be invisible.
+func (c *connection) FollowsEarlyAck(r *codec.Request) bool {
+	return !c.earlyAckAt.IsZero() && r.ReceivedAt.Sub(c.earlyAckAt) < limits.ListOffsetsCommitWait
 }
 
 func (o *fetchOperation) startWhenVisible() {
@@ -82,18 +82,6 @@ func (o *fetchOperation) startWhenVisible() {
 	}
 	if len(ends) == 0 {
 		o.start()
-		return
-	}
-	ends.whenVisible(func() { o.broker.data.cold.Push(&o.cold) })
-}
-
-func (o *shareOperation) runWhenVisible() {
-	var ends uncommittedEnds
-	for i := range o.fetches {
-		ends.add(o.fetches[i].state)
-	}
-	if len(ends) == 0 {
-		o.run()
 		return
 	}
 	ends.whenVisible(func() { o.broker.data.cold.Push(&o.cold) })

@@ -73,7 +73,7 @@ func TestPanicFailsOnlyItsRequest(t *testing.T) {
 func TestPanicReloadsTheSharePartition(t *testing.T) {
 	f := newShareFixture(t, 1)
 	memory := budget.NewShare("groups", 1<<20)
-	f.data.shares.memory = memory
+	f.shares.GroupMemory = memory
 	a := f.consumer("a")
 	a.poll(1).is("p0")
 	f.append(0, testBatch("x"), logstore.OriginClient)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/broker/internal/sharefetch"
 	"kaas/codec/batch"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/peer"
@@ -15,6 +16,7 @@ import (
 	"kaas/internal/share/sharepartition"
 	"kaas/internal/share/sharestate"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore"
 	"kaas/meta/config"
 )
 
@@ -22,8 +24,11 @@ import (
 func deadLetters(t *testing.T, b *Broker, topic string, n int64) string {
 	t.Helper()
 	testutil.Await(t, "the dead letters are committed", func() bool { log := b.Store.Get(topic, 0); return log != nil && log.HighWatermark() >= n })
-	records, err := copyBatches(t.Context(), b.Store.Get(topic, 0), 0)
+	slice, err := b.Store.Get(topic, 0).Read(0, 1<<20, true, logstore.ReadUncommitted)
 	testutil.Must(t, err)
+	defer slice.Release()
+	records := make([]byte, slice.Len)
+	testutil.Must(t, slice.CopyTo(records))
 	var all []string
 	for len(records) > 0 {
 		var view batch.View
@@ -67,7 +72,7 @@ func TestDeadLettersNeedTheConsentOfTheTopic(t *testing.T) {
 		a := f.consumer("a")
 		a.fetch(1).is("p0 0-0#1 [0-0]")
 		a.fetch(1, ackOf(sharepartition.Reject, 0, 0)).is("p0 1-1#1 [1-1]") // the partition goes on
-		if f.data.shares.counters.lostDeadLetters.Load() != 1 || f.Store.Get("dlq.other", 0).LogEndOffset() != 0 || f.Store.Get("dlq.missing", 0) != nil {
+		if f.metric("kaas_share_dead_letters_total", "failed") != 1 || f.Store.Get("dlq.other", 0).LogEndOffset() != 0 || f.Store.Get("dlq.missing", 0) != nil {
 			t.Fatalf("%s was written to, or the failure is not counted", topic)
 		}
 	}
@@ -86,7 +91,7 @@ func TestDeadLettersResumeOnAnotherBroker(t *testing.T) {
 	holder, log := listen(2), assignment.NewMemory("cluster")
 	holder.Handle(peer.DeadLetters, func(request []byte, respond func([]byte, error)) {
 		copy(request, there.catalog.Topic("dlq.g").ID[:]) // the brokers of a real cluster agree on the id
-		there.serveDeadLetters(request, respond)
+		there.shares.ServeDeadLetters(request, respond)
 	})
 	_, err := log.Update(t.Context(), func(c *assignment.Change) error {
 		c.AddIncarnation(assignment.Incarnation{NodeID: 1, Phase: assignment.Running})
@@ -95,7 +100,7 @@ func TestDeadLettersResumeOnAnotherBroker(t *testing.T) {
 		return nil
 	})
 	testutil.Must(t, err)
-	here.Cluster = &Cluster{Log: log, Self: 1, Peers: listen(1)}
+	here.shares.Cluster = &sharefetch.Cluster{Log: log, Self: 1, Peers: listen(1)}
 
 	f := shareFixtureOn(t, here)
 	f.configure(map[string]string{"errors.deadletterqueue.topic.name": "dlq.g"})
@@ -109,5 +114,5 @@ func TestDeadLettersResumeOnAnotherBroker(t *testing.T) {
 	if got := deadLetters(t, there, "dlq.g", 1); got != "|0|Offset rejected by client." || here.Store.Get("dlq.g", 0).LogEndOffset() != 0 {
 		t.Fatal(got)
 	}
-	testutil.Await(t, "the holder has answered", func() bool { return here.data.shares.counters.deadLetters.Load() == 1 })
+	testutil.Await(t, "the holder has answered", func() bool { return f.metric("kaas_share_dead_letters_total", "written") == 1 })
 }

@@ -37,8 +37,8 @@ func TestFlushOutlastsAMoveOfTheShareCoordinator(t *testing.T) {
 	}
 	b := newStoppedBroker(t, withResources(resources))
 	b.start()
-	store := &movingShareStore{Store: b.data.shares.store}
-	b.data.shares.store = store
+	store := &movingShareStore{Store: b.coordinators.ShareState()}
+	b.shares.UseStateStore(store)
 	awaitCoordinators(t, b.Broker)
 	testutil.Await(t, "the start offset is set", func() bool { return alterShareOffset(t, b.Broker) == 0 })
 	f := &shareFixture{Broker: b.Broker, t: t, topic: b.Images.Load().Topic("t").ID}

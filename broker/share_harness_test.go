@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -79,7 +80,7 @@ func newShareFixture(t *testing.T, partitions int32, changes ...func(*config.Bro
 func shareFixtureOn(t *testing.T, b *Broker) *shareFixture {
 	topic := b.Images.Load().Topic("t")
 	f := &shareFixture{Broker: b, t: t, store: &heldShareStore{}, topic: topic.ID}
-	b.data.shares.use(f.store)
+	b.shares.UseStateStore(f.store)
 	for i := range topic.Partitions {
 		f.initialize(int32(i), 1, 0)
 	}
@@ -126,9 +127,20 @@ func (f *shareFixture) configure(settings map[string]string) {
 	f.Images.SetConfigs(meta.KindGroupConfig, meta.NamedConfigs{"g": settings})
 }
 
+// metric returns the value of one of the series of share consumers.
+func (f *shareFixture) metric(name string, labels ...string) int {
+	found := -1
+	f.shares.Collect(func(series string, value float64, values ...string) {
+		if series == name && slices.Equal(values, labels) {
+			found = int(value)
+		}
+	})
+	return found
+}
+
 func (f *shareFixture) awaitLoaded(n int) {
 	f.t.Helper()
-	testutil.Await(f.t, fmt.Sprint(n, " share partitions are in memory"), func() bool { return len(f.data.shares.all()) == n })
+	testutil.Await(f.t, fmt.Sprint(n, " share partitions are in memory"), func() bool { return f.metric("kaas_share_partitions") == n })
 }
 
 func (f *shareFixture) awaitParked(n int) {
@@ -208,7 +220,7 @@ func (c *shareConsumer) ack(acks ...shareAck) shareCall { return c.start(c.ackRe
 
 func (c *shareConsumer) disconnect() {
 	c.conn.closed.Store(true)
-	c.data.shares.disconnect(c.conn)
+	c.shares.Disconnect(c.conn.ID, &c.conn.shareState)
 }
 
 func (c shareCall) waits() shareCall {
@@ -235,7 +247,7 @@ func (c shareCall) text() string {
 			words = append(words, prefix+kerr.TypedErrorForCode(code).Message)
 		}
 	}
-	if c.request.Key() == shareAcknowledgeKey {
+	if kmsg.Key(c.request.Key()) == kmsg.ShareAcknowledge {
 		r := receive[*kmsg.ShareAcknowledgeResponse](c.t, c.request, c.sink)
 		addError("", r.ErrorCode)
 		for _, topic := range r.Topics {

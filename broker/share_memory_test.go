@@ -72,7 +72,7 @@ func TestMixedAcknowledgementsTakeBoundedMemory(t *testing.T) {
 	const partitions, records = 20, 1000
 	f := newShareFixture(t, partitions)
 	memory := budget.NewShare("groups", 256<<10)
-	f.data.shares.memory = memory
+	f.shares.GroupMemory = memory
 	a := f.consumer("a")
 	a.acquireAll()
 	for partition := range int32(partitions) {
@@ -89,14 +89,15 @@ func TestMixedAcknowledgementsTakeBoundedMemory(t *testing.T) {
 	a.disconnect()
 	awaitEmptyShares(t, memory)
 	testutil.Await(t, "nothing is counted", func() bool {
-		return f.data.shares.offsets.Load() == 0 && f.data.shares.partitions.Load() == 0
+		partitions, offsets := f.shares.Usage()
+		return partitions == 0 && offsets == 0
 	})
 }
 
 func TestFullShareLeavesFewRecordsInFlight(t *testing.T) {
 	f := newShareFixture(t, 1)
 	memory := budget.NewShare("groups", 1<<20)
-	f.data.shares.memory = memory
+	f.shares.GroupMemory = memory
 	f.produce(0, 100, 0)
 	memory.Take(1 << 20)
 	a := f.consumer("a")
@@ -110,7 +111,7 @@ func TestFullShareLeavesFewRecordsInFlight(t *testing.T) {
 func TestFragmentedSharePartitionLeavesMemoryToOthers(t *testing.T) {
 	f := newShareFixture(t, 1)
 	memory := budget.NewShare("groups", 1<<20)
-	f.data.shares.memory = memory
+	f.shares.GroupMemory = memory
 	memory.Take(1 << 19)
 	f.produce(0, 201, 0)
 	f.produce(0, 300, 0)
@@ -125,7 +126,7 @@ func TestFragmentedSharePartitionsLoadInTurn(t *testing.T) {
 	const partitions, records = 10, 400
 	f := newShareFixture(t, partitions)
 	memory := budget.NewShare("groups", 96<<10)
-	f.data.shares.memory = memory
+	f.shares.GroupMemory = memory
 	stored := sharestate.State{StateEpoch: 1}
 	for offset := int64(1); offset < records; offset += 2 {
 		stored.Batches = append(stored.Batches, sharestate.Batch{
@@ -144,7 +145,7 @@ func TestFragmentedSharePartitionsLoadInTurn(t *testing.T) {
 
 	// A real coordinator answers after all of them have been opened.
 	late := &lateShareReads{Store: f.store, count: partitions}
-	f.data.shares.use(late)
+	f.shares.UseStateStore(late)
 	if accepted := f.consumer("a").drain(memory); accepted != partitions*records/2 {
 		t.Errorf("%d records were accepted", accepted)
 	}

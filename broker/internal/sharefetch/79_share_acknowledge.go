@@ -1,4 +1,4 @@
-package broker
+package sharefetch
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,40 +17,44 @@ import (
 // of one partition succeed or fail together.
 
 const (
-	shareAcknowledgeKey          = 79
-	shareAcknowledgeWithDuration = 2
+	acknowledgeKey          = 79
+	acknowledgeWithDuration = 2
 )
 
-func (b *Broker) shareAcknowledgeAPI() codec.API {
-	return codec.API{Key: shareAcknowledgeKey, Name: "ShareAcknowledge", MinVersion: 1, MaxVersion: 2, Class: codec.TwoPhase,
+// AcknowledgeAPI returns ShareAcknowledge. Its handler does not block.
+func (s *Server) AcknowledgeAPI() codec.API {
+	return codec.API{
+		Key: acknowledgeKey, Name: "ShareAcknowledge", MinVersion: 1, MaxVersion: 2, Class: codec.TwoPhase,
 		Note:   "answered after the commit of the acknowledgements",
-		Handle: b.offLoopWhenLarge(b.handleShareAcknowledge), Refuse: refuseShareAtLimit}
+		Handle: s.handleAcknowledge, Refuse: refuseAtLimit,
+	}
 }
 
-func (b *Broker) handleShareAcknowledge(request *codec.Request) {
-	var message kmsg.ShareAcknowledgeRequest
-	if err := request.Decode(&message); err != nil {
+func (s *Server) handleAcknowledge(request *codec.Request) {
+	var m kmsg.ShareAcknowledgeRequest
+	if err := request.Decode(&m); err != nil {
 		request.Fail(err)
 		return
 	}
-	o := b.beginShare(request, message.GroupID, message.MemberID, message.ShareSessionEpoch)
+	o := s.begin(request, m.GroupID, m.MemberID, m.ShareSessionEpoch)
 	if o == nil {
 		return
 	}
 	if o.epoch == sharesession.OpenEpoch {
-		refuseShare(request, kerr.InvalidShareSessionEpoch, "Only a ShareFetch opens a share session.")
+		refuse(request, kerr.InvalidShareSessionEpoch, "Only a ShareFetch opens a share session.")
 		return
 	}
 	if !o.applySession(&sharesession.Request{}) {
 		return
 	}
-	o.renews = message.IsRenewAck
-	for _, topic := range message.Topics {
+	o.renews = m.IsRenewAck
+	for _, topic := range m.Topics {
 		for _, partition := range topic.Partitions {
-			var p shareItem
+			var p item
 			p.TopicID, p.Index = topic.TopicID, partition.Partition
 			for _, a := range partition.AcknowledgementBatches {
-				p.acks = append(p.acks, sharepartition.Ack{First: a.FirstOffset, Last: a.LastOffset, Types: a.AcknowledgeTypes})
+				ack := sharepartition.Ack{First: a.FirstOffset, Last: a.LastOffset, Types: a.AcknowledgeTypes}
+				p.acks = append(p.acks, ack)
 			}
 			o.acks = append(o.acks, p)
 		}

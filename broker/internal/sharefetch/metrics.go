@@ -1,4 +1,4 @@
-package broker
+package sharefetch
 
 import (
 	"sync/atomic"
@@ -7,23 +7,28 @@ import (
 	"kaas/obs"
 )
 
-// shareCounters count for all share groups of the broker.
-type shareCounters struct {
+// counters count for all share groups of the broker.
+type counters struct {
 	acquired, expired            atomic.Int64
-	acknowledged                 [len(shareAckNames)]atomic.Int64
+	acknowledged                 [len(ackNames)]atomic.Int64
 	loads, failedWrites          atomic.Int64
 	refusedSessions              atomic.Int64
 	deadLetters, lostDeadLetters atomic.Int64
 }
 
-var shareAckNames = [...]string{sharepartition.Gap: "gap", sharepartition.Accept: "accept", sharepartition.Release: "release",
-	sharepartition.Reject: "reject", sharepartition.Renew: "renew"}
+var ackNames = [...]string{
+	sharepartition.Gap:     "gap",
+	sharepartition.Accept:  "accept",
+	sharepartition.Release: "release",
+	sharepartition.Reject:  "reject",
+	sharepartition.Renew:   "renew",
+}
 
-func (c *shareCounters) countAcks(acks []sharepartition.Ack) {
-	var counts [len(shareAckNames)]int64
+func (c *counters) countAcks(acks []sharepartition.Ack) {
+	var counts [len(ackNames)]int64
 	for _, a := range acks {
 		each := int64(1)
-		if len(a.Types) == 1 {
+		if len(a.Types) == 1 { // one type stands for the whole range
 			each = a.Last - a.First + 1
 		}
 		for _, kind := range a.Types {
@@ -37,16 +42,17 @@ func (c *shareCounters) countAcks(acks []sharepartition.Ack) {
 	}
 }
 
-func (t *shareTable) collect(add obs.Add) {
-	c := &t.counters
-	sessions, sessionPartitions := t.sessions.Count()
-	all, inFlight := t.all(), int64(0)
-	for _, s := range all {
-		s.mu.Lock()
-		if s.machine != nil {
-			inFlight += s.machine.InFlight()
+// Collect reports the metrics of share sessions and share partitions.
+func (s *Server) Collect(add obs.Add) {
+	c := &s.counters
+	sessions, sessionPartitions := s.sessions.Count()
+	all, inFlight := s.table.all(), int64(0)
+	for _, sp := range all {
+		sp.mu.Lock()
+		if sp.machine != nil {
+			inFlight += sp.machine.InFlight()
 		}
-		s.mu.Unlock()
+		sp.mu.Unlock()
 	}
 	add("kaas_share_sessions", float64(sessions))
 	add("kaas_share_session_partitions", float64(sessionPartitions))
@@ -55,7 +61,7 @@ func (t *shareTable) collect(add obs.Add) {
 	add("kaas_share_partition_loads_total", float64(c.loads.Load()))
 	add("kaas_share_records_in_flight", float64(inFlight))
 	add("kaas_share_records_acquired_total", float64(c.acquired.Load()))
-	for kind, name := range shareAckNames {
+	for kind, name := range ackNames {
 		add("kaas_share_records_acknowledged_total", float64(c.acknowledged[kind].Load()), name)
 	}
 	add("kaas_share_locks_expired_total", float64(c.expired.Load()))
