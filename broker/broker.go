@@ -199,6 +199,7 @@ func (b *Broker) Close() {
 	b.coordinators.Close()
 	b.data.answerParked()
 	b.shares.Stop()
+	b.awaitQueues()
 	b.data.stop()
 }
 

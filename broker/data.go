@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -27,6 +28,8 @@ type dataPart struct {
 	sessions  fetchSessions
 	purgatory purgatory.Purgatory
 	decoders  decoders
+	// queuedProduces counts the requests in the queues of all connections.
+	queuedProduces atomic.Int64
 	// severalVolumes says that log.dirs spans several file systems or a network volume. One of them
 	// may then block while the others work.
 	severalVolumes   bool

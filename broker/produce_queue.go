@@ -1,5 +1,7 @@
 package broker
 
+import "time"
+
 // Produce requests of one connection overlap (request_order.go), and must be appended in the order of
 // their arrival, whatever their topics. The connection's order.Queue sees to that.
 //
@@ -18,6 +20,13 @@ package broker
 // The queued frames count as the connection's backlog, at whose limit netio stops reading it.
 // dataPart.decoders bounds how many queues decode at once, and logstore how many write.
 
+const (
+	// Close looks at the queues every queuesPoll. It stops waiting for them when no request has left
+	// one for queuesStalled, because a volume may be frozen.
+	queuesPoll    = 2 * time.Millisecond
+	queuesStalled = 2 * time.Second
+)
+
 // start appends the request or queues it. It runs on the connection's event loop.
 func (o *produceOperation) start(c *connection) {
 	o.awaitsMove = o.namesMovingPartition()
@@ -28,6 +37,7 @@ func (o *produceOperation) start(c *connection) {
 	if o.mustQueue() || !c.produces.Empty() || !o.appendOnLoop(c) {
 		o.backlogBytes = int32(o.request.FrameBytes())
 		c.addBacklog(o.backlogBytes)
+		o.broker.data.queuedProduces.Add(1)
 		c.produces.Push(o)
 		return
 	}
@@ -64,6 +74,7 @@ func (o *produceOperation) deferWakes(wakes *deferredWakes) {
 
 // Run implements order.Entry. It runs on the goroutine of the connection's queue.
 func (o *produceOperation) Run() {
+	defer o.broker.data.queuedProduces.Add(-1)
 	defer o.request.Guard().Recover(o.broker.Logger)
 	o.appendBlocking()
 	o.appended()
@@ -92,4 +103,21 @@ func (o *produceOperation) appendBlocking() {
 func (o *produceOperation) leaveBacklog() {
 	connectionOf(o.request).addBacklog(-o.backlogBytes)
 	o.backlogBytes = 0
+}
+
+// awaitQueues lets the queues finish before the log store closes. The shutdown of the network does not
+// wait for closed connections, and a producer with acks=0 may close its own right after it has sent.
+func (b *Broker) awaitQueues() {
+	fewest, progressAt := b.data.queuedProduces.Load(), time.Now()
+	for fewest > 0 {
+		if time.Since(progressAt) > queuesStalled {
+			b.Logger.Warn("the broker stops before all Produce requests are appended; is a volume frozen?",
+				"requests", fewest)
+			return
+		}
+		<-time.After(queuesPoll)
+		if left := b.data.queuedProduces.Load(); left < fewest {
+			fewest, progressAt = left, time.Now()
+		}
+	}
 }

@@ -183,3 +183,35 @@ func TestRecodedBatchesThatWaitForACoordinatorAreBounded(t *testing.T) {
 	}
 	awaitEmptyShares(t, memory)
 }
+
+func TestCloseAppendsWhatIsQueued(t *testing.T) {
+	t.Parallel()
+	const requests = 20
+	tb := startBroker(t, nil)
+	tb.createTopic("t", 1, nil)
+	b := tb.Broker
+	large := buildBatch(batch.Builder{Compression: batch.Gzip}, strings.Repeat("a", 4*validateInlinePlainBytes))
+	release, c := holdDecoders(t, b), testConnection()
+	for range requests {
+		send(t, b, c, produceOne(t, b, 9, 0, "t", 0, large))
+	}
+	log := b.Store.Get("t", 0)
+	release()
+	tb.shutdown()
+	if end := log.LogEndOffset(); end != requests {
+		t.Errorf("%d of %d requests are appended", end, requests)
+	}
+}
+
+func TestCloseOutlastsAQueueThatIsStuck(t *testing.T) {
+	t.Parallel()
+	tb := startBroker(t, nil)
+	tb.createTopic("t", 1, nil)
+	b := tb.Broker
+	large := buildBatch(batch.Builder{Compression: batch.Gzip}, strings.Repeat("a", 4*validateInlinePlainBytes))
+	release := holdDecoders(t, b)
+	sink := send(t, b, testConnection(), produceOne(t, b, 9, -1, "t", 0, large))
+	tb.shutdown()
+	release()
+	waitFor(t, sink)
+}
