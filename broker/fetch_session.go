@@ -59,8 +59,7 @@ type fetchSessions struct {
 	expiry *time.Timer
 }
 
-// fetchSession is one session. Lock order: fetchSessions.mu is never taken under
-// fetchSession.mu, nor the other way round.
+// fetchSession is one session.
 type fetchSession struct {
 	id           int32
 	usesTopicIDs bool

@@ -16,5 +16,5 @@
 //
 // # Lock order
 //
-// gather.mu, cluster.mu and Order.mu are leaves: none is held while anything else is called.
+// The order of all locks is in docs/dev/architecture.md, under "Lock order".
 package coordinators
