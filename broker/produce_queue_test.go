@@ -86,10 +86,12 @@ func TestOneQueueOrdersAllKindsOfWaits(t *testing.T) {
 			producer.request(12, 0, 1, "second"),
 		}
 		end := listOffsetsOf(7, "t", offsetQuery{timestamp: timestampLatest, currentEpoch: -1})
-		release, before := holdDecoders(t, b), b.dispatch.inFlight.Load()
+		release := holdDecoders(t, b)
 		c := dialRaw(t, serve(t, b, b.Logger))
 		c.sendAll(append(slices.Clone(produces), end)...)
-		awaitInFlight(t, b, before+int64(len(produces)+1))
+		testutil.Await(t, "the Produce requests are queued", func() bool {
+			return b.data.queuedProduces.Load() == int64(len(produces))
+		})
 		release()
 		for i, request := range produces {
 			got := c.receive(request, int32(i)).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
@@ -186,7 +188,7 @@ func TestRecodedBatchesThatWaitForACoordinatorAreBounded(t *testing.T) {
 
 func TestCloseAppendsWhatIsQueued(t *testing.T) {
 	t.Parallel()
-	const requests = 20
+	const requests = 300
 	tb := startBroker(t, nil)
 	tb.createTopic("t", 1, nil)
 	b := tb.Broker
