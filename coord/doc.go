@@ -35,8 +35,8 @@
 // shard's goroutine, or on the submitter's when the event was refused.
 // With Options.QueueAppends, a second goroutine calls the log while there is something to append.
 //
-// # Lock order
+// # Locks
 //
-// Runtime.mu → mailbox.mu. Both are leaves for the rest of the program: no
-// callback runs and nothing is appended while one is held.
+// No callback runs and nothing is appended while Runtime.mu or mailbox.mu is held.
+// docs/dev/architecture.md has the lock order.
 package coord

@@ -12,6 +12,6 @@
 // with the process, and when the user gets a resource. Those of all other entities come
 // from KafkaQuota resources.
 //
-// There are no goroutines. Lock order: Manager.mu before bucket.mu; each is held
+// There are no goroutines. Manager.mu and bucket.mu are held
 // for memory operations only. A charge on a user without that quota takes no lock.
 package quota

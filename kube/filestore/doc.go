@@ -22,10 +22,10 @@
 // Open starts one goroutine that looks for edits by hand (Close ends it) and, per
 // Watch, one that ends with the watch's context.
 //
-// # Lock order
+// # Locks
 //
-// Store.writeMu, held through file I/O by one writer or scan at a time, comes
-// before Store.queueMu and Store.mu. queueMu guards what waits to be written (see
+// Store.writeMu is held through file I/O by one writer or scan at a time.
+// queueMu guards what waits to be written (see
 // batch.go); mu guards the maps and is held for memory operations only. Readers
 // take mu alone, so they never wait for a disk.
 package filestore

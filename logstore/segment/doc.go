@@ -9,6 +9,7 @@
 // # Locks
 //
 // Log.mu in the comments is the append lock of the locallog.Log that the segment belongs to: whoever calls a method that
-// names it holds it, and it comes before Segment.mu, which is held while files are opened, mapped and read. graveyard.mu and
-// Segment.aheadMu are leaves; the latter is held while the file system allocates, and nobody who appends or reads takes it. Read takes Segment.mu only for what is not open or mapped yet.
+// names it holds it. Segment.mu is held while files are opened, mapped and read, and Read takes it only for what
+// is not open or mapped yet. Segment.aheadMu is held while the file system allocates, and nobody who appends or
+// reads takes it. docs/dev/architecture.md has the lock order.
 package segment

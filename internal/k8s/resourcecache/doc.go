@@ -18,5 +18,5 @@
 //
 // Each kind has a listwatch.Loop on the upstream store, and one more goroutine writes annotations.
 // Cache.writeMu serializes decisions and is held across writes of the file. Cache.mu guards what
-// readers see and is never held across I/O. The order is Cache.writeMu → Cache.mu.
+// readers see and is never held across I/O.
 package resourcecache

@@ -10,10 +10,7 @@
 // With a source, one more watches its metadata, one fetches from each of its brokers, and one
 // copies topics and group offsets.
 //
-// # Lock order
-//
-//	partition.work → partition.mu
-//	Copier.mu → partition.mu
+// docs/dev/architecture.md has the lock order.
 package copier
 
 import (

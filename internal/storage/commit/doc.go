@@ -53,9 +53,5 @@
 // Rounds, waves and rolls each have a goroutine of the groupcommit.Committer. The worker (steps 6
 // and 7, and the journal's creation and removal) and step 5 have one each while they have work.
 //
-//	Pipeline.turn → the log's locks
-//	Pipeline.turn → Pipeline.mu
-//	Pipeline.stepMu → the log's locks
-//
-// No lock is taken under Pipeline.mu or meter.mu.
+// No lock is taken under Pipeline.mu or meter.mu. docs/dev/architecture.md has the lock order.
 package commit

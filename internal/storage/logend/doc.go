@@ -16,6 +16,5 @@
 // An End uses the append lock of its log, so that an append takes only one. The caller holds it
 // for the methods annotated with it. The offsets are read without a lock. All other methods take
 // the lock themselves, and none holds it across I/O.
-//
-//	End.syncMu → the append lock
+// docs/dev/architecture.md has the lock order.
 package logend

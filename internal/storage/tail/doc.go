@@ -40,7 +40,7 @@
 //
 // # Locks
 //
-//	the log's locks → Buffer.writeMu → Buffer.mu → Writer.mu
+// docs/dev/architecture.md has the lock order.
 //
 // Only writeMu is held while the file is written. Append does not take it.
 package tail
