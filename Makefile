@@ -254,5 +254,4 @@ fuzz-short:
 clean:
 	rm -rf kaas kaas-bench bin dist
 
-include deploy/packages.mk deploy/pods.mk deploy/containers.mk deploy/movein.mk deploy/gosec.mk deploy/model.mk deploy/faults.mk deploy/sshfs.mk deploy/console.mk deploy/objectstorage.mk
-include deploy/fuzz.mk deploy/nightly.mk
+include deploy/packages.mk $(sort $(wildcard tools/make/*.mk))
