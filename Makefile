@@ -1,5 +1,5 @@
-# A machine needs Go, git and make for run, build, test and check. What the
-# other targets need stands beside them; .ci/run installs all of it.
+# make help lists the targets. A machine needs Go, git and make for run, build, test and check.
+# What the other targets need stands beside them; .ci/run installs all of it.
 
 GO      ?= go
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
@@ -24,6 +24,7 @@ TEST_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(TEST) $(RACE_FLAGS)
 
 .PHONY: build run check repository workflows stress bench-base test race without-race race-long lint generate e2e overload power kernels conformance compat compat-release kubernetes kubernetes-admin pyroscope bench profile bench-compare bench-table bench-docs bench-check bench-baseline fuzz-short clean FORCE
 
+## Build: ./kaas, with profile-guided optimization; the default target
 build: kaas
 
 # The Go tool knows what has changed, so it is always asked.
@@ -31,9 +32,14 @@ kaas: FORCE
 	$(BUILD) -o kaas ./cmd/kaas
 FORCE:
 
-# A durable broker on :9092 with its data in ./kaas-data.
+## Build: a durable broker on :9092 with its data in ./kaas-data
 run: build
 	./kaas broker
+
+# A line "## Group: text" directly above a target puts it on the list.
+.PHONY: help
+help:
+	@awk -f tools/make/help.awk $(MAKEFILE_LIST)
 
 # Lets a plain go command use what make has compiled: export GOFLAGS="$(make -s goflags)"
 .PHONY: goflags
@@ -48,41 +54,46 @@ precompile: bench-base
 # Tests also wait, so more packages run at once than there are cores.
 PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))
 
-# All unit tests, without the race detector. TESTFLAGS=-v shows each test.
+## Unit tests: all of them, without the race detector; TESTFLAGS=-v shows each
 test:
 	$(TEST) $(PACKAGES_AT_ONCE) $(TESTFLAGS) ./...
 
 without-race: test
 
 # Needs a C compiler.
+## Unit tests: all but the slow ones, under the race detector
 race:
 	$(TEST_RACE) -short $(PACKAGES_AT_ONCE) $(TESTFLAGS) ./...
 
 # A test 20 times under CPU load: make stress PKG=./broker RUN=TestVisibleMeansDurable
 # With TAGS=e2e the test gets the built binary. Make must not expand a dollar sign in RUN.
 COUNT ?= 20
+## Unit tests: one test 20 times under CPU load: PKG=./broker RUN=TestName
 stress: export STRESS_RUN := $(value RUN)
 stress: $(if $(TAGS),build kaas-bench)
 	@$(if $(TAGS),KAAS_BIN=$(abspath kaas)) tools/stress '$(PKG)' "$$STRESS_RUN" '$(COUNT)' \
 	  $(TEST) -tags '$(TAGS)' $(TESTFLAGS)
 
+## Unit tests: all of them at full size, under the race detector
 race-long:
 	KAAS_NIGHTLY=1 $(TEST_RACE) -timeout 2h $(TESTFLAGS) ./...
 
 # All that can be checked without running a broker, the quickest first.
+## Checks: workflows, scripts, repository, lint and gosec
 check: workflows scripts repository lint gosec
 
-# The shell scripts that users run in the test image.
 .PHONY: scripts
+## Checks: shellcheck on the test image's scripts
 scripts:
 	shellcheck --source-path=SCRIPTDIR deploy/test-image/assemble deploy/test-image/scripts/*
 
-# The rules of the repository, and whether the generated files are current.
 GENERATED = -count=1 -run TestGenerated ./internal/testkit/docs ./cmd/kaas
+## Checks: the rules of the repository, and whether generated files are current
 repository:
 	$(TEST) -count=1 ./internal/testkit/lint
 	$(TEST) $(GENERATED)
 
+## Checks: actionlint on the GitHub workflows
 workflows: bin/actionlint
 	bin/actionlint .github/workflows/*.yml
 
@@ -114,6 +125,7 @@ lint gosec: export GOMEMLIMIT = 4GiB
 STATICCHECK = $(abspath bin/staticcheck) -checks inherit,-ST1005
 
 # gofmt, a tidy go.mod, vet, staticcheck, checklocks; versions are pinned in tools/go.mod.
+## Checks: gofmt, go mod tidy, vet, staticcheck and checklocks
 lint: typecheck bin/staticcheck bin/checklocks
 	@unformatted="$$(gofmt -l . )"; test -z "$$unformatted" || { echo "not gofmt'd:"; echo "$$unformatted"; exit 1; }
 	$(GO) mod tidy -diff
@@ -131,33 +143,39 @@ bin/staticcheck bin/checklocks &: tools/go.mod tools/go.sum
 	$(GO) -C tools build -o $(abspath bin)/ honnef.co/go/tools/cmd/staticcheck gvisor.dev/gvisor/tools/checklocks/cmd/checklocks
 	@touch bin/staticcheck bin/checklocks
 
-# Writes docs/reference and deploy/crds from the code; a test says when to.
+## Build: docs/reference and deploy/crds, from the code
 generate:
 	KAAS_GENERATE=1 $(TEST) $(GENERATED)
 
 # The built binary, driven by kcat, Apache Kafka's tools, clients and Streams (Java and Maven) and franz-go.
+## End-to-end tests: the binary against real clients and against Apache Kafka
 e2e: build
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -v -timeout 20m ./e2e/...
 
 # All loads at once against the built binary in a memory cgroup. Needs root and amd64.
+## End-to-end tests: all loads at once under a memory limit
 overload: build
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags overload -count=1 -v -timeout 30m $(TESTFLAGS) ./e2e/overload
 
 # Power failures below the built binary, on ext4 and XFS. Needs root, /dev/fuse, loop devices and xfsprogs.
+## End-to-end tests: power failures on ext4 and XFS
 power: build
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags power -count=1 -v -timeout 20m ./e2e/power
 
 # Failed writes and power failures below Debian's kernels, in QEMU. It runs one case, and make nightly-kernels all.
 # Needs Debian 12 on amd64, root, /dev/fuse, qemu-system-x86, busybox-static, kmod, xz-utils and xfsprogs.
+## End-to-end tests: a failed write under Debian's kernel, in QEMU
 kernels: build
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags power,kernels -count=1 -v -timeout 1h -run '^TestKernel' $(TESTFLAGS) ./e2e/power
 
 # Apache Kafka's Java protocol classes and admin client against the built binary, the latter also against Apache Kafka.
+## End-to-end tests: Kafka's Java protocol classes and admin client
 conformance: build
 	KAAS_BIN=$(abspath kaas) $(TEST) -tags conformance -count=1 -v -timeout 20m ./e2e/...
 
 # The two promises: the interface of the released commits stays, and their data opens. Needs the git history.
 # It builds only the newest release, and make nightly-compat all.
+## End-to-end tests: the interface and the data of earlier releases
 compat: build bin/apidiff
 	KAAS_BIN=$(abspath kaas) APIDIFF_BIN=$(abspath bin/apidiff) $(TEST) -tags compat -count=1 -v -timeout 20m ./internal/testkit/compat
 
@@ -173,16 +191,19 @@ bin/apidiff: tools/apidiff/go.mod tools/apidiff/go.sum
 # The store, the operator, the chart and cluster mode with its faults, against a real API server; e2e/kubernetes/build
 # gets it. The fault tests mostly wait, so more of them run at once than there are cores.
 KUBERNETES_PACKAGES = $(shell grep -rlE '^//go:build kubernetes' --include='*_test.go' . | xargs -n 1 dirname | sort -u)
+## Cluster mode tests: the store, the operator and brokers against a real API server
 kubernetes: build
 	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) $(TEST) -tags kubernetes -count=1 -v -p 1 -parallel 6 -timeout 20m $(KUBERNETES_PACKAGES)
 
 # The tests of Kafka's admin tools and admin client again, with broker and operator in cluster mode.
+## Cluster mode tests: the admin tests of e2e and conformance again
 kubernetes-admin: build
 	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) KAAS_E2E_TARGET=cluster $(TEST) -tags e2e,conformance -count=1 -v -timeout 20m \
 	  -run '^Test(AdminTools|AdminToolOptions|UserTools|AuditedLifeOfAUser|AdminClientAnswersAsKafka|Conformance|UserInterfaceTraffic|PipelinedAsOneByOne|SlowOperatorKeepsTheOrder)$$|^TestAnswersAsKafka$$/^(admin|configs_and_quotas)$$' ./e2e
 
 # The built binary pushes its profiles to a real Pyroscope server. The first time
 # on a machine that is built for about 3 minutes, see e2e/pyroscope/build.
+## End-to-end tests: profiles pushed to a real Pyroscope server
 pyroscope: build
 	bin="$$(e2e/pyroscope/build)" && PYROSCOPE_BIN="$$bin/pyroscope" KAAS_BIN=$(abspath kaas) $(TEST) -tags pyroscope -count=1 -v -timeout 10m ./e2e/pyroscope
 
@@ -196,6 +217,7 @@ bench bench-compare bench-table bench-docs bench-check bench-baseline profile co
 # ./kaas bench --list names them. Ctrl-C keeps the finished rows. A run in pieces is one table with make bench-table.
 # Only the pgo scenario needs kaas-without-profile. ROWS holds regular expressions, so kaas bench resolves it.
 # The targets of own-steady, own-takeover and cloud-recovery are set against one release.
+## Performance: the headline table, beside Apache Kafka; ROWS= selects scenarios
 bench: build
 	@if ./kaas bench --list --rows '$(or $(ROWS),headline)' $(BENCHFLAGS) 2>/dev/null | grep -q '^pgo '; then $(MAKE) --no-print-directory bin/kaas-without-profile; fi
 	@if ./kaas bench --list --rows '$(or $(ROWS),headline)' $(BENCHFLAGS) 2>/dev/null | grep -qE '^(own-steady|own-takeover|cloud-recovery) '; then $(MAKE) --no-print-directory bench-base BASE='$(or $(BASE),e7d57c8c)'; fi
@@ -207,6 +229,7 @@ bin/kaas-without-profile: FORCE
 # Side by side with Apache Kafka (Java and Maven), or with the broker at RIVAL=host:port: about 18 minutes, alone.
 # ROWS='storm;latency' compares only these; ./kaas bench compare --list names all.
 RIVAL ?= kafka
+## Performance: side by side with Apache Kafka, or with RIVAL=host:port
 bench-compare: build
 	./kaas bench compare --rival $(RIVAL) --rows '$(ROWS)' $(BENCHFLAGS)
 
@@ -215,21 +238,24 @@ bench-compare: build
 bench-table: build
 	./kaas bench table --into '$(INTO)' $(BENCHFLAGS)
 
-# Writes the tables of the README and the docs, and the plot, from bench/results.
+## Performance: the tables and the plot of the docs, from bench/results
 bench-docs: build
 	./kaas bench table --into README.md,docs/benchmarks.md --plot docs/images/headline.svg $(BENCHFLAGS)
 
 # A new profile for the build, from the loads of the headline and four others, against kaas alone.
+## Performance: a new profile for the optimized build
 profile: build
 	./kaas bench profile --out profiles/default.pgo
 
 # The regression guard: the working tree in turn with the commit BASE, by default the last release.
 # It needs strace and valgrind, except with ONLY=time.
 GUARD_FLAGS = --base bin/base/kaas --base-name "$$(cat bin/base/commit)" --only '$(ONLY)' $(BENCHFLAGS)
+## Performance: regressions against the last release, or against BASE=REF
 bench-check: bench-base build bin/kaas-valgrind
 	./kaas bench check $(GUARD_FLAGS)
 
 # Accepts the rows that are worse than at BASE: make bench-baseline REASON='why' [ONLY=syscalls]
+## Performance: accept the regressions that bench-check found: REASON='why'
 bench-baseline: export GUARD_REASON := $(value REASON)
 bench-baseline: bench-base build bin/kaas-valgrind
 	./kaas bench baseline --reason "$$GUARD_REASON" $(GUARD_FLAGS)
@@ -251,6 +277,7 @@ fuzz-short:
 	    echo "$$package $$target"; $(TEST) -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package; \
 	  done; done
 
+## Build: remove the binaries, bin/ and dist/
 clean:
 	rm -rf kaas kaas-bench bin dist
 

@@ -14,6 +14,7 @@ PACKAGER_FLAGS = -version '$(VERSION)' -time '$(SOURCE_DATE_EPOCH)'
 
 .PHONY: install uninstall dist image test-image packages
 
+## Packages: install kaas and kaas-bench below PREFIX
 install: build kaas-bench
 	mkdir -p '$(INSTALL_DIR)'
 	install -m 0755 kaas kaas-bench '$(INSTALL_DIR)'
@@ -27,6 +28,7 @@ DIST_TEST_FILES := $(and $(TEST_SHELLS),$(filter $(shell $(GO) env GOHOSTARCH),$
 
 # For each of ARCHS a .tar.gz, a .deb and an image archive, for each of CLIENTS an archive, and SHA256SUMS.
 # They replace the packages of earlier builds.
+## Packages: the archives, .deb packages and images, in dist/
 dist: bin/dist $(ARCHS:%=bin/kaas-linux-%) $(ARCHS:%=bin/kaas-linux-%-bench) $(CLIENTS:%=bin/kaas-client-%) $(DIST_TEST_FILES)
 	bin/dist all $(PACKAGER_FLAGS) -out '$(DIST)' $(CLIENTS:%=-client bin/kaas-client-%) \
 	  $(DIST_TEST_FILES:%=-test %) $(ARCHS:%=bin/kaas-linux-%)
@@ -36,6 +38,7 @@ dist: bin/dist $(ARCHS:%=bin/kaas-linux-%) $(ARCHS:%=bin/kaas-linux-%-bench) $(C
 # Only an image archive: make image IMAGE=example/kaas:test [BINARY=path/to/kaas] [IMAGE_FILE=out.tar]
 # With BINARY, the image has no kaas-bench.
 IMAGE_FILE ?= bin/kaas.oci.tar
+## Packages: one image archive: IMAGE=example/kaas:test
 image: bin/dist $(if $(BINARY),,build kaas-bench)
 	bin/dist image $(PACKAGER_FLAGS) -name '$(IMAGE)' -out '$(IMAGE_FILE)' $(if $(BINARY),'$(BINARY)',-bench kaas)
 
@@ -66,6 +69,7 @@ bin/dist: FORCE
 # The last two need root, and the .deb needs dpkg, strace and systemd-analyze. The host is not changed.
 # The test image needs bash-static and busybox-static.
 # The packages of the other architecture, of macOS and of Windows need KAAS_NIGHTLY=1.
+## End-to-end tests: install each kind of package, then produce and consume
 packages:
 	CGO_ENABLED=0 $(GO) -C tools/dist test -vet=off ./...
 	$(TEST) -tags packages -count=1 -v -timeout 20m ./e2e/packages

@@ -5,6 +5,7 @@
 # Both images in Docker: under Compose, and under the Kafka modules of Testcontainers for Java, Go, Python and Node.
 # Needs root, micromamba, Java, Maven, Python, and Debian's docker.io, bash-static and busybox-static.
 # With KAAS_NIGHTLY=1 also those for Rust, which need cargo.
+## End-to-end tests: both images in Docker, under Compose and Testcontainers
 containers: container-images
 	e2e/kafka/fetch >/dev/null
 	clients="$$(e2e/containers/fetch)" && CONTAINER_CLIENTS="$$clients" \

@@ -12,6 +12,7 @@ FAULTS_TEST = bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=
 CEPHFS_TESTS = ^Test(DeadNode|VolumeOperations|Ceph)
 
 # Needs root, micromamba, curl, sshfs and openssh-sftp-server. The sandbox has no network, so MinIO is installed first.
+## Cluster mode tests: three brokers on one volume under load and faults
 faults: $(if $(BINARY),,build) $(if $(KAAS_NIGHTLY),bin/kaas-nofence bench-base)
 	e2e/s3/fetch minio
 	rm -rf bin/$(FAULTS_NAME)-logs
@@ -19,12 +20,14 @@ faults: $(if $(BINARY),,build) $(if $(KAAS_NIGHTLY),bin/kaas-nofence bench-base)
 
 # Dead nodes and Ceph's own faults on a real CephFS. Needs root, micromamba, ceph-mon, ceph-mgr,
 # ceph-osd, ceph-mds and ceph-fuse.
+## Cluster mode tests: dead nodes on a real CephFS
 cephfs: export FAULTS_VOLUME = cephfs
 cephfs: $(if $(BINARY),,build)
 	rm -rf bin/$(FAULTS_NAME)-logs
 	$(FAULTS_TEST) -exec $(abspath e2e/faults/sandbox) -run '$(or $(value RUN),$(CEPHFS_TESTS))' ./e2e/faults
 
 # A real GlusterFS that fills again and again. Needs root, micromamba, loop devices and glusterfs-server.
+## Cluster mode tests: a full volume on a real GlusterFS
 gluster: export FAULTS_VOLUME = gluster
 gluster: export FAULTS_KINDS ?= full-volume
 gluster: export FAULTS_DURATION ?= 2m

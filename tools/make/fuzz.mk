@@ -7,6 +7,7 @@ FUZZ_WORKERS  ?= $(shell nproc)
 FUZZ_MINIMIZE ?= 20ms
 
 .PHONY: fuzz
+## Unit tests: the fuzz targets that match FUZZ, for FUZZ_TIME together
 fuzz: export FUZZ_PATTERN := $(value FUZZ)
 fuzz:
 	@tools/fuzz "$$FUZZ_PATTERN" $(FUZZ_TIME) \

@@ -8,6 +8,7 @@ NIGHTLY = nightly-unit nightly-crash nightly-race nightly-e2e nightly-cluster ni
 
 # A piece that fails does not stop the later ones.
 IN_TURN = --no-print-directory --keep-going -j1
+## End-to-end tests: the long searches and variants of all suites, for hours
 nightly:
 	@$(MAKE) $(IN_TURN) $(NIGHTLY)
 

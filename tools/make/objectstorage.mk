@@ -4,6 +4,7 @@
 # It has one thread, which six brokers with ten rounds a second overload.
 AZURITE_TESTS = TestTieredVolumeLostUnderLoad|TestWrongSetupGivesOneMessage|TestArchivedBlobIsNotGivenUp
 .PHONY: object-storage
+## End-to-end tests: backup, restore and tiering with real S3 servers and Azurite
 object-storage: $(if $(BINARY),,build)
 	e2e/s3/fetch minio && e2e/s3/fetch seaweedfs && e2e/s3/fetch azurite
 	KAAS_BIN=$(abspath $(or $(BINARY),kaas)) $(TEST) -tags objectstorage -count=1 -v -parallel 6 -timeout 30m ./internal/archive/stores ./e2e/objectstorage

@@ -3,10 +3,12 @@
 .PHONY: chart pods pod-images
 
 # The chart's templates, with helm and a real API server.
+## Cluster mode tests: the Helm chart's templates
 chart:
 	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" $(TEST) -tags kubernetes -count=1 -v -timeout 10m ./e2e/chart
 
 # The image and the chart in real pods. Needs root, kcat, curl, Java, and the Debian packages that e2e/pods/node names.
+## Cluster mode tests: the image and the Helm chart in real pods
 pods: pod-images
 	e2e/kafka/fetch >/dev/null
 	e2e/s3/fetch minio >/dev/null

@@ -1,5 +1,6 @@
 # The assignment log, the fence, the migration and takeovers on two caching mounts of one directory. Needs root.
 .PHONY: sshfs
+## Cluster mode tests: the fence and takeovers on two caching mounts
 sshfs:
 	e2e/sshfs/run $(TEST) -count=1 -v ./internal/base/uncached ./internal/cluster/assignment ./internal/cluster/sharedvolume
 	e2e/sshfs/run $(TEST) -count=1 -v -run TestTransfersOnTwoMounts ./logstore
