@@ -53,7 +53,7 @@ var libraries = map[string]group{
 
 // kafkaClients are the packages that may connect to brokers.
 var kafkaClients = union(drivers, dirs("internal/tools", "internal/mirror",
-	"internal/service/console", "internal/service/clientconfig"))
+	"internal/service/console", "internal/service/clientconfig", "internal/testkit/harness"))
 
 // speaksKafka are the packages that may know Kafka's requests and error codes.
 var speaksKafka = module.without(storage, dirs("netio", "obs", "meta", "auth", "quota", "policy", "kube"))
