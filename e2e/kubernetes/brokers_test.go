@@ -14,41 +14,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/kubeenv"
 	"kaas/internal/testkit/testutil"
 )
 
-// extraBroker is a further broker on the volume of a deployment, with its own way to the API server.
-type extraBroker struct {
-	*process.Process
-	d       *deployment
-	nodeID  int32
-	address string
-	proxy   *kubeenv.Proxy
-	session time.Duration // broker.session.timeout.ms
-}
-
-func (d *deployment) addBroker(nodeID int32, session time.Duration) *extraBroker {
+// addBroker launches a further broker, with a proxy of its own and only the plaintext listener.
+func (d *deployment) addBroker(id int32, session time.Duration) (*harness.Broker, *kubeenv.Proxy) {
 	d.t.Helper()
-	address, err := process.FreeAddress()
-	must(d.t, err)
-	b := &extraBroker{d: d, nodeID: nodeID, address: address, proxy: d.proxy(d.release.Broker), session: session}
-	b.start()
-	return b
-}
-
-func (b *extraBroker) start() {
-	d := b.d
-	d.t.Helper()
-	p := d.spawn("broker", b.proxy.Kubeconfig, "--override", fmt.Sprint("node.id=", b.nodeID), "--override", "listeners=PLAINTEXT://"+b.address,
-		"--override", sessionSetting(b.session))
-	b.Process = p
-	d.t.Cleanup(func() {
-		if log := p.Said.String(); d.t.Failed() {
-			d.t.Logf("the end of the log of broker %d:\n%s", b.nodeID, log[max(0, len(log)-6<<10):])
-		}
-	})
+	proxy := d.NewProxy(d.Accounts.Broker)
+	flags := harness.Overrides("listeners=PLAINTEXT://"+d.Node(id).Address, sessionSetting(session))
+	return d.Launch(id, append(flags, "--kubeconfig", proxy.Kubeconfig)...), proxy
 }
 
 func sessionSetting(session time.Duration) string {
@@ -101,8 +77,9 @@ func TestRemovalsOnThreeBrokers(t *testing.T) {
 	// Only the victim may fail over. A broker that is starved for a whole session cannot be told from a dead
 	// one: it rightly loses its partitions and restarts, which fails the requests below that are sent once.
 	// The package brokers tests failovers with the default session.
-	d := newCluster(t).deploy(sessionSetting(patience))
-	victim, _ := d.addBroker(11, 15*time.Second), d.addBroker(12, patience)
+	d := sharedControlPlane(t).deploy(sessionSetting(patience))
+	victim, victimProxy := d.addBroker(11, 15*time.Second)
+	d.addBroker(12, patience)
 	d.awaitTopic("__consumer_offsets", 3)
 	d.await("three brokers run", func() error {
 		brokers, err := d.admin.ListBrokers(d.context())
@@ -156,10 +133,10 @@ func TestRemovalsOnThreeBrokers(t *testing.T) {
 	d.checkReaders("trashed", 1)
 
 	// It comes back with its old cache, and cannot reach the API server at first.
-	victim.proxy.Cut()
-	victim.start()
-	d.await("the victim answers", func() error { return d.client(kgo.SeedBrokers(victim.address)).Ping(d.context()) })
-	victim.proxy.Resume()
+	victimProxy.Cut()
+	victim.Launch()
+	d.await("the victim answers", func() error { return d.client(kgo.SeedBrokers(victim.Address)).Ping(d.context()) })
+	victimProxy.Resume()
 	d.awaitTopic("trashed", loadPartitions)
 	d.awaitTopic("replaced", loadPartitions)
 	loads["replaced"].restore("--replace")

@@ -13,8 +13,8 @@ import (
 	"kaas/internal/testkit/kubeenv"
 )
 
-// cluster is a test's handle on a control plane.
-type cluster struct {
+// controlPlane is a test's handle on a Kubernetes API server.
+type controlPlane struct {
 	*kubeenv.Env
 	t *testing.T
 }
@@ -28,31 +28,31 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func newCluster(t *testing.T) *cluster {
+func sharedControlPlane(t *testing.T) *controlPlane {
 	t.Helper()
 	env, err := shared.Get()
 	must(t, err)
-	return &cluster{env, t}
+	return &controlPlane{env, t}
 }
 
-// newPrivateCluster starts a control plane for a test that disturbs all of it.
-func newPrivateCluster(t *testing.T, options kubeenv.Options) *cluster {
+// privateControlPlane starts a control plane for a test that disturbs all of it.
+func privateControlPlane(t *testing.T, options kubeenv.Options) *controlPlane {
 	t.Helper()
 	env, err := kubeenv.Start(options)
 	must(t, err)
 	t.Cleanup(env.Stop)
-	return &cluster{env, t}
+	return &controlPlane{env, t}
 }
 
 // try runs kubectl and returns what it says on both outputs.
-func (c *cluster) try(ctx context.Context, arguments ...string) (string, error) {
+func (c *controlPlane) try(ctx context.Context, arguments ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
 	out, err := c.Command(ctx, arguments...).CombinedOutput()
 	return string(out), err
 }
 
-func (c *cluster) run(arguments ...string) string {
+func (c *controlPlane) run(arguments ...string) string {
 	c.t.Helper()
 	out, err := c.try(c.t.Context(), arguments...)
 	if err != nil {
@@ -62,7 +62,7 @@ func (c *cluster) run(arguments ...string) string {
 }
 
 // objects are all objects of the kinds (comma-separated) in a namespace, by kind and name.
-func (c *cluster) objects(namespace, kinds string) map[string]object {
+func (c *controlPlane) objects(namespace, kinds string) map[string]object {
 	c.t.Helper()
 	var list struct{ Items []object }
 	if err := json.Unmarshal([]byte(c.run("get", "-n", namespace, "--show-managed-fields", "-o", "json", kinds)), &list); err != nil {
@@ -75,7 +75,7 @@ func (c *cluster) objects(namespace, kinds string) map[string]object {
 	return out
 }
 
-func (c *cluster) newNamespace() string {
+func (c *controlPlane) newNamespace() string {
 	c.t.Helper()
 	namespace, err := c.Namespace(c.t.Context())
 	must(c.t, err)

@@ -23,14 +23,14 @@ import (
 
 func TestKubectlDeleteMovesToTrash(t *testing.T) {
 	t.Parallel()
-	d := newCluster(t).deploy()
+	d := sharedControlPlane(t).deploy()
 	running, stopped, reapplied := d.filledTopic("running"), d.filledTopic("stopped"), d.filledTopic("reapplied")
 
 	d.kubectl("delete", "kafkatopic", "running")
 	d.awaitTrashed("running", running.id)
 	running.restore()
 
-	d.broker.Kill()
+	d.first.Kill()
 	d.kubectl("delete", "kafkatopic", "stopped")
 	d.startBroker()
 	d.awaitTrashed("stopped", stopped.id)
@@ -52,7 +52,7 @@ func TestKubectlDeleteMovesToTrash(t *testing.T) {
 
 func TestDeleteTopicsDestroysData(t *testing.T) {
 	t.Parallel()
-	d := newCluster(t).deploy()
+	d := sharedControlPlane(t).deploy()
 	plain, interrupted := d.filledTopic("plain"), d.filledTopic("interrupted")
 	if len(d.directories("plain")) != loadPartitions {
 		t.Fatalf("the topic's directories are %q", d.directories("plain"))
@@ -68,9 +68,9 @@ func TestDeleteTopicsDestroysData(t *testing.T) {
 	}
 
 	// The broker dies after the API server has deleted the resource, before it sees the response.
-	broker, killed := d.broker, make(chan struct{})
-	kill := sync.OnceFunc(func() { broker.Kill(); close(killed) })
-	d.brokerProxy.Intercept(func(w http.ResponseWriter, r *http.Request, forward http.Handler) {
+	killed := make(chan struct{})
+	kill := sync.OnceFunc(func() { d.first.Kill(); close(killed) })
+	d.BrokerProxy.Intercept(func(w http.ResponseWriter, r *http.Request, forward http.Handler) {
 		if r.Method != http.MethodDelete {
 			forward.ServeHTTP(w, r)
 			return
@@ -81,7 +81,7 @@ func TestDeleteTopicsDestroysData(t *testing.T) {
 			t.Errorf("read the DELETE request: %v", err)
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		d.brokerProxy.Stall() // the watch must not tell it either
+		d.BrokerProxy.Stall() // the watch must not tell it either
 		forward.ServeHTTP(httptest.NewRecorder(), r)
 		kill()
 	})
@@ -94,8 +94,8 @@ func TestDeleteTopicsDestroysData(t *testing.T) {
 	case <-d.context().Done():
 		t.Fatal("the broker did not delete the resource")
 	}
-	d.brokerProxy.Intercept(nil)
-	d.brokerProxy.Resume()
+	d.BrokerProxy.Intercept(nil)
+	d.BrokerProxy.Resume()
 	d.startBroker()
 	// The broker cannot tell its own request from a kubectl delete, and the client got no answer.
 	d.awaitTrashed("interrupted", interrupted.id)
@@ -133,7 +133,7 @@ func (d *deployment) checkDestroyed(l *load) {
 }
 
 func (d *deployment) directories(topic string) []string {
-	found, err := filepath.Glob(filepath.Join(d.logDir, "incarnations", "*", topic+"-*"))
+	found, err := filepath.Glob(filepath.Join(d.first.LogDir, "incarnations", "*", topic+"-*"))
 	must(d.t, err)
 	return found
 }
@@ -143,19 +143,18 @@ func TestEverythingDeleted(t *testing.T) {
 	testutil.Nightly(t, "starts its own control plane")
 	t.Parallel()
 	// The accidents take turns on one control plane, since the first hits all namespaces.
-	env := newPrivateCluster(t, kubeenv.Options{ControllerManager: true}).Env
+	env := privateControlPlane(t, kubeenv.Options{ControllerManager: true}).Env
 	t.Run("namespace", func(t *testing.T) {
-		d := (&cluster{env, t}).deploy()
+		d := (&controlPlane{env, t}).deploy()
 		orders, payments := d.filledTopic("orders"), d.filledTopic("payments")
 		d.run("delete", "namespace", d.namespace)
 		d.awaitTrashed("orders", orders.id)
 		d.awaitTrashed("payments", payments.id)
 
 		// A new installation finds the volume again.
-		d.broker.Kill()
-		d.operator.Kill()
+		d.Kill(firstNode)
+		d.Operator.Kill()
 		d.run("create", "namespace", d.namespace)
-		d.broker = nil
 		d.installRBAC()
 		d.startOperator()
 		d.startBroker()
@@ -165,7 +164,7 @@ func TestEverythingDeleted(t *testing.T) {
 	})
 	t.Run("definitions", func(t *testing.T) {
 		testutil.Nightly(t, "the same loss as that of the namespace")
-		d := (&cluster{env, t}).deploy()
+		d := (&controlPlane{env, t}).deploy()
 		orders, payments := d.filledTopic("orders"), d.filledTopic("payments")
 		internal := d.awaitTopic("__consumer_offsets", 3)
 		d.run("delete", "-f", "../../deploy/crds")

@@ -16,7 +16,7 @@ import (
 
 func TestRBACTakenAway(t *testing.T) {
 	t.Parallel()
-	d := newCluster(t).deploy()
+	d := sharedControlPlane(t).deploy()
 	busy, spared := d.startLoad("busy"), d.filledTopic("spared")
 	d.addUser("alice", "busy")
 	before := d.served()
@@ -27,14 +27,14 @@ func TestRBACTakenAway(t *testing.T) {
 
 	// An open watch outlives its permission, so end it and let the broker be refused twice.
 	var reads atomic.Int64
-	d.brokerProxy.Cut()
-	d.brokerProxy.Intercept(func(w http.ResponseWriter, r *http.Request, forward http.Handler) {
+	d.BrokerProxy.Cut()
+	d.BrokerProxy.Intercept(func(w http.ResponseWriter, r *http.Request, forward http.Handler) {
 		forward.ServeHTTP(w, r)
 		if r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/kafkatopics") {
 			reads.Add(1)
 		}
 	})
-	d.brokerProxy.Resume()
+	d.BrokerProxy.Resume()
 	d.await("the broker tries to read the topics", func() error { return expect("refused twice", reads.Load() >= 2, true) })
 	d.checkServed("after a forbidden list", before)
 	busy.progress()
@@ -45,7 +45,7 @@ func TestRBACTakenAway(t *testing.T) {
 	d.checkWritesAreRefused("spared", kerr.ClusterAuthorizationFailed, "forbidden")
 	busy.progress()
 
-	_, err := d.InstallRBAC(t.Context(), d.namespace, d.name)
+	_, err := d.InstallRBAC(t.Context(), d.namespace, d.Name)
 	must(t, err)
 	d.checkRecovered(before)
 	busy.finish()
@@ -74,7 +74,7 @@ func TestAdmissionDenial(t *testing.T) {
 	for _, reason := range testutil.Size([]string{"Forbidden"}, []string{"Invalid", "Forbidden"}) {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
-			d := newCluster(t).deploy()
+			d := sharedControlPlane(t).deploy()
 			spared := d.filledTopic("spared")
 			d.addUser("alice", "spared")
 			before := d.served()

@@ -8,9 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/kubeenv"
 )
 
@@ -29,45 +28,40 @@ import (
 // connection, on a busy machine.
 const patience = 3 * time.Minute
 
-// deployment is one kaas cluster in cluster mode: a broker and an operator process, which run as
-// the service accounts of the Helm chart and reach the API server through a proxy each.
+// deployment is a cluster with one broker and an operator, which reach the API server through a
+// proxy each.
 type deployment struct {
-	*cluster
-	namespace, name string // name is kubernetes.cluster.name
-	address, sasl   string
-	properties      string
-	logDir          string
-
-	release                    kubeenv.Release
-	brokerProxy, operatorProxy *kubeenv.Proxy
-	broker, operator           *process.Process
-	admin                      *kadm.Client
+	*harness.Cluster
+	*controlPlane
+	namespace string
+	// first is the deployment's own broker, and addBroker adds others.
+	first *harness.Broker
+	admin *kadm.Client
 }
 
+// firstNode is the id of a deployment's own broker.
+const firstNode = 1
+
 // deploy starts a cluster in a new namespace. Each setting is one more line of server.properties.
-func (c *cluster) deploy(settings ...string) *deployment {
+func (c *controlPlane) deploy(settings ...string) *deployment {
 	c.t.Helper()
 	return c.deployIn(c.newNamespace(), "", settings...)
 }
 
-func (c *cluster) deployIn(namespace, name string, extra ...string) *deployment {
-	t := c.t
-	t.Helper()
-	dir := t.TempDir()
-	d := &deployment{cluster: c, namespace: namespace, name: name, properties: filepath.Join(dir, "server.properties"), logDir: filepath.Join(dir, "data")}
-	var err error
-	d.address, err = process.FreeAddress()
-	must(t, err)
-	d.sasl, err = process.FreeAddress()
-	must(t, err)
-	settings := []string{
-		"listeners=PLAINTEXT://" + d.address + ",SASL_PLAINTEXT://" + d.sasl, "log.dirs=" + d.logDir, "http.address=",
-		"kubernetes.cluster.name=" + name, "auto.create.topics.enable=false",
-		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
-	}
-	must(t, os.WriteFile(d.properties, []byte(strings.Join(append(settings, extra...), "\n")+"\n"), 0o644))
-	d.installRBAC()
+func (c *controlPlane) deployIn(namespace, name string, settings ...string) *deployment {
+	c.t.Helper()
+	d := &deployment{controlPlane: c, namespace: namespace}
+	d.Cluster = harness.NewCluster(c.t, c.Env, harness.ClusterOptions{
+		Namespace: namespace,
+		Name:      name,
+		Brokers: harness.Options{
+			SASL:         true,
+			Settings:     slices.Concat(baseSettings, []string{"auto.create.topics.enable=false"}, settings),
+			StartTimeout: patience,
+		},
+	})
+	d.first = d.Node(firstNode)
+	d.connect()
 	d.admin = kadm.NewClient(d.client(kgo.MetadataMinAge(10 * time.Millisecond)))
 	d.startOperator()
 	d.startBroker()
@@ -77,25 +71,22 @@ func (c *cluster) deployIn(namespace, name string, extra ...string) *deployment 
 // installRBAC applies the chart's roles. Processes that start afterwards get new tokens and proxies.
 func (d *deployment) installRBAC() {
 	d.t.Helper()
-	var err error
-	d.release, err = d.InstallRBAC(d.t.Context(), d.namespace, d.name)
-	must(d.t, err)
-	d.brokerProxy, d.operatorProxy = d.proxy(d.release.Broker), d.proxy(d.release.Operator)
-	d.awaitPermission(true)
+	d.InstallAccounts()
+	d.connect()
 }
 
-func (d *deployment) proxy(account kubeenv.Account) *kubeenv.Proxy {
+// connect makes proxies for the current accounts, and waits until those have their permissions.
+func (d *deployment) connect() {
 	d.t.Helper()
-	proxy, err := d.Proxy(account)
-	must(d.t, err)
-	d.t.Cleanup(proxy.Close)
-	return proxy
+	d.BrokerProxy = d.NewProxy(d.Accounts.Broker)
+	d.OperatorProxy = d.NewProxy(d.Accounts.Operator)
+	d.awaitPermission(true)
 }
 
 // awaitPermission waits until the API server's authorizer has seen a change of the role bindings.
 func (d *deployment) awaitPermission(allowed bool) {
 	d.t.Helper()
-	for _, account := range []kubeenv.Account{d.release.Broker, d.release.Operator} {
+	for _, account := range []kubeenv.Account{d.Accounts.Broker, d.Accounts.Operator} {
 		d.await("the authorizer follows the role bindings", func() error {
 			attributes := map[string]any{"namespace": d.namespace, "verb": "list", "group": "kaas.io", "resource": "kafkatopics"}
 			var review object
@@ -106,25 +97,7 @@ func (d *deployment) awaitPermission(allowed bool) {
 	}
 }
 
-func (d *deployment) spawn(command, kubeconfig string, flags ...string) *process.Process {
-	d.t.Helper()
-	binary := os.Getenv("KAAS_BIN")
-	if binary == "" {
-		d.t.Fatal("KAAS_BIN must name the built broker; run the tests with `make kubernetes`")
-	}
-	p, err := process.Start("", binary, append([]string{command, d.properties, "--kubeconfig", kubeconfig, "--namespace", d.namespace}, flags...)...)
-	must(d.t, err)
-	d.t.Cleanup(func() {
-		p.Kill()
-		if d.t.Failed() && (p == d.broker || p == d.operator) {
-			log := p.Said.String()
-			d.t.Logf("the end of the %s's log:\n%s", command, log[max(0, len(log)-6<<10):])
-		}
-	})
-	return p
-}
-
-func (d *deployment) startOperator() { d.operator = d.spawn("operator", d.operatorProxy.Kubeconfig) }
+func (d *deployment) startOperator() { d.StartOperator(d.first.ConfigFile()) }
 
 // replaceOperator kills the operator and starts another, which need not wait for the Lease to expire.
 func (d *deployment) replaceOperator() {
@@ -135,7 +108,7 @@ func (d *deployment) replaceOperator() {
 
 func (d *deployment) removeOperator() {
 	d.t.Helper()
-	d.operator.Kill()
+	d.Operator.Kill()
 	err := d.Do(d.t.Context(), http.MethodDelete, d.operatorLease(), nil, nil)
 	if !isNotFound(err) {
 		must(d.t, err)
@@ -143,30 +116,24 @@ func (d *deployment) removeOperator() {
 }
 
 func (d *deployment) operatorLease() string {
-	return "/apis/coordination.k8s.io/v1/namespaces/" + d.namespace + "/leases/" + cmp.Or(d.name, "kaas") + "-operator"
+	return "/apis/coordination.k8s.io/v1/namespaces/" + d.namespace + "/leases/" + cmp.Or(d.Name, "kaas") + "-operator"
 }
 
 // restartOperatorIfEnded does what the kubelet does for an operator that has lost its Lease.
 func (d *deployment) restartOperatorIfEnded() {
-	if hasEnded(d.operator) {
+	if hasEnded(d.Operator) {
 		d.startOperator()
 	}
 }
 
 func (d *deployment) startBroker() {
 	d.t.Helper()
-	d.broker = d.spawn("broker", d.brokerProxy.Kubeconfig)
-	d.await("the broker answers", func() error {
-		client, err := kgo.NewClient(kgo.SeedBrokers(d.address))
-		must(d.t, err)
-		defer client.Close()
-		return client.Ping(d.context())
-	})
+	d.Start(firstNode)
 }
 
 func (d *deployment) crashBroker() {
 	d.t.Helper()
-	d.broker.Kill()
+	d.first.Kill()
 	d.startBroker()
 }
 
@@ -184,7 +151,7 @@ func (d *deployment) await(what string, check func() error) {
 	d.t.Helper()
 	deadline := time.Now().Add(patience)
 	for err := check(); err != nil; err = check() {
-		if d.broker != nil && hasEnded(d.broker) {
+		if d.Running[firstNode] != nil && d.first.Exited() {
 			d.t.Fatalf("the broker has exited while waiting until %s: %v", what, err)
 		}
 		if time.Now().After(deadline) {
@@ -202,15 +169,12 @@ func (d *deployment) context() context.Context {
 
 func (d *deployment) client(options ...kgo.Opt) *kgo.Client {
 	d.t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(d.address)}, options...)...)
-	must(d.t, err)
-	d.t.Cleanup(client.Close)
-	return client
+	return d.first.Client(d.t, options...)
 }
 
 // visibleTo logs in as a user and returns the topics that its ACLs let it see.
 func (d *deployment) visibleTo(user, password string) (string, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(d.sasl), kgo.RequestRetries(0), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(d.first.SASLAddress), kgo.RequestRetries(0), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
 	must(d.t, err)
 	defer client.Close()
 	topics, err := kadm.NewClient(client).ListTopics(d.context())
@@ -220,7 +184,7 @@ func (d *deployment) visibleTo(user, password string) (string, error) {
 // kaas runs a command of the binary with the broker's configuration.
 func (d *deployment) kaas(arguments ...string) string {
 	d.t.Helper()
-	out, err := exec.CommandContext(d.context(), os.Getenv("KAAS_BIN"), append(arguments, "--config", d.properties)...).CombinedOutput()
+	out, err := exec.CommandContext(d.context(), harness.Binary(d.t), append(arguments, "--config", d.first.ConfigFile())...).CombinedOutput()
 	if err != nil {
 		d.t.Fatalf("kaas %s: %v\n%s", strings.Join(arguments, " "), err, out)
 	}

@@ -14,30 +14,30 @@ import (
 func TestClustersInOneNamespace(t *testing.T) {
 	testutil.Nightly(t, "TestTwoClustersAndAnotherNamespace with a third cluster and load")
 	t.Parallel()
-	c := newCluster(t)
+	c := sharedControlPlane(t)
 	namespace := c.newNamespace()
 	clusters := []*deployment{c.deployIn(namespace, "blue"), c.deployIn(namespace, "green"), c.deployIn(namespace, "")}
 	var loads []*load
 	for _, d := range clusters {
 		loads = append(loads, d.startLoad("orders")) // the same topic, group and transactional id in each
 		label := ""
-		if d.name != "" {
-			label = "labels: {kaas.io/cluster: " + d.name + "}, "
+		if d.Name != "" {
+			label = "labels: {kaas.io/cluster: " + d.Name + "}, "
 		}
 		labelled := strings.NewReplacer("metadata: {", "metadata: {"+label)
-		d.apply(labelled.Replace(topicManifest("only"+d.name, 1)), secretManifest("user"+d.name+"-password", "user"+d.name+" secret"),
-			labelled.Replace(userManifest("user"+d.name, "only"+d.name, "user"+d.name+"-password")))
+		d.apply(labelled.Replace(topicManifest("only"+d.Name, 1)), secretManifest("user"+d.Name+"-password", "user"+d.Name+" secret"),
+			labelled.Replace(userManifest("user"+d.Name, "only"+d.Name, "user"+d.Name+"-password")))
 	}
 	for _, d := range clusters {
-		d.await("the cluster's user can log in", func() error { return d.checkUser("user"+d.name, "only"+d.name) })
+		d.await("the cluster's user can log in", func() error { return d.checkUser("user"+d.Name, "only"+d.Name) })
 	}
 	for _, d := range clusters {
 		topics, err := d.admin.ListTopics(d.context())
 		must(t, err)
-		must(t, expect("the topics of cluster "+d.name, fmt.Sprint(topics.Names()), "[only"+d.name+" orders]"))
+		must(t, expect("the topics of cluster "+d.Name, fmt.Sprint(topics.Names()), "[only"+d.Name+" orders]"))
 		for _, other := range clusters {
-			if _, err := d.visibleTo("user"+other.name, "user"+other.name+" secret"); other != d && err == nil {
-				t.Errorf("the user of cluster %q can log in to cluster %q", other.name, d.name)
+			if _, err := d.visibleTo("user"+other.Name, "user"+other.Name+" secret"); other != d && err == nil {
+				t.Errorf("the user of cluster %q can log in to cluster %q", other.Name, d.Name)
 			}
 		}
 	}

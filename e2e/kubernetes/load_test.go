@@ -119,7 +119,7 @@ func dialPatiently(ctx context.Context, network, address string) (net.Conn, erro
 func (l *load) send(ctx context.Context, client *kgo.Client, label string) ([]*kgo.Record, error) {
 	var records []*kgo.Record
 	for i := range 2 * loadPartitions {
-		records = append(records, kgo.StringRecord(fmt.Sprintf("%s %s %d", l.d.address, label, i)))
+		records = append(records, kgo.StringRecord(fmt.Sprintf("%s %s %d", l.d.first.Address, label, i)))
 	}
 	return records, client.ProduceSync(ctx, records...).FirstErr()
 }

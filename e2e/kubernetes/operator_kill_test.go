@@ -18,7 +18,7 @@ import (
 
 func TestOperatorKilledAtOneWrite(t *testing.T) {
 	t.Parallel()
-	d := newCluster(t).deploy()
+	d := sharedControlPlane(t).deploy()
 	busy := d.startLoad("busy")
 	if !d.killOperatorAtWrite(3, true) {
 		t.Error("the operator finished before its third write")
@@ -35,7 +35,7 @@ func TestOperatorKilledAtEachWrite(t *testing.T) {
 	for name, delivered := range map[string]bool{"before the write": false, "after the write": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			d := newCluster(t).deploy()
+			d := sharedControlPlane(t).deploy()
 			busy := d.startLoad("busy")
 			n := 1
 			for ; d.killOperatorAtWrite(n, delivered); n++ {
@@ -68,18 +68,18 @@ func (d *deployment) killOperatorAtWrite(n int, delivered bool) bool {
 
 	killer := &killer{left: n, delivered: delivered}
 	killer.mu.Lock()
-	d.operatorProxy.Intercept(killer.intercept)
+	d.OperatorProxy.Intercept(killer.intercept)
 	d.startOperator()
-	killer.victim = d.operator
+	killer.victim = d.Operator
 	killer.mu.Unlock()
 	d.await("the operator is killed or done", func() error {
-		if hasEnded(d.operator) {
+		if hasEnded(d.Operator) {
 			return nil
 		}
 		return w.done()
 	})
 	d.removeOperator()
-	d.operatorProxy.Intercept(nil)
+	d.OperatorProxy.Intercept(nil)
 	id, password := w.topicID(), w.password()
 
 	d.startOperator()
@@ -198,9 +198,9 @@ func (d *deployment) ready(resource, name string) error {
 func TestStandbyOperatorTakesOver(t *testing.T) {
 	testutil.Nightly(t, "repeats the operator's own test with processes")
 	t.Parallel()
-	d := newCluster(t).deploy()
+	d := sharedControlPlane(t).deploy()
 	id := d.createTopic("first", 1)
-	leader, proxy := d.operator, d.proxy(d.release.Operator)
+	leader, proxy := d.Operator, d.NewProxy(d.Accounts.Operator)
 	asked := make(chan struct{})
 	noteAsked := sync.OnceFunc(func() { close(asked) })
 	proxy.Intercept(func(w http.ResponseWriter, r *http.Request, forward http.Handler) {
@@ -212,7 +212,8 @@ func TestStandbyOperatorTakesOver(t *testing.T) {
 			noteAsked()
 		}
 	})
-	d.operator = d.spawn("operator", proxy.Kubeconfig)
+	d.OperatorProxy = proxy
+	d.startOperator()
 	select {
 	case <-asked:
 	case <-d.context().Done():

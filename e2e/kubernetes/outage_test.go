@@ -20,7 +20,7 @@ import (
 
 func TestAPIServerKilledUnderLoad(t *testing.T) {
 	t.Parallel()
-	d := newPrivateCluster(t, kubeenv.Options{}).deploy()
+	d := privateControlPlane(t, kubeenv.Options{}).deploy()
 	busy, spared := d.startLoad("busy"), d.filledTopic("spared")
 	d.createTopic("unused", loadPartitions)
 	d.addUser("alice", "busy")
@@ -29,7 +29,7 @@ func TestAPIServerKilledUnderLoad(t *testing.T) {
 	d.KillAPIServer()
 	busy.progress()
 	d.checkWritesFailInTime("spared")
-	d.operator.Kill()
+	d.Operator.Kill()
 	late := d.newLoad("unused") // a group and a transactional id that the broker has not seen
 	late.start()
 	late.finish()
@@ -38,7 +38,7 @@ func TestAPIServerKilledUnderLoad(t *testing.T) {
 	d.checkServed("after kill -9 without the API server", before)
 	must(t, d.checkUser("alice", "busy"))
 	busy.progress()
-	must(t, expect("the broker's exit code", d.broker.Stop(), 0))
+	must(t, expect("the broker's exit code", d.first.Stop(), 0))
 	d.startBroker()
 	d.checkServed("after a clean restart without the API server", before)
 	must(t, d.checkUser("alice", "busy"))
@@ -56,11 +56,11 @@ func TestAPIServerKilledUnderLoad(t *testing.T) {
 // A broker that has never served a group or a transaction has no use for the API server either.
 func TestFirstGroupAndTransactionWithoutAPIServer(t *testing.T) {
 	t.Parallel()
-	d := newCluster(t).deploy()
+	d := sharedControlPlane(t).deploy()
 	d.createTopic("first", loadPartitions)
 	d.awaitTopic("__consumer_offsets", 3)
 	d.awaitTopic("__transaction_state", 3)
-	d.brokerProxy.Cut()
+	d.BrokerProxy.Cut()
 	l := d.newLoad("first")
 	l.start()
 	l.finish()
@@ -68,13 +68,13 @@ func TestFirstGroupAndTransactionWithoutAPIServer(t *testing.T) {
 
 func TestDataPathMakesNoAPICall(t *testing.T) {
 	t.Parallel()
-	d := newCluster(t).deploy()
+	d := sharedControlPlane(t).deploy()
 	d.filledTopic("warm")
 	d.createTopic("counted", loadPartitions)
 	d.addUser("alice", "counted")
 	// The broker renews its Lease and its watches on timers, whatever the clients do.
 	calls := func() (leases int, others []kubeenv.Request) {
-		requests, err := d.Requests(d.release.Broker.User)
+		requests, err := d.Requests(d.Accounts.Broker.User)
 		must(t, err)
 		for _, request := range requests {
 			if request.Resource == "leases" {

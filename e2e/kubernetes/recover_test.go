@@ -32,7 +32,7 @@ type site struct {
 	served    string
 }
 
-func newSite(c *cluster) *site {
+func newSite(c *controlPlane) *site {
 	s := &site{deployment: c.deploy(sessionSetting(patience)), passwords: map[string]string{"named": "a long password"}}
 	s.git = []string{
 		secretManifest("named-password", s.passwords["named"]), userManifest("named", "orders", "named-password"), userManifest("generated", "orders", ""),
@@ -99,9 +99,9 @@ func (s *site) backUp() (manifests []string) {
 // reinstall gives running processes new tokens, as the kubelet would.
 func (s *site) reinstall() {
 	s.run("create", "namespace", s.namespace)
-	broker := s.brokerProxy
+	broker := s.BrokerProxy
 	s.installRBAC()
-	token := s.release.Broker.Token
+	token := s.Accounts.Broker.Token
 	broker.Intercept(func(w http.ResponseWriter, r *http.Request, forward http.Handler) {
 		r.Header.Set("Authorization", "Bearer "+token)
 		forward.ServeHTTP(w, r)
@@ -153,10 +153,11 @@ func (s *site) checkDeletionIsReal(l *load) {
 func TestRecoverACluster(t *testing.T) {
 	testutil.Nightly(t, "starts its own control plane")
 	t.Parallel()
-	c := newPrivateCluster(t, kubeenv.Options{})
+	c := privateControlPlane(t, kubeenv.Options{})
 	git, velero, running := newSite(c), newSite(c), newSite(c)
 	backup, secrets := velero.backUp(), running.backUp()
-	running.addBroker(11, patience).Kill() // its cache must not be needed
+	running.addBroker(11, patience)
+	running.Kill(11) // its cache must not be needed
 	orders := running.loads[0]
 	// The transaction stays open during several recoveries, each of which has its own patience.
 	producer := running.client(kgo.TransactionalID("open"), kgo.TransactionTimeout(15*time.Minute), kgo.DefaultProduceTopic("orders"))
@@ -165,9 +166,8 @@ func TestRecoverACluster(t *testing.T) {
 	must(t, cmp.Or(err, orders.remember(records)))
 
 	for _, s := range []*site{git, velero, running} {
-		if s.operator.Kill(); s != running {
-			s.broker.Kill()
-			s.broker = nil
+		if s.Operator.Kill(); s != running {
+			s.Kill(firstNode)
 		}
 	}
 	must(t, c.ReplaceEtcd(""))
@@ -183,7 +183,7 @@ func TestRecoverACluster(t *testing.T) {
 	})
 	git.startBroker()
 	git.await("the new password works", func() error { _, err := git.visibleTo("generated", replacement); return err })
-	saved, err := filepath.Glob(filepath.Join(git.logDir, "trash", "lost-KafkaUser-*.json"))
+	saved, err := filepath.Glob(filepath.Join(git.first.LogDir, "trash", "lost-KafkaUser-*.json"))
 	must(t, cmp.Or(err, expect("files with lost users", len(saved), 1)))
 	git.kubectl("apply", "-f", saved[0])
 	git.checkRecovered(git.loads[:2]...)
@@ -224,7 +224,7 @@ func TestRecoverACluster(t *testing.T) {
 func TestEtcdRestoredFromASnapshot(t *testing.T) {
 	testutil.Nightly(t, "starts its own control plane")
 	t.Parallel()
-	c := newPrivateCluster(t, kubeenv.Options{})
+	c := privateControlPlane(t, kubeenv.Options{})
 	d := c.deploy(sessionSetting(patience))
 	d.createTopic("recreated", loadPartitions)
 	d.createTopic("grown", 1)
@@ -239,7 +239,7 @@ func TestEtcdRestoredFromASnapshot(t *testing.T) {
 	loads[2].start()
 	loads[2].stop()
 
-	d.operator.Kill()
+	d.Operator.Kill()
 	must(t, c.ReplaceEtcd(snapshot))
 	d.replaceOperator()
 	d.awaitReady("recreated", loads[0].id, "Reconciled")
@@ -256,7 +256,7 @@ func TestEtcdRestoredFromASnapshot(t *testing.T) {
 
 func TestInternalTopicsWithstandRequests(t *testing.T) {
 	t.Parallel()
-	d := newCluster(t).deploy(sessionSetting(patience))
+	d := sharedControlPlane(t).deploy(sessionSetting(patience))
 	d.addBroker(11, patience)
 	orders := d.startLoad("orders")
 	for _, topic := range []string{meta.ConsumerOffsetsTopic, meta.TransactionStateTopic} {

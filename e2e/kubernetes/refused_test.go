@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -88,18 +89,18 @@ func (e *edit) manifest(spec string) string {
 func (e *edit) file() string { return e.name[:min(len(e.name), 100)] + ".yaml" }
 
 // settled waits until the broker has judged the file and returns the reason.
-func (b *broker) settled(e *edit, text string) string {
-	b.t.Helper()
+func settled(t *testing.T, b *harness.Broker, e *edit, text string) string {
+	t.Helper()
 	var reason string
-	eventually(b.t, e.name+" is judged", func() bool {
-		now := b.files()[e.file()]
+	eventually(t, e.name+" is judged", func() bool {
+		now := resourceFiles(t, b)[e.file()]
 		if now == text {
-			if strings.Contains(b.log.String(), "/"+e.file()+`","error"`) {
+			if strings.Contains(b.Log(), "/"+e.file()+`","error"`) {
 				reason = unread
 			}
 			return reason != ""
 		}
-		for _, condition := range asList(parse(b.t, now).part("status")["conditions"]) {
+		for _, condition := range asList(parse(t, now).part("status")["conditions"]) {
 			if object(condition)["type"] == "Ready" {
 				reason, _ = condition["reason"].(string)
 			}
@@ -124,19 +125,19 @@ func asList(value any) []map[string]any {
 // refuses nothing that kaas takes.
 func TestBothJudgeAlike(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t)
+	c := sharedControlPlane(t)
 	c.run("create", "namespace", "judged")
 	b := startBroker(t, nil)
 	stride := testutil.Size(3, 1) // each edit costs up to three runs of kubectl
 	for i := 0; i < len(edits); i += stride {
 		e := &edits[i]
 		if e.before != "" {
-			b.write(e.file(), e.manifest(e.before))
-			if reason := b.settled(e, e.manifest(e.before)); reason != "Reconciled" {
+			writeResource(t, b, e.file(), e.manifest(e.before))
+			if reason := settled(t, b, e, e.manifest(e.before)); reason != "Reconciled" {
 				t.Fatalf("%s: %s", e.name, reason)
 			}
 			// The API server learns what is in force as it would from an operator.
-			dir := saveTo(t, map[string]string{"a.yaml": b.files()[e.file()]})
+			dir := saveTo(t, map[string]string{"a.yaml": resourceFiles(t, b)[e.file()]})
 			c.run("apply", "-n", "judged", "-f", dir)
 			c.run("apply", "-n", "judged", "--server-side", "--subresource=status", "--field-manager=kaas", "-f", dir)
 		}
@@ -144,8 +145,8 @@ func TestBothJudgeAlike(t *testing.T) {
 	for i := 0; i < len(edits); i += stride {
 		e := &edits[i]
 		text := e.manifest(e.spec)
-		b.write(e.file(), text)
-		if reason := b.settled(e, text); reason != e.reason {
+		writeResource(t, b, e.file(), text)
+		if reason := settled(t, b, e, text); reason != e.reason {
 			t.Errorf("%s: kaas says %s, want %s", e.name, reason, e.reason)
 		}
 		dir := saveTo(t, map[string]string{"a.yaml": text})

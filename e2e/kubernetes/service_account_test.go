@@ -17,14 +17,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
-	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 )
 
 // TestServiceAccountLogsIn gives the broker what a pod has, the cluster's CA and a token without
 // any role, and logs in with tokens that the API server has signed.
 func TestServiceAccountLogsIn(t *testing.T) {
 	t.Parallel()
-	env := newCluster(t).Env
+	env := sharedControlPlane(t).Env
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	namespace, err := env.Namespace(ctx)
@@ -41,26 +41,18 @@ func TestServiceAccountLogsIn(t *testing.T) {
 	var discovery struct{ Issuer string }
 	must(t, env.Do(ctx, http.MethodGet, "/.well-known/openid-configuration", nil, &discovery))
 
-	dir := t.TempDir()
-	address, err := process.FreeAddress()
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(dir, "token"), []byte(own.Token), 0o600))
-	must(t, os.WriteFile(filepath.Join(dir, "server.properties"), []byte(strings.Join([]string{
-		"listeners=SASL_PLAINTEXT://" + address, "log.dirs=" + filepath.Join(dir, "data"), "http.address=",
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	must(t, os.WriteFile(tokenFile, []byte(own.Token), 0o600))
+	b := harness.NewBroker(t, harness.Options{Settings: []string{
+		"listeners=SASL_PLAINTEXT://{address}",
 		"sasl.enabled.mechanisms=OAUTHBEARER",
 		"sasl.oauthbearer.jwks.endpoint.url=" + env.URL + "/openid/v1/jwks",
 		"sasl.oauthbearer.jwks.endpoint.ca.location=" + ca,
-		"sasl.oauthbearer.jwks.endpoint.token.location=" + filepath.Join(dir, "token"),
+		"sasl.oauthbearer.jwks.endpoint.token.location=" + tokenFile,
 		"sasl.oauthbearer.expected.issuer=" + discovery.Issuer, "sasl.oauthbearer.expected.audience=kaas",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:" + billing.User,
-	}, "\n")), 0o600))
-	kaas, err := process.Start("", os.Getenv("KAAS_BIN"), "broker", filepath.Join(dir, "server.properties"))
-	must(t, err)
-	defer func() {
-		if kaas.Kill(); t.Failed() {
-			t.Logf("the broker's log:\n%s", kaas.Said)
-		}
-	}()
+	}})
+	b.Launch()
 
 	tokenFor := func(account string) string {
 		token, err := env.Kubectl(ctx, "-n", namespace, "create", "token", account, "--audience", "kaas")
@@ -68,7 +60,7 @@ func TestServiceAccountLogsIn(t *testing.T) {
 		return strings.TrimSpace(token)
 	}
 	listACLs := func(token string) error {
-		client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.SASL(oauth.Auth{Token: token}.AsMechanism()), kgo.RequestRetries(0))
+		client, err := kgo.NewClient(kgo.SeedBrokers(b.Address), kgo.SASL(oauth.Auth{Token: token}.AsMechanism()), kgo.RequestRetries(0))
 		must(t, err)
 		defer client.Close()
 		described, err := kadm.NewClient(client).DescribeACLs(ctx, kadm.NewACLs().AnyResource().Allow().AllowHosts().Operations().ResourcePatternType(kadm.ACLPatternAny))

@@ -18,15 +18,15 @@ import (
 // Changes that are made while a watch is down are seen once it is rebuilt.
 func TestWatchCut(t *testing.T) {
 	t.Parallel()
-	cutBroker := func(d *deployment) { d.brokerProxy.Cut() }
-	resumeBroker := func(d *deployment) { d.brokerProxy.Resume() }
+	cutBroker := func(d *deployment) { d.BrokerProxy.Cut() }
+	resumeBroker := func(d *deployment) { d.BrokerProxy.Resume() }
 	for name, fault := range map[string]struct{ begin, end func(*deployment) }{
 		"connection closed": {cutBroker, resumeBroker},
-		"history compacted": {cutBroker, func(d *deployment) { expireWatches(d.brokerProxy); d.brokerProxy.Resume() }},
-		"silent stall":      {func(d *deployment) { d.brokerProxy.Stall(); d.checkWritesFailInTime("busy") }, resumeBroker},
+		"history compacted": {cutBroker, func(d *deployment) { expireWatches(d.BrokerProxy); d.BrokerProxy.Resume() }},
+		"silent stall":      {func(d *deployment) { d.BrokerProxy.Stall(); d.checkWritesFailInTime("busy") }, resumeBroker},
 		"operator too": {
-			func(d *deployment) { d.brokerProxy.Cut(); d.operatorProxy.Cut() },
-			func(d *deployment) { expireWatches(d.operatorProxy); d.operatorProxy.Resume(); d.brokerProxy.Resume() },
+			func(d *deployment) { d.BrokerProxy.Cut(); d.OperatorProxy.Cut() },
+			func(d *deployment) { expireWatches(d.OperatorProxy); d.OperatorProxy.Resume(); d.BrokerProxy.Resume() },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -34,7 +34,7 @@ func TestWatchCut(t *testing.T) {
 				testutil.Nightly(t, "a variant of history compacted")
 			}
 			t.Parallel()
-			d := newCluster(t).deploy()
+			d := sharedControlPlane(t).deploy()
 			busy, deleted, replaced := d.startLoad("busy"), d.filledTopic("deleted"), d.filledTopic("replaced")
 			d.addUser("alice", "busy")
 

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -33,16 +34,16 @@ var userFiles = map[string]string{
 }
 
 // populate makes, by Kafka's protocol, everything that lands in a resource.
-func populate(t *testing.T, b *broker) {
+func populate(t *testing.T, b *harness.Broker) {
 	t.Helper()
 	populateTopics(t, b)
 	populateUsers(t, b)
 	populateConfigs(t, b)
 }
 
-func populateTopics(t *testing.T, b *broker) {
+func populateTopics(t *testing.T, b *harness.Broker) {
 	t.Helper()
-	admin, ctx := b.admin(), b.context()
+	admin, ctx := b.Admin(t), minuteContext(t)
 	longest := strings.Repeat("N", 249)
 	configs := map[string]*string{"retention.ms": kadm.StringPtr("600000"), "cleanup.policy": kadm.StringPtr("compact,delete"), "min.cleanable.dirty.ratio": kadm.StringPtr("0.50")}
 	created, err := admin.CreateTopics(ctx, 2, 1, configs, "plain", "a.b", "Orders_1", "UPPER", "1-2.3-4", longest, "every")
@@ -69,24 +70,24 @@ func populateTopics(t *testing.T, b *broker) {
 	_, err = admin.DeleteTopics(ctx, "UPPER")
 	must(t, err)
 	// The topics that the broker makes for itself.
-	must(t, b.client().ProduceSync(ctx, &kgo.Record{Topic: "plain", Value: []byte("x")}).FirstErr())
+	must(t, b.Client(t).ProduceSync(ctx, &kgo.Record{Topic: "plain", Value: []byte("x")}).FirstErr())
 	offsets := kadm.Offsets{}
 	offsets.Add(kadm.Offset{Topic: "plain", At: 1})
 	committed, err := admin.CommitOffsets(ctx, "some-group", offsets)
 	must(t, err)
 	must(t, committed.Error())
-	transactions := b.client(kgo.TransactionalID("some-transaction"), kgo.DefaultProduceTopic("plain"))
+	transactions := b.Client(t, kgo.TransactionalID("some-transaction"), kgo.DefaultProduceTopic("plain"))
 	must(t, transactions.BeginTransaction())
 	must(t, transactions.ProduceSync(ctx, kgo.StringRecord("y")).FirstErr())
 	must(t, transactions.EndTransaction(ctx, kgo.TryCommit))
 }
 
-func populateUsers(t *testing.T, b *broker) {
+func populateUsers(t *testing.T, b *harness.Broker) {
 	t.Helper()
-	admin, ctx := b.admin(), b.context()
+	admin, ctx := b.Admin(t), minuteContext(t)
 	for name := range userFiles {
 		if name != "passwords.yaml" {
-			eventually(t, name+" is reconciled", func() bool { return strings.Contains(b.files()[name], "reason: Reconciled") })
+			eventually(t, name+" is reconciled", func() bool { return strings.Contains(resourceFiles(t, b)[name], "reason: Reconciled") })
 		}
 	}
 	acls := func() *kadm.ACLBuilder {
@@ -118,13 +119,13 @@ func populateUsers(t *testing.T, b *broker) {
 	}
 }
 
-func populateConfigs(t *testing.T, b *broker) {
+func populateConfigs(t *testing.T, b *harness.Broker) {
 	t.Helper()
 	set := func(key, value string) kadm.AlterConfig {
 		return kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: &value}
 	}
 	alter(t, b, kmsg.ConfigResourceTypeBroker, "", set("log.retention.ms", "86400000"), set("compression.type", "producer"))
-	brokers, err := b.admin().ListBrokers(b.context())
+	brokers, err := b.Admin(t).ListBrokers(minuteContext(t))
 	must(t, err)
 	alter(t, b, kmsg.ConfigResourceTypeBroker, fmt.Sprint(brokers[0].NodeID), set("message.max.bytes", "2000000"))
 	alter(t, b, kmsg.ConfigResourceTypeGroupConfig, "some-group", set("consumer.session.timeout.ms", "50000"))
@@ -132,7 +133,7 @@ func populateConfigs(t *testing.T, b *broker) {
 	alter(t, b, kmsg.ConfigResourceTypeClientMetrics, "subscription-1", set("interval.ms", "30000"), set("metrics", "org.apache.kafka.producer.,org.apache.kafka.consumer."), set("match", "client_id=a.*"))
 }
 
-func alter(t *testing.T, b *broker, kind kmsg.ConfigResourceType, name string, configs ...kadm.AlterConfig) {
+func alter(t *testing.T, b *harness.Broker, kind kmsg.ConfigResourceType, name string, configs ...kadm.AlterConfig) {
 	t.Helper()
 	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
@@ -143,7 +144,7 @@ func alter(t *testing.T, b *broker, kind kmsg.ConfigResourceType, name string, c
 		resource.Configs = append(resource.Configs, one)
 	}
 	request.Resources = append(request.Resources, resource)
-	response, err := request.RequestWith(b.context(), b.client())
+	response, err := request.RequestWith(minuteContext(t), b.Client(t))
 	must(t, err)
 	if answer := response.Resources[0]; answer.ErrorCode != 0 {
 		t.Fatalf("%v %s: code %d: %s", kind, name, answer.ErrorCode, *answer.ErrorMessage)
@@ -161,8 +162,8 @@ func populated(t *testing.T) (files map[string]string, seen view) {
 			t.Fatalf("the view lacks something: %+v", seen)
 		}
 	}
-	b.stop()
-	return b.files(), seen
+	b.StopCleanly()
+	return resourceFiles(t, b), seen
 }
 
 // view is what clients see of resources.
@@ -174,9 +175,9 @@ type view struct {
 	quotas  string
 }
 
-func viewOf(t *testing.T, b *broker) view {
+func viewOf(t *testing.T, b *harness.Broker) view {
 	t.Helper()
-	admin, ctx := b.admin(), b.context()
+	admin, ctx := b.Admin(t), minuteContext(t)
 	var v view
 	topics, err := admin.ListTopicsWithInternal(ctx)
 	must(t, err)
@@ -219,13 +220,13 @@ func viewOf(t *testing.T, b *broker) view {
 }
 
 // overrides are what was set, not what is a default.
-func overrides(t *testing.T, b *broker, kind kmsg.ConfigResourceType, name string) string {
+func overrides(t *testing.T, b *harness.Broker, kind kmsg.ConfigResourceType, name string) string {
 	t.Helper()
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	resource := kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = kind, name
 	request.Resources = append(request.Resources, resource)
-	response, err := request.RequestWith(b.context(), b.client())
+	response, err := request.RequestWith(minuteContext(t), b.Client(t))
 	must(t, err)
 	var lines []string
 	for _, config := range response.Resources[0].Configs {
@@ -251,7 +252,7 @@ func saveTo(t *testing.T, files map[string]string) string {
 }
 
 // applyStatus writes the status of the files' resources, as an operator would.
-func (c *cluster) applyStatus(namespace string, files map[string]string) {
+func (c *controlPlane) applyStatus(namespace string, files map[string]string) {
 	c.t.Helper()
 	custom := maps.Clone(files)
 	maps.DeleteFunc(custom, func(_, text string) bool { return parse(c.t, text).kind() == "Secret" })
@@ -262,7 +263,7 @@ func (c *cluster) applyStatus(namespace string, files map[string]string) {
 // changed, and a second time nothing happens.
 func TestWrittenManifestsApply(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t)
+	c := sharedControlPlane(t)
 	files, _ := populated(t)
 	want := objectsOf(t, files)
 	kinds := map[string]int{}
@@ -311,7 +312,7 @@ func TestWrittenManifestsApply(t *testing.T) {
 // what a fresh broker takes: the same topics, configurations, ACLs and logins.
 func TestManifestsOfTheServerAreTaken(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t)
+	c := sharedControlPlane(t)
 	files, seen := populated(t)
 	dir, namespace := saveTo(t, files), "taken"
 	c.run("create", "namespace", namespace)
@@ -331,22 +332,22 @@ func TestManifestsOfTheServerAreTaken(t *testing.T) {
 	b := startBroker(t, shown)
 	var now view
 	eventually(t, "all is in force", func() bool { now = viewOf(t, b); return now == seen })
-	b.login("billing", "set by a request")
-	b.login("reports", "secret")
-	b.stop()
-	if text := b.log.String(); strings.Contains(text, `"level":"WARN"`) || strings.Contains(text, `"level":"ERROR"`) {
+	login(t, b, "billing", "set by a request")
+	login(t, b, "reports", "secret")
+	b.StopCleanly()
+	if text := b.Log(); strings.Contains(text, `"level":"WARN"`) || strings.Contains(text, `"level":"ERROR"`) {
 		t.Errorf("the broker complains:\n%s", text)
 	}
 	// It changed nothing but what it says of itself in status.
-	same(t, "in the files of the second broker", objectsOf(t, b.files()), want, false)
+	same(t, "in the files of the second broker", objectsOf(t, resourceFiles(t, b)), want, false)
 }
 
-func (b *broker) login(user, password string) {
-	b.t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.sasl), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
-	must(b.t, err)
+func login(t *testing.T, b *harness.Broker, user, password string) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.SASLAddress), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
+	must(t, err)
 	defer client.Close()
-	if err := client.Ping(b.context()); err != nil {
-		b.t.Errorf("%s can't log in: %v", user, err)
+	if err := client.Ping(minuteContext(t)); err != nil {
+		t.Errorf("%s can't log in: %v", user, err)
 	}
 }

@@ -21,22 +21,22 @@ import (
 )
 
 // tool runs one of Kafka's tools against broker 0, and requires that it succeeds and prints want.
-func (c *cluster) tool(want, name string, arguments ...string) string {
+func (c *fixture) tool(want, name string, arguments ...string) string {
 	c.t.Helper()
-	out, err := exec.CommandContext(c.t.Context(), "../../kafka/tool", append([]string{name, "--bootstrap-server", c.addresses[0]}, arguments...)...).CombinedOutput()
+	out, err := exec.CommandContext(c.t.Context(), "../../kafka/tool", append([]string{name, "--bootstrap-server", c.Node(0).Address}, arguments...)...).CombinedOutput()
 	if err != nil || !regexp.MustCompile(want).Match(out) {
 		c.t.Fatalf("%s %v: %v, want %s in:\n%s", name, arguments, err, want, out)
 	}
 	return string(out)
 }
 
-func (c *cluster) file(text string) string {
+func (c *fixture) file(text string) string {
 	name := filepath.Join(c.t.TempDir(), "tool.json")
 	must(c.t, os.WriteFile(name, []byte(text), 0o600))
 	return name
 }
 
-func (c *cluster) awaitLeaders(want ...int32) {
+func (c *fixture) awaitLeaders(want ...int32) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprint("the leaders are ", want), func() bool {
 		return slices.EqualFunc(c.picture(0).leaders, want, func(l leader, node int32) bool { return l.node == node })
@@ -46,8 +46,8 @@ func (c *cluster) awaitLeaders(want ...int32) {
 func TestKafkasToolsMoveLeaders(t *testing.T) {
 	testutil.Nightly(t, "starts many JVMs")
 	c := newCluster(t)
-	c.settings = []string{"auto.leader.rebalance.enable=false"}
-	c.start(0, 1, 2)
+	c.Overrides = []string{"auto.leader.rebalance.enable=false"}
+	c.Start(0, 1, 2)
 	eventually(t, "all brokers have joined", func() bool { return len(c.picture(0).brokers) == 3 })
 	c.tool("Created topic", "kafka-topics", "--create", "--topic", topic, "--replica-assignment", "2,2")
 	c.awaitLeaders(2, 2)
@@ -64,8 +64,8 @@ func TestKafkasToolsMoveLeaders(t *testing.T) {
 	c.tool("(?s)(is completed.*){4}Clearing", reassign, "--verify", "--reassignment-json-file", plan)
 	c.tool("None of the specified partition reassignments are active", reassign, "--cancel", "--reassignment-json-file", plan)
 
-	c.stop(1)
-	c.start(1)
+	c.Stop(1)
+	c.Start(1)
 	eventually(t, "broker 1 has joined", func() bool { return len(c.picture(0).brokers) == 3 })
 	c.tool("Successfully completed leader election", "kafka-leader-election", "--election-type", "preferred", "--all-topic-partitions")
 	c.awaitLeaders(1, 1, 1, 1)
@@ -76,10 +76,10 @@ func TestKafkasToolsMoveLeaders(t *testing.T) {
 
 func TestPartitionsKeepTheirVolumes(t *testing.T) {
 	c := newCluster(t)
-	volumes := []string{filepath.Join(c.dir, "data"), filepath.Join(c.dir, "fast")}
-	c.settings = []string{"log.dirs=" + strings.Join(volumes, ",")}
-	c.start(0)
-	c.start(1)
+	volumes := []string{filepath.Join(c.Brokers.Dir, "data"), filepath.Join(c.Brokers.Dir, "fast")}
+	c.Overrides = []string{"log.dirs=" + strings.Join(volumes, ",")}
+	c.Start(0)
+	c.Start(1)
 	c.createTopic(4)
 	c.settled()
 	load := c.startLoad(4)
@@ -97,7 +97,7 @@ func TestPartitionsKeepTheirVolumes(t *testing.T) {
 		}
 		return found
 	}
-	c.kill(1)
+	c.Kill(1)
 	c.settled()
 	load.progress()
 	found := byVolume()

@@ -22,7 +22,7 @@ import (
 func TestBackupWhilePartitionsMove(t *testing.T) {
 	c := newCluster(t, 0, 1, 2)
 	load := pipeline.Start(t, c.client)
-	target := filepath.Join(c.dir, "backup")
+	target := filepath.Join(c.Brokers.Dir, "backup")
 	kaas := func(command, dir string) {
 		out, err := exec.Command(os.Getenv("KAAS_BIN"), command, target, "--override", "node.id=0", "--override", "log.dirs="+filepath.Join(dir, "data")).CombinedOutput()
 		if t.Logf("%s", out); err != nil {
@@ -31,9 +31,9 @@ func TestBackupWhilePartitionsMove(t *testing.T) {
 	}
 	acknowledged := map[string]pipeline.Progress{}
 	moves := []func(){
-		func() { c.stop(2) },
-		func() { c.start(2) },
-		func() { c.kill(1); c.start(1) },
+		func() { c.Stop(2) },
+		func() { c.Start(2) },
+		func() { c.Kill(1); c.Start(1) },
 	}
 	for _, move := range testutil.Size(moves[2:], moves) {
 		progress, into, done := load.Advance(50), t.TempDir(), make(chan struct{})
@@ -41,7 +41,7 @@ func TestBackupWhilePartitionsMove(t *testing.T) {
 		go func() {
 			defer close(done)
 			for moving := true; moving && !t.Failed(); {
-				kaas("backup", c.dir)
+				kaas("backup", c.Brokers.Dir)
 				select {
 				case <-moved:
 					moving = false
@@ -57,15 +57,15 @@ func TestBackupWhilePartitionsMove(t *testing.T) {
 		acknowledged[into] = progress
 	}
 	load.Stop()
-	for node := range c.running {
-		c.kill(node)
+	for node := range c.Running {
+		c.Kill(node)
 	}
 	for into, progress := range acknowledged {
-		c.settings = []string{"log.dirs=" + filepath.Join(into, "data"), "node.id=0"}
-		c.running[0] = c.launch(0, "--standalone")
-		c.awaitReady(0)
+		c.Overrides = []string{"log.dirs=" + filepath.Join(into, "data"), "node.id=0"}
+		c.Launch(0, "--standalone")
+		c.Node(0).AwaitReady()
 		pipeline.Check(t, c.client, progress)
-		c.kill(0)
+		c.Kill(0)
 	}
 }
 
@@ -73,12 +73,12 @@ func TestBackupMovesIntoAnotherCluster(t *testing.T) {
 	c := newCluster(t, 0, 1)
 	env, err := shared.Get()
 	must(t, err)
-	kubectl := func(c *cluster, arguments ...string) {
-		_, err := env.Kubectl(t.Context(), append([]string{"--kubeconfig", c.proxy.Kubeconfig}, arguments...)...)
+	kubectl := func(c *fixture, arguments ...string) {
+		_, err := env.Kubectl(t.Context(), append([]string{"--kubeconfig", c.BrokerProxy.Kubeconfig}, arguments...)...)
 		must(t, err)
 	}
-	kaas := func(c *cluster, arguments ...string) string {
-		out, err := exec.Command(os.Getenv("KAAS_BIN"), append(arguments, "--override", "log.dirs="+filepath.Join(c.dir, "data"))...).CombinedOutput()
+	kaas := func(c *fixture, arguments ...string) string {
+		out, err := exec.Command(os.Getenv("KAAS_BIN"), append(arguments, "--override", "log.dirs="+filepath.Join(c.Brokers.Dir, "data"))...).CombinedOutput()
 		if err != nil {
 			t.Fatalf("kaas %s: %v: %s", arguments, err, out)
 		}
@@ -99,30 +99,30 @@ func TestBackupMovesIntoAnotherCluster(t *testing.T) {
 	kubectl(c, "delete", "kafkatopic", "old")
 	eventually(t, "the topic is in the trash", func() bool { return strings.Contains(kaas(c, "trash", "list"), "old") })
 	eventually(t, "the brokers have saved the user's keys", func() bool {
-		saved, err := filepath.Glob(filepath.Join(c.dir, "data/incarnations/*/kaas-kubernetes/scram-keys.json"))
+		saved, err := filepath.Glob(filepath.Join(c.Brokers.Dir, "data/incarnations/*/kaas-kubernetes/scram-keys.json"))
 		return err == nil && len(saved) == 2 && !slices.ContainsFunc(saved, func(path string) bool {
 			keys, _ := os.ReadFile(path)
 			return !strings.Contains(string(keys), "storedKey")
 		})
 	})
-	target := filepath.Join(c.dir, "backup")
+	target := filepath.Join(c.Brokers.Dir, "backup")
 	kaas(c, "backup", target)
-	c.kill(0)
-	c.kill(1)
+	c.Kill(0)
+	c.Kill(1)
 
 	for _, standalone := range []bool{true, false} {
 		next := newCluster(t)
 		kaas(next, "restore", target, "--override", "node.id=0")
 		secure, err := process.FreeAddress()
 		must(t, err)
-		next.settings = []string{"node.id=0", "listeners=PLAINTEXT://" + next.addresses[0] + ",SASL_PLAINTEXT://" + secure, "sasl.enabled.mechanisms=SCRAM-SHA-512"}
+		next.Overrides = []string{"node.id=0", "listeners=PLAINTEXT://" + next.Node(0).Address + ",SASL_PLAINTEXT://" + secure, "sasl.enabled.mechanisms=SCRAM-SHA-512"}
 		if standalone {
-			next.running[0] = next.launch(0, "--standalone")
+			next.Launch(0, "--standalone")
 		} else {
-			next.running[0] = next.launch(0, "--kubeconfig", next.proxy.Kubeconfig)
-			kubectl(next, "apply", "-R", "-f", filepath.Join(next.dir, "data/resources"), "-l", "!kaas.io/internal")
+			next.Launch(0)
+			kubectl(next, "apply", "-R", "-f", filepath.Join(next.Brokers.Dir, "data/resources"), "-l", "!kaas.io/internal")
 		}
-		next.awaitReady(0)
+		next.Node(0).AwaitReady()
 		load.cluster = next
 		load.follow()()
 		alice := next.client(kgo.SeedBrokers(secure), kgo.SASL(scram.Auth{User: "alice", Pass: "wonderland"}.AsSha512Mechanism()))
@@ -135,6 +135,6 @@ func TestBackupMovesIntoAnotherCluster(t *testing.T) {
 			return endErr == nil && err == nil && ends["old"][0].Offset+ends["old"][1].Offset == 1 &&
 				slices.ContainsFunc(configs[0].Configs, func(c kadm.Config) bool { return c.MaybeValue() == "123456789012" })
 		})
-		next.kill(0)
+		next.Kill(0)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 	"kaas/obs"
 )
@@ -31,10 +32,10 @@ func TestOneBrokerRestartsWithoutTheAPIServer(t *testing.T) {
 	before := c.settled()
 	load := c.startLoad(partitions)
 	verify := load.follow()
-	c.proxy.Cut()
-	for _, end := range []func(int32){c.stop, c.kill} {
+	c.BrokerProxy.Cut()
+	for _, end := range []func(int32){c.Stop, c.Kill} {
 		end(0)
-		c.start(0)
+		c.Start(0)
 		if after := c.picture(0); !slices.Equal(after.leaders, before.leaders) {
 			t.Errorf("the first Metadata after the start has %v, want %v", after.leaders, before.leaders)
 		}
@@ -54,10 +55,10 @@ func TestScaleUpAndDown(t *testing.T) {
 		name string
 		do   func()
 	}{
-		{"from 1 to 3", func() { c.start(1, 2) }},
-		{"stop of the controller", func() { c.stop(0) }},
-		{"from 2 to 3", func() { c.start(0) }},
-		{"stop of broker 2", func() { c.stop(2) }},
+		{"from 1 to 3", func() { c.Start(1, 2) }},
+		{"stop of the controller", func() { c.Stop(0) }},
+		{"from 2 to 3", func() { c.Start(0) }},
+		{"stop of broker 2", func() { c.Stop(2) }},
 	} {
 		step.do()
 		after := c.settled()
@@ -79,26 +80,26 @@ func TestKilledBrokersAreTakenOver(t *testing.T) {
 	load := c.startLoad(partitions)
 	verify := load.follow()
 	for _, isController := range testutil.Size([]bool{false}, []bool{false, true}) {
-		nodes := slices.Sorted(maps.Keys(c.running))
+		nodes := slices.Sorted(maps.Keys(c.Running))
 		victim := nodes[slices.IndexFunc(nodes, func(node int32) bool { return node == before.controller == isController })]
-		c.kill(victim)
+		c.Kill(victim)
 		after := c.settled()
 		c.epochsRose(before, after)
 		t.Logf("kill (controller: %v): the longest produce took %v", isController, load.progress())
-		c.start(victim)
+		c.Start(victim)
 		before = c.settled()
 		c.epochsRose(after, before)
 		load.progress()
 	}
 	verify()
 	eventually(t, "the KafkaCluster has Events", func() bool {
-		events := c.kubectl("describe", "kafkacluster", "kaas")
+		events := c.Kubectl("describe", "kafkacluster", "kaas")
 		return regexp.MustCompile(`Warning +Failover .* has declared broker \d dead`).MatchString(events) &&
 			regexp.MustCompile(`Normal +Takeover .* has taken over \d+ partitions? from dead broker \d`).MatchString(events) &&
 			regexp.MustCompile(`Normal +Move .* has moved \d+ partitions? to broker \d`).MatchString(events) &&
 			strings.Contains(events, "Last Confirmed Time:")
 	})
-	metrics := c.get(before.controller, "/metrics")
+	metrics := c.Node(before.controller).Get("/metrics")
 	for _, f := range obs.Families {
 		inCluster := strings.HasPrefix(f.Name, "kaas_controller_") || strings.HasPrefix(f.Help, "Cluster mode:")
 		if inCluster && !strings.Contains(metrics, "\n"+f.Name) {
@@ -113,11 +114,11 @@ func TestSuspendedBrokerStartsAgain(t *testing.T) {
 	before := c.settled()
 	load := c.startLoad(partitions)
 	verify := load.follow()
-	resume := c.suspend(1)
+	resume := c.Suspend(1)
 	without := c.settled()
 	c.epochsRose(before, without)
 	resume()
-	eventually(t, "the process has replaced itself", func() bool { return strings.Count(c.running[1].Said.String(), `"msg":"ready"`) == 2 })
+	eventually(t, "the process has replaced itself", func() bool { return strings.Count(c.Running[1].LatestLog(), `"msg":"ready"`) == 2 })
 	c.epochsRose(without, c.settled())
 	load.progress()
 	verify()
@@ -130,10 +131,10 @@ func TestThreeBrokersRestartWithoutTheAPIServer(t *testing.T) {
 	c.settled()
 	load := c.startLoad(partitions)
 	verify := load.follow()
-	c.proxy.Cut()
+	c.BrokerProxy.Cut()
 	for node := range testutil.Size[int32](1, 3) {
-		c.kill(node)
-		c.start(node)
+		c.Kill(node)
+		c.Start(node)
 		load.progress()
 	}
 	c.settled()
@@ -155,7 +156,7 @@ func TestRefusalNamesTheLeader(t *testing.T) {
 
 	// The fetch is parked at broker 1 when that stops, or arrives a moment later.
 	answered := make(chan kmsg.Response, 1)
-	client := c.client(kgo.SeedBrokers(c.addresses[1]))
+	client := c.client(kgo.SeedBrokers(c.Node(1).Address))
 	must(t, client.Ping(t.Context()))
 	go func() {
 		response, err := client.SeedBrokers()[0].Request(t.Context(), fetch)
@@ -164,7 +165,7 @@ func TestRefusalNamesTheLeader(t *testing.T) {
 		}
 		answered <- response
 	}()
-	c.stop(1)
+	c.Stop(1)
 	refusal, ok := (<-answered).(*kmsg.FetchResponse)
 	if !ok || t.Failed() {
 		t.FailNow()
@@ -174,7 +175,7 @@ func TestRefusalNamesTheLeader(t *testing.T) {
 		t.Errorf("error %d and leader %+v, want NOT_LEADER_OR_FOLLOWER and broker 0 in epoch %d", got.ErrorCode, got.CurrentLeader, leaders[partition].epoch+1)
 	}
 	if !slices.ContainsFunc(refusal.Brokers, func(b kmsg.FetchResponseBroker) bool {
-		return b.NodeID == 0 && strings.HasPrefix(c.addresses[0], b.Host+":")
+		return b.NodeID == 0 && strings.HasPrefix(c.Node(0).Address, b.Host+":")
 	}) {
 		t.Errorf("the endpoints %+v lack broker 0", refusal.Brokers)
 	}
@@ -188,7 +189,7 @@ func TestManyPartitions(t *testing.T) {
 	for _, step := range []struct {
 		name string
 		do   func()
-	}{{"kill", func() { c.kill(2) }}, {"stop", func() { c.stop(1) }}} {
+	}{{"kill", func() { c.Kill(2) }}, {"stop", func() { c.Stop(1) }}} {
 		began := time.Now()
 		step.do()
 		after := c.settled()
@@ -196,7 +197,7 @@ func TestManyPartitions(t *testing.T) {
 		c.epochsRose(before, after)
 		before = after
 	}
-	if said := c.running[0].Said.String(); strings.Contains(said, `"level":"ERROR"`) {
+	if said := c.Running[0].LatestLog(); strings.Contains(said, `"level":"ERROR"`) {
 		t.Error("the last broker has logged an error")
 	}
 }
@@ -206,21 +207,22 @@ func TestLostVolumeIsWaitedFor(t *testing.T) {
 	c.createTopic(partitions)
 	load := c.startLoad(partitions)
 	verify := load.follow()
-	c.stop(0)
-	data, away := filepath.Join(c.dir, "data"), filepath.Join(c.dir, "away")
+	c.Stop(0)
+	data, away := filepath.Join(c.Brokers.Dir, "data"), filepath.Join(c.Brokers.Dir, "away")
 	must(t, os.Rename(data, away))
 	t.Setenv("KAAS_RESTARTED", "1")
-	c.running[0] = c.launch(0, "--kubeconfig", c.proxy.Kubeconfig)
-	eventually(t, "/readyz names the volume", func() bool { return strings.Contains(c.get(0, "/readyz"), "volumes: "+data) })
+	c.Launch(0)
+	eventually(t, "/readyz names the volume", func() bool { return strings.Contains(c.Node(0).Get("/readyz"), "volumes: "+data) })
 	must(t, syscall.Rename(away, data)) // over the empty directory, if the broker has made one
-	c.awaitReady(0)
+	c.Node(0).AwaitReady()
 	load.progress()
 	verify()
 }
 
 func TestSecondProcessOfANodeIsRefused(t *testing.T) {
 	c := newCluster(t, 0)
-	second := c.launch(0, "--kubeconfig", c.proxy.Kubeconfig, "--override", "http.address=", "--override", "listeners=PLAINTEXT://"+c.addresses[1])
+	second := harness.NewBroker(t, c.Node(0).Options)
+	second.Launch()
 	c.exits(second, "node.id")
 	c.createTopic(1)
 	c.settled()
@@ -228,11 +230,11 @@ func TestSecondProcessOfANodeIsRefused(t *testing.T) {
 
 func TestPortZeroIsAdvertisedAsBound(t *testing.T) {
 	c := newCluster(t, 0)
-	c.running[1] = c.launch(1, "--kubeconfig", c.proxy.Kubeconfig, "--override", "listeners=PLAINTEXT://127.0.0.1:0")
+	c.Launch(1, "--override", "listeners=PLAINTEXT://127.0.0.1:0")
 	eventually(t, "broker 1 has logged its address", func() bool {
-		found := regexp.MustCompile(`PLAINTEXT://(127[0-9.:]+)`).FindStringSubmatch(c.running[1].Said.String())
+		found := regexp.MustCompile(`PLAINTEXT://(127[0-9.:]+)`).FindStringSubmatch(c.Running[1].LatestLog())
 		if found != nil {
-			c.addresses[1] = found[1]
+			c.Node(1).Address = found[1]
 		}
 		return found != nil
 	})
@@ -246,16 +248,17 @@ func TestBackToStandalone(t *testing.T) {
 	c.settled()
 	load := c.startLoad(partitions)
 	load.follow()()
-	c.stop(0)
-	c.stop(1)
-	c.exits(c.run("a broker without flags", os.Getenv("KAAS_BIN"), "broker", "--override", "http.address=",
-		"--override", "log.dirs="+filepath.Join(c.dir, "data"), "--override", "listeners=PLAINTEXT://"+c.addresses[1]), "--standalone")
+	c.Stop(0)
+	c.Stop(1)
+	withoutFlags := harness.NewBroker(t, harness.Options{Dir: c.Brokers.Dir})
+	withoutFlags.Launch()
+	c.exits(withoutFlags, "--standalone")
 
-	resources := filepath.Join(c.dir, "data", "resources")
+	resources := filepath.Join(c.Brokers.Dir, "data", "resources")
 	must(t, os.MkdirAll(resources, 0o755))
 	manifest := fmt.Sprintf("{apiVersion: kaas.io/v1alpha1, kind: KafkaTopic, metadata: {name: %s}, spec: {partitions: %d}}", topic, partitions)
 	must(t, os.WriteFile(filepath.Join(resources, "orders.yaml"), []byte(manifest), 0o644))
-	c.running[1] = c.launch(1, "--standalone")
-	c.awaitReady(1)
+	c.Launch(1, "--standalone")
+	c.Node(1).AwaitReady()
 	load.follow()()
 }

@@ -14,9 +14,9 @@ import (
 )
 
 // archivers returns the brokers that upload the backup and have made a cut since a time.
-func (c *cluster) archivers(since time.Time) (nodes []int32) {
-	for node := range c.running {
-		if found := regexp.MustCompile(`\nkaas_backup_last_cut_timestamp_seconds (\S+)`).FindStringSubmatch(c.get(node, "/metrics")); found != nil {
+func (c *fixture) archivers(since time.Time) (nodes []int32) {
+	for node := range c.Running {
+		if found := regexp.MustCompile(`\nkaas_backup_last_cut_timestamp_seconds (\S+)`).FindStringSubmatch(c.Node(node).Get("/metrics")); found != nil {
 			seconds, err := strconv.ParseFloat(found[1], 64)
 			if must(c.t, err); seconds > float64(since.UnixMilli())/1000 {
 				nodes = append(nodes, node)
@@ -32,8 +32,8 @@ func TestBackupFollowsTheController(t *testing.T) {
 	t.Cleanup(server.Stop)
 	must(t, s3env.Setenv(server.Endpoint))
 	c := newCluster(t)
-	c.settings = []string{"object.storage.url=s3://" + s3env.Bucket + "/status", "object.storage.interval.ms=100"}
-	c.start(0, 1)
+	c.Overrides = []string{"object.storage.url=s3://" + s3env.Bucket + "/status", "object.storage.interval.ms=100"}
+	c.Start(0, 1)
 	c.createTopic(2)
 	archives := func(node int32) {
 		t.Helper()
@@ -44,25 +44,25 @@ func TestBackupFollowsTheController(t *testing.T) {
 		t.Helper()
 		eventually(t, "the KafkaCluster shows "+want, func() bool {
 			const path = `jsonpath={.items[*].status.conditions[?(@.type=="BackedUp")].reason} {.items[*].status.backup.url} {.items[*].status.backup.lastCutTime}`
-			return strings.HasPrefix(c.kubectl("get", "kafkaclusters", "-o", path), want+" s3://"+s3env.Bucket+"/status 2")
+			return strings.HasPrefix(c.Kubectl("get", "kafkaclusters", "-o", path), want+" s3://"+s3env.Bucket+"/status 2")
 		})
 	}
 	first := c.settled().controller
 	archives(first)
 	shows("Current")
-	if page := c.get(1-first, "/console/"); !strings.Contains(page, `Age of the backup</dt><dd class="good">`) {
+	if page := c.Node(1 - first).Get("/console/"); !strings.Contains(page, `Age of the backup</dt><dd class="good">`) {
 		t.Errorf("the console of the other broker lacks the backup:\n%s", page)
 	}
 
-	c.kill(first)
+	c.Kill(first)
 	archives(1 - first)
 
-	c.proxy.Cut()
-	eventually(t, "the controller has lost its Lease", func() bool { return strings.Contains(c.get(1-first, "/metrics"), "\nkaas_controller_active 0\n") })
+	c.BrokerProxy.Cut()
+	eventually(t, "the controller has lost its Lease", func() bool { return strings.Contains(c.Node(1-first).Get("/metrics"), "\nkaas_controller_active 0\n") })
 	archives(1 - first)
-	c.proxy.Resume()
+	c.BrokerProxy.Resume()
 
-	c.stop(1 - first)
+	c.Stop(1 - first)
 	shows("NoArchiver")
 }
 
@@ -78,10 +78,10 @@ func TestTieringThroughKubectl(t *testing.T) {
 		{"{remoteLogDeleteOnDisable: true}", "true", "It is invalid to disable"},
 		{"{remoteStorageEnable: false, remoteLogDeleteOnDisable: true}", "false", ""},
 	} {
-		c.kubectl("apply", "-f", c.file("{apiVersion: kaas.io/v1alpha1, kind: KafkaTopic, metadata: {name: events}, spec: {config: "+step.config+"}}"))
-		c.kubectl("wait", "kafkatopic/events", "--timeout=60s", fmt.Sprint("--for=jsonpath={.status.observedGeneration}=", i+1))
-		message := c.kubectl("get", "kafkatopic/events", "-o", `jsonpath={.status.conditions[?(@.type=="Ready")].message}`)
-		columns := strings.Fields(c.kubectl("get", "kafkatopic/events", "-o", "wide", "--no-headers"))
+		c.Kubectl("apply", "-f", c.file("{apiVersion: kaas.io/v1alpha1, kind: KafkaTopic, metadata: {name: events}, spec: {config: "+step.config+"}}"))
+		c.Kubectl("wait", "kafkatopic/events", "--timeout=60s", fmt.Sprint("--for=jsonpath={.status.observedGeneration}=", i+1))
+		message := c.Kubectl("get", "kafkatopic/events", "-o", `jsonpath={.status.conditions[?(@.type=="Ready")].message}`)
+		columns := strings.Fields(c.Kubectl("get", "kafkatopic/events", "-o", "wide", "--no-headers"))
 		if !strings.HasPrefix(message, step.message) || (message == "") != (step.message == "") || columns[3] != step.tiered {
 			t.Errorf("%s: %q, %q", step.config, columns, message)
 		}

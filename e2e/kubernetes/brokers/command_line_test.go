@@ -12,8 +12,8 @@ import (
 
 func TestCommandLineOnThreeBrokers(t *testing.T) {
 	c := newCluster(t)
-	c.settings = []string{"group.initial.rebalance.delay.ms=0"}
-	c.start(0, 1, 2)
+	c.Overrides = []string{"group.initial.rebalance.delay.ms=0"}
+	c.Start(0, 1, 2)
 	eventually(t, "all brokers have joined", func() bool { return len(c.picture(0).brokers) == 3 })
 	for _, step := range []struct{ stdin, words, want string }{
 		{"", "topics create orders --partitions 6", "created"},
@@ -33,7 +33,7 @@ func TestCommandLineOnThreeBrokers(t *testing.T) {
 		{"", "groups delete billing", "deleted"},
 		{"", "topics delete orders", "deleted"},
 	} {
-		cmd := exec.CommandContext(t.Context(), os.Getenv("KAAS_BIN"), append(strings.Fields(step.words), "--bootstrap", c.addresses[1])...)
+		cmd := exec.CommandContext(t.Context(), os.Getenv("KAAS_BIN"), append(strings.Fields(step.words), "--bootstrap", c.Node(1).Address)...)
 		cmd.Stdin = strings.NewReader(step.stdin)
 		if out, err := cmd.CombinedOutput(); err != nil || !regexp.MustCompile(step.want).Match(out) {
 			t.Fatalf("kaas %s: %v, want %s in:\n%s", step.words, err, step.want, out)

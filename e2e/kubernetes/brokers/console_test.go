@@ -18,12 +18,12 @@ import (
 func TestConsoleShowsTheWholeCluster(t *testing.T) {
 	c := newCluster(t)
 	for node := range int32(3) {
-		c.running[node] = c.launch(node, "--kubeconfig", c.proxy.Kubeconfig, "--override", "http.console.messages.enable=true",
+		c.Launch(node, "--override", "http.console.messages.enable=true",
 			"--override", "http.console.changes.enable=true", "--override", "http.auth.users=ann:secret")
 	}
 	for node := range int32(3) {
-		c.awaitReady(node)
-		c.http[node] = "ann:secret@" + c.http[node]
+		c.Node(node).AwaitReady()
+		c.Node(node).HTTPAddress = "ann:secret@" + c.Node(node).HTTPAddress
 	}
 	c.createTopic(partitions)
 	c.settled()
@@ -35,7 +35,7 @@ func TestConsoleShowsTheWholeCluster(t *testing.T) {
 	must(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), "readers", offsets))
 	shows := func(node int32, path, text string) {
 		t.Helper()
-		eventually(t, fmt.Sprintf("broker %d shows %q in %s", node, text, path), func() bool { return strings.Contains(c.get(node, "/console/"+path), text) })
+		eventually(t, fmt.Sprintf("broker %d shows %q in %s", node, text, path), func() bool { return strings.Contains(c.Node(node).Get("/console/"+path), text) })
 	}
 	for node := range int32(3) {
 		shows(node, "", "3 of 3")
@@ -49,7 +49,7 @@ func TestConsoleShowsTheWholeCluster(t *testing.T) {
 	}
 	post := func(node int32, path string, form url.Values, text string) {
 		t.Helper()
-		response, err := http.PostForm("http://"+c.http[node]+"/console/"+path, form)
+		response, err := http.PostForm("http://"+c.Node(node).HTTPAddress+"/console/"+path, form)
 		must(t, err)
 		defer func() { _ = response.Body.Close() }()
 		if body, err := io.ReadAll(response.Body); err != nil || !strings.Contains(string(body), text) {
@@ -63,7 +63,7 @@ func TestConsoleShowsTheWholeCluster(t *testing.T) {
 	shows(1, "configuration?broker=2&q=node.id", "<td>node.id</td><td>2</td>")
 	for node, to := range []string{"1", "0", "2"} { // two of them are not the coordinator
 		form := url.Values{}
-		for _, field := range regexp.MustCompile(`name="(id|offsets)" value="([^"]*)"`).FindAllStringSubmatch(c.get(int32(node), "/console/reset?name=readers&topic=orders&to="+to), -1) {
+		for _, field := range regexp.MustCompile(`name="(id|offsets)" value="([^"]*)"`).FindAllStringSubmatch(c.Node(int32(node)).Get("/console/reset?name=readers&topic=orders&to="+to), -1) {
 			form.Set(field[1], field[2])
 		}
 		post(int32(node), "reset?name=readers&topic=orders", form, "Reset offsets")
@@ -73,6 +73,6 @@ func TestConsoleShowsTheWholeCluster(t *testing.T) {
 		}
 	}
 	// The page is asked for long before the broker's Lease runs out.
-	defer c.suspend(2)()
+	defer c.Suspend(2)()
 	shows(0, "denials", "Broker 2 does not answer")
 }

@@ -25,6 +25,7 @@ import (
 	"k8s.io/client-go/util/cert"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/kubeenv"
 )
 
@@ -60,7 +61,7 @@ func TestFailoverThroughHAProxy(t *testing.T) {
 	load := c.startLoad(partitions)
 	verify := load.follow()
 
-	c.kill(before.controller)
+	c.Kill(before.controller)
 	c.epochsRose(before, c.settled())
 	t.Logf("the longest produce of the failover took %v", load.progress())
 	verifyLate := load.follow() // this client bootstraps while a broker is dead
@@ -80,7 +81,7 @@ func TestFailoverThroughHAProxy(t *testing.T) {
 // gateway runs what the chart renders. It takes the parts of cert-manager, the kubelet, DNS and a
 // Gateway's controller.
 type gateway struct {
-	*cluster
+	*fixture
 	manifests string
 	brokers   appsv1.StatefulSet
 	roots     *x509.CertPool
@@ -89,11 +90,11 @@ type gateway struct {
 	backends [3]string
 }
 
-func newGateway(c *cluster) *gateway {
+func newGateway(c *fixture) *gateway {
 	t := c.t
 	env, err := shared.Get()
 	must(t, err)
-	g := &gateway{cluster: c}
+	g := &gateway{fixture: c}
 	g.manifests, err = env.RenderChart(t.Context(), "streams", "", gatewayValues)
 	must(t, err)
 	g.brokers = kubeenv.Objects[appsv1.StatefulSet](t, g.manifests, "StatefulSet")[0]
@@ -116,7 +117,7 @@ func newGateway(c *cluster) *gateway {
 }
 
 func (g *gateway) write(name, text string) (path string) {
-	path = filepath.Join(g.dir, name)
+	path = filepath.Join(g.Brokers.Dir, name)
 	must(g.t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
@@ -125,10 +126,11 @@ func (g *gateway) write(name, text string) (path string) {
 // sockets. It adds the listener PLAINTEXT, at which the harness asks each broker for its view.
 func (g *gateway) startBrokers(nodes ...int32) {
 	configMap := kubeenv.Objects[corev1.ConfigMap](g.t, g.manifests, "ConfigMap")[0]
-	file := g.write("server.properties", strings.NewReplacer(
-		"/etc/kaas-tls/edge", g.dir,
+	chartSettings := strings.NewReplacer(
+		"/etc/kaas-tls/edge", g.Brokers.Dir,
 		"protocol.map=", "protocol.map=PLAINTEXT:PLAINTEXT,",
-	).Replace(configMap.Data["server.properties"]))
+	).Replace(configMap.Data["server.properties"])
+	g.Brokers.Settings = append([]string{chartSettings}, g.Brokers.Settings...)
 	variables := map[string]string{}
 	for _, variable := range g.brokers.Spec.Template.Spec.Containers[0].Env {
 		variables[variable.Name] = variable.Value
@@ -136,15 +138,17 @@ func (g *gateway) startBrokers(nodes ...int32) {
 	for _, node := range nodes {
 		peer, err := process.FreeAddress()
 		must(g.t, err)
-		direct := "PLAINTEXT://" + g.addresses[node]
+		direct := "PLAINTEXT://" + g.Node(node).Address
 		advertised := strings.ReplaceAll(variables["KAFKA_ADVERTISED_LISTENERS"], "$(POD_INDEX)", fmt.Sprint(node))
-		g.running[node] = g.launch(node, file, "--kubeconfig", g.proxy.Kubeconfig,
-			"--override", "peer.address="+peer,
-			"--override", "listeners="+direct+",EDGE://"+g.backends[node],
-			"--override", "advertised.listeners="+direct+","+advertised)
+		g.Launch(node, harness.Overrides(
+			"log.dirs="+g.Node(node).LogDir,
+			"http.address="+g.Node(node).HTTPAddress,
+			"peer.address="+peer,
+			"listeners="+direct+",EDGE://"+g.backends[node],
+			"advertised.listeners="+direct+","+advertised)...)
 	}
 	for _, node := range nodes {
-		g.awaitReady(node)
+		g.Node(node).AwaitReady()
 	}
 }
 
@@ -214,7 +218,7 @@ func (g *gateway) startHAProxy() {
 	if _, err := os.Stat(program); err != nil {
 		g.t.Fatalf("install the package haproxy: %v", err)
 	}
-	g.run("HAProxy", program, "-db", "-f", g.write("haproxy.cfg", frontend.String()+backends.String()))
+	harness.Spawn(g.t, "HAProxy", "", program, "-db", "-f", g.write("haproxy.cfg", frontend.String()+backends.String()))
 	eventually(g.t, "HAProxy listens", func() bool {
 		conn, err := net.Dial("tcp", g.address)
 		return err == nil && conn.Close() == nil

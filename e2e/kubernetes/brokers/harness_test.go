@@ -5,17 +5,12 @@ package brokers
 import (
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"net"
-	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -25,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/kubeenv"
 )
 
@@ -41,160 +37,56 @@ func TestMain(m *testing.M) {
 
 const topic = "orders"
 
-// cluster is an operator and the brokers 0, 1 and 2, which reach the API server through one proxy.
-type cluster struct {
-	t         *testing.T
-	dir       string
-	account   kubeenv.Account
-	proxy     *kubeenv.Proxy
-	addresses [3]string
-	http      [3]string
-	running   map[int32]*process.Process
-	// settings override those of the brokers that start from now on.
-	settings []string
+// fixture is a cluster of up to three brokers, 0 to 2, with the checks and loads of this package.
+// The brokers reach the API server through one proxy, and have no advertised address.
+type fixture struct {
+	*harness.Cluster
+	t *testing.T
 	// clientOptions apply to the clients that are made from now on.
 	clientOptions []kgo.Opt
 }
 
 // newCluster starts the brokers together on an empty volume, and waits until they agree.
-func newCluster(t *testing.T, nodes ...int32) *cluster {
+func newCluster(t *testing.T, nodes ...int32) *fixture {
 	t.Helper()
 	env, err := shared.Get()
 	must(t, err)
-	namespace, err := env.Namespace(t.Context())
-	must(t, err)
-	account, err := env.Admin(namespace)
-	must(t, err)
-	c := &cluster{t: t, dir: t.TempDir(), account: account, running: map[int32]*process.Process{}}
-	c.proxy, err = env.Proxy(account)
-	must(t, err)
-	t.Cleanup(c.proxy.Close)
-	for i := range c.addresses {
-		c.addresses[i], err = process.FreeAddress()
-		must(t, err)
-		c.http[i], err = process.FreeAddress()
-		must(t, err)
+	c := &fixture{t: t}
+	c.Cluster = harness.NewAdminCluster(t, env, harness.ClusterOptions{
+		PodNames: true,
+		Brokers: harness.Options{
+			HTTP:     true,
+			Settings: []string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3"},
+			Probe:    (*harness.Broker).Ready,
+		},
+	})
+	c.BrokerProxy = c.NewProxy(c.Accounts.Broker)
+	for id := range int32(3) {
+		c.Node(id) // other goroutines may then look it up
 	}
-	c.run("the operator", os.Getenv("KAAS_BIN"), "operator", "--kubeconfig", account.Kubeconfig, "--override", "http.address=")
-	c.start(nodes...)
+	c.StartOperator()
+	c.Start(nodes...)
 	return c
 }
 
-func (c *cluster) run(name, program string, arguments ...string) *process.Process {
-	p, err := process.Start("", program, arguments...)
-	must(c.t, err)
-	c.t.Cleanup(func() {
-		if p.Kill(); c.t.Failed() {
-			c.t.Logf("the log of %s:\n%s", name, p.Said)
-		}
-	})
-	return p
-}
-
-// launch gives a broker its id as a StatefulSet does, and no advertised address.
-func (c *cluster) launch(node int32, flags ...string) *process.Process {
-	arguments := []string{fmt.Sprintf("MY_POD_NAME=kaas-%d", node), os.Getenv("KAAS_BIN"), "broker"}
-	for _, setting := range append([]string{
-		"listeners=PLAINTEXT://" + c.addresses[node], "log.dirs=" + filepath.Join(c.dir, "data"), "http.address=" + c.http[node],
-		"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
-	}, c.settings...) {
-		arguments = append(arguments, "--override", setting)
-	}
-	return c.run(fmt.Sprint("broker ", node), "env", append(arguments, flags...)...)
-}
-
-func (c *cluster) start(nodes ...int32) {
+// exits requires that a broker ends with a message that has this text.
+func (c *fixture) exits(b *harness.Broker, text string) {
 	c.t.Helper()
-	for _, node := range nodes {
-		c.running[node] = c.launch(node, "--kubeconfig", c.proxy.Kubeconfig)
-	}
-	for _, node := range nodes {
-		c.awaitReady(node)
+	b.AwaitExit()
+	if !strings.Contains(b.LatestLog(), text) {
+		c.t.Errorf("the broker did not say %q", text)
 	}
 }
 
-func (c *cluster) awaitReady(node int32) {
+func (c *fixture) client(options ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	eventually(c.t, "the broker is ready", func() bool { return c.get(node, "/readyz") == "ready\n" })
-}
-
-// kubectl needs the proxy to be up.
-func (c *cluster) kubectl(arguments ...string) string {
-	c.t.Helper()
-	env, err := shared.Get()
-	must(c.t, err)
-	out, err := env.Kubectl(c.t.Context(), append([]string{"--kubeconfig", c.proxy.Kubeconfig}, arguments...)...)
-	must(c.t, err)
-	return string(out)
-}
-
-// get returns the body of an HTTP response of a broker, or the error as text.
-func (c *cluster) get(node int32, path string) string {
-	response, err := http.Get("http://" + c.http[node] + path)
-	if err != nil {
-		return err.Error()
-	}
-	defer func() { _ = response.Body.Close() }()
-	body, err := io.ReadAll(response.Body)
-	if err != nil {
-		return err.Error()
-	}
-	return string(body)
-}
-
-func (c *cluster) stop(node int32) {
-	c.t.Helper()
-	if code := c.running[node].Stop(); code != 0 {
-		c.t.Fatalf("broker %d exited with %d", node, code)
-	}
-	delete(c.running, node)
-}
-
-// exits requires that a process ends with a message that has this text.
-func (c *cluster) exits(p *process.Process, text string) {
-	c.t.Helper()
-	select {
-	case <-p.Ended():
-	case <-time.After(time.Minute):
-		c.t.Fatal("the process is still running")
-	}
-	if !strings.Contains(p.Said.String(), text) {
-		c.t.Errorf("the process did not say %q", text)
-	}
-}
-
-func (c *cluster) kill(node int32) {
-	c.running[node].Kill()
-	delete(c.running, node)
-}
-
-// suspend stops a broker with SIGSTOP.
-func (c *cluster) suspend(node int32) (resume func()) {
-	p := c.running[node]
-	must(c.t, p.Signal(syscall.SIGSTOP))
-	delete(c.running, node)
-	return func() {
-		must(c.t, p.Signal(syscall.SIGCONT))
-		c.running[node] = p
-	}
-}
-
-func (c *cluster) client(options ...kgo.Opt) *kgo.Client {
-	c.t.Helper()
-	var seeds []string
-	for node := range c.running {
-		seeds = append(seeds, c.addresses[node])
-	}
-	options = slices.Concat(c.clientOptions, options)
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(100 * time.Millisecond)}, options...)...)
-	must(c.t, err)
-	c.t.Cleanup(client.Close)
-	return client
+	defaults := []kgo.Opt{kgo.MetadataMinAge(100 * time.Millisecond)}
+	return c.Client(c.t, slices.Concat(defaults, c.clientOptions, options)...)
 }
 
 // ask sends a request to one broker, without retries.
-func (c *cluster) ask(node int32, request kmsg.Request) (kmsg.Response, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.addresses[node]))
+func (c *fixture) ask(node int32, request kmsg.Request) (kmsg.Response, error) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Node(node).Address))
 	must(c.t, err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Second)
@@ -202,7 +94,7 @@ func (c *cluster) ask(node int32, request kmsg.Request) (kmsg.Response, error) {
 	return client.SeedBrokers()[0].Request(ctx, request)
 }
 
-func (c *cluster) createTopic(partitions int32) {
+func (c *fixture) createTopic(partitions int32) {
 	c.t.Helper()
 	admin := kadm.NewClient(c.client())
 	admin.SetTimeoutMillis(60_000)
@@ -222,7 +114,7 @@ type picture struct {
 	leaders     []leader // of the topic
 }
 
-func (c *cluster) picture(node int32) (p picture) {
+func (c *fixture) picture(node int32) (p picture) {
 	c.t.Helper()
 	response, err := c.ask(node, kmsg.NewPtrMetadataRequest())
 	must(c.t, err)
@@ -230,8 +122,8 @@ func (c *cluster) picture(node int32) (p picture) {
 	p.controller = metadata.ControllerID
 	for _, b := range metadata.Brokers {
 		p.brokers = append(p.brokers, b.NodeID)
-		if address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))); address != c.addresses[b.NodeID] {
-			c.t.Fatalf("broker %d says that broker %d is at %s, want %s", node, b.NodeID, address, c.addresses[b.NodeID])
+		if address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))); address != c.Node(b.NodeID).Address {
+			c.t.Fatalf("broker %d says that broker %d is at %s, want %s", node, b.NodeID, address, c.Node(b.NodeID).Address)
 		}
 	}
 	p.text = fmt.Sprintln("brokers", p.brokers, "controller", p.controller)
@@ -263,7 +155,7 @@ func (c *cluster) picture(node int32) (p picture) {
 }
 
 // awaitBalance waits until each running broker leads the same number of partitions of every topic.
-func (c *cluster) awaitBalance() {
+func (c *fixture) awaitBalance() {
 	c.t.Helper()
 	eventually(c.t, "the partitions are balanced", func() bool {
 		response, err := c.ask(0, kmsg.NewPtrMetadataRequest())
@@ -273,8 +165,8 @@ func (c *cluster) awaitBalance() {
 			for _, partition := range t.Partitions {
 				led[partition.Leader]++
 			}
-			for node := range c.running {
-				if led[node]*len(c.running) != len(t.Partitions) {
+			for node := range c.Running {
+				if led[node]*len(c.Running) != len(t.Partitions) {
 					return false
 				}
 			}
@@ -285,9 +177,9 @@ func (c *cluster) awaitBalance() {
 
 // settled waits until the running brokers, and only they, lead all partitions and each leads some. It then
 // requires that all of them say the same within a second of the last change.
-func (c *cluster) settled() picture {
+func (c *fixture) settled() picture {
 	c.t.Helper()
-	nodes := slices.Sorted(maps.Keys(c.running))
+	nodes := slices.Sorted(maps.Keys(c.Running))
 	var first picture
 	var since time.Time
 	eventually(c.t, fmt.Sprint("the brokers ", nodes, " share the partitions"), func() bool {
@@ -316,7 +208,7 @@ func (c *cluster) settled() picture {
 }
 
 // epochsRose requires a higher epoch wherever the leader has changed, and a lower one nowhere.
-func (c *cluster) epochsRose(before, after picture) {
+func (c *fixture) epochsRose(before, after picture) {
 	c.t.Helper()
 	for i, was := range before.leaders {
 		if is := after.leaders[i]; is.epoch < was.epoch || is.node != was.node && is.epoch == was.epoch {
@@ -327,7 +219,7 @@ func (c *cluster) epochsRose(before, after picture) {
 
 // load writes the numbers from 0 on to each partition, one at a time.
 type load struct {
-	cluster *cluster
+	cluster *fixture
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
@@ -336,7 +228,7 @@ type load struct {
 	longest time.Duration
 }
 
-func (c *cluster) startLoad(partitions int, options ...kgo.Opt) *load {
+func (c *fixture) startLoad(partitions int, options ...kgo.Opt) *load {
 	ctx, stop := context.WithCancel(c.t.Context())
 	l := &load{cluster: c, stop: stop, written: make([]int, partitions)}
 	client := c.client(append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))...)

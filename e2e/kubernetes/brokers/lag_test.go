@@ -34,8 +34,8 @@ func TestLagCoversThePartitionsOfOtherBrokers(t *testing.T) {
 	coordinator := int32(-1)
 	reportedOnce := func() bool {
 		var all strings.Builder
-		for node := range c.running {
-			metrics := c.get(node, "/metrics")
+		for node := range c.Running {
+			metrics := c.Node(node).Get("/metrics")
 			if all.WriteString(metrics); strings.Contains(metrics, `group="readers"`) {
 				coordinator = node
 			}
@@ -58,6 +58,6 @@ func TestLagCoversThePartitionsOfOtherBrokers(t *testing.T) {
 		return true
 	}
 	eventually(t, "one broker reports the lag of every partition", reportedOnce)
-	c.kill(coordinator)
+	c.Kill(coordinator)
 	eventually(t, "the next coordinator reports it", reportedOnce)
 }

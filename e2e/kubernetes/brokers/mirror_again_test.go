@@ -18,10 +18,10 @@ func TestTopicIsCopiedAgainWithTheSourcesID(t *testing.T) {
 	s := c.newSource()
 	writer := s.client(kgo.TransactionalID("writer"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	must(t, transact(t.Context(), writer, true))
-	c.start(0, 1)
-	m := &mirror{cluster: c, here: c.client(), there: s.client()}
+	c.Start(0, 1)
+	m := &mirror{fixture: c, here: c.client(), there: s.client()}
 	m.awaitSameTopic()
-	runKaas(t, "mirror", "promote", topic, "--force", "--bootstrap", c.addresses[0])
+	runKaas(t, "mirror", "promote", topic, "--force", "--bootstrap", c.Node(0).Address)
 	m.acceptsWrites()
 
 	_, err := kadm.NewClient(m.here).DeleteTopic(t.Context(), topic)
@@ -29,7 +29,7 @@ func TestTopicIsCopiedAgainWithTheSourcesID(t *testing.T) {
 	m.awaitSameTopic()
 
 	// The takeover replays the commit journal.
-	c.kill(m.other(m.controller()))
+	c.Kill(m.other(m.controller()))
 	m.awaitSameTopic()
 }
 

@@ -17,7 +17,7 @@ import (
 func TestMirroredGroupsOutliveControllerAndCopy(t *testing.T) {
 	c := newCluster(t)
 	s := c.newSource()
-	m := &mirror{cluster: c, there: s.client()}
+	m := &mirror{fixture: c, there: s.client()}
 	writeTwoOffsets := func() {
 		writer := s.client(kgo.TransactionalID("writer"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		must(t, transact(t.Context(), writer, true))
@@ -25,12 +25,12 @@ func TestMirroredGroupsOutliveControllerAndCopy(t *testing.T) {
 	}
 	writeTwoOffsets()
 	m.commitEverywhere(m.there, "moved", 1)
-	s.process.Kill()
+	s.Kill()
 	snapshot := t.TempDir()
-	must(t, os.CopyFS(snapshot, os.DirFS(s.data)))
-	s.start()
+	must(t, os.CopyFS(snapshot, os.DirFS(s.LogDir)))
+	s.Start()
 	writeTwoOffsets()
-	c.start(0, 1, 2)
+	c.Start(0, 1, 2)
 	m.here = c.client()
 	for _, group := range mirroredGroups {
 		m.commitEverywhere(m.there, group, 4)
@@ -39,7 +39,7 @@ func TestMirroredGroupsOutliveControllerAndCopy(t *testing.T) {
 	m.commitEverywhere(m.here, "moved", 2)
 	m.commitEverywhere(m.here, "moved further", 4)
 
-	c.kill(m.controller())
+	c.Kill(m.controller())
 	_, err := kadm.NewClient(m.there).DeleteGroup(t.Context(), mirroredGroups[0])
 	must(t, err)
 	for _, group := range mirroredGroups[1:] {
@@ -57,10 +57,10 @@ func TestMirroredGroupsOutliveControllerAndCopy(t *testing.T) {
 	}
 
 	// The source keeps the topic's id, and gets other records from offset 2 on.
-	s.process.Kill()
-	must(t, os.RemoveAll(s.data))
-	must(t, os.CopyFS(s.data, os.DirFS(snapshot)))
-	s.start()
+	s.Kill()
+	must(t, os.RemoveAll(s.LogDir))
+	must(t, os.CopyFS(s.LogDir, os.DirFS(snapshot)))
+	s.Start()
 	writeTwoOffsets()
 	_, err = kadm.NewClient(m.here).DeleteTopic(t.Context(), topic)
 	must(t, err)

@@ -17,50 +17,47 @@ import (
 
 func TestClusterRefusesAnEmptyPromotionAndALoop(t *testing.T) {
 	c := newCluster(t)
-	withoutSource := c.settings
+	withoutSource := c.Overrides
 	s := c.newSource()
 	writer := s.client(kgo.TransactionalID("writer"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	must(t, transact(t.Context(), writer, true))
 
 	// The promoted topic must be there before the mirror can create a following one.
-	withSource := c.settings
-	c.settings = withoutSource
-	c.start(0)
+	withSource := c.Overrides
+	c.Overrides = withoutSource
+	c.Start(0)
 	promoted := map[string]*string{"mirror.state": new("promoted")}
 	_, err := kadm.NewClient(c.client()).CreateTopic(t.Context(), mirroredPartitions, 1, promoted, topic)
 	must(t, err)
-	c.stop(0)
-	c.settings = withSource
-	c.start(0, 1, 2)
+	c.Stop(0)
+	c.Overrides = withSource
+	c.Start(0, 1, 2)
 	c.awaitBalance()
 	c.settled()
 	for _, command := range []string{"status", "promote --all --timeout 5s"} {
-		must(t, mirrorFails(t.Context(), c.addresses[1], command, "nothing was copied from the source"))
+		must(t, mirrorFails(t.Context(), c.Node(1).Address, command, "nothing was copied from the source"))
 	}
 
-	m := &mirror{cluster: c, here: c.client(), there: s.client()}
+	m := &mirror{fixture: c, here: c.client(), there: s.client()}
 	_, err = kadm.NewClient(m.here).DeleteTopic(t.Context(), topic)
 	must(t, err)
 	m.awaitSameTopic()
 
-	s.restartAsMirrorOf(c.addresses[1])
-	for _, address := range []string{c.addresses[0], c.addresses[1], s.address} {
+	s.restartAsMirrorOf(c.Node(1).Address)
+	for _, address := range []string{c.Node(0).Address, c.Node(1).Address, s.Address} {
 		m.await("the loop is found", func(ctx context.Context) error {
 			return mirrorFails(ctx, address, "status", "mirroring runs in a loop")
 		})
 	}
-	must(t, mirrorFails(t.Context(), c.addresses[0], "promote --all --timeout 2s", "in a loop"))
+	must(t, mirrorFails(t.Context(), c.Node(0).Address, "promote --all --timeout 2s", "in a loop"))
 }
 
 func (s *source) restartAsMirrorOf(address string) {
 	clientFile := filepath.Join(s.t.TempDir(), "source.properties")
 	must(s.t, os.WriteFile(clientFile, []byte("bootstrap.servers="+address+"\n"), 0o644))
-	settings, err := os.ReadFile(s.config)
-	must(s.t, err)
-	settings = fmt.Appendf(settings, "mirror.source.config=%s\nmirror.sync.interval.ms=200\n", clientFile)
-	must(s.t, os.WriteFile(s.config, settings, 0o644))
-	s.process.Kill()
-	s.start()
+	s.Settings = append(s.Settings, "mirror.source.config="+clientFile, "mirror.sync.interval.ms=200")
+	s.Kill()
+	s.Start()
 }
 
 // mirrorFails returns an error unless a command of kaas mirror fails with a text.

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/logcopy"
-	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 )
 
 const mirroredPartitions = 6
@@ -27,53 +27,42 @@ var mirroredGroups = []string{"readers", "group-a", "group-b", "group-c"}
 
 // source is a standalone broker that the cluster mirrors.
 type source struct {
-	t                     *testing.T
-	cluster               *cluster
-	address, data, config string
-	process               *process.Process
+	*harness.Broker
+	t       *testing.T
+	cluster *fixture
 }
 
 // newSource starts the source with the topic, and makes it that of the brokers that start later.
-func (c *cluster) newSource() *source {
-	t, dir := c.t, c.t.TempDir()
-	address, err := process.FreeAddress()
-	must(t, err)
-	s := &source{t: t, cluster: c, address: address}
-	s.data, s.config = filepath.Join(dir, "data"), filepath.Join(dir, "server.properties")
-	settings := fmt.Sprintf("listeners=PLAINTEXT://%s\nlog.dirs=%s\nhttp.address=\n"+
-		"offsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1\n"+
-		"group.initial.rebalance.delay.ms=0\n", address, s.data)
-	must(t, os.WriteFile(s.config, []byte(settings), 0o644))
-	s.start()
-	_, err = kadm.NewClient(s.client()).CreateTopic(t.Context(), mirroredPartitions, 1, nil, topic)
+func (c *fixture) newSource() *source {
+	t := c.t
+	s := &source{t: t, cluster: c}
+	s.Broker = harness.StartBroker(t, harness.Options{Settings: []string{
+		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
+		"group.initial.rebalance.delay.ms=0",
+	}})
+	_, err := kadm.NewClient(s.client()).CreateTopic(t.Context(), mirroredPartitions, 1, nil, topic)
 	must(t, err)
 
-	clientFile := filepath.Join(dir, "source.properties")
-	must(t, os.WriteFile(clientFile, []byte("bootstrap.servers="+address+"\n"), 0o644))
-	c.settings = append(c.settings, "mirror.source.config="+clientFile, "mirror.sync.interval.ms=200")
+	clientFile := filepath.Join(s.Dir, "source.properties")
+	must(t, os.WriteFile(clientFile, []byte("bootstrap.servers="+s.Address+"\n"), 0o644))
+	c.Overrides = append(c.Overrides, "mirror.source.config="+clientFile, "mirror.sync.interval.ms=200")
 	return s
 }
 
-func (s *source) start() {
-	s.process = s.cluster.run("the source", os.Getenv("KAAS_BIN"), "broker", s.config)
-	client := s.client()
-	eventually(s.t, "the source serves", func() bool { return client.Ping(s.t.Context()) == nil })
-}
-
 func (s *source) client(options ...kgo.Opt) *kgo.Client {
-	return s.cluster.client(append(options, kgo.SeedBrokers(s.address))...)
+	return s.cluster.client(append(options, kgo.SeedBrokers(s.Address))...)
 }
 
 // beginEpoch restarts the source in a later leader epoch, as its restore from a bucket would.
 // It gets the present logs.
 func (s *source) beginEpoch(epoch int32, logs []*logcopy.Log) {
-	s.process.Kill() // a clean stop would record the present epoch, and the start would insist on it
+	s.Kill() // a clean stop would record the present epoch, and the start would insist on it
 	for partition, log := range logs {
-		path := filepath.Join(s.data, fmt.Sprint(topic, "-", partition), "leader-epoch-checkpoint")
+		path := filepath.Join(s.LogDir, fmt.Sprint(topic, "-", partition), "leader-epoch-checkpoint")
 		table := fmt.Sprintf("0\n2\n%d 0\n%d %d\n", log.LeaderEpoch, epoch, log.End)
 		must(s.t, os.WriteFile(path, []byte(table), 0o644))
 	}
-	s.start()
+	s.Start()
 }
 
 func runKaas(t *testing.T, arguments ...string) {

@@ -22,7 +22,7 @@ import (
 
 // mirror is a cluster together with its source.
 type mirror struct {
-	*cluster
+	*fixture
 	here, there *kgo.Client
 	last        picture
 }
@@ -32,8 +32,8 @@ func TestThreeBrokersMirrorASource(t *testing.T) {
 	c := newCluster(t)
 	s := c.newSource()
 	stopLoad := s.startLoad()
-	c.start(0, 1, 2)
-	m := &mirror{cluster: c, here: c.client(), there: s.client(), last: c.settled()}
+	c.Start(0, 1, 2)
+	m := &mirror{fixture: c, here: c.client(), there: s.client(), last: c.settled()}
 	m.follows("the start")
 	c.awaitBalance()
 	m.requireCoordinatorOnEachBroker()
@@ -42,9 +42,9 @@ func TestThreeBrokersMirrorASource(t *testing.T) {
 	m.follows("a move")
 
 	victim := m.other(m.controller())
-	c.kill(victim)
+	c.Kill(victim)
 	m.follows("a takeover")
-	c.start(victim)
+	c.Start(victim)
 	m.follows("a broker's return")
 
 	stopLoad()
@@ -57,13 +57,13 @@ func TestThreeBrokersMirrorASource(t *testing.T) {
 	m.follows("a jump of the source's epochs")
 
 	victim = m.controller()
-	c.kill(victim)
+	c.Kill(victim)
 	m.follows("a change of the controller")
-	c.start(victim)
+	c.Start(victim)
 	m.follows("the old controller's return")
 
 	stopLoad()
-	runKaas(t, "mirror", "promote", topic, "--timeout", "1m", "--bootstrap", c.addresses[0])
+	runKaas(t, "mirror", "promote", topic, "--timeout", "1m", "--bootstrap", c.Node(0).Address)
 	m.requireAllOfTheSource()
 	m.acceptsWrites()
 
@@ -71,7 +71,7 @@ func TestThreeBrokersMirrorASource(t *testing.T) {
 	writer := s.client(kgo.TransactionalID("forgotten"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	must(t, transact(t.Context(), writer, true))
 	written := m.readAll(m.here)
-	c.kill(m.other(m.controller()))
+	c.Kill(m.other(m.controller()))
 	m.settle()
 	for partition, log := range m.readAll(m.here) {
 		if err := written[partition].PrefixOf(log); err != nil || log.End != written[partition].End {
@@ -162,7 +162,7 @@ func (m *mirror) follows(event string) {
 		})
 	}
 	// Brokers learn of a raised epoch through the assignment, a moment after the leader.
-	for node := range m.running {
+	for node := range m.Running {
 		m.await("Metadata has epochs above the source's", func(context.Context) error {
 			for partition, l := range m.picture(node).leaders {
 				if theirs := before[partition].LeaderEpoch; l.epoch <= theirs {
@@ -198,7 +198,7 @@ func (m *mirror) requireCoordinatorOnEachBroker() {
 		for _, coordinator := range found {
 			nodes[coordinator.NodeID] = true
 		}
-		if len(nodes) != len(m.running) {
+		if len(nodes) != len(m.Running) {
 			return fmt.Errorf("the coordinators are %v", found)
 		}
 		return found.Error()
@@ -220,7 +220,7 @@ func (m *mirror) controller() (node int32) {
 			return err
 		}
 		node = response.Topics[0].Partitions[0].LeaderID
-		if m.running[node] == nil {
+		if m.Running[node] == nil {
 			return fmt.Errorf("it is %d", node)
 		}
 		return nil
@@ -230,7 +230,7 @@ func (m *mirror) controller() (node int32) {
 
 // other returns a running broker that is not this one.
 func (m *mirror) other(not int32) int32 {
-	nodes := slices.Sorted(maps.Keys(m.running))
+	nodes := slices.Sorted(maps.Keys(m.Running))
 	return nodes[slices.IndexFunc(nodes, func(node int32) bool { return node != not })]
 }
 
@@ -239,7 +239,7 @@ func (m *mirror) moveAll() {
 	m.settle()
 	for partition, l := range m.last.leaders {
 		runKaas(m.t, "topics", "move", topic, "--partition", fmt.Sprint(partition),
-			"--to", fmt.Sprint((l.node+1)%3), "--bootstrap", m.addresses[0])
+			"--to", fmt.Sprint((l.node+1)%3), "--bootstrap", m.Node(0).Address)
 	}
 }
 

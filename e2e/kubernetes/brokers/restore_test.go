@@ -22,16 +22,16 @@ import (
 
 const bucketURL = "s3://" + s3env.Bucket + "/cluster"
 
-func (c *cluster) restore(flags ...string) (string, error) {
-	arguments := []string{"restore", bucketURL, "--override", "log.dirs=" + filepath.Join(c.dir, "data")}
+func (c *fixture) restore(flags ...string) (string, error) {
+	arguments := []string{"restore", bucketURL, "--override", "log.dirs=" + filepath.Join(c.Brokers.Dir, "data")}
 	out, err := exec.Command(os.Getenv("KAAS_BIN"), append(arguments, flags...)...).CombinedOutput()
 	return string(out), err
 }
 
 // restoreAsTheJobDoes requires that the output has these texts.
-func (c *cluster) restoreAsTheJobDoes(at string, texts ...string) {
+func (c *fixture) restoreAsTheJobDoes(at string, texts ...string) {
 	c.t.Helper()
-	flags := []string{"--kubernetes", "--kubeconfig", c.proxy.Kubeconfig}
+	flags := []string{"--kubernetes", "--kubeconfig", c.BrokerProxy.Kubeconfig}
 	if at != "" {
 		flags = append(flags, "--at", at)
 	}
@@ -42,7 +42,7 @@ func (c *cluster) restoreAsTheJobDoes(at string, texts ...string) {
 }
 
 // awaitCut returns the time of a cut that has everything up to now.
-func (c *cluster) awaitCut() (at string) {
+func (c *fixture) awaitCut() (at string) {
 	c.t.Helper()
 	now := time.Now()
 	eventually(c.t, "the bucket has a new cut", func() bool {
@@ -58,13 +58,13 @@ func (c *cluster) awaitCut() (at string) {
 	return at
 }
 
-func (c *cluster) write(topic, value string) {
+func (c *fixture) write(topic, value string) {
 	c.t.Helper()
 	must(c.t, c.client(kgo.UnknownTopicRetries(-1)).ProduceSync(c.t.Context(), &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr())
 }
 
 // has appends a record to each topic of one partition, and requires these values before it.
-func (c *cluster) has(values map[string]string, last string) {
+func (c *fixture) has(values map[string]string, last string) {
 	c.t.Helper()
 	for name, want := range values {
 		c.write(name, last)
@@ -91,7 +91,7 @@ func TestClusterIsRestoredFromItsBucket(t *testing.T) {
 		t.Setenv("KAFKA_"+key, value)
 	}
 	c := newCluster(t, 0, 1)
-	c.kubectl("apply", "-f", c.file(`{apiVersion: v1, kind: Secret, metadata: {name: alice}, stringData: {password: wonderland}}
+	c.Kubectl("apply", "-f", c.file(`{apiVersion: v1, kind: Secret, metadata: {name: alice}, stringData: {password: wonderland}}
 ---
 {apiVersion: kaas.io/v1alpha1, kind: KafkaUser, metadata: {name: alice}, spec: {authentication: {type: scram-sha-512, password: {name: alice, key: password}}}}`))
 	admin := kadm.NewClient(c.client())
@@ -109,7 +109,7 @@ func TestClusterIsRestoredFromItsBucket(t *testing.T) {
 	must(t, err)
 	c.has(map[string]string{"deleted": "", "replaced": "", "shortened": "", "tiered": ""}, "a")
 	eventually(t, "a segment has left the volume", func() bool {
-		lists, err := filepath.Glob(filepath.Join(c.dir, "data/incarnations/*/tiered-0/kaas-remote"))
+		lists, err := filepath.Glob(filepath.Join(c.Brokers.Dir, "data/incarnations/*/tiered-0/kaas-remote"))
 		return err == nil && len(lists) > 0
 	})
 	load := c.startLoad(2)
@@ -118,7 +118,7 @@ func TestClusterIsRestoredFromItsBucket(t *testing.T) {
 	offsets.AddOffset(topic, 0, 2, -1)
 	must(t, admin.CommitAllOffsets(t.Context(), "readers", offsets))
 	eventually(t, "the brokers have saved the user's keys", func() bool {
-		saved, err := filepath.Glob(filepath.Join(c.dir, "data/incarnations/*/kaas-kubernetes/scram-keys.json"))
+		saved, err := filepath.Glob(filepath.Join(c.Brokers.Dir, "data/incarnations/*/kaas-kubernetes/scram-keys.json"))
 		return err == nil && len(saved) == 2 && !slices.ContainsFunc(saved, func(path string) bool {
 			keys, _ := os.ReadFile(path)
 			return !strings.Contains(string(keys), "storedKey")
@@ -131,24 +131,24 @@ func TestClusterIsRestoredFromItsBucket(t *testing.T) {
 	must(t, err)
 	must(t, deleted.Error())
 	create("replaced", "later")
-	c.kubectl("patch", "kafkatopic", "shortened", "--type=merge", "-p", `{"spec": {"config": {"retention.ms": 1}}}`)
+	c.Kubectl("patch", "kafkatopic", "shortened", "--type=merge", "-p", `{"spec": {"config": {"retention.ms": 1}}}`)
 	c.write("replaced", "lost")
 	_, err = admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("1")}, {Name: "log.retention.bytes", Value: new("1")}})
 	must(t, err)
-	c.kubectl("apply", "-f", c.file(`{apiVersion: kaas.io/v1alpha1, kind: KafkaUser, metadata: {name: bob}, spec: {}}`))
+	c.Kubectl("apply", "-f", c.file(`{apiVersion: kaas.io/v1alpha1, kind: KafkaUser, metadata: {name: bob}, spec: {}}`))
 	c.awaitCut()
-	c.dir = t.TempDir()
-	if out, err := c.restore("--kubernetes", "--kubeconfig", c.proxy.Kubeconfig, "--force"); err == nil || !strings.Contains(out, "stop all brokers") {
+	c.Brokers.Dir = t.TempDir()
+	if out, err := c.restore("--kubernetes", "--kubeconfig", c.BrokerProxy.Kubeconfig, "--force"); err == nil || !strings.Contains(out, "stop all brokers") {
 		t.Fatalf("a restore beside running brokers: %v: %s", err, out)
 	}
-	c.kill(0)
-	c.kill(1)
+	c.Kill(0)
+	c.Kill(1)
 	c.restoreAsTheJobDoes(at, `"deleted" was deleted after the backup and comes back`, `"replaced" was created again`, `"later" is not in the backup`, "stay in the bucket",
 		`"all brokers" gets the backup's defaults`, `"bob" is not in the backup and stays`)
-	if got := c.kubectl("get", "kafkatopic", "shortened", "-o", "jsonpath={.spec.config}"); strings.Contains(got, "retention") {
+	if got := c.Kubectl("get", "kafkatopic", "shortened", "-o", "jsonpath={.spec.config}"); strings.Contains(got, "retention") {
 		t.Errorf("the mistaken configuration stays: %s", got)
 	}
-	c.start(0, 2)
+	c.Start(0, 2)
 	load.follow()()
 	c.has(map[string]string{"deleted": "a", "replaced": "a", "shortened": "a", "later": "", "tiered": "a"}, "b")
 	for i, is := range c.settled().leaders {
@@ -157,16 +157,16 @@ func TestClusterIsRestoredFromItsBucket(t *testing.T) {
 		}
 	}
 	c.awaitCut()
-	c.kill(0)
-	c.kill(2)
+	c.Kill(0)
+	c.Kill(2)
 
 	// Now Kubernetes is lost too. What the restored cluster has archived is all there is.
 	next := newCluster(t)
 	next.restoreAsTheJobDoes("", "for node.id 0", "stay in the bucket")
 	secure, err := process.FreeAddress()
 	must(t, err)
-	next.settings = []string{"listeners=PLAINTEXT://" + next.addresses[0] + ",SASL_PLAINTEXT://" + secure, "sasl.enabled.mechanisms=SCRAM-SHA-512"}
-	next.start(0)
+	next.Overrides = []string{"listeners=PLAINTEXT://" + next.Node(0).Address + ",SASL_PLAINTEXT://" + secure, "sasl.enabled.mechanisms=SCRAM-SHA-512"}
+	next.Start(0)
 	load.cluster = next
 	load.follow()()
 	next.has(map[string]string{"deleted": "ab", "replaced": "ab", "shortened": "ab", "later": "b", "tiered": "ab"}, "c")

@@ -14,7 +14,7 @@ import (
 func TestDeletedTopicComesBackFromABackup(t *testing.T) {
 	c := newCluster(t, 0, 1)
 	kaas := func(arguments ...string) {
-		out, err := exec.Command(os.Getenv("KAAS_BIN"), append(arguments, "--override", "log.dirs="+filepath.Join(c.dir, "data"))...).CombinedOutput()
+		out, err := exec.Command(os.Getenv("KAAS_BIN"), append(arguments, "--override", "log.dirs="+filepath.Join(c.Brokers.Dir, "data"))...).CombinedOutput()
 		if t.Logf("%s", out); err != nil {
 			t.Fatalf("kaas %s: %v", arguments, err)
 		}
@@ -22,7 +22,7 @@ func TestDeletedTopicComesBackFromABackup(t *testing.T) {
 	c.createTopic(4)
 	load := c.startLoad(4)
 	load.follow()()
-	target := filepath.Join(c.dir, "backup")
+	target := filepath.Join(c.Brokers.Dir, "backup")
 	kaas("backup", target)
 	_, err := kadm.NewClient(c.client()).DeleteTopic(t.Context(), topic)
 	must(t, err)

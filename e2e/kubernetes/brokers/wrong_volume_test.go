@@ -15,7 +15,7 @@ func TestWrongVolumeIsRefusedUntilStartingOver(t *testing.T) {
 	load := c.startLoad(1)
 	load.follow()()
 	status := func(path string) string {
-		return c.kubectl("get", "kafkacluster", "kaas", "-o", "jsonpath={.status."+path+"}")
+		return c.Kubectl("get", "kafkacluster", "kaas", "-o", "jsonpath={.status."+path+"}")
 	}
 	awaitCondition := func(want string) {
 		t.Helper()
@@ -24,50 +24,50 @@ func TestWrongVolumeIsRefusedUntilStartingOver(t *testing.T) {
 	awaitCondition("True")
 	id, empty := status("clusterId"), t.TempDir()
 	launch := func(dir string) {
-		c.settings = []string{"log.dirs=" + dir}
-		c.running[0] = c.launch(0, "--kubeconfig", c.proxy.Kubeconfig)
+		c.Overrides = []string{"log.dirs=" + dir}
+		c.Launch(0)
 	}
 	awaitReason := func(text string) {
 		t.Helper()
-		eventually(t, "/readyz says "+text, func() bool { return strings.Contains(c.get(0, "/readyz"), text) })
+		eventually(t, "/readyz says "+text, func() bool { return strings.Contains(c.Node(0).Get("/readyz"), text) })
 	}
-	c.stop(0)
+	c.Stop(0)
 
-	c.proxy.Cut()
+	c.BrokerProxy.Cut()
 	launch(empty)
 	awaitReason("it is not known yet")
-	c.proxy.Resume()
+	c.BrokerProxy.Resume()
 	awaitReason("the volume of cluster.id " + id + " is expected")
 	awaitCondition("False")
-	c.kill(0)
+	c.Kill(0)
 	if entries, err := os.ReadDir(empty); len(entries) > 0 || err != nil {
 		t.Errorf("the empty volume has %v (%v)", entries, err)
 	}
 
-	c.settings = nil
-	c.start(0)
+	c.Overrides = nil
+	c.Start(0)
 	load.follow()()
-	c.stop(0)
+	c.Stop(0)
 
 	launch(empty)
 	awaitReason("delete lease -l kaas.io/broker-of=kaas")
-	c.kubectl("delete", "lease", "-l", "kaas.io/broker-of=kaas")
-	c.awaitReady(0)
+	c.Kubectl("delete", "lease", "-l", "kaas.io/broker-of=kaas")
+	c.Node(0).AwaitReady()
 	awaitCondition("True")
 	newID := status("clusterId")
-	c.stop(0)
+	c.Stop(0)
 
 	// The first volume is now another cluster's. Without the API server, the broker finds that out later.
 	for _, outage := range []bool{false, true} {
 		if outage {
-			c.proxy.Cut()
+			c.BrokerProxy.Cut()
 		}
-		if launch(filepath.Join(c.dir, "data")); outage {
-			c.awaitReady(0)
-			c.proxy.Resume()
+		if launch(filepath.Join(c.Brokers.Dir, "data")); outage {
+			c.Node(0).AwaitReady()
+			c.BrokerProxy.Resume()
 		}
 		awaitReason("belongs to cluster.id " + id + ", but the volume of cluster.id " + newID + " is expected")
 		awaitCondition("False")
-		c.kill(0)
+		c.Kill(0)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/kubeenv"
 )
 
@@ -35,28 +36,28 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// cluster is an operator and its brokers, which are indexed by node id.
-type cluster struct {
-	t         *testing.T
-	flags     []string
-	volume    string
-	addresses []string
-	brokers   [brokers]*process.Process
-	admin     *kadm.Client
+// fixture is a cluster of three brokers, 0 to 2, with the means to place and move its coordinators.
+type fixture struct {
+	*harness.Cluster
+	t     *testing.T
+	admin *kadm.Client
 }
 
-func startCluster(t *testing.T) *cluster {
+func startCluster(t *testing.T) *fixture {
 	env, err := shared.Get()
 	must(t, err)
-	namespace, err := env.Namespace(t.Context())
-	must(t, err)
-	c := &cluster{t: t, flags: []string{"--kubeconfig", env.Kubeconfig, "--namespace", namespace}, volume: t.TempDir()}
-	c.run("operator")
-	for node := range brokers {
-		address, err := process.FreeAddress()
-		must(t, err)
-		c.addresses = append(c.addresses, address)
-		c.start(node)
+	c := &fixture{t: t}
+	c.Cluster = harness.NewAdminCluster(t, env, harness.ClusterOptions{
+		Brokers: harness.Options{Settings: []string{
+			fmt.Sprint("offsets.topic.num.partitions=", partitions),
+			fmt.Sprint("transaction.state.log.num.partitions=", partitions),
+			"group.initial.rebalance.delay.ms=0",
+			"group.consumer.min.heartbeat.interval.ms=200", "group.consumer.heartbeat.interval.ms=200",
+		}},
+	})
+	c.StartOperator()
+	for node := range int32(brokers) {
+		c.Launch(node)
 	}
 	c.admin = kadm.NewClient(c.client())
 	eventually(t, "all brokers and the internal topics", func() bool {
@@ -66,46 +67,25 @@ func startCluster(t *testing.T) *cluster {
 	return c
 }
 
-func (c *cluster) run(command string, settings ...string) *process.Process {
-	arguments := append([]string{command}, c.flags...)
-	for _, setting := range append(settings, "http.address=") {
-		arguments = append(arguments, "--override", setting)
+func (c *fixture) client(options ...kgo.Opt) *kgo.Client {
+	return c.Node(0).Client(c.t, c.options(options...)...)
+}
+
+func (c *fixture) options(more ...kgo.Opt) []kgo.Opt {
+	var seeds []string
+	for node := range int32(brokers) {
+		seeds = append(seeds, c.Node(node).Address)
 	}
-	p, err := process.Start("", os.Getenv("KAAS_BIN"), arguments...)
-	must(c.t, err)
-	c.t.Cleanup(func() {
-		p.Kill()
-		if c.t.Failed() {
-			c.t.Logf("output of %s %v:\n%s", command, settings, p.Said)
-		}
-	})
-	return p
-}
-
-func (c *cluster) start(node int) {
-	c.brokers[node] = c.run("broker", fmt.Sprint("node.id=", node), "listeners=PLAINTEXT://"+c.addresses[node], "log.dirs="+c.volume,
-		fmt.Sprint("offsets.topic.num.partitions=", partitions), fmt.Sprint("transaction.state.log.num.partitions=", partitions),
-		"group.initial.rebalance.delay.ms=0", "group.consumer.min.heartbeat.interval.ms=200", "group.consumer.heartbeat.interval.ms=200")
-}
-
-func (c *cluster) client(options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(c.options(options...)...)
-	must(c.t, err)
-	c.t.Cleanup(client.Close)
-	return client
-}
-
-func (c *cluster) options(more ...kgo.Opt) []kgo.Opt {
 	return append([]kgo.Opt{
-		kgo.SeedBrokers(c.addresses...), kgo.MetadataMinAge(100 * time.Millisecond), kgo.FetchMaxWait(200 * time.Millisecond),
+		kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(100 * time.Millisecond), kgo.FetchMaxWait(200 * time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }), kgo.RequestRetries(1000),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 	}, more...)
 }
 
 // metadata is what one broker says, or nil.
-func (c *cluster) metadata(node int, topics ...string) *kmsg.MetadataResponse {
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.addresses[node]))
+func (c *fixture) metadata(node int32, topics ...string) *kmsg.MetadataResponse {
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Node(node).Address))
 	must(c.t, err)
 	defer client.Close()
 	request := kmsg.NewPtrMetadataRequest()
@@ -130,14 +110,14 @@ func led(m *kmsg.MetadataResponse, wanted func(partition, leader int32) bool) bo
 	})
 }
 
-func (c *cluster) createTopics(topics ...string) {
+func (c *fixture) createTopics(topics ...string) {
 	created, err := c.admin.CreateTopics(c.t.Context(), partitions, -1, nil, topics...)
 	must(c.t, err)
 	must(c.t, created.Error())
 }
 
 // spread puts partition p of the topics on node (p+shift) mod 3.
-func (c *cluster) spread(shift int32, topics ...string) {
+func (c *fixture) spread(shift int32, topics ...string) {
 	var request kadm.AlterPartitionAssignmentsReq
 	for _, topic := range topics {
 		for p := range int32(partitions) {
@@ -148,7 +128,7 @@ func (c *cluster) spread(shift int32, topics ...string) {
 		response, err := c.admin.AlterPartitionAssignments(c.t.Context(), request)
 		return err == nil && response.Error() == nil
 	})
-	for node := range brokers {
+	for node := range int32(brokers) {
 		eventually(c.t, "the reassignment ends", func() bool {
 			return led(c.metadata(node, topics...), func(p, leader int32) bool { return leader == (p+shift)%brokers })
 		})
@@ -156,9 +136,9 @@ func (c *cluster) spread(shift int32, topics ...string) {
 }
 
 // kill ends a broker and waits until others lead its shards.
-func (c *cluster) kill(node int) {
-	c.brokers[node].Kill()
+func (c *fixture) kill(node int32) {
+	c.Kill(node)
 	eventually(c.t, "the takeover", func() bool {
-		return led(c.metadata((node+1)%brokers, internalTopics...), func(_, leader int32) bool { return leader >= 0 && leader != int32(node) })
+		return led(c.metadata((node+1)%brokers, internalTopics...), func(_, leader int32) bool { return leader >= 0 && leader != node })
 	})
 }

@@ -35,7 +35,7 @@ type testGroup struct {
 	commits int
 }
 
-func (g *testGroup) start(ctx context.Context, c *cluster, running *sync.WaitGroup, options ...kgo.Opt) {
+func (g *testGroup) start(ctx context.Context, c *fixture, running *sync.WaitGroup, options ...kgo.Opt) {
 	for i := range g.members {
 		m := &member{}
 		taken := func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {
@@ -75,7 +75,7 @@ func (g *testGroup) state() (committed [partitions]int64, commits int) {
 
 // check waits for new commits, and fails if the coordinator lacks one or has forgotten a member. A
 // move must not cost a member its partitions. After a kill the client gives them up when it cannot connect.
-func (g *testGroup) check(c *cluster, killed bool) {
+func (g *testGroup) check(c *fixture, killed bool) {
 	_, before := g.state()
 	eventually(c.t, g.name+" commits", func() bool { _, commits := g.state(); return commits >= before+10 })
 	committed, _ := g.state()
@@ -136,11 +136,11 @@ func TestGroupsOutliveTheirCoordinator(t *testing.T) {
 		c.spread(0, "__consumer_offsets")
 		coordinator := kadm.NewClient(c.client()).FindGroupCoordinators(t.Context(), g.name)[g.name]
 		must(t, coordinator.Err)
-		c.kill(int(coordinator.NodeID))
+		c.kill(coordinator.NodeID)
 		for _, g := range groups {
 			g.check(c, true)
 		}
-		c.start(int(coordinator.NodeID))
+		c.Launch(coordinator.NodeID)
 	}
 	c.spread(0, "__consumer_offsets")
 	listed, err := kadm.NewClient(c.client()).ListGroups(t.Context())

@@ -28,7 +28,7 @@ type copier struct {
 
 // run aborts every fourth transaction. After a broken connection it starts a new client, as an application
 // would. No move or kill may make a broker answer with an error that clients do not retry.
-func (p *copier) run(ctx context.Context, c *cluster) {
+func (p *copier) run(ctx context.Context, c *fixture) {
 	for ctx.Err() == nil {
 		session, err := kgo.NewGroupTransactSession(c.options(append(p.options,
 			kgo.TransactionalID(p.name), kgo.ConsumerGroup(p.name), kgo.ConsumeTopics("input"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)...)
@@ -73,7 +73,7 @@ func (p *copier) copyOnce(ctx context.Context, session *kgo.GroupTransactSession
 }
 
 // feed writes the numbers from 0 to "input" until stop, which returns how many there are.
-func feed(c *cluster) (stop func() int) {
+func feed(c *fixture) (stop func() int) {
 	client, stopped, count := c.client(), make(chan struct{}), make(chan int, 1)
 	go func() {
 		n := 0
@@ -124,12 +124,12 @@ func TestExactlyOnceWhileCoordinatorsMoveAndDie(t *testing.T) {
 		c.spread(shift, internalTopics[shift%2])
 		c.spread(shift, topics...)
 	}
-	for node := range testutil.Size(1, brokers) { // each is the coordinator of a third of all keys
+	for node := range testutil.Size[int32](1, brokers) { // each is the coordinator of a third of all keys
 		c.spread(0, internalTopics...)
 		progress()
 		c.kill(node)
 		progress()
-		c.start(node)
+		c.Launch(node)
 	}
 	count := stopFeed()
 	for _, p := range copiers {
@@ -140,7 +140,7 @@ func TestExactlyOnceWhileCoordinatorsMoveAndDie(t *testing.T) {
 
 // checkCopies reads until each partition has all numbers, and then up to the end. Those of one input
 // partition must come once and in order.
-func checkCopies(c *cluster, topic string, count int) {
+func checkCopies(c *fixture, topic string, count int) {
 	reader := c.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	var seen [partitions][partitions]int
 	var position [partitions]int64

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -23,6 +22,7 @@ import (
 
 	"kaas/e2e/process"
 	"kaas/internal/base/limits"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/kubeenv"
 	"kaas/meta"
 )
@@ -38,18 +38,13 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// cluster is an operator and a broker. Their service accounts have no more rights to Secrets and
-// KafkaUsers than docs/security.md says.
-type cluster struct {
-	t         *testing.T
-	env       *kubeenv.Env
-	namespace string
-	// plain is the listener for the administrator, and sasl the one for users.
-	plain, sasl string
-	properties  string
-	accounts    map[string]kubeenv.Account // by command
-	running     map[string]*process.Process
-	logs        []*process.Tail
+// installation is a cluster with one broker. The service accounts of its processes have no more
+// rights to Secrets and KafkaUsers than docs/security.md says.
+type installation struct {
+	*harness.Cluster
+	t *testing.T
+	// broker has a plaintext listener for the administrator, and a SASL listener for users.
+	broker *harness.Broker
 }
 
 func newNamespace(t *testing.T) string {
@@ -65,24 +60,23 @@ func rule(group, resources, verbs string, names ...string) kubeenv.Rule {
 	return kubeenv.Rule{APIGroups: []string{group}, Resources: strings.Fields(resources), Verbs: strings.Fields(verbs), ResourceNames: names}
 }
 
-// newCluster starts nothing. The cluster also takes users from the other namespaces.
-func newCluster(t *testing.T, name, namespace string, others ...string) *cluster {
+// newInstallation starts nothing. The cluster also takes users from the other namespaces.
+func newInstallation(t *testing.T, name, namespace string, others ...string) *installation {
 	t.Helper()
 	env, err := shared.Get()
 	must(t, err)
-	return newClusterIn(t, env, name, namespace, others...)
+	return newInstallationIn(t, env, name, namespace, others...)
 }
 
-func newClusterIn(t *testing.T, env *kubeenv.Env, name, namespace string, others ...string) *cluster {
+func newInstallationIn(t *testing.T, env *kubeenv.Env, name, namespace string, others ...string) *installation {
 	t.Helper()
-	c := &cluster{t: t, env: env, namespace: namespace, accounts: map[string]kubeenv.Account{}, running: map[string]*process.Process{}}
-	var err error
 	var keySecrets []string
 	for i := range limits.KeySecrets {
 		keySecrets = append(keySecrets, fmt.Sprintf("%s-scram-keys-%d", name, i))
 	}
 	const kinds = "kafkatopics kafkausers kafkabrokerconfigs kafkagroupconfigs kafkaclientmetrics kafkaquotas kafkaclusters"
 	leases := rule("coordination.k8s.io", "leases", "get list watch create update patch delete")
+	accounts := map[string]kubeenv.Account{}
 	for command, rules := range map[string][]kubeenv.Rule{
 		"broker": {rule("", "secrets", "get list watch", keySecrets...), leases, rule("kaas.io", kinds, "get list watch create patch delete")},
 		"operator": {
@@ -92,58 +86,51 @@ func newClusterIn(t *testing.T, env *kubeenv.Env, name, namespace string, others
 		},
 	} {
 		account := name + "-" + command
-		c.accounts[command], err = c.env.ServiceAccount(t.Context(), namespace, account, rules...)
+		var err error
+		accounts[command], err = env.ServiceAccount(t.Context(), namespace, account, rules...)
 		must(t, err)
 		elsewhere, err := json.Marshal(rules[2:])
 		must(t, err)
 		for _, other := range others {
-			c.apply(other, fmt.Sprintf(`{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: %s}, rules: %s}`, account, elsewhere))
-			c.kubectl(other, "create", "rolebinding", account, "--role="+account, "--serviceaccount="+namespace+":"+account)
+			role := fmt.Sprintf(`{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: %s}, rules: %s}`, account, elsewhere)
+			must(t, env.Apply(t.Context(), other, "---\n"+role))
+			_, err := env.Kubectl(t.Context(), "create", "rolebinding", account, "--namespace="+other,
+				"--role="+account, "--serviceaccount="+namespace+":"+account)
+			must(t, err)
 		}
 	}
-	c.plain, err = process.FreeAddress()
-	must(t, err)
-	c.sasl, err = process.FreeAddress()
-	must(t, err)
-	dir := t.TempDir()
-	c.properties = filepath.Join(dir, "server.properties")
-	settings := []string{
-		"listeners=PLAINTEXT://" + c.plain + ",SASL_PLAINTEXT://" + c.sasl, "log.dirs=" + filepath.Join(dir, "data"), "http.address=",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
-		"connection.failed.authentication.delay.ms=0", "kubernetes.cluster.name=" + name, "kubernetes.watch.namespaces=" + strings.Join(others, ","),
-	}
-	must(t, os.WriteFile(c.properties, []byte(strings.Join(settings, "\n")+"\n"), 0o644))
-	return c
+	cluster := harness.NewCluster(t, env, harness.ClusterOptions{
+		Namespace: namespace,
+		Name:      name,
+		Accounts:  kubeenv.Release{Broker: accounts["broker"], Operator: accounts["operator"]},
+		Brokers: harness.Options{
+			SASL: true,
+			Settings: []string{
+				"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+				"super.users=User:ANONYMOUS", "connection.failed.authentication.delay.ms=0",
+				"kubernetes.watch.namespaces=" + strings.Join(others, ","),
+			},
+			Probe: (*harness.Broker).Listens,
+		},
+	})
+	return &installation{Cluster: cluster, t: t, broker: cluster.Node(1)}
 }
 
-func (c *cluster) start(commands ...string) {
+// start starts the operator and the broker.
+func (c *installation) start() {
 	c.t.Helper()
-	for _, command := range commands {
-		p, err := process.Start("", os.Getenv("KAAS_BIN"), command, c.properties, "--kubeconfig", c.accounts[command].Kubeconfig)
-		must(c.t, err)
-		c.running[command], c.logs = p, append(c.logs, p.Said)
-		c.t.Cleanup(func() {
-			if p.Kill(); c.t.Failed() {
-				c.t.Logf("the %s's log:\n%s", command, p.Said)
-			}
-		})
-		if command == "broker" {
-			eventually(c.t, "the broker listens", func() bool {
-				connection, err := net.Dial("tcp", c.sasl)
-				return err == nil && connection.Close() == nil
-			})
-		}
-	}
+	c.StartOperator(c.broker.ConfigFile())
+	c.broker.Start()
 }
 
-func (c *cluster) apply(namespace, manifest string) {
+func (c *installation) apply(namespace, manifest string) {
 	c.t.Helper()
-	must(c.t, c.env.Apply(c.t.Context(), namespace, "---\n"+manifest))
+	must(c.t, c.Kubernetes.Apply(c.t.Context(), namespace, "---\n"+manifest))
 }
 
-func (c *cluster) kubectl(namespace string, arguments ...string) string {
+func (c *installation) kubectl(namespace string, arguments ...string) string {
 	c.t.Helper()
-	output, err := c.env.Kubectl(c.t.Context(), append(arguments, "--namespace="+namespace)...)
+	output, err := c.Kubernetes.Kubectl(c.t.Context(), append(arguments, "--namespace="+namespace)...)
 	must(c.t, err)
 	return output
 }
@@ -157,48 +144,41 @@ func userManifest(cluster, name, reference string) string {
 		"spec: {authentication: {type: scram-sha-512%s}}\n", name, cluster, reference)
 }
 
-func (c *cluster) setPassword(namespace, secret, password string) {
+func (c *installation) setPassword(namespace, secret, password string) {
 	c.t.Helper()
 	c.apply(namespace, fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {name: %s}, stringData: {password: %s}}", secret, password))
 }
 
 // password returns "" if there is no such Secret.
-func (c *cluster) password(namespace, name string) string {
+func (c *installation) password(namespace, name string) string {
 	c.t.Helper()
 	var secret struct{ Data map[string][]byte }
-	err := c.env.Do(c.t.Context(), http.MethodGet, "/api/v1/namespaces/"+namespace+"/secrets/"+name, nil, &secret)
+	err := c.Kubernetes.Do(c.t.Context(), http.MethodGet, "/api/v1/namespaces/"+namespace+"/secrets/"+name, nil, &secret)
 	if status := new(kubeenv.StatusError); !errors.As(err, &status) || status.Code != http.StatusNotFound {
 		must(c.t, err)
 	}
 	return string(secret.Data["password"])
 }
 
-func (c *cluster) awaitReason(namespace, name, reason string) {
+func (c *installation) awaitReason(namespace, name, reason string) {
 	c.t.Helper()
 	eventually(c.t, name+" has the reason "+reason, func() bool {
 		var user meta.KafkaUser
-		must(c.t, c.env.Do(c.t.Context(), http.MethodGet, "/apis/kaas.io/v1alpha1/namespaces/"+namespace+"/kafkausers/"+name, nil, &user))
+		must(c.t, c.Kubernetes.Do(c.t.Context(), http.MethodGet, "/apis/kaas.io/v1alpha1/namespaces/"+namespace+"/kafkausers/"+name, nil, &user))
 		ready := meta.FindCondition(user.Status.Conditions, meta.ConditionReady)
 		return ready != nil && ready.Reason == reason && user.Status.ObservedGeneration == user.Metadata.Generation
 	})
 }
 
-func (c *cluster) client(address string, options ...kgo.Opt) *kgo.Client {
-	c.t.Helper()
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(address))...)
-	must(c.t, err)
-	c.t.Cleanup(client.Close)
-	return client
-}
+func (c *installation) admin() *kadm.Client { return c.broker.Admin(c.t) }
 
-func (c *cluster) admin() *kadm.Client { return kadm.NewClient(c.client(c.plain)) }
-
-func (c *cluster) clientOf(user, password string) *kgo.Client {
-	return c.client(c.sasl, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
+func (c *installation) clientOf(user, password string) *kgo.Client {
+	login := scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
+	return c.broker.Client(c.t, kgo.SeedBrokers(c.broker.SASLAddress), kgo.SASL(login))
 }
 
 // logsIn fails the test for any error but SASL_AUTHENTICATION_FAILED.
-func (c *cluster) logsIn(user, password string) bool {
+func (c *installation) logsIn(user, password string) bool {
 	c.t.Helper()
 	client := c.clientOf(user, password)
 	defer client.Close()
@@ -211,12 +191,12 @@ func (c *cluster) logsIn(user, password string) bool {
 	return err == nil
 }
 
-func (c *cluster) awaitLogin(user, password string) {
+func (c *installation) awaitLogin(user, password string) {
 	c.t.Helper()
 	eventually(c.t, user+" logs in with "+password, func() bool { return c.logsIn(user, password) })
 }
 
-func (c *cluster) refuses(user, password string) {
+func (c *installation) refuses(user, password string) {
 	c.t.Helper()
 	if c.logsIn(user, password) {
 		c.t.Errorf("%s logs in with %s", user, password)
@@ -224,11 +204,11 @@ func (c *cluster) refuses(user, password string) {
 }
 
 // saved reports whether the broker's volume has a user's resource and its keys.
-func (c *cluster) saved(user string) bool {
+func (c *installation) saved(user string) bool {
 	c.t.Helper()
-	uid := c.kubectl(c.namespace, "get", "kafkauser", user, "-o", "jsonpath={.metadata.uid}")
+	uid := c.kubectl(c.Namespace, "get", "kafkauser", user, "-o", "jsonpath={.metadata.uid}")
 	var resource, keys bool
-	must(c.t, filepath.WalkDir(filepath.Dir(c.properties), func(path string, _ fs.DirEntry, _ error) error {
+	must(c.t, filepath.WalkDir(c.broker.Dir, func(path string, _ fs.DirEntry, _ error) error {
 		// Directories, and files that are replaced meanwhile, cannot be read.
 		if text, err := os.ReadFile(path); err == nil && strings.Contains(string(text), uid) && filepath.Ext(path) != ".tmp" {
 			isKeys := filepath.Base(path) == "scram-keys.json"

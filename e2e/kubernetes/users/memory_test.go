@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"kaas/e2e/process"
 	"kaas/internal/base/parallel"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/kubeenv"
 	"kaas/internal/testkit/testutil"
 )
@@ -38,7 +38,7 @@ func TestTenThousandTopicsAndUsersFitTheChartsLimits(t *testing.T) {
 	t.Cleanup(env.Stop)
 	namespace, err := env.Namespace(t.Context())
 	must(t, err)
-	c := newClusterIn(t, env, "many", namespace)
+	c := newInstallationIn(t, env, "many", namespace)
 
 	operator := c.startLimited("operator", 256<<20)
 	must(t, cmp.Or(parallel.Map(count, 8, c.createTopicAndUser)...))
@@ -76,7 +76,7 @@ func TestTenThousandTopicsAndUsersFitTheChartsLimits(t *testing.T) {
 func manyName(i int) string { return fmt.Sprintf("payments-service-%05d", i) }
 
 // createTopicAndUser stores both as kubectl apply does, with a copy in an annotation.
-func (c *cluster) createTopicAndUser(i int) error {
+func (c *installation) createTopicAndUser(i int) error {
 	for plural, manifest := range map[string]string{"kafkatopics": manyTopic, "kafkausers": manyUser} {
 		manifest = strings.ReplaceAll(manifest, "NAME", manyName(i))
 		var object map[string]any
@@ -88,8 +88,8 @@ func (c *cluster) createTopicAndUser(i int) error {
 			"labels":      map[string]string{"kaas.io/cluster": "many", "team": "payments"},
 			"annotations": map[string]string{"kubectl.kubernetes.io/last-applied-configuration": manifest},
 		}
-		path := "/apis/kaas.io/v1alpha1/namespaces/" + c.namespace + "/" + plural
-		if err := c.env.Do(c.t.Context(), http.MethodPost, path, object, nil); err != nil {
+		path := "/apis/kaas.io/v1alpha1/namespaces/" + c.Namespace + "/" + plural
+		if err := c.Kubernetes.Do(c.t.Context(), http.MethodPost, path, object, nil); err != nil {
 			return err
 		}
 	}
@@ -104,13 +104,17 @@ type limited struct {
 	group                *process.Cgroup
 }
 
-func (c *cluster) startLimited(command string, limitBytes int64) *limited {
+func (c *installation) startLimited(command string, limitBytes int64) *limited {
 	c.t.Helper()
 	address, err := process.FreeAddress()
 	must(c.t, err)
 	group := process.MemoryCgroup(c.t, limitBytes)
-	line := group.Command(os.Getenv("KAAS_BIN"), command, c.properties,
-		"--kubeconfig", c.accounts[command].Kubeconfig, "--override", "http.address="+address)
+	account := c.Accounts.Broker
+	if command == "operator" {
+		account = c.Accounts.Operator
+	}
+	line := group.Command(harness.Binary(c.t), command, c.broker.ConfigFile(),
+		"--kubeconfig", account.Kubeconfig, "--override", "http.address="+address)
 	p, err := process.Start("", line[0], line[1:]...)
 	must(c.t, err)
 	c.t.Cleanup(p.Kill)

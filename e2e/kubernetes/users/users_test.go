@@ -3,15 +3,11 @@
 package users
 
 import (
-	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,8 +18,8 @@ import (
 
 func TestPasswordsOfAUser(t *testing.T) {
 	ns := newNamespace(t)
-	c := newCluster(t, "blue", ns)
-	c.start("operator", "broker")
+	c := newInstallation(t, "blue", ns)
+	c.start()
 	manifests := userManifest("blue", "alice", "") + "---\n" + userManifest("blue", "bob", "own")
 	c.apply(ns, manifests)
 
@@ -39,7 +35,7 @@ func TestPasswordsOfAUser(t *testing.T) {
 	c.awaitLogin("bob", "second-of-bob")
 	c.refuses("bob", "first-of-bob")
 
-	diff := c.env.Command(t.Context(), "diff", "--namespace="+ns, "-f", "-")
+	diff := c.Kubernetes.Command(t.Context(), "diff", "--namespace="+ns, "-f", "-")
 	diff.Stdin = strings.NewReader(manifests)
 	if output, err := diff.CombinedOutput(); err != nil {
 		t.Errorf("kubectl diff: %v\n%s", err, output)
@@ -71,7 +67,7 @@ func TestPasswordsOfAUser(t *testing.T) {
 }
 
 // grantAndLimit gives a user an ACL and a quota by Kafka requests, which rewrite its resource.
-func grantAndLimit(c *cluster, user, password string) {
+func grantAndLimit(c *installation, user, password string) {
 	t, admin := c.t, c.admin()
 	_, err := admin.CreateTopic(t.Context(), 1, 1, nil, "orders")
 	must(t, err)
@@ -100,7 +96,7 @@ func grantAndLimit(c *cluster, user, password string) {
 	}
 }
 
-func checkNothingSecretIsVisible(c *cluster, passwords ...string) {
+func checkNothingSecretIsVisible(c *installation, passwords ...string) {
 	t := c.t
 	hidden := []string{"storedKey", "passwordCheck"}
 	for _, password := range passwords {
@@ -109,7 +105,7 @@ func checkNothingSecretIsVisible(c *cluster, passwords ...string) {
 	var list struct {
 		Items []struct{ Data map[string][]byte }
 	}
-	must(t, json.Unmarshal([]byte(c.kubectl(c.namespace, "get", "secrets", "--field-selector=type=kaas.io/scram-keys", "-o", "json")), &list))
+	must(t, json.Unmarshal([]byte(c.kubectl(c.Namespace, "get", "secrets", "--field-selector=type=kaas.io/scram-keys", "-o", "json")), &list))
 	if len(list.Items) == 0 {
 		t.Fatal("there is no key Secret")
 	}
@@ -122,10 +118,8 @@ func checkNothingSecretIsVisible(c *cluster, passwords ...string) {
 			hidden = append(hidden, user.Salt, user.StoredKey, user.ServerKey)
 		}
 	}
-	visible := c.kubectl(c.namespace, "get", "kafkausers,events", "-o", "yaml", "--show-managed-fields")
-	for _, log := range c.logs {
-		visible += log.String()
-	}
+	visible := c.kubectl(c.Namespace, "get", "kafkausers,events", "-o", "yaml", "--show-managed-fields")
+	visible += c.Operator.Said.String() + c.broker.Log()
 	for _, text := range hidden {
 		if strings.Contains(visible, text) {
 			t.Errorf("%q is in the users, the Events or a log", text)
@@ -135,8 +129,8 @@ func checkNothingSecretIsVisible(c *cluster, passwords ...string) {
 
 func TestTwoClustersAndAnotherNamespace(t *testing.T) {
 	ns, team := newNamespace(t), newNamespace(t)
-	blue, green := newCluster(t, "blue", ns, team), newCluster(t, "green", ns)
-	blue.start("operator", "broker")
+	blue, green := newInstallation(t, "blue", ns, team), newInstallation(t, "green", ns)
+	blue.start()
 	blue.setPassword(ns, "own", "of-the-cluster")
 	blue.setPassword(team, "own", "of-the-team")
 	blue.apply(team, userManifest("blue", "alice", "")+"---\n"+userManifest("blue", "bob", "own"))
@@ -145,7 +139,7 @@ func TestTwoClustersAndAnotherNamespace(t *testing.T) {
 	blue.awaitReason(ns, "carol", "Reconciled")
 	carol := blue.password(ns, "carol")
 
-	green.start("operator", "broker")
+	green.start()
 	green.awaitReason(ns, "dave", "Reconciled")
 	green.awaitLogin("dave", green.password(ns, "dave"))
 	green.refuses("carol", carol)
@@ -161,13 +155,12 @@ func TestTwoClustersAndAnotherNamespace(t *testing.T) {
 }
 
 func TestInitialUsersAreRefused(t *testing.T) {
-	c := newCluster(t, "blue", newNamespace(t))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	broker := exec.CommandContext(ctx, os.Getenv("KAAS_BIN"), "broker", c.properties, "--kubeconfig", c.accounts["broker"].Kubeconfig)
-	broker.Env = append(os.Environ(), "KAFKA_CLIENT_USERS=alice", "KAFKA_CLIENT_PASSWORDS=of-alice")
-	if output, err := broker.CombinedOutput(); err == nil || !strings.Contains(string(output), "KAFKA_CLIENT_USERS is not supported in cluster mode") {
-		t.Errorf("the broker ended with %v:\n%s", err, output)
+	c := newInstallation(t, "blue", newNamespace(t))
+	c.broker.Env = []string{"KAFKA_CLIENT_USERS=alice", "KAFKA_CLIENT_PASSWORDS=of-alice"}
+	c.broker.Launch()
+	code := c.broker.AwaitExit()
+	if code == 0 || !strings.Contains(c.broker.Log(), "KAFKA_CLIENT_USERS is not supported in cluster mode") {
+		t.Errorf("the broker ended with %d", code)
 	}
 }
 
@@ -175,18 +168,18 @@ func TestInitialUsersAreRefused(t *testing.T) {
 func TestLoginsWithoutAPIServer(t *testing.T) {
 	testutil.Nightly(t, "a variant of TestAPIServerKilledUnderLoad")
 	ns := newNamespace(t)
-	c := newCluster(t, "blue", ns)
-	c.start("operator", "broker")
+	c := newInstallation(t, "blue", ns)
+	c.start()
 	c.setPassword(ns, "own", "before")
 	c.apply(ns, userManifest("blue", "bob", "own"))
 	c.awaitLogin("bob", "before")
 	eventually(t, "the broker has saved the user and its keys", func() bool { return c.saved("bob") })
 
-	c.env.KillAPIServer()
-	c.running["broker"].Kill()
-	c.start("broker")
+	c.Kubernetes.KillAPIServer()
+	c.broker.Kill()
+	c.broker.Start()
 	loggedIn := c.logsIn("bob", "before")
-	must(t, c.env.StartAPIServer())
+	must(t, c.Kubernetes.StartAPIServer())
 	if !loggedIn {
 		t.Error("bob cannot log in after a restart without the API server")
 	}
