@@ -21,7 +21,7 @@ func TestArchivedBlobIsNotGivenUp(t *testing.T) {
 	b.awaitStorageError("orders", 1)
 	b.read("orders", 2, 4)
 	eventually(t, "the log names the cause", func() bool { return len(b.complaints("archive tier")) > 0 })
-	k.refused("archive tier", "restore", k.url, "--copy", "--skip-damaged", "--config", k.broker().config())
+	k.refused("archive tier", "restore", k.url, "--copy", "--skip-damaged", "--config", k.broker().ConfigFile())
 	must(t, server.SetTier(key, "Hot"))
 	b.read("orders", 0, 4)
 }

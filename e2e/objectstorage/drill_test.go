@@ -35,10 +35,10 @@ func TestDrillOfTheGuide(t *testing.T) {
 	must(t, err)
 	t.Cleanup(reader.Close)
 	drill, said := k.broker(), ""
-	ours := strings.NewReplacer("s3://backups/shop", k.url, "/srv/drill", drill.volume, "127.0.0.1:19092", drill.address)
+	ours := strings.NewReplacer("s3://backups/shop", k.url, "/srv/drill", drill.LogDir, "127.0.0.1:19092", drill.Address)
 	for line := range strings.Lines(ours.Replace(script)) {
 		arguments, isKaas := strings.CutPrefix(line, "kaas ")
-		if !isKaas || !strings.Contains(line, drill.volume) && !strings.Contains(line, drill.address) {
+		if !isKaas || !strings.Contains(line, drill.LogDir) && !strings.Contains(line, drill.Address) {
 			t.Fatalf("this test cannot adapt the guide's line %q", line)
 		}
 		command := append(s3env.EndpointVariables(reader.Endpoint), "bash", "-o", "pipefail", "-c", `exec "$KAAS_BIN" `+arguments)

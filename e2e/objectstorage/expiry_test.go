@@ -15,6 +15,6 @@ func TestExpiredObjectIsUploadedAgain(t *testing.T) {
 	b.awaitCut()
 	b.destroy()
 	b = k.broker()
-	k.run("restore", k.url, "--config", b.config())
+	k.run("restore", k.url, "--config", b.ConfigFile())
 	b.start().read("orders", 0, 3)
 }

@@ -44,11 +44,11 @@ func TestOutageBlocksNothing(t *testing.T) {
 					t.Errorf("a start, a produce and a fetch took %v", took)
 				}
 				eventually(t, "the broker tries the bucket", func() bool { return k.Counts().Total() > faults.Total() })
-				if cut := b.metric("kaas_backup_last_cut_timestamp_seconds"); cut != 0 {
+				if cut := b.Metric("kaas_backup_last_cut_timestamp_seconds"); cut != 0 {
 					t.Errorf("the broker reports a cut at %f", cut)
 				}
 				if round == 0 {
-					b.process.Kill()
+					b.Kill()
 				}
 			}
 			k.Set(s3env.Faults{})
@@ -68,7 +68,7 @@ func TestSilentBucketDoesNotHoldAStop(t *testing.T) {
 	k.Set(s3env.Faults{BlackHole: true})
 	b.write("orders", 1)
 	began := time.Now()
-	if b.stop(); time.Since(began) > 25*time.Second || len(b.complaints("last cut")) != 1 { // Kubernetes kills after 30 s
+	if b.StopCleanly(); time.Since(began) > 25*time.Second || len(b.complaints("last cut")) != 1 { // Kubernetes kills after 30 s
 		t.Errorf("the stop took %v, with the warnings %q", time.Since(began), b.complaints(""))
 	}
 }
@@ -83,15 +83,15 @@ func TestDamagedObjectFailsTheRestore(t *testing.T) {
 	}
 	key := k.objectWith("damaged", 1)
 	b.awaitCut()
-	b.stop()
+	b.StopCleanly()
 	for name, damage := range damages {
 		t.Log(name)
 		repair := damage(t, key)
 		k.refused("damaged-0", "restore", k.url, "--verify-only")
 		next := k.broker()
-		k.refused("damaged-0", "restore", k.url, "--copy", "--config", next.config())
+		k.refused("damaged-0", "restore", k.url, "--copy", "--config", next.ConfigFile())
 		if name == "missing" {
-			if out := k.run("restore", k.url, "--copy", "--skip-damaged", "--config", next.config()); !strings.Contains(out, "damaged-0") {
+			if out := k.run("restore", k.url, "--copy", "--skip-damaged", "--config", next.ConfigFile()); !strings.Contains(out, "damaged-0") {
 				t.Errorf("the restore does not name what it skips:\n%s", out)
 			}
 			next.start().read("intact", 0, 3)
@@ -132,10 +132,10 @@ func TestWrongSetupGivesOneMessage(t *testing.T) {
 			b.start().create("orders")
 			b.write("orders", 1)
 			b.awaitMetric("kaas_backup_failed_rounds_total", 3)
-			if found := b.complaints(k.url); len(found) != 1 || !strings.Contains(found[0], want) || strings.Contains(b.process.Said.String(), "hunter2") {
+			if found := b.complaints(k.url); len(found) != 1 || !strings.Contains(found[0], want) || strings.Contains(b.LatestLog(), "hunter2") {
 				t.Errorf("want one message with %q, got %q", want, found)
 			}
-			for _, arguments := range [][]string{{"backup", k.url, "--config", b.config()}, {"restore", k.url, "--config", k.broker().config()}} {
+			for _, arguments := range [][]string{{"backup", k.url, "--config", b.ConfigFile()}, {"restore", k.url, "--config", k.broker().ConfigFile()}} {
 				if out := k.refused(want, arguments...); strings.Count(out, "\n") != 1 || strings.Contains(out, "hunter2") {
 					t.Errorf("want one line, got\n%s", out)
 				}
@@ -149,7 +149,7 @@ func TestMalformedURLIsRefusedAtOnce(t *testing.T) {
 	k := newBucket(t)
 	for _, url := range []string{"s3:/kaas", k.Endpoint + "/kaas", "s3://key:hunter2@kaas/prefix"} {
 		b := k.broker("object.storage.url=" + url)
-		for _, arguments := range [][]string{{"broker", b.config()}, {"backup", url}, {"restore", url, "--config", k.broker().config()}} {
+		for _, arguments := range [][]string{{"broker", b.ConfigFile()}, {"backup", url}, {"restore", url, "--config", k.broker().ConfigFile()}} {
 			if out := k.refused("s3://bucket/prefix", arguments...); strings.Contains(out, "hunter2") {
 				t.Errorf("the password is in %q", out)
 			}
@@ -161,7 +161,7 @@ func TestMalformedURLIsRefusedAtOnce(t *testing.T) {
 }
 
 // awaitRefusal requires that a broker says once why it does not archive, and still serves.
-func (b *broker) awaitRefusal() {
+func (b *site) awaitRefusal() {
 	b.t.Helper()
 	b.awaitMetric("kaas_backup_refused", 1)
 	b.create("refused")
@@ -173,9 +173,9 @@ func (b *broker) awaitRefusal() {
 }
 
 // clone returns a broker on a copy of a stopped broker's volume.
-func (b *broker) clone() *broker {
+func (b *site) clone() *site {
 	other := b.broker()
-	must(b.t, exec.Command("cp", "-a", b.volume, other.volume).Run())
+	must(b.t, exec.Command("cp", "-a", b.LogDir, other.LogDir).Run())
 	return other
 }
 
@@ -197,27 +197,27 @@ func TestOtherWritersAreRefused(t *testing.T) {
 	b := k.broker().start()
 	b.create("orders")
 	b.write("orders", 2)
-	b.stop()
+	b.StopCleanly()
 	snapshot := b.clone()
 	b.start().write("orders", 1)
 	b.awaitCut()
 	claims := k.keys("claims/")
 
 	k.broker().refusesToStart("kaas restore")
-	for _, other := range []*broker{k.broker().format().start(), snapshot.startReplaced()} {
+	for _, other := range []*site{k.broker().format().start(), snapshot.startReplaced()} {
 		other.awaitRefusal()
-		k.refused(k.url, "backup", k.url, "--config", other.config())
+		k.refused(k.url, "backup", k.url, "--config", other.ConfigFile())
 	}
 	drill := k.restore("--copy").start()
 	drill.create("refused")
-	drill.stop()
-	k.refused("--force", "restore", k.url, "--config", k.broker().config()) // the cluster is alive
+	drill.StopCleanly()
+	k.refused("--force", "restore", k.url, "--config", k.broker().ConfigFile()) // the cluster is alive
 	if now := k.keys("claims/"); now[len(now)-1] != claims[len(claims)-1] {
 		t.Errorf("the claims went from %q to %q", claims, now)
 	}
 
 	// A single backup of the right volume leaves the archiver running.
-	k.run("backup", k.url, "--config", b.config())
+	k.run("backup", k.url, "--config", b.ConfigFile())
 	b.write("orders", 1)
 	b.awaitCut()
 	k.wantOnly(4)
@@ -233,7 +233,7 @@ func TestOldClusterAfterARestoreIsRefused(t *testing.T) {
 	restored := k.restore("--force").start()
 	old.awaitRefusal()
 	old.write("orders", 3)
-	old.stop()
+	old.StopCleanly()
 	old.startReplaced()
 	restored.write("orders", 1)
 	restored.awaitCut()
@@ -243,8 +243,8 @@ func TestOldClusterAfterARestoreIsRefused(t *testing.T) {
 // TestLossOnTheVolumeStaysInTheBucket also shows that the other partitions' backup goes on.
 func TestLossOnTheVolumeStaysInTheBucket(t *testing.T) {
 	t.Parallel()
-	remove := func(paths func(*broker) []string) func(*broker) {
-		return func(b *broker) {
+	remove := func(paths func(*site) []string) func(*site) {
+		return func(b *site) {
 			for _, path := range paths(b) {
 				_, err := os.Stat(path)
 				must(b.t, err)
@@ -252,14 +252,14 @@ func TestLossOnTheVolumeStaysInTheBucket(t *testing.T) {
 			}
 		}
 	}
-	segment := func(base int64) func(*broker) {
-		return remove(func(b *broker) []string { return []string{b.segmentFile("orders", base)} })
+	segment := func(base int64) func(*site) {
+		return remove(func(b *site) []string { return []string{b.segmentFile("orders", base)} })
 	}
 	sampled := testutil.Sample(t, 3)
-	for name, lose := range testutil.Sorted(map[string]func(*broker){
+	for name, lose := range testutil.Sorted(map[string]func(*site){
 		"first segment": segment(0), "middle segment": segment(1), "last segment": segment(3),
-		"partition":      remove(func(b *broker) []string { return []string{filepath.Dir(b.segmentFile("orders", 0))} }),
-		"half a segment": func(b *broker) { must(b.t, os.Truncate(b.segmentFile("orders", 1), 1000)) },
+		"partition":      remove(func(b *site) []string { return []string{filepath.Dir(b.segmentFile("orders", 0))} }),
+		"half a segment": func(b *site) { must(b.t, os.Truncate(b.segmentFile("orders", 1), 1000)) },
 	}) {
 		for _, when := range []string{"running", "stopped"} {
 			if !sampled() {
@@ -275,7 +275,7 @@ func TestLossOnTheVolumeStaysInTheBucket(t *testing.T) {
 				k.objectWith("orders", 2)
 				b.awaitCut()
 				if when == "stopped" {
-					b.stop()
+					b.StopCleanly()
 				}
 				if lose(b); when == "stopped" {
 					b.start()

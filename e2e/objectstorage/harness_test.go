@@ -6,15 +6,12 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"maps"
 	"math"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/s3env"
 	"kaas/internal/testkit/testutil"
 )
@@ -120,126 +118,66 @@ func (k *bucket) refused(want string, arguments ...string) string {
 }
 
 // restore returns a new broker, not yet started, on a volume that is restored with the flags.
-func (k *bucket) restore(flags ...string) *broker {
+func (k *bucket) restore(flags ...string) *site {
 	k.t.Helper()
 	b := k.broker()
-	k.t.Log(b.run(append([]string{"restore", k.url, "--config", b.config()}, flags...)...))
+	k.t.Log(b.run(append([]string{"restore", k.url, "--config", b.ConfigFile()}, flags...)...))
 	return b
 }
 
-// broker is a standalone broker with its volume.
-type broker struct {
+// site is a standalone broker with its volume, and the bucket that it archives to.
+type site struct {
+	*harness.Broker
 	*bucket
-	volume, address, http string
-	settings              []string
-	process               *process.Process
 }
 
 // broker returns a broker with an empty volume that archives to the bucket once it is started.
-func (k *bucket) broker(more ...string) *broker {
-	b := &broker{bucket: k, volume: filepath.Join(testutil.MemoryDir(k.t), "data"), settings: slices.Concat(settings, []string{"object.storage.url=" + k.url}, more)}
-	var err error
-	b.address, err = process.FreeAddress()
-	must(k.t, err)
-	b.http, err = process.FreeAddress()
-	must(k.t, err)
-	return b
-}
-
-// config writes the configuration file and returns its path.
-func (b *broker) config() string {
-	path := filepath.Join(filepath.Dir(b.volume), "server.properties")
-	lines := append([]string{"listeners=PLAINTEXT://" + b.address, "http.address=" + b.http, "log.dirs=" + b.volume}, b.settings...)
-	must(b.t, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o644))
-	return path
-}
-
-func (b *broker) launch() {
-	p, err := process.Start("", "env", slices.Concat(b.environment, []string{os.Getenv("KAAS_BIN"), "broker", b.config()})...)
-	must(b.t, err)
-	b.process = p
-	b.t.Cleanup(func() {
-		if p.Kill(); b.t.Failed() {
-			b.t.Logf("the log of the broker on %s:\n%s", b.volume, p.Said)
-		}
+func (k *bucket) broker(more ...string) *site {
+	b := harness.NewBroker(k.t, harness.Options{
+		Dir:      testutil.MemoryDir(k.t),
+		HTTP:     true,
+		Settings: slices.Concat(settings, []string{"object.storage.url=" + k.url}, more),
+		Probe:    (*harness.Broker).Ready,
 	})
+	return &site{Broker: b, bucket: k}
 }
 
-func (b *broker) ended() bool {
-	select {
-	case <-b.process.Ended():
-		return true
-	default:
-		return false
-	}
+// launch starts the broker with the bucket's current environment, and does not wait for it.
+func (b *site) launch() {
+	b.Env = b.environment
+	b.Launch()
 }
 
-func (b *broker) start() *broker {
+func (b *site) start() *site {
 	b.t.Helper()
 	b.launch()
-	eventually(b.t, "the broker is ready", func() bool { return b.ended() || b.get("/readyz") == "ready\n" })
-	if b.ended() {
-		b.t.Fatal("the broker ended at its start")
-	}
+	b.AwaitReady()
 	return b
-}
-
-func (b *broker) stop() {
-	b.t.Helper()
-	if code := b.process.Stop(); code != 0 {
-		b.t.Fatalf("the broker exited with %d", code)
-	}
 }
 
 // destroy kills the broker and removes its whole volume.
-func (b *broker) destroy() {
-	b.process.Kill()
-	must(b.t, os.RemoveAll(b.volume))
+func (b *site) destroy() {
+	b.Kill()
+	must(b.t, os.RemoveAll(b.LogDir))
 }
 
-// get returns the body of an HTTP response, or the error as text.
-func (b *broker) get(path string) string {
-	response, err := http.Get("http://" + b.http + path)
-	if err != nil {
-		return err.Error()
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if err != nil {
-		return err.Error()
-	}
-	return string(body)
-}
-
-// metric returns the value of a series, or -1 if the broker has none.
-func (b *broker) metric(series string) float64 {
-	for line := range strings.Lines(b.get("/metrics")) {
-		if text, ok := strings.CutPrefix(line, series+" "); ok {
-			value, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
-			must(b.t, err)
-			return value
-		}
-	}
-	return -1
-}
-
-func (b *broker) awaitMetric(series string, atLeast float64) {
+func (b *site) awaitMetric(series string, atLeast float64) {
 	b.t.Helper()
-	eventually(b.t, fmt.Sprintf("%s is at least %f", series, atLeast), func() bool { return b.metric(series) >= atLeast })
+	eventually(b.t, fmt.Sprintf("%s is at least %f", series, atLeast), func() bool { return b.Metric(series) >= atLeast })
 }
 
 // awaitCut waits until the broker says that all it has acknowledged can be restored, and returns the
 // cut's time. The present time could select a cut that is under way and gets what the test does next.
-func (b *broker) awaitCut() time.Time {
+func (b *site) awaitCut() time.Time {
 	b.t.Helper()
 	const lastCut = "kaas_backup_last_cut_timestamp_seconds"
 	b.awaitMetric(lastCut, float64(time.Now().UnixMilli()+1)/1000)
-	return time.UnixMilli(int64(math.Round(b.metric(lastCut) * 1000)))
+	return time.UnixMilli(int64(math.Round(b.Metric(lastCut) * 1000)))
 }
 
 // complaints returns the warnings and errors in the log that have a text.
-func (b *broker) complaints(text string) (found []string) {
-	for line := range strings.Lines(b.process.Said.String()) {
+func (b *site) complaints(text string) (found []string) {
+	for line := range strings.Lines(b.LatestLog()) {
 		if (strings.Contains(line, "WARN") || strings.Contains(line, "ERROR")) && strings.Contains(line, text) {
 			found = append(found, line)
 		}
@@ -247,18 +185,19 @@ func (b *broker) complaints(text string) (found []string) {
 	return found
 }
 
-func (b *broker) client(options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.address), kgo.MetadataMinAge(100 * time.Millisecond), kgo.AlwaysRetryEOF(), kgo.RequestRetries(1000),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })}, options...)...)
-	must(b.t, err)
-	b.t.Cleanup(client.Close)
-	return client
+// client returns a client that keeps retrying while the broker restarts.
+func (b *site) client(options ...kgo.Opt) *kgo.Client {
+	defaults := []kgo.Opt{
+		kgo.MetadataMinAge(100 * time.Millisecond), kgo.AlwaysRetryEOF(), kgo.RequestRetries(1000),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
+	}
+	return b.Client(b.t, append(defaults, options...)...)
 }
 
-func (b *broker) admin() *kadm.Client { return kadm.NewClient(b.client()) }
+func (b *site) admin() *kadm.Client { return kadm.NewClient(b.client()) }
 
 // create makes a topic with one partition. Each write fills a segment.
-func (b *broker) create(topic string, configs ...string) {
+func (b *site) create(topic string, configs ...string) {
 	b.t.Helper()
 	set := map[string]*string{"segment.bytes": new("1048576")}
 	for _, config := range configs {
@@ -274,7 +213,7 @@ func value(topic string, offset int64) string {
 }
 
 // write appends n records, each of which fills more than half a segment and names its offset.
-func (b *broker) write(topic string, n int) {
+func (b *site) write(topic string, n int) {
 	b.t.Helper()
 	client, end := b.client(kgo.ProducerBatchCompression(kgo.NoCompression())), b.offset(topic, latest)
 	for offset := end; offset < end+int64(n); offset++ {
@@ -285,7 +224,7 @@ func (b *broker) write(topic string, n int) {
 // The timestamps with which ListOffsets asks for the ends of a log.
 const latest, earliest, earliestLocal = -1, -2, -4
 
-func (b *broker) offset(topic string, timestamp int64) (offset int64) {
+func (b *site) offset(topic string, timestamp int64) (offset int64) {
 	b.t.Helper()
 	admin := b.admin()
 	defer admin.Close()
@@ -301,7 +240,7 @@ func (b *broker) offset(topic string, timestamp int64) (offset int64) {
 }
 
 // read requires the records of write from an offset up to the end of the log.
-func (b *broker) read(topic string, from, end int64) {
+func (b *site) read(topic string, from, end int64) {
 	b.t.Helper()
 	if got := b.offset(topic, latest); got != end {
 		b.t.Fatalf("%s ends at %d, want %d", topic, got, end)
@@ -322,8 +261,8 @@ func (b *broker) read(topic string, from, end int64) {
 	}
 }
 
-func (b *broker) segmentFile(topic string, base int64) string {
-	return filepath.Join(b.volume, topic+"-0", fmt.Sprintf("%020d.log", base))
+func (b *site) segmentFile(topic string, base int64) string {
+	return filepath.Join(b.LogDir, topic+"-0", fmt.Sprintf("%020d.log", base))
 }
 
 // flipByte damages the middle of an object, and returns the function that repairs it.
@@ -363,11 +302,4 @@ var damages = map[string]func(*testing.T, string) func(){
 		must(t, server.Put(key, []byte("short")))
 		return repair
 	},
-}
-
-// exitCode waits until the broker ends by itself.
-func (b *broker) exitCode() int {
-	b.t.Helper()
-	eventually(b.t, "the broker ends", b.ended)
-	return b.process.Stop()
 }

@@ -26,25 +26,23 @@ func TestBackgroundWorkInLittleMemory(t *testing.T) {
 	testutil.Nightly(t, "it moves 600 MB for each limit")
 	const topics, records, browsers = 24, 40, 30
 	source := newBucket(t).broker("object.storage.url=")
-	source.volume = filepath.Join(t.TempDir(), "data")
+	source.LogDir = filepath.Join(t.TempDir(), "data")
 	source.start()
 	for i := range topics {
 		source.create(fmt.Sprint("t", i), "segment.bytes=10000000")
 		source.write(fmt.Sprint("t", i), records)
 	}
 	file := filepath.Join(t.TempDir(), "source.properties")
-	must(t, os.WriteFile(file, []byte("bootstrap.servers="+source.address), 0o600))
+	must(t, os.WriteFile(file, []byte("bootstrap.servers="+source.Address), 0o600))
 
 	for _, limitMiB := range []int64{128, 256, 1024} {
 		t.Run(fmt.Sprint(limitMiB, "MiB"), func(t *testing.T) {
 			group := process.MemoryCgroup(t, limitMiB<<20)
 			b := newBucket(t).broker("mirror.source.config="+file, "mirror.sync.interval.ms=500",
 				"remote.log.storage.system.enable=true", "http.console.messages.enable=true", "object.storage.interval.ms=2000")
-			b.volume = filepath.Join(t.TempDir(), "data") // files in memory would count against the limit
-			environment := b.environment
-			b.environment = append(environment, group.Command()...) // env runs what follows the variables
+			b.LogDir = filepath.Join(t.TempDir(), "data") // files in memory would count against the limit
+			b.Wrapper = group.Command()
 			b.start()
-			b.environment = environment
 			began := time.Now()
 			passed := func(what string) {
 				t.Logf("%s after %.1f s, with %d MiB beside the page cache", what, time.Since(began).Seconds(), group.ChargedBytes()>>20)
@@ -58,7 +56,7 @@ func TestBackgroundWorkInLittleMemory(t *testing.T) {
 			for i := range browsers {
 				searching.Go(func() {
 					for pace.Sleep(ctx, 100*time.Millisecond) {
-						if strings.Contains(b.get(fmt.Sprintf("/console/messages?name=t%d&search=absent", i%topics)), "0 found") {
+						if strings.Contains(b.Get(fmt.Sprintf("/console/messages?name=t%d&search=absent", i%topics)), "0 found") {
 							searches.Add(1)
 						}
 					}
@@ -86,7 +84,7 @@ func TestBackgroundWorkInLittleMemory(t *testing.T) {
 			}
 			consuming.Wait()
 			passed("consumed")
-			if b.ended() || searches.Load() == 0 || b.metric("kaas_backup_stale_partitions") != 0 {
+			if b.Exited() || searches.Load() == 0 || b.Metric("kaas_backup_stale_partitions") != 0 {
 				t.Fatalf("after %d searches, the broker has ended or has stale partitions", searches.Load())
 			}
 			b.run("restore", b.url, "--verify-only")

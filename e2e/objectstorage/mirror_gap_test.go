@@ -14,7 +14,7 @@ import (
 	"kaas/internal/testkit/testutil"
 )
 
-func (b *broker) setTopicKey(topic, key, value string) {
+func (b *site) setTopicKey(topic, key, value string) {
 	b.t.Helper()
 	change := []kadm.AlterConfig{{Name: key, Value: &value}}
 	altered, err := b.admin().AlterTopicConfigs(b.t.Context(), change, topic)
@@ -24,7 +24,7 @@ func (b *broker) setTopicKey(topic, key, value string) {
 
 // firstAt returns the offset of the first record for a consumer that has a position in epoch 0.
 // A truncation fails the test.
-func (b *broker) firstAt(topic string, offset int64) int64 {
+func (b *site) firstAt(topic string, offset int64) int64 {
 	b.t.Helper()
 	position := map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(offset).WithEpoch(0)}}
 	client := b.client(kgo.ConsumePartitions(position))
@@ -36,7 +36,7 @@ func (b *broker) firstAt(topic string, offset int64) int64 {
 }
 
 // sourceWithAGap has compacted the offsets 1 to 4 of orders away, and begins an epoch at 5.
-func sourceWithAGap(t *testing.T) *broker {
+func sourceWithAGap(t *testing.T) *site {
 	source := newBucket(t).broker("log.cleaner.backoff.ms=100").start()
 	source.create("orders", "cleanup.policy=compact")
 	write := func(value string, keys ...string) {
@@ -47,7 +47,7 @@ func sourceWithAGap(t *testing.T) *broker {
 		}
 	}
 	write("small", "a", "b", "b", "b", "b")
-	source.process.Kill() // a clean stop would record the present epoch
+	source.Kill() // a clean stop would record the present epoch
 	epochs := filepath.Join(filepath.Dir(source.segmentFile("orders", 0)), "leader-epoch-checkpoint")
 	must(t, os.WriteFile(epochs, []byte("0\n2\n0 0\n3 5\n"), 0o644))
 	source.start()
@@ -61,7 +61,7 @@ func TestOffsetInACopiedGapThatOnlyTheBucketHas(t *testing.T) {
 	t.Parallel()
 	source := sourceWithAGap(t)
 	clientFile := filepath.Join(testutil.MemoryDir(t), "source.properties")
-	must(t, os.WriteFile(clientFile, []byte("bootstrap.servers="+source.address+"\n"), 0o644))
+	must(t, os.WriteFile(clientFile, []byte("bootstrap.servers="+source.Address+"\n"), 0o644))
 	b := newBucket(t).broker(tiering, "mirror.source.config="+clientFile, "mirror.sync.interval.ms=100").start()
 	b.awaitCopy(source, "orders")
 	b.setTopicKey("orders", "remote.storage.enable", "true")

@@ -15,7 +15,7 @@ import (
 )
 
 // awaitCopy waits until the topic has the start, the end and the batches that it has at the source.
-func (b *broker) awaitCopy(source *broker, topic string) {
+func (b *site) awaitCopy(source *site, topic string) {
 	b.t.Helper()
 	here := b.client()
 	original, err := logcopy.Read(b.t.Context(), source.client(), topic, 0)
@@ -36,7 +36,7 @@ func TestTieredMirroredTopic(t *testing.T) {
 	source.create("orders")
 	source.write("orders", 4)
 	clientFile := filepath.Join(testutil.MemoryDir(t), "source.properties")
-	must(t, os.WriteFile(clientFile, []byte("bootstrap.servers="+source.address+"\n"), 0o644))
+	must(t, os.WriteFile(clientFile, []byte("bootstrap.servers="+source.Address+"\n"), 0o644))
 	mirroring := []string{tiering, "mirror.source.config=" + clientFile, "mirror.sync.interval.ms=100"}
 	k := newBucket(t)
 	b := k.broker(mirroring...).start()
@@ -64,25 +64,25 @@ func TestTieredMirroredTopic(t *testing.T) {
 	b.destroy()
 	source.write("orders", 1)
 	b = k.broker(mirroring...)
-	k.run("restore", k.url, "--config", b.config())
+	k.run("restore", k.url, "--config", b.ConfigFile())
 	b.start().awaitCopy(source, "orders")
 
 	// A deleted copy would be mirrored again at once, so its restore runs without the source.
 	before := b.awaitCut().Format(time.RFC3339Nano)
-	b.stop()
-	following := b.settings
-	b.settings = append(following[:len(following):len(following)], "mirror.source.config=")
+	b.StopCleanly()
+	following := b.Settings
+	b.Settings = append(following[:len(following):len(following)], "mirror.source.config=")
 	_, err = b.start().admin().DeleteTopic(t.Context(), "orders")
 	must(t, err)
-	k.run("restore", k.url, "--config", b.config(), "--topic", "orders", "--at", before)
-	k.run("trash", "restore", "orders", "--config", b.config())
+	k.run("restore", k.url, "--config", b.ConfigFile(), "--topic", "orders", "--at", before)
+	k.run("trash", "restore", "orders", "--config", b.ConfigFile())
 	b.awaitCopy(source, "orders")
-	b.stop()
-	b.settings = following
+	b.StopCleanly()
+	b.Settings = following
 	source.write("orders", 1)
 	b.start().awaitCopy(source, "orders")
 
-	k.run("mirror", "promote", "orders", "--force", "--bootstrap", b.address)
+	k.run("mirror", "promote", "orders", "--force", "--bootstrap", b.Address)
 	b.write("orders", 2)
 	b.awaitLocalStart("orders", 9)
 	b.read("orders", 2, 10)
@@ -95,11 +95,11 @@ func TestBackupOfATopicThatIsCopiedAgain(t *testing.T) {
 	source.create("orders")
 	source.write("orders", 2)
 	clientFile := filepath.Join(testutil.MemoryDir(t), "source.properties")
-	must(t, os.WriteFile(clientFile, []byte("bootstrap.servers="+source.address+"\n"), 0o644))
+	must(t, os.WriteFile(clientFile, []byte("bootstrap.servers="+source.Address+"\n"), 0o644))
 	k := newBucket(t)
 	b := k.broker("mirror.source.config="+clientFile, "mirror.sync.interval.ms=100").start()
 	b.awaitCopy(source, "orders")
-	k.run("mirror", "promote", "orders", "--force", "--bootstrap", b.address)
+	k.run("mirror", "promote", "orders", "--force", "--bootstrap", b.Address)
 	b.write("orders", 3)
 	b.awaitCut()
 
@@ -110,7 +110,7 @@ func TestBackupOfATopicThatIsCopiedAgain(t *testing.T) {
 	b.awaitCut()
 	b.destroy()
 	b = k.broker()
-	k.run("restore", k.url, "--config", b.config())
+	k.run("restore", k.url, "--config", b.ConfigFile())
 	b.start().awaitCopy(source, "orders")
 
 	ours, err := b.admin().ListTopics(t.Context())

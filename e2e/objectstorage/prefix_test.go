@@ -13,30 +13,30 @@ import (
 )
 
 // refusesToStart requires exit code 1 and a text in the log.
-func (b *broker) refusesToStart(want string) {
+func (b *site) refusesToStart(want string) {
 	b.t.Helper()
 	b.launch()
-	if b.exitCode() != 1 || !strings.Contains(b.process.Said.String(), want) {
+	if b.AwaitExit() != 1 || !strings.Contains(b.LatestLog(), want) {
 		b.t.Fatalf("want exit code 1 and %q in the log", want)
 	}
 }
 
 // startReplaced starts a broker whose prefix another copy of its volume has taken.
-func (b *broker) startReplaced() *broker {
+func (b *site) startReplaced() *site {
 	b.t.Helper()
 	b.launch()
 	b.awaitMetric("kaas_backup_refused", 1)
-	if reason := b.get("/readyz"); !strings.Contains(reason, "kaas backup --force") {
+	if reason := b.Get("/readyz"); !strings.Contains(reason, "kaas backup --force") {
 		b.t.Errorf("/readyz says %q", reason)
 	}
 	return b
 }
 
 // format makes the volume a cluster's, whose start does not wait for the bucket.
-func (b *broker) format() *broker {
+func (b *site) format() *site {
 	plain := b.broker("object.storage.url=")
-	plain.volume = b.volume
-	plain.start().stop()
+	plain.LogDir = b.LogDir
+	plain.start().StopCleanly()
 	return b
 }
 
@@ -49,13 +49,13 @@ func TestEmptyVolumeWaitsForASlowBucket(t *testing.T) {
 	k.Set(s3env.Faults{Down: true})
 	b.launch()
 	eventually(t, "the broker says why it waits", func() bool {
-		return strings.Contains(b.process.Said.String(), "waiting for "+k.url)
+		return strings.Contains(b.LatestLog(), "waiting for "+k.url)
 	})
 	k.Set(s3env.Faults{})
-	if b.exitCode() != 1 || !strings.Contains(b.process.Said.String(), "kaas restore") {
+	if b.AwaitExit() != 1 || !strings.Contains(b.LatestLog(), "kaas restore") {
 		t.Error("the broker must stop and name kaas restore")
 	}
-	k.run("restore", k.url, "--force", "--config", b.config()) // the volume is still empty
+	k.run("restore", k.url, "--force", "--config", b.ConfigFile()) // the volume is still empty
 }
 
 func TestRunningClusterTakesItsPrefixBack(t *testing.T) {
@@ -63,18 +63,18 @@ func TestRunningClusterTakesItsPrefixBack(t *testing.T) {
 	k := newBucket(t)
 	production := k.broker(tiering).start()
 	production.tier("orders", 3)
-	production.stop()
+	production.StopCleanly()
 	drill := k.restore("--force").start()
 	drill.create("refused")
 	drill.write("orders", 1)
 	drill.awaitCut()
 
 	production.startReplaced().write("orders", 2)
-	k.run("backup", "--force", k.url, "--config", production.config())
+	k.run("backup", "--force", k.url, "--config", production.ConfigFile())
 	drill.awaitMetric("kaas_backup_refused", 1)
 	production.awaitLocalStart("orders", 4)
 	production.awaitCut()
-	if reason := production.get("/readyz"); reason != "ready\n" {
+	if reason := production.Get("/readyz"); reason != "ready\n" {
 		t.Errorf("/readyz says %q", reason)
 	}
 	production.read("orders", 0, 5)
@@ -97,11 +97,11 @@ func TestMoveToAnotherBucket(t *testing.T) {
 	}
 	b := from.broker(tiering).start()
 	b.tier("orders", 3)
-	b.stop()
+	b.StopCleanly()
 	moved := to.broker(tiering)
-	moved.volume = b.volume
+	moved.LogDir = b.LogDir
 	moved.refusesToStart("has no backup")
-	to.refused("lacks 2 segments", "backup", "--force", to.url, "--config", moved.config())
+	to.refused("lacks 2 segments", "backup", "--force", to.url, "--config", moved.ConfigFile())
 	if keys := to.keys(""); len(keys) > 0 {
 		t.Errorf("the wrong prefix has %q", keys)
 	}
@@ -115,13 +115,13 @@ func TestMoveToAnotherBucket(t *testing.T) {
 	syncAllBut("")
 	b.start().write("orders", 1)
 	b.awaitLocalStart("orders", 3)
-	b.stop()
+	b.StopCleanly()
 	moved.refusesToStart("lacks the last cut")
 
 	syncAllBut("")
 	moved.start().write("orders", 1)
 	moved.awaitLocalStart("orders", 4)
-	moved.stop()
+	moved.StopCleanly()
 	b.refusesToStart("lacks the last cut")
 	for _, key := range from.keys("") {
 		must(t, server.Delete(key))

@@ -25,20 +25,20 @@ func TestBackupAndRestoreByURL(t *testing.T) {
 	if requests := k.Counts().Total(); requests > 0 {
 		t.Errorf("a broker without a bucket made %d requests", requests)
 	}
-	k.refused("no ", "restore", k.url, "--config", k.broker().config())
+	k.refused("no ", "restore", k.url, "--config", k.broker().ConfigFile())
 	k.Set(s3env.Faults{Delay: 2600 * time.Millisecond, Only: func(r s3env.Request) bool { return r.Op == s3env.Put && strings.Contains(r.Key, "/segments/") }})
-	if out := k.run("backup", k.url, "--config", b.config()); !strings.Contains(out, " done\n") {
+	if out := k.run("backup", k.url, "--config", b.ConfigFile()); !strings.Contains(out, " done\n") {
 		t.Errorf("a backup of several seconds shows no progress:\n%s", out)
 	}
 	k.Set(s3env.Faults{})
 	first, progress := k.Counts().UpBytes, load.Advance(20)
-	k.run("backup", k.url, "--config", b.config())
+	k.run("backup", k.url, "--config", b.ConfigFile())
 	if second := k.Counts().UpBytes - first; second > first/2 {
 		t.Errorf("the first backup uploaded %d bytes, and the second %d", first, second)
 	}
 	load.Stop()
-	b.process.Kill()
-	k.refused("not empty", "restore", k.url, "--config", b.config())
+	b.Kill()
+	k.refused("not empty", "restore", k.url, "--config", b.ConfigFile())
 	b.destroy()
 
 	k.Set(cloud)
@@ -50,12 +50,12 @@ func TestBackupAndRestoreByURL(t *testing.T) {
 
 func TestVolumeLostUnderLoad(t *testing.T) {
 	t.Parallel()
-	loseVolume(t, func(*broker) {})
+	loseVolume(t, func(*site) {})
 }
 
 // loseVolume kills a broker again and again under an exactly-once load, while the bucket is slow, throttles and loses
 // responses. It then destroys the volume at a random moment. prepare runs once the topics exist.
-func loseVolume(t *testing.T, prepare func(*broker), more ...string) {
+func loseVolume(t *testing.T, prepare func(*site), more ...string) {
 	k := newBucket(t)
 	k.Set(cloud)
 	b := k.broker(more...).start()
@@ -66,7 +66,7 @@ func loseVolume(t *testing.T, prepare func(*broker), more ...string) {
 	random := testutil.Rand(t)
 	for range pipeline.MaxKills() {
 		load.Advance(1 + random.Int64N(200))
-		b.process.Kill()
+		b.Kill()
 		b.start()
 	}
 	progress := load.Advance(50)
@@ -88,7 +88,7 @@ func loseVolume(t *testing.T, prepare func(*broker), more ...string) {
 	// The restored broker is protected in turn.
 	for range 2 {
 		b = k.restore()
-		b.settings = append(b.settings, more...)
+		b.Settings = append(b.Settings, more...)
 		pipeline.Check(t, b.start().client, progress)
 		b.awaitCut()
 		b.destroy()
@@ -129,7 +129,7 @@ func TestCleanStopUploadsEverything(t *testing.T) {
 	b.awaitMetric("kaas_backup_last_cut_timestamp_seconds", 1)
 	b.create("orders")
 	b.write("orders", 3)
-	b.stop()
+	b.StopCleanly()
 	b.destroy()
 	k.restore().start().read("orders", 0, 3)
 }
@@ -158,11 +158,11 @@ func TestUndoADeletion(t *testing.T) {
 	if must(t, err); topics.Has("deleted") || newest.offset("truncated", earliest) != 2 {
 		t.Errorf("the newest cut has the topics %v, and truncated starts at %d", topics.Names(), newest.offset("truncated", earliest))
 	}
-	k.refused("window", "restore", k.url, "--config", k.broker().config(), "--at", time.Now().Add(-25*time.Hour).Format(time.RFC3339))
+	k.refused("window", "restore", k.url, "--config", k.broker().ConfigFile(), "--at", time.Now().Add(-25*time.Hour).Format(time.RFC3339))
 
 	// One topic comes back while the broker runs.
-	t.Log(k.run("restore", k.url, "--config", b.config(), "--topic", "deleted", "--at", before))
-	k.run("trash", "restore", "deleted", "--config", b.config())
+	t.Log(k.run("restore", k.url, "--config", b.ConfigFile(), "--topic", "deleted", "--at", before))
+	k.run("trash", "restore", "deleted", "--config", b.ConfigFile())
 	b.read("deleted", 0, 3)
 	b.read("kept", 0, 4)
 	b.awaitCut()
@@ -190,15 +190,15 @@ func TestInterruptedRestoreRunsAgain(t *testing.T) {
 	b.write("orders", 4)
 	last := k.objectWith("orders", 2)
 	b.awaitCut()
-	b.stop()
+	b.StopCleanly()
 	k.Set(s3env.Faults{Down: true, Only: func(r s3env.Request) bool { return r.Key == last }})
 	next := k.broker()
-	k.refused("tried for", "restore", k.url, "--config", next.config(), "--retry-for", "1s")
-	if next.launch(); next.exitCode() != 1 || !strings.Contains(next.process.Said.String(), "restore") {
+	k.refused("tried for", "restore", k.url, "--config", next.ConfigFile(), "--retry-for", "1s")
+	if next.launch(); next.AwaitExit() != 1 || !strings.Contains(next.LatestLog(), "restore") {
 		t.Fatal("a broker has started on an unfinished restore, or does not say why not")
 	}
 	k.Set(s3env.Faults{})
-	if out := k.run("restore", k.url, "--config", next.config()); !strings.Contains(out, "an earlier attempt") {
+	if out := k.run("restore", k.url, "--config", next.ConfigFile()); !strings.Contains(out, "an earlier attempt") {
 		t.Errorf("the restore does not resume:\n%s", out)
 	}
 	next.start().read("orders", 0, 4)

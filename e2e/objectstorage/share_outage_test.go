@@ -56,7 +56,7 @@ type shareSession struct {
 	epoch   int32
 }
 
-func (b *broker) newShareSession(topic, group string) *shareSession {
+func (b *site) newShareSession(topic, group string) *shareSession {
 	b.t.Helper()
 	client := b.client()
 	testutil.Eventually(b.t, func() error {

@@ -40,12 +40,12 @@ func TestShareGroupOnTieredSegments(t *testing.T) {
 	b.destroy()
 
 	b = k.restore("--force")
-	b.settings = append(b.settings, settings...)
+	b.Settings = append(b.Settings, settings...)
 	b.start().share(topic, group, func(*kgo.Record) kgo.AckStatus { return kgo.AckAccept }, 6, 7, 8)
 }
 
 // share consumes until exactly these offsets are accepted, and then requires that the group has no lag.
-func (b *broker) share(topic, group string, choose func(*kgo.Record) kgo.AckStatus, offsets ...int64) {
+func (b *site) share(topic, group string, choose func(*kgo.Record) kgo.AckStatus, offsets ...int64) {
 	b.t.Helper()
 	due := map[int64]bool{}
 	for _, offset := range offsets {

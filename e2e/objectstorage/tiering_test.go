@@ -21,14 +21,14 @@ import (
 const tiering = "remote.log.storage.system.enable=true"
 
 // tier makes a topic of n records, of which only the last is on the volume.
-func (b *broker) tier(topic string, n int) {
+func (b *site) tier(topic string, n int) {
 	b.t.Helper()
 	b.create(topic, "remote.storage.enable=true", "local.retention.bytes=1")
 	b.write(topic, n)
 	b.awaitLocalStart(topic, int64(n-1))
 }
 
-func (b *broker) awaitLocalStart(topic string, want int64) {
+func (b *site) awaitLocalStart(topic string, want int64) {
 	b.t.Helper()
 	eventually(b.t, fmt.Sprintf("%s is local from %d", topic, want), func() bool {
 		_, err := os.Stat(b.segmentFile(topic, want-1))
@@ -37,7 +37,7 @@ func (b *broker) awaitLocalStart(topic string, want int64) {
 }
 
 // fetch sends one request for several topics at one offset, and returns each one's answer.
-func (b *broker) fetch(offset int64, topics ...string) map[string]kmsg.FetchResponseTopicPartition {
+func (b *site) fetch(offset int64, topics ...string) map[string]kmsg.FetchResponseTopicPartition {
 	b.t.Helper()
 	client := b.client()
 	defer client.Close()
@@ -61,7 +61,7 @@ func (b *broker) fetch(offset int64, topics ...string) map[string]kmsg.FetchResp
 }
 
 // awaitStorageError requires that a fetch ends in KAFKA_STORAGE_ERROR, and never gets records or another error.
-func (b *broker) awaitStorageError(topic string, offset int64) {
+func (b *site) awaitStorageError(topic string, offset int64) {
 	b.t.Helper()
 	eventually(b.t, "the fetch fails", func() bool {
 		answer := b.fetch(offset, topic)[topic]
@@ -73,7 +73,7 @@ func (b *broker) awaitStorageError(topic string, offset int64) {
 }
 
 // awaitRetentionCheck waits until retention has certainly looked at every partition: it has emptied two topics in turn.
-func (b *broker) awaitRetentionCheck() {
+func (b *site) awaitRetentionCheck() {
 	for range 2 {
 		topic := fmt.Sprint("expiring-", prefixes.Add(1))
 		b.create(topic, "retention.ms=1")
@@ -84,7 +84,7 @@ func (b *broker) awaitRetentionCheck() {
 
 func TestTieredVolumeLostUnderLoad(t *testing.T) {
 	t.Parallel()
-	loseVolume(t, func(b *broker) {
+	loseVolume(t, func(b *site) {
 		altered, err := b.admin().AlterTopicConfigs(t.Context(), []kadm.AlterConfig{
 			{Name: "remote.storage.enable", Value: new("true")}, {Name: "local.retention.ms", Value: new("1")}, {Name: "segment.ms", Value: new("200")}}, "input", "output")
 		must(t, err)
@@ -121,7 +121,7 @@ func TestOutageKeepsSegmentsOnTheVolume(t *testing.T) {
 				if answers := b.fetch(0, "orders", "local"); len(answers["local"].RecordBatches) == 0 || time.Since(began) > 10*time.Second {
 					t.Errorf("beside a remote read, a local one got %d bytes after %v", len(answers["local"].RecordBatches), time.Since(began))
 				}
-				b.process.Kill()
+				b.Kill()
 				b.start()
 			}
 			// DeleteRecords does not need the bucket either.
@@ -164,7 +164,7 @@ func TestRestoreDownloadsNoTieredSegment(t *testing.T) {
 	b.destroy()
 	before := k.Counts().DownBytes
 	b = k.broker(tiering)
-	k.run("restore", k.url, "--config", b.config())
+	k.run("restore", k.url, "--config", b.ConfigFile())
 	b.start().read("orders", 19, 20)
 	if downloaded := k.Counts().DownBytes - before; downloaded > 3*int64(len(value("orders", 0))) {
 		t.Errorf("%d bytes were downloaded before the first remote read", downloaded)
@@ -176,7 +176,7 @@ func TestRestoreDownloadsNoTieredSegment(t *testing.T) {
 	// A copy needs no bucket.
 	b.awaitCut()
 	drill := k.restore("--copy")
-	drill.settings = append(drill.settings, tiering)
+	drill.Settings = append(drill.Settings, tiering)
 	k.Set(s3env.Faults{Down: true})
 	drill.start().read("orders", 0, 22)
 }
@@ -188,7 +188,7 @@ func TestRefusedBrokerEvictsNothing(t *testing.T) {
 	old.tier("orders", 3)
 	old.awaitCut()
 	restored := k.broker(tiering)
-	k.run("restore", k.url, "--force", "--config", restored.config())
+	k.run("restore", k.url, "--force", "--config", restored.ConfigFile())
 	old.awaitMetric("kaas_backup_refused", 1)
 	old.write("orders", 3)
 	restored.start().write("orders", 3) // the same offsets and sizes
@@ -204,19 +204,19 @@ func TestRemoteSegmentsSurviveLossesOnTheVolume(t *testing.T) {
 	k := newBucket(t)
 	b := k.broker(tiering).start()
 	b.tier("orders", 4)
-	b.stop()
-	k.run("doctor", b.volume)
+	b.StopCleanly()
+	k.run("doctor", b.LogDir)
 
 	// Without the bucket the log keeps its start, and its remote part fails.
-	archiving := b.settings
-	b.settings = append(settings[:len(settings):len(settings)], "object.storage.url=")
+	archiving := b.Settings
+	b.Settings = append(settings[:len(settings):len(settings)], "object.storage.url=")
 	b.start().awaitStorageError("orders", 0)
 	b.awaitRetentionCheck()
-	b.stop()
+	b.StopCleanly()
 
-	b.settings = archiving
-	must(t, os.Remove(filepath.Join(b.volume, "orders-0", "kaas-remote")))
-	if out, _ := k.try("doctor", b.volume); !strings.Contains(out, "kaas-remote") {
+	b.Settings = archiving
+	must(t, os.Remove(filepath.Join(b.LogDir, "orders-0", "kaas-remote")))
+	if out, _ := k.try("doctor", b.LogDir); !strings.Contains(out, "kaas-remote") {
 		t.Errorf("doctor does not name the lost file:\n%s", out)
 	}
 	b.start().read("orders", 0, 4)
@@ -229,14 +229,14 @@ func TestTrashKeepsRemoteSegments(t *testing.T) {
 	k := newBucket(t)
 	b := k.broker(tiering).start()
 	b.tier("orders", 4)
-	must(t, os.Remove(filepath.Join(b.volume, "resources", "kafkatopic-orders.yaml")))
-	inTrash := func() bool { return strings.Contains(k.run("trash", "list", "--config", b.config()), "orders") }
+	must(t, os.Remove(filepath.Join(b.LogDir, "resources", "kafkatopic-orders.yaml")))
+	inTrash := func() bool { return strings.Contains(k.run("trash", "list", "--config", b.ConfigFile()), "orders") }
 	eventually(t, "the topic is in the trash", inTrash)
 	b.awaitCut()
 	b.destroy()
 	b = k.broker(tiering)
-	k.run("restore", k.url, "--config", b.config())
-	b.start().run("trash", "restore", "orders", "--config", b.config())
+	k.run("restore", k.url, "--config", b.ConfigFile())
+	b.start().run("trash", "restore", "orders", "--config", b.ConfigFile())
 	testutil.Await(t, "the topic is back", func() bool { return !inTrash() })
 	b.read("orders", 0, 4)
 }
