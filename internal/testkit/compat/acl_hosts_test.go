@@ -47,7 +47,7 @@ func TestReleasedACLHostsApply(t *testing.T) {
 	expect := func(topic string, want error) {
 		t.Helper()
 		login := scram.Auth{User: "billing", Pass: testPassword}.AsSha512Mechanism()
-		user := kadm.NewClient(b.client(kgo.SeedBrokers(b.sasl), kgo.SASL(login)))
+		user := kadm.NewClient(b.client(kgo.SeedBrokers(b.SASLAddress), kgo.SASL(login)))
 		defer user.Close()
 		if _, err := user.ListEndOffsets(b.ctx, topic); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", topic, err, want)
@@ -77,7 +77,7 @@ func TestReleasedACLHostsApply(t *testing.T) {
 		expect("orders", nil)
 		expect("ordinary", kerr.TopicAuthorizationFailed)
 		testutil.Await(t, "both hosts get a warning", func() bool {
-			_, warning, _ := strings.Cut(b.log.String(), "an ACL matches no client")
+			_, warning, _ := strings.Cut(b.Log(), "an ACL matches no client")
 			return strings.Contains(warning, malformed) && strings.Contains(warning, "localhost")
 		})
 	}

@@ -4,9 +4,6 @@ package compat
 
 import (
 	"context"
-	"net"
-	"os/exec"
-	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -14,28 +11,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
-// broker is a process that serves the directory "data" below dir.
-type broker struct {
-	t           *testing.T
-	ctx         context.Context
-	command     *exec.Cmd
-	log         process.Tail
-	plain, sasl string
-	requests    *kgo.Client // for the requests that admin lacks
-	admin       *kadm.Client
+// instance is one run of a release's or the current broker, with the clients that write and check
+// its data. It serves the directory "data" below its Dir.
+type instance struct {
+	*harness.Broker
+	t        *testing.T
+	ctx      context.Context
+	requests *kgo.Client // for the requests that admin lacks
+	admin    *kadm.Client
 }
 
-func startBroker(t *testing.T, binary, dir string, flags ...string) *broker {
+func startBroker(t *testing.T, binary, dir string, flags ...string) *instance {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	b := &broker{t: t, ctx: ctx, plain: value(process.FreeAddress())(t), sasl: value(process.FreeAddress())(t)}
-	settings := overrides(
-		"log.dirs=data", "http.address=", "listeners=PLAINTEXT://"+b.plain+",SASL_PLAINTEXT://"+b.sasl,
+	settings := []string{
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 		"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2", "group.initial.rebalance.delay.ms=0",
 		// The test data ages, and nothing in it may expire.
@@ -48,63 +42,45 @@ func startBroker(t *testing.T, binary, dir string, flags ...string) *broker {
 		"group.share.assignment.interval.ms=0", "share.coordinator.state.topic.num.partitions=2",
 		// The share state then ends with a snapshot that has batches, and with updates of it.
 		"share.coordinator.snapshot.update.records.per.snapshot=4",
-	)
-	b.command = exec.Command(binary, slices.Concat([]string{"broker"}, settings, flags)...)
-	b.command.Dir, b.command.Stderr = dir, &b.log
-	b.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	testutil.Must(t, b.command.Start())
-	t.Cleanup(func() {
-		if b.command.ProcessState == nil {
-			b.stop(syscall.SIGKILL)
-		}
-		if t.Failed() {
-			t.Logf("the broker's log:\n%s", &b.log)
-		}
-	})
-	for _, address := range []string{b.plain, b.sasl} {
-		testutil.Eventually(t, func() error {
-			conn, err := net.Dial("tcp", address)
-			if err != nil {
-				return err
-			}
-			return conn.Close()
-		})
 	}
+	b := &instance{t: t, ctx: ctx}
+	b.Broker = harness.StartBroker(t, harness.Options{
+		Binary:   binary,
+		Dir:      dir,
+		LogDir:   "data",
+		SASL:     true,
+		Settings: settings,
+		Flags:    flags,
+		Probe:    (*harness.Broker).Listens,
+	})
 	b.requests = b.client()
 	b.admin = kadm.NewClient(b.requests)
 	return b
 }
 
-func overrides(settings ...string) (flags []string) {
-	for _, setting := range settings {
-		flags = append(flags, "--override", setting)
-	}
-	return flags
-}
-
-func (b *broker) stop(signal syscall.Signal) {
+// stop ends the broker with SIGKILL, or cleanly with SIGTERM.
+func (b *instance) stop(signal syscall.Signal) {
 	b.t.Helper()
-	testutil.Must(b.t, b.command.Process.Signal(signal))
-	if err := b.command.Wait(); err != nil && signal != syscall.SIGKILL {
-		b.t.Errorf("the broker stopped with %v", err)
+	if signal == syscall.SIGKILL {
+		b.Kill()
+	} else {
+		b.StopCleanly()
 	}
 }
 
 // trash runs kaas trash on the broker's directory.
-func (b *broker) trash(arguments ...string) string {
+func (b *instance) trash(arguments ...string) string {
 	b.t.Helper()
-	return run(b.t, b.command.Dir, b.command.Path, append([]string{"trash", "--override", "log.dirs=data"}, arguments...)...)
+	return run(b.t, b.Dir, b.Binary, append([]string{"trash", "--override", "log.dirs=data"}, arguments...)...)
 }
 
-func (b *broker) client(options ...kgo.Opt) *kgo.Client {
+func (b *instance) client(options ...kgo.Opt) *kgo.Client {
 	b.t.Helper()
 	defaults := []kgo.Opt{
-		kgo.SeedBrokers(b.plain), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10 * time.Millisecond),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10 * time.Millisecond),
 		kgo.FetchMaxWait(50 * time.Millisecond), kgo.ProducerLinger(0), kgo.WithContext(b.ctx),
 	}
-	client := value(kgo.NewClient(append(defaults, options...)...))(b.t)
-	b.t.Cleanup(client.Close)
-	return client
+	return b.Client(b.t, append(defaults, options...)...)
 }
 
 // value turns a call's error into a failure: value(f())(t).

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/s3env"
 	"kaas/internal/testkit/testutil"
 )
@@ -30,7 +31,7 @@ const (
 	earlierCutFile = "earlier-cut"
 )
 
-var bucketFlags = overrides(
+var bucketFlags = harness.Overrides(
 	"object.storage.url="+bucketURL, "object.storage.interval.ms=200",
 	"object.storage.restore.window.ms=315360000000", "remote.log.storage.system.enable=true",
 	"log.initial.task.delay.ms=0", "log.retention.check.interval.ms=100", "log.segment.delete.delay.ms=0",
@@ -116,7 +117,7 @@ func TestWriteReleasedBucket(t *testing.T) {
 }
 
 // writeTiered leaves deleted, aborted and committed records in the bucket, and one on the volume.
-func (b *broker) writeTiered() {
+func (b *instance) writeTiered() {
 	b.createTopic(tieredTopic, map[string]*string{
 		"remote.storage.enable":  new("true"),
 		"local.retention.bytes":  new("1"),
@@ -140,17 +141,17 @@ func (b *broker) writeTiered() {
 }
 
 // produceSegment writes a record that takes more than half a segment of tieredTopic.
-func (b *broker) produceSegment(producer *kgo.Client, key string) {
+func (b *instance) produceSegment(producer *kgo.Client, key string) {
 	b.t.Helper()
 	b.produce(producer, tieredTopic, 0, key, make([]byte, 600))
 }
 
-func (b *broker) tieredSegments() []string {
-	return value(filepath.Glob(filepath.Join(b.command.Dir, "data", tieredTopic+"-0", "*.log")))(b.t)
+func (b *instance) tieredSegments() []string {
+	return value(filepath.Glob(filepath.Join(b.Dir, "data", tieredTopic+"-0", "*.log")))(b.t)
 }
 
 // checkTiered uses what is stored about the remote segments: aborted transactions and timestamps.
-func (b *broker) checkTiered() {
+func (b *instance) checkTiered() {
 	b.t.Helper()
 	if local := b.tieredSegments(); len(local) != 1 {
 		b.t.Errorf("the volume has the segments %q, want only the last", local)
@@ -173,11 +174,11 @@ func (b *broker) checkTiered() {
 }
 
 // awaitCut waits until the bucket has all that was acknowledged, and returns the time of that cut.
-func (b *broker) awaitCut() (newest string) {
+func (b *instance) awaitCut() (newest string) {
 	b.t.Helper()
 	now := time.Now()
 	testutil.Eventually(b.t, func() error {
-		list := run(b.t, b.command.Dir, b.command.Path, "restore", bucketURL, "--list")
+		list := run(b.t, b.Dir, b.Binary, "restore", bucketURL, "--list")
 		words := strings.Fields(list)
 		newest = words[len(words)-3] // the columns are FROM, TO, CUTS and RESTORE
 		if !value(time.Parse(time.RFC3339, newest))(b.t).After(now) {
@@ -190,7 +191,7 @@ func (b *broker) awaitCut() (newest string) {
 
 // awaitCompactedCut is awaitCut for a cut that also has the compacted segments of the topic "state".
 // Those enter the bucket later than new records do.
-func (b *broker) awaitCompactedCut() (newest string) {
+func (b *instance) awaitCompactedCut() (newest string) {
 	logOf := func(dir string) (content []byte) {
 		for _, segment := range value(filepath.Glob(filepath.Join(dir, "data/state-0/*.log")))(b.t) {
 			content = append(content, value(os.ReadFile(segment))(b.t)...)
@@ -200,9 +201,9 @@ func (b *broker) awaitCompactedCut() (newest string) {
 	testutil.Await(b.t, "a cut has the compacted segments", func() bool {
 		newest = b.awaitCut()
 		dir := b.t.TempDir()
-		run(b.t, dir, b.command.Path, "restore", bucketURL, "--copy", "--at", newest,
+		run(b.t, dir, b.Binary, "restore", bucketURL, "--copy", "--at", newest,
 			"--override", "log.dirs=data")
-		return slices.Equal(logOf(dir), logOf(b.command.Dir))
+		return slices.Equal(logOf(dir), logOf(b.Dir))
 	})
 	return newest
 }
@@ -241,7 +242,7 @@ func loadBucket(t *testing.T, server *s3env.Server, dir string) {
 func restoreBucket(t *testing.T, flags ...string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	arguments := slices.Concat([]string{"restore", bucketURL}, overrides("log.dirs=data"), flags)
+	arguments := slices.Concat([]string{"restore", bucketURL}, harness.Overrides("log.dirs=data"), flags)
 	run(t, dir, program(t, "KAAS_BIN"), arguments...)
 	return dir
 }

@@ -16,13 +16,13 @@ import (
 )
 
 // contents returns what clients can see of the broker's data, as sorted lines.
-func (b *broker) contents() []string {
+func (b *instance) contents() []string {
 	lines := slices.Concat(b.topicLines(), b.groupLines(), b.userLines())
 	slices.Sort(lines)
 	return lines
 }
 
-func (b *broker) topicLines() (lines []string) {
+func (b *instance) topicLines() (lines []string) {
 	metadata := value(b.admin.Metadata(b.ctx))(b.t)
 	lines = append(lines, "cluster "+metadata.Cluster)
 	for name, topic := range metadata.Topics {
@@ -50,7 +50,7 @@ func (b *broker) topicLines() (lines []string) {
 }
 
 // records reads a topic up to its log end offsets. It leaves out transaction markers.
-func (b *broker) records(topic string, isolation kgo.IsolationLevel) (records []*kgo.Record) {
+func (b *instance) records(topic string, isolation kgo.IsolationLevel) (records []*kgo.Record) {
 	b.t.Helper()
 	ends := map[int32]int64{}
 	value(b.admin.ListEndOffsets(b.ctx, topic))(b.t).Each(func(end kadm.ListedOffset) {
@@ -76,7 +76,7 @@ func (b *broker) records(topic string, isolation kgo.IsolationLevel) (records []
 	return records
 }
 
-func (b *broker) groupLines() (lines []string) {
+func (b *instance) groupLines() (lines []string) {
 	for _, group := range value(b.admin.ListGroups(b.ctx))(b.t).Groups() {
 		switch group {
 		case shareGroup:
@@ -97,7 +97,7 @@ func (b *broker) groupLines() (lines []string) {
 	return lines
 }
 
-func (b *broker) userLines() (lines []string) {
+func (b *instance) userLines() (lines []string) {
 	everything := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Operations().Allow().AllowHosts().Deny().DenyHosts()
 	for _, result := range value(b.admin.DescribeACLs(b.ctx, everything))(b.t) {
 		testutil.Must(b.t, result.Err)

@@ -105,7 +105,7 @@ func storedContents(t *testing.T, commit, archive string) []string {
 }
 
 // checkRemoved restores what writeRemoved has left in the trash.
-func (b *broker) checkRemoved() {
+func (b *instance) checkRemoved() {
 	b.t.Helper()
 	b.trash("restore", "removed")
 	testutil.Await(b.t, "the topic and its committed offset are back", func() bool {
@@ -119,7 +119,7 @@ func (b *broker) checkRemoved() {
 }
 
 // awaitLines waits until all partitions are served and the contents have these lines.
-func (b *broker) awaitLines(want []string) {
+func (b *instance) awaitLines(want []string) {
 	b.t.Helper()
 	testutil.Eventually(b.t, func() error {
 		for _, topic := range value(b.admin.Metadata(b.ctx))(b.t).Topics {
@@ -138,14 +138,14 @@ func (b *broker) awaitLines(want []string) {
 }
 
 // login logs in as the user app, whose password is generated.
-func (b *broker) login(password string) error {
-	client := b.client(kgo.SeedBrokers(b.sasl), kgo.SASL(scram.Auth{User: "app", Pass: password}.AsSha512Mechanism()))
+func (b *instance) login(password string) error {
+	client := b.client(kgo.SeedBrokers(b.SASLAddress), kgo.SASL(scram.Auth{User: "app", Pass: password}.AsSha512Mechanism()))
 	defer client.Close()
 	return client.Ping(b.ctx)
 }
 
 // checkWhole compares the contents, and then goes on with what writeEverything has left.
-func (b *broker) checkWhole(commit string, want []string) {
+func (b *instance) checkWhole(commit string, want []string) {
 	b.t.Helper()
 	b.mustHold(want)
 	b.checkLogin()
@@ -153,7 +153,7 @@ func (b *broker) checkWhole(commit string, want []string) {
 	b.checkGroups(commit)
 }
 
-func (b *broker) checkGroups(commit string) {
+func (b *instance) checkGroups(commit string) {
 	b.t.Helper()
 	if !beforeThirdRelease(commit) {
 		b.checkShareGroup()
@@ -161,7 +161,7 @@ func (b *broker) checkGroups(commit string) {
 	}
 }
 
-func (b *broker) mustHold(want []string) {
+func (b *instance) mustHold(want []string) {
 	b.t.Helper()
 	got := b.contents()
 	for _, line := range want {
@@ -176,9 +176,9 @@ func (b *broker) mustHold(want []string) {
 	}
 }
 
-func (b *broker) checkLogin() {
+func (b *instance) checkLogin() {
 	b.t.Helper()
-	user := b.client(kgo.SeedBrokers(b.sasl), kgo.SASL(scram.Auth{User: "billing", Pass: testPassword}.AsSha512Mechanism()), kgo.ConsumeTopics("orders"))
+	user := b.client(kgo.SeedBrokers(b.SASLAddress), kgo.SASL(scram.Auth{User: "billing", Pass: testPassword}.AsSha512Mechanism()), kgo.ConsumeTopics("orders"))
 	testutil.Must(b.t, user.PollRecords(b.ctx, 1).Err())
 	if err := user.ProduceSync(b.ctx, &kgo.Record{Topic: "Ledger_1"}).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		b.t.Errorf("a write that an ACL denies: %v", err)
@@ -187,7 +187,7 @@ func (b *broker) checkLogin() {
 }
 
 // checkTransactions fences the producer of the open transaction, which aborts it.
-func (b *broker) checkTransactions() {
+func (b *instance) checkTransactions() {
 	b.t.Helper()
 	successor := b.client(kgo.TransactionalID(transactionalID))
 	testutil.Must(b.t, successor.BeginTransaction())

@@ -32,9 +32,9 @@ func TestRecordsOfAKilledBrokerAreFound(t *testing.T) {
 				testutil.Nightly(t, "a downgrade without a clean stop")
 			}
 			dir := unpack(t, fourthRelease, archive)
-			start := func(binary string) []*broker {
+			start := func(binary string) []*instance {
 				if standalone {
-					return []*broker{startBroker(t, binary, dir)}
+					return []*instance{startBroker(t, binary, dir)}
 				}
 				return startBrokers(t, binary, dir, withoutAPIServer(t)...)
 			}
@@ -58,10 +58,10 @@ func TestRecordsOfAKilledBrokerAreFound(t *testing.T) {
 
 // killWithBufferedRecord returns the last record of the topic "recent", which no segment has.
 // The group "of-recent" has committed the offset after it.
-func killWithBufferedRecord(t *testing.T, dir string, brokers []*broker) (last *kgo.Record) {
+func killWithBufferedRecord(t *testing.T, dir string, brokers []*instance) (last *kgo.Record) {
 	signal := func(s syscall.Signal) {
 		for _, b := range brokers {
-			testutil.Must(t, b.command.Process.Signal(s))
+			b.Signal(s)
 		}
 	}
 	b, attempts := brokers[0], 0
@@ -95,7 +95,7 @@ func mayBeInSegment(dir, partition string, payload []byte) (found bool) {
 	return found || err != nil
 }
 
-func (b *broker) mustEndWith(last *kgo.Record) {
+func (b *instance) mustEndWith(last *kgo.Record) {
 	b.t.Helper()
 	records := b.records("recent", kgo.ReadCommitted())
 	at := slices.IndexFunc(records, func(r *kgo.Record) bool { return bytes.Equal(r.Value, last.Value) })

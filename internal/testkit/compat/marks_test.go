@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/base/offsetmark"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 )
@@ -58,7 +59,7 @@ func TestReleasedLossIsReported(t *testing.T) {
 }
 
 // checkLoss asks as a mirror does.
-func (b *broker) checkLoss() {
+func (b *instance) checkLoss() {
 	b.t.Helper()
 	if keys := b.committedKeys(lossyTopic); !slices.Equal(keys, []string{"kept"}) {
 		b.t.Errorf("the topic has %q", keys)
@@ -99,7 +100,7 @@ func TestReleasedJournalIsMissed(t *testing.T) {
 	const half = "kaas-commit-0.journal"
 	for _, commit := range releasesWithMarks(t) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		flags := overrides("log.dirs=data", "http.address=", "listeners=PLAINTEXT://127.0.0.1:0")
+		flags := harness.Overrides("log.dirs=data", "http.address=", "listeners=PLAINTEXT://127.0.0.1:0")
 		start := exec.CommandContext(ctx, program(t, "KAAS_BIN"), append([]string{"broker"}, flags...)...)
 		start.Dir = unpack(t, commit, "killed")
 		testutil.Must(t, os.Remove(filepath.Join(start.Dir, "data", half)))

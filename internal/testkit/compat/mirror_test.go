@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 )
@@ -113,7 +114,7 @@ func TestWriteReleasedMirror(t *testing.T) {
 }
 
 // startSourceWithGaps writes the segments itself, because a standalone broker has only one epoch.
-func startSourceWithGaps(t *testing.T, binary, dir string) *broker {
+func startSourceWithGaps(t *testing.T, binary, dir string) *instance {
 	testutil.Must(t, os.Mkdir(dir, 0o755))
 	source := startBroker(t, binary, dir)
 	topics := []string{followingTopic, promotedTopic}
@@ -147,18 +148,18 @@ func batchAt(t *testing.T, offset int64, epoch int32, key string) batch.View {
 	return v
 }
 
-func startStandby(source *broker, binary, dir string) *broker {
+func startStandby(source *instance, binary, dir string) *instance {
 	file := filepath.Join(dir, "source.properties")
-	testutil.Must(source.t, os.WriteFile(file, []byte("bootstrap.servers="+source.plain+"\n"), 0o600))
-	flags := overrides("mirror.source.config="+file, "mirror.sync.interval.ms=100")
+	testutil.Must(source.t, os.WriteFile(file, []byte("bootstrap.servers="+source.Address+"\n"), 0o600))
+	flags := harness.Overrides("mirror.source.config="+file, "mirror.sync.interval.ms=100")
 	return startBroker(source.t, binary, dir, flags...)
 }
 
-func (b *broker) forcePromotion(topic string) {
-	run(b.t, b.command.Dir, b.command.Path, "mirror", "promote", topic, "--force", "--bootstrap", b.plain)
+func (b *instance) forcePromotion(topic string) {
+	run(b.t, b.Dir, b.Binary, "mirror", "promote", topic, "--force", "--bootstrap", b.Address)
 }
 
-func (b *broker) awaitEnd(topic string, want int64) {
+func (b *instance) awaitEnd(topic string, want int64) {
 	b.t.Helper()
 	testutil.Await(b.t, fmt.Sprint(topic, " ends at ", want), func() bool {
 		ends, err := b.admin.ListEndOffsets(b.ctx, topic)
@@ -166,7 +167,7 @@ func (b *broker) awaitEnd(topic string, want int64) {
 	})
 }
 
-func (b *broker) committedKeys(topic string) (keys []string) {
+func (b *instance) committedKeys(topic string) (keys []string) {
 	for _, record := range b.records(topic, kgo.ReadCommitted()) {
 		keys = append(keys, string(record.Key))
 	}
@@ -174,7 +175,7 @@ func (b *broker) committedKeys(topic string) (keys []string) {
 }
 
 // checkFollows expects that a new record and a new group offset of the source arrive.
-func (b *broker) checkFollows(source *broker) {
+func (b *instance) checkFollows(source *instance) {
 	b.t.Helper()
 	end := source.produce(source.client(), followingTopic, 0, "more", []byte("value")).Offset + 1
 	var offsets kadm.Offsets
@@ -191,7 +192,7 @@ func (b *broker) checkFollows(source *broker) {
 }
 
 // checkMirrorStates expects a read-only copy, and a truncation at the promotion but not in the gap.
-func (b *broker) checkMirrorStates() {
+func (b *instance) checkMirrorStates() {
 	b.t.Helper()
 	topic := kmsg.ProduceRequestTopic{
 		Topic:      followingTopic,

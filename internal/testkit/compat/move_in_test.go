@@ -6,14 +6,13 @@ import (
 	"encoding/base64"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 
-	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/kubeenv"
 	"kaas/internal/testkit/testutil"
 )
@@ -37,11 +36,8 @@ func TestMoveIn(t *testing.T) {
 				if (i+j)%len(commits) != 0 || j > 0 && commit != newestRelease(t) {
 					testutil.Nightly(t, "one of many combinations of a release and an order")
 				}
-				m := &move{t: t, env: env, binary: binary, dir: unpack(t, commit, c.archive), namespace: value(env.Namespace(t.Context()))(t)}
-				m.accounts = value(env.InstallRBAC(t.Context(), m.namespace, ""))(t)
-				m.proxy = value(env.Proxy(m.accounts.Broker))(t)
-				t.Cleanup(m.proxy.Close)
-				m.accounts.Broker.Kubeconfig = m.proxy.Kubeconfig
+				m := newMove(t, env, "", binary, unpack(t, commit, c.archive))
+				m.BrokerProxy = m.NewProxy(m.Accounts.Broker)
 				m.want = storedContents(t, commit, c.archive)
 				steps := map[string]func(){
 					"manifests": m.applyManifests, "operator": m.startOperator, "broker": m.startBroker,
@@ -58,43 +54,42 @@ func TestMoveIn(t *testing.T) {
 
 // move is one directory on its way into a namespace.
 type move struct {
-	t                      *testing.T
-	env                    *kubeenv.Env
-	accounts               kubeenv.Release
-	proxy                  *kubeenv.Proxy // between the broker and the API server
-	binary, dir, namespace string
-	want                   []string
-	password               string // of the user that addUser has added
-	broker                 *broker
-	brokerHasRun           bool
-	stopOperator           func()
+	*harness.Cluster
+	t            *testing.T
+	binary, dir  string
+	want         []string
+	password     string // of the user that addUser has added
+	broker       *instance
+	brokerHasRun bool
+	stopOperator func()
 }
 
-func (m *move) flags(account kubeenv.Account) []string {
-	return []string{"--kubeconfig", account.Kubeconfig, "--namespace", m.namespace}
+// newMove creates a namespace unless it is given one.
+func newMove(t *testing.T, env *kubeenv.Env, namespace, binary, dir string) *move {
+	cluster := harness.NewCluster(t, env, harness.ClusterOptions{Namespace: namespace})
+	return &move{Cluster: cluster, t: t, binary: binary, dir: dir}
 }
 
 func (m *move) applyManifests() {
-	arguments := []string{"apply", "-n", m.namespace, "-R", "-f", filepath.Join(m.dir, "data", "resources")}
+	arguments := []string{"apply", "-n", m.Namespace, "-R", "-f", filepath.Join(m.dir, "data", "resources")}
 	if m.brokerHasRun { // it has created the resources of the internal topics
 		arguments = append(arguments, "-l", "!kaas.io/internal")
 	}
-	value(m.env.Kubectl(m.t.Context(), arguments...))(m.t)
+	value(m.Kubernetes.Kubectl(m.t.Context(), arguments...))(m.t)
 }
 
 func (m *move) startBroker() {
-	m.broker, m.brokerHasRun = startBroker(m.t, m.binary, m.dir, m.flags(m.accounts.Broker)...), true
+	m.broker, m.brokerHasRun = startBroker(m.t, m.binary, m.dir, m.BrokerFlags()...), true
 }
 
+// startOperator starts an operator that must stop cleanly, at the latest when the test ends.
 func (m *move) startOperator() {
-	var log process.Tail
-	command := exec.Command(m.binary, append([]string{"operator", "--override", "http.address="}, m.flags(m.accounts.Operator)...)...)
-	command.Stderr, command.SysProcAttr = &log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	testutil.Must(m.t, command.Start())
+	m.Brokers.Binary = m.binary
+	m.StartOperator()
+	operator := m.Operator
 	m.stopOperator = sync.OnceFunc(func() {
-		testutil.Must(m.t, command.Process.Signal(syscall.SIGTERM))
-		if err := command.Wait(); err != nil || m.t.Failed() {
-			m.t.Errorf("the operator ended with %v; its log:\n%s", err, &log)
+		if code := operator.Stop(); code != 0 {
+			m.t.Errorf("the operator exited with %d", code)
 		}
 	})
 	m.t.Cleanup(m.stopOperator)
@@ -102,7 +97,7 @@ func (m *move) startOperator() {
 
 // runOnEmptyVolume leaves internal topics with other ids and partition counts than the directory has.
 func (m *move) runOnEmptyVolume() {
-	b := startBroker(m.t, m.binary, m.t.TempDir(), append(m.flags(m.accounts.Broker),
+	b := startBroker(m.t, m.binary, m.t.TempDir(), append(m.BrokerFlags(),
 		"--override", "offsets.topic.num.partitions=7", "--override", "transaction.state.log.num.partitions=5")...)
 	awaitTopics(b, 2)
 	m.brokerHasRun = true
@@ -115,7 +110,7 @@ func (m *move) addUser() {
 	testutil.Must(m.t, os.WriteFile(filepath.Join(resources, "app.yaml"), []byte(appManifest), 0o600))
 	b := startBroker(m.t, m.binary, m.dir)
 	testutil.Eventually(m.t, func() error {
-		encoded, err := m.env.Kubectl(m.t.Context(), "create", "--dry-run=client", "-o", "jsonpath={.stringData.password}|{.data.password}", "-f", filepath.Join(resources, "secret-app.yaml"))
+		encoded, err := m.Kubernetes.Kubectl(m.t.Context(), "create", "--dry-run=client", "-o", "jsonpath={.stringData.password}|{.data.password}", "-f", filepath.Join(resources, "secret-app.yaml"))
 		if err != nil {
 			return err
 		}
@@ -127,7 +122,7 @@ func (m *move) addUser() {
 	b.stop(syscall.SIGTERM)
 }
 
-func awaitTopics(b *broker, count int) {
+func awaitTopics(b *instance, count int) {
 	b.t.Helper()
 	testutil.Eventually(b.t, func() error {
 		topics, err := b.admin.ListTopicsWithInternal(b.ctx)
@@ -159,7 +154,7 @@ func (m *move) check(commit string) {
 	// The next start needs no API server.
 	want := b.contents()
 	b.stop(syscall.SIGKILL)
-	m.proxy.Cut()
+	m.BrokerProxy.Cut()
 	m.startBroker()
 	m.broker.mustHold(want)
 	m.broker.checkLogin()

@@ -41,7 +41,7 @@ func TestReleasesLeaveRemoteSegmentsAlone(t *testing.T) {
 				return ends["orders"][1].Offset > 0
 			})
 			b.stop(syscall.SIGTERM)
-			if !strings.Contains(b.log.String(), "partition not opened") {
+			if !strings.Contains(b.Log(), "partition not opened") {
 				t.Error("the release has opened the partition")
 			}
 			if out, err := exec.Command(released, "doctor", "--repair", data).CombinedOutput(); err == nil {

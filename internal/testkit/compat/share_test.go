@@ -35,7 +35,7 @@ const (
 )
 
 // writeShareGroup leaves a member, and a record in each state.
-func (b *broker) writeShareGroup() {
+func (b *instance) writeShareGroup() {
 	b.createTopic(shareTopic, nil)
 	producer := b.client()
 	for offset := range neverDelivered {
@@ -68,7 +68,7 @@ func (b *broker) writeShareGroup() {
 
 // checkShareGroup requires that the member goes on in its epoch, and that exactly the unfinished
 // records are delivered.
-func (b *broker) checkShareGroup() {
+func (b *instance) checkShareGroup() {
 	b.t.Helper()
 	members := b.describeShareGroup().Members
 	if len(members) != 1 {
@@ -84,7 +84,7 @@ func (b *broker) checkShareGroup() {
 	}
 }
 
-func (b *broker) shareGroupLines() []string {
+func (b *instance) shareGroupLines() []string {
 	group := b.describeShareGroup()
 	lines := []string{fmt.Sprintf("share group %s epoch %d assignment epoch %d",
 		group.GroupState, group.GroupEpoch, group.AssignmentEpoch)}
@@ -105,7 +105,7 @@ func (b *broker) shareGroupLines() []string {
 	return lines
 }
 
-func (b *broker) describeShareGroup() kmsg.ShareGroupDescribeResponseGroup {
+func (b *instance) describeShareGroup() kmsg.ShareGroupDescribeResponseGroup {
 	b.t.Helper()
 	request := kmsg.ShareGroupDescribeRequest{GroupIDs: []string{shareGroup}}
 	group := value(request.RequestWith(b.ctx, b.requests))(b.t).Groups[0]
@@ -113,7 +113,7 @@ func (b *broker) describeShareGroup() kmsg.ShareGroupDescribeResponseGroup {
 	return group
 }
 
-func (b *broker) shareHeartbeat(epoch int32) *kmsg.ShareGroupHeartbeatResponse {
+func (b *instance) shareHeartbeat(epoch int32) *kmsg.ShareGroupHeartbeatResponse {
 	b.t.Helper()
 	request := kmsg.ShareGroupHeartbeatRequest{
 		GroupID: shareGroup, MemberID: shareMember, MemberEpoch: epoch,
@@ -126,14 +126,14 @@ func (b *broker) shareHeartbeat(epoch int32) *kmsg.ShareGroupHeartbeatResponse {
 
 // shareSession sends single requests. A consumer fetches ahead, which changes delivery counts.
 type shareSession struct {
-	b       *broker
+	b       *instance
 	leader  *kgo.Broker
 	topicID [16]byte
 	member  string
 	epoch   int32
 }
 
-func (b *broker) newShareSession(member string) *shareSession {
+func (b *instance) newShareSession(member string) *shareSession {
 	b.t.Helper()
 	// The broker releases the records of a connection that closes.
 	client := b.client(kgo.ConnIdleTimeout(10 * time.Minute))

@@ -19,7 +19,7 @@ const (
 
 // writeStreamsGroup leaves a topology with both kinds of internal topics, a member with its tasks,
 // and a committed offset.
-func (b *broker) writeStreamsGroup() {
+func (b *instance) writeStreamsGroup() {
 	join := streamsHeartbeat(0)
 	join.RebalanceTimeoutMillis = 60_000
 	join.ProcessID = new("process")
@@ -52,7 +52,7 @@ func (b *broker) writeStreamsGroup() {
 }
 
 // checkStreamsGroup requires that the member goes on in its epoch, without sending its topology again.
-func (b *broker) checkStreamsGroup() {
+func (b *instance) checkStreamsGroup() {
 	b.t.Helper()
 	members := b.describeStreamsGroup().Members
 	if len(members) != 1 {
@@ -66,7 +66,7 @@ func (b *broker) checkStreamsGroup() {
 	b.commitAsStreamsMember(epoch)
 }
 
-func (b *broker) streamsGroupLines() (lines []string) {
+func (b *instance) streamsGroupLines() (lines []string) {
 	add := func(format string, arguments ...any) {
 		lines = append(lines, "streams "+fmt.Sprintf(format, arguments...))
 	}
@@ -111,7 +111,7 @@ func (b *broker) streamsGroupLines() (lines []string) {
 }
 
 // streamsCoordinator is needed because franz-go does not route the requests of streams groups.
-func (b *broker) streamsCoordinator() *kgo.Broker {
+func (b *instance) streamsCoordinator() *kgo.Broker {
 	b.t.Helper()
 	// This request is routed, and repeated until the coordinator has loaded the group.
 	value(b.admin.FetchOffsets(b.ctx, streamsGroup))(b.t)
@@ -120,7 +120,7 @@ func (b *broker) streamsCoordinator() *kgo.Broker {
 	return b.requests.Broker(int(found.NodeID))
 }
 
-func (b *broker) describeStreamsGroup() kmsg.StreamsGroupDescribeResponseGroup {
+func (b *instance) describeStreamsGroup() kmsg.StreamsGroupDescribeResponseGroup {
 	b.t.Helper()
 	request := kmsg.StreamsGroupDescribeRequest{Groups: []string{streamsGroup}}
 	group := value(request.RequestWith(b.ctx, b.streamsCoordinator()))(b.t).Groups[0]
@@ -134,14 +134,14 @@ func streamsHeartbeat(epoch int32) *kmsg.StreamsGroupHeartbeatRequest {
 	}
 }
 
-func (b *broker) sendStreamsHeartbeat(request *kmsg.StreamsGroupHeartbeatRequest) *kmsg.StreamsGroupHeartbeatResponse {
+func (b *instance) sendStreamsHeartbeat(request *kmsg.StreamsGroupHeartbeatRequest) *kmsg.StreamsGroupHeartbeatResponse {
 	b.t.Helper()
 	response := value(request.RequestWith(b.ctx, b.streamsCoordinator()))(b.t)
 	testutil.Must(b.t, kerr.ErrorForCode(response.ErrorCode))
 	return response
 }
 
-func (b *broker) commitAsStreamsMember(epoch int32) {
+func (b *instance) commitAsStreamsMember(epoch int32) {
 	b.t.Helper()
 	request := kmsg.OffsetCommitRequest{
 		Group: streamsGroup, MemberID: streamsMember, Generation: epoch,

@@ -18,20 +18,21 @@ func newInstallation(t *testing.T, binary string) *move {
 	env := value(kubeenv.Start(kubeenv.Options{}))(t)
 	t.Cleanup(env.Stop)
 	value(env.Kubectl(t.Context(), "create", "namespace", storedNamespace))(t)
-	accounts := value(env.InstallRBAC(t.Context(), storedNamespace, ""))(t)
-	return &move{t: t, env: env, binary: binary, dir: t.TempDir(), namespace: storedNamespace, accounts: accounts}
+	return newMove(t, env, storedNamespace, binary, t.TempDir())
 }
 
 // writeCluster fills a cluster of two brokers, and leaves them running.
-func (m *move) writeCluster(commit string) []*broker {
+func (m *move) writeCluster(commit string) []*instance {
 	t := m.t
-	testutil.Must(t, m.env.Apply(t.Context(), m.namespace, manifests+"---\n"+removedManifest+"---\n"+appManifest))
-	brokers := startBrokers(t, m.binary, m.dir, m.flags(m.accounts.Broker)...)
+	testutil.Must(t, m.Kubernetes.Apply(t.Context(), m.Namespace, manifests+"---\n"+removedManifest+"---\n"+appManifest))
+	brokers := startBrokers(t, m.binary, m.dir, m.BrokerFlags()...)
 	b := brokers[0]
 	awaitTopics(b, 4)
-	b.writeRemoved(func() { value(m.env.Kubectl(t.Context(), "delete", "-n", m.namespace, "kafkatopic", "removed"))(t) })
+	b.writeRemoved(func() {
+		value(m.Kubernetes.Kubectl(t.Context(), "delete", "-n", m.Namespace, "kafkatopic", "removed"))(t)
+	})
 	b.writeEverything(commit)
-	encoded := value(m.env.Kubectl(t.Context(), "get", "-n", m.namespace, "secret", "app", "-o", "jsonpath={.data.password}"))(t)
+	encoded := value(m.Kubernetes.Kubectl(t.Context(), "get", "-n", m.Namespace, "secret", "app", "-o", "jsonpath={.data.password}"))(t)
 	m.password = string(value(base64.StdEncoding.DecodeString(encoded))(t))
 	testutil.Eventually(t, func() error { return b.login(m.password) })
 	m.want = b.contents()
@@ -64,7 +65,7 @@ func TestWriteReleasedCluster(t *testing.T) {
 }
 
 // storeMalformedDenial adds an ACL that later releases refuse. Its user must keep working.
-func (m *move) storeMalformedDenial(b *broker) {
+func (m *move) storeMalformedDenial(b *instance) {
 	testutil.Must(m.t, value(b.admin.CreateACLs(b.ctx, denialFrom("127.0.0.0/33", "orders")))(m.t)[0].Err)
 	before := len(m.want)
 	testutil.Await(m.t, "the ACL is listed", func() bool {
@@ -94,7 +95,7 @@ func TestUpgrade(t *testing.T) {
 			m.startOperator()
 			for _, node := range []int{1, 0} {
 				brokers[node].stop(syscall.SIGTERM)
-				brokers[node] = startNode(t, m.binary, m.dir, node, m.flags(m.accounts.Broker)...)
+				brokers[node] = startNode(t, m.binary, m.dir, node, m.BrokerFlags()...)
 				awaitAddresses(t, brokers)
 				brokers[node].awaitLines(m.want)
 				brokers[node].mustHold(m.want)
@@ -106,7 +107,7 @@ func TestUpgrade(t *testing.T) {
 			b.checkGroups(commit)
 			b.checkRemoved()
 			if commit == fourthRelease {
-				value(m.env.Kubectl(t.Context(), "wait", "-n", m.namespace, "kafkauser/billing",
+				value(m.Kubernetes.Kubectl(t.Context(), "wait", "-n", m.Namespace, "kafkauser/billing",
 					"--for=jsonpath={.status.conditions[0].reason}=InvalidACLHost"))(t)
 			}
 		})

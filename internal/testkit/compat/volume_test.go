@@ -21,27 +21,27 @@ import (
 const storedNamespace = "kafka"
 
 // startBrokers starts the two brokers of a cluster on one volume.
-func startBrokers(t *testing.T, binary, dir string, flags ...string) []*broker {
-	brokers := []*broker{startNode(t, binary, dir, 0, flags...), startNode(t, binary, dir, 1, flags...)}
+func startBrokers(t *testing.T, binary, dir string, flags ...string) []*instance {
+	brokers := []*instance{startNode(t, binary, dir, 0, flags...), startNode(t, binary, dir, 1, flags...)}
 	awaitAddresses(t, brokers)
 	return brokers
 }
 
 // awaitAddresses waits until every broker announces the current addresses of all.
-func awaitAddresses(t *testing.T, brokers []*broker) {
+func awaitAddresses(t *testing.T, brokers []*instance) {
 	for _, asked := range brokers {
 		seed := asked.client().SeedBrokers()[0]
 		testutil.Await(t, "the brokers know each other", func() bool {
 			response, err := kmsg.NewPtrMetadataRequest().RequestWith(asked.ctx, seed)
 			return err == nil && len(response.Brokers) == len(brokers) && !slices.ContainsFunc(response.Brokers, func(b kmsg.MetadataResponseBroker) bool {
-				return fmt.Sprint(b.Host, ":", b.Port) != brokers[b.NodeID].plain
+				return fmt.Sprint(b.Host, ":", b.Port) != brokers[b.NodeID].Address
 			})
 		})
 	}
 }
 
 // startNode turns balancing off, because a group is in no list while its coordinator moves.
-func startNode(t *testing.T, binary, dir string, node int, flags ...string) *broker {
+func startNode(t *testing.T, binary, dir string, node int, flags ...string) *instance {
 	return startBroker(t, binary, dir, append([]string{"--override", fmt.Sprint("node.id=", node), "--override", "auto.leader.rebalance.enable=false"}, flags...)...)
 }
 

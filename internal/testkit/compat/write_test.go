@@ -103,7 +103,7 @@ func pack(t *testing.T, dir, stored string, contents []string) {
 	run(t, dir, "tar", "--owner=0", "--group=0", "--numeric-owner", "-czf", stored+".tar.gz", ".")
 }
 
-func (b *broker) writeEverything(commit string) {
+func (b *instance) writeEverything(commit string) {
 	b.writeUsers()
 	b.writeOrders()
 	b.writeCompacted()
@@ -117,7 +117,7 @@ func (b *broker) writeEverything(commit string) {
 }
 
 // writeRemoved leaves a topic with a record and a committed offset in the trash.
-func (b *broker) writeRemoved(removeResource func()) {
+func (b *instance) writeRemoved(removeResource func()) {
 	b.produce(b.client(kgo.UnknownTopicRetries(-1)), "removed", 0, "key", []byte("in the trash"))
 	var offsets kadm.Offsets
 	offsets.AddOffset("removed", 0, 1, -1)
@@ -126,17 +126,17 @@ func (b *broker) writeRemoved(removeResource func()) {
 	testutil.Await(b.t, "the topic is in the trash", func() bool { return strings.Contains(b.trash("list"), "removed") })
 }
 
-func (b *broker) createTopic(name string, configs map[string]*string) {
+func (b *instance) createTopic(name string, configs map[string]*string) {
 	value(b.admin.CreateTopic(b.ctx, 1, 1, configs, name))(b.t)
 }
 
-func (b *broker) produce(client *kgo.Client, topic string, partition int32, key string, payload []byte) *kgo.Record {
+func (b *instance) produce(client *kgo.Client, topic string, partition int32, key string, payload []byte) *kgo.Record {
 	b.t.Helper()
 	record := &kgo.Record{Topic: topic, Partition: partition, Key: []byte(key), Value: payload, Headers: []kgo.RecordHeader{{Key: "origin", Value: []byte(key)}}}
 	return value(client.ProduceSync(b.ctx, record).First())(b.t)
 }
 
-func (b *broker) writeUsers() {
+func (b *instance) writeUsers() {
 	upsert := []kadm.UpsertSCRAM{{User: "billing", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: testPassword}}
 	testutil.Must(b.t, value(b.admin.AlterUserSCRAMs(b.ctx, nil, upsert))(b.t).Error())
 	acls := kadm.NewACLs().Groups("reports").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead).Allow("User:billing")
@@ -144,7 +144,7 @@ func (b *broker) writeUsers() {
 }
 
 // writeOrders writes several segments in every codec, deletes the first records and commits offsets.
-func (b *broker) writeOrders() {
+func (b *instance) writeOrders() {
 	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
 		producer := b.client(kgo.ProducerBatchCompression(codec))
 		for i := range 24 {
@@ -168,7 +168,7 @@ func (b *broker) writeOrders() {
 }
 
 // writeCompacted ends with large records, so that all others are in closed segments and get compacted.
-func (b *broker) writeCompacted() {
+func (b *instance) writeCompacted() {
 	b.createTopic("state", map[string]*string{
 		"cleanup.policy": new("compact"), "internal.segment.bytes": new("1024"), "min.cleanable.dirty.ratio": new("0"),
 		"delete.retention.ms": new("3000000000000"),
@@ -185,7 +185,7 @@ func (b *broker) writeCompacted() {
 }
 
 // writeTransactions leaves a committed, an aborted and an open transaction.
-func (b *broker) writeTransactions() {
+func (b *instance) writeTransactions() {
 	b.createTopic("Ledger_1", nil)
 	producer := b.client(kgo.TransactionalID(transactionalID))
 	for _, outcome := range []string{"committed", "aborted", "committed", "open"} {
