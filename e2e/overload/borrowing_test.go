@@ -37,13 +37,10 @@ func newBorrower(t *testing.T, limitMiB int64) *borrower {
 	address, err := process.FreeAddress()
 	process.Must(t, err)
 	b := &borrower{run: &run{}, overTLS: []kgo.Opt{kgo.SeedBrokers(address), kgo.DialTLSConfig(trust)}}
-	b.container = startContainer(t, limitMiB<<20, 16_000, func(c *container) []string {
-		return []string{
-			"listeners=PLAINTEXT://" + c.address + ",SSL://" + address,
-			"ssl.keystore.type=PEM", "ssl.keystore.location=" + keystore,
-			"message.max.bytes=104857600",
-		}
-	})
+	b.container = startContainer(t, limitMiB<<20, 16_000,
+		"listeners=PLAINTEXT://{address},SSL://"+address,
+		"ssl.keystore.type=PEM", "ssl.keystore.location="+keystore,
+		"message.max.bytes=104857600")
 	_, err = b.admin().CreateTopic(t.Context(), 104, 1, nil, "wide")
 	process.Must(t, err)
 	return b
@@ -65,7 +62,7 @@ func loopbackCertificate(t *testing.T) (keystore string, trust *tls.Config) {
 
 func (b *borrower) producer(options ...kgo.Opt) *kgo.Client {
 	c, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(b.address), kgo.DefaultProduceTopic("wide"), kgo.ManualFlushing(),
+		kgo.SeedBrokers(b.Address), kgo.DefaultProduceTopic("wide"), kgo.ManualFlushing(),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ProduceRequestTimeout(time.Minute),
 	}, options...)...)
@@ -112,7 +109,7 @@ func (b *borrower) fillState() {
 	if used := b.share("transactions", "used_bytes"); used < b.metric("kaas_memory_limit_bytes")/6 {
 		b.t.Errorf("ids are refused at %d bytes", used)
 	}
-	if !strings.Contains(b.Said.String(), "memory for transactions is filling up") {
+	if !strings.Contains(b.LatestLog(), "memory for transactions is filling up") {
 		b.t.Error("the broker gave no warning")
 	}
 }
@@ -176,7 +173,7 @@ func TestRecoveryOfHugeBatches(t *testing.T) {
 		process.Must(t, err)
 	}
 	b.Kill()
-	b.start()
+	b.Start()
 	for i := range topics {
 		got, err := b.client().firstBatch(fmt.Sprint("huge-", i), 0)
 		if len(got.Records) < 64<<20 {

@@ -4,7 +4,6 @@ package overload
 
 import (
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -85,8 +84,8 @@ func (b *bystander) round() error {
 
 func (c *container) probe() error {
 	for _, path := range []string{"/healthz", "/readyz"} {
-		if status, err := c.get(path, probeTimeout); err != nil || status != http.StatusOK {
-			return fmt.Errorf("%s: status %d: %v", path, status, err)
+		if err := c.check(path, probeTimeout); err != nil {
+			return err
 		}
 	}
 	return nil

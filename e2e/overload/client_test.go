@@ -23,7 +23,7 @@ const loadPatience = 5 * time.Minute
 type client struct{ *rig.Caller }
 
 func (c *container) client() client {
-	caller, err := rig.Dial(c.address)
+	caller, err := rig.Dial(c.Address)
 	process.Must(c.t, err)
 	c.t.Cleanup(func() { _ = caller.Close() }) // its load may have closed it
 	return client{caller}

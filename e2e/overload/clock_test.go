@@ -54,9 +54,9 @@ func (c *container) setClock(offset time.Duration) {
 	memory, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", c.Pid()), os.O_WRONLY, 0)
 	process.Must(c.t, err)
 	defer memory.Close()
-	process.Must(c.t, c.Signal(syscall.SIGSTOP))
+	c.Signal(syscall.SIGSTOP)
 	seconds := binary.LittleEndian.AppendUint32(nil, uint32(offset/time.Second))
 	_, err = memory.WriteAt(seconds, c.clock.constantAddress)
 	process.Must(c.t, err)
-	process.Must(c.t, c.Signal(syscall.SIGCONT))
+	c.Signal(syscall.SIGCONT)
 }

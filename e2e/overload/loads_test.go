@@ -40,7 +40,7 @@ const (
 
 // dial opens a connection for a load that reads and writes by itself.
 func (r *run) dial() *net.TCPConn {
-	conn, err := net.DialTimeout("tcp", r.address, requestTimeout)
+	conn, err := net.DialTimeout("tcp", r.Address, requestTimeout)
 	process.Must(r.t, err)
 	r.connections = append(r.connections, conn)
 	return conn.(*net.TCPConn)
@@ -212,7 +212,7 @@ func (r *run) browsers() {
 // leak opens connections until the listener's backlog is full, or they exceed the limit of files.
 func (r *run) leak() {
 	for range r.openFiles {
-		conn, err := net.DialTimeout("tcp", r.address, 3*time.Second)
+		conn, err := net.DialTimeout("tcp", r.Address, 3*time.Second)
 		if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 			return
 		}

@@ -40,7 +40,7 @@ func TestAllLoadsAtOnce(t *testing.T) {
 			r.checkPressure()
 			r.checkMemoryReturns(idleBytes)
 			r.Kill()
-			r.start()
+			r.Start()
 			r.checkStored(b)
 		})
 	}
@@ -112,7 +112,7 @@ func (r *run) repeat(load string, pause time.Duration, work func() error) {
 }
 
 func (r *run) admin() *kadm.Client {
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(r.address))
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(r.Address))
 	process.Must(r.t, err)
 	r.t.Cleanup(admin.Close)
 	admin.SetTimeoutMillis(60_000)
@@ -173,7 +173,7 @@ func (r *run) overload(b *bystander) {
 	})
 	var socketBytes int64
 	r.repeat("sockets", 2*time.Second, func() error {
-		used, err := rig.Metric(r.http, `kaas_memory_share_used_bytes{share="sockets"}`)
+		used, err := rig.Metric(r.HTTPAddress, `kaas_memory_share_used_bytes{share="sockets"}`)
 		socketBytes = max(socketBytes, used)
 		return err
 	})

@@ -40,7 +40,7 @@ func TestTenThousandActivePartitions(t *testing.T) {
 		return nil
 	})
 	r.repeat("tails", 300*time.Millisecond, func() error {
-		used, err := rig.Metric(r.http, `kaas_memory_share_used_bytes{share="tails"}`)
+		used, err := rig.Metric(r.HTTPAddress, `kaas_memory_share_used_bytes{share="tails"}`)
 		tailBytes = max(tailBytes, used)
 		return err
 	})
@@ -59,7 +59,7 @@ func TestTenThousandActivePartitions(t *testing.T) {
 	process.Eventually(t, "an empty share tails", func() bool { return r.share("tails", "used_bytes") == 0 })
 
 	r.Kill()
-	r.start()
+	r.Start()
 	c := r.client()
 	for i := range topics {
 		process.Must(t, c.readEverywhere(fmt.Sprint("active-", i), rounds-1))

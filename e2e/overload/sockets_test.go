@@ -27,7 +27,7 @@ func TestFullSockets(t *testing.T) {
 	r.stalledConsumers(200)
 	r.overload(b)
 	r.Kill()
-	r.start()
+	r.Start()
 	r.checkStored(b)
 }
 

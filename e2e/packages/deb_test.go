@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"kaas/internal/testkit/harness"
 )
 
 // privateRoot is a copy-on-write view of the host's root file system. Changes go to a tmpfs.
@@ -62,7 +64,7 @@ func (r privateRoot) unitValues(key string) []string {
 }
 
 // startService runs the unit's command as the unit's user, and appends its system calls to /tmp/trace.
-func (r privateRoot) startService() *broker {
+func (r privateRoot) startService() *harness.Broker {
 	r.t.Helper()
 	var user syscall.Credential
 	name := r.unitValues("User")[0]
@@ -91,8 +93,8 @@ func TestInstallFromDeb(t *testing.T) {
 	r.sh("systemd-analyze security --offline=true --threshold=20 " + unitPath) // an exposure of at most 2.0
 	r.sh("systemctl --root=/ enable kaas; test -L /etc/systemd/system/multi-user.target.wants/kaas.service")
 	b := r.startService()
-	b.roundTrip("first")
-	b.stop()
+	roundTrip(t, b, "first")
+	b.StopCleanly()
 
 	// An upgrade and a removal keep the edited configuration. A purge removes it and keeps the data.
 	r.sh(`echo num.partitions=3 >>/etc/kaas/server.properties
@@ -105,8 +107,8 @@ func TestInstallFromDeb(t *testing.T) {
 		test ! -L /etc/systemd/system/multi-user.target.wants/kaas.service
 		dpkg --install /tmp/kaas.deb`)
 	b = r.startService()
-	b.roundTrip("second", "first")
-	b.stop()
+	roundTrip(t, b, "second", "first")
+	b.StopCleanly()
 
 	checkSystemCallFilter(t, r)
 }

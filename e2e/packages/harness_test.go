@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -153,94 +153,45 @@ func (n namespace) output(t *testing.T, cmd *exec.Cmd) string {
 	return strings.TrimSpace(stdout.String())
 }
 
-// broker is a running installation.
-type broker struct {
-	t       *testing.T
-	in      namespace
-	address string
-	cmd     *exec.Cmd
-	log     process.Tail
-	exited  chan struct{}
-}
-
-func (n namespace) startBroker(t *testing.T, cmd *exec.Cmd, address string) *broker {
+// startBroker runs the command of an installation in the namespace, and waits until it listens.
+func (n namespace) startBroker(t *testing.T, cmd *exec.Cmd, address string) *harness.Broker {
 	t.Helper()
-	b := &broker{t: t, in: n, address: address, cmd: cmd, exited: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = &b.log, &b.log
-	if cmd.SysProcAttr == nil {
-		cmd.SysProcAttr = &syscall.SysProcAttr{}
-	}
-	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
-	must(t, n.do(cmd.Start))
-	go func() {
-		_ = cmd.Wait() // stop checks the exit code
-		close(b.exited)
-	}()
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it has usually exited
-		<-b.exited
-		if t.Failed() {
-			t.Logf("log of %v:\n%s", cmd.Args, &b.log)
-		}
-	})
-	process.Eventually(t, "the broker listens on "+address, func() bool {
-		if b.hasExited() {
-			t.Fatalf("the broker ended: %v", cmd.ProcessState)
-		}
-		conn, err := n.dial(t.Context(), "tcp", address)
-		return err == nil && conn.Close() == nil
-	})
+	b := harness.BrokerAt(t, address)
+	b.Dial = n.dial
+	b.Probe = (*harness.Broker).Listens
+	must(t, n.do(func() error { return b.Exec(cmd) }))
+	b.AwaitReady()
 	return b
 }
 
-func (b *broker) hasExited() bool {
-	select {
-	case <-b.exited:
-		return true
-	default:
-		return false
-	}
-}
-
-func (b *broker) stop() {
-	b.t.Helper()
-	must(b.t, b.cmd.Process.Signal(syscall.SIGTERM))
-	process.Eventually(b.t, "the broker stops", b.hasExited)
-	if !b.cmd.ProcessState.Success() {
-		b.t.Fatalf("after SIGTERM: %v", b.cmd.ProcessState)
-	}
-}
-
 // roundTrip produces one record and expects the topic to hold the earlier values followed by it.
-func (b *broker) roundTrip(value string, earlier ...string) {
-	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
+func roundTrip(t *testing.T, b *harness.Broker, value string, earlier ...string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.Dialer(b.in.dial), kgo.AllowAutoTopicCreation(),
-		kgo.DefaultProduceTopic("installed"), kgo.ConsumeTopics("installed"), kgo.MetadataMinAge(100*time.Millisecond))
-	must(b.t, err)
+	client := b.Client(t, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("installed"),
+		kgo.ConsumeTopics("installed"), kgo.MetadataMinAge(100*time.Millisecond))
 	defer client.Close()
-	must(b.t, client.ProduceSync(ctx, kgo.StringRecord(value)).FirstErr())
+	must(t, client.ProduceSync(ctx, kgo.StringRecord(value)).FirstErr())
 	var got []string
 	for !slices.Contains(got, value) {
 		fetches := client.PollFetches(ctx)
-		must(b.t, fetches.Err())
+		must(t, fetches.Err())
 		fetches.EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
 	}
 	if want := append(earlier, value); !slices.Equal(got, want) {
-		b.t.Fatalf("consumed %q, want %q", got, want)
+		t.Fatalf("consumed %q, want %q", got, want)
 	}
 }
 
 // roundTripOnHost runs an installed binary on a loopback address, in a directory of its own.
 func roundTripOnHost(t *testing.T, program string, args ...string) {
 	t.Helper()
-	address, err := process.FreeAddress()
-	must(t, err)
+	address := harness.FreeAddress(t)
 	cmd := exec.Command(program, slices.Concat([]string{"broker"}, args, []string{
 		"--override", "listeners=PLAINTEXT://" + address, "--override", "http.address=", "--override", "log.dirs=data"})...)
 	cmd.Dir, cmd.Env = t.TempDir(), []string{}
 	b := host.startBroker(t, cmd, address)
-	b.roundTrip("first")
-	b.stop()
+	roundTrip(t, b, "first")
+	b.StopCleanly()
 }

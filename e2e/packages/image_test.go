@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 )
 
 type imageConfig struct {
@@ -86,30 +87,30 @@ func TestImage(t *testing.T) {
 	n := newNamespace(t)
 	must(t, os.Mkdir(root+"/proc", 0o755))
 	n.mount(t, "proc", root+"/proc", "proc", syscall.MS_RDONLY, "")
-	start := func(args ...string) *broker {
+	start := func(args ...string) *harness.Broker {
 		return n.startBroker(t, &exec.Cmd{
 			Path: config.Entrypoint[0], Args: slices.Concat(config.Entrypoint, args), Env: config.Env, Dir: config.WorkingDir,
 			SysProcAttr: &syscall.SysProcAttr{Chroot: root, Credential: &user},
 		}, "127.0.0.2:9092") // a broker that listens on 127.0.0.1 only does not answer here
 	}
 	b := start(config.Cmd...)
-	b.roundTrip("first")
+	roundTrip(t, b, "first")
 	client := http.Client{Transport: &http.Transport{DialContext: n.dial, DisableKeepAlives: true}}
 	process.Eventually(t, "/readyz answers on all addresses", func() bool {
 		response, err := client.Get("http://127.0.0.2:8080/readyz")
 		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
 	})
-	b.stop()
+	b.StopCleanly()
 	_, err = os.Stat(root + "/data/meta.properties")
 	must(t, err)
 
 	b = start("broker", "--dev")
-	b.roundTrip("in memory")
-	b.stop()
+	roundTrip(t, b, "in memory")
+	b.StopCleanly()
 
 	b = start(config.Cmd...)
-	b.roundTrip("second", "first")
-	b.stop()
+	roundTrip(t, b, "second", "first")
+	b.StopCleanly()
 }
 
 // TestServicesOfOtherImages replaces the container of a compose service and keeps only its volume.
@@ -143,9 +144,9 @@ func TestServicesOfOtherImages(t *testing.T) {
 					Path: config.Entrypoint[0], Args: slices.Concat(config.Entrypoint, config.Cmd), Env: append(config.Env, c.env), Dir: config.WorkingDir,
 					SysProcAttr: &syscall.SysProcAttr{Chroot: root, Credential: &c.user},
 				}, "127.0.0.1:9092")
-				b.roundTrip(value, earlier...)
-				b.stop()
-				if warned := strings.Contains(b.log.String(), "is on no volume"); warned != (c.mountPoint == "") {
+				roundTrip(t, b, value, earlier...)
+				b.StopCleanly()
+				if warned := strings.Contains(b.Log(), "is on no volume"); warned != (c.mountPoint == "") {
 					t.Errorf("the broker warns that its data is on no volume: %t", warned)
 				}
 				if c.mountPoint == "" {

@@ -15,6 +15,7 @@ import (
 
 	"kaas/e2e/process"
 	"kaas/internal/testkit/clouddisk"
+	"kaas/internal/testkit/harness"
 )
 
 const commandTimeout = 3 * time.Minute
@@ -38,7 +39,7 @@ func newGuest(t *testing.T, series, fileSystem string, programs ...string) *gues
 	config := smallVolume(fileSystem)
 	config.ForGuest = true
 	g := &guest{t: t, volume: createVolume(t, config), fileSystem: fileSystem, dir: t.TempDir()}
-	script := exec.Command("./make-initrd", series, fileSystem, brokerBinary(t), g.dir)
+	script := exec.Command("./make-initrd", series, fileSystem, harness.Binary(t), g.dir)
 	script.Args = append(script.Args, programs...)
 	if output, err := script.CombinedOutput(); err != nil {
 		t.Fatalf("make-initrd: %v: %s", err, output)
@@ -72,7 +73,7 @@ func (g *guest) boot() {
 	serial, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	must(t, err)
 	defer serial.Close()
-	g.address, g.httpAddress = freeAddress(t), freeAddress(t)
+	g.address, g.httpAddress = harness.FreeAddress(t), harness.FreeAddress(t)
 	qemu, err := process.Start("", "qemu-system-x86_64", "-accel", "tcg", "-m", "1024",
 		// QEMU 7.2's cmpxchg16b can corrupt the flags, and the guest's kernel then dies of a double fault.
 		"-cpu", "qemu64,-cx16",
@@ -158,7 +159,7 @@ func (g *guest) startBroker(settings []string) (address, httpAddress string) {
 		"log.dirs=/volume/data", "listeners=PLAINTEXT://:9092", "http.address=:9093",
 		"advertised.listeners=PLAINTEXT://" + g.address,
 	}
-	arguments := strings.Join(brokerArguments(append(own, settings...)), " ")
+	arguments := "broker " + strings.Join(harness.Overrides(append(own, settings...)...), " ")
 	g.run("kaas " + arguments + " >>/tmp/log 2>&1 & broker=$!")
 	return g.address, g.httpAddress
 }

@@ -3,7 +3,6 @@
 package power
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"kaas/bench/rig"
 	"kaas/e2e/process"
 	"kaas/internal/testkit/clouddisk"
+	"kaas/internal/testkit/harness"
 )
 
 // platform runs a broker, under this kernel or in a virtual machine.
@@ -87,68 +87,30 @@ func (m *machine) metric(name string) int64 {
 	return value
 }
 
-func brokerBinary(t *testing.T) string {
-	binary := os.Getenv("KAAS_BIN")
-	if binary == "" {
-		t.Fatal("KAAS_BIN must name the built broker; use `make power` or `make kernels`")
-	}
-	return binary
-}
-
-func brokerArguments(settings []string) []string {
-	arguments := []string{"broker"}
-	for _, setting := range settings {
-		arguments = append(arguments, "--override", setting)
-	}
-	return arguments
-}
-
-func freeAddress(t *testing.T) string {
-	address, err := process.FreeAddress()
-	must(t, err)
-	return address
-}
-
 // host is the platform of the test itself.
 type host struct {
 	t      *testing.T
 	volume *clouddisk.Volume
-	broker *process.Process
+	broker *harness.Broker
 }
-
-func (h *host) logDir() string { return filepath.Join(h.volume.Dir, "data") }
 
 func (h *host) startBroker(settings []string) (address, httpAddress string) {
-	t := h.t
-	address, httpAddress = freeAddress(t), freeAddress(t)
-	own := []string{
-		"log.dirs=" + h.logDir(), "listeners=PLAINTEXT://" + address, "http.address=" + httpAddress,
-	}
-	broker, err := process.Start("", brokerBinary(t), brokerArguments(append(own, settings...))...)
-	must(t, err)
-	h.broker = broker
-	t.Cleanup(func() {
-		broker.Kill()
-		if t.Failed() {
-			t.Logf("the output of a broker:\n%.4000s", broker.Said)
-		}
+	h.broker = harness.NewBroker(h.t, harness.Options{
+		LogDir:   filepath.Join(h.volume.Dir, "data"),
+		HTTP:     true,
+		Settings: settings,
+		MayCrash: true, // it runs on for a moment after its disk has lost power
 	})
-	return address, httpAddress
+	h.broker.Launch()
+	return h.broker.Address, h.broker.HTTPAddress
 }
 
-func (h *host) brokerRuns() bool {
-	select {
-	case <-h.broker.Ended():
-		return false
-	default:
-		return true
-	}
-}
+func (h *host) brokerRuns() bool { return !h.broker.Exited() }
 
 func (h *host) halt() { h.broker.Kill() }
 
 func (h *host) countSegments(topic string) int {
-	segments, err := filepath.Glob(filepath.Join(h.logDir(), topic+"-0", "*.log"))
+	segments, err := filepath.Glob(filepath.Join(h.broker.LogDir, topic+"-0", "*.log"))
 	must(h.t, err)
 	return len(segments)
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 )
 
 var must, eventually = process.Must, process.Eventually
@@ -22,30 +23,9 @@ func program(t *testing.T, variable string) string {
 	return path
 }
 
-// spawn starts a process in dir that ends with the test.
-func spawn(t *testing.T, dir, program string, arguments ...string) *process.Tail {
-	t.Helper()
-	p, err := process.Start(dir, program, arguments...)
-	must(t, err)
-	t.Cleanup(func() {
-		p.Kill()
-		if t.Failed() {
-			t.Logf("last words of %s:\n%s", program, p.Said)
-		}
-	})
-	return p.Said
-}
-
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	address, err := process.FreeAddress()
-	must(t, err)
-	return address
-}
-
 func freePort(t *testing.T) string {
 	t.Helper()
-	_, port, err := net.SplitHostPort(freeAddress(t))
+	_, port, err := net.SplitHostPort(harness.FreeAddress(t))
 	must(t, err)
 	return port
 }

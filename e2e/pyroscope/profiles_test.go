@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 )
 
 // server is a Pyroscope server with tenants.
@@ -45,7 +46,7 @@ func startServer(t *testing.T) *server {
 	for _, ring := range []string{"distributor.ring", "compactor.ring", "query-scheduler.ring", "store-gateway.sharding-ring", "overrides-exporter.ring"} {
 		arguments = append(arguments, "-"+ring+".instance-addr="+host)
 	}
-	spawn(t, dir, program(t, "PYROSCOPE_BIN"), append(arguments, "-ingester.lifecycler.addr="+host, "-ingester.min-ready-duration=0s",
+	harness.Spawn(t, "Pyroscope", dir, program(t, "PYROSCOPE_BIN"), append(arguments, "-ingester.lifecycler.addr="+host, "-ingester.min-ready-duration=0s",
 		"-query-frontend.instance-addr="+host)...)
 	s := &server{t: t, address: "http://" + net.JoinHostPort(host, port)}
 	eventually(t, "the Pyroscope server is ready", func() bool {
@@ -134,25 +135,23 @@ func (s *server) render(tenant, query string) (g graph) {
 //
 // The server knows a kind only once it has a sample of it, and that must not be left to chance: at the default rates one
 // client may work for minutes without a sample of a mutex. So each contention and wait is recorded, and clients meet at one partition.
-func startBroker(t *testing.T, s *server) *process.Tail {
+func startBroker(t *testing.T, s *server) *harness.Broker {
 	t.Helper()
-	t.Setenv("GODEBUG", "memprofilerate=16384")
-	dir, at := t.TempDir(), freeAddress(t)
-	arguments := []string{"broker"}
-	for _, setting := range []string{
-		"listeners=PLAINTEXT://" + at, "log.dirs=" + dir, "http.address=", "node.id=7",
+	settings := []string{
+		"node.id=7",
 		"profiling.pyroscope.server.address=" + s.address, "profiling.pyroscope.tenant.id=team", "profiling.pyroscope.application.name=orders",
 		"profiling.pyroscope.labels=zone=b,pod=kaas-0", "profiling.pyroscope.upload.interval.ms=1000", "profiling.api.labels.enable=true",
 		"profiling.pyroscope.profile.types=cpu,alloc_objects,alloc_space,inuse_objects,inuse_space,goroutine,mutex_count,mutex_duration,block_count,block_duration",
 		"profiling.mutex.profile.fraction=1", "profiling.block.profile.rate.ns=1",
-	} {
-		arguments = append(arguments, "--override", setting)
 	}
-	log := spawn(t, dir, program(t, "KAAS_BIN"), arguments...)
+	b := harness.StartBroker(t, harness.Options{
+		Settings: settings,
+		Env:      []string{"GODEBUG=memprofilerate=16384"},
+	})
 	for range 4 {
-		startClient(t, at)
+		startClient(t, b.Address)
 	}
-	return log
+	return b
 }
 
 // startClient produces and fetches until the test ends.
@@ -183,7 +182,7 @@ func startClient(t *testing.T, at string) {
 // TestServerHasTheProfiles: a Pyroscope server takes what the broker pushes, of each kind, for its tenant only, and finds it by the labels.
 func TestServerHasTheProfiles(t *testing.T) {
 	s := startServer(t)
-	log := startBroker(t, s)
+	b := startBroker(t, s)
 
 	want := []string{
 		"block:contentions:count:contentions:count", "block:delay:nanoseconds:contentions:count",
@@ -230,7 +229,7 @@ func TestServerHasTheProfiles(t *testing.T) {
 	if types := s.types("strangers"); len(types) != 0 {
 		t.Errorf("another tenant sees %q", types)
 	}
-	if text := log.String(); strings.Contains(text, "a profile was not pushed") {
+	if text := b.Log(); strings.Contains(text, "a profile was not pushed") {
 		t.Errorf("the broker was refused:\n%s", text)
 	}
 }
