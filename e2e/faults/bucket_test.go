@@ -191,7 +191,7 @@ func (l *load) awaitCut() (cut time.Duration) {
 	return cut
 }
 
-func lastCut(ctx context.Context, b *broker) (time.Time, error) {
+func lastCut(ctx context.Context, b *brokerService) (time.Time, error) {
 	seconds, err := b.metric(ctx, "kaas_backup_last_cut_timestamp_seconds")
 	return time.UnixMilli(int64(seconds * 1000)), err
 }

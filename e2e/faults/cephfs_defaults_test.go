@@ -58,7 +58,7 @@ func TestCephDefaults(t *testing.T) {
 
 // handOverFrom makes a broker exchange its partitions of the topic direct with another broker, as
 // a rolling restart may. Its node has then used files that a survivor writes.
-func (l *load) handOverFrom(b *broker) {
+func (l *load) handOverFrom(b *brokerService) {
 	other := (b.id + 1) % brokerCount
 	exchange := map[int32]int32{b.id: other, other: b.id}
 	var moves kadm.AlterPartitionAssignmentsReq
@@ -153,7 +153,7 @@ func (d *death) checkStatus(ctx context.Context) error {
 
 // checkMetrics needs one survivor, because only the controller has these metrics.
 func (d *death) checkMetrics(ctx context.Context) error {
-	return d.onASurvivor(func(b *broker) error {
+	return d.onASurvivor(func(b *brokerService) error {
 		brokers, err := b.metric(ctx, `kaas_controller_brokers{phase="running"}`)
 		if err != nil {
 			return err
@@ -167,7 +167,7 @@ func (d *death) checkMetrics(ctx context.Context) error {
 }
 
 func (d *death) checkLog(context.Context) error {
-	return d.onASurvivor(func(b *broker) error { return b.output.expect(d.at, "Lease has expired") })
+	return d.onASurvivor(func(b *brokerService) error { return b.output.expect(d.at, "Lease has expired") })
 }
 
 func (d *death) checkMetadata(context.Context) error {
@@ -179,7 +179,7 @@ func (d *death) checkMetadata(context.Context) error {
 	return nil
 }
 
-func (d *death) onASurvivor(check func(*broker) error) (all error) {
+func (d *death) onASurvivor(check func(*brokerService) error) (all error) {
 	for _, b := range d.survivors() {
 		err := check(b)
 		if err == nil {

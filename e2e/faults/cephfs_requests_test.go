@@ -104,7 +104,7 @@ func (l *load) countRequests(what string, partitions int, work func()) {
 }
 
 // timeReads reads a file on a broker's mount as the broker reads its fence, until stop is called.
-func (l *load) timeReads(b *broker) (stop func() (slowest time.Duration)) {
+func (l *load) timeReads(b *brokerService) (stop func() (slowest time.Duration)) {
 	files, name := uncached.Volume{FS: vfs.OS}, fmt.Sprintf("%s/mount-%d/fence", l.dir, b.id)
 	l.must(files.WriteSynced(name, vfs.Create, uncached.TextBlock("live")))
 	reader, err := files.OpenBlock(name)
@@ -148,7 +148,7 @@ func (l *load) mdsRequests() map[string]float64 {
 }
 
 // countServed asks for the end offsets, because Metadata names a leader before its log is open.
-func (l *load) countServed(brokers []*broker) (served int) {
+func (l *load) countServed(brokers []*brokerService) (served int) {
 	topic := kmsg.ListOffsetsRequestTopic{Topic: wideTopic}
 	for index := range int32(widePartitions) {
 		partition := kmsg.NewListOffsetsRequestTopicPartition()
@@ -172,7 +172,7 @@ func (l *load) countServed(brokers []*broker) (served int) {
 	return served
 }
 
-func (l *load) awaitServed(brokers []*broker, partitions int) {
+func (l *load) awaitServed(brokers []*brokerService, partitions int) {
 	l.await(fmt.Sprint(partitions, " partitions are served"), func() error {
 		if served := l.countServed(brokers); served < partitions {
 			return fmt.Errorf("%d are served", served)

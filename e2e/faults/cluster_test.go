@@ -70,11 +70,14 @@ type run struct {
 	slowdown   time.Duration // a factor for timeouts and retries
 	pace       time.Duration // a factor for the time between writes, and the age of segments
 	operator   *service
-	brokers    []*broker
+	brokers    []*brokerService
 	services   sync.WaitGroup
 }
 
-type broker struct {
+// brokerService is the service that keeps one broker running, with its links to the API server and
+// to the clients. It is not a harness.Broker, whose process is a child of the test: this one may
+// run in a QEMU guest, and restarts by itself.
+type brokerService struct {
 	*service
 	id         int32
 	address    string
@@ -135,7 +138,7 @@ func prepareCluster(t *testing.T, binary string, volumeMiB int, more string) *ru
 	}
 	r.volume("create", volumeMiB)
 	for id := range int32(brokerCount) {
-		b := &broker{id: id, address: fmt.Sprint("127.0.0.1:", 9100+id), clients: &link{conns: map[*linkConn]struct{}{}}}
+		b := &brokerService{id: id, address: fmt.Sprint("127.0.0.1:", 9100+id), clients: &link{conns: map[*linkConn]struct{}{}}}
 		b.api, err = r.kubernetes.Proxy(release.Broker)
 		r.must(err)
 		t.Cleanup(b.api.Close)
@@ -163,7 +166,7 @@ func (r *run) startBrokers() *run {
 	return r
 }
 
-func (r *run) writeProperties(b *broker, more string) string {
+func (r *run) writeProperties(b *brokerService, more string) string {
 	path := fmt.Sprintf("%s/broker-%d.properties", r.dir, b.id)
 	own := r.identity(b) + strings.Join(workqueue.Settings(r.slowdown*recordLock), "\n") + "\n"
 	r.must(r.machine.writeFile(path, settings+own+"log.roll.ms="+*r.milliseconds(5 * time.Second)+"\n"+more))
@@ -171,7 +174,7 @@ func (r *run) writeProperties(b *broker, more string) string {
 }
 
 // identity returns the settings that tell a broker from the others.
-func (r *run) identity(b *broker) string {
+func (r *run) identity(b *brokerService) string {
 	return fmt.Sprintf("node.id=%d\nlog.dirs=%s/mount-%[1]d/data\nlisteners=PLAINTEXT://0.0.0.0:%[3]d\nadvertised.listeners=PLAINTEXT://%s\nhttp.address=127.0.0.1:%d\npeer.address=127.0.0.1:%d\n",
 		b.id, r.dir, 9100+b.id, b.address, 8100+b.id, 7100+b.id)
 }
@@ -192,7 +195,7 @@ func (r *run) milliseconds(d time.Duration) *string {
 var kubeconfigServer = regexp.MustCompile(`server: "https://(([^:]+):\d+)", certificate-authority: "([^"]+)"`)
 
 // writeKubeconfig returns the path of a kubeconfig that leads from the machine to the broker's proxy.
-func (r *run) writeKubeconfig(b *broker) string {
+func (r *run) writeKubeconfig(b *brokerService) string {
 	if r.machine.guest == "" {
 		return b.api.Kubeconfig
 	}

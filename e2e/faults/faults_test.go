@@ -140,7 +140,7 @@ func (l *load) inject(random *rand.Rand, chosen []fault, inMove bool, volumePaus
 }
 
 // pickLeader returns the leader of a random partition of the topic direct.
-func (l *load) pickLeader(random *rand.Rand) *broker {
+func (l *load) pickLeader(random *rand.Rand) *brokerService {
 	partition := history.Partition{Topic: direct, Index: random.Int32N(partitionCounts[direct])}
 	return l.brokers[l.view(l.brokers[0]).leaders[partition]]
 }

@@ -49,7 +49,7 @@ var faults = []fault{
 // injection is one occurrence of a fault.
 type injection struct {
 	*load
-	victim *broker
+	victim *brokerService
 	random *rand.Rand
 	// moveRandom chooses moves. The number of its draws depends on the cluster's state, and must not
 	// shift the choices of random.
@@ -77,7 +77,7 @@ func (in *injection) awaitFailover() {
 		in.mu.Lock()
 		defer in.mu.Unlock()
 		for _, partition := range partitionsOf(direct) {
-			if !slices.ContainsFunc(in.brokers, func(b *broker) bool {
+			if !slices.ContainsFunc(in.brokers, func(b *brokerService) bool {
 				return b != in.victim && in.succeeded[appendActivity(partition, b.id)] > since
 			}) {
 				return fmt.Errorf("none of them accepts writes to %v", partition)
@@ -297,7 +297,7 @@ func (in *injection) reassign() {
 	})
 }
 
-func (l *load) askController() (*broker, error) {
+func (l *load) askController() (*brokerService, error) {
 	request := kmsg.NewPtrDescribeQuorumRequest()
 	request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
 	response, err := request.RequestWith(l.ctx, l.admin)

@@ -14,7 +14,7 @@ import (
 
 // useNewTopic sends one CreateTopics to a broker, and writes to each partition of that topic.
 // All of it must succeed within the default request.timeout.ms of Kafka's clients.
-func (r *run) useNewTopic(through *broker, name string) error {
+func (r *run) useNewTopic(through *brokerService, name string) error {
 	ctx, cancel := context.WithTimeout(r.ctx, r.slowdown*30*time.Second)
 	defer cancel()
 	client := r.client(name, kgo.SeedBrokers(through.address), kgo.WithContext(ctx))

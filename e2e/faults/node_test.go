@@ -16,15 +16,15 @@ import (
 // the end of a process, the volume's server still counts on that client.
 type death struct {
 	*load
-	victim  *broker
+	victim  *brokerService
 	at      time.Duration
 	leaders map[history.Partition]int32 // before the death
 }
 
 // pickNode returns the controller or another broker, once each broker leads its share.
-func (l *load) pickNode(controller bool) *broker {
+func (l *load) pickNode(controller bool) *brokerService {
 	l.awaitBalance()
-	var found *broker
+	var found *brokerService
 	l.await("DescribeQuorum names the controller", func() (err error) {
 		found, err = l.askController()
 		return err
@@ -58,7 +58,7 @@ func (l *load) awaitBalance() {
 }
 
 // freeze stops the volume's client first, so that it gives nothing back.
-func (l *load) freeze(victim *broker) *death {
+func (l *load) freeze(victim *brokerService) *death {
 	l.say("the node of %s freezes", victim.name)
 	d := &death{load: l, victim: victim, at: l.now(), leaders: l.view(victim).leaders}
 	l.volume("cut", victim.id)
@@ -74,8 +74,8 @@ func (d *death) thaw() {
 
 func (d *death) elapsed() time.Duration { return d.now() - d.at }
 
-func (d *death) survivors() []*broker {
-	return []*broker{d.brokers[(d.victim.id+1)%brokerCount], d.brokers[(d.victim.id+2)%brokerCount]}
+func (d *death) survivors() []*brokerService {
+	return []*brokerService{d.brokers[(d.victim.id+1)%brokerCount], d.brokers[(d.victim.id+2)%brokerCount]}
 }
 
 // awaitWrites returns the time from the death until survivors lead all partitions, the internal
@@ -102,7 +102,7 @@ func (d *death) awaitWrites() time.Duration {
 }
 
 // successor returns the survivor that says that it leads a partition, or nil.
-func (d *death) successor(partition history.Partition) *broker {
+func (d *death) successor(partition history.Partition) *brokerService {
 	for _, b := range d.survivors() {
 		if leader, ok := d.view(b).leaders[partition]; ok && leader == b.id {
 			return b
@@ -121,7 +121,7 @@ func (d *death) write(partition history.Partition) error {
 }
 
 // remount stops a broker in order, and starts it on a new mount.
-func (l *load) remount(b *broker) {
+func (l *load) remount(b *brokerService) {
 	b.awaitExit(b.end("TERM"))
 	l.volume("mount", b.id)
 	b.resume()

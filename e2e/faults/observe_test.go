@@ -51,7 +51,7 @@ func (t *transcript) expect(since time.Duration, text string) error {
 }
 
 // metric returns the value of one series, which is a name with its labels.
-func (b *broker) metric(ctx context.Context, series string) (float64, error) {
+func (b *brokerService) metric(ctx context.Context, series string) (float64, error) {
 	url := fmt.Sprintf("http://127.0.0.1:%d/metrics", 8100+b.id)
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -87,6 +87,6 @@ func (s *service) cpuTime() time.Duration {
 }
 
 // restarts returns the lines with which a broker has exited or has executed itself again.
-func (b *broker) restarts(since time.Duration) []timedLine {
+func (b *brokerService) restarts(since time.Duration) []timedLine {
 	return append(b.output.find(since, `starts again"`), b.exits.find(since, "")...)
 }

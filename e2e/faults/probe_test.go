@@ -30,7 +30,7 @@ type view struct {
 	coordinators map[string]int32
 }
 
-func (l *load) view(b *broker) view {
+func (l *load) view(b *brokerService) view {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.views[b.id]
@@ -40,7 +40,7 @@ func (l *load) view(b *broker) view {
 // An ordinary client soon leaves a deposed leader; a probe stays and gives it every chance to do harm.
 type probe struct {
 	*load
-	broker *broker
+	broker *brokerService
 	name   string
 	to     *kgo.Broker
 	random *rand.Rand
@@ -49,7 +49,7 @@ type probe struct {
 
 // startProbes starts one probe for each kind of request, so that each kind waits in the sockets of a
 // broker that is stopped.
-func (l *load) startProbes(b *broker) {
+func (l *load) startProbes(b *brokerService) {
 	for i, kind := range []struct {
 		pace time.Duration
 		step func(*probe) error

@@ -163,7 +163,7 @@ func (s *standby) compare(partition history.Partition) (copied, original *logcop
 // hasLaterEpoch asks each broker, because one that is cut off still names itself as the leader.
 func (s *standby) hasLaterEpoch(partition history.Partition, epoch int32) bool {
 	request := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &partition.Topic}}}
-	return slices.ContainsFunc(s.brokers, func(b *broker) bool {
+	return slices.ContainsFunc(s.brokers, func(b *brokerService) bool {
 		own := request // a client sets the version
 		response, err := own.RequestWith(s.ctx, s.admin.Broker(int(b.id)))
 		isLater := func(p kmsg.MetadataResponseTopicPartition) bool {

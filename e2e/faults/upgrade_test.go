@@ -29,7 +29,7 @@ func TestRollingUpgrade(t *testing.T) {
 	upgrade(l.operator)
 	for id := brokerCount - 1; id > 0; id-- {
 		upgrade(l.brokers[id].service)
-		for _, victim := range []*broker{l.brokers[0], l.brokers[id]} {
+		for _, victim := range []*brokerService{l.brokers[0], l.brokers[id]} {
 			for _, b := range l.brokers {
 				l.must(l.useNewTopic(b, fmt.Sprintf("mixed-%d-%d-%d", id, victim.id, b.id)))
 			}
