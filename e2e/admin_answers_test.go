@@ -11,15 +11,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/harness"
 )
 
 // adminAnswers compares what is refused, in every version that both serve: the codes,
 // and the words where kaas has no reason to say it better. Nothing is changed.
-func adminAnswers(t *testing.T, brokers [2]*broker) {
+func adminAnswers(t *testing.T, brokers [2]*harness.Broker) {
 	p := newPair(t, brokers, "admin", 2)
 	for _, b := range brokers {
-		b.createTopic(t, "admin.dot", 1, nil)
-		b.createTopic(t, "admin-compacted", 1, map[string]*string{"cleanup.policy": ptr("compact")})
+		b.CreateTopic(t, "admin.dot", 1, nil)
+		b.CreateTopic(t, "admin-compacted", 1, map[string]*string{"cleanup.policy": ptr("compact")})
 	}
 	a := &adminPair{p, servedByBoth(t, p)}
 	a.creations(t)

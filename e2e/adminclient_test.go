@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 )
 
 // TestAdminClientAnswersAsKafka calls every method of Kafka's Java admin client, in
@@ -22,14 +23,14 @@ func TestAdminClientAnswersAsKafka(t *testing.T) {
 	settings := []string{"super.users=User:ANONYMOUS", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"group.consumer.assignment.interval.ms=0", "group.consumer.assignor.offload.enable=false"}
 	transcripts := make(chan map[string]string, 2)
-	brokers := [2]*broker{startBroker(t, settings...), startReference(t, settings...)}
-	if !brokers[0].reference {
-		brokers[0].createUser(t, "alice")
+	brokers := [2]*harness.Broker{startBroker(t, settings...), startReference(t, settings...)}
+	if !brokers[0].Kafka {
+		createUser(t, brokers[0], "alice")
 	}
 	var sides [2]map[string]string
 	for side, b := range brokers {
 		go func() {
-			command := javaCommand(t, javaClassPath(t), "-Xmx256M", "AdminSweep", b.address)
+			command := javaCommand(t, javaClassPath(t), "-Xmx256M", "AdminSweep", b.Address)
 			words := &process.Tail{}
 			command.Stderr = words
 			out, err := command.Output()
@@ -60,17 +61,17 @@ func TestAdminClientAnswersAsKafka(t *testing.T) {
 		t.Errorf("methods of the admin client that are not called: %s", kept)
 	}
 	differences := maps.Clone(adminDifferences)
-	if !brokers[0].serves(t, listConfigResources) {
+	if !serves(t, brokers[0], listConfigResources) {
 		maps.Copy(differences, withoutConfigResources)
 	}
 	for _, what := range slices.Sorted(maps.Keys(sides[1])) {
 		kaas, kafka := sides[0][what], sides[1][what]
 		allowed, differs := differences[what]
 		switch {
-		case kaas == kafka && (!differs || brokers[0].reference): // the list is of differences between kaas and Kafka
+		case kaas == kafka && (!differs || brokers[0].Kafka): // the list is of differences between kaas and Kafka
 		case kaas == kafka:
 			t.Errorf("%s is listed as a difference and is none:\n  %s", what, kaas)
-		case !differs || brokers[0].reference:
+		case !differs || brokers[0].Kafka:
 			t.Errorf("%s:\n  kaas  %s\n  Kafka %s", what, kaas, kafka)
 		case kaas != allowed.kaas:
 			t.Errorf("%s:\n  kaas  %s\n  which should be %s, since %s", what, kaas, allowed.kaas, allowed.reason)

@@ -18,8 +18,8 @@ func TestAdminToolOptions(t *testing.T) {
 	t.Parallel()
 	needJava(t)
 	b := startBroker(t, "super.users=User:ANONYMOUS", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
-	u := userSession{toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.address}}, ""}
-	b.createUser(t, "alice")
+	u := userSession{toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.Address}}, ""}
+	createUser(t, b, "alice")
 	t.Run("topics", u.topicOptions)
 	t.Run("elections", u.elections)
 	t.Run("reassignments", u.reassignments)
@@ -28,10 +28,10 @@ func TestAdminToolOptions(t *testing.T) {
 	t.Run("acls", u.aclOptions)
 	t.Run("log-dirs", u.logDirOptions)
 	before := u.standing(t)
-	if code := b.stop(); code != 0 && !targetIsKafka() {
+	if code := b.Stop(); code != 0 && !targetIsKafka() {
 		t.Fatalf("exit code %d", code)
 	}
-	b.start()
+	b.Start()
 	if after := u.standing(t); after != before {
 		t.Errorf("before the restart:\n%s\nafter it:\n%s", before, after)
 	}
@@ -46,7 +46,7 @@ func (u userSession) standing(t *testing.T) string {
 		{"kafka-configs", "--describe", "--entity-type", "users"}, {"kafka-configs", "--describe", "--entity-type", "clients"},
 		{"kafka-configs", "--describe", "--entity-type", "users", "--entity-type", "clients"}, {"kafka-configs", "--describe", "--entity-type", "ips"},
 	}
-	if u.b.serves(t, listConfigResources) {
+	if serves(t, u.b, listConfigResources) {
 		commands = append(commands, []string{"kafka-configs", "--describe", "--entity-type", "groups"}, []string{"kafka-configs", "--describe", "--entity-type", "client-metrics"})
 	}
 	for _, command := range commands {
@@ -168,7 +168,7 @@ func (u userSession) configEntities(t *testing.T) {
 	u.written(t, "kafkatopic-wide.yaml", "retention.ms: 123456", "segment.ms: 654321")
 	mustContain(t, u.tool(t, "", "kafka-configs", "--describe", "--entity-type", "brokers", "--all"), "All configs for broker 1 are:", "num.io.threads")
 
-	if u.b.serves(t, listConfigResources) {
+	if serves(t, u.b, listConfigResources) {
 		u.groupConfigs(t)
 		u.clientMetrics(t)
 	} else {

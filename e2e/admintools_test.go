@@ -17,7 +17,7 @@ func TestAdminTools(t *testing.T) {
 	t.Parallel()
 	needJava(t)
 	b := startBroker(t)
-	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.address}}
+	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.Address}}
 	t.Run("topics", s.adminTopics)
 	t.Run("topic-configs", s.topicConfigs)
 	t.Run("broker-configs", s.brokerConfigs)
@@ -26,10 +26,10 @@ func TestAdminTools(t *testing.T) {
 	t.Run("log-dirs", s.logDirs)
 	t.Run("leaders", s.leaders)
 	before := s.manifests(t)
-	if code := b.stop(); code != 0 && !targetIsKafka() {
+	if code := b.Stop(); code != 0 && !targetIsKafka() {
 		t.Fatalf("exit code %d", code)
 	}
-	b.start()
+	b.Start()
 	if after := s.manifests(t); after != before {
 		t.Errorf("the restart changed the resources from\n%s\nto\n%s", before, after)
 	}
@@ -42,7 +42,7 @@ func (s toolSession) manifests(t *testing.T) string {
 	if targetIsKafka() {
 		return ""
 	}
-	return s.b.manifests(t)
+	return allManifests(t, s.b)
 }
 
 // written asserts lines of one resource file.
@@ -51,7 +51,7 @@ func (s toolSession) written(t *testing.T, file string, wanted ...string) {
 	if targetIsKafka() {
 		return
 	}
-	mustContain(t, s.b.manifest(t, file), wanted...)
+	mustContain(t, manifestOf(t, s.b, file), wanted...)
 }
 
 func (s toolSession) adminTopics(t *testing.T) {

@@ -22,8 +22,8 @@ func TestAuditedLifeOfAUser(t *testing.T) {
 	login := freeAddress(t)
 	b := startBroker(t, "listeners=PLAINTEXT://{address},SASL_PLAINTEXT://"+login, "sasl.enabled.mechanisms=SCRAM-SHA-512", "super.users=User:ANONYMOUS",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "admin.compatibility=kafka", "audit.log.enable=true")
-	admin, ctx := b.admin(t), testContext(t)
-	b.createTopic(t, guardedName, 1, map[string]*string{"retention.ms": ptr("5000")})
+	admin, ctx := b.Admin(t), testContext(t)
+	b.CreateTopic(t, guardedName, 1, map[string]*string{"retention.ms": ptr("5000")})
 	prepareGuarded(t, b)
 
 	acls := kadm.NewACLs().Topics(guardedName).ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead).Allow("User:CN=a,O=b").AllowHosts("*")
@@ -49,13 +49,13 @@ func TestAuditedLifeOfAUser(t *testing.T) {
 			`"event":"denial","principal":"User:nobody","host":"127.0.0.1","request":"DeleteGroups"`, `"result":"GROUP_AUTHORIZATION_FAILED"`,
 			`"change":{"groups":"guarded"},"result":"NONE"`,
 		} {
-			if !strings.Contains(b.stderr.String(), want) {
+			if !strings.Contains(b.Log(), want) {
 				return fmt.Errorf("the log has no %s", want)
 			}
 		}
 		return nil
 	})
-	if strings.Contains(b.stderr.String(), "hunter2") {
+	if strings.Contains(b.Log(), "hunter2") {
 		t.Error("the log has a password")
 	}
 }

@@ -22,7 +22,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	directory, kaas := t.TempDir(), os.Getenv("KAAS_BIN")
 	settings := []string{"log.cleaner.backoff.ms=50", "log.retention.check.interval.ms=100", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3"}
 	b := startOne(t, directory, false, nil, append(settings, "log.dirs="+filepath.Join(directory, "data")+","+filepath.Join(directory, "second"))...)
-	load := pipeline.Start(t, func(options ...kgo.Opt) *kgo.Client { return b.client(t, options...) })
+	load := pipeline.Start(t, func(options ...kgo.Opt) *kgo.Client { return b.Client(t, options...) })
 	target := filepath.Join(t.TempDir(), "backup")
 	acknowledged := map[string]pipeline.Progress{}
 	restore := func(progress pipeline.Progress) {
@@ -33,7 +33,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	var progress pipeline.Progress
 	for range testutil.Size(2, 3) {
 		progress = load.Advance(50)
-		t.Log(run(t, nil, kaas, "backup", target, "--config", b.properties))
+		t.Log(run(t, nil, kaas, "backup", target, "--config", b.ConfigFile()))
 		restore(progress)
 	}
 
@@ -44,25 +44,25 @@ func TestBackupUnderLoad(t *testing.T) {
 		return len(entries)
 	}
 	before := chunks()
-	killed, err := process.Start("", kaas, "backup", target, "--config", b.properties, "--throttle", "0.001")
+	killed, err := process.Start("", kaas, "backup", target, "--config", b.ConfigFile(), "--throttle", "0.001")
 	must(t, err)
 	t.Cleanup(killed.Kill)
 	for deadline := time.Now().Add(time.Minute); chunks() == before && time.Now().Before(deadline); {
 		load.Advance(1)
 	}
-	_, refusal, _ := try(t, nil, kaas, "backup", target, "--config", b.properties)
+	_, refusal, _ := try(t, nil, kaas, "backup", target, "--config", b.ConfigFile())
 	mustContain(t, refusal, "is using it")
 	killed.Kill()
 	restore(progress)
 
 	progress = load.Advance(1)
 	load.Stop()
-	b.kill9()
-	run(t, nil, kaas, "backup", target, "--config", b.properties)
+	b.Kill()
+	run(t, nil, kaas, "backup", target, "--config", b.ConfigFile())
 	restore(progress)
 	for into, progress := range acknowledged {
 		restored := startOne(t, into, false, nil, settings...)
-		pipeline.Check(t, func(options ...kgo.Opt) *kgo.Client { return restored.client(t, options...) }, progress)
-		restored.kill9()
+		pipeline.Check(t, func(options ...kgo.Opt) *kgo.Client { return restored.Client(t, options...) }, progress)
+		restored.Kill()
 	}
 }

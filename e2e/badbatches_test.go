@@ -17,6 +17,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/harness"
 )
 
 // codecs are what a batch may be compressed with, by their number in its attributes; 2 is raw snappy.
@@ -64,7 +66,7 @@ func batchOf(timestampMs int64, codec byte, count int32, records []byte) []byte 
 
 // compareBadBatches: a batch whose header claims more records than its bytes hold would move the log end by them.
 // Both brokers decode every batch and refuse each wrong count, and bytes that are no records.
-func compareBadBatches(t *testing.T, brokers [2]*broker) {
+func compareBadBatches(t *testing.T, brokers [2]*harness.Broker) {
 	p := newPair(t, brokers, "bad-batches", 1)
 	now := time.Now().UnixMilli()
 	two := rawBatch(now, nil, "a", "b")[61:]

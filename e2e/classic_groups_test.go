@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/harness"
 )
 
 // classicGroupAnswers walks through the classic protocol on both, by every version of
 // each key.
-func classicGroupAnswers(t *testing.T, brokers [2]*broker) {
+func classicGroupAnswers(t *testing.T, brokers [2]*harness.Broker) {
 	unique := fmt.Sprint(time.Now().UnixNano())
 	pair := newPair(t, brokers, "classic"+unique, 2)
 	start := func(t *testing.T, name string) *groupPair {

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -56,7 +57,7 @@ type cleaned struct {
 	*pair
 	t       *testing.T
 	random  *rand.Rand
-	brokers [2]*broker
+	brokers [2]*harness.Broker
 	clients [2][2]*kgo.Client // per transactional id, per side
 	open    [2]bool
 	stamp   int64
@@ -69,7 +70,7 @@ func TestLogAsKafkas(t *testing.T) {
 	settings := []string{"log.cleaner.backoff.ms=50", "log.cleaner.dedupe.buffer.size=2097152", "log.retention.check.interval.ms=1000",
 		"log.segment.delete.delay.ms=0", "transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1"}
 	settings = append(settings, shareSettings...)
-	brokers := [2]*broker{startBroker(t, settings...), startReference(t, settings...)}
+	brokers := [2]*harness.Broker{startBroker(t, settings...), startReference(t, settings...)}
 	t.Run("bad batches", func(t *testing.T) { compareBadBatches(t, brokers) })
 	t.Run("frames", func(t *testing.T) { compareFrames(t, brokers) })
 	t.Run("recoded batches", func(t *testing.T) { compareRecoded(t, brokers) })
@@ -85,7 +86,7 @@ func TestLogAsKafkas(t *testing.T) {
 // until there is nothing left to clean, and Apache Kafka's own kafka-dump-log finds the same records in the files of both:
 // same offsets, timestamps, keys, values, control records. Two rounds, because tombstones and markers go in a later one than
 // that which meets them first. It stops the brokers.
-func compareCleaners(t *testing.T, brokers [2]*broker) {
+func compareCleaners(t *testing.T, brokers [2]*harness.Broker) {
 	seed := testutil.SeedOr(t, *cleanerSeed)
 	t.Logf("seed %d (-cleaner.seed)", seed)
 	topics := map[string]string{"kept-tombstones": "3600000", "no-tombstones": "0"}
@@ -93,7 +94,7 @@ func compareCleaners(t *testing.T, brokers [2]*broker) {
 	for name, deleteRetentionMs := range topics {
 		names = append(names, name)
 		for _, b := range brokers {
-			b.createTopic(t, name, 1, map[string]*string{
+			b.CreateTopic(t, name, 1, map[string]*string{
 				"cleanup.policy": ptr("compact"), "segment.bytes": ptr("1048576"), "min.cleanable.dirty.ratio": ptr("0.001"),
 				"delete.retention.ms": ptr(deleteRetentionMs), "max.message.bytes": ptr("900000"),
 			})
@@ -105,7 +106,7 @@ func compareCleaners(t *testing.T, brokers [2]*broker) {
 		c.pair = pairOf(t, brokers, name)
 		for id := range c.clients {
 			for side, b := range brokers {
-				c.clients[id][side] = b.client(t, kgo.TransactionalID(fmt.Sprint(name, "-", id)), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(name))
+				c.clients[id][side] = b.Client(t, kgo.TransactionalID(fmt.Sprint(name, "-", id)), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(name))
 			}
 		}
 		for range 2 {
@@ -118,12 +119,12 @@ func compareCleaners(t *testing.T, brokers [2]*broker) {
 		}
 	}
 	for _, b := range brokers {
-		b.stop()
+		b.Stop()
 	}
 	var dumps [2][]string
 	for side, b := range brokers {
 		for _, name := range names {
-			dumps[side] = append(dumps[side], dumpRecords(t, filepath.Join(b.logDir, name+"-0"))...)
+			dumps[side] = append(dumps[side], dumpRecords(t, filepath.Join(b.LogDir, name+"-0"))...)
 		}
 	}
 	for i := range max(len(dumps[0]), len(dumps[1])) {
@@ -151,16 +152,16 @@ func compareCleaners(t *testing.T, brokers [2]*broker) {
 }
 
 // pairOf is newPair for a topic that is there.
-func pairOf(t *testing.T, brokers [2]*broker, topic string) *pair {
+func pairOf(t *testing.T, brokers [2]*harness.Broker, topic string) *pair {
 	t.Helper()
 	p := newPair(t, brokers, "beside-"+topic, 1)
 	p.topic = topic
 	for side, b := range brokers {
-		metadata, err := b.admin(t).Metadata(testContext(t), topic)
+		metadata, err := b.Admin(t).Metadata(testContext(t), topic)
 		must(t, err)
 		p.ids[side] = [16]byte(metadata.Topics[topic].ID)
 		eventually(t, 30*time.Second, func() error {
-			offsets, err := b.admin(t).ListEndOffsets(testContext(t), topic)
+			offsets, err := b.Admin(t).ListEndOffsets(testContext(t), topic)
 			if err != nil {
 				return err
 			}
@@ -242,7 +243,7 @@ func (c *cleaned) end(id int, commit bool) {
 		return
 	}
 	c.open[id] = false
-	marker := c.brokers[0].endOffsets(c.t, c.topic)[0]
+	marker := endOffsets(c.t, c.brokers[0], c.topic)[0]
 	ctx, cancel := context.WithTimeout(testContext(c.t), time.Minute)
 	defer cancel()
 	for side := range sides {
@@ -252,7 +253,7 @@ func (c *cleaned) end(id int, commit bool) {
 	eventually(c.t, 30*time.Second, func() error {
 		var ends [2]int64
 		for side, b := range c.brokers {
-			ends[side] = b.endOffsets(c.t, c.topic)[0]
+			ends[side] = endOffsets(c.t, b, c.topic)[0]
 		}
 		if ends[0] != marker+1 || ends[1] != marker+1 {
 			return fmt.Errorf("the logs end at %v, the marker goes to %d", ends, marker)
@@ -266,9 +267,9 @@ func (c *cleaned) awaitCleaner() {
 	c.t.Helper()
 	eventually(c.t, time.Minute, func() error {
 		for side, b := range c.brokers {
-			logs := files(c.t, filepath.Join(b.logDir, c.topic+"-0"), "*.log")
+			logs := files(c.t, filepath.Join(b.LogDir, c.topic+"-0"), "*.log")
 			active := strings.TrimLeft(strings.TrimSuffix(filepath.Base(logs[len(logs)-1]), ".log"), "0")
-			text, err := os.ReadFile(filepath.Join(b.logDir, "cleaner-offset-checkpoint"))
+			text, err := os.ReadFile(filepath.Join(b.LogDir, "cleaner-offset-checkpoint"))
 			if err != nil {
 				return err
 			}
@@ -315,15 +316,15 @@ func maskProducer(line string) string {
 
 // compareCheckpoints: what Kafka's tool does not read, the checkpoint files, says the same of the topics on both sides after a
 // clean stop.
-func compareCheckpoints(t *testing.T, brokers [2]*broker, topics []string) {
+func compareCheckpoints(t *testing.T, brokers [2]*harness.Broker, topics []string) {
 	t.Helper()
 	for _, name := range []string{"recovery-point-offset-checkpoint", "cleaner-offset-checkpoint", "log-start-offset-checkpoint", "leader-epoch-checkpoint"} {
 		for _, topic := range topics {
 			var said [2]string
 			for side, b := range brokers {
-				file := filepath.Join(b.logDir, name)
+				file := filepath.Join(b.LogDir, name)
 				if name == "leader-epoch-checkpoint" {
-					file = filepath.Join(b.logDir, topic+"-0", name)
+					file = filepath.Join(b.LogDir, topic+"-0", name)
 				}
 				said[side] = checkpointed(t, file, topic)
 			}
@@ -356,11 +357,11 @@ func checkpointed(t *testing.T, file, topic string) string {
 }
 
 // dumpCompacted reads the other files that compaction and transactions made with Kafka's tool.
-func dumpCompacted(t *testing.T, b *broker, topics []string) {
+func dumpCompacted(t *testing.T, b *harness.Broker, topics []string) {
 	t.Helper()
 	var all []string
 	for _, topic := range topics {
-		partition := filepath.Join(b.logDir, topic+"-0")
+		partition := filepath.Join(b.LogDir, topic+"-0")
 		indexes := files(t, partition, "*.index")
 		out := kafkaTool(t, nil, "kafka-dump-log", "--index-sanity-check", "--files", strings.Join(indexes, ","))
 		mustNotComplain(t, out)
@@ -377,7 +378,7 @@ func dumpCompacted(t *testing.T, b *broker, topics []string) {
 	}
 	mustNotComplain(t, kafkaTool(t, nil, "kafka-dump-log", "--files", strings.Join(all, ",")))
 	out := kafkaTool(t, nil, "kafka-dump-log", "--deep-iteration", "--transaction-log-decoder", "--files",
-		strings.Join(files(t, b.logDir, "__transaction_state-*/*.log"), ","))
+		strings.Join(files(t, b.LogDir, "__transaction_state-*/*.log"), ","))
 	mustNotComplain(t, out)
 	mustContain(t, out, topics[0]+"-0", "CompleteCommit", "CompleteAbort")
 }

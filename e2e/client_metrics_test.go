@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -32,17 +33,17 @@ func TestClientMetrics(t *testing.T) {
 	t.Parallel()
 	promtool, address := needPromtool(t), freeAddress(t)
 	b := startOne(t, t.TempDir(), false, []string{"--override", "http.address=" + address}, "offsets.topic.num.partitions=1")
-	b.createTopic(t, "java", 1, nil)
-	b.createTopic(t, "others", 1, nil)
+	b.CreateTopic(t, "java", 1, nil)
+	b.CreateTopic(t, "others", 1, nil)
 	tool := func(arguments ...string) string {
-		return kafkaTool(t, nil, "kafka-client-metrics", append([]string{"--bootstrap-server", b.address}, arguments...)...)
+		return kafkaTool(t, nil, "kafka-client-metrics", append([]string{"--bootstrap-server", b.Address}, arguments...)...)
 	}
 	tool("--alter", "--name", "apps", "--metrics", "org.apache.kafka.,own.", "--interval", "200", "--match", "client_id=app-.*,client_source_port=[1-9][0-9]+")
 	mustContain(t, tool("--list"), "apps")
 	mustContain(t, tool("--describe", "--name", "apps"), "interval.ms=200")
 
-	keepRunning(t, javaCommand(t, javaClassPath(t), "-Xmx128M", "ClientMetrics", b.address, "java"))
-	keepRunning(t, exec.Command(installedClients(t)+"/venv/bin/python", fromRoot(t, "e2e/clients/confluent_metrics.py"), b.address, "others"))
+	keepRunning(t, javaCommand(t, javaClassPath(t), "-Xmx128M", "ClientMetrics", b.Address, "java"))
+	keepRunning(t, exec.Command(installedClients(t)+"/venv/bin/python", fromRoot(t, "e2e/clients/confluent_metrics.py"), b.Address, "others"))
 	own := kgo.UserMetricsFn(func() iter.Seq[kgo.Metric] {
 		return slices.Values([]kgo.Metric{
 			{Name: "own.\"} 1\n# TYPE kaas_ready counter\xff\x00", Type: kgo.MetricTypeGauge, ValueInt: 1, Attrs: map[string]any{"le": "\\", "camelCase": "\r"}},
@@ -51,7 +52,7 @@ func TestClientMetrics(t *testing.T) {
 		})
 	})
 	for _, id := range []string{"app-franz\"\\", "unsubscribed"} {
-		must(t, b.client(t, kgo.ClientID(id), own).ProduceSync(testContext(t), &kgo.Record{Topic: "others"}).FirstErr())
+		must(t, b.Client(t, kgo.ClientID(id), own).ProduceSync(testContext(t), &kgo.Record{Topic: "others"}).FirstErr())
 	}
 
 	var metrics string
@@ -114,15 +115,15 @@ func TestFeaturesAndTelemetryAsKafka(t *testing.T) {
 	if clusterMode() {
 		testutil.Nightly(t, "repeats a comparison of standalone mode")
 	}
-	brokers := [2]*broker{startBrokerWithoutDisk(t, settings...), startOne(t, directory, true, nil, settings...)}
+	brokers := [2]*harness.Broker{startBrokerWithoutDisk(t, settings...), startOne(t, directory, true, nil, settings...)}
 	p := &pair{}
 	var described [2]string
 	for side, b := range brokers {
-		conn, err := net.Dial("tcp", b.address)
+		conn, err := net.Dial("tcp", b.Address)
 		must(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
 		p.conns[side] = conn
-		described[side] = regexp.MustCompile(`Epoch: \d+`).ReplaceAllString(kafkaTool(t, nil, "kafka-features", "--bootstrap-server", b.address, "describe"), "")
+		described[side] = regexp.MustCompile(`Epoch: \d+`).ReplaceAllString(kafkaTool(t, nil, "kafka-features", "--bootstrap-server", b.Address, "describe"), "")
 	}
 	mustContain(t, described[0], "share.version", "streams.version")
 	mustAgree(t, "kafka-features describe", described)
@@ -164,7 +165,7 @@ func featureAnswers(t *testing.T, p *pair) {
 }
 
 // telemetryAnswers uses intervals of minutes, so that no answer depends on the machine's speed.
-func telemetryAnswers(t *testing.T, p *pair, brokers [2]*broker) {
+func telemetryAnswers(t *testing.T, p *pair, brokers [2]*harness.Broker) {
 	var subscriptionIDs [2]int32
 	instance := [16]byte{1}
 	get := func(what string) {
@@ -191,7 +192,7 @@ func telemetryAnswers(t *testing.T, p *pair, brokers [2]*broker) {
 	}
 	subscribe := func(name, metrics, interval, match string) {
 		for side, b := range brokers {
-			kafkaTool(t, nil, "kafka-client-metrics", "--bootstrap-server", b.address, "--alter", "--name", name, "--metrics", metrics, "--interval", interval, "--match", match)
+			kafkaTool(t, nil, "kafka-client-metrics", "--bootstrap-server", b.Address, "--alter", "--name", name, "--metrics", metrics, "--interval", interval, "--match", match)
 			eventually(t, time.Minute, func() error { // Kafka applies it after it has answered
 				a := exchange(t, p.conns[side], &kmsg.GetTelemetrySubscriptionsRequest{}).(*kmsg.GetTelemetrySubscriptionsResponse)
 				if fmt.Sprint(a.PushIntervalMillis) != interval {

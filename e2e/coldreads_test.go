@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 )
 
 var (
@@ -41,21 +42,21 @@ func TestTailWhileBacklogIsRead(t *testing.T) {
 	}
 	cgroup := process.MemoryCgroup(t, *coldMemory)
 	b := startBroker(t)
-	cgroup.Add(b.command.Process.Pid)
+	cgroup.Add(b.Pid())
 	relaxed := map[string]*string{"flush.messages": ptr("1000000000")}
 	for _, topic := range []string{"cold", "warm", "tail"} {
-		b.createTopic(t, topic, 1, relaxed)
+		b.CreateTopic(t, topic, 1, relaxed)
 	}
 	fillBacklog(t, b, "cold", *coldBacklog)
 	tail := &tailLatency{t: t, b: b}
 	tail.start()
 	fillBacklog(t, b, "warm", *coldMemory/8)
-	files := files(t, filepath.Join(b.logDir, "cold-0"), "*.log")
+	files := files(t, filepath.Join(b.LogDir, "cold-0"), "*.log")
 	const control = "warm, and another process reads the disk"
 	p99 := map[string][]time.Duration{}
 	for range *coldRounds {
 		for _, reader := range []string{"nobody", "warm", control, "cold"} {
-			before := readFromDisks(t, b.command.Process.Pid)
+			before := readFromDisks(t, b.Pid())
 			stop := func() int64 { return 0 }
 			stopDisk := stop
 			switch reader {
@@ -67,7 +68,7 @@ func TestTailWhileBacklogIsRead(t *testing.T) {
 			beside := tail.measure(*coldFor)
 			read, other := stop(), stopDisk()
 			p99[reader] = append(p99[reader], beside.at(0.99))
-			t.Logf("beside %s (%d MB, %d MB from the disk, %d MB by the other process): %s", reader, read/1e6, (readFromDisks(t, b.command.Process.Pid)-before)/1e6, other/1e6, beside)
+			t.Logf("beside %s (%d MB, %d MB from the disk, %d MB by the other process): %s", reader, read/1e6, (readFromDisks(t, b.Pid())-before)/1e6, other/1e6, beside)
 		}
 	}
 	for _, all := range p99 {
@@ -113,10 +114,10 @@ func readDisk(t *testing.T, names []string) (stop func() int64) {
 }
 
 // readBacklog reads a topic from its start, again and again, at the rate. stop says how many bytes it got.
-func readBacklog(t *testing.T, b *broker, topic string) (stop func() int64) {
+func readBacklog(t *testing.T, b *harness.Broker, topic string) (stop func() int64) {
 	t.Helper()
-	end := b.endOffsets(t, topic)[0]
-	reader := b.client(t, kgo.ConsumeTopics(topic), kgo.FetchMaxBytes(1<<20), kgo.FetchMaxPartitionBytes(1<<20), kgo.MaxConcurrentFetches(1))
+	end := endOffsets(t, b, topic)[0]
+	reader := b.Client(t, kgo.ConsumeTopics(topic), kgo.FetchMaxBytes(1<<20), kgo.FetchMaxPartitionBytes(1<<20), kgo.MaxConcurrentFetches(1))
 	ctx, cancel := context.WithCancel(testContext(t))
 	done := make(chan int64)
 	go func() {
@@ -144,9 +145,9 @@ func readBacklog(t *testing.T, b *broker, topic string) (stop func() int64) {
 }
 
 // fillBacklog writes values that do not compress.
-func fillBacklog(t *testing.T, b *broker, topic string, bytes int64) {
+func fillBacklog(t *testing.T, b *harness.Broker, topic string, bytes int64) {
 	t.Helper()
-	client := b.client(t, kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RequiredAcks(kgo.LeaderAck()),
+	client := b.Client(t, kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RequiredAcks(kgo.LeaderAck()),
 		kgo.DisableIdempotentWrite(), kgo.ProducerBatchMaxBytes(900<<10), kgo.MaxBufferedRecords(2000))
 	value := make([]byte, 100<<10)
 	random := rand.New(rand.NewPCG(1, 1))
@@ -178,15 +179,15 @@ func readFromDisks(t *testing.T, pid int) int64 {
 // tailLatency produces small records at a steady rate and measures how long each takes to a consumer.
 type tailLatency struct {
 	t       *testing.T
-	b       *broker
+	b       *harness.Broker
 	samples chan time.Duration
 }
 
 func (l *tailLatency) start() {
 	l.samples = make(chan time.Duration, 1<<20)
 	ctx, stop := context.WithCancel(testContext(l.t))
-	producer := l.b.client(l.t, kgo.DefaultProduceTopic("tail"), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
-	consumer := l.b.client(l.t, kgo.ConsumeTopics("tail"), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+	producer := l.b.Client(l.t, kgo.DefaultProduceTopic("tail"), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
+	consumer := l.b.Client(l.t, kgo.ConsumeTopics("tail"), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 	produced, consumed := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(produced)

@@ -31,22 +31,22 @@ func TestColdReadsStallNoLoop(t *testing.T) {
 	}
 	cgroup := process.MemoryCgroup(t, *coldMemory)
 	b := startBroker(t)
-	b.createTopic(t, "tail", 1, nil)
-	b.createTopic(t, "cold", 1, map[string]*string{"segment.bytes": ptr("67108864")})
+	b.CreateTopic(t, "tail", 1, nil)
+	b.CreateTopic(t, "cold", 1, map[string]*string{"segment.bytes": ptr("67108864")})
 	fillBacklog(t, b, "cold", *coldBacklog)
-	b.stop()
-	forget(t, filepath.Join(b.logDir, "cold-0"))
-	b.start()
-	cgroup.Add(b.command.Process.Pid)
+	b.Stop()
+	forget(t, filepath.Join(b.LogDir, "cold-0"))
+	b.Start()
+	cgroup.Add(b.Pid())
 	tail := &tailLatency{t: t, b: b}
 	tail.start()
 	for _, rate := range []int64{*coldRate, 1 << 40} {
 		*coldRate = rate
-		before := readFromDisks(t, b.command.Process.Pid)
+		before := readFromDisks(t, b.Pid())
 		stop := readBacklog(t, b, "cold")
-		stalls := stallsOf(t, b.command.Process.Pid, *coldFor)
+		stalls := stallsOf(t, b.Pid(), *coldFor)
 		read := stop()
-		disk := readFromDisks(t, b.command.Process.Pid) - before
+		disk := readFromDisks(t, b.Pid()) - before
 		t.Logf("%d MB read, %d MB from the disk", read/1e6, disk/1e6)
 		for _, what := range slices.Sorted(mapsKeys(stalls)) {
 			t.Logf("%6d %s", stalls[what].n, what)

@@ -13,13 +13,13 @@ func TestCommandConfigChangesResults(t *testing.T) {
 	t.Parallel()
 	b := startBrokerWithoutDisk(t, "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")
 	with := func(properties ...string) commandLine {
-		text := "bootstrap.servers=PLAINTEXT://" + b.address + "\n" + strings.Join(properties, "\n")
+		text := "bootstrap.servers=PLAINTEXT://" + b.Address + "\n" + strings.Join(properties, "\n")
 		return commandLine{t, []string{"--command-config", secretFile(t, []byte(text))}}
 	}
 	with().ok("", "topics create ledger -p 1")
 	with("acks=1", "compression.type=gzip").ok("kept\n", "produce ledger")
 	with("max.request.size=600").fails(strings.Repeat("x", 700), "produce ledger", "larger than 600 bytes")
-	client, ctx := b.client(t, kgo.TransactionalID("aborted")), testContext(t)
+	client, ctx := b.Client(t, kgo.TransactionalID("aborted")), testContext(t)
 	must(t, client.BeginTransaction())
 	must(t, client.ProduceSync(ctx, &kgo.Record{Topic: "ledger", Value: []byte("aborted")}).FirstErr())
 	must(t, client.EndTransaction(ctx, kgo.TryAbort))

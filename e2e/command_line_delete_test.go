@@ -40,7 +40,7 @@ func TestCommandLineDeletions(t *testing.T) {
 	}
 	b := startBrokerWithoutDisk(t, "offsets.topic.num.partitions=1", "super.users=User:ANONYMOUS", "admin.compatibility=kafka", "audit.log.enable=true",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", `delete.topic.policy=topic == "kept" ? "Ask the owner." : ""`)
-	c := commandLine{t, []string{"--bootstrap", b.address}}
+	c := commandLine{t, []string{"--bootstrap", b.Address}}
 	const acl = " --principal alice --operation read --topic orders"
 	c.ok("", "topics create orders kept spare")
 	c.ok("", "groups reset billing --topic kept --to-earliest --execute")
@@ -56,7 +56,7 @@ func TestCommandLineDeletions(t *testing.T) {
 	}
 	for _, words := range []string{"topics delete orders", "groups delete billing", "acls delete" + acl, "users delete alice"} {
 		for _, keys := range []string{"\n", "no\n", "\x04"} {
-			if out, err := c.typed(keys, words); err == nil || !strings.Contains(out, " on "+b.address+"? [y/N]") || !strings.Contains(out, "nothing was deleted") {
+			if out, err := c.typed(keys, words); err == nil || !strings.Contains(out, " on "+b.Address+"? [y/N]") || !strings.Contains(out, "nothing was deleted") {
 				t.Fatalf("kaas %s, answered with %q: %v: %s", words, keys, err, out)
 			}
 		}
@@ -67,13 +67,13 @@ func TestCommandLineDeletions(t *testing.T) {
 	if out, err := c.typed("", "topics delete spare --yes"); err != nil || out != "topic spare deleted\n" {
 		t.Errorf("with --yes: %v: %s", err, out)
 	}
-	if out, err := (commandLine{t, nil}).typed("n\n", "trash purge orders --override log.dirs="+b.logDir); err == nil || !strings.Contains(out, "nothing was deleted") {
+	if out, err := (commandLine{t, nil}).typed("n\n", "trash purge orders --override log.dirs="+b.LogDir); err == nil || !strings.Contains(out, "nothing was deleted") {
 		t.Errorf("trash purge: %v: %s", err, out)
 	}
 
 	const by = `"principal":"User:ANONYMOUS","host":"127.0.0.1"`
 	eventually(t, 20*time.Second, func() error {
-		log := b.stderr.String()
+		log := b.Log()
 		for start, rest := range map[string]string{
 			`"a request deleted a topic","topic":"orders"`: by, `"a request deleted a group","group":"billing"`: by,
 			`"a request deleted a user's credential","user":"alice"`: by, `"a request deleted a user","user":"alice"`: by,
@@ -87,7 +87,7 @@ func TestCommandLineDeletions(t *testing.T) {
 		}
 		return nil
 	})
-	if n := strings.Count(b.stderr.String(), "a request deleted a topic"); n != 2 {
+	if n := strings.Count(b.Log(), "a request deleted a topic"); n != 2 {
 		t.Errorf("%d deletions of topics are logged, want 2", n)
 	}
 }
@@ -97,7 +97,7 @@ func TestCommandLineDryRunWithV7Advertised(t *testing.T) {
 	if targetIsKafka() {
 		t.Skip("Apache Kafka has no DeleteTopics v7")
 	}
-	c := commandLine{t, []string{"--bootstrap", startBrokerWithoutDisk(t, "unstable.api.versions.enable=true").address}}
+	c := commandLine{t, []string{"--bootstrap", startBrokerWithoutDisk(t, "unstable.api.versions.enable=true").Address}}
 	c.ok("", "topics create orders")
 	c.prints("topics delete orders --dry-run", "topic orders would be deleted\n")
 	c.ok("", "topics describe orders")
@@ -105,7 +105,7 @@ func TestCommandLineDryRunWithV7Advertised(t *testing.T) {
 
 func TestCommandLineNamesDevMode(t *testing.T) {
 	t.Parallel()
-	c := commandLine{t, []string{"--bootstrap", startOne(t, t.TempDir(), false, []string{"--dev"}).address}}
+	c := commandLine{t, []string{"--bootstrap", startOne(t, t.TempDir(), false, []string{"--dev"}).Address}}
 	c.ok("x\n", "produce orders")
 	for _, words := range []string{"topics create other", "topics alter orders -p 9", "topics alter orders -c retention.ms=1", "users set alice"} {
 		c.fails("secret", words, "dev mode")
@@ -118,11 +118,11 @@ func TestCommandLineNamesADamagedBatch(t *testing.T) {
 		t.Skip("it edits the files of a standalone broker")
 	}
 	b := startBrokerWithoutDisk(t, "log.flush.interval.messages=2") // nothing is served from memory
-	c := commandLine{t, []string{"--bootstrap", b.address}}
+	c := commandLine{t, []string{"--bootstrap", b.Address}}
 	c.ok("", "topics create orders -p 2")
 	c.ok("a\nb\n", "produce orders -p 1")
 	c.ok("damaged\n", "produce orders -p 1")
-	segment, err := os.OpenFile(filepath.Join(b.logDir, "orders-1", "00000000000000000000.log"), os.O_RDWR, 0)
+	segment, err := os.OpenFile(filepath.Join(b.LogDir, "orders-1", "00000000000000000000.log"), os.O_RDWR, 0)
 	must(t, err)
 	defer segment.Close()
 	content := make([]byte, 4096)

@@ -46,7 +46,7 @@ func TestNewGroupTypesInTheTools(t *testing.T) {
 		})
 	}
 	t.Run("share", func(t *testing.T) {
-		c := commandLine{t, []string{"--bootstrap", b.address}}
+		c := commandLine{t, []string{"--bootstrap", b.Address}}
 		c.ok("", "topics create jobs -p 1")
 		c.ok("a\nb\nc\nd\ne\n", "produce jobs")
 		c.fails("", "consume jobs --share-group workers --from-beginning", "kaas groups reset --share")
@@ -77,12 +77,12 @@ func TestNewGroupTypesInTheTools(t *testing.T) {
 		c.prints("groups delete workers", "group workers deleted\n")
 	})
 	t.Run("streams", func(t *testing.T) {
-		c := commandLine{t, []string{"--bootstrap", b.address}}
+		c := commandLine{t, []string{"--bootstrap", b.Address}}
 		c.ok("", "topics create words -p 2")
 		c.ok("a\nb\n", "produce words -p 1")
 		c.ok("", "groups reset count --topic words --to-earliest --execute")
 		c.fails("", "consume words --share-group count", "is a classic group")
-		coordinator, join := b.client(t, kgo.ClientID("counter")).SeedBrokers()[0], kmsg.NewPtrStreamsGroupHeartbeatRequest()
+		coordinator, join := b.Client(t, kgo.ClientID("counter")).SeedBrokers()[0], kmsg.NewPtrStreamsGroupHeartbeatRequest()
 		join.Group, join.MemberID, join.ProcessID, join.RebalanceTimeoutMillis = "count", "first", new("process"), 60_000
 		join.ActiveTasks, join.StandbyTasks, join.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 		join.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/registrytest"
 )
 
@@ -48,7 +49,7 @@ func (g *guideShell) startBroker(command string) {
 			g.t.Fatalf("%s has ended:\n%s", command, p.Said)
 		default:
 		}
-		return ping(g.address)
+		return harness.Ping(g.address)
 	})
 }
 

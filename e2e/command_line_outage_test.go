@@ -15,11 +15,11 @@ import (
 func TestCommandLineConsumersOutlastARestart(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
-	c := commandLine{t, []string{"--bootstrap", b.address}}
-	b.createTopic(t, "orders", 1, nil)
+	c := commandLine{t, []string{"--bootstrap", b.Address}}
+	b.CreateTopic(t, "orders", 1, nil)
 	consumers := map[string]*process.Process{}
 	for _, flag := range []string{"--unordered", "--group=readers", "--share-group=workers"} {
-		p, err := process.Start("", os.Getenv("KAAS_BIN"), "consume", "orders", flag, "-b", b.address)
+		p, err := process.Start("", os.Getenv("KAAS_BIN"), "consume", "orders", flag, "-b", b.Address)
 		must(t, err)
 		t.Cleanup(p.Kill)
 		consumers[flag] = p
@@ -42,8 +42,8 @@ func TestCommandLineConsumersOutlastARestart(t *testing.T) {
 		})
 	}
 	deliver("first-order")
-	b.kill9()
+	b.Kill()
 	time.Sleep(10 * time.Second) // two of a consumer's periodic checks, and a third of its timeout
-	b.start()
+	b.Start()
 	deliver("second-order")
 }

@@ -72,7 +72,7 @@ func TestCommandLineWithApicurio(t *testing.T) {
 	} {
 		registerSchema(t, url, s)
 	}
-	c := commandLine{t, []string{"--bootstrap", b.address, "-X", "schema.registry.url=" + url}}
+	c := commandLine{t, []string{"--bootstrap", b.Address, "-X", "schema.registry.url=" + url}}
 	c.ok("", "topics create orders -p 1")
 	var records []string
 	for i, name := range []string{"avro", "avro:1", "2", "proto", "proto:1", "json:latest"} {

@@ -10,10 +10,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/registrytest"
 )
 
-func commandLineSearch(c commandLine, b *broker) {
+func commandLineSearch(c commandLine, b *harness.Broker) {
 	c.ok("", "topics create find-a find-b -p 2")
 	var records []*kgo.Record
 	var all string
@@ -23,7 +24,7 @@ func commandLineSearch(c commandLine, b *broker) {
 		records = append(records, &kgo.Record{Topic: "find-" + string("ab"[i%2]), Partition: int32(i / 2 % 2), Key: fmt.Append(nil, "k", i%3), Value: []byte(value),
 			Timestamp: time.Now().Add(time.Duration(i-60) * time.Minute), Headers: []kgo.RecordHeader{{Key: "h", Value: fmt.Append(nil, "v", i%4)}}})
 	}
-	must(c.t, b.client(c.t, kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(testContext(c.t), records...).FirstErr())
+	must(c.t, b.Client(c.t, kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(testContext(c.t), records...).FirstErr())
 	const both = "consume find-a find-b --from-beginning --exit "
 	c.prints(both, all)
 	c.prints("consume --topic-pattern find-. --from-beginning -n 12", all)
@@ -55,7 +56,7 @@ func commandLineSearch(c commandLine, b *broker) {
 	c.fails("", "topics trim find-table --before-offset 0", "cleanup.policy=compact")
 }
 
-func commandLineSchemas(c commandLine, _ *broker) {
+func commandLineSchemas(c commandLine, _ *harness.Broker) {
 	registry := httptest.NewServer(registrytest.Handler("ann:ann-secret",
 		registrytest.Schema{Subject: "avro", Text: `{"type":"record","name":"O","fields":[{"name":"id","type":"long"}]}`},
 		registrytest.Schema{Subject: "proto", Type: "PROTOBUF", Text: `syntax = "proto3"; message O { int64 id = 1; }`},

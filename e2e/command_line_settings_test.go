@@ -16,9 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"kaas/internal/testkit/harness"
 )
 
-func commandLineSettings(c commandLine, _ *broker) {
+func commandLineSettings(c commandLine, _ *harness.Broker) {
 	var cluster struct{ Brokers []struct{ ID int } }
 	must(c.t, json.Unmarshal([]byte(c.ok("", "cluster -o json")), &cluster))
 	id := fmt.Sprint(cluster.Brokers[0].ID)
@@ -55,9 +57,9 @@ func commandLineSettings(c commandLine, _ *broker) {
 	c.fails("", "topics move sized -p 0 --to 1,2", "as many brokers")
 }
 
-func commandLineAborts(c commandLine, b *broker) {
+func commandLineAborts(c commandLine, b *harness.Broker) {
 	c.ok("", "topics create stuck -p 1")
-	client := b.client(c.t, kgo.TransactionalID("slow"))
+	client := b.Client(c.t, kgo.TransactionalID("slow"))
 	must(c.t, client.BeginTransaction())
 	must(c.t, client.ProduceSync(testContext(c.t), &kgo.Record{Topic: "stuck", Timestamp: time.Now().Add(-time.Hour)}).FirstErr())
 	c.ok("after\n", "produce stuck")
@@ -86,13 +88,13 @@ func TestCommandLineProfiles(t *testing.T) {
 			t.Fatalf("kaas %s: %v, want %q in %s", words, err, want, out)
 		}
 	}
-	kaas("profiles set here -b "+b.address, "profile here set")
+	kaas("profiles set here -b "+b.Address, "profile here set")
 	kaas("profiles set gone -b "+gone+" -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN -X sasl.username=a -X sasl.password=a-secret", "profile gone set")
 	kaas("profiles set here -X security.protocol=TLS", "security.protocol must be")
 	kaas("profiles use gone", "is current")
 	kaas("profiles list", "sasl.password")
 	kaas("cluster", "cannot connect to "+gone)
-	kaas("cluster -b "+b.address, "BROKER") // without the current profile's login
+	kaas("cluster -b "+b.Address, "BROKER") // without the current profile's login
 	kaas("cluster --profile here", "BROKER", "KAAS_BOOTSTRAP="+gone)
 	kaas("cluster", "BROKER", "KAAS_PROFILE=here")
 	kaas("cluster --profile here -X bootstrap.servers="+gone, "cannot connect to "+gone)
@@ -108,10 +110,10 @@ func TestCommandLineProfiles(t *testing.T) {
 func TestCommandLineAbortsAHangingTransaction(t *testing.T) {
 	t.Parallel()
 	b := startBrokerWithoutDisk(t, "transaction.partition.verification.enable=false", "transaction.state.log.num.partitions=1")
-	c := commandLine{t, []string{"--bootstrap", b.address}}
+	c := commandLine{t, []string{"--bootstrap", b.Address}}
 	c.ok("", "topics create stuck -p 1")
 	c.ok("before\n", "produce stuck")
-	producer, epoch, err := b.client(t, kgo.TransactionalID("lost")).ProducerID(testContext(t))
+	producer, epoch, err := b.Client(t, kgo.TransactionalID("lost")).ProducerID(testContext(t))
 	must(t, err)
 	records := rawBatch(time.Now().Add(-time.Hour).UnixMilli(), func(batch []byte) {
 		const attributesLow, producerAt, epochAt, sequenceAt, transactional = 22, 43, 51, 53, 0x10
@@ -124,7 +126,7 @@ func TestCommandLineAbortsAHangingTransaction(t *testing.T) {
 	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 11) // later ones add the partition to the transaction
 	request := &kmsg.ProduceRequest{TransactionID: new("lost"), Acks: -1, TimeoutMillis: 30_000,
 		Topics: []kmsg.ProduceRequestTopic{{Topic: "stuck", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}}}}
-	response, err := request.RequestWith(testContext(t), b.client(t, kgo.MaxVersions(versions)).SeedBrokers()[0])
+	response, err := request.RequestWith(testContext(t), b.Client(t, kgo.MaxVersions(versions)).SeedBrokers()[0])
 	must(t, err)
 	must(t, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
 	c.ok("after\n", "produce stuck")

@@ -23,7 +23,7 @@ func TestCommandLineDrainsShareGroups(t *testing.T) {
 	test := func(name, jobs string, run func(c commandLine, drain string)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := commandLine{t, []string{"--bootstrap", b.address}}
+			c := commandLine{t, []string{"--bootstrap", b.Address}}
 			c.ok("", "topics create -p 2 "+name)
 			if jobs != "" {
 				c.ok(jobs, "produce -p 0 "+name)
@@ -43,7 +43,7 @@ func TestCommandLineDrainsShareGroups(t *testing.T) {
 		c.prints(drain, "")
 	})
 	test("gap", "released\naccepted\n", func(c commandLine, drain string) {
-		worker := b.client(c.t, kgo.ShareGroup("gap"), kgo.ConsumeTopics("gap"), kgo.FetchMaxWait(100*time.Millisecond))
+		worker := b.Client(c.t, kgo.ShareGroup("gap"), kgo.ConsumeTopics("gap"), kgo.FetchMaxWait(100*time.Millisecond))
 		records := worker.PollFetches(testContext(c.t)).Records()
 		if len(records) != 2 {
 			c.t.Fatalf("the worker got %d records", len(records))

@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/harness"
 )
 
 // commandLine runs the client commands of kaas against one listener. With KAAS_E2E_TARGET=kafka,
@@ -92,18 +94,18 @@ func (c commandLine) follow(words string) (*exec.Cmd, io.Closer) {
 func TestCommandLine(t *testing.T) {
 	t.Parallel()
 	b := startBrokerWithoutDisk(t, "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")
-	for name, test := range map[string]func(commandLine, *broker){
+	for name, test := range map[string]func(commandLine, *harness.Broker){
 		"topics": commandLineTopics, "records": commandLineRecords, "groups": commandLineGroups, "transactions": commandLineTransactions,
 		"search": commandLineSearch, "schemas": commandLineSchemas, "settings": commandLineSettings, "aborts": commandLineAborts,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(commandLine{t, []string{"--bootstrap", b.address}}, b)
+			test(commandLine{t, []string{"--bootstrap", b.Address}}, b)
 		})
 	}
 }
 
-func commandLineTopics(c commandLine, b *broker) {
+func commandLineTopics(c commandLine, b *harness.Broker) {
 	c.prints("topics create first second -p 2 -c retention.ms=86400000", "topic first created\ntopic second created\n")
 	mustContain(c.t, c.fails("", "topics create first third", "TOPIC_ALREADY_EXISTS"), "topic third created")
 	c.prints("topics create first --if-not-exists", "topic first unchanged\n")
@@ -114,7 +116,7 @@ func commandLineTopics(c commandLine, b *broker) {
 	c.shows("topics list", "first 3 1")
 	c.shows("topics describe first -o json", `"configs": []`)
 	c.shows("cluster", "BROKER HOST PORT")
-	mustContain(c.t, run(c.t, nil, os.Getenv("KAAS_BIN"), "__complete", "consume", "--bootstrap", b.address, "sec"), "second\n")
+	mustContain(c.t, run(c.t, nil, os.Getenv("KAAS_BIN"), "__complete", "consume", "--bootstrap", b.Address, "sec"), "second\n")
 	mustContain(c.t, c.fails("", "topics delete absent second", "topic absent"), "topic second deleted")
 	c.fails("", "topics describe absent", "kaas topics create")
 	c.fails("", "consume absent", "does not exist")
@@ -122,7 +124,7 @@ func commandLineTopics(c commandLine, b *broker) {
 	commandLine{c.t, []string{"--bootstrap", freeAddress(c.t)}}.fails("", "topics list", "connection refused")
 }
 
-func commandLineRecords(c commandLine, _ *broker) {
+func commandLineRecords(c commandLine, _ *harness.Broker) {
 	c.ok("", "topics create lines copy -p 1 -c max.message.bytes=4000000")
 	c.prints("consume lines --from-beginning --exit", "")
 	lines := "one\n\n\x00\xff\r\n" + strings.Repeat("x", 3_000_000) + "\nlast"
@@ -158,7 +160,7 @@ func commandLineRecords(c commandLine, _ *broker) {
 	must(c.t, cmd.Wait())
 }
 
-func commandLineGroups(c commandLine, b *broker) {
+func commandLineGroups(c commandLine, b *harness.Broker) {
 	c.ok("", "topics create work -p 2")
 	c.ok("a\nb\nc\nd\n", "produce work -p 1")
 	c.prints("consume work -g billing --from-beginning -n 1", "a\n")
@@ -187,25 +189,25 @@ func commandLineGroups(c commandLine, b *broker) {
 	beyond := kadm.Offsets{}
 	beyond.AddOffset("work", 0, 0, -1)
 	beyond.AddOffset("work", 1, 9999, -1)
-	must(c.t, b.admin(c.t).CommitAllOffsets(testContext(c.t), "restored", beyond))
+	must(c.t, b.Admin(c.t).CommitAllOffsets(testContext(c.t), "restored", beyond))
 	c.fails("", "consume work -g restored --exit --command-config "+secretFile(c.t, []byte("auto.offset.reset=none")), "no valid offset for partition 1")
 	for flag, want := range map[string]string{"--exit": "", "--from-beginning": "a\nb\nc\nd\n"} {
-		must(c.t, b.admin(c.t).CommitAllOffsets(testContext(c.t), "restored", beyond))
+		must(c.t, b.Admin(c.t).CommitAllOffsets(testContext(c.t), "restored", beyond))
 		c.prints("consume work -g restored --exit "+flag, want)
 	}
 	c.shows(fmt.Sprintf("groups reset restored --topic work:1 --to-time %d", time.Now().Unix()+60), "restored work 1 4 4")
 
-	b.client(c.t, kgo.ConsumerGroup("new\x1b[2J"), kgo.ConsumeTopics("work"), kgo.ServerSideBalancer())
+	b.Client(c.t, kgo.ConsumerGroup("new\x1b[2J"), kgo.ConsumeTopics("work"), kgo.ServerSideBalancer())
 	c.shows("groups list", `new\x1b[2J consumer`)
 	c.shows("groups describe new\x1b[2J", "consumer Stable")
 }
 
 // commandLineTransactions ends with an aborted record just before the last stable offset.
-func commandLineTransactions(c commandLine, b *broker) {
+func commandLineTransactions(c commandLine, b *harness.Broker) {
 	c.ok("", "topics create ledger -p 1")
 	ctx := testContext(c.t)
 	begin := func(id string) *kgo.Client {
-		client := b.client(c.t, kgo.TransactionalID(id))
+		client := b.Client(c.t, kgo.TransactionalID(id))
 		must(c.t, client.BeginTransaction())
 		must(c.t, client.ProduceSync(ctx, &kgo.Record{Topic: "ledger", Value: []byte(id), Timestamp: time.Now().Add(-time.Hour)}).FirstErr())
 		return client
@@ -272,8 +274,8 @@ func TestCommandLineLogins(t *testing.T) {
 func TestCommandLineLosesItsBroker(t *testing.T) {
 	t.Parallel()
 	b := startBrokerWithoutDisk(t)
-	c := commandLine{t, []string{"--bootstrap", b.address, "--timeout", "3s"}}
-	b.createTopic(t, "orders", 1, nil)
+	c := commandLine{t, []string{"--bootstrap", b.Address, "--timeout", "3s"}}
+	b.CreateTopic(t, "orders", 1, nil)
 	producer := c.command("", "produce orders")
 	producer.Stdin = nil
 	in, err := producer.StdinPipe()
@@ -282,7 +284,7 @@ func TestCommandLineLosesItsBroker(t *testing.T) {
 	_, err = io.WriteString(in, "acknowledged\n")
 	must(t, err)
 	consumer, _ := c.follow("consume orders --from-beginning")
-	b.kill9()
+	b.Kill()
 	_, err = io.WriteString(in, "lost\n")
 	must(t, err)
 	for _, cmd := range []*exec.Cmd{producer, consumer} {

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/harness"
 )
 
 // configAnswers compares the refusals of what is asked about the configuration of
 // brokers and about quotas. Their words are not compared. Keys that nobody knows are left
 // out: Kafka keeps them, kaas takes them for a mistake.
-func configAnswers(t *testing.T, brokers [2]*broker) {
+func configAnswers(t *testing.T, brokers [2]*harness.Broker) {
 	p := newPair(t, brokers, "configs", 1)
 	for _, name := range []string{"1", ""} {
 		for _, entry := range []struct{ key, value string }{

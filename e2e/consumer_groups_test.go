@@ -17,6 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/harness"
 )
 
 // groupPair is a group with the same name on both brokers.
@@ -262,7 +264,7 @@ func (g *groupPair) show(t *testing.T, what string) {
 }
 
 // consumerGroupAnswers walks through the consumer protocol on both.
-func consumerGroupAnswers(t *testing.T, brokers [2]*broker) {
+func consumerGroupAnswers(t *testing.T, brokers [2]*harness.Broker) {
 	unique := fmt.Sprint(time.Now().UnixNano())
 	pair := newPair(t, brokers, "cg"+unique, 4)
 	for name, walk := range map[string]func(*testing.T, *groupPair){
@@ -297,10 +299,10 @@ func (g *groupPair) awaitCoordinators(t *testing.T) {
 }
 
 // ownConns is the pair with connections of its own.
-func ownConns(t *testing.T, p *pair, brokers [2]*broker) *pair {
+func ownConns(t *testing.T, p *pair, brokers [2]*harness.Broker) *pair {
 	own := *p
 	for side, b := range brokers {
-		conn, err := net.Dial("tcp", b.address)
+		conn, err := net.Dial("tcp", b.Address)
 		must(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
 		own.conns[side] = conn
@@ -668,8 +670,8 @@ func walkOffsets(t *testing.T, g *groupPair) {
 func TestConsumerGroupOverKills(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "group.consumer.heartbeat.interval.ms=500", "group.consumer.min.heartbeat.interval.ms=500")
-	b.createTopic(t, "work", 4, nil)
-	producer := b.client(t)
+	b.CreateTopic(t, "work", 4, nil)
+	producer := b.Client(t)
 	seen := map[string]int{}
 	var consumers []*kgo.Client
 	for i := range 2 {
@@ -677,7 +679,7 @@ func TestConsumerGroupOverKills(t *testing.T) {
 		if i == 1 {
 			options = append(options, kgo.ConsumeRegex(), kgo.ConsumeTopics("wor[k-z]"))
 		}
-		consumers = append(consumers, b.client(t, options...))
+		consumers = append(consumers, b.Client(t, options...))
 	}
 	total := 0
 	for round := range 3 {
@@ -703,15 +705,15 @@ func TestConsumerGroupOverKills(t *testing.T) {
 			if len(seen) < total {
 				return fmt.Errorf("%d of %d records", len(seen), total)
 			}
-			groups, err := b.admin(t).ListGroups(testContext(t))
+			groups, err := b.Admin(t).ListGroups(testContext(t))
 			if g := groups["g"]; err != nil || g.GroupType != "consumer" || g.State != "Stable" {
 				return fmt.Errorf("%+v, %v", g, err)
 			}
 			return nil
 		})
 		if round < 2 {
-			b.kill9()
-			b.start()
+			b.Kill()
+			b.Start()
 		}
 	}
 	for value, times := range seen {

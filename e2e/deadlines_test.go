@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -29,7 +30,7 @@ func TestDeadlinesAsKafka(t *testing.T) {
 		"transaction.max.timeout.ms=5000", "transaction.abort.timed.out.transaction.cleanup.interval.ms=300",
 		"transactional.id.expiration.ms=15000", "transaction.remove.expired.transaction.cleanup.interval.ms=300",
 	}
-	brokers := [2]*broker{startBroker(t, settings...), startReference(t, settings...)}
+	brokers := [2]*harness.Broker{startBroker(t, settings...), startReference(t, settings...)}
 	unique := fmt.Sprint("-", time.Now().UnixNano())
 	pair := newPair(t, brokers, "deadlines"+unique, 4)
 	for name, walk := range map[string]func(*testing.T, *memberPair){

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -52,17 +53,17 @@ func inflatingSnappy(timestampMs int64, valueBytes int) []byte {
 	return batchOf(timestampMs, 2, 1, s2.EncodeSnappy(nil, bytes.Join([][]byte{before, make([]byte, valueBytes), behind}, nil)))
 }
 
-func setTopicConfig(t *testing.T, b *broker, topic, key, value string) {
+func setTopicConfig(t *testing.T, b *harness.Broker, topic, key, value string) {
 	t.Helper()
-	responses, err := b.admin(t).AlterTopicConfigs(testContext(t), []kadm.AlterConfig{{Name: key, Value: &value}}, topic)
+	responses, err := b.Admin(t).AlterTopicConfigs(testContext(t), []kadm.AlterConfig{{Name: key, Value: &value}}, topic)
 	must(t, err)
 	must(t, responses[0].Err)
 }
 
 // produceToEach sends the batch to partitions [from, to) in one request, and checks each answer.
-func produceToEach(t *testing.T, b *broker, topic string, from, to int32, records []byte, want *kerr.Error) {
+func produceToEach(t *testing.T, b *harness.Broker, topic string, from, to int32, records []byte, want *kerr.Error) {
 	t.Helper()
-	conn, err := net.Dial("tcp", b.address)
+	conn, err := net.Dial("tcp", b.Address)
 	must(t, err)
 	defer func() { _ = conn.Close() }()
 	request := &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{{Topic: topic}}}
@@ -107,11 +108,11 @@ func TestInflatingBatchesTakeBoundedMemory(t *testing.T) {
 		{"snappy", "max.message.bytes", "10000000", inflatingSnappy(now, 30<<20), nil},
 		{"snappy-beyond-the-limit", "max.message.bytes", "10000000", inflatingSnappy(now, 100<<20), kerr.MessageTooLarge},
 	} {
-		b.createTopic(t, c.topic, atOnce, map[string]*string{c.key: &c.value})
+		b.CreateTopic(t, c.topic, atOnce, map[string]*string{c.key: &c.value})
 		each(func(partition int32) { produceToEach(t, b, c.topic, partition, partition+1, c.records, c.want) })
 		t.Logf("%s: %d bytes a batch, peak %d MiB", c.topic, len(c.records), peakResidentMiB(t, b))
 	}
-	b.createTopic(t, "wide", 300, map[string]*string{"compression.type": ptr("uncompressed")})
+	b.CreateTopic(t, "wide", 300, map[string]*string{"compression.type": ptr("uncompressed")})
 	produceToEach(t, b, "wide", 0, 300, inflatingZstd(now, 21, "large", 1_000_000), nil)
 
 	for _, topic := range testutil.Size([]string{"largest-window"}, []string{"streamed", "largest-window"}) {
@@ -120,7 +121,7 @@ func TestInflatingBatchesTakeBoundedMemory(t *testing.T) {
 			produceToEach(t, b, topic, 0, atOnce, inflatingZstd(now+later, 21, "small", 1), nil)
 		}
 		setTopicConfig(t, b, topic, "cleanup.policy", "compact")
-		admin := b.admin(t)
+		admin := b.Admin(t)
 		eventually(t, 2*time.Minute, func() error {
 			listed, err := admin.ListOffsetsAfterMilli(testContext(t), now, topic)
 			must(t, err)
@@ -140,9 +141,9 @@ func TestInflatingBatchesTakeBoundedMemory(t *testing.T) {
 	}
 }
 
-func peakResidentMiB(t *testing.T, b *broker) int {
+func peakResidentMiB(t *testing.T, b *harness.Broker) int {
 	t.Helper()
-	status, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(b.command.Process.Pid), "status"))
+	status, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(b.Pid()), "status"))
 	must(t, err)
 	kiB, err := strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]))
 	must(t, err)

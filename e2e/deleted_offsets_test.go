@@ -16,16 +16,16 @@ func TestDeletedTopicsOffsetsStayGone(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
 	for _, topic := range []string{"gone", "kept"} {
-		b.createTopic(t, topic, 1, nil)
+		b.CreateTopic(t, topic, 1, nil)
 	}
 	var offsets kadm.Offsets
 	offsets.AddOffset("gone", 0, 5, -1)
 	offsets.AddOffset("kept", 0, 7, -1)
 	eventually(t, 30*time.Second, func() error { // the coordinator's topic has to be made first
-		return b.admin(t).CommitAllOffsets(testContext(t), "readers", offsets)
+		return b.Admin(t).CommitAllOffsets(testContext(t), "readers", offsets)
 	})
 	committed := func() error {
-		fetched, err := b.admin(t).FetchOffsets(testContext(t), "readers")
+		fetched, err := b.Admin(t).FetchOffsets(testContext(t), "readers")
 		if err != nil {
 			return err
 		}
@@ -40,13 +40,13 @@ func TestDeletedTopicsOffsetsStayGone(t *testing.T) {
 		}
 		return nil
 	}
-	deleted, err := b.admin(t).DeleteTopics(testContext(t), "gone")
+	deleted, err := b.Admin(t).DeleteTopics(testContext(t), "gone")
 	must(t, err)
 	must(t, deleted.Error())
 	eventually(t, 30*time.Second, committed)
-	b.stop()
-	b.start()
+	b.Stop()
+	b.Start()
 	eventually(t, 30*time.Second, committed)
-	b.createTopic(t, "gone", 1, nil)
+	b.CreateTopic(t, "gone", 1, nil)
 	eventually(t, 30*time.Second, committed)
 }

@@ -16,7 +16,7 @@ func TestDevModeTools(t *testing.T) {
 		t.Skip("Kafka has no dev mode")
 	}
 	b := startOne(t, t.TempDir(), false, []string{"--dev"})
-	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.address}}
+	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.Address}}
 	const refusal = "broker is not running in cluster mode"
 	mustContain(t, s.refused(t, "kafka-topics", "--create", "--topic", "wanted"), refusal, "ClusterAuthorizationException")
 	s.tool(t, "line\n", "kafka-console-producer", "--topic", "auto")

@@ -18,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -42,11 +43,11 @@ func TestAnswersAsKafka(t *testing.T) {
 	needJava(t)
 	settings := slices.Concat(dataSettings, []string{"group.consumer.assignment.interval.ms=0", "group.consumer.assignor.offload.enable=false",
 		"super.users=User:ANONYMOUS", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
-	brokers := [2]*broker{startBrokerWithoutDisk(t, settings...), startReference(t, settings...)}
+	brokers := [2]*harness.Broker{startBrokerWithoutDisk(t, settings...), startReference(t, settings...)}
 	for _, b := range brokers {
-		b.awaitInternalTopics() // or one subtest creates them, side by side, while another describes them
+		awaitInternalTopics(t, b) // or one subtest creates them, side by side, while another describes them
 	}
-	for name, answers := range map[string]func(*testing.T, [2]*broker){
+	for name, answers := range map[string]func(*testing.T, [2]*harness.Broker){
 		"data": dataAnswers, "produce": produceAnswers, "fetch sessions": fetchAnswers, "offset lookups": lookupAnswers,
 		"consumer groups": consumerGroupAnswers, "classic groups": classicGroupAnswers, "transactions": transactionAnswers,
 		"configs and quotas": configAnswers, "admin": adminAnswers, "members": memberAnswers,
@@ -59,7 +60,7 @@ func TestAnswersAsKafka(t *testing.T) {
 }
 
 // newPair makes the topic on both; configs are its keys, each followed by its value.
-func newPair(t *testing.T, brokers [2]*broker, topic string, partitions int32, configs ...string) *pair {
+func newPair(t *testing.T, brokers [2]*harness.Broker, topic string, partitions int32, configs ...string) *pair {
 	t.Helper()
 	p := &pair{topic: topic}
 	set := map[string]*string{}
@@ -67,21 +68,21 @@ func newPair(t *testing.T, brokers [2]*broker, topic string, partitions int32, c
 		set[configs[i]] = &configs[i+1]
 	}
 	for side, b := range brokers {
-		b.createTopic(t, topic, partitions, set)
-		conn, err := net.Dial("tcp", b.address)
+		b.CreateTopic(t, topic, partitions, set)
+		conn, err := net.Dial("tcp", b.Address)
 		must(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
 		p.conns[side] = conn
 		// A new partition answers NOT_LEADER_OR_FOLLOWER until it is opened, which takes Kafka a moment.
 		eventually(t, 30*time.Second, func() error {
-			metadata, err := b.admin(t).Metadata(testContext(t), topic)
+			metadata, err := b.Admin(t).Metadata(testContext(t), topic)
 			if err != nil {
 				return err
 			}
 			if p.ids[side] = [16]byte(metadata.Topics[topic].ID); p.ids[side] == [16]byte{} {
 				return fmt.Errorf("%s has no id yet", topic)
 			}
-			offsets, err := b.admin(t).ListEndOffsets(testContext(t), topic)
+			offsets, err := b.Admin(t).ListEndOffsets(testContext(t), topic)
 			if err != nil {
 				return err
 			}
@@ -221,7 +222,7 @@ func evenWrongCRC(r kmsg.Response) kmsg.Response {
 	return evenProduce(r)
 }
 
-func produceAnswers(t *testing.T, brokers [2]*broker) {
+func produceAnswers(t *testing.T, brokers [2]*harness.Broker) {
 	now := time.Now().UnixMilli()
 	good := rawBatch(now, nil, "a", "b")
 	at := func(offset int, value ...byte) []byte {
@@ -326,7 +327,7 @@ func wholeBatches(records []byte) []byte {
 
 // Random sessions: full, incremental, forgotten partitions, wrong epochs and ids,
 // offsets in and out of range, both isolation levels, small and large bounds.
-func fetchAnswers(t *testing.T, brokers [2]*broker) {
+func fetchAnswers(t *testing.T, brokers [2]*harness.Broker) {
 	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	fetches := 0
@@ -423,7 +424,7 @@ func (p *pair) fetch(t *testing.T, random *rand.Rand, version int16, model *fetc
 	}
 }
 
-func lookupAnswers(t *testing.T, brokers [2]*broker) {
+func lookupAnswers(t *testing.T, brokers [2]*harness.Broker) {
 	p := newPair(t, brokers, "lookups", 2)
 	now := time.Now().UnixMilli()
 	for i := range int64(5) {

@@ -8,9 +8,9 @@
 // with Kafka's protocol classes, one calls every method of its admin client, others
 // are applications of its plain clients and of Kafka Streams.
 //
-// What it is not: a place for unit tests or for timing. It imports no other
-// package of kaas, so nothing in it can agree with a bug of the broker by
-// sharing its code.
+// What it is not: a place for unit tests or for timing. It runs brokers with
+// internal/testkit/harness and imports none of their code, so nothing in it can
+// agree with a bug of the broker by sharing that code.
 //
 // The same tests run against Apache Kafka (KAAS_E2E_TARGET=kafka): that run
 // is the proof that the tests themselves are right.

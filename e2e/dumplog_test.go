@@ -17,6 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/harness"
 )
 
 // TestDumpLog opens the files of a data directory with Apache Kafka's own
@@ -30,9 +32,9 @@ func TestDumpLog(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
 	// The smallest segment that Kafka 4 takes, so that there are several.
-	b.createTopic(t, "dumped", 1, map[string]*string{"segment.bytes": ptr("1048576"), "index.interval.bytes": ptr("4096")})
+	b.CreateTopic(t, "dumped", 1, map[string]*string{"segment.bytes": ptr("1048576"), "index.interval.bytes": ptr("4096")})
 	for _, codec := range codecs {
-		client := b.client(t, kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(32<<10))
+		client := b.Client(t, kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(32<<10))
 		ctx, cancel := context.WithTimeout(testContext(t), time.Minute)
 		for i := range perCodec {
 			client.Produce(ctx, &kgo.Record{
@@ -49,7 +51,7 @@ func TestDumpLog(t *testing.T) {
 	}
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("dumped", 0, 4711, -1)
-	committed, err := b.admin(t).CommitOffsets(testContext(t), "dump-readers", offsets)
+	committed, err := b.Admin(t).CommitOffsets(testContext(t), "dump-readers", offsets)
 	must(t, err)
 	must(t, committed.Error())
 
@@ -57,11 +59,11 @@ func TestDumpLog(t *testing.T) {
 	if targetIsKafka() {
 		wantExit = 143 // a JVM that ends on SIGTERM says so
 	}
-	if code := b.stop(); code != wantExit {
+	if code := b.Stop(); code != wantExit {
 		t.Errorf("after SIGTERM the broker ended with code %d, not %d", code, wantExit)
 	}
 
-	partition := filepath.Join(b.logDir, "dumped-0")
+	partition := filepath.Join(b.LogDir, "dumped-0")
 	dumpLogs(t, partition, perCodec*len(codecs))
 	dumpIndexes(t, partition)
 	dumpSnapshots(t, partition)
@@ -145,9 +147,9 @@ func dumpSnapshots(t *testing.T, partition string) {
 	mustContain(t, out, "producerId: ", "producerEpoch: 0")
 }
 
-func dumpCommittedOffsets(t *testing.T, b *broker) {
+func dumpCommittedOffsets(t *testing.T, b *harness.Broker) {
 	t.Helper()
-	logs := files(t, b.logDir, "__consumer_offsets-*/*.log")
+	logs := files(t, b.LogDir, "__consumer_offsets-*/*.log")
 	out := kafkaTool(t, nil, "kafka-dump-log", "--deep-iteration", "--offsets-decoder", "--files", strings.Join(logs, ","))
 	mustNotComplain(t, out)
 	mustContain(t, out, "dump-readers", `"offset":4711`)

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"kaas/internal/testkit/harness"
 )
 
 // TestEnforcementMatrix sends every version of every API that kaas advertises to kaas and to Apache
@@ -22,10 +24,10 @@ import (
 func TestEnforcementMatrix(t *testing.T) {
 	t.Parallel()
 	needJava(t)
-	var brokers [2]*broker
+	var brokers [2]*harness.Broker
 	var conns [2]net.Conn
 	var logins [2]string
-	for side, start := range []func(*testing.T, ...string) *broker{startBrokerWithoutDisk, startReference} {
+	for side, start := range []func(*testing.T, ...string) *harness.Broker{startBrokerWithoutDisk, startReference} {
 		logins[side] = freeAddress(t)
 		brokers[side] = start(t, "listeners=PLAINTEXT://{address},SASL_PLAINTEXT://"+logins[side], "sasl.enabled.mechanisms=SCRAM-SHA-512",
 			"listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
@@ -78,16 +80,16 @@ func TestEnforcementMatrix(t *testing.T) {
 // guardedName is that of a topic, a group and a transactional id that exist.
 const guardedName = "guarded"
 
-func prepareGuarded(t *testing.T, b *broker) {
+func prepareGuarded(t *testing.T, b *harness.Broker) {
 	t.Helper()
-	admin := b.admin(t)
+	admin := b.Admin(t)
 	users, err := admin.AlterUserSCRAMs(testContext(t), nil, []kadm.UpsertSCRAM{{User: "nobody", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "password"}})
 	must(t, err)
 	must(t, users.Error())
 	var offsets kadm.Offsets
 	offsets.AddOffset(guardedName, 0, 0, -1)
 	eventually(t, time.Minute, func() error { return admin.CommitAllOffsets(testContext(t), guardedName, offsets) })
-	client := b.client(t)
+	client := b.Client(t)
 	eventually(t, time.Minute, func() error {
 		request := kmsg.NewPtrInitProducerIDRequest()
 		request.TransactionalID, request.TransactionTimeoutMillis = ptr(guardedName), 60_000

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -60,8 +61,8 @@ func TestEphemeralBrokerServesAdminRequestsWithoutASync(t *testing.T) {
 		}, flags...)...)
 		must(t, err)
 		t.Cleanup(p.Kill)
-		eventually(t, readyTimeout, func() error { return ping(address) })
-		useEveryStore(t, &broker{address: address})
+		eventually(t, readyTimeout, func() error { return harness.Ping(address) })
+		useEveryStore(t, harness.BrokerAt(t, address))
 		if code := p.Stop(); code != 0 {
 			t.Fatalf("the broker ended with status %d:\n%s", code, p.Said)
 		}
@@ -77,10 +78,10 @@ func TestEphemeralBrokerServesAdminRequestsWithoutASync(t *testing.T) {
 }
 
 // useEveryStore writes records, a transaction, offsets topics, configuration and a user, and deletes some.
-func useEveryStore(t *testing.T, b *broker) {
-	ctx, admin := testContext(t), b.admin(t)
-	b.createTopic(t, "orders", 1, map[string]*string{"flush.messages": ptr("1")})
-	client := b.client(t, kgo.TransactionalID("shop"), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
+func useEveryStore(t *testing.T, b *harness.Broker) {
+	ctx, admin := testContext(t), b.Admin(t)
+	b.CreateTopic(t, "orders", 1, map[string]*string{"flush.messages": ptr("1")})
+	client := b.Client(t, kgo.TransactionalID("shop"), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
 	must(t, client.BeginTransaction())
 	must(t, client.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr())
 	must(t, client.EndTransaction(ctx, kgo.TryCommit))

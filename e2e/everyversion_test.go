@@ -16,8 +16,8 @@ import (
 func TestEveryVersionByKmsg(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
-	b.createTopic(t, "t", 1, nil)
-	conn, err := net.Dial("tcp", b.address)
+	b.CreateTopic(t, "t", 1, nil)
+	conn, err := net.Dial("tcp", b.Address)
 	must(t, err)
 	defer conn.Close()
 	ask := kmsg.NewPtrApiVersionsRequest()

@@ -17,6 +17,8 @@ import (
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/harness"
 )
 
 // evenRefusal makes alike how the brokers say that records can't be read. Kafka sends no message, and
@@ -87,7 +89,7 @@ func oddFrames(t *testing.T, codec byte, plain []byte) map[string][]byte {
 }
 
 // compareFrames: both brokers take the same frames and records, and store the same headers.
-func compareFrames(t *testing.T, brokers [2]*broker) {
+func compareFrames(t *testing.T, brokers [2]*harness.Broker) {
 	p := newPair(t, brokers, "frames", 1, "max.decompressed.message.bytes", "5000")
 	now := time.Now().UnixMilli()
 	send := func(what string, records []byte) {

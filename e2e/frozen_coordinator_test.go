@@ -31,7 +31,7 @@ func freezeCoordinator(t *testing.T, volumeBytes int64, write func(c *rig.Caller
 	r.broker = startOne(t, t.TempDir(), false, nil, "log.dirs="+filepath.Join(mountPoint, "data"),
 		"offsets.topic.num.partitions=1", "transaction.partition.verification.enable=false")
 	t.Cleanup(r.stop) // after the thaw
-	r.broker.createTopic(t, "busy", largeCommitPartitions, nil)
+	r.broker.CreateTopic(t, "busy", largeCommitPartitions, nil)
 	member := r.joinClassicGroup()
 	probes := []kmsg.Request{member, r.joinConsumerGroup()}
 	r.keepCommitting(member)
@@ -49,8 +49,8 @@ func freezeCoordinator(t *testing.T, volumeBytes int64, write func(c *rig.Caller
 	thaw()
 	r.awaitProgress()
 	r.stop()
-	r.broker.kill9()
-	r.broker.start()
+	r.broker.Kill()
+	r.broker.Start()
 	r.checkAcknowledged()
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"kaas/bench/rig"
 	"kaas/internal/base/limits"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -46,9 +47,9 @@ func freezeOnlyVolume(t *testing.T, consumerProtocol bool) {
 		"offsets.commit.timeout.ms=300",
 		"log.flush.offset.checkpoint.interval.ms=10000")
 	t.Cleanup(r.stop) // after the thaw
-	r.broker.createTopic(t, "busy", frozenPartitions, nil)
-	r.broker.createTopic(t, "unwritten", 2, nil)
-	r.broker.createTopic(t, "rolling", 2, map[string]*string{"segment.ms": ptr("1")})
+	r.broker.CreateTopic(t, "busy", frozenPartitions, nil)
+	r.broker.CreateTopic(t, "unwritten", 2, nil)
+	r.broker.CreateTopic(t, "rolling", 2, map[string]*string{"segment.ms": ptr("1")})
 	for partition := range int32(2) {
 		must(t, r.produce(r.dial(), "rolling", partition, time.Minute))
 	}
@@ -88,8 +89,8 @@ func freezeOnlyVolume(t *testing.T, consumerProtocol bool) {
 	r.awaitProgress()
 	r.stop()
 	r.checkAcknowledged()
-	r.broker.kill9()
-	r.broker.start()
+	r.broker.Kill()
+	r.broker.Start()
 	r.checkAcknowledged()
 }
 
@@ -102,7 +103,7 @@ type frozenPosition struct {
 // frozenRun is a broker with its writers. Each has its own connection and never reconnects.
 type frozenRun struct {
 	t       *testing.T
-	broker  *broker
+	broker  *harness.Broker
 	http    string
 	slowest time.Duration
 
@@ -118,7 +119,7 @@ type frozenRun struct {
 }
 
 func (r *frozenRun) dial() *rig.Caller {
-	c, err := rig.Dial(r.broker.address)
+	c, err := rig.Dial(r.broker.Address)
 	must(r.t, err)
 	r.t.Cleanup(func() { must(r.t, c.Close()) })
 	return c
@@ -214,7 +215,7 @@ func (r *frozenRun) produce(c *rig.Caller, topic string, partition int32, timeou
 
 // joinClassicGroup returns the heartbeat of the only member of frozenGroup.
 func (r *frozenRun) joinClassicGroup() *kmsg.HeartbeatRequest {
-	_, err := r.broker.admin(r.t).FetchOffsets(testContext(r.t), frozenGroup) // awaits the coordinator
+	_, err := r.broker.Admin(r.t).FetchOffsets(testContext(r.t), frozenGroup) // awaits the coordinator
 	must(r.t, err)
 	c := r.dial()
 	response, err := c.Ask(&kmsg.JoinGroupRequest{
@@ -322,7 +323,7 @@ func (r *frozenRun) checkAcknowledged() {
 	r.mu.Unlock()
 	ctx, cancel := context.WithTimeout(testContext(r.t), time.Minute)
 	defer cancel()
-	consumer := r.broker.client(r.t, kgo.ConsumeTopics("busy", "unwritten", "rolling"))
+	consumer := r.broker.Client(r.t, kgo.ConsumeTopics("busy", "unwritten", "rolling"))
 	for len(missing) > 0 {
 		fetches := consumer.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -335,7 +336,7 @@ func (r *frozenRun) checkAcknowledged() {
 			}
 		}
 	}
-	offsets, err := r.broker.admin(r.t).FetchOffsets(ctx, frozenGroup)
+	offsets, err := r.broker.Admin(r.t).FetchOffsets(ctx, frozenGroup)
 	must(r.t, err)
 	if got := offsets["busy"][0].At; got < r.committed.Load() {
 		r.t.Errorf("the group has offset %d, but %d was acknowledged", got, r.committed.Load())

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sys/unix"
+
+	"kaas/internal/testkit/harness"
 )
 
 // takeAllSpace fills a volume at once, to its last block.
@@ -36,14 +38,14 @@ func takeAllSpace(t *testing.T, mountPoint string) {
 // The volume fills before the log's file gets an acknowledged record. That log has one segment, and
 // nothing else can be deleted.
 func TestVolumeFillsUnderBufferedRecords(t *testing.T) {
-	deleteRecords := func(t *testing.T, b *broker) {
+	deleteRecords := func(t *testing.T, b *harness.Broker) {
 		var offsets kadm.Offsets
 		offsets.AddOffset("big", 0, -1, -1)
-		deleted, err := b.admin(t).DeleteRecords(testContext(t), offsets)
+		deleted, err := b.Admin(t).DeleteRecords(testContext(t), offsets)
 		must(t, errors.Join(err, deleted.Error()))
 	}
-	deleteTopic := func(t *testing.T, b *broker) {
-		_, err := b.admin(t).DeleteTopic(testContext(t), "big")
+	deleteTopic := func(t *testing.T, b *harness.Broker) {
+		_, err := b.Admin(t).DeleteTopic(testContext(t), "big")
 		must(t, err)
 	}
 	t.Run("running and DeleteRecords", func(t *testing.T) { fillUnderBufferedRecords(t, false, deleteRecords) })
@@ -51,13 +53,13 @@ func TestVolumeFillsUnderBufferedRecords(t *testing.T) {
 	t.Run("restarted and DeleteTopics", func(t *testing.T) { fillUnderBufferedRecords(t, true, deleteTopic) })
 }
 
-func fillUnderBufferedRecords(t *testing.T, restart bool, makeSpace func(*testing.T, *broker)) {
+func fillUnderBufferedRecords(t *testing.T, restart bool, makeSpace func(*testing.T, *harness.Broker)) {
 	const largeRecords, recordBytes = 30, 30_000
 	mountPoint := loopMount(t, "ext4", 96<<20)
 	logDir := filepath.Join(mountPoint, "data")
 	b, ctx := startOne(t, t.TempDir(), false, nil, "log.dirs="+logDir), testContext(t)
-	b.createTopic(t, "big", 1, nil)
-	b.createTopic(t, "small", 1, nil)
+	b.CreateTopic(t, "big", 1, nil)
+	b.CreateTopic(t, "small", 1, nil)
 	client := func(topic string) volumeClient { return newVolumeClient(t, b, topic, topicIDOf(t, b, topic)) }
 	fileBytes := func(topic string) int64 {
 		st, err := os.Stat(filepath.Join(logDir, topic+"-0", "00000000000000000000.log"))
@@ -68,10 +70,10 @@ func fillUnderBufferedRecords(t *testing.T, restart bool, makeSpace func(*testin
 	for range largeRecords {
 		must(t, big.produce(ctx, 0, 900_000, uncompressed))
 	}
-	if code := b.stop(); code != 0 { // which frees the space that was allocated ahead of the log
+	if code := b.Stop(); code != 0 { // which frees the space that was allocated ahead of the log
 		t.Fatalf("the broker ended with %d", code)
 	}
-	b.start()
+	b.Start()
 	big, small = client("big"), client("small")
 	// awaitBuffering returns when an acknowledged record was not in its file, so a journal is in use.
 	smallRecords := int64(0)
@@ -104,18 +106,18 @@ func fillUnderBufferedRecords(t *testing.T, restart bool, makeSpace func(*testin
 	}
 	onlyInJournal()
 	if restart {
-		for _, end := range []func(){b.kill9, func() { b.stop() }} { // a stop on a full volume exits with an error
+		for _, end := range []func(){b.Kill, func() { b.Stop() }} { // a stop on a full volume exits with an error
 			end()
 			takeAllSpace(t, mountPoint)
-			b.start()
+			b.Start()
 			big, small = client("big"), client("small")
 			onlyInJournal()
 		}
 	}
 	makeSpace(t, b)
 	awaitBuffering()
-	b.kill9()
-	b.start()
+	b.Kill()
+	b.Start()
 	small = client("small")
 	for offset := range smallRecords {
 		must(t, small.fetch(ctx, 0, offset))

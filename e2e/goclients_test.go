@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -29,9 +30,9 @@ func TestGoClientsReadBack(t *testing.T) {
 				t.Parallel()
 				topic := client + "-" + codec
 				// Several segments, whose last batches compaction empties.
-				b.createTopic(t, topic, 1, map[string]*string{"internal.segment.bytes": ptr("8000"), "min.cleanable.dirty.ratio": ptr("0.01")})
+				b.CreateTopic(t, topic, 1, map[string]*string{"internal.segment.bytes": ptr("8000"), "min.cleanable.dirty.ratio": ptr("0.01")})
 				call := func(stdin string, arguments ...string) string {
-					return run(t, []byte(stdin), program, append([]string{"-client", client, "-broker", b.address, "-topic", topic}, arguments...)...)
+					return run(t, []byte(stdin), program, append([]string{"-client", client, "-broker", b.Address, "-topic", topic}, arguments...)...)
 				}
 				const count, stepMs = 600, 1000
 				firstMs := time.Now().Add(-time.Hour).UnixMilli()
@@ -70,9 +71,9 @@ func TestGoClientsReadBack(t *testing.T) {
 }
 
 // firstRecords reads partition 0 with franz-go, up to the offset last.
-func firstRecords(t *testing.T, b *broker, topic string, last int64) (records []*kgo.Record) {
+func firstRecords(t *testing.T, b *harness.Broker, topic string, last int64) (records []*kgo.Record) {
 	t.Helper()
-	client := b.client(t, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}), kgo.FetchMaxWait(100*time.Millisecond))
+	client := b.Client(t, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}), kgo.FetchMaxWait(100*time.Millisecond))
 	defer client.Close()
 	for len(records) == 0 || records[len(records)-1].Offset < last {
 		fetches := client.PollFetches(testContext(t))
@@ -82,16 +83,16 @@ func firstRecords(t *testing.T, b *broker, topic string, last int64) (records []
 	return records
 }
 
-func storedCodec(t *testing.T, b *broker, topic string) int {
+func storedCodec(t *testing.T, b *harness.Broker, topic string) int {
 	t.Helper()
 	return int(firstRecords(t, b, topic, 0)[0].Attrs.CompressionType())
 }
 
 // compactAndRead switches compaction on, waits until all but the active segment is clean, and returns
 // the lines of the records that are left.
-func compactAndRead(t *testing.T, b *broker, topic string, written []string) (left []string) {
+func compactAndRead(t *testing.T, b *harness.Broker, topic string, written []string) (left []string) {
 	t.Helper()
-	segments, err := filepath.Glob(filepath.Join(b.logDir, topic+"-0", "*.log"))
+	segments, err := filepath.Glob(filepath.Join(b.LogDir, topic+"-0", "*.log"))
 	must(t, err)
 	var active int
 	_, err = fmt.Sscanf(filepath.Base(slices.Max(segments)), "%d.log", &active)

@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/harness"
 )
 
 // memberAnswers walks through what needs several members at a time on both: offsets
 // that members commit in transactions, rebalances with requests that wait, and
 // subscriptions by regular expressions.
-func memberAnswers(t *testing.T, brokers [2]*broker) {
+func memberAnswers(t *testing.T, brokers [2]*harness.Broker) {
 	unique := fmt.Sprint("-", time.Now().UnixNano())
 	pair := newPair(t, brokers, "members"+unique, 4)
 	for name, walk := range map[string]func(*testing.T, *memberPair){
@@ -34,7 +36,7 @@ func memberAnswers(t *testing.T, brokers [2]*broker) {
 // memberPair has further connections, for requests that wait.
 type memberPair struct {
 	*txnPair
-	brokers [2]*broker
+	brokers [2]*harness.Broker
 }
 
 // waiting is a request that was sent to both on connections of its own.

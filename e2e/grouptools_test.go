@@ -29,9 +29,9 @@ func TestConsumerGroupTool(t *testing.T) {
 	needJava(t)
 	s := groupToolSession{}
 	s.b = startBrokerWithoutDisk(t)
-	s.bootstrap = []string{"--bootstrap-server", s.b.address}
-	s.b.createTopic(t, "orders", 3, nil)
-	s.b.createTopic(t, "other", 1, nil)
+	s.bootstrap = []string{"--bootstrap-server", s.b.Address}
+	s.b.CreateTopic(t, "orders", 3, nil)
+	s.b.CreateTopic(t, "other", 1, nil)
 	s.produce(t)
 	s.commit(t, map[int32]int64{0: 3, 1: 4, 2: 5})
 	s.commitOther(t)
@@ -42,7 +42,7 @@ func TestConsumerGroupTool(t *testing.T) {
 		{"live-classic", []kgo.Opt{kgo.InstanceID("desk"), kgo.Balancers(kgo.RangeBalancer())}},
 		{"live-consumer", []kgo.Opt{kgo.ServerSideBalancer(), kgo.InstanceID("shop")}},
 	} {
-		s.live = append(s.live, s.b.client(t, append(client.options, kgo.ClientID(client.group+"-client"), kgo.ConsumerGroup(client.group), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())...))
+		s.live = append(s.live, s.b.Client(t, append(client.options, kgo.ClientID(client.group+"-client"), kgo.ConsumerGroup(client.group), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())...))
 	}
 	s.settle(t)
 	t.Run("list", s.list)
@@ -71,7 +71,7 @@ const (
 func (s *groupToolSession) produce(t *testing.T) {
 	t.Helper()
 	s.start = time.Now().Add(-groupToolRecords * groupToolSpacing)
-	client := s.b.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client := s.b.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for partition := range int32(3) {
 		for i := range groupToolRecords {
 			r := &kgo.Record{Topic: "orders", Partition: partition, Value: []byte("v"), Timestamp: s.start.Add(time.Duration(i) * groupToolSpacing)}
@@ -88,7 +88,7 @@ func (s *groupToolSession) commit(t *testing.T, at map[int32]int64) {
 		offsets.Add(kadm.Offset{Topic: "orders", Partition: partition, At: offset, LeaderEpoch: -1, Metadata: "noted"})
 	}
 	eventually(t, 30*time.Second, func() error {
-		response, err := s.b.admin(t).CommitOffsets(testContext(t), "simple", offsets)
+		response, err := s.b.Admin(t).CommitOffsets(testContext(t), "simple", offsets)
 		if err != nil {
 			return err
 		}
@@ -100,7 +100,7 @@ func (s *groupToolSession) commitOther(t *testing.T) {
 	t.Helper()
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("other", 0, 0, -1)
-	response, err := s.b.admin(t).CommitOffsets(testContext(t), "simple", offsets)
+	response, err := s.b.Admin(t).CommitOffsets(testContext(t), "simple", offsets)
 	must(t, err)
 	must(t, response.Error())
 }
@@ -127,7 +127,7 @@ func (s *groupToolSession) settle(t *testing.T) {
 
 func (s *groupToolSession) committed(t *testing.T, group string) map[int32]int64 {
 	t.Helper()
-	offsets, err := s.b.admin(t).FetchOffsets(testContext(t), group)
+	offsets, err := s.b.Admin(t).FetchOffsets(testContext(t), group)
 	must(t, err)
 	at := map[int32]int64{}
 	for partition, offset := range offsets["orders"] {
@@ -204,10 +204,10 @@ func (s *groupToolSession) describe(t *testing.T) {
 		"live-classic "+classic+" desk /127.0.0.1 live-classic-client 3 - orders:0,1,2 - -")
 	mustBeRows(t, s.groups(t, "--describe", "--group", "live-consumer", "--members", "--verbose"),
 		"live-consumer "+consumer+" shop /127.0.0.1 live-consumer-client 3 2 orders:0,1,2 2 orders:0,1,2")
-	mustBeRows(t, s.groups(t, "--describe", "--group", "live-classic", "--state"), "live-classic "+s.b.address+" (1) range Stable 1")
-	mustBeRows(t, s.groups(t, "--describe", "--group", "live-classic", "--state", "--verbose"), "live-classic "+s.b.address+" (1) range Stable - - 1")
-	mustBeRows(t, s.groups(t, "--describe", "--group", "live-consumer", "--state", "--verbose"), "live-consumer "+s.b.address+" (1) uniform Stable 2 2 1")
-	mustBeRows(t, s.groups(t, "--describe", "--group", "simple", "--state"), "simple "+s.b.address+" (1) - Empty 0")
+	mustBeRows(t, s.groups(t, "--describe", "--group", "live-classic", "--state"), "live-classic "+s.b.Address+" (1) range Stable 1")
+	mustBeRows(t, s.groups(t, "--describe", "--group", "live-classic", "--state", "--verbose"), "live-classic "+s.b.Address+" (1) range Stable - - 1")
+	mustBeRows(t, s.groups(t, "--describe", "--group", "live-consumer", "--state", "--verbose"), "live-consumer "+s.b.Address+" (1) uniform Stable 2 2 1")
+	mustBeRows(t, s.groups(t, "--describe", "--group", "simple", "--state"), "simple "+s.b.Address+" (1) - Empty 0")
 	mustBeRows(t, s.groups(t, "--describe", "--group", "simple", "--group", "live-consumer"), slices.Concat(live[1], simple)...)
 }
 
@@ -321,7 +321,7 @@ func (s *groupToolSession) delete(t *testing.T) {
 	for _, client := range s.live {
 		client.Close()
 	}
-	admin := s.b.admin(t)
+	admin := s.b.Admin(t)
 	// Static members stay until their session ends, or an operator removes them.
 	for group, instance := range map[string]string{"live-classic": "desk", "live-consumer": "shop"} {
 		left, err := admin.LeaveGroup(testContext(t), kadm.LeaveGroup(group).InstanceIDs(instance))

@@ -15,32 +15,15 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
 // readyTimeout bounds a start. kaas needs milliseconds; the reference broker
 // is a JVM that formats its directory first.
 const readyTimeout = 90 * time.Second
-
-// broker is one broker process under test. Its fields belong to the test's
-// goroutine, except stderr, which the copying goroutine of os/exec fills.
-type broker struct {
-	t          *testing.T
-	address    string
-	directory  string // parent of the log directory and of server.properties
-	properties string // path of server.properties
-	logDir     string
-	command    *exec.Cmd
-	exited     chan struct{} // closed when command has been waited for
-	stderr     *process.Tail
-	reference  bool             // Apache Kafka, whatever the target is
-	flags      []string         // of kaas
-	operator   *process.Process // nil in standalone mode
-	namespace  string           // of the resources in cluster mode; empty in standalone mode
-}
 
 // targetIsKafka tells whether the tests are being checked against Apache
 // Kafka itself instead of against kaas.
@@ -49,13 +32,13 @@ func targetIsKafka() bool { return os.Getenv("KAAS_E2E_TARGET") == "kafka" }
 // startBroker starts a broker on a free port with an empty directory and
 // waits until it answers. Each setting is one line of server.properties, in which
 // {address} is that of the plaintext listener.
-func startBroker(t *testing.T, settings ...string) *broker {
+func startBroker(t *testing.T, settings ...string) *harness.Broker {
 	t.Helper()
 	return startOne(t, t.TempDir(), targetIsKafka(), nil, settings...)
 }
 
 // startReference starts Apache Kafka, for tests that compare two brokers.
-func startReference(t *testing.T, settings ...string) *broker {
+func startReference(t *testing.T, settings ...string) *harness.Broker {
 	t.Helper()
 	if clusterMode() {
 		testutil.Nightly(t, "repeats a comparison of standalone mode")
@@ -65,7 +48,7 @@ func startReference(t *testing.T, settings ...string) *broker {
 
 // startBrokerWithoutDisk is startBroker on tmpfs, where the machine has one with room. It is for tests that are not about
 // storage and whose clients give up within seconds: a shared disk stalls for longer.
-func startBrokerWithoutDisk(t *testing.T, settings ...string) *broker {
+func startBrokerWithoutDisk(t *testing.T, settings ...string) *harness.Broker {
 	t.Helper()
 	const tmpfs, neededBytes = "/dev/shm", 2 << 30
 	var volume syscall.Statfs_t
@@ -78,139 +61,34 @@ func startBrokerWithoutDisk(t *testing.T, settings ...string) *broker {
 	return startOne(t, directory, targetIsKafka(), nil, settings...)
 }
 
-func startOne(t *testing.T, directory string, reference bool, flags []string, settings ...string) *broker {
+// startOne starts kaas, or Apache Kafka as the reference, with its data below a directory.
+func startOne(t *testing.T, directory string, reference bool, flags []string, settings ...string) *harness.Broker {
 	t.Helper()
-	b := &broker{
-		reference:  reference,
-		flags:      flags,
-		t:          t,
-		address:    freeAddress(t),
-		directory:  directory,
-		properties: filepath.Join(directory, "server.properties"),
-		logDir:     filepath.Join(directory, "data"),
+	options := harness.Options{
+		Kafka:        reference,
+		Dir:          directory,
+		Settings:     append([]string{"group.initial.rebalance.delay.ms=0"}, settings...),
+		Flags:        flags,
+		StartTimeout: readyTimeout,
 	}
-	lines := append([]string{
-		"listeners=PLAINTEXT://" + b.address,
-		"log.dirs=" + b.logDir,
-		"group.initial.rebalance.delay.ms=0",
-	}, settings...)
-	if !b.reference {
-		// The default port would make two brokers of one machine meet.
-		lines = append(lines, "http.address=")
-	}
-	must(t, os.WriteFile(b.properties, []byte(strings.ReplaceAll(strings.Join(lines, "\n"), "{address}", b.address)+"\n"), 0o644))
+	var b *harness.Broker
 	if clusterMode() && !reference && !slices.Contains(flags, "--dev") {
-		b.joinCluster()
+		b = startInCluster(t, options)
+	} else {
+		b = harness.StartBroker(t, options)
 	}
-	b.start()
-	t.Cleanup(func() {
-		b.kill9()
-		if t.Failed() {
-			t.Logf("last words of the broker:\n%s", b.stderr)
-		}
-	})
 	if clusterMode() {
-		b.awaitInternalTopics()
+		awaitInternalTopics(t, b)
 	}
 	return b
-}
-
-// start runs the broker and waits until it answers a Metadata request.
-func (b *broker) start() {
-	b.t.Helper()
-	if b.reference {
-		b.command = exec.Command(fromRoot(b.t, "e2e/kafka/broker"), b.properties)
-		// The optimizing compiler doubles the CPU of a start, and no test runs long enough to gain from it.
-		b.command.Env = append(os.Environ(), "KAFKA_OPTS=-XX:TieredStopAtLevel=1 "+os.Getenv("KAFKA_OPTS"))
-	} else {
-		binary := os.Getenv("KAAS_BIN")
-		if binary == "" {
-			b.t.Fatal("KAAS_BIN must name the built broker; run the tests with `make e2e`")
-		}
-		b.command = exec.Command(binary, append([]string{"broker", b.properties}, b.flags...)...)
-	}
-	if b.stderr == nil {
-		b.stderr = &process.Tail{}
-	}
-	b.command.Stdout, b.command.Stderr = b.stderr, b.stderr
-	b.command.WaitDelay = 5 * time.Second // a grandchild may keep the pipes open
-	b.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(b.t, b.command.Start())
-	exited, command := make(chan struct{}), b.command
-	b.exited = exited
-	go func() {
-		// The state is read from command.ProcessState after exited closed.
-		_ = command.Wait()
-		close(exited)
-	}()
-	deadline := time.Now().Add(readyTimeout)
-	for {
-		select {
-		case <-exited:
-			b.t.Fatalf("the broker ended at its start: %v\n%s", command.ProcessState, b.stderr)
-		default:
-		}
-		err := ping(b.address)
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			b.t.Fatalf("the broker did not answer within %v: %v\n%s", readyTimeout, err, b.stderr)
-		}
-		time.Sleep(5 * time.Millisecond) // a poll of another process; nothing is assumed to have happened after it
-	}
-}
-
-// kill9 ends the process as a power cut would, as far as the process knows.
-func (b *broker) kill9() {
-	_ = b.command.Process.Kill() // the process may have ended already
-	<-b.exited
-	const exitOfPanic = 2
-	if !b.reference && b.command.ProcessState.ExitCode() == exitOfPanic {
-		b.t.Errorf("the broker has crashed:\n%s", b.stderr)
-	}
-}
-
-// stop asks the broker to end and returns its exit code.
-func (b *broker) stop() int {
-	b.t.Helper()
-	must(b.t, b.command.Process.Signal(syscall.SIGTERM))
-	select {
-	case <-b.exited:
-	case <-time.After(60 * time.Second):
-		b.t.Fatalf("the broker did not end within 60 s of SIGTERM\n%s", b.stderr)
-	}
-	return b.command.ProcessState.ExitCode()
-}
-
-// client returns a franz-go client that is closed with the test.
-func (b *broker) client(t *testing.T, options ...kgo.Opt) *kgo.Client {
-	t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.address)}, options...)...)
-	must(t, err)
-	t.Cleanup(client.Close)
-	return client
-}
-
-func (b *broker) admin(t *testing.T) *kadm.Client {
-	t.Helper()
-	return kadm.NewClient(b.client(t))
-}
-
-// createTopic makes a topic and fails the test unless the broker agrees.
-func (b *broker) createTopic(t *testing.T, name string, partitions int32, configs map[string]*string) {
-	t.Helper()
-	response, err := b.admin(t).CreateTopic(testContext(t), partitions, 1, configs, name)
-	must(t, err)
-	must(t, response.Err)
 }
 
 const listConfigResources = 74 // the key
 
 // serves tells whether the broker advertises a key.
-func (b *broker) serves(t *testing.T, key int16) bool {
+func serves(t *testing.T, b *harness.Broker, key int16) bool {
 	t.Helper()
-	versions, err := b.admin(t).ApiVersions(testContext(t))
+	versions, err := b.Admin(t).ApiVersions(testContext(t))
 	must(t, err)
 	for _, one := range versions {
 		must(t, one.Err)
@@ -222,25 +100,14 @@ func (b *broker) serves(t *testing.T, key int16) bool {
 }
 
 // endOffsets returns the end offset of each partition.
-func (b *broker) endOffsets(t *testing.T, topic string) map[int32]int64 {
+func endOffsets(t *testing.T, b *harness.Broker, topic string) map[int32]int64 {
 	t.Helper()
-	listed, err := b.admin(t).ListEndOffsets(testContext(t), topic)
+	listed, err := b.Admin(t).ListEndOffsets(testContext(t), topic)
 	must(t, err)
 	must(t, listed.Error())
 	ends := map[int32]int64{}
 	listed.Each(func(o kadm.ListedOffset) { ends[o.Partition] = o.Offset })
 	return ends
-}
-
-func ping(address string) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.DialTimeout(time.Second), kgo.RequestRetries(0))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	return client.Ping(ctx)
 }
 
 // run executes a program to its end and returns its standard output; a
@@ -306,26 +173,6 @@ func fromRoot(t *testing.T, path string) string {
 	return absolute
 }
 
-// freeAddress is an address that a broker can listen on later.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	address, err := process.FreeAddress()
-	must(t, err)
-	return address
-}
-
-// testContext ends a little before the test's own deadline, so that a hang is
-// reported by the call that hangs.
-func testContext(t *testing.T) context.Context {
-	deadline, ok := t.Deadline()
-	if !ok {
-		return t.Context()
-	}
-	ctx, cancel := context.WithDeadline(t.Context(), deadline.Add(-5*time.Second))
-	t.Cleanup(cancel)
-	return ctx
-}
-
 // eventually polls until check returns nil; the last error fails the test. Polls count,
 // too: a machine that stood still has not waited.
 func eventually(t *testing.T, within time.Duration, check func() error) {
@@ -343,7 +190,11 @@ func eventually(t *testing.T, within time.Duration, check func() error) {
 	}
 }
 
-var must = process.Must
+var (
+	must        = process.Must
+	freeAddress = harness.FreeAddress
+	testContext = harness.Context
+)
 
 func mustContain(t *testing.T, text string, wanted ...string) {
 	t.Helper()

@@ -18,6 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"kaas/internal/testkit/harness"
 )
 
 // TestImportKafka imports what Apache Kafka wrote, after a clean stop and after kill -9, and
@@ -47,7 +49,7 @@ func TestImportKafka(t *testing.T) {
 	takeOver := func(t *testing.T, before string, flags ...string) {
 		directory, secure := t.TempDir(), freeAddress(t)
 		data := filepath.Join(directory, "data")
-		run(t, nil, "cp", "-a", kafka.logDir, data)
+		run(t, nil, "cp", "-a", kafka.LogDir, data)
 		_, refusal, _ := try(t, nil, kaas, "broker", "--override", "log.dirs="+data, "--override", "http.address=", "--override", "listeners=PLAINTEXT://"+secure)
 		mustContain(t, refusal, "kaas import kafka")
 		mustContain(t, run(t, nil, kaas, append([]string{"import", "kafka", data}, flags...)...), `KafkaTopic "Orders"`, "Start kaas with node.id=1")
@@ -56,14 +58,14 @@ func TestImportKafka(t *testing.T) {
 		mustAgree(t, "what clients see", [2]string{before, clientView(t, b)})
 		must(t, checkImportedLogins(t, secure))
 		continueAfterImport(t, b, open)
-		for _, line := range strings.Split(b.stderr.String(), "\n") {
+		for _, line := range strings.Split(b.Log(), "\n") {
 			if strings.Contains(line, "ERROR") || strings.Contains(line, "__cluster_metadata") {
 				t.Errorf("the broker logged: %s", line)
 			}
 		}
 	}
 
-	_, refusal, _ := try(t, nil, kaas, "import", "kafka", kafka.logDir)
+	_, refusal, _ := try(t, nil, kaas, "import", "kafka", kafka.LogDir)
 	mustContain(t, refusal, "a broker is running", "Nothing was changed")
 	var before string
 	eventually(t, time.Minute, func() error {
@@ -72,43 +74,43 @@ func TestImportKafka(t *testing.T) {
 		}
 		return nil
 	})
-	kafka.stop()
-	if len(files(t, filepath.Join(kafka.logDir, "__cluster_metadata-0"), "*.checkpoint")) < 2 {
+	kafka.Stop()
+	if len(files(t, filepath.Join(kafka.LogDir, "__cluster_metadata-0"), "*.checkpoint")) < 2 {
 		t.Fatal("Kafka wrote no metadata snapshot")
 	}
-	t.Run("clean stop", func(t *testing.T) { takeOver(t, before, "--config", kafka.logDir+".properties") })
+	t.Run("clean stop", func(t *testing.T) { takeOver(t, before, "--config", kafka.LogDir+".properties") })
 
 	// The way back of docs/import.md.
-	run(t, nil, kaas, "import", "kafka", kafka.logDir)
-	run(t, nil, "sh", "-ec", `cd "$0"; rm -rf resources kaas-producer-ids kaas-log-directories; rm __cluster_metadata-0; mv kaas-kafka-metadata __cluster_metadata-0`, kafka.logDir)
-	kafka.start()
+	run(t, nil, kaas, "import", "kafka", kafka.LogDir)
+	run(t, nil, "sh", "-ec", `cd "$0"; rm -rf resources kaas-producer-ids kaas-log-directories; rm __cluster_metadata-0; mv kaas-kafka-metadata __cluster_metadata-0`, kafka.LogDir)
+	kafka.Start()
 	mustAgree(t, "Kafka after the way back", [2]string{before, clientView(t, kafka)})
 
-	kafka.createTopic(t, "late", 1, nil)
-	must(t, kafka.client(t).ProduceSync(testContext(t), &kgo.Record{Topic: "late", Value: []byte("late")}, &kgo.Record{Topic: "Orders", Value: []byte("late")}).FirstErr())
+	kafka.CreateTopic(t, "late", 1, nil)
+	must(t, kafka.Client(t).ProduceSync(testContext(t), &kgo.Record{Topic: "late", Value: []byte("late")}, &kgo.Record{Topic: "Orders", Value: []byte("late")}).FirstErr())
 	before = clientView(t, kafka)
-	kafka.kill9()
+	kafka.Kill()
 	t.Run("kill -9", func(t *testing.T) { takeOver(t, before) })
 }
 
 // fillKafka returns the request that commits the transaction which it leaves open.
-func fillKafka(t *testing.T, b *broker) *kmsg.EndTxnRequest {
-	ctx, admin := testContext(t), b.admin(t)
+func fillKafka(t *testing.T, b *harness.Broker) *kmsg.EndTxnRequest {
+	ctx, admin := testContext(t), b.Admin(t)
 	produce := func(client *kgo.Client, topic, key, value string, age time.Duration) {
 		t.Helper()
 		must(t, client.ProduceSync(ctx, &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value), Timestamp: time.Now().Add(-age)}).FirstErr())
 	}
 	quick := kgo.MetadataMinAge(10 * time.Millisecond)
-	b.createTopic(t, "again", 2, map[string]*string{"retention.ms": ptr("1000")})
-	produce(b.client(t, quick), "again", "k", "of the deleted topic", 0)
+	b.CreateTopic(t, "again", 2, map[string]*string{"retention.ms": ptr("1000")})
+	produce(b.Client(t, quick), "again", "k", "of the deleted topic", 0)
 	_, err := admin.DeleteTopic(ctx, "again")
 	must(t, err)
-	b.createTopic(t, "again", 1, nil)
-	b.createTopic(t, "Orders", 3, map[string]*string{"max.message.bytes": ptr("200000"), "retention.ms": ptr("-1")})
-	b.createTopic(t, "old", 1, nil)
-	b.createTopic(t, "ledger", 1, nil)
-	b.createTopic(t, "table", 1, map[string]*string{"cleanup.policy": ptr("compact"), "segment.ms": ptr("60000"), "min.cleanable.dirty.ratio": ptr("0.01")})
-	client := b.client(t, quick)
+	b.CreateTopic(t, "again", 1, nil)
+	b.CreateTopic(t, "Orders", 3, map[string]*string{"max.message.bytes": ptr("200000"), "retention.ms": ptr("-1")})
+	b.CreateTopic(t, "old", 1, nil)
+	b.CreateTopic(t, "ledger", 1, nil)
+	b.CreateTopic(t, "table", 1, map[string]*string{"cleanup.policy": ptr("compact"), "segment.ms": ptr("60000"), "min.cleanable.dirty.ratio": ptr("0.01")})
+	client := b.Client(t, quick)
 	produce(client, "again", "k", "of the new topic", 0)
 	produce(client, "old", "k", "older than the default retention", 30*24*time.Hour)
 	for i := range 12 {
@@ -121,7 +123,7 @@ func fillKafka(t *testing.T, b *broker) *kmsg.EndTxnRequest {
 	deleted, err := admin.DeleteRecords(ctx, below)
 	must(t, errors.Join(err, deleted.Error()))
 
-	producer := b.client(t, quick, kgo.TransactionalID("books"), kgo.TransactionTimeout(10*time.Minute))
+	producer := b.Client(t, quick, kgo.TransactionalID("books"), kgo.TransactionTimeout(10*time.Minute))
 	for _, outcome := range []string{"committed", "aborted", "open"} {
 		must(t, producer.BeginTransaction())
 		produce(producer, "ledger", "k", outcome, 0)
@@ -149,17 +151,17 @@ func fillKafka(t *testing.T, b *broker) *kmsg.EndTxnRequest {
 	return open
 }
 
-func importedGroupMember(t *testing.T, b *broker, group string) *kgo.Client {
+func importedGroupMember(t *testing.T, b *harness.Broker, group string) *kgo.Client {
 	options := []kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics("ledger"), kgo.DisableAutoCommit(), kgo.FetchMaxWait(100 * time.Millisecond)}
 	if group == "modern" {
 		options = append(options, kgo.ServerSideBalancer())
 	}
-	return b.client(t, options...)
+	return b.Client(t, options...)
 }
 
 // configureKafka sets users, ACLs, quotas and dynamic configuration, and removes some of them.
-func configureKafka(t *testing.T, b *broker) {
-	ctx, admin := testContext(t), b.admin(t)
+func configureKafka(t *testing.T, b *harness.Broker) {
+	ctx, admin := testContext(t), b.Admin(t)
 	for _, user := range []kadm.UpsertSCRAM{
 		{User: "alice", Mechanism: kadm.ScramSha512, Password: "long"}, {User: "alice", Mechanism: kadm.ScramSha256, Password: "short"},
 		{User: "Bob", Mechanism: kadm.ScramSha256, Password: "bob"}, {User: "gone", Mechanism: kadm.ScramSha512, Password: "gone"},
@@ -198,7 +200,7 @@ func configureKafka(t *testing.T, b *broker) {
 	for _, c := range importedConfigs() {
 		response, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 			ResourceType: c.kind, ResourceName: c.name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: c.key, Value: &c.value}},
-		}}}).RequestWith(ctx, b.client(t))
+		}}}).RequestWith(ctx, b.Client(t))
 		must(t, err)
 		must(t, kerr.ErrorForCode(response.Resources[0].ErrorCode))
 	}
@@ -217,8 +219,8 @@ func importedConfigs() []importedConfig {
 }
 
 // clientView is everything that an import must keep, one fact per line.
-func clientView(t *testing.T, b *broker) string {
-	ctx, admin := testContext(t), kadm.NewClient(b.client(t, kgo.MetadataMinAge(10*time.Millisecond)))
+func clientView(t *testing.T, b *harness.Broker) string {
+	ctx, admin := testContext(t), kadm.NewClient(b.Client(t, kgo.MetadataMinAge(10*time.Millisecond)))
 	var lines []string
 	add := func(facts ...any) { lines = append(lines, fmt.Sprintln(facts...)) }
 	cluster, err := admin.Metadata(ctx)
@@ -240,7 +242,7 @@ func clientView(t *testing.T, b *broker) string {
 		}
 	}
 	for _, c := range importedConfigs() {
-		response, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: c.kind, ResourceName: c.name, ConfigNames: []string{c.key}}}}).RequestWith(ctx, b.client(t))
+		response, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: c.kind, ResourceName: c.name, ConfigNames: []string{c.key}}}}).RequestWith(ctx, b.Client(t))
 		must(t, err)
 		for _, found := range response.Resources[0].Configs {
 			add("config", c.kind, c.name, found.Name, *found.Value, found.Source)
@@ -251,7 +253,7 @@ func clientView(t *testing.T, b *broker) string {
 		must(t, errors.Join(err, offsets.Error()))
 		offsets.Each(func(o kadm.OffsetResponse) { add("offset", group, o.Topic, o.Partition, o.At, o.LeaderEpoch) })
 	}
-	groups, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, b.client(t))
+	groups, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, b.Client(t))
 	must(t, err)
 	for _, group := range groups.Groups {
 		add("group", group.Group, group.GroupType, group.GroupState)
@@ -283,19 +285,19 @@ func clientView(t *testing.T, b *broker) string {
 }
 
 // readPartition returns what a read_committed consumer gets.
-func readPartition(t *testing.T, b *broker, topic string, partition int32) (records []string) {
+func readPartition(t *testing.T, b *harness.Broker, topic string, partition int32) (records []string) {
 	ctx, cancel := context.WithTimeout(testContext(t), time.Minute)
 	defer cancel()
 	var start, end int64
 	eventually(t, time.Minute, func() error {
-		admin := b.admin(t)
+		admin := b.Admin(t)
 		defer admin.Close()
 		starts, err1 := admin.ListStartOffsets(ctx, topic)
 		ends, err2 := admin.ListCommittedOffsets(ctx, topic)
 		start, end = starts[topic][partition].Offset, ends[topic][partition].Offset
 		return errors.Join(err1, err2, starts.Error(), ends.Error())
 	})
-	client := b.client(t, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(20*time.Millisecond),
+	client := b.Client(t, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(20*time.Millisecond),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().At(start)}}))
 	defer client.Close()
 	for next := start; next < end; {
@@ -339,24 +341,24 @@ func checkImportedLogins(t *testing.T, address string) error {
 }
 
 // awaitRetentionPass returns once retention has had its chance to delete imported records.
-func awaitRetentionPass(t *testing.T, b *broker) {
-	b.createTopic(t, "expires", 1, map[string]*string{"retention.ms": ptr("1")})
-	must(t, b.client(t).ProduceSync(testContext(t), &kgo.Record{Topic: "expires"}).FirstErr())
+func awaitRetentionPass(t *testing.T, b *harness.Broker) {
+	b.CreateTopic(t, "expires", 1, map[string]*string{"retention.ms": ptr("1")})
+	must(t, b.Client(t).ProduceSync(testContext(t), &kgo.Record{Topic: "expires"}).FirstErr())
 	eventually(t, time.Minute, func() error {
-		starts, err := b.admin(t).ListStartOffsets(testContext(t), "expires")
+		starts, err := b.Admin(t).ListStartOffsets(testContext(t), "expires")
 		if err == nil && starts["expires"][0].Offset == 0 {
 			return errors.New("the record has not expired")
 		}
 		return err
 	})
-	_, err := b.admin(t).DeleteTopic(testContext(t), "expires")
+	_, err := b.Admin(t).DeleteTopic(testContext(t), "expires")
 	must(t, err)
 }
 
-func continueAfterImport(t *testing.T, b *broker, open *kmsg.EndTxnRequest) {
+func continueAfterImport(t *testing.T, b *harness.Broker, open *kmsg.EndTxnRequest) {
 	ctx, cancel := context.WithTimeout(testContext(t), time.Minute)
 	defer cancel()
-	client := b.client(t)
+	client := b.Client(t)
 	if id, _, err := client.ProducerID(ctx); err != nil || id < time.Now().Add(-time.Hour).UnixMilli()<<10 {
 		t.Errorf("producer id %d is not from the clock, so Kafka may have given it out: %v", id, err)
 	}

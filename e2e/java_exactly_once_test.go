@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -82,32 +83,34 @@ func countWordsOverKills(t *testing.T, protocol string) {
 	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	b := startBroker(t, wordCountSettings...)
-	brokers, bootstrap := []*broker{b}, b.address
+	brokers, bootstrap := []*harness.Broker{b}, b.Address
 	for clusterMode() && len(brokers) < 3 {
-		brokers = append(brokers, b.startPeer(len(brokers)+1))
-		bootstrap += "," + brokers[len(brokers)-1].address
+		node := int32(len(brokers) + 1)
+		b.Cluster.Start(node)
+		brokers = append(brokers, b.Cluster.Node(node))
+		bootstrap += "," + brokers[len(brokers)-1].Address
 	}
-	var lost *broker
+	var lost *harness.Broker
 	killBroker := func() {
 		if !clusterMode() {
-			b.kill9()
-			b.start()
+			b.Kill()
+			b.Start()
 			return
 		}
-		coordinator := b.admin(t).FindGroupCoordinators(testContext(t), "word-count")
+		coordinator := b.Admin(t).FindGroupCoordinators(testContext(t), "word-count")
 		must(t, coordinator.Error())
 		lost = brokers[coordinator["word-count"].NodeID-1]
-		lost.kill9()
+		lost.Kill()
 	}
-	b.createTopic(t, "lines", 3, nil)
-	b.createTopic(t, "counts", 3, nil)
+	b.CreateTopic(t, "lines", 3, nil)
+	b.CreateTopic(t, "counts", 3, nil)
 	state := filepath.Join(t.TempDir(), "state")
 	start := func() *javaProgram {
 		return startJava(t, "-Xmx256M", "WordCount", bootstrap, "word-count", state, "lines", "counts", "group.protocol="+protocol)
 	}
 	streams := start()
 	written := map[string]int{}
-	counts, producer := newCounts(t, b), b.client(t, kgo.SeedBrokers(strings.Split(bootstrap, ",")...))
+	counts, producer := newCounts(t, b), b.Client(t, kgo.SeedBrokers(strings.Split(bootstrap, ",")...))
 	rounds := []struct {
 		name string
 		then func()
@@ -123,7 +126,7 @@ func countWordsOverKills(t *testing.T, protocol string) {
 		// In the midst of the counting, not behind it.
 		counts.waitFor(t, words/4+random.IntN(words/2))
 		if lost != nil {
-			lost.start()
+			lost.Start()
 			lost = nil
 		}
 		round.then()
@@ -162,9 +165,9 @@ type wordCounts struct {
 	seen     map[string]int // the last count of each word
 }
 
-func newCounts(t *testing.T, b *broker) *wordCounts {
+func newCounts(t *testing.T, b *harness.Broker) *wordCounts {
 	t.Helper()
-	return &wordCounts{seen: map[string]int{}, consumer: b.client(t, kgo.ConsumeTopics("counts"),
+	return &wordCounts{seen: map[string]int{}, consumer: b.Client(t, kgo.ConsumeTopics("counts"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.MetadataMinAge(50*time.Millisecond))}
 }
 
@@ -237,15 +240,15 @@ func TestJavaLoopOverKills(t *testing.T) {
 		"group.consumer.min.heartbeat.interval.ms=500", "group.consumer.heartbeat.interval.ms=500", "group.consumer.session.timeout.ms=6000", "group.consumer.min.session.timeout.ms=6000")
 	groups := []string{"in-classic", "in-consumer"}
 	for _, topic := range append([]string{"in"}, groups...) {
-		b.createTopic(t, topic, loopPartitions, nil)
+		b.CreateTopic(t, topic, loopPartitions, nil)
 	}
-	input := b.client(t, kgo.DefaultProduceTopic("in"))
+	input := b.Client(t, kgo.DefaultProduceTopic("in"))
 	for number := range uint64(loopInputs) {
 		input.Produce(testContext(t), &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, number)}, nil)
 	}
 	must(t, input.Flush(testContext(t)))
-	startJava(t, "-Xmx256M", "CopyLoop", b.address, "in")
-	admin := b.admin(t)
+	startJava(t, "-Xmx256M", "CopyLoop", b.Address, "in")
+	admin := b.Admin(t)
 	consumed := func(group string) (total int64, err error) {
 		offsets, err := admin.FetchOffsets(testContext(t), group)
 		offsets.Each(func(o kadm.OffsetResponse) { total += o.At })
@@ -277,8 +280,8 @@ func TestJavaLoopOverKills(t *testing.T) {
 			return nil
 		})
 		t.Logf("kill %d when %v of %d inputs were consumed", kill+1, at, loopInputs)
-		b.kill9()
-		b.start()
+		b.Kill()
+		b.Start()
 	}
 	for _, topic := range groups {
 		seen := readCommitted(t, b, topic, int(loopInputs))

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -18,7 +19,7 @@ func TestKafkaTools(t *testing.T) {
 	t.Parallel()
 	needJava(t)
 	b := startBroker(t)
-	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.address}}
+	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.Address}}
 	t.Run("versions", s.versions)
 	t.Run("topics", s.topics)
 	t.Run("console", s.console)
@@ -35,14 +36,14 @@ func TestKafkaPerformanceTools(t *testing.T) {
 	t.Parallel()
 	needJava(t)
 	b := startBroker(t)
-	b.createTopic(t, "load", 4, nil)
+	b.CreateTopic(t, "load", 4, nil)
 	const records = 200_000
-	bootstrap := []string{"--bootstrap-server", b.address}
+	bootstrap := []string{"--bootstrap-server", b.Address}
 	out := kafkaTool(t, nil, "kafka-producer-perf-test", append(bootstrap, "--topic", "load", "--num-records", strconv.Itoa(records),
 		"--record-size", "1000", "--throughput", "-1", "--command-property", "acks=all", "compression.type=lz4")...)
 	mustContain(t, out, fmt.Sprintf("%d records sent", records))
 	var total int64
-	for _, end := range b.endOffsets(t, "load") {
+	for _, end := range endOffsets(t, b, "load") {
 		total += end
 	}
 	if total != records {
@@ -59,7 +60,7 @@ func TestKafkaPerformanceTools(t *testing.T) {
 
 // toolSession is the broker and what all steps share.
 type toolSession struct {
-	b         *broker
+	b         *harness.Broker
 	bootstrap []string
 }
 
@@ -82,7 +83,7 @@ func (s toolSession) refused(t *testing.T, name string, arguments ...string) str
 
 func (s toolSession) versions(t *testing.T) {
 	out := s.tool(t, "", "kafka-broker-api-versions")
-	mustContain(t, out, s.b.address, "Produce(0):", "Fetch(1):", "ApiVersions(18):")
+	mustContain(t, out, s.b.Address, "Produce(0):", "Fetch(1):", "ApiVersions(18):")
 	// The tool marks an answer of the broker that it cannot use.
 	for _, name := range []string{"Produce", "Fetch", "ListOffsets", "Metadata", "OffsetCommit", "OffsetFetch", "FindCoordinator",
 		"JoinGroup", "Heartbeat", "LeaveGroup", "SyncGroup", "ApiVersions", "CreateTopics", "DeleteTopics", "InitProducerId"} {
@@ -208,7 +209,7 @@ func (s toolSession) groups(t *testing.T) {
 func (s toolSession) groupCommands(t *testing.T) {
 	out := s.tool(t, "", "kafka-consumer-groups", "--group", "clerks", "--topic", "orders:0", "--reset-offsets", "--to-earliest", "--execute")
 	mustContain(t, out, "clerks", "orders")
-	committed, err := s.b.admin(t).FetchOffsets(testContext(t), "clerks")
+	committed, err := s.b.Admin(t).FetchOffsets(testContext(t), "clerks")
 	must(t, err)
 	if at, _ := committed.Lookup("orders", 0); at.At != 0 {
 		t.Fatalf("partition 0 was reset to its begin; %d is committed", at.At)

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 )
 
 // realFileLines is how many lines the produced file has. The issue asks for
@@ -43,13 +44,13 @@ func TestKcatRoundTrip(t *testing.T) {
 	members := map[string][]*kcatMember{}
 	for _, codec := range codecs {
 		topic, group := "file-"+codec.name, "readers-"+codec.name
-		b.createTopic(t, topic, 4, nil)
+		b.CreateTopic(t, topic, 4, nil)
 		members[group] = []*kcatMember{joinGroup(t, b, group, topic), joinGroup(t, b, group, topic)}
 	}
 	for _, codec := range codecs {
 		// The group is complete before anything is produced, so both members read.
-		b.awaitMembers(t, "readers-"+codec.name, 2)
-		run(t, nil, "kcat", "-b", b.address, "-P", "-t", "file-"+codec.name, "-z", codec.name, "-l", file,
+		awaitStableGroup(t, b, "readers-"+codec.name, 2)
+		run(t, nil, "kcat", "-b", b.Address, "-P", "-t", "file-"+codec.name, "-z", codec.name, "-l", file,
 			"-X", "sticky.partitioning.linger.ms=0", "-X", "acks=all", "-X", "linger.ms=20")
 	}
 	for _, codec := range codecs {
@@ -64,9 +65,9 @@ func TestKcatRoundTrip(t *testing.T) {
 // checkRoundTrip reads from both members until every line has come, ends them
 // and compares what they saw with the file, and what the group committed with
 // the ends of the partitions.
-func checkRoundTrip(t *testing.T, b *broker, group, topic string, members []*kcatMember, content []byte) {
+func checkRoundTrip(t *testing.T, b *harness.Broker, group, topic string, members []*kcatMember, content []byte) {
 	t.Helper()
-	ends := b.endOffsets(t, topic)
+	ends := endOffsets(t, b, topic)
 	var total int64
 	for _, end := range ends {
 		total += end
@@ -80,7 +81,7 @@ func checkRoundTrip(t *testing.T, b *broker, group, topic string, members []*kca
 		}
 		return nil
 	})
-	b.awaitCommitted(t, group, topic, ends)
+	awaitCommitted(t, b, group, topic, ends)
 	next := map[int32]int64{}
 	lastLine := map[int32]int{}
 	lines := make([]string, realFileLines)
@@ -111,12 +112,12 @@ func checkRoundTrip(t *testing.T, b *broker, group, topic string, members []*kca
 // checkCodecOnDisk looks at the batches of each partition's log: what was sent compressed must lie
 // there compressed, with the codec that was used. kcat sends a batch of a few lines as it is if
 // compression would not shrink it.
-func checkCodecOnDisk(t *testing.T, b *broker, topic string, codec int) {
+func checkCodecOnDisk(t *testing.T, b *harness.Broker, topic string, codec int) {
 	t.Helper()
-	logs, err := filepath.Glob(filepath.Join(b.logDir, topic+"-*", "*.log"))
+	logs, err := filepath.Glob(filepath.Join(b.LogDir, topic+"-*", "*.log"))
 	must(t, err)
 	if len(logs) == 0 {
-		t.Fatalf("no log file below %s belongs to %s", b.logDir, topic)
+		t.Fatalf("no log file below %s belongs to %s", b.LogDir, topic)
 	}
 	eventually(t, time.Minute, func() error { // small batches reach the files a second later
 		stored := 0
@@ -152,10 +153,10 @@ func checkCodecOnDisk(t *testing.T, b *broker, topic string, codec int) {
 	}
 }
 
-// awaitMembers waits until a group is stable with so many members.
-func (b *broker) awaitMembers(t *testing.T, group string, count int) {
+// awaitStableGroup waits until a group is stable with so many members.
+func awaitStableGroup(t *testing.T, b *harness.Broker, group string, count int) {
 	t.Helper()
-	admin := b.admin(t)
+	admin := b.Admin(t)
 	eventually(t, 60*time.Second, func() error {
 		described, err := admin.DescribeGroups(testContext(t), group)
 		if err != nil {
@@ -172,9 +173,9 @@ func (b *broker) awaitMembers(t *testing.T, group string, count int) {
 // awaitCommitted waits until a group has committed the ends of a topic's
 // partitions. Its members are still there and commit now and then: the commit
 // that a client makes when it leaves is one attempt and no promise.
-func (b *broker) awaitCommitted(t *testing.T, group, topic string, ends map[int32]int64) {
+func awaitCommitted(t *testing.T, b *harness.Broker, group, topic string, ends map[int32]int64) {
 	t.Helper()
-	admin := b.admin(t)
+	admin := b.Admin(t)
 	eventually(t, 30*time.Second, func() error {
 		committed, err := admin.FetchOffsets(testContext(t), group)
 		if err != nil {
@@ -205,12 +206,12 @@ type kcatMember struct {
 	readTo  int64 // where counting goes on
 }
 
-func joinGroup(t *testing.T, b *broker, group, topic string) *kcatMember {
+func joinGroup(t *testing.T, b *harness.Broker, group, topic string) *kcatMember {
 	t.Helper()
 	output, err := os.CreateTemp(t.TempDir(), "kcat-*.txt")
 	must(t, err)
 	member := &kcatMember{output: output.Name(), stderr: &process.Tail{}}
-	member.command = exec.Command("kcat", "-b", b.address, "-u", "-f", "%p %o %s\n",
+	member.command = exec.Command("kcat", "-b", b.Address, "-u", "-f", "%p %o %s\n",
 		"-X", "auto.offset.reset=earliest", "-X", "heartbeat.interval.ms=500", "-X", "auto.commit.interval.ms=250", "-G", group, topic)
 	member.command.Stdout, member.command.Stderr = output, member.stderr
 	member.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

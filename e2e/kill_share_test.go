@@ -23,9 +23,9 @@ func TestWorkQueueAcrossKills(t *testing.T) {
 	t.Parallel()
 	const topic, partitions, recordsPerRound = "jobs", 3, 900
 	b := startBroker(t, workqueue.Settings(time.Second)...)
-	b.createTopic(t, topic, partitions, nil)
-	quick := []kgo.Opt{kgo.SeedBrokers(b.address), kgo.MetadataMinAge(50 * time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond })}
-	client := b.client(t, append(quick, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(512))...)
+	b.CreateTopic(t, topic, partitions, nil)
+	quick := []kgo.Opt{kgo.SeedBrokers(b.Address), kgo.MetadataMinAge(50 * time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond })}
+	client := b.Client(t, append(quick, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(512))...)
 	metadata, err := kadm.NewClient(client).BrokerMetadata(testContext(t))
 	must(t, err)
 
@@ -47,7 +47,7 @@ func TestWorkQueueAcrossKills(t *testing.T) {
 	stop := func() { cancel(); workers.Wait() }
 	defer stop()
 	for i := range 3 {
-		own := b.client(t, quick...)
+		own := b.Client(t, quick...)
 		workers.Go(func() { queue.Work(ctx, fmt.Sprint("worker-", i), own, metadata.Brokers[0].NodeID) })
 	}
 
@@ -70,8 +70,8 @@ func TestWorkQueueAcrossKills(t *testing.T) {
 			}
 			return nil
 		})
-		b.kill9()
-		b.start()
+		b.Kill()
+		b.Start()
 	}
 	eventually(t, time.Minute, func() error { return workqueue.Drained(ctx, client, queue.Group, topic, partitions) })
 	stop()

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -37,7 +38,7 @@ func TestKillAndRestart(t *testing.T) {
 	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	b := startBroker(t)
-	b.createTopic(t, killTopic, killPartitions, nil)
+	b.CreateTopic(t, killTopic, killPartitions, nil)
 	producer := startNumberedProducer(t, b)
 	for kill := range killCount {
 		// Let some thousand more records be acknowledged, so that each kill comes in
@@ -50,8 +51,8 @@ func TestKillAndRestart(t *testing.T) {
 			return producer.failure()
 		})
 		commitOffset(t, b, int64(kill+1))
-		b.kill9()
-		b.start()
+		b.Kill()
+		b.Start()
 		if at := committedOffset(t, b); at != int64(kill+1) {
 			t.Fatalf("kill %d: the group had committed %d; after the restart it is at %d", kill+1, kill+1, at)
 		}
@@ -73,12 +74,12 @@ type numberedProducer struct {
 	err     error                   // guarded by mu: the first failure
 }
 
-func startNumberedProducer(t *testing.T, b *broker) *numberedProducer {
+func startNumberedProducer(t *testing.T, b *harness.Broker) *numberedProducer {
 	t.Helper()
 	p := &numberedProducer{stop: make(chan struct{})}
 	// Idempotence and acks=all are franz-go's defaults. A gap in what the broker
 	// knows of the producer must end the test instead of being papered over.
-	p.client = b.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.StopProducerOnDataLossDetected(),
+	p.client = b.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.StopProducerOnDataLossDetected(),
 		kgo.MaxBufferedRecords(killBuffered), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.ProducerBatchMaxBytes(16<<10), kgo.ProducerLinger(time.Millisecond))
 	for partition := range int32(killPartitions) {
@@ -136,16 +137,16 @@ func (p *numberedProducer) finish(t *testing.T) [killPartitions][]int64 {
 }
 
 // checkSurvivors reads the topic from its begin.
-func checkSurvivors(t *testing.T, b *broker, acknowledged [killPartitions][]int64) {
+func checkSurvivors(t *testing.T, b *harness.Broker, acknowledged [killPartitions][]int64) {
 	t.Helper()
 	total := 0
 	for partition, offsets := range acknowledged {
 		total += len(offsets)
-		if end := b.endOffsets(t, killTopic)[int32(partition)]; end != int64(len(offsets)) {
+		if end := endOffsets(t, b, killTopic)[int32(partition)]; end != int64(len(offsets)) {
 			t.Errorf("partition %d ends at %d; %d records were produced and acknowledged", partition, end, len(offsets))
 		}
 	}
-	consumer := b.client(t, kgo.ConsumeTopics(killTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	consumer := b.Client(t, kgo.ConsumeTopics(killTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	var next [killPartitions]uint64
 	ctx, cancel := context.WithTimeout(testContext(t), time.Minute)
 	defer cancel()
@@ -169,18 +170,18 @@ func checkSurvivors(t *testing.T, b *broker, acknowledged [killPartitions][]int6
 
 const killGroup = "bookkeeper"
 
-func commitOffset(t *testing.T, b *broker, at int64) {
+func commitOffset(t *testing.T, b *harness.Broker, at int64) {
 	t.Helper()
 	offsets := kadm.Offsets{}
 	offsets.AddOffset(killTopic, 0, at, -1)
-	response, err := b.admin(t).CommitOffsets(testContext(t), killGroup, offsets)
+	response, err := b.Admin(t).CommitOffsets(testContext(t), killGroup, offsets)
 	must(t, err)
 	must(t, response.Error())
 }
 
-func committedOffset(t *testing.T, b *broker) int64 {
+func committedOffset(t *testing.T, b *harness.Broker) int64 {
 	t.Helper()
-	admin := b.admin(t)
+	admin := b.Admin(t)
 	at := int64(-1)
 	// While the coordinator loads, the answer is an error that asks to come again.
 	eventually(t, 30*time.Second, func() error {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -76,7 +77,7 @@ func TestTransactionsOverKillsWithCleanup(t *testing.T) {
 			key, value, _ := strings.Cut(setting, "=")
 			configs[key] = &value
 		}
-		b.createTopic(t, topic, 1, configs)
+		b.CreateTopic(t, topic, 1, configs)
 	}
 	var history transactionHistory
 	ctx, stop := context.WithCancel(testContext(t))
@@ -84,7 +85,7 @@ func TestTransactionsOverKillsWithCleanup(t *testing.T) {
 	defer workers.Wait()
 	defer stop()
 	for worker := range cleanupWorkers {
-		workers.Go(func() { history.work(ctx, t, b.address, worker, rand.New(rand.NewPCG(seed, uint64(worker+1)))) })
+		workers.Go(func() { history.work(ctx, t, b.Address, worker, rand.New(rand.NewPCG(seed, uint64(worker+1)))) })
 	}
 	live := make(chan []*kgo.Record, 1)
 	liveClient, readCtx := readCommittedClient(t, b), testContext(t)
@@ -98,14 +99,14 @@ func TestTransactionsOverKillsWithCleanup(t *testing.T) {
 			return nil
 		})
 		if kill < cleanupKills {
-			b.kill9()
-			b.start()
+			b.Kill()
+			b.Start()
 		}
 	}
 	stop()
 	workers.Wait()
 	for _, topic := range cleanupTopics {
-		must(t, b.client(t).ProduceSync(testContext(t), &kgo.Record{Topic: topic, Key: []byte(lastValue), Value: []byte(lastValue)}).FirstErr())
+		must(t, b.Client(t).ProduceSync(testContext(t), &kgo.Record{Topic: topic, Key: []byte(lastValue), Value: []byte(lastValue)}).FirstErr())
 	}
 	var final []*kgo.Record
 	eventually(t, 60*time.Second, func() error { // on a busy disk the kills may have left no time for either
@@ -121,7 +122,7 @@ func TestTransactionsOverKillsWithCleanup(t *testing.T) {
 		return nil
 	})
 	history.check(t, b, final, <-live)
-	if files, err := filepath.Glob(filepath.Join(b.logDir, "*", "*.damaged")); err != nil || len(files) > 0 {
+	if files, err := filepath.Glob(filepath.Join(b.LogDir, "*", "*.damaged")); err != nil || len(files) > 0 {
 		t.Errorf("a kill is no damage, but recovery set aside %v, %v", files, err)
 	}
 }
@@ -179,9 +180,9 @@ func (s *sentTransaction) run(client *kgo.Client, commit bool) error {
 	return err
 }
 
-func readCommittedClient(t *testing.T, b *broker) *kgo.Client {
+func readCommittedClient(t *testing.T, b *harness.Broker) *kgo.Client {
 	t.Helper()
-	return b.client(t, kgo.ConsumeTopics(cleanupTopics...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	return b.Client(t, kgo.ConsumeTopics(cleanupTopics...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.MetadataMinAge(50*time.Millisecond))
 }
 
@@ -219,10 +220,10 @@ func offsetsByRecord(t *testing.T, records []*kgo.Record) map[[2]string]int64 {
 	return offsets
 }
 
-func (h *transactionHistory) check(t *testing.T, b *broker, finalRecords, liveRecords []*kgo.Record) {
+func (h *transactionHistory) check(t *testing.T, b *harness.Broker, finalRecords, liveRecords []*kgo.Record) {
 	t.Helper()
 	final, live := offsetsByRecord(t, finalRecords), offsetsByRecord(t, liveRecords)
-	starts, err := b.admin(t).ListStartOffsets(testContext(t), retainedTopic)
+	starts, err := b.Admin(t).ListStartOffsets(testContext(t), retainedTopic)
 	must(t, err)
 	start, _ := starts.Lookup(retainedTopic, 0)
 	must(t, start.Err)
@@ -259,7 +260,7 @@ func (h *transactionHistory) check(t *testing.T, b *broker, finalRecords, liveRe
 			}
 		}
 	}
-	dirs, err := b.admin(t).DescribeAllLogDirs(testContext(t), nil)
+	dirs, err := b.Admin(t).DescribeAllLogDirs(testContext(t), nil)
 	must(t, err)
 	retained := int64(0)
 	for _, ofBroker := range dirs {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -32,7 +33,7 @@ func TestLoadGenerator(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			html := filepath.Join(t.TempDir(), "load.html")
-			out := run(t, nil, os.Getenv("KAAS_BIN"), append([]string{"bench", "load", "--bootstrap", b.address, "--quiet", "--timeout", "2m", "--ndjson", "-", "--html", html}, arguments...)...)
+			out := run(t, nil, os.Getenv("KAAS_BIN"), append([]string{"bench", "load", "--bootstrap", b.Address, "--quiet", "--timeout", "2m", "--ndjson", "-", "--html", html}, arguments...)...)
 			lines := strings.Split(strings.TrimSpace(out), "\n")
 			var summary struct {
 				Kind                           string
@@ -60,7 +61,7 @@ func TestLoadGenerator(t *testing.T) {
 					t.Errorf("%+v", summary)
 				}
 			}
-			topics, err := b.admin(t).ListTopics(t.Context(), summary.Plan.Topic)
+			topics, err := b.Admin(t).ListTopics(t.Context(), summary.Plan.Topic)
 			must(t, err)
 			if topics.Has(summary.Plan.Topic) != (name != "closed") { // which was told to delete it
 				t.Errorf("topic %s: %v", summary.Plan.Topic, topics.Names())
@@ -76,18 +77,18 @@ func TestLoadGenerator(t *testing.T) {
 func TestLoadThatEndsEarly(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]struct {
-		how  func(b *broker, load *exec.Cmd)
+		how  func(b *harness.Broker, load *exec.Cmd)
 		want []string
 	}{
-		"interrupt": {func(_ *broker, load *exec.Cmd) { must(t, load.Process.Signal(os.Interrupt)) }, []string{"interrupted: the results cover the time until then"}},
-		"death":     {func(b *broker, _ *exec.Cmd) { b.kill9() }, []string{"records", "connection refused"}},
+		"interrupt": {func(_ *harness.Broker, load *exec.Cmd) { must(t, load.Process.Signal(os.Interrupt)) }, []string{"interrupted: the results cover the time until then"}},
+		"death":     {func(b *harness.Broker, _ *exec.Cmd) { b.Kill() }, []string{"records", "connection refused"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := startBrokerWithoutDisk(t)
-			_, err := b.admin(t).CreateTopic(t.Context(), 4, 1, nil, "early")
+			_, err := b.Admin(t).CreateTopic(t.Context(), 4, 1, nil, "early")
 			must(t, err)
-			load := exec.Command(os.Getenv("KAAS_BIN"), "bench", "load", "--bootstrap", b.address, "--topic", "early", "--rate", "500", "--duration", "4s", "--warm-up", "0s", "--timeout", "1s")
+			load := exec.Command(os.Getenv("KAAS_BIN"), "bench", "load", "--bootstrap", b.Address, "--topic", "early", "--rate", "500", "--duration", "4s", "--warm-up", "0s", "--timeout", "1s")
 			var out, problems bytes.Buffer
 			load.Stdout, load.Stderr = &out, &problems
 			must(t, load.Start())
@@ -106,9 +107,9 @@ func TestLoadThatEndsEarly(t *testing.T) {
 }
 
 // awaitRecords waits until a topic holds so many.
-func awaitRecords(t *testing.T, b *broker, topic string, count int64) {
+func awaitRecords(t *testing.T, b *harness.Broker, topic string, count int64) {
 	t.Helper()
-	admin := b.admin(t)
+	admin := b.Admin(t)
 	for deadline := time.Now().Add(readyTimeout); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		ends, err := admin.ListEndOffsets(t.Context(), topic)
 		must(t, err)
@@ -126,11 +127,11 @@ func TestPreparedFrames(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
 	frames := func(arguments ...string) string {
-		return run(t, nil, os.Getenv("KAAS_BIN"), append([]string{"bench", "frames", "--bootstrap", b.address}, arguments...)...)
+		return run(t, nil, os.Getenv("KAAS_BIN"), append([]string{"bench", "frames", "--bootstrap", b.Address}, arguments...)...)
 	}
 	mustContain(t, frames("--megabytes", "4", "--acks", "all"), "bytes in and out", "the generator itself used")
 	mustContain(t, frames("--rate", "200", "--duration", "500ms", "--warm-up", "100ms", "--batch-bytes", "1100", "--value-bytes", "1000"), "100 requests at intended times", "p99.9", "the generator itself used")
-	topics, err := b.admin(t).ListTopics(t.Context())
+	topics, err := b.Admin(t).ListTopics(t.Context())
 	must(t, err)
 	if len(topics) != 0 {
 		t.Errorf("topics are left: %v", topics.Names())
@@ -144,12 +145,12 @@ func TestCompareWithAnAddress(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
 	results := t.TempDir()
-	out := run(t, nil, os.Getenv("KAAS_BIN"), "bench", "compare", "--rival", b.address, "--warm-up", "0s", "--row-warm-up", "0s", "--rounds", "1", "--megabytes", "2",
+	out := run(t, nil, os.Getenv("KAAS_BIN"), "bench", "compare", "--rival", b.Address, "--warm-up", "0s", "--row-warm-up", "0s", "--rounds", "1", "--megabytes", "2",
 		"--rows", "storm;"+testutil.Size("16 partitions, acks=all", "16 KB"), "--results", results, "--data", t.TempDir())
 	mustContain(t, out, "throughput, ratio to rival", "not durable on either side", "durable on both sides: flush.messages=1", "CPU of the load itself", "not known to be warm", "0 scenarios failed")
 	out = run(t, nil, os.Getenv("KAAS_BIN"), "bench", "table", "--results", results, "--all")
 	mustContain(t, out, "no allocations per request", "not measured", "throughput, ratio to rival")
-	topics, err := b.admin(t).ListTopics(t.Context())
+	topics, err := b.Admin(t).ListTopics(t.Context())
 	must(t, err)
 	if len(topics) != 0 {
 		t.Errorf("topics are left: %v", topics.Names())

@@ -9,29 +9,33 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kaas/internal/testkit/harness"
 )
 
 // These methods read and write a broker's resources as a user does: as files in standalone mode,
 // with kubectl in cluster mode. A resource is named by its file: KIND-NAME.yaml, or NAME.yaml for
 // a user.
 
-func (b *broker) manifestPath(file string) string { return filepath.Join(b.logDir, "resources", file) }
+func manifestPath(b *harness.Broker, file string) string {
+	return filepath.Join(b.LogDir, "resources", file)
+}
 
 // createUser creates a KafkaUser and waits until the broker has it. Kafka needs none.
-func (b *broker) createUser(t *testing.T, name string) {
+func createUser(t *testing.T, b *harness.Broker, name string) {
 	t.Helper()
-	if b.reference {
+	if b.Kafka {
 		return
 	}
 	text := "apiVersion: kaas.io/v1alpha1\nkind: KafkaUser\nmetadata:\n  name: " + name + "\nspec:\n  authentication:\n    type: scram-sha-512\n"
-	if b.namespace == "" {
-		must(t, os.WriteFile(b.manifestPath(name+".yaml"), []byte(text), 0o644))
+	if b.Cluster == nil {
+		must(t, os.WriteFile(manifestPath(b, name+".yaml"), []byte(text), 0o644))
 	} else {
-		must(t, b.kubernetes().Apply(t.Context(), b.namespace, text))
+		must(t, b.Cluster.Kubernetes.Apply(t.Context(), b.Cluster.Namespace, text))
 	}
-	admin := b.admin(t)
+	admin := b.Admin(t)
 	eventually(t, time.Minute, func() error {
-		if content := b.manifest(t, name+".yaml"); !strings.Contains(content, "reason: Reconciled") {
+		if content := manifestOf(t, b, name+".yaml"); !strings.Contains(content, "reason: Reconciled") {
 			return fmt.Errorf("the user is not reconciled:\n%s", content)
 		}
 		described, err := admin.DescribeUserSCRAMs(t.Context(), name)
@@ -42,11 +46,11 @@ func (b *broker) createUser(t *testing.T, name string) {
 	})
 }
 
-// manifest returns one resource as YAML.
-func (b *broker) manifest(t *testing.T, file string) string {
+// manifestOf returns one resource as YAML.
+func manifestOf(t *testing.T, b *harness.Broker, file string) string {
 	t.Helper()
-	if b.namespace == "" {
-		content, err := os.ReadFile(b.manifestPath(file))
+	if b.Cluster == nil {
+		content, err := os.ReadFile(manifestPath(b, file))
 		must(t, err)
 		return string(content)
 	}
@@ -54,42 +58,42 @@ func (b *broker) manifest(t *testing.T, file string) string {
 	if !found {
 		kind, name = "kafkauser", kind
 	}
-	return b.kubectlGet(t, kind, name)
+	return kubectlGet(t, b, kind, name)
 }
 
-// manifests returns all resources that admin requests can change, as YAML.
-func (b *broker) manifests(t *testing.T) string {
+// allManifests returns all resources that admin requests can change, as YAML.
+func allManifests(t *testing.T, b *harness.Broker) string {
 	t.Helper()
-	if b.namespace != "" {
-		return b.kubectlGet(t, "--selector=!kaas.io/internal", "kafkatopics,kafkausers,kafkabrokerconfigs,kafkagroupconfigs,kafkaclientmetrics")
+	if b.Cluster != nil {
+		return kubectlGet(t, b, "--selector=!kaas.io/internal", "kafkatopics,kafkausers,kafkabrokerconfigs,kafkagroupconfigs,kafkaclientmetrics")
 	}
-	paths, err := filepath.Glob(b.manifestPath("*.yaml"))
+	paths, err := filepath.Glob(manifestPath(b, "*.yaml"))
 	must(t, err)
 	if len(paths) == 0 {
-		t.Fatalf("no file matches %s", b.manifestPath("*.yaml"))
+		t.Fatalf("no file matches %s", manifestPath(b, "*.yaml"))
 	}
 	var all strings.Builder
 	for _, path := range paths {
-		all.WriteString("# " + filepath.Base(path) + "\n" + b.manifest(t, filepath.Base(path)))
+		all.WriteString("# " + filepath.Base(path) + "\n" + manifestOf(t, b, filepath.Base(path)))
 	}
 	return all.String()
 }
 
 // editManifest replaces the first occurrence of a text in a resource.
-func (b *broker) editManifest(t *testing.T, file, old, new string) {
+func editManifest(t *testing.T, b *harness.Broker, file, old, new string) {
 	t.Helper()
 	// kubectl replace fails with a conflict when the operator has written status since the read.
 	eventually(t, 20*time.Second, func() error {
-		content := b.manifest(t, file)
+		content := manifestOf(t, b, file)
 		mustContain(t, content, old)
 		content = strings.Replace(content, old, new, 1)
-		if b.namespace == "" {
-			path := b.manifestPath(file)
+		if b.Cluster == nil {
+			path := manifestPath(b, file)
 			must(t, os.WriteFile(path+".new", []byte(content), 0o644))
 			must(t, os.Rename(path+".new", path))
 			return nil
 		}
-		replace := b.kubernetes().Command(t.Context(), "replace", "-f", "-")
+		replace := b.Cluster.Kubernetes.Command(t.Context(), "replace", "-f", "-")
 		replace.Stdin = strings.NewReader(content)
 		if out, err := replace.CombinedOutput(); err != nil {
 			return fmt.Errorf("kubectl replace: %w\n%s", err, out)
@@ -98,9 +102,9 @@ func (b *broker) editManifest(t *testing.T, file, old, new string) {
 	})
 }
 
-func (b *broker) kubectlGet(t *testing.T, what ...string) string {
+func kubectlGet(t *testing.T, b *harness.Broker, what ...string) string {
 	t.Helper()
-	out, err := b.kubernetes().Kubectl(t.Context(), append([]string{"get", "--namespace", b.namespace, "--output", "yaml"}, what...)...)
+	out, err := b.Cluster.Kubernetes.Kubectl(t.Context(), append([]string{"get", "--namespace", b.Cluster.Namespace, "--output", "yaml"}, what...)...)
 	must(t, err)
 	return out
 }

@@ -33,14 +33,14 @@ func needPromtool(t *testing.T) string {
 func TestPromtoolAcceptsTheMetrics(t *testing.T) {
 	promtool, address := needPromtool(t), freeAddress(t)
 	b := startOne(t, t.TempDir(), false, []string{"--override", "http.address=" + address}, "offsets.topic.num.partitions=1")
-	b.createTopic(t, "orders", 1, nil)
-	must(t, b.client(t).ProduceSync(testContext(t), &kgo.Record{Topic: "orders"}).FirstErr())
+	b.CreateTopic(t, "orders", 1, nil)
+	must(t, b.Client(t).ProduceSync(testContext(t), &kgo.Record{Topic: "orders"}).FirstErr())
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("orders", 0, 0, -1)
 	for _, group := range []string{"readers", "a \"quoted\"\\\nname", "not UTF-8 \xff"} {
-		must(t, b.admin(t).CommitAllOffsets(testContext(t), group, offsets))
+		must(t, b.Admin(t).CommitAllOffsets(testContext(t), group, offsets))
 	}
-	if _, err := b.admin(t).CreateTopic(testContext(t), 1, 1, nil, "orders"); err == nil {
+	if _, err := b.Admin(t).CreateTopic(testContext(t), 1, 1, nil, "orders"); err == nil {
 		t.Fatal("the topic was created twice")
 	}
 	metrics := scrapeMetrics(t, address)

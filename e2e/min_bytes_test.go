@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/harness"
 )
 
 // compareMinBytes: which fetches of a backlog wait. Each partition has 25 batches of 100 KB, of which 20 are in its first segment.
-func compareMinBytes(t *testing.T, brokers [2]*broker) {
+func compareMinBytes(t *testing.T, brokers [2]*harness.Broker) {
 	const mib, shortWait = 1 << 20, 200 * time.Millisecond
 	p := newPair(t, brokers, "min-bytes", 3, "segment.bytes", "2097152")
 	records := rawBatch(time.Now().UnixMilli(), nil, strings.Repeat("x", 100_000))

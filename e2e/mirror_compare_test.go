@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/harness"
 )
 
 type topicPartition struct {
@@ -25,10 +27,10 @@ type topicPartition struct {
 type offsetRange struct{ start, end int64 }
 
 // offsetRanges lists the named topics, or without names all but the internal ones.
-func offsetRanges(t *testing.T, b *broker, topics ...string) map[topicPartition]offsetRange {
+func offsetRanges(t *testing.T, b *harness.Broker, topics ...string) map[topicPartition]offsetRange {
 	t.Helper()
 	ctx := testContext(t)
-	admin := kadm.NewClient(b.client(t, kgo.MetadataMinAge(10*time.Millisecond)))
+	admin := kadm.NewClient(b.Client(t, kgo.MetadataMinAge(10*time.Millisecond)))
 	defer admin.Close()
 	ranges := map[topicPartition]offsetRange{}
 	eventually(t, time.Minute, func() error {
@@ -47,7 +49,7 @@ func offsetRanges(t *testing.T, b *broker, topics ...string) map[topicPartition]
 }
 
 // readRanges returns the records and transaction markers in the ranges.
-func readRanges(t *testing.T, b *broker, ranges map[topicPartition]offsetRange, level kgo.IsolationLevel) map[topicPartition][]*kgo.Record {
+func readRanges(t *testing.T, b *harness.Broker, ranges map[topicPartition]offsetRange, level kgo.IsolationLevel) map[topicPartition][]*kgo.Record {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(testContext(t), time.Minute)
 	defer cancel()
@@ -63,14 +65,14 @@ func readRanges(t *testing.T, b *broker, ranges map[topicPartition]offsetRange, 
 		starts[p.topic][p.partition] = kgo.NewOffset().At(r.start)
 		unread[p] = r
 	}
-	client := b.client(t, kgo.ConsumePartitions(starts), kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(),
+	client := b.Client(t, kgo.ConsumePartitions(starts), kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(),
 		kgo.FetchMaxWait(20*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond))
 	defer client.Close()
 	records := map[topicPartition][]*kgo.Record{}
 	for len(unread) > 0 {
 		fetches := client.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
-			t.Fatalf("%s has not delivered %v: %v", b.address, unread, err)
+			t.Fatalf("%s has not delivered %v: %v", b.Address, unread, err)
 		}
 		for _, r := range fetches.Records() {
 			p := topicPartition{r.Topic, r.Partition}
@@ -94,7 +96,7 @@ func recordFacts(r *kgo.Record) string {
 
 // mustEqualSource checks that the copy has the source's topics, log starts and records, in both
 // isolation levels. added is the number of records that the copy has got since its promotion.
-func mustEqualSource(t *testing.T, source, mirror *broker, added map[topicPartition]int64) {
+func mustEqualSource(t *testing.T, source, mirror *harness.Broker, added map[topicPartition]int64) {
 	t.Helper()
 	ranges := offsetRanges(t, source)
 	want := maps.Clone(ranges)
@@ -123,15 +125,15 @@ func mustEqualSource(t *testing.T, source, mirror *broker, added map[topicPartit
 }
 
 // mustHaveSourceConfig compares the effective values of the keys that decide what a topic keeps.
-func mustHaveSourceConfig(t *testing.T, source, mirror *broker, topics ...string) {
+func mustHaveSourceConfig(t *testing.T, source, mirror *harness.Broker, topics ...string) {
 	t.Helper()
 	keys := []string{
 		"cleanup.policy", "compression.type", "delete.retention.ms", "max.message.bytes",
 		"message.timestamp.type", "min.compaction.lag.ms", "retention.bytes", "retention.ms",
 		"message.timestamp.after.max.ms", "message.timestamp.before.max.ms",
 	}
-	values := func(b *broker) map[string]string {
-		described, err := b.admin(t).DescribeTopicConfigs(testContext(t), topics...)
+	values := func(b *harness.Broker) map[string]string {
+		described, err := b.Admin(t).DescribeTopicConfigs(testContext(t), topics...)
 		must(t, err)
 		found := map[string]string{}
 		for _, topic := range described {
@@ -153,7 +155,7 @@ func mustHaveSourceConfig(t *testing.T, source, mirror *broker, topics ...string
 }
 
 // awaitGrowth waits until each partition of the topic has got that many records more.
-func awaitGrowth(t *testing.T, b *broker, topic string, records int64) {
+func awaitGrowth(t *testing.T, b *harness.Broker, topic string, records int64) {
 	t.Helper()
 	before := offsetRanges(t, b, topic)
 	eventually(t, time.Minute, func() error {
@@ -167,7 +169,7 @@ func awaitGrowth(t *testing.T, b *broker, topic string, records int64) {
 }
 
 // awaitCopyOf waits until the copy has all that the source has of these topics now.
-func awaitCopyOf(t *testing.T, source, mirror *broker, topics ...string) {
+func awaitCopyOf(t *testing.T, source, mirror *harness.Broker, topics ...string) {
 	t.Helper()
 	want := offsetRanges(t, source, topics...)
 	eventually(t, time.Minute, func() error {

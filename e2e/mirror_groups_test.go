@@ -17,6 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/harness"
 )
 
 // The groups read the topic orders. Each of its partitions has one record with the value
@@ -51,7 +53,7 @@ func groupsOfEveryClient() []*movingGroup {
 
 // startReading starts a member of each group, which reads each partition up to the value last,
 // commits and leaves. The result waits for that.
-func startReading(t *testing.T, b *broker, groups []*movingGroup, last string) (wait func()) {
+func startReading(t *testing.T, b *harness.Broker, groups []*movingGroup, last string) (wait func()) {
 	t.Helper()
 	var members []func() (string, error)
 	for _, g := range groups {
@@ -70,11 +72,11 @@ func startReading(t *testing.T, b *broker, groups []*movingGroup, last string) (
 }
 
 // startMember returns a function that waits for the member's lines of "PARTITION OFFSET".
-func (g *movingGroup) startMember(t *testing.T, b *broker, last string) func() (string, error) {
+func (g *movingGroup) startMember(t *testing.T, b *harness.Broker, last string) func() (string, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(testContext(t), memberTimeout)
 	t.Cleanup(cancel)
-	arguments := []string{b.address, g.name, g.protocol, "orders", fmt.Sprint(orderPartitions), last}
+	arguments := []string{b.Address, g.name, g.protocol, "orders", fmt.Sprint(orderPartitions), last}
 	var out, complaints bytes.Buffer
 	done := make(chan error, 1)
 	var command *exec.Cmd
@@ -87,7 +89,7 @@ func (g *movingGroup) startMember(t *testing.T, b *broker, last string) func() (
 		command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	}
 	if command == nil {
-		go func() { done <- g.readWithFranz(ctx, b.address, last, &out) }()
+		go func() { done <- g.readWithFranz(ctx, b.Address, last, &out) }()
 	} else {
 		command.Stdout, command.Stderr = &out, &complaints
 		must(t, command.Start())
@@ -151,9 +153,9 @@ func (g *movingGroup) add(t *testing.T, lines string) {
 }
 
 // awaitOffsets waits until the broker has the offsets behind what each group has read.
-func awaitOffsets(t *testing.T, b *broker, groups []*movingGroup) {
+func awaitOffsets(t *testing.T, b *harness.Broker, groups []*movingGroup) {
 	t.Helper()
-	ctx, admin := testContext(t), b.admin(t)
+	ctx, admin := testContext(t), b.Admin(t)
 	for _, g := range groups {
 		eventually(t, time.Minute, func() error {
 			offsets, err := admin.FetchOffsets(ctx, g.name)
@@ -172,7 +174,7 @@ func awaitOffsets(t *testing.T, b *broker, groups []*movingGroup) {
 }
 
 // awaitMembers waits until each group has a member, and checks that it uses the group's protocol.
-func awaitMembers(t *testing.T, b *broker, groups []*movingGroup) {
+func awaitMembers(t *testing.T, b *harness.Broker, groups []*movingGroup) {
 	t.Helper()
 	for _, g := range groups {
 		eventually(t, memberTimeout, func() error {
@@ -185,9 +187,9 @@ func awaitMembers(t *testing.T, b *broker, groups []*movingGroup) {
 }
 
 // mustHaveReadEachOnce checks that each group got every offset of orders once, and in order.
-func mustHaveReadEachOnce(t *testing.T, b *broker, groups []*movingGroup) {
+func mustHaveReadEachOnce(t *testing.T, b *harness.Broker, groups []*movingGroup) {
 	t.Helper()
-	ends, err := b.admin(t).ListEndOffsets(testContext(t), "orders")
+	ends, err := b.Admin(t).ListEndOffsets(testContext(t), "orders")
 	must(t, errors.Join(err, ends.Error()))
 	for _, g := range groups {
 		ends.Each(func(end kadm.ListedOffset) {

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -69,12 +70,12 @@ func (g *mirrorGuide) runAtSource(t *testing.T, source *secureSource, tool strin
 	for i, argument := range arguments {
 		switch argument {
 		case "kafka:9093":
-			arguments[i] = source.address
+			arguments[i] = source.Address
 		case "admin.properties":
 			arguments[i] = secretFile(t, nil)
 		}
 	}
-	mustNameOnly(t, source.address, strings.Join(arguments, " "))
+	mustNameOnly(t, source.Address, strings.Join(arguments, " "))
 	kafkaTool(t, nil, tool, arguments...)
 }
 
@@ -87,7 +88,7 @@ func mustNameOnly(t *testing.T, address, text string) {
 }
 
 // startMirror starts kaas with the guide's files, in which address and password are filled in.
-func (g *mirrorGuide) startMirror(t *testing.T, source *secureSource, address, password string) *broker {
+func (g *mirrorGuide) startMirror(t *testing.T, source *secureSource, address, password string) *harness.Broker {
 	t.Helper()
 	directory := t.TempDir()
 	ours := strings.NewReplacer("kafka:9093", address, "mirror-secret", password,
@@ -99,14 +100,14 @@ func (g *mirrorGuide) startMirror(t *testing.T, source *secureSource, address, p
 }
 
 // tryKaas runs a command line that begins with kaas, and returns both of its outputs.
-func tryKaas(t *testing.T, b *broker, words ...string) (string, error) {
+func tryKaas(t *testing.T, b *harness.Broker, words ...string) (string, error) {
 	t.Helper()
-	arguments := append([]string{"-i", "HOME=" + b.directory, "KAAS_BOOTSTRAP=" + b.address, os.Getenv("KAAS_BIN")}, words[1:]...)
+	arguments := append([]string{"-i", "HOME=" + b.Dir, "KAAS_BOOTSTRAP=" + b.Address, os.Getenv("KAAS_BIN")}, words[1:]...)
 	stdout, stderr, err := try(t, nil, "env", arguments...)
 	return stdout + stderr, err
 }
 
-func runKaas(t *testing.T, b *broker, words ...string) string {
+func runKaas(t *testing.T, b *harness.Broker, words ...string) string {
 	t.Helper()
 	out, err := tryKaas(t, b, words...)
 	if err != nil {
@@ -116,7 +117,7 @@ func runKaas(t *testing.T, b *broker, words ...string) string {
 }
 
 // awaitOneProblem waits until the status fails with exactly one problem, which has all wanted parts.
-func awaitOneProblem(t *testing.T, b *broker, wanted ...string) {
+func awaitOneProblem(t *testing.T, b *harness.Broker, wanted ...string) {
 	t.Helper()
 	eventually(t, time.Minute, func() error {
 		out, err := tryKaas(t, b, "kaas", "mirror", "status")
@@ -130,7 +131,7 @@ func awaitOneProblem(t *testing.T, b *broker, wanted ...string) {
 }
 
 // awaitNoProblem repeats a status command until it succeeds, and returns its output.
-func awaitNoProblem(t *testing.T, b *broker, words ...string) (out string) {
+func awaitNoProblem(t *testing.T, b *harness.Broker, words ...string) (out string) {
 	t.Helper()
 	eventually(t, time.Minute, func() (err error) {
 		if out, err = tryKaas(t, b, words...); err != nil {
@@ -151,24 +152,24 @@ func TestMoveInGuide(t *testing.T) {
 	needJava(t)
 	ctx, random, guide := testContext(t), testutil.Rand(t), readMirrorGuide(t)
 	source := startSecureSource(t)
-	topics := fillSource(t, source.broker, random)
+	topics := fillSource(t, source.Broker, random)
 	stopLoad := startLoad(t,
-		plainLoad(t, source.broker, "orders", orderPartitions, kgo.NoCompression()),
-		plainLoad(t, source.broker, "zstd", 2, kgo.ZstdCompression()),
-		plainLoad(t, source.broker, "stamped", 1, kgo.Lz4Compression()),
-		transactionalLoad(t, source.broker, "books-1"), transactionalLoad(t, source.broker, "books-2"))
+		plainLoad(t, source.Broker, "orders", orderPartitions, kgo.NoCompression()),
+		plainLoad(t, source.Broker, "zstd", 2, kgo.ZstdCompression()),
+		plainLoad(t, source.Broker, "stamped", 1, kgo.Lz4Compression()),
+		transactionalLoad(t, source.Broker, "books-1"), transactionalLoad(t, source.Broker, "books-2"))
 	groups := groupsOfEveryClient()
-	startReading(t, source.broker, groups, lastAtSource)()
+	startReading(t, source.Broker, groups, lastAtSource)()
 
-	source.createTopic(t, "lines", 2, nil)
-	source.createTopic(t, "counts", 2, nil)
+	source.CreateTopic(t, "lines", 2, nil)
+	source.CreateTopic(t, "counts", 2, nil)
 	state, written := t.TempDir(), map[string]int{}
-	startStreams := func(b *broker) *javaProgram {
-		return startJava(t, "-Xmx256M", "WordCount", b.address, "word-count", state, "lines", "counts",
+	startStreams := func(b *harness.Broker) *javaProgram {
+		return startJava(t, "-Xmx256M", "WordCount", b.Address, "word-count", state, "lines", "counts",
 			"num.stream.threads=1", "repartition.purge.interval.ms=500")
 	}
-	streams, sourceCounts := startStreams(source.broker), newCounts(t, source.broker)
-	writeLines(t, source.client(t), random, 200, written)
+	streams, sourceCounts := startStreams(source.Broker), newCounts(t, source.Broker)
+	writeLines(t, source.Client(t), random, 200, written)
 
 	// Step 1, with the mistakes that can be made there and in the client file.
 	guide.runAtSource(t, source, "kafka-configs")
@@ -184,7 +185,7 @@ func TestMoveInGuide(t *testing.T) {
 	})
 	noRead := kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral).
 		Deny("User:mirror").DenyHosts("*").Topics("private").Operations(kadm.OpRead)
-	denied, err := source.admin(t).CreateACLs(ctx, noRead)
+	denied, err := source.Admin(t).CreateACLs(ctx, noRead)
 	must(t, err)
 	must(t, denied[0].Err)
 	guide.runAtSource(t, source, "kafka-acls")
@@ -193,11 +194,11 @@ func TestMoveInGuide(t *testing.T) {
 	// Steps 2 and 3. The topic without Read holds up no other, and follows once it may.
 	mirror := guide.startMirror(t, source, source.secure, "mirror-secret")
 	awaitOneProblem(t, mirror, "private-0", "TOPIC_AUTHORIZATION_FAILED", "Read on the topic")
-	awaitCopyOf(t, source.broker, mirror, topics...)
-	_, err = source.admin(t).DeleteACLs(ctx, noRead)
+	awaitCopyOf(t, source.Broker, mirror, topics...)
+	_, err = source.Admin(t).DeleteACLs(ctx, noRead)
 	must(t, err)
-	awaitCopyOf(t, source.broker, mirror, "private")
-	trim(t, source.broker, 250)
+	awaitCopyOf(t, source.Broker, mirror, "private")
+	trim(t, source.Broker, 250)
 	status := guide.next(t, "kaas mirror status")
 	mustContain(t, awaitNoProblem(t, mirror, status...), append(topics, "private", "following")...)
 
@@ -209,10 +210,10 @@ func TestMoveInGuide(t *testing.T) {
 
 	// Step 5. The Streams application is killed with input left, which is the hardest way to stop.
 	sourceCounts.waitForAll(t, written)
-	words := writeLines(t, source.client(t), random, 1_000, written)
+	words := writeLines(t, source.Client(t), random, 1_000, written)
 	sourceCounts.waitFor(t, words/10)
 	streams.kill()
-	writeLines(t, source.client(t), random, 100, written)
+	writeLines(t, source.Client(t), random, 100, written)
 	stopLoad()
 	mustRefuseWrites(t, mirror)
 	producer, waiting := sourceProducer(t, mirror), make(chan error, 1)
@@ -225,19 +226,19 @@ func TestMoveInGuide(t *testing.T) {
 	for partition := range int32(orderPartitions) {
 		added[topicPartition{"orders", partition}] = 1
 	}
-	mustEqualSource(t, source.broker, mirror, added)
+	mustEqualSource(t, source.Broker, mirror, added)
 	mustHaveEveryKind(t, mirror)
-	mustHaveSourceConfig(t, source.broker, mirror, topics...)
+	mustHaveSourceConfig(t, source.Broker, mirror, topics...)
 	awaitLastRecords()
 	mustHaveReadEachOnce(t, mirror, groups)
 	mustContain(t, awaitNoProblem(t, mirror, status...), "promoted")
 
 	// Step 7, and the applications that had to wait for the promotion.
-	source.kill9()
+	source.Kill()
 	restartWithoutSource(t, mirror)
 	streams = startStreams(mirror)
 	must(t, transactionalLoad(t, mirror, "books-1")(ctx, 0))
-	writeLines(t, mirror.client(t), random, 100, written)
+	writeLines(t, mirror.Client(t), random, 100, written)
 	counts := newCounts(t, mirror)
 	counts.waitForAll(t, written)
 	counts.nothingMore(t)
@@ -250,13 +251,13 @@ func TestMoveInGuide(t *testing.T) {
 }
 
 // failOver gives a broker a standby, kills the broker, and promotes the standby as the guide says.
-func (g *mirrorGuide) failOver(t *testing.T, first *broker, topics []string) {
+func (g *mirrorGuide) failOver(t *testing.T, first *harness.Broker, topics []string) {
 	t.Helper()
-	clientFile := secretFile(t, []byte("bootstrap.servers="+first.address+"\n"))
+	clientFile := secretFile(t, []byte("bootstrap.servers="+first.Address+"\n"))
 	standby := startBroker(t, "mirror.source.config="+clientFile, "mirror.topics="+strings.Join(topics, "|"))
 	awaitCopyOf(t, first, standby, topics...)
 	want := offsetRanges(t, first, "orders")
-	first.kill9()
+	first.Kill()
 	runKaas(t, standby, g.next(t, "kaas mirror promote --all --force")...)
 	records := numbered("orders", orderPartitions, 1)
 	must(t, sendBatch(testContext(t), sourceProducer(t, standby), records...))
@@ -268,33 +269,31 @@ func (g *mirrorGuide) failOver(t *testing.T, first *broker, topics []string) {
 }
 
 // mustRefuseWrites checks the errors that the guide names for a topic that is following.
-func mustRefuseWrites(t *testing.T, b *broker) {
+func mustRefuseWrites(t *testing.T, b *harness.Broker) {
 	t.Helper()
 	request := &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
 		Topic: "orders", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: rawBatch(time.Now().UnixMilli(), nil, "early")}},
 	}}}
-	response := exchange(t, b.streamsConn(t), request).(*kmsg.ProduceResponse)
+	response := exchange(t, streamsConn(t, b), request).(*kmsg.ProduceResponse)
 	if err := kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode); !errors.Is(err, kerr.NotEnoughReplicas) {
 		t.Fatalf("Produce before the promotion: %v, want NOT_ENOUGH_REPLICAS", err)
 	}
 	var below kadm.Offsets
 	below.AddOffset("orders", 0, 1, -1)
-	deleted, err := b.admin(t).DeleteRecords(testContext(t), below)
+	deleted, err := b.Admin(t).DeleteRecords(testContext(t), below)
 	if err = errors.Join(err, deleted.Error()); !errors.Is(err, kerr.PolicyViolation) {
 		t.Fatalf("DeleteRecords before the promotion: %v, want POLICY_VIOLATION", err)
 	}
 }
 
-func restartWithoutSource(t *testing.T, b *broker) {
+func restartWithoutSource(t *testing.T, b *harness.Broker) {
 	t.Helper()
-	if code := b.stop(); code != 0 {
+	if code := b.Stop(); code != 0 {
 		t.Fatalf("the broker ended with status %d", code)
 	}
-	text, err := os.ReadFile(b.properties)
-	must(t, err)
-	lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool {
+	lines := strings.Split(strings.Join(b.Settings, "\n"), "\n") // the guide's keys are one setting
+	b.Settings = slices.DeleteFunc(lines, func(line string) bool {
 		return strings.HasPrefix(line, "mirror.source.config=")
 	})
-	must(t, os.WriteFile(b.properties, []byte(strings.Join(lines, "\n")), 0o644))
-	b.start()
+	b.Start()
 }

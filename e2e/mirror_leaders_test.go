@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -26,8 +27,8 @@ type kafkaCluster struct {
 	addresses []string
 	nodes     []*process.Process
 	killed    atomic.Bool // a node is down
-	// broker is node 0, for clients. It stays up.
-	*broker
+	// Broker is node 0, for clients. It stays up.
+	*harness.Broker
 }
 
 func startKafkaCluster(t *testing.T) *kafkaCluster {
@@ -62,9 +63,9 @@ func startKafkaCluster(t *testing.T) *kafkaCluster {
 		})
 		c.nodes = append(c.nodes, p)
 	}
-	c.broker = &broker{t: t, address: c.addresses[0]}
+	c.Broker = harness.BrokerAt(t, c.addresses[0])
 	for _, address := range c.addresses {
-		eventually(t, 2*readyTimeout, func() error { return ping(address) })
+		eventually(t, 2*readyTimeout, func() error { return harness.Ping(address) })
 	}
 	return c
 }
@@ -72,7 +73,7 @@ func startKafkaCluster(t *testing.T) *kafkaCluster {
 // awaitPartitions waits until check accepts each partition of orders and ledger, and returns them.
 func (c *kafkaCluster) awaitPartitions(t *testing.T, check func(kadm.PartitionDetail) bool) kadm.TopicDetails {
 	t.Helper()
-	ctx, admin := testContext(t), kadm.NewClient(c.client(t, kgo.MetadataMinAge(10*time.Millisecond)))
+	ctx, admin := testContext(t), kadm.NewClient(c.Client(t, kgo.MetadataMinAge(10*time.Millisecond)))
 	defer admin.Close()
 	var topics kadm.TopicDetails
 	eventually(t, time.Minute, func() (err error) {
@@ -102,7 +103,7 @@ func (c *kafkaCluster) moveOffLeaders(t *testing.T) {
 	before.EachPartition(func(p kadm.PartitionDetail) {
 		request.Assign(p.Topic, p.Partition, []int32{(p.Leader + 1) % 3, (p.Leader + 2) % 3})
 	})
-	moved, err := c.admin(t).AlterPartitionAssignments(testContext(t), request)
+	moved, err := c.Admin(t).AlterPartitionAssignments(testContext(t), request)
 	must(t, errors.Join(err, moved.Error()))
 	c.awaitPartitions(t, func(p kadm.PartitionDetail) bool {
 		oldLeader := before[p.Topic].Partitions[p.Partition].Leader
@@ -127,14 +128,14 @@ func (c *kafkaCluster) killLeader(t *testing.T) {
 // restartingTransactions is transactionalLoad with a new producer after each error that a killed node
 // may have caused. franz-go gives up while Kafka still names that node as the coordinator.
 func (c *kafkaCluster) restartingTransactions(t *testing.T) func(context.Context, int) error {
-	step := transactionalLoad(t, c.broker, "bookkeeper")
+	step := transactionalLoad(t, c.Broker, "bookkeeper")
 	return func(ctx context.Context, round int) error {
 		err := step(ctx, round)
 		if err == nil || !c.killed.Load() {
 			return err
 		}
 		t.Logf("the transactional producer starts again after: %v", err)
-		step = transactionalLoad(t, c.broker, "bookkeeper")
+		step = transactionalLoad(t, c.Broker, "bookkeeper")
 		return nil
 	}
 }
@@ -151,44 +152,44 @@ func TestMirrorFollowsMovingLeaders(t *testing.T) {
 	needJava(t)
 	ctx, source := testContext(t), startKafkaCluster(t)
 	eventually(t, time.Minute, func() error {
-		metadata, err := source.admin(t).BrokerMetadata(ctx)
+		metadata, err := source.Admin(t).BrokerMetadata(ctx)
 		if err == nil && len(metadata.Brokers) < len(source.nodes) {
 			return fmt.Errorf("the source has only the brokers %v", metadata.Brokers.NodeIDs())
 		}
 		return err
 	})
-	_, err := source.admin(t).CreateTopic(ctx, orderPartitions, 2, nil, "orders")
+	_, err := source.Admin(t).CreateTopic(ctx, orderPartitions, 2, nil, "orders")
 	must(t, err)
-	_, err = source.admin(t).CreateTopic(ctx, 2, 2, nil, "ledger")
+	_, err = source.Admin(t).CreateTopic(ctx, 2, 2, nil, "ledger")
 	must(t, err)
 	stopLoad := startLoad(t,
 		source.restartingTransactions(t),
-		plainLoad(t, source.broker, "orders", orderPartitions, kgo.NoCompression()),
-		plainLoad(t, source.broker, "orders", orderPartitions, kgo.ZstdCompression()))
+		plainLoad(t, source.Broker, "orders", orderPartitions, kgo.NoCompression()),
+		plainLoad(t, source.Broker, "orders", orderPartitions, kgo.ZstdCompression()))
 	clientFile := secretFile(t, []byte("bootstrap.servers="+strings.Join(source.addresses, ",")+"\n"))
 	mirror := startBroker(t, "mirror.source.config="+clientFile, "mirror.sync.interval.ms=500")
 	// keepUp returns when the copy has what the load has written to each current leader.
 	keepUp := func() {
 		t.Helper()
-		awaitGrowth(t, source.broker, "orders", 100)
-		awaitGrowth(t, source.broker, "ledger", 12) // three transactions, so one is aborted
-		awaitCopyOf(t, source.broker, mirror, "orders", "ledger")
+		awaitGrowth(t, source.Broker, "orders", 100)
+		awaitGrowth(t, source.Broker, "ledger", 12) // three transactions, so one is aborted
+		awaitCopyOf(t, source.Broker, mirror, "orders", "ledger")
 	}
 	keepUp()
 	source.moveOffLeaders(t)
 	keepUp()
 
-	writeOrders(t, source.broker)
+	writeOrders(t, source.Broker)
 	groups := []*movingGroup{
 		{name: "classic", client: "franz-go", protocol: "classic"},
 		{name: "consumer", client: "java", protocol: "consumer"},
 	}
-	startReading(t, source.broker, groups, lastAtSource)()
+	startReading(t, source.Broker, groups, lastAtSource)()
 
 	// kaas misses this move, and must find its last epoch at a leader that did not write it.
-	mirror.kill9()
+	mirror.Kill()
 	source.moveOffLeaders(t)
-	mirror.start()
+	mirror.Start()
 	keepUp()
 
 	// The members at the copy read on while the source's leader epochs rise.
@@ -200,7 +201,7 @@ func TestMirrorFollowsMovingLeaders(t *testing.T) {
 	stopLoad()
 
 	runKaas(t, mirror, "kaas", "mirror", "promote", "--all", "--timeout", "1m")
-	mustEqualSource(t, source.broker, mirror, nil)
+	mustEqualSource(t, source.Broker, mirror, nil)
 	must(t, sendBatch(ctx, sourceProducer(t, mirror), inEachOrderPartition(lastAtCopy)...))
 	awaitLastRecords()
 	mustHaveReadEachOnce(t, mirror, groups)

@@ -14,12 +14,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/harness"
 )
 
 // secureSource is one Kafka node. kaas reaches it with TLS and SCRAM. The test's own clients use
 // the plaintext listener, as a super user.
 type secureSource struct {
-	*broker
+	*harness.Broker
 	secure string
 	ca     *certificateAuthority
 }
@@ -27,7 +29,7 @@ type secureSource struct {
 func startSecureSource(t *testing.T) *secureSource {
 	t.Helper()
 	s := &secureSource{secure: freeAddress(t), ca: newCertificateAuthority(t)}
-	s.broker = startReference(t,
+	s.Broker = startReference(t,
 		"listeners=PLAINTEXT://{address},SASL_SSL://"+s.secure,
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT",
 		"ssl.keystore.type=PEM", "ssl.keystore.location="+s.ca.issue(t, "source", time.Hour),
@@ -42,9 +44,9 @@ func startSecureSource(t *testing.T) *secureSource {
 }
 
 // sourceProducer sends what it is given at once in one batch for each partition.
-func sourceProducer(t *testing.T, b *broker, options ...kgo.Opt) *kgo.Client {
+func sourceProducer(t *testing.T, b *harness.Broker, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	return b.client(t, append([]kgo.Opt{
+	return b.Client(t, append([]kgo.Opt{
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing(), kgo.ProducerBatchMaxBytes(3_000_000),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(10 * time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
@@ -85,7 +87,7 @@ func inEachOrderPartition(value string) []*kgo.Record {
 }
 
 // writeOrders puts lastAtSource into the middle of a batch, with a backlog behind it.
-func writeOrders(t *testing.T, b *broker) {
+func writeOrders(t *testing.T, b *harness.Broker) {
 	t.Helper()
 	records := numbered("orders", orderPartitions, 137)
 	records = append(records, inEachOrderPartition(lastAtSource)...)
@@ -95,9 +97,9 @@ func writeOrders(t *testing.T, b *broker) {
 
 // writeCompacted returns when Kafka's cleaner has removed whole batches and parts of others. Each
 // key is then left once, so that no cleaner changes the topic again.
-func writeCompacted(t *testing.T, b *broker) {
+func writeCompacted(t *testing.T, b *harness.Broker) {
 	t.Helper()
-	b.createTopic(t, "compacted", 1, map[string]*string{
+	b.CreateTopic(t, "compacted", 1, map[string]*string{
 		"cleanup.policy": ptr("compact"), "segment.ms": ptr("60000"), "min.cleanable.dirty.ratio": ptr("0.01"),
 	})
 	ctx, producer := testContext(t), sourceProducer(t, b)
@@ -131,23 +133,23 @@ func writeCompacted(t *testing.T, b *broker) {
 }
 
 // trim moves the log start of the topic trimmed, whose batches have 100 records.
-func trim(t *testing.T, b *broker, start int64) {
+func trim(t *testing.T, b *harness.Broker, start int64) {
 	t.Helper()
 	var below kadm.Offsets
 	below.AddOffset("trimmed", 0, start, -1)
-	deleted, err := b.admin(t).DeleteRecords(testContext(t), below)
+	deleted, err := b.Admin(t).DeleteRecords(testContext(t), below)
 	must(t, errors.Join(err, deleted.Error()))
 }
 
 // fillSource writes what the source has before the copy begins, and returns the topics.
-func fillSource(t *testing.T, b *broker, random *rand.Rand) []string {
+func fillSource(t *testing.T, b *harness.Broker, random *rand.Rand) []string {
 	t.Helper()
-	b.createTopic(t, "orders", orderPartitions, nil)
-	b.createTopic(t, "zstd", 2, map[string]*string{"compression.type": ptr("zstd")})
-	b.createTopic(t, "stamped", 1, map[string]*string{"message.timestamp.type": ptr("LogAppendTime")})
-	b.createTopic(t, "ledger", 2, nil)
+	b.CreateTopic(t, "orders", orderPartitions, nil)
+	b.CreateTopic(t, "zstd", 2, map[string]*string{"compression.type": ptr("zstd")})
+	b.CreateTopic(t, "stamped", 1, map[string]*string{"message.timestamp.type": ptr("LogAppendTime")})
+	b.CreateTopic(t, "ledger", 2, nil)
 	for _, topic := range []string{"trimmed", "large", "private"} {
-		b.createTopic(t, topic, 1, nil)
+		b.CreateTopic(t, topic, 1, nil)
 	}
 	writeOrders(t, b)
 	ctx, producer := testContext(t), sourceProducer(t, b)
@@ -196,7 +198,7 @@ func startLoad(t *testing.T, steps ...func(ctx context.Context, round int) error
 }
 
 // plainLoad writes to the first partitions of a topic, with an idempotent producer.
-func plainLoad(t *testing.T, b *broker, topic string, partitions int32, codec kgo.CompressionCodec) func(context.Context, int) error {
+func plainLoad(t *testing.T, b *harness.Broker, topic string, partitions int32, codec kgo.CompressionCodec) func(context.Context, int) error {
 	producer := sourceProducer(t, b, kgo.ProducerBatchCompression(codec))
 	return func(ctx context.Context, _ int) error {
 		return sendBatch(ctx, producer, numbered(topic, partitions, 10)...)
@@ -204,7 +206,7 @@ func plainLoad(t *testing.T, b *broker, topic string, partitions int32, codec kg
 }
 
 // transactionalLoad writes to both partitions of ledger, and aborts every third transaction.
-func transactionalLoad(t *testing.T, b *broker, id string) func(context.Context, int) error {
+func transactionalLoad(t *testing.T, b *harness.Broker, id string) func(context.Context, int) error {
 	producer := sourceProducer(t, b, kgo.TransactionalID(id))
 	return func(ctx context.Context, round int) error {
 		if err := producer.BeginTransaction(); err != nil {
@@ -218,7 +220,7 @@ func transactionalLoad(t *testing.T, b *broker, id string) func(context.Context,
 }
 
 // mustHaveEveryKind keeps the comparison from passing on a source that lacks the hard cases.
-func mustHaveEveryKind(t *testing.T, b *broker) {
+func mustHaveEveryKind(t *testing.T, b *harness.Broker) {
 	t.Helper()
 	ranges := offsetRanges(t, b, "zstd", "stamped", "ledger")
 	all := readRanges(t, b, ranges, kgo.ReadUncommitted())

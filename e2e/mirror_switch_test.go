@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -66,27 +67,27 @@ func clientsOfGuide(t *testing.T, libraries []string) map[*runningClient]string 
 	return clients
 }
 
-func switchAddress(t *testing.T, startSource func(*testing.T, ...string) *broker, goClients string, libraries ...string) {
+func switchAddress(t *testing.T, startSource func(*testing.T, ...string) *harness.Broker, goClients string, libraries ...string) {
 	clients := clientsOfGuide(t, libraries)
 	shared := newSharedAddress(t)
 	atSource, atCopy := freeAddress(t), freeAddress(t)
 	source := startSource(t, shared.settings(atSource)...)
 	shared.leadTo(atSource)
-	source.createTopic(t, "orders", 1, nil)
+	source.CreateTopic(t, "orders", 1, nil)
 	for c := range clients {
 		if c.produces() {
-			source.createTopic(t, c.topic(), 1, nil)
+			source.CreateTopic(t, c.topic(), 1, nil)
 		}
 	}
 	clientFile := filepath.Join(t.TempDir(), "source.properties")
-	must(t, os.WriteFile(clientFile, []byte("bootstrap.servers="+source.address), 0o600))
+	must(t, os.WriteFile(clientFile, []byte("bootstrap.servers="+source.Address), 0o600))
 	mirror := startBrokerWithoutDisk(t, append(shared.settings(atCopy),
 		"mirror.source.config="+clientFile, "mirror.sync.interval.ms=200")...)
 	stopOrders := startLoad(t, plainLoad(t, source, "orders", 1, kgo.NoCompression()))
 	for c := range clients {
 		c.start(t, shared.Addr().String(), goClients)
 	}
-	admin := mirror.admin(t)
+	admin := mirror.Admin(t)
 	for c := range clients {
 		eventually(t, memberTimeout, func() error { return c.hasPassed(t, admin, 0) })
 	}
@@ -98,7 +99,7 @@ func switchAddress(t *testing.T, startSource func(*testing.T, ...string) *broker
 	startLoad(t, plainLoad(t, mirror, "orders", 1, kgo.NoCompression()))
 	deadline := time.Now().Add(switchPatience)
 	for c, want := range clients {
-		promotedAt := source.endOffsets(t, c.topic())[0]
+		promotedAt := endOffsets(t, source, c.topic())[0]
 		var problem error
 		eventually(t, 2*switchPatience, func() error {
 			problem = c.hasArrived(t, mirror, admin, promotedAt)
@@ -148,7 +149,7 @@ func (c *runningClient) hasPassed(t *testing.T, admin *kadm.Client, offset int64
 }
 
 // hasArrived also checks that a consumer has joined, because it fetches for a while without that.
-func (c *runningClient) hasArrived(t *testing.T, b *broker, admin *kadm.Client, promotedAt int64) error {
+func (c *runningClient) hasArrived(t *testing.T, b *harness.Broker, admin *kadm.Client, promotedAt int64) error {
 	if err := c.hasPassed(t, admin, promotedAt); err != nil || c.produces() {
 		return err
 	}
@@ -163,7 +164,7 @@ func (c *runningClient) hasArrived(t *testing.T, b *broker, admin *kadm.Client, 
 }
 
 // mustHaveLostNothing allows records to be repeated.
-func (c *runningClient) mustHaveLostNothing(t *testing.T, b *broker) {
+func (c *runningClient) mustHaveLostNothing(t *testing.T, b *harness.Broker) {
 	t.Helper()
 	if !c.produces() {
 		for i, offset := range slices.Compact(slices.Sorted(slices.Values(c.printed()))) {
@@ -174,7 +175,7 @@ func (c *runningClient) mustHaveLostNothing(t *testing.T, b *broker) {
 		return
 	}
 	stored := map[string]int{}
-	for _, r := range firstRecords(t, b, c.topic(), b.endOffsets(t, c.topic())[0]-1) {
+	for _, r := range firstRecords(t, b, c.topic(), endOffsets(t, b, c.topic())[0]-1) {
 		stored[string(r.Value)]++
 	}
 	for _, number := range c.printed() {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -26,7 +27,8 @@ const oldKafkaPOM = `<project><modelVersion>4.0.0</modelVersion>
 
 // zooKeeperKafka is one node of a Kafka before 4.0.
 type zooKeeperKafka struct {
-	*broker
+	*harness.Broker
+	t               *testing.T
 	jars, zooKeeper string
 	node            *process.Process
 }
@@ -39,7 +41,8 @@ func startZooKeeperKafka(t *testing.T, version, protocol string) *zooKeeperKafka
 	jars, err := fetch.Output()
 	must(t, err)
 	k := &zooKeeperKafka{
-		broker: &broker{t: t, address: freeAddress(t), logDir: t.TempDir()},
+		Broker: harness.BrokerAt(t, freeAddress(t)),
+		t:      t,
 		jars:   strings.TrimSpace(string(jars)) + "/*", zooKeeper: freeAddress(t),
 	}
 	host, port, err := net.SplitHostPort(k.zooKeeper)
@@ -60,11 +63,11 @@ func (k *zooKeeperKafka) java(class string, settings ...string) *process.Process
 
 func (k *zooKeeperKafka) startNode(protocol string) {
 	k.t.Helper()
-	k.node = k.java("kafka.Kafka", "broker.id=1", "listeners=PLAINTEXT://"+k.address, "log.dirs="+k.logDir,
+	k.node = k.java("kafka.Kafka", "broker.id=1", "listeners=PLAINTEXT://"+k.Address, "log.dirs="+k.LogDir,
 		"zookeeper.connect="+k.zooKeeper, "inter.broker.protocol.version="+protocol,
 		"offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1",
 		"auto.create.topics.enable=false", "log.cleaner.backoff.ms=100")
-	eventually(k.t, 2*readyTimeout, func() error { return ping(k.address) })
+	eventually(k.t, 2*readyTimeout, func() error { return harness.Ping(k.Address) })
 }
 
 func TestMirrorOfKafkaWithoutTopicIDs(t *testing.T) {
@@ -74,12 +77,12 @@ func TestMirrorOfKafkaWithoutTopicIDs(t *testing.T) {
 			ctx, source := testContext(t), startZooKeeperKafka(t, version, "2.7")
 			write := func(topic string, count int) {
 				t.Helper()
-				must(t, sendBatch(ctx, sourceProducer(t, source.broker, kgo.UnknownTopicRetries(-1)), numbered(topic, 2, count)...))
+				must(t, sendBatch(ctx, sourceProducer(t, source.Broker, kgo.UnknownTopicRetries(-1)), numbered(topic, 2, count)...))
 			}
 			create := func(topic string, count int) {
 				t.Helper()
 				eventually(t, time.Minute, func() error { // a deletion takes a moment
-					_, err := source.admin(t).CreateTopic(ctx, 2, 1, nil, topic)
+					_, err := source.Admin(t).CreateTopic(ctx, 2, 1, nil, topic)
 					return err
 				})
 				write(topic, count)
@@ -87,15 +90,15 @@ func TestMirrorOfKafkaWithoutTopicIDs(t *testing.T) {
 			create("orders", 100)
 			create("again", 100)
 			create("empty", 0)
-			writeCompacted(t, source.broker)
-			clientFile := secretFile(t, []byte("bootstrap.servers="+source.address+"\n"))
+			writeCompacted(t, source.Broker)
+			clientFile := secretFile(t, []byte("bootstrap.servers="+source.Address+"\n"))
 			// The cleaner of kaas would set a delete horizon, which Kafka 2.8 does not have.
 			mirror := startBroker(t, "mirror.source.config="+clientFile, "mirror.sync.interval.ms=500",
 				"log.cleaner.backoff.ms=3600000")
 			awaitNoProblem(t, mirror, "kaas", "mirror", "status", "orders", "again", "compacted")
-			awaitCopyOf(t, source.broker, mirror, "orders", "again")
+			awaitCopyOf(t, source.Broker, mirror, "orders", "again")
 
-			_, err := source.admin(t).DeleteTopic(ctx, "again")
+			_, err := source.Admin(t).DeleteTopic(ctx, "again")
 			must(t, err)
 			create("again", 100)
 			write("again", 50)
@@ -103,15 +106,15 @@ func TestMirrorOfKafkaWithoutTopicIDs(t *testing.T) {
 			if end := offsetRanges(t, mirror, "again")[topicPartition{"again", 0}].end; end != 100 {
 				t.Errorf("the copy of the first topic ends at %d", end)
 			}
-			_, err = mirror.admin(t).DeleteTopic(ctx, "again")
+			_, err = mirror.Admin(t).DeleteTopic(ctx, "again")
 			must(t, err)
 			awaitNoProblem(t, mirror, "kaas", "mirror", "status", "again")
-			copyUnderQuota(t, source.broker, mirror)
+			copyUnderQuota(t, source.Broker, mirror)
 
 			source.node.Stop()
 			source.startNode(version[:3])
 			eventually(t, time.Minute, func() error {
-				topics, err := source.admin(t).ListTopics(ctx, "orders")
+				topics, err := source.Admin(t).ListTopics(ctx, "orders")
 				if err == nil && (topics["orders"].ID == kadm.TopicID{} || topics["orders"].Partitions[0].Leader < 0) {
 					return fmt.Errorf("the topic has no id or no leader: %+v", topics)
 				}
@@ -120,16 +123,16 @@ func TestMirrorOfKafkaWithoutTopicIDs(t *testing.T) {
 			write("orders", 10)
 			awaitNoProblem(t, mirror, "kaas", "mirror", "status")
 			runKaas(t, mirror, "kaas", "mirror", "promote", "--all", "--timeout", "1m")
-			mustEqualSource(t, source.broker, mirror, nil)
+			mustEqualSource(t, source.Broker, mirror, nil)
 		})
 	}
 }
 
 // copyUnderQuota writes more than Kafka's window of 10 seconds allows the mirror to read.
-func copyUnderQuota(t *testing.T, source, mirror *broker) {
+func copyUnderQuota(t *testing.T, source, mirror *harness.Broker) {
 	t.Helper()
 	ctx := testContext(t)
-	results, err := source.admin(t).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
+	results, err := source.Admin(t).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("kaas-mirror")}},
 		Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 100_000}},
 	}})

@@ -17,6 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
+
+	"kaas/internal/testkit/harness"
 )
 
 // sshfsMount mounts a temporary directory through sshfs until the test ends. sshfs talks to its server over pipes, so stopping the
@@ -66,7 +68,7 @@ func TestBlockedNetworkVolumeLeavesTheEventLoopFree(t *testing.T) {
 	mountPoint, server := sshfsMount(t, "sshfs_sync", "attr_timeout=0", "entry_timeout=0", "dir_cache=no")
 	b := startOne(t, t.TempDir(), false, nil, "log.dirs="+filepath.Join(mountPoint, "data"), "num.network.threads=1")
 	ctx := testContext(t)
-	b.createTopic(t, "t", 4, map[string]*string{"segment.bytes": ptr("1048576")})
+	b.CreateTopic(t, "t", 4, map[string]*string{"segment.bytes": ptr("1048576")})
 	id := topicIDOf(t, b, "t")
 	c := newVolumeClient(t, b, "t", id)
 	for range 4 {
@@ -111,7 +113,7 @@ func TestBlockedNetworkVolumeLeavesTheEventLoopFree(t *testing.T) {
 		epochs := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		epochs.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: 2, CurrentLeaderEpoch: -1}, {Partition: 3, CurrentLeaderEpoch: -1}}}}
 		_, epochsErr := epochs.RequestWith(quick, c.broker)
-		err := errors.Join(epochsErr, listOffsets(quick, c, 1, -1), listOffsets(quick, c, 2, -2), ping(b.address))
+		err := errors.Join(epochsErr, listOffsets(quick, c, 1, -1), listOffsets(quick, c, 2, -2), harness.Ping(b.Address))
 		cancel()
 		must(t, err)
 	}
@@ -123,7 +125,7 @@ func TestBlockedNetworkVolumeLeavesTheEventLoopFree(t *testing.T) {
 	resume()
 	requests.Wait()
 	must(t, errors.Join(c.fetch(ctx, 0, 4), c.fetch(ctx, 2, 1), c.fetch(ctx, 3, 0)))
-	if code := b.stop(); code != 0 {
+	if code := b.Stop(); code != 0 {
 		t.Errorf("the broker ended with %d", code)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -26,14 +27,14 @@ func TestRandomDataAsKafka(t *testing.T) {
 	needJava(t)
 	testutil.Nightly(t, "some minutes")
 	settings := slices.Concat(walkSettings, dataSettings)
-	brokers := [2]*broker{startBroker(t, settings...), startReference(t, settings...)}
+	brokers := [2]*harness.Broker{startBroker(t, settings...), startReference(t, settings...)}
 	x := &txnPair{groupPair: &groupPair{pair: newPair(t, brokers, "first", 1), group: "first"}}
 	x.awaitTransactions(t)
 	restartAndRead(t, brokers, walkData(t, brokers, walkSeeds(t, 300)))
 }
 
 // dataAnswers are some walks that are always the same.
-func dataAnswers(t *testing.T, brokers [2]*broker) {
+func dataAnswers(t *testing.T, brokers [2]*harness.Broker) {
 	x := &txnPair{groupPair: &groupPair{pair: newPair(t, brokers, "first-data", 1), group: "first-data"}}
 	x.awaitTransactions(t)
 	for _, w := range walkData(t, brokers, []uint64{1, 2, 3, 4}) {
@@ -91,7 +92,7 @@ func (t *dataTopic) stamped() bool {
 type dataWalk struct {
 	*txnPair
 	t         *testing.T
-	brokers   [2]*broker
+	brokers   [2]*harness.Broker
 	random    *rand.Rand
 	actors    []*dataActor
 	topics    []*dataTopic
@@ -106,7 +107,7 @@ type dataWalk struct {
 }
 
 // walkData returns the last ones that went to their end; their topics are still there.
-func walkData(t *testing.T, brokers [2]*broker, seeds []uint64) (kept []*dataWalk) {
+func walkData(t *testing.T, brokers [2]*harness.Broker, seeds []uint64) (kept []*dataWalk) {
 	t.Helper()
 	done := walks{ends: map[string]int{}}
 	records := 0
@@ -142,14 +143,14 @@ func walkData(t *testing.T, brokers [2]*broker, seeds []uint64) (kept []*dataWal
 }
 
 // restartAndRead stops and starts both brokers: what they have is as before, and alike.
-func restartAndRead(t *testing.T, brokers [2]*broker, kept []*dataWalk) {
+func restartAndRead(t *testing.T, brokers [2]*harness.Broker, kept []*dataWalk) {
 	t.Helper()
 	if len(kept) == 0 {
 		return
 	}
 	for _, b := range brokers {
-		b.stop()
-		b.start()
+		b.Stop()
+		b.Start()
 	}
 	for _, w := range kept {
 		w.trace = append(w.trace, "both brokers are stopped and started")
@@ -198,7 +199,7 @@ func (w *dataWalk) readAgain() error {
 	return nil
 }
 
-func newDataWalk(t *testing.T, brokers [2]*broker, seed uint64, unique string) *dataWalk {
+func newDataWalk(t *testing.T, brokers [2]*harness.Broker, seed uint64, unique string) *dataWalk {
 	t.Helper()
 	w := &dataWalk{t: t, brokers: brokers, random: rand.New(rand.NewPCG(seed, 2)), startMs: time.Now().UnixMilli(), unique: fmt.Sprintf("%s-%d", unique, seed)}
 	w.txnPair = &txnPair{groupPair: &groupPair{pair: &pair{}}, unique: w.unique}
@@ -253,7 +254,7 @@ func (w *dataWalk) dial(a *dataActor) error {
 		if a.conns[side] != nil {
 			_ = a.conns[side].Close()
 		}
-		conn, err := net.Dial("tcp", b.address)
+		conn, err := net.Dial("tcp", b.Address)
 		if err != nil {
 			return fmt.Errorf("%s: %w", sides[side], err)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -22,7 +23,7 @@ func TestRandomGroupsAsKafka(t *testing.T) {
 	t.Parallel()
 	needJava(t)
 	testutil.Nightly(t, "some minutes")
-	brokers := [2]*broker{startBroker(t, walkSettings...), startReference(t, walkSettings...)}
+	brokers := [2]*harness.Broker{startBroker(t, walkSettings...), startReference(t, walkSettings...)}
 	unique := fmt.Sprint(time.Now().UnixNano())
 	topics := orderedTopics(t, brokers, unique)
 	(&groupPair{pair: topics[0], group: unique}).awaitCoordinators(t)

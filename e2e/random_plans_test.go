@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/harness"
 )
 
 // groupPlan is the plan of a consumer group as a side describes it.
@@ -187,7 +189,7 @@ var walkPartitions = [][]int32{{0, 1, 2, 3}, {0, 1}}
 
 // orderedTopics makes topics until two come in the same order on both sides: kaas plans
 // them by the bytes of their ids, Kafka in the order of a table of their hashes.
-func orderedTopics(t *testing.T, brokers [2]*broker, unique string) []*pair {
+func orderedTopics(t *testing.T, brokers [2]*harness.Broker, unique string) []*pair {
 	t.Helper()
 	first := newPair(t, brokers, "walk"+unique, int32(len(walkPartitions[0])))
 	bucket := func(id [16]byte) uint32 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -29,7 +30,7 @@ func TestRandomShareGroupsAsKafka(t *testing.T) {
 	needJava(t)
 	testutil.Nightly(t, "some minutes")
 	settings := slices.Concat(walkSettings, shareGroupSettings)
-	brokers := [2]*broker{startBroker(t, settings...), startReference(t, settings...)}
+	brokers := [2]*harness.Broker{startBroker(t, settings...), startReference(t, settings...)}
 	(&groupPair{pair: newPair(t, brokers, "first", 1), group: "first"}).awaitCoordinators(t)
 	var s *shareGroupWalk
 	step := func(do func(*shareGroupWalk, *actor) error) func(*randomWalk, *actor) error {
@@ -62,7 +63,7 @@ func TestRandomShareGroupsAsKafka(t *testing.T) {
 type shareGroupWalk struct {
 	*randomWalk
 	t       *testing.T
-	brokers [2]*broker
+	brokers [2]*harness.Broker
 	epochs  map[string]int32 // of members
 	counts  map[string]int32 // partitions of topics
 }
@@ -320,7 +321,7 @@ func (s *shareGroupWalk) changeTopic(*actor) error {
 	s.trace = append(s.trace, fmt.Sprintf("topic %s changes; grows %v", topic.topic, grows))
 	s.counts[topic.topic]++
 	for _, b := range s.brokers {
-		admin, ctx := b.admin(s.t), testContext(s.t)
+		admin, ctx := b.Admin(s.t), testContext(s.t)
 		if grows {
 			added, err := admin.CreatePartitions(ctx, 1, topic.topic)
 			must(s.t, cmp.Or(err, added.Error()))

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/harness"
 )
 
 // sharePair is a share group and a topic on both brokers. The group has no members in its coordinator,
@@ -19,7 +21,7 @@ import (
 type sharePair struct {
 	*pair
 	t       *testing.T
-	brokers [2]*broker
+	brokers [2]*harness.Broker
 	group   string
 	topics  [][2][16]byte // the ids that requests name: the topic's, one that is unknown, and those of deleted topics
 	trace   []string
@@ -82,7 +84,7 @@ type shareAnswer struct {
 }
 
 // newSharePair sets the group's configuration: keys, each followed by its value.
-func newSharePair(t *testing.T, brokers [2]*broker, topic *pair, configs ...string) *sharePair {
+func newSharePair(t *testing.T, brokers [2]*harness.Broker, topic *pair, configs ...string) *sharePair {
 	s := &sharePair{pair: topic, t: t, brokers: brokers, group: topic.topic, topics: [][2][16]byte{topic.ids, {{1}, {1}}}}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -121,7 +123,7 @@ func (s *sharePair) member(id string) *shareMember {
 
 func (s *sharePair) dial(m *shareMember) {
 	for side, b := range s.brokers {
-		conn, err := net.Dial("tcp", b.address)
+		conn, err := net.Dial("tcp", b.Address)
 		must(s.t, err)
 		s.t.Cleanup(func() { _ = conn.Close() })
 		m.conns[side] = conn

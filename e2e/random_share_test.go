@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -35,7 +36,7 @@ func TestRandomShareAsKafka(t *testing.T) {
 	needJava(t)
 	testutil.Nightly(t, "some minutes")
 	settings := slices.Concat(walkSettings, dataSettings, shareSettings)
-	walkShare(t, [2]*broker{startBroker(t, settings...), startReference(t, settings...)}, walkSeeds(t, 200))
+	walkShare(t, [2]*harness.Broker{startBroker(t, settings...), startReference(t, settings...)}, walkSeeds(t, 200))
 }
 
 // The kind of a walk is its seed modulo shareKinds.
@@ -74,7 +75,7 @@ type shareTransaction struct {
 	sequence  int32
 }
 
-func walkShare(t *testing.T, brokers [2]*broker, seeds []uint64) {
+func walkShare(t *testing.T, brokers [2]*harness.Broker, seeds []uint64) {
 	unique := time.Now().UnixNano()
 	fence := newShareFence(t, brokers, fmt.Sprint("share-fence-", unique))
 	(&txnPair{groupPair: &groupPair{pair: fence.pair}}).awaitTransactions(t)
@@ -94,7 +95,7 @@ func walkShare(t *testing.T, brokers [2]*broker, seeds []uint64) {
 
 func (w *shareWalk) rarely(times int) bool { return w.random.IntN(times) == 0 }
 
-func (w *shareWalk) run(t *testing.T, brokers [2]*broker, name string) {
+func (w *shareWalk) run(t *testing.T, brokers [2]*harness.Broker, name string) {
 	configs := append([]string{"share.delivery.count.limit", pick(w.random, "2", "3", "5", "8"), "share.renew.acknowledge.enable", fmt.Sprint(!w.rarely(5))}, longLocks...)
 	switch w.kind {
 	case shareTwoPartitions:
@@ -478,7 +479,7 @@ type shareFence struct {
 	holder *shareMember
 }
 
-func newShareFence(t *testing.T, brokers [2]*broker, name string) *shareFence {
+func newShareFence(t *testing.T, brokers [2]*harness.Broker, name string) *shareFence {
 	f := &shareFence{sharePair: newSharePair(t, brokers, newPair(t, brokers, name, 1), longLocks...)}
 	f.holder = f.member("holder")
 	f.alter(0)

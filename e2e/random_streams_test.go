@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -26,7 +27,7 @@ func TestRandomStreamsGroupsAsKafka(t *testing.T) {
 	settings := append(slices.Clone(walkSettings), "group.streams.initial.rebalance.delay.ms=0", "group.streams.assignment.interval.ms=0",
 		"group.streams.assignor.offload.enable=false", "group.streams.session.timeout.ms=600000", "group.streams.max.session.timeout.ms=600000",
 		"group.streams.num.warmup.replicas=0") // or Kafka reconciles static members with a cached target that lacks their tasks
-	brokers := [2]*broker{startBrokerWithoutDisk(t, settings...), startReference(t, settings...)}
+	brokers := [2]*harness.Broker{startBrokerWithoutDisk(t, settings...), startReference(t, settings...)}
 	topics := []*pair{newPair(t, brokers, "in4", 4), newPair(t, brokers, "in2", 2), newPair(t, brokers, "in1", 1)}
 	for _, name := range []string{"log", "repartition"} {
 		for _, partitions := range []int32{1, 2, 4} {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -21,7 +22,7 @@ func TestRandomTransactionsAsKafka(t *testing.T) {
 	t.Parallel()
 	needJava(t)
 	testutil.Nightly(t, "some minutes")
-	brokers := [2]*broker{startBroker(t, walkSettings...), startReference(t, walkSettings...)}
+	brokers := [2]*harness.Broker{startBroker(t, walkSettings...), startReference(t, walkSettings...)}
 	x := &txnPair{groupPair: &groupPair{pair: newPair(t, brokers, "first", 1), group: "first"}}
 	x.awaitCoordinators(t)
 	x.awaitTransactions(t)

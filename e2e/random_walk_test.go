@@ -20,6 +20,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -102,7 +103,7 @@ func walkSeeds(t *testing.T, many int) []uint64 {
 }
 
 // walkAll makes walks of random operations until they are done or some differ.
-func walkAll(t *testing.T, brokers [2]*broker, topics func() []*pair, name string, many int, operations []operation) {
+func walkAll(t *testing.T, brokers [2]*harness.Broker, topics func() []*pair, name string, many int, operations []operation) {
 	t.Helper()
 	done := walks{ends: map[string]int{}}
 	unique := fmt.Sprint("-", time.Now().UnixNano())
@@ -129,7 +130,7 @@ func walkAll(t *testing.T, brokers [2]*broker, topics func() []*pair, name strin
 	t.Logf("%s: %d walks, %d requests, ends %v", name, done.number, done.requests, done.ends)
 }
 
-func newWalk(t *testing.T, brokers [2]*broker, topics []*pair, seed uint64, name, unique string) *randomWalk {
+func newWalk(t *testing.T, brokers [2]*harness.Broker, topics []*pair, seed uint64, name, unique string) *randomWalk {
 	t.Helper()
 	random := rand.New(rand.NewPCG(seed, 1))
 	g := &groupPair{pair: topics[0], group: fmt.Sprintf("%s-%d%s", name, seed, unique)}
@@ -140,7 +141,7 @@ func newWalk(t *testing.T, brokers [2]*broker, topics []*pair, seed uint64, name
 	dial := func(symbol string) *actor {
 		a := &actor{symbol: symbol}
 		for side, b := range brokers {
-			conn, err := net.Dial("tcp", b.address)
+			conn, err := net.Dial("tcp", b.Address)
 			must(t, err)
 			a.conns[side] = conn
 		}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/harness"
 )
 
 // recodedBatch is a batch of an idempotent producer.
@@ -40,7 +42,7 @@ func storedBatches(records []byte) (shown []string) {
 }
 
 // compareRecoded: a topic's compression.type, and batches in each codec.
-func compareRecoded(t *testing.T, brokers [2]*broker) {
+func compareRecoded(t *testing.T, brokers [2]*harness.Broker) {
 	now := time.Now().UnixMilli()
 	for kind, number := range map[string]byte{"uncompressed": 0, "gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4, "producer": 255} {
 		p := newPair(t, brokers, "recode-"+kind, 1, "compression.type", kind, "max.message.bytes", "5000")

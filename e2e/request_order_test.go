@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -26,7 +27,7 @@ func TestPipelinedAsOneByOne(t *testing.T) {
 		"group.consumer.assignment.interval.ms=0",
 		"auto.create.topics.enable=false", "admin.compatibility=kafka", "super.users=User:ANONYMOUS",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
-	b.awaitInternalTopics()
+	awaitInternalTopics(t, b)
 	for _, seed := range testutil.Seeds(t, testutil.Size(3, 40)) {
 		want := runOrderScript(t, b, seed, false)
 		got := runOrderScript(t, b, seed, true)
@@ -46,8 +47,8 @@ func TestSlowOperatorKeepsTheOrder(t *testing.T) {
 	}
 	t.Parallel()
 	b := startBroker(t, "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")
-	b.createTopic(t, "slow", 1, nil)
-	conn, err := net.Dial("tcp", b.address)
+	b.CreateTopic(t, "slow", 1, nil)
+	conn, err := net.Dial("tcp", b.Address)
 	must(t, err)
 	defer conn.Close()
 	s := &orderScript{random: testutil.Rand(t), topic: "slow"}
@@ -55,14 +56,14 @@ func TestSlowOperatorKeepsTheOrder(t *testing.T) {
 	s.produce()
 	alter, produce := s.requests[0], s.requests[1]
 
-	must(t, b.operator.Signal(syscall.SIGSTOP))
+	must(t, b.Cluster.Operator.Signal(syscall.SIGSTOP))
 	altered := exchange(t, conn, alter).(*kmsg.IncrementalAlterConfigsResponse)
 	must(t, kerr.ErrorForCode(altered.Resources[0].ErrorCode))
 	must(t, write(conn, produce))
-	if end := b.endOffsets(t, s.topic)[0]; end != 0 { // another connection does not wait
+	if end := endOffsets(t, b, s.topic)[0]; end != 0 { // another connection does not wait
 		t.Errorf("the log ends at %d", end)
 	}
-	must(t, b.operator.Signal(syscall.SIGCONT))
+	must(t, b.Cluster.Operator.Signal(syscall.SIGCONT))
 	produced := receive(t, conn, produce).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 	if produced.ErrorCode != kerr.MessageTooLarge.Code {
 		t.Errorf("the Produce did not meet the new limit: %+v", produced)
@@ -70,8 +71,8 @@ func TestSlowOperatorKeepsTheOrder(t *testing.T) {
 }
 
 // runOrderScript returns a line for each answer.
-func runOrderScript(t *testing.T, b *broker, seed uint64, atOnce bool) []string {
-	conn, err := net.Dial("tcp", b.address)
+func runOrderScript(t *testing.T, b *harness.Broker, seed uint64, atOnce bool) []string {
+	conn, err := net.Dial("tcp", b.Address)
 	must(t, err)
 	defer conn.Close()
 	prefix := fmt.Sprintf("%d-%t-", seed, atOnce)

@@ -17,16 +17,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"kaas/internal/testkit/harness"
 )
 
-func (b *broker) resource(name string) string { return filepath.Join(b.logDir, "resources", name) }
-
 // awaitText waits until a resource file has a text in it, and returns the file.
-func (b *broker) awaitText(t *testing.T, name, want string) string {
+func awaitText(t *testing.T, b *harness.Broker, name, want string) string {
 	t.Helper()
 	var text string
 	eventually(t, 20*time.Second, func() error {
-		content, err := os.ReadFile(b.resource(name))
+		content, err := os.ReadFile(manifestPath(b, name))
 		if text = string(content); err == nil && !strings.Contains(text, want) {
 			err = fmt.Errorf("no %q in %s:\n%s", want, name, text)
 		}
@@ -43,32 +43,32 @@ func TestSecondResourceOfATopic(t *testing.T) {
 		t.Skip("Apache Kafka has no resources")
 	}
 	b := startBroker(t)
-	b.createTopic(t, "orders", 1, nil)
-	produced := b.client(t).ProduceSync(testContext(t), &kgo.Record{Topic: "orders", Value: []byte("kept")})
+	b.CreateTopic(t, "orders", 1, nil)
+	produced := b.Client(t).ProduceSync(testContext(t), &kgo.Record{Topic: "orders", Value: []byte("kept")})
 	must(t, produced.FirstErr())
-	original := b.awaitText(t, "kafkatopic-orders.yaml", "Reconciled")
+	original := awaitText(t, b, "kafkatopic-orders.yaml", "Reconciled")
 	copied := strings.NewReplacer("  name: orders\n", "  name: aaa\n", "spec:\n", "spec:\n  topicName: orders\n").Replace(original)
-	must(t, os.WriteFile(b.resource("aaa.yaml"), []byte(copied), 0o644))
-	mustContain(t, b.awaitText(t, "aaa.yaml", "TopicNameConflict"), "belongs to the older KafkaTopic orders")
-	if code := b.stop(); code != 0 {
+	must(t, os.WriteFile(manifestPath(b, "aaa.yaml"), []byte(copied), 0o644))
+	mustContain(t, awaitText(t, b, "aaa.yaml", "TopicNameConflict"), "belongs to the older KafkaTopic orders")
+	if code := b.Stop(); code != 0 {
 		t.Fatalf("exit code %d", code)
 	}
 	// While it does not run, the copy is as it was made: it has the topic's id again.
-	must(t, os.WriteFile(b.resource("aaa.yaml"), []byte(copied), 0o644))
-	b.start()
-	b.awaitText(t, "aaa.yaml", "TopicNameConflict")
-	b.awaitText(t, "kafkatopic-orders.yaml", "Reconciled")
-	must(t, os.Remove(b.resource("aaa.yaml")))
+	must(t, os.WriteFile(manifestPath(b, "aaa.yaml"), []byte(copied), 0o644))
+	b.Start()
+	awaitText(t, b, "aaa.yaml", "TopicNameConflict")
+	awaitText(t, b, "kafkatopic-orders.yaml", "Reconciled")
+	must(t, os.Remove(manifestPath(b, "aaa.yaml")))
 	eventually(t, 20*time.Second, func() error {
-		if strings.Contains(b.stderr.String(), `"resource":"KafkaTopic aaa"`) {
+		if strings.Contains(b.Log(), `"resource":"KafkaTopic aaa"`) {
 			return nil
 		}
 		return errors.New("the copy is not deleted")
 	})
-	if ends := b.endOffsets(t, "orders"); ends[0] != 1 {
+	if ends := endOffsets(t, b, "orders"); ends[0] != 1 {
 		t.Errorf("end offsets %v", ends)
 	}
-	topics, err := b.admin(t).ListTopics(testContext(t), "orders")
+	topics, err := b.Admin(t).ListTopics(testContext(t), "orders")
 	must(t, err)
 	id := topics["orders"].ID
 	mustContain(t, original, base64.RawURLEncoding.EncodeToString(id[:]))
@@ -83,8 +83,8 @@ func TestDeletedUser(t *testing.T) {
 	login := freeAddress(t)
 	b := startBroker(t, "listeners=PLAINTEXT://{address},SASL_PLAINTEXT://"+login, "sasl.enabled.mechanisms=SCRAM-SHA-512", "super.users=User:ANONYMOUS",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "advertised.listeners=PLAINTEXT://{address},SASL_PLAINTEXT://"+login)
-	b.createUser(t, "alice")
-	secret := b.awaitText(t, "secret-alice.yaml", "password:")
+	createUser(t, b, "alice")
+	secret := awaitText(t, b, "secret-alice.yaml", "password:")
 	_, after, _ := strings.Cut(secret, "  password: ")
 	password, _, _ := strings.Cut(after, "\n")
 	password = strings.Trim(password, `"'`)
@@ -98,18 +98,18 @@ func TestDeletedUser(t *testing.T) {
 	}
 	must(t, log())
 	all := kadm.NewACLs().Allow("User:alice").AllowHosts("*").Topics("orders").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
-	created, err := b.admin(t).CreateACLs(testContext(t), all)
+	created, err := b.Admin(t).CreateACLs(testContext(t), all)
 	must(t, err)
 	must(t, created[0].Err)
-	must(t, os.Remove(b.resource("alice.yaml")))
+	must(t, os.Remove(manifestPath(b, "alice.yaml")))
 	eventually(t, 20*time.Second, func() error {
-		if _, err := os.Stat(b.resource("secret-alice.yaml")); err == nil {
+		if _, err := os.Stat(manifestPath(b, "secret-alice.yaml")); err == nil {
 			return errors.New("the Secret is still there")
 		}
 		if log() == nil {
 			return errors.New("the login is still taken")
 		}
-		found, err := b.admin(t).DescribeACLs(testContext(t), all)
+		found, err := b.Admin(t).DescribeACLs(testContext(t), all)
 		if err == nil && len(found[0].Described) > 0 {
 			err = fmt.Errorf("%+v", found[0].Described)
 		}
@@ -150,17 +150,17 @@ func TestGitPull(t *testing.T) {
 	push("topics")
 
 	b := startBroker(t)
-	must(t, exec.Command("rm", "-rf", b.resource("")).Run())
-	if code := b.stop(); code != 0 {
+	must(t, exec.Command("rm", "-rf", manifestPath(b, "")).Run())
+	if code := b.Stop(); code != 0 {
 		t.Fatalf("exit code %d", code)
 	}
-	run(t, nil, git, "clone", "-q", origin, b.resource(""))
-	in(b.resource(""), "config", "filter.kaas.clean", "sed '/^status:/,/^---/{/^---/!d;}'")
-	b.start()
+	run(t, nil, git, "clone", "-q", origin, manifestPath(b, ""))
+	in(manifestPath(b, ""), "config", "filter.kaas.clean", "sed '/^status:/,/^---/{/^---/!d;}'")
+	b.Start()
 	topics := func(want string) {
 		t.Helper()
 		eventually(t, 20*time.Second, func() error {
-			all, err := b.admin(t).ListTopics(testContext(t))
+			all, err := b.Admin(t).ListTopics(testContext(t))
 			if err != nil {
 				return err
 			}
@@ -169,24 +169,24 @@ func TestGitPull(t *testing.T) {
 				got += fmt.Sprintf("%s %d, ", topic.Topic, len(topic.Partitions))
 			}
 			if got != want {
-				return fmt.Errorf("%s, want %s\n%s", got, want, b.stderr)
+				return fmt.Errorf("%s, want %s\n%s", got, want, b.Log())
 			}
 			return nil
 		})
 	}
 	commit := func(what string) {
 		t.Helper()
-		in(b.resource(""), "add", "-A")
-		in(b.resource(""), "commit", "-qm", what)
+		in(manifestPath(b, ""), "add", "-A")
+		in(manifestPath(b, ""), "commit", "-qm", what)
 	}
 	takeOverAndPull := func() (string, error) {
-		out, err := exec.Command("sh", "-c", "cd "+b.resource("")+` && export GIT_AUTHOR_NAME=t GIT_AUTHOR_EMAIL=t@example.org GIT_COMMITTER_NAME=t GIT_COMMITTER_EMAIL=t@example.org
+		out, err := exec.Command("sh", "-c", "cd "+manifestPath(b, "")+` && export GIT_AUTHOR_NAME=t GIT_AUTHOR_EMAIL=t@example.org GIT_COMMITTER_NAME=t GIT_COMMITTER_EMAIL=t@example.org
 git add -A && { git diff --cached --quiet || git commit -qm 'admin requests'; } && git pull -q --no-rebase --no-edit`).CombinedOutput()
 		return string(out), err
 	}
 	topics("old 1, orders 1, ")
-	b.awaitText(t, "orders.yaml", "Reconciled")
-	ids, err := b.admin(t).ListTopics(testContext(t))
+	awaitText(t, b, "orders.yaml", "Reconciled")
+	ids, err := b.Admin(t).ListTopics(testContext(t))
 	must(t, err)
 
 	// Others: one grows, one goes, one comes. Here: one comes by a request.
@@ -194,18 +194,18 @@ git add -A && { git diff --cached --quiet || git commit -qm 'admin requests'; } 
 	must(t, os.Remove(filepath.Join(mine, "old.yaml")))
 	save("new.yaml", manifest("new", 2))
 	push("changes")
-	b.createTopic(t, "requested", 1, nil)
+	b.CreateTopic(t, "requested", 1, nil)
 	if out, err := takeOverAndPull(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	topics("new 2, orders 3, requested 1, ")
-	now, err := b.admin(t).ListTopics(testContext(t))
+	now, err := b.Admin(t).ListTopics(testContext(t))
 	must(t, err)
 	if now["orders"].ID != ids["orders"].ID {
 		t.Errorf("the topic's id was %s and is %s", ids["orders"].ID, now["orders"].ID)
 	}
-	mustContain(t, b.awaitText(t, "orders.yaml", "partitionCount: 3"), "# the shop's\n")
-	in(b.resource(""), "push", "-q", "origin", "HEAD:main")
+	mustContain(t, awaitText(t, b, "orders.yaml", "partitionCount: 3"), "# the shop's\n")
+	in(manifestPath(b, ""), "push", "-q", "origin", "HEAD:main")
 	in(mine, "pull", "-q", "--rebase", "origin", "main")
 	if text := run(t, nil, git, "-C", mine, "show", "HEAD:kafkatopic-requested.yaml"); strings.Contains(text, "status:") || !strings.Contains(text, "partitions: 1") {
 		t.Errorf("in the repository stands\n%s", text)
@@ -214,52 +214,52 @@ git add -A && { git diff --cached --quiet || git commit -qm 'admin requests'; } 
 	// Both change one line: a file with marks of a conflict changes nothing.
 	save("orders.yaml", "# the shop's\n"+manifest("orders", 5))
 	push("five")
-	grown, err := b.admin(t).UpdatePartitions(testContext(t), 4, "orders")
+	grown, err := b.Admin(t).UpdatePartitions(testContext(t), 4, "orders")
 	must(t, err)
 	must(t, grown.Error())
 	if out, err := takeOverAndPull(); err == nil {
 		t.Fatalf("no conflict:\n%s", out)
 	}
-	b.awaitText(t, "orders.yaml", "<<<<<<<")
+	awaitText(t, b, "orders.yaml", "<<<<<<<")
 	eventually(t, 20*time.Second, func() error {
-		if !strings.Contains(b.stderr.String(), "orders.yaml") {
+		if !strings.Contains(b.Log(), "orders.yaml") {
 			return errors.New("the broker says nothing of the broken file")
 		}
 		return nil
 	})
 	topics("new 2, orders 4, requested 1, ")
-	must(t, os.WriteFile(b.resource("orders.yaml"), []byte("# the shop's\n"+manifest("orders", 5)), 0o644))
+	must(t, os.WriteFile(manifestPath(b, "orders.yaml"), []byte("# the shop's\n"+manifest("orders", 5)), 0o644))
 	commit("five it is")
 	topics("new 2, orders 5, requested 1, ")
-	if now, err = b.admin(t).ListTopics(testContext(t)); err != nil || now["orders"].ID != ids["orders"].ID {
+	if now, err = b.Admin(t).ListTopics(testContext(t)); err != nil || now["orders"].ID != ids["orders"].ID {
 		t.Errorf("the topic's id was %s and is %s (%v)", ids["orders"].ID, now["orders"].ID, err)
 	}
 
 	// A rebase that stops half-way has taken away the file of a later commit: the topic stays.
-	in(b.resource(""), "push", "-q", "origin", "HEAD:main")
+	in(manifestPath(b, ""), "push", "-q", "origin", "HEAD:main")
 	in(mine, "pull", "-q", "--rebase", "origin", "main")
 	save("orders.yaml", "# the shop's\n"+manifest("orders", 6))
 	push("six")
-	grown, err = b.admin(t).UpdatePartitions(testContext(t), 7, "orders")
+	grown, err = b.Admin(t).UpdatePartitions(testContext(t), 7, "orders")
 	must(t, err)
 	must(t, grown.Error())
 	commit("seven")
-	b.createTopic(t, "later", 1, nil)
+	b.CreateTopic(t, "later", 1, nil)
 	commit("later")
-	if out, _, err := try(t, nil, git, "-C", b.resource(""), "-c", "user.name=t", "-c", "user.email=t@example.org", "pull", "-q", "--rebase"); err == nil {
+	if out, _, err := try(t, nil, git, "-C", manifestPath(b, ""), "-c", "user.name=t", "-c", "user.email=t@example.org", "pull", "-q", "--rebase"); err == nil {
 		t.Fatalf("no conflict:\n%s", out)
 	}
-	if _, err := os.Stat(b.resource("kafkatopic-later.yaml")); err == nil {
+	if _, err := os.Stat(manifestPath(b, "kafkatopic-later.yaml")); err == nil {
 		t.Fatal("the file of the later commit is there; this test shows nothing")
 	}
 	eventually(t, 20*time.Second, func() error {
-		if !strings.Contains(b.stderr.String(), "a git operation is in progress") {
+		if !strings.Contains(b.Log(), "a git operation is in progress") {
 			return errors.New("nothing is held")
 		}
 		return nil
 	})
 	topics("later 1, new 2, orders 7, requested 1, ")
-	in(b.resource(""), "rebase", "--abort")
-	b.awaitText(t, "kafkatopic-later.yaml", "Reconciled")
+	in(manifestPath(b, ""), "rebase", "--abort")
+	awaitText(t, b, "kafkatopic-later.yaml", "Reconciled")
 	topics("later 1, new 2, orders 7, requested 1, ")
 }

@@ -42,12 +42,12 @@ func TestBadLogins(t *testing.T) {
 	})
 	t.Run("JWKS hangs", s.hangingJWKS)
 	const mostMiB = 512
-	peak := peakResidentMiB(t, s.broker)
+	peak := peakResidentMiB(t, s.Broker)
 	if t.Logf("peak resident memory: %d MiB", peak); peak > mostMiB {
 		t.Errorf("the broker used more than %d MiB", mostMiB)
 	}
 	for _, secret := range []string{"-secret", "eyJ", "PRIVATE KEY"} { // passwords, the start of a JWT, keys
-		if log := s.stderr.String(); strings.Contains(log, secret) {
+		if log := s.Log(); strings.Contains(log, secret) {
 			t.Errorf("the log contains %q", secret)
 		}
 	}
@@ -242,7 +242,7 @@ func (s *secureBroker) halfOpen(t *testing.T, listener string, beginnings ...[]b
 		_, _ = s.dial(t, listener).Write(beginnings[i%len(beginnings)])
 	}
 	s.mustServe(t, listener)
-	t.Logf("peak resident memory: %d MiB", peakResidentMiB(t, s.broker))
+	t.Logf("peak resident memory: %d MiB", peakResidentMiB(t, s.Broker))
 }
 
 // hangingJWKS: tokens with an unknown key id make the broker ask the endpoint, which hangs. They are

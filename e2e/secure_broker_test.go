@@ -35,6 +35,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 )
 
 // certificateAuthority issues certificates. All authorities have the same name, so that a client
@@ -134,7 +135,7 @@ func (i *tokenIssuer) token(t *testing.T, subject string, header, claims map[str
 
 // secureBroker has a listener of each kind, every mechanism, and ACLs.
 type secureBroker struct {
-	*broker
+	*harness.Broker
 	ca        *certificateAuthority
 	issuer    *tokenIssuer
 	listeners map[string]string // addresses by listener name
@@ -177,8 +178,8 @@ func startSecureBroker(t *testing.T, more ...string) *secureBroker {
 		// Kafka's broker and controller talk to each other without a login.
 		settings = append(settings, "super.users=User:admin;User:ANONYMOUS")
 	}
-	s.broker = startBrokerWithoutDisk(t, append(settings, more...)...)
-	s.listeners["PLAINTEXT"] = s.address
+	s.Broker = startBrokerWithoutDisk(t, append(settings, more...)...)
+	s.listeners["PLAINTEXT"] = s.Address
 	s.superUser = kadm.NewClient(s.connect(t, s.login("SASL_PLAINTEXT", credentials{Mechanism: "PLAIN", User: "admin", Password: "admin-secret"})))
 	for user, mechanism := range map[string]kadm.ScramMechanism{"scram256": kadm.ScramSha256, "scram512": kadm.ScramSha512} {
 		altered, err := s.superUser.AlterUserSCRAMs(testContext(t), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: mechanism, Iterations: 4096, Password: user + "-secret"}})
@@ -240,7 +241,7 @@ func (s *secureBroker) connect(t *testing.T, l clientLogin, options ...kgo.Opt) 
 	case "OAUTHBEARER":
 		options = append(options, kgo.SASL(oauth.Auth{Token: l.Token}.AsMechanism()))
 	}
-	return s.client(t, options...)
+	return s.Client(t, options...)
 }
 
 // tryLogin connects once and sends a request.

@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/internal/testkit/harness"
 )
 
 // shareAnswers compares ShareFetch and ShareAcknowledge. The brokers need shareSettings and a cleaner that runs.
-func shareAnswers(t *testing.T, brokers [2]*broker) {
+func shareAnswers(t *testing.T, brokers [2]*harness.Broker) {
 	t.Run("walks", func(t *testing.T) { walkShare(t, brokers, []uint64{0, 1, 2, 3}) })
 	t.Run("lock timeouts", func(t *testing.T) { compareLockTimeouts(t, brokers) })
 	t.Run("deleted locks", func(t *testing.T) { compareDeletedLocks(t, brokers) })
@@ -28,7 +30,7 @@ func acknowledgement(first, last int64, types ...int8) shareRequest {
 }
 
 // compareLockTimeouts lets a batch's lock end twice, which is the group's delivery limit. A late machine gets the same answers.
-func compareLockTimeouts(t *testing.T, brokers [2]*broker) {
+func compareLockTimeouts(t *testing.T, brokers [2]*harness.Broker) {
 	p := newPair(t, brokers, "share-locks", 1)
 	s := newSharePair(t, brokers, p, "share.record.lock.duration.ms", "1000", "share.delivery.count.limit", "2")
 	s.alter(0)
@@ -46,7 +48,7 @@ func compareLockTimeouts(t *testing.T, brokers [2]*broker) {
 // compareDeletedLocks shows a deliberate difference. Locks on deleted records hold back Kafka's start
 // offset, while kaas forgets them. Both brokers ignore an acknowledgement before their start offset,
 // so only Kafka refuses the second one of a later record.
-func compareDeletedLocks(t *testing.T, brokers [2]*broker) {
+func compareDeletedLocks(t *testing.T, brokers [2]*harness.Broker) {
 	p := newPair(t, brokers, "share-deleted-locks", 1)
 	s := newSharePair(t, brokers, p, longLocks...)
 	s.alter(0)
@@ -85,7 +87,7 @@ func compareDeletedLocks(t *testing.T, brokers [2]*broker) {
 }
 
 // compareShareCompaction lets the cleaner remove records that are released, held, and not yet delivered.
-func compareShareCompaction(t *testing.T, brokers [2]*broker) {
+func compareShareCompaction(t *testing.T, brokers [2]*harness.Broker) {
 	p := newPair(t, brokers, "share-compacted", 1, "cleanup.policy", "compact", "segment.bytes", "1048576", "min.cleanable.dirty.ratio", "0.001")
 	s := newSharePair(t, brokers, p, longLocks...)
 	s.alter(0)

@@ -11,11 +11,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/harness"
 )
 
 type shareToolSession struct {
 	*testing.T
-	b *broker
+	b *harness.Broker
 }
 
 // TestShareGroupTools follows one share group through kafka-console-share-consumer, kafka-groups and each action of
@@ -23,14 +25,14 @@ type shareToolSession struct {
 func TestShareGroupTools(t *testing.T) {
 	t.Parallel()
 	s := shareToolSession{t, startBrokerWithoutDisk(t, quickShareGroups...)}
-	s.b.createTopic(t, "jobs", 1, map[string]*string{"retention.ms": ptr("-1")})
-	client := s.b.client(t)
+	s.b.CreateTopic(t, "jobs", 1, map[string]*string{"retention.ms": ptr("-1")})
+	client := s.b.Client(t)
 	for i := range 6 {
 		must(t, client.ProduceSync(testContext(t), &kgo.Record{Topic: "jobs", Value: fmt.Append(nil, "job-", i), Timestamp: time.Date(2025, 1, 1, i, 0, 0, 0, time.UTC)}).FirstErr())
 	}
 	var offsets kadm.Offsets
 	offsets.AddOffset("jobs", 0, 0, -1)
-	eventually(t, time.Minute, func() error { return s.b.admin(t).CommitAllOffsets(testContext(t), "simple", offsets) })
+	eventually(t, time.Minute, func() error { return s.b.Admin(t).CommitAllOffsets(testContext(t), "simple", offsets) })
 	s.tool("kafka-configs --alter --entity-type groups --entity-name workers --add-config share.auto.offset.reset=earliest")
 
 	s.consume("--release", "Delivery:1 job-0", "Delivery:1 job-1", "Delivery:1 job-2", "Delivery:1 job-3", "Delivery:1 job-4", "Delivery:1 job-5")
@@ -54,7 +56,7 @@ func TestShareGroupTools(t *testing.T) {
 	s.reset("--to-earliest --execute", 0, 0)
 	s.reset("--to-latest --execute", 6, 6)
 
-	live := s.b.client(t, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.ClientID("live"))
+	live := s.b.Client(t, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.ClientID("live"))
 	s.await("--describe --group workers --members --verbose", `workers \S+ /127\.\S+ live 1 \d+ jobs:0`)
 	s.await("--describe --group workers --state --verbose", `workers \S+ \(\d+\) Stable \d+ \d+ 1`)
 	s.refused("--reset-offsets --group workers --topic jobs --to-earliest --execute", "not empty")
@@ -74,7 +76,7 @@ func TestShareGroupTools(t *testing.T) {
 func (s shareToolSession) tool(command string) string {
 	s.Helper()
 	words := strings.Fields(command)
-	return kafkaTool(s.T, nil, words[0], append(words[1:], "--bootstrap-server", s.b.address)...)
+	return kafkaTool(s.T, nil, words[0], append(words[1:], "--bootstrap-server", s.b.Address)...)
 }
 
 func (s shareToolSession) consume(flag string, wanted ...string) {
@@ -102,7 +104,7 @@ func (s shareToolSession) reset(arguments string, shown, start int) {
 
 func (s shareToolSession) refused(arguments, reason string) {
 	s.Helper()
-	answer := runTool(s.T, "", "kafka-share-groups", append(strings.Fields(arguments), "--bootstrap-server", s.b.address)...)
+	answer := runTool(s.T, "", "kafka-share-groups", append(strings.Fields(arguments), "--bootstrap-server", s.b.Address)...)
 	if !strings.Contains(strings.ToLower(answer.Stdout+answer.Stderr), reason) {
 		s.Errorf("%s should say %q: %+v", arguments, reason, answer)
 	}

@@ -19,25 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/e2e/process"
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
-
-// startPeer adds a broker with b's settings to its cluster.
-func (b *broker) startPeer(node int) *broker {
-	b.t.Helper()
-	peer := *b
-	peer.address, peer.stderr = freeAddress(b.t), &process.Tail{}
-	peer.flags = append(slices.Clone(b.flags), "--override", fmt.Sprint("node.id=", node), "--override", "listeners=PLAINTEXT://"+peer.address)
-	peer.start()
-	b.t.Cleanup(func() {
-		peer.kill9()
-		if b.t.Failed() {
-			b.t.Logf("last words of broker %d:\n%s", node, peer.stderr)
-		}
-	})
-	return &peer
-}
 
 func setGroupConfig(t *testing.T, conn net.Conn, group, key, value string) {
 	t.Helper()
@@ -47,9 +31,9 @@ func setGroupConfig(t *testing.T, conn net.Conn, group, key, value string) {
 	must(t, kerr.ErrorForCode(r.Resources[0].ErrorCode))
 }
 
-func (b *broker) streamsConn(t *testing.T) net.Conn {
+func streamsConn(t *testing.T, b *harness.Broker) net.Conn {
 	t.Helper()
-	conn, err := net.Dial("tcp", b.address)
+	conn, err := net.Dial("tcp", b.Address)
 	must(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
@@ -63,13 +47,13 @@ func TestStreamsMigrationAndStandbys(t *testing.T) {
 	t.Parallel()
 	needJava(t)
 	b := startBroker(t, wordCountSettings...)
-	b.createTopic(t, "lines", 2, nil)
-	b.createTopic(t, "counts", 2, nil)
-	setGroupConfig(t, b.streamsConn(t), "word-count", "streams.num.standby.replicas", "1")
+	b.CreateTopic(t, "lines", 2, nil)
+	b.CreateTopic(t, "counts", 2, nil)
+	setGroupConfig(t, streamsConn(t, b), "word-count", "streams.num.standby.replicas", "1")
 	state, random, written := t.TempDir(), rand.New(rand.NewPCG(1, 0)), map[string]int{}
-	counts, producer := newCounts(t, b), b.client(t)
+	counts, producer := newCounts(t, b), b.Client(t)
 	start := func(instance string, settings ...string) *javaProgram {
-		return startJava(t, "-Xmx256M", "WordCount", append([]string{b.address, "word-count", filepath.Join(state, instance), "lines", "counts", "num.stream.threads=1"}, settings...)...)
+		return startJava(t, "-Xmx256M", "WordCount", append([]string{b.Address, "word-count", filepath.Join(state, instance), "lines", "counts", "num.stream.threads=1"}, settings...)...)
 	}
 	countMore := func() {
 		t.Helper()
@@ -112,9 +96,9 @@ func TestStreamsMigrationAndStandbys(t *testing.T) {
 }
 
 // listedAs returns a group's type and state.
-func listedAs(t *testing.T, b *broker, group string) string {
+func listedAs(t *testing.T, b *harness.Broker, group string) string {
 	t.Helper()
-	conn, err := net.Dial("tcp", b.address)
+	conn, err := net.Dial("tcp", b.Address)
 	must(t, err)
 	defer conn.Close()
 	for _, g := range exchange(t, conn, &kmsg.ListGroupsRequest{Version: 5}).(*kmsg.ListGroupsResponse).Groups {
@@ -199,11 +183,11 @@ func TestStreamsTopicsNeedTheClientsRights(t *testing.T) {
 		"listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "admin.compatibility=kafka", "audit.log.enable=true", "auto.create.topics.enable=false",
 		"group.streams.min.heartbeat.interval.ms=50", "group.streams.heartbeat.interval.ms=50", "group.streams.initial.rebalance.delay.ms=0")
-	b.createTopic(t, guardedName, 1, nil)
+	b.CreateTopic(t, guardedName, 1, nil)
 	prepareGuarded(t, b)
 	conn, join := loginWithoutRights(t, login), countingJoin("app", "m", guardedName)
 	grant := func(acls *kadm.ACLBuilder, operation kadm.ACLOperation) {
-		created, err := b.admin(t).CreateACLs(testContext(t), acls.ResourcePatternType(kadm.ACLPatternPrefixed).Operations(operation).Allow("User:nobody").AllowHosts("*"))
+		created, err := b.Admin(t).CreateACLs(testContext(t), acls.ResourcePatternType(kadm.ACLPatternPrefixed).Operations(operation).Allow("User:nobody").AllowHosts("*"))
 		must(t, err)
 		must(t, created[0].Err)
 	}
@@ -217,7 +201,7 @@ func TestStreamsTopicsNeedTheClientsRights(t *testing.T) {
 	awaitJoin(t, conn, join, func(r *kmsg.StreamsGroupHeartbeatResponse) bool {
 		return strings.Contains(fmt.Sprint(r.Status), "Unauthorized to CREATE on topics app-counts-changelog.")
 	})
-	topics, err := b.admin(t).ListTopics(testContext(t))
+	topics, err := b.Admin(t).ListTopics(testContext(t))
 	must(t, err)
 	if names := topics.Names(); !slices.Equal(names, []string{guardedName}) {
 		t.Errorf("the topics are %v", names)
@@ -228,7 +212,7 @@ func TestStreamsTopicsNeedTheClientsRights(t *testing.T) {
 		return
 	}
 	eventually(t, 30*time.Second, func() error {
-		for line := range strings.Lines(b.stderr.String()) {
+		for line := range strings.Lines(b.Log()) {
 			if strings.Contains(line, `"event":"change","principal":"User:nobody"`) && strings.Contains(line, `"request":"CreateTopics"`) &&
 				strings.Contains(line, "app-counts-changelog") && strings.Contains(line, `"result":"NONE"`) {
 				return nil

@@ -20,7 +20,7 @@ func TestStreamsGroupTool(t *testing.T) {
 	t.Parallel()
 	needJava(t)
 	b := startBrokerWithoutDisk(t, "group.streams.initial.rebalance.delay.ms=0", "group.streams.session.timeout.ms=600000", "group.streams.max.session.timeout.ms=600000")
-	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.address}}
+	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.Address}}
 	tool := func(arguments ...string) string {
 		t.Helper()
 		return s.tool(t, "", "kafka-streams-groups", arguments...)
@@ -30,11 +30,11 @@ func TestStreamsGroupTool(t *testing.T) {
 		answer := runTool(t, "", "kafka-streams-groups", append(slices.Clone(s.bootstrap), arguments...)...)
 		return answer.Stdout + answer.Stderr
 	}
-	b.createTopic(t, "lines", 1, nil)
+	b.CreateTopic(t, "lines", 1, nil)
 	for range 10 {
-		must(t, b.client(t).ProduceSync(testContext(t), &kgo.Record{Topic: "lines"}).FirstErr())
+		must(t, b.Client(t).ProduceSync(testContext(t), &kgo.Record{Topic: "lines"}).FirstErr())
 	}
-	admin, conn := b.admin(t), b.streamsConn(t)
+	admin, conn := b.Admin(t), streamsConn(t, b)
 	eventually(t, time.Minute, func() error { return admin.FindGroupCoordinators(testContext(t), "app").Error() })
 	joined := awaitJoin(t, conn, countingJoin("app", "m", "lines"), hasTasks)
 	commit := &kmsg.OffsetCommitRequest{Version: 9, Group: "app", MemberID: "m", Generation: joined.MemberEpoch,
@@ -51,7 +51,7 @@ func TestStreamsGroupTool(t *testing.T) {
 	expectTopics := func(want ...string) {
 		t.Helper()
 		eventually(t, 30*time.Second, func() error {
-			topics, err := b.admin(t).ListTopics(testContext(t))
+			topics, err := b.Admin(t).ListTopics(testContext(t))
 			if err == nil && !slices.Equal(topics.Names(), want) {
 				return fmt.Errorf("the topics are %v, want %v", topics.Names(), want)
 			}
@@ -62,7 +62,7 @@ func TestStreamsGroupTool(t *testing.T) {
 	mustBeRows(t, tool("--list"), "app")
 	mustBeRows(t, tool("--list", "--state", "Stable"), "app Stable")
 	mustBeRows(t, tool("--list", "--state", "Empty,NotReady"))
-	mustContain(t, tool("--describe", "--group", "app", "--state", "--verbose"), "Stable", b.address)
+	mustContain(t, tool("--describe", "--group", "app", "--state", "--verbose"), "Stable", b.Address)
 	mustContain(t, tool("--describe", "--group", "app", "--members", "--verbose"), "process-m", "ACTIVE: 0:[0]; 1:[0];")
 	mustBeRows(t, tool("--describe", "--all-groups", "--offsets"), "app app-words-repartition 0 0", "app lines 0 6")
 	mustContain(t, refused("--describe", "--group", "app", "--topology"), "No topology description is stored")

@@ -76,7 +76,7 @@ func testFullThinPool(t *testing.T, pool thinPool) {
 	b := startOne(t, t.TempDir(), false, nil, "log.dirs="+logDir,
 		"log.flush.offset.checkpoint.interval.ms=2000")
 	ctx := testContext(t)
-	b.createTopic(t, "t", 2, nil)
+	b.CreateTopic(t, "t", 2, nil)
 	c := newVolumeClient(t, b, "t", topicIDOf(t, b, "t"))
 	readIntact := func(offset int64) error {
 		batches, err := c.fetchBatches(ctx, 0, offset)
@@ -90,8 +90,8 @@ func testFullThinPool(t *testing.T, pool thinPool) {
 	for range synced {
 		must(t, c.produce(ctx, 0, recordBytes, uncompressed))
 	}
-	b.stop() // it syncs the log
-	b.start()
+	b.Stop() // it syncs the log
+	b.Start()
 	c = newVolumeClient(t, b, c.topic, c.id)
 	// The journal gets its blocks. XFS would allocate ahead for the log, so this is another one.
 	must(t, c.produce(ctx, 1, recordBytes, uncompressed))
@@ -99,7 +99,7 @@ func testFullThinPool(t *testing.T, pool thinPool) {
 	free := pool.fill()
 	must(t, c.produce(ctx, 0, recordBytes, uncompressed))
 	eventually(t, time.Minute, func() error {
-		if !strings.Contains(b.stderr.String(), `still offline","topic":"t","partition":0`) {
+		if !strings.Contains(b.Log(), `still offline","topic":"t","partition":0`) {
 			return errors.New("no recovery has failed")
 		}
 		return nil
@@ -117,7 +117,7 @@ func testFullThinPool(t *testing.T, pool thinPool) {
 	for offset := range int64(records + 1) {
 		must(t, readIntact(offset))
 	}
-	if end := b.endOffsets(t, "t")[0]; end != records+1 {
+	if end := endOffsets(t, b, "t")[0]; end != records+1 {
 		t.Errorf("the log ends at %d, want %d", end, records+1)
 	}
 }

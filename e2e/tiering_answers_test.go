@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/s3env"
 	"kaas/internal/testkit/testutil"
 )
@@ -31,7 +32,7 @@ const (
 var tieringSettings = []string{"remote.log.storage.system.enable=true", "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0",
 	"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"}
 
-func startTieringKafka(t *testing.T) *broker {
+func startTieringKafka(t *testing.T) *harness.Broker {
 	return startReference(t, append([]string{
 		"remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage", "rsm.config.dir=" + t.TempDir(),
 		"remote.log.metadata.manager.listener.name=PLAINTEXT", "remote.log.manager.task.interval.ms=200",
@@ -48,7 +49,7 @@ func TestTieringAsKafka(t *testing.T) {
 	must(t, err)
 	t.Cleanup(server.Stop)
 	must(t, s3env.Setenv(server.Endpoint))
-	brokers := [2]*broker{startBroker(t, append([]string{"object.storage.url=s3://kaas/tiering", "object.storage.interval.ms=100"}, tieringSettings...)...), startTieringKafka(t)}
+	brokers := [2]*harness.Broker{startBroker(t, append([]string{"object.storage.url=s3://kaas/tiering", "object.storage.interval.ms=100"}, tieringSettings...)...), startTieringKafka(t)}
 	began := time.Now().Add(-time.Hour).UnixMilli()
 	for name, script := range tieringScripts {
 		t.Run(name, func(t *testing.T) {
@@ -74,7 +75,7 @@ var tieringScripts = map[string]func(*tieringScript){
 // tieringScript uses partition 0 of one topic, and notes a line for each answer.
 type tieringScript struct {
 	t       *testing.T
-	b       *broker
+	b       *harness.Broker
 	conn    net.Conn
 	topic   string
 	beganMs int64 // the timestamps of the records count from here
@@ -82,8 +83,8 @@ type tieringScript struct {
 	said    []string
 }
 
-func runTieringScript(t *testing.T, b *broker, topic string, beganMs int64, script func(*tieringScript)) []string {
-	conn, err := net.Dial("tcp", b.address)
+func runTieringScript(t *testing.T, b *harness.Broker, topic string, beganMs int64, script func(*tieringScript)) []string {
+	conn, err := net.Dial("tcp", b.Address)
 	must(t, err)
 	defer conn.Close()
 	s := &tieringScript{t: t, b: b, conn: conn, topic: topic, beganMs: beganMs}
@@ -112,7 +113,7 @@ func configMap(pairs string) map[string]*string {
 }
 
 func (s *tieringScript) create(configs string) {
-	s.b.createTopic(s.t, s.topic, 1, configMap("segment.bytes=1048576 "+configs))
+	s.b.CreateTopic(s.t, s.topic, 1, configMap("segment.bytes=1048576 "+configs))
 	s.await(latestOffset, 0)
 }
 
@@ -148,7 +149,7 @@ func (s *tieringScript) lookUp(version int16, isolation int8, timestamp int64) k
 	for attempt := 1; ; attempt++ {
 		answer := exchange(s.t, s.conn, request).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
 		// Rarely Kafka ends a remote lookup with this retriable code, long before the timeout. kaas gets no second try.
-		if !s.b.reference || answer.ErrorCode != kerr.RequestTimedOut.Code || attempt == 3 {
+		if !s.b.Kafka || answer.ErrorCode != kerr.RequestTimedOut.Code || attempt == 3 {
 			return answer
 		}
 	}
@@ -158,7 +159,7 @@ func (s *tieringScript) await(timestamp, want int64) {
 	s.t.Helper()
 	eventually(s.t, time.Minute, func() error {
 		if got := s.lookUp(11, 0, timestamp); got.ErrorCode != 0 || got.Offset != want {
-			return fmt.Errorf("%s (Kafka: %t): ListOffsets for %d gives %+v, want %d", s.stage, s.b.reference, timestamp, got, want)
+			return fmt.Errorf("%s (Kafka: %t): ListOffsets for %d gives %+v, want %d", s.stage, s.b.Kafka, timestamp, got, want)
 		}
 		return nil
 	})
@@ -175,7 +176,7 @@ func (s *tieringScript) noteOffsets(version int16, isolation int8, timesMs ...in
 		if answer.Timestamp > 0 {
 			answer.Timestamp = min(answer.Timestamp-s.beganMs, 1_000_000) // a marker has the broker's time
 		}
-		if s.b.reference && ms == latestTieredOffset && answer.Offset < s.lookUp(version, isolation, earliestOffset).Offset {
+		if s.b.Kafka && ms == latestTieredOffset && answer.Offset < s.lookUp(version, isolation, earliestOffset).Offset {
 			answer.Offset, answer.LeaderEpoch = -1, -1 // Kafka still names the offset after it is deleted
 		}
 		s.note("ListOffsets v%d isolation %d for %d: %s offset %d time %d epoch %d", version, isolation, ms, codeName(answer.ErrorCode), answer.Offset, answer.Timestamp, answer.LeaderEpoch)
@@ -185,7 +186,7 @@ func (s *tieringScript) noteOffsets(version int16, isolation int8, timesMs ...in
 // wantMaxTimestamp states a deliberate difference: Kafka looks for the largest timestamp in local segments only.
 func (s *tieringScript) wantMaxTimestamp(offset, kafkasOffset int64) {
 	s.t.Helper()
-	if s.b.reference {
+	if s.b.Kafka {
 		offset = kafkasOffset
 	}
 	s.await(maxTimestampOffset, offset)
@@ -284,7 +285,7 @@ func (s *tieringScript) transactions() {
 	s.create("remote.storage.enable=true local.retention.bytes=1")
 	var written int64
 	begin := func(name string) *kgo.Client {
-		client := s.b.client(s.t, kgo.TransactionalID(name), kgo.TransactionTimeout(5*time.Minute))
+		client := s.b.Client(s.t, kgo.TransactionalID(name), kgo.TransactionTimeout(5*time.Minute))
 		must(s.t, client.BeginTransaction())
 		must(s.t, client.ProduceSync(testContext(s.t), &kgo.Record{Topic: s.topic, Value: []byte(name), Timestamp: time.UnixMilli(s.beganMs)}).FirstErr())
 		written++
@@ -406,12 +407,12 @@ func (s *tieringScript) configs() {
 		tiered + "remote.log.copy.disable=true", tiered + "remote.log.copy.disable=true local.retention.ms=1000", tiered + "remote.log.copy.disable=true local.retention.ms=1000 retention.ms=1000",
 		tiered + "remote.log.copy.disable=true local.retention.bytes=1000", tiered + "cleanup.policy=",
 	} {
-		answers, err := s.b.admin(s.t).ValidateCreateTopics(testContext(s.t), 1, 1, configMap(configs), "refused")
+		answers, err := s.b.Admin(s.t).ValidateCreateTopics(testContext(s.t), 1, 1, configMap(configs), "refused")
 		must(s.t, err)
 		s.note("create with %s: %v", configs, answers["refused"].Err)
 		s.alter(configs, true)
 	}
-	admin := s.b.admin(s.t)
+	admin := s.b.Admin(s.t)
 	topic, err := admin.DescribeTopicConfigs(testContext(s.t), s.topic)
 	must(s.t, err)
 	s.noteConfigs(topic[0], "remote.storage.enable", "local.retention.ms", "local.retention.bytes", "remote.log.copy.disable", "remote.log.delete.on.disable")

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/harness"
 )
 
 // txnPair is a pair of brokers with the producer ids that they gave.
@@ -307,7 +309,7 @@ func (x *txnPair) look(t *testing.T, what, id string) {
 
 // transactionAnswers walks through transactions of both kinds, those whose client adds
 // partitions and those of KIP-890, in good and bad ways, by every version.
-func transactionAnswers(t *testing.T, brokers [2]*broker) {
+func transactionAnswers(t *testing.T, brokers [2]*harness.Broker) {
 	unique := fmt.Sprint("-", time.Now().UnixNano())
 	x := &txnPair{groupPair: &groupPair{pair: newPair(t, brokers, "txn"+unique, 2), group: "txn-group" + unique}, unique: unique}
 	x.awaitCoordinators(t)

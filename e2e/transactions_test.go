@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -43,9 +44,9 @@ func TestExactlyOnceOverKills(t *testing.T) {
 	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	b := startBroker(t, "transaction.abort.timed.out.transaction.cleanup.interval.ms=500")
-	b.createTopic(t, "in", loopPartitions, nil)
-	b.createTopic(t, "out", loopPartitions, nil)
-	input := b.client(t, kgo.DefaultProduceTopic("in"))
+	b.CreateTopic(t, "in", loopPartitions, nil)
+	b.CreateTopic(t, "out", loopPartitions, nil)
+	input := b.Client(t, kgo.DefaultProduceTopic("in"))
 	for number := range uint64(loopInputs) {
 		input.Produce(testContext(t), &kgo.Record{Value: binary.BigEndian.AppendUint64(nil, number)}, nil)
 	}
@@ -60,14 +61,14 @@ func TestExactlyOnceOverKills(t *testing.T) {
 			// program starts again then, as one would.
 			var err error
 			for ctx.Err() == nil {
-				if err = copyInTransactions(ctx, b.address, fmt.Sprint("worker-", worker), &copied); err != nil {
+				if err = copyInTransactions(ctx, b.Address, fmt.Sprint("worker-", worker), &copied); err != nil {
 					restarts.Add(1)
 				}
 			}
 			done <- err
 		}()
 	}
-	admin := b.admin(t)
+	admin := b.Admin(t)
 	for range loopKills {
 		wanted := copied.Load() + 200 + random.Int64N(900)
 		eventually(t, 60*time.Second, func() error {
@@ -88,8 +89,8 @@ func TestExactlyOnceOverKills(t *testing.T) {
 			}
 			return nil
 		})
-		b.kill9()
-		b.start()
+		b.Kill()
+		b.Start()
 	}
 	seen := readCommitted(t, b, "out", int(loopInputs))
 	stop()
@@ -187,9 +188,9 @@ func copyInTransactions(ctx context.Context, address, id string, copied *atomic.
 
 // readCommitted counts the numbers in a topic until all have been seen and nothing
 // more comes.
-func readCommitted(t *testing.T, b *broker, topic string, numbers int) map[uint64]int {
+func readCommitted(t *testing.T, b *harness.Broker, topic string, numbers int) map[uint64]int {
 	t.Helper()
-	consumer := b.client(t, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	consumer := b.Client(t, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	seen := map[uint64]int{}
 	read := func(wait time.Duration) int {
 		ctx, cancel := context.WithTimeout(testContext(t), wait)
@@ -203,7 +204,7 @@ func readCommitted(t *testing.T, b *broker, topic string, numbers int) map[uint6
 	}
 	for vain := 0; len(seen) < numbers; vain++ { // counted, not timed: the machine may have stood still
 		if vain == 90 {
-			t.Fatalf("%d of %d numbers are committed; %s", len(seen), numbers, openTransactions(t, b.admin(t)))
+			t.Fatalf("%d of %d numbers are committed; %s", len(seen), numbers, openTransactions(t, b.Admin(t)))
 		}
 		if read(time.Second) > 0 {
 			vain = 0
@@ -219,8 +220,8 @@ func TestKafkaTransactionTools(t *testing.T) {
 	t.Parallel()
 	needJava(t)
 	b := startBrokerWithoutDisk(t)
-	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.address}}
-	b.createTopic(t, "load", 2, nil)
+	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.Address}}
+	b.CreateTopic(t, "load", 2, nil)
 	const records = 20_000
 	out := s.tool(t, "", "kafka-producer-perf-test", "--topic", "load", "--num-records", fmt.Sprint(records), "--record-size", "100",
 		"--throughput", "-1", "--transactional-id", "perf", "--transaction-duration-ms", "50")
@@ -232,7 +233,7 @@ func TestKafkaTransactionTools(t *testing.T) {
 	}
 
 	// A transaction that stays open is found, and aborted.
-	client := b.client(t, kgo.TransactionalID("hanging"), kgo.DefaultProduceTopic("load"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client := b.Client(t, kgo.TransactionalID("hanging"), kgo.DefaultProduceTopic("load"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	must(t, client.BeginTransaction())
 	must(t, client.ProduceSync(testContext(t), &kgo.Record{Value: []byte("open")}).FirstErr())
 	out = s.tool(t, "", "kafka-transactions", "list")
@@ -269,10 +270,10 @@ func TestHangingTransaction(t *testing.T) {
 	needJava(t)
 	// With the verification the broker refuses to make one.
 	b := startBroker(t, "transaction.partition.verification.enable=false")
-	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.address}}
-	b.createTopic(t, "load", 2, nil)
+	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.Address}}
+	b.CreateTopic(t, "load", 2, nil)
 	for _, id := range []string{"open", "idle"} {
-		client := b.client(t, kgo.TransactionalID(id), kgo.DefaultProduceTopic("load"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		client := b.Client(t, kgo.TransactionalID(id), kgo.DefaultProduceTopic("load"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		must(t, client.BeginTransaction())
 		must(t, client.ProduceSync(testContext(t), &kgo.Record{Value: []byte("open")}).FirstErr())
 		if id == "idle" {
@@ -280,10 +281,10 @@ func TestHangingTransaction(t *testing.T) {
 		}
 	}
 	p := pair{topic: "load"}
-	metadata, err := b.admin(t).Metadata(testContext(t), "load")
+	metadata, err := b.Admin(t).Metadata(testContext(t), "load")
 	must(t, err)
 	p.ids[0] = [16]byte(metadata.Topics["load"].ID)
-	conn, err := net.Dial("tcp", b.address)
+	conn, err := net.Dial("tcp", b.Address)
 	must(t, err)
 	defer conn.Close()
 	const producerID, producerEpoch = 777_777, 3
@@ -298,15 +299,15 @@ func TestHangingTransaction(t *testing.T) {
 	if code := exchange(t, conn, request).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode; code != 0 {
 		t.Fatalf("error %d", code)
 	}
-	plain := b.client(t, kgo.DefaultProduceTopic("load"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	plain := b.Client(t, kgo.DefaultProduceTopic("load"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	must(t, plain.ProduceSync(testContext(t), &kgo.Record{Partition: 1, Value: []byte("behind")}).FirstErr())
 	stable := func() int64 {
-		offsets, err := b.admin(t).ListCommittedOffsets(testContext(t), "load")
+		offsets, err := b.Admin(t).ListCommittedOffsets(testContext(t), "load")
 		must(t, err)
 		at, _ := offsets.Lookup("load", 1)
 		return at.Offset
 	}
-	start := b.endOffsets(t, "load")[1] - 2
+	start := endOffsets(t, b, "load")[1] - 2
 	if at := stable(); at != start {
 		t.Fatalf("the last stable offset is %d, the hanging transaction begins at %d", at, start)
 	}
@@ -329,7 +330,7 @@ func TestHangingTransaction(t *testing.T) {
 	if found := find("--topic", "load"); len(found) != 0 {
 		t.Fatalf("still found: %q", found)
 	}
-	if at, end := stable(), b.endOffsets(t, "load")[1]; at != end || end != start+3 {
+	if at, end := stable(), endOffsets(t, b, "load")[1]; at != end || end != start+3 {
 		t.Fatalf("the last stable offset is %d of %d; the marker should stand at %d", at, end, start+2)
 	}
 	out := s.tool(t, "", "kafka-console-consumer", "--topic", "load", "--partition", "1", "--offset", "0", "--max-messages", "1", "--timeout-ms", "30000", "--isolation-level", "read_committed")
@@ -369,8 +370,8 @@ func TestVerifiableTools(t *testing.T) {
 	t.Parallel()
 	needJava(t)
 	b := startBroker(t)
-	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.address}}
-	b.createTopic(t, "verified", 3, nil)
+	s := toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.Address}}
+	b.CreateTopic(t, "verified", 3, nil)
 	type event struct {
 		Name               string
 		Sent, Acked, Count int64
@@ -435,7 +436,7 @@ func TestVerifiableTools(t *testing.T) {
 		if read != records || consumed != records {
 			t.Errorf("%s: %d records were read and %d reported of %d", protocol, read, consumed, records)
 		}
-		if ends := b.endOffsets(t, "verified"); !maps.Equal(committed, ends) {
+		if ends := endOffsets(t, b, "verified"); !maps.Equal(committed, ends) {
 			t.Errorf("%s: committed are %v of %v", protocol, committed, ends)
 		}
 	}
@@ -448,17 +449,17 @@ func TestJavaExactlyOnceOverKills(t *testing.T) {
 	t.Parallel()
 	needJava(t)
 	b := startBroker(t)
-	b.createTopic(t, "in", 1, nil)
-	b.createTopic(t, "out", 1, nil)
+	b.CreateTopic(t, "in", 1, nil)
+	b.CreateTopic(t, "out", 1, nil)
 	const records = 30_000
-	input := b.client(t, kgo.DefaultProduceTopic("in"))
+	input := b.Client(t, kgo.DefaultProduceTopic("in"))
 	for number := range uint64(records) {
 		input.Produce(testContext(t), &kgo.Record{Value: []byte(fmt.Sprintf("%08d", number))}, nil)
 	}
 	must(t, input.Flush(testContext(t)))
 	finished := make(chan string, 1)
 	go func() {
-		stdout, stderr, err := try(t, nil, fromRoot(t, "e2e/kafka/tool"), "org.apache.kafka.tools.TransactionalMessageCopier", "--broker-list", b.address,
+		stdout, stderr, err := try(t, nil, fromRoot(t, "e2e/kafka/tool"), "org.apache.kafka.tools.TransactionalMessageCopier", "--broker-list", b.Address,
 			"--transactional-id", "copier", "--consumer-group", "copiers", "--input-topic", "in", "--input-partition", "0", "--output-topic", "out",
 			"--max-messages", fmt.Sprint(records), "--transaction-size", "50", "--group-mode", "--use-group-metadata")
 		if err != nil {
@@ -468,7 +469,7 @@ func TestJavaExactlyOnceOverKills(t *testing.T) {
 	}()
 	kills := 0
 	for done := false; !done && kills < loopKills; {
-		before := b.endOffsets(t, "out")[0]
+		before := endOffsets(t, b, "out")[0]
 		eventually(t, 60*time.Second, func() error {
 			select {
 			case out := <-finished:
@@ -477,19 +478,19 @@ func TestJavaExactlyOnceOverKills(t *testing.T) {
 				return nil
 			default:
 			}
-			if end := b.endOffsets(t, "out")[0]; end < before+200 {
+			if end := endOffsets(t, b, "out")[0]; end < before+200 {
 				return fmt.Errorf("the copies end at %d", end)
 			}
 			return nil
 		})
 		if !done {
-			b.kill9()
-			b.start()
+			b.Kill()
+			b.Start()
 			kills++
 		}
 	}
 	mustContain(t, <-finished, `"stage":"ShutdownComplete"`, fmt.Sprintf(`"totalProcessed":%d`, records))
-	consumer := b.client(t, kgo.ConsumeTopics("out"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	consumer := b.Client(t, kgo.ConsumeTopics("out"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	for next := 0; next < records; {
 		fetches := consumer.PollFetches(testContext(t))
 		must(t, fetches.Err())

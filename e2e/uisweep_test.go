@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/harness"
 )
 
 // TestUserInterfaceTraffic asks for what the pages of a web interface show, with
@@ -16,7 +18,7 @@ import (
 func TestUserInterfaceTraffic(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
-	u := &uiPages{b: b, admin: kadm.NewClient(b.client(t, kgo.MetadataMinAge(10*time.Millisecond)))}
+	u := &uiPages{b: b, admin: kadm.NewClient(b.Client(t, kgo.MetadataMinAge(10*time.Millisecond)))}
 	u.overview(t, nil, nil)
 	u.createTopic(t)
 	u.overview(t, map[string]int64{"orders": 0}, nil)
@@ -30,7 +32,7 @@ func TestUserInterfaceTraffic(t *testing.T) {
 }
 
 type uiPages struct {
-	b     *broker
+	b     *harness.Broker
 	admin *kadm.Client
 }
 
@@ -129,7 +131,7 @@ func (u *uiPages) createTopic(t *testing.T) {
 // messages is the page that shows records: some are produced, searched by time, and read.
 func (u *uiPages) messages(t *testing.T) {
 	t.Helper()
-	client := u.b.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client := u.b.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	begin := time.Now().Add(-time.Hour).Truncate(time.Millisecond)
 	for i := range 90 {
 		client.Produce(testContext(t), &kgo.Record{Topic: "orders", Partition: int32(i % 3), Value: fmt.Append(nil, i), Timestamp: begin.Add(time.Duration(i/3) * time.Minute)}, func(_ *kgo.Record, err error) {
@@ -146,7 +148,7 @@ func (u *uiPages) messages(t *testing.T) {
 			t.Errorf("%+v", at)
 		}
 	}
-	reader := u.b.client(t, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"orders": {2: kgo.NewOffset().At(29)}}))
+	reader := u.b.Client(t, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"orders": {2: kgo.NewOffset().At(29)}}))
 	records := reader.PollFetches(testContext(t)).Records()
 	if len(records) != 1 || string(records[0].Value) != "89" {
 		t.Errorf("%v", records)

@@ -20,16 +20,16 @@ func TestUserTools(t *testing.T) {
 	login := freeAddress(t)
 	b := startBroker(t, "listeners=PLAINTEXT://{address},SASL_PLAINTEXT://"+login, "sasl.enabled.mechanisms=SCRAM-SHA-512", "super.users=User:ANONYMOUS",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "advertised.listeners=PLAINTEXT://{address},SASL_PLAINTEXT://"+login)
-	u := userSession{toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.address}}, login}
-	b.createUser(t, "alice")
+	u := userSession{toolSession{b: b, bootstrap: []string{"--bootstrap-server", b.Address}}, login}
+	createUser(t, b, "alice")
 	t.Run("passwords", u.passwords)
 	t.Run("acls", u.acls)
 	t.Run("denied", u.denied)
 	t.Run("quotas", u.quotas)
-	if code := b.stop(); code != 0 && !targetIsKafka() {
+	if code := b.Stop(); code != 0 && !targetIsKafka() {
 		t.Fatalf("exit code %d", code)
 	}
-	b.start()
+	b.Start()
 	t.Run("restarted", u.restarted)
 }
 
@@ -138,7 +138,7 @@ func (u userSession) quotasRestarted(t *testing.T) {
 		return
 	}
 	u.written(t, "alice.yaml", "kaas.io/quota-override: consumer_byte_rate=1073741824\n")
-	edit := func(old, new string) { u.b.editManifest(t, "alice.yaml", old, new) }
+	edit := func(old, new string) { editManifest(t, u.b, "alice.yaml", old, new) }
 	await := func(what string, condition func() bool) {
 		t.Helper()
 		eventually(t, 30*time.Second, func() error {
@@ -152,7 +152,7 @@ func (u userSession) quotasRestarted(t *testing.T) {
 	await("the edited override is in force", func() bool { return strings.Contains(describe(), "consumer_byte_rate=512.0") })
 	edit("=512\n", "=some\n")
 	await("the bad one is refused", func() bool {
-		return strings.Contains(u.b.manifest(t, "alice.yaml"), "reason: InvalidQuotaOverride")
+		return strings.Contains(manifestOf(t, u.b, "alice.yaml"), "reason: InvalidQuotaOverride")
 	})
 	mustContain(t, describe(), "consumer_byte_rate=512.0")
 	edit("    kaas.io/quota-override: consumer_byte_rate=some\n", "")

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -88,14 +89,14 @@ type volumeClient struct {
 	id     [16]byte
 }
 
-func newVolumeClient(t *testing.T, b *broker, topic string, id [16]byte) volumeClient {
+func newVolumeClient(t *testing.T, b *harness.Broker, topic string, id [16]byte) volumeClient {
 	t.Helper()
-	return volumeClient{t, b.client(t, kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(time.Minute)).SeedBrokers()[0], topic, id}
+	return volumeClient{t, b.Client(t, kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(time.Minute)).SeedBrokers()[0], topic, id}
 }
 
-func topicIDOf(t *testing.T, b *broker, topic string) [16]byte {
+func topicIDOf(t *testing.T, b *harness.Broker, topic string) [16]byte {
 	t.Helper()
-	topics, err := b.admin(t).ListTopics(testContext(t), topic)
+	topics, err := b.Admin(t).ListTopics(testContext(t), topic)
 	must(t, err)
 	return topics[topic].ID
 }
@@ -161,14 +162,14 @@ func TestFrozenVolume(t *testing.T) {
 	ctx, cancel := context.WithTimeout(testContext(t), time.Minute)
 	defer cancel()
 	transactional := func(id string) *kgo.Client {
-		client := b.client(t, kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		client := b.Client(t, kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		_, _, err := client.ProducerID(ctx)
 		must(t, errors.Join(err, client.BeginTransaction()))
 		return client
 	}
 	// The transaction coordinator's log is the first partition, so it is in the first directory.
 	opened, beginning, beside := transactional("opened"), transactional("beginning"), transactional("beside")
-	b.createTopic(t, "t", 2, nil)
+	b.CreateTopic(t, "t", 2, nil)
 	id, frozen := topicIDOf(t, b, "t"), partitionOn(t, frozenDir, "t")
 	record := func(partition int32) *kgo.Record {
 		return &kgo.Record{Topic: "t", Partition: partition, Value: []byte("v")}
@@ -202,7 +203,7 @@ func TestFrozenVolume(t *testing.T) {
 		must(t, errors.Join(c.produce(ctx, 1-frozen, 100, uncompressed), c.produce(ctx, 1-frozen, 200_000, zstdCodec)))
 		must(t, errors.Join(c.fetch(ctx, 1-frozen, 0), c.fetch(ctx, frozen, 0)))
 	}
-	_, err := b.admin(t).ListStartOffsets(ctx, "t")
+	_, err := b.Admin(t).ListStartOffsets(ctx, "t")
 	must(t, err)
 	must(t, beside.ProduceSync(ctx, record(1-frozen)).FirstErr())
 	must(t, beside.EndTransaction(ctx, kgo.TryCommit))
@@ -215,7 +216,7 @@ func TestFrozenVolume(t *testing.T) {
 		}
 	}
 	must(t, established.produce(ctx, frozen, 100, uncompressed))
-	if code := b.stop(); code != 0 {
+	if code := b.Stop(); code != 0 {
 		t.Errorf("the broker ended with %d", code)
 	}
 }
@@ -224,7 +225,7 @@ func TestFullBtrfs(t *testing.T) {
 	mountPoint := loopMount(t, "btrfs", 128<<20)
 	b := startOne(t, t.TempDir(), false, nil, "log.dirs="+filepath.Join(mountPoint, "data"))
 	ctx := testContext(t)
-	b.createTopic(t, "t", 2, map[string]*string{"segment.bytes": ptr("4194304")})
+	b.CreateTopic(t, "t", 2, map[string]*string{"segment.bytes": ptr("4194304")})
 	id, ballast := topicIDOf(t, b, "t"), filepath.Join(mountPoint, "ballast")
 	run(t, nil, "dd", "if=/dev/urandom", "of="+ballast, "bs=1M", "count=24", "conv=fsync")
 	c := newVolumeClient(t, b, "t", id)
@@ -250,9 +251,9 @@ func TestFullBtrfs(t *testing.T) {
 		}
 	}
 	readable("full")
-	for _, end := range []func(){b.kill9, func() { b.stop() }} { // a stop cannot write its checkpoints, and says so by its exit code
+	for _, end := range []func(){b.Kill, func() { b.Stop() }} { // a stop cannot write its checkpoints, and says so by its exit code
 		end()
-		b.start()
+		b.Start()
 		c = newVolumeClient(t, b, "t", id)
 		readable("restarted on the full volume")
 	}
@@ -270,7 +271,7 @@ func TestTruncatedLog(t *testing.T) {
 		t.Skip("asks more than Apache Kafka promises")
 	}
 	b, ctx := startBroker(t), testContext(t)
-	b.createTopic(t, "t", 4, map[string]*string{"flush.messages": ptr("2")}) // nothing is served from memory
+	b.CreateTopic(t, "t", 4, map[string]*string{"flush.messages": ptr("2")}) // nothing is served from memory
 	c := newVolumeClient(t, b, "t", topicIDOf(t, b, "t"))
 	must(t, c.produce(ctx, 3, 100, uncompressed))
 	for i, bytes := range []int{100, 20_000, 500_000} { // copied, sent from the map, sent by sendfile
@@ -279,7 +280,7 @@ func TestTruncatedLog(t *testing.T) {
 			must(t, c.produce(ctx, partition, bytes, uncompressed))
 			must(t, c.fetch(ctx, partition, offset))
 		}
-		must(t, os.Truncate(filepath.Join(b.logDir, fmt.Sprint("t-", i), "00000000000000000000.log"), 0))
+		must(t, os.Truncate(filepath.Join(b.LogDir, fmt.Sprint("t-", i), "00000000000000000000.log"), 0))
 		err := c.fetch(ctx, partition, 1)
 		if bytes > 48<<10 && err != nil { // new bytes are sent unchecked, which may close the connection once
 			// The client reports the error before it drops the connection, and could use it again.
