@@ -95,9 +95,12 @@ func (b *Broker) ConfigFile() string {
 	text := strings.Join(append(lines, b.Settings...), "\n") + "\n"
 	text = strings.ReplaceAll(text, "{address}", b.Address)
 
-	// Another process may be reading the file, so it is replaced in one step.
-	testutil.Must(b.t, os.WriteFile(b.configFile+".new", []byte(text), 0o644))
-	testutil.Must(b.t, os.Rename(b.configFile+".new", b.configFile))
+	// A process may be reading the file, and another goroutine writing it, so it is replaced whole.
+	next, err := os.CreateTemp(filepath.Dir(b.configFile), "next-")
+	testutil.Must(b.t, err)
+	_, err = next.WriteString(text)
+	testutil.Must(b.t, errors.Join(err, next.Close()))
+	testutil.Must(b.t, os.Rename(next.Name(), b.configFile))
 	return b.configFile
 }
 

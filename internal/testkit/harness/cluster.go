@@ -117,8 +117,17 @@ func (c *Cluster) flags(account kubeenv.Account, proxy *kubeenv.Proxy) []string 
 func (c *Cluster) StartOperator(arguments ...string) {
 	c.t.Helper()
 	flags := c.flags(c.Accounts.Operator, c.OperatorProxy)
-	arguments = slices.Concat([]string{"operator"}, flags, Overrides("http.address="), arguments)
+	overrides := Overrides(append(c.nameSetting(), "http.address=")...)
+	arguments = slices.Concat([]string{"operator"}, flags, overrides, arguments)
 	c.Operator = Spawn(c.t, "the operator", "", c.Brokers.binary(c.t), arguments...)
+}
+
+// nameSetting returns the setting for the cluster's name, if it has one.
+func (c *Cluster) nameSetting() []string {
+	if c.Name == "" {
+		return nil
+	}
+	return []string{"kubernetes.cluster.name=" + c.Name}
 }
 
 // Node returns the broker with an id. The first call creates it, without starting it.
@@ -134,14 +143,11 @@ func (c *Cluster) Node(id int32) *Broker {
 
 func (c *Cluster) nodeOptions(id int32, flags []string) Options {
 	options := c.Brokers
-	var identity []string
+	identity := c.nameSetting()
 	if c.PodNames {
 		options.Env = slices.Concat(options.Env, []string{fmt.Sprint("MY_POD_NAME=kaas-", id)})
 	} else {
 		identity = append(identity, fmt.Sprint("node.id=", id))
-	}
-	if c.Name != "" {
-		identity = append(identity, "kubernetes.cluster.name="+c.Name)
 	}
 	options.Settings = slices.Concat(identity, options.Settings)
 
