@@ -131,6 +131,10 @@ func onlyMoved(change string) bool {
 	return types != nil && ungrouped(types[1]) == ungrouped(types[2])
 }
 
+// removedProgram is the line of apidiff for a program that measured disks for kaas's developers.
+// It was a main package, which nothing can import, and no release installed it.
+const removedProgram = "- package kaas/bench/commitbench: removed\n"
+
 func TestOnlyMovesAreCompatible(t *testing.T) {
 	for change, want := range map[string]bool{
 		"- ./a.F: changed from func(kaas/internal/vfs.FS) to func(kaas/internal/base/vfs.FS)\n":       true,
@@ -169,7 +173,7 @@ func TestInterfaceOnlyGrows(t *testing.T) {
 		t.Run(commit+"/go", func(t *testing.T) {
 			t.Parallel()
 			for change := range strings.Lines(run(t, root, program(t, "APIDIFF_BIN"), "-m", "-incompatible", exportData(t, dir), exported)) {
-				if !onlyMoved(change) {
+				if !onlyMoved(change) && change != removedProgram {
 					t.Errorf("incompatible change of an exported Go name: %s", change)
 				}
 			}
