@@ -34,7 +34,8 @@ func (b *Broker) Admin(t *testing.T) *kadm.Client {
 }
 
 // CreateTopic creates a topic, and fails the test if the broker refuses it.
-func (b *Broker) CreateTopic(t *testing.T, name string, partitions int32, configs map[string]*string) {
+func (b *Broker) CreateTopic(t *testing.T, name string, partitions int32,
+	configs map[string]*string) {
 	t.Helper()
 	response, err := b.Admin(t).CreateTopic(Context(t), partitions, 1, configs, name)
 	testutil.Must(t, err)
