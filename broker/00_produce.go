@@ -105,6 +105,8 @@ type produceOperation struct {
 	transactionalID string
 	// verify is set if the first batch of a transaction in a partition needs the coordinator's consent.
 	verify bool
+	// verification is the open question to the coordinator, or nil.
+	verification *verification
 	// refused is set if all partitions have the same error already.
 	refused bool
 	// awaitsMove is set if the request named a moving partition when it arrived. moveTimedOut is set

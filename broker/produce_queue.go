@@ -34,14 +34,20 @@ func (o *produceOperation) start(c *connection) {
 		// This also runs for a request that will wait, in parallel with the appends before it.
 		o.prepare()
 	}
-	if o.mustQueue() || !c.produces.Empty() || !o.appendOnLoop(c) {
-		o.backlogBytes = int32(o.request.FrameBytes())
-		c.addBacklog(o.backlogBytes)
-		o.broker.data.queuedProduces.Add(1)
-		c.produces.Push(o)
-		return
+	if !o.mustQueue() && c.produces.Empty() {
+		if o.appendOnLoop(c) {
+			o.appended()
+			return
+		}
+		if o.onlyUnverifiedLeft() {
+			// The coordinator works while the queue's goroutine starts.
+			o.verification = o.askCoordinator()
+		}
 	}
-	o.appended()
+	o.backlogBytes = int32(o.request.FrameBytes())
+	c.addBacklog(o.backlogBytes)
+	o.broker.data.queuedProduces.Add(1)
+	c.produces.Push(o)
 }
 
 // mustQueue reports whether the request is known to wait before any append has been tried.
@@ -94,8 +100,12 @@ func (o *produceOperation) appendBlocking() {
 		}
 		o.decodeBatches()
 	}
-	if !o.appendBatches() {
-		o.verifyAndAppend()
+	if o.verification == nil && !o.appendBatches() {
+		o.verification = o.askCoordinator()
+	}
+	if o.verification != nil {
+		o.appendVerified(o.verification)
+		o.verification = nil
 	}
 }
 

@@ -33,17 +33,18 @@ func inTransaction(v batch.View) bool {
 	return len(v) >= batch.HeaderBytes && v.IsTransactional() && v.HasProducerID()
 }
 
-// verifyAndAppend asks the coordinator about the unverified batches, and appends those that it
-// accepts. It blocks.
-func (o *produceOperation) verifyAndAppend() {
+// verification is a question to the coordinator.
+type verification struct {
+	asked []*producePartition
+	codes chan []int16 // gets an error code for each of them
+}
+
+// appendVerified waits for the coordinator's answer, and appends the batches that it accepts.
+func (o *produceOperation) appendVerified(v *verification) {
 	adds := o.version >= produceAddsPartitions
-	asked := o.beginVerification(adds)
-	if len(asked) == 0 {
-		return
-	}
-	codes := o.askCoordinator(asked, adds)
+	codes := <-v.codes
 	contain.Point("enlisted produce", o.transactionalID)
-	for i, p := range asked {
+	for i, p := range v.asked {
 		code := coordinators.ProduceCode(codes[i], o.version >= produceKnowsAbortable, adds)
 		if code != 0 {
 			o.releaseBatch(p)
@@ -81,15 +82,30 @@ func (o *produceOperation) beginVerification(adds bool) (asked []*producePartiti
 	return asked
 }
 
-// askCoordinator returns the coordinator's error code for each partition.
-func (o *produceOperation) askCoordinator(asked []*producePartition, adds bool) []int16 {
-	partitions := make([]coordinators.TopicPartition, len(asked))
-	for i, p := range asked {
+// askCoordinator asks about the batches that are left, and does not wait for the answer.
+func (o *produceOperation) askCoordinator() *verification {
+	adds := o.version >= produceAddsPartitions
+	v := &verification{asked: o.beginVerification(adds), codes: make(chan []int16, 1)}
+	if len(v.asked) == 0 {
+		v.codes <- nil
+		return v
+	}
+	partitions := make([]coordinators.TopicPartition, len(v.asked))
+	for i, p := range v.asked {
 		partitions[i] = coordinators.TopicPartition{Topic: p.state.TopicName, Partition: p.index}
 	}
-	first := batch.View(asked[0].batch) // all batches have the same producer
-	answer := make(chan []int16, 1)
+	first := batch.View(v.asked[0].batch) // all batches have the same producer
 	o.broker.coordinators.Enlist(o.transactionalID, first.ProducerID(), first.ProducerEpoch(),
-		partitions, adds, func(codes []int16) { answer <- slices.Clone(codes) })
-	return <-answer
+		partitions, adds, func(codes []int16) { v.codes <- slices.Clone(codes) })
+	return v
+}
+
+// onlyUnverifiedLeft reports whether all batches that are left wait for the coordinator.
+func (o *produceOperation) onlyUnverifiedLeft() bool {
+	for i := range o.partitions {
+		if p := &o.partitions[i]; p.batch != nil && !p.checks.unverified {
+			return false
+		}
+	}
+	return true
 }

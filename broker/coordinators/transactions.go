@@ -60,7 +60,7 @@ func (c *Coordinators) Enlist(id string, producerID int64, epoch int16, partitio
 // enlistHere is Enlist for a transactional id whose coordinator should be this broker.
 func (c *Coordinators) enlistHere(request txn.AddRequest, add bool, resume func(codes []int16)) {
 	done := func(codes []int16) {
-		defer contain.Fatal() // Produce goes on here, and reloading the shard would not repair it
+		defer contain.Fatal() // reloading the shard would not repair the caller, who waits for this
 		resume(codes)
 	}
 	all := func(code int16) { done(slices.Repeat([]int16{code}, len(request.Partitions))) }
