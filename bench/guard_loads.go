@@ -10,7 +10,8 @@ import (
 	"kaas/bench/rig"
 )
 
-// guardLoad is a timed load of the guard. It is paced if it has a rate, and saturated otherwise.
+// guardLoad is a timed load of the guard. It is paced if it has a rate, transactional if it has
+// commits, and saturated otherwise.
 type guardLoad struct {
 	name       string
 	partitions int
@@ -20,6 +21,7 @@ type guardLoad struct {
 	unsynced   bool     // acks=1 without syncs, which shows the CPU cost of a byte best
 	rate       float64  // requests per second
 	bytes      int64    // of a saturated run
+	commits    int      // of a run of transactions
 	noisy      []string // the quantities that --steady-only only prints
 }
 
@@ -36,6 +38,7 @@ var guardLoads = []guardLoad{
 		bytes: 40e6},
 	{name: "unsynced 64 KB, 16 partitions, tail", partitions: 16, batchBytes: 64 << 10, tail: true,
 		unsynced: true, bytes: 100e6, noisy: []string{"throughput", "CPU"}},
+	{name: "transactions of 1 KB, 4 partitions", partitions: 4, batchBytes: 1100, commits: 400},
 }
 
 const (
@@ -71,7 +74,10 @@ func latencyQuantities(name string, of func(guardRun) rig.Latencies) []guardQuan
 }
 
 func (l guardLoad) quantities() (all []guardQuantity) {
-	if l.rate == 0 {
+	if l.commits > 0 {
+		all = append(all, guardQuantity{name: "commit p50", unit: "ms", limit: 1.15,
+			of: func(r guardRun) float64 { return r.acks.At(0.5) }})
+	} else if l.rate == 0 {
 		all = append(all, guardQuantity{name: "throughput", unit: "MB/s", limit: 1.1, higherIsBetter: true,
 			of: func(r guardRun) float64 { return r.bytes / 1e6 / r.seconds }})
 	} else {
@@ -87,7 +93,7 @@ func (l guardLoad) quantities() (all []guardQuantity) {
 			of: func(r guardRun) float64 { return r.requests / r.cpuSeconds / 1000 }}
 	}
 	all = append(all, cpu)
-	if l.unsynced {
+	if l.unsynced || l.commits > 0 {
 		return all
 	}
 	return append(all,
@@ -195,6 +201,11 @@ func (l guardLoad) run(o options) (run guardRun, err error) {
 // sender returns a function that sends a share of one run.
 func (l guardLoad) sender(s *subject) func(share float64) (guardRun, error) {
 	d := s.driver
+	if l.commits > 0 {
+		return func(share float64) (guardRun, error) {
+			return l.sendTransactions(s, int(share*float64(l.commits)))
+		}
+	}
 	if l.rate == 0 {
 		return func(share float64) (guardRun, error) {
 			moved, err := d.Run(int64(share * float64(l.bytes)))
