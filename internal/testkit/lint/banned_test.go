@@ -29,7 +29,7 @@ var bans = []ban{
 		"internal/base/bufpool/huge.go"},
 		why: "wait for what you wait for: a channel, a condition, a timer that can be stopped"},
 	{pkg: "kaas/internal/storage/locallog", calls: []string{"ForTests"},
-		why: "only locallog takes the locks of a log"},
+		why: "ForTests is for tests; change a log through a locallog.Edit"},
 	{pkg: "io/ioutil", calls: []string{"ReadAll", "ReadFile", "WriteFile", "ReadDir", "TempDir", "TempFile", "Discard"}, tests: true,
 		why: "deprecated"},
 	{pkg: "runtime", calls: []string{"GC"}, except: []string{"bench", "e2e", "cmd", "codec/guard.go",

@@ -40,7 +40,7 @@ func receiver(fn *ast.FuncDecl) string {
 }
 
 // partitionHelpers returns the unexported methods of Partition, the methods of types that wrap one,
-// and the functions that take one first. locks are the fields of Partition from package sync.
+// and the functions that take one first. locks are the places of its fields from package sync.
 func partitionHelpers(files []*sourceFile) (helpers, locks []string) {
 	wrappers := map[string]bool{}
 	var functions []*ast.FuncDecl
@@ -64,7 +64,7 @@ func partitionHelpers(files []*sourceFile) (helpers, locks []string) {
 				name := typeName(part.Type)
 				wrappers[spec.Name.Name] = wrappers[spec.Name.Name] || name == "Partition"
 				if spec.Name.Name == "Partition" && strings.HasPrefix(name, "sync.") {
-					locks = append(locks, name)
+					locks = append(locks, f.set.Position(part.Pos()).String())
 				}
 			}
 			return true
@@ -89,7 +89,7 @@ func TestPartitionOnlyForwards(t *testing.T) {
 			len(helpers), maxPartitionHelpers)
 	}
 	if len(locks) > 0 {
-		t.Errorf("Partition has %v, but locallog.Log owns the locks of a log", locks)
+		t.Errorf("Partition has a lock at %v: move it, with what it guards, below internal/storage", locks)
 	}
 
 	helpers, locks = partitionHelpers([]*sourceFile{parsed(t, "logstore", `package logstore
@@ -105,18 +105,26 @@ func TestPartitionOnlyForwards(t *testing.T) {
 	}
 }
 
-// listChange matches what builds a segment list, or writes a field of locallog's segmentList.
-var listChange = regexp.MustCompile(
-	`^segment\.List$|\bsegments\.(publish|(list|active|sizeBytes)\.(Store|Swap|CompareAndSwap|Add))$`)
+var (
+	// listWrite matches what builds a segment list, writes to one, or writes a field of locallog's
+	// segmentList. Only the methods of that type may.
+	listWrite = regexp.MustCompile(`^segment\.List$|(Segments\(\)|\blist)\.All\[.*\]$|^&\w+\.segments$|` +
+		`\bsegments\.(publish|(list|active|sizeBytes)\.(Store|Swap|CompareAndSwap|Add))$`)
+	// listEdit matches the calls of those methods, which only listEditors may make.
+	listEdit    = regexp.MustCompile(`\bsegments\.(replace|add|dropPrefix|reset|closeIdle)$`)
+	listEditors = regexp.MustCompile(`^(Edit|Locked)\.|^Log\.(roll|install|Close)$`)
+)
 
-// listChangers returns the functions that change a segment list and are no methods of its owner.
-func listChangers(files []*sourceFile) (names []string) {
+// listChanges returns the places that change a segment list without the right to.
+func listChanges(files []*sourceFile) (places []token.Position) {
 	for _, f := range files {
+		inOwner := f.dir == "internal/storage/locallog"
 		for _, decl := range f.ast.Decls {
 			fn, ok := decl.(*ast.FuncDecl)
-			if !ok || f.test || f.dir == "internal/storage/locallog" && receiver(fn) == "segmentList" {
+			if !ok || f.test || inOwner && receiver(fn) == "segmentList" {
 				continue
 			}
+			mayEdit := !inOwner || listEditors.MatchString(receiver(fn)+"."+fn.Name.Name)
 			ast.Inspect(fn, func(n ast.Node) bool {
 				var used ast.Expr
 				switch n := n.(type) {
@@ -124,31 +132,45 @@ func listChangers(files []*sourceFile) (names []string) {
 					used = n.Fun
 				case *ast.CompositeLit:
 					used = n.Type
+				case *ast.AssignStmt:
+					used = n.Lhs[0]
+				case *ast.UnaryExpr:
+					used = n
 				}
-				if used != nil && listChange.MatchString(types.ExprString(used)) {
-					names = append(names, f.dir+"."+fn.Name.Name)
+				if used == nil {
+					return true
+				}
+				text := types.ExprString(used)
+				if listWrite.MatchString(text) || listEdit.MatchString(text) && !mayEdit {
+					places = append(places, f.set.Position(used.Pos()))
 				}
 				return true
 			})
 		}
 	}
-	return names
+	return places
 }
 
 func TestOneTypeChangesTheSegmentList(t *testing.T) {
 	t.Parallel()
-	for _, name := range listChangers(sources(t)) {
-		t.Errorf("%s changes a segment list: use a method of locallog.Edit", name)
+	for _, place := range listChanges(sources(t)) {
+		t.Errorf("%s changes a segment list: use a method of locallog.Edit, or add one", place)
 	}
 
-	const dir = "internal/storage/locallog"
-	got := listChangers([]*sourceFile{parsed(t, dir, `package locallog
-		func (s *segmentList) owner() { s.list.Store(&segment.List{}) }
-		func (l *Log) reads() { l.segments.active.Load() }
-		func (l *Log) publishes() { l.segments.publish(nil, 0) }
-		func (l *Log) counts() { l.segments.sizeBytes.Add(1) }
-		func builds() { _ = segment.List{} }`)})
-	if want := []string{dir + ".publishes", dir + ".counts", dir + ".builds"}; !slices.Equal(got, want) {
-		t.Errorf("the example is changed by %v, want %v", got, want)
+	for text, refused := range map[string]bool{
+		"func (s *segmentList) f() { s.list.Store(&segment.List{}) }": false,
+		"func (e Edit) f() { e.log.segments.dropPrefix(1) }":          false,
+		"func (l *Log) f() { g := l.segments.active.Load() }":         false,
+		"func (l *Log) f() { l.segments.dropPrefix(1) }":              true,
+		"func (e Edit) f() { e.log.segments.publish(nil, 0) }":        true,
+		"func (l *Log) f() { l.segments.sizeBytes.Add(1) }":           true,
+		"func (l *Log) f() { s := &l.segments }":                      true,
+		"func (l *Log) f() { l.Segments().All[0] = nil }":             true,
+		"func f() { _ = segment.List{} }":                             true,
+	} {
+		example := parsed(t, "internal/storage/locallog", "package locallog\n"+text)
+		if got := listChanges([]*sourceFile{example}); (len(got) > 0) != refused {
+			t.Errorf("%s: refused at %v", text, got)
+		}
 	}
 }
