@@ -43,6 +43,7 @@ help:
 
 # Lets a plain go command use what make has compiled: export GOFLAGS="$(make -s goflags)"
 .PHONY: goflags
+## Build: print the GOFLAGS with which a plain go command uses what make has compiled
 goflags:
 	@echo "$$GOFLAGS"
 
@@ -235,6 +236,7 @@ bench-compare: build
 
 # The newest results of each scenario, and the targets; BENCHFLAGS='--commit 1a3152d --all'
 # INTO=FILE also writes the table between that file's verdicts markers.
+## Performance: the newest results of each scenario, beside their targets
 bench-table: build
 	./kaas bench table --into '$(INTO)' $(BENCHFLAGS)
 

@@ -19,6 +19,7 @@ install: build kaas-bench
 	mkdir -p '$(INSTALL_DIR)'
 	install -m 0755 kaas kaas-bench '$(INSTALL_DIR)'
 
+## Packages: remove what install has installed
 uninstall:
 	rm -f '$(INSTALL_DIR)/kaas' '$(INSTALL_DIR)/kaas-bench'
 
@@ -46,6 +47,7 @@ image: bin/dist $(if $(BINARY),,build kaas-bench)
 # The modules take the tag for a version of Confluent Platform.
 TEST_IMAGE      ?= kaas-test:8.0.0
 TEST_IMAGE_FILE ?= bin/kaas-test.oci.tar
+## Packages: the image for Testcontainers and Compose, as an OCI archive
 test-image: bin/dist bin/test-image $(if $(BINARY),,build)
 	bin/dist image $(PACKAGER_FLAGS) -name '$(TEST_IMAGE)' -out '$(TEST_IMAGE_FILE)' -test bin/test-image '$(or $(BINARY),kaas)'
 

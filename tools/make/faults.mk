@@ -37,6 +37,7 @@ gluster: $(if $(BINARY),,build)
 
 # One test on Linux's NFS server and client in a QEMU guest, which has one volume in its life.
 # Needs root, micromamba and what e2e/faults/nfs-guest names.
+## Cluster mode tests: one fault test on NFS, in QEMU: RUN=TestName
 faults-nfs: export FAULTS_DURATION ?= 3m
 faults-nfs: $(if $(BINARY),,build)
 	rm -rf bin/$(FAULTS_NAME)-logs
