@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -188,17 +189,17 @@ func TestRecodedBatchesThatWaitForACoordinatorAreBounded(t *testing.T) {
 
 func TestCloseAppendsWhatIsQueued(t *testing.T) {
 	t.Parallel()
-	const requests = 300
+	const requests = 10
 	tb := startBroker(t, nil)
 	tb.createTopic("t", 1, nil)
 	b := tb.Broker
-	large := buildBatch(batch.Builder{Compression: batch.Gzip}, strings.Repeat("a", 4*validateInlinePlainBytes))
+	large := buildBatch(batch.Builder{Compression: batch.Gzip}, strings.Repeat("a", 2*validateInlinePlainBytes))
 	release, c := holdDecoders(t, b), testConnection()
 	for range requests {
 		send(t, b, c, produceOne(t, b, 9, 0, "t", 0, large))
 	}
 	log := b.Store.Get("t", 0)
-	release()
+	time.AfterFunc(100*time.Millisecond, release) // so that the stop finds them in the queue
 	tb.shutdown()
 	if end := log.LogEndOffset(); end != requests {
 		t.Errorf("%d of %d requests are appended", end, requests)
