@@ -2,16 +2,13 @@ package sharedvolume
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"path/filepath"
 
-	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
-	"kaas/logstore/layout"
 	"kaas/meta"
 )
 
@@ -25,29 +22,26 @@ type sizesFile struct {
 	Topics  Sizes `json:"topics"`
 }
 
-// WriteSizes replaces the report of an incarnation. It is advice for balancing and is not synced.
+// WriteSizes replaces the report of an incarnation.
+//
+// The report is only advice for balancing, but it is synced before it gets its name. On CephFS, a
+// reader on another node makes the writer flush what it has buffered. If an OSD hangs, the writer
+// cannot, and the MDS evicts its node.
 func (p *Pool) WriteSizes(id assignment.IncarnationID, sizes Sizes) error {
 	content, err := json.Marshal(sizesFile{sizesVersion, sizes})
 	if err != nil {
 		return err
 	}
-	fsys, name := p.Home().files.FS, filepath.Join(p.Home().dir(id), SizesName)
-	file, err := fsys.OpenFile(name+layout.TemporarySuffix, vfs.Create|vfs.Truncate)
-	if err != nil {
-		return err
-	}
-	options := atomicfile.Options{Cleanup: atomicfile.Keep}
-	return atomicfile.Replace(fsys, name+layout.TemporarySuffix, name, options, func() error {
-		_, err := file.WriteAt(content, 0)
-		return errors.Join(err, file.Close())
-	})
+	dir := p.Home().dir(id)
+	return vfs.WriteFileAtomic(p.Home().files.FS, filepath.Join(dir, SizesName), dir, content)
 }
 
 // ReadSizes returns the last report of an incarnation, or nil if it has written none.
 func (p *Pool) ReadSizes(id assignment.IncarnationID) (Sizes, error) {
 	name := filepath.Join(p.Home().dir(id), SizesName)
 	content, err := p.Home().files.ReadFile(name, limits.AssignmentEntryBytes)
-	if uncached.IsAbsent(err) || err == nil && len(content) == 0 { // a power failure may leave it empty
+	// Earlier releases do not sync it, so a power failure may have left it empty.
+	if uncached.IsAbsent(err) || err == nil && len(content) == 0 {
 		return nil, nil
 	}
 	if err != nil {
