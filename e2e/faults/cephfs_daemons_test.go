@@ -6,8 +6,10 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -21,7 +23,7 @@ func TestCephDaemons(t *testing.T) {
 	l := startCluster(t, os.Getenv("KAAS_BIN"), 0).startLoad(readPlan(t).seed)
 	for _, fault := range []struct{ verb, daemon, undo string }{
 		{"kill", "osd.0", "start"},
-		{"freeze", "osd.1", "thaw"},
+		{"freeze", l.primaryOSD("data/cluster/head"), "thaw"}, // the controller polls that file
 		{"kill", l.activeMDS(), "start"},
 	} {
 		l.say("%s %s", fault.verb, fault.daemon)
@@ -48,6 +50,14 @@ func TestCephDaemons(t *testing.T) {
 
 func (r *run) activeMDS() string {
 	return "mds." + r.awaitCeph(`0=(\w+)=up:active`, "mds", "stat")[1]
+}
+
+// primaryOSD returns the OSD that serves the first object of a file.
+func (r *run) primaryOSD(name string) string {
+	info, err := os.Stat(filepath.Join(r.dir, "export", name))
+	r.must(err)
+	object := fmt.Sprintf("%x.00000000", info.Sys().(*syscall.Stat_t).Ino)
+	return "osd." + r.awaitCeph(`acting \(\[.*\], p(\d+)\)`, "osd", "map", "data", object)[1]
 }
 
 // awaitCeph waits until the output of a command of Ceph matches, and returns the submatches.

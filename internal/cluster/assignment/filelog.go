@@ -92,7 +92,7 @@ func Open(o Options) (*FileLog, error) {
 		files: files{
 			volume: o.Volume, dir: o.Dir, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), link: o.link,
 			interval: cmp.Or(o.interval, assignmentSnapshotInterval), block: vfs.AlignedBytes(uncached.BlockBytes),
-			reopens: !uncached.Tested(o.Dir),
+			reopens: !uncached.Tested(o.Dir), onCephFS: vfs.OnCephFS(o.Dir),
 		},
 		warnings: obs.Limited{Every: limits.AssignmentWarningInterval},
 		requests: make(chan *request), wake: make(chan struct{}, 1), close: cancel, closed: ctx.Done(), stopped: make(chan struct{}),
@@ -183,6 +183,7 @@ func (l *FileLog) run(poll bool) {
 			l.announce()
 		case <-l.bypass:
 			l.client.leave()
+			l.files.cachedHead = cachedHead{} // there is news, whatever the times of head say
 			l.poll(false)
 		case <-pollDue:
 			l.poll(l.listingIsDue())

@@ -36,14 +36,17 @@ type files struct {
 	interval int64
 	// reopens says that an open head may not show the writes of other mounts.
 	reopens bool
+	// onCephFS says that the directory is on CephFS.
+	onCephFS bool
 	// unshared says that no other broker is expected to use the directory.
 	unshared bool
 	// reserveIsShort says that this process has used the reserve, has failed to refill it, or has
 	// become the controller since it last looked.
 	reserveIsShort bool
 
-	head  vfs.File // nil: not open
-	block []byte
+	head       vfs.File // nil: not open
+	cachedHead cachedHead
+	block      []byte
 
 	last  header // the newest entry that is known to be true
 	state *State // as of last
@@ -251,6 +254,13 @@ func (f *files) readHead() (h header, err error) {
 			return h, err
 		}
 	}
+	if f.onCephFS && f.unshared {
+		return f.readHeadIfChanged()
+	}
+	return f.readOpenHead()
+}
+
+func (f *files) readOpenHead() (h header, err error) {
 	n, err := uncached.ReadBlocks(f.head, f.block, 0)
 	if err != nil {
 		return h, errors.Join(&fs.PathError{Op: "read", Path: f.path(headName), Err: err}, f.closeHead())
@@ -263,6 +273,7 @@ func (f *files) readHead() (h header, err error) {
 
 // writeHead needs no sync, and its failure only delays readers until they list the directory.
 func (f *files) writeHead() {
+	f.cachedHead = cachedHead{}
 	var err error
 	if f.head == nil {
 		err = f.change(func() (err error) {

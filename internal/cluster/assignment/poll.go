@@ -44,6 +44,7 @@ func (l *FileLog) listingIsDue() bool {
 
 func (l *FileLog) poll(thorough bool) {
 	f := &l.files
+	f.unshared = l.hearsFromAll()
 	var err error
 	if thorough {
 		l.listed = time.Now()
