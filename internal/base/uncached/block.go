@@ -3,6 +3,7 @@ package uncached
 import (
 	"errors"
 	"io/fs"
+	"path/filepath"
 
 	"kaas/internal/base/vfs"
 )
@@ -23,18 +24,26 @@ func Tested(dir string) bool {
 type BlockReader struct {
 	volume Volume
 	name   string
+	flag   vfs.Flag
 	file   vfs.File // nil: closed
 	block  []byte
 }
 
 // OpenBlock opens an existing file.
+//
+// On CephFS it opens the file for writing too. A mount that recovers from an eviction has dropped
+// its buffered writes, but it fails only the descriptors that can write. The others read on.
 func (v Volume) OpenBlock(name string) (*BlockReader, error) {
 	v.Revalidate(name)
-	file, err := v.Open(name, vfs.ReadOnly)
-	if err != nil {
+	r := &BlockReader{volume: v, name: name, flag: vfs.ReadOnly, block: vfs.AlignedBytes(BlockBytes)}
+	if vfs.OnCephFS(filepath.Dir(name)) {
+		r.flag = 0
+	}
+	var err error
+	if r.file, err = v.Open(name, r.flag); err != nil {
 		return nil, err
 	}
-	return &BlockReader{volume: v, name: name, file: file, block: vfs.AlignedBytes(BlockBytes)}, nil
+	return r, nil
 }
 
 // Read returns the block, which is valid until the next call. With reopen it comes from a new
@@ -50,7 +59,7 @@ func (r *BlockReader) Read(reopen bool) ([]byte, error) {
 	if err := r.Close(); err != nil {
 		return nil, err
 	}
-	file, err := r.volume.Open(r.name, vfs.ReadOnly)
+	file, err := r.volume.Open(r.name, r.flag)
 	if err != nil {
 		return nil, err
 	}
