@@ -44,7 +44,10 @@ func (m *Member) recordOpened(ctx context.Context, batch []*job) {
 		p := j.partition
 		log := m.served(p)
 		record = record || log != nil && (!p.Created || log.LeaderEpoch() > p.Epoch)
-		leaving = leaving || log != nil && p.Target != m.NodeID
+		// The queue of moves passes over a partition that is not open, and its Target may have
+		// changed since the job began.
+		now, ok := unchanged(m.Log.Current(), p)
+		leaving = leaving || log != nil && ok && now.Target != m.NodeID
 	}
 	if leaving {
 		m.moves.rescan()
