@@ -8,7 +8,7 @@
 //
 // It is the real broker, as kaas broker --ephemeral runs it: it serves every request, does not sync,
 // and has no initial rebalance delay. It listens on a free loopback port and keeps its data in a
-// temporary directory. Brokers can run in parallel.
+// temporary directory. Brokers can run in parallel, so each has at most three event loops by default.
 //
 // A broker leaves no goroutine, descriptor or file behind. It changes nothing in the process, such
 // as GOMAXPROCS, signal handlers or the default logger, and it reads no KAFKA_ variable.

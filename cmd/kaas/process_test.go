@@ -226,7 +226,7 @@ func TestReadyIsOneLineAndSIGTERMExitsWith0(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	log := p.text()
-	for text, times := range map[string]int{`"msg":"ready"`: 1, "num.partitons": 1, "process.roles": 1, "controller.quorum.voters": 1} {
+	for text, times := range map[string]int{`"msg":"ready"`: 1, `"eventLoops":`: 1, "num.partitons": 1, "process.roles": 1, "controller.quorum.voters": 1} {
 		if got := strings.Count(log, text); got != times {
 			t.Errorf("%s occurs %d times in the log", text, got)
 		}

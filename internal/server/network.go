@@ -33,11 +33,11 @@ func (s *Server) startNetwork(context.Context) (err error) {
 		listeners = append(listeners, listener)
 	}
 	bufpool.LimitIdle(usableMemory())
-	eventLoops := s.eventLoops(int(s.config.NumNetworkThreads))
-	descriptors := s.newDescriptorPlan(eventLoops)
+	s.eventLoops, s.eventLoopsLimitedBy = s.eventLoopLimits().count()
+	descriptors := s.newDescriptorPlan(s.eventLoops)
 	s.network, err = netio.Start(netio.Config{
 		Listeners: listeners, Logger: s.logger, Handler: faulty(s.broker), Storage: s.broker,
-		NumNetworkThreads:        eventLoops,
+		NumNetworkThreads:        s.eventLoops,
 		Memory:                   &s.memory,
 		QueuedMaxRequestBytes:    s.config.QueuedMaxRequestBytes,
 		MaxDescriptors:           descriptors.connections(s.images.Load()),
@@ -80,16 +80,6 @@ func (s *Server) closeLinger() time.Duration {
 		return 10 * time.Millisecond
 	}
 	return 0
-}
-
-// eventLoops is num.network.threads, at most one per processor. An event loop waits only for its
-// sockets, so additional loops would just take turns.
-func (s *Server) eventLoops(configured int) int {
-	processors := usableCPUs
-	if !s.embedded {
-		processors = reserveSpareProcs
-	}
-	return min(max(configured, 1), processors())
 }
 
 // drain takes no new connections and answers what is in flight. Peers that do not

@@ -56,11 +56,15 @@ func userMaxProcs(value string) bool {
 func usableCPUs() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) }
 
 // reserveSpareProcs raises GOMAXPROCS by spareProcs, once, unless the user has set it. It returns
-// the number of CPUs that the broker can use.
+// the number of CPUs of the cgroup's limit, or of the machine.
 var reserveSpareProcs = sync.OnceValue(func() int {
-	cpus := usableCPUs()
 	if !userMaxProcs(os.Getenv("GOMAXPROCS")) {
+		cpus := usableCPUs()
 		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + spareProcs)
+		return cpus
 	}
-	return cpus
+	// The runtime tells the cgroup's limit only as its default of GOMAXPROCS.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	runtime.SetDefaultGOMAXPROCS()
+	return usableCPUs()
 })

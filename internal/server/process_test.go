@@ -34,7 +34,7 @@ func TestGOMAXPROCS(t *testing.T) {
 	}{
 		{value: "", added: spareProcs},
 		{value: "1", loops: 1},
-		{value: fmt.Sprint(runtime.NumCPU() + 3), loops: runtime.NumCPU()},
+		{value: fmt.Sprint(runtime.NumCPU() + 5), loops: runtime.NumCPU() + 3},
 		{value: "0", added: spareProcs, wantWarning: true},
 		{value: "500m", added: spareProcs, wantWarning: true},
 	} {
@@ -55,7 +55,7 @@ func TestGOMAXPROCS(t *testing.T) {
 				c.loops = min(before, runtime.NumCPU())
 			}
 			if after != before+c.added || loops != c.loops {
-				t.Errorf("GOMAXPROCS went from %d to %d with up to %d event loops, want %d and %d", before, after, loops, before+c.added, c.loops)
+				t.Errorf("GOMAXPROCS went from %d to %d with %d event loops, want %d and %d", before, after, loops, before+c.added, c.loops)
 			}
 			if warned := strings.Contains(string(out), "ignoring GOMAXPROCS"); warned != c.wantWarning {
 				t.Errorf("warned: %t, want %t\n%s", warned, c.wantWarning, out)
@@ -90,5 +90,5 @@ func serveAndReportProcs(t *testing.T) {
 	producers.Wait()
 	produceAndFetch(t, s, 1+clients*records)
 	testutil.Must(t, s.Shutdown(t.Context()))
-	fmt.Println("procs:", before, runtime.GOMAXPROCS(0), s.eventLoops(1<<20))
+	fmt.Println("procs:", before, runtime.GOMAXPROCS(0), s.eventLoops)
 }

@@ -107,6 +107,9 @@ type Server struct {
 	// networkUp tells the goroutine that applies dynamic configuration that broker and network are set.
 	networkUp atomic.Bool
 
+	eventLoops          int
+	eventLoopsLimitedBy string
+
 	stopStack
 }
 
@@ -203,6 +206,7 @@ func (s *Server) LogReady(started time.Time) {
 		slog.Any("listeners", addresses), slog.Int("nodeId", int(s.config.NodeID)), slog.String("clusterId", s.store.ClusterID()),
 		slog.Any("logDirs", logDirs), slog.Int("partitions", len(s.store.All())),
 		slog.Float64("startMs", float64(time.Since(started).Microseconds())/1000), slog.String("version", s.version),
+		slog.Int("eventLoops", s.eventLoops), slog.String("eventLoopsLimitedBy", s.eventLoopsLimitedBy),
 	}, s.mode.readyAttributes()...)
 	if s.bucket != nil {
 		attributes = append(attributes, slog.String("bucket", s.bucket.String()))

@@ -55,7 +55,7 @@ type Broker struct {
 	ProfilingPprofEnable                bool     `key:"profiling.pprof.enable"`
 
 	// netio
-	NumNetworkThreads         int32 `key:"num.network.threads"`
+	NumNetworkThreads         int32 `key:"num.network.threads"`         // with num.io.threads; 0: one for each CPU
 	SocketSendBufferBytes     int32 `key:"socket.send.buffer.bytes"`    // -1: the system's
 	SocketReceiveBufferBytes  int32 `key:"socket.receive.buffer.bytes"` // -1: the system's
 	SocketRequestMaxBytes     int32 `key:"socket.request.max.bytes"`

@@ -45,8 +45,10 @@ var generalKeys = []Key{
 		Doc: "Names of the config providers that replace ${name:key} and ${name:path:key} in values; each needs config.providers.NAME.class."},
 
 	// Connections.
-	{Name: "num.network.threads", Type: Int, Default: "3", check: words(1), Dynamic: true, AtStart: true,
-		Doc: "Number of event loops that serve connections."},
+	{Name: "num.network.threads", Type: Int, NullDefault: true, KafkaDefault: "3", check: words(1), Dynamic: true, AtStart: true,
+		Doc: "Maximum number of event loops, which serve connections and run Produce and Fetch. If not set, there is one for each CPU. A configuration that was written for Kafka gets num.io.threads more."},
+	{Name: ioThreadsKey, Type: Int, Default: "8", check: words(1), Dynamic: true, AtStart: true,
+		Doc: "Added to num.network.threads, or to Kafka's 3 if that is not set. The default is added only if num.network.threads is set together with process.roles or zookeeper.connect."},
 	{Name: "socket.send.buffer.bytes", Type: Int, Default: "655360", KafkaDefault: "102400", check: words(-1),
 		Doc: "SO_SNDBUF of a connection, in bytes; -1 is the system default. The kernel caps it at net.core.wmem_max and doubles it, so the default holds a 1 MiB response plus overhead."},
 	{Name: "socket.receive.buffer.bytes", Type: Int, Default: "-1", KafkaDefault: "102400", check: words(-1),
@@ -339,7 +341,6 @@ var generalKeys = []Key{
 	{Name: "log.preallocate", Type: Boolean, Default: "false", Dynamic: true, Standing: NoEffect, Why: "the log store decides by itself how it lays out segments", Doc: docFor("preallocate")},
 	{Name: "log.remote.copy.lag.bytes", Type: Long, Default: "-1", check: atLeast(-1), Dynamic: true, Standing: NoEffect, Why: whyNoCopyLag, Doc: docFor("remote.copy.lag.bytes")},
 	{Name: "log.remote.copy.lag.ms", Type: Long, Default: "0", check: atLeast(-1), Dynamic: true, Standing: NoEffect, Why: whyNoCopyLag, Doc: docFor("remote.copy.lag.ms")},
-	{Name: "num.io.threads", Type: Int, Default: "8", check: words(1), Dynamic: true, Standing: NoEffect, Why: whyLoops, Doc: "Threads that run requests."},
 	{Name: "background.threads", Type: Int, Default: "10", check: words(1), Dynamic: true, Standing: NoEffect, Why: whyLoops, Doc: "Threads for background work."},
 	{Name: "queued.max.requests", Type: Int, Default: "500", check: words(1), Standing: NoEffect, Why: "each connection and the admin queue have their own limit", Doc: "Requests that wait for a thread before the network stops reading."},
 }

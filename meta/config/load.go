@@ -88,6 +88,7 @@ func build(in *input) (*Broker, []Warning, error) {
 	if err := b.fill(); err != nil {
 		return nil, nil, err
 	}
+	b.addIOThreads(in)
 	if err := b.checkObjectStorage(); err != nil {
 		return nil, nil, err
 	}
@@ -126,7 +127,8 @@ func (b *Broker) takeKnownKeys(in *input) error {
 			continue // see takeListenerKeys
 		}
 		if err := in.unresolved[name]; err != nil {
-			if k.Standing == NoEffect {
+			// Earlier releases ignored num.io.threads, and started with such a value.
+			if k.Standing == NoEffect || name == ioThreadsKey {
 				continue
 			}
 			return err

@@ -45,7 +45,7 @@ var harmlessKeys = map[string]string{
 		group.share.dlq.manager.class.name group.share.persister.class.name group.streams.topology.description.plugin.class`,
 	"the requests that it is about are refused": `delegation.token.
 		transaction.two.phase.commit.enable log.message.downconversion.enable log.message.format.version`,
-	"it tunes threads, buffers, timing or placement": `add.partitions.to.txn. background.threads num.io.threads queued.max.requests
+	"it tunes threads, buffers, timing or placement": `add.partitions.to.txn. background.threads queued.max.requests
 		group.coordinator. group.consumer.assignor.offload.enable delete.records.purgatory. fetch.purgatory. producer.purgatory.
 		offsets.load.buffer.size transaction.state.log.load.buffer.size quota.window. log.preallocate
 		cordoned.log.dirs group.share.assignor.offload.enable group.streams.assignor.offload.enable share.coordinator. share.fetch.purgatory.

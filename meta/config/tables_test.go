@@ -115,7 +115,7 @@ func TestRowsAreWhole(t *testing.T) {
 var readElsewhere = map[string]bool{
 	"broker.id": true, "listeners": true, "advertised.listeners": true, "listener.security.protocol.map": true,
 	"controller.listener.names": true, "log.dirs": true, "log.dir": true, "log.flush.scheduler.interval.ms": true,
-	"config.providers": true, "advertised.port.per.node": true,
+	"config.providers": true, "advertised.port.per.node": true, "num.io.threads": true,
 }
 
 func TestFieldsMatchKeys(t *testing.T) {

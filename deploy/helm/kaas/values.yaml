@@ -178,6 +178,7 @@ mirror:
 broker:
   # 0 stops the cluster. A change does not restart the other brokers.
   replicas: 1
+  # A broker runs an event loop for each CPU of its limit, or of the node without one.
   resources:
     requests: {cpu: 250m, memory: 512Mi}
     limits: {memory: 1Gi}
