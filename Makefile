@@ -240,7 +240,7 @@ bench-compare: build
 bench-table: build
 	./kaas bench table --into '$(INTO)' $(BENCHFLAGS)
 
-## Performance: the tables and the plot of the docs, from bench/results
+## Performance: the tables and the plots of the docs, from the results of make bench ROWS=page
 bench-docs: build
 	./kaas bench table --into README.md,docs/benchmarks.md --plot docs/images/headline.svg $(BENCHFLAGS)
 

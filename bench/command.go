@@ -114,6 +114,9 @@ func Command() *cobra.Command {
 		PreRunE: checkFlags,
 		RunE: func(command *cobra.Command, _ []string) error {
 			o.Bytes, o.RecoveryBytes = megabytes*1_000_000, recoveryMegabytes*1_000_000
+			if !command.Flags().Changed("load-runs") {
+				o.Volume.Runs = defaultLoadRuns(o.Rows)
+			}
 			if list {
 				return listScenarios(o.Rows, command.OutOrStdout())
 			}
@@ -131,7 +134,7 @@ func Command() *cobra.Command {
 	flags.StringVar(&o.Broker, "broker", self, "kaas binary to measure; it is started with the broker command and overrides")
 	flags.StringVar(&o.DataParent, "data", os.TempDir(), "directory for temporary data directories")
 	flags.StringVar(&o.Results, "results", filepath.Join("bench", "results"), "directory to which results are appended; empty saves none")
-	flags.StringVar(&o.Rows, "rows", "", "comma-separated scenario names, regular expressions, or the groups headline, all, cluster, bucket, share, mirror, volumes and readme; empty runs headline")
+	flags.StringVar(&o.Rows, "rows", "", "comma-separated scenario names, regular expressions, or the groups headline, all, cluster, bucket, share, mirror, volumes, readme and page; empty runs headline")
 	flags.StringVar(&o.Headline.Rival, "rival", kafkaRival, "kafka, or none to run the headline scenarios without Apache Kafka")
 	flags.StringVar(&o.Headline.Launcher, "launcher", filepath.Join("e2e", "kafka", "broker"), "script that starts Apache Kafka from a server.properties")
 	flags.DurationVar(&o.Headline.RowWarmUp, "row-warm-up", 10*time.Second, "longest warm-up of Kafka before each headline scenario; it ends when the JVM stops compiling")

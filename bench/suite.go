@@ -88,9 +88,13 @@ func knownScenarios() []scenario {
 	return slices.Concat(known, clusterScenarios(), bucketScenarios(), shareScenarios(), mirrorScenarios(), sustainedScenarios())
 }
 
+func wordsOfRows(rows string) []string {
+	return strings.FieldsFunc(rows, func(r rune) bool { return r == ',' || r == ' ' })
+}
+
 // selected returns the scenarios that the words name, each once. No words name the headline.
 func selected(words string) (chosen []scenario, err error) {
-	list := strings.FieldsFunc(words, func(r rune) bool { return r == ',' || r == ' ' })
+	list := wordsOfRows(words)
 	if len(list) == 0 {
 		return headlineScenarios(), nil
 	}
@@ -112,6 +116,9 @@ func selected(words string) (chosen []scenario, err error) {
 func scenariosNamed(word string) (named []scenario, err error) {
 	if name, load, isPart := strings.Cut(word, "/"); isPart {
 		return readmePart(name, load)
+	}
+	if isPageGroup(word) {
+		return pageScenarios(word)
 	}
 	switch word {
 	case "headline":
@@ -142,7 +149,7 @@ func scenariosNamed(word string) (named []scenario, err error) {
 		}
 	}
 	if len(named) == 0 {
-		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all, cluster, bucket, share, mirror, volumes and readme", word, strings.Join(known, " "))
+		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all, cluster, bucket, share, mirror, volumes, readme and page", word, strings.Join(known, " "))
 	}
 	return named, nil
 }

@@ -37,7 +37,7 @@ func (v *volumeOptions) addFlags(command *cobra.Command) {
 	flags.DurationVar(&d.Latency, "disk-latency", d.Latency, "latency of each operation of the simulated disk")
 	flags.Int64Var(&d.Megabytes, "disk-megabytes", d.Megabytes, "size of the simulated disk, which is held in memory")
 	flags.DurationVar(&v.LoadTime, "load-time", goals.SustainedTime, "length of one run in the cloud-*, own-* and readme-* scenarios")
-	flags.IntVar(&v.Runs, "load-runs", 1, "runs of each side in the cloud-*, own-* and readme-* scenarios")
+	flags.IntVar(&v.Runs, "load-runs", 1, "runs of each side in the cloud-*, own-* and readme-* scenarios; with --rows page, the default is 3")
 	flags.DurationVar(&v.SoakTime, "soak-time", 30*time.Minute, "length of cloud-soak")
 	flags.StringVar(&v.Base, "base", filepath.Join("bin", "base", "kaas"), "kaas binary that the cloud-*, own-* and readme-* scenarios run as the side base")
 	flags.StringSliceVar(&v.Sides, "load-sides", nil,
@@ -90,12 +90,18 @@ func (v volumeOptions) choose(usual []entrant) (chosen []entrant, err error) {
 	return chosen, nil
 }
 
+// isSustained reports whether volumeOptions apply to a scenario, or to a part of one.
+func isSustained(name string) bool {
+	name, _, _ = strings.Cut(name, "/")
+	return slices.ContainsFunc(sustainedScenarios(), func(s scenario) bool { return s.name == name })
+}
+
 // apply fits the time of the sustained scenarios to the flags. On another disk than the baseline
 // their rows get its name, so that the results of several disks stand side by side.
 func (v volumeOptions) apply(chosen []scenario, settings map[string]string) error {
 	for i, s := range chosen {
 		s.name, _, _ = strings.Cut(s.name, "/") // the rows of a part are those of its scenario
-		if !slices.ContainsFunc(sustainedScenarios(), func(other scenario) bool { return other.name == s.name }) {
+		if !isSustained(s.name) {
 			continue
 		}
 		if err := v.check(); err != nil {

@@ -90,7 +90,6 @@ type headlineResult struct {
 	headlineRow
 	kaas, kafka, floor, toKafka, toFloor Figure
 	unit                                 string
-	group                                string // its heading in a plot
 	failed                               bool
 }
 

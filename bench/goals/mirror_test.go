@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestMirrorBlock(t *testing.T) {
+func TestMirrorTargets(t *testing.T) {
 	t.Parallel()
 	var lines []Line
 	add := func(scenario, side, name, unit string, value float64) {
@@ -20,24 +20,8 @@ func TestMirrorBlock(t *testing.T) {
 	}
 	pair(MirrorCatchUp, ProduceSide, Throughput, "MB/s", 300, 400)
 	pair(MirrorCPU, MirrorMakerSide, CPUPerGB, "s/GB", 100, 500)
-	if _, err := mirrorBlock(lines); err == nil || !strings.Contains(err.Error(), MirrorLag) {
-		t.Errorf("without %s: got the error %v", MirrorLag, err)
-	}
-
 	pair(MirrorLag, SourceSide, LagP99, "ms", 200, 100)
 	pair(MirrorMemory, SmallBacklogSide, MirrorPeakMemory, "MB", 240, 200)
-	got, err := mirrorBlock(lines)
-	for _, want := range []string{
-		"| 300 | 400 | 0.750 |\n",
-		"| 100 | 500 | 0.200 |\n",
-		"| 200 | 100 | 2.00 |\n",
-		"| 240 | 200 | 1.20 |\n",
-		"`mirror-memory` are from fewer than three runs",
-	} {
-		if err != nil || !strings.Contains(got, want) {
-			t.Errorf("%v: got\n%swant the cells %s", err, got, want)
-		}
-	}
 	var verdicts []string
 	for _, l := range lines {
 		if f := l.Judged(); f.Target != "" {

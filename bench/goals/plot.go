@@ -1,12 +1,13 @@
 package goals
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"html"
 	"math"
-	"slices"
 	"strings"
+
+	"kaas/bench/internal/pages"
 )
 
 // The layout of the plot, in pixels.
@@ -24,15 +25,10 @@ const plotStyle = `text{font:13px system-ui,sans-serif;fill:#1f2328}.page{fill:#
 @media(prefers-color-scheme:dark){text{fill:#f0f6fc}.page{fill:#0d1117;stroke:#3d444d}.grid{stroke:#3d444d}
 .even{stroke:#f0f6fc}.dim{fill:#9198a1}.better{fill:#4493f8}.worse{fill:#f0883e}}`
 
-// advantage is the factor by which kaas is better than Kafka. Below 1, it is worse.
-func (r headlineResult) advantage() float64 {
-	if r.overload() != "" {
-		return 1
-	}
-	if r.name == Throughput || r.name == RequestsRate {
-		return r.toKafka.Median
-	}
-	return 1 / r.toKafka.Median
+// bar is one line of a plot.
+type bar struct {
+	comparison
+	group, label string // a new group gets a heading
 }
 
 // plot draws a bar for each result, on a logarithmic axis: twice as good and twice as bad have the same length.
@@ -69,22 +65,20 @@ func (p *plot) axis(bottom float64) {
 }
 
 // bar draws one result, with its text on the baseline y.
-func (p *plot) bar(r headlineResult, y float64) {
+func (p *plot) bar(r bar, y float64) {
 	factor := r.advantage()
 	from, to := p.x(min(factor, 1)), p.x(max(factor, 1))
-	class, label := "better", fmt.Sprintf("%.1f×", max(factor, 1/factor))
+	class, label := "better", r.factorText()
 	if factor < 1 {
 		class = "worse"
 	}
-	p.text(28, y, "", r.load)
+	p.text(28, y, "", r.label)
 	fmt.Fprintf(p, "<rect x=\"%.1f\" y=\"%.0f\" width=\"%.1f\" height=\"14\" class=\"%s\"/>\n", from, y-12, max(to-from, 1), class)
 	switch {
 	case r.overload() != "":
 		p.text(to+5, y, "", r.overload())
-	case r.withinSpread():
-		p.text(to+5, y, "dim", "within the spread")
-	case label == "1.0×":
-		p.text(to+5, y, "", "equal")
+	case r.outcome() == undecided:
+		p.text(to+5, y, "dim", withinSpread)
 	case factor < 1:
 		p.text(from-5, y, "end", label+" worse")
 	default:
@@ -94,20 +88,25 @@ func (p *plot) bar(r headlineResult, y float64) {
 	p.text(kafkaColumn, y, "end", medianCell(r.kafka))
 }
 
-// plotOf is an SVG image of the headline's ratios to Kafka.
-func plotOf(figures []Figure) (string, error) {
-	results := slices.DeleteFunc(headlineResults(figures), func(r headlineResult) bool { return r.toKafka.Median <= 0 })
-	if len(results) == 0 {
-		return "", errors.New("the results have no comparison with Kafka; run make bench with Java and Maven")
+// defaultsPlot is an SVG image of the table of default settings.
+func defaultsPlot(lines []Line) (string, error) {
+	rows, err := measuredRows(pages.Defaults, lines)
+	if err != nil {
+		return "", err
 	}
-	for i, r := range results {
-		results[i].group = r.label()
+	if len(rows) == 0 {
+		return "", noResults(pages.Defaults.Name)
 	}
-	return drawPlot(results, "kaas and Apache Kafka with their default settings",
-		"With acks=all, kaas syncs to disk before it acknowledges, and Kafka does not. Bars are median ratios of paired runs."), nil
+	var bars []bar
+	for _, r := range rows {
+		group := r.Label + ", " + cmp.Or(r.Unit, r.value.Unit)
+		bars = append(bars, bar{r.against(pages.Defaults.Rivals[0]), group, r.Load})
+	}
+	return drawPlot(bars, "kaas and Apache Kafka with their default settings",
+		"With acks=all, kaas syncs to disk before it acknowledges, and Kafka does not. Bars are ratios of the medians."), nil
 }
 
-func drawPlot(results []headlineResult, title, subtitle string) string {
+func drawPlot(results []bar, title, subtitle string) string {
 	p, bottom := &plot{low: -1, high: 1}, float64(plotTop)
 	newGroup := func(i int) bool { return i == 0 || results[i].group != results[i-1].group }
 	for i, r := range results {

@@ -3,6 +3,7 @@ package goals
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -62,6 +63,17 @@ func TestDocumentsShowThePublishedRuns(t *testing.T) {
 	for path, want := range plots {
 		if readText(t, path) != want {
 			t.Errorf("%s differs from the published runs; see bench/results/README.md", path)
+		}
+	}
+}
+
+func TestEveryBlockIsInADocument(t *testing.T) {
+	t.Parallel()
+	text := readText(t, filepath.Join(repository, "README.md")) +
+		readText(t, filepath.Join(repository, "docs/benchmarks.md"))
+	for name := range blocks() {
+		if name != "verdicts" && !strings.Contains(text, "<!-- "+name+": ") {
+			t.Errorf("no document has the marker comments of %s", name)
 		}
 	}
 }

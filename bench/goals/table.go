@@ -15,16 +15,13 @@ import (
 	"github.com/spf13/cobra"
 )
 
+func (h Host) description() string {
+	return fmt.Sprintf("%s, %d cores, %d GiB, Linux %s, %s, %s", h.CPU, h.Cores, h.MemoryGiB, h.Kernel, h.FileSystem, h.Go)
+}
+
 // hostsOf names the machines, which are one line for all rows as a rule.
 func hostsOf(lines []Line) string {
-	var names []string
-	for _, l := range lines {
-		h := l.Host
-		name := fmt.Sprintf("%s, %d cores, %d GiB, Linux %s, %s, %s", h.CPU, h.Cores, h.MemoryGiB, h.Kernel, h.FileSystem, h.Go)
-		if !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
+	names := distinct(lines, func(l Line) string { return l.Host.description() })
 	if len(names) == 0 {
 		return "no rows\n"
 	}
@@ -177,7 +174,13 @@ uncommitted changes), the start time of its run and the load average at that tim
 					"or run make bench", dir)
 			}
 			writeTable(command.OutOrStdout(), lines, all)
-			return publish(strings.FieldsFunc(into, func(r rune) bool { return r == ',' }), plot, lines)
+			if err := publish(strings.FieldsFunc(into, func(r rune) bool { return r == ',' }), plot, lines); err != nil {
+				return err
+			}
+			if plot != "" { // only the pages have plots
+				fmt.Fprint(command.ErrOrStderr(), originWarnings(lines))
+			}
+			return nil
 		},
 	}
 	flags := command.Flags()

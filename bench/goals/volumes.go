@@ -67,76 +67,22 @@ func findFigure(lines []Line, scenario, side, name string) Figure {
 	return Figure{}
 }
 
-// checkSustained refuses a row of a trial or of a scenario that failed.
-func checkSustained(l Line) error {
+// checkPublishable refuses a row of a scenario that failed, and one of a sustained load that was too short.
+func checkPublishable(l Line) error {
 	if l.Verdict == Failed {
 		return fmt.Errorf("the newest run of %s failed; run it again, or select another with --commit", l.Scenario)
+	}
+	kind, _, _ := strings.Cut(l.Scenario, "-")
+	if kind != "cloud" && kind != "own" && kind != "readme" {
+		return nil
 	}
 	length, err := time.ParseDuration(l.Settings[LoadTimeSetting])
 	if err != nil || length < SustainedTime {
 		return fmt.Errorf("the newest run of %s had --load-time %q; publish only runs of %v or more",
 			l.Scenario, l.Settings[LoadTimeSetting], SustainedTime)
 	}
+	if strings.HasSuffix(l.Name, RunLength) && l.Low < SustainedTime.Seconds() {
+		return fmt.Errorf("%s filled the volume of %s in %.0f s; use a larger one", l.Side, l.Scenario, l.Low)
+	}
 	return nil
-}
-
-// volumeRows are the published figures of the sustained scenarios, on any disk, each with the side
-// that it is compared with. No row is compared with the base, which differs from run to run.
-var volumeRows = []struct{ scenario, name, side string }{
-	{"cloud-steady", AckP99, LoopSide},
-	{"cloud-wide", AckP50, UnsyncedSide},
-	{"cloud-wide", AckP99, UnsyncedSide},
-	{"cloud-wide", CPUShare, UnsyncedSide},
-	{"cloud-wide", DeviceBytes, LoopSide},
-	{"cloud-saturated", Throughput, LoopSide},
-	{"cloud-batches", Throughput, LoopSide},
-	{"cloud-perf-tool", Throughput, HalfDiskSide},
-	{"cloud-backlog", AckP99, ""}, // its reference is cloud-steady
-	{"cloud-backlog", ReaderRate, HalfDiskSide},
-	{"own-producers", AckP99, ""},
-	{"own-producers", CPUShare, ""},
-	{"cloud-recovery", RecoveryTime, ""},
-	{"own-takeover", TakeoverTime, ""},
-}
-
-// volumeReference reports whether a line is published, and the side of its reference.
-func volumeReference(l Line) (side string, published bool) {
-	scenario, _, _ := strings.Cut(l.Scenario, ", ")
-	for _, row := range volumeRows {
-		if row.scenario == scenario && row.name == l.Name && l.Side == "kaas" {
-			return row.side, true
-		}
-	}
-	return "", strings.HasSuffix(l.Name, Drift)
-}
-
-// volumesBlock has the figures of the sustained scenarios that the README lacks, and the drifts.
-func volumesBlock(lines []Line) (string, error) {
-	cells := [][]string{{"scenario", "figure", "against", "kaas", "reference", "runs", "commit"}}
-	var shown []Line
-	for _, l := range withoutReadmeFigures(lines) {
-		if !strings.HasPrefix(l.Scenario, "cloud-") && !strings.HasPrefix(l.Scenario, "own-") {
-			continue
-		}
-		if err := checkSustained(l); err != nil {
-			return "", err
-		}
-		side, published := volumeReference(l)
-		if !published {
-			continue
-		}
-		reference := rangeCell(findFigure(lines, l.Scenario, side, l.Name))
-		if reference == "" { // --load-sides can leave it out
-			side = ""
-		}
-		label := headlineResult{headlineRow: headlineRow{name: l.Name}, unit: l.Unit}.label()
-		cells = append(cells, []string{
-			l.Scenario, label, side, rangeCell(l.Figure), reference, fmt.Sprint(len(l.Values)), l.revision(),
-		})
-		shown = append(shown, l)
-	}
-	if len(shown) == 0 {
-		return "No run is published.\n", nil
-	}
-	return markdown(cells, 3, 5) + "\nAll were " + strings.TrimSpace(hostsOf(shown)) + ".\n", nil
 }

@@ -1,0 +1,155 @@
+package pages
+
+// Tables are all tables of docs/benchmarks.md.
+var Tables = []Table{
+	CloudDisk, LocalDisk, Defaults, oneBroker, severalBrokers, objectStorage, share, mirror, firstUse,
+}
+
+// The two ways in which Kafka runs under the sustained loads.
+var (
+	SyncedKafka  = Rival{"kafka-synced", "Kafka, synced", "better, same guarantee"}
+	ShippedKafka = Rival{"kafka", "Kafka, as shipped", "better, as shipped"}
+)
+
+var kafka = []Rival{{"kafka", "Kafka", "better"}}
+
+// The README concludes from these two tables, which have the same rows.
+var (
+	CloudDisk = sustained("cloud-disk", "readme-cloud")
+	LocalDisk = sustained("local-disk", "readme-own")
+)
+
+func sustained(name, scenario string) Table {
+	const (
+		steady  = "5,000 records/s, 12 partitions"
+		wide    = "20,000 records/s, 1,000 partitions"
+		batches = "64 KB batches, 4 partitions"
+	)
+	rows := []Row{
+		{Load: steady, Label: "median latency", Figure: "steady: ack p50",
+			Claim: "lower median latency"},
+		{Load: steady, Label: "p99 latency", Figure: "steady: ack p99",
+			Claim: "lower p99 latency", Short: "5,000 records/s: p99, ms"},
+		{Load: steady, Label: "CPU use", Figure: "steady: share of a core",
+			Claim: "lower CPU use", Short: "5,000 records/s: CPU, %"},
+		{Load: steady, Label: writtenLabel, Figure: "steady: " + written, Unit: bytes,
+			Claim: "less disk traffic"},
+		{Load: wide, Label: "median latency", Figure: "wide: ack p50",
+			Claim: "lower latency with 1,000 partitions", Short: "1,000 partitions: median, ms"},
+		{Load: wide, Label: "p99 latency", Figure: "wide: ack p99"},
+		{Load: wide, Label: "CPU use", Figure: "wide: share of a core"},
+		{Load: batches, Label: "throughput", Figure: "batches: throughput",
+			Claim: "more throughput", Short: "64 KB batches: MB/s"},
+	}
+	for i := range rows {
+		rows[i].Scenario = scenario
+	}
+	return Table{Name: name, Rivals: []Rival{SyncedKafka, ShippedKafka}, Rows: rows}
+}
+
+const (
+	written, writtenLabel = "bytes written per byte produced", "written to disk per byte"
+	perGB, perGBLabel     = "CPU per GB", "CPU time"
+
+	four    = "64 KB batches, 4 partitions"
+	sixteen = "64 KB batches, 16 partitions"
+	hundred = "16 KB batches, 100 partitions"
+	secure  = "TLS, 64 KB batches, read at the tail"
+)
+
+// Defaults has short runs of both brokers with their default settings. It is also drawn as a plot,
+// with a heading for each sequence of rows with the same label.
+var Defaults = Table{Name: "headline", Rivals: kafka, Rows: []Row{
+	{Load: sixteen, Label: "throughput", Scenario: "produce-16", Figure: "throughput", Floor: "raw-durable"},
+	{Load: hundred, Label: "throughput", Scenario: "produce-100", Figure: "throughput", Floor: "raw-durable"},
+	{Load: secure, Label: "throughput", Scenario: "tls-tail", Figure: "throughput"},
+	{Load: four, Label: writtenLabel, Scenario: "produce-4", Figure: written, Floor: "raw-durable", Unit: bytes},
+	{Load: sixteen, Label: writtenLabel, Scenario: "produce-16", Figure: written, Floor: "raw-durable", Unit: bytes},
+	{Load: four, Label: perGBLabel, Scenario: "produce-4", Figure: perGB, Floor: "raw-durable"},
+	{Load: sixteen, Label: perGBLabel, Scenario: "produce-16", Figure: perGB, Floor: "raw-durable"},
+	CPUExample,
+	{Load: "lz4 batches, 4 partitions", Label: perGBLabel, Scenario: "produce-lz4", Figure: perGB, Floor: "raw-durable"},
+	{Load: "zstd batches, 4 partitions", Label: perGBLabel, Scenario: "produce-zstd", Figure: perGB, Floor: "raw-durable"},
+	{Load: "8 readers at the tail", Label: perGBLabel, Scenario: "tail-readers", Figure: perGB, Floor: "raw-loop"},
+	{Load: "reading a cached backlog", Label: perGBLabel, Scenario: "backlog", Figure: perGB, Floor: "raw-loop"},
+	{Load: secure, Label: perGBLabel, Scenario: "tls-tail", Figure: perGB},
+	{Load: "one 100-byte record per request", Label: "served per CPU second", Scenario: "small-requests",
+		Figure: "requests per CPU second", Floor: "raw-loop", Unit: requests},
+	{Load: "1,000 records/s", Label: "median latency", Scenario: "ack-latency", Figure: "ack p50", Floor: "bare-fdatasync"},
+	{Load: "1,000 records/s", Label: "p99 latency", Scenario: "ack-latency", Figure: "ack p99", Floor: "bare-fdatasync"},
+}}
+
+// CPUExample is the row with which the rule for CPU is explained.
+var CPUExample = Row{Load: hundred, Label: perGBLabel, Scenario: "produce-100", Figure: perGB, Floor: "raw-durable"}
+
+var oneBroker = Table{Name: "volumes", Rows: []Row{
+	{Label: "p99 latency of 50 producers with 10,000 records/s in all, 100 partitions, local disk",
+		Scenario: "own-producers", Figure: "ack p99"},
+	{Label: "CPU use under that load", Scenario: "own-producers", Figure: "share of a core"},
+	{Label: "time to recover from a power failure under 20,000 records/s, 1,000 partitions, cloud disk",
+		Scenario: "cloud-recovery", Figure: "time to recover"},
+	{Label: "peak throughput of the local disk, without a broker",
+		Scenario: "disk", Figure: "throughput", Side: "bare-fdatasync"},
+}}
+
+var severalBrokers = Table{Name: "cluster", Rows: []Row{
+	{Label: "median pause when a partition of 500 MB moves",
+		Scenario: "cluster-moves", Figure: "pause of a planned move p50, large partition"},
+	{Label: "p99 of that pause",
+		Scenario: "cluster-moves", Figure: "pause of a planned move p99, large partition"},
+	{Label: "time to fail over 2,000 of 6,000 partitions after `kill -9`", Scenario: "cluster-failover",
+		Figure: "SIGKILL of a broker with 2,000 partitions, to an acknowledged produce on each"},
+	{Label: "of that, time to detect the failure", Scenario: "cluster-failover",
+		Figure: "SIGKILL of a broker with 2,000 partitions, detection"},
+	{Label: "time to fail over if the killed broker is the controller", Scenario: "cluster-failover",
+		Figure: "SIGKILL of the controller with 2,000 partitions, to an acknowledged produce on each"},
+	{Label: "CPU use of three idle brokers", Scenario: "cluster-idle", Figure: "CPU of three idle brokers"},
+}}
+
+var objectStorage = Table{Name: "bucket", Rows: []Row{
+	{Label: "p99 age of the newest restorable record, with 1,000 partitions and transactions",
+		Scenario: "bucket-cuts", Figure: "age of the newest restorable record, p99"},
+	{Label: "requests to the bucket per day, with 1,000 active partitions",
+		Scenario: "bucket-cuts", Figure: "requests per day, 1,000 active partitions", Unit: requests},
+	{Label: "throughput of one consumer of tiered records", Scenario: "bucket-read", Figure: "sequential read"},
+	{Label: "throughput of four parallel GETs, without a broker",
+		Scenario: "bucket-read", Figure: "GETs of 8 MiB, four at a time", Side: "bucket"},
+	{Label: "p99 latency of a reader at the tail, alone",
+		Scenario: "bucket-read", Figure: "read at the tail alone, p99"},
+	{Label: "p99 latency of that reader beside the consumer of tiered records",
+		Scenario: "bucket-read", Figure: "read at the tail beside a read from the bucket, p99"},
+	{Label: "p99 latency of that reader beside the GETs, in which the broker has no part",
+		Scenario: "bucket-read", Figure: "read at the tail beside plain GETs, p99"},
+	{Label: "time from a restore to the first read, with 128 MiB tiered",
+		Scenario: "bucket-restore", Figure: "restore to serving, 128 MiB tiered"},
+	{Label: "time from a restore to the first read, with 1,280 MiB tiered",
+		Scenario: "bucket-restore", Figure: "restore to serving, 1,280 MiB tiered"},
+}}
+
+var share = Table{Name: "share", Rivals: kafka, Rows: []Row{
+	{Load: "1 consumer", Label: "throughput", Scenario: "share-perf", Figure: "throughput, 1 consumer"},
+	{Load: "16 consumers", Label: "throughput", Scenario: "share-perf", Figure: "throughput, 16 consumers"},
+	{Load: "1 consumer", Label: "CPU time per record", Scenario: "share-perf", Figure: "CPU per record, 1 consumer"},
+	{Load: "16 consumers", Label: "CPU time per record", Scenario: "share-perf", Figure: "CPU per record, 16 consumers"},
+}}
+
+var mirror = Table{Name: "mirror", Rows: []Row{
+	{Label: "throughput of a mirror that catches up", Scenario: "mirror-catch-up", Figure: "throughput"},
+	{Label: "throughput of producing the same batches to kaas",
+		Scenario: "mirror-catch-up", Figure: "throughput", Side: "kaas-produce"},
+	{Label: "CPU time of a mirror of zstd batches", Scenario: "mirror-cpu", Figure: perGB},
+	{Label: "CPU time of MirrorMaker 2 for the same batches",
+		Scenario: "mirror-cpu", Figure: perGB, Side: "mirrormaker"},
+	{Label: "p99 time from the producer to a reader of the copy, 5,000 records/s, 100 partitions",
+		Scenario: "mirror-lag", Figure: "lag p99"},
+	{Label: "p99 time to a reader of the source", Scenario: "mirror-lag", Figure: "lag p99", Side: "source"},
+}}
+
+var firstUse = Table{Name: "first-use", Rivals: kafka, Rows: []Row{
+	{Label: "time until a consumer group has read a first record",
+		Scenario: "first-use", Figure: "exec to a first record read by a group"},
+	{Label: "resident memory after that read", Scenario: "first-use", Figure: "resident memory at the first read"},
+	{Label: "time until a first transaction is committed",
+		Scenario: "first-use", Figure: "exec to a first committed transaction"},
+	{Label: "resident memory after that commit", Scenario: "first-use", Figure: "resident memory at the first commit"},
+}}
