@@ -54,6 +54,7 @@ var gates = []gate{
 	{"allocations", allocationGate},
 	{"syscalls", syscallGate},
 	{instructionGateName, instructionGate},
+	{"share", shareGate},
 	{timeGateName, timeGate},
 }
 

@@ -19,7 +19,7 @@ func (o *guardOptions) flags(command *cobra.Command, self string) {
 	flags.StringVar(&o.BaseName, "base-name", "base", "commit of the base; accepted regressions hold only against it")
 	flags.StringVar(&o.Accepted, "accepted", filepath.Join("bench", "baselines", "accepted.ndjson"),
 		"with --base: file with the accepted regressions")
-	flags.StringVar(&o.Only, "only", "", "a regular expression: measure only the checks whose name matches (size, memory, allocations, syscalls, instructions, time); "+
+	flags.StringVar(&o.Only, "only", "", "a regular expression: measure only the checks whose name matches (size, memory, allocations, syscalls, instructions, share, time); "+
 		"time/TEXT selects the timed loads with TEXT in their name, and time/cloud those on a simulated disk")
 	flags.IntVar(&o.Rounds, "rounds", 3, "number of A B B A rounds of each timed load; with --base, unclear rows get more")
 }

@@ -105,10 +105,15 @@ type answer struct {
 
 // fetchProfile asks for a processor profile of some length; one answer comes.
 func fetchProfile(httpAddress string, length time.Duration) <-chan answer {
+	return fetchRecording(httpAddress, "profile", length)
+}
+
+// fetchRecording asks for a page of /debug/pprof that records for some time.
+func fetchRecording(httpAddress, page string, length time.Duration) <-chan answer {
 	profiled := make(chan answer, 1)
 	go func() {
 		client := &http.Client{Timeout: length + rig.Patience}
-		response, err := client.Get(fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", httpAddress, int(length.Seconds())))
+		response, err := client.Get(fmt.Sprintf("http://%s/debug/pprof/%s?seconds=%d", httpAddress, page, int(length.Seconds())))
 		if err != nil {
 			profiled <- answer{err: err}
 			return

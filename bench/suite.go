@@ -74,6 +74,7 @@ func scenarios() []scenario {
 func knownScenarios() []scenario {
 	known := append(slices.Concat(headlineScenarios(), scenarios()),
 		scenario{"monitoring", "CPU of produce with a scraper and an open console, against without", 35, 0, monitoringCost},
+		scenario{goals.Busiest, "the share of the CPU time that each goroutine takes under three saturating loads", 80, 0, busiest},
 		scenario{"scrape", "a scrape of 10,000 partitions with consumer lag in each", 20, 0, scrapeCost},
 		scenario{goals.FirstUse, "an ephemeral broker from exec to a group's first record and a first transaction, against Kafka", 90, 0, firstUses},
 		scenario{"cli", "kaas topics list, against kafka-topics --list", 15, 0, listTopics},

@@ -44,6 +44,13 @@ var targets = []target{
 	ratioTarget(MirrorCPU, CPUPerGB, MirrorMakerSide, 0.25),
 	ratioTarget(MirrorMemory, MirrorPeakMemory, SmallBacklogSide, 1.1),
 	{
+		// That allows 16 cores.
+		words:    "no goroutine but an event loop takes more than 6 % of the CPU time",
+		scenario: regexp.MustCompile("^" + Busiest + "(, .*)?$"),
+		name:     LargestShare,
+		bound:    6,
+	},
+	{
 		words:    "lag p99 ≤ 1,000 ms in " + MirrorLag,
 		scenario: regexp.MustCompile("^" + MirrorLag + "$"),
 		name:     LagP99,
