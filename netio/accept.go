@@ -202,12 +202,16 @@ func waitMessage(verdict admission) string {
 // enroll gives a counted connection to an event loop.
 func (s *Server) enroll(c *Conn, socket *net.TCPConn) {
 	s.enrolling <- struct{}{}
+	l := s.fewestConnections()
+	l.engine.assigned.Add(1)
+	c.loop = l
 	err := s.engine.enroll(socket, c)
 	<-s.enrolling
 	if c.opened.Load() {
 		s.accepted.Add(1)
 		return // its end is Conn.closed
 	}
+	l.engine.assigned.Add(-1)
 	s.quota.leave(c.listener, c.remote.Addr())
 	s.acceptFaults.warn("cannot serve a new connection", "listener", c.listener, "peer", c.remote.String(), "error", err)
 }

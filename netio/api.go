@@ -90,6 +90,7 @@ type Storage interface {
 }
 
 // Handler is what the server calls; one per server. All calls for one connection come from its event loop.
+// A connection may move to another loop while it has no open slot.
 type Handler interface {
 	// OnOpen may set c.Context.
 	OnOpen(c *Conn)

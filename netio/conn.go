@@ -32,7 +32,7 @@ type Conn struct {
 	Context any
 
 	server *Server    // immutable
-	loop   *loop      // immutable after OnOpen
+	loop   *loop      // changes only while no slot is open and scheduled is set; see move.go
 	socket socket     // immutable after OnOpen
 	gnet   gnetSocket // the TCP socket: what socket points to, or what a tlsSocket wraps
 
@@ -70,17 +70,18 @@ type Conn struct {
 	headSequence  atomic.Uint64 // sequence of head, or of the next slot when the queue is empty. Written by the owner
 	outboundBytes atomic.Int64  // ended and not sent; added by who ends a slot, subtracted by the owner
 
-	lastActiveMs int64                       // of the server's clock: a byte came or went
-	closing      atomic.Pointer[closeReason] // set once, by any goroutine
-	mutedUntil   atomic.Int64                // monotonic.Nanos, 0: not muted. Any goroutine
-	scheduled    atomic.Bool                 // in the loop's ready list, or inside its own event; see loop.go
-	writable     atomic.Bool                 // the write poller saw room
-	hasSent      bool                        // a byte
-	blocked      bool                        // the socket takes no bytes; writableAgain ends it
-	wasPostponed bool                        // it has waited in loop.later for its next turn
-	corked       bool                        // inside flush only
-	paced        bool                        // by its congestion control, see pacing.go; immutable
-	backlog      atomic.Int32                // see AddBacklog
+	transferredBytes int64                       // in both directions
+	lastActiveMs     int64                       // of the server's clock: a byte came or went
+	closing          atomic.Pointer[closeReason] // set once, by any goroutine
+	mutedUntil       atomic.Int64                // monotonic.Nanos, 0: not muted. Any goroutine
+	scheduled        atomic.Bool                 // in the loop's ready list, or inside its own event; see loop.go
+	writable         atomic.Bool                 // the write poller saw room
+	hasSent          bool                        // a byte
+	blocked          bool                        // the socket takes no bytes; writableAgain ends it
+	wasPostponed     bool                        // it has waited in loop.later for its next turn
+	corked           bool                        // inside flush only
+	paced            bool                        // by its congestion control, see pacing.go; immutable
+	backlog          atomic.Int32                // see AddBacklog
 	//
 	nextReady *Conn // link of the ready list; who set scheduled owns it until the loop takes the list
 
@@ -94,6 +95,7 @@ type Conn struct {
 	restFrom  int       // first byte of rest that is not parsed
 	claimedAt time.Time // when the last frame above smallFrameBytes got its memory
 	posted    postedCalls
+	load      connLoad
 
 	// Life.
 	previous, following *Conn       // the loop's connections
@@ -266,6 +268,7 @@ func (c *Conn) closed(reason error) {
 		}
 	}
 	c.loop.remove(c)
+	c.loop.engine.assigned.Add(-1)
 	c.releaseInbound()
 	c.releaseOutbound()
 	c.socket.release()

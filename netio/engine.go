@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 
 	"github.com/panjf2000/gnet/v2"
 	"github.com/panjf2000/gnet/v2/pkg/logging"
@@ -19,18 +21,23 @@ import (
 //
 // gnet runs without listeners (its "client"): its acceptor ends the whole engine when a process is out of descriptors,
 // cannot stop accepting alone, and does not say which port it got for port 0. Sockets are accepted in accept.go and
-// enrolled into the loop with the fewest connections.
+// enrolled. Each loop is a client of its own, because gnet would choose among the loops of one client.
 type engine struct {
 	gnet.BuiltinEventEngine
-	client *gnet.Client
+	clients []*gnet.Client
 }
 
 // engineLoop is gnet's side of a loop.
 type engineLoop struct {
+	index     int // in Server.loops
+	client    *gnet.Client
 	eventLoop gnet.EventLoop
 	gnetPoller
 	wakeFD    int // loop.wakeFD under the number by which gnet knows it
 	bindError error
+
+	assigned atomic.Int32 // connections, with those that are being enrolled
+	balance  balance
 }
 
 // gnetSocket is the socket of a plaintext connection.
@@ -58,46 +65,72 @@ func startEngine(config *Config, loops []*loop) (*engine, error) {
 		// idle broker woke more often than for everything else.
 		goroutine.DefaultWorkerPool.Release()
 	}
-	client, err := gnet.NewClient(e,
-		gnet.WithNumEventLoop(config.NumNetworkThreads),
-		gnet.WithReadBufferCap(netReadBufferLeastBytes), // a power of two, or gnet rounds it up
-		gnet.WithTCPNoDelay(gnet.TCPDelay),              // set on accept; this only avoids a second system call
-		gnet.WithLogger(gnetLogger{config.Logger}))
-	if err != nil {
-		return nil, fmt.Errorf("event engine: %w", err)
-	}
-	e.client = client
-	if err := client.Start(); err != nil {
-		return nil, fmt.Errorf("event engine: %w", err)
-	}
-	for _, l := range loops {
-		// gnet gives an enrolled connection to the loop with the fewest: one wake connection lands on each.
-		if err := e.enrollWake(l); err != nil {
-			return nil, errors.Join(err, client.Stop())
+	for index, l := range loops {
+		l.engine.index = index
+		if err := e.startLoop(l, config.Logger); err != nil {
+			return nil, errors.Join(fmt.Errorf("event engine: %w", err), e.stop())
 		}
 	}
 	return e, nil
 }
 
-// enrollWake makes the loop's eventfd a connection of a gnet loop. gnet's own ways to wake a loop allocate for each
+// startLoop also makes the loop's eventfd a connection of gnet's loop. gnet's own ways to wake a loop allocate for each
 // call; an eventfd that is read like a connection does not.
-func (e *engine) enrollWake(l *loop) error {
-	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+func (e *engine) startLoop(l *loop, logger *slog.Logger) error {
+	client, err := gnet.NewClient(e,
+		gnet.WithNumEventLoop(1),
+		gnet.WithReadBufferCap(netReadBufferLeastBytes), // a power of two, or gnet rounds it up
+		gnet.WithTCPNoDelay(gnet.TCPDelay),              // set on accept; this only avoids a second system call
+		gnet.WithLogger(gnetLogger{logger}))
 	if err != nil {
-		return fmt.Errorf("event engine: socketpair: %w", err)
+		return err
 	}
-	defer unix.Close(pair[1])
-	placeholder, err := fdConn(pair[0])
+	if err := client.Start(); err != nil {
+		return err
+	}
+	l.engine.client = client
+	e.clients = append(e.clients, client)
+	_, peer, err := l.engine.enrollPlaceholder(l)
 	if err != nil {
-		return fmt.Errorf("event engine: %w", err)
+		return err
 	}
-	if _, err := e.client.EnrollContext(placeholder, l); err != nil {
-		return fmt.Errorf("event engine: %w", err)
-	}
-	return l.engine.bindError
+	return errors.Join(l.engine.bindError, unix.Close(peer))
 }
 
-// enroll gives an accepted socket to an event loop. It returns when the connection is open. The socket is gnet's
+// enrollPlaceholder gives gnet a connection whose descriptor is to be replaced. It stays silent until the caller closes peer.
+func (e *engineLoop) enrollPlaceholder(context any) (raw gnet.Conn, peer int, err error) {
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		return nil, 0, fmt.Errorf("socketpair: %w", err)
+	}
+	placeholder, err := fdConn(pair[0])
+	if err == nil {
+		raw, err = e.client.EnrollContext(placeholder, context)
+	}
+	if err == nil && raw.LocalAddr() == nil { // gnet reports no error if epoll refuses the descriptor
+		err = errors.New("the event loop has refused a descriptor")
+	}
+	if err != nil {
+		return nil, 0, errors.Join(err, unix.Close(pair[1]))
+	}
+	return raw, pair[1], nil
+}
+
+// run calls task on the loop, between its events, and waits for it. The engine must not stop meanwhile.
+func (e *engineLoop) run(task func()) error {
+	done := make(chan struct{})
+	err := e.eventLoop.Execute(context.Background(), gnet.RunnableFunc(func(context.Context) error {
+		defer close(done)
+		task()
+		return nil
+	}))
+	if err == nil {
+		<-done
+	}
+	return err
+}
+
+// enroll gives an accepted socket to c.loop. It returns when the connection is open. The socket is gnet's
 // afterwards, whatever the result.
 func (e *engine) enroll(accepted *net.TCPConn, c *Conn) error {
 	// gnet recycles the bytes of an address's IPv6 zone, which belong to package net here.
@@ -106,22 +139,26 @@ func (e *engine) enroll(accepted *net.TCPConn, c *Conn) error {
 			tcp.Zone = ""
 		}
 	}
-	if _, err := e.client.EnrollContext(accepted, c); err != nil {
+	if _, err := c.loop.engine.client.EnrollContext(accepted, c); err != nil {
 		return fmt.Errorf("enroll a connection: %w", err)
 	}
 	return nil
 }
 
-func (e *engine) stop() error { return e.client.Stop() }
+func (e *engine) stop() (err error) {
+	for _, client := range e.clients {
+		err = errors.Join(err, client.Stop())
+	}
+	return err
+}
 
-// OnOpen runs on the loop that gnet chose.
+// OnOpen runs on the loop that has enrolled the connection.
 func (e *engine) OnOpen(raw gnet.Conn) ([]byte, gnet.Action) {
 	switch context := raw.Context().(type) {
 	case *loop:
 		context.engine.bindError = context.bind(raw)
 	case *Conn:
 		c := context
-		c.loop = c.server.loopOf(raw.EventLoop())
 		c.gnet = gnetSocket{conn: c, raw: raw, fd: raw.Fd()}
 		c.loop.know(c)
 		own := c.loop.beginEvent(c)
@@ -237,7 +274,7 @@ func (s *gnetSocket) shutdownSend() error { return unix.Shutdown(s.fd, unix.SHUT
 
 func (s *gnetSocket) setReading(on bool) error { return s.conn.loop.engine.setReading(s.fd, on) }
 
-// detach is called while gnet closes, before it closes the descriptor: with a second one the socket stays open. What the
+// detach is called before gnet closes the descriptor: with a second one the socket stays open. What the
 // write poller waits for goes on, it belongs to the socket.
 func (s *gnetSocket) detach() error {
 	fd, err := unix.FcntlInt(uintptr(s.fd), unix.F_DUPFD_CLOEXEC, 0)

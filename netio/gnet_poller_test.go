@@ -95,7 +95,7 @@ func TestGnetInside(t *testing.T) {
 			t.Errorf("descriptor %d of a loop is %q, %v, not an epoll instance", l.engine.epollFD, link, err)
 		}
 		if seen[l.engine.epollFD] {
-			t.Error("two loops have the same epoll instance: a wake connection landed twice on one loop")
+			t.Error("two loops have the same epoll instance")
 		}
 		seen[l.engine.epollFD] = true
 	}

@@ -304,11 +304,19 @@ func (c *Conn) setRest(head, tail []byte) {
 	c.rest = rest
 }
 
+// restCapacity is what the connection counts in its loop's restBytes.
+func (c *Conn) restCapacity() int {
+	if c.rest == nil {
+		return 0
+	}
+	return bufpool.Capacity(len(c.rest.B))
+}
+
 func (c *Conn) dropRest() {
 	if c.rest == nil {
 		return
 	}
-	c.loop.restBytes -= bufpool.Capacity(len(c.rest.B))
+	c.loop.restBytes -= c.restCapacity()
 	c.rest.Release()
 	c.rest, c.restFrom = nil, 0
 }

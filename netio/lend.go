@@ -39,17 +39,19 @@ func (l *lending) reclaim() {
 // sendForLoop sends the one reply that the connection owes, if its loop sleeps. True: nothing is left for the loop to do. Any goroutine.
 //
 // +checklocksignore: it does not know TryLock.
-func (c *Conn) sendForLoop() bool {
-	l := c.loop
+func (c *Conn) sendForLoop(l *loop, sequence uint64) bool {
 	if !l.lending.offered.Load() || !l.lending.offered.Swap(false) || !l.lending.owner.TryLock() {
 		return false
 	}
 	defer l.lending.owner.Unlock()
+	if c.headSequence.Load() != sequence {
+		return false // the loop has sent the reply meanwhile, and the connection may have left it
+	}
 	// A connection that is not read waits for its turn to be read again, or closed.
 	if c.inFlight != 1 || !c.reading || c.blocked || c.isEnding() {
 		return false
 	}
-	s := c.head // perhaps a later one than the caller's, which the loop has sent meanwhile
+	s := c.head
 	if s.state.Load() != slotEnded || len(s.entries) != 1 || s.bytes > netShortReplyBytes {
 		return false
 	}

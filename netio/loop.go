@@ -123,8 +123,9 @@ func (c *Conn) schedule() {
 	if c.scheduled.Load() || c.scheduled.Swap(true) {
 		return
 	}
-	c.loop.push(c)
-	c.loop.wake()
+	l := c.loop // once it is pushed, the connection may be served and moved
+	l.push(c)
+	l.wake()
 }
 
 var eventfdOne = [8]byte{1} // any value but 0, in either byte order

@@ -120,7 +120,7 @@ func (l *loop) awaitEvents() (n int, ok bool) {
 		}
 		return l.found(r.find())
 	}
-	return l.found(r.block())
+	return l.found(l.block())
 }
 
 func (l *loop) found(n int) (int, bool) {
@@ -129,9 +129,11 @@ func (l *loop) found(n int) (int, bool) {
 }
 
 // block waits in a system call. Below 0: gnet has something to do.
-func (r *rest) block() int {
+func (l *loop) block() int {
+	r := &l.rest
 	if now := time.Now(); now.Sub(r.scheduled) > netSlice {
 		r.scheduled = now
+		l.balanceIfDue(now)
 		runtime.Gosched()
 	}
 	if r.poller.hasTasks() {

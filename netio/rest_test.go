@@ -186,10 +186,12 @@ func TestBlocksEndForTheEngine(t *testing.T) {
 	if err := unix.EpollCtl(epollFD, unix.EPOLL_CTL_ADD, eventFD, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(eventFD)}); err != nil {
 		t.Fatal(err)
 	}
-	r := &rest{poller: gnetPoller{epollFD: epollFD, tasks: new(int32)}}
+	l := &loop{server: &Server{loops: make([]*loop, 1)}}
+	r := &l.rest
+	r.poller = gnetPoller{epollFD: epollFD, tasks: new(int32)}
 	for want, tasks := range []int32{0, 1, 0} {
 		*r.poller.tasks = tasks
-		if n := r.block(); (n == 1 && int(r.found[0].Fd) == eventFD) != (tasks == 0) || tasks != 0 && n >= 0 {
+		if n := l.block(); (n == 1 && int(r.found[0].Fd) == eventFD) != (tasks == 0) || tasks != 0 && n >= 0 {
 			t.Fatalf("%d: %d events, tasks %d", want, n, tasks)
 		}
 	}
@@ -198,7 +200,7 @@ func TestBlocksEndForTheEngine(t *testing.T) {
 	}
 	scheduled := time.Now().Add(-2 * netSlice)
 	r.scheduled = scheduled
-	if r.block(); !r.scheduled.After(scheduled) {
+	if l.block(); !r.scheduled.After(scheduled) {
 		t.Fatal("the goroutine was due to be let go")
 	}
 }

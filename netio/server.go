@@ -13,8 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/panjf2000/gnet/v2"
-
 	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/millis"
@@ -36,6 +34,8 @@ type Server struct {
 	sockets   socketMemory
 	pressure  chan struct{} // see watchPressure
 	enrolling chan struct{} // one element for each socket that is being enrolled
+	moving    chan struct{} // one element for each connection that is being moved
+	loads     loopLoads
 
 	handshakes handshakes
 
@@ -46,6 +46,7 @@ type Server struct {
 
 	accepted    atomic.Int64 // connections that were opened
 	refusedByIP atomic.Int64 // closed at once: max.connections.per.ip
+	moved       atomic.Int64 // to another loop
 	awaitedRoom atomic.Int64 // had to wait for max.connections
 
 	delayedByRate    atomic.Int64
@@ -105,6 +106,8 @@ func Start(config Config) (*Server, error) {
 		sockets:     socketMemory{share: config.Memory.Sockets},
 		pressure:    make(chan struct{}, 1),
 		enrolling:   make(chan struct{}, netEnrollments),
+		moving:      make(chan struct{}, netMovesAtOnce),
+		loads:       newLoopLoads(config.NumNetworkThreads),
 		stopping:    make(chan struct{}),
 		closed:      make(chan struct{}),
 		stopJanitor: make(chan struct{}),
@@ -220,15 +223,6 @@ func (s *Server) startLoops() (err error) {
 	return nil
 }
 
-func (s *Server) loopOf(eventLoop gnet.EventLoop) *loop {
-	for _, l := range s.loops {
-		if l.engine.eventLoop == eventLoop {
-			return l
-		}
-	}
-	panic("netio: an event of a loop that was not bound")
-}
-
 // Addrs returns the bound address of each listener by its name.
 func (s *Server) Addrs() map[string]net.Addr {
 	addrs := make(map[string]net.Addr, len(s.addrs))
@@ -288,6 +282,7 @@ func (s *Server) Close(ctx context.Context) error {
 	s.closeOnce.Do(func() {
 		go func() {
 			s.StopAccepting()
+			s.endMoves()
 			close(s.stopJanitor)
 			<-s.janitorDone
 			s.endConnections()
@@ -375,6 +370,7 @@ type Stats struct {
 	SentBytes     int64
 	OutboundBytes int64 // of replies that are ready and have not left
 	Wakes         int64 // of event loops by other goroutines
+	Moved         int64 // connections, from one event loop to another
 
 	DelayedByRate    int64 // connections that waited for max.connection.creation.rate
 	RefusedByRate    int64 // connections closed for the connection_creation_rate of their address
@@ -385,6 +381,7 @@ type Stats struct {
 func (s *Server) Stats() Stats {
 	stats := Stats{Connections: s.quota.count(), Accepted: s.accepted.Load(), RefusedByIP: s.refusedByIP.Load(), AwaitedRoom: s.awaitedRoom.Load()}
 	stats.DelayedByRate, stats.RefusedByRate = s.delayedByRate.Load(), s.refusedByRate.Load()
+	stats.Moved = s.moved.Load()
 	stats.FailedHandshakes = s.failedHandshakes.Load()
 	for _, l := range s.loops {
 		stats.OpenSlots += l.openSlots.Load()

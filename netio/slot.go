@@ -125,17 +125,18 @@ func (s *Slot) CloseConn(err error) {
 // one of the two sees the other's write: either end schedules the connection or the running flush goes on.
 func (s *Slot) end() {
 	c, sequence, bytes := s.conn, s.sequence, s.bytes
+	l := c.loop // once the slot is ended, the connection may move
 	c.outboundBytes.Add(int64(bytes))
-	c.loop.outboundBytes.Add(int64(bytes))
+	l.outboundBytes.Add(int64(bytes))
 	if !s.state.CompareAndSwap(slotOpen, slotEnded) {
 		if s.state.Load() != slotOrphan {
 			panic(fmt.Sprintf("netio: reply %d of connection %d ended twice", sequence, c.id))
 		}
 		s.releaseEntries() // the connection is gone, and this slot with it
-		c.loop.outboundBytes.Add(-int64(bytes))
+		l.outboundBytes.Add(-int64(bytes))
 		return
 	}
-	if c.headSequence.Load() == sequence && !c.sendForLoop() {
+	if c.headSequence.Load() == sequence && !c.sendForLoop(l, sequence) {
 		c.schedule()
 	}
 }

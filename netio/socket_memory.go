@@ -85,6 +85,7 @@ func (m *socketMemory) review() {
 
 // noteTraffic records bytes by which the socket's buffers may have grown.
 func (c *Conn) noteTraffic(bytes int) {
+	c.transferredBytes += int64(bytes)
 	k := &c.kernel
 	bytes = min(bytes, socketTrafficBytes-int(k.trafficBytes))
 	k.trafficBytes += int32(bytes)

@@ -16,7 +16,11 @@ import (
 
 // Connections that come, flood, stall, throttle, reset and end in every way at once, with replies of every kind from
 // the loop and from other goroutines. Whoever still reads gets the right bytes in order, and at the end nothing is held.
-func TestEverythingAtOnce(t *testing.T) {
+func TestEverythingAtOnce(t *testing.T) { everythingAtOnce(t, false) }
+
+func TestEverythingWhileConnectionsMove(t *testing.T) { everythingAtOnce(t, true) }
+
+func everythingAtOnce(t *testing.T, moving bool) {
 	t.Parallel()
 	file, content, mapping := testFile(t, 1<<20)
 	pins := &countedPin{t: t}
@@ -54,7 +58,13 @@ func TestEverythingAtOnce(t *testing.T) {
 		}
 		return nil
 	}}
+	if moving {
+		h.open = func(c *Conn) { late.Go(func() { keepMoving(t, c) }) }
+	}
 	server, addr := startServer(t, h, func(c *Config) {
+		if moving {
+			c.NumNetworkThreads = 3
+		}
 		c.MaxInFlightPerConnection = 7
 		c.SocketSendBufferBytes = 64 << 10
 		c.ConnectionsMaxIdleMs = 5_000
@@ -73,6 +83,17 @@ func TestEverythingAtOnce(t *testing.T) {
 		s := server.Stats()
 		return s.Connections == 0 && s.OpenSlots == 0 && s.OutboundBytes == 0 && pins.allBack()
 	})
+	if moving && server.Stats().Moved == 0 {
+		t.Error("no connection has moved")
+	}
+	for _, l := range server.loops {
+		testutil.Must(t, l.engine.run(func() {
+			if l.restBytes != 0 || l.connections != 0 || l.engine.assigned.Load() != 0 {
+				t.Errorf("a loop counts %d unparsed bytes, %d connections and %d assigned ones",
+					l.restBytes, l.connections, l.engine.assigned.Load())
+			}
+		}))
+	}
 }
 
 func stressPeer(t *testing.T, addr string, random *rand.Rand, content []byte) {

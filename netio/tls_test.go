@@ -105,7 +105,7 @@ func TestOverTLS(t *testing.T) {
 func TestOverTLSWithFloods(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	runEach(t, TestEverythingAtOnce, TestLargeFramesShareMemory, TestPauseAndResumeUnderFlood,
+	runEach(t, TestEverythingAtOnce, TestEverythingWhileConnectionsMove, TestLargeFramesShareMemory, TestPauseAndResumeUnderFlood,
 		TestHeldFramesKeepTheirBytes, TestHalfClosedPeerGetsALargeReply)
 }
 

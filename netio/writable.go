@@ -64,6 +64,15 @@ func (p *writePoller) forget(c *Conn) {
 	p.mu.Unlock()
 }
 
+// unregister is for a descriptor that is closed while its socket stays open.
+func (p *writePoller) unregister(fd int) error {
+	err := unix.EpollCtl(p.epollFD, unix.EPOLL_CTL_DEL, fd, nil)
+	if err == unix.ENOENT { // the socket was never full
+		return nil
+	}
+	return err
+}
+
 func (p *writePoller) run() {
 	defer close(p.done)
 	events := make([]unix.EpollEvent, 128)

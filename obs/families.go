@@ -62,6 +62,7 @@ var Families = []Family{
 	{"kaas_received_bytes_total", KindCounter, nil, "Bytes received from clients.", "kafka.server:type=socket-server-metrics incoming-byte-total"},
 	{"kaas_sent_bytes_total", KindCounter, nil, "Bytes sent to clients.", "kafka.server:type=socket-server-metrics outgoing-byte-total"},
 	{"kaas_outbound_bytes", KindGauge, nil, "Bytes of completed responses that wait to be sent.", ""},
+	{"kaas_connections_moved_total", KindCounter, nil, "Times that a connection moved to an event loop with less load.", ""},
 	{"kaas_network_wakes_total", KindCounter, nil, "Times that another goroutine woke a network event loop.", ""},
 
 	{"kaas_resources", KindGauge, []string{"kind", "ready"}, "Resources by their Ready condition: True, False (the spec was rejected and the previous one stays in effect) or Unknown (not reconciled yet).", ""},

@@ -220,6 +220,7 @@ func networkMetrics(registry *obs.Registry, network *netio.Server) {
 		add("kaas_sent_bytes_total", float64(stats.SentBytes))
 		add("kaas_requests_in_flight", float64(stats.OpenSlots))
 		add("kaas_outbound_bytes", float64(stats.OutboundBytes))
+		add("kaas_connections_moved_total", float64(stats.Moved))
 		add("kaas_network_wakes_total", float64(stats.Wakes))
 	})
 }
