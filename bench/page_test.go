@@ -17,7 +17,7 @@ func TestPageGroupMeasuresExactlyTheRowsOfThePages(t *testing.T) {
 	needed := map[string]bool{}
 	for _, table := range pages.Tables {
 		for _, row := range table.Rows {
-			name := row.Scenario
+			name := row.Command()
 			if strings.HasPrefix(name, readmeGroup) {
 				load, _, _ := strings.Cut(row.Figure, ": ")
 				name += "/" + load

@@ -60,6 +60,7 @@ func blocks() map[string]func([]Line) (string, error) {
 		"summary":     readmeBlock,
 		"origin":      originBlock,
 		"cpu-example": cpuExampleBlock,
+		"capacity":    capacityBlock,
 	}
 	for _, table := range pages.Tables {
 		all[table.Name] = func(lines []Line) (string, error) { return tableBlock(table, lines) }

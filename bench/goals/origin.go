@@ -31,7 +31,7 @@ func scenariosWith(lines []Line, matches func(Line) bool) string {
 		if !matches(l) {
 			return ""
 		}
-		return "`" + l.Scenario + "`"
+		return "`" + pages.Row{Scenario: l.Scenario}.Command() + "`"
 	}), ", ")
 }
 

@@ -24,7 +24,9 @@ func (r measuredRow) against(rival pages.Rival) comparison {
 // linesOf returns the results of the scenarios of some rows.
 func linesOf(rows []pages.Row, lines []Line) []Line {
 	return slices.DeleteFunc(slices.Clone(lines), func(l Line) bool {
-		return !slices.ContainsFunc(rows, func(r pages.Row) bool { return r.Scenario == l.Scenario })
+		return !slices.ContainsFunc(rows, func(r pages.Row) bool {
+			return r.Scenario == l.Scenario || l.Verdict == Failed && r.Command() == l.Scenario
+		})
 	})
 }
 
@@ -49,6 +51,9 @@ func measuredRows(table pages.Table, lines []Line) (rows []measuredRow, err erro
 			if r.rivals[rival.Side], err = figureOfRow(row, rival.Side, lines); err != nil {
 				return nil, err
 			}
+			if err := checkPositive(r.value, r.rivals[rival.Side]); err != nil {
+				return nil, err
+			}
 		}
 		if row.Floor != "" {
 			if r.floor, err = figureOfRow(row, row.Floor, lines); err != nil {
@@ -60,10 +65,19 @@ func measuredRows(table pages.Table, lines []Line) (rows []measuredRow, err erro
 	return rows, nil
 }
 
-// figureOfRow refuses a median of zero too, which no factor can be computed from.
+// checkPositive refuses figures that cannot be divided by.
+func checkPositive(figures ...Figure) error {
+	for _, f := range figures {
+		if f.Median <= 0 {
+			return fmt.Errorf("%q of %s in %s is %v; measure it again", f.Name, f.Side, f.Scenario, f.Median)
+		}
+	}
+	return nil
+}
+
 func figureOfRow(row pages.Row, side string, lines []Line) (Figure, error) {
 	f := findFigure(lines, row.Scenario, side, row.Figure)
-	if f.Median <= 0 {
+	if len(f.Values) == 0 {
 		return f, fmt.Errorf("the newest selected run of %s has no %q of %s; "+
 			"measure it as docs/benchmarks.md says, or select another run with --commit",
 			row.Scenario, row.Figure, side)
@@ -133,6 +147,22 @@ func markdownOf(columns []column, rows []measuredRow) string {
 	return strings.Join(lines, "|\n") + "|\n"
 }
 
+// acrossMarkdown has a line for each load, and a column for each label.
+func acrossMarkdown(rows []measuredRow) string {
+	cells := [][]string{{"load"}}
+	for i, r := range rows {
+		if i == 0 || r.Load != rows[i-1].Load {
+			cells = append(cells, []string{r.Load})
+		}
+		if r.Load == rows[0].Load {
+			cells[0] = append(cells[0], r.Label)
+		}
+		last := len(cells) - 1
+		cells[last] = append(cells[last], r.rangeWithUnit(r.value))
+	}
+	return markdown(cells, 1, len(cells[0])-1)
+}
+
 const notPublished = "No run is published yet.\n"
 
 // tableBlock is a table of docs/benchmarks.md.
@@ -143,6 +173,9 @@ func tableBlock(table pages.Table, lines []Line) (string, error) {
 	}
 	if len(rows) == 0 {
 		return notPublished, nil
+	}
+	if table.Across {
+		return acrossMarkdown(rows), nil
 	}
 	columns := append(labelColumns(), valueColumns(table, measuredRow.rangeWithUnit)...)
 	for _, rival := range table.Rivals {

@@ -9,6 +9,7 @@ var Parts = [][]string{
 	{
 		"small-requests", "produce-4", "produce-16", "produce-100", "produce-lz4", "produce-zstd",
 		"tail-readers", "backlog", "tls-tail", "ack-latency", "disk",
+		"busiest",
 	},
 	{
 		"first-use", "cluster-moves", "cluster-failover", "cluster-idle",
@@ -21,4 +22,4 @@ var Parts = [][]string{
 }
 
 // Rounds are those that a scenario needs for Runs runs, if the default of --rounds gives fewer.
-var Rounds = map[string]int{"cluster-failover": 3, "share-perf": 4}
+var Rounds = map[string]int{"busiest": 3, "cluster-failover": 3, "share-perf": 4}

@@ -1,8 +1,11 @@
 package pages
 
+import "slices"
+
 // Tables are all tables of docs/benchmarks.md.
 var Tables = []Table{
 	CloudDisk, LocalDisk, Defaults, oneBroker, severalBrokers, objectStorage, share, mirror, firstUse,
+	Stages,
 }
 
 // The two ways in which Kafka runs under the sustained loads.
@@ -153,3 +156,27 @@ var firstUse = Table{Name: "first-use", Rivals: kafka, Rows: []Row{
 		Scenario: "first-use", Figure: "exec to a first committed transaction"},
 	{Label: "resident memory after that commit", Scenario: "first-use", Figure: "resident memory at the first commit"},
 }}
+
+// The labels in Stages from which the capacity of a broker is derived.
+const (
+	WholeCost    = "whole broker"
+	LargestShare = "largest share"
+)
+
+// Stages has the CPU time of each stage under loads that saturate the broker.
+var Stages = Table{Name: "stages", Across: true, Rows: slices.Concat(
+	stagesOf("one 100-byte record per request", "busiest, 100 B"),
+	stagesOf(hundred, "busiest, 16 KB"),
+	stagesOf("8 producers and 8 consumers, keyed 200-byte records", "busiest, clients"),
+)}
+
+func stagesOf(load, scenario string) []Row {
+	return []Row{
+		{Load: load, Label: WholeCost, Scenario: scenario, Figure: "CPU of the broker"},
+		{Load: load, Label: "event loops", Scenario: scenario, Figure: "CPU of event loops"},
+		{Load: load, Label: "commit round", Scenario: scenario, Figure: "CPU of the round"},
+		{Load: load, Label: "journal's write", Scenario: scenario, Figure: "CPU of the journal's write"},
+		{Load: load, Label: "tail writers", Scenario: scenario, Figure: "CPU of tail writers"},
+		{Load: load, Label: LargestShare, Scenario: scenario, Figure: "largest own share of a goroutine"},
+	}
+}

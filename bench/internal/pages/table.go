@@ -1,11 +1,15 @@
 package pages
 
+import "strings"
+
 // Table is one generated table of docs/benchmarks.md.
 type Table struct {
 	// Name is that of its marker comments.
 	Name string
 	// Rivals are compared with kaas in every row. Without any, a row has one value.
 	Rivals []Rival
+	// Across gives each load one line, and each label a column. Every load has the same labels.
+	Across bool
 	Rows   []Row
 }
 
@@ -36,6 +40,13 @@ type Row struct {
 	Claim string
 	// Short is the label in the README's plot. A row without one is not drawn there.
 	Short string
+}
+
+// Command is the name with which --rows runs the row's scenario. A scenario with several loads adds
+// each load's name after a comma.
+func (r Row) Command() string {
+	name, _, _ := strings.Cut(r.Scenario, ", ")
+	return name
 }
 
 // The units of figures for which the results have none.
