@@ -36,3 +36,19 @@ func TestPiecesGiveTheSumOfTheWhole(t *testing.T) {
 		}
 	}
 }
+
+func TestCombineEqualsTheChecksumOfBoth(t *testing.T) {
+	t.Parallel()
+	b := make([]byte, 3<<20)
+	for i := range b {
+		b[i] = byte(i * i >> 7)
+	}
+	for _, length := range []int{0, 1, 2, 255, 4097, 1<<20 - 1, len(b)} {
+		for _, cut := range []int{0, length / 3, length - min(length, 1), length} {
+			got := Combine(Sum(b[:cut]), Sum(b[cut:length]), length-cut)
+			if want := Sum(b[:length]); got != want {
+				t.Errorf("%d bytes cut at %d: %08x, want %08x", length, cut, got, want)
+			}
+		}
+	}
+}

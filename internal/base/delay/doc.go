@@ -1,6 +1,6 @@
 // Package delay makes operations wait without a goroutine or an allocation for
 // each: a [Timer] is a heap of deadlines with one goroutine, a [Queue] runs
-// operations on a few workers. Heap entries and queue links are fields of the
+// operations on a few workers, and an [Inbox] hands them to an event loop. Heap entries and queue links are fields of the
 // operations, so both are bounded by what exists anyway.
 //
 // It is not a scheduler and knows nothing of requests; who owns an operation
