@@ -21,8 +21,6 @@ const (
 	// what a group commit of many producers gives back at once. The sum over the 12 classes is reached
 	// only when all of them were that busy within bufIdleMs.
 	bufIdleBytesPerClass = 32 << 20
-	// bufPartsKept headers of released parts, at about 100 bytes each: more than the frames of one commit.
-	bufPartsKept = 4_096
 	// bufIdleMs without use, then a buffer goes to the collector.
 	bufIdleMs = 2_000
 	// bufQuietMs after the last burst has gone, what was collected is given back to the system, when it is at least
@@ -42,7 +40,8 @@ type Buf struct {
 	whole  *Buf         // of a part: the buffer that it lies in, which it holds a reference of; else nil
 	class  int32        // index into classes, -1: not pooled; immutable after make
 	refs   atomic.Int32 // 1 after Get; the release that takes it to 0 owns the buffer
-	next   *Buf         // free list link; guarded by the class's mutex, of a part by parts.mu
+	next   *Buf         // free list link; guarded by the class's mutex
+	cache  *class       // of GetOn, which it returns to; nil: the shared class
 
 	// Of Charge; written by who holds a reference, read and cleared by who drops the last.
 	account      Account
@@ -74,14 +73,28 @@ type class struct {
 	low int
 }
 
-// parts are the headers of released parts. They hold no memory.
-var parts struct {
-	mu sync.Mutex
-	// +checklocks:mu
-	free *Buf
-	// +checklocks:mu
-	count int
+// pop returns nil if the list is empty.
+//
+// +checklocks:c.mu
+func (c *class) pop() *Buf {
+	b := c.free
+	if b != nil {
+		c.free, b.next = b.next, nil
+		c.count--
+		c.low = min(c.low, c.count)
+	}
+	return b
 }
+
+// +checklocks:c.mu
+func (c *class) push(b *Buf) {
+	b.next = c.free
+	c.free = b
+	c.count++
+}
+
+// parts are the headers of released parts. They hold no memory.
+var parts = sync.Pool{New: func() any { return new(Buf) }}
 
 var (
 	classes  [classCount]class
@@ -132,23 +145,22 @@ func Get(n int) *Buf {
 	i := classOf(n)
 	c := &classes[i]
 	c.mu.Lock()
-	b := c.free
+	b := c.pop()
 	if b != nil {
-		c.free = b.next
-		c.count--
 		countIdle(i, -1)
-		c.low = min(c.low, c.count)
-		c.mu.Unlock()
-		b.next = nil
-		b.B = b.memory[:n]
-		b.refs.Store(1)
-		return b
 	}
 	c.mu.Unlock()
-	b = &Buf{memory: make([]byte, 1<<(smallestShift+i)), class: int32(i)}
+	if b == nil {
+		b = &Buf{memory: make([]byte, 1<<(smallestShift+i)), class: int32(i)}
+	}
+	b.begin(n)
+	return b
+}
+
+// begin gives a pooled buffer its length and its first reference.
+func (b *Buf) begin(n int) {
 	b.B = b.memory[:n]
 	b.refs.Store(1)
-	return b
 }
 
 // Capacity returns the size that Get(n) takes from memory.
@@ -170,17 +182,8 @@ func classOf(n int) int {
 // released itself. The caller holds one of b.
 func (b *Buf) Part(from, to int) *Buf {
 	b.Retain()
-	parts.mu.Lock()
-	p := parts.free
-	if p != nil {
-		parts.free = p.next
-		parts.count--
-	}
-	parts.mu.Unlock()
-	if p == nil {
-		p = new(Buf)
-	}
-	p.next, p.whole = nil, b
+	p := parts.Get().(*Buf)
+	p.whole = b
 	p.B = b.B[from:to:to]
 	p.refs.Store(1)
 	return p
@@ -243,13 +246,7 @@ func (b *Buf) Charge(account Account, bytes int64) { b.account, b.chargedBytes =
 func (b *Buf) releasePart() {
 	whole := b.whole
 	b.B, b.whole = nil, nil
-	parts.mu.Lock()
-	if parts.count < bufPartsKept {
-		b.next = parts.free
-		parts.free = b
-		parts.count++
-	}
-	parts.mu.Unlock()
+	parts.Put(b)
 	whole.Release()
 }
 
@@ -265,17 +262,19 @@ func poison(b *Buf) {
 }
 
 func put(b *Buf) {
-	c := &classes[b.class]
 	b.B = nil
+	if b.cache != nil && b.putInCache() {
+		ensureTrimmer()
+		return
+	}
+	c := &classes[b.class]
 	c.mu.Lock()
 	if !mayKeep(int(b.class), c.count) {
 		c.mu.Unlock()
 		discardedBytes.Add(int64(len(b.memory)))
 		return // the collector takes it
 	}
-	b.next = c.free
-	c.free = b
-	c.count++
+	c.push(b)
 	countIdle(int(b.class), 1)
 	c.mu.Unlock()
 	ensureTrimmer()
@@ -333,16 +332,13 @@ func (t *trimmer) tick() {
 
 // trim drops the buffers that no Get has reached since the last trim. It returns the bytes that stay and that go.
 func trim() (kept, dropped int64) {
-	for i := range classes {
-		c := &classes[i]
+	for i, c := range allClasses {
 		size := int64(1) << (smallestShift + i)
 		c.mu.Lock()
 		dropped += int64(c.low) * size
 		countIdle(i, -c.low)
-		for drop := c.low; drop > 0; drop-- {
-			b := c.free
-			c.free, b.next = b.next, nil
-			c.count--
+		for range c.low {
+			c.pop()
 		}
 		c.low = c.count
 		kept += int64(c.count) * size
@@ -353,11 +349,26 @@ func trim() (kept, dropped int64) {
 
 // Idle returns the bytes that wait for reuse.
 func Idle() (bytes int64) {
-	for i := range classes {
-		c := &classes[i]
+	for i, c := range allClasses {
 		c.mu.Lock()
 		bytes += int64(c.count) << (smallestShift + i)
 		c.mu.Unlock()
 	}
 	return bytes
+}
+
+// allClasses yields the shared classes and those of the loops' caches, each with its index.
+func allClasses(yield func(int, *class) bool) {
+	for i := range classes {
+		if !yield(i, &classes[i]) {
+			return
+		}
+	}
+	for cache := range loopCaches.All() {
+		for i := range cache {
+			if !yield(i, &cache[i]) {
+				return
+			}
+		}
+	}
 }

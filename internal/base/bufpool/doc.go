@@ -8,6 +8,6 @@
 // It is not an arena and it zeroes nothing: contents after Get are undefined. In an `invariants` build a released
 // buffer is filled with 0xDB and a second release panics.
 //
-// It starts one goroutine, which exists only while idle buffers exist and trims them. Lock order: each class and the list
-// of part headers have one mutex, no two are held at once, nothing is called under one.
+// It starts one goroutine, which exists only while idle buffers exist and trims them. Lock order: each class, also in
+// the cache of an event loop (GetOn), has one mutex, no two are held at once, nothing is called under one.
 package bufpool
