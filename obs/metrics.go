@@ -23,6 +23,8 @@ type Registry struct {
 	mu sync.Mutex
 	// +checklocks:mu
 	collectors []func(Add)
+	// +checklocks:mu
+	durations []*Durations
 }
 
 // Counter only grows. One atomic add, no allocation.
@@ -43,7 +45,7 @@ type Add func(family string, value float64, labels ...string)
 
 // secondsBounds are upper bounds of buckets, from a request that is answered from
 // memory to one that waits for its timeout.
-var secondsBounds = []float64{
+var secondsBounds = [...]float64{
 	0.000025, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30,
 }
 
@@ -88,7 +90,7 @@ func (r *Registry) FloatCounter(name string) *FloatCounter {
 // Histogram returns the histogram of this name and makes it at first use.
 func (r *Registry) Histogram(name string) *Histogram {
 	mustKnow(name, KindHistogram)
-	return r.set.GetOrCreatePrometheusHistogramExt(name, secondsBounds)
+	return r.set.GetOrCreatePrometheusHistogramExt(name, secondsBounds[:])
 }
 
 // Gauge registers a function that is asked at each scrape. A second
@@ -168,21 +170,25 @@ func writeTotals(out *bytes.Buffer, text string) {
 // collect writes what the collectors give.
 func (r *Registry) collect(out *bytes.Buffer) {
 	r.mu.Lock()
-	collectors := r.collectors
+	collectors, durations := r.collectors, r.durations
 	r.mu.Unlock()
 	samples := map[string]*bytes.Buffer{}
+	samplesOf := func(family string) *bytes.Buffer {
+		if samples[family] == nil {
+			samples[family] = &bytes.Buffer{}
+		}
+		return samples[family]
+	}
+	for _, d := range durations {
+		d.write(samplesOf(mustKnow(d.series, KindHistogram).Name))
+	}
 	for _, collect := range collectors {
 		collect(func(family string, value float64, labels ...string) {
 			f := families()[family]
 			if f == nil || len(labels) != len(f.Labels) || f.Kind == KindHistogram {
 				panic(fmt.Sprintf("obs: %s with labels %q is no sample of the table Families", family, labels))
 			}
-			text := samples[family]
-			if text == nil {
-				text = &bytes.Buffer{}
-				samples[family] = text
-			}
-			f.sample(text, value, labels)
+			f.sample(samplesOf(family), value, labels)
 		})
 	}
 	for i := range Families {
