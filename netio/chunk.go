@@ -82,15 +82,10 @@ func (c *Conn) frameInPlace(from, to int) bool {
 	frame := h.buf.Part(from, to)
 	frame.Retain() // to see afterwards whether somebody holds it
 	c.prompt = c.prompt || to-from > smallFrameBytes
-	c.handedOver = true
-	err := c.server.config.Handler.OnFrame(c, frame)
+	goesOn := c.handOver(frame)
 	if !frame.Unshared() {
 		h.used = max(h.used, to)
 	}
 	frame.Release()
-	if err != nil {
-		c.fail(err)
-		return false
-	}
-	return !c.isEnding()
+	return goesOn
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kaas/internal/base/bufpool"
+	"kaas/internal/base/delay"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/monotonic"
 )
@@ -50,6 +51,7 @@ type Conn struct {
 	rest           *bufpool.Buf // read but not parsed while not reading; nil: none
 	holds          atomic.Int32 // of Hold
 	hasPosted      atomic.Bool  // posted has calls
+	jobs           delay.Inbox  // see jobs.go
 	handedOver     bool         // a frame, since the last OnFramesEnd
 	reading        bool         // the engine reads; false while paused or muted
 	halfClosed     bool         // the peer sends nothing more, and gets the replies that it is owed
@@ -276,11 +278,13 @@ func (c *Conn) closed(reason error) {
 	c.endTuning()
 	c.server.quota.leave(c.listener, c.remote.Addr())
 	c.server.config.Handler.OnClose(c, reason)
+	c.jobs.Close()
 	c.runPosted()
 }
 
 // turn is the owner's work for a connection that was scheduled: whatever happened since, it is found in the state.
 func (c *Conn) turn() {
+	c.jobs.Run()
 	if c.isClosed {
 		return
 	}

@@ -21,15 +21,42 @@ const (
 // allocateFrame gives a new frame its first buffer, or lets it wait. data is what has been read
 // behind its length.
 func (c *Conn) allocateFrame(data []byte) {
-	tiny := c.frameBytes <= netTinyFrameBytes
 	switch {
-	case c.frameBytes == 0 || tiny && c.inFlight == 0:
+	case c.needsNoLane(c.frameBytes):
 		c.frame = c.server.countedBuffer(c.frameBytes)
-	case !tiny && len(data) < netFrameHeadBytes:
+	case c.frameBytes > netTinyFrameBytes && len(data) < netFrameHeadBytes:
 		c.frame = c.server.countedBuffer(netFrameHeadBytes)
 	default:
 		c.claimMemory(data)
 	}
+}
+
+// frameCopied hands over a copy of a small frame that has arrived whole while there is room. It is
+// counted only if the handler keeps it. Most requests release their frame before OnFrame returns,
+// and so write to no counter that the loops share. False: the connection is closing.
+func (c *Conn) frameCopied(data []byte) bool {
+	frame := bufpool.GetOn(c.loop.number, len(data))
+	copy(frame.B, data)
+	needsNoLane := c.needsNoLane(len(data))
+	frame.Retain() // to see afterwards whether somebody holds it
+	goesOn := c.handOver(frame)
+	switch bytes := int64(bufpool.Capacity(len(data))); {
+	case frame.Unshared():
+	case needsNoLane:
+		c.server.frames.share.Take(bytes)
+		frame.Charge(c.server.frames.share, bytes)
+	default:
+		lane := &c.server.frames.lanes[c.chooseLane(len(data), data)]
+		lane.take(bytes)
+		frame.Charge(lane, bytes)
+	}
+	frame.Release()
+	return goesOn
+}
+
+// needsNoLane says whether a frame that begins now never waits for memory.
+func (c *Conn) needsNoLane(frameBytes int) bool {
+	return frameBytes == 0 || frameBytes <= netTinyFrameBytes && c.inFlight == 0
 }
 
 // countedBuffer returns a buffer that counts in the Requests share, even if that is full.
@@ -60,7 +87,7 @@ func (c *Conn) claimMemory(head []byte) {
 	if int64(c.frameBytes) > m.largestFrameBytes && !c.admitOversized(head) {
 		return
 	}
-	kind := c.chooseLane(head)
+	kind := c.chooseLane(c.frameBytes, head)
 	if m.lanes[kind].tryTake(c.claim.bytes) {
 		c.claim.lane = &m.lanes[kind]
 		c.useClaim()
@@ -81,19 +108,19 @@ func (c *Conn) claimMemory(head []byte) {
 	c.server.watchPressure()
 }
 
-func (c *Conn) chooseLane(head []byte) int {
+func (c *Conn) chooseLane(frameBytes int, head []byte) int {
 	mayPark := c.server.config.MayPark
 	switch {
-	case c.frameBytes > largeFrameBytes:
+	case frameBytes > largeFrameBytes:
 		return laneHuge
 	case mayPark != nil && mayPark(head):
 		return laneParked
-	case len(head) >= c.frameBytes:
-		return arrivedLane(c.frameBytes)
-	case c.prompt && c.frameBytes > smallFrameBytes:
+	case len(head) >= frameBytes:
+		return arrivedLane(frameBytes)
+	case c.prompt && frameBytes > smallFrameBytes:
 		return lanePrompt
 	}
-	return laneOfSize(c.frameBytes)
+	return laneOfSize(frameBytes)
 }
 
 func laneOfSize(frameBytes int) int {
@@ -134,7 +161,7 @@ func (c *Conn) enlargeFrame() {
 		c.allocateOffLoop()
 		return
 	}
-	c.moveFrame(bufpool.Get(bytes))
+	c.moveFrame(bufpool.GetOn(c.loop.number, bytes))
 }
 
 func (c *Conn) moveFrame(larger *bufpool.Buf) {

@@ -98,12 +98,14 @@ func (m *frameMemory) hasRoom(bytes int64) bool {
 	return wanted <= m.share.MinimumBytes()/4*3 || wanted <= m.share.LimitBytes()/4*3
 }
 
+// admits says whether there is room and nobody waits.
+func (m *frameMemory) admits(bytes int64) bool { return m.waiting.Load() == 0 && m.hasRoom(bytes) }
+
 func (m *frameMemory) guaranteeBytes() int64 { return m.share.MinimumBytes() / 64 }
 
 // mayPin says whether frames may keep another chunk.
 func (m *frameMemory) mayPin() bool {
-	return m.waiting.Load() == 0 && m.hasRoom(netChunkBytes) &&
-		m.lanes[laneChunks].heldBytes.Load() < m.share.MinimumBytes()/4
+	return m.admits(netChunkBytes) && m.lanes[laneChunks].heldBytes.Load() < m.share.MinimumBytes()/4
 }
 
 func (l *lane) take(bytes int64) {
@@ -120,7 +122,7 @@ func (l *lane) Release(bytes int64) {
 
 // tryTake takes bytes if there is room and nobody waits.
 func (l *lane) tryTake(bytes int64) bool {
-	if l.memory.waiting.Load() > 0 || !l.memory.hasRoom(bytes) {
+	if !l.memory.admits(bytes) {
 		return false
 	}
 	l.take(bytes)

@@ -21,10 +21,6 @@ func (c *Conn) Unhold() {
 	}
 }
 
-// Post runs f exactly once on the connection's event loop, and never inside this call. If the
-// connection closes first, f runs after OnClose, on any goroutine. Any goroutine.
-func (c *Conn) Post(f func()) { c.post(postedCall{run: f}) }
-
 // IsFirst says whether all earlier responses have left. Only the holder of an open slot may ask.
 func (s *Slot) IsFirst() bool { return s.conn.headSequence.Load() == s.sequence }
 

@@ -187,8 +187,16 @@ func (c *Conn) parse(data []byte, at int, whole bool) (left []byte, ok bool) {
 		}
 		if c.headerBytes == 0 && at != notInChunk {
 			size, known := c.announced(data)
+			arrived := known && len(data)-len(c.header) >= size
 			switch {
-			case known && len(data)-len(c.header) >= size && c.loop.chunk.mayBeHeld(size):
+			case arrived && size < netInPlaceBytes && c.server.frames.admits(netInPlaceBytes):
+				frame := data[len(c.header):][:size]
+				data = data[len(c.header)+size:]
+				if !c.frameCopied(frame) {
+					return nil, false
+				}
+				continue
+			case arrived && c.loop.chunk.mayBeHeld(size):
 				data = data[len(c.header)+size:]
 				if !c.frameInPlace(end-len(data)-size, end-len(data)) {
 					return nil, false
@@ -258,7 +266,11 @@ func (c *Conn) frameArrived(n int) bool {
 	if c.claim.skimmer != nil && !c.endSkimming() {
 		return false
 	}
-	frame := c.takeFrame()
+	return c.handOver(c.takeFrame())
+}
+
+// handOver gives the handler a reference of the frame. False: the connection is closing.
+func (c *Conn) handOver(frame *bufpool.Buf) bool {
 	c.handedOver = true
 	if err := c.server.config.Handler.OnFrame(c, frame); err != nil {
 		c.fail(err)

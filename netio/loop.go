@@ -31,6 +31,7 @@ const netRestBytesPerLoop = 32 << 20
 // connection's link is written by the one that set scheduled, and scheduled stays set until the loop has read the link.
 type loop struct {
 	server *Server
+	number int // its index in Server.loops; immutable
 
 	ready atomic.Pointer[Conn] // stack of scheduled connections
 	woken atomic.Bool          // an eventfd write is on its way, or the loop will look before its event ends
@@ -97,6 +98,7 @@ func newLoop(s *Server) (*loop, error) {
 	loops := int64(max(s.config.NumNetworkThreads, 1))
 	l := &loop{
 		server:  s,
+		number:  len(s.loops),
 		wakeFD:  fd,
 		vectors: make([][]byte, 0, netIovecs),
 
@@ -200,6 +202,7 @@ func (l *loop) serve() {
 			c := list
 			list = c.nextReady
 			c.nextReady = nil
+			c.jobs.Run() // while it counts as scheduled, so that the responses do not schedule it again
 			if c.blocked {
 				if !l.mayResume(c, resumed) {
 					l.later.add(c)
