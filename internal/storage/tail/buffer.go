@@ -294,6 +294,16 @@ func (b *Buffer) free() {
 	b.setChunk(nil)
 }
 
+// chunkBytes is the memory that an eviction frees.
+func (b *Buffer) chunkBytes() int64 {
+	c := b.Acquire()
+	if c == nil {
+		return 0
+	}
+	defer c.Release()
+	return int64(len(c.bytes))
+}
+
 // flushForWriter reports whether the buffer may be written again.
 func (b *Buffer) flushForWriter() bool {
 	err := b.Flush()

@@ -36,6 +36,7 @@
 //     covers it. Readers keep the old chunk for as long as they copy from it.
 //  3. The Writer writes a buffer when it has flushBytes, and in any case once in MaxAge. It takes
 //     the chunk from a log that was idle for that long, and from any log while memory is short.
+//     Several workers write different buffers at a time.
 //  4. An append that gets no memory writes to the file, on a goroutine that may wait for it.
 //
 // # Locks

@@ -2,6 +2,7 @@ package tail
 
 import (
 	"io"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,9 @@ const (
 	steps = 40
 	// networkWrites run at a time on a network volume, where each may take a round trip.
 	networkWrites = 4
+	// A local write of a few pages takes less time than waking a thread. So each further goroutine
+	// needs visitsPerWorker buffers that are due.
+	visitsPerWorker = 16
 )
 
 // Options configure a Writer.
@@ -29,6 +33,7 @@ type Options struct {
 }
 
 // Writer writes the buffers of one log directory. It has a goroutine while any of them has a chunk.
+// Each write is a copy into the page cache, so that goroutine starts workers when several are due.
 type Writer struct {
 	Options
 	started time.Time
@@ -36,6 +41,12 @@ type Writer struct {
 	short   atomic.Bool // memory is short
 	all     atomic.Bool // see WriteAll
 	done    sync.WaitGroup
+
+	// These belong to the goroutine, and are read by its workers.
+	batch   []*Buffer
+	evicts  bool
+	flushes *parallel.Loop
+	visits  *parallel.Loop
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -54,7 +65,10 @@ type Writer struct {
 
 // NewWriter returns a writer without buffers.
 func NewWriter(o Options) *Writer {
-	return &Writer{Options: o, started: time.Now(), wake: make(chan struct{}, 1)}
+	w := &Writer{Options: o, started: time.Now(), wake: make(chan struct{}, 1)}
+	w.flushes = parallel.NewLoop(w.flush)
+	w.visits = parallel.NewLoop(w.visit)
+	return w
 }
 
 // NewBuffer returns an empty buffer for a file. Close it before the file.
@@ -158,7 +172,6 @@ func (w *Writer) dequeue(early bool) *Buffer {
 func (w *Writer) run() {
 	timer := time.NewTimer(MaxAge)
 	defer timer.Stop()
-	var urgent []*Buffer
 	nextStep := time.Since(w.started) + MaxAge/steps
 	for {
 		pause, goOn := w.pause(nextStep)
@@ -170,7 +183,7 @@ func (w *Writer) run() {
 		case <-timer.C:
 		case <-w.wake:
 		}
-		urgent = w.writeUrgent(urgent)
+		w.writeUrgent()
 		early := 0
 		if now := time.Since(w.started); now >= nextStep {
 			nextStep = now + MaxAge/steps
@@ -199,38 +212,65 @@ func (w *Writer) pause(nextStep time.Duration) (d time.Duration, goOn bool) {
 	return nextStep - time.Since(w.started), true
 }
 
-// writeUrgent exchanges the list for an empty one, and returns the next empty one.
-func (w *Writer) writeUrgent(list []*Buffer) []*Buffer {
+// writeUrgent writes the buffers that have flushBytes.
+func (w *Writer) writeUrgent() {
 	w.mu.Lock()
-	list, w.urgent = w.urgent, list
+	w.batch, w.urgent = w.urgent, w.batch
 	w.mu.Unlock()
-	for _, b := range list {
-		b.flushForWriter()
-		b.urgent.Store(false)
-	}
-	clear(list)
-	return list[:0]
+	w.flushes.Run(len(w.batch), w.workers(len(w.batch)))
+	w.endBatch()
+}
+
+func (w *Writer) flush(i int) {
+	b := w.batch[i]
+	b.flushForWriter()
+	b.urgent.Store(false)
 }
 
 // writeQueued visits the first buffers: early ones in any case, and then those that are due or
 // whose memory is needed. It passes through the queue at most once.
 func (w *Writer) writeQueued(early int) {
-	var writes *parallel.Group
-	if w.Network {
-		writes = parallel.NewGroup(networkWrites)
-		defer writes.Wait()
-	}
 	short := w.short.Swap(false)
-	for i := range w.Logs() {
-		evict := short && w.Memory.UsedBytes() > w.Memory.LimitBytes()/2
-		b := w.dequeue(evict || i < early)
-		switch {
-		case b == nil:
+	for left := w.Logs(); left > 0; {
+		w.evicts = short && w.Memory.UsedBytes() > w.Memory.LimitBytes()/2
+		w.takeBatch(left, early)
+		count := len(w.batch)
+		if count == 0 {
 			return
-		case writes == nil:
-			b.visit(evict)
-		default:
-			writes.Go(func() { b.visit(evict) })
+		}
+		w.visits.Run(count, w.workers(count/visitsPerWorker))
+		w.endBatch()
+		left, early = left-count, early-count
+	}
+}
+
+// takeBatch dequeues at most so many buffers. An eviction takes no more than bring the memory back
+// to half of the share.
+func (w *Writer) takeBatch(limit, early int) {
+	excessBytes := w.Memory.UsedBytes() - w.Memory.LimitBytes()/2
+	for len(w.batch) < limit && (!w.evicts || excessBytes > 0) {
+		b := w.dequeue(w.evicts || len(w.batch) < early)
+		if b == nil {
+			return
+		}
+		w.batch = append(w.batch, b)
+		if w.evicts {
+			excessBytes -= b.chunkBytes()
 		}
 	}
+}
+
+func (w *Writer) visit(i int) { w.batch[i].visit(w.evicts) }
+
+// workers is how many goroutines write at a time, if there is work for so many.
+func (w *Writer) workers(wanted int) int {
+	if w.Network {
+		return networkWrites
+	}
+	return min(wanted, runtime.GOMAXPROCS(0))
+}
+
+func (w *Writer) endBatch() {
+	clear(w.batch)
+	w.batch = w.batch[:0]
 }
