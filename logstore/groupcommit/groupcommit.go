@@ -1,6 +1,7 @@
 package groupcommit
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -8,14 +9,13 @@ import (
 	"kaas/internal/base/millis"
 )
 
-// state is where a task stands with the Committer.
-type state uint8
-
+// The values of Task.state. Enqueue changes idle to queued and running to again, without a lock. The
+// other changes are made under Committer.mu.
 const (
-	idle    state = iota
-	queued        // waits for a worker
-	running       // a worker syncs it
-	again         // running, and appended to meanwhile
+	idle    uint32 = iota
+	queued         // waits for a worker
+	running        // a worker syncs it
+	again          // running, and appended to meanwhile
 )
 
 // Task is one log that is committed. Its owner sets Commit, Owner and Group before the first Enqueue.
@@ -24,10 +24,10 @@ type Task struct {
 	Commit  func()       // commits this log alone; runs on a worker, one at a time
 	Owner   any          // for the Commit of the group
 
-	group *Group // nil: Commit is called for each; owner: Committer.mu
-	state state  // owner: Committer.mu
-	share int32  // number of the group in whose share of the workers it is counted, 0: none; owner: Committer.mu
-	next  *Task  // owner: Committer.mu
+	group atomic.Pointer[Group] // nil: Commit is called for each
+	state atomic.Uint32
+	share int32 // number of the group in whose share of the workers it is counted, 0: none; owner: Committer.mu
+	next  *Task // owner: whoever queues the task, then Committer.mu
 }
 
 // Group are logs that are committed together: those of one volume.
@@ -39,8 +39,11 @@ type Group struct {
 	OwnFiles bool
 
 	commit func(tasks []*Task)
-	first  *Task      // queue; owner: Committer.mu
-	last   *Task      // owner: Committer.mu
+	// newest is the top of the queued tasks. They are pushed by compare-and-swap, and taken all at once.
+	newest atomic.Pointer[Task]
+	// awake promises that the group's goroutine looks at newest before it parks. It clears awake and
+	// then loads newest, and a push is followed by a load of awake. So one of the two sees the other.
+	awake  atomic.Bool
 	work   *sync.Cond // something was queued, or closed; uses Committer.mu
 	parked bool       // its goroutine waits for work; owner: Committer.mu
 	begun  bool       // it has a goroutine; owner: Committer.mu
@@ -81,13 +84,15 @@ type Committer struct {
 	unfinished int // tasks that workers run or that are in their queue
 	// +checklocks:mu
 	delayed map[*Task]int64
+	// delays is len(delayed), for those who do not hold mu.
+	delays atomic.Int64
 	// +checklocks:mu
 	timer *time.Timer // for the earliest of delayed
 	// +checklocks:mu
 	timerMs int64      // its deadline
 	settled *sync.Cond // some task became idle; uses mu
 	// +checklocks:mu
-	askedMs int64 // when a task was last queued
+	askedMs int64 // when a task was last given to a round or to the workers
 	now     func() int64
 }
 
@@ -113,30 +118,52 @@ func (c *Committer) NewGroup(commit func(tasks []*Task)) *Group {
 
 // SetGroup puts t into a group from its next Enqueue on. A round of the old one may still get it.
 func (c *Committer) SetGroup(t *Task, g *Group) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	t.group = g
+	t.group.Store(g)
 }
 
 // Enqueue asks for a commit of everything that was appended to p before the call. woke: the goroutine of p's group had nothing to do.
+//
+// Every append calls it. It takes no lock unless it wakes that goroutine, and it writes to memory
+// that other logs use only once for each commit.
 func (c *Committer) Enqueue(p *Task) (woke bool) {
+	if c.delays.Load() > 0 {
+		c.undelay(p)
+	}
+	for {
+		state := p.state.Load()
+		if state == queued {
+			return false
+		}
+		// From here on somebody waits for the disk, even if a round that is running hangs. The state
+		// changes afterwards, so that a commit is certain to follow, which resets SinceMs.
+		if p.SinceMs.Load() == 0 {
+			p.SinceMs.CompareAndSwap(0, c.now())
+		}
+		if state == idle && p.state.CompareAndSwap(idle, queued) {
+			break
+		}
+		if state != idle && p.state.CompareAndSwap(state, again) {
+			return false
+		}
+	}
+	g := p.group.Load()
+	if g != nil && g.push(p) {
+		return false
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.delayed) > 0 {
-		delete(c.delayed, p)
+	if g == nil {
+		c.pushDirect(p)
+		return false
 	}
-	switch p.state {
-	case running, again:
-		p.state = again
-		// Its own commit is over, but it is queued only when the round ends, and that may hang.
-		if p.SinceMs.Load() == 0 {
-			p.SinceMs.Store(c.now())
-		}
-	case idle:
-		woke = p.group != nil && p.group.parked
-		c.push(p)
-	}
-	return woke
+	return c.wake(g)
+}
+
+func (c *Committer) undelay(p *Task) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.delayed, p)
+	c.delays.Store(int64(len(c.delayed)))
 }
 
 // AskedWithin says whether a commit waits or runs, or was queued in the last so many milliseconds.
@@ -146,40 +173,44 @@ func (c *Committer) AskedWithin(ms int64) bool {
 	return c.now()-c.askedMs < ms || c.working()
 }
 
-// +checklocks:c.mu
-func (c *Committer) push(p *Task) {
-	p.state = queued
-	// From here on somebody waits for the disk, also when every worker hangs in it with other partitions.
-	c.askedMs = c.now()
-	p.SinceMs.CompareAndSwap(0, c.askedMs)
-	if p.group == nil {
-		c.pushDirect(p)
-		return
+// push queues a task, and reports whether the group's goroutine will find it without a wake.
+func (g *Group) push(p *Task) (awake bool) {
+	for {
+		p.next = g.newest.Load()
+		if g.newest.CompareAndSwap(p.next, p) {
+			return g.awake.Load()
+		}
 	}
-	c.pushTo(p.group, p)
 }
 
 // +checklocks:c.mu
 func (c *Committer) pushTo(g *Group, p *Task) {
-	if g.last == nil {
-		g.first = p
-	} else {
-		g.last.next = p
+	if !g.push(p) {
+		c.wake(g)
 	}
-	g.last = p
+}
+
+// wake makes the goroutine of a group look at its queue, and reports whether it was parked.
+//
+// +checklocks:c.mu
+func (c *Committer) wake(g *Group) (parked bool) {
+	g.awake.Store(true)
 	switch {
 	case g.parked:
 		g.parked = false
 		g.work.Signal()
+		return true
 	case !g.begun:
 		g.begun = true
 		go c.runGroup(g)
 	}
+	return false
 }
 
 // +checklocks:c.mu
 func (c *Committer) pushDirect(p *Task) {
-	if g := p.group; g != nil {
+	c.askedMs = c.now()
+	if g := p.group.Load(); g != nil {
 		if g.direct == c.limit {
 			if g.held == nil {
 				g.held = p
@@ -231,22 +262,38 @@ func (c *Committer) Pass(tasks []*Task, i int, to *Group) {
 func (c *Committer) TakeMore(g *Group) []*Task {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	g.take()
+	c.take(g)
 	return g.tasks
 }
 
-// take moves the queue into the round. Caller: Committer.mu.
-func (g *Group) take() {
-	for p := g.first; p != nil; {
-		next := p.next
+// take moves the queue into the round, oldest first.
+//
+// +checklocks:c.mu
+func (c *Committer) take(g *Group) {
+	c.askedMs = c.now()
+	from := len(g.tasks)
+	for p := g.newest.Swap(nil); p != nil; {
+		older := p.next
 		p.next = nil
-		if p.state == queued { // one that was passed on is running, or wanted again, already
-			p.state = running
-		}
+		p.state.CompareAndSwap(queued, running) // one that was passed on is running, or wanted again, already
 		g.tasks = append(g.tasks, p)
-		p = next
+		p = older
 	}
-	g.first, g.last = nil, nil
+	slices.Reverse(g.tasks[from:])
+}
+
+// mayPark reports whether the queue is empty, and then withdraws the promise of awake.
+func (g *Group) mayPark() bool {
+	if g.newest.Load() == nil {
+		g.awake.Store(false)
+		if g.newest.Load() == nil {
+			return true
+		}
+	}
+	if !g.awake.Load() {
+		g.awake.Store(true)
+	}
+	return false
 }
 
 // runGroup is the goroutine of a group.
@@ -254,7 +301,7 @@ func (c *Committer) runGroup(g *Group) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
-		for g.first == nil {
+		for g.mayPark() {
 			g.parked = true
 			c.parkedAll.Broadcast()
 			if c.closed {
@@ -272,7 +319,7 @@ func (c *Committer) runGroup(g *Group) {
 			c.mu.Lock()
 		}
 		g.tasks = g.tasks[:0]
-		g.take()
+		c.take(g)
 		c.mu.Unlock()
 		began := time.Now()
 		g.commit(g.tasks)
@@ -284,22 +331,28 @@ func (c *Committer) runGroup(g *Group) {
 			c.counters.round(g.tasks, began)
 		}
 		c.mu.Lock()
+		nowMs := c.now()
 		for i, p := range g.tasks {
 			if g.tasks[i] = nil; p != nil {
-				c.finish(p)
+				c.finish(p, nowMs)
 			}
 		}
 	}
 }
 
 // +checklocks:c.mu
-func (c *Committer) finish(p *Task) {
-	if p.state == again {
-		c.push(p)
+func (c *Committer) finish(p *Task, nowMs int64) {
+	if p.state.CompareAndSwap(running, idle) {
+		c.settled.Broadcast()
 		return
 	}
-	p.state = idle
-	c.settled.Broadcast()
+	p.SinceMs.CompareAndSwap(0, nowMs)
+	p.state.Store(queued)
+	if g := p.group.Load(); g != nil {
+		c.pushTo(g, p)
+	} else {
+		c.pushDirect(p)
+	}
 }
 
 // run is a worker.
@@ -324,9 +377,7 @@ func (c *Committer) run() {
 		if c.head == nil {
 			c.tail = nil
 		}
-		if p.state == queued { // handed over by a round it is running, or wanted again, already
-			p.state = running
-		}
+		p.state.CompareAndSwap(queued, running) // handed over by a round it is running, or wanted again, already
 		c.mu.Unlock()
 		began := time.Now()
 		p.Commit()
@@ -334,7 +385,7 @@ func (c *Committer) run() {
 		c.mu.Lock()
 		c.unfinished--
 		c.freeShare(p)
-		c.finish(p)
+		c.finish(p, c.now())
 	}
 }
 
@@ -360,7 +411,7 @@ func (c *Committer) freeShare(p *Task) {
 // +checklocks:c.mu
 func (c *Committer) grouped() bool {
 	for _, g := range c.groups {
-		if g.begun && !g.parked || g.first != nil {
+		if g.begun && !g.parked || g.newest.Load() != nil {
 			return true
 		}
 	}
@@ -416,6 +467,7 @@ func (c *Committer) Delay(p *Task, dueMs int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.delayed[p] = dueMs
+	c.delays.Store(int64(len(c.delayed)))
 	if c.timer == nil {
 		c.timer = time.AfterFunc(millis.Duration(dueMs-c.now()), c.due)
 		c.timerMs = dueMs
@@ -439,6 +491,7 @@ func (c *Committer) due() {
 			c.timerMs = dueMs
 		}
 	}
+	c.delays.Store(int64(len(c.delayed)))
 	if c.timerMs != 0 {
 		c.timer.Reset(millis.Duration(c.timerMs - now))
 	}
@@ -452,7 +505,7 @@ func (c *Committer) due() {
 func (c *Committer) Settle(p *Task) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for p.state != idle {
+	for p.state.Load() != idle {
 		c.settled.Wait()
 	}
 }

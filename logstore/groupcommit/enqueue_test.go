@@ -1,0 +1,67 @@
+package groupcommit
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+)
+
+// Enqueue takes no lock while the group's goroutine is awake. Each appender waits for its commit, so
+// that goroutine parks all the time, and a lost wake-up would hang the test.
+func TestEveryEnqueueIsFollowedByACommit(t *testing.T) {
+	t.Parallel()
+	const logs, appendersPerLog, appends = 3, 2, 5_000
+	type log struct {
+		Task
+		waiting chan chan struct{}
+		running atomic.Bool
+	}
+	commit := func(l *log) {
+		if l.running.Swap(true) {
+			t.Error("two commits of one log run at once")
+		}
+		l.SinceMs.Store(0)
+		for range len(l.waiting) {
+			close(<-l.waiting)
+		}
+		l.running.Store(false)
+	}
+	c := New(2, func() int64 { return 1 }, &Counters{})
+	defer c.Close()
+	rounds := 0
+	group := c.NewGroup(func(tasks []*Task) {
+		rounds++
+		for i, task := range tasks {
+			if (rounds+i)%5 == 0 {
+				c.Direct(tasks, i)
+			} else {
+				commit(task.Owner.(*log))
+			}
+		}
+	})
+	var all [logs]log
+	var appenders sync.WaitGroup
+	for i := range all {
+		l := &all[i]
+		l.Owner, l.waiting = l, make(chan chan struct{}, appendersPerLog)
+		l.Commit = func() { commit(l) }
+		c.SetGroup(&l.Task, group)
+		for range appendersPerLog {
+			appenders.Go(func() {
+				for range appends {
+					committed := make(chan struct{})
+					l.waiting <- committed
+					c.Enqueue(&l.Task)
+					<-committed
+				}
+			})
+		}
+	}
+	appenders.Wait()
+	c.Wait()
+	for i := range all {
+		if all[i].SinceMs.Load() != 0 {
+			t.Error("an idle log counts as waiting for the volume")
+		}
+	}
+}
