@@ -106,6 +106,8 @@ type AppendOptions struct {
 	// RaisedEpoch: the epoch of the marker is above that of its transaction (transaction version 2), so a marker with the
 	// epoch of an open transaction is refused: ErrInvalidProducerEpoch.
 	RaisedEpoch bool
+	// Loop is the number of the event loop that has read the batches. Each counts its appends apart.
+	Loop int
 	// Pipelined: the producer sends on without waiting for this commit, which may therefore wait a
 	// moment for more appends.
 	Pipelined bool

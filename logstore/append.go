@@ -15,6 +15,7 @@ func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error
 		Verify:       o.Verify,
 		Guard:        o.Guard,
 		RaisedEpoch:  o.RaisedEpoch,
+		Loop:         o.Loop,
 		Pipelined:    o.Pipelined,
 		AwaitsCommit: o.AwaitsCommit,
 		NoWait:       o.NoWait,

@@ -282,7 +282,7 @@ func (n *numbers) asAfterLargeBatches() {
 	appends.Lock()
 	defer appends.Unlock()
 	for range 20 {
-		n.p.log.Commits().Appended(1<<20, false)
+		n.p.log.Commits().Appended(0, 1<<20, false)
 	}
 }
 

@@ -41,11 +41,14 @@ type Entry struct {
 type Block struct {
 	b       []byte // vfs.AlignedBytes
 	entries int
+	// checksum is that of the entries if checksumAt is the length of b; see SetChecksum.
+	checksum   uint32
+	checksumAt int
 }
 
 // Reset empties it.
 func (b *Block) Reset() {
-	b.b, b.entries = b.b[:0], 0
+	b.b, b.entries, b.checksumAt = b.b[:0], 0, 0
 	b.grow(headerBytes)
 }
 
@@ -106,7 +109,14 @@ type Mark struct{ bytes, entries int }
 func (b *Block) Mark() Mark { return Mark{len(b.b), b.entries} }
 
 // Rewind takes back what was added since.
-func (b *Block) Rewind(to Mark) { b.b, b.entries = b.b[:to.bytes], to.entries }
+func (b *Block) Rewind(to Mark) { b.b, b.entries, b.checksumAt = b.b[:to.bytes], to.entries, 0 }
+
+// Between returns the entries that were added between two marks, until the next Add. Each ends with
+// the bytes that its Add has returned, which may thus be filled later and by several goroutines.
+func (b *Block) Between(from, to Mark) []byte { return b.b[from.bytes:to.bytes] }
+
+// SetChecksum gives the CRC-32C of all entries, which Journal.Write then need not compute.
+func (b *Block) SetChecksum(checksum uint32) { b.checksum, b.checksumAt = checksum, len(b.b) }
 
 // finish writes the header and pads.
 func (b *Block) finish(id, sequence uint64) []byte {
@@ -117,10 +127,18 @@ func (b *Block) finish(id, sequence uint64) []byte {
 	binary.BigEndian.PutUint64(b.b[24:], sequence)
 	binary.BigEndian.PutUint32(b.b[32:], uint32(b.entries))
 	binary.BigEndian.PutUint32(b.b[36:], 0)
-	binary.BigEndian.PutUint32(b.b[8:], crc32c.Sum(b.b[12:length]))
+	binary.BigEndian.PutUint32(b.b[8:], b.sum())
 	b.grow(int(pad(int64(length))) - length)
 	clear(b.b[length:])
 	return b.b
+}
+
+// sum covers the header from its length on, and the entries.
+func (b *Block) sum() uint32 {
+	if b.checksumAt != len(b.b) {
+		return crc32c.Sum(b.b[12:])
+	}
+	return crc32c.Combine(crc32c.Sum(b.b[12:headerBytes]), b.checksum, len(b.b)-headerBytes)
 }
 
 // header is the decoded beginning of a block.

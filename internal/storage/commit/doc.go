@@ -18,11 +18,14 @@
 //     its own files, and after the fence has been confirmed.
 //  2. A log has one commit in progress, and that begins where the previous one ended.
 //  3. An entry holds exactly the bytes at its position in a file whose name is durable, so a start
-//     may replay it at any time. Before those bytes change, Forget cancels it.
+//     may replay it at any time. Before those bytes change, Forget cancels it. A block that was
+//     prepared before a Forget or a recovery is never written (takeTurn).
 //  4. A half of the journal is reused only when no log Needs it.
 //  5. After a failed write or sync, no later sync of that file counts. The log goes offline, and is
 //     restored from the journal. A journal whose write failed is removed before its logs serve again.
 //  6. The model affects only speed. Any estimate and any order of background work keep 1 to 5.
+//  7. One block is written at a time, and only when it is completely filled. So a start never
+//     finds a valid block after a missing one.
 //
 // # Steps
 //
@@ -31,7 +34,9 @@
 //  2. A round takes all queued logs. It first waits for the producers that were just answered, if
 //     they come back faster than a write takes. While all producers send on without waiting for
 //     answers, rounds are spaced (spacing.go).
-//  3. The round copies small commits into one block, writes that durably, and answers (round.go).
+//  3. The round copies small commits into a block, writes that durably, publishes the watermarks and
+//     tells the waiters, whose event loops respond (round.go). Workers fill a large block, and the
+//     round's next one while it is written (block.go).
 //  4. Commits that would cost more to write twice than to sync go to the logs' own files (syncs.go).
 //     On a fast volume each is synced by a worker. On a slow one they form a wave, which writes all
 //     files out and then syncs them with one commit of the file system, which also covers the names
@@ -52,6 +57,7 @@
 //
 // Rounds, waves and rolls each have a goroutine of the groupcommit.Committer. The worker (steps 6
 // and 7, and the journal's creation and removal) and step 5 have one each while they have work.
+// The workers that fill a block take only the locks of a read, and end before the round's turn does.
 //
 // No lock is taken under Pipeline.mu or meter.mu. docs/dev/architecture.md has the lock order.
 package commit

@@ -17,7 +17,7 @@ var ErrBusy = errors.New("the commit journal is full until the logs are written 
 // Forget durably cancels the journal's entries for the segments of logs below a base offset, before
 // those are replaced or moved. Their files must be synced. It waits for a round.
 func (v *Pipeline) Forget(baseOffset int64, members ...*Member) error {
-	v.turn.Lock()
+	v.takeTurn()
 	defer v.turn.Unlock()
 	members, err := v.inJournal(members)
 	if err != nil {

@@ -40,8 +40,7 @@ type activeHalf struct {
 // +checklocks:v.turn
 func (v *Pipeline) makeSpace() int64 {
 	j := v.journal
-	// A block has space for at least one entry, except in the small journals of tests.
-	if j.Room()-ForgetBytes < min(j.Size(j.Active())/2, 2*policy.MaxEntryBytes) {
+	if j.Room()-ForgetBytes < v.leastSpaceBytes() {
 		v.mu.Lock()
 		busy, cannotGrow := v.busy, v.active.cannotGrow
 		tooSmall := v.Network && j.Size(j.Active()) < v.wantedBytes()
@@ -52,6 +51,14 @@ func (v *Pipeline) makeSpace() int64 {
 		}
 	}
 	return j.Room() - ForgetBytes
+}
+
+// leastSpaceBytes is where the active half counts as full. So a block has space for at least one
+// entry, except in the small journals of tests.
+//
+// +checklocks:v.turn
+func (v *Pipeline) leastSpaceBytes() int64 {
+	return min(v.journal.Size(v.journal.Active())/2, 2*policy.MaxEntryBytes)
 }
 
 // wantedBytes is the size that the load of the active half asks for.

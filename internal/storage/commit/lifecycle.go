@@ -111,7 +111,7 @@ func (c cachedFS) OpenFile(name string, flags vfs.Flag) (vfs.File, error) {
 // CloseFailed closes the files of a journal that has failed, before a recovery reads them. Some
 // volumes repeat the error to every descriptor until then.
 func (v *Pipeline) CloseFailed() {
-	v.turn.Lock()
+	v.takeTurn()
 	defer v.turn.Unlock()
 	v.mu.Lock()
 	unused := v.state == Failed && !v.busy
@@ -134,7 +134,7 @@ func (v *Pipeline) retire(byWorker bool) error {
 			v.writeBackWhole(d.log)
 		}
 	}
-	v.turn.Lock()
+	v.takeTurn()
 	defer v.turn.Unlock()
 	v.mu.Lock()
 	defer v.mu.Unlock()

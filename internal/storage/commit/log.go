@@ -65,7 +65,11 @@ type Commit struct {
 
 	member *Member
 	task   int // index in the round
-	result Result
+	bytes  int64
+	// marks are where the entries of the pieces begin and end in their block.
+	marks      [3]journal.Mark
+	unreadable bool
+	result     Result
 }
 
 // Result is the outcome of a commit, which is announced once no lock of the commit is held.
@@ -82,10 +86,6 @@ type Piece struct {
 	Segment   *segment.Segment
 	From, To  int64
 	EndOffset int64
-}
-
-func (c *Commit) bytes() int64 {
-	return c.Pieces[0].To - c.Pieces[0].From + c.Pieces[1].To - c.Pieces[1].From
 }
 
 func (c *Commit) release() {
@@ -150,14 +150,14 @@ func (m *Member) WaitingSinceMs() int64 {
 	return min(own, round)
 }
 
-// Appended asks for a commit after an append of so many bytes. pipelined says that the producer
-// sends on without waiting for it. The result says whether that woke the goroutine of the rounds.
-// Calls for one log must not be concurrent.
-func (m *Member) Appended(bytes int, pipelined bool) (woke bool) {
+// Appended asks for a commit after an append of so many bytes by an event loop. pipelined says that
+// the producer sends on without waiting for it. The result says whether that woke the goroutine of
+// the rounds. Calls for one log must not be concurrent.
+func (m *Member) Appended(loop, bytes int, pipelined bool) (woke bool) {
 	m.meanBatchBytes.Store(policy.MeanBatchBytes(m.meanBatchBytes.Load(), bytes))
 	v := m.pipeline.Load()
-	total := v.spacing.count(bytes)
+	v.spacing.count(loop, bytes)
 	woke = v.Committer.Enqueue(&m.Task)
-	v.spacing.wake(total, pipelined)
+	v.spacing.wake(pipelined)
 	return woke
 }

@@ -60,12 +60,16 @@ type Pipeline struct {
 	// keptFor is what KeepUntilSynced waits for. It belongs to the goroutine that Start starts.
 	keptFor []debt
 
-	// turn is held from the look at a log until it knows that its records are durable. Appends,
-	// reads and watermarks never wait for it.
+	// blocks belong to the goroutine of the rounds. One is written while the other is prepared.
+	blocks [2]*block
+
+	// turn is held while a block is prepared, and from its write until its logs know that their
+	// records are durable. Appends, reads and watermarks never wait for it. All but the round take
+	// it with takeTurn.
 	turn sync.Mutex
+	// prepared says that the round's next block was made in its last turn, and is still valid.
 	// +checklocks:turn
-	block   journal.Block
-	commits []Commit // those in block; belongs to the goroutine of the rounds
+	prepared bool
 
 	// stepMu makes the steps of all background writers take turns.
 	stepMu sync.Mutex
@@ -106,6 +110,7 @@ func New(o Options) *Pipeline {
 		queue:       semaphore.NewWeighted(queueSlots),
 		fileWriters: make(chan struct{}, fileWriters),
 		state:       state,
+		blocks:      [2]*block{newBlock(o.Network), newBlock(o.Network)},
 		held:        [2]map[*Member]Point{{}, {}},
 	}
 	v.group = o.Committer.NewGroup(v.round)
@@ -145,9 +150,18 @@ func (v *Pipeline) Status() Status {
 
 // BetweenRounds runs f while no block is gathered or written.
 func (v *Pipeline) BetweenRounds(f func()) {
-	v.turn.Lock()
+	v.takeTurn()
 	defer v.turn.Unlock()
 	f()
+}
+
+// takeTurn locks turn, and has the round drop a block that it has prepared. The caller may change
+// the journal or the files of a log, after which the block's entries would be wrong.
+//
+// +checklocksacquire:v.turn
+func (v *Pipeline) takeTurn() {
+	v.turn.Lock()
+	v.prepared = false
 }
 
 // startWorker runs work in the background. The worker is not busy.

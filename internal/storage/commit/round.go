@@ -3,7 +3,6 @@ package commit
 import (
 	"fmt"
 
-	"kaas/codec/batch"
 	"kaas/internal/storage/policy"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/journal"
@@ -13,75 +12,137 @@ import (
 const maxBlockBytes = 2 << 20
 
 // round commits the logs of tasks, or hands them to the workers.
+//
+// A round that needs several blocks prepares each while the one before is written. It does not look
+// ahead into the next round: a block that is filled early lacks what arrives during the write, and
+// those producers would wait for one write more.
 func (v *Pipeline) round(tasks []*groupcommit.Task) {
 	now := v.Clock()
 	v.committedAt.Store(int64(now))
 	v.roundSinceMs.Store(tasks[0].SinceMs.Load())
 	defer v.roundSinceMs.Store(0)
-	estimate := v.meter.estimate()
-	for next := 0; next < len(tasks); {
+	r := round{Pipeline: v, tasks: tasks, estimate: v.meter.estimate()}
+	b, ahead := v.blocks[0], v.blocks[1]
+	for next := 0; next < len(tasks); b, ahead = ahead, b {
 		v.turn.Lock()
+		prepared := v.prepared
+		v.prepared = false
 		if !v.ready() {
 			v.turn.Unlock()
-			for i := next; i < len(tasks); i++ {
-				v.Committer.Direct(tasks, i)
-			}
+			b.reset()
+			r.syncFrom(next)
 			return
 		}
 		v.watchSpace(now)
-		next = v.gather(tasks, next, estimate)
-		err := v.commitBlock()
-		if len(v.commits) > 0 {
-			v.spacing.beforeAnswers(v.Clock(), v.block.Len(), estimate)
+		if !prepared {
+			r.prepare(b, next)
 		}
+		next = b.nextTask
+		err := r.commitAndPrepare(b, ahead)
 		v.turn.Unlock()
-		for i := range v.commits {
-			c := &v.commits[i]
-			switch {
-			case leavesLogsIntact(err):
-				v.Committer.Direct(tasks, c.task)
-			case err != nil:
-				c.member.log.Announce(Result{Err: fmt.Errorf("commit up to offset %d: %w", c.End.Offset, err)})
-			default:
-				c.member.log.Announce(c.result)
-				v.offerEarly(c.member, estimate)
-			}
-		}
-		clear(v.commits)
+		r.announce(b, err)
+		b.reset()
 	}
 }
 
-// gather fills the block from tasks[from] on, and returns where the next block begins.
+// round is the state of one call of Pipeline.round. A task that was handed over is nil.
+type round struct {
+	*Pipeline
+	tasks    []*groupcommit.Task
+	estimate policy.Estimate
+}
+
+// syncFrom hands the tasks from an index on to the workers.
+func (r *round) syncFrom(from int) {
+	for i := from; i < len(r.tasks); i++ {
+		if r.tasks[i] != nil {
+			r.Committer.Direct(r.tasks, i)
+		}
+	}
+}
+
+// prepare makes the block that begins with tasks[from].
 //
-// +checklocks:v.turn
-func (v *Pipeline) gather(tasks []*groupcommit.Task, from int, estimate policy.Estimate) (next int) {
-	breakEvenBytes := estimate.BreakEvenBytes(len(tasks) + estimate.Syncs)
-	if v.Network {
+// +checklocks:r.Pipeline.turn
+func (r *round) prepare(b *block, from int) {
+	for {
+		r.gather(b, from, r.makeSpace())
+		b.fill()
+		if r.readable(b) {
+			return
+		}
+	}
+}
+
+// commitAndPrepare commits b. Meanwhile it prepares the next block, if there is one and the active
+// half has space for it.
+//
+// +checklocks:r.Pipeline.turn
+func (r *round) commitAndPrepare(b, ahead *block) error {
+	if len(b.commits) == 0 {
+		return nil
+	}
+	spaceBytes := r.journal.Room() - ForgetBytes - b.Len()
+	looksAhead := b.nextTask < len(r.tasks) && spaceBytes >= r.leastSpaceBytes()
+	if looksAhead {
+		r.gather(ahead, b.nextTask, spaceBytes)
+		ahead.startFill()
+	}
+	err := r.commitBlock(b)
+	r.spacing.beforeAnswers(r.Clock(), b.Len(), r.estimate)
+	if looksAhead {
+		ahead.awaitFill()
+		r.prepared = r.readable(ahead)
+	}
+	return err
+}
+
+// readable reports whether a filled block can be written. If not, it hands the logs that it could
+// not read to a sync, which reports what is wrong with their files.
+func (r *round) readable(b *block) bool {
+	readable := true
+	for i := range b.commits {
+		if c := &b.commits[i]; c.unreadable {
+			r.toWholeSync(r.tasks, c.task, r.estimate)
+			readable = false
+		}
+	}
+	return readable
+}
+
+// gather reserves entries for the logs from tasks[from] on, until the block is full.
+func (r *round) gather(b *block, from int, spaceBytes int64) {
+	breakEvenBytes := r.estimate.BreakEvenBytes(len(r.tasks) + r.estimate.Syncs)
+	if r.Network {
 		breakEvenBytes = policy.MaxBreakEvenBytes
 	}
-	v.block.Reset()
-	v.commits = v.commits[:0]
-	spaceBytes := min(v.makeSpace(), maxBlockBytes)
-	for i := from; i < len(tasks); i++ {
-		count := len(v.commits)
-		v.commits = append(v.commits, Commit{member: tasks[i].Owner.(*Member), task: i})
-		result := v.add(&v.commits[count], spaceBytes, breakEvenBytes)
+	spaceBytes = min(spaceBytes, maxBlockBytes)
+	b.reset()
+	for i := from; i < len(r.tasks); i++ {
+		if r.tasks[i] == nil {
+			continue
+		}
+		count := len(b.commits)
+		b.commits = append(b.commits, Commit{member: r.tasks[i].Owner.(*Member), task: i})
+		result := r.add(b, spaceBytes, breakEvenBytes)
 		if result == added {
 			continue
 		}
-		v.commits[count] = Commit{}
-		v.commits = v.commits[:count]
+		b.commits[count].release()
+		b.commits[count] = Commit{}
+		b.commits = b.commits[:count]
 		if result == blockFull && count > 0 {
-			return i
+			b.nextTask = i
+			return
 		}
 		switch result {
 		case tooLarge, blockFull:
-			v.toOwnFiles(tasks, i, estimate)
+			r.toOwnFiles(r.tasks, i, r.estimate)
 		case needsWholeSync:
-			v.toWholeSync(tasks, i, estimate)
+			r.toWholeSync(r.tasks, i, r.estimate)
 		}
 	}
-	return len(tasks)
+	b.nextTask = len(r.tasks)
 }
 
 type addResult uint8
@@ -94,10 +155,9 @@ const (
 	blockFull
 )
 
-// add copies all pending batches of a log into the block, or none.
-//
-// +checklocks:v.turn
-func (v *Pipeline) add(c *Commit, spaceBytes, breakEvenBytes int64) addResult {
+// add reserves entries for all pending batches of the block's last commit, or for none.
+func (v *Pipeline) add(b *block, spaceBytes, breakEvenBytes int64) addResult {
+	c := &b.commits[len(b.commits)-1]
 	m := c.member
 	switch m.log.Pending(v, c) {
 	case Nothing:
@@ -106,65 +166,59 @@ func (v *Pipeline) add(c *Commit, spaceBytes, breakEvenBytes int64) addResult {
 	case Files:
 		return needsWholeSync
 	}
-	defer c.release()
-	bytes := c.bytes()
-	if bytes <= 0 || m.route.OwnFiles(bytes, m.meanBatchBytes.Load(), breakEvenBytes) && !m.postponed {
+	c.bytes = c.Pieces[0].To - c.Pieces[0].From + c.Pieces[1].To - c.Pieces[1].From
+	if c.bytes <= 0 || m.route.OwnFiles(c.bytes, m.meanBatchBytes.Load(), breakEvenBytes) && !m.postponed {
 		return tooLarge
 	}
 	entry := m.log.Entry()
-	if v.block.Room(entry.Topic, int(bytes)) > spaceBytes {
+	if b.Room(entry.Topic, int(c.bytes)) > spaceBytes {
 		return blockFull
 	}
-	before := v.block.Mark()
-	for _, piece := range c.Pieces {
-		if piece.From < piece.To && !v.copyPiece(&entry, piece) {
-			v.block.Rewind(before)
-			return needsWholeSync // which reports what is wrong with the file
-		}
-	}
-	m.route.Committed(bytes)
-	m.postponed = false
+	b.reserve(&entry)
 	return added
 }
 
-// +checklocks:v.turn
-func (v *Pipeline) copyPiece(entry *journal.Entry, piece Piece) bool {
-	f, err := piece.Segment.Open()
-	if err != nil {
-		return false
-	}
-	entry.BaseOffset = piece.Segment.BaseOffset
-	entry.Position = piece.From
-	entry.EndOffset = piece.EndOffset
-	batches := v.block.Add(entry, int(piece.To-piece.From))
-	if _, err := f.ReadAt(batches, piece.From); err != nil {
-		return false
-	}
-	return !v.Network || intactBatches(batches, piece.EndOffset)
-}
-
-// commitBlock makes the block durable and tells its logs.
+// commitBlock makes the block durable and publishes the watermarks of its logs.
 //
 // +checklocks:v.turn
-func (v *Pipeline) commitBlock() error {
-	if len(v.commits) == 0 {
-		return nil
+func (v *Pipeline) commitBlock(b *block) error {
+	for i := range b.commits {
+		c := &b.commits[i]
+		c.member.route.Committed(c.bytes)
+		c.member.postponed = false
 	}
-	err := v.write(&v.block, v.commits)
+	err := v.write(&b.Block, b.commits)
 	if leavesLogsIntact(err) {
 		return err
 	}
 	if err == nil {
 		err = v.Confirm()
 	}
-	for i := range v.commits {
-		c := &v.commits[i]
+	for i := range b.commits {
+		c := &b.commits[i]
 		c.member.SinceMs.Store(0)
 		if err == nil {
 			c.result = c.member.log.Committed(c.End)
 		}
 	}
 	return err
+}
+
+// announce tells the logs of a block how its write has ended. No lock is held.
+func (r *round) announce(b *block, err error) {
+	earlyBytes := r.earlyBytes(r.estimate)
+	for i := range b.commits {
+		c := &b.commits[i]
+		switch {
+		case leavesLogsIntact(err):
+			r.Committer.Direct(r.tasks, c.task)
+		case err != nil:
+			c.member.log.Announce(Result{Err: fmt.Errorf("commit up to offset %d: %w", c.End.Offset, err)})
+		default:
+			c.member.log.Announce(c.result)
+			r.offerEarly(c.member, earlyBytes)
+		}
+	}
 }
 
 // write appends a block to the journal, and notes what the active half holds now.
@@ -201,17 +255,4 @@ func (v *Pipeline) checkLinked() error {
 		return errRemoved
 	}
 	return err
-}
-
-// intactBatches reports whether b is a run of valid batches that ends at an offset.
-func intactBatches(b []byte, endOffset int64) bool {
-	next := int64(-1)
-	for len(b) > 0 {
-		v, rest, err := batch.Next(b)
-		if err != nil || v.Validate() != nil || next >= 0 && v.BaseOffset() != next {
-			return false
-		}
-		next, b = v.LastOffset()+1, rest
-	}
-	return next == endOffset
 }

@@ -54,7 +54,8 @@ func (v *Pipeline) Buffers() bool { return v.space.state.Load() == spaceAmple }
 func (v *Pipeline) watchSpace(now time.Duration) {
 	s := &v.space
 	state, passed := s.state.Load(), now-s.checkedAt
-	appendedBytes := v.spacing.bytes.Load() - s.checkedBytes
+	_, totalBytes := v.spacing.totals()
+	appendedBytes := totalBytes - s.checkedBytes
 	due := passed >= spaceInterval || appendedBytes >= spaceBytes
 	if v.Network {
 		due = passed >= networkSpaceInterval

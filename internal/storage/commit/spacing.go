@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/base/perloop"
 	"kaas/internal/storage/policy"
 )
 
@@ -26,30 +27,47 @@ const (
 // spacing delays rounds as policy.Merger and policy.Spacer say. It sleeps on futexes, because Go's
 // timers are up to a millisecond late, which is as long as the whole wait.
 type spacing struct {
-	appends, bytes atomic.Int64
-	state          atomic.Uint32
-	expected       atomic.Int64  // the value of appends that ends the wait of a merge
-	merges         atomic.Uint32 // how often that was reached
-	merging        atomic.Bool
+	appended perloop.Of[appendCounts]
+	state    atomic.Uint32
+	expected atomic.Int64  // the total of appends that ends the wait of a merge
+	merges   atomic.Uint32 // how often that was reached
+	merging  atomic.Bool
 
 	// These belong to the goroutine of the rounds.
 	spacer policy.Spacer
 	merger policy.Merger
 }
 
-// count notes an append before a round can see it, and returns the total.
-func (s *spacing) count(bytes int) int64 {
-	s.bytes.Add(int64(bytes))
-	return s.appends.Add(1)
+type appendCounts struct{ appends, bytes atomic.Int64 }
+
+// count notes an append before a round can see it.
+func (s *spacing) count(loop, bytes int) {
+	counts := s.appended.Get(loop)
+	counts.bytes.Add(int64(bytes))
+	counts.appends.Add(1)
 }
 
-// wake ends a wait for that append, once its log is queued.
-func (s *spacing) wake(total int64, pipelined bool) {
-	if total == s.expected.Load() {
+// totals adds up the counts of all loops.
+func (s *spacing) totals() (appends, bytes int64) {
+	for counts := range s.appended.All() {
+		appends += counts.appends.Load()
+		bytes += counts.bytes.Load()
+	}
+	return appends, bytes
+}
+
+func (s *spacing) appends() int64 {
+	appends, _ := s.totals()
+	return appends
+}
+
+// wake ends a wait for that append, once its log is queued. It writes only if it changes something.
+func (s *spacing) wake(pipelined bool) {
+	if total := s.expected.Load(); total != 0 && s.appends() >= total && s.expected.CompareAndSwap(total, 0) {
 		s.merges.Add(1)
 		futex(&s.merges, futexWake, 1, nil)
 	}
-	if !pipelined && s.state.Swap(urgent) == waiting {
+	if !pipelined && s.state.Load() != urgent && s.state.Swap(urgent) == waiting {
 		futex(&s.state, futexWake, 1, nil)
 	}
 }
@@ -58,23 +76,26 @@ func (s *spacing) wake(total int64, pipelined bool) {
 func (s *spacing) beforeRound(clock func() time.Duration) {
 	now := clock()
 	inTime := false
-	if timeout, total := s.merger.Wait(now, s.appends.Load()); timeout > 0 {
+	appends, bytes := s.totals()
+	if timeout, total := s.merger.Wait(now, appends); timeout > 0 {
 		inTime = s.awaitAppends(total, timeout)
 		now = clock()
+		appends, bytes = s.totals()
 	}
-	if wait := s.spacer.Wait(now, s.appends.Load(), s.bytes.Load()); wait > 0 {
+	if wait := s.spacer.Wait(now, appends, bytes); wait > 0 {
 		s.sleep(wait)
 		now = clock()
+		appends = s.appends()
 	}
 	s.state.Store(mayWait)
 	s.spacer.Started(now)
-	s.merger.Started(s.appends.Load(), inTime)
+	s.merger.Started(appends, inTime)
 	s.merging.Store(s.merger.Merging())
 }
 
 // beforeAnswers is called when a block of the journal is durable.
 func (s *spacing) beforeAnswers(now time.Duration, bytes int64, estimate policy.Estimate) {
-	s.merger.Answered(now, s.appends.Load(), bytes, estimate)
+	s.merger.Answered(now, s.appends(), bytes, estimate)
 }
 
 // awaitAppends reports whether the appends reached a total in time.
@@ -83,10 +104,10 @@ func (s *spacing) awaitAppends(total int64, d time.Duration) bool {
 	s.expected.Store(total)
 	defer s.expected.Store(0)
 	timeout := unix.NsecToTimespec(int64(d))
-	if s.appends.Load() < total && futex(&s.merges, futexWait, merges, &timeout) {
+	if s.appends() < total && futex(&s.merges, futexWait, merges, &timeout) {
 		return false
 	}
-	return s.appends.Load() >= total
+	return s.appends() >= total
 }
 
 // sleep ends early if a producer waits for its answer.

@@ -18,12 +18,14 @@ func TestWaitingProducerEndsThePause(t *testing.T) {
 		s.sleep(time.Hour) // the round has not begun, so the producer still waits
 	}()
 	testutil.Eventually(t, func() error {
-		if s.wake(s.count(1), true); s.state.Load() != waiting {
+		s.count(0, 1)
+		if s.wake(true); s.state.Load() != waiting {
 			return errors.New("the round does not wait")
 		}
 		return nil
 	})
-	s.wake(s.count(1), false)
+	s.count(0, 1)
+	s.wake(false)
 	select {
 	case <-awake:
 	case <-time.After(time.Minute):
@@ -44,8 +46,10 @@ func TestExpectedAppendEndsTheWaitOfAMerge(t *testing.T) {
 	for s.expected.Load() == 0 {
 		runtime.Gosched()
 	}
-	s.wake(s.count(1), false)
-	s.wake(s.count(1), false)
+	for loop := range 2 {
+		s.count(loop, 1)
+		s.wake(false)
+	}
 	if !<-inTime {
 		t.Error("the wait timed out")
 	}

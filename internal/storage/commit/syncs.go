@@ -3,10 +3,9 @@ package commit
 import (
 	"cmp"
 	"math"
-	"sync"
-	"sync/atomic"
 	"time"
 
+	"kaas/internal/base/parallel"
 	"kaas/internal/storage/policy"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/journal"
@@ -140,7 +139,7 @@ func (v *Pipeline) syncWave(w *waves) {
 // probeLatency measures a small write while the volume is idle between two waves. A load that has
 // only waves would otherwise never show that the volume is too fast for them.
 func (v *Pipeline) probeLatency() {
-	v.turn.Lock()
+	v.takeTurn()
 	defer v.turn.Unlock()
 	if v.Status().State != Ready || v.journal.Room() < journal.Alignment {
 		return
@@ -150,26 +149,11 @@ func (v *Pipeline) probeLatency() {
 	}
 }
 
-// each calls work for the numbers below n, up to limit at a time. Unlike package parallel, it
-// allocates nothing for each number.
+// each calls work for the numbers below n, up to limit at a time.
 func each(n, limit int, work func(i int)) {
-	if n == 1 {
+	if n == 1 { // without an allocation
 		work(0)
 		return
 	}
-	var common struct {
-		taken   atomic.Int64
-		workers sync.WaitGroup
-	}
-	worker := func() {
-		defer common.workers.Done()
-		for i := int(common.taken.Add(1)); i <= n; i = int(common.taken.Add(1)) {
-			work(i - 1)
-		}
-	}
-	for range min(n, limit) {
-		common.workers.Add(1)
-		go worker()
-	}
-	common.workers.Wait()
+	parallel.NewLoop(work).Run(n, limit)
 }

@@ -157,8 +157,8 @@ func (v *Pipeline) earlyBytes(estimate policy.Estimate) int64 {
 
 // offerEarly queues a log that has a slice to write. Left in the page cache, its bytes would pile
 // up for the kernel or the next roll, which write them all at once.
-func (v *Pipeline) offerEarly(m *Member, estimate policy.Estimate) {
-	if m.log.Unwritten() < v.earlyBytes(estimate) || m.early.Swap(true) {
+func (v *Pipeline) offerEarly(m *Member, earlyBytes int64) {
+	if m.log.Unwritten() < earlyBytes || m.early.Swap(true) {
 		return
 	}
 	v.mu.Lock()

@@ -37,6 +37,7 @@ type Append struct {
 	Verify       bool
 	Guard        uint64
 	RaisedEpoch  bool
+	Loop         int
 	Pipelined    bool
 	AwaitsCommit bool
 	NoWait       bool
@@ -137,7 +138,7 @@ func (a *Append) Run() (result Result, err error) {
 	}
 	c := a.Config
 	if c.FlushMessages <= 1 {
-		result.BeganCommit = l.commits.Appended(len(a.Records), a.Pipelined)
+		result.BeganCommit = l.commits.Appended(a.Loop, len(a.Records), a.Pipelined)
 		l.mu.Unlock()
 		return result, nil
 	}
