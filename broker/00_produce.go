@@ -92,9 +92,18 @@ func (b *Broker) produceAPI() codec.API {
 //
 // Until its batches are appended it has one owner: the event loop, then perhaps the connection's
 // queue. Afterwards pending counts the references to it: the owner's, one for each waiter, and the
-// timer's while that responds. The goroutine that drops the last one recycles it. The goroutine that
-// sets replied sends the response.
+// timer's while that responds. The goroutine that drops the last one finishes it, or has its event
+// loop do so (on_loop.go). The goroutine that sets replied sends the response.
 type produceOperation struct {
+	// The fields that a commit touches come first, to keep them in one cache line.
+
+	pending atomic.Int32
+	replied atomic.Bool
+	// lone is set if the commit may respond itself; see connection.isLone.
+	lone       bool
+	connection *connection
+	finishing  delay.Job // runs finish
+
 	broker    *Broker
 	request   *codec.Request
 	version   int16
@@ -122,10 +131,8 @@ type produceOperation struct {
 	partitions      []producePartition
 	named           namedPartitions
 	names           []byte // of the topics, after releaseFrame
-	pending         atomic.Int32
-	replied         atomic.Bool
 	deadline        delay.Deadline
-	timed           bool // deadline was added
+	timer           *delay.Timer // set once deadline was added to it
 	// inFrameOf is the connection while the appends are made in its OnFrame, else nil.
 	inFrameOf *netio.Conn
 	// pipelined is valid while inFrameOf is set; see pipelining.
@@ -146,6 +153,9 @@ const (
 type producePartition struct {
 	waiter    logstore.Waiter
 	operation *produceOperation
+	commit    atomic.Uint32
+	// commitError is written before commit becomes commitArrived and read after.
+	commitError error
 
 	topicName []byte // view into the frame, or into the operation's names
 	topicID   meta.UUID
@@ -168,10 +178,6 @@ type producePartition struct {
 	baseOffset      int64
 	logAppendTimeMs int64
 	logStartOffset  int64
-
-	commit atomic.Uint32
-	// commitError is written before commit becomes commitArrived and read after.
-	commitError error
 }
 
 // batchChecks is what is known of a batch from the steps before its append, and from attempts that
@@ -197,6 +203,7 @@ func newProduceOperation() *produceOperation {
 	}
 	o := new(produceOperation)
 	o.deadline.Owner = o
+	o.finishing.Run = o.finish
 	return o
 }
 
@@ -464,6 +471,7 @@ func (o *produceOperation) appendBatch(p *producePartition) appendOutcome {
 		Guard:        p.checks.guard,
 		Stamped:      p.checks.stamped,
 		Validated:    p.checks.validated,
+		Loop:         o.request.Loop,
 		Pipelined:    o.pipelined,
 		AwaitsCommit: o.acks == -1,
 		NoWait:       o.onLoop,
@@ -644,8 +652,8 @@ func (o *produceOperation) awaitCommits(timeout time.Duration) {
 			}
 		}
 		if o.pending.Load() > 1 {
-			o.timed = true
-			o.broker.data.produceDeadlines.Add(&o.deadline, max(timeout, limits.ProduceTimeoutFloor))
+			o.timer = o.broker.data.produceDeadlines.Of(o.request.Loop)
+			o.timer.Add(&o.deadline, max(timeout, limits.ProduceTimeoutFloor))
 		}
 	}
 	o.release()
@@ -674,18 +682,28 @@ func produceCommitted(w *logstore.Waiter, err error) {
 	o := p.operation
 	p.commitError = err
 	p.commit.CompareAndSwap(commitPending, commitArrived)
-	o.release()
+	switch {
+	case o.pending.Add(-1) > 0:
+	case o.replied.Load(): // by the timer
+		o.finish()
+	default:
+		o.connection.Continue(&o.finishing, o.lone)
+	}
 }
 
 // release drops one reference to the operation.
 func (o *produceOperation) release() {
-	if o.pending.Add(-1) > 0 {
-		return
+	if o.pending.Add(-1) == 0 {
+		o.finish()
 	}
-	if o.timed {
+}
+
+// finish responds, unless the timer has, and recycles the operation. It has no references left.
+func (o *produceOperation) finish() {
+	if o.timer != nil {
 		// After this the timer does not know the operation: Expire takes no reference when
 		// none is left, and runs under the lock that Cancel takes.
-		o.broker.data.produceDeadlines.Cancel(&o.deadline)
+		o.timer.Cancel(&o.deadline)
 	}
 	if o.replied.CompareAndSwap(false, true) {
 		redirected := o.settleCommits()
@@ -741,7 +759,8 @@ func (o *produceOperation) recycle() {
 		o.names = nil
 	}
 	o.named.end()
-	o.broker, o.transactionalID, o.verify, o.timed, o.needsDecoder = nil, "", false, false, false
+	o.broker, o.connection, o.timer = nil, nil, nil
+	o.transactionalID, o.verify, o.needsDecoder = "", false, false
 	o.compressedBytes, o.recordErrors, o.refused, o.moveTimedOut = 0, 0, false, false
 	o.replied.Store(false)
 	producePool.Put(o)

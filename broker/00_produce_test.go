@@ -276,8 +276,8 @@ func TestProduceTimeoutAgainstCommit(t *testing.T) {
 		p.state, p.baseOffset = b.catalog.Topic("t").Partitions[0], 7
 		p.commit.Store(commitPending)
 		o.pending.Store(2) // the handler's share and the waiter's
-		o.timed = true
-		b.data.produceDeadlines.Add(&o.deadline, 0)
+		o.connection, o.timer = connectionOf(o.request), b.data.produceDeadlines.Of(0)
+		o.timer.Add(&o.deadline, 0)
 		committed := make(chan struct{})
 		go func() {
 			produceCommitted(&p.waiter, nil)

@@ -46,8 +46,8 @@ const (
 //
 // The handler runs on the event loop. It answers at once when there is enough to
 // read, when a partition answers with an error, or when max_wait_ms is 0; else
-// the request is parked (package purgatory) and whoever moves a watermark completes
-// it. Records leave as file ranges. What is not in memory is read by the cold
+// the request is parked (package purgatory) until a watermark moves, and then goes on
+// on its loop (on_loop.go). Records leave as file ranges. What is not in memory is read by the cold
 // workers, never on the loop. From a network volume they copy all records
 // (fetch_copy.go). Records in the bucket are waited for like new ones
 // (fetch_remote.go).
@@ -120,6 +120,8 @@ type fetchOperation struct {
 	parkedBytes int64 // taken from the purgatory's memory
 	deadline    delay.Deadline
 	linked      bool // in the partitions' lists, the heap and the connection's list
+	lone        bool // see connection.isLone
+	woken       delay.Job
 	cold        delay.Job
 }
 
@@ -192,6 +194,7 @@ func (b *Broker) handleFetch(request *codec.Request) {
 	}
 	bound := o.answerBound(quotaBytes < math.MaxInt32)
 	o.maxBytes, o.shortened = min(o.maxBytes, bound), bound < o.maxBytes
+	o.lone = connectionOf(request).isLone(len(o.partitions))
 	o.resolve()
 	if view.IsolationLevel < 0 || view.IsolationLevel > 1 {
 		// As Kafka, whose IsolationLevel.forId throws when there is something to read.
@@ -583,7 +586,7 @@ func (o *fetchOperation) link() bool {
 			p.state.Fetches.Add(&p.waiter, &o.parked)
 		}
 	}
-	o.broker.data.purgatory.Deadlines.Add(&o.deadline, o.maxWait)
+	o.broker.data.purgatory.Deadlines.Of(o.request.Loop).Add(&o.deadline, o.maxWait)
 	for i := range o.partitions {
 		// What moved between the read and the link, nobody has signalled.
 		if p := &o.partitions[i]; p.refused == nil && p.moved(o) {
@@ -617,10 +620,13 @@ func (o *fetchOperation) unlink() {
 	for i := range o.partitions {
 		o.partitions[i].waiter.Remove()
 	}
-	o.broker.data.purgatory.Deadlines.Cancel(&o.deadline)
+	o.broker.data.purgatory.Deadlines.Of(o.request.Loop).Cancel(&o.deadline)
 	o.parked.LeaveConnection()
 	o.linked = false
 }
+
+// wake passes on an operation that a signal has found parked; the caller owns it.
+func (o *fetchOperation) wake() { connectionOf(o.request).Continue(&o.woken, o.lone) }
 
 // run goes on with an operation that was parked; the caller owns it.
 func (o *fetchOperation) run() {
@@ -709,7 +715,7 @@ func (o *fetchOperation) complete() { o.start() }
 func (o *fetchOperation) Expire() bool { return o.parked.Signal(purgatory.Forced) }
 
 // Expired implements delay.Expirer.
-func (o *fetchOperation) Expired() { o.run() }
+func (o *fetchOperation) Expired() { o.wake() }
 
 // drop ends an operation that nobody waits for.
 func (o *fetchOperation) drop() {

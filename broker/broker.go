@@ -92,6 +92,12 @@ type Metrics interface {
 	RequestRefused(reason string)
 }
 
+// loopMetrics is a Metrics that counts for each event loop apart. It is told by RequestEndedOn
+// instead of RequestEnded.
+type loopMetrics interface {
+	RequestEndedOn(loop int, api *codec.API, requestBytes int, took time.Duration)
+}
+
 // Broker is one Kafka broker. Exported fields are set by New and never change.
 type Broker struct {
 	Store        *logstore.Store

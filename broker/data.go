@@ -22,8 +22,7 @@ const fetchColdWorkers = 4
 
 // dataPart is the state of produce, fetch and the offset lookups.
 //
-// Its goroutines: those of the purgatory, the timer of Produce and the cold
-// workers. All end with stop.
+// Its goroutines are the timers of Fetch and Produce, and the cold workers. All end with stop.
 type dataPart struct {
 	sessions  fetchSessions
 	purgatory purgatory.Purgatory
@@ -36,7 +35,7 @@ type dataPart struct {
 	copiesRecords    bool // the store is on a network volume; see fetch_copy.go
 	downloads        awaitedDownloads
 	remoteLookups    remoteLookups
-	produceDeadlines delay.Timer
+	produceDeadlines delay.Timers
 	// cold runs what may wait for a disk or burn time: reads of what is not in
 	// memory, lookups by time.
 	cold delay.Queue
@@ -60,8 +59,6 @@ func (d *dataPart) start(b *Broker) error {
 	d.severalVolumes = b.Store != nil && b.Store.SeveralVolumes()
 	d.copiesRecords = b.Store != nil && b.Store.OnNetwork()
 	d.remoteLookups.start(b.Logger)
-	d.purgatory.Start()
-	d.produceDeadlines.Start()
 	d.cold.Start(fetchColdWorkers)
 	d.decoders.init()
 	return nil
@@ -69,7 +66,7 @@ func (d *dataPart) start(b *Broker) error {
 
 // stop ends the goroutines. answerParked comes first.
 func (d *dataPart) stop() {
-	d.purgatory.Stop()
+	d.purgatory.Deadlines.Stop()
 	d.produceDeadlines.Stop()
 	d.cold.Stop()
 	d.sessions.expire(0)
@@ -145,7 +142,7 @@ func sliceOf(r netio.FileRange) *logstore.Slice {
 // wakeFetches continues the Fetch and ShareFetch requests that wait for the partition. The caller
 // holds no lock.
 func (b *Broker) wakeFetches(p *served.Partition) {
-	b.data.purgatory.Wake(&p.Fetches)
+	p.Fetches.Wake()
 	for _, w := range p.Watchers() {
 		w.LogChanged()
 	}

@@ -387,3 +387,11 @@ func newTailFetch(t testing.TB, b *Broker, c *connection, sink codec.Sink, topic
 		api.Handle(codec.NewRequest(api, header, body, frame, &c.Session, sink, time.Time{}, nil))
 	}
 }
+
+// requestsInFlight counts those that dispatch has started and that have not ended.
+func (b *Broker) requestsInFlight() (n int64) {
+	for count := range b.dispatch.inFlight.All() {
+		n += count.Load()
+	}
+	return n
+}

@@ -20,6 +20,7 @@ import (
 	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/order"
+	"kaas/internal/base/perloop"
 	"kaas/netio"
 	"kaas/obs"
 	"kaas/quota"
@@ -79,7 +80,7 @@ func (c *connection) Mute(pause time.Duration) {
 
 // dispatcher holds what dispatch reserves for requests under way.
 type dispatcher struct {
-	inFlight atomic.Int64
+	inFlight perloop.Of[atomic.Int64]
 	// answers bounds the memory of decoded requests and their responses. netio counts the frames.
 	answers *codec.AnswerBudget
 	readers stalledReaders
@@ -179,8 +180,8 @@ func (b *Broker) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 		// apiVersionsAPI, which looks at the version itself.
 	}
 	request := codec.NewRequest(api, header, body, frame, &state.Session, c.Reserve(), receivedAt, b)
-	request.Answers = b.dispatch.answers
-	b.dispatch.inFlight.Add(1)
+	request.Answers, request.Loop = b.dispatch.answers, c.Loop()
+	b.dispatch.inFlight.Get(request.Loop).Add(1)
 	b.startInOrder(state, request)
 	return nil
 }
@@ -284,8 +285,11 @@ func (b *Broker) refuse(request *codec.Request, bound string) {
 // RequestEnded implements codec.Observer: it runs on whatever goroutine ended
 // the request.
 func (b *Broker) RequestEnded(request *codec.Request, replyBytes int) {
-	b.dispatch.inFlight.Add(-1)
-	if b.Metrics != nil {
-		b.Metrics.RequestEnded(request.API, request.Version, request.FrameBytes(), replyBytes, time.Since(request.ReceivedAt))
+	b.dispatch.inFlight.Get(request.Loop).Add(-1)
+	switch m := b.Metrics.(type) {
+	case loopMetrics:
+		m.RequestEndedOn(request.Loop, request.API, request.FrameBytes(), time.Since(request.ReceivedAt))
+	case Metrics:
+		m.RequestEnded(request.API, request.Version, request.FrameBytes(), replyBytes, time.Since(request.ReceivedAt))
 	}
 }

@@ -184,7 +184,7 @@ func TestMalformedClosesOnlyItsConnection(t *testing.T) {
 			if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, c.log) {
 				t.Errorf("log: %s", got)
 			}
-			testutil.Await(t, "all reservations to be given back", func() bool { return b.dispatch.answers.UsedBytes() == 0 && b.dispatch.inFlight.Load() == 0 })
+			testutil.Await(t, "all reservations to be given back", func() bool { return b.dispatch.answers.UsedBytes() == 0 && b.requestsInFlight() == 0 })
 		})
 	}
 }
@@ -225,7 +225,7 @@ func TestRepliesKeepTheirOrder(t *testing.T) {
 	if name := <-creator.begun; name != "new" {
 		t.Errorf("creates %q", name)
 	}
-	testutil.Await(t, "the requests behind to be done", func() bool { return b.dispatch.inFlight.Load() == 1 })
+	testutil.Await(t, "the requests behind to be done", func() bool { return b.requestsInFlight() == 1 })
 	close(creator.proceed)
 	c.receive(slow, 1)
 	c.receive(apiVersions(0), 2)
@@ -279,7 +279,7 @@ func TestEveryVersionOverTheNetwork(t *testing.T) {
 	if id < 60 {
 		t.Errorf("only %d versions are served", id)
 	}
-	testutil.Await(t, "all reservations to be given back", func() bool { return tb.dispatch.answers.UsedBytes() == 0 && tb.dispatch.inFlight.Load() == 0 })
+	testutil.Await(t, "all reservations to be given back", func() bool { return tb.dispatch.answers.UsedBytes() == 0 && tb.requestsInFlight() == 0 })
 }
 
 // TestPoolIsFull is about a pool in which requests cannot wait.

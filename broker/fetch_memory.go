@@ -79,7 +79,8 @@ func newFetchOperation(capacity int) *fetchOperation {
 	}
 	o := &fetchOperation{partitions: make([]fetchPartition, 0, capacity)}
 	o.deadline.Owner = o
-	o.parked.Continue.Run = o.run
+	o.parked.Continue = o.wake
+	o.woken.Run = o.run
 	o.cold.Run = o.runCold
 	return o
 }

@@ -1,9 +1,11 @@
 package broker
 
 import (
+	"cmp"
 	"math"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -47,6 +49,9 @@ type fetchSessions struct {
 	slots int
 	share *budget.Share
 	now   func() time.Time
+	// index has the entries of byID for incremental requests, which take no lock of the cache. It
+	// changes under mu.
+	index sync.Map
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -65,9 +70,10 @@ type fetchSession struct {
 	usesTopicIDs bool
 	created      time.Time
 
-	lastUsed time.Time // guarded by fetchSessions.mu
-	size     int       // guarded by fetchSessions.mu: partitions, as last counted there
-	bytes    int64     // guarded by fetchSessions.mu: taken from the share
+	usedAfter atomic.Int64 // the time.Duration from created to its last use
+	// size is its partitions as last counted, and bytes what it has taken from the share. Both
+	// change under fetchSessions.mu.
+	size, bytes atomic.Int64
 
 	mu sync.Mutex
 	// epoch of the request that comes next.
@@ -155,16 +161,16 @@ func (c *fetchSessions) continuedBy(view *codec.FetchView) (s *fetchSession, par
 	if isFullFetch(view) {
 		return nil, 0
 	}
-	now := c.now()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	s = c.byID[view.SessionID]
-	if s == nil {
+	found, exists := c.index.Load(view.SessionID)
+	if !exists {
 		return nil, 0
 	}
-	s.lastUsed = now
-	return s, s.size
+	s = found.(*fetchSession)
+	s.usedAfter.Store(int64(c.now().Sub(s.created)))
+	return s, int(s.size.Load())
 }
+
+func (s *fetchSession) lastUsed() time.Time { return s.created.Add(time.Duration(s.usedAfter.Load())) }
 
 // limitBytes leaves a quarter of the share to share consumers, which cannot do without sessions.
 func (c *fetchSessions) limitBytes() int64 { return c.share.LimitBytes() / 4 * 3 }
@@ -187,7 +193,7 @@ func (c *fetchSessions) expire(unused time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, s := range c.byID {
-		if now.Sub(s.lastUsed) >= unused {
+		if now.Sub(s.lastUsed()) >= unused {
 			c.drop(id)
 		}
 	}
@@ -212,25 +218,30 @@ func (c *fetchSessions) remove(id int32) {
 // +checklocks:c.mu
 func (c *fetchSessions) drop(id int32) {
 	if s := c.byID[id]; s != nil {
-		c.take(-s.bytes)
+		c.take(-s.bytes.Load())
 		delete(c.byID, id)
+		c.index.Delete(id)
 	}
 }
 
 // resize accounts for partitions that a request added or removed; false: over
 // the bound, and the session is gone.
 func (c *fetchSessions) resize(s *fetchSession, size int, bytes int64) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.byID[s.id] != s || size == s.size && bytes == s.bytes {
+	if int64(size) == s.size.Load() && bytes == s.bytes.Load() {
 		return true
 	}
-	if !c.take(bytes - s.bytes) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byID[s.id] != s {
+		return true
+	}
+	if !c.take(bytes - s.bytes.Load()) {
 		c.share.CountEvictions(1)
 		c.drop(s.id)
 		return false
 	}
-	s.size, s.bytes = size, bytes
+	s.size.Store(int64(size))
+	s.bytes.Store(bytes)
 	return true
 }
 
@@ -259,8 +270,10 @@ func (c *fetchSessions) create(o *fetchOperation) *fetchSession {
 	for s.id == 0 || c.byID[s.id] != nil {
 		s.id = rand.Int32N(math.MaxInt32) + 1 // #nosec G404: an id, not a secret; Kafka has no authorisation on it either
 	}
-	s.size, s.bytes = size, bytes
+	s.size.Store(int64(size))
+	s.bytes.Store(bytes)
 	c.byID[s.id] = s
+	c.index.Store(s.id, s)
 	return s
 }
 
@@ -288,31 +301,34 @@ func (c *fetchSessions) makeRoom(size int, bytes int64, now time.Time) bool {
 func (c *fetchSessions) evictFor(size int, now time.Time) bool {
 	var stale, smallest *fetchSession
 	for _, s := range c.byID {
-		if stale == nil || s.lastUsed.Before(stale.lastUsed) {
+		if stale == nil || s.lastUsed().Before(stale.lastUsed()) {
 			stale = s
 		}
-		if s.lastUsed.Sub(s.created) > fetchSessionEvictAfter &&
-			(smallest == nil || s.size < smallest.size || s.size == smallest.size && s.id < smallest.id) {
+		if s.lastUsed().Sub(s.created) > fetchSessionEvictAfter && (smallest == nil || s.smallerThan(smallest)) {
 			smallest = s
 		}
 	}
 	switch {
 	case stale == nil:
 		return false
-	case now.Sub(stale.lastUsed) > fetchSessionEvictAfter:
+	case now.Sub(stale.lastUsed()) > fetchSessionEvictAfter:
 		c.drop(stale.id)
 		return true
-	case smallest == nil || size < smallest.size:
+	case smallest == nil || int64(size) < smallest.size.Load():
 		return false
 	}
 	c.drop(smallest.id)
 	return true
 }
 
+func (s *fetchSession) smallerThan(other *fetchSession) bool {
+	return cmp.Or(cmp.Compare(s.size.Load(), other.size.Load()), cmp.Compare(s.id, other.id)) < 0
+}
+
 // newFetchSession makes a session that nobody else knows yet.
 // +checklocksignore
 func newFetchSession(o *fetchOperation, now time.Time) (s *fetchSession, size int) {
-	s = &fetchSession{created: now, lastUsed: now, epoch: 1, usesTopicIDs: o.usesTopicIDs(), free: noEntry, head: noEntry, tail: noEntry}
+	s = &fetchSession{created: now, epoch: 1, usesTopicIDs: o.usesTopicIDs(), free: noEntry, head: noEntry, tail: noEntry}
 	if s.usesTopicIDs {
 		s.byTopicID = make(map[sessionTopicID]int32, len(o.partitions))
 	} else {

@@ -42,7 +42,7 @@ func cached(b *Broker) (sessions, partitions int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.byID {
-		partitions += s.size
+		partitions += int(s.size.Load())
 	}
 	return len(c.byID), partitions
 }

@@ -29,6 +29,7 @@ const (
 
 // start appends the request or queues it. It runs on the connection's event loop.
 func (o *produceOperation) start(c *connection) {
+	o.connection, o.lone = c, c.isLone(len(o.partitions))
 	o.awaitsMove = o.namesMovingPartition()
 	if !o.awaitsMove {
 		// This also runs for a request that will wait, in parallel with the appends before it.

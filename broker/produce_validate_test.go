@@ -45,7 +45,7 @@ func TestInflatingBatchLeavesTheLoop(t *testing.T) {
 	if a := receive[*kmsg.ProduceResponse](t, small, send(t, b, other, small)).Topics[0].Partitions[0]; a.ErrorCode != 0 || a.BaseOffset != 0 {
 		t.Fatalf("another connection: %+v", a)
 	}
-	if b.dispatch.inFlight.Load() != 3 {
+	if b.requestsInFlight() != 3 {
 		t.Fatal("a request was answered before the decoders were free")
 	}
 	release()

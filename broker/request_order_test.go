@@ -31,7 +31,7 @@ func (c *rawConn) mustFetch(request *kmsg.FetchRequest, correlationID int32, wan
 func awaitInFlight(t *testing.T, b *Broker, want int64) {
 	t.Helper()
 	testutil.Await(t, "the requests have arrived", func() bool {
-		return b.dispatch.inFlight.Load() == want
+		return b.requestsInFlight() == want
 	})
 }
 

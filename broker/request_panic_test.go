@@ -65,7 +65,7 @@ func TestPanicFailsOnlyItsRequest(t *testing.T) {
 	if counted := contain.Request.Count() - before; counted <= int64(len(requests)) {
 		t.Errorf("%d panics were counted", counted)
 	}
-	testutil.Await(t, "all requests have ended", func() bool { return b.dispatch.inFlight.Load() == 0 })
+	testutil.Await(t, "all requests have ended", func() bool { return b.requestsInFlight() == 0 })
 	awaitEmptyShares(t, b.memory.Requests, b.memory.Responses)
 }
 

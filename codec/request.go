@@ -71,6 +71,8 @@ type Request struct {
 	Answers *AnswerBudget
 	// Order holds back the connection's later requests. Dispatch sets it, and Finish ends it.
 	Order order.Ticket
+	// Loop is the number of the event loop that has read the request. Dispatch sets it.
+	Loop int
 
 	answer     answerAccount
 	slot       Sink           // Sink before a handler wrapped it
@@ -216,7 +218,7 @@ func (r *Request) NewReplyWith(size, otherBytes int) *bufpool.Buf {
 }
 
 func (r *Request) newHeader(size int) *bufpool.Buf {
-	b := bufpool.Get(maxReplyHeader + size)
+	b := bufpool.GetOn(r.Loop, maxReplyHeader+size)
 	b.B = r.appendReplyHeader(b.B[:0])
 	return b
 }
@@ -256,7 +258,7 @@ func (r *Request) RespondVersion(response kmsg.Response, version int16) {
 	if r.Throttler != nil {
 		r.throttle(response)
 	}
-	buf := bufpool.Get(replyBytes)
+	buf := bufpool.GetOn(r.Loop, replyBytes)
 	// When tagged fields outgrow the pooled memory, B becomes a heap slice; the pool
 	// takes back its own memory all the same (bufpool.Buf).
 	buf.B = response.AppendTo(r.appendReplyHeader(buf.B[:0]))

@@ -48,8 +48,8 @@ type timedProduce struct {
 	latency *console.Latency
 }
 
-func (m timedProduce) RequestEnded(api *codec.API, version int16, requestBytes, replyBytes int, took time.Duration) {
-	m.requestMetrics.RequestEnded(api, version, requestBytes, replyBytes, took)
+func (m timedProduce) RequestEndedOn(loop int, api *codec.API, requestBytes int, took time.Duration) {
+	m.requestMetrics.RequestEndedOn(loop, api, requestBytes, took)
 	const produceKey = 0
 	if api.Key == produceKey {
 		m.latency.Observe(took)

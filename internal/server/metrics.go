@@ -16,17 +16,12 @@ import (
 // everything is looked up before, so a request costs a few atomic adds and no
 // allocation. Immutable after newRequestMetrics.
 type requestMetrics struct {
-	byKey   [maxAPIKey]*apiMetrics
-	other   *apiMetrics
+	byKey   [maxAPIKey]*obs.Durations
+	other   *obs.Durations
 	refused map[string]*obs.Counter
 }
 
 const maxAPIKey = 128
-
-type apiMetrics struct {
-	requests, requestBytes *obs.Counter
-	seconds                *obs.Histogram
-}
 
 // refusals are the reasons that the broker gives to RequestRefused.
 var refusals = []string{"malformed", "not served", "memory of requests under way", "memory of answers", "worker pool", "not authenticated", "authentication failed"}
@@ -48,24 +43,29 @@ func (m *requestMetrics) serves(registry *obs.Registry, apis *codec.Registry) {
 	}
 }
 
-func newAPIMetrics(registry *obs.Registry, api string) *apiMetrics {
-	return &apiMetrics{
-		requests:     registry.Counter(fmt.Sprintf("kaas_requests_total{api=%q}", api)),
-		requestBytes: registry.Counter(fmt.Sprintf("kaas_request_bytes_total{api=%q}", api)),
-		seconds:      registry.Histogram(fmt.Sprintf("kaas_request_seconds{api=%q}", api)),
-	}
+func newAPIMetrics(registry *obs.Registry, api string) *obs.Durations {
+	durations := registry.Durations(fmt.Sprintf("kaas_request_seconds{api=%q}", api))
+	registry.Collect(func(add obs.Add) {
+		requests, requestBytes := durations.Totals()
+		add("kaas_requests_total", float64(requests), api)
+		add("kaas_request_bytes_total", float64(requestBytes), api)
+	})
+	return durations
 }
 
-// RequestEnded implements broker.Metrics. Bytes of replies are counted by the
-// network: the broker does not know them for replies that hold file ranges.
+// RequestEnded implements broker.Metrics.
 func (m *requestMetrics) RequestEnded(api *codec.API, _ int16, requestBytes, _ int, took time.Duration) {
-	a := m.other
+	m.RequestEndedOn(0, api, requestBytes, took)
+}
+
+// RequestEndedOn is RequestEnded for a request of one event loop. Bytes of replies are counted by
+// the network: the broker does not know them for replies that hold file ranges.
+func (m *requestMetrics) RequestEndedOn(loop int, api *codec.API, requestBytes int, took time.Duration) {
+	durations := m.other
 	if api.Key >= 0 && api.Key < maxAPIKey && m.byKey[api.Key] != nil {
-		a = m.byKey[api.Key]
+		durations = m.byKey[api.Key]
 	}
-	a.requests.Inc()
-	a.requestBytes.Add(requestBytes)
-	a.seconds.Update(took.Seconds())
+	durations.Observe(loop, took, requestBytes)
 }
 
 // newThrottleMetrics counts throttled replies and for how long.

@@ -78,11 +78,12 @@ func (w *Waiter) Remove() {
 	w.request, w.list, w.previous, w.next = nil, nil, nil, nil
 }
 
-// signalAll signals Dirty. It returns the requests that the caller owns now, linked by nextWoken.
-func (l *PartitionList) signalAll() (woken *Request) {
+// Wake signals Dirty, and continues the requests that were parked. The caller holds no lock.
+func (l *PartitionList) Wake() {
 	if l.length.Load() == 0 {
-		return nil
+		return
 	}
+	var woken *Request
 	l.mu.Lock()
 	for w := l.head; w != nil; w = w.next {
 		w.Dirty.Store(true)
@@ -92,7 +93,16 @@ func (l *PartitionList) signalAll() (woken *Request) {
 		}
 	}
 	l.mu.Unlock()
-	return woken
+	continueAll(woken)
+}
+
+// continueAll continues requests that are linked by nextWoken.
+func continueAll(woken *Request) {
+	for woken != nil {
+		r := woken
+		woken, r.nextWoken = r.nextWoken, nil
+		r.Continue()
+	}
 }
 
 // ConnectionList has the parked requests of one connection, so that they end with it. Their
@@ -148,9 +158,5 @@ func (l *ConnectionList) Close() {
 		}
 	}
 	l.mu.Unlock()
-	for woken != nil {
-		r := woken
-		woken, r.nextWoken = r.nextWoken, nil
-		r.Continue.Run()
-	}
+	continueAll(woken)
 }

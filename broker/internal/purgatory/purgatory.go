@@ -3,7 +3,7 @@
 // nothing, because all links are fields of the request.
 //
 // A parked Fetch can be reached from three places, each with its own lock: the PartitionList of every
-// partition that it reads, the heap of deadlines, and the ConnectionList of its connection. None of
+// partition that it reads, the timer of its event loop, and the ConnectionList of its connection. None of
 // these locks is held while another one is taken or a request runs.
 //
 // A request has one owner at a time. Other goroutines reach it only through a link, under the lock
@@ -18,28 +18,14 @@ import (
 	"kaas/internal/base/delay"
 )
 
-const (
-	// inlineWakes is how many parked requests the goroutine that wakes them continues itself. The
-	// workers get the rest, so that a partition with many readers does not delay its next commit.
-	inlineWakes = 16
-	workers     = 2
-)
-
 // Purgatory has what all parked requests of a broker have in common.
 type Purgatory struct {
 	// Deadlines ends the wait of a request at its max_wait_ms.
-	Deadlines delay.Timer
+	Deadlines delay.Timers
 	// Memory bounds how many requests are parked.
 	Memory Memory
 
-	workers  delay.Queue
 	stopping atomic.Bool
-}
-
-// Start starts the timer and the workers.
-func (p *Purgatory) Start() {
-	p.Deadlines.Start()
-	p.workers.Start(workers)
 }
 
 // AnswerAll expires every parked request. A request that parks at the same time checks Stopping
@@ -52,37 +38,12 @@ func (p *Purgatory) AnswerAll() {
 // Stopping reports whether AnswerAll has been called. No request may stay parked afterwards.
 func (p *Purgatory) Stopping() bool { return p.stopping.Load() }
 
-// Stop ends the goroutines. Call AnswerAll first.
-func (p *Purgatory) Stop() {
-	p.Deadlines.Stop()
-	p.workers.Stop()
-}
-
-// Wake continues the requests that wait for a partition. The caller holds no lock.
-func (p *Purgatory) Wake(list *PartitionList) {
-	woken := list.signalAll()
-	for n := 0; woken != nil; n++ {
-		r := woken
-		woken, r.nextWoken = r.nextWoken, nil
-		p.Resume(r, n)
-	}
-}
-
-// Resume continues a request that the caller has come to own through Signal. earlier is the number
-// of requests that the caller has woken for the same event. The first few run on its goroutine.
-func (p *Purgatory) Resume(r *Request, earlier int) {
-	if earlier < inlineWakes {
-		r.Continue.Run()
-		return
-	}
-	p.workers.Push(&r.Continue)
-}
-
 // Request is the part of a Fetch or ShareFetch that the purgatory uses.
 type Request struct {
 	State
-	// Continue runs when a signal has found the request parked. It owns the request, and must not block.
-	Continue delay.Job
+	// Continue is called when a signal of a list has found the request parked. It owns the request,
+	// and must not block.
+	Continue func()
 
 	// nextWoken links the requests that one goroutine has woken and not continued yet.
 	nextWoken *Request

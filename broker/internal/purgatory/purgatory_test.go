@@ -56,13 +56,12 @@ func TestParkStateHasOneOwner(t *testing.T) {
 func TestWakeReachesExactlyTheLinkedRequests(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
-		var p Purgatory
 		var list PartitionList
 		var waiters [3]Waiter
 		var woken []int
 		for i := range waiters {
 			r := &Request{}
-			r.Continue.Run = func() {
+			r.Continue = func() {
 				woken = append(woken, i)
 				r.Take()
 				r.Park()
@@ -72,7 +71,7 @@ func TestWakeReachesExactlyTheLinkedRequests(t *testing.T) {
 		for n, i := range order {
 			waiters[i].Remove()
 			woken = nil
-			p.Wake(&list)
+			list.Wake()
 			slices.Sort(woken)
 			if want := slices.Sorted(slices.Values(order[n+1:])); !slices.Equal(woken, want) {
 				t.Errorf("after the removal of %v, %v were woken", order[:n+1], woken)

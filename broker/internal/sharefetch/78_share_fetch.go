@@ -61,7 +61,6 @@ func (s *Server) handleFetch(request *codec.Request) {
 	}
 	o.readLimits(&m, copyBytes)
 	o.deadline.Owner = o
-	o.parked.Continue.Run = o.run
 	o.cold.Run = o.runCold
 	if o.renews && m.MaxBytes|m.MinBytes|m.MaxRecords|m.MaxWaitMillis != 0 {
 		refuse(request, kerr.InvalidRequest,
@@ -241,7 +240,7 @@ func (o *operation) link() {
 			p.waiter = p.share.addWaiter(o)
 		}
 	}
-	o.server.Purgatory.Deadlines.Add(&o.deadline, o.maxWait)
+	o.server.Purgatory.Deadlines.Of(o.request.Loop).Add(&o.deadline, o.maxWait)
 }
 
 func (o *operation) unlink() {
@@ -252,7 +251,7 @@ func (o *operation) unlink() {
 	for i := range o.fetches {
 		o.fetches[i].unlink()
 	}
-	o.server.Purgatory.Deadlines.Cancel(&o.deadline)
+	o.server.Purgatory.Deadlines.Of(o.request.Loop).Cancel(&o.deadline)
 }
 
 func (p *item) unlink() {

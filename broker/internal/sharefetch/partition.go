@@ -11,6 +11,7 @@ import (
 	"kaas/broker/internal/purgatory"
 	"kaas/broker/internal/served"
 	"kaas/internal/base/contain"
+	"kaas/internal/base/delay"
 	"kaas/internal/base/millis"
 	"kaas/internal/share/sharepartition"
 	"kaas/internal/share/sharestate"
@@ -352,13 +353,23 @@ const (
 // wake runs parked fetches in turn while there is something for them. So one new batch wakes one
 // consumer, and not all. A fetch that stays parked goes to the back.
 func (sp *sharePartition) wake(reason wakeReason) {
-	for n := range int(sp.waiting.Load()) {
+	sp.wakeNext(reason, int(sp.waiting.Load()), true)
+}
+
+// wakeNext looks at no more than so many fetches. It hands the first parked one to its event loop,
+// which wakes the next when that fetch has taken its records.
+func (sp *sharePartition) wakeNext(reason wakeReason, fetches int, first bool) {
+	for left := fetches - 1; left >= 0; left-- {
 		o := sp.nextWaiter(reason)
 		if o == nil {
 			return
 		}
 		if o.parked.Signal(purgatory.Dirty) {
-			sp.server.Purgatory.Resume(&o.parked, n)
+			o.conn.Continue(&delay.Job{Run: func() {
+				o.run()
+				sp.wakeNext(reason, left, false)
+			}}, first)
+			return
 		}
 	}
 }

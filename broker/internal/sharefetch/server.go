@@ -95,6 +95,8 @@ type Conn interface {
 	// FollowsEarlyAck reports whether records that the connection has produced before a request may
 	// not be visible yet.
 	FollowsEarlyAck(*codec.Request) bool
+	// Continue runs the next step of a request on the event loop. A lone one may run at once instead.
+	Continue(step *delay.Job, lone bool)
 	// CopyMemory is for records from a network volume.
 	CopyMemory() *fetchreply.CopyMemory
 	// ShareState returns the same ConnState at every call.
