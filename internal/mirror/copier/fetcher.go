@@ -21,17 +21,20 @@ const (
 	// fetchWait is how long the source holds a request when it has no records.
 	fetchWait = 500 * time.Millisecond
 	// A fetcher that has caught up lets records gather for gatherTime, and gatherPerPartition for
-	// each partition, because both sides look at them all for each request.
+	// each partition, because both sides look at them all for each request. The round trip counts
+	// as part of that time.
 	gatherTime         = 20 * time.Millisecond
 	gatherPerPartition = 20 * time.Microsecond
 	// idleTime is the pause of a fetcher whose partitions all wait for a retry.
 	idleTime = 50 * time.Millisecond
 )
 
-// fetcher copies the partitions that one broker of the source leads, with one request at a time.
+// fetcher copies partitions that one broker of the source leads, with one request at a time.
 type fetcher struct {
 	*watcher
-	node       int32
+	fetcherID
+	// source is the watcher's, or the fetcher's own.
+	source     *source
 	limitBytes int32
 	sizeBytes  int32
 	// turn is the index of the partition that comes first. The source fills a response in the order
@@ -43,17 +46,19 @@ type fetcher struct {
 	throttledUntil, endsAsked time.Time
 }
 
-func newFetcher(w *watcher, node int32) *fetcher {
+func newFetcher(w *watcher, id fetcherID, s *source) *fetcher {
 	limit := int64(maxFetchBytes)
 	if rate := w.o.Config.MirrorMaxBytesPerSecond; rate > 0 {
 		limit = min(limit, max(rate/8, minFetchBytes))
 	}
-	return &fetcher{watcher: w, node: node, limitBytes: int32(limit), sizeBytes: int32(limit)}
+	return &fetcher{
+		watcher: w, fetcherID: id, source: s, limitBytes: int32(limit), sizeBytes: int32(limit),
+	}
 }
 
 func (f *fetcher) run(ctx context.Context) {
 	for {
-		routes := f.routesOf(f.node)
+		routes := f.routesOf(f.fetcherID)
 		if len(routes) == 0 || !pace.Sleep(ctx, f.fetch(ctx, routes)) || !f.awaitQuota(ctx) {
 			return
 		}
@@ -75,7 +80,7 @@ func (f *fetcher) fetch(ctx context.Context, routes []route) time.Duration {
 	}
 	contain.Point("mirror.fetch", f.source.address)
 	defer f.source.intake.release(f.node)
-	f.sizeBytes = min(f.sizeBytes, f.fairBytes())
+	f.sizeBytes = min(f.sizeBytes, f.fairBytes(f.fetcherID))
 	request := newFetchRequest(positions, f.sizeBytes)
 	request.MinBytes, request.MaxWaitMillis = 1, int32(fetchWait.Milliseconds())
 	f.session.fill(request, positions, f.limitBytes)
@@ -98,6 +103,7 @@ func (f *fetcher) fetch(ctx context.Context, routes []route) time.Duration {
 	on := f.source.connectionTo(f.node)
 	receivedBytes := match(positions, response)
 	f.copiedBytes.Add(int64(receivedBytes))
+	f.noteResponse(f.fetcherID, receivedBytes)
 	f.session.complete(positions)
 
 	f.findLogStarts(ctx, positions, on)
@@ -107,20 +113,13 @@ func (f *fetcher) fetch(ctx context.Context, routes []route) time.Duration {
 	if err := f.throttle.Wait(ctx, receivedBytes); err != nil || more {
 		return 0 // the error is that of ctx
 	}
-	return gatherTime + time.Duration(len(positions))*gatherPerPartition
-}
-
-// fairBytes is the size of a response with which no fetcher has to wait for memory.
-func (f *fetcher) fairBytes() int32 {
-	f.routesMu.Lock()
-	defer f.routesMu.Unlock()
-	eachBytes := f.source.intake.from.LimitBytes() / int64(max(len(f.routes), 1))
-	return int32(min(max(eachBytes-minFetchBytes, minFetchBytes), maxFetchBytes))
+	gather := gatherTime + time.Duration(len(positions))*gatherPerPartition
+	return max(gather-f.watcher.source.roundTrip.duration(), 0)
 }
 
 // send notes the response's throttle time, and adapts the size of the next one.
 func (f *fetcher) send(ctx context.Context, request *fetchRequest) (*kmsg.FetchResponse, error) {
-	received, err := f.source.client.Broker(int(f.node)).Request(ctx, request)
+	received, err := f.source.broker(f.node).Request(ctx, request)
 	response, _ := received.(*kmsg.FetchResponse)
 	if err == nil {
 		if throttleMs, afterResponse := response.Throttle(); afterResponse {

@@ -30,7 +30,7 @@ func (p *partition) lacksTopicID() bool {
 // noteGone is for metadata that lacks the topic. A broker with ZooKeeper that has just started
 // knows no brokers at first, and then no topics, so that alone does not count.
 func (p *partition) noteGone(source sourceMetadata) {
-	if p.lacksTopicID() && source.hasBrokers {
+	if p.lacksTopicID() && len(source.addresses) > 0 {
 		p.update(func(k *progress) { k.topicWasGone = k.topicWasGone || source.hasTopics || k.steady })
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,13 +24,16 @@ type link struct {
 	open     []net.Conn
 	requests map[kmsg.Key]int
 	change   func(kmsg.Response)
-	watch    func(key kmsg.Key, requestBytes, responseBytes int)
+	// delay holds each response back, and fetches counts those of each connection.
+	delay   time.Duration
+	fetches map[net.Conn]int
+	watch   func(key kmsg.Key, requestBytes, responseBytes int)
 }
 
 func newLink(t *testing.T, target string) *link {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	testutil.Must(t, err)
-	l := &link{listener: listener, target: target, requests: map[kmsg.Key]int{}}
+	l := &link{listener: listener, target: target, requests: map[kmsg.Key]int{}, fetches: map[net.Conn]int{}}
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		for {
@@ -49,6 +53,8 @@ func newLink(t *testing.T, target string) *link {
 }
 
 func (l *link) address() string { return l.listener.Addr().String() }
+
+func (l *link) port() int32 { return int32(l.listener.Addr().(*net.TCPAddr).Port) }
 
 // leadTo closes all connections. New ones go to the target.
 func (l *link) leadTo(target string) {
@@ -116,6 +122,7 @@ func (l *link) serve(client net.Conn) {
 			return
 		}
 		key, version := kmsg.Key(binary.BigEndian.Uint16(request)), int16(binary.BigEndian.Uint16(request[2:]))
+		time.Sleep(l.noteRequest(client, key))
 		response, err := passFrame(client, broker, func(frame []byte) []byte { return l.edit(key, version, frame) })
 		if err != nil {
 			return
@@ -126,6 +133,35 @@ func (l *link) serve(client net.Conn) {
 		}
 		l.mu.Unlock()
 	}
+}
+
+// noteRequest returns the delay of the response.
+func (l *link) noteRequest(client net.Conn, key kmsg.Key) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if key == kmsg.Fetch {
+		l.fetches[client]++
+	}
+	return l.delay
+}
+
+func (l *link) setDelay(delay time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.delay = delay
+}
+
+// fetchConnections counts the connections that have had a fetch since forgetFetches.
+func (l *link) fetchConnections() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.fetches)
+}
+
+func (l *link) forgetFetches() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.fetches)
 }
 
 func (l *link) watchSizes(watch func(key kmsg.Key, requestBytes, responseBytes int)) {
@@ -171,7 +207,7 @@ func (l *link) edit(key kmsg.Key, version int16, frame []byte) []byte {
 	if err := response.ReadFrom(frame[header:]); err != nil {
 		return frame // ApiVersions refuses a version in another one
 	}
-	port := int32(l.listener.Addr().(*net.TCPAddr).Port)
+	port := l.port()
 	switch r := response.(type) {
 	case *kmsg.MetadataResponse:
 		for i := range r.Brokers {

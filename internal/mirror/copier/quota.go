@@ -42,7 +42,7 @@ func (f *fetcher) awaitQuota(ctx context.Context) bool {
 func (f *fetcher) askEnds(ctx context.Context) {
 	f.endsAsked = time.Now()
 	f.routesMu.Lock()
-	routes := f.routes[f.node]
+	routes := f.routes[f.fetcherID]
 	f.routesMu.Unlock()
 	on := f.source.connectionTo(f.node)
 	ends, err := f.source.listOffsets(ctx, f.node, routes, timestampLatest)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -56,11 +58,14 @@ type source struct {
 	seeds    []string
 	modified time.Time // of the client file
 	memory   responseMemory
+	// seedNode is set if the client is only for one broker, which is its seed.
+	seedNode *int32
 
 	client    *kgo.Client // set by connect
 	intake    *intake     // set by connect
 	connected sync.Map    // node id → connection
 	throttles throttles
+	roundTrip roundTrip
 }
 
 func loadSource(path string) (*source, error) {
@@ -100,7 +105,7 @@ func (s *source) options() []kgo.Opt {
 	least.SetMaxKeyVersion(int16(kmsg.Metadata), metadataWithoutCreation)
 	most.SetMaxKeyVersion(int16(kmsg.OffsetFetch), offsetFetchWithNames)
 	return append([]kgo.Opt{
-		kgo.SeedBrokers(s.seeds...), kgo.ClientID("kaas-mirror"), kgo.WithHooks(s, &s.throttles),
+		kgo.SeedBrokers(s.seeds...), kgo.ClientID("kaas-mirror"), kgo.WithHooks(s, &s.throttles, &s.roundTrip),
 		kgo.MinVersions(least), kgo.MaxVersions(most), kgo.DisableClientMetrics(),
 		kgo.BrokerMaxReadBytes(limits.MirrorResponseBytes), kgo.RequestTimeoutOverhead(requestTimeout),
 		kgo.RequestRetries(2), kgo.MetadataMinAge(100 * time.Millisecond), kgo.ConnIdleTimeout(idleTimeout),
@@ -108,10 +113,17 @@ func (s *source) options() []kgo.Opt {
 }
 
 // connect makes the client. Responses stop waiting for memory when ctx ends.
-func (s *source) connect(ctx context.Context) (err error) {
+func (s *source) connect(ctx context.Context, more ...kgo.Opt) (err error) {
 	s.intake = &intake{ctx: ctx, responseMemory: s.memory, byNode: map[int32]*received{}}
-	s.client, err = kgo.NewClient(append(s.options(), kgo.Dialer(s.dial))...)
+	s.client, err = kgo.NewClient(slices.Concat(s.options(), more, []kgo.Opt{kgo.Dialer(s.dial)})...)
 	return err
+}
+
+func (s *source) broker(node int32) *kgo.Broker {
+	if s.seedNode != nil {
+		return s.client.SeedBrokers()[0]
+	}
+	return s.client.Broker(int(node))
 }
 
 func (s *source) dial(ctx context.Context, _, address string) (net.Conn, error) {
@@ -124,10 +136,14 @@ func (s *source) dial(ctx context.Context, _, address string) (net.Conn, error) 
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
 func (s *source) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, conn net.Conn, _ error) {
-	if metered, ok := conn.(*meteredConn); ok {
-		metered.node.Store(broker.NodeID)
+	node := broker.NodeID
+	if s.seedNode != nil {
+		node = *s.seedNode
 	}
-	s.connected.Store(broker.NodeID, connection(connections.Add(1)))
+	if metered, ok := conn.(*meteredConn); ok {
+		metered.node.Store(node)
+	}
+	s.connected.Store(node, connection(connections.Add(1)))
 }
 
 func (s *source) connectionTo(node int32) connection {
@@ -192,8 +208,9 @@ func (s *source) askMetadata(ctx context.Context, topics []string) (*kmsg.Metada
 
 // sourceMetadata is a Metadata response by topic and partition.
 type sourceMetadata struct {
-	cluster    string
-	hasBrokers bool
+	cluster string
+	// addresses has host:port by node id.
+	addresses map[int32]string
 	// hasTopics says that at least one of the topics exists.
 	hasTopics  bool
 	topics     map[string]*kmsg.MetadataResponseTopic
@@ -207,9 +224,12 @@ type sourcePartition struct {
 
 func indexMetadata(response *kmsg.MetadataResponse) sourceMetadata {
 	m := sourceMetadata{
-		hasBrokers: len(response.Brokers) > 0,
+		addresses:  map[int32]string{},
 		topics:     map[string]*kmsg.MetadataResponseTopic{},
 		partitions: map[topicPartition]sourcePartition{},
+	}
+	for _, b := range response.Brokers {
+		m.addresses[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
 	if response.ClusterID != nil {
 		m.cluster = *response.ClusterID
@@ -263,7 +283,7 @@ func (s *source) listOffsets(ctx context.Context, node int32, routes []route, ti
 		asked.Partition, asked.CurrentLeaderEpoch, asked.Timestamp = r.log.ID(), r.leaderEpoch, timestamp
 		request.Topics[i].Partitions = append(request.Topics[i].Partitions, asked)
 	}
-	response, err := request.RequestWith(ctx, s.client.Broker(int(node)))
+	response, err := request.RequestWith(ctx, s.broker(node))
 	if err != nil {
 		return nil, err
 	}

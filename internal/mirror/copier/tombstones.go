@@ -155,7 +155,7 @@ func (f *fetcher) findCompactions(ctx context.Context, positions []*position) {
 		return
 	}
 	request := topicConfigsRequest(slices.Sorted(maps.Keys(topics)), "cleanup.policy", "delete.retention.ms")
-	response, err := request.RequestWith(ctx, f.source.client.Broker(int(f.node)))
+	response, err := request.RequestWith(ctx, f.source.broker(f.node))
 	if err != nil {
 		for _, at := range slices.Concat(slices.Collect(maps.Values(topics))...) {
 			at.doubt = f.source.explainBroker(f.node, err)

@@ -45,9 +45,17 @@ type watcher struct {
 	rounds    int
 
 	routesMu sync.Mutex
-	// routes has an entry for each running fetcher, by the source's node id.
+	// routes has an entry for each running fetcher.
 	// +checklocks:routesMu
-	routes map[int32][]route
+	routes map[fetcherID][]route
+	// leaders counts the brokers of the source that have routes.
+	// +checklocks:routesMu
+	leaders int
+	// divided is true for the node ids with several fetchers, and false if that has failed.
+	// +checklocks:routesMu
+	divided map[int32]bool
+	// +checklocks:routesMu
+	busy map[fetcherID]bool
 }
 
 // followSource runs a watcher for each version of the client file, so that a corrected address or
@@ -64,7 +72,10 @@ func (c *Copier) followSource(ctx context.Context) {
 			c.o.Logger.Warn("mirror.source.config has a problem", "problem", warning)
 		}
 		c.summarize(func(r *report.Report) { r.Source = s.address })
-		w := &watcher{Copier: c, source: s, routes: map[int32][]route{}}
+		w := &watcher{
+			Copier: c, source: s,
+			routes: map[fetcherID][]route{}, divided: map[int32]bool{}, busy: map[fetcherID]bool{},
+		}
 		s = w.run(ctx)
 	}
 }
@@ -119,10 +130,18 @@ func (w *watcher) runSyncer(ctx context.Context) {
 	})
 }
 
-func (w *watcher) runFetcher(ctx context.Context, node int32) {
-	w.supervise(ctx, func() { newFetcher(w, node).run(ctx) }, func(t trouble) {
+func (w *watcher) runFetcher(ctx context.Context, id fetcherID) {
+	s := w.source
+	if id.number != 0 {
+		s = w.connectFetcher(ctx, id)
+		if s == nil {
+			return
+		}
+		defer s.client.Close()
+	}
+	w.supervise(ctx, func() { newFetcher(w, id, s).run(ctx) }, func(t trouble) {
 		w.routesMu.Lock()
-		routes := w.routes[node]
+		routes := w.routes[id]
 		w.routesMu.Unlock()
 		for _, r := range routes {
 			r.fetchFailed(t)
@@ -186,7 +205,7 @@ func (w *watcher) round(ctx context.Context) (problem string) {
 		group.Go(func() { p.setRouting(w.prepare(r, described.cluster)) })
 	}
 	group.Wait()
-	w.assign(ctx, following)
+	w.assign(ctx, following, described.addresses)
 	w.watchPromoted(ctx, promoted)
 	return ""
 }
@@ -261,27 +280,32 @@ func (w *watcher) prepare(r route, cluster string) trouble {
 }
 
 // assign replaces the routes, and starts the fetchers that are missing.
-func (w *watcher) assign(ctx context.Context, routes map[int32][]route) {
+func (w *watcher) assign(ctx context.Context, byLeader map[int32][]route, addresses map[int32]string) {
 	w.routesMu.Lock()
 	defer w.routesMu.Unlock()
-	for node := range w.routes {
-		w.routes[node] = nil
+	for id := range w.routes {
+		w.routes[id] = nil
 	}
-	for node, assigned := range routes {
-		if _, running := w.routes[node]; !running {
-			w.started.Go(func() { w.runFetcher(ctx, node) })
+	w.leaders = len(byLeader)
+	for node, routes := range byLeader {
+		for _, r := range routes {
+			id := w.fetcherFor(r, node, addresses[node])
+			if _, running := w.routes[id]; !running {
+				w.started.Go(func() { w.runFetcher(ctx, id) })
+			}
+			w.routes[id] = append(w.routes[id], r)
 		}
-		w.routes[node] = assigned
 	}
 }
 
 // routesOf returns a fetcher's partitions. If there are none, the fetcher must end.
-func (w *watcher) routesOf(node int32) []route {
+func (w *watcher) routesOf(id fetcherID) []route {
 	w.routesMu.Lock()
 	defer w.routesMu.Unlock()
-	routes := w.routes[node]
+	routes := w.routes[id]
 	if len(routes) == 0 {
-		delete(w.routes, node)
+		delete(w.routes, id)
+		delete(w.busy, id)
 	}
 	return routes
 }
