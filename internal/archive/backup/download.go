@@ -15,9 +15,15 @@ import (
 	"kaas/logstore/layout"
 )
 
-// restoreDownloads is how many objects a restore reads at once. One connection to S3 carries
-// less than 100 MB/s, and a pack costs a round trip.
-const restoreDownloads = 16
+const (
+	// restoreDownloads is how many large objects or ranges a restore reads at once. One connection
+	// to S3 carries less than 100 MB/s.
+	restoreDownloads = 16
+	// restoreRequests is how many requests it has in flight in all. One for less than
+	// restoreSmallBytes mostly waits for its round trip.
+	restoreRequests   = 64
+	restoreSmallBytes = 4 << 20
+)
 
 // download copies the extents of partitions into their segment files. It goes object by object, because
 // a pack has a few bytes of each of many partitions. A worker has one file and one buffer at a time.
@@ -105,29 +111,65 @@ func (d *download) run(ctx context.Context, targets []*restoredPartition) (map[*
 	if err != nil {
 		return nil, err
 	}
-	// In the order of their uploads, most files grow from front to back.
-	objects := slices.SortedFunc(maps.Keys(byObject), func(a, b bucket.ObjectID) int {
-		return cmp.Or(a.Term.Compare(b.Term), cmp.Compare(a.Number, b.Number))
-	})
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	err = each(objects, restoreDownloads, func(id bucket.ObjectID) error {
-		err := d.copyObject(ctx, byObject[id])
+	workers, large := restoreDownloads, make(chan struct{}, restoreDownloads)
+	if d.fromBucket() {
+		workers = restoreRequests
+	}
+	err = each(d.tasks(byObject), workers, func(t downloadTask) error {
+		if t.sizeBytes >= restoreSmallBytes {
+			if err := acquire(ctx, large); err != nil {
+				return err
+			}
+			defer func() { <-large }()
+		}
+		err := t.run(ctx)
 		if err != nil {
 			cancel(err) // the other workers may have gigabytes to go
 		}
 		return err
 	})
 	if err != nil {
-		return nil, context.Cause(ctx)
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.damage, nil
 }
 
+func (d *download) fromBucket() bool {
+	_, is := d.records.(bucketRecords)
+	return is
+}
+
+// downloadTask is the work of one request, whose response has sizeBytes.
+type downloadTask struct {
+	sizeBytes int64
+	run       func(context.Context) error
+}
+
+func (d *download) tasks(byObject map[bucket.ObjectID][]downloadPiece) (tasks []downloadTask) {
+	// In the order of their uploads, most files grow from front to back.
+	objects := slices.SortedFunc(maps.Keys(byObject), func(a, b bucket.ObjectID) int {
+		return cmp.Or(a.Term.Compare(b.Term), cmp.Compare(a.Number, b.Number))
+	})
+	for _, id := range objects {
+		pieces := byObject[id]
+		slices.SortFunc(pieces, func(a, b downloadPiece) int { return cmp.Compare(a.extent.At, b.extent.At) })
+		first, last := pieces[0], pieces[len(pieces)-1].extent
+		sizeBytes := last.At + last.SizeBytes - first.extent.At - first.presentBytes
+		if len(pieces) == 1 && sizeBytes > restoreRangeBytes && d.fromBucket() {
+			tasks = append(tasks, d.rangeTasks(first)...)
+			continue
+		}
+		tasks = append(tasks, downloadTask{sizeBytes, func(ctx context.Context) error { return d.copyObject(ctx, pieces) }})
+	}
+	return tasks
+}
+
+// copyObject is given the pieces in their order in the object.
 func (d *download) copyObject(ctx context.Context, pieces []downloadPiece) error {
-	slices.SortFunc(pieces, func(a, b downloadPiece) int { return cmp.Compare(a.extent.At, b.extent.At) })
 	last := pieces[len(pieces)-1].extent
 	records, release := d.records.upTo(last.At + last.SizeBytes)
 	defer release()
@@ -141,10 +183,16 @@ func (d *download) copyObject(ctx context.Context, pieces []downloadPiece) error
 
 func (d *download) copyPiece(ctx context.Context, records storedRecords, p downloadPiece) error {
 	if p.presentBytes > 0 {
-		if done, err := d.completePiece(ctx, records, p); done || err != nil {
+		rest := extentRange{from: p.presentBytes, to: p.extent.SizeBytes}
+		if err := d.copyRange(ctx, records, p, &rest); err != nil || p.isCompletedBy(rest) {
 			return err
 		}
 	}
+	return d.copyWhole(ctx, records, p)
+}
+
+// copyWhole overwrites what the file has of a piece, and reports damage.
+func (d *download) copyWhole(ctx context.Context, records storedRecords, p downloadPiece) error {
 	w := &pieceWriter{ctx: ctx, download: d, piece: p}
 	err := records.stream(ctx, *p.extent, w)
 	if own := errors.Join(w.err, w.close()); own != nil {

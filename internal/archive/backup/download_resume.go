@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/archive/objstore"
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
@@ -56,45 +55,43 @@ func (d *download) findPresent(ctx context.Context, pieces []downloadPiece) (err
 		return err
 	}
 	_ = unix.Fadvise(f.FD(), 0, 0, unix.FADV_DONTNEED) // not every file system has a cache
+	fileBytes, err := f.Size()
+	if err != nil {
+		return err
+	}
 	var end int64
 	buffer := make([]byte, min(pieces[0].segment.SizeBytes+1, resumeBufferBytes))
 	for i := range pieces {
 		p, sum := &pieces[i], crc32c.New()
-		n, err := io.CopyBuffer(sum, io.NewSectionReader(f, p.at, p.extent.SizeBytes), buffer)
-		if err := errors.Join(err, context.Cause(ctx)); err != nil {
+		n, err := io.CopyBuffer(sum, io.NewSectionReader(f, p.at, bytesBeforeHole(f, p, fileBytes)), buffer)
+		firstCRC := sum.Sum32()
+		// Some file systems store zeros as holes, so the piece may still be whole.
+		more, moreErr := io.CopyBuffer(sum, io.NewSectionReader(f, p.at+n, p.extent.SizeBytes-n), buffer)
+		if err := errors.Join(err, moreErr, context.Cause(ctx)); err != nil {
 			return err
 		}
-		whole := n == p.extent.SizeBytes && sum.Sum32() == p.extent.CRC
+		whole := n+more == p.extent.SizeBytes && sum.Sum32() == p.extent.CRC
+		if whole {
+			n, firstCRC = p.extent.SizeBytes, p.extent.CRC
+		}
 		if !whole && d.goOn {
 			break // if its object is missing, nothing would overwrite another backup's bytes
 		}
 		if whole || 0 < n && n < p.extent.SizeBytes {
-			p.presentBytes, p.presentCRC = n, sum.Sum32()
+			p.presentBytes, p.presentCRC = n, firstCRC
 			end = p.at + n
 		}
 	}
 	return f.Truncate(end)
 }
 
-// completePiece downloads the rest of an extent whose beginning is in the file. It returns false if
-// the two do not have the extent's checksum, or the backup is damaged.
-func (d *download) completePiece(ctx context.Context, records storedRecords, p downloadPiece) (_ bool, err error) {
-	w := &pieceWriter{ctx: ctx, download: d, piece: p}
-	w.piece.at += p.presentBytes
-	defer func() { err = errors.Join(err, w.close()) }()
-	sum, buffer := p.presentCRC, make([]byte, resumeBufferBytes)
-	for at := p.presentBytes; at < p.extent.SizeBytes; at += resumeBufferBytes {
-		part := buffer[:min(p.extent.SizeBytes-at, resumeBufferBytes)]
-		if _, err := records.readAt(ctx, *p.extent, part, at); err != nil {
-			if err == io.EOF || errors.Is(err, objstore.ErrNotFound) || records.isDamage(err) {
-				return false, nil
-			}
-			return false, err
-		}
-		if _, err := w.Write(part); err != nil {
-			return false, err
-		}
-		sum = crc32c.Update(sum, part)
+// bytesBeforeHole returns how much of a piece lies before the first range that an earlier attempt has
+// left unfinished behind later ones. That range shows as a hole in the file. On a file system that
+// reports none, the checksum fails later, and the whole extent is downloaded.
+func bytesBeforeHole(f vfs.File, p *downloadPiece, fileBytes int64) int64 {
+	hole, err := unix.Seek(f.FD(), p.at, unix.SEEK_HOLE)
+	if err != nil || hole >= min(fileBytes, p.at+p.extent.SizeBytes) {
+		return p.extent.SizeBytes
 	}
-	return sum == p.extent.CRC, nil
+	return (hole - p.at) / restoreRangeBytes * restoreRangeBytes
 }

@@ -239,7 +239,7 @@ func (j *job) putSegments(ctx context.Context, plan *partdir.Plan, candidates []
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	running := make(chan chan outcome, archiveUploads)
+	running := make(chan chan outcome, cap(j.uploads))
 	go func() {
 		defer close(running)
 		for _, c := range candidates {

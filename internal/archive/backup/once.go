@@ -62,6 +62,7 @@ func commitOnce(ctx context.Context, o ArchiverOptions, s source, command Option
 	}
 	defer t.close()
 	t.once, t.full = true, full
+	t.gatherers, t.uploads = make(chan struct{}, commandUploads), make(chan struct{}, commandUploads)
 	for _, p := range t.tracked {
 		p.direct = true
 	}

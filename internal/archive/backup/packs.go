@@ -16,9 +16,13 @@ import (
 
 const (
 	// archivePackBytes is the size of a pack, unless one batch is larger. At 10 MB/s a day has 60,000 packs.
-	// archivePackUploads are sent at once while one more is filled.
-	archivePackBytes   = 16 << 20
-	archivePackUploads = 3
+	archivePackBytes = 16 << 20
+	// Up to archivePackUploads are sent at once while one more is filled. All new records pass
+	// through packs, and a connection to another region carries only about 40 MB/s.
+	archivePackUploads = 8
+	// Packs divide the descriptors, and one that has used up its part is sent early. So a round
+	// with little to send has only archiveFewestPackUploads.
+	archiveFewestPackUploads = 3
 )
 
 // packer puts the new batches of many segments into few objects.
@@ -48,6 +52,7 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var small, large []*partitionLog
+	var totalBytes int64
 	for _, l := range logs {
 		var unsaved int64
 		for _, g := range l.segments {
@@ -56,13 +61,14 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 			}
 			unsaved += g.unsaved()
 		}
+		totalBytes += unsaved
 		if unsaved > limits.BackupReadBytes {
 			large = append(large, l)
 		} else if unsaved > 0 {
 			small = append(small, l)
 		}
 	}
-	const packs = archivePackUploads + 1
+	packs := int(min(max(totalBytes/archivePackBytes+1, archiveFewestPackUploads), archivePackUploads)) + 1
 	p := &packer{
 		writer: t.writer, fail: cancel, logger: t.Logger, pieces: map[*openSegment][]piece{},
 		memory:   allowance.Of(t.Memory.Archiver, allowance.ArchivePacks),

@@ -148,7 +148,7 @@ func checkTrailers(ctx context.Context, store objstore.Store, cut *bucket.Cut, k
 			}
 		}
 	}
-	err := each(objects, restoreDownloads, func(o *object) error {
+	err := each(objects, restoreRequests, func(o *object) error {
 		locator, _ := o.segment.Locator()
 		_, _, err := bucket.ReadTrailer(ctx, store, locator)
 		if (bucketRecords{}).isDamage(err) {

@@ -31,7 +31,7 @@ func mayStayInBucket(p *bucket.Partition) bool { return p.Tiered && len(p.Segmen
 
 // leaveTiered decides for all partitions what stays in the bucket.
 func (r *restorer) leaveTiered(ctx context.Context, targets []*restoredPartition) error {
-	return each(targets, restoreDownloads, func(p *restoredPartition) error {
+	return each(targets, restoreRequests, func(p *restoredPartition) error {
 		if !mayStayInBucket(p.Partition) {
 			return nil
 		}

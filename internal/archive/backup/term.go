@@ -28,6 +28,8 @@ const (
 	// archiveGatherers for how many partitions. Small objects cost a round trip each.
 	archiveUploads   = 8
 	archiveGatherers = 8
+	// commandUploads takes the place of both in kaas backup, for which somebody waits.
+	commandUploads = 16
 	// archiveQuietRounds is how many rounds a first upload may take before incomplete cuts record its progress.
 	archiveQuietRounds = 3
 	// archiveNoteTime is how long the volume remembers a purged topic, for a
