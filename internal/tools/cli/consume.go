@@ -92,7 +92,8 @@ type consumer struct {
 	shown   *progress
 	scan    scanner
 	// order is nil if records are printed as they arrive.
-	order *timeOrder
+	order  *timeOrder
+	window fetchWindow
 	// noCommit is enable.auto.commit=false.
 	noCommit bool
 	checked  places // the positions at the last check
@@ -178,9 +179,10 @@ func (c *consumer) start(ctx context.Context) (err error) {
 		options = append(options, kgo.ConsumePartitions(c.take(c.first)))
 		if behind, _ := c.unfinished(); len(behind) > 1 && !c.Unordered {
 			c.order = newTimeOrder(behind)
-			options = append(options, kgo.FetchMaxPartitionBytes(c.order.fetchBytes()))
 		}
 	}
+	c.window = c.newFetchWindow()
+	options = append(options, kgo.FetchMaxPartitionBytes(c.window.sizeBytes))
 	c.client, err = s.newClient(append(options, fromFile...)...)
 	return err
 }
@@ -268,6 +270,8 @@ func (c *consumer) run(ctx context.Context) error {
 		poll, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
 		fetches := c.client.PollFetches(poll)
 		cancel()
+		c.window.adapt(fetches, time.Since(c.lastRecord))
+		c.client.UpdateFetchMaxBytes(fetchResponseBytes, c.window.sizeBytes)
 		err := cmp.Or(c.write(ctx, fetches), ctx.Err(), c.fetchError(fetches))
 		idle := fetches.NumRecords() == 0
 		if !idle {

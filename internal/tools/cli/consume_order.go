@@ -40,7 +40,7 @@ func newTimeOrder(partitions places) *timeOrder {
 // shareBytes is what one partition may hold when the memory is used up.
 func (o *timeOrder) shareBytes() int { return limits.ClientMergeBytes / len(o.queues) }
 
-func (o *timeOrder) fetchBytes() int32 { return int32(min(max(o.shareBytes()/2, 16<<10), 1<<20)) }
+func (o *timeOrder) fetchBytes() int32 { return int32(max(o.shareBytes()/2, 16<<10)) }
 
 func (o *timeOrder) holdsRecords() bool { return o != nil && o.heldBytes > 0 }
 
@@ -134,9 +134,11 @@ func (m *message) detach() {
 	}
 }
 
+// messageStructBytes is the memory of a record without its contents.
+const messageStructBytes = 256
+
 func (m *message) sizeBytes() int {
-	const structBytes = 256
-	size := structBytes + len(m.Key.Raw) + len(m.Value.Raw)
+	size := messageStructBytes + len(m.Key.Raw) + len(m.Value.Raw)
 	if m.Key.Decoded != nil || m.Value.Decoded != nil {
 		size += len(m.Key.Text()) + len(m.Value.Text())
 	}

@@ -27,6 +27,8 @@ const shareRenewInterval = 500 * time.Millisecond
 type shareConsumer struct {
 	*consumer
 	ackErr atomic.Pointer[error]
+	// unconfirmed says that acceptances wait for the next fetch to carry them.
+	unconfirmed bool
 
 	// These tell when --exit has reached the end. lastActive is the last delivery or look at the log.
 	fetches    shareFetchCounter
@@ -77,6 +79,20 @@ func (c *shareConsumer) start(ctx context.Context) error {
 }
 
 func (c *shareConsumer) run(ctx context.Context) error {
+	err := c.poll(ctx)
+	return cmp.Or(c.confirm(ctx), err)
+}
+
+// confirm waits for the broker's answer to the acceptances that deliver has left to a fetch.
+func (c *shareConsumer) confirm(ctx context.Context) error {
+	if !c.unconfirmed {
+		return nil
+	}
+	c.unconfirmed = false
+	return c.accept(ctx, nil)
+}
+
+func (c *shareConsumer) poll(ctx context.Context) error {
 	for lastCheck := time.Now(); !c.hasCount(); c.showProgress(nil) {
 		if pipeClosed(c.session.Out) { // a fetch would use up a delivery of each record
 			return errClosedPipe
@@ -108,11 +124,12 @@ func (c *shareConsumer) run(ctx context.Context) error {
 	return nil
 }
 
-// deliver prints the records and waits for the broker to confirm their acknowledgement.
+// deliver prints the records and waits for the broker to confirm their acknowledgement. After a full
+// poll more records are likely, so the next fetch carries it instead, which saves a round trip.
 func (c *shareConsumer) deliver(ctx context.Context, fetches kgo.Fetches) (err error) {
 	records := fetches.Records()
 	if len(records) == 0 {
-		return nil
+		return c.confirm(ctx)
 	}
 	var written atomic.Int64
 	var keeper sync.WaitGroup
@@ -132,7 +149,12 @@ func (c *shareConsumer) deliver(ctx context.Context, fetches kgo.Fetches) (err e
 	keeper.Wait()
 	if rest := records[written.Load():]; len(rest) > 0 {
 		c.client.MarkAcks(kgo.AckRelease, rest...)
+	} else if len(records) >= clientShareRecords && c.ackErr.Load() == nil {
+		c.client.MarkAcks(kgo.AckAccept, records...)
+		c.unconfirmed = true
+		return keepErr
 	}
+	c.unconfirmed = false
 	return cmp.Or(c.accept(ctx, records[:written.Load()]), keepErr, err)
 }
 
