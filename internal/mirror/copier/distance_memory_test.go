@@ -28,9 +28,11 @@ func TestFetchersOfOneBrokerShareItsMemory(t *testing.T) {
 	s.roundTrip.OnBrokerE2E(kgo.BrokerMetadata{}, 0, kgo.BrokerE2E{TimeToRead: time.Millisecond})
 	s.roundTrip.OnBrokerE2E(kgo.BrokerMetadata{}, 0, kgo.BrokerE2E{TimeToRead: fetchWait})
 	w.noteResponse(first, busyResponseBytes)
+	w.routesMu.Lock()
 	if len(w.divided) > 0 {
 		t.Error("a near broker has got several fetchers")
 	}
+	w.routesMu.Unlock()
 	expect(first, partBytes)
 	w.noteResponse(second, busyResponseBytes)
 	expect(first, partBytes/2)
