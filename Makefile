@@ -79,14 +79,20 @@ stress: $(if $(TAGS),build kaas-bench)
 race-long:
 	KAAS_NIGHTLY=1 $(TEST_RACE) -timeout 2h $(TESTFLAGS) ./...
 
+## Unit tests: count the locks and atomic variables that all event loops write
+.PHONY: shared-writes
+shared-writes:
+	internal/testkit/sharedwrites/run $(TEST) -v $(TESTFLAGS)
+
 # All that can be checked without running a broker, the quickest first.
 ## Checks: workflows, scripts, repository, lint and gosec
 check: workflows scripts repository lint gosec
 
 .PHONY: scripts
-## Checks: shellcheck on the test image's scripts
+## Checks: shellcheck on the scripts of the test image and of shared-writes
 scripts:
 	shellcheck --source-path=SCRIPTDIR deploy/test-image/assemble deploy/test-image/scripts/*
+	shellcheck internal/testkit/sharedwrites/run
 
 GENERATED = -count=1 -run TestGenerated ./internal/testkit/docs ./cmd/kaas
 ## Checks: the rules of the repository, and whether generated files are current
@@ -103,7 +109,7 @@ bin/actionlint: tools/actionlint/go.mod tools/actionlint/go.sum
 	@touch $@
 
 # The tags that only add test files, so that one pass of a linter sees them all.
-TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,containers,faults,pyroscope,objectstorage,power,kernels,overload
+TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,containers,faults,pyroscope,objectstorage,power,kernels,overload,sharedwrites
 
 # The other systems of make dist, which lack some system calls of Linux on amd64.
 .PHONY: typecheck

@@ -65,3 +65,29 @@ func TestEveryEnqueueIsFollowedByACommit(t *testing.T) {
 		}
 	}
 }
+
+func TestEnqueueDuringARoundTakesNoLock(t *testing.T) {
+	t.Parallel()
+	c := New(1, func() int64 { return 1 }, &Counters{})
+	defer c.Close()
+	began, proceed := make(chan int, 2), make(chan struct{})
+	group := c.NewGroup(func(tasks []*Task) {
+		began <- len(tasks)
+		<-proceed
+	})
+	var inRound, other Task
+	c.SetGroup(&inRound, group)
+	c.SetGroup(&other, group)
+	c.Enqueue(&inRound)
+	<-began
+	c.mu.Lock() // an Enqueue that wants it hangs
+	for range 2 {
+		c.Enqueue(&inRound)
+		c.Enqueue(&other)
+	}
+	c.mu.Unlock()
+	close(proceed)
+	if tasks := <-began; tasks != 2 {
+		t.Errorf("the next round has %d logs, want 2", tasks)
+	}
+}
