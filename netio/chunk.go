@@ -14,6 +14,7 @@ const (
 	netReadBufferLeastBytes = 1 << 10
 	// netChunkBytes is the memory that one event loop reads into, and so the most that one read takes. Frames are handed
 	// on where they lie in it. It fits into the second-level cache of a core, where checksum and append find the bytes.
+	// Many loops in little memory get half of it (loop_memory.go).
 	netChunkBytes = 512 << 10
 	// netChunkLeastBytes must be free in a chunk that is read into; one with less is left to the frames in it.
 	netChunkLeastBytes = 128 << 10
@@ -33,14 +34,15 @@ const (
 //
 // Owner: the loop. Between events nothing unparsed lies in it.
 type chunk struct {
-	buf  *bufpool.Buf // one reference is the loop's
-	used int          // bytes from the start that may belong to parts which are held
+	buf   *bufpool.Buf // one reference is the loop's
+	bytes int          // of each buf; immutable
+	used  int          // bytes from the start that may belong to parts which are held
 
 	memory *frameMemory // counts the pinned chunks
 	pinned atomic.Int32 // chunks before this one of which parts are held; by the loop and who releases the last part
 }
 
-func (h *chunk) begin() { h.buf, h.used = bufpool.Get(netChunkBytes), 0 }
+func (h *chunk) begin() { h.buf, h.used = bufpool.Get(h.bytes), 0 }
 
 // settle makes room. Nothing unparsed lies in the chunk.
 func (h *chunk) settle() {
@@ -49,8 +51,8 @@ func (h *chunk) settle() {
 		h.used = 0
 	case len(h.buf.B)-h.used < netChunkLeastBytes:
 		h.pinned.Add(1)
-		h.memory.lanes[laneChunks].take(netChunkBytes)
-		h.buf.Charge(h, netChunkBytes)
+		h.memory.lanes[laneChunks].take(int64(h.bytes))
+		h.buf.Charge(h, int64(h.bytes))
 		h.buf.Release()
 		h.begin()
 	}

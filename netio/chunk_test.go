@@ -95,7 +95,7 @@ func TestHeldFramesKeepTheirBytes(t *testing.T) {
 // is nearly full.
 func TestChunkSettles(t *testing.T) {
 	t.Parallel()
-	h := chunk{memory: newFrameMemory(nil)}
+	h := chunk{memory: newFrameMemory(nil), bytes: netChunkBytes}
 	h.begin()
 	first := h.buf
 	part := h.buf.Part(0, 100)

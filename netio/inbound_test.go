@@ -428,8 +428,8 @@ func memoryConn(h Handler, maxRequestBytes int32) (*Conn, *memorySocket) {
 		panic(err)
 	}
 	s.malformed.logger = s.config.Logger
-	l := &loop{server: s, vectors: make([][]byte, 0, netIovecs), restLimit: netRestBytesPerLoop}
-	l.chunk.memory = s.frames
+	l := &loop{server: s, vectors: make([][]byte, 0, netIovecs), restLimit: netRestBytesPerLoop, slotsKept: netSlotsKept}
+	l.chunk.memory, l.chunk.bytes = s.frames, netChunkBytes
 	l.chunk.begin()
 	l.woken.Store(true) // there is no loop to wake
 	c := &Conn{id: 1, server: s, loop: l}

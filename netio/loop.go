@@ -57,7 +57,8 @@ type loop struct {
 
 	connections int // from first on
 
-	freeSlots     *Slot // at most netSlotsKept
+	freeSlots     *Slot // at most slotsKept
+	slotsKept     int   // immutable
 	freeSlotCount int
 	entriesRoom   int64 // how many more entries they may keep
 
@@ -95,17 +96,18 @@ func newLoop(s *Server) (*loop, error) {
 	if err != nil {
 		return nil, err
 	}
-	loops := int64(max(s.config.NumNetworkThreads, 1))
+	memory := s.loopMemory()
 	l := &loop{
 		server:  s,
 		number:  len(s.loops),
 		wakeFD:  fd,
 		vectors: make([][]byte, 0, netIovecs),
 
-		restLimit:    int(min(netRestBytesPerLoop, s.frames.share.PlannedBytes()/16/loops)),
-		entriesRoom:  s.frames.share.PlannedBytes() / 16 / loops / entryBytes,
-		trafficLimit: max(s.sockets.share.PlannedBytes()/4/loops, socketTrafficBytes),
-		chunk:        chunk{memory: s.frames},
+		restLimit:    memory.restBytes,
+		slotsKept:    memory.slots,
+		entriesRoom:  memory.entries,
+		trafficLimit: memory.trafficBytes,
+		chunk:        chunk{memory: s.frames, bytes: memory.chunkBytes},
 	}
 	l.chunk.begin()
 	l.lending.reclaim()

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// netSlotsKept for reuse by each event loop, so that reserving one does not allocate.
+	// netSlotsKept at most for reuse by each event loop, so that reserving one does not allocate.
 	netSlotsKept = 4_096
 	// netSlotEntriesKept is the largest entry array that a reused slot keeps (a fetch reply of 128 partitions has 256).
 	netSlotEntriesKept = 256
@@ -170,7 +170,7 @@ func (l *loop) newSlot() *Slot {
 // that a handler which goes on using its slot is found.
 func (l *loop) freeSlot(s *Slot) {
 	s.state.Store(slotFree)
-	if invariants.Enabled || l.freeSlotCount >= netSlotsKept {
+	if invariants.Enabled || l.freeSlotCount >= l.slotsKept {
 		return
 	}
 	if int64(cap(s.entries)) > min(max(l.entriesRoom, netSlotEntriesFew), netSlotEntriesKept) {

@@ -56,6 +56,8 @@ type reader struct {
 	buf     []byte
 
 	reserved     reservation
+	onLoop       bool // it counts in loopDecoders
+	loopReserved reservation
 	allowedBytes int     // of a window or block; 0: nothing is reserved
 	block        *[]byte // in place of buf, above smallBytes
 

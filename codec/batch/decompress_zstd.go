@@ -108,6 +108,11 @@ func (r *reader) openZstdFrame() error {
 	if err := r.reserve(f.window); err != nil {
 		return err
 	}
+	if r.noWait() && r.allowedBytes == 0 && !r.onLoop {
+		if err := r.admitLoopDecoder(); err != nil {
+			return err
+		}
+	}
 	if r.zstdDecoder == nil {
 		r.zstdDecoder = zstdReaders.get(r.allowedBytes)
 	}
@@ -126,6 +131,7 @@ func (r *reader) closeZstd() {
 		zstdReaders.put(r.allowedBytes, r.zstdDecoder)
 	}
 	r.zstdDecoder = nil
+	r.releaseLoopDecoder()
 }
 
 // measureZstdFrame walks over the block headers of the frame at the start of b. It returns the size

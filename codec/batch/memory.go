@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math/bits"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"weak"
@@ -22,6 +23,12 @@ const (
 	pooledBytes = 8 << 20
 	// zstdDecoderBytes is what a decoder has beside its window.
 	zstdDecoderBytes = 3 << 19
+	// uncountedDecoders is how many zstd decoders the event loops may use at once without counting them.
+	uncountedDecoders = 8
+	// Up to fewProcessors, each may keep idle decoders and blocks for itself. More may do so only
+	// within idlePart of the memory limit.
+	fewProcessors = 8
+	idlePart      = 16
 	// workPart of the share of requests is for decompression, and as much for compression.
 	workPart = 8
 )
@@ -42,6 +49,8 @@ type workMemory struct {
 	requests         *budget.Share // shows what the two have in use
 	// largestBytes bounds one allocation that can be refused.
 	largestBytes int
+	// perProcessorBytes is the largest window or block of which each processor may keep one.
+	perProcessorBytes int64
 }
 
 var (
@@ -51,7 +60,13 @@ var (
 )
 
 func newWorkMemory(eachBytes, limitBytes int64) *workMemory {
+	perProcessorBytes := max(smallBytes, min(pooledBytes, eachBytes/2))
+	if processors := int64(runtime.GOMAXPROCS(0)); processors > fewProcessors {
+		perProcessorBytes = min(perProcessorBytes, limitBytes/idlePart/processors-zstdDecoderBytes)
+	}
 	return &workMemory{
+		perProcessorBytes: perProcessorBytes,
+
 		reading:      budget.NewShare("decompression", eachBytes),
 		writing:      budget.NewShare("compression", eachBytes),
 		largestBytes: int(max(limitBytes/limits.DecompressMemoryRatio, pooledBytes)),
@@ -78,7 +93,7 @@ func (m *workMemory) reserve(share *budget.Share, bytes int, noWait bool) (reser
 	// One that runs alone counts as the whole share. More would stop the reading of all requests.
 	r := reservation{share, m.requests, min(int64(bytes), share.LimitBytes())}
 	if share == m.reading && bytes > pooledBytes+zstdDecoderBytes {
-		// Only one such buffer is kept for reuse, so they take turns however much memory there is.
+		// They take turns however much memory there is, so that one such buffer serves all.
 		r.bytes = max(r.bytes, share.LimitBytes()/2+1)
 	}
 	if noWait {
@@ -96,6 +111,28 @@ func (r *reservation) release() {
 	r.requests.Release(r.bytes)
 	r.share.Release(r.bytes)
 	*r = reservation{}
+}
+
+// loopDecoders counts the zstd decoders that event loops are using.
+var loopDecoders atomic.Int32
+
+// admitLoopDecoder fails with ErrOverBudget if more event loops decode than the memory allows. The
+// batch then goes to a goroutine that may wait.
+func (r *reader) admitLoopDecoder() (err error) {
+	r.onLoop = true
+	if loopDecoders.Add(1) > uncountedDecoders {
+		m := memory()
+		r.loopReserved, err = m.reserve(m.reading, smallBytes+zstdDecoderBytes, true)
+	}
+	return err
+}
+
+func (r *reader) releaseLoopDecoder() {
+	if r.onLoop {
+		r.onLoop = false
+		loopDecoders.Add(-1)
+		r.loopReserved.release()
+	}
 }
 
 // reserveWriter waits for the memory of a rewrite. It lowers a zstd level that needs too much, and
@@ -119,30 +156,43 @@ func reserveWriter(v View, o *Rewrite) (reservation, error) {
 }
 
 // sizedPool keeps decoders or buffers by the power of two of their size, so that nobody gets more
-// than it has reserved. Of a large size it has only the last one, until a garbage collection.
+// than it has reserved. Those that are too large for each processor to keep one are shared by all,
+// until a garbage collection. So there are no more of them than have been in use at once.
 type sizedPool[T any] [bits.UintSize]struct {
-	small sync.Pool
-	large atomic.Pointer[weak.Pointer[T]]
+	perProcessor sync.Pool
+
+	mu     sync.Mutex
+	shared []weak.Pointer[T]
 }
 
 func sizeClass(bytes int) int { return bits.Len(uint(max(bytes, smallBytes) - 1)) }
 
 func (p *sizedPool[T]) get(bytes int) *T {
 	class := &p[sizeClass(bytes)]
-	if x, ok := class.small.Get().(*T); ok {
+	if x, ok := class.perProcessor.Get().(*T); ok {
 		return x
 	}
-	if last := class.large.Swap(nil); last != nil {
-		return last.Value()
+	class.mu.Lock()
+	defer class.mu.Unlock()
+	for len(class.shared) > 0 {
+		last := len(class.shared) - 1
+		x := class.shared[last].Value()
+		class.shared = class.shared[:last]
+		if x != nil {
+			return x
+		}
 	}
 	return nil
 }
 
 func (p *sizedPool[T]) put(bytes int, x *T) {
 	class := &p[sizeClass(bytes)]
-	if bytes <= smallBytes || int64(bytes) <= min(pooledBytes, memory().reading.LimitBytes()/2) {
-		class.small.Put(x)
-	} else {
-		class.large.Store(new(weak.Make(x)))
+	if int64(max(bytes, smallBytes)) <= memory().perProcessorBytes {
+		class.perProcessor.Put(x)
+		return
 	}
+	idle := weak.Make(x)
+	class.mu.Lock()
+	defer class.mu.Unlock()
+	class.shared = append(class.shared, idle)
 }

@@ -78,3 +78,49 @@ func TestProducedBatchesFollowTheMemoryLimit(t *testing.T) {
 		t.Errorf("%d bytes stay in use", used)
 	}
 }
+
+func TestManyEventLoopsShareFewZstdDecoders(t *testing.T) {
+	b := budget.New(1 << 30)
+	defer LimitMemory(&b)()
+	small := sample(t, Zstd, 50)
+	loops := make([]Scanner, 64)
+	decoding := 0
+	for i := range loops {
+		loops[i].Open(small, Bounds{Budget: &Budget{LeftBytes: 256 << 10, NoWait: true}})
+		if loops[i].Next() {
+			decoding++
+		} else if err := loops[i].Err(); !errors.Is(err, ErrOverBudget) {
+			t.Fatal(err)
+		}
+	}
+	counted := int(b.Requests.UsedBytes() / (smallBytes + zstdDecoderBytes))
+	if counted == 0 || decoding != uncountedDecoders+counted || decoding > len(loops)/4 {
+		t.Errorf("%d loops decode at once, and %d of them are counted", decoding, counted)
+	}
+	if _, err := small.Summarize(Bounds{}); err != nil {
+		t.Errorf("outside of the loops: %v", err)
+	}
+	for i := range loops {
+		loops[i].Close()
+	}
+	if used, open := b.Requests.UsedBytes(), loopDecoders.Load(); used != 0 || open != 0 {
+		t.Errorf("%d bytes and %d decoders stay in use", used, open)
+	}
+}
+
+func TestManyProcessorsShareIdleBuffers(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(66))
+	b := budget.New(1 << 30)
+	defer LimitMemory(&b)()
+	var pool sizedPool[[]byte]
+	buffers := []*[]byte{new(make([]byte, 1)), new(make([]byte, 2))}
+	for _, buffer := range buffers {
+		pool.put(smallBytes, buffer)
+	}
+	if pool[sizeClass(smallBytes)].perProcessor.Get() != nil {
+		t.Error("a processor keeps a buffer for itself")
+	}
+	if pool.get(smallBytes) != buffers[1] || pool.get(smallBytes) != buffers[0] || pool.get(smallBytes) != nil {
+		t.Error("the buffers do not come back, the newest first")
+	}
+}

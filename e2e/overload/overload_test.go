@@ -5,6 +5,7 @@ package overload
 import (
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,14 +26,21 @@ type size struct {
 	factor     int64
 	wideTopics int64
 	openFiles  int
+	eventLoops int // 0: the default
 }
 
 func TestAllLoadsAtOnce(t *testing.T) {
-	short := []size{{128, 4, 2, 4096}}
-	full := []size{{256, 10, 8, 16_000}, {1024, 10, 10, 20_000}}
+	short := []size{{128, 4, 2, 4096, 0}}
+	full := []size{{256, 10, 8, 16_000, 0}, {1024, 10, 10, 20_000, 64}}
 	for _, s := range testutil.Size(short, full) {
 		t.Run(fmt.Sprint(s.limitMiB, "MiB"), func(t *testing.T) {
+			if s.eventLoops > 0 {
+				t.Setenv("GOMAXPROCS", fmt.Sprint(s.eventLoops+2))
+			}
 			r := newRun(t, s)
+			if s.eventLoops > 0 && !strings.Contains(r.LatestLog(), fmt.Sprintf(`"eventLoops":%d,`, s.eventLoops)) {
+				t.Fatalf("the broker does not run %d event loops", s.eventLoops)
+			}
 			b := r.newBystander()
 			idleBytes := r.cgroup.ChargedBytes()
 			r.addAllLoads()

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// An event loop has buffers and descriptors of its own. These bounds keep them to about a 20th of
+	// An event loop has buffers and descriptors of its own. These bounds keep them below a tenth of
 	// the memory and of the open files, also where a small container sees all CPUs of a large machine.
 	memoryBytesPerEventLoop = 16 << 20
 	openFilesPerEventLoop   = 128

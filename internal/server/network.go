@@ -34,6 +34,7 @@ func (s *Server) startNetwork(context.Context) (err error) {
 	}
 	bufpool.LimitIdle(usableMemory())
 	s.eventLoops, s.eventLoopsLimitedBy = s.eventLoopLimits().count()
+	s.memory.SetEventLoops(s.eventLoops)
 	descriptors := s.newDescriptorPlan(s.eventLoops)
 	s.network, err = netio.Start(netio.Config{
 		Listeners: listeners, Logger: s.logger, Handler: faulty(s.broker), Storage: s.broker,

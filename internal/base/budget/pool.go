@@ -1,6 +1,10 @@
 package budget
 
-import "kaas/internal/base/limits"
+import (
+	"sync/atomic"
+
+	"kaas/internal/base/limits"
+)
 
 // pool is the memory from which shares borrow above their minimums.
 //
@@ -31,6 +35,8 @@ type pool struct {
 	kernelBytes int64 // beside the heap and a little page cache
 	// assuredRequestBytes is the size of a request for which state leaves room.
 	assuredRequestBytes int64
+	// loopBytes is what event loops keep outside of the shares. It is never lent.
+	loopBytes atomic.Int64
 }
 
 type class uint8
@@ -57,7 +63,8 @@ func newPool(limitBytes int64) *pool {
 
 // limitOf returns how large a share may be while the others stay as they are.
 func (p *pool) limitOf(s *Share) int64 {
-	var heldBytes, claimedBytes int64
+	var claimedBytes int64
+	heldBytes := p.loopBytes.Load()
 	for _, other := range p.shares {
 		if other == s {
 			continue
@@ -136,7 +143,7 @@ func (s *Share) LargestLoanBytes(keptBytes int64) int64 {
 		return 0
 	}
 	p := s.pool
-	heldBytes, lastingBytes := keptBytes, keptBytes
+	heldBytes, lastingBytes := keptBytes+p.loopBytes.Load(), keptBytes
 	for _, other := range p.shares {
 		if other == s {
 			continue
@@ -147,7 +154,7 @@ func (s *Share) LargestLoanBytes(keptBytes int64) int64 {
 		}
 	}
 	kernelBytes := p.kernelLoanBytes()
-	assured := min(p.assuredRequestBytes, p.heapBytes-kernelBytes-lastingBytes)
+	assured := min(p.assuredRequestBytes, p.heapBytes-kernelBytes-lastingBytes-p.loopBytes.Load())
 	// Beyond that, it leaves room for two uncounted copies of state, such as the snapshots of lag.
 	return max(assured, min(p.workBytes, p.totalBytes-kernelBytes-heldBytes-2*lastingBytes))
 }
@@ -185,6 +192,17 @@ func (b *Budget) SetBrokers(count int) {
 		if s != nil {
 			s.weightPercent.Store(100 * int64(max(count, 1)))
 		}
+	}
+}
+
+// SetEventLoops takes the memory of the event loops from what the shares can borrow. The first three
+// fit between the pool and the heap's target.
+//
+// A loop has about 1 MiB of buffers for reading, TLS and decompression. It also has a pointer for
+// each descriptor, and the limit allows a connection for about each 32 KiB.
+func (b *Budget) SetEventLoops(count int) {
+	if b.pool != nil {
+		b.pool.loopBytes.Store(int64(max(count-3, 0)) * (1<<20 + b.LimitBytes/4096))
 	}
 }
 

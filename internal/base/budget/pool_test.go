@@ -106,3 +106,21 @@ func TestLoansOfAClusterFitOneBroker(t *testing.T) {
 		t.Errorf("one of three brokers may borrow %d of %d bytes", loan(), alone)
 	}
 }
+
+func TestEventLoopsLowerTheLoansOfWork(t *testing.T) {
+	t.Parallel()
+	limits := func(loops int) (requests, groups int64) {
+		b := New(1 << 30)
+		b.SetEventLoops(loops)
+		groups = b.Groups.LimitBytes()
+		fill(b.Groups)
+		return b.Requests.LimitBytes(), groups
+	}
+	requests, groups := limits(1)
+	if requests3, groups3 := limits(3); requests3 != requests || groups3 != groups {
+		t.Errorf("with 3 loops, the limits go from %d and %d to %d and %d", requests, groups, requests3, groups3)
+	}
+	if requests64, groups64 := limits(64); requests64 > requests-61<<20 || groups64 != groups {
+		t.Errorf("with 64 loops, the limits go from %d and %d to %d and %d", requests, groups, requests64, groups64)
+	}
+}
