@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -27,12 +28,15 @@ import (
 	"kaas/netio"
 )
 
+// testEventLoops is 2 on a small machine, and 16 in make nightly-loops.
+func testEventLoops() int { return min(max(runtime.GOMAXPROCS(0)-2, 2), 16) }
+
 // listen puts a broker on a free port.
 func listen(t testing.TB, b netio.Handler, logger *slog.Logger) *netio.Server {
 	t.Helper()
 	server, err := netio.Start(netio.Config{
 		Listeners: []netio.Listener{{Name: "PLAINTEXT", Network: "tcp", Address: "127.0.0.1:0"}},
-		Handler:   b, Logger: logger, NumNetworkThreads: 2,
+		Handler:   b, Logger: logger, NumNetworkThreads: testEventLoops(),
 	})
 	if err != nil {
 		t.Fatal(err)

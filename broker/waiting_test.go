@@ -53,7 +53,7 @@ func newCrowdedBroker(t *testing.T, shareBytes int64, patience time.Duration,
 	}
 	server, err := netio.Start(netio.Config{
 		Listeners: []netio.Listener{{Name: "PLAINTEXT", Network: "tcp", Address: "127.0.0.1:0"}},
-		Handler:   b, NumNetworkThreads: 2, SocketSendBufferBytes: 8 << 10,
+		Handler:   b, NumNetworkThreads: testEventLoops(), SocketSendBufferBytes: 8 << 10,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -49,7 +49,6 @@ log.segment.delete.delay.ms=1000
 log.cleaner.backoff.ms=1000
 log.cleaner.min.cleanable.ratio=0.1
 log.cleaner.dedupe.buffer.size=4194304
-num.network.threads=2
 `
 
 // run is one cluster, from its start to the verdict.

@@ -122,6 +122,9 @@ func (s *service) runOnce(log io.Writer) error {
 		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
 			s.run.t.Errorf("%s has crashed: %s", s.name, last)
 		}
+		if strings.HasPrefix(line, "WARNING: DATA RACE") {
+			s.run.t.Errorf("%s has a data race; its log has the report", s.name)
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

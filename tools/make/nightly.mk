@@ -2,8 +2,8 @@
 # includes this file. Each piece also runs alone; docs/dev/testing.md has their times.
 
 NIGHTLY = nightly-unit nightly-crash nightly-race nightly-e2e nightly-cluster nightly-faults \
-  nightly-cephfs nightly-gluster nightly-nfs nightly-kernels nightly-packages nightly-compat \
-  nightly-pyroscope nightly-guard nightly-overload nightly-containers nightly-fuzz
+  nightly-loops nightly-cephfs nightly-gluster nightly-nfs nightly-kernels nightly-packages \
+  nightly-compat nightly-pyroscope nightly-guard nightly-overload nightly-containers nightly-fuzz
 .PHONY: nightly $(NIGHTLY)
 
 # A piece that fails does not stop the later ones.
@@ -12,7 +12,7 @@ IN_TURN = --no-print-directory --keep-going -j1
 nightly:
 	@$(MAKE) $(IN_TURN) $(NIGHTLY)
 
-$(filter-out nightly-race,$(NIGHTLY)): export KAAS_NIGHTLY = 1
+$(filter-out nightly-race nightly-loops,$(NIGHTLY)): export KAAS_NIGHTLY = 1
 
 nightly-unit: model
 	$(TEST) -count=1 -timeout 30m $(PACKAGES_AT_ONCE) $$($(GO) list ./... | grep -vx kaas/logstore)
@@ -46,6 +46,32 @@ nightly-cluster: kubernetes kubernetes-admin move-in pods
 	  -run '^TestStreams(WordCountOverKills|TopicsNeedTheClientsRights)$$/^streams$$'
 
 nightly-faults: bin/kaas-nofence bench-base faults
+
+# The short forms of the unit tests and of the fault harness with 16 event loops, which GOMAXPROCS=18
+# gives a broker on any machine. Compilers and parallel tests still follow the real number of CPUs.
+LOOPS_PARTS = loops-unit loops-race loops-faults loops-faults-race
+LOOPS_PACKAGES ?= ./...
+.PHONY: $(LOOPS_PARTS)
+nightly-loops:
+	@$(MAKE) $(IN_TURN) $(LOOPS_PARTS)
+
+$(LOOPS_PARTS): export GOMAXPROCS = 18
+$(LOOPS_PARTS): export GOFLAGS += -p=$(shell nproc) -parallel=$(shell nproc)
+
+loops-unit:
+	$(TEST) -count=1 $(PACKAGES_AT_ONCE) $(LOOPS_PACKAGES)
+
+loops-race:
+	$(TEST_RACE) -short -count=1 $(PACKAGES_AT_ONCE) $(LOOPS_PACKAGES)
+
+loops-faults:
+	$(MAKE) --no-print-directory faults FAULTS_NAME=loops
+	grep -rq '"eventLoops":16,' bin/loops-logs
+
+loops-faults-race:
+	CGO_ENABLED=1 $(GO) build $(RACE_FLAGS) -o bin/kaas-race ./cmd/kaas
+	$(MAKE) --no-print-directory faults FAULTS_NAME=loops-race BINARY=bin/kaas-race RUN=TestFaults
+	grep -rq '"eventLoops":16,' bin/loops-race-logs
 
 nightly-cephfs: FAULTS_NAME = cephfs
 nightly-cephfs: cephfs
