@@ -2,6 +2,7 @@ package delaylink
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -28,7 +29,7 @@ type packet struct {
 // take the memory of a full packet.
 type forwarder struct {
 	from, to, stop int
-	delay          time.Duration
+	delay          *atomic.Int64
 
 	queue  []packet
 	chunk  []byte // is being filled; nil: none
@@ -95,7 +96,7 @@ func (f *forwarder) read() error {
 		if err != nil {
 			return fmt.Errorf("read: %w", err)
 		}
-		p := packet{due: time.Now().Add(f.delay), bytes: room[:n]}
+		p := packet{due: time.Now().Add(time.Duration(f.delay.Load())), bytes: room[:n]}
 		f.chunk = f.chunk[:len(f.chunk)+n]
 		if len(room)-n < maxPacketBytes {
 			p.frees = f.chunk[:0]

@@ -37,7 +37,9 @@ func echo(t *testing.T, link *Link) net.Conn {
 func TestRoundTripTakesTheDelay(t *testing.T) {
 	t.Parallel()
 	const roundTrip = 40 * time.Millisecond
-	conn := echo(t, ForTest(t, roundTrip))
+	link := ForTest(t, 0)
+	conn := echo(t, link)
+	testutil.Must(t, link.SetRoundTrip(roundTrip))
 	// Load only adds time, so one round trip near the delay shows that it is not applied twice.
 	for {
 		begin := time.Now()
