@@ -7,6 +7,8 @@ const (
 	// a partition costs each fetch about as much as sending a kilobyte does, with records or without.
 	fetchAnswerPartitionBytes = 8 << 10
 	fetchWideAnswerBytes      = 8 << 20
+	// fetchQuotaMs of a user's quota is the most that a distant consumer's answer grows to.
+	fetchQuotaMs = 100
 )
 
 // kaas answers with less than a client takes, and so has to see to it that each partition gets its share.
@@ -15,7 +17,7 @@ const (
 // the socket takes at once, but all that a single partition asks for.
 // What is beyond would wait here until the client has read the rest, and its bytes
 // would have left the processor's cache; the client asks again in less time, unless
-// it has to name many partitions.
+// it has to name many partitions, or is distant.
 func (o *fetchOperation) answerBound(hasQuota bool) int {
 	bound, buffer := limits.FetchAnswerBytes, int(o.broker.Config.SocketSendBufferBytes)
 	if buffer < 0 {
@@ -24,6 +26,11 @@ func (o *fetchOperation) answerBound(hasQuota bool) int {
 	bound = max(bound, 2*buffer*4/5) // the system doubles it, and counts its own bytes for each segment against that
 	if !hasQuota {                   // each connection of a user gets an answer after the longest throttle, whatever is owed
 		bound = max(bound, min(len(o.partitions)*fetchAnswerPartitionBytes, fetchWideAnswerBytes))
+	}
+	if c := connectionOf(o.request); c.conn != nil {
+		if pathBytes := c.conn.ResponseBytes(o.request.ReceivedAt, c.fetchTurn.Load() != 0); pathBytes > bound {
+			bound = max(bound, min(pathBytes, int(c.quota.FetchBytesIn(fetchQuotaMs))))
+		}
 	}
 	for i := range o.partitions {
 		bound = max(bound, int(o.partitions[i].maxBytes))

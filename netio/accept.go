@@ -94,9 +94,9 @@ func setSocketOptions(fd int, config *Config) error {
 	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1); err != nil {
 		return fmt.Errorf("SO_KEEPALIVE: %w", err)
 	}
-	if config.SocketSendBufferBytes > 0 {
-		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF, config.SocketSendBufferBytes); err != nil {
-			return fmt.Errorf("socket.send.buffer.bytes=%d: %w", config.SocketSendBufferBytes, err)
+	if config.SocketSendBufferBytes > 0 && !config.SendBufferFollowsPath {
+		if err := setSendBuffer(fd, config.SocketSendBufferBytes); err != nil {
+			return err
 		}
 	}
 	if config.SocketReceiveBufferBytes > 0 {
@@ -156,6 +156,9 @@ func (s *Server) admit(name string, socket *net.TCPConn, listener *listener) {
 	s.sizeFirstWindows(listener)
 	if err := c.choosePacing(socket, listener.lostControl); err != nil {
 		s.acceptFaults.warn("cannot set the congestion control algorithm of a connection; it keeps its current one", "listener", name, "peer", remote.String(), "error", err)
+	}
+	if err := c.choosePath(socket); err != nil {
+		s.acceptFaults.warn("cannot size the send buffer of a connection", "listener", name, "peer", remote.String(), "error", err)
 	}
 	if listener.tls != nil {
 		s.startHandshake(c, socket, listener.tls)

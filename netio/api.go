@@ -56,6 +56,8 @@ type Config struct {
 	Logger                   *slog.Logger      // default: discards
 	Handler                  Handler
 	Storage                  Storage // nil: file ranges are sent however long they have waited
+	// SendBufferFollowsPath applies SocketSendBufferBytes only to near peers; see socket_path.go.
+	SendBufferFollowsPath bool
 	// SharedProcess leaves gnet's default logger and worker pool as they are, for other users of gnet.
 	SharedProcess bool
 	// CloseLinger is how long Close waits for peers to close their side, after their last replies; default 1 s.

@@ -276,6 +276,7 @@ func (c *Conn) closed(reason error) {
 	c.socket.release()
 	c.countSocket(0)
 	c.endTuning()
+	c.releasePath()
 	c.server.quota.leave(c.listener, c.remote.Addr())
 	c.server.config.Handler.OnClose(c, reason)
 	c.jobs.Close()

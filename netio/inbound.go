@@ -39,8 +39,8 @@ func (c *Conn) receive(n int, full bool) {
 	c.lastActiveMs = c.server.nowMs.Load()
 	c.loop.receivedBytes.Add(int64(n))
 	c.noteTraffic(n)
-	if n >= bulkReadBytes {
-		c.limitTuning()
+	if c.kernel.path != nil {
+		c.noteReceived(n)
 	}
 	if c.refused || c.lingering {
 		return
@@ -145,6 +145,9 @@ func (c *Conn) receiveMore(at int) (n int, full, ok bool) {
 	}
 	c.loop.receivedBytes.Add(int64(n))
 	c.noteTraffic(n)
+	if c.kernel.path != nil {
+		c.noteReceived(n)
+	}
 	full = n == len(direct)+len(b)
 	c.intoFrame = min(n, len(direct))
 	if full && len(b) > 0 {

@@ -42,10 +42,9 @@ func (c *Conn) choosePacing(socket syscall.Conn, lost string) error {
 	if err != nil {
 		return err
 	}
-	near := c.remote.Addr().IsLoopback() || c.remote.Addr() == c.local.Addr()
 	controlErr := raw.Control(func(fd uintptr) {
 		control := congestionControl(int(fd))
-		if lost != "" && !near && control == unpacedControl {
+		if lost != "" && !c.isLocal() && control == unpacedControl {
 			if err = unix.SetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION, lost); err != nil {
 				err = fmt.Errorf("TCP_CONGESTION %s (is it in net.ipv4.tcp_allowed_congestion_control?): %w", lost, err)
 				return

@@ -119,6 +119,7 @@ func Start(config Config) (*Server, error) {
 	if config.QueuedMaxRequestBytes > 0 {
 		s.frames.share.Cap(max(config.QueuedMaxRequestBytes, limits.BufLargestBytes))
 	}
+	s.sockets.distantSendBytes = distantSendBufferBytes(s.sockets.share)
 	s.quota.useMemory(config.Memory.Connections, config.Listeners)
 	s.quota.limitDescriptors(config.MaxDescriptors)
 	s.handshakes.useMemory(config.Memory.Connections, cmp.Or(config.maxHandshakes, limits.NetHandshakes))

@@ -32,6 +32,9 @@ type socketMemory struct {
 	calmReviews int
 	// tuned counts the sockets whose receive buffers the kernel may enlarge.
 	tuned atomic.Int64
+	// windows and responses are granted to distant connections. Each is as large as the share.
+	windows, responses allowance
+	distantSendBytes   int // see distantSendBufferBytes; immutable
 }
 
 const (
@@ -56,6 +59,7 @@ type kernelBuffers struct {
 	portionBytes int32 // that was applied
 	windowBytes  int32 // TCP_WINDOW_CLAMP before it was lowered; 0: it was not
 	countedBytes int64
+	path         *distantPath // nil: the peer is near
 }
 
 // tighten sets the portion if the share is half full.
@@ -159,30 +163,61 @@ func (c *Conn) limitSocket(portion int32) {
 	changed := portion != k.portionBytes
 	k.portionBytes = portion
 	if changed {
-		c.setOption(unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, int(portion))
+		c.limitUnsent()
 	}
+	// A full socket is clamped again, because the kernel's tuning may raise the clamp.
+	isDue := changed || portion != 0 && k.countedBytes > 2*defaultReceiveBufferBytes
 	switch {
-	case portion == 0 && k.windowBytes != 0:
-		c.setOption(unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, int(k.windowBytes))
-		k.windowBytes = 0
-	case portion != 0 && !k.narrow && (changed || k.countedBytes > 2*defaultReceiveBufferBytes):
-		c.clampWindow() // again for a full socket, because the kernel's tuning may raise the clamp
+	case !isDue || k.narrow:
+	case k.path != nil && k.path.grantsWindow:
+		c.sizeWindow()
+	case portion == 0:
+		c.restoreWindow()
+	default:
+		c.clampWindow()
 	}
 }
 
 func (c *Conn) clampWindow() {
 	c.pauseTuning()
-	info, infoErr := unix.GetsockoptTCPInfo(c.gnet.fd, unix.IPPROTO_TCP, unix.TCP_INFO)
-	window, err := unix.GetsockoptInt(c.gnet.fd, unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP)
-	if err := errors.Join(infoErr, err); err != nil {
+	window, ok := c.window()
+	if wanted := c.portionWindowBytes(); ok && window > wanted {
+		c.lowerWindow(window, wanted)
+	}
+}
+
+// window returns the socket's TCP_WINDOW_CLAMP.
+func (c *Conn) window() (bytes int, ok bool) {
+	bytes, err := unix.GetsockoptInt(c.gnet.fd, unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP)
+	if err != nil {
 		c.server.memoryFaults.warn("cannot read the receive window of a socket", "error", err)
-		return
+	}
+	return bytes, err == nil
+}
+
+// portionWindowBytes returns the receive window that goes with the socket's portion.
+func (c *Conn) portionWindowBytes() int {
+	info, err := unix.GetsockoptTCPInfo(c.gnet.fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil {
+		c.server.memoryFaults.warn("cannot read the segment size of a socket", "error", err)
+		return max(int(c.kernel.portionBytes), defaultReceiveBufferBytes)
 	}
 	// With less than two segments, the sender would wait for its probe timer.
-	wanted := max(int(c.kernel.portionBytes), leastWindowBytes, 2*int(info.Advmss))
-	if window > wanted {
-		c.kernel.windowBytes = max(c.kernel.windowBytes, int32(window))
-		c.setOption(unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, wanted)
+	return max(int(c.kernel.portionBytes), leastWindowBytes, 2*int(info.Advmss))
+}
+
+// lowerWindow replaces the clamp, and remembers the largest that the kernel has chosen.
+func (c *Conn) lowerWindow(fromBytes, toBytes int) {
+	c.kernel.windowBytes = max(c.kernel.windowBytes, int32(fromBytes))
+	if toBytes != fromBytes {
+		c.setOption(unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, toBytes)
+	}
+}
+
+func (c *Conn) restoreWindow() {
+	if k := &c.kernel; k.windowBytes != 0 {
+		c.setOption(unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, int(k.windowBytes))
+		k.windowBytes = 0
 	}
 }
 

@@ -6,12 +6,8 @@ import "golang.org/x/sys/unix"
 // window cannot be taken back, so a thousand producers that were each quick once could later fill
 // a gigabyte while they wait. Only as many sockets may therefore grow as the Sockets share has
 // tunedSocketBytes for. The others keep their buffer, which is about Kafka's default, until a place
-// is free.
-const (
-	tunedSocketBytes = 4 << 20
-	// bulkReadBytes is a read from which the kernel may begin to enlarge the buffer.
-	bulkReadBytes = 32 << 10
-)
+// is free. That is enough for a near peer; socket_window.go has the distant ones.
+const tunedSocketBytes = 4 << 20
 
 type tuningState uint8
 
@@ -19,7 +15,7 @@ const (
 	tuningUndecided tuningState = iota
 	tuningAllowed
 	tuningPaused
-	tuningOff // the buffer has a fixed size for good
+	tuningOff // the buffer has a fixed size for good, or a granted window
 )
 
 // limitTuning is called when a connection receives in bulk.

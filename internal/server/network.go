@@ -48,6 +48,7 @@ func (s *Server) startNetwork(context.Context) (err error) {
 		ConnectionsMaxIdleMs:     s.config.ConnectionsMaxIdleMs,
 		ListenBacklog:            int(s.config.SocketListenBacklogSize),
 		SocketSendBufferBytes:    int(s.config.SocketSendBufferBytes),
+		SendBufferFollowsPath:    !s.config.IsSet("socket.send.buffer.bytes"),
 		SocketReceiveBufferBytes: int(s.config.SocketReceiveBufferBytes),
 		KeepCongestionControl:    !s.config.SocketLocalRenoEnable,
 		SharedProcess:            s.embedded,

@@ -10,8 +10,8 @@ const (
 	// them in one request.
 	FetchPartitions = 100_000
 	// FetchAnswerBytes is the usual maximum of record bytes in one Fetch response. A response is
-	// larger if a single partition, min_bytes or a fetch of many partitions needs more, or if the
-	// socket's send buffer takes more at once.
+	// larger if a single partition, min_bytes or a fetch of many partitions needs more, if the
+	// socket's send buffer takes more at once, or if the client is distant.
 	//
 	// Lagging consumers fetch again. Larger responses cost more CPU time per byte.
 	FetchAnswerBytes = 1 << 20
