@@ -39,6 +39,8 @@ type options struct {
 	network        *networkVolume // if set, the logs of a cluster are on its mounts
 	brokerFlags    []string       // after the word broker
 	settings       []string       // of both brokers of a comparison
+	kafkaSettings  []string       // of Kafka alone
+	host           string         // of the brokers' listeners; empty: a loopback address
 	CPUProfiles    string         // the directory for profiles of the share scenarios; empty: none are taken
 	pprofAddress   string         // of kaas, for CPUProfiles
 	Topics         int            // in kubernetes-operator; the other Kubernetes scenarios use a part of them
@@ -134,7 +136,7 @@ func Command() *cobra.Command {
 	flags.StringVar(&o.Broker, "broker", self, "kaas binary to measure; it is started with the broker command and overrides")
 	flags.StringVar(&o.DataParent, "data", os.TempDir(), "directory for temporary data directories")
 	flags.StringVar(&o.Results, "results", filepath.Join("bench", "results"), "directory to which results are appended; empty saves none")
-	flags.StringVar(&o.Rows, "rows", "", "comma-separated scenario names, regular expressions, or the groups headline, all, cluster, bucket, share, mirror, volumes, readme and page; empty runs headline")
+	flags.StringVar(&o.Rows, "rows", "", "comma-separated scenario names, regular expressions, or the groups headline, all, cluster, bucket, share, mirror, link, volumes, readme and page; empty runs headline")
 	flags.StringVar(&o.Headline.Rival, "rival", kafkaRival, "kafka, or none to run the headline scenarios without Apache Kafka")
 	flags.StringVar(&o.Headline.Launcher, "launcher", filepath.Join("e2e", "kafka", "broker"), "script that starts Apache Kafka from a server.properties")
 	flags.DurationVar(&o.Headline.RowWarmUp, "row-warm-up", 10*time.Second, "longest warm-up of Kafka before each headline scenario; it ends when the JVM stops compiling")

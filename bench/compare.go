@@ -310,23 +310,23 @@ func startRival(o compareOptions) (*contender, error) {
 		return nil, err
 	}
 	c := &contender{name: kafkaRival, dir: dir, memory: o.memory}
-	if c.address, err = rig.FreeAddress(); err != nil {
+	if c.address, err = o.brokerAddress(); err != nil {
 		return nil, errors.Join(err, c.close())
 	}
 	properties := filepath.Join(dir, "server.properties")
 	var settings []string
-	if settings, c.tls, err = o.keyStore.listeners(c.address); err != nil {
+	if settings, c.tls, err = o.listeners(c.address); err != nil {
 		return nil, errors.Join(err, c.close())
 	}
 	if o.keyStore != nil {
 		settings = append(settings, kafkaTLSSettings...)
 	}
-	settings = append(settings, o.settings...)
+	settings = slices.Concat(settings, o.settings, o.kafkaSettings)
 	text := strings.Join(append(settings, "log.dirs="+filepath.Join(dir, "data"), kafkaDeletesSoon), "\n") + "\n"
 	if err := os.WriteFile(properties, []byte(text), 0o644); err != nil {
 		return nil, errors.Join(err, c.close())
 	}
-	c.command = []string{o.Launcher, properties}
+	c.command = append(slices.Clone(o.Prefix), o.Launcher, properties)
 	if err := c.start(); err != nil {
 		return nil, errors.Join(err, c.close())
 	}

@@ -90,7 +90,7 @@ func measureAgainstBase(ctx context.Context, o guardOptions, accepted acceptedRo
 	for _, g := range chosen {
 		begin := time.Now()
 		if g.name == timeGateName {
-			err = result.measureTimed(base, o, accepted, deadline)
+			err = result.measureTimed(base, o, accepted, deadline, out)
 		} else {
 			err = result.measureCounts(base, o, accepted, g)
 		}
@@ -138,7 +138,7 @@ func (r *guardResult) measureCounts(base, now guardOptions, accepted acceptedRow
 	return errors.Join(failures...)
 }
 
-func (r *guardResult) measureTimed(base, now guardOptions, accepted acceptedRows, deadline time.Time) (err error) {
+func (r *guardResult) measureTimed(base, now guardOptions, accepted acceptedRows, deadline time.Time, out io.Writer) (err error) {
 	_, text, _ := strings.Cut(now.Only, "/")
 	var disk cloudVolume
 	defer func() { err = errors.Join(err, disk.close()) }()
@@ -149,8 +149,9 @@ func (r *guardResult) measureTimed(base, now guardOptions, accepted acceptedRows
 			loads = append(loads, l.against(base, now))
 		}
 	}
+	loads = append(loads, linkGuardLoads(text, base, now, out)...)
 	if len(loads) == 0 {
-		return fmt.Errorf("--only: no load has %q in its name; try paced, saturated or cloud", text)
+		return fmt.Errorf("--only: no load has %q in its name; try paced, saturated, link or cloud", text)
 	}
 	for _, load := range loads {
 		r.timed = append(r.timed, load.Rows...)

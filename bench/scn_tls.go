@@ -35,13 +35,14 @@ func (k *keyStore) at(address string) *rig.TLSListener {
 	return &rig.TLSListener{Address: address, Client: k.trusting.Client}
 }
 
-// listeners returns a broker's settings for its plaintext address and, unless k is nil, for a TLS
+// listeners returns a broker's settings for its plaintext address and, with a key store, for a TLS
 // listener beside it. Topics are created and deleted over the plaintext one.
-func (k *keyStore) listeners(plaintext string) (settings []string, secure *rig.TLSListener, err error) {
+func (o options) listeners(plaintext string) (settings []string, secure *rig.TLSListener, err error) {
+	k := o.keyStore
 	if k == nil {
 		return []string{"listeners=PLAINTEXT://" + plaintext}, nil, nil
 	}
-	address, err := rig.FreeAddress()
+	address, err := o.brokerAddress()
 	return []string{
 		"listeners=PLAINTEXT://" + plaintext + ",SSL://" + address, "ssl.keystore.type=PEM", "ssl.keystore.location=" + k.path,
 	}, k.at(address), err

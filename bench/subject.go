@@ -108,13 +108,13 @@ func startBroker(o options, l rig.Load, settings ...string) (*subject, error) {
 	}
 	s := &subject{dir: dir, children: o.Children, meter: o.Meter}
 	fail := func(err error) (*subject, error) { return nil, errors.Join(err, s.close()) }
-	if s.address, err = rig.FreeAddress(); err != nil {
+	if s.address, err = o.brokerAddress(); err != nil {
 		return fail(err)
 	}
 	if s.httpAddress, err = rig.FreeAddress(); err != nil {
 		return fail(err)
 	}
-	listeners, secure, err := o.keyStore.listeners(s.address)
+	listeners, secure, err := o.listeners(s.address)
 	if err != nil {
 		return fail(err)
 	}

@@ -86,7 +86,7 @@ func knownScenarios() []scenario {
 		scenario{"kubernetes-operator", "the operator's memory, idle and with 10,000 topics", 150, 0, onKubernetes(operatorMemory)},
 		scenario{"kubernetes-produce", "CPU of produce in cluster mode, against standalone", 120, 0, onKubernetes(clusterProduce)},
 	)
-	return slices.Concat(known, clusterScenarios(), bucketScenarios(), shareScenarios(), mirrorScenarios(), sustainedScenarios())
+	return slices.Concat(known, clusterScenarios(), bucketScenarios(), shareScenarios(), mirrorScenarios(), linkScenarios(), sustainedScenarios())
 }
 
 func wordsOfRows(rows string) []string {
@@ -136,6 +136,8 @@ func scenariosNamed(word string) (named []scenario, err error) {
 		return readmeScenarios(), nil
 	case shareScenario:
 		return shareScenarios(), nil
+	case linkGroup:
+		return linkScenarios(), nil
 	case mirrorGroup:
 		return mirrorScenarios(), nil
 	}
@@ -150,7 +152,7 @@ func scenariosNamed(word string) (named []scenario, err error) {
 		}
 	}
 	if len(named) == 0 {
-		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all, cluster, bucket, share, mirror, volumes, readme and page", word, strings.Join(known, " "))
+		return nil, fmt.Errorf("--rows %s: there is no such scenario; there are %s, and the groups headline, all, cluster, bucket, share, mirror, link, volumes, readme and page", word, strings.Join(known, " "))
 	}
 	return named, nil
 }

@@ -3,6 +3,8 @@ package goals
 import (
 	"regexp"
 	"slices"
+
+	"kaas/bench/internal/linkrows"
 )
 
 // target is a bound on the median of some rows.
@@ -40,6 +42,7 @@ var targets = []target{
 	ratioTarget(FirstUse, FirstCommitTime, "kafka", 0.05),
 	ratioTarget(FirstUse, FirstReadMemory, "kafka", 0.15),
 	ratioTarget(FirstUse, FirstCommitMemory, "kafka", 0.15),
+	ratioTarget(linkrows.Consumers, Throughput, linkrows.TunedKafkaSide, 1),
 	ratioTarget(MirrorCatchUp, Throughput, ProduceSide, 0.8),
 	ratioTarget(MirrorCPU, CPUPerGB, MirrorMakerSide, 0.25),
 	ratioTarget(MirrorMemory, MirrorPeakMemory, SmallBacklogSide, 1.1),
