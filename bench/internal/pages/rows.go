@@ -5,7 +5,7 @@ import "slices"
 // Tables are all tables of docs/benchmarks.md.
 var Tables = []Table{
 	CloudDisk, LocalDisk, Defaults, oneBroker, severalBrokers, objectStorage, share, mirror, firstUse,
-	Stages,
+	Stages, link,
 }
 
 // The two ways in which Kafka runs under the sustained loads.
@@ -94,6 +94,20 @@ var oneBroker = Table{Name: "volumes", Rows: []Row{
 	{Label: "peak throughput of the local disk, without a broker",
 		Scenario: "disk", Figure: "throughput", Side: "bare-fdatasync"},
 }}
+
+var link = Table{Name: "link", Rivals: []Rival{{"kafka-tuned", "Kafka, tuned", "better"}}, Rows: []Row{
+	acrossLink("one franz-go consumer, 2 ms", "link-consumers, franz-go, 2 ms"),
+	acrossLink("one librdkafka consumer, 10 ms", "link-consumers, librdkafka, 10 ms"),
+	acrossLink("one franz-go consumer, 30 ms", "link-consumers, franz-go, 30 ms"),
+	acrossLink("one franz-go consumer with TLS, 2 ms", "link-tls, franz-go, 2 ms"),
+	acrossLink("one franz-go consumer with TLS, 70 ms", "link-tls, franz-go, 70 ms"),
+	acrossLink("100 producers, 2 ms", "link-producers, 100 producers, 2 ms"),
+	acrossLink("100 producers, 70 ms", "link-producers, 100 producers, 70 ms"),
+}}
+
+func acrossLink(load, scenario string) Row {
+	return Row{Load: load, Label: "throughput", Scenario: scenario, Figure: "throughput"}
+}
 
 var severalBrokers = Table{Name: "cluster", Rows: []Row{
 	{Label: "median pause when a partition of 500 MB moves",
