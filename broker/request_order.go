@@ -56,7 +56,7 @@ func (b *Broker) startInOrder(c *connection, r *codec.Request) {
 	}
 	// This request may wait long for the resource store or for other clients. A large frame behind
 	// it would keep memory from other connections, so none is read. Fetches are left out: they end
-	// or park soon, and the end of a hold costs a wake-up of the event loop.
+	// or park soon.
 	if class == order.Alone && key != fetchKey && kmsg.Key(key) != kmsg.ShareFetch && !c.gate.Idle() {
 		c.conn.Hold()
 		c.gate.WhenIdle(c.conn.Unhold)

@@ -50,6 +50,7 @@ type Conn struct {
 	ahead          int          // bytes to read at once behind what the engine read; 0: netReadAheadBytes
 	rest           *bufpool.Buf // read but not parsed while not reading; nil: none
 	holds          atomic.Int32 // of Hold
+	paused         atomic.Bool  // the last turn has left it unread; see Unhold
 	hasPosted      atomic.Bool  // posted has calls
 	jobs           delay.Inbox  // see jobs.go
 	handedOver     bool         // a frame, since the last OnFramesEnd
@@ -373,6 +374,13 @@ func (c *Conn) adjustReading() {
 	}
 	// A held connection is read until something comes, so that its peer's end is noticed.
 	on := c.rest == nil && !c.halfClosed && (c.mayRead() || c.holds.Load() > 0 && !c.awaitingMemory)
+	if paused := !on; paused != c.paused.Load() {
+		c.paused.Store(paused)
+		if paused {
+			c.adjustReading() // for an Unhold that has not seen it
+			return
+		}
+	}
 	if on == c.reading {
 		return
 	}

@@ -15,8 +15,11 @@ import (
 func (c *Conn) Hold() { c.holds.Add(1) }
 
 // Unhold ends one Hold. Any goroutine.
+//
+// A held connection is read until something comes. Usually nothing has, and the loop need not wake.
+// The loop sets paused and then loads holds again, so either it sees this call or this call sees paused.
 func (c *Conn) Unhold() {
-	if c.holds.Add(-1) == 0 {
+	if c.holds.Add(-1) == 0 && c.paused.Load() {
 		c.schedule()
 	}
 }
