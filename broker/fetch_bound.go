@@ -28,7 +28,7 @@ func (o *fetchOperation) answerBound(hasQuota bool) int {
 		bound = max(bound, min(len(o.partitions)*fetchAnswerPartitionBytes, fetchWideAnswerBytes))
 	}
 	if c := connectionOf(o.request); c.conn != nil {
-		if pathBytes := c.conn.ResponseBytes(o.request.ReceivedAt, c.fetchTurn.Load() != 0); pathBytes > bound {
+		if pathBytes := c.conn.ResponseBytes(c.fetchTurn.Load() != 0); pathBytes > bound {
 			bound = max(bound, min(pathBytes, int(c.quota.FetchBytesIn(fetchQuotaMs))))
 		}
 	}

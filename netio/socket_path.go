@@ -133,16 +133,16 @@ func leastRoundTrip(fd int) time.Duration {
 // the memory for that. It is 0 for a near peer and with a fixed send buffer. wantsMore says that
 // the last response was cut for its size; without that there is at most one system call a second.
 // Owner only.
-func (c *Conn) ResponseBytes(now time.Time, wantsMore bool) int {
+func (c *Conn) ResponseBytes(wantsMore bool) int {
 	if c.kernel.path == nil {
 		return 0
 	}
-	return c.sizeResponses(now, wantsMore)
+	return c.sizeResponses(wantsMore)
 }
 
-func (c *Conn) sizeResponses(now time.Time, wantsMore bool) int {
+func (c *Conn) sizeResponses(wantsMore bool) int {
 	p, m := c.kernel.path, &c.server.sockets
-	isDue := wantsMore || p.responseBytes > 0 && now.Sub(p.reviewedAt) >= responseReview
+	isDue := wantsMore || p.responseBytes > 0 && time.Since(p.reviewedAt) >= responseReview
 	if !isDue || p.unsentBytes == 0 || c.isClosed {
 		return int(p.responseBytes)
 	}
@@ -159,7 +159,7 @@ func (c *Conn) sizeResponses(now time.Time, wantsMore bool) int {
 		m.responses.set(&p.responseBytes, bytes)
 		c.limitUnsent()
 	}
-	p.reviewedAt, p.ackedBytes = now, info.Bytes_acked
+	p.reviewedAt, p.ackedBytes = time.Now(), info.Bytes_acked
 	return int(bytes)
 }
 

@@ -92,7 +92,7 @@ func (s *distantServer) option(conn net.Conn, level, option int) int {
 	})
 }
 
-func wantsMore(c *Conn) int { return c.ResponseBytes(time.Now(), true) }
+func wantsMore(c *Conn) int { return c.ResponseBytes(true) }
 
 func TestFixedSendBuffer(t *testing.T) {
 	t.Parallel()
@@ -182,9 +182,12 @@ func TestResponsesFollowThePathWithinTheShare(t *testing.T) {
 	grow(first, shareBytes/4)
 	grow(second, (shareBytes-shareBytes/4)/4)
 	after := func(d time.Duration) func(*Conn) int {
-		return func(c *Conn) int { return c.ResponseBytes(c.kernel.path.reviewedAt.Add(d), false) }
+		return func(c *Conn) int {
+			c.kernel.path.reviewedAt = time.Now().Add(-d)
+			return c.ResponseBytes(false)
+		}
 	}
-	if got := s.ask(first, after(responseReview/2)); got != shareBytes/4 {
+	if got := s.ask(first, after(-time.Hour)); got != shareBytes/4 {
 		t.Errorf("between reviews the size has changed to %d bytes", got)
 	}
 	if got := s.ask(first, after(responseReview)); got > 1<<10 {
