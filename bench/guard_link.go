@@ -18,7 +18,7 @@ const (
 	// linkGuardBytes takes several responses of the largest size, after the window has opened.
 	linkGuardBytes = 96e6
 	// linkGuardLimit is wider than that of other throughputs, because the link shares the cores.
-	// A connection that is treated as a near one is about twice as slow.
+	// A connection that is treated as a near one is about three times as slow.
 	linkGuardLimit = 1.25
 )
 

@@ -75,6 +75,7 @@ func acrossLink(run func(linkSides, options, io.Writer) ([]figure, error)) func(
 			return errors.Join(err, o.headline.close())
 		})
 		if errors.Is(err, delaylink.ErrUnavailable) {
+			fmt.Fprintf(out, "%s is not measured: %v\n", o.scenario, err)
 			return []figure{notMeasured(o.scenario, "kaas", "all figures", "", err.Error())}, nil
 		}
 		return figures, err
