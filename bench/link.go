@@ -37,6 +37,12 @@ func (o options) at(end *delaylink.End) options {
 	return o
 }
 
+// inOneGiB returns options that give kaas a memory limit of 1 GiB.
+func (o options) inOneGiB() options {
+	o.Prefix = slices.Concat(o.Prefix, []string{"env", "GOMEMLIMIT=768MiB"})
+	return o
+}
+
 // brokerAddress returns a free address for a broker's listener.
 func (o options) brokerAddress() (string, error) {
 	if o.host == "" {
@@ -59,8 +65,7 @@ type linkSides struct {
 func acrossLink(run func(linkSides, options, io.Writer) ([]figure, error)) func(options, io.Writer) ([]figure, error) {
 	return func(o options, out io.Writer) (figures []figure, err error) {
 		err = withLink(0, func(link *delaylink.Link) error {
-			there := o.at(link.Server)
-			there.Prefix = append(there.Prefix, "env", "GOMEMLIMIT=768MiB")
+			there := o.at(link.Server).inOneGiB()
 			there.kafkaSettings = tunedSockets
 			err := link.Server.Do(func() (err error) {
 				o.headline, err = startHeadline(o.ctx, there, out)

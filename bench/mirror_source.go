@@ -63,8 +63,8 @@ func (s *mirrorSource) withBroker(use func(*subject) error, settings ...string) 
 
 // withMirror runs use on a new kaas that mirrors the topic. Then it checks the copy.
 func (s *mirrorSource) withMirror(use func(*subject) error) error {
-	clientFile := filepath.Join(s.dir, "client.properties")
-	if err := os.WriteFile(clientFile, fmt.Appendf(nil, "bootstrap.servers=%s\n", s.address), 0o600); err != nil {
+	settings, err := mirrorSettings(s.dir, s.address)
+	if err != nil {
 		return err
 	}
 	return s.withBroker(func(mirror *subject) error {
@@ -72,7 +72,14 @@ func (s *mirrorSource) withMirror(use func(*subject) error) error {
 			return err
 		}
 		return s.contents.CheckCopy(s.o.ctx, mirror.address, mirrorTopic)
-	}, "mirror.source.config="+clientFile, "mirror.topics="+mirrorTopic)
+	}, settings...)
+}
+
+// mirrorSettings make a broker mirror the topic. Its client file is written into dir.
+func mirrorSettings(dir, sourceAddress string) ([]string, error) {
+	clientFile := filepath.Join(dir, "client.properties")
+	err := os.WriteFile(clientFile, fmt.Appendf(nil, "bootstrap.servers=%s\n", sourceAddress), 0o600)
+	return []string{"mirror.source.config=" + clientFile, "mirror.topics=" + mirrorTopic}, err
 }
 
 // awaitCopy returns when a consumer of the mirror can see so many records.

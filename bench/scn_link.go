@@ -28,6 +28,7 @@ func linkScenarios() []scenario {
 			catchUp{"franz-go", 2 * time.Millisecond, 1, readWithFranzOverTLS},
 			catchUp{"franz-go", 70 * time.Millisecond, 0.3, readWithFranzOverTLS}))},
 		{linkrows.Producers, "100 producers and a broker of 1 GiB at 2 and 70 ms, against tuned Kafka", 100, 0, acrossLink(distantProducers)},
+		{linkrows.Standby, "a standby catches up at 30 ms, from a source with its defaults and from a tuned one", 50, 0, distantStandby},
 	}
 }
 

@@ -54,6 +54,14 @@ var targets = []target{
 		bound:    6,
 	},
 	{
+		// One connection to a tuned source reached that. The round trip bounds it, not the machine.
+		words:    "throughput ≥ 84 MB/s in " + linkrows.Standby,
+		scenario: regexp.MustCompile("^" + linkrows.Standby + "(, .*)?$"),
+		name:     Throughput,
+		bound:    84,
+		atLeast:  true,
+	},
+	{
 		words:    "lag p99 ≤ 1,000 ms in " + MirrorLag,
 		scenario: regexp.MustCompile("^" + MirrorLag + "$"),
 		name:     LagP99,

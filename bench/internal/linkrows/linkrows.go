@@ -7,7 +7,11 @@ const (
 	Consumers = "link-consumers"
 	TLS       = "link-tls"
 	Producers = "link-producers"
+	Standby   = "link-standby"
 )
 
 // TunedKafkaSide is Apache Kafka with socket buffers that the kernel sizes.
 const TunedKafkaSide = "kafka-tuned"
+
+// TunedKaasSide is kaas with the same settings.
+const TunedKaasSide = "kaas-tuned"
