@@ -73,7 +73,8 @@ type fetchSession struct {
 	usedAfter atomic.Int64 // the time.Duration from created to its last use
 	// size is its partitions as last counted, and bytes what it has taken from the share. Both
 	// change under fetchSessions.mu.
-	size, bytes atomic.Int64
+	size  atomic.Int64
+	bytes atomic.Int64
 
 	mu sync.Mutex
 	// epoch of the request that comes next.

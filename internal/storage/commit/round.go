@@ -2,6 +2,7 @@ package commit
 
 import (
 	"fmt"
+	"time"
 
 	"kaas/internal/storage/policy"
 	"kaas/logstore/groupcommit"
@@ -12,37 +13,13 @@ import (
 const maxBlockBytes = 2 << 20
 
 // round commits the logs of tasks, or hands them to the workers.
-//
-// A round that needs several blocks prepares each while the one before is written. It does not look
-// ahead into the next round: a block that is filled early lacks what arrives during the write, and
-// those producers would wait for one write more.
 func (v *Pipeline) round(tasks []*groupcommit.Task) {
 	now := v.Clock()
 	v.committedAt.Store(int64(now))
 	v.roundSinceMs.Store(tasks[0].SinceMs.Load())
 	defer v.roundSinceMs.Store(0)
 	r := round{Pipeline: v, tasks: tasks, estimate: v.meter.estimate()}
-	b, ahead := v.blocks[0], v.blocks[1]
-	for next := 0; next < len(tasks); b, ahead = ahead, b {
-		v.turn.Lock()
-		prepared := v.prepared
-		v.prepared = false
-		if !v.ready() {
-			v.turn.Unlock()
-			b.reset()
-			r.syncFrom(next)
-			return
-		}
-		v.watchSpace(now)
-		if !prepared {
-			r.prepare(b, next)
-		}
-		next = b.nextTask
-		err := r.commitAndPrepare(b, ahead)
-		v.turn.Unlock()
-		r.announce(b, err)
-		b.reset()
-	}
+	r.run(now)
 }
 
 // round is the state of one call of Pipeline.round. A task that was handed over is nil.
@@ -50,6 +27,35 @@ type round struct {
 	*Pipeline
 	tasks    []*groupcommit.Task
 	estimate policy.Estimate
+}
+
+// run commits the tasks block by block.
+//
+// A round that needs several blocks prepares each while the one before is written. It does not look
+// ahead into the next round: a block that is filled early lacks what arrives during the write, and
+// those producers would wait for one write more.
+func (r *round) run(now time.Duration) {
+	b, ahead := r.blocks[0], r.blocks[1]
+	for next := 0; next < len(r.tasks); b, ahead = ahead, b {
+		r.turn.Lock()
+		prepared := r.prepared
+		r.prepared = false
+		if !r.ready() {
+			r.turn.Unlock()
+			b.reset()
+			r.syncFrom(next)
+			return
+		}
+		r.watchSpace(now)
+		if !prepared {
+			r.prepare(b, next)
+		}
+		next = b.nextTask
+		err := r.commitAndPrepare(b, ahead)
+		r.turn.Unlock()
+		r.announce(b, err)
+		b.reset()
+	}
 }
 
 // syncFrom hands the tasks from an index on to the workers.
